@@ -22,8 +22,9 @@ export GOGC ?= 400
 
 # make test compiles more than it runs, so it leaves optimisations out, which takes a third
 # less. Only packages that compute much have them. TESTED= tests what make build compiles.
-PLAIN   = gavel codeberg.org github.com go.opentelemetry.io golang.org google.golang.org gonum.org mvdan.cc
-FAST    = gavel/lab gavel/raftfsm github.com/consensys github.com/klauspost github.com/ulikunitz github.com/zeebo golang.org/x/crypto google.golang.org/protobuf
+PLAIN   = gavel codeberg.org github.com go.opentelemetry.io golang.org google.golang.org gonum.org mvdan.cc \
+	archive crypto/tls database encoding/gob encoding/xml go html internal/fuzz mime net/http runtime/pprof testing text/template
+FAST    = gavel/lab gavel/raftfsm github.com/consensys github.com/klauspost github.com/ulikunitz github.com/zeebo golang.org/x/crypto golang.org/x/sys
 TESTED ?= $(PLAIN:%='-gcflags=%/...=-dwarf=false -N -l') $(FAST:%='-gcflags=%/...=-dwarf=false')
 
 # Long tests try a part of their cases, another one each day: SEED=N repeats one, and
@@ -31,6 +32,8 @@ TESTED ?= $(PLAIN:%='-gcflags=%/...=-dwarf=false -N -l') $(FAST:%='-gcflags=%/..
 SEED ?= $(shell date +%Y%m%d)
 export GAVEL_TEST_SEED = $(SEED)
 export GAVEL_TEST_WHOLE = $(WHOLE)
+# Under make test the slowest tests take turns, one in four each day. QUICK= runs all, as CI does.
+QUICK ?= 1
 
 # A release's version, such as 1.2.3; without it gavel says what Go noted of the checkout.
 VERSION ?=
@@ -73,7 +76,8 @@ compiling:
 # With PID 1 built in, a sandbox does not start the whole test program once more.
 test: $(INIT) ## every package's own tests, without root or Docker; vet is a part of make check
 	@test -e bin/tested || echo "Fetching and compiling every package and its tests. With the tests that takes some minutes on a new machine, and less the next time."
-	$(GO) test $(TESTED) -tags gavel_init -vet=off -timeout 30m -p $(PACKAGES) ./...
+	GAVEL_TEST_QUICK=$(QUICK) $(GO) test $(TESTED) -tags gavel_init -vet=off -timeout 30m -p $(PACKAGES) ./...
+	@test -z "$(QUICK)" -o -n "$(WHOLE)" || echo "Of the slowest tests one in four ran, chosen by SEED=$(SEED). make test QUICK= runs all of them."
 	@mkdir -p bin && touch bin/tested
 
 # Farms of make sim, two at a time, and what happens in each.

@@ -8,6 +8,8 @@ import (
 	"runtime"
 	"slices"
 	"testing"
+
+	"gavel/lab/kit/part"
 )
 
 // hurtIn simulates a mechanism in the market of Measure.
@@ -154,6 +156,7 @@ func TestGriefingFactor(t *testing.T) {
 // The figures are of the mechanisms that can be simulated, and the same with any number of
 // processors. This test is not parallel, because it changes that number.
 func TestMeasure(t *testing.T) {
+	part.Slow(t)
 	var lists [2][]Measured
 	for i, processors := range []int{1, 3} {
 		before := runtime.GOMAXPROCS(processors)

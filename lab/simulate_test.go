@@ -9,6 +9,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"gavel/lab/kit/part"
 )
 
 const testRounds = 6000
@@ -137,6 +139,7 @@ var deviating = []struct {
 }
 
 func TestDeviationsPayWhereRulesAreNotProof(t *testing.T) {
+	part.Slow(t)
 	t.Parallel()
 	for _, c := range deviating {
 		report := simulated(t, c.e)

@@ -19,6 +19,7 @@ var randomCommands = flag.Int("commands", part.Runs(1_000_000, 20_000), "random 
 // hashes, the ledger in balance, every build with a way out, and every settled
 // build paid as the naive oracle says.
 func TestRandomCommands(t *testing.T) {
+	part.Slow(t)
 	lanes := []build.Lane{build.LaneSpot, build.LaneBatch, build.LaneLease, build.LaneHouse, build.LaneSpot, build.LaneLottery}
 	first := uint64(1) // seed
 	if !part.Whole() {

@@ -145,6 +145,7 @@ func (c *crashing) powerCut(t *testing.T, keepNames bool) {
 }
 
 func TestCrashAtEveryStepOfPut(t *testing.T) {
+	part.Slow(t)
 	type way struct {
 		bytes    int
 		memory   bool // whether the content comes as a bytes.Buffer
@@ -226,6 +227,7 @@ func crashOnce(t *testing.T, name string, n int, memory bool, at int, did bool, 
 
 // TestCrashAtEveryStepOfPutAll is the same for many small blobs, which reach the disk together.
 func TestCrashAtEveryStepOfPutAll(t *testing.T) {
+	part.Slow(t)
 	var blobs []cas.Content
 	for i := range together {
 		b := randomBytes(uint64(i), 1+i*i)

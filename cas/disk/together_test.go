@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"gavel/cas"
+	"gavel/lab/kit/part"
 )
 
 // apart is a file system that cannot be synced at once.
@@ -30,6 +31,7 @@ func TestWaitingIsKnown(t *testing.T) {
 // PutAll stores what Put would, and refuses what Put would, however many blobs there are, of whatever
 // sizes, and on whatever file system.
 func TestPutAllIsPutOfEach(t *testing.T) {
+	part.Slow(t)
 	sizes := []int{0, 1, 10, 100, 700, 700, 5000, togetherBytes, togetherBytes + 1, chunkBytes + 1}
 	r := rand.New(rand.NewPCG(1, 2))
 	for name, open := range map[string]func() (*Store, error){

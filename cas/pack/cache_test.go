@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"gavel/cas"
+	"gavel/lab/kit/part"
 )
 
 func openCache(t *testing.T, dir string) *Cache {
@@ -108,6 +109,7 @@ func TestCacheIsAMapThatMayForget(t *testing.T) {
 
 // Packs have a size, and the least recently used go first, also after the process has ended.
 func TestTrimLeavesWhatIsUsed(t *testing.T) {
+	part.Slow(t)
 	r, dir := rand.New(rand.NewPCG(5, 6)), t.TempDir()
 	c := openCache(t, dir)
 	var first []cas.Digest // of each pack

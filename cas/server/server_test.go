@@ -32,6 +32,7 @@ import (
 	"gavel/cas/names"
 	"gavel/cas/scope"
 	"gavel/cas/tree"
+	"gavel/lab/kit/part"
 )
 
 // farm is a server over a disk store, and connections of accounts to it.
@@ -181,6 +182,7 @@ func TestPutAndOpenOverTheWire(t *testing.T) {
 }
 
 func TestUploadAndFetchInBulk(t *testing.T) {
+	part.Slow(t)
 	f := newFarm(t, nil)
 	a := f.client("a")
 	var blobs []cas.Blob

@@ -31,6 +31,7 @@ func packed(t testing.TB, content []byte) []byte {
 
 // The holes of a disk's image once travelled as zeros, for minutes.
 func TestHolesTakeNoTimeOnTheWay(t *testing.T) {
+	part.Slow(t)
 	f := newFarm(t, nil)
 	content := make([]byte, 100<<20)
 	copy(content[50<<20:], randomBytes(1<<20))

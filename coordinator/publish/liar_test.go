@@ -11,6 +11,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"gavel/lab/kit/audittest"
+	"gavel/lab/kit/part"
 	"gavel/raftfsm"
 	"gavel/verify/evidence"
 	"gavel/verify/tlog"
@@ -63,6 +64,7 @@ func flipped(raw []byte) []byte { raw[len(raw)/2] ^= 1; return raw }
 // A node that missed a part of the log checks what a peer sends against the leaves, and
 // waits for files that the peer does not publish yet.
 func TestNothingIsTakenOverOnAPeersWord(t *testing.T) {
+	part.Slow(t)
 	f := newFarm(t)
 	w := f.world
 	a, b := f.start(0, t.TempDir()), f.start(1, t.TempDir())

@@ -17,6 +17,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"gavel/lab/kit/audittest"
+	"gavel/lab/kit/part"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -101,6 +102,7 @@ func TestCoordinatorsWriteOneLog(t *testing.T) {
 // The trusted root contains all keys that the cluster has had according to the log. It is
 // the same on every coordinator and after every restart.
 func TestTrustedRootFollowsTheClustersKey(t *testing.T) {
+	part.Slow(t)
 	w, err := audittest.New(audittest.Options{Builds: 60, Seed: 5, Keys: true})
 	check(t, err)
 	s, err := w.Serve()
@@ -169,6 +171,7 @@ func TestTrustedRootFollowsTheClustersKey(t *testing.T) {
 
 // The log is the same however often and whenever nodes are restarted.
 func TestRestartsLoseAndRepeatNothing(t *testing.T) {
+	part.Slow(t)
 	f := newFarm(t)
 	w := f.world
 	steady := f.start(0, t.TempDir())
@@ -306,6 +309,7 @@ func TestWitnessesCosign(t *testing.T) {
 }
 
 func TestCosignRefusesWhatIsNotItsLog(t *testing.T) {
+	part.Slow(t)
 	f := newFarm(t)
 	w := f.world
 	n := f.start(0, t.TempDir())

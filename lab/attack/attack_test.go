@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"testing"
 
+	chosen "gavel/lab/kit/part"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
@@ -78,6 +79,7 @@ func TestFindsUnderTheFirstRules(t *testing.T) {
 // A strategy that was printed gives the same figures again, on any number of processors. So does a
 // search of as many rounds.
 func TestReplay(t *testing.T) {
+	chosen.Slow(t)
 	f := Farm{build.LaneSpot, 9, 2, build.NewestRules}
 	search := func(processors int) (Find, Tally) {
 		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(processors))

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"testing"
 
+	"gavel/lab/kit/part"
 	"gavel/raftfsm/escrow"
 )
 
@@ -329,6 +330,7 @@ func TestStandingForgetsHistory(t *testing.T) {
 
 // The largest sums there are: beyond what can be paid, but never wrapped.
 func TestStandingLargest(t *testing.T) {
+	part.Slow(t)
 	most := Entry{ID: key(1), Price: escrow.MaxCredits, Units: MaxUnits}
 	s, err := NewStanding([]Entry{most})
 	if err != nil {

@@ -93,6 +93,7 @@ func TestPassingTime(t *testing.T) {
 }
 
 func TestSteppingTime(t *testing.T) {
+	part.Slow(t)
 	for step, want := range map[int64]string{
 		60: "2208988800\n2208988800\n2208988800.000000000\n",
 		0:  "",

@@ -33,6 +33,7 @@ func in(t *testing.T, dir string, step int64, script string, arguments ...string
 
 // Every call shows the clock's times for files that the command wrote.
 func TestShownTimesOfFiles(t *testing.T) {
+	part.Slow(t)
 	const start = "2208988800"
 	all := map[string]struct{ script, want string }{
 		"stat":                {"touch x; stat -c '%X %Y %Z' x; stat -c %y x", start + " " + start + " " + start + "\n2040-01-01 00:00:00.000000000 +0000\n"},
@@ -183,6 +184,7 @@ var statBuffer unix.Stat_t
 // The registers alone say how a call ended. Nothing may be allocated, because this code
 // runs at each call, in programs without garbage collection.
 func TestShowTimesByRegisters(t *testing.T) {
+	part.Slow(t)
 	tree := Tree{face: newFace(Setting{start2040, 60})}
 	tree.registers.have = wideRegisterBytes
 	buffer := &statBuffer

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"gavel/lab/kit/part"
 	"gavel/sandbox"
 	"gavel/sandbox/slack"
 )
@@ -67,6 +68,7 @@ func TestCommandsOfAnAccountShareABox(t *testing.T) {
 // What a command leaves must not be there for the next one, whether it is cleared or costs a
 // new box.
 func TestNothingIsLeftForTheNextCommand(t *testing.T) {
+	part.Slow(t)
 	r := newRunner(t)
 	for _, c := range []struct{ leave, find, want string }{
 		{"echo x >/tmp/x; echo x >/build/x; echo x >/dev/shm/x", "ls -A /tmp /build /dev/shm | tr -d '\n'", "/build:/dev/shm:/tmp:"},
@@ -124,6 +126,7 @@ func TestABoxThatEndedIsReplaced(t *testing.T) {
 
 // A command's outputs are read after its box may have begun the next one.
 func TestOutputsOfManyCommandsAtOnce(t *testing.T) {
+	part.Slow(t)
 	r := newRunner(t)
 	failed := make(chan error, 4)
 	for worker := range 4 {
@@ -221,6 +224,7 @@ func TestStandardInputIsEmptyAndReadOnly(t *testing.T) {
 
 // The first process's own memory counts against the command's limit, so it must not grow.
 func TestLongCommandsDoNotFillTheBox(t *testing.T) {
+	part.Slow(t)
 	r := newRunner(t)
 	long := strings.Repeat("x", 100_000)
 	for range 60 {

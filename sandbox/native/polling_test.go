@@ -185,6 +185,7 @@ func hold(t *testing.T, r *Runner, kind string, limit, timeMillis int64) sandbox
 }
 
 func TestSharedMemoryCounts(t *testing.T) {
+	part.Slow(t)
 	for name, r := range map[string]*Runner{"as the machine has it": openRunner(t, Config{ScratchDir: t.TempDir()}), "polled": withoutCgroups(t, Config{ScratchDir: t.TempDir()})} {
 		for _, kind := range part.Some(t, 3, slices.Concat(slices.Sorted(maps.Keys(kinds)), slices.Sorted(maps.Keys(unmapped)))) {
 			if res := hold(t, r, kind, heldBytes/2, 60_000); res.Status != sandbox.OOM {
@@ -202,6 +203,7 @@ func TestSharedMemoryCounts(t *testing.T) {
 
 // Outputs that a program maps are in memory only once, and must count only once.
 func TestMappedOutputsCountOnce(t *testing.T) {
+	part.Slow(t)
 	r := withoutCgroups(t, Config{ScratchDir: t.TempDir()})
 	defer r.Close()
 	if res := hold(t, r, "output", heldBytes*3/2, 2000); res.Status != sandbox.Timeout {

@@ -89,6 +89,7 @@ func leaveBehind(t *testing.T, dir string, leaves [][]byte) {
 // An audit finds any changed byte in any file of an export or of a node's directory, and any added
 // or shortened file.
 func TestAnyChangedByteIsFound(t *testing.T) {
+	part.Slow(t)
 	dir := t.TempDir()
 	s := small().Copy()
 	check(t, s.Write(dir))
@@ -192,6 +193,7 @@ func lastWidth(t *testing.T, dir string) string {
 
 // Input that is not a log is reported as unusable. Text from it cannot control a terminal.
 func TestUnusableInput(t *testing.T) {
+	part.Slow(t)
 	empty := t.TempDir()
 	file := filepath.Join(empty, "file")
 	check(t, os.WriteFile(file, []byte("no log"), 0o644))

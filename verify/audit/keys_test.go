@@ -21,6 +21,7 @@ import (
 // A log with revoked and replaced keys, a handover of the group key and a challenged result has no
 // deviation. Changes to these leaves, or to the commands behind them, are found and named.
 func TestKeysAndChallengesAreAudited(t *testing.T) {
+	part.Slow(t)
 	w := must(audittest.New(audittest.Options{Seed: 6}))
 	id, ok := w.Agreed()
 	if !ok {
@@ -90,6 +91,7 @@ var rotated = sync.OnceValue(func() *audittest.Served {
 // The trusted root, which tells cosign the log's keys, lists both of the cluster's keys. The audit
 // names any wrong field in it.
 func TestTrustedRootIsHeldToTheLog(t *testing.T) {
+	part.Slow(t)
 	type root struct {
 		MediaType string           `json:"mediaType"`
 		Tlogs     []map[string]any `json:"tlogs"`

@@ -19,6 +19,7 @@ import (
 // Anything that cannot be the file at its path is reported once, with what it is. An epoch or
 // status list of 20 GB was once silently taken for one that is not published yet.
 func TestWhatCannotBeTheFileIsNamed(t *testing.T) {
+	part.Slow(t)
 	dir := t.TempDir()
 	s := small().Copy()
 	check(t, s.Write(dir))

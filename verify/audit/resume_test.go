@@ -41,6 +41,7 @@ func asJSON(t *testing.T, r *Report) string {
 // An audit that is interrupted many times ends with the same report as one in a single run, for
 // good and bad logs, for copies and served logs.
 func TestResumedAuditHasTheSameReport(t *testing.T) {
+	part.Slow(t)
 	good, bad := t.TempDir(), t.TempDir()
 	s := small().Copy()
 	check(t, s.Write(good))
@@ -96,6 +97,7 @@ func TestInterruptedAuditSaysHowItGoesOn(t *testing.T) {
 
 // A later audit begins where the last one ended, but still finds a change before that point.
 func TestLaterAuditFindsAnEarlierChange(t *testing.T) {
+	part.Slow(t)
 	dir := t.TempDir()
 	s := small().Copy()
 	check(t, s.Write(dir))
@@ -123,6 +125,7 @@ func TestLaterAuditFindsAnEarlierChange(t *testing.T) {
 // The checks at the end of the log run before the state is saved. A bad trusted root or status
 // list once replaced a good state by a useless one.
 func TestBadEndKeepsNoState(t *testing.T) {
+	part.Slow(t)
 	dir := t.TempDir()
 	check(t, small().Copy().Write(dir))
 	o := Options{Cluster: &small().World.Cluster, Resume: ResumeFile(filepath.Join(t.TempDir(), "state"))}
@@ -160,6 +163,7 @@ func TestBadEndKeepsNoState(t *testing.T) {
 // The audit of a log that has grown begins where the last one ended. It notices a log that was
 // rewritten.
 func TestAuditOfAGrownLog(t *testing.T) {
+	part.Slow(t)
 	w := must(audittest.New(audittest.Options{Seed: 4}))
 	s := must(w.Serve())
 	whole := t.TempDir()

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	chosen "gavel/lab/kit/part"
 	"gavel/verify/diff"
 )
 
@@ -44,6 +45,7 @@ func comparePaths(t *testing.T, a, b string) *diff.Report {
 
 // A pipe such as <(command) must be accepted, although it can be read only once.
 func TestPipes(t *testing.T) {
+	chosen.Slow(t)
 	long := strings.Repeat("the same line\n", 1<<19) // more than stays in memory
 	for _, c := range []struct {
 		a, b   string

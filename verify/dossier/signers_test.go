@@ -16,6 +16,7 @@ import (
 // A forged transcript may name thousands of workers. The bundle was once read again for each of
 // their keys.
 func TestBundleIsReadForTheKeyThatItNames(t *testing.T) {
+	part.Slow(t)
 	l := books(t)
 	b := l.agreed(t)
 	f := l.dossier(t, b)

@@ -25,6 +25,7 @@ import (
 const secret = "correct horse battery staple"
 
 func TestEncryptedKeys(t *testing.T) {
+	part.Slow(t)
 	for _, algorithm := range part.Some(t, 1, []Algorithm{Ed25519, ECDSAP256}) {
 		path := filepath.Join(t.TempDir(), "key")
 		made, err := CreateEncrypted(path, algorithm, []byte(secret))

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"gavel/lab/kit/part"
 	"gavel/lab/kit/typedtest"
 )
 
@@ -86,6 +87,7 @@ func TestDamagedKeysAreNamed(t *testing.T) {
 // A passphrase from a file that PowerShell or Notepad wrote opens a key that was encrypted with
 // the typed passphrase. A key that was encrypted with the byte-order mark still opens too.
 func TestPassphraseFileAsPeopleSaveIt(t *testing.T) {
+	part.Slow(t)
 	dir := t.TempDir()
 	file := filepath.Join(dir, "pass")
 	t.Setenv(PasswordFileVariable, file)

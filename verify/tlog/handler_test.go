@@ -13,6 +13,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"gavel/lab/kit/part"
 )
 
 // served is a log of 600 entries of which 300 are published, with files beside it.
@@ -104,6 +106,7 @@ func TestHandler(t *testing.T) {
 }
 
 func TestSources(t *testing.T) {
+	part.Slow(t)
 	dir, all := served(t)
 	server := httptest.NewServer(http.StripPrefix("/log", Handler(dir)))
 	defer server.Close()

@@ -12,10 +12,12 @@ import (
 	"gavel/api/client"
 	"gavel/cmd/gavel/commands"
 	"gavel/lab/kit/farmtest"
+	"gavel/lab/kit/part"
 	"gavel/verify/keys"
 )
 
 func TestKeysWithAPassphrase(t *testing.T) {
+	part.Slow(t)
 	path := filepath.Join(t.TempDir(), "alice")
 	t.Setenv(keys.PasswordVariable, "correct horse")
 	code, made, stderr := farmtest.Call(t.Context(), "keys", "new", path, "--passphrase", "--json")

@@ -26,6 +26,7 @@ import (
 	"gavel/lab"
 	"gavel/lab/cases"
 	"gavel/lab/kit/farmtest"
+	"gavel/lab/kit/part"
 	"gavel/raftfsm/auction"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -305,6 +306,7 @@ func TestLabSimulate(t *testing.T) {
 }
 
 func TestLabPlots(t *testing.T) {
+	part.Slow(t)
 	dir := t.TempDir()
 	pool := []string{"--workers", "20", "--colluders", "6", "--validators", "3"}
 	for name, args := range map[string][]string{

@@ -8,9 +8,11 @@ import (
 
 	"gavel/lab"
 	"gavel/lab/kit/farmtest"
+	"gavel/lab/kit/part"
 )
 
 func TestLabMechanisms(t *testing.T) {
+	part.Slow(t)
 	var list []lab.Mechanism
 	labJSON(t, &list, "mechanisms")
 	if !slices.Equal(list, lab.Mechanisms()) || len(list) < 10 {
@@ -35,6 +37,7 @@ func TestLabMechanisms(t *testing.T) {
 
 // The last two columns are the simulated figures, or a dash.
 func TestLabMechanismsFigures(t *testing.T) {
+	part.Slow(t)
 	var list []map[string]any
 	labJSON(t, &list, "mechanisms")
 	_, table, _ := farmtest.Call(t.Context(), "lab", "mechanisms")

@@ -11,6 +11,7 @@ import (
 	"gavel/cmd/gavel/commands"
 	"gavel/lab/cases"
 	"gavel/lab/kit/farmtest"
+	"gavel/lab/kit/part"
 )
 
 // These are the laboratory's texts beside its numbers. Each of them was once wrong or missing.
@@ -107,6 +108,7 @@ func (full) Write([]byte) (int, error) { return 0, errFull }
 
 // If a result could not be written, the command failed, whatever the case.
 func TestLabResultThatIsNotWritten(t *testing.T) {
+	part.Slow(t)
 	path := filepath.Join(t.TempDir(), "case.json")
 	if err := os.WriteFile(path, []byte(`{"rule":"candle-ranges","periods":4,"expect":{"ranges":10}}`), 0o644); err != nil {
 		t.Fatal(err)

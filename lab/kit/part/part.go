@@ -2,7 +2,7 @@
 // all of it. It is for tests only, and makes random choices only by that seed. The test's
 // log says with which seed to repeat them. Over many seeds, everything is tested.
 //
-// The Makefile sets both variables: `make test SEED=7` repeats the choices of seed 7, and
+// The Makefile sets the variables: `make test SEED=7` repeats the choices of seed 7, and
 // `make long` runs everything.
 package part
 
@@ -18,6 +18,7 @@ import (
 const (
 	seedVariable  = "GAVEL_TEST_SEED"  // a number; the default is 1
 	wholeVariable = "GAVEL_TEST_WHOLE" // if set to anything, tests run completely
+	quickVariable = "GAVEL_TEST_QUICK" // if set to anything, slow tests take turns
 )
 
 // Whole returns whether long tests run completely.
@@ -71,10 +72,8 @@ func Some[T any](tb testing.TB, n int, all []T) []T {
 	if n = watched(n); Whole() || n >= len(all) {
 		return all
 	}
-	name := fnv.New64a()
-	_, _ = name.Write([]byte(tb.Name())) // never fails
 	taken := make([]bool, len(all))
-	for _, i := range rand.New(rand.NewPCG(Seed(tb), name.Sum64())).Perm(len(all))[:n] {
+	for _, i := range rand.New(rand.NewPCG(Seed(tb), numberOf(tb))).Perm(len(all))[:n] {
 		taken[i] = true
 	}
 	var some []T
@@ -84,4 +83,27 @@ func Some[T any](tb testing.TB, n int, all []T) []T {
 		}
 	}
 	return some
+}
+
+// turns is how many seeds in a row it takes until every slow test has run.
+const turns = 4
+
+// Slow begins a test that takes a second of processor time or more. Under `make test` such a test
+// runs with one seed in four. It always runs under `go test`, `make test QUICK=` and in CI.
+func Slow(tb testing.TB) {
+	tb.Helper()
+	if !hasTurn(tb) {
+		tb.Skip("slow tests take turns: make test QUICK= runs all of them")
+	}
+}
+
+func hasTurn(tb testing.TB) bool {
+	return Whole() || os.Getenv(quickVariable) == "" || (Seed(tb)+numberOf(tb))%turns == 0
+}
+
+// numberOf returns a number that follows from a test's name.
+func numberOf(tb testing.TB) uint64 {
+	name := fnv.New64a()
+	_, _ = name.Write([]byte(tb.Name())) // never fails
+	return name.Sum64()
 }

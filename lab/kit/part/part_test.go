@@ -36,3 +36,22 @@ func TestWholeIsEverything(t *testing.T) {
 		t.Errorf("the whole is %v and %d runs", some, Runs(1000, 10))
 	}
 }
+
+func TestSlowTestsTakeTurns(t *testing.T) {
+	for _, c := range []struct {
+		quick, whole string
+		want         int
+	}{{"1", "", 1}, {"", "", turns}, {"1", "1", turns}} {
+		t.Setenv(quickVariable, c.quick)
+		t.Setenv(wholeVariable, c.whole)
+		ran := 0
+		for seed := range turns {
+			if t.Setenv(seedVariable, strconv.Itoa(77+seed)); hasTurn(t) {
+				ran++
+			}
+		}
+		if ran != c.want {
+			t.Errorf("%+v: a slow test runs with %d of %d seeds in a row", c, ran, turns)
+		}
+	}
+}
