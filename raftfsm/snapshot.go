@@ -27,10 +27,11 @@ func (h head) Code(c *wire.Coder) {
 // The versions of the snapshot's encoding. A farm under the first rules has none, so
 // that an earlier release reads its snapshots.
 const (
-	snapshotVersion       = 7
-	snapshotVersionRules  = 8  // ends with the rules
-	snapshotVersionGrowth = 9  // and has builds that say who may bid
-	snapshotVersionSecure = 10 // and ends with workers' limits and debts, and pools' sales
+	snapshotVersion         = 7
+	snapshotVersionRules    = 8  // ends with the rules
+	snapshotVersionGrowth   = 9  // and has builds that say who may bid
+	snapshotVersionSecure   = 10 // and ends with workers' limits and debts, and pools' sales
+	snapshotVersionOperated = 11 // and ends with what build.RulesOperated add
 )
 
 // snapshot is the whole state as one record. Its parts stay in this order, because
@@ -42,6 +43,8 @@ func (n snapshot) Code(c *wire.Coder) {
 	s := n.s
 	version := uint8(snapshotVersion)
 	switch {
+	case s.Rules() >= build.RulesOperated:
+		version = snapshotVersionOperated
 	case s.Rules() >= build.RulesSecured:
 		version = snapshotVersionSecure
 	case s.Rules() >= build.RulesGrowth:
@@ -50,8 +53,8 @@ func (n snapshot) Code(c *wire.Coder) {
 		version = snapshotVersionRules
 	}
 	c.U8(&version)
-	if c.Decoding() && c.Err() == nil && (version < snapshotVersion || version > snapshotVersionSecure) {
-		c.Refuse("snapshot version %d, this binary reads %d to %d", version, snapshotVersion, snapshotVersionSecure)
+	if c.Decoding() && c.Err() == nil && (version < snapshotVersion || version > snapshotVersionOperated) {
+		c.Refuse("snapshot version %d, this binary reads %d to %d", version, snapshotVersion, snapshotVersionOperated)
 		return
 	}
 	cluster := s.cluster

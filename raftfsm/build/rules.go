@@ -37,8 +37,11 @@ const (
 	// for less than an ordinary build costs, or lease the farm away from everybody else
 	// (docs/PROTOCOL.md, 9.2).
 	RulesSecured Rules = 6
+	// RulesOperated add what the admin of a farm of many machines needs, such as kinds of machines
+	// (docs/PROTOCOL.md, 9.4).
+	RulesOperated Rules = 7
 	// NewestRules are the newest rules that this binary knows. New farms begin with them.
-	NewestRules = RulesSecured
+	NewestRules = RulesOperated
 )
 
 // flagRules is the bit of a flag byte that says that the number of rules follows.
