@@ -171,6 +171,9 @@ func (s *Server) remember(ctx context.Context, name cas.Digest, client []byte, r
 // carryOut has an action built, in a shift if it is short, and returns how it ended.
 func (s *Server) carryOut(ctx context.Context, j *job, p *Prepared, client []byte, r request) (rowEnd, error) {
 	kind := kindOf(r.metadata, p.Action)
+	if s.config.Shifts {
+		s.shifts.habits.await(ctx, kind)
+	}
 	if _, ok := s.shifts.fits(kind, nameOf(kind, p.Action)); ok && !r.resumed {
 		if s.shifts.room() {
 			r.seat.leave() // a shift needs none

@@ -1,6 +1,7 @@
 package execution
 
 import (
+	"context"
 	"path"
 	"sync"
 	"time"
@@ -14,9 +15,23 @@ import (
 // kind is what the client calls an action, such as CppCompile, and its program.
 type habits struct {
 	mu    sync.Mutex
-	worst map[string]time.Duration // of each kind, slowly forgotten
-	apart map[string]time.Time     // until when an action is built alone, by its name
+	kinds map[string]habit
+	first map[string]*scout    // of kinds that are not known yet
+	apart map[string]time.Time // until when an action is built alone, by its name
 }
+
+// habit is how long the recent actions of a kind took: on average, and the slowest.
+type habit struct{ usual, worst time.Duration }
+
+// scout is the first action of its kind.
+type scout struct {
+	left time.Time
+	back chan struct{} // closed when the kind is known
+}
+
+// scoutFor is how long others wait for the first action of their kind. If it takes longer, they are
+// not short.
+const scoutFor = shiftLength / 2
 
 // apartFor is how long an action is built alone after a result that differed. It would take its whole
 // shift with it.
@@ -47,14 +62,40 @@ func nameOf(kind string, a *action.Action) string {
 func (h *habits) learn(kind string, took time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.worst == nil || len(h.worst) >= maxKinds {
-		h.worst = make(map[string]time.Duration)
+	if h.kinds == nil || len(h.kinds) >= maxKinds {
+		h.kinds = make(map[string]habit)
 	}
-	before, known := h.worst[kind]
+	before, known := h.kinds[kind]
 	if !known {
-		before = took
+		before = habit{took, took}
 	}
-	h.worst[kind] = max(took, before-(before-took)/8)
+	h.kinds[kind] = habit{usual: before.usual + (took-before.usual)/8, worst: max(took, before.worst-(before.worst-took)/8)}
+	if s := h.first[kind]; s != nil {
+		close(s.back)
+		delete(h.first, kind)
+	}
+}
+
+// await lets the first action of a kind pass, and holds the others until the kind is known. Otherwise
+// dozens of short ones would be built alone.
+func (h *habits) await(ctx context.Context, kind string) {
+	h.mu.Lock()
+	s := h.first[kind]
+	if _, known := h.kinds[kind]; !known && s == nil {
+		if h.first == nil || len(h.first) >= maxKinds {
+			h.first = make(map[string]*scout)
+		}
+		h.first[kind] = &scout{time.Now(), make(chan struct{})}
+	}
+	h.mu.Unlock()
+	if s == nil {
+		return
+	}
+	select {
+	case <-s.back:
+	case <-time.After(scoutFor - time.Since(s.left)):
+	case <-ctx.Done():
+	}
 }
 
 // avoid has an action built alone for some time.
@@ -68,9 +109,9 @@ func (h *habits) avoid(name string) {
 }
 
 // expect returns how long an action may take, and whether that is known and it need not be built alone.
-func (h *habits) expect(kind, name string) (time.Duration, bool) {
+func (h *habits) expect(kind, name string) (habit, bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	took, known := h.worst[kind]
+	took, known := h.kinds[kind]
 	return took, known && time.Now().After(h.apart[name])
 }

@@ -30,9 +30,6 @@ const (
 	shiftsOpen = 8
 	// maxGathered is how many actions may wait for a shift beside those that have a seat.
 	maxGathered = 10 * action.MaxRows
-	// shiftPause is how long the first of several actions waits for others. Clients send many at
-	// a time.
-	shiftPause = 3 * time.Millisecond
 )
 
 // gatherer puts short actions that wait into shifts, so that the farm decides about many at once.
@@ -44,10 +41,11 @@ type gatherer struct {
 
 	mu      sync.Mutex // guards what follows
 	waiting []*row
-	under   int // shifts whose actions have no answers yet
-	rows    int // in these shifts
-	open    int // shifts that have no verdict yet
-	later   bool
+	under   int         // shifts whose actions have no answers yet
+	rows    int         // in these shifts
+	open    int         // shifts that have no verdict yet
+	crowd   int         // rows that waited or were in shifts when the last shift was answered
+	alarm   *time.Timer // calls begin
 }
 
 // row is an action that waits for its shift.
@@ -58,6 +56,7 @@ type row struct {
 	done chan rowEnd     // takes one value
 	gone <-chan struct{} // closed when nobody waits any more
 	job  *job
+	came time.Time   // when it began to wait
 	last chan rowEnd // if it was answered early: takes what holds
 	// random says that one of its shifts had other results each time, perhaps because of this action.
 	random bool
@@ -84,11 +83,11 @@ type rowEnd struct {
 	last     <-chan rowEnd // if there is no verdict yet: takes what holds, or is closed if nothing does
 }
 
-// fits returns how long an action may take, and whether it can be in a shift. The first ones of a
+// fits returns how long an action usually takes, and whether it can be in a shift. The first ones of a
 // kind are built alone.
 func (g *gatherer) fits(kind, name string) (time.Duration, bool) {
 	took, known := g.habits.expect(kind, name)
-	return took, g.server.config.Shifts && known && took < shiftLength/2
+	return took.usual, g.server.config.Shifts && known && took.worst < shiftLength/2
 }
 
 // room reports whether few actions wait, so that one more need not keep its seat in the queue.
@@ -114,10 +113,11 @@ func (g *gatherer) take(ctx context.Context, j *job, p *Prepared, kind string) (
 func (g *gatherer) add(rows ...*row) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.waiting = append(g.waiting, rows...)
-	if !g.later {
-		g.later = true
-		time.AfterFunc(shiftPause, g.begin)
+	for _, r := range rows {
+		r.came = time.Now()
+	}
+	if g.waiting = append(g.waiting, rows...); len(g.waiting) > 0 {
+		g.beginAt(g.due())
 	}
 }
 
@@ -125,11 +125,14 @@ func (g *gatherer) add(rows ...*row) {
 func (g *gatherer) begin() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.later = false
 	if g.server.ctx.Err() != nil {
 		return // whoever waits does so no longer
 	}
-	for g.under < shiftsAtOnce && g.open < shiftsOpen {
+	for g.under < shiftsAtOnce && g.open < shiftsOpen && len(g.waiting) > 0 {
+		if due := g.due(); time.Now().Before(due) {
+			g.beginAt(due)
+			return
+		}
 		rows := g.next()
 		if len(rows) == 0 {
 			return
@@ -139,6 +142,7 @@ func (g *gatherer) begin() {
 		g.rows += len(rows)
 		answered := sync.OnceFunc(func() {
 			g.mu.Lock()
+			g.crowd = len(g.waiting) + g.rows
 			g.under--
 			g.rows -= len(rows)
 			g.mu.Unlock()
@@ -156,11 +160,11 @@ func (g *gatherer) begin() {
 }
 
 // next takes the rows of the next shift from those that wait; g.mu is held. They have the same
-// root. Not all go into one shift, so that one can be built while another is agreed on.
+// root.
 func (g *gatherer) next() []*row {
 	// The inputs of a shift are one tree, which must stay within its limits.
 	var bytes, entries int64
-	share := max(1, (len(g.waiting)+g.rows+1)/2)
+	share := g.share()
 	var rows []*row
 	var length time.Duration
 	kept := g.waiting[:0]

@@ -92,11 +92,11 @@ func TestHabits(t *testing.T) {
 	for range 100 {
 		h.learn("a", 10*time.Millisecond)
 	}
-	if took, _ := h.expect("a", "a x"); took > 20*time.Millisecond {
+	if took, _ := h.expect("a", "a x"); took.worst > 20*time.Millisecond {
 		t.Errorf("after a hundred short ones %v is expected", took)
 	}
 	h.learn("a", 2*time.Second)
-	if took, _ := h.expect("a", "a x"); took != 2*time.Second {
+	if took, _ := h.expect("a", "a x"); took.worst != 2*time.Second || took.usual > time.Second/3 {
 		t.Errorf("after a long one %v is expected", took)
 	}
 }
@@ -114,6 +114,45 @@ func TestAnActionThatDiffersIsBuiltAlone(t *testing.T) {
 		time.Sleep(apartFor + time.Second)
 		if _, fits := g.fits("fast", "fast out"); !fits {
 			t.Error("it is built alone for ever")
+		}
+	})
+}
+
+func TestHowLongActionsWaitForOthers(t *testing.T) {
+	for name, c := range map[string]struct {
+		kind                        string
+		waiting, under, rows, crowd int
+		want                        time.Duration
+	}{
+		"one after the other":         {"fast", 1, 0, 0, 1, shiftPause},
+		"the link step after fifty":   {"fast", 1, 0, 0, 50, lull},
+		"few beside a busy farm":      {"fast", 3, 1, 25, 50, maxPatience},
+		"one of four":                 {"fast", 1, 1, 2, 4, 2 * patienceEach},
+		"half of what is in flight":   {"fast", 25, 1, 25, 50, shiftPause},
+		"few that fill a second":      {"slow", 3, 1, 25, 50, shiftPause},
+		"as many as a shift can have": {"fast", 200, 1, 200, 2000, shiftPause},
+	} {
+		g := gathering()
+		g.under, g.rows, g.crowd = c.under, c.rows, c.crowd
+		many(g, c.waiting, c.kind, "host", 200)
+		if got := g.due().Sub(g.waiting[0].came); got != c.want {
+			t.Errorf("%s: they wait %v, want %v", name, got, c.want)
+		}
+	}
+}
+
+func TestOthersWaitForTheFirstOfAKind(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var h habits
+		time.AfterFunc(scoutFor/5, func() { h.learn("short", time.Millisecond) })
+		for i, c := range []struct {
+			kind string
+			want time.Duration
+		}{{"short", 0}, {"short", scoutFor / 5}, {"short", 0}, {"long", 0}, {"long", scoutFor}, {"long", 0}} {
+			begun := time.Now()
+			if h.await(t.Context(), c.kind); time.Since(begun) != c.want {
+				t.Errorf("action %d, a %s one, waited %v, want %v", i, c.kind, time.Since(begun), c.want)
+			}
 		}
 	})
 }
