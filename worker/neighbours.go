@@ -95,7 +95,9 @@ func (n *neighbours) settle() {
 func (n *neighbours) total() time.Duration {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.settle()
+	if n.extra > 0 { // otherwise nothing is lost, and the kernel need not be asked
+		n.settle()
+	}
 	return n.lost
 }
 

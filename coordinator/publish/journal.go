@@ -209,6 +209,7 @@ func (j *journal) write() {
 		j.announce()
 		switch {
 		case err == nil:
+			time.Sleep(journalPause)
 		case closed:
 			return
 		default:
