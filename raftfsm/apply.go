@@ -70,7 +70,7 @@ func (s *State) apply(m *build.Command, proven proofs) build.Outcome {
 	if out := s.mayUse(m); out.Code != build.Done {
 		return out
 	}
-	if !once(m.Type) {
+	if !once(m.Type, s.Rules()) {
 		return s.applySigned(m)
 	}
 	key := requestKey(m)

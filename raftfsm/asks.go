@@ -27,13 +27,12 @@ func (s *State) assignAsks(out *Assignments, w *build.Worker) {
 		p := &k.Epoch
 		// A worker that takes no new work still opens the ask that it has sealed, or loses its bond.
 		closed := w.Draining || w.LeasedTo != (ID{})
-		if closed && !p.MustOpen(w.ID) {
+		opens := p.Opens(w.ID)
+		if closed && opens == 0 {
 			continue
 		}
 		duty := AskDuty{EpochMillis: pool.Batch.EpochMillis, Pool: pool.Name, Epoch: p.Number + 1, Reserve: pool.Batch.Reserve, Metered: pool.Batch.Metered, Bond: pool.Batch.Reserve, Sealed: closed || p.SealedBy(w.ID)}
-		if p.MustOpen(w.ID) {
-			duty.Opens = p.Number
-		}
+		duty.Opens = opens
 		out.Asks = append(out.Asks, duty)
 	}
 }

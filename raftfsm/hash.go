@@ -32,6 +32,7 @@ const (
 	kindLimit       recordKind = 18
 	kindSales       recordKind = 19
 	kindDebt        recordKind = 20
+	kindMachine     recordKind = 21 // the kind of machine that a worker is
 )
 
 // recordKey names a record. A market has several records, which part and name tell
@@ -130,7 +131,7 @@ func (s *State) record(k recordKey) (r wire.Record) {
 		r = head{s}
 	case kindBalance, kindTransfer:
 		r = ledgerRecord(s.ledger, k)
-	case kindAccount, kindWorker, kindOperator, kindUnbonding, kindLimit, kindDebt:
+	case kindAccount, kindWorker, kindOperator, kindUnbonding, kindLimit, kindDebt, kindMachine:
 		r = s.participants.record(k)
 	case kindKeyring:
 		r = s.keyrings.record(k)

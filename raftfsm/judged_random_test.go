@@ -19,10 +19,13 @@ func TestJudgeAgreesWithRandomBuilds(t *testing.T) {
 			if i == 5 {
 				c.sharePools(uint64(i))
 			}
+			if i%2 == 1 || i == 2 {
+				c.giveKinds()
+			}
 			for turns := part.Runs(40_000, 2_000); turns > 0 && !t.Failed(); turns-- {
 				c.turn()
 			}
-			t.Logf("ends %v, %d seats passed on, %d seats without a stake, %d supplements", c.ends, c.passed, c.unstaked, c.supplements)
+			t.Logf("ends %v, %d seats passed on, %d seats without a stake, %d supplements, %d seats for kinds", c.ends, c.passed, c.unstaked, c.supplements, c.kindSeats)
 		})
 	}
 }
@@ -32,6 +35,7 @@ type oddities struct {
 	*chaos
 	seen                          uint64 // settlements that were counted
 	passed, unstaked, supplements int
+	kindSeats                     int
 }
 
 func newOddities(t *testing.T, lane build.Lane, seed uint64) *oddities {
@@ -62,6 +66,9 @@ func newOddities(t *testing.T, lane build.Lane, seed uint64) *oddities {
 	c.record = c.certify()
 	return &oddities{chaos: c}
 }
+
+// giveKinds gives most workers one kind. The admin changes some of them later.
+func (c *oddities) giveKinds() { c.must(c.kindCommand("usual", span(2, len(c.workers))...)) }
 
 // turn is one entry, and what coordinators do after it.
 func (c *oddities) turn() {
@@ -106,6 +113,10 @@ func (c *oddities) turn() {
 	case 5:
 		if m, ok := c.cancel(); ok {
 			c.send(m)
+		}
+	case 6:
+		if w := c.rng.IntN(len(c.workers)); c.state().participants.kindLookup() != nil {
+			c.must(c.kindCommand([]string{"", "rare", "usual", "usual", "usual", "usual"}[c.rng.IntN(6)], w))
 		}
 	default:
 		c.tick(int64(c.rng.IntN(400)))
@@ -211,6 +222,9 @@ func (c *oddities) look() {
 		for k := range b.Attempts {
 			if b.Attempts[k].State == build.AttemptLimited {
 				c.passed++
+			}
+			if b.OnKindPanel(&b.Attempts[k]) {
+				c.kindSeats++
 			}
 		}
 		for _, x := range b.Transfers {

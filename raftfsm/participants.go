@@ -21,6 +21,7 @@ type participants struct {
 	unbonds   []unbonding // in order of At
 	limits    map[ID]*stakeLimit
 	debts     map[ID]*debt // of workers that sat without a stake
+	kinds     map[ID]*machineKind
 
 	// Derived from the above; rebuilt at restore.
 	roster      []*build.Worker                  // all workers, sorted by id
@@ -79,6 +80,8 @@ func (ps *participants) record(k recordKey) wire.Record {
 		return unbondings{ps}
 	case kindLimit:
 		return recordIn(ps.limits, k.id)
+	case kindMachine:
+		return recordIn(ps.kinds, k.id)
 	case kindDebt:
 		return recordIn(ps.debts, k.id)
 	}
@@ -115,6 +118,9 @@ func (ps *participants) rebuild() {
 	}
 	for id := range ps.limits {
 		ps.touch(kindLimit, id)
+	}
+	for id := range ps.kinds {
+		ps.touch(kindMachine, id)
 	}
 	for id := range ps.debts {
 		ps.touch(kindDebt, id)

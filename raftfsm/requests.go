@@ -43,13 +43,15 @@ const (
 
 // once says which commands must be remembered, because they would change something if
 // they were carried out again. Any other command, repeated, finds its work done.
-func once(t build.Type) bool {
+func once(t build.Type, rules build.Rules) bool {
 	switch t {
 	case build.TypeAdmit, build.TypeMint, build.TypeBurn, build.TypeGrant, build.TypeRegister, build.TypeStake, build.TypeSubmit,
 		build.TypeAsk, // one that was replaced must not come back
 		build.TypeChallenge, build.TypeHandover,
 		build.TypePool, build.TypeLeaseBid, build.TypeTickets, build.TypeCommunity:
 		return true
+	case build.TypeKind:
+		return rules >= build.RulesOperated
 	}
 	return false
 }

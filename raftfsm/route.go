@@ -26,6 +26,10 @@ func (s *State) applySigned(m *build.Command) build.Outcome {
 		return s.applyMember(m)
 	case build.TypeAdmit, build.TypeMint, build.TypeBurn, build.TypeGrant, build.TypePool, build.TypeCommunity, build.TypeHandover:
 		return s.applyAdmin(m)
+	case build.TypeKind:
+		if s.Rules() >= build.RulesOperated { // before them it is unknown, as in releases that do not have it
+			return s.applyAdmin(m)
+		}
 	case build.TypeRules:
 		return s.setRules(m)
 	case build.TypeRevoke:
@@ -81,6 +85,8 @@ func (s *State) applyAdmin(m *build.Command) build.Outcome {
 	switch m.Type {
 	case build.TypeAdmit:
 		return decoded(m, s.participants.admit)
+	case build.TypeKind:
+		return decoded(m, s.participants.setKind)
 	case build.TypePool:
 		return decoded(m, s.markets.add)
 	case build.TypeHandover:

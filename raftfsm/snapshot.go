@@ -84,6 +84,9 @@ func (n snapshot) Code(c *wire.Coder) {
 		s.participants.codeDebts(c)
 		s.markets.codeSales(c)
 	}
+	if version >= snapshotVersionOperated {
+		s.participants.codeKinds(c)
+	}
 }
 
 func codePointer[T any, P interface {

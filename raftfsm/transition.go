@@ -92,6 +92,7 @@ func (s *State) env(pool *build.Pool) (e *build.Env, done func()) {
 		Owe:       s.participants.owe,
 		Owed:      s.participants.owed,
 		Accepts:   s.participants.accepts,
+		Kind:      s.participants.kindLookup(),
 		Sold:      func(x build.Sale) { s.markets.sold(pool.Name, x) },
 		Sales:     func() []build.Sale { return s.markets.salesBeside(pool) },
 		Reserved:  s.markets.reserved,

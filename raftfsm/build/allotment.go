@@ -16,13 +16,14 @@ type kind struct {
 	validators, sample uint32
 	reserve, risk      escrow.Credits
 	secured            bool // RulesSecured have another field; earlier rules all have the same
+	operated           bool // and RulesOperated know kinds of machines
 }
 
 func kindOf(b *Build) kind {
 	t := &b.Terms
 	return kind{
 		platform: t.Platform, operator: b.Operator, requester: b.Requester, validators: t.Validators, sample: t.SamplePPM,
-		reserve: t.Reserve, risk: t.ValueAtRisk, secured: b.secured(),
+		reserve: t.Reserve, risk: t.ValueAtRisk, secured: b.secured(), operated: b.Rules >= RulesOperated,
 	}
 }
 

@@ -88,6 +88,9 @@ func (m *Market) Ask(e *Env, worker *Worker, p *PlaceAsk) Outcome {
 // OpenAsk opens a sealed ask. An opening that does not match is refused, and the bond
 // is lost unless a matching one comes before the deadline.
 func (m *Market) OpenAsk(e *Env, worker *Worker, p *OpenAsk) Outcome {
+	if at := m.Epoch.late(worker.ID); at >= 0 && m.Epoch.Late[at].Epoch == p.Epoch {
+		return m.openLate(e, at, p)
+	}
 	i, found := findAsk(m.Epoch.Asks, worker.ID)
 	if !found || p.Epoch != m.Epoch.Number {
 		return Refuse(CodeNotAllowed, "this worker sealed no ask for epoch %d", p.Epoch)
@@ -141,8 +144,7 @@ func (p *Epoch) opened(e *Env) {
 			open = append(open, a)
 			continue
 		}
-		must(e.Ledger.Post(a.Bond, []escrow.Part{{To: e.Treasury, Amount: e.Pool.Batch.Reserve, Purpose: "forfeit"}}))
-		must(e.Ledger.Retire(a.Bond))
+		a.forfeit(e)
 	}
 	if p.Asks = open; len(open) == 0 {
 		p.State = EpochIdle
@@ -163,10 +165,11 @@ func (m *Market) Withdraw(e *Env, worker ID) {
 }
 
 // dropGone returns the bonds of workers that went away before asks could be opened. No
-// ask is open yet, so these workers cannot have left because of what others ask.
+// ask is open yet, so these workers cannot have left because of what others ask. A worker
+// that has not opened a late ask counts as away.
 func (p *Epoch) dropGone(e *Env) {
 	p.Asks = slices.DeleteFunc(p.Asks, func(a Ask) bool {
-		if !e.gone(e.Peek(a.Worker), ID{}) {
+		if !e.gone(e.Peek(a.Worker), ID{}) && p.late(a.Worker) < 0 {
 			return false
 		}
 		must(e.Ledger.Void(a.Bond))

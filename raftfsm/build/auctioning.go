@@ -139,7 +139,7 @@ func (b *Build) open(e *Env) {
 		b.requeue(e)
 		return
 	}
-	b.Eligible, b.Domains, b.Stake, b.Present = f.Eligible, uint32(f.Domains), f.Stake, f.Present
+	b.Eligible, b.Domains, b.Stake, b.Present, b.Kinds = f.Eligible, uint32(f.Domains), f.Stake, f.Present, f.Kinds
 	b.invite(e)
 	b.State, b.OpenedAt, b.Deadline = Bidding, e.Now, e.Now+e.Params.BiddingMillis
 }
@@ -189,6 +189,7 @@ func (b *Build) appoint(e *Env, worker ID, price escrow.Credits) (begun, able bo
 		return false, true
 	}
 	b.Eligible, b.Domains, b.Present, b.Posted, b.Price = slices.Clone(f.Eligible), uint32(f.Domains), f.Present, true, price
+	b.Kinds = f.Kinds
 	if b.OpenedAt == 0 {
 		b.OpenedAt = e.Now
 	}

@@ -96,7 +96,9 @@ func (e *Env) contestField(m *Claim, requester ID, operator string) Field {
 		}
 	}
 	f := e.fieldOf(members)
-	f.Stake = m.Stake
+	if f.Stake = m.Stake; f.Stake > 0 {
+		f.Kinds = e.kindsOf(f.Eligible)
+	}
 	return f
 }
 
@@ -137,7 +139,7 @@ func NewChallenge(e *Env, challenger ID, operator string, request [16]byte, m *C
 			Pool: claim.Pool, ActionDigest: claim.ActionDigest, ActionBytes: claim.ActionBytes, Platform: claim.Platform, TimeoutMillis: claim.TimeoutMillis,
 			InputBytes: claim.InputBytes, Validators: claim.Validators, SamplePPM: draw.PPM, Budget: bond + fees,
 		},
-		State: Challenged, SubmittedAt: e.Now, OpenedAt: e.Now, Eligible: f.Eligible, Domains: uint32(f.Domains), Stake: f.Stake, PanelSeats: uint32(seats),
+		State: Challenged, SubmittedAt: e.Now, OpenedAt: e.Now, Eligible: f.Eligible, Domains: uint32(f.Domains), Stake: f.Stake, Kinds: f.Kinds, PanelSeats: uint32(seats),
 		Contest: &Contest{Build: claim.Build, Requester: claim.Requester, Transcript: transcript, Result: claim.Result, Bond: bond, Reason: m.Reason},
 	}
 	b.lockEscrow(e)

@@ -53,6 +53,7 @@ const (
 	TypeHandover   Type = 35 // signed, admin: the coordinators make a new group key
 	TypeRules      Type = 36 // signed, admin: newer rules of the market, from this entry on
 	TypeLimit      Type = 37 // signed, worker: the largest stake that it puts at risk for one build; since RulesSecured
+	TypeKind       Type = 38 // signed, admin: what kind of machine workers are; since RulesOperated
 )
 
 var typeNames = [...]string{
@@ -64,6 +65,7 @@ var typeNames = [...]string{
 	TypeMismatch: "mismatch", TypeStored: "stored", TypePool: "pool", TypeAsk: "ask", TypeOpenAsk: "open ask",
 	TypeLeaseBid: "lease bid", TypeTickets: "tickets", TypeCommunity: "community lease",
 	TypeRevoke: "revoke", TypeRotate: "rotate", TypeChallenge: "challenge", TypeHandover: "handover", TypeRules: "rules", TypeLimit: "limit",
+	TypeKind: "kind",
 }
 
 func (t Type) String() string {

@@ -47,6 +47,10 @@ type Env struct {
 	// Accepts is the largest stake that a worker puts at risk for one build. Nil stands for
 	// no limits.
 	Accepts func(worker ID) escrow.Credits
+	// Kind is what kind of machine a worker is, or "". Nil stands for a farm without kinds.
+	Kind func(worker ID) string
+	// census caches the result of counted for the life of the Env.
+	census *Census
 	// Sold notes what a build was paid, and Sales returns what builds of the pool's workers
 	// were paid of late. Nil stands for nothing.
 	Sold  func(Sale)
@@ -78,8 +82,9 @@ type Field struct {
 	Eligible []Candidate // sorted by domain, then worker
 	Domains  int
 	Stake    escrow.Credits
-	// Present is as in Build.
+	// Present and Kinds are as in Build.
 	Present uint32
+	Kinds   Kinds
 }
 
 // stakeOf returns the stake that a worker could put up for a build.
@@ -110,9 +115,9 @@ func (e *Env) accepts(worker ID) escrow.Credits {
 }
 
 // takesWork says that a worker is present, takes work, offers a platform and accepts
-// the validator's fee.
+// the validator's fee, and that its kind has enough domains.
 func (e *Env) takesWork(w *Worker) bool {
-	return !w.Absent && !w.Draining && len(w.Platforms) > 0 && w.MinFee <= e.Params.ValidatorFee
+	return !w.Absent && !w.Draining && len(w.Platforms) > 0 && w.MinFee <= e.Params.ValidatorFee && !e.tooSmall(w)
 }
 
 // kindField is the field of a kind of build. ok is false if no such build can be
@@ -185,8 +190,23 @@ func (e *Env) fieldUnder(rules Rules, t *Terms, requester ID, operator string, s
 	if !offered {
 		return Field{}, Refuse(CodePlatform, "no worker of pool %q offers %s; the workers offer: %s%s", e.Pool.Name, t.Platform, e.offers(), e.platformHint(t.Platform))
 	}
+	return e.stakedField(rules, t, members, stake)
+}
+
+// stakedField narrows the workers that could serve a build to those that may put up its stake.
+func (e *Env) stakedField(rules Rules, t *Terms, members []*Worker, stake stakeOf) (Field, Outcome) {
+	secured := rules >= RulesSecured
 	f := e.fieldOf(members)
 	able := f.Domains
+	var leftOut []string
+	withKinds := rules >= RulesOperated && e.Kind != nil && t.Reserve+t.ValueAtRisk > 0
+	if withKinds {
+		members, leftOut = e.withoutSmallKinds(members)
+		f = e.fieldOf(members)
+		if _, out := e.requiredStake(t, f.Domains); f.Domains < able && (out.Code == CodeTooFew || e.fewHave(t, f.Domains, able)) {
+			return f, e.smallKindsRefusal(leftOut, f.Domains, able)
+		}
+	}
 	var needed escrow.Credits
 	for ; ; f = e.fieldOf(members) {
 		s, out := e.requiredStake(t, f.Domains)
@@ -195,6 +215,11 @@ func (e *Env) fieldUnder(rules Rules, t *Terms, requester ID, operator string, s
 		}
 		if out.Code != Done {
 			return f, out
+		}
+		if withKinds && s > 0 {
+			f.Kinds = e.kindsOf(f.Eligible)
+			f.Kinds.LeftOut = leftOut
+			s = min(s+f.Kinds.stake(e.Params, t), escrow.MaxCredits)
 		}
 		needed = s
 		f.Stake = s

@@ -76,6 +76,8 @@ type Epoch struct {
 	// Last is the epoch that was cleared last, kept so that anyone can recompute its
 	// prices.
 	Last *Clearing
+	// Late are sealed asks whose epochs went on without them, oldest first.
+	Late []LateAsk
 }
 
 // Clearing is a cleared epoch.
@@ -173,11 +175,11 @@ const (
 	MaxCapacity = 1 << 32 // units of one ask
 )
 
-// codeHead codes the fields that are not lists.
+// codeHead codes the fields that have no parts of their own.
 func (p *Epoch) codeHead(c *wire.Coder) {
 	c.U64(&p.Number)
 	c.U64(&p.Bonds)
-	c.U8((*uint8)(&p.State))
+	p.codeState(c)
 	c.I64(&p.OpenedAt)
 	c.I64(&p.Deadline)
 	wire.Fixed48(c, &p.Sigma)
@@ -243,9 +245,9 @@ func (p *Epoch) expire(e *Env) {
 			p.State = EpochIdle
 			return
 		}
-		p.State, p.Deadline = EpochOpening, e.Now+e.Params.RevealMillis
+		p.beginOpening(e)
 	case EpochOpening:
-		p.opened(e)
+		p.expireOpening(e)
 	case EpochRunning:
 		p.clear(e)
 	}

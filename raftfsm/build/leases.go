@@ -186,7 +186,7 @@ func (b *Build) drawBuilder(e *Env, seed [32]byte) {
 		b.requeue(e)
 		return
 	}
-	b.Eligible, b.Domains, b.Stake, b.Present = f.Eligible, uint32(f.Domains), f.Stake, f.Present
+	b.Eligible, b.Domains, b.Stake, b.Present, b.Kinds = f.Eligible, uint32(f.Domains), f.Stake, f.Present, f.Kinds
 	if b.OpenedAt == 0 {
 		b.OpenedAt = e.Now
 	}

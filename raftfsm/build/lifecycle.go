@@ -23,6 +23,7 @@ import "slices"
 //	Opening              all opened or mismatched  Agreed, Recheck or Unsampled
 //	Recheck              all opened or silent      NonDeterministic or Panel
 //	Panel                all opened or silent      Judged, NonDeterministic, EnvironmentDependent, Unverified
+//	                     an odd result has a kind  same state, with seats of that kind
 //	Challenged           beacon                    Panel; too few there: Undecided
 //	Panel of a challenge all opened or silent      Upheld, Refuted or Undecided
 //	with a result        stored                    Settled; batch: Pricing until the epoch is cleared

@@ -152,6 +152,7 @@ func (m *Market) NextDeadline() (at int64, ok bool) {
 		}
 	}
 	earliest(m.Epoch.Deadline)
+	earliest(m.Epoch.lateDeadline())
 	earliest(m.Candle.Deadline)
 	earliest(m.Lottery.Deadline)
 	for i := range m.Leases {
@@ -166,6 +167,8 @@ func (m *Market) Expire(e *Env) {
 	switch {
 	case due(m.Epoch.Deadline):
 		m.remake(e, func() { m.Epoch.expire(e) })
+	case due(m.Epoch.lateDeadline()):
+		m.Epoch.expireLate(e)
 	case due(m.Candle.Deadline):
 		m.expireCandle(e)
 	case due(m.Lottery.Deadline):

@@ -301,6 +301,8 @@ type Build struct {
 	// while their stake was held elsewhere. Both only under RulesSecured.
 	Present  uint32
 	Unstaked []uint32
+	// Kinds are the kinds of machines when Eligible was fixed. Only under RulesOperated.
+	Kinds Kinds
 }
 
 // Code is the canonical encoding.
@@ -347,6 +349,9 @@ func (b *Build) Code(c *wire.Coder) {
 	if b.Rules >= RulesSecured {
 		c.U32(&b.Present)
 		wire.List(c, &b.Unstaked, MaxAttempts, (*wire.Coder).U32)
+	}
+	if b.Rules >= RulesOperated {
+		b.Kinds.Code(c)
 	}
 }
 

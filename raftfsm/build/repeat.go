@@ -115,7 +115,7 @@ func (b *Build) judgement() Judgement {
 		}
 		return out
 	}
-	first, panel := results(b.parties()), results(b.Round(RoundPanel))
+	first, panel := results(b.parties()), results(b.firstPanel())
 	if b.repeats() {
 		return JudgeRepeat(first, panel, limited)
 	}
@@ -150,7 +150,7 @@ func (a *Attempt) strays(judged ID) bool {
 // convict slashes workers whose first result and recheck are the same and differ from
 // the judged result. It slashes nobody if anything suggests that the build is not
 // deterministic: a worker that does not repeat its own result, or a panel that is not
-// unanimous.
+// unanimous. It spares a result that a kind of machine has confirmed.
 func (b *Build) convict(judged ID) {
 	if b.limits(judged) {
 		return
@@ -158,13 +158,14 @@ func (b *Build) convict(judged ID) {
 	if b.random() {
 		return
 	}
-	for _, a := range b.Round(RoundPanel) {
+	for _, a := range b.firstPanel() {
 		if a.strays(judged) {
 			return
 		}
 	}
+	confirmed := b.confirmedOdd(judged)
 	for _, a := range b.parties() {
-		if r := b.again(a.Worker); a.strays(judged) && r != nil && r.Result() == a.Result() {
+		if r := b.again(a.Worker); a.strays(judged) && !a.among(confirmed) && r != nil && r.Result() == a.Result() {
 			a.Slashed = true
 		}
 	}
@@ -274,7 +275,7 @@ func (b *Build) wages(e *Env, a *Attempt) escrow.Credits {
 			return b.earned(e, a)
 		}
 	case NonDeterministic, EnvironmentDependent:
-		if b.Delivers && b.seenElsewhere(a) {
+		if b.Delivers && right && b.seenElsewhere(a) {
 			return b.metered(e, b.Price)
 		}
 	}
@@ -309,12 +310,18 @@ func (b *Build) seenElsewhere(a *Attempt) bool {
 func (b *Build) losses(e *Env) map[int]escrow.Credits {
 	out := map[int]escrow.Credits{}
 	judged, ends := b.ends() // computed once, because there may be thousands of attempts
+	confirmed, costs := b.confirmedOdd(judged), b.kindCosts(e)
 	for i := range b.Attempts {
 		a := &b.Attempts[i]
 		if a.Slashed {
 			out[i] = b.Stake
-		} else if ends && !e.house() && a.Round != RoundRecheck && a.strays(judged) {
-			if fine := b.fine(e, a); fine > 0 {
+		} else if ends && !e.house() && a.Round != RoundRecheck && a.strays(judged) && !a.among(confirmed) {
+			switch fine := b.fine(e, a); {
+			case b.uncontradicted(a, judged):
+				out[i] = 0 // it earns no fee either
+			case fine > 0 && b.KindOf(a) != "":
+				out[i] = min(b.Stake, fine+costs)
+			case fine > 0:
 				out[i] = fine
 			}
 		}

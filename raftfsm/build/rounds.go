@@ -41,25 +41,33 @@ func (b *Build) fillSeat(e *Env, round Round, seat uint32) bool {
 	for b.NextName < uint32(len(b.Names)) {
 		c := b.Names[b.NextName]
 		b.NextName++
-		w := e.Worker(c.Worker)
-		if w == nil || w.Absent || !b.secured() && !w.Serves(b.Requester) { // a leased worker validates for all
-			continue
+		if b.seat(e, round, seat, c) {
+			return true
 		}
-		hold, ok := b.hold(e, c.Worker, uint64(round), "seat")
-		if !ok && !b.seatUnstaked(e, w) {
-			continue
-		}
-		b.assign(e, round, seat, c, hold)
-		return true
 	}
 	return false
+}
+
+// seat gives a seat to a worker, unless it is away or lacks the stake.
+func (b *Build) seat(e *Env, round Round, seat uint32, c Candidate) bool {
+	w := e.Worker(c.Worker)
+	if w == nil || w.Absent || !b.secured() && !w.Serves(b.Requester) { // a leased worker validates for all
+		return false
+	}
+	hold, ok := b.hold(e, c.Worker, uint64(round), "seat")
+	if !ok && !b.seatUnstaked(e, w) {
+		return false
+	}
+	b.assign(e, round, seat, c, hold)
+	return true
 }
 
 // silentSeat replaces a worker that did not commit. It pays min(S, f).
 func (b *Build) silentSeat(e *Env, a *Attempt) {
 	round, seat := a.Round, a.Seat
 	b.forfeitSilence(e, a)
-	filled := b.fillSeat(e, round, seat) // do not use a any more: Attempts may have moved
+	// A kind's panel asks others when its votes are counted.
+	filled := !b.OnKindPanel(a) && b.fillSeat(e, round, seat) // do not use a any more: Attempts may have moved
 	if !filled && round == RoundFirst {
 		b.conclude(e, TooFew, "a drawn validator fell silent and nobody was left to replace it")
 		return

@@ -118,6 +118,7 @@ func (b *Build) fees(e *Env, losses map[int]escrow.Credits) []due {
 		}
 	}
 	_, ends := b.ends()
+	kindFee := b.kindFee(e)
 	var unearned escrow.Credits // by validators; the requester owes it all the same
 	for _, round := range []Round{RoundFirst, RoundRecheck, RoundPanel} {
 		for _, a := range b.Round(round) {
@@ -125,7 +126,11 @@ func (b *Build) fees(e *Env, losses map[int]escrow.Credits) []due {
 			// at all.
 			worked := a.State == AttemptOpened && !(ends && a.limited()) || a.State == AttemptCommitted
 			paidByPrice := round == RoundFirst && a.Seat == 0
-			switch fee := b.seatFee(e.Params, round, a.Seat); {
+			fee := b.seatFee(e.Params, round, a.Seat)
+			if b.OnKindPanel(a) {
+				fee = kindFee
+			}
+			switch {
 			case paidByPrice:
 			case worked && !loses[a.Worker] && !b.leftUpload(a):
 				dues = append(dues, due{to: a.Worker, amount: fee, purpose: seatPurposes[round], round: round, instead: round == RoundFirst && a.Seat > b.Terms.Validators})

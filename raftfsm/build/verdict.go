@@ -50,7 +50,7 @@ func Judge(first, panel []ID) Judgement {
 // decidePanel applies the panel's judgement. Workers whose result differs from the
 // judged one are slashed, unless their run hit a limit.
 func (b *Build) decidePanel(e *Env) {
-	seats := b.Round(RoundPanel)
+	seats := b.firstPanel()
 	opened := 0
 	for _, a := range seats {
 		if a.State == AttemptOpened {
@@ -67,7 +67,14 @@ func (b *Build) decidePanel(e *Env) {
 		b.conclude(e, Unverified, reason)
 	case Judged:
 		if b.repeats() {
+			if b.askKinds(e, j.Result) {
+				return
+			}
 			b.convict(j.Result)
+			if confirmed := b.confirmedOdd(j.Result); len(confirmed) > 0 {
+				b.deliverByKind(e, j.Result, confirmed)
+				return
+			}
 			b.deliver(e, Judged, j.Result, b.judgedReason(j.Result, opened))
 			return
 		}

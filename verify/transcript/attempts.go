@@ -45,7 +45,8 @@ type sorted struct {
 	seats    []at // the validators'
 	rechecks []at
 	panel    []at
-	winner   *at // the builder that committed
+	kin      []at // the seats of kinds' panels
+	winner   *at  // the builder that committed
 }
 
 // sortAttempts sorts the attempts by round and seat, and checks what must be true of every
@@ -61,6 +62,8 @@ func (j *judge) sortAttempts() {
 			j.attempts.seats = append(j.attempts.seats, a)
 		case a.Round == build.RoundRecheck:
 			j.attempts.rechecks = append(j.attempts.rechecks, a)
+		case j.kindSeat(a):
+			j.attempts.kin = append(j.attempts.kin, a)
 		case a.Round == build.RoundPanel:
 			j.attempts.panel = append(j.attempts.panel, a)
 		default:
@@ -98,6 +101,9 @@ func (j *judge) chronological(before, a at) {
 	stage := func(a at) int {
 		if a.Round == build.RoundFirst && a.Seat > 0 {
 			return 1
+		}
+		if j.kindSeat(a) {
+			return 2*int(a.Round) + 1
 		}
 		return 2 * int(a.Round)
 	}

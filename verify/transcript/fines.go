@@ -2,6 +2,7 @@ package transcript
 
 import (
 	"fmt"
+	"slices"
 
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -64,7 +65,7 @@ func (j *judge) silences() []movement {
 		return nil
 	}
 	var out []movement
-	list := append(append([]at(nil), j.attempts.seats...), j.attempts.panel...)
+	list := slices.Concat(j.attempts.seats, j.attempts.panel, j.attempts.kin)
 	if j.drawLane() && j.b.AuctionNumber == 0 {
 		list = append(append([]at(nil), j.attempts.builders...), list...)
 	}

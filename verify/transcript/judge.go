@@ -53,6 +53,7 @@ type judge struct {
 	house            bool // a house pool: no money
 	eligible         map[[32]byte]string
 	operators        map[[32]byte]string // of parties
+	kinds            map[[32]byte]string // of eligible workers that have one
 	proofs           map[string]build.DrawProof
 	attempts         sorted
 	awards           []award
@@ -83,6 +84,7 @@ func Judge(raw []byte, digest [32]byte, cert build.Certificate, trust Trust) (*R
 	j.founding()
 	j.parties()
 	j.bounds()
+	j.readKinds()
 	if j.b.Contest != nil {
 		j.contest()
 	} else {
@@ -106,4 +108,8 @@ func (j *judge) build() {
 	j.sortAttempts()
 	j.allocation()
 	j.validation()
+	if j.ending.confirmed == nil {
+		j.noMore(j.attempts.kin, "no panel has judged a result")
+	}
+	j.ending.kindFee = j.kindFee()
 }

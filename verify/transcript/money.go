@@ -90,6 +90,9 @@ func describe(m movement) string {
 
 // fee returns the fee for an attempt: f for each time that it always builds.
 func (j *judge) fee(a at) escrow.Credits {
+	if j.kindSeat(a) {
+		return j.ending.kindFee
+	}
 	if j.b.Terms.Vary != 0 && a.Round != build.RoundRecheck && a.Seat != 0 {
 		return 2 * j.t.Params.ValidatorFee
 	}
@@ -118,7 +121,7 @@ func (j *judge) fees(losses map[int]escrow.Credits) (dues []movement, earners []
 	for _, kind := range []struct {
 		purpose  string
 		attempts []at
-	}{{"validator", j.attempts.seats}, {"recheck", j.attempts.rechecks}, {"panel", j.attempts.panel}} {
+	}{{"validator", j.attempts.seats}, {"recheck", j.attempts.rechecks}, {"panel", j.attempts.panel}, {"panel", j.attempts.kin}} {
 		var forfeited escrow.Credits
 		for _, a := range kind.attempts {
 			if (a.opened() && !(ends && a.limited()) || a.State == build.AttemptCommitted) && !loses[a.Worker] && !j.leftUpload(a) {

@@ -76,8 +76,10 @@ func (j *judge) decideRepeat(parties []at) {
 			return
 		}
 		j.ending.judged = true
+		j.hearKinds(result)
 		j.guilty(parties, voters, result)
 		j.deliver(build.Judged, result)
+		j.dependsOnKind()
 		return
 	}
 	if len(voters) >= 3 && len(votes) == len(voters) {
@@ -108,7 +110,7 @@ func (j *judge) guilty(parties, voters []at, judged [32]byte) {
 		}
 	}
 	for _, a := range parties {
-		if repeated[a.index] && !a.limited() && a.result() != judged {
+		if repeated[a.index] && !a.limited() && a.result() != judged && !j.ending.confirmed[a.result()] {
 			j.ending.slashed[a.index] = true
 		}
 	}
@@ -133,15 +135,15 @@ func (j *judge) losses() map[int]escrow.Credits {
 	if !j.repeats() || !j.ending.judged || j.ending.atLimit {
 		return out
 	}
-	seats := slices.Concat(j.attempts.seats, j.attempts.panel)
+	seats := slices.Concat(j.attempts.seats, j.attempts.panel, j.attempts.kin)
 	if w := j.attempts.winner; w != nil {
 		seats = append(seats, *w)
 	}
 	for _, a := range seats {
-		if _, slashed := out[a.index]; slashed || !a.opened() || a.limited() || a.result() == j.ending.found {
+		if _, slashed := out[a.index]; slashed || !a.opened() || a.limited() || a.result() == j.ending.found || j.ending.confirmed[a.result()] {
 			continue
 		}
-		if !j.staked(a.index) {
+		if !j.staked(a.index) || j.excused(a) {
 			out[a.index] = 0 // it earns no fee either
 			continue
 		}
@@ -149,7 +151,7 @@ func (j *judge) losses() map[int]escrow.Credits {
 		if w := j.attempts.winner; w != nil && w.index == a.index {
 			fine = max(fine, j.deterrent(*w))
 		}
-		if fine = min(fine, j.b.Stake); fine > 0 {
+		if fine = min(fine+j.kindCosts(a), j.b.Stake); fine > 0 {
 			out[a.index] = fine
 		}
 	}
@@ -173,7 +175,7 @@ func (j *judge) deterrent(w at) escrow.Credits {
 // nobody could store the result.
 func (j *judge) wages(w at) escrow.Credits {
 	confirmed := j.ending.judged || j.ending.agreed
-	right := w.result() == j.ending.found || w.limited() && j.ending.atLimit
+	right := w.result() == j.ending.result || w.limited() && j.ending.atLimit
 	switch j.ending.verdict {
 	case build.Agreed, build.Unsampled:
 		return j.debt(j.earned(w))
@@ -182,7 +184,7 @@ func (j *judge) wages(w at) escrow.Credits {
 			return j.debt(j.earned(w))
 		}
 	case build.NonDeterministic, build.EnvironmentDependent:
-		if !j.ending.delivers {
+		if !j.ending.delivers || !right {
 			return 0
 		}
 		for i := range j.b.Attempts {

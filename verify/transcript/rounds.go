@@ -21,6 +21,9 @@ type ending struct {
 	found                   [32]byte
 	passed                  int            // runs of validators that were set aside, because they hit a limit
 	instead                 escrow.Credits // the fee of the validator that made up for the builder
+	// confirmed are the odd results that a kind of machine confirms; nil if no panel judged a result.
+	confirmed map[[32]byte]bool
+	kindFee   escrow.Credits
 	// panelSeats and panelled are the required fields of a panel.
 	panelled   bool
 	panelSeats uint32

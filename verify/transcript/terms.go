@@ -242,7 +242,7 @@ func (j *judge) stake(n int) {
 		j.deviatef("Build.Stake", "a stake that makes cheating unprofitable", "%v, but no stake can do that", j.b.Stake)
 		return
 	}
-	expect(j, "Build.Stake", s, j.b.Stake)
+	expect(j, "Build.Stake", min(s+j.kindStake(), escrow.MaxCredits), j.b.Stake)
 }
 
 // stakeOf returns S = max(R, ⌈2·(G·(1 − s + s·(P_all + P_flip)) + s·R·P_split) / (s·P_slash)⌉) in

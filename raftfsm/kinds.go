@@ -1,0 +1,67 @@
+package raftfsm
+
+import (
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+)
+
+// machineKind is what kind of machine the admin says a worker is.
+type machineKind struct {
+	Worker ID
+	Kind   string
+}
+
+// Code is the canonical encoding.
+func (k *machineKind) Code(c *wire.Coder) {
+	c.Bytes32(&k.Worker)
+	c.String(&k.Kind, build.MaxNameBytes)
+}
+
+// setKind gives workers a kind or takes it away. Builds whose eligible workers are fixed keep the
+// kinds that they have.
+func (ps *participants) setKind(m *build.SetKind) build.Outcome {
+	if len(m.Workers) == 0 || m.Kind != "" && !ValidName(m.Kind) {
+		return build.Refuse(build.CodeMalformed, `name at least one worker, and a kind of 1 to 64 letters, digits, ".", "_" or "-"`)
+	}
+	for _, id := range m.Workers {
+		if ps.workers[id] == nil {
+			return build.Refuse(build.CodeUnknownAccount, "%s is not a registered worker (gavel worker list shows them)", ps.name(id))
+		}
+	}
+	for _, id := range m.Workers {
+		if m.Kind == "" {
+			delete(ps.kinds, id)
+		} else {
+			ps.kinds[id] = &machineKind{id, m.Kind}
+		}
+		ps.touch(kindMachine, id)
+	}
+	return build.Outcome{Subject: m.Workers[0]}
+}
+
+func (ps *participants) kindOf(worker ID) string {
+	if k := ps.kinds[worker]; k != nil {
+		return k.Kind
+	}
+	return ""
+}
+
+// kindLookup is kindOf, or nil if no worker has a kind. Builds then spend no time on kinds.
+func (ps *participants) kindLookup() func(ID) string {
+	if len(ps.kinds) == 0 {
+		return nil
+	}
+	return ps.kindOf
+}
+
+func (ps *participants) codeKinds(c *wire.Coder) {
+	codeByID(c, &ps.kinds, MaxAccounts, func(k *machineKind) ID { return k.Worker })
+}
+
+// Kind is what kind of machine the admin says a worker is, or "".
+func (s *State) Kind(worker ID) string { return s.participants.kindOf(worker) }
+
+// Census counts the domains of each kind of machine in a pool.
+func (s *State) Census(pool *build.Pool) *build.Census {
+	return build.TakeCensus(&s.genesis.Params, pool, s.participants.serving(pool), s.participants.kindOf)
+}
