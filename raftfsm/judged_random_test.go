@@ -15,12 +15,9 @@ func TestJudgeAgreesWithRandomBuilds(t *testing.T) {
 	for i, lane := range []build.Lane{build.LaneSpot, build.LaneBatch, build.LaneLease, build.LaneLottery, build.LaneHouse, build.LaneSpot} {
 		t.Run(fmt.Sprint(i+1, lane), func(t *testing.T) {
 			t.Parallel()
-			c := newOddities(t, lane, 100*part.Seed(t)+uint64(i))
+			c := newOddities(t, lane, 100*part.Seed(t)+uint64(i), i > 0)
 			if i == 5 {
 				c.sharePools(uint64(i))
-			}
-			if i%2 == 1 || i == 2 {
-				c.giveKinds()
 			}
 			for turns := part.Runs(40_000, 2_000); turns > 0 && !t.Failed(); turns-- {
 				c.turn()
@@ -38,13 +35,16 @@ type oddities struct {
 	kindSeats                     int
 }
 
-func newOddities(t *testing.T, lane build.Lane, seed uint64) *oddities {
+func newOddities(t *testing.T, lane build.Lane, seed uint64, kinds bool) *oddities {
 	o := farmOptions{lane: lane, workers: 14, replicas: 1, drop: 100_000 * credit, stake: escrow.Credits(30+seed%4*20) * credit, seed: seed, slots: 3, rules: func(p *build.Pool, params *build.Params) {
 		randomRules(seed)(p, params)
 		if p.Lane == build.LaneBatch {
 			if p.Batch.Metered = seed%2 == 0; p.Batch.Metered {
 				p.Batch.Reserve = credit / 360
 			}
+		}
+		if kinds {
+			params.GammaPPM = 140_000 // so that two fifths of the workers are enough for a kind
 		}
 		if seed%3 == 0 {
 			params.UploadFee = 40 * credit
@@ -64,11 +64,21 @@ func newOddities(t *testing.T, lane build.Lane, seed uint64) *oddities {
 	}
 	c := &chaos{farm: newFarm(t, o), lane: lane, nonces: map[ID]build.Reveal{}, codes: map[build.Code]int{}, ends: map[build.State]int{}, placed: map[build.Lane]int{}}
 	c.record = c.certify()
+	for w := range c.workers {
+		if kinds {
+			c.must(c.kindCommand(usualKind(w), w))
+		}
+	}
 	return &oddities{chaos: c}
 }
 
-// giveKinds gives most workers one kind. The admin changes some of them later.
-func (c *oddities) giveKinds() { c.must(c.kindCommand("usual", span(2, len(c.workers))...)) }
+// usualKind is a worker's true kind. Now and then the admin gives it another.
+func usualKind(w int) string {
+	if w%5 < 2 {
+		return "amd"
+	}
+	return "intel"
+}
 
 // turn is one entry, and what coordinators do after it.
 func (c *oddities) turn() {
@@ -116,7 +126,11 @@ func (c *oddities) turn() {
 		}
 	case 6:
 		if w := c.rng.IntN(len(c.workers)); c.state().participants.kindLookup() != nil {
-			c.must(c.kindCommand([]string{"", "rare", "usual", "usual", "usual", "usual"}[c.rng.IntN(6)], w))
+			kind := usualKind(w)
+			if c.rng.IntN(6) == 0 {
+				kind = []string{"", "rare"}[c.rng.IntN(2)]
+			}
+			c.must(c.kindCommand(kind, w))
 		}
 	default:
 		c.tick(int64(c.rng.IntN(400)))
@@ -199,6 +213,8 @@ func (c *oddities) oddResult(w int, id ID) build.Opening {
 		content = fmt.Sprint("time ", c.rng.Uint64())
 	case kind == 4:
 		content = fmt.Sprint("machine ", w%3)
+	case kind == 7 && id[2]%4 > 0:
+		content = usualKind(w)
 	case kind == 5 && p < 25:
 		content = "forged"
 	case kind == 6 && p < 50:
