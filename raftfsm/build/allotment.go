@@ -17,6 +17,7 @@ type kind struct {
 	reserve, risk      escrow.Credits
 	secured            bool // RulesSecured have another field; earlier rules all have the same
 	operated           bool // and RulesOperated know kinds of machines
+	varied             bool // under them the stake may include fees, which are higher for a varied build
 }
 
 func kindOf(b *Build) kind {
@@ -24,6 +25,7 @@ func kindOf(b *Build) kind {
 	return kind{
 		platform: t.Platform, operator: b.Operator, requester: b.Requester, validators: t.Validators, sample: t.SamplePPM,
 		reserve: t.Reserve, risk: t.ValueAtRisk, secured: b.secured(), operated: b.Rules >= RulesOperated,
+		varied: b.Rules >= RulesOperated && t.Vary != 0,
 	}
 }
 
