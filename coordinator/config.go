@@ -13,6 +13,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"gavel/cas/remote"
 	"gavel/coordinator/retention"
 	"gavel/daemon"
 	"gavel/raftfsm"
@@ -61,9 +62,13 @@ type Config struct {
 	// SealKey is the file with this node's X25519 key, to which openings and
 	// shares are encrypted.
 	SealKey string `json:"seal_key"`
-	// Store is the directory with the farm's blobs and logs. The coordinators of
-	// one machine share it.
+	// Store is the directory with the farm's blobs and logs, or a service for the blobs:
+	// s3://BUCKET[/PREFIX]?endpoint=URL or grpc://HOST:PORT[/INSTANCE]. With a service, logs and
+	// records are in Dir/store, and are mirrored.
 	Store string `json:"store"`
+	// Mirror says that this node shares no directory with the other coordinators. They then
+	// copy to each other what they store.
+	Mirror bool `json:"mirror,omitempty"`
 	// Retain is how long unused blobs stay in Store: inputs, and outputs of builds that are
 	// no longer in the farm state. "forever", days such as "30d" (the default), or hours
 	// such as "36h".
@@ -127,7 +132,7 @@ func LoadConfig(path string) (Config, error) {
 	}
 	base := filepath.Dir(path)
 	for _, p := range []*string{&c.Dir, &c.Genesis, &c.SealKey, &c.Store, &c.LogFile, &c.LocalKey, &c.LocalLogKey} {
-		if *p != "" && *p != daemon.Stderr && !filepath.IsAbs(*p) {
+		if *p != "" && *p != daemon.Stderr && !filepath.IsAbs(*p) && !(p == &c.Store && remote.Is(*p)) {
 			*p = filepath.Join(base, *p)
 		}
 	}
@@ -175,6 +180,11 @@ func (c *Config) validate() error {
 	for i, w := range c.Witnesses {
 		if u, err := url.Parse(w.URL); w.Name == "" || w.Key == "" || err != nil || u.Host == "" {
 			return typed.At(fmt.Sprintf("witnesses[%d]", i), `is witness %q: want a "name", the file of a "key", and a "url" such as https://witness.example`, w.Name)
+		}
+	}
+	if remote.Is(c.Store) {
+		if _, err := remote.Parse(c.Store); err != nil {
+			return typed.At("store", "is invalid: %v", err)
 		}
 	}
 	if _, err := retention.Parse(c.Retain); err != nil {
