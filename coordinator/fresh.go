@@ -6,7 +6,7 @@ import (
 	"google.golang.org/grpc"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/coordinator/service"
+	"gavel/coordinator/members"
 )
 
 // fresh is the interceptor that has this node know as much as the leader before it answers Info. A client
@@ -30,7 +30,7 @@ func (n *node) followLeader(ctx context.Context) {
 	if !known {
 		return
 	}
-	peer, err := n.links.node(func(p service.Peer) bool { return p.Name == leader.Name })
+	peer, err := n.links.node(func(p members.Peer) bool { return p.RaftID == leader.Name })
 	if err != nil {
 		return
 	}

@@ -17,6 +17,7 @@ import (
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/coordinator/consensus"
+	"gavel/coordinator/members"
 	"gavel/coordinator/publish"
 	"gavel/coordinator/service"
 	"gavel/raftfsm"
@@ -27,10 +28,7 @@ import (
 
 // peers holds this node's connections to the other coordinators. The token of each call is
 // valid for that one coordinator only.
-type peers struct {
-	list  []service.Peer
-	conns []*grpc.ClientConn
-}
+type peers struct{ *members.Set }
 
 // connect prepares a connection to each other coordinator. The coordinators need not run
 // yet.
@@ -38,29 +36,26 @@ func connect(c *Config, g *raftfsm.Genesis, signer api.Signer, e *encryption, di
 	if len(c.Peers) != len(g.Coordinators) {
 		return nil, fmt.Errorf("%d peers are configured, the genesis names %d coordinators", len(c.Peers), len(g.Coordinators))
 	}
-	cluster := g.Digest()
-	p := &peers{}
+	var all []members.Member
 	for i := range g.Coordinators {
 		m := &g.Coordinators[i]
 		at, err := addressOf(c, m.Name)
 		if err != nil {
-			return nil, errors.Join(err, p.close())
+			return nil, err
 		}
-		if m.Name == c.Name {
-			continue
-		}
-		conn, err := grpc.NewClient(at.Address,
+		all = append(all, members.Member{ID: m.ID, Name: m.Name, Address: at.Address, RaftID: m.Name, RaftAddress: at.RaftAddress, Standing: members.Counting})
+	}
+	p := &peers{members.NewSet(members.Member{ID: build.AccountID(signer.PublicPKIX())}, func(m members.Member) (*grpc.ClientConn, error) {
+		return grpc.NewClient(m.Address,
 			dialing,
-			e.toPeer(m.Name, at.Address),
-			grpc.WithPerRPCCredentials(api.NewCredentials(cluster, api.AudienceNode(m.ID), signer)),
+			e.toPeer(m.Name, m.Address),
+			grpc.WithPerRPCCredentials(api.NewCredentials(e.cluster, api.AudienceNode(m.ID), signer)),
 			grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: pingTimeout, Timeout: pingTimeout / 2}),
 			grpc.WithConnectParams(grpc.ConnectParams{Backoff: backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 2, Jitter: 0.2, MaxDelay: reconnectMax}, MinConnectTimeout: pingTimeout}),
 			grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(api.MaxAnswerBytes), grpc.MaxCallSendMsgSize(api.MaxMessageBytes)))
-		if err != nil {
-			return nil, errors.Join(fmt.Errorf("connecting to coordinator %s: %w", m.Name, err), p.close())
-		}
-		p.conns = append(p.conns, conn)
-		p.list = append(p.list, service.Peer{ID: m.ID, Name: m.Name, Address: at.Address, Node: gavelv1.NewNodeClient(conn)})
+	})}
+	if err := p.Replace(all); err != nil {
+		return nil, errors.Join(err, p.Close())
 	}
 	return p, nil
 }
@@ -74,16 +69,8 @@ func addressOf(c *Config, name string) (Peer, error) {
 	return Peer{}, fmt.Errorf("coordinator %q of the genesis is not among the peers", name)
 }
 
-func (p *peers) close() error {
-	var errs []error
-	for _, conn := range p.conns {
-		errs = append(errs, conn.Close())
-	}
-	return errors.Join(errs...)
-}
-
-func (p *peers) node(match func(service.Peer) bool) (gavelv1.NodeClient, error) {
-	for _, peer := range p.list {
+func (p *peers) node(match func(members.Peer) bool) (gavelv1.NodeClient, error) {
+	for _, peer := range p.Others() {
 		if match(peer) {
 			return peer.Node, nil
 		}
@@ -93,7 +80,7 @@ func (p *peers) node(match func(service.Peer) bool) (gavelv1.NodeClient, error) 
 
 // Forward implements consensus.Forwarder.
 func (p *peers) Forward(ctx context.Context, leader consensus.Peer, commands []build.Command) ([]build.Outcome, uint64, error) {
-	node, err := p.node(func(peer service.Peer) bool { return peer.Name == leader.Name })
+	node, err := p.node(func(peer members.Peer) bool { return peer.RaftID == leader.Name })
 	if err != nil {
 		return nil, 0, fmt.Errorf("%w: leader %q: %w", consensus.ErrNoLeader, leader.Name, err)
 	}
@@ -117,7 +104,7 @@ func (p *peers) Forward(ctx context.Context, leader consensus.Peer, commands []b
 
 // Partial implements duty.Peers.
 func (p *peers) Partial(ctx context.Context, to build.ID, d raftfsm.Demand, part beacon.Partial) error {
-	node, err := p.node(func(peer service.Peer) bool { return peer.ID == to })
+	node, err := p.node(func(peer members.Peer) bool { return peer.ID == to })
 	if err != nil {
 		return err
 	}
@@ -127,7 +114,7 @@ func (p *peers) Partial(ctx context.Context, to build.ID, d raftfsm.Demand, part
 
 // Vouch implements duty.Peers.
 func (p *peers) Vouch(ctx context.Context, to build.ID, kind build.Type, buildID, lease build.ID) ([]byte, error) {
-	node, err := p.node(func(peer service.Peer) bool { return peer.ID == to })
+	node, err := p.node(func(peer members.Peer) bool { return peer.ID == to })
 	if err != nil {
 		return nil, err
 	}
@@ -147,7 +134,7 @@ func (p *peers) Vouch(ctx context.Context, to build.ID, kind build.Type, buildID
 
 // Cosign implements publish.Peers.
 func (p *peers) Cosign(ctx context.Context, at build.ID, checkpoint []byte) ([]byte, error) {
-	node, err := p.node(func(peer service.Peer) bool { return peer.ID == at })
+	node, err := p.node(func(peer members.Peer) bool { return peer.ID == at })
 	if err != nil {
 		return nil, err
 	}
@@ -160,7 +147,7 @@ func (p *peers) Cosign(ctx context.Context, at build.ID, checkpoint []byte) ([]b
 
 // ReadLog implements publish.Peers.
 func (p *peers) ReadLog(ctx context.Context, at build.ID, path string, limit int64) ([]byte, error) {
-	node, err := p.node(func(peer service.Peer) bool { return peer.ID == at })
+	node, err := p.node(func(peer members.Peer) bool { return peer.ID == at })
 	if err != nil {
 		return nil, err
 	}
@@ -190,7 +177,7 @@ func (p *peers) ReadLog(ctx context.Context, at build.ID, path string, limit int
 
 // LoggedBuilds implements publish.Peers.
 func (p *peers) LoggedBuilds(ctx context.Context, at build.ID, from, to uint64) ([]publish.LoggedBuild, error) {
-	node, err := p.node(func(peer service.Peer) bool { return peer.ID == at })
+	node, err := p.node(func(peer members.Peer) bool { return peer.ID == at })
 	if err != nil {
 		return nil, err
 	}

@@ -74,6 +74,7 @@ type node struct {
 	fsm        *raftfsm.FSM
 	health     *health.Server
 	catchUp    catchUp
+	copies     []copying
 	progress   *daemon.Progress
 	figures    *figures
 	failed     chan error // why the node cannot go on
@@ -141,7 +142,7 @@ func start(ctx context.Context, c Config, in Surroundings) (_ *node, err error) 
 		return nil, err
 	}
 	n.links = links
-	n.onStop(links.close)
+	n.onStop(links.Close)
 	files, err := n.openStores()
 	if err != nil {
 		return nil, err
@@ -241,7 +242,7 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 	}
 	n.service = service.New(service.Config{
 		Name: c.Name, Address: c.self().Address, Signer: commandKey{signer}, RemoteKey: strings.Contains(c.Key, "://"), FSM: n.fsm, Consensus: raft, Duties: duties,
-		Archive: archive, Peers: links.list, Blobs: files.access, Names: files.names, Evidence: n.evidence, LogURL: c.logURL(), Logs: logs, Early: c.LocalEarly, Log: n.log,
+		Archive: archive, Members: links.Set, Blobs: files.access, Names: files.names, Evidence: n.evidence, LogURL: c.logURL(), Logs: logs, Early: c.LocalEarly, Log: n.log,
 	})
 	n.begin(func(ctx context.Context) {
 		select {

@@ -169,7 +169,7 @@ func (s *Server) DeliverEarly(ctx context.Context, in *gavelv1.DeliverEarlyReque
 		return nil, status.Error(codes.FailedPrecondition, err.Error())
 	}
 	s.tellEarly(b.ID, early{caller, digest, true})
-	for _, p := range s.Peers {
+	for _, p := range s.peers() {
 		go func() { // the requester may be connected to any coordinator
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), statusTimeout)
 			defer cancel()
@@ -275,7 +275,7 @@ func (b *Blobs) takeEarly(ctx context.Context, worker build.ID, of *build.Summar
 // Early takes over a result that another coordinator has delivered. This node checks the opening
 // against the commitment itself.
 func (n *node) Early(ctx context.Context, in *gavelv1.EarlyRequest) (*gavelv1.EarlyResponse, error) {
-	if _, err := n.peer(ctx); err != nil {
+	if _, err := n.Coordinator(ctx); err != nil {
 		return nil, err
 	}
 	b, a, o, err := n.committed(ctx, in.Build, in.Lease, in.Opening)

@@ -68,7 +68,7 @@ func (s *Server) addressOf(coordinator build.ID) string {
 	if coordinator == s.id {
 		return s.Address
 	}
-	for _, p := range s.Peers {
+	for _, p := range s.peers() {
 		if p.ID == coordinator {
 			return p.Address
 		}
@@ -153,11 +153,11 @@ func (s *Server) Cluster(ctx context.Context, _ *gavelv1.ClusterRequest) (*gavel
 	if _, err := s.Caller(ctx); err != nil {
 		return nil, err
 	}
-	own := s.ownStatus()
-	out := &gavelv1.ClusterResponse{Leader: own.Leader, Term: own.Term, Nodes: make([]*gavelv1.NodeStatus, 1+len(s.Peers))}
+	own, peers := s.ownStatus(), s.peers()
+	out := &gavelv1.ClusterResponse{Leader: own.Leader, Term: own.Term, Nodes: make([]*gavelv1.NodeStatus, 1+len(peers))}
 	out.Nodes[0] = own
 	var asking sync.WaitGroup
-	for i, p := range s.Peers {
+	for i, p := range peers {
 		asking.Go(func() {
 			ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 			defer cancel()

@@ -9,7 +9,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/coordinator/consensus"
 	"gavel/coordinator/duty"
@@ -27,27 +26,10 @@ type node struct {
 	*Server
 }
 
-// peer returns which coordinator calls.
-func (n *node) peer(ctx context.Context) (build.ID, error) {
-	id, err := api.Authenticate(ctx, n.cluster, api.AudienceNode(n.id), n.now())
-	if err != nil {
-		return id, err
-	}
-	if id, err = accountOf(n.FSM, id); err != nil {
-		return id, err
-	}
-	member := false
-	n.FSM.Read(func(st *raftfsm.State) { member = st.ShareIndex(id) != 0 })
-	if !member {
-		return id, status.Error(codes.PermissionDenied, "only coordinators of this cluster may call this")
-	}
-	return id, nil
-}
-
 // Propose proposes forwarded commands if this node leads. The gRPC code of an error tells
 // the other node which error of package consensus it was; see PeerError.
 func (n *node) Propose(ctx context.Context, in *gavelv1.ProposeRequest) (*gavelv1.ProposeResponse, error) {
-	if _, err := n.peer(ctx); err != nil {
+	if _, err := n.Coordinator(ctx); err != nil {
 		return nil, err
 	}
 	if len(in.Commands) > maxForwarded {
@@ -106,7 +88,7 @@ func (e *peerError) Unwrap() []error { return []error{e.kind, e.cause} }
 
 // Partial takes a partial beacon signature.
 func (n *node) Partial(ctx context.Context, in *gavelv1.PartialRequest) (*gavelv1.PartialResponse, error) {
-	from, err := n.peer(ctx)
+	from, err := n.Coordinator(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -127,7 +109,7 @@ func (n *node) Partial(ctx context.Context, in *gavelv1.PartialRequest) (*gavelv
 
 // Vouch signs the claim that a peer asks about, if this node's own check confirms it.
 func (n *node) Vouch(ctx context.Context, in *gavelv1.VouchRequest) (*gavelv1.VouchResponse, error) {
-	if _, err := n.peer(ctx); err != nil {
+	if _, err := n.Coordinator(ctx); err != nil {
 		return nil, err
 	}
 	id, err := id32("build", in.Build)
@@ -155,7 +137,7 @@ func (n *node) Vouch(ctx context.Context, in *gavelv1.VouchRequest) (*gavelv1.Vo
 
 // Status is this node's own view.
 func (n *node) Status(ctx context.Context, _ *gavelv1.StatusRequest) (*gavelv1.NodeStatus, error) {
-	if _, err := n.peer(ctx); err != nil {
+	if _, err := n.Coordinator(ctx); err != nil {
 		return nil, err
 	}
 	return n.ownStatus(), nil
@@ -163,7 +145,7 @@ func (n *node) Status(ctx context.Context, _ *gavelv1.StatusRequest) (*gavelv1.N
 
 // Archived returns a settled build of this node's archive.
 func (n *node) Archived(ctx context.Context, in *gavelv1.GetBuildRequest) (*gavelv1.ArchivedResponse, error) {
-	if _, err := n.peer(ctx); err != nil {
+	if _, err := n.Coordinator(ctx); err != nil {
 		return nil, err
 	}
 	id, err := id32("build", in.Build)
@@ -182,7 +164,7 @@ func (n *node) Archived(ctx context.Context, in *gavelv1.GetBuildRequest) (*gave
 
 // Cosign signs a checkpoint of the cluster's log, if it is consistent with this node's.
 func (n *node) Cosign(ctx context.Context, in *gavelv1.CosignRequest) (*gavelv1.CosignResponse, error) {
-	if _, err := n.peer(ctx); err != nil {
+	if _, err := n.Coordinator(ctx); err != nil {
 		return nil, err
 	}
 	line, err := n.Evidence.Cosign(ctx, in.Checkpoint)
@@ -194,7 +176,7 @@ func (n *node) Cosign(ctx context.Context, in *gavelv1.CosignRequest) (*gavelv1.
 
 // LoggedBuilds lists builds that this node's log has.
 func (n *node) LoggedBuilds(ctx context.Context, in *gavelv1.LoggedBuildsRequest) (*gavelv1.LoggedBuildsResponse, error) {
-	if _, err := n.peer(ctx); err != nil {
+	if _, err := n.Coordinator(ctx); err != nil {
 		return nil, err
 	}
 	builds, err := n.Evidence.LoggedBuilds(in.From, in.To)
@@ -211,7 +193,7 @@ func (n *node) LoggedBuilds(ctx context.Context, in *gavelv1.LoggedBuildsRequest
 
 // ReadLogFile sends a file of this node's log.
 func (n *node) ReadLogFile(in *gavelv1.ReadLogFileRequest, out grpc.ServerStreamingServer[gavelv1.LogFilePart]) error {
-	if _, err := n.peer(out.Context()); err != nil {
+	if _, err := n.Coordinator(out.Context()); err != nil {
 		return err
 	}
 	raw, err := n.Evidence.ReadFile(in.Path, tlog.MaxFileBytes)

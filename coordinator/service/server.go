@@ -15,6 +15,7 @@ import (
 	"gavel/cas/names"
 	"gavel/coordinator/consensus"
 	"gavel/coordinator/duty"
+	"gavel/coordinator/members"
 	"gavel/coordinator/publish"
 	"gavel/raftfsm"
 	"gavel/raftfsm/beacon"
@@ -77,7 +78,8 @@ type Config struct {
 	Consensus Consensus
 	Duties    Duties
 	Archive   Archive
-	Peers     []Peer
+	Peers     []Peer // of a cluster that never changes; unused if Members is set
+	Members   *members.Set
 	Blobs     *Blobs
 	Names     *names.Table // of blobs by BLAKE3
 	Evidence  Evidence
@@ -190,7 +192,7 @@ func (s *Server) find(ctx context.Context, id build.ID) (*build.Build, error) {
 }
 
 func (s *Server) askArchives(ctx context.Context, id build.ID) *build.Build {
-	for _, p := range s.Peers {
+	for _, p := range s.peers() {
 		if b := s.askArchive(ctx, p, id); b != nil {
 			return b
 		}
