@@ -23,8 +23,8 @@ import (
 	"gavel/cas"
 )
 
-// remote is a client of REAPI on the coordinators' machine, which has no key.
-type remote struct {
+// keyless is a client of REAPI on the coordinators' machine, which has no key.
+type keyless struct {
 	t       *testing.T
 	execute repb.ExecutionClient
 	ops     longrunningpb.OperationsClient
@@ -33,17 +33,17 @@ type remote struct {
 	streams bspb.ByteStreamClient
 }
 
-func newRemote(t *testing.T, address string) *remote {
+func newRemote(t *testing.T, address string) *keyless {
 	t.Helper()
 	conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()))
 	check(t, err)
 	t.Cleanup(func() { check(t, conn.Close()) })
-	return &remote{t, repb.NewExecutionClient(conn), longrunningpb.NewOperationsClient(conn), repb.NewActionCacheClient(conn),
+	return &keyless{t, repb.NewExecutionClient(conn), longrunningpb.NewOperationsClient(conn), repb.NewActionCacheClient(conn),
 		repb.NewContentAddressableStorageClient(conn), bspb.NewByteStreamClient(conn)}
 }
 
 // put uploads a message and returns its digest.
-func (r *remote) put(m proto.Message) *repb.Digest {
+func (r *keyless) put(m proto.Message) *repb.Digest {
 	r.t.Helper()
 	raw, err := proto.Marshal(m)
 	check(r.t, err)
@@ -57,7 +57,7 @@ func (r *remote) put(m proto.Message) *repb.Digest {
 }
 
 // run executes an action and returns how it ended.
-func (r *remote) run(d *repb.Digest) (*repb.ExecuteResponse, error) {
+func (r *keyless) run(d *repb.Digest) (*repb.ExecuteResponse, error) {
 	ctx, cancel := context.WithTimeout(r.t.Context(), 20*time.Second)
 	defer cancel()
 	stream, err := r.execute.Execute(ctx, &repb.ExecuteRequest{ActionDigest: d})
