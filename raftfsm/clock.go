@@ -17,6 +17,7 @@ func (s *State) tick(m *build.Tick) build.Outcome {
 	s.expireMarkets()
 	s.groupKeys.expire()
 	s.participants.payUnbonded()
+	s.invitations.forget()
 	return build.Outcome{}
 }
 

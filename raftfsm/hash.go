@@ -33,6 +33,7 @@ const (
 	kindSales       recordKind = 19
 	kindDebt        recordKind = 20
 	kindMachine     recordKind = 21 // the kind of machine that a worker is
+	kindSpent       recordKind = 24
 )
 
 // recordKey names a record. A market has several records, which part and name tell
@@ -143,6 +144,8 @@ func (s *State) record(k recordKey) (r wire.Record) {
 		r = s.builds.record(k)
 	case kindRequest:
 		r = s.requests.record(k)
+	case kindSpent:
+		r = s.invitations.record(k)
 	case kindEvidence:
 		r = &s.evidence
 	case kindWithdrawals:

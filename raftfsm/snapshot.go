@@ -85,6 +85,7 @@ func (n snapshot) Code(c *wire.Coder) {
 		s.markets.codeSales(c)
 	}
 	if version >= snapshotVersionOperated {
+		s.invitations.codeAll(c)
 		s.participants.codeKinds(c)
 	}
 }

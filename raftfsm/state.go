@@ -17,6 +17,7 @@ type State struct {
 	builds       builds       // live and retained, with their queues and deadlines
 	withdrawals  withdrawals  // results that challenges have refuted
 	requests     requests     // commands that must not be carried out twice
+	invitations  spent        // that were used and have not expired
 	evidence     evidence     // what the log does not hold yet
 	rules        marketRules  // the rules for builds that are submitted now
 }
@@ -37,6 +38,7 @@ func emptyState(g *Genesis, v verifier) *State {
 	s.builds = builds{basis: b, withdrawals: &s.withdrawals, byID: map[ID]*build.Build{}}
 	s.withdrawals = withdrawals{basis: b}
 	s.requests = requests{basis: b, byKey: map[ID]*request{}}
+	s.invitations = newSpent(b, "invitations")
 	s.evidence = evidence{basis: b}
 	s.rules = marketRules{basis: b, inUse: g.Rules}
 	return s
@@ -59,7 +61,7 @@ func (s *State) rebuild() {
 	for _, c := range []interface{ rebuild() }{
 		&s.participants, &s.keyrings, &s.groupKeys, &s.markets,
 		&s.withdrawals, &s.builds, // builds come after withdrawals, which decide what results answer submissions
-		&s.requests, &s.evidence, &s.rules,
+		&s.requests, &s.invitations, &s.evidence, &s.rules,
 	} {
 		c.rebuild()
 	}

@@ -1,0 +1,137 @@
+// Package invitation makes and reads the text that lets one machine join a farm, as coordinator or
+// as worker. It talks to no farm. The text has a secret, the seed of a one-time key, which appears
+// in no error and in no proof.
+package invitation
+
+import (
+	"bytes"
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/sha256"
+	"crypto/x509"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+	"gavel/raftfsm/wire"
+)
+
+// prefix begins each invitation. The number changes if what follows does.
+const prefix = "gavelinvite1_"
+
+const (
+	maxAddresses    = 64  // several for each of nine coordinators
+	maxAddressBytes = 300 // a host name and a port
+	sumBytes        = 4
+)
+
+// ErrMistyped says that an invitation was mistyped or cut off.
+var ErrMistyped = errors.New("the invitation is not intact: some of its characters are missing or wrong. Copy the whole line again that `gavel cluster invite` printed")
+
+// Invitation is the admin's statement, with what its holder needs to use it.
+type Invitation struct {
+	build.JoinInvitation
+	// Addresses are HOST:PORT of coordinators. They are not signed: the holder checks that the
+	// cluster which answers has the id Cluster.
+	Addresses []string
+
+	seed [ed25519.SeedSize]byte
+}
+
+// New makes a one-time key, puts it into the statement, and has the admin sign that.
+func New(statement build.JoinInvitation, addresses []string, signAsAdmin func(msg []byte) ([]byte, error)) (*Invitation, error) {
+	if len(addresses) == 0 || len(addresses) > maxAddresses {
+		return nil, fmt.Errorf("an invitation has 1 to %d addresses, not %d", maxAddresses, len(addresses))
+	}
+	for _, a := range addresses {
+		if len(a) > maxAddressBytes {
+			return nil, fmt.Errorf("an address has at most %d bytes, not %d", maxAddressBytes, len(a))
+		}
+	}
+	if len(statement.Operator) > build.MaxNameBytes || len(statement.Pool) > build.MaxNameBytes {
+		return nil, fmt.Errorf("the names of operator and pool have at most %d bytes", build.MaxNameBytes)
+	}
+	v := &Invitation{JoinInvitation: statement, Addresses: addresses}
+	rand.Read(v.seed[:])
+	var err error
+	if v.Key, err = v.public(); err != nil {
+		return nil, err
+	}
+	if v.Signature, err = signAsAdmin(v.SigningBytes()); err != nil {
+		return nil, fmt.Errorf("signing the invitation: %w", err)
+	}
+	return v, nil
+}
+
+func (v *Invitation) public() ([]byte, error) {
+	return x509.MarshalPKIXPublicKey(ed25519.NewKeyFromSeed(v.seed[:]).Public())
+}
+
+// Proof signs the newcomer's account with the one-time key.
+func (v *Invitation) Proof(newcomer build.ID) build.InvitationProof {
+	return build.InvitationProof{Invitation: v.JoinInvitation, Acceptance: ed25519.Sign(ed25519.NewKeyFromSeed(v.seed[:]), v.AcceptanceBytes(newcomer))}
+}
+
+// body is what the text encodes. The one-time key's public half is empty in it, because it follows
+// from the seed.
+type body struct{ v *Invitation }
+
+// Code is the canonical encoding.
+func (b body) Code(c *wire.Coder) {
+	b.v.JoinInvitation.Code(c)
+	c.Strings(&b.v.Addresses, maxAddresses, maxAddressBytes)
+	c.Bytes32(&b.v.seed)
+}
+
+// Text is the invitation as one word that a shell leaves as it is. It is secret.
+func (v *Invitation) Text() string {
+	short := *v
+	short.Key = nil
+	raw := wire.Encode(body{&short})
+	return prefix + base64.RawURLEncoding.EncodeToString(append(raw, checksum(raw)...))
+}
+
+// Command is the line that the invited machine runs. It is secret.
+func (v *Invitation) Command() string { return joinCommand(v.Role) + " " + v.Text() }
+
+func joinCommand(role escrow.Role) string {
+	if role == escrow.Worker {
+		return "gavel worker join"
+	}
+	return "gavel cluster join"
+}
+
+// checksum finds mistakes of people. It protects against nobody.
+func checksum(raw []byte) []byte {
+	sum := sha256.Sum256(append([]byte(prefix), raw...))
+	return sum[:sumBytes]
+}
+
+// Parse reads an invitation for a role. White space and quotes around it, and line breaks in it, are
+// ignored. Only the farm can tell whether the invitation is used or has expired.
+func Parse(text string, role escrow.Role) (*Invitation, error) {
+	encoded, ok := strings.CutPrefix(strings.Trim(strings.Join(strings.Fields(text), ""), `"'`), prefix)
+	raw, err := base64.RawURLEncoding.Strict().DecodeString(encoded)
+	end := len(raw) - sumBytes
+	if !ok || err != nil || end < 0 || !bytes.Equal(raw[end:], checksum(raw[:end])) {
+		return nil, ErrMistyped
+	}
+	v := &Invitation{}
+	if wire.Decode(raw[:end], body{v}) != nil || len(v.Key) != 0 || len(v.Addresses) == 0 {
+		return nil, ErrMistyped
+	}
+	if v.Role != role {
+		return nil, fmt.Errorf("the invitation is for a %v, not for a %v: use it with `%s`", v.Role, role, joinCommand(v.Role))
+	}
+	v.Key, err = v.public()
+	return v, err
+}
+
+var texts = regexp.MustCompile(`(?i)` + prefix + `[A-Za-z0-9_=-]*`)
+
+// Hide replaces invitations in a text that people will see.
+func Hide(text string) string { return texts.ReplaceAllLiteralString(text, prefix+"…") }

@@ -1,0 +1,66 @@
+package build
+
+import (
+	"gavel/raftfsm/escrow"
+	"gavel/raftfsm/wire"
+)
+
+// JoinInvitation is the admin's statement that the holder of a one-time key may join the farm once.
+// It has no secret. Since RulesOperated.
+type JoinInvitation struct {
+	Cluster           ID
+	Key               []byte      // the public half of the one-time key, PKIX DER
+	Role              escrow.Role // Coordinator or Worker
+	Operator          string      // may be empty for a coordinator
+	Pool              string      // of a worker
+	Stake             escrow.Credits
+	Sponsor           ID // the account that lends a worker its Stake
+	ExpiresWallMillis int64
+	Signature         []byte // the admin's, over SigningBytes
+}
+
+// Code is the canonical encoding.
+func (v *JoinInvitation) Code(c *wire.Coder) {
+	c.Bytes32(&v.Cluster)
+	c.Blob(&v.Key, 512)
+	c.U8((*uint8)(&v.Role))
+	c.String(&v.Operator, MaxNameBytes)
+	c.String(&v.Pool, MaxNameBytes)
+	c.I64((*int64)(&v.Stake))
+	c.Bytes32(&v.Sponsor)
+	c.I64(&v.ExpiresWallMillis)
+	c.Blob(&v.Signature, MaxSignatureBytes)
+}
+
+// ID is H("invitation" ‖ the encoding with an empty signature).
+func (v *JoinInvitation) ID() ID {
+	unsigned := *v
+	unsigned.Signature = nil
+	return wire.NewHasher("invitation").Var(wire.Encode(&unsigned)).Sum()
+}
+
+// SigningBytes is what the admin signs: the 32 bytes of the ID.
+func (v *JoinInvitation) SigningBytes() []byte {
+	id := v.ID()
+	return id[:]
+}
+
+// AcceptanceBytes is what the one-time key signs: the 32 bytes of
+// H("accept-invitation" ‖ invitation ‖ the newcomer's account).
+func (v *JoinInvitation) AcceptanceBytes(newcomer ID) []byte {
+	h := wire.NewHasher("accept-invitation").Fixed(v.ID()).Fixed(newcomer).Sum()
+	return h[:]
+}
+
+// InvitationProof shows that the holder of an invitation has chosen one account to join. Readers
+// of the log cannot use it for another account.
+type InvitationProof struct {
+	Invitation JoinInvitation
+	Acceptance []byte // the one-time key's signature over AcceptanceBytes
+}
+
+// Code is the canonical encoding.
+func (p *InvitationProof) Code(c *wire.Coder) {
+	p.Invitation.Code(c)
+	c.Blob(&p.Acceptance, MaxSignatureBytes)
+}

@@ -1,0 +1,47 @@
+package raftfsm
+
+import (
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+)
+
+// askAgain ends the refusal of an invitation.
+const askAgain = ": ask the admin for a new one (gavel cluster invite)"
+
+// CheckInvitation says whether an invitation lets an account join in a role. It changes nothing.
+// It also refuses the account that has used the invitation, so that a member that was removed
+// cannot come back with it. A command that may be sent twice must first look whether its sender
+// has joined.
+func (s *State) CheckInvitation(p *build.InvitationProof, role escrow.Role, newcomer ID) build.Outcome {
+	v := &p.Invitation
+	admin, _ := s.participants.account(s.adminID())
+	switch {
+	case v.Cluster != s.cluster:
+		return build.Refuse(build.CodeNotAllowed, "the invitation is for cluster %x, and this is cluster %x", v.Cluster[:8], s.cluster[:8])
+	case s.verify.signature(admin.Key, v.SigningBytes(), v.Signature) != nil:
+		return build.Refuse(build.CodeBadSignature, "the invitation is not signed with the admin's present key"+askAgain)
+	case s.verify.signature(v.Key, v.AcceptanceBytes(newcomer), p.Acceptance) != nil:
+		return build.Refuse(build.CodeBadSignature, "the invitation's holder has not signed for this key")
+	case v.Role != role:
+		return build.Refuse(build.CodeNotAllowed, "the invitation is for a %v, not for a %v", v.Role, role)
+	case s.invitations.expired(v.ExpiresWallMillis):
+		return build.Refuse(build.CodeNotAllowed, "the invitation has expired"+askAgain)
+	}
+	if _, used := s.invitations.user(v.ID()); used {
+		return build.Refuse(build.CodeNotAllowed, "the invitation was used already, and it is good once"+askAgain)
+	}
+	return s.invitations.room("invitations")
+}
+
+// withInvitation runs join if the invitation lets the account join in the role. The invitation is
+// used up only if join succeeds, so that a newcomer whose name is taken can try another.
+func (s *State) withInvitation(p *build.InvitationProof, role escrow.Role, newcomer ID, join func() build.Outcome) build.Outcome {
+	if out := s.CheckInvitation(p, role, newcomer); out.Code != build.Done {
+		return out
+	}
+	out := join()
+	if out.Code == build.Done {
+		s.invitations.add(p.Invitation.ID(), newcomer, p.Invitation.ExpiresWallMillis)
+	}
+	return out
+}
