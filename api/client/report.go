@@ -73,6 +73,8 @@ type Report struct {
 	// Fined are workers whose result differed from the one that a panel chose, in a build that
 	// may depend on chance.
 	Fined []Fine `json:"fined,omitempty"`
+	// KindsLeftOut are kinds of machines that took no part, because they have too few domains.
+	KindsLeftOut []string `json:"kinds_left_out,omitempty"`
 
 	// Varied is what validators were asked to vary. DependsOn is what of it changed the result
 	// for some of them; it is set after the verdict.
@@ -131,6 +133,10 @@ type Seat struct {
 	Operator string        `json:"operator"`
 	Digest   digest.Digest `json:"digest"` // of its result; empty if it opened none
 	Agreed   bool          `json:"agreed"` // with the delivered result
+	// Kind is its kind of machine. KindPanel says that it was asked because a machine of that
+	// kind had an odd result.
+	Kind      string `json:"kind,omitempty"`
+	KindPanel bool   `json:"kind_panel,omitempty"`
 	// Finding is the result of its varied builds ("same", "depends", …). Tried is what it
 	// varied, and DependsOn is what changes its result on its own.
 	Finding   string   `json:"finding,omitempty"`
@@ -155,7 +161,7 @@ func NewReport(b *gavelv1.Build) *Report {
 		Validators: Seats(b, build.RoundFirst), Panel: Seats(b, build.RoundPanel), Outputs: []Output{}, ExitCode: exitCode(b), Signal: endedBy(b),
 		Attestations: []string{}, Slashed: b.Slashed, Delivered: b.Delivered, Pool: b.Pool, Lane: b.Lane,
 		Priority: b.Priority, PriorityCharge: b.PriorityCharge, Epoch: b.Epoch, Seal: b.Seal, Slot: b.Slot,
-		Varied: b.Vary, DependsOn: dependences(b), WithdrawnBy: hex.EncodeToString(b.WithdrawnBy), Fined: fines(b),
+		Varied: b.Vary, DependsOn: dependences(b), WithdrawnBy: hex.EncodeToString(b.WithdrawnBy), Fined: fines(b), KindsLeftOut: b.KindsLeftOut,
 	}
 	for _, x := range b.Opened {
 		r.Bids = append(r.Bids, Bid{Worker: x.Worker, Price: x.Price, FinishMillis: x.FinishMillis, Finished: len(x.Result) > 0, Defaulted: x.Defaulted})
@@ -182,7 +188,7 @@ func Seats(b *gavelv1.Build, round build.Round) []Seat {
 		if _, known := bySeat[a.Seat]; !known {
 			order = append(order, a.Seat)
 		}
-		s := Seat{Worker: a.Worker, Operator: a.Operator, Agreed: a.Agreed, Finding: a.Finding, Tried: a.Tried, DependsOn: a.Broke}
+		s := Seat{Worker: a.Worker, Operator: a.Operator, Agreed: a.Agreed, Finding: a.Finding, Tried: a.Tried, DependsOn: a.Broke, Kind: a.Kind, KindPanel: a.KindPanel}
 		if len(a.Result) > 0 {
 			s.Digest = SHA256(a.Result)
 		}

@@ -89,9 +89,10 @@ const (
 	isAbsent   = "absent, without an answer to the farm"
 	isYours    = "of the requester's own operator"
 	hasNoImage = "without the image that the build runs in"
+	isRareKind = "of a kind of machine that is too rare for staked work (gavel worker list)"
 )
 
-var hindrances = []string{isBusy, isLeased, hasNoStake, isDraining, isAbsent, isYours, hasNoImage}
+var hindrances = []string{isBusy, isLeased, hasNoStake, isDraining, isAbsent, isYours, hasNoImage, isRareKind}
 
 // hindrance says why a worker does not take a build now, or "".
 func hindrance(b *gavelv1.Build, w *gavelv1.Worker, accounts []*gavelv1.Account) string {
@@ -112,6 +113,8 @@ func hindrance(b *gavelv1.Build, w *gavelv1.Worker, accounts []*gavelv1.Account)
 		return isDraining
 	case !offers.Offers(b.Platform):
 		return hasNoImage
+	case b.MaximumPrice > 0 && slices.ContainsFunc(w.KindTooSmall, func(s *gavelv1.SmallKind) bool { return s.Pool == b.Pool }):
+		return isRareKind
 	case operator != "" && operator == w.Operator:
 		return isYours
 	case len(w.LeasedTo) > 0 && !bytes.Equal(w.LeasedTo, b.Requester):

@@ -30,6 +30,10 @@ type Worker struct {
 	Busy      uint32   `json:"busy"` // assignments that it has not answered yet
 	Slots     uint32   `json:"slots"`
 	Platforms []string `json:"platforms"`
+	// Kind is what kind of machine the admin says it is. KindTooSmall lists the pools in which
+	// that kind takes no staked work.
+	Kind         string      `json:"kind,omitempty"`
+	KindTooSmall []SmallKind `json:"kind_too_small,omitempty"`
 
 	minFee int64
 }
@@ -68,9 +72,14 @@ func (f *Farm) Workers(ctx context.Context) ([]*Worker, error) {
 	}
 	out := []*Worker{}
 	for _, w := range answer.Workers {
+		var small []SmallKind
+		for _, s := range w.KindTooSmall {
+			small = append(small, SmallKind{Pool: s.Pool, Domain: s.Domain, Domains: s.Domains, Needed: s.Needed})
+		}
 		out = append(out, &Worker{
 			ID: hex.EncodeToString(w.Id), Name: w.Name, Operator: w.Operator, Machine: w.Machine, Pool: w.Pool, Class: w.Class,
 			State: workerState(w), Busy: w.Engaged, Slots: w.Slots, Platforms: w.Platforms, minFee: w.MinFee,
+			Kind: w.Kind, KindTooSmall: small,
 		})
 	}
 	slices.SortFunc(out, func(a, b *Worker) int { return byNumber(a.Name, b.Name) })

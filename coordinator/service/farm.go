@@ -136,6 +136,7 @@ func (s *Server) Workers(ctx context.Context, _ *gavelv1.WorkersRequest) (*gavel
 				Slots: w.Slots, MinFee: int64(w.MinFee), LeasedTo: leasedTo(w),
 			})
 		}
+		showKinds(st, out.Workers)
 	})
 	return out, nil
 }

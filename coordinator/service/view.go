@@ -100,7 +100,7 @@ func showWinner(v *gavelv1.Build, b *build.Build, d directory) {
 // have.
 func showMoney(v *gavelv1.Build, b *build.Build, d directory, who insight) {
 	v.Auctioneer, v.Stake, v.MaximumPrice = d.Name(b.Auctioneer), int64(b.Stake), int64(b.Terms.Reserve)
-	v.Bids = uint32(len(b.Bids))
+	v.Bids, v.KindsLeftOut = uint32(len(b.Bids)), b.Kinds.LeftOut
 	for i := range b.Bids {
 		if b.Bids[i].Revealed {
 			v.Reveals++
@@ -142,6 +142,7 @@ func showAttempts(v *gavelv1.Build, b *build.Build, d directory, who insight) {
 		s := &gavelv1.Attempt{
 			Round: a.Round.String(), Seat: a.Seat, Worker: d.Name(a.Worker), WorkerId: raw(a.Worker),
 			State: shownAttempt(b, a), StartedMillis: a.StartedAt, CommittedMillis: a.CommittedAt, Slashed: a.Slashed,
+			Kind: b.KindOf(a), KindPanel: b.OnKindPanel(a),
 		}
 		if w, ok := d.Worker(a.Worker); ok {
 			s.Operator, s.Machine = w.Operator, w.Machine

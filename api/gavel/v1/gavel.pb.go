@@ -72,7 +72,7 @@ func (x VouchRequest_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use VouchRequest_Kind.Descriptor instead.
 func (VouchRequest_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{77, 0}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{78, 0}
 }
 
 type LoggedBuildsRequest struct {
@@ -1284,6 +1284,7 @@ type Build struct {
 	RunMillis          int64                  `protobuf:"varint,72,opt,name=run_millis,json=runMillis,proto3" json:"run_millis,omitempty"`                // how long the command of the delivered result took, by its worker's clock
 	EarlyManifest      []byte                 `protobuf:"bytes,73,opt,name=early_manifest,json=earlyManifest,proto3" json:"early_manifest,omitempty"`     // SHA-256 of the builder's manifest, if its requester can read it before the verdict
 	EarlyManifestBytes uint64                 `protobuf:"varint,74,opt,name=early_manifest_bytes,json=earlyManifestBytes,proto3" json:"early_manifest_bytes,omitempty"`
+	KindsLeftOut       []string               `protobuf:"bytes,80,rep,name=kinds_left_out,json=kindsLeftOut,proto3" json:"kinds_left_out,omitempty"` // kinds of machines with too few domains for staked work
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -1759,6 +1760,13 @@ func (x *Build) GetEarlyManifestBytes() uint64 {
 	return 0
 }
 
+func (x *Build) GetKindsLeftOut() []string {
+	if x != nil {
+		return x.KindsLeftOut
+	}
+	return nil
+}
+
 // Contest is what a challenge doubts.
 type Contest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2059,6 +2067,8 @@ type Attempt struct {
 	Finding         string                 `protobuf:"bytes,19,opt,name=finding,proto3" json:"finding,omitempty"`                                      // of varied builds, such as "same" or "depends"; after the verdict
 	Tried           []string               `protobuf:"bytes,20,rep,name=tried,proto3" json:"tried,omitempty"`                                          // dimensions that were varied together
 	Broke           []string               `protobuf:"bytes,21,rep,name=broke,proto3" json:"broke,omitempty"`                                          // of these, each that changes the result alone
+	Kind            string                 `protobuf:"bytes,22,opt,name=kind,proto3" json:"kind,omitempty"`                                            // of its worker's machine, when the eligible workers were fixed
+	KindPanel       bool                   `protobuf:"varint,23,opt,name=kind_panel,json=kindPanel,proto3" json:"kind_panel,omitempty"`                // it was asked because a machine of its kind had an odd result
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -2238,6 +2248,20 @@ func (x *Attempt) GetBroke() []string {
 		return x.Broke
 	}
 	return nil
+}
+
+func (x *Attempt) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *Attempt) GetKindPanel() bool {
+	if x != nil {
+		return x.KindPanel
+	}
+	return false
 }
 
 type Transfer struct {
@@ -3337,6 +3361,8 @@ type Worker struct {
 	Slots         uint32                 `protobuf:"varint,11,opt,name=slots,proto3" json:"slots,omitempty"`
 	MinFee        int64                  `protobuf:"varint,12,opt,name=min_fee,json=minFee,proto3" json:"min_fee,omitempty"`      // micro-credits
 	LeasedTo      []byte                 `protobuf:"bytes,13,opt,name=leased_to,json=leasedTo,proto3" json:"leased_to,omitempty"` // the only account whose builds it takes; empty: all
+	Kind          string                 `protobuf:"bytes,20,opt,name=kind,proto3" json:"kind,omitempty"`                         // of machine, as the admin says; empty: none
+	KindTooSmall  []*SmallKind           `protobuf:"bytes,21,rep,name=kind_too_small,json=kindTooSmall,proto3" json:"kind_too_small,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3462,6 +3488,89 @@ func (x *Worker) GetLeasedTo() []byte {
 	return nil
 }
 
+func (x *Worker) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *Worker) GetKindTooSmall() []*SmallKind {
+	if x != nil {
+		return x.KindTooSmall
+	}
+	return nil
+}
+
+// SmallKind says that a worker's kind has too few domains in a pool to take staked work there.
+type SmallKind struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Pool          string                 `protobuf:"bytes,1,opt,name=pool,proto3" json:"pool,omitempty"`
+	Domain        string                 `protobuf:"bytes,2,opt,name=domain,proto3" json:"domain,omitempty"` // "operator" or "machine"
+	Domains       uint32                 `protobuf:"varint,3,opt,name=domains,proto3" json:"domains,omitempty"`
+	Needed        uint32                 `protobuf:"varint,4,opt,name=needed,proto3" json:"needed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SmallKind) Reset() {
+	*x = SmallKind{}
+	mi := &file_gavel_v1_gavel_proto_msgTypes[42]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SmallKind) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SmallKind) ProtoMessage() {}
+
+func (x *SmallKind) ProtoReflect() protoreflect.Message {
+	mi := &file_gavel_v1_gavel_proto_msgTypes[42]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SmallKind.ProtoReflect.Descriptor instead.
+func (*SmallKind) Descriptor() ([]byte, []int) {
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{42}
+}
+
+func (x *SmallKind) GetPool() string {
+	if x != nil {
+		return x.Pool
+	}
+	return ""
+}
+
+func (x *SmallKind) GetDomain() string {
+	if x != nil {
+		return x.Domain
+	}
+	return ""
+}
+
+func (x *SmallKind) GetDomains() uint32 {
+	if x != nil {
+		return x.Domains
+	}
+	return 0
+}
+
+func (x *SmallKind) GetNeeded() uint32 {
+	if x != nil {
+		return x.Needed
+	}
+	return 0
+}
+
 type WorkRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -3470,7 +3579,7 @@ type WorkRequest struct {
 
 func (x *WorkRequest) Reset() {
 	*x = WorkRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[42]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3482,7 +3591,7 @@ func (x *WorkRequest) String() string {
 func (*WorkRequest) ProtoMessage() {}
 
 func (x *WorkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[42]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3495,7 +3604,7 @@ func (x *WorkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkRequest.ProtoReflect.Descriptor instead.
 func (*WorkRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{42}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{43}
 }
 
 // Assignments is all that is asked of a worker now; what is missing from it is
@@ -3519,7 +3628,7 @@ type Assignments struct {
 
 func (x *Assignments) Reset() {
 	*x = Assignments{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[43]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3531,7 +3640,7 @@ func (x *Assignments) String() string {
 func (*Assignments) ProtoMessage() {}
 
 func (x *Assignments) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[43]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3544,7 +3653,7 @@ func (x *Assignments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assignments.ProtoReflect.Descriptor instead.
 func (*Assignments) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{43}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Assignments) GetFarmMillis() int64 {
@@ -3641,7 +3750,7 @@ type AskDuty struct {
 
 func (x *AskDuty) Reset() {
 	*x = AskDuty{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[44]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3653,7 +3762,7 @@ func (x *AskDuty) String() string {
 func (*AskDuty) ProtoMessage() {}
 
 func (x *AskDuty) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[44]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3666,7 +3775,7 @@ func (x *AskDuty) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskDuty.ProtoReflect.Descriptor instead.
 func (*AskDuty) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{44}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *AskDuty) GetPool() string {
@@ -3746,7 +3855,7 @@ type Auction struct {
 
 func (x *Auction) Reset() {
 	*x = Auction{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[45]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3758,7 +3867,7 @@ func (x *Auction) String() string {
 func (*Auction) ProtoMessage() {}
 
 func (x *Auction) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[45]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3771,7 +3880,7 @@ func (x *Auction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Auction.ProtoReflect.Descriptor instead.
 func (*Auction) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{45}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Auction) GetAuction() []byte {
@@ -3875,7 +3984,7 @@ type ValueStep struct {
 
 func (x *ValueStep) Reset() {
 	*x = ValueStep{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[46]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3887,7 +3996,7 @@ func (x *ValueStep) String() string {
 func (*ValueStep) ProtoMessage() {}
 
 func (x *ValueStep) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[46]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3900,7 +4009,7 @@ func (x *ValueStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValueStep.ProtoReflect.Descriptor instead.
 func (*ValueStep) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{46}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ValueStep) GetFromMillis() int64 {
@@ -3942,7 +4051,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[47]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3954,7 +4063,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[47]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3967,7 +4076,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{47}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Lease) GetLease() []byte {
@@ -4103,7 +4212,7 @@ type Upload struct {
 
 func (x *Upload) Reset() {
 	*x = Upload{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[48]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4115,7 +4224,7 @@ func (x *Upload) String() string {
 func (*Upload) ProtoMessage() {}
 
 func (x *Upload) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[48]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4128,7 +4237,7 @@ func (x *Upload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Upload.ProtoReflect.Descriptor instead.
 func (*Upload) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{48}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Upload) GetBuild() []byte {
@@ -4178,7 +4287,7 @@ type AppendLogRequest struct {
 
 func (x *AppendLogRequest) Reset() {
 	*x = AppendLogRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[49]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4190,7 +4299,7 @@ func (x *AppendLogRequest) String() string {
 func (*AppendLogRequest) ProtoMessage() {}
 
 func (x *AppendLogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[49]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4203,7 +4312,7 @@ func (x *AppendLogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendLogRequest.ProtoReflect.Descriptor instead.
 func (*AppendLogRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{49}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *AppendLogRequest) GetBuild() []byte {
@@ -4243,7 +4352,7 @@ type AppendLogResponse struct {
 
 func (x *AppendLogResponse) Reset() {
 	*x = AppendLogResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[50]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4255,7 +4364,7 @@ func (x *AppendLogResponse) String() string {
 func (*AppendLogResponse) ProtoMessage() {}
 
 func (x *AppendLogResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[50]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4268,7 +4377,7 @@ func (x *AppendLogResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendLogResponse.ProtoReflect.Descriptor instead.
 func (*AppendLogResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{50}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *AppendLogResponse) GetChunks() uint64 {
@@ -4288,7 +4397,7 @@ type ReadLogRequest struct {
 
 func (x *ReadLogRequest) Reset() {
 	*x = ReadLogRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[51]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4300,7 +4409,7 @@ func (x *ReadLogRequest) String() string {
 func (*ReadLogRequest) ProtoMessage() {}
 
 func (x *ReadLogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[51]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4313,7 +4422,7 @@ func (x *ReadLogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLogRequest.ProtoReflect.Descriptor instead.
 func (*ReadLogRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{51}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ReadLogRequest) GetBuild() []byte {
@@ -4341,7 +4450,7 @@ type LogChunk struct {
 
 func (x *LogChunk) Reset() {
 	*x = LogChunk{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[52]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4353,7 +4462,7 @@ func (x *LogChunk) String() string {
 func (*LogChunk) ProtoMessage() {}
 
 func (x *LogChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[52]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4366,7 +4475,7 @@ func (x *LogChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogChunk.ProtoReflect.Descriptor instead.
 func (*LogChunk) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{52}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *LogChunk) GetOffset() uint64 {
@@ -4400,7 +4509,7 @@ type DeliverRequest struct {
 
 func (x *DeliverRequest) Reset() {
 	*x = DeliverRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[53]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4412,7 +4521,7 @@ func (x *DeliverRequest) String() string {
 func (*DeliverRequest) ProtoMessage() {}
 
 func (x *DeliverRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[53]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4425,7 +4534,7 @@ func (x *DeliverRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverRequest.ProtoReflect.Descriptor instead.
 func (*DeliverRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{53}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *DeliverRequest) GetBuild() []byte {
@@ -4451,7 +4560,7 @@ type DeliverResponse struct {
 
 func (x *DeliverResponse) Reset() {
 	*x = DeliverResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[54]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4463,7 +4572,7 @@ func (x *DeliverResponse) String() string {
 func (*DeliverResponse) ProtoMessage() {}
 
 func (x *DeliverResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[54]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4476,7 +4585,7 @@ func (x *DeliverResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverResponse.ProtoReflect.Descriptor instead.
 func (*DeliverResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{54}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *DeliverResponse) GetStored() bool {
@@ -4499,7 +4608,7 @@ type DeliverEarlyRequest struct {
 
 func (x *DeliverEarlyRequest) Reset() {
 	*x = DeliverEarlyRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[55]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4511,7 +4620,7 @@ func (x *DeliverEarlyRequest) String() string {
 func (*DeliverEarlyRequest) ProtoMessage() {}
 
 func (x *DeliverEarlyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[55]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4524,7 +4633,7 @@ func (x *DeliverEarlyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverEarlyRequest.ProtoReflect.Descriptor instead.
 func (*DeliverEarlyRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{55}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *DeliverEarlyRequest) GetBuild() []byte {
@@ -4571,7 +4680,7 @@ type DeliverEarlyResponse struct {
 
 func (x *DeliverEarlyResponse) Reset() {
 	*x = DeliverEarlyResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[56]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4583,7 +4692,7 @@ func (x *DeliverEarlyResponse) String() string {
 func (*DeliverEarlyResponse) ProtoMessage() {}
 
 func (x *DeliverEarlyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[56]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4596,7 +4705,7 @@ func (x *DeliverEarlyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverEarlyResponse.ProtoReflect.Descriptor instead.
 func (*DeliverEarlyResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{56}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *DeliverEarlyResponse) GetDelivered() bool {
@@ -4617,7 +4726,7 @@ type EarlyRequest struct {
 
 func (x *EarlyRequest) Reset() {
 	*x = EarlyRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[57]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4629,7 +4738,7 @@ func (x *EarlyRequest) String() string {
 func (*EarlyRequest) ProtoMessage() {}
 
 func (x *EarlyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[57]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4642,7 +4751,7 @@ func (x *EarlyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EarlyRequest.ProtoReflect.Descriptor instead.
 func (*EarlyRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{57}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *EarlyRequest) GetBuild() []byte {
@@ -4674,7 +4783,7 @@ type EarlyResponse struct {
 
 func (x *EarlyResponse) Reset() {
 	*x = EarlyResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[58]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4686,7 +4795,7 @@ func (x *EarlyResponse) String() string {
 func (*EarlyResponse) ProtoMessage() {}
 
 func (x *EarlyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[58]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4699,7 +4808,7 @@ func (x *EarlyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EarlyResponse.ProtoReflect.Descriptor instead.
 func (*EarlyResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{58}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{59}
 }
 
 type AttestationsResponse struct {
@@ -4722,7 +4831,7 @@ type AttestationsResponse struct {
 
 func (x *AttestationsResponse) Reset() {
 	*x = AttestationsResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[59]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4734,7 +4843,7 @@ func (x *AttestationsResponse) String() string {
 func (*AttestationsResponse) ProtoMessage() {}
 
 func (x *AttestationsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[59]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4747,7 +4856,7 @@ func (x *AttestationsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttestationsResponse.ProtoReflect.Descriptor instead.
 func (*AttestationsResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{59}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *AttestationsResponse) GetAttestations() []*Attestation {
@@ -4833,7 +4942,7 @@ type Attestation struct {
 
 func (x *Attestation) Reset() {
 	*x = Attestation{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[60]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4845,7 +4954,7 @@ func (x *Attestation) String() string {
 func (*Attestation) ProtoMessage() {}
 
 func (x *Attestation) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[60]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4858,7 +4967,7 @@ func (x *Attestation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attestation.ProtoReflect.Descriptor instead.
 func (*Attestation) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{60}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Attestation) GetName() string {
@@ -4915,7 +5024,7 @@ type Image struct {
 
 func (x *Image) Reset() {
 	*x = Image{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[61]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4927,7 +5036,7 @@ func (x *Image) String() string {
 func (*Image) ProtoMessage() {}
 
 func (x *Image) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[61]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4940,7 +5049,7 @@ func (x *Image) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Image.ProtoReflect.Descriptor instead.
 func (*Image) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{61}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Image) GetNames() []string {
@@ -5023,7 +5132,7 @@ type ImageLayer struct {
 
 func (x *ImageLayer) Reset() {
 	*x = ImageLayer{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[62]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5035,7 +5144,7 @@ func (x *ImageLayer) String() string {
 func (*ImageLayer) ProtoMessage() {}
 
 func (x *ImageLayer) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[62]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5048,7 +5157,7 @@ func (x *ImageLayer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageLayer.ProtoReflect.Descriptor instead.
 func (*ImageLayer) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{62}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ImageLayer) GetDigest() []byte {
@@ -5078,7 +5187,7 @@ type PutImageRequest struct {
 
 func (x *PutImageRequest) Reset() {
 	*x = PutImageRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[63]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5090,7 +5199,7 @@ func (x *PutImageRequest) String() string {
 func (*PutImageRequest) ProtoMessage() {}
 
 func (x *PutImageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[63]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5103,7 +5212,7 @@ func (x *PutImageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutImageRequest.ProtoReflect.Descriptor instead.
 func (*PutImageRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{63}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *PutImageRequest) GetName() string {
@@ -5150,7 +5259,7 @@ type ImagesRequest struct {
 
 func (x *ImagesRequest) Reset() {
 	*x = ImagesRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[64]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5162,7 +5271,7 @@ func (x *ImagesRequest) String() string {
 func (*ImagesRequest) ProtoMessage() {}
 
 func (x *ImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[64]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5175,7 +5284,7 @@ func (x *ImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImagesRequest.ProtoReflect.Descriptor instead.
 func (*ImagesRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{64}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ImagesRequest) GetImage() string {
@@ -5194,7 +5303,7 @@ type ImagesResponse struct {
 
 func (x *ImagesResponse) Reset() {
 	*x = ImagesResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[65]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5206,7 +5315,7 @@ func (x *ImagesResponse) String() string {
 func (*ImagesResponse) ProtoMessage() {}
 
 func (x *ImagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[65]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5219,7 +5328,7 @@ func (x *ImagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImagesResponse.ProtoReflect.Descriptor instead.
 func (*ImagesResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{65}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ImagesResponse) GetImages() []*Image {
@@ -5238,7 +5347,7 @@ type RemoveImageRequest struct {
 
 func (x *RemoveImageRequest) Reset() {
 	*x = RemoveImageRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[66]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5250,7 +5359,7 @@ func (x *RemoveImageRequest) String() string {
 func (*RemoveImageRequest) ProtoMessage() {}
 
 func (x *RemoveImageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[66]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5263,7 +5372,7 @@ func (x *RemoveImageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveImageRequest.ProtoReflect.Descriptor instead.
 func (*RemoveImageRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{66}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *RemoveImageRequest) GetName() string {
@@ -5282,7 +5391,7 @@ type RemoveImageResponse struct {
 
 func (x *RemoveImageResponse) Reset() {
 	*x = RemoveImageResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[67]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5294,7 +5403,7 @@ func (x *RemoveImageResponse) String() string {
 func (*RemoveImageResponse) ProtoMessage() {}
 
 func (x *RemoveImageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[67]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5307,7 +5416,7 @@ func (x *RemoveImageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveImageResponse.ProtoReflect.Descriptor instead.
 func (*RemoveImageResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{67}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *RemoveImageResponse) GetDigest() string {
@@ -5330,7 +5439,7 @@ type RenameRequest struct {
 
 func (x *RenameRequest) Reset() {
 	*x = RenameRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[68]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5342,7 +5451,7 @@ func (x *RenameRequest) String() string {
 func (*RenameRequest) ProtoMessage() {}
 
 func (x *RenameRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[68]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5355,7 +5464,7 @@ func (x *RenameRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameRequest.ProtoReflect.Descriptor instead.
 func (*RenameRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{68}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *RenameRequest) GetAction() string {
@@ -5384,7 +5493,7 @@ type RenameResponse struct {
 
 func (x *RenameResponse) Reset() {
 	*x = RenameResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[69]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5396,7 +5505,7 @@ func (x *RenameResponse) String() string {
 func (*RenameResponse) ProtoMessage() {}
 
 func (x *RenameResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[69]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5409,7 +5518,7 @@ func (x *RenameResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameResponse.ProtoReflect.Descriptor instead.
 func (*RenameResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{69}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *RenameResponse) GetAction() string {
@@ -5435,7 +5544,7 @@ type CollectImagesRequest struct {
 
 func (x *CollectImagesRequest) Reset() {
 	*x = CollectImagesRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[70]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5447,7 +5556,7 @@ func (x *CollectImagesRequest) String() string {
 func (*CollectImagesRequest) ProtoMessage() {}
 
 func (x *CollectImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[70]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5460,7 +5569,7 @@ func (x *CollectImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectImagesRequest.ProtoReflect.Descriptor instead.
 func (*CollectImagesRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{70}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *CollectImagesRequest) GetDryRun() bool {
@@ -5481,7 +5590,7 @@ type CollectImagesResponse struct {
 
 func (x *CollectImagesResponse) Reset() {
 	*x = CollectImagesResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[71]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5493,7 +5602,7 @@ func (x *CollectImagesResponse) String() string {
 func (*CollectImagesResponse) ProtoMessage() {}
 
 func (x *CollectImagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[71]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5506,7 +5615,7 @@ func (x *CollectImagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectImagesResponse.ProtoReflect.Descriptor instead.
 func (*CollectImagesResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{71}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *CollectImagesResponse) GetImages() []*Image {
@@ -5539,7 +5648,7 @@ type ProposeRequest struct {
 
 func (x *ProposeRequest) Reset() {
 	*x = ProposeRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[72]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5551,7 +5660,7 @@ func (x *ProposeRequest) String() string {
 func (*ProposeRequest) ProtoMessage() {}
 
 func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[72]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5564,7 +5673,7 @@ func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeRequest.ProtoReflect.Descriptor instead.
 func (*ProposeRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{72}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ProposeRequest) GetCommands() [][]byte {
@@ -5584,7 +5693,7 @@ type ProposeResponse struct {
 
 func (x *ProposeResponse) Reset() {
 	*x = ProposeResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[73]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5596,7 +5705,7 @@ func (x *ProposeResponse) String() string {
 func (*ProposeResponse) ProtoMessage() {}
 
 func (x *ProposeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[73]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5609,7 +5718,7 @@ func (x *ProposeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeResponse.ProtoReflect.Descriptor instead.
 func (*ProposeResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{73}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ProposeResponse) GetOutcomes() []*Outcome {
@@ -5638,7 +5747,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[74]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5650,7 +5759,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[74]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5663,7 +5772,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{74}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *Outcome) GetCode() uint32 {
@@ -5707,7 +5816,7 @@ type PartialRequest struct {
 
 func (x *PartialRequest) Reset() {
 	*x = PartialRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[75]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5719,7 +5828,7 @@ func (x *PartialRequest) String() string {
 func (*PartialRequest) ProtoMessage() {}
 
 func (x *PartialRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[75]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5732,7 +5841,7 @@ func (x *PartialRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartialRequest.ProtoReflect.Descriptor instead.
 func (*PartialRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{75}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *PartialRequest) GetPurpose() string {
@@ -5778,7 +5887,7 @@ type PartialResponse struct {
 
 func (x *PartialResponse) Reset() {
 	*x = PartialResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[76]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5790,7 +5899,7 @@ func (x *PartialResponse) String() string {
 func (*PartialResponse) ProtoMessage() {}
 
 func (x *PartialResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[76]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5803,7 +5912,7 @@ func (x *PartialResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartialResponse.ProtoReflect.Descriptor instead.
 func (*PartialResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{76}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{77}
 }
 
 type VouchRequest struct {
@@ -5817,7 +5926,7 @@ type VouchRequest struct {
 
 func (x *VouchRequest) Reset() {
 	*x = VouchRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[77]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5829,7 +5938,7 @@ func (x *VouchRequest) String() string {
 func (*VouchRequest) ProtoMessage() {}
 
 func (x *VouchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[77]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5842,7 +5951,7 @@ func (x *VouchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VouchRequest.ProtoReflect.Descriptor instead.
 func (*VouchRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{77}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *VouchRequest) GetKind() VouchRequest_Kind {
@@ -5877,7 +5986,7 @@ type VouchResponse struct {
 
 func (x *VouchResponse) Reset() {
 	*x = VouchResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[78]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5889,7 +5998,7 @@ func (x *VouchResponse) String() string {
 func (*VouchResponse) ProtoMessage() {}
 
 func (x *VouchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[78]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5902,7 +6011,7 @@ func (x *VouchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VouchResponse.ProtoReflect.Descriptor instead.
 func (*VouchResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{78}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *VouchResponse) GetCoordinator() []byte {
@@ -5935,7 +6044,7 @@ type ArchivedResponse struct {
 
 func (x *ArchivedResponse) Reset() {
 	*x = ArchivedResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[79]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5947,7 +6056,7 @@ func (x *ArchivedResponse) String() string {
 func (*ArchivedResponse) ProtoMessage() {}
 
 func (x *ArchivedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[79]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5960,7 +6069,7 @@ func (x *ArchivedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchivedResponse.ProtoReflect.Descriptor instead.
 func (*ArchivedResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{79}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ArchivedResponse) GetRecord() []byte {
@@ -6069,7 +6178,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\vcoordinator\x18\x06 \x01(\fR\vcoordinator\x12\x1c\n" +
 	"\tsignature\x18\a \x01(\fR\tsignature\"'\n" +
 	"\x0fGetBuildRequest\x12\x14\n" +
-	"\x05build\x18\x01 \x01(\fR\x05build\"\xc4\x0f\n" +
+	"\x05build\x18\x01 \x01(\fR\x05build\"\xea\x0f\n" +
 	"\x05Build\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x1c\n" +
 	"\trequester\x18\x02 \x01(\fR\trequester\x12\x14\n" +
@@ -6142,7 +6251,8 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\n" +
 	"run_millis\x18H \x01(\x03R\trunMillis\x12%\n" +
 	"\x0eearly_manifest\x18I \x01(\fR\rearlyManifest\x120\n" +
-	"\x14early_manifest_bytes\x18J \x01(\x04R\x12earlyManifestBytes\"\x99\x01\n" +
+	"\x14early_manifest_bytes\x18J \x01(\x04R\x12earlyManifestBytes\x12$\n" +
+	"\x0ekinds_left_out\x18P \x03(\tR\fkindsLeftOut\"\x99\x01\n" +
 	"\aContest\x12\x14\n" +
 	"\x05build\x18\x01 \x01(\fR\x05build\x12\x1e\n" +
 	"\n" +
@@ -6165,7 +6275,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x05price\x18\x02 \x01(\x03R\x05price\x12#\n" +
 	"\rfinish_millis\x18\x03 \x01(\x03R\ffinishMillis\x12\x16\n" +
 	"\x06result\x18\x04 \x01(\fR\x06result\x12\x1c\n" +
-	"\tdefaulted\x18\x05 \x01(\bR\tdefaulted\"\xd7\x04\n" +
+	"\tdefaulted\x18\x05 \x01(\bR\tdefaulted\"\x8a\x05\n" +
 	"\aAttempt\x12\x14\n" +
 	"\x05round\x18\x01 \x01(\tR\x05round\x12\x12\n" +
 	"\x04seat\x18\x02 \x01(\rR\x04seat\x12\x16\n" +
@@ -6190,7 +6300,10 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x0fmanifest_stored\x18\x12 \x01(\bR\x0emanifestStored\x12\x18\n" +
 	"\afinding\x18\x13 \x01(\tR\afinding\x12\x14\n" +
 	"\x05tried\x18\x14 \x03(\tR\x05tried\x12\x14\n" +
-	"\x05broke\x18\x15 \x03(\tR\x05broke\"p\n" +
+	"\x05broke\x18\x15 \x03(\tR\x05broke\x12\x12\n" +
+	"\x04kind\x18\x16 \x01(\tR\x04kind\x12\x1d\n" +
+	"\n" +
+	"kind_panel\x18\x17 \x01(\bR\tkindPanel\"p\n" +
 	"\bTransfer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x18\n" +
 	"\apurpose\x18\x02 \x01(\tR\apurpose\x12\x12\n" +
@@ -6270,7 +6383,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x02id\x18\v \x01(\fR\x02id\"\x10\n" +
 	"\x0eWorkersRequest\"=\n" +
 	"\x0fWorkersResponse\x12*\n" +
-	"\aworkers\x18\x01 \x03(\v2\x10.gavel.v1.WorkerR\aworkers\"\xc4\x02\n" +
+	"\aworkers\x18\x01 \x03(\v2\x10.gavel.v1.WorkerR\aworkers\"\x93\x03\n" +
 	"\x06Worker\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -6285,7 +6398,14 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	" \x01(\rR\aengaged\x12\x14\n" +
 	"\x05slots\x18\v \x01(\rR\x05slots\x12\x17\n" +
 	"\amin_fee\x18\f \x01(\x03R\x06minFee\x12\x1b\n" +
-	"\tleased_to\x18\r \x01(\fR\bleasedTo\"\r\n" +
+	"\tleased_to\x18\r \x01(\fR\bleasedTo\x12\x12\n" +
+	"\x04kind\x18\x14 \x01(\tR\x04kind\x129\n" +
+	"\x0ekind_too_small\x18\x15 \x03(\v2\x13.gavel.v1.SmallKindR\fkindTooSmall\"i\n" +
+	"\tSmallKind\x12\x12\n" +
+	"\x04pool\x18\x01 \x01(\tR\x04pool\x12\x16\n" +
+	"\x06domain\x18\x02 \x01(\tR\x06domain\x12\x18\n" +
+	"\adomains\x18\x03 \x01(\rR\adomains\x12\x16\n" +
+	"\x06needed\x18\x04 \x01(\rR\x06needed\"\r\n" +
 	"\vWorkRequest\"\xf7\x02\n" +
 	"\vAssignments\x12\x1f\n" +
 	"\vfarm_millis\x18\x01 \x01(\x03R\n" +
@@ -6535,7 +6655,7 @@ func file_gavel_v1_gavel_proto_rawDescGZIP() []byte {
 }
 
 var file_gavel_v1_gavel_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_gavel_v1_gavel_proto_msgTypes = make([]protoimpl.MessageInfo, 81)
+var file_gavel_v1_gavel_proto_msgTypes = make([]protoimpl.MessageInfo, 82)
 var file_gavel_v1_gavel_proto_goTypes = []any{
 	(VouchRequest_Kind)(0),        // 0: gavel.v1.VouchRequest.Kind
 	(*LoggedBuildsRequest)(nil),   // 1: gavel.v1.LoggedBuildsRequest
@@ -6580,45 +6700,46 @@ var file_gavel_v1_gavel_proto_goTypes = []any{
 	(*WorkersRequest)(nil),        // 40: gavel.v1.WorkersRequest
 	(*WorkersResponse)(nil),       // 41: gavel.v1.WorkersResponse
 	(*Worker)(nil),                // 42: gavel.v1.Worker
-	(*WorkRequest)(nil),           // 43: gavel.v1.WorkRequest
-	(*Assignments)(nil),           // 44: gavel.v1.Assignments
-	(*AskDuty)(nil),               // 45: gavel.v1.AskDuty
-	(*Auction)(nil),               // 46: gavel.v1.Auction
-	(*ValueStep)(nil),             // 47: gavel.v1.ValueStep
-	(*Lease)(nil),                 // 48: gavel.v1.Lease
-	(*Upload)(nil),                // 49: gavel.v1.Upload
-	(*AppendLogRequest)(nil),      // 50: gavel.v1.AppendLogRequest
-	(*AppendLogResponse)(nil),     // 51: gavel.v1.AppendLogResponse
-	(*ReadLogRequest)(nil),        // 52: gavel.v1.ReadLogRequest
-	(*LogChunk)(nil),              // 53: gavel.v1.LogChunk
-	(*DeliverRequest)(nil),        // 54: gavel.v1.DeliverRequest
-	(*DeliverResponse)(nil),       // 55: gavel.v1.DeliverResponse
-	(*DeliverEarlyRequest)(nil),   // 56: gavel.v1.DeliverEarlyRequest
-	(*DeliverEarlyResponse)(nil),  // 57: gavel.v1.DeliverEarlyResponse
-	(*EarlyRequest)(nil),          // 58: gavel.v1.EarlyRequest
-	(*EarlyResponse)(nil),         // 59: gavel.v1.EarlyResponse
-	(*AttestationsResponse)(nil),  // 60: gavel.v1.AttestationsResponse
-	(*Attestation)(nil),           // 61: gavel.v1.Attestation
-	(*Image)(nil),                 // 62: gavel.v1.Image
-	(*ImageLayer)(nil),            // 63: gavel.v1.ImageLayer
-	(*PutImageRequest)(nil),       // 64: gavel.v1.PutImageRequest
-	(*ImagesRequest)(nil),         // 65: gavel.v1.ImagesRequest
-	(*ImagesResponse)(nil),        // 66: gavel.v1.ImagesResponse
-	(*RemoveImageRequest)(nil),    // 67: gavel.v1.RemoveImageRequest
-	(*RemoveImageResponse)(nil),   // 68: gavel.v1.RemoveImageResponse
-	(*RenameRequest)(nil),         // 69: gavel.v1.RenameRequest
-	(*RenameResponse)(nil),        // 70: gavel.v1.RenameResponse
-	(*CollectImagesRequest)(nil),  // 71: gavel.v1.CollectImagesRequest
-	(*CollectImagesResponse)(nil), // 72: gavel.v1.CollectImagesResponse
-	(*ProposeRequest)(nil),        // 73: gavel.v1.ProposeRequest
-	(*ProposeResponse)(nil),       // 74: gavel.v1.ProposeResponse
-	(*Outcome)(nil),               // 75: gavel.v1.Outcome
-	(*PartialRequest)(nil),        // 76: gavel.v1.PartialRequest
-	(*PartialResponse)(nil),       // 77: gavel.v1.PartialResponse
-	(*VouchRequest)(nil),          // 78: gavel.v1.VouchRequest
-	(*VouchResponse)(nil),         // 79: gavel.v1.VouchResponse
-	(*ArchivedResponse)(nil),      // 80: gavel.v1.ArchivedResponse
-	nil,                           // 81: gavel.v1.PoolView.NamesEntry
+	(*SmallKind)(nil),             // 43: gavel.v1.SmallKind
+	(*WorkRequest)(nil),           // 44: gavel.v1.WorkRequest
+	(*Assignments)(nil),           // 45: gavel.v1.Assignments
+	(*AskDuty)(nil),               // 46: gavel.v1.AskDuty
+	(*Auction)(nil),               // 47: gavel.v1.Auction
+	(*ValueStep)(nil),             // 48: gavel.v1.ValueStep
+	(*Lease)(nil),                 // 49: gavel.v1.Lease
+	(*Upload)(nil),                // 50: gavel.v1.Upload
+	(*AppendLogRequest)(nil),      // 51: gavel.v1.AppendLogRequest
+	(*AppendLogResponse)(nil),     // 52: gavel.v1.AppendLogResponse
+	(*ReadLogRequest)(nil),        // 53: gavel.v1.ReadLogRequest
+	(*LogChunk)(nil),              // 54: gavel.v1.LogChunk
+	(*DeliverRequest)(nil),        // 55: gavel.v1.DeliverRequest
+	(*DeliverResponse)(nil),       // 56: gavel.v1.DeliverResponse
+	(*DeliverEarlyRequest)(nil),   // 57: gavel.v1.DeliverEarlyRequest
+	(*DeliverEarlyResponse)(nil),  // 58: gavel.v1.DeliverEarlyResponse
+	(*EarlyRequest)(nil),          // 59: gavel.v1.EarlyRequest
+	(*EarlyResponse)(nil),         // 60: gavel.v1.EarlyResponse
+	(*AttestationsResponse)(nil),  // 61: gavel.v1.AttestationsResponse
+	(*Attestation)(nil),           // 62: gavel.v1.Attestation
+	(*Image)(nil),                 // 63: gavel.v1.Image
+	(*ImageLayer)(nil),            // 64: gavel.v1.ImageLayer
+	(*PutImageRequest)(nil),       // 65: gavel.v1.PutImageRequest
+	(*ImagesRequest)(nil),         // 66: gavel.v1.ImagesRequest
+	(*ImagesResponse)(nil),        // 67: gavel.v1.ImagesResponse
+	(*RemoveImageRequest)(nil),    // 68: gavel.v1.RemoveImageRequest
+	(*RemoveImageResponse)(nil),   // 69: gavel.v1.RemoveImageResponse
+	(*RenameRequest)(nil),         // 70: gavel.v1.RenameRequest
+	(*RenameResponse)(nil),        // 71: gavel.v1.RenameResponse
+	(*CollectImagesRequest)(nil),  // 72: gavel.v1.CollectImagesRequest
+	(*CollectImagesResponse)(nil), // 73: gavel.v1.CollectImagesResponse
+	(*ProposeRequest)(nil),        // 74: gavel.v1.ProposeRequest
+	(*ProposeResponse)(nil),       // 75: gavel.v1.ProposeResponse
+	(*Outcome)(nil),               // 76: gavel.v1.Outcome
+	(*PartialRequest)(nil),        // 77: gavel.v1.PartialRequest
+	(*PartialResponse)(nil),       // 78: gavel.v1.PartialResponse
+	(*VouchRequest)(nil),          // 79: gavel.v1.VouchRequest
+	(*VouchResponse)(nil),         // 80: gavel.v1.VouchResponse
+	(*ArchivedResponse)(nil),      // 81: gavel.v1.ArchivedResponse
+	nil,                           // 82: gavel.v1.PoolView.NamesEntry
 }
 var file_gavel_v1_gavel_proto_depIdxs = []int32{
 	3,  // 0: gavel.v1.LoggedBuildsResponse.builds:type_name -> gavel.v1.LoggedBuild
@@ -6626,7 +6747,7 @@ var file_gavel_v1_gavel_proto_depIdxs = []int32{
 	14, // 2: gavel.v1.InfoResponse.coordinators:type_name -> gavel.v1.Coordinator
 	13, // 3: gavel.v1.PoolsResponse.pools:type_name -> gavel.v1.PoolView
 	10, // 4: gavel.v1.PoolView.pool:type_name -> gavel.v1.Pool
-	81, // 5: gavel.v1.PoolView.names:type_name -> gavel.v1.PoolView.NamesEntry
+	82, // 5: gavel.v1.PoolView.names:type_name -> gavel.v1.PoolView.NamesEntry
 	23, // 6: gavel.v1.Build.attempts:type_name -> gavel.v1.Attempt
 	24, // 7: gavel.v1.Build.transfers:type_name -> gavel.v1.Transfer
 	22, // 8: gavel.v1.Build.opened:type_name -> gavel.v1.Bid
@@ -6639,85 +6760,86 @@ var file_gavel_v1_gavel_proto_depIdxs = []int32{
 	35, // 15: gavel.v1.KeyHistory.events:type_name -> gavel.v1.KeyEvent
 	39, // 16: gavel.v1.ClusterResponse.nodes:type_name -> gavel.v1.NodeStatus
 	42, // 17: gavel.v1.WorkersResponse.workers:type_name -> gavel.v1.Worker
-	46, // 18: gavel.v1.Assignments.auctions:type_name -> gavel.v1.Auction
-	48, // 19: gavel.v1.Assignments.leases:type_name -> gavel.v1.Lease
-	49, // 20: gavel.v1.Assignments.uploads:type_name -> gavel.v1.Upload
-	45, // 21: gavel.v1.Assignments.asks:type_name -> gavel.v1.AskDuty
-	47, // 22: gavel.v1.Auction.value:type_name -> gavel.v1.ValueStep
-	61, // 23: gavel.v1.AttestationsResponse.attestations:type_name -> gavel.v1.Attestation
-	63, // 24: gavel.v1.Image.layers:type_name -> gavel.v1.ImageLayer
-	63, // 25: gavel.v1.PutImageRequest.layers:type_name -> gavel.v1.ImageLayer
-	62, // 26: gavel.v1.ImagesResponse.images:type_name -> gavel.v1.Image
-	62, // 27: gavel.v1.CollectImagesResponse.images:type_name -> gavel.v1.Image
-	75, // 28: gavel.v1.ProposeResponse.outcomes:type_name -> gavel.v1.Outcome
-	0,  // 29: gavel.v1.VouchRequest.kind:type_name -> gavel.v1.VouchRequest.Kind
-	8,  // 30: gavel.v1.Farm.Info:input_type -> gavel.v1.InfoRequest
-	15, // 31: gavel.v1.Farm.Send:input_type -> gavel.v1.SendRequest
-	17, // 32: gavel.v1.Farm.GetBuild:input_type -> gavel.v1.GetBuildRequest
-	17, // 33: gavel.v1.Farm.WatchBuild:input_type -> gavel.v1.GetBuildRequest
-	25, // 34: gavel.v1.Farm.ListBuilds:input_type -> gavel.v1.ListBuildsRequest
-	27, // 35: gavel.v1.Farm.Accounts:input_type -> gavel.v1.AccountsRequest
-	36, // 36: gavel.v1.Farm.Cluster:input_type -> gavel.v1.ClusterRequest
-	40, // 37: gavel.v1.Farm.Workers:input_type -> gavel.v1.WorkersRequest
-	11, // 38: gavel.v1.Farm.Pools:input_type -> gavel.v1.PoolsRequest
-	43, // 39: gavel.v1.Farm.Work:input_type -> gavel.v1.WorkRequest
-	50, // 40: gavel.v1.Farm.AppendLog:input_type -> gavel.v1.AppendLogRequest
-	52, // 41: gavel.v1.Farm.ReadLog:input_type -> gavel.v1.ReadLogRequest
-	54, // 42: gavel.v1.Farm.Deliver:input_type -> gavel.v1.DeliverRequest
-	56, // 43: gavel.v1.Farm.DeliverEarly:input_type -> gavel.v1.DeliverEarlyRequest
-	30, // 44: gavel.v1.Farm.Self:input_type -> gavel.v1.SelfRequest
-	32, // 45: gavel.v1.Farm.Keys:input_type -> gavel.v1.KeysRequest
-	17, // 46: gavel.v1.Farm.Attestations:input_type -> gavel.v1.GetBuildRequest
-	64, // 47: gavel.v1.Farm.PutImage:input_type -> gavel.v1.PutImageRequest
-	65, // 48: gavel.v1.Farm.Images:input_type -> gavel.v1.ImagesRequest
-	67, // 49: gavel.v1.Farm.RemoveImage:input_type -> gavel.v1.RemoveImageRequest
-	69, // 50: gavel.v1.Farm.Rename:input_type -> gavel.v1.RenameRequest
-	71, // 51: gavel.v1.Farm.CollectImages:input_type -> gavel.v1.CollectImagesRequest
-	73, // 52: gavel.v1.Node.Propose:input_type -> gavel.v1.ProposeRequest
-	76, // 53: gavel.v1.Node.Partial:input_type -> gavel.v1.PartialRequest
-	78, // 54: gavel.v1.Node.Vouch:input_type -> gavel.v1.VouchRequest
-	58, // 55: gavel.v1.Node.Early:input_type -> gavel.v1.EarlyRequest
-	38, // 56: gavel.v1.Node.Status:input_type -> gavel.v1.StatusRequest
-	17, // 57: gavel.v1.Node.Archived:input_type -> gavel.v1.GetBuildRequest
-	4,  // 58: gavel.v1.Node.Cosign:input_type -> gavel.v1.CosignRequest
-	6,  // 59: gavel.v1.Node.ReadLogFile:input_type -> gavel.v1.ReadLogFileRequest
-	1,  // 60: gavel.v1.Node.LoggedBuilds:input_type -> gavel.v1.LoggedBuildsRequest
-	9,  // 61: gavel.v1.Farm.Info:output_type -> gavel.v1.InfoResponse
-	16, // 62: gavel.v1.Farm.Send:output_type -> gavel.v1.Receipt
-	18, // 63: gavel.v1.Farm.GetBuild:output_type -> gavel.v1.Build
-	18, // 64: gavel.v1.Farm.WatchBuild:output_type -> gavel.v1.Build
-	26, // 65: gavel.v1.Farm.ListBuilds:output_type -> gavel.v1.ListBuildsResponse
-	28, // 66: gavel.v1.Farm.Accounts:output_type -> gavel.v1.AccountsResponse
-	37, // 67: gavel.v1.Farm.Cluster:output_type -> gavel.v1.ClusterResponse
-	41, // 68: gavel.v1.Farm.Workers:output_type -> gavel.v1.WorkersResponse
-	12, // 69: gavel.v1.Farm.Pools:output_type -> gavel.v1.PoolsResponse
-	44, // 70: gavel.v1.Farm.Work:output_type -> gavel.v1.Assignments
-	51, // 71: gavel.v1.Farm.AppendLog:output_type -> gavel.v1.AppendLogResponse
-	53, // 72: gavel.v1.Farm.ReadLog:output_type -> gavel.v1.LogChunk
-	55, // 73: gavel.v1.Farm.Deliver:output_type -> gavel.v1.DeliverResponse
-	57, // 74: gavel.v1.Farm.DeliverEarly:output_type -> gavel.v1.DeliverEarlyResponse
-	31, // 75: gavel.v1.Farm.Self:output_type -> gavel.v1.SelfResponse
-	33, // 76: gavel.v1.Farm.Keys:output_type -> gavel.v1.KeysResponse
-	60, // 77: gavel.v1.Farm.Attestations:output_type -> gavel.v1.AttestationsResponse
-	62, // 78: gavel.v1.Farm.PutImage:output_type -> gavel.v1.Image
-	66, // 79: gavel.v1.Farm.Images:output_type -> gavel.v1.ImagesResponse
-	68, // 80: gavel.v1.Farm.RemoveImage:output_type -> gavel.v1.RemoveImageResponse
-	70, // 81: gavel.v1.Farm.Rename:output_type -> gavel.v1.RenameResponse
-	72, // 82: gavel.v1.Farm.CollectImages:output_type -> gavel.v1.CollectImagesResponse
-	74, // 83: gavel.v1.Node.Propose:output_type -> gavel.v1.ProposeResponse
-	77, // 84: gavel.v1.Node.Partial:output_type -> gavel.v1.PartialResponse
-	79, // 85: gavel.v1.Node.Vouch:output_type -> gavel.v1.VouchResponse
-	59, // 86: gavel.v1.Node.Early:output_type -> gavel.v1.EarlyResponse
-	39, // 87: gavel.v1.Node.Status:output_type -> gavel.v1.NodeStatus
-	80, // 88: gavel.v1.Node.Archived:output_type -> gavel.v1.ArchivedResponse
-	5,  // 89: gavel.v1.Node.Cosign:output_type -> gavel.v1.CosignResponse
-	7,  // 90: gavel.v1.Node.ReadLogFile:output_type -> gavel.v1.LogFilePart
-	2,  // 91: gavel.v1.Node.LoggedBuilds:output_type -> gavel.v1.LoggedBuildsResponse
-	61, // [61:92] is the sub-list for method output_type
-	30, // [30:61] is the sub-list for method input_type
-	30, // [30:30] is the sub-list for extension type_name
-	30, // [30:30] is the sub-list for extension extendee
-	0,  // [0:30] is the sub-list for field type_name
+	43, // 18: gavel.v1.Worker.kind_too_small:type_name -> gavel.v1.SmallKind
+	47, // 19: gavel.v1.Assignments.auctions:type_name -> gavel.v1.Auction
+	49, // 20: gavel.v1.Assignments.leases:type_name -> gavel.v1.Lease
+	50, // 21: gavel.v1.Assignments.uploads:type_name -> gavel.v1.Upload
+	46, // 22: gavel.v1.Assignments.asks:type_name -> gavel.v1.AskDuty
+	48, // 23: gavel.v1.Auction.value:type_name -> gavel.v1.ValueStep
+	62, // 24: gavel.v1.AttestationsResponse.attestations:type_name -> gavel.v1.Attestation
+	64, // 25: gavel.v1.Image.layers:type_name -> gavel.v1.ImageLayer
+	64, // 26: gavel.v1.PutImageRequest.layers:type_name -> gavel.v1.ImageLayer
+	63, // 27: gavel.v1.ImagesResponse.images:type_name -> gavel.v1.Image
+	63, // 28: gavel.v1.CollectImagesResponse.images:type_name -> gavel.v1.Image
+	76, // 29: gavel.v1.ProposeResponse.outcomes:type_name -> gavel.v1.Outcome
+	0,  // 30: gavel.v1.VouchRequest.kind:type_name -> gavel.v1.VouchRequest.Kind
+	8,  // 31: gavel.v1.Farm.Info:input_type -> gavel.v1.InfoRequest
+	15, // 32: gavel.v1.Farm.Send:input_type -> gavel.v1.SendRequest
+	17, // 33: gavel.v1.Farm.GetBuild:input_type -> gavel.v1.GetBuildRequest
+	17, // 34: gavel.v1.Farm.WatchBuild:input_type -> gavel.v1.GetBuildRequest
+	25, // 35: gavel.v1.Farm.ListBuilds:input_type -> gavel.v1.ListBuildsRequest
+	27, // 36: gavel.v1.Farm.Accounts:input_type -> gavel.v1.AccountsRequest
+	36, // 37: gavel.v1.Farm.Cluster:input_type -> gavel.v1.ClusterRequest
+	40, // 38: gavel.v1.Farm.Workers:input_type -> gavel.v1.WorkersRequest
+	11, // 39: gavel.v1.Farm.Pools:input_type -> gavel.v1.PoolsRequest
+	44, // 40: gavel.v1.Farm.Work:input_type -> gavel.v1.WorkRequest
+	51, // 41: gavel.v1.Farm.AppendLog:input_type -> gavel.v1.AppendLogRequest
+	53, // 42: gavel.v1.Farm.ReadLog:input_type -> gavel.v1.ReadLogRequest
+	55, // 43: gavel.v1.Farm.Deliver:input_type -> gavel.v1.DeliverRequest
+	57, // 44: gavel.v1.Farm.DeliverEarly:input_type -> gavel.v1.DeliverEarlyRequest
+	30, // 45: gavel.v1.Farm.Self:input_type -> gavel.v1.SelfRequest
+	32, // 46: gavel.v1.Farm.Keys:input_type -> gavel.v1.KeysRequest
+	17, // 47: gavel.v1.Farm.Attestations:input_type -> gavel.v1.GetBuildRequest
+	65, // 48: gavel.v1.Farm.PutImage:input_type -> gavel.v1.PutImageRequest
+	66, // 49: gavel.v1.Farm.Images:input_type -> gavel.v1.ImagesRequest
+	68, // 50: gavel.v1.Farm.RemoveImage:input_type -> gavel.v1.RemoveImageRequest
+	70, // 51: gavel.v1.Farm.Rename:input_type -> gavel.v1.RenameRequest
+	72, // 52: gavel.v1.Farm.CollectImages:input_type -> gavel.v1.CollectImagesRequest
+	74, // 53: gavel.v1.Node.Propose:input_type -> gavel.v1.ProposeRequest
+	77, // 54: gavel.v1.Node.Partial:input_type -> gavel.v1.PartialRequest
+	79, // 55: gavel.v1.Node.Vouch:input_type -> gavel.v1.VouchRequest
+	59, // 56: gavel.v1.Node.Early:input_type -> gavel.v1.EarlyRequest
+	38, // 57: gavel.v1.Node.Status:input_type -> gavel.v1.StatusRequest
+	17, // 58: gavel.v1.Node.Archived:input_type -> gavel.v1.GetBuildRequest
+	4,  // 59: gavel.v1.Node.Cosign:input_type -> gavel.v1.CosignRequest
+	6,  // 60: gavel.v1.Node.ReadLogFile:input_type -> gavel.v1.ReadLogFileRequest
+	1,  // 61: gavel.v1.Node.LoggedBuilds:input_type -> gavel.v1.LoggedBuildsRequest
+	9,  // 62: gavel.v1.Farm.Info:output_type -> gavel.v1.InfoResponse
+	16, // 63: gavel.v1.Farm.Send:output_type -> gavel.v1.Receipt
+	18, // 64: gavel.v1.Farm.GetBuild:output_type -> gavel.v1.Build
+	18, // 65: gavel.v1.Farm.WatchBuild:output_type -> gavel.v1.Build
+	26, // 66: gavel.v1.Farm.ListBuilds:output_type -> gavel.v1.ListBuildsResponse
+	28, // 67: gavel.v1.Farm.Accounts:output_type -> gavel.v1.AccountsResponse
+	37, // 68: gavel.v1.Farm.Cluster:output_type -> gavel.v1.ClusterResponse
+	41, // 69: gavel.v1.Farm.Workers:output_type -> gavel.v1.WorkersResponse
+	12, // 70: gavel.v1.Farm.Pools:output_type -> gavel.v1.PoolsResponse
+	45, // 71: gavel.v1.Farm.Work:output_type -> gavel.v1.Assignments
+	52, // 72: gavel.v1.Farm.AppendLog:output_type -> gavel.v1.AppendLogResponse
+	54, // 73: gavel.v1.Farm.ReadLog:output_type -> gavel.v1.LogChunk
+	56, // 74: gavel.v1.Farm.Deliver:output_type -> gavel.v1.DeliverResponse
+	58, // 75: gavel.v1.Farm.DeliverEarly:output_type -> gavel.v1.DeliverEarlyResponse
+	31, // 76: gavel.v1.Farm.Self:output_type -> gavel.v1.SelfResponse
+	33, // 77: gavel.v1.Farm.Keys:output_type -> gavel.v1.KeysResponse
+	61, // 78: gavel.v1.Farm.Attestations:output_type -> gavel.v1.AttestationsResponse
+	63, // 79: gavel.v1.Farm.PutImage:output_type -> gavel.v1.Image
+	67, // 80: gavel.v1.Farm.Images:output_type -> gavel.v1.ImagesResponse
+	69, // 81: gavel.v1.Farm.RemoveImage:output_type -> gavel.v1.RemoveImageResponse
+	71, // 82: gavel.v1.Farm.Rename:output_type -> gavel.v1.RenameResponse
+	73, // 83: gavel.v1.Farm.CollectImages:output_type -> gavel.v1.CollectImagesResponse
+	75, // 84: gavel.v1.Node.Propose:output_type -> gavel.v1.ProposeResponse
+	78, // 85: gavel.v1.Node.Partial:output_type -> gavel.v1.PartialResponse
+	80, // 86: gavel.v1.Node.Vouch:output_type -> gavel.v1.VouchResponse
+	60, // 87: gavel.v1.Node.Early:output_type -> gavel.v1.EarlyResponse
+	39, // 88: gavel.v1.Node.Status:output_type -> gavel.v1.NodeStatus
+	81, // 89: gavel.v1.Node.Archived:output_type -> gavel.v1.ArchivedResponse
+	5,  // 90: gavel.v1.Node.Cosign:output_type -> gavel.v1.CosignResponse
+	7,  // 91: gavel.v1.Node.ReadLogFile:output_type -> gavel.v1.LogFilePart
+	2,  // 92: gavel.v1.Node.LoggedBuilds:output_type -> gavel.v1.LoggedBuildsResponse
+	62, // [62:93] is the sub-list for method output_type
+	31, // [31:62] is the sub-list for method input_type
+	31, // [31:31] is the sub-list for extension type_name
+	31, // [31:31] is the sub-list for extension extendee
+	0,  // [0:31] is the sub-list for field type_name
 }
 
 func init() { file_gavel_v1_gavel_proto_init() }
@@ -6731,7 +6853,7 @@ func file_gavel_v1_gavel_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_gavel_v1_gavel_proto_rawDesc), len(file_gavel_v1_gavel_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   81,
+			NumMessages:   82,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -67,6 +67,9 @@ func (r page) write(term *cli.Terminal) error {
 	}
 	r.writeSeats(term, "built again by", r.Validators)
 	r.writeSeats(term, "panel", r.Panel)
+	for _, kind := range r.KindsLeftOut {
+		term.Print("  machines of kind %s were left out: they are too few for staked work (gavel worker list)", kind)
+	}
 	r.writeVaried(term)
 	if len(r.Slashed) > 0 {
 		term.Print("  slashed: %s", strings.Join(r.Slashed, ", "))
@@ -104,7 +107,14 @@ func (r page) writeSeats(term *cli.Terminal, title string, seats []client.Seat) 
 		case s.Digest != "":
 			word = "another result"
 		}
-		term.Print("  %s %s (%s): %s", title, s.Worker, s.Operator, word)
+		role, whose := title, s.Operator
+		if s.KindPanel {
+			role = "second panel"
+		}
+		if s.Kind != "" {
+			whose += ", kind " + s.Kind
+		}
+		term.Print("  %s %s (%s): %s", role, s.Worker, whose, word)
 	}
 }
 

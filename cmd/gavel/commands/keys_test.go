@@ -61,7 +61,7 @@ var speaking = map[string]string{
 	"image add": "debian src", "image list": "", "image show": "debian", "image rm": "debian", "image gc": "",
 	"cluster status": "", "cluster rules": "", "cluster handover": "",
 	"keys history": "", "keys revoke": "alice", "keys rotate": "alice own",
-	"worker list": "", "worker drain": "worker-1", "worker remove": "worker-1",
+	"worker list": "", "worker drain": "worker-1", "worker remove": "worker-1", "worker kind": "worker-1 epyc",
 }
 
 // Every command that speaks to a farm takes --key, and uses it: with a key that is not there it ends

@@ -45,7 +45,12 @@ The farm cannot go back to older rules.
            when a run hits a limit (docs/PROTOCOL.md, section 8.1).
   rules 3  As rules 2, but attestations say more: a summary says FAILED if the
            command failed, or if an output is not what was published
-           (section 12.5).`,
+           (section 12.5).
+  rules 4  Builds may list the packages that they use (section 7.5).
+  rules 5  On a large farm only some workers are invited to bid (section 7.2).
+  rules 6  A coalition of operators cannot buy the market (section 9.2).
+  rules 7  Machines have kinds (section 9.4), and a batch pool does not wait
+           for a few late asks (section 10.3).`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
 			if !build.ValidReason(reason) {

@@ -106,7 +106,7 @@ it away. At 16 MiB the worker renames the file to NAME.1 by itself.`,
 	c.Flags().StringVar(&config, "config", "", "the worker's configuration `FILE`")
 	given.add(c)
 	tetherFlag(c, &tethered)
-	c.AddCommand(workerListCommand(), workerDrainCommand(), workerRemoveCommand())
+	c.AddCommand(workerListCommand(), workerDrainCommand(), workerRemoveCommand(), workerKindCommand())
 	return c
 }
 

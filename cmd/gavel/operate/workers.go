@@ -28,7 +28,7 @@ func workerListCommand() *cobra.Command {
 		Long: `Lists the workers that have registered, with their operators and machines, and
 what they do: idle, busy, draining (it takes no new work) or absent (it does not
 answer). "1/2" says that it has answered all but one assignment, and runs two
-builds at once.
+builds at once. The last column is its kind of machine, if it has one.
 
   gavel worker list --farm farm`,
 		Args: cli.Wants(),
@@ -54,9 +54,15 @@ builds at once.
 			}
 			w := tabwriter.NewWriter(term.Out, 0, 0, 2, ' ', 0)
 			for _, x := range shown {
-				fmt.Fprintf(w, "%s\t%s\t%d/%d\t%s\t%s\t%s\n", cli.Visible(x.Name), x.State, x.Busy, x.Slots, x.Pool, cli.Visible(x.Operator), cli.Visible(x.Machine))
+				fmt.Fprintf(w, "%s\t%s\t%d/%d\t%s\t%s\t%s", cli.Visible(x.Name), x.State, x.Busy, x.Slots, x.Pool, cli.Visible(x.Operator), cli.Visible(x.Machine))
+				if x.Kind != "" {
+					fmt.Fprintf(w, "\t%s", cli.Visible(x.Kind))
+				}
+				fmt.Fprintln(w)
 			}
-			return w.Flush()
+			err = w.Flush()
+			saySmallKinds(term, shown)
+			return err
 		}),
 	}
 	cli.FarmFlag(c, &dir)

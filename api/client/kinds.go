@@ -1,0 +1,52 @@
+package client
+
+import (
+	"context"
+	"encoding/hex"
+	"fmt"
+	"slices"
+
+	"gavel/api/refusal"
+	"gavel/raftfsm/build"
+)
+
+// SetKind says what kind of machine the workers of these names are. An empty kind takes theirs
+// away. It needs the admin's key, and changes all of the workers or none.
+func (f *Farm) SetKind(ctx context.Context, kind string, names ...string) error {
+	if len(names) > build.MaxKindWorkers {
+		return refusal.Because(fmt.Errorf("%d workers are too many at once: name at most %d", len(names), build.MaxKindWorkers))
+	}
+	info, err := f.Info(ctx)
+	if err != nil {
+		return refusal.Plain(err)
+	}
+	if build.Rules(info.Rules) < build.RulesOperated {
+		return refusal.Because(fmt.Errorf("kinds of machines need rules %d: switch the farm with gavel cluster rules newest", build.RulesOperated))
+	}
+	all, err := f.Workers(ctx)
+	if err != nil {
+		return err
+	}
+	m := &build.SetKind{Kind: kind}
+	for _, name := range names {
+		i := slices.IndexFunc(all, func(w *Worker) bool { return w.Name == name })
+		if i < 0 {
+			return refusal.Because(fmt.Errorf("the farm has no worker %q: gavel worker list shows those that have registered", name))
+		}
+		id, err := hex.DecodeString(all[i].ID)
+		if err != nil || len(id) != len(build.ID{}) {
+			return fmt.Errorf("the farm gave worker %q the malformed id %q", name, all[i].ID)
+		}
+		m.Workers = append(m.Workers, build.ID(id))
+	}
+	_, err = f.Do(ctx, build.TypeKind, m)
+	return err
+}
+
+// SmallKind says that a worker's kind has too few domains in a pool to take staked work there.
+type SmallKind struct {
+	Pool    string `json:"pool"`
+	Domain  string `json:"domain"` // what the pool counts: operator or machine
+	Domains uint32 `json:"domains"`
+	Needed  uint32 `json:"needed"`
+}

@@ -1,0 +1,29 @@
+package service
+
+import (
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+)
+
+// showKinds adds to a list of workers their kinds, and the pools in which a kind is too small.
+func showKinds(st *raftfsm.State, list []*gavelv1.Worker) {
+	pools, counted := st.Pools(), map[string]*build.Census{}
+	for _, v := range list {
+		w, _ := st.Worker(build.ID(v.Id))
+		v.Kind = st.Kind(w.ID)
+		for _, pool := range pools {
+			if v.Kind == "" || pool.Lane == build.LaneHouse || !w.In(pool) {
+				continue
+			}
+			if counted[pool.Name] == nil {
+				counted[pool.Name] = st.Census(pool)
+			}
+			if c := counted[pool.Name]; c.Domains[v.Kind] < c.Needed() {
+				v.KindTooSmall = append(v.KindTooSmall, &gavelv1.SmallKind{
+					Pool: pool.Name, Domain: pool.Domain.String(), Domains: uint32(c.Domains[v.Kind]), Needed: uint32(c.Needed()),
+				})
+			}
+		}
+	}
+}
