@@ -1,0 +1,156 @@
+package build
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"gavel/raftfsm/wire"
+)
+
+// Bounds of rosters.
+const (
+	// MaxRosterMembers is the most coordinators that count at one time.
+	MaxRosterMembers = 9
+	// MaxRosters bounds the changes of members in a farm's life, because every client reads
+	// all of them. It allows one a week for twenty years.
+	MaxRosters = 1024
+	// MaxAddressBytes is enough for the longest host name and a port.
+	MaxAddressBytes = 264
+)
+
+// Addresses say where a coordinator listens. Each is HOST:PORT, or empty if it is not known.
+type Addresses struct {
+	API  string // gRPC, for clients, workers and other coordinators
+	Raft string
+	Log  string // the transparency log
+}
+
+// Code is the canonical encoding.
+func (a *Addresses) Code(c *wire.Coder) {
+	c.String(&a.API, MaxAddressBytes)
+	c.String(&a.Raft, MaxAddressBytes)
+	c.String(&a.Log, MaxAddressBytes)
+}
+
+// Printable says that the addresses consist of visible ASCII characters.
+func (a *Addresses) Printable() bool {
+	return !slices.ContainsFunc([]byte(a.API+a.Raft+a.Log), func(b byte) bool { return b <= ' ' || b > '~' })
+}
+
+// Roster names the coordinators that count after a change of members. Roster 0 is the
+// coordinators of the genesis, and has no record.
+type Roster struct {
+	Version   uint64        // from 1, without gaps
+	Members   []Coordinator // sorted by id
+	Addresses []Addresses   // of Members[i], when the change began
+	// OldKey is the last group key of the roster before, and GroupKey the first of this one.
+	OldKey, GroupKey [96]byte
+	// Endorsements are the signatures over SigningBytes of a majority of the roster before,
+	// sorted by id. Identity keys make them, because the genesis names no group key.
+	Endorsements []Vouch
+}
+
+// Code is the canonical encoding.
+func (r *Roster) Code(c *wire.Coder) {
+	unendorsed{r}.Code(c)
+	wire.Records(c, &r.Endorsements, MaxRosterMembers)
+}
+
+// unendorsed is a roster without its endorsements, as a record.
+type unendorsed struct{ *Roster }
+
+func (r unendorsed) Code(c *wire.Coder) {
+	c.U64(&r.Version)
+	wire.Records(c, &r.Members, MaxRosterMembers)
+	wire.Records(c, &r.Addresses, MaxRosterMembers)
+	for _, key := range []*[96]byte{&r.OldKey, &r.GroupKey} {
+		wire.Fixed48(c, (*[48]byte)(key[:48]))
+		wire.Fixed48(c, (*[48]byte)(key[48:]))
+	}
+	if c.Decoding() && c.Err() == nil && len(r.Addresses) != len(r.Members) {
+		c.Refuse("a roster of %d members has the addresses of %d", len(r.Members), len(r.Addresses))
+	}
+}
+
+// SigningBytes is what the roster before signs: the 32 bytes of
+// H("roster" ‖ cluster ‖ the encoding without endorsements).
+func (r *Roster) SigningBytes(cluster ID) []byte {
+	h := wire.NewHasher("roster").Fixed(cluster).Var(wire.Encode(unendorsed{r})).Sum()
+	return h[:]
+}
+
+// Follows checks that the roster is well formed and that a majority of before, the members of
+// the roster before it, has signed it. The caller checks Version.
+func (r *Roster) Follows(cluster ID, before []Coordinator) error {
+	if n := len(r.Members); n < 1 || n > MaxRosterMembers || len(r.Addresses) != n {
+		return fmt.Errorf("it has %d members and the addresses of %d, want 1 to %d of both", n, len(r.Addresses), MaxRosterMembers)
+	}
+	for i := range r.Members {
+		m := &r.Members[i]
+		if m.ID != AccountID(m.Key) || len(m.SealKey) != 32 || !r.Addresses[i].Printable() {
+			return fmt.Errorf("member %q has a wrong id, sealing key or address", m.Name)
+		}
+		if i > 0 && wire.Compare32(r.Members[i-1].ID, m.ID) >= 0 {
+			return errors.New("its members are not sorted by id")
+		}
+	}
+	msg, last := r.SigningBytes(cluster), -1
+	for _, v := range r.Endorsements {
+		at := MemberIndex(before, v.Coordinator)
+		if at <= last {
+			return errors.New("its signers must be members of the roster before it, sorted by id")
+		}
+		if err := wire.VerifySignature(before[at].Key, msg, v.Signature); err != nil {
+			return fmt.Errorf("the signature of %q: %w", before[at].Name, err)
+		}
+		last = at
+	}
+	if 2*len(r.Endorsements) <= len(before) {
+		return fmt.Errorf("%d of the %d members of the roster before it have signed, want a majority", len(r.Endorsements), len(before))
+	}
+	return nil
+}
+
+// MemberIndex is a coordinator's position among members, from 0, or −1.
+func MemberIndex(members []Coordinator, id ID) int {
+	return slices.IndexFunc(members, func(m Coordinator) bool { return m.ID == id })
+}
+
+// Rosters is the chain of all rosters after the genesis: version i+1 is at index i.
+type Rosters []Roster
+
+// Code is the canonical encoding.
+func (rs *Rosters) Code(c *wire.Coder) { wire.Records(c, (*[]Roster)(rs), MaxRosters) }
+
+// Check checks that each roster follows from the one before it, and the first from founders,
+// the coordinators of the genesis. It cannot tell whether newer rosters exist.
+func (rs Rosters) Check(cluster ID, founders []Coordinator) error {
+	before := founders
+	for i := range rs {
+		if rs[i].Version != uint64(i)+1 {
+			return fmt.Errorf("roster %d stands in the place of roster %d", rs[i].Version, i+1)
+		}
+		if err := rs[i].Follows(cluster, before); err != nil {
+			return fmt.Errorf("roster %d: %w", i+1, err)
+		}
+		before = rs[i].Members
+	}
+	return nil
+}
+
+// At returns the members of a version: founders for 0, nil for one beyond the chain.
+func (rs Rosters) At(version uint64, founders []Coordinator) []Coordinator {
+	switch {
+	case version == 0:
+		return founders
+	case version > uint64(len(rs)):
+		return nil
+	}
+	return rs[version-1].Members
+}
+
+// Newest returns the members of the last roster: founders if the chain is empty.
+func (rs Rosters) Newest(founders []Coordinator) []Coordinator {
+	return rs.At(uint64(len(rs)), founders)
+}
