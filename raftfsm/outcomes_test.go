@@ -22,15 +22,16 @@ func TestExpired(t *testing.T) {
 }
 
 // Cancelling is free before the first bid, costs the auctioneer's fee until the
-// award, then is refused.
+// award, and before rules 7 is refused after it.
 func TestCancel(t *testing.T) {
-	f, before := spot(t)
+	f, before := spotUnder(t, build.RulesSecured)
 	cancel := func(id ID) build.Command {
 		return f.command(f.requesters[0], build.TypeCancel, &build.Cancel{Build: id})
 	}
 	id := f.submit(0, f.terms(build.LaneSpot))
 	f.duties()
 	f.refused(build.CodeNotAllowed, f.command(f.requesters[1], build.TypeCancel, &build.Cancel{Build: id}))
+	f.refused(build.CodeNotAllowed, f.command(f.admin, build.TypeCancel, &build.Cancel{Build: id}))
 	f.must(cancel(id))
 	f.must(cancel(id)) // again is harmless
 	if got := f.left(0, before); got != 0 {

@@ -50,7 +50,12 @@ func (s *State) applySigned(m *build.Command) build.Outcome {
 		return decoded(m, func(p *build.Challenge) build.Outcome { return s.challenge(sender, m.Request, p) })
 	case build.TypeCancel:
 		return decoded(m, func(p *build.Cancel) build.Outcome {
-			return s.onBuild(p.Build, func(e *build.Env, b *build.Build) build.Outcome { return b.Cancel(e, sender) })
+			return s.onBuild(p.Build, func(e *build.Env, b *build.Build) build.Outcome {
+				if sender == s.adminID() {
+					return b.CancelAsAdmin(e, sender)
+				}
+				return b.Cancel(e, sender)
+			})
 		})
 	}
 	if m.Type == build.TypeLeaseBid || m.Type == build.TypeTickets {

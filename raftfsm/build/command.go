@@ -338,7 +338,7 @@ type Submit struct{ Terms Terms }
 // Code is the canonical encoding.
 func (m *Submit) Code(c *wire.Coder) { m.Terms.Code(c) }
 
-// Cancel withdraws a build before it is awarded.
+// Cancel withdraws a build (see Build.Cancel).
 type Cancel struct{ Build ID }
 
 // Code is the canonical encoding.

@@ -17,6 +17,7 @@ import "slices"
 //	                     assignment lapses         successor Awarded, or Failed
 //	Running              commit                    Committed
 //	                     assignment lapses         successor Awarded, or Failed
+//	Awarded, Running     cancel, since rules 7     Cancelled
 //	Committed            beacon                    Drawn; unsampled: Opening; no names: TooFew
 //	Drawn, Validating    seat lapses               next name; none left: TooFew
 //	                     all seats committed       Opening
@@ -93,23 +94,6 @@ func (b *Build) expireState(e *Env) {
 	case Panel:
 		b.seatPanel(e)
 	}
-}
-
-// Cancel withdraws the build before its award. It costs nothing before the first bid,
-// and the auctioneer's fee after it.
-func (b *Build) Cancel(e *Env, requester ID) Outcome {
-	switch {
-	case b.Requester != requester:
-		return Refuse(CodeNotAllowed, "only its requester may cancel a build")
-	case b.Verdict == Cancelled:
-		return Outcome{Subject: b.ID}
-	case b.State != Queued && b.State != Bidding && b.State != Revealing:
-		return Refuse(CodeWrongState, "the build is %v: it can be cancelled only before its award", b.State)
-	case b.Allotted != ID{}:
-		return Refuse(CodeWrongState, "the build is allotted to a worker, which is its award: it can no longer be cancelled")
-	}
-	b.conclude(e, Cancelled, "cancelled by its requester")
-	return Outcome{Subject: b.ID}
 }
 
 // Dispatch lets a queued build go on to its auction or draw. others are the builds that

@@ -185,6 +185,9 @@ func (b *Build) payFromSlashes(e *Env, dues []due, losses map[int]escrow.Credits
 // builder owes it.
 func (b *Build) winnerPayment(e *Env) escrow.Credits {
 	a := b.Builder()
+	if a != nil && b.Verdict == Cancelled && !e.house() {
+		return max(0, b.earned(e, a))
+	}
 	if a == nil || a.Slashed || a.State != AttemptOpened || e.house() {
 		return 0
 	}
@@ -217,7 +220,7 @@ func (b *Build) earned(e *Env, a *Attempt) escrow.Credits {
 	if b.Posted {
 		return b.metered(e, b.Share)
 	}
-	finish := a.CommittedAt - b.OpenedAt - (b.AwardedAt - b.FirstAwardedAt)
+	finish := b.finishedAt(a) - b.OpenedAt - (b.AwardedAt - b.FirstAwardedAt)
 	paid, err := auction.Payment(b.Terms.Value.At(uint64(max(0, finish))), b.Reference, b.Terms.Reserve)
 	must(err)
 	return paid

@@ -46,7 +46,7 @@ type sorted struct {
 	rechecks []at
 	panel    []at
 	kin      []at // the seats of kinds' panels
-	winner   *at  // the builder that committed
+	winner   *at  // the builder that committed, or was stopped
 }
 
 // sortAttempts sorts the attempts by round and seat, and checks what must be true of every
@@ -87,7 +87,7 @@ func (j *judge) sortAttempts() {
 	for i, a := range j.attempts.builders {
 		if i+1 < len(j.attempts.builders) {
 			expect(j, a.field("State"), build.AttemptSilent, a.State)
-		} else if a.State != build.AttemptSilent && !a.committed() {
+		} else if a.State != build.AttemptSilent && !a.committed() && !j.stopped() {
 			j.deviate(a.field("State"), "silent, or committed", stateName(a.State))
 		}
 	}

@@ -126,7 +126,7 @@ func (j *judge) allotted() {
 	if w := j.attempts.winner; w != nil {
 		expect(j, "Build.Allotted", w.Worker, b.Allotted)
 		expect(j, "Build.Priced", true, b.Priced)
-		if b.Seal == 0 {
+		if b.Seal == 0 && !j.stopped() {
 			j.deviate("Build.Seal", "the seal that drew its seats", "0")
 		}
 		j.posted()

@@ -219,6 +219,9 @@ func (j *judge) settlement(price escrow.Credits) []movement {
 // payment returns the winner's pay; if it is negative, the winner owes it.
 func (j *judge) payment() escrow.Credits {
 	w, b := j.attempts.winner, j.b
+	if j.stopped() && !j.house {
+		return max(0, j.earned(*w))
+	}
 	if w == nil || j.house || !w.opened() || j.ending.slashed[w.index] {
 		return 0
 	}
@@ -254,7 +257,7 @@ func (j *judge) earned(w at) escrow.Credits {
 	if b.Posted {
 		return j.metered(b.Share)
 	}
-	finish := w.CommittedAt - b.OpenedAt - (b.AwardedAt - b.FirstAwardedAt)
+	finish := j.finished(w) - b.OpenedAt - (b.AwardedAt - b.FirstAwardedAt)
 	r := b.Terms.Reserve
 	return max(-r, min(r, j.value(finish)-b.Reference))
 }
@@ -266,6 +269,9 @@ func (j *judge) metered(rate escrow.Credits) escrow.Credits {
 		return rate
 	}
 	took, measured := j.median()
+	if w := j.attempts.winner; j.stopped() {
+		took, measured = min(j.b.VerdictAt-w.StartedAt, j.b.Terms.TimeoutMillis), w.StartedAt > 0
+	}
 	if !measured {
 		return 0
 	}

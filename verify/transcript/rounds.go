@@ -38,6 +38,10 @@ func (j *judge) validation() {
 		j.unbuilt()
 		return
 	}
+	if j.stopped() {
+		j.cancelled()
+		return
+	}
 	j.sampling()
 	if j.b.Sampling == build.SampledOut {
 		j.noMore(j.attempts.seats, "the build was not sampled")

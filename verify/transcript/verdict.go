@@ -73,8 +73,8 @@ func (j *judge) slash(list []at, decided [32]byte) {
 	}
 }
 
-// unbuilt checks the verdict of a build that nobody built.
-func (j *judge) unbuilt() {
+// uncommitted checks that nothing has happened that follows a builder's commitment.
+func (j *judge) uncommitted() {
 	b := j.b
 	for _, list := range [][]at{j.attempts.seats, j.attempts.rechecks, j.attempts.panel} {
 		j.noMore(list, "nobody committed as builder")
@@ -93,6 +93,12 @@ func (j *judge) unbuilt() {
 			expect(j, "Build.NextName", 0, b.NextName)
 		}
 	}
+}
+
+// unbuilt checks the verdict of a build that nobody built.
+func (j *judge) unbuilt() {
+	b := j.b
+	j.uncommitted()
 	j.ending.among = j.unbuiltEnds()
 	if b.Verdict == build.NoBids && (len(b.Attempts) > build.MaxAttempts-build.MaxWorkers || len(b.Transfers) > build.MaxTransfers-2*build.MaxWorkers) {
 		j.ending.among = append(j.ending.among, build.NoBids) // given up after too many auctions

@@ -15,14 +15,18 @@ func CancelCommand() *cobra.Command {
 	var asJSON bool
 	c := &cobra.Command{
 		Use:   "cancel BUILD",
-		Short: "cancel a build that no worker has won yet",
-		Long: `Cancels a build that no worker has won yet.
+		Short: "cancel a build that waits or runs",
+		Long: `Cancels a build that waits or runs. Its worker stops the command.
 
   gavel cancel 5f2c91aa --farm farm
 
 Before the first bid this costs nothing. After it you pay the auctioneer's fee.
-Once a worker has won the build, it cannot be cancelled. If you submitted the
-build with --key, give the same --key here.`,
+A worker that has won the build is paid as if it had finished now. Once it has
+finished, the build is checked and cannot be cancelled. Under rules before 7
+(gavel cluster rules) a build can be cancelled only until a worker has won it.
+
+If you submitted the build with --key, give the same --key here. The admin's
+key cancels anybody's build.`,
 		Args: cli.Wants("BUILD"),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
 			return client.OnBuild(ctx, dir, key, args[0], func(f *client.Farm, id [32]byte) error {

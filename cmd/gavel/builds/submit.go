@@ -313,7 +313,7 @@ func RefusedAs(what string, err error) error {
 
 // Undecided returns the error for a build that was accepted but whose end is not known.
 func Undecided(ctx context.Context, f *client.Farm, text string, err error) error {
-	next := fmt.Sprintf("The build goes on: `gavel wait %s%s` waits for it again, `gavel status` shows it, and `gavel cancel` cancels it as long as no worker has won it", client.ShortID(text), f.Again())
+	next := fmt.Sprintf("The build goes on: `gavel wait %s%s` waits for it again, `gavel status` shows it, and `gavel cancel` cancels it", client.ShortID(text), f.Again())
 	var told *cli.Exit
 	var r *refusal.Error
 	switch {

@@ -1,0 +1,47 @@
+package build
+
+// Cancel withdraws the build for its requester. It costs nothing before the first bid, and the
+// auctioneer's fee after it. Since RulesOperated it also stops a builder, which is paid as if it had
+// finished now. Otherwise a requester could read the result from the log and pay nothing.
+func (b *Build) Cancel(e *Env, requester ID) Outcome {
+	if b.Requester != requester {
+		return Refuse(CodeNotAllowed, "only its requester may cancel a build")
+	}
+	return b.cancel(e, "cancelled by its requester")
+}
+
+// CancelAsAdmin is Cancel for the farm's admin, who may cancel any build since RulesOperated. The
+// requester pays the same.
+func (b *Build) CancelAsAdmin(e *Env, admin ID) Outcome {
+	if b.Rules < RulesOperated || b.Requester == admin {
+		return b.Cancel(e, admin)
+	}
+	return b.cancel(e, "cancelled by the admin")
+}
+
+func (b *Build) cancel(e *Env, reason string) Outcome {
+	waits := b.State == Queued || b.State == Bidding || b.State == Revealing
+	switch {
+	case b.Verdict == Cancelled:
+		return Outcome{Subject: b.ID}
+	case waits && b.Allotted == ID{}:
+	case b.Rules < RulesOperated && waits:
+		return Refuse(CodeWrongState, "the build is allotted to a worker, which is its award: it can no longer be cancelled")
+	case b.Rules < RulesOperated:
+		return Refuse(CodeWrongState, "the build is %v: it can be cancelled only before its award", b.State)
+	case waits: // it counts in its epoch's price, so it must be paid
+		return Refuse(CodeWrongState, "the build is allotted to a worker that is still busy: cancel it when that worker has begun it")
+	case b.State != Awarded && b.State != Running: // a forger's accomplice could end it after a bad draw
+		return Refuse(CodeWrongState, "the build is %v: it can be cancelled only until its builder has finished", b.State)
+	}
+	b.conclude(e, Cancelled, reason)
+	return Outcome{Subject: b.ID}
+}
+
+// finishedAt is when a builder committed, or was stopped.
+func (b *Build) finishedAt(a *Attempt) int64 {
+	if b.Verdict == Cancelled {
+		return b.VerdictAt
+	}
+	return a.CommittedAt
+}

@@ -1,0 +1,24 @@
+package transcript
+
+import "gavel/raftfsm/build"
+
+// stopped reports whether the build was cancelled while a builder had it, PROTOCOL section 7.2.
+func (j *judge) stopped() bool {
+	w := j.attempts.winner
+	return j.b.Rules >= build.RulesOperated && w != nil && w.State == build.AttemptReleased
+}
+
+// cancelled checks the end of a build whose builder was stopped.
+func (j *judge) cancelled() {
+	j.uncommitted()
+	expect(j, "Build.Seal", 0, j.b.Seal)
+	j.ending.among = []build.State{build.Cancelled}
+}
+
+// finished returns the time at which the builder's work ended.
+func (j *judge) finished(w at) int64 {
+	if j.stopped() {
+		return j.b.VerdictAt
+	}
+	return w.CommittedAt
+}
