@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -34,10 +35,14 @@ type Forwarder interface {
 
 // Peer is a member of the cluster.
 type Peer struct {
-	Name     string // also its Raft server id; the addresses may change, the name must not
+	Name     string // the addresses may change, the name must not
 	RaftAddr string // host:port at which the others reach its Raft
 	GRPCAddr string // host:port of its API
+	ID       string // its Raft server id, if that is not Name
 }
+
+// RaftID returns the member's Raft server id.
+func (p Peer) RaftID() string { return cmp.Or(p.ID, p.Name) }
 
 // Config is what Open needs.
 type Config struct {
@@ -48,9 +53,16 @@ type Config struct {
 	// Bind is the host:port to listen on for Raft; empty takes the RaftAddr of
 	// this node's own entry in Peers.
 	Bind string
-	// Peers lists all members, with this node. It must be the same on every node.
+	// Peers lists the members that found the cluster, with this node. It must be the same on each
+	// of them. A node that joins lists only itself.
 	Peers []Peer
-	FSM   FSM
+	// Find returns the present member with a Raft id. If it is nil, the members are Peers for ever.
+	Find func(id string) (Peer, bool)
+	// Joins says that this node founds no cluster, and waits until a leader sends it the log.
+	Joins bool
+	// Prepared refuses an empty Dir that Prepare did not make. Joins does too.
+	Prepared bool
+	FSM      FSM
 	// Forwarder is used by a follower to reach the leader.
 	Forwarder Forwarder
 	// Pending reports whether the applied state waits for a certain farm time. The leader
@@ -100,7 +112,7 @@ func (c *Config) validate() error {
 			return fmt.Errorf("peer name %q is empty or occurs twice", p.Name)
 		}
 		seen[p.Name] = true
-		if _, err := net.ResolveTCPAddr("tcp", p.RaftAddr); err != nil {
+		if _, _, err := net.SplitHostPort(p.RaftAddr); err != nil { // the name of a lost machine may not resolve
 			return fmt.Errorf("raft address of peer %s: %w", p.Name, err)
 		}
 		self = self || p.Name == c.Name
@@ -128,10 +140,24 @@ func (c *Config) peer(name string) (Peer, bool) {
 	return Peer{}, false
 }
 
+// find returns the present member with a Raft id.
+func (c *Config) find(id string) (Peer, bool) {
+	if c.Find != nil {
+		return c.Find(id)
+	}
+	return c.peer(id)
+}
+
+// id returns this node's Raft id.
+func (c *Config) id() string {
+	self, _ := c.peer(c.Name)
+	return cmp.Or(self.ID, c.Name)
+}
+
 // raft returns the configuration in raft's form.
 func (c *Config) raft() *raft.Config {
 	rc := raft.DefaultConfig()
-	rc.LocalID = raft.ServerID(c.Name)
+	rc.LocalID = raft.ServerID(c.id())
 	rc.Logger = c.Log
 	rc.HeartbeatTimeout = c.Timing.Election
 	rc.ElectionTimeout = c.Timing.Election

@@ -41,7 +41,7 @@ var foundingKey = []byte("GavelFounding")
 // directory or the log in it.
 var ErrForgotten = errors.New("this coordinator has taken part in the cluster before, and its directory has no log of that. " +
 	"It does not start, because it could vote a second time, and commands that the farm has acknowledged would be lost. " +
-	`The other coordinators go on without it. To bring it back, see "A coordinator lost its disk" in docs/OPERATING.md`)
+	`The other coordinators go on without it. To replace it, see "A coordinator lost its disk" in docs/OPERATING.md`)
 
 // errFounding is the answer to raft's messages before the cluster is founded.
 var errFounding = errors.New("the cluster is not founded yet, because some members have not started")
@@ -49,19 +49,20 @@ var errFounding = errors.New("the cluster is not founded yet, because some membe
 // founding leads a node through the stages. Only one goroutine at a time may call ask and
 // advance.
 type founding struct {
-	self  Peer
-	peers []Peer // the others
-	bolt  raft.StableStore
-	log   hclog.Logger
-	stage atomic.Uint64
-	said  string // the missing members in the last log message
+	config *Config
+	self   Peer
+	peers  []Peer // the others
+	bolt   raft.StableStore
+	log    hclog.Logger
+	stage  atomic.Uint64
+	said   string // the missing members in the last log message
 
 	mu    sync.Mutex
 	heard map[string]uint64 // the highest answer of each peer, by name; by mu
 }
 
 func newFounding(c *Config, bolt raft.StableStore) (*founding, error) {
-	f := &founding{bolt: bolt, log: c.Log, heard: make(map[string]uint64)}
+	f := &founding{config: c, bolt: bolt, log: c.Log, heard: make(map[string]uint64)}
 	for _, p := range c.Peers {
 		if p.Name == c.Name {
 			f.self = p

@@ -81,6 +81,10 @@ func (g *gate) take(rpc raft.RPC) {
 		return
 	}
 	switch m := rpc.Command.(type) {
+	case *raft.RequestVoteRequest:
+		g.vote(rpc, &m.RPCHeader)
+	case *raft.RequestPreVoteRequest:
+		g.vote(rpc, &m.RPCHeader)
 	case *raft.InstallSnapshotRequest:
 		g.install(rpc, m)
 	case *raft.AppendEntriesRequest:

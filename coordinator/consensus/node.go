@@ -23,20 +23,22 @@ import (
 
 // Node is a running member of the cluster.
 type Node struct {
-	config   Config
-	raft     *raft.Raft
-	store    *store
-	founding *founding
-	counted  *counted
-	failed   chan error // buffered; gets at most one error, from founding
-	calls    chan *call
-	ctx      context.Context // ends when Close begins
-	cancel   context.CancelFunc
-	batching chan struct{} // closed when batchLoop has ended
-	stopped  chan struct{} // closed when raft has shut down
-	loops    sync.WaitGroup
-	ticks    atomic.Uint64             // ticks proposed by this process
-	ticked   atomic.Pointer[time.Time] // when the last tick was applied
+	config    Config
+	raft      *raft.Raft
+	store     *store
+	founding  *founding
+	counted   *counted
+	told      *told
+	failed    chan error // buffered; gets at most one error, from founding
+	calls     chan *call
+	ctx       context.Context // ends when Close begins
+	cancel    context.CancelFunc
+	batching  chan struct{} // closed when batchLoop has ended
+	stopped   chan struct{} // closed when raft has shut down
+	loops     sync.WaitGroup
+	ticks     atomic.Uint64             // ticks proposed by this process
+	ticked    atomic.Pointer[time.Time] // when the last tick was applied
+	currentIn atomic.Uint64             // the last term in which LeadsCurrent has applied an entry
 
 	observer     *raft.Observer
 	observations chan raft.Observation
@@ -88,7 +90,7 @@ func Open(c Config) (*Node, error) {
 	}
 	g.attach(r)
 	n := &Node{
-		config: c, raft: r, store: st, founding: f, counted: fsm, failed: make(chan error, 1),
+		config: c, raft: r, store: st, founding: f, counted: fsm, told: trans.told, failed: make(chan error, 1),
 		calls: make(chan *call, maxQueuedCalls), batching: make(chan struct{}), stopped: make(chan struct{}),
 		observations: make(chan raft.Observation, 16), changed: make(chan struct{}),
 	}
@@ -120,6 +122,11 @@ func found(c *Config, st *store, trans transport) (*founding, error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading the raft log: %w", err)
 	}
+	if last == 0 && (c.Joins || c.Prepared) {
+		if err := checkPrepared(st); err != nil {
+			return nil, err
+		}
+	}
 	if known && last == 0 && len(f.peers) > 0 {
 		kept, err := st.snapshots.List()
 		if err != nil {
@@ -129,7 +136,7 @@ func found(c *Config, st *store, trans transport) (*founding, error) {
 			return nil, fmt.Errorf("%w (there are snapshots, but the log is gone)", ErrForgotten)
 		}
 	}
-	if !known {
+	if !known && !c.Joins {
 		// The stage must be written first, because a node with a configuration and without
 		// a stage counts as founded.
 		if err := f.begin(); err != nil {
@@ -192,7 +199,7 @@ func (n *Node) LeaderChanged() <-chan struct{} {
 // Leader returns the present leader, as far as this node knows.
 func (n *Node) Leader() (Peer, bool) {
 	_, id := n.raft.LeaderWithID()
-	return n.config.peer(string(id))
+	return n.config.find(string(id))
 }
 
 // Leads reports whether this node believes that it is the leader. There may already be a

@@ -263,7 +263,7 @@ func (n *Node) await(future raft.Future) error {
 // the old leader may be dead and would delay all later commands.
 func (n *Node) forward(commands []build.Command) ([]build.Outcome, uint64, error) {
 	leader, ok := n.Leader()
-	if !ok || leader.Name == n.config.Name {
+	if !ok || leader.RaftID() == n.config.id() {
 		return nil, 0, ErrNoLeader
 	}
 	ctx, cancel := context.WithTimeout(n.ctx, forwardTimeout)
@@ -290,7 +290,7 @@ func (n *Node) forward(commands []build.Command) ([]build.Outcome, uint64, error
 func (n *Node) whileLeading(ctx context.Context, leader Peer) {
 	for {
 		changed := n.LeaderChanged()
-		if now, ok := n.Leader(); !ok || now.Name != leader.Name {
+		if now, ok := n.Leader(); !ok || now.RaftID() != leader.RaftID() {
 			return
 		}
 		select {

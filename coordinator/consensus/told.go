@@ -114,6 +114,14 @@ func (t transport) tell(id raft.ServerID) {
 	}()
 }
 
+// reached returns the last entry of a follower that has accepted a message of this term lately.
+func (t *told) reached(id raft.ServerID, term uint64, within time.Duration) (entry uint64, ok bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	h, known := t.last[id]
+	return h.entry, known && h.term == term && time.Since(h.at) < within
+}
+
 // forget has the next message to a follower sent, whatever it says.
 func (t *told) forget(id raft.ServerID) {
 	t.mu.Lock()

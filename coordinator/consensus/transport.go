@@ -33,25 +33,22 @@ func newsOnly(n *raft.NetworkTransport) transport {
 // SetHeartbeatHandler ignores the handler; see transport.
 func (transport) SetHeartbeatHandler(func(raft.RPC)) {}
 
-// addressBook maps names of peers to addresses. The Raft log contains old addresses, so a
-// cluster whose addresses changed needs this map.
-type addressBook map[raft.ServerID]raft.ServerAddress
+// addressBook finds the addresses of members. The Raft log contains old addresses, which may be
+// another node's by now.
+type addressBook struct{ config *Config }
 
-// ServerAddr implements raft.ServerAddressProvider.
+// ServerAddr implements raft.ServerAddressProvider. It returns no error, because raft would then
+// take the address in its log.
 func (b addressBook) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
-	if a, ok := b[id]; ok {
-		return a, nil
+	if p, ok := b.config.find(string(id)); ok {
+		return raft.ServerAddress(p.RaftAddr), nil
 	}
-	return "", fmt.Errorf("no address known for node %s", id)
+	return raft.ServerAddress("the unknown address of " + id), nil
 }
 
 func newTransport(c *Config, log hclog.Logger) (transport, error) {
-	book := make(addressBook)
-	for _, p := range c.Peers {
-		book[raft.ServerID(p.Name)] = raft.ServerAddress(p.RaftAddr)
-	}
 	config := &raft.NetworkTransportConfig{
-		ServerAddressProvider: book, Logger: log, MaxPool: transportPool, Timeout: transportTimeout,
+		ServerAddressProvider: addressBook{c}, Logger: log, MaxPool: transportPool, Timeout: transportTimeout,
 		// One message at a time goes to a follower. With more, raft v1.7.3 can wait for ever: if a
 		// follower answers an error while the queue of answers is full, nobody empties it. That
 		// follower gets no entries any more, and the node cannot stop. Nothing is lost by it,

@@ -1,0 +1,146 @@
+package consensus
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/hashicorp/raft"
+)
+
+// Seat is a node's place in Raft's configuration.
+type Seat struct {
+	ID, RaftAddr string
+	Votes        bool // a learner gets the log and counts for nothing
+}
+
+// Seats returns the newest configuration in this node's log.
+func (n *Node) Seats() []Seat { return seatsOf(n.raft) }
+
+func seatsOf(r *raft.Raft) (out []Seat) {
+	for _, s := range r.GetConfiguration().Configuration().Servers {
+		out = append(out, Seat{string(s.ID), string(s.Address), s.Suffrage == raft.Voter})
+	}
+	return out
+}
+
+func seatOf(seats []Seat, id string) (Seat, bool) {
+	if i := slices.IndexFunc(seats, func(s Seat) bool { return s.ID == id }); i >= 0 {
+		return seats[i], true
+	}
+	return Seat{}, false
+}
+
+// move is one change of the configuration. Raft is safe only with one at a time.
+type move string
+
+const (
+	stay    move = ""
+	admit   move = "admitting the learner"
+	promote move = "giving a vote to"
+	demote  move = "taking the vote of"
+	drop    move = "dropping the learner"
+	yield   move = "handing the lead to"
+)
+
+// nextMove returns what leader must do next to come from one configuration to another. follows
+// reports whether a node answers and has nearly all of the log. No move leaves the voters without a
+// majority of such nodes, because nothing could undo it.
+func nextMove(leader string, have, want []Seat, follows func(id string) bool) (move, Seat) {
+	for _, h := range have {
+		if _, wanted := seatOf(want, h.ID); !wanted && !h.Votes {
+			return drop, h
+		}
+	}
+	for _, w := range want {
+		h, seated := seatOf(have, w.ID)
+		switch {
+		case !seated:
+			return admit, w
+		case w.Votes && !h.Votes && follows(w.ID):
+			return promote, h
+		}
+	}
+	own, _ := seatOf(want, leader)
+	for _, h := range have {
+		switch w, _ := seatOf(want, h.ID); {
+		case !h.Votes || h.ID == leader:
+		case w.Votes && !own.Votes && follows(h.ID):
+			return yield, h
+		case !w.Votes && majorityWithout(h.ID, leader, have, follows):
+			return demote, h
+		}
+	}
+	return stay, Seat{}
+}
+
+func majorityWithout(id, leader string, seats []Seat, follows func(string) bool) bool {
+	voters, there := 0, 0
+	for _, s := range seats {
+		if s.Votes && s.ID != id {
+			voters++
+			if s.ID == leader || follows(s.ID) {
+				there++
+			}
+		}
+	}
+	return 2*there > voters
+}
+
+// Reseat makes one change that brings Raft's configuration closer to what want returns, if this node
+// leads. It reports whether it made one. want must read the applied state. A new node is a learner
+// first, and a leader that is to lose its vote hands the lead over.
+func (n *Node) Reseat(want func() []Seat) (moved bool, err error) {
+	next := func() (move, Seat) { return nextMove(n.config.id(), n.Seats(), want(), n.follows) }
+	if !n.Leads() {
+		return false, nil
+	}
+	if m, _ := next(); m == stay || !n.LeadsCurrent() {
+		return false, nil
+	}
+	m, s := next()
+	// Raft refuses two nodes with one address, and a new machine may take that of a lost one. The
+	// transport does not read the address here, but asks Config.Find.
+	id, address := raft.ServerID(s.ID), raft.ServerAddress(s.RaftAddr)
+	var done raft.Future
+	switch m {
+	case stay:
+		return false, nil
+	case admit:
+		done = n.raft.AddNonvoter(id, raft.ServerAddress(s.ID+"@")+address, 0, enqueueTimeout)
+	case promote:
+		done = n.raft.AddVoter(id, address, 0, enqueueTimeout)
+	case demote:
+		done = n.raft.DemoteVoter(id, 0, enqueueTimeout)
+	case drop:
+		done = n.raft.RemoveServer(id, 0, enqueueTimeout)
+		defer n.told.forget(id)
+	case yield:
+		done = n.raft.LeadershipTransferToServer(id, address)
+	}
+	err = n.await(done)
+	if err == nil && m != yield {
+		_, _, err = n.lead(nil) // raft takes no snapshot until an entry for the state follows the change
+	}
+	if err != nil {
+		return false, fmt.Errorf("%s %s: %w", m, s.ID, err)
+	}
+	return true, nil
+}
+
+// LeadsCurrent reports whether this node leads and has applied all that earlier leaders committed.
+// The first call in a term waits for an entry.
+func (n *Node) LeadsCurrent() bool {
+	term := n.raft.CurrentTerm()
+	if n.Leads() && n.currentIn.Load() != term {
+		if _, _, err := n.lead(nil); err == nil {
+			n.currentIn.Store(term)
+		}
+	}
+	return n.Leads() && n.currentIn.Load() == n.raft.CurrentTerm()
+}
+
+// follows reports whether a node has answered this leader lately, and lacks at most one message.
+func (n *Node) follows(id string) bool {
+	entry, ok := n.told.reached(raft.ServerID(id), n.raft.CurrentTerm(), n.config.Timing.Lease)
+	return ok && entry+maxAppendEntries >= n.raft.LastIndex()
+}
