@@ -154,7 +154,7 @@ proto: ## generated code of api/ (needs protoc)
 	GOBIN=$(CURDIR)/bin $(GO) install google.golang.org/protobuf/cmd/protoc-gen-go@v1.36.12
 	GOBIN=$(CURDIR)/bin $(GO) install google.golang.org/grpc/cmd/protoc-gen-go-grpc@v1.6.2
 	PATH="$(CURDIR)/bin:$$PATH" protoc -I api --go_out=. --go_opt=module=gavel \
-		--go-grpc_out=. --go-grpc_opt=module=gavel api/gavel/v1/gavel.proto
+		--go-grpc_out=. --go-grpc_opt=module=gavel api/gavel/v1/*.proto
 
 clean:
 	rm -rf bin dist sandbox/native/embed sandbox/container/embed

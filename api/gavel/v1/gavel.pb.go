@@ -475,8 +475,9 @@ type InfoResponse struct {
 	LastHandover     string                 `protobuf:"bytes,34,opt,name=last_handover,json=lastHandover,proto3" json:"last_handover,omitempty"`               // how the last one ended, a sentence
 	Rules            uint32                 `protobuf:"varint,35,opt,name=rules,proto3" json:"rules,omitempty"`                                                // of the market, by number, under which builds are submitted now
 	Early            bool                   `protobuf:"varint,36,opt,name=early,proto3" json:"early,omitempty"`                                                // private pools give results before the verdict
-	Coordinator      []byte                 `protobuf:"bytes,37,opt,name=coordinator,proto3" json:"coordinator,omitempty"`                                     // id of the one that answers, if the request has a challenge
+	Coordinator      []byte                 `protobuf:"bytes,37,opt,name=coordinator,proto3" json:"coordinator,omitempty"`                                     // id of the one that answers; earlier releases say it only after a challenge
 	Signature        []byte                 `protobuf:"bytes,38,opt,name=signature,proto3" json:"signature,omitempty"`                                         // its own, over H("greeting" ‖ cluster ‖ coordinator ‖ challenge)
+	RosterChanges    [][]byte               `protobuf:"bytes,50,rep,name=roster_changes,json=rosterChanges,proto3" json:"roster_changes,omitempty"`            // canonical build.Roster, each signed by the one before; coordinators are the last one's
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -675,6 +676,13 @@ func (x *InfoResponse) GetCoordinator() []byte {
 func (x *InfoResponse) GetSignature() []byte {
 	if x != nil {
 		return x.Signature
+	}
+	return nil
+}
+
+func (x *InfoResponse) GetRosterChanges() [][]byte {
+	if x != nil {
+		return x.RosterChanges
 	}
 	return nil
 }
@@ -4045,6 +4053,7 @@ type Lease struct {
 	Rules            uint32                 `protobuf:"varint,15,opt,name=rules,proto3" json:"rules,omitempty"`                                // of the market, that the build was submitted under: they decide the form of its statement
 	Account          []byte                 `protobuf:"bytes,16,opt,name=account,proto3" json:"account,omitempty"`                             // whose build it is: only builds of one account may share a sandbox
 	Early            bool                   `protobuf:"varint,17,opt,name=early,proto3" json:"early,omitempty"`                                // deliver the result early, after the commitment
+	Roster           uint64                 `protobuf:"varint,18,opt,name=roster,proto3" json:"roster,omitempty"`                              // to whose members the opening is sealed: 0 is the genesis
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -4196,6 +4205,13 @@ func (x *Lease) GetEarly() bool {
 		return x.Early
 	}
 	return false
+}
+
+func (x *Lease) GetRoster() uint64 {
+	if x != nil {
+		return x.Roster
+	}
+	return 0
 }
 
 // Upload asks for the outputs of a lease whose opening was accepted.
@@ -6104,7 +6120,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\vLogFilePart\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\"+\n" +
 	"\vInfoRequest\x12\x1c\n" +
-	"\tchallenge\x18\x01 \x01(\fR\tchallenge\"\x8f\x06\n" +
+	"\tchallenge\x18\x01 \x01(\fR\tchallenge\"\xb6\x06\n" +
 	"\fInfoResponse\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\fR\acluster\x12\x1f\n" +
 	"\vfarm_millis\x18\x02 \x01(\x03R\n" +
@@ -6132,7 +6148,8 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x05rules\x18# \x01(\rR\x05rules\x12\x14\n" +
 	"\x05early\x18$ \x01(\bR\x05early\x12 \n" +
 	"\vcoordinator\x18% \x01(\fR\vcoordinator\x12\x1c\n" +
-	"\tsignature\x18& \x01(\fR\tsignature\"\xfa\x01\n" +
+	"\tsignature\x18& \x01(\fR\tsignature\x12%\n" +
+	"\x0eroster_changes\x182 \x03(\fR\rrosterChanges\"\xfa\x01\n" +
 	"\x04Pool\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04lane\x18\x02 \x01(\tR\x04lane\x12\x16\n" +
@@ -6452,7 +6469,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\tValueStep\x12\x1f\n" +
 	"\vfrom_millis\x18\x01 \x01(\x03R\n" +
 	"fromMillis\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value\"\xdc\x03\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value\"\xf4\x03\n" +
 	"\x05Lease\x12\x14\n" +
 	"\x05lease\x18\x01 \x01(\fR\x05lease\x12\x14\n" +
 	"\x05build\x18\x02 \x01(\fR\x05build\x12#\n" +
@@ -6471,7 +6488,8 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x04runs\x18\x0e \x01(\rR\x04runs\x12\x14\n" +
 	"\x05rules\x18\x0f \x01(\rR\x05rules\x12\x18\n" +
 	"\aaccount\x18\x10 \x01(\fR\aaccount\x12\x14\n" +
-	"\x05early\x18\x11 \x01(\bR\x05early\"\x8b\x01\n" +
+	"\x05early\x18\x11 \x01(\bR\x05early\x12\x16\n" +
+	"\x06roster\x18\x12 \x01(\x04R\x06roster\"\x8b\x01\n" +
 	"\x06Upload\x12\x14\n" +
 	"\x05build\x18\x01 \x01(\fR\x05build\x12\x14\n" +
 	"\x05lease\x18\x02 \x01(\fR\x05lease\x12\x16\n" +
