@@ -35,6 +35,7 @@ func (s *State) applyEntry(index uint64, data []byte) Applied {
 	s.builds.forgetSettled()
 	s.participants.collect()
 	s.participants.spendIncome()
+	s.participants.repayLoans()
 	return s.conclude(index, data, outcomes)
 }
 
@@ -114,6 +115,9 @@ func (s *State) SenderKey(m *build.Command) ([]byte, build.Outcome) {
 			return old, build.Outcome{}
 		}
 		return a.Key, build.Outcome{}
+	}
+	if key, ok := s.newcomerKey(m); ok {
+		return key, build.Outcome{}
 	}
 	var key []byte
 	switch m.Type {

@@ -16,6 +16,7 @@
 //	              operators and their members                   operators.go    whom the admin admits
 //	              workers                                       workers.go      who may serve a pool
 //	              stake on its way back to its owner            stake.go        staking and unbonding
+//	              stake that sponsors have lent                 loans.go        joinworker.go: how an invited worker joins
 //	              (the ledger has the money)                    treasury.go     minting, grants, the treasury's income
 //	keyrings      keys that were revoked or replaced            keyring.go      keychange.go: another kind of key event
 //	                                                                            quorum.go: what t coordinators sign for

@@ -34,6 +34,7 @@ const (
 	kindDebt        recordKind = 20
 	kindMachine     recordKind = 21 // the kind of machine that a worker is
 	kindSpent       recordKind = 24
+	kindLoan        recordKind = 25
 )
 
 // recordKey names a record. A market has several records, which part and name tell
@@ -132,7 +133,7 @@ func (s *State) record(k recordKey) (r wire.Record) {
 		r = head{s}
 	case kindBalance, kindTransfer:
 		r = ledgerRecord(s.ledger, k)
-	case kindAccount, kindWorker, kindOperator, kindUnbonding, kindLimit, kindDebt, kindMachine:
+	case kindAccount, kindWorker, kindOperator, kindUnbonding, kindLimit, kindDebt, kindLoan, kindMachine:
 		r = s.participants.record(k)
 	case kindKeyring:
 		r = s.keyrings.record(k)

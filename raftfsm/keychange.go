@@ -32,6 +32,7 @@ func (ks *keyrings) revoke(sender ID, m *build.Revoke) build.Outcome {
 	if w, ok := ks.participants.worker(m.Account); ok {
 		ks.participants.setAbsent(w, true) // until it sends a command under a new key
 	}
+	ks.participants.repay(m.Account)
 	return build.Outcome{Subject: m.Account}
 }
 

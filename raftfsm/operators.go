@@ -13,6 +13,16 @@ func operatorID(name string) ID { return wire.NewHasher("operator").Text(name).S
 // admit admits an operator or replaces its members. An account and a machine can belong
 // to only one operator.
 func (ps *participants) admit(m *build.Admit) build.Outcome {
+	if out := ps.mayAdmit(m); out.Code != build.Done {
+		return out
+	}
+	ps.operators[m.Operator], ps.operatorBy[operatorID(m.Operator)] = m, m
+	ps.findOwners()
+	ps.touch(kindOperator, operatorID(m.Operator))
+	return build.Outcome{Subject: operatorID(m.Operator)}
+}
+
+func (ps *participants) mayAdmit(m *build.Admit) build.Outcome {
 	if !ValidName(m.Operator) {
 		return build.Refuse(build.CodeMalformed, "an operator needs a name of letters, digits, '.', '_' and '-'")
 	}
@@ -27,10 +37,7 @@ func (ps *participants) admit(m *build.Admit) build.Outcome {
 			return build.Refuse(build.CodeExists, "machine %q belongs to operator %q", m.Members[i].Machine, other)
 		}
 	}
-	ps.operators[m.Operator], ps.operatorBy[operatorID(m.Operator)] = m, m
-	ps.findOwners()
-	ps.touch(kindOperator, operatorID(m.Operator))
-	return build.Outcome{Subject: operatorID(m.Operator)}
+	return build.Outcome{}
 }
 
 // owners says to which operator each account and each machine belongs.

@@ -21,6 +21,7 @@ type participants struct {
 	unbonds   []unbonding // in order of At
 	limits    map[ID]*stakeLimit
 	debts     map[ID]*debt // of workers that sat without a stake
+	loans     map[ID]*loan // of workers whose stake a sponsor has put up
 	kinds     map[ID]*machineKind
 
 	// Derived from the above; rebuilt at restore.
@@ -82,6 +83,8 @@ func (ps *participants) record(k recordKey) wire.Record {
 		return recordIn(ps.limits, k.id)
 	case kindMachine:
 		return recordIn(ps.kinds, k.id)
+	case kindLoan:
+		return recordIn(ps.loans, k.id)
 	case kindDebt:
 		return recordIn(ps.debts, k.id)
 	}
@@ -121,6 +124,9 @@ func (ps *participants) rebuild() {
 	}
 	for id := range ps.kinds {
 		ps.touch(kindMachine, id)
+	}
+	for id := range ps.loans {
+		ps.touch(kindLoan, id)
 	}
 	for id := range ps.debts {
 		ps.touch(kindDebt, id)

@@ -20,6 +20,9 @@ func decoded[T any, P interface {
 
 // applySigned carries out a command whose signature holds.
 func (s *State) applySigned(m *build.Command) build.Outcome {
+	if out, known := s.applyAccess(m); known {
+		return out
+	}
 	sender := m.Sender
 	switch m.Type {
 	case build.TypeDeal, build.TypeComplain, build.TypeJustify, build.TypeAuctioneer:

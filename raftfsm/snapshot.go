@@ -86,6 +86,7 @@ func (n snapshot) Code(c *wire.Coder) {
 	}
 	if version >= snapshotVersionOperated {
 		s.invitations.codeAll(c)
+		s.participants.codeLoans(c)
 		s.participants.codeKinds(c)
 	}
 }

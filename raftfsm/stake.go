@@ -82,6 +82,7 @@ func (ps *participants) payUnbonded() {
 		u := ps.unbonds[0]
 		must(ps.ledger.Post(u.Hold, []escrow.Part{{To: u.Account, Amount: u.Amount, Purpose: "unbond"}}))
 		must(ps.ledger.Retire(u.Hold))
+		ps.repay(u.Account) // before another command of this entry can spend it
 		ps.unbonds = ps.unbonds[1:]
 		if ps.unbondingOf[u.Account] -= u.Amount; ps.unbondingOf[u.Account] == 0 {
 			delete(ps.unbondingOf, u.Account)

@@ -29,7 +29,7 @@ func emptyState(g *Genesis, v verifier) *State {
 	s := &State{basis: b}
 	s.participants = participants{
 		basis: b, keyrings: &s.keyrings, markets: &s.markets,
-		accounts: map[ID]*Account{}, operators: map[string]*build.Admit{}, workers: map[ID]*build.Worker{}, limits: map[ID]*stakeLimit{}, debts: map[ID]*debt{}, inDomains: map[build.Domain][]*build.Worker{},
+		accounts: map[ID]*Account{}, operators: map[string]*build.Admit{}, workers: map[ID]*build.Worker{}, limits: map[ID]*stakeLimit{}, debts: map[ID]*debt{}, loans: map[ID]*loan{}, inDomains: map[build.Domain][]*build.Worker{},
 		kinds: map[ID]*machineKind{},
 	}
 	s.keyrings = keyrings{basis: b, participants: &s.participants, builds: &s.builds, evidence: &s.evidence, rings: map[ID]*Keyring{}}

@@ -52,7 +52,7 @@ func toAddress(ctx context.Context, at *access.Place, named string) (*Farm, erro
 	if err != nil {
 		return nil, refusal.NoFarm(refusal.Plain(err))
 	}
-	f := &Farm{Client: c, Dir: access.Keep(cluster), File: &farmdir.File{Endpoints: at.Addresses}, lineLogKey: key.LogKey, account: key.ID}
+	f := &Farm{Client: c, Dir: access.Keep(cluster), File: &farmdir.File{Endpoints: at.Addresses}, lineLogKey: key.LogKey, account: key.ID, signer: key}
 	if f.logKey = key.File + access.LogKeySuffix; strings.Contains(key.File, "://") {
 		f.logKey = f.Dir.Node("log-" + hex.EncodeToString(key.ID[:8]))
 		err = os.MkdirAll(string(f.Dir), 0o700)

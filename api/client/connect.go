@@ -52,6 +52,7 @@ type Farm struct {
 	again      string // see Again
 	// account is the account to which the signing key belongs.
 	account [32]byte
+	signer  api.Signer
 	// Observer is told what happens during calls. Set it before the first call.
 	upload.Observer
 }
@@ -162,7 +163,7 @@ func toDir(ctx context.Context, at *access.Place, named string) (*Farm, error) {
 	if err != nil {
 		return nil, refusal.NoFarm(refusal.Plain(err))
 	}
-	f := &Farm{Client: c, Dir: dir, File: file, logKey: file.Requester.LogKey, lineLogKey: key.LogKey, account: key.ID}
+	f := &Farm{Client: c, Dir: dir, File: file, logKey: file.Requester.LogKey, lineLogKey: key.LogKey, account: key.ID, signer: key}
 	if named != "" && !strings.Contains(key.File, "://") {
 		f.logKey = key.File + access.LogKeySuffix
 	}

@@ -115,6 +115,8 @@ func (s *Server) Accounts(ctx context.Context, _ *gavelv1.AccountsRequest) (*gav
 			if p, ok := st.Account(a.ID); ok {
 				shown.Operator = p.Operator
 			}
+			sponsor, loan := st.Loan(a.ID)
+			shown.Sponsor, shown.Loan = st.Name(sponsor), int64(loan)
 			out.Total += shown.Available + shown.Held + shown.Stake
 			out.Accounts = append(out.Accounts, shown)
 		}

@@ -54,6 +54,7 @@ const (
 	TypeRules      Type = 36 // signed, admin: newer rules of the market, from this entry on
 	TypeLimit      Type = 37 // signed, worker: the largest stake that it puts at risk for one build; since RulesSecured
 	TypeKind       Type = 38 // signed, admin: what kind of machine workers are; since RulesOperated
+	TypeJoinWorker Type = 43 // signed: a worker joins with an invitation; since RulesOperated
 )
 
 var typeNames = [...]string{
@@ -64,7 +65,8 @@ var typeNames = [...]string{
 	TypeHeartbeat: "heartbeat", TypeCommit: "commit", TypeAbandon: "abandon", TypeOpening: "opening",
 	TypeMismatch: "mismatch", TypeStored: "stored", TypePool: "pool", TypeAsk: "ask", TypeOpenAsk: "open ask",
 	TypeLeaseBid: "lease bid", TypeTickets: "tickets", TypeCommunity: "community lease",
-	TypeRevoke: "revoke", TypeRotate: "rotate", TypeChallenge: "challenge", TypeHandover: "handover", TypeRules: "rules", TypeLimit: "limit",
+	TypeJoinWorker: "join as worker",
+	TypeRevoke:     "revoke", TypeRotate: "rotate", TypeChallenge: "challenge", TypeHandover: "handover", TypeRules: "rules", TypeLimit: "limit",
 	TypeKind: "kind",
 }
 

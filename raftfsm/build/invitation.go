@@ -1,6 +1,8 @@
 package build
 
 import (
+	"slices"
+
 	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
 )
@@ -63,4 +65,29 @@ type InvitationProof struct {
 func (p *InvitationProof) Code(c *wire.Coder) {
 	p.Invitation.Code(c)
 	c.Blob(&p.Acceptance, MaxSignatureBytes)
+}
+
+// JoinWorker opens a worker's account and admits it under the operator of its invitation. The worker
+// registers when it starts.
+type JoinWorker struct {
+	Key     []byte // PKIX DER; Sender is its hash
+	Name    string
+	Machine string
+	Proof   InvitationProof
+}
+
+// Code is the canonical encoding.
+func (m *JoinWorker) Code(c *wire.Coder) {
+	c.Blob(&m.Key, 512)
+	c.String(&m.Name, MaxNameBytes)
+	c.String(&m.Machine, MaxNameBytes)
+	m.Proof.Code(c)
+}
+
+// With returns a copy of the admission that has one more member. ok is false if there is no room.
+func (m *Admit) With(member Member) (more *Admit, ok bool) {
+	others := slices.DeleteFunc(slices.Clone(m.Members), func(x Member) bool { return x.Account == member.Account })
+	more = &Admit{Operator: m.Operator, Members: append(others, member)}
+	more.SortMembers()
+	return more, len(more.Members) <= maxMembers
 }

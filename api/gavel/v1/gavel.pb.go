@@ -2573,6 +2573,8 @@ type Account struct {
 	Held          int64                  `protobuf:"varint,5,opt,name=held,proto3" json:"held,omitempty"`
 	Stake         int64                  `protobuf:"varint,6,opt,name=stake,proto3" json:"stake,omitempty"`
 	Operator      string                 `protobuf:"bytes,7,opt,name=operator,proto3" json:"operator,omitempty"`
+	Loan          int64                  `protobuf:"varint,8,opt,name=loan,proto3" json:"loan,omitempty"`      // of a worker: what it has yet to repay of a stake that it was lent
+	Sponsor       string                 `protobuf:"bytes,9,opt,name=sponsor,proto3" json:"sponsor,omitempty"` // the name of the account that lent it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2652,6 +2654,20 @@ func (x *Account) GetStake() int64 {
 func (x *Account) GetOperator() string {
 	if x != nil {
 		return x.Operator
+	}
+	return ""
+}
+
+func (x *Account) GetLoan() int64 {
+	if x != nil {
+		return x.Loan
+	}
+	return 0
+}
+
+func (x *Account) GetSponsor() string {
+	if x != nil {
+		return x.Sponsor
 	}
 	return ""
 }
@@ -6339,7 +6355,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x06burned\x18\x03 \x01(\x03R\x06burned\x12\x14\n" +
 	"\x05total\x18\x04 \x01(\x03R\x05total\x12\x14\n" +
 	"\x05index\x18\x05 \x01(\x04R\x05index\x12\x1a\n" +
-	"\bcurrency\x18\x06 \x01(\tR\bcurrency\"\xa5\x01\n" +
+	"\bcurrency\x18\x06 \x01(\tR\bcurrency\"\xd3\x01\n" +
 	"\aAccount\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -6347,7 +6363,9 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\tavailable\x18\x04 \x01(\x03R\tavailable\x12\x12\n" +
 	"\x04held\x18\x05 \x01(\x03R\x04held\x12\x14\n" +
 	"\x05stake\x18\x06 \x01(\x03R\x05stake\x12\x1a\n" +
-	"\boperator\x18\a \x01(\tR\boperator\"\r\n" +
+	"\boperator\x18\a \x01(\tR\boperator\x12\x12\n" +
+	"\x04loan\x18\b \x01(\x03R\x04loan\x12\x18\n" +
+	"\asponsor\x18\t \x01(\tR\asponsor\"\r\n" +
 	"\vSelfRequest\">\n" +
 	"\fSelfResponse\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\fR\aaccount\x12\x14\n" +

@@ -18,6 +18,7 @@ import (
 	"gavel/api/client"
 	"gavel/api/client/access"
 	"gavel/api/client/upload"
+	"gavel/api/invitation"
 	"gavel/api/words"
 	"gavel/cas/tree"
 )
@@ -138,7 +139,7 @@ func harmless(args []any) []any {
 // Visible escapes characters that would control a terminal or be invisible, except line ends
 // and tabs. It hides keys.
 func Visible(s string) string {
-	s = access.Hide(s)
+	s = invitation.Hide(access.Hide(s))
 	shown := func(r rune) bool { return strconv.IsPrint(r) || r == '\n' || r == '\t' }
 	if utf8.ValidString(s) && strings.IndexFunc(s, func(r rune) bool { return !shown(r) }) < 0 {
 		return s

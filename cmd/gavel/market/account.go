@@ -33,6 +33,9 @@ type AccountReport struct {
 	Available int64  `json:"available"`
 	Held      int64  `json:"held"`
 	Stake     int64  `json:"stake"`
+	// Loan is what a worker has yet to repay to Sponsor, who lent it its stake.
+	Loan    int64  `json:"loan,omitempty"`
+	Sponsor string `json:"sponsor,omitempty"`
 }
 
 // ReadLedger reads all accounts.
@@ -43,7 +46,7 @@ func ReadLedger(ctx context.Context, f *client.Farm) (*LedgerReport, *gavelv1.Ac
 	}
 	r := &LedgerReport{Accounts: []AccountReport{}, Minted: answer.Minted, Burned: answer.Burned, Total: answer.Total}
 	for _, a := range answer.Accounts {
-		r.Accounts = append(r.Accounts, AccountReport{Name: accountName(a), Role: a.Role, Available: a.Available, Held: a.Held, Stake: a.Stake})
+		r.Accounts = append(r.Accounts, AccountReport{Name: accountName(a), Role: a.Role, Available: a.Available, Held: a.Held, Stake: a.Stake, Loan: a.Loan, Sponsor: a.Sponsor})
 	}
 	slices.SortFunc(r.Accounts, compareAccounts)
 	return r, answer, nil
@@ -148,6 +151,11 @@ func (r *LedgerReport) write(term *cli.Terminal, currency string) error {
 	}
 	if err := w.Flush(); err != nil {
 		return err
+	}
+	for _, a := range r.Accounts {
+		if a.Loan > 0 {
+			term.Print("%s owes %s %s for its stake", a.Name, a.Sponsor, escrow.Credits(a.Loan))
+		}
 	}
 	term.Print("total %s %s = minted %s - burned %s", escrow.Credits(r.Total), currency, escrow.Credits(r.Minted), escrow.Credits(r.Burned))
 	if !r.Balanced() {

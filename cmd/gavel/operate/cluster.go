@@ -17,6 +17,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/joining"
 	"gavel/raftfsm/build"
 )
 
@@ -54,7 +55,7 @@ newer market rules.
 			return cli.Usage("say what to do: gavel cluster status, handover or rules")
 		}),
 	}
-	c.AddCommand(clusterStatusCommand(), clusterHandoverCommand(), clusterRulesCommand())
+	c.AddCommand(joining.InviteCommand(), clusterStatusCommand(), clusterHandoverCommand(), clusterRulesCommand())
 	return c
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/joining"
 	"gavel/daemon"
 	"gavel/lab/kit/cheat"
 	"gavel/verify/typed"
@@ -21,7 +22,7 @@ func WorkerCommand() *cobra.Command {
 	var given workerFlags
 	c := &cobra.Command{
 		Use:   "worker --config FILE | worker --name NAME --dir DIR --endpoint HOST:PORT --key FILE --operator NAME --machine NAME",
-		Short: "run one worker; list, drain or remove workers",
+		Short: "run one worker; join a farm; list, drain or remove workers",
 		Long: `Runs one worker until it gets SIGTERM. The worker bids for builds, runs those
 that it wins, and builds others again when it is drawn as a validator.
 
@@ -35,8 +36,9 @@ that it wins, and builds others again when it is drawn as a validator.
 The first command also starts a worker of gavel up again that died, while gavel
 up still runs.
 
-Before a worker starts, the farm's admin must admit its operator (gavel account
-admit), and its account must have the stake.
+gavel worker join makes key and configuration from an invitation. Without one,
+the farm's admin must admit the worker's operator (gavel account admit), and the
+worker's account must have the stake.
 
 For a farm on another machine, give its id with --cluster; gavel cluster status
 prints it there. The worker then sends nothing to anybody else.
@@ -106,7 +108,7 @@ it away. At 16 MiB the worker renames the file to NAME.1 by itself.`,
 	c.Flags().StringVar(&config, "config", "", "the worker's configuration `FILE`")
 	given.add(c)
 	tetherFlag(c, &tethered)
-	c.AddCommand(workerListCommand(), workerDrainCommand(), workerRemoveCommand(), workerKindCommand())
+	c.AddCommand(joining.WorkerCommand(), workerListCommand(), workerDrainCommand(), workerRemoveCommand(), workerKindCommand())
 	return c
 }
 

@@ -185,6 +185,9 @@ If you want it back, start its process, and let it work with a new stake:
 			if stake > 0 {
 				term.Say("Its stake of %s credits goes back to its account%s", stake, afterUnbonding(f))
 			}
+			if sponsor, loan, err := f.Loan(ctx, w.Name); err == nil && loan > 0 {
+				term.Say("The first %s credits then go to %s, who lent them", loan, sponsor)
+			}
 			term.Say("%s is removed%s", w.Name, howToStop(f, w))
 			return nil
 		}),

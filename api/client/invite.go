@@ -1,0 +1,163 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/api/invitation"
+	"gavel/api/refusal"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+)
+
+const (
+	// DefaultLoan is the stake that an invited worker is lent. The first credits of one coordinator
+	// are enough for twenty workers.
+	DefaultLoan = 500 * escrow.One
+	// MaxInvitationLife bounds how long the farm state remembers a used invitation.
+	MaxInvitationLife = 30 * 24 * time.Hour
+)
+
+// Invite says whom the admin invites.
+type Invite struct {
+	Role     escrow.Role // Coordinator or Worker
+	Operator string
+	Life     time.Duration
+	// The rest is for a worker. Farm.Invite fills in what is not set.
+	Pool    string
+	Stake   *escrow.Credits
+	Sponsor string // an account's name
+}
+
+// Invite makes an invitation. It needs the admin's key, and changes nothing in the farm.
+func (f *Farm) Invite(ctx context.Context, o *Invite) (*invitation.Invitation, error) {
+	if o.Life <= 0 || o.Life > MaxInvitationLife {
+		return nil, refusal.Malformed("--expires %v: want more than 0 and at most 720h", o.Life)
+	}
+	info, accounts, err := f.administered(ctx, "invitations")
+	if err != nil {
+		return nil, err
+	}
+	v := build.JoinInvitation{Cluster: f.Cluster(), Role: o.Role, Operator: o.Operator, ExpiresWallMillis: time.Now().Add(o.Life).UnixMilli()}
+	if o.Role == escrow.Worker {
+		if err := o.ofWorker(&v, info.Pools, accounts); err != nil {
+			return nil, err
+		}
+	}
+	return invitation.New(v, f.addresses(info), f.signer.Sign)
+}
+
+// addresses lists where the coordinators say that they are.
+func (f *Farm) addresses(info *gavelv1.InfoResponse) (all []string) {
+	for _, m := range info.Coordinators {
+		if m.Address != "" {
+			all = append(all, m.Address)
+		}
+	}
+	if all == nil {
+		return f.File.Endpoints
+	}
+	return all
+}
+
+// administered describes the farm and its accounts, if this connection is the admin's and the farm has
+// rules 7. what names the feature that needs them.
+func (f *Farm) administered(ctx context.Context, what string) (*gavelv1.InfoResponse, []*gavelv1.Account, error) {
+	info, err := f.Info(ctx)
+	if err != nil {
+		return nil, nil, refusal.Plain(err)
+	}
+	if build.Rules(info.Rules) < build.RulesOperated {
+		return nil, nil, refusal.Because(fmt.Errorf("%s need rules %d, and the farm is under rules %d: `gavel cluster rules newest` switches it", what, build.RulesOperated, max(1, info.Rules)))
+	}
+	own, err := f.Account(ctx)
+	if err != nil {
+		return nil, nil, refusal.Plain(err)
+	}
+	ledger, err := f.Farm().Accounts(ctx, &gavelv1.AccountsRequest{})
+	if err != nil {
+		return nil, nil, fmt.Errorf("asking for the accounts: %w", refusal.Plain(err))
+	}
+	if !slices.ContainsFunc(ledger.Accounts, func(a *gavelv1.Account) bool { return a.Role == escrow.Admin.String() && slices.Equal(a.Id, own[:]) }) {
+		return nil, nil, refusal.Because(fmt.Errorf("%s need the admin's key, and this is another one: give it with --key", what))
+	}
+	return info, ledger.Accounts, nil
+}
+
+// ofWorker sets pool, stake and sponsor.
+func (o *Invite) ofWorker(v *build.JoinInvitation, pools []*gavelv1.Pool, accounts []*gavelv1.Account) error {
+	i := slices.IndexFunc(pools, func(p *gavelv1.Pool) bool { return o.Pool == "" || p.Name == o.Pool })
+	if i < 0 {
+		return refusal.Because(fmt.Errorf("there is no pool %q: `gavel pool list` shows them", o.Pool))
+	}
+	o.Pool, v.Pool = pools[i].Name, pools[i].Name
+	if pools[i].Lane == build.LaneHouse.String() {
+		if o.Stake != nil && *o.Stake != 0 || o.Sponsor != "" {
+			return refusal.Because(fmt.Errorf("pool %q is private and takes no stake: leave --stake and --sponsor out", o.Pool))
+		}
+		o.Stake = new(escrow.Credits)
+	}
+	o.Stake = cmp.Or(o.Stake, new(DefaultLoan))
+	v.Stake = *o.Stake
+	if err := CheckAmount("stake", v.Stake, 0, MaxAmount); err != nil || v.Stake == 0 {
+		return err
+	}
+	sponsor, err := findSponsor(accounts, o.Sponsor)
+	if err != nil {
+		return err
+	}
+	if has := escrow.Credits(sponsor.Available); has < v.Stake {
+		return refusal.Because(fmt.Errorf("the sponsor %[1]s has %[2]s credits available, and the stake is %[3]s: give a smaller --stake or another --sponsor, or run `gavel account mint %[1]s %[3]s`", sponsor.Name, has, v.Stake))
+	}
+	o.Sponsor = sponsor.Name
+	copy(v.Sponsor[:], sponsor.Id)
+	return nil
+}
+
+// findSponsor finds an account by its name. Without a name it is the richest of those that belong to the
+// farm itself, so that no user's credits are lent unasked.
+func findSponsor(accounts []*gavelv1.Account, name string) (*gavelv1.Account, error) {
+	if name != "" {
+		return accountNamed(accounts, name)
+	}
+	own := slices.DeleteFunc(slices.Clone(accounts), func(a *gavelv1.Account) bool {
+		return !slices.Contains([]string{escrow.Treasury.String(), escrow.Admin.String(), escrow.Coordinator.String()}, a.Role)
+	})
+	if len(own) == 0 {
+		return nil, errors.New("the farm lists no treasury")
+	}
+	return slices.MaxFunc(own, func(a, b *gavelv1.Account) int { return cmp.Compare(a.Available, b.Available) }), nil
+}
+
+func accountNamed(accounts []*gavelv1.Account, name string) (*gavelv1.Account, error) {
+	if i := slices.IndexFunc(accounts, func(a *gavelv1.Account) bool { return a.Name == name }); i >= 0 {
+		return accounts[i], nil
+	}
+	return nil, refusal.Because(fmt.Errorf("there is no account %q: `gavel account` lists them", name))
+}
+
+// JoinWorker has the farm admit this connection's key as a worker. It is safe to call again. private
+// says that the worker's pool has no prices.
+func (f *Farm) JoinWorker(ctx context.Context, v *invitation.Invitation, name, machine string) (private bool, err error) {
+	info, err := f.Info(ctx)
+	if err != nil {
+		return false, err
+	}
+	_, err = f.Do(ctx, build.TypeJoinWorker, &build.JoinWorker{Key: f.signer.PublicPKIX(), Name: name, Machine: machine, Proof: v.Proof(f.account)})
+	return slices.ContainsFunc(info.Pools, func(p *gavelv1.Pool) bool { return p.Name == v.Pool && p.Lane == build.LaneHouse.String() }), err
+}
+
+// Loan returns who has lent a worker its stake, and how much of that is not yet repaid.
+func (f *Farm) Loan(ctx context.Context, worker string) (sponsor string, amount escrow.Credits, err error) {
+	ledger, err := f.Farm().Accounts(ctx, &gavelv1.AccountsRequest{})
+	if err != nil {
+		return "", 0, fmt.Errorf("asking for the accounts: %w", refusal.Plain(err))
+	}
+	a, err := accountNamed(ledger.Accounts, worker)
+	return a.GetSponsor(), escrow.Credits(a.GetLoan()), err
+}

@@ -1,0 +1,155 @@
+package joining
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"gavel/api/client"
+	"gavel/api/client/access"
+	"gavel/api/client/farmdir"
+	"gavel/api/invitation"
+	"gavel/cmd/gavel/cli"
+	"gavel/raftfsm"
+	"gavel/raftfsm/escrow"
+	"gavel/verify/keys"
+	"gavel/worker"
+)
+
+// The files of a worker that has joined.
+const (
+	configName = "worker.json"
+	keyName    = "key"
+)
+
+// newcomer is a worker that joins.
+type newcomer struct {
+	dir, name, machine string
+	price              cli.Credits
+}
+
+// WorkerCommand makes gavel worker join.
+func WorkerCommand() *cobra.Command {
+	var n newcomer
+	c := &cobra.Command{
+		Use:   "join INVITATION",
+		Short: "make this machine a worker of a farm",
+		Long: `Makes this machine a worker of a farm. The farm's admin gets the whole line from
+gavel cluster invite --worker.
+
+  gavel worker join INVITATION --dir worker
+  gavel worker --config worker/worker.json
+
+The first command makes the worker's key, has the farm admit it, writes
+worker.json and exits. It talks only to the farm whose id is in the invitation,
+and so does the worker. If it was interrupted, run it again. It never changes a
+worker.json that exists; gavel worker --help explains what you can set there.`,
+		Args: cli.Wants("INVITATION"),
+		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
+			v, err := invitation.Parse(args[0], escrow.Worker)
+			if err != nil {
+				return cli.Refused(err)
+			}
+			if err := n.check(); err != nil {
+				return err
+			}
+			return n.join(ctx, cli.NewTerminal(c), v)
+		}),
+	}
+	f := c.Flags()
+	f.StringVar(&n.dir, "dir", "gavel-worker", "the worker's own `DIR`, for its key, configuration and caches")
+	f.StringVar(&n.name, "name", "", "the worker's `NAME` (default: this machine's, with a part of the key's id)")
+	f.StringVar(&n.machine, "machine", "", "the machine's `NAME`; give the same to all workers on one machine (default: the worker's name)")
+	f.Var(&n.price, "price", "the price of a build, in credits (default: 1; none in a private pool)")
+	return c
+}
+
+func (n *newcomer) check() error {
+	if err := cli.CheckName("a worker", n.name); err != nil && n.name != "" {
+		return err
+	}
+	if err := cli.CheckName("a machine", n.machine); err != nil && n.machine != "" {
+		return err
+	}
+	return client.CheckAmount("price", n.price.Value, 0, client.MaxAmount)
+}
+
+// join writes the key before the farm hears of it, and the configuration last. So a second run
+// continues wherever the first has stopped.
+func (n *newcomer) join(ctx context.Context, term *cli.Terminal, v *invitation.Invitation) error {
+	path, cluster := filepath.Join(n.dir, configName), hex.EncodeToString(v.Cluster[:])
+	old, err := worker.ReadConfig(path)
+	joined := err == nil
+	switch {
+	case !joined && !errors.Is(err, fs.ErrNotExist):
+		return cli.Refused(err)
+	case joined && old.Cluster != cluster:
+		return cli.Refused(fmt.Errorf("%s belongs to a worker of another farm: nothing was done. Name another directory with --dir", n.dir))
+	}
+	keyFile := cmp.Or(old.KeyFile, filepath.Join(n.dir, keyName))
+	key, err := n.key(ctx, keyFile, joined)
+	if err != nil {
+		return cli.Refused(fmt.Errorf("the worker's key: %w. Nothing was sent", err))
+	}
+	c := worker.Config{
+		Name: cmp.Or(n.name, old.Name, defaultName(key.ID)), Dir: ".", KeyFile: keyName,
+		Endpoints: v.Addresses, Cluster: cluster, Pool: v.Pool, Operator: v.Operator,
+	}
+	c.Machine = cmp.Or(n.machine, old.Machine, c.Name)
+	f, err := client.ConnectAt(ctx, &access.Place{Addresses: v.Addresses, Cluster: v.Cluster}, keyFile)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	private, err := f.JoinWorker(ctx, v, c.Name, c.Machine)
+	if err != nil {
+		return cli.NotDone("the worker has not joined", err)
+	}
+	if joined {
+		term.Say("%s has joined before, and nothing was changed. Another worker needs another --dir", c.Name)
+	} else {
+		if !private {
+			c.Price = new(worker.Amount(*cmp.Or(n.price.Asked(), new(escrow.One))))
+		} else if n.price.Given {
+			term.Say("pool %s is private, so --price has no effect", v.Pool)
+		}
+		if err := farmdir.WriteJSON(path, c); err != nil {
+			return fmt.Errorf("%s has joined, but has no configuration: %w. Run this command again", c.Name, err)
+		}
+		term.Say("%s has joined farm %x, in pool %s under operator %s", c.Name, v.Cluster[:4], v.Pool, v.Operator)
+		if v.Stake > 0 {
+			term.Say("its stake of %s credits is a loan, which its earnings repay", v.Stake)
+		}
+	}
+	term.Say("start it with: gavel worker --config %s", path)
+	return nil
+}
+
+// key opens the worker's key. It makes one for a worker that has not joined yet.
+func (n *newcomer) key(ctx context.Context, path string, joined bool) (*keys.Signer, error) {
+	if _, err := os.Stat(path); joined || !errors.Is(err, fs.ErrNotExist) {
+		return keys.Load(ctx, path)
+	}
+	if err := os.MkdirAll(n.dir, 0o700); err != nil {
+		return nil, err
+	}
+	return keys.Create(path, keys.Ed25519)
+}
+
+// defaultName differs between machines that were cloned from one image.
+func defaultName(key [32]byte) string {
+	host, _ := os.Hostname() // the name is then not valid
+	host, _, _ = strings.Cut(host, ".")
+	if name := fmt.Sprintf("%s-%x", host, key[:3]); raftfsm.ValidName(name) {
+		return name
+	}
+	return fmt.Sprintf("worker-%x", key[:3])
+}

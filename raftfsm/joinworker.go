@@ -1,0 +1,54 @@
+package raftfsm
+
+import (
+	"cmp"
+
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+)
+
+// joinWorker admits a worker that has an invitation. Sent again, it changes nothing.
+func (s *State) joinWorker(id ID, m *build.JoinWorker) build.Outcome {
+	if a, ok := s.participants.account(id); ok {
+		if a.Role == escrow.Worker && a.Name == m.Name && s.participants.admitted(id, m.Proof.Invitation.Operator, m.Machine) {
+			return build.Outcome{Subject: id}
+		}
+		return build.Refuse(build.CodeExists, "this key already has the account %q, with another name, operator or machine: a new worker needs a new key", a.Name)
+	}
+	return s.withInvitation(&m.Proof, escrow.Worker, id, func() build.Outcome { return s.participants.welcome(id, m) })
+}
+
+// admitted says whether an operator has an account as its member on a machine.
+func (ps *participants) admitted(id ID, operator, machine string) bool {
+	member, ok := cmp.Or(ps.operators[operator], &build.Admit{}).Member(id)
+	return ok && member.Machine == machine
+}
+
+// welcome opens an invited worker's account, adds it to its operator and lends it its stake. It does
+// all of that or nothing.
+func (ps *participants) welcome(id ID, m *build.JoinWorker) build.Outcome {
+	v := &m.Proof.Invitation
+	pool, known := ps.markets.pool(v.Pool)
+	members, room := cmp.Or(ps.operators[v.Operator], &build.Admit{Operator: v.Operator}).With(build.Member{Account: id, Machine: m.Machine})
+	switch {
+	case !known:
+		return build.Refuse(build.CodeRefused, "there is no pool %q", v.Pool)
+	case !pool.TakesOperator(v.Operator):
+		return build.Refuse(build.CodeNotAllowed, "pool %q does not take operator %q", v.Pool, v.Operator)
+	case pool.Lane == build.LaneHouse && v.Stake != 0:
+		return build.Refuse(build.CodeRefused, "a private pool takes no stake")
+	case !ValidName(m.Machine):
+		return build.Refuse(build.CodeMalformed, "a machine needs a name of letters, digits, '.', '_' and '-'")
+	case !room:
+		return build.Refuse(build.CodeRefused, "operator %q has %d keys, no more are taken", v.Operator, len(members.Members)-1)
+	}
+	if out := cmp.Or(ps.mayAdmit(members), ps.mayLend(v.Sponsor, v.Stake)); out.Code != build.Done {
+		return out
+	}
+	out := ps.open(id, m.Key, m.Name, v.Operator, escrow.Worker)
+	if out.Code == build.Done {
+		must(build.Failure(ps.admit(members)))
+		ps.lend(v.Sponsor, id, v.Stake)
+	}
+	return out
+}
