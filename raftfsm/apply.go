@@ -32,6 +32,8 @@ func (s *State) applyEntry(index uint64, data []byte) Applied {
 		outcomes[i] = s.apply(&batch.Commands[i], proven)
 	}
 	s.dispatch()
+	s.watchOldGroups()
+	s.groupKeys.changeMembers()
 	s.builds.forgetSettled()
 	s.participants.collect()
 	s.participants.spendIncome()
@@ -123,6 +125,15 @@ func (s *State) SenderKey(m *build.Command) ([]byte, build.Outcome) {
 	switch m.Type {
 	case build.TypeOpen:
 		var p build.Open
+		if err := wire.Decode(m.Payload, &p); err != nil {
+			return nil, build.Refuse(build.CodeMalformed, "%v", err)
+		}
+		key = p.Key
+	case build.TypeJoin:
+		if s.Rules() < build.RulesOperated { // the code is that of releases without this command
+			return nil, build.Refuse(build.CodeUnknownAccount, "coordinators can join only under rules %d or newer (gavel cluster rules)", build.RulesOperated)
+		}
+		var p build.Join
 		if err := wire.Decode(m.Payload, &p); err != nil {
 			return nil, build.Refuse(build.CodeMalformed, "%v", err)
 		}

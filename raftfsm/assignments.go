@@ -50,6 +50,7 @@ type Lease struct {
 	Runs                       uint32           // in a recheck: how often to build at most, until a result differs from the first
 	Rules                      build.Rules      // under which the build was submitted
 	Account                    ID               // whose build it is
+	Roster                     uint64           // the version of the roster to whose members the opening is sealed
 }
 
 // Upload asks for the outputs of an opened attempt.
@@ -99,11 +100,13 @@ func (s *State) assignBuild(out *Assignments, w *build.Worker, b *build.Build) {
 		}
 		part = part || a.State != build.AttemptSilent && a.State != build.AttemptReleased && a.State != build.AttemptLimited
 		if a.Active() {
+			roster, _ := s.RosterOf(b.ID)
 			out.Leases = append(out.Leases, Lease{
 				Lease: a.Lease(b.ID), Build: b.ID, ActionDigest: b.Terms.ActionDigest, ActionBytes: b.Terms.ActionBytes,
 				Platform: b.Terms.Platform, Builder: a.Round == build.RoundFirst && a.Seat == 0, LogKey: b.Terms.LogKey,
 				Started: a.State == build.AttemptStarted, Again: a.Round == build.RoundRecheck,
 				LeaseUntil: a.LeaseUntil, BoundUntil: a.BoundUntil, LeaseMillis: s.genesis.Params.LeaseMillis, Vary: b.VariedBy(a), Runs: b.Runs(a), Rules: b.Rules, Account: b.Requester,
+				Roster: roster,
 			})
 		}
 	}
@@ -127,8 +130,9 @@ func (s *State) assignAuction(out *Assignments, w *build.Worker, b *build.Build)
 		}
 	}
 	eligible := w.Serves(b.Requester) && b.MayBid(w.ID)
-	for i := range s.genesis.Coordinators {
-		m := &s.genesis.Coordinators[i]
+	_, roster := s.RosterOf(b.ID)
+	for i := range roster {
+		m := &roster[i]
 		eligible = eligible && !(m.ID == b.Auctioneer && m.Operator == w.Operator)
 	}
 	t := &b.Terms

@@ -12,9 +12,8 @@ import (
 // records that they change. They set no field: State sets the clock and the index.
 type basis struct {
 	genesis  *Genesis
-	cluster  ID         // the genesis digest
-	treasury ID         // the treasury's account
-	members  map[ID]int // coordinator id → position in genesis
+	cluster  ID // the genesis digest
+	treasury ID // the treasury's account
 	verify   verifier
 	retained int // settled builds that stay: MaxSettled, but in tests
 	// rehearsed says that nobody reads hashes and records (Rehearse), so none are made.
@@ -28,25 +27,16 @@ type basis struct {
 }
 
 func newBasis(g *Genesis, v verifier) *basis {
-	b := &basis{genesis: g, cluster: g.Digest(), members: map[ID]int{}, verify: v, retained: MaxSettled, concerned: newConcerned(), stateHash: newStateHash()}
+	b := &basis{genesis: g, cluster: g.Digest(), verify: v, retained: MaxSettled, concerned: newConcerned(), stateHash: newStateHash()}
 	_, b.rehearsed = v.(rehearsing)
 	b.treasury = wire.NewHasher("treasury").Fixed(b.cluster).Sum()
 	b.ledger = escrow.New(b.cluster)
-	for i := range g.Coordinators {
-		b.members[g.Coordinators[i].ID] = i
-	}
 	return b
 }
 
-// threshold is t: how many coordinators make a signature or vouch together.
-func (b *basis) threshold() int { return beacon.Threshold(len(b.members)) }
-
-// shareIndex is a coordinator's number in the group, from 1; 0 for others.
-func (b *basis) shareIndex(coordinator ID) uint32 {
-	if i, ok := b.members[coordinator]; ok {
-		return uint32(i) + 1
-	}
-	return 0
+// ceremonyOf names a key generation among members.
+func (b *basis) ceremonyOf(k *KeyGeneration, members []build.Coordinator) beacon.Ceremony {
+	return beacon.Ceremony{Cluster: b.cluster, Round: k.Round, Members: uint32(len(members))}
 }
 
 // adminID is the admin's account.

@@ -46,10 +46,10 @@ func provenKey(key beacon.GroupKey, msg []byte, sig beacon.Signature) [48]byte {
 
 // checkBeacon verifies a signature that is demanded, unless the entry's were
 // verified together.
-func (g *groupKeys) checkBeacon(m *build.Beacon, proven proofs) build.Outcome {
+func (g *groupKeys) checkBeacon(key beacon.GroupKey, m *build.Beacon, proven proofs) build.Outcome {
 	msg, sig := beacon.Message(g.cluster, m.Purpose, m.Build, m.Round), beacon.Signature(m.Signature)
-	if !proven[provenKey(g.keys.Group.Key, msg, sig)] {
-		if err := g.verify.beacon(g.keys.Group.Key, msg, sig); err != nil {
+	if !proven[provenKey(key, msg, sig)] {
+		if err := g.verify.beacon(key, msg, sig); err != nil {
 			return build.Refuse(build.CodeBadBeacon, "%v", err)
 		}
 	}
@@ -61,15 +61,16 @@ func (s *State) beacon(m *build.Beacon, proven proofs) build.Outcome {
 	if !s.groupKeys.ready() {
 		return build.Refuse(build.CodeNotReady, "there is no group key yet")
 	}
+	group := s.signer(Demand{m.Purpose, m.Build, m.Round})
 	// check refuses a signature that is not the demanded one or does not verify.
 	check := func(d build.Demand, demanded bool) build.Outcome {
 		if !demanded || d.Purpose != m.Purpose || d.Round != m.Round {
 			return build.Refuse(build.CodeStale, "nothing waits for this draw")
 		}
-		return s.groupKeys.checkBeacon(m, proven)
+		return s.signedBy(group, m, proven)
 	}
 	if m.Purpose == build.PurposeCertificate {
-		return s.certify(m, proven)
+		return s.certify(group, m, proven)
 	}
 	if m.Purpose == build.PurposeHandover {
 		return s.groupKeys.completeHandover(m, proven)
@@ -95,15 +96,25 @@ func (s *State) beacon(m *build.Beacon, proven proofs) build.Outcome {
 	})
 }
 
+// signedBy verifies a signature that is demanded of a group, and notes that the group has answered.
+func (s *State) signedBy(group *oldGroup, m *build.Beacon, proven proofs) build.Outcome {
+	out := s.groupKeys.checkBeacon(s.groupKey(group), m, proven)
+	if out.Code == build.Done {
+		s.oldGroups.answered(group)
+	}
+	return out
+}
+
 // certify applies the group's signature under the transcripts that wait for it.
-func (s *State) certify(m *build.Beacon, proven proofs) build.Outcome {
-	d, ok := s.evidence.certificateDemand()
+func (s *State) certify(group *oldGroup, m *build.Beacon, proven proofs) build.Outcome {
+	q := s.oldGroups.queue(group)
+	d, ok := q.certificateDemand()
 	if !ok || d.Purpose != m.Purpose || d.Build != m.Build || d.Round != m.Round {
 		return build.Refuse(build.CodeStale, "nothing waits for this certificate")
 	}
-	if out := s.groupKeys.checkBeacon(m, proven); out.Code != build.Done {
+	if out := s.signedBy(group, m, proven); out.Code != build.Done {
 		return out
 	}
-	s.evidence.certified(m.Signature)
+	q.certified(m.Signature, s.evidence.leave)
 	return build.Outcome{Subject: m.Build}
 }

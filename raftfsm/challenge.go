@@ -78,7 +78,7 @@ func (s *State) certified(claim *build.Claim, m *build.Challenge) build.Outcome 
 		return build.Refuse(build.CodeNoMatch, "the certificate is not about the transcript that is shown")
 	}
 	msg := beacon.Message(s.cluster, build.PurposeCertificate, build.CertificateSubject(m.Certificate.Transcripts), 0)
-	if err := s.verify.beacon(claim.GroupKey, msg, m.Certificate.Signature); err != nil {
+	if err := s.checkCertificate(claim.GroupKey, msg, m.Certificate.Signature); err != nil {
 		return build.Refuse(build.CodeBadBeacon, "the certificate: %v", err)
 	}
 	return build.Outcome{}

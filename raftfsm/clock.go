@@ -16,6 +16,7 @@ func (s *State) tick(m *build.Tick) build.Outcome {
 	s.expireBuilds()
 	s.expireMarkets()
 	s.groupKeys.expire()
+	s.expireOldGroups()
 	s.participants.payUnbonded()
 	s.invitations.forget()
 	return build.Outcome{}
@@ -27,8 +28,7 @@ func (s *State) expireBuilds() {
 		if !ok {
 			return
 		}
-		pool, _ := s.markets.pool(b.Terms.Pool)
-		e, done := s.env(pool)
+		e, done := s.envOf(b)
 		b.Expire(e)
 		s.changed(b)
 		done()
@@ -53,7 +53,7 @@ func (s *State) expireMarkets() {
 // while nothing is pending, and then no ticks are needed.
 func (s *State) NextDeadline() (at int64, ok bool) {
 	for _, next := range []func() (int64, bool){
-		s.builds.nextDeadline, s.participants.nextUnbonding, s.groupKeys.nextDeadline, s.evidence.epochDeadline, s.markets.nextDeadline,
+		s.builds.nextDeadline, s.participants.nextUnbonding, s.groupKeys.nextDeadline, s.oldGroups.nextDeadline, s.evidence.epochDeadline, s.markets.nextDeadline,
 	} {
 		if t, pending := next(); pending && (!ok || t < at) {
 			at, ok = t, true

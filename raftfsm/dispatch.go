@@ -84,7 +84,7 @@ func (s *State) dispatchBatch(pool *build.Pool) {
 	}
 	begin() // builds that cannot begin go back to the queue
 	e, done := s.env(pool)
-	e.Market.Seal(e, s.builds.committed(pool.Name))
+	e.Market.Seal(e, s.sealable(pool.Name))
 	e.Market.Allot(e, slices.Clone(s.builds.waiting(pool.Name)))
 	done()
 	begin()

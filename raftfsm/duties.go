@@ -18,7 +18,7 @@ func (d Demand) Message(cluster ID) []byte {
 }
 
 // Demands lists the signatures that the state asks for: those of builds, oldest
-// first, then those of markets, by pool, then the certificate of settled builds and the
+// first, then those of markets, by pool, then the certificates of settled builds and the
 // signature for a new group key. A coordinator signs nothing else.
 func (s *State) Demands() []Demand {
 	var out []Demand
@@ -31,6 +31,11 @@ func (s *State) Demands() []Demand {
 	for _, k := range s.markets.inOrder() {
 		if d, ok := k.Demand(); ok {
 			out = append(out, Demand{d.Purpose, k.ID, d.Round})
+		}
+	}
+	for _, o := range s.oldGroups.all() {
+		if d, ok := o.certificateDemand(); ok {
+			out = append(out, d)
 		}
 	}
 	for _, demand := range []func() (Demand, bool){s.evidence.certificateDemand, s.groupKeys.handoverDemand} {

@@ -56,7 +56,7 @@ type Genesis struct {
 
 // Bounds of a genesis.
 const (
-	MaxCoordinators = 9 // with more, every commit waits for more disks, and the cluster is no safer
+	MaxCoordinators = build.MaxRosterMembers // with more, every commit waits for more disks, and the cluster is no safer
 )
 
 // Code is the canonical encoding.

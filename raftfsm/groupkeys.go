@@ -11,8 +11,11 @@ import (
 // one, during a handover; and those that were in use before.
 type groupKeys struct {
 	*basis
-	builds   *builds
-	evidence *evidence
+	membership *membership
+	old        *oldGroups
+	rules      *marketRules
+	builds     *builds
+	evidence   *evidence
 
 	keys       KeyGeneration // of the key in use
 	succession succession
@@ -44,6 +47,16 @@ func (g *groupKeys) former() []FormerKey { return slices.Clone(g.succession.Form
 // known says whether a key is the group's, or was.
 func (g *groupKeys) known(key beacon.GroupKey) bool {
 	return key == g.keys.Group.Key || slices.ContainsFunc(g.succession.Former, func(f FormerKey) bool { return f.Key == key })
+}
+
+// since returns a known key and all that followed it.
+func (g *groupKeys) since(key beacon.GroupKey) (keys []beacon.GroupKey) {
+	for _, f := range g.succession.Former {
+		if f.Key == key || len(keys) > 0 {
+			keys = append(keys, f.Key)
+		}
+	}
+	return append(keys, g.key())
 }
 
 // inUse is the generation of the key in use.

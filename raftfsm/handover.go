@@ -26,7 +26,7 @@ const (
 	HandoverDealing   HandoverStage = 1 // coordinators deal
 	HandoverAnswering HandoverStage = 2 // they check, and confirm or complain
 	HandoverMaking    HandoverStage = 3 // complaints are answered, and the key is made
-	HandoverDraining  HandoverStage = 4 // running builds end under the old key
+	HandoverDraining  HandoverStage = 4 // running builds end under the old key; only before build.RulesOperated
 	HandoverSigning   HandoverStage = 5 // the old group signs the new key
 )
 
@@ -113,7 +113,7 @@ func (g *groupKeys) underWay() (stage HandoverStage, note string) {
 		return 0, g.succession.Note
 	case !h.Next.Done:
 		return h.Stage, g.succession.Note
-	case !g.drained():
+	case g.draining() && !g.drained():
 		return HandoverDraining, g.succession.Note
 	}
 	return HandoverSigning, g.succession.Note
@@ -121,27 +121,36 @@ func (g *groupKeys) underWay() (stage HandoverStage, note string) {
 
 // handOver begins a handover, or gives one up.
 func (g *groupKeys) handOver(m *build.Handover) build.Outcome {
-	v := &g.succession
-	h := v.open()
+	h := g.succession.open()
 	switch {
 	case !build.ValidReason(m.Reason):
 		return build.Refuse(build.CodeMalformed, "a reason has at most %d bytes and no control characters", build.MaxReasonBytes)
 	case m.GiveUp && h == nil:
 		return build.Refuse(build.CodeWrongState, "no handover is under way")
+	case m.GiveUp && g.made() && g.membership.next() != nil:
+		return build.Refuse(build.CodeWrongState, "the coordinators are signing the new roster, so the handover can no longer be given up")
 	case m.GiveUp:
-		g.endHandover("given up by the admin")
+		g.failHandover("given up by the admin")
 		return build.Outcome{}
 	case !g.keys.Done:
 		return build.Refuse(build.CodeNotReady, "the coordinators have not generated their first key yet")
 	case h != nil:
 		return build.Refuse(build.CodeExists, "a handover is under way already")
+	case g.old.full():
+		return build.Refuse(build.CodeBusy, "builds still run under %d former group keys: try again when some have ended", maxOldGroups)
 	}
+	g.beginHandover(m.Reason)
+	return build.Outcome{}
+}
+
+// beginHandover begins a key generation among the coming roster.
+func (g *groupKeys) beginHandover(reason string) {
+	v := &g.succession
 	v.Round = max(v.Round, g.keys.Round) + 1
-	h = &Handover{Stage: HandoverDealing, Next: KeyGeneration{Round: v.Round, Deadline: g.now + stageMillis}, Reason: m.Reason}
-	h.Next.sized(len(g.members))
+	h := &Handover{Stage: HandoverDealing, Next: KeyGeneration{Round: v.Round, Deadline: g.now + stageMillis}, Reason: reason}
+	h.Next.sized(len(g.membership.coming()))
 	v.Open = []*Handover{h}
 	g.touch(kindSuccession, ID{})
-	return build.Outcome{}
 }
 
 // endHandover ends the present handover. note says how.
@@ -159,14 +168,16 @@ func (g *groupKeys) advanceHandover() {
 		return
 	}
 	g.touch(kindSuccession, ID{})
-	k, n := &h.Next, len(g.members)
+	k, n := &h.Next, len(g.membership.coming())
 	if h.Stage == HandoverDealing {
 		dealt := n - count(k.Deals, func(d []byte) bool { return d == nil })
 		switch {
 		case dealt < n && g.now < k.Deadline:
 			return
-		case dealt < g.threshold():
-			g.endHandover("too few coordinators dealt")
+		case g.newcomersSilent(func(i int) bool { return k.Deals[i] != nil }):
+			return
+		case dealt < beacon.Threshold(n):
+			g.failHandover("too few coordinators dealt")
 			return
 		}
 		k.Closed = true
@@ -177,8 +188,10 @@ func (g *groupKeys) advanceHandover() {
 		switch {
 		case answered < n && g.now < k.Deadline:
 			return
-		case answered < g.threshold():
-			g.endHandover("too few coordinators confirmed what they were dealt")
+		case g.newcomersSilent(func(i int) bool { return k.Answered[i] }):
+			return
+		case answered < beacon.Threshold(n):
+			g.failHandover("too few coordinators confirmed what they were dealt")
 			return
 		}
 		k.Muted = true
@@ -196,20 +209,25 @@ func count[T any](list []T, is func(T) bool) (n int) {
 	return n
 }
 
-// draining says that a new key is made and waits for the old group's signature. Until
-// then no build begins, because a build's draws and its certificate must be under one
-// key.
-func (g *groupKeys) draining() bool {
+// made says that a new key is made and waits for the old group's signature.
+func (g *groupKeys) made() bool {
 	k := g.next()
 	return k != nil && k.Done
 }
+
+// overlapping says that builds may end under a key that was replaced, so nothing waits for a handover.
+func (g *groupKeys) overlapping() bool { return g.rules.stored() >= build.RulesOperated }
+
+// draining says that no build may begin until the new key is in use, because a build's draws and
+// its certificate must be under one key.
+func (g *groupKeys) draining() bool { return g.made() && !g.overlapping() }
 
 // drained says that every build that has begun is settled and has its certificate.
 func (g *groupKeys) drained() bool { return g.evidence.uncertified() == 0 && !g.builds.begun() }
 
 // handoverDemand is the old group's signature under the new key.
 func (g *groupKeys) handoverDemand() (Demand, bool) {
-	if !g.draining() || !g.drained() {
+	if !g.made() || g.draining() && !g.drained() || g.unendorsed() != nil {
 		return Demand{}, false
 	}
 	k := g.next()
@@ -223,7 +241,7 @@ func (g *groupKeys) completeHandover(m *build.Beacon, proven map[[48]byte]bool) 
 	if !ok || d.Purpose != m.Purpose || d.Build != m.Build || d.Round != m.Round {
 		return build.Refuse(build.CodeStale, "nothing waits for this handover")
 	}
-	if out := g.checkBeacon(m, proven); out.Code != build.Done {
+	if out := g.checkBeacon(g.key(), m, proven); out.Code != build.Done {
 		return out
 	}
 	v, h := &g.succession, g.succession.open()
@@ -232,6 +250,9 @@ func (g *groupKeys) completeHandover(m *build.Beacon, proven map[[48]byte]bool) 
 		v.Former = slices.Delete(v.Former, 0, 1)
 	}
 	v.Former = append(v.Former, FormerKey{before, g.now, g.index})
+	if g.overlapping() {
+		g.old.retire(&g.keys, g.membership.version())
+	}
 	g.keys = h.Next
 	g.endHandover("a new group key is in use")
 	g.touch(kindKeys, ID{})
@@ -239,5 +260,8 @@ func (g *groupKeys) completeHandover(m *build.Beacon, proven map[[48]byte]bool) 
 		Old: before, New: g.keys.Group.Key, Round: m.Round, Signature: m.Signature, Reason: h.Reason,
 		FarmMillis: g.now, WallMillis: g.wall, Index: g.index,
 	}})
+	if g.membership.next() != nil {
+		g.evidence.leave(Item{Roster: g.membership.enact()})
+	}
 	return build.Outcome{Subject: m.Build}
 }

@@ -21,9 +21,10 @@ func (f *farm) stage(want HandoverStage) {
 }
 
 // A new key is made while the old one is in use. Running builds end under the old key,
-// which then signs the new one. Waiting builds go on under the new key.
+// which then signs the new one. Waiting builds go on under the new key. That is so before
+// build.RulesOperated.
 func TestHandover(t *testing.T) {
-	f := newFarm(t, farmOptions{lane: build.LaneSpot, workers: 8, replicas: 3, drop: 10_000 * credit, stake: 1_000 * credit, seed: 7})
+	f := newFarm(t, farmOptions{lane: build.LaneSpot, workers: 8, replicas: 3, drop: 10_000 * credit, stake: 1_000 * credit, seed: 7, under: build.RulesSecured})
 	r := f.certify()
 	old := f.state().Keys().Group.Key
 	busy := f.submit(0, f.terms(build.LaneSpot))

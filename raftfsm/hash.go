@@ -33,6 +33,8 @@ const (
 	kindSales       recordKind = 19
 	kindDebt        recordKind = 20
 	kindMachine     recordKind = 21 // the kind of machine that a worker is
+	kindMembership  recordKind = 22
+	kindOldGroups   recordKind = 23
 	kindSpent       recordKind = 24
 	kindLoan        recordKind = 25
 )
@@ -141,6 +143,10 @@ func (s *State) record(k recordKey) (r wire.Record) {
 		r = s.groupKeys.record(k)
 	case kindPool, kindMarket, kindSales:
 		r = s.markets.record(k)
+	case kindMembership:
+		r = s.membership.record()
+	case kindOldGroups:
+		r = s.oldGroups.record()
 	case kindBuild:
 		r = s.builds.record(k)
 	case kindRequest:

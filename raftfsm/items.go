@@ -55,6 +55,7 @@ type Item struct {
 	Key        *KeyItem
 	Withdrawal *WithdrawalItem
 	Handover   *HandoverItem
+	Roster     *RosterItem
 }
 
 // The kinds of items in their encoding. Numbers are append-only.
@@ -64,6 +65,7 @@ const (
 	itemKey        = 3
 	itemWithdrawal = 4
 	itemHandover   = 5
+	itemRoster     = 6
 )
 
 // Code is the canonical encoding.
@@ -80,6 +82,8 @@ func (i *Item) Code(c *wire.Coder) {
 		kind = itemWithdrawal
 	case i.Handover != nil:
 		kind = itemHandover
+	case i.Roster != nil:
+		kind = itemRoster
 	}
 	c.U8(&kind)
 	switch kind {
@@ -93,6 +97,8 @@ func (i *Item) Code(c *wire.Coder) {
 		codeItem(c, &i.Withdrawal)
 	case itemHandover:
 		codeItem(c, &i.Handover)
+	case itemRoster:
+		codeItem(c, &i.Roster)
 	default:
 		c.Refuse("unknown kind of item %d", kind)
 	}

@@ -30,12 +30,16 @@ func (f *farm) judged(a Applied) {
 				keys[id] = append(keys[id], e.NewKey)
 			}
 		}
+		groupKeys := [][96]byte{f.state().groupKeys.key()}
+		for _, k := range f.state().FormerKeys() {
+			groupKeys = append(groupKeys, k.Key)
+		}
 		cert := build.Certificate{Transcripts: []ID{of.Digest}}
 		cert.Signature = cheapBeacon(beacon.Message(g.Digest(), build.PurposeCertificate, build.CertificateSubject(cert.Transcripts), 0))
 		report, err := transcript.Judge(of.Bytes, of.Digest, cert, transcript.Trust{
-			GroupKeys: [][96]byte{f.replicas[0].state.groupKeys.key()}, Cluster: g.Digest(), Defer: true, Keys: keys,
+			GroupKeys: groupKeys, Cluster: g.Digest(), Defer: true, Keys: keys,
 			Challenged: func(transcript ID) (build.Claim, bool) { m, ok := f.claims[transcript]; return m, ok },
-			Founding:   &transcript.Founding{Simulated: g.Simulated, Params: g.Params, Coordinators: g.Coordinators, Pools: pools},
+			Founding:   &transcript.Founding{Simulated: g.Simulated, Params: g.Params, Coordinators: g.Coordinators, Pools: pools, Rosters: f.state().Rosters()},
 		})
 		if err != nil {
 			f.t.Fatalf("build %x: %v", of.Build[:4], err)

@@ -25,8 +25,9 @@ func (ks *keyrings) revoke(sender ID, m *build.Revoke) build.Outcome {
 		return build.Outcome{Subject: m.Account}
 	case m.Account == ks.adminID():
 		return build.Refuse(build.CodeNotAllowed, "the admin's key cannot be revoked, only replaced (gavel keys rotate): nobody could recover anything without it")
-	case ks.shareIndex(m.Account) != 0 && ks.trusted()-1 < ks.threshold():
-		return build.Refuse(build.CodeQuorum, "%d coordinators would be left and %d are needed: the farm would stand still", ks.trusted()-1, ks.threshold())
+	}
+	if out := ks.mayLose(m.Account); out.Code != build.Done {
+		return out
 	}
 	ks.change(m.Account, role, KeyEvent{OldKey: slices.Clone(key), Revoked: true, Reason: m.Reason, By: sender})
 	if w, ok := ks.participants.worker(m.Account); ok {
@@ -51,7 +52,7 @@ func (ks *keyrings) rotate(sender ID, m *build.Rotate) build.Outcome {
 	case build.AccountID(old) != m.OldKey:
 		return build.Refuse(build.CodeStale, "the key that is to be replaced is not that of %s any more", ks.participants.keyName(m.Account))
 	case role == escrow.Coordinator.String():
-		return build.Refuse(build.CodeNotAllowed, "a coordinator's key stands in genesis and cannot be replaced; it can be revoked")
+		return build.Refuse(build.CodeNotAllowed, "a coordinator's key stands in genesis or in a roster and cannot be replaced; it can be revoked, and the coordinator removed")
 	case !ks.freshKey(m.NewKey):
 		return build.Refuse(build.CodeExists, "the new key is or was in use already: make another (gavel keys new)")
 	}
@@ -92,11 +93,11 @@ func (ks *keyrings) replaced(m *build.Command, now []byte) (key []byte, ok bool)
 // coordinators can replace it.
 func (ks *keyrings) mayRotate(sender ID, m *build.Rotate, old []byte, role string, msg []byte) build.Outcome {
 	admin, revoked := sender == ks.adminID(), ks.revoked(m.Account)
-	byCoordinators := func() build.Outcome { return ks.quorum(msg, m.Vouches) }
+	byCoordinators := func() build.Outcome { return ks.quorum(ks.membership.present(), msg, m.Vouches) }
 	switch {
 	case role == RoleCluster && revoked:
 		if !admin {
-			return build.Refuse(build.CodeNotAllowed, "only the admin, with %d coordinators, may put another key in the place of the cluster's revoked one", ks.threshold())
+			return build.Refuse(build.CodeNotAllowed, "only the admin, with %d coordinators, may put another key in the place of the cluster's revoked one", ks.membership.threshold())
 		}
 		return byCoordinators()
 	case role == RoleCluster:

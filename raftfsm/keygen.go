@@ -57,9 +57,15 @@ func (k *KeyGeneration) Code(c *wire.Coder) {
 // justifyMillis is how long an accused dealer has to answer.
 const justifyMillis = 30_000
 
-func (g *groupKeys) ceremony(k *KeyGeneration) beacon.Ceremony {
-	return beacon.Ceremony{Cluster: g.cluster, Round: k.Round, Members: uint32(len(g.members))}
+// among returns the members of the generation of the key in use, or of the next key.
+func (g *groupKeys) among(k *KeyGeneration) []build.Coordinator {
+	if k == &g.keys {
+		return g.membership.present()
+	}
+	return g.membership.coming()
 }
+
+func (g *groupKeys) ceremony(k *KeyGeneration) beacon.Ceremony { return g.ceremonyOf(k, g.among(k)) }
 
 func (k *KeyGeneration) sized(n int) {
 	if len(k.Deals) < n {
@@ -68,9 +74,9 @@ func (k *KeyGeneration) sized(n int) {
 }
 
 func (g *groupKeys) deal(sender ID, m *build.Deal) build.Outcome {
-	i := int(g.shareIndex(sender)) - 1
 	k := g.generating()
-	k.sized(len(g.members))
+	i := build.MemberIndex(g.among(k), sender)
+	k.sized(len(g.among(k)))
 	g.touchKeys()
 	switch {
 	case k.Deals[i] != nil && bytes.Equal(k.Deals[i], m.Deal):
@@ -101,9 +107,8 @@ func (k *KeyGeneration) dealt(n int) bool {
 }
 
 func (g *groupKeys) complain(sender ID, m *build.Complain) build.Outcome {
-	n := len(g.members)
-	i := int(g.shareIndex(sender)) - 1
 	k := g.generating()
+	n, i := len(g.among(k)), build.MemberIndex(g.among(k), sender)
 	if m.Round != k.Round {
 		return build.Refuse(build.CodeStale, "this is round %d of key generation, not %d", k.Round, m.Round)
 	}
@@ -139,7 +144,7 @@ func (g *groupKeys) justify(sender ID, m *build.Justify) build.Outcome {
 	if err := wire.Decode(m.Justification, &j); err != nil {
 		return build.Refuse(build.CodeMalformed, "%v", err)
 	}
-	if j.Dealer != g.shareIndex(sender) || !k.accused(j.Dealer, j.Accuser) {
+	if j.Dealer != shareIndex(g.among(k), sender) || !k.accused(j.Dealer, j.Accuser) {
 		return build.Refuse(build.CodeNotAllowed, "nobody complained of that")
 	}
 	for _, done := range k.Justified {
@@ -197,7 +202,7 @@ func (k *KeyGeneration) unanswered() [][2]uint32 {
 // concludeKeys makes the group key once every member has answered and every
 // complaint is justified, or the time for that is over.
 func (g *groupKeys) concludeKeys(k *KeyGeneration) {
-	if k.Done || !k.dealt(len(g.members)) || !k.Muted && slices.Contains(k.Answered, false) {
+	if k.Done || !k.dealt(len(g.among(k))) || !k.Muted && slices.Contains(k.Answered, false) {
 		return
 	}
 	open := k.unanswered()
@@ -214,7 +219,7 @@ func (g *groupKeys) concludeKeys(k *KeyGeneration) {
 	}
 	k.Deadline = 0
 	k.Qualified = nil
-	for dealer := uint32(1); int(dealer) <= len(g.members); dealer++ {
+	for dealer := uint32(1); int(dealer) <= len(g.among(k)); dealer++ {
 		if !out[dealer] && k.Deals[dealer-1] != nil {
 			k.Qualified = append(k.Qualified, dealer)
 		}
@@ -222,7 +227,7 @@ func (g *groupKeys) concludeKeys(k *KeyGeneration) {
 	group, err := g.verify.assemble(g.ceremony(k), k.qualifiedDeals())
 	switch {
 	case err != nil && k != &g.keys:
-		g.endHandover("too few coordinators dealt honestly")
+		g.failHandover("too few coordinators dealt honestly")
 		return
 	case err != nil:
 		// Too few dealers were honest: the ceremony starts over.
@@ -230,6 +235,10 @@ func (g *groupKeys) concludeKeys(k *KeyGeneration) {
 		return
 	}
 	k.Group, k.Done = *group, true
+	if r := g.membership.next(); r != nil {
+		r.GroupKey = group.Key
+		g.membership.edit()
+	}
 }
 
 func (k *KeyGeneration) qualifiedDeals() []*beacon.Deal {
@@ -254,8 +263,8 @@ type KeyDuty struct {
 
 // duty is what a key generation asks of a coordinator.
 func (g *groupKeys) duty(k *KeyGeneration, coordinator ID) KeyDuty {
-	n := len(g.members)
-	index := g.shareIndex(coordinator)
+	n := len(g.among(k))
+	index := shareIndex(g.among(k), coordinator)
 	d := KeyDuty{Deals: k.Deals, Qualified: k.Qualified, Done: k.Done}
 	if index == 0 || k.Done {
 		return d

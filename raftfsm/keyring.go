@@ -19,6 +19,7 @@ const RoleCluster = "cluster"
 // A key that never changed has no ring: its account has it, or the genesis.
 type keyrings struct {
 	*basis
+	membership   *membership
 	participants *participants
 	builds       *builds
 	evidence     *evidence

@@ -1,39 +1,41 @@
 package raftfsm
 
 import (
+	"gavel/raftfsm/beacon"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
 
-// trusted counts the coordinators whose keys were not revoked.
-func (ks *keyrings) trusted() int {
-	n := 0
-	for i := range ks.genesis.Coordinators {
-		if !ks.revoked(ks.genesis.Coordinators[i].ID) {
-			n++
+// mayLose refuses to revoke a coordinator's key if fewer than t would be left, in the present roster
+// or in the coming one.
+func (ks *keyrings) mayLose(account ID) build.Outcome {
+	for _, roster := range [][]build.Coordinator{ks.membership.present(), ks.membership.coming()} {
+		left := count(roster, func(m build.Coordinator) bool { return m.ID != account && !ks.revoked(m.ID) })
+		if t := beacon.Threshold(len(roster)); shareIndex(roster, account) != 0 && left < t {
+			return build.Refuse(build.CodeQuorum, "%d coordinators would be left and %d are needed: the farm would stand still", left, t)
 		}
 	}
-	return n
+	return build.Outcome{}
 }
 
-// quorum checks that at least t coordinators have signed msg with keys that are not
+// quorum checks that at least t of a roster have signed msg with keys that are not
 // revoked.
-func (ks *keyrings) quorum(msg []byte, vouches []build.Vouch) build.Outcome {
+func (ks *keyrings) quorum(roster []build.Coordinator, msg []byte, vouches []build.Vouch) build.Outcome {
 	good := 0
 	for i := range vouches {
 		v := &vouches[i]
 		if i > 0 && wire.Compare32(vouches[i-1].Coordinator, v.Coordinator) >= 0 {
 			return build.Refuse(build.CodeMalformed, "coordinators are not in ascending order")
 		}
-		if ks.shareIndex(v.Coordinator) == 0 {
+		if shareIndex(roster, v.Coordinator) == 0 {
 			return build.Refuse(build.CodeNotAllowed, "only coordinators vouch")
 		}
 		if ks.signed(v.Coordinator, msg, v.Signature) {
 			good++
 		}
 	}
-	if good < ks.threshold() {
-		return build.Refuse(build.CodeQuorum, "%d coordinators signed, want %d", good, ks.threshold())
+	if t := beacon.Threshold(len(roster)); good < t {
+		return build.Refuse(build.CodeQuorum, "%d coordinators signed, want %d", good, t)
 	}
 	return build.Outcome{}
 }

@@ -26,11 +26,13 @@ func (s *State) Treasury() ID { return s.treasury }
 // Ledger is the money. Readers must not change it.
 func (s *State) Ledger() *escrow.Ledger { return s.ledger }
 
-// Threshold is t: how many coordinators make a signature or vouch together.
-func (s *State) Threshold() int { return s.threshold() }
+// Threshold is t: how many of the present roster make a signature or vouch together.
+func (s *State) Threshold() int { return s.membership.threshold() }
 
-// ShareIndex is a coordinator's number in the group, from 1; 0 for others.
-func (s *State) ShareIndex(coordinator ID) uint32 { return s.shareIndex(coordinator) }
+// ShareIndex is a coordinator's number in the present group, from 1; 0 for others.
+func (s *State) ShareIndex(coordinator ID) uint32 {
+	return shareIndex(s.membership.present(), coordinator)
+}
 
 // Account returns a participant.
 func (s *State) Account(id ID) (*Account, bool) { return s.participants.account(id) }

@@ -33,6 +33,10 @@ func (s *State) applySigned(m *build.Command) build.Outcome {
 		if s.Rules() >= build.RulesOperated { // before them it is unknown, as in releases that do not have it
 			return s.applyAdmin(m)
 		}
+	case build.TypeJoin, build.TypeReady, build.TypeRemove, build.TypeEndorse:
+		if s.Rules() >= build.RulesOperated {
+			return s.applyRoster(m)
+		}
 	case build.TypeRules:
 		return s.setRules(m)
 	case build.TypeRevoke:
@@ -69,7 +73,8 @@ func (s *State) applySigned(m *build.Command) build.Outcome {
 
 // applyMember carries out a coordinator's command.
 func (s *State) applyMember(m *build.Command) build.Outcome {
-	if s.shareIndex(m.Sender) == 0 {
+	// Only the coming roster makes keys. An auctioneer may be of an old one.
+	if s.membership.find(m.Sender) == nil || m.Type != build.TypeAuctioneer && shareIndex(s.membership.coming(), m.Sender) == 0 {
 		return build.Refuse(build.CodeNotAllowed, "only a coordinator may do this")
 	}
 	switch m.Type {
@@ -97,6 +102,8 @@ func (s *State) applyAdmin(m *build.Command) build.Outcome {
 		return decoded(m, s.participants.setKind)
 	case build.TypePool:
 		return decoded(m, s.markets.add)
+	case build.TypeRemove:
+		return decoded(m, s.removeMember)
 	case build.TypeHandover:
 		return decoded(m, s.groupKeys.handOver)
 	case build.TypeCommunity:
@@ -185,7 +192,7 @@ func (s *State) applyProven(m *build.Command, proven proofs) build.Outcome {
 		return decoded(m, func(p *build.Beacon) build.Outcome { return s.beacon(p, proven) })
 	case build.TypeOpening:
 		return decoded(m, func(p *build.OpeningOf) build.Outcome {
-			return s.onBuild(p.Build, func(e *build.Env, b *build.Build) build.Outcome { return b.Open(e, p) })
+			return s.onBuild(p.Build, func(e *build.Env, b *build.Build) build.Outcome { return s.opened(b, b.Open(e, p)) })
 		})
 	case build.TypeMismatch, build.TypeStored:
 		return decoded(m, func(p *build.Vouched) build.Outcome {
@@ -194,7 +201,7 @@ func (s *State) applyProven(m *build.Command, proven proofs) build.Outcome {
 			}
 			return s.onBuild(p.Build, func(e *build.Env, b *build.Build) build.Outcome {
 				if m.Type == build.TypeMismatch {
-					return b.Mismatch(e, p)
+					return s.opened(b, b.Mismatch(e, p))
 				}
 				return b.Stored(e, p)
 			})
@@ -203,7 +210,12 @@ func (s *State) applyProven(m *build.Command, proven proofs) build.Outcome {
 	return build.Refuse(build.CodeMalformed, "unknown %v", m.Type)
 }
 
-// vouched checks that at least t coordinators signed.
+// vouched checks that at least t coordinators signed. The present roster has the store, and only the
+// build's roster can read its openings.
 func (s *State) vouched(t build.Type, m *build.Vouched) build.Outcome {
-	return s.keyrings.quorum(build.VouchBytes(t, s.cluster, m.Build, m.Lease, m.Digest), m.Vouches)
+	roster := s.membership.present()
+	if t == build.TypeMismatch {
+		_, roster = s.RosterOf(m.Build)
+	}
+	return s.keyrings.quorum(roster, build.VouchBytes(t, s.cluster, m.Build, m.Lease, m.Digest), m.Vouches)
 }

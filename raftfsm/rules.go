@@ -82,10 +82,9 @@ func (s *State) unaware(m *build.SetRules) string {
 		signed[m.Known[i].Coordinator] = m.Known[i].Signature
 	}
 	msg := build.RulesBytes(s.cluster, m.Rules)
-	for i := range s.genesis.Coordinators {
-		id := s.genesis.Coordinators[i].ID
-		if !s.keyrings.revoked(id) && !s.keyrings.signed(id, msg, signed[id]) {
-			return s.genesis.Coordinators[i].Name
+	for _, c := range s.membership.present() {
+		if !s.keyrings.revoked(c.ID) && !s.keyrings.signed(c.ID, msg, signed[c.ID]) {
+			return c.Name
 		}
 	}
 	return ""

@@ -88,6 +88,8 @@ func (n snapshot) Code(c *wire.Coder) {
 		s.invitations.codeAll(c)
 		s.participants.codeLoans(c)
 		s.participants.codeKinds(c)
+		s.membership.Code(c)
+		s.oldGroups.Code(c)
 	}
 }
 

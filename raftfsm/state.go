@@ -13,6 +13,8 @@ type State struct {
 	participants participants // accounts, operators, workers and their stake
 	keyrings     keyrings     // keys that were revoked or replaced
 	groupKeys    groupKeys    // the coordinators' common keys
+	membership   membership   // who the coordinators are
+	oldGroups    oldGroups    // that were replaced and still have builds
 	markets      markets      // pools and what they sell
 	builds       builds       // live and retained, with their queues and deadlines
 	withdrawals  withdrawals  // results that challenges have refuted
@@ -32,8 +34,10 @@ func emptyState(g *Genesis, v verifier) *State {
 		accounts: map[ID]*Account{}, operators: map[string]*build.Admit{}, workers: map[ID]*build.Worker{}, limits: map[ID]*stakeLimit{}, debts: map[ID]*debt{}, loans: map[ID]*loan{}, inDomains: map[build.Domain][]*build.Worker{},
 		kinds: map[ID]*machineKind{},
 	}
-	s.keyrings = keyrings{basis: b, participants: &s.participants, builds: &s.builds, evidence: &s.evidence, rings: map[ID]*Keyring{}}
-	s.groupKeys = groupKeys{basis: b, builds: &s.builds, evidence: &s.evidence}
+	s.keyrings = keyrings{basis: b, membership: &s.membership, participants: &s.participants, builds: &s.builds, evidence: &s.evidence, rings: map[ID]*Keyring{}}
+	s.membership = newMembership(b)
+	s.oldGroups = oldGroups{basis: b, builds: &s.builds, evidence: &s.evidence}
+	s.groupKeys = groupKeys{basis: b, membership: &s.membership, old: &s.oldGroups, rules: &s.rules, builds: &s.builds, evidence: &s.evidence}
 	s.markets = markets{basis: b, pools: map[string]*build.Pool{}, byPool: map[string]*build.Market{}, sales: map[string]*build.Sales{}}
 	s.builds = builds{basis: b, withdrawals: &s.withdrawals, byID: map[ID]*build.Build{}}
 	s.withdrawals = withdrawals{basis: b}
@@ -59,7 +63,7 @@ func foundState(g *Genesis, v verifier) (*State, error) {
 // rebuild has every concern derive its indexes, and makes the whole state hash.
 func (s *State) rebuild() {
 	for _, c := range []interface{ rebuild() }{
-		&s.participants, &s.keyrings, &s.groupKeys, &s.markets,
+		&s.participants, &s.keyrings, &s.groupKeys, &s.membership, &s.oldGroups, &s.markets,
 		&s.withdrawals, &s.builds, // builds come after withdrawals, which decide what results answer submissions
 		&s.requests, &s.invitations, &s.evidence, &s.rules,
 	} {

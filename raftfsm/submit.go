@@ -71,7 +71,7 @@ func (s *State) CheckSubmit(requester ID, t *build.Terms) build.Outcome {
 // roomForBuild refuses further builds if too many are live or wait for the group's
 // certificate. The latter would grow without limit if the group could not sign.
 func (s *State) roomForBuild() build.Outcome {
-	if n := s.builds.liveCount() + s.evidence.uncertified(); n >= MaxLive {
+	if n := s.builds.liveCount() + s.evidence.uncertified() + s.oldGroups.uncertified(); n >= MaxLive {
 		return build.Refuse(build.CodeBusy, "%d builds are under way or wait for their certificate: try again later", n)
 	}
 	return build.Outcome{}

@@ -13,8 +13,7 @@ func (s *State) onBuild(id ID, transition func(*build.Env, *build.Build) build.O
 	if !ok {
 		return build.Refuse(build.CodeUnknownBuild, "no such build here, or it settled long ago")
 	}
-	pool, _ := s.markets.pool(b.Terms.Pool)
-	e, done := s.env(pool)
+	e, done := s.envOf(b)
 	out := transition(e, b)
 	if out.Code == build.Done {
 		s.changed(b)
@@ -45,7 +44,8 @@ func (s *State) changed(b *build.Build) {
 		return
 	}
 	t := s.transcript(b)
-	s.evidence.settled(t)
+	s.evidence.settled(t, s.oldGroups.queue(s.oldGroups.of(b.ID)))
+	s.oldGroups.release(b.ID)
 	if b.Verdict == build.Refuted {
 		s.withdraw(b, t.Digest)
 	}
@@ -55,15 +55,24 @@ func (s *State) changed(b *build.Build) {
 // again takes.
 func (s *State) transcript(b *build.Build) TranscriptOf {
 	pool, _ := s.markets.pool(b.Terms.Pool)
+	_, roster := s.RosterOf(b.ID)
 	t := build.Transcript{
-		Cluster: s.cluster, Simulated: s.genesis.Simulated, GroupKey: s.groupKeys.key(), WallMillis: s.wall,
-		Params: s.genesis.Params, Pool: *pool, Coordinators: s.genesis.Coordinators, Build: *b,
+		Cluster: s.cluster, Simulated: s.genesis.Simulated, GroupKey: s.groupKey(s.oldGroups.of(b.ID)), WallMillis: s.wall,
+		Params: s.genesis.Params, Pool: *pool, Coordinators: roster, Build: *b,
 	}
 	for _, id := range b.Named() {
 		t.Parties = append(t.Parties, s.participants.party(id))
 	}
 	raw := wire.Encode(&t)
 	return TranscriptOf{b.ID, build.TranscriptDigest(raw), raw}
+}
+
+// envOf is env for a transition of one build, with the build's roster.
+func (s *State) envOf(b *build.Build) (e *build.Env, done func()) {
+	pool, _ := s.markets.pool(b.Terms.Pool)
+	e, done = s.env(pool)
+	_, e.Coordinators = s.RosterOf(b.ID)
+	return e, done
 }
 
 // env is what a transition in pool may use. Call done afterwards: it updates the
@@ -74,7 +83,7 @@ func (s *State) env(pool *build.Pool) (e *build.Env, done func()) {
 	known := map[ID]bool{}
 	e = &build.Env{
 		Cluster: s.cluster, Rules: s.rules.stored(), Now: s.now, Params: &s.genesis.Params, Pool: pool, Ledger: s.ledger,
-		Treasury: s.treasury, Coordinators: s.genesis.Coordinators, Market: k,
+		Treasury: s.treasury, Coordinators: s.membership.present(), Market: k,
 		Touch:     func() { s.touch(kindMarket, k.ID) },
 		TouchPart: func(part build.Part, name ID) { s.touchPart(k.ID, part, name) },
 		Peek:      s.participants.peek,

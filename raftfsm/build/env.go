@@ -19,7 +19,7 @@ type Env struct {
 	Pool         *Pool
 	Ledger       *escrow.Ledger
 	Treasury     ID
-	Coordinators []Coordinator // sorted by id
+	Coordinators []Coordinator // the build's roster, sorted by id
 	// Worker returns a worker for changing it, or nil if there is none.
 	Worker func(ID) *Worker
 	// Peek returns a worker for reading only, or nil if there is none.

@@ -26,6 +26,10 @@ func (b *Build) settle(e *Env) {
 		b.State, b.Deadline, b.ActDeadline = Pricing, 0, 0
 		return
 	}
+	if b.Stranded() {
+		b.closeBooks(e)
+		return
+	}
 	price := b.winnerPayment(e)
 	if e.house() {
 		price = 0

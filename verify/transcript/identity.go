@@ -144,9 +144,7 @@ func (j *judge) founding() {
 	} else {
 		expect(j, "Simulated", f.Simulated, j.t.Simulated)
 		expect(j, "Params", f.Params, j.t.Params)
-		if !sameRecords(f.Coordinators, j.t.Coordinators) {
-			j.deviate("Coordinators", fmt.Sprintf("the %d of the genesis", len(f.Coordinators)), fmt.Sprintf("%d, which differ", len(j.t.Coordinators)))
-		}
+		j.roster(f)
 		j.foundingPool(f)
 	}
 	for i := range j.t.Coordinators {

@@ -40,6 +40,8 @@ type Founding struct {
 	Coordinators []build.Coordinator // sorted by id
 	// Pools are the pools of the genesis, without those that were made later.
 	Pools []build.Pool
+	// Rosters are the rosters after the genesis. The caller has checked their chain.
+	Rosters build.Rosters
 }
 
 // judge is the state of one judgement. It never changes the record.
@@ -84,6 +86,19 @@ func Judge(raw []byte, digest [32]byte, cert build.Certificate, trust Trust) (*R
 	j.founding()
 	j.parties()
 	j.bounds()
+	if j.b.Stranded() {
+		j.stranded()
+	} else {
+		j.life()
+	}
+	j.signatures()
+	j.facts()
+	j.remarks()
+	return j.report, nil
+}
+
+// life checks a build or a challenge, from its submission to its settlement.
+func (j *judge) life() {
 	j.readKinds()
 	if j.b.Contest != nil {
 		j.contest()
@@ -94,10 +109,6 @@ func Judge(raw []byte, digest [32]byte, cert build.Certificate, trust Trust) (*R
 	j.settled()
 	j.money()
 	j.clock()
-	j.signatures()
-	j.facts()
-	j.remarks()
-	return j.report, nil
 }
 
 // build checks an ordinary build, from its submission to its verdict.

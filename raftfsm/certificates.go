@@ -1,0 +1,67 @@
+package raftfsm
+
+import (
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+)
+
+// waiting is a settled build whose transcript is not certified yet.
+type waiting struct{ Build, Transcript ID }
+
+// Code is the canonical encoding.
+func (w *waiting) Code(c *wire.Coder) { c.Bytes32(&w.Build); c.Bytes32(&w.Transcript) }
+
+// certificates are the settled builds that wait for the signature of one group, in order. The
+// first Certifying of them are what the group is asked to sign now.
+type certificates struct {
+	Waiting    []waiting
+	Certifying uint32
+}
+
+// Code is the canonical encoding.
+func (q *certificates) Code(c *wire.Coder) {
+	wire.Records(c, &q.Waiting, MaxLive+MaxSettled)
+	c.U32(&q.Certifying)
+	if c.Decoding() && int(q.Certifying) > len(q.Waiting) {
+		c.Refuse("more builds under certification than wait for it")
+	}
+}
+
+// add lets builds wait for their certificate.
+func (q *certificates) add(w ...waiting) { q.Waiting = append(q.Waiting, w...) }
+
+// uncertified is how many settled builds wait.
+func (q *certificates) uncertified() int { return len(q.Waiting) }
+
+// certifyNext asks the group to sign for the oldest settled builds, unless it is asked already.
+func (q *certificates) certifyNext() {
+	if q.Certifying == 0 {
+		q.Certifying = uint32(min(len(q.Waiting), build.MaxCertified))
+	}
+}
+
+// certifying are the transcripts that the group is asked to sign.
+func (q *certificates) certifying() (transcripts []ID) {
+	for i := range q.Waiting[:q.Certifying] {
+		transcripts = append(transcripts, q.Waiting[i].Transcript)
+	}
+	return transcripts
+}
+
+// certificateDemand is the signature that certifies the oldest settled builds.
+func (q *certificates) certificateDemand() (Demand, bool) {
+	if q.Certifying == 0 {
+		return Demand{}, false
+	}
+	return Demand{Purpose: build.PurposeCertificate, Build: build.CertificateSubject(q.certifying())}, true
+}
+
+// certified leaves a certificate for each build that the group was asked to sign for.
+func (q *certificates) certified(signature [48]byte, leave func(Item)) {
+	transcripts := q.certifying()
+	for _, w := range q.Waiting[:q.Certifying] {
+		leave(Item{Certified: &CertifiedItem{w.Build, w.Transcript, build.Certificate{Transcripts: transcripts, Signature: signature}}})
+	}
+	q.Waiting = append([]waiting(nil), q.Waiting[q.Certifying:]...)
+	q.Certifying = 0
+}

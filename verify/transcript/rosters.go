@@ -1,0 +1,67 @@
+package transcript
+
+import (
+	"fmt"
+
+	"gavel/raftfsm/build"
+)
+
+// roster checks that the transcript's coordinators are one of the cluster's rosters. If the chain
+// names the transcript's group key, they must be the roster that had this key.
+func (j *judge) roster(f *Founding) {
+	first, last := 0, len(f.Rosters)
+	for i := range f.Rosters {
+		switch j.t.GroupKey {
+		case f.Rosters[i].OldKey:
+			first, last = i, i
+		case f.Rosters[i].GroupKey:
+			first, last = i+1, i+1
+		}
+	}
+	for v := first; v <= last; v++ {
+		if sameRecords(f.Rosters.At(uint64(v), f.Coordinators), j.t.Coordinators) {
+			return
+		}
+	}
+	want := "those of the genesis or of a later roster"
+	switch {
+	case last == 0:
+		want = fmt.Sprintf("the %d of the genesis", len(f.Coordinators))
+	case first == last:
+		want = fmt.Sprintf("those of roster %d, which had this group key", first)
+	}
+	j.deviatef("Coordinators", want, "%d, which differ", len(j.t.Coordinators))
+}
+
+// stranded checks a build that ended because its group was lost: it has no result, nobody is
+// slashed or paid, and the requester has the whole escrow back.
+func (j *judge) stranded() {
+	b := j.b
+	verdict := build.Failed
+	if b.Contest != nil {
+		verdict = build.Undecided
+	}
+	expect(j, "Build.State", build.Settled, b.State)
+	expect(j, "Build.Verdict", verdict, b.Verdict)
+	expect(j, "Build.Delivers", false, b.Delivers)
+	expect(j, "Build.Payment", 0, b.Payment)
+	expect(j, "Build.Draws", 0, len(b.Draws))
+	for i := range b.Attempts {
+		expect(j, at{&b.Attempts[i], i}.field("Slashed"), false, b.Attempts[i].Slashed)
+	}
+	first := j.intoEscrow()
+	var last []movement
+	for _, m := range first {
+		last = append(last, movement{"refund", j.escrow, b.Requester, m.amount, 0})
+	}
+	early, settlement := j.split(len(first), len(last))
+	j.compare("Build.Transfers", 0, first, b.Transfers[:min(len(first), len(b.Transfers))])
+	j.compare("Build.Transfers", len(b.Transfers)-len(settlement), last, settlement)
+	for i := range early {
+		if t := &early[i]; t.From == j.escrow || t.To != j.treasury && t.To != b.Requester {
+			j.deviate(fmt.Sprintf("Build.Transfers[%d]", len(first)+i), "a worker's fine from before the end", t.Purpose)
+		}
+	}
+	j.proven("the build has no result, and its requester has paid nothing")
+	j.notChecked("that the coordinators that the build began with stopped answering, and its steps and fines until then: gavel audit replays them from the log")
+}
