@@ -11,8 +11,6 @@ package duty
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -59,7 +57,7 @@ type Config struct {
 	Genesis *raftfsm.Genesis
 	Self    ID               // which coordinator this node is
 	Dir     string           // for the beacon's secret files; must exist
-	SealKey *seal.PrivateKey // the private half of this coordinator's SealKey in genesis
+	SealKey *seal.PrivateKey // the private half of this coordinator's SealKey
 	Source  Source
 	Propose Proposer
 	Peers   Peers
@@ -73,42 +71,31 @@ type Config struct {
 type Duties struct {
 	config  Config
 	cluster ID
-	index   int // in genesis, from 0
-	members []build.Coordinator
 	log     *slog.Logger
 
 	keys     *keeper
 	partials *partials
 	crypto   chan struct{}        // bounds how many signatures and decryptions are computed at once
-	farm     atomic.Int64         // farm time in milliseconds when the state was last read
-	revoked  atomic.Pointer[[]ID] // coordinators whose keys were revoked, when the state was last read
+	seen     atomic.Pointer[Look] // the state when it was last read; never nil, never changed
 	loops    sync.WaitGroup
 }
 
-// New prepares the duties of a coordinator. Run carries them out.
+// New prepares the duties of a coordinator. Run carries them out. A node that is in no roster yet
+// has none but the archive.
 func New(c Config) (*Duties, error) {
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)
 	}
 	d := &Duties{
-		config: c, cluster: c.Genesis.Digest(), index: -1, members: c.Genesis.Coordinators, log: c.Log,
+		config: c, cluster: c.Genesis.Digest(), log: c.Log,
 		crypto: make(chan struct{}, maxComputations),
 	}
-	for i := range d.members {
-		if d.members[i].ID == c.Self {
-			d.index = i
-		}
+	if err := d.checkSealKey(c.Genesis.Coordinators); err != nil {
+		return nil, err
 	}
-	if d.index < 0 {
-		return nil, errors.New("this node's key is not that of a coordinator in genesis: check the key file")
-	}
-	// With a wrong key every opening would look forged, and this node would help to slash
-	// honest workers.
-	if public := c.SealKey.Public(); string(public[:]) != string(d.members[d.index].SealKey) {
-		return nil, fmt.Errorf("the sealing key of coordinator %s is not the one in the genesis: check the file that seal_key names", d.members[d.index].Name)
-	}
+	d.seen.Store(&Look{Generation: Generation{Members: c.Genesis.Coordinators}})
 	d.keys = newKeeper(d)
-	d.partials = newPartials(len(d.members))
+	d.partials = newPartials()
 	return d, nil
 }
 
@@ -120,18 +107,20 @@ func (d *Duties) Run(ctx context.Context) {
 	}
 	keys := newTasks[keyStep](ctx, &d.loops, d.keys.step)
 	beacons := newTasks[keyedDemand](ctx, &d.loops, d.answerDemand)
+	endorsements := newTasks[string](ctx, &d.loops, d.endorse)
 	acts := newTasks[build.Auctioneer](ctx, &d.loops, d.act)
 	openings := newTasks[leaseKey](ctx, &d.loops, d.open)
 	for {
 		changed := d.config.Source.Changed() // before looking, so that no change is missed
-		look := d.config.Source.Look()
-		d.farm.Store(look.FarmMillis)
-		d.revoked.Store(&look.Revoked)
-		keys.reconcile(d.keys.due(&look))
-		beacons.reconcile(keyed(&look))
+		look := d.look()
+		d.seen.Store(look)
+		keys.reconcile(d.keys.due(look))
+		beacons.reconcile(d.signings(look))
+		d.keys.forgetOthers(look)
+		endorsements.reconcile(wanted(look.Endorse, func(msg []byte) string { return string(msg) }))
 		d.partials.demanded(look.Demands)
 		acts.reconcile(wanted(look.Acts, func(x build.Auctioneer) build.Auctioneer { return x }))
-		openings.reconcile(wanted(look.Openings, func(x raftfsm.OpeningDuty) leaseKey { return leaseKey{x.Build, x.Lease} }))
+		openings.reconcile(d.lodgements(look))
 		select {
 		case <-changed:
 		case <-ctx.Done():
@@ -154,16 +143,3 @@ func (d *Duties) compute(ctx context.Context, fn func()) error {
 	fn()
 	return nil
 }
-
-// others returns all coordinators except this one.
-func (d *Duties) others() []build.Coordinator {
-	var out []build.Coordinator
-	for i := range d.members {
-		if i != d.index {
-			out = append(out, d.members[i])
-		}
-	}
-	return out
-}
-
-func (d *Duties) threshold() int { return beacon.Threshold(len(d.members)) }

@@ -8,8 +8,10 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 
 	"gavel/raftfsm/beacon"
@@ -18,7 +20,8 @@ import (
 )
 
 // keeper takes part in key generations and stores this node's shares of the group key in
-// use and, during a handover, of the next one.
+// use and, during a handover, of the next one. It has the shares of replaced keys in memory
+// while builds need them, and computes them from the deals in the state after a restart.
 type keeper struct {
 	d  *Duties
 	mu sync.Mutex // guards held; also held while a share is written, so that only one is written at a time
@@ -77,6 +80,7 @@ const (
 	stepCheck                       // decrypt the shares from the others, and confirm or complain
 	stepJustify                     // publish the share of a member that complained
 	stepShare                       // compute the own share and store it
+	stepRecall                      // compute the own share of a replaced key
 )
 
 // keyDuty is one step with the data that it needs.
@@ -92,10 +96,19 @@ func (k *keeper) due(look *Look) map[keyStep]keyDuty {
 	if look.Next != nil {
 		k.dueFor(look.Next, true, out)
 	}
+	for i := range look.Old {
+		if g := &look.Old[i]; k.member(g) != 0 {
+			s := keyStep{kind: stepRecall, round: g.Ceremony.Round}
+			out[s] = keyDuty{s, g}
+		}
+	}
 	return out
 }
 
 func (k *keeper) dueFor(g *Generation, next bool, out map[keyStep]keyDuty) {
+	if k.member(g) == 0 {
+		return
+	}
 	add := func(s keyStep) {
 		s.next, s.round = next, g.Ceremony.Round
 		out[s] = keyDuty{s, g}
@@ -135,7 +148,9 @@ func (k *keeper) step(ctx context.Context, duty keyDuty) {
 	case stepCheck:
 		err = k.check(ctx, duty.of)
 	case stepJustify:
-		err = k.justify(ctx, duty.accuser, duty.next)
+		err = k.justify(ctx, duty.of, duty.accuser, duty.next)
+	case stepRecall:
+		err = k.recall(duty.of)
 	case stepShare:
 		err = k.settle(duty.of, duty.next)
 	}
@@ -155,23 +170,27 @@ func (k *keeper) path(name string, next bool) string {
 	return filepath.Join(k.d.config.Dir, name+".pem")
 }
 
-func (k *keeper) member() uint32 { return uint32(k.d.index) + 1 }
+// member is this node's number in a key generation, 0 if it has no part in it.
+func (k *keeper) member(of *Generation) uint32 { return k.d.number(of.Members) }
 
 // deal publishes this node's deal. The polynomial is written to disk first, because the
 // node must be able to justify the deal even after a crash.
 func (k *keeper) deal(ctx context.Context, of *Generation, next bool) error {
+	if err := k.d.checkSealKey(of.Members); err != nil {
+		return err
+	}
 	var receivers []hpke.PublicKey
-	for i := range k.d.members {
-		m := &k.d.members[i]
+	for i := range of.Members {
+		m := &of.Members[i]
 		key, err := hpke.DHKEM(ecdh.X25519()).NewPublicKey(m.SealKey)
 		if err != nil {
 			return fmt.Errorf("reading the sealing key of %s: %w", m.Name, err)
 		}
 		receivers = append(receivers, key)
 	}
-	deal, err := k.storedDeal(k.dealingPath(next), of.Ceremony, receivers)
+	deal, err := k.storedDeal(k.dealingPath(next), of, receivers)
 	if err != nil {
-		dealing, err := beacon.NewDealing(rand.Reader, of.Ceremony, k.member())
+		dealing, err := beacon.NewDealing(rand.Reader, of.Ceremony, k.member(of))
 		if err != nil {
 			return err
 		}
@@ -187,7 +206,7 @@ func (k *keeper) deal(ctx context.Context, of *Generation, next bool) error {
 }
 
 // storedDeal returns the deal of a polynomial that an earlier run of this node stored.
-func (k *keeper) storedDeal(path string, c beacon.Ceremony, receivers []hpke.PublicKey) (*beacon.Deal, error) {
+func (k *keeper) storedDeal(path string, of *Generation, receivers []hpke.PublicKey) (*beacon.Deal, error) {
 	data, err := os.ReadFile(path)
 	if err != nil {
 		return nil, err
@@ -200,10 +219,10 @@ func (k *keeper) storedDeal(path string, c beacon.Ceremony, receivers []hpke.Pub
 	if err != nil {
 		return nil, err
 	}
-	if deal.Dealer != k.member() {
+	if deal.Dealer != k.member(of) {
 		return nil, errors.New("the stored dealing is another member's")
 	}
-	return deal, deal.Verify(c)
+	return deal, deal.Verify(of.Ceremony)
 }
 
 // check decrypts the shares that the others dealt to this node, and confirms or complains.
@@ -215,14 +234,14 @@ func (k *keeper) check(ctx context.Context, of *Generation) error {
 		}
 		var deal beacon.Deal
 		if err := wire.Decode(raw, &deal); err != nil {
-			return fmt.Errorf("reading the deal of %s: %w", k.d.members[i].Name, err)
+			return fmt.Errorf("reading the deal of %s: %w", of.Members[i].Name, err)
 		}
-		switch _, err := beacon.OpenShare(of.Ceremony, &deal, k.member(), k.d.config.SealKey.HPKE()); {
+		switch _, err := beacon.OpenShare(of.Ceremony, &deal, k.member(of), k.d.config.SealKey.HPKE()); {
 		case errors.Is(err, beacon.ErrBadShare):
-			k.d.log.Warn("complaining of a deal", "dealer", k.d.members[i].Name, "error", err)
+			k.d.log.Warn("complaining of a deal", "dealer", of.Members[i].Name, "error", err)
 			bad = append(bad, deal.Dealer)
 		case err != nil:
-			return fmt.Errorf("opening the share from %s: %w", k.d.members[i].Name, err)
+			return fmt.Errorf("opening the share from %s: %w", of.Members[i].Name, err)
 		}
 	}
 	k.d.insist(ctx, build.TypeComplain, &build.Complain{Round: of.Ceremony.Round, Dealers: bad})
@@ -230,14 +249,14 @@ func (k *keeper) check(ctx context.Context, of *Generation) error {
 }
 
 // justify publishes the share of a member that complained.
-func (k *keeper) justify(ctx context.Context, accuser uint32, next bool) error {
+func (k *keeper) justify(ctx context.Context, of *Generation, accuser uint32, next bool) error {
 	data, err := os.ReadFile(k.dealingPath(next))
 	if err != nil {
-		return fmt.Errorf("answering a complaint of %s: %w", k.d.members[accuser-1].Name, err)
+		return fmt.Errorf("answering a complaint of %s: %w", of.Members[accuser-1].Name, err)
 	}
 	dealing, err := beacon.ParseDealing(data)
 	if err != nil {
-		return fmt.Errorf("answering a complaint of %s: %w", k.d.members[accuser-1].Name, err)
+		return fmt.Errorf("answering a complaint of %s: %w", of.Members[accuser-1].Name, err)
 	}
 	j, err := dealing.Justify(accuser)
 	if err != nil {
@@ -271,13 +290,42 @@ func (k *keeper) settle(of *Generation, next bool) error {
 	if err := os.Remove(k.dealingPath(next)); err != nil && !errors.Is(err, os.ErrNotExist) {
 		k.d.log.Warn("removing the dealing of a finished key generation", "error", err)
 	}
-	h := k.of(of.Group.Key)
-	if h.group == nil {
+	k.hold(of, share)
+	return nil
+}
+
+// hold lets a share be used; the caller holds mu.
+func (k *keeper) hold(of *Generation, share beacon.Share) {
+	if h := k.of(of.Group.Key); h.group == nil {
 		group := of.Group
 		h.share, h.group = share, &group
 		close(h.stored)
 	}
+}
+
+// recall makes this node's share of a replaced key usable.
+func (k *keeper) recall(of *Generation) error {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.of(of.Group.Key).group != nil {
+		return nil
+	}
+	share, err := k.openShares(of)
+	if err != nil {
+		return fmt.Errorf("computing the share of a replaced group key: %w; this node cannot sign for the builds that began under it", err)
+	}
+	k.hold(of, share)
 	return nil
+}
+
+// forgetOthers drops the shares of keys that the state no longer names.
+func (k *keeper) forgetOthers(look *Look) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	named := look.generations()
+	maps.DeleteFunc(k.held, func(key beacon.GroupKey, _ *heldShare) bool {
+		return !slices.ContainsFunc(named, func(g *Generation) bool { return g.Group.Key == key })
+	})
 }
 
 // stored returns the share on disk. When a key has just come into use after a handover, its
@@ -304,10 +352,10 @@ func (k *keeper) readShare(path string, of *Generation) (beacon.Share, error) {
 	if err != nil {
 		return beacon.Share{}, err
 	}
-	if f.Ceremony != of.Ceremony || f.Group != of.Group.Key || f.Share.Index != k.member() {
+	if f.Ceremony != of.Ceremony || f.Group != of.Group.Key || f.Share.Index != k.member(of) {
 		return beacon.Share{}, errors.New("the stored share belongs to another key")
 	}
-	return f.Share, f.Share.Check(of.Group.Shares[k.member()-1])
+	return f.Share, f.Share.Check(of.Group.Shares[k.member(of)-1])
 }
 
 // openShares adds up the shares that the qualified dealers dealt to this node. If a dealer
@@ -319,7 +367,7 @@ func (k *keeper) openShares(of *Generation) (beacon.Share, error) {
 		if err := wire.Decode(of.Key.Deals[dealer-1], &deal); err != nil {
 			return beacon.Share{}, err
 		}
-		part, err := beacon.OpenShare(of.Ceremony, &deal, k.member(), k.d.config.SealKey.HPKE())
+		part, err := beacon.OpenShare(of.Ceremony, &deal, k.member(of), k.d.config.SealKey.HPKE())
 		if errors.Is(err, beacon.ErrBadShare) {
 			part, err = k.justified(of, &deal, err)
 		}
@@ -328,7 +376,7 @@ func (k *keeper) openShares(of *Generation) (beacon.Share, error) {
 		}
 		parts = append(parts, part)
 	}
-	return beacon.CombineShares(k.member(), parts, of.Group.Shares[k.member()-1])
+	return beacon.CombineShares(k.member(of), parts, of.Group.Shares[k.member(of)-1])
 }
 
 // justified returns the share that a dealer published after this node complained.
@@ -338,7 +386,7 @@ func (k *keeper) justified(of *Generation, deal *beacon.Deal, why error) (beacon
 		if err := wire.Decode(raw, &j); err != nil {
 			return beacon.Secret{}, err
 		}
-		if j.Dealer == deal.Dealer && j.Accuser == k.member() {
+		if j.Dealer == deal.Dealer && j.Accuser == k.member(of) {
 			return j.Open(of.Ceremony, deal)
 		}
 	}

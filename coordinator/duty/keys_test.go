@@ -218,13 +218,8 @@ func TestNewRefusesForeignKeys(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for name, c := range map[string]Config{
-		"seal key": {Genesis: b.genesis, Self: m.id, SealKey: other},
-		"self":     {Genesis: b.genesis, Self: ID{1}, SealKey: m.seal},
-	} {
-		if _, err := New(c); err == nil {
-			t.Errorf("%s: accepted", name)
-		}
+	if _, err := New(Config{Genesis: b.genesis, Self: m.id, SealKey: other}); err == nil {
+		t.Error("accepted another sealing key than that of the genesis")
 	}
 }
 
@@ -320,7 +315,7 @@ func TestRevokedMemberDoesNotVouch(t *testing.T) {
 		d := b.members[0].duties
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
-		_, err := d.collect(ctx, build.TypeStored, ID{1}, ID{2}, ID{3}, func(context.Context, ID, ID) ([]byte, error) {
+		_, err := d.collect(ctx, d.roster(), build.TypeStored, ID{1}, ID{2}, ID{3}, func(context.Context, ID, ID) ([]byte, error) {
 			return b.members[0].Sign(build.VouchBytes(build.TypeStored, d.cluster, ID{1}, ID{2}, ID{3}))
 		})
 		if !errors.Is(err, errRevoked) {

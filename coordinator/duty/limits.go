@@ -8,7 +8,7 @@ const (
 	maxComputations = 4
 
 	// rankDelay is how much longer each coordinator waits than the one before it in the
-	// genesis, if it does not lead. It is longer than a proposal takes.
+	// roster, if it does not lead. It is longer than a proposal takes.
 	rankDelay = 200 * time.Millisecond
 
 	// A failed duty is tried again after retryMin, and then after twice as long each time,

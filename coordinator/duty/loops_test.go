@@ -163,18 +163,19 @@ func TestAuctioneerActs(t *testing.T) {
 // Partial signatures that arrive before they are asked for are kept, up to a bound for each
 // member. A member that sends too many displaces only its own.
 func TestEarlyPartials(t *testing.T) {
-	p := newPartials(3)
+	p := newPartials()
+	group := []build.Coordinator{{ID: ID{1}}, {ID: ID{2}}}
 	demand := func(i int) raftfsm.Demand { return raftfsm.Demand{Purpose: "seats", Round: uint64(i)} }
 	has := func(i int) (members []uint32) {
-		parts, _, _ := p.get(demand(i))
+		parts, _, _ := p.get(demand(i), group)
 		for _, part := range parts {
 			members = append(members, part.Index)
 		}
 		return members
 	}
-	p.add(demand(0), beacon.Partial{Index: 1})
+	p.add(demand(0), ID{1}, beacon.Partial{Index: 1})
 	for i := range 3 * maxEarly {
-		p.add(demand(i), beacon.Partial{Index: 2})
+		p.add(demand(i), ID{2}, beacon.Partial{Index: 2})
 	}
 	if got := has(0); len(got) != 1 || got[0] != 1 {
 		t.Errorf("the first demand holds partials of %v, want of 1 alone", got)
@@ -185,14 +186,14 @@ func TestEarlyPartials(t *testing.T) {
 	last := 3*maxEarly - 1
 	p.demanded([]raftfsm.Demand{demand(0), demand(last)})
 	for i := range 2 * maxEarly { // crowds out what is early, never what is wanted
-		p.add(demand(10*maxEarly+i), beacon.Partial{Index: 1})
-		p.add(demand(10*maxEarly+i), beacon.Partial{Index: 2})
+		p.add(demand(10*maxEarly+i), ID{1}, beacon.Partial{Index: 1})
+		p.add(demand(10*maxEarly+i), ID{2}, beacon.Partial{Index: 2})
 	}
 	if len(has(0)) != 1 || len(has(last)) != 1 {
 		t.Errorf("wanted partials were crowded out: %v, %v", has(0), has(last))
 	}
 	p.demanded([]raftfsm.Demand{demand(last)})
-	if _, _, ok := p.get(demand(0)); ok {
+	if _, _, ok := p.get(demand(0), group); ok {
 		t.Error("a demand that passed is kept")
 	}
 	p.demanded(nil)

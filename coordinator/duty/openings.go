@@ -13,10 +13,34 @@ import (
 // errNoMatch is wrapped if an opening cannot be decrypted or does not match its commitment.
 var errNoMatch = errors.New("the encrypted opening does not match its commitment")
 
+// lodgement is an opening with the roster to which it is sealed.
+type lodgement struct {
+	raftfsm.OpeningDuty
+	members []build.Coordinator
+}
+
+// lodgements returns the openings that may be decrypted now and are sealed to this node.
+func (d *Duties) lodgements(look *Look) map[leaseKey]lodgement {
+	out := make(map[leaseKey]lodgement, len(look.Openings))
+	for _, o := range look.Openings {
+		members, named := look.Lodged[o.Build]
+		if !named {
+			members = look.Members
+		}
+		if d.number(members) != 0 {
+			out[leaseKey{o.Build, o.Lease}] = lodgement{o, members}
+		}
+	}
+	return out
+}
+
 // decrypt decrypts an opening and checks it against the commitment. The error wraps
 // errNoMatch if the worker is at fault.
-func (d *Duties) decrypt(o raftfsm.OpeningDuty) (*build.Opening, error) {
-	opening, err := seal.OpenLodgement(d.config.SealKey, d.index, len(d.members), d.cluster, o.Build, o.Lease, o.Commitment, o.Lodged)
+func (d *Duties) decrypt(o lodgement) (*build.Opening, error) {
+	if err := d.checkSealKey(o.members); err != nil {
+		return nil, err
+	}
+	opening, err := seal.OpenLodgement(d.config.SealKey, int(d.number(o.members))-1, len(o.members), d.cluster, o.Build, o.Lease, o.Commitment, o.Lodged)
 	if errors.Is(err, seal.ErrOpen) {
 		return nil, fmt.Errorf("%w: %w", errNoMatch, err)
 	}
@@ -33,7 +57,7 @@ func (d *Duties) decrypt(o raftfsm.OpeningDuty) (*build.Opening, error) {
 // signatures of t coordinators that say so. A worker may have encrypted the right opening
 // to some coordinators and a wrong one to others. The first proposal then counts, and the
 // worker has itself to blame.
-func (d *Duties) open(ctx context.Context, o raftfsm.OpeningDuty) {
+func (d *Duties) open(ctx context.Context, o lodgement) {
 	if !d.turn(ctx) {
 		return
 	}
@@ -47,7 +71,7 @@ func (d *Duties) open(ctx context.Context, o raftfsm.OpeningDuty) {
 		d.insist(ctx, build.TypeOpening, &build.OpeningOf{Build: o.Build, Lease: o.Lease, Opening: *opening})
 	case errors.Is(err, errNoMatch):
 		d.log.Warn("asking the others about a bad opening", "build", short(o.Build), "lease", short(o.Lease), "error", err)
-		vouches, err := d.collect(ctx, build.TypeMismatch, o.Build, o.Lease, o.Commitment, d.VouchMismatch)
+		vouches, err := d.collect(ctx, o.members, build.TypeMismatch, o.Build, o.Lease, o.Commitment, d.VouchMismatch)
 		if err == nil {
 			d.insist(ctx, build.TypeMismatch, &build.Vouched{Build: o.Build, Lease: o.Lease, Digest: o.Commitment, Vouches: vouches})
 		}
@@ -60,21 +84,19 @@ func (d *Duties) open(ctx context.Context, o raftfsm.OpeningDuty) {
 // does so only if this node's own applied state allows the decryption, and its own
 // decryption shows the mismatch.
 func (d *Duties) VouchMismatch(ctx context.Context, buildID, lease ID) ([]byte, error) {
-	for _, o := range d.config.Source.Look().Openings {
-		if o.Build != buildID || o.Lease != lease {
-			continue
-		}
-		var err error
-		if e := d.compute(ctx, func() { _, err = d.decrypt(o) }); e != nil {
-			return nil, e
-		}
-		if err == nil {
-			return nil, errors.New("on this coordinator the opening matches its commitment")
-		}
-		if !errors.Is(err, errNoMatch) {
-			return nil, err
-		}
-		return d.config.Sign.Sign(build.VouchBytes(build.TypeMismatch, d.cluster, buildID, lease, o.Commitment))
+	o, ok := d.lodgements(d.look())[leaseKey{buildID, lease}]
+	if !ok {
+		return nil, errors.New("this coordinator's state does not allow the opening of this assignment now")
 	}
-	return nil, errors.New("this coordinator's state does not allow the opening of this assignment now")
+	var err error
+	if e := d.compute(ctx, func() { _, err = d.decrypt(o) }); e != nil {
+		return nil, e
+	}
+	if err == nil {
+		return nil, errors.New("on this coordinator the opening matches its commitment")
+	}
+	if !errors.Is(err, errNoMatch) {
+		return nil, err
+	}
+	return d.config.Sign.Sign(build.VouchBytes(build.TypeMismatch, d.cluster, buildID, lease, o.Commitment))
 }

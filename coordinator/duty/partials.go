@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 
 	"gavel/raftfsm"
@@ -18,22 +19,22 @@ import (
 type partials struct {
 	mu    sync.Mutex
 	sets  map[raftfsm.Demand]*partialSet
-	early [][]raftfsm.Demand // by member, in order of arrival
+	early map[ID][]raftfsm.Demand // by member, in order of arrival
 }
 
 type partialSet struct {
-	parts   map[uint32]beacon.Partial // by member
-	wanted  bool                      // this node's state asks for it
-	arrived chan struct{}             // buffered; signals a new partial signature
+	parts   map[ID]beacon.Partial // by member
+	wanted  bool                  // this node's state asks for it
+	arrived chan struct{}         // buffered; signals a new partial signature
 }
 
-func newPartials(members int) *partials {
-	return &partials{sets: make(map[raftfsm.Demand]*partialSet), early: make([][]raftfsm.Demand, members)}
+func newPartials() *partials {
+	return &partials{sets: make(map[raftfsm.Demand]*partialSet), early: make(map[ID][]raftfsm.Demand)}
 }
 
-// add stores a partial signature. The caller has checked that the member named in it sent
-// it. The signature itself is checked when it is used.
-func (p *partials) add(d raftfsm.Demand, part beacon.Partial) {
+// add stores a partial signature. The caller has authenticated from.
+// The signature itself is checked when it is used.
+func (p *partials) add(d raftfsm.Demand, from ID, part beacon.Partial) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	s := p.sets[d]
@@ -41,15 +42,15 @@ func (p *partials) add(d raftfsm.Demand, part beacon.Partial) {
 		s = newPartialSet()
 		p.sets[d] = s
 	}
-	if _, known := s.parts[part.Index]; !known && !s.wanted {
-		queue := append(p.early[part.Index-1], d)
+	if _, known := s.parts[from]; !known && !s.wanted {
+		queue := append(p.early[from], d)
 		if len(queue) > maxEarly {
-			p.forget(queue[0], part.Index)
+			p.forget(queue[0], from)
 			queue = queue[1:]
 		}
-		p.early[part.Index-1] = queue
+		p.early[from] = queue
 	}
-	s.parts[part.Index] = part
+	s.parts[from] = part
 	select {
 	case s.arrived <- struct{}{}:
 	default:
@@ -57,12 +58,12 @@ func (p *partials) add(d raftfsm.Demand, part beacon.Partial) {
 }
 
 func newPartialSet() *partialSet {
-	return &partialSet{parts: make(map[uint32]beacon.Partial), arrived: make(chan struct{}, 1)}
+	return &partialSet{parts: make(map[ID]beacon.Partial), arrived: make(chan struct{}, 1)}
 }
 
 // forget drops an early partial signature of one member, unless the state has asked for it
 // meanwhile.
-func (p *partials) forget(d raftfsm.Demand, member uint32) {
+func (p *partials) forget(d raftfsm.Demand, member ID) {
 	s := p.sets[d]
 	if s == nil || s.wanted {
 		return
@@ -94,47 +95,36 @@ func (p *partials) demanded(now []raftfsm.Demand) {
 	}
 }
 
-// get returns the partial signatures for a demand, and a channel that signals new ones.
-func (p *partials) get(d raftfsm.Demand) (parts []beacon.Partial, arrived <-chan struct{}, ok bool) {
+// get returns the partial signatures that a group's members have sent for a demand, each under
+// its own number, and a channel that signals new ones.
+func (p *partials) get(d raftfsm.Demand, members []build.Coordinator) (parts []beacon.Partial, arrived <-chan struct{}, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	s := p.sets[d]
 	if s == nil {
 		return nil, nil, false
 	}
-	for index := range len(p.early) {
-		if part, ok := s.parts[uint32(index+1)]; ok {
+	for i := range members {
+		if part, ok := s.parts[members[i].ID]; ok && int(part.Index) == i+1 {
 			parts = append(parts, part)
 		}
 	}
 	return parts, s.arrived, true
 }
 
-// drop removes a wrong partial signature.
-func (p *partials) drop(d raftfsm.Demand, part beacon.Partial) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if s := p.sets[d]; s != nil && s.parts[part.Index] == part {
-		delete(s.parts, part.Index)
-	}
-}
-
 // TakePartial stores a partial signature that coordinator from sent. The caller has
 // authenticated from.
 func (d *Duties) TakePartial(from ID, demand raftfsm.Demand, p beacon.Partial) error {
-	for i := range d.members {
-		if d.members[i].ID == from {
-			if p.Index != uint32(i)+1 {
-				return fmt.Errorf("coordinator %s sent a partial signature of member %d, it is member %d", d.members[i].Name, p.Index, i+1)
-			}
-			d.partials.add(demand, p)
+	for _, g := range d.seen.Load().generations() {
+		if at := build.MemberIndex(g.Members, from); at >= 0 && int(p.Index) == at+1 {
+			d.partials.add(demand, from, p)
 			return nil
 		}
 	}
-	return errors.New("partial signatures come from coordinators only")
+	return fmt.Errorf("%s sent a partial signature of member %d, and is that in no group that this coordinator knows", short(from), p.Index)
 }
 
-// keyedDemand is a demand with the group key that must sign it. If the demand is still open
+// keyedDemand is a demand with the group key that must sign it. If a market's demand is still open
 // after a handover, the new key signs it again.
 type keyedDemand struct {
 	raftfsm.Demand
@@ -142,23 +132,33 @@ type keyedDemand struct {
 	next beacon.GroupKey // in a handover, the new group key that is signed
 }
 
-func keyed(look *Look) map[keyedDemand]keyedDemand {
-	out := make(map[keyedDemand]keyedDemand, len(look.Demands))
-	for _, d := range look.Demands {
-		k := keyedDemand{Demand: d, key: look.Group.Key}
-		if d.Purpose == build.PurposeHandover && look.Next != nil {
+// signing is a demand with the members of the group that must sign it.
+type signing struct {
+	keyedDemand
+	members []build.Coordinator
+}
+
+// signings returns the demands on groups of which this node is a member.
+func (d *Duties) signings(look *Look) map[keyedDemand]signing {
+	out := make(map[keyedDemand]signing, len(look.Demands))
+	for _, demand := range look.Demands {
+		g := look.signer(demand)
+		if d.number(g.Members) == 0 {
+			continue
+		}
+		k := keyedDemand{Demand: demand, key: g.Group.Key}
+		if demand.Purpose == build.PurposeHandover && look.Next != nil && d.number(look.Next.Members) != 0 {
 			k.next = look.Next.Group.Key
 		}
-		out[k] = k
+		out[k] = signing{k, g.Members}
 	}
 	return out
 }
 
 // answerDemand makes this node's partial signature for a demand and sends it to every peer.
 // In its turn it combines t of them and proposes the result. It signs a new group key only
-// when its own share of that key is on disk. So if t coordinators have signed, t can use
-// the new key.
-func (d *Duties) answerDemand(ctx context.Context, of keyedDemand) {
+// when its own share of that key is on disk, if it has one.
+func (d *Duties) answerDemand(ctx context.Context, of signing) {
 	demand := of.Demand
 	share, group, err := d.keys.wait(ctx, of.key)
 	if err == nil && of.next != (beacon.GroupKey{}) {
@@ -172,12 +172,12 @@ func (d *Duties) answerDemand(ctx context.Context, of keyedDemand) {
 	if err := d.compute(ctx, func() { own = share.Sign(msg) }); err != nil {
 		return
 	}
-	d.partials.add(demand, own)
-	d.spread(ctx, demand, own)
+	d.partials.add(demand, d.config.Self, own)
+	d.spread(ctx, of.members, demand, own)
 	if !d.turn(ctx) { // wait before combining, which is the most expensive step, and one node is enough
 		return
 	}
-	sig, err := d.combine(ctx, group, demand, msg)
+	sig, err := d.combine(ctx, group, of.members, demand, msg)
 	if err != nil {
 		return
 	}
@@ -186,8 +186,11 @@ func (d *Duties) answerDemand(ctx context.Context, of keyedDemand) {
 
 // spread sends a partial signature to every peer. It retries until the peer has it or the
 // duty ends.
-func (d *Duties) spread(ctx context.Context, demand raftfsm.Demand, part beacon.Partial) {
-	for _, peer := range d.others() {
+func (d *Duties) spread(ctx context.Context, members []build.Coordinator, demand raftfsm.Demand, part beacon.Partial) {
+	for _, peer := range members {
+		if peer.ID == d.config.Self {
+			continue
+		}
 		d.loops.Go(func() {
 			var b backoff
 			for {
@@ -202,19 +205,22 @@ func (d *Duties) spread(ctx context.Context, demand raftfsm.Demand, part beacon.
 	}
 }
 
-// combine waits for t valid partial signatures and combines them.
-func (d *Duties) combine(ctx context.Context, group *beacon.Group, demand raftfsm.Demand, msg []byte) (beacon.Signature, error) {
+// combine waits for t valid partial signatures and combines them. Wrong ones stay stored, because they
+// may be right under a new key that this node does not know yet.
+func (d *Duties) combine(ctx context.Context, group *beacon.Group, members []build.Coordinator, demand raftfsm.Demand, msg []byte) (beacon.Signature, error) {
+	wrong := map[uint32]beacon.Partial{}
 	for {
-		parts, arrived, ok := d.partials.get(demand)
+		parts, arrived, ok := d.partials.get(demand, members)
 		if !ok {
 			return beacon.Signature{}, errors.New("no longer demanded")
 		}
-		if len(parts) >= d.threshold() {
+		parts = slices.DeleteFunc(parts, func(p beacon.Partial) bool { return wrong[p.Index] == p })
+		if len(parts) >= beacon.Threshold(len(members)) {
 			var sig beacon.Signature
 			var err error
 			if e := d.compute(ctx, func() {
 				if sig, err = group.Combine(msg, parts); err != nil {
-					d.discardBad(group, demand, msg, parts)
+					d.noteWrong(wrong, group, members, msg, parts)
 				}
 			}); e != nil {
 				return beacon.Signature{}, e
@@ -232,13 +238,12 @@ func (d *Duties) combine(ctx context.Context, group *beacon.Group, demand raftfs
 	}
 }
 
-// discardBad drops wrong partial signatures, so that their senders can send right ones and
-// the rest can be combined.
-func (d *Duties) discardBad(group *beacon.Group, demand raftfsm.Demand, msg []byte, parts []beacon.Partial) {
+// noteWrong adds the wrong partial signatures to wrong, by member.
+func (d *Duties) noteWrong(wrong map[uint32]beacon.Partial, group *beacon.Group, members []build.Coordinator, msg []byte, parts []beacon.Partial) {
 	for _, part := range parts {
 		if err := group.VerifyPartial(msg, part); err != nil {
-			d.log.Warn("wrong partial signature", "from", d.members[part.Index-1].Name, "error", err)
-			d.partials.drop(demand, part)
+			d.log.Warn("wrong partial signature", "from", members[part.Index-1].Name, "error", err)
+			wrong[part.Index] = part
 		}
 	}
 }

@@ -20,7 +20,7 @@ func (d *Duties) propose(ctx context.Context, t build.Type, payload wire.Record)
 	}
 	if t.Signed() {
 		c.Sender = d.config.Self
-		c.ValidUntilMillis = d.farm.Load() + validForMillis
+		c.ValidUntilMillis = d.seen.Load().FarmMillis + validForMillis
 		sig, err := d.config.Sign.Sign(c.SigningBytes(d.cluster))
 		if err != nil {
 			return fmt.Errorf("signing a %v: %w", t, err)

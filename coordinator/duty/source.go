@@ -24,6 +24,7 @@ type Source interface {
 // Generation is a key generation that is finished or running.
 type Generation struct {
 	Ceremony  beacon.Ceremony
+	Members   []build.Coordinator // member i+1 of the ceremony is at index i
 	Key       raftfsm.KeyDuty
 	Justified [][]byte     // canonical beacon.Justifications
 	Group     beacon.Group // once Key.Done
@@ -38,6 +39,35 @@ type Look struct {
 	Acts       []build.Auctioneer
 	Openings   []raftfsm.OpeningDuty
 	Revoked    []ID // coordinators whose keys were revoked
+
+	// Old are the groups that were replaced and still serve builds. Signers and Lodged name
+	// what is theirs; all else is the present group's.
+	Old     []Generation
+	Signers map[raftfsm.Demand]beacon.GroupKey
+	Lodged  map[ID][]build.Coordinator // by build: to whom its openings are sealed
+	Endorse [][]byte                   // the SigningBytes of rosters that wait for this coordinator's signature
+}
+
+// generations returns the present group, the next and the old ones.
+func (l *Look) generations() []*Generation {
+	out := []*Generation{&l.Generation}
+	if l.Next != nil {
+		out = append(out, l.Next)
+	}
+	for i := range l.Old {
+		out = append(out, &l.Old[i])
+	}
+	return out
+}
+
+// signer is the group that must sign a demand.
+func (l *Look) signer(d raftfsm.Demand) *Generation {
+	for i := range l.Old {
+		if l.Old[i].Group.Key == l.Signers[d] {
+			return &l.Old[i]
+		}
+	}
+	return &l.Generation
 }
 
 // NewSource reads the state machine on behalf of coordinator self.
@@ -55,25 +85,47 @@ func (s source) Changed() <-chan struct{} { return s.fsm.Changed() }
 func (s source) Look() (look Look) {
 	s.fsm.Read(func(st *raftfsm.State) {
 		look = Look{
-			FarmMillis: st.Now(), Generation: generation(st.Ceremony(), st.KeyDuty(s.self), st.Keys()), Demands: st.Demands(),
+			FarmMillis: st.Now(), Generation: generation(st.Ceremony(), st.Coordinators(), st.KeyDuty(s.self), st.Keys()), Demands: st.Demands(),
 			Acts: st.AuctioneerDuties(s.self), Openings: st.Openings(),
 		}
 		if next := st.NextKeys(); next != nil {
-			g := generation(st.NextCeremony(), st.NextKeyDuty(s.self), next)
+			g := generation(st.NextCeremony(), st.NextCoordinators(), st.NextKeyDuty(s.self), next)
 			look.Next = &g
 		}
-		for i := range st.Genesis().Coordinators {
-			if id := st.Genesis().Coordinators[i].ID; st.KeyRevoked(id) {
-				look.Revoked = append(look.Revoked, id)
+		for _, m := range st.Members() {
+			if st.KeyRevoked(m.ID) {
+				look.Revoked = append(look.Revoked, m.ID)
 			}
 		}
+		if msg := st.EndorsementDuty(s.self); msg != nil {
+			look.Endorse = [][]byte{msg}
+		}
+		look.readOld(st)
 	})
 	return look
 }
 
+// readOld adds the groups that were replaced, and what is asked of them.
+func (l *Look) readOld(st *raftfsm.State) {
+	for _, o := range st.ServingGroups() {
+		made := raftfsm.KeyDuty{Deals: o.Keys.Deals, Qualified: o.Keys.Qualified, Done: true}
+		l.Old = append(l.Old, generation(o.Ceremony, o.Members, made, o.Keys))
+	}
+	if len(l.Old) == 0 {
+		return
+	}
+	l.Signers, l.Lodged = map[raftfsm.Demand]beacon.GroupKey{}, map[ID][]build.Coordinator{}
+	for _, d := range l.Demands {
+		l.Signers[d] = st.SignerOf(d)
+	}
+	for _, o := range l.Openings {
+		_, l.Lodged[o.Build] = st.RosterOf(o.Build)
+	}
+}
+
 // generation copies a key generation.
-func generation(c beacon.Ceremony, duty raftfsm.KeyDuty, k *raftfsm.KeyGeneration) Generation {
-	g := Generation{Ceremony: c, Key: duty, Justified: slices.Clone(k.Justified), Group: k.Group}
+func generation(c beacon.Ceremony, members []build.Coordinator, duty raftfsm.KeyDuty, k *raftfsm.KeyGeneration) Generation {
+	g := Generation{Ceremony: c, Members: members, Key: duty, Justified: slices.Clone(k.Justified), Group: k.Group}
 	g.Key.Deals, g.Key.Qualified = slices.Clone(duty.Deals), slices.Clone(duty.Qualified)
 	g.Group.Shares = slices.Clone(k.Group.Shares)
 	return g

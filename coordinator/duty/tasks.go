@@ -1,6 +1,7 @@
 package duty
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -74,10 +75,11 @@ func pause(ctx context.Context, d time.Duration) bool {
 
 // turn waits until this node should propose something that any coordinator may propose. The
 // leader does so at once, and the others after a delay that grows with their place in the
-// genesis. So a leader that does nothing causes only a short delay, and the same proposal
+// roster. So a leader that does nothing causes only a short delay, and the same proposal
 // is rarely made twice. It returns false if ctx has ended.
 func (d *Duties) turn(ctx context.Context) bool {
-	for range d.index + 1 {
+	roster := d.roster()
+	for range cmp.Or(int(d.number(roster)), len(roster)+1) {
 		if d.config.Propose.Leads() {
 			break
 		}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 
+	"gavel/raftfsm/beacon"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -17,6 +18,9 @@ var ErrNotStored = errors.New("the outputs are not stored")
 // errRevoked is why a coordinator with a revoked key is not asked: its signature would not
 // count.
 var errRevoked = errors.New("its key was revoked")
+
+// errNewRoster says that the members have changed, so the signatures must be gathered again.
+var errNewRoster = errors.New("the members have changed")
 
 // VouchStored signs that the outputs of an assignment are in the store. It does so only if
 // this node's own applied state knows the result and its own check finds the outputs.
@@ -50,6 +54,15 @@ func (d *Duties) deliverable(buildID, lease ID) (*build.Build, int, error) {
 // error wraps ErrNotStored, with the reasons, if fewer than t coordinators sign before ctx
 // ends.
 func (d *Duties) CollectStored(ctx context.Context, buildID, lease ID) error {
+	for {
+		if err := d.collectStored(ctx, d.roster(), buildID, lease); !errors.Is(err, errNewRoster) {
+			return err
+		}
+	}
+}
+
+// collectStored is CollectStored for as long as members are the present roster.
+func (d *Duties) collectStored(ctx context.Context, members []build.Coordinator, buildID, lease ID) error {
 	b, attempt, err := d.deliverable(buildID, lease)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrNotStored, err)
@@ -58,7 +71,7 @@ func (d *Duties) CollectStored(ctx context.Context, buildID, lease ID) error {
 	if a.Stored {
 		return nil
 	}
-	vouches, err := d.collect(ctx, build.TypeStored, buildID, lease, a.Result(), d.VouchStored)
+	vouches, err := d.collect(ctx, members, build.TypeStored, buildID, lease, a.Result(), d.VouchStored)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrNotStored, err)
 	}
@@ -72,6 +85,9 @@ func (d *Duties) CollectStored(ctx context.Context, buildID, lease ID) error {
 		if b, ok := d.config.Source.Build(buildID); ok && b.Attempts[attempt].Stored {
 			return nil
 		}
+		if !d.isRoster(members) {
+			return errNewRoster
+		}
 		if !back.wait(ctx) {
 			return fmt.Errorf("recording that the outputs are stored: %w", err)
 		}
@@ -81,7 +97,7 @@ func (d *Duties) CollectStored(ctx context.Context, buildID, lease ID) error {
 // collect gathers signatures on build.VouchBytes from t coordinators, sorted by id. The own
 // signature comes from own. A coordinator that does not sign may only be behind, so it is
 // asked again until ctx ends. The error then contains the last reason of each.
-func (d *Duties) collect(ctx context.Context, kind build.Type, buildID, lease, digest ID,
+func (d *Duties) collect(ctx context.Context, members []build.Coordinator, kind build.Type, buildID, lease, digest ID,
 	own func(ctx context.Context, buildID, lease ID) ([]byte, error)) ([]build.Vouch, error) {
 	var calls sync.WaitGroup
 	defer calls.Wait()
@@ -89,37 +105,41 @@ func (d *Duties) collect(ctx context.Context, kind build.Type, buildID, lease, d
 	defer cancel()
 	msg := build.VouchBytes(kind, d.cluster, buildID, lease, digest)
 	answers := make(chan answer)
-	for i := range d.members {
+	for i := range members {
 		calls.Go(func() {
 			d.ask(ctx, i, answers, func(ctx context.Context) (sig []byte, err error) {
-				if revoked := d.revoked.Load(); revoked != nil && slices.Contains(*revoked, d.members[i].ID) {
+				if slices.Contains(d.seen.Load().Revoked, members[i].ID) {
 					return nil, errRevoked
 				}
-				if i == d.index {
+				if members[i].ID == d.config.Self {
 					sig, err = own(ctx, buildID, lease)
 				} else {
-					sig, err = d.config.Peers.Vouch(ctx, d.members[i].ID, kind, buildID, lease)
+					sig, err = d.config.Peers.Vouch(ctx, members[i].ID, kind, buildID, lease)
 				}
 				if err == nil {
-					err = wire.VerifySignature(d.members[i].Key, msg, sig)
+					err = wire.VerifySignature(members[i].Key, msg, sig)
 				}
 				return sig, err
 			})
 		})
 	}
+	t := beacon.Threshold(len(members))
 	var vouches []build.Vouch
-	reasons := make([]error, len(d.members))
-	for len(vouches) < d.threshold() {
+	reasons := make([]error, len(members))
+	for len(vouches) < t {
 		select {
 		case a := <-answers:
+			if kind == build.TypeStored && !d.isRoster(members) {
+				return nil, errNewRoster
+			}
 			reasons[a.from] = nil
 			if a.err != nil {
-				reasons[a.from] = fmt.Errorf("%s: %w", d.members[a.from].Name, a.err)
+				reasons[a.from] = fmt.Errorf("%s: %w", members[a.from].Name, a.err)
 				continue
 			}
-			vouches = append(vouches, build.Vouch{Coordinator: d.members[a.from].ID, Signature: a.sig})
+			vouches = append(vouches, build.Vouch{Coordinator: members[a.from].ID, Signature: a.sig})
 		case <-ctx.Done():
-			return nil, fmt.Errorf("%d of %d coordinators vouch, %d are needed: %w", len(vouches), len(d.members), d.threshold(), errors.Join(append(reasons, ctx.Err())...))
+			return nil, fmt.Errorf("%d of %d coordinators vouch, %d are needed: %w", len(vouches), len(members), t, errors.Join(append(reasons, ctx.Err())...))
 		}
 	}
 	slices.SortFunc(vouches, func(a, b build.Vouch) int { return wire.Compare32(a.Coordinator, b.Coordinator) })
@@ -128,7 +148,7 @@ func (d *Duties) collect(ctx context.Context, kind build.Type, buildID, lease, d
 
 // answer is one coordinator's answer to a request for its signature.
 type answer struct {
-	from int // its position in genesis
+	from int // its position in the roster
 	sig  []byte
 	err  error
 }
