@@ -3178,7 +3178,9 @@ type NodeStatus struct {
 	// For each number of the rules of the market from 2 on that the node knows, its signature that
 	// it does, which the command that switches to them carries. None: a release without numbers.
 	KnownRules    [][]byte `protobuf:"bytes,10,rep,name=known_rules,json=knownRules,proto3" json:"known_rules,omitempty"`
-	Id            []byte   `protobuf:"bytes,11,opt,name=id,proto3" json:"id,omitempty"` // the coordinator's account
+	Id            []byte   `protobuf:"bytes,11,opt,name=id,proto3" json:"id,omitempty"`             // the coordinator's account
+	Standing      string   `protobuf:"bytes,12,opt,name=standing,proto3" json:"standing,omitempty"` // candidate, member, leaving; in the answer of Cluster
+	Changing      string   `protobuf:"bytes,13,opt,name=changing,proto3" json:"changing,omitempty"` // what a change of members waits for, as this node sees it; empty if none is under way
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3288,6 +3290,20 @@ func (x *NodeStatus) GetId() []byte {
 		return x.Id
 	}
 	return nil
+}
+
+func (x *NodeStatus) GetStanding() string {
+	if x != nil {
+		return x.Standing
+	}
+	return ""
+}
+
+func (x *NodeStatus) GetChanging() string {
+	if x != nil {
+		return x.Changing
+	}
+	return ""
 }
 
 type WorkersRequest struct {
@@ -6398,7 +6414,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x06leader\x18\x01 \x01(\tR\x06leader\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12*\n" +
 	"\x05nodes\x18\x03 \x03(\v2\x14.gavel.v1.NodeStatusR\x05nodes\"\x0f\n" +
-	"\rStatusRequest\"\x99\x02\n" +
+	"\rStatusRequest\"\xd1\x02\n" +
 	"\n" +
 	"NodeStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
@@ -6415,7 +6431,9 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\vknown_rules\x18\n" +
 	" \x03(\fR\n" +
 	"knownRules\x12\x0e\n" +
-	"\x02id\x18\v \x01(\fR\x02id\"\x10\n" +
+	"\x02id\x18\v \x01(\fR\x02id\x12\x1a\n" +
+	"\bstanding\x18\f \x01(\tR\bstanding\x12\x1a\n" +
+	"\bchanging\x18\r \x01(\tR\bchanging\"\x10\n" +
 	"\x0eWorkersRequest\"=\n" +
 	"\x0fWorkersResponse\x12*\n" +
 	"\aworkers\x18\x01 \x03(\v2\x10.gavel.v1.WorkerR\aworkers\"\x93\x03\n" +
