@@ -38,6 +38,6 @@ func (s *Settings) suffices(n, k int) bool {
 	if s.Private {
 		return n >= 1+k
 	}
-	p := FoundingParams()
+	p := s.params()
 	return n >= 1+k+3 && auction.AcceptableOdds(auction.Colluders(uint64(p.GammaPPM), n-1), k, n-1, uint64(p.PMaxPPM))
 }

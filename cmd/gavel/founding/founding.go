@@ -68,7 +68,7 @@ func CreateFarm(dir farmdir.Dir, s *Settings) error {
 	}
 	g := &raftfsm.Genesis{
 		Name: "farm", CreatedWallMillis: time.Now().UnixMilli(), Currency: "credits", Simulated: true, Rules: build.NewestRules,
-		Params: FoundingParams(), Pools: []build.Pool{{Name: PoolName, Lane: build.LaneSpot, Domain: build.DomainOperator}}, Drop: drop,
+		Params: s.params(), Pools: []build.Pool{{Name: PoolName, Lane: build.LaneSpot, Domain: build.DomainOperator}}, Drop: drop,
 	}
 	var err error
 	if g.Params.Treasury, err = s.treasury(); err != nil {

@@ -37,6 +37,8 @@ type Settings struct {
 	Runtime string `json:"runtime,omitempty"`
 	// Treasury says what happens to the treasury's income. Empty means keep.
 	Treasury string `json:"treasury,omitempty"`
+	// Colluding is the share of operators that is assumed to collude, in percent. 0 means the default.
+	Colluding uint32 `json:"colluding,omitempty"`
 	// FinishedPrice is the price of a result that a worker has already. If it is nil, workers
 	// do not sell such results.
 	FinishedPrice *worker.Amount `json:"finished_price,omitempty"`
@@ -94,6 +96,9 @@ func (s *Settings) Validate() error {
 	if _, _, err := s.parseListen(); err != nil {
 		return err
 	}
+	if s.Colluding > mostColluding {
+		return refusal.Malformed("--colluding %d: want 1 to %d percent", s.Colluding, mostColluding)
+	}
 	if _, err := s.treasury(); err != nil {
 		return refusal.Malformed("--treasury: %v", err)
 	}
@@ -138,6 +143,18 @@ func (s *Settings) sandbox(i int) (kind, runtime string) {
 	return kind, runtime
 }
 
+// mostColluding is the largest share in percent at which builds with two validators keep p_max.
+const mostColluding = 30
+
+const ppmPerPercent = 10_000
+
+// params are the farm's parameters, but for the treasury's rule.
+func (s *Settings) params() build.Params {
+	p := FoundingParams()
+	p.GammaPPM = cmp.Or(s.Colluding*ppmPerPercent, p.GammaPPM)
+	return p
+}
+
 // treasury is the rule for the treasury's income.
 func (s *Settings) treasury() (build.TreasuryRule, error) {
 	if s.Treasury == "" {
@@ -173,6 +190,7 @@ func (s *Settings) Resume(dir farmdir.Dir, want *Settings, given func(flag strin
 		{"coordinators", s.Coordinators, want.Coordinators}, {"workers", s.Workers, want.Workers},
 		{"private", s.Private, want.Private}, {"sandbox", s.Sandbox, want.Sandbox}, {"runtime", s.Runtime, want.Runtime},
 		{"treasury", cmp.Or(s.Treasury, build.TreasuryKeep.String()), want.Treasury},
+		{"colluding", s.params().GammaPPM / ppmPerPercent, want.params().GammaPPM / ppmPerPercent},
 	} {
 		if given(f.name) && f.was != f.want {
 			return refusal.Because(fmt.Errorf("the farm in %s was made with --%s=%v, which cannot change to %v: nothing was done. Leave the flag out, or make another farm with --dir", dir, f.name, f.was, f.want))

@@ -38,7 +38,8 @@ When it prints "ready HOST:PORT", the farm takes builds.
 The directory D has everything: keys, state, blobs, logs (D/NAME/log), and
 farm.json, which tells other commands where the farm is. The same command starts
 the same farm again. These settings are fixed when D is made: the numbers of
-coordinators and workers, the sandbox and its runtime, --private and --treasury.
+coordinators and workers, the sandbox and its runtime, --private, --treasury and
+--colluding.
 
 Each coordinator and worker is a process of its own. The farm works as long as
 more than half of the coordinators run. If a process dies, gavel up starts it
@@ -111,6 +112,7 @@ says which it is. It looks again at each start.
 	f.BoolVar(&s.Private, "private", false, "make a private pool: one owner's machines, without bids and prices")
 	f.StringVar(&s.Sandbox, "sandbox", worker.SandboxNative, typed.Choice(worker.Sandboxes)+"; with several, such as native,docker, the workers take turns")
 	f.StringVar(&s.Runtime, "runtime", "", "the OCI runtime: for the sandbox docker one that the Docker engine knows, for oci a program such as crun, runc or runsc")
+	f.Uint32Var(&s.Colluding, "colluding", 0, "the `PERCENT` of operators that stakes and odds assume to collude (default 25)")
 	f.StringVar(&s.Treasury, "treasury", "keep", "what happens to the treasury's income: keep, burn or smooth")
 	f.Var(&finished, "finished-price", "the price of a result that a worker has already, in credits (default: workers do not sell such results)")
 	f.StringVar(&s.Retain, "retain", "", "how long the farm keeps files that nobody uses: forever, 30d (the default), 36h, …")
