@@ -45,7 +45,7 @@ func (b *Build) firstLimits(e *Env, parties []*Attempt) (ok bool) {
 }
 
 // withoutBuilder is the result of one validator more than were asked for, if they have one and the
-// builder's run hit a limit. A builder that only claims so risks nothing, so it must take more
+// builder's run hit a limit. A builder that only claims so risks little, so it must take more
 // colluders to forge this result than to confirm a builder's.
 func (b *Build) withoutBuilder(parties []*Attempt) (result ID, ok bool) {
 	if !b.secured() || len(parties) < int(b.Terms.Validators)+2 || !parties[0].limited() {

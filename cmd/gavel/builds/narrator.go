@@ -108,10 +108,12 @@ func appointment(b *gavelv1.Build) string {
 
 // rounds says which workers were drawn, and which of them have a result.
 func (n *narrator) rounds(b *gavelv1.Build) {
-	var seats, panel []string
+	var seats, panel, kin []string
 	rechecked := false
 	for _, a := range b.Attempts {
 		switch {
+		case a.KindPanel:
+			kin = n.unnamed(kin, a.Worker)
 		case a.Round == build.RoundPanel.String():
 			panel = n.unnamed(panel, a.Worker)
 		case a.Round == build.RoundRecheck.String():
@@ -139,6 +141,9 @@ func (n *narrator) rounds(b *gavelv1.Build) {
 	}
 	if len(panel) > 0 {
 		n.once("panel "+strings.Join(panel, " "), "the results still differ, and a panel decides: %s", strings.Join(panel, ", "))
+	}
+	if len(kin) > 0 {
+		n.once("kind "+strings.Join(kin, " "), "machines of the same kind check the odd result: %s", strings.Join(kin, ", "))
 	}
 }
 
