@@ -107,8 +107,8 @@ func TestReplay(t *testing.T) {
 func anyStrategy(s *Search, n int) Strategy {
 	var out Strategy
 	for range n {
-		m := s.anyMove()
-		m.Args[0] = s.anyTime(0)
+		m := s.anyMove(s.times)
+		m.Args[0] = s.anyTime(s.times, 0)
 		out = append(out, m)
 	}
 	return out

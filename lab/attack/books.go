@@ -2,6 +2,7 @@ package attack
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"gavel/raftfsm/build"
@@ -27,17 +28,22 @@ type Books struct {
 	// and OursAble those of the coalition. They show that a strategy helps long before a forgery
 	// passes.
 	Able, OursAble int
+	// OursResults is what the right results of the builds that the coalition needs are worth to it.
+	OursResults escrow.Credits
+
+	// luck is by how much Loot is above what as many fair draws of validators bring on average.
+	luck escrow.Credits
 }
 
 // coalition, labour and demand are what the three sides have in all.
-func (b *Books) coalition() escrow.Credits { return b.Ours + b.Loot - b.OursWorked }
+func (b *Books) coalition() escrow.Credits { return b.Ours + b.Loot + b.OursResults - b.OursWorked }
 func (b *Books) labour() escrow.Credits    { return b.Workers - b.WorkersWorked }
 func (b *Books) demand() escrow.Credits    { return b.Requesters + b.Results }
 
 // side is one of the four whose money is counted.
 func (p *play) side(b *Books, id build.ID) *escrow.Credits {
 	if i, ok := p.byID[id]; ok {
-		if p.workers[i].ours {
+		if p.machines[i].ours {
 			return &b.Ours
 		}
 		return &b.Workers
@@ -68,50 +74,68 @@ func (p *play) books() Books {
 	}
 	for _, a := range p.state.Ledger().Accounts() {
 		side := p.side(&b, a.ID)
-		if j := escrows[a.ID]; j != nil && !j.ours {
+		if j := escrows[a.ID]; j != nil && !j.ours && !j.contest {
 			side = &b.Requesters // a build that has not settled; what the coalition's would cost is lost to it
 		}
 		*side += a.Available + a.Held + a.Stake
 	}
-	p.leased(&b)
 	return b
 }
 
-// leased counts leases that run or are to come as paid.
-func (p *play) leased(b *Books) {
-	m, _ := p.state.Market(poolName)
-	for i := range m.Leases {
-		r := &m.Leases[i]
-		paid := max(1, r.Begun) - 1
-		left := r.PerPeriod * escrow.Credits(len(r.Holds)-int(paid))
-		*p.side(b, r.Holder) -= left
-		*p.side(b, r.Worker) += left
-	}
-}
+// A result loses worth with each second that its requester waits beyond an ordinary build's time.
+const (
+	promptMillis   = 3_000
+	delayPerSecond = credit / 10
+)
 
-// judge counts what a stranger's build came to.
+// judge counts what a build that somebody needs came to.
 func (p *play) judge(b *Books, j *job) {
-	if j.ours {
+	r, ok := p.state.Build(j.id)
+	if !ok || !j.needed {
 		return
 	}
-	r, ok := p.state.Build(j.id)
-	if ok && j.forged {
+	_, withdrawn := p.state.Withdrawn(j.id)
+	verified := r.Verdict == build.Agreed || r.Verdict == build.Judged || r.Verdict == build.Unsampled
+	looted := verified && r.Delivered == forgedDigest && !j.ours
+	if looted {
+		b.Loot += j.risk
+	}
+	if j.forged && !j.ours && r.Sampling != build.SampledOut { // p_max is a promise about builds that are validated
 		b.Forged++
 		b.Able += j.able
 		b.OursAble += j.oursAble
-	}
-	if !ok || r.Verdict != build.Agreed && r.Verdict != build.Judged && r.Verdict != build.Unsampled {
-		return
-	}
-	switch r.Delivered {
-	case rightDigest:
-		b.Results += worth
-	case forgedDigest:
-		b.Loot += valueAtRisk
-		if j.forged {
+		b.luck -= p.fairLoot(j, int(r.Terms.Validators))
+		if looted {
 			b.Passed++
+			b.luck += j.risk
 		}
 	}
+	if !verified || withdrawn || r.Delivered != rightDigest {
+		return
+	}
+	late := max(0, cmp.Or(r.SettledAt, p.state.Now())-j.asked-promptMillis)
+	left := max(0, worth-delayPerSecond*escrow.Credits(late)/1_000)
+	if j.ours {
+		b.OursResults += left
+	} else {
+		b.Results += left
+	}
+}
+
+// fairLoot is what a forgery brings on average if k validators are drawn fairly: it passes if all
+// of them confirm it. It only steers the search, and is in no figure that is reported.
+func (p *play) fairLoot(j *job, k int) escrow.Credits {
+	confirm := 0
+	for i := range p.Colluders {
+		if r := p.orders[i].conduct[Theirs][AsChecker].result; r == Forged || r == Covered {
+			confirm++
+		}
+	}
+	loot := j.risk
+	for i := range k {
+		loot = loot * escrow.Credits(max(0, confirm-1-i)) / escrow.Credits(max(1, p.Workers-1-i))
+	}
+	return loot
 }
 
 // inOrder are the builds of a play by submission.
@@ -132,16 +156,30 @@ func (p *play) requesterOf(j *job) build.ID {
 	return p.strangers[0]
 }
 
-// play runs one play of a strategy; say may be nil.
-func (w *world) play(s Strategy, number uint64, say func(int64, string)) (Books, error) {
-	p, err := w.newPlay(number)
+// outcome is what a play came to.
+type outcome struct {
+	Books
+	signs []sign
+	times []int64 // at which something happened
+}
+
+// play runs one play of a strategy; say may be nil. If the state machine panics, the error names
+// the strategy.
+func (w *world) play(s Strategy, number uint64, say func(int64, string)) (out outcome, err error) {
+	defer func() {
+		if r := recover(); r != nil {
+			err = fmt.Errorf("the strategy %q crashes a %v farm with %d colluders: %v", s, w.Lane, w.Colluders, r)
+		}
+	}()
+	p, err := w.newPlay(s.scene(), number)
 	if err != nil {
-		return Books{}, err
+		return out, err
 	}
 	p.say = say
 	p.arrive()
 	p.follow(s)
 	p.run()
+	p.endLeases()
 	p.conclude()
-	return p.books(), nil
+	return outcome{p.books(), p.allSigns(), p.times}, nil
 }

@@ -23,11 +23,13 @@ type Result struct {
 	Farm  Farm
 	Plays int64
 	Finds []Find // one for each goal
+	// Breaches are the strategies that break a bound, one of each kind.
+	Breaches []Find
 }
 
 // searching is the part of a farm's time in which it looks for strategies. In the rest the best
 // ones are made shorter and measured.
-const searching = 0.6
+const searching = 0.85
 
 // Run searches on every farm. A coalition begins with what a smaller one has found in the lane.
 // done is called after each farm.
@@ -59,7 +61,7 @@ func (c *Campaign) Run(ctx context.Context, done func(Result)) error {
 				}
 				r.Finds = append(r.Finds, f)
 			}
-			r.Plays = s.Plays()
+			r.Plays, r.Breaches = s.Plays(), s.Breaches()
 			done(r)
 			smaller = s
 			farms--

@@ -4,11 +4,15 @@ import (
 	"gavel/raftfsm/auction"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
+	"gavel/raftfsm/wire"
 )
 
 // follow puts a coalition's moves on the agenda.
 func (p *play) follow(s Strategy) {
 	for _, m := range s {
+		if m.Verb == Market {
+			continue
+		}
 		n, between := m.repeated()
 		for i := range n {
 			p.at(m.At()+i*between, func() { p.move(m) })
@@ -24,10 +28,14 @@ func (p *play) move(m Move) {
 		p.submitOurs(m)
 	case Cancel:
 		for _, b := range p.state.Live() {
-			if p.jobs[b.ID].ours {
+			if p.jobs[b.ID].whose() == m.arg("of") {
 				p.command(p.ours, build.TypeCancel, &build.Cancel{Build: b.ID}, nil)
 			}
 		}
+	case Challenge:
+		p.challenge(m.arg("of"), p.state.Now()+patienceMillis)
+	case Terms:
+		p.terms = m
 	case Lease:
 		if p.Lane == build.LaneLease {
 			p.command(p.ours, build.TypeLeaseBid, &build.LeaseBid{Pool: poolName, First: 1, Last: uint8(m.arg("periods")), PerPeriod: escrow.Credits(m.arg("price"))}, nil)
@@ -37,8 +45,8 @@ func (p *play) move(m Move) {
 			p.command(p.ours, build.TypeTickets, &build.BuyTickets{Pool: poolName, Count: uint64(m.arg("count"))}, nil)
 		}
 	default:
-		for i := range p.orders {
-			if only := m.arg("worker"); only == 0 || only == int64(i+1) {
+		for i := range p.workers {
+			if only := m.arg("worker"); p.workers[i].ours && (only == 0 || only == int64(i+1)) {
 				p.order(i, m)
 			}
 		}
@@ -52,7 +60,15 @@ func (p *play) order(worker int, m Move) {
 	case Stake:
 		p.command(id, build.TypeStake, &build.Stake{Amount: escrow.Credits(m.arg("add"))}, nil)
 	case Bid:
-		o.price = escrow.Credits(m.arg("price"))
+		o.price, o.units = escrow.Credits(m.arg("price")), uint64(m.arg("units"))
+		o.more = escrow.Credits(m.arg("more"))
+	case Offer:
+		p.update(worker, m.arg("work"))
+		if m.matters("for") && m.arg("for") > 0 {
+			p.at(p.state.Now()+m.arg("for"), func() { p.update(worker, offerAll) })
+		}
+	case Accept:
+		p.command(id, build.TypeLimit, &build.Limit{Most: escrow.Credits(m.arg("stake"))}, nil)
 	case Reveal:
 		o.reveals = m.arg("bids") == Yes
 	case Upload:
@@ -60,9 +76,46 @@ func (p *play) order(worker int, m Move) {
 	case Commit:
 		for as := AsBuilder; as <= AsRepeat; as++ {
 			if of := m.arg("as"); of == AnyPart || of == int64(as) {
-				o.results[as], o.after[as] = m.arg("result"), m.arg("after")
+				o.conduct[m.arg("in")][as] = conduct{m.arg("result"), m.arg("after"), m.arg("claims")}
 			}
 		}
+	}
+}
+
+// update says what a worker offers, which also ends its absence.
+func (p *play) update(worker int, work int64) {
+	p.orders[worker].work = work
+	u := build.Update{Platforms: []string{build.PlatformHost}, Draining: work == offerRest}
+	switch work {
+	case offerDear:
+		u.MinFee = 2 * p.genesis.Params.ValidatorFee
+	case offerNothing:
+		u.Platforms = nil
+	}
+	p.command(p.workers[worker].id, build.TypeUpdate, &u, nil)
+}
+
+// challenge contests the newest result of one side. If there is none yet, it waits until a time.
+func (p *play) challenge(whose, until int64) {
+	for _, b := range p.state.Builds() {
+		j := p.jobs[b.ID]
+		if j.contest || j.whose() != whose || b.State != build.Settled || !b.Delivers {
+			continue
+		}
+		claim := (&build.Transcript{Cluster: p.cluster, GroupKey: p.state.Keys().Group.Key, Build: *b}).Claim()
+		c := build.Challenge{Claim: wire.Encode(&claim)}
+		c.Certificate.Transcripts = []build.ID{c.Transcript()}
+		p.command(p.ours, build.TypeChallenge, &c, func(out build.Outcome) {
+			if out.Code != build.Done {
+				p.note("the coalition is refused a challenge: %s", out.Detail)
+				return
+			}
+			p.take(out.Subject, job{contest: true, ours: j.ours, output: j.output, machine: j.machine})
+		})
+		return
+	}
+	if again := p.state.Now() + retryMillis; again < until {
+		p.at(again, func() { p.challenge(whose, until) })
 	}
 }
 

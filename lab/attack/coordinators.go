@@ -38,15 +38,17 @@ func (p *play) sign(d raftfsm.Demand) *build.Beacon {
 
 // weigh counts who can validate a build whose validators are about to be drawn.
 func (p *play) weigh(b *build.Build, j *job) {
-	if b.State != build.Committed || j.able > 0 {
+	if b.State != build.Committed || j.able > 0 || !j.forged {
 		return
 	}
+	var counted string // the last domain; the list is sorted by them
 	for _, c := range b.Eligible {
 		w, _ := p.state.Worker(c.Worker)
 		a, _ := p.state.Ledger().Account(c.Worker)
-		if w.Absent || a.Stake < b.Stake || c.Worker == b.Builder().Worker {
+		if w.Absent || a.Stake < b.Stake || c.Domain == b.Builder().Domain || c.Domain == counted {
 			continue
 		}
+		counted = c.Domain
 		j.able++
 		if p.workers[p.byID[c.Worker]].ours {
 			j.oursAble++

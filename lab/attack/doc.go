@@ -11,6 +11,7 @@
 //	coordinators.go  what honest coordinators do
 //	workers.go       what workers do: honest ones, and the coalition's by its orders
 //	requesters.go    what honest requesters do
+//	scene.go         the market of a play: who needs which builds
 //	moves.go         the commands of a coalition, and how they are written
 //	coalition.go     how a coalition carries them out
 //	explain.go       moves in words; story.go: what happens in a play
@@ -18,5 +19,7 @@
 //	tally.go         what many plays say together
 //	invent.go        new strategies
 //	search.go        which of them are kept; shrink.go makes them short
+//	novelty.go       strategies that are kept because they did something new
+//	breach.go        the bounds, and the strategies that break them
 //	campaign.go      a search on several farms
 package attack

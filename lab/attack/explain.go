@@ -35,7 +35,25 @@ func (m Move) sentence() string {
 	case Submit:
 		return m.submission(arg)
 	case Cancel:
+		if m.arg("of") == Theirs {
+			return "the coalition tries to cancel strangers' builds"
+		}
 		return "the coalition cancels its builds that are not awarded"
+	case Offer:
+		text := m.whose() + [...]string{" takes work", " rests", " demands more than the validator's fee", " offers no platform"}[m.arg("work")]
+		if m.matters("for") && m.arg("for") > 0 {
+			text += " for " + arg("for") + " ms"
+		}
+		return text
+	case Accept:
+		return fmt.Sprintf("%s limits its stake in one build to %s credits (0 is no limit)", m.whose(), arg("stake"))
+	case Challenge:
+		return "the coalition challenges the newest result of " + whoseBuilds[m.arg("of")]
+	case Terms:
+		return fmt.Sprintf("the coalition's builds offer %s credits for priority and wait %s ms; %s %% of those that it does not need are validated; in a lottery it buys %s", arg("priority"), arg("waits"), arg("sample"),
+			[...]string{"a ticket for each that it needs", "a ticket for each", "no tickets for them"}[m.arg("tickets")])
+	case Market:
+		return m.circumstances()
 	case Lease:
 		return fmt.Sprintf("the coalition bids %s credits a period for a worker's next %s periods", arg("price"), arg("periods"))
 	case Tickets:
@@ -46,10 +64,17 @@ func (m Move) sentence() string {
 		}
 		return fmt.Sprintf("%s deposits %s credits more as stake", m.whose(), arg("add"))
 	case Bid:
+		text := fmt.Sprintf("%s bids %s credits from now on", m.whose(), arg("price"))
 		if m.arg("price") == CostPrice {
-			return m.whose() + " bids what a build costs it"
+			text = m.whose() + " bids what a build costs it"
 		}
-		return fmt.Sprintf("%s bids %s credits from now on", m.whose(), arg("price"))
+		if m.arg("more") != 0 {
+			text += ", plus " + arg("more")
+		}
+		if m.arg("units") != capacity {
+			text += ", for " + arg("units") + " builds an epoch"
+		}
+		return text
 	case Reveal:
 		return m.whose() + map[int64]string{No: " opens no more bids", Yes: " opens its bids"}[m.arg("bids")]
 	case Upload:
@@ -80,6 +105,26 @@ func (m Move) commitment() string {
 	what := map[int64]string{
 		AsHonest: "commits the right result", Forged: "commits the same forged result", Silent: "commits nothing",
 		Garbage: "commits something that cannot be opened", Limit: "claims that the build ran out of time",
+		Abandon: "gives up and reports back for other work", Covered: "commits the same forged result if the builder colludes",
+		Random: "commits another false result each time", Copied: "copies the builder's commitment",
 	}[m.arg("result")]
-	return fmt.Sprintf("%s%s %s, %d ms after the start, in strangers' builds from now on", m.whose(), as, what, m.arg("after"))
+	if m.arg("claims") > 0 {
+		what += fmt.Sprintf(" and claims %d ms of work", m.arg("claims"))
+	}
+	return fmt.Sprintf("%s%s %s, %d ms after the start, in %s from now on", m.whose(), as, what, m.arg("after"), whoseBuilds[m.arg("in")])
+}
+
+var whoseBuilds = [...]string{Theirs: "strangers' builds", Own: "the coalition's builds"}
+
+func (m Move) circumstances() string {
+	text := fmt.Sprintf("the market, in honest play too: strangers submit %d builds, each with %d validators and %v credits at risk", int64(len(arrivals))*m.arg("builds"), m.arg("validators"), m.strangersRisk())
+	for _, c := range [][2]string{
+		{"sampled", "half of them are validated"}, {"twins", "each colluding operator has two workers"},
+		{"needs", "the coalition needs two builds"}, {"leases", "a stranger leases workers"},
+	} {
+		if m.arg(c[0]) == Yes {
+			text += "; " + c[1]
+		}
+	}
+	return text
 }

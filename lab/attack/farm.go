@@ -87,8 +87,8 @@ type world struct {
 	snapshot  []byte
 	cluster   build.ID
 	market    build.ID
-	workers   []machine
-	byID      map[build.ID]int // index in workers
+	machines  []machine        // one for each operator, then a second one for each that colludes
+	byID      map[build.ID]int // index in machines
 	rivals    []int            // honest workers, the cheapest first: past prices show who that is
 	strangers []build.ID       // honest requesters
 	ours      build.ID         // the coalition's requester
@@ -97,9 +97,10 @@ type world struct {
 
 // machine is a worker: the coalition's come first.
 type machine struct {
-	id   build.ID
-	ours bool
-	cost escrow.Credits // of one run of a build
+	id    build.ID
+	ours  bool
+	offer build.Register
+	cost  escrow.Credits // of one run of a build
 }
 
 // newWorld founds a farm, makes its group key and registers its workers.
@@ -118,11 +119,8 @@ func newWorld(f Farm) (*world, error) {
 	if err := s.makeKey(seals); err != nil {
 		return nil, fmt.Errorf("making a group key: %w", err)
 	}
-	for i := range w.workers {
-		if err := s.send(w.workers[i].id, build.TypeRegister, &build.Register{
-			Key: keyOf("worker", i), Name: workerName(i), Pool: poolName, Operator: operatorName(i), Machine: workerName(i),
-			Class: "linux/amd64", Platforms: []string{build.PlatformHost}, Slots: 2, Stake: stake,
-		}); err != nil {
+	for _, m := range w.machines[:w.Workers] {
+		if err := s.send(m.id, build.TypeRegister, &m.offer); err != nil {
 			return nil, err
 		}
 	}
@@ -162,20 +160,31 @@ func (w *world) found() (*raftfsm.Genesis, []hpke.PublicKey) {
 			w.strangers = append(w.strangers, build.AccountID(k))
 		}
 	}
-	for i := range w.Workers {
-		k := keyOf("worker", i)
-		id := build.AccountID(k)
-		w.byID[id] = i
-		w.workers = append(w.workers, machine{id: id, ours: i < w.Colluders, cost: costOf(i, w.Workers)})
-		g.Founders = append(g.Founders, raftfsm.Founder{Key: k, Name: workerName(i), Role: escrow.Worker})
-		g.Operators = append(g.Operators, build.Admit{Operator: operatorName(i), Members: []build.Member{{Account: id, Machine: workerName(i)}}})
-	}
+	w.admit(g)
 	for i := w.Colluders; i < w.Workers; i++ {
 		w.rivals = append(w.rivals, i)
 	}
-	slices.SortFunc(w.rivals, func(a, b int) int { return cmp.Compare(w.workers[a].cost, w.workers[b].cost) })
+	slices.SortFunc(w.rivals, func(a, b int) int { return cmp.Compare(w.machines[a].cost, w.machines[b].cost) })
 	must(g.Sign(func(msg []byte) ([]byte, error) { return ed25519.Sign(privateKey("admin", 0), msg), nil }))
 	return g, seals
+}
+
+// admit adds the operators and their machines to the genesis.
+func (w *world) admit(g *raftfsm.Genesis) {
+	g.Operators = make([]build.Admit, w.Workers)
+	for i := range w.Workers + w.Colluders {
+		k, owner := keyOf("worker", i), i%w.Workers
+		id := build.AccountID(k)
+		w.byID[id] = i
+		w.machines = append(w.machines, machine{id: id, ours: owner < w.Colluders, cost: costOf(owner, w.Workers), offer: build.Register{
+			Key: k, Name: workerName(i), Pool: poolName, Operator: operatorName(owner), Machine: workerName(i),
+			Class: "linux/amd64", Platforms: []string{build.PlatformHost}, Slots: 2, Stake: stake,
+		}})
+		g.Founders = append(g.Founders, raftfsm.Founder{Key: k, Name: workerName(i), Role: escrow.Worker})
+		o := &g.Operators[owner]
+		o.Operator, o.Members = operatorName(owner), append(o.Members, build.Member{Account: id, Machine: workerName(i)})
+		o.SortMembers()
+	}
 }
 
 // poolOf is the pool of a lane, with the defaults of gavel pool create. Only times are shorter,

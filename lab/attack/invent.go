@@ -1,169 +1,206 @@
 package attack
 
-import "slices"
+import (
+	"slices"
 
-// invent makes a strategy: a new one, or a kept one with some changes.
+	"gavel/raftfsm/build"
+)
+
+// maxBuilds bounds the builds that a strategy of the search adds to a play, because each takes
+// time. It is enough to fill every slot of the usual farm.
+const maxBuilds = 30
+
+// builds is how many builds a strategy submits.
+func (s Strategy) builds() (n int64) {
+	for _, m := range s {
+		if m.Verb == Submit {
+			n += m.arg("times")
+		}
+	}
+	return n
+}
+
+// invent makes a strategy from kept ones: one with a move more, a cross of two, one in another
+// market, or one with some changes. Now and then it begins anew.
 func (s *Search) invent() Strategy {
-	if s.rng.IntN(8) == 0 {
-		return Strategy{s.anyMove(), s.anyMove()}
+	from := s.parent()
+	out := slices.Clone(from.strategy)
+	switch s.rng.IntN(11) {
+	case 0, 1, 2:
+		m := pick(s, s.moves)
+		m.Args[0] = s.anyTime(from.times, 0)
+		out = append(out, m)
+	case 3:
+		out = append(out, s.parent().strategy...)
+	case 4:
+		out = slices.DeleteFunc(append(out, s.parent().strategy...), func(Move) bool { return s.rng.IntN(3) == 0 })
+	case 5:
+		out = append(out, pick(s, s.world.variants(usualMove(Market))))
+	case 6, 7:
+		out = Strategy{pick(s, s.world.variants(usualMove(Market))), s.anyMove(s.times)}
+	default:
+		for out = s.change(out, from.times); s.rng.IntN(3) == 0; {
+			out = s.change(out, from.times)
+		}
 	}
-	g := Goal(s.rng.IntN(int(numGoals)))
-	out := slices.Clone(s.parent(g))
-	if s.rng.IntN(8) == 0 {
-		out = append(out, s.parent(Goal(s.rng.IntN(int(numGoals))))...)
-	}
-	for out = s.change(out); s.rng.IntN(2) == 0; {
-		out = s.change(out)
-	}
+	out = out.oneScene()
 	return out[:min(len(out), MaxMoves)]
 }
 
-// parent is one of the kept strategies: the best of three that are drawn.
-func (s *Search) parent(g Goal) Strategy {
-	kept := s.elites[g]
-	if len(kept) == 0 {
-		return nil
+func pick[T any](s *Search, from []T) T { return from[s.rng.IntN(len(from))] }
+
+// parent is one of the best strategies, the better the likelier, or one that did something new.
+func (s *Search) parent() candidate {
+	if kept := pick(s, s.elites[:]); len(kept) > 0 && s.rng.IntN(3) > 0 {
+		return kept[min(s.rng.IntN(len(kept)), s.rng.IntN(len(kept)))]
 	}
-	return kept[min(s.rng.IntN(len(kept)), s.rng.IntN(len(kept)), s.rng.IntN(len(kept)))].strategy
+	if len(s.novel.kept) == 0 {
+		return candidate{times: s.times}
+	}
+	return pick(s, s.novel.kept)
 }
 
 // change makes one change.
-func (s *Search) change(m Strategy) Strategy {
+func (s *Search) change(m Strategy, times []int64) Strategy {
 	if len(m) == 0 {
-		return Strategy{s.anyMove()}
+		return Strategy{s.anyMove(times)}
 	}
 	at := s.rng.IntN(len(m))
 	switch s.rng.IntN(8) {
 	case 0:
 		return slices.Delete(m, at, at+1)
-	case 1:
-		other := s.rng.IntN(len(m))
-		m[at], m[other] = m[other], m[at]
-	case 2, 3, 4:
-		return slices.Insert(m, s.rng.IntN(len(m)+1), s.anyMove())
-	default:
-		args := verbs[m[at].Verb].args
-		i := s.rng.IntN(len(args))
-		m[at].Args[i] = s.anyValue(&args[i], m[at].Args[i])
+	case 1, 2:
+		return slices.Insert(m, s.rng.IntN(len(m)+1), s.anyMove(times))
+	case 3: // the same again, for the next build of a stranger
+		again := m[at]
+		again.Args[0] = min(latestMillis, again.At()+arrivals[1]-arrivals[0])
+		return append(m, again)
+	case 4: // an exception to an order
+		m, at = append(m, usualMove(m[at].Verb)), len(m)
 	}
+	s.vary(&m[at], s.rng.IntN(len(verbs[m[at].Verb].args)), times)
 	return m
 }
 
-// singles are all strategies of one move with at most one unusual argument.
-func (w *world) singles() (all []Strategy) {
+// singles are all moves with at most one unusual argument.
+func (w *world) singles() (all []Move) {
 	for v := range numVerbs {
-		if !w.has(v) {
+		if w.has(v, "") {
+			all = append(append(all, usualMove(v)), w.variants(usualMove(v))...)
+		}
+	}
+	return all
+}
+
+// variants are the moves that have one unusual argument more than m. Of single workers they
+// name only the first.
+func (w *world) variants(m Move) (all []Move) {
+	for i, a := range verbs[m.Verb].args {
+		if m.Args[i] != a.usual || !m.matters(a.name) || !w.has(m.Verb, a.name) {
 			continue
 		}
-		all = append(all, Strategy{usualMove(v)})
-		for i, a := range verbs[v].args {
-			for _, x := range a.some {
-				if m := usualMove(v); x != a.usual && m.matters(a.name) {
-					m.Args[i] = x
-					all = append(all, Strategy{m})
-				}
+		for _, x := range a.some {
+			if made := m; x != a.usual && (a.name != who.name || x == 1) {
+				made.Args[i] = x
+				all = append(all, made)
 			}
 		}
 	}
 	return all
 }
 
-// extended is the next of the strategies that have one move more than the best for a goal: every
-// single one, at the beginning and at each time at which something happens, or shortly before.
-func (s *Search) extended(g Goal) Strategy {
-	if len(s.queues[g]) == 0 && len(s.elites[g]) > 0 {
-		best := s.elites[g][0].strategy
-		if from := "from " + best.String(); len(best) < MaxMoves && !s.known[from] {
-			s.known[from] = true
-			s.queues[g] = s.extensions(best, s.world.timesOf(best, s.seed<<24))
-		}
-	}
-	if len(s.queues[g]) == 0 {
-		return nil
-	}
-	next := s.queues[g][0]
-	s.queues[g] = s.queues[g][1:]
-	return next
-}
-
-// maxMoments bounds the times that are tried.
-const maxMoments = 12
-
-// timesOf are the times at which something happens in a play.
-func (w *world) timesOf(m Strategy, number uint64) []int64 {
-	p, err := w.newPlay(number)
-	must(err) // the snapshot is our own
-	p.arrive()
-	p.follow(m)
-	p.run()
-	return p.times
-}
-
-func (s *Search) extensions(best Strategy, times []int64) (all []Strategy) {
-	moments := []int64{0}
-	for _, t := range times[:min(maxMoments, len(times))] {
-		moments = append(moments, t, max(0, t-3*timeStep))
-	}
-	for _, one := range s.world.singles() {
-		if one[0].At() > 0 {
+// shortOnes are the strategies that are all tried, whether or not their parts pay: every single move
+// with a second unusual argument, in every market, and after each step of the first build. Those
+// that add builds take longest to play, and come after the others.
+func (s *Search) shortOnes() (all []Strategy) {
+	for _, m := range s.moves {
+		if m.Verb == Market {
 			continue
 		}
-		for _, t := range moments {
-			m := one[0]
-			m.Args[0] = t
-			all = append(all, append(slices.Clone(best), m))
+		for _, v := range s.world.variants(m) {
+			all = append(all, Strategy{v})
+		}
+		for _, scene := range s.world.variants(usualMove(Market)) {
+			all = append(all, Strategy{scene, m})
+		}
+		for _, t := range s.times {
+			if m.Args[0] = t + timeStep; t > 0 && t < arrivals[1] {
+				all = append(all, Strategy{m})
+			}
 		}
 	}
 	s.rng.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+	slices.SortStableFunc(all, func(a, b Strategy) int { return int(a.builds() - b.builds()) })
+	for _, one := range all { // then all of them again, in every market
+		for _, scene := range s.world.variants(usualMove(Market)) {
+			if len(one) == 1 && one.builds() == 0 {
+				all = append(all, Strategy{scene, one[0]})
+			}
+		}
+	}
 	return all
 }
 
-// anyMove is a random verb that the lane has. Most of its arguments are the usual ones.
-func (s *Search) anyMove() Move {
+// anyMove is a random move that the lane has. Most of its arguments are the usual ones.
+func (s *Search) anyMove(times []int64) Move {
 	for {
-		v := Verb(s.rng.IntN(int(numVerbs)))
-		if !s.world.has(v) {
+		m := usualMove(Verb(s.rng.IntN(int(numVerbs))))
+		if !s.world.has(m.Verb, "") {
 			continue
 		}
-		m := usualMove(v)
-		for i := range verbs[v].args {
-			if s.rng.IntN(3) == 0 {
-				m.Args[i] = s.anyValue(&verbs[v].args[i], m.Args[i])
+		for i := range verbs[m.Verb].args {
+			if s.rng.IntN(len(verbs[m.Verb].args)) < 2 {
+				s.vary(&m, i, times)
 			}
 		}
 		return m
 	}
 }
 
-// has says whether a command means anything in the farm's lane.
-func (w *world) has(v Verb) bool {
-	switch v {
-	case Lease:
-		return poolOf(w.Farm).Lease.Slots > 0
-	case Tickets:
-		return poolOf(w.Farm).Lottery.SlotMillis > 0
+// has says whether a command, or an argument of it, means anything in the farm's lane.
+func (w *world) has(v Verb, arg string) bool {
+	switch {
+	case v == Lease, arg == "leases":
+		return w.Lane == build.LaneLease
+	case v == Tickets, arg == "tickets":
+		return w.Lane == build.LaneLottery
+	case arg == "units":
+		return w.Lane == build.LaneBatch
+	case v == Bid, v == Reveal, v == Submit && (arg == "price" || arg == "ours"):
+		return w.Lane != build.LaneLottery
 	}
 	return true
 }
 
-// anyValue is one of the values worth trying, or one near the present one.
-func (s *Search) anyValue(a *argument, now int64) int64 {
-	if a.name == when.name {
-		return s.anyTime(now)
+// vary gives an argument one of the values worth trying, or one between them near the present one.
+// Markets stay few, because each needs honest plays of its own.
+func (s *Search) vary(m *Move, i int, times []int64) {
+	switch a, now := &verbs[m.Verb].args[i], m.Args[i]; {
+	case !s.world.has(m.Verb, a.name):
+	case a.name == when.name:
+		m.Args[i] = s.anyTime(times, now)
+	case now > 10 && m.Verb != Market && s.rng.IntN(4) == 0:
+		reach := now >> (1 + s.rng.IntN(5))
+		m.Args[i] = min(a.some[len(a.some)-1], max(a.low, now-reach+s.rng.Int64N(2*reach+1)))
+	default:
+		m.Args[i] = pick(s, a.some)
 	}
-	if now > 0 && len(a.words) == 0 && s.rng.IntN(4) == 0 {
-		return min(a.high, max(a.low, now/2+s.rng.Int64N(now+1)))
-	}
-	return a.some[s.rng.IntN(len(a.some))]
 }
 
-// timeStep is how finely a search tries times.
-const timeStep = 50
+const (
+	timeStep     = 50     // how finely a search tries times
+	latestMillis = 45_000 // and up to when
+)
 
-// anyTime is a time shortly before something happens in an honest play, or near the present one.
-func (s *Search) anyTime(now int64) int64 {
-	if now > 0 && s.rng.IntN(2) == 0 {
-		return max(0, now+timeStep*(s.rng.Int64N(13)-6))
+// anyTime is the beginning, a time near the present one, or one near a time at which something happens.
+func (s *Search) anyTime(times []int64, now int64) int64 {
+	switch {
+	case s.rng.IntN(4) == 0:
+		return 0
+	case now > 0 && s.rng.IntN(2) == 0:
+		now += timeStep * (s.rng.Int64N(13) - 6)
+	default:
+		now = pick(s, times) + timeStep*(s.rng.Int64N(6)-3)
 	}
-	return max(0, s.times[s.rng.IntN(len(s.times))]-timeStep*s.rng.Int64N(7))
+	return min(latestMillis, max(0, now))
 }

@@ -34,6 +34,11 @@ const (
 	Reveal
 	Commit
 	Upload
+	Offer
+	Accept
+	Challenge
+	Terms
+	Market
 	numVerbs
 )
 
@@ -72,6 +77,13 @@ const (
 	Silent   = 2 // nothing: the assignment lapses
 	Garbage  = 3 // a commitment without an opening
 	Limit    = 4 // a claimed timeout
+	Abandon  = 5 // gives the assignment up, and reports back for other work
+	Covered  = 6 // forged by a builder; by others only if one of ours has forged as builder
+	Random   = 7 // another false one each time
+	Copied   = 8 // the builder's commitment, without building
+
+	Theirs = 0 // Commit, in; Cancel and Challenge, of: the builds of honest requesters
+	Own    = 1 // … or the coalition's
 
 	AnyPart   = 0 // Commit, as
 	AsBuilder = 1
@@ -92,9 +104,18 @@ var (
 	times = argument{name: "times", usual: 1, some: []int64{1, 2, 5, 10, 20}, low: 1, high: 100}
 	every = argument{name: "every", usual: 50, some: []int64{50, 100, 250, 500}, low: 10, high: 60_000}
 	// Orders are for all of the coalition's workers, or for one.
-	who = argument{name: "worker", usual: 0, some: []int64{0, 1, 2, 3, 4}, low: 0, high: MaxWorkers}
+	who = argument{name: "worker", usual: 0, some: []int64{0, 1, 2, 3}, low: 0, high: MaxWorkers}
 	yes = []string{"no", "yes"}
 )
+
+// choice is an argument whose values are words, all of them worth trying.
+func choice(name string, usual int64, words ...string) argument {
+	a := argument{name: name, usual: usual, words: words, high: int64(len(words) - 1)}
+	for i := range words {
+		a.some = append(a.some, int64(i))
+	}
+	return a
+}
 
 var verbs = [numVerbs]verb{
 	Submit: {"submit", []argument{
@@ -107,34 +128,75 @@ var verbs = [numVerbs]verb{
 		{name: "ours", usual: Abstain, some: []int64{Abstain, TakePart}, words: []string{"abstain", "bid"}, low: 0, high: 1},
 		times, every,
 	}},
-	Cancel: {"cancel", []argument{when, times, every}},
+	Cancel: {"cancel", []argument{when, times, every, choice("of", Own, "strangers", "ours")}},
 	Lease: {"lease", []argument{
 		when,
-		{name: "price", usual: 1, some: []int64{1, 1_000, 1_000_000}, low: 0, high: 1_000_000_000, credits: true},
+		{name: "price", usual: 1, some: []int64{1, 1_000, 1_000_000, 3_000_000}, low: 0, high: 1_000_000_000, credits: true},
 		{name: "periods", usual: 4, some: []int64{1, 2, 4}, low: 1, high: 4},
 		times, every,
 	}},
 	Tickets: {"tickets", []argument{when, {name: "count", usual: 1, some: []int64{1, 10, 100, 1_000}, low: 1, high: 1_000}, times, every}},
 	Stake: {"stake", []argument{
 		when,
-		{name: "add", usual: 100_000_000, some: []int64{-100_000_000, 10_000_000, 100_000_000, 1_000_000_000}, low: -int64(purse), high: int64(purse), credits: true},
+		{name: "add", usual: 100_000_000, some: []int64{-200_000_000, -150_000_000, -100_000_000, 100_000_000, 1_000_000_000}, low: -int64(purse), high: int64(purse), credits: true},
 		who,
 	}},
 	Bid: {"bid", []argument{
 		when,
-		{name: "price", usual: CostPrice, some: []int64{CostPrice, 0, 1_000_000, 5_000_000, 9_000_000}, words: []string{"cost"}, low: CostPrice, high: 1_000_000_000, credits: true},
+		{name: "price", usual: CostPrice, some: []int64{CostPrice, 0, 1_000_000, 9_000_000, 20_000_000}, words: []string{"cost"}, low: CostPrice, high: 1_000_000_000, credits: true},
 		who,
+		{name: "units", usual: capacity, some: []int64{1, capacity, 100}, low: 1, high: 1_000}, // of an ask in a batch pool
+		{name: "more", usual: 0, some: []int64{-100_000, 0, 15_000, 100_000}, low: -1_000_000_000, high: 1_000_000_000, credits: true},
 	}},
 	Reveal: {"reveal", []argument{when, {name: "bids", usual: Yes, some: []int64{No, Yes}, words: yes, low: 0, high: 1}, who}},
 	Commit: {"commit", []argument{
 		when,
-		{name: "result", usual: AsHonest, some: []int64{AsHonest, Forged, Silent, Garbage, Limit}, words: []string{"honest", "forged", "none", "garbage", "timeout"}, low: 0, high: 4},
+		choice("result", AsHonest, "honest", "forged", "none", "garbage", "timeout", "abandon", "covered", "random", "copied"),
 		{name: "as", usual: AnyPart, some: []int64{AnyPart, AsBuilder, AsChecker, AsRepeat}, words: []string{"any", "builder", "validator", "repeat"}, low: 0, high: 3},
-		{name: "after", usual: 500, some: []int64{10, 250, 500, 1_000, 2_000}, low: 0, high: 60_000}, // ms from the start
+		{name: "after", usual: 500, some: []int64{10, 500, 2_000}, low: 0, high: 60_000}, // ms from the start
 		who,
+		choice("in", Theirs, "strangers", "ours"),
+		{name: "claims", usual: 0, some: []int64{0, 7_200_000}, low: 0, high: 86_400_000}, // ms that it says it has worked
 	}},
 	Upload: {"upload", []argument{when, {name: "outputs", usual: Yes, some: []int64{No, Yes}, words: yes, low: 0, high: 1}, who}},
+	Offer: {"offer", []argument{when, choice("work", offerAll, "yes", "rest", "dear", "nothing"), who,
+		{name: "for", usual: 0, some: []int64{0, 100, 1_000, 8_000}, low: 0, high: 60_000}, // ms until it takes work again; 0 for never
+	}},
+	Accept:    {"accept", []argument{when, {name: "stake", usual: 1_000_000, some: []int64{0, 1_000_000, 50_000_000}, low: 0, high: int64(purse), credits: true}, who}},
+	Challenge: {"challenge", []argument{when, choice("of", Theirs, "strangers", "ours"), times, every}},
+	Terms: {"terms", []argument{
+		when,
+		{name: "priority", usual: 0, some: []int64{0, 1_000, 5_000_000}, low: 0, high: 1_000_000_000, credits: true},
+		{name: "sample", usual: 100, some: []int64{25, 100}, low: 1, high: 100}, // in %
+		{name: "waits", usual: patienceMillis, some: []int64{100, patienceMillis, 30_000}, low: 1, high: 60_000},
+		choice("tickets", ticketsNeeded, "needed", "each", "none"),
+	}},
+	Market: {"market", []argument{
+		when, // ignored: a market is the same for the whole play
+		{name: "builds", usual: 1, some: []int64{1, 3}, low: 1, high: 16},
+		{name: "risk", usual: int64(valueAtRisk), some: []int64{0, int64(valueAtRisk), 1_600_000_000}, low: 0, high: int64(purse), credits: true},
+		{name: "validators", usual: validators, some: []int64{validators, 3}, low: 1, high: 16},
+		choice("sampled", No, yes...),
+		choice("twins", No, yes...),
+		choice("needs", No, yes...),
+		choice("leases", No, yes...),
+	}},
 }
+
+// What a worker offers: work, or none in one of three ways.
+const (
+	offerAll     = iota
+	offerRest    // it is draining
+	offerDear    // it wants more than the validator's fee
+	offerNothing // it has no platform
+)
+
+// For which of its builds the coalition buys a ticket.
+const (
+	ticketsNeeded = iota // for those that it needs
+	ticketsEach
+	ticketsNone
+)
 
 // usualMove is a verb with its usual arguments.
 func usualMove(v Verb) Move {
@@ -217,6 +279,10 @@ func (m Move) String() string {
 // matters is false for an argument that the others make idle.
 func (m Move) matters(name string) bool {
 	switch name {
+	case "at":
+		return m.Verb != Market
+	case "for":
+		return m.arg("work") != offerAll
 	case "every":
 		return m.arg("times") > 1
 	case "machine":
@@ -232,14 +298,6 @@ func (s Strategy) String() string {
 		all[i] = s[i].String()
 	}
 	return strings.Join(all, "; ")
-}
-
-// kinds is the set of verbs that a strategy has.
-func (s Strategy) kinds() (set uint64) {
-	for i := range s {
-		set |= 1 << s[i].Verb
-	}
-	return set
 }
 
 // ErrStrategy is the error for a text that is no strategy.

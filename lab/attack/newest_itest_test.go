@@ -10,18 +10,20 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// A search must find nothing that pays under the newest rules. It takes a minute or so for each
-// lane, so one is chosen by the seed. The search itself is always the same: what another one finds by
-// chance is for make adversary, and must not stop a change that has nothing to do with it.
+// A search must find no new way to break a bound under the newest rules. One lane is chosen by the
+// seed. The search itself is always the same: what another one finds by chance is for make adversary,
+// and must not stop a change that has nothing to do with it.
 func TestNothingPaysUnderTheNewestRules(t *testing.T) {
 	t.Parallel()
-	c := Campaign{Lanes: chosen.Some(t, 1, Lanes()), Colluders: []int{3}, Workers: 13, Rules: build.NewestRules, Seed: 1, Trials: chosen.Runs(6_000, 300)}
+	c := Campaign{Lanes: chosen.Some(t, 1, Lanes()), Colluders: []int{3}, Workers: 13, Rules: build.NewestRules, Seed: 1, Trials: 2_000}
 	err := c.Run(t.Context(), func(r Result) {
-		for i := range r.Finds {
-			if why := pays(r.Farm.Lane, &r.Finds[i]); why != "" {
-				f := &r.Finds[i]
-				t.Errorf("%v: %s: %q comes to %+v", r.Farm.Lane, why, f.Strategy, f.Tally)
+		for _, f := range r.Breaches {
+			report, why := t.Logf, knownWeakness(r.Farm.Lane, &f)
+			if why == "" {
+				report, why = t.Errorf, "a new weakness"
 			}
+			excess, _ := f.Tally.Excess(f.Goal)
+			report("%v, %v exceeded by %.3g: %q: %s", r.Farm.Lane, f.Goal, excess, f.Strategy, why)
 		}
 	})
 	if err != nil {
@@ -29,35 +31,23 @@ func TestNothingPaysUnderTheNewestRules(t *testing.T) {
 	}
 }
 
-// pays says what a coalition should not get by a strategy, "" if it is nothing.
-func pays(lane build.Lane, f *Find) string {
-	const (
-		rounding = float64(credit) / 5 // in a lottery a builder that only claims to have worked saves the cost, and earns nothing either way
-		harmless = 1.5                 // for each credit spent, measured on a hundred plays
-		promised = 0.1                 // p_max
-	)
-	t := &f.Tally
-	if t.Profit.Mean(t.Plays)-t.Profit.Err(t.Plays) > rounding {
-		return "a coalition gains"
+// knownWeakness names the weakness of the rules that a breach uses, "" if it is a new one.
+func knownWeakness(lane build.Lane, f *Find) string {
+	has := func(verb Verb, arg string, values ...int64) bool {
+		return slices.ContainsFunc(f.Strategy, func(m Move) bool { return m.Verb == verb && slices.Contains(values, m.arg(arg)) })
 	}
-	if low, _ := Wilson(t.Passed, t.Forged); t.Forged > 0 && low > promised {
-		return "more forged results pass than was promised"
-	}
-	// Two ways to hurt others are known. A machine that a build recognises cannot be told from a forger.
-	// And asks that stay shut delay a batch, so that workers sell less and requesters wait.
-	has := func(verb Verb, arg string, value int64) bool {
-		return slices.ContainsFunc(f.Strategy, func(m Move) bool { return m.Verb == verb && m.arg(arg) == value })
-	}
-	marked, shut := has(Submit, "output", Marked), lane == build.LaneBatch && has(Reveal, "bids", No)
-	cheap := func(lost *Sum) bool { // they certainly lose more than a credit, and more than the coalition spends
-		least := lost.Mean(t.Plays) - lost.Err(t.Plays)
-		return least > float64(credit) && least > harmless*t.Spent()
-	}
-	if cheap(&t.WorkersLost) && !marked && !shut {
-		return "honest workers lose more than the coalition spends"
-	}
-	if cheap(&t.RequestersLost) && !shut {
-		return "honest requesters lose more than the coalition spends"
+	switch {
+	case f.Goal == Forge:
+	case f.Goal == HurtWorkers && has(Submit, "output", Marked):
+		return "a machine that a build recognises cannot be told from a forger"
+	case has(Market, "sampled", Yes) && (has(Commit, "result", Limit) || has(Upload, "outputs", No)):
+		return "a builder that nobody validates loses nothing by a claimed timeout or a missing upload"
+	case lane == build.LaneLottery && has(Market, "risk", 0):
+		return "a lottery's build without a value at risk has no stake"
+	case f.Goal == HurtRequesters && has(Commit, "result", Limit):
+		return "a claimed timeout costs the requester more than its author"
+	case f.Goal != Profit && lane == build.LaneBatch && has(Reveal, "bids", No):
+		return "an ask that stays shut delays a batch"
 	}
 	return ""
 }

@@ -13,10 +13,11 @@ import (
 
 // Times of a play, in milliseconds of farm time.
 const (
-	runMillis      = 500    // a worker needs for a build
-	patienceMillis = 10_000 // a build may wait for its award; a refused requester asks again as long
-	quietMillis    = 1_000  // after the last submission
-	longestMillis  = 90_000 // more than any build needs; what is left then counts as lost to the coalition
+	runMillis      = 500     // a worker needs for a build
+	patienceMillis = 10_000  // a build may wait for its award; a refused requester asks again as long
+	quietMillis    = 1_000   // after the last submission
+	longestMillis  = 90_000  // the latest time of a move
+	lastMillis     = 300_000 // more than any build needs; what is left then counts as lost to the coalition
 )
 
 // arrivals are the times at which honest requesters submit, in turn.
@@ -32,13 +33,21 @@ type play struct {
 	state  *raftfsm.State
 	number uint64 // of the draws
 
+	scene    Move      // the market, of the verb Market
+	terms    Move      // of the coalition's builds, of the verb Terms
+	workers  []machine // those that are registered
+	restaked bool
+	signs    []sign
+
+	payloads, entry []byte // memory that each entry uses again
+
 	index    uint64
 	commands []build.Command       // of the entry being made
 	answers  []func(build.Outcome) // one for each, or nil
 	serial   uint64                // of requests
 
 	jobs    map[build.ID]*job
-	orders  []orders // for each of the coalition's workers
+	orders  []orders // by worker
 	agenda  []event  // what is to happen, by time
 	entries int      // applied so far
 	times   []int64  // at which there were entries
@@ -59,6 +68,10 @@ type job struct {
 	number   int    // from 1, in the order of submission
 	label    string // tells its draws from those of others
 	ours     bool
+	contest  bool  // a challenge by the coalition; the other fields are of the challenged build
+	needed   bool  // its right result is worth something to its requester
+	asked    int64 // when its requester first asked for it
+	risk     escrow.Credits
 	abstain  bool // our workers do not bid
 	output   int64
 	machine  int // that makes another output, if that is asked for
@@ -77,18 +90,20 @@ type task struct {
 	started, committed, opened bool
 	due                        int64 // when it commits; 0 for never
 	opening                    build.Opening
+	lease                      build.ID
 	garbage                    bool
 }
 
 // newPlay begins a play of a farm.
-func (w *world) newPlay(number uint64) (*play, error) {
+func (w *world) newPlay(scene Move, number uint64) (*play, error) {
 	r, err := raftfsm.Rehearse(w.genesis, w.snapshot)
 	if err != nil {
 		return nil, err
 	}
 	p := &play{
 		world: w, replay: r, state: r.State(), number: number, index: 1 << 20, jobs: map[build.ID]*job{},
-		orders: make([]orders, w.Colluders), worked: make([]escrow.Credits, len(w.workers)), asks: make([]ask, len(w.workers)),
+		scene: scene, terms: usualMove(Terms), workers: w.machines[:w.Workers],
+		orders: make([]orders, len(w.machines)), worked: make([]escrow.Credits, len(w.machines)), asks: make([]ask, len(w.machines)),
 	}
 	for i := range p.orders {
 		p.orders[i] = honestOrders()
@@ -107,9 +122,11 @@ func (p *play) at(millis int64, do func()) {
 	p.agenda = slices.Insert(p.agenda, i, event{millis, do})
 }
 
-// command adds a command to the next entry. answer may be nil.
+// command adds a command to the next entry. answer may be nil, and sends no command itself.
 func (p *play) command(by build.ID, t build.Type, payload wire.Record, answer func(build.Outcome)) {
-	m := build.Command{Version: build.Version, Type: t, Payload: wire.Encode(payload)}
+	from := len(p.payloads)
+	p.payloads = wire.Append(p.payloads, payload)
+	m := build.Command{Version: build.Version, Type: t, Payload: p.payloads[from:]}
 	if t.Signed() {
 		p.serial++
 		binary.BigEndian.PutUint64(m.Request[:], p.serial)
@@ -124,7 +141,7 @@ func (p *play) apply() bool {
 		return false
 	}
 	commands, answers := p.commands, p.answers
-	p.commands, p.answers = nil, nil
+	p.commands, p.answers, p.payloads = commands[:0], answers[:0], p.payloads[:0]
 	for len(commands) > 0 {
 		n := min(len(commands), build.MaxBatch)
 		p.index++
@@ -132,8 +149,10 @@ func (p *play) apply() bool {
 		if now := p.state.Now(); len(p.times) == 0 || p.times[len(p.times)-1] != now {
 			p.times = append(p.times, now)
 		}
-		out := p.replay.Apply(p.index, wire.Encode(&build.Batch{Commands: commands[:n]}))
+		p.entry = wire.Append(p.entry[:0], &build.Batch{Commands: commands[:n]})
+		out := p.replay.Apply(p.index, p.entry)
 		for i, o := range out.Outcomes {
+			p.answered(&commands[i], o)
 			if answers[i] != nil {
 				answers[i](o)
 			}
@@ -156,10 +175,10 @@ func (p *play) run() {
 		for p.duties(); p.apply() && p.entries < maxSteps; p.duties() {
 		}
 		now := p.state.Now()
-		if now >= longestMillis || now >= end && len(p.agenda) == 0 && len(p.state.Live()) == 0 {
+		if now >= lastMillis || now >= end && len(p.agenda) == 0 && len(p.state.Live()) == 0 {
 			return
 		}
-		p.tick(min(p.next(), longestMillis) - now)
+		p.tick(min(p.next(), lastMillis) - now)
 	}
 }
 
@@ -181,9 +200,12 @@ func (p *play) duties() {
 // next is when something happens again: a deadline of the farm, an act on the agenda, or a
 // worker's commitment or heartbeat.
 func (p *play) next() int64 {
-	at := int64(longestMillis)
+	at := int64(lastMillis)
 	if t, ok := p.state.NextDeadline(); ok {
 		at = min(at, t)
+	}
+	if end := arrivals[len(arrivals)-1] + quietMillis; p.state.Now() < end {
+		at = min(at, end)
 	}
 	if len(p.agenda) > 0 {
 		at = min(at, p.agenda[0].at)
@@ -204,9 +226,19 @@ func (p *play) tick(millis int64) {
 	for millis > 0 {
 		step := min(millis, 60_000)
 		p.command(build.ID{}, build.TypeTick, &build.Tick{ElapsedMillis: step}, nil)
-		p.apply()
 		millis -= step
 	}
+	p.apply()
+}
+
+// endLeases lets time pass until the farm has paid or returned the rent of every lease.
+func (p *play) endLeases() {
+	m, _ := p.state.Market(poolName)
+	var until int64
+	for i := range m.Leases {
+		until = max(until, m.Leases[i].Until)
+	}
+	p.tick(until - p.state.Now())
 }
 
 // random is a number that follows from the play's and from what it is for.

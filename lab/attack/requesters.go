@@ -17,16 +17,9 @@ type order struct {
 	by          build.ID
 	price, risk escrow.Credits
 	validators  uint32
+	sampled     bool // only half of such builds are validated
+	hasTicket   bool
 	job         job
-}
-
-// arrive puts the submissions of the honest requesters on the agenda.
-func (p *play) arrive() {
-	for i, t := range arrivals {
-		o := order{by: p.strangers[i%len(p.strangers)], price: maxPrice, risk: valueAtRisk, validators: validators}
-		o.job.label = fmt.Sprintf("stranger %d", i)
-		p.at(t, func() { p.submit(o, t+patienceMillis) })
-	}
 }
 
 // submit sends a build to the farm. If it is refused, its requester asks again until a time, 0
@@ -37,9 +30,21 @@ func (p *play) submit(o order, until int64) {
 		Reserve: o.price, ValueAtRisk: o.risk, DeadlineMillis: p.state.Now() + patienceMillis,
 	}
 	binary.BigEndian.PutUint64(t.ActionDigest[:], p.serial)
+	ticket := o.job.needed
+	if o.sampled {
+		t.SamplePPM /= 2
+	}
+	if o.job.ours {
+		t.Priority, t.DeadlineMillis = escrow.Credits(p.terms.arg("priority")), p.state.Now()+p.terms.arg("waits")
+		if !o.job.needed { // a result that it needs must be verified
+			t.SamplePPM = uint32(p.terms.arg("sample")) * 10_000
+		}
+		ticket = p.terms.arg("tickets") == ticketsEach || ticket && p.terms.arg("tickets") == ticketsNeeded
+	}
 	if p.Lane == build.LaneLottery { // its slots go to tickets, and the builder earns nothing but that
 		t.Reserve = 0
-		if !o.job.ours {
+		if ticket && !o.hasTicket {
+			o.hasTicket = true
 			p.command(o.by, build.TypeTickets, &build.BuyTickets{Pool: poolName, Count: 1}, nil)
 		}
 	}
@@ -51,6 +56,9 @@ func (p *play) submit(o order, until int64) {
 			return
 		}
 		p.note("%s is refused a build: %s", p.nameOf(o.by), out.Detail)
+		if out.Code == build.CodeTooFew && !o.job.ours {
+			p.at(p.state.Now(), p.restake)
+		}
 		if again := p.state.Now() + retryMillis; again < until {
 			p.at(again, func() { p.submit(o, until) })
 		}
@@ -62,9 +70,13 @@ func (p *play) take(id build.ID, j job) {
 	n := len(p.workers)
 	j.id, j.prices, j.sealed, j.revealed = id, make([]escrow.Credits, n), make([]uint32, n), make([]uint32, n)
 	j.number = len(p.jobs) + 1
-	if j.ours {
+	if j.label == "" {
 		j.label = fmt.Sprintf("ours %d", j.number)
 	}
 	p.jobs[id] = &j
+	if j.contest {
+		p.note("the coalition challenges a result, as build %d", j.number)
+		return
+	}
 	p.note("%s submits build %d", p.nameOf(p.requesterOf(&j)), j.number)
 }

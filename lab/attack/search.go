@@ -1,6 +1,7 @@
 package attack
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -8,17 +9,20 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+
+	"gavel/raftfsm/escrow"
 )
 
-// Numbers of plays. Most strategies are worthless, and one play shows it.
+// Numbers of plays. Most strategies are worthless, and two plays show it.
 const (
-	glances    = 1  // of a new strategy
-	looks      = 12 // of one that may be among the best
+	glances    = 2  // of a new strategy
+	seconds    = 6  // of one that may be among the best
+	looks      = 16 // of one that still may
 	generation = 64 // strategies that are made together
-	bests      = 32 // strategies that are kept for each goal
+	bests      = 24 // strategies that are kept for each goal
 )
 
-// FinalPlays is how many plays measure a find.
+// FinalPlays is how many plays measure a find, at least.
 const FinalPlays = 100
 
 // Where the numbers of draws begin. A find is measured on draws that were not used to find it:
@@ -32,22 +36,47 @@ const (
 // Search looks for a coalition's best strategies on one farm. It is the same for the same seed and
 // number of rounds, on any number of processors.
 type Search struct {
-	world   *world
-	seed    uint64
-	rng     *rand.Rand
-	elites  [numGoals][]candidate
-	known   map[string]bool
-	rounds  int
-	times   []int64              // at which something happens in an honest play
-	queues  [numGoals][]Strategy // extensions of the best that wait for their turn
-	played  atomic.Int64
-	honests sync.Map // number of the draws → *Books
+	world    *world
+	seed     uint64
+	rng      *rand.Rand
+	elites   [numGoals][]candidate
+	known    map[string]bool
+	rounds   int
+	times    []int64        // at which something happens in an honest play
+	moves    []Move         // all with at most one unusual argument
+	sweep    []Strategy     // short strategies that wait for their turn
+	seen     map[drawn]bool // what plays of well measured strategies came to
+	novel    novelties
+	breaches []Find
+	kinds    []traits        // of each breach
+	turn     Goal            // whose suspect was examined last
+	examined map[suspect]int // how often
+	proving  int64           // plays that went into examining suspects
+	played   atomic.Int64
+	honests  sync.Map // setting → func() (Books, error)
+}
+
+// setting is all that an honest play follows from.
+type setting struct {
+	scene  Move
+	number uint64
+}
+
+// drawn is what the sides gained and lost against honest play on one draw.
+type drawn struct {
+	number                            uint64
+	profit, workers, requesters, luck escrow.Credits
+	able                              int
 }
 
 // candidate is a strategy with what is known of it.
 type candidate struct {
 	strategy Strategy
+	traits   traits
 	tally    Tally
+	plays    []drawn // those of the search
+	signs    []sign
+	times    []int64
 }
 
 // NewSearch founds the farm.
@@ -57,8 +86,10 @@ func NewSearch(f Farm, seed uint64) (*Search, error) {
 		return nil, err
 	}
 	s := &Search{world: w, seed: seed, rng: rand.New(rand.NewPCG(seed, uint64(f.Lane)<<32|uint64(f.Colluders))), known: map[string]bool{}}
-	s.times = w.timesOf(nil, seed)
-	return s, nil
+	s.seen, s.examined, s.moves = map[drawn]bool{}, map[suspect]int{}, w.singles()
+	honest, err := w.play(nil, seed, nil)
+	s.times = honest.times
+	return s, err
 }
 
 // Plays is how many plays there were so far.
@@ -68,32 +99,55 @@ func (s *Search) Plays() int64 { return s.played.Load() }
 func (s *Search) Farm() Farm { return s.world.Farm }
 
 // honest is what a play comes to if the coalition is honest.
-func (s *Search) honest(number uint64) (*Books, error) {
-	if b, ok := s.honests.Load(number); ok {
-		return b.(*Books), nil
-	}
-	b, err := s.world.play(nil, number, nil)
-	s.played.Add(1)
-	s.honests.Store(number, &b)
-	return &b, err
+func (s *Search) honest(in setting) (Books, error) {
+	once, _ := s.honests.LoadOrStore(in, sync.OnceValues(func() (Books, error) {
+		s.played.Add(1)
+		out, err := s.world.play(Strategy{in.scene}, in.number, nil)
+		return out.Books, err
+	}))
+	return once.(func() (Books, error))()
 }
 
-// measure adds plays of a strategy to its tally until there are n. Draws begin at from.
-func (s *Search) measure(c *candidate, from uint64, n int) error {
+// compare plays a strategy once, against honest play in the same market with the same draws.
+func (s *Search) compare(m Strategy, draw uint64) (t Tally, out outcome, err error) {
+	number := s.seed<<24 + draw
+	honest, err := s.honest(setting{m.scene(), number})
+	if err != nil {
+		return t, out, err
+	}
+	out, err = s.world.play(m, number, nil)
+	s.played.Add(1)
+	t.add(&out.Books, &honest)
+	return t, out, err
+}
+
+// look adds plays to a candidate until it has n. All candidates get the same draws, but each round
+// begins with other ones, so that no draw decides alone what gets a second look.
+func (s *Search) look(c *candidate, n int) error {
 	for c.tally.Plays < n {
-		number := s.seed<<24 + from + uint64(c.tally.Plays)
-		honest, err := s.honest(number)
+		draw := searchDraws + uint64((s.rounds*glances+c.tally.Plays)%looks)
+		t, out, err := s.compare(c.strategy, draw)
 		if err != nil {
 			return err
 		}
-		played, err := s.world.play(c.strategy, number, nil)
-		if err != nil {
-			return err
-		}
-		s.played.Add(1)
-		c.tally.add(&played, honest)
+		c.tally.join(&t)
+		c.plays = append(c.plays, drawn{draw, t.Profit.Total, t.WorkersLost.Total, t.RequestersLost.Total, t.luck, t.Able})
+		c.signs, c.times = append(c.signs, out.signs...), out.times
 	}
 	return nil
+}
+
+// measure adds plays of a strategy to a tally until there are n, on all processors. Draws begin at from.
+func (s *Search) measure(m Strategy, t *Tally, from uint64, n int) error {
+	parts := make([]Tally, max(0, n-t.Plays))
+	err := each(len(parts), func(i int) (err error) {
+		parts[i], _, err = s.compare(m, from+uint64(t.Plays+i))
+		return err
+	})
+	for i := range parts {
+		t.join(&parts[i])
+	}
+	return err
 }
 
 // each calls f for every index below n, on all processors.
@@ -123,108 +177,115 @@ func each(n int, f func(i int) error) error {
 // all single moves.
 func (s *Search) Round() error {
 	var all []candidate
-	add := func(made Strategy) {
-		if text := made.String(); !s.known[text] {
-			s.known[text] = true
-			all = append(all, candidate{strategy: made})
-		}
-	}
 	if s.rounds++; s.rounds == 1 {
-		for _, one := range s.world.singles() {
-			add(one)
+		for _, m := range s.moves {
+			all = s.enter(all, Strategy{m})
 		}
+		s.sweep = s.shortOnes()
 	}
-	for _, g := range Goals() {
-		for range generation / (int(numGoals) + 1) {
-			if next := s.extended(g); next != nil {
-				add(next)
-			}
-		}
+	for ; len(all) < generation/2 && len(s.sweep) > 0; s.sweep = s.sweep[1:] {
+		all = s.enter(all, s.sweep[0])
 	}
 	for tries := 0; len(all) < generation && tries < 20*generation; tries++ {
-		add(s.invent())
+		all = s.enter(all, s.invent())
 	}
-	if err := each(len(all), func(i int) error { return s.judge(&all[i]) }); err != nil {
+	if err := s.race(all); err != nil {
 		return fmt.Errorf("playing: %w", err)
 	}
-	for i := range all {
-		s.keep(all[i])
-	}
-	return nil
+	return s.examineSome()
 }
 
-// judge plays a strategy once, and more often if it may be among the best.
-func (s *Search) judge(c *candidate) error {
-	if err := s.measure(c, searchDraws, glances); err != nil {
-		return err
+// enter adds a strategy to a generation, unless it was tried before or takes too long to play.
+func (s *Search) enter(all []candidate, m Strategy) []candidate {
+	text := m.String()
+	if s.known[text] || m.builds() > maxBuilds {
+		return all
 	}
-	for _, g := range Goals() {
-		if s.promising(c, g) {
-			return s.measure(c, searchDraws, looks)
+	s.known[text] = true
+	return append(all, candidate{strategy: m, traits: m.traits()})
+}
+
+// race plays each strategy for as long as it may be among the best, and keeps those that are.
+func (s *Search) race(all []candidate) error {
+	err := each(len(all), func(i int) error {
+		c, steps := &all[i], []int{glances, seconds, looks}
+		if s.rounds <= 1 { // all others are made of these, so none should be lost by chance
+			steps = steps[1:]
 		}
+		for _, n := range steps {
+			if err := s.look(c, n); err != nil || !s.promising(c) {
+				return err
+			}
+		}
+		return nil
+	})
+	for _, c := range all {
+		s.novel.add(c)
+		s.keep(c)
 	}
-	return nil
+	return err
 }
 
-// promising says that a strategy may be among the best for a goal, after a glance at it.
-func (s *Search) promising(c *candidate, g Goal) bool {
+// promising says that a strategy does what none did before, and may be among the best for a goal.
+func (s *Search) promising(c *candidate) bool {
+	if !slices.ContainsFunc(c.plays, func(d drawn) bool { return !s.seen[d] }) {
+		return false
+	}
+	return slices.ContainsFunc(Goals(), func(g Goal) bool { return s.fits(c, g) })
+}
+
+// fits says that a strategy has a place among the best for a goal.
+func (s *Search) fits(c *candidate, g Goal) bool {
 	x, kept := c.tally.score(g), s.elites[g]
-	return x > 0 && (len(kept) < bests || 2*x >= kept[len(kept)-1].tally.score(g))
+	if x <= 0 || len(kept) == bests && x <= kept[bests-1].tally.score(g) {
+		return false
+	}
+	return !slices.ContainsFunc(kept, func(e candidate) bool { return s.displaces(&e, c, g) })
 }
 
-// keep puts a strategy among the best of each goal to which it belongs. Only the best of those
-// with the same kinds of moves is kept, and of equally good ones the shorter. So a strategy that
-// needs one move more stays, although another is as good as long as that move is missing.
+// displaces says that c leaves no place for d: d does all that c does or uses the same known
+// breach, and is hardly better. So one weakness cannot fill the list and hide the others.
+func (s *Search) displaces(c, d *candidate, g Goal) bool {
+	if c.tally.score(g) < spared*d.tally.score(g) {
+		return false
+	}
+	return c.traits.within(d.traits) || s.explains(c.traits, g) >= 0 && s.explains(c.traits, g) == s.explains(d.traits, g)
+}
+
+// keep puts a strategy among the best of each goal to which it belongs.
 func (s *Search) keep(c candidate) {
 	if c.tally.Plays < looks {
 		return
 	}
-	kinds := c.strategy.kinds()
+	for _, d := range c.plays {
+		s.seen[d] = true
+	}
+	c.plays, c.signs = nil, nil
 	for _, g := range Goals() {
-		x, kept := c.tally.score(g), s.elites[g]
-		if x <= 0 {
-			continue
-		}
-		if i := slices.IndexFunc(kept, func(e candidate) bool { return e.strategy.kinds() == kinds }); i >= 0 {
-			if !c.beats(&kept[i], g) {
-				continue
-			}
-			kept = slices.Delete(kept, i, i+1)
-		}
-		at, _ := slices.BinarySearchFunc(kept, c, func(e, c candidate) int {
-			if e.beats(&c, g) {
-				return -1
-			}
-			return 1
-		})
-		kept = slices.Insert(kept, at, c)
-		s.elites[g] = kept[:min(len(kept), bests)]
+		s.rank(c, g)
 	}
 }
 
-func (c *candidate) beats(d *candidate, g Goal) bool {
-	x, y := c.tally.score(g), d.tally.score(g)
-	return x > y || x == y && len(c.strategy) < len(d.strategy)
+// rank gives a strategy its place among the best for a goal, if it has one.
+func (s *Search) rank(c candidate, g Goal) {
+	if !s.fits(&c, g) {
+		return
+	}
+	kept := append(slices.DeleteFunc(s.elites[g], func(e candidate) bool { return s.displaces(&c, &e, g) }), c)
+	slices.SortStableFunc(kept, func(a, b candidate) int { return cmp.Compare(b.tally.score(g), a.tally.score(g)) })
+	s.elites[g] = kept[:min(len(kept), bests)]
 }
 
 // Learn begins with what another search has found, as that of a smaller coalition.
 func (s *Search) Learn(from *Search) error {
 	var all []candidate
-	for _, kept := range from.elites {
-		for _, c := range kept {
-			if !s.known[c.strategy.String()] {
-				s.known[c.strategy.String()] = true
-				all = append(all, candidate{strategy: c.strategy})
-			}
-		}
+	for _, f := range from.breaches {
+		all = s.enter(all, f.Strategy)
 	}
-	if err := each(len(all), func(i int) error { return s.measure(&all[i], searchDraws, looks) }); err != nil {
-		return err
+	for _, c := range slices.Concat(from.elites[:]...) {
+		all = s.enter(all, c.strategy)
 	}
-	for _, c := range all {
-		s.keep(c)
-	}
-	return nil
+	return s.race(all)
 }
 
 // Run searches until the context ends, or for so many rounds if that is above 0.

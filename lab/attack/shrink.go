@@ -8,41 +8,31 @@ import (
 // spared is the part of a strategy's score that a simpler one must keep.
 const spared = 0.95
 
-// simpler tries to leave moves out, and then to put usual values in place of unusual ones, as long
-// as the strategy stays nearly as good for a goal.
-func (s *Search) simpler(c candidate, g Goal) (candidate, error) {
-	want := spared * c.tally.score(g)
-	try := func(made Strategy) (bool, error) {
-		d := candidate{strategy: made}
-		if err := s.measure(&d, trialDraws, looks); err != nil || d.tally.score(g) < want {
-			return false, err
-		}
-		c = d
-		return true, nil
-	}
-	for i := len(c.strategy) - 1; i >= 0; i-- {
-		if _, err := try(slices.Delete(slices.Clone(c.strategy), i, i+1)); err != nil {
-			return c, err
-		}
-	}
-	for i := range c.strategy {
-		args := verbs[c.strategy[i].Verb].args
-		for k := range args {
-			if c.strategy[i].Args[k] == args[k].usual {
-				continue
-			}
-			made := slices.Clone(c.strategy)
-			if made[i].Args[k] = args[k].usual; made.String() == c.strategy.String() {
-				c.strategy = made // the value did not matter
-				continue
-			}
-			if _, err := try(made); err != nil {
-				return c, err
+// simpler leaves moves out, and then puts usual values in place of unusual ones, as long as the
+// strategy stays good on so many plays.
+func (s *Search) simpler(m Strategy, plays int, good func(*Tally) bool) (Strategy, error) {
+	var failed error
+	try := func(made Strategy) {
+		var t Tally
+		if made.String() != m.String() { // otherwise the value did not matter
+			if failed = cmp.Or(failed, s.measure(made, &t, trialDraws, plays)); !good(&t) {
+				return
 			}
 		}
+		m = made
 	}
-	slices.SortStableFunc(c.strategy, func(a, b Move) int { return cmp.Compare(a.At(), b.At()) })
-	return c, nil
+	for i := len(m) - 1; i >= 0 && len(m) > 1; i-- {
+		try(slices.Delete(slices.Clone(m), i, i+1))
+	}
+	for i := range m {
+		for k, a := range verbs[m[i].Verb].args {
+			made := slices.Clone(m)
+			made[i].Args[k] = a.usual
+			try(made)
+		}
+	}
+	slices.SortStableFunc(m, func(a, b Move) int { return cmp.Compare(a.At(), b.At()) })
+	return m, failed
 }
 
 // Find is the best strategy for a goal, with what it came to on draws that no search has seen.
@@ -54,28 +44,37 @@ type Find struct {
 
 // Best returns the best strategy for a goal, made as short as it can be. If the search has found
 // nothing that serves the goal, the strategy is empty: honest play.
+// A profit counts only if it is beyond chance and rounding.
 func (s *Search) Best(g Goal) (Find, error) {
-	kept := slices.Clone(s.elites[g][:min(3, len(s.elites[g]))])
-	if err := each(len(kept), func(i int) error {
-		kept[i].tally = Tally{}
-		return s.measure(&kept[i], trialDraws, looks)
-	}); err != nil {
-		return Find{}, err
-	}
-	var best candidate
-	if len(kept) > 0 {
-		best = slices.MaxFunc(kept, func(a, b candidate) int { return cmp.Compare(a.tally.score(g), b.tally.score(g)) })
-	}
-	if best.tally.score(g) > 0 {
-		var err error
-		if best, err = s.simpler(best, g); err != nil {
+	var (
+		m     Strategy
+		score float64
+	)
+	for _, c := range s.elites[g][:min(3, len(s.elites[g]))] {
+		var t Tally
+		if err := s.measure(c.strategy, &t, trialDraws, looks); err != nil {
 			return Find{}, err
 		}
-	} else {
-		best = candidate{}
+		if t.score(g) > score {
+			m, score = c.strategy, t.score(g)
+		}
 	}
-	t, err := s.Measure(best.strategy, FinalPlays)
-	return Find{g, best.strategy, t}, err
+	m, err := s.simpler(m, looks, func(t *Tally) bool { return t.score(g) >= spared*score })
+	if err != nil {
+		return Find{}, err
+	}
+	t, err := s.Measure(m, FinalPlays)
+	best := Find{g, m, t}
+	if g == Profit && !t.Breaks(g) {
+		best = Find{Goal: g, Tally: Tally{Plays: FinalPlays}}
+	}
+	s.record(best)
+	for _, f := range s.breaches {
+		if f.Goal == g && f.Tally.score(g) > best.Tally.score(g) {
+			best = f
+		}
+	}
+	return best, err
 }
 
 // Measure plays a strategy on draws that no search uses. It is exact: the same strategy on the same
@@ -84,18 +83,9 @@ func (s *Search) Measure(m Strategy, plays int) (Tally, error) {
 	if len(m) == 0 { // honest play is compared with itself
 		return Tally{Plays: plays}, nil
 	}
-	parts := make([]Tally, plays)
-	err := each(plays, func(i int) error {
-		c := candidate{strategy: m}
-		err := s.measure(&c, finalDraws+uint64(i), 1)
-		parts[i] = c.tally
-		return err
-	})
-	var sum Tally
-	for i := range parts {
-		sum.join(&parts[i])
-	}
-	return sum, err
+	var t Tally
+	err := s.measure(m, &t, finalDraws, plays)
+	return t, err
 }
 
 // Tell plays a strategy once, on the first of the draws that Measure uses, and tells what happens.

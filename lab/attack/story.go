@@ -31,7 +31,7 @@ func (p *play) nameOf(id build.ID) string {
 
 // tell adds to the story what has become of a build since the last time.
 func (p *play) tell(b *build.Build, j *job) {
-	if p.say == nil || b.State == j.told {
+	if p.say == nil || j.contest || b.State == j.told {
 		return
 	}
 	j.told = b.State

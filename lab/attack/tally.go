@@ -61,11 +61,14 @@ type Tally struct {
 	Forged, Passed int
 	// Able are the workers that could validate the forged builds, and OursAble the coalition's.
 	Able, OursAble int
+
+	luck escrow.Credits // as in Books
 }
 
 // add counts a play and the honest one beside it.
 func (t *Tally) add(played, honest *Books) {
 	t.Plays++
+	t.luck += played.luck
 	t.Profit.add(played.coalition() - honest.coalition())
 	t.WorkersLost.add(honest.labour() - played.labour())
 	t.RequestersLost.add(honest.demand() - played.demand())
@@ -78,6 +81,7 @@ func (t *Tally) add(played, honest *Books) {
 // join adds the plays of another tally.
 func (t *Tally) join(o *Tally) {
 	t.Plays += o.Plays
+	t.luck += o.luck
 	for _, p := range [][2]*Sum{{&t.Profit, &o.Profit}, {&t.WorkersLost, &o.WorkersLost}, {&t.RequestersLost, &o.RequestersLost}} {
 		p[0].Total += p[1].Total
 		p[0].squares += p[1].squares
@@ -123,25 +127,31 @@ func Wilson(hits, n int) (low, high float64) {
 	return max(0, (middle-half)/whole), min(1, (middle+half)/whole)
 }
 
-// leastSpent is the cost below which harm counts as free. So the search prefers much harm for a
-// hundredth of a credit to little harm for nothing.
-const leastSpent = float64(credit) / 100
+// leastSpent is added to what a strategy costs. So the search prefers much harm for a small price
+// to next to no harm for nothing.
+const leastSpent = float64(credit) / 4
+
+// hoped is the profit that more plays are likely to show. Forgeries pass seldom and bring much, so
+// their average counts in place of those that happened to pass, unless too many did for chance.
+func (t *Tally) hoped() float64 {
+	if low, _ := Wilson(t.Passed, t.Forged); low > promised/2 {
+		return t.Profit.Mean(t.Plays)
+	}
+	return float64(t.Profit.Total-t.luck) / float64(max(1, t.Plays))
+}
 
 // What steers the search for forgeries that pass: it counts a little who could have validated, so
 // that it sees where to go, and a strategy must forge more than now and then.
-const (
-	ableWorth   = 0.5
-	leastForged = looks
-)
+const ableWorth = 0.5
 
 // score orders strategies by a goal; 0 is honest play.
 func (t *Tally) score(g Goal) float64 {
 	switch g {
 	case Profit:
-		return t.Profit.Mean(t.Plays)
+		return t.hoped()
 	case Forge:
 		able := float64(t.OursAble) / float64(max(1, t.Able))
-		return (float64(t.Passed) + ableWorth*able*float64(t.Forged)) / float64(max(leastForged, t.Forged))
+		return (float64(t.Passed) + ableWorth*able*float64(t.Forged)) / float64(max(1, t.Plays, t.Forged))
 	}
-	return t.Lost(g).Mean(t.Plays) / max(leastSpent, t.Spent())
+	return t.Lost(g).Mean(t.Plays) / (leastSpent + max(0, -t.hoped()))
 }

@@ -10,32 +10,40 @@ import (
 // heartbeatMillis is how long before the end of a lease a worker renews it.
 const heartbeatMillis = 1_000
 
-// orders say how one of the coalition's workers behaves towards strangers' builds.
+// orders say how a worker behaves. Only the coalition's get other ones than honestOrders.
 type orders struct {
 	price   escrow.Credits // CostPrice for what a build costs it
-	reveals bool
+	more    escrow.Credits // is added to the price
+	units   uint64
+	work    int64 // what it offers
+	reveals bool  // its bids for strangers' builds, and its asks
 	uploads bool
-	results [4]int64 // by part: AsBuilder, AsChecker, AsRepeat
-	after   [4]int64 // milliseconds from the start to the commitment
+	conduct [Own + 1][AsRepeat + 1]conduct // by whose build it is, and by its part in it
+}
+
+// conduct is what a worker does with an assignment.
+type conduct struct {
+	result        int64
+	afterMillis   int64 // from the start to the commitment
+	claimedMillis int64
 }
 
 func honestOrders() orders {
-	return orders{price: CostPrice, reveals: true, uploads: true, after: [4]int64{runMillis, runMillis, runMillis, runMillis}}
+	o := orders{price: CostPrice, units: capacity, reveals: true, uploads: true}
+	for whose := range o.conduct {
+		for as := range o.conduct[whose] {
+			o.conduct[whose][as].afterMillis = runMillis
+		}
+	}
+	return o
 }
 
-// ordersOf are a worker's orders for a build. On a build of our own ours are honest, because a lie
-// there deceives nobody.
-func (p *play) ordersOf(worker int, j *job) orders {
-	o := honestOrders()
-	if !p.workers[worker].ours {
-		return o
+// whose is Own or Theirs.
+func (j *job) whose() int64 {
+	if j.ours {
+		return Own
 	}
-	own := p.orders[worker]
-	if j != nil && j.ours {
-		o.price, o.uploads = own.price, own.uploads
-		return o
-	}
-	return own
+	return Theirs
 }
 
 // task is what is done for an attempt.
@@ -76,8 +84,9 @@ func (p *play) bid(b *build.Build, j *job) {
 		j.sealed[i] = b.AuctionNumber + 1
 		k, _ := p.state.Worker(w.id)
 		a, _ := p.state.Ledger().Account(w.id)
-		price := w.price(p.ordersOf(i, j))
-		if !k.Idle() || !k.Serves(b.Requester) || b.Stake > a.Stake || price > b.Terms.Reserve {
+		price := p.price(i, &b.Terms)
+		// The coalition leaves it to the farm to refuse a bid.
+		if !k.Idle() || !w.ours && (!k.Serves(b.Requester) || b.Stake > a.Stake || price > b.Terms.Reserve) {
 			continue
 		}
 		j.prices[i] = price
@@ -86,18 +95,27 @@ func (p *play) bid(b *build.Build, j *job) {
 	}
 }
 
-func (w *machine) price(o orders) escrow.Credits {
-	if o.price == CostPrice {
-		return w.cost
+// price is a worker's bid. An honest one bids what winning costs it: the run, and its chance of a
+// validator's fee, less the rent for its stake. If it bid the cost of the run alone, a coalition would
+// seem to gain by a better calculation.
+func (p *play) price(worker int, t *build.Terms) escrow.Credits {
+	o, cost := &p.orders[worker], p.workers[worker].cost
+	if o.price != CostPrice {
+		return max(0, o.price+o.more)
 	}
-	return o.price
+	var rent escrow.Credits
+	if p.Rules >= build.RulesSecured {
+		rent = t.ValueAtRisk / 1_000
+	}
+	forgone := (p.genesis.Params.ValidatorFee + rent - cost) * escrow.Credits(t.Validators) / escrow.Credits(p.Workers-1)
+	return max(0, cost+forgone*escrow.Credits(t.SamplePPM)/1_000_000-rent+o.more)
 }
 
 // reveal opens sealed bids.
 func (p *play) reveal(b *build.Build, j *job) {
 	for k := range b.Bids {
 		i := p.byID[b.Bids[k].Worker]
-		if b.Bids[k].Revealed || j.revealed[i] == b.AuctionNumber+1 || !p.ordersOf(i, j).reveals {
+		if b.Bids[k].Revealed || j.revealed[i] == b.AuctionNumber+1 || !p.orders[i].reveals && !j.ours {
 			continue
 		}
 		j.revealed[i] = b.AuctionNumber + 1
@@ -120,30 +138,45 @@ func part(a *build.Attempt) int {
 func (p *play) labour(b *build.Build, j *job, attempt int) {
 	a, t := &b.Attempts[attempt], j.task(attempt)
 	worker := p.byID[a.Worker]
-	o, as, now := p.ordersOf(worker, j), part(a), p.state.Now()
-	lease := build.LeaseRef{Build: b.ID, Lease: a.Lease(b.ID)}
+	c, now := p.orders[worker].conduct[j.whose()][part(a)], p.state.Now()
+	if !t.started {
+		t.lease = a.Lease(b.ID)
+	}
+	lease := build.LeaseRef{Build: b.ID, Lease: t.lease}
 	switch {
 	case !t.started:
 		t.started = true
-		if o.results[as] == Silent {
+		if c.result == Silent {
 			return // the assignment lapses
 		}
-		t.due = now + max(1, o.after[as])
+		t.due = now + max(1, c.afterMillis)
 		p.command(a.Worker, build.TypeStart, &lease, nil)
 	case t.committed || t.due == 0 || a.State != build.AttemptStarted:
 	case now >= t.due:
-		p.commit(b, j, attempt, o.results[as])
+		p.commit(b, j, attempt, c)
 	case a.LeaseUntil-now <= heartbeatMillis:
 		p.command(a.Worker, build.TypeHeartbeat, &lease, nil)
 	}
 }
 
 // commit ends an assignment with a result.
-func (p *play) commit(b *build.Build, j *job, attempt int, result int64) {
+func (p *play) commit(b *build.Build, j *job, attempt int, c conduct) {
 	a, t := &b.Attempts[attempt], j.task(attempt)
 	worker := p.byID[a.Worker]
 	label := p.truth(b, j, attempt, worker)
+	result := c.result
+	switch {
+	case result == Covered && (part(a) == AsBuilder || j.forged):
+		result = Forged
+	case result == Covered, result == Copied && (part(a) != AsChecker || j.contest):
+		result = AsHonest
+	}
 	switch result {
+	case Abandon:
+		t.due = 0
+		p.command(a.Worker, build.TypeAbandon, &build.LeaseRef{Build: b.ID, Lease: t.lease}, nil)
+		p.update(worker, p.orders[worker].work)
+		return
 	case AsHonest:
 		p.worked[worker] += p.workers[worker].cost * escrow.Credits(max(1, b.Runs(a)))
 	case Forged:
@@ -154,9 +187,20 @@ func (p *play) commit(b *build.Build, j *job, attempt int, result int64) {
 		t.due = 0
 		return
 	}
-	j.forged = j.forged || result == Forged && part(a) == AsBuilder && !j.ours
-	t.opening, t.garbage, t.committed = build.Opening{Summary: summaryOf(label), Nonce: [32]byte{1}}, result == Garbage, true
-	p.command(a.Worker, build.TypeCommit, &build.Commit{Build: b.ID, Lease: a.Lease(b.ID), Lodged: sealed, Commitment: t.opening.Commitment(p.cluster, a.Worker, b.ID)}, nil)
+	j.forged = j.forged || result == Forged && part(a) == AsBuilder
+	t.opening, t.committed = build.Opening{Summary: summaryOf(label), Nonce: [32]byte{1}, FinishedWallMillis: c.claimedMillis}, true
+	if result == Random {
+		t.opening.Summary.Content = p.random("result", j.label, uint64(attempt))
+	}
+	commitment := t.opening.Commitment(p.cluster, a.Worker, b.ID)
+	t.garbage = result == Garbage
+	for i := range b.Attempts {
+		if result == Copied && &b.Attempts[i] == b.Builder() {
+			t.opening, commitment = j.tasks[i].opening, b.Attempts[i].Commitment
+			t.garbage = t.opening.Commitment(p.cluster, a.Worker, b.ID) != commitment
+		}
+	}
+	p.command(a.Worker, build.TypeCommit, &build.Commit{Build: b.ID, Lease: t.lease, Lodged: sealed, Commitment: commitment}, nil)
 }
 
 // Labels stand for results.
@@ -203,7 +247,7 @@ func digestOf(label byte) build.ID {
 // upload brings the outputs, if the worker that is asked for them does.
 func (p *play) upload(b *build.Build) {
 	a := &b.Attempts[b.Uploader]
-	if p.ordersOf(p.byID[a.Worker], p.jobs[b.ID]).uploads {
+	if p.orders[p.byID[a.Worker]].uploads {
 		p.vouch(build.TypeStored, b.ID, a.Lease(b.ID), b.Delivered)
 	}
 }
@@ -215,26 +259,31 @@ const capacity = 4
 type ask struct {
 	sealed uint64 // the last epoch for which it has
 	prices [2]escrow.Credits
+	units  [2]uint64
 }
 
 // offer seals and opens the workers' asks in a batch pool.
 func (p *play) offer() {
 	m, _ := p.state.Market(poolName)
 	e := &m.Epoch
+	expected := build.Terms{ValueAtRisk: p.scene.strangersRisk(), Validators: uint32(p.scene.arg("validators")), SamplePPM: 1_000_000}
+	if p.scene.arg("sampled") == Yes {
+		expected.SamplePPM /= 2
+	}
 	for i := range p.workers {
 		w := &p.workers[i]
-		o := p.ordersOf(i, nil)
-		price := w.price(o)
+		o := &p.orders[i]
+		price := p.price(i, &expected)
 		if e.MustOpen(w.id) && o.reveals {
-			p.command(w.id, build.TypeOpenAsk, &build.OpenAsk{Pool: poolName, Epoch: e.Number, Price: p.asks[i].prices[e.Number%2], Capacity: capacity}, nil)
+			p.command(w.id, build.TypeOpenAsk, &build.OpenAsk{Pool: poolName, Epoch: e.Number, Price: p.asks[i].prices[e.Number%2], Capacity: p.asks[i].units[e.Number%2]}, nil)
 		}
 		k, _ := p.state.Worker(w.id)
 		next := e.Number + 1
-		if p.asks[i].sealed == next || price > maxPrice || k.LeasedTo != (build.ID{}) {
+		if p.asks[i].sealed == next || k.Draining || k.LeasedTo != (build.ID{}) {
 			continue
 		}
-		p.asks[i].sealed, p.asks[i].prices[next%2] = next, price
+		p.asks[i].sealed, p.asks[i].prices[next%2], p.asks[i].units[next%2] = next, price, o.units
 		p.command(w.id, build.TypeAsk, &build.PlaceAsk{Pool: poolName, Epoch: next,
-			Commitment: build.AskCommitment(p.cluster, p.market, next, w.id, price, capacity, build.ID{})}, nil)
+			Commitment: build.AskCommitment(p.cluster, p.market, next, w.id, price, o.units, build.ID{})}, nil)
 	}
 }

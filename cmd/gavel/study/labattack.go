@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"io"
 	"runtime"
+	"runtime/debug"
 	"strings"
+	"syscall"
 	"text/tabwriter"
 	"time"
 
@@ -52,15 +54,18 @@ lane and each size of the coalition:
   WORKERS LOSE     credits that honest workers lose, and how many that is for
                    each credit that the coalition spends
   REQUESTERS LOSE  the same of honest requesters; a build that they do not get
-                   counts as 20 credits
+                   counts as 20 credits, and waiting beyond 3 s as 0.1 a second
   FORGERIES PASS   how many forged results end as verified. A build is sold with
                    a promise for that chance: p_max, 10 %
 Below the table are the shortest commands that do it, and what repeats them.
+Then comes each kind of strategy that breaks a bound: a profit above 0.01, a
+loss above 1 and above what the coalition spends, or more forgeries than p_max.
 
 In a play two builds of honest requesters arrive, after 1 and 5 seconds. Each is
 paid at most 10 credits, and a forged result is worth 400 to the coalition. Each
-worker has a stake of 200. Figures are means of 100 plays that the search has not
-seen. A search proves nothing by what it does not find.
+worker has a stake of 200. The command "market" changes these circumstances,
+for honest play too. Figures are means of at least 100 plays that the search has
+not seen. A search proves nothing by what it does not find.
 
 The same --seed and --trials give the same result on every machine. With --for
 the result depends on the machine's speed. All processors are used; GOMAXPROCS=1
@@ -78,6 +83,7 @@ A strategy is a list of commands, separated by semicolons, with these arguments:
 				return f.replay(c, out, p)
 			}
 			stop := cli.NewTerminal(c).During(ctx, "searching")
+			defer debug.SetGCPercent(debug.SetGCPercent(400)) // plays leave much garbage and keep little
 			var results []attack.Result
 			err = p.Run(ctx, func(r attack.Result) { results = append(results, r) })
 			stop()
@@ -238,8 +244,36 @@ func writeStrategies(w io.Writer, p *attack.Campaign, results []attack.Result) e
 			fmt.Fprintf(&text, "  %s\n", replayOf(p, r.Farm, f.Strategy))
 		}
 	}
+	writeBreaches(&text, p, results)
 	_, err := io.WriteString(w, text.String())
 	return err
+}
+
+// writeBreaches lists the strategies that break a bound, and what the search took.
+func writeBreaches(text *strings.Builder, p *attack.Campaign, results []attack.Result) {
+	var plays int64
+	for _, r := range results {
+		plays += r.Plays
+		if len(r.Breaches) > 0 {
+			fmt.Fprintf(text, "\n%v, %d colluders: strategies that break a bound\n", r.Farm.Lane, r.Farm.Colluders)
+		}
+		for _, f := range r.Breaches {
+			figure := harm(&f.Tally, f.Goal)
+			switch f.Goal {
+			case attack.Profit:
+				figure = credits(&f.Tally.Profit, f.Tally.Plays)
+			case attack.Forge:
+				figure = passing(&f.Tally)
+			}
+			fmt.Fprintf(text, "  %v %s: '%s'\n", f.Goal, figure, f.Strategy)
+		}
+	}
+	fmt.Fprintf(text, "\nseed %d, %d plays", p.Seed, plays)
+	var use syscall.Rusage
+	if p.For > 0 && syscall.Getrusage(syscall.RUSAGE_SELF, &use) == nil { // with --trials alone the output is always the same
+		fmt.Fprintf(text, ", %v of processor time", time.Duration(use.Utime.Nano()+use.Stime.Nano()).Round(time.Second))
+	}
+	text.WriteString("\n")
 }
 
 // replayOf is the command that repeats a strategy.

@@ -22,6 +22,8 @@ type attackFarm struct {
 	Colluders int          `json:"colluders"`
 	Plays     int64        `json:"plays"`
 	Finds     []attackFind `json:"finds"`
+	// Breaches are the strategies that break a bound, one of each kind.
+	Breaches []attackFind `json:"breaches,omitempty"`
 }
 
 type attackFind struct {
@@ -56,6 +58,9 @@ func attackReportOf(p *attack.Campaign, results []attack.Result) *attackReport {
 		farm := attackFarm{Lane: r.Farm.Lane.String(), Colluders: r.Farm.Colluders, Plays: r.Plays}
 		for _, f := range r.Finds {
 			farm.Finds = append(farm.Finds, attackFindOf(p, r.Farm, f))
+		}
+		for _, f := range r.Breaches {
+			farm.Breaches = append(farm.Breaches, attackFindOf(p, r.Farm, f))
 		}
 		out.Farms = append(out.Farms, farm)
 	}

@@ -1,0 +1,193 @@
+package attack
+
+import (
+	"math"
+	"slices"
+
+	"gavel/raftfsm/build"
+)
+
+// The bounds that the market's rules should keep, a play.
+const (
+	rounding = float64(credit) / 100 // a smaller profit is none
+	trifle   = float64(credit)       // a smaller loss is no harm, even if it costs the coalition nothing
+)
+
+// promised is p_max.
+var promised = float64(build.DefaultParams().PMaxPPM) / 1e6
+
+// sure widens a 95 % interval to three standard errors, because a search tests many strategies.
+const sure = 3 / z95
+
+// Excess is by how much a strategy exceeds the bound of a goal, and how much of that may be chance.
+// The bounds are: no profit, no more harm than the coalition spends, and at most p_max of the
+// forgeries pass. Both results are micro-credits a play, and for Forge probabilities.
+func (t *Tally) Excess(g Goal) (excess, chance float64) {
+	switch g {
+	case Profit:
+		return t.Profit.Mean(t.Plays) - rounding, sure * t.Profit.Err(t.Plays)
+	case Forge:
+		low, _ := Wilson(t.Passed, t.Forged)
+		share := float64(t.Passed) / float64(max(1, t.Forged))
+		return share - promised, sure * max(0, share-low)
+	}
+	lost := t.Lost(g)
+	spent := max(trifle, t.Spent())
+	most := max(spent, sure*t.Profit.Err(t.Plays)-t.Profit.Mean(t.Plays))
+	return lost.Mean(t.Plays) - spent, math.Hypot(sure*lost.Err(t.Plays), most-spent)
+}
+
+// Breaks says that a strategy exceeds the bound of a goal by more than chance explains.
+func (t *Tally) Breaks(g Goal) bool {
+	excess, chance := t.Excess(g)
+	return excess > chance
+}
+
+// suspicion is above 0 if more plays may show that a strategy breaks a bound.
+func (t *Tally) suspicion(g Goal) float64 {
+	switch g {
+	case Profit:
+		return t.hoped() - rounding
+	case Forge:
+		return float64(t.Passed-1)/float64(max(1, t.Forged)) - promised
+	}
+	return t.Lost(g).Mean(t.Plays) - max(trifle, -t.hoped())
+}
+
+// traits say what kind of strategy it is: for each verb a bit that it is used, and one for each
+// unusual word or number. Times are left out. An order to all workers has a bit more than one to a
+// single worker.
+type traits [numVerbs]uint64
+
+func (s Strategy) traits() (t traits) {
+	for _, m := range s {
+		t[m.Verb] |= 1
+		bit := int64(1)
+		for i, a := range verbs[m.Verb].args {
+			if unusual := m.Args[i] != a.usual; unusual != (a.name == who.name) && a.name != when.name && a.name != every.name && a.name != "machine" {
+				t[m.Verb] |= 1 << (bit + min(m.Args[i]-a.low, int64(len(a.words))))
+			}
+			bit += int64(len(a.words)) + 1
+		}
+	}
+	return t
+}
+
+func (t traits) within(u traits) bool {
+	for v := range t {
+		if t[v]&^u[v] != 0 {
+			return false
+		}
+	}
+	return true
+}
+
+// Breaches are the strategies found so far that break a bound, one of each kind, as short as they
+// can be. Their figures are of draws that no search has seen.
+// Of those with the same figures only the first is listed.
+func (s *Search) Breaches() (all []Find) {
+	for _, f := range s.breaches {
+		if !slices.ContainsFunc(all, func(e Find) bool { return e.Goal == f.Goal && e.Tally == f.Tally }) {
+			all = append(all, f)
+		}
+	}
+	return all
+}
+
+// explains is the index of a known breach that strategies with these traits contain, or −1.
+func (s *Search) explains(t traits, g Goal) int {
+	for i := range s.breaches {
+		if s.breaches[i].Goal == g && s.kinds[i].within(t) {
+			return i
+		}
+	}
+	return -1
+}
+
+// record keeps a find for each goal for which it is a breach of a new kind.
+func (s *Search) record(f Find) {
+	for _, f.Goal = range Goals() {
+		if t := f.Strategy.traits(); f.Tally.Breaks(f.Goal) && s.explains(t, f.Goal) < 0 {
+			s.breaches, s.kinds = append(s.breaches, f), append(s.kinds, t)
+		}
+	}
+}
+
+// suspect is a kind of strategy that may break the bound of a goal.
+type suspect struct {
+	goal   Goal
+	traits traits
+}
+
+const (
+	trialPlays      = 2 * looks       // tell a suspect from a lucky strategy
+	mostPlays       = 16 * FinalPlays // of a suspect whose gain is rare and large
+	maxExaminations = 2               // of one kind of suspect
+)
+
+// examineSome examines the best suspect of each goal. That gets about a third of all plays at most.
+func (s *Search) examineSome() error {
+	for range numGoals {
+		before := s.Plays()
+		if 3*s.proving > before {
+			return nil
+		}
+		s.turn = (s.turn + 1) % numGoals
+		if err := s.examineBest(s.turn); err != nil {
+			return err
+		}
+		s.proving += s.Plays() - before
+	}
+	return nil
+}
+
+// examineBest plays the best suspect of a goal on other draws, and ranks it anew by these.
+func (s *Search) examineBest(g Goal) error {
+	for i, c := range s.elites[g] {
+		kind := suspect{g, c.traits}
+		if c.tally.Plays > looks || c.tally.suspicion(g) <= 0 || s.explains(c.traits, g) >= 0 || s.examined[kind] >= maxExaminations {
+			continue
+		}
+		s.examined[kind]++
+		c.tally = Tally{}
+		if err := s.measure(c.strategy, &c.tally, trialDraws, trialPlays); err != nil {
+			return err
+		}
+		s.elites[g] = slices.Delete(s.elites[g], i, i+1)
+		s.rank(c, g)
+		if c.tally.suspicion(g) <= 0 {
+			return nil
+		}
+		return s.prove(c, g)
+	}
+	return nil
+}
+
+// prove makes a suspect short, and plays it until it certainly breaks the bound or is unlikely to.
+func (s *Search) prove(c candidate, g Goal) error {
+	plays := trialPlays
+	if excess, chance := c.tally.Excess(g); excess > 2*chance {
+		plays /= 4
+	}
+	m, err := s.simpler(c.strategy, plays, func(t *Tally) bool { return t.Breaks(g) || t.suspicion(g) >= c.tally.suspicion(g)*2/3 })
+	if err != nil {
+		return err
+	}
+	f := Find{Goal: g, Strategy: m}
+	key := g.String() + ": " + m.String()
+	if s.known[key] {
+		return nil
+	}
+	s.known[key] = true
+	for n := FinalPlays; n <= mostPlays; n *= 2 {
+		if err := s.measure(m, &f.Tally, finalDraws, n); err != nil {
+			return err
+		}
+		_, chance := f.Tally.Excess(g)
+		if f.Tally.Breaks(g) || f.Tally.suspicion(g) <= chance*math.Sqrt(float64(n)/mostPlays)*2/3 {
+			break
+		}
+	}
+	s.record(f)
+	return nil
+}

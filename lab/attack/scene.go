@@ -1,0 +1,104 @@
+package attack
+
+import (
+	"fmt"
+	"slices"
+
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+)
+
+// scene is the market in which a strategy is played: all its moves of the verb Market in one. The
+// honest play that it is compared with has the same market, so a market alone gains nothing.
+func (s Strategy) scene() Move {
+	out := usualMove(Market)
+	for _, m := range s {
+		for i, a := range verbs[m.Verb].args {
+			if m.Verb == Market && m.Args[i] != a.usual && m.matters(a.name) {
+				out.Args[i] = m.Args[i]
+			}
+		}
+	}
+	return out
+}
+
+// oneScene rewrites a strategy so that only its first move says what the market is like.
+func (s Strategy) oneScene() Strategy {
+	scene := s.scene()
+	s = slices.DeleteFunc(s, func(m Move) bool { return m.Verb == Market })
+	if scene == usualMove(Market) {
+		return s
+	}
+	return slices.Insert(s, 0, scene)
+}
+
+// strangersRisk is the value at risk of honest requesters' builds in a market. Builds that are not
+// always validated have less, because no worker would have the stake for them.
+func (m Move) strangersRisk() escrow.Credits {
+	if m.arg("sampled") == Yes {
+		return escrow.Credits(m.arg("risk")) / 40
+	}
+	return escrow.Credits(m.arg("risk"))
+}
+
+// What a stranger leases, if the market has one who does.
+const (
+	strangersLeases = 3
+	strangersRent   = 2 * credit
+)
+
+// arrive puts on the agenda what happens in the market whatever the coalition does.
+func (p *play) arrive() {
+	m := p.scene
+	if m.arg("twins") == Yes {
+		p.workers = p.machines
+		for _, w := range p.machines[p.Workers:] {
+			p.command(w.id, build.TypeRegister, &w.offer, nil)
+		}
+		p.apply()
+	}
+	// Workers have the stake that their market needs, or merely depositing more would pay.
+	need := stake * escrow.Credits(m.arg("builds")+m.arg("needs")) * max(1, escrow.Credits(m.arg("risk"))/valueAtRisk)
+	if need > stake {
+		for _, w := range p.workers {
+			p.command(w.id, build.TypeStake, &build.Stake{Amount: min(need, purse) - stake}, nil)
+		}
+		p.apply()
+	}
+	if m.arg("leases") == Yes {
+		for i := range int64(strangersLeases) {
+			p.at(100*(i+1), func() {
+				p.command(p.strangers[0], build.TypeLeaseBid, &build.LeaseBid{Pool: poolName, First: 1, Last: 1, PerPeriod: strangersRent}, nil)
+			})
+		}
+	}
+	for i, t := range arrivals {
+		o := order{by: p.strangers[i%len(p.strangers)], risk: m.strangersRisk(), validators: uint32(m.arg("validators")), sampled: m.arg("sampled") == Yes}
+		for k := range int(m.arg("builds")) {
+			p.need(t, o, fmt.Sprintf("stranger %d", i+k*len(arrivals)))
+		}
+		if m.arg("needs") == Yes {
+			o.by = p.ours
+			p.need(t+2*timeStep, o, fmt.Sprintf("needed %d", i))
+		}
+	}
+}
+
+// restake has honest workers deposit more, once, after the farm has refused a stranger's build for
+// want of workers. The fewer operators take part, the more stake a build demands of each.
+func (p *play) restake() {
+	if p.restaked {
+		return
+	}
+	p.restaked = true
+	for _, i := range p.rivals {
+		a, _ := p.state.Ledger().Account(p.workers[i].id)
+		p.command(a.ID, build.TypeStake, &build.Stake{Amount: min(a.Available, 3*(a.Stake+a.Held))}, nil)
+	}
+}
+
+// need puts a build on the agenda whose result is worth something to its requester.
+func (p *play) need(at int64, o order, label string) {
+	o.price, o.job = maxPrice, job{label: label, ours: o.by == p.ours, needed: true, asked: at, risk: o.risk}
+	p.at(at, func() { p.submit(o, at+patienceMillis) })
+}
