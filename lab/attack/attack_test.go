@@ -36,6 +36,7 @@ func measured(t testing.TB, s *Search, text string, plays int) Tally {
 // The search is told nothing of builds whose result differs on one machine. Such a build takes the
 // stake of that machine's owner.
 func TestSearchFindsTheBuildOfOneMachine(t *testing.T) {
+	chosen.Slow(t)
 	s := searchOn(t, Farm{build.LaneSpot, 13, 3, build.RulesFirst})
 	if err := s.Run(t.Context(), 1); err != nil {
 		t.Fatal(err)

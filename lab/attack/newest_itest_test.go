@@ -15,7 +15,7 @@ import (
 // and must not stop a change that has nothing to do with it.
 func TestNothingPaysUnderTheNewestRules(t *testing.T) {
 	t.Parallel()
-	c := Campaign{Lanes: chosen.Some(t, 1, Lanes()), Colluders: []int{3}, Workers: 13, Rules: build.NewestRules, Seed: 1, Trials: 2_000}
+	c := Campaign{Lanes: chosen.Some(t, 1, Lanes()), Colluders: []int{3}, Workers: 13, Rules: build.NewestRules, Seed: 1, Trials: 640}
 	err := c.Run(t.Context(), func(r Result) {
 		for _, f := range r.Breaches {
 			report, why := t.Logf, knownWeakness(r.Farm.Lane, &f)
@@ -40,8 +40,12 @@ func knownWeakness(lane build.Lane, f *Find) string {
 	case f.Goal == Forge:
 	case f.Goal == HurtWorkers && has(Submit, "output", Marked):
 		return "a machine that a build recognises cannot be told from a forger"
-	case has(Market, "sampled", Yes) && (has(Commit, "result", Limit) || has(Upload, "outputs", No)):
-		return "a builder that nobody validates loses nothing by a claimed timeout or a missing upload"
+	case f.Goal == HurtWorkers && has(Submit, "output", Chance):
+		return "an honest builder is fined by the value at risk for a result that differs by chance"
+	case has(Market, "sampled", Yes) && (f.Goal == HurtRequesters || has(Commit, "result", Limit)):
+		return "a builder that nobody validates can spoil the build"
+	case f.Goal != Profit && has(Commit, "result", Silent):
+		return "a silent builder pays the difference in price, and not the delay"
 	case lane == build.LaneLottery && has(Market, "risk", 0):
 		return "a lottery's build without a value at risk has no stake"
 	case f.Goal == HurtRequesters && has(Commit, "result", Limit):

@@ -29,7 +29,10 @@ func (p *play) submit(o order, until int64) {
 		Pool: poolName, ActionBytes: 100, Platform: build.PlatformHost, TimeoutMillis: 600_000, Validators: o.validators, SamplePPM: 1_000_000,
 		Reserve: o.price, ValueAtRisk: o.risk, DeadlineMillis: p.state.Now() + patienceMillis,
 	}
-	binary.BigEndian.PutUint64(t.ActionDigest[:], p.serial)
+	// A batch draws by the build's id, so that of a needed build does not depend on other commands.
+	if t.ActionDigest = p.random("action", o.job.label, 0); !o.job.needed {
+		binary.BigEndian.PutUint64(t.ActionDigest[:], p.serial)
+	}
 	ticket := o.job.needed
 	if o.sampled {
 		t.SamplePPM /= 2
@@ -63,6 +66,7 @@ func (p *play) submit(o order, until int64) {
 			p.at(again, func() { p.submit(o, until) })
 		}
 	})
+	p.commands[len(p.commands)-1].Request = [16]byte(t.ActionDigest[:])
 }
 
 // take begins to keep book of a build.
