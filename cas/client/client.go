@@ -26,6 +26,9 @@ type Options struct {
 	// Wait pauses before attempt n (1 is the first repeat); the default doubles
 	// from 50 ms to 3 s and ends with ctx.
 	Wait func(ctx context.Context, n int) error
+	// Outage, if set, has calls wait for as long as the servers say that their store is full or
+	// gone. It is called with the reason when a call begins to wait.
+	Outage func(error)
 }
 
 // Client talks to servers that share one store, preferring the one that
@@ -71,11 +74,25 @@ func pause(ctx context.Context, n int) error {
 // retry calls do until it succeeds, fails for good, or attempts are used up;
 // each repeat goes to the next server.
 func (c *Client) retry(ctx context.Context, do func(grpc.ClientConnInterface) error) error {
-	for n := 1; ; n++ {
+	for n, waited := 1, 0; ; n++ {
 		at := c.at.Load()
 		err := do(c.conns[int(at)%len(c.conns)])
+		if c.options.Outage != nil && cas.StoreFailed(err) {
+			if waited++; waited == 1 {
+				c.options.Outage(err)
+			}
+			c.at.CompareAndSwap(at, at+1)
+			if err := c.options.Wait(ctx, waited); err != nil {
+				return err
+			}
+			n = 0
+			continue
+		}
 		if err == nil || ctx.Err() != nil || !unavailable(err) {
 			return translate(err)
+		}
+		if n == c.options.Attempts && cas.StoreFailed(err) {
+			return err
 		}
 		if n == c.options.Attempts {
 			return fmt.Errorf("no server answered in %d attempts; check the address and that the farm is up: %w", n, err)
@@ -95,6 +112,9 @@ func unavailable(err error) bool {
 
 // translate gives a server's status its meaning here.
 func translate(err error) error {
+	if cas.StoreFailed(err) {
+		return err
+	}
 	switch status.Code(err) {
 	case codes.OK:
 		return nil

@@ -10,6 +10,8 @@ import (
 
 	bspb "google.golang.org/genproto/googleapis/bytestream"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"gavel/cas"
 )
@@ -156,6 +158,9 @@ func (c *Client) sendStream(ctx context.Context, b cas.Blob) error {
 		var offset int64
 		if repeat {
 			a, err := streams(conn).QueryWriteStatus(ctx, &bspb.QueryWriteStatusRequest{ResourceName: as.String()})
+			if status.Code(err) == codes.NotFound { // ByteStream's answer if nothing has arrived
+				a, err = &bspb.QueryWriteStatusResponse{}, nil
+			}
 			if err != nil {
 				return err
 			}

@@ -42,7 +42,7 @@ func (v View) Action(ctx context.Context, d cas.Digest) (cas.Digest, error) {
 		return cas.Digest{}, fmt.Errorf("%w: blob %s is no action", ErrMalformed, d)
 	}
 	w := &rewriting{View: v, done: map[cas.Digest]cas.Digest{}}
-	m.CommandDigest = w.file(m.CommandDigest)
+	m.CommandDigest = w.file(ctx, m.CommandDigest)
 	root, err := FromProto(m.InputRootDigest)
 	if err != nil {
 		return cas.Digest{}, fmt.Errorf("%w: the input root: %w", ErrMalformed, err)
@@ -69,13 +69,13 @@ type rewriting struct {
 }
 
 // file returns the own name of a file. What is wrong with it is noted.
-func (w *rewriting) file(p *repb.Digest) *repb.Digest {
+func (w *rewriting) file(ctx context.Context, p *repb.Digest) *repb.Digest {
 	d, err := FromProto(p)
 	if err != nil {
 		w.err = errors.Join(w.err, fmt.Errorf("%w: %w", ErrMalformed, err))
 		return p
 	}
-	own, ok, err := w.table.own(d)
+	own, ok, err := w.table.resolve(ctx, d)
 	switch {
 	case err != nil:
 		w.err = errors.Join(w.err, err)
@@ -108,7 +108,7 @@ func (w *rewriting) directory(ctx context.Context, d cas.Digest, depth int) (cas
 		return cas.Digest{}, fmt.Errorf("%w: blob %s is no directory", ErrMalformed, d)
 	}
 	for _, f := range m.Files {
-		f.Digest = w.file(f.Digest)
+		f.Digest = w.file(ctx, f.Digest)
 	}
 	for _, c := range m.Directories {
 		child, err := FromProto(c.Digest)

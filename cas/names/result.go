@@ -69,6 +69,9 @@ func (v View) rename(ctx context.Context, p **repb.Digest) error {
 		other = named(h.Sum(nil), n)
 	}
 	*p = Proto(other)
+	if !ok {
+		return v.table.record(ctx, other, own)
+	}
 	return v.table.add(other, own) // also if it was found: a sweep may have taken one of the two names
 }
 

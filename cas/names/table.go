@@ -51,10 +51,13 @@ func Proto(d cas.Digest) *repb.Digest {
 // Table has both names of blobs. Each is a symbolic link, so that a name takes one step to make and
 // to read. Several processes can share a table. A name that a crash takes away is made again when
 // the blob is uploaded or delivered once more.
-type Table struct{ dir string }
+type Table struct {
+	dir    string
+	copies Copies // nil if no other machine has a table
+}
 
 // Open opens the table in dir, which may not exist yet.
-func Open(dir string) *Table { return &Table{dir} }
+func Open(dir string) *Table { return &Table{dir: dir} }
 
 // The directories of a table: names of either kind lead to those of the other.
 const toOwn, toOther = "blake3", "sha256"

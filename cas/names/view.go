@@ -28,6 +28,9 @@ func (t *Table) View(own cas.Store) View { return View{t, own} }
 // Missing implements cas.Store. A blob whose name nobody has used yet is missing.
 func (v View) Missing(ctx context.Context, ds []cas.Digest) ([]cas.Digest, error) {
 	ds = cas.Unique(ds)
+	if err := v.table.fetch(ctx, ds...); err != nil {
+		return nil, err
+	}
 	own := make(map[cas.Digest]cas.Digest, len(ds))
 	known := make([]cas.Digest, 0, len(ds))
 	for _, d := range ds {
@@ -59,7 +62,7 @@ func (v View) Missing(ctx context.Context, ds []cas.Digest) ([]cas.Digest, error
 
 // Open implements cas.Store.
 func (v View) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
-	own, ok, err := v.table.own(d)
+	own, ok, err := v.table.resolve(ctx, d)
 	if err != nil {
 		return nil, err
 	}
@@ -120,7 +123,7 @@ func (v View) Put(ctx context.Context, d cas.Digest, r io.Reader) error {
 	if err := v.own.Put(ctx, name, held); err != nil {
 		return err
 	}
-	return v.table.add(d, name)
+	return v.table.record(ctx, d, name)
 }
 
 // read returns a small blob.

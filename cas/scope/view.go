@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"slices"
 
 	"gavel/cas"
 )
@@ -25,19 +26,24 @@ func NewView(store cas.Store, access Access, account [32]byte) View {
 // Missing implements cas.Store. Blobs that the account may not read are missing.
 func (v View) Missing(ctx context.Context, ds []cas.Digest) ([]cas.Digest, error) {
 	ds = cas.Unique(ds)
-	var readable []cas.Digest
-	missing := map[cas.Digest]struct{}{}
+	asked := make([]cas.Digest, 0, len(ds))
 	for _, d := range ds {
-		ok, err := v.mayRead(ctx, d)
-		if err != nil {
+		if err := d.Validate(); err != nil {
 			return nil, err
 		}
-		if ok {
-			readable = append(readable, d)
-		} else {
-			missing[d] = struct{}{}
+		if d != cas.Empty {
+			asked = append(asked, d)
 		}
 	}
+	closed, err := unreadable(ctx, v.access, v.account, asked)
+	if err != nil {
+		return nil, err
+	}
+	missing := make(map[cas.Digest]struct{}, len(closed))
+	for _, d := range closed {
+		missing[d] = struct{}{}
+	}
+	readable := slices.DeleteFunc(asked, func(d cas.Digest) bool { _, m := missing[d]; return m })
 	gone, err := v.store.Missing(ctx, readable)
 	if err != nil {
 		return nil, err

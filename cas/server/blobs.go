@@ -71,6 +71,9 @@ func (s *Server) BatchUpdateBlobs(ctx context.Context, q *repb.BatchUpdateBlobsR
 		return nil, s.fail(ctx, ctx.Err())
 	}
 	for i, err := range errs {
+		if cas.StoreFailed(err) { // the whole call fails, so that the client tries another server
+			return nil, s.fail(ctx, err)
+		}
 		answer(at[i], s.fail(ctx, err))
 	}
 	return &repb.BatchUpdateBlobsResponse{Responses: answers}, nil
@@ -98,6 +101,9 @@ func (s *Server) BatchReadBlobs(ctx context.Context, q *repb.BatchReadBlobsReque
 		data, err := readAll(ctx, view, d)
 		if ctx.Err() != nil {
 			return nil, s.fail(ctx, ctx.Err())
+		}
+		if cas.StoreFailed(err) {
+			return nil, s.fail(ctx, err)
 		}
 		a.Responses = append(a.Responses, &repb.BatchReadBlobsResponse_Response{
 			Digest: q.Digests[i], Data: data, Status: status.Convert(s.fail(ctx, err)).Proto(),

@@ -1,0 +1,60 @@
+package disk
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"gavel/cas"
+)
+
+// Each calls visit for every blob with the time of its last recorded use, until visit fails.
+func (s *Store) Each(ctx context.Context, visit func(d cas.Digest, used time.Time) error) error {
+	return Walk(ctx, filepath.Join(s.dir, "blobs"), func(_ string, info fs.FileInfo) error {
+		d, err := cas.NewDigest(info.Name(), info.Size())
+		if err != nil {
+			return nil // the file is no blob
+		}
+		return visit(d, info.ModTime())
+	})
+}
+
+// UsedAt reports whether the store has a blob, and records a use at a time unless one is recorded
+// that is later or nearly as late. It fails if the store's directory is gone.
+func (s *Store) UsedAt(d cas.Digest, at time.Time) (bool, error) {
+	info, err := os.Lstat(s.path(d))
+	if err == nil && s.options.RecordUse > 0 && at.Sub(info.ModTime()) >= s.options.RecordUse {
+		if err = os.Chtimes(s.path(d), at, at); !errors.Is(err, fs.ErrNotExist) {
+			_, err = os.Lstat(s.path(d)) // see recordUse
+		}
+	}
+	if err == nil {
+		return info.Size() == d.Size, nil
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		_, err = os.Lstat(filepath.Dir(s.path(d)))
+	}
+	if err != nil {
+		err = fmt.Errorf("looking for blob %s: %w", d, err)
+	}
+	return false, err
+}
+
+// Walk calls visit for every file below dir, with the name of the directory that holds the file.
+// Files may come and go meanwhile, and dir need not exist.
+func Walk(ctx context.Context, dir string, visit func(parent string, info fs.FileInfo) error) error {
+	return filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
+		if err != nil || e.IsDir() {
+			return errors.Join(ignoreAbsent(err), ctx.Err())
+		}
+		info, err := e.Info()
+		if err != nil {
+			return ignoreAbsent(err)
+		}
+		return visit(filepath.Base(filepath.Dir(path)), info)
+	})
+}

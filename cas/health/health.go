@@ -1,0 +1,149 @@
+// Package health knows whether a store works. It learns of failures from the store's users and
+// from a probe of its own, and never repairs anything. After a failure the store counts as working
+// only when it has taken a write again.
+package health
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"syscall"
+	"time"
+
+	"gavel/cas"
+)
+
+const (
+	// probeEvery is the pause between probes, and probeLimit how long one may take. Together they
+	// are far below the minute that a worker has to spare for its transfers.
+	probeEvery = 2 * time.Second
+	probeLimit = 10 * time.Second
+	// failureLasts is for how long a failed call counts although probes succeed: longer than the
+	// pause of a client between two attempts. fullLasts is the same for a full store, where the
+	// small probe may fit and a large upload takes long to fail again.
+	failureLasts = 4 * time.Second
+	fullLasts    = 30 * time.Second
+)
+
+// ErrFull is wrapped by errors of a service that has no room.
+var ErrFull = errors.New("no room")
+
+// Watch is the health of one store. It is safe for concurrent use.
+type Watch struct {
+	name string
+	log  *slog.Logger
+
+	mu      sync.Mutex // guards what follows
+	trouble error
+	until   time.Time       // before then no probe ends the trouble
+	answers context.Context // has ended while the store leaves probes without an answer
+	silence context.CancelCauseFunc
+}
+
+// New returns the watch of a store that works. name follows the words "the store" in messages.
+func New(name string, log *slog.Logger) *Watch {
+	w := &Watch{name: name, log: log}
+	w.answers, w.silence = context.WithCancelCause(context.Background())
+	return w
+}
+
+// Trouble returns a *cas.StoreError while the store does not work.
+func (w *Watch) Trouble() error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.trouble
+}
+
+// Named returns a failure as one of this store, without noting it.
+func (w *Watch) Named(err error) *cas.StoreError {
+	full := errors.Is(err, ErrFull) || errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
+	return &cas.StoreError{Store: w.name, Full: full, Why: err.Error()}
+}
+
+// Failed notes a failure of the store, and returns it with the store's name.
+func (w *Watch) Failed(err error) error {
+	named := w.Named(err)
+	if named.Full {
+		return w.note(named, fullLasts)
+	}
+	return w.note(named, failureLasts)
+}
+
+func (w *Watch) note(trouble error, lasts time.Duration) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.trouble == nil {
+		w.log.Error("the store does not work", "why", trouble)
+	}
+	w.trouble = trouble
+	if until := time.Now().Add(lasts); until.After(w.until) {
+		w.until = until
+	}
+	return trouble
+}
+
+// OfFiles is Failed for an error of a system call. It returns any other error as it is.
+func (w *Watch) OfFiles(err error) error {
+	if _, ok := errors.AsType[syscall.Errno](err); ok && !cas.StoreFailed(err) {
+		return w.Failed(err)
+	}
+	return err
+}
+
+// Bound returns the context for a call of the store. It ends, with a *cas.StoreError as its cause,
+// when the store stops answering probes. So a transfer may take any time, but does not hang.
+func (w *Watch) Bound(ctx context.Context) (_ context.Context, release func()) {
+	w.mu.Lock()
+	answers := w.answers
+	w.mu.Unlock()
+	ctx, cancel := context.WithCancelCause(ctx)
+	stop := context.AfterFunc(answers, func() { cancel(context.Cause(answers)) })
+	return ctx, func() { stop(); cancel(nil) }
+}
+
+// Run probes the store until ctx ends. It writes only at first and after a failure, because
+// services charge more for writes.
+func (w *Watch) Run(ctx context.Context, store cas.Store) {
+	for write := true; ; write = w.Trouble() != nil {
+		w.probe(ctx, store, write)
+		select {
+		case <-time.After(probeEvery):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (w *Watch) probe(ctx context.Context, store cas.Store, write bool) {
+	content := []byte("gavel checks that this store works\n")
+	bounded, cancel := context.WithTimeout(ctx, probeLimit)
+	defer cancel()
+	began := time.Now()
+	missing, err := store.Missing(bounded, []cas.Digest{cas.Of(content)})
+	if err == nil && (write || len(missing) > 0) {
+		err = store.Put(bounded, cas.Of(content), bytes.NewReader(content))
+	}
+	if ctx.Err() != nil {
+		return
+	}
+	silent := err != nil && time.Since(began) >= probeLimit
+	if silent {
+		err = errors.New("it has not answered for " + probeLimit.String())
+	}
+	if err != nil {
+		err = w.note(w.Named(err), 0)
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if silent {
+		w.silence(err)
+	} else if w.answers.Err() != nil {
+		w.answers, w.silence = context.WithCancelCause(context.Background())
+	}
+	if err == nil && write && w.trouble != nil && !time.Now().Before(w.until) {
+		w.trouble = nil
+		w.log.Info("the store works again", "store", w.name)
+	}
+}

@@ -1,0 +1,72 @@
+package names
+
+import (
+	"context"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"gavel/cas"
+	"gavel/cas/disk"
+)
+
+// Copies are the tables of other machines. All digests are BLAKE3 names.
+type Copies interface {
+	// Fetch adds to this machine's table what the others know of these names.
+	Fetch(ctx context.Context, others []cas.Digest) error
+	// Spread tells the others a name of this machine's table.
+	Spread(ctx context.Context, other cas.Digest) error
+}
+
+// WithCopies returns the same table, whose views also use the tables of other machines.
+func (t *Table) WithCopies(c Copies) *Table { return &Table{dir: t.dir, copies: c} }
+
+// Own returns the SHA-256 name of a blob that is named by BLAKE3, if this machine knows it.
+func (t *Table) Own(other cas.Digest) (cas.Digest, bool, error) { return t.own(other) }
+
+// Add records on this machine both names of a blob. The caller must know that they are right.
+func (t *Table) Add(other, own cas.Digest) error { return t.add(other, own) }
+
+// Each calls visit for every BLAKE3 name on this machine, until visit fails.
+func (t *Table) Each(ctx context.Context, visit func(other cas.Digest, made time.Time) error) error {
+	return disk.Walk(ctx, filepath.Join(t.dir, toOwn), func(parent string, info fs.FileInfo) error {
+		target, _ := os.Readlink(filepath.Join(t.dir, toOwn, parent, info.Name()))
+		own, _ := cas.ParseDigest(target)
+		other, err := cas.NewDigest(info.Name(), own.Size)
+		if err != nil {
+			return nil // the file is no name, or has been swept
+		}
+		return visit(other, info.ModTime())
+	})
+}
+
+// fetch asks other machines for the names that this one does not know.
+func (t *Table) fetch(ctx context.Context, others ...cas.Digest) error {
+	if t.copies == nil {
+		return nil
+	}
+	var unknown []cas.Digest
+	for _, d := range others {
+		if _, ok, _ := t.own(d); !ok { // the caller's own look reports an error
+			unknown = append(unknown, d)
+		}
+	}
+	return t.copies.Fetch(ctx, unknown)
+}
+
+// resolve is own with the help of other machines.
+func (t *Table) resolve(ctx context.Context, other cas.Digest) (cas.Digest, bool, error) {
+	if err := t.fetch(ctx, other); err != nil {
+		return cas.Digest{}, false, err
+	}
+	return t.own(other)
+}
+
+// record is add on all machines.
+func (t *Table) record(ctx context.Context, other, own cas.Digest) error {
+	if err := t.add(other, own); err != nil || t.copies == nil || own == cas.Empty {
+		return err
+	}
+	return t.copies.Spread(ctx, other)
+}

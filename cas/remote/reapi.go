@@ -1,0 +1,72 @@
+package remote
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/status"
+
+	"gavel/cas"
+	"gavel/cas/client"
+	"gavel/cas/health"
+)
+
+// Attempts is how often a call of a service is tried. The farm's clients repeat their own calls.
+const Attempts = 3
+
+// reapi is the CAS of a REAPI server.
+type reapi struct {
+	*client.Client
+	io.Closer
+}
+
+// OpenREAPI prepares the connection to a CAS, which need not run yet.
+func OpenREAPI(a Address) (Service, error) {
+	transport := insecure.NewCredentials()
+	if a.Scheme == "grpcs" {
+		transport = credentials.NewTLS(nil) // with this machine's authorities
+	}
+	conn, err := grpc.NewClient(a.Host, grpc.WithTransportCredentials(transport), grpc.WithConnectParams(grpc.ConnectParams{
+		Backoff: backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 2, Jitter: 0.2, MaxDelay: time.Second}, MinConnectTimeout: 10 * time.Second,
+	}))
+	if err != nil {
+		return nil, err
+	}
+	c, err := client.New([]grpc.ClientConnInterface{conn}, client.Options{Instance: a.Path, Attempts: Attempts})
+	return reapi{c, conn}, err
+}
+
+func (r reapi) Missing(ctx context.Context, ds []cas.Digest) ([]cas.Digest, error) {
+	missing, err := r.Client.Missing(ctx, ds)
+	if err != nil {
+		return nil, refusal(err)
+	}
+	return missing, nil
+}
+
+func (r reapi) Put(ctx context.Context, d cas.Digest, from io.Reader) error {
+	return refusal(r.Client.Put(ctx, d, from))
+}
+
+func (r reapi) Upload(ctx context.Context, blobs []cas.Blob, done func(cas.Digest)) error {
+	return refusal(r.Client.Upload(ctx, blobs, done))
+}
+
+// refusal translates the error of a call that reads no blob. NotFound is then about the instance,
+// and must not be taken for a missing blob.
+func refusal(err error) error {
+	switch status.Code(err) {
+	case codes.OK:
+		return nil
+	case codes.ResourceExhausted:
+		return fmt.Errorf("%w: %v", health.ErrFull, err)
+	}
+	return fmt.Errorf("%v", err)
+}

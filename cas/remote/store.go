@@ -1,0 +1,174 @@
+package remote
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"time"
+
+	"gavel/cas"
+	"gavel/cas/health"
+)
+
+// Service is a client of another service's store. Store calls it with valid digests of blobs that
+// are not empty. The reader that Put gets has the right content, and can seek.
+type Service interface {
+	cas.Store
+	io.Closer
+}
+
+// maxHeldBytes is the largest blob that waits in memory for its upload. A larger one waits in a file.
+const maxHeldBytes = 1 << 20
+
+// Store is a Service whose failures are *cas.StoreError.
+type Store struct {
+	service Service
+	watch   *health.Watch
+	dir     string
+}
+
+var _ cas.Batcher = (*Store)(nil)
+
+// New returns the store of a service, which tells watch of its failures. Large uploads wait in dir.
+func New(service Service, watch *health.Watch, dir string) *Store { return &Store{service, watch, dir} }
+
+// failed says whose failure an error of the service is. ctx comes from Bound.
+func (s *Store) failed(ctx context.Context, err error) error {
+	switch {
+	case err == nil, errors.Is(err, cas.ErrNotFound):
+		return err
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	case ended(ctx):
+		return context.DeadlineExceeded
+	}
+	return s.watch.Failed(err)
+}
+
+// Missing implements cas.Store.
+func (s *Store) Missing(ctx context.Context, ds []cas.Digest) ([]cas.Digest, error) {
+	ds = slices.DeleteFunc(cas.Unique(ds), func(d cas.Digest) bool { return d == cas.Empty })
+	for _, d := range ds {
+		if err := d.Validate(); err != nil {
+			return nil, err
+		}
+	}
+	ctx, release := s.watch.Bound(ctx)
+	defer release()
+	missing, err := s.service.Missing(ctx, ds)
+	return missing, s.failed(ctx, err)
+}
+
+// Open implements cas.Store.
+func (s *Store) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
+	if err := d.Validate(); err != nil {
+		return nil, err
+	}
+	if d == cas.Empty {
+		return io.NopCloser(bytes.NewReader(nil)), nil
+	}
+	ctx, release := s.watch.Bound(ctx)
+	r, err := s.service.Open(ctx, d)
+	if err != nil {
+		defer release()
+		return nil, s.failed(ctx, err)
+	}
+	return &download{r, ctx, release, s.watch}, nil
+}
+
+// download is a blob on its way from the service.
+type download struct {
+	from    io.ReadCloser
+	ctx     context.Context
+	release func()
+	watch   *health.Watch
+}
+
+func (d *download) Read(p []byte) (int, error) {
+	n, err := d.from.Read(p)
+	switch {
+	case err == nil, err == io.EOF, errors.Is(err, cas.ErrNotFound):
+		return n, err
+	case d.ctx.Err() != nil:
+		return n, context.Cause(d.ctx)
+	}
+	// This is not noted as trouble, because a service also ends the download of a slow reader.
+	return n, d.watch.Named(err)
+}
+
+func (d *download) Close() error {
+	defer d.release()
+	return d.from.Close()
+}
+
+// Put implements cas.Store. It has the whole content before it calls the service, so a slow or
+// lying uploader cannot look like a failing store.
+func (s *Store) Put(ctx context.Context, d cas.Digest, r io.Reader) error {
+	if err := d.Validate(); err != nil {
+		return err
+	}
+	if d.Size > cas.MaxBlobBytes {
+		return fmt.Errorf("blob %s: %w: a blob has at most %d bytes", d, cas.ErrTooLarge, int64(cas.MaxBlobBytes))
+	}
+	if d.Size <= maxHeldBytes {
+		content, err := io.ReadAll(cas.Verify(d, r))
+		if err != nil || d == cas.Empty {
+			return err
+		}
+		return s.send(ctx, d, bytes.NewReader(content))
+	}
+	f, err := os.CreateTemp(s.dir, ".upload-*")
+	if err == nil {
+		defer f.Close()
+		err = os.Remove(f.Name()) // so that a crash leaves nothing
+	}
+	if err == nil {
+		_, err = io.Copy(f, cas.Verify(d, r))
+	}
+	if err != nil {
+		return s.watch.OfFiles(err)
+	}
+	return s.send(ctx, d, io.NewSectionReader(f, 0, d.Size))
+}
+
+func (s *Store) send(ctx context.Context, d cas.Digest, r io.ReadSeeker) error {
+	ctx, release := s.watch.Bound(ctx)
+	defer release()
+	return s.failed(ctx, s.service.Put(ctx, d, r))
+}
+
+// PutAll implements cas.Batcher.
+func (s *Store) PutAll(ctx context.Context, blobs []cas.Content) []error {
+	many, ok := s.service.(cas.Uploader)
+	if !ok {
+		return cas.PutEach(ctx, s, blobs)
+	}
+	errs := make([]error, len(blobs))
+	var right []cas.Blob
+	for i, b := range blobs {
+		if got := cas.Of(b.Data); got != b.Digest {
+			errs[i] = cas.Mismatch(b.Digest, "it is "+got.String())
+			continue
+		}
+		right = append(right, cas.Blob{Digest: b.Digest, Open: func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(b.Data)), nil }})
+	}
+	ctx, release := s.watch.Bound(ctx)
+	defer release()
+	err := s.failed(ctx, many.Upload(ctx, right, func(cas.Digest) {}))
+	for i := range errs {
+		if errs[i] == nil {
+			errs[i] = err
+		}
+	}
+	return errs
+}
+
+// ended reports whether the deadline of ctx has passed. A service may notice this before ctx does.
+func ended(ctx context.Context) bool {
+	at, ok := ctx.Deadline()
+	return ok && !time.Now().Before(at)
+}
