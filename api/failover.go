@@ -17,6 +17,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/secure"
+	"gavel/cas"
 )
 
 // failover is a grpc.ClientConnInterface over several coordinators. If one coordinator
@@ -201,7 +202,7 @@ func (f *failover) each(ctx context.Context, method string, perTry time.Duration
 			tried[at] = true
 			roundEnds = len(tried) >= f.known()
 		}
-		if picked || len(tried) == 0 { // an answer says more than that others did not answer
+		if picked || len(tried) == 0 && !cas.StoreFailed(last) { // an answer says more than that others did not answer
 			last = err
 		}
 		if errors.Is(err, errSlow) {
@@ -262,6 +263,9 @@ type unservedError struct {
 
 func (e *unservedError) Error() string {
 	at := strings.Join(e.endpoints, ", ")
+	if cas.StoreFailed(e.last) {
+		return fmt.Sprintf("the farm at %s cannot act now: %s; builds wait until it works again", at, status.Convert(e.last).Message())
+	}
 	if status.Code(e.last) == codes.Aborted {
 		return fmt.Sprintf("the farm at %s cannot act now: %s; more than half of its coordinators must run (see `gavel cluster status`)", at, status.Convert(e.last).Message())
 	}
@@ -273,7 +277,9 @@ func (e *unservedError) Unwrap() []error { return []error{ErrNoCluster, e.last} 
 // GRPCStatus tells gRPC clients that use this connection, such as the blob store's, not to
 // repeat the call: it was already repeated until patience ended.
 func (e *unservedError) GRPCStatus() *status.Status {
-	return status.New(codes.DeadlineExceeded, e.Error())
+	s := status.New(codes.DeadlineExceeded, e.Error()).Proto()
+	s.Details = status.Convert(e.last).Proto().GetDetails() // for cas.StoreFailed
+	return status.FromProto(s)
 }
 
 func (f *failover) giveUp(last error) error {
@@ -312,6 +318,9 @@ func (f *failover) NewStream(ctx context.Context, desc *grpc.StreamDesc, method 
 	err := f.each(ctx, method, 0, func(ctx context.Context, conn *grpc.ClientConn, extra []grpc.CallOption) error {
 		var err error
 		stream, err = conn.NewStream(ctx, desc, method, append(extra, opts...)...)
+		if err == nil {
+			stream = leaving{stream, ctx, f, conn}
+		}
 		return err
 	})
 	return stream, err

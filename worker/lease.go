@@ -219,6 +219,9 @@ func (w *workshop) try(ctx context.Context, j *Job) (*Product, error) {
 		if err == nil || ctx.Err() != nil || errors.Is(err, errUnfit) {
 			return p, err
 		}
+		if cas.StoreFailed(err) {
+			n, wait = n-1, retryFirst // this is no fault of this machine
+		}
 		if n == runTries {
 			return nil, fmt.Errorf("%w: after %d tries: %w", errUnfit, n, err)
 		}

@@ -71,7 +71,11 @@ func (d *deliverer) Upload(ctx context.Context, u upload) error {
 	if err := d.send(ctx, m, dir); err != nil {
 		return err
 	}
-	if err := d.cluster.Deliver(ctx, u.build, u.lease); err != nil {
+	err = d.cluster.Deliver(ctx, u.build, u.lease)
+	for cas.StoreFailed(err) && pause(ctx, retryFirst) { // here, so that the heartbeats go on
+		err = d.cluster.Deliver(ctx, u.build, u.lease)
+	}
+	if err != nil {
 		return err
 	}
 	d.log.Info("outputs uploaded", "build", full(u.build), "lease", short(u.lease), "evidence", u.evidence, "bytes", summary.OutputBytes)

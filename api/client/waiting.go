@@ -19,8 +19,11 @@ const maxNamedWorkers = 5
 
 // whyWaits says why a build has no builder yet: what each worker of its pool does instead, or
 // how many builds are before it. It returns nothing for a build that has one, or if the farm
-// does not tell.
+// does not tell. A store that does not work holds up every build.
 func (f *Farm) whyWaits(ctx context.Context, b *gavelv1.Build, info *gavelv1.InfoResponse) []string {
+	if info.StoreOutage && b.State != build.Settled.String() {
+		return []string{f.storeTrouble(ctx) + "; no deadline passes until it works again"}
+	}
 	if b.State != build.Queued.String() || b.Epoch > 0 {
 		return nil
 	}
@@ -37,6 +40,17 @@ func (f *Farm) whyWaits(ctx context.Context, b *gavelv1.Build, info *gavelv1.Inf
 		return nil
 	}
 	return waiting(b, info, workers.Workers, accounts.Accounts, queue.Builds)
+}
+
+// storeTrouble says which store of the farm does not work.
+func (f *Farm) storeTrouble(ctx context.Context) string {
+	cluster, _ := f.Farm().Cluster(ctx, &gavelv1.ClusterRequest{}) // without an answer the sentence is general
+	for _, n := range cluster.GetNodes() {
+		if n.StoreTrouble != "" {
+			return n.StoreTrouble
+		}
+	}
+	return "the farm's store is full or unavailable"
 }
 
 // waiting is whyWaits for what the farm has told.

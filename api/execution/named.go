@@ -70,6 +70,8 @@ func actionOf(operation string) (named, error) {
 func Untranslated(ctx context.Context, log *slog.Logger, err error) error {
 	var missing *names.MissingError
 	switch {
+	case cas.StoreFailed(err):
+		return err
 	case errors.As(err, &missing):
 		return Missing(true, missing.Digests...)
 	case errors.Is(err, cas.ErrNotFound):

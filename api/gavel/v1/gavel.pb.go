@@ -475,6 +475,7 @@ type InfoResponse struct {
 	LastHandover     string                 `protobuf:"bytes,34,opt,name=last_handover,json=lastHandover,proto3" json:"last_handover,omitempty"`               // how the last one ended, a sentence
 	Rules            uint32                 `protobuf:"varint,35,opt,name=rules,proto3" json:"rules,omitempty"`                                                // of the market, by number, under which builds are submitted now
 	Early            bool                   `protobuf:"varint,36,opt,name=early,proto3" json:"early,omitempty"`                                                // private pools give results before the verdict
+	StoreOutage      bool                   `protobuf:"varint,60,opt,name=store_outage,json=storeOutage,proto3" json:"store_outage,omitempty"`                 // farm time stands still, because stores are full or gone; Cluster names them
 	Coordinator      []byte                 `protobuf:"bytes,37,opt,name=coordinator,proto3" json:"coordinator,omitempty"`                                     // id of the one that answers; earlier releases say it only after a challenge
 	Signature        []byte                 `protobuf:"bytes,38,opt,name=signature,proto3" json:"signature,omitempty"`                                         // its own, over H("greeting" ‖ cluster ‖ coordinator ‖ challenge)
 	RosterChanges    [][]byte               `protobuf:"bytes,50,rep,name=roster_changes,json=rosterChanges,proto3" json:"roster_changes,omitempty"`            // canonical build.Roster, each signed by the one before; coordinators are the last one's
@@ -662,6 +663,13 @@ func (x *InfoResponse) GetRules() uint32 {
 func (x *InfoResponse) GetEarly() bool {
 	if x != nil {
 		return x.Early
+	}
+	return false
+}
+
+func (x *InfoResponse) GetStoreOutage() bool {
+	if x != nil {
+		return x.StoreOutage
 	}
 	return false
 }
@@ -3178,9 +3186,10 @@ type NodeStatus struct {
 	// For each number of the rules of the market from 2 on that the node knows, its signature that
 	// it does, which the command that switches to them carries. None: a release without numbers.
 	KnownRules    [][]byte `protobuf:"bytes,10,rep,name=known_rules,json=knownRules,proto3" json:"known_rules,omitempty"`
-	Id            []byte   `protobuf:"bytes,11,opt,name=id,proto3" json:"id,omitempty"`             // the coordinator's account
-	Standing      string   `protobuf:"bytes,12,opt,name=standing,proto3" json:"standing,omitempty"` // candidate, member, leaving; in the answer of Cluster
-	Changing      string   `protobuf:"bytes,13,opt,name=changing,proto3" json:"changing,omitempty"` // what a change of members waits for, as this node sees it; empty if none is under way
+	Id            []byte   `protobuf:"bytes,11,opt,name=id,proto3" json:"id,omitempty"`                                         // the coordinator's account
+	StoreTrouble  string   `protobuf:"bytes,30,opt,name=store_trouble,json=storeTrouble,proto3" json:"store_trouble,omitempty"` // why its store does not work; empty if it does
+	Standing      string   `protobuf:"bytes,12,opt,name=standing,proto3" json:"standing,omitempty"`                             // candidate, member, leaving; in the answer of Cluster
+	Changing      string   `protobuf:"bytes,13,opt,name=changing,proto3" json:"changing,omitempty"`                             // what a change of members waits for, as this node sees it; empty if none is under way
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3290,6 +3299,13 @@ func (x *NodeStatus) GetId() []byte {
 		return x.Id
 	}
 	return nil
+}
+
+func (x *NodeStatus) GetStoreTrouble() string {
+	if x != nil {
+		return x.StoreTrouble
+	}
+	return ""
 }
 
 func (x *NodeStatus) GetStanding() string {
@@ -6152,7 +6168,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\vLogFilePart\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\"+\n" +
 	"\vInfoRequest\x12\x1c\n" +
-	"\tchallenge\x18\x01 \x01(\fR\tchallenge\"\xb6\x06\n" +
+	"\tchallenge\x18\x01 \x01(\fR\tchallenge\"\xd9\x06\n" +
 	"\fInfoResponse\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\fR\acluster\x12\x1f\n" +
 	"\vfarm_millis\x18\x02 \x01(\x03R\n" +
@@ -6178,7 +6194,8 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\bhandover\x18! \x01(\tR\bhandover\x12#\n" +
 	"\rlast_handover\x18\" \x01(\tR\flastHandover\x12\x14\n" +
 	"\x05rules\x18# \x01(\rR\x05rules\x12\x14\n" +
-	"\x05early\x18$ \x01(\bR\x05early\x12 \n" +
+	"\x05early\x18$ \x01(\bR\x05early\x12!\n" +
+	"\fstore_outage\x18< \x01(\bR\vstoreOutage\x12 \n" +
 	"\vcoordinator\x18% \x01(\fR\vcoordinator\x12\x1c\n" +
 	"\tsignature\x18& \x01(\fR\tsignature\x12%\n" +
 	"\x0eroster_changes\x182 \x03(\fR\rrosterChanges\"\xfa\x01\n" +
@@ -6414,7 +6431,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x06leader\x18\x01 \x01(\tR\x06leader\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12*\n" +
 	"\x05nodes\x18\x03 \x03(\v2\x14.gavel.v1.NodeStatusR\x05nodes\"\x0f\n" +
-	"\rStatusRequest\"\xd1\x02\n" +
+	"\rStatusRequest\"\xf6\x02\n" +
 	"\n" +
 	"NodeStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
@@ -6431,7 +6448,8 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\vknown_rules\x18\n" +
 	" \x03(\fR\n" +
 	"knownRules\x12\x0e\n" +
-	"\x02id\x18\v \x01(\fR\x02id\x12\x1a\n" +
+	"\x02id\x18\v \x01(\fR\x02id\x12#\n" +
+	"\rstore_trouble\x18\x1e \x01(\tR\fstoreTrouble\x12\x1a\n" +
 	"\bstanding\x18\f \x01(\tR\bstanding\x12\x1a\n" +
 	"\bchanging\x18\r \x01(\tR\bchanging\"\x10\n" +
 	"\x0eWorkersRequest\"=\n" +

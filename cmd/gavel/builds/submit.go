@@ -18,6 +18,7 @@ import (
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
+	"gavel/cas"
 	"gavel/cmd/gavel/cli"
 	"gavel/raftfsm/build"
 )
@@ -303,6 +304,8 @@ func RefusedAs(what string, err error) error {
 		return &cli.Exit{Code: client.ExitInterrupted, Err: errors.New("interrupted while the farm was asked, so it is unknown whether it accepted this. `gavel status` lists your newest builds. If it is among them, it goes on by itself")}
 	case cli.Interrupted(err):
 		return &cli.Exit{Code: client.ExitInterrupted, Err: fmt.Errorf("interrupted: %s", what)}
+	case cas.StoreFailed(err):
+		return &cli.Exit{Code: client.ExitNoFarm, Err: refusal.Plain(err)}
 	case errors.Is(err, api.ErrOutcomeUnknown):
 		return &cli.Exit{Code: client.ExitNoFarm, Err: errors.New("less than a majority of the farm's coordinators is running, so it is unknown whether the farm accepted the build. Wait until they are back: if `gavel account` then shows an escrow for it, the build was accepted and goes on by itself. If you submit again before, you may pay for two builds")}
 	case errors.Is(err, api.ErrNoCluster):

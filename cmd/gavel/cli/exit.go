@@ -17,6 +17,7 @@ import (
 	"gavel/api"
 	"gavel/api/client"
 	"gavel/api/refusal"
+	"gavel/cas"
 )
 
 // Exit is an error with its exit status. If err is nil, nothing more is printed, because the
@@ -85,7 +86,7 @@ func StatusOf(err error) int {
 	var byFarm *api.RefusedError
 	var before *refusal.Error
 	switch {
-	case errors.Is(err, api.ErrNoCluster):
+	case errors.Is(err, api.ErrNoCluster), cas.StoreFailed(err):
 		return client.ExitNoFarm
 	case errors.As(err, &before), errors.As(err, &byFarm):
 		return client.ExitUsage
