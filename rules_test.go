@@ -106,6 +106,7 @@ var rooms = []room{
 	{"lab/kit/farmfiles", anything, nil},
 	{"lab/kit/sim", anything, anything},
 	{"lab/kit/samples", anything, nil},
+	{"lab/kit/mirrortest", []string{"coordinator", "cas", "raftfsm/build"}, protocol},
 	{"lab/kit/files", nil, nil},
 	{"lab/kit/promtext", nil, nil},
 	{"lab/kit/registry", nil, []string{"golang.org/x/mod"}}, // modules have a hash of their own

@@ -65,7 +65,8 @@ func (c *catchUp) refuses(method string) bool {
 		return false
 	}
 	service := strings.TrimPrefix(method, "/")
-	return !strings.HasPrefix(service, gavelv1.Node_ServiceDesc.ServiceName+"/") && !strings.HasPrefix(service, "grpc.health.")
+	return !strings.HasPrefix(service, gavelv1.Mirror_ServiceDesc.ServiceName+"/") &&
+		!strings.HasPrefix(service, gavelv1.Node_ServiceDesc.ServiceName+"/") && !strings.HasPrefix(service, "grpc.health.")
 }
 
 // unary is the interceptor for plain calls.

@@ -130,13 +130,20 @@ func (n *node) watchRaft(raft *consensus.Node) error {
 		index, _ := n.fsm.Applied()
 		set(float64(index))
 	})
-	r.Gauge("gavel_farm_time_seconds", "Farm time. It stands still while no coordinator leads or nothing waits for it.", nil, func(set metrics.Set) {
+	r.Gauge("gavel_farm_time_seconds", "Farm time. It stands still while no coordinator leads, the store fails, or nothing waits for it.", nil, func(set metrics.Set) {
 		n.fsm.Read(func(st *raftfsm.State) { set(float64(st.Now()) / 1000) })
 	})
 	r.Gauge("gavel_builds", "Builds that have not settled, by state.", []string{"state"}, n.buildsByState)
 	r.Gauge("gavel_queued_builds", "Builds that wait for a worker, by pool.", []string{"pool"}, n.queuedByPool)
 	r.Gauge("gavel_workers", "Registered workers, by pool: present ones take work, draining ones only end what they have, absent ones do not answer.", []string{"pool", "state"}, n.workersByPool)
-	r.Free("gavel_store_free_bytes", "Free space on the disk of the farm's store.", n.config.Store)
+	r.Free("gavel_store_free_bytes", "Free space on the disk of the farm's store.", n.config.StoreDir())
+	r.Gauge("gavel_store_failing", "1 while this coordinator's mirrored directory, bucket or CAS is full or gone, otherwise 0.", nil, func(set metrics.Set) {
+		if n.stores.Trouble() != nil {
+			set(1)
+		} else {
+			set(0)
+		}
+	})
 	stop, err := n.config.watch().Serve(r, func() error { return n.alive(raft) }, n.progress.Ready)
 	if err == nil {
 		n.onStop(stop)

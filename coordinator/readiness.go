@@ -48,6 +48,9 @@ func (n *node) condition(info *gavelv1.InfoResponse, err error) (daemon.Conditio
 	if err != nil {
 		return daemon.Waiting, status.Convert(err).Message()
 	}
+	if err := n.stores.Trouble(); err != nil {
+		return daemon.Waiting, err.Error()
+	}
 	raft := n.catchUp.raft.Load()
 	switch {
 	case info.Ready && n.catchUp.reached.Load():

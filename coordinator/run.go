@@ -70,6 +70,7 @@ type node struct {
 	encryption *encryption
 	service    *service.Server
 	links      *peers
+	stores     *stores
 	evidence   *publish.Publisher
 	fsm        *raftfsm.FSM
 	health     *health.Server
@@ -197,6 +198,8 @@ func (n *node) openConsensus(g *raftfsm.Genesis, links *peers) (*consensus.Node,
 			n.fsm.Read(func(s *raftfsm.State) { _, pending = s.NextDeadline() })
 			return pending
 		},
+		// No deadline may pass while workers can neither fetch nor deliver.
+		Paused:   func() bool { return n.stores.Outage() != nil },
 		OpenDisk: n.in.OpenDisk,
 	}
 	var err error
@@ -220,10 +223,6 @@ func (n *node) openConsensus(g *raftfsm.Genesis, links *peers) (*consensus.Node,
 // openService starts the duties and the gRPC server.
 func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers, files *stores, raft *consensus.Node) error {
 	c := &n.config
-	logs, err := service.OpenLogs(filepath.Join(c.Store, "logs"))
-	if err != nil {
-		return err
-	}
 	archive, err := duty.OpenArchive(filepath.Join(c.Dir, "archive.db"))
 	if err != nil {
 		return err
@@ -242,7 +241,7 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 	}
 	n.service = service.New(service.Config{
 		Name: c.Name, Address: c.self().Address, Signer: commandKey{signer}, RemoteKey: strings.Contains(c.Key, "://"), FSM: n.fsm, Consensus: raft, Duties: duties,
-		Archive: archive, Members: links.Set, Blobs: files.access, Names: files.names, Evidence: n.evidence, LogURL: c.logURL(), Logs: logs, Early: c.LocalEarly, Log: n.log,
+		Archive: archive, Members: links.Set, Blobs: files.access, Names: files.names, Evidence: n.evidence, LogURL: c.logURL(), Logs: files.logs, Stores: files, Early: c.LocalEarly, Log: n.log,
 	})
 	n.begin(func(ctx context.Context) {
 		select {
@@ -261,7 +260,7 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 	}
 	n.onStop(door.close)
 	results := actions.New(actions.Config{
-		Dir: filepath.Join(c.Store, "actions"), Caller: door.Caller, Known: n.service.Known, Blobs: files.access, Names: files.names, Build: n.service.Find, Log: n.log,
+		Dir: files.actionsDir(), Copies: files.results, Caller: door.Caller, Known: n.service.Known, Blobs: files.access, Names: files.names, Build: n.service.Find, Log: n.log,
 	})
 	if err := n.beginSweeping(files, results, raft); err != nil {
 		return err
@@ -302,6 +301,7 @@ func (n *node) serve(door *local, storage *server.Server, results *actions.Serve
 	grpc_health_v1.RegisterHealthServer(g, n.health)
 	n.service.Register(g)
 	storage.Register(g)
+	n.serveMirror(g)
 	repb.RegisterActionCacheServer(g, results)
 	repb.RegisterExecutionServer(g, door)
 	longrunningpb.RegisterOperationsServer(g, door)

@@ -10,79 +10,124 @@ import (
 	"gavel/cas"
 	"gavel/cas/disk"
 	"gavel/cas/names"
+	"gavel/cas/remote"
 	"gavel/cas/scope"
 	"gavel/coordinator/actions"
 	"gavel/coordinator/consensus"
 	"gavel/coordinator/images"
+	"gavel/coordinator/mirror"
 	"gavel/coordinator/retention"
 	"gavel/coordinator/service"
 )
 
-// stores holds the farm's blobs and images, and the rules about who may read and write
-// them.
+// stores holds the farm's blobs, images and logs, and the rules about who may read and write them.
 type stores struct {
+	dir    string
+	retain time.Duration
+	here   directory
+
+	// These are those of here, unless they are mirrored or in a service.
+	served     service.Store
+	imageBlobs service.ImageStore
+	accounts   scope.Access
+	swept      retention.Store
+	names      *names.Table
+	registry   *images.Registry
+	logs       *service.Logs
+
+	access  *service.Blobs
+	mirror  *mirror.Mirror // nil in a shared directory
+	results *mirror.Shelf  // of the action cache; nil in a shared directory
+}
+
+// directory is what this machine has.
+type directory struct {
 	blobs      *disk.Store // without the blobs that are kept for the log
 	kept       *disk.Store // what the log needs
-	served     service.Store
 	imageBlobs *disk.Store
-	access     *service.Blobs
-	names      *names.Table
+	accounts   *scope.Accounts
 }
 
 // have reports whether any store has a blob, without recording a use.
-func (s *stores) have(d cas.Digest) bool {
-	return s.blobs.Has(d) || s.kept.Has(d) || s.imageBlobs.Has(d)
+func (d *directory) have(blob cas.Digest) bool {
+	return d.blobs.Has(blob) || d.kept.Has(blob) || d.imageBlobs.Has(blob)
 }
 
-func (n *node) openStores() (*stores, error) {
-	dir := n.config.Store
-	retain, err := retention.Parse(n.config.Retain)
-	if err != nil {
-		return nil, err
+// StoreDir returns the directory with what the node stores on its own machine.
+func (c *Config) StoreDir() string {
+	if remote.Is(c.Store) {
+		return filepath.Join(c.Dir, "store")
 	}
-	blobs, err := disk.Open(filepath.Join(dir, "blobs"), disk.Options{RecordUse: retention.UseEvery(retain)})
-	if err != nil {
-		return nil, err
-	}
-	n.onStop(blobs.Close)
-	kept, err := disk.Open(filepath.Join(dir, "kept"), disk.Options{})
-	if err != nil {
-		return nil, err
-	}
-	n.onStop(kept.Close)
-	accounts, err := scope.OpenAccounts(filepath.Join(dir, "accounts"))
-	if err != nil {
-		return nil, err
-	}
-	registry, err := images.Open(filepath.Join(dir, "images"))
-	if err != nil {
-		return nil, err
-	}
-	imageBlobs, err := disk.Open(filepath.Join(dir, "images", "blobs"), disk.Options{})
-	if err != nil {
-		return nil, err
-	}
-	n.onStop(imageBlobs.Close)
-	served := service.Store{Store: blobs, Kept: kept}
-	return &stores{blobs, kept, served, imageBlobs, service.NewBlobs(served, accounts, registry, imageBlobs, n.fsm), names.Open(filepath.Join(dir, "names"))}, nil
+	return c.Store
 }
 
-// copyLive copies to this node what the other coordinators store. A candidate calls it until it
-// succeeds, before it says that it is ready. In a shared directory there is nothing to copy.
-func (s *stores) copyLive(ctx context.Context) error { return ctx.Err() }
+// mirrors reports whether the node shares no directory with the others.
+func (c *Config) mirrors() bool { return c.Mirror || remote.Is(c.Store) }
+
+func (n *node) openStores() (_ *stores, err error) {
+	s := &stores{dir: n.config.StoreDir()}
+	if s.retain, err = retention.Parse(n.config.Retain); err != nil {
+		return nil, err
+	}
+	if s.here, err = n.openDirectory(s.dir, s.retain); err != nil {
+		return nil, err
+	}
+	if s.registry, err = images.Open(filepath.Join(s.dir, "images")); err != nil {
+		return nil, err
+	}
+	if s.logs, err = service.OpenLogs(filepath.Join(s.dir, "logs")); err != nil {
+		return nil, err
+	}
+	s.served, s.swept = service.Store{Store: s.here.blobs, Kept: s.here.kept}, s.here.blobs
+	s.imageBlobs, s.accounts, s.names = s.here.imageBlobs, s.here.accounts, names.Open(filepath.Join(s.dir, "names"))
+	if n.config.mirrors() {
+		if err := n.openMirror(s); err != nil {
+			return nil, err
+		}
+	}
+	s.access = service.NewBlobs(s.served, s.accounts, s.registry, s.imageBlobs, n.fsm)
+	n.stores = s
+	return s, nil
+}
+
+func (n *node) openDirectory(dir string, retain time.Duration) (d directory, err error) {
+	open := func(name string, recordUse time.Duration) (s *disk.Store) {
+		if err == nil {
+			if s, err = disk.Open(filepath.Join(dir, name), disk.Options{RecordUse: recordUse}); err == nil {
+				n.onStop(s.Close)
+			}
+		}
+		return s
+	}
+	var imageUse time.Duration
+	if n.config.mirrors() {
+		imageUse = tidyImagesEvery // so that a layer stays which an upload has found present
+	}
+	d.blobs, d.kept, d.imageBlobs = open("blobs", retention.UseEvery(retain)), open("kept", 0), open("images/blobs", imageUse)
+	if err == nil {
+		d.accounts, err = scope.OpenAccounts(filepath.Join(dir, "accounts"))
+	}
+	return d, err
+}
+
+func (s *stores) actionsDir() string { return filepath.Join(s.dir, "actions") }
 
 // beginSweeping starts the sweeper, which regularly deletes unused blobs and results of actions.
 func (n *node) beginSweeping(files *stores, results *actions.Server, raft *consensus.Node) error {
-	retain, err := retention.Parse(n.config.Retain)
-	if err != nil || retain == 0 {
-		return err
+	if files.retain == 0 {
+		return nil
 	}
 	sweeper, err := retention.New(retention.Config{
-		Retain: retain, Dir: n.config.Store, Store: files.blobs, Log: n.log,
+		Retain: files.retain, Dir: files.dir, Store: files.swept, Log: n.log,
 		Also: func(ctx context.Context, before time.Time) error {
-			return errors.Join(results.Sweep(ctx, before), files.names.Sweep(ctx, before, files.have))
+			return errors.Join(results.Sweep(ctx, before), files.names.Sweep(ctx, before, files.here.have))
 		},
 		Needed: func(ctx context.Context) (map[string]bool, error) {
+			if files.mirror != nil {
+				if err := files.mirror.LearnUses(ctx); err != nil {
+					return nil, fmt.Errorf("cannot learn what is in use at other coordinators: %w", err)
+				}
+			}
 			// The state must contain everything that any coordinator has confirmed before
 			// now.
 			if _, _, err := raft.Propose(ctx, nil); err != nil {

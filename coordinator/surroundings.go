@@ -3,11 +3,13 @@ package coordinator
 import (
 	"context"
 	"net"
+	"time"
 
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"google.golang.org/grpc"
 
+	"gavel/cas/remote"
 	"gavel/coordinator/consensus"
 	"gavel/raftfsm"
 )
@@ -23,6 +25,9 @@ type Surroundings struct {
 	Stream func(address string) (raft.StreamLayer, error)
 	// OpenDisk opens Raft's log.
 	OpenDisk func(raftboltdb.Options) (consensus.Disk, error)
+	// OpenBucket opens a store in S3: s3.Open of cas/remote/s3. With nil there is no such store, so
+	// that only programs that want the client of S3 link it.
+	OpenBucket func(at remote.Address, recordUse time.Duration) (remote.Service, error)
 	// Applied is called after each entry, in order and with the state locked.
 	Applied func(fsm *raftfsm.FSM, a raftfsm.Applied)
 }

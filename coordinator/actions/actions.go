@@ -1,7 +1,7 @@
 // Package actions is the farm's action cache, as REAPI has it: which result an action had. It
 // takes a result only from the account whose build delivered exactly that, and gives it to other
 // accounts only if it was verified and if they can read all inputs themselves. It needs neither a
-// leader nor a worker. Coordinators that share a store share the cache.
+// leader nor a worker. Coordinators that share or mirror a store share the cache.
 package actions
 
 import (
@@ -23,6 +23,7 @@ import (
 	"gavel/api/execution"
 	"gavel/cas"
 	"gavel/cas/names"
+	"gavel/coordinator/mirror"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -43,7 +44,8 @@ type Blobs interface {
 
 // Config is what New needs.
 type Config struct {
-	Dir    string // may be shared with other coordinators
+	Dir    string        // may be shared with other coordinators
+	Copies *mirror.Shelf // from Mirrored; nil if Dir is not mirrored
 	Caller func(context.Context) ([32]byte, error)
 	Known  func(account build.ID) bool // whether the farm has this account
 	Blobs  Blobs
@@ -164,7 +166,20 @@ func (s *Server) renamed(ctx context.Context, caller build.ID, d cas.Digest) (*r
 
 // find returns the result of an action that an account may use.
 func (s *Server) find(ctx context.Context, caller build.ID, d cas.Digest) (*repb.ActionResult, error) {
-	for _, path := range []string{s.path(d, &caller), s.path(d, nil)} {
+	paths := []string{s.path(d, &caller), s.path(d, nil)}
+	r, err := s.findIn(ctx, caller, d, paths)
+	if status.Code(err) != codes.NotFound || s.config.Copies == nil {
+		return r, err
+	}
+	if err := s.config.Copies.Fetch(ctx, keysOf(paths)...); err != nil {
+		return nil, err
+	}
+	return s.findIn(ctx, caller, d, paths)
+}
+
+// findIn is find in this machine's files.
+func (s *Server) findIn(ctx context.Context, caller build.ID, d cas.Digest, paths []string) (*repb.ActionResult, error) {
+	for _, path := range paths {
 		e, err := read(path)
 		if err != nil {
 			s.config.Log.Warn("an entry of the action cache cannot be read", "path", path, "error", err)
@@ -175,6 +190,8 @@ func (s *Server) find(ctx context.Context, caller build.ID, d cas.Digest) (*repb
 		if r, err := s.give(ctx, caller, d, e); err == nil {
 			s.use(path)
 			return r, nil
+		} else if cas.StoreFailed(err) {
+			return nil, err
 		}
 	}
 	return nil, status.Errorf(codes.NotFound, "there is no result of action %s that this account may use", d)
@@ -226,7 +243,9 @@ func (s *Server) UpdateActionResult(ctx context.Context, q *repb.UpdateActionRes
 	defer leave()
 	e := entry{Owner: caller}
 	var m *build.Manifest
-	if m, e.Blobs, err = s.check(ctx, caller, d, b, row, q.ActionResult); err != nil {
+	if m, e.Blobs, err = s.check(ctx, caller, d, b, row, q.ActionResult); cas.StoreFailed(err) {
+		return nil, err
+	} else if err != nil {
 		return nil, status.Errorf(codes.InvalidArgument, "action %s: %v", d, err)
 	}
 	// Whether an output may be missing is known only to the client that asked for it.
@@ -244,6 +263,11 @@ func (s *Server) UpdateActionResult(ctx context.Context, q *repb.UpdateActionRes
 		if err := write(path, wire.Encode(&e)); err != nil {
 			s.config.Log.Error("writing to the action cache", "error", err)
 			return nil, status.Error(codes.Internal, "the action cache cannot be written; ask the farm's operator")
+		}
+	}
+	if s.config.Copies != nil {
+		if err := s.config.Copies.Spread(ctx, keysOf(paths)...); err != nil {
+			return nil, err
 		}
 	}
 	return q.ActionResult, nil

@@ -52,12 +52,7 @@ const useEvery = 10 * time.Minute
 
 // use records in the file's time that an entry is used.
 func (s *Server) use(path string) {
-	now := time.Now()
-	info, err := os.Stat(path)
-	if err == nil && now.Sub(info.ModTime()) > useEvery {
-		err = os.Chtimes(path, now, now)
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := usedAt(path, time.Now()); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		s.config.Log.Warn("the use of an entry of the action cache cannot be recorded", "path", path, "error", err)
 	}
 }

@@ -68,6 +68,8 @@ type Config struct {
 	// Pending reports whether the applied state waits for a certain farm time. The leader
 	// sends ticks only then.
 	Pending func() bool
+	// Paused, if set, reports whether farm time must stand still. Ticks then add no time.
+	Paused func() bool
 	// Tick is the time between two ticks.
 	Tick time.Duration
 	// Timing is DefaultTiming unless set.

@@ -157,7 +157,7 @@ func (n *Node) start(trans transport) {
 	})
 	n.raft.RegisterObserver(n.observer)
 	t := &ticker{
-		interval: n.config.Tick, pending: n.config.Pending, changed: n.config.FSM.Changed,
+		interval: n.config.Tick, pending: n.config.Pending, paused: n.config.Paused, changed: n.config.FSM.Changed,
 		leading: n.raft.LeaderCh(), propose: n.tick,
 	}
 	n.loops.Go(n.batchLoop)

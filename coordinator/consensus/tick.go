@@ -13,6 +13,7 @@ import (
 type ticker struct {
 	interval time.Duration
 	pending  func() bool
+	paused   func() bool // may be nil
 	changed  func() <-chan struct{}
 	leading  <-chan bool // receives true or false when this node gains or loses the lead
 	propose  func(build.Tick) error
@@ -64,7 +65,7 @@ func (t *ticker) run(ctx context.Context) {
 func (t *ticker) tick(last time.Time) (newLast, next time.Time) {
 	now := time.Now()
 	tick := build.Tick{WallMillis: now.UnixMilli()}
-	if !last.IsZero() {
+	if !last.IsZero() && (t.paused == nil || !t.paused()) {
 		// Only whole milliseconds are added; the rest counts for the next tick.
 		tick.ElapsedMillis = now.Sub(last).Milliseconds()
 		now = last.Add(time.Duration(tick.ElapsedMillis) * time.Millisecond)

@@ -27,6 +27,9 @@ type Collection struct {
 
 // Collect removes images that nothing needs, and returns them.
 func (r *Registry) Collect(ctx context.Context, c Collection) (gone []*Image, err error) {
+	if err := r.Refresh(ctx); err != nil {
+		return nil, err
+	}
 	err = r.change(ctx, func() error {
 		all, err := r.List()
 		if err != nil {
@@ -79,7 +82,7 @@ func (r *Registry) forget(gone []*Image) error {
 	}
 	r.mu.Unlock()
 	for _, img := range gone {
-		if err := os.Remove(r.recordFile(img.Config.Hash)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := r.remove(r.recordFile(img.Config.Hash)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("removing the record of an image: %w", err)
 		}
 	}

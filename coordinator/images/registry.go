@@ -100,11 +100,13 @@ type name struct {
 //
 //	records/HASH.json  an Image, HASH its config's; its modification time is its last use
 //	names/HEX.json     a name in hex, pointing at a record
+//	revisions/…        where the registry is mirrored: the last change of each of these files
 //	lock               held while anything is changed
 //
 // It is safe for concurrent use, by several processes too.
 type Registry struct {
-	dir string
+	dir      string
+	mirrored *mirrored // nil in a shared directory
 
 	changing sync.Mutex // held together with the lock file, which only excludes other processes
 	mu       sync.Mutex // guards known; never held while waiting
@@ -144,7 +146,10 @@ func (r *Registry) change(ctx context.Context, f func() error) error {
 	if err != nil {
 		return fmt.Errorf("locking the registry of images: %w", err)
 	}
-	return f()
+	if err := f(); err != nil {
+		return err
+	}
+	return r.spread(ctx)
 }
 
 // CheckName returns an error if a text cannot be the name of an image.
@@ -160,6 +165,9 @@ func CheckName(n string) error {
 // blobs are there, and returns its error.
 func (r *Registry) Put(ctx context.Context, n string, img *Image, by [32]byte, admin bool, stored func() error) error {
 	if err := CheckName(n); err != nil {
+		return err
+	}
+	if err := r.Refresh(ctx); err != nil {
 		return err
 	}
 	img.Source = printable(img.Source)
@@ -178,7 +186,7 @@ func (r *Registry) Put(ctx context.Context, n string, img *Image, by [32]byte, a
 			if err := r.roomFor(by); err != nil {
 				return err
 			}
-			if err := r.write(r.recordFile(img.Config.Hash), img); err != nil {
+			if err := r.set(r.recordFile(img.Config.Hash), img); err != nil {
 				return err
 			}
 			never := time.Unix(0, 0) // the image is kept by its name; no build has used it yet
@@ -190,7 +198,7 @@ func (r *Registry) Put(ctx context.Context, n string, img *Image, by [32]byte, a
 		}
 		// A crash between the two writes leaves a record without a name, which is collected
 		// later.
-		return r.write(r.nameFile(n), &name{n, img.Config.Hash, by})
+		return r.set(r.nameFile(n), &name{n, img.Config.Hash, by})
 	})
 }
 
@@ -247,6 +255,9 @@ func (r *Registry) roomFor(by [32]byte) error {
 
 // Unname removes a name and returns the image that it named.
 func (r *Registry) Unname(ctx context.Context, n string, by [32]byte, admin bool) (root string, err error) {
+	if err := r.Refresh(ctx); err != nil {
+		return "", err
+	}
 	err = r.change(ctx, func() error {
 		var x name
 		if err := r.read(r.nameFile(n), &x); err != nil {
@@ -256,7 +267,7 @@ func (r *Registry) Unname(ctx context.Context, n string, by [32]byte, admin bool
 			return fmt.Errorf("%w: %q is another account's image", ErrTaken, n)
 		}
 		root = "sha256:" + x.Hash
-		if err := os.Remove(r.nameFile(n)); err != nil {
+		if err := r.remove(r.nameFile(n)); err != nil {
 			return fmt.Errorf("removing the name of an image: %w", err)
 		}
 		return disk.SyncDir(filepath.Join(r.dir, "names"))
@@ -267,7 +278,7 @@ func (r *Registry) Unname(ctx context.Context, n string, by [32]byte, admin bool
 // Use finds an image by its digest for somebody who is about to submit a build in it. It
 // keeps the image from being collected until the build has had time to enter the farm state.
 func (r *Registry) Use(ctx context.Context, root string) (img *Image, err error) {
-	if _, err := r.Find(root); err != nil {
+	if _, err := r.Fetch(ctx, root); err != nil {
 		return nil, err
 	}
 	// Look again, because a collection may have ended between the first look and the lock.
@@ -275,8 +286,7 @@ func (r *Registry) Use(ctx context.Context, root string) (img *Image, err error)
 		if img, err = r.Find(root); err != nil {
 			return err
 		}
-		now := time.Now()
-		return os.Chtimes(r.recordFile(img.Config.Hash), now, now)
+		return r.recordUse(img)
 	})
 	return img, err
 }

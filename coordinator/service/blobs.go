@@ -110,6 +110,9 @@ func (b *Blobs) mayWrite(ctx context.Context, account [32]byte, d cas.Digest) er
 	}
 	for _, manifest := range uploads {
 		set, err := b.outputs(ctx, account, manifest)
+		if cas.StoreFailed(err) {
+			return err
+		}
 		if err == nil && set[blob{d.Sum(), d.Size}] {
 			return nil
 		}

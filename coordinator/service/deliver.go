@@ -122,7 +122,9 @@ func (s *Server) Deliver(ctx context.Context, in *gavelv1.DeliverRequest) (*gave
 	}
 	// Check here first, so that the worker gets a clear error if it has not uploaded
 	// everything.
-	if err := s.Blobs.Stored(ctx, b, attempt); err != nil {
+	if err := s.Blobs.Stored(ctx, b, attempt); cas.StoreFailed(err) {
+		return nil, err
+	} else if err != nil {
 		return nil, status.Errorf(codes.FailedPrecondition, "the outputs are not complete: %v", err)
 	}
 	if err := s.Duties.CollectStored(ctx, id, lease); err != nil {

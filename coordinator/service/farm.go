@@ -29,6 +29,7 @@ func (s *Server) Info(_ context.Context, in *gavelv1.InfoRequest) (*gavelv1.Info
 	}
 	leader := s.Consensus.Status().Leader.Name
 	info := &gavelv1.InfoResponse{Cluster: raw(s.cluster), Node: s.Name, Leader: leader, LogUrl: s.LogURL, Early: s.Early}
+	info.StoreOutage = s.aboutStore(StoreHealth.Outage) != ""
 	s.FSM.Read(func(st *raftfsm.State) {
 		g := st.Genesis()
 		info.FarmMillis, info.Genesis = st.Now(), wire.Encode(g)
@@ -195,6 +196,7 @@ func (s *Server) ownStatus() *gavelv1.NodeStatus {
 	c := s.Consensus.Status()
 	index, hash := s.FSM.Applied()
 	out := &gavelv1.NodeStatus{Name: s.Name, State: c.State, Index: index, StateHash: hash[:], Term: c.Term, Leader: c.Leader.Name, Address: s.Address, Id: raw(s.id)}
+	out.StoreTrouble = s.aboutStore(StoreHealth.Trouble)
 	s.FSM.Read(func(st *raftfsm.State) { out.FarmMillis = st.Now() })
 	var err error
 	if out.KnownRules, err = s.knownRules(); err != nil {

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"regexp"
 	"slices"
+	"time"
 
 	imagespec "github.com/opencontainers/image-spec/specs-go/v1"
 	"google.golang.org/grpc/codes"
@@ -164,6 +165,9 @@ func (s *Server) Images(ctx context.Context, q *gavelv1.ImagesRequest) (*gavelv1
 		return nil, err
 	}
 	defer release()
+	if err := s.Blobs.images.Refresh(ctx); err != nil {
+		return nil, err
+	}
 	if q.Image != "" {
 		img, err := s.findImage(q.Image)
 		if err != nil {
@@ -265,6 +269,20 @@ func (s *Server) CollectImages(ctx context.Context, q *gavelv1.CollectImagesRequ
 	return out, nil
 }
 
+// TidyImages removes this machine's blobs that no image names and no upload may need. In a mirrored
+// store, CollectImages removes only those of the coordinator that was asked.
+func (b *Blobs) TidyImages(ctx context.Context) error {
+	old := time.Now().Add(-uploadTime)
+	if err := b.images.Refresh(ctx); err != nil {
+		return err
+	}
+	needed, err := b.images.Needed()
+	if err == nil {
+		_, _, err = b.imageBlobs.Collect(ctx, func(hash string, info fs.FileInfo) bool { return !needed[hash] && info.ModTime().Before(old) }, false)
+	}
+	return err
+}
+
 // livePlatforms returns the images that running builds need. It first waits until this
 // node's state contains everything that any coordinator has confirmed before the call.
 func (s *Server) livePlatforms(ctx context.Context) (map[string]bool, error) {
@@ -288,12 +306,12 @@ func (b *Blobs) ImageAccess() scope.Access { return imageAccess{b} }
 type imageAccess struct{ blobs *Blobs }
 
 // MayRead implements scope.Access.
-func (a imageAccess) MayRead(_ context.Context, account [32]byte, d cas.Digest) (bool, error) {
+func (a imageAccess) MayRead(ctx context.Context, account [32]byte, d cas.Digest) (bool, error) {
 	r := a.blobs.rightsOf(account)
 	if r.writes {
 		return true, nil
 	}
-	return a.blobs.leasedImage(r.images, d)
+	return a.blobs.leasedImage(ctx, r.images, d)
 }
 
 // MayWrite implements scope.Access.
@@ -309,9 +327,12 @@ func (a imageAccess) MayWrite(_ context.Context, account [32]byte, _ cas.Digest)
 func (imageAccess) Grant(context.Context, [32]byte, []cas.Digest) error { return nil }
 
 // leasedImage reports whether d belongs to an image with one of these platforms.
-func (b *Blobs) leasedImage(platforms []string, d cas.Digest) (bool, error) {
+func (b *Blobs) leasedImage(ctx context.Context, platforms []string, d cas.Digest) (bool, error) {
 	for _, p := range platforms {
 		img, err := b.images.Find(p)
+		if errors.Is(err, images.ErrNotFound) {
+			img, err = b.images.Fetch(ctx, p)
+		}
 		if errors.Is(err, images.ErrNotFound) {
 			continue // the host's root, or an image of the worker's own engine
 		}

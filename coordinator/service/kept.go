@@ -23,7 +23,7 @@ type Store struct {
 // Open implements cas.Store.
 func (s Store) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
 	r, err := s.Store.Open(ctx, d)
-	if !errors.Is(err, cas.ErrNotFound) {
+	if !errors.Is(err, cas.ErrNotFound) && !cas.StoreFailed(err) {
 		return r, err
 	}
 	r, missing := s.Kept.Open(ctx, d)

@@ -17,16 +17,18 @@ import (
 	"google.golang.org/grpc/status"
 
 	"gavel/api/seal"
+	"gavel/coordinator/mirror"
 	"gavel/raftfsm/build"
 )
 
 // Logs stores the encrypted logs of builds in a directory that the coordinators of a farm
-// share. The file BUILD/LEASE contains the chunks, each after its length in four bytes,
+// share or mirror. The file BUILD/LEASE contains the chunks, each after its length in four bytes,
 // big-endian. Nothing is fsynced. A power cut may lose the end of a log, but no proof and
 // no payment depends on logs.
 type Logs struct {
-	dir  string
-	ends *logEnds
+	dir    string
+	ends   *logEnds
+	copies *mirror.Shelf // nil in a shared directory
 }
 
 // logEnds caches where each log ended when this process last wrote to it, by path, so that
@@ -60,10 +62,10 @@ func (l *Logs) path(id, lease build.ID) string {
 // still be writing its last chunks.
 type logWriter struct {
 	logEnd
-	ends  *logEnds
-	path  string
-	lease build.ID
-	file  *os.File
+	ends         *logEnds
+	path         string
+	build, lease build.ID
+	file         *os.File
 }
 
 func (l *Logs) writer(id, lease build.ID) (*logWriter, error) {
@@ -76,7 +78,7 @@ func (l *Logs) writer(id, lease build.ID) (*logWriter, error) {
 		return nil, err
 	}
 	l.ends.mu.Lock()
-	w := &logWriter{ends: l.ends, path: path, lease: lease, file: f, logEnd: l.ends.of[path]}
+	w := &logWriter{ends: l.ends, path: path, build: id, lease: lease, file: f, logEnd: l.ends.of[path]}
 	l.ends.mu.Unlock()
 	if info, err := f.Stat(); err == nil && info.Size() < w.size { // somebody removed the log
 		w.logEnd = logEnd{}
@@ -146,14 +148,27 @@ func (w *logWriter) append(offset uint64, data []byte) error {
 			return status.Errorf(codes.FailedPrecondition, "the log has reached %d bytes; the rest is dropped", int64(maxLogBytes))
 		}
 		record := append(binary.BigEndian.AppendUint32(nil, uint32(len(data))), data...)
-		if _, err := w.file.WriteAt(record, w.size); err != nil {
+		if err := w.write(record); err != nil {
 			return status.Errorf(codes.Internal, "writing the log: %v", err)
 		}
-		w.size += int64(len(record))
-		w.chunks++
 		return nil
 	})
 }
+
+// write adds a chunk with its length. The log is locked, and the writer is at its end.
+func (w *logWriter) write(record []byte) error {
+	if _, err := w.file.WriteAt(record, w.size); err != nil {
+		return err
+	}
+	w.size += int64(len(record))
+	w.chunks++
+	return nil
+}
+
+// logDamage is the byte of a log's file from which on it cannot be read.
+type logDamage int64
+
+func (d logDamage) Error() string { return fmt.Sprintf("log is damaged at byte %d", int64(d)) }
 
 // logReader reads the log of one assignment from the start, while it may still grow.
 type logReader struct {
@@ -195,7 +210,7 @@ func (r *logReader) next() (offset uint64, data []byte, err error) {
 	}
 	n := binary.BigEndian.Uint32(head[:])
 	if n == 0 || n > maxLogChunkBytes {
-		return 0, nil, fmt.Errorf("log is damaged at byte %d", r.size)
+		return 0, nil, logDamage(r.size)
 	}
 	data = make([]byte, n)
 	if got, err := r.file.ReadAt(data, r.size+int64(len(head))); got < len(data) {

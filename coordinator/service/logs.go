@@ -36,6 +36,9 @@ func (s *Server) AppendLog(stream grpc.ClientStreamingServer[gavelv1.AppendLogRe
 			if w == nil {
 				return stream.SendAndClose(&gavelv1.AppendLogResponse{})
 			}
+			if err := s.Logs.spread(stream.Context(), w); err != nil {
+				return err
+			}
 			return stream.SendAndClose(&gavelv1.AppendLogResponse{Chunks: w.chunks})
 		}
 		if err != nil {
@@ -53,6 +56,12 @@ func (s *Server) AppendLog(stream grpc.ClientStreamingServer[gavelv1.AppendLogRe
 			return err
 		}
 		if w == nil {
+			// A worker sends the first chunk to learn how many the farm has, also after OutOfRange.
+			if m.Offset == 0 {
+				if err := s.Logs.fetch(stream.Context(), id, lease); err != nil {
+					return err
+				}
+			}
 			if w, err = s.Logs.writer(id, lease); err != nil {
 				return status.Errorf(codes.Internal, "opening the log: %v", err)
 			}
@@ -129,6 +138,7 @@ type follower struct {
 	build   *build.Build
 	readers map[build.ID]*logReader // by lease
 	quiet   time.Time               // since when the builder has ended and no chunk has come; set by run
+	fetched time.Time               // when other coordinators were last asked
 }
 
 func (f *follower) close() {
@@ -146,6 +156,7 @@ func (f *follower) run(ctx context.Context, follow bool, send func(*gavelv1.LogC
 		// Check the state before the log, so that everything written before the build ended
 		// is read.
 		running := f.running()
+		f.fetch(ctx, running)
 		sent, err := f.sendNew(send)
 		if err != nil {
 			return err

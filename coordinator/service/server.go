@@ -85,7 +85,8 @@ type Config struct {
 	Evidence  Evidence
 	LogURL    string // where the log is published; empty if it is not
 	Logs      *Logs
-	Early     bool // whether private pools give results before the verdict
+	Stores    StoreHealth // nil if they are not watched
+	Early     bool        // whether private pools give results before the verdict
 	Log       *slog.Logger
 }
 

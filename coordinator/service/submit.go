@@ -90,6 +90,9 @@ func (s *Server) runnable(ctx context.Context, t *build.Terms) (*images.Image, b
 			img = nil // its blobs are damaged or partly collected
 		}
 	}
+	if cas.StoreFailed(err) {
+		return nil, build.Outcome{}, err
+	}
 	if err != nil {
 		return nil, build.Outcome{}, status.Errorf(codes.Unavailable, "looking up image %s: %v; try again", t.Platform, err)
 	}
@@ -132,6 +135,8 @@ func submissionError(ctx context.Context, err error) (build.Outcome, error) {
 	switch {
 	case ctx.Err() != nil:
 		return build.Outcome{}, status.FromContextError(ctx.Err()).Err()
+	case cas.StoreFailed(err):
+		return build.Outcome{}, err
 	case errors.As(err, &missing), errors.Is(err, cas.ErrNotFound):
 		return build.Refuse(build.CodeRefused, "the build's inputs are not all uploaded: %v", err), nil
 	}

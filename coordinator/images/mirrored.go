@@ -1,0 +1,287 @@
+package images
+
+import (
+	"bytes"
+	"context"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync"
+	"time"
+
+	"gavel/cas"
+	"gavel/cas/disk"
+	"gavel/coordinator/mirror"
+)
+
+const (
+	// maxRevisionBytes bounds a revision: a record with thousands of layers.
+	maxRevisionBytes = 512 << 10
+	// useEvery is how often the use of an image is told to other coordinators.
+	useEvery = admission / 4
+)
+
+// revision is the last change of a file of the registry. It is kept in revisions/, also after a
+// removal, so that a coordinator that missed the removal does not bring the file back.
+type revision struct {
+	// Version is higher than that of every change that had returned before. It follows the wall
+	// clock where it can, so of two changes at the same time the later one stays.
+	Version        uint64          `json:"version"`
+	Content        json.RawMessage `json:"content,omitempty"` // empty if the file is removed
+	UsedWallMillis int64           `json:"used_wall_millis,omitempty"`
+}
+
+// mirrored is the registry as a mirror.Local. Its keys are the paths of files in the registry.
+type mirrored struct {
+	registry *Registry
+	shelf    *mirror.Shelf
+	changed  []string // keys that the running change has written; guarded by registry.changing
+
+	mu        sync.Mutex // guards revisions and their files; never held during a call of a peer
+	revisions map[string]revision
+}
+
+var fileKeys = regexp.MustCompile(`^(records/[0-9a-f]{64}|names/[0-9a-f]{2,240})\.json$`)
+
+// Mirror has the registry mirrored. Call it before the registry is used.
+func (r *Registry) Mirror(ctx context.Context, with *mirror.Mirror) error {
+	m := &mirrored{registry: r, revisions: map[string]revision{}}
+	for _, kind := range []string{"records", "names"} {
+		if err := m.load(ctx, kind); err != nil {
+			return fmt.Errorf("opening the registry of images: %w", err)
+		}
+	}
+	m.shelf, r.mirrored = with.Add("images", m, 0), m
+	return errors.Join(disk.SyncDir(m.revisionFile("")), disk.SyncDir(r.dir))
+}
+
+func (m *mirrored) file(key string) string         { return filepath.Join(m.registry.dir, key) }
+func (m *mirrored) revisionFile(key string) string { return m.file("revisions/" + key) }
+
+func keyOf(file string) string { return filepath.Base(filepath.Dir(file)) + "/" + filepath.Base(file) }
+
+// load reads the revisions of one directory, and finishes a change that a crash has interrupted.
+// A file from before mirroring has version 1.
+func (m *mirrored) load(ctx context.Context, kind string) error {
+	each := func(dir string, do func(key string) error) error {
+		return disk.Walk(ctx, dir, func(_ string, info fs.FileInfo) error {
+			if key := kind + "/" + info.Name(); fileKeys.MatchString(key) {
+				return do(key)
+			}
+			return nil
+		})
+	}
+	return errors.Join(os.MkdirAll(m.revisionFile(kind), 0o755), each(m.file(kind), func(key string) error {
+		content, err := os.ReadFile(m.file(key))
+		m.revisions[key] = revision{Version: 1, Content: content}
+		return err
+	}), each(m.revisionFile(kind), func(key string) error {
+		var v revision
+		if err := m.registry.read(m.revisionFile(key), &v); err != nil {
+			return err
+		}
+		return m.apply(key, v)
+	}))
+}
+
+// apply makes a file of the registry what a revision says.
+func (m *mirrored) apply(key string, v revision) error {
+	file := m.file(key)
+	if len(v.Content) == 0 {
+		if err := os.Remove(file); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	} else {
+		if !bytes.Equal(v.Content, m.revisions[key].Content) {
+			if err := m.registry.write(file, v.Content); err != nil {
+				return err
+			}
+		}
+		used := time.UnixMilli(v.UsedWallMillis)
+		if err := os.Chtimes(file, used, used); err != nil {
+			return err
+		}
+	}
+	m.revisions[key] = v
+	return nil
+}
+
+// store keeps and applies a revision, unless a newer one is known. m.mu is held.
+func (m *mirrored) store(key string, v revision) error {
+	if v.Version <= m.revisions[key].Version {
+		return nil
+	}
+	if err := m.registry.write(m.revisionFile(key), v); err != nil {
+		return err
+	}
+	return m.apply(key, v)
+}
+
+// revise changes a file on this machine. nil removes it.
+func (m *mirrored) revise(file string, content any, usedWallMillis int64) (err error) {
+	key, v := keyOf(file), revision{UsedWallMillis: usedWallMillis}
+	if content != nil {
+		if v.Content, err = json.Marshal(content); err != nil {
+			return err
+		}
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	v.Version = max(m.revisions[key].Version+1, uint64(time.Now().UnixNano()))
+	if err := m.store(key, v); err != nil {
+		return err
+	}
+	m.changed = append(m.changed, key)
+	return nil
+}
+
+// set writes a file of the registry, during a change.
+func (r *Registry) set(file string, content any) error {
+	if r.mirrored == nil {
+		return r.write(file, content)
+	}
+	return r.mirrored.revise(file, content, 0)
+}
+
+// remove removes a file of the registry, during a change.
+func (r *Registry) remove(file string) error {
+	if r.mirrored == nil {
+		return os.Remove(file)
+	}
+	return r.mirrored.revise(file, nil, 0)
+}
+
+// recordUse records that an image is used now, during a change.
+func (r *Registry) recordUse(img *Image) error {
+	now, file := time.Now(), r.recordFile(img.Config.Hash)
+	if r.mirrored == nil {
+		return os.Chtimes(file, now, now)
+	}
+	if due, err := r.unusedFor(img, useEvery); err != nil || !due {
+		return err
+	}
+	return r.mirrored.revise(file, img, now.UnixMilli())
+}
+
+// spread returns when a majority of the coordinators has what the running change has written.
+func (r *Registry) spread(ctx context.Context) error {
+	if r.mirrored == nil {
+		return nil
+	}
+	err := r.mirrored.shelf.Spread(ctx, r.mirrored.changed...)
+	if err == nil {
+		r.mirrored.changed = nil
+	}
+	return err
+}
+
+// Refresh takes over the changes that were made at other coordinators. Call it before Find, NamesOf
+// or List if they must know all of them. A shared registry needs nothing.
+func (r *Registry) Refresh(ctx context.Context) error {
+	if r.mirrored == nil {
+		return nil
+	}
+	return r.mirrored.shelf.FetchAll(ctx)
+}
+
+// Fetch is Refresh and Find for one image, by its digest.
+func (r *Registry) Fetch(ctx context.Context, root string) (*Image, error) {
+	if key := "records/" + strings.TrimPrefix(root, "sha256:") + ".json"; r.mirrored != nil && fileKeys.MatchString(key) {
+		if err := r.mirrored.shelf.Fetch(ctx, key); err != nil {
+			return nil, err
+		}
+	}
+	return r.Find(root)
+}
+
+// Needed returns the hashes of the blobs of all images.
+func (r *Registry) Needed() (map[string]bool, error) {
+	all, err := r.records()
+	needed := map[string]bool{}
+	for _, img := range all {
+		for _, d := range img.Blobs() {
+			needed[d.Hash] = true
+		}
+	}
+	return needed, err
+}
+
+func (m *mirrored) Version(key string, _ time.Time) (uint64, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.revisions[key].Version, nil
+}
+
+func (m *mirrored) Open(_ context.Context, key string, _ uint64) (io.ReadCloser, int64, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	v, ok := m.revisions[key]
+	if !ok {
+		return nil, 0, cas.ErrNotFound
+	}
+	raw, err := json.Marshal(v)
+	if err != nil {
+		return nil, 0, err
+	}
+	return mirror.Bytes(raw)
+}
+
+func (m *mirrored) Put(_ context.Context, items []mirror.Item) error {
+	for _, item := range items {
+		raw, err := item.ReadAll(maxRevisionBytes)
+		if err != nil {
+			return err
+		}
+		v, ok := decodeRevision(item.Key, raw)
+		if !ok {
+			return fmt.Errorf("the change of %.80q in the registry of images is malformed", item.Key)
+		}
+		m.mu.Lock()
+		err = m.store(item.Key, v)
+		m.mu.Unlock()
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// decodeRevision reads another coordinator's revision, and checks that it belongs to its key.
+func decodeRevision(key string, raw []byte) (v revision, ok bool) {
+	if !fileKeys.MatchString(key) || json.Unmarshal(raw, &v) != nil {
+		return v, false
+	}
+	if len(v.Content) == 0 {
+		return v, true
+	}
+	if strings.HasPrefix(key, "names/") {
+		var x name
+		return v, json.Unmarshal(v.Content, &x) == nil && CheckName(x.Name) == nil && key == "names/"+hex.EncodeToString([]byte(x.Name))+".json"
+	}
+	var img Image
+	ok = json.Unmarshal(v.Content, &img) == nil && key == "records/"+img.Config.Hash+".json"
+	for _, d := range img.Blobs() {
+		ok = ok && d.Validate() == nil
+	}
+	return v, ok
+}
+
+func (m *mirrored) List(_ context.Context, visit func(mirror.Stamp) error) error {
+	m.mu.Lock()
+	all := maps.Clone(m.revisions)
+	m.mu.Unlock()
+	for key, v := range all {
+		if err := visit(mirror.Stamp{Key: key, Version: v.Version}); err != nil {
+			return err
+		}
+	}
+	return nil
+}

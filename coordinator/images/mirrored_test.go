@@ -1,0 +1,81 @@
+package images
+
+import (
+	"encoding/json"
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"gavel/lab/kit/mirrortest"
+)
+
+// Each step is made at a node that has missed the step before.
+func TestMirroredRegistriesAreOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		want := func(err, want error) {
+			t.Helper()
+			if !errors.Is(err, want) {
+				t.Fatalf("%v, want %v", err, want)
+			}
+		}
+		all, ctx := []*Registry{open(t), open(t), open(t)}, t.Context()
+		nodes, step := mirrortest.New(t, 3), 0
+		for i, r := range all {
+			want(r.Mirror(ctx, nodes[i].Mirror), nil)
+		}
+		next := func() *Registry {
+			synctest.Wait()
+			step++
+			mirrortest.Without(nodes, (step+1)%3)
+			return all[step%3]
+		}
+		collected := func() int {
+			gone, err := next().Collect(ctx, Collection{
+				Unwanted: func() (func(*Image) bool, error) { return func(*Image) bool { return true }, nil },
+				Sweep:    func(_, _ map[string]bool) error { return nil },
+			})
+			want(err, nil)
+			return len(gone)
+		}
+		img := image(alice, "config", "layer")
+		put(t, next(), "debian", img, alice)
+		want(next().Put(ctx, "debian", image(bob, "other"), bob, false, isStored), ErrTaken)
+		_, err := next().Unname(ctx, "debian", alice, false)
+		want(err, nil)
+		_, err = next().Use(ctx, img.Root())
+		want(err, nil)
+		if collected() != 0 {
+			t.Fatal("an image is collected that is being used elsewhere")
+		}
+		if time.Sleep(admission); collected() != 1 {
+			t.Fatal("the unused image stays")
+		}
+		_, err = next().Use(ctx, img.Root())
+		want(err, ErrNotFound)
+
+		r := next()
+		put(t, r, "debian", image(bob, "other"), bob)
+		want(os.Remove(r.nameFile("debian")), nil) // as after a crash that left only the revision
+		r, err = Open(r.dir)
+		want(errors.Join(err, r.Mirror(ctx, mirrortest.New(t, 1)[0].Mirror)), nil)
+		_, err = r.Find("debian")
+		want(err, nil)
+	})
+}
+
+func FuzzRevision(f *testing.F) {
+	img := image(alice, "config", "layer")
+	record, _ := json.Marshal(img)
+	f.Add("records/"+img.Config.Hash+".json", `{"version":2,"content":`+string(record)+`}`)
+	f.Add("names/61.json", `{"version":2,"content":{"name":"a"}}`)
+	f.Add("names/../../x.json", `{"version":2}`)
+	f.Fuzz(func(t *testing.T, key, raw string) {
+		v, ok := decodeRevision(key, []byte(raw))
+		if _, err := json.Marshal(v); ok && (err != nil || !filepath.IsLocal(key) || keyOf(key) != key) {
+			t.Errorf("%q is taken: %v", key, err)
+		}
+	})
+}

@@ -1,0 +1,146 @@
+package mirror
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+	"slices"
+	"time"
+
+	"gavel/cas"
+	"gavel/cas/disk"
+)
+
+// Blobs is a store of blobs on all coordinators.
+type Blobs struct {
+	shelf *Shelf
+	here  *disk.Store
+}
+
+var (
+	_ cas.Batcher = (*Blobs)(nil)
+	_ cas.Noter   = (*Blobs)(nil)
+)
+
+// Blobs mirrors a store. live, unless nil, returns the hashes of the blobs that others are to copy
+// when they compare.
+func (m *Mirror) Blobs(name string, here *disk.Store, retain time.Duration, live func() (map[string]bool, error)) *Blobs {
+	return &Blobs{m.Add(name, localBlobs{here, live}, retain), here}
+}
+
+// Missing implements cas.Store. A blob that is not missing is on a majority of the members.
+func (b *Blobs) Missing(ctx context.Context, ds []cas.Digest) ([]cas.Digest, error) {
+	ds = slices.DeleteFunc(cas.Unique(ds), func(d cas.Digest) bool { return d == cas.Empty })
+	return b.shelf.missing(ctx, ds, cas.Digest.String)
+}
+
+// Open implements cas.Store. A blob that is absent or damaged here is first copied from a peer.
+func (b *Blobs) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
+	r, err := b.here.Open(ctx, d)
+	if errors.Is(err, cas.ErrNotFound) {
+		// The majority that has the blob may have included this machine's lost copy.
+		if err = b.shelf.fetch(ctx, []string{d.String()}, true); err == nil {
+			r, err = b.here.Open(ctx, d)
+		}
+	}
+	return r, b.shelf.named(err)
+}
+
+// Put implements cas.Store.
+func (b *Blobs) Put(ctx context.Context, d cas.Digest, r io.Reader) error {
+	return b.PutNoting(ctx, d, r, nil)
+}
+
+// PutNoting implements cas.Noter.
+func (b *Blobs) PutNoting(ctx context.Context, d cas.Digest, r io.Reader, note func() error) error {
+	if err := b.here.PutNoting(ctx, d, r, note); err != nil || d == cas.Empty {
+		return b.shelf.named(err)
+	}
+	return b.shelf.Spread(ctx, d.String())
+}
+
+// PutAll implements cas.Batcher.
+func (b *Blobs) PutAll(ctx context.Context, blobs []cas.Content) []error {
+	errs := b.here.PutAll(ctx, blobs)
+	var keys []string
+	for i, c := range blobs {
+		if errs[i] == nil && c.Digest != cas.Empty {
+			keys = append(keys, c.Digest.String())
+		}
+	}
+	err := b.shelf.Spread(ctx, keys...)
+	for i := range errs {
+		errs[i] = cmp.Or(b.shelf.named(errs[i]), err)
+	}
+	return errs
+}
+
+// Collect is that of disk.Store, on this machine alone.
+func (b *Blobs) Collect(ctx context.Context, unwanted func(hash string, info fs.FileInfo) bool, dry bool) (blobs int, bytes int64, err error) {
+	return b.here.Collect(ctx, unwanted, dry)
+}
+
+// localBlobs is a Local whose keys are digests. The store checks all content against them.
+type localBlobs struct {
+	store *disk.Store
+	live  func() (map[string]bool, error)
+}
+
+// present is the version of an item that never changes.
+func present(there bool, err error) (uint64, error) {
+	if there {
+		return 1, err
+	}
+	return 0, err
+}
+
+func (l localBlobs) Version(key string, used time.Time) (uint64, error) {
+	d, err := cas.ParseDigest(key)
+	if err != nil {
+		return 0, err
+	}
+	return present(l.store.UsedAt(d, used))
+}
+
+func (l localBlobs) Open(ctx context.Context, key string, _ uint64) (io.ReadCloser, int64, error) {
+	d, err := cas.ParseDigest(key)
+	if err != nil {
+		return nil, 0, err
+	}
+	r, err := l.store.Open(ctx, d)
+	return r, d.Size, err
+}
+
+func (l localBlobs) Put(ctx context.Context, items []Item) error {
+	var small []cas.Content
+	for _, item := range items {
+		d, err := cas.ParseDigest(item.Key)
+		if err != nil {
+			return err
+		}
+		if held, ok := item.Content.(*bytes.Buffer); ok {
+			small = append(small, cas.Content{Digest: d, Data: held.Bytes()})
+		} else if err := l.store.Put(ctx, d, item.Content); err != nil {
+			return err
+		}
+	}
+	return cmp.Or(l.store.PutAll(ctx, small)...)
+}
+
+func (l localBlobs) List(ctx context.Context, visit func(Stamp) error) (err error) {
+	var live map[string]bool
+	if l.live != nil {
+		if live, err = l.live(); err != nil {
+			return err
+		}
+	}
+	return l.store.Each(ctx, func(d cas.Digest, used time.Time) error {
+		if l.live != nil && !live[d.Hash] {
+			return nil
+		}
+		return visit(Stamp{d.String(), 1, used})
+	})
+}

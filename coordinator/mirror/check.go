@@ -1,0 +1,90 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/coordinator/members"
+)
+
+// Run checks the peers' stores and repairs this machine's until ctx ends.
+func (m *Mirror) Run(ctx context.Context) {
+	var running sync.WaitGroup
+	defer running.Wait()
+	running.Go(func() { m.repair(ctx) })
+	for {
+		select {
+		case <-time.After(checkEvery):
+		case <-ctx.Done():
+			return
+		}
+		for _, p := range m.config.Members.Others() {
+			running.Go(func() { _, _ = m.check(ctx, p) }) // it records the answer
+		}
+	}
+}
+
+// check asks a peer about its store, and tells it if it has missed a write.
+func (m *Mirror) check(ctx context.Context, of members.Peer) (any, error) {
+	ctx, cancel := context.WithTimeout(ctx, checkLimit)
+	defer cancel()
+	q := &gavelv1.MirrorCheckRequest{}
+	m.peer(of.ID, func(p *peerState) { q.Missed, p.missed = p.missed, false })
+	a, err := client(of).Check(ctx, q)
+	trouble := a.GetTrouble()
+	switch {
+	case status.Code(err) == codes.Unimplemented:
+		err = fmt.Errorf(`%s does not mirror its store; set "mirror": true on all coordinators`, of.Name)
+		trouble = err.Error()
+	case err == nil && a.Place != m.config.Place:
+		err = fmt.Errorf("%s has the blobs in %s, and this coordinator in %s; give all the same --store", of.Name, a.Place, m.config.Place)
+		trouble = err.Error()
+	}
+	m.peer(of.ID, func(p *peerState) {
+		if err == nil && p.away {
+			m.compareSoon() // it may have items that the last comparison could not see
+		}
+		p.answers, p.away, p.trouble = err == nil, err != nil, trouble
+		p.missed = p.missed || q.Missed && err != nil
+	})
+	return nil, err
+}
+
+// Trouble returns why this coordinator's store does not work, or nil.
+func (m *Mirror) Trouble() error {
+	if m.config.Service == nil {
+		return m.config.Disk.Trouble()
+	}
+	return cmp.Or(m.config.Service.Trouble(), m.config.Disk.Trouble())
+}
+
+// Outage returns why a store does not work, if for this reason no majority of the members has one
+// that works. Workers can then neither fetch nor deliver. It makes no call.
+func (m *Mirror) Outage() error {
+	now, why := m.roster(), m.Trouble()
+	working := 0
+	if why == nil {
+		working = now.own
+	}
+	for _, of := range now.others {
+		m.peer(of.ID, func(p *peerState) {
+			if p.answers && p.trouble == "" {
+				working += weight(of.Member)
+			} else if why == nil && p.trouble != "" && weight(of.Member) > 0 {
+				why = errors.New(p.trouble)
+			}
+		})
+	}
+	if working >= now.majority {
+		return nil
+	}
+	return why
+}

@@ -1,0 +1,152 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/coordinator/members"
+)
+
+// extent is what a comparison copies. Every comparison takes over when items were last used.
+type extent int
+
+const (
+	nothing extent = iota
+	// recent leaves out items that are about to be swept. A copy counts as a use, so coordinators
+	// that sweep at different times would keep such items for ever.
+	recent
+	everything
+)
+
+// compare copies from a peer what this machine lacks of a shelf.
+func (s *Shelf) compare(ctx context.Context, with members.Peer, copies extent) error {
+	if copies == nothing && s.retain == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	pages, err := client(with).List(ctx, &gavelv1.MirrorListRequest{Shelf: s.name})
+	for err == nil {
+		var page *gavelv1.MirrorStamps
+		if page, err = pages.Recv(); err == io.EOF {
+			return nil
+		}
+		if err == nil {
+			err = s.comparePage(ctx, with, page.Stamps, copies)
+		}
+	}
+	return fmt.Errorf("comparing %s: %w", s.name, err)
+}
+
+func (s *Shelf) comparePage(ctx context.Context, with members.Peer, stamps []*gavelv1.MirrorStamp, copies extent) error {
+	var lacking []string
+	var highest uint64
+	now := time.Now()
+	for _, there := range stamps {
+		if e, ok := s.local.(Estimator); ok && e.Estimate(there.Key) >= there.Version {
+			continue
+		}
+		unused := time.Duration(there.UnusedMillis) * time.Millisecond
+		version, err := s.local.Version(there.Key, now.Add(-unused))
+		if err != nil {
+			return s.named(err)
+		}
+		old := s.retain > 0 && unused > s.retain-s.retain/4
+		if version < there.Version && (copies == everything || copies == recent && !old) {
+			lacking, highest = append(lacking, there.Key), max(highest, there.Version)
+		}
+	}
+	return s.pull(ctx, with, lacking, highest)
+}
+
+// compareAll compares all shelves with every peer that answers, one after the other, so that nothing
+// is copied twice. It fails unless these are a majority. failed says that one broke off.
+func (m *Mirror) compareAll(ctx context.Context, copies extent) (failed bool, err error) {
+	select {
+	case m.copying <- struct{}{}:
+		defer func() { <-m.copying }()
+	case <-ctx.Done():
+		return true, ctx.Err()
+	}
+	r := ask(ctx, m.roster(), m.check)
+	for len(r.open) > 0 {
+		a := <-r.answers // a check has its own time limit
+		for _, s := range m.allShelves() {
+			if a.err == nil {
+				a.err = s.compare(ctx, a.from, copies)
+				failed = failed || a.err != nil
+			}
+		}
+		r.take(a)
+	}
+	return failed, errors.Join(ctx.Err(), r.await(context.WithoutCancel(ctx)))
+}
+
+// CopyAll copies to this machine everything that was written before the call. What is written
+// later is sent here by its writer, who knows this node as a candidate.
+func (m *Mirror) CopyAll(ctx context.Context) error {
+	if _, err := m.compareAll(ctx, everything); err != nil {
+		return err
+	}
+	// The first pass may take hours. The second finds what did not arrive meanwhile.
+	_, err := m.compareAll(ctx, everything)
+	return errors.Join(err, m.Trouble())
+}
+
+// LearnUses records here when items were last used at other coordinators. Call it before a sweep.
+// It needs no room on the disk.
+func (m *Mirror) LearnUses(ctx context.Context) error {
+	_, err := m.compareAll(ctx, nothing)
+	return err
+}
+
+func (m *Mirror) compareSoon() {
+	select {
+	case m.missed <- struct{}{}:
+	default:
+	}
+}
+
+// isCompared reports whether the stores were compared since the members last changed.
+func (m *Mirror) isCompared() bool {
+	changed := m.config.Members.Changed()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.compared == changed
+}
+
+// repair compares the stores until ctx ends: at the start, after a change of members, after a
+// missed write, and from time to time.
+func (m *Mirror) repair(ctx context.Context) {
+	for {
+		changed, began := m.config.Members.Changed(), time.Now()
+		failed, err := m.compareAll(ctx, recent)
+		if err == nil {
+			m.mu.Lock()
+			m.compared = changed
+			m.mu.Unlock()
+		}
+		if err != nil || failed {
+			m.config.Log.Debug("the stores are compared again soon", "why", err)
+			m.compareSoon()
+		}
+		select {
+		case <-time.After(min(comparePause+compareShare*time.Since(began), compareEvery)):
+		case <-changed:
+		case <-ctx.Done():
+		}
+		select {
+		case <-time.After(compareEvery):
+		case <-m.missed:
+		case <-changed:
+		case <-ctx.Done():
+		}
+		if ctx.Err() != nil {
+			return
+		}
+	}
+}

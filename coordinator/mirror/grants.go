@@ -1,0 +1,101 @@
+package mirror
+
+import (
+	"context"
+	"encoding/hex"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"gavel/cas"
+	"gavel/cas/scope"
+)
+
+// Grants mirrors which blobs each account may read.
+func (m *Mirror) Grants(here *scope.Accounts) scope.ManyAccess {
+	return grants{here, m.Add("grants", localGrants{here}, 0)}
+}
+
+type grants struct {
+	*scope.Accounts
+	shelf *Shelf
+}
+
+// grantKey returns the function that makes the keys of an account's grants: ACCOUNT/HASH/SIZE.
+func grantKey(account [32]byte) func(cas.Digest) string {
+	prefix := hex.EncodeToString(account[:]) + "/"
+	return func(d cas.Digest) string { return prefix + d.String() }
+}
+
+func parseGrant(key string) ([32]byte, cas.Digest, error) {
+	first, rest, _ := strings.Cut(key, "/")
+	account, err := hex.DecodeString(first)
+	if err != nil || len(account) != 32 {
+		return [32]byte{}, cas.Digest{}, fmt.Errorf("%.80q is not the key of a grant", key)
+	}
+	d, err := cas.ParseDigest(rest)
+	return [32]byte(account), d, err
+}
+
+func (g grants) MayRead(ctx context.Context, account [32]byte, d cas.Digest) (bool, error) {
+	if ok, err := g.Accounts.MayRead(ctx, account, d); ok || err != nil {
+		return ok, g.shelf.named(err)
+	}
+	closed, err := g.Unreadable(ctx, account, []cas.Digest{d})
+	return err == nil && len(closed) == 0, err
+}
+
+func (g grants) Unreadable(ctx context.Context, account [32]byte, ds []cas.Digest) ([]cas.Digest, error) {
+	return g.shelf.missing(ctx, ds, grantKey(account))
+}
+
+func (g grants) Grant(ctx context.Context, account [32]byte, ds []cas.Digest) error {
+	if err := g.Accounts.Grant(ctx, account, ds); err != nil {
+		return g.shelf.named(err)
+	}
+	return g.shelf.Spread(ctx, keysOf(ds, grantKey(account))...)
+}
+
+// localGrants is a Local whose items have no content.
+type localGrants struct{ accounts *scope.Accounts }
+
+func (l localGrants) Version(key string, _ time.Time) (uint64, error) {
+	account, d, err := parseGrant(key)
+	if err != nil {
+		return 0, err
+	}
+	return present(l.accounts.MayRead(context.Background(), account, d))
+}
+
+func (l localGrants) Open(_ context.Context, key string, _ uint64) (io.ReadCloser, int64, error) {
+	if version, err := l.Version(key, time.Time{}); err != nil {
+		return nil, 0, err
+	} else if version == 0 {
+		return nil, 0, cas.ErrNotFound
+	}
+	return Bytes(nil)
+}
+
+func (l localGrants) Put(ctx context.Context, items []Item) error {
+	of := map[[32]byte][]cas.Digest{}
+	for _, item := range items {
+		account, d, err := parseGrant(item.Key)
+		if err != nil {
+			return err
+		}
+		of[account] = append(of[account], d)
+	}
+	for account, ds := range of {
+		if err := l.accounts.Grant(ctx, account, ds); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (l localGrants) List(ctx context.Context, visit func(Stamp) error) error {
+	return l.accounts.Each(ctx, func(account [32]byte, d cas.Digest) error {
+		return visit(Stamp{Key: grantKey(account)(d), Version: 1})
+	})
+}

@@ -1,0 +1,153 @@
+package mirror
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc/status"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cas"
+	"gavel/coordinator/members"
+	"gavel/raftfsm/build"
+)
+
+// roster is the coordinators at one moment.
+type roster struct {
+	others   []members.Peer // of every standing
+	own      int            // this node's weight
+	majority int
+}
+
+// weight is 1 for a coordinator that counts for majorities, else 0.
+func weight(m members.Member) int {
+	if m.Standing == members.Counting {
+		return 1
+	}
+	return 0
+}
+
+func (m *Mirror) roster() roster {
+	self, others := m.config.Members.Now()
+	n := weight(self)
+	for _, p := range others {
+		n += weight(p.Member)
+	}
+	return roster{others, weight(self), n/2 + 1}
+}
+
+func client(p members.Peer) gavelv1.MirrorClient { return gavelv1.NewMirrorClient(p.Conn) }
+
+// answer is how a call of one peer has ended.
+type answer[T any] struct {
+	from  members.Peer
+	value T
+	err   error
+}
+
+// round is one call of every peer. One goroutine owns it.
+type round[T any] struct {
+	roster
+	answers chan answer[T]
+	open    map[build.ID]context.CancelFunc // the calls whose answers have not been taken
+	good    []answer[T]
+	count   int      // the weight of good and of this node
+	reasons []string // of the calls that failed
+}
+
+// ask calls all peers at once.
+func ask[T any](ctx context.Context, of roster, call func(context.Context, members.Peer) (T, error)) *round[T] {
+	r := &round[T]{roster: of, answers: make(chan answer[T], len(of.others)), open: map[build.ID]context.CancelFunc{}, count: of.own}
+	for _, p := range of.others {
+		ctx, cancel := context.WithCancel(ctx)
+		r.open[p.ID] = cancel
+		go func() {
+			defer cancel()
+			value, err := call(ctx, p)
+			r.answers <- answer[T]{p, value, err}
+		}()
+	}
+	return r
+}
+
+func (r *round[T]) take(a answer[T]) {
+	delete(r.open, a.from.ID)
+	if a.err != nil {
+		r.reasons = append(r.reasons, reason(a.from, a.err))
+		return
+	}
+	r.good = append(r.good, a)
+	r.count += weight(a.from.Member)
+}
+
+func reason(p members.Peer, err error) string { return p.Name + ": " + status.Convert(err).Message() }
+
+// while takes answers as long as more is true, calls are open and ctx has not ended.
+func (r *round[T]) while(ctx context.Context, more func() bool) {
+	for len(r.open) > 0 && more() {
+		select {
+		case a := <-r.answers:
+			r.take(a)
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// await returns nil as soon as a majority has succeeded. This node is taken to have succeeded.
+func (r *round[T]) await(ctx context.Context) error {
+	r.while(ctx, func() bool { return r.count < r.majority })
+	if r.count >= r.majority {
+		return nil
+	}
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	return unavailable(fmt.Sprintf("it needs %d coordinators and has %d", r.majority, r.count), r.reasons)
+}
+
+// linger waits a little for the peers that have answered their last check. After a change of
+// members or the loss of a copy, an item may be on less than a majority of the present ones.
+func (r *round[T]) linger(ctx context.Context, m *Mirror) {
+	ctx, cancel := context.WithTimeout(ctx, minorityGrace)
+	defer cancel()
+	r.while(ctx, func() (alive bool) {
+		for id := range r.open {
+			m.peer(id, func(p *peerState) { alive = alive || p.answers })
+		}
+		return alive
+	})
+}
+
+// stop ends the open calls.
+func (r *round[T]) stop() {
+	for _, cancel := range r.open {
+		cancel()
+	}
+}
+
+// leave lets the open calls go on, unless their peer has too many such calls.
+func (r *round[T]) leave(m *Mirror) {
+	if len(r.open) == 0 {
+		return
+	}
+	for id, cancel := range r.open {
+		m.peer(id, func(p *peerState) {
+			if p.late++; p.late > maxLate {
+				cancel()
+			}
+		})
+	}
+	go func() {
+		defer time.AfterFunc(lateLimit, r.stop).Stop()
+		for range len(r.open) {
+			m.peer((<-r.answers).from.ID, func(p *peerState) { p.late-- })
+		}
+	}()
+}
+
+func unavailable(what string, reasons []string) error {
+	return &cas.StoreError{Store: "that the coordinators mirror", Why: what + " (" + strings.Join(reasons, "; ") + ")"}
+}

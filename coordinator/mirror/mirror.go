@@ -1,0 +1,147 @@
+package mirror
+
+import (
+	"context"
+	"io"
+	"log/slog"
+	"sync"
+	"time"
+
+	"gavel/cas/health"
+	"gavel/coordinator/members"
+	"gavel/raftfsm/build"
+)
+
+// Local is this machine's copy of a shelf. Keys come from other machines, so it must check them.
+type Local interface {
+	// Version returns an item's version, or 0 if it is absent. It records a use at the given time,
+	// unless a later one is recorded.
+	Version(key string, used time.Time) (uint64, error)
+	// Open returns what brings a copy with version from up to date, or an error that wraps
+	// cas.ErrNotFound. size is in bytes, and negative if the content depends on from.
+	Open(ctx context.Context, key string, from uint64) (content io.ReadCloser, size int64, err error)
+	// Put stores what Open has returned on another machine. It never lowers a version.
+	Put(ctx context.Context, items []Item) error
+	// List calls visit for every item, until visit fails.
+	List(ctx context.Context, visit func(Stamp) error) error
+}
+
+// Estimator is a Local whose Version is too slow to call for every item.
+type Estimator interface {
+	// Estimate returns the version that List gives for an item, which is mostly the true one.
+	Estimate(key string) uint64
+}
+
+// Item is an item on its way into a Local.
+type Item struct {
+	Key     string
+	From    uint64 // as given to Open
+	Content io.Reader
+}
+
+// Stamp describes an item.
+type Stamp struct {
+	Key     string
+	Version uint64
+	Used    time.Time // zero on a shelf that is not swept
+}
+
+// Config is what New needs.
+type Config struct {
+	Members *members.Set
+	// Disk is told when this machine's files fail.
+	Disk *health.Watch
+	// Service is the health of the service that has the blobs; nil if they are mirrored too.
+	Service *health.Watch
+	// Place says where the blobs are. Coordinators that differ in it cannot work together.
+	Place string
+	Log   *slog.Logger
+}
+
+// Mirror is one coordinator's part in mirroring. It is safe for concurrent use.
+type Mirror struct {
+	config  Config
+	life    context.Context // ends with Close
+	end     context.CancelFunc
+	missed  chan struct{} // has a token if a write has not reached this node
+	copying chan struct{} // has a token during a comparison, so that two do not copy the same
+
+	mu       sync.Mutex // guards what follows
+	shelves  []*Shelf
+	peers    map[build.ID]*peerState
+	reading  map[string]chan struct{} // large items on their way here; closed at the end
+	compared <-chan struct{}          // Members.Changed from before the last complete comparison
+}
+
+// peerState is what this node knows about another one.
+type peerState struct {
+	answers bool   // it has answered the last check
+	away    bool   // it has not; before the first check both are false
+	trouble string // what it said then
+	late    int    // writes to it that nobody waits for
+	missed  bool   // a write has not reached it, and it has not been told
+}
+
+// New returns a mirror without shelves. Add all of them before Register and Run.
+func New(c Config) *Mirror {
+	m := &Mirror{
+		config: c, missed: make(chan struct{}, 1), copying: make(chan struct{}, 1),
+		peers: map[build.ID]*peerState{}, reading: map[string]chan struct{}{},
+	}
+	m.life, m.end = context.WithCancel(context.Background())
+	return m
+}
+
+// Close ends the writes that still go on to slow peers.
+func (m *Mirror) Close() error {
+	m.end()
+	return nil
+}
+
+// Shelf is one kind of items on all coordinators.
+type Shelf struct {
+	mirror *Mirror
+	name   string
+	local  Local
+	retain time.Duration
+}
+
+// Add mirrors a shelf. retain is how long its unused items stay; 0 is for ever.
+func (m *Mirror) Add(name string, local Local, retain time.Duration) *Shelf {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	s := &Shelf{m, name, local, retain}
+	m.shelves = append(m.shelves, s)
+	return s
+}
+
+func (m *Mirror) allShelves() []*Shelf {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.shelves
+}
+
+// peer calls use with the state of a peer, under the lock.
+func (m *Mirror) peer(id build.ID, use func(*peerState)) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.peers[id] == nil {
+		m.peers[id] = new(peerState)
+	}
+	use(m.peers[id])
+}
+
+// named gives an error of this machine's files the name of the store.
+func (s *Shelf) named(err error) error { return s.mirror.config.Disk.OfFiles(err) }
+
+// versions returns this machine's versions, and counts as a use of the items.
+func (s *Shelf) versions(keys []string) (out []uint64, err error) {
+	out = make([]uint64, len(keys))
+	now := time.Now()
+	for i, key := range keys {
+		if out[i], err = s.local.Version(key, now); err != nil {
+			return nil, s.named(err)
+		}
+	}
+	return out, nil
+}

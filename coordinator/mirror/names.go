@@ -1,0 +1,75 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"time"
+
+	"gavel/cas"
+	"gavel/cas/names"
+)
+
+// Names mirrors the BLAKE3 names of blobs.
+func (m *Mirror) Names(here *names.Table, retain time.Duration) *names.Table {
+	return here.WithCopies(nameCopies{m.Add("names", localNames{here}, retain)})
+}
+
+type nameCopies struct{ shelf *Shelf }
+
+func (c nameCopies) Fetch(ctx context.Context, others []cas.Digest) error {
+	return c.shelf.Fetch(ctx, keysOf(others, cas.Digest.String)...)
+}
+
+func (c nameCopies) Spread(ctx context.Context, other cas.Digest) error {
+	return c.shelf.Spread(ctx, other.String())
+}
+
+// localNames is a Local whose keys are BLAKE3 names. The content is the SHA-256 in hex.
+type localNames struct{ table *names.Table }
+
+func (l localNames) own(key string) (cas.Digest, bool, error) {
+	other, err := cas.ParseDigest(key)
+	if err != nil {
+		return other, false, err
+	}
+	return l.table.Own(other)
+}
+
+func (l localNames) Version(key string, _ time.Time) (uint64, error) {
+	_, ok, err := l.own(key)
+	return present(ok, err)
+}
+
+func (l localNames) Open(_ context.Context, key string, _ uint64) (io.ReadCloser, int64, error) {
+	own, ok, err := l.own(key)
+	if !ok {
+		return nil, 0, cmp.Or(err, cas.ErrNotFound)
+	}
+	return Bytes([]byte(own.Hash))
+}
+
+func (l localNames) Put(_ context.Context, items []Item) error {
+	for _, item := range items {
+		other, err := cas.ParseDigest(item.Key)
+		if err != nil {
+			return err
+		}
+		hash, err := item.ReadAll(int64(len(other.Hash)))
+		if err != nil {
+			return err
+		}
+		own, err := cas.NewDigest(string(hash), other.Size)
+		if err == nil {
+			err = l.table.Add(other, own)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (l localNames) List(ctx context.Context, visit func(Stamp) error) error {
+	return l.table.Each(ctx, func(other cas.Digest, made time.Time) error { return visit(Stamp{other.String(), 1, made}) })
+}

@@ -1,0 +1,151 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"io"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cas"
+	"gavel/raftfsm/build"
+)
+
+// server answers from this machine's copies alone.
+type server struct {
+	gavelv1.UnimplementedMirrorServer
+	mirror *Mirror
+	caller func(context.Context) (build.ID, error)
+}
+
+// Register serves the mirror. caller returns which coordinator makes a call, and refuses all others.
+func (m *Mirror) Register(g grpc.ServiceRegistrar, caller func(context.Context) (build.ID, error)) {
+	gavelv1.RegisterMirrorServer(g, &server{mirror: m, caller: caller})
+}
+
+// admit returns the shelf of a call about so many keys, and the caller.
+func (s *server) admit(ctx context.Context, name string, keys int) (*Shelf, build.ID, error) {
+	id, err := s.caller(ctx)
+	if err != nil {
+		return nil, id, err
+	}
+	if keys > maxKeys {
+		return nil, id, status.Errorf(codes.InvalidArgument, "%d keys in one call, at most %d", keys, maxKeys)
+	}
+	for _, shelf := range s.mirror.allShelves() {
+		if shelf.name == name {
+			return shelf, id, nil
+		}
+	}
+	return nil, id, status.Errorf(codes.FailedPrecondition, "this coordinator does not mirror %.40q; its blobs are in %s", name, s.mirror.config.Place)
+}
+
+func (s *server) Check(ctx context.Context, q *gavelv1.MirrorCheckRequest) (*gavelv1.MirrorCheckResponse, error) {
+	if _, err := s.caller(ctx); err != nil {
+		return nil, err
+	}
+	if q.Missed {
+		s.mirror.compareSoon()
+	}
+	a := &gavelv1.MirrorCheckResponse{Place: s.mirror.config.Place}
+	if err := s.mirror.Trouble(); err != nil {
+		a.Trouble = err.Error()
+	}
+	return a, nil
+}
+
+func (s *server) Have(ctx context.Context, q *gavelv1.MirrorKeys) (*gavelv1.MirrorVersions, error) {
+	shelf, _, err := s.admit(ctx, q.Shelf, len(q.Keys))
+	if err != nil {
+		return nil, err
+	}
+	versions, err := shelf.versions(q.Keys)
+	return &gavelv1.MirrorVersions{Versions: versions}, err
+}
+
+func (s *server) Get(ctx context.Context, q *gavelv1.MirrorKeys) (*gavelv1.MirrorItems, error) {
+	shelf, _, err := s.admit(ctx, q.Shelf, len(q.Keys))
+	if err != nil {
+		return nil, err
+	}
+	return shelf.pack(ctx, q.Keys)
+}
+
+func (s *server) Take(ctx context.Context, q *gavelv1.MirrorItems) (*gavelv1.MirrorTakeResponse, error) {
+	shelf, id, err := s.admit(ctx, q.Shelf, len(q.Items))
+	if err != nil {
+		return nil, err
+	}
+	from, ok := s.mirror.config.Members.Peer(id)
+	if !ok {
+		return nil, status.Error(codes.PermissionDenied, "the caller is not another coordinator of this cluster")
+	}
+	whole, err := shelf.unpack(ctx, from, q)
+	if err == nil && !whole {
+		err = status.Error(codes.NotFound, "the caller no longer has what it offers")
+	}
+	return &gavelv1.MirrorTakeResponse{}, err
+}
+
+func (s *server) Read(q *gavelv1.MirrorReadRequest, to grpc.ServerStreamingServer[gavelv1.MirrorPart]) error {
+	shelf, _, err := s.admit(to.Context(), q.Shelf, 1)
+	if err != nil {
+		return err
+	}
+	r, size, err := shelf.local.Open(to.Context(), q.Key, q.From)
+	if err == nil {
+		defer r.Close()
+		err = sendParts(r, size, to)
+	}
+	if errors.Is(err, cas.ErrNotFound) {
+		return status.Error(codes.NotFound, err.Error())
+	}
+	return shelf.named(err)
+}
+
+func sendParts(r io.Reader, size int64, to grpc.ServerStreamingServer[gavelv1.MirrorPart]) error {
+	// The rest of a log is mostly a few lines, so parts begin small where the size is unknown.
+	for room := max(size, 4<<10); ; room *= 2 {
+		room = min(room, partBytes)
+		part := make([]byte, room)
+		n, err := io.ReadFull(r, part)
+		if err != nil && err != io.EOF && err != io.ErrUnexpectedEOF {
+			return err
+		}
+		if failed := to.Send(&gavelv1.MirrorPart{Content: part[:n]}); failed != nil || err != nil {
+			return failed
+		}
+	}
+}
+
+func (s *server) List(q *gavelv1.MirrorListRequest, to grpc.ServerStreamingServer[gavelv1.MirrorStamps]) error {
+	shelf, _, err := s.admit(to.Context(), q.Shelf, 0)
+	if err != nil {
+		return err
+	}
+	// A directory that is gone would look empty, and the caller would believe that it has everything.
+	if trouble, ok := errors.AsType[*cas.StoreError](s.mirror.config.Disk.Trouble()); ok && !trouble.Full {
+		return trouble
+	}
+	page := &gavelv1.MirrorStamps{}
+	err = shelf.local.List(to.Context(), func(of Stamp) error {
+		stamp := &gavelv1.MirrorStamp{Key: of.Key, Version: of.Version}
+		if !of.Used.IsZero() {
+			stamp.UnusedMillis = max(0, time.Since(of.Used).Milliseconds())
+		}
+		if page.Stamps = append(page.Stamps, stamp); len(page.Stamps) < maxKeys {
+			return nil
+		}
+		full := page
+		page = &gavelv1.MirrorStamps{}
+		return to.Send(full)
+	})
+	if err != nil {
+		return shelf.named(err)
+	}
+	return to.Send(page)
+}

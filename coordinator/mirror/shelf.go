@@ -1,0 +1,210 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cas"
+	"gavel/coordinator/members"
+)
+
+// Spread sends items of this machine to all coordinators, candidates too. It returns nil when a
+// majority of the members has them.
+func (s *Shelf) Spread(ctx context.Context, keys ...string) error { return s.spread(ctx, keys, 0) }
+
+// spread is Spread. A peer that has a large item in version enough, if that is not 0, does not read it.
+func (s *Shelf) spread(ctx context.Context, keys []string, enough uint64) error {
+	m := s.mirror
+	for len(keys) > 0 {
+		now := m.roster()
+		if len(now.others) == 0 && now.own > 0 {
+			return nil
+		}
+		batch, err := s.pack(ctx, keys)
+		if err != nil {
+			return err
+		}
+		if i := slices.IndexFunc(batch.Items, (*gavelv1.MirrorItem).GetAbsent); i >= 0 {
+			return fmt.Errorf("mirroring %s: %s: %w", s.name, keys[i], cas.ErrNotFound)
+		}
+		keys, batch.Enough = keys[len(batch.Items):], enough
+		r := ask(m.life, now, func(ctx context.Context, p members.Peer) (any, error) {
+			_, err := client(p).Take(ctx, batch)
+			if err != nil {
+				m.peer(p.ID, func(p *peerState) { p.missed = true })
+			}
+			return nil, err
+		})
+		err = r.await(ctx)
+		r.leave(m)
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// survey is which versions of some items this node and a majority have.
+type survey struct {
+	*round[[]uint64]
+	keys []string
+	here []uint64
+}
+
+// survey asks for the versions of items. thorough also hears a minority before an item is absent.
+func (s *Shelf) survey(ctx context.Context, keys []string, thorough bool) (*survey, error) {
+	r := ask(ctx, s.mirror.roster(), func(ctx context.Context, p members.Peer) ([]uint64, error) {
+		a, err := client(p).Have(ctx, &gavelv1.MirrorKeys{Shelf: s.name, Keys: keys})
+		if err == nil && len(a.Versions) != len(keys) {
+			err = fmt.Errorf("it answers with %d versions for %d keys", len(a.Versions), len(keys))
+		}
+		return a.GetVersions(), err
+	})
+	defer r.stop()
+	here, err := s.versions(keys)
+	if err == nil {
+		err = r.await(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	v := &survey{r, keys, here}
+	for i := range keys {
+		if v.holders(i) == 0 {
+			if thorough || !s.mirror.isCompared() {
+				r.linger(ctx, s.mirror)
+			}
+			break
+		}
+	}
+	return v, nil
+}
+
+// holders returns the weight of those that had item i.
+func (v *survey) holders(i int) (n int) {
+	if v.here[i] > 0 {
+		n = v.own
+	}
+	for _, a := range v.good {
+		if a.value[i] > 0 {
+			n += weight(a.from.Member)
+		}
+	}
+	return n
+}
+
+// behind returns the keys of which a peer has a higher version than here.
+func (v *survey) behind(here, there []uint64) (keys []string) {
+	for i, key := range v.keys {
+		if there[i] > here[i] {
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}
+
+// catchUp reads the items that peers have in a higher version, and returns this machine's
+// versions afterwards. If a peer does not deliver, all others are tried.
+func (s *Shelf) catchUp(ctx context.Context, v *survey) (here []uint64, err error) {
+	here, newest := v.here, slices.Clone(v.here)
+	var reasons []string
+	from := func(p members.Peer, there []uint64) {
+		keys := v.behind(here, there)
+		if len(keys) == 0 {
+			return
+		}
+		if failed := s.pull(ctx, p, keys, slices.Max(there)); failed != nil {
+			reasons = append(reasons, reason(p, failed))
+		}
+		here, err = s.versions(v.keys)
+	}
+	for _, a := range v.good {
+		for i := range newest {
+			newest[i] = max(newest[i], a.value[i])
+		}
+		if from(a.from, a.value); err != nil {
+			return nil, err
+		}
+	}
+	for _, p := range v.others {
+		if v.open[p.ID] == nil {
+			continue
+		}
+		if from(p, newest); err != nil {
+			return nil, err
+		}
+	}
+	if lacking := v.behind(here, newest); len(lacking) > 0 && len(reasons) > 0 {
+		return nil, errors.Join(ctx.Err(), unavailable(lacking[0]+" cannot be copied", reasons))
+	}
+	return here, nil
+}
+
+// Fetch brings this machine's copies of items up to every write that has returned. Items that
+// nobody has stay absent.
+func (s *Shelf) Fetch(ctx context.Context, keys ...string) error { return s.fetch(ctx, keys, false) }
+
+func (s *Shelf) fetch(ctx context.Context, keys []string, thorough bool) error {
+	for part := range slices.Chunk(keys, maxKeys) {
+		v, err := s.survey(ctx, part, thorough)
+		if err == nil {
+			_, err = s.catchUp(ctx, v)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// missing returns the digests whose items a majority lacks. The other items are on a majority when
+// it returns: it copies those that too few have. It is for shelves whose only version is 1.
+func (s *Shelf) missing(ctx context.Context, ds []cas.Digest, key func(cas.Digest) string) (missing []cas.Digest, err error) {
+	for part := range slices.Chunk(ds, maxKeys) {
+		v, err := s.survey(ctx, keysOf(part, key), false)
+		if err != nil {
+			return nil, err
+		}
+		here, err := s.catchUp(ctx, v)
+		if err != nil {
+			return nil, err
+		}
+		v.here = here
+		var rare []string
+		for i, d := range part {
+			if here[i] == 0 {
+				missing = append(missing, d)
+			} else if v.holders(i) < v.majority {
+				rare = append(rare, v.keys[i])
+			}
+		}
+		if err := s.spread(ctx, rare, 1); err != nil {
+			return nil, err
+		}
+	}
+	return missing, nil
+}
+
+func keysOf(ds []cas.Digest, key func(cas.Digest) string) []string {
+	keys := make([]string, len(ds))
+	for i, d := range ds {
+		keys[i] = key(d)
+	}
+	return keys
+}
+
+// FetchAll is Fetch of all items, for a small shelf.
+func (s *Shelf) FetchAll(ctx context.Context) error {
+	r := ask(ctx, s.mirror.roster(), func(ctx context.Context, p members.Peer) (any, error) {
+		return nil, s.compare(ctx, p, everything)
+	})
+	defer r.stop()
+	err := r.await(ctx)
+	if !s.mirror.isCompared() {
+		r.linger(ctx, s.mirror)
+	}
+	return err
+}

@@ -1,0 +1,172 @@
+package mirror
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cas"
+	"gavel/coordinator/members"
+)
+
+// pack returns the first items of keys, as many as fit a message.
+func (s *Shelf) pack(ctx context.Context, keys []string) (*gavelv1.MirrorItems, error) {
+	batch, total := &gavelv1.MirrorItems{Shelf: s.name}, 0
+	for _, key := range keys[:min(len(keys), maxKeys)] {
+		item := &gavelv1.MirrorItem{Key: key}
+		r, size, err := s.local.Open(ctx, key, 0)
+		if err == nil {
+			if item.Large = size < 0 || size > smallBytes; !item.Large {
+				item.Content = make([]byte, size)
+				_, err = io.ReadFull(r, item.Content)
+			}
+			r.Close()
+		}
+		if errors.Is(err, cas.ErrNotFound) {
+			item = &gavelv1.MirrorItem{Key: key, Absent: true}
+		} else if err != nil {
+			return nil, s.named(err)
+		}
+		batch.Items = append(batch.Items, item)
+		if total += len(item.Content); total >= batchBytes {
+			break
+		}
+	}
+	return batch, nil
+}
+
+// unpack stores a peer's batch, and reads its large items from the peer. whole is false if the
+// peer no longer has one of the items.
+func (s *Shelf) unpack(ctx context.Context, from members.Peer, batch *gavelv1.MirrorItems) (whole bool, err error) {
+	var small []Item
+	var large []string
+	var gone atomic.Bool
+	for _, item := range batch.Items {
+		switch {
+		case item.Absent:
+			gone.Store(true)
+		case item.Large:
+			large = append(large, item.Key)
+		default:
+			small = append(small, Item{Key: item.Key, Content: bytes.NewBuffer(item.Content)})
+		}
+	}
+	if err := s.local.Put(ctx, small); err != nil {
+		return false, s.named(err)
+	}
+	err = cas.Parallel(ctx, streams, large, func(ctx context.Context, key string) error {
+		err := s.read(ctx, from, key, batch.Enough)
+		if status.Code(err) == codes.NotFound {
+			gone.Store(true)
+			return nil
+		}
+		return s.named(err)
+	})
+	return !gone.Load(), err
+}
+
+// pull copies items from a peer, as far as it still has them.
+func (s *Shelf) pull(ctx context.Context, from members.Peer, keys []string, enough uint64) error {
+	for len(keys) > 0 {
+		batch, err := client(from).Get(ctx, &gavelv1.MirrorKeys{Shelf: s.name, Keys: keys})
+		if err != nil {
+			return err
+		}
+		if n := len(batch.Items); n == 0 || n > len(keys) {
+			return fmt.Errorf("it answers with %d items for %d keys", n, len(keys))
+		}
+		keys, batch.Enough = keys[len(batch.Items):], enough
+		if _, err := s.unpack(ctx, from, batch); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// read copies a large item from a peer. Many callers may miss it at once, so they take turns, and
+// those that find version enough here do nothing.
+func (s *Shelf) read(ctx context.Context, from members.Peer, key string, enough uint64) error {
+	leave, err := s.mirror.turn(ctx, s.name+"/"+key)
+	if err != nil {
+		return err
+	}
+	defer leave()
+	version, err := s.local.Version(key, time.Time{})
+	if err != nil || enough > 0 && version >= enough {
+		return err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stream, err := client(from).Read(ctx, &gavelv1.MirrorReadRequest{Shelf: s.name, Key: key, From: version})
+	if err != nil {
+		return err
+	}
+	return s.local.Put(ctx, []Item{{Key: key, From: version, Content: &parts{stream: stream}}})
+}
+
+// turn waits until nobody else reads an item.
+func (m *Mirror) turn(ctx context.Context, item string) (leave func(), err error) {
+	for {
+		m.mu.Lock()
+		other := m.reading[item]
+		if other == nil {
+			m.reading[item] = make(chan struct{})
+		}
+		m.mu.Unlock()
+		if other == nil {
+			return func() {
+				m.mu.Lock()
+				defer m.mu.Unlock()
+				close(m.reading[item])
+				delete(m.reading, item)
+			}, nil
+		}
+		select {
+		case <-other:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+}
+
+// parts reads a large item from its stream.
+type parts struct {
+	stream grpc.ServerStreamingClient[gavelv1.MirrorPart]
+	rest   []byte
+}
+
+func (p *parts) Read(to []byte) (int, error) {
+	for len(p.rest) == 0 {
+		part, err := p.stream.Recv()
+		if err != nil {
+			return 0, err
+		}
+		p.rest = part.Content
+	}
+	n := copy(to, p.rest)
+	p.rest = p.rest[n:]
+	return n, nil
+}
+
+// Bytes returns content as Local.Open does.
+func Bytes(content []byte) (io.ReadCloser, int64, error) {
+	return io.NopCloser(bytes.NewReader(content)), int64(len(content)), nil
+}
+
+// ReadAll returns an item's content, which may have at most limit bytes.
+func (i Item) ReadAll(limit int64) ([]byte, error) {
+	raw, err := io.ReadAll(io.LimitReader(i.Content, limit+1))
+	if int64(len(raw)) > limit {
+		return nil, fmt.Errorf("%s is %w: at most %d bytes", i.Key, cas.ErrTooLarge, limit)
+	}
+	return raw, err
+}

@@ -1,0 +1,129 @@
+package coordinator
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"gavel/cas/health"
+	"gavel/cas/remote"
+	"gavel/coordinator/actions"
+	"gavel/coordinator/mirror"
+	"gavel/coordinator/retention"
+)
+
+// tidyImagesEvery is how often a node removes its copies of images that were collected elsewhere.
+const tidyImagesEvery = time.Hour
+
+// openMirror replaces the stores of this machine by those of all coordinators.
+func (n *node) openMirror(s *stores) error {
+	c := mirror.Config{
+		Members: n.links.Set, Disk: health.New(s.dir+" of "+n.config.Name, n.log), Place: "a mirrored directory", Log: n.log,
+	}
+	n.begin(func(ctx context.Context) { c.Disk.Run(ctx, s.here.blobs) })
+	if remote.Is(n.config.Store) {
+		if err := n.openRemote(s, &c); err != nil {
+			return err
+		}
+	}
+	m := mirror.New(c)
+	n.onStop(m.Close)
+	// Shelves are compared in this order: first what the log and running builds need.
+	s.accounts = m.Grants(s.here.accounts)
+	s.served.Kept = m.Blobs("kept", s.here.kept, 0, nil)
+	if err := s.registry.Mirror(context.Background(), m); err != nil {
+		return err
+	}
+	// Images stay out of a service: all requesters may read them, and a CAS need not keep its
+	// instances apart.
+	s.imageBlobs = m.Blobs("layers", s.here.imageBlobs, 0, s.registry.Needed)
+	if c.Service == nil {
+		s.served.Store = m.Blobs("blobs", s.here.blobs, s.retain, nil)
+	}
+	s.names, s.results = m.Names(s.names, s.retain), actions.Mirrored(m, s.actionsDir(), s.retain)
+	s.logs.Mirror(m)
+	s.mirror = m
+	return nil
+}
+
+// openRemote puts the blobs into a service, which need not run yet.
+func (n *node) openRemote(s *stores, c *mirror.Config) error {
+	at, err := remote.Parse(n.config.Store)
+	if err != nil {
+		return err
+	}
+	// The place has no host, because machines may reach one service by different addresses.
+	var service remote.Service
+	switch {
+	case at.Scheme != "s3":
+		c.Place = fmt.Sprintf("instance %q of a CAS", at.Path)
+		service, err = remote.OpenREAPI(at)
+	case n.in.OpenBucket == nil:
+		err = errors.New("this program has no client of S3; see Surroundings.OpenBucket")
+	default:
+		c.Place = "s3://" + path.Join(at.Host, at.Path)
+		service, err = n.in.OpenBucket(at, retention.UseEvery(s.retain))
+	}
+	if err != nil {
+		return fmt.Errorf("opening the store %s: %w", at, err)
+	}
+	n.onStop(service.Close)
+	c.Service = health.New(at.String(), n.log)
+	n.begin(func(ctx context.Context) { c.Service.Run(ctx, service) })
+	s.served.Store = remote.New(service, c.Service, s.dir)
+	if swept, ok := service.(retention.Store); ok { // a CAS removes blobs by its own rules
+		s.swept = swept
+	}
+	return nil
+}
+
+// serveMirror begins to mirror, if the node does so.
+func (n *node) serveMirror(g *grpc.Server) {
+	s := n.stores
+	if s.mirror == nil {
+		return
+	}
+	s.mirror.Register(g, n.service.Coordinator)
+	n.begin(s.mirror.Run)
+	n.begin(func(ctx context.Context) {
+		for {
+			select {
+			case <-time.After(tidyImagesEvery):
+			case <-ctx.Done():
+				return
+			}
+			if err := s.access.TidyImages(ctx); err != nil && ctx.Err() == nil {
+				n.log.Warn("layers of collected images stay for now", "why", err)
+			}
+		}
+	})
+}
+
+// copyLive copies to this node what the other coordinators store. A candidate calls it until it
+// succeeds, before it says that it is ready. In a shared directory there is nothing to copy.
+func (s *stores) copyLive(ctx context.Context) error {
+	if s.mirror == nil {
+		return nil
+	}
+	return s.mirror.CopyAll(ctx)
+}
+
+// Trouble implements service.StoreHealth.
+func (s *stores) Trouble() error {
+	if s == nil || s.mirror == nil {
+		return nil
+	}
+	return s.mirror.Trouble()
+}
+
+// Outage implements service.StoreHealth.
+func (s *stores) Outage() error {
+	if s == nil || s.mirror == nil {
+		return nil
+	}
+	return s.mirror.Outage()
+}

@@ -1,0 +1,177 @@
+package service
+
+import (
+	"context"
+	"encoding/binary"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"regexp"
+	"time"
+
+	"gavel/cas"
+	"gavel/cas/disk"
+	"gavel/coordinator/mirror"
+	"gavel/raftfsm/build"
+)
+
+// Mirror has the logs mirrored. Call it before they are used.
+func (l *Logs) Mirror(m *mirror.Mirror) { l.copies = m.Add("logs", localLogs{l}, 0) }
+
+func logKey(id, lease build.ID) string { return fmt.Sprintf("%x/%x", id[:], lease[:]) }
+
+// fetch copies what other coordinators have more of a log.
+func (l *Logs) fetch(ctx context.Context, id, lease build.ID) error {
+	if l.copies == nil {
+		return nil
+	}
+	return l.copies.Fetch(ctx, logKey(id, lease))
+}
+
+// spread returns when a majority of the coordinators has as much of a log as this one.
+func (l *Logs) spread(ctx context.Context, w *logWriter) error {
+	if l.copies == nil {
+		return nil
+	}
+	return l.copies.Spread(ctx, logKey(w.build, w.lease))
+}
+
+// fetch copies the build's logs from other coordinators. They send new chunks by themselves, so
+// this is needed only for chunks that did not arrive. If it fails, the reader gets what is here.
+func (f *follower) fetch(ctx context.Context, running bool) {
+	if f.server.Logs.copies == nil || running && time.Since(f.fetched) < logQuiet {
+		return
+	}
+	for i := range f.build.Attempts {
+		if a := &f.build.Attempts[i]; a.Round == build.RoundFirst && a.Seat == 0 {
+			if err := f.server.Logs.fetch(ctx, f.build.ID, a.Lease(f.build.ID)); err != nil {
+				f.server.Log.Debug("a log may be longer at other coordinators", "build", shortID(f.build.ID), "why", err)
+			}
+		}
+	}
+	f.fetched = time.Now()
+}
+
+// localLogs is a mirror.Local whose keys are BUILD/LEASE. The version of a log is the size of its
+// complete chunks. A chunk that a worker sends twice is sealed twice, but has the same size.
+type localLogs struct{ logs *Logs }
+
+var logKeys = regexp.MustCompile(`^[0-9a-f]{64}/[0-9a-f]{64}$`)
+
+// open returns the writer of a log. Without create it returns cas.ErrNotFound if there is no log.
+func (l localLogs) open(key string, create bool) (*logWriter, error) {
+	if !logKeys.MatchString(key) {
+		return nil, fmt.Errorf("%.80q is not the key of a log", key)
+	}
+	both, _ := hex.DecodeString(key[:64] + key[65:])
+	id, lease := build.ID(both[:32]), build.ID(both[32:])
+	path := l.logs.path(id, lease)
+	if _, err := os.Lstat(path); !create && errors.Is(err, fs.ErrNotExist) {
+		return nil, cas.ErrNotFound
+	}
+	w, err := l.logs.writer(id, lease)
+	if damage, ok := errors.AsType[logDamage](err); ok {
+		// A power cut may leave zeros at the end. Other coordinators have that part.
+		if err = os.Truncate(path, int64(damage)); err == nil {
+			return l.logs.writer(id, lease)
+		}
+	}
+	return w, err
+}
+
+func (l localLogs) Version(key string, _ time.Time) (uint64, error) {
+	w, err := l.open(key, false)
+	if errors.Is(err, cas.ErrNotFound) {
+		return 0, nil
+	}
+	if err != nil {
+		return 0, err
+	}
+	defer w.close()
+	return uint64(w.size), nil
+}
+
+// Estimate implements mirror.Estimator, because Version reads a log.
+func (l localLogs) Estimate(key string) uint64 {
+	if logKeys.MatchString(key) {
+		if info, err := os.Lstat(l.logs.dir + "/" + key); err == nil {
+			return uint64(info.Size())
+		}
+	}
+	return 0
+}
+
+func (l localLogs) Open(_ context.Context, key string, from uint64) (io.ReadCloser, int64, error) {
+	w, err := l.open(key, false)
+	if err != nil {
+		return nil, 0, err
+	}
+	at := int64(min(from, uint64(w.size)))
+	return struct {
+		io.Reader
+		io.Closer
+	}{io.NewSectionReader(w.file, at, w.size-at), w.file}, -1, nil
+}
+
+func (l localLogs) Put(_ context.Context, items []mirror.Item) error {
+	for _, item := range items {
+		w, err := l.open(item.Key, true)
+		if err != nil {
+			return err
+		}
+		err = w.extend(item.From, item.Content)
+		w.close()
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// extend appends the chunks that the log lacks. r is another copy of its file from byte at on. If a
+// builder has sent different logs to two coordinators, each keeps its own.
+func (w *logWriter) extend(at uint64, r io.Reader) error {
+	for {
+		var head [4]byte
+		if _, err := io.ReadFull(r, head[:]); err != nil {
+			return unlessCut(err)
+		}
+		n := binary.BigEndian.Uint32(head[:])
+		if n == 0 || n > maxLogChunkBytes || at > maxLogBytes {
+			return nil
+		}
+		record := append(head[:], make([]byte, n)...)
+		if _, err := io.ReadFull(r, record[len(head):]); err != nil {
+			return unlessCut(err)
+		}
+		err := w.locked(func() error {
+			if err := w.catchUp(); err != nil || at != uint64(w.size) {
+				return err
+			}
+			return w.write(record)
+		})
+		if err != nil {
+			return err
+		}
+		at += uint64(len(record))
+	}
+}
+
+func unlessCut(err error) error {
+	if err == io.ErrUnexpectedEOF {
+		return nil
+	}
+	return unlessEnd(err)
+}
+
+func (l localLogs) List(ctx context.Context, visit func(mirror.Stamp) error) error {
+	return disk.Walk(ctx, l.logs.dir, func(parent string, info fs.FileInfo) error {
+		if key := parent + "/" + info.Name(); logKeys.MatchString(key) {
+			return visit(mirror.Stamp{Key: key, Version: uint64(info.Size())})
+		}
+		return nil
+	})
+}

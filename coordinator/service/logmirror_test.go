@@ -1,0 +1,70 @@
+package service
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"testing"
+	"testing/synctest"
+
+	"gavel/coordinator/mirror"
+	"gavel/lab/kit/mirrortest"
+	"gavel/raftfsm/build"
+)
+
+// Each chunk comes to a node that has missed the chunk before.
+func TestLogGoesOnAtAnyCoordinator(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, id, lease := t.Context(), build.ID{1}, build.ID{2}
+		nodes := mirrortest.New(t, 3)
+		var all []*Logs
+		for _, n := range nodes {
+			l, err := OpenLogs(t.TempDir())
+			check(t, err)
+			l.Mirror(n.Mirror)
+			all = append(all, l)
+		}
+		for i := range 6 {
+			mirrortest.Without(nodes, (i+1)%3)
+			l := all[i%3]
+			check(t, l.fetch(ctx, id, lease))
+			w, err := l.writer(id, lease)
+			check(t, err)
+			check(t, w.append(uint64(i), bytes.Repeat(fmt.Append(nil, i), 5000)))
+			check(t, l.spread(ctx, w))
+			w.close()
+			synctest.Wait()
+		}
+		whole, err := os.ReadFile(all[2].path(id, lease))
+		check(t, err)
+		mirrortest.Without(nodes, 2)
+		check(t, os.Truncate(all[0].path(id, lease), 5*5004+100)) // zeros, as after a power cut
+		check(t, nodes[0].CopyAll(ctx))
+		if got, err := os.ReadFile(all[0].path(id, lease)); len(got) != 6*5004 || !bytes.Equal(got, whole) {
+			t.Errorf("the copy has %d bytes and differs: %v", len(got), err)
+		}
+	})
+}
+
+// Whatever a peer sends, the log keeps its beginning and consists of whole chunks.
+func FuzzLogCopy(f *testing.F) {
+	const first = "\x00\x00\x00\x01a"
+	f.Add(uint64(0), []byte(first+"\x00\x00\x00\x01b\x00\x00\x00\x05c"))
+	f.Add(uint64(3), []byte("\x00\x00\x00\x02zz\xff\xff\xff\xff"))
+	f.Fuzz(func(t *testing.T, from uint64, sent []byte) {
+		l, err := OpenLogs(t.TempDir())
+		check(t, err)
+		var id build.ID
+		key := logKey(id, id)
+		check(t, localLogs{l}.Put(t.Context(), []mirror.Item{{Key: key, Content: bytes.NewBufferString(first)}, {Key: key, From: from, Content: bytes.NewBuffer(sent)}}))
+		got, err := os.ReadFile(l.path(id, id))
+		check(t, err)
+		clear(l.ends.of)
+		w, err := l.writer(id, id)
+		check(t, err)
+		defer w.close()
+		if !bytes.HasPrefix(got, []byte(first)) || w.size != int64(len(got)) {
+			t.Errorf("the log is %q", got)
+		}
+	})
+}
