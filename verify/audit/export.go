@@ -60,10 +60,11 @@ func empty(dir string, made bool) error {
 func (a *auditor) own(opened *tlog.Opened) []byte {
 	text, lines, _ := bytes.Cut(a.note, []byte("\n\n"))
 	out := append(bytes.Clone(text), "\n\n"...)
+	trust := a.trustAt(opened.Size)
 	for line := range bytes.Lines(lines) {
-		known := bytes.HasPrefix(line, []byte("— "+a.trust.Origin+" "))
-		for i := range a.trust.Cosigners {
-			known = known || a.trust.Cosigners[i].Verify(a.note, line) == nil
+		known := bytes.HasPrefix(line, []byte("— "+trust.Origin+" "))
+		for i := range trust.Cosigners {
+			known = known || trust.Cosigners[i].Verify(a.note, line) == nil
 		}
 		if known {
 			out = append(out, line...)

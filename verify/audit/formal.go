@@ -29,6 +29,8 @@ func (a *auditor) formal(ctx context.Context, leaves []leaf) error {
 			err = a.formalBuild(ctx, x)
 		case x.of.Record != nil:
 			a.provenance(x)
+		case x.of.Roster != nil:
+			a.formalRoster(x)
 		case x.of.Handover != nil:
 			a.formalHandover(x)
 		case x.of.Key != nil:
@@ -122,7 +124,7 @@ func (a *auditor) formalBuild(ctx context.Context, x *leaf) error {
 		a.report.deviate(x.index, "certificate.signature", "48 bytes in hex", string(b.Certificate.Signature))
 		return nil
 	}
-	a.certificate(x.index, raftfsm.ID(b.Transcript), &c)
+	a.certificate(x.index, raftfsm.ID(b.Transcript), t.GroupKey, &c)
 	return nil
 }
 
@@ -151,19 +153,23 @@ func (a *auditor) formalHandover(x *leaf) {
 }
 
 // certificate checks the group's signature on a transcript.
-func (a *auditor) certificate(at uint64, transcript raftfsm.ID, c *build.Certificate) {
+func (a *auditor) certificate(at uint64, transcript raftfsm.ID, began beacon.GroupKey, c *build.Certificate) {
 	listed := false
 	for _, digest := range c.Transcripts {
 		listed = listed || digest == transcript
 	}
 	msg := beacon.Message(a.cluster, build.PurposeCertificate, build.CertificateSubject(c.Transcripts), 0)
-	key, known := a.groupKey()
+	keys := a.certifiers(began)
 	var err error
 	switch {
 	case !listed:
 		err = errors.New("it does not list the transcript")
-	case known:
-		err = beacon.Verify(key, msg, beacon.Signature(c.Signature))
+	case len(keys) > 0:
+		for _, key := range keys {
+			if err = beacon.Verify(key, msg, beacon.Signature(c.Signature)); err == nil {
+				break
+			}
+		}
 	default:
 		a.report.warn("the certificate under transcript %x… is not checked: the entries that made the group's key are not published yet", transcript[:8])
 	}
@@ -177,14 +183,15 @@ func (a *auditor) certificate(at uint64, transcript raftfsm.ID, c *build.Certifi
 func (a *auditor) pending(ctx context.Context, leaves []leaf) error {
 	for len(leaves) > 0 {
 		x := &leaves[0]
-		if x.of == nil || x.of.Record == nil && x.of.Build == nil || len(a.waiting) == 0 {
+		w, awaited := a.awaited(x)
+		if !awaited {
 			if err := a.formal(ctx, leaves[:1]); err != nil {
 				return err
 			}
 			leaves = leaves[1:]
 			continue
 		}
-		item, err := a.pendingItem(ctx, x)
+		item, err := a.pendingItem(ctx, x, w)
 		if err != nil {
 			return err
 		}
@@ -201,10 +208,9 @@ func (a *auditor) pending(ctx context.Context, leaves []leaf) error {
 	return nil
 }
 
-// pendingItem returns the item for the first settled build that waits for its certificate. It
+// pendingItem returns the item for a settled build that waits for its certificate. It
 // takes the certificate from the build's leaf or summary.
-func (a *auditor) pendingItem(ctx context.Context, x *leaf) (*raftfsm.CertifiedItem, error) {
-	w := a.waiting[0]
+func (a *auditor) pendingItem(ctx context.Context, x *leaf, w raftfsm.TranscriptOf) (*raftfsm.CertifiedItem, error) {
 	item := &raftfsm.CertifiedItem{Build: w.Build, Transcript: w.Digest}
 	if b := x.of.Build; b != nil {
 		for _, digest := range b.Certificate.Transcripts {
@@ -230,7 +236,11 @@ func (a *auditor) pendingItem(ctx context.Context, x *leaf) (*raftfsm.CertifiedI
 		}
 		item.Certificate = s.Certificate
 	}
-	a.certificate(x.index, item.Transcript, &item.Certificate)
+	t, err := build.ReadTranscript(a.transcripts[w.Digest], w.Digest)
+	if err != nil {
+		return item, nil // certified reports it
+	}
+	a.certificate(x.index, item.Transcript, t.GroupKey, &item.Certificate)
 	return item, nil
 }
 

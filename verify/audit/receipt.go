@@ -63,14 +63,42 @@ func (r *Receipt) signed(cluster raftfsm.ID) []byte {
 }
 
 // receipts are the receipts whose commands the log must show, by index.
-type receipts struct{ open []*Receipt }
+type receipts struct {
+	open  []*Receipt
+	later []*Receipt // of coordinators whom the genesis does not name
+}
 
-// newReceipts takes the receipts and checks that a coordinator of the genesis signed each.
+// check returns an error unless one of members signed the receipt.
+func (r *Receipt) check(cluster raftfsm.ID, members []build.Coordinator) error {
+	at := build.MemberIndex(members, r.Coordinator)
+	if at < 0 || wire.VerifySignature(members[at].Key, r.signed(cluster), r.Signature) != nil {
+		return fmt.Errorf("%w: receipt %s is not signed by a coordinator of this cluster", ErrUnusable, r.Name)
+	}
+	return nil
+}
+
+// laterReceipts checks the signatures of coordinators that joined, once the log has named them.
+func (a *auditor) laterReceipts() error {
+	m, _ := a.membership() // checkRosters reports it
+	var joined []build.Coordinator
+	for _, r := range m.Rosters() {
+		joined = append(joined, r.Members...)
+	}
+	for _, r := range a.receipts.later {
+		if err := r.check(a.cluster, joined); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// newReceipts takes the receipts, and checks those that name a coordinator of the genesis.
 func (a *auditor) newReceipts(all []*Receipt) error {
 	for _, r := range all {
-		at := slices.IndexFunc(a.genesis.Coordinators, func(c build.Coordinator) bool { return c.ID == r.Coordinator })
-		if at < 0 || wire.VerifySignature(a.genesis.Coordinators[at].Key, r.signed(a.cluster), r.Signature) != nil {
-			return fmt.Errorf("%w: receipt %s is not signed by a coordinator of this cluster", ErrUnusable, r.Name)
+		if build.MemberIndex(a.genesis.Coordinators, r.Coordinator) < 0 {
+			a.receipts.later = append(a.receipts.later, r)
+		} else if err := r.check(a.cluster, a.genesis.Coordinators); err != nil {
+			return err
 		}
 		if r.Index == 0 {
 			a.report.warn("receipt %s says that its command was refused before it was logged: no log has it", r.Name)

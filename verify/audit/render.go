@@ -23,6 +23,9 @@ func (r *Report) String() string {
 	if r.Origin != "" {
 		say("log %s of cluster %s", r.Origin, r.Cluster)
 		say("checkpoint of %d leaves, root %s, cosigned by %s", r.Leaves, r.Root, orNobody(r.Cosigners))
+		if r.Rosters > 0 {
+			say("roster %d of the coordinators is in force; a majority of each roster signed the next", r.Rosters)
+		}
 	}
 	if r.Resumed > 0 {
 		say("%d leaves were checked by an earlier audit, and not again", r.Resumed)

@@ -33,7 +33,9 @@ type Report struct {
 	Origin    string   `json:"origin"`  // the log's name
 	Root      string   `json:"root"`    // of the checkpoint, in hex
 	Cosigners []string `json:"cosigners"`
-	Simulated bool     `json:"simulated"`
+	// Rosters counts the changes of members.
+	Rosters   uint64 `json:"rosters,omitempty"`
+	Simulated bool   `json:"simulated"`
 
 	Leaves      uint64 `json:"leaves"`
 	Builds      uint64 `json:"builds"` // with a result: verification summaries

@@ -22,6 +22,8 @@ type Request struct {
 	URL string // of a served log
 	// Served is a coordinator's own directory, which it may be writing to.
 	Served string
+	// Source, if set, is the log, in place of those three. Cluster or Genesis must be set too.
+	Source tlog.Source
 
 	Cluster  string // id of the trusted cluster, in hex
 	Genesis  string // a genesis file whose cluster is trusted
@@ -37,6 +39,8 @@ type Request struct {
 // source returns the log and its place.
 func (r *Request) source() (tlog.Source, string, error) {
 	switch {
+	case r.Source != nil:
+		return r.Source, "farm " + r.Cluster + r.Genesis, nil
 	case r.Dir != "" && r.URL == "" && r.Served == "":
 		return tlog.DirSource(r.Dir), r.Dir, isDirectory(r.Dir)
 	case r.Served != "" && r.Dir == "" && r.URL == "":
@@ -141,7 +145,7 @@ func (r *Request) statePath(place string) string {
 	if err != nil {
 		return "" // without a place to save, every audit starts from the beginning
 	}
-	if abs, err := filepath.Abs(place); err == nil && r.URL == "" {
+	if abs, err := filepath.Abs(place); err == nil && r.URL == "" && r.Source == nil {
 		place = abs
 	}
 	id := sha256.Sum256([]byte(place))

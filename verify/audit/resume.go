@@ -284,7 +284,7 @@ func (a *auditor) resumeFrom(ctx context.Context, r *resumeState, marks []uint64
 			return fmt.Errorf("receipt %s is for an earlier entry", x.Name)
 		}
 	}
-	trusted := auditor{trust: a.trust, clusterKeys: r.Keys}
+	trusted := auditor{genesis: a.genesis, events: r.Events, clusterKeys: r.Keys}
 	if _, err := trusted.signatures(r.Note); err != nil {
 		return err
 	}

@@ -52,7 +52,6 @@ type auditor struct {
 	report     *Report
 	genesis    *raftfsm.Genesis
 	cluster    raftfsm.ID
-	trust      tlog.Trust
 	checkpoint tlog.Checkpoint
 	note       []byte            // the signed checkpoint
 	since      []tlog.Checkpoint // of o.Since
@@ -161,8 +160,8 @@ func (a *auditor) begin(ctx context.Context) (ok bool, err error) {
 	if a.o.Cluster == nil {
 		a.report.warn("the genesis is the log's own: compare cluster %x… with an id that you trust, or give it with --cluster", a.cluster[:8])
 	}
-	a.trust, a.book, a.clusterKeys = evidence.Trust(g), newBook(g), [][]byte{g.ClusterKey}
-	a.report.Origin = a.trust.Origin
+	a.book, a.clusterKeys = newBook(g), [][]byte{g.ClusterKey}
+	a.report.Origin = tlog.Origin(a.cluster)
 	if err := a.newReceipts(a.o.Receipts); err != nil {
 		return false, err
 	}
@@ -183,8 +182,8 @@ func (a *auditor) readCheckpoints(ctx context.Context) error {
 	a.note, a.report.Root = note, hexOf(a.checkpoint.Root)
 	for _, n := range a.o.Since {
 		c, err := tlog.ReadUnverified(n.Text)
-		if err != nil || c.Origin != a.trust.Origin {
-			return fmt.Errorf("%w: %s is not a checkpoint of log %s: %w", ErrUnusable, n.Name, a.trust.Origin, errors.Join(err, errOrigin))
+		if err != nil || c.Origin != a.report.Origin {
+			return fmt.Errorf("%w: %s is not a checkpoint of log %s: %w", ErrUnusable, n.Name, a.report.Origin, errors.Join(err, errOrigin))
 		}
 		a.since = append(a.since, c)
 	}
@@ -198,14 +197,14 @@ func (a *auditor) readCheckpoints(ctx context.Context) error {
 
 var errOrigin = errors.New("its first line must be the log's name")
 
-// signatures checks that the log's key of that time and a majority of coordinators signed a
-// checkpoint.
+// signatures checks that the log's key of that time and a majority of the roster in force
+// signed a checkpoint.
 func (a *auditor) signatures(note []byte) (opened *tlog.Opened, err error) {
 	c, err := tlog.ReadUnverified(note)
 	if err != nil {
 		return nil, err
 	}
-	trust := evidence.Unrevoked(a.trust, c.Size, a.logged())
+	trust := evidence.Unrevoked(a.trustAt(c.Size), c.Size, a.logged())
 	for _, key := range slices.Backward(a.clusterKeys) {
 		trust.LogKey = key
 		if opened, err = trust.Open(note); err == nil {
@@ -222,7 +221,8 @@ func (a *auditor) signed() error {
 		a.report.Cosigners = append(a.report.Cosigners, opened.Cosigners...)
 		a.strangers(tlog.CheckpointPath, a.note, opened)
 	} else {
-		a.report.beside(tlog.CheckpointPath, fmt.Sprintf("signed by the log's key and %d of %d coordinators", a.trust.Quorum, len(a.trust.Cosigners)), err.Error())
+		trust := a.trustAt(a.checkpoint.Size)
+		a.report.beside(tlog.CheckpointPath, fmt.Sprintf("signed by the log's key and %d of %d coordinators", trust.Quorum, len(trust.Cosigners)), err.Error())
 	}
 	for i, n := range a.o.Since {
 		if _, err := a.signatures(n.Text); err != nil {
@@ -233,7 +233,7 @@ func (a *auditor) signed() error {
 	return nil
 }
 
-// strangers reports signatures by anybody whom the genesis does not name. In a copy they are a
+// strangers reports signatures by anybody outside the roster in force. In a copy they are a
 // deviation, because every byte must be checked. In a served log they are a warning, because
 // witnesses may sign.
 func (a *auditor) strangers(name string, note []byte, opened *tlog.Opened) {
@@ -368,7 +368,8 @@ func (a *auditor) finish(ctx context.Context) error {
 		return err
 	}
 	a.faults(faults)
-	if err := a.signed(); err != nil {
+	a.checkRosters()
+	if err := errors.Join(a.signed(), a.laterReceipts()); err != nil {
 		return err
 	}
 	a.checkStatus()

@@ -66,7 +66,12 @@ func (a *auditor) checkStatus() {
 	say := func(field, want, got string) { a.report.beside(evidence.StatusPath+" "+field, want, got) }
 	// The list may be older or newer than the checkpoint, so any of the cluster's keys may have
 	// signed it.
-	s, opened, err := evidence.OpenStatus(a.status, a.trust, a.clusterKeys...)
+	_, trust, err := evidence.StatusMembership(a.status, a.genesis)
+	if err != nil {
+		say("rosters", "each signed by a majority of the one before", err.Error())
+		return
+	}
+	s, opened, err := evidence.OpenStatus(a.status, trust, a.clusterKeys...)
 	var served struct {
 		Note string `json:"note"`
 	}

@@ -40,6 +40,7 @@ type inquiry struct {
 	trust  *Trust
 	report *Report
 
+	members evidence.Membership // by the status list; unset without a genesis
 	status  *evidence.Status
 	asOf    *tlog.Opened // the signed note of the status list
 	bundle  *attest.Report
@@ -97,12 +98,24 @@ func Check(f *Files, t *Trust) (*Report, error) {
 // signed the list too.
 func (q *inquiry) openStatus() {
 	g := q.trust.Genesis
-	if len(q.files.Status) == 0 || g == nil {
+	if g == nil {
 		return
 	}
-	var err error
-	if q.status, q.asOf, err = evidence.OpenStatus(q.files.Status, evidence.Trust(g), clusterKeys(g, q.files.Status)...); err != nil {
+	q.members = evidence.Founders(g)
+	if len(q.files.Status) == 0 {
+		return
+	}
+	members, trust, err := evidence.StatusMembership(q.files.Status, g)
+	if err == nil {
+		q.status, q.asOf, err = evidence.OpenStatus(q.files.Status, trust, clusterKeys(g, q.files.Status)...)
+	}
+	if err != nil {
 		q.report.fail("the status list: %v", err)
+		return
+	}
+	q.members = members
+	if n := len(members.Rosters()); n > 0 {
+		q.report.proven("roster %d of the coordinators follows from the genesis: a majority of each roster signed the next", n)
 	}
 }
 
@@ -259,7 +272,7 @@ func (q *inquiry) inLog(what string, r *attest.Report) *Logged {
 	var opened *tlog.Opened
 	var err error
 	for _, key := range q.clusterKeys() {
-		trust := evidence.Trust(q.trust.Genesis)
+		trust := q.members.Trust(e.Size)
 		if q.status != nil {
 			trust = evidence.Unrevoked(trust, e.Size, q.status.Events)
 		}
@@ -282,7 +295,12 @@ func (q *inquiry) inLog(what string, r *attest.Report) *Logged {
 	}
 	at := &Logged{Leaf: e.Index, Size: e.Size, Cosigners: opened.Cosigners, Witnesses: opened.Witnesses, CosignedUnix: latest(opened)}
 	q.report.proven("%s is leaf %d of %d of the log, under a checkpoint that %d of %d coordinators signed%s",
-		what, e.Index, e.Size, len(opened.Cosigners), len(q.trust.Genesis.Coordinators), witnessed(opened))
+		what, e.Index, e.Size, len(opened.Cosigners), len(q.members.At(e.Size)), witnessed(opened))
+	if v := q.members.Version(e.Size); v < uint64(len(q.members.Rosters())) {
+		q.report.notProven("that the present coordinators have %s in their log: roster %d signed its checkpoint, and members have changed since", what, v)
+	} else if g := q.trust.Genesis; v == 0 && len(g.Coordinators) == 1 && !g.Simulated {
+		q.report.notProven("that the farm still had only its first coordinator when %s was logged: name a recent status list with --status", what)
+	}
 	if len(q.trust.Witnesses) > 0 && len(opened.Witnesses) == 0 {
 		q.report.notProven("that any witness saw the log with %s: none of the %d named witnesses cosigned its checkpoint, and none had to", what, len(q.trust.Witnesses))
 	}
@@ -322,7 +340,7 @@ func (q *inquiry) judge() {
 	}
 	trust := transcript.Trust{GroupKeys: q.groupKeys(), Cluster: s.Cluster}
 	if g := q.trust.Genesis; g != nil {
-		trust.Founding = &transcript.Founding{Simulated: g.Simulated, Params: g.Params, Coordinators: g.Coordinators, Pools: g.Pools}
+		trust.Founding = &transcript.Founding{Simulated: g.Simulated, Params: g.Params, Coordinators: g.Coordinators, Pools: g.Pools, Rosters: q.members.Rosters()}
 	}
 	if q.status != nil {
 		trust.Keys = q.replacedKeys()
@@ -349,10 +367,12 @@ func (q *inquiry) judge() {
 }
 
 // groupKeys returns the group keys that the reader trusts and those that follow from them by
-// handovers. If the reader names none, it returns the one in the summary, unchecked.
+// handovers. If the reader names none, it begins with the one in the summary, unchecked.
 func (q *inquiry) groupKeys() [][96]byte {
 	s := q.summary.Summary
 	switch {
+	case len(q.trust.GroupKeys) == 0 && q.status != nil: // a later group certifies for one that is lost
+		return q.status.GroupKeys(s.Cluster, s.GroupKey)
 	case len(q.trust.GroupKeys) == 0:
 		return [][96]byte{s.GroupKey}
 	case q.status == nil:

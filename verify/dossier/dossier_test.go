@@ -65,6 +65,10 @@ func newLibrary() (*library, error) {
 	if err != nil {
 		return nil, err
 	}
+	return libraryOf(w)
+}
+
+func libraryOf(w *audittest.World) (_ *library, err error) {
 	l := &library{world: w}
 	if l.served, err = w.Serve(); err != nil {
 		return nil, err

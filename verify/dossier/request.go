@@ -13,6 +13,7 @@ import (
 
 	"gavel/raftfsm"
 	"gavel/verify/attest"
+	"gavel/verify/evidence"
 	"gavel/verify/keys"
 	"gavel/verify/policy"
 	"gavel/verify/tlog"
@@ -51,6 +52,7 @@ type Request struct {
 	Cluster      string   // id in hex
 	GroupKey     string   // in hex
 	With         string   // directory of the other parts; empty means that of Bundle
+	Status       string   // a status list to read in place of the one in With
 	Alone        bool     // do not read other parts
 	Policy       string   // file with a policy
 	AsOf         string   // a date, or RFC 3339
@@ -95,6 +97,14 @@ func (r *Request) check() (*Report, error) {
 	files, beside, err := Load(r.Bundle, dir)
 	if err != nil {
 		return nil, unreadable("%w", err)
+	}
+	if r.Status != "" {
+		if files.Status, err = readPart(r.Status, evidence.MaxStatusBytes); err != nil {
+			return nil, unreadable("reading the status list: %w", err)
+		}
+		if len(files.Status) == 0 {
+			return nil, unreadable("the status list %s is empty", r.Status)
+		}
 	}
 	if t.Genesis == nil {
 		t.Genesis = beside

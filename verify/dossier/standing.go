@@ -66,7 +66,7 @@ func (q *inquiry) statusTime() (unix int64, dated bool) {
 			times = append(times, at)
 		}
 	}
-	quorum := evidence.Trust(q.trust.Genesis).Quorum
+	quorum := q.members.Trust(q.status.Size).Quorum
 	if len(times) < quorum {
 		return 0, false
 	}

@@ -61,7 +61,7 @@ func (l *library) statusListAt(times []int64, events ...evidence.Event) ([]byte,
 	}
 	trust := evidence.StatusTrust(evidence.Trust(w.Genesis))
 	for i, c := range w.Coordinators[:len(times)] {
-		line, err := tlog.Cosign(note, trust.Cosigners[i].Name, times[i], c.Sign, c.PKIX)
+		line, err := tlog.Cosign(note, tlog.CosignerName(trust.Origin, c.Name), times[i], c.Sign, c.PKIX)
 		if err != nil {
 			return nil, err
 		}

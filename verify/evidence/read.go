@@ -22,6 +22,7 @@ type Leaf struct {
 	// Withdrawal makes an earlier summary void.
 	Withdrawal *Withdrawal
 	Handover   *Handover
+	Roster     *Roster
 	// Record is about a provenance or a summary.
 	Record *attest.Record
 }
@@ -62,6 +63,9 @@ func read(entry []byte) (*Leaf, error) {
 	case TypeWithdrawal:
 		l.Withdrawal = new(Withdrawal)
 		return l, exactly(entry, l.Withdrawal)
+	case TypeRoster:
+		l.Roster = new(Roster)
+		return l, exactly(entry, l.Roster)
 	case TypeHandover:
 		l.Handover = new(Handover)
 		return l, exactly(entry, l.Handover)

@@ -14,7 +14,8 @@ import (
 const TypeStatus = "gavel.status/v1"
 
 // Status lists the leaves of a log, up to a size, that withdraw results or revoke or replace keys,
-// including the group's. With it a reader of one bundle need not read the log. Coordinators sign
+// including the group's, or change the members.
+// With it a reader of one bundle need not read the log. Coordinators sign
 // it as they sign checkpoints; the times of their signatures say for when it is true.
 type Status struct {
 	Type   string  `json:"type"`
@@ -24,14 +25,16 @@ type Status struct {
 	Events []Event `json:"events"` // in the order of the log
 }
 
-// Event is a leaf that withdraws a result, or changes a key.
+// Event is a leaf that withdraws a result, or changes a key or the members.
 type Event struct {
 	Leaf  uint64          `json:"leaf,string"`
 	Entry json.RawMessage `json:"entry"`
 }
 
 // IsEvent reports whether a leaf belongs into status lists.
-func (l *Leaf) IsEvent() bool { return l.Key != nil || l.Withdrawal != nil || l.Handover != nil }
+func (l *Leaf) IsEvent() bool {
+	return l.Key != nil || l.Withdrawal != nil || l.Handover != nil || l.Roster != nil
+}
 
 // Bytes returns the list as RFC 8785 JSON, which is signed.
 func (s *Status) Bytes() ([]byte, error) { return canonical(s) }
@@ -65,7 +68,7 @@ func SignedStatus(list, note []byte) ([]byte, error) {
 	return canonical(&signedStatus{string(note), list})
 }
 
-// MaxStatusBytes limits a status list. Each event has less than a kilobyte.
+// MaxStatusBytes limits a status list. A roster has a few kilobytes, other events less than one.
 const MaxStatusBytes = 64 << 20
 
 // OpenStatus reads a served status list and checks its signatures. The log's key may be t's or one

@@ -31,15 +31,9 @@ func Unrevoked(t tlog.Trust, size uint64, events []Event) tlog.Trust {
 }
 
 // Trust returns who must sign a checkpoint of a genesis' cluster: the cluster's key and a majority
-// of the coordinators. Keys that were replaced later are in the log.
+// of the coordinators. Keys and members that were replaced later are in the log: see Membership.
 func Trust(g *raftfsm.Genesis) tlog.Trust {
-	origin := tlog.Origin(g.Digest())
-	t := tlog.Trust{Origin: origin, LogKey: g.ClusterKey, Quorum: tlog.Majority(len(g.Coordinators))}
-	for i := range g.Coordinators {
-		m := &g.Coordinators[i]
-		t.Cosigners = append(t.Cosigners, tlog.Cosigner{Name: tlog.CosignerName(origin, m.Name), PKIX: m.Key})
-	}
-	return t
+	return Founders(g).Trust(0)
 }
 
 // TrustedRoot returns the trusted_root.json of a log with these events: every key that the cluster

@@ -1,6 +1,7 @@
 package tlog
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -20,6 +21,9 @@ const (
 // checkpoint. Handler serves no other names, no directory listings, and no tile beyond the
 // published checkpoint, because a crash may have left tiles of a batch that is not in the log.
 func Handler(dir string) http.Handler {
+	read := func(path string, limit int64) ([]byte, error) {
+		return dirSource(dir).Read(context.Background(), path, limit)
+	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodGet && r.Method != http.MethodHead {
 			w.Header().Set("Allow", "GET, HEAD")
@@ -27,7 +31,7 @@ func Handler(dir string) http.Handler {
 			return
 		}
 		path := strings.TrimPrefix(r.URL.Path, "/")
-		content, caching, err := describe(dir, path)
+		content, caching, err := describe(read, path)
 		if err == nil {
 			err = serve(w, r, dir, path, content, caching)
 		}
@@ -42,8 +46,17 @@ func Handler(dir string) http.Handler {
 	})
 }
 
+// ReadPublished reads a file of a log's directory if Handler would serve it. Otherwise the error wraps
+// fs.ErrNotExist or ErrMalformed.
+func ReadPublished(read func(path string, limit int64) ([]byte, error), path string) ([]byte, error) {
+	if _, _, err := describe(read, path); err != nil {
+		return nil, err
+	}
+	return read(path, MaxFileBytes)
+}
+
 // describe returns content type and caching of a path, or an error if it may not be served.
-func describe(dir, path string) (content, caching string, err error) {
+func describe(read func(string, int64) ([]byte, error), path string) (content, caching string, err error) {
 	if err := checkPath(path); err != nil {
 		return "", "", err
 	}
@@ -55,7 +68,7 @@ func describe(dir, path string) (content, caching string, err error) {
 		if err != nil {
 			return "", "", err
 		}
-		published, err := publishedSize(dir)
+		published, err := publishedSize(read)
 		if err != nil {
 			return "", "", err
 		}
@@ -73,13 +86,8 @@ func describe(dir, path string) (content, caching string, err error) {
 	return "application/octet-stream", cacheNever, nil
 }
 
-func publishedSize(dir string) (uint64, error) {
-	f, err := openInside(dir, CheckpointPath)
-	if err != nil {
-		return 0, err
-	}
-	defer func() { _ = f.Close() }()
-	content, err := readBounded(f, MaxNoteBytes)
+func publishedSize(read func(string, int64) ([]byte, error)) (uint64, error) {
+	content, err := read(CheckpointPath, MaxNoteBytes)
 	if err != nil {
 		return 0, err
 	}

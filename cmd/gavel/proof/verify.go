@@ -88,6 +88,7 @@ Exit status:
 	f.StringVar(&s.request.Genesis, "genesis", "", "the genesis `FILE` of the farm that you trust (default: the one beside BUNDLE, unchecked)")
 	f.StringVar(&s.request.GroupKey, "group-key", "", "the coordinators' group key, in `HEX` (default: the one in the summary, unchecked)")
 	f.StringVar(&s.request.With, "with", "", "the `DIR` with the files that belong to BUNDLE (default: where BUNDLE is)")
+	f.StringVar(&s.request.Status, "status", "", "a recent status list, `FILE`, that you have from the farm itself (default: the one beside BUNDLE)")
 	f.BoolVar(&s.request.Alone, "alone", false, "check only BUNDLE and --key, and not the files beside BUNDLE")
 	f.StringVar(&s.request.Policy, "policy", "", "a `FILE` with your own conditions; all must be met")
 	f.StringVar(&s.request.AsOf, "as-of", "", "check what was true on `DATE`, such as 2026-01-31 (until its end in UTC), or a time as in RFC 3339")

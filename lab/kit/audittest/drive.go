@@ -135,6 +135,9 @@ func (w *World) coordinators() []build.Command {
 	s := w.state()
 	var out []build.Command
 	for _, d := range s.Demands() {
+		if w.withholds != nil && w.withholds(d) {
+			continue
+		}
 		if p := w.plans[d.Build]; p == nil || p.kind != expiring {
 			out = append(out, w.demanded(d))
 		}
@@ -174,11 +177,11 @@ func (w *World) unseal(d raftfsm.OpeningDuty, o *build.Opening) error {
 	return wire.Decode(l.Sealed[0], o)
 }
 
-// vouch is signed by the first two coordinators: a majority.
+// vouch is signed by a majority of the coordinators.
 func (w *World) vouch(t build.Type, of, lease, digest raftfsm.ID) build.Command {
 	v := build.Vouched{Build: of, Lease: lease, Digest: digest}
 	msg := build.VouchBytes(t, w.Cluster, of, lease, digest)
-	for _, c := range w.Coordinators[:2] {
+	for _, c := range w.majority() {
 		v.Vouches = append(v.Vouches, build.Vouch{Coordinator: c.ID, Signature: c.sign(msg)})
 	}
 	return w.command(nil, t, &v)

@@ -48,7 +48,7 @@ func (w *World) generateKeys() error {
 func (w *World) ceremony(made func() *raftfsm.KeyGeneration) (share beacon.Share, err error) {
 	s := w.state()
 	c := s.NextCeremony()
-	members := s.Genesis().Coordinators
+	members := s.NextCoordinators()
 	var receivers []hpke.PublicKey
 	for i := range members {
 		receivers = append(receivers, w.seals[members[i].ID].PublicKey())
@@ -85,7 +85,9 @@ func (w *World) ceremony(made func() *raftfsm.KeyGeneration) (share beacon.Share
 	if k == nil || !k.Done {
 		return share, fmt.Errorf("key generation did not finish")
 	}
-	return joinShares(c, k.Group, shares)
+	share, err = joinShares(c, k.Group, shares)
+	w.groups[k.Group.Key] = share
+	return share, err
 }
 
 // groupOrder is the order of BLS12-381's groups.
@@ -125,6 +127,6 @@ func (w *World) GroupSign(msg []byte) [48]byte { return w.group.Sign(msg).Sig }
 // demanded returns the command with the signature that the state demands.
 func (w *World) demanded(d raftfsm.Demand) build.Command {
 	return w.command(nil, build.TypeBeacon, &build.Beacon{
-		Purpose: d.Purpose, Build: d.Build, Round: d.Round, Signature: w.GroupSign(d.Message(w.Cluster)),
+		Purpose: d.Purpose, Build: d.Build, Round: d.Round, Signature: w.groups[w.state().SignerOf(d)].Sign(d.Message(w.Cluster)).Sig,
 	})
 }

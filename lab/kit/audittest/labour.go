@@ -137,7 +137,7 @@ func (w *World) commit(p *plan, k *worker, b *build.Build, a *build.Attempt, con
 		o.Signature[5] ^= 1
 	}
 	sealed := wire.Encode(&o)
-	lodged := wire.Encode(&build.Lodgement{Sealed: [][]byte{sealed, sealed, sealed}})
+	lodged := w.lodgement(b.ID, sealed)
 	if p.kind == mismatched && a.Seat == 2 && a.Round == build.RoundFirst {
 		lodged = wire.Encode(&build.Lodgement{Sealed: [][]byte{{1}, {2}, {3}}})
 	}

@@ -29,6 +29,8 @@ type Served struct {
 	Transcripts map[raftfsm.ID][]byte
 	// Summarise, if set, changes the cluster's summary of a build before it is signed.
 	Summarise func(*attest.Summary)
+	// Cosigners, if set, sign checkpoints and status lists in place of the roster in force.
+	Cosigners []*Party
 
 	// Leaves and Files are made by Derive. A file's path is relative.
 	Leaves [][]byte
@@ -159,6 +161,9 @@ func (s *Served) item(item *raftfsm.Item) ([][]byte, error) {
 		}
 		leaf, err := evidence.KeyLeaf(item.Key)
 		return [][]byte{leaf}, err
+	case item.Roster != nil:
+		leaf, err := evidence.RosterLeaf(item.Roster)
+		return [][]byte{leaf}, err
 	case item.Handover != nil:
 		leaf, err := evidence.HandoverLeaf(item.Handover)
 		return [][]byte{leaf}, err
@@ -259,7 +264,7 @@ func (s *Served) noteBy(cluster *Party, c tlog.Checkpoint) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, p := range s.World.Coordinators {
+	for _, p := range s.cosigners(c.Size) {
 		line, err := tlog.Cosign(note, tlog.CosignerName(c.Origin, p.Name), s.World.clock/1000, p.Sign, p.PKIX)
 		if err != nil {
 			return nil, err

@@ -35,7 +35,7 @@ type Proposed struct {
 type World struct {
 	Genesis *raftfsm.Genesis
 	Cluster raftfsm.ID
-	// The parties that sign. Coordinators are in the order of the genesis.
+	// The parties that sign. Coordinators are in the order of the genesis, then of their joining.
 	ClusterKey   *Party
 	Admin        *Party
 	Coordinators []*Party
@@ -55,6 +55,8 @@ type World struct {
 	byID        map[raftfsm.ID]*Party
 	seals       map[raftfsm.ID]hpke.PrivateKey
 	group       beacon.Share
+	groups      map[beacon.GroupKey]beacon.Share // that one, and all before it
+	withholds   func(raftfsm.Demand) bool        // if set, which signatures the groups do not make
 	rng         *rand.Rand
 	replay      *raftfsm.Replay
 	clock       int64                // wall milliseconds
@@ -95,10 +97,23 @@ func pools() []build.Pool {
 // New runs a market until every build is settled and certified, and the last epoch has
 // ended.
 func New(o Options) (*World, error) {
+	w, err := begin(o, 3)
+	if err != nil {
+		return nil, err
+	}
+	if err := w.run(max(o.Builds, len(kinds)), cmp.Or(o.Live, 24)); err != nil {
+		return nil, fmt.Errorf("running a world: %w", err)
+	}
+	return w, nil
+}
+
+// begin returns a world whose coordinators have made their first key.
+func begin(o Options, coordinators int) (*World, error) {
 	w := &World{
-		ClusterKey: newParty("cluster"), Admin: newParty("admin"), Coordinators: parties("coordinator", 3), Requesters: parties("requester", 3),
+		ClusterKey: newParty("cluster"), Admin: newParty("admin"), Coordinators: parties("coordinator", coordinators), Requesters: parties("requester", 3),
 		Manifests: map[raftfsm.ID]*build.Manifest{}, Ends: map[build.Lane]map[build.State]int{},
-		byID: map[raftfsm.ID]*Party{}, seals: map[raftfsm.ID]hpke.PrivateKey{}, rng: rand.New(rand.NewPCG(o.Seed, 5)),
+		groups: map[beacon.GroupKey]beacon.Share{},
+		byID:   map[raftfsm.ID]*Party{}, seals: map[raftfsm.ID]hpke.PrivateKey{}, rng: rand.New(rand.NewPCG(o.Seed, 5)),
 		plans: map[raftfsm.ID]*plan{}, orders: map[raftfsm.ID]int{}, nonces: map[raftfsm.ID]build.Reveal{}, clock: 1_790_000_000_000,
 	}
 	w.clusterKeys, w.changesKeys = map[string]*Party{string(w.ClusterKey.PKIX): w.ClusterKey}, o.Keys
@@ -107,9 +122,6 @@ func New(o Options) (*World, error) {
 	}
 	if err := w.generateKeys(); err != nil {
 		return nil, fmt.Errorf("generating a world's keys: %w", err)
-	}
-	if err := w.run(max(o.Builds, len(kinds)), cmp.Or(o.Live, 24)); err != nil {
-		return nil, fmt.Errorf("running a world: %w", err)
 	}
 	return w, nil
 }

@@ -129,6 +129,7 @@ func bundle(ctx context.Context, args []string, stderr io.Writer) (fmt.Stringer,
 	f.StringVar(&r.Genesis, "genesis", "", "the farm's genesis `FILE` (default: the one beside BUNDLE, taken as given)")
 	f.StringVar(&r.Key, "key", "", "the signer's public `KEY` in PEM")
 	f.StringVar(&r.GroupKey, "group-key", "", "the coordinators' group key in `HEX`")
+	f.StringVar(&r.Status, "status", "", "a recent status list, `FILE`, that you have from the farm itself (default: the one beside BUNDLE)")
 	f.StringVar(&r.With, "with", "", "the `DIR` where the rest lies (default: that of BUNDLE)")
 	f.BoolVar(&r.Alone, "alone", false, "look at BUNDLE and --key, and at nothing beside it")
 	f.StringVar(&r.Policy, "policy", "", "a `FILE` of demands that must all be kept")

@@ -1,0 +1,91 @@
+package evidence
+
+import (
+	"encoding/hex"
+	"errors"
+	"fmt"
+
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+)
+
+// TypeRoster is the type of the leaf of a change of members.
+const TypeRoster = "gavel.roster/v1"
+
+// maxKeyBytes is the longest key that build.Coordinator encodes.
+const maxKeyBytes = 512
+
+// Roster is the leaf of a change of members: a build.Roster, and when it came into force. Its members
+// cosign the checkpoints that cover this leaf and no later roster's.
+type Roster struct {
+	Type         string        `json:"type"`
+	Version      uint64        `json:"version,string"`
+	Members      []Member      `json:"members"`
+	OldKey       HexString     `json:"old_key"`
+	GroupKey     HexString     `json:"group_key"`
+	Endorsements []Endorsement `json:"endorsements"`
+	Index        uint64        `json:"index,string"`
+	FarmMillis   int64         `json:"farm_millis,string"`
+	WallMillis   int64         `json:"wall_millis,string"`
+}
+
+// Member is a coordinator in a roster, with its addresses.
+type Member struct {
+	Name     string    `json:"name"`
+	Operator string    `json:"operator"`
+	Key      HexString `json:"key"` // PKIX DER
+	SealKey  HexString `json:"seal_key"`
+	API      string    `json:"api"`
+	Raft     string    `json:"raft"`
+	Log      string    `json:"log"`
+}
+
+// Endorsement is the signature under a roster by a member of the roster before it.
+type Endorsement struct {
+	Coordinator Hex       `json:"coordinator"`
+	Signature   HexString `json:"signature"`
+}
+
+// RosterLeaf returns the leaf of a change of members.
+func RosterLeaf(i *raftfsm.RosterItem) ([]byte, error) {
+	text := func(b []byte) HexString { return HexString(hex.EncodeToString(b)) }
+	r := &i.Roster
+	out := &Roster{
+		Type: TypeRoster, Version: r.Version, OldKey: text(r.OldKey[:]), GroupKey: text(r.GroupKey[:]),
+		Index: i.Index, FarmMillis: i.FarmMillis, WallMillis: i.WallMillis,
+	}
+	for n, m := range r.Members {
+		at := r.Addresses[n]
+		out.Members = append(out.Members, Member{m.Name, m.Operator, text(m.Key), text(m.SealKey), at.API, at.Raft, at.Log})
+	}
+	for _, v := range r.Endorsements {
+		out.Endorsements = append(out.Endorsements, Endorsement{Hex(v.Coordinator), text(v.Signature)})
+	}
+	return canonical(out)
+}
+
+// record returns the roster as it was signed, unchecked.
+func (r *Roster) record() (out build.Roster, err error) {
+	raw := func(h HexString) []byte {
+		b, bad := hex.DecodeString(string(h))
+		err = errors.Join(err, bad)
+		return b
+	}
+	before, after := raw(r.OldKey), raw(r.GroupKey)
+	if len(before) != len(out.OldKey) || len(after) != len(out.GroupKey) {
+		return out, fmt.Errorf("its group keys have %d and %d bytes, want %d", len(before), len(after), len(out.GroupKey))
+	}
+	out = build.Roster{Version: r.Version, OldKey: [96]byte(before), GroupKey: [96]byte(after)}
+	for _, m := range r.Members {
+		key := raw(m.Key)
+		if max(len(m.Name), len(m.Operator)) > build.MaxNameBytes || len(key) > maxKeyBytes || max(len(m.API), len(m.Raft), len(m.Log)) > build.MaxAddressBytes {
+			return out, errors.New("a name, key or address in it is too long")
+		}
+		out.Members = append(out.Members, build.Coordinator{ID: build.AccountID(key), Name: m.Name, Operator: m.Operator, Key: key, SealKey: raw(m.SealKey)})
+		out.Addresses = append(out.Addresses, build.Addresses{API: m.API, Raft: m.Raft, Log: m.Log})
+	}
+	for _, v := range r.Endorsements {
+		out.Endorsements = append(out.Endorsements, build.Vouch{Coordinator: ID(v.Coordinator), Signature: raw(v.Signature)})
+	}
+	return out, err
+}
