@@ -97,3 +97,12 @@ func (v *evidence) epochDeadline() (at int64, ok bool) {
 
 // chain binds every entry so far.
 func (v *evidence) chain() ID { return v.Chain }
+
+// Extent is how much all entries have left for the log.
+type Extent struct {
+	Items  uint64
+	Epochs uint64 // that have ended
+	First  uint64 // index of the open epoch's first entry; 0 while it has none
+}
+
+func (v *evidence) extent() Extent { return Extent{v.Items, v.Epochs, v.First} }

@@ -20,6 +20,9 @@ func (s *State) Now() int64 { return s.now }
 // Rules are the rules of the market that builds are submitted under now.
 func (s *State) Rules() build.Rules { return max(s.rules.stored(), build.RulesFirst) }
 
+// Evidence says how much all entries have left for the log.
+func (s *State) Evidence() Extent { return s.evidence.extent() }
+
 // Treasury is the treasury's account.
 func (s *State) Treasury() ID { return s.treasury }
 

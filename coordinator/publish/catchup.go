@@ -20,11 +20,7 @@ import (
 // cosigned it and this node's own log is its beginning.
 func (p *Publisher) catchUp(ctx context.Context, at position) error {
 	errs := []error{fmt.Errorf("this node missed items of the log from %d on, and no peer gave them", at.Logged)}
-	for i := range p.config.Genesis.Coordinators {
-		m := &p.config.Genesis.Coordinators[i]
-		if m.ID == p.config.Self {
-			continue
-		}
+	for _, m := range p.peers() {
 		err := p.takeOver(ctx, at, peerLog{p.config.Peers, m.ID})
 		if err == nil {
 			p.config.Log.Info("took over what this node missed of the log", "from", m.Name, "items", p.journal.position().Logged-at.Logged)
@@ -88,17 +84,12 @@ func (p *Publisher) readMissed(ctx context.Context, at position, from peerLog) (
 	if err != nil {
 		return nil, err
 	}
-	_, key, err := p.openOwn(p.origin, note)
+	opened, err := p.openPeers(note)
 	if err != nil {
 		return nil, err
 	}
-	trust := p.trust(key)
-	opened, err := trust.Open(note)
-	if err != nil {
-		return nil, err
-	}
-	if opened.Size <= at.Leaves || opened.Size-at.Leaves > maxCatchUpLeaves {
-		return nil, fmt.Errorf("its log has %d leaves and this node's %d; it must have more, and at most %d more", opened.Size, at.Leaves, maxCatchUpLeaves)
+	if opened.Size <= at.Leaves {
+		return nil, fmt.Errorf("its log has %d leaves and this node's %d; it must have more", opened.Size, at.Leaves)
 	}
 	reader, err := tlog.NewReader(ctx, from, opened.Checkpoint)
 	if err != nil {
@@ -116,7 +107,7 @@ func (p *Publisher) readMissed(ctx context.Context, at position, from peerLog) (
 		return nil, err
 	}
 	var missed [][]byte
-	for leaf, err := range reader.Entries(ctx, at.Leaves, opened.Size) {
+	for leaf, err := range reader.Entries(ctx, at.Leaves, min(opened.Size, at.Leaves+maxCatchUpLeaves)) {
 		if err != nil {
 			return nil, err
 		}
@@ -164,7 +155,7 @@ func through(at position, leaves [][]byte) (to position, spans []span, err error
 }
 
 // copyEpochs copies the entries of epochs. It returns the leaves before the first epoch
-// whose entries the peer does not publish yet.
+// whose entries the peer neither publishes nor holds.
 func (p *Publisher) copyEpochs(ctx context.Context, leaves [][]byte, from peerLog) ([][]byte, error) {
 	for i, raw := range leaves {
 		leaf, err := evidence.Read(raw)
@@ -175,14 +166,15 @@ func (p *Publisher) copyEpochs(ctx context.Context, leaves [][]byte, from peerLo
 			continue
 		}
 		entries, err := from.Read(ctx, evidence.EpochPath(leaf.Epoch.Number), evidence.MaxEpochBytes)
-		if errors.Is(err, fs.ErrNotExist) {
-			return leaves[:i], nil
-		}
 		if err == nil {
 			err = checkEpoch(leaf.Epoch, entries)
 		}
 		if err == nil {
 			err = p.log().PutFile(evidence.EpochPath(leaf.Epoch.Number), entries)
+		} else if errors.Is(err, fs.ErrNotExist) {
+			if err = p.copyHeld(ctx, leaf.Epoch.Number, raw, from); err != nil && i > 0 {
+				return leaves[:i], nil
+			}
 		}
 		if err != nil {
 			return nil, fmt.Errorf("the entries of epoch %d: %w", leaf.Epoch.Number, err)

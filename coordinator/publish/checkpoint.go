@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 
 	"go.etcd.io/bbolt"
 
+	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/verify/evidence"
 	"gavel/verify/tlog"
@@ -55,7 +57,7 @@ func (p *Publisher) checkpoint(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("signing the checkpoint: %w", err)
 	}
-	if note, err = p.gather(ctx, note, p.trust(at.Key)); err != nil {
+	if note, err = p.gather(ctx, note, p.origin, at.Leaves, at.Key); err != nil {
 		return err
 	}
 	note = p.witnessed(ctx, note)
@@ -63,6 +65,12 @@ func (p *Publisher) checkpoint(ctx context.Context) error {
 	if events, _, err := p.events(p.rooted, at.Leaves); err != nil {
 		return err
 	} else if len(events) > 0 {
+		// Readers learn new members and group keys from the status list, so it comes first too.
+		if slices.ContainsFunc(events, handsOver) {
+			if err := p.statusAt(ctx, at.Leaves); err != nil {
+				return err
+			}
+		}
 		if err := p.putTrustedRoot(at.Leaves); err != nil {
 			return err
 		}
@@ -77,29 +85,36 @@ func (p *Publisher) checkpoint(ctx context.Context) error {
 	return nil
 }
 
-// gather collects cosignatures of a majority of coordinators for a checkpoint, this node's
-// first.
-func (p *Publisher) gather(ctx context.Context, note []byte, trust tlog.Trust) ([]byte, error) {
-	revoked := p.revoked()
-	if revoked[p.config.Self] {
-		return nil, errors.New("this coordinator's key was revoked, so its signatures do not count; stop the node")
-	}
-	line, err := p.Cosign(ctx, note)
+// gather collects the cosignatures of a majority of the roster in force for a note about size leaves.
+// This node's comes first, if it is in that roster.
+func (p *Publisher) gather(ctx context.Context, note []byte, origin string, size uint64, clusterKey []byte) ([]byte, error) {
+	members, err := p.cosigners(size)
 	if err != nil {
 		return nil, err
 	}
-	lines, errs := [][]byte{line}, []error(nil)
-	if trust.Quorum > 1 {
+	trust, revoked := evidence.TrustIn(origin, clusterKey, members), p.revoked(members)
+	if revoked[p.config.Self] {
+		return nil, errors.New("this coordinator's key was revoked, so its signatures do not count; stop the node")
+	}
+	var lines [][]byte
+	var errs []error
+	if build.MemberIndex(members, p.config.Self) >= 0 {
+		line, err := p.Cosign(ctx, note)
+		if err != nil {
+			return nil, err
+		}
+		lines = append(lines, line)
+	}
+	if len(lines) < trust.Quorum {
 		type answer struct {
 			line []byte
 			err  error
 		}
 		ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 		defer cancel()
-		answers := make(chan answer, len(p.config.Genesis.Coordinators))
+		answers := make(chan answer, len(members))
 		asked := 0
-		for i := range p.config.Genesis.Coordinators {
-			m := &p.config.Genesis.Coordinators[i]
+		for i, m := range members {
 			if m.ID == p.config.Self || revoked[m.ID] {
 				continue
 			}
@@ -231,7 +246,7 @@ func (p *Publisher) Cosign(ctx context.Context, note []byte) ([]byte, error) {
 			return nil, err
 		}
 	}
-	return p.cosign(p.origin, note)
+	return p.cosign(p.origin, opened.Size, note)
 }
 
 // openOwn checks that a note of an origin is signed by a key of the cluster, and returns

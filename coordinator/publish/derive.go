@@ -77,6 +77,9 @@ func (p *Publisher) derive(ctx context.Context, item *raftfsm.Item, clusterKey [
 	case item.Withdrawal != nil:
 		leaf, err := evidence.WithdrawalLeaf(item.Withdrawal)
 		return &derived{leaves: [][]byte{leaf}}, err
+	case item.Roster != nil:
+		leaf, err := evidence.RosterLeaf(item.Roster)
+		return &derived{leaves: [][]byte{leaf}}, err
 	case item.Handover != nil:
 		leaf, err := evidence.HandoverLeaf(item.Handover)
 		return &derived{leaves: [][]byte{leaf}}, err

@@ -3,6 +3,7 @@ package publish
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"time"
 
@@ -18,7 +19,7 @@ import (
 func (p *Publisher) showEpochs(ctx context.Context) {
 	for {
 		changed := p.config.State.Changed()
-		if err := p.showReady(ctx); err != nil && ctx.Err() == nil {
+		if err := errors.Join(p.showReady(ctx), p.completeHeld(ctx)); err != nil && ctx.Err() == nil {
 			p.config.Log.Warn("showing the entries of an epoch waits", "error", err)
 		}
 		if !pause(ctx, epochPause) {
@@ -36,6 +37,9 @@ func (p *Publisher) showEpochs(ctx context.Context) {
 // showReady writes, in order, the epochs that contain no secret any more. It stops at the
 // first that still has one, because readers replay epochs one after the other.
 func (p *Publisher) showReady(ctx context.Context) error {
+	if gap, err := p.journal.hasGap(); gap || err != nil {
+		return err // earlier epochs are missing, which may still have secrets
+	}
 	for ctx.Err() == nil {
 		e, err := p.journal.nextEpoch()
 		if err != nil || e == nil || p.hasSecrets(e) {
@@ -50,6 +54,7 @@ func (p *Publisher) showReady(ctx context.Context) error {
 
 func (p *Publisher) hasSecrets(e *raftfsm.EpochItem) (stands bool) {
 	p.config.State.Read(func(s *raftfsm.State) {
+		stands = s.Evidence().Epochs < e.Number // an epoch from a peer can be ahead of this node's state
 		for _, x := range e.Secrets {
 			stands = stands || s.Secret(x)
 		}

@@ -21,9 +21,8 @@ const (
 	// each.
 	maxLoggedBuilds = 1000
 	// maxCatchUpLeaves limits how many leaves a node takes over from a peer at once, because
-	// it holds them in memory, some hundred bytes each. If a node missed more, stop it and a
-	// peer, and copy the peer's tlog directory to it.
-	maxCatchUpLeaves = 1 << 20
+	// it holds them in memory, some hundred bytes each. It takes more in several turns.
+	maxCatchUpLeaves = 1 << 14
 
 	// maxAppended is how many of these leaves are appended at once. Even the largest ones
 	// then stay below tlog.MaxBatchBytes.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"strings"
 
 	"go.etcd.io/bbolt"
 
@@ -102,8 +103,12 @@ func (p *Publisher) entry(index uint64, c *tlog.Opened, key, note []byte) (*atte
 }
 
 // ReadFile reads a published file of this node's log. The error wraps fs.ErrNotExist if
-// there is no such file.
+// there is no such file. It also reads held epochs, which only coordinators may see: read for others
+// through tlog.ReadPublished.
 func (p *Publisher) ReadFile(path string, limit int64) ([]byte, error) {
+	if epoch, ok := strings.CutPrefix(path, heldPrefix); ok {
+		return p.journal.held(epoch)
+	}
 	return tlog.DirSource(LogDir(p.config.Dir)).Read(context.Background(), path, limit)
 }
 

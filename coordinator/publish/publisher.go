@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"gavel/api/action"
@@ -62,7 +63,6 @@ type Config struct {
 // Publisher writes this node's log.
 type Publisher struct {
 	config  Config
-	self    *build.Coordinator
 	journal *journal
 	tiles   *tlog.Log
 	origin  string
@@ -70,6 +70,11 @@ type Publisher struct {
 	shown   chan struct{} // buffered; signals a new checkpoint
 	rooted  uint64        // number of leaves that trusted_root.json covers; only used by signCheckpoints
 
+	membership membership
+	completed  uint64        // held epochs before this one are whole; only used by showEpochs
+	goal       atomic.Uint64 // how many items there were when CaughtUp was first asked
+
+	listing   sync.Mutex // held while a status list is made, so that an older one never replaces it
 	cosigning sync.Mutex // held while a checkpoint is cosigned, so that each is on disk before the next is signed
 }
 
@@ -77,46 +82,11 @@ type Publisher struct {
 // dir.
 func LogDir(dir string) string { return filepath.Join(dir, "tlog") }
 
-// trust returns the signatures that a checkpoint needs: one of the given cluster key, and
-// those of a majority of coordinators with their present keys.
-func (p *Publisher) trust(clusterKey []byte) tlog.Trust {
-	t := evidence.Trust(p.config.Genesis)
-	t.LogKey = clusterKey
-	p.config.State.Read(func(s *raftfsm.State) {
-		for i := range p.config.Genesis.Coordinators {
-			if a, ok := s.Account(p.config.Genesis.Coordinators[i].ID); ok {
-				t.Cosigners[i].PKIX = bytes.Clone(a.Key)
-			}
-		}
-	})
-	return t
-}
-
-// revoked are the coordinators whose signatures no longer count, because their key was revoked.
-func (p *Publisher) revoked() map[ID]bool {
-	out := map[ID]bool{}
-	p.config.State.Read(func(s *raftfsm.State) {
-		for i := range p.config.Genesis.Coordinators {
-			if id := p.config.Genesis.Coordinators[i].ID; s.KeyRevoked(id) {
-				out[id] = true
-			}
-		}
-	})
-	return out
-}
-
 // Open opens the journal and the log, and writes the files beside the log that never
 // change. The caller must pass every applied entry to Take, from the first on.
 func Open(c Config) (_ *Publisher, err error) {
 	p := &Publisher{config: c, origin: tlog.Origin(c.Genesis.Digest()), grown: make(chan struct{}, 1), shown: make(chan struct{}, 1)}
-	for i := range c.Genesis.Coordinators {
-		if c.Genesis.Coordinators[i].ID == c.Self {
-			p.self = &c.Genesis.Coordinators[i]
-		}
-	}
-	if p.self == nil {
-		return nil, errors.New("opening the log: this node is no coordinator of the genesis")
-	}
+	p.membership.known = evidence.Founders(c.Genesis)
 	if p.tiles, err = tlog.OpenLog(LogDir(c.Dir)); err != nil {
 		return nil, err
 	}
@@ -127,7 +97,8 @@ func Open(c Config) (_ *Publisher, err error) {
 		return nil, err
 	}
 	at := p.journal.position()
-	if _, err := p.clusterSigner(at.Key); err != nil {
+	// A node that joined has no key that was replaced before. It copies what those keys signed.
+	if _, err := p.clusterSigner(at.Key); err != nil && build.MemberIndex(c.Genesis.Coordinators, c.Self) >= 0 {
 		return nil, errors.Join(fmt.Errorf("opening the log: %w", err), p.journal.close())
 	}
 	if err := p.putTrustedRoot(min(at.Leaves, p.log().Published().Size)); err != nil {
@@ -214,9 +185,9 @@ func (p *Publisher) logBatch(ctx context.Context) (items int, err error) {
 			break
 		}
 		d, err := p.derive(ctx, item, to.Key)
-		if errors.Is(err, cas.ErrNotFound) && items == 0 {
-			// The store was lost or damaged, because a sweep never deletes blobs that
-			// leaves are derived from. Peers that have logged the item have its leaves.
+		if (errors.Is(err, cas.ErrNotFound) || errors.Is(err, errNoCopy)) && items == 0 {
+			// This node joined later, or its store was lost: a sweep never deletes blobs
+			// that leaves are derived from. Peers that have logged the item have its leaves.
 			if missed := p.catchUp(ctx, at); missed != nil {
 				return 0, fmt.Errorf("item %d: %w", to.Logged, errors.Join(err, missed))
 			}
@@ -265,6 +236,8 @@ func (p *Publisher) advance(to position, first uint64, leaves [][]byte, builds [
 	return nil
 }
 
+var errNoCopy = errors.New("this node has no copy of it")
+
 // clusterSigner returns this node's copy of the cluster's key with this public part.
 func (p *Publisher) clusterSigner(pkix []byte) (*keys.Signer, error) {
 	for _, s := range p.config.Cluster {
@@ -272,7 +245,7 @@ func (p *Publisher) clusterSigner(pkix []byte) (*keys.Signer, error) {
 			return s, nil
 		}
 	}
-	return nil, fmt.Errorf("the cluster's key is now %s, and this node has no copy of it; set cluster_key or next_cluster_key in the node's configuration to its file", keys.Fingerprint(keys.ID(pkix)))
+	return nil, fmt.Errorf("the cluster's key is now %s, and %w; set cluster_key or next_cluster_key in the node's configuration to its file", keys.Fingerprint(keys.ID(pkix)), errNoCopy)
 }
 
 // transcriptBytes returns a transcript from this node's journal or from a peer. It checks
@@ -292,11 +265,7 @@ func (p *Publisher) transcriptBytes(ctx context.Context, digest ID) ([]byte, err
 // that check accepts.
 func (p *Publisher) readPeers(ctx context.Context, path string, limit int64, check func([]byte) error) ([]byte, error) {
 	errs := []error{fmt.Errorf("this node does not have %s, and no peer sent it", path)}
-	for i := range p.config.Genesis.Coordinators {
-		m := &p.config.Genesis.Coordinators[i]
-		if m.ID == p.config.Self {
-			continue
-		}
+	for _, m := range p.peers() {
 		call, cancel := context.WithTimeout(ctx, peerTimeout)
 		raw, err := p.config.Peers.ReadLog(call, m.ID, path, limit)
 		cancel()

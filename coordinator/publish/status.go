@@ -11,6 +11,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
+	"gavel/raftfsm/build"
 	"gavel/verify/evidence"
 	"gavel/verify/tlog"
 )
@@ -46,9 +47,19 @@ func (p *Publisher) status(ctx context.Context) error {
 	if size == 0 {
 		return nil
 	}
-	list, _, err := p.statusList(size)
+	return p.statusAt(ctx, size)
+}
+
+// statusAt does that for a log of size leaves. Nobody cosigns a list that lacks a later event.
+func (p *Publisher) statusAt(ctx context.Context, size uint64) error {
+	p.listing.Lock()
+	defer p.listing.Unlock()
+	list, outdated, err := p.statusList(size)
 	if err != nil {
 		return err
+	}
+	if outdated {
+		return fmt.Errorf("the log has events after the %d leaves of the checkpoint", size)
 	}
 	key := p.journal.position().Key
 	signer, err := p.clusterSigner(key)
@@ -59,7 +70,7 @@ func (p *Publisher) status(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("signing the status list: %w", err)
 	}
-	if note, err = p.gather(ctx, note, evidence.StatusTrust(p.trust(key))); err != nil {
+	if note, err = p.gather(ctx, note, evidence.StatusOrigin(p.origin), size, key); err != nil {
 		return err
 	}
 	raw, err := evidence.SignedStatus(list, note)
@@ -146,12 +157,20 @@ func (p *Publisher) cosignStatus(ctx context.Context, note []byte) ([]byte, erro
 	if sha256.Sum256(list) != opened.Root {
 		return nil, fmt.Errorf("%w: for %d leaves this node has another status list", ErrInconsistent, opened.Size)
 	}
-	return p.cosign(origin, note)
+	return p.cosign(origin, opened.Size, note)
 }
 
-// cosign returns this coordinator's signature line with the present time.
-func (p *Publisher) cosign(origin string, note []byte) ([]byte, error) {
-	return tlog.Cosign(note, tlog.CosignerName(origin, p.self.Name), time.Now().Unix(), p.config.Signer.Sign, p.config.Signer.Public)
+// cosign returns this coordinator's signature line with the present time, for a note about size leaves.
+func (p *Publisher) cosign(origin string, size uint64, note []byte) ([]byte, error) {
+	members, err := p.cosigners(size)
+	if err != nil {
+		return nil, err
+	}
+	self := build.MemberIndex(members, p.config.Self)
+	if self < 0 {
+		return nil, fmt.Errorf("cosigning: this coordinator is not in the roster that is in force at %d leaves", size)
+	}
+	return tlog.Cosign(note, tlog.CosignerName(origin, members[self].Name), time.Now().Unix(), p.config.Signer.Sign, p.config.Signer.Public)
 }
 
 // keepEvents stores the leaves that status lists repeat.

@@ -1,0 +1,144 @@
+package publish
+
+import (
+	"context"
+	"fmt"
+	"io/fs"
+	"strconv"
+
+	"go.etcd.io/bbolt"
+
+	"gavel/raftfsm"
+	"gavel/raftfsm/wire"
+	"gavel/verify/evidence"
+)
+
+// heldPrefix begins the paths at which other coordinators read held epochs. No file is there.
+const heldPrefix = "held/"
+
+func heldPath(epoch uint64) string { return heldPrefix + strconv.FormatUint(epoch, 10) }
+
+// heldEpoch is an epoch that is not published yet, because it or an earlier one has secrets.
+// Coordinators get it all the same, so that a new one need not wait for the longest build.
+type heldEpoch struct {
+	Item    raftfsm.EpochItem
+	Entries evidence.EpochEntries
+}
+
+// Code is the canonical encoding.
+func (h *heldEpoch) Code(c *wire.Coder) { h.Item.Code(c); h.Entries.Code(c) }
+
+// check compares the entries with an epoch's item.
+func (h *heldEpoch) check(e *raftfsm.EpochItem) error {
+	return evidence.CheckEntries(h.Entries, e.First, e.Last, e.Entries, e.Before, e.Chain)
+}
+
+// held returns a canonical heldEpoch. The error wraps fs.ErrNotExist unless the journal has all of it.
+func (j *journal) held(epoch string) ([]byte, error) {
+	missing := fmt.Errorf("epoch %q is not held here: %w", epoch, fs.ErrNotExist)
+	n, err := strconv.ParseUint(epoch, 10, 64)
+	if err != nil {
+		return nil, missing
+	}
+	var h heldEpoch
+	err = j.db.View(func(tx *bbolt.Tx) error {
+		raw := tx.Bucket(bucketEpochs).Get(number(n))
+		if raw == nil {
+			return missing
+		}
+		return wire.Decode(raw, &h.Item)
+	})
+	if err == nil {
+		h.Entries, err = j.entries(h.Item.First, h.Item.Last)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if h.check(&h.Item) != nil {
+		return nil, missing
+	}
+	return wire.Encode(&h), nil
+}
+
+// hold stores an epoch until it may be published.
+func (j *journal) hold(h *heldEpoch) error {
+	return j.db.Update(func(tx *bbolt.Tx) error {
+		for i := range h.Entries {
+			if err := tx.Bucket(bucketEntries).Put(number(h.Entries[i].Index), wire.Encode(&h.Entries[i])); err != nil {
+				return err
+			}
+		}
+		epochs, key := tx.Bucket(bucketEpochs), number(h.Item.Number)
+		if epochs.Get(key) != nil {
+			return nil
+		}
+		return epochs.Put(key, wire.Encode(&h.Item))
+	})
+}
+
+// readHeld decodes a held epoch and checks it against its leaf. The list of secrets is the peer's
+// word: a peer that wants them known can tell them itself.
+func readHeld(raw, leaf []byte) (*heldEpoch, error) {
+	h := new(heldEpoch)
+	if err := wire.Decode(raw, h); err != nil {
+		return nil, err
+	}
+	if own, err := evidence.EpochLeaf(&h.Item); err != nil || string(own) != string(leaf) {
+		return nil, fmt.Errorf("the peer holds another epoch %d than the log has", h.Item.Number)
+	}
+	return h, h.check(&h.Item)
+}
+
+// copyHeld copies the held epoch of a leaf from a peer.
+func (p *Publisher) copyHeld(ctx context.Context, epoch uint64, leaf []byte, from peerLog) error {
+	raw, err := from.Read(ctx, heldPath(epoch), evidence.MaxEpochBytes)
+	if err != nil {
+		return err
+	}
+	h, err := readHeld(raw, leaf)
+	if err != nil {
+		return err
+	}
+	return p.journal.hold(h)
+}
+
+// completeHeld fetches the beginning of a held epoch in the middle of which this node got a snapshot.
+func (p *Publisher) completeHeld(ctx context.Context) error {
+	e, next, err := p.journal.beheaded(p.completed)
+	if p.completed = next; e == nil || err != nil {
+		return err
+	}
+	leaf, err := evidence.EpochLeaf(e)
+	if err != nil {
+		return err
+	}
+	var h *heldEpoch
+	_, err = p.readPeers(ctx, heldPath(e.Number), evidence.MaxEpochBytes, func(raw []byte) (err error) {
+		h, err = readHeld(raw, leaf)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return p.journal.hold(h)
+}
+
+// beheaded returns the first held epoch, from a number on, whose first entry the journal lacks, or
+// nil. The next search can begin at next.
+func (j *journal) beheaded(from uint64) (found *raftfsm.EpochItem, next uint64, err error) {
+	next = from
+	err = j.db.View(func(tx *bbolt.Tx) error {
+		c := tx.Bucket(bucketEpochs).Cursor()
+		for k, raw := c.Seek(number(from)); k != nil && found == nil; k, raw = c.Next() {
+			e := new(raftfsm.EpochItem)
+			if err := wire.Decode(raw, e); err != nil {
+				return err
+			}
+			if next = e.Number; tx.Bucket(bucketEntries).Get(number(e.First)) == nil {
+				found = e
+			}
+		}
+		return nil
+	})
+	return found, next, err
+}

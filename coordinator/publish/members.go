@@ -1,0 +1,106 @@
+package publish
+
+import (
+	"errors"
+	"slices"
+	"sync"
+
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+	"gavel/verify/evidence"
+	"gavel/verify/tlog"
+)
+
+// membership is who the coordinators were, by the first read leaves of this node's log.
+type membership struct {
+	mu    sync.Mutex
+	known evidence.Membership
+	read  uint64
+}
+
+// cosigners returns the roster in force in the first size leaves of this node's log. The log says it
+// and not the state, because readers have only the log, and the state may be ahead or behind.
+func (p *Publisher) cosigners(size uint64) ([]build.Coordinator, error) {
+	m := &p.membership
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if to := p.journal.position().Leaves; to > m.read {
+		events, _, err := p.events(m.read, to)
+		if err != nil {
+			return nil, err
+		}
+		next, err := m.known.After(events)
+		if err != nil {
+			return nil, err
+		}
+		m.known, m.read = next, to
+	}
+	return m.known.At(size), nil
+}
+
+// revoked returns the members whose signatures no longer count, because their key was revoked.
+func (p *Publisher) revoked(members []build.Coordinator) map[ID]bool {
+	out := map[ID]bool{}
+	p.config.State.Read(func(s *raftfsm.State) {
+		for _, m := range members {
+			out[m.ID] = s.KeyRevoked(m.ID)
+		}
+	})
+	return out
+}
+
+// peers returns the other coordinators that may have parts of the log, those that count first.
+func (p *Publisher) peers() (out []build.Coordinator) {
+	p.config.State.Read(func(s *raftfsm.State) {
+		out = slices.Clone(s.Coordinators())
+		for _, m := range s.Members() {
+			if m.Standing == raftfsm.StandingLeaving {
+				out = append(out, m.Coordinator)
+			}
+		}
+	})
+	return slices.DeleteFunc(out, func(m build.Coordinator) bool { return m.ID == p.config.Self })
+}
+
+var errUnnamed = errors.New("the farm state here does not name this coordinator: it has not reached its joining yet, or the coordinator was removed")
+
+// named reports whether the state has this node as a member or a candidate.
+func (p *Publisher) named() (is bool) {
+	p.config.State.Read(func(s *raftfsm.State) { _, is = s.Member(p.config.Self) })
+	return is
+}
+
+// openPeers checks a peer's checkpoint. A majority of the present roster must have cosigned it, or of
+// an earlier one to which this node belonged: the present roster may need this node for its first
+// checkpoint. Rosters from before this node's time do not count, because the founder alone is one.
+func (p *Publisher) openPeers(note []byte) (*tlog.Opened, error) {
+	if !p.named() {
+		return nil, errUnnamed
+	}
+	_, key, err := p.openOwn(p.origin, note)
+	if err != nil {
+		return nil, err
+	}
+	var chain build.Rosters
+	p.config.State.Read(func(s *raftfsm.State) { chain = s.Rosters() })
+	var errs []error
+	for version := len(chain); version >= 0; version-- {
+		members := chain.At(uint64(version), p.config.Genesis.Coordinators)
+		if version < len(chain) && build.MemberIndex(members, p.config.Self) < 0 {
+			break
+		}
+		trust := evidence.TrustIn(p.origin, key, members)
+		opened, err := trust.Open(note)
+		if err == nil {
+			return opened, nil
+		}
+		errs = append(errs, err)
+	}
+	return nil, errs[0]
+}
+
+// handsOver reports whether an event brings another group key or other members.
+func handsOver(e evidence.Event) bool {
+	l, err := evidence.Read(e.Entry)
+	return err == nil && (l.Handover != nil || l.Roster != nil)
+}
