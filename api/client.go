@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -31,7 +32,8 @@ type Options struct {
 	// Cluster is the id of the only cluster that the client accepts; zero accepts any.
 	Cluster [32]byte
 	// CoordinatorKeys are the keys whose receipts the client accepts: PKIX DER, from a
-	// genesis that the caller trusts. Without them the client accepts the keys that Info
+	// genesis that the caller trusts. After a change of members it accepts those of the roster
+	// that follows from them. Without them the client accepts the keys that Info
 	// names. A receipt then proves to others only as much as they trust that Info.
 	CoordinatorKeys [][]byte
 	// ReadGenesis returns the id of a genesis' cluster and the keys of its coordinators. If it
@@ -47,6 +49,14 @@ type Options struct {
 	Secure bool
 	// Dial opens a connection to HOST:PORT; TCP unless set.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
+	// Follow has the client ask for changes of members every few seconds, so that it outlives all
+	// coordinators that it began with. Other clients learn of changes when they connect or call Info.
+	Follow bool
+	// Rosters are the changes of members that an earlier client gave to Remember. The client tries the
+	// newest members too, and refuses removed ones.
+	Rosters build.Rosters
+	// Remember, unless nil, is called with all changes of members whenever there are more.
+	Remember func(build.Rosters)
 }
 
 // Client speaks to one cluster through any of its coordinators. It is safe for
@@ -56,13 +66,19 @@ type Client struct {
 	farm        gavelv1.FarmClient
 	signer      Signer
 	readGenesis func([]byte) ([32]byte, [][]byte, error) // nil: servers need not show who they are
+	remembered  build.Rosters                            // unchecked
+	remember    func(build.Rosters)
+	unfollow    func() // ends follow and waits for it; nil if it does not run
 
-	mu      sync.Mutex          // guards what follows
-	trusted map[[32]byte][]byte // keys of coordinators; nil: those of info
-	account [32]byte            // zero until it is known
-	cluster [32]byte
-	info    *gavelv1.InfoResponse
-	asked   time.Time // when info came
+	adopting sync.Mutex // held while rosters are added
+
+	mu       sync.Mutex          // guards what follows
+	founders []build.Coordinator // ids and keys of the genesis; nil: the client believes Info
+	rosters  build.Rosters
+	account  [32]byte // zero until it is known
+	cluster  [32]byte
+	info     *gavelv1.InfoResponse
+	asked    time.Time // when info came
 }
 
 // Dial finds a coordinator that answers and learns which cluster it is of. It
@@ -77,15 +93,13 @@ func Dial(ctx context.Context, o Options) (*Client, error) {
 	if o.ReadGenesis != nil && o.Cluster == [32]byte{} {
 		return nil, errors.New("a genesis can only be checked against a cluster's id: set Cluster")
 	}
-	c := &Client{signer: o.Signer, cluster: o.Cluster, readGenesis: o.ReadGenesis}
+	c := &Client{signer: o.Signer, cluster: o.Cluster, readGenesis: o.ReadGenesis, remembered: o.Rosters, remember: o.Remember}
 	c.conn = newFailover(append([]string(nil), o.Endpoints...), o.Patience, o.Dial, c.greet)
 	c.conn.secure = o.Secure || o.ReadGenesis != nil
 	c.farm = gavelv1.NewFarmClient(c.conn)
-	if len(o.CoordinatorKeys) > 0 {
-		c.trusted = make(map[[32]byte][]byte)
-		for _, key := range o.CoordinatorKeys {
-			c.trusted[build.AccountID(key)] = key
-		}
+	c.conn.learn(addressesOf(o.Rosters))
+	if len(o.CoordinatorKeys) > 0 && o.ReadGenesis == nil {
+		c.anchor(o.CoordinatorKeys)
 	}
 	if err := c.conn.reach(ctx); err != nil {
 		return nil, errors.Join(asking(err), c.conn.close())
@@ -93,11 +107,22 @@ func Dial(ctx context.Context, o Options) (*Client, error) {
 	if c.signer != nil {
 		c.conn.authenticate(NewCredentials(c.cluster, AudienceFarm, c.signer))
 	}
+	if o.Follow {
+		ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+		var following sync.WaitGroup
+		following.Go(func() { c.follow(ctx) })
+		c.unfollow = func() { cancel(); following.Wait() }
+	}
 	return c, nil
 }
 
 // Close ends all connections; calls under way fail.
-func (c *Client) Close() error { return c.conn.close() }
+func (c *Client) Close() error {
+	if c.unfollow != nil {
+		c.unfollow()
+	}
+	return c.conn.close()
+}
 
 // Account is the id of the signer's account, which is the hash of the account's first
 // key. If the signer's key replaced that one, only the farm knows the account, so Account
@@ -151,7 +176,11 @@ func (c *Client) Info(ctx context.Context) (*gavelv1.InfoResponse, error) {
 	if err != nil {
 		return nil, asking(err)
 	}
-	return info, c.learn(info)
+	if _, err := c.changesIn(info); err != nil {
+		return info, err
+	}
+	c.learn(info)
+	return info, nil
 }
 
 // asking is the error of an Info that failed.
@@ -162,22 +191,32 @@ func asking(err error) error {
 	return fmt.Errorf("asking the farm for its particulars: %w", err)
 }
 
-// learn keeps what the farm says of itself, if it is the expected one.
-func (c *Client) learn(info *gavelv1.InfoResponse) error {
+// changesIn checks that an answer is of the expected cluster, and adopts its changes of members.
+func (c *Client) changesIn(info *gavelv1.InfoResponse) (grown bool, err error) {
 	if len(info.Cluster) != 32 {
-		return fmt.Errorf("what answers is no gavel coordinator: its cluster id has %d bytes; check the endpoints", len(info.Cluster))
+		return false, fmt.Errorf("what answers is no gavel coordinator: its cluster id has %d bytes; check the endpoints", len(info.Cluster))
 	}
 	id := [32]byte(info.Cluster)
 	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.cluster != [32]byte{} && c.cluster != id {
-		return fmt.Errorf("what answers is cluster %x, expected %x: do the endpoints belong to another farm?", id[:4], c.cluster[:4])
+	c.cluster = cmp.Or(c.cluster, id)
+	expected := c.cluster
+	c.mu.Unlock()
+	if expected != id {
+		return false, fmt.Errorf("what answers is cluster %x, expected %x: do the endpoints belong to another farm?", id[:4], expected[:4])
 	}
-	c.cluster, c.info, c.asked = id, info, time.Now()
+	return c.adopt(id, 0, info.RosterChanges)
+}
+
+// learn keeps what a coordinator says of the farm.
+func (c *Client) learn(info *gavelv1.InfoResponse) {
+	var addresses []string
 	for _, m := range info.Coordinators {
-		c.conn.learn([]string{m.Address})
+		addresses = append(addresses, m.Address)
 	}
-	return nil
+	c.conn.learn(addresses)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.info, c.asked = info, time.Now()
 }
 
 // recent returns an Info of at most infoMaxAge and how old it is.
@@ -251,12 +290,13 @@ func (c *Client) send(ctx context.Context, request [16]byte, kind build.Type, pa
 	}
 	raw := wire.Encode(&command)
 	receipt, err := c.farm.Send(ctx, &gavelv1.SendRequest{Command: raw})
+	if err == nil && c.removed(receipt.Coordinator) { // meanwhile: a member gives a receipt for the same command
+		receipt, err = c.farm.Send(ctx, &gavelv1.SendRequest{Command: raw})
+	}
 	if err != nil {
 		return nil, sendError(kind, err)
 	}
-	c.mu.Lock()
-	keys := c.trusted
-	c.mu.Unlock()
+	keys := c.members()
 	if keys == nil {
 		keys = coordinatorKeys(info)
 	}

@@ -18,6 +18,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/secure"
 	"gavel/cas"
+	"gavel/raftfsm/build"
 )
 
 // failover is a grpc.ClientConnInterface over several coordinators. If one coordinator
@@ -27,45 +28,32 @@ type failover struct {
 	patience time.Duration
 	dialer   func(ctx context.Context, address string) (net.Conn, error)
 	// greet asks a coordinator who it is. An error means that no call may go to it.
-	greet     func(context.Context, *grpc.ClientConn) error
+	greet     func(context.Context, *link) error
 	keepalive keepalive.ClientParameters
 	secure    bool // coordinators on other machines must speak TLS
+	given     int  // how many of the endpoints the caller gave
 
 	mu        sync.Mutex // guards what follows
 	racing    *race      // nil while none is on
 	endpoints []string
-	conns     []*grpc.ClientConn          // nil until a coordinator answered there
+	conns     []*link                     // nil until a coordinator answered there
 	current   int                         // where one answered last
 	doubted   map[int]bool                // a call there ran out of time
-	replaced  []*grpc.ClientConn          // broken ones, oldest first
+	replaced  []*link                     // broken ones, oldest first
 	fallbacks map[string]*secure.Fallback // by endpoint
 	creds     *Credentials                // nil for anonymous callers and until the cluster is known
+	members   []build.Coordinator         // who may be called; nil until members change
 	closed    bool
 }
 
 var errClosed = status.Error(codes.Canceled, "client is closed")
 
-func newFailover(endpoints []string, patience time.Duration, dialer func(context.Context, string) (net.Conn, error), greet func(context.Context, *grpc.ClientConn) error) *failover {
+func newFailover(endpoints []string, patience time.Duration, dialer func(context.Context, string) (net.Conn, error), greet func(context.Context, *link) error) *failover {
 	return &failover{
-		patience: patience, dialer: dialer, greet: greet,
+		patience: patience, dialer: dialer, greet: greet, given: len(endpoints),
 		keepalive: keepalive.ClientParameters{Time: keepaliveTime, Timeout: keepaliveTimeout},
-		endpoints: endpoints, conns: make([]*grpc.ClientConn, len(endpoints)), doubted: make(map[int]bool),
+		endpoints: endpoints, conns: make([]*link, len(endpoints)), doubted: make(map[int]bool),
 		fallbacks: make(map[string]*secure.Fallback),
-	}
-}
-
-// learn adds endpoints that the cluster names, after those that the caller gave.
-func (f *failover) learn(endpoints []string) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for _, e := range endpoints {
-		known := e == ""
-		for _, have := range f.endpoints {
-			known = known || have == e
-		}
-		if !known && len(f.endpoints) < MaxEndpoints {
-			f.endpoints, f.conns = append(f.endpoints, e), append(f.conns, nil)
-		}
 	}
 }
 
@@ -78,7 +66,7 @@ func (f *failover) authenticate(c *Credentials) {
 // pick returns a connection to a coordinator that answers, where it stands and what to add to
 // calls. It leaves out endpoints that the caller has tried, and takes limit at most. One race is on
 // at a time, and all calls that need a connection meanwhile share its result.
-func (f *failover) pick(ctx context.Context, method string, tried map[int]bool, limit time.Duration) (*grpc.ClientConn, int, []grpc.CallOption, error) {
+func (f *failover) pick(ctx context.Context, method string, tried map[int]bool, limit time.Duration) (*link, int, []grpc.CallOption, error) {
 	late := time.NewTimer(limit)
 	defer late.Stop()
 	for {
@@ -112,7 +100,7 @@ func (f *failover) pick(ctx context.Context, method string, tried map[int]bool, 
 }
 
 // take is pick without waiting: the connection is nil if none is ready.
-func (f *failover) take(method string, tried map[int]bool) (*grpc.ClientConn, int, []grpc.CallOption, error) {
+func (f *failover) take(method string, tried map[int]bool) (*link, int, []grpc.CallOption, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.closed {
@@ -139,7 +127,7 @@ func (f *failover) fallback(endpoint string) *secure.Fallback {
 }
 
 // dial prepares a connection. The caller holds f.mu.
-func (f *failover) dial(endpoint string) (*grpc.ClientConn, error) {
+func (f *failover) dial(endpoint string) (*link, error) {
 	fallback := f.fallback(endpoint)
 	server := onlyOnce(secure.Dialing(endpoint, nil, fallback)) // greet checks who it is
 	options := []grpc.DialOption{
@@ -153,7 +141,11 @@ func (f *failover) dial(endpoint string) (*grpc.ClientConn, error) {
 	} else if !proxied(endpoint) {
 		options = append(options, grpc.WithContextDialer(server.dial(fallback.Through(dialTCP))))
 	}
-	return grpc.NewClient(endpoint, options...)
+	conn, err := grpc.NewClient(endpoint, options...)
+	if err != nil {
+		return nil, err
+	}
+	return &link{ClientConn: conn, socket: server}, nil
 }
 
 // doubt has the next call ask again who answers, because a call at this endpoint ran out of time.
@@ -186,7 +178,7 @@ func (f *failover) each(ctx context.Context, method string, perTry time.Duration
 		conn, at, opts, err := f.pick(ctx, method, tried, limit)
 		picked := err == nil
 		if picked {
-			err = attempt(ctx, shareOf(ctx, perTry), func(ctx context.Context) error { return try(ctx, conn, opts) })
+			err = attempt(ctx, shareOf(ctx, perTry), func(ctx context.Context) error { return try(ctx, conn.ClientConn, opts) })
 		}
 		if isCut(err) && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 			if picked {
@@ -336,6 +328,6 @@ func (f *failover) close() error {
 			errs = append(errs, conn.Close())
 		}
 	}
-	f.replaced, f.conns = nil, make([]*grpc.ClientConn, len(f.endpoints))
+	f.replaced, f.conns = nil, make([]*link, len(f.endpoints))
 	return errors.Join(errs...)
 }

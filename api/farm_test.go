@@ -57,6 +57,7 @@ type fakeFarm struct {
 	applied map[string]int              // how often each command's bytes came
 	send    func(try int) (done, error) // try counts from 1, over all commands
 	sends   int
+	changes [][]byte // of members
 	watch   func(int, grpc.ServerStreamingServer[gavelv1.Build]) error
 	watches int
 	logs    func(int, grpc.ServerStreamingServer[gavelv1.LogChunk]) error
@@ -78,7 +79,7 @@ func (f *fakeFarm) Self(ctx context.Context, _ *gavelv1.SelfRequest) (*gavelv1.S
 
 func (f *fakeFarm) Info(_ context.Context, in *gavelv1.InfoRequest) (*gavelv1.InfoResponse, error) {
 	f.mu.Lock()
-	info := &gavelv1.InfoResponse{Cluster: cluster[:], FarmMillis: cmp.Or(f.millis, 1000), Genesis: bytes.Join(f.keys, nil)}
+	info := &gavelv1.InfoResponse{Cluster: cluster[:], FarmMillis: cmp.Or(f.millis, 1000), Genesis: bytes.Join(f.keys, nil), RosterChanges: f.changes}
 	f.mu.Unlock()
 	for _, k := range f.keys {
 		id := build.AccountID(k)
@@ -166,6 +167,7 @@ func startFarm(t *testing.T, n int) []*fakeFarm {
 		f.address = l.Addr().String()
 		s := grpc.NewServer()
 		gavelv1.RegisterFarmServer(s, f)
+		gavelv1.RegisterHistoryServer(s, fakeHistory{of: f})
 		go s.Serve(l)
 		t.Cleanup(s.Stop)
 	}

@@ -50,8 +50,8 @@ func Greet(info *gavelv1.InfoResponse, signer Signer, challenge []byte) error {
 }
 
 // greet asks one coordinator for the farm's particulars, before any other call goes to it. If the
-// client knows how to read a genesis, the coordinator must show that it is in it.
-func (c *Client) greet(ctx context.Context, conn *grpc.ClientConn) error {
+// client knows how to read a genesis, the coordinator must show that it is a member now.
+func (c *Client) greet(ctx context.Context, conn *link) error {
 	in := &gavelv1.InfoRequest{}
 	if c.readGenesis != nil {
 		in.Challenge = make([]byte, challengeBytes)
@@ -65,58 +65,77 @@ func (c *Client) greet(ctx context.Context, conn *grpc.ClientConn) error {
 		return err
 	}
 	if c.readGenesis != nil {
-		if err := c.meet(info, in.Challenge); err != nil {
+		if err := c.meet(info); err != nil {
 			return err
 		}
 	}
-	if who, encrypted := secure.IdentityOf(&server); encrypted {
-		if err := c.recognise(who, info); err != nil {
-			return err
+	grown, err := c.changesIn(info)
+	if err != nil {
+		return err
+	}
+	id, err := c.identify(info, in.Challenge, &server)
+	if err != nil && grown { // the members that it has named are asked next
+		return status.Error(codes.Unavailable, err.Error())
+	}
+	if err != nil {
+		return err
+	}
+	conn.who.Store(&id)
+	c.learn(info)
+	return nil
+}
+
+// identify returns which of the present coordinators answered. The id is zero for one of an earlier
+// release that was sent no challenge.
+func (c *Client) identify(info *gavelv1.InfoResponse, challenge []byte, server *peer.Peer) (id [32]byte, err error) {
+	copy(id[:], info.Coordinator)
+	members := c.members()
+	switch {
+	case c.removed(info.Coordinator):
+		return id, fmt.Errorf("%w: it is not a coordinator of the farm any more", ErrStranger)
+	case challenge != nil && wire.VerifySignature(members[id], greetingBytes(c.Cluster(), id, challenge), info.Signature) != nil:
+		return id, fmt.Errorf("%w: none of the farm's coordinators signed the challenge", ErrStranger)
+	}
+	if who, encrypted := secure.IdentityOf(server); encrypted {
+		if id, err = who.Coordinator, c.recognise(who, info, members); err != nil {
+			return id, err
 		}
 	}
-	return c.learn(info)
+	if members == nil {
+		members = coordinatorKeys(info)
+	}
+	if members[id] == nil && (len(info.Coordinator) > 0 || len(c.Rosters()) > 0) {
+		return id, fmt.Errorf("%w: it is none of the farm's coordinators, or not yet", ErrStranger)
+	}
+	return id, nil
 }
 
 // recognise checks that the coordinator which gave an answer is at the other end of the connection, and
 // not behind somebody who passes the answer on.
-func (c *Client) recognise(who secure.Identity, info *gavelv1.InfoResponse) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+func (c *Client) recognise(who secure.Identity, info *gavelv1.InfoResponse, members map[[32]byte][]byte) error {
 	switch {
 	case !bytes.Equal(who.Cluster[:], info.Cluster):
 		return fmt.Errorf("%w: its certificate is for cluster %x, and it answers for another; check the address", ErrStranger, who.Cluster[:4])
 	case c.readGenesis != nil && !bytes.Equal(who.Coordinator[:], info.Coordinator):
 		return fmt.Errorf("%w: the coordinator that answers is not the one that encrypts the connection, so somebody on the way can read it; use another network or address", ErrStranger)
-	case c.trusted != nil && c.trusted[who.Coordinator] == nil:
+	case members != nil && members[who.Coordinator] == nil:
 		return fmt.Errorf("%w: its certificate is signed by the key %x, which is none of the farm's coordinators; check the address", ErrStranger, who.Coordinator[:4])
 	}
 	return nil
 }
 
-// meet checks that a coordinator of the expected cluster answered a challenge, and accepts the keys
-// of that cluster's genesis from then on.
-func (c *Client) meet(info *gavelv1.InfoResponse, challenge []byte) error {
+// meet checks that an answer has the genesis of the expected cluster, and trusts its keys from then on.
+func (c *Client) meet(info *gavelv1.InfoResponse) error {
 	expected := c.Cluster()
 	cluster, keys, err := c.readGenesis(info.Genesis)
 	switch {
 	case err != nil:
 		return fmt.Errorf("%w: %w", ErrStranger, err)
-	case cluster != expected:
+	case cluster != expected || len(keys) == 0:
 		return fmt.Errorf("%w: it has the genesis of cluster %x, expected %x", ErrStranger, cluster[:4], expected[:4])
 	case len(info.Signature) == 0:
 		return fmt.Errorf("%w: it signs no challenge. Coordinators of earlier releases cannot: start the newest one on them", ErrStranger)
 	}
-	trusted := make(map[[32]byte][]byte)
-	for _, key := range keys {
-		trusted[build.AccountID(key)] = key
-	}
-	var id [32]byte
-	copy(id[:], info.Coordinator)
-	if wire.VerifySignature(trusted[id], greetingBytes(cluster, id, challenge), info.Signature) != nil {
-		return fmt.Errorf("%w: no coordinator of the genesis signed the challenge", ErrStranger)
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.trusted = trusted
+	c.anchor(keys)
 	return nil
 }

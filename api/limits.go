@@ -41,6 +41,11 @@ const (
 	// worker can renew its assignment, which lasts 5 s, at another coordinator.
 	probeEvery = time.Second
 
+	// followEvery is how often a client that follows the members asks for changes, in a call of a few
+	// bytes. It asks all coordinators each surveyTurns times, which takes new connections.
+	followEvery = time.Second
+	surveyTurns = 60
+
 	// commandValidity is how long a command is valid: long enough for retries, and short
 	// enough that nobody can replay the command much later.
 	commandValidity = 5 * time.Minute

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/status"
@@ -16,7 +15,7 @@ import (
 // entrant is a coordinator that is asked whether it answers.
 type entrant struct {
 	at   int // in the list of endpoints
-	conn *grpc.ClientConn
+	conn *link
 	open bool // the connection was there before, and calls may use it
 	err  error
 }
@@ -62,10 +61,10 @@ func (r *race) asked(tried map[int]bool) bool {
 
 // ready returns a connection that can be used now, and where it stands. It prefers the current
 // one, and leaves out endpoints that the caller has tried.
-func (f *failover) ready(tried map[int]bool) (*grpc.ClientConn, int) {
+func (f *failover) ready(tried map[int]bool) (*link, int) {
 	for i := range f.endpoints {
 		at := (f.current + i) % len(f.endpoints)
-		if conn := f.conns[at]; conn != nil && !tried[at] && !f.doubted[at] && conn.GetState() == connectivity.Ready {
+		if conn := f.conns[at]; conn != nil && !tried[at] && !f.doubted[at] && conn.among(f.members) && conn.GetState() == connectivity.Ready {
 			f.current = at
 			return conn, at
 		}
@@ -186,7 +185,7 @@ func (f *failover) win(winner entrant, all []entrant) {
 
 // replace puts a connection aside that has broken. A coordinator that stops in order still ends
 // the calls that it has, so the connection is closed only after some others.
-func (f *failover) replace(old *grpc.ClientConn) {
+func (f *failover) replace(old *link) {
 	if old == nil {
 		return
 	}

@@ -22,17 +22,24 @@ func dialTCP(ctx context.Context, address string) (net.Conn, error) {
 // break, to a server that has not shown who it is.
 type once struct {
 	credentials.TransportCredentials
-	used *atomic.Bool
+	used *atomic.Pointer[net.Conn]
 }
 
-func onlyOnce(c credentials.TransportCredentials) once { return once{c, new(atomic.Bool)} }
+func onlyOnce(c credentials.TransportCredentials) once { return once{c, new(atomic.Pointer[net.Conn])} }
+
+// cut breaks the connection.
+func (o once) cut() {
+	if c := o.used.Load(); c != nil {
+		_ = (*c).Close() // it may have broken before
+	}
+}
 
 var errBroken = errors.New("the connection broke, and another one takes its place")
 
 // dial returns a dialer that opens nothing any more after that.
 func (o once) dial(open func(context.Context, string) (net.Conn, error)) func(context.Context, string) (net.Conn, error) {
 	return func(ctx context.Context, address string) (net.Conn, error) {
-		if o.used.Load() {
+		if o.used.Load() != nil {
 			return nil, errBroken
 		}
 		return open(ctx, address)
@@ -42,7 +49,7 @@ func (o once) dial(open func(context.Context, string) (net.Conn, error)) func(co
 // ClientHandshake implements credentials.TransportCredentials. gRPC calls it for each connection that
 // it has opened, also through a proxy.
 func (o once) ClientHandshake(ctx context.Context, authority string, c net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	if o.used.Swap(true) {
+	if !o.used.CompareAndSwap(nil, &c) {
 		return nil, nil, errBroken
 	}
 	return o.TransportCredentials.ClientHandshake(ctx, authority, c)

@@ -22,7 +22,7 @@ func (l leaving) RecvMsg(m any) error {
 	err := l.ClientStream.RecvMsg(m)
 	if cas.StoreFailed(err) {
 		l.from.mu.Lock()
-		at := slices.Index(l.from.conns, l.conn)
+		at := slices.IndexFunc(l.from.conns, func(c *link) bool { return c != nil && c.ClientConn == l.conn })
 		l.from.mu.Unlock()
 		if at >= 0 && l.from.known() > 1 {
 			_, _, _, _ = l.from.pick(l.ctx, "", map[int]bool{at: true}, infoTimeout) // if no other answers, this one stays

@@ -8,6 +8,7 @@ import (
 
 	"gavel/api"
 	"gavel/api/client/access"
+	"gavel/api/client/farmdir"
 	"gavel/raftfsm/build"
 	"gavel/verify/keys"
 )
@@ -22,12 +23,15 @@ func dial(ctx context.Context, c Config, signer *keys.Signer, log *slog.Logger) 
 		}
 		o.ReadGenesis = access.ReadGenesis
 	}
+	dir := farmdir.Dir(c.Dir)
+	dir.Follow(&o, func(err error) { log.Warn("the present coordinators will not be known after a restart", "why", err) })
 	for {
 		farm, err := api.Dial(ctx, o)
+		err = dir.Advise(err)
 		if err == nil || !errors.Is(err, api.ErrNoCluster) || ctx.Err() != nil {
 			return farm, err
 		}
-		log.Warn("no coordinator answers, tries again", "endpoints", strings.Join(c.Endpoints, ","), "why", err)
+		log.Warn("no coordinator answers, tries again", "endpoints", strings.Join(o.Addresses(), ","), "why", err)
 	}
 }
 

@@ -312,8 +312,8 @@ func (b *bench) open() {
 	}
 	local := cas.InProcess{Store: b.store}
 	from := &lateCache{content: &content{Uploader: local, fetcher: local, layout: inputs.Options{UID: -1, GID: -1}}, b: b}
-	lodge := func(buildID, lease, commitment build.ID, o *build.Opening) ([]byte, error) {
-		return seal.Lodgement(b.members, b.cluster, buildID, lease, commitment, o)
+	lodge := func(l lease, commitment build.ID, o *build.Opening) ([]byte, error) {
+		return seal.Lodgement(b.members, b.cluster, l.build, l.id, commitment, o)
 	}
 	err = b.w.connect(b.cluster, rs, from, b.farm, lodge, &attester{
 		farm: b.cluster, signer: b.signer, log: log, self: &build.Worker{ID: b.signer.ID, Name: "w1", Operator: "o1", Class: "linux/amd64"},

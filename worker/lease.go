@@ -32,14 +32,15 @@ type lease struct {
 	leaseMillis int64
 	leftMillis  int64 // until it expires, counted from when it was received
 	account     string
-	early       bool // deliver the result right after the commitment
+	roster      uint64 // of the coordinators under whom the build began
+	early       bool   // deliver the result right after the commitment
 }
 
 func leaseOf(m *gavelv1.Lease, farmMillis int64) (lease, error) {
 	l := lease{
 		platform: m.Platform, builder: m.Builder, again: m.Again, runs: min(m.Runs, build.RecheckRuns), started: m.Started, rules: build.Rules(m.Rules),
 		vary:    build.Dimensions(m.Vary) & build.VaryAll,
-		account: string(m.Account), early: m.Early,
+		account: string(m.Account), early: m.Early, roster: m.Roster,
 		leaseMillis: m.LeaseMillis, leftMillis: m.LeaseUntilMillis - farmMillis,
 	}
 	var action build.ID
@@ -57,9 +58,6 @@ func leaseOf(m *gavelv1.Lease, farmMillis int64) (lease, error) {
 	}
 	return l, l.action.Validate()
 }
-
-// lodger encrypts an opening to the coordinators. See seal.Lodgement.
-type lodger func(buildID, lease, commitment build.ID, o *build.Opening) ([]byte, error)
 
 // workshop carries out assignments: it waits for a slot, builds, keeps the result and
 // commits to it.
@@ -282,7 +280,7 @@ func (w *workshop) conclude(l lease, j *Job, p *Product, nonce build.ID, r *atte
 		return err
 	}
 	commitment := o.Commitment(w.farm, w.id, j.Build)
-	lodged, err := w.lodge(j.Build, j.Lease, commitment, &o)
+	lodged, err := w.lodge(l, commitment, &o)
 	if err != nil {
 		return err
 	}

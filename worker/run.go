@@ -16,13 +16,11 @@ import (
 
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/api/seal"
 	"gavel/cas/client"
 	"gavel/cas/inputs"
 	"gavel/daemon"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
-	"gavel/raftfsm/wire"
 	"gavel/sandbox"
 	"gavel/verify/keys"
 	"gavel/worker/engine"
@@ -177,7 +175,7 @@ func (w *worker) assemble(ctx context.Context, signer *keys.Signer, from blobs, 
 	if w.kept, err = openKept(c.Dir, c.CacheBytes, w.records, w.log); err != nil {
 		return err
 	}
-	lodge, err := lodgerFor(info)
+	founders, err := foundersOf(info)
 	if err != nil {
 		return err
 	}
@@ -186,7 +184,7 @@ func (w *worker) assemble(ctx context.Context, signer *keys.Signer, from blobs, 
 		return err
 	}
 	cluster := build.ID(info.Cluster)
-	return w.connect(cluster, w.records, from, farmClient{farm}, lodge, &attester{
+	return w.connect(cluster, w.records, from, farmClient{farm}, lodgerFor(ctx, cluster, founders, farm), &attester{
 		farm: cluster, simulated: info.Simulated, signer: signer, log: w.log,
 		self: &build.Worker{ID: self, Name: c.Name, Operator: c.Operator, Class: w.class},
 	}, replace)
@@ -256,21 +254,4 @@ func (w *worker) logStart() {
 	for _, note := range w.runner.Describe().Notes {
 		w.log.Warn("sandbox: " + note)
 	}
-}
-
-// lodgerFor returns a lodger that encrypts to the coordinators in info.
-func lodgerFor(info *gavelv1.InfoResponse) (lodger, error) {
-	var members []build.Coordinator
-	for _, m := range info.Coordinators {
-		member := build.Coordinator{Name: m.Name, SealKey: m.SealKey}
-		if err := idOf(m.Id, &member.ID); err != nil {
-			return nil, fmt.Errorf("coordinator %q: %w", m.Name, err)
-		}
-		members = append(members, member)
-	}
-	slices.SortFunc(members, func(a, b build.Coordinator) int { return wire.Compare32(a.ID, b.ID) })
-	cluster := build.ID(info.Cluster)
-	return func(buildID, lease, commitment build.ID, o *build.Opening) ([]byte, error) {
-		return seal.Lodgement(members, cluster, buildID, lease, commitment, o)
-	}, nil
 }

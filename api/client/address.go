@@ -42,17 +42,20 @@ func toAddress(ctx context.Context, at *access.Place, named string) (*Farm, erro
 		return nil, refusal.Because(fmt.Errorf("the key in %s does not say which farm must answer at %s, so anybody could. Nothing was sent. "+
 			"`gavel login %s --key %s --cluster ID` remembers it; `gavel cluster status` prints the ID where the farm is", key.File, at, at, key.File))
 	}
-	if err := reachable(ctx, at.Addresses); err != nil {
+	o := api.Options{Endpoints: at.Addresses, Signer: key, Cluster: cluster, ReadGenesis: access.ReadGenesis}
+	kept := access.Keep(cluster)
+	kept.Follow(&o, nil) // a user who cannot write there asks the farm each time
+	if err := reachable(ctx, o.Addresses()); err != nil {
 		return nil, refusal.NoFarm(fmt.Errorf("no farm answers at %s (%w). Is the address right, and does the farm listen on it (`gavel up --listen`)?", at, err))
 	}
-	c, err := api.Dial(ctx, api.Options{Endpoints: at.Addresses, Signer: key, Cluster: cluster, ReadGenesis: access.ReadGenesis})
+	c, err := api.Dial(ctx, o)
 	if errors.Is(err, api.ErrStranger) {
-		return nil, refusal.Because(fmt.Errorf("%w. Nothing was sent", err))
+		return nil, refusal.Because(kept.Advise(fmt.Errorf("%w. Nothing was sent", err)))
 	}
 	if err != nil {
-		return nil, refusal.NoFarm(refusal.Plain(err))
+		return nil, refusal.NoFarm(kept.Advise(refusal.Plain(err)))
 	}
-	f := &Farm{Client: c, Dir: access.Keep(cluster), File: &farmdir.File{Endpoints: at.Addresses}, lineLogKey: key.LogKey, account: key.ID, signer: key}
+	f := &Farm{Client: c, Dir: kept, File: &farmdir.File{Endpoints: at.Addresses}, lineLogKey: key.LogKey, account: key.ID, signer: key}
 	if f.logKey = key.File + access.LogKeySuffix; strings.Contains(key.File, "://") {
 		f.logKey = f.Dir.Node("log-" + hex.EncodeToString(key.ID[:8]))
 		err = os.MkdirAll(string(f.Dir), 0o700)

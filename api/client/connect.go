@@ -155,13 +155,14 @@ func toDir(ctx context.Context, at *access.Place, named string) (*Farm, error) {
 	if key.Cluster != [32]byte{} && key.Cluster != o.Cluster {
 		return nil, refusal.Because(fmt.Errorf("the key is for farm %x, and the farm in %s is %x. Nothing was sent. Give a key of that farm with --key", key.Cluster[:4], dir, o.Cluster[:4]))
 	}
-	if err := reachable(ctx, file.Endpoints); err != nil {
+	dir.Follow(&o, nil) // a user who may not write there asks the farm each time
+	if err := reachable(ctx, o.Addresses()); err != nil {
 		return nil, refusal.NoFarm(fmt.Errorf("the farm in %s does not answer at %s (%w). Everything that it accepted is safe in its directory. Start it with `gavel up --dir %s`",
-			dir, strings.Join(file.Endpoints, ", "), err, dir))
+			dir, strings.Join(o.Addresses(), ", "), err, dir))
 	}
 	c, err := api.Dial(ctx, o)
 	if err != nil {
-		return nil, refusal.NoFarm(refusal.Plain(err))
+		return nil, refusal.NoFarm(dir.Advise(refusal.Plain(err)))
 	}
 	f := &Farm{Client: c, Dir: dir, File: file, logKey: file.Requester.LogKey, lineLogKey: key.LogKey, account: key.ID, signer: key}
 	if named != "" && !strings.Contains(key.File, "://") {

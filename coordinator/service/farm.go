@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"gavel/api"
@@ -19,7 +21,10 @@ import (
 func shortID(id build.ID) string { return hex.EncodeToString(id[:6]) }
 
 // Info returns what a client must know before it can sign commands.
-func (s *Server) Info(_ context.Context, in *gavelv1.InfoRequest) (*gavelv1.InfoResponse, error) {
+func (s *Server) Info(ctx context.Context, in *gavelv1.InfoRequest) (*gavelv1.InfoResponse, error) {
+	if _, remote := grpc.Method(ctx); remote && !s.joined() {
+		return nil, status.Errorf(codes.Unavailable, "%s is not a member of the cluster yet, or is starting", s.Name)
+	}
 	if len(in.Challenge) > 0 {
 		leave, err := s.greetings.enter(s.now())
 		if err != nil {
@@ -28,7 +33,7 @@ func (s *Server) Info(_ context.Context, in *gavelv1.InfoRequest) (*gavelv1.Info
 		defer leave()
 	}
 	leader := s.Consensus.Status().Leader.Name
-	info := &gavelv1.InfoResponse{Cluster: raw(s.cluster), Node: s.Name, Leader: leader, LogUrl: s.LogURL, Early: s.Early}
+	info := &gavelv1.InfoResponse{Cluster: raw(s.cluster), Coordinator: raw(s.id), Node: s.Name, Leader: leader, LogUrl: s.LogURL, Early: s.Early}
 	info.StoreOutage = s.aboutStore(StoreHealth.Outage) != ""
 	s.FSM.Read(func(st *raftfsm.State) {
 		g := st.Genesis()
@@ -55,13 +60,13 @@ func (s *Server) Info(_ context.Context, in *gavelv1.InfoRequest) (*gavelv1.Info
 				info.Pools = append(info.Pools, showPool(p, st.Workers()))
 			}
 		}
-		for i := range g.Coordinators {
-			m := &g.Coordinators[i]
-			info.Coordinators = append(info.Coordinators, &gavelv1.Coordinator{
-				Name: m.Name, Id: raw(m.ID), Address: s.addressOf(m.ID), SealKey: slices.Clone(m.SealKey), PublicKey: slices.Clone(m.Key),
-			})
-		}
+		info.Coordinators, info.RosterChanges = showCoordinators(st), rosterChanges(st, 0)
 	})
+	for _, m := range info.Coordinators {
+		if address := s.addressOf(build.ID(m.Id)); address != "" {
+			m.Address = address
+		}
+	}
 	return info, api.Greet(info, s.Signer, in.Challenge)
 }
 

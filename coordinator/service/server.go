@@ -118,6 +118,7 @@ func New(c Config) *Server {
 
 // Register registers the Farm and Node services.
 func (s *Server) Register(g grpc.ServiceRegistrar) {
+	gavelv1.RegisterHistoryServer(g, history{Server: s})
 	gavelv1.RegisterFarmServer(g, s)
 	gavelv1.RegisterNodeServer(g, &node{Server: s})
 }

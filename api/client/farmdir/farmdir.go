@@ -113,7 +113,7 @@ func (d Dir) Read() (*File, error) {
 }
 
 // Trust sets what a connection to this farm must find: the same cluster, and receipts signed
-// by the coordinators that the genesis names.
+// by the coordinators that the genesis names, or by their successors.
 func (d Dir) Trust(o *api.Options) error {
 	raw, err := ReadFile(d.Genesis(), MaxGenesisBytes)
 	if err != nil {

@@ -16,8 +16,6 @@ import (
 	"gavel/api/client"
 	"gavel/api/client/access"
 	"gavel/api/client/farmdir"
-	gavelv1 "gavel/api/gavel/v1"
-	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
 	"gavel/coordinator/publish"
 	"gavel/verify/audit"
@@ -164,20 +162,25 @@ func servedLog(ctx context.Context, r *audit.Request, farm, key string) error {
 	if err != nil {
 		return err
 	}
-	defer f.Close()
 	cluster := f.Cluster()
 	id := hex.EncodeToString(cluster[:])
 	if r.Cluster != "" && r.Cluster != id {
+		_ = f.Close() // nothing was sent
 		return cli.Refused(fmt.Errorf("the farm that answers is cluster %s, not %s, which --cluster names", id, r.Cluster))
 	}
 	if r.Genesis == "" {
 		r.Cluster = id
 	}
-	info, err := f.Info(ctx)
-	if err != nil {
-		return cli.Refused(refusal.Plain(err))
+	return logOf(ctx, f, r)
+}
+
+// logOf has an audit read the log from a running farm, and closes the connection when ctx ends.
+func logOf(ctx context.Context, f *client.Farm, r *audit.Request) (err error) {
+	context.AfterFunc(ctx, func() { _ = f.Close() })
+	if r.Source, err = f.TransparencyLog(ctx); err != nil {
+		return cli.Refused(fmt.Errorf("asking the farm for its log: %w", err))
 	}
-	if r.URL = info.LogUrl; r.URL == "" {
+	if r.Source == nil {
 		return cli.Refused(errors.New("the farm does not say where its log is: give its address with --url"))
 	}
 	return nil
@@ -200,12 +203,17 @@ func isCluster(d farmdir.Dir, named string) error {
 }
 
 // FindLog finds a farm's log. It takes the longest log of the coordinators on this machine,
-// and the audit checks that the others are consistent with it. If there is none, it takes the
-// log's address from the farm, as the owner of key.
+// and the audit checks that the others are consistent with it. If there is none, or members have
+// changed, it reads the log from the farm, as the owner of key, until ctx ends.
 func FindLog(ctx context.Context, d farmdir.Dir, key string, r *audit.Request) error {
 	f, err := d.Read()
 	if err != nil {
 		return err
+	}
+	if len(d.Remembered()) > 0 { // the coordinators on this machine may have been removed
+		if live, err := client.ConnectKey(ctx, string(d), key); err == nil {
+			return logOf(ctx, live, r)
+		}
 	}
 	longest := uint64(0)
 	for _, n := range f.Nodes {
@@ -233,15 +241,7 @@ func FindLog(ctx context.Context, d farmdir.Dir, key string, r *audit.Request) e
 	if err != nil {
 		return cli.Refused(fmt.Errorf("no coordinator of %s has a log on this machine: %w", d, err))
 	}
-	defer live.Close()
-	info, err := live.Farm().Info(ctx, &gavelv1.InfoRequest{})
-	if err != nil {
-		return cli.Refused(fmt.Errorf("asking the farm for its log: %w", refusal.Plain(err)))
-	}
-	if r.URL = info.LogUrl; r.URL == "" {
-		return cli.Refused(errors.New("the farm's log is not on this machine, and the farm does not say where it is: give its address with --url"))
-	}
-	return nil
+	return logOf(ctx, live, r)
 }
 
 // showAudit prints a report. The exit status is 1 if there are differences, and 2 if there is

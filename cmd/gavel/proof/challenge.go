@@ -15,7 +15,6 @@ import (
 	"gavel/api/client"
 	"gavel/api/client/farmdir"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/api/refusal"
 	"gavel/api/words"
 	"gavel/cmd/gavel/builds"
 	"gavel/cmd/gavel/cli"
@@ -248,16 +247,9 @@ func statementOf(raw []byte) ([]byte, error) {
 // source returns the log from which missing files are fetched, or nil if there is none.
 func (f *challengeFlags) source(ctx context.Context, farm *client.Farm) (tlog.Source, error) {
 	where := f.log
-	if where == "" {
-		info, err := farm.Info(ctx)
-		if err != nil {
-			return nil, refusal.Plain(err)
-		}
-		where = info.LogUrl
-	}
 	switch {
 	case where == "":
-		return nil, nil
+		return farm.TransparencyLog(ctx)
 	case strings.HasPrefix(where, "http://"), strings.HasPrefix(where, "https://"):
 		return tlog.HTTPSource(where, nil), nil
 	}

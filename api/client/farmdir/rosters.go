@@ -1,0 +1,57 @@
+package farmdir
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"gavel/api"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+)
+
+// maxRostersBytes is enough for build.MaxRosters of the largest rosters.
+const maxRostersBytes = 32 << 20
+
+// Rosters is the file in which clients remember the farm's changes of members. It is missing until
+// the first change.
+func (d Dir) Rosters() string { return filepath.Join(string(d), "rosters.bin") }
+
+// Remembered returns the changes of members in d.Rosters, unchecked. A file that cannot be read counts
+// as none, because every coordinator tells them again.
+func (d Dir) Remembered() (chain build.Rosters) {
+	raw, err := ReadFile(d.Rosters(), maxRostersBytes)
+	if err != nil || wire.Decode(raw, &chain) != nil {
+		return nil
+	}
+	return chain
+}
+
+// Follow sets up a connection that follows the farm's changes of members, and remembers them in d for
+// the next connection. If failed is not nil, it is told when they cannot be written.
+func (d Dir) Follow(o *api.Options, failed func(error)) {
+	o.Follow, o.Rosters = true, d.Remembered()
+	o.Remember = func(chain build.Rosters) {
+		n := len(chain)
+		if have := d.Remembered(); len(have) >= n && have[n-1].GroupKey == chain[n-1].GroupKey && len(have) > len(o.Rosters) {
+			return // another process has written at least as much meanwhile
+		}
+		err := os.MkdirAll(string(d), 0o700)
+		if err == nil {
+			err = WriteFile(d.Rosters(), wire.Encode(&chain), 0o644)
+		}
+		if err != nil && failed != nil {
+			failed(err)
+		}
+	}
+}
+
+// Advise adds to the error of a connection that Follow has set up what to do if d remembers changes of
+// members that the farm has lost.
+func (d Dir) Advise(err error) error {
+	if err == nil || len(d.Remembered()) == 0 || !strings.Contains(err.Error(), api.ErrStranger.Error()) {
+		return err // the error of several servers has only their words
+	}
+	return fmt.Errorf("%w. If the farm was restored from a backup, delete %s", err, d.Rosters())
+}

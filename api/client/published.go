@@ -1,0 +1,49 @@
+package client
+
+import (
+	"context"
+	"fmt"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"gavel/api"
+	"gavel/api/refusal"
+	"gavel/raftfsm"
+	"gavel/verify/evidence"
+	"gavel/verify/tlog"
+)
+
+// TransparencyLog returns the farm's log, read over this connection. Coordinators of earlier releases
+// do not serve it there, and none does for a key without an account. The log is then read from the
+// URL that the farm names, or is nil if the farm names none.
+func (f *Farm) TransparencyLog(ctx context.Context) (tlog.Source, error) {
+	log := published{f.Client}
+	switch _, err := log.Read(ctx, evidence.GenesisPath, raftfsm.MaxGenesisBytes); status.Code(err) {
+	case codes.OK:
+		return log, nil
+	case codes.Unimplemented, codes.PermissionDenied, codes.Unauthenticated:
+	default:
+		return nil, refusal.Plain(err)
+	}
+	info, err := f.Info(ctx)
+	if err != nil {
+		return nil, refusal.Plain(err)
+	}
+	if info.LogUrl == "" {
+		return nil, nil
+	}
+	return tlog.HTTPSource(info.LogUrl, nil), nil
+}
+
+// published reads a log from a farm's coordinators.
+type published struct{ from *api.Client }
+
+// Read implements tlog.Source.
+func (p published) Read(ctx context.Context, path string, limit int64) ([]byte, error) {
+	content, err := p.from.Published(ctx, path, limit)
+	if int64(len(content)) > limit {
+		return nil, fmt.Errorf("reading %s of the farm's log: %w: more than %d bytes", path, tlog.ErrTooLarge, limit)
+	}
+	return content, err
+}

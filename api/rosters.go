@@ -1,0 +1,143 @@
+package api
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+)
+
+// ErrForked says that a server names other changes of members than the client knows. Either removed
+// coordinators pose as the farm, or the farm was restored from a backup.
+var ErrForked = errors.New("its changes of members contradict those that are known here")
+
+// Rosters returns the farm's changes of members, as far as the client knows them. They are checked if
+// Options had CoordinatorKeys or ReadGenesis. The caller must not change them.
+func (c *Client) Rosters() build.Rosters {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.rosters
+}
+
+// Addresses returns Endpoints, and after them those of the newest of Rosters.
+func (o *Options) Addresses() []string {
+	all := slices.Clone(o.Endpoints)
+	for _, a := range addressesOf(o.Rosters) {
+		if a != "" && !slices.Contains(all, a) {
+			all = append(all, a)
+		}
+	}
+	return all
+}
+
+// addressesOf returns where the members of the newest roster listen.
+func addressesOf(chain build.Rosters) (out []string) {
+	if len(chain) == 0 {
+		return nil
+	}
+	for _, a := range chain[len(chain)-1].Addresses {
+		out = append(out, a.API)
+	}
+	return out
+}
+
+// anchor sets the keys of the genesis, once. From then on the client believes only rosters that follow
+// from them, also among those that it remembers.
+func (c *Client) anchor(keys [][]byte) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.founders != nil {
+		return
+	}
+	for _, key := range keys {
+		c.founders = append(c.founders, build.Coordinator{ID: build.AccountID(key), Key: key})
+	}
+	slices.SortFunc(c.founders, func(a, b build.Coordinator) int { return wire.Compare32(a.ID, b.ID) })
+	if c.remembered.Check(c.cluster, c.founders) == nil {
+		c.rosters = c.remembered
+	}
+}
+
+// members returns the keys of the present coordinators by id, or nil if only Info names them.
+func (c *Client) members() (keys map[[32]byte][]byte) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, m := range c.rosters.Newest(c.founders) {
+		if keys == nil {
+			keys = make(map[[32]byte][]byte)
+		}
+		keys[m.ID] = m.Key
+	}
+	return keys
+}
+
+// removed reports whether a coordinator was a member and is none now.
+func (c *Client) removed(id []byte) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(id) != len(build.ID{}) || len(c.rosters) == 0 {
+		return false
+	}
+	in := func(r build.Roster) bool { return build.MemberIndex(r.Members, build.ID(id)) >= 0 }
+	was := c.founders == nil || in(build.Roster{Members: c.founders}) || slices.ContainsFunc(c.rosters, in)
+	return was && !in(c.rosters[len(c.rosters)-1])
+}
+
+// adopt takes the changes of members that a server names after the first known ones, and reports
+// whether any was new. The client never goes back to an earlier roster.
+func (c *Client) adopt(cluster [32]byte, known int, changes [][]byte) (grown bool, err error) {
+	c.adopting.Lock()
+	defer c.adopting.Unlock()
+	c.mu.Lock()
+	have, founders := c.rosters, c.founders
+	c.mu.Unlock()
+	chain, err := extend(cluster, founders, have, known, changes)
+	if err != nil {
+		return false, fmt.Errorf("%w: %w", ErrStranger, err)
+	}
+	if len(chain) == len(have) {
+		return false, nil
+	}
+	c.conn.learn(addressesOf(chain))
+	c.conn.only(chain.Newest(nil))
+	if c.remember != nil {
+		c.remember(chain)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.rosters = chain
+	return true, nil
+}
+
+// extend returns a chain with the changes that follow its first known rosters. Without founders it
+// checks no signature.
+func extend(cluster [32]byte, founders []build.Coordinator, chain build.Rosters, known int, changes [][]byte) (build.Rosters, error) {
+	if n := known + len(changes); n > build.MaxRosters {
+		return nil, fmt.Errorf("it names %d changes of members, and a farm has at most %d", n, build.MaxRosters)
+	}
+	chain = slices.Clip(chain)
+	for i, raw := range changes {
+		var r build.Roster
+		at := known + i
+		err := wire.Decode(raw, &r)
+		switch {
+		case err != nil:
+		case r.Version != uint64(at)+1:
+			err = fmt.Errorf("roster %d stands in its place", r.Version)
+		case at < len(chain) && bytes.Equal(r.SigningBytes(cluster), chain[at].SigningBytes(cluster)):
+			continue
+		case at < len(chain):
+			err = ErrForked
+		case founders != nil:
+			err = r.Follows(cluster, chain.Newest(founders))
+		}
+		if err != nil {
+			return nil, fmt.Errorf("roster %d: %w", at+1, err)
+		}
+		chain = append(chain, r)
+	}
+	return chain, nil
+}

@@ -1,0 +1,87 @@
+package service
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"slices"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+	"gavel/verify/tlog"
+)
+
+// history serves what the farm has signed of its past.
+type history struct {
+	gavelv1.UnimplementedHistoryServer
+	*Server
+}
+
+// Rosters returns the changes of members that the caller does not have.
+func (h history) Rosters(_ context.Context, in *gavelv1.RostersRequest) (*gavelv1.RostersResponse, error) {
+	out := &gavelv1.RostersResponse{Led: h.Consensus.Status().Leader.Name != ""}
+	h.FSM.Read(func(st *raftfsm.State) { out.Changes = rosterChanges(st, in.Known) })
+	return out, nil
+}
+
+// rosterChanges returns the canonical rosters after the first known ones.
+func rosterChanges(st *raftfsm.State, known uint64) (out [][]byte) {
+	chain := st.Rosters()
+	for i := known; i < uint64(len(chain)); i++ {
+		out = append(out, wire.Encode(&chain[i]))
+	}
+	return out
+}
+
+// joined reports whether the state here has a roster with this coordinator. Until then a client could
+// not tell it from a stranger, and would give up instead of waiting.
+func (s *Server) joined() (is bool) {
+	in := func(r build.Roster) bool { return build.MemberIndex(r.Members, s.id) >= 0 }
+	s.FSM.Read(func(st *raftfsm.State) {
+		is = in(build.Roster{Members: st.Genesis().Coordinators}) || slices.ContainsFunc(st.Rosters(), in)
+	})
+	return is
+}
+
+// showCoordinators returns the present roster, with the addresses that the state has.
+func showCoordinators(st *raftfsm.State) (out []*gavelv1.Coordinator) {
+	for _, c := range st.Coordinators() {
+		m, _ := st.Member(c.ID)
+		out = append(out, &gavelv1.Coordinator{
+			Name: c.Name, Id: raw(c.ID), Address: m.Addresses.API, SealKey: slices.Clone(c.SealKey), PublicKey: slices.Clone(c.Key),
+		})
+	}
+	return out
+}
+
+// Published sends a file of the log that everybody may see.
+func (h history) Published(in *gavelv1.PublishedRequest, out grpc.ServerStreamingServer[gavelv1.PublishedPart]) error {
+	caller, leave, err := h.admit(out.Context(), h.pending)
+	if err != nil {
+		return err
+	}
+	defer leave()
+	if !h.Known(caller) {
+		return status.Error(codes.PermissionDenied, "only keys with an account of this farm may read its log here")
+	}
+	raw, err := tlog.ReadPublished(h.Evidence.ReadFile, in.Path)
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, tlog.ErrMalformed) {
+		return status.Error(codes.NotFound, "no such file in the log")
+	}
+	if err != nil {
+		h.Log.Warn("the log cannot be read", "error", err) // the cause has paths of this machine
+		return status.Error(codes.Unavailable, "the log cannot be read at the moment")
+	}
+	for part := range slices.Chunk(raw, logFilePartBytes) {
+		if err := out.Send(&gavelv1.PublishedPart{Data: part}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
