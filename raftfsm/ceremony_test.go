@@ -24,8 +24,8 @@ func (f *farm) generateKeys() {
 // dealing is a coordinator's deal in the key generation under way.
 func (f *farm) dealing(i int) build.Command {
 	var receivers []hpke.PublicKey
-	for i := range f.genesis.Coordinators {
-		receivers = append(receivers, f.seals[f.genesis.Coordinators[i].ID].PublicKey())
+	for i := range f.state().NextCoordinators() {
+		receivers = append(receivers, f.seals[f.state().NextCoordinators()[i].ID].PublicKey())
 	}
 	dealing, err := beacon.NewDealing(seeded{f.rng}, f.state().NextCeremony(), uint32(i+1))
 	check(f.t, err)
@@ -36,12 +36,12 @@ func (f *farm) dealing(i int) build.Command {
 			clear(share)
 		}
 	}
-	return f.command(f.genesis.Coordinators[i].Key, build.TypeDeal, &build.Deal{Deal: wire.Encode(d)})
+	return f.command(f.state().NextCoordinators()[i].Key, build.TypeDeal, &build.Deal{Deal: wire.Encode(d)})
 }
 
 // answer is a coordinator's word that what it was dealt is right.
 func (f *farm) answer(i int) build.Command {
-	m := &f.genesis.Coordinators[i]
+	m := &f.state().NextCoordinators()[i]
 	duty, c := f.state().NextKeyDuty(m.ID), f.state().NextCeremony()
 	if !duty.Check {
 		f.t.Fatal("nobody is asked to check the deals")

@@ -63,7 +63,7 @@ func finishedResult(content string) *build.Opening {
 
 // commitTo commits worker w to an opening with its own nonce.
 func (f *farm) commitTo(w int, id, lease ID, o *build.Opening) build.Command {
-	return f.command(f.workers[w], build.TypeCommit, &build.Commit{Build: id, Lease: lease, Lodged: lodged(o), Commitment: f.commitment(w, id, o)})
+	return f.command(f.workers[w], build.TypeCommit, &build.Commit{Build: id, Lease: lease, Lodged: f.lodged(id, o), Commitment: f.commitment(w, id, o)})
 }
 
 // A bid with a finished result competes with others by the same score: an earlier

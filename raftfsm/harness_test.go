@@ -90,6 +90,7 @@ type farm struct {
 	judgedOnce map[ID]bool
 	claims     map[ID]build.Claim // of transcripts that were judged
 	unsealed   bool               // deals carry zeros for sealed shares
+	dead       map[ID]bool        // coordinators that do nothing; nil until bindKeys
 }
 
 // key is the PKIX DER of a participant's Ed25519 key, the same at every run.
@@ -376,28 +377,37 @@ func (f *farm) coordinatorCommands() []build.Command {
 	s := f.state()
 	var out []build.Command
 	for _, d := range s.Demands() {
-		out = append(out, f.command(nil, build.TypeBeacon, &build.Beacon{
-			Purpose: d.Purpose, Build: d.Build, Round: d.Round, Signature: cheapBeacon(d.Message(s.Cluster())),
-		}))
+		if key := s.SignerOf(d); f.dead == nil || f.canSign(key) {
+			out = append(out, f.command(nil, build.TypeBeacon, &build.Beacon{
+				Purpose: d.Purpose, Build: d.Build, Round: d.Round, Signature: f.groupSign(key, d.Message(s.Cluster())),
+			}))
+		}
 	}
-	for i := range f.genesis.Coordinators {
-		m := &f.genesis.Coordinators[i]
+	endorsed := false // one at a time, because those after the t-th are refused
+	for _, m := range s.membership.all() {
+		if f.dead[m.ID] {
+			continue
+		}
 		for _, a := range s.AuctioneerDuties(m.ID) {
 			out = append(out, f.command(m.Key, build.TypeAuctioneer, &a))
 		}
-		if duty := s.NextKeyDuty(m.ID); duty.Deal {
+		i := build.MemberIndex(s.NextCoordinators(), m.ID)
+		switch duty, roster := s.NextKeyDuty(m.ID), s.EndorsementDuty(m.ID); {
+		case duty.Deal:
 			out = append(out, f.dealing(i))
-		} else if duty.Check {
+		case duty.Check:
 			out = append(out, f.answer(i))
+		case roster != nil && !endorsed:
+			out, endorsed = append(out, f.command(m.Key, build.TypeEndorse, &build.Endorse{Signature: f.sign(m.Key, roster)})), true
 		}
 	}
 	return out
 }
 
 // lodged is an opening "sealed" for the test's coordinators: in the clear.
-func lodged(o *build.Opening) []byte {
-	raw := wire.Encode(o)
-	return wire.Encode(&build.Lodgement{Sealed: [][]byte{raw, raw, raw}})
+func (f *farm) lodged(id ID, o *build.Opening) []byte {
+	_, roster := f.state().RosterOf(id)
+	return wire.Encode(&build.Lodgement{Sealed: slices.Repeat([][]byte{wire.Encode(o)}, len(roster))})
 }
 
 // result is the opening of a made-up result.
@@ -414,7 +424,7 @@ func (f *farm) commitCommand(w int, b, lease ID, o build.Opening) build.Command 
 	seeded{f.rng}.Read(o.Nonce[:])
 	id := build.AccountID(f.workers[w])
 	return f.command(f.workers[w], build.TypeCommit, &build.Commit{
-		Build: b, Lease: lease, Lodged: lodged(&o),
+		Build: b, Lease: lease, Lodged: f.lodged(b, &o),
 		Commitment: o.Commitment(f.state().Cluster(), id, b),
 	})
 }
@@ -435,12 +445,18 @@ func (f *farm) openCommand(d OpeningDuty) build.Command {
 	return f.command(nil, build.TypeOpening, &build.OpeningOf{Build: d.Build, Lease: d.Lease, Opening: o})
 }
 
-// vouch signs for a lease with n coordinators.
+// vouch signs for a lease with n coordinators; after bindKeys with all that live.
 func (f *farm) vouch(t build.Type, b, lease, digest ID, n int) build.Command {
 	v := build.Vouched{Build: b, Lease: lease, Digest: digest}
 	msg := build.VouchBytes(t, f.state().Cluster(), b, lease, digest)
-	for i := range f.genesis.Coordinators[:n] {
-		m := &f.genesis.Coordinators[i]
+	signers := f.genesis.Coordinators[:n]
+	if f.dead != nil {
+		if _, signers = f.state().RosterOf(b); t == build.TypeStored {
+			signers = f.state().Coordinators()
+		}
+		signers = f.living(signers)
+	}
+	for _, m := range signers {
 		v.Vouches = append(v.Vouches, build.Vouch{Coordinator: m.ID, Signature: f.sign(m.Key, msg)})
 	}
 	return f.command(nil, t, &v)

@@ -35,7 +35,7 @@ func (f *farm) judged(a Applied) {
 			groupKeys = append(groupKeys, k.Key)
 		}
 		cert := build.Certificate{Transcripts: []ID{of.Digest}}
-		cert.Signature = cheapBeacon(beacon.Message(g.Digest(), build.PurposeCertificate, build.CertificateSubject(cert.Transcripts), 0))
+		cert.Signature = f.groupSign(claim.GroupKey, beacon.Message(g.Digest(), build.PurposeCertificate, build.CertificateSubject(cert.Transcripts), 0))
 		report, err := transcript.Judge(of.Bytes, of.Digest, cert, transcript.Trust{
 			GroupKeys: groupKeys, Cluster: g.Digest(), Defer: true, Keys: keys,
 			Challenged: func(transcript ID) (build.Claim, bool) { m, ok := f.claims[transcript]; return m, ok },
@@ -49,7 +49,7 @@ func (f *farm) judged(a Applied) {
 			f.t.Errorf("build %x, %v in a %v pool, auction %d: the judge says %v", of.Build[:4], b.Verdict, report.Facts.Lane, b.AuctionNumber, d)
 		}
 		for _, s := range report.Signatures {
-			if s.Signature != cheapBeacon(s.Message) {
+			if s.Signature != f.groupSign(claim.GroupKey, s.Message) {
 				f.t.Errorf("build %x: %s is not on the message that the judge derives", of.Build[:4], s.Field)
 			}
 		}

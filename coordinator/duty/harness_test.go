@@ -75,6 +75,7 @@ type bench struct {
 
 	mu      sync.Mutex
 	index   uint64
+	entries [][]byte
 	leader  int
 	counts  map[build.Type]int // commands proposed
 	refused []string
@@ -167,6 +168,7 @@ func (b *bench) apply(commands []build.Command) ([]build.Outcome, uint64, error)
 	defer b.mu.Unlock()
 	b.index++
 	data := wire.Encode(&build.Batch{Commands: commands})
+	b.entries = append(b.entries, data)
 	var out []build.Outcome
 	for _, m := range b.members {
 		out = m.fsm.Apply(b.index, data)

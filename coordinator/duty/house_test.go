@@ -54,7 +54,8 @@ func (b *bench) work(id ID, lodge func(a *build.Attempt, cs []build.Coordinator)
 		if b.nonce != (ID{}) {
 			o.Nonce = b.nonce
 		}
-		to := b.genesis.Coordinators
+		var to []build.Coordinator
+		b.read(func(s *raftfsm.State) { _, to = s.RosterOf(id) })
 		if lodge != nil {
 			to = lodge(a, slices.Clone(to))
 		}

@@ -1,0 +1,144 @@
+package raftfsm
+
+import (
+	"bytes"
+	"fmt"
+	"testing"
+
+	"gavel/lab/kit/part"
+	"gavel/raftfsm/beacon"
+	"gavel/raftfsm/build"
+)
+
+// Members join, die and are removed at random while builds of all lanes are in every state. Each
+// build keeps the key that it began with, ends, and is certified once. The judge recomputes each.
+func TestMembersChangeAtRandom(t *testing.T) {
+	part.Slow(t)
+	for i, lane := range []build.Lane{build.LaneSpot, build.LaneBatch, build.LaneHouse} {
+		t.Run(fmt.Sprint(lane), func(t *testing.T) {
+			t.Parallel()
+			seed := 100*part.Seed(t) + uint64(i)
+			c := &churn{oddities: newOddities(t, lane, seed, false), began: map[ID]beacon.GroupKey{}, crossed: map[build.State]int{}}
+			c.bindKeys()
+			if lane == build.LaneSpot {
+				c.sharePools(seed)
+			}
+			for turn := range part.Runs(4_000, 200) {
+				c.change()
+				c.turn()
+				c.follow()
+				if turn%50 == 0 {
+					c.sameAfterRestore()
+				}
+			}
+			c.finish()
+		})
+	}
+}
+
+// churn is a farm whose coordinators come and go.
+type churn struct {
+	*oddities
+	joined  int
+	began   map[ID]beacon.GroupKey // of builds that have had a worker
+	crossed map[build.State]int    // how often builds of old groups were seen in each state
+}
+
+// change does something to the members, now and then. The present roster keeps a living majority,
+// as Raft needs it.
+func (c *churn) change() {
+	s := c.state()
+	m := s.Members()[c.rng.IntN(len(s.Members()))]
+	switch p := c.rng.IntN(100); {
+	case p < 4 && len(s.Coordinators()) < 4:
+		c.send(c.joining(c.joined, fmt.Sprint("c", c.rng.IntN(6))))
+		c.joined++
+	case p < 4:
+	case p < 10:
+		c.send(c.removal(m.ID))
+	case p < 11:
+		c.send(c.command(c.admin, build.TypeHandover, &build.Handover{GiveUp: c.rng.IntN(2) == 0}))
+	case p < 12, m.Standing == StandingLeaving:
+		c.dead[m.ID] = true
+	case p < 50 && m.Standing == StandingCandidate && !c.dead[m.ID]:
+		c.send(c.command(m.Key, build.TypeReady, &build.Ready{}))
+	}
+	if !c.canSign(s.Keys().Group.Key) {
+		clear(c.dead)
+	}
+}
+
+// follow notes the key of each build that has begun, and wants it to stay.
+func (c *churn) follow() {
+	s := c.state()
+	for _, b := range s.Live() {
+		if s.oldGroups.of(b.ID) != nil {
+			c.crossed[b.State]++
+		}
+		if len(b.Attempts) == 0 || b.Stranded() {
+			continue
+		}
+		key := s.SignerOf(Demand{Build: b.ID})
+		if was, ok := c.began[b.ID]; ok && was != key {
+			c.t.Fatalf("build %x has changed its key in %v", b.ID[:4], b.State)
+		}
+		c.began[b.ID] = key
+	}
+}
+
+// sameAfterRestore starts the second replica again from the first one's snapshot.
+func (c *churn) sameAfterRestore() {
+	c.same()
+	_, raw := c.replicas[0].Snapshot()
+	c.replicas = append(c.replicas[:1], c.startReplica())
+	check(c.t, c.replicas[1].Restore(bytes.NewReader(raw)))
+	c.same()
+}
+
+// finish lets all builds and changes end, and checks what the log has got.
+func (c *churn) finish() {
+	s := c.state()
+	for _, m := range s.Members() {
+		c.dead[m.ID] = c.dead[m.ID] && m.Standing == StandingLeaving
+	}
+	c.settleAll()
+	for range 3 {
+		c.tick(lostMillis)
+		for all := c.coordinatorCommands(); len(all) > 0; all = c.coordinatorCommands() {
+			c.must(all[0])
+		}
+	}
+	c.sameAfterRestore()
+	if len(s.oldGroups.all()) > 0 || s.membership.having(StandingReady, StandingRemoving, StandingLeaving) > 0 {
+		c.t.Errorf("%d old groups are left, and the members %+v", len(s.oldGroups.all()), s.Members())
+	}
+	var certified, rosters, stranded uint64
+	for i, item := range c.record.items {
+		if item.Roster != nil {
+			rosters++
+			if h := c.record.items[i-1].Handover; h == nil || h.New != item.Roster.Roster.GroupKey || h.Old != item.Roster.Roster.OldKey {
+				c.t.Errorf("roster %d does not follow its handover", rosters)
+			}
+		}
+		if item.Certified == nil {
+			continue
+		}
+		certified++
+		t := c.record.transcript(c.t, item.Certified.Build)
+		if t.Build.Stranded() {
+			stranded++
+		} else if key, ok := c.began[t.Build.ID]; ok && key != t.GroupKey {
+			c.t.Errorf("build %x ended under another key", t.Build.ID[:4])
+		}
+		if !bytes.HasPrefix(t.GroupKey[:], item.Certified.Certificate.Signature[32:]) && !s.oldGroups.wasLost(t.GroupKey) {
+			c.t.Errorf("build %x is certified by another key", t.Build.ID[:4])
+		}
+	}
+	if certified != s.builds.submitted() || rosters != s.RosterVersion() {
+		c.t.Errorf("the log has %d of %d builds and %d of %d rosters", certified, s.builds.submitted(), rosters, s.RosterVersion())
+	}
+	c.t.Logf("%d rosters, %d builds, %d stranded; under old keys: %v", rosters, certified, stranded, c.crossed)
+	if part.Whole() && stranded == 0 {
+		c.t.Error("no build was stranded: the test does not reach it")
+	}
+}
