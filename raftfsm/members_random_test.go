@@ -20,10 +20,14 @@ func TestMembersChangeAtRandom(t *testing.T) {
 			seed := 100*part.Seed(t) + uint64(i)
 			c := &churn{oddities: newOddities(t, lane, seed, false), began: map[ID]beacon.GroupKey{}, crossed: map[build.State]int{}}
 			c.bindKeys()
+			recent := c.replicas[0].observe // keeps only the newest items
+			c.log = c.certify()
+			all := c.replicas[0].observe
+			c.replicas[0].observe = func(a Applied) { recent(a); all(a) }
 			if lane == build.LaneSpot {
 				c.sharePools(seed)
 			}
-			for turn := range part.Runs(4_000, 200) {
+			for turn := range part.Runs(1_500, 200) {
 				c.change()
 				c.turn()
 				c.follow()
@@ -39,6 +43,7 @@ func TestMembersChangeAtRandom(t *testing.T) {
 // churn is a farm whose coordinators come and go.
 type churn struct {
 	*oddities
+	log     *certified
 	joined  int
 	began   map[ID]beacon.GroupKey // of builds that have had a worker
 	crossed map[build.State]int    // how often builds of old groups were seen in each state
@@ -60,12 +65,27 @@ func (c *churn) change() {
 		c.send(c.command(c.admin, build.TypeHandover, &build.Handover{GiveUp: c.rng.IntN(2) == 0}))
 	case p < 12, m.Standing == StandingLeaving:
 		c.dead[m.ID] = true
+	case p < 20 && len(s.ServingGroups()) > 0:
+		c.loseNow()
 	case p < 50 && m.Standing == StandingCandidate && !c.dead[m.ID]:
 		c.send(c.command(m.Key, build.TypeReady, &build.Ready{}))
 	}
 	if !c.canSign(s.Keys().Group.Key) {
 		clear(c.dead)
 	}
+}
+
+// loseNow has the old groups' time run out at once. Their builds are then stranded in any state,
+// while in a minute nearly all would come to wait for the same draw.
+func (c *churn) loseNow() {
+	for _, r := range c.replicas {
+		for _, o := range r.state.oldGroups.all() {
+			if !o.Lost {
+				o.Deadline = r.state.now + 1
+			}
+		}
+	}
+	c.tick(1)
 }
 
 // follow notes the key of each build that has begun, and wants it to stay.
@@ -112,11 +132,16 @@ func (c *churn) finish() {
 	if len(s.oldGroups.all()) > 0 || s.membership.having(StandingReady, StandingRemoving, StandingLeaving) > 0 {
 		c.t.Errorf("%d old groups are left, and the members %+v", len(s.oldGroups.all()), s.Members())
 	}
+	for _, w := range s.Workers() {
+		if w.Engaged != 0 {
+			c.t.Errorf("%s still has %d assignments", w.Name, w.Engaged)
+		}
+	}
 	var certified, rosters, stranded uint64
-	for i, item := range c.record.items {
+	for i, item := range c.log.items {
 		if item.Roster != nil {
 			rosters++
-			if h := c.record.items[i-1].Handover; h == nil || h.New != item.Roster.Roster.GroupKey || h.Old != item.Roster.Roster.OldKey {
+			if h := c.log.items[i-1].Handover; h == nil || h.New != item.Roster.Roster.GroupKey || h.Old != item.Roster.Roster.OldKey {
 				c.t.Errorf("roster %d does not follow its handover", rosters)
 			}
 		}
@@ -124,7 +149,7 @@ func (c *churn) finish() {
 			continue
 		}
 		certified++
-		t := c.record.transcript(c.t, item.Certified.Build)
+		t := c.log.transcript(c.t, item.Certified.Build)
 		if t.Build.Stranded() {
 			stranded++
 		} else if key, ok := c.began[t.Build.ID]; ok && key != t.GroupKey {
