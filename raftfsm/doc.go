@@ -23,6 +23,9 @@
 //	groupKeys     the coordinators' common key, former ones     groupkeys.go    beacon.go: another use of a group signature
 //	              the making of a key                           keygen.go       how coordinators deal and complain
 //	              the next key                                  handover.go     when a new key takes over
+//	                                                                            rosterhandover.go: when a new roster does
+//	membership    who the coordinators are, were and will be    membership.go   memberchange.go: who may join and leave
+//	oldGroups     replaced groups that still have builds        oldgroups.go    serving.go: which group serves what
 //	markets       pools and what they sell                      markets.go      which pools there may be; prices: see below
 //	builds        live and retained builds                      builds.go       what is looked up among builds
 //	              results that answer later submissions         cache.go        which earlier result answers
@@ -48,7 +51,7 @@
 //	time passes                                              clock.go
 //	what coordinators owe, what workers are asked to do      duties.go, assignments.go, asks.go
 //	what the log must not show yet                           secrets.go
-//	questions from outside this package                      readers.go
+//	questions from outside this package                      readers.go, rosterreaders.go
 //	the state hash, the snapshot                             hash.go and tree.go, snapshot.go
 //
 // The packages below this one are pure: wire (the codec), escrow (the ledger), draw,

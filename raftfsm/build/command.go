@@ -54,11 +54,11 @@ const (
 	TypeRules      Type = 36 // signed, admin: newer rules of the market, from this entry on
 	TypeLimit      Type = 37 // signed, worker: the largest stake that it puts at risk for one build; since RulesSecured
 	TypeKind       Type = 38 // signed, admin: what kind of machine workers are; since RulesOperated
-	TypeJoinWorker Type = 43 // signed: a worker joins with an invitation; since RulesOperated
 	TypeJoin       Type = 39 // signed: a new coordinator becomes a candidate; since RulesOperated, as the next three
 	TypeReady      Type = 40 // signed, coordinator: its addresses; a candidate has caught up
 	TypeRemove     Type = 41 // signed, admin: a coordinator leaves
 	TypeEndorse    Type = 42 // signed, coordinator: its signature under the next roster
+	TypeJoinWorker Type = 43 // signed: a worker joins with an invitation; since RulesOperated
 )
 
 var typeNames = [...]string{

@@ -40,10 +40,11 @@ and certify results.
 
 This needs the admin's key, keys/admin in the farm's directory. It happens so:
   1. The coordinators make the new key. Work goes on with the old one.
-  2. No new build starts until all running builds have ended and are certified.
-     This can take long, so choose a time when few long builds run.
-  3. The old key signs the new one, the log shows it, and work goes on.
-Shares of the old key are useless from then on, even if somebody kept them.
+  2. The old key signs the new one, and the log shows it.
+  3. Running builds end under the old key, and new ones start under the new key.
+When those have ended, shares of the old key are useless, even if somebody kept
+them. On a farm under rules 6 or older, step 2 and all new builds wait until
+the running builds have ended (gavel cluster rules).
 
 If a coordinator is away for half a minute, the others go on without it. It gets
 its share when it is back. If only half of them or fewer take part, the old key
