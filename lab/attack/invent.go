@@ -141,6 +141,43 @@ func (s *Search) shortOnes() (all []Strategy) {
 	return all
 }
 
+// extended are this round's strategies that have one move more than one of the best for a goal. A
+// goal whose bound still holds gets more of them.
+func (s *Search) extended(g Goal) []Strategy {
+	if len(s.queues[g]) == 0 {
+		s.queues[g] = s.extensions(g)
+	}
+	n := generation / 8
+	if slices.ContainsFunc(s.breaches, func(f Find) bool { return f.Goal == g }) {
+		n /= 4
+	}
+	next := s.queues[g][:min(n, len(s.queues[g]))]
+	s.queues[g] = s.queues[g][len(next):]
+	return next
+}
+
+// extensions adds every single move, shortly before each step of the first build, to the shortest
+// of the best strategies that is no known breach and has not had its turn.
+func (s *Search) extensions(g Goal) (all []Strategy) {
+	left := slices.DeleteFunc(slices.Clone(s.elites[g]), func(c candidate) bool {
+		return s.known["from "+c.strategy.String()] || s.explains(c.traits, g) >= 0 || len(c.strategy) >= MaxMoves
+	})
+	if len(left) == 0 {
+		return nil
+	}
+	from := slices.MinFunc(left, func(a, b candidate) int { return len(a.strategy) - len(b.strategy) }).strategy
+	s.known["from "+from.String()] = true
+	for _, m := range s.moves {
+		for _, t := range s.times {
+			if m.Args[0] = t - 3*timeStep; t >= arrivals[0] && t < arrivals[1] {
+				all = append(all, append(slices.Clone(from), m).oneScene())
+			}
+		}
+	}
+	s.rng.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+	return all
+}
+
 // anyMove is a random move that the lane has. Most of its arguments are the usual ones.
 func (s *Search) anyMove(times []int64) Move {
 	for {

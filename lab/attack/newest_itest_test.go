@@ -15,7 +15,14 @@ import (
 // and must not stop a change that has nothing to do with it.
 func TestNothingPaysUnderTheNewestRules(t *testing.T) {
 	t.Parallel()
-	c := Campaign{Lanes: chosen.Some(t, 1, Lanes()), Colluders: []int{3}, Workers: 13, Rules: build.NewestRules, Seed: 1, Trials: 640}
+	for _, lane := range chosen.Some(t, 1, Lanes()) {
+		t.Run(lane.String(), func(t *testing.T) { searchLane(t, lane) })
+	}
+}
+
+func searchLane(t *testing.T, lane build.Lane) {
+	t.Parallel()
+	c := Campaign{Lanes: []build.Lane{lane}, Colluders: []int{3}, Workers: 13, Rules: build.NewestRules, Seed: 1, Trials: 640}
 	err := c.Run(t.Context(), func(r Result) {
 		for _, f := range r.Breaches {
 			report, why := t.Logf, knownWeakness(r.Farm.Lane, &f)
@@ -48,6 +55,12 @@ func knownWeakness(lane build.Lane, f *Find) string {
 		return "a silent builder pays the difference in price, and not the delay"
 	case lane == build.LaneLottery && has(Market, "risk", 0):
 		return "a lottery's build without a value at risk has no stake"
+	case lane == build.LaneLottery && f.Goal == Profit && has(Market, "sampled", Yes):
+		return "a lottery's builder earns nothing, and the fees of sampled builds do not make up for it"
+	case lane == build.LaneBatch && f.Goal != Profit && has(Commit, "result", Abandon):
+		return "a worker that gives a build up is allotted it again"
+	case lane == build.LaneBatch && f.Goal == Profit && has(Market, "twins", Yes):
+		return "one worker of an operator sets the price of its other one"
 	case f.Goal == HurtRequesters && has(Commit, "result", Limit):
 		return "a claimed timeout costs the requester more than its author"
 	case f.Goal != Profit && lane == build.LaneBatch && has(Reveal, "bids", No):

@@ -42,10 +42,11 @@ type Search struct {
 	elites   [numGoals][]candidate
 	known    map[string]bool
 	rounds   int
-	times    []int64        // at which something happens in an honest play
-	moves    []Move         // all with at most one unusual argument
-	sweep    []Strategy     // short strategies that wait for their turn
-	seen     map[drawn]bool // what plays of well measured strategies came to
+	times    []int64              // at which something happens in an honest play
+	moves    []Move               // all with at most one unusual argument
+	queues   [numGoals][]Strategy // extensions of the best that wait for their turn
+	sweep    []Strategy           // short strategies that wait for their turn
+	seen     map[drawn]bool       // what plays of well measured strategies came to
 	novel    novelties
 	breaches []Find
 	kinds    []traits        // of each breach
@@ -183,7 +184,12 @@ func (s *Search) Round() error {
 		}
 		s.sweep = s.shortOnes()
 	}
-	for ; len(all) < generation/2 && len(s.sweep) > 0; s.sweep = s.sweep[1:] {
+	for _, g := range Goals() {
+		for _, m := range s.extended(g) {
+			all = s.enter(all, m)
+		}
+	}
+	for ; len(all) < generation*2/3 && len(s.sweep) > 0; s.sweep = s.sweep[1:] {
 		all = s.enter(all, s.sweep[0])
 	}
 	for tries := 0; len(all) < generation && tries < 20*generation; tries++ {
