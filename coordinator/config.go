@@ -14,9 +14,11 @@ import (
 	"path/filepath"
 
 	"gavel/cas/remote"
+	"gavel/coordinator/consensus"
 	"gavel/coordinator/retention"
 	"gavel/daemon"
 	"gavel/raftfsm"
+	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/verify/typed"
 )
@@ -24,8 +26,7 @@ import (
 // Config is the configuration of a node, read from a JSON file. Unknown keys are refused,
 // and relative paths are relative to that file.
 type Config struct {
-	// Name is this node's name. It must be among the coordinators of the genesis and of
-	// Peers.
+	// Name is this node's name. It must be among Peers.
 	Name string `json:"name"`
 	// Dir is this node's own directory, for Raft's log and snapshots, its share of the
 	// beacon key and its archive. Only one process may use it at a time.
@@ -80,8 +81,14 @@ type Config struct {
 	// Secure refuses plain text from other machines, and never speaks it with them. Without it
 	// the node also serves programs of releases that knew no TLS, and other coordinators of them.
 	Secure bool `json:"secure,omitempty"`
-	// Peers are all coordinators, this one among them.
+	// Peers are this node and the coordinators of the genesis. The addresses of those that joined
+	// later are in the farm state.
 	Peers []Peer `json:"peers"`
+	// Prepared says that PrepareDir made Dir, as gavel cluster init and join do. The node then need
+	// not be in the genesis, and never starts with an empty Dir.
+	Prepared bool `json:"prepared,omitempty"`
+	// Farm is a directory in whose farm.json the node keeps the addresses of all coordinators.
+	Farm string `json:"farm,omitempty"`
 	// LogFile is the file to which the node's log is appended; node.log in Dir unless set. "-"
 	// is standard error.
 	LogFile string `json:"log_file,omitempty"`
@@ -111,7 +118,7 @@ type Witness struct {
 
 // Peer is the address of a coordinator.
 type Peer struct {
-	// Name is the coordinator's name in the genesis.
+	// Name is the coordinator's name.
 	Name string `json:"name"`
 	// Address is the HOST:PORT of its gRPC.
 	Address string `json:"address"`
@@ -131,7 +138,7 @@ func LoadConfig(path string) (Config, error) {
 		return c, fmt.Errorf("reading configuration %s: %w", path, err)
 	}
 	base := filepath.Dir(path)
-	for _, p := range []*string{&c.Dir, &c.Genesis, &c.SealKey, &c.Store, &c.LogFile, &c.LocalKey, &c.LocalLogKey} {
+	for _, p := range []*string{&c.Dir, &c.Farm, &c.Genesis, &c.SealKey, &c.Store, &c.LogFile, &c.LocalKey, &c.LocalLogKey} {
 		if *p != "" && *p != daemon.Stderr && !filepath.IsAbs(*p) && !(p == &c.Store && remote.Is(*p)) {
 			*p = filepath.Join(base, *p)
 		}
@@ -226,6 +233,19 @@ func (c *Config) self() Peer {
 	}
 	return Peer{}
 }
+
+// Addresses returns where others reach this node.
+func (c *Config) Addresses() build.Addresses {
+	at := build.Addresses{API: c.self().Address, Raft: c.self().RaftAddress}
+	if u, err := url.Parse(c.logURL()); err == nil {
+		at.Log = u.Host
+	}
+	return at
+}
+
+// PrepareDir makes the directory of a new node. Call it only before the node's key is made: a key that
+// has voted must never get an empty log.
+func PrepareDir(dir string) error { return consensus.Prepare(filepath.Join(dir, "raft")) }
 
 // LoadGenesis reads a genesis file in canonical encoding and checks its signature.
 func LoadGenesis(path string) (*raftfsm.Genesis, error) {

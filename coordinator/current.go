@@ -61,7 +61,7 @@ func (c *catchUp) behind() error {
 // refuses reports whether a method is refused until the node has caught up. Info is not,
 // because clients use it to find the coordinators.
 func (c *catchUp) refuses(method string) bool {
-	if c.reached.Load() || method == gavelv1.Farm_Info_FullMethodName {
+	if c.reached.Load() || method == gavelv1.Farm_Info_FullMethodName || method == gavelv1.Membership_Introduce_FullMethodName {
 		return false
 	}
 	service := strings.TrimPrefix(method, "/")

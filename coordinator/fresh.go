@@ -30,7 +30,7 @@ func (n *node) followLeader(ctx context.Context) {
 	if !known {
 		return
 	}
-	peer, err := n.links.node(func(p members.Peer) bool { return p.RaftID == leader.Name })
+	peer, err := n.links.node(func(p members.Peer) bool { return p.RaftID == leader.RaftID() })
 	if err != nil {
 		return
 	}

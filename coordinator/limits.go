@@ -33,6 +33,15 @@ const (
 	// readinessEvery is how often a node checks whether there is a leader.
 	readinessEvery = 500 * time.Millisecond
 
+	// refreshPause is the shortest time between two looks at who the coordinators are, so that a busy
+	// farm does not look after each entry. membersPause is the time between two steps of a change of
+	// members, and membersRest the time between two looks for one.
+	refreshPause = 50 * time.Millisecond
+	membersPause = 100 * time.Millisecond
+	membersRest  = time.Second
+	// introduceTimeout bounds one exchange of rosters, which have a few megabytes at most.
+	introduceTimeout = 3 * time.Second
+
 	// localValidators is how many validators build an action of this machine's programs again,
 	// where the private pool is large enough. localDeadline is how long it may wait for a worker.
 	localValidators = 2

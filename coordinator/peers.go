@@ -30,34 +30,33 @@ import (
 // valid for that one coordinator only.
 type peers struct{ *members.Set }
 
-// connect prepares a connection to each other coordinator. The coordinators need not run
-// yet.
-func connect(c *Config, g *raftfsm.Genesis, signer api.Signer, e *encryption, dialing grpc.DialOption) (*peers, error) {
-	if len(c.Peers) != len(g.Coordinators) {
-		return nil, fmt.Errorf("%d peers are configured, the genesis names %d coordinators", len(c.Peers), len(g.Coordinators))
-	}
-	var all []members.Member
-	for i := range g.Coordinators {
-		m := &g.Coordinators[i]
-		at, err := addressOf(c, m.Name)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, members.Member{ID: m.ID, Name: m.Name, Address: at.Address, RaftID: m.Name, RaftAddress: at.RaftAddress, Standing: members.Counting})
-	}
-	p := &peers{members.NewSet(members.Member{ID: build.AccountID(signer.PublicPKIX())}, func(m members.Member) (*grpc.ClientConn, error) {
+// newPeers returns the peers of a node that knows nobody yet.
+func newPeers(c *Config, g *raftfsm.Genesis, signer api.Signer, e *encryption, dialing grpc.DialOption) *peers {
+	id := build.AccountID(signer.PublicPKIX())
+	self := members.Member{ID: id, Name: c.Name, Address: c.self().Address, RaftID: members.RaftID(g.Coordinators, id), RaftAddress: c.self().RaftAddress}
+	return &peers{members.NewSet(self, func(m members.Member) (*grpc.ClientConn, error) {
 		return grpc.NewClient(m.Address,
 			dialing,
-			e.toPeer(m.Name, m.Address),
+			e.toPeer(m),
 			grpc.WithPerRPCCredentials(api.NewCredentials(e.cluster, api.AudienceNode(m.ID), signer)),
 			grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: pingTimeout, Timeout: pingTimeout / 2}),
 			grpc.WithConnectParams(grpc.ConnectParams{Backoff: backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 2, Jitter: 0.2, MaxDelay: reconnectMax}, MinConnectTimeout: pingTimeout}),
 			grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(api.MaxAnswerBytes), grpc.MaxCallSendMsgSize(api.MaxMessageBytes)))
 	})}
-	if err := p.Replace(all); err != nil {
-		return nil, errors.Join(err, p.Close())
+}
+
+// find returns this node or another by its id in Raft.
+func (p *peers) find(id string) (consensus.Peer, bool) {
+	m, others := p.Now()
+	for _, o := range others {
+		if o.RaftID == id {
+			m = o.Member
+		}
 	}
-	return p, nil
+	if m.RaftID != id {
+		return consensus.Peer{}, false
+	}
+	return consensus.Peer{Name: m.Name, RaftAddr: m.RaftAddress, GRPCAddr: m.Address, ID: id}, true
 }
 
 func addressOf(c *Config, name string) (Peer, error) {
@@ -80,7 +79,7 @@ func (p *peers) node(match func(members.Peer) bool) (gavelv1.NodeClient, error) 
 
 // Forward implements consensus.Forwarder.
 func (p *peers) Forward(ctx context.Context, leader consensus.Peer, commands []build.Command) ([]build.Outcome, uint64, error) {
-	node, err := p.node(func(peer members.Peer) bool { return peer.RaftID == leader.Name })
+	node, err := p.node(func(peer members.Peer) bool { return peer.RaftID == leader.RaftID() })
 	if err != nil {
 		return nil, 0, fmt.Errorf("%w: leader %q: %w", consensus.ErrNoLeader, leader.Name, err)
 	}

@@ -5,30 +5,29 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"gavel/api/secure"
+	"gavel/coordinator/members"
 )
 
 // raftStream connects this node's Raft with the others over TCP, in TLS between machines.
 type raftStream struct {
 	net.Listener
-	address net.Addr // at which the others reach this node
-	door    *secure.Door
-	caller  secure.Caller
-	peers   map[string]raftPeer // by the address of their Raft
-}
-
-type raftPeer struct {
-	accept secure.Accept
-	plain  func() // nil if it must speak TLS
+	address    net.Addr // at which the others reach this node
+	door       *secure.Door
+	caller     secure.Caller
+	encryption *encryption
+	peers      *members.Set
+	warned     sync.Map // has the ids of the peers whose plain text is in the log
 }
 
 // listenRaft listens for the Rafts of the other coordinators.
-func listenRaft(c *Config, e *encryption) (*raftStream, error) {
+func listenRaft(c *Config, e *encryption, peers *members.Set) (*raftStream, error) {
 	self := c.self().RaftAddress
 	address, err := net.ResolveTCPAddr("tcp", self)
 	if err != nil {
@@ -37,17 +36,11 @@ func listenRaft(c *Config, e *encryption) (*raftStream, error) {
 	if address.IP == nil || address.IP.IsUnspecified() {
 		return nil, fmt.Errorf("others cannot reach this node at the raft_address %s: write the address of this machine, and what to listen on into raft_listen", self)
 	}
-	s := &raftStream{address: address, door: e.door(secure.Raft), peers: make(map[string]raftPeer)}
+	s := &raftStream{address: address, encryption: e, peers: peers}
+	s.door = e.door(secure.Raft, s.accept)
 	s.caller = secure.Caller{Protocol: secure.Raft, Certificate: e.certificate, Open: func(ctx context.Context, address string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "tcp", address)
 	}}
-	for _, p := range c.Peers {
-		peer := raftPeer{accept: e.accept(p.Name)}
-		if plain := e.plain(p.Name, "Raft"); plain != nil {
-			peer.plain = sync.OnceFunc(plain)
-		}
-		s.peers[p.RaftAddress] = peer
-	}
 	bind := firstOf(c.RaftListen, self)
 	if s.Listener, err = net.Listen("tcp", bind); err != nil {
 		return nil, fmt.Errorf("listening for raft on %s: %w; is another node running on this address?", bind, err)
@@ -69,11 +62,33 @@ func (s *raftStream) Accept() (net.Conn, error) {
 
 // Dial implements raft.StreamLayer.
 func (s *raftStream) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
-	peer, ok := s.peers[string(to)]
-	if !ok {
-		return nil, errors.New("no coordinator is configured to have its Raft at " + string(to))
+	others := s.peers.Others()
+	i := slices.IndexFunc(others, func(p members.Peer) bool { return p.RaftAddress == string(to) })
+	if i < 0 {
+		return nil, errors.New("no coordinator is known to have its Raft at " + string(to))
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	return s.caller.Connect(ctx, string(to), peer.accept, peer.plain)
+	return s.caller.Connect(ctx, string(to), secure.Only(s.encryption.cluster, others[i].ID), s.plain(others[i].Member))
+}
+
+// plain reports once that a peer speaks plain text. It is nil if the peer must speak TLS.
+func (s *raftStream) plain(m members.Member) func() {
+	report := s.encryption.plain(m.Name, "Raft")
+	if report == nil {
+		return nil
+	}
+	return func() {
+		if _, before := s.warned.LoadOrStore(m.ID, true); !before {
+			report()
+		}
+	}
+}
+
+// accept admits the coordinators that this node knows now.
+func (s *raftStream) accept(who secure.Identity) error {
+	if _, known := s.peers.Peer(who.Coordinator); !known || who.Cluster != s.encryption.cluster {
+		return fmt.Errorf("%w: the key %x is none of this cluster's present coordinators", secure.ErrStranger, who.Coordinator[:4])
+	}
+	return nil
 }

@@ -12,7 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"gavel/api/secure"
+	"gavel/coordinator/members"
 	"gavel/verify/keys"
 )
 
@@ -29,7 +29,11 @@ func TestRaftBetweenMachines(t *testing.T) {
 		config.Peers[0].RaftAddress, config.Peers[1].RaftAddress = "192.0.2.1:7401", "192.0.2.2:7401"
 		e, err := newEncryption(config, c.genesis, commandKey{loadKey(t, config.Key)}, slog.New(slog.NewTextHandler(&said, nil)))
 		check(t, err)
-		s, err := listenRaft(config, e)
+		links := newPeers(config, c.genesis, commandKey{loadKey(t, config.Key)}, e, Surroundings{}.dialing())
+		t.Cleanup(func() { links.Close() })
+		other := config.Peers[1-i]
+		check(t, links.Replace([]members.Member{{ID: loadKey(t, c.configs[1-i].Key).ID, Name: other.Name, Address: other.Address, RaftAddress: other.RaftAddress}}))
+		s, err := listenRaft(config, e, links.Set)
 		check(t, err)
 		t.Cleanup(func() { s.Close() })
 		s.caller.Open = func(ctx context.Context, address string) (net.Conn, error) {
@@ -45,11 +49,7 @@ func TestRaftBetweenMachines(t *testing.T) {
 			return err
 		}
 		defer conn.Close()
-		if _, err := conn.Write([]byte("ping")); err != nil {
-			return err
-		}
-		_, err = io.ReadFull(conn, make([]byte, 4))
-		return err
+		return ping(conn)
 	}
 	if err := try(streams[0]); err != nil || said.Len() > 0 {
 		t.Errorf("%v, and the log says %s", err, &said)
@@ -61,6 +61,15 @@ func TestRaftBetweenMachines(t *testing.T) {
 	}
 	streams[0].caller.Certificate = own
 
+	open, err := streams[0].Dial("192.0.2.2:7401", 5*time.Second)
+	check(t, err)
+	defer open.Close()
+	check(t, ping(open))
+	check(t, streams[1].peers.Replace(nil))
+	if ping(open) == nil || try(streams[0]) == nil {
+		t.Error("a coordinator that was removed is still heard")
+	}
+
 	old, err := net.Listen("tcp", "127.0.0.1:0")
 	check(t, err)
 	defer old.Close()
@@ -69,10 +78,18 @@ func TestRaftBetweenMachines(t *testing.T) {
 	if err := try(streams[0]); err != nil || !strings.Contains(said.String(), "coordinator-2") {
 		t.Errorf("a coordinator of an earlier release: %v, and the log says %s", err, &said)
 	}
-	streams[0].peers["192.0.2.2:7401"] = raftPeer{accept: secure.Only(c.genesis.Digest())}
+	streams[0].encryption.only = true
 	if err := try(streams[0]); err == nil {
 		t.Error("a secure farm speaks plain text")
 	}
+}
+
+func ping(conn net.Conn) error {
+	if _, err := conn.Write([]byte("ping")); err != nil {
+		return err
+	}
+	_, err := io.ReadFull(conn, make([]byte, 4))
+	return err
 }
 
 // echo sends back what a connection says. Like Raft, it hangs up on a first byte that it does not know.
@@ -85,7 +102,10 @@ func echo(l net.Listener) {
 		go func() {
 			defer conn.Close()
 			word := make([]byte, 4)
-			if _, err := io.ReadFull(conn, word); err == nil && word[0] == 'p' {
+			for {
+				if _, err := io.ReadFull(conn, word); err != nil || word[0] != 'p' {
+					return
+				}
 				_, _ = conn.Write(word) // the test reads it or fails
 			}
 		}()

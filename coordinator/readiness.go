@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/coordinator/members"
 	"gavel/daemon"
 )
 
@@ -32,7 +33,7 @@ func (n *node) watchReadiness(ctx context.Context) {
 			n.log.Info("readiness changed", "ready", ready, "why", sentence)
 		}
 		if ready {
-			changed = nil // only the loss of the leader can change it now
+			changed = nil // the ticker is soon enough for a lost leader or a removal
 		}
 		select {
 		case <-changed:
@@ -52,7 +53,14 @@ func (n *node) condition(info *gavelv1.InfoResponse, err error) (daemon.Conditio
 		return daemon.Waiting, err.Error()
 	}
 	raft := n.catchUp.raft.Load()
+	self, _ := n.links.Now()
 	switch {
+	case self.Standing == members.Candidate && n.catchUp.reached.Load():
+		return daemon.Waiting, "it does not count yet: " + n.members.changing()
+	case self.Standing != members.Counting && n.members.chain.Names(self.ID):
+		return daemon.Waiting, "it was removed, and stops when no build needs it"
+	case self.Standing != members.Counting:
+		return daemon.Waiting, "it has joined, and waits for the log; the leader must reach it at " + self.RaftAddress
 	case info.Ready && n.catchUp.reached.Load():
 		return daemon.Ready, "it takes part, and " + info.Leader + " leads"
 	case raft != nil && len(raft.Missing()) > 0:

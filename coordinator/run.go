@@ -20,6 +20,7 @@ import (
 	"google.golang.org/grpc/keepalive"
 
 	"gavel/api"
+	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/seal"
 	"gavel/api/secure"
 	"gavel/cas/server"
@@ -34,8 +35,8 @@ import (
 	"gavel/verify/keys"
 )
 
-// Run starts a node and runs it until ctx ends. It then closes everything and returns nil.
-// If the node cannot start or continue, it returns the reason.
+// Run starts a node and runs it until ctx ends or the admin removes it. It then closes everything
+// and returns nil. If the node cannot start or continue, it returns the reason.
 func Run(ctx context.Context, c Config) error { return RunIn(ctx, c, Surroundings{}) }
 
 // RunIn is Run in other surroundings than this machine's network and disk.
@@ -52,8 +53,14 @@ func RunIn(ctx context.Context, c Config, in Surroundings) error {
 	go n.watchReadiness(ctx)
 	select {
 	case <-ctx.Done():
-		err = nil
+		if n.members.raft.Load().Resign() {
+			n.log.Info("another coordinator has taken the lead")
+		}
 	case err = <-n.failed:
+		if errors.Is(err, ErrRemoved) && n.catchUp.reached.Load() {
+			n.log.Warn(err.Error())
+			return n.stop()
+		}
 		err = fmt.Errorf("coordinator %s: %w", c.Name, err)
 	}
 	n.log.Info("stopping")
@@ -71,6 +78,7 @@ type node struct {
 	service    *service.Server
 	links      *peers
 	stores     *stores
+	members    *membership
 	evidence   *publish.Publisher
 	fsm        *raftfsm.FSM
 	health     *health.Server
@@ -125,9 +133,6 @@ func start(ctx context.Context, c Config, in Surroundings) (_ *node, err error) 
 	if err != nil {
 		return nil, fmt.Errorf("loading the signing key: %w", err)
 	}
-	if err := isMember(g, c.Name, signer.ID); err != nil {
-		return nil, err
-	}
 	if n.fsm, err = raftfsm.New(g); err != nil {
 		return nil, err
 	}
@@ -138,12 +143,12 @@ func start(ctx context.Context, c Config, in Surroundings) (_ *node, err error) 
 	if n.encryption, err = newEncryption(&c, g, commandKey{signer}, n.log); err != nil {
 		return nil, err
 	}
-	links, err := connect(&c, g, commandKey{signer}, n.encryption, in.dialing())
-	if err != nil {
-		return nil, err
-	}
+	links := newPeers(&c, g, commandKey{signer}, n.encryption, in.dialing())
 	n.links = links
 	n.onStop(links.Close)
+	if err := n.openMembership(g, signer.ID); err != nil {
+		return nil, err
+	}
 	files, err := n.openStores()
 	if err != nil {
 		return nil, err
@@ -156,6 +161,7 @@ func start(ctx context.Context, c Config, in Surroundings) (_ *node, err error) 
 		return nil, err
 	}
 	n.onStop(raft.Close)
+	n.members.raft.Store(raft)
 	if err := n.watchRaft(raft); err != nil {
 		return nil, err
 	}
@@ -201,17 +207,22 @@ func (n *node) openConsensus(g *raftfsm.Genesis, links *peers) (*consensus.Node,
 		// No deadline may pass while workers can neither fetch nor deliver.
 		Paused:   func() bool { return n.stores.Outage() != nil },
 		OpenDisk: n.in.OpenDisk,
+		Find:     links.find, Joins: n.members.joined(), Prepared: c.Prepared || exists(c.companyMark()),
 	}
 	var err error
 	if n.in.Stream != nil {
 		if config.Stream, err = n.in.Stream(firstOf(c.RaftListen, c.self().RaftAddress)); err != nil {
 			return nil, fmt.Errorf("listening for raft: %w", err)
 		}
-	} else if config.Stream, err = listenRaft(c, n.encryption); err != nil {
+	} else if config.Stream, err = listenRaft(c, n.encryption, links.Set); err != nil {
 		return nil, err
 	}
 	for _, p := range c.Peers {
 		config.Peers = append(config.Peers, consensus.Peer{Name: p.Name, RaftAddr: p.RaftAddress, GRPCAddr: p.Address})
+	}
+	if self, _ := links.Now(); config.Joins {
+		own, _ := links.find(self.RaftID)
+		config.Peers = []consensus.Peer{own}
 	}
 	raft, err := consensus.Open(config)
 	if err != nil {
@@ -241,7 +252,7 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 	}
 	n.service = service.New(service.Config{
 		Name: c.Name, Address: c.self().Address, Signer: commandKey{signer}, RemoteKey: strings.Contains(c.Key, "://"), FSM: n.fsm, Consensus: raft, Duties: duties,
-		Archive: archive, Members: links.Set, Blobs: files.access, Names: files.names, Evidence: n.evidence, LogURL: c.logURL(), Logs: files.logs, Stores: files, Early: c.LocalEarly, Log: n.log,
+		Archive: archive, Members: links.Set, Changing: n.members.changing, Blobs: files.access, Names: files.names, Evidence: n.evidence, LogURL: c.logURL(), Logs: files.logs, Stores: files, Early: c.LocalEarly, Log: n.log,
 	})
 	n.begin(func(ctx context.Context) {
 		select {
@@ -272,6 +283,7 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 		Names:     files.names,
 		Stream:    door.stream,
 	}), results)
+	n.members.begin(duties)
 	return nil
 }
 
@@ -290,7 +302,7 @@ func (n *node) begin(loop func(context.Context)) {
 // serve registers all gRPC services and answers calls until the node stops.
 func (n *node) serve(door *local, storage *server.Server, results *actions.Server) {
 	g := grpc.NewServer(
-		grpc.Creds(secure.Serving(n.encryption.door(secure.GRPC))),
+		grpc.Creds(secure.Serving(n.encryption.door(secure.GRPC, nil))),
 		grpc.MaxRecvMsgSize(api.MaxMessageBytes), grpc.MaxSendMsgSize(api.MaxAnswerBytes),
 		grpc.MaxConcurrentStreams(maxStreamsPerConnection),
 		grpc.ChainUnaryInterceptor(n.figures.unary, n.fresh, n.catchUp.unary), grpc.ChainStreamInterceptor(n.figures.stream, n.catchUp.stream),
@@ -300,6 +312,7 @@ func (n *node) serve(door *local, storage *server.Server, results *actions.Serve
 	n.health.SetServingStatus("", grpc_health_v1.HealthCheckResponse_NOT_SERVING)
 	grpc_health_v1.RegisterHealthServer(g, n.health)
 	n.service.Register(g)
+	gavelv1.RegisterMembershipServer(g, &entrance{membership: n.members})
 	storage.Register(g)
 	n.serveMirror(g)
 	repb.RegisterActionCacheServer(g, results)

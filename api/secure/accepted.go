@@ -15,6 +15,7 @@ type accepted struct {
 	once     sync.Once
 	through  net.Conn // set by once, as is err
 	err      error
+	who      *Identity // set by once if the caller had to show a certificate
 }
 
 // Accepted returns a connection that a listener has accepted, as its two ends see it. The caller reads
@@ -33,6 +34,10 @@ func (a *accepted) pass() error {
 		if a.err = a.through.(*tls.Conn).Handshake(); a.err == nil {
 			a.err = a.SetDeadline(time.Time{})
 		}
+		if a.err == nil && a.door.accept != nil {
+			a.who = new(Identity)
+			*a.who, a.err = identify(a.through.(*tls.Conn).ConnectionState())
+		}
 	})
 	return a.err
 }
@@ -42,7 +47,13 @@ func (a *accepted) Read(p []byte) (int, error) {
 	if err := a.pass(); err != nil {
 		return 0, err
 	}
-	return a.through.Read(p)
+	n, err := a.through.Read(p)
+	if a.who != nil {
+		if err := a.door.accept(*a.who); err != nil {
+			return 0, err
+		}
+	}
+	return n, err
 }
 
 // Write implements net.Conn.

@@ -26,14 +26,15 @@ type Door struct {
 	Refused func(from net.Addr, why error)
 
 	config *tls.Config
+	accept Accept
 	mu     sync.Mutex
 	last   time.Time // guarded by mu; when Refused was called
 }
 
 // NewDoor returns a Door that shows a certificate. If accept is not nil, callers in TLS must show a
-// certificate too, and be accepted.
+// certificate too, and be accepted. A connection of Accepted ends when its caller no longer is.
 func NewDoor(p Protocol, certificate *tls.Certificate, accept Accept) *Door {
-	return &Door{config: serverConfig(p, certificate, accept)}
+	return &Door{config: serverConfig(p, certificate, accept), accept: accept}
 }
 
 // open waits for a connection's first byte, and returns the connection as its two ends see it.

@@ -29,7 +29,7 @@ func Only(cluster [32]byte, coordinators ...[32]byte) Accept {
 		case i.Cluster != cluster:
 			return fmt.Errorf("%w: its certificate is for cluster %x, expected %x; check the address", ErrStranger, i.Cluster[:4], cluster[:4])
 		case !slices.Contains(coordinators, i.Coordinator):
-			return fmt.Errorf("%w: its certificate is signed by the key %x, which is not the one that the genesis names; check the address", ErrStranger, i.Coordinator[:4])
+			return fmt.Errorf("%w: its certificate is signed by the key %x, which is not the one that the roster names; check the address", ErrStranger, i.Coordinator[:4])
 		}
 		return nil
 	}

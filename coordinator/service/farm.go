@@ -178,6 +178,10 @@ func (s *Server) Cluster(ctx context.Context, _ *gavelv1.ClusterRequest) (*gavel
 		})
 	}
 	asking.Wait()
+	own.Standing = s.standing(s.id)
+	for i, p := range peers {
+		out.Nodes[1+i].Id, out.Nodes[1+i].Standing = raw(p.ID), s.standing(p.ID)
+	}
 	slices.SortFunc(out.Nodes, func(a, b *gavelv1.NodeStatus) int { return compareNames(a.Name, b.Name) })
 	return out, nil
 }
@@ -203,6 +207,9 @@ func (s *Server) ownStatus() *gavelv1.NodeStatus {
 	out := &gavelv1.NodeStatus{Name: s.Name, State: c.State, Index: index, StateHash: hash[:], Term: c.Term, Leader: c.Leader.Name, Address: s.Address, Id: raw(s.id)}
 	out.StoreTrouble = s.aboutStore(StoreHealth.Trouble)
 	s.FSM.Read(func(st *raftfsm.State) { out.FarmMillis = st.Now() })
+	if s.Changing != nil {
+		out.Changing = s.Changing()
+	}
 	var err error
 	if out.KnownRules, err = s.knownRules(); err != nil {
 		out.Error = err.Error()

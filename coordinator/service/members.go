@@ -7,6 +7,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"gavel/api"
+	"gavel/coordinator/members"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
@@ -43,4 +44,18 @@ func (s *Server) Coordinator(ctx context.Context) (build.ID, error) {
 		return id, status.Error(codes.PermissionDenied, "only coordinators of this cluster may call this")
 	}
 	return id, nil
+}
+
+// standing returns how far a coordinator belongs to the cluster, by the farm state.
+func (s *Server) standing(id build.ID) string {
+	standing := members.Candidate
+	s.FSM.Read(func(st *raftfsm.State) {
+		switch m, listed := st.Member(id); {
+		case !listed || m.Standing == raftfsm.StandingLeaving:
+			standing = members.Leaving
+		case m.Standing.Counts():
+			standing = members.Counting
+		}
+	})
+	return standing.String()
 }

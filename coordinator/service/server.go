@@ -80,6 +80,7 @@ type Config struct {
 	Archive   Archive
 	Peers     []Peer // of a cluster that never changes; unused if Members is set
 	Members   *members.Set
+	Changing  func() string // what a change of members waits for; may be nil
 	Blobs     *Blobs
 	Names     *names.Table // of blobs by BLAKE3
 	Evidence  Evidence

@@ -1,0 +1,102 @@
+package coordinator
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"gavel/api"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/coordinator/members"
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+)
+
+// A node that was away while members changed refuses the new ones, and may know no address that still
+// answers. So each node shows the signed rosters to its peers when it has a new one, and again and
+// again while it has no leader. A removed node learns from the answers that it can stop.
+
+// ErrRemoved means that the admin has removed this coordinator from the cluster.
+var ErrRemoved = errors.New("this coordinator was removed from the cluster. To use the machine again, run gavel cluster join with a new invitation and an empty directory")
+
+// Introduce implements gavelv1.MembershipServer.
+func (e *entrance) Introduce(ctx context.Context, in *gavelv1.IntroduceRequest) (*gavelv1.IntroduceResponse, error) {
+	caller, err := api.Authenticate(ctx, e.node.cluster, api.AudienceNode(e.self), time.Now())
+	if err != nil {
+		return nil, err
+	}
+	malformed := e.chain.Take(in.Rosters)
+	if !e.chain.Names(caller) && !e.everJoined(caller) {
+		return nil, status.Error(codes.PermissionDenied, "only coordinators of this cluster may call this")
+	}
+	if malformed != nil {
+		return nil, status.Error(codes.InvalidArgument, malformed.Error())
+	}
+	current, listed := e.raft.Load().LeadsCurrent(), false
+	_ = e.refresh() // follow reports it
+	e.node.fsm.Read(func(s *raftfsm.State) { _, listed = s.Member(caller) })
+	_, needed := e.node.links.Peer(caller)
+	return &gavelv1.IntroduceResponse{Rosters: e.chain.Encode(), Dismissed: current && !listed && !needed}, nil
+}
+
+// everJoined reports whether an account is a coordinator's, also that of a removed candidate.
+func (m *membership) everJoined(id build.ID) (joined bool) {
+	m.node.fsm.Read(func(s *raftfsm.State) {
+		a, ok := s.Account(id)
+		joined = ok && a.Role == escrow.Coordinator
+	})
+	return joined
+}
+
+// introduce exchanges rosters with the peers until ctx ends or the leader dismisses this node.
+func (m *membership) introduce(ctx context.Context) {
+	shown := make(map[build.ID]int) // how many rosters each peer has taken
+	for {
+		changed := m.node.links.Changed()
+		self, others := m.node.links.Now()
+		_, led := m.raft.Load().Leader()
+		version := len(m.chain.Rosters())
+		answers := make([]*gavelv1.IntroduceResponse, len(others))
+		var calls sync.WaitGroup
+		for i, p := range others {
+			if shown[p.ID] < version || !led || self.Standing == members.Outside {
+				calls.Go(func() { answers[i] = m.introduceTo(ctx, p) })
+			}
+		}
+		calls.Wait()
+		for i, a := range answers {
+			if a == nil {
+				continue
+			}
+			shown[others[i].ID] = version
+			// The word of one peer does not stop a node that the newest roster names.
+			if a.Dismissed && build.MemberIndex(m.chain.Rosters().Newest(m.founders), m.self) < 0 {
+				select {
+				case m.node.failed <- ErrRemoved:
+				case <-ctx.Done():
+				}
+				return
+			}
+		}
+		if !pause(ctx, membersRest, changed) {
+			return
+		}
+	}
+}
+
+// introduceTo returns nil if the peer gives no usable answer, as one of an earlier release does.
+func (m *membership) introduceTo(ctx context.Context, p members.Peer) *gavelv1.IntroduceResponse {
+	ctx, cancel := context.WithTimeout(ctx, introduceTimeout)
+	defer cancel()
+	answer, err := gavelv1.NewMembershipClient(p.Conn).Introduce(ctx, &gavelv1.IntroduceRequest{Rosters: m.chain.Encode()})
+	if err != nil || m.chain.Take(answer.Rosters) != nil {
+		return nil
+	}
+	_ = m.refresh() // follow reports it
+	return answer
+}

@@ -1,0 +1,97 @@
+package members
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+
+	"gavel/api/client/farmdir"
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+)
+
+// Chain is the longest chain of rosters that a node has seen. It may be ahead of the node's farm
+// state: a node that was away must know the present leader before it takes the log from it. It is
+// safe for concurrent use.
+type Chain struct {
+	path     string
+	cluster  build.ID
+	founders []build.Coordinator
+
+	mu      sync.Mutex
+	rosters build.Rosters // guarded by mu; replaced, never changed
+}
+
+// OpenChain reads the rosters in a node's directory, if there are any.
+func OpenChain(dir string, g *raftfsm.Genesis) (*Chain, error) {
+	c := &Chain{path: filepath.Join(dir, "rosters.bin"), cluster: g.Digest(), founders: g.Coordinators}
+	raw, err := os.ReadFile(c.path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return c, nil
+	}
+	if err == nil {
+		err = wire.Decode(raw, &c.rosters)
+	}
+	if err == nil {
+		err = c.rosters.Check(c.cluster, c.founders)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("reading %s: %w. Replace it with that file of another coordinator", c.path, err)
+	}
+	return c, nil
+}
+
+// Rosters returns the chain. The caller must not change it.
+func (c *Chain) Rosters() build.Rosters {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.rosters
+}
+
+// Encode returns the chain as Take reads it.
+func (c *Chain) Encode() []byte {
+	rosters := c.Rosters()
+	return wire.Encode(&rosters)
+}
+
+// Take is Extend for an encoded chain.
+func (c *Chain) Take(raw []byte) error {
+	var rosters build.Rosters
+	if err := wire.Decode(raw, &rosters); err != nil {
+		return fmt.Errorf("reading rosters: %w", err)
+	}
+	return c.Extend(rosters)
+}
+
+// Extend adds the rosters of another chain that come after the last one here, and stores them. They
+// must follow from that last one, so members that were removed cannot offer another history.
+func (c *Chain) Extend(other build.Rosters) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(other) <= len(c.rosters) {
+		return nil
+	}
+	longer := slices.Clone(c.rosters)
+	for _, r := range other[len(longer):] {
+		if r.Version != uint64(len(longer))+1 {
+			return fmt.Errorf("roster %d stands in the place of roster %d", r.Version, len(longer)+1)
+		}
+		if err := r.Follows(c.cluster, longer.Newest(c.founders)); err != nil {
+			return fmt.Errorf("roster %d: %w", r.Version, err)
+		}
+		longer = append(longer, r)
+	}
+	c.rosters = longer // also if the disk is full
+	return farmdir.WriteFile(c.path, wire.Encode(&longer), 0o644)
+}
+
+// Names reports whether a coordinator is in the genesis or in any roster.
+func (c *Chain) Names(id build.ID) bool {
+	return build.MemberIndex(c.founders, id) >= 0 ||
+		slices.ContainsFunc(c.Rosters(), func(r build.Roster) bool { return build.MemberIndex(r.Members, id) >= 0 })
+}

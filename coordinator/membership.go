@@ -1,0 +1,222 @@
+package coordinator
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"gavel/api/client/farmdir"
+	"gavel/coordinator/consensus"
+	"gavel/coordinator/members"
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+)
+
+// membership makes a node's peers and Raft's configuration follow the rosters.
+type membership struct {
+	node       *node
+	self       build.ID
+	founders   []build.Coordinator
+	configured map[build.ID]build.Addresses
+	chain      *members.Chain
+	raft       atomic.Pointer[consensus.Node] // nil until Raft runs
+	copying    atomic.Pointer[string]         // what this node does as a candidate
+	refreshing sync.Mutex                     // so that an older reading never replaces a newer one
+}
+
+// openMembership finds out who the coordinators were when the node stopped.
+func (n *node) openMembership(g *raftfsm.Genesis, self build.ID) (err error) {
+	c := &n.config
+	m := &membership{node: n, self: self, founders: g.Coordinators, configured: make(map[build.ID]build.Addresses)}
+	if m.chain, err = members.OpenChain(c.Dir, g); err != nil {
+		return err
+	}
+	if !m.joined() || !c.Prepared {
+		if err := isMember(g, c.Name, self); err != nil {
+			return err
+		}
+		if len(c.Peers) != len(g.Coordinators) {
+			return fmt.Errorf("%d peers are configured, the genesis names %d coordinators; those that joined later need no entry", len(c.Peers), len(g.Coordinators))
+		}
+	}
+	for _, f := range g.Coordinators {
+		at, err := addressOf(c, f.Name)
+		if err != nil && !m.joined() {
+			return err
+		}
+		if f.Name != c.Name {
+			m.configured[f.ID] = build.Addresses{API: at.Address, Raft: at.RaftAddress}
+		}
+	}
+	m.configured[self] = c.Addresses()
+	n.members = m
+	return m.refresh()
+}
+
+// joined reports whether this node came after the genesis.
+func (m *membership) joined() bool { return build.MemberIndex(m.founders, m.self) < 0 }
+
+// refresh brings the set of peers up to date.
+func (m *membership) refresh() error {
+	m.refreshing.Lock()
+	defer m.refreshing.Unlock()
+	k := members.Knowledge{Self: m.self, Founders: m.founders, Configured: m.configured}
+	m.node.fsm.Read(func(s *raftfsm.State) { k.Rosters, k.Listed, k.Version = s.Rosters(), s.Members(), s.RosterVersion() })
+	if err := m.chain.Extend(k.Rosters); err != nil {
+		m.node.log.Warn("cannot keep the rosters", "error", err)
+	}
+	if seen := m.chain.Rosters(); len(seen) > len(k.Rosters) {
+		k.Rosters = seen
+	}
+	if raft := m.raft.Load(); raft != nil {
+		for _, s := range raft.Seats() {
+			k.Seated = append(k.Seated, s.ID)
+		}
+	}
+	return m.node.links.Replace(k.Members())
+}
+
+// follow refreshes the peers whenever the farm state changes. An entry for the state also follows each
+// change of Raft's configuration.
+func (m *membership) follow(ctx context.Context) {
+	trouble := m.node.warner("cannot reach all coordinators")
+	for {
+		changed := m.node.fsm.Changed()
+		trouble(m.refresh())
+		if !pause(ctx, refreshPause, nil) || !pause(ctx, membersRest, changed) {
+			return
+		}
+	}
+}
+
+// seats returns the configuration that Raft should have by the farm state.
+func (m *membership) seats() (want []consensus.Seat) {
+	var listed []raftfsm.Member
+	m.node.fsm.Read(func(s *raftfsm.State) { listed = s.Members() })
+	for _, l := range listed {
+		want = append(want, consensus.Seat{ID: members.RaftID(m.founders, l.ID), RaftAddr: l.Addresses.Raft, Votes: l.Standing.Counts()})
+	}
+	return want
+}
+
+// seated reports whether Raft has that configuration.
+func (m *membership) seated() bool {
+	have, want := m.raft.Load().Seats(), m.seats()
+	return len(have) == len(want) && !slices.ContainsFunc(want, func(w consensus.Seat) bool {
+		return !slices.ContainsFunc(have, func(h consensus.Seat) bool { return h.ID == w.ID && h.Votes == w.Votes })
+	})
+}
+
+// reseat changes Raft's configuration while this node leads.
+func (m *membership) reseat(ctx context.Context) {
+	trouble := m.node.warner("cannot change Raft's members yet")
+	for {
+		changed, wait := m.node.links.Changed(), membersRest
+		if !m.seated() {
+			wait = membersPause
+			err := m.markCompany()
+			if err == nil {
+				_, err = m.raft.Load().Reseat(m.seats)
+			}
+			trouble(err)
+		}
+		if !pause(ctx, wait, changed) {
+			return
+		}
+	}
+}
+
+// companyMark is a file beside the keys of a coordinator that is alone in its genesis and that gavel
+// cluster init did not make. It says that others have joined, so an empty directory is a lost one.
+func (c *Config) companyMark() string { return c.SealKey + ".joined" }
+
+func (m *membership) markCompany() error {
+	c := &m.node.config
+	if c.Prepared || len(m.founders) > 1 || exists(c.companyMark()) {
+		return nil
+	}
+	if err := farmdir.WriteFile(c.companyMark(), []byte("Other coordinators have joined this one. It must not start with an empty directory.\n"), 0o600); err != nil {
+		return fmt.Errorf(`%w; or set "prepared" in the configuration`, err)
+	}
+	return nil
+}
+
+// changing says what a change of members waits for, or "" if none is under way.
+func (m *membership) changing() (what string) {
+	if own := m.copying.Load(); own != nil {
+		return *own
+	}
+	m.node.fsm.Read(func(s *raftfsm.State) {
+		if s.MembersChanging() {
+			what = "the coordinators make a group key for the next roster"
+		}
+		for _, l := range s.Members() {
+			if l.Standing == raftfsm.StandingCandidate {
+				what = l.Name + " has joined, and must run and catch up"
+			}
+		}
+	})
+	if what == "" && !m.seated() {
+		what = "Raft's voters follow the roster"
+	}
+	return what
+}
+
+// keepFarmFile keeps the members' addresses in farm.json, so that commands which name this directory
+// find the farm after this node has stopped.
+func (m *membership) keepFarmFile(ctx context.Context) {
+	trouble := m.node.warner("cannot write the coordinators' addresses")
+	for {
+		changed := m.node.links.Changed()
+		self, others := m.node.links.Now()
+		endpoints := []string{self.Address}
+		for _, p := range others {
+			if p.Standing != members.Leaving && p.Address != "" {
+				endpoints = append(endpoints, p.Address)
+			}
+		}
+		trouble(writeEndpoints(farmdir.Dir(m.node.config.Farm), endpoints))
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func writeEndpoints(dir farmdir.Dir, endpoints []string) error {
+	if _, err := os.Stat(dir.File()); err != nil {
+		return err
+	}
+	file, err := dir.Read()
+	if err != nil || slices.Equal(file.Endpoints, endpoints) {
+		return err
+	}
+	file.Endpoints = endpoints
+	return farmdir.WriteJSON(dir.File(), file)
+}
+
+// warner returns a function that logs an error unless it is nil or the same as the one before.
+func (n *node) warner(message string) func(error) {
+	last := ""
+	return func(err error) {
+		if err != nil && err.Error() != last {
+			n.log.Warn(message, "error", err)
+		}
+		last = fmt.Sprint(err)
+	}
+}
+
+// pause waits for a time or until wake is closed. It returns false if ctx has ended.
+func pause(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
+	select {
+	case <-time.After(d):
+	case <-wake:
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
+}
