@@ -22,11 +22,16 @@ func (s *State) applyRoster(m *build.Command) build.Outcome {
 	return s.applyAdmin(m)
 }
 
-// joinCluster makes a candidate of the holder of an invitation. Sent again, it changes nothing.
+// joinCluster makes a candidate of the holder of an invitation. Sent again, it only corrects a
+// candidate's addresses.
 func (s *State) joinCluster(sender ID, m *build.Join) build.Outcome {
 	if had := s.membership.find(sender); had != nil && had.Standing < StandingRemoving {
 		if had.Name != m.Name || !bytes.Equal(had.SealKey, m.SealKey) {
 			return build.Refuse(build.CodeExists, "this key has joined already as %s, and its name and sealing key cannot change", had.Name)
+		}
+		if had.Standing == StandingCandidate && had.Addresses != m.Addresses && m.Addresses.Printable() {
+			had.Addresses = m.Addresses
+			s.membership.edit()
 		}
 		return build.Outcome{Subject: sender}
 	}

@@ -138,6 +138,9 @@ func toDir(ctx context.Context, at *access.Place, named string) (*Farm, error) {
 	if err != nil {
 		return nil, err
 	}
+	if named == "" && file.Requester.Key == "" {
+		return nil, refusal.Because(fmt.Errorf("%s has no requester's key: nothing was sent. Give a key with --key or in GAVEL_KEY", dir))
+	}
 	key, err := access.LoadKey(ctx, cmp.Or(named, file.Requester.Key))
 	if errors.Is(err, fs.ErrPermission) && (named == "" || named == file.Requester.Key) {
 		return nil, refusal.Because(notYours(dir, file.Requester.Key))
@@ -157,8 +160,8 @@ func toDir(ctx context.Context, at *access.Place, named string) (*Farm, error) {
 	}
 	dir.Follow(&o, nil) // a user who may not write there asks the farm each time
 	if err := reachable(ctx, o.Addresses()); err != nil {
-		return nil, refusal.NoFarm(fmt.Errorf("the farm in %s does not answer at %s (%w). Everything that it accepted is safe in its directory. Start it with `gavel up --dir %s`",
-			dir, strings.Join(o.Addresses(), ", "), err, dir))
+		return nil, refusal.NoFarm(fmt.Errorf("the farm in %s does not answer at %s (%w). Everything that it accepted is safe in its directory. Start it with `%s`",
+			dir, strings.Join(o.Addresses(), ", "), err, dir.Start()))
 	}
 	c, err := api.Dial(ctx, o)
 	if err != nil {

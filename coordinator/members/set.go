@@ -30,11 +30,6 @@ const (
 	Leaving
 )
 
-// String returns the word that gavel cluster status shows.
-func (s Standing) String() string {
-	return [...]string{"outside", "candidate", "member", "leaving"}[s]
-}
-
 // Member is a coordinator.
 type Member struct {
 	ID          build.ID

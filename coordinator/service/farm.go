@@ -178,9 +178,9 @@ func (s *Server) Cluster(ctx context.Context, _ *gavelv1.ClusterRequest) (*gavel
 		})
 	}
 	asking.Wait()
-	own.Standing = s.standing(s.id)
+	s.place(s.id, own)
 	for i, p := range peers {
-		out.Nodes[1+i].Id, out.Nodes[1+i].Standing = raw(p.ID), s.standing(p.ID)
+		s.place(p.ID, out.Nodes[1+i])
 	}
 	slices.SortFunc(out.Nodes, func(a, b *gavelv1.NodeStatus) int { return compareNames(a.Name, b.Name) })
 	return out, nil

@@ -2,11 +2,14 @@ package service
 
 import (
 	"context"
+	"slices"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"gavel/api"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/coordinator/consensus"
 	"gavel/coordinator/members"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -46,16 +49,15 @@ func (s *Server) Coordinator(ctx context.Context) (build.ID, error) {
 	return id, nil
 }
 
-// standing returns how far a coordinator belongs to the cluster, by the farm state.
-func (s *Server) standing(id build.ID) string {
-	standing := members.Candidate
+// place adds to a coordinator's status how far it belongs to the cluster, as this node sees it.
+func (s *Server) place(id build.ID, n *gavelv1.NodeStatus) {
+	n.Id, n.Standing = raw(id), raftfsm.StandingLeaving.String()
+	var seat string
 	s.FSM.Read(func(st *raftfsm.State) {
-		switch m, listed := st.Member(id); {
-		case !listed || m.Standing == raftfsm.StandingLeaving:
-			standing = members.Leaving
-		case m.Standing.Counts():
-			standing = members.Counting
+		seat = members.RaftID(st.Genesis().Coordinators, id)
+		if m, listed := st.Member(id); listed {
+			n.Standing = m.Standing.String()
 		}
 	})
-	return standing.String()
+	n.Votes = s.Seats == nil || slices.ContainsFunc(s.Seats(), func(c consensus.Seat) bool { return c.ID == seat && c.Votes })
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"strings"
 
@@ -35,6 +36,15 @@ func (d Dir) Node(name string) string { return filepath.Join(string(d), name) }
 
 func (d Dir) Attestations(build string) string {
 	return filepath.Join(string(d), "attestations", build)
+}
+
+// Start returns the command that starts what the directory has: a whole farm, or one coordinator.
+func (d Dir) Start() string {
+	config := d.Node("coordinator.json")
+	if _, err := os.Stat(config); err == nil {
+		return "gavel coordinator --config " + config
+	}
+	return "gavel up --dir " + string(d)
 }
 
 // The files that a running farm holds locked.

@@ -1,5 +1,5 @@
-// Package founding makes the directory of a farm on one machine: keys, genesis, and what each
-// node is told at its start. It never starts a node. A directory that it did not finish is
+// Package founding makes the directory of a farm on one machine, or of one coordinator of a farm
+// of several: keys, genesis, and what each node is told at its start. It never starts a node. A directory that it did not finish is
 // made anew, and one that holds something else is left alone.
 package founding
 
@@ -66,22 +66,31 @@ func CreateFarm(dir farmdir.Dir, s *Settings) error {
 	if err := os.Mkdir(dir.Keys(), 0o700); err != nil {
 		return fmt.Errorf("making the farm's keys: %w", err)
 	}
-	g := &raftfsm.Genesis{
-		Name: "farm", CreatedWallMillis: time.Now().UnixMilli(), Currency: "credits", Simulated: true, Rules: build.NewestRules,
-		Params: s.params(), Pools: []build.Pool{{Name: PoolName, Lane: build.LaneSpot, Domain: build.DomainOperator}}, Drop: drop,
-	}
-	var err error
-	if g.Params.Treasury, err = s.treasury(); err != nil {
+	g, err := newGenesis(s)
+	if err != nil {
 		return err
-	}
-	if s.Private {
-		g.Pools[0].Lane, g.Pools[0].Domain, g.Drop = build.LaneHouse, build.DomainMachine, 0
 	}
 	s.Secure = true
 	if err := foundFarm(dir, s, g); err != nil {
 		return fmt.Errorf("making the farm's genesis: %w", err)
 	}
 	return coordinator.WriteGenesis(dir.Genesis(), g)
+}
+
+// newGenesis returns a genesis without keys and members.
+func newGenesis(s *Settings) (*raftfsm.Genesis, error) {
+	g := &raftfsm.Genesis{
+		Name: "farm", CreatedWallMillis: time.Now().UnixMilli(), Currency: "credits", Simulated: true, Rules: build.NewestRules,
+		Params: s.params(), Pools: []build.Pool{{Name: PoolName, Lane: build.LaneSpot, Domain: build.DomainOperator}}, Drop: drop,
+	}
+	var err error
+	if g.Params.Treasury, err = s.treasury(); err != nil {
+		return nil, err
+	}
+	if s.Private {
+		g.Pools[0].Lane, g.Pools[0].Domain, g.Drop = build.LaneHouse, build.DomainMachine, 0
+	}
+	return g, nil
 }
 
 // foundFarm makes the keys of all members and adds them to the genesis.
@@ -257,6 +266,10 @@ func WorkerConfig(d farmdir.Dir, s *Settings, i int) worker.Config {
 
 // WriteFarmFile writes farm.json: where the farm is, and which keys its users have.
 func WriteFarmFile(dir farmdir.Dir, s *Settings, nodes []farmdir.Node) error {
+	return writeFarmFile(dir, s.Endpoints(), s.Secure, nodes)
+}
+
+func writeFarmFile(dir farmdir.Dir, endpoints []string, secure bool, nodes []farmdir.Node) error {
 	abs, err := filepath.Abs(string(dir))
 	if err != nil {
 		return fmt.Errorf("finding %s: %w", dir, err)
@@ -267,7 +280,7 @@ func WriteFarmFile(dir farmdir.Dir, s *Settings, nodes []farmdir.Node) error {
 		return err
 	}
 	return farmdir.WriteJSON(d.File(), &farmdir.File{
-		Endpoints: s.Endpoints(), Secure: s.Secure, Nodes: nodes, ClusterKey: d.Key(farmdir.KeyCluster) + keys.PublicSuffix,
+		Endpoints: endpoints, Secure: secure, Nodes: nodes, ClusterKey: d.Key(farmdir.KeyCluster) + keys.PublicSuffix,
 		Requester: farmdir.Requester{Name: RequesterName, Account: hex.EncodeToString(requester.ID[:]), Key: d.Key(farmdir.KeyRequester), LogKey: d.Key(farmdir.KeyRequesterLog)},
 	})
 }

@@ -4,6 +4,7 @@
 package operate
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"encoding/json"
@@ -13,10 +14,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/cluster"
 	"gavel/cmd/gavel/joining"
 	"gavel/raftfsm/build"
 )
@@ -31,6 +32,8 @@ type ClusterReport struct {
 	Term     uint64              `json:"term"`
 	Rules    uint32              `json:"rules"` // of the market, by number
 	Nodes    []clusterNodeReport `json:"nodes"`
+	// Changing says what a change of members waits for; empty if none is under way.
+	Changing string `json:"changing"`
 }
 
 type clusterNodeReport struct {
@@ -38,30 +41,35 @@ type clusterNodeReport struct {
 	State     string `json:"state"` // leader, follower, candidate, unreachable
 	Index     uint64 `json:"index"` // the last entry it applied
 	StateHash string `json:"state_hash"`
+	Standing  string `json:"standing"` // candidate, ready, member, removing, leaving
+	Address   string `json:"address"`
 }
 
 func ClusterCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "cluster",
-		Short: "show the coordinators, renew their group key, switch the rules",
-		Long: `Shows the coordinators, has them make a new group key, or switches the farm to
-newer market rules.
+		Short: "found a farm of several machines; show and change its coordinators",
+		Long: `Founds a farm of several machines, shows and changes its coordinators, has them
+make a new group key, or switches the farm to newer market rules.
 
+  gavel cluster init --dir farm
+  gavel cluster invite --farm farm         needs the admin's key
+  gavel cluster remove NAME --farm farm    needs the admin's key
   gavel cluster status --farm farm
   gavel cluster handover --farm farm       needs the admin's key
   gavel cluster rules newest --farm farm   needs the admin's key`,
 		Args: cobra.NoArgs,
 		RunE: cli.Action(func(context.Context, *cobra.Command, []string) error {
-			return cli.Usage("say what to do: gavel cluster status, handover or rules")
+			return cli.Usage("say what to do: gavel cluster status, init, invite, join, remove, handover or rules")
 		}),
 	}
-	c.AddCommand(joining.InviteCommand(), clusterStatusCommand(), clusterHandoverCommand(), clusterRulesCommand())
+	c.AddCommand(cluster.InitCommand(), joining.InviteCommand(), cluster.JoinCommand(), cluster.RemoveCommand(), clusterStatusCommand(), clusterHandoverCommand(), clusterRulesCommand())
 	return c
 }
 
 func clusterStatusCommand() *cobra.Command {
 	var dir, key string
-	var asJSON bool
+	var asJSON, wait bool
 	c := &cobra.Command{
 		Use:   "status",
 		Short: "show the cluster's id, its leader, and how far each coordinator is",
@@ -73,14 +81,25 @@ coordinator is.
 People who verify or audit this farm need the id (--cluster) and the group key
 (--group-key). For each coordinator you see the index of the last entry that it
 applied, and the hash of its state. Coordinators at the same index must have the
-same hash.`,
+same hash. Then come its standing and its address:
+
+  candidate  has joined, and copies the logs and the blobs
+  ready      has them, and waits for the next group key
+  member     counts
+  removing   was removed, and counts until the next group key
+  leaving    serves only the builds that began with it`,
 		Args: cli.Wants(),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
-			f, err := client.ConnectKey(ctx, dir, key)
+			f, err := cluster.Connect(ctx, dir, key)
 			if err != nil {
 				return err
 			}
 			defer f.Close()
+			if wait {
+				if err := cluster.Await(ctx, f, cli.NewTerminal(c)); err != nil {
+					return err
+				}
+			}
 			answer, err := f.Farm().Cluster(ctx, &gavelv1.ClusterRequest{})
 			if err != nil {
 				return fmt.Errorf("asking the coordinators: %w", refusal.Plain(err))
@@ -93,9 +112,10 @@ same hash.`,
 			r := ClusterReport{
 				Cluster: hex.EncodeToString(id[:]), GroupKey: hex.EncodeToString(info.GroupKey),
 				LogURL: info.LogUrl, Leader: answer.Leader, Term: answer.Term, Rules: max(info.Rules, uint32(build.RulesFirst)), Nodes: []clusterNodeReport{},
+				Changing: cluster.Changing(answer.Nodes),
 			}
 			for _, n := range answer.Nodes {
-				r.Nodes = append(r.Nodes, clusterNodeReport{Name: n.Name, State: n.State, Index: n.Index, StateHash: hex.EncodeToString(n.StateHash)})
+				r.Nodes = append(r.Nodes, clusterNodeReport{Name: n.Name, State: n.State, Index: n.Index, StateHash: hex.EncodeToString(n.StateHash), Standing: cmp.Or(n.Standing, "member"), Address: n.Address})
 			}
 			if asJSON {
 				return json.NewEncoder(c.OutOrStdout()).Encode(r)
@@ -106,6 +126,7 @@ same hash.`,
 	cli.FarmFlag(c, &dir)
 	cli.KeyFlag(c, &key)
 	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	c.Flags().BoolVar(&wait, "wait", false, "first wait until no change is under way and the farm takes builds")
 	return c
 }
 
@@ -128,7 +149,10 @@ func (r *ClusterReport) write(out io.Writer) error {
 		if len(hash) > 16 {
 			hash = hash[:16]
 		}
-		fmt.Fprintf(w, "%s\t%s\tindex %d\t%s\n", n.Name, n.State, n.Index, hash)
+		fmt.Fprintf(w, "%s\t%s\tindex %d\t%s\t%s\t%s\n", n.Name, n.State, n.Index, hash, n.Standing, n.Address)
+	}
+	if r.Changing != "" {
+		fmt.Fprintf(w, "under way: %s\n", r.Changing)
 	}
 	return w.Flush()
 }

@@ -129,6 +129,7 @@ func switchRules(ctx context.Context, f *client.Farm, want build.Rules, reason s
 	for _, n := range cluster.Nodes {
 		at := int(want - build.RulesFirst - 1)
 		switch {
+		case n.Standing != "" && n.Standing != "member" && n.Standing != "removing": // it does not count
 		case len(n.Id) == 32 && at < len(n.KnownRules):
 			m.Known = append(m.Known, build.Vouch{Coordinator: [32]byte(n.Id), Signature: n.KnownRules[at]})
 		case n.Error != "":

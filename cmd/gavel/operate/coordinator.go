@@ -17,14 +17,15 @@ func CoordinatorCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "coordinator --config FILE",
 		Short: "run one coordinator",
-		Long: `Runs one coordinator of a cluster until it gets SIGTERM.
+		Long: `Runs one coordinator of a cluster until it gets SIGTERM or is removed. A leader
+hands the lead over before it stops.
 
   gavel coordinator --config coordinator-1.json
 
 The configuration is JSON:
 
   {
-    "name": "coordinator-1",       as in the genesis and in "peers"
+    "name": "coordinator-1",       as in "peers"
     "dir": "coordinator-1",        Raft's log, the key share and the archive;
                                    for one process only
     "genesis": "genesis.bin",      the same file on every node
@@ -40,6 +41,11 @@ The configuration is JSON:
                                    share it
     "peers": [{"name": "coordinator-1", "address": "HOST:PORT",
                "raft_address": "HOST:PORT"}, …],
+                                   this node and those of the genesis
+    "prepared": false,             gavel cluster init or join made "dir"; the
+                                   node never starts with an empty one
+    "farm": "",                    a directory in whose farm.json the node keeps
+                                   the coordinators' addresses
     "listen": "",                  set these two if the addresses in "peers"
     "raft_listen": "",             are not addresses of this machine
     "secure": false,               true refuses plain text from other machines

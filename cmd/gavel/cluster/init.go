@@ -1,0 +1,67 @@
+// Package cluster has the commands that found a farm of several machines and change its coordinators:
+// gavel cluster init, join and remove. It starts no node. A coordinator's keys are made on its machine
+// and never leave it.
+package cluster
+
+import (
+	"context"
+
+	"github.com/kballard/go-shellquote"
+	"github.com/spf13/cobra"
+
+	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/founding"
+)
+
+// InitCommand makes gavel cluster init.
+func InitCommand() *cobra.Command {
+	var m founding.Machine
+	var private bool
+	c := &cobra.Command{
+		Use:   "init",
+		Short: "found a farm that other machines can join",
+		Long: `Founds a farm with this machine as its first coordinator. It makes the keys, the
+genesis and coordinator.json, and exits.
+
+  gavel cluster init --dir farm --listen 192.0.2.1:7300
+  gavel coordinator --config farm/coordinator.json
+  gavel cluster invite --farm farm
+
+Other machines must reach the port of --listen, and coordinators also the port
+101 above it, for Raft. The log is served 201 above it.
+
+Keep a copy of keys/admin on another machine. You need that key to replace this
+coordinator if its disk is lost.`,
+		Args: cli.Wants(),
+		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
+			if err := cli.CheckName("a coordinator", m.Name); err != nil {
+				return err
+			}
+			id, err := m.Found(ctx, private)
+			if err != nil {
+				return err
+			}
+			term := cli.NewTerminal(c)
+			term.Say("%s has founded farm %x", m.Name, id)
+			term.Say("keep a copy of %s on another machine", m.Dir.Key("admin"))
+			sayStart(term, &m)
+			term.Say("then, for each further machine: gavel cluster invite --farm %s", shellquote.Join(string(m.Dir)))
+			return nil
+		}),
+	}
+	machineFlags(c, &m)
+	c.Flags().StringVar(&m.Name, "name", founding.CoordinatorName(1), "the coordinator's `NAME`")
+	c.Flags().BoolVar(&private, "private", false, "a farm of your own machines: no bids and no prices")
+	return c
+}
+
+func machineFlags(c *cobra.Command, m *founding.Machine) {
+	f := c.Flags()
+	f.StringVar((*string)(&m.Dir), "dir", "farm", "this coordinator's own `DIR`, for its keys, configuration and data")
+	f.StringVar(&m.Listen, "listen", "0.0.0.0:7300", "the `HOST:PORT` at which other machines reach it; 0.0.0.0 listens on all addresses and tells them that of the default route")
+	f.StringVar(&m.Store, "store", "", "the `STORE` for blobs: a directory, s3://BUCKET[/PREFIX]?endpoint=URL or grpc://HOST:PORT[/INSTANCE] (default: DIR/store, mirrored to the other coordinators)")
+}
+
+func sayStart(term *cli.Terminal, m *founding.Machine) {
+	term.Say("start it with: gavel coordinator --config %s", shellquote.Join(m.ConfigFile()))
+}

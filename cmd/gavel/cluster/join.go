@@ -1,0 +1,199 @@
+package cluster
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"gavel/api/client"
+	"gavel/api/client/access"
+	"gavel/api/client/farmdir"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/api/invitation"
+	"gavel/api/refusal"
+	"gavel/api/seal"
+	"gavel/api/secure"
+	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/founding"
+	"gavel/coordinator"
+	"gavel/coordinator/members"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+	"gavel/verify/dossier"
+	"gavel/verify/keys"
+)
+
+// JoinCommand makes gavel cluster join.
+func JoinCommand() *cobra.Command {
+	var n newcomer
+	c := &cobra.Command{
+		Use:   "join INVITATION",
+		Short: "make this machine a coordinator of a farm",
+		Long: `Makes this machine a coordinator of a farm. The farm's admin gets the whole line
+from gavel cluster invite.
+
+  gavel cluster join INVITATION --dir farm --listen 192.0.2.2:7300
+  gavel coordinator --config farm/coordinator.json
+  gavel cluster status --farm farm --wait
+
+The first command makes the coordinator's keys, joins, writes coordinator.json
+and exits. It talks only to the farm whose id is in the invitation. If it was
+interrupted, run it again. It never changes a coordinator.json that exists.
+
+The coordinator counts once it runs and has copied the logs and the blobs. Builds
+go on meanwhile. The other coordinators must reach the port of --listen, and the
+port 101 above it, for Raft.`,
+		Args: cli.Wants("INVITATION"),
+		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) (err error) {
+			if n.invited, err = invitation.Parse(args[0], escrow.Coordinator); err != nil {
+				return cli.Refused(err)
+			}
+			if err := cli.CheckName("a coordinator", n.Name); err != nil && n.Name != "" {
+				return err
+			}
+			return n.join(ctx, cli.NewTerminal(c))
+		}),
+	}
+	machineFlags(c, &n.Machine)
+	c.Flags().StringVar(&n.Name, "name", "", "the coordinator's `NAME` (default: coordinator- and a part of its key's id)")
+	return c
+}
+
+// newcomer is a coordinator that joins.
+type newcomer struct {
+	founding.Machine
+	invited *invitation.Invitation
+	key     *keys.Signer
+	sealKey *seal.PrivateKey
+	config  *coordinator.Config
+}
+
+// join writes the keys before the farm hears of them, and the configuration last. So a second run
+// continues wherever the first has stopped.
+func (n *newcomer) join(ctx context.Context, term *cli.Terminal) error {
+	before, err := n.prepare(ctx)
+	if err != nil {
+		return err
+	}
+	f, err := client.ConnectAt(ctx, &access.Place{Addresses: n.invited.Addresses, Cluster: n.invited.Cluster}, n.Dir.Key(founding.MachineNode))
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	info, err := f.Info(ctx)
+	if err != nil {
+		return refusal.Plain(err)
+	}
+	name, at, public := n.config.Name, n.config.Addresses(), n.sealKey.Public()
+	if err := checkAddress(info, n.key.ID, at.API); err != nil {
+		return cli.Refused(err)
+	}
+	if _, err := f.Do(ctx, build.TypeJoin, &build.Join{Key: n.key.Public, SealKey: public[:], Name: name, Addresses: at, Invitation: n.invited.Proof(n.key.ID)}); err != nil {
+		return cli.NotDone("the coordinator has not joined", err)
+	}
+	if before {
+		term.Say("%s has joined before, and its configuration stays as it is", name)
+	} else {
+		if err := n.settle(ctx, f, info); err != nil {
+			return fmt.Errorf("%s has joined, but has no configuration: %w. Run this command again", name, refusal.Plain(err))
+		}
+		term.Say("%s has joined farm %x at %s. It counts once it runs and has caught up", name, n.invited.Cluster[:4], at.API)
+	}
+	sayStart(term, &n.Machine)
+	return nil
+}
+
+// prepare sets the keys and the configuration, and reports whether an earlier run has finished.
+func (n *newcomer) prepare(ctx context.Context) (before bool, err error) {
+	if g, err := coordinator.LoadGenesis(n.Dir.Genesis()); err == nil && g.Digest() != n.invited.Cluster {
+		return false, cli.Refused(fmt.Errorf("%s belongs to another farm: nothing was done. Name another directory with --dir", n.Dir))
+	}
+	old, err := coordinator.LoadConfig(n.ConfigFile())
+	if n.config, before = &old, err == nil; errors.Is(err, fs.ErrNotExist) {
+		n.config, err = n.Config()
+	}
+	if err == nil {
+		n.key, n.sealKey, err = n.Keys(ctx)
+	}
+	if err == nil && !before {
+		name := cmp.Or(n.Name, fmt.Sprintf("coordinator-%x", n.key.ID[:3]))
+		n.config.Name, n.config.Peers[0].Name = name, name
+	}
+	return before, err
+}
+
+// checkAddress refuses an address at which the members could not reach the newcomer.
+func checkAddress(info *gavelv1.InfoResponse, self build.ID, address string) error {
+	for _, m := range info.Coordinators {
+		switch {
+		case bytes.Equal(m.Id, self[:]) || m.Address == "":
+		case m.Address == address:
+			return fmt.Errorf("%s is the address of %s: nothing was sent. If this machine replaces that one, run gavel cluster remove %s first", address, m.Name, m.Name)
+		case secure.Loopback(address) && !secure.Loopback(m.Address):
+			return fmt.Errorf("other machines cannot reach %s: nothing was sent. Give this machine's address with --listen", address)
+		}
+	}
+	return nil
+}
+
+// settle fetches and writes what the coordinator needs for its first start.
+func (n *newcomer) settle(ctx context.Context, f *client.Farm, info *gavelv1.InfoResponse) error {
+	g, err := dossier.ReadGenesis(info.Genesis)
+	if err != nil {
+		return err
+	}
+	if g.Digest() != n.invited.Cluster {
+		return errors.New("the farm sent the genesis of another cluster")
+	}
+	welcome, err := gavelv1.NewMembershipClient(f.CASConn()).Welcome(ctx, &gavelv1.WelcomeRequest{})
+	if err != nil {
+		return err
+	}
+	chain, err := members.OpenChain(n.Dir.Node(founding.MachineNode), g)
+	if err != nil {
+		return err
+	}
+	for _, p := range welcome.Founders {
+		n.config.Peers = append(n.config.Peers, coordinator.Peer{Name: p.Name, Address: p.Address, RaftAddress: p.RaftAddress})
+	}
+	public, err := filepath.Abs(n.Dir.Key(farmdir.KeyCluster) + keys.PublicSuffix)
+	if err := errors.Join(err,
+		farmdir.WriteFile(n.Dir.Genesis(), info.Genesis, 0o644),
+		chain.Take(welcome.Rosters),
+		n.keepClusterKeys(welcome.ClusterKeys),
+		farmdir.WriteFile(public, keys.PEM(info.ClusterPublicKey), 0o644),
+		farmdir.WriteJSON(n.Dir.File(), &farmdir.File{Endpoints: n.invited.Addresses, Secure: true, ClusterKey: public}),
+	); err != nil {
+		return err
+	}
+	return farmdir.WriteJSON(n.ConfigFile(), n.config)
+}
+
+// keepClusterKeys opens the cluster's key, and the next one, and names them in the configuration.
+func (n *newcomer) keepClusterKeys(sealed [][]byte) error {
+	names, refs := []string{farmdir.KeyCluster, farmdir.KeyClusterNext}, []*string{&n.config.ClusterKey, &n.config.NextClusterKey}
+	if len(sealed) == 0 || len(sealed) > len(names) {
+		return fmt.Errorf("the farm sent %d cluster keys, want 1 or 2", len(sealed))
+	}
+	for i := range sealed {
+		key, err := seal.OpenClusterKey(n.sealKey, n.invited.Cluster, n.key.ID, sealed[i])
+		if err != nil {
+			return fmt.Errorf("the cluster's key: %w", err)
+		}
+		if bytes.Contains(key, []byte("://")) && !bytes.Contains(key, []byte("-----BEGIN")) {
+			*refs[i] = string(key)
+			continue
+		}
+		*refs[i] = farmdir.Dir("").Key(names[i])
+		if err := farmdir.WriteFile(n.Dir.Key(names[i]), key, 0o600); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,115 @@
+package cluster
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"gavel/api/client"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cmd/gavel/cli"
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+)
+
+// RemoveCommand makes gavel cluster remove.
+func RemoveCommand() *cobra.Command {
+	var farm, key, reason string
+	var detach bool
+	c := &cobra.Command{
+		Use:   "remove NAME",
+		Short: "take a coordinator out of the farm for good",
+		Long: `Takes a coordinator out of the farm for good, whether it runs or is lost. This
+needs the admin's key, and a majority of the coordinators must run.
+
+  gavel cluster remove coordinator-1 --farm farm
+
+The others make a new group key, and the command returns when that is in use.
+Builds go on meanwhile. A removed coordinator that runs serves the builds that
+began with it, and then stops by itself.
+
+To replace a coordinator, remove it and let a machine with an empty directory
+join. The new one may have the same name and address.`,
+		Args: cli.Wants("NAME"),
+		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
+			if !build.ValidReason(reason) {
+				return cli.Usage("--reason has at most %d bytes and no line breaks", build.MaxReasonBytes)
+			}
+			f, err := client.ConnectAdmin(ctx, farm, key)
+			if err != nil {
+				return err
+			}
+			defer f.Close()
+			v, err := look(ctx, f)
+			if err != nil {
+				return err
+			}
+			who, err := v.removable(args[0])
+			if err != nil {
+				return cli.Refused(err)
+			}
+			if _, err := f.Do(ctx, build.TypeRemove, &build.Remove{Member: build.ID(who.Id), Reason: reason}); err != nil {
+				return cli.NotDone(who.Name+" was not removed", err)
+			}
+			if detach {
+				return nil
+			}
+			return awaitRemoval(ctx, f, cli.NewTerminal(c), who)
+		}),
+	}
+	cli.FarmFlag(c, &farm)
+	cli.AdminKeyFlag(c, &key)
+	c.Flags().StringVar(&reason, "reason", "", "why you do it, a sentence for the log")
+	c.Flags().BoolVar(&detach, "detach", false, "do not wait until the new group key is in use")
+	return c
+}
+
+// removable finds a coordinator, and checks that the others can go on without it.
+func (v *view) removable(name string) (who *gavelv1.NodeStatus, _ error) {
+	if build.Rules(v.info.Rules) < build.RulesOperated {
+		return nil, fmt.Errorf("members can change from rules %d on: run gavel cluster rules newest first", build.RulesOperated)
+	}
+	var names, away []string
+	stay := 0
+	for _, n := range v.nodes {
+		names = append(names, n.Name)
+		if n.Name == name && len(n.Id) == len(build.ID{}) && (who == nil || stands(who, raftfsm.StandingLeaving)) {
+			who = n
+		}
+		if n.Name != name && stands(n, raftfsm.StandingMember) {
+			if stay++; n.State == unreachable {
+				away = append(away, n.Name)
+			}
+		}
+	}
+	switch {
+	case who == nil:
+		return nil, fmt.Errorf("there is no coordinator %q; the farm has %s", name, strings.Join(names, ", "))
+	case stands(who, raftfsm.StandingMember) && stay > 0 && 2*len(away) >= stay:
+		return nil, fmt.Errorf("%s was not removed, because the others would have no majority. These do not answer: %s. Start or remove them first", name, strings.Join(away, ", "))
+	}
+	return who, nil
+}
+
+func awaitRemoval(ctx context.Context, f *client.Farm, term *cli.Terminal, who *gavelv1.NodeStatus) error {
+	return await(ctx, f, term, func(v *view) (string, error) {
+		i := slices.IndexFunc(v.nodes, func(n *gavelv1.NodeStatus) bool { return bytes.Equal(n.Id, who.Id) })
+		switch {
+		case !v.info.Ready || i >= 0 && stands(v.nodes[i], raftfsm.StandingRemoving):
+			return "the other coordinators make a new group key", nil
+		case i >= 0 && stands(v.nodes[i], raftfsm.StandingMember):
+			return "", fmt.Errorf("%s stays a member: %s", who.Name, v.info.LastHandover)
+		case i >= 0 && v.nodes[i].Votes:
+			return who.Name + " still votes in Raft", nil
+		case who.State == unreachable:
+			term.Say("%s is removed", who.Name)
+		default:
+			term.Say("%s is removed. It stops by itself when the builds that began with it have ended", who.Name)
+		}
+		return "", nil
+	})
+}

@@ -1,0 +1,182 @@
+package founding
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"gavel/api/client/farmdir"
+	"gavel/api/refusal"
+	"gavel/api/seal"
+	"gavel/cas/remote"
+	"gavel/coordinator"
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+	"gavel/verify/keys"
+)
+
+// Machine is the directory of one coordinator of a farm of several machines. Its configuration is
+// written last: a directory that has it is complete.
+type Machine struct {
+	Dir    farmdir.Dir
+	Name   string
+	Listen string // HOST:PORT
+	Store  string // a directory or a service; empty is store in Dir
+}
+
+// MachineNode names the key, the directory and the configuration of a Machine's coordinator.
+const MachineNode = "coordinator"
+
+// unfinishedName is a file that exists while Found runs. Keys beside it were never used.
+const unfinishedName = ".unfinished"
+
+// ConfigFile is the path of the coordinator's configuration.
+func (m *Machine) ConfigFile() string { return m.Dir.Node(ConfigName(MachineNode)) }
+
+// Config chooses the ports as gavel up does, and returns the configuration. Its paths are relative
+// to Dir. It writes nothing.
+func (m *Machine) Config() (*coordinator.Config, error) {
+	const d = farmdir.Dir("")
+	store, err := cmp.Or(m.Store, d.Store()), error(nil)
+	if remote.Is(store) {
+		_, err = remote.Parse(store)
+	} else if m.Store != "" {
+		store, err = filepath.Abs(store)
+	}
+	if err != nil {
+		return nil, refusal.Malformed("--store: %v", err)
+	}
+	s := &Settings{Coordinators: 1, Listen: m.Listen}
+	if err := s.ChoosePorts(); err != nil {
+		return nil, err
+	}
+	if err := s.CheckPorts(PortPatience); err != nil {
+		return nil, err
+	}
+	c := &coordinator.Config{
+		Name: m.Name, Dir: MachineNode, Genesis: d.Genesis(), Key: d.Key(MachineNode), SealKey: d.Key(sealName(MachineNode)), ClusterKey: d.Key(farmdir.KeyCluster),
+		Store: store, Mirror: true, Secure: true, Prepared: true, Farm: ".", LogListen: Address(s.Host, s.LogPorts[0]),
+		Peers: []coordinator.Peer{{Name: m.Name, Address: Address(s.Host, s.GRPCPorts[0]), RaftAddress: Address(s.Host, s.RaftPorts[0])}},
+	}
+	if s.Everywhere() {
+		s.listenEverywhere(c, 0)
+	}
+	return c, nil
+}
+
+// Keys opens the coordinator's keys, and makes them if there are none. Raft's log is made before the
+// signing key and never after it, so a key that has voted cannot get an empty log.
+func (m *Machine) Keys(ctx context.Context) (*keys.Signer, *seal.PrivateKey, error) {
+	signing, sealing := m.Dir.Key(MachineNode), m.Dir.Key(sealName(MachineNode))
+	if !there(signing) {
+		if err := m.makeKeys(signing, sealing); err != nil {
+			return nil, nil, fmt.Errorf("making the coordinator's keys: %w", err)
+		}
+	}
+	if !there(filepath.Join(m.Dir.Node(MachineNode), "raft")) {
+		return nil, nil, refusal.Because(fmt.Errorf("%s has the keys of a coordinator, but not its log, so it could vote twice: nothing was done. Remove that coordinator with gavel cluster remove, and join with an empty directory", m.Dir))
+	}
+	key, err := keys.Load(ctx, signing)
+	if err != nil {
+		return nil, nil, err
+	}
+	sealKey, err := seal.ReadKey(sealing)
+	return key, sealKey, err
+}
+
+func (m *Machine) makeKeys(signing, sealing string) error {
+	if err := m.refuseAny(m.ConfigFile(), m.Dir.Genesis(), m.Dir.File(), m.Dir.Key(farmdir.KeyCluster)); err != nil {
+		return err
+	}
+	if err := errors.Join(os.MkdirAll(string(m.Dir), 0o755), os.MkdirAll(m.Dir.Keys(), 0o700)); err != nil {
+		return err
+	}
+	if err := coordinator.PrepareDir(m.Dir.Node(MachineNode)); err != nil {
+		return err
+	}
+	if !there(sealing) {
+		if err := newLogKey(sealing); err != nil {
+			return err
+		}
+	}
+	_, err := keys.Create(signing, keys.Ed25519)
+	return err
+}
+
+// Found makes a farm whose only coordinator is this machine's, and returns the cluster's id.
+func (m *Machine) Found(ctx context.Context, private bool) (id build.ID, err error) {
+	own := []string{m.Dir.Keys(), m.Dir.Genesis(), m.Dir.File(), m.Dir.Node(MachineNode)}
+	unfinished := m.Dir.Node(unfinishedName)
+	if err = m.refuseAny(m.ConfigFile()); err == nil && !there(unfinished) {
+		err = m.refuseAny(own...)
+	}
+	if err != nil {
+		return id, err
+	}
+	c, err := m.Config()
+	if err != nil {
+		return id, err
+	}
+	if err = os.MkdirAll(string(m.Dir), 0o755); err == nil {
+		err = farmdir.WriteFile(unfinished, nil, 0o600)
+	}
+	for _, stale := range own {
+		err = cmp.Or(err, os.RemoveAll(stale))
+	}
+	if err != nil {
+		return id, fmt.Errorf("making the farm's directory: %w", err)
+	}
+	if id, err = m.writeGenesis(ctx, private); err != nil {
+		return id, err
+	}
+	if private {
+		c.LocalKey, c.LocalLogKey = farmdir.Dir("").Key(farmdir.KeyLocal), farmdir.Dir("").Key(farmdir.KeyLocalLog)
+	}
+	if err := writeFarmFile(m.Dir, []string{c.Addresses().API}, true, nil); err != nil {
+		return id, err
+	}
+	if err := farmdir.WriteJSON(m.ConfigFile(), c); err != nil {
+		return id, err
+	}
+	return id, os.Remove(unfinished)
+}
+
+func (m *Machine) writeGenesis(ctx context.Context, private bool) (id build.ID, err error) {
+	key, sealKey, err := m.Keys(ctx)
+	if err != nil {
+		return id, err
+	}
+	s := &Settings{Private: private}
+	g, err := newGenesis(s)
+	if err != nil {
+		return id, err
+	}
+	public := sealKey.Public()
+	g.Simulated, g.Coordinators = false, []build.Coordinator{{ID: key.ID, Name: m.Name, Operator: m.Name, Key: key.Public, SealKey: public[:]}}
+	if err := foundFarm(m.Dir, s, g); err != nil {
+		return id, fmt.Errorf("making the farm's genesis: %w", err)
+	}
+	if _, err := raftfsm.New(g); err != nil {
+		return id, refusal.Because(fmt.Errorf("no farm was made: %w", err))
+	}
+	return g.Digest(), coordinator.WriteGenesis(m.Dir.Genesis(), g)
+}
+
+// refuseAny returns an error if one of the paths exists.
+func (m *Machine) refuseAny(paths ...string) error {
+	for _, path := range paths {
+		if there(path) {
+			return refusal.Because(fmt.Errorf("%s exists already: nothing was done. Name a new or empty directory with --dir", path))
+		}
+	}
+	return nil
+}
+
+func there(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil || errors.Is(err, fs.ErrPermission)
+}
