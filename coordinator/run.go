@@ -283,6 +283,7 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 		Names:     files.names,
 		Stream:    door.stream,
 	}), results)
+	n.beforeCounting("the blobs", files.copyLive)
 	n.members.begin(duties)
 	return nil
 }
