@@ -284,6 +284,7 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 		Stream:    door.stream,
 	}), results)
 	n.beforeCounting("the blobs", files.copyLive)
+	n.beforeCounting("the transparency log", func(context.Context) error { return n.evidence.CaughtUp() })
 	n.members.begin(duties)
 	return nil
 }

@@ -16,5 +16,5 @@ func OpenClusterKey(key *PrivateKey, cluster, coordinator build.ID, sealed []byt
 }
 
 func clusterKeyInfo(cluster, coordinator build.ID) []byte {
-	return wire.NewHasher("cluster-key").Fixed(cluster).Fixed(coordinator).Preimage()
+	return wire.NewHasher("welcome").Fixed(cluster).Fixed(coordinator).Preimage()
 }

@@ -108,7 +108,7 @@ func awaitRemoval(ctx context.Context, f *client.Farm, term *cli.Terminal, who *
 		case who.State == unreachable:
 			term.Say("%s is removed", who.Name)
 		default:
-			term.Say("%s is removed. It stops by itself when the builds that began with it have ended", who.Name)
+			term.Say("%s is removed. Leave it running: it stops by itself when the builds that began with it have ended. Then delete its keys", who.Name)
 		}
 		return "", nil
 	})

@@ -43,6 +43,8 @@ type clusterNodeReport struct {
 	StateHash string `json:"state_hash"`
 	Standing  string `json:"standing"` // candidate, ready, member, removing, leaving
 	Address   string `json:"address"`
+	// StoreTrouble says why its store does not work; empty if it does.
+	StoreTrouble string `json:"store_trouble"`
 }
 
 func ClusterCommand() *cobra.Command {
@@ -115,7 +117,7 @@ same hash. Then come its standing and its address:
 				Changing: cluster.Changing(answer.Nodes),
 			}
 			for _, n := range answer.Nodes {
-				r.Nodes = append(r.Nodes, clusterNodeReport{Name: n.Name, State: n.State, Index: n.Index, StateHash: hex.EncodeToString(n.StateHash), Standing: cmp.Or(n.Standing, "member"), Address: n.Address})
+				r.Nodes = append(r.Nodes, clusterNodeReport{Name: n.Name, State: n.State, Index: n.Index, StateHash: hex.EncodeToString(n.StateHash), Standing: cmp.Or(n.Standing, "member"), Address: n.Address, StoreTrouble: n.StoreTrouble})
 			}
 			if asJSON {
 				return json.NewEncoder(c.OutOrStdout()).Encode(r)
@@ -150,6 +152,11 @@ func (r *ClusterReport) write(out io.Writer) error {
 			hash = hash[:16]
 		}
 		fmt.Fprintf(w, "%s\t%s\tindex %d\t%s\t%s\t%s\n", n.Name, n.State, n.Index, hash, n.Standing, n.Address)
+	}
+	for _, n := range r.Nodes {
+		if n.StoreTrouble != "" {
+			fmt.Fprintf(w, "%s: %s\n", n.Name, n.StoreTrouble)
+		}
 	}
 	if r.Changing != "" {
 		fmt.Fprintf(w, "under way: %s\n", r.Changing)
