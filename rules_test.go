@@ -69,8 +69,10 @@ var rooms = []room{
 	{"sandbox/image", []string{"sandbox"}, append([]string{"github.com/google/go-containerregistry", "github.com/klauspost/compress", "github.com/ulikunitz/xz"}, isolation...)},
 	{"cas", nil, append([]string{
 		"github.com/bazelbuild/remote-apis", "google.golang.org/genproto", "github.com/opencontainers/go-digest",
-		"github.com/klauspost/compress", "github.com/minio/minio-go", "github.com/zeebo/blake3", "golang.org/x/sys",
+		"github.com/klauspost/compress", "github.com/zeebo/blake3", "golang.org/x/sys",
 	}, protocol...)},
+	// AWS's credentials file is in the format INI.
+	{"cas/remote/s3", []string{"cas"}, []string{"github.com/minio/minio-go", "gopkg.in/ini.v1"}},
 	// Verifying a draw means verifying the beacon; the rest is signatures, attestations and log proofs.
 	// Its keys may be encrypted, and a passphrase is asked for on a terminal.
 	{"verify", leaves, []string{
@@ -127,6 +129,7 @@ var kits = []string{"lab/kit", "sandbox/sandboxtest", "sandbox/container/contain
 var reserved = map[string]string{
 	"github.com/docker/docker":               "sandbox/docker",
 	"github.com/google/go-containerregistry": "sandbox/image",
+	"github.com/minio/minio-go":              "cas/remote/s3",
 }
 
 // pureStandard is all of the standard library that a pure room may import: no

@@ -5,13 +5,15 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"gavel/cas/remote"
+	"gavel/cas/remote/s3"
 	"gavel/cmd/gavel/cli"
 	"gavel/coordinator"
 	"gavel/daemon"
 )
 
 func CoordinatorCommand() *cobra.Command {
-	var config string
+	var config, store string
 	var tethered bool
 	var given daemonFlags
 	c := &cobra.Command{
@@ -37,8 +39,10 @@ The configuration is JSON:
     "log_url": "",                 the URL at which others reach the log
     "witnesses": [{"name": "NAME", "key": "FILE", "url": "URL"}],
                                    who cosigns the log
-    "store": "store",              blobs and logs; coordinators of one machine
-                                   share it
+    "store": "store",              a directory for blobs and logs, or a service
+                                   for the blobs: see below
+    "mirror": false,               true if the coordinators share no directory:
+                                   they copy to each other what they store
     "peers": [{"name": "coordinator-1", "address": "HOST:PORT",
                "raft_address": "HOST:PORT"}, …],
                                    this node and those of the genesis
@@ -61,6 +65,13 @@ The configuration is JSON:
 Paths are relative to the configuration file. Keys that are not in this list are
 refused. Flags override the file.
 
+A service for the blobs must be the same on all coordinators:
+
+  s3://BUCKET[/PREFIX]?endpoint=URL[&region=REGION]
+                                   with AWS_ACCESS_KEY_ID and
+                                   AWS_SECRET_ACCESS_KEY, or a credentials file
+  grpc://HOST:PORT[/INSTANCE]      the CAS of a REAPI server; grpcs:// with TLS
+
 SIGHUP makes the coordinator open its log file again, so that another program
 can move it away. At 16 MiB the coordinator renames the file to NAME.1 by itself.`,
 		Args: cli.Wants(),
@@ -72,6 +83,12 @@ can move it away. At 16 MiB the coordinator renames the file to NAME.1 by itself
 			if err != nil {
 				return cli.Refused(err)
 			}
+			if c.Flags().Changed("store") {
+				if _, err := remote.Parse(store); store == "" || remote.Is(store) && err != nil {
+					return cli.Usage("--store: %v", err)
+				}
+				cfg.Store = store
+			}
 			if c.Flags().Changed("log-file") {
 				cfg.LogFile = given.log.Path
 			}
@@ -80,11 +97,12 @@ can move it away. At 16 MiB the coordinator renames the file to NAME.1 by itself
 			}
 			return host(ctx, tethered, func(ctx context.Context, h daemon.Host) error {
 				cfg.Host = h
-				return coordinator.Run(ctx, cfg)
+				return coordinator.RunIn(ctx, cfg, coordinator.Surroundings{OpenBucket: s3.Open})
 			})
 		}),
 	}
 	c.Flags().StringVar(&config, "config", "", "the node's configuration `FILE`")
+	c.Flags().StringVar(&store, "store", "", "the `STORE` for blobs: a directory, s3://… or grpc://…")
 	given.add(c)
 	tetherFlag(c, &tethered)
 	return c

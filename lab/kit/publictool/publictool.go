@@ -1,6 +1,7 @@
 // Package publictool finds the public programs that check gavel's evidence by their own
-// rules (cosign, slsa-verifier, Tessera's fsck), and runs them without a network. It is for
-// tests only. It never builds or downloads a program; sh .ci/tools does that. If a program
+// rules (cosign, slsa-verifier, Tessera's fsck), and runs them without a network. It also
+// starts an S3 server. It is for tests only.
+// It never builds or downloads a program; sh .ci/tools does that. If a program
 // is missing, the test fails, because a check that is left out shows nothing.
 package publictool
 

@@ -1,0 +1,184 @@
+// Package s3 keeps blobs in a bucket of an S3 service. It talks to no host but the bucket's
+// endpoint, and so never asks a metadata service for credentials. An object that does not match
+// its name is never returned whole.
+package s3
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
+
+	"gavel/cas"
+	"gavel/cas/health"
+	"gavel/cas/remote"
+)
+
+// lookups is how many objects one call asks for at once. S3 has no request for many.
+const lookups = 16
+
+// bucket has these objects below its prefix:
+//
+//	blobs/HASH  a blob
+//	used/HASH   empty; its time is the blob's last use, if that is later than the blob's own time
+type bucket struct {
+	client    *minio.Client
+	transport *http.Transport
+	at        remote.Address
+	recordUse time.Duration
+
+	mu       sync.Mutex
+	recorded map[string]time.Time // uses that this process has recorded, by hash; guarded by mu
+}
+
+// Open prepares the connection to a bucket, whose service need not run yet. Uses of a blob are
+// recorded at most once in recordUse; 0 records none. The result also has Sweep, as disk.Store has.
+func Open(at remote.Address, recordUse time.Duration) (remote.Service, error) {
+	if err := s3utils.CheckValidBucketName(at.Host); err != nil {
+		return nil, err
+	}
+	if _, err := new(keys).Retrieve(); err != nil {
+		return nil, err
+	}
+	scheme, host, _ := strings.Cut(at.Endpoint, "://")
+	transport, err := minio.DefaultTransport(scheme == "https")
+	if err != nil {
+		return nil, err
+	}
+	client, err := minio.New(host, &minio.Options{
+		Creds: credentials.New(new(keys)), Secure: scheme == "https", Region: at.Region, Transport: transport, MaxRetries: remote.Attempts,
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &bucket{client: client, transport: transport, at: at, recordUse: recordUse, recorded: map[string]time.Time{}}, nil
+}
+
+func (b *bucket) Close() error {
+	b.transport.CloseIdleConnections()
+	return nil
+}
+
+func (b *bucket) blob(hash string) string { return path.Join(b.at.Path, "blobs") + "/" + hash }
+func (b *bucket) use(hash string) string  { return path.Join(b.at.Path, "used") + "/" + hash }
+
+func absent(err error) bool { return minio.ToErrorResponse(err).Code == minio.NoSuchKey }
+
+// stat describes an object. One that is absent has size 0 and the zero time.
+func (b *bucket) stat(ctx context.Context, object string) (minio.ObjectInfo, error) {
+	info, err := b.client.StatObject(ctx, b.at.Host, object, minio.StatObjectOptions{})
+	if absent(err) {
+		return minio.ObjectInfo{}, nil
+	}
+	return info, err
+}
+
+func (b *bucket) remove(ctx context.Context, object string) error {
+	return b.client.RemoveObject(ctx, b.at.Host, object, minio.RemoveObjectOptions{})
+}
+
+func (b *bucket) Missing(ctx context.Context, ds []cas.Digest) ([]cas.Digest, error) {
+	var there sync.Map
+	err := cas.Parallel(ctx, lookups, ds, func(ctx context.Context, d cas.Digest) error {
+		info, err := b.stat(ctx, b.blob(d.Hash))
+		if err == nil && info.Size == d.Size {
+			there.Store(d, true)
+			b.used(ctx, d.Hash, info.LastModified)
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	missing := slices.DeleteFunc(slices.Clone(ds), func(d cas.Digest) bool { _, ok := there.Load(d); return ok })
+	if len(missing) == 0 {
+		return nil, nil
+	}
+	// The answer to HEAD does not say whether the object is absent or the whole bucket.
+	exists, err := b.client.BucketExists(ctx, b.at.Host)
+	if err == nil && !exists {
+		err = errors.New("the bucket does not exist; create it")
+	}
+	return missing, err
+}
+
+func (b *bucket) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
+	body, info, _, err := minio.Core{Client: b.client}.GetObject(ctx, b.at.Host, b.blob(d.Hash), minio.GetObjectOptions{})
+	if absent(err) {
+		return nil, cas.NotFound(d)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if info.Size != d.Size {
+		body.Close()
+		return nil, cas.NotFound(d)
+	}
+	b.used(ctx, d.Hash, info.LastModified)
+	return &object{body, cas.Verify(d, body), sync.OnceValue(func() error {
+		if err := b.remove(ctx, b.blob(d.Hash)); err != nil {
+			return fmt.Errorf("removing the damaged blob %s: %w", d, err)
+		}
+		return fmt.Errorf("blob %s was damaged in the bucket and has been removed: %w", d, cas.ErrNotFound)
+	})}, nil
+}
+
+// object reads a blob. It removes a damaged one, so that the next Missing reports it.
+type object struct {
+	io.Closer
+	verified io.Reader
+	damaged  func() error
+}
+
+func (o *object) Read(p []byte) (int, error) {
+	n, err := o.verified.Read(p)
+	if errors.Is(err, cas.ErrDigestMismatch) { // a broken connection gives io.ErrUnexpectedEOF
+		err = o.damaged()
+	}
+	return n, err
+}
+
+// fullCodes are how services say that they have no room, besides status 507.
+var fullCodes = []string{"QuotaExceeded", "XMinioAdminBucketQuotaExceeded", "InsufficientCapacity"}
+
+func (b *bucket) Put(ctx context.Context, d cas.Digest, r io.Reader) error {
+	_, err := b.client.PutObject(ctx, b.at.Host, b.blob(d.Hash), r, d.Size, minio.PutObjectOptions{})
+	if answer := minio.ToErrorResponse(err); answer.StatusCode == http.StatusInsufficientStorage || slices.Contains(fullCodes, answer.Code) {
+		return fmt.Errorf("%w: %w", health.ErrFull, err)
+	}
+	return err
+}
+
+// maxRecorded bounds the uses that are remembered, to some megabytes.
+const maxRecorded = 1 << 16
+
+// used records the use of a blob that was written at a time. A failure is ignored, because a full
+// bucket must stay readable, and the next use tries again.
+func (b *bucket) used(ctx context.Context, hash string, written time.Time) {
+	b.mu.Lock()
+	last := b.recorded[hash]
+	b.mu.Unlock()
+	if b.recordUse == 0 || time.Since(written) < b.recordUse || time.Since(last) < b.recordUse {
+		return
+	}
+	if _, err := b.client.PutObject(ctx, b.at.Host, b.use(hash), bytes.NewReader(nil), 0, minio.PutObjectOptions{DisableContentSha256: true}); err != nil {
+		return
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if len(b.recorded) >= maxRecorded {
+		clear(b.recorded)
+	}
+	b.recorded[hash] = time.Now()
+}

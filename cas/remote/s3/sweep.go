@@ -1,0 +1,55 @@
+package s3
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+
+	"gavel/cas"
+)
+
+// Sweep removes the blobs that no coordinator has used since before, except those for whose hash
+// keep returns true, which counts as a use. It leaves objects alone that are no blobs.
+//
+// BUG(sweep): S3 cannot remove an object on the condition that another is unchanged. A blob whose
+// first use after the whole time of retention falls between the last look and the removal is lost.
+// The check of the submission, which comes after the upload, then reports it as missing.
+func (b *bucket) Sweep(ctx context.Context, before time.Time, keep func(hash string) bool) (blobs int, bytes int64, err error) {
+	if b.recordUse == 0 {
+		return 0, 0, errors.New("sweeping the bucket: it does not record uses, so it is unknown which blobs are unused")
+	}
+	for o := range b.client.ListObjectsIter(ctx, b.at.Host, minio.ListObjectsOptions{Prefix: b.blob(""), Recursive: true}) {
+		hash, err := strings.TrimPrefix(o.Key, b.blob("")), o.Err
+		switch {
+		case err != nil, cas.Digest{Hash: hash, Size: o.Size}.Validate() != nil:
+		case keep(hash):
+			b.used(ctx, hash, o.LastModified)
+		case o.LastModified.Before(before):
+			var gone bool
+			if gone, err = b.sweep(ctx, hash, before); gone {
+				blobs, bytes = blobs+1, bytes+o.Size
+			}
+		}
+		if err != nil {
+			return blobs, bytes, fmt.Errorf("sweeping the store %s: %w", b.at, err)
+		}
+	}
+	return blobs, bytes, ctx.Err()
+}
+
+// sweep removes one blob, unless it was used or written again since before.
+func (b *bucket) sweep(ctx context.Context, hash string, before time.Time) (gone bool, err error) {
+	for _, object := range []string{b.use(hash), b.blob(hash)} {
+		if info, err := b.stat(ctx, object); err != nil || !info.LastModified.Before(before) {
+			return false, err
+		}
+	}
+	if err := b.remove(ctx, b.blob(hash)); err != nil {
+		return false, err
+	}
+	return true, b.remove(ctx, b.use(hash))
+}
