@@ -95,6 +95,7 @@ var rooms = []room{
 	{"lab/reapi", append([]string{"sandbox"}, leaves...), anything},
 	// Test kits: each may import what it tests, and kitFinding says who may import them.
 	{"lab/kit/part", nil, nil},
+	{"lab/kit/issuertest", nil, nil},
 	{"lab/kit/typedtest", nil, nil},
 	{"lab/kit/publictool", nil, nil},
 	{"lab/kit/sandboxtest", []string{"sandbox", "lab/kit/part"}, isolation},

@@ -14,6 +14,14 @@ func (s *State) applyAccess(m *build.Command) (out build.Outcome, known bool) {
 	switch m.Type {
 	case build.TypeJoinWorker:
 		return decoded(m, func(p *build.JoinWorker) build.Outcome { return s.joinWorker(m.Sender, p) }), true
+	case build.TypeCIRule:
+		return decoded(m, func(p *build.ChangeCIRule) build.Outcome { return s.jobs.changeRule(m.Sender, p) }), true
+	case build.TypeReserveToken:
+		return decoded(m, func(p *build.TokenUse) build.Outcome { return s.jobs.reserve(m.Sender, p) }), true
+	case build.TypeStartJob:
+		return decoded(m, s.startJob), true
+	case build.TypeEndJob:
+		return decoded(m, func(*build.EndJob) build.Outcome { return s.jobs.leave(m.Sender) }), true
 	}
 	return out, false
 }
@@ -21,10 +29,21 @@ func (s *State) applyAccess(m *build.Command) (out build.Outcome, known bool) {
 // newcomerKey is the key in such a command, if it is that of the command's sender.
 func (s *State) newcomerKey(m *build.Command) (key []byte, ok bool) {
 	var join build.JoinWorker
+	var use build.TokenUse
 	switch {
 	case s.Rules() < build.RulesOperated:
 	case m.Type == build.TypeJoinWorker && wire.Decode(m.Payload, &join) == nil:
 		key = join.Key
+	case m.Type == build.TypeReserveToken && wire.Decode(m.Payload, &use) == nil:
+		key = use.Key
 	}
 	return key, key != nil && build.AccountID(key) == m.Sender
+}
+
+// startJob opens a job's account if t coordinators have each checked its token.
+func (s *State) startJob(m *build.StartJob) build.Outcome {
+	if out := s.keyrings.quorum(s.membership.present(), m.VouchBytes(s.cluster), m.Vouches); out.Code != build.Done {
+		return out
+	}
+	return s.jobs.start(m)
 }

@@ -96,6 +96,13 @@ func (ps *participants) open(id ID, key []byte, name, operator string, role escr
 	return build.Outcome{Subject: id}
 }
 
+// close removes an account that has nothing and takes part in nothing.
+func (ps *participants) close(id ID) {
+	must(ps.ledger.Close(id))
+	delete(ps.accounts, id)
+	ps.touch(kindAccount, id)
+}
+
 // party is what a transcript says of an account or a worker.
 func (ps *participants) party(id ID) build.Party {
 	p := build.Party{ID: id, Operator: ps.operatorOf(id)}

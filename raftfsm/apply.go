@@ -159,5 +159,5 @@ func (s *State) mayUse(m *build.Command) build.Outcome {
 	if m.Type != build.TypeRevoke && s.keyrings.revoked(m.Sender) {
 		return build.Refuse(build.CodeNotAllowed, "the key of %s was revoked: the admin can put a new one in its place (gavel keys rotate)", s.participants.name(m.Sender))
 	}
-	return build.Outcome{}
+	return s.jobs.allows(m)
 }

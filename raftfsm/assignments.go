@@ -50,6 +50,7 @@ type Lease struct {
 	Runs                       uint32           // in a recheck: how often to build at most, until a result differs from the first
 	Rules                      build.Rules      // under which the build was submitted
 	Account                    ID               // whose build it is
+	Isolated                   bool             // its result must not be sold to others
 	Roster                     uint64           // the version of the roster to whose members the opening is sealed
 }
 
@@ -105,7 +106,7 @@ func (s *State) assignBuild(out *Assignments, w *build.Worker, b *build.Build) {
 				Lease: a.Lease(b.ID), Build: b.ID, ActionDigest: b.Terms.ActionDigest, ActionBytes: b.Terms.ActionBytes,
 				Platform: b.Terms.Platform, Builder: a.Round == build.RoundFirst && a.Seat == 0, LogKey: b.Terms.LogKey,
 				Started: a.State == build.AttemptStarted, Again: a.Round == build.RoundRecheck,
-				LeaseUntil: a.LeaseUntil, BoundUntil: a.BoundUntil, LeaseMillis: s.genesis.Params.LeaseMillis, Vary: b.VariedBy(a), Runs: b.Runs(a), Rules: b.Rules, Account: b.Requester,
+				LeaseUntil: a.LeaseUntil, BoundUntil: a.BoundUntil, LeaseMillis: s.genesis.Params.LeaseMillis, Vary: b.VariedBy(a), Runs: b.Runs(a), Rules: b.Rules, Account: b.Requester, Isolated: b.Isolated,
 				Roster: roster,
 			})
 		}

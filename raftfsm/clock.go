@@ -19,6 +19,7 @@ func (s *State) tick(m *build.Tick) build.Outcome {
 	s.expireOldGroups()
 	s.participants.payUnbonded()
 	s.invitations.forget()
+	s.jobs.expire()
 	return build.Outcome{}
 }
 
@@ -53,7 +54,7 @@ func (s *State) expireMarkets() {
 // while nothing is pending, and then no ticks are needed.
 func (s *State) NextDeadline() (at int64, ok bool) {
 	for _, next := range []func() (int64, bool){
-		s.builds.nextDeadline, s.participants.nextUnbonding, s.groupKeys.nextDeadline, s.oldGroups.nextDeadline, s.evidence.epochDeadline, s.markets.nextDeadline,
+		s.builds.nextDeadline, s.participants.nextUnbonding, s.groupKeys.nextDeadline, s.oldGroups.nextDeadline, s.evidence.epochDeadline, s.markets.nextDeadline, s.jobs.nextDeadline,
 	} {
 		if t, pending := next(); pending && (!ok || t < at) {
 			at, ok = t, true

@@ -34,6 +34,7 @@
 //	withdrawals   results that challenges have refuted          withdrawals.go  what the state lists of them
 //	requests      commands that must not be carried out twice   requests.go     which commands are remembered
 //	spent         passes that are good once and were used       spent.go        invitations.go: which invitation is valid
+//	jobs          accounts of CI jobs, the rules for them       jobs.go         cirules.go: what the admin may allow
 //	evidence      what the log does not hold yet                evidence.go     items.go: another kind of item in the log
 //	marketRules   the rules that builds are submitted under     rules.go        how the farm switches to newer rules
 //

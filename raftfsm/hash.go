@@ -1,6 +1,7 @@
 package raftfsm
 
 import (
+	"cmp"
 	"crypto/sha256"
 
 	"gavel/raftfsm/build"
@@ -37,6 +38,8 @@ const (
 	kindOldGroups   recordKind = 23
 	kindSpent       recordKind = 24
 	kindLoan        recordKind = 25
+	kindCIRule      recordKind = 26
+	kindJob         recordKind = 27
 )
 
 // recordKey names a record. A market has several records, which part and name tell
@@ -152,7 +155,9 @@ func (s *State) record(k recordKey) (r wire.Record) {
 	case kindRequest:
 		r = s.requests.record(k)
 	case kindSpent:
-		r = s.invitations.record(k)
+		r = cmp.Or(s.invitations.record(k), s.jobs.record(k))
+	case kindCIRule, kindJob:
+		r = s.jobs.record(k)
 	case kindEvidence:
 		r = &s.evidence
 	case kindWithdrawals:

@@ -39,7 +39,7 @@ func (ps *participants) mayLend(sponsor ID, amount escrow.Credits) build.Outcome
 	case amount == 0:
 	case amount < 0:
 		return build.Refuse(build.CodeMalformed, "a stake of %s credits, want at least 0", amount)
-	case ps.accounts[sponsor] == nil && sponsor != ps.treasury:
+	case ps.accounts[sponsor] == nil && sponsor != ps.treasury, ps.jobs.principal(sponsor) != sponsor:
 		return build.Refuse(build.CodeUnknownAccount, "the sponsor has no lasting account")
 	case ps.loans[sponsor] != nil:
 		return build.Refuse(build.CodeFunds, "the sponsor %s has not repaid its own stake yet", ps.name(sponsor))

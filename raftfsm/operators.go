@@ -60,8 +60,10 @@ func (ps *participants) findOwners() {
 	}
 }
 
-// operatorOf is the operator that the admin listed an account under, or "".
-func (ps *participants) operatorOf(account ID) string { return ps.owners.accounts[account] }
+// operatorOf is the operator that the admin listed an account under, or "". A CI job has its payer's.
+func (ps *participants) operatorOf(account ID) string {
+	return ps.owners.accounts[ps.jobs.principal(account)]
+}
 
 // machineOwner is the operator that has a machine, or "".
 func (ps *participants) machineOwner(machine string) string { return ps.owners.machines[machine] }

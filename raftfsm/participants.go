@@ -14,6 +14,7 @@ type participants struct {
 	*basis
 	keyrings *keyrings
 	markets  *markets
+	jobs     *jobs
 
 	accounts  map[ID]*Account
 	operators map[string]*build.Admit // by name

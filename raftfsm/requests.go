@@ -50,7 +50,7 @@ func once(t build.Type, rules build.Rules) bool {
 		build.TypeChallenge, build.TypeHandover,
 		build.TypePool, build.TypeLeaseBid, build.TypeTickets, build.TypeCommunity:
 		return true
-	case build.TypeReady, build.TypeRemove, build.TypeKind:
+	case build.TypeReady, build.TypeRemove, build.TypeKind, build.TypeCIRule:
 		return rules >= build.RulesOperated
 	}
 	return false

@@ -87,6 +87,7 @@ func (n snapshot) Code(c *wire.Coder) {
 	if version >= snapshotVersionOperated {
 		s.invitations.codeAll(c)
 		s.participants.codeLoans(c)
+		s.jobs.codeAll(c)
 		s.participants.codeKinds(c)
 		s.membership.Code(c)
 		s.oldGroups.Code(c)

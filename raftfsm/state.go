@@ -20,6 +20,7 @@ type State struct {
 	withdrawals  withdrawals  // results that challenges have refuted
 	requests     requests     // commands that must not be carried out twice
 	invitations  spent        // that were used and have not expired
+	jobs         jobs         // of CI systems, and the rules for them
 	evidence     evidence     // what the log does not hold yet
 	rules        marketRules  // the rules for builds that are submitted now
 }
@@ -30,7 +31,7 @@ func emptyState(g *Genesis, v verifier) *State {
 	b := newBasis(g, v)
 	s := &State{basis: b}
 	s.participants = participants{
-		basis: b, keyrings: &s.keyrings, markets: &s.markets,
+		basis: b, keyrings: &s.keyrings, markets: &s.markets, jobs: &s.jobs,
 		accounts: map[ID]*Account{}, operators: map[string]*build.Admit{}, workers: map[ID]*build.Worker{}, limits: map[ID]*stakeLimit{}, debts: map[ID]*debt{}, loans: map[ID]*loan{}, inDomains: map[build.Domain][]*build.Worker{},
 		kinds: map[ID]*machineKind{},
 	}
@@ -43,6 +44,7 @@ func emptyState(g *Genesis, v verifier) *State {
 	s.withdrawals = withdrawals{basis: b}
 	s.requests = requests{basis: b, byKey: map[ID]*request{}}
 	s.invitations = newSpent(b, "invitations")
+	s.jobs = newJobs(b, &s.participants, &s.keyrings)
 	s.evidence = evidence{basis: b}
 	s.rules = marketRules{basis: b, inUse: g.Rules}
 	return s
@@ -65,7 +67,7 @@ func (s *State) rebuild() {
 	for _, c := range []interface{ rebuild() }{
 		&s.participants, &s.keyrings, &s.groupKeys, &s.membership, &s.oldGroups, &s.markets,
 		&s.withdrawals, &s.builds, // builds come after withdrawals, which decide what results answer submissions
-		&s.requests, &s.invitations, &s.evidence, &s.rules,
+		&s.requests, &s.invitations, &s.jobs, &s.evidence, &s.rules,
 	} {
 		c.rebuild()
 	}

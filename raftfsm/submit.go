@@ -38,6 +38,7 @@ func (s *State) submit(sender ID, request [16]byte, t *build.Terms) build.Outcom
 	e, done := s.env(pool)
 	defer done()
 	b := build.Take(e, sender, s.participants.operatorOf(sender), request, t, s.builds.submitted())
+	s.jobs.submitted(b)
 	s.builds.add(b)
 	s.changed(b)
 	return build.Outcome{Subject: b.ID}
@@ -52,7 +53,10 @@ func (s *State) CheckSubmit(requester ID, t *build.Terms) build.Outcome {
 	if !ok {
 		return build.Refuse(build.CodeRefused, "there is no pool %q", t.Pool)
 	}
-	a, ok := s.participants.account(requester)
+	if j, _ := s.jobs.job(requester); j.Ended {
+		return build.Refuse(build.CodeNotAllowed, "the key of this CI job has ended and can submit no more builds: a longer job needs a rule with a longer --lifetime (gavel ci add)")
+	}
+	a, ok := s.participants.account(s.jobs.principal(requester))
 	if !ok {
 		return build.Refuse(build.CodeUnknownAccount, "the requester has no account")
 	}

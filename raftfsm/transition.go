@@ -46,6 +46,7 @@ func (s *State) changed(b *build.Build) {
 	t := s.transcript(b)
 	s.evidence.settled(t, s.oldGroups.queue(s.oldGroups.of(b.ID)))
 	s.oldGroups.release(b.ID)
+	s.jobs.settled(b)
 	if b.Verdict == build.Refuted {
 		s.withdraw(b, t.Digest)
 	}

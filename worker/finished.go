@@ -47,6 +47,15 @@ func (c *call) awardWithin() time.Duration {
 	return time.Duration(min(promiseMargin.Milliseconds()+promiseStints*stint, longest)) * time.Millisecond
 }
 
+// resoldAs is the action for which an assignment's result may be offered again. It is zero for an
+// isolated build, whose result is never offered.
+func (l *lease) resoldAs() build.ID {
+	if l.isolated {
+		return build.ID{}
+	}
+	return l.action.Sum()
+}
+
 // offer adds a finished result to a bid, if the worker has one and sells results. It first
 // deletes what earlier tries and auctions promised for the same build, because those bids
 // were not sent or did not win.

@@ -32,6 +32,7 @@ type lease struct {
 	leaseMillis int64
 	leftMillis  int64 // until it expires, counted from when it was received
 	account     string
+	isolated    bool   // the result must not be sold again
 	roster      uint64 // of the coordinators under whom the build began
 	early       bool   // deliver the result right after the commitment
 }
@@ -40,7 +41,7 @@ func leaseOf(m *gavelv1.Lease, farmMillis int64) (lease, error) {
 	l := lease{
 		platform: m.Platform, builder: m.Builder, again: m.Again, runs: min(m.Runs, build.RecheckRuns), started: m.Started, rules: build.Rules(m.Rules),
 		vary:    build.Dimensions(m.Vary) & build.VaryAll,
-		account: string(m.Account), early: m.Early, roster: m.Roster,
+		account: string(m.Account), early: m.Early, roster: m.Roster, isolated: m.Isolated,
 		leaseMillis: m.LeaseMillis, leftMillis: m.LeaseUntilMillis - farmMillis,
 	}
 	var action build.ID
@@ -288,7 +289,7 @@ func (w *workshop) conclude(l lease, j *Job, p *Product, nonce build.ID, r *atte
 		return err
 	}
 	*r = attemptRecord{
-		Build: j.Build, Action: j.Action.Sum(), Builder: j.Builder, Commitment: commitment, Lodged: lodged,
+		Build: j.Build, Action: l.resoldAs(), Builder: j.Builder, Commitment: commitment, Lodged: lodged,
 		Opening: o, LeaseMillis: l.leaseMillis, WallMillis: time.Now().UnixMilli(),
 	}
 	return w.journal.Put(shelfAttempts, j.Lease, r)

@@ -37,7 +37,7 @@ func (k *kept) newest(action build.ID) (lease build.ID, r attemptRecord, found b
 		if err := wire.Decode(raw, &a); err != nil {
 			return err
 		}
-		if a.Action == action && a.Opening.Summary.Status == build.StatusExited && (!found || a.WallMillis > r.WallMillis) {
+		if a.Action == action && action != (build.ID{}) && a.Opening.Summary.Status == build.StatusExited && (!found || a.WallMillis > r.WallMillis) {
 			lease, r, found = key, a, true
 		}
 		return nil

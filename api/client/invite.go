@@ -52,9 +52,14 @@ func (f *Farm) Invite(ctx context.Context, o *Invite) (*invitation.Invitation, e
 	return invitation.New(v, f.addresses(info), f.signer.Sign)
 }
 
-// addresses lists where the coordinators say that they are.
+// Addresses lists where the coordinators say that they are.
+func (f *Farm) Addresses(ctx context.Context) ([]string, error) {
+	info, err := f.Info(ctx)
+	return f.addresses(info), err
+}
+
 func (f *Farm) addresses(info *gavelv1.InfoResponse) (all []string) {
-	for _, m := range info.Coordinators {
+	for _, m := range info.GetCoordinators() {
 		if m.Address != "" {
 			all = append(all, m.Address)
 		}
@@ -65,15 +70,20 @@ func (f *Farm) addresses(info *gavelv1.InfoResponse) (all []string) {
 	return all
 }
 
-// administered describes the farm and its accounts, if this connection is the admin's and the farm has
-// rules 7. what names the feature that needs them.
-func (f *Farm) administered(ctx context.Context, what string) (*gavelv1.InfoResponse, []*gavelv1.Account, error) {
+// operated describes the farm, if it has build.RulesOperated. what names the feature that needs them.
+func (f *Farm) operated(ctx context.Context, what string) (*gavelv1.InfoResponse, error) {
 	info, err := f.Info(ctx)
-	if err != nil {
-		return nil, nil, refusal.Plain(err)
+	if err == nil && build.Rules(info.Rules) < build.RulesOperated {
+		return nil, refusal.Because(fmt.Errorf("%s need the market's rules %d, and the farm is under rules %d: its admin switches with `gavel cluster rules newest`", what, build.RulesOperated, max(1, info.Rules)))
 	}
-	if build.Rules(info.Rules) < build.RulesOperated {
-		return nil, nil, refusal.Because(fmt.Errorf("%s need rules %d, and the farm is under rules %d: `gavel cluster rules newest` switches it", what, build.RulesOperated, max(1, info.Rules)))
+	return info, refusal.Plain(err)
+}
+
+// administered is operated for the admin alone, with the farm's accounts.
+func (f *Farm) administered(ctx context.Context, what string) (*gavelv1.InfoResponse, []*gavelv1.Account, error) {
+	info, err := f.operated(ctx, what)
+	if err != nil {
+		return nil, nil, err
 	}
 	own, err := f.Account(ctx)
 	if err != nil {

@@ -1,7 +1,7 @@
 // Package actions is the farm's action cache, as REAPI has it: which result an action had. It
 // takes a result only from the account whose build delivered exactly that, and gives it to other
-// accounts only if it was verified and if they can read all inputs themselves. It needs neither a
-// leader nor a worker. Coordinators that share or mirror a store share the cache.
+// accounts only if it was verified, if its build was not isolated, and if they can read all inputs themselves.
+// It needs neither a leader nor a worker. Coordinators that share or mirror a store share the cache.
 package actions
 
 import (
@@ -256,7 +256,7 @@ func (s *Server) UpdateActionResult(ctx context.Context, q *repb.UpdateActionRes
 		return nil, status.Errorf(codes.InvalidArgument, "a result of %d bytes, at most %d", len(e.Result), maxResultBytes)
 	}
 	paths := []string{s.path(d, &caller)} // also has what the command printed, whoever builds it later
-	if e.Verified {
+	if e.Verified && !b.Isolated {
 		paths = append(paths, s.path(d, nil))
 	}
 	for _, path := range paths {

@@ -244,3 +244,17 @@ func TestStrangersAreRefused(t *testing.T) {
 		t.Errorf("a key without an account: %v", err)
 	}
 }
+
+func TestIsolatedResultAnswersOnlyItsOwner(t *testing.T) {
+	w := newWorld(t, build.Agreed)
+	w.build.Isolated, w.readers[other] = true, true
+	if err := w.update(); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := w.get(owner); err != nil {
+		t.Errorf("its owner gets %v", err)
+	}
+	if _, err := w.get(other); status.Code(err) != codes.NotFound {
+		t.Errorf("another account gets %v", err)
+	}
+}

@@ -42,6 +42,7 @@ type rights struct {
 	uploads []cas.Digest // manifests that it is asked to upload
 	images  []string     // platforms of its assignments
 	worker  bool
+	job     bool // of a CI system
 	writes  bool // whether it may store anything, as a requester or admin
 }
 
@@ -145,6 +146,7 @@ func (r *rights) derive(st *raftfsm.State, account build.ID) {
 	if !ok {
 		return
 	}
+	_, r.job = st.Job(account)
 	r.writes = a.Role == escrow.Requester || a.Role == escrow.Admin
 	if _, r.worker = st.Worker(account); !r.worker {
 		return

@@ -24,11 +24,17 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
+// noImagesForJobs is a refusal. An image's name would outlive the job, and other accounts build with it.
+const noImagesForJobs = "a CI job can use the farm's images, but cannot add or remove one; do that with a lasting key"
+
 // imageOwner returns the calling account and whether it is an admin. Only requesters and
 // admins may have images.
 func (s *Server) imageOwner(ctx context.Context) (id build.ID, admin bool, err error) {
 	if id, err = s.Caller(ctx); err != nil {
 		return id, false, err
+	}
+	if s.Blobs.rightsOf(id).job {
+		return id, false, status.Error(codes.PermissionDenied, noImagesForJobs)
 	}
 	var role escrow.Role
 	s.FSM.Read(func(st *raftfsm.State) {
@@ -316,6 +322,9 @@ func (a imageAccess) MayRead(ctx context.Context, account [32]byte, d cas.Digest
 
 // MayWrite implements scope.Access.
 func (a imageAccess) MayWrite(_ context.Context, account [32]byte, _ cas.Digest) error {
+	if a.blobs.rightsOf(account).job {
+		return fmt.Errorf("%w: %s", scope.ErrDenied, noImagesForJobs)
+	}
 	if a.blobs.rightsOf(account).writes {
 		return nil
 	}

@@ -112,6 +112,9 @@ func (n *node) Vouch(ctx context.Context, in *gavelv1.VouchRequest) (*gavelv1.Vo
 	if _, err := n.Coordinator(ctx); err != nil {
 		return nil, err
 	}
+	if in.Kind == gavelv1.VouchRequest_KIND_RESERVED || in.Kind == gavelv1.VouchRequest_KIND_JOB {
+		return n.vouchJob(ctx, in)
+	}
 	id, err := id32("build", in.Build)
 	if err != nil {
 		return nil, err

@@ -15,6 +15,7 @@ import (
 	"gavel/cas/names"
 	"gavel/coordinator/consensus"
 	"gavel/coordinator/duty"
+	"gavel/coordinator/issuers"
 	"gavel/coordinator/members"
 	"gavel/coordinator/publish"
 	"gavel/raftfsm"
@@ -102,6 +103,7 @@ type Server struct {
 	streams   *gate
 	greetings *greetings    // nil if the key is in a file
 	checks    chan struct{} // bounds how many submissions are checked at once
+	issuers   issuers.Checker
 	now       func() time.Time
 }
 
@@ -118,10 +120,11 @@ func New(c Config) *Server {
 	return s
 }
 
-// Register registers the Farm and Node services.
+// Register registers the Farm, Jobs and Node services.
 func (s *Server) Register(g grpc.ServiceRegistrar) {
 	gavelv1.RegisterHistoryServer(g, history{Server: s})
 	gavelv1.RegisterFarmServer(g, s)
+	gavelv1.RegisterJobsServer(g, &jobs{Server: s})
 	gavelv1.RegisterNodeServer(g, &node{Server: s})
 }
 

@@ -33,9 +33,25 @@ const (
 // raw copies an id out of the state, which may change once its lock is released.
 func raw(id build.ID) []byte { return id[:] }
 
+// withJobs names a build's requester whose account was closed. Only those of CI jobs are.
+type withJobs struct {
+	directory
+	requester build.ID
+}
+
+// Name implements directory, which takes every unknown account for an escrow.
+func (d withJobs) Name(id build.ID) string {
+	name := d.directory.Name(id)
+	if id == d.requester && name == "escrow" {
+		return "ci-" + shortID(id)
+	}
+	return name
+}
+
 // view returns what a caller may see of a build. Before the verdict nobody sees a digest,
 // status or exit code of a result, and before the award nobody sees a price.
 func view(b *build.Build, d directory, who insight) *gavelv1.Build {
+	d = withJobs{d, b.Requester}
 	pool, _ := d.Pool(b.Terms.Pool)
 	house := pool != nil && pool.Lane == build.LaneHouse
 	decided := b.Verdict != 0

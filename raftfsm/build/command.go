@@ -59,6 +59,11 @@ const (
 	TypeRemove     Type = 41 // signed, admin: a coordinator leaves
 	TypeEndorse    Type = 42 // signed, coordinator: its signature under the next roster
 	TypeJoinWorker Type = 43 // signed: a worker joins with an invitation; since RulesOperated
+
+	TypeCIRule       Type = 44 // signed, admin: adds or removes a rule for CI jobs; since RulesOperated
+	TypeReserveToken Type = 45 // signed, a job's new key: only this key may use a token; since RulesOperated
+	TypeStartJob     Type = 46 // signed, with t coordinators' vouches: a CI job's account; since RulesOperated
+	TypeEndJob       Type = 47 // signed, CI job: gives its credits back; since RulesOperated
 )
 
 var typeNames = [...]string{
@@ -69,8 +74,8 @@ var typeNames = [...]string{
 	TypeHeartbeat: "heartbeat", TypeCommit: "commit", TypeAbandon: "abandon", TypeOpening: "opening",
 	TypeMismatch: "mismatch", TypeStored: "stored", TypePool: "pool", TypeAsk: "ask", TypeOpenAsk: "open ask",
 	TypeLeaseBid: "lease bid", TypeTickets: "tickets", TypeCommunity: "community lease",
-	TypeJoinWorker: "join as worker",
-	TypeRevoke:     "revoke", TypeRotate: "rotate", TypeChallenge: "challenge", TypeHandover: "handover", TypeRules: "rules", TypeLimit: "limit",
+	TypeJoinWorker: "join as worker", TypeCIRule: "CI rule", TypeReserveToken: "reserve token", TypeStartJob: "start job", TypeEndJob: "end job",
+	TypeRevoke: "revoke", TypeRotate: "rotate", TypeChallenge: "challenge", TypeHandover: "handover", TypeRules: "rules", TypeLimit: "limit",
 	TypeKind: "kind",
 	TypeJoin: "join", TypeReady: "ready", TypeRemove: "remove", TypeEndorse: "endorse",
 }

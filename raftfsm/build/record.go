@@ -303,6 +303,9 @@ type Build struct {
 	Unstaked []uint32
 	// Kinds are the kinds of machines when Eligible was fixed. Only under RulesOperated.
 	Kinds Kinds
+	// Isolated says that the result must answer no other account, because a CI job submitted the build
+	// that may run code from outside. Only under RulesOperated.
+	Isolated bool
 }
 
 // Code is the canonical encoding.
@@ -352,6 +355,7 @@ func (b *Build) Code(c *wire.Coder) {
 	}
 	if b.Rules >= RulesOperated {
 		b.Kinds.Code(c)
+		c.Bool(&b.Isolated)
 	}
 }
 

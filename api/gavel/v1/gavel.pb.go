@@ -32,6 +32,8 @@ const (
 	VouchRequest_KIND_UNSPECIFIED VouchRequest_Kind = 0
 	VouchRequest_KIND_MISMATCH    VouchRequest_Kind = 1 // the lodged opening of this attempt does not match
 	VouchRequest_KIND_STORED      VouchRequest_Kind = 2 // the outputs of this attempt are stored
+	VouchRequest_KIND_RESERVED    VouchRequest_Kind = 3 // a token is reserved for a key
+	VouchRequest_KIND_JOB         VouchRequest_Kind = 4 // a token allows a CI job
 )
 
 // Enum value maps for VouchRequest_Kind.
@@ -40,11 +42,15 @@ var (
 		0: "KIND_UNSPECIFIED",
 		1: "KIND_MISMATCH",
 		2: "KIND_STORED",
+		3: "KIND_RESERVED",
+		4: "KIND_JOB",
 	}
 	VouchRequest_Kind_value = map[string]int32{
 		"KIND_UNSPECIFIED": 0,
 		"KIND_MISMATCH":    1,
 		"KIND_STORED":      2,
+		"KIND_RESERVED":    3,
+		"KIND_JOB":         4,
 	}
 )
 
@@ -4110,6 +4116,7 @@ type Lease struct {
 	Account          []byte                 `protobuf:"bytes,16,opt,name=account,proto3" json:"account,omitempty"`                             // whose build it is: only builds of one account may share a sandbox
 	Early            bool                   `protobuf:"varint,17,opt,name=early,proto3" json:"early,omitempty"`                                // deliver the result early, after the commitment
 	Roster           uint64                 `protobuf:"varint,18,opt,name=roster,proto3" json:"roster,omitempty"`                              // to whose members the opening is sealed: 0 is the genesis
+	Isolated         bool                   `protobuf:"varint,19,opt,name=isolated,proto3" json:"isolated,omitempty"`                          // the result must not be offered for another build
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -4268,6 +4275,13 @@ func (x *Lease) GetRoster() uint64 {
 		return x.Roster
 	}
 	return 0
+}
+
+func (x *Lease) GetIsolated() bool {
+	if x != nil {
+		return x.Isolated
+	}
+	return false
 }
 
 // Upload asks for the outputs of a lease whose opening was accepted.
@@ -5992,6 +6006,8 @@ type VouchRequest struct {
 	Kind          VouchRequest_Kind      `protobuf:"varint,1,opt,name=kind,proto3,enum=gavel.v1.VouchRequest_Kind" json:"kind,omitempty"`
 	Build         []byte                 `protobuf:"bytes,2,opt,name=build,proto3" json:"build,omitempty"`
 	Lease         []byte                 `protobuf:"bytes,3,opt,name=lease,proto3" json:"lease,omitempty"`
+	Use           []byte                 `protobuf:"bytes,4,opt,name=use,proto3" json:"use,omitempty"`     // of the last two kinds: canonical build.TokenUse
+	Token         string                 `protobuf:"bytes,5,opt,name=token,proto3" json:"token,omitempty"` // of KIND_JOB
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6045,6 +6061,20 @@ func (x *VouchRequest) GetLease() []byte {
 		return x.Lease
 	}
 	return nil
+}
+
+func (x *VouchRequest) GetUse() []byte {
+	if x != nil {
+		return x.Use
+	}
+	return nil
+}
+
+func (x *VouchRequest) GetToken() string {
+	if x != nil {
+		return x.Token
+	}
+	return ""
 }
 
 type VouchResponse struct {
@@ -6532,7 +6562,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\tValueStep\x12\x1f\n" +
 	"\vfrom_millis\x18\x01 \x01(\x03R\n" +
 	"fromMillis\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value\"\xf4\x03\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value\"\x90\x04\n" +
 	"\x05Lease\x12\x14\n" +
 	"\x05lease\x18\x01 \x01(\fR\x05lease\x12\x14\n" +
 	"\x05build\x18\x02 \x01(\fR\x05build\x12#\n" +
@@ -6552,7 +6582,8 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x05rules\x18\x0f \x01(\rR\x05rules\x12\x18\n" +
 	"\aaccount\x18\x10 \x01(\fR\aaccount\x12\x14\n" +
 	"\x05early\x18\x11 \x01(\bR\x05early\x12\x16\n" +
-	"\x06roster\x18\x12 \x01(\x04R\x06roster\"\x8b\x01\n" +
+	"\x06roster\x18\x12 \x01(\x04R\x06roster\x12\x1a\n" +
+	"\bisolated\x18\x13 \x01(\bR\bisolated\"\x8b\x01\n" +
 	"\x06Upload\x12\x14\n" +
 	"\x05build\x18\x01 \x01(\fR\x05build\x12\x14\n" +
 	"\x05lease\x18\x02 \x01(\fR\x05lease\x12\x16\n" +
@@ -6671,15 +6702,19 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x05round\x18\x03 \x01(\x04R\x05round\x12\x14\n" +
 	"\x05share\x18\x04 \x01(\rR\x05share\x12\x1c\n" +
 	"\tsignature\x18\x05 \x01(\fR\tsignature\"\x11\n" +
-	"\x0fPartialResponse\"\xad\x01\n" +
+	"\x0fPartialResponse\"\xf6\x01\n" +
 	"\fVouchRequest\x12/\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1b.gavel.v1.VouchRequest.KindR\x04kind\x12\x14\n" +
 	"\x05build\x18\x02 \x01(\fR\x05build\x12\x14\n" +
-	"\x05lease\x18\x03 \x01(\fR\x05lease\"@\n" +
+	"\x05lease\x18\x03 \x01(\fR\x05lease\x12\x10\n" +
+	"\x03use\x18\x04 \x01(\fR\x03use\x12\x14\n" +
+	"\x05token\x18\x05 \x01(\tR\x05token\"a\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rKIND_MISMATCH\x10\x01\x12\x0f\n" +
-	"\vKIND_STORED\x10\x02\"g\n" +
+	"\vKIND_STORED\x10\x02\x12\x11\n" +
+	"\rKIND_RESERVED\x10\x03\x12\f\n" +
+	"\bKIND_JOB\x10\x04\"g\n" +
 	"\rVouchResponse\x12 \n" +
 	"\vcoordinator\x18\x01 \x01(\fR\vcoordinator\x12\x1c\n" +
 	"\tsignature\x18\x02 \x01(\fR\tsignature\x12\x16\n" +

@@ -19,6 +19,7 @@ import (
 	"gavel/cmd/gavel/access"
 	"gavel/cmd/gavel/bazel"
 	"gavel/cmd/gavel/builds"
+	"gavel/cmd/gavel/ci"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/local"
 	"gavel/cmd/gavel/market"
@@ -130,6 +131,6 @@ func groups() []group {
 		{"Builds:", []*cobra.Command{builds.SubmitCommand(), builds.InitCommand(), builds.WaitCommand(), builds.StatusCommand(), operate.BuildsCommand(), builds.LogsCommand(), builds.DownloadCommand(), builds.CancelCommand(), builds.DiffCommand(), bazel.FlakyCommand(), bazel.ConfirmCommand(), bazel.ProxyCommand()}},
 		{"Proofs:", []*cobra.Command{proof.VerifyCommand(), proof.AuditCommand(), proof.RebuildCommand(), proof.ChallengeCommand(), proof.WitnessCommand()}},
 		{"Market:", []*cobra.Command{market.AccountCommand(), market.PoolCommand(), market.LeaseCommand(), market.TicketCommand(), study.LabCommand()}},
-		{"A farm:", []*cobra.Command{access.LoginCommand(), access.LogoutCommand(), local.UpCommand(), local.DemoCommand(), operate.ImageCommand(), operate.ClusterCommand(), operate.KeysCommand(), operate.CoordinatorCommand(), operate.WorkerCommand()}},
+		{"A farm:", []*cobra.Command{access.LoginCommand(), access.LogoutCommand(), ci.Command(), local.UpCommand(), local.DemoCommand(), operate.ImageCommand(), operate.ClusterCommand(), operate.KeysCommand(), operate.CoordinatorCommand(), operate.WorkerCommand()}},
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"gavel/api/client"
 	"gavel/cmd/gavel/founding"
 	"gavel/lab/kit/farmtest"
+	"gavel/lab/kit/issuertest"
 )
 
 // job is what a CI system does for an example: each script runs in a shell of its own, and then the
@@ -23,6 +24,7 @@ import (
 type job struct {
 	scripts   []string
 	artefacts []string
+	audience  string // of the token that GitLab gives the job
 }
 
 // installs is the name of GitHub's step that installs gavel. GitLab's job does that in its
@@ -30,13 +32,14 @@ type job struct {
 const installs = "Install gavel"
 
 // The examples for CI systems build a project on a farm of another machine: they have only its
-// address and a key. The farm listens on all addresses, and does so after a restart too.
+// address, and a key or an OpenID token. The farm listens on all addresses, after a restart too.
 func TestCIExamples(t *testing.T) {
 	listen := "0.0.0.0:0"
 	if (&founding.Settings{Coordinators: 1, Listen: listen}).ChoosePorts() != nil {
 		listen = "127.0.0.1:0" // this machine has no network
 	}
-	f := farmtest.New(t, "--coordinators", "1", "--workers", "3", "--private", "--listen", listen)
+	f := farmtest.New(t, "--coordinators", "1", "--workers", "2", "--private", "--listen", listen)
+	joinWorker(t, f) // a build needs three
 	key := filepath.Join(t.TempDir(), "ci")
 	if code, _, stderr := farmtest.Call(t.Context(), "keys", "new", key); code != client.ExitDone {
 		t.Fatal(stderr)
@@ -52,13 +55,19 @@ func TestCIExamples(t *testing.T) {
 		f.Cli(client.ExitDone, "cluster", "status", "--key", key)
 		usedAt(t, net.JoinHostPort("127.0.0.1", port), line)
 	}
-	github(t).run(t, address, line)
+	github(t, "github.yml").run(t, "GAVEL_FARM="+address, "GAVEL_KEY="+line)
+	issuer := issuertest.New(t)
+	github(t, "github-openid.yml").run(t, append(accept(f, issuer, "github"), issuer.Runner("push", "refs/heads/main")...)...)
+	settings := accept(f, issuer, "gitlab")
 	f.Stop()
 	f.Start()
 	if again := f.File().Endpoints[0]; again != address {
 		t.Errorf("the farm was at %s, and is at %s after a restart", address, again)
 	}
-	gitlab(t).run(t, address, line)
+	gitlab(t, ".gitlab-ci.yml").run(t, "GAVEL_FARM="+address, "GAVEL_KEY="+line)
+	j := gitlab(t, "gitlab-openid.yml")
+	name, cluster, _ := strings.Cut(settings[1], "=")
+	j.run(t, append(settings, "GAVEL_ID_TOKEN="+issuer.Token(strings.ReplaceAll(j.audience, "$"+name, cluster), issuertest.GitLab("push", "main")))...)
 }
 
 // usedAt asks a farm at one of its addresses.
@@ -82,7 +91,7 @@ func read(t *testing.T, name string, into any) {
 	}
 }
 
-func github(t *testing.T) (j job) {
+func github(t *testing.T, name string) (j job) {
 	t.Helper()
 	var workflow struct {
 		Jobs map[string]struct {
@@ -93,7 +102,7 @@ func github(t *testing.T) (j job) {
 			}
 		}
 	}
-	read(t, "github.yml", &workflow)
+	read(t, name, &workflow)
 	for _, step := range workflow.Jobs["build"].Steps {
 		if step.Run != "" && step.Name != installs {
 			j.scripts = append(j.scripts, step.Run)
@@ -103,19 +112,20 @@ func github(t *testing.T) (j job) {
 	return j
 }
 
-func gitlab(t *testing.T) job {
+func gitlab(t *testing.T, name string) job {
 	t.Helper()
 	var pipeline map[string]struct {
 		Script    []string
 		Artifacts struct{ Paths []string }
+		Tokens    map[string]struct{ Aud string } `yaml:"id_tokens"`
 	}
-	read(t, ".gitlab-ci.yml", &pipeline)
+	read(t, name, &pipeline)
 	farm := pipeline["farm"] // one shell runs all lines
-	return job{scripts: []string{strings.Join(farm.Script, "\n")}, artefacts: farm.Artifacts.Paths}
+	return job{scripts: []string{strings.Join(farm.Script, "\n")}, artefacts: farm.Artifacts.Paths, audience: farm.Tokens["GAVEL_ID_TOKEN"].Aud}
 }
 
 // run does a job in a fresh checkout, as a user with a home directory of its own.
-func (j job) run(t *testing.T, farm, key string) {
+func (j job) run(t *testing.T, env ...string) {
 	t.Helper()
 	checkout, home, bin := t.TempDir(), t.TempDir(), t.TempDir()
 	gavel := "#!/bin/sh\n" + farmtest.PlayVariable + "=1 exec '" + os.Args[0] + "' \"$@\"\n"
@@ -132,7 +142,9 @@ func (j job) run(t *testing.T, farm, key string) {
 	for _, script := range j.scripts {
 		c := exec.CommandContext(t.Context(), "bash", "-e", "-c", script)
 		c.Dir = checkout
-		c.Env = []string{"PATH=" + bin + ":" + os.Getenv("PATH"), "HOME=" + home, "GAVEL_FARM=" + farm, "GAVEL_KEY=" + key}
+		set, _ := os.ReadFile(filepath.Join(home, "env")) // by earlier steps, if at all
+		c.Env = append(strings.Fields(string(set)), "PATH="+bin+":"+os.Getenv("PATH"), "HOME="+home, "TMPDIR="+home, "RUNNER_TEMP="+home, "GITHUB_ENV="+filepath.Join(home, "env"))
+		c.Env = append(c.Env, env...)
 		if said, err := c.CombinedOutput(); err != nil {
 			t.Fatalf("%v of\n%s\nIt said\n%s", err, script, said)
 		}

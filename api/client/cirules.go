@@ -1,0 +1,105 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/api/openid"
+	"gavel/api/refusal"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+	"gavel/raftfsm/wire"
+)
+
+// DefaultJobBudget is enough for a few builds at once at the default price.
+const DefaultJobBudget = 100 * escrow.One
+
+// ciRules names the feature in errors.
+const ciRules = "rules for CI jobs"
+
+// CIRule is build.CIRule with the payer's name. Farm.AddCIRule fills in Issuer and Budget if they are
+// not set.
+type CIRule struct {
+	Name         string   `json:"name"`
+	System       string   `json:"system"`
+	Issuer       string   `json:"issuer"`
+	Repository   string   `json:"repository"`
+	RepositoryID string   `json:"repository_id"`
+	Refs         []string `json:"refs"`
+	PullRequests bool     `json:"pull_requests"`
+	Payer        string   `json:"payer"`
+	Budget       *int64   `json:"budget"` // in micro-credits
+	LifeMillis   int64    `json:"lifetime_millis"`
+}
+
+// AddCIRule adds a rule, as the admin.
+func (f *Farm) AddCIRule(ctx context.Context, o *CIRule) error {
+	o.Issuer = cmp.Or(strings.TrimSuffix(o.Issuer, "/"), openid.PublicIssuer(o.System))
+	r := build.CIRule{
+		Name: o.Name, System: o.System, Issuer: o.Issuer, Repository: o.Repository, RepositoryID: o.RepositoryID,
+		Refs: o.Refs, PullRequests: o.PullRequests, LifeMillis: o.LifeMillis,
+	}
+	if err := openid.CheckRule(&r); err != nil {
+		return refusal.Malformed("%v", err)
+	}
+	info, accounts, err := f.administered(ctx, ciRules)
+	if err != nil {
+		return err
+	}
+	payer, err := accountNamed(accounts, o.Payer)
+	if err != nil {
+		return err
+	}
+	copy(r.Payer[:], payer.Id)
+	if len(info.Pools) > 0 && info.Pools[0].Lane != build.LaneHouse.String() {
+		r.Budget = DefaultJobBudget
+	}
+	o.Budget = cmp.Or(o.Budget, new(int64(r.Budget)))
+	r.Budget = escrow.Credits(*o.Budget)
+	if err := CheckAmount("budget", r.Budget, 0, MaxAmount); err != nil {
+		return err
+	}
+	_, err = f.Do(ctx, build.TypeCIRule, &build.ChangeCIRule{Rule: r})
+	return err
+}
+
+// RemoveCIRule removes a rule and ends its jobs, as the admin.
+func (f *Farm) RemoveCIRule(ctx context.Context, name string) error {
+	if _, err := f.operated(ctx, ciRules); err != nil {
+		return err
+	}
+	_, err := f.Do(ctx, build.TypeCIRule, &build.ChangeCIRule{Remove: true, Rule: build.CIRule{Name: name}})
+	return err
+}
+
+// CIRules lists the rules by name, for the admin.
+func (f *Farm) CIRules(ctx context.Context) ([]CIRule, error) {
+	_, accounts, err := f.administered(ctx, ciRules)
+	if err != nil {
+		return nil, err
+	}
+	answer, err := f.Jobs().Rules(ctx, &gavelv1.JobRulesRequest{})
+	if err != nil {
+		return nil, fmt.Errorf("asking for the rules: %w", refusal.Plain(err))
+	}
+	out := []CIRule{}
+	for _, raw := range answer.Rules {
+		var r build.CIRule
+		if err := wire.Decode(raw, &r); err != nil {
+			return nil, fmt.Errorf("reading a rule: %w", err)
+		}
+		shown := CIRule{
+			Name: r.Name, System: r.System, Issuer: r.Issuer, Repository: r.Repository, RepositoryID: r.RepositoryID,
+			Refs: append([]string{}, r.Refs...), PullRequests: r.PullRequests, Budget: new(int64(r.Budget)), LifeMillis: r.LifeMillis,
+		}
+		if i := slices.IndexFunc(accounts, func(a *gavelv1.Account) bool { return slices.Equal(a.Id, r.Payer[:]) }); i >= 0 {
+			shown.Payer = accounts[i].Name
+		}
+		out = append(out, shown)
+	}
+	return out, nil
+}

@@ -1,0 +1,99 @@
+package client
+
+import (
+	"context"
+	"crypto/ed25519"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"strings"
+	"time"
+
+	"gavel/api/client/access"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/api/openid"
+	"gavel/api/refusal"
+	"gavel/api/seal"
+	"gavel/raftfsm/build"
+)
+
+// The environment variables from which a job gets its token.
+const (
+	gitLabToken   = "GAVEL_ID_TOKEN"
+	gitHubURL     = "ACTIONS_ID_TOKEN_REQUEST_URL"
+	gitHubRequest = "ACTIONS_ID_TOKEN_REQUEST_TOKEN"
+)
+
+// gitHubTimeout bounds the request for a token.
+const gitHubTimeout = 30 * time.Second
+
+// NewJobKey makes a key for a CI job, as a line that ConnectKey takes.
+func NewJobKey(cluster [32]byte) (string, error) {
+	_, private, err := ed25519.GenerateKey(nil)
+	if err != nil {
+		return "", err
+	}
+	log, err := seal.GenerateKey()
+	if err != nil {
+		return "", err
+	}
+	return access.Line(private, cluster, log)
+}
+
+// StartJob exchanges the OpenID token of the CI job that this process runs in for an account of this
+// connection's key.
+func (f *Farm) StartJob(ctx context.Context) (*gavelv1.ExchangeResponse, error) {
+	if _, err := f.operated(ctx, "CI jobs"); err != nil {
+		return nil, err
+	}
+	key := f.signer.PublicPKIX()
+	token, err := f.jobToken(ctx, key)
+	if err != nil {
+		return nil, err
+	}
+	return f.Jobs().Exchange(ctx, &gavelv1.ExchangeRequest{Token: token, Key: key})
+}
+
+// jobToken returns a token that is good for this key alone.
+func (f *Farm) jobToken(ctx context.Context, key []byte) (string, error) {
+	if token := strings.TrimSpace(os.Getenv(gitLabToken)); token != "" {
+		claims, err := openid.Read(token)
+		if err != nil {
+			return "", refusal.Because(fmt.Errorf("%s: %w", gitLabToken, err))
+		}
+		return token, f.ReserveToken(ctx, new(claims.Use(key)))
+	}
+	if os.Getenv(gitHubURL) == "" {
+		return "", refusal.Because(errors.New("this job has no OpenID token. At GitHub, give it the permission `id-token: write`, which a pull request from a fork does not get. At GitLab, name " + gitLabToken + " under `id_tokens`"))
+	}
+	token, err := askGitHub(ctx, openid.Audience(build.GitHub, f.Cluster(), key))
+	if err != nil {
+		return "", fmt.Errorf("asking GitHub for the job's token: %w", err)
+	}
+	return token, nil
+}
+
+func askGitHub(ctx context.Context, audience string) (string, error) {
+	q, err := http.NewRequestWithContext(ctx, http.MethodGet, os.Getenv(gitHubURL), nil)
+	if err != nil {
+		return "", err
+	}
+	query := q.URL.Query()
+	query.Set("audience", audience)
+	q.URL.RawQuery = query.Encode()
+	q.Header.Set("Authorization", "Bearer "+os.Getenv(gitHubRequest))
+	r, err := (&http.Client{Timeout: gitHubTimeout}).Do(q)
+	if err != nil {
+		return "", err
+	}
+	defer r.Body.Close()
+	if r.StatusCode != http.StatusOK {
+		return "", fmt.Errorf("the answer is %s", r.Status)
+	}
+	var answer struct{ Value string }
+	err = json.NewDecoder(io.LimitReader(r.Body, 2*openid.MaxTokenBytes)).Decode(&answer)
+	return answer.Value, err
+}

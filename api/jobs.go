@@ -1,0 +1,41 @@
+package api
+
+import (
+	"context"
+	"fmt"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+)
+
+// Jobs makes the calls of the service for CI jobs.
+func (c *Client) Jobs() gavelv1.JobsClient { return gavelv1.NewJobsClient(c.conn) }
+
+// ReserveToken binds a CI system's token to the client's key. It returns nil only if a majority of the
+// coordinators has signed that, so that the token can then be shown to any of them. The client must know
+// the coordinators from a genesis.
+func (c *Client) ReserveToken(ctx context.Context, use *build.TokenUse) error {
+	if _, err := c.Do(ctx, build.TypeReserveToken, use); err != nil {
+		return err
+	}
+	answer, err := c.Jobs().Reserved(ctx, &gavelv1.ReservedRequest{Use: wire.Encode(use)})
+	if err != nil {
+		return err
+	}
+	return signedByMajority(c.members(), use.ReservedBytes(c.Cluster()), answer.Vouches)
+}
+
+func signedByMajority(members map[[32]byte][]byte, msg []byte, vouches [][]byte) error {
+	signed := map[build.ID]bool{}
+	for _, raw := range vouches {
+		var v build.Vouch
+		if wire.Decode(raw, &v) == nil && wire.VerifySignature(members[v.Coordinator], msg, v.Signature) == nil {
+			signed[v.Coordinator] = true
+		}
+	}
+	if 2*len(signed) <= len(members) {
+		return fmt.Errorf("only %d of %d coordinators confirm that the token is reserved for this job, so the token was not sent", len(signed), len(members))
+	}
+	return nil
+}

@@ -1,0 +1,49 @@
+package openid
+
+import (
+	"encoding/base64"
+	"testing"
+
+	"gavel/raftfsm/build"
+)
+
+func rule(system string) *build.CIRule {
+	return &build.CIRule{System: system, Issuer: "https://ci.example", Repository: "a/b", Refs: []string{"refs/heads/*"}, LifeMillis: 1000}
+}
+
+func TestCheckRule(t *testing.T) {
+	if err := CheckRule(rule(build.GitLab)); err != nil {
+		t.Fatal(err)
+	}
+	for what, change := range map[string]func(*build.CIRule){
+		"plain text":       func(r *build.CIRule) { r.Issuer = "http://ci.example" },
+		"a password":       func(r *build.CIRule) { r.Issuer = "https://a:b@ci.example" },
+		"a URL for a path": func(r *build.CIRule) { r.Repository = "https://ci.example/a/b" },
+		"all repositories": func(r *build.CIRule) { r.Repository = "a/*" },
+		"no branch":        func(r *build.CIRule) { r.Refs = nil },
+		"an empty branch":  func(r *build.CIRule) { r.Refs[0] = "refs/heads/" },
+		"a * inside":       func(r *build.CIRule) { r.Refs[0] = "refs/heads/*/x" },
+		"a long life":      func(r *build.CIRule) { r.LifeMillis = build.MaxJobMillis + 1 },
+	} {
+		r := rule(build.GitLab)
+		if change(r); CheckRule(r) == nil {
+			t.Errorf("a rule with %s is accepted", what)
+		}
+	}
+}
+
+func FuzzRead(f *testing.F) {
+	f.Add([]byte(`{"iss":"https://ci.example","jti":"1","iat":1,"exp":9999,"repository":"a/b","event_name":"push","ref":"refs/heads/x"}`))
+	f.Fuzz(func(t *testing.T, raw []byte) {
+		c, err := Read("e30." + base64.RawURLEncoding.EncodeToString(raw) + ".")
+		if err != nil {
+			return
+		}
+		if until := c.Use(nil).ExpiresWallMillis; until <= 0 || until > c.IssuedAt*1000+build.MaxTokenMillis {
+			t.Errorf("%+v is accepted until %d", c, until)
+		}
+		if _, isolated, _ := c.Match([]*build.CIRule{rule(build.GitHub), rule(build.GitLab)}); isolated {
+			t.Errorf("%+v is accepted as a pull request", c)
+		}
+	})
+}

@@ -1,0 +1,122 @@
+package ci
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"gavel/api"
+	"gavel/api/client"
+	"gavel/api/client/access"
+	"gavel/cmd/gavel/cli"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+)
+
+// clusterVariable is the environment variable with the farm's id.
+const clusterVariable = "GAVEL_CLUSTER"
+
+func loginCommand() *cobra.Command {
+	var farm, cluster string
+	c := &cobra.Command{
+		Use:   "login FILE",
+		Short: "get a short-lived key, in a CI job",
+		Long: `Makes a key, writes it to the new file FILE, and exchanges the job's OpenID token
+for an account of that key. Name FILE in GAVEL_KEY for the job's other commands,
+and keep it outside of the directory that you build.
+
+  export GAVEL_KEY="$RUNNER_TEMP/gavel-key"
+  gavel ci login "$GAVEL_KEY"
+
+GAVEL_FARM and GAVEL_CLUSTER name the farm, as gavel ci add printed them. At
+GitHub the job needs the permission id-token: write. At GitLab it needs
+GAVEL_ID_TOKEN under id_tokens, with the audience gavel:$GAVEL_CLUSTER.
+
+When the key's time is over, it can submit no more builds. It can still wait for
+those that it has submitted, and download their results.`,
+		Args: cli.Wants("FILE"),
+		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
+			id, err := access.ParseCluster(strings.TrimSpace(cmp.Or(cluster, os.Getenv(clusterVariable))))
+			if err != nil {
+				return cli.Usage("set %s, or give --cluster: %v", clusterVariable, err)
+			}
+			if access.Shown(args[0]) != args[0] {
+				return cli.Usage("FILE is a key, not the name of a file: remove the secret GAVEL_KEY from this job")
+			}
+			line, err := client.NewJobKey(id)
+			if err != nil {
+				return err
+			}
+			// The file comes first, so that no token is used up for a key that cannot be kept.
+			file, err := os.OpenFile(args[0], os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+			if err != nil {
+				return cli.Refused(fmt.Errorf("the job's key needs a new file: %w. Nothing was sent", err))
+			}
+			_, err = fmt.Fprintln(file, line)
+			if err = errors.Join(err, file.Close()); err == nil {
+				err = login(ctx, cli.NewTerminal(c), farm, line)
+			}
+			if err != nil {
+				_ = os.Remove(args[0]) // a key without an account does no harm
+			}
+			return err
+		}),
+	}
+	cli.FarmFlag(c, &farm)
+	c.Flags().StringVar(&cluster, "cluster", "", "the farm's `ID` (default: $GAVEL_CLUSTER)")
+	return c
+}
+
+func login(ctx context.Context, term *cli.Terminal, farm, key string) error {
+	f, err := client.ConnectKey(ctx, farm, key)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	job, err := f.StartJob(ctx)
+	if err != nil {
+		return cli.NotDone("the job has no account", err)
+	}
+	term.Say("this job is %s. It has %s credits, and can submit builds until %s UTC", job.Account, escrow.Credits(job.Budget), time.UnixMilli(job.UntilWallMillis).UTC().Format(time.TimeOnly))
+	if job.Isolated {
+		term.Say("it may run code from outside, so it is isolated: no other account gets its results")
+	}
+	return nil
+}
+
+func logoutCommand() *cobra.Command {
+	var farm, key string
+	c := &cobra.Command{
+		Use:   "logout",
+		Short: "end a CI job's key, and return its credits",
+		Long: `Ends the key of gavel ci login, and returns what the job has not spent to its
+payer. Without this command, that happens when the key's time is over. Builds
+that are running go on.
+
+  gavel ci logout`,
+		Args: cli.Wants(),
+		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
+			f, err := client.ConnectKey(ctx, farm, key)
+			if err != nil {
+				return err
+			}
+			defer f.Close()
+			_, err = f.Do(ctx, build.TypeEndJob, &build.EndJob{})
+			refused, ok := errors.AsType[*api.RefusedError](err)
+			if closed := ok && refused.Code == build.CodeUnknownAccount; err != nil && !closed {
+				return cli.NotDone("nothing was changed", err)
+			}
+			cli.NewTerminal(c).Say("the job's key has ended, and its payer has what it did not spend")
+			return nil
+		}),
+	}
+	cli.FarmFlag(c, &farm)
+	cli.KeyFlag(c, &key)
+	return c
+}

@@ -1,0 +1,193 @@
+// Package ci has the commands with which jobs of GitHub and GitLab use a farm without a secret: the
+// admin's rules, and a job's login. It never prints a token or a key.
+package ci
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"gavel/api/client"
+	"gavel/api/words"
+	"gavel/cmd/gavel/cli"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+)
+
+// Command makes gavel ci.
+func Command() *cobra.Command {
+	c := &cobra.Command{
+		Use:   "ci",
+		Short: "let jobs of GitHub and GitLab build without a secret",
+		Long: `Lets jobs of GitHub and GitLab build without a secret. The admin names
+repositories and branches. A job shows the OpenID token that its CI system gives
+it, and gets an account that has a budget and lives for minutes.
+
+  gavel ci add app --github acme/app --branch main    by the admin
+  gavel ci login "$GAVEL_KEY"                         in the job
+  gavel submit --output app . -- make
+  gavel ci logout`,
+		Args: cobra.NoArgs,
+		RunE: cli.Action(func(context.Context, *cobra.Command, []string) error {
+			return cli.Usage("say what to do: gavel ci add, list, remove, login or logout")
+		}),
+	}
+	c.AddCommand(addCommand(), listCommand(), removeCommand(), loginCommand(), logoutCommand())
+	return c
+}
+
+// asAdmin makes c a command of the admin. Its argument, if it has one, is a rule's name.
+func asAdmin(c *cobra.Command, run func(ctx context.Context, f *client.Farm, term *cli.Terminal, name string) error) *cobra.Command {
+	var farm, key string
+	cli.FarmFlag(c, &farm)
+	cli.AdminKeyFlag(c, &key)
+	c.RunE = cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
+		var name string
+		for _, name = range args {
+			if err := cli.CheckName("a rule", name); err != nil {
+				return err
+			}
+		}
+		f, err := client.ConnectAdmin(ctx, farm, key)
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		return run(ctx, f, cli.NewTerminal(c), name)
+	})
+	return c
+}
+
+// ruleFlags are the flags of gavel ci add.
+type ruleFlags struct {
+	rule           client.CIRule
+	github, gitlab string
+	branches, tags []string
+	budget         cli.Credits
+	life           time.Duration
+}
+
+func addCommand() *cobra.Command {
+	var o ruleFlags
+	c := asAdmin(&cobra.Command{
+		Use:   "add NAME",
+		Short: "accept the CI jobs of a repository",
+		Long: `Adds a rule that accepts CI jobs of one repository. It needs the admin's key, and
+prints the two settings that the jobs need. Neither is a secret.
+
+  gavel ci add app --github acme/app --branch main --tag 'v*'
+  gavel ci add app-prs --github acme/app --pull-requests --payer prs --budget 30
+  gavel ci add lib --gitlab acme/lib --branch main --issuer https://git.example
+
+Each job gets the budget from the payer, and what it does not spend returns.
+The number of jobs is limited only by the payer's credits, so give pull requests
+a payer of their own.
+
+--branch and --tag accept jobs that a push, a schedule, a release or a member
+started. --pull-requests accepts all other jobs, on any branch, and isolates
+them: no other account gets their results from a cache. If several rules accept
+a job, the first by name counts.`,
+		Args: cli.Wants("NAME"),
+	}, o.add)
+	f := c.Flags()
+	f.StringVar(&o.github, "github", "", "a `REPOSITORY` at GitHub, such as acme/app")
+	f.StringVar(&o.gitlab, "gitlab", "", "a `PROJECT` at GitLab, such as acme/tools/app")
+	f.StringVar(&o.rule.RepositoryID, "repository-id", "", "the repository's `NUMBER`; without it, whoever gets the repository's name later is accepted too")
+	f.StringVar(&o.rule.Issuer, "issuer", "", "the `URL` of the tokens' issuer, for a server of your own (default: that of github.com or gitlab.com)")
+	f.StringArrayVar(&o.branches, "branch", nil, "a `BRANCH` whose jobs are accepted; a * at the end stands for any rest; repeat it for more")
+	f.StringArrayVar(&o.tags, "tag", nil, "a `TAG` whose jobs are accepted, written as for --branch")
+	f.BoolVar(&o.rule.PullRequests, "pull-requests", false, "accept jobs that may run code from outside, and isolate them")
+	f.StringVar(&o.rule.Payer, "payer", "requester", "the `ACCOUNT` that pays for the jobs")
+	f.Var(&o.budget, "budget", "what one job may spend, in credits (default: 100; 0 in a private farm)")
+	f.DurationVar(&o.life, "lifetime", 15*time.Minute, "how long a job can submit builds; its builds may run longer")
+	return c
+}
+
+func (o *ruleFlags) add(ctx context.Context, f *client.Farm, term *cli.Terminal, name string) error {
+	if (o.github == "") == (o.gitlab == "") {
+		return cli.Usage("name one repository, with --github or with --gitlab")
+	}
+	r := &o.rule
+	r.Name, r.System, r.Repository, r.Budget, r.LifeMillis = name, build.GitHub, o.github, (*int64)(o.budget.Asked()), o.life.Milliseconds()
+	if o.gitlab != "" {
+		r.System, r.Repository = build.GitLab, o.gitlab
+	}
+	for _, branch := range o.branches {
+		r.Refs = append(r.Refs, "refs/heads/"+strings.TrimPrefix(branch, "refs/heads/"))
+	}
+	for _, tag := range o.tags {
+		r.Refs = append(r.Refs, "refs/tags/"+strings.TrimPrefix(tag, "refs/tags/"))
+	}
+	addresses, err := f.Addresses(ctx)
+	if err == nil {
+		err = f.AddCIRule(ctx, r)
+	}
+	if err != nil {
+		return cli.NotDone("no rule was added", err)
+	}
+	term.Say("a job of %s gets %s credits of %s for %s. Set these variables in the repository:", r.Repository, escrow.Credits(*r.Budget), r.Payer, words.Lasting(o.life))
+	_, err = fmt.Fprintf(term.Out, "GAVEL_FARM=%s\n%s=%x\n", cli.Visible(strings.Join(addresses, ",")), clusterVariable, f.Cluster())
+	return err
+}
+
+func listCommand() *cobra.Command {
+	var asJSON bool
+	c := asAdmin(&cobra.Command{
+		Use:   "list",
+		Short: "show which CI jobs are accepted",
+		Long: `Shows the rules for CI jobs. It needs the admin's key.
+
+  gavel ci list --farm farm
+
+The jobs that have logged in are the accounts ci-RULE-… of gavel account.`,
+		Args: cli.Wants(),
+	}, func(ctx context.Context, f *client.Farm, term *cli.Terminal, _ string) error {
+		rules, err := f.CIRules(ctx)
+		switch {
+		case err != nil:
+			return err
+		case asJSON:
+			return term.JSON(rules)
+		case len(rules) == 0:
+			term.Say("there are no rules: `gavel ci add` adds one")
+			return nil
+		}
+		w := tabwriter.NewWriter(term.Out, 0, 0, 2, ' ', 0)
+		fmt.Fprintln(w, "rule\trepository\taccepts\tpayer\tbudget\tlifetime\tissuer")
+		for _, r := range rules {
+			if r.PullRequests {
+				r.Refs = append(r.Refs, "pull requests")
+			}
+			if r.RepositoryID != "" {
+				r.Repository += " (" + r.RepositoryID + ")"
+			}
+			fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", cli.Visible(r.Name), cli.Visible(r.Repository), cli.Visible(strings.Join(r.Refs, ", ")),
+				cli.Visible(r.Payer), escrow.Credits(*r.Budget), words.Lasting(time.Duration(r.LifeMillis)*time.Millisecond), cli.Visible(r.Issuer))
+		}
+		return w.Flush()
+	})
+	c.Flags().BoolVar(&asJSON, "json", false, "print the rules as JSON, with budgets in micro-credits")
+	return c
+}
+
+func removeCommand() *cobra.Command {
+	return asAdmin(&cobra.Command{
+		Use:   "remove NAME",
+		Short: "accept no more CI jobs under a rule",
+		Long: `Removes a rule. It needs the admin's key. Jobs that have logged in under the rule
+can submit no more builds, and their credits return. Their running builds go on.
+
+  gavel ci remove app --farm farm`,
+		Args: cli.Wants("NAME"),
+	}, func(ctx context.Context, f *client.Farm, term *cli.Terminal, name string) error {
+		if err := f.RemoveCIRule(ctx, name); err != nil {
+			return cli.NotDone("no rule was removed", err)
+		}
+		term.Say("rule %s is removed", name)
+		return nil
+	})
+}

@@ -1,0 +1,86 @@
+package issuers
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// keepFor is how long an answer or a failure is used again, and so how long a new or withdrawn key
+	// of the issuer can go unnoticed.
+	keepFor      = 10 * time.Second
+	fetchTimeout = 5 * time.Second
+	// maxDocumentBytes is far above a set of keys, which has a few KiB.
+	maxDocumentBytes = 1 << 20
+)
+
+// site has the documents of one issuer.
+type site struct {
+	issuer string
+
+	mu        sync.Mutex // held during a fetch, so that callers share it
+	documents map[string]document
+}
+
+type document struct {
+	body  []byte
+	err   error
+	asked time.Time
+}
+
+// get returns a document of the issuer's own host.
+func (s *site) get(q *http.Request, now time.Time) ([]byte, error) {
+	if !strings.HasPrefix(s.issuer+"/", q.URL.Scheme+"://"+q.URL.Host+"/") {
+		return nil, fmt.Errorf("the keys are on another host than the issuer %s, and only that is contacted", s.issuer)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	maps.DeleteFunc(s.documents, func(_ string, d document) bool { return now.Sub(d.asked) >= keepFor })
+	d, ok := s.documents[q.URL.String()]
+	if !ok {
+		d.asked = now
+		d.body, d.err = fetch(q)
+		s.documents[q.URL.String()] = d
+	}
+	return d.body, d.err
+}
+
+// fetch follows no redirect. It outlives a caller that gives up, because others get the same answer.
+func fetch(q *http.Request) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), fetchTimeout)
+	defer cancel()
+	r, err := http.DefaultTransport.RoundTrip(q.WithContext(ctx))
+	if err != nil {
+		return nil, err
+	}
+	defer r.Body.Close()
+	if r.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("the answer has status %d", r.StatusCode)
+	}
+	return io.ReadAll(io.LimitReader(r.Body, maxDocumentBytes))
+}
+
+// visit gives go-oidc a site's documents for one token.
+type visit struct {
+	site   *site
+	now    time.Time
+	failed atomic.Bool // go-oidc does not tell a failed fetch from a wrong signature
+}
+
+// RoundTrip implements http.RoundTripper.
+func (v *visit) RoundTrip(q *http.Request) (*http.Response, error) {
+	body, err := v.site.get(q, v.now)
+	if err != nil {
+		v.failed.Store(true)
+		return nil, err
+	}
+	return &http.Response{StatusCode: http.StatusOK, Header: http.Header{}, Body: io.NopCloser(bytes.NewReader(body)), Request: q}, nil
+}

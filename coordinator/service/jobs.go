@@ -1,0 +1,243 @@
+package service
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/coordinator/issuers"
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+)
+
+// jobVouchTimeout is enough for another coordinator to ask an issuer for two documents.
+const jobVouchTimeout = 15 * time.Second
+
+// jobs implements the Jobs service.
+type jobs struct {
+	gavelv1.UnimplementedJobsServer
+	*Server
+}
+
+// Rules lists the rules for the admin.
+func (j *jobs) Rules(ctx context.Context, _ *gavelv1.JobRulesRequest) (*gavelv1.JobRulesResponse, error) {
+	caller, err := j.Caller(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var admin bool
+	j.FSM.Read(func(st *raftfsm.State) { admin = caller == build.AccountID(st.Genesis().AdminKey) })
+	if !admin {
+		return nil, status.Error(codes.PermissionDenied, "only the admin may list the rules for CI jobs")
+	}
+	rules, err := j.ciRules(ctx)
+	if err != nil {
+		return nil, err
+	}
+	out := &gavelv1.JobRulesResponse{}
+	for _, r := range rules {
+		out.Rules = append(out.Rules, wire.Encode(r))
+	}
+	return out, nil
+}
+
+// ciRules returns the rules after this node has applied all that was committed before.
+func (s *Server) ciRules(ctx context.Context) (rules []*build.CIRule, err error) {
+	if _, _, err = s.propose(ctx, nil); err == nil {
+		s.FSM.Read(func(st *raftfsm.State) { rules = st.CIRules() })
+	}
+	return rules, err
+}
+
+// admitKey begins a call that only the owner of a key may make.
+func (j *jobs) admitKey(ctx context.Context, key []byte) (leave func(), err error) {
+	caller, leave, err := j.admit(ctx, j.pending)
+	if err == nil && caller != build.AccountID(key) {
+		leave()
+		return nil, status.Error(codes.PermissionDenied, "the request names another key than that of this call")
+	}
+	return leave, err
+}
+
+// Reserved has t coordinators confirm a reservation.
+func (j *jobs) Reserved(ctx context.Context, in *gavelv1.ReservedRequest) (*gavelv1.ReservedResponse, error) {
+	var use build.TokenUse
+	if wire.Decode(in.Use, &use) != nil {
+		use = build.TokenUse{} // it is refused for its key
+	}
+	leave, err := j.admitKey(ctx, use.Key)
+	if err != nil {
+		return nil, err
+	}
+	defer leave()
+	msg, err := j.checkReserved(ctx, &use)
+	if err != nil {
+		return nil, err
+	}
+	vouches, err := j.gather(ctx, msg, &gavelv1.VouchRequest{Kind: gavelv1.VouchRequest_KIND_RESERVED, Use: in.Use})
+	if err != nil {
+		return nil, err
+	}
+	out := &gavelv1.ReservedResponse{}
+	for i := range vouches {
+		out.Vouches = append(out.Vouches, wire.Encode(&vouches[i]))
+	}
+	return out, nil
+}
+
+// checkReserved returns what this node signs if the farm state has a reservation.
+func (s *Server) checkReserved(ctx context.Context, use *build.TokenUse) (msg []byte, err error) {
+	if _, _, err := s.propose(ctx, nil); err != nil {
+		return nil, err
+	}
+	var reserved bool
+	s.FSM.Read(func(st *raftfsm.State) { reserved = st.TokenReserved(use) })
+	if !reserved {
+		return nil, status.Error(codes.PermissionDenied, "the token is not reserved for this key")
+	}
+	return use.ReservedBytes(s.cluster), nil
+}
+
+// checkToken returns the job that a token allows for a key, by this node's own check.
+func (s *Server) checkToken(ctx context.Context, token string, key []byte) (*build.StartJob, error) {
+	rules, err := s.ciRules(ctx)
+	if err != nil {
+		return nil, err
+	}
+	job, rule, err := s.issuers.Check(ctx, s.cluster, rules, token, key, s.now())
+	switch {
+	case errors.Is(err, issuers.ErrUnreachable):
+		s.Log.Warn("a CI job's token cannot be checked", "error", err)
+		return nil, status.Error(codes.Aborted, err.Error())
+	case err != nil:
+		return nil, status.Error(codes.PermissionDenied, err.Error())
+	case rule.System != build.GitHub: // the audience does not name the key
+		_, err = s.checkReserved(ctx, &job.TokenUse)
+	}
+	return job, err
+}
+
+// Exchange opens a job's account. The token itself never enters the log.
+func (j *jobs) Exchange(ctx context.Context, in *gavelv1.ExchangeRequest) (*gavelv1.ExchangeResponse, error) {
+	leave, err := j.admitKey(ctx, in.Key)
+	if err != nil {
+		return nil, err
+	}
+	defer leave()
+	start, err := j.checkToken(ctx, in.Token, in.Key)
+	if err != nil {
+		return nil, err
+	}
+	ask := &gavelv1.VouchRequest{Kind: gavelv1.VouchRequest_KIND_JOB, Token: in.Token, Use: wire.Encode(&start.TokenUse)}
+	if start.Vouches, err = j.gather(ctx, start.VouchBytes(j.cluster), ask); err != nil {
+		return nil, err
+	}
+	if err := j.start(ctx, start); err != nil {
+		return nil, err
+	}
+	var out *gavelv1.ExchangeResponse
+	j.FSM.Read(func(st *raftfsm.State) {
+		job, _ := st.Job(build.AccountID(in.Key))
+		out = &gavelv1.ExchangeResponse{Account: st.Name(job.Account), Budget: int64(job.Budget), UntilWallMillis: job.UntilWallMillis, Isolated: job.Isolated}
+	})
+	j.Log.Info("a CI job has logged in", "account", out.Account, "isolated", out.Isolated)
+	return out, nil
+}
+
+// start sends the command as this coordinator.
+func (j *jobs) start(ctx context.Context, start *build.StartJob) (err error) {
+	m := &build.Command{Version: build.Version, Type: build.TypeStartJob, Sender: j.id, Payload: wire.Encode(start)}
+	rand.Read(m.Request[:])
+	j.FSM.Read(func(st *raftfsm.State) { m.ValidUntilMillis = st.Now() + (2 * proposeTimeout).Milliseconds() })
+	if m.Signature, err = j.Signer.Sign(m.SigningBytes(j.cluster)); err != nil {
+		return status.Errorf(codes.Aborted, "signing a command: %v", err)
+	}
+	switch out, _, err := j.propose(ctx, m); {
+	case err != nil || out.Code == build.Done:
+		return err
+	case out.Code == build.CodeQuorum || out.Code == build.CodeStale:
+		return status.Error(codes.Aborted, out.Detail)
+	default:
+		return status.Error(codes.PermissionDenied, out.Detail)
+	}
+}
+
+// vouchJob signs for another coordinator what this one has checked itself.
+func (s *Server) vouchJob(ctx context.Context, in *gavelv1.VouchRequest) (*gavelv1.VouchResponse, error) {
+	var use build.TokenUse
+	err := wire.Decode(in.Use, &use)
+	if err != nil {
+		return nil, status.Error(codes.InvalidArgument, err.Error())
+	}
+	var msg []byte
+	var job *build.StartJob
+	if in.Kind == gavelv1.VouchRequest_KIND_RESERVED {
+		msg, err = s.checkReserved(ctx, &use)
+	} else if job, err = s.checkToken(ctx, in.Token, use.Key); err == nil {
+		msg = job.VouchBytes(s.cluster)
+	}
+	if err != nil {
+		return nil, err
+	}
+	signature, err := s.Signer.Sign(msg)
+	return &gavelv1.VouchResponse{Coordinator: raw(s.id), Signature: signature}, err
+}
+
+// vouchAnswer is one coordinator's signature, or why there is none.
+type vouchAnswer struct {
+	build.Vouch
+	name string
+	err  error
+}
+
+// gather returns the signatures of t members over msg, ascending. This node has checked msg already.
+func (j *jobs) gather(ctx context.Context, msg []byte, ask *gavelv1.VouchRequest) ([]build.Vouch, error) {
+	ctx, cancel := context.WithTimeout(ctx, jobVouchTimeout)
+	defer cancel()
+	peers := slices.DeleteFunc(slices.Clone(j.peers()), func(p Peer) bool { return j.memberKey(p.ID) == nil })
+	answers := make(chan vouchAnswer, len(peers)+1)
+	own, err := j.Signer.Sign(msg)
+	answers <- vouchAnswer{build.Vouch{Coordinator: j.id, Signature: own}, j.Name, err}
+	for _, p := range peers {
+		go func() {
+			r, err := p.Node.Vouch(ctx, ask)
+			answers <- vouchAnswer{build.Vouch{Coordinator: p.ID, Signature: r.GetSignature()}, p.Name, err}
+		}()
+	}
+	var t int
+	j.FSM.Read(func(st *raftfsm.State) { t = st.Threshold() })
+	var vouches []build.Vouch
+	var reasons []string
+	for range cap(answers) {
+		a := <-answers
+		if a.err == nil {
+			a.err = wire.VerifySignature(j.memberKey(a.Coordinator), msg, a.Signature)
+		}
+		if a.err != nil {
+			reasons = append(reasons, fmt.Sprintf("%s: %s", a.name, status.Convert(a.err).Message()))
+		} else if vouches = append(vouches, a.Vouch); len(vouches) == t {
+			slices.SortFunc(vouches, func(a, b build.Vouch) int { return wire.Compare32(a.Coordinator, b.Coordinator) })
+			return vouches, nil
+		}
+	}
+	return nil, status.Errorf(codes.Aborted, "%d coordinators must accept the token, and %d did (%s)", t, len(vouches), strings.Join(reasons, "; "))
+}
+
+// memberKey is the key of a coordinator whose signature counts now, or nil.
+func (j *jobs) memberKey(id build.ID) (key []byte) {
+	j.FSM.Read(func(st *raftfsm.State) {
+		if a, ok := st.Account(id); ok && st.ShareIndex(id) != 0 && !st.KeyRevoked(id) {
+			key = a.Key
+		}
+	})
+	return key
+}

@@ -1,0 +1,38 @@
+# Builds a project on a gavel farm, without a secret. Copy this file to .gitlab-ci.yml, and
+# put the names of your outputs and your command in the places of hello and make.
+#
+# The farm's admin runs, with --issuer URL for a GitLab of your own,
+#   gavel ci add app --gitlab GROUP/PROJECT --branch main --pull-requests
+# The project's settings, under "CI/CD", "Variables", need
+#   GAVEL_FARM     the farm's addresses, as that command printed them
+#   GAVEL_CLUSTER  the farm's id, as that command printed it
+#   GAVEL_ARCHIVE  the URL of a release's archive, gavel-VERSION-linux-amd64.tar.gz
+#   GAVEL_SHA256   the archive's checksum, from the release's SHA256SUMS
+# If a variable is protected, only protected branches have it.
+farm:
+  # A merge request from a fork runs in the fork's project, which does not have your variables. This job
+  # is then left out. If a member runs its pipeline in this project, the farm isolates the job.
+  rules:
+    - if: $GAVEL_CLUSTER && ($CI_PIPELINE_SOURCE == "merge_request_event" || $CI_COMMIT_BRANCH == "main")
+  id_tokens:
+    GAVEL_ID_TOKEN:
+      aud: gavel:$GAVEL_CLUSTER
+  image: buildpack-deps:curl
+  before_script:
+    - curl -fsSL -o /tmp/gavel.tar.gz "$GAVEL_ARCHIVE"
+    - echo "$GAVEL_SHA256  /tmp/gavel.tar.gz" | sha256sum --check
+    - tar -xzf /tmp/gavel.tar.gz -C /usr/local --strip-components=1
+  script:
+    - export GAVEL_KEY="$(mktemp -d)/key"
+    - gavel ci login "$GAVEL_KEY"
+    - trap 'gavel ci logout' EXIT
+    - build=$(gavel submit --detach --output hello . -- make)
+    - gavel wait "$build"
+    - gavel download "$build" -o out
+    - cp -R ~/.local/share/gavel/*/attestations/"$build" attestations
+    - gavel verify attestations/summary.sigstore.json out/hello
+  # Whoever may download the artefacts can read the build's command and environment in them.
+  artifacts:
+    paths:
+      - out
+      - attestations

@@ -1,0 +1,265 @@
+package raftfsm
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+	"gavel/raftfsm/wire"
+)
+
+const (
+	// maxJobs bounds the accounts of CI jobs.
+	maxJobs = 16384
+	// maxJobsEach bounds those of one rule. Isolated jobs count apart, so that pull requests cannot
+	// keep a branch's jobs out.
+	maxJobsEach = 1024
+	// jobGraceMillis is how long a job's account stays after its key and its last build have ended.
+	jobGraceMillis = 15 * 60_000
+)
+
+// jobs are the short-lived accounts of CI jobs, the admin's rules for them, and the tokens that they
+// have used. Their times are wall times, because farm time stands still on an idle farm.
+type jobs struct {
+	*basis
+	participants *participants
+	keyrings     *keyrings
+
+	rules          map[ID]*build.CIRule
+	byAccount      map[ID]*Job
+	reserved, used spent // tokens
+
+	// Derived from the above; rebuilt at restore.
+	nextWall int64 // no job has anything due earlier
+	funded   int   // jobs that have a budget and have not ended
+}
+
+func newJobs(b *basis, ps *participants, ks *keyrings) jobs {
+	return jobs{
+		basis: b, participants: ps, keyrings: ks, rules: map[ID]*build.CIRule{}, byAccount: map[ID]*Job{},
+		reserved: newSpent(b, "reserved tokens"), used: newSpent(b, "tokens"),
+	}
+}
+
+// Job is what makes a requester's account that of a CI job.
+type Job struct {
+	Account, Rule, Payer ID
+	Budget               escrow.Credits // that it began with
+	Isolated             bool           // see build.Build.Isolated
+	Ended                bool           // it can submit no more builds
+	Builds               uint32         // that have not settled
+	// UntilWallMillis is when the job ends. After that it is when the account is closed, if Builds is 0.
+	UntilWallMillis int64
+}
+
+// Code is the canonical encoding.
+func (j *Job) Code(c *wire.Coder) {
+	c.Bytes32(&j.Account)
+	c.Bytes32(&j.Rule)
+	c.Bytes32(&j.Payer)
+	j.Budget.Code(c)
+	c.Bool(&j.Isolated)
+	c.Bool(&j.Ended)
+	c.U32(&j.Builds)
+	c.I64(&j.UntilWallMillis)
+}
+
+// Job returns the CI job that has an account.
+func (s *State) Job(account ID) (Job, bool) { return s.jobs.job(account) }
+
+func (js *jobs) job(account ID) (Job, bool) {
+	if j := js.byAccount[account]; j != nil {
+		return *j, true
+	}
+	return Job{}, false
+}
+
+// principal is the account whose operator and admission count for an account: a job's payer, or else
+// the account itself.
+func (js *jobs) principal(account ID) ID {
+	if j := js.byAccount[account]; j != nil {
+		return j.Payer
+	}
+	return account
+}
+
+// start opens a job's account and gives it its budget. The caller has checked the vouches.
+func (js *jobs) start(m *build.StartJob) build.Outcome {
+	id, token, r := build.AccountID(m.Key), wire.NewHasher("token-use").Fixed(m.Token).Sum(), js.rules[m.Rule]
+	switch by, used := js.used.user(token); {
+	case used && by == id && js.byAccount[id] != nil:
+		return build.Outcome{Subject: id}
+	case used:
+		return tokenUsed()
+	case r == nil:
+		return build.Refuse(build.CodeNotAllowed, "the admin has removed the rule for this job")
+	case !js.keyrings.freshKey(m.Key):
+		return build.Refuse(build.CodeExists, "this key has an account already, and a job needs a new key")
+	}
+	if out := cmp.Or(js.timely(&js.used, &m.TokenUse), js.affordable(r, m)); out.Code != build.Done {
+		return out
+	}
+	out := js.participants.open(id, m.Key, fmt.Sprintf("ci-%s-%x", r.Name, id[:6]), js.participants.operatorOf(r.Payer), escrow.Requester)
+	if out.Code != build.Done {
+		return out
+	}
+	js.used.add(token, id, m.ExpiresWallMillis)
+	js.move("job budget", r.Payer, id, r.Budget)
+	j := &Job{Account: id, Rule: m.Rule, Payer: r.Payer, Budget: r.Budget, Isolated: m.Isolated}
+	js.byAccount[id] = j
+	if j.Budget > 0 {
+		js.funded++
+	}
+	js.dueIn(j, r.LifeMillis)
+	return out
+}
+
+// affordable refuses a job for which there is no room or no money.
+func (js *jobs) affordable(r *build.CIRule, m *build.StartJob) build.Outcome {
+	alike := 0
+	for _, j := range js.byAccount { // a count: the order does not matter
+		if j.Rule == m.Rule && j.Isolated == m.Isolated {
+			alike++
+		}
+	}
+	if alike >= maxJobsEach || len(js.byAccount) >= maxJobs {
+		return build.Refuse(build.CodeBusy, "%d jobs of rule %q and %d of all have an account: try again later", alike, r.Name, len(js.byAccount))
+	}
+	if a, _ := js.ledger.Account(r.Payer); a.Available < r.Budget {
+		return build.Refuse(build.CodeFunds, "the payer %s has %s credits available, and a job of rule %q gets %s", a.Name, a.Available, r.Name, r.Budget)
+	}
+	return build.Outcome{}
+}
+
+func (js *jobs) dueIn(j *Job, millis int64) {
+	j.UntilWallMillis = js.wall + millis
+	js.nextWall = min(js.nextWall, j.UntilWallMillis)
+	js.touch(kindJob, j.Account)
+}
+
+// allows refuses every command by which a job could keep credits, or its key, beyond its end.
+func (js *jobs) allows(m *build.Command) build.Outcome {
+	if js.byAccount[m.Sender] == nil || m.Type == build.TypeSubmit || m.Type == build.TypeCancel || m.Type == build.TypeEndJob {
+		return build.Outcome{}
+	}
+	return build.Refuse(build.CodeNotAllowed, "the key of a CI job can only submit and cancel builds")
+}
+
+// submitted counts a new build of a job, and marks it if the job is isolated.
+func (js *jobs) submitted(b *build.Build) {
+	if j := js.byAccount[b.Requester]; j != nil {
+		j.Builds++
+		b.Isolated = j.Isolated
+		js.touch(kindJob, j.Account)
+	}
+}
+
+// settled counts a build of a job as over. What it has left goes to the payer if the job has ended.
+func (js *jobs) settled(b *build.Build) {
+	j := js.byAccount[b.Requester]
+	if j == nil {
+		return
+	}
+	j.Builds--
+	js.touch(kindJob, j.Account)
+	if j.Ended {
+		js.giveBack(j)
+		js.dueIn(j, jobGraceMillis)
+	}
+}
+
+// leave ends the sender's job early.
+func (js *jobs) leave(sender ID) build.Outcome {
+	j := js.byAccount[sender]
+	if j == nil {
+		return build.Refuse(build.CodeRefused, "this is not the key of a CI job")
+	}
+	js.end(j)
+	return build.Outcome{Subject: sender}
+}
+
+// end returns what a job has not spent. Its builds go on.
+func (js *jobs) end(j *Job) {
+	if j.Ended {
+		return
+	}
+	j.Ended = true
+	if j.Budget > 0 {
+		js.funded--
+	}
+	js.giveBack(j)
+	js.dueIn(j, jobGraceMillis)
+}
+
+func (js *jobs) giveBack(j *Job) {
+	a, _ := js.ledger.Account(j.Account)
+	js.move("job refund", j.Account, j.Payer, a.Available)
+}
+
+// expire ends the jobs whose time is over, closes their accounts later, and forgets old tokens.
+func (js *jobs) expire() {
+	js.reserved.forget()
+	js.used.forget()
+	if js.wall < js.nextWall {
+		return
+	}
+	js.nextWall = math.MaxInt64
+	for _, j := range sortedValues(js.byAccount) {
+		switch {
+		case js.wall < j.UntilWallMillis:
+			js.nextWall = min(js.nextWall, j.UntilWallMillis)
+		case !j.Ended:
+			js.end(j)
+		case j.Builds == 0:
+			js.close(j)
+		}
+	}
+}
+
+// close forgets a job. The account stays only if the admin has revoked its key, which must stay revoked.
+func (js *jobs) close(j *Job) {
+	js.giveBack(j)
+	if len(js.keyrings.events(j.Account)) == 0 {
+		js.participants.close(j.Account)
+	}
+	delete(js.byAccount, j.Account)
+	js.touch(kindJob, j.Account)
+}
+
+// nextDeadline keeps ticks coming while a payer waits for credits. Everything else can wait for the tick
+// that comes before the next command.
+func (js *jobs) nextDeadline() (at int64, ok bool) { return js.now + 1000, js.funded > 0 }
+
+func (js *jobs) record(k recordKey) wire.Record {
+	switch k.kind {
+	case kindCIRule:
+		return recordIn(js.rules, k.id)
+	case kindJob:
+		return recordIn(js.byAccount, k.id)
+	}
+	return cmp.Or(js.reserved.record(k), js.used.record(k))
+}
+
+func (js *jobs) codeAll(c *wire.Coder) {
+	codeByID(c, &js.rules, maxCIRules, (*build.CIRule).ID)
+	codeByID(c, &js.byAccount, maxJobs, func(j *Job) ID { return j.Account })
+	js.reserved.codeAll(c)
+	js.used.codeAll(c)
+}
+
+func (js *jobs) rebuild() {
+	js.nextWall, js.funded = math.MinInt64, 0
+	for id := range js.rules { // marks are a set, whatever the order
+		js.touch(kindCIRule, id)
+	}
+	for id, j := range js.byAccount {
+		js.touch(kindJob, id)
+		if j.Budget > 0 && !j.Ended {
+			js.funded++
+		}
+	}
+	js.reserved.rebuild()
+	js.used.rebuild()
+}
