@@ -115,6 +115,8 @@ func (s *Server) checkToken(ctx context.Context, token string, key []byte) (*bui
 	}
 	job, rule, err := s.issuers.Check(ctx, s.cluster, rules, token, key, s.now())
 	switch {
+	case ctx.Err() != nil: // enough others have answered
+		return nil, status.FromContextError(ctx.Err()).Err()
 	case errors.Is(err, issuers.ErrUnreachable):
 		s.Log.Warn("a CI job's token cannot be checked", "error", err)
 		return nil, status.Error(codes.Aborted, err.Error())

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -61,6 +62,7 @@ func accept(f *farmtest.Farm, i *issuertest.Issuer, system string, flags ...stri
 // A farm with prices needs six operators. The sixth joins with an invitation, and CI jobs build.
 func TestNewcomers(t *testing.T) {
 	f := farmtest.New(t, "--workers", "5")
+	expired, noticed := invite(f, "--worker", "--operator", "acme", "--expires", "1ms"), time.After(1100*time.Millisecond) // the farm's wall time is up to a second old
 	used := joinWorker(t, f)
 	if a := f.Account("newcomer"); a.Stake != int64(client.DefaultLoan) || a.Loan != a.Stake {
 		t.Errorf("the new worker has %+v", a)
@@ -70,9 +72,10 @@ func TestNewcomers(t *testing.T) {
 		t.Fatal(err)
 	}
 	foreign.Cluster[0]++
+	<-noticed
 	for cause, text := range map[string]string{
 		"used already": used, "not intact": used[:len(used)-1], "genesis of cluster": foreign.Text(), "gavel cluster join": invite(f),
-		"has expired": invite(f, "--worker", "--operator", "acme", "--expires", "1ms"),
+		"has expired": expired,
 	} {
 		says(t, client.ExitUsage, cause, nil, "worker", "join", text, "--dir", t.TempDir())
 	}
@@ -112,7 +115,7 @@ func jobsLogIn(t *testing.T, f *farmtest.Farm, issuer *issuertest.Issuer) string
 	} {
 		says(t, client.ExitUsage, cause, append(env, "GAVEL_ID_TOKEN="+token), "ci", "login", second)
 	}
-	says(t, client.ExitUsage, "cannot add or remove", env, "image", "remove", "debian", "--key", first)
+	says(t, client.ExitUsage, "cannot add or remove", env, "image", "rm", "debian", "--key", first)
 	says(t, client.ExitDone, "has ended", env, "ci", "logout", "--key", first)
 	return second
 }
