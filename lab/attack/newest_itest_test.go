@@ -63,8 +63,6 @@ func knownWeakness(lane build.Lane, f *Find) string {
 		return "one worker of an operator sets the price of its other one"
 	case f.Goal == HurtRequesters && has(Commit, "result", Limit):
 		return "a claimed timeout costs the requester more than its author"
-	case f.Goal != Profit && lane == build.LaneBatch && has(Reveal, "bids", No):
-		return "an ask that stays shut delays a batch"
 	}
 	return ""
 }
