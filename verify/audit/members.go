@@ -24,6 +24,19 @@ func (a *auditor) trustAt(size uint64) tlog.Trust {
 	return m.Trust(size)
 }
 
+// signedAhead checks a checkpoint that the audit has not reached yet, by the keys and events so far.
+// It takes later rosters from the status list. The end of the audit checks both against the log.
+func (a *auditor) signedAhead(note []byte, clusterKeys [][]byte, events []event) error {
+	ahead := auditor{genesis: a.genesis, clusterKeys: clusterKeys, events: slices.Clip(events)}
+	if s, err := evidence.ReadUnverifiedStatus(a.status); err == nil && len(s.Events) > len(events) {
+		for _, e := range s.Events[len(events):] {
+			ahead.events = append(ahead.events, event{e.Leaf, e.Entry})
+		}
+	}
+	_, err := ahead.signatures(note)
+	return err
+}
+
 // checkRosters checks that a majority of each roster has signed the next one.
 func (a *auditor) checkRosters() {
 	m, err := a.membership()

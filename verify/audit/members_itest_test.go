@@ -3,6 +3,7 @@
 package audit
 
 import (
+	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -30,6 +31,21 @@ func TestMembersChange(t *testing.T) {
 			if r := auditDir(t, dir, o); !r.Clean() || r.Rosters != 4 || r.Builds != 12 || len(r.Cosigners) != 3 || (r.Resumed > 0) != (turn > 0) {
 				t.Fatalf("audit %d: %s", turn+1, r)
 			}
+		}
+	})
+	t.Run("an audit that is interrupted between two changes goes on there", func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		o := Options{Resume: ResumeFile(filepath.Join(t.TempDir(), "state")), Progress: func(p Progress) {
+			if p.Builds > 0 {
+				cancel()
+			}
+		}}
+		if _, err := Run(ctx, tlog.DirSource(dir), o); !errors.Is(err, context.Canceled) {
+			t.Fatal(err)
+		}
+		if r := must(Run(t.Context(), tlog.DirSource(dir), o)); !r.Clean() || r.Resumed == 0 {
+			t.Error(r)
 		}
 	})
 	t.Run("receipts of a member that joined count", func(t *testing.T) {

@@ -209,7 +209,7 @@ func (a *auditor) save() error {
 // because they change as the log grows.
 func (a *auditor) resumable() []byte {
 	a.prove(true)
-	if _, err := a.signatures(a.note); err != nil || !a.report.Clean() {
+	if err := a.signedAhead(a.note, a.clusterKeys, a.events); err != nil || !a.report.Clean() {
 		return nil
 	}
 	files := maps.Clone(a.digests)
@@ -284,8 +284,7 @@ func (a *auditor) resumeFrom(ctx context.Context, r *resumeState, marks []uint64
 			return fmt.Errorf("receipt %s is for an earlier entry", x.Name)
 		}
 	}
-	trusted := auditor{genesis: a.genesis, events: r.Events, clusterKeys: r.Keys}
-	if _, err := trusted.signatures(r.Note); err != nil {
+	if err := a.signedAhead(r.Note, r.Keys, r.Events); err != nil {
 		return err
 	}
 	replay, err := raftfsm.ResumeReplay(a.genesis, r.Snapshot)
