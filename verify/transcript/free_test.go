@@ -33,6 +33,7 @@ var free = map[string]string{
 	"Parties[].Name":                     registry,
 	"Parties[].Operator":                 "the requester's, and in a pool of machines: " + registry,
 	"Build.Operator":                     "the requester's when it submitted, and it may have changed: " + registry,
+	"Build.Isolated":                     "whether the requester is an isolated CI job: " + registry,
 	"Build.Sequence":                     counter,
 	"Build.SettledOrder":                 counter,
 	"Build.Version":                      counter,

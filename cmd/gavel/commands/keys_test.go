@@ -40,8 +40,9 @@ func TestKeysWithAPassphrase(t *testing.T) {
 	}
 }
 
-// keyless are the commands that take --farm and send it nothing, so that they need no key.
+// keyless are the commands that take --farm and need no key.
 var keyless = []string{
+	"ci login",    // it makes its key
 	"keys export", // it reads the farm's id from the genesis, or from what gavel login remembered
 }
 
@@ -60,6 +61,7 @@ var speaking = map[string]string{
 	"lease list": "", "lease bid": "--price 1", "lease lend": "--to alice", "ticket list": "", "ticket buy": "1",
 	"image add": "debian src", "image list": "", "image show": "debian", "image rm": "debian", "image gc": "",
 	"cluster status": "", "cluster rules": "", "cluster handover": "",
+	"cluster invite": "", "ci add": "app", "ci list": "", "ci remove": "app", "ci logout": "",
 	"keys history": "", "keys revoke": "alice", "keys rotate": "alice own",
 	"worker list": "", "worker drain": "worker-1", "worker remove": "worker-1", "worker kind": "worker-1 epyc",
 }

@@ -1,5 +1,5 @@
 // Package issuertest is an issuer of OpenID tokens on a loopback address, with claims as GitHub and GitLab
-// document them. It never contacts either.
+// document them. It never contacts either. Every token has an id of its own.
 package issuertest
 
 import (
