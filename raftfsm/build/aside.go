@@ -1,7 +1,5 @@
 package build
 
-import "gavel/raftfsm/escrow"
-
 // Since RulesSecured a run that hit a limit, or was said to, is set aside where all others have
 // one result. Before, everybody had to build again, and a claimed timeout cost the requester
 // many fees and its author nothing.
@@ -57,16 +55,6 @@ func (b *Build) withoutBuilder(parties []*Attempt) (result ID, ok bool) {
 		}
 	}
 	return parties[1].Result(), true
-}
-
-// shortfall is what the seat that made up for the builder costs beyond the price that the builder
-// has not earned. Since RulesOperated the builder pays it, because a claimed timeout in a cheap
-// build would otherwise cost the requester more than its author.
-func (b *Build) shortfall(e *Env) escrow.Credits {
-	if _, only := b.withoutBuilder(b.parties()); !only || b.Rules < RulesOperated || !b.Delivers {
-		return 0
-	}
-	return min(b.Stake, max(0, b.seatFee(e.Params, RoundFirst, 1)-b.unearned(e)))
 }
 
 // passOn gives a seat to the next name: that of a validator whose run hit a limit, or the one that

@@ -66,8 +66,8 @@ func (b *Build) leftUpload(a *Attempt) bool {
 	return false
 }
 
-// payBuilder moves what the builder is paid, or owes if price is negative, its shortfall, and the
-// fee for an upload that it withheld.
+// payBuilder moves what the builder is paid, or owes if price is negative, and the fee for an upload
+// that it withheld.
 func (b *Build) payBuilder(e *Env, price, withheld escrow.Credits) {
 	a := b.Builder()
 	if price > 0 {
@@ -77,9 +77,6 @@ func (b *Build) payBuilder(e *Env, price, withheld escrow.Credits) {
 	if price < 0 {
 		b.Payment = -min(-price, b.Stake-withheld)
 		parts = append(parts, due{to: b.Requester, amount: -b.Payment, purpose: "failure"})
-	}
-	if short := b.shortfall(e); short > 0 {
-		parts = append(parts, due{to: b.Requester, amount: short, purpose: "limit"})
 	}
 	if withheld > 0 {
 		parts = append(parts, due{to: b.Attempts[b.Uploader].Worker, amount: withheld, purpose: "upload"})

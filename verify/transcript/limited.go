@@ -125,7 +125,7 @@ func (j *judge) spared(parties []at) bool {
 	}
 	j.noMore(j.attempts.rechecks, "only the builder hit a limit")
 	j.noMore(j.attempts.panel, "only the builder hit a limit")
-	j.ending.judged, j.ending.replaced = true, true
+	j.ending.judged = true
 	j.deliver(build.Judged, others[0].result())
 	return true
 }

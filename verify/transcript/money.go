@@ -202,9 +202,6 @@ func (j *judge) settlement(price escrow.Credits) []movement {
 			move(movement{"failure", w.Worker, b.Requester, -price, 0})
 		}
 		pay(movement{"price", j.escrow, j.treasury, max(0, j.unearned(price)-dispute), 0})
-		if j.ending.replaced && j.ending.delivers && b.Rules >= build.RulesOperated { // PROTOCOL 9.2, point 5
-			move(movement{"limit", w.Worker, b.Requester, min(b.Stake, max(0, j.panelFee()-j.unearned(price))), 0})
-		}
 		if part := j.carriage(); part > 0 {
 			move(movement{"upload", w.Worker, b.Attempts[b.Uploader].Worker, part, 0})
 		}

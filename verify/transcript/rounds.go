@@ -21,8 +21,6 @@ type ending struct {
 	found                   [32]byte
 	passed                  int            // runs of validators that were set aside, because they hit a limit
 	instead                 escrow.Credits // the fee of the validator that made up for the builder
-	// replaced: only the builder hit a limit, and k + 1 validators have one result.
-	replaced bool
 	// confirmed are the odd results that a kind of machine confirms; nil if no panel judged a result.
 	confirmed map[[32]byte]bool
 	kindFee   escrow.Credits
