@@ -32,11 +32,7 @@ func income(t *testing.T, rule build.TreasuryRule) {
 	}
 	var taken, burned, rest escrow.Credits
 	present := 7
-	buy := func(n uint64) {
-		t.Helper()
-		cost := 123_457 * escrow.Credits(n)
-		had := f.account(f.requesters[0]).Available
-		f.must(f.ticketCommand(0, n))
+	take := func(cost escrow.Credits) {
 		taken += cost
 		switch rule {
 		case build.TreasuryKeep:
@@ -55,6 +51,13 @@ func income(t *testing.T, rule build.TreasuryRule) {
 			}
 			rest %= escrow.Credits(present)
 		}
+	}
+	buy := func(n uint64) {
+		t.Helper()
+		cost := 123_457 * escrow.Credits(n)
+		had := f.account(f.requesters[0]).Available
+		f.must(f.ticketCommand(0, n))
+		take(cost)
 		if a, _ := ledger().Account(f.state().Treasury()); a.Available != rest {
 			t.Errorf("after %v the treasury has %v, want %v", taken, a.Available, rest)
 		}
@@ -89,6 +92,7 @@ func income(t *testing.T, rule build.TreasuryRule) {
 	if present != 6 || f.build(id).State == build.Settled {
 		t.Fatalf("%d workers are present, the build is %v", present, f.build(id).State)
 	}
+	take(credit) // the builder's fine
 	buy(3)
 	f.snapshotRestore(1)
 	buy(2)

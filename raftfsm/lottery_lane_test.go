@@ -144,11 +144,11 @@ func (m *ticketModel) balances(rule auction.TicketRule, builds map[int][]ID) {
 			if b.Slot != 0 && m.slots[b.Slot-1] != buyer {
 				f.t.Errorf("a build of buyer %d took slot %d of buyer %d", buyer, b.Slot, m.slots[b.Slot-1])
 			}
-			if b.Verdict != build.Agreed || b.Payment != 0 || b.Slot == 0 {
+			if b.Verdict != build.Agreed || b.Payment != credit || b.Slot == 0 {
 				f.t.Errorf("a build ended %v with slot %d, its builder got %v", b.Verdict, b.Slot, b.Payment)
 			}
 		}
-		fees := 2 * credit * escrow.Credits(len(builds[buyer]))
+		fees := 3 * credit * escrow.Credits(len(builds[buyer]))
 		want := 10_000*credit - fees - spent*ticketPrice - held*ticketPrice
 		if a := f.account(f.requesters[buyer]); a.Held != held*ticketPrice || a.Available != want {
 			f.t.Errorf("buyer %d has %v held and %v available, want %v and %v", buyer, a.Held, a.Available, held*ticketPrice, want)

@@ -14,6 +14,11 @@ func winnerOracle(b *build.Build, got map[string]escrow.Credits) error {
 	if w != nil && b.Posted {
 		return postedOracle(b, w, got["price"])
 	}
+	if w != nil && b.Slot > 0 && b.Rules >= build.RulesOperated { // a lottery's price is one fee
+		fixed := *b
+		fixed.Slot, fixed.Terms.Reserve, fixed.Price = 0, credit, credit
+		return winnerOracle(&fixed, got)
+	}
 	if w == nil || b.Terms.Reserve == 0 {
 		if got["price"] != 0 {
 			return fmt.Errorf("a price of %v was paid although none was due", got["price"])

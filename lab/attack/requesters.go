@@ -44,7 +44,7 @@ func (p *play) submit(o order, until int64) {
 		}
 		ticket = p.terms.arg("tickets") == ticketsEach || ticket && p.terms.arg("tickets") == ticketsNeeded
 	}
-	if p.Lane == build.LaneLottery { // its slots go to tickets, and the builder earns nothing but that
+	if p.Lane == build.LaneLottery { // its slots go to tickets
 		t.Reserve = 0
 		if ticket && !o.hasTicket {
 			o.hasTicket = true

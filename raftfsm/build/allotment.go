@@ -70,7 +70,7 @@ func (m *Market) Allot(e *Env, waiting []*Build) {
 			lot = p.lotOf(e, b)
 			lots[k] = lot
 		}
-		if lot >= 0 && p.give(e, b, lot) {
+		if lot >= 0 && (p.giveToOthers(e, b) || p.give(e, b, lot)) {
 			left--
 			b.chargeBehind(waiting[i+1 : min(i+2, len(waiting))]) // the next one has the highest extra of those behind, because the queue is ordered by it
 			continue
@@ -202,6 +202,21 @@ func (p *Epoch) give(e *Env, b *Build, lot int) bool {
 	b.Deadline = p.Deadline + e.Params.MaxDeadlineMillis
 	e.Build(b.ID)
 	return true
+}
+
+// giveToOthers allots a build that builders have given up to an ask of another domain, since
+// RulesOperated. Otherwise the cheapest worker could take it in every epoch, until it expires.
+func (p *Epoch) giveToOthers(e *Env, b *Build) bool {
+	if b.Rules < RulesOperated || len(b.Attempts) == 0 {
+		return false
+	}
+	failed := map[string]bool{}
+	for i := range b.Attempts {
+		failed[b.Attempts[i].Domain] = true
+	}
+	others := slices.DeleteFunc(slices.Clone(e.kindField(b).Eligible), func(c Candidate) bool { return failed[c.Domain] })
+	lot, ok := p.lot(e, others)
+	return ok && p.give(e, b, lot)
 }
 
 // Begin starts allotted builds whose worker has a slot and S free. They are given by

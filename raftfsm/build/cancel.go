@@ -29,6 +29,8 @@ func (b *Build) cancel(e *Env, reason string) Outcome {
 		return Refuse(CodeWrongState, "the build is allotted to a worker, which is its award: it can no longer be cancelled")
 	case b.Rules < RulesOperated:
 		return Refuse(CodeWrongState, "the build is %v: it can be cancelled only before its award", b.State)
+	case b.Contest != nil:
+		return Refuse(CodeWrongState, "a challenge cannot be cancelled")
 	case waits: // it counts in its epoch's price, so it must be paid
 		return Refuse(CodeWrongState, "the build is allotted to a worker that is still busy: cancel it when that worker has begun it")
 	case b.State != Awarded && b.State != Running: // a forger's accomplice could end it after a bad draw

@@ -199,17 +199,17 @@ func (e *Env) stakedField(rules Rules, t *Terms, members []*Worker, stake stakeO
 	f := e.fieldOf(members)
 	able := f.Domains
 	var leftOut []string
-	withKinds := rules >= RulesOperated && e.Kind != nil && t.Reserve+t.ValueAtRisk > 0
+	withKinds := rules >= RulesOperated && e.Kind != nil && t.Reserve+t.ValueAtRisk+t.leastStake(e.Params, rules) > 0
 	if withKinds {
 		members, leftOut = e.withoutSmallKinds(members)
 		f = e.fieldOf(members)
-		if _, out := e.requiredStake(t, f.Domains); f.Domains < able && (out.Code == CodeTooFew || e.fewHave(t, f.Domains, able)) {
+		if _, out := e.requiredStake(rules, t, f.Domains); f.Domains < able && (out.Code == CodeTooFew || e.fewHave(t, f.Domains, able)) {
 			return f, e.smallKindsRefusal(leftOut, f.Domains, able)
 		}
 	}
 	var needed escrow.Credits
 	for ; ; f = e.fieldOf(members) {
-		s, out := e.requiredStake(t, f.Domains)
+		s, out := e.requiredStake(rules, t, f.Domains)
 		if out.Code == CodeTooFew && f.Domains < able || secured && e.fewHave(t, f.Domains, able) {
 			return f, Refuse(CodeTooFew, "too few independent validators: of %d %ss that could serve this build, %d have the stake of %s credits that its price and value at risk demand; lower --max-price or --value-at-risk", able, e.Pool.Domain, f.Domains, needed)
 		}
@@ -289,7 +289,7 @@ func (e *Env) fieldOf(members []*Worker) Field {
 
 // requiredStake checks that n domains suffice and returns S. It computes the odds for
 // n−1 domains, because the winner's own validates nothing.
-func (e *Env) requiredStake(t *Terms, n int) (escrow.Credits, Outcome) {
+func (e *Env) requiredStake(rules Rules, t *Terms, n int) (escrow.Credits, Outcome) {
 	k := int(t.Validators)
 	if e.house() {
 		if n < 1+k {
@@ -305,11 +305,11 @@ func (e *Env) requiredStake(t *Terms, n int) (escrow.Credits, Outcome) {
 	if !auction.AcceptableOdds(c, k, m, uint64(e.Params.PMaxPPM)) {
 		return 0, Refuse(CodeTooFew, "too few independent validators: if %d of %d %ss collude, all %d drawn to validate do with a chance above %s %%; ask for more validators or start more workers", c, m, e.Pool.Domain, k, percent(e.Params.PMaxPPM))
 	}
-	s, err := auction.Stake(m, c, k, auction.PanelSize(m, k), t.Reserve, t.ValueAtRisk, uint64(t.SamplePPM))
+	s, err := auction.Stake(m, c, k, auction.PanelSize(m, k), t.Reserve+e.drawnPrice(rules), t.ValueAtRisk, uint64(t.SamplePPM))
 	if err != nil {
 		return 0, Refuse(CodeRefused, "no stake can secure these terms: %v", err)
 	}
-	return s, Outcome{}
+	return max(s, t.leastStake(e.Params, rules)), Outcome{}
 }
 
 // hold locks S of a worker's free stake for the build. It returns false if the worker

@@ -137,7 +137,7 @@ func (b *Build) kindFee(e *Env) escrow.Credits {
 	if seats == 0 {
 		return 0
 	}
-	price := max(0, b.earned(e, b.Builder()), b.metered(e, b.Price))
+	price := max(0, b.earned(e, b.Builder()), b.bidPrice(e))
 	spare := b.Terms.Budget - price - e.Params.AuctioneerFee - escrow.Credits(b.Terms.rebuilds())*e.Params.ValidatorFee
 	return min(b.seatFee(e.Params, RoundPanel, 1), max(0, spare)/seats)
 }

@@ -137,8 +137,7 @@ func (k *Kinds) stake(p *Params, t *Terms) escrow.Credits {
 	if len(k.Of) == 0 {
 		return 0
 	}
-	b := Build{Terms: *t}
-	return escrow.Credits(b.fullPanel()) * b.seatFee(p, RoundPanel, 1)
+	return t.panelFees(p)
 }
 
 // KindOf is the kind that an attempt's worker has in this build, or "".

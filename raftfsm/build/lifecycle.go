@@ -22,6 +22,7 @@ import "slices"
 //	Drawn, Validating    seat lapses               next name; none left: TooFew
 //	                     all seats committed       Opening
 //	Opening              all opened or mismatched  Agreed, Recheck or Unsampled
+//	                     unsampled, hit a limit    Committed, since rules 7
 //	Recheck              all opened or silent      NonDeterministic or Panel
 //	Panel                all opened or silent      Judged, NonDeterministic, EnvironmentDependent, Unverified
 //	                     an odd result has a kind  same state, with seats of that kind

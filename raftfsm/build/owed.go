@@ -34,7 +34,7 @@ func (b *Build) unearned(e *Env) escrow.Credits {
 		return 0
 	}
 	if b.Verdict == NonDeterministic || b.Verdict == EnvironmentDependent {
-		return b.metered(e, b.Price)
+		return b.bidPrice(e)
 	}
 	return max(0, b.earned(e, a))
 }

@@ -221,7 +221,7 @@ func (b *Build) fine(e *Env, a *Attempt) escrow.Credits {
 	}
 	m := int(b.Domains) - 1
 	k := int(b.Terms.Validators)
-	price := max(0, b.earned(e, a), b.metered(e, b.Price))
+	price := max(0, b.earned(e, a), b.bidPrice(e))
 	deterrent, err := auction.Deterrent(m, auction.Colluders(uint64(e.Params.GammaPPM), m), k, auction.PanelSize(m, k), price, b.Terms.ValueAtRisk, uint64(b.Terms.SamplePPM))
 	if err != nil { // ErrNoStake and overflow: take the whole stake
 		return b.Stake
@@ -276,7 +276,7 @@ func (b *Build) wages(e *Env, a *Attempt) escrow.Credits {
 		}
 	case NonDeterministic, EnvironmentDependent:
 		if b.Delivers && right && b.seenElsewhere(a) {
-			return b.metered(e, b.Price)
+			return b.bidPrice(e)
 		}
 	}
 	return 0

@@ -226,11 +226,7 @@ func (b *Build) parties() []*Attempt {
 func (b *Build) decideFirst(e *Env) {
 	parties := b.parties()
 	if b.Sampling == SampledOut {
-		if parties[0].State != AttemptOpened {
-			b.conclude(e, Failed, "the builder lodged no opening that matches its commitment")
-			return
-		}
-		b.deliver(e, Unsampled, parties[0].Result(), "the beacon did not sample this build: nobody rebuilt it")
+		b.decideUnsampled(e, parties[0])
 		return
 	}
 	if b.unanimous(parties) {
@@ -251,6 +247,19 @@ func (b *Build) decideFirst(e *Env) {
 		}
 	}
 	b.advance(e)
+}
+
+// decideUnsampled takes the builder's word. Since RulesOperated a run that hit a limit is validated
+// after all: it is never fined, so a builder could claim a timeout and earn the price without building.
+func (b *Build) decideUnsampled(e *Env, builder *Attempt) {
+	switch {
+	case builder.State != AttemptOpened:
+		b.conclude(e, Failed, "the builder lodged no opening that matches its commitment")
+	case builder.limited() && b.Rules >= RulesOperated && !e.house():
+		b.State, b.Sampling, b.Seal = Committed, Sampled, 0
+	default:
+		b.deliver(e, Unsampled, builder.Result(), "the beacon did not sample this build: nobody rebuilt it")
+	}
 }
 
 // unanimous says that all first results are equal.

@@ -32,7 +32,7 @@ func (m *Market) unseal(e *Env, d Demand, signature [48]byte, randomness [32]byt
 			continue
 		}
 		b.proven(m.ID, d, signature)
-		if b.Terms.SamplePPM < draw.PPM {
+		if b.Terms.SamplePPM < draw.PPM && b.Sampling == 0 {
 			b.sample(SealSeed(randomness, b.ID, PurposeSample))
 		}
 		if b.State == Committed {

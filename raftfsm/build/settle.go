@@ -212,7 +212,7 @@ func (b *Build) winnerPayment(e *Env) escrow.Credits {
 		return owed
 	case NonDeterministic, EnvironmentDependent:
 		if b.Delivers && b.sameShape() {
-			return b.metered(e, b.Price)
+			return b.bidPrice(e)
 		}
 	}
 	return 0
@@ -221,6 +221,9 @@ func (b *Build) winnerPayment(e *Env) escrow.Credits {
 // earned is V(actual finish) − reference within [−R, R]. The time that earlier winners
 // lost before they defaulted does not count for a successor.
 func (b *Build) earned(e *Env, a *Attempt) escrow.Credits {
+	if price := e.drawnPrice(b.Rules); price > 0 {
+		return price
+	}
 	if b.Posted {
 		return b.metered(e, b.Share)
 	}

@@ -178,7 +178,7 @@ func (j *judge) kindFee() escrow.Credits {
 	}
 	k := escrow.Credits(t.Validators)
 	others := p.AuctioneerFee + (k+1)*p.ValidatorFee + (3*k+1)*j.panelFee()
-	spare := t.Budget - others - max(0, j.earned(*w), j.metered(j.b.Price))
+	spare := t.Budget - others - max(0, j.earned(*w), j.bidPrice())
 	return min(j.panelFee(), max(0, spare)/escrow.Credits(len(j.attempts.kin)))
 }
 

@@ -238,7 +238,7 @@ func (j *judge) payment() escrow.Credits {
 		return j.debt(-min(b.Terms.Reserve, max(0, b.Reference))) // a limit was hit, so the build has failed
 	case build.NonDeterministic, build.EnvironmentDependent:
 		if j.ending.delivers && j.sameShape() {
-			return j.metered(b.Price)
+			return j.bidPrice()
 		}
 	}
 	return 0
@@ -254,6 +254,9 @@ func (j *judge) debt(price escrow.Credits) escrow.Credits {
 // clearing.
 func (j *judge) earned(w at) escrow.Credits {
 	b := j.b
+	if price := j.lotteryPrice(); price > 0 {
+		return price
+	}
 	if b.Posted {
 		return j.metered(b.Share)
 	}

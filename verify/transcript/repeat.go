@@ -162,7 +162,7 @@ func (j *judge) losses() map[int]escrow.Credits {
 // The odds are those from which the stake is computed.
 func (j *judge) deterrent(w at) escrow.Credits {
 	t := &j.b.Terms
-	price := max(0, j.earned(w), j.metered(j.b.Price))
+	price := max(0, j.earned(w), j.bidPrice())
 	others := int(j.b.Domains) - 1
 	loss, ok := lossOf(others, j.colluders(others), int(t.Validators), price, t.ValueAtRisk, int64(t.SamplePPM))
 	if !ok {
@@ -190,7 +190,7 @@ func (j *judge) wages(w at) escrow.Credits {
 		for i := range j.b.Attempts {
 			a := at{&j.b.Attempts[i], i}
 			if a.Worker != w.Worker && a.opened() && a.Opening.Summary.Shape == w.Opening.Summary.Shape {
-				return j.metered(j.b.Price)
+				return j.bidPrice()
 			}
 		}
 	}

@@ -56,7 +56,7 @@ func (j *judge) unearned(price escrow.Credits) escrow.Credits {
 		return 0
 	}
 	if v := j.ending.verdict; v == build.NonDeterministic || v == build.EnvironmentDependent {
-		return j.metered(j.b.Price)
+		return j.bidPrice()
 	}
 	return max(0, j.earned(*w))
 }

@@ -237,12 +237,12 @@ func (j *judge) stake(n int) {
 	if bad.Cmp(new(big.Int).Mul(all, big.NewInt(int64(j.t.Params.PMaxPPM)))) > 0 {
 		j.deviatef("Build.Domains", fmt.Sprintf("enough that the chance of %d colluding validators is at most %d ppm", k, j.t.Params.PMaxPPM), "%d, of which %d may collude", n, colluders)
 	}
-	s, ok := stakeOf(others, colluders, k, t.Reserve, t.ValueAtRisk, int64(t.SamplePPM))
+	s, ok := stakeOf(others, colluders, k, t.Reserve+j.lotteryPrice(), t.ValueAtRisk, int64(t.SamplePPM))
 	if !ok {
 		j.deviatef("Build.Stake", "a stake that makes cheating unprofitable", "%v, but no stake can do that", j.b.Stake)
 		return
 	}
-	expect(j, "Build.Stake", min(s+j.kindStake(), escrow.MaxCredits), j.b.Stake)
+	expect(j, "Build.Stake", min(max(s, j.leastStake(k))+j.kindStake(), escrow.MaxCredits), j.b.Stake)
 }
 
 // stakeOf returns S = max(R, ⌈2·(G·(1 − s + s·(P_all + P_flip)) + s·R·P_split) / (s·P_slash)⌉) in

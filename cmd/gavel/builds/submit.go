@@ -121,8 +121,8 @@ Who builds, and what you pay:
   - --budget is the most that you pay for everything. It is taken from your
     account first, and you get back what is left.
   - In a batch pool the price is fixed when the epoch ends, which can be after
-    you have the result. In a lottery pool there is no price, but you need a
-    ticket (gavel ticket buy).
+    you have the result. In a lottery pool the builder earns a fixed fee, and
+    you need a ticket (gavel ticket buy).
 
 With --vary, each validator builds once more in another environment and finds
 out which part of it changes the result: build path, host name, user id, umask,

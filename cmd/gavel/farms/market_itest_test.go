@@ -119,7 +119,7 @@ func playLottery(t *testing.T) {
 		waiting := []*farmtest.Submission{f.Submit(farmtest.Honest, "--pool", pool, "--key", teams["team-1"]), f.Submit(farmtest.Honest, "--pool", pool, "--key", teams["team-2"])}
 		for _, s := range waiting {
 			r := s.Report(client.ExitDone)
-			if r.Verdict != "agreed" || *r.Payment != 0 || r.Slot == 0 {
+			if r.Verdict != "agreed" || *r.Payment != 1_000_000 || r.Slot == 0 {
 				t.Errorf("%s: report: %+v", c.rule, r)
 			}
 		}

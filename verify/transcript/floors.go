@@ -1,0 +1,37 @@
+package transcript
+
+import (
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+)
+
+// This file has PROTOCOL 9.5. It is implemented from that text, without calling the state machine.
+
+// floored reports whether that section applies to the build.
+func (j *judge) floored() bool { return j.b.Rules >= build.RulesOperated && !j.house }
+
+// leastStake returns (k + 1)·f + (2k + 1)·F.
+func (j *judge) leastStake(k int) escrow.Credits {
+	if !j.floored() {
+		return 0
+	}
+	return escrow.Credits(k+1)*j.t.Params.ValidatorFee + escrow.Credits(2*k+1)*j.panelFee()
+}
+
+// lotteryPrice returns min(f, u) in a lottery, and 0 in other lanes.
+func (j *judge) lotteryPrice() escrow.Credits {
+	if !j.floored() || j.t.Pool.Lane != build.LaneLottery {
+		return 0
+	}
+	return min(j.t.Params.ValidatorFee, j.t.Params.UploadFee)
+}
+
+// bidPrice returns the builder's bid, or the price that stands for it in a lottery.
+func (j *judge) bidPrice() escrow.Credits { return j.metered(j.b.Price) + j.lotteryPrice() }
+
+// limitIsSampled reports whether validators are drawn whatever the sampling says, because the
+// builder's run hit a limit.
+func (j *judge) limitIsSampled() bool {
+	w := j.attempts.winner
+	return j.floored() && j.b.Terms.SamplePPM < ppm && w.opened() && w.limited()
+}
