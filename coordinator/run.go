@@ -281,7 +281,7 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 		Instances: map[string]server.Instance{api.ImagesInstance: {Store: files.imageBlobs, Access: files.access.ImageAccess()}},
 		Executes:  true, // to a program without a key Execute says what to do; a client that sees false does not ask
 		Names:     files.names,
-		Stream:    door.stream,
+		Stream:    door.stream, ReadsAtOnce: files.readsAtOnce,
 	}), results)
 	n.beforeCounting("the blobs", files.copyLive)
 	n.beforeCounting("the transparency log", func(context.Context) error { return n.evidence.CaughtUp() })

@@ -35,9 +35,10 @@ type stores struct {
 	registry   *images.Registry
 	logs       *service.Logs
 
-	access  *service.Blobs
-	mirror  *mirror.Mirror // nil in a shared directory
-	results *mirror.Shelf  // of the action cache; nil in a shared directory
+	readsAtOnce int // of a batch
+	access      *service.Blobs
+	mirror      *mirror.Mirror // nil in a shared directory
+	results     *mirror.Shelf  // of the action cache; nil in a shared directory
 }
 
 // directory is what this machine has.

@@ -21,6 +21,12 @@ import (
 // Attempts is how often a call of a service is tried. The farm's clients repeat their own calls.
 const Attempts = 3
 
+// AtOnce is how many small requests one call sends at the same time, to hide their latency.
+const AtOnce = 64
+
+// batchBytes bounds a batch, because servers may take less than gRPC's usual 4 MiB.
+const batchBytes = 1 << 20
+
 // reapi is the CAS of a REAPI server.
 type reapi struct {
 	*client.Client
@@ -56,7 +62,17 @@ func (r reapi) Put(ctx context.Context, d cas.Digest, from io.Reader) error {
 }
 
 func (r reapi) Upload(ctx context.Context, blobs []cas.Blob, done func(cas.Digest)) error {
-	return refusal(r.Client.Upload(ctx, blobs, done))
+	for len(blobs) > 0 {
+		n, cost := 1, cas.BatchCost(blobs[0].Digest)
+		for ; n < len(blobs) && cost+cas.BatchCost(blobs[n].Digest) <= batchBytes; n++ {
+			cost += cas.BatchCost(blobs[n].Digest)
+		}
+		if err := r.Client.Upload(ctx, blobs[:n], done); err != nil {
+			return refusal(err)
+		}
+		blobs = blobs[n:]
+	}
+	return nil
 }
 
 // refusal translates the error of a call that reads no blob. NotFound is then about the instance,

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"io"
 
@@ -96,20 +97,34 @@ func (s *Server) BatchReadBlobs(ctx context.Context, q *repb.BatchReadBlobsReque
 			return nil, invalid("batch of more than %d bytes; use ByteStream", cas.MaxBatchBytes)
 		}
 	}
-	a := &repb.BatchReadBlobsResponse{}
-	for i, d := range ds {
-		data, err := readAll(ctx, view, d)
-		if ctx.Err() != nil {
-			return nil, s.fail(ctx, ctx.Err())
+	answers := make([]*repb.BatchReadBlobsResponse_Response, len(ds))
+	err = each(ctx, len(ds), s.config.ReadsAtOnce, func(ctx context.Context, i int) error {
+		data, err := readAll(ctx, view, ds[i])
+		if ctx.Err() != nil || cas.StoreFailed(err) {
+			return cmp.Or(ctx.Err(), err)
 		}
-		if cas.StoreFailed(err) {
-			return nil, s.fail(ctx, err)
-		}
-		a.Responses = append(a.Responses, &repb.BatchReadBlobsResponse_Response{
-			Digest: q.Digests[i], Data: data, Status: status.Convert(s.fail(ctx, err)).Proto(),
-		})
+		answers[i] = &repb.BatchReadBlobsResponse_Response{Digest: q.Digests[i], Data: data, Status: status.Convert(s.fail(ctx, err)).Proto()}
+		return nil
+	})
+	if err != nil {
+		return nil, s.fail(ctx, err)
 	}
-	return a, nil
+	return &repb.BatchReadBlobsResponse{Responses: answers}, nil
+}
+
+// each calls do for 0 to n-1, so many at once, until a call fails.
+func each(ctx context.Context, n, atOnce int, do func(context.Context, int) error) (err error) {
+	if atOnce <= 1 {
+		for i := 0; i < n && err == nil; i++ {
+			err = do(ctx, i)
+		}
+		return err
+	}
+	indexes := make([]int, n)
+	for i := range indexes {
+		indexes[i] = i
+	}
+	return cas.Parallel(ctx, atOnce, indexes, do)
 }
 
 // readAll reads a blob that is known to be small.

@@ -27,6 +27,9 @@ type Config struct {
 	Stream func(q *bspb.ReadRequest, to bspb.ByteStream_ReadServer) (taken bool, err error)
 	// Names has the names of blobs by BLAKE3; nil if they have none.
 	Names *names.Table
+	// ReadsAtOnce is how many blobs of a batch are read at the same time. 0 means one, which is
+	// best for a disk of this machine.
+	ReadsAtOnce int
 	// Executes says that the same address also executes actions, for GetCapabilities.
 	Executes bool
 	// Log receives failures of the store, of which callers see only that there was one.

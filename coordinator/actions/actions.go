@@ -5,6 +5,7 @@
 package actions
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -262,7 +263,7 @@ func (s *Server) UpdateActionResult(ctx context.Context, q *repb.UpdateActionRes
 	for _, path := range paths {
 		if err := write(path, wire.Encode(&e)); err != nil {
 			s.config.Log.Error("writing to the action cache", "error", err)
-			return nil, status.Error(codes.Internal, "the action cache cannot be written; ask the farm's operator")
+			return nil, cmp.Or(s.config.Copies.Failed(err), status.Error(codes.Internal, "the action cache cannot be written; ask the farm's operator"))
 		}
 	}
 	if s.config.Copies != nil {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,6 +17,7 @@ import (
 type tickBench struct {
 	mu      sync.Mutex
 	pend    bool
+	paused  atomic.Bool
 	ch      chan struct{}
 	fail    error
 	slow    time.Duration
@@ -69,7 +71,7 @@ func (b *tickBench) take() []int64 {
 func runTicker(t *testing.T, play func(b *tickBench)) {
 	synctest.Test(t, func(t *testing.T) {
 		b := &tickBench{ch: make(chan struct{}), begin: time.Now(), leading: make(chan bool, 1)}
-		tk := &ticker{interval: 100 * time.Millisecond, pending: b.pending, changed: b.changed, leading: b.leading, propose: b.propose}
+		tk := &ticker{interval: 100 * time.Millisecond, pending: b.pending, paused: b.paused.Load, changed: b.changed, leading: b.leading, propose: b.propose}
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan struct{})
 		go func() { tk.run(ctx); close(done) }()
@@ -106,6 +108,11 @@ func TestTicksComeFromTheLeaderWhileAwaited(t *testing.T) {
 		b.set(true)
 		pass(150 * time.Millisecond)
 		want(t, b, "after a pause", 0, 100)
+		b.paused.Store(true)
+		pass(200 * time.Millisecond)
+		b.paused.Store(false)
+		pass(100 * time.Millisecond)
+		want(t, b, "during and after an outage of the store", 0, 0, 100)
 		b.leading <- false
 		pass(time.Second)
 		want(t, b, "deposed")

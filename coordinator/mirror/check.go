@@ -58,6 +58,25 @@ func (m *Mirror) check(ctx context.Context, of members.Peer) (any, error) {
 	return nil, err
 }
 
+// transfer returns the context for a transfer from a peer. It ends when progress has not been called
+// for checkLimit and the peer answers no check, long before gRPC gives the connection up.
+func (m *Mirror) transfer(ctx context.Context, from members.Peer) (_ context.Context, progress, end func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	idle := time.NewTimer(checkLimit)
+	go func() {
+		defer cancel()
+		for away := false; !away; idle.Reset(checkEvery) {
+			select {
+			case <-idle.C:
+				m.peer(from.ID, func(p *peerState) { away = p.away })
+			case <-ctx.Done():
+				return
+			}
+		}
+	}()
+	return ctx, func() { idle.Reset(checkLimit) }, cancel
+}
+
 // Trouble returns why this coordinator's store does not work, or nil.
 func (m *Mirror) Trouble() error {
 	if m.config.Service == nil {

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"gavel/cas"
 	"gavel/cas/health"
 	"gavel/coordinator/members"
 	"gavel/raftfsm/build"
@@ -133,6 +134,17 @@ func (m *Mirror) peer(id build.ID, use func(*peerState)) {
 
 // named gives an error of this machine's files the name of the store.
 func (s *Shelf) named(err error) error { return s.mirror.config.Disk.OfFiles(err) }
+
+// Failed returns an error of this machine's files as a *cas.StoreError, which sends clients to
+// another coordinator. It returns nil for any other error, and if s is nil.
+func (s *Shelf) Failed(err error) error {
+	if s != nil {
+		if err = s.named(err); cas.StoreFailed(err) {
+			return err
+		}
+	}
+	return nil
+}
 
 // versions returns this machine's versions, and counts as a use of the items.
 func (s *Shelf) versions(keys []string) (out []uint64, err error) {

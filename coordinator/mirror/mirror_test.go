@@ -212,6 +212,34 @@ func TestWrongCopiesAreReplacedAndNeverServed(t *testing.T) {
 	})
 }
 
+// vanishing has every blob, and its node vanishes after saying so.
+type vanishing struct {
+	mirror.Local
+	node, other *mirrortest.Node
+}
+
+func (v vanishing) Version(string, time.Time) (uint64, error) {
+	synctest.Wait()
+	v.node.Vanished.Store(true)
+	v.other.Vanished.Store(false)
+	return 1, nil
+}
+
+func TestReadGoesOnWhenItsSourceVanishes(t *testing.T) {
+	play(t, 3, func(t *testing.T, nodes []*mirrortest.Node, stores []store) {
+		go nodes[0].Run(t.Context())
+		synctest.Wait()
+		d := put(t, stores[2].here, "x")
+		nodes[1].Add("other", vanishing{node: nodes[1], other: nodes[2]}, 0)
+		nodes[2].Blobs("other", stores[2].here, 0, nil)
+		nodes[2].Vanished.Store(true)
+		began := time.Now()
+		if err := read(t, nodes[0].Blobs("other", stores[0].here, 0, nil), d); err != nil || time.Since(began) > 5*time.Second {
+			t.Errorf("after %v: %v", time.Since(began), err)
+		}
+	})
+}
+
 func TestNewMemberHasEverything(t *testing.T) {
 	play(t, 4, func(t *testing.T, nodes []*mirrortest.Node, stores []store) {
 		mirrortest.Stand(t, nodes, member, member, member, outside)

@@ -77,7 +77,9 @@ func (s *Shelf) unpack(ctx context.Context, from members.Peer, batch *gavelv1.Mi
 // pull copies items from a peer, as far as it still has them.
 func (s *Shelf) pull(ctx context.Context, from members.Peer, keys []string, enough uint64) error {
 	for len(keys) > 0 {
-		batch, err := client(from).Get(ctx, &gavelv1.MirrorKeys{Shelf: s.name, Keys: keys})
+		call, _, end := s.mirror.transfer(ctx, from)
+		batch, err := client(from).Get(call, &gavelv1.MirrorKeys{Shelf: s.name, Keys: keys})
+		end()
 		if err != nil {
 			return err
 		}
@@ -104,13 +106,13 @@ func (s *Shelf) read(ctx context.Context, from members.Peer, key string, enough 
 	if err != nil || enough > 0 && version >= enough {
 		return err
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
+	ctx, progress, end := s.mirror.transfer(ctx, from)
+	defer end()
 	stream, err := client(from).Read(ctx, &gavelv1.MirrorReadRequest{Shelf: s.name, Key: key, From: version})
 	if err != nil {
 		return err
 	}
-	return s.local.Put(ctx, []Item{{Key: key, From: version, Content: &parts{stream: stream}}})
+	return s.local.Put(ctx, []Item{{Key: key, From: version, Content: &parts{stream: stream, progress: progress}}})
 }
 
 // turn waits until nobody else reads an item.
@@ -140,8 +142,9 @@ func (m *Mirror) turn(ctx context.Context, item string) (leave func(), err error
 
 // parts reads a large item from its stream.
 type parts struct {
-	stream grpc.ServerStreamingClient[gavelv1.MirrorPart]
-	rest   []byte
+	stream   grpc.ServerStreamingClient[gavelv1.MirrorPart]
+	progress func()
+	rest     []byte
 }
 
 func (p *parts) Read(to []byte) (int, error) {
@@ -150,6 +153,7 @@ func (p *parts) Read(to []byte) (int, error) {
 		if err != nil {
 			return 0, err
 		}
+		p.progress()
 		p.rest = part.Content
 	}
 	n := copy(to, p.rest)

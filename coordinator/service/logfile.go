@@ -1,6 +1,7 @@
 package service
 
 import (
+	"cmp"
 	"encoding/binary"
 	"encoding/hex"
 	"errors"
@@ -62,6 +63,7 @@ func (l *Logs) path(id, lease build.ID) string {
 // still be writing its last chunks.
 type logWriter struct {
 	logEnd
+	copies       *mirror.Shelf
 	ends         *logEnds
 	path         string
 	build, lease build.ID
@@ -78,7 +80,7 @@ func (l *Logs) writer(id, lease build.ID) (*logWriter, error) {
 		return nil, err
 	}
 	l.ends.mu.Lock()
-	w := &logWriter{ends: l.ends, path: path, build: id, lease: lease, file: f, logEnd: l.ends.of[path]}
+	w := &logWriter{copies: l.copies, ends: l.ends, path: path, build: id, lease: lease, file: f, logEnd: l.ends.of[path]}
 	l.ends.mu.Unlock()
 	if info, err := f.Stat(); err == nil && info.Size() < w.size { // somebody removed the log
 		w.logEnd = logEnd{}
@@ -149,7 +151,7 @@ func (w *logWriter) append(offset uint64, data []byte) error {
 		}
 		record := append(binary.BigEndian.AppendUint32(nil, uint32(len(data))), data...)
 		if err := w.write(record); err != nil {
-			return status.Errorf(codes.Internal, "writing the log: %v", err)
+			return cmp.Or(w.copies.Failed(err), status.Errorf(codes.Internal, "writing the log: %v", err))
 		}
 		return nil
 	})

@@ -1,6 +1,7 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -63,7 +64,7 @@ func (s *Server) AppendLog(stream grpc.ClientStreamingServer[gavelv1.AppendLogRe
 				}
 			}
 			if w, err = s.Logs.writer(id, lease); err != nil {
-				return status.Errorf(codes.Internal, "opening the log: %v", err)
+				return cmp.Or(s.Logs.copies.Failed(err), status.Errorf(codes.Internal, "opening the log: %v", err))
 			}
 		} else if w.lease != lease {
 			return status.Error(codes.InvalidArgument, "one stream can only carry the log of one assignment")

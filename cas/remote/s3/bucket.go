@@ -25,9 +25,6 @@ import (
 	"gavel/cas/remote"
 )
 
-// lookups is how many objects one call asks for at once. S3 has no request for many.
-const lookups = 16
-
 // bucket has these objects below its prefix:
 //
 //	blobs/HASH  a blob
@@ -56,6 +53,7 @@ func Open(at remote.Address, recordUse time.Duration) (remote.Service, error) {
 	if err != nil {
 		return nil, err
 	}
+	transport.MaxIdleConnsPerHost = remote.AtOnce
 	client, err := minio.New(host, &minio.Options{
 		Creds: credentials.New(new(keys)), Secure: scheme == "https", Region: at.Region, Transport: transport, MaxRetries: remote.Attempts,
 	})
@@ -90,7 +88,7 @@ func (b *bucket) remove(ctx context.Context, object string) error {
 
 func (b *bucket) Missing(ctx context.Context, ds []cas.Digest) ([]cas.Digest, error) {
 	var there sync.Map
-	err := cas.Parallel(ctx, lookups, ds, func(ctx context.Context, d cas.Digest) error {
+	err := cas.Parallel(ctx, remote.AtOnce, ds, func(ctx context.Context, d cas.Digest) error {
 		info, err := b.stat(ctx, b.blob(d.Hash))
 		if err == nil && info.Size == d.Size {
 			there.Store(d, true)
