@@ -121,7 +121,7 @@ func (n *node) beginSweeping(files *stores, results *actions.Server, raft *conse
 	sweeper, err := retention.New(retention.Config{
 		Retain: files.retain, Dir: files.dir, Store: files.swept, Log: n.log,
 		Also: func(ctx context.Context, before time.Time) error {
-			return errors.Join(results.Sweep(ctx, before), files.names.Sweep(ctx, before, files.here.have))
+			return errors.Join(results.Sweep(ctx, before), files.names.Sweep(ctx, before, files.here.have), files.sweepGrants(ctx, grantees(n.fsm), before))
 		},
 		Needed: func(ctx context.Context) (map[string]bool, error) {
 			if files.mirror != nil {

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"sync/atomic"
 
 	"gavel/cas"
 	"gavel/cas/disk"
@@ -36,8 +37,9 @@ type Access interface {
 // processes can share its directory. Each account has a directory, named in hex, with empty files
 // named "hash-size". Any account may upload.
 type Accounts struct {
-	dir   string
-	known *known
+	dir    string
+	known  *known
+	expiry atomic.Pointer[Expiry] // of the last sweep
 }
 
 var _ Access = (*Accounts)(nil)
@@ -51,7 +53,7 @@ func OpenAccounts(dir string) (*Accounts, error) {
 	if err != nil {
 		return nil, fmt.Errorf("opening accounts of the blob store: %w", err)
 	}
-	return &Accounts{dir, newKnown()}, nil
+	return &Accounts{dir: dir, known: newKnown()}, nil
 }
 
 func (a *Accounts) account(account [32]byte) string {

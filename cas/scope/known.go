@@ -7,7 +7,7 @@ import (
 )
 
 // known are grants that were found or made lately, so that not every question needs the disk. A grant
-// is never taken back.
+// is taken back only by Accounts.Sweep.
 type known struct {
 	mu       sync.RWMutex
 	accounts map[[32]byte]uint32 // a short number for each; guarded by mu
@@ -48,5 +48,13 @@ func (k *known) add(account [32]byte, ds ...cas.Digest) {
 	}
 	for _, d := range ds[:min(len(ds), maxKnownGrants)] {
 		k.grants[grant{n, d.Sum(), d.Size}] = struct{}{}
+	}
+}
+
+func (k *known) forget(account [32]byte, d cas.Digest) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if n, ok := k.accounts[account]; ok {
+		delete(k.grants, grant{n, d.Sum(), d.Size})
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"io/fs"
 	"strings"
+	"time"
 
 	"gavel/cas"
 	"gavel/cas/disk"
@@ -57,14 +58,23 @@ func (l leased) Unreadable(ctx context.Context, account [32]byte, ds []cas.Diges
 	return closed, err
 }
 
-// Each calls visit for every grant, until visit fails.
+// Each calls visit for every grant that is not about to expire, until visit fails.
 func (a *Accounts) Each(ctx context.Context, visit func(account [32]byte, d cas.Digest) error) error {
+	return a.walk(ctx, func(account [32]byte, d cas.Digest, made time.Time) error {
+		if a.hidden(account, d, made) {
+			return nil
+		}
+		return visit(account, d)
+	})
+}
+
+func (a *Accounts) walk(ctx context.Context, visit func(account [32]byte, d cas.Digest, made time.Time) error) error {
 	return disk.Walk(ctx, a.dir, func(parent string, info fs.FileInfo) error {
 		account, _ := hex.DecodeString(parent)
 		d, err := cas.ParseDigest(strings.Replace(info.Name(), "-", "/", 1))
 		if err != nil || len(account) != 32 {
 			return nil // the file is no grant
 		}
-		return visit([32]byte(account), d)
+		return visit([32]byte(account), d, info.ModTime())
 	})
 }

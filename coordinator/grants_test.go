@@ -1,0 +1,43 @@
+package coordinator
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"gavel/cas"
+	"gavel/cas/disk"
+	"gavel/cas/scope"
+	"gavel/raftfsm/build"
+)
+
+func TestGrantsOfClosedAccountsAreSwept(t *testing.T) {
+	ctx, s := t.Context(), &stores{retain: 8 * time.Hour}
+	must := func(errs ...error) {
+		t.Helper()
+		if err := errors.Join(errs...); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var err error
+	s.here.kept, err = disk.Open(t.TempDir(), disk.Options{})
+	must(err)
+	defer s.here.kept.Close()
+	s.here.accounts, err = scope.OpenAccounts(t.TempDir())
+	must(err)
+	grants, open, closed, blobs := s.here.accounts, build.ID{1}, build.ID{2}, []cas.Digest{cas.Of([]byte("input")), cas.Of([]byte("action"))}
+	must(s.here.kept.Put(ctx, blobs[1], strings.NewReader("action")), grants.Grant(ctx, open, blobs), grants.Grant(ctx, closed, blobs))
+	for _, want := range []struct {
+		age    time.Duration
+		listed int
+		reads  bool
+	}{{time.Hour, 4, true}, {6 * time.Hour, 3, true}, {9 * time.Hour, 3, false}} {
+		listed := 0
+		must(s.sweepGrants(ctx, map[build.ID]bool{open: true}, time.Now().Add(want.age-s.retain)))
+		must(grants.Each(ctx, func([32]byte, cas.Digest) error { listed++; return nil }))
+		if reads, err := grants.MayRead(ctx, closed, blobs[0]); err != nil || reads != want.reads || listed != want.listed {
+			t.Errorf("%d grants are listed, and the closed account reads its input: %v, %v; want %+v", listed, reads, err, want)
+		}
+	}
+}
