@@ -103,14 +103,14 @@ type Server struct {
 	streams   *gate
 	greetings *greetings    // nil if the key is in a file
 	checks    chan struct{} // bounds how many submissions are checked at once
-	issuers   issuers.Checker
+	issuers   *issuers.Checker
 	now       func() time.Time
 }
 
 // New makes a server.
 func New(c Config) *Server {
 	s := &Server{
-		Config: c, id: build.AccountID(c.Signer.PublicPKIX()), now: time.Now, checks: make(chan struct{}, submissions),
+		Config: c, id: build.AccountID(c.Signer.PublicPKIX()), now: time.Now, checks: make(chan struct{}, submissions), issuers: new(issuers.Checker),
 		pending: newGate("calls", maxPending, maxPendingAll), streams: newGate("streams", maxStreams, maxStreamsAll),
 	}
 	if c.RemoteKey {
