@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"regexp"
 	"sync"
 	"syscall"
 	"time"
@@ -56,10 +57,13 @@ func (w *Watch) Trouble() error {
 	return w.trouble
 }
 
+// hashes are left out of failures, because every account can read why a store does not work.
+var hashes = regexp.MustCompile(`[0-9a-f]{64}([/-][0-9]+\b)?`)
+
 // Named returns a failure as one of this store, without noting it.
 func (w *Watch) Named(err error) *cas.StoreError {
 	full := errors.Is(err, ErrFull) || errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
-	return &cas.StoreError{Store: w.name, Full: full, Why: err.Error()}
+	return &cas.StoreError{Store: w.name, Full: full, Why: hashes.ReplaceAllString(err.Error(), "…")}
 }
 
 // Failed notes a failure of the store, and returns it with the store's name.

@@ -115,6 +115,9 @@ func TestClientWaitsForAFullCAS(t *testing.T) {
 	if _, err := store.Open(ctx, absent); !strings.Contains(fmt.Sprint(err), "the store NAME is unavailable") {
 		t.Errorf("a stopped server: %v", err)
 	}
+	if told := watch.Trouble().Error(); strings.Contains(told, absent.Hash) {
+		t.Errorf("other accounts learn of a blob: %s", told)
+	}
 }
 
 func TestSilentServiceHoldsNoCall(t *testing.T) {
