@@ -1,0 +1,54 @@
+package page
+
+import (
+	"crypto/sha256"
+	"embed"
+	"encoding/base64"
+	"errors"
+	"io/fs"
+	"strings"
+)
+
+// parts are the page's sources. make build adds the directory made, with the compiled checker and
+// the script of Go's that starts it.
+//
+//go:embed parts
+var parts embed.FS
+
+// FileName is the name under which the page is saved.
+const FileName = "gavel-check.html"
+
+// ErrNoChecker says that this program has no page, because make did not build it.
+var ErrNoChecker = errors.New("this program was built without the checker for browsers: build it with make build or make gavel-verify, or use a release")
+
+// Bytes returns the page, or ErrNoChecker.
+func Bytes() ([]byte, error) { return assemble(parts) }
+
+// assemble puts the parts into one file. The file carries its own content security policy, so the
+// policy also holds for a saved copy.
+func assemble(from fs.FS) ([]byte, error) {
+	part := map[string]string{}
+	for _, name := range []string{"page.html", "page.css", "page.js", "worker.js", "made/wasm_exec.js", "made/checker.wasm.gz"} {
+		raw, err := fs.ReadFile(from, "parts/"+name)
+		if err != nil {
+			return nil, ErrNoChecker
+		}
+		part[name] = string(raw)
+	}
+	policy := "default-src 'none'; script-src " + allowed(part["page.js"]) + " 'wasm-unsafe-eval'; style-src " + allowed(part["page.css"]) +
+		"; worker-src blob:; connect-src http: https:; img-src data:; base-uri 'none'; form-action 'none'"
+	return []byte(strings.NewReplacer(
+		"{{policy}}", policy,
+		"{{name}}", FileName,
+		"{{style}}", part["page.css"],
+		"{{script}}", part["page.js"],
+		"{{worker}}", part["made/wasm_exec.js"]+part["worker.js"],
+		"{{checker}}", base64.StdEncoding.EncodeToString([]byte(part["made/checker.wasm.gz"])),
+	).Replace(part["page.html"])), nil
+}
+
+// allowed names a script or a style in a content security policy.
+func allowed(text string) string {
+	sum := sha256.Sum256([]byte(text))
+	return "'sha256-" + base64.StdEncoding.EncodeToString(sum[:]) + "'"
+}
