@@ -22,6 +22,9 @@ const (
 	runLabel   = "gavel.run"   // the run's id
 )
 
+// hiddenSys is what an engine hides of /sys by default. A container's own list replaces the engine's.
+var hiddenSys = []string{"/sys/firmware", "/sys/devices/virtual/powercap"}
+
 // files are one run's directories on this machine.
 type files struct {
 	scratch container.Scratch
@@ -69,6 +72,7 @@ func (r *Runner) hostConfig(run string, s sandbox.Spec, facts imageFacts, f file
 		Runtime:        r.config.Runtime,
 		CapDrop:        strslice.StrSlice{"ALL"},
 		SecurityOpt:    []string{"no-new-privileges", "seccomp=" + filter},
+		MaskedPaths:    append(sandbox.HiddenProc(), hiddenSys...),
 		ReadonlyRootfs: true,
 		IpcMode:        "private",
 		CgroupnsMode:   engine.CgroupnsModePrivate, // hides the host's cgroup paths

@@ -30,12 +30,10 @@ const readOnly = unix.MOUNT_ATTR_RDONLY | unix.MOUNT_ATTR_NOSUID | unix.MOUNT_AT
 
 // hiddenProc are entries of /proc that show or control the whole machine, and that
 // permissions alone do not hide. protectedProc are entries that a command may read but not
-// write. Container engines hide and protect at least these. They do the same for parts of
-// /sys, of which commands here see only the CPUs.
+// write. Of /sys, commands here see only the CPUs.
 var (
-	hiddenProc = []string{"kcore", "keys", "latency_stats", "timer_list", "timer_stats", "sched_debug", "sysrq-trigger",
-		"acpi", "asound", "interrupts", "scsi"}
-	protectedProc = []string{"bus", "fs", "irq", "sys"}
+	hiddenProc    = append(sandbox.HiddenProc(), "/proc/sysrq-trigger")
+	protectedProc = []string{"sys"}
 )
 
 // The sources of mounts lie below workRoot, in the new root. Each command's own tmpfs covers
@@ -184,7 +182,7 @@ func (r *Runner) systemMounts(cpuDir string) []box.Step {
 	)
 	steps = append(steps, cpuSteps(cpuDir)...)
 	for _, p := range hiddenProc {
-		steps = append(steps, box.Step{Op: box.Mask, Target: "proc/" + p})
+		steps = append(steps, box.Step{Op: box.Mask, Target: strings.TrimPrefix(p, "/")})
 	}
 	for _, p := range protectedProc {
 		steps = append(steps, box.Step{Op: box.Protect, Target: "proc/" + p})

@@ -118,8 +118,7 @@ func bwrapArguments(tb testing.TB, r *Runner, inputs string) []string {
 	// This is the only option that mounts terminals. It makes a tmpfs with the same devices
 	// and links.
 	a = append(a, "--dev", "/dev", "--mqueue", "/dev/mqueue", "--tmpfs", "/dev/shm")
-	for _, p := range hiddenProc {
-		hidden := filepath.Join("/proc", p)
+	for _, hidden := range hiddenProc {
 		if info, err := os.Stat(hidden); err == nil && info.IsDir() {
 			a = append(a, "--tmpfs", hidden)
 		} else if err == nil {

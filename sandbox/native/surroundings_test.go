@@ -118,7 +118,7 @@ func TestProcIsMaskedAsContainersHaveIt(t *testing.T) {
 	for _, hidden := range []string{"asound", "acpi", "interrupts", "kcore", "keys", "latency_stats", "timer_list", "timer_stats", "sched_debug", "scsi"} {
 		script.WriteString("p=/proc/" + hidden + `; if [ -d $p ]; then ls -A $p; elif [ -e $p ]; then head -c 1 $p; fi` + "\n")
 	}
-	for _, p := range protectedProc {
+	for _, p := range []string{"bus", "fs", "irq", "sys"} {
 		script.WriteString(`grep -q ' /proc/` + p + ` ro[, ]' /proc/self/mountinfo || test ! -e /proc/` + p + ` || echo "` + p + " is not read-only\"\n")
 	}
 	if got := runShell(t, r, script.String()+"true", func(*sandbox.Spec) {}); got != "" {

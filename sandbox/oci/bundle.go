@@ -16,14 +16,8 @@ import (
 	"gavel/sandbox/cpus"
 )
 
-// maskedPaths and readonlyPaths are the same as Docker's.
-var (
-	maskedPaths = []string{
-		"/proc/acpi", "/proc/asound", "/proc/interrupts", "/proc/kcore", "/proc/keys", "/proc/latency_stats", "/proc/sched_debug",
-		"/proc/scsi", "/proc/timer_list", "/proc/timer_stats",
-	}
-	readonlyPaths = []string{"/proc/bus", "/proc/fs", "/proc/irq", "/proc/sys", "/proc/sysrq-trigger"}
-)
+// readonlyPaths are the same as Docker's.
+var readonlyPaths = []string{"/proc/bus", "/proc/fs", "/proc/irq", "/proc/sys", "/proc/sysrq-trigger"}
 
 // shown are the directories of the machine that a run's container shows.
 type shown struct {
@@ -57,7 +51,7 @@ func (r *Runner) spec(run string, s sandbox.Spec, d shown) *specs.Spec {
 			CgroupsPath:   "/" + r.cgroup(run),
 			Resources:     r.resources(s),
 			Seccomp:       r.filterFor(s),
-			MaskedPaths:   maskedPaths,
+			MaskedPaths:   sandbox.HiddenProc(),
 			ReadonlyPaths: readonlyPaths,
 		},
 	}

@@ -132,6 +132,14 @@ func isolation(t *testing.T, h *harness) {
 		o.want(t, sandbox.Exited, 0)
 		o.wantLog(t, "")
 	})
+	t.Run("marks of the machine", func(t *testing.T) {
+		o := h.script(t, `for f in `+strings.Join(sandbox.HiddenProc(), " ")+`; do
+				if test -d $f; then ls -A $f; elif read -r line 2>/dev/null < $f; then echo "$f is readable"; fi
+			done
+			for f in meminfo uptime self/mountinfo; do grep -q . /proc/$f || echo "$f is hidden"; done`)
+		o.want(t, sandbox.Exited, 0)
+		o.wantLog(t, "")
+	})
 	t.Run("read-only root", func(t *testing.T) {
 		o := h.script(t, `for d in / /etc /usr /usr/bin /bin /lib /dev /proc /root /var /home; do
 				test -d $d && touch $d/gavel-was-here 2>/dev/null && echo "$d is writable"
