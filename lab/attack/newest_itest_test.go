@@ -49,16 +49,12 @@ func knownWeakness(lane build.Lane, f *Find) string {
 		return "a machine that a build recognises cannot be told from a forger"
 	case f.Goal == HurtWorkers && has(Submit, "output", Chance):
 		return "an honest builder is fined by the value at risk for a result that differs by chance"
-	case has(Market, "sampled", Yes) && (f.Goal == HurtRequesters || has(Commit, "result", Limit)):
-		return "a builder that nobody validates can spoil the build"
-	case f.Goal != Profit && has(Commit, "result", Silent):
+	case f.Goal == HurtRequesters && has(Market, "sampled", Yes) && has(Upload, "outputs", No):
+		return "a builder that nobody validates can keep the outputs back"
+	case f.Goal == Profit && lane != build.LaneLottery && has(Market, "sampled", Yes) && has(Commit, "result", Limit):
+		return "a claimed timeout calls validators, and accomplices among them earn fees"
+	case f.Goal == HurtRequesters && has(Commit, "result", Silent):
 		return "a silent builder pays the difference in price, and not the delay"
-	case lane == build.LaneLottery && has(Market, "risk", 0):
-		return "a lottery's build without a value at risk has no stake"
-	case lane == build.LaneLottery && f.Goal == Profit && has(Market, "sampled", Yes):
-		return "a lottery's builder earns nothing, and the fees of sampled builds do not make up for it"
-	case lane == build.LaneBatch && f.Goal != Profit && has(Commit, "result", Abandon):
-		return "a worker that gives a build up is allotted it again"
 	case lane == build.LaneBatch && f.Goal == Profit && has(Market, "twins", Yes):
 		return "one worker of an operator sets the price of its other one"
 	case f.Goal == HurtRequesters && has(Commit, "result", Limit):
