@@ -129,6 +129,11 @@ func checkMounts(t *testing.T, h *engine.HostConfig) {
 	if build.Target != "/build" || build.Source != "" || build.VolumeOptions.DriverConfig.Options["o"] != want {
 		t.Errorf("/build: %+v %+v", build, build.VolumeOptions.DriverConfig)
 	}
+	for _, p := range []string{"/proc/kcore", "/proc/sys/kernel/random/boot_id", "/sys/firmware"} {
+		if !slices.Contains(h.MaskedPaths, p) {
+			t.Errorf("%s is not hidden", p)
+		}
+	}
 	for i, target := range []string{"/proc/cpuinfo", "/proc/stat", "/sys/devices/system/cpu"} {
 		if m := h.Mounts[2+i]; m.Type != mount.TypeBind || m.Source != "/scratch/cpus/2"+target || m.Target != target || !m.ReadOnly {
 			t.Errorf("CPUs: %+v", m)
