@@ -2,12 +2,7 @@ package coordinator
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"net"
-	"net/http"
-
-	"golang.org/x/net/netutil"
 
 	"gavel/coordinator/publish"
 	"gavel/raftfsm"
@@ -46,24 +41,7 @@ func (n *node) openEvidence(ctx context.Context, g *raftfsm.Genesis, signer *key
 		n.figures.applied(&a)
 		n.in.Applied(n.fsm, a)
 	})
-	if n.config.LogListen == "" {
-		return nil
-	}
-	listener, err := net.Listen("tcp", n.config.LogListen)
-	if err != nil {
-		return fmt.Errorf("listening for readers of the log: %w; is another farm running on this port?", err)
-	}
-	web := &http.Server{
-		Handler: tlog.Handler(publish.LogDir(n.config.Dir)), ReadHeaderTimeout: httpHeaderTimeout, ReadTimeout: httpTimeout, WriteTimeout: httpTimeout,
-		IdleTimeout: idlePing, MaxHeaderBytes: maxHTTPHeaderBytes,
-	}
-	go func() {
-		if err := web.Serve(netutil.LimitListener(listener, maxHTTPConnections)); !errors.Is(err, http.ErrServerClosed) {
-			n.failed <- fmt.Errorf("serving the log: %w", err)
-		}
-	}()
-	n.onStop(web.Close)
-	return nil
+	return n.serveWeb()
 }
 
 // witnesses returns the clients for the configured witnesses.

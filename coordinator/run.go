@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"cloud.google.com/go/longrunning/autogen/longrunningpb"
@@ -29,6 +30,7 @@ import (
 	"gavel/coordinator/duty"
 	"gavel/coordinator/publish"
 	"gavel/coordinator/service"
+	"gavel/coordinator/window"
 	"gavel/daemon"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -76,6 +78,7 @@ type node struct {
 	listener   net.Listener
 	encryption *encryption
 	service    *service.Server
+	window     atomic.Pointer[window.Window] // nil while the node starts
 	links      *peers
 	stores     *stores
 	members    *membership
@@ -276,6 +279,7 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 	if err := n.beginSweeping(files, results, raft); err != nil {
 		return err
 	}
+	n.openWindow()
 	n.serve(door, server.New(server.Config{
 		Instance: server.Instance{Store: files.served, Access: files.access.Access()}, AccountFrom: door.Caller, Log: n.log,
 		Instances: map[string]server.Instance{api.ImagesInstance: {Store: files.imageBlobs, Access: files.access.ImageAccess()}},

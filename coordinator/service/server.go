@@ -131,7 +131,7 @@ func (s *Server) Register(g grpc.ServiceRegistrar) {
 // Caller returns the account that makes a call of the Farm service or of the blob store, by
 // the call's token.
 func (s *Server) Caller(ctx context.Context) ([32]byte, error) {
-	key, err := api.Authenticate(ctx, s.cluster, api.AudienceFarm, s.now())
+	key, err := s.CallerKey(ctx)
 	if err != nil {
 		return key, err
 	}

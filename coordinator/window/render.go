@@ -1,0 +1,89 @@
+package window
+
+import (
+	"bytes"
+	"embed"
+	"html/template"
+	"io"
+	"net/http"
+	"sync"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+//go:embed pages parts static
+var files embed.FS
+
+// view is a page before it is rendered.
+type view struct {
+	Template string // pages/NAME.html
+	Title    string
+	Tab      string // the name of the current one of tabs
+	Live     bool   // the page is made again, and sent as an event, when the farm changes
+	Data     any    // the dot of the template "main"
+}
+
+// page registers a page.
+func (w *Window) page(pattern string, show func(*visit) (*view, error)) {
+	w.handle(pattern, func(out http.ResponseWriter, v *visit) error {
+		p, err := show(v)
+		if err != nil {
+			return err
+		}
+		return w.render(out, v, http.StatusOK, p)
+	})
+}
+
+// templates holds the pages that were parsed, by name. Parsing waits for the first reader, because
+// every gavel command would otherwise pay for it at its start.
+var templates sync.Map
+
+func execute(to io.Writer, page, part string, data any) error {
+	t, ok := templates.Load(page)
+	if !ok {
+		parsed, err := template.New(page).Funcs(formats).ParseFS(files, "parts/*.html", "pages/"+page+".html")
+		if err != nil {
+			return err
+		}
+		t, _ = templates.LoadOrStore(page, parsed)
+	}
+	return t.(*template.Template).ExecuteTemplate(to, part, data)
+}
+
+func (w *Window) render(out http.ResponseWriter, v *visit, code int, p *view) error {
+	var page bytes.Buffer
+	err := execute(&page, p.Template, "layout", map[string]any{"View": p, "Reader": v.Reader, "Tabs": tabs, "Node": w.Farm.Name})
+	if err != nil {
+		return err
+	}
+	out.Header().Set("Content-Type", "text/html; charset=utf-8")
+	out.WriteHeader(code)
+	_, _ = page.WriteTo(out) // the reader has gone
+	return nil
+}
+
+var httpStatus = map[codes.Code]int{
+	codes.InvalidArgument: http.StatusBadRequest, codes.NotFound: http.StatusNotFound,
+	codes.Unauthenticated: http.StatusUnauthorized, codes.PermissionDenied: http.StatusForbidden,
+	codes.FailedPrecondition: http.StatusConflict, codes.ResourceExhausted: http.StatusTooManyRequests,
+	codes.Unavailable: http.StatusServiceUnavailable, codes.Aborted: http.StatusServiceUnavailable,
+}
+
+// fail shows an error. The text of an unexpected one may name this machine's files, so only the node's
+// log gets it.
+func (w *Window) fail(out http.ResponseWriter, v *visit, err error) {
+	if v.Context().Err() != nil {
+		return
+	}
+	code, expected := httpStatus[status.Code(err)]
+	text := status.Convert(err).Message()
+	if !expected {
+		w.Log.Warn("a page failed", "path", v.URL.Path, "err", err)
+		code, text = http.StatusInternalServerError, "this page cannot be shown; the coordinator's log says why"
+	}
+	title := http.StatusText(code)
+	if w.render(out, v, code, &view{Template: "error", Title: title, Data: map[string]string{"Title": title, "Text": text}}) != nil {
+		http.Error(out, text, code)
+	}
+}

@@ -1,0 +1,50 @@
+// Package window serves the pages on which people watch a farm, beside the transparency log. It never
+// changes the farm. A page calls the same methods of package service as a gRPC client does, as the
+// reader's account, and nothing that a build or a worker wrote reaches a browser as HTML.
+//
+// A page is a function from a visit to a view, a line in routes.go, and a template in pages/ that
+// defines "main". Templates in parts/ serve all pages. All static/*.css are served as one file.
+package window
+
+import (
+	"log/slog"
+	"net/http"
+
+	"gavel/coordinator/service"
+	"gavel/verify/tlog"
+)
+
+// Config configures a Window.
+type Config struct {
+	Farm   *service.Server
+	LogDir string // of the transparency log
+	Log    *slog.Logger
+}
+
+// Window is the HTTP handler of a coordinator. It is safe for concurrent use.
+type Window struct {
+	Config
+	mux *http.ServeMux
+}
+
+// New makes a window. Paths that belong to no page go to the transparency log.
+func New(c Config) *Window {
+	w := &Window{Config: c, mux: http.NewServeMux()}
+	w.mux.Handle("/", tlog.Handler(c.LogDir))
+	w.mux.HandleFunc("GET /static/{file}", serveStatic)
+	w.routes()
+	return w
+}
+
+// contentPolicy allows no inline script and no style attribute, and nothing from another site.
+const contentPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
+	"frame-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
+
+// ServeHTTP implements http.Handler. A handler may replace the headers that are set here.
+func (w *Window) ServeHTTP(out http.ResponseWriter, r *http.Request) {
+	h := out.Header()
+	h.Set("Content-Security-Policy", contentPolicy)
+	h.Set("X-Content-Type-Options", "nosniff")
+	h.Set("Referrer-Policy", "same-origin")
+	w.mux.ServeHTTP(out, r)
+}
