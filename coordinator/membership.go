@@ -150,6 +150,9 @@ func (m *membership) changing() (what string) {
 	if own := m.copying.Load(); own != nil {
 		return *own
 	}
+	if c := &m.node.config; !m.chain.Names(m.self) && !m.node.catchUp.reached.Load() {
+		return c.Name + " waits for Raft's log, which the leader sends to " + c.self().RaftAddress
+	}
 	m.node.fsm.Read(func(s *raftfsm.State) {
 		if s.MembersChanging() {
 			what = "the coordinators make a group key for the next roster"
@@ -161,7 +164,7 @@ func (m *membership) changing() (what string) {
 		}
 	})
 	if what == "" && !m.seated() {
-		what = "Raft's voters follow the roster"
+		what = "the leader changes who votes in Raft"
 	}
 	return what
 }

@@ -55,12 +55,10 @@ func (n *node) condition(info *gavelv1.InfoResponse, err error) (daemon.Conditio
 	raft := n.catchUp.raft.Load()
 	self, _ := n.links.Now()
 	switch {
-	case self.Standing == members.Candidate && n.catchUp.reached.Load():
+	case !n.members.chain.Names(self.ID):
 		return daemon.Waiting, "it does not count yet: " + n.members.changing()
-	case self.Standing != members.Counting && n.members.chain.Names(self.ID):
-		return daemon.Waiting, "it was removed, and stops when no build needs it"
 	case self.Standing != members.Counting:
-		return daemon.Waiting, "it has joined, and waits for the log; the leader must reach it at " + self.RaftAddress
+		return daemon.Waiting, "it was removed, and stops when no build needs it"
 	case info.Ready && n.catchUp.reached.Load():
 		return daemon.Ready, "it takes part, and " + info.Leader + " leads"
 	case raft != nil && len(raft.Missing()) > 0:

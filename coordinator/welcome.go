@@ -9,6 +9,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/seal"
+	"gavel/cas/remote"
 	"gavel/coordinator/members"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -36,6 +37,9 @@ func (e *entrance) Welcome(ctx context.Context, _ *gavelv1.WelcomeRequest) (*gav
 	}
 	_ = e.refresh() // follow reports it
 	out := &gavelv1.WelcomeResponse{Rosters: e.chain.Encode()}
+	if remote.Is(n.config.Store) {
+		out.Store = n.config.Store
+	}
 	for _, ref := range []string{n.config.ClusterKey, n.config.NextClusterKey} {
 		if ref == "" {
 			continue

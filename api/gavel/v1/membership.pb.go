@@ -67,6 +67,7 @@ type WelcomeResponse struct {
 	Rosters     []byte   `protobuf:"bytes,2,opt,name=rosters,proto3" json:"rosters,omitempty"` // build.Rosters
 	// The coordinators of the genesis that are still members. The genesis has no addresses.
 	Founders      []*FounderAddress `protobuf:"bytes,3,rep,name=founders,proto3" json:"founders,omitempty"`
+	Store         string            `protobuf:"bytes,4,opt,name=store,proto3" json:"store,omitempty"` // the service that keeps the blobs; empty if they are in directories
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -120,6 +121,13 @@ func (x *WelcomeResponse) GetFounders() []*FounderAddress {
 		return x.Founders
 	}
 	return nil
+}
+
+func (x *WelcomeResponse) GetStore() string {
+	if x != nil {
+		return x.Store
+	}
+	return ""
 }
 
 type FounderAddress struct {
@@ -283,11 +291,12 @@ var File_gavel_v1_membership_proto protoreflect.FileDescriptor
 const file_gavel_v1_membership_proto_rawDesc = "" +
 	"\n" +
 	"\x19gavel/v1/membership.proto\x12\bgavel.v1\"\x10\n" +
-	"\x0eWelcomeRequest\"\x84\x01\n" +
+	"\x0eWelcomeRequest\"\x9a\x01\n" +
 	"\x0fWelcomeResponse\x12!\n" +
 	"\fcluster_keys\x18\x01 \x03(\fR\vclusterKeys\x12\x18\n" +
 	"\arosters\x18\x02 \x01(\fR\arosters\x124\n" +
-	"\bfounders\x18\x03 \x03(\v2\x18.gavel.v1.FounderAddressR\bfounders\"a\n" +
+	"\bfounders\x18\x03 \x03(\v2\x18.gavel.v1.FounderAddressR\bfounders\x12\x14\n" +
+	"\x05store\x18\x04 \x01(\tR\x05store\"a\n" +
 	"\x0eFounderAddress\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12!\n" +

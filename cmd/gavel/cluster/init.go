@@ -59,7 +59,7 @@ func machineFlags(c *cobra.Command, m *founding.Machine) {
 	f := c.Flags()
 	f.StringVar((*string)(&m.Dir), "dir", "farm", "this coordinator's own `DIR`, for its keys, configuration and data")
 	f.StringVar(&m.Listen, "listen", "0.0.0.0:7300", "the `HOST:PORT` at which other machines reach it; 0.0.0.0 listens on all addresses and tells them that of the default route")
-	f.StringVar(&m.Store, "store", "", "the `STORE` for blobs: a directory, s3://BUCKET[/PREFIX]?endpoint=URL or grpc://HOST:PORT[/INSTANCE] (default: DIR/store, mirrored to the other coordinators)")
+	f.StringVar(&m.Store, "store", "", "the `STORE` for blobs: a directory, s3://BUCKET[/PREFIX]?endpoint=URL or grpc://HOST:PORT[/INSTANCE] (default: the farm's service if it has one, else DIR/store, mirrored to the other coordinators)")
 }
 
 func sayStart(term *cli.Terminal, m *founding.Machine) {

@@ -19,6 +19,7 @@ import (
 	"gavel/api/refusal"
 	"gavel/api/seal"
 	"gavel/api/secure"
+	"gavel/cas/remote"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/founding"
 	"gavel/coordinator"
@@ -158,6 +159,9 @@ func (n *newcomer) settle(ctx context.Context, f *client.Farm, info *gavelv1.Inf
 	chain, err := members.OpenChain(n.Dir.Node(founding.MachineNode), g)
 	if err != nil {
 		return err
+	}
+	if n.Store == "" && remote.Is(welcome.Store) {
+		n.config.Store = welcome.Store
 	}
 	for _, p := range welcome.Founders {
 		n.config.Peers = append(n.config.Peers, coordinator.Peer{Name: p.Name, Address: p.Address, RaftAddress: p.RaftAddress})
