@@ -3,6 +3,8 @@ package coordinator
 import (
 	"context"
 	"errors"
+	"os"
+	"path/filepath"
 	"sync"
 	"time"
 
@@ -23,6 +25,12 @@ import (
 
 // ErrRemoved means that the admin has removed this coordinator from the cluster.
 var ErrRemoved = errors.New("this coordinator was removed from the cluster. To use the machine again, run gavel cluster join with a new invitation and an empty directory")
+
+// removedName is the file that a node leaves in its directory when it learns of its removal.
+const removedName = "removed"
+
+// Removed reports whether the node of a directory has stopped because it was removed.
+func Removed(dir string) bool { return exists(filepath.Join(dir, removedName)) }
 
 // Introduce implements gavelv1.MembershipServer.
 func (e *entrance) Introduce(ctx context.Context, in *gavelv1.IntroduceRequest) (*gavelv1.IntroduceResponse, error) {
@@ -76,6 +84,7 @@ func (m *membership) introduce(ctx context.Context) {
 			shown[others[i].ID] = version
 			// The word of one peer does not stop a node that the newest roster names.
 			if a.Dismissed && build.MemberIndex(m.chain.Rosters().Newest(m.founders), m.self) < 0 {
+				_ = os.WriteFile(filepath.Join(m.node.config.Dir, removedName), nil, 0o600) // without it, the node learns it again
 				select {
 				case m.node.failed <- ErrRemoved:
 				case <-ctx.Done():

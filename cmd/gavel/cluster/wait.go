@@ -61,19 +61,33 @@ func Changing(nodes []*gavelv1.NodeStatus) (what string) {
 
 // Await returns when no change of members or of the group key is under way and the farm takes builds.
 func Await(ctx context.Context, f *client.Farm, term *cli.Terminal) error {
-	return await(ctx, f, term, func(v *view) (string, error) {
-		led := false
-		for _, n := range v.nodes {
-			led = led || n.State == "leader"
-		}
+	return await(ctx, f, term, func(v *view) (string, error) { return v.pending(), nil })
+}
+
+// pending says what Await waits for.
+func (v *view) pending() string {
+	led, margin := false, 0
+	for _, n := range v.nodes {
+		led = led || n.State == "leader"
 		switch {
-		case !led || v.info.Leader == "":
-			return "no coordinator leads", nil
-		case !v.info.Ready:
-			return "the coordinators make their group key", nil
+		case !n.Votes && n.Standing != "": // earlier releases tell neither, and all their nodes vote
+		case n.State == unreachable:
+			margin--
+		default:
+			margin++
 		}
-		return cmp.Or(Changing(v.nodes), v.info.Handover), nil
-	})
+	}
+	switch {
+	case margin <= 0:
+		return "no majority of the coordinators answers"
+	case !led || v.info.Leader == "":
+		return "no coordinator leads"
+	case len(v.info.GroupKey) > 0 && !v.info.Ready:
+		return v.info.Node + " catches up"
+	case !v.info.Ready:
+		return "the coordinators make their group key"
+	}
+	return cmp.Or(Changing(v.nodes), v.info.Handover)
 }
 
 // await looks at the farm until pending returns "" or an error, and says each new answer.

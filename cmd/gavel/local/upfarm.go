@@ -24,6 +24,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/founding"
+	"gavel/coordinator"
 	"gavel/sandbox/slack"
 	"gavel/verify/keys"
 )
@@ -181,6 +182,9 @@ func (f *upFarm) start() error {
 	}
 	f.deaths = make(chan *nodeProcess, f.settings.Coordinators+f.settings.Workers)
 	for i, endpoint := range f.endpoints() {
+		if coordinator.Removed(f.dir.Node(founding.CoordinatorName(i + 1))) {
+			continue
+		}
 		if err := f.startNode(farmdir.Node{Name: founding.CoordinatorName(i + 1), Role: "coordinator", Address: endpoint}); err != nil {
 			return err
 		}
@@ -325,7 +329,7 @@ func (f *upFarm) awaitWorkers(ctx context.Context) error {
 // has lost its disk, the majority goes on without it.
 func (f *upFarm) doesWithout(p *nodeProcess) bool {
 	if p.Role == "coordinator" {
-		return f.made && 2*int(f.lost.Add(1)) < f.settings.Coordinators
+		return coordinator.Removed(f.dir.Node(p.Name)) || f.made && 2*int(f.lost.Add(1)) < f.settings.Coordinators
 	}
 	return f.made && p.Role == "worker" && int(f.gone.Add(1)) < f.settings.Workers
 }
@@ -339,6 +343,7 @@ func (f *upFarm) pollReady(ctx context.Context) error {
 	if err := f.dir.Trust(&o); err != nil {
 		return err
 	}
+	f.dir.Follow(&o, nil)
 	var c *api.Client
 	for c == nil {
 		if c, err = api.Dial(ctx, o); err != nil && !errors.Is(err, api.ErrNoCluster) || ctx.Err() != nil {

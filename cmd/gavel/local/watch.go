@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"syscall"
 	"time"
+
+	"gavel/coordinator"
 )
 
 // A node that dies is started again at once. One that dies soon after its start waits, each time
@@ -24,7 +26,7 @@ func (f *upFarm) watch(ctx context.Context) {
 		select {
 		case p := <-f.deaths:
 			log := filepath.Join(f.dir.Node(p.Name), "log")
-			if !f.again || p.err == nil {
+			if !f.again || p.err == nil || coordinator.Removed(f.dir.Node(p.Name)) {
 				f.say("%s (pid %d) ended: %s. It is not started again; see %s", p.Name, p.PID, p.how(), log)
 				continue
 			}

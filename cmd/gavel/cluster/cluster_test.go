@@ -1,0 +1,94 @@
+package cluster
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+
+	"gavel/api/client/farmdir"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cmd/gavel/founding"
+	"gavel/raftfsm/build"
+)
+
+func run(t *testing.T, c *cobra.Command, args ...string) (string, error) {
+	var out bytes.Buffer
+	c.SetOut(&out)
+	c.SetErr(io.Discard)
+	c.SetArgs(args)
+	err := c.ExecuteContext(t.Context())
+	return out.String(), err
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestKeysAreNeitherReplacedNorGivenANewLog(t *testing.T) {
+	m := founding.Machine{Dir: farmdir.Dir(t.TempDir())}
+	found := func(name string) error {
+		_, err := run(t, InitCommand(), "--dir", string(m.Dir), "--listen", "127.0.0.1:0", "--name", name)
+		return err
+	}
+	if found(founding.RequesterName) == nil {
+		t.Fatal("a coordinator has the requester's name")
+	}
+	check(t, found("first")) // in what the failed run has left
+	for _, lost := range []string{"nothing", "coordinator.json", "coordinator"} {
+		check(t, os.RemoveAll(m.Dir.Node(lost)))
+		if err := found("first"); !strings.Contains(fmt.Sprint(err), "exists already") {
+			t.Errorf("init after the loss of %s: %v", lost, err)
+		}
+	}
+	if _, _, err := m.Keys(t.Context()); !strings.Contains(fmt.Sprint(err), "vote twice") {
+		t.Errorf("keys without their log: %v", err)
+	}
+}
+
+// viewOf reads nodes as "NAME STANDING STATE, …".
+func viewOf(text string) *view {
+	v := &view{info: &gavelv1.InfoResponse{Rules: uint32(build.RulesOperated), Leader: "a", Ready: true}}
+	for node := range strings.SplitSeq(text, ",") {
+		f := strings.Fields(node)
+		v.nodes = append(v.nodes, &gavelv1.NodeStatus{Id: make([]byte, 32), Name: f[0], Standing: f[1], State: f[2], Votes: f[1] == "member"})
+	}
+	return v
+}
+
+func TestWhoCanBeRemoved(t *testing.T) {
+	for nodes, want := range map[string]string{
+		"a member leader, b member unreachable, c member follower":    "member <nil>",
+		"a member leader, b member follower, c member unreachable":    "do not answer: c",
+		"a member leader, b leaving follower, b candidate follower":   "candidate <nil>",
+		"a member leader, b member follower, c candidate unreachable": "member <nil>",
+		"a member leader": "the farm has a",
+	} {
+		who, err := viewOf(nodes).removable("b")
+		if got := fmt.Sprintln(who.GetStanding(), err); !strings.Contains(got, want) {
+			t.Errorf("%s: %s, want %s", nodes, got, want)
+		}
+	}
+}
+
+// A leader that has just lost its majority still says that it leads, and status --wait believed it.
+func TestWhatIsWaitedFor(t *testing.T) {
+	for nodes, waits := range map[string]bool{
+		"a member leader, b member unreachable":                    true,
+		"a member leader, b member unreachable, c member follower": false,
+		"a member leader, b candidate unreachable":                 true,
+		"a member leader, b leaving unreachable":                   false,
+		"a member follower, b member follower":                     true,
+	} {
+		if what := viewOf(nodes).pending(); (what != "") != waits {
+			t.Errorf("%s: %q", nodes, what)
+		}
+	}
+}
