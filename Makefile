@@ -4,6 +4,7 @@ GO         ?= go
 FUZZTIME   ?= 10s
 STATICCHECK = $(GO) run honnef.co/go/tools/cmd/staticcheck@v0.8.2
 INIT        = sandbox/native/embed/init.bin sandbox/container/embed/init.bin
+CHECKER     = verify/page/parts/made
 ROOMS       = api cas coordinator daemon lab/kit sandbox verify/tlog worker cmd
 # What starts goroutines or guards against them, and what is another thing with these tags.
 CONCURRENT  = $$(sh .ci/packages '\bgo (func|[a-z][A-Za-z]*[.(])|\.Go\(|\bsync\.' $(ROOMS))
@@ -44,15 +45,21 @@ RELEASE = $(if $(VERSION),-X gavel/cmd/gavel/cli.release=$(VERSION:v%=%))
 PREFIX ?= /usr/local
 ZSHDIR ?= $(PREFIX)/share/zsh/site-functions
 
-.PHONY: build install dist installed compiling gavel-verify demo test sim adversary itest probe check race long bench bench-reapi profile-reapi proto fuzz clean FORCE
+.PHONY: build checker install dist installed compiling gavel-verify demo test sim adversary itest probe check race long bench bench-reapi profile-reapi proto fuzz clean FORCE
 
-build: $(INIT) ## the one binary, with PID 1 of its sandboxes inside
+build: $(INIT) checker ## the one binary, with PID 1 of its sandboxes and the checker for browsers inside
 	$(GO) build -tags gavel_init -ldflags "$(LDFLAGS) $(RELEASE)" -o bin/gavel ./cmd/gavel
 
 # Go knows best whether PID 1 is out of date, so it is always asked.
 sandbox/%/embed/init.bin: FORCE
 	@mkdir -p $(@D)
 	$(GO) build -ldflags "-s -w" -o $@ ./sandbox/$*/init
+
+# It names no commit, so it is linked and compressed again only when its own code changes.
+checker: ## verify/ as WebAssembly, which verify/page embeds
+	GOOS=js GOARCH=wasm GOWASM= $(GO) build -buildvcs=false -ldflags "-s -w" -o bin/checker.wasm ./verify/cmd/checker
+	@mkdir -p $(CHECKER) && cat "$$($(GO) env GOROOT)/lib/wasm/wasm_exec.js" >$(CHECKER)/wasm_exec.js
+	@gzip -dc $(CHECKER)/checker.wasm.gz 2>/dev/null | cmp -s - bin/checker.wasm || gzip -9n <bin/checker.wasm >$(CHECKER)/checker.wasm.gz
 
 # As root there may be no Go: what make build left is taken, unless a source is newer.
 bin/gavel: go.mod $(shell find */ -name '*.go' ! -name '*_test.go')
@@ -99,7 +106,7 @@ itest: build ## what needs root, Docker, runc, crun, bubblewrap, debootstrap and
 	@sh .ci/need-itest
 	$(GO) test -vet=off $(TAGS) -count=1 -p 4 -exec 'sh "$(CURDIR)/.ci/turns"' -timeout 60m -run $(ITESTS) $(TAGGED)
 
-gavel-verify: ## the small program that checks bundles and logs, built from verify/ alone
+gavel-verify: checker ## the small program that checks bundles and logs, built from verify/ alone
 	$(GO) build -o bin/gavel-verify ./verify/cmd/gavel-verify
 
 probe: $(INIT) ## escapes and exhaustion against every runner of this machine; PROBE=-v prints each; CI makes one in ten
@@ -157,4 +164,4 @@ proto: ## generated code of api/ (needs protoc)
 		--go-grpc_out=. --go-grpc_opt=module=gavel api/gavel/v1/*.proto
 
 clean:
-	rm -rf bin dist sandbox/native/embed sandbox/container/embed
+	rm -rf bin dist sandbox/native/embed sandbox/container/embed $(CHECKER)

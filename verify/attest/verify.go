@@ -197,6 +197,25 @@ func parseStatement(payload []byte) (*parsedStatement, error) {
 	return nil, fmt.Errorf("its predicate type is %s, want %s or %s", shown(st.PredicateType), PredicateSLSA, PredicateVSA)
 }
 
+// FirstSubject returns the SHA-256 of the first file that a bundle is about. It checks no
+// signature.
+func FirstSubject(bundleJSON []byte) (digest [32]byte, err error) {
+	b, err := parseBundle(bundleJSON)
+	if err != nil {
+		return digest, fmt.Errorf("%w: %w", ErrBundle, err)
+	}
+	st, err := parseStatement(b.GetDsseEnvelope().Payload)
+	if err != nil {
+		return digest, fmt.Errorf("%w: %w", ErrStatement, err)
+	}
+	for _, s := range st.statement.Subject {
+		if raw, err := hex.DecodeString(s.GetDigest()["sha256"]); err == nil && len(raw) == len(digest) {
+			return [32]byte(raw), nil
+		}
+	}
+	return digest, fmt.Errorf("%w: no subject has a SHA-256", ErrStatement)
+}
+
 // matchSubject returns the file's names in the statement.
 func matchSubject(st *parsedStatement, artifact [32]byte) ([]string, error) {
 	want := hex.EncodeToString(artifact[:])

@@ -9,11 +9,11 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 
 	"gavel/raftfsm"
 	"gavel/raftfsm/wire"
 	"gavel/verify/attest"
+	"gavel/verify/internal/openflag"
 )
 
 // File names of a dossier's parts in their directory.
@@ -52,38 +52,50 @@ func Load(path, dir string) (*Files, *raftfsm.Genesis, error) {
 	if dir == "" {
 		return f, nil, nil
 	}
-	for name, into := range map[string]*[]byte{ // order does not matter: each is a file of its own
-		FileSummary: &f.Summary, FileTranscript: &f.Transcript, FileManifest: &f.Manifest, FileStatus: &f.Status,
-	} {
-		if *into, err = optionalPart(filepath.Join(dir, name)); err != nil {
-			return nil, nil, err
-		}
-	}
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, nil, fmt.Errorf("looking for bundles: %w", err)
 	}
+	names := make([]string, len(entries))
+	for i, entry := range entries {
+		names[i] = entry.Name()
+	}
+	g, err := f.gather(dir, names, func(name string) ([]byte, error) { return readBeside(filepath.Join(dir, name)) })
+	if err != nil {
+		return nil, nil, err
+	}
+	return f, g, nil
+}
+
+// gather reads the parts beside the bundle from a place that has files of these names. It returns
+// the genesis among them, or nil.
+func (f *Files) gather(place string, names []string, read func(name string) ([]byte, error)) (_ *raftfsm.Genesis, err error) {
+	var genesis []byte
+	for name, into := range map[string]*[]byte{ // order does not matter: each is a file of its own
+		FileSummary: &f.Summary, FileTranscript: &f.Transcript, FileManifest: &f.Manifest, FileStatus: &f.Status, FileGenesis: &genesis,
+	} {
+		if *into, err = read(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return nil, fmt.Errorf("reading the dossier: %w", err)
+		}
+	}
 	total := 0
-	for _, entry := range entries {
-		name := entry.Name()
+	for _, name := range names {
 		if !strings.HasSuffix(name, BundleSuffix) || name == FileSummary || len(f.Provenances) == maxProvenances {
 			continue
 		}
-		raw, err := readBeside(filepath.Join(dir, name))
+		raw, err := read(name)
 		if err != nil {
-			return nil, nil, fmt.Errorf("reading a bundle: %w", err)
+			return nil, fmt.Errorf("reading a bundle: %w", err)
 		}
 		if total += len(raw); total > maxBesideBytes {
-			return nil, nil, fmt.Errorf("the bundles in %s have more than %d bytes together: keep only the bundles of this build there", dir, maxBesideBytes)
+			return nil, fmt.Errorf("the bundles in %s have more than %d bytes together: keep only the bundles of this build there", place, maxBesideBytes)
 		}
 		f.Provenances = append(f.Provenances, raw)
 	}
-	raw, err := optionalPart(filepath.Join(dir, FileGenesis))
-	if err != nil || raw == nil {
-		return f, nil, err
+	if genesis == nil {
+		return nil, nil
 	}
-	g, err := ReadGenesis(raw)
-	return f, g, err
+	return ReadGenesis(genesis)
 }
 
 // ReadGenesis decodes a genesis and checks its founder's signature.
@@ -98,21 +110,10 @@ func ReadGenesis(raw []byte) (*raftfsm.Genesis, error) {
 	return g, nil
 }
 
-func optionalPart(path string) ([]byte, error) {
-	raw, err := readBeside(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, fmt.Errorf("reading the dossier: %w", err)
-	}
-	return raw, nil
-}
-
 // readBeside reads a part that the reader has not named. Somebody else may have filled the
 // directory, so it does not wait for a pipe, and it quotes names that could control a terminal.
 func readBeside(path string) ([]byte, error) {
-	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	f, err := os.OpenFile(path, os.O_RDONLY|openflag.NonBlocking, 0)
 	if at := new(fs.PathError); errors.As(err, &at) {
 		return nil, fmt.Errorf("opening %q: %w", path, at.Err)
 	}
@@ -127,7 +128,7 @@ func readBeside(path string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return readBounded(f, maxPartBytes)
+	return readBounded(f, path, maxPartBytes)
 }
 
 func readPart(path string, limit int64) ([]byte, error) {
@@ -136,13 +137,13 @@ func readPart(path string, limit int64) ([]byte, error) {
 		return nil, err
 	}
 	defer func() { _ = f.Close() }()
-	return readBounded(f, limit)
+	return readBounded(f, path, limit)
 }
 
-func readBounded(f *os.File, limit int64) ([]byte, error) {
+func readBounded(f io.Reader, name string, limit int64) ([]byte, error) {
 	raw, err := io.ReadAll(io.LimitReader(f, limit+1))
 	if err == nil && int64(len(raw)) > limit {
-		err = fmt.Errorf("%q is larger than %d bytes", f.Name(), limit)
+		err = fmt.Errorf("%q is larger than %d bytes", name, limit)
 	}
 	return raw, err
 }

@@ -116,12 +116,9 @@ func (r *Request) check() (*Report, error) {
 		if t.Genesis == nil {
 			return nil, unreadable("no genesis lies beside the bundle: name it with --genesis FILE")
 		}
-		if got := t.Genesis.Digest(); hex.EncodeToString(got[:]) != strings.ToLower(r.Cluster) {
-			report := &Report{}
-			report.fail("the genesis is that of cluster %x, not of %s: this is another farm's", got, r.Cluster)
-			return report, nil
+		if failed := t.pin(r.Cluster); failed != nil {
+			return failed, nil
 		}
-		t.Pinned = true
 	}
 	if t.Genesis == nil && len(t.Key) == 0 {
 		return nil, malformed("no genesis lies beside the bundle, so nothing says which keys to trust: give --genesis FILE, or --key KEY, a public key in PEM")
@@ -204,6 +201,10 @@ func ReadPublicKey(path string) ([]byte, error) {
 	if err != nil {
 		return nil, unreadable("reading the key: %w", err)
 	}
+	return parsePublicKey(path, pem)
+}
+
+func parsePublicKey(path string, pem []byte) ([]byte, error) {
 	public, err := keys.ParsePublic(pem)
 	if err != nil {
 		return nil, unreadable("%s: %w", path, err)

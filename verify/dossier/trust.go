@@ -1,7 +1,9 @@
 package dossier
 
 import (
+	"encoding/hex"
 	"fmt"
+	"strings"
 	"time"
 
 	"gavel/raftfsm"
@@ -26,6 +28,18 @@ type Trust struct {
 	WitnessQuorum int
 	// AsOf asks what was true at this time; zero means the latest that the files show.
 	AsOf time.Time
+}
+
+// pin compares the genesis with the cluster's id that the reader knows. It returns a report only if
+// they differ.
+func (t *Trust) pin(cluster string) (failed *Report) {
+	if got := t.Genesis.Digest(); hex.EncodeToString(got[:]) != strings.ToLower(cluster) {
+		failed = &Report{}
+		failed.fail("the genesis is that of cluster %x, not of %s: this is another farm's", got, cluster)
+		return failed
+	}
+	t.Pinned = true
+	return nil
 }
 
 // usable returns an error if no dossier could satisfy the reader's demands.

@@ -8,10 +8,10 @@ import (
 	"os"
 	"strconv"
 	"sync"
-	"syscall"
 
 	"golang.org/x/term"
 
+	"gavel/verify/internal/openflag"
 	"gavel/verify/typed"
 )
 
@@ -146,7 +146,7 @@ func (d *descriptorReader) read(fd int) ([]byte, error) {
 // askPassphrase asks on the process's controlling terminal, even if standard input is something
 // else.
 func askPassphrase(path string, newKey bool) ([]byte, error) {
-	tty, err := os.OpenFile("/dev/tty", os.O_RDWR|syscall.O_NOCTTY, 0)
+	tty, err := os.OpenFile("/dev/tty", os.O_RDWR|openflag.NoTerminal, 0)
 	if err != nil {
 		return nil, fmt.Errorf("there is no terminal to ask on; set %s, or %s to a file with it, or %s to an open descriptor", PasswordVariable, PasswordFileVariable, PasswordFDVariable)
 	}

@@ -14,6 +14,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"gavel/verify/internal/openflag"
 )
 
 // ErrTooLarge says that a file is larger than the limit given to Read.
@@ -78,7 +80,7 @@ func openInside(dir, path string) (*os.File, error) {
 		return nil, err
 	}
 	defer func() { _ = root.Close() }()
-	f, err := root.OpenFile(filepath.FromSlash(path), os.O_RDONLY|syscall.O_NONBLOCK, 0) // a fifo would never open
+	f, err := root.OpenFile(filepath.FromSlash(path), os.O_RDONLY|openflag.NonBlocking, 0) // a fifo would never open
 	if err != nil {
 		return nil, whyClosed(root, path, err)
 	}

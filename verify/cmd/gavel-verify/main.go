@@ -3,6 +3,7 @@
 //
 //	gavel-verify bundle [flags] BUNDLE FILE
 //	gavel-verify audit [flags] --dir DIR | --url URL
+//	gavel-verify page [FILE]
 //
 // It is gavel verify and gavel audit in a program of their own, built from verify/
 // and the state machine alone, so that who audits a farm need not run its code.
@@ -23,6 +24,7 @@ import (
 
 	"gavel/verify/audit"
 	"gavel/verify/dossier"
+	"gavel/verify/page"
 )
 
 // The exit statuses.
@@ -47,6 +49,7 @@ const manual = `gavel-verify checks what a build farm leaves behind, offline.
   gavel-verify bundle [flags] BUNDLE FILE          one bundle against a file
   gavel-verify audit [flags] --dir DIR | --url URL  a whole log
   gavel-verify audit --export OUT --url URL         a copy of all that an audit needs
+  gavel-verify page [FILE]                         write a page that checks in a browser
 
 --help after a command lists its flags. Exit status: 0 all is well, 1 it is not, 2
 there is nothing that could be checked.
@@ -66,6 +69,9 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer, live bool
 		result, good, asJSON, err = bundle(ctx, args[1:], stderr)
 	case "audit":
 		result, good, asJSON, err = auditing(ctx, args[1:], stderr, live)
+	case "page":
+		result, err = writePage(args[1:], stderr, page.Bytes)
+		good = true
 	default:
 		_, _ = io.WriteString(stderr, manual)
 		return exitUnusable

@@ -1,0 +1,87 @@
+package dossier
+
+import (
+	"encoding/hex"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"math"
+	"slices"
+
+	"gavel/verify/attest"
+)
+
+// Given is a check of files that lie in no directory, as a browser has them.
+type Given struct {
+	// Parts are the files by name. Those that belong to no dossier are not read.
+	Parts  map[string]io.ReaderAt
+	Bundle string // the name of the bundle among Parts
+	Key    string // the name of the signer's public key among Parts, or empty
+	// File is the file in question. If it is nil, the bundle's first subject stands for it, and
+	// the report says so.
+	File    io.Reader
+	Cluster *ID // the farm that the reader trusts, or nil
+	Build   *ID // the build that the dossier must be of, or nil
+}
+
+// Check makes the checks that a Request makes of the same files in a directory. It returns an error
+// only if nothing was checked.
+func (g *Given) Check() (_ *Report, err error) {
+	files, t := &Files{}, &Trust{}
+	if files.Bundle, err = g.read(g.Bundle); err != nil {
+		return nil, fmt.Errorf("reading the bundle: %w", err)
+	}
+	if t.Genesis, err = files.gather("the dossier", slices.Sorted(maps.Keys(g.Parts)), g.read); err != nil {
+		return nil, err
+	}
+	if t.Key, err = g.key(); err != nil {
+		return nil, err
+	}
+	if g.Cluster != nil {
+		if t.Genesis == nil {
+			return nil, fmt.Errorf("the cluster's id cannot be compared, because no file is named %s: add it", FileGenesis)
+		}
+		if failed := t.pin(hex.EncodeToString(g.Cluster[:])); failed != nil {
+			return failed, nil
+		}
+	}
+	if g.File == nil {
+		files.Artifact, err = attest.FirstSubject(files.Bundle)
+	} else {
+		files.Artifact, err = attest.DigestOf(g.File)
+	}
+	if err != nil {
+		return nil, err
+	}
+	report, err := Check(files, t)
+	if err != nil {
+		return nil, err
+	}
+	if g.Build != nil && report.Verified() && report.Build != hex.EncodeToString(g.Build[:]) {
+		report.fail("the dossier is not that of build %x: its summary names build %q", g.Build[:], report.Build)
+	}
+	if g.File == nil {
+		report.notProven("that a file which you have is this one: none was given, so the first that the bundle names was taken. Compare your file's SHA-256 with %x", files.Artifact)
+	}
+	return report, nil
+}
+
+func (g *Given) key() ([]byte, error) {
+	if g.Key == "" {
+		return nil, nil
+	}
+	pem, err := g.read(g.Key)
+	if err != nil {
+		return nil, fmt.Errorf("reading the key: %w", err)
+	}
+	return parsePublicKey(g.Key, pem)
+}
+
+func (g *Given) read(name string) ([]byte, error) {
+	part, ok := g.Parts[name]
+	if !ok {
+		return nil, fmt.Errorf("%q: %w", name, fs.ErrNotExist)
+	}
+	return readBounded(io.NewSectionReader(part, 0, math.MaxInt64), name, maxPartBytes)
+}

@@ -1,0 +1,82 @@
+
+// The worker runs one job. It gives verify/cmd/checker bytes, and decides nothing itself.
+
+const tries = 3; // an audit reads thousands of files, and one brief failure must not end it
+const pauseMillis = 500;
+const patienceMillis = 60000;
+
+// body reads an answer, and stops once it has more than limit bytes.
+async function body(response, limit) {
+  const reader = response.body.getReader(), pieces = [];
+  let size = 0;
+  for (let next; !(next = await reader.read()).done; ) {
+    pieces.push(next.value);
+    if ((size += next.value.length) > limit) {
+      await reader.cancel();
+      break;
+    }
+  }
+  const all = new Uint8Array(size);
+  size = 0;
+  for (const piece of pieces) {
+    all.set(piece, size);
+    size += piece.length;
+  }
+  return all;
+}
+
+// get returns a file of the farm, or null if there is none. It passes by the browser's cache,
+// because a check is about what the farm serves now.
+async function get(path, limit) {
+  for (let n = 1; ; n++) {
+    let why, again = n < tries;
+    try {
+      const response = await fetch(host.job.farm + path, {cache: "no-store", signal: AbortSignal.timeout(patienceMillis)});
+      if (response.status === 200) return await body(response, limit);
+      if (response.status === 404) return null;
+      again &&= response.status === 429 || response.status >= 500;
+      why = `the server answered ${response.status}`;
+      if (response.headers.get("Content-Type")?.startsWith("text/plain")) {
+        why += ": " + JSON.stringify(new TextDecoder().decode(await body(response, 300)).slice(0, 300).trim());
+      }
+    } catch (error) {
+      why = `${host.job.farm} does not answer, or does not let this page read it (${error.message})`;
+    }
+    if (!again) throw new Error(why);
+    await new Promise(wake => setTimeout(wake, n * pauseMillis));
+  }
+}
+
+let toldAt = -Infinity;
+
+globalThis.host = {
+  job: null,
+  fetch: get,
+  slice: async (file, offset, size) => new Uint8Array(await file.slice(offset, offset + size).arrayBuffer()),
+  progress(leaves, size, builds, deviations) {
+    if (performance.now() - toldAt < 500 && leaves < size) return;
+    toldAt = performance.now();
+    postMessage({progress: {leaves, size, builds, deviations}});
+  },
+  finish: (state, text) => postMessage({state, text}),
+};
+
+async function compile(base64) {
+  const packed = Uint8Array.fromBase64?.(base64) ?? Uint8Array.from(atob(base64), c => c.charCodeAt(0));
+  const stream = new Response(packed).body.pipeThrough(new DecompressionStream("gzip"));
+  return WebAssembly.compile(await new Response(stream).arrayBuffer());
+}
+
+onunhandledrejection = event => host.finish("unusable", `the checker failed: ${event.reason}`);
+
+onmessage = async ({data: {job, checker}}) => {
+  if (typeof checker === "string") {
+    checker = await compile(checker);
+    postMessage({compiled: checker}); // for the next job
+  }
+  host.job = job;
+  const go = new Go();
+  await go.run(await WebAssembly.instantiate(checker, go.importObject));
+  // The page takes only the first answer, so it sees this one only after a crash.
+  host.finish("unusable", "the checker ended without an answer. The browser's console says why");
+};
