@@ -3,6 +3,7 @@ package mirror
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -105,7 +106,7 @@ func (r *round[T]) await(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	return unavailable(fmt.Sprintf("it needs %d coordinators and has %d", r.majority, r.count), r.reasons)
+	return unavailable(fmt.Sprintf("it needs %d coordinators and has %d", r.majority, r.count), slices.Sorted(slices.Values(r.reasons)))
 }
 
 // linger waits a little for the peers that have answered their last check. After a change of

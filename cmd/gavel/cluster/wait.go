@@ -92,7 +92,7 @@ func (v *view) pending() string {
 
 // await looks at the farm until pending returns "" or an error, and says each new answer.
 func await(ctx context.Context, f *client.Farm, term *cli.Terminal, pending func(*view) (string, error)) error {
-	for last := ""; ; {
+	for said := make(map[string]bool); ; {
 		v, err := look(ctx, f)
 		if err != nil {
 			return err
@@ -101,9 +101,9 @@ func await(ctx context.Context, f *client.Farm, term *cli.Terminal, pending func
 		if what == "" {
 			return err
 		}
-		if what != last {
+		if !said[what] {
 			term.Say("waiting: %s", what)
-			last = what
+			said[what] = true
 		}
 		select {
 		case <-time.After(lookPause):

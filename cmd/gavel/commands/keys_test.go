@@ -60,7 +60,7 @@ var speaking = map[string]string{
 	"pool list": "", "pool show": "free", "pool verify": "free", "pool create": "free",
 	"lease list": "", "lease bid": "--price 1", "lease lend": "--to alice", "ticket list": "", "ticket buy": "1",
 	"image add": "debian src", "image list": "", "image show": "debian", "image rm": "debian", "image gc": "",
-	"cluster status": "", "cluster rules": "", "cluster handover": "",
+	"cluster status": "", "cluster rules": "", "cluster handover": "", "cluster remove": "second",
 	"cluster invite": "", "ci add": "app", "ci list": "", "ci remove": "app", "ci logout": "",
 	"keys history": "", "keys revoke": "alice", "keys rotate": "alice own",
 	"worker list": "", "worker drain": "worker-1", "worker remove": "worker-1", "worker kind": "worker-1 epyc",

@@ -59,6 +59,8 @@ type Settings struct {
 	// Secure has other machines speak TLS with the coordinators. Farms that earlier releases made are
 	// without it, and go on to serve programs of those releases.
 	Secure bool `json:"secure,omitempty"`
+	// Mirror gives each coordinator a store of its own, so that other machines can join.
+	Mirror bool `json:"mirror,omitempty"`
 	// Listen is HOST:PORT as given by --listen. Host and the ports were chosen from it.
 	Listen    string `json:"listen"`
 	Host      string `json:"host"`
@@ -196,6 +198,10 @@ func (s *Settings) Resume(dir farmdir.Dir, want *Settings, given func(flag strin
 			return refusal.Because(fmt.Errorf("the farm in %s was made with --%s=%v, which cannot change to %v: nothing was done. Leave the flag out, or make another farm with --dir", dir, f.name, f.was, f.want))
 		}
 	}
+	if given("mirror") && s.Mirror && !want.Mirror {
+		return refusal.Because(fmt.Errorf("the coordinators in %s mirror their stores, and cannot share one again: nothing was done. Leave --mirror out", dir))
+	}
+	s.Mirror = s.Mirror || want.Mirror
 	if given("misbehave") {
 		s.Misbehave = want.Misbehave
 	}

@@ -118,6 +118,7 @@ says which it is. It looks again at each start.
 	f.StringVar(&s.Retain, "retain", "", "how long the farm keeps files that nobody uses: forever, 30d (the default), 36h, …")
 	f.StringVar(&verify, "verify", "100%", "with --private: the chance that others build an action of Bazel again, such as 5%")
 	f.BoolVar(&s.Early, "early", false, "with --private: give Bazel each result before others have built it again")
+	f.BoolVar(&s.Mirror, "mirror", false, "give each coordinator its own copy of the store, for good, so that coordinators on other machines can join")
 	f.StringVar(&s.Listen, "listen", "127.0.0.1:7300", "`HOST:PORT` of the first coordinator; 0.0.0.0 stands for all addresses of this machine")
 	cli.LogFlags(c, &s.LogFormat, &s.LogLevel)
 	f.StringVar(&s.MetricsListen, "metrics-listen", "", "answer HTTP requests about the first coordinator on `HOST:PORT`, and about the others on the ports after it")
