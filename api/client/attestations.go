@@ -7,6 +7,9 @@ import (
 	"os"
 	"path/filepath"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"gavel/api/client/farmdir"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
@@ -58,6 +61,9 @@ func saveAttestations(ctx, patience context.Context, f *Farm, b *gavelv1.Build) 
 func saveAttestationsTo(ctx, patience context.Context, f *Farm, b *gavelv1.Build, dir string) (*savedEvidence, error) {
 	out := &savedEvidence{bundles: []string{}}
 	got, err := fetchAttestations(ctx, patience, f, b)
+	if b.Verdict == build.Cancelled.String() && status.Code(err) == codes.PermissionDenied {
+		return out, nil // the admin may cancel another's build, and no worker has stated anything about it
+	}
 	if err != nil || len(got.Attestations) == 0 && !got.Logged {
 		return out, err
 	}
