@@ -16,6 +16,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
+var errOtherWorker = status.Error(codes.PermissionDenied, "the assignment belongs to another worker")
+
 // Manifest reads and decodes a manifest with the rights of an account.
 func (b *Blobs) Manifest(ctx context.Context, account build.ID, d cas.Digest) (*build.Manifest, error) {
 	raw, err := readBlob(ctx, scope.NewView(b.store, b.accounts, account), d, build.MaxManifestBytes)
@@ -147,7 +149,7 @@ func (s *Server) opened(ctx context.Context, id, lease, worker build.ID) (*build
 		if b != nil {
 			at := slices.IndexFunc(b.Attempts, func(a build.Attempt) bool { return a.Lease(id) == lease })
 			if at >= 0 && b.Attempts[at].Worker != worker {
-				return nil, 0, status.Error(codes.PermissionDenied, "the assignment belongs to another worker")
+				return nil, 0, errOtherWorker
 			}
 			if at >= 0 && b.Attempts[at].State == build.AttemptOpened && b.Verdict != 0 {
 				return b, at, nil

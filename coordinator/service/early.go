@@ -141,17 +141,21 @@ func (s *Server) view(caller build.ID, b *build.Build, st *raftfsm.State) *gavel
 // DeliverEarly stores what a builder has committed to, and lets its requester read it. Outputs that
 // do not come with the call must have been uploaded; the worker may do so after the first call.
 func (s *Server) DeliverEarly(ctx context.Context, in *gavelv1.DeliverEarlyRequest) (*gavelv1.DeliverEarlyResponse, error) {
-	caller, leave, err := s.admit(ctx, s.pending)
+	caller, b, leave, err := s.ask(ctx, s.pending, in.Build)
 	if err != nil {
 		return nil, err
 	}
 	defer leave()
+	// Others are refused before their opening is looked at. This node may be behind, so it asks again below.
+	if lease, err := id32("lease", in.Lease); err == nil && b.Attempt(lease) != nil && b.Attempt(lease).Worker != caller {
+		return nil, errOtherWorker
+	}
 	b, a, o, err := s.committed(ctx, in.Build, in.Lease, in.Opening)
 	if err != nil {
 		return nil, err
 	}
 	if a.Worker != caller {
-		return nil, status.Error(codes.PermissionDenied, "the assignment belongs to another worker")
+		return nil, errOtherWorker
 	}
 	if err := s.Blobs.takeEarly(ctx, caller, &o.Summary, in); err != nil {
 		return nil, status.Error(codes.InvalidArgument, err.Error())
