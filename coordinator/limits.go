@@ -39,6 +39,9 @@ const (
 	refreshPause = 50 * time.Millisecond
 	membersPause = 100 * time.Millisecond
 	membersRest  = time.Second
+	// archivePageBytes and archivePageTimeout bound one call of a candidate that copies an archive.
+	archivePageBytes   = 1 << 20
+	archivePageTimeout = 10 * time.Second
 	// introduceTimeout bounds one exchange of rosters, which have a few megabytes at most.
 	introduceTimeout = 3 * time.Second
 

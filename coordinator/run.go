@@ -82,6 +82,7 @@ type node struct {
 	links      *peers
 	stores     *stores
 	members    *membership
+	archive    *duty.Archive
 	evidence   *publish.Publisher
 	fsm        *raftfsm.FSM
 	health     *health.Server
@@ -242,6 +243,7 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 		return err
 	}
 	n.onStop(archive.Close)
+	n.archive = archive
 	sealKey, err := seal.ReadKey(c.SealKey)
 	if err != nil {
 		return fmt.Errorf("loading the sealing key: %w", err)
@@ -287,6 +289,7 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 		Names:     files.names,
 		Stream:    door.stream, ReadsAtOnce: files.readsAtOnce,
 	}), results)
+	n.beforeCounting("the archive of builds", n.archiveCopier())
 	n.beforeCounting("the blobs", files.copyLive)
 	n.beforeCounting("the transparency log", func(context.Context) error { return n.evidence.CaughtUp() })
 	n.members.begin(duties)

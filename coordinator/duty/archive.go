@@ -1,6 +1,7 @@
 package duty
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -109,6 +110,20 @@ func (a *Archive) Newest(limit int) (out []*build.Build, err error) {
 				return err
 			}
 			out = append(out, b)
+		}
+		return nil
+	})
+	return out, err
+}
+
+// Records returns encoded builds in the order of submission, from a sequence number on, until they have
+// enoughBytes.
+func (a *Archive) Records(from uint64, enoughBytes int) (out [][]byte, err error) {
+	err = a.db.View(func(tx *bbolt.Tx) error {
+		c := tx.Bucket(bucketOrder).Cursor()
+		for k, id := c.Seek(binary.BigEndian.AppendUint64(nil, from)); k != nil && enoughBytes > 0; k, id = c.Next() {
+			raw := bytes.Clone(tx.Bucket(bucketBuilds).Get(id))
+			out, enoughBytes = append(out, raw), enoughBytes-len(raw)
 		}
 		return nil
 	})

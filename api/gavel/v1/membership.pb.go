@@ -286,6 +286,94 @@ func (x *IntroduceResponse) GetDismissed() bool {
 	return false
 }
 
+type ReadArchiveRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	From          uint64                 `protobuf:"varint,1,opt,name=from,proto3" json:"from,omitempty"` // the lowest sequence number
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReadArchiveRequest) Reset() {
+	*x = ReadArchiveRequest{}
+	mi := &file_gavel_v1_membership_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadArchiveRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadArchiveRequest) ProtoMessage() {}
+
+func (x *ReadArchiveRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_gavel_v1_membership_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadArchiveRequest.ProtoReflect.Descriptor instead.
+func (*ReadArchiveRequest) Descriptor() ([]byte, []int) {
+	return file_gavel_v1_membership_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *ReadArchiveRequest) GetFrom() uint64 {
+	if x != nil {
+		return x.From
+	}
+	return 0
+}
+
+type ReadArchiveResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Records       [][]byte               `protobuf:"bytes,1,rep,name=records,proto3" json:"records,omitempty"` // build.Build, in the order of submission; none at the end
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReadArchiveResponse) Reset() {
+	*x = ReadArchiveResponse{}
+	mi := &file_gavel_v1_membership_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadArchiveResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadArchiveResponse) ProtoMessage() {}
+
+func (x *ReadArchiveResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_gavel_v1_membership_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadArchiveResponse.ProtoReflect.Descriptor instead.
+func (*ReadArchiveResponse) Descriptor() ([]byte, []int) {
+	return file_gavel_v1_membership_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *ReadArchiveResponse) GetRecords() [][]byte {
+	if x != nil {
+		return x.Records
+	}
+	return nil
+}
+
 var File_gavel_v1_membership_proto protoreflect.FileDescriptor
 
 const file_gavel_v1_membership_proto_rawDesc = "" +
@@ -305,11 +393,16 @@ const file_gavel_v1_membership_proto_rawDesc = "" +
 	"\arosters\x18\x01 \x01(\fR\arosters\"K\n" +
 	"\x11IntroduceResponse\x12\x18\n" +
 	"\arosters\x18\x01 \x01(\fR\arosters\x12\x1c\n" +
-	"\tdismissed\x18\x02 \x01(\bR\tdismissed2\x92\x01\n" +
+	"\tdismissed\x18\x02 \x01(\bR\tdismissed\"(\n" +
+	"\x12ReadArchiveRequest\x12\x12\n" +
+	"\x04from\x18\x01 \x01(\x04R\x04from\"/\n" +
+	"\x13ReadArchiveResponse\x12\x18\n" +
+	"\arecords\x18\x01 \x03(\fR\arecords2\xde\x01\n" +
 	"\n" +
 	"Membership\x12>\n" +
 	"\aWelcome\x12\x18.gavel.v1.WelcomeRequest\x1a\x19.gavel.v1.WelcomeResponse\x12D\n" +
-	"\tIntroduce\x12\x1a.gavel.v1.IntroduceRequest\x1a\x1b.gavel.v1.IntroduceResponseB\x1cZ\x1agavel/api/gavel/v1;gavelv1b\x06proto3"
+	"\tIntroduce\x12\x1a.gavel.v1.IntroduceRequest\x1a\x1b.gavel.v1.IntroduceResponse\x12J\n" +
+	"\vReadArchive\x12\x1c.gavel.v1.ReadArchiveRequest\x1a\x1d.gavel.v1.ReadArchiveResponseB\x1cZ\x1agavel/api/gavel/v1;gavelv1b\x06proto3"
 
 var (
 	file_gavel_v1_membership_proto_rawDescOnce sync.Once
@@ -323,22 +416,26 @@ func file_gavel_v1_membership_proto_rawDescGZIP() []byte {
 	return file_gavel_v1_membership_proto_rawDescData
 }
 
-var file_gavel_v1_membership_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_gavel_v1_membership_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_gavel_v1_membership_proto_goTypes = []any{
-	(*WelcomeRequest)(nil),    // 0: gavel.v1.WelcomeRequest
-	(*WelcomeResponse)(nil),   // 1: gavel.v1.WelcomeResponse
-	(*FounderAddress)(nil),    // 2: gavel.v1.FounderAddress
-	(*IntroduceRequest)(nil),  // 3: gavel.v1.IntroduceRequest
-	(*IntroduceResponse)(nil), // 4: gavel.v1.IntroduceResponse
+	(*WelcomeRequest)(nil),      // 0: gavel.v1.WelcomeRequest
+	(*WelcomeResponse)(nil),     // 1: gavel.v1.WelcomeResponse
+	(*FounderAddress)(nil),      // 2: gavel.v1.FounderAddress
+	(*IntroduceRequest)(nil),    // 3: gavel.v1.IntroduceRequest
+	(*IntroduceResponse)(nil),   // 4: gavel.v1.IntroduceResponse
+	(*ReadArchiveRequest)(nil),  // 5: gavel.v1.ReadArchiveRequest
+	(*ReadArchiveResponse)(nil), // 6: gavel.v1.ReadArchiveResponse
 }
 var file_gavel_v1_membership_proto_depIdxs = []int32{
 	2, // 0: gavel.v1.WelcomeResponse.founders:type_name -> gavel.v1.FounderAddress
 	0, // 1: gavel.v1.Membership.Welcome:input_type -> gavel.v1.WelcomeRequest
 	3, // 2: gavel.v1.Membership.Introduce:input_type -> gavel.v1.IntroduceRequest
-	1, // 3: gavel.v1.Membership.Welcome:output_type -> gavel.v1.WelcomeResponse
-	4, // 4: gavel.v1.Membership.Introduce:output_type -> gavel.v1.IntroduceResponse
-	3, // [3:5] is the sub-list for method output_type
-	1, // [1:3] is the sub-list for method input_type
+	5, // 3: gavel.v1.Membership.ReadArchive:input_type -> gavel.v1.ReadArchiveRequest
+	1, // 4: gavel.v1.Membership.Welcome:output_type -> gavel.v1.WelcomeResponse
+	4, // 5: gavel.v1.Membership.Introduce:output_type -> gavel.v1.IntroduceResponse
+	6, // 6: gavel.v1.Membership.ReadArchive:output_type -> gavel.v1.ReadArchiveResponse
+	4, // [4:7] is the sub-list for method output_type
+	1, // [1:4] is the sub-list for method input_type
 	1, // [1:1] is the sub-list for extension type_name
 	1, // [1:1] is the sub-list for extension extendee
 	0, // [0:1] is the sub-list for field type_name
@@ -355,7 +452,7 @@ func file_gavel_v1_membership_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_gavel_v1_membership_proto_rawDesc), len(file_gavel_v1_membership_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   5,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

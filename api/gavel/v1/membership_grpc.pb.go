@@ -21,8 +21,9 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Membership_Welcome_FullMethodName   = "/gavel.v1.Membership/Welcome"
-	Membership_Introduce_FullMethodName = "/gavel.v1.Membership/Introduce"
+	Membership_Welcome_FullMethodName     = "/gavel.v1.Membership/Welcome"
+	Membership_Introduce_FullMethodName   = "/gavel.v1.Membership/Introduce"
+	Membership_ReadArchive_FullMethodName = "/gavel.v1.Membership/ReadArchive"
 )
 
 // MembershipClient is the client API for Membership service.
@@ -36,6 +37,8 @@ type MembershipClient interface {
 	// Introduce tells a coordinator of rosters that it may have missed. The token is one for that
 	// coordinator. The caller must be in one of the rosters, or a candidate.
 	Introduce(ctx context.Context, in *IntroduceRequest, opts ...grpc.CallOption) (*IntroduceResponse, error)
+	// ReadArchive returns some of the settled builds that this coordinator keeps, to another one.
+	ReadArchive(ctx context.Context, in *ReadArchiveRequest, opts ...grpc.CallOption) (*ReadArchiveResponse, error)
 }
 
 type membershipClient struct {
@@ -66,6 +69,16 @@ func (c *membershipClient) Introduce(ctx context.Context, in *IntroduceRequest, 
 	return out, nil
 }
 
+func (c *membershipClient) ReadArchive(ctx context.Context, in *ReadArchiveRequest, opts ...grpc.CallOption) (*ReadArchiveResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReadArchiveResponse)
+	err := c.cc.Invoke(ctx, Membership_ReadArchive_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // MembershipServer is the server API for Membership service.
 // All implementations must embed UnimplementedMembershipServer
 // for forward compatibility.
@@ -77,6 +90,8 @@ type MembershipServer interface {
 	// Introduce tells a coordinator of rosters that it may have missed. The token is one for that
 	// coordinator. The caller must be in one of the rosters, or a candidate.
 	Introduce(context.Context, *IntroduceRequest) (*IntroduceResponse, error)
+	// ReadArchive returns some of the settled builds that this coordinator keeps, to another one.
+	ReadArchive(context.Context, *ReadArchiveRequest) (*ReadArchiveResponse, error)
 	mustEmbedUnimplementedMembershipServer()
 }
 
@@ -92,6 +107,9 @@ func (UnimplementedMembershipServer) Welcome(context.Context, *WelcomeRequest) (
 }
 func (UnimplementedMembershipServer) Introduce(context.Context, *IntroduceRequest) (*IntroduceResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Introduce not implemented")
+}
+func (UnimplementedMembershipServer) ReadArchive(context.Context, *ReadArchiveRequest) (*ReadArchiveResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReadArchive not implemented")
 }
 func (UnimplementedMembershipServer) mustEmbedUnimplementedMembershipServer() {}
 func (UnimplementedMembershipServer) testEmbeddedByValue()                    {}
@@ -150,6 +168,24 @@ func _Membership_Introduce_Handler(srv interface{}, ctx context.Context, dec fun
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Membership_ReadArchive_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReadArchiveRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(MembershipServer).ReadArchive(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Membership_ReadArchive_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(MembershipServer).ReadArchive(ctx, req.(*ReadArchiveRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Membership_ServiceDesc is the grpc.ServiceDesc for Membership service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -164,6 +200,10 @@ var Membership_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Introduce",
 			Handler:    _Membership_Introduce_Handler,
+		},
+		{
+			MethodName: "ReadArchive",
+			Handler:    _Membership_ReadArchive_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

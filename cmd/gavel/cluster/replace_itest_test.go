@@ -17,11 +17,13 @@ import (
 	"gavel/cmd/gavel/joining"
 	"gavel/coordinator"
 	"gavel/coordinator/consensus"
+	"gavel/coordinator/duty"
 	"gavel/lab/kit/part"
+	"gavel/raftfsm/build"
 )
 
 // The founder is removed while it leads. A candidate that joined before starts only then, so it knows
-// nobody who is still there.
+// nobody who is still there. It must also get a build that only the founder's archive had.
 func TestCandidateStartsAfterEverybodyWasReplaced(t *testing.T) {
 	first, second, late := t.TempDir(), t.TempDir(), t.TempDir()
 	ctx, cancel := context.WithTimeout(t.Context(), part.Patience(time.Minute))
@@ -52,6 +54,13 @@ func TestCandidateStartsAfterEverybodyWasReplaced(t *testing.T) {
 	}
 	_, err := run(t, InitCommand(), "--dir", first, "--listen", "127.0.0.1:0")
 	check(t, err)
+	archive := func(dir string) *duty.Archive {
+		a, err := duty.OpenArchive(filepath.Join(dir, "coordinator", "archive.db"))
+		check(t, err)
+		return a
+	}
+	old, a := &build.Build{ID: build.ID{1}, Sequence: 7, State: build.Settled, Version: 1}, archive(first)
+	check(t, errors.Join(a.Put([]*build.Build{old}), a.Close()))
 	founder := start(first)
 	until(first, (*view).pending)
 	join(second)
@@ -76,4 +85,9 @@ func TestCandidateStartsAfterEverybodyWasReplaced(t *testing.T) {
 	if err := <-start(first); !errors.Is(err, consensus.ErrForgotten) {
 		t.Errorf("the founder with an empty directory: %v", err)
 	}
+	cancel()
+	nodes.Wait()
+	a = archive(late)
+	_, err = a.Get(old.ID)
+	check(t, errors.Join(err, a.Close()))
 }

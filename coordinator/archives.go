@@ -1,0 +1,83 @@
+package coordinator
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/coordinator/duty"
+	"gavel/coordinator/members"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+)
+
+// Old builds are in the coordinators' archives and in no snapshot. A candidate copies them, or the farm
+// would forget them when its last old member is replaced.
+
+// ReadArchive implements gavelv1.MembershipServer.
+func (e *entrance) ReadArchive(ctx context.Context, in *gavelv1.ReadArchiveRequest) (*gavelv1.ReadArchiveResponse, error) {
+	if _, err := e.node.service.Coordinator(ctx); err != nil {
+		return nil, err
+	}
+	records, err := e.node.archive.Records(in.From, archivePageBytes)
+	if err != nil {
+		return nil, status.Errorf(codes.Internal, "reading the archive: %v", err)
+	}
+	return &gavelv1.ReadArchiveResponse{Records: records}, nil
+}
+
+// archiveCopier returns a function that copies the archives of all members, because each may have gaps.
+// A majority must answer. A second call continues where the first has stopped.
+func (n *node) archiveCopier() func(context.Context) error {
+	next := make(map[build.ID]uint64)
+	return func(ctx context.Context) error {
+		var failed []error
+		asked := 0
+		for _, p := range n.links.Others() {
+			if p.Standing != members.Counting {
+				continue
+			}
+			asked++
+			var err error
+			if next[p.ID], err = copyArchive(ctx, gavelv1.NewMembershipClient(p.Conn), next[p.ID], n.archive); err != nil {
+				failed = append(failed, fmt.Errorf("%s: %s", p.Name, status.Convert(err).Message()))
+			}
+		}
+		if 2*len(failed) < asked {
+			return nil
+		}
+		return errors.Join(failed...)
+	}
+}
+
+// copyArchive copies a peer's builds from a sequence number on, and returns the number to continue at.
+func copyArchive(ctx context.Context, peer gavelv1.MembershipClient, from uint64, to *duty.Archive) (uint64, error) {
+	for {
+		bounded, cancel := context.WithTimeout(ctx, archivePageTimeout)
+		page, err := peer.ReadArchive(bounded, &gavelv1.ReadArchiveRequest{From: from})
+		cancel()
+		if err != nil || len(page.Records) == 0 {
+			return from, err
+		}
+		var builds []*build.Build
+		for _, raw := range page.Records {
+			b := new(build.Build)
+			if err := wire.Decode(raw, b); err != nil {
+				return from, err
+			}
+			builds = append(builds, b)
+		}
+		next := builds[len(builds)-1].Sequence + 1
+		if next <= from {
+			return from, errors.New("it sends builds that were not asked for")
+		}
+		if err := to.Put(builds); err != nil {
+			return from, err
+		}
+		from = next
+	}
+}
