@@ -13,4 +13,5 @@ func (w *Window) routes() {
 	// Lists, the market and Bazel.
 
 	// Checking.
+	w.checkRoutes()
 }
