@@ -36,6 +36,7 @@ func (a *auditor) slotsOf(ctx context.Context, items []raftfsm.Item) (all []slot
 
 // align compares a segment with the items that belong to it.
 func (a *auditor) align(ctx context.Context, items []raftfsm.Item, leaves []leaf) error {
+	a.announce(items)
 	slots, err := a.slotsOf(ctx, items)
 	if err != nil {
 		return err

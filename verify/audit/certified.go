@@ -38,6 +38,27 @@ func (c *certified) fault(field, want, got string) {
 	c.faults = append(c.faults, Deviation{Field: field, Want: want, Got: got})
 }
 
+// announce tells a source that reads in batches which files load will read for these items.
+func (a *auditor) announce(items []raftfsm.Item) {
+	src, ok := a.src.(*tlog.Batching)
+	if !ok {
+		return
+	}
+	var paths []string
+	for i := range items {
+		c := items[i].Certified
+		var t build.Transcript
+		if c == nil || wire.Decode(a.transcripts[c.Transcript], &t) != nil {
+			continue
+		}
+		paths = append(paths, evidence.TranscriptPath(c.Transcript))
+		if content, _, ok := evidence.DeliveredManifest(&t.Build); ok {
+			paths = append(paths, evidence.ManifestPath(content), evidence.SummaryPath(c.Build))
+		}
+	}
+	src.Expect(paths)
+}
+
 // load reads the build's files. It collects their faults, which beside reports once the leaf's
 // index is known.
 func (c *certified) load(ctx context.Context) error {

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -156,4 +157,19 @@ func cutPath(path string) (dir, rest string, ok bool) {
 		}
 	}
 	return "", path, false
+}
+
+func readFile(path string, limit int64) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrUnusable, err)
+	}
+	raw, err := io.ReadAll(io.LimitReader(f, limit+1))
+	if err := errors.Join(err, f.Close()); err != nil {
+		return nil, fmt.Errorf("%w: reading %s: %w", ErrUnusable, path, err)
+	}
+	if int64(len(raw)) > limit {
+		return nil, fmt.Errorf("%w: %s has more than %d bytes", ErrUnusable, path, limit)
+	}
+	return raw, nil
 }

@@ -1,10 +1,11 @@
+//go:build !js
+
 package audit
 
 import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -118,21 +119,6 @@ func (r *Request) cluster() (*raftfsm.ID, error) {
 		return &id, nil
 	}
 	return nil, nil
-}
-
-func readFile(path string, limit int64) ([]byte, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrUnusable, err)
-	}
-	raw, err := io.ReadAll(io.LimitReader(f, limit+1))
-	if err := errors.Join(err, f.Close()); err != nil {
-		return nil, fmt.Errorf("%w: reading %s: %w", ErrUnusable, path, err)
-	}
-	if int64(len(raw)) > limit {
-		return nil, fmt.Errorf("%w: %s has more than %d bytes", ErrUnusable, path, limit)
-	}
-	return raw, nil
 }
 
 // statePath returns the file of the resume state. Its name depends on the log's place, so that

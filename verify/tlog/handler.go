@@ -1,7 +1,11 @@
+//go:build !js
+
 package tlog
 
 import (
+	"bufio"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -20,6 +24,7 @@ const (
 // wrap it in http.StripPrefix). Clients may cache tiles and bundles for ever, but never the
 // checkpoint. Handler serves no other names, no directory listings, and no tile beyond the
 // published checkpoint, because a crash may have left tiles of a batch that is not in the log.
+// It also sends several of these files in one answer: see Batching.
 func Handler(dir string) http.Handler {
 	read := func(path string, limit int64) ([]byte, error) {
 		return dirSource(dir).Read(context.Background(), path, limit)
@@ -31,6 +36,10 @@ func Handler(dir string) http.Handler {
 			return
 		}
 		path := strings.TrimPrefix(r.URL.Path, "/")
+		if path == severalPath {
+			serveSeveral(w, r.URL.Query()["path"], read)
+			return
+		}
 		content, caching, err := describe(read, path)
 		if err == nil {
 			err = serve(w, r, dir, path, content, caching)
@@ -44,6 +53,24 @@ func Handler(dir string) http.Handler {
 			http.Error(w, "the log cannot be read at the moment", http.StatusInternalServerError)
 		}
 	})
+}
+
+// serveSeveral sends small published files in one answer, as Batching reads them.
+func serveSeveral(w http.ResponseWriter, paths []string, read func(string, int64) ([]byte, error)) {
+	if len(paths) == 0 || len(paths) > maxSeveral {
+		http.Error(w, fmt.Sprintf("name 1 to %d files, each as path=NAME", maxSeveral), http.StatusBadRequest)
+		return
+	}
+	setHeaders(w.Header(), "application/octet-stream", cacheNever)
+	small := func(path string, limit int64) ([]byte, error) { return read(path, min(limit, maxSmallBytes)) }
+	out := bufio.NewWriterSize(w, maxSmallBytes)
+	for _, path := range paths {
+		content, _ := ReadPublished(small, path) // the reader learns the error when it asks for this file alone
+		if _, err := out.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(content))), content...)); err != nil {
+			return
+		}
+	}
+	_ = out.Flush() // the reader has gone
 }
 
 // ReadPublished reads a file of a log's directory if Handler would serve it. Otherwise the error wraps
@@ -101,14 +128,17 @@ func serve(w http.ResponseWriter, r *http.Request, dir, path, content, caching s
 		return err
 	}
 	defer func() { _ = f.Close() }()
-	header := w.Header()
+	setHeaders(w.Header(), content, caching)
+	// Without a modification time: two coordinators write the same bytes at different times, and
+	// the files that change are small.
+	http.ServeContent(w, r, "", time.Time{}, f)
+	return nil
+}
+
+func setHeaders(header http.Header, content, caching string) {
 	header.Set("Content-Type", content)
 	header.Set("Cache-Control", caching)
 	header.Set("X-Content-Type-Options", "nosniff")
 	// The log is public, so any web page may read it.
 	header.Set("Access-Control-Allow-Origin", "*")
-	// Without a modification time: two coordinators write the same bytes at different times, and
-	// the files that change are small.
-	http.ServeContent(w, r, "", time.Time{}, f)
-	return nil
 }

@@ -41,6 +41,11 @@ const (
 	httpTries = 3
 	httpPause = 500 * time.Millisecond
 
+	// maxSeveral is how many files one request may name: its URL stays below the 8 KiB that proxies
+	// take. maxSmallBytes limits each of them; a build's files have a few KiB.
+	maxSeveral    = 64
+	maxSmallBytes = 128 << 10
+
 	// maxProofHashes is the limit of add-checkpoint, and more than a tree of maxSize needs.
 	maxProofHashes = 63
 )

@@ -34,7 +34,8 @@ func await(method string, args ...any) (value js.Value, err error) {
 	return value, err
 }
 
-// farm is a tlog.Source for the job's address. Package net/http would add a megabyte to the page.
+// farm is a tlog.Source for the job's address. Package net/http is too large for the page, so the
+// files of verify/ that import it are not built for browsers.
 type farm struct{}
 
 func (farm) Read(_ context.Context, path string, limit int64) ([]byte, error) {

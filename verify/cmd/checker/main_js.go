@@ -17,9 +17,12 @@ import (
 	"runtime/debug"
 	"syscall/js"
 
+	"gavel/raftfsm/wire"
 	"gavel/verify/attest"
 	"gavel/verify/audit"
 	"gavel/verify/dossier"
+	"gavel/verify/internal/tabled"
+	"gavel/verify/tlog"
 )
 
 const (
@@ -35,6 +38,7 @@ const (
 func main() {
 	debug.SetGCPercent(collectPercent)
 	debug.SetMemoryLimit(ampleBytes)
+	wire.UseEd25519(new(tabled.Verifier).Verify)
 	report, good, err := do(host.Get("job"))
 	switch {
 	case err != nil:
@@ -55,7 +59,7 @@ func do(job js.Value) (_ fmt.Stringer, good bool, err error) {
 	}
 	switch job.Get("kind").String() {
 	case "audit":
-		report, err := audit.Run(context.Background(), farm{}, audit.Options{Cluster: given.Cluster, Progress: func(p audit.Progress) {
+		report, err := audit.Run(context.Background(), &tlog.Batching{Source: farm{}}, audit.Options{Cluster: given.Cluster, Progress: func(p audit.Progress) {
 			host.Call("progress", p.Leaves, p.Size, p.Builds, p.Deviations)
 		}})
 		return report, err == nil && report.Clean(), err
