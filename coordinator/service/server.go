@@ -163,7 +163,7 @@ func id32(what string, raw []byte) (build.ID, error) {
 // Find returns a copy of a build, wherever it is kept; see find.
 func (s *Server) Find(ctx context.Context, id build.ID) (*build.Build, error) { return s.find(ctx, id) }
 
-// find returns a copy of a build from the state, this node's archive, or the archive of a
+// find returns a copy of a build from the state, this node's archive or log, or the archive of a
 // peer. It first waits a little for an unknown build, because this node may be behind. It
 // says that there is none only after it has applied all that was committed before.
 func (s *Server) find(ctx context.Context, id build.ID) (*build.Build, error) {
@@ -218,7 +218,7 @@ func (s *Server) findHere(id build.ID) (found *build.Build, err error) {
 	}
 	found, err = s.Archive.Get(id)
 	if errors.Is(err, duty.ErrNotArchived) {
-		return nil, nil
+		return s.findLogged(id), nil
 	}
 	if err != nil {
 		return nil, status.Errorf(codes.Internal, "reading the archive: %v", err)

@@ -1,0 +1,61 @@
+package service
+
+import (
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"gavel/coordinator/publish"
+	"gavel/raftfsm/build"
+)
+
+// logIndex is an Evidence that lists settled builds. All of it is public, so its methods ask for no caller.
+type logIndex interface {
+	Settled(before uint64, limit int) ([]*build.Transcript, uint64, error)
+	SettledBuild(id build.ID) (*build.Transcript, error)
+	SettledIDs(digits string, limit int) ([]build.ID, error)
+}
+
+var _ logIndex = (*publish.Publisher)(nil)
+
+// Settled returns a page of the log's builds; see publish.Publisher.Settled.
+func (s *Server) Settled(before uint64, limit int) (page []*build.Transcript, older uint64, err error) {
+	if index, ok := s.Evidence.(logIndex); ok {
+		page, older, err = index.Settled(before, limit)
+	}
+	return page, older, s.logFailure(err)
+}
+
+// SettledBuild returns the transcript of a build, or nil if the log does not have it.
+func (s *Server) SettledBuild(id build.ID) (t *build.Transcript, err error) {
+	if index, ok := s.Evidence.(logIndex); ok {
+		t, err = index.SettledBuild(id)
+	}
+	return t, s.logFailure(err)
+}
+
+// SettledIDs returns at most limit builds of the log whose ids begin with these lower-case hex digits.
+func (s *Server) SettledIDs(digits string, limit int) (ids []build.ID, err error) {
+	if index, ok := s.Evidence.(logIndex); ok {
+		ids, err = index.SettledIDs(digits, limit)
+	}
+	return ids, s.logFailure(err)
+}
+
+// findLogged returns a build from the log, or nil. A coordinator that joined late has the whole log,
+// but no old build in its archive.
+func (s *Server) findLogged(id build.ID) *build.Build {
+	t, err := s.SettledBuild(id)
+	if err != nil || t == nil {
+		return nil // a peer may have it
+	}
+	return &t.Build
+}
+
+// logFailure returns what a caller is told if the log cannot be read. The cause has paths of this machine.
+func (s *Server) logFailure(err error) error {
+	if err == nil {
+		return nil
+	}
+	s.Log.Warn("the log cannot be read", "error", err)
+	return status.Error(codes.Unavailable, "the log cannot be read at the moment")
+}
