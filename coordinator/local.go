@@ -40,6 +40,7 @@ type local struct {
 	logKey *seal.PrivateKey
 	caller func(context.Context) ([32]byte, error) // by the call's token
 	node   *node
+	notes  *execution.Notes
 
 	opening chan struct{} // full while a call opens the door
 	mu      sync.Mutex    // guards what follows
@@ -52,6 +53,7 @@ func (n *node) openLocal(ctx context.Context) (*local, error) {
 	if n.config.LocalKey == "" {
 		return l, nil
 	}
+	l.notes = execution.NewNotes(l.tell)
 	var err error
 	if l.key, err = keys.Load(ctx, n.config.LocalKey); err != nil {
 		return nil, fmt.Errorf("loading the key of this machine's programs: %w", err)
@@ -88,8 +90,8 @@ func fromHere(ctx context.Context) bool {
 
 // enter returns the server that acts for this machine's programs.
 func (l *local) enter(ctx context.Context) (*execution.Server, error) {
-	if api.HasToken(ctx) || l.key == nil || !fromHere(ctx) {
-		return nil, errNoKey
+	if err := l.admit(ctx); err != nil {
+		return nil, err
 	}
 	if s := l.open(); s != nil {
 		return s, nil
@@ -107,7 +109,7 @@ func (l *local) enter(ctx context.Context) (*execution.Server, error) {
 	if err != nil {
 		return nil, status.Errorf(codes.Unavailable, "the farm cannot build for this machine's programs yet: %v", err)
 	}
-	door, err := execution.New(ctx, execution.Config{Farm: c, Terms: l.terms, Shifts: true, Early: l.config.LocalEarly, LogKey: l.logKey, Flags: l.flags(), Log: l.node.log})
+	door, err := execution.New(ctx, execution.Config{Farm: c, Terms: l.terms, Shifts: true, Early: l.config.LocalEarly, LogKey: l.logKey, Flags: l.flags(), Notes: l.notes, Log: l.node.log})
 	if err != nil {
 		return nil, errors.Join(err, c.Close())
 	}

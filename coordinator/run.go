@@ -324,7 +324,7 @@ func (n *node) serve(door *local, storage *server.Server, results *actions.Serve
 	gavelv1.RegisterMembershipServer(g, &entrance{membership: n.members})
 	storage.Register(g)
 	n.serveMirror(g)
-	repb.RegisterActionCacheServer(g, results)
+	door.registerNoted(g, results)
 	repb.RegisterExecutionServer(g, door)
 	longrunningpb.RegisterOperationsServer(g, door)
 	go func() { n.failed <- fmt.Errorf("serving: %w", g.Serve(n.listener)) }()

@@ -109,6 +109,9 @@ func (s *Server) confirm(p *Prepared, client []byte, r request, given *repb.Acti
 	}
 	if !random && !isRandom(end.build) && !sameOutputs(given, result) {
 		s.refute(given, early.build)
+		s.config.Notes.differs(r.metadata, result, "the early answer was not confirmed")
+	} else if isRandom(end.build) {
+		s.config.Notes.differs(r.metadata, result, end.build.Verdict)
 	}
 	s.hold(result)
 	s.remember(s.ctx, r.action, client, result)

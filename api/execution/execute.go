@@ -140,6 +140,7 @@ func (s *Server) run(ctx context.Context, j *job, r request) (*repb.ExecuteRespo
 	if err != nil {
 		return nil, err
 	}
+	j.ended(end)
 	if late { // clients know it by the status
 		why := status.Newf(codes.DeadlineExceeded, "the command was stopped at its time limit of %v", time.Duration(prepared.Action.TimeoutMillis)*time.Millisecond)
 		return &repb.ExecuteResponse{Result: result, Status: why.Proto(), Message: s.messageOf(j)}, nil

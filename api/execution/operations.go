@@ -28,6 +28,8 @@ type job struct {
 	shared    bool                  // the build is a shift, with other actions
 	answer    *repb.ExecuteResponse // nil until it has ended
 	changed   chan struct{}         // closed at the next change
+	runMillis int64                 // of its command, if it was built alone
+	differs   string                // the verdict, if its results differ
 	followers int
 	abandon   *time.Timer // runs while nobody follows
 	abandoned bool
@@ -123,9 +125,8 @@ func (s *Server) Execute(q *repb.ExecuteRequest, stream grpc.ServerStreamingServ
 	if err != nil {
 		return err
 	}
-	ctx := stream.Context()
-	r := request{named: named{d, blake3}, fresh: q.SkipCacheLookup, priority: q.GetExecutionPolicy().GetPriority(), metadata: metadataOf(ctx)}
-	return s.begin(r).follow(ctx, stream.Send)
+	r := request{named: named{d, blake3}, fresh: q.SkipCacheLookup, priority: q.GetExecutionPolicy().GetPriority(), metadata: metadataOf(stream.Context())}
+	return s.attend(s.begin(r), r.metadata, stream)
 }
 
 // WaitExecution implements REAPI. If this process does not know the operation, it goes on with
@@ -139,7 +140,17 @@ func (s *Server) WaitExecution(q *repb.WaitExecutionRequest, stream grpc.ServerS
 	if err != nil || !j.join(false) {
 		j = s.begin(request{named: n, resumed: true, metadata: metadataOf(stream.Context())})
 	}
-	return j.follow(stream.Context(), stream.Send)
+	return s.attend(j, metadataOf(stream.Context()), stream)
+}
+
+// attend follows an operation for a client, and notes its answer for the client's invocation.
+func (s *Server) attend(j *job, m *repb.RequestMetadata, stream grpc.ServerStreamingServer[longrunningpb.Operation]) error {
+	began := time.Now()
+	err := j.follow(stream.Context(), stream.Send)
+	if err == nil {
+		s.config.Notes.answered(m, j, time.Since(began))
+	}
+	return err
 }
 
 // metadataOf returns what the client says about a call, such as the invocation that it is for.
@@ -167,6 +178,7 @@ func (s *Server) begin(r request) *job {
 	s.work.Go(func() {
 		defer cancel(nil)
 		answer := s.execute(ctx, j, r)
+		answer.Message += s.links(j, r.metadata)
 		j.change(func() { j.stage, j.answer = repb.ExecutionStage_COMPLETED, answer })
 		time.AfterFunc(keptFor, func() {
 			s.mu.Lock()

@@ -39,6 +39,7 @@ func (p *Proxy) Register(to *grpc.Server) {
 	repb.RegisterContentAddressableStorageServer(to, p)
 	repb.RegisterActionCacheServer(to, p)
 	bspb.RegisterByteStreamServer(to, p)
+	RegisterEvents(to, p.server.config.Notes, func(context.Context) error { return nil })
 	p.server.Register(to)
 }
 
@@ -56,7 +57,11 @@ func (p *Proxy) GetCapabilities(ctx context.Context, q *repb.GetCapabilitiesRequ
 
 // GetActionResult implements repb.ActionCacheServer.
 func (p *Proxy) GetActionResult(ctx context.Context, q *repb.GetActionResultRequest) (*repb.ActionResult, error) {
-	return p.results.GetActionResult(ctx, q)
+	r, err := p.results.GetActionResult(ctx, q)
+	if err == nil {
+		p.server.config.Notes.Cached(ctx, r)
+	}
+	return r, err
 }
 
 // FindMissingBlobs implements repb.ContentAddressableStorageServer.

@@ -3,6 +3,7 @@ package execution
 import (
 	"context"
 	"log/slog"
+	"strings"
 	"sync"
 	"time"
 
@@ -40,6 +41,8 @@ type Config struct {
 	Early bool
 	// Until is when the order expires; zero is never.
 	Until time.Time
+	// Notes takes what became of each action; it may be nil.
+	Notes *Notes
 	Log   *slog.Logger
 }
 
@@ -54,6 +57,7 @@ type Server struct {
 	queue  *queue
 	purse  *purse
 	shifts *gatherer
+	pages  string          // the address of the farm's web pages; empty if it has none
 	since  int64           // farm time in milliseconds when it was made
 	ctx    context.Context // of all operations
 	stop   context.CancelFunc
@@ -83,6 +87,7 @@ func New(ctx context.Context, c Config) (*Server, error) {
 		config: c, store: store, cache: repb.NewActionCacheClient(c.Farm.CASConn()), dirs: &directories{store: store},
 		queue: newQueue(seats), purse: newPurse(c.Total), since: info.FarmMillis, jobs: map[string]*job{}, paid: map[[32]byte]bool{}, listing: make(chan struct{}, 1),
 	}
+	s.pages = strings.TrimSuffix(info.LogUrl, "/")
 	s.shifts = &gatherer{server: s}
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	return s, nil
@@ -98,4 +103,5 @@ func (s *Server) Register(to *grpc.Server) {
 func (s *Server) Close() {
 	s.stop()
 	s.work.Wait()
+	s.config.Notes.Flush()
 }

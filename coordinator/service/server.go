@@ -104,6 +104,7 @@ type Server struct {
 	greetings *greetings    // nil if the key is in a file
 	checks    chan struct{} // bounds how many submissions are checked at once
 	issuers   *issuers.Checker
+	bazel     invocationBook
 	now       func() time.Time
 }
 
@@ -124,6 +125,7 @@ func New(c Config) *Server {
 func (s *Server) Register(g grpc.ServiceRegistrar) {
 	gavelv1.RegisterHistoryServer(g, history{Server: s})
 	gavelv1.RegisterFarmServer(g, s)
+	gavelv1.RegisterInvocationsServer(g, invocations{Server: s})
 	gavelv1.RegisterJobsServer(g, &jobs{Server: s})
 	gavelv1.RegisterNodeServer(g, &node{Server: s})
 }

@@ -1,0 +1,181 @@
+package execution
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"net/url"
+	"strings"
+	"sync"
+	"time"
+
+	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	gavelv1 "gavel/api/gavel/v1"
+)
+
+const (
+	// MaxNotes bounds the notes of one call, and maxNoteText each text in a note. So a call has at most
+	// about a megabyte.
+	MaxNotes    = 1000
+	maxNoteText = 160
+	// maxWaitingNotes bounds the notes that wait while the farm is away. Later ones are dropped.
+	maxWaitingNotes = 20 * MaxNotes
+	// notesPause is how long notes are gathered, so that a busy farm gets few calls.
+	notesPause = 500 * time.Millisecond
+	// notesTimeout bounds the sending of all notes that wait.
+	notesTimeout = 5 * time.Second
+)
+
+// Notes tells the farm what became of the actions of each invocation, for its web pages. No action
+// waits for that, and notes that the farm does not take are dropped. A nil *Notes tells nothing.
+type Notes struct {
+	send    func(context.Context, *gavelv1.InvocationNotes) error
+	sending sync.Mutex // held by Flush, so that notes stay in order
+
+	mu      sync.Mutex // guards waiting
+	waiting []*gavelv1.InvocationNote
+}
+
+// NewNotes makes Notes that reach the farm by send.
+func NewNotes(send func(context.Context, *gavelv1.InvocationNotes) error) *Notes {
+	return &Notes{send: send}
+}
+
+// Bounded returns a copy of a note whose size is bounded: long texts keep their ends.
+func Bounded(n *gavelv1.InvocationNote) *gavelv1.InvocationNote {
+	cut := func(s string) string {
+		if len(s) > maxNoteText {
+			s = s[:maxNoteText/2-len("…")] + "…" + s[len(s)-maxNoteText/2:]
+		}
+		return strings.ToValidUTF8(s, "")
+	}
+	out := &gavelv1.InvocationNote{
+		Kind: n.Kind, Invocation: cut(n.Invocation), Target: cut(n.Target), Mnemonic: cut(n.Mnemonic), Output: cut(n.Output), Detail: cut(n.Detail),
+		RunMillis: n.RunMillis, AnswerMillis: n.AnswerMillis,
+	}
+	if len(n.Build) == 32 {
+		out.Build = n.Build
+	}
+	return out
+}
+
+func (n *Notes) add(note *gavelv1.InvocationNote) {
+	if n == nil || note.Invocation == "" {
+		return
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if len(n.waiting) == 0 {
+		time.AfterFunc(notesPause, n.Flush)
+	}
+	if len(n.waiting) < maxWaitingNotes {
+		n.waiting = append(n.waiting, Bounded(note))
+	}
+}
+
+// Flush sends the notes that wait.
+func (n *Notes) Flush() {
+	if n == nil {
+		return
+	}
+	n.sending.Lock()
+	defer n.sending.Unlock()
+	n.mu.Lock()
+	rest := n.waiting
+	n.waiting = nil
+	n.mu.Unlock()
+	ctx, cancel := context.WithTimeout(context.Background(), notesTimeout)
+	defer cancel()
+	for len(rest) > 0 {
+		count := min(len(rest), MaxNotes)
+		if n.send(ctx, &gavelv1.InvocationNotes{Batch: rand.Uint64() | 1, Notes: rest[:count]}) != nil {
+			return // the farm is away, or of an earlier release
+		}
+		rest = rest[count:]
+	}
+}
+
+// Cached notes that the action cache answered the call of ctx with a result.
+func (n *Notes) Cached(ctx context.Context, r *repb.ActionResult) {
+	n.add(noteOf(gavelv1.InvocationNote_KIND_CACHED, metadataOf(ctx), r))
+}
+
+// differs notes that an action does not reproduce.
+func (n *Notes) differs(m *repb.RequestMetadata, r *repb.ActionResult, how string) {
+	note := noteOf(gavelv1.InvocationNote_KIND_DIFFERS, m, r)
+	note.Detail = how
+	n.add(note)
+}
+
+// answered notes how an operation ended whose answer a client has got.
+func (n *Notes) answered(m *repb.RequestMetadata, j *job, after time.Duration) {
+	j.mu.Lock()
+	answer, id, ran, differs := j.answer, j.build, j.runMillis, j.differs
+	j.mu.Unlock()
+	note := noteOf(gavelv1.InvocationNote_KIND_BUILT, m, answer.Result)
+	note.RunMillis, note.AnswerMillis = ran, after.Milliseconds()
+	if note.Build == nil && id != [32]byte{} {
+		note.Build = id[:]
+	}
+	switch end := status.FromProto(answer.Status); {
+	case answer.CachedResult:
+		note.Kind = gavelv1.InvocationNote_KIND_CACHED
+	case end.Code() == codes.FailedPrecondition && len(answer.Status.Details) > 0:
+		return // the client uploads what is missing and asks again
+	case end.Code() != codes.OK:
+		note.Kind, note.Detail = gavelv1.InvocationNote_KIND_FAILED, end.Message()
+	case answer.Result.GetExitCode() != 0:
+		note.Kind, note.Detail = gavelv1.InvocationNote_KIND_FAILED, fmt.Sprintf("exit status %d", answer.Result.ExitCode)
+	}
+	n.add(note)
+	if differs != "" {
+		n.differs(m, answer.Result, differs)
+	}
+}
+
+func noteOf(kind gavelv1.InvocationNote_Kind, m *repb.RequestMetadata, r *repb.ActionResult) *gavelv1.InvocationNote {
+	note := &gavelv1.InvocationNote{Kind: kind, Invocation: m.GetToolInvocationId(), Target: m.GetTargetId(), Mnemonic: m.GetActionMnemonic()}
+	if files := r.GetOutputFiles(); len(files) > 0 {
+		note.Output = files[0].Path
+	} else if dirs := r.GetOutputDirectories(); len(dirs) > 0 {
+		note.Output = dirs[0].Path
+	}
+	if id, _, err := BuildOf(r.GetExecutionMetadata().GetWorker()); err == nil {
+		note.Build = id[:]
+	}
+	return note
+}
+
+// ended keeps what the notes say about the build of a job. Of a shift it says nothing, because that has
+// other actions too.
+func (j *job) ended(end rowEnd) {
+	if end.number >= 0 {
+		return
+	}
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	b := end.build
+	if j.runMillis = max(1, b.RunMillis); isEarly(b) {
+		j.runMillis = max(1, b.CommittedMillis-b.StartedMillis)
+	}
+	if isRandom(b) {
+		j.differs = b.Verdict
+	}
+}
+
+// links returns lines with the addresses of a job's web pages. Bazel prints them if the action fails.
+func (s *Server) links(j *job, m *repb.RequestMetadata) (lines string) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if s.pages == "" || j.build == [32]byte{} {
+		return ""
+	}
+	lines = fmt.Sprintf("\nthis action: %s/build/%x", s.pages, j.build)
+	if id := m.GetToolInvocationId(); id != "" && s.config.Notes != nil {
+		lines += fmt.Sprintf("\nall actions: %s/bazel/%s", s.pages, url.PathEscape(id))
+	}
+	return lines
+}
