@@ -39,6 +39,7 @@ func TestCoordinatorsWriteOneLog(t *testing.T) {
 	}
 	applying.Wait()
 	first := f.complete(nodes[0])
+	f.listsAll(nodes[0])
 	trust := evidence.Trust(w.Genesis)
 	for i, n := range nodes {
 		if got := f.complete(n); got != first {
