@@ -55,7 +55,8 @@ var served = map[string]string{
 	"ContentAddressableStorage.GetTree": "owner", "ContentAddressableStorage.BatchUpdateBlobs": uploaders,
 	"ByteStream.Read": "owner", "ByteStream.QueryWriteStatus": "owner", "ByteStream.Write": uploaders,
 	"ActionCache.GetActionResult": accounts, "ActionCache.UpdateActionResult": nobody,
-	"Execution": nobody, "Operations": nobody,
+	"Execution": nobody, "Operations": nobody, "PublishBuildEvent": nobody,
+	"Invocations.Note": accounts, "Invocations.Pass": "coordinator",
 }
 
 // methods returns every method of every service that is linked into gavel.
