@@ -45,7 +45,7 @@ RELEASE = $(if $(VERSION),-X gavel/cmd/gavel/cli.release=$(VERSION:v%=%))
 PREFIX ?= /usr/local
 ZSHDIR ?= $(PREFIX)/share/zsh/site-functions
 
-.PHONY: build checker install dist installed compiling gavel-verify demo test sim adversary itest probe check race long bench bench-reapi profile-reapi proto fuzz clean FORCE
+.PHONY: build checker install dist installed compiling gavel-verify demo test sim adversary itest machines probe check race long bench bench-reapi profile-reapi proto fuzz clean FORCE
 
 build: $(INIT) checker ## the one binary, with PID 1 of its sandboxes and the checker for browsers inside
 	$(GO) build -tags gavel_init -ldflags "$(LDFLAGS) $(RELEASE)" -o bin/gavel ./cmd/gavel
@@ -109,6 +109,12 @@ itest: build ## what needs root, Docker, runc, crun, bubblewrap, debootstrap and
 	@sh .ci/need-itest
 	$(GO) test -vet=off $(TAGS) -count=1 -p 4 -exec 'sh "$(CURDIR)/.ci/turns"' -timeout 60m -run $(ITESTS) $(TAGGED)
 
+# What make machines plays; compose wants the image of make dist.
+PLAYS ?= mirror s3 upgrade
+
+machines: build ## farms of a dozen machines in network namespaces: founded, damaged, restored, upgraded (needs root)
+	@sh .ci/machines $(PLAYS)
+
 gavel-verify: checker ## the small program that checks bundles and logs, built from verify/ alone
 	$(GO) build -o bin/gavel-verify ./verify/cmd/gavel-verify
 
@@ -129,7 +135,7 @@ race: ## the packages with concurrency, under the race detector (needs a C compi
 
 long: ## every long test whole, every probe and whole farms under the race detector: hours
 	$(MAKE) test itest race WHOLE=1
-	$(MAKE) probe
+	$(MAKE) probe dist machines PLAYS="mirror s3 upgrade compose"
 
 # Package, pattern and runs; a few minutes in all. What is not listed promises nothing.
 BENCHES = raftfsm:Apply:5x raftfsm:Batch:3x raftfsm:Growth:10x raftfsm/auction:Standing:50x raftfsm/draw:Domains:2000x raftfsm/beacon:.:0.3s verify/attest:Bundle:0.3s verify/audit:Audit:3x verify/tlog:Append:100x cas/disk:Put:0.3s cas/inputs:Warm:10x \

@@ -8,7 +8,7 @@ first() { $compose exec -T coordinator-1 gavel "$@"; }
 
 # setup SERVICE ARGUMENT…: runs gavel with the service's volume, and then starts the service.
 setup() {
-	$compose run --rm -T "$@" --name "$1" >&2
+	$compose run --rm -T --use-aliases "$@" --name "$1" >&2
 	$compose up -d "$1" >&2
 }
 
