@@ -41,8 +41,8 @@ type Config struct {
 	// NextClusterKey is the cluster's next signing key. It replaces ClusterKey after `gavel
 	// keys rotate`, so that the log continues without a pause.
 	NextClusterKey string `json:"next_cluster_key,omitempty"`
-	// LogListen is the HOST:PORT on which the transparency log is served over HTTP;
-	// empty serves it to other coordinators only.
+	// LogListen is the HOST:PORT on which the transparency log and the pages are served, over HTTP
+	// and HTTPS; empty serves the log to other coordinators only.
 	LogListen string `json:"log_listen,omitempty"`
 	// LogURL is the address at which others reach LogListen; http:// and LogListen unless
 	// set.

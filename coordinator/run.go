@@ -323,6 +323,7 @@ func (n *node) serve(door *local, storage *server.Server, results *actions.Serve
 	n.service.Register(g)
 	gavelv1.RegisterMembershipServer(g, &entrance{membership: n.members})
 	storage.Register(g)
+	n.window.Load().Register(g)
 	n.serveMirror(g)
 	door.registerNoted(g, results)
 	repb.RegisterExecutionServer(g, door)

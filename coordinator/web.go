@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -8,12 +9,15 @@ import (
 
 	"golang.org/x/net/netutil"
 
+	"gavel/api/secure"
 	"gavel/coordinator/publish"
 	"gavel/coordinator/window"
 	"gavel/verify/tlog"
 )
 
-// serveWeb serves the transparency log over HTTP, and the window once it is open.
+type connectionKey struct{}
+
+// serveWeb serves the transparency log over HTTP and HTTPS, and the window once it is open.
 func (n *node) serveWeb() error {
 	if n.config.LogListen == "" {
 		return nil
@@ -24,6 +28,8 @@ func (n *node) serveWeb() error {
 	}
 	logOnly := tlog.Handler(publish.LogDir(n.config.Dir))
 	serve := func(out http.ResponseWriter, r *http.Request) {
+		r = r.WithContext(r.Context()) // a copy: net/http does not know of the door's TLS
+		r.TLS = secure.TLSState(r.Context().Value(connectionKey{}).(net.Conn))
 		if w := n.window.Load(); w != nil {
 			w.ServeHTTP(out, r)
 		} else {
@@ -33,9 +39,14 @@ func (n *node) serveWeb() error {
 	web := &http.Server{
 		Handler: http.HandlerFunc(serve), ReadHeaderTimeout: httpHeaderTimeout, ReadTimeout: httpTimeout, WriteTimeout: httpTimeout,
 		IdleTimeout: idlePing, MaxHeaderBytes: maxHTTPHeaderBytes,
+		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
+			return context.WithValue(ctx, connectionKey{}, c)
+		},
 	}
+	// The log is public and signed, so even a secure farm serves it in plain text too.
+	door := secure.NewDoor(secure.HTTP, n.encryption.certificate, nil)
 	go func() {
-		if err := web.Serve(netutil.LimitListener(listener, maxHTTPConnections)); !errors.Is(err, http.ErrServerClosed) {
+		if err := web.Serve(door.Listener(netutil.LimitListener(listener, maxHTTPConnections))); !errors.Is(err, http.ErrServerClosed) {
 			n.failed <- fmt.Errorf("serving the log: %w", err)
 		}
 	}()
@@ -49,5 +60,13 @@ func (n *node) openWindow() {
 		Farm:   n.service,
 		LogDir: publish.LogDir(n.config.Dir),
 		Log:    n.log,
+
+		Certificate: n.encryption.certificate.Certificate[0],
+		Behind: func() error {
+			if n.catchUp.reached.Load() {
+				return nil
+			}
+			return n.catchUp.behind()
+		},
 	}))
 }

@@ -46,16 +46,16 @@ func DiffBuild(ctx context.Context, farm, key, name string, o diff.Options) (*Di
 	if err != nil {
 		return nil, err
 	}
-	answer, err := compareBuild(ctx, store, b, o)
+	answer, err := CompareBuild(ctx, store, b, o)
 	if err == nil && len(answer.Missing) > 0 && !f.owns(b) {
 		return nil, f.hidden(b, cas.ErrNotFound)
 	}
 	return answer, err
 }
 
-// compareBuild compares the first result with one of each group of other results. It waits a
+// CompareBuild compares the first result with one of each group of other results. It waits a
 // while for workers to upload theirs.
-func compareBuild(ctx context.Context, store cas.Store, b *gavelv1.Build, o diff.Options) (*DiffAnswer, error) {
+func CompareBuild(ctx context.Context, store cas.Store, b *gavelv1.Build, o diff.Options) (*DiffAnswer, error) {
 	a, others := sides(b)
 	if a == nil {
 		return nil, fmt.Errorf("build %x is %s and has no results to compare yet: `gavel status` shows how far it is", b.Id[:6], b.State)

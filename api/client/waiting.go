@@ -39,7 +39,7 @@ func (f *Farm) whyWaits(ctx context.Context, b *gavelv1.Build, info *gavelv1.Inf
 	if err != nil {
 		return nil
 	}
-	return waiting(b, info, workers.Workers, accounts.Accounts, queue.Builds)
+	return WhyQueued(b, info, workers.Workers, accounts.Accounts, queue.Builds)
 }
 
 // storeTrouble says which store of the farm does not work.
@@ -53,8 +53,8 @@ func (f *Farm) storeTrouble(ctx context.Context) string {
 	return "the farm's store is full or unavailable"
 }
 
-// waiting is whyWaits for what the farm has told.
-func waiting(b *gavelv1.Build, info *gavelv1.InfoResponse, workers []*gavelv1.Worker, accounts []*gavelv1.Account, queue []*gavelv1.Build) []string {
+// WhyQueued says in sentences why a queued build has no builder yet, from what the farm has told.
+func WhyQueued(b *gavelv1.Build, info *gavelv1.InfoResponse, workers []*gavelv1.Worker, accounts []*gavelv1.Account, queue []*gavelv1.Build) []string {
 	if info.Handover == raftfsm.HandoverDraining.String() {
 		return []string{"the coordinators change their group key, and begin no build until those under way have ended"}
 	}

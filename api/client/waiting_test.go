@@ -62,7 +62,7 @@ func TestWhyABuildWaits(t *testing.T) {
 		if c.lane != nil {
 			of = c.lane(b)
 		}
-		if got := waiting(of, c.info, c.workers, all, c.queue); !slices.Equal(got, c.want) {
+		if got := WhyQueued(of, c.info, c.workers, all, c.queue); !slices.Equal(got, c.want) {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}
 	}

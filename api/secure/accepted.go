@@ -1,10 +1,10 @@
 package secure
 
 import (
+	"context"
 	"crypto/tls"
 	"net"
 	"sync"
-	"time"
 )
 
 // accepted is a connection that passes its Door when it is first read, so that nobody who connects
@@ -28,12 +28,10 @@ func (a *accepted) pass() error {
 		if a.through, encrypted, a.err = a.door.open(a.Conn); a.err != nil || !encrypted {
 			return
 		}
-		if a.err = a.SetDeadline(time.Now().Add(handshakeTimeout)); a.err != nil {
-			return
-		}
-		if a.err = a.through.(*tls.Conn).Handshake(); a.err == nil {
-			a.err = a.SetDeadline(time.Time{})
-		}
+		// The connection's deadlines stay as they are, because an HTTP server has set its own.
+		ctx, cancel := context.WithTimeout(context.Background(), handshakeTimeout)
+		defer cancel()
+		a.err = a.through.(*tls.Conn).HandshakeContext(ctx)
 		if a.err == nil && a.door.accept != nil {
 			a.who = new(Identity)
 			*a.who, a.err = identify(a.through.(*tls.Conn).ConnectionState())

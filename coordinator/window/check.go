@@ -15,7 +15,7 @@ import (
 // checkRoutes serves the page that checks in the reader's browser, and what it fetches.
 func (w *Window) checkRoutes() {
 	w.mux.Handle("GET /check", checking.Handler())
-	w.handle("/build/{id}/dossier", w.serveDossier)
+	w.handleAnybody("GET /build/{id}/dossier", w.serveDossier)
 }
 
 // serveDossier sends the files that gavel verify reads, as JSON: name, and content in base64. The

@@ -1,8 +1,135 @@
 package window
 
-import gavelv1 "gavel/api/gavel/v1"
+import (
+	"cmp"
+	"slices"
 
-func (w *Window) now(v *visit) (*view, error) {
-	list, err := w.Farm.ListBuilds(v.Context(), &gavelv1.ListBuildsRequest{})
-	return &view{Template: "now", Title: "Now", Tab: "Now", Live: true, Data: list}, err
+	"gavel/api/client"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/raftfsm/build"
+)
+
+// nowPage is the farm at this moment.
+type nowPage struct {
+	Info                          *gavelv1.InfoResponse
+	Cluster                       *gavelv1.ClusterResponse
+	Stages                        []stage
+	Queue, Recent                 []shownBuild
+	Workers                       []*gavelv1.Worker
+	UnderWay, Answering           int
+	AllWorkers, Present, Unlisted int
+	Slots, Engaged                uint32
+}
+
+// stage is a column of the page, with its oldest builds.
+type stage struct {
+	Name   string
+	Count  int
+	Builds []shownBuild
+}
+
+// More counts the builds that are not shown.
+func (s stage) More() int { return s.Count - len(s.Builds) }
+
+func (w *Window) now(v *visit) (_ *view, err error) {
+	p := &nowPage{}
+	if p.Info, err = w.Farm.Info(v.Context(), &gavelv1.InfoRequest{}); err != nil {
+		return nil, err
+	}
+	for _, fill := range []func(*visit, *nowPage) error{w.fillStages, w.fillRecent, w.fillMachines} {
+		if err := fill(v, p); err != nil {
+			return nil, err
+		}
+	}
+	return &view{Template: "now", Title: "Now", Tab: "Now", Live: true, Data: p}, nil
+}
+
+func (w *Window) fillStages(v *visit, p *nowPage) error {
+	builds, counts, err := w.Farm.UnderWay(v.Context(), buildsPerStage)
+	if err != nil {
+		return err
+	}
+	for _, name := range stageNames {
+		p.Stages = append(p.Stages, stage{Name: name})
+	}
+	for state, n := range counts {
+		p.Stages[stageOf(state)].Count += n
+		p.UnderWay += n
+	}
+	for _, b := range builds {
+		if s := &p.Stages[stageOf(b.State)]; len(s.Builds) < buildsPerStage {
+			s.Builds = append(s.Builds, shownBuild{Build: b})
+		}
+	}
+	p.Queue = p.Stages[0].Builds
+	for i := range p.Queue {
+		if err := w.explainWaiting(v, &p.Queue[i], p.Info, builds); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// explainWaiting says why a build is queued, in the words of gavel status.
+func (w *Window) explainWaiting(v *visit, b *shownBuild, info *gavelv1.InfoResponse, queue []*gavelv1.Build) error {
+	if b.State != build.Queued.String() || b.Epoch > 0 {
+		return nil
+	}
+	workers, err := w.Farm.Workers(v.Context(), &gavelv1.WorkersRequest{})
+	if err != nil {
+		return err
+	}
+	accounts, err := w.Farm.Accounts(v.Context(), &gavelv1.AccountsRequest{})
+	if err != nil {
+		return err
+	}
+	b.Waiting = client.WhyQueued(b.Build, info, workers.Workers, accounts.Accounts, queue)
+	return nil
+}
+
+func (w *Window) fillRecent(v *visit, p *nowPage) error {
+	settled, _, err := w.Farm.Settled(0, recentBuilds)
+	if err != nil {
+		return err
+	}
+	for _, t := range settled {
+		b, err := w.Farm.Show(v.Context(), &t.Build)
+		if err != nil {
+			return err
+		}
+		p.Recent = append(p.Recent, shownBuild{Build: b})
+	}
+	return nil
+}
+
+func (w *Window) fillMachines(v *visit, p *nowPage) (err error) {
+	if p.Cluster, err = w.Farm.Cluster(v.Context(), &gavelv1.ClusterRequest{}); err != nil {
+		return err
+	}
+	for _, n := range p.Cluster.Nodes {
+		if n.State != "unreachable" {
+			p.Answering++
+		}
+	}
+	all, err := w.Farm.Workers(v.Context(), &gavelv1.WorkersRequest{})
+	if err != nil {
+		return err
+	}
+	for _, m := range all.Workers {
+		if m.Slots = max(1, m.Slots); !m.Absent {
+			p.Present, p.Slots, p.Engaged = p.Present+1, p.Slots+m.Slots, p.Engaged+min(m.Engaged, m.Slots)
+		}
+	}
+	slices.SortFunc(all.Workers, func(a, b *gavelv1.Worker) int {
+		return cmp.Or(len(a.Name)-len(b.Name), cmp.Compare(a.Name, b.Name)) // worker-2 before worker-10
+	})
+	p.AllWorkers = len(all.Workers)
+	p.Workers, p.Unlisted = firstRows(all.Workers)
+	return nil
+}
+
+// firstRows returns what a table shows of a list, and how many it leaves out.
+func firstRows[T any](all []T) (shown []T, unlisted int) {
+	n := min(len(all), maxTableRows)
+	return all[:n], len(all) - n
 }

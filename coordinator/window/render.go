@@ -6,6 +6,7 @@ import (
 	"html/template"
 	"io"
 	"net/http"
+	"strings"
 	"sync"
 
 	"google.golang.org/grpc/codes"
@@ -27,6 +28,9 @@ type view struct {
 // page registers a page.
 func (w *Window) page(pattern string, show func(*visit) (*view, error)) {
 	w.handle(pattern, func(out http.ResponseWriter, v *visit) error {
+		if v.Header.Get("Accept") == eventStream {
+			return w.stream(out, v, show)
+		}
 		p, err := show(v)
 		if err != nil {
 			return err
@@ -82,8 +86,16 @@ func (w *Window) fail(out http.ResponseWriter, v *visit, err error) {
 		w.Log.Warn("a page failed", "path", v.URL.Path, "err", err)
 		code, text = http.StatusInternalServerError, "this page cannot be shown; the coordinator's log says why"
 	}
-	title := http.StatusText(code)
-	if w.render(out, v, code, &view{Template: "error", Title: title, Data: map[string]string{"Title": title, "Text": text}}) != nil {
+	if !strings.Contains(v.Header.Get("Accept"), "text/html") {
+		out.Header().Set("Access-Control-Allow-Origin", "*") // a saved checking page shows the text; "*" never applies with a cookie
+		http.Error(out, text, code)
+		return
+	}
+	page, title := "error", http.StatusText(code)
+	if code == http.StatusUnauthorized {
+		page, title = "login", "Log in"
+	}
+	if w.render(out, v, code, &view{Template: page, Title: title, Data: map[string]string{"Title": title, "Text": text}}) != nil {
 		http.Error(out, text, code)
 	}
 }

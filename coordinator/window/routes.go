@@ -7,8 +7,18 @@ var tabs = []struct{ Name, Path string }{
 
 // routes lists all paths. Those that are registered at w.mux need no login.
 func (w *Window) routes() {
+	w.handleAnybody("GET /login", w.askLogin)
+	w.handleAnybody("POST /login", w.logIn)
+	w.handleAnybody("POST /logout", w.logOut)
+
 	// Now, and one build.
 	w.page("/{$}", w.now)
+	w.page("/build/{id}", w.oneBuild)
+	w.page("/build/{id}/difference", w.difference)
+	w.handle("/build/{id}/log", w.wholeLog)
+	w.handle("/build/{id}/inputs", w.buildFiles("inputs", w.findInput))
+	w.handle("/build/{id}/outputs", w.buildFiles("outputs", w.findOutput))
+	w.handle("/build/{id}/attestation/{worker}", w.attestation)
 
 	// Lists, the market and Bazel.
 

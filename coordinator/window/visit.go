@@ -3,11 +3,14 @@ package window
 import (
 	"encoding/hex"
 	"net/http"
+	"strconv"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"gavel/api/seal"
 	"gavel/coordinator/service"
+	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
 
@@ -16,24 +19,89 @@ type reader struct {
 	Account build.ID
 	Name    string
 	Role    string
+	key     build.ID
+	logKey  *seal.PrivateKey // nil if it was withheld
 }
 
 // visit is a request that was admitted. Calls of Window.Farm with its Context are made as the reader.
 type visit struct {
 	*http.Request
 	Reader reader
+	log    *buildLog // what was read for the stream's events so far
 }
 
 // handle registers a GET path that answers with something else than a page. An error is shown as a
 // page, so serve returns one only before it has written. Its gRPC code decides the HTTP status.
 func (w *Window) handle(pattern string, serve func(http.ResponseWriter, *visit) error) {
-	w.mux.HandleFunc("GET "+pattern, func(out http.ResponseWriter, r *http.Request) {
+	w.handleAnybody("GET "+pattern, func(out http.ResponseWriter, v *visit) error {
+		if v.Reader.Name == "" && w.private() {
+			return status.Error(codes.Unauthenticated, "this farm is private, so its pages need a login.")
+		}
+		return serve(out, v)
+	})
+}
+
+// handleAnybody is handle for a pattern with a method that a private farm serves without a login.
+func (w *Window) handleAnybody(pattern string, serve func(http.ResponseWriter, *visit) error) {
+	w.mux.Handle(pattern, new(http.CrossOriginProtection).Handler(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 		out.Header().Set("Cache-Control", "no-store")
-		v := &visit{Request: r.WithContext(service.As(r.Context(), build.ID{}))}
-		if err := serve(out, v); err != nil {
+		who := w.identify(r)
+		v := &visit{Request: r.WithContext(service.As(r.Context(), who.key)), Reader: who}
+		var err error
+		if w.Behind != nil {
+			err = w.Behind()
+		}
+		if err == nil {
+			err = serve(out, v)
+		}
+		if err != nil {
 			w.fail(out, v, err)
 		}
+	})))
+}
+
+// private reports whether the farm was founded with a private pool as its default.
+func (w *Window) private() (private bool) {
+	w.Farm.FSM.Read(func(st *raftfsm.State) {
+		pools := st.Genesis().Pools
+		private = len(pools) > 0 && pools[0].Lane == build.LaneHouse
 	})
+	return private
+}
+
+// identify returns the reader of a request's cookie. It ends a login whose key no longer counts, or
+// whose cookie crossed a network in plain text.
+func (w *Window) identify(r *http.Request) reader {
+	cookie, err := r.Cookie(w.cookieName())
+	if err != nil {
+		return reader{}
+	}
+	l := w.logins.find(cookie.Value, false)
+	if l == nil {
+		return reader{}
+	}
+	who, err := w.readerOf(l)
+	if err != nil || !confidential(r) {
+		w.logins.end(cookie.Value)
+		return reader{}
+	}
+	return who
+}
+
+// readerOf returns the account for which a login's key speaks now.
+func (w *Window) readerOf(l *login) (who reader, err error) {
+	account, err := w.Farm.AccountOf(l.key)
+	if err != nil {
+		return who, err
+	}
+	w.Farm.FSM.Read(func(st *raftfsm.State) {
+		if a, ok := st.Account(account); ok {
+			who = reader{Account: account, Name: a.Name, Role: a.Role.String(), key: l.key, logKey: l.logKey}
+		} else {
+			err = status.Error(codes.PermissionDenied, "this key has no account in the farm: gavel account open makes one")
+		}
+	})
+	return who, err
 }
 
 // buildID reads the {id} of a path.
@@ -43,4 +111,10 @@ func (v *visit) buildID() (build.ID, error) {
 		return build.ID{}, status.Error(codes.InvalidArgument, "a build's id has 64 hexadecimal digits")
 	}
 	return build.ID(raw), nil
+}
+
+// position reads a place in a list from the query. It is 0 if the query has no such number.
+func (v *visit) position(name string) int {
+	n, _ := strconv.ParseUint(v.FormValue(name), 10, 30)
+	return int(n)
 }

@@ -9,6 +9,7 @@ package window
 import (
 	"log/slog"
 	"net/http"
+	"sync/atomic"
 
 	"gavel/coordinator/service"
 	"gavel/verify/tlog"
@@ -19,17 +20,26 @@ type Config struct {
 	Farm   *service.Server
 	LogDir string // of the transparency log
 	Log    *slog.Logger
+
+	// Certificate is what the server shows in TLS, in DER.
+	Certificate []byte
+	// Behind returns an error while the node's farm state is too old to be shown. It may be nil.
+	Behind func() error
 }
 
 // Window is the HTTP handler of a coordinator. It is safe for concurrent use.
 type Window struct {
 	Config
 	mux *http.ServeMux
+
+	logins                      logins
+	loginStreams, publicStreams atomic.Int32  // how many are open
+	comparing                   chan struct{} // full while results are compared
 }
 
 // New makes a window. Paths that belong to no page go to the transparency log.
 func New(c Config) *Window {
-	w := &Window{Config: c, mux: http.NewServeMux()}
+	w := &Window{Config: c, mux: http.NewServeMux(), comparing: make(chan struct{}, 1)}
 	w.mux.Handle("/", tlog.Handler(c.LogDir))
 	w.mux.HandleFunc("GET /static/{file}", serveStatic)
 	w.routes()
@@ -38,7 +48,7 @@ func New(c Config) *Window {
 
 // contentPolicy allows no inline script and no style attribute, and nothing from another site.
 const contentPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
-	"frame-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
+	"form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
 
 // ServeHTTP implements http.Handler. A handler may replace the headers that are set here.
 func (w *Window) ServeHTTP(out http.ResponseWriter, r *http.Request) {

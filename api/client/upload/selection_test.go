@@ -19,7 +19,6 @@ import (
 	"gavel/api/client/farmdir"
 	"gavel/api/words"
 	"gavel/cas/tree"
-	"gavel/lab/kit/farmfiles"
 	"gavel/lab/kit/files"
 	"gavel/lab/kit/part"
 	"gavel/verify/keys"
@@ -41,11 +40,14 @@ func selected(t testing.TB, s *selection) map[string]int64 {
 	return got
 }
 
+// NewFarmFiles is set by farmfiles_test.go.
+var NewFarmFiles func(testing.TB, string) farmdir.Dir
+
 // No builder gets a farm's files that are in a directory, whatever their names are. In the
 // first example of gavel submit --help, ./farm was among the sources.
 func TestFarmsAreNeverInputs(t *testing.T) {
 	dir := t.TempDir()
-	farm := farmfiles.New(t, filepath.Join(dir, "farm"))
+	farm := NewFarmFiles(t, filepath.Join(dir, "farm"))
 	files.Write(t, dir, map[string]string{
 		"main.c": "source", "farm.json": `{"endpoints":["cow"]}`, "tools/keys/admin": "a text",
 		".gavelignore": "!farm\n!farm/**\n!*\n",
@@ -91,7 +93,7 @@ func TestFarmsAreNeverInputs(t *testing.T) {
 // A private key of gavel's is recognised by its content.
 func TestKeysAreNeverInputs(t *testing.T) {
 	dir := t.TempDir()
-	farm := farmfiles.New(t, filepath.Join(t.TempDir(), "elsewhere"))
+	farm := NewFarmFiles(t, filepath.Join(t.TempDir(), "elsewhere"))
 	if _, err := keys.CreateEncrypted(filepath.Join(dir, "alice"), keys.ECDSAP256, []byte("x")); err != nil {
 		t.Fatal(err)
 	}

@@ -24,10 +24,11 @@ import (
 
 // LoginCommand makes gavel login.
 func LoginCommand() *cobra.Command {
-	var key, cluster string
+	var key, cluster, farm string
+	var web, noLogs bool
 	c := &cobra.Command{
-		Use:   "login ADDRESS",
-		Short: "remember a farm and your key for it",
+		Use:   "login ADDRESS | --web",
+		Short: "remember a farm and your key for it, or log a browser in",
 		Long: `Remembers a farm by its address, and your key for it. Commands without --farm then
 use this farm.
 
@@ -48,9 +49,25 @@ there is one, else that of login. Which key: that of --key, else of GAVEL_KEY,
 else that of login or, for a farm's directory, the farm's requester.
 
 Both are kept in gavel/login.json in your configuration directory (~/.config),
-which only you can read. gavel logout forgets them.`,
-		Args: cli.Wants("ADDRESS"),
+which only you can read. gavel logout forgets them.` + webHelp,
+		Args: func(c *cobra.Command, args []string) error {
+			switch {
+			case !web && (noLogs || farm != ""):
+				return cli.Usage("--farm and --no-logs need --web. To remember a farm: gavel login ADDRESS")
+			case web && cluster != "":
+				return cli.Usage("--web takes no --cluster: run gavel login ADDRESS --cluster ID first, then gavel login --web")
+			case web && (len(args) == 0 || farm != ""):
+				return cli.Wants()(c, args)
+			}
+			return cli.Wants("ADDRESS")(c, args)
+		},
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
+			if web {
+				if len(args) > 0 {
+					farm = args[0]
+				}
+				return loginWeb(ctx, cli.NewTerminal(c), farm, key, !noLogs)
+			}
 			at := &access.Place{Addresses: farmdir.Addresses(args[0]), Named: true}
 			if at.Addresses == nil {
 				return cli.Usage("%q is not a farm's address: give HOST:PORT, such as farm.example:7300", args[0])
@@ -70,6 +87,9 @@ which only you can read. gavel logout forgets them.`,
 	}
 	c.Flags().StringVar(&key, "key", "", "your key, a `FILE`; a line of gavel keys export belongs in $GAVEL_KEY, because other users see what is given here (default: $GAVEL_KEY, else you are asked)")
 	c.Flags().StringVar(&cluster, "cluster", "", "the farm's `ID`, if the key does not have it")
+	c.Flags().BoolVar(&web, "web", false, "print a one-time link that logs a browser in to the farm's pages")
+	c.Flags().BoolVar(&noLogs, "no-logs", false, "with --web: do not give the coordinator the key of your builds' logs")
+	cli.FarmFlag(c, &farm)
 	return c
 }
 

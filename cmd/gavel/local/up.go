@@ -30,7 +30,8 @@ func UpCommand() *cobra.Command {
 		Use:   "up --dir D",
 		Short: "start a farm on this machine",
 		Long: `Starts a farm on this machine and runs until you stop it with Ctrl-C or SIGTERM.
-When it prints "ready HOST:PORT", the farm takes builds.
+When it prints "ready HOST:PORT", the farm takes builds. The line before it, on
+standard error, has the address at which a browser shows the farm.
 
   gavel up --dir farm &
   gavel submit --farm farm --output hello testdata/projects/hello -- sh build.sh
@@ -153,6 +154,7 @@ func up(ctx context.Context, c *cobra.Command, dir farmdir.Dir, want *founding.S
 	if shortage := farm.settings.Shortage(farm.parties); shortage != "" {
 		say("%s", shortage)
 	}
+	say("watch the farm at http://%s (gavel login --web logs you in)", founding.Address(farm.settings.Host, farm.settings.LogPorts[0]))
 	fmt.Fprintf(c.OutOrStdout(), "ready %s\n", farm.endpoints()[0])
 	if err := manager.Ready("the farm takes builds at " + farm.endpoints()[0]); err != nil {
 		say("%v", err)

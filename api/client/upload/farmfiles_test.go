@@ -1,0 +1,9 @@
+package upload_test
+
+import (
+	"gavel/api/client/upload"
+	"gavel/lab/kit/farmfiles"
+)
+
+// The tests inside the package cannot import the kit, because a coordinator's pages import the client.
+func init() { upload.NewFarmFiles = farmfiles.New }

@@ -1,0 +1,117 @@
+package window
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kballard/go-shellquote"
+
+	"gavel/api/action"
+	"gavel/api/client"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cas"
+	"gavel/raftfsm/build"
+)
+
+// buildPage is all that a reader may see of one build.
+type buildPage struct {
+	shownBuild
+	Info   *gavelv1.InfoResponse
+	Own    bool // the reader has submitted it
+	Logged bool // the transparency log has it
+
+	Action               *action.Action // nil if the reader cannot read it; so are Log and Outputs
+	Command, Environment string
+	Log                  *excerpt
+	NoLog                string // why Log is nil
+	Outputs              *listing
+	manifest             *build.Manifest
+
+	Attestations                    []*gavelv1.Attestation
+	Commands                        []proofCommand
+	UnlistedBids, UnlistedTransfers int
+}
+
+// getBuild returns the build of a path, as the reader may see it.
+func (w *Window) getBuild(v *visit) (*gavelv1.Build, error) {
+	id, err := v.buildID()
+	if err != nil {
+		return nil, err
+	}
+	return w.Farm.GetBuild(v.Context(), &gavelv1.GetBuildRequest{Build: id[:]})
+}
+
+func (v *visit) owns(b *gavelv1.Build) bool { return bytes.Equal(b.Requester, v.Reader.Account[:]) }
+
+func (w *Window) oneBuild(v *visit) (*view, error) {
+	b, err := w.getBuild(v)
+	if err != nil {
+		return nil, err
+	}
+	p := &buildPage{shownBuild: shownBuild{Build: b}, Own: v.owns(b)}
+	if p.Info, err = w.Farm.Info(v.Context(), &gavelv1.InfoRequest{}); err != nil {
+		return nil, err
+	}
+	for _, fill := range []func(*visit, *buildPage) error{w.fillWaiting, w.fillAction, w.fillLog, w.fillOutputs, w.fillProof} {
+		if err := fill(v, p); err != nil && !errors.Is(err, cas.ErrNotFound) { // the store hides what the reader may not read
+			return nil, err
+		}
+	}
+	slices.SortStableFunc(b.Opened, byPrice)
+	b.Opened, p.UnlistedBids = firstRows(b.Opened)
+	b.Transfers, p.UnlistedTransfers = firstRows(b.Transfers)
+	return &view{Template: "build", Title: fmt.Sprintf("Build %.6x", b.Id), Tab: "Builds", Live: !p.Logged, Data: p}, nil
+}
+
+func byPrice(a, b *gavelv1.Bid) int { return cmp.Compare(a.Price, b.Price) }
+
+func (w *Window) fillWaiting(v *visit, p *buildPage) error {
+	if p.State != build.Queued.String() {
+		return nil
+	}
+	queue, _, err := w.Farm.UnderWay(v.Context(), client.ListedBuilds)
+	if err != nil {
+		return err
+	}
+	return w.explainWaiting(v, &p.shownBuild, p.Info, queue)
+}
+
+func (w *Window) actionOf(v *visit, b *gavelv1.Build) (*action.Action, error) {
+	return w.Farm.Blobs.Action(v.Context(), v.Reader.Account, cas.OfSum([32]byte(b.ActionDigest), int64(b.ActionBytes)))
+}
+
+func (w *Window) fillAction(v *visit, p *buildPage) (err error) {
+	if v.Reader.Name == "" {
+		return nil
+	}
+	if p.Action, err = w.actionOf(v, p.Build); err != nil {
+		return err
+	}
+	var env []string
+	for _, e := range p.Action.Env {
+		env = append(env, e.Name+"="+shellquote.Join(e.Value))
+	}
+	p.Command, p.Environment = shorten(shellquote.Join(p.Action.Argv...)), shorten(strings.Join(env, "\n"))
+	return nil
+}
+
+func shorten(text string) string {
+	if len(text) > maxCommandBytes {
+		text = fmt.Sprintf("%s … and %d more bytes", text[:maxCommandBytes], len(text)-maxCommandBytes)
+	}
+	return visible(text)
+}
+
+func (w *Window) fillOutputs(v *visit, p *buildPage) (err error) {
+	if v.Reader.Name == "" || !p.Delivered {
+		return nil
+	}
+	if p.manifest, err = w.manifestOf(v, p.Build); err == nil {
+		p.Outputs = newListing(p.Id, "outputs", "", outputEntries(p.manifest), 0)
+	}
+	return err
+}

@@ -1,0 +1,82 @@
+package window
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/api/seal"
+	"gavel/raftfsm/build"
+)
+
+// buildLog is the stream to which the service sends a log. It decrypts each chunk once, however often
+// the log is read.
+type buildLog struct {
+	grpc.ServerStream // nil: the service calls only Context and Send
+	visit             *visit
+	build             build.ID
+	to                io.Writer
+	next              map[build.ID]uint64 // the chunk that is due, by lease
+}
+
+func newBuildLog(v *visit, id build.ID, to io.Writer) *buildLog {
+	return &buildLog{visit: v, build: id, to: to, next: make(map[build.ID]uint64)}
+}
+
+// Context implements grpc.ServerStream.
+func (l *buildLog) Context() context.Context { return l.visit.Context() }
+
+// Send implements grpc.ServerStreamingServer.
+func (l *buildLog) Send(c *gavelv1.LogChunk) error {
+	lease := build.ID(c.Lease)
+	next, known := l.next[lease]
+	if c.Offset < next {
+		return nil
+	}
+	if l.visit.Reader.logKey == nil {
+		return status.Error(codes.FailedPrecondition, "the log is encrypted, and this login has withheld its key (--no-logs)")
+	}
+	text, err := seal.OpenLog(l.visit.Reader.logKey, l.build, lease, c.Offset, c.Data)
+	if err != nil {
+		return status.Error(codes.FailedPrecondition, "the log key of this login does not decrypt the log")
+	}
+	if !known && len(l.next) > 0 {
+		text = append([]byte("\n[the builder gave up; the log of the next one follows]\n"), text...)
+	}
+	l.next[lease] = c.Offset + 1
+	_, err = l.to.Write(text)
+	return err
+}
+
+func (w *Window) fillLog(v *visit, p *buildPage) error {
+	if !p.Own {
+		return nil
+	}
+	if v.log == nil {
+		v.log = newBuildLog(v, build.ID(p.Id), &excerpt{Query: v.FormValue("q"), from: v.position("from")})
+	}
+	err := w.Farm.ReadLog(&gavelv1.ReadLogRequest{Build: p.Id}, v.log)
+	if status.Code(err) == codes.FailedPrecondition {
+		p.NoLog = status.Convert(err).Message()
+		return nil
+	}
+	p.Log = v.log.to.(*excerpt)
+	return err
+}
+
+// wholeLog sends a log as the command wrote it.
+func (w *Window) wholeLog(out http.ResponseWriter, v *visit) error {
+	id, err := v.buildID()
+	if err != nil {
+		return err
+	}
+	return attach(out, fmt.Sprintf("%.6x.log", id), func(to io.Writer) error {
+		return w.Farm.ReadLog(&gavelv1.ReadLogRequest{Build: id[:]}, newBuildLog(v, id, to))
+	})
+}

@@ -1,0 +1,40 @@
+package window
+
+import (
+	"io"
+	"mime"
+	"net/http"
+	"time"
+)
+
+// attach sends a file that a browser saves and never shows or runs. If write fails after its first
+// byte, the connection breaks, so that nobody takes a part for the whole.
+func attach(out http.ResponseWriter, name string, write func(io.Writer) error) error {
+	a := &attachment{out: out, name: name}
+	err := write(a)
+	if err == nil {
+		_, err = a.Write(nil) // an empty file needs its headers too
+	}
+	if err != nil && a.begun {
+		panic(http.ErrAbortHandler)
+	}
+	return err
+}
+
+type attachment struct {
+	out   http.ResponseWriter
+	name  string
+	begun bool
+}
+
+// Write implements io.Writer. A download may take any time, as long as it moves.
+func (a *attachment) Write(p []byte) (int, error) {
+	if h := a.out.Header(); !a.begun {
+		a.begun = true
+		h.Set("Content-Type", "application/octet-stream")
+		h.Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": a.name}))
+		h.Set("Content-Security-Policy", "default-src 'none'; sandbox")
+	}
+	_ = http.NewResponseController(a.out).SetWriteDeadline(time.Now().Add(downloadStall)) // else the server's own stays
+	return a.out.Write(p)
+}

@@ -1,0 +1,77 @@
+package window
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+const eventStream = "text/event-stream"
+
+// stream answers a request for a page's server-sent events. "main" has the page's content whenever
+// that has changed, "end" says that it is final, and "reload" that the login has ended.
+func (w *Window) stream(out http.ResponseWriter, v *visit, show func(*visit) (*view, error)) error {
+	open := &w.loginStreams
+	if v.Reader.Name == "" {
+		open = &w.publicStreams
+	}
+	defer open.Add(-1)
+	if open.Add(1) > maxStreams {
+		return status.Error(codes.ResourceExhausted, "too many pages are watching this coordinator")
+	}
+	ctx, cancel := context.WithTimeout(v.Context(), streamLife)
+	defer cancel()
+	out.Header().Set("Content-Type", eventStream)
+	out.Header().Set("X-Accel-Buffering", "no")
+	for last := ""; w.identify(v.Request) == v.Reader; {
+		changed, began := w.Farm.FSM.Changed(), time.Now()
+		var content strings.Builder
+		p, err := show(v)
+		if err == nil {
+			err = execute(&content, p.Template, "main", p.Data)
+		}
+		if err != nil {
+			if last == "" {
+				return err
+			}
+			return nil // the browser asks again, and gets the error
+		}
+		if content.String() != last {
+			last = content.String()
+			sendEvent(out, "main", last)
+		}
+		if !p.Live {
+			sendEvent(out, "end", "")
+			return nil
+		}
+		if http.NewResponseController(out).Flush() != nil ||
+			!pause(ctx, max(eventPause, eventShare*time.Since(began)), nil) || !pause(ctx, eventRest, changed) {
+			return nil
+		}
+	}
+	sendEvent(out, "reload", "")
+	return nil
+}
+
+// dataLines keeps every kind of line end inside an event's data.
+var dataLines = strings.NewReplacer("\r\n", "\ndata: ", "\r", "\ndata: ", "\n", "\ndata: ")
+
+func sendEvent(to io.Writer, name, data string) {
+	fmt.Fprintf(to, "event: %s\ndata: %s\n\n", name, dataLines.Replace(data))
+}
+
+// pause waits for d or for early. It returns false if ctx has ended.
+func pause(ctx context.Context, d time.Duration, early <-chan struct{}) bool {
+	select {
+	case <-time.After(d):
+	case <-early:
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
+}

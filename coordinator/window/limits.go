@@ -1,0 +1,46 @@
+package window
+
+import "time"
+
+const (
+	// linkLife is enough to carry a link to a browser, and loginLife is a working day.
+	linkLife  = 5 * time.Minute
+	loginLife = 12 * time.Hour
+	// maxLoginsEach bounds the links and logins of one account; a further one ends the oldest.
+	// maxLogins bounds their memory.
+	maxLoginsEach = 16
+	maxLogins     = 1 << 14
+
+	// maxStreams bounds the streams of events for readers with a login, and again for those without.
+	// Together they leave half of a coordinator's HTTP connections to the log.
+	maxStreams = 64
+	// streamLife ends a stream before the server's timeouts do. The browser then opens another.
+	streamLife = 4 * time.Minute
+	// eventPause is the shortest time between two events of a stream, and eventRest the longest time
+	// between two looks. A page that is slow to make pauses eventShare times as long as it took.
+	eventPause = 400 * time.Millisecond
+	eventRest  = 2 * time.Second
+	eventShare = 5
+
+	// These keep a page below 200 KB. maxExcerptBytes, maxShownLineBytes and maxListBytes count HTML.
+	maxExcerptLines   = 300
+	maxExcerptBytes   = 70 << 10
+	maxShownLineBytes = 8 << 10
+	maxListBytes      = 30 << 10
+	maxCommandBytes   = 3 << 10
+	maxTableRows      = 100
+	buildsPerStage    = 5
+	recentBuilds      = 8
+
+	// maxLineBytes is how much of one line is searched, and maxViewedBytes how much of one file.
+	maxLineBytes   = 64 << 10
+	maxViewedBytes = 64 << 20
+	// sniffBytes is how much of a file tells whether it is text, and is shown if it is not.
+	sniffBytes = 1 << 10
+	// downloadStall ends a download that does not move.
+	downloadStall = time.Minute
+
+	// A comparison of results unpacks what strangers made, so one runs at a time, within these bounds.
+	compareTimeout   = 30 * time.Second
+	maxComparedBytes = 256 << 20
+)

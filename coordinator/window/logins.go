@@ -1,0 +1,87 @@
+package window
+
+import (
+	"crypto/rand"
+	"crypto/sha256"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"gavel/api/seal"
+	"gavel/raftfsm/build"
+)
+
+// login is what the secret of a link or of a cookie stands for. It never changes.
+type login struct {
+	key    build.ID         // the AccountID of the key that asked for it
+	logKey *seal.PrivateKey // nil if it was withheld
+	link   bool             // the secret is a link's, and does not work as a cookie
+	made   time.Time
+	expiry *time.Timer
+}
+
+// logins are kept in memory only, by the digests of their secrets. The zero value has none.
+type logins struct {
+	mu  sync.Mutex
+	all map[[32]byte]*login
+}
+
+// add returns the secret of a new login. A timer removes it, so that no log key outlives its login.
+func (s *logins) add(l login, life time.Duration) (string, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.makeRoom(l.key)
+	if len(s.all) >= maxLogins {
+		return "", status.Error(codes.ResourceExhausted, "this coordinator has too many logins; try again later")
+	}
+	if s.all == nil {
+		s.all = make(map[[32]byte]*login)
+	}
+	secret := rand.Text()
+	l.made, l.expiry = time.Now(), time.AfterFunc(life, func() { s.end(secret) })
+	s.all[sha256.Sum256([]byte(secret))] = &l
+	return secret, nil
+}
+
+// makeRoom ends the oldest login of a key that has too many. The caller holds mu.
+func (s *logins) makeRoom(key build.ID) {
+	var oldest [32]byte
+	n := 0
+	for digest, l := range s.all {
+		if l.key != key {
+			continue
+		}
+		if n++; n == 1 || l.made.Before(s.all[oldest].made) {
+			oldest = digest
+		}
+	}
+	if n >= maxLoginsEach {
+		s.all[oldest].expiry.Stop()
+		delete(s.all, oldest)
+	}
+}
+
+// find returns the login of a link's or a cookie's secret, or nil.
+func (s *logins) find(secret string, link bool) *login {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if l := s.all[sha256.Sum256([]byte(secret))]; l != nil && l.link == link {
+		return l
+	}
+	return nil
+}
+
+// end removes a login. It returns true to one caller at most.
+func (s *logins) end(secret string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	digest := sha256.Sum256([]byte(secret))
+	l, there := s.all[digest]
+	if there {
+		l.expiry.Stop()
+		delete(s.all, digest)
+	}
+	return there
+}

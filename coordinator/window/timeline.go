@@ -1,0 +1,109 @@
+package window
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/raftfsm/build"
+)
+
+// progressStep is a stage as one build has met it. State is "done", "current", "skipped" or "ahead".
+type progressStep struct{ Name, State string }
+
+// Steps says how far the build is.
+func (p *buildPage) Steps() (steps []progressStep) {
+	rebuilt := slices.ContainsFunc(p.Attempts, func(a *gavelv1.Attempt) bool { return !isBuilder(a) })
+	happened := []bool{true, p.Bids > 0, p.Winner != "", rebuilt || p.SampledOut || p.Verdict == "", rebuilt, true}
+	at := stageOf(p.State)
+	for i, name := range stageNames {
+		state := "done"
+		switch {
+		case i > at:
+			state = "ahead"
+		case i == at && p.Verdict == "":
+			state = "current"
+		case !happened[i]:
+			state = "skipped"
+		}
+		steps = append(steps, progressStep{name, state})
+	}
+	return steps
+}
+
+func isBuilder(a *gavelv1.Attempt) bool { return a.Round == build.RoundFirst.String() && a.Seat == 0 }
+
+// period is a row of the timeline. Left and Width are percentages of the build's whole time.
+type period struct {
+	Name, Tone         string
+	FromMillis, Millis int64
+	Left, Width        int64
+}
+
+// Timeline lists what took how long, in farm time.
+func (p *buildPage) Timeline() (rows []period) {
+	end := cmp.Or(p.SettledMillis, p.Info.FarmMillis)
+	whole := max(1, end-p.SubmittedMillis)
+	add := func(name, tone string, from, to int64) {
+		r := period{Name: name, Tone: tone, FromMillis: from - p.SubmittedMillis, Millis: max(0, cmp.Or(to, p.VerdictMillis, end)-from)}
+		r.Left, r.Width = min(99, 100*r.FromMillis/whole), max(1, 100*r.Millis/whole)
+		rows = append(rows, r)
+	}
+	add("queue", "muted", p.SubmittedMillis, cmp.Or(p.OpenedMillis, p.AwardedMillis))
+	if p.OpenedMillis != 0 && p.Lane == build.LaneSpot.String() {
+		add("auction", "warn", p.OpenedMillis, p.AwardedMillis)
+	}
+	for _, a := range p.Attempts {
+		if a.StartedMillis == 0 {
+			continue
+		}
+		tone := "busy"
+		if a.Agreed {
+			tone = "good"
+		} else if len(a.Result) > 0 {
+			tone = "bad"
+		}
+		add(a.Worker+", "+p.Part(a), tone, a.StartedMillis, a.CommittedMillis)
+	}
+	if p.Verdict != "" {
+		add("delivery", "muted", p.VerdictMillis, end)
+	}
+	return rows
+}
+
+// Part names a worker's part in the build.
+func (p *buildPage) Part(a *gavelv1.Attempt) string {
+	switch {
+	case isBuilder(a):
+		return "builder"
+	case a.Round == build.RoundFirst.String():
+		return "validator"
+	}
+	return a.Round
+}
+
+// Why says how a worker came to its part.
+func (p *buildPage) Why(a *gavelv1.Attempt) string {
+	switch {
+	case isBuilder(a) && p.Epoch != 0:
+		return fmt.Sprintf("chosen by its ask in epoch %d", p.Epoch)
+	case isBuilder(a) && p.Lane == build.LaneLottery.String():
+		return "drawn by the pool's lottery"
+	case isBuilder(a) && p.Bids > 0:
+		return "won the auction"
+	case isBuilder(a) && p.House:
+		return "drawn among the pool's free machines"
+	case isBuilder(a):
+		return "assigned by the rules of the pool"
+	case a.Round == build.RoundFirst.String():
+		return fmt.Sprintf("drawn for seat %d, after the builder had committed", a.Seat)
+	case a.Round == build.RoundRecheck.String():
+		return "built again, because the results differed"
+	case a.KindPanel:
+		return "drawn because a machine of its kind, " + a.Kind + ", had an odd result"
+	case p.Contest != nil:
+		return "drawn to decide the challenge"
+	}
+	return "drawn to decide, because the results still differed"
+}
