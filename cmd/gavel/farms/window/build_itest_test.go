@@ -1,0 +1,197 @@
+//go:build itest
+
+package window
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/kballard/go-shellquote"
+
+	"gavel/lab/kit/farmtest"
+	"gavel/lab/kit/publictool"
+)
+
+const (
+	markupLine = `<script>window.ran=1</script><img src=x>`
+	markupName = `<script>window.ran=1;<img src=x> & "q".html`
+	script     = `seq 400; sleep 1; printf '\033[1;32mok\033[0m compiled\n'; echo '` + markupLine + `'
+mkdir out; echo '` + markupLine + `' > 'out/` + markupName + `'; printf 'a\0b' > out/binary
+`
+)
+
+// staysText fails if what a build wrote has become an element.
+func (b *tab) staysText() {
+	b.t.Helper()
+	if eval[bool](b, `Boolean(window.ran || document.querySelector("main script, main img"))`) {
+		b.t.Errorf("text became HTML:\n%s", eval[string](b, "document.body.innerHTML"))
+	}
+}
+
+// watched follows a build from its submission to its verdict, on two pages that are loaded once.
+func (s *scene) watched(t *testing.T) {
+	now, b := newTab(t, s.browser), s.loggedIn(t)
+	now.open(s.url)
+	now.shows("#recent", "No build has settled")
+	submission := s.farm.SubmitFiles(script, map[string]string{"src/" + markupName: markupLine})
+	id := submission.ID()
+	link := `document.querySelector('main a[href^="/build/` + id + `"]')`
+	b.until(link + ".click() ?? true") // in one step, because the link moves from stage to stage
+	b.shows("#standing", "agreed")
+	b.shows("#check", "Check it")
+	now.shows("#settled-"+id[:12], "agreed")
+	now.open("about:blank")
+	report := submission.Report(0)
+	s.agreed = report.Build
+	b.shows("#lines", markupLine)
+	b.shows("#lines .k2.kb", "ok")
+	b.shows("#outputs", markupName)
+	b.shows("#command", "sh build.sh")
+	b.shows("#money", report.Winner+" won")
+	for _, v := range report.Validators {
+		b.shows("#timeline", v.Worker+", validator")
+	}
+	b.staysText()
+	// A reader without JavaScript gets what the events have made.
+	b.until(`!document.querySelector("[data-live]")`)
+	served := eval[string](b, `fetch(location.href).then(r => r.text()).then(s => new DOMParser().parseFromString(s, "text/html").querySelector("main").textContent)`)
+	if live := eval[string](b, `document.querySelector("main").textContent`); live != served {
+		t.Errorf("the events made\n%s\nbut the server's page has\n%s", live, served)
+	}
+}
+
+// fetch returns the status, the type and the content that the tab's reader gets.
+func (b *tab) fetch(address string) string {
+	b.t.Helper()
+	return eval[string](b, fmt.Sprintf(`fetch(%q).then(async r => [r.status, r.headers.get("content-type"), await r.text()].join(" "))`, address))
+}
+
+func (s *scene) logIsSearchedAndLinked(t *testing.T) {
+	b := s.loggedIn(t)
+	b.open(s.url + "/build/" + s.agreed)
+	b.press("[name=q]", "77")
+	b.shows("#text", "4 of 402 lines")
+	b.press("#L77 a", "")
+	b.shows("#L77:target + p", "78")
+}
+
+// buildsUnderWay looks at a build that runs and one that waits, both until the test cancels them.
+func (s *scene) buildsUnderWay(t *testing.T) {
+	drain := func(flag string) {
+		for i := range 6 {
+			s.farm.Cli(0, "worker", "drain", fmt.Sprint("worker-", i+1), flag)
+		}
+	}
+	b := s.loggedIn(t)
+	running := s.farm.Submit("echo still at work; sleep 600")
+	b.shows("#stage-Run", "running")
+	drain("--detach")
+	defer drain("--undo")
+	waiting := s.farm.Submit("true")
+	b.shows("#stages", "draining, so without new work")
+	s.farm.Cli(0, "cancel", waiting.ID())
+
+	b.press("#stage-Run a", "")
+	b.shows("#lines", "still at work")
+	eval[bool](b, `window.field = document.querySelector("[name=q]"), field.value = "typed", field.focus(), true`)
+	s.farm.Cli(0, "cancel", running.ID())
+	b.shows("#standing", "cancelled")
+	if !eval[bool](b, `window.field === document.activeElement && field.value === "typed"`) {
+		t.Error("the updates took the focus or what was typed")
+	}
+	running.Report(farmtest.AnyExit)
+	waiting.Report(farmtest.AnyExit)
+}
+
+func (s *scene) filesStayText(t *testing.T) {
+	b := s.loggedIn(t)
+	for page, link := range map[string]string{"": "#outputs td a", "/inputs?path=src": "main td a"} {
+		b.open(s.url + "/build/" + s.agreed + page)
+		b.press(link, "")
+		b.shows("h1", markupName)
+		b.shows("#lines", markupLine)
+		b.staysText()
+		if got := b.fetch(eval[string](b, `document.querySelector("[download]").href`)); strings.TrimSpace(got) != "200 application/octet-stream "+markupLine {
+			t.Errorf("the download is %q", got)
+		}
+	}
+	for path, want := range map[string]string{
+		"/log": "200 application/octet-stream 1\n2\n", "/outputs?path=out/binary": "61 00 62", "/outputs?from=999999999999": "There are no files",
+		"/inputs?path=../build.sh": "404 ", "/inputs?path=build.sh/x": "404 ", "/outputs?path=none": "404 ", "/difference": "404 ", "0": "400 ",
+	} {
+		if got := b.fetch("/build/" + s.agreed + path); !strings.Contains(got, want) {
+			t.Errorf("%s: got %.200q, want %q", path, got, want)
+		}
+	}
+}
+
+// commandsWork runs what the page tells its reader to paste.
+func (s *scene) commandsWork(t *testing.T) {
+	b := s.loggedIn(t)
+	b.open(s.url + "/build/" + s.agreed)
+	text := eval[string](b, `[...document.querySelectorAll(".paste pre")].map(e => e.textContent).join("\n")`)
+	lines, dir := strings.Split(strings.ReplaceAll(text, "\\\n", ""), "\n"), t.TempDir()
+	if len(lines) != 4 {
+		t.Fatalf("the page has these commands, want 4:\n%s", text)
+	}
+	for _, line := range lines {
+		args, err := shellquote.Split(line)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if args[0] == "cosign" {
+			if out, err := publictool.Offline(t, dir, publictool.Path(t, "cosign"), args[1:]...); err != nil {
+				t.Errorf("%s: %v\n%s", line, err, out)
+			}
+			continue
+		}
+		c := farmtest.Play(t.Context(), args[1:]...)
+		c.Dir, c.Env = dir, append(c.Environ(), "GAVEL_FARM="+s.farm.Dir)
+		if out, err := c.CombinedOutput(); err != nil {
+			t.Errorf("%s: %v\n%s", line, err, out)
+		}
+	}
+}
+
+func (s *scene) differenceIsShown(t *testing.T) {
+	b := s.loggedIn(t)
+	r := s.farm.Submit(`mkdir out; echo "<img src=x> $(cat /proc/sys/kernel/random/uuid)" > out/stamp`).Report(farmtest.AnyExit)
+	b.open(s.url + "/build/" + r.Build)
+	s.differing = r.Build
+	b.shows("#draws", "because the results differed")
+	b.press("#difference", "")
+	b.shows(".sides", "out/stamp")
+	b.until(`(m => m[0].textContent !== m[1].textContent)(document.querySelectorAll(".sides td mark"))`)
+	b.staysText()
+}
+
+func (s *scene) accessFollowsKeys(t *testing.T) {
+	page := s.url + "/build/" + s.agreed
+	refused := func(b *tab) {
+		t.Helper()
+		if got := b.fetch(page); !strings.Contains(got, "agreed") || strings.Contains(got, "compiled") || strings.Contains(got, "build.sh") {
+			t.Errorf("another reader than the requester gets\n%s", got)
+		}
+		for _, path := range []string{"/log", "/inputs", "/inputs?path=build.sh&download", "/outputs", "/outputs?path=out/binary&download", "/difference", "/attestation/worker-1"} {
+			if got := b.fetch(page + path); !strings.HasPrefix(got, "401 ") && !strings.HasPrefix(got, "403 ") {
+				t.Errorf("%s: another reader than the requester gets %.200q", path, got)
+			}
+		}
+	}
+	b := s.loggedIn(t, "--no-logs")
+	b.open(page)
+	b.shows("#text", "has withheld its key")
+	b.shows("#outputs", "out/binary")
+	b.press("header form button", "")
+	b.shows("header", "Log in")
+	refused(b)
+
+	for name, key := range s.farm.Bidders(1) {
+		b := s.loggedIn(t, "--key", key)
+		refused(b)
+		b.shows("#live.good", "Live")
+		s.farm.Cli(0, "keys", "revoke", name, "--reason", "lost")
+		b.shows("header", "Log in") // by the open stream
+	}
+}
