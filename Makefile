@@ -45,7 +45,7 @@ RELEASE = $(if $(VERSION),-X gavel/cmd/gavel/cli.release=$(VERSION:v%=%))
 PREFIX ?= /usr/local
 ZSHDIR ?= $(PREFIX)/share/zsh/site-functions
 
-.PHONY: build checker install dist installed compiling gavel-verify demo test sim adversary itest machines probe check race long bench bench-reapi profile-reapi proto fuzz clean FORCE
+.PHONY: build checker install dist installed compiling gavel-verify demo test sim adversary itest machines probe check race long bench bench-reapi profile-reapi pictures proto fuzz clean FORCE
 
 build: $(INIT) checker ## the one binary, with PID 1 of its sandboxes and the checker for browsers inside
 	$(GO) build -tags gavel_init -ldflags "$(LDFLAGS) $(RELEASE)" -o bin/gavel ./cmd/gavel
@@ -138,7 +138,7 @@ long: ## every long test whole, every probe and whole farms under the race detec
 	$(MAKE) probe dist machines PLAYS="mirror s3 upgrade compose"
 
 # Package, pattern and runs; a few minutes in all. What is not listed promises nothing.
-BENCHES = raftfsm:Apply:5x raftfsm:Batch:3x raftfsm:Growth:10x raftfsm/auction:Standing:50x raftfsm/draw:Domains:2000x raftfsm/beacon:.:0.3s verify/attest:Bundle:0.3s verify/audit:Audit:3x verify/tlog:Append:100x cas/disk:Put:0.3s cas/inputs:Warm:10x \
+BENCHES = raftfsm:Apply:5x raftfsm:Batch:3x raftfsm:Growth:10x raftfsm/auction:Standing:50x raftfsm/draw:Domains:2000x raftfsm/beacon:.:0.3s verify/attest:Bundle:0.3s verify/audit:Audit:3x verify/tlog:Append:100x cas/disk:Put:0.3s cas/inputs:Warm:10x coordinator/window:Page:15x \
 	sandbox/native:Start:150x sandbox/docker:Start:10x sandbox/oci:Start:20x sandbox/clock:.:10x cmd/gavel/farms:IdleFarm:20x cmd/gavel/farms:Submits:1x cmd/gavel/farms:ThousandModules:2x
 
 bench: build ## each promised figure, as a ratio to a limit measured in the same run
@@ -155,6 +155,9 @@ bench-reapi: build ## executions a second and more, beside their limits: of a pr
 
 profile-reapi: build ## where the processor time of a busy private farm goes, by cause (needs root and perf)
 	@sh .ci/profile-reapi
+
+pictures: build ## the pictures of docs/WINDOW.md (needs chromium, pdftocairo, bazel and curl)
+	@sh .ci/pictures
 
 # Long inputs are minimised for a minute each by default, and nothing else is tried meanwhile.
 fuzz: ## every fuzz target, for FUZZTIME each

@@ -3,7 +3,6 @@ package execution
 import (
 	"context"
 	"log/slog"
-	"strings"
 	"sync"
 	"time"
 
@@ -15,6 +14,7 @@ import (
 	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/seal"
+	"gavel/api/secure"
 	"gavel/cas"
 	"gavel/cas/client"
 	"gavel/raftfsm/build"
@@ -87,7 +87,7 @@ func New(ctx context.Context, c Config) (*Server, error) {
 		config: c, store: store, cache: repb.NewActionCacheClient(c.Farm.CASConn()), dirs: &directories{store: store},
 		queue: newQueue(seats), purse: newPurse(c.Total), since: info.FarmMillis, jobs: map[string]*job{}, paid: map[[32]byte]bool{}, listing: make(chan struct{}, 1),
 	}
-	s.pages = strings.TrimSuffix(info.LogUrl, "/")
+	s.pages = secure.Pages(info.LogUrl)
 	s.shifts = &gatherer{server: s}
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	return s, nil

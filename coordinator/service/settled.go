@@ -41,8 +41,8 @@ func (s *Server) SettledIDs(digits string, limit int) (ids []build.ID, err error
 	return ids, s.logFailure(err)
 }
 
-// findLogged returns a build from the log, or nil. A coordinator that joined late has the whole log,
-// but no old build in its archive.
+// findLogged returns a build from the log, or nil. A coordinator that was away for long has the whole
+// log, but not every build in its archive.
 func (s *Server) findLogged(id build.ID) *build.Build {
 	t, err := s.SettledBuild(id)
 	if err != nil || t == nil {

@@ -21,6 +21,12 @@ func (w *Window) routes() {
 	w.handle("/build/{id}/attestation/{worker}", w.attestation)
 
 	// Lists, the market and Bazel.
+	w.page("/builds", w.settledList)
+	w.page("/market", w.marketPage)
+	w.page("/pool/{name}", w.poolPage)
+	w.page("/ledger", w.ledgerPage)
+	w.page("/bazel", w.bazelList)
+	w.page("/bazel/{invocation}", w.bazelPage)
 
 	// Checking.
 	w.checkRoutes()

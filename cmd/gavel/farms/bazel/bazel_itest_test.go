@@ -121,7 +121,10 @@ func TestPrivateFarm(t *testing.T) {
 	}
 	w.right()
 	w.bazel("clean")
-	again := w.bazel("build", "--remote_executor=grpc://"+address, "//...")
+	web := logIn(t, f, "local")
+	again := web.build(w, address, "//...")
+	web.shows(again, "succeeded .* Cache hits "+counted(again, "remote cache hit")+" 100% Built 0 ")
+	logIn(t, f, "requester").shows(again, "has no such invocation")
 	if !strings.Contains(again, "remote cache hit") || strings.Contains(again, " remote.") {
 		t.Errorf("the second build was not all cached:\n%s", again)
 	}
@@ -129,7 +132,7 @@ func TestPrivateFarm(t *testing.T) {
 	if out := w.bazel("test", "--remote_executor=grpc://"+address, "//:t"); !strings.Contains(out, "PASSED") {
 		t.Errorf("the test:\n%s", out)
 	}
-	w.bazel("build", "--remote_executor=grpc://"+address, "//:clock")
+	web.shows(web.build(w, address, "//:clock"), "Do not reproduce 1 .* How [^ ]*clock")
 	code, out, stderr := farmtest.Call(t.Context(), "flaky", "--farm", f.Dir, "--key", filepath.Join(f.Dir, "keys", "local"))
 	if code != client.ExitFailed || !strings.Contains(out, "clock.txt: timestamp") {
 		t.Errorf("gavel flaky: %d %s%s", code, out, stderr)
@@ -142,6 +145,9 @@ func TestPrivateFarm(t *testing.T) {
 		out, err := w.command(c.command, "--test_timeout=2", "--remote_executor=grpc://"+address, "//:"+c.name).CombinedOutput()
 		if err == nil || !strings.Contains(string(out), c.says) {
 			t.Errorf("//:%s ended with %v and does not say %q:\n%s", c.name, err, c.says, out)
+		}
+		if c.command == "build" {
+			web.shows(string(out), "Failed 1 ")
 		}
 	}
 }
@@ -167,7 +173,9 @@ func TestProxyInAMarket(t *testing.T) {
 		t.Fatalf("gavel proxy printed %q: %v", line, err)
 	}
 	w := newWorkspace(t, 4)
-	w.bazel("build", "--jobs=20", "--remote_executor=grpc://"+address, "//...")
+	web := logIn(t, f, "requester")
+	printed := web.build(w, address, "//...")
+	web.shows(printed, "succeeded .* Built "+counted(printed, "remote")+" Failed 0 .* Slowest")
 	w.right()
 	if err := proxy.Process.Signal(syscall.SIGTERM); err != nil {
 		t.Error(err)

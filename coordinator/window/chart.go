@@ -1,0 +1,93 @@
+package window
+
+import (
+	"fmt"
+	"math/bits"
+	"strings"
+
+	"gavel/raftfsm/escrow"
+)
+
+// The area between a chart's axes, in the units of the viewBox in parts/chart.html.
+const (
+	chartLeft, chartWidth    = 60, 480
+	chartBottom, chartHeight = 200, 180
+)
+
+// chart is a drawing of credits over time or over units. A table beside it has the same figures as text.
+type chart struct {
+	Title  string
+	Lines  []chartLine
+	Xs, Ys []chartMark
+
+	from, to, top int64 // the ends of the axes
+}
+
+type chartLine struct{ Name, Class, Path, Dots string }
+
+type chartMark struct {
+	At   int64
+	Text string
+}
+
+type chartPoint struct {
+	x int64
+	y escrow.Credits
+}
+
+// newChart makes a chart for x between from and to, and for amounts up to most.
+func newChart(title string, from, to int64, most escrow.Credits) *chart {
+	step := roundStep(int64(most))
+	c := &chart{Title: title, from: from, to: to, top: (int64(max(0, most))/step + 1) * step}
+	for n := range c.top/step + 1 {
+		y := escrow.Credits(n * step)
+		c.Ys = append(c.Ys, chartMark{c.y(y), y.String()})
+	}
+	return c
+}
+
+// roundStep returns the least of 1, 2, 5, 10, 20, … of which five are more than most.
+func roundStep(most int64) int64 {
+	for power := int64(1); ; power *= 10 {
+		for _, step := range []int64{power, 2 * power, 5 * power} {
+			if most/step < 5 {
+				return step
+			}
+		}
+	}
+}
+
+// scaled returns length × n ÷ whole, held between 0 and length.
+func scaled(n, whole, length int64) int64 {
+	if whole <= 0 {
+		return length / 2
+	}
+	hi, lo := bits.Mul64(uint64(min(max(n, 0), whole)), uint64(length))
+	q, _ := bits.Div64(hi, lo, uint64(whole))
+	return int64(q)
+}
+
+func (c *chart) x(n int64) int64          { return chartLeft + scaled(n-c.from, c.to-c.from, chartWidth) }
+func (c *chart) y(n escrow.Credits) int64 { return chartBottom - scaled(int64(n), c.top, chartHeight) }
+
+func (c *chart) mark(x int64, text string) { c.Xs = append(c.Xs, chartMark{c.x(x), text}) }
+
+// steps returns an SVG path that keeps each point's amount until the next point.
+func (c *chart) steps(points ...chartPoint) string {
+	var path strings.Builder
+	format := "M%d %d"
+	for _, p := range points {
+		fmt.Fprintf(&path, format, c.x(p.x), c.y(p.y))
+		format = "H%dV%d"
+	}
+	return path.String()
+}
+
+// dots returns an SVG path that has a dot at each point, if its line has round ends.
+func (c *chart) dots(points ...chartPoint) string {
+	var path strings.Builder
+	for _, p := range points {
+		fmt.Fprintf(&path, "M%d %dh.1", c.x(p.x), c.y(p.y))
+	}
+	return path.String()
+}

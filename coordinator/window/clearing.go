@@ -1,0 +1,102 @@
+package window
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"gavel/raftfsm/escrow"
+)
+
+// maxOffers bounds the offers in the table of a clearing.
+const maxOffers = 20
+
+// offer is a step of a supply curve.
+type offer struct {
+	Worker         string
+	Price          escrow.Credits // of a unit
+	Capacity, Sold uint64
+	Paid           escrow.Credits // for each unit sold, on average
+}
+
+// clearing is an auction, or a lot of a batch pool's epoch.
+type clearing struct {
+	Title   string
+	Build   []byte // of an auction
+	Units   uint64
+	Reserve escrow.Credits
+	Offers  []offer // the cheapest first
+}
+
+// lotClearing returns a lot of the pool's last cleared epoch.
+func (p *poolMarket) lotClearing(lot int) *clearing {
+	last := p.Market.Epoch.Last
+	l, _ := last.Lot(lot)
+	c := &clearing{Title: fmt.Sprintf("Epoch %d, lot %d", last.Number, lot), Units: l.Units, Reserve: last.Reserve}
+	for i, a := range l.Asks {
+		c.Offers = append(c.Offers, offer{p.Name(a.Worker), a.Price, a.Capacity, a.Given, l.Paid[i] / escrow.Credits(max(1, a.Given))})
+	}
+	return c
+}
+
+// auctionClearing returns the auction of a build whose builder was paid.
+func auctionClearing(b loggedBuild) *clearing {
+	c := &clearing{Title: "The last auction", Build: b.Build.ID[:], Units: 1, Reserve: b.Build.Terms.Reserve}
+	for i, bid := range b.Build.Bids {
+		o := offer{Worker: b.Name(bid.Worker), Price: bid.Price, Capacity: 1}
+		if i == int(b.Build.Winner) {
+			o.Sold, o.Paid = 1, b.Build.Payment
+		}
+		if bid.Revealed {
+			c.Offers = append(c.Offers, o)
+		}
+	}
+	slices.SortStableFunc(c.Offers, func(a, b offer) int { return cmp.Or(cmp.Compare(a.Price, b.Price), cmp.Compare(b.Sold, a.Sold)) })
+	return c
+}
+
+// Cheapest returns the offers that the table lists.
+func (c *clearing) Cheapest() []offer { return c.Offers[:min(len(c.Offers), maxOffers)] }
+
+// Chart draws demand, supply and what the winners are paid. It shows the part near the crossing, so a
+// reserve or a capacity far beyond it leaves the drawing.
+func (c *clearing) Chart() *chart {
+	units := int64(c.Units)
+	widest := 3*units + 9
+	var supply []chartPoint
+	var end int64
+	var most escrow.Credits
+	for _, o := range c.Offers {
+		if end < widest {
+			supply = append(supply, chartPoint{end, o.Price})
+			end, most = end+int64(min(o.Capacity, uint64(widest-end))), max(most, o.Price, o.Paid)
+		}
+	}
+	if c.Reserve/2 <= most {
+		most = max(most, c.Reserve)
+	}
+	drawn := newChart(c.Title+": demand and supply, in credits over builds", 0, max(end, units+1), most)
+	for x := int64(0); x <= drawn.to; x += roundStep(drawn.to / 2) {
+		drawn.mark(x, strconv.FormatInt(x, 10))
+	}
+	paid := ""
+	for i, from := range supply {
+		if o := c.Offers[i]; o.Sold > 0 {
+			paid += drawn.steps(chartPoint{from.x, o.Paid}, chartPoint{from.x + int64(o.Sold), o.Paid})
+		}
+	}
+	if n := len(supply); n > 0 {
+		supply = append(supply, chartPoint{end, supply[n-1].y})
+	}
+	demand := chartPoint{0, c.Reserve}
+	if int64(c.Reserve) > drawn.top {
+		demand.x = units
+	}
+	drawn.Lines = []chartLine{
+		{Name: "supply", Class: "line-1", Path: drawn.steps(supply...)},
+		{Name: "demand", Class: "line-3", Path: drawn.steps(demand, chartPoint{units, 0})},
+		{Name: "paid", Class: "line-2", Path: paid},
+	}
+	return drawn
+}

@@ -1,0 +1,188 @@
+package window
+
+import (
+	"cmp"
+	"encoding/hex"
+	"fmt"
+	"net/url"
+	"slices"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/api/words"
+	"gavel/raftfsm/auction"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+	"gavel/raftfsm/wire"
+)
+
+// poolMarket is a pool with the public part of its market.
+type poolMarket struct {
+	*gavelv1.PoolView
+	Rules  build.Pool
+	Market build.Market
+	now    int64 // farm time
+}
+
+func readPool(v *gavelv1.PoolView, now int64) (*poolMarket, error) {
+	p := &poolMarket{PoolView: v, now: now}
+	return p, cmp.Or(wire.Decode(v.Rules, &p.Rules), wire.Decode(v.Market, &p.Market))
+}
+
+// Path returns the address of the pool's page.
+func (p *poolMarket) Path() string { return "/pool/" + url.PathEscape(p.Rules.Name) }
+
+// Name returns the name of an account of the market.
+func (p *poolMarket) Name(id build.ID) string { return p.Names[hex.EncodeToString(id[:])] }
+
+// When says how far a farm time is from now.
+func (p *poolMarket) When(at int64) string {
+	if at > p.now {
+		return "in " + millis(at-p.now)
+	}
+	return millis(p.now-at) + " ago"
+}
+
+// Unit returns what the pool's prices are for.
+func (p *poolMarket) Unit() string {
+	if p.Rules.Batch.Metered {
+		return "a core-second"
+	}
+	return "a build"
+}
+
+var pricingWords = map[auction.Pricing]string{
+	auction.PricingVCG:         "what their work would have cost without them",
+	auction.PricingUniform:     "the lowest price that lost",
+	auction.PricingUniformLast: "the highest price that won",
+	auction.PricingGSP:         "the next price in order",
+	auction.PricingFirst:       "their own price",
+}
+
+// Sentence says the pool's rules.
+func (p *poolMarket) Sentence() string {
+	switch r := &p.Rules; r.Lane {
+	case build.LaneHouse:
+		return "Nobody bids: the builder and its validators are drawn at random."
+	case build.LaneBatch:
+		return fmt.Sprintf("Workers ask a sealed price for each epoch of %s, at most %s %s; the cheapest build and are paid %s.",
+			words.LastingMillis(r.Batch.EpochMillis), r.Batch.Reserve, p.Unit(), cmp.Or(pricingWords[r.Batch.Pricing], "by the rule "+r.Batch.Pricing.String()))
+	case build.LaneLease:
+		return fmt.Sprintf("Requesters lease up to %s for periods of %s, at %s a period or more, in an auction whose end is drawn afterwards.",
+			words.Count(r.Lease.Slots, "machine"), words.LastingMillis(r.Lease.PeriodMillis), r.Lease.Reserve)
+	case build.LaneLottery:
+		paid := "every ticket is paid"
+		if r.Lottery.Rule == auction.TicketWinnerPays {
+			paid = "only drawn tickets are paid"
+		}
+		return fmt.Sprintf("Requesters take tickets at %s, a draw decides whose build is next, and %s.", r.Lottery.Price, paid)
+	}
+	return "Workers make sealed bids for each build; the cheapest wins and is paid the second-lowest price."
+}
+
+// LastPaid says what a build was paid last, or "" before the first.
+func (p *poolMarket) LastPaid() string {
+	for _, q := range slices.Backward(p.Market.Index) {
+		if q.Kind == build.QuotePaid {
+			return q.Amount.String() + " " + p.Unit()
+		}
+	}
+	return ""
+}
+
+// Prices draws the pool's price index, a line for each kind of price. It returns nil if there is none.
+func (p *poolMarket) Prices() *chart {
+	index := p.Market.Index
+	if len(index) == 0 {
+		return nil
+	}
+	var most escrow.Credits
+	kinds := map[build.QuoteKind][]chartPoint{}
+	for _, q := range index {
+		kinds[q.Kind], most = append(kinds[q.Kind], chartPoint{q.At, q.Amount}), max(most, q.Amount)
+	}
+	c := newChart("The last prices of pool "+p.Rules.Name+", in credits over time", index[0].At, index[len(index)-1].At, most)
+	for _, at := range slices.Compact([]int64{c.from, c.to}) {
+		c.mark(at, p.When(at))
+	}
+	for _, kind := range wire.SortedKeys(kinds, cmp.Compare) {
+		c.Lines = append(c.Lines, chartLine{kind.String(), fmt.Sprintf("line-%d", kind), c.steps(kinds[kind]...), c.dots(kinds[kind]...)})
+	}
+	return c
+}
+
+// priceRow has all prices of one kind, the oldest first.
+type priceRow struct{ Kind, Prices string }
+
+// PriceRows returns the text of Prices.
+func (p *poolMarket) PriceRows() (rows []priceRow) {
+	kinds := map[build.QuoteKind][]byte{}
+	for _, q := range p.Market.Index {
+		kinds[q.Kind] = fmt.Appendf(kinds[q.Kind], "; %s (%s)", q.Amount, p.When(q.At))
+	}
+	for _, kind := range wire.SortedKeys(kinds, cmp.Compare) {
+		rows = append(rows, priceRow{kind.String(), string(kinds[kind][len("; "):])})
+	}
+	return rows
+}
+
+// ticketDraw is a draw of a lottery.
+type ticketDraw struct {
+	Number, Tickets uint64
+	Signature       []byte
+	Winners         string
+}
+
+// TicketDraws returns the last draws of a lottery, the newest first.
+func (p *poolMarket) TicketDraws() (out []ticketDraw) {
+	all := p.Market.Lottery.Drawn
+	for _, d := range slices.Backward(all[max(0, len(all)-maxDraws):]) {
+		row := ticketDraw{Number: d.Number, Signature: d.Sigma[:]}
+		for _, h := range d.Holdings {
+			row.Tickets += h.Tickets
+		}
+		var names []string
+		for _, id := range d.Owners {
+			names = append(names, p.Name(id))
+		}
+		row.Winners = words.First(names)
+		out = append(out, row)
+	}
+	return out
+}
+
+// Leases returns the leases that begin first.
+func (p *poolMarket) Leases() []build.Reservation {
+	return p.Market.Leases[:min(len(p.Market.Leases), listRows)]
+}
+
+// poolPage shows a pool's prices, its last clearing and its last draws.
+func (w *Window) poolPage(v *visit) (*view, error) {
+	name := v.PathValue("name")
+	found, err := w.Farm.Pools(v.Context(), &gavelv1.PoolsRequest{Name: name})
+	if err != nil {
+		return nil, err
+	}
+	if name == "" || len(found.Pools) == 0 {
+		return nil, status.Errorf(codes.NotFound, "the farm has no pool %.70q", name)
+	}
+	p, err := readPool(found.Pools[0], found.FarmMillis)
+	if err != nil {
+		return nil, err
+	}
+	page, _, err := w.Farm.Settled(0, listRows)
+	if err != nil {
+		return nil, err
+	}
+	recent := slices.DeleteFunc(w.loggedBuilds(page), func(b loggedBuild) bool { return b.Pool.Name != name })
+	data := map[string]any{"Pool": p, "Draws": recent[:min(len(recent), maxDraws)]}
+	if last := p.Market.Epoch.Last; last != nil && len(last.Lots) > 0 {
+		lots := partOf(v, last.Lots, 1)
+		data["Clearing"], data["Lots"] = p.lotClearing(lots.First-1), lots
+	} else if i := slices.IndexFunc(recent, func(b loggedBuild) bool { return b.Priced() && !b.Build.Posted }); i >= 0 {
+		data["Clearing"] = auctionClearing(recent[i])
+	}
+	return &view{Template: "pool", Title: "Pool " + name, Tab: "Market", Data: data}, nil
+}

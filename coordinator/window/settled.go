@@ -1,0 +1,115 @@
+package window
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+)
+
+const (
+	// listRows is the length of one page of a list.
+	listRows = 50
+	// maxFound bounds the builds that a search by id shows.
+	maxFound = 10
+)
+
+// loggedBuild is a settled build as the log has it.
+type loggedBuild struct {
+	*build.Transcript
+	withdrawnBy []byte // the challenge that has refuted its result since
+}
+
+// Name returns the name that a party had when the build settled.
+func (b loggedBuild) Name(id build.ID) string {
+	if p, ok := b.Party(id); ok && p.Name != "" {
+		return p.Name
+	}
+	return fmt.Sprintf("%.6x", id)
+}
+
+// When returns the time of the settlement, by the leader's clock.
+func (b loggedBuild) When() string { return time.UnixMilli(b.WallMillis).UTC().Format(time.DateTime) }
+
+// TookMillis returns the time from the submission to the verdict.
+func (b loggedBuild) TookMillis() int64 { return b.Build.VerdictAt - b.Build.SubmittedAt }
+
+// Priced reports whether a builder was paid.
+func (b loggedBuild) Priced() bool { return b.Pool.Lane != build.LaneHouse && b.Build.Payment > 0 }
+
+// Standing returns what the template "standing" needs.
+func (b loggedBuild) Standing() shownBuild {
+	v := &gavelv1.Build{Verdict: b.Build.Verdict.String(), WithdrawnBy: b.withdrawnBy}
+	if agreeing := b.Build.Agreeing(); len(agreeing) > 0 {
+		s := &b.Build.Attempts[agreeing[0]].Opening.Summary
+		v.Status, v.ExitCode = s.Status.String(), s.ExitCode
+	}
+	return shownBuild{Build: v}
+}
+
+// Drawn returns the attempts of the workers that were drawn to build again.
+func (b loggedBuild) Drawn() (out []*build.Attempt) {
+	for i := range b.Build.Attempts {
+		if a := &b.Build.Attempts[i]; a.Round == build.RoundFirst && a.Seat > 0 || a.Round == build.RoundPanel {
+			out = append(out, a)
+		}
+	}
+	return out
+}
+
+func (w *Window) loggedBuilds(page []*build.Transcript) (out []loggedBuild) {
+	w.Farm.FSM.Read(func(st *raftfsm.State) {
+		for _, t := range page {
+			b := loggedBuild{Transcript: t}
+			if by, withdrawn := st.Withdrawn(t.Build.ID); withdrawn {
+				b.withdrawnBy = by.Challenge[:]
+			}
+			out = append(out, b)
+		}
+	})
+	return out
+}
+
+// settledList shows a page of the log's builds, or those whose ids begin with ?id=.
+func (w *Window) settledList(v *visit) (_ *view, err error) {
+	before := uint64(v.position("before"))
+	var page []*build.Transcript
+	var older uint64
+	digits := strings.ToLower(strings.TrimSpace(v.URL.Query().Get("id")))
+	if digits != "" {
+		page, err = w.settledByID(digits)
+	} else {
+		page, older, err = w.Farm.Settled(before, listRows)
+	}
+	data := map[string]any{"Builds": w.loggedBuilds(page), "Before": before, "Older": older, "Digits": digits}
+	return &view{Template: "builds", Title: "Builds", Tab: "Builds", Data: data}, err
+}
+
+func (w *Window) settledByID(digits string) (page []*build.Transcript, err error) {
+	ids, err := w.Farm.SettledIDs(digits, maxFound)
+	for _, id := range ids {
+		t, err := w.Farm.SettledBuild(id)
+		if err != nil {
+			return nil, err
+		}
+		page = append(page, t)
+	}
+	return page, err
+}
+
+// listPart is one page of a list that is in memory. The template "pager" shows its links.
+type listPart[T any] struct {
+	Rows               []T
+	First, Last, Count int // of the rows, from 1; of the whole list
+	Back               int // the ?from= of the page before
+}
+
+// partOf returns the page that ?from= asks for.
+func partOf[T any](v *visit, all []T, length int) listPart[T] {
+	from := min(v.position("from"), max(0, len(all)-1))
+	to := min(from+length, len(all))
+	return listPart[T]{all[from:to], from + 1, to, len(all), max(0, from-length)}
+}
