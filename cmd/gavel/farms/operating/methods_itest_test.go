@@ -57,6 +57,7 @@ var served = map[string]string{
 	"ActionCache.GetActionResult": accounts, "ActionCache.UpdateActionResult": nobody,
 	"Execution": nobody, "Operations": nobody, "PublishBuildEvent": nobody,
 	"Invocations.Note": accounts, "Invocations.Pass": "coordinator",
+	"Window.Login": accounts,
 }
 
 // methods returns every method of every service that is linked into gavel.
