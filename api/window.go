@@ -1,6 +1,22 @@
 package api
 
-import gavelv1 "gavel/api/gavel/v1"
+import (
+	"context"
+	"time"
 
-// Window makes the calls of the service for a coordinator's pages.
-func (c *Client) Window() gavelv1.WindowClient { return gavelv1.NewWindowClient(c.conn) }
+	gavelv1 "gavel/api/gavel/v1"
+)
+
+// firstPatience is how long WindowLogin waits for the first endpoint before another may answer.
+const firstPatience = 2 * time.Second
+
+// WindowLogin asks for a link to a coordinator's pages. A login counts at one coordinator, so it asks
+// the first endpoint if that answers: the pages then have the same address every day.
+func (c *Client) WindowLogin(ctx context.Context, in *gavelv1.WindowLoginRequest) (*gavelv1.WindowLoginResponse, error) {
+	others := make(map[int]bool)
+	for at := 1; at < c.conn.known(); at++ {
+		others[at] = true
+	}
+	_, _, _, _ = c.conn.pick(ctx, gavelv1.Window_Login_FullMethodName, others, firstPatience) // the one that is picked gets the next call
+	return gavelv1.NewWindowClient(c.conn).Login(ctx, in)
+}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"time"
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
@@ -46,22 +47,28 @@ func DiffBuild(ctx context.Context, farm, key, name string, o diff.Options) (*Di
 	if err != nil {
 		return nil, err
 	}
-	answer, err := CompareBuild(ctx, store, b, o)
+	answer, err := compareBuild(ctx, store, b, o)
 	if err == nil && len(answer.Missing) > 0 && !f.owns(b) {
 		return nil, f.hidden(b, cas.ErrNotFound)
 	}
 	return answer, err
 }
 
-// CompareBuild compares the first result with one of each group of other results. It waits a
+// compareBuild compares the first result with one of each group of other results. It waits a
 // while for workers to upload theirs.
-func CompareBuild(ctx context.Context, store cas.Store, b *gavelv1.Build, o diff.Options) (*DiffAnswer, error) {
+func compareBuild(ctx context.Context, store cas.Store, b *gavelv1.Build, o diff.Options) (*DiffAnswer, error) {
+	return CompareResults(ctx, store, b, o, EvidencePatience)
+}
+
+// CompareResults is DiffBuild for a build and a store at hand. It waits at most so long for results
+// that are not uploaded yet.
+func CompareResults(ctx context.Context, store cas.Store, b *gavelv1.Build, o diff.Options, wait time.Duration) (*DiffAnswer, error) {
 	a, others := sides(b)
 	if a == nil {
 		return nil, fmt.Errorf("build %x is %s and has no results to compare yet: `gavel status` shows how far it is", b.Id[:6], b.State)
 	}
 	answer := &DiffAnswer{Build: hex.EncodeToString(b.Id), Same: len(others) == 0, Comparisons: []*diff.Report{}}
-	patience, cancel := context.WithTimeout(ctx, EvidencePatience)
+	patience, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	for _, group := range byResult(others) {
 		r, err := compareParties(ctx, patience, store, a, group, o)

@@ -43,7 +43,7 @@ func TestDiffOfABuild(t *testing.T) {
 	b := &gavelv1.Build{Id: samples.ID(7), State: build.Settled.String(), Result: delivered.Result, Attempts: []*gavelv1.Attempt{
 		opened(t, store, "worker-2", "on 2026-01-09", false), delivered, opened(t, store, "worker-3", "on 2026-01-09", false), opened(t, store, "worker-1", "on 2026-01-02", false),
 	}}
-	answer, err := CompareBuild(t.Context(), store, b, diff.Options{})
+	answer, err := compareBuild(t.Context(), store, b, diff.Options{})
 	if err != nil || answer.Same || len(answer.Comparisons) != 1 || len(answer.Missing) != 0 {
 		t.Fatalf("%+v, %v", answer, err)
 	}
@@ -55,15 +55,15 @@ func TestDiffOfABuild(t *testing.T) {
 	}
 
 	b.Attempts = b.Attempts[1:2]
-	if answer, err := CompareBuild(t.Context(), store, b, diff.Options{}); err != nil || !answer.Same {
+	if answer, err := compareBuild(t.Context(), store, b, diff.Options{}); err != nil || !answer.Same {
 		t.Errorf("one result: %+v, %v", answer, err)
 	}
 	b.Attempts = append(b.Attempts, opened(t, store, "worker-4", "withheld", true))
-	if answer, err := CompareBuild(t.Context(), store, b, diff.Options{}); err != nil || answer.Same || len(answer.Missing) != 1 || answer.Missing[0] != "worker-4" {
+	if answer, err := compareBuild(t.Context(), store, b, diff.Options{}); err != nil || answer.Same || len(answer.Missing) != 1 || answer.Missing[0] != "worker-4" {
 		t.Errorf("a result that nobody uploaded: %+v, %v", answer, err)
 	}
 	b.Attempts = nil
-	if _, err := CompareBuild(t.Context(), store, b, diff.Options{}); err == nil {
+	if _, err := compareBuild(t.Context(), store, b, diff.Options{}); err == nil {
 		t.Error("a build without a result is compared")
 	}
 }

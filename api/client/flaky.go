@@ -55,7 +55,7 @@ func (f *Farm) Flaky(ctx context.Context, o diff.Options) ([]*Flaky, error) {
 			return nil, err
 		}
 		bounded, cancel := context.WithTimeout(ctx, flakyPatience)
-		answer, err := CompareBuild(bounded, store, b, o)
+		answer, err := compareBuild(bounded, store, b, o)
 		cancel()
 		if err != nil {
 			continue // what is left of its results cannot be compared

@@ -11,9 +11,9 @@ import (
 	"gavel/api/refusal"
 )
 
-// WindowLogin returns a one-time link to a coordinator's pages. With logs, that coordinator gets the
+// WindowLink returns a one-time link to a coordinator's pages. With logs, that coordinator gets the
 // secret LogKey, and can then read all logs that are encrypted to it.
-func (f *Farm) WindowLogin(ctx context.Context, logs bool) (*gavelv1.WindowLoginResponse, error) {
+func (f *Farm) WindowLink(ctx context.Context, logs bool) (*gavelv1.WindowLoginResponse, error) {
 	request := &gavelv1.WindowLoginRequest{}
 	if logs {
 		key, err := f.LogKey()
@@ -22,7 +22,7 @@ func (f *Farm) WindowLogin(ctx context.Context, logs bool) (*gavelv1.WindowLogin
 		}
 		request.LogKey = key.Bytes()
 	}
-	answer, err := f.Window().Login(ctx, request)
+	answer, err := f.WindowLogin(ctx, request)
 	if status.Code(err) == codes.Unimplemented {
 		return nil, refusal.Because(errors.New("this coordinator has no pages: start the newest release of gavel on it"))
 	}

@@ -21,9 +21,9 @@ type differencePage struct {
 }
 
 type resultPair struct {
-	A, B, Sentence string
-	Rows           []differenceRow
-	Unlisted       int
+	A, B     string
+	Rows     []differenceRow
+	Unlisted int
 }
 
 type differenceRow struct {
@@ -50,7 +50,7 @@ func (w *Window) difference(v *visit) (*view, error) {
 	select {
 	case w.comparing <- struct{}{}:
 		defer func() { <-w.comparing }()
-		answer, err = client.CompareBuild(ctx, w.Farm.Blobs.View(v.Reader.Account), b, diff.Options{MaxDecompressedBytes: maxComparedBytes})
+		answer, err = client.CompareResults(ctx, w.Farm.Blobs.View(v.Reader.Account), b, diff.Options{MaxDecompressedBytes: maxComparedBytes}, 0)
 	case <-ctx.Done():
 	}
 	if ctx.Err() != nil {
@@ -63,12 +63,12 @@ func (w *Window) difference(v *visit) (*view, error) {
 	for _, r := range answer.Comparisons {
 		p.Pairs = append(p.Pairs, pairOf(r, maxExcerptBytes/len(answer.Comparisons)))
 	}
-	return &view{Template: "difference", Title: fmt.Sprintf("Differences in build %.6x", b.Id), Tab: "Builds", Data: p}, nil
+	return &view{Template: "difference", Title: fmt.Sprintf("Differences in build %.6x", b.Id), Tab: "Builds", Live: len(p.Pairs) == 0, Data: p}, nil
 }
 
 // pairOf returns as many rows as fit into room bytes of HTML.
 func pairOf(r *diff.Report, room int) resultPair {
-	p := resultPair{A: r.A, B: r.B, Sentence: r.Sentence(), Unlisted: r.Omitted}
+	p := resultPair{A: r.A, B: r.B, Unlisted: r.Omitted}
 	for _, leaf := range r.Leaves() {
 		if room < 0 {
 			p.Unlisted++

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"gavel/api/words"
 	"gavel/raftfsm/escrow"
 )
 
@@ -26,5 +27,5 @@ func millis(n int64) string {
 	case n < 60_000:
 		return fmt.Sprintf("%d.%d s", n/1000, n%1000/100)
 	}
-	return (time.Duration(n/1000) * time.Second).String()
+	return words.Lasting(time.Duration(n/1000) * time.Second)
 }

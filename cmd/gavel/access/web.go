@@ -27,16 +27,16 @@ func loginWeb(ctx context.Context, t *cli.Terminal, farm, key string, logs bool)
 		return err
 	}
 	defer f.Close()
-	l, err := f.WindowLogin(ctx, logs)
+	l, err := f.WindowLink(ctx, logs)
 	if err != nil {
 		return err
 	}
 	t.Print("%s", l.Link)
 	t.Say("open this link within %s. It works once, and logs you in as %s for %s", words.LastingMillis(l.LinkMillis), l.Account, words.LastingMillis(l.LoginMillis))
 	if logs {
-		t.Say("coordinator %s got your log key, so it can read the logs of all your builds. It keeps the key in memory until the login ends. --no-logs withholds the key", l.Coordinator)
+		t.Say("%s got your log key, so it can read the logs of all your builds. It keeps the key in memory until the login ends. --no-logs withholds the key", l.Coordinator)
 	} else {
-		t.Say("coordinator %s got no key, so the pages show no logs; gavel logs does", l.Coordinator)
+		t.Say("%s got no key, so the pages show no logs; gavel logs does", l.Coordinator)
 	}
 	if len(l.Certificate) > 0 {
 		t.Say("your browser will warn about the coordinator's own certificate. Accept it only if its SHA-256 fingerprint is %x", l.Certificate)

@@ -3,7 +3,9 @@
 package window
 
 import (
+	"crypto/tls"
 	"fmt"
+	"net/http"
 	"strings"
 	"testing"
 
@@ -76,32 +78,26 @@ func (s *scene) logIsSearchedAndLinked(t *testing.T) {
 	b.shows("#L77:target + p", "78")
 }
 
-// buildsUnderWay looks at a build that runs and one that waits, both until the test cancels them.
+// buildsUnderWay submits more builds than there are workers. They run or wait until the test cancels them.
 func (s *scene) buildsUnderWay(t *testing.T) {
-	drain := func(flag string) {
-		for i := range 6 {
-			s.farm.Cli(0, "worker", "drain", fmt.Sprint("worker-", i+1), flag)
-		}
+	submit := func() string {
+		return strings.TrimSpace(s.farm.Cli(0, "submit", "--detach", "--output", "out", t.TempDir(), "--", "sh", "-c", "echo still at work; sleep 600"))
 	}
 	b := s.loggedIn(t)
-	running := s.farm.Submit("echo still at work; sleep 600")
-	b.shows("#stage-Run", "running")
-	drain("--detach")
-	defer drain("--undo")
-	waiting := s.farm.Submit("true")
-	b.shows("#stages", "draining, so without new work")
-	s.farm.Cli(0, "cancel", waiting.ID())
-
-	b.press("#stage-Run a", "")
+	running := submit()
+	b.shows("#stage-Run", running[:12])
+	for range 7 {
+		defer s.farm.Cli(0, "cancel", submit())
+	}
+	b.shows("#stages dl", "of pool default can take it")
+	b.press("#live-"+running[:12], "")
 	b.shows("#lines", "still at work")
 	eval[bool](b, `window.field = document.querySelector("[name=q]"), field.value = "typed", field.focus(), true`)
-	s.farm.Cli(0, "cancel", running.ID())
+	s.farm.Cli(0, "cancel", running)
 	b.shows("#standing", "cancelled")
 	if !eval[bool](b, `window.field === document.activeElement && field.value === "typed"`) {
 		t.Error("the updates took the focus or what was typed")
 	}
-	running.Report(farmtest.AnyExit)
-	waiting.Report(farmtest.AnyExit)
 }
 
 func (s *scene) filesStayText(t *testing.T) {
@@ -193,5 +189,23 @@ func (s *scene) accessFollowsKeys(t *testing.T) {
 		b.shows("#live.good", "Live")
 		s.farm.Cli(0, "keys", "revoke", name, "--reason", "lost")
 		b.shows("header", "Log in") // by the open stream
+	}
+}
+
+// loginInTLS uses a link with HTTPS, at the same port.
+func (s *scene) loginInTLS(t *testing.T) {
+	link := strings.Replace(strings.TrimSpace(s.farm.Cli(0, "login", "--web")), "http:", "https:", 1)
+	r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, link, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	transport := &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}} // the coordinator's own certificate
+	answer, err := transport.RoundTrip(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer answer.Body.Close()
+	if c := answer.Cookies(); len(c) != 1 || !c[0].Secure || !c[0].HttpOnly {
+		t.Errorf("status %d and cookies %v, want one that is only for TLS and not for scripts", answer.StatusCode, c)
 	}
 }

@@ -35,6 +35,7 @@ func TestWindow(t *testing.T) {
 	t.Run("difference", s.differenceIsShown)
 	t.Run("under way", s.buildsUnderWay)
 	t.Run("access", s.accessFollowsKeys)
+	t.Run("TLS", s.loginInTLS)
 	t.Run("controls", s.controlsAreNamedAndReached)
 }
 
