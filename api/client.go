@@ -49,7 +49,7 @@ type Options struct {
 	Secure bool
 	// Dial opens a connection to HOST:PORT; TCP unless set.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
-	// Follow has the client ask for changes of members every few seconds, so that it outlives all
+	// Follow has the client ask for changes of members every second, so that it outlives all
 	// coordinators that it began with. Other clients learn of changes when they connect or call Info.
 	Follow bool
 	// Rosters are the changes of members that an earlier client gave to Remember. The client tries the

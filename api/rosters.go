@@ -81,9 +81,8 @@ func (c *Client) removed(id []byte) bool {
 	if len(id) != len(build.ID{}) || len(c.rosters) == 0 {
 		return false
 	}
-	in := func(r build.Roster) bool { return build.MemberIndex(r.Members, build.ID(id)) >= 0 }
-	was := c.founders == nil || in(build.Roster{Members: c.founders}) || slices.ContainsFunc(c.rosters, in)
-	return was && !in(c.rosters[len(c.rosters)-1])
+	was := c.founders == nil || c.rosters.Names(build.ID(id), c.founders)
+	return was && build.MemberIndex(c.rosters.Newest(nil), build.ID(id)) < 0
 }
 
 // adopt takes the changes of members that a server names after the first known ones, and reports

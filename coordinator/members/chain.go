@@ -76,15 +76,9 @@ func (c *Chain) Extend(other build.Rosters) error {
 	if len(other) <= len(c.rosters) {
 		return nil
 	}
-	longer := slices.Clone(c.rosters)
-	for _, r := range other[len(longer):] {
-		if r.Version != uint64(len(longer))+1 {
-			return fmt.Errorf("roster %d stands in the place of roster %d", r.Version, len(longer)+1)
-		}
-		if err := r.Follows(c.cluster, longer.Newest(c.founders)); err != nil {
-			return fmt.Errorf("roster %d: %w", r.Version, err)
-		}
-		longer = append(longer, r)
+	longer := slices.Concat(c.rosters, other[len(c.rosters):])
+	if err := longer.CheckAfter(len(c.rosters), c.cluster, c.founders); err != nil {
+		return err
 	}
 	c.rosters = longer // also if the disk is full
 	return farmdir.WriteFile(c.path, wire.Encode(&longer), 0o644)
@@ -92,6 +86,5 @@ func (c *Chain) Extend(other build.Rosters) error {
 
 // Names reports whether a coordinator is in the genesis or in any roster.
 func (c *Chain) Names(id build.ID) bool {
-	return build.MemberIndex(c.founders, id) >= 0 ||
-		slices.ContainsFunc(c.Rosters(), func(r build.Roster) bool { return build.MemberIndex(r.Members, id) >= 0 })
+	return c.Rosters().Names(id, c.founders)
 }

@@ -12,7 +12,6 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/raftfsm"
-	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/verify/tlog"
 )
@@ -42,10 +41,7 @@ func rosterChanges(st *raftfsm.State, known uint64) (out [][]byte) {
 // joined reports whether the state here has a roster with this coordinator. Until then a client could
 // not tell it from a stranger, and would give up instead of waiting.
 func (s *Server) joined() (is bool) {
-	in := func(r build.Roster) bool { return build.MemberIndex(r.Members, s.id) >= 0 }
-	s.FSM.Read(func(st *raftfsm.State) {
-		is = in(build.Roster{Members: st.Genesis().Coordinators}) || slices.ContainsFunc(st.Rosters(), in)
-	})
+	s.FSM.Read(func(st *raftfsm.State) { is = st.Rosters().Names(s.id, st.Genesis().Coordinators) })
 	return is
 }
 

@@ -126,15 +126,18 @@ func (rs *Rosters) Code(c *wire.Coder) { wire.Records(c, (*[]Roster)(rs), MaxRos
 // Check checks that each roster follows from the one before it, and the first from founders,
 // the coordinators of the genesis. It cannot tell whether newer rosters exist.
 func (rs Rosters) Check(cluster ID, founders []Coordinator) error {
-	before := founders
-	for i := range rs {
+	return rs.CheckAfter(0, cluster, founders)
+}
+
+// CheckAfter is Check for a chain whose first known rosters were checked before.
+func (rs Rosters) CheckAfter(known int, cluster ID, founders []Coordinator) error {
+	for i := known; i < len(rs); i++ {
 		if rs[i].Version != uint64(i)+1 {
 			return fmt.Errorf("roster %d stands in the place of roster %d", rs[i].Version, i+1)
 		}
-		if err := rs[i].Follows(cluster, before); err != nil {
+		if err := rs[i].Follows(cluster, rs[:i].Newest(founders)); err != nil {
 			return fmt.Errorf("roster %d: %w", i+1, err)
 		}
-		before = rs[i].Members
 	}
 	return nil
 }
@@ -153,4 +156,9 @@ func (rs Rosters) At(version uint64, founders []Coordinator) []Coordinator {
 // Newest returns the members of the last roster: founders if the chain is empty.
 func (rs Rosters) Newest(founders []Coordinator) []Coordinator {
 	return rs.At(uint64(len(rs)), founders)
+}
+
+// Names reports whether a coordinator is among founders or in any roster.
+func (rs Rosters) Names(id ID, founders []Coordinator) bool {
+	return MemberIndex(founders, id) >= 0 || slices.ContainsFunc(rs, func(r Roster) bool { return MemberIndex(r.Members, id) >= 0 })
 }
