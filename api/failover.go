@@ -258,6 +258,9 @@ func (e *unservedError) Error() string {
 	if cas.StoreFailed(e.last) {
 		return fmt.Sprintf("the farm at %s cannot act now: %s; builds wait until it works again", at, status.Convert(e.last).Message())
 	}
+	if issuerFailed(e.last) {
+		return fmt.Sprintf("the farm at %s cannot check the token: %s; try again when its coordinators reach the issuer", at, status.Convert(e.last).Message())
+	}
 	if status.Code(e.last) == codes.Aborted {
 		return fmt.Sprintf("the farm at %s cannot act now: %s; more than half of its coordinators must run (see `gavel cluster status`)", at, status.Convert(e.last).Message())
 	}

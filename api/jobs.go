@@ -3,6 +3,10 @@ package api
 import (
 	"context"
 	"fmt"
+	"slices"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/raftfsm/build"
@@ -38,4 +42,21 @@ func signedByMajority(members map[[32]byte][]byte, msg []byte, vouches [][]byte)
 		return fmt.Errorf("only %d of %d coordinators confirm that the token is reserved for this job, so the token was not sent", len(signed), len(members))
 	}
 	return nil
+}
+
+// IssuerError is the answer of a coordinator that cannot reach a token's issuer. The client tries the
+// other coordinators.
+func IssuerError(cause error) error {
+	s := status.New(codes.Aborted, cause.Error())
+	if marked, err := s.WithDetails(&gavelv1.IssuerUnreachable{}); err == nil {
+		s = marked
+	}
+	return s.Err()
+}
+
+func issuerFailed(err error) bool {
+	return slices.ContainsFunc(status.Convert(err).Details(), func(d any) bool {
+		_, is := d.(*gavelv1.IssuerUnreachable)
+		return is
+	})
 }

@@ -3,6 +3,8 @@ package api
 import (
 	"crypto/ed25519"
 	"crypto/x509"
+	"errors"
+	"strings"
 	"testing"
 
 	"gavel/raftfsm/build"
@@ -25,5 +27,14 @@ func TestOneCoordinatorCannotConfirmAReservation(t *testing.T) {
 	}
 	if signedByMajority(members, msg, [][]byte{v[0], v[0], v[3], nil}) == nil || signedByMajority(members, []byte("other"), v[:]) == nil || signedByMajority(nil, msg, v[:]) == nil {
 		t.Error("a reservation counts without a majority")
+	}
+}
+
+// With the issuer down, gavel ci login said that more than half of the coordinators must run.
+func TestUnreachableIssuerIsNotBlamedOnCoordinators(t *testing.T) {
+	answer := IssuerError(errors.New("no keys"))
+	said := (&unservedError{last: answer}).Error()
+	if !retryable(answer) || !strings.Contains(said, "no keys") || strings.Contains(said, "must run") {
+		t.Errorf("tried elsewhere: %v; %s", retryable(answer), said)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/coordinator/issuers"
 	"gavel/raftfsm"
@@ -119,7 +120,7 @@ func (s *Server) checkToken(ctx context.Context, token string, key []byte) (*bui
 		return nil, status.FromContextError(ctx.Err()).Err()
 	case errors.Is(err, issuers.ErrUnreachable):
 		s.Log.Warn("a CI job's token cannot be checked", "error", err)
-		return nil, status.Error(codes.Aborted, err.Error())
+		return nil, api.IssuerError(err)
 	case err != nil:
 		return nil, status.Error(codes.PermissionDenied, err.Error())
 	case rule.System != build.GitHub: // the audience does not name the key

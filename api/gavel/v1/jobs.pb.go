@@ -311,6 +311,43 @@ func (x *ExchangeResponse) GetIsolated() bool {
 	return false
 }
 
+// A detail of the status ABORTED of Exchange: the coordinator got no keys from the issuer.
+type IssuerUnreachable struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *IssuerUnreachable) Reset() {
+	*x = IssuerUnreachable{}
+	mi := &file_gavel_v1_jobs_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *IssuerUnreachable) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*IssuerUnreachable) ProtoMessage() {}
+
+func (x *IssuerUnreachable) ProtoReflect() protoreflect.Message {
+	mi := &file_gavel_v1_jobs_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use IssuerUnreachable.ProtoReflect.Descriptor instead.
+func (*IssuerUnreachable) Descriptor() ([]byte, []int) {
+	return file_gavel_v1_jobs_proto_rawDescGZIP(), []int{6}
+}
+
 var File_gavel_v1_jobs_proto protoreflect.FileDescriptor
 
 const file_gavel_v1_jobs_proto_rawDesc = "" +
@@ -330,7 +367,8 @@ const file_gavel_v1_jobs_proto_rawDesc = "" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x16\n" +
 	"\x06budget\x18\x02 \x01(\x03R\x06budget\x12*\n" +
 	"\x11until_wall_millis\x18\x03 \x01(\x03R\x0funtilWallMillis\x12\x1a\n" +
-	"\bisolated\x18\x04 \x01(\bR\bisolated2\xcc\x01\n" +
+	"\bisolated\x18\x04 \x01(\bR\bisolated\"\x13\n" +
+	"\x11IssuerUnreachable2\xcc\x01\n" +
 	"\x04Jobs\x12>\n" +
 	"\x05Rules\x12\x19.gavel.v1.JobRulesRequest\x1a\x1a.gavel.v1.JobRulesResponse\x12A\n" +
 	"\bReserved\x12\x19.gavel.v1.ReservedRequest\x1a\x1a.gavel.v1.ReservedResponse\x12A\n" +
@@ -348,14 +386,15 @@ func file_gavel_v1_jobs_proto_rawDescGZIP() []byte {
 	return file_gavel_v1_jobs_proto_rawDescData
 }
 
-var file_gavel_v1_jobs_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_gavel_v1_jobs_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_gavel_v1_jobs_proto_goTypes = []any{
-	(*JobRulesRequest)(nil),  // 0: gavel.v1.JobRulesRequest
-	(*JobRulesResponse)(nil), // 1: gavel.v1.JobRulesResponse
-	(*ReservedRequest)(nil),  // 2: gavel.v1.ReservedRequest
-	(*ReservedResponse)(nil), // 3: gavel.v1.ReservedResponse
-	(*ExchangeRequest)(nil),  // 4: gavel.v1.ExchangeRequest
-	(*ExchangeResponse)(nil), // 5: gavel.v1.ExchangeResponse
+	(*JobRulesRequest)(nil),   // 0: gavel.v1.JobRulesRequest
+	(*JobRulesResponse)(nil),  // 1: gavel.v1.JobRulesResponse
+	(*ReservedRequest)(nil),   // 2: gavel.v1.ReservedRequest
+	(*ReservedResponse)(nil),  // 3: gavel.v1.ReservedResponse
+	(*ExchangeRequest)(nil),   // 4: gavel.v1.ExchangeRequest
+	(*ExchangeResponse)(nil),  // 5: gavel.v1.ExchangeResponse
+	(*IssuerUnreachable)(nil), // 6: gavel.v1.IssuerUnreachable
 }
 var file_gavel_v1_jobs_proto_depIdxs = []int32{
 	0, // 0: gavel.v1.Jobs.Rules:input_type -> gavel.v1.JobRulesRequest
@@ -382,7 +421,7 @@ func file_gavel_v1_jobs_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_gavel_v1_jobs_proto_rawDesc), len(file_gavel_v1_jobs_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   6,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
