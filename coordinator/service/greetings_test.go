@@ -12,7 +12,7 @@ import (
 
 // Callers without a key cannot have a coordinator call its KMS as often as they like.
 func TestFewChallengesAreSignedInAKMS(t *testing.T) {
-	s := *newFarm(t).server
+	s := New(newFarm(t).server.Config)
 	now := time.Now()
 	s.now = func() time.Time { return now }
 	signed := func(tries int) (n int) {
