@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"gavel/api/client"
+	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/joining"
 	"gavel/coordinator"
@@ -20,10 +22,12 @@ import (
 	"gavel/coordinator/duty"
 	"gavel/lab/kit/part"
 	"gavel/raftfsm/build"
+	"gavel/verify/keys"
 )
 
 // The founder is removed while it leads. A candidate that joined before starts only then, so it knows
 // nobody who is still there. It must also get a build that only the founder's archive had.
+// The cluster's key is rotated before anybody joins, and that candidate has only the new one.
 func TestCandidateStartsAfterEverybodyWasReplaced(t *testing.T) {
 	first, second, late := t.TempDir(), t.TempDir(), t.TempDir()
 	ctx, cancel := context.WithTimeout(t.Context(), part.Patience(time.Minute))
@@ -48,7 +52,7 @@ func TestCandidateStartsAfterEverybodyWasReplaced(t *testing.T) {
 		check(t, err)
 		for range 2 { // as after an interruption, and with other ports
 			check(t, os.RemoveAll(filepath.Join(dir, "coordinator.json")))
-			_, err = run(t, JoinCommand(), strings.Fields(line)[3], "--dir", dir, "--listen", "127.0.0.1:0")
+			_, err = run(t, JoinCommand(), strings.Fields(line)[3], "--dir", dir, "--name", "node-"+filepath.Base(dir), "--listen", "127.0.0.1:0")
 			check(t, err)
 		}
 	}
@@ -61,11 +65,16 @@ func TestCandidateStartsAfterEverybodyWasReplaced(t *testing.T) {
 	}
 	old, a := &build.Build{ID: build.ID{1}, Sequence: 7, State: build.Settled, Version: 1}, archive(first)
 	check(t, errors.Join(a.Put([]*build.Build{old}), a.Close()))
+	next, err := keys.Create(farmdir.Dir(first).Key(farmdir.KeyClusterNext), keys.Ed25519)
+	check(t, err)
+	configure(t, first, func(c *coordinator.Config) { c.NextClusterKey = farmdir.Dir(first).Key(farmdir.KeyClusterNext) })
 	founder := start(first)
 	until(first, (*view).pending)
+	rotateClusterKey(t, first, next)
 	join(second)
 	join(late)
-	start(second)
+	configure(t, late, func(c *coordinator.Config) { c.ClusterKey, c.NextClusterKey = c.NextClusterKey, "" })
+	successor := start(second)
 	until(first, func(v *view) string {
 		if len(v.info.Coordinators) < 2 {
 			return "the second member"
@@ -85,9 +94,36 @@ func TestCandidateStartsAfterEverybodyWasReplaced(t *testing.T) {
 	if err := <-start(first); !errors.Is(err, consensus.ErrForgotten) {
 		t.Errorf("the founder with an empty directory: %v", err)
 	}
+	_, err = run(t, RemoveCommand(), "node-"+filepath.Base(second), "--farm", late, "--key", farmdir.Dir(first).Key(farmdir.KeyAdmin))
+	check(t, err)
+	check(t, <-successor)
 	cancel()
 	nodes.Wait()
 	a = archive(late)
 	_, err = a.Get(old.ID)
 	check(t, errors.Join(err, a.Close()))
+}
+
+func configure(t *testing.T, dir string, change func(*coordinator.Config)) {
+	file := filepath.Join(dir, "coordinator.json")
+	c, err := coordinator.LoadConfig(file)
+	check(t, err)
+	change(&c)
+	check(t, farmdir.WriteJSON(file, &c))
+}
+
+func rotateClusterKey(t *testing.T, dir string, next *keys.Signer) {
+	f, err := client.ConnectAdmin(t.Context(), dir, "")
+	check(t, err)
+	defer f.Close()
+	old, err := keys.Load(t.Context(), farmdir.Dir(dir).Key(farmdir.KeyCluster))
+	check(t, err)
+	m := &build.Rotate{Account: build.ClusterKeyID(f.Cluster()), OldKey: old.ID, NewKey: next.Public}
+	msg := build.RotationBytes(f.Cluster(), m.Account, old.ID, next.ID)
+	m.Old, err = old.Sign(msg)
+	check(t, err)
+	m.Possession, err = next.Sign(msg)
+	check(t, err)
+	_, err = f.Do(t.Context(), build.TypeRotate, m)
+	check(t, err)
 }
