@@ -111,8 +111,9 @@ func (m *Mirror) compareSoon() {
 	}
 }
 
-// isCompared reports whether the stores were compared since the members last changed.
-func (m *Mirror) isCompared() bool {
+// Compared reports whether the stores were compared since the members last changed. Until then an item
+// may be on less than a majority, so the removal of a further member could lose it.
+func (m *Mirror) Compared() bool {
 	changed := m.config.Members.Changed()
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -315,3 +315,24 @@ func TestMissedWritesArriveAndOutagesAreKnown(t *testing.T) {
 		outage("<nil>")
 	})
 }
+
+func TestComparedMemberOutlastsTheNextRemoval(t *testing.T) {
+	play(t, 3, func(t *testing.T, nodes []*mirrortest.Node, stores []store) {
+		go nodes[2].Run(t.Context())
+		time.Sleep(time.Minute)
+		nodes[2].Stopped.Store(true)
+		d := put(t, stores[0].as(1), "missed")
+		nodes[2].Stopped.Store(false)
+		nodes[1].Stopped.Store(true)
+		mirrortest.Stand(t, nodes, outside, member, member)
+		if time.Sleep(time.Minute); nodes[2].Compared() {
+			t.Error("compared without the only member that has the blob")
+		}
+		nodes[1].Stopped.Store(false)
+		if time.Sleep(time.Minute); !nodes[2].Compared() {
+			t.Error("not compared")
+		}
+		mirrortest.Stand(t, nodes, outside, outside, member)
+		check(t, read(t, stores[2].as(1), d))
+	})
+}

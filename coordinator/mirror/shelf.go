@@ -74,7 +74,7 @@ func (s *Shelf) survey(ctx context.Context, keys []string, thorough bool) (*surv
 	v := &survey{r, keys, here}
 	for i := range keys {
 		if v.holders(i) == 0 {
-			if thorough || !s.mirror.isCompared() {
+			if thorough || !s.mirror.Compared() {
 				r.linger(ctx, s.mirror)
 			}
 			break
@@ -203,7 +203,7 @@ func (s *Shelf) FetchAll(ctx context.Context) error {
 	})
 	defer r.stop()
 	err := r.await(ctx)
-	if !s.mirror.isCompared() {
+	if !s.mirror.Compared() {
 		r.linger(ctx, s.mirror)
 	}
 	return err

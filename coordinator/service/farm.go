@@ -205,7 +205,7 @@ func (s *Server) ownStatus() *gavelv1.NodeStatus {
 	c := s.Consensus.Status()
 	index, hash := s.FSM.Applied()
 	out := &gavelv1.NodeStatus{Name: s.Name, State: c.State, Index: index, StateHash: hash[:], Term: c.Term, Leader: c.Leader.Name, Address: s.Address, Id: raw(s.id)}
-	out.StoreTrouble = s.aboutStore(StoreHealth.Trouble)
+	out.StoreTrouble, out.StoreBehind = s.aboutStore(StoreHealth.Trouble), s.Behind != nil && s.Behind()
 	s.FSM.Read(func(st *raftfsm.State) { out.FarmMillis = st.Now() })
 	if s.Changing != nil {
 		out.Changing = s.Changing()

@@ -83,6 +83,7 @@ type Config struct {
 	Members   *members.Set
 	Seats     func() []consensus.Seat // Raft's configuration; may be nil
 	Changing  func() string           // what a change of members waits for; may be nil
+	Behind    func() bool             // see NodeStatus.StoreBehind; may be nil
 	Blobs     *Blobs
 	Names     *names.Table // of blobs by BLAKE3
 	Evidence  Evidence
@@ -121,7 +122,7 @@ func New(c Config) *Server {
 	return s
 }
 
-// Register registers the Farm, Jobs and Node services.
+// Register registers the gRPC services of this package.
 func (s *Server) Register(g grpc.ServiceRegistrar) {
 	gavelv1.RegisterHistoryServer(g, history{Server: s})
 	gavelv1.RegisterFarmServer(g, s)

@@ -3197,6 +3197,7 @@ type NodeStatus struct {
 	Standing      string   `protobuf:"bytes,12,opt,name=standing,proto3" json:"standing,omitempty"`                             // candidate, ready, member, removing, leaving; in the answer of Cluster
 	Changing      string   `protobuf:"bytes,13,opt,name=changing,proto3" json:"changing,omitempty"`                             // what a change of members waits for, as this node sees it; empty if none is under way
 	Votes         bool     `protobuf:"varint,14,opt,name=votes,proto3" json:"votes,omitempty"`                                  // in Raft; in the answer of Cluster
+	StoreBehind   bool     `protobuf:"varint,15,opt,name=store_behind,json=storeBehind,proto3" json:"store_behind,omitempty"`   // its store may lack what was written before the last change of members
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3332,6 +3333,13 @@ func (x *NodeStatus) GetChanging() string {
 func (x *NodeStatus) GetVotes() bool {
 	if x != nil {
 		return x.Votes
+	}
+	return false
+}
+
+func (x *NodeStatus) GetStoreBehind() bool {
+	if x != nil {
+		return x.StoreBehind
 	}
 	return false
 }
@@ -6469,7 +6477,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x06leader\x18\x01 \x01(\tR\x06leader\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12*\n" +
 	"\x05nodes\x18\x03 \x03(\v2\x14.gavel.v1.NodeStatusR\x05nodes\"\x0f\n" +
-	"\rStatusRequest\"\x8c\x03\n" +
+	"\rStatusRequest\"\xaf\x03\n" +
 	"\n" +
 	"NodeStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
@@ -6490,7 +6498,8 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\rstore_trouble\x18\x1e \x01(\tR\fstoreTrouble\x12\x1a\n" +
 	"\bstanding\x18\f \x01(\tR\bstanding\x12\x1a\n" +
 	"\bchanging\x18\r \x01(\tR\bchanging\x12\x14\n" +
-	"\x05votes\x18\x0e \x01(\bR\x05votes\"\x10\n" +
+	"\x05votes\x18\x0e \x01(\bR\x05votes\x12!\n" +
+	"\fstore_behind\x18\x0f \x01(\bR\vstoreBehind\"\x10\n" +
 	"\x0eWorkersRequest\"=\n" +
 	"\x0fWorkersResponse\x12*\n" +
 	"\aworkers\x18\x01 \x03(\v2\x10.gavel.v1.WorkerR\aworkers\"\x93\x03\n" +

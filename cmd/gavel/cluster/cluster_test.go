@@ -92,3 +92,25 @@ func TestWhatIsWaitedFor(t *testing.T) {
 		}
 	}
 }
+
+// Two removals in a row could take both copies of a blob that the third member had missed.
+func TestRemovalWaitsForCopies(t *testing.T) {
+	for nodes, waits := range map[string]bool{ // the last one is to be removed
+		"behind member leader, b member follower":                       true,
+		"behind member leader, b member unreachable":                    false,
+		"behind member leader, broken member follower":                  false,
+		"behind member leader, b candidate follower":                    false,
+		"a member leader, behind member follower":                       false,
+		"a member leader, behind candidate follower, b member follower": false,
+	} {
+		v := viewOf(nodes)
+		for _, n := range v.nodes {
+			if n.StoreBehind = n.Name == "behind"; n.Name == "broken" {
+				n.StoreTrouble = "its disk is gone"
+			}
+		}
+		if what := v.copiesFrom(v.nodes[len(v.nodes)-1]); (what != "") != waits {
+			t.Errorf("%s: %q", nodes, what)
+		}
+	}
+}

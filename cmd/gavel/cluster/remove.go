@@ -30,7 +30,8 @@ needs the admin's key, and a majority of the coordinators must run.
 
 The others make a new group key, and the command returns when that is in use.
 Builds go on meanwhile. A removed coordinator that runs serves the builds that
-began with it, and then stops by itself.
+began with it, and then stops by itself. Soon after another change of members,
+the command first waits until those that stay have copied the blobs they lack.
 
 To replace a coordinator, remove it and let a machine with an empty directory
 join. The new one may have the same name and address.`,
@@ -44,13 +45,9 @@ join. The new one may have the same name and address.`,
 				return err
 			}
 			defer f.Close()
-			v, err := look(ctx, f)
+			who, err := awaitRemovable(ctx, f, cli.NewTerminal(c), args[0])
 			if err != nil {
 				return err
-			}
-			who, err := v.removable(args[0])
-			if err != nil {
-				return cli.Refused(err)
 			}
 			if _, err := f.Do(ctx, build.TypeRemove, &build.Remove{Member: build.ID(who.Id), Reason: reason}); err != nil {
 				return cli.NotDone(who.Name+" was not removed", err)
@@ -66,6 +63,34 @@ join. The new one may have the same name and address.`,
 	c.Flags().StringVar(&reason, "reason", "", "why you do it, a sentence for the log")
 	c.Flags().BoolVar(&detach, "detach", false, "do not wait until the new group key is in use")
 	return c
+}
+
+// awaitRemovable returns a coordinator as soon as it can be removed without a loss.
+func awaitRemovable(ctx context.Context, f *client.Farm, term *cli.Terminal, name string) (who *gavelv1.NodeStatus, err error) {
+	err = await(ctx, f, term, func(v *view) (_ string, err error) {
+		if who, err = v.removable(name); err != nil {
+			return "", cli.Refused(err)
+		}
+		return v.copiesFrom(who), nil
+	})
+	if ctx.Err() != nil {
+		return nil, fmt.Errorf("%s was not removed: %w", name, ctx.Err())
+	}
+	return who, err
+}
+
+// copiesFrom says which member may still need a coordinator's store, or "" if none does. A write is
+// on a majority, so it outlasts one removal. It outlasts the next one only if it was copied in between.
+func (v *view) copiesFrom(who *gavelv1.NodeStatus) string {
+	if !stands(who, raftfsm.StandingMember) || who.State == unreachable || who.StoreTrouble != "" {
+		return ""
+	}
+	for _, n := range v.nodes {
+		if n != who && stands(n, raftfsm.StandingMember) && n.StoreBehind {
+			return n.Name + " must first copy the blobs that it lacks since the last change of members"
+		}
+	}
+	return ""
 }
 
 // removable finds a coordinator, and checks that the others can go on without it.
