@@ -57,7 +57,7 @@ sandbox/%/embed/init.bin: FORCE
 
 # The checker names no commit, so it is linked and compressed again only when its own code changes.
 # Large packages that compute little are not inlined, which keeps the page below 4 MB.
-SMALL = gavel/verify google.golang.org github.com/sigstore github.com/in-toto golang.org/x/crypto
+SMALL = gavel/verify google.golang.org github.com/sigstore github.com/in-toto golang.org/x/crypto regexp encoding/asn1 crypto/x509 net
 
 checker: ## verify/ as WebAssembly, which verify/page embeds
 	GOOS=js GOARCH=wasm GOWASM= $(GO) build -buildvcs=false $(SMALL:%='-gcflags=%/...=-dwarf=false -l') -ldflags "-s -w" -o bin/checker.wasm ./verify/cmd/checker
@@ -65,7 +65,7 @@ checker: ## verify/ as WebAssembly, which verify/page embeds
 	@gzip -dc $(CHECKER)/checker.wasm.gz 2>/dev/null | cmp -s - bin/checker.wasm || gzip -9n <bin/checker.wasm >$(CHECKER)/checker.wasm.gz
 
 # As root there may be no Go: what make build left is taken, unless a source is newer.
-bin/gavel: go.mod $(shell find */ -name '*.go' ! -name '*_test.go')
+bin/gavel: go.mod $(wildcard verify/page/parts/*.*) $(shell find */ -name '*.go' ! -name '*_test.go')
 	$(MAKE) build
 
 install: bin/gavel ## the program, its manual pages, completions, documents and systemd units, in PREFIX
@@ -139,7 +139,7 @@ long: ## every long test whole, every probe and whole farms under the race detec
 
 # Package, pattern and runs; a few minutes in all. What is not listed promises nothing.
 BENCHES = raftfsm:Apply:5x raftfsm:Batch:3x raftfsm:Growth:10x raftfsm/auction:Standing:50x raftfsm/draw:Domains:2000x raftfsm/beacon:.:0.3s verify/attest:Bundle:0.3s verify/audit:Audit:3x verify/tlog:Append:100x cas/disk:Put:0.3s cas/inputs:Warm:10x coordinator/window:Page:15x \
-	sandbox/native:Start:150x sandbox/docker:Start:10x sandbox/oci:Start:20x sandbox/clock:.:10x cmd/gavel/farms:IdleFarm:20x cmd/gavel/farms:Submits:1x cmd/gavel/farms:ThousandModules:2x
+	sandbox/native:Start:150x sandbox/docker:Start:10x sandbox/oci:Start:20x sandbox/clock:.:10x cmd/gavel/farms:IdleFarm:20x cmd/gavel/farms:Submits:1x cmd/gavel/farms:ThousandModules:2x cmd/gavel/farms/window:Replay:2x
 
 bench: build ## each promised figure, as a ratio to a limit measured in the same run
 	@sh .ci/need-itest bench

@@ -4,6 +4,7 @@
 const tries = 3; // an audit reads thousands of files, and one brief failure must not end it
 const pauseMillis = 500;
 const patienceMillis = 60000;
+const auditPages = 8192; // 512 MiB
 
 // body reads an answer, and stops once it has more than limit bytes.
 async function body(response, limit) {
@@ -76,7 +77,14 @@ onmessage = async ({data: {job, checker}}) => {
   }
   host.job = job;
   const go = new Go();
-  await go.run(await WebAssembly.instantiate(checker, go.importObject));
+  const instance = await WebAssembly.instantiate(checker, go.importObject);
+  try {
+    // Go grows its memory in small steps, and each is slow. Pages that stay unused cost nothing.
+    if (job.kind === "audit") instance.exports.mem.grow(auditPages);
+  } catch {
+    // A small device refuses that much at once. Go then asks for what it needs.
+  }
+  await go.run(instance);
   // The page takes only the first answer, so it sees this one only after a crash.
   host.finish("unusable", "the checker ended without an answer. The browser's console says why");
 };
