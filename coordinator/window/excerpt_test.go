@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cas"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
@@ -117,7 +118,7 @@ func TestWorkersNamesStayText(t *testing.T) {
 func TestListingsAreBoundedAndComplete(t *testing.T) {
 	var all, got []fileEntry
 	for i := range 120 {
-		all = append(all, fileEntry{Path: fmt.Sprint(strings.Repeat(`"`, i%3*100), i)})
+		all = append(all, fileEntry{Path: fmt.Sprint(strings.Repeat(`"`, i%3*100), i), Digest: cas.Empty})
 	}
 	for from := 0; from != 0 || got == nil; {
 		l := newListing(make([]byte, 32), "outputs", "", all, from)

@@ -34,6 +34,7 @@ func (b *tab) staysText() {
 // watched follows a build from its submission to its verdict, on two pages that are loaded once.
 func (s *scene) watched(t *testing.T) {
 	now, b := newTab(t, s.browser), s.loggedIn(t)
+	s.shared = b.ctx
 	now.open(s.url)
 	now.shows("#recent", "No build has settled")
 	submission := s.farm.SubmitFiles(script, map[string]string{"src/" + markupName: markupLine})
@@ -70,7 +71,7 @@ func (b *tab) fetch(address string) string {
 }
 
 func (s *scene) logIsSearchedAndLinked(t *testing.T) {
-	b := s.loggedIn(t)
+	b := &tab{t, s.shared}
 	b.open(s.url + "/build/" + s.agreed)
 	b.press("[name=q]", "77")
 	b.shows("#text", "4 of 402 lines")
@@ -81,9 +82,14 @@ func (s *scene) logIsSearchedAndLinked(t *testing.T) {
 // buildsUnderWay submits more builds than there are workers. They run or wait until the test cancels them.
 func (s *scene) buildsUnderWay(t *testing.T) {
 	submit := func() string {
-		return strings.TrimSpace(s.farm.Cli(0, "submit", "--detach", "--output", "out", t.TempDir(), "--", "sh", "-c", "echo still at work; sleep 600"))
+		code, id, said := farmtest.Call(t.Context(), "submit", "--farm", s.farm.Dir, "--detach", "--output", "out", t.TempDir(), "--", "sh", "-c", "echo still at work; sleep 600")
+		if code != 0 {
+			t.Fatal(said)
+		}
+		return strings.TrimSpace(id)
 	}
-	b := s.loggedIn(t)
+	b := &tab{t, s.shared}
+	b.open(s.url)
 	running := submit()
 	b.shows("#stage-Run", running[:12])
 	for range 7 {
@@ -101,7 +107,7 @@ func (s *scene) buildsUnderWay(t *testing.T) {
 }
 
 func (s *scene) filesStayText(t *testing.T) {
-	b := s.loggedIn(t)
+	b := &tab{t, s.shared}
 	for page, link := range map[string]string{"": "#outputs td a", "/inputs?path=src": "main td a"} {
 		b.open(s.url + "/build/" + s.agreed + page)
 		b.press(link, "")
@@ -124,7 +130,7 @@ func (s *scene) filesStayText(t *testing.T) {
 
 // commandsWork runs what the page tells its reader to paste.
 func (s *scene) commandsWork(t *testing.T) {
-	b := s.loggedIn(t)
+	b := &tab{t, s.shared}
 	b.open(s.url + "/build/" + s.agreed)
 	text := eval[string](b, `[...document.querySelectorAll(".paste pre")].map(e => e.textContent).join("\n")`)
 	lines, dir := strings.Split(strings.ReplaceAll(text, "\\\n", ""), "\n"), t.TempDir()
@@ -151,7 +157,7 @@ func (s *scene) commandsWork(t *testing.T) {
 }
 
 func (s *scene) differenceIsShown(t *testing.T) {
-	b := s.loggedIn(t)
+	b := &tab{t, s.shared}
 	r := s.farm.Submit(`mkdir out; echo "<img src=x> $(cat /proc/sys/kernel/random/uuid)" > out/stamp`).Report(farmtest.AnyExit)
 	b.open(s.url + "/build/" + r.Build)
 	s.differing = r.Build

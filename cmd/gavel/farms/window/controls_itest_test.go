@@ -16,7 +16,7 @@ import (
 // controlsAreNamedAndReached visits one page of each kind that links lead to, at the width of a desk's
 // screen and of a phone.
 func (s *scene) controlsAreNamedAndReached(t *testing.T) {
-	b := s.loggedIn(t)
+	b := &tab{t, s.shared}
 	// The log's last lines are enough, because each line is a stop of the Tab key.
 	queue := []string{"/", "/build/" + s.agreed + "?from=398", "/login", "/build/wrong", strings.TrimSpace(s.farm.Cli(0, "login", "--web"))}
 	if s.differing != "" {

@@ -18,8 +18,9 @@ type scene struct {
 	farm      *farmtest.Farm
 	url       string // of the pages, without a slash at the end
 	browser   context.Context
-	agreed    string // the id of the build that "watched" has made; the log has it
-	differing string // that of "difference"; empty before it
+	shared    context.Context // a tab in which the requester is logged in
+	agreed    string          // the id of the build that "watched" has made; the log has it
+	differing string          // that of "difference"; empty before it
 }
 
 func TestWindow(t *testing.T) {
