@@ -64,6 +64,13 @@ func NewWrapped(t *testing.T, wrap []string, args ...string) *Farm {
 	return f
 }
 
+// StartWith starts a stopped farm with more flags, which later starts keep.
+func (f *Farm) StartWith(flags ...string) {
+	f.T.Helper()
+	f.args = append(f.args, flags...)
+	f.Start()
+}
+
 func (f *Farm) Start() {
 	f.T.Helper()
 	f.Up, f.Said = Play(context.Background(), append([]string{"up", "--dir", f.Dir}, f.args...)...), &SyncBuffer{}
