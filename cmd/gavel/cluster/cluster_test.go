@@ -53,6 +53,19 @@ func TestKeysAreNeitherReplacedNorGivenANewLog(t *testing.T) {
 	}
 }
 
+// A mistyped service became a directory, and the error about a broken invitation showed its secret half.
+func TestMistypedLinesAreRefused(t *testing.T) {
+	for _, store := range []string{"s3:/bucket", "127.0.0.1:9092", "~/blobs", "init.go"} {
+		_, err := run(t, InitCommand(), "--dir", t.TempDir(), "--listen", "127.0.0.1:0", "--store", store)
+		if !strings.HasPrefix(fmt.Sprint(err), "--store: ") {
+			t.Errorf("--store %s: %v", store, err)
+		}
+	}
+	if _, err := run(t, JoinCommand(), "gavelinvite1_AAAA", "BBBB"); !strings.Contains(fmt.Sprint(err), "not intact") {
+		t.Errorf("an invitation in two words: %v", err)
+	}
+}
+
 // viewOf reads nodes as "NAME STANDING STATE, …".
 func viewOf(text string) *view {
 	v := &view{info: &gavelv1.InfoResponse{Rules: uint32(build.RulesOperated), Leader: "a", Ready: true}}

@@ -50,7 +50,7 @@ interrupted, run it again. It never changes a coordinator.json that exists.
 The coordinator counts once it runs and has copied the logs and the blobs. Builds
 go on meanwhile. The other coordinators must reach the port of --listen, and the
 port 101 above it, for Raft.`,
-		Args: cli.Wants("INVITATION"),
+		Args: cli.WantsInvitation,
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) (err error) {
 			if n.invited, err = invitation.Parse(args[0], escrow.Coordinator); err != nil {
 				return cli.Refused(err)
@@ -99,7 +99,7 @@ func (n *newcomer) join(ctx context.Context, term *cli.Terminal) error {
 		return cli.NotDone("the coordinator has not joined", err)
 	}
 	if before {
-		term.Say("%s has joined before, and its configuration stays as it is", name)
+		term.Say("%s has joined before, and its configuration stays as it is. To change the store, edit %s. Another coordinator needs another --dir", name, n.ConfigFile())
 	} else {
 		if err := n.settle(ctx, f, info); err != nil {
 			return fmt.Errorf("%s has joined, but has no configuration: %w. Run this command again", name, refusal.Plain(err))

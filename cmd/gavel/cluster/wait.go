@@ -108,7 +108,7 @@ func await(ctx context.Context, f *client.Farm, term *cli.Terminal, pending func
 		select {
 		case <-time.After(lookPause):
 		case <-ctx.Done():
-			return errors.New("stopped waiting. The change goes on; gavel cluster status shows it")
+			return &cli.Exit{Code: client.ExitInterrupted, Err: errors.New("stopped waiting. The change goes on; gavel cluster status shows it")}
 		}
 	}
 }

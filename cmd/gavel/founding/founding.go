@@ -169,6 +169,9 @@ func newMember(dir farmdir.Dir, i int) (build.Coordinator, error) {
 // CheckNew refuses a directory with other files than those of a farm whose making was
 // interrupted.
 func CheckNew(dir farmdir.Dir) error {
+	if there(dir.Node(ConfigName(MachineNode))) {
+		return refusal.Because(fmt.Errorf("%s has one coordinator of a farm of several machines: nothing was done. Start it with `%s`", dir, dir.Start()))
+	}
 	entries, err := os.ReadDir(string(dir))
 	if err != nil {
 		return fmt.Errorf("reading %s: %w", dir, err)

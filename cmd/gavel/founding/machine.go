@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"gavel/api/client/farmdir"
 	"gavel/api/refusal"
@@ -45,7 +46,7 @@ func (m *Machine) Config() (*coordinator.Config, error) {
 	if remote.Is(store) {
 		_, err = remote.Parse(store)
 	} else if m.Store != "" {
-		store, err = filepath.Abs(store)
+		store, err = storeDir(store)
 	}
 	if err != nil {
 		return nil, refusal.Malformed("--store: %v", err)
@@ -66,6 +67,21 @@ func (m *Machine) Config() (*coordinator.Config, error) {
 		s.listenEverywhere(c, 0)
 	}
 	return c, nil
+}
+
+// storeDir returns the absolute path of a store. It refuses a mistyped service, because blobs
+// cannot move to the service later.
+func storeDir(path string) (string, error) {
+	first, _, _ := strings.Cut(path, "/")
+	switch info, err := os.Stat(path); {
+	case strings.Contains(first, ":"):
+		return "", errors.New("a service begins with s3://, grpc:// or grpcs://. For a directory with a colon in its name, write ./ before it")
+	case first == "~":
+		return "", errors.New("the shell has not replaced the ~: give the whole path")
+	case err == nil && !info.IsDir():
+		return "", fmt.Errorf("%s is not a directory", path)
+	}
+	return filepath.Abs(path)
 }
 
 // Keys opens the coordinator's keys, and makes them if there are none. Raft's log is made before the

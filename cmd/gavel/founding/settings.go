@@ -276,8 +276,11 @@ func (s *Settings) Endpoints() (out []string) {
 func (s *Settings) parseListen() (host string, port int, err error) {
 	host, text, err := net.SplitHostPort(s.Listen)
 	port, convErr := strconv.Atoi(text)
-	if err != nil || convErr != nil || port < 0 || port+200+s.Coordinators > 65535 {
-		return "", 0, refusal.Malformed("--listen %q: want HOST:PORT. Raft and the log use ports up to 200 higher, so give a lower port", s.Listen)
+	if err != nil || convErr != nil || port < 0 {
+		return "", 0, refusal.Malformed("--listen %q: want HOST:PORT, such as 192.0.2.1:7300", s.Listen)
+	}
+	if port+200+s.Coordinators > 65535 {
+		return "", 0, refusal.Malformed("--listen %q: want HOST:PORT. Raft and the log use ports up to %d higher, so give a lower port", s.Listen, 200+s.Coordinators)
 	}
 	if host == "" {
 		host = "127.0.0.1"

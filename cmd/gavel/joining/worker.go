@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/kballard/go-shellquote"
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
@@ -52,7 +53,7 @@ The first command makes the worker's key, has the farm admit it, writes
 worker.json and exits. It talks only to the farm whose id is in the invitation,
 and so does the worker. If it was interrupted, run it again. It never changes a
 worker.json that exists; gavel worker --help explains what you can set there.`,
-		Args: cli.Wants("INVITATION"),
+		Args: cli.WantsInvitation,
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
 			v, err := invitation.Parse(args[0], escrow.Worker)
 			if err != nil {
@@ -129,7 +130,7 @@ func (n *newcomer) join(ctx context.Context, term *cli.Terminal, v *invitation.I
 			term.Say("its stake of %s credits is a loan, which its earnings repay", v.Stake)
 		}
 	}
-	term.Say("start it with: gavel worker --config %s", path)
+	term.Say("start it with: gavel worker --config %s", shellquote.Join(path))
 	return nil
 }
 

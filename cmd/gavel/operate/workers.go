@@ -88,7 +88,11 @@ worker stays so, also when it is started again, until you let it work again:
   gavel worker drain worker-3 --undo --farm farm
 
 This needs the worker's key. That of a farm of gavel up is found in the farm's
-directory; give that of another worker with --key.`,
+directory; give that of another worker with --key. On a machine that ran gavel
+worker join, take the address and the cluster's id from its worker.json:
+
+  gavel login HOST:PORT --cluster ID --key gavel-worker/key
+  gavel worker drain NAME --key gavel-worker/key`,
 		Args: cli.Wants("NAME"),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
 			if stake.Given && !undo {
@@ -215,7 +219,7 @@ func connectWorker(ctx context.Context, dir, key, name string) (*client.Farm, *c
 			return nil, nil, err
 		}
 		if _, err := os.Stat(found.Key(name)); err != nil {
-			return nil, nil, cli.Usage("%s has no key of a worker %s: give its key with --key, or look for its name with gavel worker list", found.Keys(), name)
+			return nil, nil, cli.Usage("%s has no key of a worker %s: give its key with --key, or look for its name with gavel worker list. A worker that has joined has its key on its own machine", found.Keys(), name)
 		}
 		key = found.Key(name)
 	}

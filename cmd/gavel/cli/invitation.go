@@ -1,0 +1,21 @@
+package cli
+
+import (
+	"errors"
+
+	"github.com/spf13/cobra"
+
+	"gavel/api/invitation"
+	"gavel/raftfsm/escrow"
+)
+
+// WantsInvitation is Wants for one invitation. If a blank has split the invitation, the error does not
+// quote the second part, because that has the secret.
+func WantsInvitation(c *cobra.Command, args []string) error {
+	if len(args) > 1 {
+		if _, err := invitation.Parse(args[0], escrow.Worker); errors.Is(err, invitation.ErrMistyped) { // with any role
+			return Refused(err)
+		}
+	}
+	return Wants("INVITATION")(c, args)
+}
