@@ -204,15 +204,19 @@ func (a *Candle) raises(book *auction.CandleBook, bid auction.CandleBid) Outcome
 		if best.First != bid.First || best.Last != bid.Last {
 			continue
 		}
-		step := max(1, best.PerPeriod/raiseParts)
-		if len(a.Bids) >= manyCandleBids {
-			step = best.PerPeriod
-		}
-		if bid.PerPeriod < best.PerPeriod+step { // in range: amounts are at most MaxCredits/MaxPeriods
-			return Refuse(CodeRefused, "a bid of %s a period: the best for periods %d to %d is %s, want at least %s", bid.PerPeriod, bid.First, bid.Last, best.PerPeriod, best.PerPeriod+step)
+		if least := a.LeastRaise(best.PerPeriod); bid.PerPeriod < least {
+			return Refuse(CodeRefused, "a bid of %s a period: the best for periods %d to %d is %s, want at least %s", bid.PerPeriod, bid.First, bid.Last, best.PerPeriod, least)
 		}
 	}
 	return Outcome{}
+}
+
+// LeastRaise is the lowest amount a period that the auction takes for a range whose best bid is best.
+func (a *Candle) LeastRaise(best escrow.Credits) escrow.Credits {
+	if len(a.Bids) >= manyCandleBids {
+		return 2 * best // in range: amounts are at most MaxCredits/MaxPeriods
+	}
+	return best + max(1, best/raiseParts)
 }
 
 // bidsOf counts a bidder's bids.

@@ -54,13 +54,14 @@ CREDITS for each period.
   gavel lease bid --pool ahead --first 1 --last 2 --price 5
 
 The first bid starts an auction. The whole amount is reserved until the closing
-time is drawn. Your bid must be higher than the best bid for exactly the same
-periods. If you are winning some periods already, the new ones must overlap them
-or be next to them.
+time is drawn. Your bid must be at least 5 % above the best bid for exactly the
+same periods. If you are winning some periods already, the new ones must overlap
+them or be next to them.
 
 If you say what a period is worth to you, gavel finds the bid that pays most on
 average: the best bid so far, and a share of that value. A higher bid leads
-earlier, and so is likelier to count.
+earlier, and so is likelier to count. It raises the best bid even if that is
+yours. If the farm refuses the bid as too low, it names the least --price.
 
   gavel lease bid --pool ahead --first 1 --last 2 --value 20`,
 		Args: cli.Wants(),

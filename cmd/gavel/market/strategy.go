@@ -48,7 +48,8 @@ func (v *PoolView) bidFor(value escrow.Credits, first, last uint8) (escrow.Credi
 		return 0, fmt.Errorf("no bid was made: the pool takes no less than %s a period, and a period is worth %s to you", least, value)
 	}
 	price, err := worthwhile(value, best, v.rules.Lease.Samples)
-	if errors.Is(err, errWorthless) {
+	least = max(least, v.Market.Candle.LeastRaise(best))
+	if errors.Is(err, errWorthless) || err == nil && least > value {
 		err = fmt.Errorf("no bid was made: the best bid for these periods is %s a period. A higher one that can win leaves nothing of the %s that a period is worth to you", best, value)
 	}
 	return max(price, least), err

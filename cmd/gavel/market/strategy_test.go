@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"gavel/lab"
+	"gavel/raftfsm/auction"
 	"gavel/raftfsm/escrow"
 )
 
@@ -35,5 +36,20 @@ func TestBidByValuePaysMost(t *testing.T) {
 	}
 	if got, err := worthwhile(2*escrow.One, escrow.One, 1); err != nil || got != escrow.One+1 {
 		t.Errorf("where the last bid wins, the bid is %s: %v", got, err)
+	}
+}
+
+// A bid by value raised the best one by less than a twentieth, and the farm refused it.
+func TestBidByValueRaisesEnough(t *testing.T) {
+	for _, samples := range []uint32{1, 100} {
+		var v PoolView
+		v.rules.Lease.Samples = samples
+		v.Market.Candle.Book.Best = []auction.CandleBid{{First: 1, Last: 2, PerPeriod: 100 * escrow.One}}
+		if got, err := v.bidFor(110*escrow.One, 1, 2); err != nil || got != 105*escrow.One {
+			t.Errorf("%d samples: a value of 110 bids %s against 100, want 105: %v", samples, got, err)
+		}
+		if got, err := v.bidFor(104*escrow.One, 1, 2); err == nil {
+			t.Errorf("%d samples: a value of 104 bids %s against 100, want no bid", samples, got)
+		}
 	}
 }
