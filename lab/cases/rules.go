@@ -144,7 +144,7 @@ func laboratory() []Rule {
 			Note: "reserved is another word for pool, what is shared, and improvement for own, one's own; improvements is everybody's sum. What is absent is as in the examples."},
 		{Names: []string{"lab-candle-strategy"}, clear: labCandle, Does: "how to bid while a candle burns, as gavel lab candle",
 			Forms: []Form{{"n V Vmax alpha?", "pr eu alpha_document alpha_best eu_best", `{"rule":"lab-candle-strategy","n":101,"V":100,"Vmax":60}`}},
-			Note:  "n bidders, a value V, the highest rival's Vmax. pr and eu are of alpha, the document's if absent. Where eu_best is 0 no bid gains: do not bid."},
+			Note:  "n blocks, a value V, the highest rival's Vmax. pr and eu are of alpha, the document's if absent. Where eu_best is 0 no bid gains: do not bid."},
 		{Names: []string{"lab-collusion"}, clear: labCollusion, Does: "what bidders earn who all bid eps in an all-pay contest",
 			Forms: []Form{{"values eps", "utilities", `{"rule":"lab-collusion","values":[4,2],"eps":0.01}`}}},
 		{Names: []string{"lab-tullock"}, clear: labTullock, Does: "shares b^alpha over the sum of b^alpha of bids b, or the equilibrium of values",

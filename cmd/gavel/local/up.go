@@ -66,18 +66,19 @@ says which it is. It looks again at each start.
                     above all inputs, so that builds can be made again (gavel
                     download --inputs): forever, or a time such as 30d or 36h.
                     You can change it at each start
-  --verify          with --private: the chance that other workers build again what
-                    Bazel builds here. With 5% a farm builds nearly twice as
-                    much, and most results are one worker's word. You can change
-                    it at each start
-  --early           with --private: Bazel gets each result as soon as its builder
-                    has committed to it, and others build it again meanwhile.
-                    gavel confirm then says whether all of them held. You can
+  --verify          with --private: the chance that other workers build again
+                    what Bazel builds here. With 5% a farm builds nearly twice
+                    as much, and most results are one worker's word. You can
                     change it at each start
-  --metrics-listen  where Prometheus and others watch the nodes: /metrics, /healthz,
-                    /readyz and /debug/pprof/. Coordinator i has port + i - 1, and
-                    worker i the port + coordinators + i - 1. You can change it at
-                    each start, and --log-format and --log-level too
+  --early           with --private: Bazel gets each result as soon as its
+                    builder has committed to it, and others build it again
+                    meanwhile. gavel confirm then says whether all of them held.
+                    You can change it at each start
+  --metrics-listen  where Prometheus and others watch the nodes: /metrics,
+                    /healthz, /readyz and /debug/pprof/. Coordinator i has port
+                    + i - 1, and worker i the port + coordinators + i - 1. You
+                    can change it at each start, and --log-format and
+                    --log-level too
   --misbehave       makes worker N dishonest, to show what the farm does:
                     forge     bids low and changes what it built
                     copy      validates by guessing instead of building

@@ -67,6 +67,9 @@ bid.`,
 			if err := r.solve(c.Flags().Changed("alpha")); err != nil {
 				return labRefused(err)
 			}
+			if c.Flags().Changed("bidders") {
+				cli.NewTerminal(c).Say("--bidders is the old name of --blocks: the number of bidders does not matter here")
+			}
 			err := out.print(c, r, func(w *tabwriter.Writer) {
 				fmt.Fprintf(w, "%d blocks; a value of %s against a rival's %s\n\n", r.Blocks, chart.Short(r.Value), chart.Short(r.Rival))
 				fmt.Fprintln(w, "STRATEGY\tALPHA\tBID\tCHANCE\tEXPECTED UTILITY")
