@@ -67,7 +67,7 @@ func (p *poolMarket) Sentence() string {
 	case build.LaneHouse:
 		return "Nobody bids: the builder and its validators are drawn at random."
 	case build.LaneBatch:
-		return fmt.Sprintf("Workers ask a sealed price for each epoch of %s, at most %s %s; the cheapest build and are paid %s.",
+		return fmt.Sprintf("Workers ask a sealed price for each epoch of %s, at most %s %s; the cheapest win and are paid %s.",
 			words.LastingMillis(r.Batch.EpochMillis), r.Batch.Reserve, p.Unit(), cmp.Or(pricingWords[r.Batch.Pricing], "by the rule "+r.Batch.Pricing.String()))
 	case build.LaneLease:
 		return fmt.Sprintf("Requesters lease up to %s for periods of %s, at %s a period or more, in an auction whose end is drawn afterwards.",
