@@ -24,6 +24,7 @@ import (
 	"gavel/api/execution"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/seal"
+	"gavel/api/secure"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/draw"
 	"gavel/verify/keys"
@@ -109,7 +110,10 @@ func (l *local) enter(ctx context.Context) (*execution.Server, error) {
 	if err != nil {
 		return nil, status.Errorf(codes.Unavailable, "the farm cannot build for this machine's programs yet: %v", err)
 	}
-	door, err := execution.New(ctx, execution.Config{Farm: c, Terms: l.terms, Shifts: true, Early: l.config.LocalEarly, LogKey: l.logKey, Flags: l.flags(), Notes: l.notes, Log: l.node.log})
+	door, err := execution.New(ctx, execution.Config{
+		Farm: c, Terms: l.terms, Shifts: true, Early: l.config.LocalEarly, LogKey: l.logKey,
+		Flags: l.flags(), Notes: l.notes, Pages: secure.Pages(l.config.logURL()), Log: l.node.log,
+	})
 	if err != nil {
 		return nil, errors.Join(err, c.Close())
 	}

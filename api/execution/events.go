@@ -67,12 +67,3 @@ func (e events) PublishBuildToolEventStream(stream bespb.PublishBuildEvent_Publi
 	}
 	return err
 }
-
-// LinkFlags returns the flags with which Bazel prints a link to each invocation, if it reaches this
-// server at HOST:PORT. It returns "" if the farm has no web pages.
-func (s *Server) LinkFlags(address string) string {
-	if s.pages == "" {
-		return ""
-	}
-	return "--bes_backend=grpc://" + address + " --bes_results_url=" + s.pages + "/bazel/"
-}

@@ -170,12 +170,12 @@ func (j *job) ended(end rowEnd) {
 func (s *Server) links(j *job, m *repb.RequestMetadata) (lines string) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if s.pages == "" || j.build == [32]byte{} {
+	if s.config.Pages == "" || j.build == [32]byte{} {
 		return ""
 	}
-	lines = fmt.Sprintf("\nthis action: %s/build/%x", s.pages, j.build)
+	lines = fmt.Sprintf("\nthis action: %s/build/%x", s.config.Pages, j.build)
 	if id := m.GetToolInvocationId(); id != "" && s.config.Notes != nil {
-		lines += fmt.Sprintf("\nall actions: %s/bazel/%s", s.pages, url.PathEscape(id))
+		lines += fmt.Sprintf("\nall actions: %s/bazel/%s", s.config.Pages, url.PathEscape(id))
 	}
 	return lines
 }

@@ -14,7 +14,6 @@ import (
 	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/seal"
-	"gavel/api/secure"
 	"gavel/cas"
 	"gavel/cas/client"
 	"gavel/raftfsm/build"
@@ -43,6 +42,8 @@ type Config struct {
 	Until time.Time
 	// Notes takes what became of each action; it may be nil.
 	Notes *Notes
+	// Pages is the address of the farm's web pages, for links; it may be empty.
+	Pages string
 	Log   *slog.Logger
 }
 
@@ -57,7 +58,6 @@ type Server struct {
 	queue  *queue
 	purse  *purse
 	shifts *gatherer
-	pages  string          // the address of the farm's web pages; empty if it has none
 	since  int64           // farm time in milliseconds when it was made
 	ctx    context.Context // of all operations
 	stop   context.CancelFunc
@@ -87,7 +87,6 @@ func New(ctx context.Context, c Config) (*Server, error) {
 		config: c, store: store, cache: repb.NewActionCacheClient(c.Farm.CASConn()), dirs: &directories{store: store},
 		queue: newQueue(seats), purse: newPurse(c.Total), since: info.FarmMillis, jobs: map[string]*job{}, paid: map[[32]byte]bool{}, listing: make(chan struct{}, 1),
 	}
-	s.pages = secure.Pages(info.LogUrl)
 	s.shifts = &gatherer{server: s}
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	return s, nil

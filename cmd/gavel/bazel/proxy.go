@@ -140,12 +140,17 @@ func proxy(ctx context.Context, term *cli.Terminal, f *proxyFlags) error {
 	if err := f.feasible(ctx, farm, terms); err != nil {
 		return err
 	}
+	pages, err := farm.Pages(ctx)
+	if err != nil {
+		return err
+	}
 	notes := execution.NewNotes(func(ctx context.Context, n *gavelv1.InvocationNotes) error {
 		_, err := gavelv1.NewInvocationsClient(farm.CASConn()).Note(ctx, n)
 		return err
 	})
 	s, err := execution.New(ctx, execution.Config{
-		Farm: farm.Client, Terms: terms, Total: f.total.Value, LogKey: logKey, Until: until, Notes: notes, Flags: again(f.farm, f.key), Log: slog.New(slog.NewTextHandler(term.Err, nil)),
+		Farm: farm.Client, Terms: terms, Total: f.total.Value, LogKey: logKey, Until: until, Notes: notes, Pages: pages,
+		Flags: again(f.farm, f.key), Log: slog.New(slog.NewTextHandler(term.Err, nil)),
 	})
 	if err != nil {
 		return err
@@ -156,8 +161,8 @@ func proxy(ctx context.Context, term *cli.Terminal, f *proxyFlags) error {
 	stop := context.AfterFunc(ctx, g.Stop)
 	defer stop()
 	term.Say("the order is valid until %s", until.Format(time.DateTime))
-	if flags := s.LinkFlags(listener.Addr().String()); flags != "" {
-		term.Say("Bazel prints a link to each run if you add %s", flags)
+	if pages != "" {
+		term.Say("Bazel prints a link to each run if you add --bes_backend=grpc://%s --bes_results_url=%s/bazel/", listener.Addr(), pages)
 	}
 	term.Print("ready %s", listener.Addr())
 	if err := g.Serve(listener); err != nil && ctx.Err() == nil {
