@@ -30,6 +30,24 @@ type Logged struct {
 	Status   []byte // the status list as it is served; empty before the first
 }
 
+// leaves returns how many leaves a build has.
+func (p *Place) leaves() uint64 {
+	if p.Summary || len(p.Attempts) == 0 {
+		return uint64(len(p.Attempts)) + 1
+	}
+	return uint64(len(p.Attempts))
+}
+
+// Covered returns where a build's leaves are, or nil if no published checkpoint covers them yet. Unlike
+// Lookup it makes no proofs, whose cost grows with the log.
+func (p *Publisher) Covered(id ID) (*Place, error) {
+	at, err := p.journal.place(id)
+	if err != nil || at == nil || p.log().Published().Size < at.First+at.leaves() {
+		return nil, err
+	}
+	return at, nil
+}
+
 // Lookup returns what the log contains about a build, or nil if no published checkpoint
 // covers it yet.
 func (p *Publisher) Lookup(id ID) (*Logged, error) {
@@ -37,10 +55,7 @@ func (p *Publisher) Lookup(id ID) (*Logged, error) {
 	if err != nil || at == nil {
 		return nil, err
 	}
-	leaves := uint64(len(at.Attempts))
-	if at.Summary || leaves == 0 {
-		leaves++
-	}
+	leaves := at.leaves()
 	note, err := p.ReadFile("checkpoint", tlog.MaxNoteBytes)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil

@@ -25,7 +25,17 @@ import (
 // requester and the coordinators may read them, because they contain the command and
 // environment.
 func (s *Server) Attestations(ctx context.Context, in *gavelv1.GetBuildRequest) (*gavelv1.AttestationsResponse, error) {
-	caller, b, leave, err := s.ask(ctx, s.pending, in.Build)
+	return s.attestations(ctx, in.Build, s.Evidence.Lookup)
+}
+
+// Statements is Attestations without anything from the log, so its cost does not grow with the log.
+func (s *Server) Statements(ctx context.Context, id []byte) ([]*gavelv1.Attestation, error) {
+	out, err := s.attestations(ctx, id, func(build.ID) (*publish.Logged, error) { return nil, nil })
+	return out.GetAttestations(), err
+}
+
+func (s *Server) attestations(ctx context.Context, id []byte, lookup func(build.ID) (*publish.Logged, error)) (*gavelv1.AttestationsResponse, error) {
+	caller, b, leave, err := s.ask(ctx, s.pending, id)
 	if err != nil {
 		return nil, err
 	}
@@ -39,7 +49,7 @@ func (s *Server) Attestations(ctx context.Context, in *gavelv1.GetBuildRequest) 
 	if b.Verdict == 0 {
 		return out, nil
 	}
-	logged, err := s.Evidence.Lookup(b.ID)
+	logged, err := lookup(b.ID)
 	if err != nil {
 		return nil, status.Errorf(codes.Internal, "reading the log: %v", err)
 	}

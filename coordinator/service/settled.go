@@ -13,6 +13,7 @@ type logIndex interface {
 	Settled(before uint64, limit int) ([]*build.Transcript, uint64, error)
 	SettledBuild(id build.ID) (*build.Transcript, error)
 	SettledIDs(digits string, limit int) ([]build.ID, error)
+	Covered(id build.ID) (*publish.Place, error)
 }
 
 var _ logIndex = (*publish.Publisher)(nil)
@@ -39,6 +40,14 @@ func (s *Server) SettledIDs(digits string, limit int) (ids []build.ID, err error
 		ids, err = index.SettledIDs(digits, limit)
 	}
 	return ids, s.logFailure(err)
+}
+
+// Covered returns where a build is in the log, or nil if no published checkpoint covers it.
+func (s *Server) Covered(id build.ID) (at *publish.Place, err error) {
+	if index, ok := s.Evidence.(logIndex); ok {
+		at, err = index.Covered(id)
+	}
+	return at, s.logFailure(err)
 }
 
 // findLogged returns a build from the log, or nil. A coordinator that was away for long has the whole

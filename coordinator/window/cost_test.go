@@ -32,13 +32,13 @@ func (h *history) kinds() []pageKind {
 			Kind: gavelv1.InvocationNote_Kind(1 + i%4), Invocation: "large", Target: long, Mnemonic: long, Output: long, Detail: long, Build: make([]byte, 32), RunMillis: 1,
 		})
 	}
-	h.must(h.Farm.TakeNotes(h.tb.Context(), h.world.Requesters[0].ID, notes))
+	h.must(h.Farm.TakeNotes(h.tb.Context(), h.requesters[0].ID, notes))
 	// plain finds an ordinary build of the reader.
 	plain := func(from, step int) build.ID {
 		for i := from; ; i += step {
 			t, err := h.Farm.SettledBuild(h.logged[i].Build)
 			h.must(err)
-			if b := &t.Build; t.Pool.Name == "spot" && h.logged[i].Place.Summary && len(b.Attempts) == 3 && b.Requester == h.world.Requesters[0].ID {
+			if b := &t.Build; t.Pool.Name == "spot" && h.logged[i].Place.Summary && len(b.Attempts) == 3 && b.Requester == h.requesters[0].ID {
 				return b.ID
 			}
 		}
@@ -66,7 +66,7 @@ func (h *history) weigh(tb testing.TB, path string) int {
 	return size
 }
 
-// cost returns the processor time of one page, as the mean of ten.
+// cost returns the processor time of one page, as the mean of four.
 func (h *history) cost(path string) time.Duration {
 	used := func() time.Duration {
 		var u syscall.Rusage
@@ -74,10 +74,10 @@ func (h *history) cost(path string) time.Duration {
 		return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 	}
 	before := used()
-	for range 10 {
+	for range 4 {
 		h.read(path, http.StatusOK)
 	}
-	return (used() - before) / 10
+	return (used() - before) / 4
 }
 
 // BenchmarkPage compares every kind of page with 10⁵ settled builds and with 100. The state of the

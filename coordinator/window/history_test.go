@@ -34,10 +34,10 @@ import (
 // and its archive are empty.
 type history struct {
 	*Window
-	tb     testing.TB
-	cookie string
-	world  *audittest.World
-	logged []publish.LoggedBuild // the oldest first
+	tb         testing.TB
+	cookie     string
+	requesters []*audittest.Party
+	logged     []publish.LoggedBuild // the oldest first
 }
 
 func (h *history) must(err error) {
@@ -51,16 +51,15 @@ func (h *history) must(err error) {
 // copies of them under other ids.
 func newHistory(tb testing.TB, played, logged int) *history {
 	world, err := audittest.New(audittest.Options{Builds: played, Seed: 7})
-	h := &history{tb: tb, world: world}
+	h := &history{tb: tb}
 	h.must(err)
+	h.requesters = world.Requesters
 	dir, quiet := tb.TempDir(), slog.New(slog.DiscardHandler)
-	h.writeLog(publish.LogDir(dir), logged)
+	h.writeLog(world, publish.LogDir(dir), logged)
 	h.writeJournal(filepath.Join(dir, "evidence.db"))
 	fsm, err := raftfsm.New(world.Genesis)
 	h.must(err)
-	for _, e := range world.Entries {
-		fsm.Apply(e.Index, e.Data)
-	}
+	h.must(fsm.Restore(bytes.NewReader(world.Snapshot())))
 	self := world.Coordinators[0]
 	log, err := publish.Open(publish.Config{Genesis: world.Genesis, Self: self.ID, Dir: dir, Cluster: []*keys.Signer{{Public: world.ClusterKey.PKIX}}, State: fsm, Log: quiet})
 	h.must(err)
@@ -78,13 +77,12 @@ func newHistory(tb testing.TB, played, logged int) *history {
 		Blobs: service.NewBlobs(service.Store{Store: store, Kept: store}, accounts, nil, store, fsm),
 	})
 	h.Window = New(Config{Farm: farm, LogDir: publish.LogDir(dir), Log: slog.New(slog.NewTextHandler(tb.Output(), nil))})
-	world.Entries, world.Applied = nil, nil
 	h.logIn(world.Requesters[0])
 	return h
 }
 
-func (h *history) writeLog(dir string, builds int) {
-	served, err := h.world.Serve()
+func (h *history) writeLog(world *audittest.World, dir string, builds int) {
+	served, err := world.Serve()
 	h.must(err)
 	for i, item := range served.Items {
 		if c := item.Certified; c != nil {

@@ -28,6 +28,7 @@ func TestPagesOfALongHistory(t *testing.T) {
 		{"/builds?id=" + strings.ToUpper(oldest[:9]), http.StatusOK, "/build/" + oldest},
 		{"/builds?id=%22><script>", http.StatusOK, "&#34;&gt;&lt;script&gt;"},
 		{"/builds?before=-1", http.StatusOK, "Older"},
+		{"/build/" + oldest, http.StatusOK, `id="proof"`},
 		{"/market", http.StatusOK, "What builders were paid"},
 		{"/pool/spot", http.StatusOK, "The last auction: demand and supply"},
 		{"/pool/batch?from=18446744073709551615", http.StatusOK, "demand and supply"},
@@ -42,7 +43,7 @@ func TestPagesOfALongHistory(t *testing.T) {
 			t.Errorf("%s does not say %q:\n%s", c.path, c.says, page)
 		}
 	}
-	h.logIn(h.world.Requesters[1])
+	h.logIn(h.requesters[1])
 	h.read("/bazel/large", http.StatusNotFound)
 	if strings.Contains(h.read("/bazel", http.StatusOK), "/bazel/large") {
 		t.Error("another account sees the invocation")

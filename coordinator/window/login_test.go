@@ -34,7 +34,7 @@ func TestLoginToAPrivateFarm(t *testing.T) {
 		return cookie
 	}
 	newLink := func() string {
-		answer, err := linkServer{w: h.Window}.Login(service.As(t.Context(), h.world.Requesters[0].ID), &gavelv1.WindowLoginRequest{})
+		answer, err := linkServer{w: h.Window}.Login(service.As(t.Context(), h.requesters[0].ID), &gavelv1.WindowLoginRequest{})
 		h.must(err)
 		return answer.Link
 	}

@@ -23,19 +23,18 @@ func (w *Window) fillProof(v *visit, p *buildPage) error {
 	if p.State != build.Settled.String() {
 		return nil
 	}
-	logged, err := w.Farm.Evidence.Lookup(build.ID(p.Id))
+	logged, err := w.Farm.Covered(build.ID(p.Id))
 	if p.Logged = logged != nil; err != nil || !p.Logged || p.Action == nil {
 		return err
 	}
-	signed, err := w.Farm.Attestations(v.Context(), &gavelv1.GetBuildRequest{Build: p.Id})
+	p.Attestations, err = w.Farm.Statements(v.Context(), p.Id)
 	if status.Code(err) == codes.PermissionDenied {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	p.Attestations = signed.Attestations
-	if signed.SummaryBundle != "" && p.manifest != nil {
+	if logged.Summary && p.manifest != nil {
 		p.Commands = proofCommands(p.Id, p.Info.Cluster, p.manifest)
 	}
 	return nil

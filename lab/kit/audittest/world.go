@@ -181,6 +181,9 @@ func (w *World) found(bidders int) error {
 
 func (w *World) state() *raftfsm.State { return w.replay.State() }
 
+// Snapshot returns the farm state after the last entry.
+func (w *World) Snapshot() []byte { return w.replay.Snapshot() }
+
 // command returns a command that is signed by its sender and valid for a minute of farm
 // time.
 func (w *World) command(by *Party, t build.Type, payload wire.Record) build.Command {
