@@ -11,11 +11,15 @@ import (
 
 	"github.com/chromedp/cdproto/accessibility"
 	"github.com/chromedp/chromedp"
+
+	"gavel/api/client"
+	gavelv1 "gavel/api/gavel/v1"
 )
 
 // controlsAreNamedAndReached visits one page of each kind that links lead to, at the width of a desk's
 // screen and of a phone.
 func (s *scene) controlsAreNamedAndReached(t *testing.T) {
+	s.noteInvocation(t)
 	b := &tab{t, s.shared}
 	// The log's last lines are enough, because each line is a stop of the Tab key.
 	queue := []string{"/", "/build/" + s.agreed + "?from=398", "/login", "/build/wrong", strings.TrimSpace(s.farm.Cli(0, "login", "--web"))}
@@ -46,12 +50,31 @@ func (s *scene) controlsAreNamedAndReached(t *testing.T) {
 			t.Errorf("%s is %d pixels wide on a phone of 360", kind, width)
 		}
 	}
-	for _, kind := range []string{"/builds", "/market", "/ledger", "/bazel", "/check", "/build/ID/inputs", "/build/ID/outputs?"} {
+	for _, kind := range []string{"/builds", "/market", "/ledger", "/bazel/ID", "/pool/default", "/check", "/build/ID/inputs", "/build/ID/outputs?"} {
 		if !seen[kind] {
 			t.Errorf("no link leads to %s", kind)
 		}
 	}
 	t.Logf("%d kinds of pages: %v", len(seen), seen)
+}
+
+// noteInvocation tells the farm of a run of Bazel, as gavel proxy does, so that it has a page for one.
+func (s *scene) noteInvocation(t *testing.T) {
+	f, err := client.Connect(t.Context(), s.farm.Dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	id, err := f.Build(t.Context(), s.agreed)
+	if err != nil {
+		t.Fatal(err)
+	}
+	notes := &gavelv1.InvocationNotes{Batch: 1, Notes: []*gavelv1.InvocationNote{{
+		Kind: gavelv1.InvocationNote_KIND_BUILT, Invocation: "00000000-0000-4000-8000-000000000001", Target: "//app:main", Mnemonic: "CppLink", Build: id[:], RunMillis: 900,
+	}}}
+	if _, err := gavelv1.NewInvocationsClient(f.CASConn()).Note(t.Context(), notes); err != nil {
+		t.Fatal(err)
+	}
 }
 
 // controlsHaveNames checks all that takes the focus, and all pictures, in Chromium's accessibility tree.
