@@ -53,7 +53,7 @@ const notCalled = "-"
 // project, and own a key.
 var speaking = map[string]string{
 	"submit": "--output out src -- make", "init": "--output out src", "wait": "ab12", "status": "", "builds": "", "logs": "ab12",
-	"download": "ab12 -o new", "cancel": "ab12", "diff": "ab12", "flaky": "", "confirm": "", "proxy": "",
+	"download": "ab12 -o new", "cancel": "ab12", "diff": "ab12", "flaky": "", "confirm": "", "proxy": "", "login": "--web",
 	"audit": "", "audit export": "-o new", "challenge": notCalled, // it first reads a statement
 	"rebuild deb": notCalled, "rebuild gotoolchain": notCalled, // they first download what others published
 	"account": "", "account grant": "alice 1", "account mint": "alice 1", "account burn": "alice 1", "account admit": "acme own.pub", "account open": "alice",
