@@ -12,6 +12,7 @@ import (
 	"time"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/coordinator/duty"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
@@ -80,10 +81,23 @@ func (h *history) cost(path string) time.Duration {
 	return (used() - before) / 4
 }
 
+// archiveOldest puts builds into the archive, where a running coordinator finds old ones. All would take
+// another gigabyte.
+func (h *history) archiveOldest(n int) {
+	var builds []*build.Build
+	for _, b := range h.logged[:n] {
+		t, err := h.Farm.SettledBuild(b.Build)
+		h.must(err)
+		builds = append(builds, &t.Build)
+	}
+	h.must(h.Farm.Archive.(*duty.Archive).Put(builds))
+}
+
 // BenchmarkPage compares every kind of page with 10⁵ settled builds and with 100. The state of the
 // large farm is full. Both share one heap, so garbage is collected between the measurements.
 func BenchmarkPage(b *testing.B) {
 	small, large := newHistory(b, 100, 100), newHistory(b, raftfsm.MaxSettled, 100_000)
+	large.archiveOldest(5000)
 	few := small.kinds()
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))
 	for i, many := range large.kinds() {
