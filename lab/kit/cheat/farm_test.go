@@ -2,7 +2,6 @@ package cheat
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
 	"net"
 	"os"
@@ -18,6 +17,9 @@ import (
 
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/lab/kit/audittest"
+	"gavel/raftfsm"
+	"gavel/raftfsm/wire"
 	"gavel/sandbox/native"
 	"gavel/verify/keys"
 	"gavel/worker"
@@ -29,12 +31,11 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-var cluster = sha256.Sum256([]byte("a farm"))
-
 // fakeFarm is a coordinator that describes itself and does nothing else.
 type fakeFarm struct {
 	gavelv1.UnimplementedFarmServer
 	simulated bool
+	genesis   *raftfsm.Genesis
 
 	mu    sync.Mutex
 	calls []string
@@ -42,11 +43,12 @@ type fakeFarm struct {
 }
 
 func (f *fakeFarm) Info(context.Context, *gavelv1.InfoRequest) (*gavelv1.InfoResponse, error) {
-	return &gavelv1.InfoResponse{Cluster: cluster[:], FarmMillis: 1000, Simulated: f.simulated, Pools: []*gavelv1.Pool{{Name: "main"}}}, nil
+	cluster := f.genesis.Digest()
+	return &gavelv1.InfoResponse{Cluster: cluster[:], Genesis: wire.Encode(f.genesis), FarmMillis: 1000, Simulated: f.simulated, Pools: []*gavelv1.Pool{{Name: "main"}}}, nil
 }
 
 func (f *fakeFarm) Self(ctx context.Context, _ *gavelv1.SelfRequest) (*gavelv1.SelfResponse, error) {
-	id, err := api.Authenticate(ctx, cluster, api.AudienceFarm, time.Now())
+	id, err := api.Authenticate(ctx, f.genesis.Digest(), api.AudienceFarm, time.Now())
 	return &gavelv1.SelfResponse{Account: id[:], Known: true}, err
 }
 
@@ -84,6 +86,10 @@ func (f *fakeFarm) serve(t *testing.T) (endpoint string) {
 // On a farm that is not simulated, a dishonest worker ends before it registers or bids. On
 // a simulated farm, the same worker starts to work.
 func TestOnlySimulatedFarmsGetCheats(t *testing.T) {
+	world, err := audittest.New(audittest.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
 	for _, simulated := range []bool{false, true} {
 		for _, kind := range []string{Forge, Withhold} {
 			ctx, cancel := context.WithCancel(t.Context())
@@ -92,7 +98,7 @@ func TestOnlySimulatedFarmsGetCheats(t *testing.T) {
 			if _, err := keys.Create(filepath.Join(dir, "key"), keys.Ed25519); err != nil {
 				t.Fatal(err)
 			}
-			f := &fakeFarm{simulated: simulated, work: cancel}
+			f := &fakeFarm{simulated: simulated, genesis: world.Genesis, work: cancel}
 			c := worker.Config{Name: "w", Dir: dir, Endpoints: []string{f.serve(t)}, KeyFile: filepath.Join(dir, "key"), Pool: "main", Operator: "o", Machine: "m"}
 			Set(&c, kind)
 			err := Run(ctx, c)
