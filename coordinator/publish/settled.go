@@ -81,7 +81,8 @@ func (p *Publisher) readTranscript(digest ID) (t *build.Transcript, size int, er
 func (j *journal) newest(before uint64, limit int) (out []LoggedBuild, err error) {
 	err = j.db.View(func(tx *bbolt.Tx) error {
 		c, places := tx.Bucket(bucketCertified).Cursor(), tx.Bucket(bucketBuilds)
-		k, id := c.Seek(number(before))
+		var id []byte
+		k, _ := c.Seek(number(before))
 		if before == 0 || k == nil {
 			k, id = c.Last()
 		} else {
