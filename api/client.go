@@ -105,7 +105,7 @@ func Dial(ctx context.Context, o Options) (*Client, error) {
 		return nil, errors.Join(asking(err), c.conn.close())
 	}
 	if c.signer != nil {
-		c.conn.authenticate(NewCredentials(c.cluster, AudienceFarm, c.signer))
+		c.conn.authenticate(NewCredentials(c.Cluster(), AudienceFarm, c.signer))
 	}
 	if o.Follow {
 		ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -74,8 +75,11 @@ func (f *failover) ready(tried map[int]bool) (*link, int) {
 
 // run asks all endpoints at once that the caller has not tried, and goes on with the first that
 // answers. So an endpoint whose machine is gone costs no time. The one that answered last has a
-// short head start, as in RFC 8305.
+// short head start, as in RFC 8305. No greeting goes on after run has returned, because a
+// greeting changes what the client knows and calls Options.Remember.
 func (f *failover) run(caller context.Context, tried map[int]bool, limit time.Duration) error {
+	var greetings sync.WaitGroup
+	defer greetings.Wait()
 	ctx, cancel := context.WithTimeout(caller, limit)
 	defer cancel()
 	waiting, headStart, err := f.entrants(tried)
@@ -87,10 +91,10 @@ func (f *failover) run(caller context.Context, tried map[int]bool, limit time.Du
 	start := func(group []entrant) {
 		for _, e := range group {
 			running = append(running, e)
-			go func() {
+			greetings.Go(func() {
 				e.err = f.greet(ctx, e.conn)
 				answers <- e
-			}()
+			})
 		}
 	}
 	next := time.NewTimer(headStart)

@@ -7,6 +7,7 @@ import (
 	"net"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -188,6 +189,28 @@ func TestManyCallsGiveUpInTime(t *testing.T) {
 		calls.Wait()
 		if took := time.Since(began); took > DefaultPatience+2*infoTimeout {
 			t.Errorf("the last one gives up after %v", took)
+		}
+	})
+}
+
+// A greeting changes what the client knows, so none may outlast its race.
+func TestLosersHaveEndedWhenARaceIsWon(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var running atomic.Int32
+		f := newFailover([]string{"passthrough:///quick:7300", "passthrough:///slow:7300"}, time.Minute, network{}.dial, func(ctx context.Context, l *link) error {
+			running.Add(1)
+			defer running.Add(-1)
+			if strings.Contains(l.Target(), "quick") {
+				time.Sleep(time.Millisecond) // until the other one is asked too
+				return nil
+			}
+			<-ctx.Done()
+			time.Sleep(time.Millisecond)
+			return ctx.Err()
+		})
+		defer f.close()
+		if err := f.run(t.Context(), nil, time.Minute); err != nil || running.Load() != 0 {
+			t.Errorf("%v, and %d greetings go on", err, running.Load())
 		}
 	})
 }
