@@ -13,6 +13,9 @@ ITESTS      = "$$(sh .ci/tests api cas cmd lab sandbox verify worker)"
 TAGS        = -tags itest,gavel_init
 # Tests wait for a part of their time, so two more packages than processors run at once.
 PACKAGES    = $$(($$(getconf _NPROCESSORS_ONLN || echo 2) + 2))
+# Go starts packages in their order. Those that wait most come first and apart from each other,
+# so that something else is compiled meanwhile.
+WAITING     = ./sandbox/... ./coordinator/consensus ./raftfsm/... ./coordinator ./verify/... ./cmd/gavel/commands ./worker/...
 
 # The same flags everywhere, so that each package is compiled once for all targets.
 # Without debuggers' tables, and with a compiler that collects its garbage less often,
@@ -86,7 +89,7 @@ compiling:
 # With PID 1 built in, a sandbox does not start the whole test program once more.
 test: $(INIT) ## every package's own tests, without root or Docker; vet is a part of make check
 	@test -e bin/tested || echo "Fetching and compiling every package and its tests. With the tests that takes some minutes on a new machine, and less the next time."
-	GAVEL_TEST_QUICK=$(QUICK) $(GO) test $(TESTED) -tags gavel_init -vet=off -timeout 30m -p $(PACKAGES) ./...
+	GAVEL_TEST_QUICK=$(QUICK) $(GO) test $(TESTED) -tags gavel_init -vet=off -timeout 30m -p $(PACKAGES) $(WAITING) ./...
 	@test -z "$(QUICK)" -o -n "$(WHOLE)" || echo "Of the slowest tests one in four ran, chosen by SEED=$(SEED). make test QUICK= runs all of them."
 	@mkdir -p bin && touch bin/tested
 

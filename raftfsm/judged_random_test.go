@@ -14,6 +14,7 @@ import (
 func TestJudgeAgreesWithRandomBuilds(t *testing.T) {
 	for i, lane := range []build.Lane{build.LaneSpot, build.LaneBatch, build.LaneLease, build.LaneLottery, build.LaneHouse, build.LaneSpot} {
 		t.Run(fmt.Sprint(i+1, lane), func(t *testing.T) {
+			part.Slow(t)
 			t.Parallel()
 			c := newOddities(t, lane, 100*part.Seed(t)+uint64(i), i > 0)
 			if i == 5 {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"gavel/lab/kit/part"
 	"gavel/raftfsm/auction"
 	"gavel/raftfsm/beacon"
 	"gavel/raftfsm/build"
@@ -390,6 +391,7 @@ func TestLeaseBidOfARequestIDUsedTwice(t *testing.T) {
 // A buyer who saw a draw's signature before it was applied could buy just as many
 // tickets as made one of them win. Now such tickets wait for the next draw.
 func TestTicketsBoughtWhileADrawIsMade(t *testing.T) {
+	part.Slow(t)
 	for count := uint64(1); count <= 40; count++ {
 		f := lotteryFarm(t, auction.TicketAllPay, 0, 33)
 		f.must(f.ticketCommand(0, 7))

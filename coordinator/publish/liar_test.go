@@ -144,6 +144,7 @@ func swapAuthors(list []LoggedBuild) {
 
 // If the store is lost, a node takes the leaves from the logs of the others.
 func TestANodeWithoutTheBlobsTakesOver(t *testing.T) {
+	part.Slow(t)
 	f := newFarm(t)
 	w := f.world
 	nodes := []*node{f.start(0, t.TempDir()), f.start(1, t.TempDir())}
@@ -163,6 +164,7 @@ func TestANodeWithoutTheBlobsTakesOver(t *testing.T) {
 // A coordinator that quickly sends a wrong signature must not keep the signatures of the
 // others from counting.
 func TestAFalseCosignatureIsPassedOver(t *testing.T) {
+	part.Slow(t)
 	f := newFarm(t)
 	w := f.world
 	honest := f.start(1, t.TempDir())

@@ -355,6 +355,7 @@ func TestCosignRefusesWhatIsNotItsLog(t *testing.T) {
 // No published file reveals a price or a result of a build without a verdict, or an ask in
 // an epoch that is not priced yet.
 func TestNothingSecretIsShown(t *testing.T) {
+	part.Slow(t)
 	f := newFarm(t)
 	w := f.world
 	fsm, err := raftfsm.New(w.Genesis)

@@ -182,6 +182,7 @@ func (s *shadow) clear(t *testing.T, units uint64, reserve escrow.Credits, prici
 
 // A Standing gives the same answers as a sorted slice after any sequence of operations.
 func TestStandingAgainstSlice(t *testing.T) {
+	part.Slow(t)
 	const seed = 20261001
 	r := rand.New(rand.NewSource(seed))
 	t.Logf("seed %d", seed)

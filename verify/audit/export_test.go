@@ -134,6 +134,7 @@ func TestAnyChangedByteIsFound(t *testing.T) {
 // An audit finds a file that was removed from an export, also at the log's end. It also finds a
 // changed list of checksums. Without the list the report warns.
 func TestWhatWasTakenOutIsMissed(t *testing.T) {
+	part.Slow(t)
 	served, dir := t.TempDir(), filepath.Join(t.TempDir(), "copy")
 	check(t, small().Copy().Write(served))
 	genesis := filepath.Join(t.TempDir(), "genesis")

@@ -28,6 +28,7 @@ func interruptedState(t *testing.T, src tlog.Source) *resumeState {
 // A forged resume state with a correct digest only makes the audit start from the beginning. It
 // neither stops the audit nor changes its findings.
 func TestForgedStateEndsNoAudit(t *testing.T) {
+	part.Slow(t)
 	src := &overlay{files: begun()}
 	good := wire.Encode(interruptedState(t, src))
 	forgeries := map[string]func(x *resumeState){

@@ -142,6 +142,7 @@ func FuzzResumeState(f *testing.F) {
 
 // A hostile state with a correct digest must not make an audit panic or report a good log.
 func TestHostileResumeState(t *testing.T) {
+	part.Slow(t)
 	files := begun()
 	k := &kept{}
 	if r := must(Run(t.Context(), &overlay{files: files}, Options{Resume: k})); !r.Clean() || k.raw == nil {

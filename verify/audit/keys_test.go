@@ -143,6 +143,7 @@ func TestTrustedRootIsHeldToTheLog(t *testing.T) {
 // A checkpoint or status list signed by the cluster's former key is still checked against the log,
 // by the key of its time.
 func TestWhatTheFormerKeySignedStillCounts(t *testing.T) {
+	part.Slow(t)
 	s := rotated()
 	changed := slices.IndexFunc(s.Leaves, func(raw []byte) bool {
 		l := must(evidence.Read(raw))

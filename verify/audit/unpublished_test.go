@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"gavel/lab/kit/audittest"
+	"gavel/lab/kit/part"
 	"gavel/verify/evidence"
 	"gavel/verify/tlog"
 )
@@ -16,6 +17,7 @@ import (
 // Unpublished entries at the end of a log are not a deviation, whatever is logged after them: also
 // certificates by a group key that is not published, or that was handed over since.
 func TestWhatIsNotPublishedYetIsNoDeviation(t *testing.T) {
+	part.Slow(t)
 	w := must(audittest.New(audittest.Options{Seed: 6}))
 	id, ok := w.Agreed()
 	if !ok {

@@ -75,6 +75,7 @@ func (l *library) statusListAt(times []int64, events ...evidence.Event) ([]byte,
 // An unsigned list may name thousands of keys as the cluster's. The list was once read again for
 // each, for minutes.
 func TestListOfManyKeysIsReadOnce(t *testing.T) {
+	part.Slow(t)
 	l := books(t)
 	s := evidence.Status{Type: evidence.TypeStatus, Origin: tlog.Origin(l.world.Cluster), Size: 1 << 20}
 	for i := range uint64(5000) {
