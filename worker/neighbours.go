@@ -76,8 +76,16 @@ func (t *turn) end() {
 	delete(t.n.running, t)
 }
 
-// settle adds the time lost since the last call; n.mu is held.
+// settle adds the time lost since the last call; n.mu is held. Without a build in an extra seat
+// nothing is lost, and the kernel is not asked.
 func (n *neighbours) settle() {
+	if n.extra > 0 {
+		n.measure()
+	}
+}
+
+// measure is settle, and always notes from when later losses count.
+func (n *neighbours) measure() {
 	now := time.Now()
 	idle, err := n.machine.Idle()
 	if err != nil {
@@ -95,9 +103,7 @@ func (n *neighbours) settle() {
 func (n *neighbours) total() time.Duration {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.extra > 0 { // otherwise nothing is lost, and the kernel need not be asked
-		n.settle()
-	}
+	n.settle()
 	return n.lost
 }
 
@@ -118,7 +124,7 @@ func (n *neighbours) seat(l sandbox.Limits) (leave func(), most time.Duration) {
 	if n.closed || n.extra >= n.seats {
 		return nil, 0
 	}
-	n.settle()
+	n.measure()
 	most = extraMost
 	own := l.WithDefaults().MemoryBytes
 	bytes := own + n.granted // this counts memory that running builds use already, which errs on the safe side

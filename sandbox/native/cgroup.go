@@ -102,6 +102,7 @@ type group struct {
 	owner *cgroups
 	dirs  []string // the group's directories, which remove deletes
 	procs []int    // descriptors of cgroup.procs; a process joins by writing "0" to them
+	kills oom.Group
 }
 
 // setting is one limit. If it is optional, the kernel may not have it.
@@ -147,6 +148,7 @@ func (c *cgroups) create() (*group, error) {
 		}
 		g.procs = append(g.procs, fd)
 	}
+	g.kills.Dir = g.dirs[0]
 	return g, nil
 }
 
@@ -187,7 +189,7 @@ func (g *group) limit(k kind) error {
 // own memory limit. If it killed because of another limit, oomKilled returns an error,
 // because then nothing is known about the command.
 func (g *group) oomKilled() (bool, error) {
-	kills, err := oom.In(g.dirs[0])
+	kills, err := g.kills.Kills()
 	if kills == oom.Above {
 		err = oom.ErrAbove
 	}
@@ -196,7 +198,7 @@ func (g *group) oomKilled() (bool, error) {
 
 // forget makes oomKilled say nothing about the commands so far. It returns false if that is
 // not possible.
-func (g *group) forget() bool { return g != nil && oom.Forget(g.dirs[0]) }
+func (g *group) forget() bool { return g != nil && g.kills.Forget() }
 
 // takeProcs returns the descriptors for joining. The caller must close them.
 func (g *group) takeProcs() []int {
@@ -208,6 +210,7 @@ func (g *group) takeProcs() []int {
 // remove deletes the group. All its processes must be dead.
 func (g *group) remove() error {
 	closeAll(g.takeProcs())
+	g.kills.Close()
 	var failures []error
 	for _, d := range g.dirs {
 		failures = append(failures, g.owner.removeSoon(d))

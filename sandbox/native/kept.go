@@ -51,7 +51,7 @@ func identify(imageDir string) (id imageID, err error) {
 
 // request returns the request for the box of s.
 func (r *Runner) request(s sandbox.Spec, p *box.Plan) box.Request {
-	q := box.Request{Network: s.Network, UID: s.Surroundings().UID, Ranged: r.ranged}
+	q := box.Request{Network: s.Network, UID: s.Surroundings().UID, Ranged: r.ranged, Clock: p.Clock}
 	if p.User >= 0 {
 		q.UID = 0
 	}

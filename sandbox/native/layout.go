@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -47,8 +48,8 @@ const (
 )
 
 // planFor returns the steps by which the box builds the sandbox of a Spec, whose limits
-// must be complete.
-func (r *Runner) planFor(s sandbox.Spec, imageDir string, standing sandbox.Standing) (*box.Plan, error) {
+// must be complete, and the room that these steps begin with.
+func (r *Runner) planFor(s sandbox.Spec, imageDir string, standing sandbox.Standing) (*box.Plan, *room, error) {
 	v := s.Surroundings()
 	p := &box.Plan{
 		Hostname: v.Hostname, Loopback: !s.Network, Epoch: s.FileEpoch(), Rooted: r.ranged,
@@ -63,27 +64,47 @@ func (r *Runner) planFor(s sandbox.Spec, imageDir string, standing sandbox.Stand
 	} else if r.ranged {
 		p.User = v.UID // with a clock, the first process traces the command, and so must be the same user
 	}
-	p.Steps = []box.Step{directory(workRoot)}
 	if s.Root == sandbox.HostRoot {
 		p.Env = sandbox.Environment(s, r.goroot.pathTail()...)
-		p.Steps = append(p.Steps, r.hostRoot(s.Network)...)
-		p.Steps = append(p.Steps, variedNames(v.Hostname)...)
 	} else {
 		p.Env = sandbox.Environment(s)
-		image, err := r.imageRoot(imageDir, v.Hostname, s.Network)
-		if err != nil {
-			return nil, fmt.Errorf("reading image %s: %w: %w", s.Root, sandbox.ErrUnavailable, err)
+	}
+	key := roomKey{imageDir: imageDir, hostname: v.Hostname, network: s.Network, epoch: p.Epoch}
+	var err error
+	if key.image, err = identify(imageDir); err != nil {
+		return nil, nil, err
+	}
+	if p.CPUs, key.cpus, err = r.cpusFor(s); err != nil {
+		return nil, nil, err
+	}
+	in := r.rooms.get(key)
+	if in == nil {
+		if p.Steps, err = r.roomSteps(s.Root, key); err != nil {
+			return nil, nil, err
 		}
-		p.Steps = append(p.Steps, image...)
+		in = r.rooms.add(key, p)
 	}
-	taken, dir, err := r.cpusFor(s)
+	p.Steps, p.Own = in.steps, r.ownMounts(s, standing.Bytes)
+	return p, in, nil
+}
+
+// roomSteps returns the steps that build a room on a root.
+func (r *Runner) roomSteps(root string, key roomKey) ([]box.Step, error) {
+	steps := []box.Step{directory(workRoot)}
+	if root == sandbox.HostRoot {
+		steps = slices.Concat(steps, r.hostRoot(key.network), variedNames(key.hostname))
+	} else {
+		image, err := r.imageRoot(key.imageDir, key.hostname, key.network)
+		if err != nil {
+			return nil, fmt.Errorf("reading image %s: %w: %w", root, sandbox.ErrUnavailable, err)
+		}
+		steps = append(steps, image...)
+	}
+	dir, err := r.cpuDir(key.cpus)
 	if err != nil {
-		return nil, err
+		return nil, unavailable(fmt.Errorf("making the files that show %d CPUs: %w", key.cpus, err))
 	}
-	p.CPUs = taken
-	p.Steps = append(p.Steps, r.systemMounts(dir)...)
-	p.Own = r.ownMounts(s, standing.Bytes)
-	return p, nil
+	return append(steps, r.systemMounts(dir)...), nil
 }
 
 func directory(target string) box.Step {
@@ -229,6 +250,7 @@ func (r *Runner) openTrees(p *box.Plan) ([]int, error) {
 	if !r.ranged {
 		return nil, nil
 	}
+	p.Steps = slices.Clone(p.Steps) // other commands have the same room
 	var fds []int
 	for _, steps := range [][]box.Step{p.Steps, p.Own} {
 		for i := range steps {

@@ -65,6 +65,7 @@ type Runner struct {
 	ranged  bool // sandboxes have a range of the machine's users, from IDBase on
 	copies  bool // inputs are copied, because this kernel's tmpfs cannot be an overlay's upper layer
 	notes   []string
+	rooms   rooms
 
 	mu      sync.Mutex // guards closed, spare and kept, and running.Add while closed is checked
 	closed  bool

@@ -67,7 +67,7 @@ func (r *Runner) run(ctx context.Context, s sandbox.Spec, imageDir string) (sand
 	if err != nil {
 		return sandbox.Result{}, err
 	}
-	plan, err := r.planFor(s, imageDir, standing)
+	plan, in, err := r.planFor(s, imageDir, standing)
 	if err != nil {
 		return sandbox.Result{}, err
 	}
@@ -84,13 +84,9 @@ func (r *Runner) run(ctx context.Context, s sandbox.Spec, imageDir string) (sand
 		processes := uint64(limits.Pids + own)
 		plan.Limits = append(plan.Limits, box.Limit{Resource: unix.RLIMIT_NPROC, Soft: processes, Hard: processes})
 	}
-	image, err := identify(imageDir)
-	if err != nil {
-		return sandbox.Result{}, err
-	}
 	k := kind{
-		account: s.Account, image: image, request: r.request(s, plan), memory: limits.MemoryBytes, cpu: limits.CPUMillis, pids: limits.Pids + own,
-		room: string(plan.Room()),
+		account: s.Account, image: in.image, request: r.request(s, plan), memory: limits.MemoryBytes, cpu: limits.CPUMillis, pids: limits.Pids + own,
+		room: in.encoded,
 	}
 	for attempt := 1; ; {
 		if err := ctx.Err(); err != nil {
@@ -167,7 +163,7 @@ func (c *command) stop() {
 }
 
 // begin sends the box its plan and starts to read the log.
-func (c *command) begin(r *Runner, plan *box.Plan, s sandbox.Spec, log io.Writer) error {
+func (c *command) begin(r *Runner, plan *box.Plan, s sandbox.Spec, log *sandbox.CappedLog) error {
 	turn := *plan
 	if c.again {
 		turn = plan.InRoom()
@@ -226,12 +222,25 @@ func logPipe() (*os.File, int, error) {
 	return os.NewFile(uintptr(fds[0]), "log"), fds[1], nil
 }
 
-func (c *command) copyLog(log io.Writer) {
+func (c *command) copyLog(log *sandbox.CappedLog) {
 	defer close(c.logDone)
 	// This ends when the last writer closes the pipe, or at the deadline after the
 	// sandbox's death.
-	_, _ = io.Copy(log, c.logRead)
+	buffer := logBuffers.Get().(*[32 << 10]byte)
+	defer logBuffers.Put(buffer)
+	for {
+		n, err := c.logRead.Read(buffer[:])
+		if n > 0 {
+			_, _ = log.Write(buffer[:n]) // a CappedLog never fails
+		}
+		if err != nil {
+			return
+		}
+	}
 }
+
+// logBuffers are used again, because most commands print little or nothing.
+var logBuffers = sync.Pool{New: func() any { return new([32 << 10]byte) }}
 
 // memoryFile writes b to a file in memory, so that it can be sent as a descriptor, whatever
 // its size.

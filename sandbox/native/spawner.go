@@ -140,7 +140,7 @@ func (s *spawner) start() (*spawnerProcess, error) {
 		// worker decides when it ends.
 		SysProcAttr: &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setsid: true},
 	}
-	if err := slack.With(slack.Usual, cmd.Start); err != nil { // commands inherit it
+	if err := slack.With(slack.Usual, cmd.Start); err != nil { // boxes with a clock inherit it
 		ours.Close()
 		return nil, fmt.Errorf("starting the spawner: %w", err)
 	}

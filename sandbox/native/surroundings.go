@@ -2,7 +2,6 @@ package native
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -70,24 +69,18 @@ func (r *Runner) imageNames(dir, hostname string, network bool) ([]box.Step, err
 }
 
 // cpusFor chooses the CPUs of s and returns their numbers, or none if the command may use
-// all. dir has the files that show them. A limit above the machine's number of CPUs means
+// all. n is how many it is shown. A limit above the machine's number of CPUs means
 // all of them, but a variation with more CPUs than the machine has is an error.
-func (r *Runner) cpusFor(s sandbox.Spec) (taken []int, dir string, err error) {
-	n := s.Surroundings().CPUs
+func (r *Runner) cpusFor(s sandbox.Spec) (taken []int, n int, err error) {
+	n = s.Surroundings().CPUs
 	if s.Variation.CPUs == 0 {
 		n = min(n, r.spread.Count())
 	}
-	if n > 0 {
-		if taken, err = r.spread.Take(n); err != nil {
-			return nil, "", unavailable(err)
-		}
-	} else {
-		n = r.spread.Count()
+	if n == 0 {
+		return nil, r.spread.Count(), nil
 	}
-	if dir, err = r.cpuDir(n); err != nil {
-		return nil, "", unavailable(fmt.Errorf("making the files that show %d CPUs: %w", n, err))
-	}
-	return taken, dir, nil
+	taken, err = r.spread.Take(n)
+	return taken, n, unavailable(err)
 }
 
 // cpuSteps returns the steps that show the files of cpuDir.

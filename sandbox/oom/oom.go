@@ -5,6 +5,7 @@
 package oom
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -31,80 +32,128 @@ var ErrAbove = errors.New("the kernel killed a process of the command although t
 // In returns the Kills of the group whose directory is dir. The error wraps fs.ErrNotExist
 // if there is no group with a memory controller.
 func In(dir string) (Kills, error) {
-	const events, control = "memory.events", "memory.oom_control" // files of version 2 and of version 1
-	file := events
-	text, err := read(filepath.Join(dir, events))
-	if errors.Is(err, os.ErrNotExist) {
-		file = control
-		text, err = read(filepath.Join(dir, control))
-	}
-	if err != nil {
-		return None, fmt.Errorf("reading how many processes the kernel killed for memory: %w", err)
-	}
-	killed, known := field(string(text), "oom_kill")
-	switch {
-	case !known:
-		return None, fmt.Errorf("reading how many processes the kernel killed for memory: no oom_kill in %s", file)
-	case killed == 0:
-		return None, nil
-	}
-	// oom_kill counts all killed processes of the group, whichever limit was exceeded.
-	if file == events {
-		if own, known := field(string(text), "oom"); known && own == 0 {
-			return Above, nil
-		}
-		return Own, nil
-	}
-	if below(dir, "memory", false) && below(dir, "memory.memsw", true) {
-		return Above, nil
-	}
-	return Own, nil
+	g := Group{Dir: dir}
+	defer g.Close()
+	return g.Kills()
 }
 
 // Forget makes In ignore what has happened in a group so far. It returns false if it cannot,
 // because a process was killed or memory was refused.
 func Forget(dir string) bool {
-	if text, err := read(filepath.Join(dir, "memory.events")); err == nil {
-		killed, known := field(string(text), "oom_kill")
-		refused, _ := field(string(text), "oom")
-		return known && killed == 0 && refused == 0
+	g := Group{Dir: dir}
+	defer g.Close()
+	return g.Forget()
+}
+
+// Group is a cgroup that is asked again and again. It keeps its files open until Close, because
+// to open them takes longer than to read them. It is not safe for concurrent use.
+type Group struct {
+	Dir string
+
+	counts string // name of the file that counts kills; "" until it is open
+	open   map[string]int
+}
+
+// The files that count kills, in version 2 and in version 1.
+const events, control = "memory.events", "memory.oom_control"
+
+// Kills is In for this group.
+func (g *Group) Kills() (Kills, error) {
+	text, err := g.readCounts()
+	if err != nil {
+		return None, fmt.Errorf("reading how many processes the kernel killed for memory: %w", err)
 	}
-	text, err := read(filepath.Join(dir, "memory.oom_control"))
-	if killed, known := field(string(text), "oom_kill"); err != nil || !known || killed > 0 {
+	killed, known := field(text, "oom_kill")
+	switch {
+	case !known:
+		return None, fmt.Errorf("reading how many processes the kernel killed for memory: no oom_kill in %s", g.counts)
+	case killed == 0:
+		return None, nil
+	}
+	// oom_kill counts all killed processes of the group, whichever limit was exceeded.
+	if g.counts == events {
+		if own, known := field(text, "oom"); known && own == 0 {
+			return Above, nil
+		}
+		return Own, nil
+	}
+	if below(g.Dir, "memory", false) && below(g.Dir, "memory.memsw", true) {
+		return Above, nil
+	}
+	return Own, nil
+}
+
+// Forget is the function Forget for this group.
+func (g *Group) Forget() bool {
+	text, err := g.readCounts()
+	if killed, known := field(text, "oom_kill"); err != nil || !known || killed > 0 {
 		return false
+	}
+	if g.counts == events {
+		refused, _ := field(text, "oom")
+		return refused == 0
 	}
 	// Below compares the most that was used with the limit.
-	if reset(filepath.Join(dir, "memory.max_usage_in_bytes")) != nil {
+	if g.reset("memory.max_usage_in_bytes") != nil {
 		return false
 	}
-	err = reset(filepath.Join(dir, "memory.memsw.max_usage_in_bytes"))
+	err = g.reset("memory.memsw.max_usage_in_bytes")
 	return err == nil || errors.Is(err, os.ErrNotExist)
 }
 
-// read reads a small file. Package os would first try to wait for it as for a socket, which
-// takes longer than reading it.
-func read(path string) ([]byte, error) {
-	fd, err := unix.Open(path, unix.O_RDONLY|unix.O_CLOEXEC, 0)
-	if err != nil {
-		return nil, &os.PathError{Op: "open", Path: path, Err: err}
+// Close closes the group's files.
+func (g *Group) Close() {
+	for _, fd := range g.open {
+		unix.Close(fd)
 	}
-	defer unix.Close(fd)
-	b := make([]byte, 4096)
-	n, err := unix.Read(fd, b)
-	if err != nil {
-		return nil, &os.PathError{Op: "read", Path: path, Err: err}
-	}
-	return b[:n], nil
+	g.counts, g.open = "", nil
 }
 
-func reset(path string) error {
-	fd, err := unix.Open(path, unix.O_WRONLY|unix.O_CLOEXEC, 0)
-	if err != nil {
-		return err
+func (g *Group) readCounts() (string, error) {
+	name := cmp.Or(g.counts, events)
+	fd, err := g.file(name, unix.O_RDONLY)
+	if errors.Is(err, os.ErrNotExist) {
+		name = control
+		fd, err = g.file(name, unix.O_RDONLY)
 	}
-	defer unix.Close(fd)
-	_, err = unix.Write(fd, []byte("0"))
+	if err != nil {
+		return "", err
+	}
+	g.counts = name
+	return read(fd)
+}
+
+func (g *Group) reset(name string) error {
+	fd, err := g.file(name, unix.O_WRONLY)
+	if err == nil {
+		_, err = unix.Pwrite(fd, []byte("0"), 0)
+	}
 	return err
+}
+
+// file returns the descriptor of one of the group's files. Package os would first try to wait for it as
+// for a socket, which takes longer than reading it.
+func (g *Group) file(name string, access int) (int, error) {
+	if fd, ok := g.open[name]; ok {
+		return fd, nil
+	}
+	path := filepath.Join(g.Dir, name)
+	fd, err := unix.Open(path, access|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return -1, &os.PathError{Op: "open", Path: path, Err: err}
+	}
+	if g.open == nil {
+		g.open = make(map[string]int)
+	}
+	g.open[name] = fd
+	return fd, nil
+}
+
+// read reads a small file from its beginning. The kernel then writes a cgroup's file anew.
+func read(fd int) (string, error) {
+	var b [512]byte
+	n, err := unix.Pread(fd, b[:], 0)
+	return string(b[:max(n, 0)]), err
 }
 
 // near is how far below its limit a group's memory can be when the kernel refuses more: the
@@ -126,7 +175,7 @@ func below(dir, prefix string, unknown bool) bool {
 
 // number reads a file that contains one number.
 func number(path string) (n int64, ok bool) {
-	text, err := read(path)
+	text, err := os.ReadFile(path)
 	if err != nil {
 		return 0, false
 	}

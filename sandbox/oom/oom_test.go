@@ -90,3 +90,19 @@ func TestForget(t *testing.T) {
 		}
 	}
 }
+
+// A kept sandbox asks after each command, through the files that it opened for the first.
+func TestAGroupSeesLaterKills(t *testing.T) {
+	for _, file := range []string{"memory.events", "memory.oom_control"} {
+		g := Group{Dir: t.TempDir()}
+		for kills, want := range []Kills{None, Own} {
+			if err := os.WriteFile(filepath.Join(g.Dir, file), fmt.Appendf(nil, "oom %d\noom_kill %[1]d\n", kills), 0o644); err != nil {
+				t.Fatal(err)
+			}
+			if got, err := g.Kills(); got != want || err != nil {
+				t.Errorf("%s with %d kills: %v, %v", file, kills, got, err)
+			}
+		}
+		g.Close()
+	}
+}

@@ -20,6 +20,8 @@ const (
 	Usual = 50 * time.Microsecond
 	// Node is for coordinators and workers, which wait for the network and disks.
 	Node = time.Millisecond
+	// Box is for the first processes of sandboxes, which only wait for commands.
+	Box = 4 * time.Millisecond
 )
 
 // With calls start, which starts a program that is to have this slack. The calling thread has its own
@@ -33,6 +35,9 @@ func With(d time.Duration, start func() error) error {
 	}
 	return start()
 }
+
+// Restore gives the calling thread the usual slack. The caller must be locked to its thread.
+func Restore() { _ = set(Usual) }
 
 func set(d time.Duration) error { return unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(d), 0, 0, 0) }
 

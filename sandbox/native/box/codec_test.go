@@ -36,7 +36,7 @@ func TestMessagesSurviveTheirEncoding(t *testing.T) {
 	if got, err := DecodeReport(r.Encode()); err != nil || got != r {
 		t.Errorf("%+v became %+v (%v)", r, got, err)
 	}
-	q := Request{Network: true, UID: 1234, Ranged: true}
+	q := Request{Network: true, UID: 1234, Ranged: true, Clock: true}
 	if got, err := DecodeRequest(q.Encode()); err != nil || got != q {
 		t.Errorf("%+v became %+v (%v)", q, got, err)
 	}

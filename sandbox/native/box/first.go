@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"gavel/sandbox/signals"
+	"gavel/sandbox/slack"
 )
 
 // firstName is the name of the first process that commands see.
@@ -29,6 +30,7 @@ var ended atomic.Bool
 
 // runBox is the main function of a sandbox's first process. It never returns.
 func runBox() {
+	slack.Restore() // this thread starts the commands
 	plan, err := prepare()
 	if err == nil {
 		err = enter(plan)

@@ -76,6 +76,9 @@ type Request struct {
 	// privileged spawner. Otherwise the only user inside is the first process's, and it is
 	// the spawner's own outside.
 	Ranged bool
+	// Clock means that the command will have its own time of day. The first process then answers
+	// its calls, so its threads must wake on time.
+	Clock bool
 }
 
 // maxFDs is how many descriptors a message may carry: those of the socket and three cgroup
@@ -88,13 +91,14 @@ func (q Request) Encode() []byte {
 	e.bool(q.Network)
 	e.u64(uint64(q.UID))
 	e.bool(q.Ranged)
+	e.bool(q.Clock)
 	return e.b
 }
 
 // DecodeRequest decodes what Encode returned.
 func DecodeRequest(b []byte) (Request, error) {
 	d := decoder{b: b}
-	q := Request{Network: d.bool(), UID: int(d.max(Users - 1)), Ranged: d.bool()}
+	q := Request{Network: d.bool(), UID: int(d.max(Users - 1)), Ranged: d.bool(), Clock: d.bool()}
 	if d.bad || len(d.b) != 0 {
 		return Request{}, ErrEncoding
 	}

@@ -8,6 +8,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"gavel/sandbox/slack"
 )
 
 // HostBase is the machine's id of a sandbox's root, if the worker can choose users. The
@@ -77,11 +79,18 @@ func spawn(q Request, null int, fds []int) {
 	for _, fd := range fds[1:] {
 		files = append(files, uintptr(fd))
 	}
-	pidfd := -1
-	pid, err := syscall.ForkExec("/proc/self/exe", []string{boxName, strconv.Itoa(len(fds) - 1)}, &syscall.ProcAttr{
-		Env:   []string{"GOGC=off", "GOMAXPROCS=2"}, // a command takes only a few kilobytes, and threads count against its limit
-		Files: files,
-		Sys:   boxAttributes(q, &pidfd),
+	late := slack.Box
+	if q.Clock {
+		late = slack.Usual
+	}
+	pid, pidfd := 0, -1
+	err := slack.With(late, func() (err error) {
+		pid, err = syscall.ForkExec("/proc/self/exe", []string{boxName, strconv.Itoa(len(fds) - 1)}, &syscall.ProcAttr{
+			Env:   []string{"GOGC=off", "GOMAXPROCS=2"}, // a command takes only a few kilobytes, and threads count against its limit
+			Files: files,
+			Sys:   boxAttributes(q, &pidfd),
+		})
+		return err
 	})
 	if err != nil {
 		var errno syscall.Errno
