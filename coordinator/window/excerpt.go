@@ -4,10 +4,11 @@ import (
 	"bytes"
 	"fmt"
 	"net/url"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 )
 
 // excerpt is a writer that keeps as much of a text as one page shows: the lines from a number on, or
@@ -21,7 +22,7 @@ type excerpt struct {
 	Total, Matches int
 	Next           int // the first line that had no room, or 0
 
-	finder *regexp.Regexp
+	sought string // Query, folded
 	pen    pen
 	rest   []byte // the line that has not ended yet
 	bytes  int    // of Lines
@@ -81,21 +82,37 @@ func (e *excerpt) endLine() {
 
 // find returns a line with marks in place of its colours, or nil if it does not have the query.
 func (e *excerpt) find(spans []span) (marked []span) {
-	if e.finder == nil {
-		e.finder = regexp.MustCompile("(?i)" + regexp.QuoteMeta(visible(e.Query)))
+	if e.sought == "" {
+		e.sought = folded(visible(e.Query))
 	}
 	var plain strings.Builder
 	for _, s := range spans {
 		plain.WriteString(s.Text)
 	}
-	text, at := plain.String(), 0
-	for _, m := range e.finder.FindAllStringIndex(text, -1) {
-		marked, at = append(marked, span{Text: text[at:m[0]]}, span{Text: text[m[0]:m[1]], Found: true}), m[1]
+	text := plain.String()
+	for rest := folded(text); ; {
+		from := strings.Index(rest, e.sought)
+		if from < 0 {
+			break
+		}
+		to := from + len(e.sought)
+		marked, text, rest = append(marked, span{Text: text[:from]}, span{Text: text[from:to], Found: true}), text[to:], rest[to:]
 	}
 	if marked == nil {
 		return nil
 	}
-	return append(marked, span{Text: text[at:]})
+	return append(marked, span{Text: text})
+}
+
+// folded returns valid UTF-8 in lower case. A letter stays if that would change its length, so that every
+// character keeps its place.
+func folded(text string) string {
+	return strings.Map(func(r rune) rune {
+		if lower := unicode.ToLower(unicode.ToUpper(r)); utf8.RuneLen(lower) == utf8.RuneLen(r) {
+			return lower
+		}
+		return r
+	}, text)
 }
 
 // What parts/excerpt.html writes around a line and around a span, at most.

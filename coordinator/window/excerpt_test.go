@@ -139,3 +139,18 @@ func TestDataCannotBeginAnEvent(t *testing.T) {
 		t.Errorf("got %q, want %q", &got, want)
 	}
 }
+
+// A search was a regular expression, whose cost is the text's length times the query's. One request kept
+// a processor busy for hours, and this test ran into its time limit.
+func TestLongQueryIsFoundAtItsPlace(t *testing.T) {
+	run := strings.Repeat("a", 15_000)
+	e := &excerpt{Query: run + "Ä"}
+	for range 40 {
+		e.Write([]byte(run + run + run + run + "\n"))
+	}
+	// İ has two bytes, and i has one.
+	want := []span{{Text: "İ" + run}, {Text: strings.ToUpper(run) + "ä", Found: true}, {Text: "!"}}
+	if got := e.find([]span{{Text: want[0].Text + want[1].Text + want[2].Text}}); e.Matches != 0 || !slices.Equal(got, want) {
+		t.Errorf("%d lines match that lack the query, and the line that has it is cut into %.20v", e.Matches, got)
+	}
+}
