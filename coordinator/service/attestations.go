@@ -62,6 +62,9 @@ func (s *Server) attestations(ctx context.Context, id []byte, lookup func(build.
 	if errors.Is(err, cas.ErrNotFound) && logged != nil {
 		return out, nil // the store was lost, but the log still has its part
 	}
+	if cas.StoreFailed(err) {
+		return nil, err
+	}
 	if err != nil {
 		return nil, status.Errorf(codes.Internal, "reading the action: %v", err)
 	}
@@ -75,6 +78,9 @@ func (s *Server) attestations(ctx context.Context, id []byte, lookup func(build.
 			entry = logged.Provenances[i]
 		}
 		shown, err := s.attestation(ctx, a, b, attempt, entry)
+		if cas.StoreFailed(err) {
+			return nil, err
+		}
 		if err != nil {
 			// One author's invalid signature must not hide the others' statements.
 			s.Log.Warn("attestation left out", "build", shortID(b.ID), "worker", shortID(attempt.Worker), "error", err)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto"
 	"errors"
+	"io"
 	"log/slog"
 	"slices"
 	"strings"
@@ -173,4 +174,33 @@ func (f *farm) keyOfAttempt(id build.ID, attempt int) (public crypto.PublicKey) 
 		}
 	})
 	return public
+}
+
+// failingFor is a store that fails when one blob is read.
+type failingFor struct {
+	cas.Store
+	blob cas.Digest
+}
+
+func (s failingFor) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
+	if d == s.blob {
+		return nil, &cas.StoreError{Store: "NAME"}
+	}
+	return s.Store.Open(ctx, d)
+}
+
+// While a coordinator's store failed, it answered without the workers' statements, or with an error that
+// sent no client to another coordinator.
+func TestFailingStoreHidesNoStatement(t *testing.T) {
+	f, p := newFarm(t), newProject(t, "int main(){}")
+	id := f.submit(p, "house")
+	good := f.finish(p, id, "the binary")
+	for name, raw := range map[string][]byte{"action": p.blobs[3], "manifest": good.Bytes()} {
+		config, was := f.server.Config, f.server.Blobs
+		store := Store{failingFor{f.store, cas.Of(raw)}, failingFor{f.kept, cas.Of(raw)}}
+		config.Blobs = NewBlobs(store, was.accounts, was.images, was.imageBlobs, f.fsm)
+		if got, err := New(config).Statements(As(t.Context(), f.requester.id()), id[:]); !cas.StoreFailed(err) {
+			t.Errorf("when the %s cannot be read: %d statements, %v", name, len(got), err)
+		}
+	}
 }
