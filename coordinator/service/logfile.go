@@ -116,6 +116,9 @@ func (w *logWriter) catchUp() error {
 	r := logReader{file: w.file, logEnd: w.logEnd}
 	for {
 		_, data, err := r.next()
+		if _, damaged := errors.AsType[logDamage](err); damaged && w.copies != nil {
+			break // a power cut may leave zeros at the end; other coordinators have that part
+		}
 		if err != nil {
 			return err
 		}

@@ -68,18 +68,10 @@ func (l localLogs) open(key string, create bool) (*logWriter, error) {
 	}
 	both, _ := hex.DecodeString(key[:64] + key[65:])
 	id, lease := build.ID(both[:32]), build.ID(both[32:])
-	path := l.logs.path(id, lease)
-	if _, err := os.Lstat(path); !create && errors.Is(err, fs.ErrNotExist) {
+	if _, err := os.Lstat(l.logs.path(id, lease)); !create && errors.Is(err, fs.ErrNotExist) {
 		return nil, cas.ErrNotFound
 	}
-	w, err := l.logs.writer(id, lease)
-	if damage, ok := errors.AsType[logDamage](err); ok {
-		// A power cut may leave zeros at the end. Other coordinators have that part.
-		if err = os.Truncate(path, int64(damage)); err == nil {
-			return l.logs.writer(id, lease)
-		}
-	}
-	return w, err
+	return l.logs.writer(id, lease)
 }
 
 func (l localLogs) Version(key string, _ time.Time) (uint64, error) {

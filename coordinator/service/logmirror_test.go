@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"os"
+	"path/filepath"
 	"testing"
 	"testing/synctest"
 
@@ -44,6 +45,24 @@ func TestLogGoesOnAtAnyCoordinator(t *testing.T) {
 			t.Errorf("the copy has %d bytes and differs: %v", len(got), err)
 		}
 	})
+}
+
+// A coordinator refused a worker's chunks after a power cut had left zeros at the end of the log.
+func TestMirroredLogGoesOnAfterZeros(t *testing.T) {
+	l, err := OpenLogs(t.TempDir())
+	check(t, err)
+	l.Mirror(mirrortest.New(t, 1)[0].Mirror)
+	var id build.ID
+	const first, second = "\x00\x00\x00\x01a", "\x00\x00\x00\x01b"
+	check(t, os.MkdirAll(filepath.Dir(l.path(id, id)), 0o755))
+	check(t, os.WriteFile(l.path(id, id), append([]byte(first), make([]byte, 20)...), 0o644))
+	w, err := l.writer(id, id)
+	check(t, err)
+	defer w.close()
+	check(t, w.append(1, []byte("b")))
+	if got, err := os.ReadFile(l.path(id, id)); string(got) != first+second {
+		t.Errorf("the log is %q: %v", got, err)
+	}
 }
 
 // Whatever a peer sends, the log keeps its beginning and consists of whole chunks.
