@@ -4,9 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
-	"net"
 	"net/http"
-	"net/url"
 	"strings"
 
 	"google.golang.org/grpc"
@@ -44,24 +42,20 @@ func (s linkServer) Login(ctx context.Context, in *gavelv1.WindowLoginRequest) (
 			return nil, status.Errorf(codes.InvalidArgument, "the log key: %v", err)
 		}
 	}
-	link, err := url.Parse(farm.LogURL)
-	if err != nil || link.Host == "" {
+	pages := secure.Pages(farm.LogURL)
+	if pages == "" {
 		return nil, status.Errorf(codes.FailedPrecondition, "coordinator %s serves no pages: set log_listen in its configuration", farm.Name)
 	}
 	out := &gavelv1.WindowLoginResponse{Account: who.Name, Coordinator: farm.Name, LinkMillis: linkLife.Milliseconds(), LoginMillis: loginLife.Milliseconds()}
-	if link.Scheme == "http" && !secure.Loopback(net.JoinHostPort(link.Hostname(), "0")) {
-		if link.Port() == "" {
-			link.Host += ":80"
-		}
+	if strings.HasPrefix(pages, "https:") && !strings.HasPrefix(farm.LogURL, "https:") { // the TLS is this coordinator's own
 		sum := sha256.Sum256(s.w.Certificate)
-		link.Scheme, out.Certificate = "https", sum[:]
+		out.Certificate = sum[:]
 	}
 	secret, err := s.w.logins.add(l, linkLife)
 	if err != nil {
 		return nil, err
 	}
-	link.Path, link.RawQuery = "/login", "link="+secret
-	out.Link = link.String()
+	out.Link = pages + "/login?link=" + secret
 	return out, nil
 }
 
