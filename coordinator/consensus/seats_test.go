@@ -152,6 +152,10 @@ func TestResignAndPreVote(t *testing.T) {
 	c.seat(ctx, 0, 1)
 	leader, others := c.leader(ctx)
 	for !leader.Resign() { // a busy machine may miss the time
+		if ctx.Err() != nil {
+			t.Fatal("the leader does not resign")
+		}
+		time.Sleep(10 * time.Millisecond)
 		leader, others = c.leader(ctx)
 	}
 	left := others[0]
