@@ -22,6 +22,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
@@ -108,7 +109,19 @@ func (c *callers) serveEverything(f *farmtest.Farm) {
 		c.check(node.Start())
 		c.t.Cleanup(func() { _ = node.Wait() }) // it is killed when the test ends
 	}
-	f.Cli(client.ExitDone, "cluster", "status", "--wait")
+	// A majority is not enough: a coordinator that still catches up refuses every caller.
+	for _, address := range f.File().Endpoints {
+		farmtest.Eventually(c.t, func() bool { return c.serves(address) }, "%s does not serve", address)
+	}
+}
+
+// serves reports whether the coordinator at an address is ready.
+func (c *callers) serves(address string) bool {
+	conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	c.check(err)
+	defer conn.Close()
+	answer, _ := grpc_health_v1.NewHealthClient(conn).Check(c.t.Context(), &grpc_health_v1.HealthCheckRequest{}) // it may not listen yet
+	return answer.GetStatus() == grpc_health_v1.HealthCheckResponse_SERVING
 }
 
 func upload(b []byte) *repb.BatchUpdateBlobsRequest {
