@@ -194,6 +194,27 @@ func TestLeases(t *testing.T) {
 	}
 }
 
+// A command that copies a file makes an output which another running build may have as its input.
+// The worker of both was told that nothing is missing, and could not deliver until that build had ended.
+func TestAnOutputThatIsAnotherAssignmentsInputIsUploaded(t *testing.T) {
+	f := newFarm(t)
+	content := []byte("input and output")
+	both := f.put(f.view(alice), content)
+	worker := NewView(f.store, WithLeases(f.accounts,
+		func(context.Context, [32]byte, cas.Digest) (bool, error) { return true, nil },
+		func(context.Context, [32]byte, cas.Digest) error { return nil }), bob)
+	if missing, err := worker.Missing(t.Context(), []cas.Digest{both}); err != nil || len(missing) != 1 {
+		t.Fatalf("before the upload %v are missing: %v", missing, err)
+	}
+	if r, err := worker.Open(t.Context(), both); err != nil || r.Close() != nil {
+		t.Errorf("the input cannot be read: %v", err)
+	}
+	f.put(worker, content)
+	if !f.sees(worker, both) || !f.sees(f.view(bob), both) {
+		t.Error("the upload does not count")
+	}
+}
+
 // action uploads an action with the tree under v and returns it.
 func (f farm) action(v cas.Store, root cas.Digest, salt string) cas.Digest {
 	command := f.message(v, &repb.Command{Arguments: []string{"make"}})
