@@ -148,7 +148,7 @@ func (l *lister) add(p string) error {
 	switch {
 	case info.Mode().IsRegular():
 		e.Type, e.Executable = tree.File, info.Mode()&0o100 != 0
-		e.Digest, err = l.digest(p)
+		e.Digest, err = l.digest(p, info.Size())
 	case info.IsDir():
 		e.Type = tree.Dir
 	case info.Mode()&fs.ModeSymlink != 0:
@@ -184,14 +184,15 @@ func (l *lister) below(p string) error {
 	return nil
 }
 
-func (l *lister) digest(p string) (cas.Digest, error) {
+// digest hashes a file of a known size. Most outputs are small, and a large buffer costs more than they.
+func (l *lister) digest(p string, size int64) (cas.Digest, error) {
 	f, err := l.root.Open(p)
 	if err != nil {
 		return cas.Digest{}, err
 	}
 	defer f.Close()
 	h := sha256.New()
-	n, err := io.Copy(h, f)
+	n, err := io.Copy(h, io.LimitReader(f, size)) // Copy fits its buffer to the limit
 	if err != nil {
 		return cas.Digest{}, fmt.Errorf("reading %q: %w", p, err)
 	}
