@@ -69,7 +69,7 @@ func (r *Runner) planFor(s sandbox.Spec, imageDir string, standing sandbox.Stand
 	} else {
 		p.Env = sandbox.Environment(s)
 	}
-	key := roomKey{imageDir: imageDir, hostname: v.Hostname, network: s.Network, epoch: p.Epoch}
+	key := roomKey{imageDir: imageDir, goroot: r.goroot, hostname: v.Hostname, network: s.Network, epoch: p.Epoch}
 	var err error
 	if key.image, err = identify(imageDir); err != nil {
 		return nil, nil, err

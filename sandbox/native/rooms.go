@@ -22,6 +22,7 @@ type room struct {
 type roomKey struct {
 	imageDir string // "" for HostRoot
 	image    imageID
+	goroot   goroot
 	hostname string
 	network  bool
 	epoch    int64
