@@ -19,6 +19,11 @@ const (
 	// Each holds at most maxEntryBytes, in practice a few hundred bytes.
 	maxQueuedCalls = 4096
 
+	// After barrierBurst entries without commands, a node asks for one more every barrierEvery. That is
+	// as many as there are ticks while a build runs.
+	barrierBurst = 64
+	barrierEvery = 100 * time.Millisecond
+
 	// enqueueTimeout is how long a batch waits for room in Raft's own queue, which is only
 	// full if the disk does not respond.
 	enqueueTimeout = 5 * time.Second

@@ -31,6 +31,7 @@ type Node struct {
 	told      *told
 	failed    chan error // buffered; gets at most one error, from founding
 	calls     chan *call
+	barriers  barriers
 	ctx       context.Context // ends when Close begins
 	cancel    context.CancelFunc
 	batching  chan struct{} // closed when batchLoop has ended
@@ -91,7 +92,8 @@ func Open(c Config) (*Node, error) {
 	g.attach(r)
 	n := &Node{
 		config: c, raft: r, store: st, founding: f, counted: fsm, told: trans.told, failed: make(chan error, 1),
-		calls: make(chan *call, maxQueuedCalls), batching: make(chan struct{}), stopped: make(chan struct{}),
+		barriers: barriers{hurry: make(chan struct{}, 1)},
+		calls:    make(chan *call, maxQueuedCalls), batching: make(chan struct{}), stopped: make(chan struct{}),
 		observations: make(chan raft.Observation, 16), changed: make(chan struct{}),
 	}
 	n.ctx, n.cancel = context.WithCancel(context.Background())

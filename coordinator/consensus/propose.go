@@ -82,6 +82,7 @@ func (n *Node) enqueue(ctx context.Context, commands []build.Command, direct boo
 	}
 	select {
 	case n.calls <- c:
+		n.barriers.queued(c)
 	default:
 		return reply{}, ErrBusy
 	}
@@ -139,6 +140,7 @@ func (n *Node) batchLoop() {
 				return
 			}
 		}
+		n.barriers.hold(n.ctx, first)
 		var batch []*call
 		batch, first = n.gather(first)
 		if len(batch) > 0 {
