@@ -25,6 +25,7 @@ type Chain struct {
 
 	mu      sync.Mutex
 	rosters build.Rosters // guarded by mu; replaced, never changed
+	unsaved bool          // the file lacks some of them; guarded by mu
 }
 
 // OpenChain reads the rosters in a node's directory, if there are any.
@@ -59,13 +60,17 @@ func (c *Chain) Encode() []byte {
 	return wire.Encode(&rosters)
 }
 
-// Take is Extend for an encoded chain.
+// Take is Extend for an encoded chain. It reports only what is wrong with that chain, and leaves it to the
+// next Extend to report a file that cannot be written.
 func (c *Chain) Take(raw []byte) error {
 	var rosters build.Rosters
 	if err := wire.Decode(raw, &rosters); err != nil {
 		return fmt.Errorf("reading rosters: %w", err)
 	}
-	return c.Extend(rosters)
+	if err := c.Extend(rosters); !errors.Is(err, errUnsaved) {
+		return err
+	}
+	return nil
 }
 
 // Extend adds the rosters of another chain that come after the last one here, and stores them. They
@@ -73,16 +78,25 @@ func (c *Chain) Take(raw []byte) error {
 func (c *Chain) Extend(other build.Rosters) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(other) <= len(c.rosters) {
+	if len(other) > len(c.rosters) {
+		longer := slices.Concat(c.rosters, other[len(c.rosters):])
+		if err := longer.CheckAfter(len(c.rosters), c.cluster, c.founders); err != nil {
+			return err
+		}
+		c.rosters, c.unsaved = longer, true // also if the disk is full
+	}
+	if !c.unsaved {
 		return nil
 	}
-	longer := slices.Concat(c.rosters, other[len(c.rosters):])
-	if err := longer.CheckAfter(len(c.rosters), c.cluster, c.founders); err != nil {
-		return err
+	if err := farmdir.WriteFile(c.path, wire.Encode(&c.rosters), 0o644); err != nil {
+		return fmt.Errorf("%w: %w", errUnsaved, err)
 	}
-	c.rosters = longer // also if the disk is full
-	return farmdir.WriteFile(c.path, wire.Encode(&longer), 0o644)
+	c.unsaved = false
+	return nil
 }
+
+// errUnsaved is wrapped if the file could not be written. Each later Extend tries again.
+var errUnsaved = errors.New("storing the rosters")
 
 // Names reports whether a coordinator is in the genesis or in any roster.
 func (c *Chain) Names(id build.ID) bool {

@@ -3,7 +3,10 @@ package members
 import (
 	"crypto/ed25519"
 	"crypto/x509"
+	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -14,6 +17,7 @@ import (
 
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
 )
 
 func keyOf(name string) ed25519.PrivateKey {
@@ -61,6 +65,28 @@ func TestChainOnlyGrowsFromItsEnd(t *testing.T) {
 		if newest := c.Rosters().Newest(genesis.Coordinators)[0].Name; (err != nil) != step.refused || newest != step.newest {
 			t.Fatalf("%s is the newest, want %s: %v", newest, step.newest, err)
 		}
+	}
+}
+
+// A write that failed was never repeated, so after a restart the node believed in removed members.
+func TestRostersAreStoredOnceTheDiskWorks(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "node")
+	c, err := OpenChain(dir, genesis)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(dir, nil, 0o644); err != nil { // nothing can be written below a file
+		t.Fatal(err)
+	}
+	rosters := succession("b")
+	if err := c.Take(wire.Encode(&rosters)); err != nil || c.Extend(nil) == nil {
+		t.Fatalf("Take says %v; only Extend must report the failure", err)
+	}
+	if err := errors.Join(os.Remove(dir), os.Mkdir(dir, 0o755), c.Extend(nil)); err != nil {
+		t.Fatal(err)
+	}
+	if c, err = OpenChain(dir, genesis); err != nil || len(c.Rosters()) != 1 {
+		t.Errorf("after a restart: %v", err)
 	}
 }
 
