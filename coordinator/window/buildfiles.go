@@ -204,7 +204,18 @@ func (v *visit) unreadable(b *gavelv1.Build, err error) error {
 	return status.Error(codes.NotFound, "the farm's store no longer has these files")
 }
 
+// largeReads has a value for each large file that is read for a page. Each keeps a processor busy.
+var largeReads = make(chan struct{}, maxLargeReads)
+
 func (w *Window) fillContent(v *visit, p *filePage) error {
+	if p.Digest.Size > largeFileBytes {
+		select {
+		case largeReads <- struct{}{}:
+			defer func() { <-largeReads }()
+		case <-v.Context().Done():
+			return status.FromContextError(v.Context().Err()).Err()
+		}
+	}
 	blob, err := w.Farm.Blobs.View(v.Reader.Account).Open(v.Context(), p.Digest)
 	if err != nil {
 		return err

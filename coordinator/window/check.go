@@ -28,11 +28,9 @@ func (w *Window) serveDossier(out http.ResponseWriter, v *visit) error {
 	if err != nil {
 		return err
 	}
-	got, err := w.Farm.Attestations(v.Context(), &gavelv1.GetBuildRequest{Build: id[:]})
+	got, err := w.attestationsFor(v, id)
 	if err != nil {
-		if got, err = w.Farm.PublicAttestations(id); err != nil {
-			return err
-		}
+		return err
 	}
 	if got.SummaryBundle == "" {
 		return status.Error(codes.NotFound, "the log has no result of this build")
@@ -47,4 +45,16 @@ func (w *Window) serveDossier(out http.ResponseWriter, v *visit) error {
 	out.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(out).Encode(files) // the reader has gone
 	return nil
+}
+
+// attestationsFor returns all that the reader may see of a build's attestations. A failure is an error
+// for a reader with a login, who would otherwise take the public part for the whole.
+func (w *Window) attestationsFor(v *visit, id [32]byte) (*gavelv1.AttestationsResponse, error) {
+	if v.Reader.Name != "" {
+		got, err := w.Farm.Attestations(v.Context(), &gavelv1.GetBuildRequest{Build: id[:]})
+		if status.Code(err) != codes.PermissionDenied {
+			return got, err
+		}
+	}
+	return w.Farm.PublicAttestations(id)
 }

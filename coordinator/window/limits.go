@@ -35,6 +35,9 @@ const (
 	// maxLineBytes is how much of one line is searched, and maxViewedBytes how much of one file.
 	maxLineBytes   = 64 << 10
 	maxViewedBytes = 64 << 20
+	// maxLargeReads is how many files above largeFileBytes a process reads for pages at once. Others wait.
+	maxLargeReads  = 2
+	largeFileBytes = 1 << 20
 	// sniffBytes is how much of a file tells whether it is text, and is shown if it is not.
 	sniffBytes = 1 << 10
 	// downloadStall ends a download that does not move.
