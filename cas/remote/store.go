@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"slices"
 	"time"
@@ -130,6 +131,9 @@ func (s *Store) Put(ctx context.Context, d cas.Digest, r io.Reader) error {
 		_, err = io.Copy(f, cas.Verify(d, r))
 	}
 	if err != nil {
+		if _, ofDisk := errors.AsType[*fs.PathError](err); ofDisk {
+			err = fmt.Errorf("the coordinator's own disk cannot hold an upload on its way there: %w", err)
+		}
 		return s.watch.OfFiles(err)
 	}
 	return s.send(ctx, d, io.NewSectionReader(f, 0, d.Size))

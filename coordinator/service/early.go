@@ -157,7 +157,9 @@ func (s *Server) DeliverEarly(ctx context.Context, in *gavelv1.DeliverEarlyReque
 	if a.Worker != caller {
 		return nil, errOtherWorker
 	}
-	if err := s.Blobs.takeEarly(ctx, caller, &o.Summary, in); err != nil {
+	if err := s.Blobs.takeEarly(ctx, caller, &o.Summary, in); cas.StoreFailed(err) {
+		return nil, err
+	} else if err != nil {
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}
 	digest := manifestDigest(&o.Summary)
@@ -168,6 +170,9 @@ func (s *Server) DeliverEarly(ctx context.Context, in *gavelv1.DeliverEarlyReque
 	}
 	if err == nil {
 		err = s.Blobs.accounts.Grant(ctx, b.Inputs(), blobs)
+	}
+	if cas.StoreFailed(err) {
+		return nil, err
 	}
 	if err != nil {
 		return nil, status.Error(codes.FailedPrecondition, err.Error())
