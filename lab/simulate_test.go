@@ -71,6 +71,7 @@ func TestHonestRevenueIsTheTextbooks(t *testing.T) {
 // Revenue equivalence holds for other distributions too, so the second price checks the table of
 // first-price bids.
 func TestFirstPriceEqualsSecond(t *testing.T) {
+	part.Slow(t)
 	t.Parallel()
 	for _, distribution := range Distributions() {
 		for _, bidders := range []int{2, 6} {

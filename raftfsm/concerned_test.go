@@ -25,6 +25,7 @@ func timeless(a Assignments) string {
 // many random entries everything is compared with what it was before. Nobody may be forgotten,
 // because a worker that is not told would wait for ever.
 func TestEveryEntryWakesThoseItConcerns(t *testing.T) {
+	part.Slow(t)
 	seed := part.Seed(t)
 	for i, lane := range []build.Lane{build.LaneSpot, build.LaneHouse, build.LaneBatch, build.LaneLease, build.LaneLottery} {
 		t.Run(lane.String(), func(t *testing.T) {

@@ -164,6 +164,7 @@ func (m *ticketModel) balances(rule auction.TicketRule, builds map[int][]ID) {
 // Accounts with more tickets get slots sooner, by draws that anyone can repeat. Each
 // ticket is paid once, by the pool's rule, and each slot serves one build.
 func TestLotteryDraws(t *testing.T) {
+	part.Slow(t)
 	for _, rule := range []auction.TicketRule{auction.TicketAllPay, auction.TicketWinnerPays} {
 		for seed := range uint64(5) {
 			t.Run(fmt.Sprint(rule, seed), func(t *testing.T) { lotteryRun(t, rule, seed) })

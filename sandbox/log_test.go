@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"gavel/lab/kit/part"
 )
 
 var missingHere = regexp.MustCompile(`gavel: the command prints more [^\n]*\ngavel: ([0-9]+) bytes of the log are missing here\n`)
@@ -58,6 +60,7 @@ func TestEndedLogKeepsBothEnds(t *testing.T) {
 
 // Lines beside the gap are complete.
 func TestEndedLogCutsBetweenLines(t *testing.T) {
+	part.Slow(t)
 	var out bytes.Buffer
 	const limit = 16 << 20
 	l := NewEndedLog(&out, limit)

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"gavel/lab/kit/part"
 )
 
 // Earlier, if one of three outputs was not made, neither the result nor the log said which
@@ -57,6 +59,7 @@ func TestMissingOutputsAreNamed(t *testing.T) {
 }
 
 func TestTheSearchForOutputsIsBounded(t *testing.T) {
+	part.Slow(t)
 	dir := manyFiles(t, maxLooked+500) // out/N/…, a thousand in each
 	if err := os.MkdirAll(filepath.Join(dir.Name(), "out", "0", "z", "y", "late"), 0o755); err != nil {
 		t.Fatal(err)

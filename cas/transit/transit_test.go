@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/klauspost/compress/zstd"
+
+	"gavel/lab/kit/part"
 )
 
 func noise(n int) []byte {
@@ -35,6 +37,7 @@ func unpack(t testing.TB, packed io.Reader) []byte {
 
 // Whatever is packed comes out again, also of another program's decoder.
 func TestPackAndUnpack(t *testing.T) {
+	part.Slow(t)
 	text := []byte(strings.Repeat("int main(void) { return 0; }\n", 50_000))
 	for name, c := range map[string]struct {
 		content []byte

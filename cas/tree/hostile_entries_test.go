@@ -25,6 +25,7 @@ import (
 	"gavel/cas/scope"
 	"gavel/cas/server"
 	"gavel/cas/tree"
+	"gavel/lab/kit/part"
 )
 
 // patience limits the time for a hostile tree, which has a few hundred messages at most.
@@ -72,6 +73,7 @@ func serve(t *testing.T) (*client.Client, repb.ContentAddressableStorageClient) 
 // through its cache. Both must refuse them and leave nothing but blobs. The server, when it lists
 // such a tree, must end in time.
 func TestHostileTreesAtEveryEntryPoint(t *testing.T) {
+	part.Slow(t)
 	c, raw := serve(t)
 	dir := t.TempDir()
 	caches := map[tree.Limits]*inputs.Cache{}

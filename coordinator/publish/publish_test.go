@@ -245,6 +245,7 @@ func TestAFullDiskLosesNothing(t *testing.T) {
 // A node that got a snapshot instead of entries still gets the whole log and all files
 // beside it.
 func TestANodeThatWasAwayTakesOver(t *testing.T) {
+	part.Slow(t)
 	f := newFarm(t)
 	w := f.world
 	a, b := f.start(0, t.TempDir()), f.start(1, t.TempDir())

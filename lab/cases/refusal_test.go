@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"gavel/lab/kit/part"
 	"gavel/raftfsm/auction"
 )
 
@@ -196,6 +197,7 @@ func TestRefusals(t *testing.T) {
 
 // The largest accepted cases are cleared within a time that a person would wait.
 func TestLimitsAreQuick(t *testing.T) {
+	part.Slow(t)
 	names := func(n int, rest string) string {
 		var b strings.Builder
 		for i := range n {

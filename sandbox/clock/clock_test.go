@@ -132,6 +132,7 @@ func TestFilesKeepRealTimes(t *testing.T) {
 }
 
 func TestEnds(t *testing.T) {
+	part.Slow(t)
 	for script, want := range map[string]outcome{
 		"exit 0":                           {},
 		"exit 7":                           {Code: 7},
@@ -293,6 +294,7 @@ func TestThousandExecs(t *testing.T) {
 }
 
 func TestFlood(t *testing.T) {
+	part.Slow(t)
 	callers := part.Runs(64, 6)
 	d := shown(0, "sh", "-c", fmt.Sprintf("for i in $(seq %d); do $0 flood & done; wait", callers), build(t, runtime.GOARCH))
 	if o, got := carryOut(t, d); o.Code != 0 || got != strings.Repeat("good\n", callers) {

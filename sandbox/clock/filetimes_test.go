@@ -132,6 +132,7 @@ func TestMakeIsUpToDate(t *testing.T) {
 
 // An engine's filter may refuse the fast way to access other processes' memory.
 func TestTimesOfFilesByFiles(t *testing.T) {
+	part.Slow(t)
 	d := shown(60, "sh", "-c", "echo > x; stat -c %Y x; $0 stats x", build(t, runtime.GOARCH))
 	d.Dir, d.Outer = t.TempDir(), refusing(unix.SYS_PROCESS_VM_READV, unix.SYS_PROCESS_VM_WRITEV)
 	if o, got := carryOut(t, d); o.Code != 0 || got != "2208988800\n2208988800\n" {

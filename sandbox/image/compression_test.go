@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"github.com/ulikunitz/xz"
+
+	"gavel/lab/kit/part"
 )
 
 func unhex(t testing.TB, text string) []byte {
@@ -51,6 +53,7 @@ func skippable(kind byte, p []byte) []byte {
 // or bzip2. An archive of pzstd, which begins with a frame to skip, was taken for a tar
 // archive.
 func TestDecompress(t *testing.T) {
+	part.Slow(t)
 	line := []byte("an archive\n")
 	long := bytes.Repeat([]byte("0123456789abcdef"), 100_000)
 	once := xzed(t, line, xz.WriterConfig{})

@@ -81,6 +81,7 @@ func challenge(t *testing.T, w *audittest.World) []build.State {
 // An honest log of a thousand builds, of all lanes and verdicts, has no deviation. Without the
 // long tests it has 150 builds.
 func TestAuditOfAThousandBuildsFindsNothing(t *testing.T) {
+	part.Slow(t)
 	begin := time.Now()
 	builds := part.Runs(1000, 100)
 	w := must(audittest.New(audittest.Options{Builds: builds, Seed: part.Seed(t), Keys: true}))

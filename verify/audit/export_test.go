@@ -22,6 +22,7 @@ import (
 // An export over HTTP has the same files as the served log, and its own audit has the same report.
 // The signature of a witness that nobody can check is left out.
 func TestExportIsWhatAnAuditNeeds(t *testing.T) {
+	part.Slow(t)
 	served, copied, again := t.TempDir(), filepath.Join(t.TempDir(), "copy"), filepath.Join(t.TempDir(), "again")
 	s := small().Copy()
 	check(t, s.Write(served))

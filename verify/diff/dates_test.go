@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"gavel/lab/kit/part"
 	"gavel/verify/diff"
 )
 
@@ -178,6 +179,7 @@ func TestOrderAndDate(t *testing.T) {
 
 // Long lines with many numbers must not take long.
 func TestSlowLines(t *testing.T) {
+	part.Slow(t)
 	side := func(day string) []byte {
 		var out strings.Builder
 		for i := range 400 {

@@ -11,6 +11,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"gavel/lab/kit/part"
 	"gavel/verify/diff"
 )
 
@@ -76,6 +77,7 @@ func sound(t interface{ Fatalf(string, ...any) }, d *diff.Difference) {
 }
 
 func TestADifferenceExactlyWhereBytesDiffer(t *testing.T) {
+	part.Slow(t)
 	rapid.Check(t, func(t *rapid.T) {
 		a := contents(2).Draw(t, "a")
 		b := a

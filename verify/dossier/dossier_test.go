@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"gavel/lab/kit/audittest"
+	"gavel/lab/kit/part"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -439,6 +440,7 @@ func TestNobodysWord(t *testing.T) {
 
 // Whatever byte of a bundle is changed, the report must not prove more than before.
 func TestChangedBytes(t *testing.T) {
+	part.Slow(t)
 	l := books(t)
 	b := l.agreed(t)
 	good, err := dossier.Check(l.dossier(t, b), l.trust())

@@ -5,11 +5,13 @@ import (
 	"testing"
 
 	"gavel/lab/kit/audittest"
+	"gavel/lab/kit/part"
 	"gavel/verify/dossier"
 	"gavel/verify/tlog"
 )
 
 func TestMembersChange(t *testing.T) {
+	part.Slow(t)
 	w, err := audittest.NewChanging()
 	check(t, err)
 	l, err := libraryOf(w)

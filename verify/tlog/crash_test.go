@@ -183,6 +183,7 @@ func naiveTile(t tile, entries [][]byte) (content []byte) {
 }
 
 func TestCrashAtEveryStepOfAppend(t *testing.T) {
+	part.Slow(t)
 	for _, c := range part.Some(t, 1, []struct{ before, batch int }{{0, 1}, {255, 3}, {300, 30}}) {
 		all := someEntries(0, c.before+c.batch)
 		template := t.TempDir()

@@ -103,6 +103,7 @@ func checkLog(t testing.TB, l *Log, entries [][]byte) {
 }
 
 func TestLogOfEverySize(t *testing.T) {
+	part.Slow(t)
 	const most = 600
 	all := someEntries(0, most)
 	dir := t.TempDir()
@@ -132,6 +133,7 @@ func TestLogOfEverySize(t *testing.T) {
 }
 
 func TestProofsAgainstTheNaiveTree(t *testing.T) {
+	part.Slow(t)
 	most := part.Runs(600, 320) // one tile is 256
 	all := someEntries(0, most)
 	l := open(t, t.TempDir())

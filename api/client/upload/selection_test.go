@@ -124,6 +124,7 @@ func TestKeysAreNeverInputs(t *testing.T) {
 // A directory full of servers' keys with their certificates, and thousands of outputs,
 // take no longer than the files themselves do.
 func TestManyKeysAndOutputs(t *testing.T) {
+	part.Slow(t)
 	dir := t.TempDir()
 	s, want := &selection{dir: dir, outputs: map[string]bool{}}, map[string]int64{}
 	for i := range 1000 {

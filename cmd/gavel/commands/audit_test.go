@@ -14,6 +14,7 @@ import (
 	"gavel/cmd/gavel/builds"
 	"gavel/cmd/gavel/commands"
 	"gavel/lab/kit/audittest"
+	"gavel/lab/kit/part"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -26,6 +27,7 @@ func (c coordinatorOf) PublicPKIX() []byte { return c.PKIX }
 // A copy of a log is audited from the command line: good, with a byte changed, and
 // gone; and copied once more.
 func TestAuditCommand(t *testing.T) {
+	part.Slow(t)
 	w, err := audittest.New(audittest.Options{Seed: 6})
 	if err != nil {
 		t.Fatal(err)

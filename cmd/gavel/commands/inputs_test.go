@@ -14,6 +14,7 @@ import (
 	"gavel/lab/kit/farmfiles"
 	"gavel/lab/kit/farmtest"
 	"gavel/lab/kit/files"
+	"gavel/lab/kit/part"
 )
 
 func TestFarmIsNoDirectoryToBuild(t *testing.T) {
@@ -37,6 +38,7 @@ func TestFarmIsNoDirectoryToBuild(t *testing.T) {
 // A farm that runs in the sources changes while they are read. The upload must not fail, and
 // builders must not see the farm's keys. Outputs that existed before are built again.
 func TestSubmitAroundTheFarm(t *testing.T) {
+	part.Slow(t)
 	f := farmtest.New(t, "--coordinators", "1", "--workers", "6")
 	project := filepath.Dir(f.Dir)
 	files.Write(t, project, map[string]string{"in": "new", "out": "stale", "mid.o": "stale", "copy": ""})

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"gavel/lab/kit/audittest"
+	"gavel/lab/kit/part"
 )
 
 // The program needs nothing of the farm's own: no network of coordinators, no
@@ -30,6 +31,7 @@ func TestItIsBuiltFromVerifyAlone(t *testing.T) {
 }
 
 func TestAuditFromTheCommandLine(t *testing.T) {
+	part.Slow(t)
 	w, err := audittest.New(audittest.Options{Seed: 8})
 	if err != nil {
 		t.Fatal(err)
