@@ -38,7 +38,7 @@ const (
 	keepaliveTimeout = 2 * time.Second
 	// probeEvery is how often the kernel asks the machine at the other end of an idle
 	// connection whether it is there. So a machine that vanishes is noticed within 3 s, and a
-	// worker can renew its assignment, which lasts 5 s, at another coordinator.
+	// worker can renew its assignment, which lasts 4.5 or 5 s, at another coordinator.
 	probeEvery = time.Second
 
 	// followEvery is how often a client that follows the members asks for changes, in a call of a few

@@ -14,13 +14,27 @@ type heartbeat struct {
 	log     *slog.Logger
 }
 
-// start sends a heartbeat three times in each leaseMillis until stop is called. stop waits
-// until the last heartbeat has ended. With atOnce the first is sent without delay, for
+// outage is how much of a lease is left when a heartbeat is sent. In that time a worker notices that
+// its coordinator's machine has vanished, and reaches another.
+const outage = 3300 * time.Millisecond
+
+// beatEvery is the time between two heartbeats: a third of the lease, or less if that leaves time for
+// an outage. Each heartbeat stays in the farm's log, so leases too short for an outage get no more.
+func beatEvery(lease time.Duration) time.Duration {
+	if spare := lease - outage; spare >= time.Second {
+		return min(lease/3, spare)
+	}
+	return max(lease/3, 10*time.Millisecond)
+}
+
+// start sends a heartbeat at least three times in each leaseMillis until stop is called. stop
+// waits until the last heartbeat has ended. With atOnce the first is sent without delay, for
 // assignments that may be about to expire.
 func (h heartbeat) start(ctx context.Context, buildID, lease build.ID, leaseMillis int64, atOnce bool) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan struct{})
-	every := max(time.Duration(leaseMillis)*time.Millisecond/3, 10*time.Millisecond)
+	lasts := time.Duration(leaseMillis) * time.Millisecond
+	every := beatEvery(lasts)
 	first := every
 	if atOnce {
 		first = 0
@@ -28,7 +42,7 @@ func (h heartbeat) start(ctx context.Context, buildID, lease build.ID, leaseMill
 	go func() {
 		defer close(ended)
 		for wait := first; pause(ctx, wait); wait = every {
-			if err := h.once(ctx, buildID, lease, every); err != nil && ctx.Err() == nil {
+			if err := h.once(ctx, buildID, lease, lasts-every); err != nil && ctx.Err() == nil {
 				h.log.Warn("assignment not renewed", "build", full(buildID), "lease", short(lease), "why", err)
 			}
 		}
@@ -41,8 +55,8 @@ func (h heartbeat) start(ctx context.Context, buildID, lease build.ID, leaseMill
 
 // once sends one heartbeat. It gives up early enough for another try, perhaps through
 // another coordinator, before the assignment expires.
-func (h heartbeat) once(ctx context.Context, buildID, lease build.ID, every time.Duration) error {
-	ctx, cancel := context.WithTimeout(ctx, max(2*every, time.Second))
+func (h heartbeat) once(ctx context.Context, buildID, lease build.ID, left time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, max(left, time.Second))
 	defer cancel()
 	_, err := h.cluster.Do(ctx, build.TypeHeartbeat, &build.LeaseRef{Build: buildID, Lease: lease})
 	return err

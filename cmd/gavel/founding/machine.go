@@ -32,6 +32,10 @@ type Machine struct {
 // MachineNode names the key, the directory and the configuration of a Machine's coordinator.
 const MachineNode = "coordinator"
 
+// machineLeaseMillis is how long a worker of such a farm may be silent. The build of a lost machine must
+// run elsewhere within 5 s, which leaves half a second for the next tick, the award and a sandbox.
+const machineLeaseMillis = 4_500
+
 // unfinishedName is a file that exists while Found runs. Keys beside it were never used.
 const unfinishedName = ".unfinished"
 
@@ -171,6 +175,7 @@ func (m *Machine) writeGenesis(ctx context.Context, private bool) (id build.ID, 
 	if err != nil {
 		return id, err
 	}
+	g.Params.LeaseMillis = machineLeaseMillis
 	public := sealKey.Public()
 	g.Simulated, g.Coordinators = false, []build.Coordinator{{ID: key.ID, Name: m.Name, Operator: m.Name, Key: key.Public, SealKey: public[:]}}
 	if err := foundFarm(m.Dir, s, g); err != nil {
