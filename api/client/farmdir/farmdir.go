@@ -107,6 +107,9 @@ func (d Dir) Read() (*File, error) {
 		if strings.Contains(string(d), ".") && !strings.ContainsAny(string(d), "/,") {
 			next += fmt.Sprintf(". If %s is an address, add the port: %s:7300", d, d)
 		}
+		if strings.Contains(string(d), "://") {
+			next = "A farm's address is HOST:PORT and no URL, such as farm.example:7300"
+		}
 		return nil, refusal.NoFarm(fmt.Errorf("there is no farm in %s: nothing was sent. %s", d, next))
 	}
 	if errors.Is(err, fs.ErrPermission) {

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"gavel/api/client/farmdir"
@@ -331,6 +332,14 @@ func Address(host string, port int) string { return net.JoinHostPort(host, strco
 // process has ended.
 const PortPatience = 3 * time.Second
 
+// cannotListen says why an address cannot be used, and which flag chooses another.
+func cannotListen(address string, err error, flag string) error {
+	if errors.Is(err, syscall.EADDRNOTAVAIL) {
+		return refusal.Because(fmt.Errorf("cannot listen on %s, because this machine does not have that address. Nothing was started. Give one of its own with %s", address, flag))
+	}
+	return refusal.Because(fmt.Errorf("cannot listen on %s: %w. Nothing was started. Stop the program that uses this port, or choose others with %s", address, rootCause(err), flag))
+}
+
 // CheckPorts returns an error if another program listens on one of the ports.
 func (s *Settings) CheckPorts(patience time.Duration) error {
 	deadline := time.Now().Add(patience)
@@ -341,7 +350,7 @@ func (s *Settings) CheckPorts(patience time.Duration) error {
 				return nil
 			}
 			if time.Now().After(deadline) {
-				return refusal.Because(fmt.Errorf("cannot listen on %s: %w. Nothing was started. Stop the program that uses this port, or choose others with %s", address, rootCause(err), advice))
+				return cannotListen(address, err, advice)
 			}
 			time.Sleep(50 * time.Millisecond)
 		}

@@ -2,8 +2,10 @@ package founding
 
 import (
 	"net"
+	"os"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"gavel/lab/kit/cheat"
@@ -133,5 +135,13 @@ func TestSandboxesTakeTurns(t *testing.T) {
 		if err := s.Validate(); err == nil {
 			t.Errorf("--sandbox %q --runtime %q is taken", bad[0], bad[1])
 		}
+	}
+}
+
+// An operator who mistyped the machine's address was told to stop the program that uses the port.
+func TestAnotherMachinesAddressIsNamed(t *testing.T) {
+	failed := &net.OpError{Op: "listen", Err: os.NewSyscallError("bind", syscall.EADDRNOTAVAIL)}
+	if err := cannotListen("192.0.2.9:7300", failed, "--listen"); !strings.Contains(err.Error(), "does not have that address") {
+		t.Error(err)
 	}
 }
