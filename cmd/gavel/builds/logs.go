@@ -2,6 +2,7 @@ package builds
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/spf13/cobra"
 
@@ -29,7 +30,11 @@ line between them says how much is missing.`,
 		Args: cli.Wants("BUILD"),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
 			return client.OnBuild(ctx, dir, key, args[0], func(f *client.Farm, id [32]byte) error {
-				return PrintLog(ctx, f, cli.NewTerminal(c), id, followIt)
+				err := PrintLog(ctx, f, cli.NewTerminal(c), id, followIt)
+				if ctx.Err() != nil && cli.Interrupted(err) {
+					return &cli.Exit{Code: client.ExitInterrupted, Err: fmt.Errorf("interrupted while reading the log. If the build runs, it goes on: `gavel cancel %x%s` cancels it", id[:6], f.Again())}
+				}
+				return err
 			})
 		}),
 	}

@@ -56,7 +56,7 @@ func TestOperatorsDay(t *testing.T) {
 	f.Cli(client.ExitUsage, "worker", "drain", "worker-1", "--key", filepath.Join(f.Dir, "keys", "worker-2"))
 	workers("worker-1 idle", "worker-2 idle", "worker-3 draining")
 
-	for _, script := range []string{"sleep 600", "sleep 601"} {
+	for _, script := range []string{"echo begun; sleep 600", "sleep 601"} {
 		f.Until(f.Submit(script, "--validators", "1").ID(), func(r *client.Report) bool { return r.State == "running" })
 	}
 	f.Until(f.Submit("sleep 602", "--validators", "1").ID(), func(r *client.Report) bool {
@@ -65,7 +65,24 @@ func TestOperatorsDay(t *testing.T) {
 	var listed []client.Listed
 	f.Ask(&listed, "builds", "--running")
 	if len(listed) != 3 || listed[0].State != "queued" || listed[1].State != "running" || listed[1].Requester != "requester" || listed[1].Doing == "" {
-		t.Errorf("builds: %+v", listed)
+		t.Fatalf("builds: %+v", listed)
+	}
+	leavesTheLog(t, f, listed[2].Build)
+}
+
+// leavesTheLog interrupts gavel logs -f, which once said only "context canceled".
+func leavesTheLog(t *testing.T, f *farmtest.Farm, id string) {
+	t.Helper()
+	var out farmtest.SyncBuffer
+	c := farmtest.Play(t.Context(), "logs", "-f", id, "--farm", f.Dir)
+	c.Stdout, c.Stderr = &out, &out
+	if err := c.Start(); err != nil {
+		t.Fatal(err)
+	}
+	farmtest.Eventually(t, func() bool { return out.String() != "" }, "the log stays empty")
+	_, _ = c.Process.Signal(os.Interrupt), c.Wait()
+	if code := c.ProcessState.ExitCode(); code != client.ExitInterrupted || !strings.Contains(out.String(), "cancel") || strings.Contains(out.String(), "context") {
+		t.Errorf("gavel logs -f: exit status %d: %s", code, &out)
 	}
 }
 
