@@ -193,7 +193,7 @@ func (n *node) workersByPool(set metrics.Set) {
 		type kind struct{ pool, state string }
 		count := make(map[kind]int)
 		for _, w := range st.Workers() {
-			if removed := w.Draining && len(w.Platforms) == 0; !removed {
+			if removed := w.Draining && len(w.Platforms) == 0 || st.KeyRevoked(w.ID); !removed {
 				count[kind{w.Pool, workerState(w)}]++
 			}
 		}

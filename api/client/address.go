@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -31,10 +32,7 @@ func toAddress(ctx context.Context, at *access.Place, named string) (*Farm, erro
 	if err != nil {
 		return nil, refusal.Because(fmt.Errorf("%w. Nothing was sent", err))
 	}
-	cluster := key.Cluster
-	if cluster == [32]byte{} {
-		cluster = at.Cluster
-	}
+	cluster := cmp.Or(key.Cluster, at.Cluster, access.ClusterOfVariable())
 	if cluster == [32]byte{} && at.LoginErr != nil {
 		return nil, refusal.Because(at.LoginErr)
 	}

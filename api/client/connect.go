@@ -78,12 +78,16 @@ func Connect(ctx context.Context, farm string) (*Farm, error) {
 
 // ConnectAs connects as the owner of a key in the farm's directory keys/, or as Connect does if
 // name is empty. If the farm is named by its address, the key is that of $GAVEL_KEY or gavel login.
+// $GAVEL_KEY also stands in for a key that the directory lacks, as that of a coordinator that has joined.
 func ConnectAs(ctx context.Context, farm, name string) (*Farm, error) {
 	at, err := access.Locate(farm)
 	if err != nil {
 		return nil, err
 	}
 	if name == "" || at.Dir == "" {
+		return ConnectKey(ctx, farm, "")
+	}
+	if _, err := os.Stat(at.Dir.Key(name)); err != nil && os.Getenv(access.KeyVariable) != "" {
 		return ConnectKey(ctx, farm, "")
 	}
 	return ConnectKey(ctx, farm, at.Dir.Key(name))

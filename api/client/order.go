@@ -218,7 +218,7 @@ func (f *Farm) Place(ctx context.Context, order *Order) (*Placed, error) {
 	terms.InputBytes = uint64(totals.Bytes) + imageBytes
 	receipt, err := f.Do(ctx, build.TypeSubmit, &build.Submit{Terms: *terms})
 	if err != nil {
-		return nil, err
+		return nil, f.withoutWorkers(ctx, err)
 	}
 	placed := &Placed{ID: [32]byte(receipt.Subject), Pool: pool, Receipt: receipt}
 	f.keepWithheld(o, placed.ID)

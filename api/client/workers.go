@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"context"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"slices"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/raftfsm/build"
@@ -86,6 +88,19 @@ func (f *Farm) Workers(ctx context.Context) ([]*Worker, error) {
 	return out, nil
 }
 
+// withoutWorkers corrects the refusal of a build by a farm that has no worker at all, as a new one.
+// The farm's own sentence advises another platform.
+func (f *Farm) withoutWorkers(ctx context.Context, err error) error {
+	if refused, ok := errors.AsType[*api.RefusedError](err); !ok || refused.Code != build.CodePlatform {
+		return err
+	}
+	all, unknown := f.Workers(ctx)
+	if unknown != nil || slices.ContainsFunc(all, func(w *Worker) bool { return w.State != WorkerRemoved }) {
+		return err
+	}
+	return &api.RefusedError{Code: build.CodePlatform, Detail: "the farm has no workers. Its admin invites one with `gavel cluster invite --worker --operator NAME`"}
+}
+
 // Itself returns the worker whose key this connection has, or an error if that is not the
 // worker called name.
 func (f *Farm) Itself(ctx context.Context, name string) (*Worker, error) {
@@ -101,7 +116,7 @@ func (f *Farm) Itself(ctx context.Context, name string) (*Worker, error) {
 			return w, nil
 		}
 	}
-	return nil, refusal.Because(fmt.Errorf("the farm has no worker with this key: nothing was done. `gavel worker list` shows those that have registered"))
+	return nil, refusal.Because(fmt.Errorf("the farm has no worker with this key: nothing was done. On the machine of %s, name its directory with --farm. If that machine is lost, the admin runs `gavel keys revoke %[1]s`", name))
 }
 
 // Drain has the worker of this connection take no new work, or take work again.

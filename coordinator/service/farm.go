@@ -138,11 +138,15 @@ func (s *Server) Workers(ctx context.Context, _ *gavelv1.WorkersRequest) (*gavel
 	out := &gavelv1.WorkersResponse{}
 	s.FSM.Read(func(st *raftfsm.State) {
 		for _, w := range st.Workers() {
-			out.Workers = append(out.Workers, &gavelv1.Worker{
+			shown := &gavelv1.Worker{
 				Id: raw(w.ID), Name: w.Name, Pool: w.Pool, Operator: w.Operator, Machine: w.Machine, Class: w.Class,
 				Platforms: slices.Clone(w.Platforms), Absent: w.Absent, Draining: w.Draining, Engaged: w.Engaged,
 				Slots: w.Slots, MinFee: int64(w.MinFee), LeasedTo: leasedTo(w),
-			})
+			}
+			if st.KeyRevoked(w.ID) { // it cannot remove itself, so it is shown as removed
+				shown.Platforms, shown.Draining = nil, true
+			}
+			out.Workers = append(out.Workers, shown)
 		}
 		showKinds(st, out.Workers)
 	})

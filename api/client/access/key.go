@@ -82,6 +82,19 @@ func LoadKey(ctx context.Context, text string) (*Key, error) {
 	return &Key{Signer: Signer{s}, ID: s.ID, File: text}, nil
 }
 
+// ClusterOfVariable returns the id of the farm that the line in $GAVEL_KEY is for, or zero. A key in a
+// file has no id, so this one says which farm must answer when such a key is used beside the variable.
+func ClusterOfVariable() (id [32]byte) {
+	text := strings.Trim(strings.TrimSpace(os.Getenv(KeyVariable)), `"'`)
+	if !isLine(text) {
+		return id
+	}
+	if key, err := parseLine(text); err == nil {
+		id = key.Cluster
+	}
+	return id
+}
+
 // lineIn reads a file that has a key's line. For other files it returns nil.
 func lineIn(path string) (*Key, error) {
 	info, err := os.Stat(path)

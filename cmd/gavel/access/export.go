@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -68,8 +69,9 @@ func clusterOf(farm, cluster string) (id [32]byte, err error) {
 		var o api.Options
 		err = at.Dir.Trust(&o)
 		return o.Cluster, err
-	case at.Cluster == [32]byte{}:
+	}
+	if id = cmp.Or(at.Cluster, access.ClusterOfVariable()); id == [32]byte{} {
 		return id, cli.Usage("for which farm is the key? %s is only an address: give --cluster ID. `gavel cluster status` prints it where the farm is", at)
 	}
-	return at.Cluster, nil
+	return id, nil
 }

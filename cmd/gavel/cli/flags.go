@@ -32,7 +32,7 @@ const ofAdmin = "gavel_admin"
 // AdminKeyFlag adds --key to a command of the admin. If the farm refuses another key, the error says
 // which one is needed.
 func AdminKeyFlag(c *cobra.Command, key *string) {
-	c.Flags().StringVar(key, "key", "", "the admin's key, a `FILE`"+ofLines+" (default: keys/admin in the farm's directory; with an address $GAVEL_KEY, else that of gavel login)")
+	c.Flags().StringVar(key, "key", "", "the admin's key, a `FILE`"+ofLines+" (default: keys/admin in the farm's directory, else $GAVEL_KEY, else that of gavel login)")
 	c.Flags().Lookup("key").Annotations = map[string][]string{ofAdmin: nil}
 }
 

@@ -113,7 +113,7 @@ func await(ctx context.Context, f *client.Farm, term *cli.Terminal, pending func
 	}
 }
 
-// Connect connects in order to look at the coordinators. The directory of a coordinator that has
+// Connect connects in order to look at the farm. The directory of a coordinator that has
 // joined has no requester, so that coordinator's key is used unless another is given.
 func Connect(ctx context.Context, farm, key string) (*client.Farm, error) {
 	at, err := access.Locate(farm)

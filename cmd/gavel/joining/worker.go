@@ -25,11 +25,11 @@ import (
 	"gavel/worker"
 )
 
-// The files of a worker that has joined.
-const (
-	configName = "worker.json"
-	keyName    = "key"
-)
+// ConfigName is the configuration in the directory of a worker that has joined.
+const ConfigName = "worker.json"
+
+// keyName is the key beside it.
+const keyName = "key"
 
 // newcomer is a worker that joins.
 type newcomer struct {
@@ -86,7 +86,7 @@ func (n *newcomer) check() error {
 // join writes the key before the farm hears of it, and the configuration last. So a second run
 // continues wherever the first has stopped.
 func (n *newcomer) join(ctx context.Context, term *cli.Terminal, v *invitation.Invitation) error {
-	path, cluster := filepath.Join(n.dir, configName), hex.EncodeToString(v.Cluster[:])
+	path, cluster := filepath.Join(n.dir, ConfigName), hex.EncodeToString(v.Cluster[:])
 	old, err := worker.ReadConfig(path)
 	joined := err == nil
 	switch {

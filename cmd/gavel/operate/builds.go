@@ -12,6 +12,7 @@ import (
 	"gavel/api/client"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/cluster"
 )
 
 // listedBuilds is how many builds are listed unless more are asked for.
@@ -38,7 +39,7 @@ lists the latest 4,096 builds that have ended.`,
 			if most < 1 {
 				return cli.Usage("--limit %d: want at least 1", most)
 			}
-			f, err := client.ConnectKey(ctx, dir, key)
+			f, err := cluster.Connect(ctx, dir, key)
 			if err != nil {
 				return err
 			}

@@ -3,17 +3,16 @@ package operate
 import (
 	"context"
 	"fmt"
-	"os"
 	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
-	"gavel/api/client/farmdir"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/cluster"
 	"gavel/coordinator"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -33,7 +32,7 @@ builds at once. The last column is its kind of machine, if it has one.
   gavel worker list --farm farm`,
 		Args: cli.Wants(),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
-			f, err := client.ConnectKey(ctx, dir, key)
+			f, err := cluster.Connect(ctx, dir, key)
 			if err != nil {
 				return err
 			}
@@ -88,11 +87,10 @@ worker stays so, also when it is started again, until you let it work again:
   gavel worker drain worker-3 --undo --farm farm
 
 This needs the worker's key. That of a farm of gavel up is found in the farm's
-directory; give that of another worker with --key. On a machine that ran gavel
-worker join, take the address and the cluster's id from its worker.json:
+directory. On a machine that ran gavel worker join, name the worker's directory.
+Give the key of another worker with --key.
 
-  gavel login HOST:PORT --cluster ID --key gavel-worker/key
-  gavel worker drain NAME --key gavel-worker/key`,
+  gavel worker drain NAME --farm gavel-worker`,
 		Args: cli.Wants("NAME"),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
 			if stake.Given && !undo {
@@ -199,40 +197,6 @@ If you want it back, start its process, and let it work with a new stake:
 	cli.FarmFlag(c, &dir)
 	workerKeyFlag(c, &key)
 	return c
-}
-
-func workerKeyFlag(c *cobra.Command, key *string) {
-	c.Flags().StringVar(key, "key", "", "the worker's signing key, a `FILE` (default: keys/NAME in the farm's directory)")
-}
-
-// connectWorker connects as the worker that is called name.
-func connectWorker(ctx context.Context, dir, key, name string) (*client.Farm, *client.Worker, error) {
-	if err := cli.CheckName("a worker", name); err != nil {
-		return nil, nil, err
-	}
-	if key == "" {
-		found, err := farmdir.Find(dir)
-		if err != nil {
-			return nil, nil, err
-		}
-		if _, err := found.Read(); err != nil { // there is no farm
-			return nil, nil, err
-		}
-		if _, err := os.Stat(found.Key(name)); err != nil {
-			return nil, nil, cli.Usage("%s has no key of a worker %s: give its key with --key, or look for its name with gavel worker list. A worker that has joined has its key on its own machine", found.Keys(), name)
-		}
-		key = found.Key(name)
-	}
-	f, err := client.ConnectKey(ctx, dir, key)
-	if err != nil {
-		return nil, nil, err
-	}
-	w, err := f.Itself(ctx, name)
-	if err != nil {
-		_ = f.Close() // nothing was sent
-		return nil, nil, err
-	}
-	return f, w, nil
 }
 
 func awaitIdle(ctx context.Context, f *client.Farm, term *cli.Terminal, w *client.Worker) error {
