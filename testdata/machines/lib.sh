@@ -2,6 +2,7 @@
 # own /srv, /tmp and home; everything else is read-only. The script runs in namespaces of its own,
 # so nothing reaches another network, and no process outlives it. It needs root.
 set -Eeuo pipefail
+shopt -s inherit_errexit
 if [[ $$ != 1 ]]; then
 	for tool in ip jq tcpdump nsenter; do
 		command -v $tool >/dev/null || { echo "$0 needs $tool" >&2; exit 1; }
@@ -11,6 +12,8 @@ if [[ $$ != 1 ]]; then
 	WORK=$work timeout --foreground -s KILL 25m unshare --net --mount --pid --fork --mount-proc --kill-child bash "$0" "$@"
 	exit
 fi
+# Nodes wait for each write to their disks. On a disk that other programs keep busy they would miss deadlines by chance.
+mount -t tmpfs -o mode=700 none "$WORK"
 mkdir "$WORK/bin" "$WORK/logs"
 cp "${1:?usage: $0 GAVEL …}" "$WORK/bin/gavel"
 ip link set lo up
@@ -91,12 +94,15 @@ lose() {
 
 # capture COMMAND…: runs the command, and prints what of a build can be read on the bridge meanwhile.
 capture() {
-	tcpdump -Z root -B 65536 --immediate-mode -U -i farm -w "$WORK/capture" 2>"$WORK/logs/tcpdump" >/dev/null &
+	tcpdump -Z root -B 65536 -U -i farm -w "$WORK/capture" 2>"$WORK/logs/tcpdump" >/dev/null &
 	local dump=$! found=()
 	await "tcpdump listens" grep -q listening "$WORK/logs/tcpdump"
-	"$@" >&2 || fail "$*"
+	"$@" >&2
+	on ci bash -c 'for to; do echo end-of-the-capture >/dev/udp/$to/9; done' bash "${address[@]}"
+	await "tcpdump has written everything" grep -qaF end-of-the-capture "$WORK/capture"
 	kill $dump
 	wait $dump
+	grep -qx '0 packets dropped by kernel' "$WORK/logs/tcpdump" || fail "the capture is not complete"
 	(($(stat -c %s "$WORK/capture") > 20000)) || fail "hardly anything was captured"
 	! grep -qaF told-on-the-way "$WORK/capture" || found+=(command)
 	! grep -qaF kept-in-a-file "$WORK/capture" || found+=(blob)
@@ -148,7 +154,11 @@ check() {
 	job gavel verify "$summary" "$out/out" &>"$WORK/logs/verify"
 }
 
+# audit N: the log has no deviation, and at least so many builds.
 audit() {
+	local builds
 	job gavel audit --fresh --json >"$WORK/logs/audit"
-	say "gavel audit finds no deviation in $(jq -e .builds "$WORK/logs/audit") builds"
+	builds=$(jq -e .builds "$WORK/logs/audit")
+	((builds >= $1)) || fail "gavel audit has seen $builds builds, and there were at least $1"
+	say "gavel audit finds no deviation in $builds builds"
 }

@@ -25,6 +25,8 @@ admin() { on ci "GAVEL_FARM=$(farm)" "GAVEL_KEY=$admin_key" gavel "$@"; }
 job() { on ci "GAVEL_FARM=$(farm)" "GAVEL_KEY=$job_key" "$@"; }
 serve() { start "$1" "${secrets[@]}" gavel coordinator --config farm/coordinator.json; }
 settled() { await "the cluster is whole" admin cluster status --wait; }
+whole() { admin cluster status --wait --json | jq -e 'all(.nodes[]; .state != "unreachable")'; }
+leader() { admin cluster status --json | jq -er '.leader | select(. != "")'; }
 runs() { { job gavel status --json "$1" || true; } | jq -e --arg not "${2:-}" '.state == "running" and .winner != $not'; }
 
 add_coordinator() {
@@ -58,16 +60,30 @@ found() {
 	say "three coordinators and eight workers, with the store $kind"
 }
 
+# unharmed NAME…: no worker was called silent or fined in these builds.
+unharmed() {
+	local name
+	for name; do
+		jq -e '.verdict == "agreed" and .fined == null and all(.bids[]; .defaulted | not) and all(.validators[]; .agreed)' "$WORK/$name.json" >/dev/null &&
+			! grep -q '^w[0-9]* \(does not answer\|did not deliver\)' "$WORK/$name.err" || fail "a worker was harmed in build $name: $(cat "$WORK/$name.err")"
+	done
+}
+
+first() {
+	build first
+	check first
+}
+
 use() {
 	project
 	if [[ $kind == mirror ]]; then # the S3 server of this script speaks plain HTTP
-		readable=$(capture build first)
+		readable=$(capture first)
 		[[ $readable == nothing ]] || fail "readable between the machines: $readable"
 		say "no command, blob or token can be read between the machines"
 	else
-		build first
+		first
+		grep -rqx kept-in-a-file "$WORK/s3/srv/buckets/blobs" || fail "the input is not in the bucket"
 	fi
-	check first
 	for who in "job gavel" admin; do
 		id=$(job gavel submit --detach --output out src -- sleep 543 2>/dev/null)
 		await "the build runs" pgrep -fx 'sleep 543'
@@ -90,29 +106,37 @@ use_bazel() {
 }
 
 lose_bucket() {
-	local ids=()
-	for n in 1 2 3; do ids+=("$(job gavel submit --detach --output out src -- sh -c "sleep 10; echo $n >out" 2>/dev/null)"); done
+	local ids=() n minute
+	for n in 0 1 2; do ids+=("$(job gavel submit --detach --output out src -- sh -c "sleep 15; echo told-on-the-way; cat in >out; echo outage-$n >>out" 2>/dev/null)"); done
+	for n in 0 1 2; do await "the builds run" runs "${ids[n]}"; done
 	stop s3
 	sleep 60 &
+	minute=$!
 	on ci sh -c 'mkdir other && echo new >other/in'
 	! job timeout 170 gavel submit --output out other -- cp in out &>"$WORK/logs/gone" || fail "a build was taken without a store"
 	grep -q 's3://blobs' "$WORK/logs/gone" || fail "the refusal does not name the store"
-	wait $!
+	wait $minute
 	bucket
-	for id in "${ids[@]}"; do
-		job gavel wait --json "$id" 2>/dev/null | tee "$WORK/logs/wait" | jq -e '.verdict == "agreed" and .fined == null' >/dev/null
+	for n in 0 1 2; do
+		job gavel wait --json "${ids[n]}" >"$WORK/outage-$n.json" 2>"$WORK/outage-$n.err"
+		unharmed outage-$n
+		check outage-$n
 	done
 	say "the store was gone for a minute: a client was told its name, and three builds went on"
 }
 
 lose_leader() {
-	local each=$1 leader
-	load many 4 "$each"
-	await "a quarter of the builds have ended" built "$each"
-	leader=$(admin cluster status --json | jq -r .leader)
+	local leader before
+	load many 4 25
+	await "a quarter of the builds have ended" built 25
+	await "a coordinator leads" leader
+	leader=$(<"$WORK/logs/await")
 	lose "$leader"
+	before=$(wc -l <"$WORK/built")
+	((before < 90)) || fail "the leader was lost after $before of 100 builds"
 	drain
-	say "the leader's machine $leader was lost during $((4 * each)) builds, and no client noticed"
+	unharmed many-{1..4}-{1..25}
+	say "the leader's machine $leader was lost after $before of 100 builds: no client noticed, and no worker was called silent"
 	load during 1 1000
 	admin cluster remove "$leader" &>"$WORK/logs/remove"
 	mapfile -t coordinators < <(printf '%s\n' "${coordinators[@]}" | grep -vx "$leader")
@@ -125,19 +149,27 @@ lose_leader() {
 	check first
 	check replaced
 	serve "${coordinators[0]}"
+	await "all coordinators answer" whole
 	say "c4 and one other coordinator carry the farm, with all that it had"
 }
 
+# The times are the kernel's, in hundredths of a second since the boot. So they do not depend on how
+# fast this script looks.
 lose_worker() {
-	local id winner lost
+	local id winner old lost stat millis
 	id=$(job gavel submit --detach --output out src -- sleep 432 2>/dev/null)
 	await "the build runs" pgrep -fx 'sleep 432'
+	old=$(<"$WORK/logs/await")
 	await "the farm knows that" runs "$id"
 	winner=$(job gavel status --json "$id" | jq -r .winner || true)
-	lost=${EPOCHREALTIME/./}
+	read -r lost _ </proc/uptime
 	lose "$winner"
+	await "the command runs again" bash -c "pgrep -fx 'sleep 432' | grep -vx $old"
+	read -ra stat <"/proc/$(<"$WORK/logs/await")/stat"
+	millis=$(((stat[21] - 10#${lost/./}) * 10))
 	await "another worker has the build" runs "$id" "$winner"
-	say "the machine $winner was lost, and its build ran elsewhere after $(((${EPOCHREALTIME/./} - lost) / 1000)) ms"
+	((millis <= 5000)) || fail "the build of the lost machine $winner ran elsewhere only after $millis ms"
+	say "the machine $winner was lost, and its build ran elsewhere after $millis ms"
 	job gavel cancel "$id" &>"$WORK/logs/cancel"
 	add_worker 9
 	await "eight workers are there again" present 8
@@ -167,12 +199,8 @@ restore() {
 found
 use
 use_bazel
-if [[ $kind == s3 ]]; then
-	lose_bucket
-	lose_leader 3
-else
-	lose_leader 25
-fi
+[[ $kind == mirror ]] || lose_bucket
+lose_leader
 lose_worker
-[[ $kind == s3 ]] || restore
-audit
+restore
+audit 103
