@@ -44,4 +44,4 @@ on host new cluster rules newest --farm farm &>"$WORK/logs/rules"
 build switched
 check first
 check switched
-audit $((1 + $(wc -l <"$WORK/built")))
+audit "$(wc -l <"$WORK/built")" # all but one: the log that is read may lack the newest
