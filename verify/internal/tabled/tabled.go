@@ -19,33 +19,32 @@ const (
 )
 
 // table holds (j+1)·256ⁱ·P at [i][j]. With it a multiple of P takes 32 additions and no doubling.
-type table [32][128]edwards25519.Point
+type table [32][128]addend
 
 func newTable(p *edwards25519.Point) *table {
-	t, unit := new(table), new(edwards25519.Point).Set(p)
+	t, multiple := new(table), pointOf(p)
 	for i := range t {
-		t[i][0].Set(unit)
+		t[i][0] = multiple.addend()
 		for j := 1; j < len(t[i]); j++ {
-			t[i][j].Add(&t[i][j-1], unit)
+			multiple.add(&t[i][0], false)
+			t[i][j] = multiple.addend()
 		}
-		unit.Add(&t[i][127], &t[i][127])
+		multiple.add(&t[i][127], false)
 	}
 	return t
 }
 
 // add adds s·P to sum. It writes s with digits from -127 to 128. A scalar is below 2²⁵³, so the last
 // digit carries nothing.
-func (t *table) add(sum *edwards25519.Point, s *edwards25519.Scalar) {
+func (t *table) add(sum *point, s *edwards25519.Scalar) {
 	carry := 0
 	for i, b := range s.Bytes() {
 		digit := int(b) + carry
 		if carry = 0; digit > 128 {
 			digit, carry = digit-256, 1
 		}
-		if digit > 0 {
-			sum.Add(sum, &t[i][digit-1])
-		} else if digit < 0 {
-			sum.Subtract(sum, &t[i][-digit-1])
+		if digit != 0 {
+			sum.add(&t[i][max(digit, -digit)-1], digit < 0)
 		}
 	}
 }
@@ -105,8 +104,8 @@ func (v *Verifier) accepts(key, msg, sig []byte) bool {
 	if err != nil {
 		return false
 	}
-	r := edwards25519.NewIdentityPoint()
-	v.base.add(r, s)
-	negated.add(r, k)
-	return bytes.Equal(sig[:32], r.Bytes())
+	r := identity
+	v.base.add(&r, s)
+	negated.add(&r, k)
+	return bytes.Equal(sig[:32], r.bytes())
 }
