@@ -18,37 +18,37 @@ const (
 // are narrow because WebAssembly has neither a product of 128 bits nor a carry flag.
 type element [10]int32
 
-func split(v int64) (limb int32, carry int64) { return int32(v & limbMask), v >> limbBits }
-
 // mul sets z to x·y, column by column. Limbs of x and y must be within ±2²⁸, and those of z are within
-// ±2²⁷. So a sum of two products may be a factor.
+// ±2²⁷. So a sum of two products may be a factor. It calls nothing, because make checker turns
+// inlining off in verify/.
 func (z *element) mul(x, y *element) *element {
 	x0, x1, x2, x3, x4 := int64(x[0]), int64(x[1]), int64(x[2]), int64(x[3]), int64(x[4])
 	x5, x6, x7, x8, x9 := int64(x[5]), int64(x[6]), int64(x[7]), int64(x[8]), int64(x[9])
 	y0, y1, y2, y3, y4 := int64(y[0]), int64(y[1]), int64(y[2]), int64(y[3]), int64(y[4])
 	y5, y6, y7, y8, y9 := int64(y[5]), int64(y[6]), int64(y[7]), int64(y[8]), int64(y[9])
-	h0, c := split(x1*y9 + x2*y8 + x3*y7 + x4*y6 + x5*y5 + x6*y4 + x7*y3 + x8*y2 + x9*y1)
-	h1, c := split(c + x2*y9 + x3*y8 + x4*y7 + x5*y6 + x6*y5 + x7*y4 + x8*y3 + x9*y2)
-	h2, c := split(c + x3*y9 + x4*y8 + x5*y7 + x6*y6 + x7*y5 + x8*y4 + x9*y3)
-	h3, c := split(c + x4*y9 + x5*y8 + x6*y7 + x7*y6 + x8*y5 + x9*y4)
-	h4, c := split(c + x5*y9 + x6*y8 + x7*y7 + x8*y6 + x9*y5)
-	h5, c := split(c + x6*y9 + x7*y8 + x8*y7 + x9*y6)
-	h6, c := split(c + x7*y9 + x8*y8 + x9*y7)
-	h7, c := split(c + x8*y9 + x9*y8)
-	h8, c := split(c + x9*y9)
-	h9 := c
-	z[0], c = split(wrap*int64(h0) + x0*y0)
-	z[1], c = split(c + wrap*int64(h1) + x0*y1 + x1*y0)
-	z[2], c = split(c + wrap*int64(h2) + x0*y2 + x1*y1 + x2*y0)
-	z[3], c = split(c + wrap*int64(h3) + x0*y3 + x1*y2 + x2*y1 + x3*y0)
-	z[4], c = split(c + wrap*int64(h4) + x0*y4 + x1*y3 + x2*y2 + x3*y1 + x4*y0)
-	z[5], c = split(c + wrap*int64(h5) + x0*y5 + x1*y4 + x2*y3 + x3*y2 + x4*y1 + x5*y0)
-	z[6], c = split(c + wrap*int64(h6) + x0*y6 + x1*y5 + x2*y4 + x3*y3 + x4*y2 + x5*y1 + x6*y0)
-	z[7], c = split(c + wrap*int64(h7) + x0*y7 + x1*y6 + x2*y5 + x3*y4 + x4*y3 + x5*y2 + x6*y1 + x7*y0)
-	z[8], c = split(c + wrap*int64(h8) + x0*y8 + x1*y7 + x2*y6 + x3*y5 + x4*y4 + x5*y3 + x6*y2 + x7*y1 + x8*y0)
-	z[9], c = split(c + wrap*h9 + x0*y9 + x1*y8 + x2*y7 + x3*y6 + x4*y5 + x5*y4 + x6*y3 + x7*y2 + x8*y1 + x9*y0)
-	z[0], c = split(int64(z[0]) + wrap*c)
-	z[1] += int32(c)
+	c10 := x1*y9 + x2*y8 + x3*y7 + x4*y6 + x5*y5 + x6*y4 + x7*y3 + x8*y2 + x9*y1
+	c11 := c10>>limbBits + x2*y9 + x3*y8 + x4*y7 + x5*y6 + x6*y5 + x7*y4 + x8*y3 + x9*y2
+	c12 := c11>>limbBits + x3*y9 + x4*y8 + x5*y7 + x6*y6 + x7*y5 + x8*y4 + x9*y3
+	c13 := c12>>limbBits + x4*y9 + x5*y8 + x6*y7 + x7*y6 + x8*y5 + x9*y4
+	c14 := c13>>limbBits + x5*y9 + x6*y8 + x7*y7 + x8*y6 + x9*y5
+	c15 := c14>>limbBits + x6*y9 + x7*y8 + x8*y7 + x9*y6
+	c16 := c15>>limbBits + x7*y9 + x8*y8 + x9*y7
+	c17 := c16>>limbBits + x8*y9 + x9*y8
+	c18 := c17>>limbBits + x9*y9
+	c0 := wrap*(c10&limbMask) + x0*y0
+	c1 := c0>>limbBits + wrap*(c11&limbMask) + x0*y1 + x1*y0
+	c2 := c1>>limbBits + wrap*(c12&limbMask) + x0*y2 + x1*y1 + x2*y0
+	c3 := c2>>limbBits + wrap*(c13&limbMask) + x0*y3 + x1*y2 + x2*y1 + x3*y0
+	c4 := c3>>limbBits + wrap*(c14&limbMask) + x0*y4 + x1*y3 + x2*y2 + x3*y1 + x4*y0
+	c5 := c4>>limbBits + wrap*(c15&limbMask) + x0*y5 + x1*y4 + x2*y3 + x3*y2 + x4*y1 + x5*y0
+	c6 := c5>>limbBits + wrap*(c16&limbMask) + x0*y6 + x1*y5 + x2*y4 + x3*y3 + x4*y2 + x5*y1 + x6*y0
+	c7 := c6>>limbBits + wrap*(c17&limbMask) + x0*y7 + x1*y6 + x2*y5 + x3*y4 + x4*y3 + x5*y2 + x6*y1 + x7*y0
+	c8 := c7>>limbBits + wrap*(c18&limbMask) + x0*y8 + x1*y7 + x2*y6 + x3*y5 + x4*y4 + x5*y3 + x6*y2 + x7*y1 + x8*y0
+	c9 := c8>>limbBits + wrap*(c18>>limbBits) + x0*y9 + x1*y8 + x2*y7 + x3*y6 + x4*y5 + x5*y4 + x6*y3 + x7*y2 + x8*y1 + x9*y0
+	c0 = c0&limbMask + wrap*(c9>>limbBits)
+	z[0], z[1] = int32(c0&limbMask), int32(c1&limbMask+c0>>limbBits)
+	z[2], z[3], z[4], z[5] = int32(c2&limbMask), int32(c3&limbMask), int32(c4&limbMask), int32(c5&limbMask)
+	z[6], z[7], z[8], z[9] = int32(c6&limbMask), int32(c7&limbMask), int32(c8&limbMask), int32(c9&limbMask)
 	return z
 }
 
