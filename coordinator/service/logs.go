@@ -53,7 +53,7 @@ func (s *Server) AppendLog(stream grpc.ClientStreamingServer[gavelv1.AppendLogRe
 		if err != nil {
 			return err
 		}
-		if err := s.mayLog(caller, id, lease); err != nil {
+		if err := s.mayLog(stream.Context(), caller, id, lease); err != nil {
 			return err
 		}
 		if w == nil {
@@ -77,7 +77,7 @@ func (s *Server) AppendLog(stream grpc.ClientStreamingServer[gavelv1.AppendLogRe
 
 // mayLog returns an error unless the caller is the builder of the build, or was when it
 // committed.
-func (s *Server) mayLog(caller, id, lease build.ID) (err error) {
+func (s *Server) mayLog(ctx context.Context, caller, id, lease build.ID) (err error) {
 	var now int64
 	known := false
 	s.FSM.Read(func(st *raftfsm.State) {
@@ -89,7 +89,7 @@ func (s *Server) mayLog(caller, id, lease build.ID) (err error) {
 	if known {
 		return err
 	}
-	b, err := s.findHere(id)
+	b, err := s.findHere(ctx, id)
 	if err != nil {
 		return err
 	}
@@ -177,7 +177,7 @@ func (f *follower) run(ctx context.Context, follow bool, send func(*gavelv1.LogC
 		case <-ctx.Done():
 			return status.FromContextError(ctx.Err()).Err()
 		}
-		if b, err := f.server.findHere(f.build.ID); err == nil && b != nil {
+		if b, err := f.server.findHere(ctx, f.build.ID); err == nil && b != nil {
 			f.build = b
 		}
 	}

@@ -174,7 +174,7 @@ func (s *Server) find(ctx context.Context, id build.ID) (*build.Build, error) {
 	defer patience.Stop()
 	for {
 		changed := s.FSM.Changed()
-		if b, err := s.findHere(id); b != nil || err != nil {
+		if b, err := s.findHere(ctx, id); b != nil || err != nil {
 			return b, err
 		}
 		select {
@@ -192,7 +192,7 @@ func (s *Server) find(ctx context.Context, id build.ID) (*build.Build, error) {
 	if _, _, err := s.propose(ctx, nil); err != nil {
 		return nil, status.Errorf(codes.Aborted, "build %x is not known here, and this coordinator may be behind: %v", id[:6], status.Convert(err).Message())
 	}
-	if b, err := s.findHere(id); b != nil || err != nil {
+	if b, err := s.findHere(ctx, id); b != nil || err != nil {
 		return b, err
 	}
 	if b := s.askArchives(ctx, id); b != nil { // a peer may not have answered before
@@ -210,7 +210,7 @@ func (s *Server) askArchives(ctx context.Context, id build.ID) *build.Build {
 	return nil
 }
 
-func (s *Server) findHere(id build.ID) (found *build.Build, err error) {
+func (s *Server) findHere(ctx context.Context, id build.ID) (found *build.Build, err error) {
 	s.FSM.Read(func(st *raftfsm.State) {
 		if b, ok := st.Build(id); ok {
 			found = b.Clone()
@@ -221,7 +221,7 @@ func (s *Server) findHere(id build.ID) (found *build.Build, err error) {
 	}
 	found, err = s.Archive.Get(id)
 	if errors.Is(err, duty.ErrNotArchived) {
-		return s.findLogged(id), nil
+		return s.findLogged(ctx, id), nil
 	}
 	if err != nil {
 		return nil, status.Errorf(codes.Internal, "reading the archive: %v", err)

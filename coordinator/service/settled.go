@@ -1,6 +1,9 @@
 package service
 
 import (
+	"context"
+	"sync/atomic"
+
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -51,11 +54,21 @@ func (s *Server) Covered(id build.ID) (at *publish.Place, err error) {
 }
 
 // findLogged returns a build from the log, or nil. A coordinator that was away for long has the whole
-// log, but not every build in its archive.
-func (s *Server) findLogged(id build.ID) *build.Build {
+// log, but not every build in its archive. A page makes several calls about one build, so a context of
+// As keeps the last one; a transcript never changes.
+func (s *Server) findLogged(ctx context.Context, id build.ID) *build.Build {
+	last, keeps := ctx.Value(loggedKey{}).(*atomic.Pointer[build.Build])
+	if keeps {
+		if b := last.Load(); b != nil && b.ID == id {
+			return b.Clone()
+		}
+	}
 	t, err := s.SettledBuild(id)
 	if err != nil || t == nil {
 		return nil // a peer may have it
+	}
+	if keeps {
+		last.Store(t.Build.Clone())
 	}
 	return &t.Build
 }

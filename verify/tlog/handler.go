@@ -123,7 +123,7 @@ func publishedSize(read func(string, int64) ([]byte, error)) (uint64, error) {
 }
 
 func serve(w http.ResponseWriter, r *http.Request, dir, path, content, caching string) error {
-	f, err := openInside(dir, path)
+	f, _, err := openInside(dir, path)
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package tlog
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -57,28 +58,28 @@ func (d dirSource) Read(ctx context.Context, path string, limit int64) ([]byte, 
 	if err := errors.Join(ctx.Err(), checkPath(path)); err != nil {
 		return nil, fmt.Errorf("reading from the log in %s: %w", string(d), err)
 	}
-	f, err := openInside(string(d), path)
+	f, size, err := openInside(string(d), path)
 	if err != nil {
 		return nil, fmt.Errorf("reading from the log in %s: %w", string(d), err)
 	}
 	defer func() { _ = f.Close() }()
-	content, err := readBounded(f, limit)
+	content, err := readSized(f, size, limit)
 	if err != nil {
 		return nil, fmt.Errorf("reading %s of the log in %s: %w", path, string(d), err)
 	}
 	return content, nil
 }
 
-// openInside opens a regular file below dir.
-func openInside(dir, path string) (*os.File, error) {
+// openInside opens a regular file below dir, and returns its size too.
+func openInside(dir, path string) (*os.File, int64, error) {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	defer func() { _ = root.Close() }()
 	f, err := root.OpenFile(filepath.FromSlash(path), os.O_RDONLY|openflag.NonBlocking, 0) // a fifo would never open
 	if err != nil {
-		return nil, whyClosed(root, path, err)
+		return nil, 0, whyClosed(root, path, err)
 	}
 	info, err := f.Stat()
 	if err == nil {
@@ -86,9 +87,9 @@ func openInside(dir, path string) (*os.File, error) {
 	}
 	if err != nil {
 		_ = f.Close()
-		return nil, err
+		return nil, 0, err
 	}
-	return f, nil
+	return f, info.Size(), nil
 }
 
 // regular returns an error unless info describes a regular file.
@@ -119,15 +120,19 @@ func whyClosed(root *os.Root, path string, err error) error {
 	return err
 }
 
-func readBounded(r io.Reader, limit int64) ([]byte, error) {
-	content, err := io.ReadAll(io.LimitReader(r, limit+1))
+func readBounded(r io.Reader, limit int64) ([]byte, error) { return readSized(r, 0, limit) }
+
+// readSized needs one allocation and two reads if r has the expected size.
+func readSized(r io.Reader, expected, limit int64) ([]byte, error) {
+	content := bytes.NewBuffer(make([]byte, 0, min(expected, limit)+bytes.MinRead))
+	n, err := content.ReadFrom(io.LimitReader(r, limit+1))
 	if err != nil {
 		return nil, err
 	}
-	if int64(len(content)) > limit {
+	if n > limit {
 		return nil, fmt.Errorf("%w: more than %d bytes", ErrTooLarge, limit)
 	}
-	return content, nil
+	return content.Bytes(), nil
 }
 
 // ReadCheckpoint reads the published checkpoint of a log, still unverified (see
