@@ -195,7 +195,11 @@ func (f *follower) over(follow bool) bool {
 	quiet := f.server.now().Sub(f.quiet)
 	if a := f.build.Builder(); a != nil {
 		if r := f.readers[a.Lease(f.build.ID)]; r != nil && r.begun {
-			return r.ended || quiet >= logRest || r.idle() >= logGone
+			gone := logGone
+			if f.build.Verdict == build.Cancelled {
+				gone = logQuiet // its builder was stopped, and does not mark the end
+			}
+			return r.ended || quiet >= logRest || r.idle() >= gone
 		}
 	}
 	return !follow || f.build.Verdict != 0 || quiet >= logQuiet

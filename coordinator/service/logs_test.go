@@ -124,6 +124,12 @@ func TestNobodyWaitsForALostWorker(t *testing.T) {
 	if !f.over(false) || !f.over(true) {
 		t.Error("the rest of a log is waited for although its worker is gone")
 	}
+	// For a minute after a build was cancelled, each load of its page once took ten seconds.
+	lately := time.Now().Add(-2 * logQuiet)
+	check(t, os.Chtimes(l.path(b.ID, lease), lately, lately))
+	if b.Verdict = build.Cancelled; !f.over(false) {
+		t.Error("the rest of a cancelled build's log is waited for")
+	}
 }
 
 // Each call that added to a log once read the whole log first, so that of 48 MB, sent in
