@@ -31,6 +31,8 @@ type buildPage struct {
 	Outputs              *listing
 	manifest             *build.Manifest
 
+	PassedOver map[string]bool // bidders that could not win, by name
+
 	Attestations                    []*gavelv1.Attestation
 	Commands                        []proofCommand
 	UnlistedBids, UnlistedTransfers int
@@ -48,6 +50,9 @@ func (w *Window) getBuild(v *visit) (*gavelv1.Build, error) {
 func (v *visit) owns(b *gavelv1.Build) bool { return bytes.Equal(b.Requester, v.Reader.Account[:]) }
 
 func (w *Window) oneBuild(v *visit) (*view, error) {
+	if digits := strings.ToLower(v.PathValue("id")); shortID.MatchString(digits) {
+		return nil, w.completeID(v, digits)
+	}
 	b, err := w.getBuild(v)
 	if err != nil {
 		return nil, err
@@ -56,7 +61,7 @@ func (w *Window) oneBuild(v *visit) (*view, error) {
 	if p.Info, err = w.Farm.Info(v.Context(), &gavelv1.InfoRequest{}); err != nil {
 		return nil, err
 	}
-	for _, fill := range []func(*visit, *buildPage) error{w.fillWaiting, w.fillAction, w.fillLog, w.fillOutputs, w.fillProof} {
+	for _, fill := range []func(*visit, *buildPage) error{w.fillWaiting, w.fillAction, w.fillLog, w.fillOutputs, w.fillPassedOver, w.fillProof} {
 		if err := fill(v, p); err != nil && !errors.Is(err, cas.ErrNotFound) { // the store hides what the reader may not read
 			return nil, err
 		}
@@ -68,6 +73,25 @@ func (w *Window) oneBuild(v *visit) (*view, error) {
 }
 
 func byPrice(a, b *gavelv1.Bid) int { return cmp.Compare(a.Price, b.Price) }
+
+// fillPassedOver finds out why the cheapest bid has lost. The view's bids are the build's revealed ones, in
+// their order.
+func (w *Window) fillPassedOver(v *visit, p *buildPage) error {
+	if len(p.Opened) == 0 || slices.MinFunc(p.Opened, byPrice).Worker == p.Winner {
+		return nil
+	}
+	b, err := w.Farm.Find(v.Context(), build.ID(p.Id))
+	if err != nil {
+		return err
+	}
+	p.PassedOver = map[string]bool{}
+	for i, bid := range slices.DeleteFunc(b.Bids, func(bid build.Bid) bool { return !bid.Revealed }) {
+		if bid.Skipped && i < len(p.Opened) {
+			p.PassedOver[p.Opened[i].Worker] = true
+		}
+	}
+	return nil
+}
 
 func (w *Window) fillWaiting(v *visit, p *buildPage) error {
 	if p.State != build.Queued.String() {

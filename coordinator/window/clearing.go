@@ -27,6 +27,7 @@ type clearing struct {
 	Units   uint64
 	Reserve escrow.Credits
 	Offers  []offer // the cheapest first
+	LeftOut int     // bids that could not win, and so are no supply
 }
 
 // lotClearing returns a lot of the pool's last cleared epoch.
@@ -48,7 +49,11 @@ func auctionClearing(b loggedBuild) *clearing {
 		if i == int(b.Build.Winner) {
 			o.Sold, o.Paid = 1, b.Build.Payment
 		}
-		if bid.Revealed {
+		switch {
+		case !bid.Revealed:
+		case o.Sold == 0 && (bid.Skipped || bid.Defaulted):
+			c.LeftOut++
+		default:
 			c.Offers = append(c.Offers, o)
 		}
 	}

@@ -48,6 +48,7 @@ func (h *history) kinds() []pageKind {
 	return []pageKind{
 		{"now", "/"}, {"builds", "/builds"}, {"older", fmt.Sprintf("/builds?before=%d", n*2/3)}, {"search", fmt.Sprintf("/builds?id=%.6x", plain(0, 1))},
 		{"new-build", fmt.Sprintf("/build/%x", plain(n-1, -1))}, {"old-build", fmt.Sprintf("/build/%x", plain(0, 1))},
+		{"logged-build", fmt.Sprintf("/build/%x", plain(n/2, 1))}, // of a long history, only the log has it
 		{"market", "/market"}, {"spot", "/pool/spot"}, {"batch", "/pool/batch"}, {"lease", "/pool/lease"}, {"lottery", "/pool/lottery"}, {"house", "/pool/house"},
 		{"ledger", "/ledger"}, {"bazel", "/bazel"}, {"invocation", "/bazel/large"},
 	}

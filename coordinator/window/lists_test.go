@@ -1,15 +1,23 @@
 package window
 
 import (
+	"bytes"
 	"fmt"
 	"math"
 	"net/http"
+	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/coordinator/duty"
+	"gavel/coordinator/service"
+	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
+	"gavel/verify/evidence"
 )
 
 // All parts share one farm, because playing its builds takes most of the time.
@@ -29,6 +37,10 @@ func TestPagesOfALongHistory(t *testing.T) {
 		{"/builds?id=%22><script>", http.StatusOK, "&#34;&gt;&lt;script&gt;"},
 		{"/builds?before=-1", http.StatusOK, "Older"},
 		{"/build/" + oldest, http.StatusOK, `id="proof"`},
+		{"/build/" + strings.ToUpper(oldest[:8]), http.StatusSeeOther, "/build/" + oldest},
+		{"/build/00000000", http.StatusNotFound, "begins with 00000000"},
+		{"/builds/", http.StatusNotFound, "Back to the farm"},
+		{"/checkpoint", http.StatusOK, ".log\n"},
 		{"/market", http.StatusOK, "What builders were paid"},
 		{"/pool/spot", http.StatusOK, "The last auction: demand and supply"},
 		{"/pool/batch?from=18446744073709551615", http.StatusOK, "demand and supply"},
@@ -43,6 +55,8 @@ func TestPagesOfALongHistory(t *testing.T) {
 			t.Errorf("%s does not say %q:\n%s", c.path, c.says, page)
 		}
 	}
+	h.namesWhoWasPassedOver(t)
+	h.readsATranscriptOnce(t)
 	h.logIn(h.requesters[1])
 	h.read("/bazel/large", http.StatusNotFound)
 	if strings.Contains(h.read("/bazel", http.StatusOK), "/bazel/large") {
@@ -50,6 +64,40 @@ func TestPagesOfALongHistory(t *testing.T) {
 	}
 	h.cookie = ""
 	h.read("/bazel/large", http.StatusUnauthorized)
+}
+
+// namesWhoWasPassedOver archives a build whose cheapest bid has lost. Its page once gave no reason for that.
+func (h *history) namesWhoWasPassedOver(t *testing.T) {
+	for _, at := range h.logged[2:] {
+		logged, err := h.Farm.SettledBuild(at.Build)
+		h.must(err)
+		b := &logged.Build
+		if i := slices.IndexFunc(b.Bids, func(bid build.Bid) bool { return bid.Revealed && !bid.Defaulted && bid.Worker != b.Builder().Worker }); i >= 0 {
+			b.Bids[i].Price, b.Bids[i].Skipped = 0, true
+			h.must(h.Farm.Archive.(*duty.Archive).Put([]*build.Build{b}))
+			want := loggedBuild{Transcript: logged}.Name(b.Bids[i].Worker) + ` <span class="badge warn">passed over`
+			if page := h.read(fmt.Sprintf("/build/%x", b.ID), http.StatusOK); !strings.Contains(page, want) {
+				t.Errorf("the page does not say %q:\n%s", want, page)
+			}
+			return
+		}
+	}
+	t.Error("no build has a losing bid")
+}
+
+// readsATranscriptOnce takes a transcript away between two calls of one page. The page of a build that
+// only the log has once read it for each call, and so cost 1.6 times as much as another.
+func (h *history) readsATranscriptOnce(t *testing.T) {
+	page := service.As(t.Context(), h.requesters[0].ID)
+	for _, b := range h.logged[:2] {
+		for range 2 {
+			got, err := h.Farm.GetBuild(page, &gavelv1.GetBuildRequest{Build: b.Build[:]})
+			if err != nil || !bytes.Equal(got.Id, b.Build[:]) {
+				t.Fatalf("asked for build %x, got %x: %v", b.Build, got.GetId(), err)
+			}
+			h.must(os.RemoveAll(filepath.Join(h.LogDir, evidence.TranscriptPath(b.Place.Transcript))))
+		}
+	}
 }
 
 // listsEveryBuild follows the links to older builds.
@@ -65,6 +113,16 @@ func (h *history) listsEveryBuild(t *testing.T) {
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("the pages list %d builds, which are not the log's %d in order", len(got), len(want))
+	}
+}
+
+// A busy worker's cheaper bid was once drawn as supply, which put the winner to the right of the demand.
+func TestBidsThatCannotWinAreNoSupply(t *testing.T) {
+	b := loggedBuild{Transcript: &build.Transcript{Build: build.Build{Winner: 2, Payment: 4, Bids: []build.Bid{
+		{Revealed: true, Price: 1, Skipped: true}, {Revealed: true, Price: 2, Defaulted: true}, {Revealed: true, Price: 3}, {Revealed: true, Price: 4}, {},
+	}}}}
+	if c := auctionClearing(b); c.LeftOut != 2 || len(c.Offers) != 2 || c.Offers[0].Sold != 1 {
+		t.Errorf("the clearing is %+v", c)
 	}
 }
 

@@ -3,6 +3,7 @@ package window
 import (
 	"bytes"
 	"embed"
+	"errors"
 	"html/template"
 	"io"
 	"net/http"
@@ -74,10 +75,16 @@ var httpStatus = map[codes.Code]int{
 	codes.Unavailable: http.StatusServiceUnavailable, codes.Aborted: http.StatusServiceUnavailable,
 }
 
+func wantsHTML(r *http.Request) bool { return strings.Contains(r.Header.Get("Accept"), "text/html") }
+
 // fail shows an error. The text of an unexpected one may name this machine's files, so only the node's
 // log gets it.
 func (w *Window) fail(out http.ResponseWriter, v *visit, err error) {
 	if v.Context().Err() != nil {
+		return
+	}
+	if to, moved := errors.AsType[movedError](err); moved {
+		http.Redirect(out, v.Request, string(to), http.StatusSeeOther)
 		return
 	}
 	code, expected := httpStatus[status.Code(err)]
@@ -86,7 +93,7 @@ func (w *Window) fail(out http.ResponseWriter, v *visit, err error) {
 		w.Log.Warn("a page failed", "path", v.URL.Path, "err", err)
 		code, text = http.StatusInternalServerError, "this page cannot be shown; the coordinator's log says why"
 	}
-	if !strings.Contains(v.Header.Get("Accept"), "text/html") {
+	if !wantsHTML(v.Request) {
 		out.Header().Set("Access-Control-Allow-Origin", "*") // a saved checking page shows the text; "*" never applies with a cookie
 		http.Error(out, text, code)
 		return

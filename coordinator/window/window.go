@@ -12,7 +12,6 @@ import (
 	"sync/atomic"
 
 	"gavel/coordinator/service"
-	"gavel/verify/tlog"
 )
 
 // Config configures a Window.
@@ -40,7 +39,7 @@ type Window struct {
 // New makes a window. Paths that belong to no page go to the transparency log.
 func New(c Config) *Window {
 	w := &Window{Config: c, mux: http.NewServeMux(), comparing: make(chan struct{}, 1)}
-	w.mux.Handle("/", tlog.Handler(c.LogDir))
+	w.mux.Handle("/", w.logOrNoPage())
 	w.mux.HandleFunc("GET /static/{file}", serveStatic)
 	w.routes()
 	return w

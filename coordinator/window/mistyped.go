@@ -1,0 +1,72 @@
+package window
+
+import (
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"gavel/api/client"
+	"gavel/raftfsm/build"
+	"gavel/verify/tlog"
+)
+
+// shortID matches the beginning of a build's id, as commands take it and pages show it.
+var shortID = regexp.MustCompile(`^[0-9a-f]{8,63}$`)
+
+// movedError is the path that has what a reader asked for.
+type movedError string
+
+// Error implements error.
+func (m movedError) Error() string { return "the page is at " + string(m) }
+
+// completeID returns a movedError if the id of exactly one build begins with these digits.
+func (w *Window) completeID(v *visit, digits string) error {
+	underWay, _, err := w.Farm.UnderWay(v.Context(), client.ListedBuilds)
+	if err != nil {
+		return err
+	}
+	ids, err := w.Farm.SettledIDs(digits, 2)
+	if err != nil {
+		return err
+	}
+	for _, b := range underWay {
+		if id := build.ID(b.Id); strings.HasPrefix(hex.EncodeToString(b.Id), digits) && !slices.Contains(ids, id) {
+			ids = append(ids, id)
+		}
+	}
+	switch len(ids) {
+	case 0:
+		return status.Errorf(codes.NotFound, "no id of a listed build begins with %s: give all 64 digits", digits)
+	case 1:
+		return movedError(fmt.Sprintf("/build/%x", ids[0]))
+	}
+	return status.Errorf(codes.InvalidArgument, "the ids of several builds begin with %s: give more digits", digits)
+}
+
+// logOrNoPage serves the transparency log. A browser that asks for something else gets a page with links.
+func (w *Window) logOrNoPage() http.HandlerFunc {
+	log := tlog.Handler(w.LogDir)
+	return func(out http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodGet && wantsHTML(r) && r.URL.RawQuery == "" && w.logLacks(r) {
+			out.Header().Set("Cache-Control", "no-store")
+			w.fail(out, &visit{Request: r, Reader: w.identify(r)}, status.Error(codes.NotFound, "this address is neither a page nor a file of the log"))
+			return
+		}
+		log.ServeHTTP(out, r)
+	}
+}
+
+func (w *Window) logLacks(r *http.Request) bool {
+	_, err := tlog.ReadPublished(func(path string, limit int64) ([]byte, error) {
+		return tlog.DirSource(w.LogDir).Read(r.Context(), path, limit)
+	}, strings.TrimPrefix(r.URL.Path, "/"))
+	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, tlog.ErrMalformed)
+}
