@@ -92,6 +92,9 @@ func (s *scene) buildsUnderWay(t *testing.T) {
 	b.open(s.url)
 	running := submit()
 	b.shows("#stage-Run", running[:12])
+	if got := b.fetch("/build/" + running[:8]); !strings.Contains(got, "/build/"+running+"/log") {
+		t.Errorf("the first digits of a running build's id give %.2000s", got)
+	}
 	for range 7 {
 		defer s.farm.Cli(0, "cancel", submit())
 	}

@@ -20,6 +20,8 @@ import (
 
 	"gavel/lab/kit/audittest"
 	"gavel/lab/kit/farmtest"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
 	checking "gavel/verify/page"
 	"gavel/verify/tlog"
 )
@@ -59,8 +61,8 @@ func saysAs(t testing.TB, report string, args ...string) {
 	}
 }
 
-// serveLog serves the checking page beside a log with builds of all lanes and verdicts.
-func serveLog(t testing.TB, o audittest.Options) (address, dir string) {
+// serveLog serves the checking page beside a log with builds of all lanes and verdicts, after the changes.
+func serveLog(t testing.TB, o audittest.Options, changes ...func(testing.TB, *audittest.Served)) (address, dir string) {
 	t.Helper()
 	_, err := checking.Bytes()
 	succeed(t, err)
@@ -68,6 +70,9 @@ func serveLog(t testing.TB, o audittest.Options) (address, dir string) {
 	succeed(t, err)
 	log, err := w.Serve()
 	succeed(t, err)
+	for _, change := range changes {
+		change(t, log)
+	}
 	dir = t.TempDir()
 	succeed(t, log.Write(dir))
 	mux := http.NewServeMux()
@@ -76,6 +81,29 @@ func serveLog(t testing.TB, o audittest.Options) (address, dir string) {
 	server := httptest.NewServer(mux)
 	t.Cleanup(server.Close)
 	return server.URL, dir
+}
+
+// forgeLastDraw replaces the signature of the last draw of seats with the group's for another message.
+// Browsers check these signatures with arithmetic of their own.
+func forgeLastDraw(t testing.TB, log *audittest.Served) {
+	for i, entry := range slices.Backward(log.Entries) {
+		var batch build.Batch
+		if wire.Decode(entry.Data, &batch) != nil {
+			continue
+		}
+		for j := range batch.Commands {
+			m, draw := &batch.Commands[j], new(build.Beacon)
+			if m.Type == build.TypeBeacon && build.Code(entry.Codes[j]) == build.Done && wire.Decode(m.Payload, draw) == nil && draw.Purpose == build.PurposeSeats {
+				draw.Signature = log.World.GroupSign([]byte("another draw"))
+				m.Payload = wire.Encode(draw)
+				log.Entries[i].Data = wire.Encode(&batch)
+				log.Rechain()
+				succeed(t, log.Derive())
+				return
+			}
+		}
+	}
+	t.Fatal("the log has no draw of seats")
 }
 
 // changeByte changes one byte of the first file that matches. It returns the file's name, and a function
@@ -134,12 +162,12 @@ func (s *scene) changedLogIsNamed(t *testing.T) {
 	b.shows("#count", " leaves, ")
 
 	// This log stands still, so the page must say exactly what the command says.
-	address, dir := serveLog(t, audittest.Options{Seed: 8})
+	address, dir := serveLog(t, audittest.Options{Seed: 8}, forgeLastDraw)
 	name, _ = changeByte(t, filepath.Join(dir, "transcript", "*"))
 	changeByte(t, filepath.Join(dir, "tile", "entries", "*", "*"))
 	eval[string](b, fmt.Sprintf(`document.querySelector("#farm").value = %q`, address))
 	b.press("#check-audit button", "")
-	saysAs(t, b.checked("bad", "transcript/"+name, "tile/"), "audit", "--fresh", "--url", address)
+	saysAs(t, b.checked("bad", "transcript/"+name, "tile/", "(beacon) signature"), "audit", "--fresh", "--url", address)
 }
 
 func (s *scene) savedPageChecks(t *testing.T) {

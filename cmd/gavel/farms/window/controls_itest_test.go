@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/chromedp/cdproto/accessibility"
+	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/chromedp"
 
 	"gavel/api/client"
@@ -17,7 +18,7 @@ import (
 )
 
 // controlsAreNamedAndReached visits one page of each kind that links lead to, at the width of a desk's
-// screen and of a phone.
+// screen, of a phone and of paper.
 func (s *scene) controlsAreNamedAndReached(t *testing.T) {
 	s.noteInvocation(t)
 	b := &tab{t, s.shared}
@@ -49,6 +50,12 @@ func (s *scene) controlsAreNamedAndReached(t *testing.T) {
 		if width := eval[int](b, "document.documentElement.scrollWidth"); width > 360 {
 			t.Errorf("%s is %d pixels wide on a phone of 360", kind, width)
 		}
+		if kind == "/market" && eval[bool](b, `(e => e.scrollWidth > e.clientWidth)(document.querySelector(".scroll"))`) {
+			t.Error("a phone cuts off the pools' rules")
+		}
+		if width := b.printedWidth(); width > paperPixels {
+			t.Errorf("%s is %d pixels wide on paper of %d", kind, width, paperPixels)
+		}
 	}
 	for _, kind := range []string{"/builds", "/market", "/ledger", "/bazel/ID", "/pool/default", "/check", "/build/ID/inputs", "/build/ID/outputs?"} {
 		if !seen[kind] {
@@ -56,6 +63,21 @@ func (s *scene) controlsAreNamedAndReached(t *testing.T) {
 		}
 	}
 	t.Logf("%d kinds of pages: %v", len(seen), seen)
+}
+
+// paperPixels is the width of A4 between Chromium's margins.
+const paperPixels = 717
+
+func (b *tab) printedWidth() int {
+	b.t.Helper()
+	media := func(name string) {
+		_, err := chromedp.Call(b.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Media: name})
+		succeed(b.t, err)
+	}
+	b.do(chromedp.EmulateViewport(paperPixels, 1000))
+	media("print")
+	defer media("screen")
+	return eval[int](b, "document.documentElement.scrollWidth")
 }
 
 // noteInvocation tells the farm of a run of Bazel, as gavel proxy does, so that it has a page for one.
