@@ -15,7 +15,8 @@ import (
 const eventStream = "text/event-stream"
 
 // stream answers a request for a page's server-sent events. "main" has the page's content whenever
-// that has changed, "end" says that it is final, and "reload" that the login has ended.
+// that has changed, "end" says that it is final, and "reload" that the login has ended. "reader" comes
+// first and names who is logged in, because a login may also end between two streams.
 func (w *Window) stream(out http.ResponseWriter, v *visit, show func(*visit) (*view, error)) error {
 	open := &w.loginStreams
 	if v.Reader.Name == "" {
@@ -41,6 +42,9 @@ func (w *Window) stream(out http.ResponseWriter, v *visit, show func(*visit) (*v
 				return err
 			}
 			return nil // the browser asks again, and gets the error
+		}
+		if last == "" {
+			sendEvent(out, "reader", v.Reader.Name)
 		}
 		if content.String() != last {
 			last = content.String()

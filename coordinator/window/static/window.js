@@ -63,6 +63,9 @@ function watch() {
   if (paused) say("Paused", "muted", "Resume the updates");
   if (toggle.hidden || paused || document.hidden) return;
   source = new EventSource(location.pathname + location.search);
+  source.addEventListener("reader", event => {
+    if (event.data !== (document.querySelector(".reader form span")?.textContent ?? "")) location.reload();
+  });
   source.addEventListener("main", event => {
     say("Live", "good", "Pause the updates");
     patch(main, new DOMParser().parseFromString("<!doctype html><body>" + event.data, "text/html").body);

@@ -196,8 +196,13 @@ func (s *scene) accessFollowsKeys(t *testing.T) {
 		b := s.loggedIn(t, "--key", key)
 		refused(b)
 		b.shows("#live.good", "Live")
+		paused := s.loggedIn(t, "--key", key)
+		paused.press("#live.good", "")
+		paused.shows("#live", "Paused")
 		s.farm.Cli(0, "keys", "revoke", name, "--reason", "lost")
 		b.shows("header", "Log in") // by the open stream
+		paused.press("#live", "")
+		paused.shows("header", "Log in") // by a new one
 	}
 }
 
