@@ -92,6 +92,9 @@ func (s *scene) buildsUnderWay(t *testing.T) {
 	b.open(s.url)
 	running := submit()
 	b.shows("#stage-Run", running[:12])
+	if got := b.fetch("/build/" + running[:8]); !strings.Contains(got, "/build/"+running+"/log") {
+		t.Errorf("the first digits of a running build's id give %.2000s", got)
+	}
 	for range 7 {
 		defer s.farm.Cli(0, "cancel", submit())
 	}
@@ -193,8 +196,13 @@ func (s *scene) accessFollowsKeys(t *testing.T) {
 		b := s.loggedIn(t, "--key", key)
 		refused(b)
 		b.shows("#live.good", "Live")
+		paused := s.loggedIn(t, "--key", key)
+		paused.press("#live.good", "")
+		paused.shows("#live", "Paused")
 		s.farm.Cli(0, "keys", "revoke", name, "--reason", "lost")
 		b.shows("header", "Log in") // by the open stream
+		paused.press("#live", "")
+		paused.shows("header", "Log in") // by a new one
 	}
 }
 
