@@ -2,6 +2,7 @@ package dossier
 
 import (
 	"encoding/hex"
+	"fmt"
 	"slices"
 
 	"gavel/raftfsm"
@@ -48,9 +49,9 @@ func (q *inquiry) standing() {
 		case ok:
 			q.report.claimed("the result was withdrawn later, on %s (leaf %d of the log)", date(w.WallMillis/1000), leaf)
 		case !dated:
-			q.report.proven("no withdrawal is known in the first %d leaves of the log: %d coordinators signed the status list", q.status.Size, len(when.Cosigners))
+			q.report.proven("no withdrawal is known in the first %d leaves of the log: %s signed the status list", q.status.Size, coordinators(len(when.Cosigners)))
 		default:
-			q.report.proven("no withdrawal is known as of %s: %d coordinators signed the status list of %d leaves", date(until), len(when.Cosigners), q.status.Size)
+			q.report.proven("no withdrawal is known as of %s: %s signed the status list of %d leaves", date(until), coordinators(len(when.Cosigners)), q.status.Size)
 		}
 	}
 	q.revocations(stands)
@@ -106,4 +107,12 @@ func (q *inquiry) revocations(stands func(wallMillis int64) bool) {
 			}
 		}
 	}
+}
+
+// coordinators says how many they are.
+func coordinators(n int) string {
+	if n == 1 {
+		return "1 coordinator"
+	}
+	return fmt.Sprintf("%d coordinators", n)
 }

@@ -105,7 +105,7 @@ func (j *judge) mismatches() {
 				break
 			}
 		}
-		j.notProven("that the opening lodged by %s did not match its commitment: t coordinators signed this, and the log has their signatures", j.who(m.Worker))
+		j.notProven("that the opening lodged by %s did not match its commitment: enough coordinators signed this, and the log has their signatures", j.who(m.Worker))
 	}
 }
 

@@ -260,7 +260,7 @@ func (j *judge) delivered() {
 			expect(j, a.field("Stored"), i == int(b.Uploader), a.Stored)
 		}
 	}
-	j.notProven("that the outputs are stored: t coordinators signed this, and the log has their signatures")
+	j.notProven("that the outputs are stored: enough coordinators signed this, and the log has their signatures")
 }
 
 // undelivered checks a build that failed because no worker with the result uploaded it.
