@@ -11,11 +11,12 @@ CONCURRENT  = $$(sh .ci/packages '\bgo (func|[a-z][A-Za-z]*[.(])|\.Go\(|\bsync\.
 TAGGED      = $$(sh .ci/packages '^//go:build .*(itest|gavel_init)' api cas cmd lab sandbox verify worker)
 ITESTS      = "$$(sh .ci/tests api cas cmd lab sandbox verify worker)"
 TAGS        = -tags itest,gavel_init
-# Tests wait for a part of their time, so two more packages than processors run at once.
-PACKAGES    = $$(($$(getconf _NPROCESSORS_ONLN || echo 2) + 2))
+# Tests wait for a part of their time, so more packages than processors run at once. Those of
+# QUICK compute less, and so leave room for one more.
+PACKAGES    = $$(($$(getconf _NPROCESSORS_ONLN || echo 2) + $(if $(QUICK),3,2)))
 # Go starts packages in their order. Those that wait most come first and apart from each other,
 # so that something else is compiled meanwhile.
-WAITING     = ./sandbox/... ./coordinator/consensus ./raftfsm/... ./coordinator ./verify/... ./cmd/gavel/commands ./worker/...
+WAITING     = ./coordinator/consensus ./raftfsm/... ./coordinator ./verify/... ./coordinator/publish ./sandbox/... ./cas/... ./cmd/gavel/commands ./api/... ./worker/...
 
 # The same flags everywhere, so that each package is compiled once for all targets.
 # Without debuggers' tables, and with a compiler that collects its garbage less often,
@@ -36,7 +37,7 @@ TESTED ?= $(PLAIN:%='-gcflags=%/...=-dwarf=false -N -l') $(FAST:%='-gcflags=%/..
 SEED ?= $(shell date +%Y%m%d)
 export GAVEL_TEST_SEED = $(SEED)
 export GAVEL_TEST_WHOLE = $(WHOLE)
-# Under make test the slowest tests take turns, one in four each day. QUICK= runs all, as CI does.
+# Under make test the slowest tests take turns, one in eight each day. QUICK= runs all, as CI does.
 QUICK ?= 1
 
 # A release's version, such as 1.2.3; without it gavel says what Go noted of the checkout.
@@ -90,7 +91,7 @@ compiling:
 test: $(INIT) ## every package's own tests, without root or Docker; vet is a part of make check
 	@test -e bin/tested || echo "Fetching and compiling every package and its tests. With the tests that takes some minutes on a new machine, and less the next time."
 	GAVEL_TEST_QUICK=$(QUICK) $(GO) test $(TESTED) -tags gavel_init -vet=off -timeout 30m -p $(PACKAGES) $(WAITING) ./...
-	@test -z "$(QUICK)" -o -n "$(WHOLE)" || echo "Of the slowest tests one in four ran, chosen by SEED=$(SEED). make test QUICK= runs all of them."
+	@test -z "$(QUICK)" -o -n "$(WHOLE)" || echo "Of the slowest tests one in eight ran, chosen by SEED=$(SEED). make test QUICK= runs all of them."
 	@mkdir -p bin && touch bin/tested
 
 # Farms of make sim, two at a time, and what happens in each.

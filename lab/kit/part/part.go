@@ -86,10 +86,10 @@ func Some[T any](tb testing.TB, n int, all []T) []T {
 }
 
 // turns is how many seeds in a row it takes until every slow test has run.
-const turns = 4
+const turns = 8
 
 // Slow begins a test that takes half a second of processor time or more. Under `make test` such a test
-// runs with one seed in four. It always runs under `go test`, `make test QUICK=` and in CI.
+// runs with one seed in eight. It always runs under `go test`, `make test QUICK=` and in CI.
 func Slow(tb testing.TB) {
 	tb.Helper()
 	if !hasTurn(tb) {
