@@ -35,7 +35,7 @@ func (s *State) applyEntry(index uint64, data []byte) Applied {
 	s.watchOldGroups()
 	s.groupKeys.changeMembers()
 	s.builds.forgetSettled()
-	s.participants.collect()
+	s.participants.collect(s.Rules())
 	s.participants.spendIncome()
 	s.participants.repayLoans()
 	return s.conclude(index, data, outcomes)

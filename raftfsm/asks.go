@@ -31,7 +31,7 @@ func (s *State) assignAsks(out *Assignments, w *build.Worker) {
 		if closed && opens == 0 {
 			continue
 		}
-		duty := AskDuty{EpochMillis: pool.Batch.EpochMillis, Pool: pool.Name, Epoch: p.Number + 1, Reserve: pool.Batch.Reserve, Metered: pool.Batch.Metered, Bond: pool.Batch.Reserve, Sealed: closed || p.SealedBy(w.ID)}
+		duty := AskDuty{EpochMillis: pool.Batch.EpochMillis, Pool: pool.Name, Epoch: p.Number + 1, Reserve: pool.Batch.Reserve, Metered: pool.Batch.Metered, Bond: s.reading(pool).AskBond(w), Sealed: closed || p.SealedBy(w.ID)}
 		duty.Opens = opens
 		out.Asks = append(out.Asks, duty)
 	}

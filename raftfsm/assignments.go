@@ -140,7 +140,7 @@ func (s *State) assignAuction(out *Assignments, w *build.Worker, b *build.Build)
 	if b.State == build.Bidding && eligible && !b.BiddingDone {
 		out.Auctions = append(out.Auctions, AuctionOffer{
 			Auction: b.Auction(), Build: b.ID, ActionDigest: t.ActionDigest, ActionBytes: t.ActionBytes, Platform: t.Platform,
-			TimeoutMillis: t.TimeoutMillis, InputBytes: t.InputBytes, Reserve: t.Reserve, Bond: b.Stake, Value: t.Value,
+			TimeoutMillis: t.TimeoutMillis, InputBytes: t.InputBytes, Reserve: t.Reserve, Bond: b.Bond(), Value: t.Value,
 			OpenedAt: b.OpenedAt, EndsAt: b.Deadline, Committed: committed,
 		})
 	}

@@ -15,7 +15,7 @@ func (f *farm) startBuilder(id ID) (int, ID) {
 	return w, lease
 }
 
-// The owner or the admin stops a builder. It gets the second price, and no validator is paid.
+// The owner or the admin stops a builder. It gets the second price, and the treasury the validators' fees.
 func TestCancelARunningBuild(t *testing.T) {
 	for _, byAdmin := range []bool{false, true} {
 		f, before := spot(t)
@@ -31,7 +31,7 @@ func TestCancelARunningBuild(t *testing.T) {
 		}
 		f.must(f.command(by, build.TypeCancel, &build.Cancel{Build: id}))
 		b, second := f.build(id), prices(8)[1]
-		if b.State != build.Settled || b.Verdict != build.Cancelled || b.Payment != second || f.left(0, before) != second+credit/10 {
+		if b.State != build.Settled || b.Verdict != build.Cancelled || b.Payment != second || f.left(0, before) != second+2*credit+credit/10 {
 			t.Errorf("%s: %v, %v, the builder got %v, the requester paid %v", b.Reason, b.State, b.Verdict, b.Payment, f.left(0, before))
 		}
 		f.refused(build.CodeStale, f.commitCommand(w, id, lease, result("late", build.StatusExited)))

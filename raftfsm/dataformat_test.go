@@ -22,7 +22,7 @@ func TestDataFormatIsDocumented(t *testing.T) {
 	if newest, _ := strconv.Atoi(string(rows[len(rows)-1][1])); newest != DataFormat {
 		t.Errorf("docs/OPERATING.md ends with data format %d, this release writes %d", newest, DataFormat)
 	}
-	if formats := snapshotVersionOperated - snapshotVersion + 1; formats != DataFormat {
+	if formats := snapshotVersionGuarded - snapshotVersion + 1; formats != DataFormat {
 		t.Errorf("snapshots have %d versions since the first release, and data formats are up to %d", formats, DataFormat)
 	}
 }

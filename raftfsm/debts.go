@@ -6,8 +6,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// debt is what a worker has lost while it sat in a build without a stake, because that was held
-// elsewhere. Its next free stake pays it.
+// debt is what a worker has lost while no stake was held for it: in a seat, by a bid or by an
+// ask. Its next free stake pays it.
 type debt struct {
 	Worker ID
 	Amount escrow.Credits
@@ -38,7 +38,8 @@ func (ps *participants) owed(worker ID) escrow.Credits {
 }
 
 // collect takes what workers owe from the stake that they have free, at the end of each entry.
-func (ps *participants) collect() {
+// Since build.RulesGuarded stake that is being withdrawn counts too.
+func (ps *participants) collect(rules build.Rules) {
 	if len(ps.debts) == 0 {
 		return
 	}
@@ -46,6 +47,10 @@ func (ps *participants) collect() {
 	for _, worker := range wire.SortedKeys(ps.debts, wire.Compare32) {
 		d := ps.debts[worker]
 		a, _ := ps.ledger.Account(worker)
+		if rules >= build.RulesGuarded && a.Stake < d.Amount && ps.unbondingOf[worker] > 0 {
+			ps.stopUnbonding(worker)
+			a, _ = ps.ledger.Account(worker)
+		}
 		part := min(d.Amount, a.Stake)
 		if part == 0 {
 			continue

@@ -32,6 +32,7 @@ const (
 	snapshotVersionGrowth   = 9  // and has builds that say who may bid
 	snapshotVersionSecure   = 10 // and ends with workers' limits and debts, and pools' sales
 	snapshotVersionOperated = 11 // and ends with what build.RulesOperated add
+	snapshotVersionGuarded  = 12 // and has builds with a ceiling
 )
 
 // snapshot is the whole state as one record. Its parts stay in this order, because
@@ -43,6 +44,8 @@ func (n snapshot) Code(c *wire.Coder) {
 	s := n.s
 	version := uint8(snapshotVersion)
 	switch {
+	case s.Rules() >= build.RulesGuarded:
+		version = snapshotVersionGuarded
 	case s.Rules() >= build.RulesOperated:
 		version = snapshotVersionOperated
 	case s.Rules() >= build.RulesSecured:
@@ -53,8 +56,8 @@ func (n snapshot) Code(c *wire.Coder) {
 		version = snapshotVersionRules
 	}
 	c.U8(&version)
-	if c.Decoding() && c.Err() == nil && (version < snapshotVersion || version > snapshotVersionOperated) {
-		c.Refuse("snapshot version %d, this binary reads %d to %d", version, snapshotVersion, snapshotVersionOperated)
+	if c.Decoding() && c.Err() == nil && (version < snapshotVersion || version > snapshotVersionGuarded) {
+		c.Refuse("snapshot version %d, this binary reads %d to %d", version, snapshotVersion, snapshotVersionGuarded)
 		return
 	}
 	cluster := s.cluster

@@ -1,6 +1,8 @@
 package raftfsm
 
 import (
+	"slices"
+
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
@@ -44,7 +46,7 @@ func (ps *participants) stake(request, account ID, amount escrow.Credits) build.
 		return build.Outcome{Subject: account}
 	}
 	if owed := ps.owed(account); owed > 0 {
-		return build.Refuse(build.CodeStakeShort, "the worker owes %s credits for a result that others do not have, or for silence: its stake pays that first", owed)
+		return build.Refuse(build.CodeStakeShort, "the worker owes %s credits for a result that others do not have, for silence or for a bid: its stake pays that first", owed)
 	}
 	own := 0
 	for i := range ps.unbonds {
@@ -89,6 +91,19 @@ func (ps *participants) payUnbonded() {
 		}
 		ps.touch(kindUnbonding, ID{})
 	}
+}
+
+// stopUnbonding ends an account's withdrawals. Their amounts are free stake again.
+func (ps *participants) stopUnbonding(account ID) {
+	ps.unbonds = slices.DeleteFunc(ps.unbonds, func(u unbonding) bool {
+		if u.Account == account {
+			must(ps.ledger.Void(u.Hold))
+			must(ps.ledger.Retire(u.Hold))
+		}
+		return u.Account == account
+	})
+	delete(ps.unbondingOf, account)
+	ps.touch(kindUnbonding, ID{})
 }
 
 // unbondingStake is how much of an account's held stake is being withdrawn.

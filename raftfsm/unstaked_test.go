@@ -9,9 +9,9 @@ import (
 )
 
 // A drawn worker whose stake is held elsewhere sits all the same, and owes what it loses. Its next free
-// stake pays that, and it cannot withdraw it before.
+// stake pays that, and it cannot withdraw it before. Bids hold the stake here, as they did up to rules 7.
 func TestStakeHeldElsewhereIsNoWayOut(t *testing.T) {
-	f := newFarm(t, farmOptions{lane: build.LaneSpot, workers: 16, replicas: 2, drop: 10_000 * credit, stake: 1_000 * credit, seed: 3})
+	f := newFarm(t, farmOptions{lane: build.LaneSpot, workers: 16, replicas: 2, drop: 10_000 * credit, stake: 1_000 * credit, seed: 3, under: build.RulesOperated})
 	f.must(f.command(f.workers[0], build.TypeStake, &build.Stake{Amount: 50 * credit})) // so it has a bond for the first build beside the second
 	id := f.submit(0, f.terms(build.LaneSpot))
 	f.auctioned(id, prices(16)...)

@@ -37,7 +37,7 @@ type call struct {
 	platform                 string
 	timeoutMillis            int64
 	inputBytes               uint64
-	reserve, bond, stake     escrow.Credits
+	reserve, bond, stake     escrow.Credits // since rules 8 the bond is 0, so stake that other builds hold stops no bid
 	farmMillis, openedMillis int64
 	unstarted                int // assignments that wait or run
 	slots                    int

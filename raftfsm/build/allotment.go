@@ -18,6 +18,7 @@ type kind struct {
 	secured            bool // RulesSecured have another field; earlier rules all have the same
 	operated           bool // and RulesOperated know kinds of machines
 	varied             bool // under them the stake may include fees, which are higher for a varied build
+	guarded            bool // RulesGuarded may go on with a lower stake
 }
 
 func kindOf(b *Build) kind {
@@ -25,7 +26,7 @@ func kindOf(b *Build) kind {
 	return kind{
 		platform: t.Platform, operator: b.Operator, requester: b.Requester, validators: t.Validators, sample: t.SamplePPM,
 		reserve: t.Reserve, risk: t.ValueAtRisk, secured: b.secured(), operated: b.Rules >= RulesOperated,
-		varied: b.Rules >= RulesOperated && t.Vary != 0,
+		varied: b.Rules >= RulesOperated && t.Vary != 0, guarded: b.guarded(),
 	}
 }
 
@@ -56,7 +57,7 @@ func (m *Market) Allot(e *Env, waiting []*Build) {
 	}
 	p.closeGone(e)
 	left := p.capacityLeft()
-	lots := map[kind]int{}
+	lots, freeLots := map[kind]int{}, map[kind]int{}
 	for i, b := range waiting {
 		if left == 0 || len(p.Units) >= maxUnits {
 			return
@@ -70,7 +71,7 @@ func (m *Market) Allot(e *Env, waiting []*Build) {
 			lot = p.lotOf(e, b)
 			lots[k] = lot
 		}
-		if lot >= 0 && (p.giveToOthers(e, b) || p.give(e, b, lot)) {
+		if lot >= 0 && (p.giveToOthers(e, b) || p.giveToFree(e, b, freeLots) || p.give(e, b, lot)) {
 			left--
 			b.chargeBehind(waiting[i+1 : min(i+2, len(waiting))]) // the next one has the highest extra of those behind, because the queue is ordered by it
 			continue
@@ -197,9 +198,7 @@ func (p *Epoch) give(e *Env, b *Build, lot int) bool {
 	at, _ := findUnit(p.Units, b.ID)
 	p.Units = slices.Insert(p.Units, at, Unit{Build: b.ID, Ask: uint32(i), Lot: uint32(lot)})
 	b.Allotted, b.Epoch, b.Price = a.Worker, p.Number, a.Price
-	// Being allotted counts as the award, so the deadline for waiting no longer applies.
-	// The new deadline is for the case that the worker never has S free.
-	b.Deadline = p.Deadline + e.Params.MaxDeadlineMillis
+	b.Deadline = p.allottedUntil(e, b)
 	e.Build(b.ID)
 	return true
 }

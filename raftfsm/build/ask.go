@@ -43,14 +43,14 @@ func findAsk(asks []Ask, worker ID) (int, bool) {
 }
 
 // bond holds the pool's reserve of a worker's stake until its ask is opened, or since
-// RulesSecured until the epoch ends. All bonds are equal, so that they do not show the
-// price. A worker that does not open its ask loses its bond.
-func (m *Market) bond(e *Env, worker ID) (escrow.TransferID, Outcome) {
-	id := m.transferID(e, m.Epoch.Bonds+1, "ask bond", worker, e.Treasury)
-	if a, _ := e.Ledger.Account(worker); a.Stake < e.Pool.Batch.Reserve {
-		return id, Refuse(CodeStakeShort, "an ask in pool %q needs a bond of %s credits, the free stake is %s", e.Pool.Name, e.Pool.Batch.Reserve, a.Stake)
+// RulesSecured until the epoch ends. No bond depends on the price, so that none shows
+// it. A worker that does not open its ask loses its bond.
+func (m *Market) bond(e *Env, w *Worker) (escrow.TransferID, Outcome) {
+	id, bond := m.transferID(e, m.Epoch.Bonds+1, "ask bond", w.ID, e.Treasury), e.AskBond(w)
+	if free := e.FreeStake(w); free < bond {
+		return id, Refuse(CodeStakeShort, "an ask in pool %q needs a bond of %s credits, the free stake is %s", e.Pool.Name, bond, free)
 	}
-	must(e.Ledger.Hold(id, worker, escrow.FromStake, e.Pool.Batch.Reserve))
+	must(e.Ledger.Hold(id, w.ID, escrow.FromStake, bond))
 	m.Epoch.Bonds++
 	return id, Outcome{}
 }
@@ -76,7 +76,7 @@ func (m *Market) Ask(e *Env, worker *Worker, p *PlaceAsk) Outcome {
 	if len(m.Epoch.Next) >= MaxWorkers {
 		return Refuse(CodeBusy, "epoch %d has %d asks, no more are taken", p.Epoch, MaxWorkers)
 	}
-	bond, out := m.bond(e, worker.ID)
+	bond, out := m.bond(e, worker)
 	if out.Code != Done {
 		return out
 	}
@@ -125,7 +125,7 @@ func (a *Ask) unbind(e *Env, fine escrow.Credits) {
 		return
 	}
 	if fine > 0 {
-		must(e.Ledger.Post(a.Bond, []escrow.Part{{To: e.Treasury, Amount: fine, Purpose: "default"}}))
+		a.charge(e, fine, "default")
 	} else {
 		must(e.Ledger.Void(a.Bond))
 	}

@@ -134,7 +134,7 @@ func (b *Build) Perform(e *Env, coordinator ID, m *Auctioneer) Outcome {
 
 // open fixes the eligible workers and S, and starts the bidding.
 func (b *Build) open(e *Env) {
-	f, out := e.fieldUnder(b.Rules, &b.Terms, b.Requester, b.Operator, b.stakeAt(e))
+	f, out := b.field(e, b.stakeAt(e))
 	if out.Code != Done {
 		b.requeue(e)
 		return
@@ -142,6 +142,7 @@ func (b *Build) open(e *Env) {
 	b.Eligible, b.Domains, b.Stake, b.Present, b.Kinds = f.Eligible, uint32(f.Domains), f.Stake, f.Present, f.Kinds
 	b.invite(e)
 	b.State, b.OpenedAt, b.Deadline = Bidding, e.Now, e.Now+e.Params.BiddingMillis
+	b.watchCrowding(e)
 }
 
 // requeue sends the build back to wait for its next auction. It retires this auction's
@@ -165,7 +166,7 @@ func (b *Build) requeue(e *Env) {
 	b.Auctioneer, b.AuctioneerRound, b.ActDeadline = ID{}, 0, 0
 	b.Invitation, b.Bids, b.BiddingDone, b.RevealsDone, b.Sigma = nil, nil, false, false, [48]byte{}
 	b.Posted, b.Allotted, b.Epoch, b.Priced, b.Share = false, ID{}, 0, false, 0
-	b.Winner, b.Price, b.Reference = 0, 0, 0
+	b.Winner, b.Price, b.Reference, b.Ceiling = 0, 0, 0, 0
 	b.Draws = nil
 }
 
@@ -197,7 +198,7 @@ func (b *Build) appoint(e *Env, worker ID, price escrow.Credits) (begun, able bo
 	return true, true
 }
 
-// Bid takes a sealed bid and its bond of S.
+// Bid takes a sealed bid, and before RulesGuarded its bond of S.
 func (b *Build) Bid(e *Env, worker *Worker, m *PlaceBid) Outcome {
 	if b.State != Bidding || b.BiddingDone || e.Now >= b.Deadline || b.Auction() != m.Auction {
 		return Refuse(CodeWrongState, "the auction takes no bids now")
@@ -225,9 +226,9 @@ func (b *Build) Bid(e *Env, worker *Worker, m *PlaceBid) Outcome {
 			return Refuse(CodeNotAllowed, "the auctioneer's operator may not bid")
 		}
 	}
-	bond, ok := b.hold(e, worker.ID, uint64(b.AuctionNumber), "bond")
-	if !ok {
-		return Refuse(CodeStakeShort, "a bond of %s credits is needed and the free stake is %s", b.Stake, e.FreeStake(worker))
+	bond, out := b.bidBond(e, worker)
+	if out.Code != Done {
+		return out
 	}
 	b.Bids = append(b.Bids, Bid{Worker: worker.ID, Domain: domain, Commitment: m.Commitment, Bond: bond})
 	return Outcome{Subject: m.Auction}
@@ -291,6 +292,7 @@ func (b *Build) Reveal(e *Env, worker ID, m *Reveal) Outcome {
 		return Refuse(CodeMalformed, "a price of %s or a finish of %d ms is out of range", m.Price, m.FinishMillis)
 	}
 	bid.Revealed, bid.Price, bid.Finish, bid.Result, bid.Nonce = true, m.Price, m.FinishMillis, m.Result, m.Nonce
+	e.owe(worker, b.lateFine(e))
 	for i := range b.Bids {
 		if !b.Bids[i].Revealed {
 			return Outcome{Subject: m.Auction}
@@ -311,7 +313,7 @@ func (b *Build) endReveals(e *Env) {
 			opened++
 			continue
 		}
-		b.post(e, &bid.Bond, bid.Worker, []due{{to: e.Treasury, amount: b.Stake, purpose: "forfeit"}})
+		b.forfeitBid(e, bid)
 	}
 	if opened == 0 {
 		b.noBids(e, "no bid was opened in time")
@@ -339,13 +341,16 @@ func (b *Build) standing(e *Env) []auction.Bid {
 }
 
 // award clears the auction among the standing bids and gives the build to the winner.
-// It skips a bidder that no longer has S free, or that has no slot left because it won
-// another auction meanwhile, and clears again without it. Now the successor of earlier
-// winners that defaulted is known, so their penalties are paid.
+// It skips a bidder that has no S free, has no slot left because it won another auction
+// meanwhile, or asks more than the ceiling, and clears again without it. Now the successor
+// of earlier winners that defaulted is known, so their penalties are paid.
 func (b *Build) award(e *Env) {
 	for i := range b.Bids {
-		b.Bids[i].Skipped = false
+		if b.Bids[i].Revealed {
+			b.Bids[i].Skipped = false
+		}
 	}
+	b.watchCrowding(e)
 	busy := false
 	for {
 		outcome, err := auction.Clear(b.standing(e), b.Terms.Value, b.Sigma[:])
@@ -357,13 +362,13 @@ func (b *Build) award(e *Env) {
 		}
 		index := b.bidOf(winner.Worker)
 		bid := &b.Bids[index]
-		if w := e.Worker(bid.Worker); w == nil || !w.Idle() || !w.Serves(b.Requester) {
+		if w := e.Worker(bid.Worker); w == nil || !w.Idle() || !w.Serves(b.Requester) || bid.Price > b.capped(bid.Price) {
 			bid.Skipped, busy = true, busy || w != nil && !w.Absent
 			continue
 		}
 		if bid.Bond == (escrow.TransferID{}) {
 			if bid.Bond, ok = b.hold(e, bid.Worker, uint64(b.AuctionNumber)<<32|uint64(len(b.Penalties))+1<<48, "bond"); !ok {
-				bid.Skipped = true
+				bid.Skipped, busy = true, busy || b.guarded()
 				continue
 			}
 		}

@@ -1,5 +1,10 @@
 package build
 
+import (
+	"gavel/raftfsm/draw"
+	"gavel/raftfsm/escrow"
+)
+
 // Cancel withdraws the build for its requester. It costs nothing before the first bid, and the
 // auctioneer's fee after it. Since RulesOperated it also stops a builder, which is paid as if it had
 // finished now. Otherwise a requester could read the result from the log and pay nothing.
@@ -38,6 +43,18 @@ func (b *Build) cancel(e *Env, reason string) Outcome {
 	}
 	b.conclude(e, Cancelled, reason)
 	return Outcome{Subject: b.ID}
+}
+
+// sparedFees is what the validators of a stopped build would have earned on average. Since RulesGuarded
+// the treasury gets it. Otherwise cancelled builds would be a cheap way to keep workers busy, or to
+// raise the price of a batch.
+func (b *Build) sparedFees(p *Params) escrow.Credits {
+	if !b.guarded() || b.Verdict != Cancelled || b.Builder() == nil {
+		return 0
+	}
+	fees, err := b.validatorsFees(p).MulDivFloor(int64(b.Terms.SamplePPM), draw.PPM)
+	must(err) // the rate is at most one
+	return fees
 }
 
 // finishedAt is when a builder committed, or was stopped.

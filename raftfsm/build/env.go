@@ -133,7 +133,7 @@ func (e *Env) kindField(b *Build) kindField {
 	k := kindOf(b)
 	f, known := e.fields[k]
 	if !known {
-		field, out := e.fieldUnder(b.Rules, &b.Terms, b.Requester, b.Operator, e.wholeStake)
+		field, out := b.field(e, e.wholeStake)
 		f = kindField{field, out.Code == Done}
 		if e.fields == nil {
 			e.fields = map[kind]kindField{}
@@ -159,12 +159,12 @@ func (f *Field) has(worker ID) (domain string, ok bool) {
 // domains, and that number on who has S. So workers without S are removed and S is
 // computed again until all that are left have it.
 func (e *Env) Field(t *Terms, requester ID, operator string, stake stakeOf) (Field, Outcome) {
-	return e.fieldUnder(e.Rules, t, requester, operator, stake)
+	return e.fieldUnder(e.Rules, t, requester, operator, stake, fullMargin)
 }
 
 // fieldUnder is Field for a build under given rules. Since RulesSecured leased workers are
 // eligible for all, because they validate for all, and a worker may limit what it puts at risk.
-func (e *Env) fieldUnder(rules Rules, t *Terms, requester ID, operator string, stake stakeOf) (Field, Outcome) {
+func (e *Env) fieldUnder(rules Rules, t *Terms, requester ID, operator string, stake stakeOf, m margin) (Field, Outcome) {
 	secured := rules >= RulesSecured
 	if free := stake; secured && e.Accepts != nil {
 		stake = func(w *Worker) escrow.Credits { return min(free(w), e.Accepts(w.ID)) }
@@ -190,11 +190,11 @@ func (e *Env) fieldUnder(rules Rules, t *Terms, requester ID, operator string, s
 	if !offered {
 		return Field{}, Refuse(CodePlatform, "no worker of pool %q offers %s; the workers offer: %s%s", e.Pool.Name, t.Platform, e.offers(), e.platformHint(t.Platform))
 	}
-	return e.stakedField(rules, t, members, stake)
+	return e.stakedField(rules, t, members, stake, m)
 }
 
 // stakedField narrows the workers that could serve a build to those that may put up its stake.
-func (e *Env) stakedField(rules Rules, t *Terms, members []*Worker, stake stakeOf) (Field, Outcome) {
+func (e *Env) stakedField(rules Rules, t *Terms, members []*Worker, stake stakeOf, m margin) (Field, Outcome) {
 	secured := rules >= RulesSecured
 	f := e.fieldOf(members)
 	able := f.Domains
@@ -203,15 +203,15 @@ func (e *Env) stakedField(rules Rules, t *Terms, members []*Worker, stake stakeO
 	if withKinds {
 		members, leftOut = e.withoutSmallKinds(members)
 		f = e.fieldOf(members)
-		if _, out := e.requiredStake(rules, t, f.Domains); f.Domains < able && (out.Code == CodeTooFew || e.fewHave(t, f.Domains, able)) {
+		if _, out := e.requiredStake(rules, t, f.Domains, m); f.Domains < able && (out.Code == CodeTooFew || e.fewHave(t, f.Domains, able)) {
 			return f, e.smallKindsRefusal(leftOut, f.Domains, able)
 		}
 	}
 	var needed escrow.Credits
 	for ; ; f = e.fieldOf(members) {
-		s, out := e.requiredStake(rules, t, f.Domains)
+		s, out := e.requiredStake(rules, t, f.Domains, m)
 		if out.Code == CodeTooFew && f.Domains < able || secured && e.fewHave(t, f.Domains, able) {
-			return f, Refuse(CodeTooFew, "too few independent validators: of %d %ss that could serve this build, %d have the stake of %s credits that its price and value at risk demand; lower --max-price or --value-at-risk", able, e.Pool.Domain, f.Domains, needed)
+			return f, Refuse(CodeTooFew, "too few independent validators: of %d %ss that could serve this build, %d have the stake of %s credits that its price and value at risk demand; lower --max-price or --value-at-risk, or ask for more --validators", able, e.Pool.Domain, f.Domains, needed)
 		}
 		if out.Code != Done {
 			return f, out
@@ -289,7 +289,7 @@ func (e *Env) fieldOf(members []*Worker) Field {
 
 // requiredStake checks that n domains suffice and returns S. It computes the odds for
 // n−1 domains, because the winner's own validates nothing.
-func (e *Env) requiredStake(rules Rules, t *Terms, n int) (escrow.Credits, Outcome) {
+func (e *Env) requiredStake(rules Rules, t *Terms, n int, by margin) (escrow.Credits, Outcome) {
 	k := int(t.Validators)
 	if e.house() {
 		if n < 1+k {
@@ -308,6 +308,9 @@ func (e *Env) requiredStake(rules Rules, t *Terms, n int) (escrow.Credits, Outco
 	s, err := auction.Stake(m, c, k, auction.PanelSize(m, k), t.Reserve+e.drawnPrice(rules), t.ValueAtRisk, uint64(t.SamplePPM))
 	if err != nil {
 		return 0, Refuse(CodeRefused, "no stake can secure these terms: %v", err)
+	}
+	if by == noMargin {
+		s = max(t.Reserve+e.drawnPrice(rules), min(s, s/2+1))
 	}
 	return max(s, t.leastStake(e.Params, rules)), Outcome{}
 }

@@ -4,14 +4,14 @@ import (
 	"slices"
 
 	"gavel/raftfsm/auction"
-	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
 )
 
 // Since RulesOperated a few asks that stay shut do not hold up an epoch. It goes on without them,
 // and their workers have the usual time to open them and keep their bonds. docs/PROTOCOL.md, 10.3.
 
-// patienceMillis is how long an epoch waits for asks before it looks whether it can go on.
+// patienceMillis is how long an epoch waits for asks before it looks whether it can go on. Since
+// RulesGuarded it is also the time in which a bid is opened without a fine.
 const patienceMillis = 2_000
 
 // LateAsk is a sealed ask whose epoch went on without it. A worker has at most one in a pool.
@@ -136,6 +136,6 @@ func (p *Epoch) expireLate(e *Env) {
 
 // forfeit gives the bond of an ask that was never opened to the treasury.
 func (a *Ask) forfeit(e *Env) {
-	must(e.Ledger.Post(a.Bond, []escrow.Part{{To: e.Treasury, Amount: e.Pool.Batch.Reserve, Purpose: "forfeit"}}))
+	a.charge(e, e.Pool.Batch.Reserve, "forfeit")
 	must(e.Ledger.Retire(a.Bond))
 }

@@ -181,7 +181,7 @@ func (b *Build) defaulted(e *Env, a *Attempt) {
 // drawBuilder awards a build of a private or lottery pool. It permutes the eligible
 // workers and takes the first idle one.
 func (b *Build) drawBuilder(e *Env, seed [32]byte) {
-	f, out := e.fieldUnder(b.Rules, &b.Terms, b.Requester, b.Operator, b.stakeAt(e))
+	f, out := b.field(e, b.stakeAt(e))
 	if out.Code != Done {
 		b.requeue(e)
 		return

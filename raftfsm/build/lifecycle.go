@@ -9,6 +9,7 @@ import "slices"
 //	state                input                     next
 //	Queued               dispatch, beacon, open    Bidding (house: Awarded)
 //	                     deadline                  Expired
+//	                     allotted and overdue      Queued, not allotted; since rules 8
 //	                     cancel                    Cancelled
 //	Bidding              close                     Revealing; without bids NoBids or Queued
 //	                     auctioneer's deadline     same state, another draw
@@ -30,6 +31,7 @@ import "slices"
 //	Panel of a challenge all opened or silent      Upheld, Refuted or Undecided
 //	with a result        stored                    Settled; batch: Pricing until the epoch is cleared
 //	                     uploader falls silent     next holder; none left: Failed
+//	Unsampled            uploader falls silent     Committed, since rules 8
 //	all other verdicts   at once                   Settled
 
 // NextDeadline is the farm time at which Expire has something to do. ok is false if the
@@ -86,7 +88,9 @@ func (b *Build) expireState(e *Env) {
 	b.Deadline = 0
 	switch b.State {
 	case Queued:
-		b.conclude(e, Expired, "no award was made before the deadline")
+		if !b.takeBack(e) {
+			b.conclude(e, Expired, "no award was made before the deadline")
+		}
 	case Bidding:
 		b.BiddingDone = true
 		b.arm(e)

@@ -20,6 +20,19 @@ func (b *Build) oddFine() escrow.Credits {
 	return max(oddFees, (3*escrow.Credits(b.Terms.Validators)+2)/2)
 }
 
+// shareDispute raises fines so that they pay for rechecks and a full panel together, since RulesGuarded.
+// A worker that starts a dispute alone then costs the requester nothing but time.
+func (b *Build) shareDispute(e *Env, losses map[int]escrow.Credits) {
+	if !b.guarded() || b.Contest != nil || len(losses) == 0 {
+		return
+	}
+	n := escrow.Credits(len(losses))
+	share := min(b.Stake, (b.Terms.leastStake(e.Params, b.Rules)+n-1)/n)
+	for i, loss := range losses { // order does not matter: each is changed alone
+		losses[i] = max(loss, share)
+	}
+}
+
 // disputed says that a fee is owed only because results differed. Slashes and fines pay these
 // fees; before RulesSecured they paid all.
 func (b *Build) disputed(d *due) bool {
@@ -131,7 +144,7 @@ func (b *Build) supplements(e *Env, fees []due, left escrow.Credits) []due {
 			total += more
 		}
 	}
-	if a := b.Builder(); a != nil && a.State == AttemptOpened && !a.Slashed && b.Delivers && a.Result() == b.Delivered {
+	if a := b.Builder(); a != nil && a.State == AttemptOpened && !a.Slashed && b.Delivers && a.Result() == b.Delivered && !b.KeptBack {
 		add(a.Worker, RoundFirst, rent)
 	}
 	longer := escrow.Credits(max(1, (took+longMillis-1)/longMillis) - 1)
@@ -141,7 +154,7 @@ func (b *Build) supplements(e *Env, fees []due, left escrow.Credits) []due {
 			continue
 		}
 		held := rent
-		if f.round == RoundRecheck || b.sitsUnstaked(f.to) { // a recheck's stake is held for the first round
+		if f.round == RoundRecheck || !b.guarded() && b.sitsUnstaked(f.to) { // a recheck's stake is held for the first round
 			held = 0
 		}
 		add(f.to, f.round, longer*f.amount+held)

@@ -68,7 +68,7 @@ type Bid struct {
 	Result     ID   // commitment to a finished result; zeros if the worker has yet to build
 	Nonce      ID   // from which anyone can recompute Commitment
 	Defaulted  bool // won and failed the build
-	Skipped    bool // at the last award it had no free slot or not enough stake
+	Skipped    bool // at the last award it had no free slot or stake, or was above the ceiling; if not opened, its worker owes the forfeit
 }
 
 // Code is the canonical encoding.
@@ -306,6 +306,10 @@ type Build struct {
 	// Isolated says that the result must answer no other account, because a CI job submitted the build
 	// that may run code from outside. Only under RulesOperated.
 	Isolated bool
+	// Ceiling is the most that the builder is paid, because few workers were free; 0 for none. KeptBack
+	// says that validators were drawn because the builder did not deliver. Both only under RulesGuarded.
+	Ceiling  escrow.Credits
+	KeptBack bool
 }
 
 // Code is the canonical encoding.
@@ -356,6 +360,10 @@ func (b *Build) Code(c *wire.Coder) {
 	if b.Rules >= RulesOperated {
 		b.Kinds.Code(c)
 		c.Bool(&b.Isolated)
+	}
+	if b.Rules >= RulesGuarded {
+		b.Ceiling.Code(c)
+		c.Bool(&b.KeptBack)
 	}
 }
 

@@ -326,5 +326,6 @@ func (b *Build) losses(e *Env) map[int]escrow.Credits {
 			}
 		}
 	}
+	b.shareDispute(e, out)
 	return out
 }

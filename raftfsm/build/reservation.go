@@ -134,7 +134,7 @@ func (m *Market) Leased(e *Env, waiting []*Build) []*Build {
 			}
 			able[k] = e.ableOf(b, mine)
 		}
-		if mine = able[k]; len(mine) == 0 {
+		if mine = b.untried(able[k]); len(mine) == 0 {
 			rest = append(rest, b)
 			continue
 		}
@@ -150,6 +150,17 @@ func (m *Market) Leased(e *Env, waiting []*Build) []*Build {
 		}
 	}
 	return rest
+}
+
+// untried leaves out the workers that have given the build up, since RulesGuarded. Otherwise a leased
+// worker could take its holder's build again and again, until it expires.
+func (b *Build) untried(workers []*Worker) []*Worker {
+	if !b.guarded() || len(b.Attempts) == 0 {
+		return workers
+	}
+	return slices.DeleteFunc(slices.Clone(workers), func(w *Worker) bool {
+		return slices.ContainsFunc(b.Attempts, func(a Attempt) bool { return a.Worker == w.ID })
+	})
 }
 
 // serving lists the leased workers by holder.

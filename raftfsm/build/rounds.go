@@ -54,7 +54,7 @@ func (b *Build) seat(e *Env, round Round, seat uint32, c Candidate) bool {
 	if w == nil || w.Absent || !b.secured() && !w.Serves(b.Requester) { // a leased worker validates for all
 		return false
 	}
-	hold, ok := b.hold(e, c.Worker, uint64(round), "seat")
+	hold, ok := b.seatHold(e, w, round)
 	if !ok && !b.seatUnstaked(e, w) {
 		return false
 	}

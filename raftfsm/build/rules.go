@@ -40,8 +40,11 @@ const (
 	// RulesOperated add what the admin of a farm of many machines needs, such as kinds of machines
 	// (docs/PROTOCOL.md, 9.4).
 	RulesOperated Rules = 7
+	// RulesGuarded keep decoy builds from raising prices, and charge a worker that delays or disputes
+	// a build what that costs (docs/PROTOCOL.md, 9.6).
+	RulesGuarded Rules = 8
 	// NewestRules are the newest rules that this binary knows. New farms begin with them.
-	NewestRules = RulesOperated
+	NewestRules = RulesGuarded
 )
 
 // flagRules is the bit of a flag byte that says that the number of rules follows.

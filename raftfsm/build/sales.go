@@ -109,6 +109,14 @@ func (e *Env) sold(builder ID, price escrow.Credits) {
 	e.Sold(Sale{At: e.Now, Seller: wire.NewHasher("operator").Text(operator).Sum(), Price: price})
 }
 
+// goingPrice is what a build of the last day cost, at least a validator's fee.
+func (e *Env) goingPrice() escrow.Credits {
+	if e.Sales == nil {
+		return e.Params.ValidatorFee
+	}
+	return max(e.Params.ValidatorFee, going(e.Now, e.Sales()))
+}
+
 // leastLease is the least bid for a period of a lease: what the pool demands, and what a build of
 // the last day cost for each hour, at least a validator's fee.
 func (e *Env) leastLease() escrow.Credits {
@@ -116,8 +124,7 @@ func (e *Env) leastLease() escrow.Credits {
 	if !e.secured() || e.Sales == nil {
 		return least
 	}
-	hour := max(e.Params.ValidatorFee, going(e.Now, e.Sales()))
-	period, err := hour.MulDivCeil(e.Pool.Lease.PeriodMillis, 3_600_000)
+	period, err := e.goingPrice().MulDivCeil(e.Pool.Lease.PeriodMillis, 3_600_000)
 	if err != nil {
 		return maxAmount
 	}

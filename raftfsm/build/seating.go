@@ -24,6 +24,24 @@ func (b *Build) stakeAt(e *Env) stakeOf {
 	return e.FreeStake
 }
 
+// margin says by how much a forger's expected loss exceeds its expected gain.
+type margin bool
+
+const (
+	fullMargin margin = true  // twice the gain
+	noMargin   margin = false // just above it
+)
+
+// field is the field of a build that the farm has taken. Operators that step back raise S, perhaps above
+// what the others have. Since RulesGuarded the build then goes on with the least S at which forging is a loss.
+func (b *Build) field(e *Env, stake stakeOf) (Field, Outcome) {
+	f, out := e.fieldUnder(b.Rules, &b.Terms, b.Requester, b.Operator, stake, fullMargin)
+	if out.Code == CodeTooFew && b.guarded() {
+		return e.fieldUnder(b.Rules, &b.Terms, b.Requester, b.Operator, stake, noMargin)
+	}
+	return f, out
+}
+
 // fewHave says that more than the share γ of the domains lack the stake for a build with a value at
 // risk. Those who have it could then be the colluders alone. If only they lack it, the build goes on.
 func (e *Env) fewHave(t *Terms, domains, able int) bool {
@@ -42,7 +60,7 @@ func (b *Build) seatUnstaked(e *Env, w *Worker) bool {
 
 // owes notes what a worker that sits without a stake has lost. Its next free stake pays it.
 func (b *Build) owes(e *Env, at int, d due) {
-	if d.amount > 0 && slices.Contains(b.Unstaked, uint32(at)) && e.Owe != nil {
-		e.Owe(b.Attempts[at].Worker, d.amount)
+	if slices.Contains(b.Unstaked, uint32(at)) {
+		e.owe(b.Attempts[at].Worker, d.amount)
 	}
 }

@@ -35,6 +35,7 @@ func (b *Build) settle(e *Env) {
 		price = 0
 	}
 	losses, withheld := b.losses(e), b.withheld(e)
+	b.stakeLosers(e, losses)
 	dues := b.fees(e, losses)
 	owed := slices.Clone(dues)
 	dues = b.payFromSlashes(e, dues, losses)
@@ -52,7 +53,9 @@ func (b *Build) settle(e *Env) {
 	b.Payment = price
 	if price > 0 && !b.Priced { // a batch epoch has already quoted its own price
 		e.quote(QuotePaid, price, 1)
-		e.sold(b.Builder().Worker, price)
+		if b.Ceiling == 0 { // or each price at the ceiling would raise the next ceiling
+			e.sold(b.Builder().Worker, price)
+		}
 	}
 	if b.Builder() != nil {
 		b.payBuilder(e, price, withheld)
@@ -123,7 +126,7 @@ func (b *Build) fees(e *Env, losses map[int]escrow.Credits) []due {
 	}
 	_, ends := b.ends()
 	kindFee := b.kindFee(e)
-	var unearned escrow.Credits // by validators; the requester owes it all the same
+	unearned := b.sparedFees(e.Params) // by validators; the requester owes it all the same
 	for _, round := range []Round{RoundFirst, RoundRecheck, RoundPanel} {
 		for _, a := range b.Round(round) {
 			// If the panel saw the build end, a worker whose run hit a limit may not have run it
@@ -218,9 +221,14 @@ func (b *Build) winnerPayment(e *Env) escrow.Credits {
 	return 0
 }
 
-// earned is V(actual finish) − reference within [−R, R]. The time that earlier winners
-// lost before they defaulted does not count for a successor.
+// earned is what the builder earns for a right result.
 func (b *Build) earned(e *Env, a *Attempt) escrow.Credits {
+	return b.capped(b.lanePrice(e, a)) - b.keptBackCosts(e.Params)
+}
+
+// lanePrice is the price that the lane sets, or V(actual finish) − reference within [−R, R]. The time
+// that earlier winners lost before they defaulted does not count for a successor.
+func (b *Build) lanePrice(e *Env, a *Attempt) escrow.Credits {
 	if price := e.drawnPrice(b.Rules); price > 0 {
 		return price
 	}

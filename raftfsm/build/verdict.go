@@ -135,6 +135,9 @@ func (b *Build) nextUploader(e *Env) {
 		a.BoundUntil = e.Now + e.Params.UploadMillis + megabytes(size)*e.Params.MillisPerMB
 		return
 	}
+	if b.validateAfterAll(e) {
+		return
+	}
 	b.Delivers = false
 	reason := "nobody who held the result delivered it"
 	if n := len(b.holders()); b.repeats() && n > 1 {

@@ -124,6 +124,9 @@ func (j *judge) bids() {
 		}
 		expect(j, bidField(i, "Bond"), [32]byte{}, bid.Bond)
 		if !bid.Revealed {
+			if j.owesForfeit(bid) {
+				j.notChecked("that %s had no stake free for its forfeit, and has paid it since", j.who(bid.Worker))
+			}
 			expect(j, bidField(i, "Price"), 0, bid.Price)
 			expect(j, bidField(i, "Finish"), 0, bid.Finish)
 			expect(j, bidField(i, "Result"), [32]byte{}, bid.Result)
@@ -317,11 +320,11 @@ func (j *judge) clear() {
 		}
 	}
 	for i := range b.Bids {
-		expect(j, bidField(i, "Skipped"), skipped[i], b.Bids[i].Skipped)
+		expect(j, bidField(i, "Skipped"), skipped[i] || j.owesForfeit(&b.Bids[i]), b.Bids[i].Skipped)
 		expect(j, bidField(i, "Defaulted"), defaulted[i], b.Bids[i].Defaulted)
 	}
 	if passed > 0 {
-		j.notChecked("that the workers of %d better bids had no free slot or not enough stake at that time", passed)
+		j.notChecked("that the workers of %d better bids had no free slot or not enough stake at that time, unless they bid above the ceiling", passed)
 	}
 	j.winning()
 }

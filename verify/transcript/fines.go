@@ -42,7 +42,7 @@ func (j *judge) demanded() []movement {
 	}
 	if b.RevealsDone {
 		for i := range b.Bids {
-			if !b.Bids[i].Revealed {
+			if !b.Bids[i].Revealed && !j.owesForfeit(&b.Bids[i]) {
 				add(movement{"forfeit", b.Bids[i].Worker, j.treasury, b.Stake, 0})
 			}
 		}

@@ -29,9 +29,9 @@ func (j *judge) lotteryPrice() escrow.Credits {
 // bidPrice returns the builder's bid, or the price that stands for it in a lottery.
 func (j *judge) bidPrice() escrow.Credits { return j.metered(j.b.Price) + j.lotteryPrice() }
 
-// limitIsSampled reports whether validators are drawn whatever the sampling says, because the
-// builder's run hit a limit.
-func (j *judge) limitIsSampled() bool {
+// sampledAnyway reports whether validators are drawn whatever the sampling says, because the
+// builder's run hit a limit, or because it did not deliver (9.6).
+func (j *judge) sampledAnyway() bool {
 	w := j.attempts.winner
-	return j.floored() && j.b.Terms.SamplePPM < ppm && w.opened() && w.limited()
+	return j.floored() && j.b.Terms.SamplePPM < ppm && w.opened() && (w.limited() || j.b.KeptBack)
 }

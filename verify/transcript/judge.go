@@ -106,6 +106,8 @@ func (j *judge) life() {
 		j.build()
 	}
 	j.unstaked()
+	j.ceiling()
+	j.keptBack()
 	j.settled()
 	j.money()
 	j.clock()

@@ -123,6 +123,9 @@ func (j *judge) fees(losses map[int]escrow.Credits) (dues []movement, earners []
 		attempts []at
 	}{{"validator", j.attempts.seats}, {"recheck", j.attempts.rechecks}, {"panel", j.attempts.panel}, {"panel", j.attempts.kin}} {
 		var forfeited escrow.Credits
+		if kind.purpose == "validator" {
+			forfeited = j.sparedFees()
+		}
 		for _, a := range kind.attempts {
 			if (a.opened() && !(ends && a.limited()) || a.State == build.AttemptCommitted) && !loses[a.Worker] && !j.leftUpload(a) {
 				dues, earners = append(dues, movement{kind.purpose, j.escrow, a.Worker, j.fee(a), a.Round}), append(earners, a)
@@ -250,9 +253,12 @@ func (j *judge) debt(price escrow.Credits) escrow.Credits {
 	return max(price, j.carriage()-j.b.Stake)
 }
 
-// earned returns V(actual) − reference, limited to [−R, R], or the payment from the lane's
+// earned returns what the builder earns for a right result.
+func (j *judge) earned(w at) escrow.Credits { return j.guardedPrice(j.fullPrice(w)) }
+
+// fullPrice returns V(actual) − reference, limited to [−R, R], or the payment from the lane's
 // clearing.
-func (j *judge) earned(w at) escrow.Credits {
+func (j *judge) fullPrice(w at) escrow.Credits {
 	b := j.b
 	if price := j.lotteryPrice(); price > 0 {
 		return price

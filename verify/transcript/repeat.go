@@ -155,6 +155,7 @@ func (j *judge) losses() map[int]escrow.Credits {
 			out[a.index] = fine
 		}
 	}
+	j.shareDispute(out)
 	return out
 }
 

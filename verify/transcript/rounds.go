@@ -118,7 +118,7 @@ func (j *judge) sampling() {
 		case !made:
 			j.deviate("Build.Draws", "the draw of the sampling", "none")
 			return
-		case sampled(seed, j.b.Terms.SamplePPM), j.limitIsSampled():
+		case sampled(seed, j.b.Terms.SamplePPM), j.sampledAnyway():
 			want = build.Sampled
 		default:
 			want = build.SampledOut
@@ -174,7 +174,7 @@ func (j *judge) seats() bool {
 		case full && a.State != build.AttemptOpened && a.State != build.AttemptMismatched:
 			j.deviate(a.field("State"), "opened, or found not to match its commitment", stateName(a.State))
 		case !full && a.opened() && j.ending.passed > 0:
-		case !full && a.index == w.index && j.limitIsSampled():
+		case !full && a.index == w.index && j.sampledAnyway():
 		case !full && a.State != build.AttemptCommitted && a.State != build.AttemptReleased:
 			j.deviate(a.field("State"), "committed or released, but not opened: seats were missing", stateName(a.State))
 		}

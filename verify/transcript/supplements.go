@@ -99,12 +99,12 @@ func (j *judge) supplements(earners []at, left escrow.Credits) []movement {
 		dues = append(dues, due{a, amount})
 		sum.Add(sum, amount)
 	}
-	if w.opened() && j.ending.delivers && !j.ending.slashed[w.index] && w.result() == j.ending.result {
+	if w.opened() && j.ending.delivers && !j.ending.slashed[w.index] && w.result() == j.ending.result && !j.b.KeptBack {
 		add(*w, held)
 	}
 	for _, a := range earners {
 		amount := new(big.Int).Mul(again, big.NewInt(int64(j.fee(a))))
-		if a.Round != build.RoundRecheck && j.staked(a.index) {
+		if a.Round != build.RoundRecheck && (j.staked(a.index) || j.guarded()) {
 			amount.Add(amount, held)
 		}
 		add(a, amount)

@@ -242,7 +242,14 @@ func (j *judge) stake(n int) {
 		j.deviatef("Build.Stake", "a stake that makes cheating unprofitable", "%v, but no stake can do that", j.b.Stake)
 		return
 	}
-	expect(j, "Build.Stake", min(max(s, j.leastStake(k))+j.kindStake(), escrow.MaxCredits), j.b.Stake)
+	whole := func(s escrow.Credits) escrow.Credits {
+		return min(max(s, j.leastStake(k))+j.kindStake(), escrow.MaxCredits)
+	}
+	if half := whole(max(t.Reserve+j.lotteryPrice(), s/2+1)); j.guarded() && j.b.Stake == half && half < whole(s) {
+		j.notChecked("that too few workers had the full stake of %v: the build has %v, at which forging is still a loss", whole(s), half)
+		return
+	}
+	expect(j, "Build.Stake", whole(s), j.b.Stake)
 }
 
 // stakeOf returns S = max(R, ⌈2·(G·(1 − s + s·(P_all + P_flip)) + s·R·P_split) / (s·P_slash)⌉) in

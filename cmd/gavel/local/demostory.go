@@ -65,7 +65,7 @@ func (s *story) auction(b *gavelv1.Build) {
 	}
 	if b.Bids > 0 && (b.State == build.Revealing.String() || b.Winner != "") {
 		s.once("bids", "bids", "Bids stay secret until all are in, so nobody can bid just a little less than somebody else.",
-			"%d sealed bids arrived, each with a bond of %s", b.Bids, escrow.Credits(b.Stake))
+			"%d sealed bids arrived, each backed by a stake of %s", b.Bids, escrow.Credits(b.Stake))
 	}
 	if b.Winner == "" {
 		return

@@ -50,7 +50,9 @@ The farm cannot go back to older rules.
   rules 5  On a large farm only some workers are invited to bid (section 7.2).
   rules 6  A coalition of operators cannot buy the market (section 9.2).
   rules 7  Machines have kinds (section 9.4), and a batch pool does not wait
-           for a few late asks (section 10.3).`,
+           for a few late asks (section 10.3).
+  rules 8  Builds that only occupy workers raise no price cheaply, and a worker
+           pays for a delay or a dispute that it causes (section 9.6).`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
 			if !build.ValidReason(reason) {

@@ -1,0 +1,112 @@
+package build
+
+import (
+	"slices"
+
+	"gavel/raftfsm/escrow"
+)
+
+// Since RulesGuarded a worker can bid and ask while its stake is held elsewhere. Before, a stranger's
+// auction could hold the free stake of all honest workers, and a coalition then bid alone.
+// docs/PROTOCOL.md, 9.6.
+
+// guarded says that the build is under RulesGuarded or later.
+func (b *Build) guarded() bool { return b.Rules >= RulesGuarded }
+
+// owe notes that a worker owes an amount. Its next free stake pays it.
+func (e *Env) owe(worker ID, amount escrow.Credits) {
+	if amount > 0 && e.Owe != nil {
+		e.Owe(worker, amount)
+	}
+}
+
+// Bond is the free stake that a bid for the build holds.
+func (b *Build) Bond() escrow.Credits {
+	if b.guarded() {
+		return 0
+	}
+	return b.Stake
+}
+
+// bidBond checks that a bidder has the stake, and holds its bond if the rules have one.
+func (b *Build) bidBond(e *Env, w *Worker) (escrow.TransferID, Outcome) {
+	if b.guarded() {
+		if has := e.wholeStake(w); has < b.Stake {
+			return noHold, Refuse(CodeStakeShort, "the build needs a stake of %s credits and the worker has %s", b.Stake, max(0, has))
+		}
+		return noHold, Outcome{}
+	}
+	bond, ok := b.hold(e, w.ID, uint64(b.AuctionNumber), "bond")
+	if !ok {
+		return noHold, Refuse(CodeStakeShort, "a bond of %s credits is needed and the free stake is %s", b.Stake, e.FreeStake(w))
+	}
+	return bond, Outcome{}
+}
+
+// forfeitBid takes S from a bidder that has not opened its bid. A bidder without S free owes it.
+func (b *Build) forfeitBid(e *Env, bid *Bid) {
+	if b.guarded() {
+		var ok bool
+		if bid.Bond, ok = b.hold(e, bid.Worker, uint64(b.AuctionNumber), "bond"); !ok {
+			bid.Skipped = true
+			e.owe(bid.Worker, b.Stake)
+		}
+	}
+	b.post(e, &bid.Bond, bid.Worker, []due{{to: e.Treasury, amount: b.Stake, purpose: "forfeit"}})
+}
+
+// lateFine is what a bidder owes that opens its bid now. The whole auction has waited for it, so
+// it pays what a silent worker pays for the same time.
+func (b *Build) lateFine(e *Env) escrow.Credits {
+	p := e.Params
+	late := e.Now - (b.Deadline - p.RevealMillis) - patienceMillis
+	if !b.guarded() || late <= 0 {
+		return 0
+	}
+	fine, err := p.ValidatorFee.MulDivCeil((late+p.LeaseMillis-1)/p.LeaseMillis, 1)
+	if err != nil {
+		return b.Stake
+	}
+	return min(b.Stake, fine)
+}
+
+// seatHold locks S for a seat. Since RulesGuarded seats leave half of a worker's stake free, because a
+// stranger gets a seat for one fee, and the worker needs free stake to win a build.
+func (b *Build) seatHold(e *Env, w *Worker, round Round) (escrow.TransferID, bool) {
+	if b.guarded() && b.Stake > 0 && e.FreeStake(w)-b.Stake < e.wholeStake(w)/2 {
+		return noHold, false
+	}
+	return b.hold(e, w.ID, uint64(round), "seat")
+}
+
+// stakeLosers locks S of the seats that had no stake and lose some, if they have it free now. Their
+// fines then pay for the dispute, which the requester would pay otherwise.
+func (b *Build) stakeLosers(e *Env, losses map[int]escrow.Credits) {
+	if !b.guarded() {
+		return
+	}
+	b.Unstaked = slices.DeleteFunc(slices.Clone(b.Unstaked), func(i uint32) (staked bool) {
+		if a := &b.Attempts[i]; losses[int(i)] > 0 {
+			a.Hold, staked = b.hold(e, a.Worker, uint64(a.Round), "seat")
+		}
+		return staked
+	})
+}
+
+// AskBond is the free stake that a worker's ask holds: the pool's reserve. Since RulesGuarded a worker
+// that has the reserve as stake bonds as much of it as is free.
+func (e *Env) AskBond(w *Worker) escrow.Credits {
+	reserve := e.Pool.Batch.Reserve
+	if e.Rules >= RulesGuarded && e.wholeStake(w) >= reserve {
+		return min(reserve, e.FreeStake(w))
+	}
+	return reserve
+}
+
+// charge ends an ask's bond by paying an amount to the treasury. The worker owes what the bond lacks.
+func (a *Ask) charge(e *Env, amount escrow.Credits, purpose string) {
+	bond, _ := e.Ledger.Pending(a.Bond)
+	paid := min(amount, bond.Amount)
+	must(e.Ledger.Post(a.Bond, []escrow.Part{{To: e.Treasury, Amount: paid, Purpose: purpose}}))
+	e.owe(a.Worker, amount-paid)
+}

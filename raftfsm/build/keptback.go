@@ -1,0 +1,33 @@
+package build
+
+import "gavel/raftfsm/escrow"
+
+// Since RulesGuarded a builder cannot fail an unsampled build by keeping its outputs back.
+// docs/PROTOCOL.md, 9.6.
+
+// validateAfterAll takes the verdict Unsampled back after the builder has not delivered. Validators
+// are drawn, so that others have the outputs too. It returns false for all other builds.
+func (b *Build) validateAfterAll(e *Env) bool {
+	if !b.guarded() || e.house() || b.Verdict != Unsampled {
+		return false
+	}
+	a := b.Builder()
+	a.UploadTried, a.BoundUntil = false, a.StartedAt+b.bound(e, a.Round, a.Seat) // it is asked again after the new verdict
+	b.State, b.Sampling, b.Seal, b.KeptBack = Committed, Sampled, 0, true
+	b.Verdict, b.Reason, b.VerdictAt = 0, "", 0
+	b.Delivers, b.Delivered, b.Uploader = false, ID{}, 0
+	return true
+}
+
+// keptBackCosts is what the builder's price is lower by, because validators were drawn for its sake.
+func (b *Build) keptBackCosts(p *Params) escrow.Credits {
+	if !b.KeptBack {
+		return 0
+	}
+	return b.validatorsFees(p)
+}
+
+// validatorsFees is what the k validators of the first round earn together.
+func (b *Build) validatorsFees(p *Params) escrow.Credits {
+	return escrow.Credits(b.Terms.Validators) * b.seatFee(p, RoundFirst, 1)
+}

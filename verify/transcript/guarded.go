@@ -1,0 +1,94 @@
+package transcript
+
+import (
+	"fmt"
+	"math/big"
+
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+)
+
+// This file has PROTOCOL 9.6. It is implemented from that text, without calling the state machine.
+
+// guarded reports whether that section applies to the build.
+func (j *judge) guarded() bool { return j.b.Rules >= build.RulesGuarded && !j.house }
+
+// owesForfeit reports whether a bid was not opened and its worker had no S free to pay for that.
+func (j *judge) owesForfeit(bid *build.Bid) bool {
+	return j.guarded() && j.b.RevealsDone && !bid.Revealed && bid.Skipped && j.b.Stake > 0
+}
+
+// ceiling checks that only an auction has a ceiling, that it opened early enough for one, and that the
+// winner's bid is within it.
+func (j *judge) ceiling() {
+	b := j.b
+	_, auctioned := j.proofs[build.PurposeAuctioneer]
+	patience := min((b.Terms.DeadlineMillis-b.SubmittedAt)/2, term)
+	switch {
+	case b.Ceiling == 0:
+	case !j.guarded() || !auctioned || b.OpenedAt-b.SubmittedAt >= patience:
+		expect(j, "Build.Ceiling", 0, b.Ceiling)
+	case j.between("Build.Ceiling", int64(b.Ceiling), max(1, 2*int64(j.t.Params.ValidatorFee)), int64(b.Terms.Reserve)-1):
+		if j.attempts.winner != nil && b.Price > b.Ceiling {
+			j.deviate("Build.Price", fmt.Sprintf("at most the ceiling of %v", b.Ceiling), show(b.Price))
+		}
+		j.notChecked("that few workers were free, and that the ceiling of %v is twice the going price", b.Ceiling)
+	}
+}
+
+// keptBack checks that only a build that the sampling left out says that its builder did not deliver.
+func (j *judge) keptBack() {
+	w := j.attempts.winner
+	if !j.b.KeptBack {
+		return
+	}
+	if !j.guarded() || j.b.Terms.SamplePPM >= ppm || w == nil || !w.opened() || w.limited() {
+		expect(j, "Build.KeptBack", false, j.b.KeptBack)
+		return
+	}
+	if seed, made := j.seed(build.PurposeSample); made && j.t.Pool.Lane != build.LaneBatch && sampled(seed, j.b.Terms.SamplePPM) {
+		expect(j, "Build.KeptBack", false, j.b.KeptBack)
+	}
+	j.notChecked("that the builder did not deliver in time before validators were drawn")
+}
+
+// validatorsFees returns k·F.
+func (j *judge) validatorsFees() escrow.Credits {
+	return escrow.Credits(min(j.b.Terms.Validators, build.MaxSeats)) * j.panelFee()
+}
+
+// guardedPrice returns a builder's price within the ceiling, less the fees of validators that were drawn
+// because it did not deliver.
+func (j *judge) guardedPrice(price escrow.Credits) escrow.Credits {
+	if j.b.Ceiling > 0 {
+		price = min(price, j.b.Ceiling)
+	}
+	if j.b.KeptBack {
+		price -= j.validatorsFees()
+	}
+	return price
+}
+
+// sparedFees returns ⌊s·k·F⌋ for a build that was cancelled after its award.
+func (j *judge) sparedFees() escrow.Credits {
+	if !j.guarded() || !j.stopped() {
+		return 0
+	}
+	fees := big.NewInt(int64(j.validatorsFees()))
+	fees.Mul(fees, big.NewInt(int64(min(j.b.Terms.SamplePPM, ppm)))).Div(fees, big.NewInt(ppm))
+	return escrow.Credits(fees.Int64())
+}
+
+// shareDispute raises each fine to an equal share of the fees of rechecks and a full panel. Seats without
+// a stake count, and owe their share.
+func (j *judge) shareDispute(losses map[int]escrow.Credits) {
+	if !j.guarded() || j.b.Contest != nil {
+		return
+	}
+	all, n := j.leastStake(int(min(j.b.Terms.Validators, build.MaxSeats))), escrow.Credits(len(losses))
+	for i := range losses {
+		if j.staked(i) {
+			losses[i] = max(losses[i], min(j.b.Stake, (all+n-1)/n))
+		}
+	}
+}
