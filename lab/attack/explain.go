@@ -50,7 +50,7 @@ func (m Move) sentence() string {
 	case Challenge:
 		return "the coalition challenges the newest result of " + whoseBuilds[m.arg("of")]
 	case Terms:
-		return fmt.Sprintf("the coalition's builds offer %s credits for priority and wait %s ms; %s %% of those that it does not need are validated; in a lottery it buys %s", arg("priority"), arg("waits"), arg("sample"),
+		return fmt.Sprintf("the coalition's builds offer %s credits for priority and wait %s ms; %s %% of those that it does not need are validated, and they sleep for %s ms; in a lottery it buys %s", arg("priority"), arg("waits"), arg("sample"), arg("sleeps"),
 			[...]string{"a ticket for each that it needs", "a ticket for each", "no tickets for them"}[m.arg("tickets")])
 	case Market:
 		return m.circumstances()

@@ -170,6 +170,7 @@ var verbs = [numVerbs]verb{
 		{name: "sample", usual: 100, some: []int64{25, 100}, low: 1, high: 100}, // in %
 		{name: "waits", usual: patienceMillis, some: []int64{100, patienceMillis, 30_000}, low: 1, high: 60_000},
 		choice("tickets", ticketsNeeded, "needed", "each", "none"),
+		{name: "sleeps", usual: 0, some: []int64{0, 12_000}, low: 0, high: 60_000}, // ms for which a build that it does not need keeps a slot idle
 	}},
 	Market: {"market", []argument{
 		when, // ignored: a market is the same for the whole play

@@ -74,7 +74,8 @@ type job struct {
 	risk     escrow.Credits
 	abstain  bool // our workers do not bid
 	output   int64
-	machine  int // that makes another output, if that is asked for
+	sleeps   int64 // milliseconds that each run takes longer, at no cost
+	machine  int   // that makes another output, if that is asked for
 	prices   []escrow.Credits
 	sealed   []uint32 // by worker: auction number + 1 of its last bid
 	revealed []uint32

@@ -40,7 +40,7 @@ func (p *play) submit(o order, until int64) {
 	if o.job.ours {
 		t.Priority, t.DeadlineMillis = escrow.Credits(p.terms.arg("priority")), p.state.Now()+p.terms.arg("waits")
 		if !o.job.needed { // a result that it needs must be verified
-			t.SamplePPM = uint32(p.terms.arg("sample")) * 10_000
+			t.SamplePPM, o.job.sleeps = uint32(p.terms.arg("sample"))*10_000, p.terms.arg("sleeps")
 		}
 		ticket = p.terms.arg("tickets") == ticketsEach || ticket && p.terms.arg("tickets") == ticketsNeeded
 	}

@@ -86,7 +86,7 @@ func (p *play) bid(b *build.Build, j *job) {
 		a, _ := p.state.Ledger().Account(w.id)
 		price := p.price(i, &b.Terms)
 		// The coalition leaves it to the farm to refuse a bid.
-		if !k.Idle() || !w.ours && (!k.Serves(b.Requester) || b.Stake > a.Stake || price > b.Terms.Reserve) {
+		if !k.Idle() || !w.ours && (!k.Serves(b.Requester) || b.Bond() > a.Stake || price > b.Terms.Reserve) {
 			continue
 		}
 		j.prices[i] = price
@@ -149,7 +149,9 @@ func (p *play) labour(b *build.Build, j *job, attempt int) {
 		if c.result == Silent {
 			return // the assignment lapses
 		}
-		t.due = now + max(1, c.afterMillis)
+		if t.due = now + max(1, c.afterMillis); !p.workers[worker].ours { // the coalition knows the result without sleeping
+			t.due += j.sleeps
+		}
 		p.command(a.Worker, build.TypeStart, &lease, nil)
 	case t.committed || t.due == 0 || a.State != build.AttemptStarted:
 	case now >= t.due:
