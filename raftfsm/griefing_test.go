@@ -175,3 +175,16 @@ func TestLeasedWorkerGivesABuildUpOnlyOnce(t *testing.T) {
 		f.builderEnds(id, "right", build.StatusExited)
 	})
 }
+
+// If the validators cannot deliver either, the store is at fault, and the builder has earned its price.
+func TestFullStoreCostsAnUnsampledBuilderNothing(t *testing.T) {
+	f, id, _ := awardedUnder(t, build.NewestRules, build.LaneSpot, 1_000)
+	for f.build(id).State != build.Settled {
+		f.duties()
+		f.run(id, honest)
+		f.tick(f.genesis.Params.LeaseMillis)
+	}
+	if b := f.build(id); b.Verdict != build.Failed || !b.KeptBack || b.Payment != credit/4 {
+		t.Errorf("the verdict is %v, and the builder is paid %v", b.Verdict, b.Payment)
+	}
+}

@@ -20,8 +20,9 @@ func (b *Build) validateAfterAll(e *Env) bool {
 }
 
 // keptBackCosts is what the builder's price is lower by, because validators were drawn for its sake.
+// If they could not deliver either, the farm's store was at fault.
 func (b *Build) keptBackCosts(p *Params) escrow.Credits {
-	if !b.KeptBack {
+	if !b.KeptBack || !b.Delivers {
 		return 0
 	}
 	return b.validatorsFees(p)

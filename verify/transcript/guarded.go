@@ -63,7 +63,7 @@ func (j *judge) guardedPrice(price escrow.Credits) escrow.Credits {
 	if j.b.Ceiling > 0 {
 		price = min(price, j.b.Ceiling)
 	}
-	if j.b.KeptBack {
+	if j.b.KeptBack && j.ending.delivers {
 		price -= j.validatorsFees()
 	}
 	return price
