@@ -188,3 +188,15 @@ func TestFullStoreCostsAnUnsampledBuilderNothing(t *testing.T) {
 		t.Errorf("the verdict is %v, and the builder is paid %v", b.Verdict, b.Payment)
 	}
 }
+
+// Under rules 7 a leased worker saved its run by claiming a timeout, and kept its rent.
+func TestLeasedBuilderPaysForAClaimedTimeout(t *testing.T) {
+	eachGuard(t, func(t *testing.T, rules build.Rules, guarded bool) {
+		f := leaseFarmUnder(t, rules, 6, 9)
+		f.buyLease(0, 1, 2*credit)
+		id := f.submit(0, f.terms(build.LaneLease))
+		if got, want := f.builderEnds(id, "", build.StatusTimeout), map[bool]escrow.Credits{true: -credit}[guarded]; got != want {
+			t.Errorf("the builder gets %v, want %v", got, want)
+		}
+	})
+}

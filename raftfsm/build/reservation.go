@@ -163,6 +163,18 @@ func (b *Build) untried(workers []*Worker) []*Worker {
 	})
 }
 
+// fineLeasedLimit has a leased builder owe one fee if its run hit a limit and others saw the build end, since
+// RulesGuarded. It has no price to lose, so it would gain the cost of the run by claiming a timeout.
+func (b *Build) fineLeasedLimit(e *Env) {
+	a := b.Builder()
+	if !b.guarded() || e.Pool.Lane != LaneLease || !b.Posted || a == nil || !a.limited() {
+		return
+	}
+	if _, ends := b.ends(); ends {
+		e.owe(a.Worker, min(b.Stake, e.Params.ValidatorFee))
+	}
+}
+
 // serving lists the leased workers by holder.
 func (m *Market) serving(e *Env) map[ID][]*Worker {
 	out := map[ID][]*Worker{}

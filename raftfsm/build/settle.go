@@ -36,6 +36,7 @@ func (b *Build) settle(e *Env) {
 	}
 	losses, withheld := b.losses(e), b.withheld(e)
 	b.stakeLosers(e, losses)
+	b.fineLeasedLimit(e)
 	dues := b.fees(e, losses)
 	owed := slices.Clone(dues)
 	dues = b.payFromSlashes(e, dues, losses)
