@@ -28,8 +28,10 @@ func (b *Build) shareDispute(e *Env, losses map[int]escrow.Credits) {
 	}
 	n := escrow.Credits(len(losses))
 	share := min(b.Stake, (b.Terms.leastStake(e.Params, b.Rules)+n-1)/n)
-	for i, loss := range losses { // order does not matter: each is changed alone
-		losses[i] = max(loss, share)
+	for i := range b.Attempts {
+		if loss, ok := losses[i]; ok {
+			losses[i] = max(loss, share)
+		}
 	}
 }
 
