@@ -6,23 +6,22 @@ import (
 	"slices"
 	"testing"
 
-	chosen "gavel/lab/kit/part"
 	"gavel/raftfsm/build"
 )
 
-// A search must find no new way to break a bound under the newest rules. One lane is chosen by the
-// seed. The search itself is always the same: what another one finds by chance is for make adversary,
-// and must not stop a change that has nothing to do with it.
+// A search must find no new way to break a bound under the newest rules. The search is always the same,
+// and takes some two minutes of processor time for all lanes. What another one finds by chance is for make
+// adversary, and must not stop a change that has nothing to do with it.
 func TestNothingPaysUnderTheNewestRules(t *testing.T) {
 	t.Parallel()
-	for _, lane := range chosen.Some(t, 1, Lanes()) {
+	for _, lane := range Lanes() {
 		t.Run(lane.String(), func(t *testing.T) { searchLane(t, lane) })
 	}
 }
 
 func searchLane(t *testing.T, lane build.Lane) {
 	t.Parallel()
-	c := Campaign{Lanes: []build.Lane{lane}, Colluders: []int{3}, Workers: 13, Rules: build.NewestRules, Seed: 1, Trials: 640}
+	c := Campaign{Lanes: []build.Lane{lane}, Colluders: []int{3}, Workers: 13, Rules: build.NewestRules, Seed: 1, Trials: 4_096}
 	err := c.Run(t.Context(), func(r Result) {
 		for _, f := range r.Breaches {
 			report, why := t.Logf, knownWeakness(r.Farm.Lane, &f)
@@ -49,8 +48,12 @@ func knownWeakness(lane build.Lane, f *Find) string {
 		return "a machine that a build recognises cannot be told from a forger"
 	case f.Goal == HurtWorkers && has(Submit, "output", Chance):
 		return "an honest builder is fined by the value at risk for a result that differs by chance"
-	case f.Goal == HurtRequesters && has(Market, "sampled", Yes) && has(Upload, "outputs", No):
-		return "a builder that nobody validates can keep the outputs back"
+	case f.Goal == HurtRequesters && has(Market, "sampled", Yes) && has(Market, "risk", 0) && has(Commit, "result", Forged, Covered, Random):
+		return "a result that nobody validates is worth more than its value at risk"
+	case f.Goal == HurtRequesters && has(Commit, "result", Random) && !has(Commit, "worker", 1, 2, 3):
+		return "colluders split a panel, and the result is not verified"
+	case f.Goal == HurtRequesters && has(Submit, "output", Marked) && (has(Accept, "worker", 0) || has(Offer, "worker", 0)):
+		return "operators step back, and a machine that a build recognises has lost its stake"
 	case f.Goal == Profit && lane != build.LaneLottery && has(Market, "sampled", Yes) && has(Commit, "result", Limit):
 		return "a claimed timeout calls validators, and accomplices among them earn fees"
 	case f.Goal == HurtRequesters && has(Commit, "result", Silent):
