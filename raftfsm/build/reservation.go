@@ -134,7 +134,7 @@ func (m *Market) Leased(e *Env, waiting []*Build) []*Build {
 			}
 			able[k] = e.ableOf(b, mine)
 		}
-		if mine = able[k]; len(mine) == 0 {
+		if mine = b.untried(able[k]); len(mine) == 0 {
 			rest = append(rest, b)
 			continue
 		}
@@ -150,6 +150,29 @@ func (m *Market) Leased(e *Env, waiting []*Build) []*Build {
 		}
 	}
 	return rest
+}
+
+// untried leaves out the workers that have given the build up, since RulesGuarded. Otherwise a leased
+// worker could take its holder's build again and again, until it expires.
+func (b *Build) untried(workers []*Worker) []*Worker {
+	if !b.guarded() || len(b.Attempts) == 0 {
+		return workers
+	}
+	return slices.DeleteFunc(slices.Clone(workers), func(w *Worker) bool {
+		return slices.ContainsFunc(b.Attempts, func(a Attempt) bool { return a.Worker == w.ID })
+	})
+}
+
+// fineLeasedLimit has a leased builder owe one fee if its run hit a limit and others saw the build end, since
+// RulesGuarded. It has no price to lose, so it would gain the cost of the run by claiming a timeout.
+func (b *Build) fineLeasedLimit(e *Env) {
+	a := b.Builder()
+	if !b.guarded() || e.Pool.Lane != LaneLease || !b.Posted || a == nil || !a.limited() {
+		return
+	}
+	if _, ends := b.ends(); ends {
+		e.owe(a.Worker, min(b.Stake, e.Params.ValidatorFee))
+	}
 }
 
 // serving lists the leased workers by holder.
