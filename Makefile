@@ -38,7 +38,9 @@ SEED ?= $(shell date +%Y%m%d)
 export GAVEL_TEST_SEED = $(SEED)
 export GAVEL_TEST_WHOLE = $(WHOLE)
 # Under make test the slowest tests take turns, one in eight each day. QUICK= runs all, as CI does.
+# The tests of the kits for tests are left out too, because most of their time is linking.
 QUICK ?= 1
+REST   = $(if $(and $(QUICK),$(if $(WHOLE),,1)),$$($(GO) list -find ./... | grep -v /lab/kit/),./...)
 
 # A release's version, such as 1.2.3; without it gavel says what Go noted of the checkout.
 VERSION ?=
@@ -90,8 +92,8 @@ compiling:
 # With PID 1 built in, a sandbox does not start the whole test program once more.
 test: $(INIT) ## every package's own tests, without root or Docker; vet is a part of make check
 	@test -e bin/tested || echo "Fetching and compiling every package and its tests. With the tests that takes some minutes on a new machine, and less the next time."
-	GAVEL_TEST_QUICK=$(QUICK) $(GO) test $(TESTED) -tags gavel_init -vet=off -timeout 30m -p $(PACKAGES) $(WAITING) ./...
-	@test -z "$(QUICK)" -o -n "$(WHOLE)" || echo "Of the slowest tests one in eight ran, chosen by SEED=$(SEED). make test QUICK= runs all of them."
+	GAVEL_TEST_QUICK=$(QUICK) $(GO) test $(TESTED) -tags gavel_init -vet=off -timeout 30m -p $(PACKAGES) $(WAITING) $(REST)
+	@test -z "$(QUICK)" -o -n "$(WHOLE)" || echo "Of the slowest tests one in eight ran, chosen by SEED=$(SEED), and none of lab/kit. make test QUICK= runs all of them."
 	@mkdir -p bin && touch bin/tested
 
 # Farms of make sim, two at a time, and what happens in each.
