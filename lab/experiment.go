@@ -70,8 +70,8 @@ func SimulatedMechanisms() []string {
 // names returns the largest number of bidding names, with shills and sybils.
 func (e *Experiment) names() int { return e.Bidders + e.Sybils + e.Shills }
 
-// validate checks an experiment and sets defaults.
-func (e *Experiment) validate() (*market, *distribution, error) {
+// validate checks an experiment with one of some markets, and sets defaults.
+func (e *Experiment) validate(markets []market) (*market, *distribution, error) {
 	m := slices.IndexFunc(markets, func(m market) bool { return m.name == e.Mechanism })
 	if m < 0 {
 		return nil, nil, refuse("%q cannot be simulated, want one of %s", e.Mechanism, strings.Join(SimulatedMechanisms(), ", "))

@@ -172,9 +172,8 @@ func TestMeasure(t *testing.T) {
 	}
 	for i, mechanism := range Mechanisms() {
 		m := lists[0][i]
-		simulated := slices.Contains(SimulatedMechanisms(), m.Name)
-		if m.Mechanism != mechanism || (m.Fairness != nil) != simulated || (m.Griefing != nil || m.GriefingFree) != simulated {
-			t.Errorf("%+v, want %+v with figures: %v", m, mechanism, simulated)
+		if m.Mechanism != mechanism || m.Fairness == nil || (m.Griefing == nil) != m.GriefingFree {
+			t.Errorf("%+v, want %+v with figures", m, mechanism)
 		}
 	}
 	stopped, stop := context.WithCancel(context.Background())

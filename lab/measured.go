@@ -18,8 +18,10 @@ const (
 	measuredSeed    = 1
 )
 
-// Measured is a mechanism with figures from a simulation. A mechanism that cannot be simulated has
-// no figures.
+// measurable has a market for each mechanism.
+var measurable = slices.Concat(markets, tabulated)
+
+// Measured is a mechanism with figures from a simulation.
 type Measured struct {
 	Mechanism
 	// Fairness is the average geometric mean of the bidders' chances or allocations in a round.
@@ -42,21 +44,21 @@ func MeasuredMarket() string {
 	last := len(ways) - 1
 	return fmt.Sprintf("%d bidders with values or costs uniform from 0 to 1, drawn anew in each of %d rounds from seed %d; "+
 		"%d units if the mechanism trades several, otherwise 1; a reserve of %v if sellers bid, otherwise none; tickets at %v. "+
-		"To hurt the others, a bidder bids %s or %s times its honest bid.",
-		measuredBidders, measuredRounds, measuredSeed, measuredUnits, measuredReserve, measuredTicket, strings.Join(ways[:last], ", "), ways[last])
+		"To hurt the others, a bidder bids %s or %s times its honest bid. %s",
+		measuredBidders, measuredRounds, measuredSeed, measuredUnits, measuredReserve, measuredTicket, strings.Join(ways[:last], ", "), ways[last], tabulatedTerms)
 }
 
 // Measure returns Mechanisms with their figures, which are the same in every call. It takes a part
-// of a second. An error is the context's.
+// of a second. An error is the context's, unless a mechanism was added without a market.
 func Measure(ctx context.Context) ([]Measured, error) {
 	list := make([]Measured, len(family))
 	for i, mechanism := range Mechanisms() {
 		list[i].Mechanism = mechanism
-		at := slices.IndexFunc(markets, func(m market) bool { return m.name == mechanism.Name })
+		at := slices.IndexFunc(measurable, func(m market) bool { return m.name == mechanism.Name })
 		if at < 0 {
-			continue
+			return nil, fmt.Errorf("measuring %s: it has no market", mechanism.Name)
 		}
-		s, err := newSession(measuredIn(&markets[at]))
+		s, err := newSessionOf(measuredIn(&measurable[at]), measurable)
 		if err != nil {
 			return nil, fmt.Errorf("measuring %s: %w", mechanism.Name, err)
 		}

@@ -62,8 +62,11 @@ func Simulate(ctx context.Context, e Experiment) (*Report, error) {
 	}, nil
 }
 
-func newSession(e Experiment) (*session, error) {
-	m, d, err := e.validate()
+func newSession(e Experiment) (*session, error) { return newSessionOf(e, markets) }
+
+// newSessionOf is newSession for an experiment with one of some markets.
+func newSessionOf(e Experiment, markets []market) (*session, error) {
+	m, d, err := e.validate(markets)
 	if err != nil {
 		return nil, err
 	}

@@ -41,23 +41,16 @@ func figures() string {
 		"0 if one of them has none, and 0.25 if 4 bidders have equal chances of 1 unit.", figuresWidth), "\n") + "\n\n" +
 		strings.Join(wrapped("GRIEFING is what the other bidders lose for each credit that a bidder loses when it bids to hurt them. "+
 			"\"free\" means that it loses nothing, and \"none\" that no bid which was tried certainly hurts them.", figuresWidth), "\n") + "\n\n" +
-		strings.Join(wrapped("Both are simulated, with an error of up to about a tenth. \"-\" means that gavel cannot simulate the mechanism. "+
+		strings.Join(wrapped("Both are simulated, with an error of up to about a tenth. "+
 			"The simulated market: "+lab.MeasuredMarket(), figuresWidth), "\n")
 }
 
-func fairness(m *lab.Measured) string {
-	if m.Fairness == nil {
-		return "-"
-	}
-	return chart.Short(*m.Fairness)
-}
+func fairness(m *lab.Measured) string { return chart.Short(*m.Fairness) }
 
 func griefing(m *lab.Measured) string {
 	switch {
 	case m.GriefingFree:
 		return "free"
-	case m.Griefing == nil:
-		return "-"
 	case *m.Griefing == 0:
 		return "none"
 	}
@@ -90,9 +83,9 @@ figure.
 
 In JSON, the figures are "fairness" and "griefing", where 0 stands for "none".
 If hurting the others is free, "griefing_free" is true and "griefing" is
-missing. If a mechanism cannot be simulated, all three are missing.
+missing.
 
-gavel lab compare solves those that are solvable. gavel lab simulate plays them.`,
+gavel lab compare solves those that are solvable. gavel lab simulate plays most.`,
 		Args: cli.Wants(),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
 			list, err := lab.Measure(ctx)

@@ -35,7 +35,7 @@ func TestLabMechanisms(t *testing.T) {
 	}
 }
 
-// The last two columns are the simulated figures, or a dash.
+// The last two columns are the simulated figures.
 func TestLabMechanismsFigures(t *testing.T) {
 	part.Slow(t)
 	var list []map[string]any
@@ -49,10 +49,7 @@ func TestLabMechanismsFigures(t *testing.T) {
 	}
 	for _, m := range list {
 		name := m["name"].(string)
-		fairness, griefing := "-", "-"
-		if m["fairness"] != nil {
-			fairness, griefing = fmt.Sprint(m["fairness"]), fmt.Sprint(m["griefing"])
-		}
+		fairness, griefing := fmt.Sprint(m["fairness"]), fmt.Sprint(m["griefing"])
 		switch {
 		case m["griefing_free"] == true:
 			griefing = "free"
@@ -62,9 +59,6 @@ func TestLabMechanismsFigures(t *testing.T) {
 		row := rows[name]
 		if len(row) < 2 || row[len(row)-2] != fairness || row[len(row)-1] != griefing {
 			t.Errorf("%s: %q, want %s and %s at its end", name, row, fairness, griefing)
-		}
-		if simulated := slices.Contains(lab.SimulatedMechanisms(), name); simulated != (fairness != "-") {
-			t.Errorf("%s can be simulated: %v; its fairness is %s", name, simulated, fairness)
 		}
 	}
 }
