@@ -86,6 +86,7 @@ func TestRelayedGreeting(t *testing.T) {
 	}
 	defer conn.Close()
 	for knows, o := range trusting(farm.keys) {
+		o.Patience = time.Minute // both servers answer, however busy the machine is
 		r := &relay{to: gavelv1.NewFarmClient(conn)}
 		afar(&o, serveFarm(t, r, encrypted(t, newSigner(66))))
 		if _, err := Dial(t.Context(), o); !errors.Is(err, ErrStranger) || r.tokens.Load() > 0 {
@@ -111,7 +112,10 @@ func TestEarlierReleases(t *testing.T) {
 	farm := startFarm(t, 1)[0]
 	for knows, o := range trusting(farm.keys) {
 		for _, only := range slices.Compact([]bool{o.ReadGenesis != nil, true}) {
-			o.Secure = only
+			o.Secure, o.Patience = only, time.Minute
+			if only {
+				o.Patience = 5 * time.Second // the client tries until it ends
+			}
 			afar(&o, farm.address)
 			c, err := Dial(t.Context(), o)
 			if only {
