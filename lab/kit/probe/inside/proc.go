@@ -127,7 +127,12 @@ func walkWritable(dirs []string, wanted func(name string) bool) attempt {
 				if err != nil {
 					return nil
 				}
+				var st unix.Stat_t
+				err = unix.Fstat(fd, &st)
 				unix.Close(fd)
+				if err == nil && st.Mode&unix.S_IFMT == unix.S_IFCHR && st.Rdev == unix.Mkdev(1, 3) {
+					return nil // /dev/null hides the file
+				}
 				found = path
 				return fs.SkipAll
 			})
