@@ -207,14 +207,14 @@ func (f *farm) hire(g *raftfsm.Genesis, market, house int) error {
 // streams is what raft listens and dials with.
 type streams struct {
 	net.Listener
-	node *node
+	dial dialer
 }
 
 // Dial implements raft.StreamLayer.
 func (s streams) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	return s.node.farm.net.dial(ctx, s.node.host, string(address))
+	return s.dial(ctx, string(address))
 }
 
 // start runs the coordinator on the directory of its present life.
@@ -230,14 +230,13 @@ func (n *node) start() {
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})
 	n.stop, n.ended = cancel, ended
+	dial := n.farm.net.dialer(n.host)
 	surroundings := coordinator.Surroundings{
 		Listen: n.farm.net.listen,
-		Dial: func(ctx context.Context, address string) (net.Conn, error) {
-			return n.farm.net.dial(ctx, n.host, address)
-		},
+		Dial:   dial,
 		Stream: func(address string) (raft.StreamLayer, error) {
 			l, err := n.farm.net.listen(address)
-			return streams{l, n}, err
+			return streams{l, dial}, err
 		},
 		OpenDisk: func(o raftboltdb.Options) (consensus.Disk, error) {
 			d, err := openDisk(o, rand.New(rand.NewPCG(n.random.Uint64(), 4)))
@@ -309,9 +308,7 @@ func (n *node) machine() *raftfsm.FSM {
 
 // dial returns a client on a host. It tries the coordinators in the order of a seed.
 func (f *farm) dial(ctx context.Context, host string, as party, first int) (*api.Client, error) {
-	o := api.Options{Signer: as, Cluster: f.genesis.Digest(), Patience: 10 * time.Second, Dial: func(ctx context.Context, address string) (net.Conn, error) {
-		return f.net.dial(ctx, host, address)
-	}}
+	o := api.Options{Signer: as, Cluster: f.genesis.Digest(), Patience: 10 * time.Second, Dial: f.net.dialer(host)}
 	for i := range f.nodes {
 		o.Endpoints = append(o.Endpoints, net.JoinHostPort(f.nodes[(first+i)%len(f.nodes)].host, grpcPort))
 	}

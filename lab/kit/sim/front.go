@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
-	"net"
 	"sync"
 	"time"
 
@@ -149,5 +148,5 @@ func (x *front) answers() (all, shifted int) {
 
 // dialer returns how a host connects.
 func (f *farm) dialer(host string) grpc.DialOption {
-	return grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) { return f.net.dial(ctx, host, address) })
+	return grpc.WithContextDialer(f.net.dialer(host))
 }

@@ -30,7 +30,8 @@ type network struct {
 	links     map[link]weather
 	turned    chan struct{} // closed at the next change of links
 	listeners map[string]*listener
-	ends      map[*end]bool // of open connections
+	ends      map[*end]bool  // of open connections
+	crashes   map[string]int // how often each host has crashed
 	ports     int
 	over      bool // nothing can be dialled any more
 }
@@ -42,7 +43,7 @@ const (
 )
 
 func newNetwork(random *rand.Rand) *network {
-	return &network{random: random, links: map[link]weather{}, turned: make(chan struct{}), listeners: map[string]*listener{}, ends: map[*end]bool{}}
+	return &network{random: random, links: map[link]weather{}, turned: make(chan struct{}), listeners: map[string]*listener{}, ends: map[*end]bool{}, crashes: map[string]int{}}
 }
 
 // set changes what happens on a link; the zero weather is fair.
@@ -82,10 +83,12 @@ func (n *network) travel(l link) time.Duration {
 }
 
 // crash ends all connections of a host. Its own process, which is still to end, gets errors at
-// once. Others get one too, but of a host without power they hear nothing until it returns.
+// once, and cannot dial again. Others get an error too, but of a host without power they hear
+// nothing until it returns.
 func (n *network) crash(host string, power bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	n.crashes[host]++
 	for address, l := range n.listeners {
 		if hostOf(address) == host {
 			l.shut()
@@ -189,8 +192,23 @@ func (l *listener) Close() error {
 // Addr implements net.Listener.
 func (l *listener) Addr() net.Addr { return place(l.address) }
 
-// dial connects a host to an address.
-func (n *network) dial(ctx context.Context, from, address string) (net.Conn, error) {
+// dialer connects one process to an address.
+type dialer func(ctx context.Context, address string) (net.Conn, error)
+
+// dialer returns that of a process which starts on a host now. It works until the host crashes.
+// The goroutines of a crashed process run on for a while, and a leader among them would otherwise
+// commit entries that its disk does not have.
+func (n *network) dialer(host string) dialer {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	crashes := n.crashes[host]
+	return func(ctx context.Context, address string) (net.Conn, error) {
+		return n.dial(ctx, host, crashes, address)
+	}
+}
+
+// dial connects a host to an address, unless it has crashed more often than that by then.
+func (n *network) dial(ctx context.Context, from string, crashes int, address string) (net.Conn, error) {
 	there, back := link{from, hostOf(address)}, link{hostOf(address), from}
 	failed := func(err error) (net.Conn, error) {
 		return nil, &net.OpError{Op: "dial", Net: "tcp", Addr: place(address), Err: err}
@@ -216,6 +234,9 @@ func (n *network) dial(ctx context.Context, from, address string) (net.Conn, err
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	if n.crashes[from] > crashes {
+		return failed(net.ErrClosed)
+	}
 	l := n.listeners[address]
 	if l == nil || n.over {
 		return failed(syscall.ECONNREFUSED)

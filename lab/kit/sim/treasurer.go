@@ -59,7 +59,7 @@ func (t *traitor) run(ctx context.Context) {
 	conn, err := grpc.NewClient(net.JoinHostPort(to.host, grpcPort), grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithPerRPCCredentials(api.NewCredentials(t.farm.genesis.Digest(), api.AudienceNode(to.key.ID), from.key)),
 		grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
-			return t.farm.net.dial(ctx, from.host, address)
+			return t.farm.net.dialer(from.host)(ctx, address)
 		}))
 	if err != nil {
 		t.farm.history.find("the traitor cannot connect: %v", err)
