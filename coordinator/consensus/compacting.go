@@ -18,13 +18,13 @@ import (
 // followers that an entry is committed before it applies it.
 type counted struct {
 	FSM
-	commits  func(index uint64)
+	commits  func(position)
 	commands atomic.Int64
 	due      chan struct{} // has a token when there are enough for a snapshot
 	enough   atomic.Int64
 }
 
-func newCounted(fsm FSM, commits func(index uint64)) *counted {
+func newCounted(fsm FSM, commits func(position)) *counted {
 	c := &counted{FSM: fsm, commits: commits, due: make(chan struct{}, 1)}
 	c.enough.Store(commandsOf(0))
 	return c
@@ -35,7 +35,7 @@ func commandsOf(bytes int64) int64 { return snapshotCommands + bytes/snapshotByt
 
 // Apply implements raft.FSM.
 func (c *counted) Apply(l *raft.Log) any {
-	c.commits(l.Index)
+	c.commits(position{l.Term, l.Index})
 	answer := c.FSM.Apply(l)
 	if outcomes, ok := answer.([]build.Outcome); ok && c.commands.Add(int64(len(outcomes))) >= c.enough.Load() {
 		select {

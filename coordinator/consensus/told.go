@@ -22,8 +22,11 @@ import (
 type told struct {
 	mu        sync.Mutex
 	last      map[raft.ServerID]heard
-	committed uint64 // the newest that this node knows
+	committed position // the newest entry that this node knows to be committed
 }
+
+// position names an entry of the log.
+type position struct{ term, index uint64 }
 
 // heard is the last message that a follower has accepted, and its answer.
 type heard struct {
@@ -71,6 +74,10 @@ func (t *told) hears(id raft.ServerID, target raft.ServerAddress, m *raft.Append
 
 // news returns a message for a follower that does not know yet what is committed of its entries.
 // The caller must send it and then call news again.
+//
+// Only an entry of the term in which the follower listened says something about the follower's log.
+// A later leader may have replaced entries that this node had sent. A follower that has not heard of
+// that leader would believe the old term's message, and apply what was never committed.
 func (t *told) news(id raft.ServerID, sent bool) (m raft.AppendEntriesRequest, target raft.ServerAddress, ok bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -78,18 +85,17 @@ func (t *told) news(id raft.ServerID, sent bool) (m raft.AppendEntriesRequest, t
 	if !known || h.telling && !sent {
 		return m, "", false
 	}
-	h.telling = min(t.committed, h.entry) > h.commit
+	h.telling = t.committed.term == h.term && min(t.committed.index, h.entry) > h.commit
 	t.last[id] = h
 	m = h.again
-	m.LeaderCommitIndex = t.committed
+	m.LeaderCommitIndex = t.committed.index
 	return m, h.target, h.telling
 }
 
-// commits tells all followers what is committed. If this node does not lead any more, they refuse
-// it, and nothing more is sent.
-func (t transport) commits(index uint64) {
+// commits tells the followers that an entry is committed. Entries come in their order.
+func (t transport) commits(entry position) {
 	t.told.mu.Lock()
-	t.told.committed = max(t.told.committed, index)
+	t.told.committed = entry
 	ids := slices.Collect(maps.Keys(t.told.last))
 	t.told.mu.Unlock()
 	for _, id := range ids {

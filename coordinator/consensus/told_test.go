@@ -66,7 +66,13 @@ func TestNewsForAFollower(t *testing.T) {
 	if got := news(false); got != 0 {
 		t.Errorf("nothing is committed, and it is told %d", got)
 	}
-	told.committed = 9
+	for _, term := range []uint64{2, 4} {
+		told.committed = position{term, 7}
+		if got := news(false); got != 0 {
+			t.Errorf("an entry of term %d is committed, which need not be the one that it got in term 3, and it is told %d", term, got)
+		}
+	}
+	told.committed = position{3, 9}
 	if got := news(false); got != 7 {
 		t.Errorf("it is told %d, want 7", got)
 	}
