@@ -69,7 +69,7 @@ func (r *relay) Self(ctx context.Context, in *gavelv1.SelfRequest) (*gavelv1.Sel
 
 // trusting are the two ways in which a client knows a farm's coordinators.
 func trusting(keys [][]byte) map[string]Options {
-	o := Options{Signer: newSigner(50), Cluster: cluster, Patience: time.Second}
+	o := Options{Signer: newSigner(50), Cluster: cluster, Patience: time.Minute}
 	byID, byKeys := o, o
 	byID.ReadGenesis = func([]byte) ([32]byte, [][]byte, error) { return cluster, keys, nil }
 	byKeys.CoordinatorKeys = keys
@@ -86,7 +86,6 @@ func TestRelayedGreeting(t *testing.T) {
 	}
 	defer conn.Close()
 	for knows, o := range trusting(farm.keys) {
-		o.Patience = time.Minute // both servers answer, however busy the machine is
 		r := &relay{to: gavelv1.NewFarmClient(conn)}
 		afar(&o, serveFarm(t, r, encrypted(t, newSigner(66))))
 		if _, err := Dial(t.Context(), o); !errors.Is(err, ErrStranger) || r.tokens.Load() > 0 {

@@ -194,7 +194,9 @@ func (f *failover) each(ctx context.Context, method string, perTry time.Duration
 			tried[at] = true
 			roundEnds = len(tried) >= f.known()
 		}
-		if picked || len(tried) == 0 && !cas.StoreFailed(last) { // an answer says more than that others did not answer
+		// An answer says more than that others did not answer, or that the last try had too little time.
+		hurried := last != nil && limit < infoTimeout && !time.Now().Before(deadline)
+		if picked || len(tried) == 0 && !cas.StoreFailed(last) && !hurried {
 			last = err
 		}
 		if errors.Is(err, errSlow) {

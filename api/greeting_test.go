@@ -15,7 +15,7 @@ import (
 func TestStrangersAreRefused(t *testing.T) {
 	farms := startFarm(t, 2)
 	genesis := bytes.Join(farms[0].keys, nil) // the fake one has the coordinators' keys alone
-	o := Options{Signer: newSigner(50), Cluster: cluster, Patience: time.Second, ReadGenesis: func(raw []byte) ([32]byte, [][]byte, error) {
+	o := Options{Signer: newSigner(50), Cluster: cluster, Patience: time.Minute, ReadGenesis: func(raw []byte) ([32]byte, [][]byte, error) {
 		if !bytes.Equal(raw, genesis) {
 			return [32]byte{1}, nil, nil
 		}

@@ -122,6 +122,23 @@ func TestEachSaysWhyItDoesNotServe(t *testing.T) {
 	})
 }
 
+// The end of the patience cuts the last try short. The error then says what the tries before it found.
+func TestASlowAnswerIsStillTheCause(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const cause = "it speaks another language"
+		f := newFailover([]string{"passthrough:///slow:7300"}, 5*time.Second, network{}.dial, func(ctx context.Context, _ *link) error {
+			if err := wait(ctx, 2*time.Second); err != nil {
+				return status.FromContextError(err).Err()
+			}
+			return status.Error(codes.Unavailable, cause)
+		})
+		defer f.close()
+		if err := f.reach(t.Context()); !strings.Contains(fmt.Sprint(err), cause) {
+			t.Error(err)
+		}
+	})
+}
+
 // A connection that breaks never goes on to another server, which has not shown who it is.
 func TestAConnectionLeadsToOneServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
