@@ -137,7 +137,7 @@ check: $(INIT) ## gofmt, vet and staticcheck, with and without the itest files
 	$(STATICCHECK) $(TAGGED)
 
 race: ## the packages with concurrency, under the race detector (needs a C compiler); CI leaves cmd out
-	CGO_ENABLED=1 $(GO) test -race -vet=off -timeout 20m $(CONCURRENT)
+	CGO_ENABLED=1 $(GO) test -race -vet=off $(RACE) -timeout 20m $(CONCURRENT)
 
 long: ## every long test whole, every probe and whole farms under the race detector: hours
 	$(MAKE) test itest race WHOLE=1
