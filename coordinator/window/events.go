@@ -18,14 +18,11 @@ const eventStream = "text/event-stream"
 // that has changed, "end" says that it is final, and "reload" that the login has ended. "reader" comes
 // first and names who is logged in, because a login may also end between two streams.
 func (w *Window) stream(out http.ResponseWriter, v *visit, show func(*visit) (*view, error)) error {
-	open := &w.loginStreams
-	if v.Reader.Name == "" {
-		open = &w.publicStreams
-	}
-	defer open.Add(-1)
-	if open.Add(1) > maxStreams {
+	leave, ok := w.openStream(v)
+	if !ok {
 		return status.Error(codes.ResourceExhausted, "too many pages are watching this coordinator")
 	}
+	defer leave()
 	ctx, cancel := context.WithTimeout(v.Context(), streamLife)
 	defer cancel()
 	out.Header().Set("Content-Type", eventStream)

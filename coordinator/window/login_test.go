@@ -51,7 +51,7 @@ func TestLoginToAPrivateFarm(t *testing.T) {
 	cookie := ask(http.StatusSeeOther, "POST", link)
 	ask(http.StatusUnauthorized, "POST", link)
 	ask(http.StatusOK, "GET", site+"/", "Cookie", cookie)
-	h.loginStreams.Store(maxStreams)
+	h.loginStreams.all = maxStreams
 	ask(http.StatusTooManyRequests, "GET", site+"/", "Cookie", cookie, "Accept", eventStream)
 	ask(http.StatusSeeOther, "POST", site+"/logout", "Cookie", cookie)
 	ask(http.StatusUnauthorized, "GET", site+"/", "Cookie", cookie)

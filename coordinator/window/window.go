@@ -9,7 +9,6 @@ package window
 import (
 	"log/slog"
 	"net/http"
-	"sync/atomic"
 
 	"gavel/coordinator/service"
 )
@@ -32,7 +31,7 @@ type Window struct {
 	mux *http.ServeMux
 
 	logins                      logins
-	loginStreams, publicStreams atomic.Int32  // how many are open
+	loginStreams, publicStreams streams
 	comparing                   chan struct{} // full while results are compared
 }
 
