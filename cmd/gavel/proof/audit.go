@@ -17,6 +17,7 @@ import (
 	"gavel/api/client/access"
 	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/founding"
 	"gavel/coordinator/publish"
 	"gavel/verify/audit"
 	"gavel/verify/tlog"
@@ -215,12 +216,31 @@ func FindLog(ctx context.Context, d farmdir.Dir, key string, r *audit.Request) e
 			return logOf(ctx, live, r)
 		}
 	}
-	longest := uint64(0)
+	var names []string
 	for _, n := range f.Nodes {
-		if n.Role != "coordinator" {
-			continue
+		if n.Role == "coordinator" {
+			names = append(names, n.Name)
 		}
-		dir := publish.LogDir(d.Node(n.Name))
+	}
+	if err := longestLog(d, r, names...); err != nil || r.Served != "" {
+		return err
+	}
+	live, unreached := client.ConnectKey(ctx, string(d), key)
+	if unreached == nil {
+		return logOf(ctx, live, r)
+	}
+	// The farm's file does not list a coordinator that has joined from this machine.
+	if err := longestLog(d, r, founding.MachineNode); err != nil || r.Served != "" {
+		return err
+	}
+	return cli.Refused(fmt.Errorf("no coordinator of %s has a log on this machine: %w", d, unreached))
+}
+
+// longestLog has an audit read the longest log that these coordinators have in a directory, if there is one.
+func longestLog(d farmdir.Dir, r *audit.Request, names ...string) error {
+	longest := uint64(0)
+	for _, name := range names {
+		dir := publish.LogDir(d.Node(name))
 		note, err := farmdir.ReadFile(filepath.Join(dir, tlog.CheckpointPath), tlog.MaxNoteBytes)
 		if err != nil {
 			continue // this coordinator has no log yet, or runs on another machine
@@ -229,19 +249,12 @@ func FindLog(ctx context.Context, d farmdir.Dir, key string, r *audit.Request) e
 		if err != nil {
 			return cli.Refused(fmt.Errorf("%s: %w", dir, err))
 		}
-		r.Notes = append(r.Notes, audit.Note{Name: "the checkpoint of " + n.Name, Text: note})
+		r.Notes = append(r.Notes, audit.Note{Name: "the checkpoint of " + name, Text: note})
 		if r.Served == "" || c.Size > longest {
 			r.Served, longest = dir, c.Size
 		}
 	}
-	if r.Served != "" {
-		return nil
-	}
-	live, err := client.ConnectKey(ctx, string(d), key)
-	if err != nil {
-		return cli.Refused(fmt.Errorf("no coordinator of %s has a log on this machine: %w", d, err))
-	}
-	return logOf(ctx, live, r)
+	return nil
 }
 
 // showAudit prints a report. The exit status is 1 if there are differences, and 2 if there is
