@@ -47,20 +47,22 @@ func Parallel[T any](ctx context.Context, n int, items []T, do func(context.Cont
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var next atomic.Int64
-	var wg sync.WaitGroup
-	for range min(n, len(items)) {
-		wg.Go(func() {
-			for ctx.Err() == nil {
-				i := next.Add(1) - 1
-				if i >= int64(len(items)) {
-					return
-				}
-				if err := do(ctx, items[i]); err != nil {
-					cancel(err)
-				}
+	work := func() {
+		for ctx.Err() == nil {
+			i := next.Add(1) - 1
+			if i >= int64(len(items)) {
+				return
 			}
-		})
+			if err := do(ctx, items[i]); err != nil {
+				cancel(err)
+			}
+		}
 	}
+	var wg sync.WaitGroup
+	for range min(n, len(items)) - 1 {
+		wg.Go(work)
+	}
+	work() // most calls have one item, which then wakes no other thread
 	wg.Wait()
 	return context.Cause(ctx)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"time"
 
@@ -92,9 +93,18 @@ func (n *node) openStores() (_ *stores, err error) {
 }
 
 func (n *node) openDirectory(dir string, retain time.Duration) (d directory, err error) {
-	open := func(name string, recordUse time.Duration) (s *disk.Store) {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return d, fmt.Errorf("opening blob store (is %s writable?): %w", dir, err)
+	}
+	disk.Spread(dir)
+	journal, err := disk.OpenJournal(dir)
+	if err != nil {
+		return d, err
+	}
+	n.onStop(journal.Close)
+	open := func(name string, o disk.Options) (s *disk.Store) {
 		if err == nil {
-			if s, err = disk.Open(filepath.Join(dir, name), disk.Options{RecordUse: recordUse}); err == nil {
+			if s, err = disk.Open(filepath.Join(dir, name), o); err == nil {
 				n.onStop(s.Close)
 			}
 		}
@@ -104,9 +114,11 @@ func (n *node) openDirectory(dir string, retain time.Duration) (d directory, err
 	if n.config.mirrors() {
 		imageUse = tidyImagesEvery // so that a layer stays which an upload has found present
 	}
-	d.blobs, d.kept, d.imageBlobs = open("blobs", retention.UseEvery(retain)), open("kept", 0), open("images/blobs", imageUse)
+	d.blobs = open("blobs", disk.Options{RecordUse: retention.UseEvery(retain), Journal: journal})
+	d.kept = open("kept", disk.Options{Journal: journal})
+	d.imageBlobs = open("images/blobs", disk.Options{RecordUse: imageUse})
 	if err == nil {
-		d.accounts, err = scope.OpenAccounts(filepath.Join(dir, "accounts"))
+		d.accounts, err = scope.OpenJournaled(filepath.Join(dir, "accounts"), journal)
 	}
 	return d, err
 }

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"gavel/cas/disk"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/worker/engine"
@@ -49,6 +50,7 @@ func openKept(dir string, limit int64, rs records, log *slog.Logger) (*kept, err
 	if err := engine.ClearDir(filepath.Join(dir, "work")); err != nil {
 		return nil, err
 	}
+	disk.Spread(filepath.Join(dir, "work"))
 	if err := os.MkdirAll(filepath.Join(dir, "kept"), 0o700); err != nil {
 		return nil, fmt.Errorf("making the directory of kept outputs: %w", err)
 	}

@@ -31,7 +31,7 @@ func batches[T any](items []T, digest func(T) cas.Digest) (small [][]T, large []
 			large = append(large, item)
 			continue
 		}
-		if cost+cas.BatchCost(d) > cas.MaxBatchBytes {
+		if cost+cas.BatchCost(d) > cas.MaxBatchBytes || len(batch) == batchBlobs {
 			small, batch, cost = append(small, batch), nil, 0
 		}
 		batch = append(batch, item)

@@ -11,6 +11,8 @@ const (
 	maxWait   = 3 * time.Second
 	// calls is how many batches and streams run at once.
 	calls = 8
+	// batchBlobs bounds the blobs of one call, so that client and server work on many small ones at once.
+	batchBlobs = 1000
 	// missingPerCall is how many digests one FindMissingBlobs asks for: about 1 MiB.
 	missingPerCall = 10_000
 	// writeChunkBytes is one message of an upload stream.

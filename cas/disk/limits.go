@@ -19,6 +19,12 @@ const (
 	// maxWaitingBytes is how much of other programs' data a sync of the whole file system may have to
 	// wait for: some seconds of a slow disk.
 	maxWaitingBytes = 512 << 20
+	// A segment of a journal ends after segmentBytes or segmentLife, by when the kernel has written most of
+	// its files by itself. It grows by segmentStep. The files of maxRetiring segments are synced at once.
+	segmentBytes = 16 << 20
+	segmentLife  = time.Minute
+	segmentStep  = 128 << 10
+	maxRetiring  = 2
 	// useGranularity is how old a cached blob's recorded use may become. Recording every read
 	// would cost more than an inexact order of eviction.
 	useGranularity = time.Minute

@@ -47,7 +47,7 @@ func (s *Store) put(ctx context.Context, d cas.Digest, r io.Reader, note func() 
 		if err := readSmall(d, r, b); err != nil {
 			return err
 		}
-		return s.commit(d, func(f file) error { _, err := f.Write(b); return err }, note)
+		return s.commitSmall(cas.Content{Digest: d, Data: b}, note)
 	}
 	second := s.chunks.Get().(*[chunkBytes]byte)
 	defer s.chunks.Put(second)
@@ -60,7 +60,7 @@ func (s *Store) putContent(b cas.Content, note func() error) error {
 		if err := check(b); err != nil {
 			return err
 		}
-		return s.commit(b.Digest, func(f file) error { _, err := f.Write(b.Data); return err }, note)
+		return s.commitSmall(b, note)
 	}
 	return s.commit(b.Digest, func(f file) error {
 		checked := make(chan error, 1)
@@ -68,6 +68,14 @@ func (s *Store) putContent(b cas.Content, note func() error) error {
 		_, err := f.Write(b.Data)
 		return errors.Join(<-checked, err)
 	}, note)
+}
+
+// commitSmall is commit for a blob that is verified.
+func (s *Store) commitSmall(b cas.Content, note func() error) error {
+	if s.options.Journal != nil && len(b.Data) <= togetherBytes {
+		return s.commitJournaled(b, note)
+	}
+	return s.commit(b.Digest, func(f file) error { _, err := f.Write(b.Data); return err }, note)
 }
 
 // commit calls fill to write a temporary file, and then renames it to the blob's path. It calls note

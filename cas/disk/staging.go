@@ -25,6 +25,7 @@ func openStaging(parent string) (*staging, error) {
 	if err := os.MkdirAll(parent, 0o755); err != nil {
 		return nil, err
 	}
+	Spread(parent)
 	turn, err := lockFile(filepath.Join(parent, "lock"), syscall.LOCK_EX)
 	if err != nil {
 		return nil, err

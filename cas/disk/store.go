@@ -24,6 +24,8 @@ type Options struct {
 	// RecordUse makes the store record uses for Sweep, for each blob at most once in this time. A
 	// use is that Missing finds the blob, or that it is opened. Zero records none.
 	RecordUse time.Duration
+	// Journal, if set, makes small blobs durable with fewer syncs. The store must lie below its root.
+	Journal *Journal
 }
 
 // Store is a directory of blobs:

@@ -9,8 +9,8 @@ import (
 	"gavel/cas"
 )
 
-// PutAll implements cas.Batcher. Small blobs reach the disk together: all are written to temporary
-// files, which one sync puts on the disk, and then renamed, which a second sync makes durable.
+// PutAll implements cas.Batcher. Small blobs reach the disk together. Without a journal, all are written
+// to temporary files, which one sync puts on the disk, and then renamed, which a second sync makes durable.
 func (s *Store) PutAll(ctx context.Context, blobs []cas.Content) []error {
 	var few, many []int // of blobs
 	for i, b := range blobs {
@@ -20,11 +20,10 @@ func (s *Store) PutAll(ctx context.Context, blobs []cas.Content) []error {
 			few = append(few, i)
 		}
 	}
-	if len(many) < together || !s.options.Cache && s.files.Waiting() > maxWaitingBytes {
-		return cas.PutEach(ctx, s, blobs)
-	}
 	errs := make([]error, len(blobs))
-	if !s.putTogether(ctx, blobs, many, errs) {
+	if s.options.Journal != nil {
+		s.putJournaled(ctx, blobs, many, errs)
+	} else if len(many) < together || !s.options.Cache && s.files.Waiting() > maxWaitingBytes || !s.putTogether(ctx, blobs, many, errs) {
 		return cas.PutEach(ctx, s, blobs)
 	}
 	rest := make([]cas.Content, len(few))
@@ -99,9 +98,9 @@ func fail(blobs []cas.Content, which []int, errs []error, err error) {
 	}
 }
 
-// each calls do for every index, on all processors.
+// each calls do for every index, on all processors if there are many.
 func each(indexes []int, do func(i int)) {
-	_ = cas.Parallel(context.Background(), runtime.GOMAXPROCS(0), indexes, func(_ context.Context, i int) error {
+	_ = cas.Parallel(context.Background(), min(runtime.GOMAXPROCS(0), 1+len(indexes)/together), indexes, func(_ context.Context, i int) error {
 		do(i)
 		return nil
 	})

@@ -38,6 +38,7 @@ func TestPutAllIsPutOfEach(t *testing.T) {
 		"durable": func() (*Store, error) { return Open(t.TempDir(), Options{}) },
 		"cache":   func() (*Store, error) { return Open(t.TempDir(), Options{Cache: true}) },
 		"apart":   func() (*Store, error) { return open(t.TempDir(), Options{}, apart{}) },
+		"journal": func() (*Store, error) { return journaled(t, t.TempDir()), nil },
 		"busy":    func() (*Store, error) { return open(t.TempDir(), Options{}, busy{}) },
 	} {
 		for _, n := range []int{0, 1, together - 1, together + 20, 4 * together} {

@@ -6,6 +6,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"gavel/cas/disk"
 )
 
 // name is the directory name of a tree; parseName reads it back.
@@ -34,6 +36,7 @@ func (c *Cache) restore() error {
 	if err != nil {
 		return err
 	}
+	disk.Spread(building)
 	found, err := os.ReadDir(trees)
 	if err != nil {
 		return err

@@ -13,7 +13,6 @@ import (
 
 	"gavel/cas"
 	"gavel/cas/disk"
-	"gavel/cas/small"
 )
 
 // ErrDenied says that an account may not store a blob now.
@@ -37,23 +36,31 @@ type Access interface {
 // processes can share its directory. Each account has a directory, named in hex, with empty files
 // named "hash-size". Any account may upload.
 type Accounts struct {
-	dir    string
-	known  *known
-	expiry atomic.Pointer[Expiry] // of the last sweep
+	dir     string
+	known   *known
+	markers markers
+	journal *disk.Journal          // may be nil
+	expiry  atomic.Pointer[Expiry] // of the last sweep
 }
 
 var _ Access = (*Accounts)(nil)
 
 // OpenAccounts opens the record in dir, and creates the directory if necessary.
-func OpenAccounts(dir string) (*Accounts, error) {
-	err := os.MkdirAll(dir, 0o755)
+func OpenAccounts(dir string) (*Accounts, error) { return OpenJournaled(dir, nil) }
+
+// OpenJournaled is OpenAccounts for a directory below the root of a journal, which saves syncs.
+func OpenJournaled(dir string, j *disk.Journal) (*Accounts, error) {
+	dir, err := filepath.Abs(dir)
+	if err == nil {
+		err = os.MkdirAll(dir, 0o755)
+	}
 	if err == nil {
 		err = errors.Join(disk.SyncDir(dir), disk.SyncDir(filepath.Dir(dir)))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("opening accounts of the blob store: %w", err)
 	}
-	return &Accounts{dir: dir, known: newKnown()}, nil
+	return &Accounts{dir: dir, known: newKnown(), journal: j}, nil
 }
 
 func (a *Accounts) account(account [32]byte) string {
@@ -95,20 +102,37 @@ func (a *Accounts) Grant(ctx context.Context, account [32]byte, ds []cas.Digest)
 	} else if !errors.Is(err, fs.ErrExist) {
 		return fmt.Errorf("granting blobs: %w", err)
 	}
-	for _, d := range ds {
+	files := make([]disk.File, len(ds))
+	for i, d := range ds {
 		if err := errors.Join(ctx.Err(), d.Validate()); err != nil {
 			return fmt.Errorf("granting blobs: %w", err)
 		}
-		err := small.Create(filepath.Join(dir, marker(d)), 0o444, nil, nil)
-		if err != nil && !errors.Is(err, fs.ErrExist) {
-			return fmt.Errorf("granting blobs: %w", err)
-		}
+		files[i].Path = dir + "/" + marker(d)
 	}
-	// Sync even if all files existed: another process may have created them and crashed before its
-	// own sync.
-	if err := disk.SyncDir(dir); err != nil {
+	if err := a.create(dir, files); err != nil {
 		return fmt.Errorf("granting blobs: %w", err)
 	}
 	a.known.add(account, ds...)
 	return nil
+}
+
+// create makes the empty files of grants in an account's directory, durably.
+func (a *Accounts) create(dir string, files []disk.File) error {
+	place := func() error {
+		for _, f := range files {
+			if err := a.markers.create(f.Path); err != nil && !errors.Is(err, fs.ErrExist) {
+				return err
+			}
+		}
+		return nil
+	}
+	if a.journal != nil && len(files) < maxJournaledGrants {
+		return a.journal.Write(files, place)
+	}
+	if err := place(); err != nil {
+		return err
+	}
+	// Sync even if all files existed: another process may have created them and crashed before its
+	// own sync.
+	return disk.SyncDir(dir)
 }
