@@ -87,6 +87,7 @@ type sandboxed struct {
 	// neighbours count the commands that run at the same time.
 	neighbours *neighbours
 	memory     *memory
+	rowsAtOnce int // of a shift, if there is memory for them
 }
 
 // Execute implements Executor. An error that wraps errUnfit must not be retried.

@@ -18,6 +18,9 @@ type heartbeat struct {
 // its coordinator's machine has vanished, and reaches another.
 const outage = 3300 * time.Millisecond
 
+// soonBeat is longer than most deliveries take, which then need no heartbeat.
+const soonBeat = 100 * time.Millisecond
+
 // beatEvery is the time between two heartbeats: a third of the lease, or less if that leaves time for
 // an outage. Each heartbeat stays in the farm's log, so leases too short for an outage get no more.
 func beatEvery(lease time.Duration) time.Duration {
@@ -28,16 +31,16 @@ func beatEvery(lease time.Duration) time.Duration {
 }
 
 // start sends a heartbeat at least three times in each leaseMillis until stop is called. stop
-// waits until the last heartbeat has ended. With atOnce the first is sent without delay, for
+// waits until the last heartbeat has ended. With soon the first is sent after soonBeat, for
 // assignments that may be about to expire.
-func (h heartbeat) start(ctx context.Context, buildID, lease build.ID, leaseMillis int64, atOnce bool) (stop func()) {
+func (h heartbeat) start(ctx context.Context, buildID, lease build.ID, leaseMillis int64, soon bool) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan struct{})
 	lasts := time.Duration(leaseMillis) * time.Millisecond
 	every := beatEvery(lasts)
 	first := every
-	if atOnce {
-		first = 0
+	if soon {
+		first = min(soonBeat, every/4)
 	}
 	go func() {
 		defer close(ended)

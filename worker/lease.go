@@ -156,8 +156,8 @@ func (w *workshop) produce(ctx context.Context, l lease, r *attemptRecord) error
 	if err := w.conclude(l, j, p, nonce, r); err != nil {
 		return err
 	}
-	if l.runs > 1 || slotted.IsZero() {
-		return nil // not a usual duration: several builds, or one that others slowed down
+	if l.runs > 1 || slotted.IsZero() || p.Action != nil && p.Action.Rows() > 0 {
+		return nil // not a usual duration: several builds, one that others slowed down, or a shift
 	}
 	if err := w.estimates.learn(l.action.Sum(), l.platform, (time.Since(slotted) - p.Varying - p.Fetching - p.Lost).Milliseconds()); err != nil {
 		w.log.Warn("duration is not remembered", "why", err)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"time"
 
 	"gavel/api/action"
@@ -13,6 +14,13 @@ import (
 
 // laidAhead is how many rows of a shift have their inputs before their turn.
 const laidAhead = 3
+
+// maxRowsAtOnce bounds the rows of a shift that run at the same time. Each needs a sandbox, which takes
+// as long to make as some rows take to run.
+const maxRowsAtOnce = 8
+
+// rowsAtOnce returns how many rows of a shift run at the same time: one on each processor of a slot.
+func rowsAtOnce(slots int) int { return min(max(1, runtime.GOMAXPROCS(0)/slots), maxRowsAtOnce) }
 
 // shift executes the job of a shift.
 func (s *sandboxed) shift(ctx context.Context, j *Job, a *action.Action) (*Product, error) {
@@ -35,6 +43,8 @@ func (s *sandboxed) shift(ctx context.Context, j *Job, a *action.Action) (*Produ
 		return nil, err
 	}
 	defer leave()
+	more, leaveMore := s.memory.takeFree(memory, min(s.rowsAtOnce, len(rows))-1)
+	defer leaveMore()
 	ctx, cancel := context.WithCancel(ctx)
 	ahead := s.layAhead(ctx, rows)
 	defer func() {
@@ -48,7 +58,7 @@ func (s *sandboxed) shift(ctx context.Context, j *Job, a *action.Action) (*Produ
 	heard := j.Begin(ctx)
 	lost := s.neighbours.total()
 	work := engine.Shift{
-		Runner: s.runner, Rows: rows, OutputDir: j.Outputs(), Account: j.Account, Log: j.Log,
+		Runner: s.runner, Rows: rows, OutputDir: j.Outputs(), Account: j.Account, Log: j.Log, AtOnce: 1 + more,
 		Inputs: func(ctx context.Context, _ int) (string, func(), error) {
 			select {
 			case l, ok := <-ahead: // rows come in their order

@@ -14,8 +14,8 @@ import (
 )
 
 // A shift is an action that stands for many short ones of the same account, its rows. The farm
-// decides about all of them at once: one worker runs them one after the other, and validators run
-// them again. Each row runs in its own sandbox, with its own inputs, as if it had been alone.
+// decides about all of them at once: one worker runs them, and validators run them again. Each row
+// runs in its own sandbox, with its own inputs, as if it had been alone.
 //
 // The input root of a shift has a file with the encoded rows, and a directory for each row's
 // inputs. Its result has a file that says how each row ended, and a directory for each row's

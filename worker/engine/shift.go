@@ -7,6 +7,8 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"gavel/api/action"
@@ -17,11 +19,13 @@ import (
 // rowLogBytes is how much of a row's output is kept.
 const rowLogBytes = 1 << 20
 
-// Shift runs the rows of a shift, one after the other.
+// Shift runs the rows of a shift. They begin in their order, and neither the result nor the order of
+// the log depends on how many run at once.
 type Shift struct {
 	Runner sandbox.Runner
 	Rows   []*action.Action
-	// Inputs returns the laid-out inputs of a row. They stay until release is called.
+	// Inputs returns the laid-out inputs of a row. They stay until release is called. It is called for
+	// one row after the other.
 	Inputs func(ctx context.Context, row int) (dir string, release func(), err error)
 	// OutputDir is an existing empty directory.
 	OutputDir string
@@ -29,20 +33,39 @@ type Shift struct {
 	Account string
 	// Log takes what the rows print; nil discards it.
 	Log io.Writer
+	// AtOnce is how many rows may run at the same time; 0 is 1.
+	AtOnce int
 }
+
+// rowEnd is how a row ended.
+type rowEnd struct {
+	result *build.Manifest
+	log    action.RowLog
+	err    error
+}
+
+// last reports whether the row ends its shift.
+func (e *rowEnd) last() bool { return e.err != nil || e.result.Status.ResourceLimit() }
 
 // Run returns the result of the shift. If a row hits a limit of time or memory, that is how the
 // shift ends, and it has no outputs: the cause may be this machine.
 func (s *Shift) Run(ctx context.Context) (*build.Manifest, error) {
+	r := &shiftRun{Shift: s, ends: make([]*rowEnd, len(s.Rows))}
+	var others sync.WaitGroup
+	for range min(s.AtOnce, len(s.Rows)) - 1 {
+		others.Go(func() { r.work(ctx) })
+	}
+	r.work(ctx)
+	others.Wait()
 	results := make([]*build.Manifest, len(s.Rows))
-	for i := range s.Rows {
-		var err error
-		if results[i], err = s.row(ctx, i); err != nil {
-			return nil, fmt.Errorf("action %d of the shift: %w", i, err)
+	for i, e := range r.ends { // all have ended, up to the first that ends the shift
+		if e.err != nil {
+			return nil, fmt.Errorf("action %d of the shift: %w", i, e.err)
 		}
-		if status := results[i].Status; status.ResourceLimit() {
-			return &build.Manifest{Status: status}, nil
+		if e.last() {
+			return &build.Manifest{Status: e.result.Status}, nil
 		}
+		results[i] = e.result
 	}
 	m, ends, err := action.Joined(results)
 	if err != nil { // every machine finds the same
@@ -52,15 +75,66 @@ func (s *Shift) Run(ctx context.Context) (*build.Manifest, error) {
 	return m, os.WriteFile(filepath.Join(s.OutputDir, action.EndsFile), ends, 0o644)
 }
 
-func (s *Shift) row(ctx context.Context, i int) (*build.Manifest, error) {
-	dir, release, err := s.Inputs(ctx, i)
-	if err != nil {
-		return nil, err
+// shiftRun is a shift that runs.
+type shiftRun struct {
+	*Shift
+	over atomic.Bool // a row has ended the shift
+
+	beginning sync.Mutex
+	next      int // the row that begins next; guarded by beginning
+
+	mu     sync.Mutex // guards what follows
+	ends   []*rowEnd  // nil until a row has ended
+	logged int        // rows that are in the log
+}
+
+// work runs rows until none is left.
+func (r *shiftRun) work(ctx context.Context) {
+	for {
+		r.beginning.Lock()
+		i := r.next
+		if i == len(r.Rows) || r.over.Load() {
+			r.beginning.Unlock()
+			return
+		}
+		r.next++
+		dir, release, err := r.Inputs(ctx, i)
+		r.beginning.Unlock()
+		e := &rowEnd{err: err}
+		if err == nil {
+			e.result, e.log, e.err = r.row(ctx, i, dir)
+			release()
+		}
+		r.end(i, e)
 	}
-	defer release()
+}
+
+// end notes the end of a row, and logs the rows whose turn has come. A row that ends the shift is the
+// last in the log, because clients find it that way.
+func (r *shiftRun) end(i int, e *rowEnd) {
+	if e.last() {
+		r.over.Store(true)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.ends[i] = e
+	for r.logged < len(r.ends) && r.ends[r.logged] != nil {
+		next := r.ends[r.logged]
+		if next.err == nil {
+			r.say(next.log.Append(nil, r.logged))
+			next.log.Text = nil
+		}
+		if r.logged++; next.last() {
+			r.logged = len(r.ends)
+		}
+	}
+}
+
+// row runs one row with the inputs in dir.
+func (s *Shift) row(ctx context.Context, i int, dir string) (m *build.Manifest, log action.RowLog, err error) {
 	out := filepath.Join(s.OutputDir, action.RowOutputs(i))
 	if err := os.MkdirAll(out, 0o755); err != nil {
-		return nil, err
+		return nil, log, err
 	}
 	var printed bytes.Buffer
 	spec := Spec(s.Rows[i], dir, out)
@@ -69,20 +143,19 @@ func (s *Shift) row(ctx context.Context, i int) (*build.Manifest, error) {
 	begun := time.Now()
 	res, err := Run(ctx, s.Runner, spec)
 	if err != nil {
-		return nil, err
+		return nil, log, err
 	}
 	took := time.Since(begun)
 	m, note, err := Manifest(ctx, res, out, spec.Outputs)
 	if err != nil {
-		return nil, err
+		return nil, log, err
 	}
 	for _, n := range append([]string{res.Detail, note}, Untouched(res)...) {
 		if n != "" {
 			fmt.Fprintf(&printed, "gavel: %s\n", n)
 		}
 	}
-	s.say((&action.RowLog{Took: took, Text: printed.Bytes()}).Append(nil, i))
-	return m, nil
+	return m, action.RowLog{Took: took, Text: printed.Bytes()}, nil
 }
 
 // say writes to the log. A log that takes no more does not end the shift.
