@@ -266,7 +266,7 @@ func (p *Publisher) await(ctx context.Context, size uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, awaitTimeout)
 	defer cancel()
 	for p.journal.position().Leaves < size {
-		if !pause(ctx, awaitPause) {
+		if p.hurry(); !pause(ctx, awaitPause) {
 			return fmt.Errorf("cosigning: the checkpoint has %d leaves, but this coordinator's log has only %d so far", size, p.journal.position().Leaves)
 		}
 	}

@@ -46,6 +46,7 @@ type derived struct {
 	files  []tlog.File
 	build  ID     // set if the item is about a build
 	place  *Place // First is yet to be set
+	shift  bool   // the build is a shift that has delivered
 	// clusterKey is the cluster's new key after this item; empty if it does not change.
 	clusterKey []byte
 }
@@ -127,7 +128,7 @@ func (p *Publisher) deriveCertified(ctx context.Context, item *raftfsm.Certified
 	if err != nil {
 		return nil, err
 	}
-	out.leaves = leaves.All()
+	out.leaves, out.shift = leaves.All(), a.Rows() > 0
 	out.place.Summary = true
 	for i := range leaves.Provenances {
 		out.place.Attempts = append(out.place.Attempts, uint32(leaves.Provenances[i].Attempt))

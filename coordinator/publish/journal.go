@@ -62,7 +62,9 @@ type journal struct {
 	turned  *sync.Cond // signals a change of the fields below
 	queue   []raftfsm.Applied
 	bytes   int
-	taken   uint64 // index of the last entry in queue or on disk
+	due     bool        // the queue is to be written; otherwise it only has records that nobody waits for
+	late    *time.Timer // sets due in time; may be nil
+	taken   uint64      // index of the last entry in queue or on disk
 	written position
 	err     error // error of the last write, nil if it succeeded
 	closed  bool
@@ -132,6 +134,20 @@ func (j *journal) take(a raftfsm.Applied) {
 	j.taken = a.Index
 	j.queue = append(j.queue, a)
 	j.bytes += sizeOf(&a)
+	if len(a.Items) > 0 || len(a.Transcripts) > 0 || j.bytes > maxQueuedBytes/2 {
+		j.hurry()
+	} else if j.late == nil {
+		j.late = time.AfterFunc(recordsPause, func() {
+			j.mu.Lock()
+			defer j.mu.Unlock()
+			j.hurry()
+		})
+	}
+}
+
+// hurry has the queue written; j.mu is held.
+func (j *journal) hurry() {
+	j.due = len(j.queue) > 0
 	j.turned.Broadcast()
 }
 
@@ -147,6 +163,7 @@ func sizeOf(a *raftfsm.Applied) int {
 func (j *journal) durable(index uint64) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
+	j.hurry()
 	for j.written.Index < min(index, j.taken) && j.err == nil && !j.closed {
 		j.turned.Wait()
 	}
@@ -172,11 +189,14 @@ func (j *journal) write() {
 	defer close(j.done)
 	for {
 		j.mu.Lock()
-		for len(j.queue) == 0 && !j.closed {
+		for !j.due && !j.closed {
 			j.turned.Wait()
 		}
+		if j.late != nil {
+			j.late.Stop()
+		}
 		batch, at := j.queue, j.written
-		j.queue = nil
+		j.queue, j.due, j.late = nil, false, nil
 		j.mu.Unlock()
 		if len(batch) == 0 {
 			return
@@ -196,7 +216,7 @@ func (j *journal) write() {
 		j.err = nil
 		if err != nil {
 			j.err = fmt.Errorf("writing the journal of evidence: %w", err)
-			j.queue = append(batch, j.queue...)
+			j.queue, j.due = append(batch, j.queue...), true
 		} else {
 			j.written.Index, j.written.Chain, j.written.Items = at.Index, at.Chain, at.Items
 			for i := range batch {

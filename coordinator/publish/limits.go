@@ -9,6 +9,8 @@ const (
 	// journalPause is the pause after a write of the journal, so that the next one takes several
 	// entries. Raft has them on disk meanwhile.
 	journalPause = 40 * time.Millisecond
+	// recordsPause is how long entries wait for that write if they leave nothing but their records.
+	recordsPause = time.Second
 	// lockTimeout is how long another process may hold the journal when it is opened.
 	lockTimeout = 2 * time.Second
 	// maxBatchItems bounds the items that are appended at once. Each may have a dozen
@@ -37,6 +39,8 @@ const (
 	// checkpointPause is the pause between two checkpoints, since each needs signatures
 	// from other nodes.
 	checkpointPause = 100 * time.Millisecond
+	// shiftsPause is the pause after shifts were logged, unless somebody waits for the log.
+	shiftsPause = time.Second
 	// statusEvery is how old a status list may become. statusPause is the least time between
 	// two lists.
 	statusEvery = time.Minute

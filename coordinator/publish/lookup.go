@@ -53,6 +53,7 @@ func (p *Publisher) Covered(id ID) (*Place, error) {
 func (p *Publisher) Lookup(id ID) (*Logged, error) {
 	at, err := p.journal.place(id)
 	if err != nil || at == nil {
+		p.hurry()
 		return nil, err
 	}
 	leaves := at.leaves()

@@ -67,6 +67,7 @@ type Publisher struct {
 	tiles   *tlog.Log
 	origin  string
 	grown   chan struct{} // buffered; signals that the log has leaves without a checkpoint
+	wanted  chan struct{} // ends linger
 	shown   chan struct{} // buffered; signals a new checkpoint
 	rooted  uint64        // number of leaves that trusted_root.json covers; only used by signCheckpoints
 
@@ -85,7 +86,7 @@ func LogDir(dir string) string { return filepath.Join(dir, "tlog") }
 // Open opens the journal and the log, and writes the files beside the log that never
 // change. The caller must pass every applied entry to Take, from the first on.
 func Open(c Config) (_ *Publisher, err error) {
-	p := &Publisher{config: c, origin: tlog.Origin(c.Genesis.Digest()), grown: make(chan struct{}, 1), shown: make(chan struct{}, 1)}
+	p := &Publisher{config: c, origin: tlog.Origin(c.Genesis.Digest()), grown: make(chan struct{}, 1), shown: make(chan struct{}, 1), wanted: make(chan struct{})}
 	p.membership.known = evidence.Founders(c.Genesis)
 	if p.tiles, err = tlog.OpenLog(LogDir(c.Dir)); err != nil {
 		return nil, err
@@ -143,7 +144,7 @@ func (p *Publisher) Run(ctx context.Context) {
 // logItems appends the items of the journal to the log, in order, until ctx ends.
 func (p *Publisher) logItems(ctx context.Context) {
 	for {
-		n, err := p.logBatch(ctx)
+		n, shifts, err := p.logBatch(ctx)
 		switch {
 		case ctx.Err() != nil:
 			return
@@ -159,13 +160,35 @@ func (p *Publisher) logItems(ctx context.Context) {
 			case <-ctx.Done():
 				return
 			}
+		case shifts == n && n < maxBatchItems:
+			p.linger(ctx)
 		}
 	}
 }
 
-// logBatch appends the leaves of the next items and returns the number of items. After a
-// crash the same leaves are appended again, which changes nothing.
-func (p *Publisher) logBatch(ctx context.Context) (items int, err error) {
+// linger waits for more shifts, because an append and its checkpoint cost as much for one as for many.
+// It ends when somebody waits for the log.
+func (p *Publisher) linger(ctx context.Context) {
+	t := time.NewTimer(shiftsPause)
+	defer t.Stop()
+	select {
+	case <-t.C:
+	case <-p.wanted:
+	case <-ctx.Done():
+	}
+}
+
+// hurry ends linger, if the log lingers now. Whoever waits for the log calls it at each look.
+func (p *Publisher) hurry() {
+	select {
+	case p.wanted <- struct{}{}:
+	default:
+	}
+}
+
+// logBatch appends the leaves of the next items. It returns the number of items, and how many of them
+// are shifts. After a crash the same leaves are appended again, which changes nothing.
+func (p *Publisher) logBatch(ctx context.Context) (items, shifts int, err error) {
 	at := p.journal.position()
 	to := at
 	var leaves [][]byte
@@ -175,11 +198,11 @@ func (p *Publisher) logBatch(ctx context.Context) (items int, err error) {
 	for items < maxBatchItems && besideBytes < maxBatchFileBytes && to.Logged < at.Items {
 		item, err := p.journal.item(to.Logged)
 		if err != nil {
-			return 0, err
+			return 0, 0, err
 		}
 		if item == nil && items == 0 {
 			// This node was away when the item came, and later got a snapshot instead.
-			return 1, p.catchUp(ctx, at)
+			return 1, 0, p.catchUp(ctx, at)
 		}
 		if item == nil {
 			break
@@ -189,12 +212,12 @@ func (p *Publisher) logBatch(ctx context.Context) (items int, err error) {
 			// This node joined later, or its store was lost: a sweep never deletes blobs
 			// that leaves are derived from. Peers that have logged the item have its leaves.
 			if missed := p.catchUp(ctx, at); missed != nil {
-				return 0, fmt.Errorf("item %d: %w", to.Logged, errors.Join(err, missed))
+				return 0, 0, fmt.Errorf("item %d: %w", to.Logged, errors.Join(err, missed))
 			}
-			return 1, nil
+			return 1, 0, nil
 		}
 		if err != nil && items == 0 {
-			return 0, fmt.Errorf("item %d: %w", to.Logged, err)
+			return 0, 0, fmt.Errorf("item %d: %w", to.Logged, err)
 		}
 		if err != nil {
 			break // append the items before it first, then try this one again
@@ -210,18 +233,21 @@ func (p *Publisher) logBatch(ctx context.Context) (items int, err error) {
 		leaves = append(leaves, d.leaves...)
 		to.Logged, to.Leaves, to.Key = to.Logged+1, to.Leaves+uint64(len(d.leaves)), d.keyAfter(to.Key)
 		items++
+		if d.shift {
+			shifts++
+		}
 	}
 	if items == 0 {
-		return 0, nil
+		return 0, 0, nil
 	}
 	// Files are written before the leaves that name them.
 	if err := p.log().PutFiles(beside); err != nil {
-		return 0, err
+		return 0, 0, err
 	}
 	if err := p.log().AppendAt(at.Leaves, leaves); err != nil {
-		return 0, err
+		return 0, 0, err
 	}
-	return items, p.advance(to, at.Leaves, leaves, builds)
+	return items, shifts, p.advance(to, at.Leaves, leaves, builds)
 }
 
 // advance records how far the log is and requests a new checkpoint.
