@@ -260,11 +260,9 @@ func (s *Server) UpdateActionResult(ctx context.Context, q *repb.UpdateActionRes
 	if e.Verified && !b.Isolated {
 		paths = append(paths, s.path(d, nil))
 	}
-	for _, path := range paths {
-		if err := write(path, wire.Encode(&e)); err != nil {
-			s.config.Log.Error("writing to the action cache", "error", err)
-			return nil, cmp.Or(s.config.Copies.Failed(err), status.Error(codes.Internal, "the action cache cannot be written; ask the farm's operator"))
-		}
+	if err := write(wire.Encode(&e), paths...); err != nil {
+		s.config.Log.Error("writing to the action cache", "error", err)
+		return nil, cmp.Or(s.config.Copies.Failed(err), status.Error(codes.Internal, "the action cache cannot be written; ask the farm's operator"))
 	}
 	if s.config.Copies != nil {
 		if err := s.config.Copies.Spread(ctx, keysOf(paths)...); err != nil {

@@ -217,22 +217,45 @@ func TestUnusedEntriesGo(t *testing.T) {
 	}
 	old := time.Now().Add(-48 * time.Hour)
 	own, shared := w.server.path(w.digest(w.action), &owner), w.server.path(w.digest(w.action), nil)
-	for _, path := range []string{own, shared} {
-		if err := os.Chtimes(path, old, old); err != nil {
+	for _, used := range []bool{true, false} {
+		for _, path := range []string{own, shared} {
+			if err := os.Chtimes(path, old, old); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if used {
+			if _, err := w.server.GetActionResult(t.Context(), &repb.GetActionResultRequest{ActionDigest: w.action}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := w.server.Sweep(t.Context(), time.Now().Add(-24*time.Hour)); err != nil {
 			t.Fatal(err)
 		}
-	}
-	if _, err := w.server.GetActionResult(t.Context(), &repb.GetActionResultRequest{ActionDigest: w.action}); err != nil {
-		t.Fatal(err)
-	}
-	if err := w.server.Sweep(t.Context(), time.Now().Add(-24*time.Hour)); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := os.Stat(own); err != nil {
-		t.Errorf("the entry that was used: %v", err)
+		if _, err := os.Stat(own); errors.Is(err, fs.ErrNotExist) == used {
+			t.Errorf("the owner's entry, used: %v, after a sweep: %v", used, err)
+		}
 	}
 	if _, err := os.Stat(shared); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("the entry that was not used: %v", err)
+		t.Errorf("the entry for others, which was not used: %v", err)
+	}
+}
+
+// A newer result replaces both entries of an older one.
+func TestEntriesAreReplaced(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "ab")
+	paths := []string{filepath.Join(dir, "own"), filepath.Join(dir, "shared")}
+	for _, content := range []string{"older", "newer"} {
+		if err := write([]byte(content), paths...); err != nil {
+			t.Fatal(err)
+		}
+		for _, path := range paths {
+			if got, err := os.ReadFile(path); err != nil || string(got) != content {
+				t.Errorf("%s has %q (%v), want %q", path, got, err, content)
+			}
+		}
+	}
+	if all, err := os.ReadDir(dir); err != nil || len(all) != len(paths) {
+		t.Errorf("the directory has %v (%v)", all, err)
 	}
 }
 

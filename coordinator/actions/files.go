@@ -2,12 +2,14 @@ package actions
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"time"
 
+	"gavel/cas/small"
 	"gavel/raftfsm/wire"
 )
 
@@ -27,24 +29,29 @@ func read(path string) (*entry, error) {
 	return e, nil
 }
 
-// write replaces a file as a whole. An entry that a crash takes away costs one more build.
-func write(path string, raw []byte) error {
-	dir := filepath.Dir(path)
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return err
+// write replaces files of one directory as a whole, by links to one new file. An entry that a crash takes
+// away costs one more build.
+func write(raw []byte, paths ...string) error {
+	dir := filepath.Dir(paths[0])
+	temp := dir + "/.new-" + rand.Text()
+	err := small.Create(temp, 0o600, raw, nil)
+	if errors.Is(err, fs.ErrNotExist) {
+		if err = os.MkdirAll(dir, 0o755); err == nil {
+			err = small.Create(temp, 0o600, raw, nil)
+		}
 	}
-	f, err := os.CreateTemp(dir, ".new-*")
+	for _, path := range paths[1:] {
+		if err == nil && os.Link(temp, path) != nil { // there is an older entry, or the file system has no links
+			err = write(raw, path)
+		}
+	}
+	if err == nil {
+		err = os.Rename(temp, paths[0])
+	}
 	if err != nil {
-		return err
+		_ = os.Remove(temp) // if this fails too, a sweep removes the file
 	}
-	_, err = f.Write(raw)
-	if err = errors.Join(err, f.Close()); err == nil {
-		err = os.Rename(f.Name(), path)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
-	}
-	return nil
+	return err
 }
 
 // useEvery is how often an entry's use is recorded.

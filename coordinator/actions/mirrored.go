@@ -76,7 +76,7 @@ func (l local) Put(_ context.Context, items []mirror.Item) error {
 			err = wire.Decode(raw, new(entry))
 		}
 		if err == nil {
-			err = write(path, raw)
+			err = write(raw, path)
 		}
 		if err != nil {
 			return err
