@@ -3,6 +3,9 @@ package coordinator
 import "time"
 
 const (
+	// streamWorkers is how many goroutines of gRPC serve one call after the other. A call that finds none
+	// free gets its own, whose stack must first grow.
+	streamWorkers = 128
 	// maxConfigBytes bounds a configuration's file before it is parsed.
 	maxConfigBytes = 1 << 20
 

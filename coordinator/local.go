@@ -36,12 +36,13 @@ import (
 type local struct {
 	repb.UnimplementedExecutionServer
 	longrunningpb.UnimplementedOperationsServer
-	config *Config
-	key    *keys.Signer // nil if this coordinator has no such account
-	logKey *seal.PrivateKey
-	caller func(context.Context) ([32]byte, error) // by the call's token
-	node   *node
-	notes  *execution.Notes
+	config  *Config
+	key     *keys.Signer // nil if this coordinator has no such account
+	logKey  *seal.PrivateKey
+	caller  func(context.Context) ([32]byte, error) // by the call's token
+	node    *node
+	notes   *execution.Notes
+	results repb.ActionCacheServer // set before the first call
 
 	opening chan struct{} // full while a call opens the door
 	mu      sync.Mutex    // guards what follows
@@ -73,7 +74,7 @@ func (l *local) Caller(ctx context.Context) ([32]byte, error) {
 	if api.HasToken(ctx) {
 		return l.caller(ctx)
 	}
-	if l.key == nil || !fromHere(ctx) {
+	if l.key == nil || !fromHere(ctx) && ctx.Value(ownCall{}) == nil {
 		return [32]byte{}, errNoKey
 	}
 	return l.node.service.AccountOf(l.key.ID)
@@ -111,7 +112,7 @@ func (l *local) enter(ctx context.Context) (*execution.Server, error) {
 		return nil, status.Errorf(codes.Unavailable, "the farm cannot build for this machine's programs yet: %v", err)
 	}
 	door, err := execution.New(ctx, execution.Config{
-		Farm: c, Terms: l.terms, Shifts: true, Early: l.config.LocalEarly, LogKey: l.logKey,
+		Farm: c, Near: near{l}, Terms: l.terms, Shifts: true, Early: l.config.LocalEarly, LogKey: l.logKey,
 		Flags: l.flags(), Notes: l.notes, Pages: secure.Pages(l.config.logURL()), Log: l.node.log,
 	})
 	if err != nil {

@@ -279,6 +279,7 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 	results := actions.New(actions.Config{
 		Dir: files.actionsDir(), Copies: files.results, Caller: door.Caller, Known: n.service.Known, Blobs: files.access, Names: files.names, Build: n.service.Find, Log: n.log,
 	})
+	door.results = results
 	if err := n.beginSweeping(files, results, raft); err != nil {
 		return err
 	}
@@ -314,7 +315,7 @@ func (n *node) serve(door *local, storage *server.Server, results *actions.Serve
 	g := grpc.NewServer(
 		grpc.Creds(secure.Serving(n.encryption.door(secure.GRPC, nil))),
 		grpc.MaxRecvMsgSize(api.MaxMessageBytes), grpc.MaxSendMsgSize(api.MaxAnswerBytes),
-		grpc.MaxConcurrentStreams(maxStreamsPerConnection),
+		grpc.MaxConcurrentStreams(maxStreamsPerConnection), grpc.NumStreamWorkers(streamWorkers),
 		grpc.ChainUnaryInterceptor(n.figures.unary, n.fresh, n.catchUp.unary), grpc.ChainStreamInterceptor(n.figures.stream, n.catchUp.stream),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: minPing, PermitWithoutStream: true}),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: idlePing, Timeout: pingTimeout}))

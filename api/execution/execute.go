@@ -85,7 +85,7 @@ func (s *Server) valid() error {
 
 func (s *Server) answer(ctx context.Context, j *job, r request) (*repb.ExecuteResponse, error) {
 	if !r.fresh {
-		known, err := s.cache.GetActionResult(ctx, &repb.GetActionResultRequest{ActionDigest: r.action.Proto(), DigestFunction: r.function()})
+		known, err := s.lookUp(ctx, &repb.GetActionResultRequest{ActionDigest: r.action.Proto(), DigestFunction: r.function()})
 		if err == nil {
 			return &repb.ExecuteResponse{Result: known, CachedResult: true}, nil
 		}
@@ -164,7 +164,7 @@ func (s *Server) remember(ctx context.Context, name cas.Digest, client []byte, r
 	if result.ExitCode != 0 || cacheless(client) {
 		return
 	}
-	if _, err := s.cache.UpdateActionResult(ctx, &repb.UpdateActionResultRequest{ActionDigest: name.Proto(), ActionResult: result}); err != nil {
+	if err := s.offer(ctx, &repb.UpdateActionResultRequest{ActionDigest: name.Proto(), ActionResult: result}); err != nil {
 		s.config.Log.Warn("a result is not in the action cache", "action", name, "why", err)
 	}
 }

@@ -8,31 +8,41 @@ const (
 	// shiftPause is how long the first of several actions waits for others. Clients send many at
 	// a time.
 	shiftPause = 3 * time.Millisecond
-	// lull is how long an idle farm waits for the next action of a client that has just had many
-	// answers.
+	// lull is how long an idle farm, or a shift that is nearly full, waits for the next action of a client
+	// that has just had many answers.
 	lull = 30 * time.Millisecond
-	// patienceEach is how long an action waits for its shift to fill, for each row of a full one, and
-	// maxPatience how long in all.
+	// patienceEach is how long an action waits for its shift to fill, for each row of a full one. In all
+	// it waits half the length of a shift at most.
 	patienceEach = 20 * time.Millisecond
-	maxPatience  = shiftLength / 2
 )
 
 // share returns how many rows fill a shift; g.mu is held. It is half of what the account keeps in
 // flight, so that one shift can be built while another is agreed on.
-func (g *gatherer) share() int {
-	return max(1, (max(g.crowd, len(g.waiting)+g.rows)+1)/2)
+func (g *gatherer) share() int { return max(1, (g.inFlight()+1)/2) }
+
+// inFlight returns how many actions the account keeps in flight; g.mu is held.
+func (g *gatherer) inFlight() int { return max(g.crowd, len(g.waiting)+g.rows) }
+
+// length returns how long a shift may take whose rows usually take so long; g.mu is held. It is up to
+// twice shiftLength if rows would otherwise wait for other shifts to end.
+func (g *gatherer) length(each time.Duration) time.Duration {
+	rows := (g.inFlight() + shiftsAtOnce - 1) / shiftsAtOnce
+	return min(max(shiftLength, time.Duration(rows)*each), 2*shiftLength)
 }
 
 // due returns when the next shift begins unless more rows come; g.mu is held, and some row waits.
 func (g *gatherer) due() time.Time {
 	first, last := g.waiting[0], g.waiting[len(g.waiting)-1]
 	took, _ := g.fits(first.kind, nameOf(first.kind, first.Action))
-	full := min(g.share(), first.most, int(shiftLength/max(took, time.Millisecond)))
-	if len(g.waiting) >= full-full/8 { // the other half may have had a few more
+	took = max(took, time.Millisecond)
+	length := g.length(took)
+	full := min(g.share(), first.most, int(length/took))
+	if len(g.waiting) >= full {
 		return first.came.Add(shiftPause)
 	}
-	patience := min(time.Duration(full)*patienceEach, maxPatience)
-	if g.under == 0 {
+	patience := min(time.Duration(full)*patienceEach, length/2)
+	// The other shift may have had a few more. Those that are still coming would make a small shift.
+	if g.under == 0 || len(g.waiting) >= full-full/8 {
 		patience = min(patience, last.came.Sub(first.came)+lull)
 	}
 	return first.came.Add(patience)

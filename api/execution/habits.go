@@ -20,7 +20,7 @@ type habits struct {
 	apart map[string]time.Time // until when an action is built alone, by its name
 }
 
-// habit is how long the recent actions of a kind took: on average, and the slowest.
+// habit is how long the recent actions of a kind took: what each added to its build on average, and the slowest.
 type habit struct{ usual, worst time.Duration }
 
 // scout is the first action of its kind.
@@ -58,8 +58,11 @@ func nameOf(kind string, a *action.Action) string {
 	return kind + " " + path.Join(a.WorkDir, a.Outputs[0])
 }
 
-// learn notes how long an action took.
-func (h *habits) learn(kind string, took time.Duration) {
+// learn notes how long an action took that ran alone.
+func (h *habits) learn(kind string, took time.Duration) { h.learnBeside(kind, took, took) }
+
+// learnBeside notes how long an action took, and how much it added to a shift in which others ran meanwhile.
+func (h *habits) learnBeside(kind string, took, added time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.kinds == nil || len(h.kinds) >= maxKinds {
@@ -67,9 +70,9 @@ func (h *habits) learn(kind string, took time.Duration) {
 	}
 	before, known := h.kinds[kind]
 	if !known {
-		before = habit{took, took}
+		before = habit{added, took}
 	}
-	h.kinds[kind] = habit{usual: before.usual + (took-before.usual)/8, worst: max(took, before.worst-(before.worst-took)/8)}
+	h.kinds[kind] = habit{usual: before.usual + (added-before.usual)/8, worst: max(took, before.worst-(before.worst-took)/8)}
 	if s := h.first[kind]; s != nil {
 		close(s.back)
 		delete(h.first, kind)

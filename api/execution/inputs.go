@@ -63,7 +63,10 @@ func (s *Server) read(ctx context.Context, d cas.Digest, limit int64) ([]byte, e
 	if d.Size > limit {
 		return nil, status.Errorf(codes.InvalidArgument, "blob %s is larger than %d bytes", d, limit)
 	}
-	var raw []byte
+	raw, ok := s.readNear(ctx, d)
+	if ok {
+		return raw, nil
+	}
 	err := s.store.Fetch(ctx, []cas.Digest{d}, func(_ cas.Digest, r io.Reader) (err error) {
 		raw, err = io.ReadAll(r)
 		return err

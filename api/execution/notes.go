@@ -158,9 +158,7 @@ func (j *job) ended(end rowEnd) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	b := end.build
-	if j.runMillis = max(1, b.RunMillis); isEarly(b) {
-		j.runMillis = max(1, b.CommittedMillis-b.StartedMillis)
-	}
+	j.runMillis = runMillis(b)
 	if isRandom(b) {
 		j.differs = b.Verdict
 	}

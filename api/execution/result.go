@@ -30,6 +30,14 @@ func (s *Server) result(ctx context.Context, b *gavelv1.Build) (rowEnd, error) {
 	return rowEnd{build: b, number: -1, manifest: m, log: log}, nil
 }
 
+// runMillis returns how long the builder ran a build, at least 1.
+func runMillis(b *gavelv1.Build) int64 {
+	if isEarly(b) {
+		return max(1, b.CommittedMillis-b.StartedMillis)
+	}
+	return max(1, b.RunMillis)
+}
+
 // manifest reads the manifest that a build delivered.
 func (s *Server) manifest(ctx context.Context, b *gavelv1.Build) (*build.Manifest, error) {
 	sum, size := b.Manifest, b.ManifestBytes

@@ -24,6 +24,8 @@ import (
 type Config struct {
 	// Farm signs for the account that builds.
 	Farm *api.Client
+	// Near may be nil.
+	Near Near
 	// Terms returns what an action is submitted under: pool, validators and prices. Its digest and
 	// the size of its inputs are filled in later.
 	Terms func(info *gavelv1.InfoResponse, a *action.Action) (*build.Terms, error)

@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	// shiftLength is how long the rows of a shift may take together. An action that takes longer
+	// shiftLength is how long a worker may take for the rows of a shift. An action that takes longer
 	// is built alone, because the farm's own work for it hardly counts then.
 	shiftLength = time.Second
 	// shiftsAtOnce is how many shifts of an account the farm has at once. While some are built,
@@ -165,6 +165,8 @@ func (g *gatherer) next() []*row {
 	// The inputs of a shift are one tree, which must stay within its limits.
 	var bytes, entries int64
 	share := g.share()
+	usual, _ := g.fits(g.waiting[0].kind, "")
+	longest := g.length(max(usual, time.Millisecond))
 	var rows []*row
 	var length time.Duration
 	kept := g.waiting[:0]
@@ -174,7 +176,7 @@ func (g *gatherer) next() []*row {
 		case isClosed(r.gone):
 		case !fits: // others of its kind turned out to be long
 			r.end(rowEnd{alone: true})
-		case len(rows) >= share, len(rows) > 0 && (length+took > shiftLength || len(rows) >= min(r.most, rows[0].most) || r.Action.Root != rows[0].Action.Root ||
+		case len(rows) >= share, len(rows) > 0 && (length+took > longest || len(rows) >= min(r.most, rows[0].most) || r.Action.Root != rows[0].Action.Root ||
 			bytes+r.InputBytes > tree.DefaultLimits.Bytes/2 || entries+r.inputs > tree.DefaultLimits.Entries/2):
 			kept = append(kept, r)
 		default:
@@ -349,11 +351,16 @@ func (s *Server) split(ctx context.Context, rows []*row, b *gavelv1.Build) ([]ro
 	if err != nil {
 		return nil, fmt.Errorf("build %x, %s: %w", b.Id, m.Status, err)
 	}
+	var together time.Duration
+	for _, p := range printed {
+		together += p.Took
+	}
+	atOnce := max(1, float64(together)/float64(time.Duration(runMillis(b))*time.Millisecond))
 	ends := make([]rowEnd, len(rows))
 	for i, r := range rows {
 		p, whole := printed[i]
 		if ends[i] = (rowEnd{alone: !whole, build: b, number: i, manifest: results[i], log: p.Text}); whole {
-			s.shifts.habits.learn(r.kind, p.Took)
+			s.shifts.habits.learnBeside(r.kind, p.Took, time.Duration(float64(p.Took)/atOnce))
 		}
 	}
 	return ends, nil

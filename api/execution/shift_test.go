@@ -44,7 +44,9 @@ func TestWhichActionsShareAShift(t *testing.T) {
 	}{
 		"one":                         {func(g *gatherer) { g.wait("fast", "host", 200) }, []int{1}},
 		"half of those that wait":     {func(g *gatherer) { many(g, 50, "fast", "host", 200) }, []int{25, 25}},
-		"at most a second":            {func(g *gatherer) { many(g, 12, "slow", "host", 200) }, []int{3, 3, 3, 3}},
+		"at most a second":            {func(g *gatherer) { many(g, 9, "slow", "host", 200) }, []int{3, 3, 3}},
+		"longer, so that none waits":  {func(g *gatherer) { many(g, 12, "slow", "host", 200) }, []int{4, 4, 4}},
+		"but at most two seconds":     {func(g *gatherer) { many(g, 30, "slow", "host", 200) }, []int{6, 6, 6, 6, 6}},
 		"after one without a result":  {func(g *gatherer) { many(g, 20, "fast", "host", 5) }, []int{5, 5, 5, 5}},
 		"in the same image":           {func(g *gatherer) { many(g, 4, "fast", "host", 200); many(g, 4, "fast", "sha256:1", 200) }, []int{4, 4}},
 		"long ones not":               {func(g *gatherer) { many(g, 3, "long", "host", 200); many(g, 2, "fast", "host", 200) }, []int{2}},
@@ -126,10 +128,11 @@ func TestHowLongActionsWaitForOthers(t *testing.T) {
 	}{
 		"one after the other":         {"fast", 1, 0, 0, 1, shiftPause},
 		"the link step after fifty":   {"fast", 1, 0, 0, 50, lull},
-		"few beside a busy farm":      {"fast", 3, 1, 25, 50, maxPatience},
+		"few beside a busy farm":      {"fast", 3, 1, 25, 50, shiftLength / 2},
 		"one of four":                 {"fast", 1, 1, 2, 4, 2 * patienceEach},
 		"half of what is in flight":   {"fast", 25, 1, 25, 50, shiftPause},
-		"few that fill a second":      {"slow", 3, 1, 25, 50, shiftPause},
+		"few that fill a second":      {"slow", 3, 1, 3, 9, shiftPause},
+		"nearly half":                 {"fast", 22, 1, 25, 50, lull},
 		"as many as a shift can have": {"fast", 200, 1, 200, 2000, shiftPause},
 	} {
 		g := gathering()

@@ -1,0 +1,56 @@
+package execution
+
+import (
+	"context"
+	"io"
+
+	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"gavel/cas"
+)
+
+// Near is the store and the action cache of a coordinator in this process, as the account that builds
+// sees them. It saves each action four calls through the network. What fails there is asked of
+// Config.Farm, which tries the other coordinators too.
+type Near interface {
+	Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error)
+	repb.ActionCacheServer
+}
+
+// readNear returns a blob if Config.Near has it.
+func (s *Server) readNear(ctx context.Context, d cas.Digest) (raw []byte, ok bool) {
+	if s.config.Near == nil {
+		return nil, false
+	}
+	r, err := s.config.Near.Open(ctx, d)
+	if err != nil {
+		return nil, false
+	}
+	defer r.Close()
+	raw = make([]byte, d.Size)
+	_, err = io.ReadFull(r, raw)
+	return raw, err == nil
+}
+
+// lookUp asks the action cache for a result.
+func (s *Server) lookUp(ctx context.Context, q *repb.GetActionResultRequest) (*repb.ActionResult, error) {
+	if s.config.Near != nil {
+		if r, err := s.config.Near.GetActionResult(ctx, q); err == nil || status.Code(err) == codes.NotFound {
+			return r, err
+		}
+	}
+	return s.cache.GetActionResult(ctx, q)
+}
+
+// offer gives the action cache a result.
+func (s *Server) offer(ctx context.Context, q *repb.UpdateActionResultRequest) error {
+	if s.config.Near != nil {
+		if _, err := s.config.Near.UpdateActionResult(ctx, q); err == nil {
+			return nil
+		}
+	}
+	_, err := s.cache.UpdateActionResult(ctx, q)
+	return err
+}
