@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -27,6 +28,7 @@ type client struct {
 	streams bspb.ByteStreamClient
 	execute repb.ExecutionClient
 	next    atomic.Int64 // number of the next action, so that none is cached
+	shifts  atomic.Int64 // of a gavel farm, counted by their first actions
 }
 
 // maxBatch is below every server's limit of a message.
@@ -109,6 +111,9 @@ func (c *client) run(ctx context.Context, action *repb.Digest) error {
 		}
 		if answer.Result.GetExitCode() != 0 || len(answer.Result.GetOutputFiles()) != 1 {
 			return fmt.Errorf("the action ended with status %d and %d outputs: %s", answer.Result.GetExitCode(), len(answer.Result.GetOutputFiles()), answer.Result.GetStdoutRaw())
+		}
+		if strings.HasSuffix(answer.Result.GetExecutionMetadata().GetWorker(), " action 0") {
+			c.shifts.Add(1)
 		}
 		return nil
 	}

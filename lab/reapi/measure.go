@@ -122,6 +122,7 @@ func agreement(ctx context.Context, c *client, o options) ([]row, error) {
 	if err != nil {
 		return nil, err
 	}
+	c.shifts.Store(0)
 	done, _, err := flood(ctx, c, root, crowd, o.span)
 	if err != nil {
 		return nil, err
@@ -131,7 +132,7 @@ func agreement(ctx context.Context, c *client, o options) ([]row, error) {
 		return nil, err
 	}
 	each := time.Duration(float64(after-before) / float64(done))
-	return []row{{fmt.Sprintf("coordinators' processor time an action, %d in flight", crowd), "fork and exec", millis(each), millis(plain.processor), "ms"}}, nil
+	return []row{{fmt.Sprintf("coordinators' processor time an action, %d actions a shift", done/max(1, c.shifts.Load())), "fork and exec", millis(each), millis(plain.processor), "ms"}}, nil
 }
 
 func millis(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }
@@ -207,12 +208,13 @@ func transfers(ctx context.Context, c *client, _ options) (rows []row, err error
 
 // transfer measures how long a blob takes to a server and back.
 func transfer(ctx context.Context, c *client, b []byte) (up, down time.Duration, err error) {
+	d := digestOf(b) // whoever downloads a blob knows its name
 	begun := time.Now()
 	if err := c.write(ctx, b); err != nil {
 		return 0, 0, err
 	}
 	sent := time.Now()
-	err = c.read(ctx, digestOf(b))
+	err = c.read(ctx, d)
 	return sent.Sub(begun), time.Since(sent), err
 }
 
