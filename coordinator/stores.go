@@ -97,7 +97,7 @@ func (n *node) openDirectory(dir string, retain time.Duration) (d directory, err
 		return d, fmt.Errorf("opening blob store (is %s writable?): %w", dir, err)
 	}
 	disk.Spread(dir)
-	journal, err := disk.OpenJournal(dir)
+	journal, err := disk.OpenJournal(dir, n.log)
 	if err != nil {
 		return d, err
 	}
@@ -119,6 +119,9 @@ func (n *node) openDirectory(dir string, retain time.Duration) (d directory, err
 	d.imageBlobs = open("images/blobs", disk.Options{RecordUse: imageUse})
 	if err == nil {
 		d.accounts, err = scope.OpenJournaled(filepath.Join(dir, "accounts"), journal)
+	}
+	if err == nil {
+		journal.Restore() // after the stores have removed what dead processes left, which may fill the disk
 	}
 	return d, err
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -28,11 +29,16 @@ func must(t testing.TB, err error) {
 // journaled opens a store with a journal, both below root.
 func journaled(t *testing.T, root string) *Store {
 	t.Helper()
-	j, err := OpenJournal(root)
+	j, err := OpenJournal(root, slog.New(slog.NewTextHandler(t.Output(), nil)))
 	must(t, err)
 	s, err := Open(filepath.Join(root, "blobs"), Options{Journal: j})
 	must(t, err)
-	t.Cleanup(func() { must(t, errors.Join(os.RemoveAll(s.staging.dir), j.Close())) })
+	j.Restore()
+	t.Cleanup(func() {
+		_ = s.Close() // the test may have closed it
+		must(t, j.Close())
+		j.retiring.Wait()
+	})
 	return s
 }
 
@@ -44,7 +50,9 @@ func segmentsOf(t *testing.T, root string) []string {
 }
 
 // A power cut leaves the journal, and of each file that was not synced nothing, a part, or zeros.
-func TestAPowerCutLosesNoBlob(t *testing.T) {
+func TestAPowerCutLosesNoBlob(t *testing.T) { synctest.Test(t, powerCut) }
+
+func powerCut(t *testing.T) {
 	before, after := t.TempDir(), t.TempDir()
 	s := journaled(t, before)
 	blobs := make([]cas.Content, 60)
@@ -123,8 +131,7 @@ func TestSegmentsEnd(t *testing.T) {
 		placed := make(chan error)
 		go write(1, func() error { return <-placed })
 		want(1, "after a write")
-		other, err := OpenJournal(root)
-		must(t, errors.Join(err, other.Close()))
+		journaled(t, root)
 		want(1, "after another process has looked")
 		time.Sleep(2 * segmentLife)
 		want(1, "while a file is not in its place")
@@ -151,6 +158,48 @@ func TestAFailedWriteEndsItsSegment(t *testing.T) {
 	}
 	if must(t, put("third")); s.options.Journal.segment == failed {
 		t.Error("the segment goes on")
+	}
+}
+
+// A store must open on a full disk, so that it can be swept. What cannot be restored then is not forgotten.
+func TestWhatCannotBeRestoredIsTriedAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		root := t.TempDir()
+		must(t, os.Mkdir(filepath.Join(root, journalDirectory), 0o755))
+		must(t, os.WriteFile(filepath.Join(root, journalDirectory, "A"+journalSuffix), appendRecord(nil, File{"a/b", []byte("text")}), 0o644))
+		obstacle := filepath.Join(root, "a")
+		must(t, os.WriteFile(obstacle, nil, 0o644))
+		s := journaled(t, root)
+		must(t, s.Put(t.Context(), cas.Of([]byte("new")), bytes.NewBufferString("new")))
+		must(t, os.Remove(obstacle))
+		time.Sleep(segmentLife)
+		synctest.Wait()
+		if got, err := os.ReadFile(filepath.Join(root, "a", "b")); err != nil || string(got) != "text" || len(segmentsOf(t, root)) > 0 {
+			t.Errorf("the file has %q (%v), and the segments are %q", got, err, segmentsOf(t, root))
+		}
+	})
+}
+
+// A blob that is stored again replaces a damaged copy, and the old file is removed after the answer.
+func TestABlobIsStoredAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, d := journaled(t, t.TempDir()), cas.Of([]byte("text"))
+		must(t, os.WriteFile(s.path(d), []byte("test"), 0o444))
+		must(t, s.Put(t.Context(), d, bytes.NewBufferString("text")))
+		time.Sleep(replacedStays)
+		synctest.Wait()
+		if left, err := os.ReadDir(s.staging.dir); err != nil || len(left) != 1 || string(s.read(d)) != "text" {
+			t.Errorf("the blob is %q, and beside the lock there are %v (%v)", s.read(d), left, err)
+		}
+	})
+}
+
+// A sync of the journal's file system would not reach the blobs.
+func TestAnotherFileSystemHasNoJournal(t *testing.T) {
+	root := t.TempDir()
+	j := journaled(t, root).options.Journal
+	if j == nil || j.Of(root) != j || j.Of("/proc") != nil {
+		t.Errorf("the journal %v serves %v and %v", j, j.Of(root), j.Of("/proc"))
 	}
 }
 

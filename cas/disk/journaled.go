@@ -1,35 +1,29 @@
 package disk
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"time"
+
+	"golang.org/x/sys/unix"
 
 	"gavel/cas"
 )
 
 // putJournaled stores the small blobs with these indexes through the journal, and notes the error of each.
 func (s *Store) putJournaled(ctx context.Context, blobs []cas.Content, which []int, errs []error) {
-	var files []File
-	var right []int // of blobs
+	var right []cas.Content
+	var at []int // of right in blobs
 	for _, i := range which {
 		if errs[i] = errors.Join(ctx.Err(), check(blobs[i])); errs[i] == nil {
-			files, right = append(files, File{s.path(blobs[i].Digest), blobs[i].Data}), append(right, i)
+			right, at = append(right, blobs[i]), append(at, i)
 		}
 	}
-	if len(files) == 0 {
-		return
-	}
-	err := s.options.Journal.Write(files, func() error {
-		each(right, func(i int) {
-			if err := s.place(blobs[i]); err != nil {
-				fail(blobs, []int{i}, errs, err)
-			}
-		})
-		return nil
-	})
-	if err != nil {
-		fail(blobs, right, errs, err)
+	if err := s.journal(right); err != nil {
+		fail(blobs, at, errs, err)
 	}
 }
 
@@ -41,22 +35,49 @@ func (s *Store) commitJournaled(b cas.Content, note func() error) error {
 	} else {
 		go func() { noted <- note() }()
 	}
-	err := s.options.Journal.Write([]File{{s.path(b.Digest), b.Data}}, func() error { return s.place(b) })
+	err := s.journal([]cas.Content{b})
 	if nerr := <-noted; err == nil {
 		return nerr
 	}
 	return fmt.Errorf("storing blob %s: %w", b.Digest, err)
 }
 
-// place creates the file of a blob that is in the journal. Others see all of it or nothing.
-func (s *Store) place(b cas.Content) error {
+// journal stores small blobs that are verified. After an error some of them may be stored.
+func (s *Store) journal(blobs []cas.Content) error {
+	if len(blobs) == 0 {
+		return nil
+	}
+	files, indexes := make([]File, len(blobs)), make([]int, len(blobs))
+	for i, b := range blobs {
+		files[i], indexes[i] = File{s.path(b.Digest), b.Data}, i
+	}
+	return s.options.Journal.Write(files, func() error {
+		errs, old := make([]error, len(files)), make([]string, len(files))
+		each(indexes, func(i int) { old[i], errs[i] = s.place(files[i]) })
+		if old = slices.DeleteFunc(old, func(path string) bool { return path == "" }); len(old) > 0 {
+			time.AfterFunc(replacedStays, func() {
+				for _, path := range old {
+					_ = s.files.Remove(path) // if this fails, Close removes the file
+				}
+			})
+		}
+		return cmp.Or(errs...)
+	})
+}
+
+// place creates the file of a blob that is in the journal. Others see all of it or nothing. If there was
+// one already, it returns where that is now. Replacing it would tell the uploader that somebody has the
+// blob, because ext4 then takes the time to write the new file and to delete the old one.
+func (s *Store) place(f File) (old string, err error) {
 	temp := s.staging.newPath()
-	err := s.files.Write(temp, b.Data)
-	if err == nil {
-		err = s.files.Rename(temp, s.path(b.Digest))
+	if err = s.files.Write(temp, f.Content); err == nil {
+		if unix.Renameat2(unix.AT_FDCWD, temp, unix.AT_FDCWD, f.Path, unix.RENAME_EXCHANGE) == nil {
+			return temp, nil
+		}
+		err = s.files.Rename(temp, f.Path) // there is none, or the file system cannot exchange files
 	}
 	if err != nil {
 		_ = s.files.Remove(temp) // if this fails too, a later sweep removes the file
 	}
-	return err
+	return "", err
 }

@@ -12,19 +12,24 @@ const (
 	// writebackBytes is how much is written before the kernel is asked to start writing it to the
 	// disk, so that the final fsync is short.
 	writebackBytes = 8 << 20
-	// togetherBytes is the largest blob that PutAll stores together with others, and together how
-	// many there must be: for a few, two syncs of the whole file system take longer than theirs.
+	// togetherBytes is the largest blob that is synced together with others, in a journal or in its
+	// place. From together files on the whole file system is synced; for fewer, that takes longer.
 	togetherBytes = 64 << 10
 	together      = 32
 	// maxWaitingBytes is how much of other programs' data a sync of the whole file system may have to
 	// wait for: some seconds of a slow disk.
 	maxWaitingBytes = 512 << 20
 	// A segment of a journal ends after segmentBytes or segmentLife, by when the kernel has written most of
-	// its files by itself. It grows by segmentStep. The files of maxRetiring segments are synced at once.
+	// its files by itself. It grows by segmentStep.
 	segmentBytes = 16 << 20
 	segmentLife  = time.Minute
 	segmentStep  = 128 << 10
-	maxRetiring  = 2
+	// syncsAtOnce is how many files of a segment are synced at once, where the whole file system is not.
+	syncsAtOnce = 8
+	// closePatience is how long a journal waits for the disk when it is closed.
+	closePatience = time.Second
+	// replacedStays is how long the old file of a blob stays that was stored again.
+	replacedStays = time.Second
 	// useGranularity is how old a cached blob's recorded use may become. Recording every read
 	// would cost more than an inexact order of eviction.
 	useGranularity = time.Minute

@@ -2,10 +2,11 @@ package disk
 
 import (
 	"bytes"
+	"context"
 	"crypto/rand"
 	"errors"
 	"io"
-	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -16,6 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"gavel/cas"
 	"gavel/cas/small"
 )
 
@@ -23,38 +25,42 @@ import (
 // has died.
 type segment struct {
 	file       *os.File
-	used, size int64          // bytes of records, and with the zeros behind them
-	paths      []string       // of its files
+	used, size int64 // bytes of records, and with the zeros behind them
+	files      []placed
 	placing    sync.WaitGroup // callers whose files may not be in their places yet
 	expiry     *time.Timer
 }
 
-// lockJournals locks the directory of all journals of a root, and creates it if necessary. It is held
-// while segments are created or restored, because one that is not locked yet would look abandoned.
-func lockJournals(root string) (*os.File, error) {
-	dir := filepath.Join(root, journalDirectory)
-	err := os.Mkdir(dir, 0o755)
-	if err != nil && !errors.Is(err, fs.ErrExist) {
+// placed is a file of a segment, in its place.
+type placed struct {
+	path  string
+	empty bool
+}
+
+// unsyncedPrefix begins the name of a segment after a sync of its files has failed. The kernel may then
+// show their content although the disk does not have it.
+const unsyncedPrefix = "unsynced-"
+
+// lockJournals locks the directory of all journals of a root. The lock is held while segments are created
+// or restored, because one that is not locked yet would look abandoned.
+func lockJournals(root string) (dir *os.File, err error) {
+	if dir, err = os.Open(filepath.Join(root, journalDirectory)); err != nil {
 		return nil, err
 	}
-	if err := SyncDir(root); err != nil {
-		return nil, err
-	}
-	return lockFile(filepath.Join(dir, "lock"), syscall.LOCK_EX)
+	return locked(dir, syscall.LOCK_EX)
 }
 
 func createSegment(root string) (*segment, error) {
-	turn, err := lockJournals(root)
+	dir, err := lockJournals(root)
 	if err != nil {
 		return nil, err
 	}
-	defer turn.Close()
-	dir := filepath.Join(root, journalDirectory)
-	f, err := lockFile(filepath.Join(dir, rand.Text()+journalSuffix), syscall.LOCK_EX|syscall.LOCK_NB)
+	defer dir.Close()
+	f, err := lockFile(filepath.Join(dir.Name(), rand.Text()+journalSuffix), syscall.LOCK_EX|syscall.LOCK_NB)
 	if err != nil {
 		return nil, err
 	}
-	if err := SyncDir(dir); err != nil {
+	if err := dir.Sync(); err != nil {
 		return nil, errors.Join(err, os.Remove(f.Name()), f.Close())
 	}
 	return &segment{file: f}, nil
@@ -80,87 +86,84 @@ func (s *segment) append(records []byte) error {
 
 // retire syncs the segment's files in their places, and removes it.
 func (s *segment) retire(root string) error {
+	defer s.file.Close()
 	s.placing.Wait()
-	err := syncFiles(root, s.paths)
-	if err == nil {
-		err = os.Remove(s.file.Name())
+	if err := s.syncFiles(root); err != nil {
+		dir, name := filepath.Split(s.file.Name())
+		return errors.Join(err, os.Rename(s.file.Name(), dir+unsyncedPrefix+strings.TrimPrefix(name, unsyncedPrefix)))
 	}
-	return errors.Join(ignoreAbsent(err), s.file.Close())
+	return ignoreAbsent(os.Remove(s.file.Name()))
 }
 
-// syncFiles syncs files and the directories between them and the root. Files that are gone do not matter.
-func syncFiles(root string, paths []string) error {
-	if len(paths) >= together {
-		disk, err := openWhole(root)
-		if err != nil {
-			return err
-		}
-		if disk != nil {
-			return errors.Join(disk.Sync(), disk.Close())
+// syncFiles syncs the files and the directories between them and the root. Files that are gone do not matter.
+func (s *segment) syncFiles(root string) error {
+	if len(s.files) >= together && waiting() <= maxWaitingBytes {
+		if can, err := syncsWhole(root); err == nil && can {
+			return wholeDisk{s.file}.Sync() // it was opened before the files were written
 		}
 	}
-	all := slices.Clone(paths)
-	for _, p := range paths {
-		for len(p) > len(root) {
+	all := map[string]bool{}
+	for _, f := range s.files {
+		if !f.empty {
+			all[f.path] = true
+		}
+		for p := f.path; len(p) > len(root); {
 			p = filepath.Dir(p)
-			all = append(all, p)
+			all[p] = true
 		}
 	}
-	slices.Sort(all)
-	for _, p := range slices.Compact(all) {
-		if err := ignoreAbsent(SyncDir(p)); err != nil { // it syncs a file as well
-			return err
-		}
-	}
-	return nil
+	return cas.Parallel(context.Background(), syncsAtOnce, slices.Collect(maps.Keys(all)), func(_ context.Context, path string) error {
+		return ignoreAbsent(SyncDir(path)) // it syncs a file as well
+	})
 }
 
-// restoreSegments puts the files of dead processes' segments into their places, and returns these segments,
-// also with an error.
-func restoreSegments(root string) (left []*segment, err error) {
-	turn, err := lockJournals(root)
+// restoreSegments puts the files of segments that no process has into their places. It returns those that
+// are restored, also with an error about others.
+func restoreSegments(root string) (left []*segment, failed error) {
+	dir, err := lockJournals(root)
 	if err != nil {
 		return nil, err
 	}
-	defer turn.Close()
-	dir := filepath.Join(root, journalDirectory)
-	found, err := os.ReadDir(dir)
-	if err != nil {
-		return nil, err
-	}
-	for _, e := range found {
-		if !strings.HasSuffix(e.Name(), journalSuffix) {
+	defer dir.Close()
+	names, failed := dir.Readdirnames(0)
+	for _, name := range names {
+		if !strings.HasSuffix(name, journalSuffix) {
 			continue
 		}
-		f, err := lockFile(filepath.Join(dir, e.Name()), syscall.LOCK_EX|syscall.LOCK_NB)
+		f, err := os.OpenFile(filepath.Join(dir.Name(), name), os.O_RDWR, 0)
+		if err == nil {
+			f, err = locked(f, syscall.LOCK_EX|syscall.LOCK_NB)
+		}
 		if errors.Is(err, syscall.EWOULDBLOCK) {
 			continue // its process lives
 		}
 		if err != nil {
-			return left, err
+			failed = errors.Join(failed, ignoreAbsent(err))
+			continue
 		}
 		s := &segment{file: f}
-		if err := s.restore(root); err != nil {
-			return left, errors.Join(err, f.Close())
+		if err := s.restore(root, strings.HasPrefix(name, unsyncedPrefix)); err != nil {
+			failed = errors.Join(failed, err, f.Close())
+			continue
 		}
 		left = append(left, s)
 	}
-	return left, nil
+	return left, failed
 }
 
-// restore writes the files of a segment that are not as it has them.
-func (s *segment) restore(root string) error {
+// restore writes the files of a segment that are not as it has them, or all of them.
+func (s *segment) restore(root string, all bool) error {
 	raw, err := io.ReadAll(s.file)
 	if err != nil {
 		return err
 	}
-	temp := filepath.Join(root, journalDirectory, "restored")
 	for _, f := range parseRecords(raw) {
 		path := filepath.Join(root, f.Path)
-		s.paths = append(s.paths, path)
-		if there, err := os.ReadFile(path); err == nil && bytes.Equal(there, f.Content) {
+		s.files = append(s.files, placed{path, len(f.Content) == 0})
+		if there, err := os.ReadFile(path); err == nil && !all && bytes.Equal(there, f.Content) {
 			continue
 		}
+		temp := path + ".restored"
 		err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), ignoreAbsent(os.Remove(temp)))
 		if err == nil {
 			err = small.Create(temp, 0o444, f.Content, nil)
@@ -169,7 +172,7 @@ func (s *segment) restore(root string) error {
 			err = os.Rename(temp, path)
 		}
 		if err != nil {
-			return err
+			return errors.Join(err, ignoreAbsent(os.Remove(temp)))
 		}
 	}
 	return nil

@@ -11,8 +11,8 @@ const topDirectory = 0x20000
 
 // Spread tells the file system that the directories which will be made in dir have nothing to do with
 // each other. ext4 then puts their files into different parts of the disk. Without its own journal, ext4
-// looks at every file that was deleted lately in that part before it creates one, which took up to a
-// fifteenth of a busy machine's time. It is only a hint, so errors do not matter.
+// looks at every file that was deleted lately in that part before it creates one. It is only a hint,
+// so errors do not matter.
 func Spread(dir string) {
 	d, err := os.Open(dir)
 	if err != nil {

@@ -74,6 +74,11 @@ func lockFile(path string, how int) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
+	return locked(f, how)
+}
+
+// locked locks a file, and closes it if that fails.
+func locked(f *os.File, how int) (_ *os.File, err error) {
 	for {
 		err = syscall.Flock(int(f.Fd()), how)
 		if err != syscall.EINTR {
@@ -82,7 +87,7 @@ func lockFile(path string, how int) (*os.File, error) {
 	}
 	if err != nil {
 		f.Close()
-		return nil, fmt.Errorf("locking %s: %w", path, err)
+		return nil, fmt.Errorf("locking %s: %w", f.Name(), err)
 	}
 	return f, nil
 }

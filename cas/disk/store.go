@@ -62,6 +62,7 @@ func open(dir string, o Options, files filesystem) (*Store, error) {
 	if err := restoreSwept(dir); err != nil {
 		return nil, errors.Join(fmt.Errorf("opening blob store: %w", err), st.close())
 	}
+	o.Journal = o.Journal.Of(filepath.Join(dir, "blobs"))
 	s := &Store{dir: dir, options: o, files: files, staging: st}
 	s.chunks.New = func() any { return new([chunkBytes]byte) }
 	return s, nil

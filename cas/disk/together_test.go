@@ -77,7 +77,7 @@ func TestPutAllIsPutOfEach(t *testing.T) {
 					t.Errorf("%s: reading %v: %v", name, b.Digest, err)
 				}
 			}
-			if left, _ := os.ReadDir(s.staging.dir); len(left) != 1 {
+			if left, _ := os.ReadDir(s.staging.dir); len(left) != 1 && s.options.Journal == nil { // see TestABlobIsStoredAgain
 				t.Errorf("%s: left behind: %v", name, left)
 			}
 			if stored, _ := filepath.Glob(filepath.Join(s.dir, "blobs/*/*")); len(stored) > n {

@@ -25,13 +25,18 @@ func (w wholeDisk) Sync() error {
 	return nil
 }
 
-func openWhole(dir string) (whole, error) {
+// syncsWhole reports whether the file system of a directory can be synced at once.
+func syncsWhole(dir string) (bool, error) {
 	var on unix.Statfs_t
 	if err := unix.Statfs(dir, &on); err != nil {
-		return nil, &os.PathError{Op: "statfs", Path: dir, Err: err}
+		return false, &os.PathError{Op: "statfs", Path: dir, Err: err}
 	}
-	if !slices.Contains(flushing, int64(on.Type)) || !reportsErrors() {
-		return nil, nil
+	return slices.Contains(flushing, int64(on.Type)) && reportsErrors(), nil
+}
+
+func openWhole(dir string) (whole, error) {
+	if can, err := syncsWhole(dir); !can {
+		return nil, err
 	}
 	d, err := os.Open(dir)
 	if err != nil {

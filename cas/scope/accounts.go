@@ -60,7 +60,7 @@ func OpenJournaled(dir string, j *disk.Journal) (*Accounts, error) {
 	if err != nil {
 		return nil, fmt.Errorf("opening accounts of the blob store: %w", err)
 	}
-	return &Accounts{dir: dir, known: newKnown(), journal: j}, nil
+	return &Accounts{dir: dir, known: newKnown(), journal: j.Of(dir)}, nil
 }
 
 func (a *Accounts) account(account [32]byte) string {
