@@ -52,6 +52,7 @@ func (w *workshop) beside(ctx context.Context, l lease, j *Job, place *place, be
 func (w *workshop) hurry(ctx context.Context, j *Job, place *place, begun func() error, leave func(), most time.Duration) (*Product, error) {
 	run, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
+	j.beside = true
 	j.Begin = func(context.Context) func() error { return func() error { return nil } }
 	type end struct {
 		p   *Product

@@ -50,6 +50,8 @@ type Job struct {
 	// Begin tells the farm that the command begins. It returns at once; wait returns when
 	// the farm has answered.
 	Begin func(ctx context.Context) (wait func() error)
+
+	beside bool // it begins in an extra seat
 }
 
 // Outputs is the directory to which the command's outputs go.
@@ -85,9 +87,10 @@ type sandboxed struct {
 	images *imageFetcher // nil where the runner takes no images
 	log    *slog.Logger
 	// neighbours count the commands that run at the same time.
-	neighbours *neighbours
-	memory     *memory
-	rowsAtOnce int // of a shift, if there is memory for them
+	neighbours  *neighbours
+	memory      *memory
+	rowsAtOnce  int // of a shift, if there is memory for them
+	otherBuilds int // that may run beside one, in slots and extra seats
 }
 
 // Execute implements Executor. An error that wraps errUnfit must not be retried.

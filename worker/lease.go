@@ -143,7 +143,7 @@ func (w *workshop) produce(ctx context.Context, l lease, r *attemptRecord) error
 			return err
 		}
 		slotted = time.Now()
-		j.Begin = begin
+		j.Begin, j.beside = begin, false
 		p, err = w.inSlot(ctx, l, j)
 	}
 	if err != nil {

@@ -40,9 +40,12 @@ func (m *memory) take(ctx context.Context, limit int64) (release func(), err err
 	return func() { m.sem.Release(n) }, nil
 }
 
-// takeFree takes memory for up to most commands with this limit, as far as it is free and nobody waits for it.
-func (m *memory) takeFree(limit int64, most int) (n int, release func()) {
-	for n < most && m.sem.TryAcquire(limit) {
+// takeFree takes memory for up to most commands with this limit, as far as it is free and nobody waits for
+// it. It leaves enough for so many other builds without a limit of their own.
+func (m *memory) takeFree(limit int64, most, others int) (n int, release func()) {
+	left := int64(others) * sandbox.DefaultLimits.MemoryBytes
+	for n < most && m.sem.TryAcquire(limit+left) {
+		m.sem.Release(left)
 		n++
 	}
 	return n, func() { m.sem.Release(int64(n) * limit) }

@@ -53,3 +53,18 @@ func TestSlotsHaveMemory(t *testing.T) {
 		t.Errorf("%d slots may use %d bytes, want at least %d", slots, m.total, least)
 	}
 }
+
+// The rows of a shift leave the memory of other builds alone.
+func TestRowsTakeOnlyFreeMemory(t *testing.T) {
+	each := sandbox.DefaultLimits.MemoryBytes
+	m, err := newMemory(4*each, 2)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct{ most, others, want int }{{7, 0, 4}, {7, 1, 3}, {2, 1, 2}, {7, 4, 0}, {0, 0, 0}} {
+		n, release := m.takeFree(each, c.most, c.others)
+		if release(); n != c.want {
+			t.Errorf("of %d rows %d have memory beside %d other builds, want %d", c.most, n, c.others, c.want)
+		}
+	}
+}

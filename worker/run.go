@@ -202,7 +202,7 @@ func (w *worker) connect(farm build.ID, rs records, from blobs, to Farm, lodge l
 	}
 	p := Parts{Simulated: a.simulated, Log: w.log, Blobs: from, Farm: to, Executor: &sandboxed{
 		blobs: from, runner: forgiving{w.runner, beside}, images: w.images, log: w.log, neighbours: beside, memory: shared,
-		rowsAtOnce: rowsAtOnce(w.config.Slots),
+		rowsAtOnce: rowsAtOnce(c.Slots), otherBuilds: c.Slots - 1 + *c.ExtraSeats,
 	}}
 	if replace != nil {
 		if err := replace(&p); err != nil {

@@ -15,12 +15,8 @@ import (
 // laidAhead is how many rows of a shift have their inputs before their turn.
 const laidAhead = 3
 
-// maxRowsAtOnce bounds the rows of a shift that run at the same time. Each needs a sandbox, which takes
-// as long to make as some rows take to run.
-const maxRowsAtOnce = 8
-
 // rowsAtOnce returns how many rows of a shift run at the same time: one on each processor of a slot.
-func rowsAtOnce(slots int) int { return min(max(1, runtime.GOMAXPROCS(0)/slots), maxRowsAtOnce) }
+func rowsAtOnce(slots int) int { return min(max(1, runtime.GOMAXPROCS(0)/slots), action.MaxRowsAtOnce) }
 
 // shift executes the job of a shift.
 func (s *sandboxed) shift(ctx context.Context, j *Job, a *action.Action) (*Product, error) {
@@ -43,7 +39,11 @@ func (s *sandboxed) shift(ctx context.Context, j *Job, a *action.Action) (*Produ
 		return nil, err
 	}
 	defer leave()
-	more, leaveMore := s.memory.takeFree(memory, min(s.rowsAtOnce, len(rows))-1)
+	atOnce := min(s.rowsAtOnce, len(rows))
+	if j.beside {
+		atOnce = 1
+	}
+	more, leaveMore := s.memory.takeFree(memory, atOnce-1, s.otherBuilds)
 	defer leaveMore()
 	ctx, cancel := context.WithCancel(ctx)
 	ahead := s.layAhead(ctx, rows)

@@ -22,6 +22,9 @@ import (
 // outputs.
 
 const (
+	// MaxRowsAtOnce bounds the rows that a worker runs at the same time. Each needs a sandbox, which takes
+	// as long to make as some rows take to run.
+	MaxRowsAtOnce = 8
 	// shiftCommand is the first argument of every shift; the number of rows is the second. No
 	// program has this name.
 	shiftCommand = "gavel-shift"

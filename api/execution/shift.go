@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	// shiftLength is how long a worker may take for the rows of a shift. An action that takes longer
+	// shiftLength is how long a worker usually takes for a shift at most; see length. An action that takes longer
 	// is built alone, because the farm's own work for it hardly counts then.
 	shiftLength = time.Second
 	// shiftsAtOnce is how many shifts of an account the farm has at once. While some are built,
@@ -345,7 +345,7 @@ func (s *Server) split(ctx context.Context, rows []*row, b *gavelv1.Build) ([]ro
 	log, whole := s.log(ctx, [32]byte(b.Id), true, maxShiftLogBytes)
 	printed, last := action.ReadRowLogs(log)
 	if m.Status.ResourceLimit() && whole && last >= 0 {
-		return nil, &lateError{last, m.Status} // no other row ran after it
+		return nil, &lateError{last, m.Status} // it is the last in the log
 	}
 	results, err := action.Split(m, len(rows), func(d cas.Digest) ([]byte, error) { return s.read(ctx, d, build.MaxManifestBytes) })
 	if err != nil {
@@ -355,7 +355,7 @@ func (s *Server) split(ctx context.Context, rows []*row, b *gavelv1.Build) ([]ro
 	for _, p := range printed {
 		together += p.Took
 	}
-	atOnce := max(1, float64(together)/float64(time.Duration(runMillis(b))*time.Millisecond))
+	atOnce := min(max(1, float64(together)/float64(time.Duration(runMillis(b))*time.Millisecond)), action.MaxRowsAtOnce)
 	ends := make([]rowEnd, len(rows))
 	for i, r := range rows {
 		p, whole := printed[i]

@@ -103,6 +103,19 @@ func TestHabits(t *testing.T) {
 	}
 }
 
+// A shift is filled by what its rows add to it, and only actions that are short themselves go into one.
+func TestRowsThatRunAtOnce(t *testing.T) {
+	g := gathering()
+	g.habits.learnBeside("wide", 400*time.Millisecond, 50*time.Millisecond)
+	g.habits.learnBeside("too long", 800*time.Millisecond, 100*time.Millisecond)
+	if took, fits := g.fits("wide", ""); took != 50*time.Millisecond || !fits {
+		t.Errorf("it adds %v, and fits: %v", took, fits)
+	}
+	if _, fits := g.fits("too long", ""); fits {
+		t.Error("a long action fits because others ran beside it")
+	}
+}
+
 func TestAnActionThatDiffersIsBuiltAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := gathering()
