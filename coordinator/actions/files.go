@@ -29,8 +29,8 @@ func read(path string) (*entry, error) {
 	return e, nil
 }
 
-// write replaces files of one directory as a whole, by links to one new file. An entry that a crash takes
-// away costs one more build.
+// write replaces files of one directory as a whole, by links to one new file. So a use of one keeps all
+// from a sweep. An entry that a crash takes away costs one more build.
 func write(raw []byte, paths ...string) error {
 	dir := filepath.Dir(paths[0])
 	temp := dir + "/.new-" + rand.Text()

@@ -23,6 +23,7 @@ func (p *Publisher) CaughtUp() error {
 		items, open = s.Evidence().Items, s.Evidence().First
 		p.journal.expect(items)
 	})
+	p.hurry()
 	p.goal.CompareAndSwap(0, items)
 	if err := p.journal.durable(math.MaxUint64); err != nil {
 		return err

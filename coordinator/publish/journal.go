@@ -53,7 +53,7 @@ func (p *position) Code(c *wire.Coder) {
 }
 
 // journal stores what applied entries leave for the log until the log has it. take queues
-// it in memory, and write stores it in batches.
+// it in memory, and write stores it in batches. Entries that leave only a record wait up to recordsPause.
 type journal struct {
 	db     *bbolt.DB
 	update func(func(*bbolt.Tx) error) error // db.Update; tests replace it with one that fails

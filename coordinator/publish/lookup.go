@@ -42,6 +42,9 @@ func (p *Place) leaves() uint64 {
 // Lookup it makes no proofs, whose cost grows with the log.
 func (p *Publisher) Covered(id ID) (*Place, error) {
 	at, err := p.journal.place(id)
+	if at == nil {
+		p.hurry()
+	}
 	if err != nil || at == nil || p.log().Published().Size < at.First+at.leaves() {
 		return nil, err
 	}

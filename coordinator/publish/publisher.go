@@ -144,7 +144,7 @@ func (p *Publisher) Run(ctx context.Context) {
 // logItems appends the items of the journal to the log, in order, until ctx ends.
 func (p *Publisher) logItems(ctx context.Context) {
 	for {
-		n, shifts, err := p.logBatch(ctx)
+		n, onlyShifts, err := p.logBatch(ctx)
 		switch {
 		case ctx.Err() != nil:
 			return
@@ -160,7 +160,7 @@ func (p *Publisher) logItems(ctx context.Context) {
 			case <-ctx.Done():
 				return
 			}
-		case shifts == n && n < maxBatchItems:
+		case onlyShifts:
 			p.linger(ctx)
 		}
 	}
@@ -186,9 +186,10 @@ func (p *Publisher) hurry() {
 	}
 }
 
-// logBatch appends the leaves of the next items. It returns the number of items, and how many of them
-// are shifts. After a crash the same leaves are appended again, which changes nothing.
-func (p *Publisher) logBatch(ctx context.Context) (items, shifts int, err error) {
+// logBatch appends the leaves of the next items. It returns their number, and whether they were all
+// that waited and all shifts. After a crash the same leaves are appended again, which changes nothing.
+func (p *Publisher) logBatch(ctx context.Context) (items int, onlyShifts bool, err error) {
+	onlyShifts = true
 	at := p.journal.position()
 	to := at
 	var leaves [][]byte
@@ -198,11 +199,11 @@ func (p *Publisher) logBatch(ctx context.Context) (items, shifts int, err error)
 	for items < maxBatchItems && besideBytes < maxBatchFileBytes && to.Logged < at.Items {
 		item, err := p.journal.item(to.Logged)
 		if err != nil {
-			return 0, 0, err
+			return 0, false, err
 		}
 		if item == nil && items == 0 {
 			// This node was away when the item came, and later got a snapshot instead.
-			return 1, 0, p.catchUp(ctx, at)
+			return 1, false, p.catchUp(ctx, at)
 		}
 		if item == nil {
 			break
@@ -212,12 +213,12 @@ func (p *Publisher) logBatch(ctx context.Context) (items, shifts int, err error)
 			// This node joined later, or its store was lost: a sweep never deletes blobs
 			// that leaves are derived from. Peers that have logged the item have its leaves.
 			if missed := p.catchUp(ctx, at); missed != nil {
-				return 0, 0, fmt.Errorf("item %d: %w", to.Logged, errors.Join(err, missed))
+				return 0, false, fmt.Errorf("item %d: %w", to.Logged, errors.Join(err, missed))
 			}
-			return 1, 0, nil
+			return 1, false, nil
 		}
 		if err != nil && items == 0 {
-			return 0, 0, fmt.Errorf("item %d: %w", to.Logged, err)
+			return 0, false, fmt.Errorf("item %d: %w", to.Logged, err)
 		}
 		if err != nil {
 			break // append the items before it first, then try this one again
@@ -233,21 +234,19 @@ func (p *Publisher) logBatch(ctx context.Context) (items, shifts int, err error)
 		leaves = append(leaves, d.leaves...)
 		to.Logged, to.Leaves, to.Key = to.Logged+1, to.Leaves+uint64(len(d.leaves)), d.keyAfter(to.Key)
 		items++
-		if d.shift {
-			shifts++
-		}
+		onlyShifts = onlyShifts && d.shift
 	}
 	if items == 0 {
-		return 0, 0, nil
+		return 0, false, nil
 	}
 	// Files are written before the leaves that name them.
 	if err := p.log().PutFiles(beside); err != nil {
-		return 0, 0, err
+		return 0, false, err
 	}
 	if err := p.log().AppendAt(at.Leaves, leaves); err != nil {
-		return 0, 0, err
+		return 0, false, err
 	}
-	return items, shifts, p.advance(to, at.Leaves, leaves, builds)
+	return items, onlyShifts && to.Logged == at.Items, p.advance(to, at.Leaves, leaves, builds)
 }
 
 // advance records how far the log is and requests a new checkpoint.
