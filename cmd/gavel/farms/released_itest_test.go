@@ -65,7 +65,8 @@ func TestReleasedFarmsLiveOn(t *testing.T) {
 	}
 }
 
-// unpack writes a farm's archive out as it was packed, owners and links included.
+// unpack writes a farm's archive out as it was packed, owners and links included. Its files get the
+// present time, or the farm would sweep its old blobs.
 func unpack(t *testing.T, archive, dir string) {
 	t.Helper()
 	file, err := os.Open(archive)
@@ -73,7 +74,7 @@ func unpack(t *testing.T, archive, dir string) {
 		t.Fatal(err)
 	}
 	defer file.Close()
-	tar := exec.CommandContext(t.Context(), "tar", "--extract", "--preserve-permissions", "--numeric-owner", "--directory", dir)
+	tar := exec.CommandContext(t.Context(), "tar", "--extract", "--touch", "--preserve-permissions", "--numeric-owner", "--directory", dir)
 	if tar.Stdin, err = xz.NewReader(file); err != nil {
 		t.Fatal(err)
 	}

@@ -50,6 +50,9 @@ func (f *Farm) HasBuilds(dir string) {
 		}) {
 			f.T.Errorf("build %s was %+v, is %+v", before.Build, before, now)
 		}
+		if len(before.Outputs) > 0 && before.Verdict == build.Agreed.String() {
+			f.Cli(0, "download", before.Build, "-o", f.T.TempDir())
+		}
 		checked++
 	}
 	if checked == 0 {
