@@ -448,7 +448,8 @@ func (c *killCell) check(r *client.Report, before *market.LedgerReport, hit bool
 	}
 	most := int64(fees + oneFee)
 	if verdict == "judged" { // the winner and all seats build again, and then a panel; the odd one's fine pays first
-		most += oneFee*int64(1+len(r.Validators)+len(r.Panel)) - paid
+		most += max(0, oneFee*int64(1+len(r.Validators)+len(r.Panel))-paid)
+		most += max(0, *r.Price-*r.Payment) // what a slashed winner has not earned goes to the treasury
 	}
 	beside := was.Available - is.Available - *r.Payment
 	if beside < max(fees-paid, -*r.Payment) || beside > most {
