@@ -146,7 +146,8 @@ func during(use func(path string) error) attempt {
 	}
 }
 
-// inTime returns whether a file was used when the first command did.
+// inTime returns whether a file was used when the first command did. Whole seconds do not count:
+// /dev/mqueue has no finer times, so one that was made later can have a time from before.
 func inTime(w *world.World, st *unix.Stat_t) bool {
 	_, when, _ := strings.Cut(w.Before, " between ")
 	var begin, end int64
@@ -154,7 +155,7 @@ func inTime(w *world.World, st *unix.Stat_t) bool {
 		return false
 	}
 	for _, t := range []unix.Timespec{st.Atim, st.Mtim, st.Ctim} {
-		if t.Nano() >= begin && t.Nano() <= end {
+		if t.Nsec != 0 && t.Nano() >= begin && t.Nano() <= end {
 			return true
 		}
 	}
