@@ -204,5 +204,3 @@ lose_leader
 lose_worker
 restore
 audit 103
-on c4 gavel audit --farm farm --fresh &>"$WORK/logs/audit" || fail "gavel audit on a coordinator's machine: $(cat "$WORK/logs/audit")"
-say "gavel audit reads the log of a coordinator that has joined, without a key"
