@@ -119,7 +119,7 @@ func (c *Client) sendBatch(ctx context.Context, batch []packed) error {
 			}
 			if err := status.FromProto(r.Status).Err(); err == nil {
 				delete(left, d)
-			} else if failed == nil || !unavailable(err) { // for good beats for now
+			} else if failed == nil || !unavailable(err) { // a lasting error replaces one that may pass
 				failed = err
 			}
 		}
