@@ -57,6 +57,25 @@ type Fetcher interface {
 	Fetch(ctx context.Context, ds []Digest, sink func(Digest, io.Reader) error) error
 }
 
+// Opener is the part of a Store that reads.
+type Opener interface {
+	Open(ctx context.Context, d Digest) (io.ReadCloser, error)
+}
+
+// ReadAll reads a blob that is known to be small.
+func ReadAll(ctx context.Context, from Opener, d Digest) ([]byte, error) {
+	r, err := from.Open(ctx, d)
+	if err != nil {
+		return nil, err
+	}
+	defer r.Close()
+	b := make([]byte, d.Size)
+	if _, err := io.ReadFull(r, b); err != nil {
+		return nil, err
+	}
+	return b, nil
+}
+
 // NotFound returns the error for a blob that does not exist.
 func NotFound(d Digest) error { return fmt.Errorf("blob %s: %w", d, ErrNotFound) }
 

@@ -63,10 +63,12 @@ func (s *Server) read(ctx context.Context, d cas.Digest, limit int64) ([]byte, e
 	if d.Size > limit {
 		return nil, status.Errorf(codes.InvalidArgument, "blob %s is larger than %d bytes", d, limit)
 	}
-	raw, ok := s.readNear(ctx, d)
-	if ok {
-		return raw, nil
+	if s.config.Near != nil {
+		if raw, err := cas.ReadAll(ctx, s.config.Near, d); err == nil {
+			return raw, nil
+		}
 	}
+	var raw []byte
 	err := s.store.Fetch(ctx, []cas.Digest{d}, func(_ cas.Digest, r io.Reader) (err error) {
 		raw, err = io.ReadAll(r)
 		return err

@@ -2,7 +2,6 @@ package execution
 
 import (
 	"context"
-	"io"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 	"google.golang.org/grpc/codes"
@@ -15,23 +14,8 @@ import (
 // sees them. It saves each action four calls through the network. What fails there is asked of
 // Config.Farm, which tries the other coordinators too.
 type Near interface {
-	Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error)
+	cas.Opener
 	repb.ActionCacheServer
-}
-
-// readNear returns a blob if Config.Near has it.
-func (s *Server) readNear(ctx context.Context, d cas.Digest) (raw []byte, ok bool) {
-	if s.config.Near == nil {
-		return nil, false
-	}
-	r, err := s.config.Near.Open(ctx, d)
-	if err != nil {
-		return nil, false
-	}
-	defer r.Close()
-	raw = make([]byte, d.Size)
-	_, err = io.ReadFull(r, raw)
-	return raw, err == nil
 }
 
 // lookUp asks the action cache for a result.

@@ -3,7 +3,6 @@ package server
 import (
 	"cmp"
 	"context"
-	"io"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 	"google.golang.org/grpc/codes"
@@ -99,7 +98,7 @@ func (s *Server) BatchReadBlobs(ctx context.Context, q *repb.BatchReadBlobsReque
 	}
 	answers := make([]*repb.BatchReadBlobsResponse_Response, len(ds))
 	err = each(ctx, len(ds), s.config.ReadsAtOnce, func(ctx context.Context, i int) error {
-		data, err := readAll(ctx, view, ds[i])
+		data, err := cas.ReadAll(ctx, view, ds[i])
 		if ctx.Err() != nil || cas.StoreFailed(err) {
 			return cmp.Or(ctx.Err(), err)
 		}
@@ -125,20 +124,6 @@ func each(ctx context.Context, n, atOnce int, do func(context.Context, int) erro
 		indexes[i] = i
 	}
 	return cas.Parallel(ctx, atOnce, indexes, do)
-}
-
-// readAll reads a blob that is known to be small.
-func readAll(ctx context.Context, from cas.Store, d cas.Digest) ([]byte, error) {
-	r, err := from.Open(ctx, d)
-	if err != nil {
-		return nil, err
-	}
-	defer r.Close()
-	b := make([]byte, d.Size)
-	if _, err := io.ReadFull(r, b); err != nil {
-		return nil, err
-	}
-	return b, nil
 }
 
 // isNotFound says whether a status of this package says so.

@@ -50,7 +50,7 @@ func (s *Server) breadthFirst(ctx context.Context, view view, root cas.Digest, v
 		if d.Size > tree.MaxDirectoryBytes {
 			return invalid("directory %s is larger than %d bytes", d, tree.MaxDirectoryBytes)
 		}
-		raw, err := readAll(ctx, view, d)
+		raw, err := cas.ReadAll(ctx, view, d)
 		if err = s.fail(ctx, err); err != nil {
 			if i > 0 && isNotFound(err) {
 				continue

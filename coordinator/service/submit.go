@@ -3,7 +3,6 @@ package service
 import (
 	"context"
 	"errors"
-	"io"
 	"slices"
 	"strings"
 
@@ -195,14 +194,5 @@ func readBlob(ctx context.Context, from cas.Store, d cas.Digest, limit int64) ([
 	if d.Size > limit {
 		return nil, status.Errorf(codes.InvalidArgument, "blob %s: %v: at most %d bytes", d, cas.ErrTooLarge, limit)
 	}
-	r, err := from.Open(ctx, d)
-	if err != nil {
-		return nil, err
-	}
-	defer r.Close()
-	raw := make([]byte, d.Size)
-	if _, err := io.ReadFull(r, raw); err != nil {
-		return nil, err
-	}
-	return raw, nil
+	return cas.ReadAll(ctx, from, d)
 }
