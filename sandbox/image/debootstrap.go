@@ -248,5 +248,21 @@ func forgetMachine(dir string) error {
 			return err
 		}
 	}
-	return nil
+	return forgetDay(root)
+}
+
+// changedOn matches an account's name, its password, and the day on which that was set, in shadow(5).
+var changedOn = regexp.MustCompile(`(?m)^([^:\n]*:[^:\n]*:)[0-9]+:`)
+
+// forgetDay removes the day on which the accounts were made. Their passwords then never expire.
+func forgetDay(root *os.Root) error {
+	const name = "etc/shadow"
+	accounts, err := root.ReadFile(name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return root.WriteFile(name, changedOn.ReplaceAll(accounts, []byte("$1:")), 0o640) // it keeps its mode and owner
 }

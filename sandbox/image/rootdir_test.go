@@ -188,6 +188,18 @@ func TestBootstrapWishes(t *testing.T) {
 	}
 }
 
+func TestFreshRootsForgetTheirDay(t *testing.T) {
+	dir := t.TempDir()
+	tree{"etc/shadow": []byte("root:*:20812:0:99999:7:::\n_apt:!:20812::::::\nnone:x::1:::::\n")}.write(t, dir)
+	if err := forgetMachine(dir); err != nil {
+		t.Fatal(err)
+	}
+	const want = "root:*::0:99999:7:::\n_apt:!:::::::\nnone:x::1:::::\n"
+	if got, err := os.ReadFile(filepath.Join(dir, "etc/shadow")); err != nil || string(got) != want {
+		t.Errorf("etc/shadow is %q (%v), want %q", got, err, want)
+	}
+}
+
 func TestFreshRootsForgetTheirMachine(t *testing.T) {
 	dir, outside := t.TempDir(), filepath.Join(t.TempDir(), "outside")
 	if err := os.WriteFile(outside, []byte("x"), 0o644); err != nil {
