@@ -138,6 +138,12 @@ type Description struct {
 	Notes []string
 }
 
+// InputsTrier is a Runner that may take input directories which only this process can reach by name.
+type InputsTrier interface {
+	// TryInputs builds a sandbox with the inputs in dir, and runs nothing in it.
+	TryInputs(ctx context.Context, dir string) error
+}
+
 // Runner runs commands. It is safe for concurrent use.
 type Runner interface {
 	// Run runs one command to its end. The Result is about the command; the

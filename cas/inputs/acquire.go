@@ -34,7 +34,7 @@ func (c *Cache) Materialise(ctx context.Context, root cas.Digest, from cas.Fetch
 			return nil, ctx.Err()
 		}
 		if t.err == nil {
-			return &Checkout{Dir: filepath.Join(t.dir, "root"), done: func() { c.leave(t) }}, nil
+			return c.checkOut(t)
 		}
 		c.leave(t)
 		// The caller that was writing the tree was cancelled. That does not concern the others.
@@ -43,6 +43,19 @@ func (c *Cache) Materialise(ctx context.Context, root cas.Digest, from cas.Fetch
 			return nil, fmt.Errorf("laying out input tree %s: %w", root, t.err)
 		}
 	}
+}
+
+// checkOut returns a complete tree that the caller has joined.
+func (c *Cache) checkOut(t *laidOut) (*Checkout, error) {
+	if !t.volume {
+		return &Checkout{Dir: filepath.Join(t.dir, rootName), done: func() { c.leave(t) }}, nil
+	}
+	dir, unmount, err := mountVolume(t.dir)
+	if err != nil {
+		c.leave(t)
+		return nil, fmt.Errorf("mounting input tree %s: %w", t.key.root, err)
+	}
+	return &Checkout{Dir: dir, done: func() { unmount(); c.leave(t) }}, nil
 }
 
 // join adds a user to the tree k. If mine is true, the caller must write it.

@@ -21,6 +21,12 @@ type Config struct {
 	TreeBytes int64 // of laid-out trees, in use or not
 	BlobBytes int64 // of blobs; may be exceeded by a sixteenth and the trees that are being written
 	Limits    tree.Limits
+	// TryVolume, unless nil, lets the cache lay out trees of many small files as volumes. Only this process can
+	// reach their directories by name. It is called once, with such a directory, and returns an error if the
+	// users of the cache cannot work with it.
+	TryVolume func(dir string) error
+	// NoVolumes, unless nil, is told why this machine has no volumes.
+	NoVolumes func(why error)
 }
 
 // Options say how to write a tree.
@@ -34,6 +40,7 @@ type Options struct {
 //	packs/          small blobs, shared by the trees
 //	blobs/          a disk store of the others
 //	trees/NAME/root a complete tree; NAME tells root digest, options and bytes
+//	volumes/NAME    the same as one file
 //	building/       trees under way, and what eviction has yet to remove
 //	boot            the boot during which the trees were made
 //	lock            held by the process
@@ -44,6 +51,9 @@ type Cache struct {
 	blobs  *disk.Store
 	lock   *os.File
 	next   atomic.Uint64 // names in building/
+
+	tried   sync.Once
+	volumes bool // they work here; set by tried
 
 	trim    sync.Mutex   // held by whoever trims blobs
 	fetched atomic.Int64 // bytes since the last trim
@@ -62,13 +72,14 @@ type key struct {
 // laidOut is a tree in the cache, or one that is being written. Its fields except ready are
 // guarded by Cache.mu.
 type laidOut struct {
-	key   key
-	ready chan struct{} // closed when made or failed
-	err   error         // why it failed; set before ready is closed
-	dir   string        // of the wrapper, under trees/
-	bytes int64
-	users int
-	last  time.Time // when it was last released
+	key    key
+	ready  chan struct{} // closed when made or failed
+	err    error         // why it failed; set before ready is closed
+	dir    string        // of the wrapper under trees/, or the file under volumes/
+	volume bool
+	bytes  int64
+	users  int
+	last   time.Time // when it was last released
 }
 
 // Open opens the cache in dir, and creates the directory if necessary. Only one process can use

@@ -32,22 +32,31 @@ func (c *Cache) layOut(ctx context.Context, t *laidOut, from cas.Fetcher) error 
 	if err := c.reserve(t, bytes); err != nil {
 		return err
 	}
-	building := c.newPath()
-	if err := os.Mkdir(building, 0o755); err != nil {
+	building, shelf := c.newPath(), treesName
+	w := writer{dir: filepath.Join(building, rootName), options: t.key.options, blobs: through}
+	volume := suitsVolume(loaded.Totals) && c.mounts()
+	if err = through.ensure(ctx, loaded.Files()); err != nil {
 		return err
 	}
-	w := writer{dir: filepath.Join(building, "root"), options: t.key.options, blobs: through}
-	if err := w.write(ctx, loaded); err != nil {
+	if volume {
+		shelf, err = volumesName, w.writeVolume(ctx, building, loaded)
+		if errors.Is(err, cas.ErrNotFound) { // see writer.large
+			err = w.writeVolume(ctx, building, loaded)
+		}
+	} else if err = os.Mkdir(building, 0o755); err == nil {
+		err = w.write(ctx, loaded)
+	}
+	if err != nil {
 		return errors.Join(err, os.RemoveAll(building))
 	}
-	dir := filepath.Join(c.dir, "trees", t.key.name(bytes))
+	dir := filepath.Join(c.dir, shelf, t.key.name(bytes))
 	// A crash before this leaves files under building/, which Open removes. A crash after it
 	// leaves a complete tree, which is not used after a reboot.
 	if err := os.Rename(building, dir); err != nil {
 		return errors.Join(err, os.RemoveAll(building))
 	}
 	c.mu.Lock()
-	t.dir = dir
+	t.dir, t.volume = dir, volume
 	c.mu.Unlock()
 	return nil
 }
@@ -83,9 +92,6 @@ type writer struct {
 }
 
 func (w writer) write(ctx context.Context, t *tree.Tree) error {
-	if err := w.blobs.ensure(ctx, t.Files()); err != nil {
-		return err
-	}
 	if err := w.directory(""); err != nil {
 		return err
 	}

@@ -14,6 +14,10 @@ const (
 	packsFraction = 2
 	// packTogether is how many bytes of small blobs are gathered for one write.
 	packTogether = 1 << 20
+	// A tree is laid out as a volume if it has at least volumeEntries entries, of at most volumeEntryBytes on
+	// average. A volume saves most of the time for each entry, and copies each byte twice more.
+	volumeEntries    = 500
+	volumeEntryBytes = 16 << 10
 	// writers is how many files are written at once.
 	writers = 4
 )

@@ -10,6 +10,13 @@ import (
 	"gavel/cas/disk"
 )
 
+// The names in a cache's directory; see Cache.
+const (
+	treesName   = "trees"
+	volumesName = "volumes"
+	rootName    = "root"
+)
+
 // name is the directory name of a tree; parseName reads it back.
 func (k key) name(bytes int64) string {
 	return fmt.Sprintf("%s_%d_%d_%d_%d_%d", k.root.Hash, k.root.Size, k.options.UID, k.options.GID, k.options.Epoch, bytes)
@@ -24,19 +31,30 @@ func parseName(name string) (k key, bytes int64, err error) {
 // restore finds the trees of an earlier process. It removes those from before a reboot: they were
 // never fsynced, and a power cut may have emptied files.
 func (c *Cache) restore() error {
-	trees, building := filepath.Join(c.dir, "trees"), filepath.Join(c.dir, "building")
+	trees, volumes, building := filepath.Join(c.dir, treesName), filepath.Join(c.dir, volumesName), filepath.Join(c.dir, "building")
 	boot, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	marker := filepath.Join(c.dir, "boot")
+	gone := []string{building}
 	if last, rerr := os.ReadFile(marker); err != nil || rerr != nil || string(last) != string(boot) {
-		if err := os.RemoveAll(trees); err != nil {
+		gone = append(gone, trees, volumes)
+	} else if entries, _ := os.ReadDir(volumes); len(entries) > 0 && !c.mounts() {
+		gone = append(gone, volumes)
+	}
+	for _, dir := range gone {
+		if err := os.RemoveAll(dir); err != nil {
 			return err
 		}
 	}
-	err = errors.Join(os.RemoveAll(building), os.MkdirAll(building, 0o755), os.MkdirAll(trees, 0o755), os.WriteFile(marker, boot, 0o644))
+	err = errors.Join(os.MkdirAll(building, 0o755), os.MkdirAll(trees, 0o755), os.MkdirAll(volumes, 0o755), os.WriteFile(marker, boot, 0o644))
 	if err != nil {
 		return err
 	}
 	disk.Spread(building)
+	return errors.Join(c.find(trees, false), c.find(volumes, true))
+}
+
+// find adds the trees that lie in a directory.
+func (c *Cache) find(trees string, volume bool) error {
 	found, err := os.ReadDir(trees)
 	if err != nil {
 		return err
@@ -49,7 +67,7 @@ func (c *Cache) restore() error {
 		if err = errors.Join(err, ierr); err != nil {
 			return fmt.Errorf("%q is not a tree of this cache; remove it: %w", filepath.Join(trees, e.Name()), err)
 		}
-		c.trees[k] = &laidOut{key: k, ready: ready, dir: filepath.Join(trees, e.Name()), bytes: bytes, last: info.ModTime()}
+		c.trees[k] = &laidOut{key: k, ready: ready, dir: filepath.Join(trees, e.Name()), volume: volume, bytes: bytes, last: info.ModTime()}
 		c.used += bytes
 	}
 	return nil

@@ -188,10 +188,21 @@ func (r *Runner) makeDir() error {
 func (r *Runner) etcDir() string { return filepath.Join(r.dir, "etc") }
 
 // try builds a sandbox in which nothing runs.
-func (r *Runner) try(ctx context.Context) error {
-	s := sandbox.Spec{Root: sandbox.HostRoot, InputDir: filepath.Join(r.dir, "empty"), Limits: sandbox.Limits{}.WithDefaults()}
-	_, err := r.run(ctx, s, "")
+func (r *Runner) try(ctx context.Context) error { return r.tryWith(ctx, filepath.Join(r.dir, "empty")) }
+
+func (r *Runner) tryWith(ctx context.Context, inputs string) error {
+	_, err := r.run(ctx, sandbox.Spec{Root: sandbox.HostRoot, InputDir: inputs, Limits: sandbox.Limits{}.WithDefaults()}, "")
 	return err
+}
+
+// TryInputs implements sandbox.InputsTrier.
+func (r *Runner) TryInputs(ctx context.Context, dir string) error {
+	leave, err := r.enter()
+	if err != nil {
+		return err
+	}
+	defer leave()
+	return r.tryWith(ctx, dir)
 }
 
 // Describe returns the owner that inputs must have, and notes on what is weaker on this
