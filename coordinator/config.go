@@ -60,6 +60,9 @@ type Config struct {
 	LocalVerifyPPM uint32 `json:"local_verify_ppm,omitempty"`
 	// LocalEarly gives them results that have no verdict yet.
 	LocalEarly bool `json:"local_early,omitempty"`
+	// LocalDirect gives them results of short actions straight from an idle worker, before the farm has
+	// heard of them. It includes LocalEarly.
+	LocalDirect bool `json:"local_direct,omitempty"`
 	// SealKey is the file with this node's X25519 key, to which openings and
 	// shares are encrypted.
 	SealKey string `json:"seal_key"`

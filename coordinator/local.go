@@ -95,6 +95,11 @@ func (l *local) enter(ctx context.Context) (*execution.Server, error) {
 	if err := l.admit(ctx); err != nil {
 		return nil, err
 	}
+	return l.server(ctx)
+}
+
+// server is enter for a caller that was admitted.
+func (l *local) server(ctx context.Context) (*execution.Server, error) {
 	if s := l.open(); s != nil {
 		return s, nil
 	}
@@ -111,8 +116,12 @@ func (l *local) enter(ctx context.Context) (*execution.Server, error) {
 	if err != nil {
 		return nil, status.Errorf(codes.Unavailable, "the farm cannot build for this machine's programs yet: %v", err)
 	}
+	answers, err := l.direct(ctx, c)
+	if err != nil {
+		return nil, errors.Join(status.Errorf(codes.Unavailable, "the farm cannot build for this machine's programs yet: %v", err), c.Close())
+	}
 	door, err := execution.New(ctx, execution.Config{
-		Farm: c, Near: near{l}, Terms: l.terms, Shifts: true, Early: l.config.LocalEarly, LogKey: l.logKey,
+		Farm: c, Near: near{l}, Terms: l.terms, Shifts: true, Early: l.config.early(), Direct: answers, LogKey: l.logKey,
 		Flags: l.flags(), Notes: l.notes, Pages: secure.Pages(l.config.logURL()), Log: l.node.log,
 	})
 	if err != nil {
@@ -153,12 +162,21 @@ func (l *local) flags() string {
 // terms has an action built in the first private pool, and again by as many validators as it has
 // room for, at most two.
 func (l *local) terms(info *gavelv1.InfoResponse, a *action.Action) (*build.Terms, error) {
+	p, err := privatePool(info)
+	if err != nil {
+		return nil, err
+	}
+	return &build.Terms{
+		Pool: p.Name, Platform: a.Root, TimeoutMillis: a.TimeoutMillis, Validators: min(localValidators, max(1, p.Domains-1)), SamplePPM: cmp.Or(l.config.LocalVerifyPPM, draw.PPM),
+		DeadlineMillis: info.FarmMillis + localDeadline.Milliseconds(), LogKey: l.logKey.Public(),
+	}, nil
+}
+
+// privatePool returns the pool in which this machine's programs build.
+func privatePool(info *gavelv1.InfoResponse) (*gavelv1.Pool, error) {
 	for _, p := range info.Pools {
 		if p.Lane == build.LaneHouse.String() {
-			return &build.Terms{
-				Pool: p.Name, Platform: a.Root, TimeoutMillis: a.TimeoutMillis, Validators: min(localValidators, max(1, p.Domains-1)), SamplePPM: cmp.Or(l.config.LocalVerifyPPM, draw.PPM),
-				DeadlineMillis: info.FarmMillis + localDeadline.Milliseconds(), LogKey: l.logKey.Public(),
-			}, nil
+			return p, nil
 		}
 	}
 	return nil, errors.New("the farm has no private pool: use gavel proxy")

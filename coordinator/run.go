@@ -27,6 +27,7 @@ import (
 	"gavel/cas/server"
 	"gavel/coordinator/actions"
 	"gavel/coordinator/consensus"
+	"gavel/coordinator/direct"
 	"gavel/coordinator/duty"
 	"gavel/coordinator/publish"
 	"gavel/coordinator/service"
@@ -78,6 +79,7 @@ type node struct {
 	listener   net.Listener
 	encryption *encryption
 	service    *service.Server
+	direct     *direct.Desk
 	window     atomic.Pointer[window.Window] // nil while the node starts
 	links      *peers
 	stores     *stores
@@ -258,7 +260,8 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 	n.service = service.New(service.Config{
 		Name: c.Name, Address: c.self().Address, Signer: commandKey{signer}, RemoteKey: strings.Contains(c.Key, "://"), FSM: n.fsm, Consensus: raft, Duties: duties,
 		Archive: archive, Members: links.Set, Seats: raft.Seats, Changing: n.members.changing, Behind: n.members.storeBehind,
-		Blobs: files.access, Names: files.names, Evidence: n.evidence, LogURL: c.logURL(), Logs: files.logs, Stores: files, Early: c.LocalEarly, Log: n.log,
+		Blobs: files.access, Names: files.names, Evidence: n.evidence, LogURL: c.logURL(), Logs: files.logs, Stores: files, Log: n.log,
+		Early: c.early(), Direct: c.LocalDirect,
 	})
 	n.begin(func(ctx context.Context) {
 		select {
@@ -271,6 +274,9 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 	n.begin(duties.Run)
 	n.begin(n.countSettled)
 	n.begin(n.evidence.Run)
+	if err := n.openDirect(); err != nil {
+		return err
+	}
 	door, err := n.openLocal(context.Background())
 	if err != nil {
 		return err
@@ -280,6 +286,7 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 		Dir: files.actionsDir(), Copies: files.results, Caller: door.Caller, Known: n.service.Known, Blobs: files.access, Names: files.names, Build: n.service.Find, Log: n.log,
 	})
 	door.results = results
+	n.begin(door.resume)
 	if err := n.beginSweeping(files, results, raft); err != nil {
 		return err
 	}
@@ -323,6 +330,7 @@ func (n *node) serve(door *local, storage *server.Server, results *actions.Serve
 	n.health.SetServingStatus("", grpc_health_v1.HealthCheckResponse_NOT_SERVING)
 	grpc_health_v1.RegisterHealthServer(g, n.health)
 	n.service.Register(g)
+	gavelv1.RegisterDirectServer(g, n.direct)
 	gavelv1.RegisterMembershipServer(g, &entrance{membership: n.members})
 	storage.Register(g)
 	n.window.Load().Register(g)

@@ -32,6 +32,7 @@ const (
 	dutyLease    dutyKind = "lease"
 	dutyDeliver  dutyKind = "deliver"
 	dutyEvidence dutyKind = "evidence"
+	dutyDirect   dutyKind = "direct answers"
 )
 
 // dutyKey names a duty: its kind and the auction or lease it is about.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cas"
 	"gavel/cas/tree"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -59,7 +60,7 @@ func (w *workshop) sendEarly(ctx context.Context, to earlyTaker, l lease, r *att
 		return err
 	}
 	in := &gavelv1.DeliverEarlyRequest{Build: l.build[:], Lease: l.id[:], Opening: wire.Encode(&r.Opening), Manifest: m.Bytes()}
-	if in.Files, err = smallFiles(m, dir); err != nil {
+	if in.Files, _, err = smallFiles(m, dir); err != nil {
 		return err
 	}
 	delivered, err := to.DeliverEarly(ctx, in)
@@ -67,8 +68,8 @@ func (w *workshop) sendEarly(ctx context.Context, to earlyTaker, l lease, r *att
 		return err
 	}
 	in.Files = nil
-	if err := tree.UploadFiles(ctx, w.blobs, dir, engine.Entries(m), tree.Options{Limits: tree.Limits{Entries: build.MaxOutputs}}); err != nil {
-		return fmt.Errorf("uploading the outputs: %w", err)
+	if err := uploadOutputs(ctx, w.blobs, m, dir); err != nil {
+		return err
 	}
 	if delivered, err = to.DeliverEarly(ctx, in); err == nil && !delivered {
 		err = errors.New("the farm does not find the outputs")
@@ -76,26 +77,38 @@ func (w *workshop) sendEarly(ctx context.Context, to earlyTaker, l lease, r *att
 	return err
 }
 
-// smallFiles returns the contents of as many outputs as one call takes.
-func smallFiles(m *build.Manifest, dir string) (files [][]byte, err error) {
+// uploadOutputs uploads the files of a result, which lie in dir.
+func uploadOutputs(ctx context.Context, to cas.Uploader, m *build.Manifest, dir string) error {
+	if err := tree.UploadFiles(ctx, to, dir, engine.Entries(m), tree.Options{Limits: tree.Limits{Entries: build.MaxOutputs}}); err != nil {
+		return fmt.Errorf("uploading the outputs: %w", err)
+	}
+	return nil
+}
+
+// smallFiles returns the contents of as many outputs as one call takes, and whether there are more.
+func smallFiles(m *build.Manifest, dir string) (files [][]byte, more bool, err error) {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	defer root.Close()
 	room, taken := uint64(earlyFileBytes), map[build.ID]bool{}
 	for i := range m.Outputs {
 		o := &m.Outputs[i]
-		if o.Type != build.OutputFile || o.Size == 0 || o.Size > room || taken[o.Digest] {
+		if o.Type != build.OutputFile || o.Size == 0 || taken[o.Digest] {
+			continue
+		}
+		if o.Size > room {
+			more = true
 			continue
 		}
 		raw, err := root.ReadFile(filepath.FromSlash(o.Path))
 		if err != nil {
-			return nil, fmt.Errorf("reading an output: %w", err)
+			return nil, false, fmt.Errorf("reading an output: %w", err)
 		}
 		room -= o.Size
 		taken[o.Digest] = true
 		files = append(files, raw)
 	}
-	return files, nil
+	return files, more, nil
 }

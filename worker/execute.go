@@ -51,7 +51,11 @@ type Job struct {
 	// the farm has answered.
 	Begin func(ctx context.Context) (wait func() error)
 
-	beside bool // it begins in an extra seat
+	// Direct says that the job is for a direct answer. It has no build yet, and Build and Lease are random.
+	Direct bool
+
+	beside bool  // it begins in an extra seat
+	from   blobs // where its inputs are, if not where all others are
 }
 
 // Outputs is the directory to which the command's outputs go.
@@ -95,6 +99,10 @@ type sandboxed struct {
 
 // Execute implements Executor. An error that wraps errUnfit must not be retried.
 func (s *sandboxed) Execute(ctx context.Context, j *Job) (*Product, error) {
+	if j.from != nil {
+		other := *s
+		other.blobs, s = j.from, &other
+	}
 	a, err := engine.FetchAction(ctx, s.blobs, j.Action)
 	if err != nil {
 		return nil, err

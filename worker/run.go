@@ -144,6 +144,7 @@ func open(ctx context.Context, c Config, log *slog.Logger, progress *daemon.Prog
 	if err := w.assemble(ctx, signer, from, farm, replace); err != nil {
 		return nil, err
 	}
+	w.direct = &answerer{farm: farm, workshop: w.workshop, content: *from}
 	counts.watch(w, cache.Bytes)
 	return w, nil
 }

@@ -28,6 +28,7 @@ type worker struct {
 	images   *imageFetcher // nil where the runner takes no images
 	bidder   *bidder
 	workshop *workshop
+	direct   *answerer // nil if the farm is not reached through an api.Client
 	uploader uploader
 	kept     *kept
 	records  records
@@ -140,6 +141,9 @@ func (w *worker) asked(a *gavelv1.Assignments) []duty {
 	}
 	if w.unlimited.Load() {
 		ds = append(ds, duty{key: dutyKey{kind: dutyLimit}, run: w.limitLater})
+	}
+	if a.Direct && w.direct != nil {
+		ds = append(ds, duty{key: dutyKey{kind: dutyDirect}, run: w.direct.run})
 	}
 	ds = w.askedLeases(ds, a)
 	ds = w.askedBids(ds, a)

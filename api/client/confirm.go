@@ -26,8 +26,8 @@ type Confirmed struct {
 	Early bool `json:"early"`
 	// Builds are how many were looked at. One build can have many actions.
 	Builds int `json:"builds"`
-	// Fallen are the results that did not hold, and what was built with them, in the order in which
-	// they were submitted.
+	// Fallen are the results that did not hold, and what was built with them. Each comes after the
+	// one that it was built with.
 	Fallen []Fallen `json:"fallen"`
 }
 
@@ -41,6 +41,9 @@ type Fallen struct {
 	Verdict string   `json:"verdict"`
 	// With is the input for which the result falls, if other machines agree with the result itself.
 	With string `json:"with,omitempty"`
+	// Direct is set if the result was a direct answer. Build then is the one that has another result, or
+	// empty if the farm could not build the action.
+	Direct *DirectAnswer `json:"direct,omitempty"`
 }
 
 // Confirm waits until all builds that this account has submitted in the last while have a verdict. It
@@ -52,10 +55,15 @@ func (f *Farm) Confirm(ctx context.Context, since time.Duration) (*Confirmed, er
 		return nil, refusal.Plain(err)
 	}
 	out := &Confirmed{Early: info.Early, Fallen: []Fallen{}}
-	if !info.Early {
+	from := info.FarmMillis - since.Milliseconds()
+	direct, err := f.fallenAnswers(ctx, from) // first, because it waits until their builds have ended
+	if err != nil {
+		return nil, err
+	}
+	if !info.Early && len(direct) == 0 {
 		return out, nil
 	}
-	own, err := f.buildsSince(ctx, info.FarmMillis-since.Milliseconds())
+	own, err := f.buildsSince(ctx, from)
 	if err != nil {
 		return nil, err
 	}
@@ -64,7 +72,7 @@ func (f *Farm) Confirm(ctx context.Context, since time.Duration) (*Confirmed, er
 		return nil, err
 	}
 	out.Builds = len(own)
-	doubtful := false
+	doubtful := len(direct) > 0
 	for i := range own {
 		if own[i], err = f.verdictOf(ctx, own[i]); err != nil {
 			return nil, err
@@ -74,7 +82,7 @@ func (f *Farm) Confirm(ctx context.Context, since time.Duration) (*Confirmed, er
 	if !doubtful {
 		return out, nil
 	}
-	c := &confirmation{store: store, held: map[cas.Digest]map[string]bool{}, differs: map[cas.Digest]bool{}, wrong: map[cas.Digest]string{}}
+	c := &confirmation{store: store, held: map[cas.Digest]map[string]bool{}, differs: map[cas.Digest]bool{}, wrong: map[cas.Digest]string{}, named: map[place]bool{}}
 	actions := make([][]numbered, len(own))
 	for i, b := range own { // all that holds is known before anything is judged
 		actions[i], err = c.actions(ctx, b)
@@ -89,12 +97,22 @@ func (f *Farm) Confirm(ctx context.Context, since time.Duration) (*Confirmed, er
 			return nil, fmt.Errorf("looking at build %x: %w", b.Id[:6], refusal.Plain(err))
 		}
 	}
-	for i, b := range own {
-		if actions[i] == nil {
-			continue
+	for _, a := range direct {
+		if err := c.direct(ctx, a); err != nil {
+			return nil, fmt.Errorf("looking at a direct answer of %s: %w", a.WorkerName, refusal.Plain(err))
 		}
-		if err := c.judge(ctx, b, actions[i]); err != nil {
-			return nil, fmt.Errorf("looking at build %x: %w", b.Id[:6], refusal.Plain(err))
+	}
+	// An action with a direct answer may be built after one that used its output, so builds are looked at until
+	// nothing more falls.
+	for before := -1; before != len(c.fallen); {
+		before = len(c.fallen)
+		for i, b := range own {
+			if actions[i] == nil {
+				continue
+			}
+			if err := c.judge(ctx, b, actions[i]); err != nil {
+				return nil, fmt.Errorf("looking at build %x: %w", b.Id[:6], refusal.Plain(err))
+			}
 		}
 	}
 	out.Fallen = append(out.Fallen, c.fallen...)
@@ -166,6 +184,13 @@ type confirmation struct {
 	differs map[cas.Digest]bool   // actions that give another result each time: gavel flaky lists them
 	wrong   map[cas.Digest]string // files that did not hold, and files that were built with them: their names
 	fallen  []Fallen
+	named   map[place]bool // those among fallen
+}
+
+// place is an action of a build.
+type place struct {
+	build  string
+	number int
 }
 
 // learn notes the results that a build has confirmed.
@@ -192,11 +217,9 @@ func (c *confirmation) learn(ctx context.Context, b *gavelv1.Build, actions []nu
 
 // judge notes what may have been given early and was not confirmed, and what was built with that.
 func (c *confirmation) judge(ctx context.Context, b *gavelv1.Build, actions []numbered) error {
-	fell := map[int]bool{}
 	for _, a := range doubted(b) {
 		if len(a.Manifest) == 0 { // the opening that it left with the farm was another
 			for i := range actions {
-				fell[i] = true
 				c.fell(b, actions[i], &build.Manifest{}, "")
 			}
 			continue
@@ -211,7 +234,6 @@ func (c *confirmation) judge(ctx context.Context, b *gavelv1.Build, actions []nu
 		for i, m := range given {
 			d := actions[i].Digest
 			if m.Status == build.StatusExited && m.ExitCode == 0 && !c.held[d][string(m.Bytes())] && !c.differs[d] {
-				fell[i] = true
 				c.fell(b, actions[i], m, "")
 			}
 		}
@@ -224,7 +246,7 @@ func (c *confirmation) judge(ctx context.Context, b *gavelv1.Build, actions []nu
 		return err
 	}
 	for i, m := range delivered {
-		if fell[i] {
+		if c.named[place{string(b.Id), actions[i].number}] {
 			continue
 		}
 		inputs, err := tree.Load(ctx, c.store, actions[i].InputRoot, tree.Limits{})
@@ -243,7 +265,15 @@ func (c *confirmation) judge(ctx context.Context, b *gavelv1.Build, actions []nu
 
 // fell notes a result that does not hold, because of an input if one is named.
 func (c *confirmation) fell(b *gavelv1.Build, a numbered, m *build.Manifest, with string) {
-	c.fallen = append(c.fallen, Fallen{Build: hex.EncodeToString(b.Id), Action: a.number, Command: a.Argv, Outputs: a.Outputs, Verdict: b.Verdict, With: with})
+	if at := (place{string(b.Id), a.number}); !c.named[at] {
+		c.named[at] = true
+		c.fallen = append(c.fallen, Fallen{Build: hex.EncodeToString(b.Id), Action: a.number, Command: a.Argv, Outputs: a.Outputs, Verdict: b.Verdict, With: with})
+	}
+	c.spoil(m)
+}
+
+// spoil notes that the files of a result are wrong.
+func (c *confirmation) spoil(m *build.Manifest) {
 	for i := range m.Outputs {
 		if o := &m.Outputs[i]; o.Type == build.OutputFile && o.Size > 0 {
 			c.wrong[cas.OfSum(o.Digest, int64(o.Size))] = o.Path

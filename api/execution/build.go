@@ -13,6 +13,7 @@ import (
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/raftfsm/build"
+	"gavel/raftfsm/draw"
 	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
 )
@@ -31,6 +32,9 @@ func (s *Server) build(ctx context.Context, j *job, p *Prepared, client []byte, 
 		return nil, err
 	}
 	terms.ActionDigest, terms.ActionBytes, terms.InputBytes = p.Action.Digest.Sum(), uint64(p.Action.Digest.Size), uint64(p.InputBytes)
+	if r.verified {
+		terms.SamplePPM = draw.PPM
+	}
 	id, ok, err := s.earlier(ctx, terms.ActionDigest)
 	if err != nil {
 		return nil, err

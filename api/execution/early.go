@@ -1,6 +1,8 @@
 package execution
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -8,7 +10,6 @@ import (
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/proto"
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
@@ -95,23 +96,30 @@ func (s *Server) confirm(p *Prepared, client []byte, r request, given *repb.Acti
 	case <-s.ctx.Done():
 	}
 	random := end.random
-	if ok && end.alone {
+	switch {
+	case early.direct != nil:
+		end, random, ok = s.judgeDirect(p, client, r, early.manifest, end, ok && !end.alone)
+	case ok && end.alone:
 		end, ok = s.again(p, client, r)
 	}
 	if !ok { // it may be right all the same: gavel confirm names it
-		s.config.Log.Warn("a result that a client was given early was not confirmed", "build", fmt.Sprintf("%x", early.build.Id), "action", r.action)
+		s.config.Log.Warn("a result that a client was given early was not confirmed", "from", early.source(), "action", r.action)
+		s.closeDirect(early.direct, Outcome{})
 		return
 	}
+	held := random || isRandom(end.build) || sameResult(early.manifest, end.manifest)
+	if !held {
+		s.refute(given, early, end)
+		s.config.Notes.differs(r.metadata, given, "the early answer was not confirmed")
+	} else if isRandom(end.build) {
+		s.config.Notes.differs(r.metadata, given, end.build.Verdict)
+	}
+	// The client may go on as soon as gavel confirm returns, so the cache comes first.
+	defer s.closeDirect(early.direct, Outcome{Held: held, Build: end.build, Row: end.number})
 	result, _, err := s.compose(s.ctx, p.Action, end)
 	if err != nil {
 		s.config.Log.Warn("a result is not in the action cache", "action", r.action, "why", err)
 		return
-	}
-	if !random && !isRandom(end.build) && !sameOutputs(given, result) {
-		s.refute(given, early.build)
-		s.config.Notes.differs(r.metadata, result, "the early answer was not confirmed")
-	} else if isRandom(end.build) {
-		s.config.Notes.differs(r.metadata, result, end.build.Verdict)
 	}
 	s.hold(result)
 	s.remember(s.ctx, r.action, client, result)
@@ -135,22 +143,16 @@ func (s *Server) again(p *Prepared, client []byte, r request) (end rowEnd, ok bo
 	return end, err == nil
 }
 
-// sameOutputs reports whether two results have the same exit code and outputs.
-func sameOutputs(a, b *repb.ActionResult) bool {
-	bare := func(r *repb.ActionResult) *repb.ActionResult {
-		r = proto.CloneOf(r)
-		r.StdoutRaw, r.ExecutionMetadata = nil, nil
-		return r
-	}
-	return proto.Equal(bare(a), bare(b))
-}
+// sameResult reports whether two results have the same end and outputs.
+func sameResult(a, b *build.Manifest) bool { return bytes.Equal(a.Bytes(), b.Bytes()) }
 
 // maxRefuted bounds the files that are remembered as refuted.
 const maxRefuted = 100_000
 
-// refute notes that a result did not hold which a client has.
-func (s *Server) refute(given *repb.ActionResult, b *gavelv1.Build) {
-	s.config.Log.Error("a client was given a result early that did not hold", "build", fmt.Sprintf("%x", b.Id), "outputs", len(given.OutputFiles)+len(given.OutputDirectories))
+// refute notes that a result did not hold which a client has. last is what holds instead.
+func (s *Server) refute(given *repb.ActionResult, early, last rowEnd) {
+	b := cmp.Or(early.build, last.build)
+	s.config.Log.Error("a client was given a result early that did not hold", "build", fmt.Sprintf("%x", b.Id), "from", early.source(), "outputs", len(given.OutputFiles)+len(given.OutputDirectories))
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.refuted == nil || len(s.refuted) > maxRefuted {

@@ -25,6 +25,7 @@ type request struct {
 	fresh    bool // without results from before
 	resumed  bool // a client waits for an execution that this process does not know; any result of it counts
 	certain  bool // only a result with a verdict counts
+	verified bool // others build it again, however seldom they usually do
 	priority int32
 	metadata *repb.RequestMetadata
 	seat     *seat
@@ -138,6 +139,7 @@ func (s *Server) run(ctx context.Context, j *job, r request) (*repb.ExecuteRespo
 	}
 	result, late, err := s.compose(ctx, prepared.Action, end)
 	if err != nil {
+		s.closeDirect(end.direct, Outcome{Held: true}) // nobody has it
 		return nil, err
 	}
 	j.ended(end)
@@ -176,6 +178,9 @@ func (s *Server) carryOut(ctx context.Context, j *job, p *Prepared, client []byt
 		s.shifts.habits.await(ctx, kind)
 	}
 	if _, ok := s.shifts.fits(kind, nameOf(kind, p.Action)); ok && !r.resumed {
+		if end, ok := s.direct(ctx, p, kind, r.action); ok {
+			return end, nil
+		}
 		if s.shifts.room() {
 			r.seat.leave() // a shift needs none
 		}

@@ -61,11 +61,7 @@ func (s *Server) manifest(ctx context.Context, b *gavelv1.Build) (*build.Manifes
 // compose returns the result of an action as clients read it. late says that the command was stopped
 // at its time limit.
 func (s *Server) compose(ctx context.Context, a *action.Action, end rowEnd) (r *repb.ActionResult, late bool, err error) {
-	b, m, log := end.build, end.manifest, end.log
-	worker := WorkerOf([32]byte(b.Id))
-	if end.number >= 0 {
-		worker = RowOf([32]byte(b.Id), end.number)
-	}
+	m, log := end.manifest, end.log
 	r, trees, err := a.Result(m)
 	if err != nil {
 		return nil, false, err
@@ -82,14 +78,38 @@ func (s *Server) compose(ctx context.Context, a *action.Action, end rowEnd) (r *
 			log = rest
 		}
 	}
-	r.StdoutRaw = log
+	r.StdoutRaw, r.ExecutionMetadata = log, end.metadata()
+	return r, m.Status == build.StatusTimeout, nil
+}
+
+// source names where a result comes from, where REAPI names a worker.
+func (e rowEnd) source() string {
+	switch {
+	case e.direct != nil:
+		return directPrefix + e.direct.WorkerName
+	case e.number >= 0:
+		return RowOf([32]byte(e.build.Id), e.number)
+	}
+	return WorkerOf([32]byte(e.build.Id))
+}
+
+// metadata says who made a result and when, by this machine's clock.
+func (e rowEnd) metadata() *repb.ExecutedActionMetadata {
+	now := time.Now()
+	if e.direct != nil {
+		began, ended := timestamppb.New(now.Add(-e.direct.Took)), timestamppb.New(now)
+		return &repb.ExecutedActionMetadata{
+			Worker: e.source(), QueuedTimestamp: began, WorkerStartTimestamp: began,
+			ExecutionStartTimestamp: began, ExecutionCompletedTimestamp: ended, WorkerCompletedTimestamp: ended,
+		}
+	}
+	b := e.build
 	last := max(b.SettledMillis, b.VerdictMillis, b.CommittedMillis)
 	at := func(farmMillis int64) *timestamppb.Timestamp {
-		return timestamppb.New(time.Now().Add(time.Duration(farmMillis-last) * time.Millisecond))
+		return timestamppb.New(now.Add(time.Duration(farmMillis-last) * time.Millisecond))
 	}
-	r.ExecutionMetadata = &repb.ExecutedActionMetadata{
-		Worker: worker, QueuedTimestamp: at(b.SubmittedMillis), WorkerStartTimestamp: at(b.AwardedMillis),
+	return &repb.ExecutedActionMetadata{
+		Worker: e.source(), QueuedTimestamp: at(b.SubmittedMillis), WorkerStartTimestamp: at(b.AwardedMillis),
 		ExecutionStartTimestamp: at(b.StartedMillis), ExecutionCompletedTimestamp: at(b.CommittedMillis), WorkerCompletedTimestamp: at(last),
 	}
-	return r, m.Status == build.StatusTimeout, nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"cloud.google.com/go/longrunning/autogen/longrunningpb"
@@ -40,6 +41,9 @@ type Config struct {
 	// Early gives clients a result as soon as its builder has committed to it, where the farm allows
 	// it. Others build it again meanwhile.
 	Early bool
+	// Direct, unless nil, gives clients results of short actions before the farm has heard of them. It needs
+	// Shifts.
+	Direct Direct
 	// Until is when the order expires; zero is never.
 	Until time.Time
 	// Notes takes what became of each action; it may be nil.
@@ -73,6 +77,8 @@ type Server struct {
 	// refuted are files that a client was given early and that did not hold, with their builds.
 	refuted map[cas.Digest][32]byte
 	work    sync.WaitGroup
+	// unconfirmed counts the direct answers that the farm has not decided about.
+	unconfirmed atomic.Int64
 }
 
 // New makes a server. Close it when its gRPC server has stopped.
@@ -91,6 +97,11 @@ func New(ctx context.Context, c Config) (*Server, error) {
 	}
 	s.shifts = &gatherer{server: s}
 	s.ctx, s.stop = context.WithCancel(context.Background())
+	if c.Direct != nil {
+		for _, a := range c.Direct.Unconfirmed() {
+			s.work.Go(func() { s.resume(a) })
+		}
+	}
 	return s, nil
 }
 

@@ -46,6 +46,7 @@ type gatherer struct {
 	open    int         // shifts that have no verdict yet
 	crowd   int         // rows that waited or were in shifts when the last shift was answered
 	alarm   *time.Timer // calls begin
+	told    *load       // rows that have direct answers and wait for their shift; may be nil
 }
 
 // row is an action that waits for its shift.
@@ -81,6 +82,7 @@ type rowEnd struct {
 	manifest *build.Manifest
 	log      []byte
 	last     <-chan rowEnd // if there is no verdict yet: takes what holds, or is closed if nothing does
+	direct   *DirectAnswer // in place of build, if the farm has not heard of the action yet
 }
 
 // fits returns how long an action usually takes, and whether it can be in a shift. The first ones of a
@@ -159,16 +161,12 @@ func (g *gatherer) begin() {
 	}
 }
 
-// next takes the rows of the next shift from those that wait; g.mu is held. They have the same
-// root.
+// next takes the rows of the next shift from those that wait; g.mu is held.
 func (g *gatherer) next() []*row {
-	// The inputs of a shift are one tree, which must stay within its limits.
-	var bytes, entries int64
 	share := g.share()
 	usual, _ := g.fits(g.waiting[0].kind, "")
 	longest := g.length(max(usual, time.Millisecond))
-	var rows []*row
-	var length time.Duration
+	var l load
 	kept := g.waiting[:0]
 	for _, r := range g.waiting {
 		took, fits := g.fits(r.kind, nameOf(r.kind, r.Action))
@@ -176,19 +174,35 @@ func (g *gatherer) next() []*row {
 		case isClosed(r.gone):
 		case !fits: // others of its kind turned out to be long
 			r.end(rowEnd{alone: true})
-		case len(rows) >= share, len(rows) > 0 && (length+took > longest || len(rows) >= min(r.most, rows[0].most) || r.Action.Root != rows[0].Action.Root ||
-			bytes+r.InputBytes > tree.DefaultLimits.Bytes/2 || entries+r.inputs > tree.DefaultLimits.Entries/2):
+		case len(l.rows) >= share || !l.take(r, took, longest):
 			kept = append(kept, r)
-		default:
-			rows = append(rows, r)
-			length += max(took, time.Millisecond)
-			bytes += r.InputBytes
-			entries += r.inputs
 		}
 	}
 	clear(g.waiting[len(kept):])
 	g.waiting = kept
-	return rows
+	return l.rows
+}
+
+// load is the rows of one shift. They have the same root, and their inputs are one tree, which must stay
+// within its limits.
+type load struct {
+	rows           []*row
+	length         time.Duration
+	bytes, entries int64
+}
+
+// take adds a row that usually takes so long, if it fits into a shift of the given length. The first one
+// always does.
+func (l *load) take(r *row, took, longest time.Duration) bool {
+	if len(l.rows) > 0 && (l.length+took > longest || len(l.rows) >= min(r.most, l.rows[0].most) || r.Action.Root != l.rows[0].Action.Root ||
+		l.bytes+r.InputBytes > tree.DefaultLimits.Bytes/2 || l.entries+r.inputs > tree.DefaultLimits.Entries/2) {
+		return false
+	}
+	l.rows = append(l.rows, r)
+	l.length += max(took, time.Millisecond)
+	l.bytes += r.InputBytes
+	l.entries += r.inputs
+	return true
 }
 
 func isClosed(c <-chan struct{}) bool {

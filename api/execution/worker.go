@@ -16,6 +16,9 @@ import (
 // they have in common is the build.
 const workerPrefix = "gavel build "
 
+// directPrefix begins the name of the worker in a direct answer, which has no build yet.
+const directPrefix = "gavel direct answer of "
+
 // WorkerOf names a build where REAPI names a worker.
 func WorkerOf(id [32]byte) string { return workerPrefix + hex.EncodeToString(id[:]) }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io/fs"
+	"slices"
 	"sync"
 
 	"gavel/cas"
@@ -18,8 +19,8 @@ import (
 // Blobs is the farm's store with the rules about who may read and write what. A requester
 // may store anything, and reads what it stored and what was delivered to it. A worker reads
 // the blobs of the actions that it is assigned, and stores only the outputs that the farm
-// asks it to upload, or that it has committed to where private pools give results early. So no
-// other output is in the store before the verdict.
+// asks it to upload, or that it has committed to or signed where private pools give results early. So
+// no other output is in the store before the verdict.
 type Blobs struct {
 	store      Store
 	accounts   scope.Access // the blobs that each account uploaded or was granted
@@ -28,7 +29,8 @@ type Blobs struct {
 	fsm        *raftfsm.FSM
 	reaches    *scope.Reaches
 
-	early earlyResults
+	early   earlyResults
+	errands errands
 
 	mu     sync.Mutex
 	rights map[build.ID]*rights         // by account; guarded by mu
@@ -82,7 +84,7 @@ func (b *Blobs) Access() scope.Access {
 // mayRead reports whether d belongs to an action that the account is assigned.
 func (b *Blobs) mayRead(ctx context.Context, account [32]byte, d cas.Digest) (bool, error) {
 	r := b.rightsOf(account)
-	for _, l := range r.actions {
+	for _, l := range append(b.errands.actionsOf(account), r.actions...) {
 		set, err := b.reaches.Of(ctx, l.requester, l.action)
 		if err != nil {
 			return false, fmt.Errorf("finding the blobs of an assigned action: %w", err)
@@ -103,7 +105,7 @@ func (b *Blobs) mayWrite(ctx context.Context, account [32]byte, d cas.Digest) er
 	if !r.worker {
 		return fmt.Errorf("%w: only requesters and workers with a result to deliver store blobs: open an account first", scope.ErrDenied)
 	}
-	uploads := append(b.earlyUploads(account), r.uploads...)
+	uploads := slices.Concat(b.errands.uploadsOf(account), b.earlyUploads(account), r.uploads)
 	for _, manifest := range uploads {
 		if d == manifest {
 			return nil

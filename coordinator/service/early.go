@@ -108,11 +108,12 @@ func (b *Blobs) decided(id build.ID) (decided bool) {
 	return decided
 }
 
-// askEarly asks builders in private pools for early results, if this farm gives them.
-func (s *Server) askEarly(st *raftfsm.State, a *gavelv1.Assignments) *gavelv1.Assignments {
+// askEarly asks a worker of a private pool for early results and direct answers, if this farm gives them.
+func (s *Server) askEarly(st *raftfsm.State, worker build.ID, a *gavelv1.Assignments) *gavelv1.Assignments {
 	if !s.Early {
 		return a
 	}
+	a.Direct = s.Direct && InPrivatePool(st, worker)
 	for _, l := range a.Leases {
 		if b, ok := st.Build(build.ID(l.Build)); ok && l.Builder && !l.Again {
 			pool, ok := st.Pool(b.Terms.Pool)
@@ -264,21 +265,31 @@ func (b *Blobs) takeEarly(ctx context.Context, worker build.ID, of *build.Summar
 	if m.Summarise() != *of {
 		return errors.New("the manifest is not the one that was committed to")
 	}
+	blobs, err := contentsOf(&m, in.Files)
+	if err != nil {
+		return err
+	}
+	return errors.Join(scope.NewView(b.store, b.accounts, worker).PutAll(ctx, blobs)...)
+}
+
+// contentsOf returns a manifest and files that came with it as blobs. It must name all of them.
+func contentsOf(m *build.Manifest, files [][]byte) ([]cas.Content, error) {
 	named := map[blob]bool{}
 	for i := range m.Outputs {
 		if o := &m.Outputs[i]; o.Type == build.OutputFile {
 			named[blob{o.Digest, int64(o.Size)}] = true
 		}
 	}
-	blobs := []cas.Content{{Digest: cas.Of(in.Manifest), Data: in.Manifest}}
-	for _, raw := range in.Files {
+	encoded := m.Bytes()
+	blobs := []cas.Content{{Digest: cas.Of(encoded), Data: encoded}}
+	for _, raw := range files {
 		d := cas.Of(raw)
 		if !named[blob{d.Sum(), d.Size}] {
-			return errors.New("the manifest does not name a file that came with it")
+			return nil, errors.New("the manifest does not name a file that came with it")
 		}
 		blobs = append(blobs, cas.Content{Digest: d, Data: raw})
 	}
-	return errors.Join(scope.NewView(b.store, b.accounts, worker).PutAll(ctx, blobs)...)
+	return blobs, nil
 }
 
 // Early takes over a result that another coordinator has delivered. This node checks the opening

@@ -78,6 +78,11 @@ func (s *Server) admit(ctx context.Context, g *gate) (caller build.ID, leave fun
 	return caller, leave, err
 }
 
+// Admit begins a call that may last long. It returns the caller and the function that ends the call.
+func (s *Server) Admit(ctx context.Context) (caller build.ID, leave func(), err error) {
+	return s.admit(ctx, s.streams)
+}
+
 // ask begins a call about one build. It returns the caller, the build and the function that
 // ends the call at g. If there is an error, the call has already ended.
 func (s *Server) ask(ctx context.Context, g *gate, of []byte) (caller build.ID, b *build.Build, leave func(), err error) {

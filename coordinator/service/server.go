@@ -91,6 +91,7 @@ type Config struct {
 	Logs      *Logs
 	Stores    StoreHealth // nil if they are not watched
 	Early     bool        // whether private pools give results before the verdict
+	Direct    bool        // whether their workers give direct answers too
 	Log       *slog.Logger
 }
 

@@ -27,7 +27,9 @@ func (s *Server) Work(_ *gavelv1.WorkRequest, stream grpc.ServerStreamingServer[
 		changed := concerned.Changed()
 		var now *gavelv1.Assignments
 		var revoked bool
-		s.FSM.Read(func(st *raftfsm.State) { now, revoked = s.askEarly(st, assignments(st, worker)), st.KeyRevoked(worker) })
+		s.FSM.Read(func(st *raftfsm.State) {
+			now, revoked = s.askEarly(st, worker, assignments(st, worker)), st.KeyRevoked(worker)
+		})
 		if revoked {
 			return status.Error(codes.Unauthenticated, "the key of this worker was revoked")
 		}

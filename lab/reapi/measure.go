@@ -137,10 +137,8 @@ func agreement(ctx context.Context, c *client, o options) ([]row, error) {
 
 func millis(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }
 
-// alone is how many actions run one after the other.
-const alone = 40
-
-// latency runs one small action after the other.
+// latency runs one small action after the other. It goes on for seconds, so that it includes what a server does
+// after its answers.
 func latency(ctx context.Context, c *client, o options) ([]row, error) {
 	root, err := small(ctx, c)
 	if err != nil {
@@ -151,7 +149,7 @@ func latency(ctx context.Context, c *client, o options) ([]row, error) {
 		return nil, err
 	}
 	var uploads, runs []time.Duration
-	for range alone {
+	for first := time.Now(); len(runs) == 0 || time.Since(first) < o.span; {
 		begun := time.Now()
 		action, err := c.action(ctx, root, trivial...)
 		if err != nil {
@@ -163,7 +161,13 @@ func latency(ctx context.Context, c *client, o options) ([]row, error) {
 		}
 		runs = append(runs, time.Since(begun))
 	}
-	return []row{{"one action after the other, median", "a bare sandbox and the upload", millis(middle(runs)), millis(bare.median + middle(uploads)), "ms"}}, nil
+	var all time.Duration
+	for _, took := range runs {
+		all += took
+	}
+	const name = "a bare sandbox and the upload"
+	limit := millis(bare.median + middle(uploads))
+	return []row{{"one action after the other, median", name, millis(middle(runs)), limit, "ms"}, {"the same, mean", name, millis(all) / float64(len(runs)), limit, "ms"}}, nil
 }
 
 // transfers moves random blobs to the server and back. The second limit is the same with a gRPC server

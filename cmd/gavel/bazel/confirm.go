@@ -21,9 +21,10 @@ func ConfirmCommand() *cobra.Command {
 		Use:   "confirm",
 		Short: "wait until all that Bazel was given early has a verdict",
 		Long: `A private farm that was started with --early gives Bazel each result as soon as its
-builder has committed to it, while other machines still build it again. This
-command waits for their verdicts, and lists the results that did not hold, with
-what was built from them. Run it after Bazel, before you publish what it built:
+builder has committed to it, while other machines still build it again. With
+--direct it gives some results even earlier. This command waits for the verdicts,
+and lists the results that did not hold, with what was built from them. Run it
+after Bazel, before you publish what it built:
 
   bazel build --remote_executor=grpc://127.0.0.1:7300 //...
   gavel confirm --farm farm --key farm/keys/local
@@ -79,8 +80,13 @@ func showFallen(term *cli.Terminal, found *client.Confirmed) {
 			place += fmt.Sprintf(" action %d", x.Action)
 		}
 		why := "no other machine has this result"
-		if x.With != "" {
+		switch {
+		case x.With != "":
 			why = "it was built with " + x.With
+		case x.Direct != nil && x.Build == "":
+			place, why = "no build", "it is a direct answer of "+x.Direct.Worker+", and the farm could not build it again"
+		case x.Direct != nil:
+			why = x.Direct.Worker + " gave another result as its direct answer"
 		}
 		term.Print("%s  %s: %s", place, words.First(x.Outputs), why)
 	}

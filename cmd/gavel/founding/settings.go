@@ -50,6 +50,8 @@ type Settings struct {
 	VerifyPPM uint32 `json:"verify_ppm,omitempty"`
 	// Early gives clients of the Remote Execution API results that have no verdict yet.
 	Early bool `json:"early,omitempty"`
+	// Direct gives them results of short actions straight from an idle worker. It includes Early.
+	Direct bool `json:"direct,omitempty"`
 	// LogFormat and LogLevel are those of all nodes.
 	LogFormat string `json:"log_format,omitempty"`
 	LogLevel  string `json:"log_level,omitempty"`
@@ -119,6 +121,9 @@ func (s *Settings) Validate() error {
 	}
 	if !s.Private && s.Early {
 		return refusal.Malformed("--early is for --private: where strangers build, nobody gets a result before the verdict")
+	}
+	if !s.Private && s.Direct {
+		return refusal.Malformed("--direct is for --private: where strangers build, nobody gets a result before the verdict")
 	}
 	if s.Private && s.FinishedPrice != nil {
 		return refusal.Malformed("--finished-price has no effect with --private, because a private farm has no prices: leave it out")
@@ -217,6 +222,9 @@ func (s *Settings) Resume(dir farmdir.Dir, want *Settings, given func(flag strin
 	}
 	if given("early") {
 		s.Early = want.Early
+	}
+	if given("direct") {
+		s.Direct = want.Direct
 	}
 	if given("log-format") {
 		s.LogFormat = want.LogFormat

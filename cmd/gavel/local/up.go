@@ -74,6 +74,10 @@ says which it is. It looks again at each start.
                     builder has committed to it, and others build it again
                     meanwhile. gavel confirm then says whether all of them held.
                     You can change it at each start
+  --direct          --early, and an idle worker runs a short action at once,
+                    before the coordinators have agreed on it. The farm builds
+                    it afterwards. This helps where actions wait for one
+                    another. You can change it at each start
   --metrics-listen  where Prometheus and others watch the nodes: /metrics,
                     /healthz, /readyz and /debug/pprof/. Coordinator i has port
                     + i - 1, and worker i the port + coordinators + i - 1. You
@@ -85,7 +89,8 @@ says which it is. It looks again at each start.
                     withhold  builds, but never uploads
                     lazy      validates with an empty result, without building
                     crash     kills itself when its first command starts
-                    garble    sends bid openings that cannot be decrypted`,
+                    garble    sends bid openings that cannot be decrypted
+                    mislead   with --direct: changes only its direct answers`,
 		Args: cli.Wants(),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
 			if dir == "" {
@@ -120,6 +125,7 @@ says which it is. It looks again at each start.
 	f.StringVar(&s.Retain, "retain", "", "how long the farm keeps files that nobody uses: forever, 30d (the default), 36h, …")
 	f.StringVar(&verify, "verify", "100%", "with --private: the chance that others build an action of Bazel again, such as 5%")
 	f.BoolVar(&s.Early, "early", false, "with --private: give Bazel each result before others have built it again")
+	f.BoolVar(&s.Direct, "direct", false, "with --private: as --early, and have idle workers run short actions at once")
 	f.BoolVar(&s.Mirror, "mirror", false, "give each coordinator its own copy of the store, for good, so that coordinators on other machines can join")
 	f.StringVar(&s.Listen, "listen", "127.0.0.1:7300", "`HOST:PORT` of the first coordinator; 0.0.0.0 stands for all addresses of this machine")
 	cli.LogFlags(c, &s.LogFormat, &s.LogLevel)

@@ -25,10 +25,11 @@ const (
 	Lazy     = "lazy"     // as a validator commits to an empty result without building
 	Crash    = "crash"    // kills itself when its first command starts
 	Garble   = "garble"   // lodges openings that do not decrypt
+	Mislead  = "mislead"  // alters its direct answers, and nothing that it commits to
 )
 
 // Kinds are all of them.
-var Kinds = []string{Forge, Copy, Withhold, Lazy, Crash, Garble}
+var Kinds = []string{Forge, Copy, Withhold, Lazy, Crash, Garble, Mislead}
 
 // ErrRefused is wrapped by errors that say why a worker may not cheat. Such a worker was
 // not started, and has sent nothing to the farm.
@@ -72,6 +73,9 @@ func replace(p *worker.Parts, kind string) error {
 	switch kind {
 	case Forge:
 		p.Executor = newForger(p.Executor, log)
+	case Mislead:
+		f := newForger(p.Executor, log)
+		f.onlyDirect, p.Executor = true, f
 	case Copy:
 		p.Executor = &copier{inner: p.Executor, blobs: p.Blobs, log: log, known: make(map[build.ID]*build.Manifest)}
 	case Withhold:

@@ -32,6 +32,8 @@ type forger struct {
 	inner worker.Executor
 	log   *slog.Logger
 	salt  [32]byte // random, so that two forgers make different changes
+	// onlyDirect has it tell clients one thing and the farm another.
+	onlyDirect bool
 
 	mu     sync.Mutex
 	forged map[build.ID]bool // builds
@@ -66,6 +68,9 @@ func (f *forger) Execute(ctx context.Context, j *worker.Job) (*worker.Product, e
 // forges returns whether to forge a job's result. It remembers the builds whose first
 // result it forged.
 func (f *forger) forges(j *worker.Job) bool {
+	if j.Direct || f.onlyDirect {
+		return j.Direct
+	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if j.Builder {

@@ -57,6 +57,7 @@ var served = map[string]string{
 	"ActionCache.GetActionResult": accounts, "ActionCache.UpdateActionResult": nobody,
 	"Execution": nobody, "Operations": nobody, "PublishBuildEvent": nobody,
 	"Invocations.Note": accounts, "Invocations.Pass": "coordinator",
+	"Direct.Fallen": accounts, "Direct.FallenHere": "coordinator", "Direct.Serve": nobody, // but a worker of a private pool
 	"Window.Login": accounts,
 }
 

@@ -1,0 +1,88 @@
+package direct
+
+import (
+	"context"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cas"
+	"gavel/raftfsm/build"
+)
+
+// Fallen implements gavelv1.DirectServer.
+func (d *Desk) Fallen(ctx context.Context, in *gavelv1.FallenRequest) (*gavelv1.FallenAnswers, error) {
+	account, leave, err := d.farm.Admit(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer leave()
+	if !d.farm.Known(account) {
+		return nil, status.Error(codes.PermissionDenied, "only keys with an account of this farm are given direct answers")
+	}
+	out, err := d.fallen(ctx, account, in.SinceMillis)
+	if err != nil || d.book == nil || d.farm.Members == nil {
+		return out, err
+	}
+	for _, p := range d.farm.Members.Others() {
+		theirs, err := askPeer(ctx, p.Conn, &gavelv1.FallenRequest{SinceMillis: in.SinceMillis, Account: account[:]})
+		if err != nil {
+			return nil, status.Errorf(codes.FailedPrecondition, "%s does not say which of its direct answers held: start it, and try again (%s)", p.Name, status.Convert(err).Message())
+		}
+		out.Answers = append(out.Answers, theirs.GetAnswers()...)
+	}
+	return out, nil
+}
+
+// askPeer asks another coordinator. One of an earlier release has given no direct answers.
+func askPeer(ctx context.Context, conn grpc.ClientConnInterface, in *gavelv1.FallenRequest) (*gavelv1.FallenAnswers, error) {
+	for begun := time.Now(); ; {
+		out, err := gavelv1.NewDirectClient(conn).FallenHere(ctx, in)
+		if status.Code(err) == codes.Unimplemented {
+			return nil, nil
+		}
+		if status.Code(err) != codes.Unavailable || time.Since(begun) > peerPatience {
+			return out, err
+		}
+		select {
+		case <-time.After(peerPause):
+		case <-ctx.Done():
+			return nil, err
+		}
+	}
+}
+
+// FallenHere implements gavelv1.DirectServer.
+func (d *Desk) FallenHere(ctx context.Context, in *gavelv1.FallenRequest) (*gavelv1.FallenAnswers, error) {
+	if _, err := d.farm.Coordinator(ctx); err != nil {
+		return nil, err
+	}
+	if len(in.Account) != len(build.ID{}) {
+		return nil, status.Errorf(codes.InvalidArgument, "an account id of %d bytes, want 32", len(in.Account))
+	}
+	return d.fallen(ctx, build.ID(in.Account), in.SinceMillis)
+}
+
+func (d *Desk) fallen(ctx context.Context, account build.ID, since int64) (*gavelv1.FallenAnswers, error) {
+	out := new(gavelv1.FallenAnswers)
+	if d.book == nil {
+		return out, nil
+	}
+	records, err := d.book.fell(ctx, account, since)
+	if err != nil {
+		return nil, status.FromContextError(err).Err()
+	}
+	for _, r := range records[max(0, len(records)-maxFallen):] {
+		manifest := cas.Of(r.manifest.Bytes())
+		actionSum, manifestSum := r.action.Sum(), manifest.Sum()
+		out.Answers = append(out.Answers, &gavelv1.FallenAnswer{
+			GivenMillis: r.givenMillis, ActionDigest: actionSum[:], ActionBytes: uint64(r.action.Size),
+			ManifestDigest: manifestSum[:], ManifestBytes: uint64(manifest.Size),
+			Worker: r.worker[:], WorkerName: r.workerName, Signature: r.signature, Build: r.build, Row: int32(r.row), Verdict: r.verdict,
+		})
+	}
+	return out, nil
+}

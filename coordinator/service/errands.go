@@ -1,0 +1,122 @@
+package service
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+
+	"gavel/cas"
+	"gavel/cas/scope"
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+)
+
+// Errand is an action that a worker runs for a direct answer. The farm state does not know of it, so only
+// this coordinator lets the worker read its inputs and store its outputs.
+type Errand struct {
+	blobs  *Blobs
+	worker build.ID
+	leasedAction
+	manifest cas.Digest // zero unless the worker is to upload its files; guarded by errands.mu
+}
+
+// errands are those that have not ended.
+type errands struct {
+	mu sync.Mutex
+	of map[build.ID][]*Errand // by worker
+}
+
+func (e *errands) actionsOf(worker build.ID) (out []leasedAction) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for _, x := range e.of[worker] {
+		out = append(out, x.leasedAction)
+	}
+	return out
+}
+
+func (e *errands) uploadsOf(worker build.ID) (out []cas.Digest) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for _, x := range e.of[worker] {
+		if x.manifest != (cas.Digest{}) {
+			out = append(out, x.manifest)
+		}
+	}
+	return out
+}
+
+// InPrivatePool reports whether an account is a worker of a private pool.
+func InPrivatePool(st *raftfsm.State, account build.ID) bool {
+	w, ok := st.Worker(account)
+	if !ok {
+		return false
+	}
+	pool, ok := st.Pool(w.Pool)
+	return ok && pool.Lane == build.LaneHouse
+}
+
+// Errand lets a worker read the blobs of a requester's action, until the errand is ended.
+func (b *Blobs) Errand(worker, requester build.ID, action cas.Digest) *Errand {
+	x := &Errand{blobs: b, worker: worker, leasedAction: leasedAction{requester, action}}
+	b.errands.mu.Lock()
+	defer b.errands.mu.Unlock()
+	if b.errands.of == nil {
+		b.errands.of = map[build.ID][]*Errand{}
+	}
+	b.errands.of[worker] = append(b.errands.of[worker], x)
+	return x
+}
+
+// End takes the worker's rights away.
+func (x *Errand) End() {
+	e := &x.blobs.errands
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.of[x.worker] = slices.DeleteFunc(e.of[x.worker], func(y *Errand) bool { return y == x }); len(e.of[x.worker]) == 0 {
+		delete(e.of, x.worker)
+	}
+}
+
+// Deliver stores a result for the requester. files are contents of outputs. If there are others, upload must
+// have the worker upload them; otherwise it is nil.
+func (x *Errand) Deliver(ctx context.Context, m *build.Manifest, files [][]byte, upload func() error) error {
+	b := x.blobs
+	contents, err := contentsOf(m, files)
+	if err != nil {
+		return err
+	}
+	if upload == nil {
+		if !hasAll(m, contents) {
+			return errors.New("the manifest names a file that did not come with it")
+		}
+		return errors.Join(scope.NewView(b.store, b.accounts, x.requester).PutAll(ctx, contents)...)
+	}
+	if err := errors.Join(scope.NewView(b.store, b.accounts, x.worker).PutAll(ctx, contents)...); err != nil {
+		return err
+	}
+	summary := m.Summarise()
+	b.errands.mu.Lock()
+	x.manifest = manifestDigest(&summary)
+	b.errands.mu.Unlock()
+	if err := upload(); err != nil {
+		return err
+	}
+	_, blobs, err := b.uploaded(ctx, x.worker, &summary)
+	if err != nil {
+		return err
+	}
+	return b.accounts.Grant(ctx, x.requester, blobs)
+}
+
+// hasAll reports whether all files of a manifest are among the contents.
+func hasAll(m *build.Manifest, contents []cas.Content) bool {
+	came := map[cas.Digest]bool{cas.Empty: true}
+	for _, c := range contents {
+		came[c.Digest] = true
+	}
+	return !slices.ContainsFunc(m.Outputs, func(o build.Output) bool {
+		return o.Type == build.OutputFile && !came[cas.OfSum(o.Digest, int64(o.Size))]
+	})
+}

@@ -1,0 +1,199 @@
+package worker
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"os"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"gavel/api"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cas"
+	"gavel/cas/client"
+	"gavel/raftfsm/build"
+)
+
+const (
+	// directMembersEvery is how often a worker that gives direct answers asks who the coordinators are.
+	directMembersEvery = time.Minute
+	// directLogBytes and directManifestBytes bound a direct answer, with earlyFileBytes, so that it fits into one
+	// message. An action with more takes the usual way.
+	directLogBytes      = 1 << 20
+	directManifestBytes = 256 << 10
+)
+
+// answerer gives direct answers: it runs a short action at once when a coordinator asks and a slot is free.
+// The farm state knows nothing of that, so only the coordinator that asks lets it read the inputs.
+type answerer struct {
+	farm     *api.Client
+	workshop *workshop
+	content  content
+}
+
+type directStream = grpc.BidiStreamingClient[gavelv1.DirectAnswer, gavelv1.DirectCall]
+
+// run offers the worker to every coordinator until ctx ends.
+func (d *answerer) run(ctx context.Context) error {
+	var serving sync.WaitGroup
+	defer serving.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	served := map[string]context.CancelFunc{} // by address
+	for {
+		info, err := d.farm.Info(ctx)
+		if err != nil {
+			return err
+		}
+		now := map[string]context.CancelFunc{}
+		for _, m := range info.Coordinators {
+			if now[m.Address] = served[m.Address]; now[m.Address] == nil {
+				var at context.Context
+				at, now[m.Address] = context.WithCancel(ctx)
+				serving.Go(func() { d.offer(at, m.Address) })
+			}
+			delete(served, m.Address)
+		}
+		for _, stop := range served {
+			stop()
+		}
+		if served = now; !pause(ctx, directMembersEvery) {
+			return ctx.Err()
+		}
+	}
+}
+
+// offer serves one coordinator until ctx ends.
+func (d *answerer) offer(ctx context.Context, address string) {
+	conn, closeIt := d.farm.Only(address)
+	defer func() { _ = closeIt() }() // no call is under way
+	for {
+		err := d.serve(ctx, conn)
+		d.workshop.log.Debug("a coordinator asks for no direct answers now", "address", address, "why", err)
+		wait := feedPause
+		if code := status.Code(err); code == codes.FailedPrecondition || code == codes.Unimplemented || code == codes.PermissionDenied {
+			wait = directMembersEvery
+		}
+		if !pause(ctx, wait) {
+			return
+		}
+	}
+}
+
+// serve answers the calls of one stream, until it breaks.
+func (d *answerer) serve(ctx context.Context, conn grpc.ClientConnInterface) error {
+	store, err := client.New([]grpc.ClientConnInterface{conn}, client.Options{})
+	if err != nil {
+		return err
+	}
+	from := d.content
+	from.Uploader, from.fetcher = store, store
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	stream, err := gavelv1.NewDirectClient(conn).Serve(ctx)
+	if err != nil {
+		return err
+	}
+	calls := make(chan *gavelv1.DirectCall)
+	go func() { // when the coordinator gives up, the command is ended
+		defer close(calls)
+		for {
+			call, err := stream.Recv()
+			if err != nil {
+				cancel(err)
+				return
+			}
+			select {
+			case calls <- call:
+			case <-ctx.Done():
+				return
+			}
+		}
+	}()
+	for call := range calls {
+		if err := d.answer(ctx, stream, calls, call, &from); err != nil {
+			return err
+		}
+	}
+	return context.Cause(ctx)
+}
+
+// answer answers a call, and the one to upload that may follow.
+func (d *answerer) answer(ctx context.Context, stream directStream, calls <-chan *gavelv1.DirectCall, call *gavelv1.DirectCall, from blobs) error {
+	var id build.ID
+	_, _ = rand.Read(id[:]) // never fails
+	j := &Job{
+		Lease: id, Build: id, Platform: call.Platform, Builder: true, Direct: true, Account: string(call.Account), Dir: d.workshop.kept.work(id), from: from,
+		Begin: func(context.Context) func() error { return func() error { return nil } },
+	}
+	defer os.RemoveAll(j.Dir) // the next start removes what stays
+	m, said, err := d.execute(ctx, call, j)
+	if err != nil {
+		return stream.Send(&gavelv1.DirectAnswer{Declined: err.Error()})
+	}
+	if err := stream.Send(said); err != nil || !said.More {
+		return err
+	}
+	if next := <-calls; !next.GetUpload() {
+		return errors.New("the coordinator did not ask for the outputs")
+	}
+	if err := uploadOutputs(ctx, from, m, j.Outputs()); err != nil {
+		return err
+	}
+	return stream.Send(new(gavelv1.DirectAnswer))
+}
+
+// execute runs the action of a call, and returns its result and the signed answer.
+func (d *answerer) execute(ctx context.Context, call *gavelv1.DirectCall, j *Job) (*build.Manifest, *gavelv1.DirectAnswer, error) {
+	w := d.workshop
+	var sum build.ID
+	if err := idOf(call.ActionDigest, &sum); err != nil {
+		return nil, nil, err
+	}
+	j.Action = cas.OfSum(sum, int64(call.ActionBytes))
+	place := w.slots.queue(ctx)
+	defer place.leave()
+	if !place.ready() {
+		return nil, nil, errors.New("no slot is free")
+	}
+	log := new(boundedLog)
+	j.Log = log
+	p, err := w.executor.Execute(ctx, j)
+	if err != nil {
+		return nil, nil, err
+	}
+	m := p.Manifest
+	said := &gavelv1.DirectAnswer{Manifest: m.Bytes(), Log: log.text, RunMicros: p.Finished.Sub(p.Started).Microseconds()}
+	switch {
+	case m.Status != build.StatusExited || m.ExitCode != 0:
+		return nil, nil, errors.New("the command did not succeed")
+	case log.cut || len(said.Manifest) > directManifestBytes:
+		return nil, nil, errors.New("the command printed too much, or made too many files")
+	}
+	if said.Files, said.More, err = smallFiles(m, j.Outputs()); err != nil {
+		return nil, nil, err
+	}
+	if said.Signature, err = w.attester.signer.Sign(api.DirectAnswerBytes(w.farm, w.id, sum, cas.Of(said.Manifest).Sum())); err != nil {
+		return nil, nil, fmt.Errorf("signing: %w", err)
+	}
+	return m, said, nil
+}
+
+// boundedLog keeps up to directLogBytes.
+type boundedLog struct {
+	text []byte
+	cut  bool
+}
+
+func (l *boundedLog) Write(b []byte) (int, error) {
+	if l.cut = l.cut || len(l.text)+len(b) > directLogBytes; !l.cut {
+		l.text = append(l.text, b...)
+	}
+	return len(b), nil
+}
