@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"path/filepath"
+	"runtime"
 	"sync"
 
 	"cloud.google.com/go/longrunning/autogen/longrunningpb"
@@ -25,6 +26,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/seal"
 	"gavel/api/secure"
+	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/draw"
 	"gavel/verify/keys"
@@ -121,7 +123,7 @@ func (l *local) server(ctx context.Context) (*execution.Server, error) {
 		return nil, errors.Join(status.Errorf(codes.Unavailable, "the farm cannot build for this machine's programs yet: %v", err), c.Close())
 	}
 	door, err := execution.New(ctx, execution.Config{
-		Farm: c, Near: near{l}, Terms: l.terms, Shifts: true, Early: l.config.early(), Direct: answers, LogKey: l.logKey,
+		Farm: c, Near: near{l}, Terms: l.terms, Shifts: true, Cramped: l.cramped(), Early: l.config.early(), Direct: answers, LogKey: l.logKey,
 		Flags: l.flags(), Notes: l.notes, Pages: secure.Pages(l.config.logURL()), Log: l.node.log,
 	})
 	if err != nil {
@@ -151,6 +153,12 @@ func (l *local) connect(ctx context.Context) (*api.Client, error) {
 		}
 	}
 	return api.Dial(ctx, o)
+}
+
+// cramped reports whether the whole farm runs on this machine, and one shift can use all its processors.
+func (l *local) cramped() (one bool) {
+	l.node.fsm.Read(func(st *raftfsm.State) { one = st.Genesis().Simulated })
+	return one && runtime.GOMAXPROCS(0) < action.MaxRowsAtOnce
 }
 
 // flags name the farm and the key that it made for this machine's programs. gavel up puts the key

@@ -210,6 +210,13 @@ func (n *node) openConsensus(g *raftfsm.Genesis, links *peers) (*consensus.Node,
 			n.fsm.Read(func(s *raftfsm.State) { _, pending = s.NextDeadline() })
 			return pending
 		},
+		Due: func() (left time.Duration) {
+			n.fsm.Read(func(s *raftfsm.State) {
+				at, _ := s.NextDeadline()
+				left = time.Duration(min(at-s.Now(), time.Hour.Milliseconds())) * time.Millisecond
+			})
+			return left
+		},
 		// No deadline may pass while workers can neither fetch nor deliver.
 		Paused:   func() bool { return n.stores.Outage() != nil },
 		OpenDisk: n.in.OpenDisk,
@@ -252,7 +259,8 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 	}
 	duties, err := duty.New(duty.Config{
 		Genesis: g, Self: signer.ID, Dir: c.Dir, SealKey: sealKey, Source: duty.NewSource(n.fsm, signer.ID),
-		Propose: raft, Peers: links, Sign: signer, Store: files.access, Archive: archive, Log: n.log,
+		Propose: raft, Peers: links, Sign: signer, Store: files.access, Archive: archive, Log: n.log, Combine: n.fsm.Combine,
+		Leader: func() string { leader, _ := raft.Leader(); return leader.Name },
 	})
 	if err != nil {
 		return err

@@ -12,6 +12,8 @@ import (
 
 // FSM is the state machine that a node runs, entry by entry.
 type FSM struct {
+	known knownBeacons
+
 	mu      sync.RWMutex
 	genesis *Genesis
 	state   *State
@@ -29,11 +31,12 @@ func New(g *Genesis) (*FSM, error) {
 	if err := g.Validate(); err != nil {
 		return nil, err
 	}
-	s, err := foundState(g, cryptography{})
-	if err != nil {
+	f := &FSM{genesis: g, changed: make(chan struct{})}
+	var err error
+	if f.state, err = foundState(g, cryptography{&f.known}); err != nil {
 		return nil, fmt.Errorf("starting from genesis: %w", err)
 	}
-	return &FSM{genesis: g, state: s, changed: make(chan struct{})}, nil
+	return f, nil
 }
 
 // Apply carries out one Raft entry, a canonical build.Batch, and returns

@@ -15,8 +15,15 @@ import (
 // laidAhead is how many rows of a shift have their inputs before their turn.
 const laidAhead = 3
 
-// rowsAtOnce returns how many rows of a shift run at the same time: one on each processor of a slot.
-func rowsAtOnce(slots int) int { return min(max(1, runtime.GOMAXPROCS(0)/slots), action.MaxRowsAtOnce) }
+// rowsAtOnce returns how many rows of a shift run at the same time: one on each processor of a slot. If those are
+// several, one more fills the time in which the others wait for their sandboxes.
+func rowsAtOnce(slots int) int {
+	processors := runtime.GOMAXPROCS(0) / slots
+	if processors < 2 {
+		return 1
+	}
+	return min(processors+1, action.MaxRowsAtOnce)
+}
 
 // shift executes the job of a shift.
 func (s *sandboxed) shift(ctx context.Context, j *Job, a *action.Action) (*Product, error) {

@@ -122,7 +122,7 @@ func (s *Server) confirm(p *Prepared, client []byte, r request, given *repb.Acti
 		return
 	}
 	s.hold(result)
-	s.remember(s.ctx, r.action, client, result)
+	s.remember(s.ctx, r.action, client, p.Action, result)
 }
 
 // again builds an action alone, because the shift has no verdict from which its client has a result.

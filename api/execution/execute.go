@@ -151,7 +151,7 @@ func (s *Server) run(ctx context.Context, j *job, r request) (*repb.ExecuteRespo
 		s.work.Go(func() { s.confirm(prepared, raw, r, result, end) })
 	} else {
 		s.hold(result)
-		s.remember(ctx, r.action, raw, result)
+		s.remember(ctx, r.action, raw, prepared.Action, result)
 	}
 	message := s.messageOf(j)
 	if result.ExitCode != 0 && wantsNetwork(result.StdoutRaw) {
@@ -162,10 +162,11 @@ func (s *Server) run(ctx context.Context, j *job, r request) (*repb.ExecuteRespo
 
 // remember offers a result to the action cache. The farm keeps it if it finds it right. Without that
 // the next client builds again.
-func (s *Server) remember(ctx context.Context, name cas.Digest, client []byte, result *repb.ActionResult) {
+func (s *Server) remember(ctx context.Context, name cas.Digest, client []byte, prepared *action.Action, result *repb.ActionResult) {
 	if result.ExitCode != 0 || cacheless(client) {
 		return
 	}
+	ctx = context.WithValue(ctx, preparedKey{name}, prepared)
 	if err := s.offer(ctx, &repb.UpdateActionResultRequest{ActionDigest: name.Proto(), ActionResult: result}); err != nil {
 		s.config.Log.Warn("a result is not in the action cache", "action", name, "why", err)
 	}

@@ -14,11 +14,20 @@ const (
 	// patienceEach is how long an action waits for its shift to fill, for each row of a full one. In all
 	// it waits half the length of a shift at most.
 	patienceEach = 20 * time.Millisecond
+	// wholeUpTo is how long a shift of a cramped farm may take that has all actions in flight.
+	wholeUpTo = shiftLength / 2
 )
 
-// share returns how many rows fill a shift; g.mu is held. It is half of what the account keeps in
-// flight, so that one shift can be built while another is agreed on.
-func (g *gatherer) share() int { return max(1, (g.inFlight()+1)/2) }
+// share returns how many rows fill a shift if each usually takes so long; g.mu is held. It is half of what the
+// account keeps in flight, so that one shift can be built while another is agreed on. On a cramped farm a second
+// short shift costs more than that gains.
+func (g *gatherer) share(each time.Duration) int {
+	all := g.inFlight()
+	if g.server.config.Cramped && time.Duration(all)*each <= wholeUpTo {
+		return max(1, all)
+	}
+	return max(1, (all+1)/2)
+}
 
 // inFlight returns how many actions the account keeps in flight; g.mu is held.
 func (g *gatherer) inFlight() int { return max(g.crowd, len(g.waiting)+g.rows) }
@@ -36,7 +45,7 @@ func (g *gatherer) due() time.Time {
 	took, _ := g.fits(first.kind, nameOf(first.kind, first.Action))
 	took = max(took, time.Millisecond)
 	length := g.length(took)
-	full := min(g.share(), first.most, int(length/took))
+	full := min(g.share(took), first.most, int(length/took))
 	if len(g.waiting) >= full {
 		return first.came.Add(shiftPause)
 	}

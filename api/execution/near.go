@@ -7,6 +7,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"gavel/api/action"
 	"gavel/cas"
 )
 
@@ -16,6 +17,16 @@ import (
 type Near interface {
 	cas.Opener
 	repb.ActionCacheServer
+}
+
+// preparedKey names, in a context, what Prepare has made of a client's action.
+type preparedKey struct{ client cas.Digest }
+
+// PreparedIn returns what Prepare makes of a client's action, if a call of Near comes from a server that has
+// prepared it. Otherwise it returns nil.
+func PreparedIn(ctx context.Context, client cas.Digest) *action.Action {
+	a, _ := ctx.Value(preparedKey{client}).(*action.Action)
+	return a
 }
 
 // lookUp asks the action cache for a result.

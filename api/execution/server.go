@@ -38,6 +38,8 @@ type Config struct {
 	Flags string
 	// Shifts lets the farm build many short actions at once. That is for pools without prices.
 	Shifts bool
+	// Cramped says that all nodes of the farm share so few processors that one shift keeps them busy.
+	Cramped bool
 	// Early gives clients a result as soon as its builder has committed to it, where the farm allows
 	// it. Others build it again meanwhile.
 	Early bool

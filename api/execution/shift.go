@@ -163,9 +163,9 @@ func (g *gatherer) begin() {
 
 // next takes the rows of the next shift from those that wait; g.mu is held.
 func (g *gatherer) next() []*row {
-	share := g.share()
 	usual, _ := g.fits(g.waiting[0].kind, "")
-	longest := g.length(max(usual, time.Millisecond))
+	usual = max(usual, time.Millisecond)
+	share, longest := g.share(usual), g.length(usual)
 	var l load
 	kept := g.waiting[:0]
 	for _, r := range g.waiting {

@@ -21,6 +21,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"gavel/api/action"
 	"gavel/api/execution"
 	"gavel/cas"
 	"gavel/cas/names"
@@ -287,15 +288,10 @@ func (s *Server) check(ctx context.Context, caller build.ID, d cas.Digest, b *bu
 	if b.Requester != caller || b.State != build.Settled && b.State != build.Pricing {
 		return nil, nil, errors.New("the build that it names is not yours, or has no result yet")
 	}
-	raw, command, err := s.config.Blobs.Encoded(ctx, caller, d)
+	a, err := s.prepare(ctx, caller, d)
 	if err != nil {
 		return nil, nil, err
 	}
-	prepared, err := execution.Prepare(ctx, cas.InProcess{Store: s.config.Blobs.View(caller)}, raw, command)
-	if err != nil {
-		return nil, nil, err
-	}
-	a := prepared.Action
 	m, err := s.result(ctx, caller, b, a, row)
 	if err != nil {
 		return nil, nil, err
@@ -319,4 +315,20 @@ func (s *Server) check(ctx context.Context, caller build.ID, d cas.Digest, b *bu
 		blobs = append(blobs, blob{t.Sum(), uint64(t.Size)})
 	}
 	return m, blobs, nil
+}
+
+// prepare returns a client's action as the farm builds it.
+func (s *Server) prepare(ctx context.Context, caller build.ID, d cas.Digest) (*action.Action, error) {
+	if a := execution.PreparedIn(ctx, d); a != nil {
+		return a, nil
+	}
+	raw, command, err := s.config.Blobs.Encoded(ctx, caller, d)
+	if err != nil {
+		return nil, err
+	}
+	prepared, err := execution.Prepare(ctx, cas.InProcess{Store: s.config.Blobs.View(caller)}, raw, command)
+	if err != nil {
+		return nil, err
+	}
+	return prepared.Action, nil
 }

@@ -68,9 +68,12 @@ type Config struct {
 	// Pending reports whether the applied state waits for a certain farm time. The leader
 	// sends ticks only then.
 	Pending func() bool
+	// Due, if set, returns the farm time that is left until then. Ticks are rarer while that is long
+	// and no commands come.
+	Due func() time.Duration
 	// Paused, if set, reports whether farm time must stand still. Ticks then add no time.
 	Paused func() bool
-	// Tick is the time between two ticks.
+	// Tick is how late a deadline may be noticed, and how old farm time may be for a command.
 	Tick time.Duration
 	// Timing is DefaultTiming unless set.
 	Timing Timing

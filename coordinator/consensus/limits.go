@@ -20,7 +20,7 @@ const (
 	maxQueuedCalls = 4096
 
 	// After barrierBurst entries without commands, a node asks for one more every barrierEvery. That is
-	// as many as there are ticks while a build runs.
+	// as many as there are ticks in a busy farm.
 	barrierBurst = 64
 	barrierEvery = 100 * time.Millisecond
 
@@ -41,6 +41,10 @@ const (
 	// maxTickMillis bounds the time that one tick adds. Otherwise all assignments would
 	// expire at once after the leader's process was paused.
 	maxTickMillis = 1000
+
+	// lazyTicks is after how many intervals a tick comes although no deadline is due and no command has
+	// come, so that readers see farm time go on.
+	lazyTicks = 5
 
 	// clockAge is how old the state's wall time may be when a command is proposed. If it is
 	// older, the leader first sends a tick, because there are no regular ticks while

@@ -15,7 +15,6 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -37,9 +36,9 @@ type Node struct {
 	batching  chan struct{} // closed when batchLoop has ended
 	stopped   chan struct{} // closed when raft has shut down
 	loops     sync.WaitGroup
-	ticks     atomic.Uint64             // ticks proposed by this process
-	ticked    atomic.Pointer[time.Time] // when the last tick was applied
-	currentIn atomic.Uint64             // the last term in which LeadsCurrent has applied an entry
+	ticks     atomic.Uint64 // ticks proposed by this process
+	ticker    *ticker
+	currentIn atomic.Uint64 // the last term in which LeadsCurrent has applied an entry
 
 	observer     *raft.Observer
 	observations chan raft.Observation
@@ -158,8 +157,8 @@ func (n *Node) start(trans transport) {
 		return ok
 	})
 	n.raft.RegisterObserver(n.observer)
-	t := &ticker{
-		interval: n.config.Tick, pending: n.config.Pending, paused: n.config.Paused, changed: n.config.FSM.Changed,
+	n.ticker = &ticker{
+		interval: n.config.Tick, pending: n.config.Pending, due: n.config.Due, paused: n.config.Paused, changed: n.config.FSM.Changed,
 		leading: n.raft.LeaderCh(), propose: n.tick,
 	}
 	n.loops.Go(n.batchLoop)
@@ -169,7 +168,7 @@ func (n *Node) start(trans transport) {
 			n.failed <- err
 		}
 	})
-	n.loops.Go(func() { t.run(n.ctx) })
+	n.loops.Go(func() { n.ticker.run(n.ctx) })
 	n.loops.Go(func() { n.compact(n.ctx) })
 }
 

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"sync/atomic"
-	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -175,15 +174,14 @@ func (n *Node) gather(first *call) (batch []*call, next *call) {
 func (n *Node) decide(batch []*call) {
 	if n.raft.State() == raft.Leader {
 		commands := concat(batch)
-		if len(commands) > 0 && time.Since(n.clock()) > clockAge {
-			// This tick adds no farm time. It only updates the wall time that the state
-			// records for these commands.
-			if err := n.tick(build.Tick{WallMillis: time.Now().UnixMilli()}); err != nil {
-				answer(batch, nil, 0, false, fmt.Errorf("%w: the wall time could not be updated: %v", ErrNoLeader, err))
-				return
-			}
+		var tick raft.Future
+		if len(commands) > 0 && n.ticker.stale() {
+			tick = n.apply(n.tickOf(n.ticker.take(false))) // without waiting, so that both reach the disks together
 		}
 		outcomes, index, err := n.lead(commands)
+		if tick != nil && n.await(tick) != nil {
+			n.ticker.lost()
+		}
 		answer(batch, outcomes, index, false, err)
 		return
 	}
@@ -225,7 +223,7 @@ func answer(batch []*call, outcomes []build.Outcome, index uint64, forwarded boo
 // lead proposes commands as one Raft entry and waits until it is applied here.
 // Raft ends the wait itself when leadership is lost.
 func (n *Node) lead(commands []build.Command) ([]build.Outcome, uint64, error) {
-	future := n.raft.Apply(wire.Encode(&build.Batch{Commands: commands}), enqueueTimeout)
+	future := n.apply(commands)
 	switch err := n.await(future); {
 	case err == nil:
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipTransferInProgress):
@@ -241,6 +239,11 @@ func (n *Node) lead(commands []build.Command) ([]build.Outcome, uint64, error) {
 		panic(fmt.Sprintf("consensus: state machine answered %d commands with %T of length %d", len(commands), future.Response(), len(outcomes)))
 	}
 	return outcomes, future.Index(), nil
+}
+
+// apply gives Raft commands as one entry.
+func (n *Node) apply(commands []build.Command) raft.ApplyFuture {
+	return n.raft.Apply(wire.Encode(&build.Batch{Commands: commands}), enqueueTimeout)
 }
 
 // await is future.Error, but it also ends when the node stops. Raft never answers for an
@@ -304,24 +307,17 @@ func (n *Node) whileLeading(ctx context.Context, leader Peer) {
 }
 
 // tick proposes a tick without the queue, so that it neither waits for other commands nor
-// is forwarded. Its request id consists of the term and a counter, which is unique without
-// randomness.
+// is forwarded.
 func (n *Node) tick(t build.Tick) error {
-	c := build.Command{Version: build.Version, Type: build.TypeTick, Payload: wire.Encode(&t)}
-	binary.BigEndian.PutUint64(c.Request[:8], n.raft.CurrentTerm())
-	binary.BigEndian.PutUint64(c.Request[8:], n.ticks.Add(1))
-	_, _, err := n.lead([]build.Command{c})
-	if err == nil {
-		now := time.Now()
-		n.ticked.Store(&now)
-	}
+	_, _, err := n.lead(n.tickOf(t))
 	return err
 }
 
-// clock returns when this node last sent a tick, or zero if it never did.
-func (n *Node) clock() time.Time {
-	if at := n.ticked.Load(); at != nil {
-		return *at
-	}
-	return time.Time{}
+// tickOf returns the entry of a tick. Its request id consists of the term and a counter, which is
+// unique without randomness.
+func (n *Node) tickOf(t build.Tick) []build.Command {
+	c := build.Command{Version: build.Version, Type: build.TypeTick, Payload: wire.Encode(&t)}
+	binary.BigEndian.PutUint64(c.Request[:8], n.raft.CurrentTerm())
+	binary.BigEndian.PutUint64(c.Request[8:], n.ticks.Add(1))
+	return []build.Command{c}
 }

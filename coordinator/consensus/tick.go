@@ -2,6 +2,7 @@ package consensus
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"gavel/raftfsm/build"
@@ -10,48 +11,46 @@ import (
 // ticker advances farm time while this node leads and the state waits for a time. It
 // measures with the monotonic clock, so a wrong or corrected wall clock has no effect. Time
 // without a leader is not counted.
+//
+// Each tick is an entry on every disk, so ticks come only where they matter: at a deadline, before
+// commands, and after lazyTicks intervals without either.
 type ticker struct {
 	interval time.Duration
 	pending  func() bool
-	paused   func() bool // may be nil
+	due      func() time.Duration // farm time until the next deadline; nil counts as 0
+	paused   func() bool          // may be nil
 	changed  func() <-chan struct{}
 	leading  <-chan bool // receives true or false when this node gains or loses the lead
 	propose  func(build.Tick) error
+
+	mu   sync.Mutex // guards what follows
+	last time.Time  // up to which ticks have counted; zero during a pause, when a tick adds no time
+	sent time.Time  // of the last tick
 }
 
-// run sends ticks until ctx ends. Only one goroutine may use t.
+// run sends ticks until ctx ends.
 func (t *ticker) run(ctx context.Context) {
-	var (
-		leads bool
-		last  time.Time // time of the last tick; zero after a pause, when the next tick adds no time
-		next  time.Time // earliest time of the next tick
-	)
+	leads := false
 	timer := time.NewTimer(0)
 	defer timer.Stop()
+	var next time.Time // earliest time of the next tick
 	for {
 		changed := t.changed() // must be called before pending, so that no change is missed
-		active := leads && t.pending()
-		wait := time.Until(next)
-		if active && wait <= 0 {
-			last, next = t.tick(last)
-			select { // check these even if each tick takes longer than the interval
-			case leads = <-t.leading:
-				last = time.Time{}
-			case <-ctx.Done():
-				return
-			default:
-			}
-			continue
-		}
 		timer.Stop()
-		if active {
+		if !leads || !t.pending() {
+			t.pause()
+		} else if wait := max(time.Until(next), t.untilNext()); wait > 0 {
 			timer.Reset(wait)
 		} else {
-			last = time.Time{}
+			next = time.Now().Add(t.interval)
+			if t.propose(t.take(true)) != nil {
+				t.lost() // this node is losing the lead; if it leads again later, the time between is not counted
+			}
+			timer.Reset(0)
 		}
 		select {
 		case leads = <-t.leading:
-			last = time.Time{}
+			t.pause()
 		case <-changed:
 		case <-timer.C:
 		case <-ctx.Done():
@@ -60,22 +59,60 @@ func (t *ticker) run(ctx context.Context) {
 	}
 }
 
-// tick proposes one tick. It returns the time of this tick, or zero if it failed, and the
-// earliest time of the next.
-func (t *ticker) tick(last time.Time) (newLast, next time.Time) {
-	now := time.Now()
-	tick := build.Tick{WallMillis: now.UnixMilli()}
-	if !last.IsZero() && (t.paused == nil || !t.paused()) {
+func (t *ticker) pause() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.last = time.Time{}
+}
+
+// untilNext returns how long the next tick can wait if no command comes.
+func (t *ticker) untilNext() time.Duration {
+	gap := t.interval
+	if t.due != nil {
+		gap = max(t.interval, min(t.due(), lazyTicks*t.interval, maxTickMillis*time.Millisecond/2))
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.last.IsZero() {
+		return 0
+	}
+	return time.Until(t.last.Add(gap))
+}
+
+// stale reports whether commands need a tick before them. During a pause it adds no farm time, and only
+// updates the wall time that the state records for them.
+func (t *ticker) stale() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.last.IsZero() {
+		return time.Since(t.sent) > clockAge
+	}
+	return time.Since(t.sent) >= t.interval
+}
+
+// take returns a tick for the time since the last one, which the caller must propose. If resume is set, it ends a
+// pause.
+func (t *ticker) take(resume bool) build.Tick {
+	stands := t.paused != nil && t.paused()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.sent = time.Now()
+	tick := build.Tick{WallMillis: t.sent.UnixMilli()}
+	switch {
+	case !t.last.IsZero() && !stands:
 		// Only whole milliseconds are added; the rest counts for the next tick.
-		tick.ElapsedMillis = now.Sub(last).Milliseconds()
-		now = last.Add(time.Duration(tick.ElapsedMillis) * time.Millisecond)
-		tick.ElapsedMillis = min(tick.ElapsedMillis, maxTickMillis)
+		elapsed := t.sent.Sub(t.last).Milliseconds()
+		t.last = t.last.Add(time.Duration(elapsed) * time.Millisecond)
+		tick.ElapsedMillis = min(elapsed, maxTickMillis)
+	case !t.last.IsZero() || resume:
+		t.last = t.sent
 	}
-	next = now.Add(t.interval)
-	if err := t.propose(tick); err != nil {
-		// This node is losing the lead. If it leads again later, the time between is not
-		// counted.
-		return time.Time{}, next
-	}
-	return now, next
+	return tick
+}
+
+// lost notes that a tick may not have been applied, so that the next commands get another.
+func (t *ticker) lost() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.last, t.sent = time.Time{}, time.Time{}
 }

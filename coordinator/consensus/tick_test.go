@@ -21,6 +21,7 @@ type tickBench struct {
 	ch      chan struct{}
 	fail    error
 	slow    time.Duration
+	ticker  *ticker
 	got     []int64
 	at      []time.Duration
 	begin   time.Time
@@ -72,6 +73,7 @@ func runTicker(t *testing.T, play func(b *tickBench)) {
 	synctest.Test(t, func(t *testing.T) {
 		b := &tickBench{ch: make(chan struct{}), begin: time.Now(), leading: make(chan bool, 1)}
 		tk := &ticker{interval: 100 * time.Millisecond, pending: b.pending, paused: b.paused.Load, changed: b.changed, leading: b.leading, propose: b.propose}
+		b.ticker = tk
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan struct{})
 		go func() { tk.run(ctx); close(done) }()
@@ -138,6 +140,42 @@ func TestTicksMeasureWhatPassed(t *testing.T) {
 		b.set(true)
 		pass(61 * time.Second)
 		want(t, b, "stopped for half a minute", 0, 1000)
+	})
+}
+
+// Without commands, ticks wait for a deadline or for half a second. No time is lost or counted twice by those
+// that come before commands.
+func TestTicksComeWhereTheyMatter(t *testing.T) {
+	runTicker(t, func(b *tickBench) {
+		var left atomic.Int64
+		left.Store(int64(time.Hour))
+		b.ticker.due = func() time.Duration { return time.Duration(left.Load()) }
+		b.leading <- true
+		b.set(true)
+		pass(1050 * time.Millisecond)
+		want(t, b, "a far deadline", 0, 500, 500)
+		if b.ticker.stale() {
+			t.Error("a command 50 ms after a tick needs another")
+		}
+		pass(80 * time.Millisecond)
+		if stale, tick := b.ticker.stale(), b.ticker.take(false); !stale || tick.ElapsedMillis != 130 {
+			t.Errorf("a command 130 ms after a tick needs another: %v, of %d ms", stale, tick.ElapsedMillis)
+		}
+		left.Store(int64(230 * time.Millisecond))
+		b.set(true)
+		pass(229 * time.Millisecond)
+		want(t, b, "before a near deadline")
+		pass(time.Millisecond)
+		want(t, b, "at the deadline", 230)
+		b.set(false)
+		pass(2 * time.Second)
+		if stale, tick := b.ticker.stale(), b.ticker.take(false); !stale || tick.ElapsedMillis != 0 {
+			t.Errorf("a command in a pause needs a tick: %v, of %d ms", stale, tick.ElapsedMillis)
+		}
+		pass(time.Minute)
+		b.set(true)
+		pass(time.Millisecond)
+		want(t, b, "after the pause", 0)
 	})
 }
 

@@ -52,7 +52,7 @@ type Store interface {
 	Stored(ctx context.Context, b *build.Build, attempt int) error
 }
 
-// Config configures New. All fields except Archive and Log are required.
+// Config configures New. All fields from Archive on are optional.
 type Config struct {
 	Genesis *raftfsm.Genesis
 	Self    ID               // which coordinator this node is
@@ -65,6 +65,10 @@ type Config struct {
 	Store   Store
 	Archive *Archive // receives settled builds; nil keeps none
 	Log     *slog.Logger
+	// Combine stands for beacon.Group.Combine.
+	Combine func(g *beacon.Group, msg []byte, partials []beacon.Partial) (beacon.Signature, error)
+	// Leader returns the name of the coordinator that leads, or "" if none is known.
+	Leader func() string
 }
 
 // Duties carries out the duties of one coordinator.
@@ -85,6 +89,12 @@ type Duties struct {
 func New(c Config) (*Duties, error) {
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)
+	}
+	if c.Combine == nil {
+		c.Combine = (*beacon.Group).Combine
+	}
+	if c.Leader == nil {
+		c.Leader = func() string { return "" }
 	}
 	d := &Duties{
 		config: c, cluster: c.Genesis.Digest(), log: c.Log,

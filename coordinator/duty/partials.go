@@ -185,13 +185,18 @@ func (d *Duties) answerDemand(ctx context.Context, of signing) {
 }
 
 // spread sends a partial signature to every peer. It retries until the peer has it or the
-// duty ends.
+// duty ends. Only the leader needs it at once, and the duty has usually ended before the turn of any other.
 func (d *Duties) spread(ctx context.Context, members []build.Coordinator, demand raftfsm.Demand, part beacon.Partial) {
+	leader := d.config.Leader()
+	led := slices.ContainsFunc(members, func(m build.Coordinator) bool { return m.Name == leader })
 	for _, peer := range members {
 		if peer.ID == d.config.Self {
 			continue
 		}
 		d.loops.Go(func() {
+			if led && peer.Name != leader && !pause(ctx, rankDelay/2) {
+				return
+			}
 			var b backoff
 			for {
 				call, cancel := context.WithTimeout(ctx, peerTimeout)
@@ -219,7 +224,7 @@ func (d *Duties) combine(ctx context.Context, group *beacon.Group, members []bui
 			var sig beacon.Signature
 			var err error
 			if e := d.compute(ctx, func() {
-				if sig, err = group.Combine(msg, parts); err != nil {
+				if sig, err = d.config.Combine(group, msg, parts); err != nil {
 					d.noteWrong(wrong, group, members, msg, parts)
 				}
 			}); e != nil {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math/big"
+	"sync/atomic"
 
 	bls "github.com/consensys/gnark-crypto/ecc/bls12-381"
 	"github.com/consensys/gnark-crypto/ecc/bls12-381/fr"
@@ -68,6 +69,27 @@ func decodeG2(b []byte) (p bls.G2Affine, err error) {
 		return p, fmt.Errorf("%w: G2: not canonical", ErrBadPoint)
 	}
 	return p, nil
+}
+
+// lastKey is what decodeKey has read last. Nearly all signatures are of one key, and to read it takes a tenth of
+// the time of a check.
+var lastKey atomic.Pointer[decodedKey]
+
+type decodedKey struct {
+	raw   string
+	point bls.G2Affine
+}
+
+// decodeKey is decodeG2 for a key that is used again and again.
+func decodeKey(b []byte) (bls.G2Affine, error) {
+	if last := lastKey.Load(); last != nil && last.raw == string(b) {
+		return last.point, nil
+	}
+	p, err := decodeG2(b)
+	if err == nil {
+		lastKey.Store(&decodedKey{string(b), p})
+	}
+	return p, err
 }
 
 // decodeScalar reads 32 bytes big-endian below the group order.

@@ -90,7 +90,7 @@ func (k GroupKey) Check() error {
 }
 
 func verify(key, msg []byte, sig Signature) error {
-	point, err := decodeG2(key)
+	point, err := decodeKey(key)
 	if err != nil {
 		return fmt.Errorf("reading public key: %w", err)
 	}

@@ -51,6 +51,9 @@ func (e *rowEnd) last() bool { return e.err != nil || e.result.Status.ResourceLi
 // shift ends, and it has no outputs: the cause may be this machine.
 func (s *Shift) Run(ctx context.Context) (*build.Manifest, error) {
 	r := &shiftRun{Shift: s, ends: make([]*rowEnd, len(s.Rows))}
+	if err := os.MkdirAll(filepath.Dir(filepath.Join(s.OutputDir, action.RowOutputs(0))), 0o755); err != nil {
+		return nil, err
+	}
 	var others sync.WaitGroup
 	for range min(s.AtOnce, len(s.Rows)) - 1 {
 		others.Go(func() { r.work(ctx) })
@@ -133,7 +136,7 @@ func (r *shiftRun) end(i int, e *rowEnd) {
 // row runs one row with the inputs in dir.
 func (s *Shift) row(ctx context.Context, i int, dir string) (m *build.Manifest, log action.RowLog, err error) {
 	out := filepath.Join(s.OutputDir, action.RowOutputs(i))
-	if err := os.MkdirAll(out, 0o755); err != nil {
+	if err := os.Mkdir(out, 0o755); err != nil {
 		return nil, log, err
 	}
 	var printed bytes.Buffer
