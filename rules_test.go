@@ -71,8 +71,6 @@ var rooms = []room{
 		"github.com/bazelbuild/remote-apis", "google.golang.org/genproto", "github.com/opencontainers/go-digest",
 		"github.com/klauspost/compress", "github.com/zeebo/blake3", "golang.org/x/sys",
 	}, protocol...)},
-	// Trees of many small files are laid out as EROFS.
-	{"cas/inputs", []string{"cas"}, []string{"github.com/erofs/go-erofs", "golang.org/x/sys"}},
 	// AWS's credentials file is in the format INI.
 	{"cas/remote/s3", []string{"cas"}, []string{"github.com/minio/minio-go", "gopkg.in/ini.v1"}},
 	// Verifying a draw means verifying the beacon; the rest is signatures, attestations and log proofs.

@@ -79,13 +79,22 @@ func (d Digest) Sum() (sum [sha256.Size]byte) {
 	return sum
 }
 
+// isHex has the digits of a hash. Comparisons take several times as long, because the processor cannot foresee
+// whether a letter comes next.
+var isHex = func() (is [256]bool) {
+	for _, c := range []byte("0123456789abcdef") {
+		is[c] = true
+	}
+	return is
+}()
+
 // Validate returns an error if d is malformed.
 func (d Digest) Validate() error {
 	if len(d.Hash) != 2*sha256.Size {
 		return fmt.Errorf("hash %q has %d characters, not the 64 of SHA-256", clip(d.Hash), len(d.Hash))
 	}
 	for _, c := range []byte(d.Hash) {
-		if (c < '0' || c > '9') && (c < 'a' || c > 'f') {
+		if !isHex[c] {
 			return fmt.Errorf("hash %q holds %q, which is not a lower-case hex digit", d.Hash, c)
 		}
 	}

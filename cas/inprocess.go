@@ -3,6 +3,8 @@ package cas
 import (
 	"context"
 	"io"
+	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 )
@@ -65,4 +67,32 @@ func Parallel[T any](ctx context.Context, n int, items []T, do func(context.Cont
 	work() // most calls have one item, which then wakes no other thread
 	wg.Wait()
 	return context.Cause(ctx)
+}
+
+// filterPart is how many digests one processor looks at in a row. Fewer are not worth waking another.
+const filterPart = 256
+
+// Filter returns the digests that keep wants, in their order. For many it uses all processors.
+func Filter(ctx context.Context, ds []Digest, keep func(Digest) (bool, error)) ([]Digest, error) {
+	kept := make([][]Digest, (len(ds)+filterPart-1)/filterPart)
+	parts := make([]int, len(kept))
+	for i := range parts {
+		parts[i] = i
+	}
+	err := Parallel(ctx, runtime.GOMAXPROCS(0), parts, func(_ context.Context, i int) error {
+		for _, d := range ds[i*filterPart : min((i+1)*filterPart, len(ds))] {
+			ok, err := keep(d)
+			if err != nil {
+				return err
+			}
+			if ok {
+				kept[i] = append(kept[i], d)
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return slices.Concat(kept...), nil
 }

@@ -142,15 +142,11 @@ func (l *local) open() *execution.Server {
 	return l.door
 }
 
+// connect dials this coordinator, whose store and cache the calls of near use. The client learns of the others from it.
 func (l *local) connect(ctx context.Context) (*api.Client, error) {
 	o := api.Options{
 		Endpoints: []string{l.config.self().Address}, Signer: commandKey{l.key}, Cluster: l.node.cluster,
 		CoordinatorKeys: l.node.encryption.keys, Secure: l.config.Secure, Dial: l.node.in.Dial,
-	}
-	for _, p := range l.config.Peers {
-		if p.Name != l.config.Name {
-			o.Endpoints = append(o.Endpoints, p.Address)
-		}
 	}
 	return api.Dial(ctx, o)
 }

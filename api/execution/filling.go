@@ -33,8 +33,11 @@ func (g *gatherer) share(each time.Duration) int {
 func (g *gatherer) inFlight() int { return max(g.crowd, len(g.waiting)+g.rows) }
 
 // length returns how long a shift may take whose rows usually take so long; g.mu is held. It is up to
-// twice shiftLength if rows would otherwise wait for other shifts to end.
+// twice shiftLength if rows would otherwise wait for other shifts to end, as they do on a cramped farm.
 func (g *gatherer) length(each time.Duration) time.Duration {
+	if g.server.config.Cramped {
+		return 2 * shiftLength
+	}
 	rows := (g.inFlight() + shiftsAtOnce - 1) / shiftsAtOnce
 	return min(max(shiftLength, time.Duration(rows)*each), 2*shiftLength)
 }

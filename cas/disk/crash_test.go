@@ -80,12 +80,19 @@ func (w *crashingWhole) Sync() error {
 	})
 }
 
-func (c *crashing) Rename(from, to string) error {
+func (c *crashing) Rename(from, to string) error { return c.move(from, to, c.osFiles.Rename) }
+
+func (c *crashing) RenameNew(from, to string) error { return c.move(from, to, c.osFiles.RenameNew) }
+
+func (c *crashing) move(from, to string, rename func(from, to string) error) error {
 	return c.step(func() error {
+		if err := rename(from, to); err != nil {
+			return err
+		}
 		c.dirty[to] = c.dirty[from]
 		delete(c.dirty, from)
 		c.undone[to] = from
-		return c.osFiles.Rename(from, to)
+		return nil
 	})
 }
 

@@ -18,6 +18,8 @@ type filesystem interface {
 	// Write writes a whole small file.
 	Write(path string, content []byte) error
 	Rename(from, to string) error
+	// RenameNew is Rename, unless there is a file in place.
+	RenameNew(from, to string) error
 	Remove(path string) error
 	SyncDir(path string) error
 	// Whole returns the file system of a directory, or nil if it cannot be synced at once.
@@ -56,6 +58,10 @@ func (osFiles) Rename(from, to string) error {
 		return &os.LinkError{Op: "rename", Old: from, New: to, Err: err}
 	}
 	return nil
+}
+
+func (osFiles) RenameNew(from, to string) error {
+	return unix.Renameat2(unix.AT_FDCWD, from, unix.AT_FDCWD, to, unix.RENAME_NOREPLACE)
 }
 
 func (osFiles) Remove(path string) error { return os.Remove(path) }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"time"
 
@@ -71,10 +72,13 @@ func (s *Store) journal(blobs []cas.Content) error {
 func (s *Store) place(f File) (old string, err error) {
 	temp := s.staging.newPath()
 	if err = s.files.Write(temp, f.Content); err == nil {
-		if unix.Renameat2(unix.AT_FDCWD, temp, unix.AT_FDCWD, f.Path, unix.RENAME_EXCHANGE) == nil {
+		if err = s.files.RenameNew(temp, f.Path); err == nil {
+			return "", nil
+		}
+		if errors.Is(err, fs.ErrExist) && unix.Renameat2(unix.AT_FDCWD, temp, unix.AT_FDCWD, f.Path, unix.RENAME_EXCHANGE) == nil {
 			return temp, nil
 		}
-		err = s.files.Rename(temp, f.Path) // there is none, or the file system cannot exchange files
+		err = s.files.Rename(temp, f.Path) // it has just gone, or the file system knows neither way
 	}
 	if err != nil {
 		_ = s.files.Remove(temp) // if this fails too, a later sweep removes the file

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"gavel/cas"
+	"gavel/cas/small"
 )
 
 // Options are the settings of a store.
@@ -110,22 +111,19 @@ func (s *Store) Has(d cas.Digest) bool {
 
 // Missing implements cas.Store. It checks sizes, not contents.
 func (s *Store) Missing(ctx context.Context, ds []cas.Digest) ([]cas.Digest, error) {
-	var missing []cas.Digest
-	for _, d := range cas.Unique(ds) {
-		if err := errors.Join(ctx.Err(), d.Validate()); err != nil {
-			return nil, err
+	return cas.Filter(ctx, cas.Unique(ds), func(d cas.Digest) (bool, error) {
+		if err := d.Validate(); err != nil || d == cas.Empty {
+			return false, err
 		}
-		if d == cas.Empty {
-			continue
-		}
-		switch info, err := os.Lstat(s.path(d)); {
-		case errors.Is(err, fs.ErrNotExist), err == nil && (info.Size() != d.Size || !s.recordUse(d.Hash, info.ModTime())):
-			missing = append(missing, d)
+		switch about, err := small.Stat(s.path(d)); {
+		case errors.Is(err, fs.ErrNotExist):
+			return true, nil
 		case err != nil:
-			return nil, fmt.Errorf("looking for blob %s: %w", d, err)
+			return false, fmt.Errorf("looking for blob %s: %w", d, err)
+		default:
+			return about.Size != d.Size || !s.recordUse(d.Hash, time.Unix(about.Mtim.Unix())), nil
 		}
-	}
-	return missing, nil
+	})
 }
 
 // Open implements cas.Store. If it finds damage while reading, it moves the file away and returns

@@ -138,7 +138,7 @@ func (c *Cache) Bytes() int64 {
 
 // through reads blobs by way of the cache.
 func (c *Cache) through(from cas.Fetcher) through {
-	return through{packs: c.packs, local: c.blobs, remote: from, fetched: &c.fetched}
+	return through{packs: c.packs, local: c.blobs, remote: from, fetched: &c.fetched, fresh: new(fresh)}
 }
 
 // Close releases the cache. Its content stays for the next process. No tree may be in use.

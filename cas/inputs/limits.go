@@ -14,8 +14,12 @@ const (
 	packsFraction = 2
 	// packTogether is how many bytes of small blobs are gathered for one write.
 	packTogether = 1 << 20
+	// freshBytes bounds the small blobs that stay in memory while their tree is written. Each takes freshEntryBytes
+	// beside its content.
+	freshBytes      = 32 << 20
+	freshEntryBytes = 128
 	// A tree is laid out as a volume if it has at least volumeEntries entries, of at most volumeEntryBytes on
-	// average. A volume saves most of the time for each entry, and copies each byte twice more.
+	// average. A volume saves most of the time for each entry, and each byte that a command reads is copied once more.
 	volumeEntries    = 500
 	volumeEntryBytes = 16 << 10
 	// writers is how many files are written at once.

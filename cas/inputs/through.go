@@ -20,6 +20,34 @@ type through struct {
 	local   *disk.Store // the others
 	remote  cas.Fetcher
 	fetched *atomic.Int64 // bytes that came from remote
+	fresh   *fresh
+}
+
+// fresh are small blobs that were fetched for one tree. They need not be read from the disk and verified again.
+type fresh struct {
+	mu    sync.Mutex
+	blobs map[cas.Digest][]byte
+	bytes int64
+}
+
+func (f *fresh) add(blobs []cas.Content) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.blobs == nil {
+		f.blobs = map[cas.Digest][]byte{}
+	}
+	for _, b := range blobs {
+		if f.bytes += b.Digest.Size + freshEntryBytes; f.bytes > freshBytes {
+			return
+		}
+		f.blobs[b.Digest] = b.Data
+	}
+}
+
+func (f *fresh) get(d cas.Digest) []byte {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.blobs[d]
 }
 
 // ensure makes sure that the local stores have all of ds.
@@ -52,6 +80,7 @@ func (t through) fetch(ctx context.Context, ds []cas.Digest) (last []byte, err e
 	var bytes int64         // of small
 	keep := func() error {
 		err := t.packs.Add(small)
+		t.fresh.add(small)
 		small, bytes = nil, 0
 		return err
 	}
@@ -78,6 +107,9 @@ func (t through) fetch(ctx context.Context, ds []cas.Digest) (last []byte, err e
 // small returns a small blob for which ensure was called. If it is damaged on the disk, or had to make
 // room for others, it is fetched again.
 func (t through) small(ctx context.Context, d cas.Digest) ([]byte, error) {
+	if b := t.fresh.get(d); b != nil {
+		return b, nil
+	}
 	if b := t.packs.Get(d); b != nil || d == cas.Empty {
 		return b, nil
 	}

@@ -1,21 +1,19 @@
 package inputs
 
 import (
-	"bufio"
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
+	"math"
 	"os"
-	"path"
 	"path/filepath"
-	"time"
 
-	erofs "github.com/erofs/go-erofs"
 	"golang.org/x/sys/unix"
 
 	"gavel/cas"
+	"gavel/cas/erofs"
 	"gavel/cas/pack"
 	"gavel/cas/tree"
 )
@@ -46,7 +44,7 @@ func (c *Cache) mounts() bool {
 func (c *Cache) tryVolume() error {
 	file := filepath.Join(c.dir, "trial")
 	defer os.Remove(file) // the next trial replaces it
-	if err := createVolume(file, 0, func(v *erofs.Writer) error { return v.Mkdir(rootName, 0o755) }); err != nil {
+	if err := createVolume(file, erofs.Options{Directories: 1}, func(*erofs.Writer) (int64, error) { return 0, nil }); err != nil {
 		return err
 	}
 	dir, unmount, err := mountVolume(file)
@@ -74,98 +72,98 @@ func mountVolume(file string) (dir string, unmount func(), err error) {
 	return fmt.Sprintf("/proc/self/fd/%d/%s", mount, rootName), func() { unix.Close(mount) }, nil
 }
 
-// createVolume writes the volume that fill describes to a file. Most of its entries have the time epoch.
-func createVolume(file string, epoch int64, fill func(*erofs.Writer) error) error {
+// createVolume writes a volume to a file. fill adds what is in the tree's root, and returns the root's time.
+func createVolume(file string, o erofs.Options, fill func(*erofs.Writer) (seconds int64, err error)) error {
 	f, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
 	}
-	out := &seekingBuffer{bufio.NewWriterSize(f, packTogether), f}
-	v := erofs.Create(out, erofs.WithBuildTime(uint64(epoch), 0), erofs.WithTempDir(filepath.Dir(file)))
-	return errors.Join(fill(v), v.Close(), out.Flush(), f.Close()) // after an error too, Close releases a temporary file
-}
-
-// seekingBuffer is a file with a buffer for writes.
-type seekingBuffer struct {
-	*bufio.Writer
-	file *os.File
-}
-
-func (b *seekingBuffer) Seek(offset int64, whence int) (int64, error) {
-	if err := b.Flush(); err != nil {
-		return 0, err
+	o.Directories++ // the tree lies below the volume's root, so that its name does not end with a link of /proc
+	v := erofs.NewWriter(f, o)
+	v.Enter(rootName)
+	seconds, err := fill(v)
+	if err == nil {
+		v.Leave(seconds)
+		err = v.Close(seconds)
 	}
-	return b.file.Seek(offset, whence)
+	return errors.Join(err, f.Close())
 }
 
 // writeVolume writes a tree as a volume, with what write gives its entries.
 func (w writer) writeVolume(ctx context.Context, file string, t *tree.Tree) error {
-	uid, gid := w.options.UID, w.options.GID
-	if uid < 0 {
-		uid = os.Geteuid()
+	own := func(id, present int) uint32 {
+		if id < 0 {
+			return uint32(present)
+		}
+		return uint32(id)
 	}
-	if gid < 0 {
-		gid = os.Getegid()
-	}
-	return createVolume(file, w.options.Epoch, func(v *erofs.Writer) error {
-		stamp := func(name string, offsetSeconds int64) error {
-			at := time.Unix(w.options.Epoch+offsetSeconds, 0)
-			return errors.Join(v.Chown(name, uid, gid), v.Chtimes(name, at, at))
-		}
-		nameOf := func(p string) string { return path.Join("/"+rootName, p) }
-		if err := v.Mkdir(nameOf(""), 0o755); err != nil {
-			return err
-		}
-		var files []tree.Entry
-		dirs := []string{""}
-		err := t.Walk(func(e tree.Entry) (err error) {
-			switch name := nameOf(e.Path); e.Type {
-			case tree.Dir:
-				dirs = append(dirs, e.Path)
-				err = v.Mkdir(name, 0o755)
-			case tree.Symlink:
-				err = errors.Join(v.Symlink(e.Target, name), stamp(name, 0))
-			default:
-				files = append(files, e)
-				err = errors.Join(ctx.Err(), w.addFile(ctx, v, name, e), stamp(name, e.OffsetSeconds))
-			}
-			if err != nil {
-				return fmt.Errorf("writing %q: %w", e.Path, err)
-			}
-			return nil
-		})
-		newest := newestBelow(files)
-		for _, p := range dirs {
-			if err == nil {
-				err = stamp(nameOf(p), newest[p])
-			}
-		}
-		return err
+	o := erofs.Options{UID: own(w.options.UID, os.Geteuid()), GID: own(w.options.GID, os.Getegid()), Directories: directories(t, t.Root)}
+	return createVolume(file, o, func(v *erofs.Writer) (int64, error) {
+		newest, err := w.fillVolume(ctx, v, t, t.Root)
+		return w.timeOf(newest), err
 	})
 }
 
-// addFile adds a file to a volume.
-func (w writer) addFile(ctx context.Context, v *erofs.Writer, name string, e tree.Entry) error {
-	f, err := v.Create(name)
-	if err != nil {
-		return err
+// directories counts a directory and all below it.
+func directories(t *tree.Tree, d cas.Digest) int {
+	n := 1
+	for _, below := range t.Directory(d).Directories {
+		n += directories(t, below.Digest)
 	}
-	return errors.Join(w.content(ctx, f, e.Digest), f.Chmod(fs.FileMode(modeOf(e))), f.Close())
+	return n
 }
 
-func (w writer) content(ctx context.Context, to io.Writer, d cas.Digest) error {
-	if d.Size <= pack.MaxBlobBytes {
-		b, err := w.blobs.small(ctx, d)
-		if err == nil {
-			_, err = to.Write(b)
-		}
-		return err
+// noFile is the time offset of the newest file of a directory that has none.
+const noFile = math.MinInt64
+
+// timeOf returns the time of a directory, given the time offset of the newest file below it.
+func (w writer) timeOf(newest int64) int64 {
+	if newest == noFile {
+		return w.options.Epoch
 	}
-	r, err := w.blobs.open(ctx, d)
+	return w.options.Epoch + newest
+}
+
+// fillVolume adds the entries of a directory, and returns the time offset of the newest file below it.
+func (w writer) fillVolume(ctx context.Context, v *erofs.Writer, t *tree.Tree, at cas.Digest) (newest int64, err error) {
+	d := t.Directory(at)
+	newest = noFile
+	for _, f := range d.Files {
+		if err := w.addFile(ctx, v, f); err != nil {
+			return 0, fmt.Errorf("writing %q: %w", f.Name, err)
+		}
+		newest = max(newest, f.OffsetSeconds)
+	}
+	for _, l := range d.Symlinks {
+		v.Link(l.Name.String(), l.Target, w.options.Epoch)
+	}
+	for _, below := range d.Directories {
+		v.Enter(below.Name.String())
+		its, err := w.fillVolume(ctx, v, t, below.Digest)
+		if err != nil {
+			return 0, err
+		}
+		v.Leave(w.timeOf(its))
+		newest = max(newest, its)
+	}
+	return newest, errors.Join(ctx.Err(), v.Err())
+}
+
+func (w writer) addFile(ctx context.Context, v *erofs.Writer, f tree.FileNode) error {
+	mode, seconds := fs.FileMode(modeOf(tree.Entry{Executable: f.Executable})), w.options.Epoch+f.OffsetSeconds
+	if f.Digest.Size <= pack.MaxBlobBytes {
+		b, err := w.blobs.small(ctx, f.Digest)
+		if err != nil {
+			return err
+		}
+		v.File(f.Name.String(), mode, seconds, f.Digest.Size, bytes.NewReader(b))
+		return v.Err()
+	}
+	r, err := w.blobs.open(ctx, f.Digest)
 	if err != nil {
 		return err
 	}
 	defer r.Close()
-	_, err = io.Copy(to, r)
-	return err
+	v.File(f.Name.String(), mode, seconds, f.Digest.Size, r)
+	return v.Err()
 }

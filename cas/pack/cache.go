@@ -8,6 +8,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -28,6 +29,8 @@ type Cache struct {
 	last  *pack                       // the one to which blobs are added, or nil; guarded by mu
 	next  uint32                      // number of the next pack; guarded by mu
 	bytes int64                       // of all packs; guarded by mu
+
+	buffer []byte // of the last Add; guarded by mu
 }
 
 // place is where a blob is. It has no pointers, which saves the garbage collector work.
@@ -172,13 +175,20 @@ func (c *Cache) Add(blobs []cas.Content) error {
 		if err := c.room(); err != nil {
 			return fmt.Errorf("caching small blobs: %w", err)
 		}
-		var content, list []byte
-		var added []entry
+		bytes := 0
+		for _, b := range blobs {
+			bytes += len(b.Data)
+		}
+		content, list := slices.Grow(c.buffer[:0], min(bytes, packBytes)), make([]byte, 0, len(blobs)*entryBytes)
+		added := make([]entry, 0, len(blobs))
 		for len(blobs) > 0 && c.last.bytes+int64(len(content)) < packBytes && c.last.blobs+len(added) < packBlobs {
 			b := blobs[0].Data
 			e := entry{blobs[0].Digest.Sum(), uint32(c.last.bytes) + uint32(len(content)), uint32(len(b))}
 			content, list, added = append(content, b...), e.append(list), append(added, e)
 			blobs = blobs[1:]
+		}
+		if cap(content) <= keptBufferBytes {
+			c.buffer = content
 		}
 		// A crash between the two writes leaves bytes that nobody finds, and no false entry.
 		_, err := c.last.content.WriteAt(content, c.last.bytes)

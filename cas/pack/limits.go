@@ -8,6 +8,8 @@ const (
 	packBytes = 32 << 20
 	// packBlobs is the same for the number of its blobs.
 	packBlobs = maxBlobs / 16
+	// keptBufferBytes is the largest buffer that is kept for the next write.
+	keptBufferBytes = 2 << 20
 	// maxBlobs and maxPacks limit a cache beside its size, because each blob takes some 80 bytes of
 	// memory, and each pack an open file. The largest input tree has a million files.
 	maxBlobs = 1 << 20

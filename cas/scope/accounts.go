@@ -13,6 +13,7 @@ import (
 
 	"gavel/cas"
 	"gavel/cas/disk"
+	"gavel/cas/small"
 )
 
 // ErrDenied says that an account may not store a blob now.
@@ -64,7 +65,7 @@ func OpenJournaled(dir string, j *disk.Journal) (*Accounts, error) {
 }
 
 func (a *Accounts) account(account [32]byte) string {
-	return filepath.Join(a.dir, hex.EncodeToString(account[:]))
+	return a.dir + "/" + hex.EncodeToString(account[:])
 }
 
 func marker(d cas.Digest) string { return d.Hash + "-" + strconv.FormatInt(d.Size, 10) }
@@ -77,7 +78,7 @@ func (a *Accounts) MayRead(_ context.Context, account [32]byte, d cas.Digest) (b
 	if a.known.has(account, d) {
 		return true, nil
 	}
-	_, err := os.Lstat(filepath.Join(a.account(account), marker(d)))
+	_, err := small.Stat(a.account(account) + "/" + marker(d))
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
@@ -85,6 +86,14 @@ func (a *Accounts) MayRead(_ context.Context, account [32]byte, d cas.Digest) (b
 		a.known.add(account, d)
 	}
 	return err == nil, err
+}
+
+// Unreadable implements ManyAccess.
+func (a *Accounts) Unreadable(ctx context.Context, account [32]byte, ds []cas.Digest) ([]cas.Digest, error) {
+	return cas.Filter(ctx, ds, func(d cas.Digest) (bool, error) {
+		ok, err := a.MayRead(ctx, account, d)
+		return !ok, err
+	})
 }
 
 // MayWrite implements Access.

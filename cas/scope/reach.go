@@ -68,26 +68,10 @@ func (e *MissingError) Unwrap() error { return cas.ErrNotFound }
 // Otherwise somebody could name the digest of another account's blob in a tree and let a worker
 // read it.
 func Reach(ctx context.Context, view cas.Store, action cas.Digest, l tree.Limits) (*Set, error) {
-	var a repb.Action
-	if err := readMessage(ctx, view, action, cas.MaxActionBytes, &a); err != nil {
-		return nil, fmt.Errorf("action: %w", err)
-	}
-	command, err := cas.FromProto(a.CommandDigest)
-	if err != nil {
-		return nil, fmt.Errorf("action's command: %w", err)
-	}
-	root, err := cas.FromProto(a.InputRootDigest)
-	if err != nil {
-		return nil, fmt.Errorf("action's input root: %w", err)
-	}
-	if err := readMessage(ctx, view, command, cas.MaxCommandBytes, &repb.Command{}); err != nil {
-		return nil, fmt.Errorf("command: %w", err)
-	}
-	inputs, err := tree.Load(ctx, cas.InProcess{Store: view}, root, l)
+	s, files, err := named(ctx, view, action, l)
 	if err != nil {
 		return nil, err
 	}
-	files := inputs.Files()
 	missing, err := view.Missing(ctx, files)
 	if err != nil {
 		return nil, err
@@ -95,11 +79,36 @@ func Reach(ctx context.Context, view cas.Store, action cas.Digest, l tree.Limits
 	if len(missing) > 0 {
 		return nil, &MissingError{missing}
 	}
+	return s, nil
+}
+
+// named is Reach without a look at the files, which it returns too.
+func named(ctx context.Context, view cas.Store, action cas.Digest, l tree.Limits) (*Set, []cas.Digest, error) {
+	var a repb.Action
+	if err := readMessage(ctx, view, action, cas.MaxActionBytes, &a); err != nil {
+		return nil, nil, fmt.Errorf("action: %w", err)
+	}
+	command, err := cas.FromProto(a.CommandDigest)
+	if err != nil {
+		return nil, nil, fmt.Errorf("action's command: %w", err)
+	}
+	root, err := cas.FromProto(a.InputRootDigest)
+	if err != nil {
+		return nil, nil, fmt.Errorf("action's input root: %w", err)
+	}
+	if err := readMessage(ctx, view, command, cas.MaxCommandBytes, &repb.Command{}); err != nil {
+		return nil, nil, fmt.Errorf("command: %w", err)
+	}
+	inputs, err := tree.Load(ctx, cas.InProcess{Store: view}, root, l)
+	if err != nil {
+		return nil, nil, err
+	}
+	files := inputs.Files()
 	s := &Set{blobs: make(map[blob]struct{}, len(files)+len(inputs.Directories())+2), Totals: inputs.Totals}
 	s.add(action, command)
 	s.add(inputs.Directories()...)
 	s.add(files...)
-	return s, nil
+	return s, files, nil
 }
 
 func readMessage(ctx context.Context, view cas.Store, d cas.Digest, maxBytes int64, m proto.Message) error {

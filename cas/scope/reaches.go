@@ -25,6 +25,7 @@ type Reaches struct {
 type reachKey struct {
 	account [32]byte
 	action  cas.Digest
+	named   bool // the set is only what the action names, and the account may not have all of it
 }
 
 type reach struct {
@@ -46,22 +47,55 @@ func (r *Reaches) Of(ctx context.Context, account [32]byte, action cas.Digest) (
 
 // of is Of. fresh says that the set was computed now, and so that the store has all of it.
 func (r *Reaches) of(ctx context.Context, account [32]byte, action cas.Digest) (s *Set, fresh bool, err error) {
-	k := reachKey{account, action}
-	r.mu.Lock()
-	if e, ok := r.known[k]; ok {
-		r.recent.MoveToFront(e)
-		r.mu.Unlock()
-		return e.Value.(*reach).set, false, nil
+	k := reachKey{account: account, action: action}
+	if s = r.find(k); s != nil {
+		return s, false, nil
 	}
-	r.mu.Unlock()
-	s, err = Reach(ctx, NewView(r.store, r.access, account), action, r.limits)
-	if err != nil {
+	if s, err = Reach(ctx, NewView(r.store, r.access, account), action, r.limits); err != nil {
 		return nil, false, err
 	}
+	r.keep(k, s)
+	return s, true, nil
+}
+
+// Has reports whether d belongs to account's action, and the account may read it. Unlike Of it does not look at the
+// other files, of which a worker has most in its cache.
+func (r *Reaches) Has(ctx context.Context, account [32]byte, action, d cas.Digest) (_ bool, err error) {
+	if s := r.find(reachKey{account: account, action: action}); s != nil {
+		return s.Has(d), nil
+	}
+	k := reachKey{account, action, true}
+	s := r.find(k)
+	if s == nil {
+		if s, _, err = named(ctx, NewView(r.store, r.access, account), action, r.limits); err != nil {
+			return false, err
+		}
+		r.keep(k, s)
+	}
+	if !s.Has(d) {
+		return false, nil
+	}
+	return r.access.MayRead(ctx, account, d)
+}
+
+// find returns a set that is remembered, or nil.
+func (r *Reaches) find(k reachKey) *Set {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	e, ok := r.known[k]
+	if !ok {
+		return nil
+	}
+	r.recent.MoveToFront(e)
+	return e.Value.(*reach).set
+}
+
+// keep remembers a set, in place of those that were not used for the longest time.
+func (r *Reaches) keep(k reachKey, s *Set) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if _, raced := r.known[k]; raced || s.Len() > maxCachedDigests {
-		return s, true, nil
+		return
 	}
 	r.known[k] = r.recent.PushFront(&reach{k, s})
 	r.size += s.Len()
@@ -70,7 +104,6 @@ func (r *Reaches) of(ctx context.Context, account [32]byte, action cas.Digest) (
 		delete(r.known, last.key)
 		r.size -= last.set.Len()
 	}
-	return s, true, nil
 }
 
 // Held returns the set of account's action, if the store still has all of it: unused blobs may
@@ -87,9 +120,10 @@ func (r *Reaches) Held(ctx context.Context, account [32]byte, action cas.Digest)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if e, ok := r.known[reachKey{account, action}]; ok {
+	k := reachKey{account: account, action: action}
+	if e, ok := r.known[k]; ok {
 		r.recent.Remove(e)
-		delete(r.known, reachKey{account, action})
+		delete(r.known, k)
 		r.size -= e.Value.(*reach).set.Len()
 	}
 	return nil, &MissingError{missing}

@@ -235,6 +235,11 @@ func TestReach(t *testing.T) {
 	action := f.action(a, root, "")
 	sets := NewReaches(f.store, f.accounts, tree.Limits{})
 	for range 2 { // computed, then remembered
+		for d, want := range map[cas.Digest]bool{action: true, sub: true, deep: true, unrelated: false} {
+			if has, err := sets.Has(t.Context(), alice, action, d); has != want || err != nil {
+				t.Errorf("the action has %s: %v (%v), want %v", d, has, err, want)
+			}
+		}
 		s, err := sets.Of(t.Context(), alice, action)
 		if err != nil {
 			t.Fatal(err)
@@ -281,6 +286,9 @@ func TestReachOpensNoStrangersBlob(t *testing.T) {
 		_, err := Reach(t.Context(), b, f.action(b, root, name), tree.Limits{})
 		if !errors.Is(err, cas.ErrNotFound) {
 			t.Errorf("%s: %v", name, err)
+		}
+		if has, _ := NewReaches(f.store, f.accounts, tree.Limits{}).Has(t.Context(), bob, f.action(b, root, name), secret); has {
+			t.Errorf("%s: a worker of bob may read the secret", name)
 		}
 		nobody := f.action(b, cas.Of([]byte("what nobody has")), name)
 		if _, other := Reach(t.Context(), b, nobody, tree.Limits{}); !errors.Is(other, cas.ErrNotFound) {

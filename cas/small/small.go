@@ -63,6 +63,15 @@ func Read(path string, b []byte, see func(*unix.Stat_t) error) error {
 	return nil
 }
 
+// Stat is lstat(2). A file that is not there costs no allocation but that of its name.
+func Stat(path string) (about unix.Stat_t, err error) {
+	_, err = again(func() (int, error) { return 0, unix.Lstat(path, &about) })
+	if err != nil && err != unix.ENOENT {
+		err = &fs.PathError{Op: "lstat", Path: path, Err: err}
+	}
+	return about, err
+}
+
 func open(path string, flags int, mode uint32) (int, error) {
 	fd, err := again(func() (int, error) { return unix.Open(path, flags|unix.O_CLOEXEC, mode) })
 	if err != nil {

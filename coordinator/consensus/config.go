@@ -167,7 +167,7 @@ func (c *Config) raft() *raft.Config {
 	rc.HeartbeatTimeout = c.Timing.Election
 	rc.ElectionTimeout = c.Timing.Election
 	rc.LeaderLeaseTimeout = c.Timing.Lease
-	rc.CommitTimeout = commitTimeout
+	rc.CommitTimeout = c.Timing.Lease / commitsInLease
 	rc.MaxAppendEntries = maxAppendEntries
 	rc.SnapshotInterval = snapshotInterval
 	rc.SnapshotThreshold = snapshotThreshold

@@ -51,9 +51,9 @@ const (
 	// nothing waits for a time.
 	clockAge = time.Second
 
-	// commitTimeout is after how long raft tells the followers a new commit index. It matters
-	// only if the message that told does at once was lost.
-	commitTimeout = 50 * time.Millisecond
+	// commitsInLease is how often in a leader's lease, at most, raft tells the followers the commit index. That
+	// matters only if the message that told does at once was lost, and it shows that a follower is still there.
+	commitsInLease = 4
 
 	// repeatAfter is after how long a follower is told again what it has heard already. It is
 	// far below the difference between the election timeout and the leader's lease.

@@ -9,15 +9,14 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// told remembers what each follower has heard from this leader. After every commitTimeout raft
-// tells the followers the newest commit index, whether or not it has changed, which is most of
-// what a farm at rest does. A message that says nothing new is therefore answered here, unless
+// told remembers what each follower has heard from this leader. At intervals raft tells the
+// followers the newest commit index, whether or not it has changed. A message that says nothing new is therefore answered here, unless
 // the follower's last answer is older than repeatAfter. So raft may believe for that long that a
 // follower is there which is not: its lease must have this much room (raft.VerifyLeader, which
 // gavel does not use, would not be exact). Heartbeats have a path of their own and are always
 // sent.
 //
-// A message with news is sent here at once. Raft would wait for commitTimeout, and so would the
+// A message with news is sent here at once. Raft would wait for its interval, and so would the
 // callers of a follower, and all that a follower does for the farm.
 type told struct {
 	mu        sync.Mutex

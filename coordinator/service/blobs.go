@@ -85,11 +85,11 @@ func (b *Blobs) Access() scope.Access {
 func (b *Blobs) mayRead(ctx context.Context, account [32]byte, d cas.Digest) (bool, error) {
 	r := b.rightsOf(account)
 	for _, l := range append(b.errands.actionsOf(account), r.actions...) {
-		set, err := b.reaches.Of(ctx, l.requester, l.action)
+		has, err := b.reaches.Has(ctx, l.requester, l.action, d)
 		if err != nil {
 			return false, fmt.Errorf("finding the blobs of an assigned action: %w", err)
 		}
-		if set.Has(d) {
+		if has {
 			return true, nil
 		}
 	}

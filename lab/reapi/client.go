@@ -123,12 +123,11 @@ func (c *client) run(ctx context.Context, action *repb.Digest) error {
 const chunk = 1 << 20
 
 // write uploads a blob of any size.
-func (c *client) write(ctx context.Context, b []byte) error {
+func (c *client) write(ctx context.Context, d *repb.Digest, b []byte) error {
 	s, err := c.streams.Write(ctx)
 	if err != nil {
 		return err
 	}
-	d := digestOf(b)
 	name := fmt.Sprintf("uploads/%d/blobs/%s/%d", c.next.Add(1), d.Hash, d.SizeBytes)
 	for at := 0; at < len(b); at += chunk {
 		end := min(at+chunk, len(b))

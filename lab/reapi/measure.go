@@ -212,9 +212,9 @@ func transfers(ctx context.Context, c *client, _ options) (rows []row, err error
 
 // transfer measures how long a blob takes to a server and back.
 func transfer(ctx context.Context, c *client, b []byte) (up, down time.Duration, err error) {
-	d := digestOf(b) // whoever downloads a blob knows its name
+	d := digestOf(b) // a client knows a blob's name before, so each way has one hash, as the limit has
 	begun := time.Now()
-	if err := c.write(ctx, b); err != nil {
+	if err := c.write(ctx, d, b); err != nil {
 		return 0, 0, err
 	}
 	sent := time.Now()
