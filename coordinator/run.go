@@ -259,8 +259,7 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 	}
 	duties, err := duty.New(duty.Config{
 		Genesis: g, Self: signer.ID, Dir: c.Dir, SealKey: sealKey, Source: duty.NewSource(n.fsm, signer.ID),
-		Propose: raft, Peers: links, Sign: signer, Store: files.access, Archive: archive, Log: n.log, Combine: n.fsm.Combine,
-		Leader: func() string { leader, _ := raft.Leader(); return leader.Name },
+		Propose: raft, Peers: links, Sign: signer, Store: files.access, Archive: archive, Log: n.log, Combiner: n.fsm, Leader: raft,
 	})
 	if err != nil {
 		return err

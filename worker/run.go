@@ -106,12 +106,8 @@ func open(ctx context.Context, c Config, log *slog.Logger, progress *daemon.Prog
 		return nil, err
 	}
 	layout := inputs.Options{UID: runner.Describe().InputUID, GID: runner.Describe().InputGID}
-	cache, err := inputs.Open(filepath.Join(c.Dir, "cache"), inputs.Config{
-		TreeBytes: c.CacheBytes, BlobBytes: c.CacheBytes, TryVolume: engine.VolumeTrial(ctx, runner),
-		NoVolumes: func(why error) {
-			log.Info("inputs of many small files are laid out file by file, which is slower", "why", why)
-		},
-	})
+	volumes := engine.Volumes(ctx, runner, func(note string) { log.Info(note) })
+	cache, err := inputs.Open(filepath.Join(c.Dir, "cache"), inputs.Config{TreeBytes: c.CacheBytes, BlobBytes: c.CacheBytes, Volumes: volumes})
 	if err != nil {
 		return nil, err
 	}

@@ -31,7 +31,7 @@ func TestRefutedFiles(t *testing.T) {
 	if refused(wrong) || !given(wrong, 0) || given(right, 1) {
 		t.Error("nothing is refuted yet, and only failures wait for their verdict")
 	}
-	s.refute(result(wrong, right), &gavelv1.Build{Id: make([]byte, 32)})
+	s.refute(result(wrong, right), rowEnd{build: &gavelv1.Build{Id: make([]byte, 32)}}, rowEnd{})
 	if !refused(wrong) || !refused(right) || given(wrong, 0) {
 		t.Error("a refuted result is built on")
 	}

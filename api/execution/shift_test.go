@@ -60,6 +60,17 @@ func TestWhichActionsShareAShift(t *testing.T) {
 	}
 }
 
+func TestACrampedFarmBuildsOneShortShiftAtATime(t *testing.T) {
+	for waiting, want := range map[int][]int{1: {1}, 50: {50}, 100: {100}, 102: {51, 51}, 400: {200, 200}} {
+		g := gathering()
+		g.server.config.Cramped = true
+		many(g, waiting, "fast", "host", 200)
+		if got := g.sizes(); !slices.Equal(got, want) {
+			t.Errorf("%d actions: shifts of %v, want %v", waiting, got, want)
+		}
+	}
+}
+
 func many(g *gatherer, n int, kind, root string, most int) {
 	for range n {
 		g.wait(kind, root, most)

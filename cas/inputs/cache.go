@@ -21,12 +21,9 @@ type Config struct {
 	TreeBytes int64 // of laid-out trees, in use or not
 	BlobBytes int64 // of blobs; may be exceeded by a sixteenth and the trees that are being written
 	Limits    tree.Limits
-	// TryVolume, unless nil, lets the cache lay out trees of many small files as volumes. Only this process can
-	// reach their directories by name. It is called once, with such a directory, and returns an error if the
-	// users of the cache cannot work with it.
-	TryVolume func(dir string) error
-	// NoVolumes, unless nil, is told why this machine has no volumes.
-	NoVolumes func(why error)
+	// Volumes, unless nil, lets the cache lay out trees of many small files as volumes. Only this process can
+	// reach their directories by name.
+	Volumes VolumeUser
 }
 
 // Options say how to write a tree.

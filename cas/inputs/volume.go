@@ -22,6 +22,14 @@ import (
 // system creates the files, and to remove it nearly none. Each use mounts it without a place in any mount namespace,
 // so nothing is left mounted when the process dies. That needs root, and Linux 6.15 for a sandbox to show it.
 
+// VolumeUser is who works with the trees of a cache that may have volumes.
+type VolumeUser interface {
+	// TryVolume is called at most once, with the directory of a volume. An error means that it is of no use.
+	TryVolume(dir string) error
+	// NoVolumes is told why this machine has none.
+	NoVolumes(why error)
+}
+
 // suitsVolume reports whether a tree is laid out faster as a volume.
 func suitsVolume(t tree.Totals) bool {
 	return t.Entries >= volumeEntries && t.Bytes <= t.Entries*volumeEntryBytes
@@ -30,12 +38,12 @@ func suitsVolume(t tree.Totals) bool {
 // mounts reports whether volumes work here. The first call tries one.
 func (c *Cache) mounts() bool {
 	c.tried.Do(func() {
-		if c.config.TryVolume == nil {
+		if c.config.Volumes == nil {
 			return
 		}
 		err := c.tryVolume()
-		if c.volumes = err == nil; err != nil && c.config.NoVolumes != nil {
-			c.config.NoVolumes(err)
+		if c.volumes = err == nil; err != nil {
+			c.config.Volumes.NoVolumes(err)
 		}
 	})
 	return c.volumes
@@ -52,7 +60,7 @@ func (c *Cache) tryVolume() error {
 		return err
 	}
 	defer unmount()
-	return c.config.TryVolume(dir)
+	return c.config.Volumes.TryVolume(dir)
 }
 
 // mountVolume mounts a volume, and returns the name by which this process reaches its tree.

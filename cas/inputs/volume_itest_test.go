@@ -87,23 +87,29 @@ func seen(t *testing.T, c *Cache, r *remote, root cas.Digest) (entries map[strin
 	return entries, strings.HasPrefix(out.Dir, "/proc/")
 }
 
+// volumeUser gives its verdict about volumes, and notes why there are none.
+type volumeUser struct{ verdict, refusal error }
+
+func (u *volumeUser) TryVolume(string) error { return u.verdict }
+func (u *volumeUser) NoVolumes(why error)    { u.refusal = why }
+
 // A volume shows what a directory does. A kernel that cannot mount one must say why, and gets directories.
 func TestVolumesAreLikeDirectories(t *testing.T) {
 	r, dir := newRemote(t), t.TempDir()
-	var refusal error
-	config := Config{TryVolume: func(string) error { return nil }, NoVolumes: func(why error) { refusal = why }}
+	user := new(volumeUser)
+	config := Config{Volumes: user}
 	plain := openCache(t, t.TempDir(), Config{})
 	defer plain.Close()
 	for _, seed := range []uint64{1, 2, 3, 1} { // at last one that an earlier process has made
 		root, c := manyFiles(t, r, seed), openCache(t, dir, config)
 		want, _ := seen(t, plain, r, root)
 		got, volume := seen(t, c, r, root)
-		if volume != (refusal == nil) {
-			t.Errorf("it is a volume: %v, and the kernel says: %v", volume, refusal)
+		if volume != (user.refusal == nil) {
+			t.Errorf("it is a volume: %v, and the kernel says: %v", volume, user.refusal)
 		}
 		// These kernels have no EROFS, or none in files.
-		if refusal != nil && !errors.Is(refusal, syscall.ENODEV) && !errors.Is(refusal, syscall.ENOTBLK) {
-			t.Errorf("no volume: %v", refusal)
+		if user.refusal != nil && !errors.Is(user.refusal, syscall.ENODEV) && !errors.Is(user.refusal, syscall.ENOTBLK) {
+			t.Errorf("no volume: %v", user.refusal)
 		}
 		for name := range maps.Keys(want) {
 			if got[name] != want[name] {
@@ -115,10 +121,10 @@ func TestVolumesAreLikeDirectories(t *testing.T) {
 		}
 	}
 	// The next process has a sandbox that cannot show volumes.
-	config.TryVolume = func(string) error { return errors.New("no") }
+	user.verdict = errors.New("no")
 	c := openCache(t, dir, config)
 	defer c.Close()
-	if _, volume := seen(t, c, r, manyFiles(t, r, 1)); volume || refusal == nil {
-		t.Errorf("it is a volume: %v, and the reason is %v", volume, refusal)
+	if _, volume := seen(t, c, r, manyFiles(t, r, 1)); volume || user.refusal == nil {
+		t.Errorf("it is a volume: %v, and the reason is %v", volume, user.refusal)
 	}
 }

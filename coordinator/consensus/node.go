@@ -172,6 +172,12 @@ func (n *Node) start(trans transport) {
 	n.loops.Go(func() { n.compact(n.ctx) })
 }
 
+// LeaderName returns the name of the leader, or "" if none is known.
+func (n *Node) LeaderName() string {
+	leader, _ := n.Leader()
+	return leader.Name
+}
+
 // watchLeader wakes the goroutines that wait for a change of leader. If raft drops an
 // observation because the channel is full, nothing is lost, because the ones in the channel
 // wake the same goroutines.

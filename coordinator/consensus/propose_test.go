@@ -407,10 +407,11 @@ func TestTimeIsToldAfterAPause(t *testing.T) {
 		return time.UnixMilli(fsm.state.Wall).Sub(began.Truncate(time.Millisecond)), len(fsm.state.Elapsed)
 	}
 	for i := range 2 {
+		began := time.Now()
 		if late, n := propose(); late < 0 || n != i+1 {
 			t.Errorf("command %d: told a time %v before it, ticks %d", 2*i, -late, n)
 		}
-		if _, n := propose(); n != i+1 && time.Since(leader.clock()) < clockAge {
+		if _, n := propose(); n != i+1 && time.Since(began) < clockAge {
 			t.Errorf("command %d: ticks %d", 2*i+1, n)
 		}
 		time.Sleep(clockAge + clockAge/10)

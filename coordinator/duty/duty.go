@@ -52,23 +52,32 @@ type Store interface {
 	Stored(ctx context.Context, b *build.Build, attempt int) error
 }
 
+// Combiner combines partial signatures as beacon.Group does. raftfsm.FSM implements it.
+type Combiner interface {
+	Combine(g *beacon.Group, msg []byte, partials []beacon.Partial) (beacon.Signature, error)
+}
+
+// Leader knows who leads. consensus.Node implements it.
+type Leader interface {
+	// LeaderName returns the coordinator's name, or "" if none is known.
+	LeaderName() string
+}
+
 // Config configures New. All fields from Archive on are optional.
 type Config struct {
-	Genesis *raftfsm.Genesis
-	Self    ID               // which coordinator this node is
-	Dir     string           // for the beacon's secret files; must exist
-	SealKey *seal.PrivateKey // the private half of this coordinator's SealKey
-	Source  Source
-	Propose Proposer
-	Peers   Peers
-	Sign    Signer
-	Store   Store
-	Archive *Archive // receives settled builds; nil keeps none
-	Log     *slog.Logger
-	// Combine stands for beacon.Group.Combine.
-	Combine func(g *beacon.Group, msg []byte, partials []beacon.Partial) (beacon.Signature, error)
-	// Leader returns the name of the coordinator that leads, or "" if none is known.
-	Leader func() string
+	Genesis  *raftfsm.Genesis
+	Self     ID               // which coordinator this node is
+	Dir      string           // for the beacon's secret files; must exist
+	SealKey  *seal.PrivateKey // the private half of this coordinator's SealKey
+	Source   Source
+	Propose  Proposer
+	Peers    Peers
+	Sign     Signer
+	Store    Store
+	Archive  *Archive // receives settled builds; nil keeps none
+	Log      *slog.Logger
+	Combiner Combiner
+	Leader   Leader
 }
 
 // Duties carries out the duties of one coordinator.
@@ -89,12 +98,6 @@ type Duties struct {
 func New(c Config) (*Duties, error) {
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)
-	}
-	if c.Combine == nil {
-		c.Combine = (*beacon.Group).Combine
-	}
-	if c.Leader == nil {
-		c.Leader = func() string { return "" }
 	}
 	d := &Duties{
 		config: c, cluster: c.Genesis.Digest(), log: c.Log,

@@ -187,7 +187,10 @@ func (d *Duties) answerDemand(ctx context.Context, of signing) {
 // spread sends a partial signature to every peer. It retries until the peer has it or the
 // duty ends. Only the leader needs it at once, and the duty has usually ended before the turn of any other.
 func (d *Duties) spread(ctx context.Context, members []build.Coordinator, demand raftfsm.Demand, part beacon.Partial) {
-	leader := d.config.Leader()
+	leader := ""
+	if d.config.Leader != nil {
+		leader = d.config.Leader.LeaderName()
+	}
 	led := slices.ContainsFunc(members, func(m build.Coordinator) bool { return m.Name == leader })
 	for _, peer := range members {
 		if peer.ID == d.config.Self {
@@ -213,6 +216,10 @@ func (d *Duties) spread(ctx context.Context, members []build.Coordinator, demand
 // combine waits for t valid partial signatures and combines them. Wrong ones stay stored, because they
 // may be right under a new key that this node does not know yet.
 func (d *Duties) combine(ctx context.Context, group *beacon.Group, members []build.Coordinator, demand raftfsm.Demand, msg []byte) (beacon.Signature, error) {
+	combine := (*beacon.Group).Combine
+	if d.config.Combiner != nil {
+		combine = d.config.Combiner.Combine
+	}
 	wrong := map[uint32]beacon.Partial{}
 	for {
 		parts, arrived, ok := d.partials.get(demand, members)
@@ -224,7 +231,7 @@ func (d *Duties) combine(ctx context.Context, group *beacon.Group, members []bui
 			var sig beacon.Signature
 			var err error
 			if e := d.compute(ctx, func() {
-				if sig, err = d.config.Combine(group, msg, parts); err != nil {
+				if sig, err = combine(group, msg, parts); err != nil {
 					d.noteWrong(wrong, group, members, msg, parts)
 				}
 			}); e != nil {

@@ -45,6 +45,9 @@ func throughput(ctx context.Context, c *client, o options) ([]row, error) {
 	if err != nil {
 		return nil, err
 	}
+	if _, _, err := flood(ctx, c, root, o.flight, o.span/10); err != nil { // a server may have to start its sandboxes first
+		return nil, err
+	}
 	spent := func() (time.Duration, error) {
 		own, err := usage(unix.RUSAGE_SELF)
 		if err != nil || o.pid == 0 {

@@ -82,12 +82,3 @@ func openOCI(ctx context.Context, asked string, c oci.Config) (sandbox.Runner, e
 	}
 	return nil, errors.Join(failures...)
 }
-
-// VolumeTrial returns inputs.Config.TryVolume for a runner: nil if it cannot take volumes on any machine.
-func VolumeTrial(ctx context.Context, r sandbox.Runner) func(dir string) error {
-	trier, ok := r.(sandbox.InputsTrier)
-	if !ok {
-		return nil
-	}
-	return func(dir string) error { return trier.TryInputs(ctx, dir) }
-}

@@ -3,13 +3,9 @@
 package farms
 
 import (
-	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
-
-	"github.com/ulikunitz/xz"
 
 	"gavel/api/client"
 	"gavel/cmd/gavel/operate"
@@ -32,18 +28,8 @@ func TestReleasedFarmsLiveOn(t *testing.T) {
 	}
 	for _, archive := range archives {
 		t.Run(strings.TrimSuffix(filepath.Base(archive), ".tar.xz"), func(t *testing.T) {
-			dir := t.TempDir()
-			unpack(t, archive, dir)
-			f := &farmtest.Farm{T: t, Dir: filepath.Join(dir, "farm")}
-			f.Start()
-			t.Cleanup(func() {
-				if f.Up != nil {
-					f.Stop()
-				}
-				if t.Failed() {
-					f.ShowLogs()
-				}
-			})
+			f := farmtest.Unpack(t, archive)
+			dir := filepath.Dir(f.Dir)
 			f.HasAll(dir)
 			f.Audits()
 			var cluster operate.ClusterReport
@@ -62,23 +48,5 @@ func TestReleasedFarmsLiveOn(t *testing.T) {
 			f.HasBuilds(dir)
 			f.Audits()
 		})
-	}
-}
-
-// unpack writes a farm's archive out as it was packed, owners and links included. Its files get the
-// present time, or the farm would sweep its old blobs.
-func unpack(t *testing.T, archive, dir string) {
-	t.Helper()
-	file, err := os.Open(archive)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer file.Close()
-	tar := exec.CommandContext(t.Context(), "tar", "--extract", "--touch", "--preserve-permissions", "--numeric-owner", "--directory", dir)
-	if tar.Stdin, err = xz.NewReader(file); err != nil {
-		t.Fatal(err)
-	}
-	if out, err := tar.CombinedOutput(); err != nil {
-		t.Fatalf("unpacking %s: %v: %s", archive, err, out)
 	}
 }

@@ -53,15 +53,18 @@ func NewWrapped(t *testing.T, wrap []string, args ...string) *Farm {
 	t.Helper()
 	f := &Farm{T: t, Dir: filepath.Join(t.TempDir(), "farm"), args: append([]string{"--listen", "127.0.0.1:0"}, args...), wrap: wrap}
 	f.Start()
-	t.Cleanup(func() {
-		if f.Up != nil {
-			f.Stop()
-		}
-		if t.Failed() {
-			f.ShowLogs()
-		}
-	})
+	t.Cleanup(f.end)
 	return f
+}
+
+// end stops the farm at the end of its test.
+func (f *Farm) end() {
+	if f.Up != nil {
+		f.Stop()
+	}
+	if f.T.Failed() {
+		f.ShowLogs()
+	}
 }
 
 // StartWith starts a stopped farm with more flags, which later starts keep.

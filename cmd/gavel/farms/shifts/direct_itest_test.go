@@ -224,12 +224,16 @@ func signedBy(t *testing.T, f *farmtest.Farm, a *client.DirectAnswer) {
 	}
 }
 
-var keep = flag.String("keep", "", "write the farm whose coordinator was killed to this `FILE`.tar.xz, for testdata/released/direct")
+var keep = flag.String("keep", "", "write the farm whose coordinator was killed to this `FILE`, a .tar.xz for testdata/released/direct")
 
 // A coordinator dies right after an answer. gavel confirm says so, and after the next start the answer is checked,
 // even without --direct.
 func TestDirectAnswersOutliveTheirCoordinator(t *testing.T) {
-	f := farmtest.New(t, "--private", "--direct", "--workers", "4", "--coordinators", "3", "--misbehave", "4=mislead")
+	flags := []string{"--private", "--direct", "--workers", "4", "--coordinators", "3", "--misbehave", "4=mislead"}
+	if *keep != "" {
+		flags = append(flags, "--listen", "127.0.0.1:8620") // no other test has these ports
+	}
+	f := farmtest.New(t, flags...)
 	forged := dial(t, f.File().Endpoints[0]).misled(t)
 	f.Kill("coordinator-1")
 	code, _, stderr := farmtest.Call(t.Context(), "confirm", "--farm", f.Dir, "--key", filepath.Join(f.Dir, "keys", "local"))
@@ -245,5 +249,22 @@ func TestDirectAnswersOutliveTheirCoordinator(t *testing.T) {
 	f.StartWith("--direct=false")
 	if found := confirm(t, f); len(found.Fallen) != len(forged) || found.Fallen[0].Direct.Worker != "worker-4" || found.Fallen[0].Build == "" {
 		t.Errorf("%d answers were forged; named are %+v", len(forged), found.Fallen)
+	}
+}
+
+// A farm that an earlier release left with direct answers and no verdicts about them has them built.
+func TestReleasedDirectAnswersAreConfirmed(t *testing.T) {
+	archives, err := filepath.Glob(filepath.Join(farmtest.Root(t), "testdata", "released", "direct", "*.tar.xz"))
+	if err != nil || len(archives) == 0 {
+		t.Fatalf("no farm with direct answers (%v)", err)
+	}
+	for _, archive := range archives {
+		f := farmtest.Unpack(t, archive)
+		found := confirm(t, f, "--since", "1000h")
+		if len(found.Fallen) == 0 || found.Fallen[0].Direct.Worker != "worker-4" || found.Fallen[0].Build == "" {
+			t.Errorf("%s: named are %+v, want the answer of worker-4", archive, found.Fallen)
+		}
+		f.Audits()
+		f.Stop()
 	}
 }

@@ -1,0 +1,31 @@
+package engine
+
+import (
+	"context"
+
+	"gavel/cas/inputs"
+	"gavel/sandbox"
+)
+
+// Volumes returns inputs.Config.Volumes for a runner: nil if it cannot take volumes on any machine. say gets a
+// sentence if it cannot on this one.
+func Volumes(ctx context.Context, r sandbox.Runner, say func(string)) inputs.VolumeUser {
+	trier, ok := r.(sandbox.InputsTrier)
+	if !ok {
+		return nil
+	}
+	return &volumeUser{try: func(dir string) error { return trier.TryInputs(ctx, dir) }, say: say}
+}
+
+type volumeUser struct {
+	try func(dir string) error
+	say func(string)
+}
+
+// TryVolume implements inputs.VolumeUser.
+func (u *volumeUser) TryVolume(dir string) error { return u.try(dir) }
+
+// NoVolumes implements inputs.VolumeUser.
+func (u *volumeUser) NoVolumes(why error) {
+	u.say("many small inputs are written file by file, which is slower than one volume: " + why.Error())
+}
