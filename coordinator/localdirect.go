@@ -46,9 +46,21 @@ func (l *local) direct(ctx context.Context, farm *api.Client) (execution.Direct,
 
 // resume has the direct answers confirmed that an earlier process gave, without waiting for a client.
 func (l *local) resume(ctx context.Context) {
-	for l.key != nil && l.node.direct.Owes() {
-		if _, err := l.server(ctx); err == nil {
+	if !l.node.direct.Owes() {
+		return
+	}
+	const stuck = "the direct answers from before the start are not confirmed yet"
+	if l.key == nil {
+		l.node.log.Error(stuck, "why", "local_key is not set any more")
+		return
+	}
+	for tries := 1; ; tries++ {
+		_, err := l.server(ctx)
+		if err == nil {
 			return
+		}
+		if tries%30 == 0 { // the first ones fail while the cluster starts
+			l.node.log.Warn(stuck, "why", err)
 		}
 		select {
 		case <-time.After(time.Second):

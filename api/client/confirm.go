@@ -29,6 +29,8 @@ type Confirmed struct {
 	// Fallen are the results that did not hold, and what was built with them. Each comes after the
 	// one that it was built with.
 	Fallen []Fallen `json:"fallen"`
+	// Unchecked is how many actions give another result each time, or on each machine. Nothing confirms theirs.
+	Unchecked int `json:"unchecked,omitempty"`
 }
 
 // Fallen is a result that a client was given and that did not hold.
@@ -42,7 +44,7 @@ type Fallen struct {
 	// With is the input for which the result falls, if other machines agree with the result itself.
 	With string `json:"with,omitempty"`
 	// Direct is set if the result was a direct answer. Build then is the one that has another result, or
-	// empty if the farm could not build the action.
+	// empty if the farm could not build the action, and Verdict is that build's.
 	Direct *DirectAnswer `json:"direct,omitempty"`
 }
 
@@ -56,11 +58,12 @@ func (f *Farm) Confirm(ctx context.Context, since time.Duration) (*Confirmed, er
 	}
 	out := &Confirmed{Early: info.Early, Fallen: []Fallen{}}
 	from := info.FarmMillis - since.Milliseconds()
-	direct, err := f.fallenAnswers(ctx, from) // first, because it waits until their builds have ended
+	answers, err := f.fallenAnswers(ctx, from) // first, because it waits until their builds have ended
 	if err != nil {
 		return nil, err
 	}
-	if !info.Early && len(direct) == 0 {
+	direct := answers.GetAnswers()
+	if out.Early = out.Early || answers.GetDirect(); !out.Early {
 		return out, nil
 	}
 	own, err := f.buildsSince(ctx, from)
@@ -82,7 +85,7 @@ func (f *Farm) Confirm(ctx context.Context, since time.Duration) (*Confirmed, er
 	if !doubtful {
 		return out, nil
 	}
-	c := &confirmation{store: store, held: map[cas.Digest]map[string]bool{}, differs: map[cas.Digest]bool{}, wrong: map[cas.Digest]string{}, named: map[place]bool{}}
+	c := &confirmation{store: store, held: map[cas.Digest]map[string]bool{}, differs: map[cas.Digest]bool{}, wrong: map[cas.Digest]string{}, named: map[place]bool{}, listed: map[cas.Digest]bool{}}
 	actions := make([][]numbered, len(own))
 	for i, b := range own { // all that holds is known before anything is judged
 		actions[i], err = c.actions(ctx, b)
@@ -97,6 +100,8 @@ func (f *Farm) Confirm(ctx context.Context, since time.Duration) (*Confirmed, er
 			return nil, fmt.Errorf("looking at build %x: %w", b.Id[:6], refusal.Plain(err))
 		}
 	}
+	out.Unchecked = len(c.differs)
+	slices.SortStableFunc(direct, func(a, b *gavelv1.FallenAnswer) int { return cmp.Compare(a.GivenMillis, b.GivenMillis) })
 	for _, a := range direct {
 		if err := c.direct(ctx, a); err != nil {
 			return nil, fmt.Errorf("looking at a direct answer of %s: %w", a.WorkerName, refusal.Plain(err))
@@ -104,8 +109,8 @@ func (f *Farm) Confirm(ctx context.Context, since time.Duration) (*Confirmed, er
 	}
 	// An action with a direct answer may be built after one that used its output, so builds are looked at until
 	// nothing more falls.
-	for before := -1; before != len(c.fallen); {
-		before = len(c.fallen)
+	for before := -1; before != len(c.named); {
+		before = len(c.named)
 		for i, b := range own {
 			if actions[i] == nil {
 				continue
@@ -184,7 +189,8 @@ type confirmation struct {
 	differs map[cas.Digest]bool   // actions that give another result each time: gavel flaky lists them
 	wrong   map[cas.Digest]string // files that did not hold, and files that were built with them: their names
 	fallen  []Fallen
-	named   map[place]bool // those among fallen
+	named   map[place]bool      // those that have fallen
+	listed  map[cas.Digest]bool // the actions among fallen
 }
 
 // place is an action of a build.
@@ -265,10 +271,11 @@ func (c *confirmation) judge(ctx context.Context, b *gavelv1.Build, actions []nu
 
 // fell notes a result that does not hold, because of an input if one is named.
 func (c *confirmation) fell(b *gavelv1.Build, a numbered, m *build.Manifest, with string) {
-	if at := (place{string(b.Id), a.number}); !c.named[at] {
-		c.named[at] = true
+	at := place{string(b.Id), a.number}
+	if !c.named[at] && (with == "" || !c.listed[a.Digest]) { // an action may have been built several times
 		c.fallen = append(c.fallen, Fallen{Build: hex.EncodeToString(b.Id), Action: a.number, Command: a.Argv, Outputs: a.Outputs, Verdict: b.Verdict, With: with})
 	}
+	c.named[at], c.listed[a.Digest] = true, true
 	c.spoil(m)
 }
 

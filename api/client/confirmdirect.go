@@ -20,14 +20,14 @@ import (
 type DirectAnswer struct {
 	Worker    string `json:"worker"`
 	WorkerID  string `json:"worker_id"`
-	Action    string `json:"action"`
-	Manifest  string `json:"manifest"`
+	Action    string `json:"action_digest"`
+	Manifest  string `json:"manifest_digest"`
 	Signature string `json:"signature"`
 }
 
 // fallenAnswers waits until the farm has built the actions of this account's direct answers since a farm
 // time, and returns the answers that did not hold.
-func (f *Farm) fallenAnswers(ctx context.Context, since int64) ([]*gavelv1.FallenAnswer, error) {
+func (f *Farm) fallenAnswers(ctx context.Context, since int64) (*gavelv1.FallenAnswers, error) {
 	found, err := gavelv1.NewDirectClient(f.CASConn()).Fallen(ctx, &gavelv1.FallenRequest{SinceMillis: since})
 	// An earlier release has no direct answers, and neither has a key without an account.
 	if code := status.Code(err); code == codes.Unimplemented || code == codes.PermissionDenied {
@@ -36,7 +36,7 @@ func (f *Farm) fallenAnswers(ctx context.Context, since int64) ([]*gavelv1.Falle
 	if err != nil {
 		return nil, refusal.Plain(err)
 	}
-	return found.Answers, nil
+	return found, nil
 }
 
 // direct notes a direct answer that did not hold.
@@ -60,11 +60,14 @@ func (c *confirmation) direct(ctx context.Context, a *gavelv1.FallenAnswer) erro
 		return err
 	}
 	m, err := readManifest(ctx, c.store, a.ManifestDigest, a.ManifestBytes)
+	if err == nil && c.held[d][string(m.Bytes())] {
+		return nil // a later build has confirmed it
+	}
 	if err == nil {
 		c.spoil(m)
 	} else if !errors.Is(err, cas.ErrNotFound) {
 		return err
 	}
-	c.fallen = append(c.fallen, x)
+	c.fallen, c.listed[d] = append(c.fallen, x), true
 	return nil
 }

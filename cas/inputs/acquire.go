@@ -53,9 +53,21 @@ func (c *Cache) checkOut(t *laidOut) (*Checkout, error) {
 	dir, unmount, err := mountVolume(t.dir)
 	if err != nil {
 		c.leave(t)
-		return nil, fmt.Errorf("mounting input tree %s: %w", t.key.root, err)
+		return nil, fmt.Errorf("mounting input tree %s: %w", t.key.root, errors.Join(err, c.drop(t)))
 	}
 	return &Checkout{Dir: dir, done: func() { unmount(); c.leave(t) }}, nil
+}
+
+// drop removes a volume that may be damaged, so that the next use writes it again. Its mounts stay.
+func (c *Cache) drop(t *laidOut) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.trees[t.key] != t {
+		return nil
+	}
+	delete(c.trees, t.key)
+	c.used -= t.bytes
+	return os.RemoveAll(t.dir)
 }
 
 // join adds a user to the tree k. If mine is true, the caller must write it.

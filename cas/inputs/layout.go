@@ -40,8 +40,8 @@ func (c *Cache) layOut(ctx context.Context, t *laidOut, from cas.Fetcher) error 
 	}
 	if volume {
 		shelf, err = volumesName, w.writeVolume(ctx, building, loaded)
-		if errors.Is(err, cas.ErrNotFound) { // see writer.large
-			err = w.writeVolume(ctx, building, loaded)
+		for last := ""; errors.Is(err, cas.ErrNotFound) && err.Error() != last; { // once for each blob; see writer.large
+			last, err = err.Error(), w.writeVolume(ctx, building, loaded)
 		}
 	} else if err = os.Mkdir(building, 0o755); err == nil {
 		err = w.write(ctx, loaded)

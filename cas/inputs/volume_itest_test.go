@@ -52,10 +52,12 @@ func manyFiles(t *testing.T, r *remote, seed uint64) cas.Digest {
 	return root
 }
 
+var owned = Options{UID: 1 << 20, GID: 65533, Epoch: epoch}
+
 // seen lays a tree out, and returns all that a command may rely on about each entry.
 func seen(t *testing.T, c *Cache, r *remote, root cas.Digest) (entries map[string]string, volume bool) {
 	t.Helper()
-	out, err := c.Materialise(t.Context(), root, r, Options{UID: 1 << 20, GID: 65533, Epoch: epoch})
+	out, err := c.Materialise(t.Context(), root, r, owned)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -120,6 +122,9 @@ func TestVolumesAreLikeDirectories(t *testing.T) {
 			t.Fatalf("tree %d has %d entries, want %d (%v)", seed, len(got), len(want), err)
 		}
 	}
+	if user.refusal == nil {
+		damagedVolumesAreWrittenAgain(t, r, dir, config)
+	}
 	// The next process has a sandbox that cannot show volumes.
 	user.verdict = errors.New("no")
 	c := openCache(t, dir, config)
@@ -127,4 +132,37 @@ func TestVolumesAreLikeDirectories(t *testing.T) {
 	if _, volume := seen(t, c, r, manyFiles(t, r, 1)); volume || user.refusal == nil {
 		t.Errorf("it is a volume: %v, and the reason is %v", volume, user.refusal)
 	}
+}
+
+func damagedVolumesAreWrittenAgain(t *testing.T, r *remote, dir string, config Config) {
+	t.Helper()
+	for _, pattern := range []string{volumesName + "/*", "blobs/blobs/*/*"} { // and the large blobs of which they are made
+		files, err := filepath.Glob(filepath.Join(dir, pattern))
+		for _, file := range files[:min(3, len(files))] {
+			err = errors.Join(err, os.WriteFile(file, make([]byte, sizeOf(t, file)), 0o644))
+		}
+		if err != nil || len(files) < 3 {
+			t.Fatalf("damaging %d of %s: %v", len(files), pattern, err)
+		}
+	}
+	c := openCache(t, dir, config)
+	defer c.Close()
+	for seed := uint64(1); seed <= 3; seed++ {
+		root := manyFiles(t, r, seed)
+		if _, err := c.Materialise(t.Context(), root, r, owned); err == nil {
+			t.Fatal("a volume of zeros was mounted")
+		}
+		if entries, volume := seen(t, c, r, root); !volume || len(entries) < volumeEntries {
+			t.Errorf("after that it is a volume: %v, with %d entries", volume, len(entries))
+		}
+	}
+}
+
+func sizeOf(t *testing.T, file string) int64 {
+	t.Helper()
+	info, err := os.Stat(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return info.Size()
 }

@@ -174,14 +174,7 @@ func (n *Node) gather(first *call) (batch []*call, next *call) {
 func (n *Node) decide(batch []*call) {
 	if n.raft.State() == raft.Leader {
 		commands := concat(batch)
-		var tick raft.Future
-		if len(commands) > 0 && n.ticker.stale() {
-			tick = n.apply(n.tickOf(n.ticker.take(false))) // without waiting, so that both reach the disks together
-		}
-		outcomes, index, err := n.lead(commands)
-		if tick != nil && n.await(tick) != nil {
-			n.ticker.lost()
-		}
+		outcomes, index, err := n.leadInTime(commands)
 		answer(batch, outcomes, index, false, err)
 		return
 	}
@@ -198,6 +191,28 @@ func (n *Node) decide(batch []*call) {
 		outcomes, index, err := n.forward(concat(own))
 		answer(own, outcomes, index, true, err)
 	}
+}
+
+// leadInTime is lead, with a tick before the commands if farm time is old.
+func (n *Node) leadInTime(commands []build.Command) ([]build.Outcome, uint64, error) {
+	stale, age := n.ticker.stale()
+	if len(commands) == 0 || !stale {
+		return n.lead(commands)
+	}
+	tick := n.ticker.take(false)
+	if age > clockAge { // by such an old wall time an expired invitation would still count
+		if err := n.tick(tick); err != nil {
+			n.ticker.lost()
+			return nil, 0, fmt.Errorf("%w: the wall time could not be updated: %v", ErrNoLeader, err)
+		}
+		return n.lead(commands)
+	}
+	ticked := n.apply(n.tickOf(tick)) // without waiting, so that both reach the disks together
+	outcomes, index, err := n.lead(commands)
+	if n.await(ticked) != nil {
+		n.ticker.lost()
+	}
+	return outcomes, index, err
 }
 
 func concat(batch []*call) []build.Command {

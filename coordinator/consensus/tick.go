@@ -68,7 +68,7 @@ func (t *ticker) pause() {
 // untilNext returns how long the next tick can wait if no command comes.
 func (t *ticker) untilNext() time.Duration {
 	gap := t.interval
-	if t.due != nil {
+	if t.due != nil && (t.paused == nil || !t.paused()) { // the tick after an outage counts all of its gap
 		gap = max(t.interval, min(t.due(), lazyTicks*t.interval, maxTickMillis*time.Millisecond/2))
 	}
 	t.mu.Lock()
@@ -79,15 +79,13 @@ func (t *ticker) untilNext() time.Duration {
 	return time.Until(t.last.Add(gap))
 }
 
-// stale reports whether commands need a tick before them. During a pause it adds no farm time, and only
-// updates the wall time that the state records for them.
-func (t *ticker) stale() bool {
+// stale reports whether commands need a tick before them, and how old the last one is. During a pause a tick adds no
+// farm time, and only updates the wall time that the state records for them.
+func (t *ticker) stale() (stale bool, age time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.last.IsZero() {
-		return time.Since(t.sent) > clockAge
-	}
-	return time.Since(t.sent) >= t.interval
+	age = time.Since(t.sent)
+	return age > clockAge || !t.last.IsZero() && age >= t.interval, age
 }
 
 // take returns a tick for the time since the last one, which the caller must propose. If resume is set, it ends a

@@ -147,6 +147,7 @@ func TestTicksMeasureWhatPassed(t *testing.T) {
 // that come before commands.
 func TestTicksComeWhereTheyMatter(t *testing.T) {
 	runTicker(t, func(b *tickBench) {
+		stale := func() bool { is, _ := b.ticker.stale(); return is }
 		var left atomic.Int64
 		left.Store(int64(time.Hour))
 		b.ticker.due = func() time.Duration { return time.Duration(left.Load()) }
@@ -154,11 +155,11 @@ func TestTicksComeWhereTheyMatter(t *testing.T) {
 		b.set(true)
 		pass(1050 * time.Millisecond)
 		want(t, b, "a far deadline", 0, 500, 500)
-		if b.ticker.stale() {
+		if stale() {
 			t.Error("a command 50 ms after a tick needs another")
 		}
 		pass(80 * time.Millisecond)
-		if stale, tick := b.ticker.stale(), b.ticker.take(false); !stale || tick.ElapsedMillis != 130 {
+		if stale, tick := stale(), b.ticker.take(false); !stale || tick.ElapsedMillis != 130 {
 			t.Errorf("a command 130 ms after a tick needs another: %v, of %d ms", stale, tick.ElapsedMillis)
 		}
 		left.Store(int64(230 * time.Millisecond))
@@ -169,7 +170,7 @@ func TestTicksComeWhereTheyMatter(t *testing.T) {
 		want(t, b, "at the deadline", 230)
 		b.set(false)
 		pass(2 * time.Second)
-		if stale, tick := b.ticker.stale(), b.ticker.take(false); !stale || tick.ElapsedMillis != 0 {
+		if stale, tick := stale(), b.ticker.take(false); !stale || tick.ElapsedMillis != 0 {
 			t.Errorf("a command in a pause needs a tick: %v, of %d ms", stale, tick.ElapsedMillis)
 		}
 		pass(time.Minute)

@@ -47,7 +47,10 @@ func (q asker) Ask(ctx context.Context, a *action.Action, client cas.Digest) (_ 
 		return nil, errors.New("no worker is idle")
 	}
 	defer func() { q.desk.release(w.hand, err == nil) }()
-	errand := q.desk.farm.Blobs.Errand(w.worker, q.account, a.Digest)
+	errand, err := q.desk.farm.Blobs.Errand(ctx, w.worker, q.account, a.Digest)
+	if err != nil {
+		return nil, err
+	}
 	defer errand.End()
 	sum := a.Digest.Sum()
 	said, err := w.call(ctx, &gavelv1.DirectCall{ActionDigest: sum[:], ActionBytes: uint64(a.Digest.Size), Platform: a.Root, Account: q.account[:]}, answerTimeout)
@@ -120,10 +123,8 @@ func (q asker) Close(a *execution.DirectAnswer, o execution.Outcome) error {
 
 // Unconfirmed implements execution.Direct.
 func (q asker) Unconfirmed() (out []*execution.DirectAnswer) {
-	for _, r := range q.desk.book.opened() {
-		if r.account == q.account {
-			out = append(out, r.answer())
-		}
+	for _, r := range q.desk.book.adopt(q.account) {
+		out = append(out, r.answer())
 	}
 	return out
 }

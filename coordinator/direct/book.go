@@ -1,6 +1,7 @@
 package direct
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -23,11 +24,15 @@ var bucketAnswers = []byte("answers")
 // did not hold.
 type Book struct {
 	db *bbolt.DB
+	// overdue is closed when the records of earlier processes should have been adopted.
+	overdue chan struct{}
 
-	mu      sync.Mutex // guards what follows
-	open    map[uint64]*record
-	fallen  []*record     // by the time at which they fell
-	changed chan struct{} // closed when the next record is
+	mu       sync.Mutex // guards what follows
+	open     map[uint64]*record
+	orphans  map[uint64]bool        // open records of earlier processes that nobody has adopted
+	fallen   []*record              // by the time at which they fell
+	distrust map[build.ID]time.Time // until when a worker is not asked
+	changed  chan struct{}          // closed when a record ends
 }
 
 // OpenBook opens the file at path and creates it if necessary. It drops old records of answers that did
@@ -37,10 +42,13 @@ func OpenBook(path string) (*Book, error) {
 	if err != nil {
 		return nil, fmt.Errorf("opening the direct answers in %s: %w", path, err)
 	}
-	b := &Book{db: db, open: map[uint64]*record{}, changed: make(chan struct{})}
+	overdue := make(chan struct{})
+	b := &Book{db: db, overdue: overdue, open: map[uint64]*record{}, orphans: map[uint64]bool{}, distrust: map[build.ID]time.Time{}, changed: make(chan struct{})}
 	if err := db.Update(b.read); err != nil {
 		return nil, errors.Join(fmt.Errorf("reading the direct answers in %s: %w", path, err), db.Close())
 	}
+	slices.SortStableFunc(b.fallen, func(x, y *record) int { return cmp.Compare(x.fellMillis, y.fellMillis) })
+	time.AfterFunc(adoptTimeout, func() { close(overdue) })
 	return b, nil
 }
 
@@ -57,9 +65,9 @@ func (b *Book) read(tx *bbolt.Tx) error {
 		}
 		switch r.number = binary.BigEndian.Uint64(key); {
 		case !r.fallen:
-			b.open[r.number] = r
+			b.open[r.number], b.orphans[r.number] = r, true
 		case time.Since(time.UnixMilli(r.fellMillis)) < keptFor:
-			b.fallen = append(b.fallen, r)
+			b.noteFallen(r)
 		default:
 			old = append(old, r.number)
 		}
@@ -118,7 +126,7 @@ func (b *Book) end(number uint64, fall func(*record)) error {
 	defer b.mu.Unlock()
 	delete(b.open, number)
 	if r.fallen {
-		b.fallen = append(b.fallen, &r)
+		b.noteFallen(&r)
 	}
 	close(b.changed)
 	b.changed = make(chan struct{})
@@ -135,33 +143,56 @@ func (b *Book) opened() (out []*record) {
 	return out
 }
 
-// distrusted returns the workers of which the farm has refuted an answer lately.
-func (b *Book) distrusted() map[build.ID]bool {
+// adopt returns an account's open records of earlier processes. The caller must end them.
+func (b *Book) adopt(account build.ID) []*record {
+	all := b.opened()
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	out := map[build.ID]bool{}
-	for _, r := range b.fallen {
-		if len(r.build) > 0 && time.Since(time.UnixMilli(r.fellMillis)) < distrustFor {
-			out[r.worker] = true
-		}
+	own := slices.DeleteFunc(all, func(r *record) bool { return r.account != account || !b.orphans[r.number] })
+	for _, r := range own {
+		delete(b.orphans, r.number)
 	}
-	return out
+	return own
 }
+
+// noteFallen adds a record of an answer that did not hold; b.mu is held.
+func (b *Book) noteFallen(r *record) {
+	b.fallen = append(b.fallen, r)
+	if until := time.UnixMilli(r.fellMillis).Add(distrustFor); len(r.build) > 0 && until.After(b.distrust[r.worker]) {
+		b.distrust[r.worker] = until
+	}
+}
+
+// distrusts reports whether the farm has refuted an answer of a worker lately.
+func (b *Book) distrusts(worker build.ID) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return time.Now().Before(b.distrust[worker])
+}
+
+// errUntended says that nobody has the actions of open records built.
+var errUntended = errors.New("open records were not adopted")
 
 // fell waits until an account's records that are open now are closed. It returns those of answers that were
 // given since a farm time and did not hold.
 func (b *Book) fell(ctx context.Context, account build.ID, since int64) ([]*record, error) {
 	other := func(r *record) bool { return r.account != account || r.givenMillis < since }
 	awaited := slices.DeleteFunc(b.opened(), other)
-	for {
+	for overdue := b.overdue; ; {
 		b.mu.Lock()
 		awaited = slices.DeleteFunc(awaited, func(r *record) bool { return b.open[r.number] == nil })
+		untended := slices.ContainsFunc(awaited, func(r *record) bool { return b.orphans[r.number] })
 		fallen, changed := slices.Clone(b.fallen), b.changed
 		b.mu.Unlock()
 		if len(awaited) == 0 {
 			return slices.DeleteFunc(fallen, other), nil
 		}
+		if untended && overdue == nil {
+			return nil, errUntended
+		}
 		select {
+		case <-overdue:
+			overdue = nil
 		case <-changed:
 		case <-ctx.Done():
 			return nil, ctx.Err()

@@ -53,11 +53,21 @@ func TestBookOutlastsItsProcess(t *testing.T) {
 	if open := b.opened(); len(open) != 1 || !bytes.Equal(wire.Encode(open[0]), wire.Encode(answerOf(1, 6, 100))) {
 		t.Errorf("open are %v, want the sixth as it was", numbers(open))
 	}
-	if got := numbers(b.fallen); !slices.Equal(got, []uint64{2, 3, 4}) {
-		t.Errorf("fallen are %v, want 2, 3 and 4", got)
+	if got := numbers(b.fallen); len(got) != 3 || got[0] != 4 || slices.Contains(got, 5) {
+		t.Errorf("fallen are %v, want 4, and then 2 and 3", got)
 	}
-	if got := b.distrusted(); len(got) != 1 || !got[build.ID{2}] {
-		t.Errorf("distrusted are %v, want only the worker whose answer was refuted today", got)
+	for worker := range byte(7) {
+		if got := b.distrusts(build.ID{worker}); got != (worker == 2) {
+			t.Errorf("worker %d is distrusted: %v; want only the one whose answer was refuted today", worker, got)
+		}
+	}
+	b.overdue = make(chan struct{})
+	close(b.overdue)
+	if _, err := b.fell(t.Context(), build.ID{1}, 0); !errors.Is(err, errUntended) {
+		t.Errorf("waiting for a record that nobody has adopted: %v", err)
+	}
+	if others, own, again := b.adopt(build.ID{2}), b.adopt(build.ID{1}), b.adopt(build.ID{1}); len(others) != 0 || len(own) != 1 || len(again) != 0 {
+		t.Errorf("adopted are %v by another account, %v, and then %v", numbers(others), numbers(own), numbers(again))
 	}
 	if err := b.end(1, nil); err == nil {
 		t.Error("a record was closed twice")

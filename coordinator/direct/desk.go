@@ -136,14 +136,13 @@ type candidate struct {
 // find returns a worker of a pool that could run an action of the account now. If take is set, the worker is
 // busy until it is released.
 func (d *Desk) find(pool string, account build.ID, root string, take bool) (found candidate, ok bool) {
-	distrusted := d.book.distrusted()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.farm.FSM.Read(func(st *raftfsm.State) {
 		p, known := st.Pool(pool)
 		for _, h := range d.hands {
 			w, registered := st.Worker(h.worker)
-			if !known || !registered || h.busy || h.ctx.Err() != nil || distrusted[h.worker] || st.KeyRevoked(h.worker) {
+			if !known || !registered || h.busy || h.ctx.Err() != nil || d.book.distrusts(h.worker) || st.KeyRevoked(h.worker) {
 				continue
 			}
 			// It must have the root already, because an image takes long to fetch.

@@ -2,6 +2,7 @@ package direct
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"google.golang.org/grpc"
@@ -24,15 +25,22 @@ func (d *Desk) Fallen(ctx context.Context, in *gavelv1.FallenRequest) (*gavelv1.
 		return nil, status.Error(codes.PermissionDenied, "only keys with an account of this farm are given direct answers")
 	}
 	out, err := d.fallen(ctx, account, in.SinceMillis)
-	if err != nil || d.book == nil || d.farm.Members == nil {
+	if err != nil || d.farm.Members == nil {
 		return out, err
 	}
+	var silent error
 	for _, p := range d.farm.Members.Others() {
 		theirs, err := askPeer(ctx, p.Conn, &gavelv1.FallenRequest{SinceMillis: in.SinceMillis, Account: account[:]})
-		if err != nil {
-			return nil, status.Errorf(codes.FailedPrecondition, "%s does not say which of its direct answers held: start it, and try again (%s)", p.Name, status.Convert(err).Message())
+		if status.Code(err) == codes.FailedPrecondition {
+			return nil, err
 		}
-		out.Answers = append(out.Answers, theirs.GetAnswers()...)
+		if err != nil {
+			silent = status.Errorf(codes.FailedPrecondition, "%s does not say which of its direct answers held: start it, and try again (%s)", p.Name, status.Convert(err).Message())
+		}
+		out.Answers, out.Direct = append(out.Answers, theirs.GetAnswers()...), out.Direct || theirs.GetDirect()
+	}
+	if silent != nil && out.Direct { // gavel up sets all its coordinators up alike
+		return nil, silent
 	}
 	return out, nil
 }
@@ -67,11 +75,14 @@ func (d *Desk) FallenHere(ctx context.Context, in *gavelv1.FallenRequest) (*gave
 }
 
 func (d *Desk) fallen(ctx context.Context, account build.ID, since int64) (*gavelv1.FallenAnswers, error) {
-	out := new(gavelv1.FallenAnswers)
+	out := &gavelv1.FallenAnswers{Direct: d.book != nil}
 	if d.book == nil {
 		return out, nil
 	}
 	records, err := d.book.fell(ctx, account, since)
+	if errors.Is(err, errUntended) {
+		return nil, status.Errorf(codes.FailedPrecondition, "%s gave direct answers before its last start, and cannot have them built now: its log says why", d.farm.Name)
+	}
 	if err != nil {
 		return nil, status.FromContextError(err).Err()
 	}

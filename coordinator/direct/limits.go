@@ -10,10 +10,12 @@ const (
 	uploadTimeout = time.Minute
 	// distrustFor is how long a worker is not asked after an answer that was refuted.
 	distrustFor = 24 * time.Hour
-	// keptFor is how long the records of answers stay that did not hold.
+	// keptFor is how long the records of answers stay at least that did not hold.
 	keptFor = 30 * 24 * time.Hour
 	// maxFallen is how many of them one coordinator returns, the newest ones. More would not fit into a message.
 	maxFallen = 1000
+	// adoptTimeout is how long after its start a coordinator may take to go on with the answers of earlier processes.
+	adoptTimeout = time.Minute
 	// lockTimeout is how long to wait for another process to close the book.
 	lockTimeout = time.Second
 	// peerPatience is how long to wait for a coordinator that does not answer, as it may be starting.

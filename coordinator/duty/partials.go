@@ -185,7 +185,7 @@ func (d *Duties) answerDemand(ctx context.Context, of signing) {
 }
 
 // spread sends a partial signature to every peer. It retries until the peer has it or the
-// duty ends. Only the leader needs it at once, and the duty has usually ended before the turn of any other.
+// duty ends. The leader gets it at once, and the others after half of rankDelay: the duty has usually ended by then.
 func (d *Duties) spread(ctx context.Context, members []build.Coordinator, demand raftfsm.Demand, part beacon.Partial) {
 	leader := ""
 	if d.config.Leader != nil {

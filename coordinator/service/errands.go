@@ -57,8 +57,12 @@ func InPrivatePool(st *raftfsm.State, account build.ID) bool {
 	return ok && pool.Lane == build.LaneHouse
 }
 
-// Errand lets a worker read the blobs of a requester's action, until the errand is ended.
-func (b *Blobs) Errand(worker, requester build.ID, action cas.Digest) *Errand {
+// Errand lets a worker read the blobs of a requester's action, until the errand is ended. The requester must have
+// all of them, because the worker may have those of other accounts in its cache.
+func (b *Blobs) Errand(ctx context.Context, worker, requester build.ID, action cas.Digest) (*Errand, error) {
+	if err := b.Holds(ctx, requester, action); err != nil {
+		return nil, err
+	}
 	x := &Errand{blobs: b, worker: worker, leasedAction: leasedAction{requester, action}}
 	b.errands.mu.Lock()
 	defer b.errands.mu.Unlock()
@@ -66,7 +70,7 @@ func (b *Blobs) Errand(worker, requester build.ID, action cas.Digest) *Errand {
 		b.errands.of = map[build.ID][]*Errand{}
 	}
 	b.errands.of[worker] = append(b.errands.of[worker], x)
-	return x
+	return x, nil
 }
 
 // End takes the worker's rights away.

@@ -247,6 +247,7 @@ func (x *FallenRequest) GetAccount() []byte {
 type FallenAnswers struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Answers       []*FallenAnswer        `protobuf:"bytes,1,rep,name=answers,proto3" json:"answers,omitempty"`
+	Direct        bool                   `protobuf:"varint,2,opt,name=direct,proto3" json:"direct,omitempty"` // a coordinator that was asked gives direct answers, or has given some
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -286,6 +287,13 @@ func (x *FallenAnswers) GetAnswers() []*FallenAnswer {
 		return x.Answers
 	}
 	return nil
+}
+
+func (x *FallenAnswers) GetDirect() bool {
+	if x != nil {
+		return x.Direct
+	}
+	return false
 }
 
 type FallenAnswer struct {
@@ -435,9 +443,10 @@ const file_gavel_v1_direct_proto_rawDesc = "" +
 	"run_micros\x18\a \x01(\x03R\trunMicros\"L\n" +
 	"\rFallenRequest\x12!\n" +
 	"\fsince_millis\x18\x01 \x01(\x03R\vsinceMillis\x12\x18\n" +
-	"\aaccount\x18\x02 \x01(\fR\aaccount\"A\n" +
+	"\aaccount\x18\x02 \x01(\fR\aaccount\"Y\n" +
 	"\rFallenAnswers\x120\n" +
-	"\aanswers\x18\x01 \x03(\v2\x16.gavel.v1.FallenAnswerR\aanswers\"\xe2\x02\n" +
+	"\aanswers\x18\x01 \x03(\v2\x16.gavel.v1.FallenAnswerR\aanswers\x12\x16\n" +
+	"\x06direct\x18\x02 \x01(\bR\x06direct\"\xe2\x02\n" +
 	"\fFallenAnswer\x12!\n" +
 	"\fgiven_millis\x18\x01 \x01(\x03R\vgivenMillis\x12#\n" +
 	"\raction_digest\x18\x02 \x01(\fR\factionDigest\x12!\n" +

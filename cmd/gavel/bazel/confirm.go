@@ -3,6 +3,8 @@ package bazel
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -29,12 +31,15 @@ after Bazel, before you publish what it built:
   bazel build --remote_executor=grpc://127.0.0.1:7300 //...
   gavel confirm --farm farm --key farm/keys/local
 
-If it lists something, remove what was built (bazel clean) and build again. The
-action cache has only results with a verdict.
+If it lists something, remove what was built (bazel clean), build again, and give
+--since the time since that clean. The action cache has only results with a
+verdict. An action that gives another result each time cannot be confirmed: such
+actions are counted, and do not change the exit status.
 
 Exit status:
   0  all results held
-  1  it lists something`,
+  1  it lists something
+  4  the farm does not answer`,
 		Args: cli.Wants(),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
 			if since <= 0 {
@@ -65,7 +70,7 @@ func confirm(ctx context.Context, term *cli.Terminal, dir, key string, since tim
 			return err
 		}
 	} else {
-		showFallen(term, found)
+		showFallen(term, found, since)
 	}
 	if len(found.Fallen) > 0 {
 		return &cli.Exit{Code: client.ExitFailed}
@@ -73,7 +78,8 @@ func confirm(ctx context.Context, term *cli.Terminal, dir, key string, since tim
 	return nil
 }
 
-func showFallen(term *cli.Terminal, found *client.Confirmed) {
+func showFallen(term *cli.Terminal, found *client.Confirmed, since time.Duration) {
+	workers := map[string]bool{} // whose direct answers were refuted
 	for _, x := range found.Fallen {
 		place := client.ShortID(x.Build)
 		if x.Action >= 0 {
@@ -86,16 +92,26 @@ func showFallen(term *cli.Terminal, found *client.Confirmed) {
 		case x.Direct != nil && x.Build == "":
 			place, why = "no build", "it is a direct answer of "+x.Direct.Worker+", and the farm could not build it again"
 		case x.Direct != nil:
-			why = x.Direct.Worker + " gave another result as its direct answer"
+			why = x.Direct.Worker + " gave Bazel a result that this build does not have"
+			workers[x.Direct.Worker] = true
 		}
 		term.Print("%s  %s: %s", place, words.First(x.Outputs), why)
 	}
 	switch {
 	case len(found.Fallen) > 0:
 		term.Say("%s did not hold: remove what was built (bazel clean) and build again", words.Count(len(found.Fallen), "result"))
+		term.Say("then give --since the time since that clean, or this list comes again")
+		for _, name := range slices.Sorted(maps.Keys(workers)) {
+			term.Say("unless these actions depend on the machine or the date, %s is not to be trusted: gavel worker remove %[1]s", name)
+		}
 	case !found.Early:
 		term.Print("this farm gives no result before its verdict, so there is nothing to confirm")
+	case found.Builds == 0:
+		term.Print("this key's account has built nothing in the last %v; Bazel without a proxy builds with --key FARM/keys/local", since)
 	default:
 		term.Print("all results held (%s)", words.Count(found.Builds, "build"))
+	}
+	if found.Unchecked > 0 {
+		term.Say("nothing confirms %s whose results differ from build to build: gavel flaky lists them", words.Count(found.Unchecked, "action"))
 	}
 }

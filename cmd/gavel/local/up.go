@@ -73,11 +73,11 @@ says which it is. It looks again at each start.
   --early           with --private: Bazel gets each result as soon as its
                     builder has committed to it, and others build it again
                     meanwhile. gavel confirm then says whether all of them held.
-                    You can change it at each start
+                    It stays for later starts, until --early=false
   --direct          --early, and an idle worker runs a short action at once,
                     before the coordinators have agreed on it. The farm builds
                     it afterwards. This helps where actions wait for one
-                    another. You can change it at each start
+                    another. It stays for later starts, until --direct=false
   --metrics-listen  where Prometheus and others watch the nodes: /metrics,
                     /healthz, /readyz and /debug/pprof/. Coordinator i has port
                     + i - 1, and worker i the port + coordinators + i - 1. You
@@ -160,6 +160,12 @@ func up(ctx context.Context, c *cobra.Command, dir farmdir.Dir, want *founding.S
 	}
 	if shortage := farm.settings.Shortage(farm.parties); shortage != "" {
 		say("%s", shortage)
+	}
+	switch s := farm.settings; {
+	case s.Direct:
+		say("Bazel gets direct answers and results before their verdicts: run gavel confirm after it. --direct=false ends the direct answers")
+	case s.Early:
+		say("Bazel gets results before their verdicts: run gavel confirm after it. --early=false ends that")
 	}
 	say("watch the farm at http://%s (gavel login --web logs you in)", founding.Address(farm.settings.Host, farm.settings.LogPorts[0]))
 	fmt.Fprintf(c.OutOrStdout(), "ready %s\n", farm.endpoints()[0])

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
+	"google.golang.org/grpc/codes"
 
 	"gavel/api"
 	"gavel/api/client"
@@ -134,10 +135,17 @@ func TestDirectAnswersHold(t *testing.T) {
 			t.Errorf("a copy of %v: %v %v", a.out(), err, copied)
 		}
 	}
+	// All workers have a file of another account in their caches. Its digest is not enough to read it.
+	for range 3 {
+		f.SubmitFiles("cp secret out", map[string]string{"secret": "of the requester"}).Report(client.ExitDone)
+	}
+	if stolen, err := r.copy(t.Context(), cas.Of([]byte("of the requester")).Proto()); err != nil || stolen.Status.GetCode() != int32(codes.FailedPrecondition) {
+		t.Errorf("a copy of another account's file: %v %v", err, stolen)
+	}
 	if a, ok := r.script(t, ": >out; exit 3"); ok && (a.worker != "" || a.result.ExitCode != 3) {
 		t.Errorf("a failure is told as %v, want it with a verdict", a.result)
 	}
-	if found := confirm(t, f); len(found.Fallen) > 0 || !found.Early {
+	if found := confirm(t, f); len(found.Fallen) > 0 || !found.Early || found.Unchecked == 0 {
 		t.Errorf("gavel confirm says %+v", found)
 	}
 	for _, a := range []told{small, large} {
@@ -168,20 +176,22 @@ func TestMisleadingAnswersAreNamed(t *testing.T) {
 			heirs++
 		case x.Direct != nil && x.Direct.Worker == "worker-4" && x.Build != "":
 			signedBy(t, f, x.Direct)
-			if x.Command[2] != "cat in in >out" { // the copy may have been forged too
+			if x.Command[2] == "cat in in >out" { // the copy was forged too
+				heirs++
+			} else {
 				named++
 			}
 		default:
 			t.Errorf("%+v fell", x)
 		}
 	}
-	if named != len(forged) || heirs == 0 != refused {
+	if named != len(forged) || heirs > 1 || heirs == 0 != refused {
 		t.Errorf("%d answers were forged, and a copy was refused: %v; named are %+v", len(forged), refused, found.Fallen)
 	}
 	if again, err := r.copy(t.Context(), forged[0].out()); err != nil || !strings.Contains(again.Status.GetMessage(), "did not confirm") && !again.CachedResult {
 		t.Errorf("an action builds on a refuted answer: %v %v", err, again)
 	}
-	if text := f.Cli(client.ExitFailed, "confirm", "--key", filepath.Join(f.Dir, "keys", "local")); !strings.Contains(text, "worker-4 gave another result as its direct answer") {
+	if text := f.Cli(client.ExitFailed, "confirm", "--key", filepath.Join(f.Dir, "keys", "local")); !strings.Contains(text, "worker-4 gave Bazel a result that this build does not have") {
 		t.Errorf("gavel confirm says %s", text)
 	}
 	for i := range 5 {
