@@ -97,7 +97,8 @@ var rooms = []room{
 	{"lab/kit/part", nil, nil},
 	{"lab/kit/issuertest", nil, nil},
 	{"lab/kit/typedtest", nil, nil},
-	{"lab/kit/publictool", nil, nil},
+	{"lab/kit/ports", nil, nil},
+	{"lab/kit/publictool", []string{"lab/kit/ports"}, nil},
 	{"lab/kit/sandboxtest", []string{"sandbox", "lab/kit/part"}, isolation},
 	{"lab/kit/containertest", []string{"sandbox", "lab/kit/sandboxtest"}, isolation},
 	// It attacks every runner, so its driver knows them all.

@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"gavel/lab/kit/ports"
 )
 
 // S3 is an S3 server, versitygw, on the loopback interface.
@@ -27,12 +29,7 @@ type S3 struct {
 // NewS3 starts a server with one empty bucket. It ends with the test.
 func NewS3(t *testing.T) *S3 {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	l.Close()
-	s := &S3{t: t, root: t.TempDir(), address: l.Addr().String(), Access: rand.Text(), Secret: rand.Text(), stop: func() {}}
+	s := &S3{t: t, root: t.TempDir(), address: ports.Free(t, 1), Access: rand.Text(), Secret: rand.Text(), stop: func() {}}
 	s.Store, s.Dir = "s3://builds/farm?endpoint=http://"+s.address, filepath.Join(s.root, "builds", "farm")
 	if err := os.Mkdir(filepath.Dir(s.Dir), 0o755); err != nil {
 		t.Fatal(err)

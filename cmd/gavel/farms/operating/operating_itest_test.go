@@ -4,7 +4,6 @@ package operating
 
 import (
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -15,20 +14,14 @@ import (
 
 	"gavel/api/client"
 	"gavel/lab/kit/farmtest"
+	"gavel/lab/kit/ports"
 	"gavel/lab/kit/promtext"
 )
 
 // What an operator does on an ordinary day: look at the figures, have the logs opened again,
 // see why a build waits, and take a worker out of the farm.
 func TestOperatorsDay(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	metrics := l.Addr().String()
-	if err := l.Close(); err != nil {
-		t.Fatal(err)
-	}
+	metrics := ports.Free(t, 4) // one for each node
 	f := farmtest.New(t, "--coordinators", "1", "--workers", "3", "--private", "--metrics-listen", metrics, "--log-format", "json")
 	seesFigures(t, metrics)
 	reopensLogs(t, f)

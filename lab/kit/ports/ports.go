@@ -1,0 +1,36 @@
+// Package ports is a test kit: it finds ports for programs that a test starts and must tell their address.
+package ports
+
+import (
+	"math/rand/v2"
+	"net"
+	"strconv"
+	"testing"
+)
+
+// Ports from here are neither among those that the kernel gives to connections, nor among those that farms pick or
+// tests name. So one that is free stays free, unless another test draws it at the same time.
+const (
+	first = 2000
+	count = 4000
+)
+
+// Free returns an address of the loopback interface whose port is free, with the n-1 after it.
+func Free(t *testing.T, n int) string {
+	t.Helper()
+	address := func(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
+	for range 100 {
+		port, free := first+rand.IntN(count-n), 0
+		for ; free < n; free++ {
+			l, err := net.Listen("tcp", address(port+free))
+			if err != nil || l.Close() != nil {
+				break
+			}
+		}
+		if free == n {
+			return address(port)
+		}
+	}
+	t.Fatalf("no %d free ports in a row", n)
+	return ""
+}
