@@ -1,4 +1,6 @@
 // Package ports is a test kit: it finds ports for programs that a test starts and must tell their address.
+// It never gives one that the kernel may give to a connection meanwhile. It keeps nothing, so a port
+// is not reserved.
 package ports
 
 import (
