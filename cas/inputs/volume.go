@@ -1,7 +1,6 @@
 package inputs
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -14,7 +13,6 @@ import (
 
 	"gavel/cas"
 	"gavel/cas/erofs"
-	"gavel/cas/pack"
 	"gavel/cas/tree"
 )
 
@@ -159,14 +157,6 @@ func (w writer) fillVolume(ctx context.Context, v *erofs.Writer, t *tree.Tree, a
 
 func (w writer) addFile(ctx context.Context, v *erofs.Writer, f tree.FileNode) error {
 	mode, seconds := fs.FileMode(modeOf(tree.Entry{Executable: f.Executable})), w.options.Epoch+f.OffsetSeconds
-	if f.Digest.Size <= pack.MaxBlobBytes {
-		b, err := w.blobs.small(ctx, f.Digest)
-		if err != nil {
-			return err
-		}
-		v.File(f.Name.String(), mode, seconds, f.Digest.Size, bytes.NewReader(b))
-		return v.Err()
-	}
 	r, err := w.blobs.open(ctx, f.Digest)
 	if err != nil {
 		return err
