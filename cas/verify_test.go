@@ -68,12 +68,15 @@ func TestParallel(t *testing.T) {
 	stop := errors.New("stop")
 	ran.Store(0)
 	err = Parallel(t.Context(), 4, items, func(ctx context.Context, _ int) error {
-		if ran.Add(1) == 10 {
+		switch n := ran.Add(1); {
+		case n == 10:
 			return stop
+		case n > 10: // each of the three others may have begun one more
+			<-ctx.Done()
 		}
 		return ctx.Err()
 	})
-	if err != stop || ran.Load() > 20 {
+	if err != stop || ran.Load() > 13 {
 		t.Errorf("%v after %d runs", err, ran.Load())
 	}
 	ctx, cancel := context.WithCancel(t.Context())
