@@ -11,6 +11,7 @@ import (
 	"gavel/cas"
 	"gavel/cas/disk"
 	"gavel/cas/names"
+	"gavel/cas/pack"
 	"gavel/cas/remote"
 	"gavel/cas/scope"
 	"gavel/coordinator/actions"
@@ -97,6 +98,15 @@ func (n *node) openDirectory(dir string, retain time.Duration) (d directory, err
 		return d, fmt.Errorf("opening blob store (is %s writable?): %w", dir, err)
 	}
 	disk.Spread(dir)
+	if err := preparePacks(dir); err != nil {
+		return d, fmt.Errorf("opening blob store (is %s writable?): %w", dir, err)
+	}
+	use := retention.UseEvery(retain)
+	packs, err := pack.OpenStore(filepath.Join(dir, packedBlobs), pack.StoreOptions{RecordUse: use, Log: n.log})
+	if err != nil {
+		return d, err
+	}
+	n.onStop(packs.Close)
 	journal, err := disk.OpenJournal(dir, n.log)
 	if err != nil {
 		return d, err
@@ -114,16 +124,38 @@ func (n *node) openDirectory(dir string, retain time.Duration) (d directory, err
 	if n.config.mirrors() {
 		imageUse = tidyImagesEvery // so that a layer stays which an upload has found present
 	}
-	d.blobs = open("blobs", disk.Options{RecordUse: retention.UseEvery(retain), Journal: journal})
+	d.blobs = open("blobs", disk.Options{RecordUse: use, Journal: journal, Packs: packs})
 	d.kept = open("kept", disk.Options{Journal: journal})
 	d.imageBlobs = open("images/blobs", disk.Options{RecordUse: imageUse})
 	if err == nil {
-		d.accounts, err = scope.OpenJournaled(filepath.Join(dir, "accounts"), journal)
+		d.accounts, err = scope.OpenListed(filepath.Join(dir, "accounts"), filepath.Join(dir, packedGrants), journal)
 	}
 	if err == nil {
 		journal.Restore() // after the stores have removed what dead processes left, which may fill the disk
 	}
 	return d, err
+}
+
+// Directories of a store. Earlier releases do not look at them.
+const (
+	packsDir     = "packs"
+	packedBlobs  = packsDir + "/blobs"
+	packedGrants = packsDir + "/grants"
+)
+
+// preparePacks creates the directories for packs in a new store, and in one whose operator has made packsDir.
+// Any other store may be shared with an earlier release, or go back to one.
+func preparePacks(dir string) error {
+	_, asked := os.Stat(filepath.Join(dir, packsDir))
+	if _, used := os.Stat(filepath.Join(dir, "blobs")); used == nil && asked != nil {
+		return nil
+	}
+	for _, name := range []string{packedBlobs, packedGrants} {
+		if err := os.MkdirAll(filepath.Join(dir, name), 0o755); err != nil {
+			return err
+		}
+	}
+	return errors.Join(disk.SyncDir(filepath.Join(dir, packsDir)), disk.SyncDir(dir))
 }
 
 func (s *stores) actionsDir() string { return filepath.Join(s.dir, "actions") }

@@ -76,13 +76,7 @@ func (osFiles) Whole(dir string) (whole, error) { return openWhole(dir) }
 func (osFiles) Waiting() int64                  { return waiting() }
 
 // SyncDir puts the names in a directory on the disk, so that they outlast a crash.
-func SyncDir(path string) error {
-	d, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
-}
+func SyncDir(path string) error { return small.SyncDir(path) }
 
 // osFile writes long runs of zeros as holes, which take no space on the disk.
 type osFile struct {

@@ -16,13 +16,7 @@ import (
 
 // putJournaled stores the small blobs with these indexes through the journal, and notes the error of each.
 func (s *Store) putJournaled(ctx context.Context, blobs []cas.Content, which []int, errs []error) {
-	var right []cas.Content
-	var at []int // of right in blobs
-	for _, i := range which {
-		if errs[i] = errors.Join(ctx.Err(), check(blobs[i])); errs[i] == nil {
-			right, at = append(right, blobs[i]), append(at, i)
-		}
-	}
+	right, at := checkAll(ctx, blobs, which, errs)
 	if err := s.journal(right); err != nil {
 		fail(blobs, at, errs, err)
 	}

@@ -1,6 +1,10 @@
 package disk
 
-import "time"
+import (
+	"time"
+
+	"gavel/cas/pack"
+)
 
 const (
 	// chunkBytes is read, hashed and written at a time. Two chunks (see receive) fit the
@@ -12,9 +16,9 @@ const (
 	// writebackBytes is how much is written before the kernel is asked to start writing it to the
 	// disk, so that the final fsync is short.
 	writebackBytes = 8 << 20
-	// togetherBytes is the largest blob that is synced together with others, in a journal or in its
-	// place. From together files on the whole file system is synced; for fewer, that takes longer.
-	togetherBytes = 64 << 10
+	// togetherBytes is the largest blob that is synced together with others, in a pack, in a journal or in its
+	// place. From together blobs on a pack is written, or the whole file system is synced; for fewer, that takes longer.
+	togetherBytes = pack.MaxBlobBytes
 	together      = 32
 	// maxWaitingBytes is how much of other programs' data a sync of the whole file system may have to
 	// wait for: some seconds of a slow disk.

@@ -12,8 +12,14 @@ import (
 	"gavel/cas"
 )
 
-// Each calls visit for every blob with the time of its last recorded use, until visit fails.
+// Each calls visit for every blob with the time of its last recorded use, until visit fails. A blob that
+// is both in a pack and in a file comes twice.
 func (s *Store) Each(ctx context.Context, visit func(d cas.Digest, used time.Time) error) error {
+	if s.options.Packs != nil {
+		if err := s.options.Packs.Each(visit); err != nil {
+			return err
+		}
+	}
 	return Walk(ctx, filepath.Join(s.dir, "blobs"), func(_ string, info fs.FileInfo) error {
 		d, err := cas.NewDigest(info.Name(), info.Size())
 		if err != nil {
@@ -26,6 +32,9 @@ func (s *Store) Each(ctx context.Context, visit func(d cas.Digest, used time.Tim
 // UsedAt reports whether the store has a blob, and records a use at a time unless one is recorded
 // that is later or nearly as late. It fails if the store's directory is gone.
 func (s *Store) UsedAt(d cas.Digest, at time.Time) (bool, error) {
+	if rest, err := s.unpacked([]cas.Digest{d}, at); err != nil || len(rest) == 0 {
+		return err == nil, err
+	}
 	info, err := os.Lstat(s.path(d))
 	if err == nil && s.options.RecordUse > 0 && at.Sub(info.ModTime()) >= s.options.RecordUse {
 		if err = os.Chtimes(s.path(d), at, at); !errors.Is(err, fs.ErrNotExist) {

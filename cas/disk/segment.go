@@ -43,11 +43,8 @@ const unsyncedPrefix = "unsynced-"
 
 // lockJournals locks the directory of all journals of a root. The lock is held while segments are created
 // or restored, because one that is not locked yet would look abandoned.
-func lockJournals(root string) (dir *os.File, err error) {
-	if dir, err = os.Open(filepath.Join(root, journalDirectory)); err != nil {
-		return nil, err
-	}
-	return locked(dir, syscall.LOCK_EX)
+func lockJournals(root string) (*os.File, error) {
+	return small.Lock(filepath.Join(root, journalDirectory), os.O_RDONLY, syscall.LOCK_EX)
 }
 
 func createSegment(root string) (*segment, error) {
@@ -130,10 +127,7 @@ func restoreSegments(root string) (left []*segment, failed error) {
 		if !strings.HasSuffix(name, journalSuffix) {
 			continue
 		}
-		f, err := os.OpenFile(filepath.Join(dir.Name(), name), os.O_RDWR, 0)
-		if err == nil {
-			f, err = locked(f, syscall.LOCK_EX|syscall.LOCK_NB)
-		}
+		f, err := small.Lock(filepath.Join(dir.Name(), name), os.O_RDWR, syscall.LOCK_EX|syscall.LOCK_NB)
 		if errors.Is(err, syscall.EWOULDBLOCK) {
 			continue // its process lives
 		}

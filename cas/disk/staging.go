@@ -2,13 +2,14 @@ package disk
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"strconv"
 	"sync/atomic"
 	"syscall"
+
+	"gavel/cas/small"
 )
 
 // staging is this process's directory for unfinished uploads. The process holds a lock on it until
@@ -70,26 +71,7 @@ func sweep(parent string) error {
 
 // lockFile opens and locks a file. Closing it, or the end of the process, unlocks it.
 func lockFile(path string, how int) (*os.File, error) {
-	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o644)
-	if err != nil {
-		return nil, err
-	}
-	return locked(f, how)
-}
-
-// locked locks a file, and closes it if that fails.
-func locked(f *os.File, how int) (_ *os.File, err error) {
-	for {
-		err = syscall.Flock(int(f.Fd()), how)
-		if err != syscall.EINTR {
-			break
-		}
-	}
-	if err != nil {
-		f.Close()
-		return nil, fmt.Errorf("locking %s: %w", f.Name(), err)
-	}
-	return f, nil
+	return small.Lock(path, os.O_RDWR|os.O_CREATE, how)
 }
 
 func (s *staging) newPath() string {

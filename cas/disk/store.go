@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"gavel/cas"
+	"gavel/cas/pack"
 	"gavel/cas/small"
 )
 
@@ -27,6 +28,9 @@ type Options struct {
 	RecordUse time.Duration
 	// Journal, if set, makes small blobs durable with fewer syncs. The store must lie below its root.
 	Journal *Journal
+	// Packs, if set, takes the small blobs of large batches, in place of a file for each. Its RecordUse must
+	// be the same. Trim and Collect do not look at it.
+	Packs *pack.Store
 }
 
 // Store is a directory of blobs:
@@ -106,12 +110,16 @@ func (s *Store) at(hash string) string {
 // Has reports whether the store has a blob. Unlike Missing it does not record a use.
 func (s *Store) Has(d cas.Digest) bool {
 	info, err := os.Lstat(s.path(d))
-	return err == nil && info.Size() == d.Size
+	return err == nil && info.Size() == d.Size || s.options.Packs != nil && s.options.Packs.Has(d)
 }
 
 // Missing implements cas.Store. It checks sizes, not contents.
 func (s *Store) Missing(ctx context.Context, ds []cas.Digest) ([]cas.Digest, error) {
-	return cas.Filter(ctx, cas.Unique(ds), func(d cas.Digest) (bool, error) {
+	ds, err := s.unpacked(cas.Unique(ds), time.Now())
+	if err != nil {
+		return nil, err
+	}
+	return cas.Filter(ctx, ds, func(d cas.Digest) (bool, error) {
 		if err := d.Validate(); err != nil || d == cas.Empty {
 			return false, err
 		}
@@ -134,6 +142,13 @@ func (s *Store) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
 	}
 	if d == cas.Empty {
 		return io.NopCloser(bytes.NewReader(nil)), nil
+	}
+	if s.options.Packs != nil {
+		if b, err := s.options.Packs.Get(d); err == nil {
+			return io.NopCloser(bytes.NewReader(b)), nil
+		} else if !errors.Is(err, cas.ErrNotFound) {
+			return nil, err
+		}
 	}
 	if d.Size <= wholeBytes {
 		if b := s.read(d); b != nil {

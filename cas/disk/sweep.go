@@ -49,6 +49,12 @@ func (s *Store) Sweep(ctx context.Context, before time.Time, keep func(hash stri
 			return err
 		})
 	}
+	if err == nil && s.options.Packs != nil { // after the files, which makes room on a full disk
+		var packed int
+		var packedBytes int64
+		packed, packedBytes, err = s.options.Packs.Sweep(ctx, before, keep)
+		blobs, bytes = blobs+packed, bytes+packedBytes
+	}
 	if err != nil {
 		err = fmt.Errorf("sweeping blob store: %w", err)
 	}

@@ -9,8 +9,8 @@ import (
 	"gavel/cas"
 )
 
-// PutAll implements cas.Batcher. Small blobs reach the disk together. Without a journal, all are written
-// to temporary files, which one sync puts on the disk, and then renamed, which a second sync makes durable.
+// PutAll implements cas.Batcher. Small blobs reach the disk together. Without a journal or packs, all are
+// written to temporary files, which one sync puts on the disk, and then renamed, which a second sync makes durable.
 func (s *Store) PutAll(ctx context.Context, blobs []cas.Content) []error {
 	var few, many []int // of blobs
 	for i, b := range blobs {
@@ -21,9 +21,11 @@ func (s *Store) PutAll(ctx context.Context, blobs []cas.Content) []error {
 		}
 	}
 	errs := make([]error, len(blobs))
-	if s.options.Journal != nil {
+	switch {
+	case s.putPacked(ctx, blobs, many, errs):
+	case s.options.Journal != nil:
 		s.putJournaled(ctx, blobs, many, errs)
-	} else if len(many) < together || !s.options.Cache && s.files.Waiting() > maxWaitingBytes || !s.putTogether(ctx, blobs, many, errs) {
+	case len(many) < together || !s.options.Cache && s.files.Waiting() > maxWaitingBytes || !s.putTogether(ctx, blobs, many, errs):
 		return cas.PutEach(ctx, s, blobs)
 	}
 	rest := make([]cas.Content, len(few))
@@ -87,6 +89,17 @@ func check(b cas.Content) error {
 		return cas.Mismatch(b.Digest, "it is "+got.String())
 	}
 	return nil
+}
+
+// checkAll notes the error of each blob with one of these indexes, and returns the others with their indexes.
+func checkAll(ctx context.Context, blobs []cas.Content, which []int, errs []error) (right []cas.Content, at []int) {
+	right, at = make([]cas.Content, 0, len(which)), make([]int, 0, len(which))
+	for _, i := range which {
+		if errs[i] = errors.Join(ctx.Err(), check(blobs[i])); errs[i] == nil {
+			right, at = append(right, blobs[i]), append(at, i)
+		}
+	}
+	return right, at
 }
 
 // fail notes an error that concerns all blobs.

@@ -63,7 +63,7 @@ func (c *Cache) open() error {
 		return err
 	}
 	for _, e := range found {
-		name, is := strings.CutSuffix(e.Name(), ".pack")
+		name, is := strings.CutSuffix(e.Name(), packSuffix)
 		n, err := strconv.ParseUint(name, 10, 32)
 		if !is || err != nil {
 			continue

@@ -1,4 +1,4 @@
-// Package pack is a cache of small blobs on disk that belongs to one process. Many blobs share a
-// file, so storing one takes no system call of its own. Nothing is synced: what a crash leaves is
-// verified when it is read, and a blob that is lost or damaged is fetched again.
+// Package pack keeps many small blobs in one file, so that storing one takes no system call of its own.
+// A Cache belongs to one process and syncs nothing, because a lost blob is fetched again. A Store is
+// durable, and the processes of one machine share it. Neither returns a blob that it has not verified.
 package pack

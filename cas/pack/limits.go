@@ -1,7 +1,9 @@
 package pack
 
+import "time"
+
 const (
-	// MaxBlobBytes is the largest blob that a cache takes.
+	// MaxBlobBytes is the largest blob that a cache or a store takes.
 	MaxBlobBytes = 64 << 10
 	// packBytes is about how large a pack becomes before the next one is begun. The least recently
 	// used pack is removed as a whole.
@@ -15,3 +17,18 @@ const (
 	maxBlobs = 1 << 20
 	maxPacks = 512
 )
+
+// Limits of a Store.
+const (
+	// MaxStoredBlobs limits its catalog, which takes some 130 bytes a blob in the memory of each process.
+	MaxStoredBlobs = 1 << 20
+	// tidyBytes is how much a process adds again before it looks for packs to free.
+	tidyBytes = 64 << 20
+	// mergedBytes is about how large a pack is that takes the live blobs of others.
+	mergedBytes = 4 << 20
+	// At most maxOpenPacks stay open between reads, and for at most openFor.
+	maxOpenPacks = 128
+	openFor      = 5 * time.Second
+)
+
+const packSuffix = ".pack"

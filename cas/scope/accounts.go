@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 
 	"gavel/cas"
+	"gavel/cas/catalog"
 	"gavel/cas/disk"
 	"gavel/cas/small"
 )
@@ -35,11 +36,12 @@ type Access interface {
 
 // Accounts is the durable record of the blobs that each account uploaded or was granted. Several
 // processes can share its directory. Each account has a directory, named in hex, with empty files
-// named "hash-size". Any account may upload.
+// named "hash-size". Grants that are made many at a time may be in lists instead. Any account may upload.
 type Accounts struct {
 	dir     string
 	known   *known
 	markers markers
+	lists   *lists                 // may be nil
 	journal *disk.Journal          // may be nil
 	expiry  atomic.Pointer[Expiry] // of the last sweep
 }
@@ -64,6 +66,16 @@ func OpenJournaled(dir string, j *disk.Journal) (*Accounts, error) {
 	return &Accounts{dir: dir, known: newKnown(), journal: j.Of(dir)}, nil
 }
 
+// OpenListed is OpenJournaled with a second directory, for lists of grants. Lists are written only while
+// that directory exists.
+func OpenListed(dir, listed string, j *disk.Journal) (*Accounts, error) {
+	a, err := OpenJournaled(dir, j)
+	if err == nil {
+		a.lists = &lists{dir: listed, open: map[[32]byte]*catalog.Catalog{}}
+	}
+	return a, err
+}
+
 func (a *Accounts) account(account [32]byte) string {
 	return a.dir + "/" + hex.EncodeToString(account[:])
 }
@@ -75,6 +87,18 @@ func (a *Accounts) MayRead(_ context.Context, account [32]byte, d cas.Digest) (b
 	if err := d.Validate(); err != nil {
 		return false, err
 	}
+	if a.lists.has(account, d) {
+		return true, nil
+	}
+	if ok, err := a.marked(account, d); ok || err != nil {
+		return ok, err
+	}
+	rest, err := a.lists.unlisted(account, []cas.Digest{d})
+	return len(rest) == 0, err
+}
+
+// marked reports whether a grant has a file.
+func (a *Accounts) marked(account [32]byte, d cas.Digest) (bool, error) {
 	if a.known.has(account, d) {
 		return true, nil
 	}
@@ -90,10 +114,26 @@ func (a *Accounts) MayRead(_ context.Context, account [32]byte, d cas.Digest) (b
 
 // Unreadable implements ManyAccess.
 func (a *Accounts) Unreadable(ctx context.Context, account [32]byte, ds []cas.Digest) ([]cas.Digest, error) {
+	if err := validate(ds); err != nil {
+		return nil, err
+	}
+	ds, err := a.lists.unlisted(account, ds)
+	if err != nil {
+		return nil, err
+	}
 	return cas.Filter(ctx, ds, func(d cas.Digest) (bool, error) {
-		ok, err := a.MayRead(ctx, account, d)
+		ok, err := a.marked(account, d)
 		return !ok, err
 	})
+}
+
+func validate(ds []cas.Digest) error {
+	for _, d := range ds {
+		if err := d.Validate(); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // MayWrite implements Access.
@@ -102,24 +142,35 @@ func (a *Accounts) MayWrite(context.Context, [32]byte, cas.Digest) error { retur
 // Grant implements Access. When it returns nil, the grants are durable. A crash before may leave
 // some of them, and the caller's retry adds the rest.
 func (a *Accounts) Grant(ctx context.Context, account [32]byte, ds []cas.Digest) error {
-	dir := a.account(account)
-	if err := os.Mkdir(dir, 0o755); err == nil {
-		err = disk.SyncDir(a.dir)
-		if err != nil {
-			return fmt.Errorf("granting blobs: %w", err)
-		}
-	} else if !errors.Is(err, fs.ErrExist) {
+	listed, err := false, errors.Join(ctx.Err(), validate(ds))
+	if err == nil {
+		listed, err = a.lists.add(account, ds)
+	}
+	if err == nil && !listed {
+		err = a.mark(account, ds)
+	}
+	if err != nil {
 		return fmt.Errorf("granting blobs: %w", err)
+	}
+	return nil
+}
+
+// mark gives grants their files.
+func (a *Accounts) mark(account [32]byte, ds []cas.Digest) error {
+	dir := a.account(account)
+	err := os.Mkdir(dir, 0o755)
+	if err == nil {
+		err = disk.SyncDir(a.dir)
+	}
+	if err != nil && !errors.Is(err, fs.ErrExist) {
+		return err
 	}
 	files := make([]disk.File, len(ds))
 	for i, d := range ds {
-		if err := errors.Join(ctx.Err(), d.Validate()); err != nil {
-			return fmt.Errorf("granting blobs: %w", err)
-		}
 		files[i].Path = dir + "/" + marker(d)
 	}
 	if err := a.create(dir, files); err != nil {
-		return fmt.Errorf("granting blobs: %w", err)
+		return err
 	}
 	a.known.add(account, ds...)
 	return nil

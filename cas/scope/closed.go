@@ -25,8 +25,11 @@ type Expiry struct {
 // Sweep removes the grants that have expired.
 func (a *Accounts) Sweep(ctx context.Context, e Expiry) error {
 	a.expiry.Store(&e)
-	return a.walk(ctx, func(account [32]byte, d cas.Digest, made time.Time) error {
-		if !made.Before(e.Remove) || !e.Unneeded(account, d) {
+	expired := func(account [32]byte, d cas.Digest, made time.Time) bool {
+		return made.Before(e.Remove) && e.Unneeded(account, d)
+	}
+	err := a.walk(ctx, func(account [32]byte, d cas.Digest, made time.Time) error {
+		if !expired(account, d, made) {
 			return nil
 		}
 		if err := os.Remove(filepath.Join(a.account(account), marker(d))); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -35,6 +38,7 @@ func (a *Accounts) Sweep(ctx context.Context, e Expiry) error {
 		a.known.forget(account, d)
 		return nil
 	})
+	return errors.Join(err, a.lists.sweep(ctx, expired))
 }
 
 func (a *Accounts) hidden(account [32]byte, d cas.Digest, made time.Time) bool {

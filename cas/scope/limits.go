@@ -11,6 +11,16 @@ const maxCachedDigests = 2 << 20
 // maxKnownGrants limits the grants that are held in memory, with some 70 bytes each.
 const maxKnownGrants = 1 << 18
 
+// minListedGrants is from how many grants of one call on they are listed. Fewer share a sync with their blobs.
+const minListedGrants = 32
+
+// maxListedGrants limits the list of one account, whose further grants get files. Together, the lists of
+// other accounts that are held in memory have as many, with some 130 bytes each, and are at most maxOpenLists.
+const (
+	maxListedGrants = 1 << 20
+	maxOpenLists    = 256
+)
+
 // maxJournaledGrants bounds the grants of one call that go through the journal. For more, one sync of
 // their directory takes less time.
 const maxJournaledGrants = 256

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"gavel/cas"
+	"gavel/cas/catalog"
 	"gavel/cas/disk"
 )
 
@@ -60,16 +61,29 @@ func (l leased) Unreadable(ctx context.Context, account [32]byte, ds []cas.Diges
 	return closed, err
 }
 
-// Each calls visit for every grant that is not about to expire, until visit fails.
+// Each calls visit for every grant that is not about to expire, until visit fails. A grant that was made
+// again may come twice.
 func (a *Accounts) Each(ctx context.Context, visit func(account [32]byte, d cas.Digest) error) error {
-	return a.walk(ctx, func(account [32]byte, d cas.Digest, made time.Time) error {
+	show := func(account [32]byte, d cas.Digest, made time.Time) error {
 		if a.hidden(account, d, made) {
 			return nil
 		}
 		return visit(account, d)
+	}
+	if err := a.walk(ctx, show); err != nil {
+		return err
+	}
+	return a.lists.each(ctx, func(account [32]byte, c *catalog.Catalog) error {
+		for _, g := range c.All() {
+			if err := show(account, g.Digest(), g.Time()); err != nil {
+				return err
+			}
+		}
+		return nil
 	})
 }
 
+// walk calls visit for every grant that has a file.
 func (a *Accounts) walk(ctx context.Context, visit func(account [32]byte, d cas.Digest, made time.Time) error) error {
 	return disk.Walk(ctx, a.dir, func(parent string, info fs.FileInfo) error {
 		account, _ := hex.DecodeString(parent)

@@ -1,9 +1,10 @@
 // Package small creates and reads small files with no more system calls than the kernel needs. For
 // each file, package os also asks whether it can be polled, which takes longer than writing it. The
-// package never syncs a file, and closes each before it returns.
+// package syncs only when SyncDir is called, and only Lock leaves a file open.
 package small
 
 import (
+	"errors"
 	"io"
 	"io/fs"
 	"os"
@@ -70,6 +71,29 @@ func Stat(path string) (about unix.Stat_t, err error) {
 		err = &fs.PathError{Op: "lstat", Path: path, Err: err}
 	}
 	return about, err
+}
+
+// SyncDir puts the names in a directory on the disk, so that they outlast a crash.
+func SyncDir(path string) error {
+	d, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(d.Sync(), d.Close())
+}
+
+// Lock opens a file with these flags of open(2), and locks it as flock(2) is told by how. Closing the
+// file, or the end of the process, unlocks it.
+func Lock(path string, flags, how int) (*os.File, error) {
+	fd, err := open(path, flags, 0o644)
+	if err != nil {
+		return nil, err
+	}
+	f := os.NewFile(uintptr(fd), path)
+	if _, err := again(func() (int, error) { return 0, unix.Flock(fd, how) }); err != nil {
+		return nil, errors.Join(&fs.PathError{Op: "locking", Path: path, Err: err}, f.Close())
+	}
+	return f, nil
 }
 
 func open(path string, flags int, mode uint32) (int, error) {
