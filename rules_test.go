@@ -92,7 +92,7 @@ var rooms = []room{
 	{"lab", leaves, anything},
 	// What a coalition can gain is played on the state machine itself.
 	{"lab/attack", append([]string{"raftfsm"}, leaves...), nil},
-	{"lab/reapi", append([]string{"sandbox"}, leaves...), anything},
+	{"lab/reapi", append([]string{"sandbox", "cas/flow"}, leaves...), anything},
 	// Test kits: each may import what it tests, and kitFinding says who may import them.
 	{"lab/kit/part", nil, nil},
 	{"lab/kit/issuertest", nil, nil},

@@ -18,6 +18,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/secure"
 	"gavel/cas"
+	"gavel/cas/flow"
 	"gavel/raftfsm/build"
 )
 
@@ -141,7 +142,7 @@ func (f *failover) dial(endpoint string) (*link, error) {
 	} else if !proxied(endpoint) {
 		options = append(options, grpc.WithContextDialer(server.dial(fallback.Through(dialTCP))))
 	}
-	conn, err := grpc.NewClient(endpoint, options...)
+	conn, err := grpc.NewClient(endpoint, flow.Client(options...)...)
 	if err != nil {
 		return nil, err
 	}

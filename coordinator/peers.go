@@ -16,6 +16,7 @@ import (
 
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cas/flow"
 	"gavel/coordinator/consensus"
 	"gavel/coordinator/members"
 	"gavel/coordinator/publish"
@@ -35,13 +36,13 @@ func newPeers(c *Config, g *raftfsm.Genesis, signer api.Signer, e *encryption, d
 	id := build.AccountID(signer.PublicPKIX())
 	self := members.Member{ID: id, Name: c.Name, Address: c.self().Address, RaftID: members.RaftID(g.Coordinators, id), RaftAddress: c.self().RaftAddress}
 	return &peers{members.NewSet(self, func(m members.Member) (*grpc.ClientConn, error) {
-		return grpc.NewClient(m.Address,
+		return grpc.NewClient(m.Address, flow.Client(
 			dialing,
 			e.toPeer(m),
 			grpc.WithPerRPCCredentials(api.NewCredentials(e.cluster, api.AudienceNode(m.ID), signer)),
 			grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: pingTimeout, Timeout: pingTimeout / 2}),
 			grpc.WithConnectParams(grpc.ConnectParams{Backoff: backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 2, Jitter: 0.2, MaxDelay: reconnectMax}, MinConnectTimeout: pingTimeout}),
-			grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(api.MaxAnswerBytes), grpc.MaxCallSendMsgSize(api.MaxMessageBytes)))
+			grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(api.MaxAnswerBytes), grpc.MaxCallSendMsgSize(api.MaxMessageBytes)))...)
 	})}
 }
 

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"gavel/cas"
+	"gavel/cas/flow"
 )
 
 // deliver verifies a blob and hands it to sink.
@@ -31,6 +32,7 @@ type download struct {
 	cancel context.CancelFunc
 	digest cas.Digest
 	stream bspb.ByteStream_ReadClient
+	parts  flow.Receiver
 	packed *unpacked // of a stream in zstd
 	offset int64     // bytes received, of the blob's own
 	rest   []byte    // received and not yet read
@@ -134,8 +136,7 @@ func (s *download) receive() ([]byte, error) {
 	if s.packed != nil {
 		return s.packed.next(s.digest)
 	}
-	m, err := s.stream.Recv()
-	return m.GetData(), err
+	return s.parts.Read(s.stream)
 }
 
 // unpackNoMore gives back the memory of a stream in zstd.

@@ -3,9 +3,9 @@ package disk
 import (
 	"bytes"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"path/filepath"
 
@@ -51,7 +51,7 @@ func (s *Store) put(ctx context.Context, d cas.Digest, r io.Reader, note func() 
 	}
 	second := s.chunks.Get().(*[chunkBytes]byte)
 	defer s.chunks.Put(second)
-	return s.commit(d, func(f file) error { return receive(ctx, d, r, f, first, second) }, note)
+	return s.commit(d, func(f file) error { return s.receive(ctx, d, r, f, first, second) }, note)
 }
 
 // putContent stores a blob that is in memory. A large one is verified while it is written.
@@ -64,8 +64,14 @@ func (s *Store) putContent(b cas.Content, note func() error) error {
 	}
 	return s.commit(b.Digest, func(f file) error {
 		checked := make(chan error, 1)
-		go func() { checked <- check(b) }()
-		_, err := f.Write(b.Data)
+		go func() {
+			err := check(b)
+			if err == nil {
+				s.checksums.note(b.Digest, crc32.Checksum(b.Data, castagnoli))
+			}
+			checked <- err
+		}()
+		_, err := s.writer(f).Write(b.Data)
 		return errors.Join(<-checked, err)
 	}, note)
 }
@@ -129,59 +135,4 @@ func (s *Store) commit(d cas.Digest, fill func(file) error, note func() error) (
 func readSmall(d cas.Digest, r io.Reader, b []byte) error {
 	_, err := io.ReadFull(cas.Verify(d, r), b)
 	return err
-}
-
-// receive copies d's content from r to f and verifies it. A goroutine hashes each chunk while it
-// is written and the next one is read. So the total time is that of the slower of disk and
-// SHA-256, not their sum.
-func receive(ctx context.Context, d cas.Digest, r io.Reader, f file, current, next *[chunkBytes]byte) error {
-	hash := sha256.New()
-	chunks, hashed := make(chan []byte), make(chan struct{})
-	go func() {
-		for c := range chunks {
-			hash.Write(c)
-			hashed <- struct{}{}
-		}
-		close(hashed)
-	}()
-	finish := func() { close(chunks); <-hashed }
-
-	left, pending := d.Size, int64(0)
-	n, err := readChunk(r, current, left)
-	for err == nil && n > 0 {
-		chunks <- current[:n]
-		_, err = f.Write(current[:n])
-		left -= int64(n)
-		if pending += int64(n); pending >= writebackBytes {
-			f.StartWriteback()
-			pending = 0
-		}
-		var ahead int
-		if err == nil {
-			if err = ctx.Err(); err == nil {
-				ahead, err = readChunk(r, next, left)
-			}
-		}
-		<-hashed
-		current, next, n = next, current, ahead
-	}
-	finish()
-	switch {
-	case err == io.EOF || err == io.ErrUnexpectedEOF:
-		return cas.Mismatch(d, "it ends before its size")
-	case err != nil:
-		return err
-	}
-	if err := cas.ExpectEnd(d, r); err != nil {
-		return err
-	}
-	if sum := [sha256.Size]byte(hash.Sum(nil)); sum != d.Sum() {
-		return cas.Mismatch(d, fmt.Sprintf("it hashes to %x", sum))
-	}
-	return nil
-}
-
-// readChunk reads the next chunk from r into c.
-func readChunk(r io.Reader, c *[chunkBytes]byte, left int64) (int, error) {
-	return io.ReadFull(r, c[:min(left, chunkBytes)])
 }

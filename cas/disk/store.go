@@ -45,6 +45,8 @@ type Store struct {
 	files   filesystem
 	staging *staging
 	chunks  sync.Pool // of *[chunkBytes]byte
+
+	checksums checksums
 }
 
 var _ cas.Batcher = (*Store)(nil)
@@ -173,9 +175,11 @@ func (s *Store) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
 		return nil, err
 	}
 	_ = s.recordUse(d.Hash, info.ModTime()) // the file is open, so it can be read even if it is removed
-	r := &reader{store: s, digest: d, file: f, verified: cas.Verify(d, f)}
+	r := &reader{store: s, digest: d, file: f}
 	if d.Size > wholeBytes {
+		r.verified = s.checksums.verify(d, f)
 		return r, nil
 	}
+	r.verified = cas.Verify(d, f)
 	return r.whole()
 }

@@ -4,8 +4,8 @@ import "time"
 
 const (
 	// readChunkBytes is one message of a download: large enough that framing is
-	// noise, small enough for a fair share of a connection.
-	readChunkBytes = 256 << 10
+	// noise, small enough that the client hashes one while the next is read.
+	readChunkBytes = 64 << 10
 	// maxUploads bounds unfinished ByteStream uploads, each holding two chunks and
 	// a goroutine.
 	maxUploads = 2048

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"gavel/cas"
+	"gavel/cas/flow"
 )
 
 // Write implements ByteStream. An interrupted upload can be continued for
@@ -21,7 +22,9 @@ func (s *Server) Write(stream bspb.ByteStream_WriteServer) error {
 	if err != nil {
 		return err
 	}
-	first, err := stream.Recv()
+	var messages flow.Receiver
+	defer messages.Release()
+	first, err := messages.Write(stream)
 	if err != nil {
 		return err
 	}
@@ -67,9 +70,10 @@ func (s *Server) Write(stream bspb.ByteStream_WriteServer) error {
 	var complete bool
 	var end int64
 	if packed {
+		first.Data = bytes.Clone(first.Data) // a decoder may read ahead
 		complete, end, err = receivePacked(u, first, stream)
 	} else {
-		complete, err = receive(u, first, stream)
+		complete, err = receive(u, first, func() (*bspb.WriteRequest, error) { return messages.Write(stream) })
 	}
 	if err == nil && complete {
 		err = u.complete()
@@ -103,7 +107,7 @@ var errInterrupted = errors.New("upload interrupted")
 
 // receive feeds the stream into u until the client finishes the write (complete)
 // or closes the stream before that.
-func receive(u *upload, m *bspb.WriteRequest, stream bspb.ByteStream_WriteServer) (complete bool, err error) {
+func receive(u *upload, m *bspb.WriteRequest, next func() (*bspb.WriteRequest, error)) (complete bool, err error) {
 	name, offset := m.ResourceName, m.WriteOffset
 	for {
 		switch committed := u.committed.Load(); {
@@ -126,7 +130,7 @@ func receive(u *upload, m *bspb.WriteRequest, stream bspb.ByteStream_WriteServer
 			}
 			return true, nil
 		}
-		if m, err = stream.Recv(); err == io.EOF {
+		if m, err = next(); err == io.EOF {
 			return false, nil
 		} else if err != nil {
 			return false, errors.Join(errInterrupted, err)

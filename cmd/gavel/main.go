@@ -3,6 +3,11 @@
 // packages that it names, have the commands.
 package main
 
-import "gavel/cmd/gavel/commands"
+import (
+	"gavel/cas/flow"
+	"gavel/cmd/gavel/commands"
+)
+
+func init() { flow.Install() }
 
 func main() { commands.Main() }

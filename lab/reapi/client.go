@@ -19,6 +19,8 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
+
+	"gavel/cas/flow"
 )
 
 // client speaks to one server.
@@ -35,7 +37,7 @@ type client struct {
 const maxBatch = 3 << 20
 
 func dial(address string) (*client, error) {
-	conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	conn, err := grpc.NewClient(address, flow.Client(grpc.WithTransportCredentials(insecure.NewCredentials()))...)
 	if err != nil {
 		return nil, err
 	}
@@ -150,15 +152,17 @@ func (c *client) read(ctx context.Context, d *repb.Digest) error {
 		return err
 	}
 	sum := sha256.New()
+	var parts flow.Receiver
+	defer parts.Release()
 	for {
-		m, err := s.Recv()
+		part, err := parts.Read(s)
 		if errors.Is(err, io.EOF) {
 			break
 		}
 		if err != nil {
 			return err
 		}
-		_, _ = sum.Write(m.Data) // a hash never fails
+		_, _ = sum.Write(part) // a hash never fails
 	}
 	if got := hex.EncodeToString(sum.Sum(nil)); got != d.Hash {
 		return fmt.Errorf("blob %s came with the hash %s", d.Hash, got)

@@ -1,66 +1,64 @@
 package main
 
 import (
-	"errors"
-	"io"
 	"net"
-	"sync"
+	"slices"
+	"sync/atomic"
 
 	bspb "google.golang.org/genproto/googleapis/bytestream"
 	"google.golang.org/grpc"
+
+	"gavel/cas/flow"
 )
 
-// echo is a gRPC server that only hands back the messages of the last blob. What it takes for a blob
-// is the price of gRPC itself.
+// echo is a gRPC server that throws uploads away, and answers every download with what it was told. What it
+// takes for a blob is the price of gRPC itself.
 type echo struct {
 	bspb.UnimplementedByteStreamServer
-	mu   sync.Mutex
-	last [][]byte // guarded by mu
+	*client
+	server *grpc.Server
+	blob   atomic.Pointer[[]byte]
 }
 
-// startEcho starts an echo on this machine and returns a client of it. Call stop at the end.
-func startEcho() (c *client, stop func(), err error) {
+// startEcho starts an echo in this process, with a client of it. Call stop at the end.
+func startEcho() (*echo, error) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	g := grpc.NewServer()
-	bspb.RegisterByteStreamServer(g, &echo{})
-	go func() { _ = g.Serve(l) }() // it ends with Stop
-	if c, err = dial(l.Addr().String()); err != nil {
-		g.Stop()
-		return nil, nil, err
+	e := &echo{server: grpc.NewServer(flow.Server()...)}
+	bspb.RegisterByteStreamServer(e.server, e)
+	go func() { _ = e.server.Serve(l) }() // it ends with Stop
+	if e.client, err = dial(l.Addr().String()); err != nil {
+		e.server.Stop()
+		return nil, err
 	}
-	return c, func() { _ = c.conn.Close(); g.Stop() }, nil
+	return e, nil
+}
+
+func (e *echo) stop() {
+	_ = e.conn.Close() // it has nothing to lose
+	e.server.Stop()
 }
 
 // Write implements bspb.ByteStreamServer.
 func (e *echo) Write(stream bspb.ByteStream_WriteServer) error {
-	var all [][]byte
-	var size int64
+	var messages flow.Receiver
+	defer messages.Release()
 	for {
-		m, err := stream.Recv()
-		if errors.Is(err, io.EOF) || err == nil && m.FinishWrite {
-			if err == nil {
-				all, size = append(all, m.Data), size+int64(len(m.Data))
-			}
-			e.mu.Lock()
-			e.last = all
-			e.mu.Unlock()
-			return stream.SendAndClose(&bspb.WriteResponse{CommittedSize: size})
-		}
+		m, err := messages.Write(stream)
 		if err != nil {
 			return err
 		}
-		all, size = append(all, m.Data), size+int64(len(m.Data))
+		if m.FinishWrite {
+			return stream.SendAndClose(&bspb.WriteResponse{CommittedSize: m.WriteOffset + int64(len(m.Data))})
+		}
 	}
 }
 
 // Read implements bspb.ByteStreamServer.
 func (e *echo) Read(_ *bspb.ReadRequest, stream bspb.ByteStream_ReadServer) error {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	for _, part := range e.last {
+	for part := range slices.Chunk(*e.blob.Load(), 64<<10) {
 		if err := stream.Send(&bspb.ReadResponse{Data: part}); err != nil {
 			return err
 		}

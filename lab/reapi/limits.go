@@ -2,11 +2,8 @@ package main
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
-	"io"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -141,31 +138,4 @@ func family(pid int, command string) (time.Duration, error) {
 		level = append(level, below[level[0]]...)
 	}
 	return total, nil
-}
-
-// moved is how long it takes to hash bytes and to send them through a connection of this machine.
-func moved(b []byte) (time.Duration, error) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return 0, err
-	}
-	defer l.Close()
-	received := make(chan error, 1)
-	go func() {
-		conn, err := l.Accept()
-		if err == nil {
-			_, err = io.Copy(io.Discard, conn)
-			err = errors.Join(err, conn.Close())
-		}
-		received <- err
-	}()
-	conn, err := net.Dial("tcp", l.Addr().String())
-	if err != nil {
-		return 0, err
-	}
-	begun := time.Now()
-	sha256.Sum256(b)
-	_, err = conn.Write(b)
-	err = errors.Join(err, conn.Close(), <-received)
-	return time.Since(begun), err
 }

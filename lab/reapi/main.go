@@ -15,6 +15,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"gavel/cas/flow"
 	"gavel/sandbox/native"
 )
 
@@ -28,6 +29,8 @@ type options struct {
 	files    int
 	only     string
 }
+
+func init() { flow.Install() }
 
 func main() {
 	native.MaybeInit()

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -171,58 +170,6 @@ func latency(ctx context.Context, c *client, o options) ([]row, error) {
 	const name = "a bare sandbox and the upload"
 	limit := millis(bare.median + middle(uploads))
 	return []row{{"one action after the other, median", name, millis(middle(runs)), limit, "ms"}, {"the same, mean", name, millis(all) / float64(len(runs)), limit, "ms"}}, nil
-}
-
-// transfers moves random blobs to the server and back. The second limit is the same with a gRPC server
-// that does nothing, so the ratio to it shows what the store adds.
-func transfers(ctx context.Context, c *client, _ options) (rows []row, err error) {
-	empty, stop, err := startEcho()
-	if err != nil {
-		return nil, err
-	}
-	defer stop()
-	noise := rand.NewChaCha8([32]byte{byte(c.next.Load()), byte(c.next.Load() >> 8), byte(c.next.Load() >> 16)})
-	for _, size := range []struct {
-		name         string
-		bytes, times int
-	}{{"1 KiB", 1 << 10, 200}, {"1 MiB", 1 << 20, 40}, {"64 MiB", 64 << 20, 3}} {
-		var up, down, limit, emptyUp, emptyDown []time.Duration
-		for range size.times {
-			b := make([]byte, size.bytes)
-			_, _ = noise.Read(b) // it never fails
-			least, err := moved(b)
-			if err != nil {
-				return nil, err
-			}
-			there, back, err := transfer(ctx, c, b)
-			if err != nil {
-				return nil, err
-			}
-			emptyThere, emptyBack, err := transfer(ctx, empty, b)
-			if err != nil {
-				return nil, fmt.Errorf("an empty gRPC server: %w", err)
-			}
-			up, down, limit = append(up, there), append(down, back), append(limit, least)
-			emptyUp, emptyDown = append(emptyUp, emptyThere), append(emptyDown, emptyBack)
-		}
-		least, there, back := millis(middle(limit)), millis(middle(up)), millis(middle(down))
-		const bare, grpc = "SHA-256 and loopback", "an empty gRPC server"
-		rows = append(rows, row{"a blob of " + size.name + " up", bare, there, least, "ms"}, row{"the same", grpc, there, millis(middle(emptyUp)), "ms"},
-			row{"down", bare, back, least, "ms"}, row{"the same", grpc, back, millis(middle(emptyDown)), "ms"})
-	}
-	return rows, nil
-}
-
-// transfer measures how long a blob takes to a server and back.
-func transfer(ctx context.Context, c *client, b []byte) (up, down time.Duration, err error) {
-	d := digestOf(b) // a client knows a blob's name before, so each way has one hash, as the limit has
-	begun := time.Now()
-	if err := c.write(ctx, d, b); err != nil {
-		return 0, 0, err
-	}
-	sent := time.Now()
-	err = c.read(ctx, d)
-	return sent.Sub(begun), time.Since(sent), err
 }
 
 // manyFiles builds for the first time with a tree of many small files.

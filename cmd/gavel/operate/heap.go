@@ -3,6 +3,8 @@ package operate
 import (
 	"runtime"
 
+	"golang.org/x/sys/unix"
+
 	"gavel/sandbox/slack"
 )
 
@@ -15,6 +17,14 @@ const heapRoom = 24 << 20
 func withRoom(run func() error) error {
 	block := make([]byte, heapRoom)
 	defer runtime.KeepAlive(block)
+	askForLargePages()
 	_ = slack.All(slack.Node) // only root may; gavel up starts nodes so
 	return run()
+}
+
+// askForLargePages has the kernel give the next part of the heap pages of 2 MiB, where it does so only on request.
+// A fault for each small page would take a third of the time of a build with many files.
+func askForLargePages() {
+	_ = unix.Madvise(make([]byte, 2*heapRoom), unix.MADV_HUGEPAGE) // the kernel may have none
+	runtime.GC()                                                   // frees the block, whose addresses keep the advice
 }

@@ -1,0 +1,71 @@
+package disk
+
+import (
+	"hash/crc32"
+	"io"
+	"sync"
+
+	"gavel/cas"
+)
+
+// checksums are the CRC-32C of large blobs whose SHA-256 this process has verified. Every worker reads the
+// same compiler, and a checksum finds a damaged file in a tenth of the time.
+type checksums struct {
+	mu sync.Mutex
+	of map[cas.Digest]uint32 // guarded by mu
+}
+
+func (c *checksums) note(d cas.Digest, checksum uint32) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.of == nil || len(c.of) >= maxChecksums { // simpler than forgetting the oldest
+		c.of = map[cas.Digest]uint32{}
+	}
+	c.of[d] = checksum
+}
+
+// verify is cas.Verify, by the blob's checksum if that is known.
+func (c *checksums) verify(d cas.Digest, from io.Reader) io.Reader {
+	c.mu.Lock()
+	want, known := c.of[d]
+	c.mu.Unlock()
+	if !known {
+		from = cas.Verify(d, from)
+	}
+	return &summing{checksums: c, digest: d, from: from, left: d.Size, want: want, known: known}
+}
+
+// summing computes the checksum of what it reads. It compares one that is known, and otherwise notes it.
+type summing struct {
+	checksums *checksums
+	digest    cas.Digest
+	from      io.Reader
+	left      int64
+	got, want uint32
+	known     bool
+	end       error // result of all later Reads
+}
+
+func (s *summing) Read(p []byte) (int, error) {
+	if s.end != nil {
+		return 0, s.end
+	}
+	n, err := s.from.Read(p[:min(int64(len(p)), s.left)])
+	s.got, s.left = crc32.Update(s.got, castagnoli, p[:n]), s.left-int64(n)
+	switch {
+	case s.left > 0 && err == io.EOF:
+		s.end = cas.Mismatch(s.digest, "it ends before its size")
+		return 0, s.end
+	case s.left > 0:
+		s.end = err
+		return n, err
+	case !s.known:
+		s.checksums.note(s.digest, s.got)
+	case s.got != s.want:
+		clear(p[:n])
+		s.end = cas.Mismatch(s.digest, "it has changed since it was verified")
+		return 0, s.end
+	}
+	s.end = io.EOF
+	return n, nil
+}

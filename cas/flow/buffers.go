@@ -1,0 +1,34 @@
+package flow
+
+import (
+	"math/bits"
+	"sync"
+)
+
+// Buffers have a size of 2 to the power of smallest up to largest. Longer ones are not kept.
+const smallest, largest = 8, 22
+
+var pool buffers
+
+// buffers implements mem.BufferPool. gRPC writes every byte of a buffer before it reads it.
+type buffers [largest + 1]sync.Pool
+
+func (p *buffers) Get(length int) *[]byte {
+	power := max(bits.Len(uint(max(length, 1)-1)), smallest)
+	if power > largest {
+		b := make([]byte, length)
+		return &b
+	}
+	if b, ok := p[power].Get().(*[]byte); ok {
+		*b = (*b)[:length]
+		return b
+	}
+	b := make([]byte, length, 1<<power)
+	return &b
+}
+
+func (p *buffers) Put(b *[]byte) {
+	if power := bits.Len(uint(cap(*b))) - 1; power >= smallest && power <= largest {
+		p[power].Put(b)
+	}
+}

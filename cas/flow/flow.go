@@ -1,0 +1,43 @@
+// Package flow has the settings with which gRPC moves blobs quickly and small calls cheaply. It never changes
+// what is sent, so the other end may have any settings. Its buffers are kept for the next message without being cleared.
+package flow
+
+import (
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/encoding"
+	"google.golang.org/grpc/encoding/proto"
+	"google.golang.org/grpc/experimental"
+)
+
+const (
+	// A stream and a connection may have so many bytes under way, which is 40 MB a second for one stream whose
+	// round trip takes 100 ms. To find a size by itself, gRPC would follow nearly every call with a ping.
+	streamWindowBytes     = 4 << 20
+	connectionWindowBytes = 16 << 20
+	// One system call writes or reads up to so many bytes. Only a connection that is writing has a buffer for that.
+	writeBytes = 256 << 10
+	readBytes  = 128 << 10
+)
+
+// Server returns the options of a server.
+func Server() []grpc.ServerOption {
+	return []grpc.ServerOption{
+		grpc.StaticStreamWindowSize(streamWindowBytes), grpc.StaticConnWindowSize(connectionWindowBytes),
+		grpc.WriteBufferSize(writeBytes), grpc.ReadBufferSize(readBytes),
+	}
+}
+
+// Client returns the options of a connection, followed by others.
+func Client(others ...grpc.DialOption) []grpc.DialOption {
+	return append([]grpc.DialOption{
+		grpc.WithStaticStreamWindowSize(streamWindowBytes), grpc.WithStaticConnWindowSize(connectionWindowBytes),
+		grpc.WithWriteBufferSize(writeBytes), grpc.WithReadBufferSize(readBytes),
+	}, others...)
+}
+
+// Install gives all of gRPC in this program buffers of this package, and makes a Receiver use its own again.
+// gRPC would clear 1 MiB for each message above 32 KiB. Call it only in an init function.
+func Install() {
+	experimental.SetDefaultBufferPool(&pool)
+	encoding.RegisterCodecV2(codec{encoding.GetCodecV2(proto.Name)})
+}
