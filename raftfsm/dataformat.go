@@ -3,4 +3,4 @@ package raftfsm
 // DataFormat is the newest format of a farm's directory that this release writes; it reads
 // that and every older one. docs/OPERATING.md lists the formats and the releases that first
 // wrote them.
-const DataFormat = 8
+const DataFormat = 9

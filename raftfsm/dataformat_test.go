@@ -22,7 +22,7 @@ func TestDataFormatIsDocumented(t *testing.T) {
 	if newest, _ := strconv.Atoi(string(rows[len(rows)-1][1])); newest != DataFormat {
 		t.Errorf("docs/OPERATING.md ends with data format %d, this release writes %d", newest, DataFormat)
 	}
-	const beside = 2 // formats that change files other than snapshots: 7 and 8
+	const beside = 3 // formats that change files other than snapshots: 7, 8 and 9
 	if formats := snapshotVersionGuarded - snapshotVersion + 1; formats+beside != DataFormat {
 		t.Errorf("snapshots have %d versions since the first release, and data formats are up to %d", formats, DataFormat)
 	}
