@@ -10,9 +10,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
-	"gavel/cas/tree"
 	"gavel/raftfsm/build"
-	"gavel/worker/engine"
 )
 
 // upload is the farm's request, after the verdict, to upload the outputs of a result.
@@ -90,6 +88,5 @@ func (d *deliverer) send(ctx context.Context, m *build.Manifest, dir string) err
 	if err := d.blobs.Upload(ctx, []cas.Blob{blob}, func(cas.Digest) {}); err != nil {
 		return fmt.Errorf("uploading the manifest: %w", err)
 	}
-	limits := tree.Options{Limits: tree.Limits{Entries: build.MaxOutputs}}
-	return tree.UploadFiles(ctx, d.blobs, dir, engine.Entries(m), limits)
+	return uploadOutputs(ctx, d.blobs, m, dir)
 }

@@ -18,13 +18,22 @@ const readBytes = 4096 * recordBytes
 
 // Catalog is one process's copy of a catalog. It is safe for concurrent use.
 type Catalog struct {
-	path  string
-	named atomic.Pointer[file] // the last one whose name is known to be on the disk
+	path   string
+	named  atomic.Pointer[file] // the last one whose name is known to be on the disk
+	length atomic.Int64         // of entries, so that Len need not wait while a file is read
 
-	mu      sync.RWMutex
-	entries map[Key]Entry // guarded by mu
-	file    *file         // nil if there is none, or it was not looked for; guarded by mu
-	read    int64         // bytes of file that entries has; guarded by mu
+	// updating keeps Close from emptying the copy from which an update decides what the file is to have.
+	updating sync.RWMutex
+
+	mu    sync.RWMutex
+	state // guarded by mu
+}
+
+// state is what has been read of a file.
+type state struct {
+	entries map[Key]Entry
+	file    *file // nil if there is none, or it was not looked for
+	read    int64 // bytes of file that entries has
 }
 
 // file is an open file of a catalog. It stays open so that no other file can get its inode.
@@ -38,17 +47,20 @@ func New(path string) *Catalog { return &Catalog{path: path} }
 
 // Close gives back the memory and the open file. Follow and Update open it again.
 func (c *Catalog) Close() error {
+	c.updating.Lock()
+	defer c.updating.Unlock()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.forget()
+	return c.become(state{})
 }
 
-// forget empties the copy; mu is held.
-func (c *Catalog) forget() (err error) {
+// become replaces the copy; mu is held.
+func (c *Catalog) become(next state) (err error) {
 	if c.file != nil {
 		err = c.file.Close()
 	}
-	c.entries, c.file, c.read = nil, nil, 0
+	c.state = next
+	c.length.Store(int64(len(c.entries)))
 	return err
 }
 
@@ -61,11 +73,7 @@ func (c *Catalog) Get(k Key) (Entry, bool) {
 }
 
 // Len is the number of entries.
-func (c *Catalog) Len() int {
-	c.mu.RLock()
-	defer c.mu.RUnlock()
-	return len(c.entries)
-}
+func (c *Catalog) Len() int { return int(c.length.Load()) }
 
 // All returns a copy of the entries, in any order.
 func (c *Catalog) All() []Change {
@@ -100,31 +108,48 @@ func (c *Catalog) has(about *unix.Stat_t) bool {
 	return c.file != nil && c.file.inode == about.Ino && about.Size >= c.read
 }
 
-// follow is Follow; mu is held.
+// follow is Follow; mu is held. After an error the copy has at least what it had before.
 func (c *Catalog) follow() error {
 	about, err := small.Stat(c.path)
-	if err == nil && !c.has(&about) {
-		if err = c.forget(); err == nil {
-			c.file, about, err = open(c.path)
-		}
+	if err == nil && c.has(&about) {
+		err = c.readTo(about.Size)
+		c.length.Store(int64(len(c.entries)))
+		return err
+	}
+	var next state
+	if err == nil {
+		next.file, about, err = open(c.path)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
-		return c.forget()
+		return c.become(state{})
 	}
 	if err != nil {
 		return err
 	}
+	if err := next.readTo(about.Size); err != nil {
+		return errors.Join(err, next.file.Close())
+	}
+	return c.become(next)
+}
+
+// readTo reads the records that a file of this size has beyond those that are known.
+func (s *state) readTo(size int64) error {
 	// A record at the end that is not whole is being written, or the next writer will skip it.
-	end := about.Size - about.Size%recordBytes
-	buffer := make([]byte, min(end-c.read, readBytes))
-	for c.read < end {
-		raw := buffer[:min(end-c.read, readBytes)]
-		if _, err := c.file.ReadAt(raw, c.read); err != nil {
+	end := size - size%recordBytes
+	if s.entries == nil {
+		s.entries = make(map[Key]Entry, end/recordBytes/2) // at most half of a long file is outdated
+	}
+	buffer := make([]byte, min(end-s.read, readBytes))
+	for s.read < end {
+		raw := buffer[:min(end-s.read, readBytes)]
+		if _, err := s.file.ReadAt(raw, s.read); err != nil {
 			return err
 		}
-		for c.read += int64(len(raw)); len(raw) > 0; raw = raw[recordBytes:] {
-			if change, ok := parse(raw); ok {
-				c.apply(change)
+		for s.read += int64(len(raw)); len(raw) > 0; raw = raw[recordBytes:] {
+			if change, ok := parse(raw); ok && change.Entry == (Entry{}) {
+				delete(s.entries, change.Key)
+			} else if ok {
+				s.entries[change.Key] = change.Entry
 			}
 		}
 	}
@@ -140,16 +165,4 @@ func open(path string) (_ *file, about unix.Stat_t, err error) {
 		return nil, about, errors.Join(&fs.PathError{Op: "fstat", Path: path, Err: err}, f.Close())
 	}
 	return &file{File: f, inode: about.Ino}, about, nil
-}
-
-// apply changes the copy; mu is held.
-func (c *Catalog) apply(change Change) {
-	if change.Entry == (Entry{}) {
-		delete(c.entries, change.Key)
-		return
-	}
-	if c.entries == nil {
-		c.entries = map[Key]Entry{}
-	}
-	c.entries[change.Key] = change.Entry
 }

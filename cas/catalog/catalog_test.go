@@ -6,6 +6,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strconv"
 	"sync"
 	"testing"
@@ -116,6 +117,35 @@ func TestUpdatesTakeTurns(t *testing.T) {
 	}
 	if info, err := os.Stat(path); err != nil || info.Size() > (spareRecords+2)*recordBytes {
 		t.Errorf("the file keeps outdated records: %v, %v", info, err)
+	}
+}
+
+// An update removes the file of an empty catalog, so it must never see a copy that Close has emptied.
+func TestClosingBesideUpdatesLosesNothing(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "catalog")
+	c := New(path)
+	var closing sync.WaitGroup
+	for n := range 200 {
+		check(t, c.Update(func() []Change {
+			closing.Go(func() { _ = c.Close() })
+			runtime.Gosched()
+			if c.Len() != n {
+				t.Errorf("update %d sees %d entries", n, c.Len())
+			}
+			return []Change{{key(n), Entry{Nanos: 1}}}
+		}))
+	}
+	closing.Wait()
+}
+
+// Packs that the copy does not name are removed, so a failure must not empty it.
+func TestAFileThatCannotBeReadLeavesTheCopy(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "catalog")
+	c := New(path)
+	check(t, c.Commit(these(Change{key(0), Entry{Nanos: 1}})))
+	check(t, errors.Join(os.Remove(path), os.Mkdir(path, 0o755)))
+	if err := c.Follow(); err == nil || len(c.All()) != 1 {
+		t.Errorf("%v; the copy has %v", err, c.All())
 	}
 }
 

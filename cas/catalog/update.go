@@ -34,6 +34,8 @@ func (c *Catalog) update(decide func() []Change, durable bool) (err error) {
 		return err
 	}
 	defer f.Close()
+	c.updating.RLock()
+	defer c.updating.RUnlock()
 	if err := c.Follow(); err != nil {
 		return err
 	}

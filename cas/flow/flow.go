@@ -1,4 +1,4 @@
-// Package flow has the settings with which gRPC moves blobs quickly and small calls cheaply. It never changes
+// Package flow has the settings with which gRPC moves blobs quickly. It never changes
 // what is sent, so the other end may have any settings. Its buffers are kept for the next message without being cleared.
 package flow
 
@@ -9,30 +9,21 @@ import (
 	"google.golang.org/grpc/experimental"
 )
 
+// One system call writes or reads up to so many bytes. Only a connection that is writing has a buffer for that.
+// Windows are left to gRPC: with large ones, the sender on a slow link would hear nothing and give the connection up.
 const (
-	// A stream and a connection may have so many bytes under way, which is 40 MB a second for one stream whose
-	// round trip takes 100 ms. To find a size by itself, gRPC would follow nearly every call with a ping.
-	streamWindowBytes     = 4 << 20
-	connectionWindowBytes = 16 << 20
-	// One system call writes or reads up to so many bytes. Only a connection that is writing has a buffer for that.
 	writeBytes = 256 << 10
 	readBytes  = 128 << 10
 )
 
 // Server returns the options of a server.
 func Server() []grpc.ServerOption {
-	return []grpc.ServerOption{
-		grpc.StaticStreamWindowSize(streamWindowBytes), grpc.StaticConnWindowSize(connectionWindowBytes),
-		grpc.WriteBufferSize(writeBytes), grpc.ReadBufferSize(readBytes),
-	}
+	return []grpc.ServerOption{grpc.WriteBufferSize(writeBytes), grpc.ReadBufferSize(readBytes)}
 }
 
 // Client returns the options of a connection, followed by others.
 func Client(others ...grpc.DialOption) []grpc.DialOption {
-	return append([]grpc.DialOption{
-		grpc.WithStaticStreamWindowSize(streamWindowBytes), grpc.WithStaticConnWindowSize(connectionWindowBytes),
-		grpc.WithWriteBufferSize(writeBytes), grpc.WithReadBufferSize(readBytes),
-	}, others...)
+	return append([]grpc.DialOption{grpc.WithWriteBufferSize(writeBytes), grpc.WithReadBufferSize(readBytes)}, others...)
 }
 
 // Install gives all of gRPC in this program buffers of this package, and makes a Receiver use its own again.

@@ -6,7 +6,8 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -17,7 +18,7 @@ import (
 // errLost says that a blob is not where an entry of the catalog has it.
 var errLost = errors.New("its pack is gone or damaged")
 
-// Get returns a verified blob and records its use. If the store does not have it, the error wraps
+// Get returns a verified blob and records its use soon after. If the store does not have it, the error wraps
 // cas.ErrNotFound. A damaged blob leaves the store.
 func (s *Store) Get(d cas.Digest) ([]byte, error) {
 	if !suits(d) {
@@ -33,8 +34,8 @@ func (s *Store) Get(d cas.Digest) ([]byte, error) {
 	}
 	for ; ok; e, ok = s.catalog.Get(k) {
 		b, err := s.read(catalog.Change{Key: k, Entry: e})
-		if now := time.Now(); err == nil && s.outdated(e, now) {
-			_, _ = s.Missing([]cas.Digest{d}, now) // the blob has been read, even if it is being removed
+		if err == nil && s.outdated(e, time.Now()) {
+			s.noteRead(d)
 		}
 		if errors.Is(err, errLost) { // or it has moved, which drop finds out
 			if err = s.drop(catalog.Change{Key: k, Entry: e}); err == nil {
@@ -47,6 +48,37 @@ func (s *Store) Get(d cas.Digest) ([]byte, error) {
 		return b, nil
 	}
 	return nil, cas.ErrNotFound
+}
+
+// reads are the blobs whose use is still to be recorded. Readers do not wait for the catalog's lock, which
+// a process that hangs may hold.
+type reads struct {
+	recording sync.Mutex // held while they are recorded
+
+	mu    sync.Mutex
+	blobs map[cas.Digest]bool // guarded by mu
+}
+
+func (s *Store) noteRead(d cas.Digest) {
+	s.reads.mu.Lock()
+	defer s.reads.mu.Unlock()
+	if s.reads.blobs == nil {
+		s.reads.blobs = map[cas.Digest]bool{}
+		time.AfterFunc(readsWait, s.recordReads)
+	}
+	s.reads.blobs[d] = true
+}
+
+func (s *Store) recordReads() {
+	s.reads.recording.Lock()
+	defer s.reads.recording.Unlock()
+	s.reads.mu.Lock()
+	ds := slices.Collect(maps.Keys(s.reads.blobs))
+	s.reads.blobs = nil
+	s.reads.mu.Unlock()
+	if len(ds) > 0 {
+		_, _ = s.Missing(ds, time.Now()) // the readers have their blobs, and the next one tries again
+	}
 }
 
 // read returns the blob at a place, if it has its digest.
@@ -68,7 +100,7 @@ func (s *Store) drop(lost catalog.Change) error {
 		if !s.stillAt(lost) {
 			return nil
 		}
-		s.options.Log.Warn("a blob is damaged on the disk and has left the store", "blob", lost.Digest().String(), "pack", s.path(lost.Pack))
+		s.options.Log.Warn("the pack of a blob is damaged or gone, so the blob must be uploaded again", "blob", lost.Digest().String(), "pack", s.path(lost.Pack))
 		return []catalog.Change{{Key: lost.Key}}
 	})
 	if errors.Is(err, fs.ErrNotExist) { // the whole directory is gone
@@ -80,55 +112,4 @@ func (s *Store) drop(lost catalog.Change) error {
 func (s *Store) stillAt(place catalog.Change) bool {
 	e, ok := s.catalog.Get(place.Key)
 	return ok && e.Pack == place.Pack && e.Offset == place.Offset
-}
-
-// files are the packs that were read lately. They are closed after openFor, so that removed ones give
-// their space back.
-type files struct {
-	mu   sync.RWMutex
-	open map[uint64]*os.File // guarded by mu
-}
-
-// read fills b from a pack.
-func (f *files) read(pack uint64, path func(uint64) string, b []byte, offset int64) error {
-	f.mu.RLock()
-	if file, ok := f.open[pack]; ok {
-		defer f.mu.RUnlock()
-		_, err := file.ReadAt(b, offset)
-		return err
-	}
-	f.mu.RUnlock()
-	file, err := os.Open(path(pack))
-	if err != nil {
-		return err
-	}
-	_, err = file.ReadAt(b, offset)
-	if !f.keep(pack, file) {
-		file.Close()
-	}
-	return err
-}
-
-// keep reports whether a file stays open.
-func (f *files) keep(pack uint64, file *os.File) bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.open == nil {
-		f.open = map[uint64]*os.File{}
-		time.AfterFunc(openFor, f.closeAll)
-	}
-	if f.open[pack] != nil || len(f.open) >= maxOpenPacks {
-		return false
-	}
-	f.open[pack] = file
-	return true
-}
-
-func (f *files) closeAll() {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for _, file := range f.open {
-		file.Close() // it was only read
-	}
-	f.open = nil
 }

@@ -31,6 +31,7 @@ type Store struct {
 	options StoreOptions
 	catalog *catalog.Catalog
 	files   files
+	reads   reads
 
 	replaced atomic.Int64 // bytes of blobs that were added again since the last tidying
 	tidying  sync.Mutex   // held while packs are tidied
@@ -56,6 +57,7 @@ func (s *Store) Close() error {
 	s.closed.Store(true)
 	s.tidying.Lock()
 	defer s.tidying.Unlock()
+	s.recordReads()
 	s.files.closeAll()
 	return s.catalog.Close()
 }
@@ -83,7 +85,7 @@ func (s *Store) Add(blobs []cas.Content) (taken bool, err error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
-	if s.replaced.Add(replaced) >= tidyBytes {
+	if s.replaced.Add(replaced) >= tidyBytes || err != nil { // the disk may be full
 		s.tidyLater()
 	}
 	return err == nil, err
@@ -131,49 +133,9 @@ func (s *Store) Has(d cas.Digest) bool {
 // suits reports whether a store can have a blob.
 func suits(d cas.Digest) bool { return d.Size <= MaxBlobBytes && d.Validate() == nil }
 
-// Missing returns the digests that the store does not have, in their order. Of the others it records a
-// use at a time, unless one is recorded that is later or nearly as late.
-func (s *Store) Missing(ds []cas.Digest, used time.Time) ([]cas.Digest, error) {
-	if err := s.catalog.Follow(); err != nil || s.catalog.Len() == 0 {
-		return ds, err
-	}
-	missing, uses := s.look(ds, used)
-	if len(uses) > 0 {
-		// A sweep may be removing them, so look again under its lock. An error, as of a full disk, only
-		// makes the recorded time inexact.
-		_ = s.catalog.Update(func() []catalog.Change {
-			missing, uses = s.look(ds, used)
-			return uses
-		})
-	}
-	return missing, nil
-}
-
-// look is Missing by this process's copy of the catalog. It returns the uses that are to be recorded.
-func (s *Store) look(ds []cas.Digest, used time.Time) (missing []cas.Digest, uses []catalog.Change) {
-	for _, d := range ds {
-		var found catalog.Change
-		ok := suits(d)
-		if ok {
-			found.Key = catalog.KeyOf(d)
-			found.Entry, ok = s.catalog.Get(found.Key)
-		}
-		if !ok {
-			missing = append(missing, d)
-		} else if s.outdated(found.Entry, used) {
-			found.Nanos = used.UnixNano()
-			uses = append(uses, found)
-		}
-	}
-	return missing, uses
-}
-
-func (s *Store) outdated(e catalog.Entry, used time.Time) bool {
-	return s.options.RecordUse > 0 && used.Sub(e.Time()) >= s.options.RecordUse
-}
-
 // Each calls visit for every blob with the time of its last recorded use, until visit fails.
 func (s *Store) Each(visit func(d cas.Digest, used time.Time) error) error {
+	s.recordReads()
 	if err := s.catalog.Follow(); err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"sync"
 	"testing"
@@ -135,8 +136,9 @@ func TestReadingIsAUse(t *testing.T) {
 		s, all := openStore(t, t.TempDir()), blobs(3, 20)
 		add(t, s, all...)
 		time.Sleep(2 * time.Hour)
-		_, err := s.Get(all[0].Digest)
+		_, err := openStore(t, s.dir).Get(all[0].Digest)
 		check(t, err)
+		time.Sleep(2 * readsWait)
 		_, _, err = s.Sweep(t.Context(), time.Time{}, func(hash string) bool { return hash == all[1].Digest.Hash })
 		check(t, err)
 		n, _, err := s.Sweep(t.Context(), time.Now().Add(-time.Hour), nothing)
@@ -156,6 +158,23 @@ func TestABlobIsFoundAfterItsPackHasGone(t *testing.T) {
 	if got, err := reader.Get(all[1].Digest); !bytes.Equal(got, all[1].Data) {
 		t.Errorf("read %x, %v", got, err)
 	}
+}
+
+func TestAPackThatIsReadOftenComesFromMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, all := openStore(t, t.TempDir()), blobs(100, 200)
+		add(t, s, all...)
+		for _, b := range all {
+			if got, err := s.Get(b.Digest); !bytes.Equal(got, b.Data) {
+				t.Fatalf("read %x, %v", got, err)
+			}
+		}
+		held := s.files.held.Load()
+		time.Sleep(2 * openFor)
+		if held != 100*200 || s.files.held.Load() != 0 {
+			t.Errorf("%d bytes are held, and later %d", held, s.files.held.Load())
+		}
+	})
 }
 
 func TestADamagedBlobIsMissingUntilItIsAddedAgain(t *testing.T) {
@@ -178,6 +197,21 @@ func TestADamagedBlobIsMissingUntilItIsAddedAgain(t *testing.T) {
 		add(t, other, all[1])
 		if got, err := s.Get(all[1].Digest); !bytes.Equal(got, all[1].Data) {
 			t.Errorf("%s: added again, it is %x, %v", name, got, err)
+		}
+	}
+}
+
+// A client learns in one call all that it must upload again, without a read.
+func TestTheBlobsOfALostPackAreMissing(t *testing.T) {
+	for left, lose := range []func(path string) error{os.Remove, func(path string) error { return os.Truncate(path, 39) }} {
+		dir, all := t.TempDir(), blobs(3, 20)
+		s := openStore(t, dir)
+		add(t, s, all...)
+		names, _ := packed(t, dir)
+		check(t, lose(names[0]))
+		ds := []cas.Digest{all[0].Digest, all[1].Digest, all[2].Digest}
+		if missing, err := s.Missing(ds, time.Now()); err != nil || !slices.Equal(missing, ds[left:]) || s.Has(ds[2]) {
+			t.Errorf("missing %v, %v; want all but %d", missing, err, left)
 		}
 	}
 }

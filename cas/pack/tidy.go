@@ -3,14 +3,12 @@ package pack
 import (
 	"cmp"
 	"context"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"os"
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -18,40 +16,6 @@ import (
 	"gavel/cas/catalog"
 	"gavel/cas/small"
 )
-
-// Sweep removes the blobs without a recorded use since before, except those for whose hash keep returns
-// true, which counts as a use. It returns their number and total size. Their content leaves the disk too.
-func (s *Store) Sweep(ctx context.Context, before time.Time, keep func(hash string) bool) (blobs int, bytes int64, err error) {
-	if err := s.catalog.Follow(); err != nil {
-		return 0, 0, err
-	}
-	var kept []cas.Digest
-	var unused []catalog.Key
-	for _, c := range s.catalog.All() {
-		if keep(hex.EncodeToString(c.Sum[:])) {
-			kept = append(kept, c.Digest())
-		} else if c.Time().Before(before) {
-			unused = append(unused, c.Key)
-		}
-	}
-	_, err = s.Missing(kept, time.Now())
-	if err == nil && len(unused) > 0 {
-		err = s.catalog.Update(func() (gone []catalog.Change) {
-			for _, k := range unused {
-				if e, ok := s.catalog.Get(k); ok && e.Time().Before(before) {
-					gone, blobs, bytes = append(gone, catalog.Change{Key: k}), blobs+1, bytes+k.Size
-				}
-			}
-			return gone
-		})
-	}
-	if err != nil {
-		return 0, 0, err
-	}
-	s.tidying.Lock()
-	defer s.tidying.Unlock()
-	return blobs, bytes, s.tidy(ctx, func(live, size int64) bool { return live < size })
-}
 
 // tidyLater frees, in the background, the packs of which half or more has been added again.
 func (s *Store) tidyLater() {

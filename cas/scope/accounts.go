@@ -12,7 +12,6 @@ import (
 	"sync/atomic"
 
 	"gavel/cas"
-	"gavel/cas/catalog"
 	"gavel/cas/disk"
 	"gavel/cas/small"
 )
@@ -71,7 +70,7 @@ func OpenJournaled(dir string, j *disk.Journal) (*Accounts, error) {
 func OpenListed(dir, listed string, j *disk.Journal) (*Accounts, error) {
 	a, err := OpenJournaled(dir, j)
 	if err == nil {
-		a.lists = &lists{dir: listed, open: map[[32]byte]*catalog.Catalog{}}
+		a.lists = &lists{dir: listed, open: map[[32]byte]*heldList{}}
 	}
 	return a, err
 }

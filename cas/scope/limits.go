@@ -19,6 +19,7 @@ const minListedGrants = 32
 const (
 	maxListedGrants = 1 << 20
 	maxOpenLists    = 256
+	trimEvery       = 1 << 12 // uses, as lists grow
 )
 
 // maxJournaledGrants bounds the grants of one call that go through the journal. For more, one sync of

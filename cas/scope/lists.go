@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"io/fs"
+	"math"
 	"os"
 	"sync"
 	"time"
@@ -19,8 +20,14 @@ import (
 type lists struct {
 	dir string
 
-	mu   sync.Mutex
-	open map[[32]byte]*catalog.Catalog // of the accounts that were asked about lately; guarded by mu
+	mu    sync.Mutex
+	open  map[[32]byte]*heldList // of the accounts that were asked about lately; guarded by mu
+	clock uint64                 // counts uses; guarded by mu
+}
+
+type heldList struct {
+	*catalog.Catalog
+	used uint64 // the clock at its last use
 }
 
 func (l *lists) path(account [32]byte) string { return l.dir + "/" + hex.EncodeToString(account[:]) }
@@ -29,20 +36,43 @@ func (l *lists) path(account [32]byte) string { return l.dir + "/" + hex.EncodeT
 func (l *lists) of(account [32]byte) *catalog.Catalog {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if c, ok := l.open[account]; ok {
-		return c
+	held, ok := l.open[account]
+	if !ok {
+		held = &heldList{Catalog: catalog.New(l.path(account))}
+		l.open[account] = held
 	}
-	// Others make room, in any order. They may be in use, so the garbage collector closes their files.
-	grants := 0
-	for other, c := range l.open {
-		if grants += c.Len(); grants > maxListedGrants || len(l.open) >= maxOpenLists {
-			grants -= c.Len()
-			delete(l.open, other)
+	l.clock++
+	held.used = l.clock
+	if !ok || l.clock%trimEvery == 0 {
+		l.trim(account)
+	}
+	return held.Catalog
+}
+
+// trim brings the lists of all accounts but one within their limits. Empty ones go first, and then those that
+// were not used for the longest time. They may be in use, so the garbage collector closes their files. mu is held.
+func (l *lists) trim(stays [32]byte) {
+	for {
+		var first [32]byte
+		grants, least := 0, uint64(math.MaxUint64)
+		for account, held := range l.open {
+			if account == stays {
+				continue
+			}
+			grants += held.Len()
+			worth := held.used
+			if held.Len() == 0 && len(l.open) > maxOpenLists {
+				worth = 0
+			}
+			if worth < least {
+				first, least = account, worth
+			}
 		}
+		if grants <= maxListedGrants && len(l.open) <= maxOpenLists {
+			return
+		}
+		delete(l.open, first)
 	}
-	c := catalog.New(l.path(account))
-	l.open[account] = c
-	return c
 }
 
 // has reports whether a grant was listed when this process last looked.
@@ -113,10 +143,11 @@ func (l *lists) each(ctx context.Context, visit func(account [32]byte, c *catalo
 		}
 		account := [32]byte(raw)
 		l.mu.Lock()
-		c, shared := l.open[account]
+		held, shared := l.open[account]
 		l.mu.Unlock()
-		if !shared { // it would push out those that are in use
-			c = catalog.New(l.path(account))
+		c := catalog.New(l.path(account)) // l.of would push out those that are in use
+		if shared {
+			c = held.Catalog
 		}
 		if err = errors.Join(ctx.Err(), c.Follow()); err == nil {
 			err = visit(account, c)

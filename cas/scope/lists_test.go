@@ -83,21 +83,24 @@ func TestListedGrants(t *testing.T) {
 	}
 }
 
-func TestListsThatLeaveTheMemoryAreReadAgain(t *testing.T) {
+// Accounts without a list do not push one out of the memory, and one that has left it is read again.
+func TestListsInMemory(t *testing.T) {
 	a, err := OpenListed(t.TempDir(), t.TempDir(), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	ds := numbered(0, minListedGrants)
-	if err := a.Grant(t.Context(), [32]byte{}, ds); err != nil {
+	ds, owner := numbered(0, minListedGrants), [32]byte{}
+	if err := a.Grant(t.Context(), owner, ds); err != nil {
 		t.Fatal(err)
 	}
 	for n := 1; n < 2*maxOpenLists; n++ {
 		a.lists.of([32]byte{byte(n), byte(n >> 8)})
 	}
-	held := len(a.lists.open)
-	delete(a.lists.open, [32]byte{}) // if chance has left it
-	if ok, err := a.MayRead(t.Context(), [32]byte{}, ds[0]); !ok || held > maxOpenLists {
-		t.Errorf("may read: %v, %v; %d lists are held", ok, err, held)
+	if _, held := a.lists.open[owner]; !held || len(a.lists.open) != maxOpenLists {
+		t.Errorf("%d lists are held, the one with grants: %v", len(a.lists.open), held)
+	}
+	delete(a.lists.open, owner)
+	if ok, err := a.MayRead(t.Context(), owner, ds[0]); !ok {
+		t.Errorf("the grant is lost: %v", err)
 	}
 }
