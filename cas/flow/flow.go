@@ -9,21 +9,18 @@ import (
 	"google.golang.org/grpc/experimental"
 )
 
-// One system call writes or reads up to so many bytes. Only a connection that is writing has a buffer for that.
+// bufferBytes is the most that one system call writes or reads.
 // Windows are left to gRPC: with large ones, the sender on a slow link would hear nothing and give the connection up.
-const (
-	writeBytes = 256 << 10
-	readBytes  = 128 << 10
-)
+const bufferBytes = 128 << 10
 
 // Server returns the options of a server.
 func Server() []grpc.ServerOption {
-	return []grpc.ServerOption{grpc.WriteBufferSize(writeBytes), grpc.ReadBufferSize(readBytes)}
+	return []grpc.ServerOption{grpc.WriteBufferSize(bufferBytes), grpc.ReadBufferSize(bufferBytes)}
 }
 
 // Client returns the options of a connection, followed by others.
 func Client(others ...grpc.DialOption) []grpc.DialOption {
-	return append([]grpc.DialOption{grpc.WithWriteBufferSize(writeBytes), grpc.WithReadBufferSize(readBytes)}, others...)
+	return append([]grpc.DialOption{grpc.WithWriteBufferSize(bufferBytes), grpc.WithReadBufferSize(bufferBytes)}, others...)
 }
 
 // Install gives all of gRPC in this program buffers of this package, and makes a Receiver use its own again.
