@@ -9,6 +9,7 @@ import (
 
 	"gavel/api"
 	"gavel/daemon"
+	"gavel/lab/kit/ports"
 	"gavel/lab/kit/promtext"
 )
 
@@ -16,7 +17,7 @@ import (
 // what it does, and it says that it is ready.
 func TestFigures(t *testing.T) {
 	c := newCluster(t, 1)
-	address := freeAddresses(t, 1)[0]
+	address := ports.Apart(t, 1)[0]
 	c.configs[0].MetricsListen = address
 	c.start(0)
 	c.ready(0)

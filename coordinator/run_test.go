@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -22,6 +21,7 @@ import (
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/seal"
+	"gavel/lab/kit/ports"
 	"gavel/lab/kit/typedtest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -45,17 +45,6 @@ type cluster struct {
 	stops   []func()
 }
 
-// freeAddresses returns loopback addresses that were free a moment ago.
-func freeAddresses(t *testing.T, n int) (out []string) {
-	for range n {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		check(t, err)
-		defer l.Close()
-		out = append(out, l.Addr().String())
-	}
-	return out
-}
-
 func newKey(t *testing.T, path string) *keys.Signer {
 	s, err := keys.Create(path, keys.Ed25519)
 	check(t, err)
@@ -76,7 +65,7 @@ func newCluster(t *testing.T, n int) *cluster {
 		Pools: []build.Pool{{Name: "house", Lane: build.LaneHouse, Domain: build.DomainMachine}}, AdminKey: admin.Public, ClusterKey: farm.Public,
 		Founders: []raftfsm.Founder{{Key: local.Public, Name: "local", Role: escrow.Requester}},
 	}}
-	addresses := freeAddresses(t, 2*n)
+	addresses := ports.Apart(t, 2*n)
 	var peers []Peer
 	for i := range n {
 		name := fmt.Sprintf("coordinator-%d", i+1)

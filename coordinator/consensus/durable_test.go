@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"gavel/lab/kit/ports"
 )
 
 func TestRestartFromDisk(t *testing.T) {
@@ -33,7 +35,7 @@ func TestRestartFromDisk(t *testing.T) {
 		c.stop(p.Name)
 	}
 	// The whole cluster comes back on other addresses: names are what counts.
-	for i, addr := range freeAddrs(t, 3) {
+	for i, addr := range ports.Apart(t, 3) {
 		c.peers[i].RaftAddr = addr
 	}
 	c.start()
@@ -127,7 +129,7 @@ func childConfig(dir, addr string, fsm *fakeFSM) Config {
 }
 
 func TestKilledProcessForgetsNothing(t *testing.T) {
-	dir, addr := filepath.Join(t.TempDir(), "node"), freeAddrs(t, 1)[0]
+	dir, addr := filepath.Join(t.TempDir(), "node"), ports.Apart(t, 1)[0]
 	var acknowledged [][16]byte
 	for range 2 {
 		cmd := exec.CommandContext(testContext(t), os.Args[0])

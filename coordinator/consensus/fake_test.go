@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -18,6 +17,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"gavel/lab/kit/part"
+	"gavel/lab/kit/ports"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -212,7 +212,7 @@ type cluster struct {
 
 func newCluster(t *testing.T, n int) *cluster {
 	c := &cluster{t: t, dir: t.TempDir(), wires: &fakeWires{nodes: map[string]*Node{}}, fsms: map[string]*fakeFSM{}}
-	for i, addr := range freeAddrs(t, n) {
+	for i, addr := range ports.Apart(t, n) {
 		name := fmt.Sprintf("coordinator-%d", i+1)
 		c.peers = append(c.peers, Peer{Name: name, RaftAddr: addr, GRPCAddr: "grpc-of-" + name})
 	}
@@ -222,19 +222,6 @@ func newCluster(t *testing.T, n int) *cluster {
 		}
 	})
 	return c
-}
-
-func freeAddrs(t testing.TB, n int) []string {
-	var out []string
-	for range n {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer l.Close()
-		out = append(out, l.Addr().String())
-	}
-	return out
 }
 
 func (c *cluster) config(name string) Config {

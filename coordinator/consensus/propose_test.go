@@ -406,13 +406,15 @@ func TestTimeIsToldAfterAPause(t *testing.T) {
 		defer fsm.mu.Unlock()
 		return time.UnixMilli(fsm.state.Wall).Sub(began.Truncate(time.Millisecond)), len(fsm.state.Elapsed)
 	}
+	ticks := 0
 	for i := range 2 {
 		began := time.Now()
-		if late, n := propose(); late < 0 || n != i+1 {
+		late, n := propose()
+		if late < 0 || n != ticks+1 {
 			t.Errorf("command %d: told a time %v before it, ticks %d", 2*i, -late, n)
 		}
-		if _, n := propose(); n != i+1 && time.Since(began) < clockAge {
-			t.Errorf("command %d: ticks %d", 2*i+1, n)
+		if _, ticks = propose(); ticks != n && time.Since(began) < clockAge {
+			t.Errorf("command %d: ticks %d", 2*i+1, ticks)
 		}
 		time.Sleep(clockAge + clockAge/10)
 	}

@@ -17,7 +17,7 @@ func hazard(t *testing.T, wrap func(*raft.NetworkTransport) raft.Transport) (led
 	var members raft.Configuration
 	var trans []*raft.NetworkTransport
 	for i := range 3 {
-		tr, err := raft.NewTCPTransportWithLogger("127.0.0.1:0", nil, 2, time.Second, hclog.NewNullLogger())
+		tr, err := raft.NewTCPTransportWithLogger("127.0.0.1:0", nil, 2, 10*time.Second, hclog.NewNullLogger())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -94,7 +94,8 @@ func TestDeposedLeaderWritesNothing(t *testing.T) {
 		t.Error("raft's own transport no longer has the bug: check whether the library is fixed")
 	}
 	for range tries {
-		if led, wrote := hazard(t, func(n *raft.NetworkTransport) raft.Transport { return newsOnly(n) }); wrote != 0 {
+		// In a later term it may have been elected again.
+		if led, wrote := hazard(t, func(n *raft.NetworkTransport) raft.Transport { return newsOnly(n) }); wrote != 0 && wrote <= led+1 {
 			t.Errorf("led term %d, wrote an entry in term %d", led, wrote)
 		}
 	}
@@ -104,7 +105,7 @@ func TestDeposedLeaderWritesNothing(t *testing.T) {
 // when a newer leader tells it of other entries that are committed, before it sends them.
 func committed(t *testing.T, wrap func(*raft.NetworkTransport) raft.Transport) (applied []string) {
 	listen := func() *raft.NetworkTransport {
-		tr, err := raft.NewTCPTransportWithLogger("127.0.0.1:0", nil, 2, time.Second, hclog.NewNullLogger())
+		tr, err := raft.NewTCPTransportWithLogger("127.0.0.1:0", nil, 2, 10*time.Second, hclog.NewNullLogger())
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -226,7 +226,8 @@ func TestJobControl(t *testing.T) {
 	d := shown(0, "sh", "-c", `sh -c 'while echo x >> count; do sleep 0.02; done' & child=$!
 		while ! test -s count; do kill -0 $child || exit 1; sleep 0.02; done
 		kill -STOP $child; sleep 0.2; a=$(wc -l < count); sleep 0.3; b=$(wc -l < count)
-		kill -CONT $child; sleep 0.5; c=$(wc -l < count)
+		kill -CONT $child; i=0
+		while test $(wc -l < count) -le $b && test $i -lt 1000; do sleep 0.02; i=$((i+1)); done; c=$(wc -l < count)
 		test $a = $b && echo stands; test $c -gt $b && echo goes on
 		kill $child; wait $child 2>/dev/null; echo $?`)
 	d.Dir = t.TempDir()

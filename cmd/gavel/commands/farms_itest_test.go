@@ -198,6 +198,9 @@ func TestCompletionAsksTheFarm(t *testing.T) {
 		{"worker drain ", "worker-1 worker-2 worker-3"},
 	} {
 		words, _ := completions(t, strings.Split(c.args, " ")...)
+		for try := 0; len(words) == 0 && c.offers != "" && try < 30; try++ { // a slow answer completes nothing
+			words, _ = completions(t, strings.Split(c.args, " ")...)
+		}
 		slices.Sort(words)
 		if strings.Join(words, " ") != c.offers {
 			t.Errorf("gavel %s<TAB>: %q, want %q", c.args, words, c.offers)

@@ -13,7 +13,6 @@ import (
 
 	"gavel/api/client"
 	"gavel/cmd/gavel/market"
-	"gavel/cmd/gavel/operate"
 	"gavel/lab/kit/farmtest"
 )
 
@@ -178,8 +177,7 @@ func checkLog(t *testing.T, f *farmtest.Farm, r *client.Report) {
 // checkClusterAgrees holds nodes at one index to one state hash.
 func checkClusterAgrees(t *testing.T, f *farmtest.Farm) {
 	t.Helper()
-	var c operate.ClusterReport
-	f.Ask(&c, "cluster", "status")
+	c := f.Led()
 	hashes := make(map[uint64]string)
 	for _, n := range c.Nodes {
 		if known, ok := hashes[n.Index]; ok && known != n.StateHash {
@@ -187,7 +185,7 @@ func checkClusterAgrees(t *testing.T, f *farmtest.Farm) {
 		}
 		hashes[n.Index] = n.StateHash
 	}
-	if len(c.Nodes) != 3 || c.Leader == "" || c.Term == 0 {
+	if len(c.Nodes) != 3 || c.Term == 0 {
 		t.Errorf("cluster: %+v", c)
 	}
 }

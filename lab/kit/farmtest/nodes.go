@@ -117,11 +117,21 @@ func (f *Farm) Kill(name string) {
 	}
 }
 
+// Leader waits until a coordinator leads, and returns its name.
 func (f *Farm) Leader() string {
 	f.T.Helper()
-	var c operate.ClusterReport
-	f.Ask(&c, "cluster", "status")
-	return c.Leader
+	return f.Led().Leader
+}
+
+// Led returns the cluster's status once a coordinator leads. On a busy machine there may be an election at any time.
+func (f *Farm) Led() (c operate.ClusterReport) {
+	f.T.Helper()
+	Eventually(f.T, func() bool {
+		c = operate.ClusterReport{}
+		f.Ask(&c, "cluster", "status")
+		return c.Leader != ""
+	}, "a coordinator leads")
+	return c
 }
 
 // workerLog is the part of a worker's log after some moment.

@@ -36,3 +36,19 @@ func Free(t *testing.T, n int) string {
 	t.Fatalf("no %d free ports in a row", n)
 	return ""
 }
+
+// Apart returns n free addresses of a loopback host that is drawn for this call. Connections come from 127.0.0.1,
+// so none of them takes one of these, also while the program that listens there is started again.
+func Apart(t testing.TB, n int) (addresses []string) {
+	t.Helper()
+	host := net.IPv4(127, byte(100+rand.IntN(155)), byte(rand.IntN(256)), 1).String()
+	for range n {
+		l, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer l.Close()
+		addresses = append(addresses, l.Addr().String())
+	}
+	return addresses
+}

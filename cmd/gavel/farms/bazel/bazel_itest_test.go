@@ -183,8 +183,14 @@ func TestProxyInAMarket(t *testing.T) {
 	if err := proxy.Wait(); err != nil {
 		t.Errorf("gavel proxy ended with %v: %s", err, &said)
 	}
-	time.Sleep(time.Second) // the last builds settle
-	f.Conserved()
+	farmtest.Eventually(t, func() bool {
+		for _, a := range f.Conserved().Accounts {
+			if a.Role == "escrow" || a.Held != 0 {
+				return false
+			}
+		}
+		return true
+	}, "the last builds settle")
 	if after := f.Account("requester"); after.Available >= before.Available || after.Held != 0 {
 		t.Errorf("the requester had %+v and has %+v", before, after)
 	}

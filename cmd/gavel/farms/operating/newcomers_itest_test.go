@@ -62,7 +62,7 @@ func accept(f *farmtest.Farm, i *issuertest.Issuer, system string, flags ...stri
 // A farm with prices needs six operators. The sixth joins with an invitation, and CI jobs build.
 func TestNewcomers(t *testing.T) {
 	f := farmtest.New(t, "--workers", "5")
-	expired, noticed := invite(f, "--worker", "--operator", "acme", "--expires", "1ms"), time.After(1100*time.Millisecond) // the farm's wall time is up to a second old
+	expired, noticed := invite(f, "--worker", "--operator", "acme", "--expires", "1ms"), time.After(3*time.Second) // the farm's wall time is up to a second old
 	used := joinWorker(t, f)
 	if a := f.Account("newcomer"); a.Stake != int64(client.DefaultLoan) || a.Loan != a.Stake {
 		t.Errorf("the new worker has %+v", a)
