@@ -85,7 +85,7 @@ func (f *Farm) Confirm(ctx context.Context, since time.Duration) (*Confirmed, er
 	if !doubtful {
 		return out, nil
 	}
-	c := &confirmation{store: store, held: map[cas.Digest]map[string]bool{}, differs: map[cas.Digest]bool{}, wrong: map[cas.Digest]string{}, named: map[place]bool{}, listed: map[cas.Digest]bool{}}
+	c := newConfirmation(store)
 	actions := make([][]numbered, len(own))
 	for i, b := range own { // all that holds is known before anything is judged
 		actions[i], err = c.actions(ctx, b)
@@ -100,7 +100,6 @@ func (f *Farm) Confirm(ctx context.Context, since time.Duration) (*Confirmed, er
 			return nil, fmt.Errorf("looking at build %x: %w", b.Id[:6], refusal.Plain(err))
 		}
 	}
-	out.Unchecked = len(c.differs)
 	slices.SortStableFunc(direct, func(a, b *gavelv1.FallenAnswer) int { return cmp.Compare(a.GivenMillis, b.GivenMillis) })
 	for _, a := range direct {
 		if err := c.direct(ctx, a); err != nil {
@@ -120,7 +119,7 @@ func (f *Farm) Confirm(ctx context.Context, since time.Duration) (*Confirmed, er
 			}
 		}
 	}
-	out.Fallen = append(out.Fallen, c.fallen...)
+	out.Fallen, out.Unchecked = append(out.Fallen, c.fallen...), len(c.differs)+len(c.varied)
 	return out, nil
 }
 
@@ -186,11 +185,20 @@ type confirmation struct {
 	// held are the results with a verdict, encoded, by action. An action without a verdict in one build
 	// may have one in a later.
 	held    map[cas.Digest]map[string]bool
-	differs map[cas.Digest]bool   // actions that give another result each time: gavel flaky lists them
-	wrong   map[cas.Digest]string // files that did not hold, and files that were built with them: their names
+	rebuilt map[cas.Digest]map[string]bool // those of held that others have built again
+	varied  map[cas.Digest]bool            // further actions that nothing confirms; see stands
+	differs map[cas.Digest]bool            // actions that give another result each time: gavel flaky lists them
+	wrong   map[cas.Digest]string          // files that did not hold, and files that were built with them: their names
 	fallen  []Fallen
 	named   map[place]bool      // those that have fallen
 	listed  map[cas.Digest]bool // the actions among fallen
+}
+
+func newConfirmation(store *client.Client) *confirmation {
+	return &confirmation{
+		store: store, held: map[cas.Digest]map[string]bool{}, rebuilt: map[cas.Digest]map[string]bool{}, varied: map[cas.Digest]bool{},
+		differs: map[cas.Digest]bool{}, wrong: map[cas.Digest]string{}, named: map[place]bool{}, listed: map[cas.Digest]bool{},
+	}
 }
 
 // place is an action of a build.
@@ -212,13 +220,35 @@ func (c *confirmation) learn(ctx context.Context, b *gavelv1.Build, actions []nu
 		return err
 	}
 	for i, m := range results {
-		d := actions[i].Digest
-		if c.held[d] == nil {
-			c.held[d] = map[string]bool{}
-		}
-		c.held[d][string(m.Bytes())] = true
+		c.hold(b, actions[i].Digest, m)
 	}
 	return nil
+}
+
+// hold notes the result that a build has delivered for an action.
+func (c *confirmation) hold(b *gavelv1.Build, d cas.Digest, m *build.Manifest) {
+	if c.held[d] == nil {
+		c.held[d], c.rebuilt[d] = map[string]bool{}, map[string]bool{}
+	}
+	result := string(m.Bytes())
+	c.held[d][result] = true
+	if b.Verdict != build.Unsampled.String() {
+		c.rebuilt[d][result] = true
+	}
+}
+
+// stands reports whether nothing speaks against what the builder of b has made of an action. An action that
+// writes the time of day may agree within each later build. So if b has another result each time, two verified
+// builds with different results also show that this action does.
+func (c *confirmation) stands(b *gavelv1.Build, d cas.Digest, m *build.Manifest) bool {
+	if c.held[d][string(m.Bytes())] || c.differs[d] {
+		return true
+	}
+	if random(b) && len(c.rebuilt[d]) > 1 {
+		c.varied[d] = true
+		return true
+	}
+	return false
 }
 
 // judge notes what may have been given early and was not confirmed, and what was built with that.
@@ -238,8 +268,7 @@ func (c *confirmation) judge(ctx context.Context, b *gavelv1.Build, actions []nu
 			return err
 		}
 		for i, m := range given {
-			d := actions[i].Digest
-			if m.Status == build.StatusExited && m.ExitCode == 0 && !c.held[d][string(m.Bytes())] && !c.differs[d] {
+			if m.Status == build.StatusExited && m.ExitCode == 0 && !c.stands(b, actions[i].Digest, m) {
 				c.fell(b, actions[i], m, "")
 			}
 		}
