@@ -17,7 +17,7 @@ import (
 )
 
 // releasedForms are the forms in which the releases in testdata/released made statements.
-var releasedForms = map[string]attest.Form{"4ff4668": attest.FormFirst, "c321ea6": attest.FormFirst, "a087fe4": attest.FormStated, "0d7ed0d": attest.FormStated, "597d950": attest.FormStated, "267b67a": attest.FormStated, "ebde41b": attest.FormStated}
+var releasedForms = map[string]attest.Form{"4ff4668": attest.FormFirst, "c321ea6": attest.FormFirst, "a087fe4": attest.FormStated, "0d7ed0d": attest.FormStated, "597d950": attest.FormStated, "267b67a": attest.FormStated, "ebde41b": attest.FormStated, "1bc18bd": attest.FormStated}
 
 // Bundles of earlier releases must always verify, under the file names that they have.
 func TestReleasedBundlesVerify(t *testing.T) {
@@ -25,14 +25,16 @@ func TestReleasedBundlesVerify(t *testing.T) {
 	if err != nil || len(archives) == 0 {
 		t.Fatalf("testdata/released has no archive (%v)", err)
 	}
+	release := func(archive string) string { return strings.TrimSuffix(filepath.Base(archive), ".tar.xz") }
+	for _, archive := range archives { // all, so that this does not depend on the seed
+		if _, known := releasedForms[release(archive)]; !known {
+			t.Fatalf("releasedForms does not have %s", release(archive))
+		}
+	}
 	for _, archive := range part.Some(t, 1, archives) {
-		release := strings.TrimSuffix(filepath.Base(archive), ".tar.xz")
-		t.Run(release, func(t *testing.T) {
+		t.Run(release(archive), func(t *testing.T) {
 			t.Parallel()
-			form, known := releasedForms[release]
-			if !known {
-				t.Fatal("releasedForms does not have this release")
-			}
+			form := releasedForms[release(archive)]
 			dir := t.TempDir()
 			unpackAttestations(t, archive, dir)
 			summaries, err := filepath.Glob(filepath.Join(dir, "*", dossier.FileSummary))
