@@ -97,6 +97,12 @@ func (s *Store) write(blobs []cas.Content, publish func([]catalog.Change) []cata
 	var random [8]byte
 	_, _ = rand.Read(random[:]) // it never fails
 	pack := binary.LittleEndian.Uint64(random[:])
+	// The lock tells others that the catalog may still come to name this pack; see settled.
+	f, err := small.Lock(s.path(pack), os.O_WRONLY|os.O_CREATE|os.O_EXCL, unix.LOCK_EX)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
 	bytes := 0
 	for _, b := range blobs {
 		bytes += len(b.Data)
@@ -106,12 +112,6 @@ func (s *Store) write(blobs []cas.Content, publish func([]catalog.Change) []cata
 		places[i] = catalog.Change{Key: catalog.KeyOf(b.Digest), Entry: catalog.Entry{Pack: pack, Offset: uint32(len(content))}}
 		content = append(content, b.Data...)
 	}
-	// The lock tells others that the catalog may still come to name this pack; see settled.
-	f, err := small.Lock(s.path(pack), os.O_WRONLY|os.O_CREATE|os.O_EXCL, unix.LOCK_EX)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
 	if _, err = f.Write(content); err == nil {
 		err = errors.Join(f.Sync(), small.SyncDir(s.dir))
 	}

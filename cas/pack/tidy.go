@@ -65,7 +65,10 @@ func (s *Store) tidy(ctx context.Context, worth func(live, size int64) bool) err
 		for bytes := int64(0); n < len(packs) && bytes < mergedBytes && dead == (live[packs[n]] == 0); n++ {
 			moved, bytes = append(moved, blobs[packs[n]]...), bytes+live[packs[n]]
 		}
-		if err := cmp.Or(ctx.Err(), s.replace(packs[:n], moved)); err != nil {
+		if err = ctx.Err(); err == nil {
+			err = s.replace(packs[:n], moved)
+		}
+		if err != nil {
 			return fmt.Errorf("tidying packs: %w", err)
 		}
 		packs = packs[n:]
