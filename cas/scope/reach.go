@@ -10,20 +10,15 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"gavel/cas"
+	"gavel/cas/catalog"
 	"gavel/cas/tree"
 )
 
 // Set has all blobs that an action needs: itself, its command, and all directories and files of
 // its input root. It never changes.
 type Set struct {
-	blobs  map[blob]struct{}
+	blobs  map[catalog.Key]struct{}
 	Totals tree.Totals // of the input root, expanded
-}
-
-// blob is a digest without pointers, which saves memory in large sets.
-type blob struct {
-	sum  [32]byte
-	size int64
 }
 
 // Has reports whether d is in the set.
@@ -31,7 +26,7 @@ func (s *Set) Has(d cas.Digest) bool {
 	if d.Validate() != nil {
 		return false
 	}
-	_, ok := s.blobs[blob{d.Sum(), d.Size}]
+	_, ok := s.blobs[catalog.KeyOf(d)]
 	return ok
 }
 
@@ -42,14 +37,14 @@ func (s *Set) Len() int { return len(s.blobs) }
 func (s *Set) Digests() []cas.Digest {
 	out := make([]cas.Digest, 0, len(s.blobs))
 	for b := range s.blobs {
-		out = append(out, cas.OfSum(b.sum, b.size))
+		out = append(out, b.Digest())
 	}
 	return out
 }
 
 func (s *Set) add(ds ...cas.Digest) {
 	for _, d := range ds {
-		s.blobs[blob{d.Sum(), d.Size}] = struct{}{}
+		s.blobs[catalog.KeyOf(d)] = struct{}{}
 	}
 }
 
@@ -104,7 +99,7 @@ func named(ctx context.Context, view cas.Store, action cas.Digest, l tree.Limits
 		return nil, nil, err
 	}
 	files := inputs.Files()
-	s := &Set{blobs: make(map[blob]struct{}, len(files)+len(inputs.Directories())+2), Totals: inputs.Totals}
+	s := &Set{blobs: make(map[catalog.Key]struct{}, len(files)+len(inputs.Directories())+2), Totals: inputs.Totals}
 	s.add(action, command)
 	s.add(inputs.Directories()...)
 	s.add(files...)

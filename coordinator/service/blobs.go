@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"gavel/cas"
+	"gavel/cas/catalog"
 	"gavel/cas/scope"
 	"gavel/cas/tree"
 	"gavel/coordinator/images"
@@ -33,8 +34,8 @@ type Blobs struct {
 	errands errands
 
 	mu     sync.Mutex
-	rights map[build.ID]*rights         // by account; guarded by mu
-	sets   map[cas.Digest]map[blob]bool // the outputs in manifests that are being uploaded; guarded by mu
+	rights map[build.ID]*rights                // by account; guarded by mu
+	sets   map[cas.Digest]map[catalog.Key]bool // the outputs in manifests that are being uploaded; guarded by mu
 }
 
 // rights is what an account may do, by the farm state at an index.
@@ -54,12 +55,6 @@ type leasedAction struct {
 	action    cas.Digest
 }
 
-// blob is a digest that can be the key of a map.
-type blob struct {
-	sum  [32]byte
-	size int64
-}
-
 // ImageStore stores the images' blobs, apart from those of builds, so that blobs that no
 // image needs can be deleted. disk.Store implements it.
 type ImageStore interface {
@@ -72,7 +67,7 @@ type ImageStore interface {
 func NewBlobs(store Store, accounts scope.Access, registry *images.Registry, imageBlobs ImageStore, fsm *raftfsm.FSM) *Blobs {
 	return &Blobs{
 		store: store, accounts: accounts, images: registry, imageBlobs: imageBlobs, fsm: fsm, reaches: scope.NewReaches(store, accounts, tree.DefaultLimits),
-		rights: make(map[build.ID]*rights), sets: make(map[cas.Digest]map[blob]bool),
+		rights: make(map[build.ID]*rights), sets: make(map[cas.Digest]map[catalog.Key]bool),
 	}
 }
 
@@ -116,7 +111,7 @@ func (b *Blobs) mayWrite(ctx context.Context, account [32]byte, d cas.Digest) er
 		if cas.StoreFailed(err) {
 			return err
 		}
-		if err == nil && set[blob{d.Sum(), d.Size}] {
+		if err == nil && set[catalog.KeyOf(d)] {
 			return nil
 		}
 	}
@@ -177,7 +172,7 @@ func manifestDigest(of *build.Summary) cas.Digest {
 }
 
 // outputs returns the blobs in a manifest that the account has uploaded.
-func (b *Blobs) outputs(ctx context.Context, account build.ID, manifest cas.Digest) (map[blob]bool, error) {
+func (b *Blobs) outputs(ctx context.Context, account build.ID, manifest cas.Digest) (map[catalog.Key]bool, error) {
 	b.mu.Lock()
 	set, ok := b.sets[manifest]
 	b.mu.Unlock()
@@ -188,9 +183,9 @@ func (b *Blobs) outputs(ctx context.Context, account build.ID, manifest cas.Dige
 	if err != nil {
 		return nil, err
 	}
-	set = make(map[blob]bool, len(m.Outputs))
+	set = make(map[catalog.Key]bool, len(m.Outputs))
 	for i := range m.Outputs {
-		set[blob{m.Outputs[i].Digest, int64(m.Outputs[i].Size)}] = true
+		set[catalog.Key{Sum: m.Outputs[i].Digest, Size: int64(m.Outputs[i].Size)}] = true
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -12,6 +12,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
+	"gavel/cas/catalog"
 	"gavel/cas/scope"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -274,17 +275,17 @@ func (b *Blobs) takeEarly(ctx context.Context, worker build.ID, of *build.Summar
 
 // contentsOf returns a manifest and files that came with it as blobs. It must name all of them.
 func contentsOf(m *build.Manifest, files [][]byte) ([]cas.Content, error) {
-	named := map[blob]bool{}
+	named := map[catalog.Key]bool{}
 	for i := range m.Outputs {
 		if o := &m.Outputs[i]; o.Type == build.OutputFile {
-			named[blob{o.Digest, int64(o.Size)}] = true
+			named[catalog.Key{Sum: o.Digest, Size: int64(o.Size)}] = true
 		}
 	}
 	encoded := m.Bytes()
 	blobs := []cas.Content{{Digest: cas.Of(encoded), Data: encoded}}
 	for _, raw := range files {
 		d := cas.Of(raw)
-		if !named[blob{d.Sum(), d.Size}] {
+		if !named[catalog.KeyOf(d)] {
 			return nil, errors.New("the manifest does not name a file that came with it")
 		}
 		blobs = append(blobs, cas.Content{Digest: d, Data: raw})
