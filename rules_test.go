@@ -15,7 +15,7 @@ type room struct {
 }
 
 var (
-	pureLeaves = []string{"raftfsm/wire", "raftfsm/escrow", "raftfsm/draw", "raftfsm/auction", "raftfsm/build"}
+	pureLeaves = []string{"raftfsm/wire", "raftfsm/escrow", "raftfsm/draw", "raftfsm/auction", "internal/assurance", "raftfsm/build"}
 	leaves     = append([]string{"raftfsm/beacon"}, pureLeaves...)
 	anything   = []string{""}
 	isolation  = []string{"golang.org/x/sys", "github.com/opencontainers", "github.com/containerd/cgroups", "github.com/moby/sys"}
@@ -57,7 +57,8 @@ var rooms = []room{
 	{"raftfsm/escrow", pureLeaves[:1], nil},
 	{"raftfsm/draw", pureLeaves[:2], nil},
 	{"raftfsm/auction", pureLeaves[:3], nil},
-	{"raftfsm/build", pureLeaves[:4], nil},
+	{"internal/assurance", nil, nil},
+	{"raftfsm/build", pureLeaves[:5], nil},
 	{"coordinator", []string{"raftfsm", "api", "cas", "daemon", "verify"}, anything},
 	{"worker", append([]string{"sandbox", "verify", "cas", "api", "daemon"}, pureLeaves...), anything},
 	// What both of them are as processes; it knows no farm.

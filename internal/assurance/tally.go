@@ -1,0 +1,43 @@
+package assurance
+
+import "slices"
+
+// Run is an opened result of one machine in a build.
+type Run struct {
+	// Party names the machine. A party counts once for each result.
+	Party  string
+	Result [32]byte
+	// Recheck says that the party built again after its first result.
+	Recheck bool
+	// Limited says that the run hit a limit of time or memory. It then says nothing against another result.
+	Limited bool
+}
+
+// Tally counts the machines that confirm a result, and the largest group that agrees on another one. A
+// machine whose recheck differs from its own first result contradicts nothing, because it does not even
+// agree with itself.
+func Tally(result [32]byte, runs []Run) (confirmations, contradictions int) {
+	first, wavers := map[string][32]byte{}, map[string]bool{}
+	for _, r := range runs {
+		if !r.Recheck && !r.Limited {
+			first[r.Party] = r.Result
+		}
+	}
+	for _, r := range runs {
+		if had, ok := first[r.Party]; ok && r.Recheck && !r.Limited && had != r.Result {
+			wavers[r.Party] = true
+		}
+	}
+	groups := map[[32]byte][]string{}
+	for _, r := range runs {
+		against := r.Result != result
+		if r.Recheck || against && (r.Limited || wavers[r.Party]) || slices.Contains(groups[r.Result], r.Party) {
+			continue
+		}
+		groups[r.Result] = append(groups[r.Result], r.Party)
+		if against {
+			contradictions = max(contradictions, len(groups[r.Result]))
+		}
+	}
+	return max(0, len(groups[result])-1), contradictions
+}
