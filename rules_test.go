@@ -79,7 +79,7 @@ var rooms = []room{
 	{"verify", leaves, []string{
 		"github.com/sigstore", "github.com/in-toto/attestation", "github.com/secure-systems-lab/go-securesystemslib",
 		"github.com/cyberphone/json-canonicalization", "github.com/transparency-dev", "github.com/opencontainers/go-digest",
-		"golang.org/x/mod", "golang.org/x/crypto", "golang.org/x/term", "google.golang.org/protobuf", "filippo.io/edwards25519",
+		"golang.org/x/mod", "golang.org/x/crypto", "golang.org/x/term", "google.golang.org/protobuf",
 	}},
 	// What the log says follows from what Apply leaves, and an audit runs the state
 	// machine itself: a second one would have to be audited against the first.

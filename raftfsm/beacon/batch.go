@@ -39,10 +39,6 @@ func VerifyBatch(key GroupKey, msgs [][]byte, sigs []Signature) error {
 	if err != nil {
 		return fmt.Errorf("reading public key: %w", err)
 	}
-	coefficients := batchCoefficients(key, msgs, sigs)
-	if acceptsQuickly(&point, msgs, sigs, coefficients) {
-		return nil
-	}
 	points := make([]bls.G1Affine, len(sigs))
 	hashes := make([]bls.G1Affine, len(sigs))
 	for i := range sigs {
@@ -51,6 +47,7 @@ func VerifyBatch(key GroupKey, msgs [][]byte, sigs []Signature) error {
 		}
 		hashes[i] = hashToG1(msgs[i], signatureDST)
 	}
+	coefficients := batchCoefficients(key, msgs, sigs)
 	sig := linearCombination(points, coefficients)
 	hash := linearCombination(hashes, coefficients)
 	if pairs(&sig, &hash, &point) {

@@ -50,14 +50,11 @@ func VerifySignature(pkixDER, msg, sig []byte) error {
 	return fmt.Errorf("%w (%d bytes)", ErrBadKey, len(pkixDER))
 }
 
-// ed25519Equation can be replaced only in a browser: see signature_js.go.
-var ed25519Equation = ed25519.Verify
-
 func verifyEd25519(raw, msg, sig []byte) error {
 	if err := checkEd25519Key(raw); err != nil {
 		return err
 	}
-	if len(sig) != ed25519.SignatureSize || !ed25519Equation(raw, msg, sig) {
+	if len(sig) != ed25519.SignatureSize || !ed25519.Verify(raw, msg, sig) {
 		return fmt.Errorf("%w: Ed25519, %d bytes", ErrBadSignature, len(sig))
 	}
 	return nil

@@ -17,11 +17,9 @@ import (
 	"runtime/debug"
 	"syscall/js"
 
-	"gavel/raftfsm/wire"
 	"gavel/verify/attest"
 	"gavel/verify/audit"
 	"gavel/verify/dossier"
-	"gavel/verify/internal/tabled"
 	"gavel/verify/tlog"
 )
 
@@ -38,7 +36,6 @@ const (
 func main() {
 	debug.SetGCPercent(collectPercent)
 	debug.SetMemoryLimit(ampleBytes)
-	wire.UseEd25519(new(tabled.Verifier).Verify)
 	report, good, err := do(host.Get("job"))
 	switch {
 	case err != nil:

@@ -35,8 +35,7 @@ func (b *tab) processorSeconds() func() float64 {
 }
 
 // BenchmarkReplay audits a served log of 1,000 builds with gavel audit and in a new tab, in turns. The
-// browser's processor time includes loading the page and compiling the checker. The ratio should be at
-// most 5.
+// browser's processor time includes loading the page and compiling the checker. The ratio has no bound.
 func BenchmarkReplay(b *testing.B) {
 	browser := startBrowser(b)
 	address, _ := serveLog(b, audittest.Options{Builds: 1000, Seed: 1})
