@@ -8,23 +8,32 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"gavel/lab/kit/promised"
 )
 
-// encoded are the types that commands printed as JSON at the released commit, and those
-// that files are read into. `lab odds`, `lab stake`, `lab clear`, `image add` and
-// `image gc` print maps, which cmd/gavel tests.
+// encoded are the types that commands print as JSON, and those that files are read into. The
+// next release's listing is written from them. `lab odds`, `lab stake`, `lab clear`, `image add`
+// and `image gc` print maps, which cmd/gavel tests.
 var encoded = []struct{ by, name string }{
 	{"submit, status, cancel, download", "cmd/gavel.buildReport"},
 	{"account, account grant, account mint, account burn", "cmd/gavel.ledgerReport"},
 	{"audit, audit export", "verify/audit.Report"},
+	{"builds (each)", "api/client.Listed"},
 	{"challenge", "cmd/gavel.challengeReport"},
+	{"ci list (each)", "api/client.CIRule"},
 	{"cluster status", "cmd/gavel.clusterReport"},
 	{"cluster handover", "cmd/gavel.handoverReport"},
+	{"cluster rules", "cmd/gavel/operate.RulesReport"},
+	{"confirm", "api/client.Confirmed"},
 	{"demo", "cmd/gavel.demoSummary"},
 	{"diff", "cmd/gavel.diffAnswer"},
+	{"flaky (each)", "api/client.Flaky"},
 	{"image list (each), image show", "cmd/gavel.imageReport"},
+	{"init", "cmd/gavel/builds.InitReport"},
 	{"keys new, keys show", "cmd/gavel.shownKey"},
 	{"keys history (each), keys revoke, keys rotate", "cmd/gavel.keyHistoryReport"},
+	{"lab attack", "cmd/gavel/study.attackReport"},
 	{"lab candle", "cmd/gavel.candleReport"},
 	{"lab compare (each)", "cmd/gavel.compareRow"},
 	{"lab mechanisms (each)", "lab.Mechanism"},
@@ -35,11 +44,17 @@ var encoded = []struct{ by, name string }{
 	{"pool verify (each)", "cmd/gavel.poolCheck"},
 	{"rebuild", "cmd/gavel.rebuildReport"},
 	{"rebuild deb, rebuild gotoolchain", "cmd/gavel.publishedReport"},
+	{"status without a build (each)", "api/client.Recent"},
 	{"ticket list", "cmd/gavel.lotteryReport"},
 	{"verify", "verify/dossier.Report"},
+	{"version", "cmd/gavel/cli.builtFrom"},
+	{"worker list (each)", "api/client.Worker"},
 	{"file of worker --config", "worker.Config"},
 	{"file of coordinator --config", "coordinator.Config"},
 	{"file of lab clear", "lab/cases.Case"},
+	{"file of verify --policy", "verify/policy.written"},
+	{"file farm.json", "api/client/farmdir.File"},
+	{"file up.json", "cmd/gavel/founding.Settings"},
 }
 
 // renamed says where a type of encoded is today, if it has another name there. A type that
@@ -53,8 +68,7 @@ func TestPromisedJSON(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if *listAs != "" {
-		var lines []string
+	list := func() (lines []string) {
 		for _, e := range encoded {
 			found := p.typesNamed(e.name)
 			if len(found) != 1 {
@@ -64,21 +78,22 @@ func TestPromisedJSON(t *testing.T) {
 				lines = append(lines, fmt.Sprintf("%s: %s: %s", e.by, e.name, key))
 			}
 		}
-		writeListing(t, "json", lines)
-		return
+		return lines
 	}
-	for _, broken := range p.brokenJSON(readListing(t, "json")) {
-		t.Error(broken)
-	}
+	promised.Hold(t, ".", "json", list, func(t *testing.T, release string, lines []string) {
+		for _, broken := range p.brokenJSON(release, lines) {
+			t.Error(broken)
+		}
+	})
 }
 
 var jsonLine = regexp.MustCompile(`^(.+): (\S+): (.+)$`)
 
 // brokenJSON says which keys of a release's listing today's types do not have.
-func (p *program) brokenJSON(promised []string) []string {
+func (p *program) brokenJSON(release string, listing []string) []string {
 	keys := map[string][]string{}
 	by := map[string]string{}
-	for _, line := range promised {
+	for _, line := range listing {
 		part := jsonLine.FindStringSubmatch(line)
 		if part == nil {
 			return []string{"not a line of this listing: " + line}
@@ -102,7 +117,7 @@ func (p *program) brokenJSON(promised []string) []string {
 			}
 		}
 		for _, key := range least {
-			broken = append(broken, fmt.Sprintf("The JSON of %s had this key at %s, and has not now: %s (%s)", by[name], released, key, name))
+			broken = append(broken, fmt.Sprintf("The JSON of %s had this key at %s, and has not now: %s (%s)", by[name], release, key, name))
 		}
 	}
 	slices.Sort(broken)

@@ -63,7 +63,7 @@ func Map[K comparable](c Chain[K]) K { return kit.Map(c) }
 `,
 		"kit": strings.Replace(beforeMove, "F int;", "F int; More string;", 1) + "func Another() {}\n",
 	})
-	for _, broken := range now.brokenGoAPI(promised) {
+	for _, broken := range now.brokenGoAPI("1.0", promised) {
 		t.Error(broken)
 	}
 }
@@ -72,8 +72,8 @@ func Map[K comparable](c Chain[K]) K { return kit.Map(c) }
 func TestPromisesFindChanges(t *testing.T) {
 	promised := sketch(t, map[string]string{"old": beforeMove}).goAPI(false)
 	for _, c := range []struct{ from, to, want string }{
-		{"const N = 4", "const N = 5", "changed since " + released + ": gavel/old, const N untyped int = 4"},
-		{"var Limit int", "", "missing since " + released + ": gavel/old, var Limit int"},
+		{"const N = 4", "const N = 5", "changed since 1.0: gavel/old, const N untyped int = 4"},
+		{"var Limit int", "", "missing since 1.0: gavel/old, var Limit int"},
 		{"F int", "F int64", "gavel/old, type T struct, F int"},
 		{"G string", "g string", "promoted G string"},
 		{"Get(string)", "Put(); Get(string)", "type Store interface { Get }"},
@@ -83,7 +83,7 @@ func TestPromisesFindChanges(t *testing.T) {
 		{"Map[K comparable]", "Map[K ~string]", "func Map[$0 comparable]"},
 	} {
 		now := sketch(t, map[string]string{"old": strings.Replace(beforeMove, c.from, c.to, 1)})
-		if broken := strings.Join(now.brokenGoAPI(promised), "\n"); !strings.Contains(broken, c.want) {
+		if broken := strings.Join(now.brokenGoAPI("1.0", promised), "\n"); !strings.Contains(broken, c.want) {
 			t.Errorf("%q became %q: found %q, want %q", c.from, c.to, broken, c.want)
 		}
 	}
@@ -106,7 +106,7 @@ func TestPromisesHoldJSON(t *testing.T) {
 		{`"build"`, `"build,omitempty"`, "build string"},
 		{"BuildReport", "Other", "No type is called main.buildReport"},
 	} {
-		broken := strings.Join(sketch(t, map[string]string{"report": strings.Replace(moved, c.from, c.to, 1)}).brokenJSON(promised), "\n")
+		broken := strings.Join(sketch(t, map[string]string{"report": strings.Replace(moved, c.from, c.to, 1)}).brokenJSON("1.0", promised), "\n")
 		if (broken == "") != (c.want == "") || !strings.Contains(broken, c.want) {
 			t.Errorf("%q became %q: found %q, want %q", c.from, c.to, broken, c.want)
 		}

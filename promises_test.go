@@ -1,27 +1,20 @@
 package gavel_test
 
 import (
-	"flag"
-	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+
+	"gavel/lab/kit/promised"
 )
 
-// released is the commit whose offers every later one keeps.
-const released = "4ff4668"
-
-// listAs makes the tests write what this checkout offers instead of comparing it:
-// `go test . ./api ./cmd/gavel/commands -run Promised -list-as NAME` makes the listings of a release.
-// Its NAME then takes the place of the old one in these tests.
-var listAs = flag.String("list-as", "", "write the listings of this checkout as testdata/released/`NAME`-*.txt")
-
-// deliberate are lines of the listing that a later commit changed on purpose, and why no
+// deliberate are lines of a listing that a later commit changed on purpose, and why no
 // program breaks by it.
 var deliberate = map[string]string{
-	"gavel/verify/tlog, const MaxNoteBytes untyped int = 32768": "longer notes are read",
+	"gavel/verify/tlog, const MaxNoteBytes untyped int = 32768":            "longer notes are read",
+	"gavel/raftfsm, const DataFormat untyped int = 9":                      "it names the newest format, and every older one is read",
+	"gavel/raftfsm/build, const NewestRules gavel/raftfsm/build.Rules = 8": "it names the newest rules, and all older ones still count",
 }
 
 // Whoever builds on gavel's packages can go on: each exported identifier is still there,
@@ -31,33 +24,11 @@ func TestPromisedGoAPI(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if *listAs != "" {
-		writeListing(t, "go", p.goAPI(false))
-		return
-	}
-	for _, broken := range p.brokenGoAPI(readListing(t, "go")) {
-		t.Error(broken)
-	}
-}
-
-func listingPath(release, what string) string {
-	return filepath.Join("testdata", "released", release+"-"+what+".txt")
-}
-
-func writeListing(t *testing.T, what string, lines []string) {
-	t.Helper()
-	if err := os.WriteFile(listingPath(*listAs, what), []byte(strings.Join(lines, "\n")+"\n"), 0o644); err != nil {
-		t.Fatal(err)
-	}
-}
-
-func readListing(t *testing.T, what string) []string {
-	t.Helper()
-	text, err := os.ReadFile(listingPath(released, what))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return strings.Split(strings.TrimSpace(string(text)), "\n")
+	promised.Hold(t, ".", "go", func() []string { return p.goAPI(false) }, func(t *testing.T, release string, lines []string) {
+		for _, broken := range p.brokenGoAPI(release, lines) {
+			t.Error(broken)
+		}
+	})
 }
 
 // generated is the protobuf code, whose promises are those of the wire.
@@ -81,7 +52,7 @@ var (
 
 // brokenGoAPI says of each line of a release's listing that does not hold today what
 // became of it.
-func (p *program) brokenGoAPI(promised []string) []string {
+func (p *program) brokenGoAPI(release string, listing []string) []string {
 	today := map[string]bool{}
 	bySubject := map[string]string{}
 	for _, line := range p.goAPI(true) {
@@ -89,16 +60,16 @@ func (p *program) brokenGoAPI(promised []string) []string {
 		bySubject[subject.FindString(line)] = line
 	}
 	var broken []string
-	for _, line := range promised {
+	for _, line := range listing {
 		path, rest, _ := strings.Cut(line, ", ")
 		now := path + ", " + typeName.ReplaceAllStringFunc(rest, p.whereNow)
 		if today[now] || deliberate[line] != "" {
 			continue
 		}
 		if changed := bySubject[subject.FindString(line)]; changed != "" {
-			broken = append(broken, "This changed since "+released+": "+line+"\n\tIt is now: "+changed)
+			broken = append(broken, "This changed since "+release+": "+line+"\n\tIt is now: "+changed)
 		} else {
-			broken = append(broken, "This is missing since "+released+": "+line)
+			broken = append(broken, "This is missing since "+release+": "+line)
 		}
 	}
 	return broken

@@ -113,6 +113,7 @@ var rooms = []room{
 	{"lab/kit/samples", anything, nil},
 	{"lab/kit/mirrortest", []string{"coordinator", "cas", "raftfsm/build"}, protocol},
 	{"lab/kit/files", nil, nil},
+	{"lab/kit/promised", nil, nil},
 	{"lab/kit/promtext", nil, nil},
 	{"lab/kit/registry", nil, []string{"golang.org/x/mod"}}, // modules have a hash of their own
 	// The kits' old places, which hold their old names alone.

@@ -1,43 +1,27 @@
 package api_test
 
 import (
-	"flag"
 	"fmt"
-	"os"
 	"slices"
-	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/lab/kit/promised"
 )
 
-// released lists the services, messages and enums of commit 4ff4668. Programs that were
-// built then still talk to coordinators and workers of today.
-const released = "../testdata/released/4ff4668-proto.txt"
-
-var listAs = flag.String("list-as", "", "write the listing of this checkout as testdata/released/`NAME`-proto.txt")
-
-// Every method, field and value of the released protocol has its number and type today.
+// Every method, field and value of a release's protocol has its number and type today, so
+// programs that were built then still talk to coordinators and workers.
 func TestPromisedProtocol(t *testing.T) {
-	today := protocol(gavelv1.File_gavel_v1_gavel_proto)
-	if *listAs != "" {
-		name := strings.Replace(released, "4ff4668", *listAs, 1)
-		if err := os.WriteFile(name, []byte(strings.Join(today, "\n")+"\n"), 0o644); err != nil {
-			t.Fatal(err)
-		}
-		return
-	}
-	text, err := os.ReadFile(released)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for line := range strings.Lines(string(text)) {
-		if line = strings.TrimSpace(line); !slices.Contains(today, line) {
-			t.Errorf("4ff4668 had this in its protocol, and it is missing or changed: %s", line)
-		}
-	}
+	var today []string
+	protoregistry.GlobalFiles.RangeFilesByPackage(gavelv1.File_gavel_v1_gavel_proto.Package(), func(file protoreflect.FileDescriptor) bool {
+		today = append(today, protocol(file)...)
+		return true
+	})
+	slices.Sort(today)
+	promised.Lines(t, "..", "proto", today)
 }
 
 // protocol describes a file's services, messages and enums, one line for each part.
@@ -74,7 +58,6 @@ func protocol(file protoreflect.FileDescriptor) []string {
 			add("service %s, %s(%s%s) %s%s", s.FullName(), m.Name(), stream(m.IsStreamingClient()), m.Input().FullName(), stream(m.IsStreamingServer()), m.Output().FullName())
 		}
 	}
-	slices.Sort(lines)
 	return lines
 }
 

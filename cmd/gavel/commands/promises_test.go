@@ -2,9 +2,7 @@ package commands_test
 
 import (
 	"encoding/json"
-	"flag"
 	"fmt"
-	"os"
 	"reflect"
 	"slices"
 	"strings"
@@ -15,33 +13,13 @@ import (
 
 	"gavel/api/client"
 	"gavel/cmd/gavel/commands"
+	"gavel/lab/kit/promised"
 )
 
-// releasedCommands lists the commands, flags and exit statuses of commit 4ff4668. Scripts that
-// people wrote for that release must still work.
-const releasedCommands = "../../../testdata/released/4ff4668-commands.txt"
-
-var listAs = flag.String("list-as", "", "write the listing of this checkout as testdata/released/`NAME`-commands.txt")
-
-// Every released command has its flags, with their types, short forms and defaults.
+// Every released command has its flags, with their types, short forms and defaults, so scripts
+// that people wrote for a release still work.
 func TestPromisedCommands(t *testing.T) {
-	today := append(commandLines(commands.Root()), laboratoryLines(t)...)
-	if *listAs != "" {
-		name := strings.Replace(releasedCommands, "4ff4668", *listAs, 1)
-		if err := os.WriteFile(name, []byte(strings.Join(today, "\n")+"\n"), 0o644); err != nil {
-			t.Fatal(err)
-		}
-		return
-	}
-	text, err := os.ReadFile(releasedCommands)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for line := range strings.Lines(string(text)) {
-		if line = strings.TrimSpace(line); !slices.Contains(today, line) {
-			t.Errorf("4ff4668 had this, and it is missing or changed: %s", line)
-		}
-	}
+	promised.Lines(t, "../../..", "commands", append(commandLines(commands.Root()), laboratoryLines(t)...))
 }
 
 // commandLines describes each command, by each of its names, with all its flags, and the
