@@ -13,10 +13,8 @@ type Run struct {
 	Limited bool
 }
 
-// Tally counts the machines that confirm a result, and the largest group that agrees on another one. A
-// machine whose recheck differs from its own first result contradicts nothing, because it does not even
-// agree with itself.
-func Tally(result [32]byte, runs []Run) (confirmations, contradictions int) {
+// Wavering returns the parties whose recheck differs from their own first result.
+func Wavering(runs []Run) map[string]bool {
 	first, wavers := map[string][32]byte{}, map[string]bool{}
 	for _, r := range runs {
 		if !r.Recheck && !r.Limited {
@@ -28,6 +26,13 @@ func Tally(result [32]byte, runs []Run) (confirmations, contradictions int) {
 			wavers[r.Party] = true
 		}
 	}
+	return wavers
+}
+
+// Tally counts the machines that confirm a result, and the largest group that agrees on another one. A
+// machine that wavers contradicts nothing, because it does not even agree with itself.
+func Tally(result [32]byte, runs []Run) (confirmations, contradictions int) {
+	wavers := Wavering(runs)
 	groups := map[[32]byte][]string{}
 	for _, r := range runs {
 		against := r.Result != result

@@ -1,6 +1,11 @@
 package build
 
-import "gavel/internal/assurance"
+import (
+	"slices"
+	"strings"
+
+	"gavel/internal/assurance"
+)
 
 // Assured returns what a verdict says about the result that it delivers.
 func (s State) Assured() assurance.Verdict {
@@ -15,6 +20,16 @@ func (s State) Assured() assurance.Verdict {
 		return assurance.Unsampled
 	}
 	return assurance.Undecided
+}
+
+// Tally is assurance.Tally under a verdict. A build that writes the time of day is NonDeterministic if its panel
+// agrees on a later time, and then some machine has wavered too. Such a panel contradicts nothing.
+func (s State) Tally(result ID, runs []assurance.Run) (confirmations, contradictions int) {
+	confirmations, contradictions = assurance.Tally(result, runs)
+	if s == NonDeterministic && len(assurance.Wavering(runs)) > 0 {
+		contradictions = 0
+	}
+	return confirmations, contradictions
 }
 
 // Assurance returns how well the delivered result was checked. Only the farm state knows whether it
@@ -34,9 +49,12 @@ func (b *Build) Assurance() assurance.Assurance {
 	for i := range b.Attempts {
 		if at := &b.Attempts[i]; b.Has(at) {
 			a.Failed = at.Opening.Summary.Status != StatusExited || at.Opening.Summary.ExitCode != 0
+			a.Tools = append(a.Tools, ToolsOf(at.Class))
 		}
 	}
-	a.Confirmations, a.Contradictions = assurance.Tally(b.Delivered, b.runs())
+	slices.Sort(a.Tools)
+	a.Tools = slices.Compact(a.Tools)
+	a.Confirmations, a.Contradictions = b.Verdict.Tally(b.Delivered, b.runs())
 	return a
 }
 
@@ -52,8 +70,14 @@ func (b *Build) runs() (out []assurance.Run) {
 
 // ImageOf returns the image that a platform names, or "" for the workers' own tools.
 func ImageOf(platform string) string {
-	if platform == "host" {
+	if platform == PlatformHost {
 		return ""
 	}
 	return platform
+}
+
+// ToolsOf returns the end of a worker's class that names its machine's own tools, or "" if the class has none.
+func ToolsOf(class string) string {
+	_, tools, _ := strings.Cut(class, "/host-")
+	return tools
 }
