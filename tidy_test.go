@@ -249,6 +249,7 @@ func (t *tree) inspectForm(dir string, sources []source) {
 		if s.test {
 			t.inspectSkips(s)
 		}
+		t.inspectVersions(s)
 	}
 	hasCode := slices.ContainsFunc(sources, func(s source) bool { return !s.test })
 	wanted := minDocSentences
@@ -320,6 +321,10 @@ func TestTidyFindsWhatIsWrong(t *testing.T) {
 		"lab/doc.go":               {"// Package x is short.\npackage x", "package doc of 1 sentences"},
 		"lab/long.go":              {doc + "package x\n" + strings.Repeat("\n", maxFileLines), "wants a split"},
 		"lab/later.go":             {doc + "package x\n// TO" + "DO: finish", "unfinished"},
+		"lab/version.go":           {doc + "package x\nvar x = b.Rules >= build.RulesGuarded", "ask for the rule by its name"},
+		"lab/number.go":            {doc + "package x\nvar x = 7 < int(s.Rules())", "ask for the rule by its name"},
+		"lab/equal.go":             {doc + "package x\nvar x = r == RulesGuarded", "ask for the rule by its name"},
+		"lab/since.go":             {doc + "package x\nvar x = r < build.RuleKinds.Since()", "ask for the rule by its name"},
 		"lab/skip_test.go":         {"package x\nfunc f() { t.Skip() }", "a test that skips"},
 		"raftfsm/beacon/import.go": {doc + "package x\nimport _ \"gavel/raftfsm\"", "raftfsm/beacon may not import raftfsm"},
 	} {

@@ -8,7 +8,7 @@ import (
 // applyAccess carries out the commands by which newcomers get an account. known is false for other
 // commands, and for all before RulesOperated.
 func (s *State) applyAccess(m *build.Command) (out build.Outcome, known bool) {
-	if s.Rules() < build.RulesOperated {
+	if !s.Rules().Has(build.RuleNewcomers) {
 		return out, false
 	}
 	switch m.Type {
@@ -31,7 +31,7 @@ func (s *State) newcomerKey(m *build.Command) (key []byte, ok bool) {
 	var join build.JoinWorker
 	var use build.TokenUse
 	switch {
-	case s.Rules() < build.RulesOperated:
+	case !s.Rules().Has(build.RuleNewcomers):
 	case m.Type == build.TypeJoinWorker && wire.Decode(m.Payload, &join) == nil:
 		key = join.Key
 	case m.Type == build.TypeReserveToken && wire.Decode(m.Payload, &use) == nil:

@@ -130,8 +130,8 @@ func (s *State) SenderKey(m *build.Command) ([]byte, build.Outcome) {
 		}
 		key = p.Key
 	case build.TypeJoin:
-		if s.Rules() < build.RulesOperated { // the code is that of releases without this command
-			return nil, build.Refuse(build.CodeUnknownAccount, "coordinators can join only under rules %d or newer (gavel cluster rules)", build.RulesOperated)
+		if !s.Rules().Has(build.RuleMembersChange) { // the code is that of releases without this command
+			return nil, build.Refuse(build.CodeUnknownAccount, "coordinators can join only under rules %d or newer (gavel cluster rules)", build.RuleMembersChange.Since())
 		}
 		var p build.Join
 		if err := wire.Decode(m.Payload, &p); err != nil {

@@ -47,7 +47,7 @@ func (ps *participants) collect(rules build.Rules) {
 	for _, worker := range wire.SortedKeys(ps.debts, wire.Compare32) {
 		d := ps.debts[worker]
 		a, _ := ps.ledger.Account(worker)
-		if rules >= build.RulesGuarded && a.Stake < d.Amount && ps.unbondingOf[worker] > 0 {
+		if rules.Has(build.RuleDebtEndsWithdrawal) && a.Stake < d.Amount && ps.unbondingOf[worker] > 0 {
 			ps.stopUnbonding(worker)
 			a, _ = ps.ledger.Account(worker)
 		}

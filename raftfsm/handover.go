@@ -216,7 +216,7 @@ func (g *groupKeys) made() bool {
 }
 
 // overlapping says that builds may end under a key that was replaced, so nothing waits for a handover.
-func (g *groupKeys) overlapping() bool { return g.rules.stored() >= build.RulesOperated }
+func (g *groupKeys) overlapping() bool { return g.rules.stored().Has(build.RuleOldGroupsGoOn) }
 
 // draining says that no build may begin until the new key is in use, because a build's draws and
 // its certificate must be under one key.

@@ -31,7 +31,7 @@ const minority = 7
 func twoKinds(t *testing.T, rules build.Rules) *farm {
 	f := newFarm(t, farmOptions{lane: build.LaneSpot, workers: 20, replicas: 2, drop: 10_000 * credit, stake: 2_000 * credit, seed: 1, under: rules,
 		rules: func(_ *build.Pool, p *build.Params) { p.GammaPPM = 150_000 }})
-	if rules >= build.RulesOperated {
+	if rules.Has(build.RuleKinds) {
 		f.must(f.kindCommand("amd", span(0, minority)...))
 		f.must(f.kindCommand("intel", span(minority, 20)...))
 	}
@@ -81,7 +81,7 @@ func TestMinorityKindLosesNothing(t *testing.T) {
 				}
 			}
 		}
-		if want := rules >= build.RulesOperated; lost == want || confirmed != want {
+		if want := rules.Has(build.RuleKinds); lost == want || confirmed != want {
 			t.Errorf("rules %d: an honest worker lost stake: %v; a kind confirmed its result: %v", rules, lost, confirmed)
 		}
 	}

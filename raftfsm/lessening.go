@@ -24,7 +24,7 @@ func (s *State) offered(w *build.Worker) offered {
 func (s *State) lessening(w *build.Worker, command func() build.Outcome) build.Outcome {
 	before := s.offered(w)
 	out := command()
-	if out.Code != build.Done || w.LeasedTo == (ID{}) || s.Rules() < build.RulesSecured {
+	if out.Code != build.Done || w.LeasedTo == (ID{}) || !s.Rules().Has(build.RuleLeaseNeedsService) {
 		return out
 	}
 	now := s.offered(w)

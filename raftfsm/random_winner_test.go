@@ -14,7 +14,7 @@ func winnerOracle(b *build.Build, got map[string]escrow.Credits) error {
 	if w != nil && b.Posted {
 		return postedOracle(b, w, got["price"])
 	}
-	if w != nil && b.Slot > 0 && b.Rules >= build.RulesOperated { // a lottery's price is one fee
+	if w != nil && b.Slot > 0 && b.Rules.Has(build.RuleLotteryPaysBuilder) { // a lottery's price is one fee
 		fixed := *b
 		fixed.Slot, fixed.Terms.Reserve, fixed.Price = 0, credit, credit
 		return winnerOracle(&fixed, got)
@@ -69,7 +69,7 @@ func earns(b *build.Build, w *build.Attempt) bool {
 	same, first, seats, votes, panel := 0, 0, 0, 0, 0
 	for i := range b.Attempts {
 		a := &b.Attempts[i]
-		right = right || b.Rules >= build.RulesRepeat && hitLimit(w) && hitLimit(a) && a.Result() == b.Delivered
+		right = right || b.Rules.Has(build.RuleLimitsDoNotVote) && hitLimit(w) && hitLimit(a) && a.Result() == b.Delivered
 		if a.State != build.AttemptOpened && a.State != build.AttemptMismatched || a.Round == build.RoundRecheck {
 			continue
 		}
@@ -95,7 +95,7 @@ func earns(b *build.Build, w *build.Attempt) bool {
 	if b.Verdict != build.Failed {
 		return right || b.Verdict != build.Judged
 	}
-	return right && b.Rules >= build.RulesRepeat && b.Sampling != build.SampledOut && (same == first || seats >= 3 && 2*panel > seats && 3*panel >= 2*votes)
+	return right && b.Rules.Has(build.RuleConfirmedResultPaid) && b.Sampling != build.SampledOut && (same == first || seats >= 3 && 2*panel > seats && 3*panel >= 2*votes)
 }
 
 func hitLimit(a *build.Attempt) bool {
@@ -123,5 +123,5 @@ func seenToEnd(b *build.Build) bool {
 			}
 		}
 	}
-	return b.Rules >= build.RulesRepeat && seats >= 3 && 2*with > seats && 3*with >= 2*votes
+	return b.Rules.Has(build.RuleLimitsDoNotVote) && seats >= 3 && 2*with > seats && 3*with >= 2*votes
 }

@@ -50,8 +50,12 @@ func once(t build.Type, rules build.Rules) bool {
 		build.TypeChallenge, build.TypeHandover,
 		build.TypePool, build.TypeLeaseBid, build.TypeTickets, build.TypeCommunity:
 		return true
-	case build.TypeReady, build.TypeRemove, build.TypeKind, build.TypeCIRule:
-		return rules >= build.RulesOperated
+	case build.TypeReady, build.TypeRemove:
+		return rules.Has(build.RuleMembersChange)
+	case build.TypeKind:
+		return rules.Has(build.RuleKinds)
+	case build.TypeCIRule:
+		return rules.Has(build.RuleNewcomers)
 	}
 	return false
 }

@@ -30,11 +30,11 @@ func (s *State) applySigned(m *build.Command) build.Outcome {
 	case build.TypeAdmit, build.TypeMint, build.TypeBurn, build.TypeGrant, build.TypePool, build.TypeCommunity, build.TypeHandover:
 		return s.applyAdmin(m)
 	case build.TypeKind:
-		if s.Rules() >= build.RulesOperated { // before them it is unknown, as in releases that do not have it
+		if s.Rules().Has(build.RuleKinds) { // before them it is unknown, as in releases that do not have it
 			return s.applyAdmin(m)
 		}
 	case build.TypeJoin, build.TypeReady, build.TypeRemove, build.TypeEndorse:
-		if s.Rules() >= build.RulesOperated {
+		if s.Rules().Has(build.RuleMembersChange) {
 			return s.applyRoster(m)
 		}
 	case build.TypeRules:
@@ -142,7 +142,7 @@ func (s *State) applyWorker(m *build.Command) build.Outcome {
 			return s.lessening(w, func() build.Outcome { return s.update(w, p) })
 		})
 	case build.TypeLimit:
-		if s.Rules() >= build.RulesSecured { // before them it is unknown, as in releases that do not have it
+		if s.Rules().Has(build.RuleStakeLimit) { // before them it is unknown, as in releases that do not have it
 			return decoded(m, func(p *build.Limit) build.Outcome {
 				return s.lessening(w, func() build.Outcome { return s.participants.limit(w, p) })
 			})

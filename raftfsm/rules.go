@@ -16,7 +16,7 @@ func (r *marketRules) stored() build.Rules { return r.inUse }
 
 // newer says that the farm no longer uses the first rules. A farm that does has no
 // record of rules, so its state is the same as in earlier releases.
-func (r *marketRules) newer() bool { return r.inUse > build.RulesFirst }
+func (r *marketRules) newer() bool { return r.inUse.Has(build.RuleNumberStored) }
 
 // Code is the canonical encoding.
 func (r *marketRules) Code(c *wire.Coder) { c.U32((*uint32)(&r.inUse)) }
@@ -37,7 +37,7 @@ func (r *marketRules) codeIn(c *wire.Coder, there bool) {
 		return
 	}
 	r.Code(c)
-	if c.Decoding() && c.Err() == nil && (r.inUse <= build.RulesFirst || r.inUse > build.NewestRules) {
+	if c.Decoding() && c.Err() == nil && (!r.newer() || !r.inUse.Known()) {
 		c.Refuse("rules %d, this binary knows 2 to %d", r.inUse, build.NewestRules)
 	}
 }
@@ -55,7 +55,7 @@ func (r *marketRules) set(to build.Rules) {
 // release.
 func (s *State) setRules(c *build.Command) build.Outcome {
 	var m build.SetRules
-	if c.Sender != s.adminID() || wire.Decode(c.Payload, &m) != nil || m.Rules <= build.RulesFirst || m.Rules > build.NewestRules {
+	if c.Sender != s.adminID() || wire.Decode(c.Payload, &m) != nil || !m.Rules.Has(build.RuleNumberStored) || !m.Rules.Known() {
 		return s.applyWorker(c)
 	}
 	if missing := s.unaware(&m); missing != "" {

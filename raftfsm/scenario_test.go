@@ -150,7 +150,7 @@ func forgerJudged(t *testing.T, rules build.Rules, repeats bool) {
 	}
 	price, ordinary := prices(8)[1], escrow.Credits(0)
 	fees := 9*credit + credit/10 + credit // (4k+1)f + a + u
-	if rules >= build.RulesSecured {
+	if rules.Has(build.RuleRequesterAlwaysPays) {
 		ordinary = price + 2*credit + credit/10
 		fees -= ordinary + credit // an upload has no fee of its own
 	}

@@ -44,13 +44,13 @@ func (n snapshot) Code(c *wire.Coder) {
 	s := n.s
 	version := uint8(snapshotVersion)
 	switch {
-	case s.Rules() >= build.RulesGuarded:
+	case s.Rules().Has(build.RuleCeiling):
 		version = snapshotVersionGuarded
-	case s.Rules() >= build.RulesOperated:
+	case s.Rules().Has(build.RuleNewcomers):
 		version = snapshotVersionOperated
-	case s.Rules() >= build.RulesSecured:
+	case s.Rules().Has(build.RuleStakeLimit):
 		version = snapshotVersionSecure
-	case s.Rules() >= build.RulesGrowth:
+	case s.Rules().Has(build.RuleInvitedBidders):
 		version = snapshotVersionGrowth
 	case s.rules.newer():
 		version = snapshotVersionRules

@@ -75,7 +75,7 @@ func TestAskIsKeptOrCostsItsBond(t *testing.T) {
 		}
 		f.draining(0, true)
 		fine := 0 * credit
-		if rules >= build.RulesSecured {
+		if rules.Has(build.RuleHeldStakeCounts) {
 			fine = credit
 		}
 		if got := f.balance(f.state().Treasury()); got != fine {

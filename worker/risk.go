@@ -39,7 +39,7 @@ func (w *worker) limitRisk(ctx context.Context) error {
 // limitLater is limitRisk once the farm's rules know the command.
 func (w *worker) limitLater(ctx context.Context) error {
 	for {
-		if rules, err := w.cluster.Rules(ctx); err == nil && rules >= build.RulesSecured {
+		if rules, err := w.cluster.Rules(ctx); err == nil && rules.Has(build.RuleStakeLimit) {
 			return w.limitRisk(ctx)
 		}
 		if !pause(ctx, rulesLook) {

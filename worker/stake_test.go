@@ -75,7 +75,7 @@ func TestMaxStakeIsToldWhenTheRulesAreSwitched(t *testing.T) {
 	b.farm.answer = func(_ build.Type, m wire.Record) error {
 		b.farm.mu.Lock()
 		defer b.farm.mu.Unlock()
-		if _, ok := m.(*build.Limit); ok && b.farm.rules < build.RulesSecured {
+		if _, ok := m.(*build.Limit); ok && !b.farm.rules.Has(build.RuleStakeLimit) {
 			b.farm.rules = build.RulesSecured
 			return &api.RefusedError{Code: build.CodeMalformed}
 		}

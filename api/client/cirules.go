@@ -69,7 +69,7 @@ func (f *Farm) AddCIRule(ctx context.Context, o *CIRule) error {
 
 // RemoveCIRule removes a rule and ends its jobs, as the admin.
 func (f *Farm) RemoveCIRule(ctx context.Context, name string) error {
-	if _, err := f.operated(ctx, ciRules); err != nil {
+	if _, err := f.takesNewcomers(ctx, ciRules); err != nil {
 		return err
 	}
 	_, err := f.Do(ctx, build.TypeCIRule, &build.ChangeCIRule{Remove: true, Rule: build.CIRule{Name: name}})

@@ -70,18 +70,18 @@ func (f *Farm) addresses(info *gavelv1.InfoResponse) (all []string) {
 	return all
 }
 
-// operated describes the farm, if it has build.RulesOperated. what names the feature that needs them.
-func (f *Farm) operated(ctx context.Context, what string) (*gavelv1.InfoResponse, error) {
+// takesNewcomers describes the farm, if it has build.RuleNewcomers. what names the feature that needs it.
+func (f *Farm) takesNewcomers(ctx context.Context, what string) (*gavelv1.InfoResponse, error) {
 	info, err := f.Info(ctx)
-	if err == nil && build.Rules(info.Rules) < build.RulesOperated {
-		return nil, refusal.Because(fmt.Errorf("%s need the market's rules %d, and the farm is under rules %d: its admin switches with `gavel cluster rules newest`", what, build.RulesOperated, max(1, info.Rules)))
+	if err == nil && !build.Rules(info.Rules).Has(build.RuleNewcomers) {
+		return nil, refusal.Because(fmt.Errorf("%s need the market's rules %d, and the farm is under rules %d: its admin switches with `gavel cluster rules newest`", what, build.RuleNewcomers.Since(), max(1, info.Rules)))
 	}
 	return info, refusal.Plain(err)
 }
 
-// administered is operated for the admin alone, with the farm's accounts.
+// administered is takesNewcomers for the admin alone, with the farm's accounts.
 func (f *Farm) administered(ctx context.Context, what string) (*gavelv1.InfoResponse, []*gavelv1.Account, error) {
-	info, err := f.operated(ctx, what)
+	info, err := f.takesNewcomers(ctx, what)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -46,7 +46,7 @@ func NewJobKey(cluster [32]byte) (string, error) {
 // StartJob exchanges the OpenID token of the CI job that this process runs in for an account of this
 // connection's key.
 func (f *Farm) StartJob(ctx context.Context) (*gavelv1.ExchangeResponse, error) {
-	if _, err := f.operated(ctx, "CI jobs"); err != nil {
+	if _, err := f.takesNewcomers(ctx, "CI jobs"); err != nil {
 		return nil, err
 	}
 	key := f.signer.PublicPKIX()

@@ -20,8 +20,8 @@ func (f *Farm) SetKind(ctx context.Context, kind string, names ...string) error 
 	if err != nil {
 		return refusal.Plain(err)
 	}
-	if build.Rules(info.Rules) < build.RulesOperated {
-		return refusal.Because(fmt.Errorf("kinds of machines need rules %d: switch the farm with gavel cluster rules newest", build.RulesOperated))
+	if !build.Rules(info.Rules).Has(build.RuleKinds) {
+		return refusal.Because(fmt.Errorf("kinds of machines need rules %d: switch the farm with gavel cluster rules newest", build.RuleKinds.Since()))
 	}
 	all, err := f.Workers(ctx)
 	if err != nil {

@@ -179,7 +179,7 @@ func (f *Farm) Place(ctx context.Context, order *Order) (*Placed, error) {
 	if o.Action.Root, imageBytes, err = f.resolveImage(ctx, o.Action.Root); err != nil {
 		return nil, err
 	}
-	o.Action.LaterInputs = !o.Whole && build.Rules(info.Rules) >= build.RulesStated
+	o.Action.LaterInputs = !o.Whole && build.Rules(info.Rules).Has(build.RuleLaterInputs)
 	if err := f.surround(ctx, o); err != nil {
 		return nil, err
 	}

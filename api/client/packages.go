@@ -113,10 +113,10 @@ func (o *Order) lockFiles() (locks []string, found bool, err error) {
 // statable refuses an order whose attestation would say that the inputs are a commit's files, on
 // a farm whose rules know no packages beside them.
 func (o *Order) statable(rules build.Rules) error {
-	if o.Action.Source == "" || rules >= build.RulesDependencies {
+	if o.Action.Source == "" || rules.Has(build.RulePackagesListed) {
 		return nil
 	}
-	return refusal.Because(fmt.Errorf("this farm has rules %d, and a commit can be built with packages since rules %d: switch it with gavel cluster rules newest, or leave --source out. Nothing was submitted", max(rules, build.RulesFirst), build.RulesDependencies))
+	return refusal.Because(fmt.Errorf("this farm has rules %d, and a commit can be built with packages since rules %d: switch it with gavel cluster rules newest, or leave --source out. Nothing was submitted", max(rules, build.RulesFirst), build.RulePackagesListed.Since()))
 }
 
 // place uploads packages and puts them beside the action's inputs, which are uploaded already.
@@ -158,7 +158,7 @@ func (f *Farm) place(ctx context.Context, a *reapi.Action, b *brought, given []a
 		}
 	}
 	slices.SortFunc(a.Env, func(a, b attest.EnvVar) int { return strings.Compare(a.Name, b.Name) })
-	if rules < build.RulesDependencies {
+	if !rules.Has(build.RulePackagesListed) {
 		f.Tell("this farm has older rules, so attestations do not list the packages: gavel cluster rules newest switches it")
 		return totals.Bytes, nil
 	}

@@ -6,7 +6,7 @@ import "gavel/raftfsm/build"
 // version from the second on.
 func (s *Server) knownRules() ([][]byte, error) {
 	var out [][]byte
-	for r := build.RulesFirst + 1; r <= build.NewestRules; r++ {
+	for r := build.RulesFirst + 1; r.Known(); r++ {
 		sig, err := s.Signer.Sign(build.RulesBytes(s.cluster, r))
 		if err != nil {
 			return nil, err

@@ -67,7 +67,7 @@ func (f Farm) Validate() error {
 		return fmt.Errorf("%w: %d workers, want %d to %d", ErrFarm, f.Workers, MinWorkers, MaxWorkers)
 	case f.Colluders < 1 || f.Colluders >= f.Workers:
 		return fmt.Errorf("%w: %d of %d workers collude, want at least 1 and not all", ErrFarm, f.Colluders, f.Workers)
-	case f.Rules < build.RulesFirst || f.Rules > build.NewestRules:
+	case !f.Rules.Known():
 		return fmt.Errorf("%w: rules %d, want %d to %d", ErrFarm, f.Rules, build.RulesFirst, build.NewestRules)
 	}
 	return nil

@@ -104,7 +104,7 @@ func (p *play) price(worker int, t *build.Terms) escrow.Credits {
 		return max(0, o.price+o.more)
 	}
 	var rent escrow.Credits
-	if p.Rules >= build.RulesSecured {
+	if p.Rules.Has(build.RuleSupplements) {
 		rent = t.ValueAtRisk / 1_000
 	}
 	forgone := (p.genesis.Params.ValidatorFee + rent - cost) * escrow.Credits(t.Validators) / escrow.Credits(p.Workers-1)

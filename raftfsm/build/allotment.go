@@ -15,18 +15,18 @@ type kind struct {
 	requester          ID
 	validators, sample uint32
 	reserve, risk      escrow.Credits
-	secured            bool // RulesSecured have another field; earlier rules all have the same
-	operated           bool // and RulesOperated know kinds of machines
-	varied             bool // under them the stake may include fees, which are higher for a varied build
-	guarded            bool // RulesGuarded may go on with a lower stake
+	// The rules that change who may serve a build.
+	heldStake, kinds, halfStake bool
+	// varied says that the stake includes the higher fees of a varied build.
+	varied bool
 }
 
 func kindOf(b *Build) kind {
 	t := &b.Terms
 	return kind{
 		platform: t.Platform, operator: b.Operator, requester: b.Requester, validators: t.Validators, sample: t.SamplePPM,
-		reserve: t.Reserve, risk: t.ValueAtRisk, secured: b.secured(), operated: b.Rules >= RulesOperated,
-		varied: b.Rules >= RulesOperated && t.Vary != 0, guarded: b.guarded(),
+		reserve: t.Reserve, risk: t.ValueAtRisk, varied: b.Rules.Has(RuleLeastStake) && t.Vary != 0,
+		heldStake: b.Rules.Has(RuleHeldStakeCounts), kinds: b.Rules.Has(RuleKinds), halfStake: b.Rules.Has(RuleHalfStake),
 	}
 }
 
@@ -206,7 +206,7 @@ func (p *Epoch) give(e *Env, b *Build, lot int) bool {
 // giveToOthers allots a build that builders have given up to an ask of another domain, since
 // RulesOperated. Otherwise the cheapest worker could take it in every epoch, until it expires.
 func (p *Epoch) giveToOthers(e *Env, b *Build) bool {
-	if b.Rules < RulesOperated || len(b.Attempts) == 0 {
+	if !b.Rules.Has(RuleDefaulterLeftOut) || len(b.Attempts) == 0 {
 		return false
 	}
 	failed := map[string]bool{}
@@ -262,7 +262,7 @@ func (m *Market) leave(e *Env, b *Build, w *Worker) {
 	if w != nil && !w.Absent && !w.Draining && w.Offers(b.Terms.Platform) && w.MinFee <= e.Params.ValidatorFee && e.Unbonding(w.ID) == 0 && e.accepts(w.ID) >= e.wholeStake(w) {
 		return // it is leased, or others have left, and a build now takes more stake than it has
 	}
-	if i, found := findAsk(m.Epoch.Asks, b.Allotted); found && m.runs(b) && b.secured() {
+	if i, found := findAsk(m.Epoch.Asks, b.Allotted); found && m.runs(b) && b.Rules.Has(RuleAskBondKept) {
 		e.TouchPart(PartAsk, b.Allotted)
 		m.Epoch.Asks[i].unbind(e, min(e.Pool.Batch.Reserve, e.Params.ValidatorFee))
 	}

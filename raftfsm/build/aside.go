@@ -46,7 +46,7 @@ func (b *Build) firstLimits(e *Env, parties []*Attempt) (ok bool) {
 // builder's run hit a limit. A builder that only claims so risks little, so it must take more
 // colluders to forge this result than to confirm a builder's.
 func (b *Build) withoutBuilder(parties []*Attempt) (result ID, ok bool) {
-	if !b.secured() || len(parties) < int(b.Terms.Validators)+2 || !parties[0].limited() {
+	if !b.Rules.Has(RuleLimitedRunsSetAside) || len(parties) < int(b.Terms.Validators)+2 || !parties[0].limited() {
 		return ID{}, false
 	}
 	for _, a := range parties[1:] {

@@ -110,7 +110,7 @@ func (m *Market) OpenAsk(e *Env, worker *Worker, p *OpenAsk) Outcome {
 	}
 	e.TouchPart(PartAsk, worker.ID)
 	a.Opened, a.Nonce, a.Price, a.Capacity = true, p.Nonce, p.Price, p.Capacity
-	if !e.secured() {
+	if !e.Rules.Has(RuleAskBondKept) {
 		a.unbind(e, 0)
 	}
 	if !slices.ContainsFunc(m.Epoch.Asks, func(a Ask) bool { return !a.Opened }) {

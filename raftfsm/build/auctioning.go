@@ -215,7 +215,7 @@ func (b *Build) Bid(e *Env, worker *Worker, m *PlaceBid) Outcome {
 	if !ok {
 		return Refuse(CodeNotAllowed, "this worker was not eligible when bidding opened")
 	}
-	if b.secured() && !worker.Serves(b.Requester) {
+	if b.Rules.Has(RuleLeasedValidateForAll) && !worker.Serves(b.Requester) {
 		return Refuse(CodeNotAllowed, "this worker is leased, and builds for its holder alone")
 	}
 	if !b.MayBid(worker.ID) {
@@ -256,7 +256,7 @@ func (b *Build) noBids(e *Env, why string) {
 		return
 	}
 	for i := range b.Eligible {
-		if w := e.Worker(b.Eligible[i].Worker); w != nil && w.Engaged > 0 && (!b.secured() || w.Serves(b.Requester)) {
+		if w := e.Worker(b.Eligible[i].Worker); w != nil && w.Engaged > 0 && (!b.Rules.Has(RuleLeasedValidateForAll) || w.Serves(b.Requester)) {
 			b.requeue(e)
 			return
 		}
@@ -368,7 +368,7 @@ func (b *Build) award(e *Env) {
 		}
 		if bid.Bond == (escrow.TransferID{}) {
 			if bid.Bond, ok = b.hold(e, bid.Worker, uint64(b.AuctionNumber)<<32|uint64(len(b.Penalties))+1<<48, "bond"); !ok {
-				bid.Skipped, busy = true, busy || b.guarded()
+				bid.Skipped, busy = true, busy || b.Rules.Has(RuleBidHoldsNothing)
 				continue
 			}
 		}

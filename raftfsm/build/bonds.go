@@ -10,9 +10,6 @@ import (
 // auction could hold the free stake of all honest workers, and a coalition then bid alone.
 // docs/PROTOCOL.md, 9.6.
 
-// guarded says that the build is under RulesGuarded or later.
-func (b *Build) guarded() bool { return b.Rules >= RulesGuarded }
-
 // owe notes that a worker owes an amount. Its next free stake pays it.
 func (e *Env) owe(worker ID, amount escrow.Credits) {
 	if amount > 0 && e.Owe != nil {
@@ -22,7 +19,7 @@ func (e *Env) owe(worker ID, amount escrow.Credits) {
 
 // Bond is the free stake that a bid for the build holds.
 func (b *Build) Bond() escrow.Credits {
-	if b.guarded() {
+	if b.Rules.Has(RuleBidHoldsNothing) {
 		return 0
 	}
 	return b.Stake
@@ -30,7 +27,7 @@ func (b *Build) Bond() escrow.Credits {
 
 // bidBond checks that a bidder has the stake, and holds its bond if the rules have one.
 func (b *Build) bidBond(e *Env, w *Worker) (escrow.TransferID, Outcome) {
-	if b.guarded() {
+	if b.Rules.Has(RuleBidHoldsNothing) {
 		if has := e.wholeStake(w); has < b.Stake {
 			return noHold, Refuse(CodeStakeShort, "the build needs a stake of %s credits and the worker has %s", b.Stake, max(0, has))
 		}
@@ -45,7 +42,7 @@ func (b *Build) bidBond(e *Env, w *Worker) (escrow.TransferID, Outcome) {
 
 // forfeitBid takes S from a bidder that has not opened its bid. A bidder without S free owes it.
 func (b *Build) forfeitBid(e *Env, bid *Bid) {
-	if b.guarded() {
+	if b.Rules.Has(RuleBidHoldsNothing) {
 		var ok bool
 		if bid.Bond, ok = b.hold(e, bid.Worker, uint64(b.AuctionNumber), "bond"); !ok {
 			bid.Skipped = true
@@ -60,7 +57,7 @@ func (b *Build) forfeitBid(e *Env, bid *Bid) {
 func (b *Build) lateFine(e *Env) escrow.Credits {
 	p := e.Params
 	late := e.Now - (b.Deadline - p.RevealMillis) - patienceMillis
-	if !b.guarded() || late <= 0 {
+	if !b.Rules.Has(RuleLateBidFined) || late <= 0 {
 		return 0
 	}
 	fine, err := p.ValidatorFee.MulDivCeil((late+p.LeaseMillis-1)/p.LeaseMillis, 1)
@@ -73,7 +70,7 @@ func (b *Build) lateFine(e *Env) escrow.Credits {
 // seatHold locks S for a seat. Since RulesGuarded seats leave half of a worker's stake free, because a
 // stranger gets a seat for one fee, and the worker needs free stake to win a build.
 func (b *Build) seatHold(e *Env, w *Worker, round Round) (escrow.TransferID, bool) {
-	if b.guarded() && b.Stake > 0 && e.FreeStake(w)-b.Stake < e.wholeStake(w)/2 {
+	if b.Rules.Has(RuleSeatsLeaveHalf) && b.Stake > 0 && e.FreeStake(w)-b.Stake < e.wholeStake(w)/2 {
 		return noHold, false
 	}
 	return b.hold(e, w.ID, uint64(round), "seat")
@@ -82,7 +79,7 @@ func (b *Build) seatHold(e *Env, w *Worker, round Round) (escrow.TransferID, boo
 // stakeLosers locks S of the seats that had no stake and lose some, if they have it free now. Their
 // fines then pay for the dispute, which the requester would pay otherwise.
 func (b *Build) stakeLosers(e *Env, losses map[int]escrow.Credits) {
-	if !b.guarded() {
+	if !b.Rules.Has(RuleSeatsLeaveHalf) {
 		return
 	}
 	b.Unstaked = slices.DeleteFunc(slices.Clone(b.Unstaked), func(i uint32) (staked bool) {
@@ -97,7 +94,7 @@ func (b *Build) stakeLosers(e *Env, losses map[int]escrow.Credits) {
 // that has the reserve as stake bonds as much of it as is free.
 func (e *Env) AskBond(w *Worker) escrow.Credits {
 	reserve := e.Pool.Batch.Reserve
-	if e.Rules >= RulesGuarded && e.wholeStake(w) >= reserve {
+	if e.Rules.Has(RuleAskBondsFreeStake) && e.wholeStake(w) >= reserve {
 		return min(reserve, e.FreeStake(w))
 	}
 	return reserve

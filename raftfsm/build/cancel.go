@@ -18,7 +18,7 @@ func (b *Build) Cancel(e *Env, requester ID) Outcome {
 // CancelAsAdmin is Cancel for the farm's admin, who may cancel any build since RulesOperated. The
 // requester pays the same.
 func (b *Build) CancelAsAdmin(e *Env, admin ID) Outcome {
-	if b.Rules < RulesOperated || b.Requester == admin {
+	if !b.Rules.Has(RuleCancelRunning) || b.Requester == admin {
 		return b.Cancel(e, admin)
 	}
 	return b.cancel(e, "cancelled by the admin")
@@ -30,9 +30,9 @@ func (b *Build) cancel(e *Env, reason string) Outcome {
 	case b.Verdict == Cancelled:
 		return Outcome{Subject: b.ID}
 	case waits && b.Allotted == ID{}:
-	case b.Rules < RulesOperated && waits:
+	case !b.Rules.Has(RuleCancelRunning) && waits:
 		return Refuse(CodeWrongState, "the build is allotted to a worker, which is its award: it can no longer be cancelled")
-	case b.Rules < RulesOperated:
+	case !b.Rules.Has(RuleCancelRunning):
 		return Refuse(CodeWrongState, "the build is %v: it can be cancelled only before its award", b.State)
 	case b.Contest != nil:
 		return Refuse(CodeWrongState, "a challenge cannot be cancelled")
@@ -49,7 +49,7 @@ func (b *Build) cancel(e *Env, reason string) Outcome {
 // the treasury gets it. Otherwise cancelled builds would be a cheap way to keep workers busy, or to
 // raise the price of a batch.
 func (b *Build) sparedFees(p *Params) escrow.Credits {
-	if !b.guarded() || b.Verdict != Cancelled || b.Builder() == nil {
+	if !b.Rules.Has(RuleCancelPaysValidators) || b.Verdict != Cancelled || b.Builder() == nil {
 		return 0
 	}
 	fees, err := b.validatorsFees(p).MulDivFloor(int64(b.Terms.SamplePPM), draw.PPM)

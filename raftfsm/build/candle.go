@@ -168,7 +168,7 @@ func (m *Market) BidLease(e *Env, bidder ID, p *LeaseBid) Outcome {
 		if out := m.slotFree(e); out.Code != Done {
 			return out
 		}
-		if e.secured() && len(m.leasable(e, []auction.CandleBid{{Bidder: bidder}})) == 0 {
+		if e.Rules.Has(RuleLeasesLeaveWorkers) && len(m.leasable(e, []auction.CandleBid{{Bidder: bidder}})) == 0 {
 			return Refuse(CodeBusy, "no worker of pool %q can be leased now: %d %ss without leases must remain for everybody else", e.Pool.Name, leastUnleased, e.Pool.Domain)
 		}
 	}
@@ -324,7 +324,7 @@ func (m *Market) leasable(e *Env, winners []auction.CandleBid) []ID {
 	}
 	var free []ID
 	for _, w := range e.Workers() {
-		last := e.secured() && len(open) <= leastUnleased && open[w.DomainIn(e.Pool)] == 1
+		last := e.Rules.Has(RuleLeasesLeaveWorkers) && len(open) <= leastUnleased && open[w.DomainIn(e.Pool)] == 1
 		if e.takesWork(w) && !reserved[w.ID] && !own[w.Operator] && !last {
 			free = append(free, w.ID)
 		}

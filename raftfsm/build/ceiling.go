@@ -15,7 +15,7 @@ const ceilingTimes = 2
 // watchCrowding gives the auction a ceiling if the pool is crowded now. An overdue build gets none,
 // because it may really cost more than most.
 func (b *Build) watchCrowding(e *Env) {
-	if !b.guarded() || b.Ceiling > 0 || b.OpenedAt >= b.overdueAt() || !b.crowded(e) {
+	if !b.Rules.Has(RuleCeiling) || b.Ceiling > 0 || b.OpenedAt >= b.overdueAt() || !b.crowded(e) {
 		return
 	}
 	if ceiling := ceilingTimes * e.goingPrice(); ceiling < b.Terms.Reserve {

@@ -90,7 +90,7 @@ func (e *Env) contestField(m *Claim, requester ID, operator string) Field {
 		_, took := slices.BinarySearch(m.Took, w.DomainIn(e.Pool))
 		alike := m.Platform != PlatformHost || slices.Contains(m.Classes, w.Class)
 		mine := operator != "" && w.Operator == operator
-		serves := w.Serves(requester) || e.secured()
+		serves := w.Serves(requester) || e.Rules.Has(RuleLeasedValidateForAll)
 		if e.takesWork(w) && w.Offers(m.Platform) && serves && alike && !took && !mine && e.wholeStake(w) >= m.Stake && e.accepts(w.ID) >= m.Stake {
 			members = append(members, w)
 		}
@@ -204,7 +204,7 @@ func (b *Build) decideContest(e *Env) {
 		opened++
 		if a.Result() == found {
 			with++
-		} else if verdict != Undecided && !b.repeats() && !a.limited() {
+		} else if verdict != Undecided && !b.Rules.Has(RuleGuiltNeedsRepeat) && !a.limited() {
 			a.Slashed = true
 		}
 	}

@@ -108,7 +108,7 @@ func (e *Env) wholeStake(w *Worker) escrow.Credits {
 
 // accepts is the largest stake that a worker puts at risk for one build.
 func (e *Env) accepts(worker ID) escrow.Credits {
-	if !e.secured() || e.Accepts == nil {
+	if !e.Rules.Has(RuleStakeLimit) || e.Accepts == nil {
 		return escrow.MaxCredits
 	}
 	return e.Accepts(worker)
@@ -165,8 +165,7 @@ func (e *Env) Field(t *Terms, requester ID, operator string, stake stakeOf) (Fie
 // fieldUnder is Field for a build under given rules. Since RulesSecured leased workers are
 // eligible for all, because they validate for all, and a worker may limit what it puts at risk.
 func (e *Env) fieldUnder(rules Rules, t *Terms, requester ID, operator string, stake stakeOf, m margin) (Field, Outcome) {
-	secured := rules >= RulesSecured
-	if free := stake; secured && e.Accepts != nil {
+	if free := stake; rules.Has(RuleStakeLimit) && e.Accepts != nil {
 		stake = func(w *Worker) escrow.Credits { return min(free(w), e.Accepts(w.ID)) }
 	}
 	var offered bool
@@ -182,7 +181,7 @@ func (e *Env) fieldUnder(rules Rules, t *Terms, requester ID, operator string, s
 		}
 		offered = true
 		mine := operator != "" && w.Operator == operator
-		if w.Absent || w.Draining || mine || w.MinFee > e.Params.ValidatorFee || !secured && !w.Serves(requester) {
+		if w.Absent || w.Draining || mine || w.MinFee > e.Params.ValidatorFee || !rules.Has(RuleLeasedValidateForAll) && !w.Serves(requester) {
 			continue
 		}
 		members = append(members, w)
@@ -195,11 +194,10 @@ func (e *Env) fieldUnder(rules Rules, t *Terms, requester ID, operator string, s
 
 // stakedField narrows the workers that could serve a build to those that may put up its stake.
 func (e *Env) stakedField(rules Rules, t *Terms, members []*Worker, stake stakeOf, m margin) (Field, Outcome) {
-	secured := rules >= RulesSecured
 	f := e.fieldOf(members)
 	able := f.Domains
 	var leftOut []string
-	withKinds := rules >= RulesOperated && e.Kind != nil && t.Reserve+t.ValueAtRisk+t.leastStake(e.Params, rules) > 0
+	withKinds := rules.Has(RuleKinds) && e.Kind != nil && t.Reserve+t.ValueAtRisk+t.leastStake(e.Params, rules) > 0
 	if withKinds {
 		members, leftOut = e.withoutSmallKinds(members)
 		f = e.fieldOf(members)
@@ -210,7 +208,7 @@ func (e *Env) stakedField(rules Rules, t *Terms, members []*Worker, stake stakeO
 	var needed escrow.Credits
 	for ; ; f = e.fieldOf(members) {
 		s, out := e.requiredStake(rules, t, f.Domains, m)
-		if out.Code == CodeTooFew && f.Domains < able || secured && e.fewHave(t, f.Domains, able) {
+		if out.Code == CodeTooFew && f.Domains < able || rules.Has(RuleStakeWidelyHeld) && e.fewHave(t, f.Domains, able) {
 			return f, Refuse(CodeTooFew, "too few independent validators: of %d %ss that could serve this build, %d have the stake of %s credits that its price and value at risk demand; lower --max-price or --value-at-risk, or ask for more --validators", able, e.Pool.Domain, f.Domains, needed)
 		}
 		if out.Code != Done {
@@ -223,7 +221,7 @@ func (e *Env) stakedField(rules Rules, t *Terms, members []*Worker, stake stakeO
 		}
 		needed = s
 		f.Stake = s
-		if secured && t.ValueAtRisk > 0 {
+		if rules.Has(RuleStakeWidelyHeld) && t.ValueAtRisk > 0 {
 			f.Present = uint32(able)
 		}
 		rest := slices.DeleteFunc(slices.Clone(members), func(w *Worker) bool { return stake(w) < s })

@@ -8,7 +8,7 @@ import "gavel/raftfsm/escrow"
 // leastStake is what rechecks and a full panel cost. Every fine is at most S, so with a smaller
 // stake the requester would pay for a forger's dispute.
 func (t *Terms) leastStake(p *Params, rules Rules) escrow.Credits {
-	if rules < RulesOperated {
+	if !rules.Has(RuleLeastStake) {
 		return 0
 	}
 	return escrow.Credits(t.Validators+1)*p.ValidatorFee + t.panelFees(p)
@@ -23,7 +23,7 @@ func (t *Terms) panelFees(p *Params) escrow.Credits {
 // drawnPrice is what a lottery's builder earns, and 0 in other lanes. An unpaid builder would gain by
 // claiming a timeout. The price is at most the upload fee, which every budget has and escrow no longer pays.
 func (e *Env) drawnPrice(rules Rules) escrow.Credits {
-	if rules < RulesOperated || e.Pool.Lane != LaneLottery {
+	if !rules.Has(RuleLotteryPaysBuilder) || e.Pool.Lane != LaneLottery {
 		return 0
 	}
 	return min(e.Params.ValidatorFee, e.Params.UploadFee)

@@ -47,7 +47,7 @@ const drawnToBid = 2 * MaxInvited
 // these are passed over as well.
 func (b *Build) invite(e *Env) {
 	b.Invitation = nil
-	if b.Rules < RulesGrowth || len(b.Eligible) <= MaxInvited {
+	if !b.Rules.Has(RuleInvitedBidders) || len(b.Eligible) <= MaxInvited {
 		return
 	}
 	var own string // the auctioneer's operator
@@ -60,7 +60,7 @@ func (b *Build) invite(e *Env) {
 	var idle, busy, barred []ID
 	for _, id := range bidOrder(proof.Signature, b.Eligible) {
 		switch w := e.Peek(id); {
-		case w != nil && (w.Operator == own || b.secured() && !w.Serves(b.Requester)):
+		case w != nil && (w.Operator == own || b.Rules.Has(RuleLeasedValidateForAll) && !w.Serves(b.Requester)):
 			barred = append(barred, id)
 		case w != nil && w.Idle():
 			idle = append(idle, id)

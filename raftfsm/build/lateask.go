@@ -70,14 +70,14 @@ func (p *Epoch) Opens(worker ID) uint64 {
 // beginOpening starts the time for opening asks.
 func (p *Epoch) beginOpening(e *Env) {
 	p.State, p.Deadline = EpochOpening, e.Now+e.Params.RevealMillis
-	if e.Rules >= RulesOperated {
+	if e.Rules.Has(RuleLateAsks) {
 		p.OpenedAt, p.Deadline = e.Now, min(p.Deadline, e.Now+patienceMillis)
 	}
 }
 
 // expireOpening waits on for the asks that are shut, or goes on without them.
 func (p *Epoch) expireOpening(e *Env) {
-	if until := p.OpenedAt + e.Params.RevealMillis; e.Rules >= RulesOperated && e.Now < until {
+	if until := p.OpenedAt + e.Params.RevealMillis; e.Rules.Has(RuleLateAsks) && e.Now < until {
 		if !p.canGoOn(e) {
 			p.Deadline = min(until, e.Now+patienceMillis)
 			return

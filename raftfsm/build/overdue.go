@@ -25,7 +25,7 @@ func (b *Build) free(e *Env, worker ID, stake escrow.Credits) bool {
 // an epoch is left in which to allot it again.
 func (p *Epoch) allottedUntil(e *Env, b *Build) int64 {
 	epoch := e.Pool.Batch.EpochMillis
-	if until := max(b.overdueAt(), p.Deadline+epoch); b.guarded() && e.Now < b.overdueAt() && until+epoch < b.Terms.DeadlineMillis {
+	if until := max(b.overdueAt(), p.Deadline+epoch); b.Rules.Has(RuleOverdueMoves) && e.Now < b.overdueAt() && until+epoch < b.Terms.DeadlineMillis {
 		return until
 	}
 	return p.Deadline + e.Params.MaxDeadlineMillis
@@ -34,7 +34,7 @@ func (p *Epoch) allottedUntil(e *Env, b *Build) int64 {
 // takeBack lets an allotted build wait again after its worker has not begun it in time. It returns false
 // for a build that has expired.
 func (b *Build) takeBack(e *Env) bool {
-	if !b.guarded() || b.Allotted == (ID{}) || e.Now >= b.Terms.DeadlineMillis {
+	if !b.Rules.Has(RuleOverdueMoves) || b.Allotted == (ID{}) || e.Now >= b.Terms.DeadlineMillis {
 		return false
 	}
 	e.Market.unplace(e, b)
@@ -45,7 +45,7 @@ func (b *Build) takeBack(e *Env) bool {
 // giveToFree allots an overdue build to the cheapest ask whose worker can begin it now. lots caches the
 // lot of these asks for each kind of build, −1 for none.
 func (p *Epoch) giveToFree(e *Env, b *Build, lots map[kind]int) bool {
-	if !b.guarded() || e.Now < b.overdueAt() {
+	if !b.Rules.Has(RuleOverdueMoves) || e.Now < b.overdueAt() {
 		return false
 	}
 	k := kindOf(b)

@@ -14,7 +14,7 @@ import (
 // have, as a multiple of the validator's fee: what the dispute costs the requester is then at
 // most what it costs the author.
 func (b *Build) oddFine() escrow.Credits {
-	if !b.secured() {
+	if !b.Rules.Has(RuleFineGrowsWithValidators) {
 		return oddFees
 	}
 	return max(oddFees, (3*escrow.Credits(b.Terms.Validators)+2)/2)
@@ -23,7 +23,7 @@ func (b *Build) oddFine() escrow.Credits {
 // shareDispute raises fines so that they pay for rechecks and a full panel together, since RulesGuarded.
 // A worker that starts a dispute alone then costs the requester nothing but time.
 func (b *Build) shareDispute(e *Env, losses map[int]escrow.Credits) {
-	if !b.guarded() || b.Contest != nil || len(losses) == 0 {
+	if !b.Rules.Has(RuleFinesPayDispute) || b.Contest != nil || len(losses) == 0 {
 		return
 	}
 	n := escrow.Credits(len(losses))
@@ -38,14 +38,14 @@ func (b *Build) shareDispute(e *Env, losses map[int]escrow.Credits) {
 // disputed says that a fee is owed only because results differed. Slashes and fines pay these
 // fees; before RulesSecured they paid all.
 func (b *Build) disputed(d *due) bool {
-	return !b.secured() || d.purpose == "recheck" || d.purpose == "panel"
+	return !b.Rules.Has(RuleRequesterAlwaysPays) || d.purpose == "recheck" || d.purpose == "panel"
 }
 
 // unearned is the price that the requester owes although the builder has not earned it. It pays
 // what the dispute costs, and the rest goes to the treasury.
 func (b *Build) unearned(e *Env) escrow.Credits {
 	a := b.Builder()
-	if !b.secured() || e.house() || !b.Delivers || a == nil {
+	if !b.Rules.Has(RuleRequesterAlwaysPays) || e.house() || !b.Delivers || a == nil {
 		return 0
 	}
 	if b.Verdict == NonDeterministic || b.Verdict == EnvironmentDependent {
@@ -68,7 +68,7 @@ func (b *Build) withheld(e *Env) escrow.Credits {
 // leftUpload says that a worker was asked for the delivered result and left the upload to another, who
 // was asked after it. A validator or a panel seat then earns no fee.
 func (b *Build) leftUpload(a *Attempt) bool {
-	if !b.secured() || !b.Delivers || !a.UploadTried || a.Stored {
+	if !b.Rules.Has(RuleUploadIsWork) || !b.Delivers || !a.UploadTried || a.Stored {
 		return false
 	}
 	after := false
@@ -132,7 +132,7 @@ const mostSupplement = 1 << 50
 // supplements lists what long work and held stake earn, beyond the given fees and the price. They
 // are paid out of what is left of the budget. If that is too little, all get the same part.
 func (b *Build) supplements(e *Env, fees []due, left escrow.Credits) []due {
-	if !b.secured() || e.house() || b.Contest != nil {
+	if !b.Rules.Has(RuleSupplements) || e.house() || b.Contest != nil {
 		return nil
 	}
 	took := b.workedMillis()
@@ -156,7 +156,7 @@ func (b *Build) supplements(e *Env, fees []due, left escrow.Credits) []due {
 			continue
 		}
 		held := rent
-		if f.round == RoundRecheck || !b.guarded() && b.sitsUnstaked(f.to) { // a recheck's stake is held for the first round
+		if f.round == RoundRecheck || !b.Rules.Has(RuleSeatsLeaveHalf) && b.sitsUnstaked(f.to) { // a recheck's stake is held for the first round
 			held = 0
 		}
 		add(f.to, f.round, longer*f.amount+held)

@@ -36,7 +36,7 @@ type candidates []Candidate
 func (l candidates) Code(c *wire.Coder) { wire.List(c, (*[]Candidate)(&l), MaxWorkers, codeCandidate) }
 
 // InParts says that a build's lists of workers have records of their own.
-func (b *Build) InParts() bool { return b.Rules >= RulesGrowth }
+func (b *Build) InParts() bool { return b.Rules.Has(RuleBuildInParts) }
 
 // Part returns the record of a part, or nil if it is empty. Before RulesGrowth the head is
 // the whole build.

@@ -350,18 +350,18 @@ func (b *Build) Code(c *wire.Coder) {
 		}
 		b.Contest.Code(c)
 	}
-	if b.Rules >= RulesGrowth {
+	if b.Rules.Has(RuleInvitedBidders) {
 		b.codeInvitation(c)
 	}
-	if b.Rules >= RulesSecured {
+	if b.Rules.Has(RuleHeldStakeCounts) {
 		c.U32(&b.Present)
 		wire.List(c, &b.Unstaked, MaxAttempts, (*wire.Coder).U32)
 	}
-	if b.Rules >= RulesOperated {
+	if b.Rules.Has(RuleKinds) {
 		b.Kinds.Code(c)
 		c.Bool(&b.Isolated)
 	}
-	if b.Rules >= RulesGuarded {
+	if b.Rules.Has(RuleCeiling) {
 		b.Ceiling.Code(c)
 		c.Bool(&b.KeptBack)
 	}

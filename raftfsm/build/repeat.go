@@ -21,7 +21,7 @@ const RecheckRuns = 3
 
 // rechecks is how often the worker of an attempt may build.
 func (b *Build) rechecks(round Round) int {
-	if b.repeats() && round == RoundRecheck {
+	if b.Rules.Has(RuleGuiltNeedsRepeat) && round == RoundRecheck {
 		return RecheckRuns
 	}
 	return 1
@@ -34,9 +34,6 @@ func (b *Build) Runs(a *Attempt) uint32 {
 	}
 	return uint32(b.rechecks(a.Round))
 }
-
-// repeats says that the build is under RulesRepeat or later.
-func (b *Build) repeats() bool { return b.Rules >= RulesRepeat }
 
 // limited says that the run hit a limit of time or memory. Its result then tells
 // nothing about the build.
@@ -116,7 +113,7 @@ func (b *Build) judgement() Judgement {
 		return out
 	}
 	first, panel := results(b.parties()), results(b.firstPanel())
-	if b.repeats() {
+	if b.Rules.Has(RuleLimitsDoNotVote) {
 		return JudgeRepeat(first, panel, limited)
 	}
 	return Judge(first, panel)
@@ -191,7 +188,7 @@ func (b *Build) judgedReason(judged ID, opened int) string {
 // flaky is the reason for a build whose runs differ at random: it counts runs and
 // results. For all other builds it returns otherwise.
 func (b *Build) flaky(otherwise string) string {
-	if !b.repeats() || !b.random() {
+	if !b.Rules.Has(RuleGuiltNeedsRepeat) || !b.random() {
 		return otherwise
 	}
 	runs, results := 0, map[ID]bool{}
@@ -231,7 +228,7 @@ func (b *Build) fine(e *Env, a *Attempt) escrow.Credits {
 
 // ends returns the judged result under RulesRepeat if it did not hit a limit.
 func (b *Build) ends() (ID, bool) {
-	if !b.repeats() {
+	if !b.Rules.Has(RuleOddResultFined) {
 		return ID{}, false
 	}
 	judged, ok := b.judged()

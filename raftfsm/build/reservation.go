@@ -155,7 +155,7 @@ func (m *Market) Leased(e *Env, waiting []*Build) []*Build {
 // untried leaves out the workers that have given the build up, since RulesGuarded. Otherwise a leased
 // worker could take its holder's build again and again, until it expires.
 func (b *Build) untried(workers []*Worker) []*Worker {
-	if !b.guarded() || len(b.Attempts) == 0 {
+	if !b.Rules.Has(RuleLeasedDefaulterLeftOut) || len(b.Attempts) == 0 {
 		return workers
 	}
 	return slices.DeleteFunc(slices.Clone(workers), func(w *Worker) bool {
@@ -167,7 +167,7 @@ func (b *Build) untried(workers []*Worker) []*Worker {
 // RulesGuarded. It has no price to lose, so it would gain the cost of the run by claiming a timeout.
 func (b *Build) fineLeasedLimit(e *Env) {
 	a := b.Builder()
-	if !b.guarded() || e.Pool.Lane != LaneLease || !b.Posted || a == nil || !a.limited() {
+	if !b.Rules.Has(RuleLeasedLimitFined) || e.Pool.Lane != LaneLease || !b.Posted || a == nil || !a.limited() {
 		return
 	}
 	if _, ends := b.ends(); ends {

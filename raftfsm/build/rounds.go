@@ -51,7 +51,7 @@ func (b *Build) fillSeat(e *Env, round Round, seat uint32) bool {
 // seat gives a seat to a worker, unless it is away or lacks the stake.
 func (b *Build) seat(e *Env, round Round, seat uint32, c Candidate) bool {
 	w := e.Worker(c.Worker)
-	if w == nil || w.Absent || !b.secured() && !w.Serves(b.Requester) { // a leased worker validates for all
+	if w == nil || w.Absent || !b.Rules.Has(RuleLeasedValidateForAll) && !w.Serves(b.Requester) { // a leased worker validates for all
 		return false
 	}
 	hold, ok := b.seatHold(e, w, round)
@@ -233,7 +233,7 @@ func (b *Build) decideFirst(e *Env) {
 		b.deliver(e, Agreed, parties[0].Result(), "")
 		return
 	}
-	if b.secured() && b.firstLimits(e, parties) {
+	if b.Rules.Has(RuleLimitedRunsSetAside) && b.firstLimits(e, parties) {
 		return
 	}
 	if len(parties) > int(b.Terms.Validators)+1 { // to build again would tell nothing of the runs that hit a limit
@@ -255,7 +255,7 @@ func (b *Build) decideUnsampled(e *Env, builder *Attempt) {
 	switch {
 	case builder.State != AttemptOpened:
 		b.conclude(e, Failed, "the builder lodged no opening that matches its commitment")
-	case builder.limited() && b.Rules >= RulesOperated && !e.house():
+	case builder.limited() && b.Rules.Has(RuleLimitAlwaysValidated) && !e.house():
 		b.State, b.Sampling, b.Seal = Committed, Sampled, 0
 	default:
 		b.deliver(e, Unsampled, builder.Result(), "the beacon did not sample this build: nobody rebuilt it")
@@ -264,7 +264,7 @@ func (b *Build) decideUnsampled(e *Env, builder *Attempt) {
 
 // unanimous says that all first results are equal.
 func (b *Build) unanimous(parties []*Attempt) bool {
-	if b.repeats() {
+	if b.Rules.Has(RuleLimitsDoNotVote) {
 		return alike(parties)
 	}
 	for _, a := range parties {
@@ -281,7 +281,7 @@ func (b *Build) decideRecheck(e *Env) {
 	changed := true
 	for _, a := range b.parties() {
 		r := b.again(a.Worker)
-		if b.repeats() {
+		if b.Rules.Has(RuleLimitsDoNotVote) {
 			changed = changed && b.changes(a)
 			continue
 		}

@@ -14,38 +14,88 @@ type Rules uint32
 
 // The versions. Numbers are append-only.
 const (
-	// RulesFirst are the rules of farms that were founded before rules had numbers.
-	RulesFirst Rules = 1
-	// RulesRepeat protect honest workers from builds that are not deterministic. A worker
-	// loses its stake only if it repeats its result and all others have another. Runs that
-	// hit a limit cost nothing. A result that nobody could store is paid all the same.
-	RulesRepeat Rules = 2
-	// RulesStated judge and pay as RulesRepeat do. Only statements about builds have
-	// another form (verify/attest, FormStated): the summary of a command that failed says
-	// FAILED.
-	RulesStated Rules = 3
-	// RulesDependencies judge, pay and state as RulesStated do. Actions may list packages
-	// among their inputs, and provenance names them (api/action).
-	RulesDependencies Rules = 4
-	// RulesGrowth judge, pay and state as RulesDependencies do, and keep a build from costing
-	// more on a large farm. At most MaxInvited workers, drawn at random, may bid for it. The
-	// hash of the farm state has its lists of workers as records of their own, so that not
-	// every step of a build hashes the name of every worker.
-	RulesGrowth Rules = 5
-	// RulesSecured keep a coalition of dishonest operators and requesters from gaining by the
-	// market. Nobody can lock up the stake of those who might be drawn, take a rival's stake
-	// for less than an ordinary build costs, or lease the farm away from everybody else
-	// (docs/PROTOCOL.md, 9.2).
-	RulesSecured Rules = 6
-	// RulesOperated add what the admin of a farm of many machines needs, such as kinds of machines
-	// (docs/PROTOCOL.md, 9.4).
-	RulesOperated Rules = 7
-	// RulesGuarded keep decoy builds from raising prices, and charge a worker that delays or disputes
-	// a build what that costs (docs/PROTOCOL.md, 9.6).
-	RulesGuarded Rules = 8
+	RulesFirst        Rules = 1 // of farms that were founded before rules had numbers
+	RulesRepeat       Rules = 2 // bad luck costs an honest worker no stake
+	RulesStated       Rules = 3 // statements say more
+	RulesDependencies Rules = 4 // actions list their packages
+	RulesGrowth       Rules = 5 // a build costs hardly more on a large farm
+	RulesSecured      Rules = 6 // a coalition cannot buy the market
+	RulesOperated     Rules = 7 // what the admin of many machines needs
+	RulesGuarded      Rules = 8 // decoys, delays and disputes cost those who cause them
 	// NewestRules are the newest rules that this binary knows. New farms begin with them.
 	NewestRules = RulesGuarded
 )
+
+// Rule is one rule of the market. Its value is the version that brought it. Code asks for a rule by
+// its name, with [Rules.Has], and only this file compares versions.
+type Rule Rules
+
+// The table of rules, by version. A version has its own rules and all that stand before them.
+// docs/PROTOCOL.md, 5.2, has the same table, with the section that states each rule.
+const (
+	RuleNumberStored        = Rule(RulesRepeat) // genesis, builds and farm state store the number of their rules
+	RuleLimitsDoNotVote     = Rule(RulesRepeat) // runs that hit a limit agree with each other, and have no vote on a panel
+	RuleGuiltNeedsRepeat    = Rule(RulesRepeat) // a recheck builds up to three times, and only a worker that repeats a wrong result is slashed
+	RuleOddResultFined      = Rule(RulesRepeat) // a worker with another result than the judged one is fined, unless it is slashed
+	RuleConfirmedResultPaid = Rule(RulesRepeat) // a confirmed result is paid even if nobody could store it, and a run that hit a limit owes nothing
+
+	RuleSecondStatementForm = Rule(RulesStated) // the summary of a command that failed says FAILED
+	RuleLaterInputs         = Rule(RulesStated) // an action may give its inputs a later date
+
+	RulePackagesListed = Rule(RulesDependencies) // an action may list packages among its inputs, and provenance names them
+
+	RuleInvitedBidders = Rule(RulesGrowth) // at most MaxInvited workers, drawn at random, may bid for a build
+	RuleBuildInParts   = Rule(RulesGrowth) // the lists of a build's workers are records of their own in the state hash
+
+	RuleHeldStakeCounts         = Rule(RulesSecured) // a worker is eligible, and takes its seat, while its stake is held elsewhere
+	RuleStakeWidelyHeld         = Rule(RulesSecured) // a build with a value at risk is refused if too many domains lack its stake
+	RuleLimitedRunsSetAside     = Rule(RulesSecured) // further validators make up for runs that hit a limit
+	RuleRequesterAlwaysPays     = Rule(RulesSecured) // the requester pays an ordinary build, and slashes and fines pay only the dispute
+	RuleFineGrowsWithValidators = Rule(RulesSecured) // the fine for an odd result grows with the number of validators
+	RuleUploadIsWork            = Rule(RulesSecured) // escrow pays no upload, and a worker that leaves it to another pays
+	RuleSupplements             = Rule(RulesSecured) // long builds and held stake earn more
+	RuleEmptyAuctionCosts       = Rule(RulesSecured) // an auction without an award costs the auctioneer's fee
+	RuleStakeLimit              = Rule(RulesSecured) // a worker may limit the stake that it puts at risk for one build
+	RuleLeasedValidateForAll    = Rule(RulesSecured) // a leased worker builds for its holder alone, and validates for everybody
+	RuleLeasesLeaveWorkers      = Rule(RulesSecured) // leases leave six domains to everybody else
+	RuleGoingPrice              = Rule(RulesSecured) // a pool keeps the last day's prices, and a lease costs at least the going price
+	RuleLeaseNeedsService       = Rule(RulesSecured) // a leased worker that offers less during a period is not paid for it
+	RuleAskBondKept             = Rule(RulesSecured) // an ask's bond is held until the epoch ends, and pays for a build that its worker leaves
+
+	RuleKinds                = Rule(RulesOperated) // machines have kinds, and a worker's kind is asked before it loses stake
+	RuleLeastStake           = Rule(RulesOperated) // the stake is at least what rechecks and a full panel cost
+	RuleLotteryPaysBuilder   = Rule(RulesOperated) // a lottery's builder earns a price
+	RuleLimitAlwaysValidated = Rule(RulesOperated) // an unsampled run that hit a limit is validated after all
+	RuleLateAsks             = Rule(RulesOperated) // an epoch goes on without a few asks that stay shut
+	RuleDefaulterLeftOut     = Rule(RulesOperated) // a build is not allotted again to a domain that has defaulted on it
+	RuleCancelRunning        = Rule(RulesOperated) // a build can be cancelled while it runs, also by the admin
+	RuleNewcomers            = Rule(RulesOperated) // workers join by invitation, and CI jobs by token
+	RuleMembersChange        = Rule(RulesOperated) // coordinators join and leave
+	RuleOldGroupsGoOn        = Rule(RulesOperated) // a handover does not wait for the builds of the old group key
+
+	RuleBidHoldsNothing        = Rule(RulesGuarded) // a bid holds no stake, and the winner's is held at the award
+	RuleAskBondsFreeStake      = Rule(RulesGuarded) // an ask bonds as much of the reserve as is free
+	RuleSeatsLeaveHalf         = Rule(RulesGuarded) // seats leave half of a worker's stake free
+	RuleDebtEndsWithdrawal     = Rule(RulesGuarded) // stake that is being withdrawn pays a worker's debt
+	RuleCeiling                = Rule(RulesGuarded) // an auction in a crowded pool has a highest price
+	RuleOverdueMoves           = Rule(RulesGuarded) // an overdue build of a batch pool goes to a worker that is free
+	RuleCancelPaysValidators   = Rule(RulesGuarded) // a build that is cancelled after its award pays what its validators would have cost
+	RuleHalfStake              = Rule(RulesGuarded) // a build goes on with half of the stake if too few workers have all of it
+	RuleLateBidFined           = Rule(RulesGuarded) // a worker that opens its bid late is fined
+	RuleKeptBackValidated      = Rule(RulesGuarded) // an unsampled build whose builder does not deliver is validated after all
+	RuleFinesPayDispute        = Rule(RulesGuarded) // the fines of a build together pay for rechecks and a full panel
+	RuleLeasedLimitFined       = Rule(RulesGuarded) // a leased builder is fined for a limit that others did not hit
+	RuleLeasedDefaulterLeftOut = Rule(RulesGuarded) // a leased worker does not get a build again that it has given up
+)
+
+// Has reports whether a version has a rule.
+func (r Rules) Has(rule Rule) bool { return r >= rule.Since() }
+
+// Since is the first version that has the rule.
+func (r Rule) Since() Rules { return Rules(r) }
+
+// Known reports whether this binary knows a version.
+func (r Rules) Known() bool { return r >= RulesFirst && r <= NewestRules }
 
 // flagRules is the bit of a flag byte that says that the number of rules follows.
 // Records under the first rules do not have it, so their encoding is the same as
@@ -59,7 +109,7 @@ func CodeFlags(c *wire.Coder, flag *bool, rules *Rules) {
 	if *flag {
 		flags = 1
 	}
-	if *rules > RulesFirst {
+	if rules.Has(RuleNumberStored) {
 		flags |= flagRules
 	}
 	c.U8(&flags)
@@ -74,7 +124,7 @@ func CodeFlags(c *wire.Coder, flag *bool, rules *Rules) {
 		return
 	}
 	c.U32((*uint32)(rules))
-	if c.Decoding() && c.Err() == nil && *rules <= RulesFirst {
+	if c.Decoding() && c.Err() == nil && !rules.Has(RuleNumberStored) {
 		c.Refuse("rules %d are written by leaving them out", *rules)
 	}
 }

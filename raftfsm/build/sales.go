@@ -99,7 +99,7 @@ func going(now int64, all []Sale) escrow.Credits {
 
 // sold notes what a build was paid.
 func (e *Env) sold(builder ID, price escrow.Credits) {
-	if e.Sold == nil || !e.secured() {
+	if e.Sold == nil || !e.Rules.Has(RuleGoingPrice) {
 		return
 	}
 	var operator string
@@ -121,7 +121,7 @@ func (e *Env) goingPrice() escrow.Credits {
 // the last day cost for each hour, at least a validator's fee.
 func (e *Env) leastLease() escrow.Credits {
 	least := e.Pool.Lease.Reserve
-	if !e.secured() || e.Sales == nil {
+	if !e.Rules.Has(RuleGoingPrice) || e.Sales == nil {
 		return least
 	}
 	period, err := e.goingPrice().MulDivCeil(e.Pool.Lease.PeriodMillis, 3_600_000)

@@ -9,16 +9,10 @@ import (
 // This file keeps a coalition from choosing a build's validators by locking up the stake of all
 // others, since RulesSecured. docs/PROTOCOL.md, 9.2, has the reasons.
 
-// secured says that the build is under RulesSecured or later.
-func (b *Build) secured() bool { return b.Rules >= RulesSecured }
-
-// secured says that builds that begin now are.
-func (e *Env) secured() bool { return e.Rules >= RulesSecured }
-
 // stakeAt is what counts as a worker's stake when the build's eligible workers are fixed. What is
 // locked elsewhere counts since RulesSecured: others could lock it for that reason alone.
 func (b *Build) stakeAt(e *Env) stakeOf {
-	if b.secured() {
+	if b.Rules.Has(RuleHeldStakeCounts) {
 		return e.wholeStake
 	}
 	return e.FreeStake
@@ -36,7 +30,7 @@ const (
 // what the others have. Since RulesGuarded the build then goes on with the least S at which forging is a loss.
 func (b *Build) field(e *Env, stake stakeOf) (Field, Outcome) {
 	f, out := e.fieldUnder(b.Rules, &b.Terms, b.Requester, b.Operator, stake, fullMargin)
-	if out.Code == CodeTooFew && b.guarded() {
+	if out.Code == CodeTooFew && b.Rules.Has(RuleHalfStake) {
 		return e.fieldUnder(b.Rules, &b.Terms, b.Requester, b.Operator, stake, noMargin)
 	}
 	return f, out
@@ -51,7 +45,7 @@ func (e *Env) fewHave(t *Terms, domains, able int) bool {
 // seatUnstaked seats a drawn worker although its stake is held elsewhere. It has the stake, and would
 // otherwise make room for whoever holds it. What it loses here it owes.
 func (b *Build) seatUnstaked(e *Env, w *Worker) bool {
-	if !b.secured() || e.wholeStake(w) < b.Stake {
+	if !b.Rules.Has(RuleHeldStakeCounts) || e.wholeStake(w) < b.Stake {
 		return false
 	}
 	b.Unstaked = append(b.Unstaked, uint32(len(b.Attempts)))

@@ -113,7 +113,7 @@ func (b *Build) fees(e *Env, losses map[int]escrow.Credits) []due {
 	}
 	var dues []due
 	earner := b.Earner
-	if earner == (ID{}) && (b.Verdict == Cancelled && len(b.Bids) > 0 || b.Verdict == NoBids && b.secured()) {
+	if earner == (ID{}) && (b.Verdict == Cancelled && len(b.Bids) > 0 || b.Verdict == NoBids && b.Rules.Has(RuleEmptyAuctionCosts)) {
 		earner = b.Auctioneer
 	}
 	if earner != (ID{}) {
@@ -142,7 +142,7 @@ func (b *Build) fees(e *Env, losses map[int]escrow.Credits) []due {
 			case paidByPrice:
 			case worked && !loses[a.Worker] && !b.leftUpload(a):
 				dues = append(dues, due{to: a.Worker, amount: fee, purpose: seatPurposes[round], round: round, instead: round == RoundFirst && a.Seat > b.Terms.Validators})
-			case b.secured() && round == RoundFirst && (a.State == AttemptOpened || a.State == AttemptMismatched):
+			case b.Rules.Has(RuleRequesterAlwaysPays) && round == RoundFirst && (a.State == AttemptOpened || a.State == AttemptMismatched):
 				unearned += fee
 			}
 		}
@@ -150,7 +150,7 @@ func (b *Build) fees(e *Env, losses map[int]escrow.Credits) []due {
 			dues = append(dues, due{to: e.Treasury, amount: unearned, purpose: seatPurposes[round]})
 		}
 	}
-	if b.Delivers && !b.secured() {
+	if b.Delivers && !b.Rules.Has(RuleUploadIsWork) {
 		if a := &b.Attempts[b.Uploader]; a.Stored && !(a.Round == RoundFirst && a.Seat == 0) {
 			dues = append(dues, due{to: a.Worker, amount: e.Params.UploadFee, purpose: "upload"})
 		}
@@ -199,7 +199,7 @@ func (b *Build) winnerPayment(e *Env) escrow.Credits {
 	if a == nil || a.Slashed || a.State != AttemptOpened || e.house() {
 		return 0
 	}
-	if b.repeats() {
+	if b.Rules.Has(RuleConfirmedResultPaid) {
 		return b.wages(e, a)
 	}
 	switch b.Verdict {

@@ -66,7 +66,7 @@ func (b *Build) decidePanel(e *Env) {
 		}
 		b.conclude(e, Unverified, reason)
 	case Judged:
-		if b.repeats() {
+		if b.Rules.Has(RuleGuiltNeedsRepeat) {
 			if b.askKinds(e, j.Result) {
 				return
 			}
@@ -140,7 +140,7 @@ func (b *Build) nextUploader(e *Env) {
 	}
 	b.Delivers = false
 	reason := "nobody who held the result delivered it"
-	if n := len(b.holders()); b.repeats() && n > 1 {
+	if n := len(b.holders()); b.Rules.Has(RuleConfirmedResultPaid) && n > 1 {
 		reason = fmt.Sprintf("%d machines have the same result and none could deliver it: the farm's store is full or out of reach, which its coordinators' logs tell", n)
 	}
 	b.conclude(e, Failed, reason)

@@ -22,7 +22,7 @@ const (
 
 // FormUnder returns the form of statements about builds that were submitted under these rules.
 func FormUnder(r build.Rules) Form {
-	if r >= build.RulesStated {
+	if r.Has(build.RuleSecondStatementForm) {
 		return FormStated
 	}
 	return FormFirst

@@ -125,7 +125,7 @@ func (j *judge) attempt(a at) {
 	switch a.State {
 	case build.AttemptCommitted, build.AttemptOpened, build.AttemptMismatched, build.AttemptSilent, build.AttemptReleased:
 	case build.AttemptLimited:
-		if !j.secured() || a.Round != build.RoundFirst || a.Seat == 0 || !a.limited() {
+		if !j.has(build.RuleLimitedRunsSetAside) || a.Round != build.RoundFirst || a.Seat == 0 || !a.limited() {
 			j.deviate(a.field("State"), "limited only for a validator whose run hit a limit, since rules 6", stateName(a.State))
 		}
 	default:

@@ -96,7 +96,7 @@ func (j *judge) unauctioned(price escrow.Credits) {
 // auction recomputes the sealed auction, PROTOCOL 7.2 to 7.4.
 func (j *judge) auction() {
 	j.invitation()
-	if j.secured() && len(j.b.Bids) > 0 {
+	if j.has(build.RuleLeasedValidateForAll) && len(j.b.Bids) > 0 {
 		j.notChecked("that no bidder was leased to somebody else")
 	}
 	j.bids()

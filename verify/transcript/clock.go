@@ -132,7 +132,7 @@ func (j *judge) attemptTimes(a at) {
 	if b.Terms.Vary != 0 && a.Round != build.RoundRecheck && a.Seat != 0 {
 		builds = 15
 	}
-	if j.repeats() && a.Round == build.RoundRecheck {
+	if j.has(build.RuleGuiltNeedsRepeat) && a.Round == build.RoundRecheck {
 		builds = 3
 	}
 	bound := builds*b.Terms.TimeoutMillis + p.GraceMillis + megabytes(b.Terms.InputBytes)*p.MillisPerMB

@@ -7,12 +7,9 @@ import (
 
 // This file has PROTOCOL 9.5. It is implemented from that text, without calling the state machine.
 
-// floored reports whether that section applies to the build.
-func (j *judge) floored() bool { return j.b.Rules >= build.RulesOperated && !j.house }
-
 // leastStake returns (k + 1)·f + (2k + 1)·F.
 func (j *judge) leastStake(k int) escrow.Credits {
-	if !j.floored() {
+	if !j.priced(build.RuleLeastStake) {
 		return 0
 	}
 	return escrow.Credits(k+1)*j.t.Params.ValidatorFee + escrow.Credits(2*k+1)*j.panelFee()
@@ -20,7 +17,7 @@ func (j *judge) leastStake(k int) escrow.Credits {
 
 // lotteryPrice returns min(f, u) in a lottery, and 0 in other lanes.
 func (j *judge) lotteryPrice() escrow.Credits {
-	if !j.floored() || j.t.Pool.Lane != build.LaneLottery {
+	if !j.priced(build.RuleLotteryPaysBuilder) || j.t.Pool.Lane != build.LaneLottery {
 		return 0
 	}
 	return min(j.t.Params.ValidatorFee, j.t.Params.UploadFee)
@@ -33,5 +30,5 @@ func (j *judge) bidPrice() escrow.Credits { return j.metered(j.b.Price) + j.lott
 // builder's run hit a limit, or because it did not deliver (9.6).
 func (j *judge) sampledAnyway() bool {
 	w := j.attempts.winner
-	return j.floored() && j.b.Terms.SamplePPM < ppm && w.opened() && (w.limited() || j.b.KeptBack)
+	return j.priced(build.RuleLimitAlwaysValidated) && j.b.Terms.SamplePPM < ppm && w.opened() && (w.limited() || j.b.KeptBack)
 }

@@ -10,12 +10,9 @@ import (
 
 // This file has PROTOCOL 9.6. It is implemented from that text, without calling the state machine.
 
-// guarded reports whether that section applies to the build.
-func (j *judge) guarded() bool { return j.b.Rules >= build.RulesGuarded && !j.house }
-
 // owesForfeit reports whether a bid was not opened and its worker had no S free to pay for that.
 func (j *judge) owesForfeit(bid *build.Bid) bool {
-	return j.guarded() && j.b.RevealsDone && !bid.Revealed && bid.Skipped && j.b.Stake > 0
+	return j.priced(build.RuleBidHoldsNothing) && j.b.RevealsDone && !bid.Revealed && bid.Skipped && j.b.Stake > 0
 }
 
 // ceiling checks that only an auction has a ceiling, that it opened early enough for one, and that the
@@ -26,7 +23,7 @@ func (j *judge) ceiling() {
 	patience := min((b.Terms.DeadlineMillis-b.SubmittedAt)/2, term)
 	switch {
 	case b.Ceiling == 0:
-	case !j.guarded() || !auctioned || b.OpenedAt-b.SubmittedAt >= patience:
+	case !j.priced(build.RuleCeiling) || !auctioned || b.OpenedAt-b.SubmittedAt >= patience:
 		expect(j, "Build.Ceiling", 0, b.Ceiling)
 	case j.between("Build.Ceiling", int64(b.Ceiling), max(1, 2*int64(j.t.Params.ValidatorFee)), int64(b.Terms.Reserve)-1):
 		if j.attempts.winner != nil && b.Price > b.Ceiling {
@@ -42,7 +39,7 @@ func (j *judge) keptBack() {
 	if !j.b.KeptBack {
 		return
 	}
-	if !j.guarded() || j.b.Terms.SamplePPM >= ppm || w == nil || !w.opened() || w.limited() {
+	if !j.priced(build.RuleKeptBackValidated) || j.b.Terms.SamplePPM >= ppm || w == nil || !w.opened() || w.limited() {
 		expect(j, "Build.KeptBack", false, j.b.KeptBack)
 		return
 	}
@@ -71,7 +68,7 @@ func (j *judge) guardedPrice(price escrow.Credits) escrow.Credits {
 
 // sparedFees returns ⌊s·k·F⌋ for a build that was cancelled after its award.
 func (j *judge) sparedFees() escrow.Credits {
-	if !j.guarded() || !j.stopped() {
+	if !j.priced(build.RuleCancelPaysValidators) || !j.stopped() {
 		return 0
 	}
 	fees := big.NewInt(int64(j.validatorsFees()))
@@ -82,7 +79,7 @@ func (j *judge) sparedFees() escrow.Credits {
 // shareDispute raises each fine to an equal share of the fees of rechecks and a full panel. Seats without
 // a stake count, and owe their share.
 func (j *judge) shareDispute(losses map[int]escrow.Credits) {
-	if !j.guarded() || j.b.Contest != nil {
+	if !j.priced(build.RuleFinesPayDispute) || j.b.Contest != nil {
 		return
 	}
 	all, n := j.leastStake(int(min(j.b.Terms.Validators, build.MaxSeats))), escrow.Credits(len(losses))

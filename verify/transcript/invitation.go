@@ -12,7 +12,7 @@ import (
 // that had drawn the auctioneer by then.
 func (j *judge) invitation() {
 	b, i := j.b, j.b.Invitation
-	many := b.Rules >= build.RulesGrowth && len(b.Eligible) > build.MaxInvited
+	many := b.Rules.Has(build.RuleInvitedBidders) && len(b.Eligible) > build.MaxInvited
 	switch {
 	case i == nil && (!many || len(b.Bids) == 0): // a build that went back to the queue has none
 		return
@@ -47,7 +47,7 @@ func (j *judge) invitation() {
 	j.proven("%d of %d eligible workers were invited to bid, in the drawn order", len(i.Workers), len(b.Eligible))
 	if passed := last + 1 - len(i.Workers); passed > 0 || len(i.Workers) < build.MaxInvited {
 		why := "busy, or of the auctioneer's operator"
-		if j.secured() {
+		if j.has(build.RuleLeasedValidateForAll) {
 			why = "busy, leased, or of the auctioneer's operator"
 		}
 		j.notChecked("that the workers which were passed over in the drawn order were %s", why)

@@ -126,3 +126,9 @@ func (j *judge) build() {
 	}
 	j.ending.kindFee = j.kindFee()
 }
+
+// has reports whether the build was submitted under a rule.
+func (j *judge) has(rule build.Rule) bool { return j.b.Rules.Has(rule) }
+
+// priced is has for a rule that holds in every lane but house.
+func (j *judge) priced(rule build.Rule) bool { return j.has(rule) && !j.house }

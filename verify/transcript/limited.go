@@ -36,7 +36,7 @@ func aside(holders []at) (limited, others []at, one bool) {
 // madeUp reports whether a validator more than were asked for makes up for a builder that hit a limit.
 func (j *judge) madeUp() bool {
 	for _, a := range j.attempts.seats {
-		if j.secured() && int64(a.Seat) == int64(j.b.Terms.Validators)+1 {
+		if j.has(build.RuleLimitedRunsSetAside) && int64(a.Seat) == int64(j.b.Terms.Validators)+1 {
 			return true
 		}
 	}
@@ -47,7 +47,7 @@ func (j *judge) madeUp() bool {
 // due. It returns how many runs were set aside.
 func (j *judge) passes() (passed int) {
 	seats, k := j.attempts.seats, int(min(j.b.Terms.Validators, build.MaxSeats))
-	if !j.secured() || len(seats) < k {
+	if !j.has(build.RuleLimitedRunsSetAside) || len(seats) < k {
 		return 0
 	}
 	holders := append([]at{*j.attempts.winner}, seats[:k]...) // by seat, the builder first
@@ -112,7 +112,7 @@ func (j *judge) passOn(holders, next []at) (after []at, given, left int) {
 
 // spared decides where nobody builds again for the runs that hit a limit. If it returns false, others do.
 func (j *judge) spared(parties []at) bool {
-	if !j.secured() {
+	if !j.has(build.RuleLimitedRunsSetAside) {
 		return false
 	}
 	limited, others, one := aside(parties)

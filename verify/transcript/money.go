@@ -107,7 +107,7 @@ func (j *judge) fees(losses map[int]escrow.Credits) (dues []movement, earners []
 		return nil, nil
 	}
 	earner := b.Earner
-	if earner == ([32]byte{}) && (b.Verdict == build.Cancelled && len(b.Bids) > 0 || j.secured() && b.Verdict == build.NoBids) {
+	if earner == ([32]byte{}) && (b.Verdict == build.Cancelled && len(b.Bids) > 0 || j.has(build.RuleEmptyAuctionCosts) && b.Verdict == build.NoBids) {
 		earner = b.Auctioneer
 	}
 	if earner != ([32]byte{}) {
@@ -140,7 +140,7 @@ func (j *judge) fees(losses map[int]escrow.Credits) (dues []movement, earners []
 			dues = append(dues, movement{kind.purpose, j.escrow, j.treasury, forfeited, build.RoundFirst})
 		}
 	}
-	if !j.secured() && j.ending.delivers && int64(b.Uploader) < int64(len(b.Attempts)) {
+	if !j.has(build.RuleUploadIsWork) && j.ending.delivers && int64(b.Uploader) < int64(len(b.Attempts)) {
 		if w := j.attempts.winner; w == nil || w.index != int(b.Uploader) {
 			dues = append(dues, movement{"upload", j.escrow, b.Attempts[b.Uploader].Worker, j.t.Params.UploadFee, 0})
 		}
@@ -228,7 +228,7 @@ func (j *judge) payment() escrow.Credits {
 	if w == nil || j.house || !w.opened() || j.ending.slashed[w.index] {
 		return 0
 	}
-	if j.repeats() {
+	if j.has(build.RuleConfirmedResultPaid) {
 		return j.wages(*w)
 	}
 	switch j.ending.verdict {

@@ -10,16 +10,13 @@ import (
 // This file has the rules since build.RulesRepeat, PROTOCOL section 8.1. They are implemented from
 // that text, without calling the state machine.
 
-// repeats reports whether the build was submitted under these rules.
-func (j *judge) repeats() bool { return j.b.Rules >= build.RulesRepeat }
-
 // same reports whether two results of the first round agree. Results that hit a limit agree,
 // whichever limit it was.
 func (j *judge) same(a, b at) bool {
 	if !a.opened() || !b.opened() {
 		return false
 	}
-	return a.result() == b.result() || j.repeats() && a.limited() && b.limited()
+	return a.result() == b.result() || j.has(build.RuleLimitsDoNotVote) && a.limited() && b.limited()
 }
 
 // differs reports whether a party's second result differs from its first. A result that hit a
@@ -28,7 +25,7 @@ func (j *judge) differs(first, second at) bool {
 	if !first.opened() || !second.opened() || first.result() == second.result() {
 		return false
 	}
-	return !j.repeats() || !first.limited() && !second.limited()
+	return !j.has(build.RuleLimitsDoNotVote) || !first.limited() && !second.limited()
 }
 
 // decideRepeat decides by the opened seats of the panel. Those that hit a limit have no vote.
@@ -132,7 +129,7 @@ func (j *judge) losses() map[int]escrow.Credits {
 			out[i] = 0 // it owes its stake, and earns no fee
 		}
 	}
-	if !j.repeats() || !j.ending.judged || j.ending.atLimit {
+	if !j.has(build.RuleOddResultFined) || !j.ending.judged || j.ending.atLimit {
 		return out
 	}
 	seats := slices.Concat(j.attempts.seats, j.attempts.panel, j.attempts.kin)

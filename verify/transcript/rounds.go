@@ -149,7 +149,7 @@ func (j *judge) seats() bool {
 		switch {
 		case i < int(k):
 			expect(j, a.field("Seat"), uint32(i+1), a.Seat)
-		case !taken && j.secured() && w.limited() && int64(a.Seat) == int64(k)+1: // it makes up for the builder
+		case !taken && j.has(build.RuleLimitedRunsSetAside) && w.limited() && int64(a.Seat) == int64(k)+1: // it makes up for the builder
 		case !taken || !before.gone():
 			j.deviatef(a.field("Seat"), "a seat that fell silent", "%d", a.Seat)
 		}

@@ -11,9 +11,6 @@ import (
 // are in limited.go and supplements.go. All are implemented from that text, without calling the state
 // machine.
 
-// secured reports whether the build was submitted under these rules.
-func (j *judge) secured() bool { return j.b.Rules >= build.RulesSecured }
-
 // colluders returns how many of the domains that may be drawn are assumed to collude.
 func (j *judge) colluders(others int) int {
 	return int(min(uint64(others), (uint64(j.t.Params.GammaPPM)*uint64(others)+ppm-1)/ppm))
@@ -24,7 +21,7 @@ func (j *judge) colluders(others int) int {
 func (j *judge) present() {
 	b := j.b
 	switch {
-	case !j.secured():
+	case !j.has(build.RuleStakeWidelyHeld):
 	case b.Contest != nil || b.Terms.ValueAtRisk == 0 || len(b.Eligible) == 0:
 		expect(j, "Build.Present", 0, b.Present)
 	case b.Present < b.Domains || int64(b.Present-b.Domains)*ppm > int64(j.t.Params.GammaPPM)*int64(b.Present):

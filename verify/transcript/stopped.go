@@ -5,7 +5,7 @@ import "gavel/raftfsm/build"
 // stopped reports whether the build was cancelled while a builder had it, PROTOCOL section 7.2.
 func (j *judge) stopped() bool {
 	w := j.attempts.winner
-	return j.b.Rules >= build.RulesOperated && w != nil && w.State == build.AttemptReleased
+	return j.has(build.RuleCancelRunning) && w != nil && w.State == build.AttemptReleased
 }
 
 // cancelled checks the end of a build whose builder was stopped.

@@ -13,7 +13,7 @@ import (
 // slashPays reports whether slashes and fines may pay a fee. Since rules 6 auctioneer and validators are
 // always paid by the requester.
 func (j *judge) slashPays(purpose string) bool {
-	return !j.secured() || disputed(purpose)
+	return !j.has(build.RuleRequesterAlwaysPays) || disputed(purpose)
 }
 
 // disputed reports whether a fee is owed only because results differed.
@@ -22,7 +22,7 @@ func disputed(purpose string) bool { return purpose == "recheck" || purpose == "
 // leftUpload reports whether a worker was asked for the delivered result and left the upload to another,
 // who was asked after it. A validator or a panel seat then earns no fee.
 func (j *judge) leftUpload(a at) bool {
-	if !j.secured() || !j.ending.delivers || !a.UploadTried || a.Stored {
+	if !j.has(build.RuleUploadIsWork) || !j.ending.delivers || !a.UploadTried || a.Stored {
 		return false
 	}
 	holders := j.holders()
@@ -32,7 +32,7 @@ func (j *judge) leftUpload(a at) bool {
 
 // forfeited returns the fee of a validator that did not earn it. The requester owes it to the treasury.
 func (j *judge) forfeited(a at) escrow.Credits {
-	if j.secured() && (a.opened() || a.State == build.AttemptMismatched) {
+	if j.has(build.RuleRequesterAlwaysPays) && (a.opened() || a.State == build.AttemptMismatched) {
 		return j.fee(a)
 	}
 	return 0
@@ -41,7 +41,7 @@ func (j *judge) forfeited(a at) escrow.Credits {
 // fineOf returns the least fine for a result that differs from the judged one.
 func (j *judge) fineOf() escrow.Credits {
 	times := int64(3)
-	if j.secured() {
+	if j.has(build.RuleFineGrowsWithValidators) {
 		k := int64(min(j.b.Terms.Validators, build.MaxSeats))
 		times = max(times, (3*k+2)/2)
 	}
@@ -52,7 +52,7 @@ func (j *judge) fineOf() escrow.Credits {
 // has not earned it.
 func (j *judge) unearned(price escrow.Credits) escrow.Credits {
 	w := j.attempts.winner
-	if !j.secured() || j.house || w == nil || price != 0 || !j.ending.delivers {
+	if !j.has(build.RuleRequesterAlwaysPays) || j.house || w == nil || price != 0 || !j.ending.delivers {
 		return 0
 	}
 	if v := j.ending.verdict; v == build.NonDeterministic || v == build.EnvironmentDependent {
@@ -79,7 +79,7 @@ const term = 600_000
 // are the seats that earn a fee.
 func (j *judge) supplements(earners []at, left escrow.Credits) []movement {
 	w := j.attempts.winner
-	if !j.secured() || j.house || w == nil {
+	if !j.has(build.RuleSupplements) || j.house || w == nil {
 		return nil
 	}
 	took := j.worked()
@@ -104,7 +104,7 @@ func (j *judge) supplements(earners []at, left escrow.Credits) []movement {
 	}
 	for _, a := range earners {
 		amount := new(big.Int).Mul(again, big.NewInt(int64(j.fee(a))))
-		if a.Round != build.RoundRecheck && (j.staked(a.index) || j.guarded()) {
+		if a.Round != build.RoundRecheck && (j.staked(a.index) || j.priced(build.RuleSeatsLeaveHalf)) {
 			amount.Add(amount, held)
 		}
 		add(a, amount)

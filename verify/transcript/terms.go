@@ -245,7 +245,7 @@ func (j *judge) stake(n int) {
 	whole := func(s escrow.Credits) escrow.Credits {
 		return min(max(s, j.leastStake(k))+j.kindStake(), escrow.MaxCredits)
 	}
-	if half := whole(max(t.Reserve+j.lotteryPrice(), s/2+1)); j.guarded() && j.b.Stake == half && half < whole(s) {
+	if half := whole(max(t.Reserve+j.lotteryPrice(), s/2+1)); j.priced(build.RuleHalfStake) && j.b.Stake == half && half < whole(s) {
 		j.notChecked("that too few workers had the full stake of %v: the build has %v, at which forging is still a loss", whole(s), half)
 		return
 	}

@@ -21,7 +21,7 @@ func (j *judge) openedPanel() (opened []at, count map[[32]byte]int) {
 
 // decide decides by the opened seats of the panel, PROTOCOL section 8.
 func (j *judge) decide(parties []at) {
-	if j.repeats() {
+	if j.has(build.RuleLimitsDoNotVote) {
 		j.decideRepeat(parties)
 		return
 	}
@@ -59,7 +59,7 @@ func (j *judge) decide(parties []at) {
 // slash takes S from everybody whose result differs from the decided one, except those that hit a
 // limit.
 func (j *judge) slash(list []at, decided [32]byte) {
-	if j.repeats() { // a challenge's panel builds only once, so nobody can have repeated a result
+	if j.has(build.RuleGuiltNeedsRepeat) { // a challenge's panel builds only once, so nobody can have repeated a result
 		j.ending.judged, j.ending.found = true, decided
 		for _, a := range list {
 			j.ending.atLimit = j.ending.atLimit || a.limited() && a.result() == decided

@@ -95,8 +95,8 @@ func (v *view) copiesFrom(who *gavelv1.NodeStatus) string {
 
 // removable finds a coordinator, and checks that the others can go on without it.
 func (v *view) removable(name string) (who *gavelv1.NodeStatus, _ error) {
-	if build.Rules(v.info.Rules) < build.RulesOperated {
-		return nil, fmt.Errorf("members can change from rules %d on: run gavel cluster rules newest first", build.RulesOperated)
+	if !build.Rules(v.info.Rules).Has(build.RuleMembersChange) {
+		return nil, fmt.Errorf("members can change from rules %d on: run gavel cluster rules newest first", build.RuleMembersChange.Since())
 	}
 	var names, away []string
 	stay := 0
