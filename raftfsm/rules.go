@@ -19,7 +19,7 @@ func (r *marketRules) stored() build.Rules { return r.inUse }
 func (r *marketRules) newer() bool { return r.inUse.Has(build.RuleNumberStored) }
 
 // Code is the canonical encoding.
-func (r *marketRules) Code(c *wire.Coder) { c.U32((*uint32)(&r.inUse)) }
+func (r *marketRules) Code(c *wire.Coder) { r.inUse.Code(c) }
 
 func (r *marketRules) record() wire.Record {
 	if !r.newer() {
@@ -60,8 +60,13 @@ func (s *State) setRules(c *build.Command) build.Outcome {
 	}
 	if missing := s.unaware(&m); missing != "" {
 		out := s.applyWorker(c)
-		out.Detail = missing + " has not signed that it knows these rules: start the new release on every coordinator first"
+		out.Detail = missing + " has not signed that it knows these rules: start the same new release on every coordinator, and use it for this command"
 		return out
+	}
+	// All coordinators had the command's draft, so the farm went on under it. To refuse the command would
+	// give this replica another state.
+	if err := m.CheckDraft(); err != nil {
+		panic(err)
 	}
 	switch {
 	case !build.ValidReason(m.Reason):
@@ -81,7 +86,7 @@ func (s *State) unaware(m *build.SetRules) string {
 	for i := range m.Known {
 		signed[m.Known[i].Coordinator] = m.Known[i].Signature
 	}
-	msg := build.RulesBytes(s.cluster, m.Rules)
+	msg := m.KnownBytes(s.cluster)
 	for _, c := range s.membership.present() {
 		if !s.keyrings.revoked(c.ID) && !s.keyrings.signed(c.ID, msg, signed[c.ID]) {
 			return c.Name

@@ -1,6 +1,7 @@
 package build
 
 import (
+	"cmp"
 	"fmt"
 
 	"gavel/raftfsm/wire"
@@ -22,9 +23,14 @@ const (
 	RulesSecured      Rules = 6 // a coalition cannot buy the market
 	RulesOperated     Rules = 7 // what the admin of many machines needs
 	RulesGuarded      Rules = 8 // decoys, delays and disputes cost those who cause them
+	RulesAssured      Rules = 9 // no result is delivered against a majority
 	// NewestRules are the newest rules that this binary knows. New farms begin with them.
-	NewestRules = RulesGuarded
+	NewestRules = RulesAssured
 )
+
+// assuredDraft is the draft of RulesAssured. Each amendment before their release raises it, so that two
+// binaries which differ cannot both sign or store "rules 9".
+const assuredDraft = 1
 
 // Rule is one rule of the market. Its value is the version that brought it. Code asks for a rule by
 // its name, with [Rules.Has], and only this file compares versions.
@@ -97,12 +103,39 @@ func (r Rule) Since() Rules { return Rules(r) }
 // Known reports whether this binary knows a version.
 func (r Rules) Known() bool { return r >= RulesFirst && r <= NewestRules }
 
+// Draft is the draft of a version that this binary has, or 0 for a version without drafts.
+func (r Rules) Draft() uint32 {
+	if r == RulesAssured {
+		return assuredDraft
+	}
+	return 0
+}
+
+// checkDraft returns an error if this binary has another draft of the version.
+func (r Rules) checkDraft(draft uint32) error {
+	if draft != r.Draft() {
+		return fmt.Errorf("this gavel has draft %d of rules %d and the farm has draft %d: use the gavel that the farm was made with, or make a new farm", r.Draft(), r, draft)
+	}
+	return nil
+}
+
+// Code codes the number, and behind it the draft of a version that has drafts. It refuses another draft.
+func (r *Rules) Code(c *wire.Coder) {
+	c.U32((*uint32)(r))
+	if draft := r.Draft(); draft > 0 {
+		c.U32(&draft)
+		if err := r.checkDraft(draft); c.Err() == nil && err != nil {
+			c.Refuse("%v", err)
+		}
+	}
+}
+
 // flagRules is the bit of a flag byte that says that the number of rules follows.
 // Records under the first rules do not have it, so their encoding is the same as
 // before.
 const flagRules = 2
 
-// CodeFlags codes a boolean and the rules: one byte, and four more if the rules are not
+// CodeFlags codes a boolean and the rules: one byte, and behind it the rules if they are not
 // the first.
 func CodeFlags(c *wire.Coder, flag *bool, rules *Rules) {
 	var flags uint8
@@ -123,7 +156,7 @@ func CodeFlags(c *wire.Coder, flag *bool, rules *Rules) {
 	if flags&flagRules == 0 {
 		return
 	}
-	c.U32((*uint32)(rules))
+	rules.Code(c)
 	if c.Decoding() && c.Err() == nil && !rules.Has(RuleNumberStored) {
 		c.Refuse("rules %d are written by leaving them out", *rules)
 	}
@@ -137,6 +170,8 @@ type SetRules struct {
 	// the old ones and reach another state.
 	Known  []Vouch
 	Reason string
+	// draft is the draft of a decoded command if it is not this binary's, and 0 otherwise.
+	draft uint32
 }
 
 // Code is the canonical encoding.
@@ -144,14 +179,33 @@ func (m *SetRules) Code(c *wire.Coder) {
 	c.U32((*uint32)(&m.Rules))
 	wire.Records(c, &m.Known, 64)
 	c.String(&m.Reason, MaxReasonBytes)
+	if own := m.Rules.Draft(); own > 0 {
+		draft := cmp.Or(m.draft, own)
+		c.U32(&draft)
+		if draft == 0 {
+			c.Refuse("rules %d have no draft 0", m.Rules)
+		} else if c.Decoding() && draft != own {
+			m.draft = draft
+		}
+	}
+}
+
+// CheckDraft returns an error if the command names another draft than this binary has.
+func (m *SetRules) CheckDraft() error { return m.Rules.checkDraft(cmp.Or(m.draft, m.Rules.Draft())) }
+
+// KnownBytes is what the coordinators in Known have signed: RulesBytes, for the command's draft.
+func (m *SetRules) KnownBytes(cluster ID) []byte {
+	h := wire.NewHasher("rules").Fixed(cluster).U64(uint64(m.Rules))
+	if draft := cmp.Or(m.draft, m.Rules.Draft()); draft > 0 {
+		h = h.U64(uint64(draft))
+	}
+	sum := h.Sum()
+	return sum[:]
 }
 
 // RulesBytes is what a coordinator signs to say that it knows rules: the 32 bytes of
-// H("rules" ‖ cluster ‖ rules).
-func RulesBytes(cluster ID, rules Rules) []byte {
-	h := wire.NewHasher("rules").Fixed(cluster).U64(uint64(rules)).Sum()
-	return h[:]
-}
+// H("rules" ‖ cluster ‖ rules), with ‖ draft for a version that has drafts.
+func RulesBytes(cluster ID, rules Rules) []byte { return (&SetRules{Rules: rules}).KnownBytes(cluster) }
 
 // CheckRules returns an error if this binary does not know the rules.
 func CheckRules(r Rules) error {

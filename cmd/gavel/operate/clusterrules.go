@@ -52,7 +52,11 @@ The farm cannot go back to older rules.
   rules 7  Machines have kinds (section 9.4), and a batch pool does not wait
            for a few late asks (section 10.3).
   rules 8  Builds that only occupy workers raise no price cheaply, and a worker
-           pays for a delay or a dispute that it causes (section 9.6).`,
+           pays for a delay or a dispute that it causes (section 9.6).
+  rules 9  No result is delivered that more machines contradict than confirm. In
+           a private pool a majority decides where no panel is left, and a worker
+           that sends wrong results is suspended. A metered pool pays no more
+           time than the farm's clock saw (section 9.7).`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
 			if !build.ValidReason(reason) {
