@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -109,6 +110,11 @@ func (s *sandboxed) Execute(ctx context.Context, j *Job) (*Product, error) {
 	}
 	if a.Root != j.Platform {
 		return nil, fmt.Errorf("%w: the assignment is for platform %s and the action for %s", errUnfit, j.Platform, a.Root)
+	}
+	if j.Direct { // nobody waits for a download, and only an assignment lets the worker read an image
+		if lacks, err := s.images.lacks(ctx, a.Root); err != nil || lacks {
+			return nil, cmp.Or(err, fmt.Errorf("image %s is not fetched yet", a.Root))
+		}
 	}
 	if a.Rows() > 0 {
 		if err := s.images.ensure(ctx, a.Root); err != nil {

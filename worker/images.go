@@ -40,18 +40,23 @@ func farmImages(c *api.Client) func(context.Context, string) (*gavelv1.Image, er
 	}
 }
 
-// ensure fetches the image root unless the sandbox has it. An error wraps errUnfit if the
-// image itself is at fault.
-func (f *imageFetcher) ensure(ctx context.Context, root string) error {
+// lacks reports whether root is an image that must be fetched first.
+func (f *imageFetcher) lacks(ctx context.Context, root string) (bool, error) {
 	if f == nil || root == sandbox.HostRoot {
-		return nil
+		return false, nil
 	}
 	here, err := f.taker.Roots(ctx)
 	if err != nil {
-		return fmt.Errorf("asking the sandbox for its roots: %w", err)
+		return false, fmt.Errorf("asking the sandbox for its roots: %w", err)
 	}
-	if slices.Contains(here, root) {
-		return nil
+	return !slices.Contains(here, root), nil
+}
+
+// ensure fetches the image root unless the sandbox has it. An error wraps errUnfit if the
+// image itself is at fault.
+func (f *imageFetcher) ensure(ctx context.Context, root string) error {
+	if lacks, err := f.lacks(ctx, root); err != nil || !lacks {
+		return err
 	}
 	began := time.Now()
 	img, size, err := f.image(ctx, root)

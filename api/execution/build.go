@@ -24,14 +24,13 @@ func (s *Server) build(ctx context.Context, j *job, p *Prepared, client []byte, 
 	if err != nil {
 		return nil, err
 	}
-	terms, err := s.config.Terms(info, p.Action)
+	terms, err := s.terms(ctx, info, p.Action, p.InputBytes)
 	if err != nil {
-		return nil, status.Error(codes.FailedPrecondition, err.Error())
+		return nil, err
 	}
 	if err := s.put(ctx, p.Blobs); err != nil {
 		return nil, err
 	}
-	terms.ActionDigest, terms.ActionBytes, terms.InputBytes = p.Action.Digest.Sum(), uint64(p.Action.Digest.Size), uint64(p.InputBytes)
 	if r.verified {
 		terms.SamplePPM = draw.PPM
 	}

@@ -290,11 +290,10 @@ func (s *Server) shift(rows []*row, answered func()) ([]rowEnd, error) {
 	if err != nil {
 		return nil, err
 	}
-	terms, err := s.config.Terms(info, a)
+	terms, err := s.terms(ctx, info, a, inputs)
 	if err != nil {
 		return nil, err
 	}
-	terms.ActionDigest, terms.ActionBytes, terms.InputBytes = a.Digest.Sum(), uint64(a.Digest.Size), uint64(inputs)
 	id, err := s.submit(ctx, blobs[a.Digest], terms, uint64(time.Now().UnixNano())) // never the same request as before
 	if err != nil {
 		return nil, err

@@ -145,8 +145,8 @@ func (d *Desk) find(pool string, account build.ID, root string, take bool) (foun
 			if !known || !registered || h.busy || h.ctx.Err() != nil || d.book.distrusts(h.worker) || st.KeyRevoked(h.worker) {
 				continue
 			}
-			// It must have the root already, because an image takes long to fetch.
-			if a, has := st.Account(h.worker); has && w.In(p) && w.Idle() && w.Serves(account) && slices.Contains(w.Platforms, root) {
+			// A worker that has not fetched the image yet declines, because that takes long.
+			if a, has := st.Account(h.worker); has && w.In(p) && w.Idle() && w.Serves(account) && w.Offers(root) {
 				found, ok, h.busy = candidate{h, w.Name, a.Key}, true, take
 				return
 			}

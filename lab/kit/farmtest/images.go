@@ -3,9 +3,25 @@ package farmtest
 import (
 	"encoding/json"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
+	"testing"
 )
+
+// Busybox returns the source of an image with this machine's static busybox. Its file /which has
+// the given text.
+func Busybox(t *testing.T, which string) string {
+	t.Helper()
+	root := t.TempDir()
+	const script = `mkdir bin && cp "$(command -v busybox)" bin && for a in sh cat ls mkdir touch; do ln -s busybox bin/$a; done && printf %s "$0" >which && chmod -R a+rX .`
+	c := exec.Command("sh", "-c", script, which)
+	c.Dir = root
+	if out, err := c.CombinedOutput(); err != nil {
+		t.Fatalf("making an image (is busybox-static installed?): %v: %s", err, out)
+	}
+	return "dir:" + root
+}
 
 // AddImage adds an image and returns its digest and size.
 func (f *Farm) AddImage(name, source string) (string, uint64) {
