@@ -11,6 +11,7 @@ import (
 	"gavel/cas/tree"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
+	"gavel/verify/attest"
 )
 
 // A shift is an action that stands for many short ones of the same account, its rows. The farm
@@ -27,16 +28,16 @@ const (
 	MaxRowsAtOnce = 8
 	// shiftCommand is the first argument of every shift; the number of rows is the second. No
 	// program has this name.
-	shiftCommand = "gavel-shift"
+	shiftCommand = attest.ShiftCommand
 	propertyRows = "rows" // the same number; workers that know no shifts refuse the property
 
 	// MaxRows is how many rows a shift can have.
-	MaxRows = 200
+	MaxRows = attest.MaxRows
 	// RowMillis is the time limit of a row. A shift in which a row takes longer has no result.
 	RowMillis = 10_000
 
 	rowsFile    = "rows"
-	endsFile    = "ends"
+	endsFile    = attest.EndsSubject
 	rowsOutputs = "outputs"
 	// maxRowsBytes bounds the encoded rows.
 	maxRowsBytes = 32 << 20
@@ -201,7 +202,7 @@ const EndsFile = endsFile
 // Split returns the results of a shift's rows. It is the inverse of Joined. read returns a blob
 // after checking its digest.
 func Split(m *build.Manifest, rows int, read func(cas.Digest) ([]byte, error)) ([]*build.Manifest, error) {
-	if m.Status != build.StatusExited || m.ExitCode != 0 || len(m.Outputs) == 0 || m.Outputs[0].Path != endsFile || m.Outputs[0].Size > MaxRows*64 {
+	if m.Status != build.StatusExited || m.ExitCode != 0 || len(m.Outputs) == 0 || m.Outputs[0].Path != endsFile || m.Outputs[0].Size > attest.MaxEndsBytes {
 		return nil, errors.New("this is no result of a shift")
 	}
 	ends, err := read(cas.OfSum(m.Outputs[0].Digest, int64(m.Outputs[0].Size)))

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"unicode/utf8"
 
+	"gavel/internal/assurance"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -92,7 +93,7 @@ type Summary struct {
 // Reproduced returns k of GAVEL_REPRODUCED_k: how many independent parties besides the first got
 // the delivered result. It is 0 unless the verdict confirms the result.
 func (s *Summary) Reproduced() int {
-	if s.Verdict != build.Agreed && s.Verdict != build.Judged {
+	if s.Verdict.Assured() != assurance.Reproduced {
 		return 0
 	}
 	domains := make(map[string]bool, len(s.Agreed))
@@ -100,6 +101,15 @@ func (s *Summary) Reproduced() int {
 		domains[s.Agreed[i].Domain] = true
 	}
 	return max(0, len(domains)-1)
+}
+
+// Assurance returns how well the result was checked, as far as a summary shows it. Contradictions are in
+// the transcript, and withdrawals in the status list.
+func (s *Summary) Assurance() assurance.Assurance {
+	return assurance.Assurance{
+		Verdict: s.Verdict.Assured(), Confirmations: s.Reproduced(), Pool: s.Pool, Image: build.ImageOf(s.Platform),
+		Failed: s.Status != build.StatusExited || s.ExitCode != 0,
+	}
 }
 
 // The verified levels. LevelUnsampled means that the build was not drawn for verification, so

@@ -28,6 +28,8 @@ type Files struct {
 	Transcript  []byte   // canonical build.Transcript
 	Manifest    []byte   // canonical build.Manifest of the delivered result
 	Status      []byte   // a status list, as the log serves it
+	// Ends are files that may be the output FileEnds of a shift. One counts only if it has the attested digest.
+	Ends [][]byte
 }
 
 // ErrUnusable says that nothing could be checked: the bundle is not readable as one, or the caller
@@ -46,6 +48,7 @@ type inquiry struct {
 	bundle  *attest.Report
 	summary *attest.Report
 	record  *transcript.Report
+	recipe  *attest.Recipe // what a worker states; may be nil
 	// bundleAt and summaryAt are the places of the two statements in the log; nil if not proven.
 	bundleAt, summaryAt *Logged
 	// signed holds, by key id, the keys of workers whose provenance for the file was checked and
@@ -53,6 +56,7 @@ type inquiry struct {
 	signed map[ID][]byte
 	// recomputed says that the transcript follows the rules and that the summary agrees with it.
 	recomputed bool
+	withdrawn  bool // at the date that was asked about
 }
 
 // Check compares the parts of a dossier with each other and with what the reader trusts. It lists
@@ -76,6 +80,7 @@ func Check(f *Files, t *Trust) (*Report, error) {
 		return q.report, nil
 	}
 	q.openSummary()
+	q.recipe = q.readRecipe()
 	q.bundleAt = q.inLog("the bundle's statement", q.bundle)
 	q.summaryAt = q.bundleAt
 	if q.summary != nil && q.summary != q.bundle {
@@ -87,6 +92,7 @@ func Check(f *Files, t *Trust) (*Report, error) {
 	q.judge()
 	q.statements()
 	q.standing()
+	q.assure()
 	q.remarks()
 	q.report.evidence = q.evidence()
 	q.report.list(q.report.evidence.Dependencies)

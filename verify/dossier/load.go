@@ -26,6 +26,7 @@ const (
 	FileGenesis     = "genesis"
 	FileTrustedRoot = "trusted_root.json" // for cosign
 	FileClusterKey  = "cluster.pub"
+	FileEnds        = attest.EndsSubject // of a shift: how each row ended
 	BundleSuffix    = ".sigstore.json"
 )
 
@@ -78,6 +79,9 @@ func (f *Files) gather(place string, names []string, read func(name string) ([]b
 			return nil, fmt.Errorf("reading the dossier: %w", err)
 		}
 	}
+	if ends, err := read(FileEnds); err == nil { // anything else of that name is no part of the dossier
+		f.Ends = append(f.Ends, ends)
+	}
 	total := 0
 	for _, name := range names {
 		if !strings.HasSuffix(name, BundleSuffix) || name == FileSummary || len(f.Provenances) == maxProvenances {
@@ -96,6 +100,22 @@ func (f *Files) gather(place string, names []string, read func(name string) ([]b
 		return nil, nil
 	}
 	return ReadGenesis(genesis)
+}
+
+// endsAbove returns the ends of the shifts among whose downloaded outputs a file may lie.
+func endsAbove(file string) (found [][]byte) {
+	abs, err := filepath.Abs(file)
+	if err != nil {
+		return nil
+	}
+	for dir := filepath.Dir(abs); dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if _, inRow := attest.RowOf(filepath.ToSlash(strings.TrimPrefix(abs, dir))[1:]); inRow {
+			if ends, err := readBeside(filepath.Join(dir, FileEnds)); err == nil {
+				found = append(found, ends)
+			}
+		}
+	}
+	return found
 }
 
 // ReadGenesis decodes a genesis and checks its founder's signature.

@@ -42,12 +42,7 @@ func (q *inquiry) evidence() policy.Evidence {
 	// The group key must come from the reader, or from a summary that a majority cosigned.
 	// Otherwise whoever has the cluster's key could invent a group and a transcript for it.
 	e.Recomputed = q.recomputed && (len(q.trust.GroupKeys) > 0 || e.Logged)
-	var statement *attest.Recipe
-	if q.bundle != nil && q.bundle.Summary == nil {
-		if r, err := attest.ReadRecipe(q.files.Bundle, nil); err == nil { // its signature was checked
-			statement = r
-		}
-	}
+	statement := q.recipe
 	if q.summary == nil {
 		if statement != nil {
 			e.Agreed = []policy.Party{{Operator: statement.Builder.Operator, Key: keys.ID(q.bundle.PKIX)}}
@@ -73,7 +68,7 @@ func (q *inquiry) evidence() policy.Evidence {
 			e.Matched++
 		}
 	}
-	state(&e, q.provenance(statement))
+	state(&e, statement)
 	return e
 }
 
@@ -98,12 +93,17 @@ func both(a, b []string) (out []string) {
 	return out
 }
 
-// provenance returns what a machine that built states: the bundle's own statement, or one beside it
+// readRecipe returns what a machine that built states: the bundle's own statement, or one beside it
 // that is among the summary's inputs. All provenances of a build contain the digest of the same
-// action, so they name the same commit and packages. It returns nil if there is none.
-func (q *inquiry) provenance(statement *attest.Recipe) *attest.Recipe {
-	if statement != nil {
-		return statement
+// action, so they name the same command, commit and packages. It returns nil if there is none.
+func (q *inquiry) readRecipe() *attest.Recipe {
+	if q.bundle != nil && q.bundle.Summary == nil {
+		if r, err := attest.ReadRecipe(q.files.Bundle, nil); err == nil { // its signature was checked
+			return r
+		}
+	}
+	if q.summary == nil {
+		return nil
 	}
 	for _, raw := range q.files.Provenances {
 		r, err := attest.ReadRecipe(raw, nil)

@@ -26,6 +26,8 @@ type Report struct {
 	Validators int    `json:"validators"` // number demanded
 	Eligible   int    `json:"eligible"`   // number of parties from which they were drawn
 	Simulated  bool   `json:"simulated"`
+	// Assurance says how well the file was checked; nil if the bundle does not hold.
+	Assurance *Assurance `json:"assurance,omitempty"`
 	// Dependencies are the packages that its lock files brought, as those who built it state.
 	Dependencies []Dependency `json:"dependencies,omitempty"`
 	// Log is the statement's place in the log; nil if not proven.
@@ -64,7 +66,8 @@ type Logged struct {
 	CosignedUnix int64 `json:"cosigned_unix,string"`
 }
 
-// Verified reports whether there are no failures.
+// Verified reports whether there are no failures, so the file is genuine. That is also true of a file that
+// nobody built again: ask [Report.Confirmed] before you publish it.
 func (r *Report) Verified() bool { return len(r.Failures) == 0 }
 
 func (r *Report) fail(format string, args ...any) {

@@ -58,6 +58,7 @@ type Request struct {
 	AsOf         string   // a date, or RFC 3339
 	Witnesses    []string // NAME=KEY
 	Quorum       int      // of witnesses
+	Strict       bool     // it is a failure unless the report is Confirmed
 }
 
 // Check reads the files that the request names and checks them. It stops waiting when ctx ends,
@@ -126,11 +127,15 @@ func (r *Request) check() (*Report, error) {
 	if files.Artifact, err = digestOfFile(r.File); err != nil {
 		return nil, unreadable("reading the file: %w", err)
 	}
+	files.Ends = append(files.Ends, endsAbove(r.File)...)
 	report, err := Check(files, t)
 	if err != nil {
 		return nil, unreadable("%w", err)
 	}
 	report.BundleBytes = files.Bundle
+	if r.Strict {
+		report.demandConfirmed()
+	}
 	return report, r.hold(report, files, t.AsOf)
 }
 

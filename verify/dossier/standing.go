@@ -45,6 +45,7 @@ func (q *inquiry) standing() {
 		w, leaf, ok := q.status.Withdrawn(id)
 		switch {
 		case ok && stands(w.WallMillis):
+			q.withdrawn = true
 			q.report.fail("the result was withdrawn on %s (leaf %d of the log): challenge %s found another result: %s", date(w.WallMillis/1000), leaf, w.Challenge, w.Reason)
 		case ok:
 			q.report.claimed("the result was withdrawn later, on %s (leaf %d of the log)", date(w.WallMillis/1000), leaf)

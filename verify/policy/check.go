@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"gavel/internal/assurance"
 )
 
 // Party is a party that got the result in question.
@@ -115,10 +117,12 @@ func (c *checker) agreement() {
 	p, e := c.policy, c.evidence
 	if p.MinValidators > 0 {
 		domains := distinct(c.parties, func(p Party) string { return p.Domain })
-		if got := max(0, len(domains)-1); !e.Summarised {
+		// Only the count matters here, because the verdict has a rule of its own.
+		counted := assurance.Assurance{Verdict: assurance.Reproduced, Confirmations: max(0, len(domains)-1)}
+		if !e.Summarised {
 			c.violated("min_validators", "%d independent rebuilds are wanted, but only a cluster's verification summary can show them, and there is none", p.MinValidators)
-		} else if got < p.MinValidators {
-			c.violated("min_validators", "%d independent rebuilds with this result are wanted, there are %d%s", p.MinValidators, got, named(domains))
+		} else if counted.Meets(assurance.Order{Confirmations: p.MinValidators}) != nil {
+			c.violated("min_validators", "%d independent rebuilds with this result are wanted, there are %d%s", p.MinValidators, counted.Confirmations, named(domains))
 		}
 	}
 	if p.MinOperators > 0 {

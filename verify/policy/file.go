@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"gavel/internal/assurance"
+	"gavel/raftfsm/build"
 	"gavel/verify/typed"
 )
 
@@ -43,11 +45,17 @@ func (p *Policy) verdicts() []string {
 	return p.Verdicts
 }
 
-// defaultVerdicts are the verdicts of builds that others repeated with the same result.
-var defaultVerdicts = []string{"agreed", "judged"}
-
-// knownVerdicts are the verdicts with which a result is delivered.
-var knownVerdicts = []string{"agreed", "judged", "unsampled", "non-deterministic", "environment-dependent"}
+// knownVerdicts are the verdicts with which a result is delivered. defaultVerdicts are those with which it
+// can meet the strict order.
+var knownVerdicts, defaultVerdicts = func() (known, strict []string) {
+	for _, v := range []build.State{build.Agreed, build.Judged, build.Unsampled, build.NonDeterministic, build.EnvironmentDependent} {
+		known = append(known, v.String())
+		if (assurance.Assurance{Verdict: v.Assured(), Confirmations: 1}).Meets(assurance.Strict()) == nil {
+			strict = append(strict, v.String())
+		}
+	}
+	return known, strict
+}()
 
 // Parse reads a policy: a JSON object whose keys, each at most once, are
 //

@@ -31,8 +31,15 @@ func VerifyCommand() *cobra.Command {
 		Long: `Checks whether FILE is what an attestation says, and what that proves. It needs
 no farm and no network.
 
-  gavel verify farm/attestations/BUILD/summary.sigstore.json out/app \
+  gavel verify --strict farm/attestations/BUILD/summary.sigstore.json out/app \
       --cluster ID
+
+The first line begins with one of:
+  verified:       the command succeeded, and others built the same file again
+  genuine, but …  the attestation holds, but the file was not built again, or
+                  a failed command left it, or the farm's summary is missing
+  NOT verified:   something is wrong
+--strict passes only the first. Use it before you publish a file.
 
 BUNDLE is a builder's attestation or the farm's summary. gavel also reads the
 files that gavel submit saved beside it, and checks:
@@ -58,8 +65,8 @@ withdrawal or revocation does not count.
 --open and --source work with a builder's attestation, not with a summary.
 
 Exit status:
-  0  verified: nothing is wrong. Files that are missing are listed as not
-     proven; with --policy you can demand them
+  0  verified, or without --strict genuine. Files that are missing are listed
+     as not proven; with --policy you can demand them
   1  not verified
   2  wrong usage, or a file cannot be read`,
 		Args: cli.Wants("BUNDLE", "FILE"),
@@ -71,10 +78,8 @@ Exit status:
 			}
 			if s.asJSON {
 				err = json.NewEncoder(c.OutOrStdout()).Encode(report)
-			} else if report.Verified() {
-				cli.NewTerminal(c).Print("verified: %s\n%s", args[1], report)
 			} else {
-				cli.NewTerminal(c).Print("NOT verified: %s\n%s", args[1], report)
+				cli.NewTerminal(c).Print("%s: %s\n%s", report.Headline(), args[1], report)
 			}
 			if err == nil && !report.Verified() {
 				err = &cli.Exit{Code: client.ExitFailed, Err: fmt.Errorf("NOT verified: %s", report.Failures[0])}
@@ -83,6 +88,7 @@ Exit status:
 		}),
 	}
 	f := c.Flags()
+	f.BoolVar(&s.request.Strict, "strict", false, "pass only a file that others built again, of a command that succeeded")
 	f.StringVar(&s.request.Key, "key", "", "the public `KEY` that must have signed BUNDLE, in PEM, such as NAME.pub")
 	f.StringVar(&s.request.Cluster, "cluster", "", "the `ID` of the farm that you trust, in hex, as gavel cluster status shows it")
 	f.StringVar(&s.request.Genesis, "genesis", "", "the genesis `FILE` of the farm that you trust (default: the one beside BUNDLE, unchecked)")

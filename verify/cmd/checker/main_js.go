@@ -36,22 +36,26 @@ const (
 func main() {
 	debug.SetGCPercent(collectPercent)
 	debug.SetMemoryLimit(ampleBytes)
-	report, good, err := do(host.Get("job"))
-	switch {
-	case err != nil:
+	a, err := do(host.Get("job"))
+	if err != nil {
 		host.Call("finish", "unusable", err.Error())
-	case good:
-		host.Call("finish", "good", report.String())
-	default:
-		host.Call("finish", "bad", report.String())
+		return
 	}
+	host.Call("finish", a.state, a.report.String(), a.headline)
 }
 
-func do(job js.Value) (_ fmt.Stringer, good bool, err error) {
+// answer is what the page shows.
+type answer struct {
+	state    string // good, genuine or bad: it gives the headline its colour
+	headline string // the words before the name of what was checked
+	report   fmt.Stringer
+}
+
+func do(job js.Value) (_ *answer, err error) {
 	var given dossier.Given
 	if text := job.Get("cluster").String(); text != "" {
 		if given.Cluster, err = parseID("cluster", text); err != nil {
-			return nil, false, err
+			return nil, err
 		}
 	}
 	switch job.Get("kind").String() {
@@ -59,10 +63,16 @@ func do(job js.Value) (_ fmt.Stringer, good bool, err error) {
 		report, err := audit.Run(context.Background(), &tlog.Batching{Source: farm{}}, audit.Options{Cluster: given.Cluster, Progress: func(p audit.Progress) {
 			host.Call("progress", p.Leaves, p.Size, p.Builds, p.Deviations)
 		}})
-		return report, err == nil && report.Clean(), err
+		if err != nil {
+			return nil, err
+		}
+		if report.Clean() {
+			return &answer{"good", "nothing deviates in", report}, nil
+		}
+		return &answer{"bad", "DEVIATIONS in", report}, nil
 	case "build":
 		if err := fetchDossier(&given, job.Get("build").String()); err != nil {
-			return nil, false, err
+			return nil, err
 		}
 	default:
 		given.Bundle, given.Key, given.Parts = job.Get("bundle").String(), job.Get("key").String(), map[string]io.ReaderAt{}
@@ -75,7 +85,16 @@ func do(job js.Value) (_ fmt.Stringer, good bool, err error) {
 		given.File = bufio.NewReaderSize(io.NewSectionReader(chosen{file}, 0, math.MaxInt64), pieceBytes)
 	}
 	report, err := given.Check()
-	return report, err == nil && report.Verified(), err
+	if err != nil {
+		return nil, err
+	}
+	a := &answer{"bad", report.Headline() + ":", report}
+	if report.Confirmed() {
+		a.state = "good"
+	} else if report.Verified() {
+		a.state = "genuine"
+	}
+	return a, nil
 }
 
 func parseID(of, text string) (*dossier.ID, error) {

@@ -46,10 +46,10 @@ func main() {
 
 const manual = `gavel-verify checks what a build farm leaves behind, offline.
 
-  gavel-verify bundle [flags] BUNDLE FILE          one bundle against a file
+  gavel-verify bundle --strict [flags] BUNDLE FILE  one bundle against a file
   gavel-verify audit [flags] --dir DIR | --url URL  a whole log
   gavel-verify audit --export OUT --url URL         a copy of all that an audit needs
-  gavel-verify page [FILE]                         write a page that checks in a browser
+  gavel-verify page [FILE]                          write a page that checks in a browser
 
 --help after a command lists its flags. Exit status: 0 all is well, 1 it is not, 2
 there is nothing that could be checked.
@@ -131,6 +131,7 @@ func bundle(ctx context.Context, args []string, stderr io.Writer) (fmt.Stringer,
 	var r dossier.Request
 	var witnesses list
 	f := flags("bundle", "[flags] BUNDLE FILE", stderr)
+	f.BoolVar(&r.Strict, "strict", false, "pass only a file that others built again, of a command that succeeded")
 	f.StringVar(&r.Cluster, "cluster", "", "the farm's `ID` in hex: the genesis must have it")
 	f.StringVar(&r.Genesis, "genesis", "", "the farm's genesis `FILE` (default: the one beside BUNDLE, taken as given)")
 	f.StringVar(&r.Key, "key", "", "the signer's public `KEY` in PEM")
@@ -157,8 +158,16 @@ func bundle(ctx context.Context, args []string, stderr io.Writer) (fmt.Stringer,
 	if err != nil {
 		return nil, false, false, err
 	}
-	return report, report.Verified(), *asJSON, nil
+	return headed{report, r.File}, report.Verified(), *asJSON, nil
 }
+
+// headed is a report with its first line. Its JSON is the report's.
+type headed struct {
+	*dossier.Report
+	file string
+}
+
+func (h headed) String() string { return fmt.Sprintf("%s: %s\n%s", h.Headline(), h.file, h.Report) }
 
 func auditing(ctx context.Context, args []string, stderr io.Writer, live bool) (fmt.Stringer, bool, bool, error) {
 	r := audit.Request{Out: stderr, Live: live}

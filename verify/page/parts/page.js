@@ -77,8 +77,7 @@ function hear(job, message) {
   } else if (message.state === "unusable") {
     refuse(message.text);
   } else {
-    const words = job.kind === "audit" ? {good: "nothing deviates in", bad: "DEVIATIONS in"} : {good: "verified:", bad: "NOT verified:"};
-    end(message.state, `${words[message.state]} ${job.what}`, message.text);
+    end(message.state, `${message.headline} ${job.what}`, message.text);
   }
 }
 
@@ -113,7 +112,7 @@ function take(more) {
   for (const file of more) files.set(file.name, file);
   const latest = pattern => [...files.keys()].findLast(name => pattern.test(name));
   offer($("bundle"), latest(/^summary\.sigstore\.json$/) ?? latest(/\.sigstore\.json$/));
-  offer($("file"), latest(/^(?!(transcript|manifest|genesis|(status|trusted_root|.*\.sigstore|.*\.dsse)\.json|.*\.pub)$)/));
+  offer($("file"), latest(/^(?!(transcript|manifest|genesis|ends|(status|trusted_root|.*\.sigstore|.*\.dsse)\.json|.*\.pub)$)/));
   offer($("key"), files.has("genesis") ? "" : latest(/\.pub$/));
   $("held").textContent = files.size ? `Files: ${[...files.keys()].join(", ")}` : "No files yet.";
 }

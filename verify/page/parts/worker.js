@@ -59,7 +59,7 @@ globalThis.host = {
     toldAt = performance.now();
     postMessage({progress: {leaves, size, builds, deviations}});
   },
-  finish: (state, text) => postMessage({state, text}),
+  finish: (state, text, headline) => postMessage({state, text, headline}),
 };
 
 async function compile(base64) {

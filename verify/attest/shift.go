@@ -1,0 +1,76 @@
+package attest
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// A shift is many actions, its rows, in one build (api/action). It succeeds even if rows fail. Its result has
+// the files of row 7 below outputs/0007, and a file that says how each row ended.
+const (
+	// ShiftCommand is the first argument of every shift.
+	ShiftCommand = "gavel-shift"
+	// EndsSubject is the file of a shift's result that says how each row ended.
+	EndsSubject = "ends"
+	// MaxRows is how many rows a shift can have.
+	MaxRows = 200
+	// MaxEndsBytes limits the file EndsSubject.
+	MaxEndsBytes = 64 * MaxRows
+)
+
+// Ends is the content of a shift's file EndsSubject. It has a line for each row, such as "0007 exited 1".
+type Ends string
+
+// succeededLine is the line of a row whose command succeeded.
+func succeededLine(row int) string { return fmt.Sprintf("%04d exited 0\n", row) }
+
+// Succeeded reports whether the command of a row succeeded.
+func (e Ends) Succeeded(row int) bool {
+	return strings.Contains("\n"+string(e), "\n"+succeededLine(row))
+}
+
+// FindEnds returns the ends with this SHA-256: those of a shift in which all rows succeeded, or one of
+// the candidates. It returns "" if they are neither.
+func FindEnds(digest [32]byte, candidates ...[]byte) Ends {
+	var all []byte
+	h := sha256.New()
+	for row := range MaxRows {
+		line := []byte(succeededLine(row))
+		all = append(all, line...)
+		if h.Write(line); [32]byte(h.Sum(nil)) == digest {
+			return Ends(all)
+		}
+	}
+	for _, c := range candidates {
+		if len(c) <= MaxEndsBytes && sha256.Sum256(c) == digest {
+			return Ends(c)
+		}
+	}
+	return ""
+}
+
+var rowFile = regexp.MustCompile(`^outputs/([0-9]{4})/`)
+
+// RowOf returns the row that made a file of a shift's result.
+func RowOf(name string) (row int, ok bool) {
+	m := rowFile.FindStringSubmatch(name)
+	if m == nil {
+		return 0, false
+	}
+	row, err := strconv.Atoi(m[1])
+	return row, err == nil
+}
+
+// ShiftEnds returns the SHA-256 of the file EndsSubject. ok is false unless the files are laid out as a
+// shift's result. Another command can lay them out in the same way.
+func ShiftEnds(files []Subject) (digest [32]byte, ok bool) {
+	outside := func(f Subject) bool { return !rowFile.MatchString(f.Name) }
+	if len(files) == 0 || files[0].Name != EndsSubject || slices.ContainsFunc(files[1:], outside) {
+		return digest, false
+	}
+	return files[0].SHA256, true
+}

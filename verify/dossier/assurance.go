@@ -1,0 +1,141 @@
+package dossier
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"gavel/internal/assurance"
+	"gavel/raftfsm/build"
+	"gavel/verify/attest"
+)
+
+// Assurance says how well the file was checked. It means nothing if the report has failures.
+type Assurance struct {
+	// Confirmations is how many parties besides the first got the file. Contradictions is the size of the
+	// largest group that agrees on another result; only the transcript shows it.
+	Confirmations  int    `json:"confirmations"`
+	Contradictions int    `json:"contradictions"`
+	Pool           string `json:"pool,omitempty"`
+	Image          string `json:"image,omitempty"` // its config digest
+	OwnTools       bool   `json:"own_tools"`       // it was built without an image
+	// Failed says that the command did not succeed, or that nothing shows that it did.
+	Failed    bool `json:"failed"`
+	Withdrawn bool `json:"withdrawn"`
+	// Lacks says why the file does not pass --strict. It is empty if the file passes.
+	Lacks string `json:"lacks,omitempty"`
+
+	brief string // Lacks in a few words
+}
+
+// Confirmed reports whether the file is verified in the strict sense: there are no failures, its command
+// succeeded, and others built it again and got the same file.
+func (r *Report) Confirmed() bool {
+	return r.Verified() && r.Assurance != nil && r.Assurance.Lacks == ""
+}
+
+// Headline returns the words that stand before the file's name in the first line of a report. They are
+// "verified" only if the report is [Report.Confirmed].
+func (r *Report) Headline() string {
+	switch {
+	case r.Confirmed():
+		return "verified"
+	case r.Verified() && r.Assurance != nil:
+		return "genuine, but " + r.Assurance.brief
+	}
+	return "NOT verified"
+}
+
+// demandConfirmed makes it a failure if the report is not Confirmed.
+func (r *Report) demandConfirmed() {
+	if r.Verified() && !r.Confirmed() {
+		r.fail("--strict: %s", r.Assurance.Lacks)
+	}
+}
+
+// assure finds out how well the file was checked, and what it lacks for the strict order.
+func (q *inquiry) assure() {
+	recipe := q.recipe
+	var a assurance.Assurance
+	var files []attest.Subject
+	var names []string // of the file among them
+	switch {
+	case q.summary != nil:
+		s := q.summary.Summary
+		a, files, names = s.Assurance(), s.Subjects, q.summary.Subjects
+		if q.recomputed {
+			a.Contradictions = q.record.Transcript.Build.Assurance().Contradictions
+		}
+		a.Withdrawn = q.withdrawn
+	case recipe != nil:
+		a.Image, a.Failed = build.ImageOf(recipe.Platform), recipe.Status != build.StatusExited.String() || recipe.ExitCode != 0
+		for _, f := range recipe.Files {
+			files = append(files, attest.Subject{Name: f.Path, SHA256: f.SHA256})
+		}
+		names = q.bundle.Subjects
+	}
+	row := q.rowFault(files, names)
+	a.Failed = a.Failed || row != nil
+	out := &Assurance{
+		Confirmations: a.Confirmations, Contradictions: a.Contradictions, Pool: a.Pool, Image: a.Image,
+		OwnTools: a.Image == "" && (q.summary != nil || recipe != nil), Failed: a.Failed, Withdrawn: a.Withdrawn,
+	}
+	if err := a.Meets(assurance.Strict()); err != nil {
+		out.brief, out.Lacks = q.lacking(err, row, a.Failed)
+		q.report.notProven("that the file is right: %s", out.Lacks)
+	}
+	if out.OwnTools {
+		q.report.notProven("which tools built it: the build had no image and used the workers' own tools, which no digest covers")
+	} else if a.Image != "" {
+		q.report.claimed("it was built in the image %.80q", a.Image)
+	}
+	q.report.Assurance = out
+}
+
+// lacking puts an error of Meets into words: a few for the first line, and a sentence.
+func (q *inquiry) lacking(err, row error, failed bool) (brief, sentence string) {
+	switch {
+	case errors.Is(row, errEndsMissing):
+		return "perhaps left by a failed command", row.Error()
+	case row != nil:
+		return "left by a failed command", row.Error()
+	case failed:
+		return "left by a failed command", "the command failed, and the file is what it left"
+	case q.summary == nil:
+		return "only its signer's word", "without the cluster's summary nothing shows that the result was built again"
+	case errors.Is(err, assurance.ErrNotRebuilt):
+		return "not built again", err.Error()
+	}
+	return "not confirmed", err.Error()
+}
+
+var errEndsMissing = errors.New("the file is from a shift in which a command failed, and only the shift's output " + FileEnds +
+	" says which. Put that file beside the bundle, as gavel download BUILD --inputs DIR does")
+
+// rowFault returns an error if the file is from a shift, unless a row that succeeded made it. files are
+// the result's, and names are the file's among them.
+func (q *inquiry) rowFault(files []attest.Subject, names []string) error {
+	digest, isShift := attest.ShiftEnds(files)
+	if !isShift || q.recipe != nil && len(q.recipe.Argv) > 0 && q.recipe.Argv[0] != attest.ShiftCommand {
+		return nil
+	}
+	if slices.Contains(names, attest.EndsSubject) { // the shift's own file
+		return nil
+	}
+	ends := attest.FindEnds(digest, q.files.Ends...)
+	if ends == "" {
+		return errEndsMissing
+	}
+	var row int
+	for _, name := range names {
+		if row, _ = attest.RowOf(name); ends.Succeeded(row) {
+			q.report.claimed("row %d of a shift made the file, and that row's command succeeded", row)
+			return nil
+		}
+	}
+	return failedRow(row)
+}
+
+func failedRow(row int) error {
+	return fmt.Errorf("the command of row %d of the shift failed, and the file is what it left", row)
+}
