@@ -32,13 +32,15 @@ PLAIN   = gavel codeberg.org github.com go.opentelemetry.io golang.org google.go
 FAST    = gavel/lab gavel/raftfsm github.com/consensys github.com/klauspost github.com/ulikunitz github.com/zeebo golang.org/x/crypto golang.org/x/sys
 TESTED ?= $(PLAIN:%='-gcflags=%/...=-dwarf=false -N -l') $(FAST:%='-gcflags=%/...=-dwarf=false')
 
-# Long tests try a part of their cases, another one each day: SEED=N repeats one, and
-# WHOLE=1 tries all of them.
-SEED ?= $(shell date +%Y%m%d)
+# Long tests try a part of their cases, and always the same part. SEED=N chooses another one, and
+# WHOLE=1 tries all cases.
+SEED ?= 1
 export GAVEL_TEST_SEED = $(SEED)
+# The property tests' library would take 0 as a request for a random seed.
+export RAPID_SEED = $(patsubst 0,1,$(SEED))
 export GAVEL_TEST_WHOLE = $(WHOLE)
-# Under make test the slowest tests take turns, one in eight each day. QUICK= runs all, as CI does.
-# The tests of the kits for tests are left out too, because most of their time is linking.
+# make test leaves out the tests that call part.Slow, and the tests of lab/kit, because most of their
+# time is linking. QUICK= runs all, as CI does.
 QUICK ?= 1
 REST   = $(if $(and $(QUICK),$(if $(WHOLE),,1)),$$($(GO) list -find ./... | grep -v /lab/kit/),./...)
 
@@ -90,10 +92,10 @@ compiling:
 	@test -e bin/gavel || echo "Fetching and compiling gavel and the libraries that it uses. On a new machine that takes some 2 minutes with two processors; the next time it takes seconds."
 
 # With PID 1 built in, a sandbox does not start the whole test program once more.
-test: $(INIT) ## every package's own tests, without root or Docker; vet is a part of make check
+test: $(INIT) ## the packages' own tests but the slow ones, without root or Docker; vet is a part of make check
 	@test -e bin/tested || echo "Fetching and compiling every package and its tests. With the tests that takes some minutes on a new machine, and less the next time."
 	GAVEL_TEST_QUICK=$(QUICK) $(GO) test $(TESTED) -tags gavel_init -vet=off -timeout 30m -p $(PACKAGES) $(WAITING) $(REST)
-	@test -z "$(QUICK)" -o -n "$(WHOLE)" || echo "Of the slowest tests one in eight ran, chosen by SEED=$(SEED), and none of lab/kit. make test QUICK= runs all of them."
+	@test -z "$(QUICK)" -o -n "$(WHOLE)" || echo "Not run: the slow tests, which call part.Slow, and the tests of lab/kit. make test QUICK= runs them too, and so does CI."
 	@mkdir -p bin && touch bin/tested
 
 # Farms of make sim, two at a time, and what happens in each.

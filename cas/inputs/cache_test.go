@@ -20,6 +20,7 @@ import (
 	"gavel/cas/disk"
 	"gavel/cas/pack"
 	"gavel/cas/tree"
+	"gavel/lab/kit/part"
 )
 
 const epoch = 1_234_567_890
@@ -128,8 +129,7 @@ func TestModesTimesAndOwners(t *testing.T) {
 
 // TestRoundTrip uploads random trees and lays them out: the listings must agree.
 func TestRoundTrip(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := part.Seed(t)
 	rnd := rand.New(rand.NewPCG(seed, 1))
 	r, c := newRemote(t), openCache(t, t.TempDir(), Config{})
 	defer c.Close()

@@ -2,7 +2,6 @@ package sparse
 
 import (
 	"bytes"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -49,7 +48,7 @@ func TestContentIsThatWritten(t *testing.T) {
 // Zeros take no space on the disk, also at the end of a file.
 func TestHolesTakeNoRoom(t *testing.T) {
 	content := make([]byte, 8<<20)
-	content[3<<20] = byte(rand.IntN(255) + 1)
+	content[3<<20] = 1
 	path := filepath.Join(t.TempDir(), "f")
 	f, err := os.Create(path)
 	if err != nil {

@@ -20,6 +20,7 @@ import (
 
 	"gavel/cas"
 	"gavel/cas/disk"
+	"gavel/lab/kit/part"
 )
 
 func newStore(t testing.TB) cas.InProcess {
@@ -298,8 +299,7 @@ func TestDownloadNeverWritesThroughLinks(t *testing.T) {
 // TestLinksStayInside builds random trees of directories and links that the
 // checks accept and asks the kernel where each link leads: never outside.
 func TestLinksStayInside(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := part.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	names := []string{"a", "b", "c"}
 	followed := 0

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"gavel/cas/tree"
+	"gavel/lab/kit/part"
 )
 
 func at(second int) time.Time { return time.Unix(int64(second), 0) }
@@ -38,8 +39,7 @@ func TestOffsets(t *testing.T) {
 // For make, a source is newer than a product exactly if it was newer before. No offset is larger
 // than necessary.
 func TestStaleStaysStale(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := part.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	for range 500 {
 		var files []File

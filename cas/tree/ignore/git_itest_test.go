@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"gavel/lab/kit/part"
 )
 
 // pieces are what random patterns are made of: names that are there, and all that is
@@ -95,8 +97,7 @@ func walk(top, dir string, above *Rules, outer bool) (all, ignored []string, err
 
 // Whatever the patterns, exactly the paths are ignored that git ignores.
 func TestGitIgnoresTheSame(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := part.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	asked, found := 0, 0
 	for range 60 {

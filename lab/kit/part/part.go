@@ -18,7 +18,7 @@ import (
 const (
 	seedVariable  = "GAVEL_TEST_SEED"  // a number; the default is 1
 	wholeVariable = "GAVEL_TEST_WHOLE" // if set to anything, tests run completely
-	quickVariable = "GAVEL_TEST_QUICK" // if set to anything, slow tests take turns
+	quickVariable = "GAVEL_TEST_QUICK" // if set to anything, slow tests are skipped
 )
 
 // Whole returns whether long tests run completely.
@@ -85,20 +85,13 @@ func Some[T any](tb testing.TB, n int, all []T) []T {
 	return some
 }
 
-// turns is how many seeds in a row it takes until every slow test has run.
-const turns = 8
-
-// Slow begins a test that takes half a second of processor time or more. Under `make test` such a test
-// runs with one seed in eight. It always runs under `go test`, `make test QUICK=` and in CI.
+// Slow begins a test that takes half a second of processor time or more. `make test` skips such a
+// test, whatever the seed. It always runs under `go test`, `make test QUICK=` and in CI.
 func Slow(tb testing.TB) {
 	tb.Helper()
-	if !hasTurn(tb) {
-		tb.Skip("slow tests take turns: make test QUICK= runs all of them")
+	if os.Getenv(quickVariable) != "" && !Whole() {
+		tb.Skip("this test is slow: make test QUICK= runs it")
 	}
-}
-
-func hasTurn(tb testing.TB) bool {
-	return Whole() || os.Getenv(quickVariable) == "" || (Seed(tb)+numberOf(tb))%turns == 0
 }
 
 // numberOf returns a number that follows from a test's name.

@@ -37,21 +37,25 @@ func TestWholeIsEverything(t *testing.T) {
 	}
 }
 
-func TestSlowTestsTakeTurns(t *testing.T) {
+// The seed once chose which slow tests run, and the date chose the seed. So make test could pass on
+// one day and fail on the next.
+func TestNoSeedChoosesTests(t *testing.T) {
 	for _, c := range []struct {
 		quick, whole string
-		want         int
-	}{{"1", "", 1}, {"", "", turns}, {"1", "1", turns}} {
+		want         bool
+	}{{"1", "", false}, {"", "", true}, {"1", "1", true}} {
 		t.Setenv(quickVariable, c.quick)
 		t.Setenv(wholeVariable, c.whole)
-		ran := 0
-		for seed := range turns {
-			if t.Setenv(seedVariable, strconv.Itoa(77+seed)); hasTurn(t) {
-				ran++
+		for seed := range 16 {
+			t.Setenv(seedVariable, strconv.Itoa(seed))
+			ran := false
+			t.Run("slow", func(t *testing.T) {
+				Slow(t)
+				ran = true
+			})
+			if ran != c.want {
+				t.Errorf("%+v: with seed %d a slow test runs: %v", c, seed, ran)
 			}
-		}
-		if ran != c.want {
-			t.Errorf("%+v: a slow test runs with %d of %d seeds in a row", c, ran, turns)
 		}
 	}
 }
