@@ -12,12 +12,15 @@ import (
 // modulePath is the path of the module that contains toolchains.
 const modulePath = "golang.org/toolchain"
 
-// goDatabase lists the names under which the go command knows the Go project's checksum
-// database (cmd/go, modfetch/key.go and sumdb.go).
-var goDatabase = map[string]bool{
-	"sum.golang.org":       true,
-	"sum.golang.google.cn": true,
-	"sum.golang.org+033de0ae+Ac4zctda0e5eza+HJyk9SxEdh+s3Ux18htTTAD8OuAn8": true,
+// goDatabaseKey is the public key of the Go project's checksum database (cmd/go, modfetch/key.go).
+const goDatabaseKey = "Ac4zctda0e5eza+HJyk9SxEdh+s3Ux18htTTAD8OuAn8"
+
+// isGoDatabase reports whether the first word of GOSUMDB, NAME or NAME+HASH+KEY, means the Go
+// project's database. The go command has no other database's key built in, so it refuses every
+// other NAME without a key (dbDial in cmd/go).
+func isGoDatabase(word string) bool {
+	parts := strings.SplitN(word, "+", 3)
+	return len(parts) == 1 || len(parts) == 3 && parts[2] == goDatabaseKey
 }
 
 // settings are those of the go command that decide whether it asks the database.
@@ -49,7 +52,7 @@ func (s settings) unvouched() string {
 		return "the database is switched off here (GOSUMDB=off)"
 	case s.filesOnly() && gomodule.MatchPrefixPatterns(s.GONOSUMDB, modulePath):
 		return "it comes from a directory (GOPROXY=" + s.GOPROXY + "), and GONOSUMDB or GOPRIVATE excludes it here"
-	case !goDatabase[database]:
+	case !isGoDatabase(database):
 		return "GOSUMDB names another database than the Go project's"
 	}
 	return ""

@@ -13,18 +13,18 @@ func TestWhatIsVouchedFor(t *testing.T) {
 		s   settings
 		why string // empty: vouched for
 	}{
-		{settings{proxy, "sum.golang.org", ""}, ""},
-		{settings{proxy, "sum.golang.google.cn", ""}, ""},
-		{settings{proxy, "sum.golang.org https://sums.example", ""}, ""}, // a mirror's answers are signed
+		{settings{proxy, "known.example", ""}, ""},
+		{settings{proxy, "known.example+01020304+" + goDatabaseKey, ""}, ""},
+		{settings{proxy, "known.example https://sums.example", ""}, ""}, // a mirror's answers are signed
 		{settings{proxy, "off", ""}, "GOSUMDB=off"},
 		{settings{files, "off", ""}, "GOSUMDB=off"},
 		{settings{proxy, "sums.example+01020304+AAAA", ""}, "another database"},
-		{settings{proxy, "sum.golang.org+01020304+AAAA", ""}, "another database"}, // the name with another key
-		{settings{proxy, "sum.golang.org", "golang.org/*"}, ""},                   // which the go command ignores for toolchains
-		{settings{both, "sum.golang.org", "golang.org"}, ""},
-		{settings{files, "sum.golang.org", ""}, ""},
-		{settings{files, "sum.golang.org", "example.org,golang.org/toolchain"}, "excludes it"},
-		{settings{files, "sum.golang.org", "*"}, "excludes it"},
+		{settings{proxy, "known.example+01020304+AAAA", ""}, "another database"}, // the name with another key
+		{settings{proxy, "known.example", "golang.org/*"}, ""},                   // which the go command ignores for toolchains
+		{settings{both, "known.example", "golang.org"}, ""},
+		{settings{files, "known.example", ""}, ""},
+		{settings{files, "known.example", "example.org,golang.org/toolchain"}, "excludes it"},
+		{settings{files, "known.example", "*"}, "excludes it"},
 	} {
 		if why := c.s.unvouched(); !strings.Contains(why, c.why) || (why == "") != (c.why == "") {
 			t.Errorf("%+v: %q, want %q", c.s, why, c.why)
@@ -92,5 +92,23 @@ func TestFetchSaysWhereNobodyVouches(t *testing.T) {
 				t.Errorf("vouched %v, %q", x.Vouched, x.Unvouched)
 			}
 		})
+	}
+}
+
+// A database without a key counts as the Go project's. That is right only because the go command
+// refuses a name that it does not know, also for a module that is in its cache.
+func TestUnknownDatabaseIsRefused(t *testing.T) {
+	cache := t.TempDir()
+	t.Cleanup(func() { writable(t, cache) })
+	t.Setenv("GOMODCACHE", cache)
+	t.Setenv("GOPROXY", "file://"+filepath.ToSlash(publish(t)))
+	t.Setenv("GONOPROXY", "none")
+	t.Setenv("GONOSUMDB", "none")
+	for _, database := range []string{"unknown.example", "off", "unknown.example"} {
+		t.Setenv("GOSUMDB", database)
+		_, err := Fetch(t.Context(), "1.26.8", "linux", "amd64")
+		if refused := err != nil && strings.Contains(err.Error(), "invalid GOSUMDB"); refused != (database != "off") {
+			t.Errorf("GOSUMDB=%s: %v", database, err)
+		}
 	}
 }

@@ -1,6 +1,7 @@
 package golang
 
 import (
+	"errors"
 	"maps"
 	"net/http/httptest"
 	"os"
@@ -24,6 +25,9 @@ func testProject(t *testing.T, tree map[string]string) string {
 		t.Setenv(name, "")
 	}
 	t.Setenv("GOENV", "off")
+	root := t.TempDir()
+	files.Write(t, root, map[string]string{"go.env": "# GOPROXY=off\nGOPROXY=https://default.example,direct\n"})
+	t.Setenv("GOROOT", root)
 	dir := t.TempDir()
 	files.Write(t, dir, tree)
 	return dir
@@ -118,7 +122,7 @@ func TestProxies(t *testing.T) {
 	})
 	t.Setenv("GOPRIVATE", "corp.example")
 	for setting, want := range map[string]string{
-		"": "https://proxy.golang.org/;otherwise",
+		"": "https://default.example/;otherwise",
 		"https://one.example/x/|two.example,direct": "https://one.example/x/|https://two.example/;otherwise",
 		"https://one.example,off":                   "https://one.example/;",
 		"off":                                       ";",
@@ -154,6 +158,33 @@ func TestProxies(t *testing.T) {
 	}
 }
 
+// Without GOPROXY and GOROOT the go command names the proxy. Without a go command too, only a
+// module that must be downloaded is an error.
+func TestDefaultProxy(t *testing.T) {
+	dir := testProject(t, map[string]string{
+		"go.mod": "module m\ngo 1.21\nrequire example.org/a v1.0.0\n", "go.sum": sums("a v1.0.0"),
+		"bin/go": "#!/bin/sh\ntest \"$* $GOTOOLCHAIN\" = 'env GOPROXY local' && echo https://toolchain.example,direct\n",
+	})
+	t.Setenv("GOROOT", "")
+	t.Setenv("PATH", filepath.Join(dir, "bin"))
+	w, err := Read(t.Context(), nil, dir, []string{"go.sum"}, "/at")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := fetch.New(t.TempDir()).Fetch(t.Context(), w.Files, nil); !errors.Is(err, errNoProxy) {
+		t.Errorf("without a toolchain: %v", err)
+	}
+	if err := os.Chmod(filepath.Join(dir, "bin/go"), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	if w, err = Read(t.Context(), nil, dir, []string{"go.sum"}, "/at"); err != nil {
+		t.Fatal(err)
+	}
+	if from := w.Files[0].From; len(from) != 1 || from[0].URL != "https://toolchain.example/example.org/a/@v/v1.0.0.zip" {
+		t.Errorf("with a toolchain the module comes from %+v", from)
+	}
+}
+
 // A proxy gets the credentials that the go command would send it.
 func TestCredentials(t *testing.T) {
 	dir := testProject(t, map[string]string{
@@ -161,7 +192,7 @@ func TestCredentials(t *testing.T) {
 		"netrc": "machine one.example login ada password secret\ndefault login bob password other\n",
 	})
 	t.Setenv("NETRC", filepath.Join(dir, "netrc"))
-	for proxy, own := range map[string]bool{"https://one.example": true, "http://one.example": false, "https://proxy.golang.org": false} {
+	for proxy, own := range map[string]bool{"https://one.example": true, "http://one.example": false, "https://two.example": false} {
 		t.Setenv("GOPROXY", proxy)
 		w, err := Read(t.Context(), nil, dir, []string{"go.sum"}, "/at")
 		if err != nil {

@@ -12,7 +12,7 @@ import (
 )
 
 // Read is as fetch.Wanted describes it.
-func Read(_ context.Context, _ *fetch.Client, dir string, locks []string, at string) (*fetch.Wanted, error) {
+func Read(ctx context.Context, _ *fetch.Client, dir string, locks []string, at string) (*fetch.Wanted, error) {
 	p := &project{dir: dir}
 	found, err := p.locks(locks)
 	if err != nil {
@@ -24,7 +24,8 @@ func Read(_ context.Context, _ *fetch.Client, dir string, locks []string, at str
 		"GOSUMDB": "off", "GOTOOLCHAIN": "local",
 	}}
 	s := readSettings()
-	from, off, err := s.proxies()
+	goproxy := s.goproxy(ctx)
+	from, off, err := s.proxies(goproxy)
 	if err != nil {
 		return nil, err
 	}
@@ -35,6 +36,9 @@ func Read(_ context.Context, _ *fetch.Client, dir string, locks []string, at str
 				return nil, err
 			}
 			f.Lock = l.name
+			if goproxy == "" && f.Otherwise == nil { // a file that a cache has needs no proxy
+				f.Otherwise = func(context.Context) (string, error) { return "", errNoProxy }
+			}
 			out.Files = append(out.Files, f)
 			if !e.mod {
 				info, err := json.Marshal(struct{ Version string }{e.Version.Version})

@@ -22,29 +22,34 @@ import (
 type settings struct{ file map[string]string }
 
 func readSettings() *settings {
-	s := &settings{file: map[string]string{}}
 	name := os.Getenv("GOENV")
 	if name == "off" {
-		return s
+		return &settings{}
 	}
 	if name == "" {
 		dir, err := os.UserConfigDir()
 		if err != nil {
-			return s
+			return &settings{}
 		}
 		name = filepath.Join(dir, "go", "env")
 	}
+	return &settings{file: readEnv(name)}
+}
+
+// readEnv reads a file of the go command's settings. If it cannot be read, it has none.
+func readEnv(name string) map[string]string {
 	f, err := os.Open(name)
 	if err != nil {
-		return s
+		return nil
 	}
 	defer f.Close()
+	values := map[string]string{}
 	for lines := bufio.NewScanner(f); lines.Scan(); {
 		if key, value, ok := strings.Cut(lines.Text(), "="); ok && !strings.HasPrefix(key, "#") {
-			s.file[strings.TrimSpace(key)] = strings.TrimSpace(value)
+			values[strings.TrimSpace(key)] = strings.TrimSpace(value)
 		}
 	}
-	return s
+	return values
 }
 
 func (s *settings) get(name string) string {
@@ -77,14 +82,31 @@ type proxy struct {
 	skip   bool // the next one is asked after any error
 }
 
-const defaultProxy = "https://proxy.golang.org,direct"
+// errNoProxy is the error for a module that must be downloaded, if nothing says from where.
+var errNoProxy = errors.New("GOPROXY is not set, and this machine has no Go toolchain that names a default: set GOPROXY to the URL of a module proxy, or install Go")
 
-// proxies reads GOPROXY. off says that the list ends with off, so that nothing else is asked.
-func (s *settings) proxies() (list []proxy, off bool, err error) {
-	text := s.get("GOPROXY")
-	if text == "" {
-		text = defaultProxy
+// goproxy returns the user's GOPROXY, or else the default in the toolchain's go.env, or "".
+func (s *settings) goproxy(ctx context.Context) string {
+	if text := s.get("GOPROXY"); text != "" {
+		return text
 	}
+	if root := s.get("GOROOT"); root != "" {
+		if text := readEnv(filepath.Join(root, "go.env"))["GOPROXY"]; text != "" {
+			return text
+		}
+	}
+	// Only the go command knows its GOROOT, because it may be a script of a version manager.
+	c := exec.CommandContext(ctx, "go", "env", "GOPROXY")
+	c.Dir, c.Env = "/", append(os.Environ(), "GOTOOLCHAIN=local", "GOWORK=off", "GOFLAGS=-mod=mod")
+	out, err := c.Output()
+	if err != nil {
+		return ""
+	}
+	return strings.TrimSpace(string(out))
+}
+
+// proxies reads a value of GOPROXY. off says that the list ends with off, so that nothing else is asked.
+func (s *settings) proxies(text string) (list []proxy, off bool, err error) {
 	for text != "" {
 		end := strings.IndexAny(text, ",|")
 		word, skip := text, false
