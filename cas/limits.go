@@ -11,7 +11,7 @@ const (
 	// batchOverheadBytes is the size of a blob's other data in a batch message: 64 hex digits, a
 	// size, a status and their framing.
 	batchOverheadBytes = 128
-	// MaxMissingDigests limits one FindMissingBlobs call to the digests that fit a 4 MiB message.
+	// MaxMissingDigests limits one FindMissingBlobs or BatchUpdateBlobs call to the digests that fit a 4 MiB message.
 	MaxMissingDigests = 1 << 16
 	// MaxResourceNameBytes limits a ByteStream resource name: instance, uuid, digest and a
 	// trailing file name.
@@ -23,6 +23,10 @@ const (
 	// MaxCommandBytes limits an encoded REAPI Command: names, and arguments and environment,
 	// which Linux limits to 2 MiB together.
 	MaxCommandBytes = 4 << 20
+	// MaxListItems limits the items in all lists of one request, Action or Command. A request of 4
+	// MiB has room for 60,000 digests, and Linux starts no command with more than 233,000
+	// arguments and variables.
+	MaxListItems = 1 << 18
 	// copyStreams is how many blobs InProcess copies at the same time, so that a journaling file
 	// system can group their fsyncs.
 	copyStreams = 8

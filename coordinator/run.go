@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -21,6 +22,7 @@ import (
 	"google.golang.org/grpc/keepalive"
 
 	"gavel/api"
+	"gavel/api/execution"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/seal"
 	"gavel/api/secure"
@@ -327,13 +329,14 @@ func (n *node) begin(loop func(context.Context)) {
 
 // serve registers all gRPC services and answers calls until the node stops.
 func (n *node) serve(door *local, storage *server.Server, results *actions.Server) {
-	g := grpc.NewServer(append(flow.Server(),
+	g := grpc.NewServer(slices.Concat(flow.Server(), []grpc.ServerOption{
 		grpc.Creds(secure.Serving(n.encryption.door(secure.GRPC, nil))),
 		grpc.MaxRecvMsgSize(api.MaxMessageBytes), grpc.MaxSendMsgSize(api.MaxAnswerBytes),
 		grpc.MaxConcurrentStreams(maxStreamsPerConnection), grpc.NumStreamWorkers(streamWorkers),
 		grpc.ChainUnaryInterceptor(n.figures.unary, n.fresh, n.catchUp.unary), grpc.ChainStreamInterceptor(n.figures.stream, n.catchUp.stream),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: minPing, PermitWithoutStream: true}),
-		grpc.KeepaliveParams(keepalive.ServerParameters{Time: idlePing, Timeout: pingTimeout}))...)
+		grpc.KeepaliveParams(keepalive.ServerParameters{Time: idlePing, Timeout: pingTimeout}),
+	}, execution.Guard())...)
 	n.health = health.NewServer()
 	n.health.SetServingStatus("", grpc_health_v1.HealthCheckResponse_NOT_SERVING)
 	grpc_health_v1.RegisterHealthServer(g, n.health)

@@ -183,7 +183,7 @@ func (a *Action) platform() *repb.Platform {
 // CommandDigest reads which command an encoded action is for, so that it can be fetched.
 func CommandDigest(action []byte) (cas.Digest, error) {
 	var m repb.Action
-	if err := proto.Unmarshal(action, &m); err != nil {
+	if err := cas.Unmarshal(action, &m); err != nil {
 		return cas.Digest{}, fmt.Errorf("%w: not a REAPI Action: %w", ErrMalformed, err)
 	}
 	d, err := cas.FromProto(m.CommandDigest)
@@ -196,7 +196,7 @@ func CommandDigest(action []byte) (cas.Digest, error) {
 // ReadCommand reads the arguments and the environment of an encoded command alone.
 func ReadCommand(command []byte) (argv []string, env []attest.EnvVar, err error) {
 	var c repb.Command
-	if err := proto.Unmarshal(command, &c); err != nil {
+	if err := cas.Unmarshal(command, &c); err != nil {
 		return nil, nil, fmt.Errorf("%w: not a REAPI Command: %w", ErrMalformed, err)
 	}
 	for _, v := range c.EnvironmentVariables {
@@ -217,10 +217,10 @@ func Decode(action, command []byte) (*Action, error) {
 func (a *Action) decode(action, command []byte) error {
 	var m repb.Action
 	var c repb.Command
-	if err := proto.Unmarshal(action, &m); err != nil {
+	if err := cas.Unmarshal(action, &m); err != nil {
 		return fmt.Errorf("not a REAPI Action: %w", err)
 	}
-	if err := proto.Unmarshal(command, &c); err != nil {
+	if err := cas.Unmarshal(command, &c); err != nil {
 		return fmt.Errorf("not a REAPI Command: %w", err)
 	}
 	named, err := cas.FromProto(m.CommandDigest)

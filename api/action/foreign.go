@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
-	"google.golang.org/protobuf/proto"
 
 	"gavel/cas"
+	"gavel/raftfsm/build"
 	"gavel/verify/attest"
 )
 
@@ -42,10 +42,10 @@ func Foreign(action, command []byte) (*Action, error) {
 func foreign(action, command []byte) (*Action, error) {
 	var m repb.Action
 	var c repb.Command
-	if err := proto.Unmarshal(action, &m); err != nil {
+	if err := cas.Unmarshal(action, &m); err != nil {
 		return nil, fmt.Errorf("not a REAPI Action: %w", err)
 	}
-	if err := proto.Unmarshal(command, &c); err != nil {
+	if err := cas.Unmarshal(command, &c); err != nil {
 		return nil, fmt.Errorf("not a REAPI Command: %w", err)
 	}
 	a := &Action{Argv: c.Arguments, TimeoutMillis: ForeignTimeout, Root: "host"}
@@ -60,6 +60,12 @@ func foreign(action, command []byte) (*Action, error) {
 		if ms := m.Timeout.AsDuration().Milliseconds(); ms > 0 {
 			a.TimeoutMillis = ms
 		}
+	}
+	if a.TimeoutMillis > build.MaxTimeoutMillis {
+		return nil, fmt.Errorf("the timeout is %d ms, at most %d", a.TimeoutMillis, build.MaxTimeoutMillis)
+	}
+	if i := slices.IndexFunc(a.Argv, func(arg string) bool { return strings.ContainsRune(arg, 0) }); i >= 0 {
+		return nil, fmt.Errorf("argument %d of the command has a NUL", i)
 	}
 	if a.WorkDir = path.Clean(c.WorkingDirectory); a.WorkDir == "." {
 		a.WorkDir = ""

@@ -13,10 +13,10 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"gavel/api"
 	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
+	"gavel/cas/tree"
 )
 
 // request is an action that a client wants to have executed.
@@ -60,10 +60,10 @@ func (s *Server) execute(ctx context.Context, j *job, r request) *repb.ExecuteRe
 		err = status.Error(codes.Canceled, cause.Error())
 	} else if errors.Is(err, cas.ErrNotFound) {
 		err = status.Error(codes.FailedPrecondition, err.Error())
-	} else if errors.Is(err, api.ErrNoCluster) || errors.Is(err, api.ErrOutcomeUnknown) {
-		err = status.Error(codes.Unavailable, err.Error())
+	} else if s.ctx.Err() != nil {
+		err = status.Error(codes.Unavailable, "the server stops; try again")
 	}
-	return &repb.ExecuteResponse{Status: status.Convert(err).Proto(), Message: s.messageOf(j)}
+	return &repb.ExecuteResponse{Status: statusOf(err).Proto(), Message: s.messageOf(j)}
 }
 
 // messageOf says where a person finds more.
@@ -123,8 +123,6 @@ func (s *Server) run(ctx context.Context, j *job, r request) (*repb.ExecuteRespo
 	}
 	prepared, err := Prepare(ctx, s.dirs, raw, command)
 	switch {
-	case errors.Is(err, action.ErrMalformed):
-		return nil, status.Error(codes.InvalidArgument, err.Error())
 	case errors.Is(err, cas.ErrNotFound):
 		return nil, s.lacking(ctx, raw, err)
 	case err != nil:
@@ -225,7 +223,7 @@ func (s *Server) readAction(ctx context.Context, d cas.Digest) (raw, command []b
 	}
 	of, err := action.CommandDigest(raw)
 	if err != nil {
-		return nil, nil, status.Error(codes.InvalidArgument, err.Error())
+		return nil, nil, err
 	}
 	if command, err = s.read(ctx, of, cas.MaxCommandBytes); errors.Is(err, cas.ErrNotFound) {
 		return nil, nil, Missing(false, of)
@@ -243,7 +241,10 @@ func (s *Server) lacking(ctx context.Context, client []byte, why error) error {
 	if err != nil {
 		return why
 	}
-	gone, err := s.absent(ctx, root)
+	gone, err := tree.Missing(ctx, s.store, root)
+	if statusOf(err).Code() == codes.InvalidArgument { // no upload would help
+		return err
+	}
 	if err == nil && len(gone) > 0 {
 		return Missing(false, gone...)
 	}

@@ -6,15 +6,12 @@ import (
 	"io"
 	"sync"
 
-	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/proto"
 
 	"gavel/cas"
 	"gavel/cas/client"
-	"gavel/cas/tree"
 )
 
 // directories fetches directories, and remembers them.
@@ -76,10 +73,11 @@ func (s *Server) read(ctx context.Context, d cas.Digest, limit int64) ([]byte, e
 	return raw, err
 }
 
-// Missing tells a client which blobs it must upload, in the form that REAPI prescribes.
+// Missing tells a client which blobs it must upload, in the form that REAPI prescribes. Of very many it
+// names the first.
 func Missing(blake3 bool, ds ...cas.Digest) error {
 	detail := &errdetails.PreconditionFailure{}
-	for _, d := range ds {
+	for _, d := range ds[:min(len(ds), maxMissingNamed)] {
 		detail.Violations = append(detail.Violations, &errdetails.PreconditionFailure_Violation{Type: "MISSING", Subject: cas.Resource{Blake3: blake3, Digest: d}.String()})
 	}
 	text := "an input of the action is not in the store: " + ds[0].String()
@@ -88,51 +86,4 @@ func Missing(blake3 bool, ds ...cas.Digest) error {
 		return status.Error(codes.FailedPrecondition, text)
 	}
 	return s.Err()
-}
-
-// absent lists what of an input tree is not in the store. What a missing directory has cannot be
-// known.
-func (s *Server) absent(ctx context.Context, root cas.Digest) ([]cas.Digest, error) {
-	var out, files []cas.Digest
-	seen := map[cas.Digest]bool{root: true}
-	for level := []cas.Digest{root}; len(level) > 0; {
-		gone, err := s.store.Missing(ctx, level)
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, gone...)
-		lacks := map[cas.Digest]bool{}
-		for _, d := range gone {
-			lacks[d] = true
-		}
-		var next []cas.Digest
-		for _, d := range level {
-			if lacks[d] {
-				continue
-			}
-			raw, err := s.read(ctx, d, tree.MaxDirectoryBytes)
-			if err != nil {
-				return nil, err
-			}
-			var dir repb.Directory
-			if err := proto.Unmarshal(raw, &dir); err != nil {
-				return nil, status.Errorf(codes.InvalidArgument, "blob %s is no directory", d)
-			}
-			for _, n := range dir.Files {
-				if f, err := cas.FromProto(n.Digest); err == nil && !seen[f] {
-					seen[f] = true
-					files = append(files, f)
-				}
-			}
-			for _, n := range dir.Directories {
-				if c, err := cas.FromProto(n.Digest); err == nil && !seen[c] {
-					seen[c] = true
-					next = append(next, c)
-				}
-			}
-		}
-		level = next
-	}
-	gone, err := s.store.Missing(ctx, files)
-	return append(out, gone...), err
 }

@@ -25,6 +25,12 @@ const (
 	// of one invocation have most of them in common.
 	maxKnownDirectories = 64 << 20
 
+	// maxMissingNamed bounds the missing blobs that one answer names: about 1 MiB, so that every client
+	// takes the answer. The client uploads them and hears of the next.
+	maxMissingNamed = 10_000
+	// maxStatusBytes bounds the message of a status.
+	maxStatusBytes = 2048
+
 	// maxTries is how often an action is submitted again while the farm remembers the requests,
 	// after results that are not kept.
 	maxTries = 1000

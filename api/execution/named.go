@@ -2,7 +2,6 @@ package execution
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"strings"
 
@@ -13,7 +12,6 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
-	"gavel/cas/names"
 )
 
 // named is an action as its client names it.
@@ -68,17 +66,10 @@ func actionOf(operation string) (named, error) {
 // Untranslated returns the status for an error of cas/names. What is not the client's to know is
 // logged.
 func Untranslated(ctx context.Context, log *slog.Logger, err error) error {
-	var missing *names.MissingError
-	switch {
-	case cas.StoreFailed(err):
-		return err
-	case errors.As(err, &missing):
-		return Missing(true, missing.Digests...)
-	case errors.Is(err, cas.ErrNotFound):
-		return status.Error(codes.NotFound, err.Error())
-	case errors.Is(err, names.ErrMalformed), errors.Is(err, cas.ErrTooLarge):
-		return status.Error(codes.InvalidArgument, err.Error())
-	case ctx.Err() != nil:
+	if s := statusOf(err); s.Code() != codes.Internal {
+		return s.Err()
+	}
+	if ctx.Err() != nil {
 		return status.FromContextError(ctx.Err()).Err()
 	}
 	log.Error("translating names of blobs", "error", err)

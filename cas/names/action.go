@@ -2,9 +2,11 @@ package names
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 	"google.golang.org/protobuf/proto"
@@ -14,7 +16,7 @@ import (
 )
 
 // ErrMalformed says that a blob is not what its place in an action asks for.
-var ErrMalformed = errors.New("malformed")
+var ErrMalformed = cas.ErrMalformed
 
 // MissingError names blobs, by BLAKE3, that an action needs and the store does not have.
 type MissingError struct{ Digests []cas.Digest }
@@ -38,63 +40,73 @@ func (v View) Action(ctx context.Context, d cas.Digest) (cas.Digest, error) {
 		return cas.Digest{}, err
 	}
 	var m repb.Action
-	if err := proto.Unmarshal(raw, &m); err != nil {
-		return cas.Digest{}, fmt.Errorf("%w: blob %s is no action", ErrMalformed, d)
+	if err := cas.Unmarshal(raw, &m); err != nil {
+		return cas.Digest{}, fmt.Errorf("blob %s is no action: %w", d, err)
 	}
-	w := &rewriting{View: v, done: map[cas.Digest]cas.Digest{}}
-	m.CommandDigest = w.file(ctx, m.CommandDigest)
+	command, err := FromProto(m.CommandDigest)
+	if err != nil {
+		return cas.Digest{}, fmt.Errorf("%w: the command: %w", ErrMalformed, err)
+	}
 	root, err := FromProto(m.InputRootDigest)
 	if err != nil {
 		return cas.Digest{}, fmt.Errorf("%w: the input root: %w", ErrMalformed, err)
 	}
-	root, err = w.directory(ctx, root, 0)
-	if err != nil {
+	w := &rewriting{View: v, done: map[cas.Digest]cas.Digest{}, found: map[cas.Digest]cas.Digest{}}
+	if err := w.find(ctx, []cas.Digest{command}); err != nil {
+		return cas.Digest{}, err
+	}
+	if root, err = w.directory(ctx, root, 0); err != nil {
 		return cas.Digest{}, err
 	}
 	if err := w.check(ctx); err != nil {
 		return cas.Digest{}, err
 	}
-	m.InputRootDigest = root.Proto()
+	m.CommandDigest, m.InputRootDigest = w.found[command].Proto(), root.Proto()
 	return w.write(ctx, &m)
 }
 
-// rewriting is the translation of one action.
+// rewriting is the translation of one action. It ends at the first malformed blob, and goes on after
+// missing ones to name them all. It looks for each blob once, whether it finds it or not.
 type rewriting struct {
 	View
-	done  map[cas.Digest]cas.Digest // directories
-	bytes int64                     // of them
-	files []cas.Digest              // by BLAKE3
-	lacks []cas.Digest              // what has no other name, or no content
-	err   error                     // the first malformed name
+	budget tree.Budget
+	done   map[cas.Digest]cas.Digest // the own names of directories
+	found  map[cas.Digest]cas.Digest // the own names of files; the zero Digest if there is none
+	files  []cas.Digest              // those that have an own name, by BLAKE3
+	lacks  []cas.Digest              // what has no other name, or no content
 }
 
-// file returns the own name of a file. What is wrong with it is noted.
-func (w *rewriting) file(ctx context.Context, p *repb.Digest) *repb.Digest {
-	d, err := FromProto(p)
-	if err != nil {
-		w.err = errors.Join(w.err, fmt.Errorf("%w: %w", ErrMalformed, err))
-		return p
+// find looks up the own names of files. Other machines are asked once for all of them.
+func (w *rewriting) find(ctx context.Context, files []cas.Digest) error {
+	files = slices.DeleteFunc(cas.Unique(files), func(d cas.Digest) bool { _, ok := w.found[d]; return ok })
+	if err := w.table.fetch(ctx, files...); err != nil {
+		return err
 	}
-	own, ok, err := w.table.resolve(ctx, d)
-	switch {
-	case err != nil:
-		w.err = errors.Join(w.err, err)
-	case !ok:
-		w.lacks = append(w.lacks, d)
-	default:
-		w.files = append(w.files, d)
+	for _, d := range files {
+		own, ok, err := w.table.own(d)
+		if err := cmp.Or(err, ctx.Err()); err != nil {
+			return err
+		}
+		if ok {
+			w.found[d], w.files = own, append(w.files, d)
+		} else {
+			w.found[d], w.lacks = cas.Digest{}, append(w.lacks, d)
+		}
 	}
-	return own.Proto()
+	return nil
 }
 
 func (w *rewriting) directory(ctx context.Context, d cas.Digest, depth int) (cas.Digest, error) {
 	if own, ok := w.done[d]; ok {
 		return own, nil
 	}
-	if w.bytes += d.Size; depth > tree.MaxDepth || int64(len(w.done)) >= tree.DefaultLimits.Directories || w.bytes > tree.DefaultLimits.ListBytes {
-		return cas.Digest{}, fmt.Errorf("%w: the inputs have more directories than a farm takes", cas.ErrTooLarge)
+	if depth > tree.MaxDepth {
+		return cas.Digest{}, tree.ErrTooDeep
 	}
-	raw, err := read(ctx, w, d, tree.MaxDirectoryBytes)
+	if err := cmp.Or(ctx.Err(), w.budget.Admit(d)); err != nil {
+		return cas.Digest{}, err
+	}
+	raw, err := cas.ReadAll(ctx, w, d)
 	if errors.Is(err, cas.ErrNotFound) {
 		w.lacks = append(w.lacks, d)
 		w.done[d] = cas.Empty
@@ -104,23 +116,32 @@ func (w *rewriting) directory(ctx context.Context, d cas.Digest, depth int) (cas
 		return cas.Digest{}, err
 	}
 	var m repb.Directory
-	if err := proto.Unmarshal(raw, &m); err != nil {
-		return cas.Digest{}, fmt.Errorf("%w: blob %s is no directory", ErrMalformed, d)
+	if err := w.budget.Decode(raw, &m); err != nil {
+		return cas.Digest{}, fmt.Errorf("directory %s: %w", d, err)
 	}
-	for _, f := range m.Files {
-		f.Digest = w.file(ctx, f.Digest)
+	files := make([]cas.Digest, len(m.Files))
+	for i, f := range m.Files {
+		if files[i], err = FromProto(f.Digest); err != nil {
+			return cas.Digest{}, fmt.Errorf("%w: file %q of directory %s: %w", ErrMalformed, f.Name, d, err)
+		}
+	}
+	if err := w.find(ctx, files); err != nil {
+		return cas.Digest{}, err
+	}
+	for i, f := range m.Files {
+		f.Digest = w.found[files[i]].Proto()
 	}
 	for _, c := range m.Directories {
 		child, err := FromProto(c.Digest)
 		if err != nil {
-			return cas.Digest{}, fmt.Errorf("%w: %w", ErrMalformed, err)
+			return cas.Digest{}, fmt.Errorf("%w: directory %q of directory %s: %w", ErrMalformed, c.Name, d, err)
 		}
 		if child, err = w.directory(ctx, child, depth+1); err != nil {
 			return cas.Digest{}, err
 		}
 		c.Digest = child.Proto()
 	}
-	if len(w.lacks) > 0 || w.err != nil { // the action is refused in the end
+	if len(w.lacks) > 0 { // the action is refused in the end
 		w.done[d] = cas.Empty
 		return cas.Empty, nil
 	}
@@ -143,11 +164,8 @@ func (w *rewriting) write(ctx context.Context, m proto.Message) (cas.Digest, err
 	return d, w.own.Put(ctx, d, bytes.NewReader(raw))
 }
 
-// check returns an error that names what is missing or malformed.
+// check returns an error that names what is missing.
 func (w *rewriting) check(ctx context.Context) error {
-	if w.err != nil {
-		return w.err
-	}
 	gone, err := w.Missing(ctx, w.files)
 	if err != nil {
 		return err

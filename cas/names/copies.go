@@ -52,6 +52,9 @@ func (t *Table) fetch(ctx context.Context, others ...cas.Digest) error {
 			unknown = append(unknown, d)
 		}
 	}
+	if len(unknown) == 0 {
+		return nil
+	}
 	return t.copies.Fetch(ctx, unknown)
 }
 

@@ -2,6 +2,7 @@ package names
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -21,8 +22,9 @@ const maxTreeBytes = 64 << 20
 // for that. Trees of output directories are stored with their new names.
 func (v View) Result(ctx context.Context, r *repb.ActionResult) (*repb.ActionResult, error) {
 	out := proto.CloneOf(r)
+	w := &renaming{View: v, files: map[cas.Digest]cas.Digest{}, trees: map[cas.Digest]*repb.OutputDirectory{}}
 	for _, f := range out.OutputFiles {
-		if err := v.rename(ctx, &f.Digest); err != nil {
+		if err := w.rename(ctx, &f.Digest); err != nil {
 			return nil, err
 		}
 	}
@@ -30,11 +32,10 @@ func (v View) Result(ctx context.Context, r *repb.ActionResult) (*repb.ActionRes
 		if *d == nil {
 			continue
 		}
-		if err := v.rename(ctx, d); err != nil {
+		if err := w.rename(ctx, d); err != nil {
 			return nil, err
 		}
 	}
-	w := &renaming{View: v, trees: map[cas.Digest]*repb.OutputDirectory{}}
 	for _, d := range out.OutputDirectories {
 		if err := w.tree(ctx, d); err != nil {
 			return nil, fmt.Errorf("output directory %q: %w", d.Path, err)
@@ -44,40 +45,54 @@ func (v View) Result(ctx context.Context, r *repb.ActionResult) (*repb.ActionRes
 }
 
 // rename replaces a blob's own name by the one by BLAKE3.
-func (v View) rename(ctx context.Context, p **repb.Digest) error {
+func (w *renaming) rename(ctx context.Context, p **repb.Digest) error {
 	own, err := cas.FromProto(*p)
 	if err != nil {
-		return err
+		return cas.Malformed(err)
+	}
+	other, ok := w.files[own]
+	if !ok {
+		if other, err = w.otherName(ctx, own); err != nil {
+			return err
+		}
+		w.files[own] = other
+	}
+	*p = Proto(other)
+	return nil
+}
+
+// otherName returns the BLAKE3 name of a blob of the view.
+func (v View) otherName(ctx context.Context, own cas.Digest) (cas.Digest, error) {
+	gone, err := v.own.Missing(ctx, []cas.Digest{own}) // the table also knows the blobs of other accounts
+	if err != nil || len(gone) > 0 {
+		return cas.Digest{}, cmp.Or(err, cas.NotFound(own))
 	}
 	other, ok, err := v.table.other(own)
 	if err != nil {
-		return err
+		return cas.Digest{}, err
 	}
-	if !ok {
-		r, err := v.own.Open(ctx, own)
-		if err != nil {
-			return err
-		}
-		h := blake3.New()
-		n, err := io.Copy(h, r)
-		if closing := r.Close(); err == nil {
-			err = closing
-		}
-		if err != nil {
-			return err
-		}
-		other = named(h.Sum(nil), n)
+	if ok {
+		return other, v.table.add(other, own) // a sweep may have taken one of the two names
 	}
-	*p = Proto(other)
-	if !ok {
-		return v.table.record(ctx, other, own)
+	r, err := v.own.Open(ctx, own)
+	if err != nil {
+		return cas.Digest{}, err
 	}
-	return v.table.add(other, own) // also if it was found: a sweep may have taken one of the two names
+	defer r.Close()
+	h := blake3.New()
+	n, err := io.Copy(h, r)
+	if err != nil {
+		return cas.Digest{}, err
+	}
+	other = named(h.Sum(nil), n)
+	return other, v.table.record(ctx, other, own)
 }
 
-// renaming is the translation of a result's output directories, whose messages it changes.
+// renaming is the translation of a result, whose messages it changes.
 type renaming struct {
 	View
+	budget   tree.Budget
+	files    map[cas.Digest]cas.Digest            // the new names of blobs, by their own
 	trees    map[cas.Digest]*repb.OutputDirectory // those that are translated, by their own names
 	bytes    int64                                // of them
 	children map[cas.Digest]*repb.Directory       // of the present one, by their own names
@@ -88,7 +103,7 @@ type renaming struct {
 func (w *renaming) tree(ctx context.Context, d *repb.OutputDirectory) error {
 	at, err := cas.FromProto(d.TreeDigest)
 	if err != nil {
-		return err
+		return cas.Malformed(err)
 	}
 	if same := w.trees[at]; same != nil {
 		d.TreeDigest, d.RootDirectoryDigest = same.TreeDigest, same.RootDirectoryDigest
@@ -100,8 +115,11 @@ func (w *renaming) tree(ctx context.Context, d *repb.OutputDirectory) error {
 	}
 	w.bytes += at.Size
 	var t repb.Tree
-	if err := proto.Unmarshal(raw, &t); err != nil {
-		return fmt.Errorf("%w: blob %s is no tree", ErrMalformed, at)
+	if err := w.budget.Decode(raw, &t); err != nil {
+		return fmt.Errorf("tree %s: %w", at, err)
+	}
+	if t.Root == nil {
+		return fmt.Errorf("%w: tree %s has no root", ErrMalformed, at)
 	}
 	w.children, w.done = map[cas.Digest]*repb.Directory{}, map[cas.Digest]cas.Digest{}
 	for _, c := range t.Children {
@@ -130,7 +148,7 @@ func (w *renaming) tree(ctx context.Context, d *repb.OutputDirectory) error {
 // directory gives all that a directory lists its new name, and returns that of the directory.
 func (w *renaming) directory(ctx context.Context, m *repb.Directory, depth int) (cas.Digest, error) {
 	if depth > tree.MaxDepth {
-		return cas.Digest{}, fmt.Errorf("%w: directories are nested deeper than %d", cas.ErrTooLarge, tree.MaxDepth)
+		return cas.Digest{}, tree.ErrTooDeep
 	}
 	for _, f := range m.Files {
 		if err := w.rename(ctx, &f.Digest); err != nil {
@@ -140,7 +158,7 @@ func (w *renaming) directory(ctx context.Context, m *repb.Directory, depth int) 
 	for _, c := range m.Directories {
 		own, err := cas.FromProto(c.Digest)
 		if err != nil {
-			return cas.Digest{}, err
+			return cas.Digest{}, cas.Malformed(err)
 		}
 		name, ok := w.done[own]
 		if !ok {

@@ -131,10 +131,5 @@ func read(ctx context.Context, from cas.Store, d cas.Digest, limit int64) ([]byt
 	if d.Size > limit {
 		return nil, fmt.Errorf("%w: blob %s has more than %d bytes", cas.ErrTooLarge, d, limit)
 	}
-	r, err := from.Open(ctx, d)
-	if err != nil {
-		return nil, err
-	}
-	raw, err := io.ReadAll(r)
-	return raw, errors.Join(err, r.Close())
+	return cas.ReadAll(ctx, from, d)
 }

@@ -122,7 +122,7 @@ func readMessage(ctx context.Context, view cas.Store, d cas.Digest, maxBytes int
 	if _, err := io.ReadFull(r, raw); err != nil {
 		return err
 	}
-	if err := proto.Unmarshal(raw, m); err != nil {
+	if err := cas.Unmarshal(raw, m); err != nil {
 		return fmt.Errorf("blob %s is not a valid message: %w", d, err)
 	}
 	return nil

@@ -43,6 +43,9 @@ func (s *Server) BatchUpdateBlobs(ctx context.Context, q *repb.BatchUpdateBlobsR
 	if err != nil {
 		return nil, err
 	}
+	if n := len(q.Requests); n > cas.MaxMissingDigests {
+		return nil, invalid("%d blobs in one call, at most %d", n, cas.MaxMissingDigests)
+	}
 	var cost int64
 	for _, r := range q.Requests {
 		cost += int64(len(r.Data))

@@ -2,11 +2,11 @@ package server
 
 import (
 	"context"
+	"fmt"
 	"strconv"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 	"google.golang.org/grpc"
-	"google.golang.org/protobuf/proto"
 
 	"gavel/cas"
 	"gavel/cas/tree"
@@ -45,10 +45,14 @@ func (s *Server) GetTree(q *repb.GetTreeRequest, stream grpc.ServerStreamingServ
 // breadthFirst calls visit for each distinct directory under root.
 func (s *Server) breadthFirst(ctx context.Context, view view, root cas.Digest, visit func(*repb.Directory, int) error) error {
 	queue, seen := []cas.Digest{root}, map[cas.Digest]struct{}{root: {}}
+	var budget tree.Budget
+	if err := budget.Admit(root); err != nil {
+		return s.fail(ctx, err)
+	}
 	for i := 0; i < len(queue); i++ {
 		d := queue[i]
-		if d.Size > tree.MaxDirectoryBytes {
-			return invalid("directory %s is larger than %d bytes", d, tree.MaxDirectoryBytes)
+		if err := ctx.Err(); err != nil {
+			return s.fail(ctx, err)
 		}
 		raw, err := cas.ReadAll(ctx, view, d)
 		if err = s.fail(ctx, err); err != nil {
@@ -58,8 +62,8 @@ func (s *Server) breadthFirst(ctx context.Context, view view, root cas.Digest, v
 			return err
 		}
 		dir := &repb.Directory{}
-		if err := proto.Unmarshal(raw, dir); err != nil {
-			return invalid("blob %s is no directory", d)
+		if err := budget.Decode(raw, dir); err != nil {
+			return s.fail(ctx, fmt.Errorf("directory %s: %w", d, err))
 		}
 		if err := visit(dir, len(raw)); err != nil {
 			return err
@@ -70,12 +74,12 @@ func (s *Server) breadthFirst(ctx context.Context, view view, root cas.Digest, v
 				return err
 			}
 			if _, queued := seen[child]; !queued {
+				if err := budget.Admit(child); err != nil {
+					return s.fail(ctx, err)
+				}
 				seen[child] = struct{}{}
 				queue = append(queue, child)
 			}
-		}
-		if len(queue) > maxTreeDirectories {
-			return invalid("tree has more than %d directories", maxTreeDirectories)
 		}
 	}
 	return nil

@@ -23,6 +23,4 @@ const (
 	// maxTreePageBytes bounds such a message below gRPC's default of 4 MiB, but for
 	// one directory that is larger by itself.
 	maxTreePageBytes = 2 << 20
-	// maxTreeDirectories bounds a GetTree in all.
-	maxTreeDirectories = 200_000
 )

@@ -27,7 +27,7 @@ func (s *Server) fail(ctx context.Context, err error) error {
 		code = codes.DeadlineExceeded
 	case errors.Is(err, cas.ErrNotFound):
 		code = codes.NotFound
-	case errors.Is(err, cas.ErrDigestMismatch), errors.Is(err, cas.ErrTooLarge):
+	case errors.Is(err, cas.ErrDigestMismatch), errors.Is(err, cas.ErrTooLarge), errors.Is(err, cas.ErrMalformed):
 		code = codes.InvalidArgument
 	case errors.Is(err, scope.ErrDenied):
 		code = codes.PermissionDenied

@@ -25,6 +25,9 @@ func (s *Server) Write(stream bspb.ByteStream_WriteServer) error {
 	var messages flow.Receiver
 	defer messages.Release()
 	first, err := messages.Write(stream)
+	if err == io.EOF {
+		return invalid("the stream has no request")
+	}
 	if err != nil {
 		return err
 	}

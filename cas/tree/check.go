@@ -81,7 +81,7 @@ func (c *checker) directory(at cas.Digest, path string, depth int) (*measure, er
 }
 
 func tooDeep(path string) error {
-	return fmt.Errorf("%w: directories are nested deeper than %d at %q…", cas.ErrTooLarge, MaxDepth, path[:min(len(path), 64)])
+	return fmt.Errorf("%w at %q…", ErrTooDeep, path[:min(len(path), 64)])
 }
 
 func (m *measure) add(name Component, below *measure) {

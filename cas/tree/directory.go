@@ -42,14 +42,17 @@ type SymlinkNode struct {
 
 // ParseDirectory decodes and checks a REAPI Directory. It refuses what the canonical form forbids
 // (wrong order, repeats), unknown fields, and all node properties except a file's modification
-// time, because the farm would ignore them.
-func ParseDirectory(raw []byte) (*Directory, error) {
+// time, because the farm would ignore them. Errors wrap cas.ErrMalformed.
+func ParseDirectory(raw []byte) (*Directory, error) { return new(Budget).parse(raw) }
+
+func (b *Budget) parse(raw []byte) (_ *Directory, err error) {
+	defer func() { err = cas.Malformed(err) }()
 	if len(raw) > MaxDirectoryBytes {
 		return nil, fmt.Errorf("directory of %d bytes: %w: at most %d", len(raw), cas.ErrTooLarge, MaxDirectoryBytes)
 	}
 	var m repb.Directory
-	if err := proto.Unmarshal(raw, &m); err != nil {
-		return nil, fmt.Errorf("not a REAPI directory: %w", err)
+	if err := b.Decode(raw, &m); err != nil {
+		return nil, err
 	}
 	if m.NodeProperties != nil || len(m.ProtoReflect().GetUnknown()) > 0 {
 		return nil, errors.New("directory has properties or fields that this farm does not honour")

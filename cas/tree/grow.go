@@ -2,6 +2,7 @@ package tree
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -11,13 +12,21 @@ import (
 
 // WithDirectories returns the root of a tree that also has the directories at the given clean
 // relative paths, and its directories that t lacks, encoded. Where a file or a link stands in the
-// way nothing is added.
+// way nothing is added. The paths and the rewritten directories must be within the
+// limits of a tree.
 func (t *Tree) WithDirectories(paths []string) (root cas.Digest, added map[cas.Digest][]byte, err error) {
-	need := &branch{}
+	need, budget := &branch{}, &Budget{}
+	var branches int64
 	for _, p := range paths {
+		if _, err := checkPath(p); err != nil {
+			return root, nil, cas.Malformed(err)
+		}
 		at := need
 		for name := range strings.SplitSeq(p, "/") {
 			if at.below[name] == nil {
+				if branches++; branches > DefaultLimits.Directories {
+					return root, nil, fmt.Errorf("%w: more than %d directories are to be added", cas.ErrTooLarge, DefaultLimits.Directories)
+				}
 				if at.below == nil {
 					at.below = map[string]*branch{}
 				}
@@ -27,7 +36,7 @@ func (t *Tree) WithDirectories(paths []string) (root cas.Digest, added map[cas.D
 		}
 	}
 	added = map[cas.Digest][]byte{}
-	root, err = t.grow(t.Root, need, added)
+	root, err = t.grow(t.Root, need, added, budget)
 	return root, added, err
 }
 
@@ -35,7 +44,7 @@ func (t *Tree) WithDirectories(paths []string) (root cas.Digest, added map[cas.D
 type branch struct{ below map[string]*branch }
 
 // grow returns the digest of a directory of t, or of a new one, with all that need has.
-func (t *Tree) grow(of cas.Digest, need *branch, added map[cas.Digest][]byte) (cas.Digest, error) {
+func (t *Tree) grow(of cas.Digest, need *branch, added map[cas.Digest][]byte, budget *Budget) (cas.Digest, error) {
 	old := t.dirs[of]
 	if old == nil {
 		old = &Directory{} // new
@@ -57,10 +66,7 @@ func (t *Tree) grow(of cas.Digest, need *branch, added map[cas.Digest][]byte) (c
 	}
 	d := &Directory{Files: old.Files, Directories: slices.Clone(old.Directories), Symlinks: old.Symlinks}
 	for _, name := range slices.Sorted(maps.Keys(need.below)) {
-		component, err := NewComponent(name)
-		if err != nil {
-			return of, err
-		}
+		component := Component{name} // checked with its path
 		if taken[component] {
 			continue
 		}
@@ -69,9 +75,11 @@ func (t *Tree) grow(of cas.Digest, need *branch, added map[cas.Digest][]byte) (c
 			i = len(d.Directories)
 			d.Directories = append(d.Directories, DirectoryNode{Name: component})
 		}
-		if d.Directories[i].Digest, err = t.grow(d.Directories[i].Digest, need.below[name], added); err != nil {
+		below, err := t.grow(d.Directories[i].Digest, need.below[name], added, budget)
+		if err != nil {
 			return of, err
 		}
+		d.Directories[i].Digest = below
 	}
 	slices.SortFunc(d.Directories, func(a, b DirectoryNode) int { return cmp.Compare(a.Name.String(), b.Name.String()) })
 	raw, err := d.Encode()
@@ -79,6 +87,10 @@ func (t *Tree) grow(of cas.Digest, need *branch, added map[cas.Digest][]byte) (c
 		return of, err
 	}
 	grown := cas.Of(raw)
+	// A large directory that the tree has at many places is written anew for each.
+	if err := budget.Admit(grown); err != nil {
+		return of, err
+	}
 	if t.dirs[grown] == nil {
 		added[grown] = raw
 	}

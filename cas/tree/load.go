@@ -4,10 +4,14 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"sync"
 
 	"gavel/cas"
 )
+
+// ErrTooDeep says that a tree has more than MaxDepth levels. It wraps cas.ErrTooLarge.
+var ErrTooDeep = fmt.Errorf("%w: directories are nested deeper than %d", cas.ErrTooLarge, MaxDepth)
 
 // Totals are the sizes of an expanded tree.
 type Totals struct {
@@ -24,36 +28,61 @@ type Tree struct {
 }
 
 // Load fetches all directories of the tree under root, one level at a time, and checks them and
-// the limits l. It fetches no files.
+// the limits l. It fetches no files. If the tree is refused, the error wraps cas.ErrMalformed or
+// cas.ErrTooLarge.
 func Load(ctx context.Context, from cas.Fetcher, root cas.Digest, l Limits) (*Tree, error) {
 	t := &Tree{Root: root, dirs: map[cas.Digest]*Directory{}}
 	l = l.orDefault()
-	if err := t.fetch(ctx, from, l); err != nil {
+	if err := t.fetch(ctx, from, l, nil); err != nil {
 		return nil, fmt.Errorf("loading tree %s: %w", root, err)
 	}
 	if err := t.check(l); err != nil {
-		return nil, fmt.Errorf("tree %s refused: %w", root, err)
+		return nil, fmt.Errorf("tree %s refused: %w", root, cas.Malformed(err))
 	}
 	return t, nil
 }
 
-func (t *Tree) fetch(ctx context.Context, from cas.Fetcher, l Limits) error {
-	if !fits(t.Root) {
-		return fmt.Errorf("root directory: %w: its listing has %d bytes, at most %d", cas.ErrTooLarge, t.Root.Size, MaxDirectoryBytes)
+// Missing returns the directories and files of the tree under root that a store lacks, as far as its
+// directories are there. It has DefaultLimits.
+func Missing(ctx context.Context, from interface {
+	cas.Fetcher
+	Missing(context.Context, []cas.Digest) ([]cas.Digest, error)
+}, root cas.Digest) (missing []cas.Digest, _ error) {
+	t := &Tree{Root: root, dirs: map[cas.Digest]*Directory{}}
+	err := t.fetch(ctx, from, DefaultLimits, func(level []cas.Digest) ([]cas.Digest, error) {
+		gone, err := from.Missing(ctx, level)
+		for _, d := range gone {
+			t.dirs[d] = &Directory{}
+		}
+		missing = append(missing, gone...)
+		return slices.DeleteFunc(slices.Clone(level), func(d cas.Digest) bool { return t.dirs[d] != nil }), err
+	})
+	if err != nil {
+		return nil, err
 	}
-	var listBytes int64
+	gone, err := from.Missing(ctx, t.Files())
+	return cas.Unique(append(missing, gone...)), err
+}
+
+// fetch fills t.dirs. choose, unless nil, returns the directories of a level that are fetched, and
+// fills in the others itself.
+func (t *Tree) fetch(ctx context.Context, from cas.Fetcher, l Limits, choose func([]cas.Digest) ([]cas.Digest, error)) (err error) {
+	budget := &Budget{limits: l}
+	if err := budget.Admit(t.Root); err != nil {
+		return err
+	}
 	level := []cas.Digest{t.Root}
 	for depth := 0; len(level) > 0; depth++ {
 		if depth > MaxDepth {
-			return fmt.Errorf("%w: directories are nested deeper than %d", cas.ErrTooLarge, MaxDepth)
+			return ErrTooDeep
 		}
-		for _, d := range level {
-			listBytes += d.Size
+		chosen := level
+		if choose != nil {
+			if chosen, err = choose(level); err != nil {
+				return err
+			}
 		}
-		if n := int64(len(t.order) + len(level)); n > l.Directories || listBytes > l.ListBytes {
-			return fmt.Errorf("%w: more than %d directories or %d bytes of listings", cas.ErrTooLarge, l.Directories, l.ListBytes)
-		}
-		if err := t.fetchLevel(ctx, from, level); err != nil {
+		if err := t.fetchLevel(ctx, from, chosen, budget); err != nil {
 			return err
 		}
 		var next []cas.Digest
@@ -62,6 +91,9 @@ func (t *Tree) fetch(ctx context.Context, from cas.Fetcher, l Limits) error {
 			for _, child := range t.dirs[d].Directories {
 				_, known := t.dirs[child.Digest]
 				if _, queued := seen[child.Digest]; !known && !queued {
+					if err := budget.Admit(child.Digest); err != nil {
+						return err
+					}
 					seen[child.Digest] = struct{}{}
 					next = append(next, child.Digest)
 				}
@@ -73,14 +105,14 @@ func (t *Tree) fetch(ctx context.Context, from cas.Fetcher, l Limits) error {
 	return nil
 }
 
-func (t *Tree) fetchLevel(ctx context.Context, from cas.Fetcher, level []cas.Digest) error {
+func (t *Tree) fetchLevel(ctx context.Context, from cas.Fetcher, level []cas.Digest, budget *Budget) error {
 	var mu sync.Mutex
 	return from.Fetch(ctx, level, func(d cas.Digest, r io.Reader) error {
 		raw := make([]byte, d.Size)
 		if _, err := io.ReadFull(r, raw); err != nil {
 			return err
 		}
-		dir, err := ParseDirectory(raw)
+		dir, err := budget.parse(raw)
 		if err != nil {
 			return fmt.Errorf("directory %s: %w", d, err)
 		}

@@ -30,7 +30,7 @@ func (s *Server) Rename(ctx context.Context, in *gavelv1.RenameRequest) (*gavelv
 	view := s.Names.View(s.Blobs.View(account))
 	if len(in.Result) > 0 {
 		r := &repb.ActionResult{}
-		if err := proto.Unmarshal(in.Result, r); err != nil {
+		if err := cas.Unmarshal(in.Result, r); err != nil {
 			return nil, status.Errorf(codes.InvalidArgument, "the result cannot be read: %v", err)
 		}
 		if r, err = view.Result(ctx, r); err != nil {

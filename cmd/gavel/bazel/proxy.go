@@ -156,7 +156,7 @@ func proxy(ctx context.Context, term *cli.Terminal, f *proxyFlags) error {
 		return err
 	}
 	defer s.Close()
-	g := grpc.NewServer(grpc.MaxRecvMsgSize(api.MaxMessageBytes), grpc.MaxSendMsgSize(api.MaxAnswerBytes))
+	g := grpc.NewServer(append(execution.Guard(), grpc.MaxRecvMsgSize(api.MaxMessageBytes), grpc.MaxSendMsgSize(api.MaxAnswerBytes))...)
 	execution.NewProxy(farm.CASConn(), s).Register(g)
 	stop := context.AfterFunc(ctx, g.Stop)
 	defer stop()

@@ -1,0 +1,47 @@
+package tree
+
+import (
+	"fmt"
+	"sync/atomic"
+
+	"google.golang.org/protobuf/proto"
+
+	"gavel/cas"
+)
+
+// Budget counts what one walk over a client's directories reads or writes, and ends the walk at the
+// limits of a tree. The walk must visit each distinct directory once. The zero Budget has
+// DefaultLimits. It is safe for concurrent use. Its errors wrap cas.ErrTooLarge or cas.ErrMalformed.
+type Budget struct {
+	limits                      Limits
+	directories, bytes, entries atomic.Int64
+}
+
+// Admit counts a directory. Call it before the directory is read.
+func (b *Budget) Admit(d cas.Digest) error {
+	if !fits(d) {
+		return fmt.Errorf("directory %s: %w: its listing has %d bytes, at most %d", d, cas.ErrTooLarge, d.Size, MaxDirectoryBytes)
+	}
+	if l := b.limits.orDefault(); b.directories.Add(1) > l.Directories || b.bytes.Add(d.Size) > l.ListBytes {
+		return fmt.Errorf("%w: more than %d directories or %d bytes of listings", cas.ErrTooLarge, l.Directories, l.ListBytes)
+	}
+	return nil
+}
+
+// Decode counts the entries of a REAPI Directory or Tree, and then decodes it.
+func (b *Budget) Decode(raw []byte, m proto.Message) error {
+	if err := b.addEntries(cas.CountItems(raw, m)); err != nil {
+		return err
+	}
+	if err := proto.Unmarshal(raw, m); err != nil {
+		return cas.Malformed(fmt.Errorf("not a REAPI directory: %w", err))
+	}
+	return nil
+}
+
+func (b *Budget) addEntries(n int64) error {
+	if most := b.limits.orDefault().Entries; b.entries.Add(n) > most {
+		return fmt.Errorf("%w: more than %d entries", cas.ErrTooLarge, most)
+	}
+	return nil
+}
