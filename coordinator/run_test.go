@@ -30,7 +30,7 @@ import (
 	"gavel/verify/keys"
 )
 
-func check(t *testing.T, err error) {
+func check(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
@@ -39,20 +39,20 @@ func check(t *testing.T, err error) {
 
 // cluster is three nodes of this process, each on its own directory.
 type cluster struct {
-	t       *testing.T
+	t       testing.TB
 	configs []Config
 	genesis *raftfsm.Genesis
 	stops   []func()
 }
 
-func newKey(t *testing.T, path string) *keys.Signer {
+func newKey(t testing.TB, path string) *keys.Signer {
 	s, err := keys.Create(path, keys.Ed25519)
 	check(t, err)
 	return s
 }
 
 // newCluster writes genesis, keys and configurations of n nodes.
-func newCluster(t *testing.T, n int) *cluster {
+func newCluster(t testing.TB, n int) *cluster {
 	t.Helper()
 	dir := t.TempDir()
 	admin, farm := newKey(t, filepath.Join(dir, "admin.key")), newKey(t, filepath.Join(dir, "cluster.key"))
