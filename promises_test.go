@@ -37,7 +37,8 @@ const generated = "gavel/api/gavel/v1"
 func (p *program) goAPI(every bool) []string {
 	var lines []string
 	for path, u := range p.units {
-		if u.ours() && u.Name != "main" && path != generated {
+		internal := strings.Contains(path+"/", "/internal/") // no other module can import it
+		if u.ours() && u.Name != "main" && path != generated && !internal {
 			lines = append(lines, goAPI(u.types, every)...)
 		}
 	}
