@@ -58,9 +58,10 @@ var rooms = []room{
 	{"raftfsm/draw", pureLeaves[:2], nil},
 	{"raftfsm/auction", pureLeaves[:3], nil},
 	{"internal/assurance", nil, nil},
+	{"internal/format", nil, nil},
 	{"raftfsm/build", pureLeaves[:5], nil},
-	{"coordinator", []string{"raftfsm", "api", "cas", "daemon", "verify"}, anything},
-	{"worker", append([]string{"sandbox", "verify", "cas", "api", "daemon"}, pureLeaves...), anything},
+	{"coordinator", []string{"raftfsm", "api", "cas", "daemon", "internal/format", "verify"}, anything},
+	{"worker", append([]string{"sandbox", "verify", "cas", "api", "daemon", "internal/format"}, pureLeaves...), anything},
 	// What both of them are as processes; it knows no farm.
 	{"daemon", nil, []string{"golang.org/x/net", "golang.org/x/sys"}},
 	{"sandbox", nil, isolation},
@@ -85,7 +86,7 @@ var rooms = []room{
 	// machine itself: a second one would have to be audited against the first.
 	{"verify/evidence", append([]string{"raftfsm", "verify"}, leaves...), []string{"github.com/cyberphone/json-canonicalization"}},
 	{"verify/dossier", append([]string{"raftfsm", "verify"}, leaves...), nil},
-	{"verify/audit", append([]string{"raftfsm", "verify"}, leaves...), nil},
+	{"verify/audit", append([]string{"raftfsm", "internal/format", "verify"}, leaves...), nil},
 	// The small program is all of verify/ and the state machine, and nothing else.
 	{"verify/cmd", append([]string{"raftfsm", "verify"}, leaves...), nil},
 	// It looks into archives; what verifies a bundle does not need to.

@@ -124,6 +124,9 @@ func start(ctx context.Context, c Config, in Surroundings) (_ *node, err error) 
 			err = errors.Join(err, n.stop())
 		}
 	}()
+	if err := c.checkFormat(); err != nil {
+		return nil, err
+	}
 	if err := os.MkdirAll(c.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("making the node's directory: %w", err)
 	}
@@ -155,6 +158,9 @@ func start(ctx context.Context, c Config, in Surroundings) (_ *node, err error) 
 	links := newPeers(&c, g, commandKey{signer}, n.encryption, in.dialing())
 	n.links = links
 	n.onStop(links.Close)
+	if err := n.markFormat(); err != nil {
+		return nil, err
+	}
 	if err := n.openMembership(g, signer.ID); err != nil {
 		return nil, err
 	}

@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"strconv"
 	"testing"
+
+	"gavel/internal/format"
 )
 
 // Operators look up in docs/OPERATING.md what gavel version prints, so the newest format
@@ -22,7 +24,10 @@ func TestDataFormatIsDocumented(t *testing.T) {
 	if newest, _ := strconv.Atoi(string(rows[len(rows)-1][1])); newest != DataFormat {
 		t.Errorf("docs/OPERATING.md ends with data format %d, this release writes %d", newest, DataFormat)
 	}
-	const beside = 3 // formats that change files other than snapshots: 7, 8 and 9
+	if format.Current != DataFormat {
+		t.Errorf("directories are marked with data format %d, this release writes %d", format.Current, DataFormat)
+	}
+	const beside = 4 // formats that change files other than snapshots: 7, 8, 9 and 10
 	if formats := snapshotVersionGuarded - snapshotVersion + 1; formats+beside != DataFormat {
 		t.Errorf("snapshots have %d versions since the first release, and data formats are up to %d", formats, DataFormat)
 	}

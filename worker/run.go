@@ -19,6 +19,7 @@ import (
 	"gavel/cas/client"
 	"gavel/cas/inputs"
 	"gavel/daemon"
+	"gavel/internal/format"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/sandbox"
@@ -47,6 +48,9 @@ func RunWith(ctx context.Context, c Config, replace func(*Parts) error) (err err
 	if c.Dir, err = filepath.Abs(c.Dir); err != nil {
 		return fmt.Errorf("finding the worker's directory: %w", err)
 	}
+	if err := format.Check(format.Worker(c.Dir)...); err != nil {
+		return err
+	}
 	if err := os.MkdirAll(filepath.Join(c.Dir, "sandbox"), 0o755); err != nil {
 		return fmt.Errorf("making the worker's directory: %w", err)
 	}
@@ -61,6 +65,9 @@ func RunWith(ctx context.Context, c Config, replace func(*Parts) error) (err err
 		return err
 	}
 	closers = append(closers, lock.Close)
+	if err := format.Mark(format.Worker(c.Dir)...); err != nil {
+		return err
+	}
 	file, log, err := c.log().Open(c.Host.Reopen)
 	if err != nil {
 		return err

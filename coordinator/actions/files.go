@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"gavel/cas/small"
+	"gavel/internal/format"
 	"gavel/raftfsm/wire"
 )
 
@@ -70,7 +71,7 @@ func (s *Server) Sweep(ctx context.Context, before time.Time) error {
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil // the cache is empty, or another coordinator sweeps too
 		}
-		if err != nil || e.IsDir() {
+		if err != nil || e.IsDir() || e.Name() == format.Name {
 			return errors.Join(err, ctx.Err())
 		}
 		info, err := e.Info()

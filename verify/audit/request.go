@@ -10,8 +10,10 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
+	"gavel/internal/format"
 	"gavel/raftfsm"
 	"gavel/raftfsm/wire"
 	"gavel/verify/tlog"
@@ -43,16 +45,17 @@ func (r *Request) source() (tlog.Source, string, error) {
 	case r.Source != nil:
 		return r.Source, "farm " + r.Cluster + r.Genesis, nil
 	case r.Dir != "" && r.URL == "" && r.Served == "":
-		return tlog.DirSource(r.Dir), r.Dir, isDirectory(r.Dir)
+		return tlog.DirSource(r.Dir), r.Dir, checkDirectory(r.Dir)
 	case r.Served != "" && r.Dir == "" && r.URL == "":
-		return tlog.DirSource(r.Served), r.Served, isDirectory(r.Served)
+		return tlog.DirSource(r.Served), r.Served, checkDirectory(r.Served)
 	case r.URL != "" && r.Dir == "" && r.Served == "":
 		return tlog.HTTPSource(r.URL, nil), r.URL, nil
 	}
 	return nil, "", fmt.Errorf("%w: name one log", ErrUnusable)
 }
 
-func isDirectory(dir string) error {
+// checkDirectory refuses a path that is no directory, and a log of a newer data format.
+func checkDirectory(dir string) error {
 	info, err := os.Stat(dir)
 	switch {
 	case err != nil:
@@ -60,13 +63,20 @@ func isDirectory(dir string) error {
 	case !info.IsDir():
 		return fmt.Errorf("%w: %s is not a directory", ErrUnusable, dir)
 	}
+	if err := format.Check(dir); err != nil {
+		return fmt.Errorf("%w: %w", ErrUnusable, err)
+	}
 	return nil
 }
 
 // options reads what the request names.
 func (r *Request) options() (o Options, err error) {
 	if r.Dir != "" {
-		o.List = func() ([]string, error) { return ListDir(r.Dir) }
+		o.List = func() ([]string, error) {
+			all, err := ListDir(r.Dir)
+			// A plain copy of a node's log has the mark, which checkDirectory has read.
+			return slices.DeleteFunc(all, func(path string) bool { return path == format.Name }), err
+		}
 		o.Sums = func() ([]byte, error) { return readSumsFile(r.Dir) }
 	}
 	if o.Cluster, err = r.cluster(); err != nil {

@@ -18,6 +18,7 @@ import (
 	"gavel/api/client"
 	"gavel/api/refusal"
 	"gavel/cas"
+	"gavel/internal/format"
 )
 
 // Exit is an error with its exit status. If err is nil, nothing more is printed, because the
@@ -88,7 +89,7 @@ func StatusOf(err error) int {
 	switch {
 	case errors.Is(err, api.ErrNoCluster), cas.StoreFailed(err):
 		return client.ExitNoFarm
-	case errors.As(err, &before), errors.As(err, &byFarm):
+	case errors.As(err, &before), errors.As(err, &byFarm), errors.Is(err, format.ErrRefused):
 		return client.ExitUsage
 	}
 	switch status.Code(err) {

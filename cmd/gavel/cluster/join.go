@@ -112,6 +112,9 @@ func (n *newcomer) join(ctx context.Context, term *cli.Terminal) error {
 
 // prepare sets the keys and the configuration, and reports whether an earlier run has finished.
 func (n *newcomer) prepare(ctx context.Context) (before bool, err error) {
+	if err := n.CheckFormat(); err != nil {
+		return false, err
+	}
 	if g, err := coordinator.LoadGenesis(n.Dir.Genesis()); err == nil && g.Digest() != n.invited.Cluster {
 		return false, cli.Refused(fmt.Errorf("%s belongs to another farm: nothing was done. Name another directory with --dir", n.Dir))
 	}

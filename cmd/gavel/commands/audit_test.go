@@ -13,6 +13,7 @@ import (
 	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/builds"
 	"gavel/cmd/gavel/commands"
+	"gavel/internal/format"
 	"gavel/lab/kit/audittest"
 	"gavel/lab/kit/part"
 	"gavel/raftfsm/build"
@@ -54,6 +55,9 @@ func TestAuditCommand(t *testing.T) {
 		if !strings.Contains(text, says) {
 			t.Errorf("the report does not say %q:\n%s", says, text)
 		}
+	}
+	if err := format.Mark(dir); err != nil { // as in a plain copy of a node's log
+		t.Fatal(err)
 	}
 	gavel(0, "audit", "export", "-o", again, "--dir", dir)
 	if _, says := gavel(2, "audit", "export", "-o", again, "--dir", dir); !strings.Contains(says, again+" is not empty") || strings.Contains(says, "can be audited") {

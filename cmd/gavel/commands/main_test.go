@@ -1,7 +1,11 @@
 package commands_test
 
 import (
+	"context"
 	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -11,8 +15,14 @@ import (
 	"time"
 
 	"gavel/api/client"
+	"gavel/api/client/farmdir"
+	"gavel/api/invitation"
 	"gavel/cmd/gavel/commands"
+	"gavel/cmd/gavel/founding"
+	"gavel/internal/format"
 	"gavel/lab/kit/farmtest"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
 )
 
 func TestMain(m *testing.M) { farmtest.Main(m) }
@@ -200,4 +210,86 @@ func TestSecondSignalEnds(t *testing.T) {
 	if how := c.ProcessState.Sys().(syscall.WaitStatus); how.Signal() != syscall.SIGINT {
 		t.Errorf("it ended with %v", c.ProcessState)
 	}
+}
+
+// An older release once started on a newer store and answered "not found". Each command refuses each
+// directory of a newer format that it would open, in one line and before it changes anything.
+func TestNewerDataFormatIsRefused(t *testing.T) {
+	t.Setenv("GAVEL_FARM", "")
+	t.Chdir(t.TempDir())
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	s := &founding.Settings{Coordinators: 2, Workers: 1, Listen: "127.0.0.1:0", Mirror: true}
+	must(os.Mkdir("farm", 0o755))
+	must(s.ChoosePorts())
+	must(founding.CreateFarm("farm", s))
+	must(farmdir.WriteJSON("farm/up.json", s))
+	must(founding.WriteConfigs("farm", s))
+	if code, _, said := farmtest.Call(t.Context(), "cluster", "init", "--dir", "machine", "--listen", "127.0.0.1:0", "--store", "elsewhere"); code != client.ExitDone {
+		t.Fatal(said)
+	}
+	for _, dir := range []string{"machine", "machine/coordinator"} {
+		if _, err := os.Stat(filepath.Join(dir, format.Name)); err != nil {
+			t.Errorf("gavel cluster init writes no mark: %v", err)
+		}
+	}
+	invited := func(role escrow.Role) string {
+		v, err := invitation.New(build.JoinInvitation{Role: role}, s.Endpoints(), func([]byte) ([]byte, error) { return []byte("signed"), nil })
+		must(err)
+		return v.Text()
+	}
+	const (
+		second = "farm/coordinator-2 farm/coordinator-2/tlog farm/coordinator-2/store farm/coordinator-2/store/actions"
+		worker = "farm/worker-1 farm/worker-1/cache farm/worker-1/images"
+	)
+	for command, dirs := range map[string]string{
+		"up --dir farm": "farm farm/store farm/store/actions farm/coordinator-1 " + second + " " + worker,
+		"up --dir new":  "new",
+		"coordinator --config farm/coordinator-2/coordinator-2.json":                 second,
+		"coordinator --config machine/coordinator.json":                              "machine machine/coordinator elsewhere elsewhere/actions",
+		"coordinator --config machine/coordinator.json --store other":                "other",
+		"worker --config farm/worker-1/worker-1.json":                                worker,
+		"cluster init --dir new --listen 127.0.0.1:0 --store other":                  "new other",
+		"cluster join --dir new --listen 127.0.0.1:0 " + invited(escrow.Coordinator): "new new/store",
+		"worker join --dir new " + invited(escrow.Worker):                            "new",
+		"audit --farm farm":                   "farm",
+		"audit --dir farm/coordinator-2/tlog": "farm/coordinator-2/tlog",
+	} {
+		for _, dir := range strings.Fields(dirs) {
+			mark := filepath.Join(dir, format.Name)
+			must(os.MkdirAll(dir, 0o755))
+			must(os.WriteFile(mark, fmt.Appendln(nil, format.Current+1), 0o644))
+			before := snapshot(t)
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // ends a node that has started
+			code, _, said := farmtest.Call(ctx, strings.Fields(command)...)
+			cancel()
+			want := fmt.Sprintf("%s has data format %d, but this gavel reads formats up to %d: use a release", dir, format.Current+1, format.Current)
+			if code != client.ExitUsage || !strings.Contains(said, want) || strings.Count(said, "\n") != 1 {
+				t.Fatalf("gavel %s ends with %d and says %q, want %q", command, code, said, want)
+			}
+			if after := snapshot(t); !maps.Equal(before, after) {
+				t.Fatalf("gavel %s refuses %s, but changes %v to %v", command, dir, before, after)
+			}
+			must(os.Remove(mark))
+		}
+	}
+}
+
+// snapshot describes everything below the working directory.
+func snapshot(t *testing.T) map[string]string {
+	t.Helper()
+	all := map[string]string{}
+	if err := filepath.Walk(".", func(path string, info fs.FileInfo, err error) error {
+		if err == nil {
+			all[path] = fmt.Sprint(info.Mode(), info.Size(), info.ModTime())
+		}
+		return err
+	}); err != nil {
+		t.Fatal(err)
+	}
+	return all
 }

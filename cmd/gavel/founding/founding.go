@@ -20,6 +20,7 @@ import (
 	"gavel/api/refusal"
 	"gavel/api/seal"
 	"gavel/coordinator"
+	"gavel/internal/format"
 	"gavel/lab/kit/cheat"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -178,7 +179,7 @@ func CheckNew(dir farmdir.Dir) error {
 	}
 	ours := []string{"keys", "genesis.bin", farmdir.LockName, farmdir.NodesLockName}
 	for _, e := range entries {
-		if !slices.Contains(ours, e.Name()) && !strings.HasPrefix(e.Name(), ".genesis-") && !strings.HasPrefix(e.Name(), ".up.json-") {
+		if !slices.Contains(ours, e.Name()) && !format.IsMark(e.Name()) && !strings.HasPrefix(e.Name(), ".genesis-") && !strings.HasPrefix(e.Name(), ".up.json-") {
 			return refusal.Because(fmt.Errorf("%s has no farm, but it contains %q: nothing was done. Name a new or empty directory with --dir", dir, e.Name()))
 		}
 	}

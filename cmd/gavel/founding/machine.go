@@ -15,6 +15,7 @@ import (
 	"gavel/api/seal"
 	"gavel/cas/remote"
 	"gavel/coordinator"
+	"gavel/internal/format"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/verify/keys"
@@ -118,6 +119,9 @@ func (m *Machine) makeKeys(signing, sealing string) error {
 	if err := coordinator.PrepareDir(m.Dir.Node(MachineNode)); err != nil {
 		return err
 	}
+	if err := format.Mark(string(m.Dir), m.Dir.Node(MachineNode)); err != nil {
+		return err
+	}
 	if !there(sealing) {
 		if err := newLogKey(sealing); err != nil {
 			return err
@@ -129,6 +133,9 @@ func (m *Machine) makeKeys(signing, sealing string) error {
 
 // Found makes a farm whose only coordinator is this machine's, and returns the cluster's id.
 func (m *Machine) Found(ctx context.Context, private bool) (id build.ID, err error) {
+	if err := m.CheckFormat(); err != nil {
+		return id, err
+	}
 	own := []string{m.Dir.Keys(), m.Dir.Genesis(), m.Dir.File(), m.Dir.Node(MachineNode)}
 	unfinished := m.Dir.Node(unfinishedName)
 	if err = m.refuseAny(m.ConfigFile()); err == nil && !there(unfinished) {

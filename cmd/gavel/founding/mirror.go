@@ -3,7 +3,6 @@ package founding
 import (
 	"fmt"
 	"os"
-	"path/filepath"
 	"syscall"
 
 	"gavel/api/client/farmdir"
@@ -16,7 +15,7 @@ func storeOf(d farmdir.Dir, s *Settings, i int) (string, error) {
 	if !s.Mirror || i == 1 {
 		return d.Store(), nil
 	}
-	own := filepath.Join(d.Node(CoordinatorName(i)), "store")
+	own := mirroredStore(d, i)
 	if there(own) || !there(d.Store()) {
 		return own, nil
 	}

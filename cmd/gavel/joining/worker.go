@@ -19,6 +19,7 @@ import (
 	"gavel/api/client/farmdir"
 	"gavel/api/invitation"
 	"gavel/cmd/gavel/cli"
+	"gavel/internal/format"
 	"gavel/raftfsm"
 	"gavel/raftfsm/escrow"
 	"gavel/verify/keys"
@@ -86,6 +87,9 @@ func (n *newcomer) check() error {
 // join writes the key before the farm hears of it, and the configuration last. So a second run
 // continues wherever the first has stopped.
 func (n *newcomer) join(ctx context.Context, term *cli.Terminal, v *invitation.Invitation) error {
+	if err := format.Check(format.Worker(n.dir)...); err != nil {
+		return err
+	}
 	path, cluster := filepath.Join(n.dir, ConfigName), hex.EncodeToString(v.Cluster[:])
 	old, err := worker.ReadConfig(path)
 	joined := err == nil
@@ -140,6 +144,9 @@ func (n *newcomer) key(ctx context.Context, path string, joined bool) (*keys.Sig
 		return keys.Load(ctx, path)
 	}
 	if err := os.MkdirAll(n.dir, 0o700); err != nil {
+		return nil, err
+	}
+	if err := format.Mark(n.dir); err != nil {
 		return nil, err
 	}
 	return keys.Create(path, keys.Ed25519)

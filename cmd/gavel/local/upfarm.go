@@ -25,6 +25,7 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/founding"
 	"gavel/coordinator"
+	"gavel/internal/format"
 	"gavel/sandbox/slack"
 	"gavel/verify/keys"
 )
@@ -69,6 +70,9 @@ const (
 
 // openFarm makes the farm in dir, or prepares the existing one. It starts no node.
 func openFarm(dir farmdir.Dir, want *founding.Settings, given func(flag string) bool, say func(format string, args ...any)) (_ *upFarm, err error) {
+	if err := founding.CheckFormat(dir); err != nil {
+		return nil, err
+	}
 	if there, err := founding.ReadSettings(dir); err == nil && there == nil {
 		if err := want.Validate(); err != nil { // before anything is made
 			return nil, err
@@ -103,6 +107,9 @@ func openFarm(dir farmdir.Dir, want *founding.Settings, given func(flag string) 
 		return nil, err
 	}
 	if err := f.settings.CheckPorts(founding.PortPatience); err != nil {
+		return nil, err
+	}
+	if err := format.Mark(string(dir)); err != nil { // each node marks its own directories
 		return nil, err
 	}
 	if f.settings.Everywhere() {

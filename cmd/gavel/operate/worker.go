@@ -11,6 +11,7 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/joining"
 	"gavel/daemon"
+	"gavel/internal/format"
 	"gavel/lab/kit/cheat"
 	"gavel/verify/typed"
 	"gavel/worker"
@@ -90,6 +91,9 @@ it away. At 16 MiB the worker renames the file to NAME.1 by itself.`,
 				return cli.Usage("which worker? Give --config FILE, or --name, --dir and the other flags in its usage")
 			}
 			if err := given.daemon.apply(c, &cfg.LogFormat, &cfg.LogLevel, &cfg.MetricsListen, &cfg.MetricsRemote); err != nil {
+				return err
+			}
+			if err := format.Check(format.Worker(cfg.Dir)...); err != nil { // before it says that it runs
 				return err
 			}
 			if !tethered && cfg.LogFile != daemon.Stderr {

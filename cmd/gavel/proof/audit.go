@@ -19,6 +19,7 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/founding"
 	"gavel/coordinator/publish"
+	"gavel/internal/format"
 	"gavel/verify/audit"
 	"gavel/verify/tlog"
 )
@@ -145,6 +146,9 @@ func auditSource(ctx context.Context, r *audit.Request, farm, key string) error 
 	if dir == "" {
 		return servedLog(ctx, r, farm, key)
 	}
+	if err := format.Check(string(dir)); err != nil {
+		return err
+	}
 	switch {
 	case r.Cluster != "":
 		if err := isCluster(dir, r.Cluster); err != nil {
@@ -244,6 +248,9 @@ func longestLog(d farmdir.Dir, r *audit.Request, names ...string) error {
 		note, err := farmdir.ReadFile(filepath.Join(dir, tlog.CheckpointPath), tlog.MaxNoteBytes)
 		if err != nil {
 			continue // this coordinator has no log yet, or runs on another machine
+		}
+		if err := format.Check(d.Node(name), dir); err != nil {
+			return err
 		}
 		c, err := tlog.ReadUnverified(note)
 		if err != nil {

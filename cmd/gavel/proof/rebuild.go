@@ -19,6 +19,7 @@ import (
 	"gavel/cas/layout"
 	"gavel/cmd/gavel/builds"
 	"gavel/cmd/gavel/cli"
+	"gavel/internal/format"
 	"gavel/sandbox"
 	"gavel/sandbox/image"
 	"gavel/sandbox/rootfs"
@@ -114,6 +115,9 @@ func (b *bench) places(f *LocalFlags) error {
 		}
 		dir = temp
 		b.close = append(b.close, func() error { return rootfs.Remove(temp) })
+	}
+	if err := format.Check(format.Worker(dir)...); err != nil { // it may be a worker's
+		return err
 	}
 	abs, err := filepath.Abs(dir)
 	if err == nil {

@@ -12,10 +12,17 @@ import (
 // Unpack starts the farm of an archive in testdata/released. The other files of the archive lie beside its directory.
 func Unpack(t *testing.T, archive string) *Farm {
 	t.Helper()
+	f := UnpackStopped(t, archive)
+	f.Start()
+	return f
+}
+
+// UnpackStopped is Unpack without the start.
+func UnpackStopped(t *testing.T, archive string) *Farm {
+	t.Helper()
 	dir := t.TempDir()
 	unpack(t, archive, dir)
 	f := &Farm{T: t, Dir: filepath.Join(dir, "farm")}
-	f.Start()
 	t.Cleanup(f.end)
 	return f
 }

@@ -1,0 +1,43 @@
+package founding
+
+import (
+	"cmp"
+	"path/filepath"
+
+	"gavel/api/client/farmdir"
+	"gavel/coordinator"
+	"gavel/internal/format"
+	"gavel/raftfsm"
+)
+
+// CheckFormat refuses the directory of gavel up if it, or that of one of its nodes, has a newer data
+// format. It writes nothing.
+func CheckFormat(d farmdir.Dir) error {
+	if err := format.Check(string(d)); err != nil { // first, because its settings may be unreadable then
+		return err
+	}
+	s, err := ReadSettings(d)
+	if err != nil || s == nil {
+		return err
+	}
+	var dirs []string
+	for i := 1; i <= min(s.Coordinators, raftfsm.MaxCoordinators); i++ {
+		dirs = append(dirs, format.Coordinator(d.Node(CoordinatorName(i)), d.Store())...)
+		dirs = append(dirs, format.Coordinator(d.Node(CoordinatorName(i)), mirroredStore(d, i))...)
+	}
+	for i := 1; i <= min(s.Workers, maxUpWorkers); i++ {
+		dirs = append(dirs, format.Worker(d.Node(WorkerName(i)))...)
+	}
+	return format.Check(dirs...)
+}
+
+// mirroredStore is the store of coordinator i, from 2 up, in a farm that mirrors.
+func mirroredStore(d farmdir.Dir, i int) string {
+	return filepath.Join(d.Node(CoordinatorName(i)), "store")
+}
+
+// CheckFormat refuses a machine if one of its directories has a newer data format. It writes nothing.
+func (m *Machine) CheckFormat() error {
+	c := coordinator.Config{Dir: m.Dir.Node(MachineNode), Store: cmp.Or(m.Store, m.Dir.Store())}
+	return format.Check(append([]string{string(m.Dir)}, format.Coordinator(c.Dir, c.StoreDir())...)...)
+}
