@@ -59,8 +59,9 @@ var rooms = []room{
 	{"raftfsm/auction", pureLeaves[:3], nil},
 	{"internal/assurance", nil, nil},
 	{"internal/format", nil, nil},
+	{"internal/localuser", nil, []string{"golang.org/x/sys", "google.golang.org/grpc"}},
 	{"raftfsm/build", pureLeaves[:5], nil},
-	{"coordinator", []string{"raftfsm", "api", "cas", "daemon", "internal/format", "verify"}, anything},
+	{"coordinator", []string{"raftfsm", "api", "cas", "daemon", "internal/format", "internal/localuser", "verify"}, anything},
 	{"worker", append([]string{"sandbox", "verify", "cas", "api", "daemon", "internal/format"}, pureLeaves...), anything},
 	// What both of them are as processes; it knows no farm.
 	{"daemon", nil, []string{"golang.org/x/net", "golang.org/x/sys"}},

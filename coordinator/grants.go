@@ -28,10 +28,14 @@ func grantees(fsm *raftfsm.FSM) map[build.ID]bool {
 // sweepGrants removes the old grants of all other accounts, which CI jobs have left. Grants of kept
 // blobs stay, because statements are derived with the requester's rights.
 func (s *stores) sweepGrants(ctx context.Context, stay map[build.ID]bool, before time.Time) error {
+	families := make(map[scope.Family]bool, len(stay)) // an account's users stay with it
+	for account := range stay {
+		families[scope.FamilyOf(account)] = true
+	}
 	return s.here.accounts.Sweep(ctx, scope.Expiry{
 		Remove: before, Hide: before.Add(s.retain / 2),
 		Unneeded: func(account [32]byte, d cas.Digest) bool {
-			if stay[account] {
+			if families[scope.FamilyOf(account)] {
 				return false
 			}
 			missing, err := s.here.kept.Missing(ctx, []cas.Digest{d})

@@ -28,11 +28,13 @@ func TestGrantsOfClosedAccountsAreSwept(t *testing.T) {
 	must(err)
 	grants, open, closed, blobs := s.here.accounts, build.ID{1}, build.ID{2}, []cas.Digest{cas.Of([]byte("input")), cas.Of([]byte("action"))}
 	must(s.here.kept.Put(ctx, blobs[1], strings.NewReader("action")), grants.Grant(ctx, open, blobs), grants.Grant(ctx, closed, blobs))
+	user := new(scope.Users).Add(open, "machine", 1000) // its grant stays with the account
+	must(grants.Grant(ctx, user, blobs[:1]))
 	for _, want := range []struct {
 		age    time.Duration
 		listed int
 		reads  bool
-	}{{time.Hour, 4, true}, {6 * time.Hour, 3, true}, {9 * time.Hour, 3, false}} {
+	}{{time.Hour, 5, true}, {6 * time.Hour, 4, true}, {9 * time.Hour, 4, false}} {
 		listed := 0
 		must(s.sweepGrants(ctx, map[build.ID]bool{open: true}, time.Now().Add(want.age-s.retain)))
 		must(grants.Each(ctx, func([32]byte, cas.Digest) error { listed++; return nil }))

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"path/filepath"
 	"runtime"
 	"sync"
@@ -16,7 +15,6 @@ import (
 	bspb "google.golang.org/genproto/googleapis/bytestream"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/emptypb"
 
@@ -33,8 +31,8 @@ import (
 )
 
 // local serves the Remote Execution API to programs of this machine that have no key, such as
-// Bazel. They share one account, which builds in the private pool. Others use gavel proxy, which
-// has a key.
+// Bazel. They share one account, which builds in the private pool, and each user sees only their own part
+// of it. Others use gavel proxy, which has a key.
 type local struct {
 	repb.UnimplementedExecutionServer
 	longrunningpb.UnimplementedOperationsServer
@@ -43,6 +41,7 @@ type local struct {
 	logKey  *seal.PrivateKey
 	caller  func(context.Context) ([32]byte, error) // by the call's token
 	node    *node
+	machine string // see machineName
 	notes   *execution.Notes
 	results repb.ActionCacheServer // set before the first call
 
@@ -53,7 +52,7 @@ type local struct {
 }
 
 func (n *node) openLocal(ctx context.Context) (*local, error) {
-	l := &local{config: &n.config, caller: n.service.Caller, node: n, opening: make(chan struct{}, 1)}
+	l := &local{config: &n.config, caller: n.service.Caller, node: n, machine: machineName(), opening: make(chan struct{}, 1)}
 	if n.config.LocalKey == "" {
 		return l, nil
 	}
@@ -68,36 +67,14 @@ func (n *node) openLocal(ctx context.Context) (*local, error) {
 	return l, nil
 }
 
-// errNoKey tells how to use the Remote Execution API from elsewhere.
-var errNoKey = status.Error(codes.Unauthenticated, "this call has no key. Programs of the farm's own machine need none if the farm is private; everywhere else run gavel proxy, and give its address instead of this one")
-
-// Caller returns the account for which a call of the Remote Execution API is made.
-func (l *local) Caller(ctx context.Context) ([32]byte, error) {
-	if api.HasToken(ctx) {
-		return l.caller(ctx)
+// enter returns the server that acts for this machine's programs, and a context that names the caller's user.
+func (l *local) enter(ctx context.Context) (*execution.Server, context.Context, error) {
+	u, err := l.user(ctx)
+	if err != nil {
+		return nil, nil, err
 	}
-	if l.key == nil || !fromHere(ctx) && ctx.Value(ownCall{}) == nil {
-		return [32]byte{}, errNoKey
-	}
-	return l.node.service.AccountOf(l.key.ID)
-}
-
-// fromHere reports whether a call comes from this machine.
-func fromHere(ctx context.Context) bool {
-	p, ok := peer.FromContext(ctx)
-	if !ok {
-		return false
-	}
-	a, ok := p.Addr.(*net.TCPAddr)
-	return ok && a.IP.IsLoopback()
-}
-
-// enter returns the server that acts for this machine's programs.
-func (l *local) enter(ctx context.Context) (*execution.Server, error) {
-	if err := l.admit(ctx); err != nil {
-		return nil, err
-	}
-	return l.server(ctx)
+	s, err := l.server(ctx)
+	return s, u.In(ctx), err
 }
 
 // server is enter for a caller that was admitted.
@@ -198,20 +175,20 @@ func (l *local) close() error {
 
 // Execute implements repb.ExecutionServer.
 func (l *local) Execute(q *repb.ExecuteRequest, stream grpc.ServerStreamingServer[longrunningpb.Operation]) error {
-	s, err := l.enter(stream.Context())
+	s, ctx, err := l.enter(stream.Context())
 	if err != nil {
 		return err
 	}
-	return s.Execute(q, stream)
+	return s.Execute(q, streamOf[longrunningpb.Operation]{stream, ctx})
 }
 
 // WaitExecution implements repb.ExecutionServer.
 func (l *local) WaitExecution(q *repb.WaitExecutionRequest, stream grpc.ServerStreamingServer[longrunningpb.Operation]) error {
-	s, err := l.enter(stream.Context())
+	s, ctx, err := l.enter(stream.Context())
 	if err != nil {
 		return err
 	}
-	return s.WaitExecution(q, stream)
+	return s.WaitExecution(q, streamOf[longrunningpb.Operation]{stream, ctx})
 }
 
 // stream serves what a command prints, while it runs.
@@ -219,16 +196,16 @@ func (l *local) stream(q *bspb.ReadRequest, to bspb.ByteStream_ReadServer) (take
 	if !execution.IsStdout(q.ResourceName) {
 		return false, nil
 	}
-	s, err := l.enter(to.Context())
+	s, ctx, err := l.enter(to.Context())
 	if err != nil {
 		return true, err
 	}
-	return true, s.ReadStdout(q, to)
+	return true, s.ReadStdout(q, streamOf[bspb.ReadResponse]{to, ctx})
 }
 
 // GetOperation implements longrunningpb.OperationsServer.
 func (l *local) GetOperation(ctx context.Context, q *longrunningpb.GetOperationRequest) (*longrunningpb.Operation, error) {
-	s, err := l.enter(ctx)
+	s, ctx, err := l.enter(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -237,7 +214,7 @@ func (l *local) GetOperation(ctx context.Context, q *longrunningpb.GetOperationR
 
 // ListOperations implements longrunningpb.OperationsServer.
 func (l *local) ListOperations(ctx context.Context, q *longrunningpb.ListOperationsRequest) (*longrunningpb.ListOperationsResponse, error) {
-	s, err := l.enter(ctx)
+	s, ctx, err := l.enter(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -246,7 +223,7 @@ func (l *local) ListOperations(ctx context.Context, q *longrunningpb.ListOperati
 
 // CancelOperation implements longrunningpb.OperationsServer.
 func (l *local) CancelOperation(ctx context.Context, q *longrunningpb.CancelOperationRequest) (*emptypb.Empty, error) {
-	s, err := l.enter(ctx)
+	s, ctx, err := l.enter(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -255,7 +232,7 @@ func (l *local) CancelOperation(ctx context.Context, q *longrunningpb.CancelOper
 
 // DeleteOperation implements longrunningpb.OperationsServer.
 func (l *local) DeleteOperation(ctx context.Context, q *longrunningpb.DeleteOperationRequest) (*emptypb.Empty, error) {
-	s, err := l.enter(ctx)
+	s, ctx, err := l.enter(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -264,7 +241,7 @@ func (l *local) DeleteOperation(ctx context.Context, q *longrunningpb.DeleteOper
 
 // WaitOperation implements longrunningpb.OperationsServer.
 func (l *local) WaitOperation(ctx context.Context, q *longrunningpb.WaitOperationRequest) (*longrunningpb.Operation, error) {
-	s, err := l.enter(ctx)
+	s, ctx, err := l.enter(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -5,18 +5,17 @@ import (
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
-	"gavel/api"
 	"gavel/api/execution"
 	gavelv1 "gavel/api/gavel/v1"
 )
 
 // admit returns an error unless a call is of this machine's programs.
 func (l *local) admit(ctx context.Context) error {
-	if api.HasToken(ctx) || l.key == nil || !fromHere(ctx) {
-		return errNoKey
-	}
-	return nil
+	_, err := l.user(ctx)
+	return err
 }
 
 // tell gives the farm notes about the invocations of this machine's programs.
@@ -47,4 +46,13 @@ func (c notedCache) GetActionResult(ctx context.Context, q *repb.GetActionResult
 		c.local.notes.Cached(ctx, r)
 	}
 	return r, err
+}
+
+// UpdateActionResult implements repb.ActionCacheServer. It refuses users: the cache checks only that the build is
+// the account's, so a user could name another's build and then read its outputs.
+func (c notedCache) UpdateActionResult(ctx context.Context, q *repb.UpdateActionResultRequest) (*repb.ActionResult, error) {
+	if u, err := c.local.user(ctx); err == nil && u.Blobs != nil {
+		return nil, status.Error(codes.PermissionDenied, "the action cache takes only results that this farm delivered, and has them already")
+	}
+	return c.ActionCacheServer.UpdateActionResult(ctx, q)
 }

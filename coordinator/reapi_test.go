@@ -34,9 +34,9 @@ type keyless struct {
 	streams bspb.ByteStreamClient
 }
 
-func newRemote(t *testing.T, address string) *keyless {
+func newRemote(t *testing.T, address string, options ...grpc.DialOption) *keyless {
 	t.Helper()
-	conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	conn, err := grpc.NewClient(address, append(options, grpc.WithTransportCredentials(insecure.NewCredentials()))...)
 	check(t, err)
 	t.Cleanup(func() { check(t, conn.Close()) })
 	return &keyless{t, repb.NewExecutionClient(conn), longrunningpb.NewOperationsClient(conn), repb.NewActionCacheClient(conn),

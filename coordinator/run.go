@@ -36,6 +36,7 @@ import (
 	"gavel/coordinator/service"
 	"gavel/coordinator/window"
 	"gavel/daemon"
+	"gavel/internal/localuser"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/verify/keys"
@@ -299,7 +300,7 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 	}
 	n.onStop(door.close)
 	results := actions.New(actions.Config{
-		Dir: files.actionsDir(), Copies: files.results, Caller: door.Caller, Known: n.service.Known, Blobs: files.access, Names: files.names, Build: n.service.Find, Log: n.log,
+		Dir: files.actionsDir(), Copies: files.results, Caller: door.Caller, AccountOf: files.access.AccountOf, Known: n.service.Known, Blobs: files.access, Names: files.names, Build: n.service.Find, Log: n.log,
 	})
 	door.results = results
 	n.begin(door.resume)
@@ -336,7 +337,7 @@ func (n *node) begin(loop func(context.Context)) {
 // serve registers all gRPC services and answers calls until the node stops.
 func (n *node) serve(door *local, storage *server.Server, results *actions.Server) {
 	g := grpc.NewServer(slices.Concat(flow.Server(), []grpc.ServerOption{
-		grpc.Creds(secure.Serving(n.encryption.door(secure.GRPC, nil))),
+		grpc.Creds(localuser.Credentials(secure.Serving(n.encryption.door(secure.GRPC, nil)), n.in.UserOf)),
 		grpc.MaxRecvMsgSize(api.MaxMessageBytes), grpc.MaxSendMsgSize(api.MaxAnswerBytes),
 		grpc.MaxConcurrentStreams(maxStreamsPerConnection), grpc.NumStreamWorkers(streamWorkers),
 		grpc.ChainUnaryInterceptor(n.figures.unary, n.fresh, n.catchUp.unary), grpc.ChainStreamInterceptor(n.figures.stream, n.catchUp.stream),

@@ -43,6 +43,7 @@ type cluster struct {
 	configs []Config
 	genesis *raftfsm.Genesis
 	stops   []func()
+	in      Surroundings
 }
 
 func newKey(t testing.TB, path string) *keys.Signer {
@@ -100,7 +101,7 @@ func newCluster(t testing.TB, n int) *cluster {
 func (c *cluster) start(i int) {
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
-	go func() { ended <- Run(ctx, c.configs[i]) }()
+	go func() { ended <- RunIn(ctx, c.configs[i], c.in) }()
 	stopped := false
 	c.stops[i] = func() {
 		if stopped {

@@ -11,6 +11,7 @@ import (
 
 	"gavel/cas/remote"
 	"gavel/coordinator/consensus"
+	"gavel/internal/localuser"
 	"gavel/raftfsm"
 )
 
@@ -19,6 +20,8 @@ import (
 type Surroundings struct {
 	// Listen listens for gRPC on a HOST:PORT.
 	Listen func(address string) (net.Listener, error)
+	// UserOf returns the id of the user at the other end of a connection that Listen has accepted.
+	UserOf func(net.Conn) (uint32, error)
 	// Dial connects to the gRPC of another coordinator.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 	// Stream listens for Raft on a HOST:PORT and connects to the Rafts of others.
@@ -44,6 +47,9 @@ func (s Surroundings) dialing() grpc.DialOption {
 func (s Surroundings) orMachine() Surroundings {
 	if s.Listen == nil {
 		s.Listen = func(address string) (net.Listener, error) { return net.Listen("tcp", address) }
+	}
+	if s.UserOf == nil {
+		s.UserOf = localuser.Of
 	}
 	if s.Applied == nil {
 		s.Applied = func(*raftfsm.FSM, raftfsm.Applied) {}

@@ -122,7 +122,7 @@ func (s *Server) confirm(p *Prepared, client []byte, r request, given *repb.Acti
 		return
 	}
 	s.hold(result)
-	s.remember(s.ctx, r.action, client, p.Action, result)
+	s.remember(r.user.In(s.ctx), r.action, client, p.Action, result)
 }
 
 // again builds an action alone, because the shift has no verdict from which its client has a result.
@@ -133,7 +133,7 @@ func (s *Server) again(p *Prepared, client []byte, r request) (end rowEnd, ok bo
 	}
 	defer at.leave()
 	r.certain = true
-	b, err := s.build(s.ctx, &job{changed: make(chan struct{})}, p, client, r)
+	b, err := s.build(r.user.In(s.ctx), &job{changed: make(chan struct{})}, p, client, r)
 	if err == nil {
 		end, err = s.result(s.ctx, b)
 	}

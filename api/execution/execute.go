@@ -22,6 +22,7 @@ import (
 // request is an action that a client wants to have executed.
 type request struct {
 	named
+	user     User
 	fresh    bool // without results from before
 	resumed  bool // a client waits for an execution that this process does not know; any result of it counts
 	certain  bool // only a result with a verdict counts
@@ -117,6 +118,9 @@ func (s *Server) sit(ctx context.Context, r request) (*seat, error) {
 
 // run has an action built that is named as the farm names it.
 func (s *Server) run(ctx context.Context, j *job, r request) (*repb.ExecuteResponse, error) {
+	if err := s.admit(ctx, r.action); err != nil {
+		return nil, err
+	}
 	raw, command, err := s.readAction(ctx, r.action)
 	if err != nil {
 		return nil, err
@@ -241,7 +245,7 @@ func (s *Server) lacking(ctx context.Context, client []byte, why error) error {
 	if err != nil {
 		return why
 	}
-	gone, err := tree.Missing(ctx, s.store, root)
+	gone, err := tree.Missing(ctx, s.blobs(ctx), root)
 	if statusOf(err).Code() == codes.InvalidArgument { // no upload would help
 		return err
 	}

@@ -78,7 +78,7 @@ func Untranslated(ctx context.Context, log *slog.Logger, err error) error {
 
 // renamed has an action built that is named by BLAKE3: the farm translates it, and its result.
 func (s *Server) renamed(ctx context.Context, j *job, r request) (*repb.ExecuteResponse, error) {
-	own, err := s.config.Farm.Farm().Rename(ctx, &gavelv1.RenameRequest{Action: r.action.String()})
+	own, err := s.rename(ctx, &gavelv1.RenameRequest{Action: r.action.String()})
 	if err != nil {
 		return nil, err
 	}
@@ -90,7 +90,7 @@ func (s *Server) renamed(ctx context.Context, j *job, r request) (*repb.ExecuteR
 	answer, err := s.run(ctx, j, r)
 	if status.Code(err) == codes.FailedPrecondition {
 		// An input may have gone meanwhile, and the client knows it only by BLAKE3.
-		if _, gone := s.config.Farm.Farm().Rename(ctx, &gavelv1.RenameRequest{Action: client.String()}); gone != nil {
+		if _, gone := s.rename(ctx, &gavelv1.RenameRequest{Action: client.String()}); gone != nil {
 			return nil, gone
 		}
 	}
@@ -101,7 +101,7 @@ func (s *Server) renamed(ctx context.Context, j *job, r request) (*repb.ExecuteR
 	if err != nil {
 		return nil, err
 	}
-	other, err := s.config.Farm.Farm().Rename(ctx, &gavelv1.RenameRequest{Result: raw})
+	other, err := s.rename(ctx, &gavelv1.RenameRequest{Result: raw})
 	if err != nil {
 		return nil, err
 	}

@@ -29,10 +29,10 @@ func PreparedIn(ctx context.Context, client cas.Digest) *action.Action {
 	return a
 }
 
-// lookUp asks the action cache for a result.
+// lookUp asks the action cache for a result. Only Near knows the rights of a user.
 func (s *Server) lookUp(ctx context.Context, q *repb.GetActionResultRequest) (*repb.ActionResult, error) {
 	if s.config.Near != nil {
-		if r, err := s.config.Near.GetActionResult(ctx, q); err == nil || status.Code(err) == codes.NotFound {
+		if r, err := s.config.Near.GetActionResult(ctx, q); err == nil || status.Code(err) == codes.NotFound || UserIn(ctx).Blobs != nil {
 			return r, err
 		}
 	}

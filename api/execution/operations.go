@@ -17,6 +17,12 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 )
 
+// jobKey names an operation among those of all users.
+type jobKey struct {
+	user [32]byte
+	name string
+}
+
 // job is one operation.
 type job struct {
 	named
@@ -125,7 +131,7 @@ func (s *Server) Execute(q *repb.ExecuteRequest, stream grpc.ServerStreamingServ
 	if err != nil {
 		return err
 	}
-	r := request{named: named{d, blake3}, fresh: q.SkipCacheLookup, priority: q.GetExecutionPolicy().GetPriority(), metadata: metadataOf(stream.Context())}
+	r := request{named: named{d, blake3}, user: UserIn(stream.Context()), fresh: q.SkipCacheLookup, priority: q.GetExecutionPolicy().GetPriority(), metadata: metadataOf(stream.Context())}
 	return s.attend(s.begin(r), r.metadata, stream)
 }
 
@@ -136,9 +142,9 @@ func (s *Server) WaitExecution(q *repb.WaitExecutionRequest, stream grpc.ServerS
 	if err != nil {
 		return err
 	}
-	j, err := s.find(q.Name)
+	j, err := s.find(stream.Context(), q.Name)
 	if err != nil || !j.join(false) {
-		j = s.begin(request{named: n, resumed: true, metadata: metadataOf(stream.Context())})
+		j = s.begin(request{named: n, user: UserIn(stream.Context()), resumed: true, metadata: metadataOf(stream.Context())})
 	}
 	return s.attend(j, metadataOf(stream.Context()), stream)
 }
@@ -164,15 +170,15 @@ func metadataOf(ctx context.Context) *repb.RequestMetadata {
 	return nil
 }
 
-// begin returns the operation of an action, joined, and starts it if none is under way.
+// begin returns a user's operation of an action, joined, and starts it if none is under way.
 func (s *Server) begin(r request) *job {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	name := r.operation()
+	name := jobKey{r.user.ID, r.operation()}
 	if j := s.jobs[name]; j != nil && j.join(true) {
 		return j
 	}
-	ctx, cancel := context.WithCancelCause(s.ctx)
+	ctx, cancel := context.WithCancelCause(r.user.In(s.ctx))
 	j := &job{named: r.named, cancel: cancel, stage: repb.ExecutionStage_CACHE_CHECK, changed: make(chan struct{}), followers: 1}
 	s.jobs[name] = j
 	s.work.Go(func() {
@@ -191,21 +197,22 @@ func (s *Server) begin(r request) *job {
 	return j
 }
 
-func (s *Server) find(name string) (*job, error) {
+// find returns an operation of the user of ctx.
+func (s *Server) find(ctx context.Context, name string) (*job, error) {
 	if _, err := actionOf(name); err != nil {
 		return nil, err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if j := s.jobs[name]; j != nil {
+	if j := s.jobs[jobKey{UserIn(ctx).ID, name}]; j != nil {
 		return j, nil
 	}
 	return nil, status.Errorf(codes.NotFound, "there is no operation %q", name)
 }
 
 // GetOperation implements Operations.
-func (s *Server) GetOperation(_ context.Context, q *longrunningpb.GetOperationRequest) (*longrunningpb.Operation, error) {
-	j, err := s.find(q.Name)
+func (s *Server) GetOperation(ctx context.Context, q *longrunningpb.GetOperationRequest) (*longrunningpb.Operation, error) {
+	j, err := s.find(ctx, q.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -217,8 +224,8 @@ func (s *Server) GetOperation(_ context.Context, q *longrunningpb.GetOperationRe
 var errCancelled = errors.New("the client cancelled the action")
 
 // CancelOperation implements Operations: the farm gives the build up, unless others want it too.
-func (s *Server) CancelOperation(_ context.Context, q *longrunningpb.CancelOperationRequest) (*emptypb.Empty, error) {
-	j, err := s.find(q.Name)
+func (s *Server) CancelOperation(ctx context.Context, q *longrunningpb.CancelOperationRequest) (*emptypb.Empty, error) {
+	j, err := s.find(ctx, q.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -232,14 +239,14 @@ func (s *Server) CancelOperation(_ context.Context, q *longrunningpb.CancelOpera
 }
 
 // DeleteOperation implements Operations: the client is no longer interested, and the action goes on.
-func (s *Server) DeleteOperation(_ context.Context, q *longrunningpb.DeleteOperationRequest) (*emptypb.Empty, error) {
-	_, err := s.find(q.Name)
+func (s *Server) DeleteOperation(ctx context.Context, q *longrunningpb.DeleteOperationRequest) (*emptypb.Empty, error) {
+	_, err := s.find(ctx, q.Name)
 	return &emptypb.Empty{}, err
 }
 
 // WaitOperation implements Operations.
 func (s *Server) WaitOperation(ctx context.Context, q *longrunningpb.WaitOperationRequest) (*longrunningpb.Operation, error) {
-	j, err := s.find(q.Name)
+	j, err := s.find(ctx, q.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -265,12 +272,16 @@ func (s *Server) WaitOperation(ctx context.Context, q *longrunningpb.WaitOperati
 	}
 }
 
-// ListOperations implements Operations, in one page.
-func (s *Server) ListOperations(context.Context, *longrunningpb.ListOperationsRequest) (*longrunningpb.ListOperationsResponse, error) {
+// ListOperations implements Operations, in one page. It lists those of the user of ctx.
+func (s *Server) ListOperations(ctx context.Context, _ *longrunningpb.ListOperationsRequest) (*longrunningpb.ListOperationsResponse, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	out := &longrunningpb.ListOperationsResponse{}
-	for _, j := range s.jobs {
+	user := UserIn(ctx).ID
+	for key, j := range s.jobs {
+		if key.user != user {
+			continue
+		}
 		op, _, err := j.report()
 		if err != nil {
 			return nil, err

@@ -69,6 +69,9 @@ func (s *Server) compose(ctx context.Context, a *action.Action, end rowEnd) (r *
 	if err := s.put(ctx, trees); err != nil {
 		return nil, false, err
 	}
+	if err := share(ctx, m, trees); err != nil {
+		return nil, false, err
+	}
 	if m.Status == build.StatusMissingOutput {
 		refused, rest := whyMissing(log)
 		if refused {

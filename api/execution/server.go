@@ -74,7 +74,7 @@ type Server struct {
 	running map[build.ID][32]byte // builds of earlier processes that still run, by action; nil until asked for
 
 	mu   sync.Mutex // guards what follows
-	jobs map[string]*job
+	jobs map[jobKey]*job
 	paid map[[32]byte]bool // builds whose cost is counted
 	// refuted are files that a client was given early and that did not hold, with their builds.
 	refuted map[cas.Digest][32]byte
@@ -95,7 +95,7 @@ func New(ctx context.Context, c Config) (*Server, error) {
 	}
 	s := &Server{
 		config: c, store: store, cache: repb.NewActionCacheClient(c.Farm.CASConn()), dirs: &directories{store: store},
-		queue: newQueue(seats), purse: newPurse(c.Total), since: info.FarmMillis, jobs: map[string]*job{}, paid: map[[32]byte]bool{}, listing: make(chan struct{}, 1),
+		queue: newQueue(seats), purse: newPurse(c.Total), since: info.FarmMillis, jobs: map[jobKey]*job{}, paid: map[[32]byte]bool{}, listing: make(chan struct{}, 1),
 	}
 	s.shifts = &gatherer{server: s}
 	s.ctx, s.stop = context.WithCancel(context.Background())

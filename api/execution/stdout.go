@@ -25,7 +25,7 @@ func IsStdout(resource string) bool { return strings.HasPrefix(resource, stdoutP
 // ReadStdout sends what a command prints, until it has ended.
 func (s *Server) ReadStdout(q *bspb.ReadRequest, to bspb.ByteStream_ReadServer) error {
 	raw, err := hex.DecodeString(strings.TrimPrefix(q.ResourceName, stdoutPrefix))
-	if err != nil || len(raw) != 32 {
+	if err != nil || len(raw) != 32 || !s.mayFollow(UserIn(to.Context()), [32]byte(raw)) {
 		return status.Errorf(codes.NotFound, "there is no stream %.100q", q.ResourceName)
 	}
 	if q.ReadOffset < 0 {
@@ -42,6 +42,25 @@ func (s *Server) ReadStdout(q *bspb.ReadRequest, to bspb.ByteStream_ReadServer) 
 		}
 		return to.Send(&bspb.ReadResponse{Data: text[cut:]})
 	})
+}
+
+// mayFollow reports whether a user may read the log of a build: it must be that of one of the user's operations.
+// The log of a shift has the actions of others too.
+func (s *Server) mayFollow(u User, id [32]byte) bool {
+	if u.Blobs == nil {
+		return true
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for key, j := range s.jobs {
+		j.mu.Lock()
+		own := key.user == u.ID && j.build == id && !j.shared
+		j.mu.Unlock()
+		if own {
+			return true
+		}
+	}
+	return false
 }
 
 // readLog calls take with all that the command of a build prints, as it comes. anew says that the

@@ -85,11 +85,11 @@ func named(ctx context.Context, view cas.Store, action cas.Digest, l tree.Limits
 	}
 	command, err := cas.FromProto(a.CommandDigest)
 	if err != nil {
-		return nil, nil, fmt.Errorf("action's command: %w", err)
+		return nil, nil, fmt.Errorf("action's command: %w", cas.Malformed(err))
 	}
 	root, err := cas.FromProto(a.InputRootDigest)
 	if err != nil {
-		return nil, nil, fmt.Errorf("action's input root: %w", err)
+		return nil, nil, fmt.Errorf("action's input root: %w", cas.Malformed(err))
 	}
 	if err := readMessage(ctx, view, command, cas.MaxCommandBytes, &repb.Command{}); err != nil {
 		return nil, nil, fmt.Errorf("command: %w", err)

@@ -49,11 +49,14 @@ type Config struct {
 	Dir    string        // may be shared with other coordinators
 	Copies *mirror.Shelf // from Mirrored; nil if Dir is not mirrored
 	Caller func(context.Context) ([32]byte, error)
-	Known  func(account build.ID) bool // whether the farm has this account
-	Blobs  Blobs
-	Names  *names.Table // of blobs by BLAKE3
-	Build  func(ctx context.Context, id build.ID) (*build.Build, error)
-	Log    *slog.Logger
+	// AccountOf returns the account of a caller, who may be one of its users (see scope.Users). A user's results
+	// are kept apart like an account's. With nil, every caller is an account.
+	AccountOf func(caller build.ID) build.ID
+	Known     func(account build.ID) bool // whether the farm has this account
+	Blobs     Blobs
+	Names     *names.Table // of blobs by BLAKE3
+	Build     func(ctx context.Context, id build.ID) (*build.Build, error)
+	Log       *slog.Logger
 }
 
 // Server implements the service ActionCache.
@@ -78,11 +81,18 @@ func (s *Server) about(ctx context.Context, q interface {
 	if caller, err = s.config.Caller(ctx); err != nil {
 		return caller, d, err
 	}
-	if !s.config.Known(caller) {
+	if !s.config.Known(s.accountOf(caller)) {
 		return caller, d, status.Error(codes.PermissionDenied, "your key has no account in this farm; ask its admin for one")
 	}
 	d, _, err = execution.ActionOf(q.GetActionDigest(), q.GetDigestFunction())
 	return caller, d, err
+}
+
+func (s *Server) accountOf(caller build.ID) build.ID {
+	if s.config.AccountOf == nil {
+		return caller
+	}
+	return s.config.AccountOf(caller)
 }
 
 // enter waits until there is room for a call. Call leave at its end.
@@ -245,7 +255,7 @@ func (s *Server) UpdateActionResult(ctx context.Context, q *repb.UpdateActionRes
 	defer leave()
 	e := entry{Owner: caller}
 	var m *build.Manifest
-	if m, e.Blobs, err = s.check(ctx, caller, d, b, row, q.ActionResult); cas.StoreFailed(err) {
+	if m, e.Blobs, err = s.check(ctx, s.accountOf(caller), d, b, row, q.ActionResult); cas.StoreFailed(err) {
 		return nil, err
 	} else if err != nil {
 		return nil, status.Errorf(codes.InvalidArgument, "action %s: %v", d, err)

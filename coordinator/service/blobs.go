@@ -24,7 +24,7 @@ import (
 // no other output is in the store before the verdict.
 type Blobs struct {
 	store      Store
-	accounts   scope.Access // the blobs that each account uploaded or was granted
+	accounts   *scope.Users // the blobs that each account uploaded or was granted
 	images     *images.Registry
 	imageBlobs ImageStore // the store of the images' blobs
 	fsm        *raftfsm.FSM
@@ -65,8 +65,9 @@ type ImageStore interface {
 // NewBlobs adds the rules to a store. accounts records on disk which blobs each account
 // uploaded or was granted. registry lists the images, whose blobs are in imageBlobs.
 func NewBlobs(store Store, accounts scope.Access, registry *images.Registry, imageBlobs ImageStore, fsm *raftfsm.FSM) *Blobs {
+	users := &scope.Users{Access: accounts}
 	return &Blobs{
-		store: store, accounts: accounts, images: registry, imageBlobs: imageBlobs, fsm: fsm, reaches: scope.NewReaches(store, accounts, tree.DefaultLimits),
+		store: store, accounts: users, images: registry, imageBlobs: imageBlobs, fsm: fsm, reaches: scope.NewReaches(store, users, tree.DefaultLimits),
 		rights: make(map[build.ID]*rights), sets: make(map[cas.Digest]map[catalog.Key]bool),
 	}
 }
@@ -120,6 +121,7 @@ func (b *Blobs) mayWrite(ctx context.Context, account [32]byte, d cas.Digest) er
 
 // rightsOf returns an account's rights. It derives them once for each index of the state.
 func (b *Blobs) rightsOf(account build.ID) *rights {
+	account = b.AccountOf(account)
 	index, _ := b.fsm.Applied()
 	b.mu.Lock()
 	known := b.rights[account]

@@ -27,13 +27,19 @@ func (s *Server) Rename(ctx context.Context, in *gavelv1.RenameRequest) (*gavelv
 		return nil, err
 	}
 	defer leave()
+	return s.RenameFor(ctx, account, in)
+}
+
+// RenameFor is Rename for an account that the farm knows, or for one of its users. The caller bounds how many run at once.
+func (s *Server) RenameFor(ctx context.Context, account [32]byte, in *gavelv1.RenameRequest) (*gavelv1.RenameResponse, error) {
 	view := s.Names.View(s.Blobs.View(account))
 	if len(in.Result) > 0 {
 		r := &repb.ActionResult{}
 		if err := cas.Unmarshal(in.Result, r); err != nil {
 			return nil, status.Errorf(codes.InvalidArgument, "the result cannot be read: %v", err)
 		}
-		if r, err = view.Result(ctx, r); err != nil {
+		r, err := view.Result(ctx, r)
+		if err != nil {
 			return nil, execution.Untranslated(ctx, s.Log, err)
 		}
 		raw, err := proto.Marshal(r)

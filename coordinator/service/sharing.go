@@ -8,6 +8,14 @@ import (
 	"gavel/raftfsm/build"
 )
 
+// User returns the id of a user of an account, which the methods of Blobs take in place of an account's.
+func (b *Blobs) User(account build.ID, machine string, uid uint32) build.ID {
+	return b.accounts.Add(account, machine, uid)
+}
+
+// AccountOf returns the account of a user. Any other id is an account itself.
+func (b *Blobs) AccountOf(id build.ID) build.ID { return b.accounts.AccountOf(id) }
+
 // View returns the store as an account sees it.
 func (b *Blobs) View(account build.ID) cas.Store { return scope.NewView(b.store, b.accounts, account) }
 

@@ -30,20 +30,21 @@ import (
 
 // remote is a client of the Remote Execution API.
 type remote struct {
+	conn    *grpc.ClientConn
 	blobs   repb.ContentAddressableStorageClient
 	execute repb.ExecutionClient
 	results repb.ActionCacheClient
 	root    *repb.Digest
 }
 
-func dial(t *testing.T, address string) *remote {
+func dial(t *testing.T, address string, options ...grpc.DialOption) *remote {
 	t.Helper()
-	conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	conn, err := grpc.NewClient(address, append(options, grpc.WithTransportCredentials(insecure.NewCredentials()))...)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { conn.Close() })
-	r := &remote{blobs: repb.NewContentAddressableStorageClient(conn), execute: repb.NewExecutionClient(conn), results: repb.NewActionCacheClient(conn)}
+	r := &remote{conn: conn, blobs: repb.NewContentAddressableStorageClient(conn), execute: repb.NewExecutionClient(conn), results: repb.NewActionCacheClient(conn)}
 	if r.root, err = r.put(t.Context(), &repb.Directory{}); err != nil {
 		t.Fatal(err)
 	}

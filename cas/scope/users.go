@@ -1,0 +1,85 @@
+package scope
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"slices"
+	"sync"
+
+	"gavel/cas"
+)
+
+// Family is the first part of an account's id, which the ids of its users have too. It is long enough that
+// nobody finds a key for another account's.
+type Family [24]byte
+
+// FamilyOf returns the family of an account or of a user.
+func FamilyOf(id [32]byte) Family { return Family(id[:len(Family{})]) }
+
+// Users extends an Access by users, who share an account and must not read each other's blobs. A user has an id
+// that stands in place of an account's. The account may read the blobs of all its users.
+type Users struct {
+	Access
+	accounts sync.Map // [32]byte by Family, of the accounts that have users
+}
+
+// Add returns the id of an account's user. A user id means another person on each machine.
+func (u *Users) Add(account [32]byte, machine string, uid uint32) (id [32]byte) {
+	u.accounts.LoadOrStore(FamilyOf(account), account)
+	place := sha256.Sum256([]byte(machine))
+	id = account
+	copy(id[24:28], place[:])
+	binary.BigEndian.PutUint32(id[28:], uid)
+	return id
+}
+
+// AccountOf returns the account of a user that Add has returned. Any other id is an account itself.
+func (u *Users) AccountOf(id [32]byte) [32]byte {
+	if account, ok := u.accounts.Load(FamilyOf(id)); ok {
+		return account.([32]byte)
+	}
+	return id
+}
+
+// Grant implements Access. A user's grants and the account's are written at the same time, so they share a sync.
+// A crash may leave only the user's, which do not count without the account's.
+func (u *Users) Grant(ctx context.Context, id [32]byte, ds []cas.Digest) error {
+	account := u.AccountOf(id)
+	if account == id {
+		return u.Access.Grant(ctx, id, ds)
+	}
+	other := make(chan error, 1)
+	go func() { other <- u.Access.Grant(ctx, account, ds) }()
+	return errors.Join(u.Access.Grant(ctx, id, ds), <-other)
+}
+
+// MayRead implements Access.
+func (u *Users) MayRead(ctx context.Context, id [32]byte, d cas.Digest) (bool, error) {
+	ok, err := u.Access.MayRead(ctx, id, d)
+	if account := u.AccountOf(id); ok && err == nil && account != id {
+		return u.Access.MayRead(ctx, account, d)
+	}
+	return ok, err
+}
+
+// Unreadable implements ManyAccess.
+func (u *Users) Unreadable(ctx context.Context, id [32]byte, ds []cas.Digest) ([]cas.Digest, error) {
+	closed, err := unreadable(ctx, u.Access, id, ds)
+	account := u.AccountOf(id)
+	if err != nil || account == id {
+		return closed, err
+	}
+	lost, err := unreadable(ctx, u.Access, account, Without(ds, closed))
+	return slices.Concat(closed, lost), err
+}
+
+// Without returns the digests in ds that are not in others.
+func Without(ds, others []cas.Digest) []cas.Digest {
+	drop := make(map[cas.Digest]bool, len(others))
+	for _, d := range others {
+		drop[d] = true
+	}
+	return slices.DeleteFunc(slices.Clone(ds), func(d cas.Digest) bool { return drop[d] })
+}

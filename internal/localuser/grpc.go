@@ -1,0 +1,57 @@
+// Package localuser tells which user of this machine is at the other end of a TCP connection. It asks the
+// kernel, and never believes the caller. If the answer is not certain, it returns an error and no user.
+package localuser
+
+import (
+	"context"
+	"errors"
+	"net"
+	"os"
+	"sync"
+
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/peer"
+)
+
+// Credentials extends a gRPC server's credentials, so that Caller works for its calls. find is Of, except in
+// simulations. It is called once for a connection, and only if a call asks.
+func Credentials(inner credentials.TransportCredentials, find func(net.Conn) (uint32, error)) credentials.TransportCredentials {
+	return finding{inner, find}
+}
+
+type finding struct {
+	credentials.TransportCredentials
+	find func(net.Conn) (uint32, error)
+}
+
+type authInfo struct {
+	credentials.AuthInfo
+	user func() (uint32, error)
+}
+
+// ServerHandshake implements credentials.TransportCredentials.
+func (f finding) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	conn, info, err := f.TransportCredentials.ServerHandshake(raw)
+	if err != nil {
+		return nil, nil, err
+	}
+	return conn, authInfo{info, sync.OnceValues(func() (uint32, error) { return f.find(raw) })}, nil
+}
+
+// Clone implements credentials.TransportCredentials.
+func (f finding) Clone() credentials.TransportCredentials {
+	return finding{f.TransportCredentials.Clone(), f.find}
+}
+
+// Caller returns the id of the user who makes a call.
+func Caller(ctx context.Context) (uid uint32, err error) {
+	if p, ok := peer.FromContext(ctx); ok {
+		if info, ok := p.AuthInfo.(authInfo); ok {
+			return info.user()
+		}
+	}
+	return 0, errors.New("the call came over no connection")
+}
+
+// Owner reports whether a user is root or the user of this process. Both can read this process's keys.
+func Owner(uid uint32) bool { return uid == 0 || int(uid) == os.Geteuid() }
