@@ -112,12 +112,14 @@ const (
 	flaws
 )
 
+const neverUploaded = "no script uploads this blob: "
+
 // spoil returns the digest of a blob, which may be wrong.
 func (s *script) spoil(raw []byte) *repb.Digest {
 	d := digestBy(s.blake3, raw)
 	switch flaw := byte(s.next()) % (4 * flaws); flaw {
 	case absent:
-		d = digestBy(s.blake3, append([]byte("nobody uploads this blob: "), d.Hash...))
+		d = digestBy(s.blake3, []byte(neverUploaded+d.Hash))
 	case longer:
 		d.SizeBytes++
 	case directorySized:
@@ -187,13 +189,16 @@ const (
 	directories
 	symlinks
 	datedFiles
+	absentFiles // each with a digest of its own
+	absentDirectories
+	kinds
 )
 
 // directory makes a directory of groups of entries, which differ only in a number behind their names.
 func (s *script) directory() {
 	m := &repb.Directory{}
 	for range s.next() % 8 {
-		kind, prefix, n := byte(s.next())%4, s.path(), s.entries()
+		kind, prefix, n := byte(s.next())%kinds, s.path(), s.entries()
 		var d *repb.Digest
 		var target string
 		var properties *repb.NodeProperties
@@ -207,8 +212,11 @@ func (s *script) directory() {
 			if n > 1 {
 				name = fmt.Sprintf("%s%05d", prefix, i)
 			}
+			if kind == absentFiles || kind == absentDirectories {
+				d = digestBy(s.blake3, []byte(neverUploaded+name))
+			}
 			switch kind {
-			case directories:
+			case directories, absentDirectories:
 				m.Directories = append(m.Directories, &repb.DirectoryNode{Name: name, Digest: d})
 			case symlinks:
 				m.Symlinks = append(m.Symlinks, &repb.SymlinkNode{Name: name, Target: target})

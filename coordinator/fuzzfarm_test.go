@@ -24,6 +24,7 @@ import (
 	"gavel/api/seal"
 	"gavel/cas"
 	"gavel/cas/client"
+	"gavel/cas/flow"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/draw"
@@ -31,6 +32,8 @@ import (
 	"gavel/verify/attest"
 	"gavel/verify/keys"
 )
+
+func init() { flow.Install() } // as gavel does
 
 // fuzzFarm is a private farm in this process: a real coordinator, a real proxy, and two workers that
 // run no commands.

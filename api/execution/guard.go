@@ -26,10 +26,11 @@ func Guard() []grpc.ServerOption {
 	}
 }
 
-// guarded reports whether a method or a message belongs to REAPI or to Google's services that it uses.
+// guarded reports whether a method or a message belongs to REAPI, to Google's services that it uses,
+// or to the call by which the farm translates its actions.
 func guarded(name string) bool {
 	name = strings.TrimPrefix(name, "/")
-	for _, prefix := range []string{"build.bazel.", "google.bytestream.", "google.longrunning.", "google.devtools.build."} {
+	for _, prefix := range []string{"build.bazel.", "google.bytestream.", "google.longrunning.", "google.devtools.build.", "gavel.v1.Farm/Rename", "gavel.v1.RenameRequest"} {
 		if strings.HasPrefix(name, prefix) {
 			return true
 		}

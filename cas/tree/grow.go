@@ -12,10 +12,11 @@ import (
 
 // WithDirectories returns the root of a tree that also has the directories at the given clean
 // relative paths, and its directories that t lacks, encoded. Where a file or a link stands in the
-// way nothing is added. The paths and the rewritten directories must be within the
+// way nothing is added. The paths, the entries and the rewritten directories must be within the
 // limits of a tree.
 func (t *Tree) WithDirectories(paths []string) (root cas.Digest, added map[cas.Digest][]byte, err error) {
 	need, budget := &branch{}, &Budget{}
+	budget.entries.Store(t.Totals.Entries)
 	var branches int64
 	for _, p := range paths {
 		if _, err := checkPath(p); err != nil {
@@ -72,6 +73,9 @@ func (t *Tree) grow(of cas.Digest, need *branch, added map[cas.Digest][]byte, bu
 		}
 		i, found := at[component]
 		if !found {
+			if err := budget.addEntries(1); err != nil {
+				return of, err
+			}
 			i = len(d.Directories)
 			d.Directories = append(d.Directories, DirectoryNode{Name: component})
 		}
