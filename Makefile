@@ -8,8 +8,8 @@ CHECKER     = verify/page/parts/made
 ROOMS       = api cas coordinator daemon lab/kit sandbox verify/tlog worker cmd
 # What starts goroutines or guards against them, and what is another thing with these tags.
 CONCURRENT  = $$(sh .ci/packages '\bgo (func|[a-z][A-Za-z]*[.(])|\.Go\(|\bsync\.' $(ROOMS))
-TAGGED      = $$(sh .ci/packages '^//go:build .*(itest|gavel_init)' api cas cmd lab sandbox verify worker)
-ITESTS      = "$$(sh .ci/tests api cas cmd lab sandbox verify worker)"
+TAGGED      = $$(sh .ci/packages '^//go:build .*(itest|gavel_init)' api cas cmd internal lab sandbox verify worker)
+ITESTS      = "$$(sh .ci/tests api cas cmd internal lab sandbox verify worker)"
 TAGS        = -tags itest,gavel_init
 # Tests wait for a part of their time, so more packages than processors run at once. Those of
 # QUICK compute less, and so leave room for one more.

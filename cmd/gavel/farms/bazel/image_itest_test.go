@@ -7,9 +7,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
+	"gavel/api/client"
 	"gavel/lab/kit/farmtest"
 )
 
@@ -34,25 +36,28 @@ func TestBazelInAnImage(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(w.dir, "in", "BUILD"), fmt.Appendf(nil, imageRules, rules), 0o644); err != nil {
 		t.Fatal(err)
 	}
+	round := 0
 	build := func(image string) *exec.Cmd {
 		return w.command("build", "--jobs=24", "--shell_executable=/bin/sh", "--remote_executor=grpc://"+f.File().Endpoints[0],
-			"--remote_default_exec_properties=container-image=docker://"+image, "//in:all")
+			"--remote_default_exec_properties=container-image=docker://"+image, fmt.Sprint("--action_env=ROUND=", round), "//in:all")
 	}
 	unknown := "sha256:" + strings.Repeat("7", 64)
 	if out, err := build(unknown).CombinedOutput(); err == nil || !strings.Contains(string(out), "image "+unknown+" is not in the farm's store") {
 		t.Errorf("with an unknown image Bazel ended with %v:\n%s", err, out)
 	}
-	if out, err := build(image).CombinedOutput(); err != nil || counted(string(out), "remote") != fmt.Sprint(rules) {
-		t.Fatalf("%v:\n%s", err, out)
-	}
-	for i := range rules {
-		if got, want := w.file(fmt.Sprintf("in/%d.txt", i)), fmt.Sprintf("the image\nno usr\n%d\n", i); got != want {
-			t.Errorf("action %d saw %q, want %q", i, got, want)
+	// On a busy machine the first action takes too long for the others to be put into a shift.
+	farmtest.Eventually(t, func() bool {
+		round++
+		if out, err := build(image).CombinedOutput(); err != nil || counted(string(out), "remote") != fmt.Sprint(rules) {
+			t.Fatalf("%v:\n%s", err, out)
 		}
-	}
-	var builds []struct{ Build string }
-	f.Ask(&builds, "status", "--key", filepath.Join(f.Dir, "keys", "local"))
-	if len(builds) == 0 || len(builds) >= rules {
-		t.Errorf("%d actions were %d builds, so none was in a shift", rules, len(builds))
-	}
+		for i := range rules {
+			if got, want := w.file(fmt.Sprintf("in/%d.txt", i)), fmt.Sprintf("the image\nno usr\n%d\n", i); got != want {
+				t.Fatalf("action %d saw %q, want %q", i, got, want)
+			}
+		}
+		var builds []client.Recent
+		f.Ask(&builds, "status", "--key", filepath.Join(f.Dir, "keys", "local"))
+		return slices.ContainsFunc(builds, func(b client.Recent) bool { return slices.Contains(b.Command, "gavel-shift") && b.Verdict == "agreed" })
+	}, "no action was built in a shift")
 }
