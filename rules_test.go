@@ -58,11 +58,12 @@ var rooms = []room{
 	{"raftfsm/draw", pureLeaves[:2], nil},
 	{"raftfsm/auction", pureLeaves[:3], nil},
 	{"internal/assurance", nil, nil},
+	{"internal/toolstamp", nil, []string{"golang.org/x/sys"}},
 	{"internal/format", nil, nil},
 	{"internal/localuser", nil, []string{"golang.org/x/sys", "google.golang.org/grpc"}},
 	{"raftfsm/build", pureLeaves[:5], nil},
 	{"coordinator", []string{"raftfsm", "api", "cas", "daemon", "internal/format", "internal/localuser", "verify"}, anything},
-	{"worker", append([]string{"sandbox", "verify", "cas", "api", "daemon", "internal/format"}, pureLeaves...), anything},
+	{"worker", append([]string{"internal/toolstamp", "sandbox", "verify", "cas", "api", "daemon", "internal/format"}, pureLeaves...), anything},
 	// What both of them are as processes; it knows no farm.
 	{"daemon", nil, []string{"golang.org/x/net", "golang.org/x/sys"}},
 	{"sandbox", nil, isolation},

@@ -28,6 +28,7 @@ type bidder struct {
 	finished  *escrow.Credits // price of a result that it has already; nil means that it bids only to build
 	offers    func(platform string) bool
 	offered   func() []string // platforms
+	class     func() string   // the worker's present one
 	log       *slog.Logger
 }
 

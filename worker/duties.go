@@ -22,6 +22,7 @@ type dutyKind string
 
 const (
 	dutyRegister dutyKind = "register"
+	dutyClass    dutyKind = "class"
 	dutyHello    dutyKind = "hello"
 	dutyStake    dutyKind = "stake"
 	dutyLimit    dutyKind = "limit"

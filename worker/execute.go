@@ -55,8 +55,9 @@ type Job struct {
 	// Direct says that the job is for a direct answer. It has no build yet, and Build and Lease are random.
 	Direct bool
 
-	beside bool  // it begins in an extra seat
-	from   blobs // where its inputs are, if not where all others are
+	class  string // of the worker, for the tools that made the result
+	beside bool   // it begins in an extra seat
+	from   blobs  // where its inputs are, if not where all others are
 }
 
 // Outputs is the directory to which the command's outputs go.

@@ -71,7 +71,7 @@ func (b *bidder) offer(c call) (sells bool, err error) {
 	if _, err := rand.Read(r.Nonce[:]); err != nil {
 		return false, fmt.Errorf("making a nonce: %w", err)
 	}
-	return b.kept.promise(c.auction, c.action, &r, now, func(o *build.Opening) build.ID {
+	return b.kept.promise(c.auction, c.action, b.class(), &r, now, func(o *build.Opening) build.ID {
 		sold := build.Opening{Summary: o.Summary, Nonce: r.Nonce, StartedWallMillis: o.StartedWallMillis, FinishedWallMillis: o.FinishedWallMillis}
 		return sold.Commitment(b.farm, b.id, c.build)
 	})
@@ -138,7 +138,7 @@ func (w *workshop) handOver(ctx context.Context, l lease, f *finishedRecord, r *
 	if err != nil {
 		return fmt.Errorf("%w: the finished result that the bid offered cannot be read: %w", errUnfit, err)
 	}
-	j := &Job{Lease: l.id, Build: l.build, Action: l.action, Platform: l.platform, Builder: true, Rules: l.rules, Dir: w.kept.work(l.id)}
+	j := &Job{Lease: l.id, Build: l.build, Action: l.action, Platform: l.platform, Builder: true, Rules: l.rules, Dir: w.kept.work(l.id), class: from.Class}
 	if err := os.RemoveAll(j.Dir); err != nil {
 		return fmt.Errorf("emptying a work directory: %w", err)
 	}

@@ -289,7 +289,7 @@ func TestPromisesAreBounded(t *testing.T) {
 	b := newBench(t, sellsFinished)
 	put := func(name string, bytes uint64) {
 		t.Helper()
-		r := attemptRecord{Build: id("build"), Action: id("action of " + name), WallMillis: time.Now().UnixMilli()}
+		r := attemptRecord{Build: id("build"), Action: id("action of " + name), Class: "linux/amd64", WallMillis: time.Now().UnixMilli()}
 		r.Opening.Summary.Status, r.Opening.Summary.OutputBytes = build.StatusExited, bytes
 		if err := b.journal.Put(shelfAttempts, id(name), &r); err != nil {
 			t.Fatal(err)

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -207,6 +208,7 @@ type bench struct {
 	action     *action.Action
 	log        *lockedBuffer
 	config     Config
+	tools      atomic.Pointer[tools] // of the machine
 	wrap       func(records) records // around the journal
 	replace    func(*Parts) error
 	journal    *journal
@@ -258,6 +260,7 @@ func newBench(t *testing.T, change func(*Config)) *bench {
 	if change != nil {
 		change(&b.config)
 	}
+	b.tools.Store(&tools{fingerprint: "linux/amd64"})
 	b.uploadAction()
 	b.open()
 	t.Cleanup(b.stop)
@@ -301,9 +304,14 @@ func (b *bench) open() {
 	log := slog.New(slog.NewTextHandler(io.MultiWriter(b.log, testWriter{b.t}), nil))
 	counts := newFigures(&b.config)
 	b.w = &worker{
-		config: b.config, key: b.signer.Public, class: "linux/amd64", runner: timed{b.runner, counts}, records: b.journal, log: log, wake: make(chan struct{}, 1),
+		config: b.config, key: b.signer.Public, runner: timed{b.runner, counts}, records: b.journal, log: log, wake: make(chan struct{}, 1),
 		figures: counts,
 	}
+	b.w.toolbox = &toolbox{
+		stamp: func() string { return b.tools.Load().stamp }, fingerprint: func() (string, error) { return b.tools.Load().fingerprint, nil },
+		walk: func(context.Context) {}, changed: b.w.nudge, log: log,
+	}
+	b.w.toolbox.last.Store(b.tools.Load())
 	if err := b.w.readRoots(b.t.Context()); err != nil {
 		b.t.Fatal(err)
 	}
@@ -316,7 +324,7 @@ func (b *bench) open() {
 		return seal.Lodgement(b.members, b.cluster, l.build, l.id, commitment, o)
 	}
 	err = b.w.connect(b.cluster, rs, from, b.farm, lodge, &attester{
-		farm: b.cluster, signer: b.signer, log: log, self: &build.Worker{ID: b.signer.ID, Name: "w1", Operator: "o1", Class: "linux/amd64"},
+		farm: b.cluster, signer: b.signer, log: log, self: &build.Worker{ID: b.signer.ID, Name: "w1", Operator: "o1"},
 	}, b.replace)
 	if err != nil {
 		b.t.Fatal(err)

@@ -23,6 +23,7 @@ const (
 	shelfAttempts  shelf = "attempts"  // by lease
 	shelfDurations shelf = "durations" // by action, or platform
 	shelfOwed      shelf = "owed"      // the stake to deposit, under one key
+	shelfTools     shelf = "tools"     // when the machine's tools changed, under one key
 )
 
 // journalName is the journal's file in the worker's directory.
@@ -65,6 +66,7 @@ type attemptRecord struct {
 	Build      build.ID
 	Action     build.ID
 	Builder    bool
+	Class      string // that the statement names; empty in records of data format 9 and older
 	Commitment build.ID
 	Lodged     []byte
 	Opening    build.Opening
@@ -74,10 +76,30 @@ type attemptRecord struct {
 	WallMillis  int64
 }
 
+// The flags of an attemptRecord.
+const (
+	flagBuilder = 1 << iota
+	flagClass   // the class follows
+)
+
 func (r *attemptRecord) Code(c *wire.Coder) {
 	c.Bytes32(&r.Build)
 	c.Bytes32(&r.Action)
-	c.Bool(&r.Builder)
+	var flags uint8
+	if r.Builder {
+		flags |= flagBuilder
+	}
+	if r.Class != "" {
+		flags |= flagClass
+	}
+	c.U8(&flags)
+	if flags&flagClass != 0 {
+		c.String(&r.Class, build.MaxClassBytes)
+	}
+	if flags > flagBuilder|flagClass || flags&flagClass != 0 && r.Class == "" {
+		c.Refuse("flags %#x with the class %q", flags, r.Class)
+	}
+	r.Builder = flags&flagBuilder != 0
 	c.Bytes32(&r.Commitment)
 	c.Blob(&r.Lodged, build.MaxLodgedBytes)
 	r.Opening.Code(c)
@@ -109,7 +131,7 @@ func openJournal(path string) (*journal, error) {
 		return nil, fmt.Errorf("opening the journal %s: %w", path, err)
 	}
 	err = db.Update(func(tx *bolt.Tx) error {
-		for _, s := range []shelf{shelfBids, shelfAsks, shelfFinished, shelfAttempts, shelfDurations, shelfOwed} {
+		for _, s := range []shelf{shelfBids, shelfAsks, shelfFinished, shelfAttempts, shelfDurations, shelfOwed, shelfTools} {
 			if _, err := tx.CreateBucketIfNotExists([]byte(s)); err != nil {
 				return err
 			}

@@ -69,6 +69,7 @@ type workshop struct {
 	executor   Executor
 	blobs      blobs
 	attester   *attester
+	classes    classes
 	lodge      lodger
 	estimates  estimator
 	slots      *slots
@@ -106,7 +107,9 @@ func (w *workshop) serve(ctx context.Context, l lease) error {
 	} else {
 		w.figures.ended(&r)
 	}
-	if err := w.commit(ctx, l, &r); err != nil || !l.early {
+	if err := w.commit(ctx, l, &r); errors.Is(err, errUnfit) {
+		return w.abandon(ctx, l, err)
+	} else if err != nil || !l.early {
 		return err
 	}
 	w.deliverEarly(ctx, l, &r)
@@ -137,18 +140,20 @@ func (w *workshop) produce(ctx context.Context, l lease, r *attemptRecord) error
 	started := l.started
 	begin := func(ctx context.Context) func() error { return w.begin(ctx, l, &started) }
 	var slotted time.Time // zero for a build in an extra seat
+	class := w.classes.beginBuild()
 	p, err := w.beside(ctx, l, j, place, begin)
 	if p == nil && err == nil {
 		if err := place.wait(); err != nil {
 			return err
 		}
 		slotted = time.Now()
-		j.Begin, j.beside = begin, false
+		j.Begin, j.beside, class = begin, false, w.classes.beginBuild()
 		p, err = w.inSlot(ctx, l, j)
 	}
 	if err != nil {
 		return errors.Join(err, os.RemoveAll(j.Dir))
 	}
+	j.class = class()
 	var nonce build.ID
 	if _, err := rand.Read(nonce[:]); err != nil {
 		return fmt.Errorf("making a nonce: %w", err)
@@ -289,7 +294,7 @@ func (w *workshop) conclude(l lease, j *Job, p *Product, nonce build.ID, r *atte
 		return err
 	}
 	*r = attemptRecord{
-		Build: j.Build, Action: l.resoldAs(), Builder: j.Builder, Commitment: commitment, Lodged: lodged,
+		Build: j.Build, Action: l.resoldAs(), Builder: j.Builder, Class: j.class, Commitment: commitment, Lodged: lodged,
 		Opening: o, LeaseMillis: l.leaseMillis, WallMillis: time.Now().UnixMilli(),
 	}
 	return w.journal.Put(shelfAttempts, j.Lease, r)
@@ -298,7 +303,7 @@ func (w *workshop) conclude(l lease, j *Job, p *Product, nonce build.ID, r *atte
 // commit sends the commitment until the farm accepts or refuses it.
 func (w *workshop) commit(ctx context.Context, l lease, r *attemptRecord) error {
 	m := &build.Commit{Build: l.build, Lease: l.id, Commitment: r.Commitment, Lodged: r.Lodged}
-	if err := w.insist(ctx, build.TypeCommit, m, l); err != nil {
+	if err := w.classes.asClass(ctx, r.Class, func() error { return w.insist(ctx, build.TypeCommit, m, l) }); err != nil {
 		return err
 	}
 	w.log.Info("committed", "build", full(l.build), "lease", short(l.id), "commitment", short(r.Commitment))

@@ -65,8 +65,8 @@ func TestCommitOpensAndIsSigned(t *testing.T) {
 // checkSignature derives the statement as a coordinator does, and checks its signature.
 func (b *bench) checkSignature(l lease, m *build.Manifest, o *build.Opening) {
 	b.t.Helper()
-	a := &attester{farm: b.cluster, self: &build.Worker{ID: b.signer.ID, Name: "w1", Operator: "o1", Class: "linux/amd64"}}
-	statement, err := a.statement(&Job{Build: l.build, Builder: l.builder}, &Product{Action: b.action, Manifest: m}, o)
+	a := &attester{farm: b.cluster, self: &build.Worker{ID: b.signer.ID, Name: "w1", Operator: "o1"}}
+	statement, err := a.statement(&Job{Build: l.build, Builder: l.builder, class: "linux/amd64"}, &Product{Action: b.action, Manifest: m}, o)
 	if err != nil {
 		b.t.Fatal(err)
 	}

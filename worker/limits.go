@@ -61,6 +61,10 @@ const (
 
 	// rootsEvery is how often the runner is asked which roots it offers.
 	rootsEvery = 30 * time.Second
+	// toolsEvery is how often the worker asks whether the machine's tools have changed. While they
+	// keep changing, the time doubles up to toolsEveryMost.
+	toolsEvery     = 250 * time.Millisecond
+	toolsEveryMost = 8 * time.Second
 	// housekeepEvery is how often outputs that are no longer wanted are removed.
 	housekeepEvery = time.Minute
 

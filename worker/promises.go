@@ -10,10 +10,10 @@ import (
 // promise records that the bid of an auction offers the newest kept result of an action.
 // The result is then kept for as long as r says. It returns false if there is no such
 // result, or if all promised results together would exceed the limits.
-func (k *kept) promise(auction, action build.ID, r *finishedRecord, now time.Time, commit func(*build.Opening) build.ID) (bool, error) {
+func (k *kept) promise(auction, action build.ID, class string, r *finishedRecord, now time.Time, commit func(*build.Opening) build.ID) (bool, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	lease, a, found, err := k.newest(action)
+	lease, a, found, err := k.newest(action, class)
 	if err != nil || !found {
 		return false, err
 	}
@@ -30,14 +30,15 @@ func (k *kept) promise(auction, action build.ID, r *finishedRecord, now time.Tim
 }
 
 // newest finds the newest kept result of an action whose command exited by itself. A
-// command that hit a limit here may end differently on another machine.
-func (k *kept) newest(action build.ID) (lease build.ID, r attemptRecord, found bool, err error) {
+// command that hit a limit here may end differently on another machine. A result of another
+// class was made with other tools than validators have now.
+func (k *kept) newest(action build.ID, class string) (lease build.ID, r attemptRecord, found bool, err error) {
 	err = k.journal.Each(shelfAttempts, func(key build.ID, raw []byte) error {
 		var a attemptRecord
 		if err := wire.Decode(raw, &a); err != nil {
 			return err
 		}
-		if a.Action == action && action != (build.ID{}) && a.Opening.Summary.Status == build.StatusExited && (!found || a.WallMillis > r.WallMillis) {
+		if a.Action == action && a.Class == class && action != (build.ID{}) && a.Opening.Summary.Status == build.StatusExited && (!found || a.WallMillis > r.WallMillis) {
 			lease, r, found = key, a, true
 		}
 		return nil

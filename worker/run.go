@@ -144,6 +144,10 @@ func open(ctx context.Context, c Config, log *slog.Logger, progress *daemon.Prog
 		config: c, key: signer.Public, runner: timed{runner, counts}, images: images, records: rs, log: log, wake: make(chan struct{}, 1),
 		progress: progress, figures: counts,
 	}
+	closeToolbox, err := w.openToolbox(ctx, runner)
+	if *closers = append(*closers, closeToolbox); err != nil {
+		return nil, err
+	}
 	if err := w.assemble(ctx, signer, from, farm, replace); err != nil {
 		return nil, err
 	}
@@ -177,9 +181,6 @@ func (w *worker) assemble(ctx context.Context, signer *keys.Signer, from blobs, 
 	if err := w.readRoots(ctx); err != nil {
 		return err
 	}
-	if w.class, err = engine.Fingerprint(ctx, c.Sandbox, w.offers(sandbox.HostRoot)); err != nil {
-		return err
-	}
 	w.logStart()
 	if w.kept, err = openKept(c.Dir, c.CacheBytes, w.records, w.log); err != nil {
 		return err
@@ -195,7 +196,7 @@ func (w *worker) assemble(ctx context.Context, signer *keys.Signer, from blobs, 
 	cluster := build.ID(info.Cluster)
 	return w.connect(cluster, w.records, from, farmClient{farm}, lodgerFor(ctx, cluster, founders, farm), &attester{
 		farm: cluster, simulated: info.Simulated, signer: signer, log: w.log,
-		self: &build.Worker{ID: self, Name: c.Name, Operator: c.Operator, Class: w.class},
+		self: &build.Worker{ID: self, Name: c.Name, Operator: c.Operator},
 	}, replace)
 }
 
@@ -233,9 +234,10 @@ func (w *worker) connect(farm build.ID, rs records, from blobs, to Farm, lodge l
 		finished: (*escrow.Credits)(c.FinishedPrice),
 		id:       id, farm: farm, cluster: p.Farm, journal: rs, kept: w.kept, estimates: estimator{rs}, price: price, offers: w.offers, log: w.log,
 		offered: func() []string { platforms, _ := w.offered(); return platforms },
+		class:   func() string { return w.toolbox.look().class(w.rules()) },
 	}
 	w.workshop = &workshop{
-		id: id, farm: farm, cluster: p.Farm, journal: rs, executor: p.Executor, blobs: from, attester: a, lodge: lodge,
+		id: id, farm: farm, cluster: p.Farm, journal: rs, executor: p.Executor, blobs: from, attester: a, classes: w, lodge: lodge,
 		estimates: estimator{rs}, slots: newSlots(c.Slots), neighbours: beside, kept: w.kept, log: w.log,
 		logs: newLogbook(filepath.Join(c.Dir, "logs"), p.Farm, w.log), figures: w.figures,
 	}
@@ -256,7 +258,7 @@ func checkPool(info *gavelv1.InfoResponse, name string) error {
 func (w *worker) logStart() {
 	c := &w.config
 	platforms, _ := w.offered()
-	w.log.Info("started", "name", c.Name, "operator", c.Operator, "pool", c.Pool, "machine", c.Machine, "class", w.class,
+	w.log.Info("started", "name", c.Name, "operator", c.Operator, "pool", c.Pool, "machine", c.Machine, "class", w.class(),
 		"sandbox", c.Sandbox, "platforms", len(platforms), "slots", c.Slots, "extra_seats", *c.ExtraSeats, "stake", escrow.Credits(c.Stake), "cache_bytes", c.CacheBytes)
 	for _, note := range c.notes {
 		w.log.Warn(note)

@@ -16,7 +16,7 @@ import (
 type attester struct {
 	farm      build.ID
 	simulated bool
-	self      *build.Worker // name, operator and class as it registers them
+	self      *build.Worker // name and operator as it registers them
 	signer    *keys.Signer
 	log       *slog.Logger
 }
@@ -36,8 +36,10 @@ func (a *attester) sign(j *Job, p *Product, o *build.Opening) ([]byte, error) {
 }
 
 func (a *attester) statement(j *Job, p *Product, o *build.Opening) ([]byte, error) {
+	self := *a.self
+	self.Class = j.class
 	by := action.Author{
-		Cluster: a.farm, Build: j.Build, Worker: a.self, Role: attest.RoleValidator, Simulated: a.simulated, Form: attest.FormUnder(j.Rules),
+		Cluster: a.farm, Build: j.Build, Worker: &self, Role: attest.RoleValidator, Simulated: a.simulated, Form: attest.FormUnder(j.Rules),
 		StartedWallMillis: o.StartedWallMillis, FinishedWallMillis: o.FinishedWallMillis,
 	}
 	if j.Builder {

@@ -21,7 +21,7 @@ import (
 type worker struct {
 	config   Config
 	key      []byte // PKIX DER
-	class    string
+	toolbox  *toolbox
 	farm     build.ID // the cluster's id
 	cluster  Farm
 	runner   sandbox.Runner
@@ -43,11 +43,17 @@ type worker struct {
 	connected atomic.Bool // the farm says what it asks
 	unlimited atomic.Bool // the farm's rules did not know max_stake
 
-	mu          sync.Mutex
-	platforms   []string      // platforms offered now, sorted
-	offer       uint64        // grows whenever platforms change
-	depositWait time.Duration // before the next try to deposit a stake
-	told        uint64        // the offer that the farm knows; 0 before this process has registered
+	// declaring is held while a class is declared, and for reading while a result is committed to.
+	declaring sync.RWMutex
+	withdrawn bool // the farm has refused the class, and knows that nothing is offered; by declaring
+
+	mu           sync.Mutex
+	platforms    []string      // platforms offered now, sorted
+	offer        uint64        // grows whenever platforms change
+	depositWait  time.Duration // before the next try to deposit a stake
+	told         uint64        // the offer that the farm knows; 0 before this process has registered
+	declared     string        // the class that the farm has; "" if that is unknown
+	declarations uint64        // how often this process has declared a class
 }
 
 // nudge makes loop check for work.
@@ -68,6 +74,8 @@ func (w *worker) loop(ctx context.Context) {
 	var background sync.WaitGroup
 	background.Go(func() { w.follow(ctx) })
 	background.Go(func() { w.watchRoots(ctx) })
+	background.Go(func() { w.toolbox.watch(ctx) })
+	background.Go(func() { w.toolbox.walk(ctx) })
 	background.Go(func() { w.housekeep(ctx) })
 	due := time.NewTimer(0)
 	defer due.Stop()
@@ -131,6 +139,10 @@ func (w *worker) asked(a *gavelv1.Assignments) []duty {
 	// changed.
 	if told, offer := w.hasTold(); !a.Registered || told == 0 {
 		ds = append(ds, duty{key: dutyKey{kind: dutyRegister}, run: w.register})
+	} else if declared, times := w.hasDeclared(); declared != w.class() {
+		key := dutyKey{kind: dutyClass} // each change is a new duty, which need not wait for repeatAfter
+		binary.BigEndian.PutUint64(key.id[:], times)
+		ds = append(ds, duty{key: key, run: w.redeclare})
 	} else if a.Absent || told != offer {
 		key := dutyKey{kind: dutyHello} // a changed offer is a new duty
 		binary.BigEndian.PutUint64(key.id[:], offer)
@@ -222,16 +234,11 @@ const EventRegistered = "registered"
 func (w *worker) register(ctx context.Context) error {
 	platforms, offer := w.offered()
 	c := &w.config
-	m := &build.Register{
-		Key: w.key, Name: c.Name, Pool: c.Pool, Operator: c.Operator, Machine: c.Machine, Class: w.class,
-		Platforms: platforms, MinFee: escrow.Credits(c.MinFee), Slots: uint32(c.Slots), Stake: escrow.Credits(c.Stake),
-	}
-	_, err := w.cluster.Do(ctx, build.TypeRegister, m)
-	if shortOfFunds(err) {
-		err = w.registerWithout(ctx, m)
-	}
+	w.declaring.Lock()
+	err := w.declarePresent(ctx)
+	w.declaring.Unlock()
 	if err != nil {
-		return fmt.Errorf("registering in pool %q as %q of operator %q with a stake of %s credits: %w", c.Pool, c.Name, c.Operator, escrow.Credits(c.Stake), err)
+		return err
 	}
 	if c.Price != nil || c.PricePerSecond != nil || c.MaxStake > 0 { // in a private pool there is no stake
 		if err := w.limitRisk(ctx); err != nil {
@@ -242,7 +249,7 @@ func (w *worker) register(ctx context.Context) error {
 	w.told = offer
 	w.mu.Unlock()
 	w.progress.Set(daemon.Ready, takesBuilds)
-	w.log.Info(EventRegistered, "name", c.Name, "pool", c.Pool, "operator", c.Operator, "class", w.class, "platforms", platforms)
+	w.log.Info(EventRegistered, "name", c.Name, "pool", c.Pool, "operator", c.Operator, "class", w.class(), "platforms", platforms)
 	return nil
 }
 

@@ -68,7 +68,7 @@ func timeless(a *gavelv1.Assignments) *gavelv1.Assignments {
 // look the same in it, because a worker must not know for which purpose it validates.
 func assignments(st *raftfsm.State, worker build.ID) *gavelv1.Assignments {
 	a := st.Assignments(worker)
-	out := &gavelv1.Assignments{FarmMillis: st.Now(), Registered: a.Registered, Absent: a.Absent, Stake: int64(a.FreeStake)}
+	out := &gavelv1.Assignments{FarmMillis: st.Now(), Registered: a.Registered, Absent: a.Absent, Stake: int64(a.FreeStake), Rules: uint32(st.Rules())}
 	if w, ok := st.Worker(worker); ok {
 		out.Draining = w.Draining
 	}

@@ -88,7 +88,7 @@ func (e *Env) contestField(m *Claim, requester ID, operator string) Field {
 	var members []*Worker
 	for _, w := range e.Workers() {
 		_, took := slices.BinarySearch(m.Took, w.DomainIn(e.Pool))
-		alike := m.Platform != PlatformHost || slices.Contains(m.Classes, w.Class)
+		alike := m.Platform != PlatformHost || slices.ContainsFunc(m.Classes, func(class string) bool { return e.Rules.alike(class, w.Class) })
 		mine := operator != "" && w.Operator == operator
 		serves := w.Serves(requester) || e.Rules.Has(RuleLeasedValidateForAll)
 		if e.takesWork(w) && w.Offers(m.Platform) && serves && alike && !took && !mine && e.wholeStake(w) >= m.Stake && e.accepts(w.ID) >= m.Stake {

@@ -30,7 +30,7 @@ const (
 
 // assuredDraft is the draft of RulesAssured. Each amendment before their release raises it, so that two
 // binaries which differ cannot both sign or store "rules 9".
-const assuredDraft = 1
+const assuredDraft = 2
 
 // Rule is one rule of the market. Its value is the version that brought it. Code asks for a rule by
 // its name, with [Rules.Has], and only this file compares versions.
@@ -92,6 +92,8 @@ const (
 	RuleFinesPayDispute        = Rule(RulesGuarded) // the fines of a build together pay for rechecks and a full panel
 	RuleLeasedLimitFined       = Rule(RulesGuarded) // a leased builder is fined for a limit that others did not hit
 	RuleLeasedDefaulterLeftOut = Rule(RulesGuarded) // a leased worker does not get a build again that it has given up
+
+	RuleToolsStamped = Rule(RulesAssured) // a class ends with a stamp of the machine's tools, and challenges compare classes without it
 )
 
 // Has reports whether a version has a rule.

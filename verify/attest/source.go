@@ -66,8 +66,8 @@ type dependencyDigest struct {
 }
 
 // hostURI identifies a machine's own root directory by the class that its worker declared. The
-// class ends with a digest of distribution, libc and toolchain. The whole root directory has no
-// digest.
+// class ends with a digest of distribution, libc and toolchain, and perhaps a stamp of the
+// machine's tools. The content of the root directory has no digest.
 const hostURI = "gavel:host/"
 
 // dependencies lists what the build used: the REAPI messages that describe it, the input tree, the

@@ -29,6 +29,7 @@ import (
 // the CPU supports in full (x86-64 psABI; "v0" on other architectures); a digest of the
 // CPU's sorted feature flags; the kernel's major and minor version; the sandbox; and, if
 // the machine's own root is offered, a digest of its distribution, libc and toolchain.
+// A worker adds a stamp of all its tools behind that (build.Stamped).
 func Fingerprint(ctx context.Context, sandboxName string, host bool) (string, error) {
 	flags, err := cpuFlags()
 	if err != nil {

@@ -3701,6 +3701,7 @@ type Assignments struct {
 	Asks          []*AskDuty             `protobuf:"bytes,10,rep,name=asks,proto3" json:"asks,omitempty"`
 	Draining      bool                   `protobuf:"varint,11,opt,name=draining,proto3" json:"draining,omitempty"` // true: the worker takes no new work, and keeps to that when it says hello
 	Direct        bool                   `protobuf:"varint,12,opt,name=direct,proto3" json:"direct,omitempty"`     // true: offer yourself to every coordinator by Direct.Serve
+	Rules         uint32                 `protobuf:"varint,13,opt,name=rules,proto3" json:"rules,omitempty"`       // of the market, now: they decide the form of the worker's class
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3817,6 +3818,13 @@ func (x *Assignments) GetDirect() bool {
 		return x.Direct
 	}
 	return false
+}
+
+func (x *Assignments) GetRules() uint32 {
+	if x != nil {
+		return x.Rules
+	}
+	return 0
 }
 
 // AskDuty asks what an action would cost in an epoch of a batch pool.
@@ -6533,7 +6541,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x06domain\x18\x02 \x01(\tR\x06domain\x12\x18\n" +
 	"\adomains\x18\x03 \x01(\rR\adomains\x12\x16\n" +
 	"\x06needed\x18\x04 \x01(\rR\x06needed\"\r\n" +
-	"\vWorkRequest\"\x8f\x03\n" +
+	"\vWorkRequest\"\xa5\x03\n" +
 	"\vAssignments\x12\x1f\n" +
 	"\vfarm_millis\x18\x01 \x01(\x03R\n" +
 	"farmMillis\x12-\n" +
@@ -6550,7 +6558,8 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x04asks\x18\n" +
 	" \x03(\v2\x11.gavel.v1.AskDutyR\x04asks\x12\x1a\n" +
 	"\bdraining\x18\v \x01(\bR\bdraining\x12\x16\n" +
-	"\x06direct\x18\f \x01(\bR\x06direct\"\xcc\x01\n" +
+	"\x06direct\x18\f \x01(\bR\x06direct\x12\x14\n" +
+	"\x05rules\x18\r \x01(\rR\x05rules\"\xcc\x01\n" +
 	"\aAskDuty\x12\x12\n" +
 	"\x04pool\x18\x01 \x01(\tR\x04pool\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x18\n" +

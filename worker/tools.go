@@ -1,0 +1,139 @@
+package worker
+
+import (
+	"context"
+	"log/slog"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+
+	"gavel/internal/format"
+	"gavel/internal/toolstamp"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+	"gavel/sandbox"
+	"gavel/sandbox/native"
+	"gavel/worker/engine"
+)
+
+// tools describes a machine at one time.
+type tools struct {
+	fingerprint string // from engine.Fingerprint
+	stamp       string // from toolstamp; empty if builds see nothing of the machine
+}
+
+// class returns the class that a worker with these tools declares under some rules.
+func (t tools) class(rules build.Rules) string {
+	if t.stamp == "" || !rules.Has(build.RuleToolsStamped) {
+		return t.fingerprint
+	}
+	return build.Stamped(t.fingerprint, t.stamp)
+}
+
+// toolbox knows the present tools of the worker's machine.
+type toolbox struct {
+	stamp       func() string
+	fingerprint func() (string, error)
+	walk        func(context.Context) // looks for changes that stamp misses, until the context ends
+	changed     func()
+	log         *slog.Logger
+
+	mu   sync.Mutex // held while last is renewed
+	last atomic.Pointer[tools]
+}
+
+// look returns the present tools. It is cheap unless they have changed.
+func (b *toolbox) look() tools {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	t := *b.last.Load()
+	if stamp := b.stamp(); stamp != t.stamp {
+		t.stamp = stamp
+		if fingerprint, err := b.fingerprint(); err != nil {
+			b.log.Warn("the versions of the machine's tools are not read again", "why", err)
+		} else {
+			t.fingerprint = fingerprint
+		}
+		b.last.Store(&t)
+		b.changed()
+	}
+	return t
+}
+
+// watch looks at the tools until ctx ends. Each change becomes an entry of the farm's log, so it
+// looks less often while they keep changing.
+func (b *toolbox) watch(ctx context.Context) {
+	for wait := toolsEvery; pause(ctx, wait); {
+		if before := *b.last.Load(); b.look() != before {
+			wait = min(2*wait, toolsEveryMost)
+		} else {
+			wait = toolsEvery
+		}
+	}
+}
+
+// openToolbox reads the machine's tools. It watches them if the runner shows them to builds.
+func (w *worker) openToolbox(ctx context.Context, runner sandbox.Runner) (closeIt func() error, err error) {
+	host, shown := runner.(*native.Runner)
+	b := &toolbox{
+		stamp: func() string { return "" }, walk: func(context.Context) {}, changed: w.nudge, log: w.log,
+		fingerprint: func() (string, error) { return engine.Fingerprint(context.WithoutCancel(ctx), w.config.Sandbox, shown) },
+	}
+	closeIt = func() error { return nil }
+	if shown {
+		watcher, err := w.watchTools(host)
+		if err != nil {
+			return closeIt, err
+		}
+		b.stamp, b.walk, closeIt = watcher.Stamp, watcher.Walk, func() error { watcher.Close(); return nil }
+	}
+	t := tools{stamp: b.stamp()} // first, so that a change in between is noticed
+	t.fingerprint, err = b.fingerprint()
+	b.last.Store(&t)
+	w.toolbox = b
+	return closeIt, err
+}
+
+// toolsRecord holds toolstamp's times. There is one, under the zero key.
+type toolsRecord toolstamp.Times
+
+// Code is the canonical encoding.
+func (r *toolsRecord) Code(c *wire.Coder) {
+	c.I64(&r.Since)
+	c.I64(&r.Newest)
+}
+
+func (w *worker) watchTools(host *native.Runner) (*toolstamp.Watcher, error) {
+	view, err := host.HostView()
+	if err != nil {
+		return nil, err
+	}
+	var times toolsRecord
+	if _, err := w.records.Get(shelfTools, build.ID{}, &times); err != nil {
+		return nil, err
+	}
+	logFile, err := filepath.Abs(w.config.LogFile)
+	if err != nil {
+		return nil, err
+	}
+	c := toolstamp.Config{
+		Trees: view.Trees, Path: filepath.SplitList(sandbox.SearchPath), Fixed: view.Etc, Log: w.log,
+		Quick: map[string]int{
+			"/usr": 2, "/usr/local": 3, "/etc/alternatives": 1,
+			// The databases of dpkg, apk, pacman and rpm. Their other files change when somebody only asks.
+			"/var/lib/dpkg/status": 0, "/lib/apk/db/installed": 0, "/var/lib/pacman/local": 1,
+			"/var/lib/rpm/rpmdb.sqlite": 0, "/var/lib/rpm/Packages": 0, "/var/lib/rpm/Packages.db": 0,
+		},
+		Marks: []string{format.Name, "genesis.bin"}, // of a node's directory, and of a farm's
+		Skip:  []string{logFile, logFile + ".1"},
+		Save:  func(t toolstamp.Times) error { return w.records.Put(shelfTools, build.ID{}, (*toolsRecord)(&t)) },
+	}
+	libraries, _ := filepath.Glob("/usr/lib/*-linux-*") // the pattern is constant and well-formed
+	for _, dir := range libraries {
+		c.Quick[dir] = 1
+	}
+	if view.Goroot != "" {
+		c.Path = append(c.Path, filepath.Join(view.Goroot, "bin"))
+	}
+	return toolstamp.Open(c, toolstamp.Times(times))
+}
