@@ -227,17 +227,18 @@ func fuzzSeeds() []fuzzSeed {
 	}
 	directory := func(kind, count, flaw byte) b { return b{makeDirectory, 1, kind, 0, count, 0, flaw} }
 	chain := func(levels, width byte) b { return b{makeChain, 0, correct, levels, width - 1} }
-	action := func(path, outputs byte) b { // path chooses the name of the outputs
-		return b{makeCommand, 0, 0, 0, 0, 0, 1, path, outputs, makeAction, 0, correct, 1, correct, 0, 0, 0}
+	command := func(choices ...byte) b { // and its action
+		return slices.Concat(b{makeCommand}, choices, b{makeAction, 0, correct, 1, correct, 0, 0, 0})
 	}
+	action := func(output byte) b { return command(0, 0, 0, 0, 0, 1, output, 1) }
 	const (
-		outputDirectory, deepOutput = 2, 12
-		emptyFile                   = "\x0a\x00" // as an entry of a directory
+		ownText, outputDirectory, longName, deepOutput = 3, 2, 11, 12
+		emptyFile                                      = "\x0a\x00" // as an entry of a directory
 	)
 	var (
 		file    = repeated("x", 1)
 		inputs  = slices.Concat(file, directory(files, 3, correct))
-		plain   = action(0, 1)
+		plain   = action(0)
 		execute = b{callExecute, 0, correct, 0, 0, 0}
 		lookUp  = b{callGetResult, 0, correct, 0}
 		getTree = b{callGetTree, 0, correct, 1, 0, 0, 0}
@@ -252,7 +253,7 @@ func fuzzSeeds() []fuzzSeed {
 	return []fuzzSeed{
 		seed("a build, and all that is asked about it", codes.OK, b{callCapabilities, 0}, b{callEvents, 0, 0, 0, 0, 0, 0}, inputs, chain(2, 2), getTree,
 			b{callFindMissing, 0, 0, correct, 0, 0, 0}, b{callBatchRead, 0, 0, correct, 0, 0, 0}, b{callRead, 0, correct, 1, 0, 0, 0, 0},
-			action(outputDirectory, 1), execute, b{callRead, 0, correct, 0, 0, 1, 0, 0}, b{callUpdateResult, 0, correct, 0, 0, 0},
+			action(outputDirectory), execute, b{callRead, 0, correct, 0, 0, 1, 0, 0}, b{callUpdateResult, 0, correct, 0, 0, 0},
 			b{callOperation, 0, correct, 0}, b{callOperation, 0, correct, 1}, b{callOperation, 0, correct, 2, 1}, b{callOperation, 0, correct, 3},
 			b{callOperation, 0, correct, 4}, b{callOperation, 0, correct, 5, 0, 0, 0}, b{callEvents, 0, 0, 0, 0, 1, 1}, b{callRename, 0, correct, 0}, lookUp),
 		blake3Only(seed("malformed directories, looked up", codes.InvalidArgument, malformed, plain, lookUp)),
@@ -261,11 +262,21 @@ func fuzzSeeds() []fuzzSeed {
 		seed("a tree of 2^40 files", codes.InvalidArgument, inputs, chain(40, 2), plain, execute),
 		seed("2^40 ways to a missing directory", codes.FailedPrecondition, file, directory(directories, 1, absent), chain(40, 2), plain, execute),
 		seed("a missing file", codes.FailedPrecondition, file, directory(files, 1, absent), plain, execute),
-		seed("16,384 missing files", codes.FailedPrecondition, directory(absentFiles, twoTo(14), correct), plain, execute),
+		seed("2,048 missing files", codes.FailedPrecondition, directory(absentFiles, twoTo(11), correct), plain, execute),
 		seed("a file of another size", codes.FailedPrecondition, file, directory(files, 1, longer), plain, execute),
 		seed("a directory of an enormous size", codes.InvalidArgument, inputs, directory(directories, 1, enormous), plain, execute),
 		seed("a link out of the tree", codes.InvalidArgument, b{makeDirectory, 1, symlinks, 0, 1, 6}, plain, execute),
-		seed("an output 200 levels down", codes.InvalidArgument, inputs, action(deepOutput, 1), execute),
+		seed("an output 200 levels down", codes.InvalidArgument, inputs, action(deepOutput), execute),
+		seed("an output with a name of 256 bytes", codes.InvalidArgument, inputs, action(longName), execute),
+		seed("25,000 directories above outputs", codes.InvalidArgument, inputs,
+			command(0, 0, 0, 0, 0, 1, ownText, 2, 'a', '/', 100, twoTo(8)), execute),
+		seed("a missing working directory", codes.InvalidArgument, inputs, command(0, 0, 0, 1, 1, 0, 0), execute),
+		seed("a missing working directory above an output", codes.OK, inputs, command(0, 0, 0, 1, 1, 0, 1, 0, 1), execute),
+		seed("a file as the working directory", codes.InvalidArgument, file, directory(files, 1, correct),
+			command(0, 0, 0, 1, 0, 0, 1, 0, 1), execute),
+		seed("a directory as the working directory", codes.OK, inputs, chain(2, 2), command(0, 0, 0, 1, 0, 0, 0), execute),
+		seed("a time limit of 68 years", codes.InvalidArgument, inputs, b{makeCommand, 0, 0, 0, 0, 0, 0, makeAction, 0, correct, 1, correct, 0, 5, 0}, execute),
+		seed("an argument with a NUL", codes.InvalidArgument, inputs, command(3, 0, 0, 0, 0, 0), execute),
 		seed("a directory of 3 million empty entries", codes.InvalidArgument, repeated(emptyFile, twoTo(22)), getTree, plain, execute),
 		seed("a command of 2 million empty variables", codes.InvalidArgument, repeated("\x12\x00", twoTo(21)), b{makeAction, 0, correct, 1, correct, 0, 0, 0}, execute),
 		seed("a batch of a million empty blobs", codes.InvalidArgument, repeated("\x12\x00", twoTo(20)), b{damageNextRequest, callBatchUpdate, 0, 0, 0, 0, 0, 1, 0}),

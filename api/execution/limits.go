@@ -11,6 +11,11 @@ const (
 
 	// keptFor is how long an ended operation can still be asked for.
 	keptFor = 5 * time.Minute
+	// maxEndedBytes bounds the ended operations that are kept. Each counts with its answer and jobBytes.
+	maxEndedBytes = 128 << 20
+	jobBytes      = 1 << 10
+	// maxListBytes bounds a page of operations, with its framing, below the 4 MiB that gRPC's clients take.
+	maxListBytes = 4<<20 - 128<<10
 
 	// maxLogBytes is the most of a command's output that is shown. The whole log is at the farm.
 	maxLogBytes = 1 << 20

@@ -3,6 +3,8 @@ package execution
 import (
 	"context"
 	"errors"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -186,13 +188,7 @@ func (s *Server) begin(r request) *job {
 		answer := s.execute(ctx, j, r)
 		answer.Message += s.links(j, r.metadata)
 		j.change(func() { j.stage, j.answer = repb.ExecutionStage_COMPLETED, answer })
-		time.AfterFunc(keptFor, func() {
-			s.mu.Lock()
-			defer s.mu.Unlock()
-			if s.jobs[name] == j {
-				delete(s.jobs, name)
-			}
-		})
+		s.keepEnded(name, j)
 	})
 	return j
 }
@@ -272,19 +268,26 @@ func (s *Server) WaitOperation(ctx context.Context, q *longrunningpb.WaitOperati
 	}
 }
 
-// ListOperations implements Operations, in one page. It lists those of the user of ctx.
-func (s *Server) ListOperations(ctx context.Context, _ *longrunningpb.ListOperationsRequest) (*longrunningpb.ListOperationsResponse, error) {
+// ListOperations implements Operations. It lists those of the user of ctx by their names, in pages of
+// maxListBytes. A page token is the name at which the page begins.
+func (s *Server) ListOperations(ctx context.Context, q *longrunningpb.ListOperationsRequest) (*longrunningpb.ListOperationsResponse, error) {
+	user, jobs := UserIn(ctx).ID, map[string]*job{}
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	out := &longrunningpb.ListOperationsResponse{}
-	user := UserIn(ctx).ID
 	for key, j := range s.jobs {
-		if key.user != user {
-			continue
+		if key.user == user && key.name >= q.GetPageToken() {
+			jobs[key.name] = j
 		}
-		op, _, err := j.report()
+	}
+	s.mu.Unlock()
+	out, bytes := &longrunningpb.ListOperationsResponse{}, 0
+	for _, name := range slices.Sorted(maps.Keys(jobs)) {
+		op, _, err := jobs[name].report()
 		if err != nil {
 			return nil, err
+		}
+		if bytes += proto.Size(op); bytes > maxListBytes && len(out.Operations) > 0 {
+			out.NextPageToken = name
+			break
 		}
 		out.Operations = append(out.Operations, op)
 	}

@@ -1,9 +1,17 @@
 package execution
 
 import (
+	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"cloud.google.com/go/longrunning/autogen/longrunningpb"
+	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
+	"google.golang.org/protobuf/proto"
+
+	"gavel/cas"
 )
 
 // An action that nobody follows is given up after a while, counted from the last who left.
@@ -29,6 +37,46 @@ func TestAbandonedActions(t *testing.T) {
 		}
 		if j.join(false) {
 			t.Error("an abandoned action can be joined")
+		}
+	})
+}
+
+// A request of 100 bytes can have an answer of 1 MiB, such as a list of missing blobs.
+func TestEndedOperationsTakeLimitedMemoryAndAreListedInPages(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &Server{jobs: map[jobKey]*job{}}
+		answer := &repb.ExecuteResponse{Message: strings.Repeat("x", 1<<20-2*jobBytes)}
+		const fit = maxEndedBytes >> 20
+		var newest []string
+		for i := range fit + 20 {
+			j := &job{named: named{action: cas.Of([]byte{byte(i)})}, answer: answer}
+			key := jobKey{UserIn(t.Context()).ID, j.operation()}
+			s.jobs[key] = j
+			s.keepEnded(key, j)
+			if i >= 20 {
+				newest = append(newest, j.operation())
+			}
+		}
+		var listed []string
+		for q := new(longrunningpb.ListOperationsRequest); ; {
+			page, err := s.ListOperations(t.Context(), q)
+			if err != nil || proto.Size(page) > 4<<20 {
+				t.Fatalf("a page of %d bytes: %v", proto.Size(page), err)
+			}
+			for _, op := range page.Operations {
+				listed = append(listed, op.Name)
+			}
+			if q.PageToken = page.NextPageToken; q.PageToken == "" {
+				break
+			}
+		}
+		if slices.Sort(newest); !slices.Equal(listed, newest) {
+			t.Errorf("%d operations are listed, want the newest %d", len(listed), fit)
+		}
+		time.Sleep(keptFor)
+		synctest.Wait()
+		if len(s.jobs) > 0 || s.ended.bytes != 0 {
+			t.Errorf("%d operations and %d bytes are left", len(s.jobs), s.ended.bytes)
 		}
 	})
 }

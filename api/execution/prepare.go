@@ -32,8 +32,15 @@ func Prepare(ctx context.Context, from cas.Fetcher, raw, command []byte) (*Prepa
 	if err != nil {
 		return nil, fmt.Errorf("reading the inputs: %w", err)
 	}
+	// A missing working directory is added if it leads to an output.
+	if is := inputs.TypeOf(a.WorkDir); a.WorkDir != "" && is != tree.Dir && (is != 0 || len(a.Outputs) == 0) {
+		return nil, fmt.Errorf("%w: the working directory %q is no directory of the inputs", action.ErrMalformed, a.WorkDir)
+	}
 	leading := []string{}
 	for _, out := range a.Outputs {
+		if _, err := tree.NewComponent(path.Base(out)); err != nil {
+			return nil, fmt.Errorf("%w: an output: %w", action.ErrMalformed, err)
+		}
 		if above := path.Dir(path.Join(a.WorkDir, out)); above != "." {
 			leading = append(leading, above)
 		}

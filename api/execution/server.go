@@ -73,9 +73,10 @@ type Server struct {
 	listing chan struct{}         // full while somebody uses running
 	running map[build.ID][32]byte // builds of earlier processes that still run, by action; nil until asked for
 
-	mu   sync.Mutex // guards what follows
-	jobs map[jobKey]*job
-	paid map[[32]byte]bool // builds whose cost is counted
+	mu    sync.Mutex // guards what follows
+	jobs  map[jobKey]*job
+	ended ended
+	paid  map[[32]byte]bool // builds whose cost is counted
 	// refuted are files that a client was given early and that did not hold, with their builds.
 	refuted map[cas.Digest][32]byte
 	work    sync.WaitGroup

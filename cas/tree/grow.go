@@ -12,10 +12,13 @@ import (
 
 // WithDirectories returns the root of a tree that also has the directories at the given clean
 // relative paths, and its directories that t lacks, encoded. Where a file or a link stands in the
-// way nothing is added. The paths, the entries and the rewritten directories must be within the
-// limits of a tree.
+// way nothing is added. The paths and the entries must be within the limits of a tree. A few bytes of
+// paths ask for many directories, so maxGrownDirectories and maxGrownBytes limit the work too.
 func (t *Tree) WithDirectories(paths []string) (root cas.Digest, added map[cas.Digest][]byte, err error) {
-	need, budget := &branch{}, &Budget{}
+	need, budget := &branch{}, &Budget{limits: Limits{ListBytes: maxGrownBytes}}
+	for _, d := range t.order {
+		budget.limits.ListBytes += d.Size
+	}
 	budget.entries.Store(t.Totals.Entries)
 	var branches int64
 	for _, p := range paths {
@@ -25,8 +28,8 @@ func (t *Tree) WithDirectories(paths []string) (root cas.Digest, added map[cas.D
 		at := need
 		for name := range strings.SplitSeq(p, "/") {
 			if at.below[name] == nil {
-				if branches++; branches > DefaultLimits.Directories {
-					return root, nil, fmt.Errorf("%w: more than %d directories are to be added", cas.ErrTooLarge, DefaultLimits.Directories)
+				if branches++; branches > maxGrownDirectories {
+					return root, nil, fmt.Errorf("%w: the paths lead through more than %d directories", cas.ErrTooLarge, maxGrownDirectories)
 				}
 				if at.below == nil {
 					at.below = map[string]*branch{}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"sync"
 
 	"gavel/cas"
@@ -128,6 +129,30 @@ func (t *Tree) Directories() []cas.Digest { return t.order }
 
 // Directory returns one of Directories.
 func (t *Tree) Directory(d cas.Digest) *Directory { return t.dirs[d] }
+
+// TypeOf returns the type of the entry at a clean relative path, or that of a file or a link on the
+// way to it. It returns 0 if there is none.
+func (t *Tree) TypeOf(path string) Type {
+	d := t.dirs[t.Root]
+	for name := range strings.SplitSeq(path, "/") {
+		if _, ok := search(d.Files, name); ok {
+			return File
+		}
+		if _, ok := search(d.Symlinks, name); ok {
+			return Symlink
+		}
+		i, ok := search(d.Directories, name)
+		if !ok {
+			return 0
+		}
+		d = t.dirs[d.Directories[i].Digest]
+	}
+	return Dir
+}
+
+func search[N interface{ name() string }](sorted []N, name string) (int, bool) {
+	return slices.BinarySearchFunc(sorted, name, func(n N, name string) int { return strings.Compare(n.name(), name) })
+}
 
 // Files lists the distinct files, in a fixed order.
 func (t *Tree) Files() []cas.Digest {
