@@ -33,6 +33,8 @@ var rooms = []room{
 	{"api", append([]string{"cas", "verify/attest"}, pureLeaves...), append([]string{"github.com/bazelbuild/remote-apis"}, protocol...)},
 	// What a program does with a farm; it knows neither coordinator nor worker.
 	{"api/client", append([]string{"api", "cas", "verify", "raftfsm", "sandbox"}, leaves...), append([]string{"github.com/opencontainers/go-digest", "golang.org/x/sys"}, protocol...)},
+	{"api/client/upload", append([]string{"api", "cas", "verify", "sandbox", "internal/gitconfig"}, leaves...), nil},
+	{"internal/gitconfig", []string{"verify/typed"}, []string{"github.com/go-git/gcfg"}},
 	// REAPI's operations and the details of its errors are Google's messages.
 	{"api/execution", append([]string{"api", "cas"}, pureLeaves...), append([]string{"github.com/bazelbuild/remote-apis", "google.golang.org/genproto", "cloud.google.com/go/longrunning"}, protocol...)},
 	// What lock files name is downloaded and checked as the tools do it. Go's own package hashes

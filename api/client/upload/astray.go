@@ -42,15 +42,8 @@ func (s *selection) astray(p string) (out bool) {
 
 // within returns the relative target of a link that leads to a path in the directory.
 func (s *selection) within(p, target string) (relative string, ok bool) {
-	if s.top == "" {
-		abs, err := filepath.Abs(s.dir)
-		if err == nil {
-			abs, err = filepath.EvalSymlinks(abs)
-		}
-		if err != nil {
-			return "", false
-		}
-		s.top = abs
+	if s.findTop() != nil {
+		return "", false
 	}
 	from := filepath.Join(s.top, filepath.FromSlash(path.Dir(p)))
 	if !filepath.IsAbs(target) {
@@ -72,6 +65,18 @@ func (s *selection) within(p, target string) (relative string, ok bool) {
 	}
 	relative, err = filepath.Rel(from, to)
 	return filepath.ToSlash(relative), err == nil && tree.CheckLink(p, filepath.ToSlash(relative)) == nil
+}
+
+// findTop sets s.top.
+func (s *selection) findTop() error {
+	if s.top != "" {
+		return nil
+	}
+	abs, err := filepath.Abs(s.dir)
+	if err == nil {
+		s.top, err = filepath.EvalSymlinks(abs)
+	}
+	return err
 }
 
 func (s *selection) replace(p string, in tree.Instead) {

@@ -26,6 +26,9 @@ func (s *selection) tell(say func(format string, args ...any), strangers bool) {
 	if out := s.leftOut(); out != "" {
 		say("not uploaded: %s", out)
 	}
+	if len(s.credentials) > 0 {
+		say("git's credentials in these files stay on this machine: %s", words.Paths(s.credentials))
+	}
 	if len(s.rewritten) > 0 {
 		say("git changed these files when it checked them out (mostly the ends of lines). The farm builds them as they are in the commit: %s", words.Paths(s.rewritten))
 	}
@@ -76,6 +79,12 @@ func (s *selection) leftOut() string {
 	}
 	if len(s.keys) > 0 {
 		kinds = append(kinds, words.Paths(s.keys)+" (gavel's private keys and other secrets)")
+	}
+	if len(s.unclear) > 0 {
+		kinds = append(kinds, words.Paths(s.unclear)+" (gavel cannot read this as a configuration of git, and it may have credentials)")
+	}
+	if len(s.unneeded) > 0 {
+		kinds = append(kinds, words.Paths(s.unneeded)+" (in a git directory or included by git's configuration, so it may have credentials)")
 	}
 	if len(s.special) > 0 {
 		kinds = append(kinds, words.Paths(s.special)+" (sockets, pipes or devices)")

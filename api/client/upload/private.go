@@ -12,14 +12,15 @@ import (
 	"gavel/api/refusal"
 	"gavel/api/words"
 	"gavel/cas/tree/secret"
+	"gavel/internal/gitconfig"
 )
 
 // maxImageKeyBytes is the size up to which files of an image are checked for keys. Keys are
 // far smaller, and a root has tens of thousands of larger files.
 const maxImageKeyBytes = 8 << 10
 
-// RefusePrivate refuses a root directory that has a farm's directory or gavel's private keys
-// in it. They cannot be left out, as they are for inputs, because an image's digest covers the
+// RefusePrivate refuses a root directory that has a farm's directory, gavel's private keys or git's
+// credentials in it. They cannot be left out, as they are for inputs, because an image's digest covers the
 // whole directory.
 func RefusePrivate(source string) error {
 	dir, named := strings.CutPrefix(source, "dir:")
@@ -45,13 +46,20 @@ func RefusePrivate(source string) error {
 		if info, err := e.Info(); err != nil || !info.Mode().IsRegular() || info.Size() > maxImageKeyBytes {
 			return nil
 		}
-		if head := farmdir.Head(path); secret.Of(head) != secret.None && !s.certified(p, head) {
+		head := farmdir.Head(path)
+		if secret.Of(head) != secret.None && !s.certified(p, head) {
 			s.keys = append(s.keys, p)
+		}
+		if (gitconfig.Named(p) || underDotGit(p) && !strings.Contains(p, "/objects/")) && gitconfig.In(head) == gitconfig.Found {
+			s.credentials = append(s.credentials, p)
 		}
 		return nil
 	})
 	if private := slices.Concat(s.farms, s.keys); err == nil && len(private) > 0 {
 		err = fmt.Errorf("it contains %s: a farm's directory, or gavel's private keys", words.Paths(private))
+	}
+	if err == nil && len(s.credentials) > 0 {
+		err = fmt.Errorf("there are credentials for git in %s", words.Paths(s.credentials))
 	}
 	if err != nil {
 		return refusal.Because(fmt.Errorf("reading the image %s: %w. Everybody who may submit builds could read them. Nothing was added. Move them to another place and try again", source, err))

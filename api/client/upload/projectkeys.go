@@ -38,17 +38,25 @@ func (s *selection) besideOurs(p string) bool {
 // tracked reports whether git tracks a file. Git is asked only once, and only if there is a
 // key.
 func (s *selection) tracked(p string) bool {
-	s.askGit.Do(func() {
-		// The repository could configure a file system monitor, which is a program that git
-		// would run.
-		out, err := exec.Command("git", "-c", "core.fsmonitor=false", "-C", s.dir, "ls-files", "-z").Output()
-		if err != nil {
-			return // no repository, or no git
-		}
-		s.inGit = map[string]bool{}
-		for name := range strings.SplitSeq(string(out), "\x00") {
-			s.inGit[name] = true
-		}
-	})
+	s.askGit.Do(func() { s.inGit = trackedIn(s.dir) })
 	return s.inGit[p]
+}
+
+// trackedIn returns the files below dir that git tracks: none without a repository, or without git.
+func trackedIn(dir string) map[string]bool {
+	out, err := askGit(dir, "ls-files", "-z")
+	if err != nil {
+		return nil
+	}
+	all := map[string]bool{}
+	for name := range strings.SplitSeq(string(out), "\x00") {
+		all[name] = true
+	}
+	return all
+}
+
+// askGit runs git in dir. The repository could configure a file system monitor, which is a program
+// that git would run.
+func askGit(dir string, args ...string) ([]byte, error) {
+	return exec.Command("git", append([]string{"-c", "core.fsmonitor=false", "-C", dir}, args...)...).Output()
 }

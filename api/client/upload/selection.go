@@ -16,6 +16,7 @@ import (
 	"gavel/cas/tree/age"
 	"gavel/cas/tree/ignore"
 	"gavel/cas/tree/secret"
+	"gavel/internal/gitconfig"
 	"gavel/verify/diff"
 	"gavel/verify/typed"
 )
@@ -49,6 +50,10 @@ type selection struct {
 	top     string           // the path of dir without links, set when it is first needed
 	instead map[string]tree.Instead
 
+	credentials []string // files of git that are uploaded without their credentials, or not at all
+	unclear     []string // configurations of git that are left out, because they cannot be understood
+	unneeded    []string // other files that are left out, because they may have git's credentials
+
 	askGit sync.Once
 	inGit  map[string]bool // files that git tracks, once it was asked
 
@@ -58,6 +63,7 @@ type selection struct {
 	keys     []string        // files with gavel's secrets, which are left out
 	keepable []string        // those of them that may belong to a test; a line of IgnoreName keeps them
 	exposed  []string        // files with other secrets, which are uploaded
+	gitLike  map[string]bool // files that resemble a configuration of git, or its store of credentials
 	// certificates has the certificates of each directory that has a key. Each directory is
 	// read once.
 	certificates map[string]func() secret.Certificates
@@ -129,8 +135,15 @@ func (s *selection) leaveOutFile(p string, info fs.FileInfo, head []byte) bool {
 	exposed := kind != secret.None || secret.Personal(p, head)
 	at := s.levels[path.Dir(p)] // the directory's level was read before its files
 	product := at.built || at.git.Ignored(p, false) || age.Product(p, head[:min(len(head), age.HeadBytes)])
+	gitLike := gitconfig.Resembles(head)
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if gitLike {
+		if s.gitLike == nil {
+			s.gitLike = map[string]bool{}
+		}
+		s.gitLike[p] = true
+	}
 	for _, t := range age.Targets(p, head) {
 		if s.targets == nil {
 			s.targets = map[string]bool{}

@@ -14,6 +14,7 @@ import (
 	"gavel/api/words"
 	"gavel/cas"
 	"gavel/cas/tree"
+	"gavel/internal/gitconfig"
 	"gavel/verify/attest"
 	"gavel/verify/source"
 )
@@ -26,9 +27,12 @@ const gitDirectory = ".git"
 // in addition, if they are not in the commit. If the commit has a key of a common kind, often
 // a test's, the key is uploaded.
 func (o *Inputs) checkout(ctx context.Context, progress func(tree.Progress)) ([]tree.Entry, *selection, error) {
-	_, commit, err := attest.ParseSource(o.Action.Source)
+	repository, commit, err := attest.ParseSource(o.Action.Source)
 	if err != nil {
 		return nil, nil, refusal.Malformed("--source: %v", err)
+	}
+	if gitconfig.InText(repository) == gitconfig.Found {
+		return nil, nil, refusal.Malformed("--source: the URL has a token before its @, but it will be published: give the URL without it")
 	}
 	root, err := source.Tree(ctx, o.Dir, commit)
 	if err != nil {

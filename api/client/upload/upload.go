@@ -1,7 +1,7 @@
 // Package upload decides what of a directory becomes the inputs of a build, and puts it into
-// the farm's store. It keeps back farms, private keys that gavel made, and what .gavelignore
-// names, and gives files the times that make old products be built again. It never submits
-// anything; package client does.
+// the farm's store. It keeps back farms, private keys that gavel made, git's credentials and
+// what .gavelignore names, and gives files the times that make old products be built again. It
+// never submits anything; package client does.
 package upload
 
 import (
@@ -69,6 +69,9 @@ func (o *Inputs) Upload(ctx context.Context, store cas.Uploader, strangers bool)
 		return tree.Totals{}, err
 	}
 	defer s.close()
+	if entries, err = s.withoutGitCredentials(entries, o.Whole || s.commit); err != nil {
+		return tree.Totals{}, err
+	}
 	o.Moved("", "", tree.Progress{})
 	s.tell(o.Tell, strangers)
 	if len(added) > 0 {

@@ -87,6 +87,8 @@ These files in DIR are not uploaded:
   - a farm's directory and gavel's private keys. A test's key can look like one:
     it is uploaded if git tracks it, or if .gavelignore has a line such as
     !/testdata/key.pem
+  - git's credentials. Of .git only the history, the index and the settings
+    that git describe needs are uploaded
   - sockets, pipes, and links that lead out of DIR. If a link leads to a file of
     the system, as .venv/bin/python does, a copy of that file is uploaded
 If other files look secret and strangers will build, gavel warns you, but it

@@ -30,6 +30,8 @@ jobs:
       GAVEL_CLUSTER: ${{ vars.GAVEL_CLUSTER }}
     steps:
       - uses: actions/checkout@v4
+        with:
+          persist-credentials: false # no later step needs the job's token
       - name: Install gavel
         env:
           GAVEL_ARCHIVE: ${{ vars.GAVEL_ARCHIVE }}

@@ -27,6 +27,8 @@ jobs:
       GAVEL_KEY: ${{ secrets.GAVEL_KEY }}
     steps:
       - uses: actions/checkout@v4
+        with:
+          persist-credentials: false # no later step needs the job's token
       - name: Install gavel
         env:
           GAVEL_ARCHIVE: ${{ vars.GAVEL_ARCHIVE }}

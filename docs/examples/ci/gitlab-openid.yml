@@ -22,6 +22,7 @@ farm:
     - curl -fsSL -o /tmp/gavel.tar.gz "$GAVEL_ARCHIVE"
     - echo "$GAVEL_SHA256  /tmp/gavel.tar.gz" | sha256sum --check
     - tar -xzf /tmp/gavel.tar.gz -C /usr/local --strip-components=1
+  # GitLab leaves the job's token in the URL of the remote origin. gavel submit uploads the URL without it.
   script:
     - export GAVEL_KEY="$(mktemp -d)/key"
     - gavel ci login "$GAVEL_KEY"

@@ -98,12 +98,19 @@ func github(t *testing.T, name string) (j job) {
 			Steps []struct {
 				Name string
 				Run  string
-				With struct{ Path string }
+				Uses string
+				With struct {
+					Path    string
+					Persist string `yaml:"persist-credentials"`
+				}
 			}
 		}
 	}
 	read(t, name, &workflow)
 	for _, step := range workflow.Jobs["build"].Steps {
+		if strings.HasPrefix(step.Uses, "actions/checkout") && step.With.Persist != "false" {
+			t.Errorf("%s leaves the job's token in the checkout", name)
+		}
 		if step.Run != "" && step.Name != installs {
 			j.scripts = append(j.scripts, step.Run)
 		}

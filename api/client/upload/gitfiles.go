@@ -1,0 +1,291 @@
+package upload
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"gavel/api/client/farmdir"
+	"gavel/api/refusal"
+	"gavel/api/words"
+	"gavel/cas"
+	"gavel/cas/tree"
+	"gavel/internal/gitconfig"
+)
+
+// maxGitConfigBytes limits a configuration of git. One with 10,000 branches has 1 MB.
+const maxGitConfigBytes = 16 << 20
+
+// gitFiles keeps git's credentials out of the inputs. Of a git directory only a list of files is
+// uploaded, and of its configuration only a list of settings. Any other file is left out if it is
+// a configuration or a store with credentials, or if a configuration includes it. The user's files
+// are only read: a replacement lies in a temporary directory.
+type gitFiles struct {
+	*selection
+	// exact says that the inputs may not differ from the directory, so credentials are refused.
+	exact bool
+
+	places   map[string]place           // by directory
+	indexes  map[string]map[string]bool // the files that git tracks, by work tree
+	configs  map[string][]byte          // what is needed of each configuration; absent if it is not understood
+	included map[string]bool            // files that a configuration includes
+	stores   map[string]bool            // files from which a configuration takes credentials
+	refused  []string
+}
+
+// withoutGitCredentials returns the scanned entries without git's credentials.
+func (s *selection) withoutGitCredentials(entries []tree.Entry, exact bool) ([]tree.Entry, error) {
+	if err := s.findTop(); err != nil {
+		return nil, err
+	}
+	g := &gitFiles{
+		selection: s, exact: exact, places: map[string]place{}, indexes: map[string]map[string]bool{},
+		configs: map[string][]byte{}, included: map[string]bool{}, stores: map[string]bool{},
+	}
+	g.readConfigs(entries)
+	kept := entries[:0]
+	for _, e := range entries {
+		if e.Type != tree.Dir {
+			content, v := g.judge(e)
+			if v != asItIs {
+				s.exposed = slices.DeleteFunc(s.exposed, func(p string) bool { return p == e.Path })
+			}
+			if v == omitted {
+				continue
+			}
+			if v == replaced {
+				if err := s.substitute(&e, content); err != nil {
+					return nil, refusal.Because(fmt.Errorf("writing a copy of %s without credentials: %w. Nothing was submitted", e.Path, err))
+				}
+			}
+		}
+		kept = append(kept, e)
+	}
+	switch {
+	case len(g.refused) == 0:
+		return kept, nil
+	case exact:
+		return nil, refusal.Because(fmt.Errorf("there are credentials for git in %s, and this build must get every file unchanged. Nothing was submitted. Remove the credentials, and replace them if they were committed", words.Paths(g.refused)))
+	}
+	return nil, refusal.Because(fmt.Errorf("credentials for git are committed in %s, so the repository's history has them too. Nothing was submitted. Replace the credentials and remove them from the file. If they are made up for a test, add this line to %s: !/%s",
+		words.Paths(g.refused), IgnoreName, pathOr(g.refused[0], "PATH")))
+}
+
+func isConfig(inGitDir string) bool { return inGitDir == "config" || inGitDir == "config.worktree" }
+
+// readConfigs reads every configuration that can name a file of the upload: those among the
+// entries, and those of the repositories around them.
+func (g *gitFiles) readConfigs(entries []tree.Entry) {
+	for dir := g.top; ; dir = filepath.Dir(dir) {
+		g.readConfig(filepath.Join(dir, gitDirectory, "config"), dir)
+		if dir == filepath.Dir(dir) {
+			break
+		}
+	}
+	for _, e := range entries {
+		if e.Type == tree.Dir || !isConfig(g.inGitDir(e.Path)) && !g.gitLike[e.Path] && !gitconfig.Named(e.Path) {
+			continue
+		}
+		if settings, ok := g.readConfig(filepath.Join(g.top, e.Path), filepath.Join(g.top, g.placeOf(path.Dir(e.Path)).workTree)); ok {
+			g.configs[e.Path] = gitconfig.Needed(settings)
+		}
+	}
+}
+
+// readConfig returns the settings of a file and of those files of the upload that it always
+// includes. It records the files that they name. workTree is the directory in which git runs.
+func (g *gitFiles) readConfig(file, workTree string) (settings []gitconfig.Setting, ok bool) {
+	seen := map[string]bool{} // files can include each other
+	var read func(file string) ([]gitconfig.Setting, bool)
+	read = func(file string) (all []gitconfig.Setting, ok bool) {
+		real, err := filepath.EvalSymlinks(file)
+		if err != nil || seen[real] {
+			return nil, false
+		}
+		seen[real] = true
+		content := readSmall(real)
+		own, err := gitconfig.Parse(content)
+		if err != nil {
+			own = gitconfig.PossibleIncludes(content)
+		}
+		for _, s := range own {
+			all = append(all, s)
+			if p, inside := g.locate(s.SecretFile(), workTree); inside {
+				g.stores[p] = true
+			}
+			name, always := s.Included()
+			if name == "" {
+				continue
+			}
+			p, inside := g.locate(name, filepath.Dir(file))
+			if inside {
+				g.included[p] = true
+			}
+			if more, _ := read(expand(name, filepath.Dir(file))); inside && always {
+				all = append(all, more...)
+			}
+		}
+		return all, err == nil
+	}
+	if p, inside := g.locate(file, ""); inside && filepath.Join(g.top, p) != file {
+		g.included[p] = true // the configuration is a link to it
+	}
+	return read(file)
+}
+
+// unreadable stands for the content of a file that cannot be read. It is no configuration.
+var unreadable = []byte("?")
+
+// readSmall returns the content of a regular file, or unreadable.
+func readSmall(file string) []byte {
+	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() {
+		return unreadable // opening a pipe would wait
+	}
+	content, err := farmdir.ReadFile(file, maxGitConfigBytes)
+	if err != nil {
+		return unreadable
+	}
+	return content
+}
+
+// expand returns the absolute path of a file that a configuration names.
+func expand(name, from string) string {
+	if rest, ok := strings.CutPrefix(name, "~/"); ok {
+		return os.Getenv("HOME") + "/" + rest
+	}
+	if filepath.IsAbs(name) {
+		return name
+	}
+	return from + "/" + name // not joined, because ".." after a link means the parent of the link's target
+}
+
+// locate returns the path in the upload of a file that a configuration names.
+func (g *gitFiles) locate(name, from string) (p string, inside bool) {
+	if name == "" {
+		return "", false
+	}
+	real, err := filepath.EvalSymlinks(expand(name, from))
+	if err == nil {
+		p, err = filepath.Rel(g.top, real)
+	}
+	return p, err == nil && filepath.IsLocal(p)
+}
+
+// verdict says what is uploaded of a file.
+type verdict int
+
+const (
+	asItIs verdict = iota
+	replaced
+	omitted
+)
+
+// judge decides about a file or a link, and records what the user is told. content is that of a
+// replaced file.
+func (g *gitFiles) judge(e tree.Entry) (content []byte, v verdict) {
+	p, inside := e.Path, g.inGitDir(e.Path)
+	named := g.included[p] || g.stores[p]
+	switch {
+	case path.Base(p) == gitDirectory:
+		return g.pointer(e)
+	case gitData.MatchString(inside) && path.Base(p) != "http-alternates" && !named:
+		return nil, asItIs
+	case inside == "" && (e.Type != tree.File || !named && !g.gitLike[p] && !gitconfig.Named(p)):
+		return nil, asItIs
+	}
+	local := readSmall(filepath.Join(g.top, p))
+	found := gitconfig.In(local)
+	if g.stores[p] {
+		found = gitconfig.Found
+	}
+	// A project's own files, such as a repository for its tests, stay as they are. Otherwise git
+	// describe --dirty would see a change.
+	if g.exact || g.tracks(p) && (found == gitconfig.None || g.committed(p, local)) {
+		if found == gitconfig.Found && !g.levels[path.Dir(p)].ours.Asked(p) || found != gitconfig.None && underDotGit(p) {
+			g.refused = append(g.refused, p)
+		}
+		return nil, asItIs
+	}
+	needed, understood := g.configs[p]
+	switch {
+	case found != gitconfig.None:
+		g.credentials = append(g.credentials, p)
+	case isConfig(inside) && !understood:
+	case inside == "" && !named:
+		if _, err := gitconfig.Parse(local); err == nil || !gitconfig.Named(p) {
+			return nil, asItIs
+		}
+		g.unclear = append(g.unclear, p)
+	case inside == "", !underDotGit(p) && !gitsOwn(inside):
+		g.unneeded = append(g.unneeded, p)
+	}
+	switch {
+	case isConfig(inside) && !understood:
+		g.unclear = append(g.unclear, p)
+	case isConfig(inside), path.Base(p) == ".gitmodules" && understood:
+		return needed, replaced
+	case inside == "FETCH_HEAD", strings.HasPrefix(inside, "logs/"):
+		return nil, replaced // makefiles name these files as prerequisites
+	}
+	return nil, omitted
+}
+
+// gitsOwn reports whether git itself made a file of a bare repository, so that nobody misses it.
+func gitsOwn(inside string) bool {
+	first, _, _ := strings.Cut(inside, "/")
+	return isConfig(inside) || slices.Contains([]string{"hooks", "logs", "info", "description", "FETCH_HEAD", "COMMIT_EDITMSG"}, first)
+}
+
+// pointer handles a file .git, which names the git directory of a work tree. An absolute path into
+// the upload becomes relative, so that git finds the directory in the build.
+func (g *gitFiles) pointer(e tree.Entry) (content []byte, v verdict) {
+	target, ok := strings.CutPrefix(strings.TrimSpace(string(readSmall(filepath.Join(g.top, e.Path)))), "gitdir: ")
+	if p, inside := g.locate(target, ""); ok && inside && filepath.IsAbs(target) && !g.exact {
+		if relative, err := filepath.Rel(path.Dir(e.Path), p); err == nil {
+			return []byte("gitdir: " + relative + "\n"), replaced
+		}
+	}
+	return nil, asItIs
+}
+
+// tracks reports whether the repository around a file tracks it.
+func (g *gitFiles) tracks(p string) bool {
+	if underDotGit(p) {
+		return false
+	}
+	dir := g.placeOf(path.Dir(p)).workTree
+	if _, asked := g.indexes[dir]; !asked {
+		g.indexes[dir] = trackedIn(filepath.Join(g.top, dir))
+	}
+	return g.indexes[dir][below(dir, p)]
+}
+
+// committed reports whether the checked-out commit has a file with this content.
+func (g *gitFiles) committed(p string, content []byte) bool {
+	dir := g.placeOf(path.Dir(p)).workTree
+	blob, err := askGit(filepath.Join(g.top, dir), "cat-file", "blob", "HEAD:./"+below(dir, p))
+	lines := func(text []byte) []byte { return bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n")) }
+	return err == nil && bytes.Equal(lines(blob), lines(content))
+}
+
+// substitute makes e a file with another content.
+func (s *selection) substitute(e *tree.Entry, content []byte) (err error) {
+	if s.temporary == "" {
+		if s.temporary, err = os.MkdirTemp("", "gavel-git-"); err != nil {
+			return err
+		}
+	}
+	f, err := os.CreateTemp(s.temporary, "")
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(content)
+	e.Type, e.Target, e.Digest = tree.File, "", cas.Of(content)
+	s.replace(e.Path, tree.Instead{File: f.Name()})
+	return errors.Join(err, f.Close())
+}
