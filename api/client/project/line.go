@@ -1,13 +1,14 @@
 package project
 
 import (
+	"slices"
 	"strings"
 
 	"mvdan.cc/sh/v3/syntax"
 )
 
 // Submit returns the arguments of gavel submit for the directory dir. image is "" for the tools of
-// the machine that builds. The lock files are not named, because submit finds them by the command.
+// the machine that builds. A lock file is named only if submit does not find it by the command.
 func (p *Project) Submit(dir, image string) []string {
 	var args []string
 	if image != "" {
@@ -18,6 +19,9 @@ func (p *Project) Submit(dir, image string) []string {
 	}
 	if p.unlocked {
 		args = append(args, "--lock", "none")
+	}
+	if slices.Contains(p.Locks, hashedRequirements) {
+		args = append(args, "--lock", hashedRequirements)
 	}
 	for _, out := range p.Outputs {
 		args = append(args, "--output", out)

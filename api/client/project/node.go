@@ -1,7 +1,9 @@
 package project
 
 import (
+	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"path"
 	"regexp"
@@ -114,15 +116,29 @@ func (n *nodeProject) locks(p *Project) {
 		p.Locks = []string{lock}
 		return
 	}
-	const write = "run `npm install --package-lock-only` first, which writes a package-lock.json"
-	switch other := n.first("yarn.lock", "pnpm-lock.yaml", "bun.lock", "bun.lockb"); other {
-	case "":
-		p.unfit = fmt.Errorf("package.json needs other packages, but there is no package-lock.json, which says exactly which: %s", write)
-	case "yarn.lock":
-		p.unfit = fmt.Errorf("gavel cannot bring the packages that yarn.lock names, only those of a package-lock.json: %s with the versions of yarn.lock", write)
-	default:
-		p.unfit = fmt.Errorf("gavel cannot bring the packages that %s names, only those of a package-lock.json: %s. Its versions can be newer than those of %s", other, write, other)
+	other := n.first("yarn.lock", "pnpm-lock.yaml", "bun.lock", "bun.lockb")
+	if other == "" {
+		// Without --prefix, npm in a member of a workspace writes the lock files at the workspace's top.
+		p.unfit = errors.New("package.json needs other packages, but there is no package-lock.json, which says exactly which: " +
+			"run `npm install --package-lock-only --prefix .` in the project first, which chooses versions and writes one. " +
+			"If the project is a member of a workspace, name the workspace's directory instead, which has the lock file")
+		return
 	}
+	// No command of npm helps here. It does not know the versions of pnpm, bun and Yarn 2 or newer,
+	// and it rewrites every yarn.lock in the format of Yarn 1.
+	manager := other[:strings.IndexAny(other, ".-")]
+	install := "`" + manager + " install --frozen-lockfile`"
+	if manager == "yarn" && n.ofYarn2() {
+		install = "`YARN_NODE_LINKER=node-modules yarn install --immutable` with Yarn 2 or newer" // by default it writes no node_modules
+	}
+	p.unfit = fmt.Errorf("gavel cannot bring the packages that %s names, only those of a package-lock.json: run %s in the project, which leaves %[1]s as it is. "+
+		"Then node_modules is uploaded with the sources. Name the command yourself: gavel submit --output PATH DIR -- COMMAND", other, install)
+}
+
+// ofYarn2 reports whether yarn.lock is of Yarn 2 or newer.
+func (n *nodeProject) ofYarn2() bool {
+	head, err := n.head("yarn.lock", 4<<10)
+	return err == nil && bytes.Contains(head, []byte("__metadata:"))
 }
 
 // packs reports whether npm pack runs scripts of the project, which may need its packages.

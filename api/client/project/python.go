@@ -1,7 +1,6 @@
 package project
 
 import (
-	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -60,21 +59,40 @@ func lowest(requirement string) string {
 
 var requirementName = regexp.MustCompile(`^[A-Za-z0-9]`)
 
+// hashedRequirements is the file that stands in for a requirements.txt without hashes.
+const hashedRequirements = "requirements-hashes.txt"
+
+// requirements reports whether a file names any package, and whether one of them has no hash.
+func (t *tree) requirements(file string) (some, bare bool) {
+	for line := range strings.Lines(strings.ReplaceAll(t.text(file), "\\\n", " ")) {
+		if requirementName.MatchString(strings.TrimSpace(line)) {
+			some, bare = true, bare || !strings.Contains(line, "--hash=")
+		}
+	}
+	return some, bare
+}
+
 // installed returns how the packages of a requirements.txt are installed into a directory.
 func installed(t *tree) *Project {
-	out := t.freeDir("site-packages", "installed")
-	p := &Project{
-		Command: []string{"pip", "install", "--require-hashes", "--no-compile", "--target", out, "--requirement", "requirements.txt"},
-		Outputs: []string{out}, Locks: []string{"requirements.txt"}, Tools: []Tool{tool("pip", ""), tool("python3", "")}, weak: true,
-		Notes: []string{"there is no pyproject.toml or setup.py, so the result is the directory with the packages of requirements.txt"},
+	out, file := t.freeDir("site-packages", "installed"), "requirements.txt"
+	some, bare := t.requirements(file)
+	if bare && t.isFile(hashedRequirements) {
+		file = hashedRequirements
+		some, bare = t.requirements(file)
 	}
-	text := strings.ReplaceAll(t.text("requirements.txt"), "\\\n", " ")
-	named := slices.DeleteFunc(strings.Split(text, "\n"), func(line string) bool { return !requirementName.MatchString(strings.TrimSpace(line)) })
+	p := &Project{
+		Command: []string{"pip", "install", "--require-hashes", "--no-compile", "--target", out, "--requirement", file},
+		Outputs: []string{out}, Locks: []string{file}, Tools: []Tool{tool("pip", ""), tool("python3", "")}, weak: true,
+		Notes: []string{"there is no pyproject.toml or setup.py, so the result is the directory with the packages of " + file},
+	}
+	const bareFile = "%s has packages without a hash, so nobody can check what is downloaded"
 	switch {
-	case len(named) == 0:
-		p.unfit = errors.New("requirements.txt names no package")
-	case slices.ContainsFunc(named, func(line string) bool { return !strings.Contains(line, "--hash=") }):
-		p.unfit = errors.New("requirements.txt has packages without a hash, so nobody can check what is downloaded: write it with `pip-compile --generate-hashes` or `uv export`")
+	case !some:
+		p.unfit = fmt.Errorf("%s names no package", file)
+	case bare && file == hashedRequirements:
+		p.unfit = fmt.Errorf(bareFile, file)
+	case bare:
+		p.unfit = fmt.Errorf(bareFile+": run `pip-compile --generate-hashes --allow-unsafe --output-file %s %[1]s` in the project first, which leaves %[1]s as it is", file, hashedRequirements)
 	}
 	return p
 }

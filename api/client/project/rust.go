@@ -86,7 +86,9 @@ func lookRust(t *tree, file string) *Project {
 			p.Locks = []string{"Cargo.lock"}
 		}
 	case c.outside:
-		t.fail("Cargo.toml needs other crates, but there is no Cargo.lock, which says exactly which: run `cargo generate-lockfile` first")
+		// In a member of a workspace, cargo generate-lockfile would update every version in the workspace's lock file.
+		t.fail("Cargo.toml needs other crates, but there is no Cargo.lock, which says exactly which: run `cargo fetch` in the project first, which chooses versions and writes one. " +
+			"If the project is a member of a workspace, name the workspace's directory instead, which has the lock file")
 	}
 	names := c.programs
 	if len(names) == 0 {

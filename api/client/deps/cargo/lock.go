@@ -114,7 +114,7 @@ func parseLock(text io.Reader, name string) ([]*crate, error) {
 		return nil, err
 	}
 	if len(all.Package) == 0 && all.Root == nil {
-		return nil, errors.New("it names no package, not even the project: type `cargo generate-lockfile` to write it anew")
+		return nil, errors.New("it names no package, not even the project: restore it from version control")
 	}
 	var out []*crate
 	for _, p := range all.Patch.Unused {
@@ -167,9 +167,9 @@ func (p *lockPackage) crate(sums map[string]string) (*crate, error) {
 	}
 	switch sum {
 	case "":
-		return nil, fmt.Errorf("%s has no hash: type `cargo fetch` in the project, which adds it", c.label())
+		return nil, fmt.Errorf("%s has no hash: type `cargo fetch` in the project, which adds the hash and keeps the version", c.label())
 	case "<none>":
-		return nil, fmt.Errorf("%s has no hash, because it was locked without a registry: type `cargo generate-lockfile` in the project to write the lock file anew", c.label())
+		return nil, fmt.Errorf("%s has no hash, because it was locked without a registry: remove its line with <none> and type `cargo fetch` in the project, which adds the hash and keeps the version", c.label())
 	}
 	if c.sum, err = fetch.ParseHex(fetch.SHA256, sum); err != nil {
 		return nil, fmt.Errorf("%s: %w", c.label(), err)

@@ -91,10 +91,10 @@ func TestLockFilesThatCannotBeUsed(t *testing.T) {
 		narrow.Write([]byte{byte(u), byte(u >> 8)})
 	}
 	for text, want := range map[string]string{
-		"":                                       "names no package, not even the project: type `cargo generate-lockfile`",
+		"":                                       "names no package, not even the project: restore it",
 		narrow.String():                          "not encoded in UTF-8, and cargo reads nothing else",
 		one:                                      "x 1.0.0 has no hash: type `cargo fetch`",
-		one + "checksum = '<none>'":              "type `cargo generate-lockfile`",
+		one + "checksum = '<none>'":              "remove its line with <none> and type `cargo fetch`",
 		one + "checksum = 'abcd'":                "x 1.0.0: a sha256 has 32 bytes, this one has 2",
 		one + "<<<<<<< HEAD\n":                   "line 5 begins with <<<<<<<: it has a merge conflict of git",
 		one + "checksum = 1":                     "line 5: package.checksum has another type",

@@ -145,7 +145,7 @@ func TestFilesOfCargo(t *testing.T) {
 	home := map[string]string{".cargo/config.toml": mirror}
 	user(t, home)
 	// Several crates are asked for at once, and the message names the one that failed first.
-	want := regexp.MustCompile("^Cargo\\.lock names (\\S+) (\\S+), and its file (\\S+)\\.crate cannot be had: the index of the registry https://git\\.example\\.com/index is a git repository.*type `cargo fetch`")
+	want := regexp.MustCompile("^Cargo\\.lock names (\\S+) (\\S+), and its file (\\S+)\\.crate cannot be had: the index of the registry https://git\\.example\\.com/index is a git repository.*type `cargo fetch --locked`")
 	if err := fails(t, write(t, project), "Cargo.lock"); err == "" {
 		t.Error("a git index is read")
 	} else if said := want.FindStringSubmatch(err); said == nil || said[1]+"-"+said[2] != said[3] {

@@ -42,7 +42,7 @@ func (s *supply) add(ctx context.Context, crates []*crate) error {
 		last := here.names[len(here.names)-1]
 		return fmt.Errorf("cargo's settings replace its registry with %s, and do not say where that is: add [source.%s]", last, last)
 	case git:
-		return fmt.Errorf("it is from the git repository %s, and lock files have no hash for such packages: type `cargo vendor`, add the lines that it prints to .cargo/config.toml, and submit again", from)
+		return fmt.Errorf("it is from the git repository %s, and lock files have no hash for such packages: type `cargo vendor --locked`, add the lines that it prints to .cargo/config.toml, and submit again", from)
 	case directory:
 		k = directory
 	}
@@ -66,7 +66,7 @@ func (s *supply) own(at source) error {
 		s.note("the crates in %s are part of the project, so nothing is downloaded for them", name)
 		return nil
 	}
-	how := "cargo vendor " + name
+	how := "cargo vendor --locked " + name
 	if at.kind == localRegistry {
 		how = "cargo local-registry --sync Cargo.lock " + name
 	}
@@ -108,7 +108,7 @@ func (s *supply) locate(ctx context.Context, at source, files []*fetch.File, of 
 	case at.kind == gitIndex && at != cratesIO:
 		for _, f := range files {
 			f.Otherwise = func(context.Context) (string, error) {
-				return "", fmt.Errorf("the index of the registry %s is a git repository, and only cargo reads those: type `cargo fetch` in the project and submit again, then the file is taken from cargo's own", at)
+				return "", fmt.Errorf("the index of the registry %s is a git repository, and only cargo reads those: type `cargo fetch --locked` in the project and submit again, then the file is taken from cargo's own", at)
 			}
 		}
 		return nil

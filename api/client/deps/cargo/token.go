@@ -79,7 +79,7 @@ func provide(ctx context.Context, provider []string, name string, r *registryDat
 	case len(provider) == 0 || provider[0] == "cargo:token":
 		return r.Token, nil
 	case provider[0] != "cargo:token-from-stdout" || len(provider) == 1:
-		return "", fmt.Errorf("%s has it, and only cargo can ask that: type `cargo fetch` in the project and submit again, then the crates are taken from cargo's own files", provider[0])
+		return "", fmt.Errorf("%s has it, and only cargo can ask that: type `cargo fetch --locked` in the project and submit again, then the crates are taken from cargo's own files", provider[0])
 	case r.Provider != nil && !r.trusted:
 		return "", fmt.Errorf("the project's settings name a command that prints it, and gavel runs none that comes with a project: move credential-provider to your own settings")
 	}

@@ -30,7 +30,7 @@ func (s *supply) unpacked(dir string, crates []*crate, to *replica) error {
 	for _, c := range crates {
 		at, ok := places[c.stem()]
 		if !ok {
-			return fmt.Errorf("cargo's settings take %s from %s, which does not have it: type `cargo vendor` there anew", c.label(), dir)
+			return fmt.Errorf("cargo's settings take %s from %s, which does not have it: type `cargo vendor --locked` there anew", c.label(), dir)
 		}
 		if err := c.sameAs(at); err != nil {
 			return err

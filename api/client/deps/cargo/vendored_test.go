@@ -90,7 +90,7 @@ func TestFromGit(t *testing.T) {
 	user(t, nil)
 	const lock = "[[package]]\nname = 'app'\nversion = '0.1.0'\n\n[[package]]\nname = 'fork'\nversion = '1.0.0'\nsource = 'git+https://github.com/Someone/Fork?branch=main#0123456789012345678901234567890123456789'\n"
 	project := map[string]string{"Cargo.lock": lock}
-	want := "Cargo.lock names fork 1.0.0: it is from the git repository https://github.com/someone/fork, and lock files have no hash for such packages: type `cargo vendor`"
+	want := "Cargo.lock names fork 1.0.0: it is from the git repository https://github.com/someone/fork, and lock files have no hash for such packages: type `cargo vendor --locked`"
 	if err := fails(t, write(t, project), "Cargo.lock"); !strings.HasPrefix(err, want) {
 		t.Error(err)
 	}

@@ -67,7 +67,7 @@ func parseLock(raw []byte) (*lock, error) {
 		return nil, err
 	}
 	if conflict.Match(text) {
-		return nil, errors.New(`it has the marks of a merge conflict: "npm install" resolves it`)
+		return nil, errors.New(`it has the marks of a merge conflict: resolve the conflict first`)
 	}
 	var whole struct {
 		LockfileVersion json.RawMessage `json:"lockfileVersion"`
@@ -83,7 +83,7 @@ func parseLock(raw []byte) (*lock, error) {
 	l := &lock{}
 	switch {
 	case !present(whole.LockfileVersion):
-		return nil, errors.New(`it has no lockfileVersion, so it is not a lock file of npm 5 or later: "npm install" writes package-lock.json`)
+		return nil, errors.New(`it has no lockfileVersion, so it is not a lock file of npm 5 or later`)
 	case present(whole.Packages):
 		err = l.readPackages(whole.Packages)
 	case present(whole.Dependencies):

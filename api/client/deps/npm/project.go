@@ -47,7 +47,7 @@ func (r *reading) local(e *entry) error {
 		return nil
 	}
 	if e.integrity == "" {
-		return fmt.Errorf("it is the file %s outside the project, and the lock file has no hash for it: put it into the project and run \"npm install\" with its new path", at)
+		return fmt.Errorf("it is the file %s outside the project, and the lock file has no hash for it: put it into the project, and write its new path into package.json and the lock file", at)
 	}
 	sum, err := parseIntegrity(e.integrity)
 	if err != nil {
@@ -66,15 +66,16 @@ func (r *reading) local(e *entry) error {
 	return nil
 }
 
-// mistakes returns an error if there are packages whose files cannot be checked.
+// mistakes returns an error if there are packages whose files cannot be checked. No advice names
+// npm install: it can choose other versions, and it rewrites a yarn.lock in the same directory.
 func (r *reading) mistakes() error {
 	if len(r.git) > 0 {
-		return fmt.Errorf("%s from git, and a lock file has no hash of what npm makes of a repository: run \"npm pack '%s'\" in the project, and then \"npm install\" with the path of the file that it wrote",
+		return fmt.Errorf("%s from git, and a lock file has no hash of what npm makes of a repository: run \"npm pack '%s'\" in the project, and depend on the file that it writes instead",
 			several(r.git, "comes", "come"), repository(r.git[0].resolved))
 	}
 	if len(r.bare) > 0 {
-		return fmt.Errorf("%s no integrity, without which a file cannot be checked: remove the entry %q, and others like it, and run \"npm install --package-lock-only\", which writes them anew",
-			several(r.bare, "has", "have"), r.bare[0].where)
+		return fmt.Errorf("%s no integrity, without which a file cannot be checked: \"npm view %s dist.integrity\" prints it. Add it as \"integrity\" to the entry %q, and do the same for others like it",
+			several(r.bare, "has", "have"), strings.Replace(r.bare[0].label(), " ", "@", 1), r.bare[0].where)
 	}
 	return nil
 }

@@ -279,7 +279,7 @@ func TestMistakes(t *testing.T) {
 		lock string
 		want []string
 	}{
-		{lockOf(`"node_modules/a": ` + bare), []string{"package-lock.json: a 1.0.0 has no integrity", `remove the entry "node_modules/a"`, "npm install --package-lock-only"}},
+		{lockOf(`"node_modules/a": ` + bare), []string{"package-lock.json: a 1.0.0 has no integrity", `to the entry "node_modules/a"`, "npm view a@1.0.0 dist.integrity"}},
 		{lockOf(`"node_modules/a": `+bare, `"node_modules/b": `+bare, `"node_modules/c": `+bare, `"node_modules/d": `+bare, `"node_modules/e": `+bare), []string{"a 1.0.0, b 1.0.0, c 1.0.0 and 2 other packages have no integrity"}},
 		{lockOf(`"node_modules/a": {"version": "1.0.0", "resolved": "git+ssh://git:secret@github.com/acme/a.git#0b30afb"}`), []string{"a 1.0.0 comes from git", "npm pack 'git+ssh://git@github.com/acme/a.git#0b30afb'"}},
 		{lockOf(`"node_modules/a": {"version": "1.0.0", "integrity": "md5-x"}`), []string{"a 1.0.0", "want sha512"}},

@@ -97,7 +97,7 @@ func (r *reading) add(e *entry) error {
 		return fmt.Errorf("its integrity: %w", err)
 	}
 	if e.resolved == "" && e.version == "" {
-		return fmt.Errorf("it has neither a version nor a URL: remove %q from %s and run \"npm install --package-lock-only\"", e.where, r.name)
+		return fmt.Errorf("it has neither a version nor a URL: restore the entry %q of %s from version control", e.where, r.name)
 	}
 	r.release(e, sum, asks)
 	if !suits {

@@ -60,7 +60,7 @@ func (f *finder) isolation(ctx context.Context, dir string, locks []string, file
 		return isolated || len(lacking(ownNeeds(dir, locks), chosen)) == 0, "", nil
 	}
 	slices.Sort(missing)
-	return false, fmt.Sprintf("%s: there are only source archives, and pip builds them with %s of the Python that runs it. If the image or the virtual environment lacks these, write them into a file, let pip-compile --generate-hashes --allow-unsafe make a lock file of it, and name that with a further --lock",
+	return false, fmt.Sprintf("%s: there are only source archives, and pip builds them with %s of the Python that runs it. If the image or the virtual environment lacks these, write them into a file, let pip-compile --generate-hashes --allow-unsafe --output-file NEW make a lock file of it, and name that with a further --lock",
 		words.Paths(labels), words.Paths(slices.Compact(missing))), nil
 }
 

@@ -94,7 +94,7 @@ func (r *reader) line(name string, l line, made pythons, constraint bool) error 
 	}
 	if asked == "" && len(o.editables) > 0 {
 		asked = o.editables[0]
-		r.note("%s line %d has the editable package %s, which pip refuses in a file with hashes: leave it out (uv export has --no-emit-project)", name, l.number, fetch.Shown(asked))
+		r.note("%s line %d has the editable package %s, which pip refuses in a file with hashes: leave it out (uv export --frozen has --no-emit-project)", name, l.number, fetch.Shown(asked))
 	}
 	if asked == "" {
 		return r.options(name, &o, made, fail)
@@ -234,5 +234,5 @@ func refuse(bare []*requirement) error {
 	if names := slices.CompactFunc(slices.Clone(bare), func(a, b *requirement) bool { return a.name == b.name }); len(names) > 1 {
 		others = fmt.Sprintf(", as it names %d more", len(names)-1)
 	}
-	return fmt.Errorf("%s names %s without %s%s, and gavel downloads only files whose hash it knows: write the file with pip-compile --generate-hashes", q.place(), q.label(), lacks, others)
+	return fmt.Errorf("%s names %s without %s%s, and gavel downloads only files whose hash it knows: write a new file with pip-compile --generate-hashes --allow-unsafe --output-file NEW %s, and name it with --lock and in the command", q.place(), q.label(), lacks, others, q.lock)
 }

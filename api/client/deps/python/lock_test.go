@@ -123,7 +123,7 @@ const hashed = "--hash=sha256:cfdb2b588b9fc25ede96d8db56ed50848b0b649dca3dd1df0b
 func TestRefusals(t *testing.T) {
 	outside := t.TempDir()
 	for text, says := range map[string]string{
-		"# mine\nflask":                           "r.txt line 2 names flask without an exact version and a hash, and gavel downloads only files whose hash it knows: write the file with pip-compile --generate-hashes",
+		"# mine\nflask":                           "r.txt line 2 names flask without an exact version and a hash, and gavel downloads only files whose hash it knows: write a new file with pip-compile --generate-hashes --allow-unsafe --output-file NEW r.txt",
 		"flask==2.0\nidna\nidna==3":               "line 1 names flask 2.0 without a hash, as it names 1 more, and gavel",
 		"flask>=2 " + hashed:                      "line 1 names flask without an exact version, and gavel",
 		"flask==2.* " + hashed:                    "line 1 names flask without an exact version, and gavel",
