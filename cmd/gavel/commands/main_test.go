@@ -229,6 +229,9 @@ func TestNewerDataFormatIsRefused(t *testing.T) {
 	must(founding.CreateFarm("farm", s))
 	must(farmdir.WriteJSON("farm/up.json", s))
 	must(founding.WriteConfigs("farm", s))
+	must(founding.WriteFarmFile("farm", s, []farmdir.Node{{Name: "coordinator-2", Role: "coordinator"}}))
+	must(os.Mkdir("farm/coordinator-2/tlog", 0o755))
+	must(os.WriteFile("farm/coordinator-2/tlog/checkpoint", []byte("of a newer format"), 0o644))
 	if code, _, said := farmtest.Call(t.Context(), "cluster", "init", "--dir", "machine", "--listen", "127.0.0.1:0", "--store", "elsewhere"); code != client.ExitDone {
 		t.Fatal(said)
 	}
@@ -256,7 +259,7 @@ func TestNewerDataFormatIsRefused(t *testing.T) {
 		"cluster init --dir new --listen 127.0.0.1:0 --store other":                  "new other",
 		"cluster join --dir new --listen 127.0.0.1:0 " + invited(escrow.Coordinator): "new new/store",
 		"worker join --dir new " + invited(escrow.Worker):                            "new",
-		"audit --farm farm":                   "farm",
+		"audit --farm farm":                   "farm farm/coordinator-2 farm/coordinator-2/tlog",
 		"audit --dir farm/coordinator-2/tlog": "farm/coordinator-2/tlog",
 	} {
 		for _, dir := range strings.Fields(dirs) {
