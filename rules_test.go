@@ -32,11 +32,11 @@ var rooms = []room{
 	// and the mapping of REAPI actions serve requesters and workers alike.
 	{"api", append([]string{"cas", "verify/attest"}, pureLeaves...), append([]string{"github.com/bazelbuild/remote-apis"}, protocol...)},
 	// What a program does with a farm; it knows neither coordinator nor worker.
-	{"api/client", append([]string{"api", "cas", "verify", "raftfsm", "sandbox"}, leaves...), append([]string{"github.com/opencontainers/go-digest", "golang.org/x/sys"}, protocol...)},
+	{"api/client", append([]string{"internal/assured", "api", "cas", "verify", "raftfsm", "sandbox"}, leaves...), append([]string{"github.com/opencontainers/go-digest", "golang.org/x/sys"}, protocol...)},
 	{"api/client/upload", append([]string{"api", "cas", "verify", "sandbox", "internal/gitconfig"}, leaves...), nil},
 	{"internal/gitconfig", []string{"verify/typed"}, []string{"github.com/go-git/gcfg"}},
 	// REAPI's operations and the details of its errors are Google's messages.
-	{"api/execution", append([]string{"api", "cas"}, pureLeaves...), append([]string{"github.com/bazelbuild/remote-apis", "google.golang.org/genproto", "cloud.google.com/go/longrunning"}, protocol...)},
+	{"api/execution", append([]string{"internal/assured", "api", "cas"}, pureLeaves...), append([]string{"github.com/bazelbuild/remote-apis", "google.golang.org/genproto", "cloud.google.com/go/longrunning"}, protocol...)},
 	// What lock files name is downloaded and checked as the tools do it. Go's own package hashes
 	// modules, and a parser of the shell's language finds the tools that a script starts.
 	{"api/client/deps", []string{"api", "cas", "verify"}, []string{"golang.org/x/mod", "mvdan.cc/sh"}},
@@ -61,10 +61,12 @@ var rooms = []room{
 	{"raftfsm/auction", pureLeaves[:3], nil},
 	{"internal/assurance", nil, nil},
 	{"internal/toolstamp", nil, []string{"golang.org/x/sys"}},
+	{"internal/assured", append([]string{"api/gavel"}, pureLeaves...), protocol},
+	{"internal/answers", []string{"raftfsm", "api", "coordinator/service", "internal/assurance"}, append([]string{"go.etcd.io/bbolt"}, protocol...)},
 	{"internal/format", nil, nil},
 	{"internal/localuser", nil, []string{"golang.org/x/sys", "google.golang.org/grpc"}},
 	{"raftfsm/build", pureLeaves[:5], nil},
-	{"coordinator", []string{"raftfsm", "api", "cas", "daemon", "internal/format", "internal/localuser", "verify"}, anything},
+	{"coordinator", []string{"raftfsm", "api", "cas", "daemon", "internal", "verify"}, anything},
 	{"worker", append([]string{"internal/toolstamp", "sandbox", "verify", "cas", "api", "daemon", "internal/format"}, pureLeaves...), anything},
 	// What both of them are as processes; it knows no farm.
 	{"daemon", nil, []string{"golang.org/x/net", "golang.org/x/sys"}},

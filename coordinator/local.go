@@ -1,7 +1,6 @@
 package coordinator
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,7 +25,6 @@ import (
 	"gavel/api/secure"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
-	"gavel/raftfsm/draw"
 	"gavel/verify/keys"
 )
 
@@ -148,7 +146,7 @@ func (l *local) terms(info *gavelv1.InfoResponse, a *action.Action) (*build.Term
 		return nil, err
 	}
 	return &build.Terms{
-		Pool: p.Name, Platform: a.Root, TimeoutMillis: a.TimeoutMillis, Validators: min(localValidators, max(1, p.Domains-1)), SamplePPM: cmp.Or(l.config.LocalVerifyPPM, draw.PPM),
+		Pool: p.Name, Platform: a.Root, TimeoutMillis: a.TimeoutMillis, Validators: validatorsAmong(p.Domains), SamplePPM: l.config.samplePPM(),
 		DeadlineMillis: info.FarmMillis + localDeadline.Milliseconds(), LogKey: l.logKey.Public(),
 	}, nil
 }

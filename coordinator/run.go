@@ -36,6 +36,7 @@ import (
 	"gavel/coordinator/service"
 	"gavel/coordinator/window"
 	"gavel/daemon"
+	"gavel/internal/answers"
 	"gavel/internal/localuser"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -84,6 +85,7 @@ type node struct {
 	encryption *encryption
 	service    *service.Server
 	direct     *direct.Desk
+	answers    *answers.Server
 	window     atomic.Pointer[window.Window] // nil while the node starts
 	links      *peers
 	stores     *stores
@@ -274,12 +276,16 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 	if err != nil {
 		return err
 	}
+	if err := n.openAnswers(); err != nil {
+		return err
+	}
 	n.service = service.New(service.Config{
 		Name: c.Name, Address: c.self().Address, Signer: commandKey{signer}, RemoteKey: strings.Contains(c.Key, "://"), FSM: n.fsm, Consensus: raft, Duties: duties,
 		Archive: archive, Members: links.Set, Seats: raft.Seats, Changing: n.members.changing, Behind: n.members.storeBehind,
 		Blobs: files.access, Names: files.names, Evidence: n.evidence, LogURL: c.logURL(), Logs: files.logs, Stores: files, Log: n.log,
-		Early: c.early(), Direct: c.LocalDirect,
+		Early: c.early(), Direct: c.LocalDirect, GivesEarly: n.answers.GivesEarly,
 	})
+	n.answers.Farm = n.service
 	n.begin(func(ctx context.Context) {
 		select {
 		case err := <-raft.Failed():
@@ -299,8 +305,10 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 		return err
 	}
 	n.onStop(door.close)
+	n.answers.Keyless = door.account
 	results := actions.New(actions.Config{
-		Dir: files.actionsDir(), Copies: files.results, Caller: door.Caller, AccountOf: files.access.AccountOf, Known: n.service.Known, Blobs: files.access, Names: files.names, Build: n.service.Find, Log: n.log,
+		Dir: files.actionsDir(), Copies: files.results, Caller: door.Caller, AccountOf: files.access.AccountOf, Known: n.service.Known, Blobs: files.access, Names: files.names, Build: n.service.Find,
+		Order: door.order, Release: n.answers.Release, Log: n.log,
 	})
 	door.results = results
 	n.begin(door.resume)
@@ -349,6 +357,7 @@ func (n *node) serve(door *local, storage *server.Server, results *actions.Serve
 	grpc_health_v1.RegisterHealthServer(g, n.health)
 	n.service.Register(g)
 	gavelv1.RegisterDirectServer(g, n.direct)
+	gavelv1.RegisterAnswersServer(g, n.answers)
 	gavelv1.RegisterMembershipServer(g, &entrance{membership: n.members})
 	storage.Register(g)
 	n.window.Load().Register(g)

@@ -102,9 +102,10 @@ func TestCached(t *testing.T) {
 		t.Error("a cached answer moved money")
 	}
 	for name, change := range map[string]func(*build.Terms){
-		"not asked for":  func(t *build.Terms) { t.Cached = false },
-		"more at risk":   func(t *build.Terms) { t.ValueAtRisk = 1 },
-		"another action": func(t *build.Terms) { t.ActionDigest[0]++ },
+		"not asked for":   func(t *build.Terms) { t.Cached = false },
+		"more at risk":    func(t *build.Terms) { t.ValueAtRisk = 1 },
+		"more validators": func(t *build.Terms) { t.Validators++; t.Budget = t.MinBudget(&f.genesis.Params) },
+		"another action":  func(t *build.Terms) { t.ActionDigest[0]++ },
 	} {
 		other := terms
 		change(&other)

@@ -96,5 +96,6 @@ func (s *State) cached(requester ID, t *build.Terms) (*build.Build, bool) {
 		return nil, false
 	}
 	b, ok := s.builds.answering(requester, t)
-	return b, ok && b.Answers(t, pool.Lane == build.LaneHouse)
+	ok = ok && b.Answers(t, pool.Lane == build.LaneHouse)
+	return b, ok && (!s.Rules().Has(build.RuleCacheKnowsTools) || s.Meets(b, t.Order()) == nil)
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"gavel/cas"
+	"gavel/cas/tree"
 	"gavel/raftfsm/build"
 )
 
@@ -50,6 +51,25 @@ func TestAShiftHasItsActions(t *testing.T) {
 				t.Errorf("row %d of %d is another action", i, n)
 			}
 		}
+	}
+}
+
+// A row's action names its inputs. A shift that has another tree in its place would run it on other files.
+func TestARowRunsOnItsOwnInputs(t *testing.T) {
+	s, _, read, blobs := shiftOf(t, 2)
+	root, err := tree.ParseDirectory(blobs[s.InputRoot])
+	if err != nil {
+		t.Fatal(err)
+	}
+	root.Directories[0].Digest = root.Directories[1].Digest
+	raw, err := root.Encode()
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.InputRoot = cas.Of(raw)
+	blobs[s.InputRoot] = raw
+	if _, err := s.ReadRows(read); !errors.Is(err, ErrMalformed) {
+		t.Errorf("a row with another input root: %v", err)
 	}
 }
 

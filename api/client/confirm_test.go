@@ -1,39 +1,168 @@
 package client
 
 import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
 	"testing"
 
+	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
+	"gavel/cas/tree"
+	"gavel/internal/assured"
 	"gavel/raftfsm/build"
 )
 
-// A builder has given result 0 early, and its build has not delivered that.
-func TestWhichEarlyResultsStand(t *testing.T) {
-	type later struct {
-		verdict build.State
-		result  byte
+// heap is a store in memory.
+type heap map[cas.Digest][]byte
+
+func (h heap) Missing(context.Context, []cas.Digest) ([]cas.Digest, error) { return nil, nil }
+func (h heap) Put(context.Context, cas.Digest, io.Reader) error            { return nil }
+func (h heap) Open(_ context.Context, d cas.Digest) (io.ReadCloser, error) {
+	if h[d] == nil {
+		return nil, cas.NotFound(d)
 	}
+	return io.NopCloser(bytes.NewReader(h[d])), nil
+}
+
+func (h heap) add(raw []byte) cas.Digest {
+	h[cas.Of(raw)] = raw
+	return cas.Of(raw)
+}
+
+// told is a build in short. Its action makes the file out from the file in. runs has a letter for each machine's
+// result, the builder's first, and behind a slash those of their rechecks.
+type told struct {
+	verdict  build.State
+	runs     string
+	delivers byte
+	in       byte
+	marks    string // early, recorded, withdrawn; swept takes the builder's manifest away, and gone the action
+}
+
+func (h heap) build(t *testing.T, number int, x told) *givenBuild {
+	t.Helper()
+	in, _ := tree.NewComponent("in")
+	root, err := (&tree.Directory{Files: []tree.FileNode{{Name: in, Digest: cas.Of([]byte{x.in})}}}).Encode()
+	if err != nil {
+		t.Fatal(err)
+	}
+	a := &action.Action{Argv: []string{"make"}, Outputs: []string{"out"}, Root: "host", TimeoutMillis: 1000, InputRoot: h.add(root)}
+	raw, command, err := a.Encode()
+	if err != nil {
+		t.Fatal(err)
+	}
+	h.add(command)
+	sum := h.add(raw).Sum()
+	manifest := func(result byte) (sum []byte, size uint64) {
+		d := h.add((&build.Manifest{Status: build.StatusExited, Outputs: []build.Output{{Path: "out", Type: build.OutputFile, Size: 1, Digest: cas.Of([]byte{result}).Sum()}}}).Bytes())
+		s := d.Sum()
+		return s[:], uint64(d.Size)
+	}
+	b := &gavelv1.Build{
+		Id: bytes.Repeat([]byte{byte(number)}, 32), ActionDigest: sum[:], ActionBytes: uint64(len(raw)), Verdict: x.verdict.String(),
+		Validators: 2, SampledOut: x.verdict == build.Unsampled, Status: build.StatusExited.String(), Delivered: x.delivers != 0,
+	}
+	if b.Delivered {
+		b.Manifest, b.ManifestBytes = manifest(x.delivers)
+		b.Result = b.Manifest
+	}
+	for i, runs := range strings.Split(x.runs, "/") {
+		for seat, result := range []byte(runs) {
+			at := &gavelv1.Attempt{Round: []build.Round{build.RoundFirst, build.RoundRecheck}[i].String(), Seat: uint32(seat), WorkerId: []byte{byte(seat)}, Commitment: []byte{1}}
+			at.Manifest, at.ManifestBytes = manifest(result)
+			at.Result, b.Attempts = at.Manifest, append(b.Attempts, at)
+		}
+	}
+	marked := func(mark string) bool { return strings.Contains(x.marks, mark) }
+	if marked("withdrawn") {
+		b.WithdrawnBy = []byte{9}
+	}
+	if first := b.Attempts[0]; marked("swept") {
+		delete(h, cas.OfSum([32]byte(first.Manifest), int64(first.ManifestBytes)))
+	}
+	if marked("gone") {
+		delete(h, cas.Of(raw))
+	}
+	return &givenBuild{Build: b, assurance: assured.Of(b), recorded: marked("recorded"), early: marked("early") || marked("recorded")}
+}
+
+// want has a letter for each build: f if its result falls, r if it is named as not rebuilt, d if as one that differs.
+func TestWhatConfirmNames(t *testing.T) {
+	agreed := func(result, in byte) told {
+		return told{build.Agreed, strings.Repeat(string(result), 3), result, in, ""}
+	}
+	unsampled := func(result byte, marks string) told { return told{build.Unsampled, string(result), result, 0, marks} }
+	caught := func(marks string) told { return told{build.Judged, "xaa/xaa", 'a', 0, marks} }
+	outvoted := func(marks string) told { return told{build.EnvironmentDependent, "xaa/xaa", 'x', 0, marks} }
 	for name, c := range map[string]struct {
-		verdict        build.State
-		later          []later
-		stands, varied bool
+		builds []told
+		want   string
 	}{
-		"a later build has it":               {build.Judged, []later{{build.Agreed, 0}}, true, false},
-		"later builds agree on another":      {build.NonDeterministic, []later{{build.Agreed, 1}, {build.Agreed, 1}}, false, false},
-		"it writes the time of day":          {build.NonDeterministic, []later{{build.Agreed, 1}, {build.Agreed, 2}}, true, true},
-		"one worker's word shows no change":  {build.NonDeterministic, []later{{build.Agreed, 1}, {build.Unsampled, 2}}, false, false},
-		"a panel has found against a forger": {build.Judged, []later{{build.Agreed, 1}, {build.Agreed, 2}}, false, false},
+		"verified":                                 {[]told{agreed('a', 0)}, "-"},
+		"unsampled":                                {[]told{unsampled('a', "")}, "r"},
+		"unsampled, and verified later":            {[]told{unsampled('a', ""), agreed('a', 0)}, "--"},
+		"unsampled, and later another":             {[]told{unsampled('x', ""), agreed('a', 0)}, "r-"},
+		"unsampled, and its blobs are gone":        {[]told{unsampled('a', "gone")}, "r"},
+		"a time stamp":                             {[]told{{build.NonDeterministic, "abc/def", 'a', 0, "early"}}, "d"},
+		"a time stamp whose blobs are gone":        {[]told{{build.NonDeterministic, "abc/def", 'a', 0, "gone"}}, "d"},
+		"a forgery that nobody was given":          {[]told{caught("")}, "-"},
+		"an early forgery, and what it went into":  {[]told{agreed('b', 'x'), caught("early"), agreed('c', 'b'), agreed('d', 'a')}, "fff-"},
+		"an early forgery that never came":         {[]told{caught("early swept")}, "-"},
+		"an early forgery that was swept":          {[]told{caught("recorded swept")}, "f"},
+		"an early forgery whose action is gone":    {[]told{caught("early gone")}, "f"},
+		"an early forgery, repeated unsampled":     {[]told{caught("early"), unsampled('x', "")}, "fr"},
+		"an early result that a later build has":   {[]told{caught("early"), agreed('x', 0)}, "--"},
+		"an early forgery, then two other results": {[]told{caught("early"), agreed('b', 0), agreed('c', 0)}, "f--"},
+		"an early time of day":                     {[]told{{build.Judged, "xaa/aaa", 'a', 0, "early"}, agreed('b', 0)}, "d-"},
+		"an early result without a verdict":        {[]told{{build.Unverified, "xab", 0, 0, "early"}}, "f"},
+		"contradicted":                             {[]told{outvoted("")}, "f"},
+		"contradicted, and built again":            {[]told{outvoted(""), agreed('a', 0)}, "--"},
+		"contradicted, given early, built again":   {[]told{outvoted("early"), agreed('a', 0)}, "f-"},
+		"withdrawn, and what it went into":         {[]told{unsampled('x', "withdrawn"), agreed('a', 0), agreed('b', 'x')}, "f-f"},
+		"withdrawn, of another account":            {[]told{{build.Agreed, "xxx", 'x', 0, "withdrawn gone"}}, "f"},
 	} {
-		result := func(n byte) *build.Manifest {
-			return &build.Manifest{Status: build.StatusExited, Outputs: []build.Output{{Path: "out", Type: build.OutputFile, Size: 1, Digest: cas.Of([]byte{n}).Sum()}}}
+		store := heap{}
+		var given []*givenBuild
+		for i, x := range c.builds {
+			given = append(given, store.build(t, i, x))
 		}
-		found, action := newConfirmation(nil), cas.Of([]byte("action"))
-		for _, b := range c.later {
-			found.hold(&gavelv1.Build{Verdict: b.verdict.String()}, action, result(b.result))
+		found := newConfirmation(cas.InProcess{Store: store})
+		if err := found.look(t.Context(), given, nil); err != nil {
+			t.Fatalf("%s: %v", name, err)
 		}
-		if got := found.stands(&gavelv1.Build{Verdict: c.verdict.String()}, action, result(0)); got != c.stands || found.varied[action] != c.varied {
-			t.Errorf("%s: it stands: %v, and counts as unchecked: %v", name, got, found.varied[action])
+		got := ""
+		for _, b := range given {
+			id := fmt.Sprintf("%x", b.Id)
+			switch has := func(x Unconfirmed) bool { return x.Build == id }; {
+			case slices.ContainsFunc(found.fallen, func(x Fallen) bool { return x.Build == id }):
+				got += "f"
+			case slices.ContainsFunc(found.notRebuilt, has):
+				got += "r"
+			case slices.ContainsFunc(found.notReproducible, has):
+				got += "d"
+			default:
+				got += "-"
+			}
+		}
+		if got != c.want {
+			t.Errorf("%s: %s, want %s", name, got, c.want)
+		}
+	}
+}
+
+// A result that more machines contradict than confirm has no outputs, and no flag makes its exit status 0.
+func TestContradictedResultsAreNotReported(t *testing.T) {
+	for runs, contradicted := range map[string]bool{"xaa/xaa": true, "xxa/xxa": false, "xab/xab": false} {
+		b := heap{}.build(t, 1, told{build.EnvironmentDependent, runs, 'x', 0, ""})
+		b.Winner = "worker-4"
+		r := NewReport(b.Build)
+		if r.Delivered == contradicted || (r.ExitStatus(true) != ExitDone) != contradicted || strings.Contains(r.Reason, "orker-4 built it") != contradicted {
+			t.Errorf("%s: delivered %v, exit status %d: %s", runs, r.Delivered, r.ExitStatus(true), r.Reason)
 		}
 	}
 }

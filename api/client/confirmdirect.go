@@ -46,7 +46,7 @@ func (c *confirmation) direct(ctx context.Context, a *gavelv1.FallenAnswer) erro
 	}
 	d := cas.OfSum([32]byte(a.ActionDigest), int64(a.ActionBytes))
 	if c.differs[d] {
-		return nil
+		return nil // it is named as not reproducible
 	}
 	x := Fallen{Build: hex.EncodeToString(a.Build), Action: int(a.Row), Verdict: a.Verdict, Direct: &DirectAnswer{
 		Worker: a.WorkerName, WorkerID: hex.EncodeToString(a.Worker), Action: d.Hash,
@@ -60,7 +60,7 @@ func (c *confirmation) direct(ctx context.Context, a *gavelv1.FallenAnswer) erro
 		return err
 	}
 	m, err := readManifest(ctx, c.store, a.ManifestDigest, a.ManifestBytes)
-	if err == nil && c.held[d][string(m.Bytes())] {
+	if err == nil && c.rebuilt[d][string(m.Bytes())] {
 		return nil // a later build has confirmed it
 	}
 	if err == nil {

@@ -13,6 +13,7 @@ import (
 	"gavel/api/words"
 	"gavel/cas"
 	"gavel/cas/tree"
+	"gavel/internal/assured"
 	"gavel/raftfsm/build"
 )
 
@@ -44,6 +45,9 @@ func (f *Farm) Download(ctx context.Context, id [32]byte, to string) error {
 		return fmt.Errorf("build %x is %s, so there is nothing to download yet. `gavel status` shows how far it is", id[:6], b.State)
 	case !b.Delivered:
 		return fmt.Errorf("build %x ended %s and delivered nothing: %s", id[:6], b.Verdict, b.Reason)
+	}
+	if err := assured.Contradicted(b); err != nil {
+		return fmt.Errorf("build %x is not handed out: %w. Submit it again", id[:6], err)
 	}
 	store, err := f.blobs()
 	if err != nil {

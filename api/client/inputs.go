@@ -26,7 +26,7 @@ import (
 const AttestationsDir = "attestations"
 
 // storedReader reads small blobs of the farm.
-type storedReader struct{ from *client.Client }
+type storedReader struct{ from cas.Opener }
 
 // Read implements stored.Reader.
 func (r storedReader) Read(ctx context.Context, d cas.Digest) ([]byte, error) {

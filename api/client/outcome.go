@@ -20,6 +20,9 @@ const (
 
 // ExitStatus is the exit status that submit ends with.
 func (r *Report) ExitStatus(warn bool) int {
+	if r.Contradicted || r.WithdrawnBy != "" {
+		return ExitUnverified
+	}
 	switch r.Verdict {
 	case build.Agreed.String(), build.Judged.String(), build.Unsampled.String():
 		switch {

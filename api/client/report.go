@@ -17,6 +17,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
+	"gavel/internal/assured"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -56,6 +57,9 @@ type Report struct {
 	// WithdrawnBy is the challenge that refuted the result later. It is empty if the result
 	// stands.
 	WithdrawnBy string `json:"withdrawn_by,omitempty"`
+	// Contradicted says that more machines contradict the builder's result than confirm it. It is not
+	// handed out, so the report has no outputs.
+	Contradicted bool `json:"contradicted,omitempty"`
 	// Waiting are sentences that say why a queued build has no builder yet.
 	Waiting []string `json:"waiting,omitempty"`
 	Pool    string   `json:"pool"`
@@ -170,6 +174,9 @@ func NewReport(b *gavelv1.Build) *Report {
 	if r.Verdict == build.TooFew.String() {
 		r.Verdict = build.Unverified.String()
 	}
+	if err := assured.Contradicted(b); err != nil {
+		r.Contradicted, r.Delivered, r.Reason = true, false, sentences(r.Reason, err.Error()+". It is not handed out")
+	}
 	if !b.House {
 		r.Price, r.Payment, r.Reference, r.Auctioneer = &b.Price, &b.Payment, &b.Reference, &b.Auctioneer
 	}
@@ -215,7 +222,7 @@ func Gather(ctx context.Context, f *Farm, b *gavelv1.Build, wait time.Duration) 
 		return nil, err
 	}
 	var delivered *build.Manifest
-	if b.Delivered {
+	if r.Delivered {
 		if delivered, err = readManifest(ctx, store, b.Manifest, b.ManifestBytes); err != nil {
 			return nil, f.hidden(b, err)
 		}

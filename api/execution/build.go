@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
@@ -12,6 +13,8 @@ import (
 
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/assurance"
+	"gavel/internal/assured"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/draw"
 	"gavel/raftfsm/escrow"
@@ -38,32 +41,57 @@ func (s *Server) build(ctx context.Context, j *job, p *Prepared, client []byte, 
 	if err != nil {
 		return nil, err
 	}
+	order := terms.Order()
+	before := order // for a build from before, whose tools may have changed since
+	if i := slices.IndexFunc(info.Pools, func(p *gavelv1.Pool) bool { return p.Name == terms.Pool }); i >= 0 {
+		before.Tools = info.Pools[i].Tools
+	}
 	if ok {
 		j.change(func() { j.build = id })
-		if b, err := s.await(ctx, j, id, false); err != nil || b.Delivered {
+		if b, err := s.await(ctx, j, id, false); err != nil || deliverable(b, before) == nil {
 			return b, err
 		}
 	}
+	resubmitted := 0
 	for try := range uint64(maxTries) {
 		b, err := s.once(ctx, j, client, terms, try, !r.certain)
 		if err != nil {
 			return nil, err
 		}
-		old := b.SubmittedMillis < info.FarmMillis && !r.resumed
-		if old && isEarly(b) {
+		old := b.SubmittedMillis < info.FarmMillis
+		repeats := old && !r.resumed
+		if isEarly(b) && !repeats {
+			return b, nil
+		}
+		if isEarly(b) {
 			if b, err = s.await(ctx, j, [32]byte(b.Id), false); err != nil {
 				return nil, err
 			}
 		}
-		if old && (r.fresh || !b.Delivered || b.Status != build.StatusExited.String() || b.ExitCode != 0) {
+		if repeats && (r.fresh || !b.Delivered || assured.Of(b).Failed) || old && b.Delivered && deliverable(b, before) != nil {
 			continue // a build from before, whose result is not to be repeated
 		}
-		if !b.Delivered && !isEarly(b) {
-			return nil, undelivered(b)
+		if err = deliverable(b, order); err == nil {
+			return b, nil
 		}
-		return b, nil
+		if !b.Delivered || resubmitted == assured.MaxResubmissions {
+			return nil, err
+		}
+		resubmitted++
+		s.config.Log.Warn("an action is submitted again", "why", status.Convert(err).Message())
 	}
 	return nil, status.Errorf(codes.ResourceExhausted, "the action was tried %d times in a few minutes", maxTries)
+}
+
+// deliverable returns nil if a client may have the result of a build that has ended.
+func deliverable(b *gavelv1.Build, o assurance.Order) error {
+	if !b.Delivered {
+		return undelivered(b)
+	}
+	if err := assured.Of(b).Meets(o); err != nil {
+		return status.Errorf(codes.FailedPrecondition, "build %x: %s built it, and %v", b.Id, b.Winner, err)
+	}
+	return nil
 }
 
 // undelivered says why a build has no result.

@@ -8,6 +8,8 @@ import (
 	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
+	"gavel/internal/assurance"
+	"gavel/internal/assured"
 	"gavel/raftfsm/build"
 )
 
@@ -97,7 +99,7 @@ func (s *Server) judgeDirect(p *Prepared, client []byte, r request, told *build.
 			failures++
 		case isRandom(end.build), sameResult(told, end.manifest):
 			return end, false, true
-		case end.build.Verdict == build.Unsampled.String():
+		case assured.Of(end.build).Meets(assurance.Order{Confirmations: 1}) != nil:
 			failures++ // one worker's word against another's
 		case first == nil:
 			first, wait = end.manifest, opinionPause

@@ -13,6 +13,8 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
+	"gavel/internal/assurance"
+	"gavel/internal/assured"
 	"gavel/raftfsm/build"
 )
 
@@ -20,9 +22,7 @@ import (
 func isEarly(b *gavelv1.Build) bool { return len(b.EarlyManifest) > 0 }
 
 // isRandom reports whether a build gives another result each time, or on each machine. Then none is wrong.
-func isRandom(b *gavelv1.Build) bool {
-	return b.Verdict == build.NonDeterministic.String() || b.Verdict == build.EnvironmentDependent.String()
-}
+func isRandom(b *gavelv1.Build) bool { return assured.Of(b).Verdict == assurance.NotReproducible }
 
 // mayGive reports whether a client may have a result before the verdict. A failure must be confirmed
 // first, so that one bad machine fails nobody's build, and so must what was refuted before.
@@ -54,11 +54,15 @@ func (s *Server) verdict(ctx context.Context, id [32]byte) (*gavelv1.Build, erro
 
 // before returns the result of an action that is built alone and has no verdict yet. The seat is kept
 // until it has one.
-func (s *Server) before(ctx context.Context, j *job, p *Prepared, b *gavelv1.Build, kind string, at *seat) (rowEnd, error) {
+func (s *Server) before(ctx context.Context, j *job, p *Prepared, client []byte, r request, b *gavelv1.Build) (rowEnd, error) {
+	kind := kindOf(r.metadata, p.Action)
 	end, err := s.result(ctx, b)
 	if err != nil || !s.mayGive(end.manifest) {
 		if b, err = s.await(ctx, j, [32]byte(b.Id), false); err == nil && !b.Delivered {
 			err = undelivered(b)
+		} else if err == nil && assured.Contradicted(b) != nil {
+			r.certain = true
+			b, err = s.build(ctx, j, p, client, r)
 		}
 		if err != nil {
 			return rowEnd{}, err
@@ -68,12 +72,16 @@ func (s *Server) before(ctx context.Context, j *job, p *Prepared, b *gavelv1.Bui
 	}
 	last := make(chan rowEnd, 1)
 	end.last = last
-	leave := at.keep()
+	leave := r.seat.keep()
 	s.work.Go(func() {
 		defer leave()
 		defer close(last)
 		b, err := s.verdict(s.ctx, [32]byte(b.Id))
 		if err != nil || !b.Delivered {
+			return
+		}
+		if assured.Contradicted(b) != nil {
+			last <- rowEnd{alone: true}
 			return
 		}
 		s.learn(kind, p.Action, b)

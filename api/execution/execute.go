@@ -203,7 +203,7 @@ func (s *Server) carryOut(ctx context.Context, j *job, p *Prepared, client []byt
 		return rowEnd{}, err
 	}
 	if isEarly(b) {
-		return s.before(ctx, j, p, b, kind, r.seat)
+		return s.before(ctx, j, p, client, r, b)
 	}
 	s.learn(kind, p.Action, b)
 	return s.result(ctx, b)

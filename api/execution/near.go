@@ -9,6 +9,7 @@ import (
 
 	"gavel/api/action"
 	"gavel/cas"
+	"gavel/internal/assured"
 )
 
 // Near is the store and the action cache of a coordinator in this process, as the account that builds
@@ -36,7 +37,7 @@ func (s *Server) lookUp(ctx context.Context, q *repb.GetActionResultRequest) (*r
 			return r, err
 		}
 	}
-	return s.cache.GetActionResult(ctx, q)
+	return s.cache.GetActionResult(assured.WithOrder(ctx, s.order), q)
 }
 
 // offer gives the action cache a result.

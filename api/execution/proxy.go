@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"gavel/cas/server"
+	"gavel/internal/assured"
 )
 
 // Proxy passes calls for blobs and cached results on to the farm, with the account's key. With a
@@ -57,7 +58,7 @@ func (p *Proxy) GetCapabilities(ctx context.Context, q *repb.GetCapabilitiesRequ
 
 // GetActionResult implements repb.ActionCacheServer.
 func (p *Proxy) GetActionResult(ctx context.Context, q *repb.GetActionResultRequest) (*repb.ActionResult, error) {
-	r, err := p.results.GetActionResult(ctx, q)
+	r, err := p.results.GetActionResult(assured.WithOrder(ctx, p.server.order), q)
 	if err == nil {
 		p.server.config.Notes.Cached(ctx, r)
 	}

@@ -17,6 +17,7 @@ import (
 	"gavel/api/seal"
 	"gavel/cas"
 	"gavel/cas/client"
+	"gavel/internal/assurance"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
@@ -66,6 +67,7 @@ type Server struct {
 	queue  *queue
 	purse  *purse
 	shifts *gatherer
+	order  assurance.Order // for the action cache
 	since  int64           // farm time in milliseconds when it was made
 	ctx    context.Context // of all operations
 	stop   context.CancelFunc
@@ -97,6 +99,10 @@ func New(ctx context.Context, c Config) (*Server, error) {
 	s := &Server{
 		config: c, store: store, cache: repb.NewActionCacheClient(c.Farm.CASConn()), dirs: &directories{store: store},
 		queue: newQueue(seats), purse: newPurse(c.Total), since: info.FarmMillis, jobs: map[jobKey]*job{}, paid: map[[32]byte]bool{}, listing: make(chan struct{}, 1),
+	}
+	s.order = assurance.Order{Validators: 1} // if there are no terms, nothing is built either
+	if t, err := c.Terms(info, &action.Action{Root: build.PlatformHost, TimeoutMillis: action.ForeignTimeout}); err == nil {
+		s.order = t.Order()
 	}
 	s.shifts = &gatherer{server: s}
 	s.ctx, s.stop = context.WithCancel(context.Background())

@@ -316,11 +316,11 @@ func (s *Server) shift(rows []*row, answered func()) ([]rowEnd, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := deliverable(b, terms.Order()); err != nil {
+		return nil, err
+	}
 	if isRandom(b) {
 		return nil, fmt.Errorf("build %x: %w", b.Id, errDiffers)
-	}
-	if !b.Delivered || b.Verdict != build.Agreed.String() && b.Verdict != build.Judged.String() && b.Verdict != build.Unsampled.String() {
-		return nil, fmt.Errorf("build %x ended %s: %s", b.Id, b.Verdict, b.Reason)
 	}
 	unread := func(e rowEnd) bool { return e.alone } // its log had not come by then
 	if given != nil && bytes.Equal(b.Manifest, early.EarlyManifest) && !slices.ContainsFunc(given, unread) {

@@ -1,6 +1,7 @@
 // Package actions is the farm's action cache, as REAPI has it: which result an action had. It
 // takes a result only from the account whose build delivered exactly that, and gives it to other
 // accounts only if it was verified, if its build was not isolated, and if they can read all inputs themselves.
+// Every hit must meet the caller's order, by what is known of its build at that moment.
 // It needs neither a leader nor a worker. Coordinators that share or mirror a store share the cache.
 package actions
 
@@ -26,6 +27,8 @@ import (
 	"gavel/cas"
 	"gavel/cas/names"
 	"gavel/coordinator/mirror"
+	"gavel/internal/assurance"
+	"gavel/internal/assured"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -56,7 +59,12 @@ type Config struct {
 	Blobs     Blobs
 	Names     *names.Table // of blobs by BLAKE3
 	Build     func(ctx context.Context, id build.ID) (*build.Build, error)
-	Log       *slog.Logger
+	// Order returns how well a caller wants results checked. If it is nil, the call's headers say so.
+	Order func(context.Context) assurance.Order
+	// Release returns nil if an account may now be given a result of a build under an order. If it is nil,
+	// the record that Build returns decides alone.
+	Release func(ctx context.Context, account, id build.ID, o assurance.Order) error
+	Log     *slog.Logger
 }
 
 // Server implements the service ActionCache.
@@ -68,7 +76,21 @@ type Server struct {
 }
 
 // New makes a server.
-func New(c Config) *Server { return &Server{config: c, calls: semaphore.NewWeighted(maxCalls)} }
+func New(c Config) *Server {
+	if c.Order == nil {
+		c.Order = assured.OrderOf
+	}
+	if c.Release == nil {
+		c.Release = func(ctx context.Context, _, id build.ID, o assurance.Order) error {
+			b, err := c.Build(ctx, id)
+			if err != nil {
+				return err
+			}
+			return b.Assurance().Meets(o)
+		}
+	}
+	return &Server{config: c, calls: semaphore.NewWeighted(maxCalls)}
+}
 
 // maxCalls is how many calls run at once; others wait. Each may read trees of the store.
 const maxCalls = 64
@@ -103,10 +125,10 @@ func (s *Server) enter(ctx context.Context) (leave func(), err error) {
 	return func() { s.calls.Release(1) }, nil
 }
 
-// entry is a file of the cache.
+// entry is a file of the cache. Its result names its build, which has the assurance.
 type entry struct {
 	Owner    build.ID
-	Verified bool
+	Verified bool   // other accounts may get it
 	Result   []byte // repb.ActionResult
 	Blobs    []blob // of the outputs, in directories too
 }
@@ -224,6 +246,13 @@ func (s *Server) give(ctx context.Context, to build.ID, d cas.Digest, e *entry) 
 		}
 		r.StdoutRaw = nil // nobody has compared what the command printed
 	}
+	id, _, err := execution.BuildOf(r.ExecutionMetadata.GetWorker())
+	if err == nil {
+		err = s.config.Release(ctx, s.accountOf(to), id, s.config.Order(ctx))
+	}
+	if err != nil {
+		return nil, err
+	}
 	var blobs []cas.Digest
 	for _, b := range e.Blobs {
 		blobs = append(blobs, cas.OfSum(b.Sum, int64(b.Size)))
@@ -261,7 +290,9 @@ func (s *Server) UpdateActionResult(ctx context.Context, q *repb.UpdateActionRes
 		return nil, status.Errorf(codes.InvalidArgument, "action %s: %v", d, err)
 	}
 	// Whether an output may be missing is known only to the client that asked for it.
-	e.Verified = (b.Verdict == build.Agreed || b.Verdict == build.Judged) && m.Status == build.StatusExited
+	a := b.Assurance()
+	a.Failed = m.Status != build.StatusExited
+	e.Verified = a.Meets(assurance.Strict()) == nil
 	kept := proto.CloneOf(q.ActionResult)
 	kept.ExecutionMetadata = said(q.ActionResult.ExecutionMetadata)
 	if e.Result, err = proto.Marshal(kept); err != nil || len(e.Result) > maxResultBytes {

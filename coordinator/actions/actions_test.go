@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
 	"testing"
@@ -17,8 +18,10 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"gavel/api/action"
 	"gavel/api/execution"
 	"gavel/cas"
+	"gavel/internal/assurance"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -36,6 +39,8 @@ type world struct {
 	build   *build.Build
 	action  *repb.Digest
 	result  *repb.ActionResult
+	order   assurance.Order // of every caller
+	farms   *action.Action  // the action as the farm builds it
 }
 
 func newWorld(t *testing.T, verdict build.State) *world {
@@ -44,6 +49,7 @@ func newWorld(t *testing.T, verdict build.State) *world {
 	w.server = New(Config{
 		Dir: t.TempDir(), Caller: func(context.Context) ([32]byte, error) { return w.caller, nil }, Known: func(a build.ID) bool { return a != stranger }, Blobs: w, Log: slog.New(slog.DiscardHandler),
 		Build: func(context.Context, build.ID) (*build.Build, error) { return w.build, nil },
+		Order: func(context.Context) assurance.Order { return w.order },
 	})
 	command := w.put(&repb.Command{Arguments: []string{"make"}, OutputPaths: []string{"dir", "out"}})
 	w.action = w.put(&repb.Action{CommandDigest: command, InputRootDigest: w.put(&repb.Directory{})})
@@ -58,14 +64,30 @@ func newWorld(t *testing.T, verdict build.State) *world {
 	m := &build.Manifest{Status: build.StatusExited, Outputs: []build.Output{
 		{Path: "dir", Type: build.OutputDir}, {Path: "dir/inner", Type: build.OutputFile, Digest: [32]byte{7}, Size: 1}, {Path: "out", Type: build.OutputFile, Digest: [32]byte{8}, Size: 1},
 	}}
-	w.blobs[cas.Of(m.Bytes())] = m.Bytes()
-	w.build = &build.Build{ID: build.ID{5}, Requester: owner, State: build.Settled, Verdict: verdict, Terms: build.Terms{ActionDigest: p.Action.Digest.Sum()},
-		Attempts: []build.Attempt{{Stored: true, Opening: build.Opening{Summary: m.Summarise()}}}}
+	w.build = &build.Build{
+		ID: build.ID{5}, Requester: owner, State: build.Settled, Verdict: verdict,
+		Terms: build.Terms{Pool: "default", Validators: 2, ActionDigest: p.Action.Digest.Sum()},
+	}
+	w.farms = p.Action
+	w.delivers(m)
 	if w.result, _, err = p.Action.Result(m); err != nil {
 		t.Fatal(err)
 	}
 	w.result.StdoutRaw, w.result.ExecutionMetadata = []byte("said"), &repb.ExecutedActionMetadata{Worker: execution.WorkerOf(w.build.ID)}
 	return w
+}
+
+// delivers has the builder and its validators get a result, which the build delivers.
+func (w *world) delivers(m *build.Manifest) {
+	b := w.build
+	w.blobs[cas.Of(m.Bytes())], b.Attempts = m.Bytes(), nil
+	for seat := range byte(3) {
+		b.Attempts = append(b.Attempts, build.Attempt{Worker: build.ID{seat}, State: build.AttemptOpened, Stored: true, Opening: build.Opening{Summary: m.Summarise()}})
+	}
+	if b.Verdict == build.Unsampled {
+		b.Sampling, b.Attempts = build.SampledOut, b.Attempts[:1]
+	}
+	b.Delivers, b.Delivered = true, b.Attempts[0].Result()
 }
 
 func (w *world) put(m proto.Message) *repb.Digest {
@@ -182,6 +204,72 @@ func TestCacheTakesNothingElse(t *testing.T) {
 		}
 		if _, err := w.get(owner); status.Code(err) != codes.NotFound {
 			t.Errorf("%s: the cache then answers %v", name, err)
+		}
+	}
+}
+
+// A hit must meet the caller's order, also if the entry is the caller's own.
+func TestHitsMeetTheOrder(t *testing.T) {
+	contradict := func(w *world) {
+		for i := range w.build.Attempts[1:] {
+			w.build.Attempts[1+i].Opening.Summary.Content = build.ID{9}
+		}
+	}
+	withdraw := func(w *world) {
+		w.server.config.Release = func(context.Context, build.ID, build.ID, assurance.Order) error { return assurance.ErrWithdrawn }
+	}
+	for name, c := range map[string]struct {
+		verdict build.State
+		order   assurance.Order
+		change  func(*world)
+		hit     bool
+	}{
+		"unsampled, for an order that samples": {build.Unsampled, assurance.Order{Pool: "default"}, nil, true},
+		"unsampled, for a full order":          {build.Unsampled, assurance.Order{Validators: 1}, nil, false},
+		"as many validators":                   {build.Agreed, assurance.Order{Validators: 2}, nil, true},
+		"more validators":                      {build.Agreed, assurance.Order{Validators: 3}, nil, false},
+		"another pool":                         {build.Agreed, assurance.Order{Pool: "mine"}, nil, false},
+		"a time stamp":                         {build.NonDeterministic, assurance.Order{Validators: 2}, nil, true},
+		"contradicted":                         {build.EnvironmentDependent, assurance.Order{}, contradict, false},
+		"withdrawn":                            {build.Agreed, assurance.Order{}, withdraw, false},
+	} {
+		w := newWorld(t, c.verdict)
+		if err := w.update(); err != nil {
+			t.Fatal(err)
+		}
+		if w.order = c.order; c.change != nil {
+			c.change(w)
+		}
+		if _, err := w.get(owner); (err == nil) != c.hit || err != nil && (status.Code(err) != codes.NotFound || w.shared[owner] > 0) {
+			t.Errorf("%s: %v, and %d blobs were shared", name, err, w.shared[owner])
+		}
+	}
+}
+
+// Two rows of a shift have the same result. The cache takes it only from the row that has the action.
+func TestARowMustBeTheAction(t *testing.T) {
+	for row, want := range []codes.Code{codes.InvalidArgument, codes.OK, codes.InvalidArgument} {
+		w := newWorld(t, build.Agreed)
+		another := *w.farms
+		another.Argv = []string{"forge"}
+		shift, blobs, err := action.NewShift([]*action.Action{&another, w.farms})
+		if err != nil {
+			t.Fatal(err)
+		}
+		maps.Copy(w.blobs, blobs)
+		one, err := w.Manifest(t.Context(), owner, cas.OfSum(w.build.Attempts[0].Opening.Summary.Content, int64(w.build.Attempts[0].Opening.Summary.ManifestBytes)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		m, ends, err := action.Joined([]*build.Manifest{one, one})
+		if err != nil {
+			t.Fatal(err)
+		}
+		w.blobs[cas.Of(ends)], w.build.Terms.ActionDigest, w.build.Terms.ActionBytes = ends, shift.Digest.Sum(), uint64(shift.Digest.Size)
+		w.delivers(m)
+		w.result.ExecutionMetadata.Worker = execution.RowOf(w.build.ID, row)
+		if err := w.update(); status.Code(err) != want {
+			t.Errorf("row %d: %v, want %v", row, err, want)
 		}
 	}
 }

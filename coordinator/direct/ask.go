@@ -70,10 +70,7 @@ func (q asker) Ask(ctx context.Context, a *action.Action, client cas.Digest) (_ 
 			return err
 		}
 	}
-	err = readAnswer(said, a, &r.manifest)
-	if err == nil {
-		err = wire.VerifySignature(w.key, api.DirectAnswerBytes(cluster, w.worker, sum, cas.Of(said.Manifest).Sum()), said.Signature)
-	}
+	err = w.readAnswer(said, cluster, a, &r.manifest)
 	if err == nil {
 		err = errand.Deliver(ctx, &r.manifest, said.Files, upload)
 	}
@@ -89,8 +86,11 @@ func (q asker) Ask(ctx context.Context, a *action.Action, client cas.Digest) (_ 
 	return answer, nil
 }
 
-// readAnswer decodes the manifest of an answer, which must be that of a success of the action.
-func readAnswer(said *gavelv1.DirectAnswer, a *action.Action, m *build.Manifest) error {
+// readAnswer decodes the manifest of an answer, which must be that of a success of the action, and signed by the worker.
+func (w candidate) readAnswer(said *gavelv1.DirectAnswer, cluster build.ID, a *action.Action, m *build.Manifest) error {
+	if err := wire.VerifySignature(w.key, api.DirectAnswerBytes(cluster, w.worker, a.Digest.Sum(), cas.Of(said.Manifest).Sum()), said.Signature); err != nil {
+		return err
+	}
 	if err := wire.Decode(said.Manifest, m); err != nil {
 		return err
 	}

@@ -35,8 +35,7 @@ type Book struct {
 	changed  chan struct{}          // closed when a record ends
 }
 
-// OpenBook opens the file at path and creates it if necessary. It drops old records of answers that did
-// not hold.
+// OpenBook opens the file at path and creates it if necessary.
 func OpenBook(path string) (*Book, error) {
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{Timeout: lockTimeout, NoFreelistSync: true})
 	if err != nil {
@@ -57,26 +56,18 @@ func (b *Book) read(tx *bbolt.Tx) error {
 	if err != nil {
 		return err
 	}
-	var old []uint64
-	err = answers.ForEach(func(key, raw []byte) error {
+	return answers.ForEach(func(key, raw []byte) error {
 		r := new(record)
 		if err := wire.Decode(slices.Clone(raw), r); err != nil || len(key) != 8 {
 			return fmt.Errorf("record %x is damaged", key)
 		}
-		switch r.number = binary.BigEndian.Uint64(key); {
-		case !r.fallen:
-			b.open[r.number], b.orphans[r.number] = r, true
-		case time.Since(time.UnixMilli(r.fellMillis)) < keptFor:
+		if r.number = binary.BigEndian.Uint64(key); r.fallen {
 			b.noteFallen(r)
-		default:
-			old = append(old, r.number)
+		} else {
+			b.open[r.number], b.orphans[r.number] = r, true
 		}
 		return nil
 	})
-	for _, number := range old {
-		err = errors.Join(err, answers.Delete(keyOf(number)))
-	}
-	return err
 }
 
 func keyOf(number uint64) []byte { return binary.BigEndian.AppendUint64(nil, number) }

@@ -43,7 +43,7 @@ func TestBookOutlastsItsProcess(t *testing.T) {
 		return func(r *record) { r.build, r.fellMillis = []byte{7}, time.Now().Add(-d).UnixMilli() }
 	}
 	unbuilt := func(*record) {}
-	if err := errors.Join(b.end(1, nil), b.end(2, ago(0)), b.end(3, unbuilt), b.end(4, ago(distrustFor)), b.end(5, ago(keptFor)), b.Close()); err != nil {
+	if err := errors.Join(b.end(1, nil), b.end(2, ago(0)), b.end(3, unbuilt), b.end(4, ago(distrustFor)), b.end(5, ago(1000*distrustFor)), b.Close()); err != nil {
 		t.Fatal(err)
 	}
 	if b, err = OpenBook(path); err != nil {
@@ -53,8 +53,8 @@ func TestBookOutlastsItsProcess(t *testing.T) {
 	if open := b.opened(); len(open) != 1 || !bytes.Equal(wire.Encode(open[0]), wire.Encode(answerOf(1, 6, 100))) {
 		t.Errorf("open are %v, want the sixth as it was", numbers(open))
 	}
-	if got := numbers(b.fallen); len(got) != 3 || got[0] != 4 || slices.Contains(got, 5) {
-		t.Errorf("fallen are %v, want 4, and then 2 and 3", got)
+	if got := numbers(b.fallen); len(got) != 4 || !slices.Equal(got[:2], []uint64{5, 4}) {
+		t.Errorf("fallen are %v, want 5, 4, and then 2 and 3", got)
 	}
 	for worker := range byte(7) {
 		if got := b.distrusts(build.ID{worker}); got != (worker == 2) {

@@ -10,9 +10,7 @@ const (
 	uploadTimeout = time.Minute
 	// distrustFor is how long a worker is not asked after an answer that was refuted.
 	distrustFor = 24 * time.Hour
-	// keptFor is how long the records of answers stay at least that did not hold.
-	keptFor = 30 * 24 * time.Hour
-	// maxFallen is how many of them one coordinator returns, the newest ones. More would not fit into a message.
+	// maxFallen is how many answers that did not hold one coordinator returns, the newest ones. More would not fit into a message.
 	maxFallen = 1000
 	// adoptTimeout is how long after its start a coordinator may take to go on with the answers of earlier processes.
 	adoptTimeout = time.Minute

@@ -21,11 +21,11 @@ func (s *Server) GetBuild(ctx context.Context, in *gavelv1.GetBuildRequest) (*ga
 		return nil, err
 	}
 	defer leave()
-	return s.show(caller, b), nil
+	return s.ViewFor(caller, b), nil
 }
 
-// show returns a caller's view of a build. The caller of show must have its own copy of b.
-func (s *Server) show(caller build.ID, b *build.Build) *gavelv1.Build {
+// ViewFor returns a caller's view of a build. The caller of ViewFor must have its own copy of b.
+func (s *Server) ViewFor(caller build.ID, b *build.Build) *gavelv1.Build {
 	var v *gavelv1.Build
 	index, _ := s.FSM.Applied()
 	s.FSM.Read(func(st *raftfsm.State) { v = s.view(caller, b, st) })
@@ -52,7 +52,7 @@ func (s *Server) WatchBuild(in *gavelv1.GetBuildRequest, stream grpc.ServerStrea
 			return err
 		}
 		if now == nil && last == nil {
-			now = s.show(caller, b) // the build is in the archive
+			now = s.ViewFor(caller, b) // the build is in the archive
 		}
 		if now != nil {
 			if err := stream.Send(now); err != nil {

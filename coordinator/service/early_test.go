@@ -156,7 +156,7 @@ func TestEarlyResultsAreForgotten(t *testing.T) {
 				case <-stop:
 					return
 				default:
-					f.server.show(f.requester.id(), &build.Build{ID: id})
+					f.server.ViewFor(f.requester.id(), &build.Build{ID: id})
 					f.apply(f.command(signer{}, build.TypeTick, &build.Tick{ElapsedMillis: 1}))
 				}
 			}

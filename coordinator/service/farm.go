@@ -52,13 +52,8 @@ func (s *Server) Info(ctx context.Context, in *gavelv1.InfoRequest) (*gavelv1.In
 			key := st.Keys().Group.Key
 			info.GroupKey, info.Ready = key[:], leader != ""
 		}
-		for i := range g.Pools { // pools of the genesis first, because the first pool is the default
-			info.Pools = append(info.Pools, showPool(&g.Pools[i], st.Workers()))
-		}
-		for _, p := range st.Pools() {
-			if !slices.ContainsFunc(g.Pools, func(q build.Pool) bool { return q.Name == p.Name }) {
-				info.Pools = append(info.Pools, showPool(p, st.Workers()))
-			}
+		for _, p := range poolsInOrder(st) {
+			info.Pools = append(info.Pools, showPool(p, st.Workers()))
 		}
 		info.Coordinators, info.RosterChanges = showCoordinators(st), rosterChanges(st, 0)
 	})
@@ -95,7 +90,7 @@ func showPool(p *build.Pool, workers []*build.Worker) *gavelv1.Pool {
 			platforms[root] = true
 		}
 	}
-	out.Domains = uint32(len(domains))
+	out.Domains, out.Tools = uint32(len(domains)), p.Tools(workers)
 	for root := range platforms {
 		out.Platforms = append(out.Platforms, root)
 	}

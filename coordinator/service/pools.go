@@ -3,6 +3,7 @@ package service
 import (
 	"context"
 	"encoding/hex"
+	"slices"
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/raftfsm"
@@ -36,4 +37,30 @@ func showMarket(st *raftfsm.State, p *build.Pool) *gavelv1.PoolView {
 		v.Names[hex.EncodeToString(id[:])] = st.Name(id)
 	}
 	return v
+}
+
+// poolsInOrder returns all pools. Those of the genesis come first, because the first pool is the default.
+func poolsInOrder(st *raftfsm.State) (out []*build.Pool) {
+	g := st.Genesis()
+	for i := range g.Pools {
+		out = append(out, &g.Pools[i])
+	}
+	for _, p := range st.Pools() {
+		if !slices.ContainsFunc(g.Pools, func(q build.Pool) bool { return q.Name == p.Name }) {
+			out = append(out, p)
+		}
+	}
+	return out
+}
+
+// PrivatePool returns the first private pool, and the number of its domains that take work. name is "" if the
+// farm has none.
+func (s *Server) PrivatePool() (name string, domains uint32) {
+	s.FSM.Read(func(st *raftfsm.State) {
+		pools := poolsInOrder(st)
+		if i := slices.IndexFunc(pools, func(p *build.Pool) bool { return p.Lane == build.LaneHouse }); i >= 0 {
+			name, domains = pools[i].Name, showPool(pools[i], st.Workers()).Domains
+		}
+	})
+	return name, domains
 }

@@ -92,7 +92,9 @@ type Config struct {
 	Stores    StoreHealth // nil if they are not watched
 	Early     bool        // whether private pools give results before the verdict
 	Direct    bool        // whether their workers give direct answers too
-	Log       *slog.Logger
+	// GivesEarly records that an account may read a build's result before the verdict; it may be nil.
+	GivesEarly func(account, id build.ID) error
+	Log        *slog.Logger
 }
 
 // Server implements the Farm and Node services. It is safe for concurrent use.
@@ -209,6 +211,11 @@ func (s *Server) askArchives(ctx context.Context, id build.ID) *build.Build {
 		}
 	}
 	return nil
+}
+
+// FindHere is Find without waiting and without other coordinators. It returns nil if this one lacks the build.
+func (s *Server) FindHere(ctx context.Context, id build.ID) (*build.Build, error) {
+	return s.findHere(ctx, id)
 }
 
 func (s *Server) findHere(ctx context.Context, id build.ID) (found *build.Build, err error) {

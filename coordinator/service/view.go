@@ -211,6 +211,7 @@ func showVerdict(v *gavelv1.Build, b *build.Build, d directory) {
 	}
 	a := &b.Attempts[agreeing[0]]
 	summary := &a.Opening.Summary
+	v.Tools = b.Assurance().Tools
 	v.Result, v.Manifest, v.ManifestBytes = raw(summary.Digest()), raw(summary.Content), summary.ManifestBytes
 	v.Status, v.ExitCode, v.Signal = summary.Status.String(), summary.ExitCode, summary.Signal
 	v.Delivered, v.RunMillis = readable(b, a), a.Opening.FinishedWallMillis-a.Opening.StartedWallMillis

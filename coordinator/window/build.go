@@ -14,6 +14,7 @@ import (
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
+	"gavel/internal/assured"
 	"gavel/raftfsm/build"
 )
 
@@ -131,7 +132,7 @@ func shorten(text string) string {
 }
 
 func (w *Window) fillOutputs(v *visit, p *buildPage) (err error) {
-	if v.Reader.Name == "" || !p.Delivered {
+	if v.Reader.Name == "" || !p.Delivered || assured.Contradicted(p.Build) != nil {
 		return nil
 	}
 	if p.manifest, err = w.manifestOf(v, p.Build); err == nil {

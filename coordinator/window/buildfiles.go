@@ -20,6 +20,7 @@ import (
 	"gavel/api/words"
 	"gavel/cas"
 	"gavel/cas/tree"
+	"gavel/internal/assured"
 	"gavel/raftfsm/build"
 )
 
@@ -68,6 +69,9 @@ var errNoFile = status.Error(codes.NotFound, "this build has no such file")
 func (w *Window) manifestOf(v *visit, b *gavelv1.Build) (*build.Manifest, error) {
 	if !b.Delivered {
 		return nil, status.Error(codes.NotFound, "this build has delivered no outputs")
+	}
+	if err := assured.Contradicted(b); err != nil {
+		return nil, status.Errorf(codes.NotFound, "this build's outputs are not handed out: %v", err)
 	}
 	return w.Farm.Blobs.Manifest(v.Context(), v.Reader.Account, cas.OfSum([32]byte(b.Manifest), int64(b.ManifestBytes)))
 }

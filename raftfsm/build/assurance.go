@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"gavel/internal/assurance"
+	"gavel/raftfsm/draw"
 )
 
 // Assured returns what a verdict says about the result that it delivers.
@@ -80,4 +81,25 @@ func ImageOf(platform string) string {
 func ToolsOf(class string) string {
 	_, tools, _ := strings.Cut(class, "/host-")
 	return tools
+}
+
+// Tools returns the own tools of the pool's workers that take work, or nil if there is none.
+func (p *Pool) Tools(workers []*Worker) (tools []string) {
+	for _, w := range workers {
+		if t := ToolsOf(w.Class); t != "" && w.In(p) && !w.Absent && !w.Draining {
+			tools = append(tools, t)
+		}
+	}
+	slices.Sort(tools)
+	return slices.Compact(tools)
+}
+
+// Order returns how well the terms want a result checked. Terms that sample also take a result that
+// nobody built again.
+func (t *Terms) Order() assurance.Order {
+	o := assurance.Order{Pool: t.Pool}
+	if t.SamplePPM >= draw.PPM {
+		o.Validators = int(t.Validators)
+	}
+	return o
 }

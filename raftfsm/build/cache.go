@@ -3,6 +3,7 @@ package build
 import (
 	"slices"
 
+	"gavel/internal/assurance"
 	"gavel/raftfsm/wire"
 )
 
@@ -15,7 +16,7 @@ func CacheKey(requester ID, t *Terms) ID {
 // Verified says whether the build's result may answer later submissions. It must have
 // been delivered, and validators or a panel must have confirmed it.
 func (b *Build) Verified() bool {
-	return b.State == Settled && (b.Verdict == Agreed || b.Verdict == Judged) && b.Delivers
+	return b.State == Settled && b.Verdict.Assured() == assurance.Reproduced && b.Delivers
 }
 
 // Answers says whether b's result is verified at least as well as terms ask for: as
@@ -26,5 +27,8 @@ func (b *Build) Answers(t *Terms, house bool) bool {
 	if !house {
 		domains += 3
 	}
-	return t.Cached && slices.Equal(b.Terms.Expect, t.Expect) && b.Verified() && b.Terms.Validators >= t.Validators && b.Terms.ValueAtRisk >= t.ValueAtRisk && b.Domains >= domains && t.Vary&^b.Varied() == 0
+	a := b.Assurance()
+	a.Contradictions = 0 // they count only under RuleCacheKnowsTools, which the farm state applies
+	enough := a.Meets(assurance.Order{Validators: int(t.Validators)}) == nil
+	return t.Cached && slices.Equal(b.Terms.Expect, t.Expect) && b.Verified() && enough && b.Terms.ValueAtRisk >= t.ValueAtRisk && b.Domains >= domains && t.Vary&^b.Varied() == 0
 }

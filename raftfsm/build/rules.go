@@ -93,7 +93,8 @@ const (
 	RuleLeasedLimitFined       = Rule(RulesGuarded) // a leased builder is fined for a limit that others did not hit
 	RuleLeasedDefaulterLeftOut = Rule(RulesGuarded) // a leased worker does not get a build again that it has given up
 
-	RuleToolsStamped = Rule(RulesAssured) // a class ends with a stamp of the machine's tools, and challenges compare classes without it
+	RuleToolsStamped    = Rule(RulesAssured) // a class ends with a stamp of the machine's tools, and challenges compare classes without it
+	RuleCacheKnowsTools = Rule(RulesAssured) // an earlier result answers a submission only while some worker has its tools, and not if it is contradicted
 )
 
 // Has reports whether a version has a rule.

@@ -713,6 +713,7 @@ type Pool struct {
 	Shares        string                 `protobuf:"bytes,8,opt,name=shares,proto3" json:"shares,omitempty"`       // the pool whose workers serve it too
 	Reserve       int64                  `protobuf:"varint,9,opt,name=reserve,proto3" json:"reserve,omitempty"`    // batch: the most an action, metered a core-second, costs
 	Metered       bool                   `protobuf:"varint,10,opt,name=metered,proto3" json:"metered,omitempty"`
+	Tools         []string               `protobuf:"bytes,20,rep,name=tools,proto3" json:"tools,omitempty"` // name the own tools of its present workers
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -815,6 +816,13 @@ func (x *Pool) GetMetered() bool {
 		return x.Metered
 	}
 	return false
+}
+
+func (x *Pool) GetTools() []string {
+	if x != nil {
+		return x.Tools
+	}
+	return nil
 }
 
 type PoolsRequest struct {
@@ -1306,6 +1314,7 @@ type Build struct {
 	RunMillis          int64                  `protobuf:"varint,72,opt,name=run_millis,json=runMillis,proto3" json:"run_millis,omitempty"`                // how long the command of the delivered result took, by its worker's clock
 	EarlyManifest      []byte                 `protobuf:"bytes,73,opt,name=early_manifest,json=earlyManifest,proto3" json:"early_manifest,omitempty"`     // SHA-256 of the builder's manifest, if its requester can read it before the verdict
 	EarlyManifestBytes uint64                 `protobuf:"varint,74,opt,name=early_manifest_bytes,json=earlyManifestBytes,proto3" json:"early_manifest_bytes,omitempty"`
+	Tools              []string               `protobuf:"bytes,75,rep,name=tools,proto3" json:"tools,omitempty"`                                     // the own tools of the machines that got the delivered result, as in Pool
 	KindsLeftOut       []string               `protobuf:"bytes,80,rep,name=kinds_left_out,json=kindsLeftOut,proto3" json:"kinds_left_out,omitempty"` // kinds of machines with too few domains for staked work
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
@@ -1780,6 +1789,13 @@ func (x *Build) GetEarlyManifestBytes() uint64 {
 		return x.EarlyManifestBytes
 	}
 	return 0
+}
+
+func (x *Build) GetTools() []string {
+	if x != nil {
+		return x.Tools
+	}
+	return nil
 }
 
 func (x *Build) GetKindsLeftOut() []string {
@@ -6260,7 +6276,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\fstore_outage\x18< \x01(\bR\vstoreOutage\x12 \n" +
 	"\vcoordinator\x18% \x01(\fR\vcoordinator\x12\x1c\n" +
 	"\tsignature\x18& \x01(\fR\tsignature\x12%\n" +
-	"\x0eroster_changes\x182 \x03(\fR\rrosterChanges\"\xfa\x01\n" +
+	"\x0eroster_changes\x182 \x03(\fR\rrosterChanges\"\x90\x02\n" +
 	"\x04Pool\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04lane\x18\x02 \x01(\tR\x04lane\x12\x16\n" +
@@ -6272,7 +6288,8 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x06shares\x18\b \x01(\tR\x06shares\x12\x18\n" +
 	"\areserve\x18\t \x01(\x03R\areserve\x12\x18\n" +
 	"\ametered\x18\n" +
-	" \x01(\bR\ametered\"\"\n" +
+	" \x01(\bR\ametered\x12\x14\n" +
+	"\x05tools\x18\x14 \x03(\tR\x05tools\"\"\n" +
 	"\fPoolsRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"Z\n" +
 	"\rPoolsResponse\x12(\n" +
@@ -6306,7 +6323,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\vcoordinator\x18\x06 \x01(\fR\vcoordinator\x12\x1c\n" +
 	"\tsignature\x18\a \x01(\fR\tsignature\"'\n" +
 	"\x0fGetBuildRequest\x12\x14\n" +
-	"\x05build\x18\x01 \x01(\fR\x05build\"\xea\x0f\n" +
+	"\x05build\x18\x01 \x01(\fR\x05build\"\x80\x10\n" +
 	"\x05Build\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x1c\n" +
 	"\trequester\x18\x02 \x01(\fR\trequester\x12\x14\n" +
@@ -6379,7 +6396,8 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\n" +
 	"run_millis\x18H \x01(\x03R\trunMillis\x12%\n" +
 	"\x0eearly_manifest\x18I \x01(\fR\rearlyManifest\x120\n" +
-	"\x14early_manifest_bytes\x18J \x01(\x04R\x12earlyManifestBytes\x12$\n" +
+	"\x14early_manifest_bytes\x18J \x01(\x04R\x12earlyManifestBytes\x12\x14\n" +
+	"\x05tools\x18K \x03(\tR\x05tools\x12$\n" +
 	"\x0ekinds_left_out\x18P \x03(\tR\fkindsLeftOut\"\x99\x01\n" +
 	"\aContest\x12\x14\n" +
 	"\x05build\x18\x01 \x01(\fR\x05build\x12\x1e\n" +

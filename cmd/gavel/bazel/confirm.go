@@ -1,117 +1,197 @@
 package bazel
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
+	"os"
 	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
+	"gavel/api/client/access"
+	"gavel/api/client/farmdir"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
 )
 
+// confirmFlags are the flags of confirm.
+type confirmFlags struct {
+	farm, key      string
+	since          time.Duration
+	strict, asJSON bool
+}
+
 // ConfirmCommand makes gavel confirm.
 func ConfirmCommand() *cobra.Command {
-	var farm, key string
-	var since time.Duration
-	var asJSON bool
+	var f confirmFlags
 	c := &cobra.Command{
 		Use:   "confirm",
-		Short: "wait until all that Bazel was given early has a verdict",
-		Long: `A private farm that was started with --early gives Bazel each result as soon as its
-builder has committed to it, while other machines still build it again. With
---direct it gives some results even earlier. This command waits for the verdicts,
-and lists the results that did not hold, with what was built from them. Run it
-after Bazel, before you publish what it built:
+		Short: "check that other machines confirm all results that Bazel was given",
+		Long: `Waits for the verdicts about all results that Bazel was given, also from the
+action cache. Run it after Bazel, before you publish what it built:
 
   bazel build --remote_executor=grpc://127.0.0.1:7300 //...
-  gavel confirm --farm farm --key farm/keys/local
+  gavel confirm --strict --farm farm
 
-If it lists something, remove what was built (bazel clean), build again, and give
---since the time since that clean. The action cache has only results with a
-verdict. An action that gives another result each time cannot be confirmed: such
-actions are counted, and do not change the exit status.
+It lists the results that did not hold, with what was built from them: answers
+of --early or --direct that other machines contradict, and results that a
+challenge has withdrawn. Then remove what was built (bazel clean), build again,
+and give --since the time since that clean.
+
+It also names the results that nobody built again (--verify below 100%), and
+the actions that give another result each time. They change the exit status
+only with --strict.
+
+It looks at the account of --key. Without that flag it looks at your usual
+account, and at Bazel without a proxy if --farm has its key, FARM/keys/local.
 
 Exit status:
-  0  all results held
-  1  it lists something
+  0  it has looked at everything, and no result was refuted; with --strict,
+     other machines have also confirmed each one
+  1  a result did not hold; or, with --strict, one is not confirmed
+  2  it could not look at everything, such as while a coordinator is away
   4  the farm does not answer`,
 		Args: cli.Wants(),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
-			if since <= 0 {
+			if f.since <= 0 {
 				return cli.Usage("--since wants a time such as 1h or 30m")
 			}
-			return confirm(ctx, cli.NewTerminal(c), farm, key, since, asJSON)
+			return f.confirm(ctx, cli.NewTerminal(c))
 		}),
 	}
-	cli.FarmFlag(c, &farm)
-	cli.KeyFlag(c, &key)
-	c.Flags().DurationVar(&since, "since", time.Hour, "look at what was submitted in the last `TIME`")
-	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	cli.FarmFlag(c, &f.farm)
+	cli.KeyFlag(c, &f.key)
+	c.Flags().DurationVar(&f.since, "since", time.Hour, "look at the results of the last `TIME`")
+	c.Flags().BoolVar(&f.strict, "strict", false, "also fail on results that nobody built again, or that do not reproduce")
+	c.Flags().BoolVar(&f.asJSON, "json", false, "print JSON")
 	return c
 }
 
-func confirm(ctx context.Context, term *cli.Terminal, dir, key string, since time.Duration, asJSON bool) error {
-	farm, err := client.ConnectKey(ctx, dir, key)
+func (f *confirmFlags) confirm(ctx context.Context, term *cli.Terminal) error {
+	at, err := access.Locate(f.farm)
 	if err != nil {
 		return err
 	}
-	defer farm.Close()
-	found, err := farm.Confirm(ctx, since)
-	if err != nil {
-		return cli.Refused(err)
+	keys := f.keys(at)
+	found := &client.Confirmed{Fallen: []client.Fallen{}}
+	for _, key := range keys {
+		more, err := f.confirmAs(ctx, at, key)
+		if errors.Is(err, client.ErrOtherKey) && len(keys) > 1 {
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		found.Add(more)
 	}
-	if asJSON {
+	if f.asJSON {
 		if err := term.JSON(found); err != nil {
 			return err
 		}
 	} else {
-		showFallen(term, found, since)
+		f.show(term, found)
 	}
-	if len(found.Fallen) > 0 {
+	if len(found.Fallen) > 0 || f.strict && len(found.NotRebuilt)+len(found.NotReproducible) > 0 {
 		return &cli.Exit{Code: client.ExitFailed}
 	}
 	return nil
 }
 
-func showFallen(term *cli.Terminal, found *client.Confirmed, since time.Duration) {
+// keys returns the keys of the accounts to look at; "" is the one that every command takes.
+func (f *confirmFlags) keys(at *access.Place) []string {
+	if f.key != "" || at.Dir == "" {
+		return []string{f.key}
+	}
+	local := at.Dir.Key(farmdir.KeyLocal)
+	_, err := os.ReadFile(local)
+	if errors.Is(err, fs.ErrNotExist) || err != nil && os.Getenv(access.KeyVariable) != "" {
+		return []string{""}
+	}
+	return []string{"", local} // if it cannot be read, that is an error later
+}
+
+func (f *confirmFlags) confirmAs(ctx context.Context, at *access.Place, key string) (*client.Confirmed, error) {
+	farm, err := client.ConnectAt(ctx, at, key)
+	if err != nil {
+		return nil, err
+	}
+	defer farm.Close()
+	found, err := farm.Confirm(ctx, f.since)
+	if err != nil {
+		return nil, cli.Refused(err)
+	}
+	return found, nil
+}
+
+func (f *confirmFlags) show(term *cli.Terminal, found *client.Confirmed) {
+	unconfirmed := len(found.NotRebuilt) + len(found.NotReproducible)
+	switch {
+	case len(found.Fallen) > 0:
+		showFallen(term, found.Fallen)
+	case unconfirmed > 0:
+		term.Print("not confirmed: %s; none was refuted (%s)", words.Count(unconfirmed, "result"), words.Count(found.Builds, "build"))
+	case found.Builds == 0:
+		term.Print("nothing to confirm: the account has built nothing in the last %v, and all that it had from the cache is verified", f.since)
+	default:
+		term.Print("all results held (%s)", words.Count(found.Builds, "build"))
+	}
+	showUnconfirmed(term, found.NotRebuilt, "nobody built it again")
+	showUnconfirmed(term, found.NotReproducible, "its result differs from build to build")
+	if n := len(found.NotRebuilt); n > 0 {
+		term.Say("nobody built %s again: to publish, run bazel clean and build through gavel proxy --verify 100%%", words.Count(n, "result"))
+	}
+	if n := len(found.NotReproducible); n > 0 {
+		term.Say("nothing confirms %s whose results differ from build to build: gavel flaky says why", words.Count(n, "action"))
+	}
+}
+
+// line is a result in a list.
+func line(build string, action int, outputs []string, why string) string {
+	place := cmp.Or(client.ShortID(build), "no build")
+	if action >= 0 {
+		place += fmt.Sprintf(" action %d", action)
+	}
+	return fmt.Sprintf("%s  %s: %s", place, cmp.Or(words.First(outputs), "its outputs"), why)
+}
+
+// maxShown is how many unconfirmed results of one kind are listed for a person. A farm that samples has thousands.
+const maxShown = 20
+
+func showUnconfirmed(term *cli.Terminal, list []client.Unconfirmed, why string) {
+	for _, x := range list[:min(len(list), maxShown)] {
+		term.Print("%s", line(x.Build, x.Action, x.Outputs, why))
+	}
+	if len(list) > maxShown {
+		term.Print("and %d more: --json lists them", len(list)-maxShown)
+	}
+}
+
+func showFallen(term *cli.Terminal, fallen []client.Fallen) {
 	workers := map[string]bool{} // whose direct answers were refuted
-	for _, x := range found.Fallen {
-		place := client.ShortID(x.Build)
-		if x.Action >= 0 {
-			place += fmt.Sprintf(" action %d", x.Action)
-		}
+	for _, x := range fallen {
 		why := "no other machine has this result"
 		switch {
 		case x.With != "":
 			why = "it was built with " + x.With
+		case x.WithdrawnBy != "":
+			why = "challenge " + client.ShortID(x.WithdrawnBy) + " has withdrawn the result"
 		case x.Direct != nil && x.Build == "":
-			place, why = "no build", "it is a direct answer of "+x.Direct.Worker+", and the farm could not build it again"
+			why = "it is a direct answer of " + x.Direct.Worker + ", and the farm could not build it again"
 		case x.Direct != nil:
 			why = x.Direct.Worker + " gave Bazel a result that this build does not have"
 			workers[x.Direct.Worker] = true
 		}
-		term.Print("%s  %s: %s", place, words.First(x.Outputs), why)
+		term.Print("%s", line(x.Build, x.Action, x.Outputs, why))
 	}
-	switch {
-	case len(found.Fallen) > 0:
-		term.Say("%s did not hold: remove what was built (bazel clean) and build again", words.Count(len(found.Fallen), "result"))
-		term.Say("then give --since the time since that clean, or this list comes again")
-		for _, name := range slices.Sorted(maps.Keys(workers)) {
-			term.Say("unless these actions depend on the machine or the date, %s is not to be trusted: gavel worker remove %[1]s", name)
-		}
-	case !found.Early:
-		term.Print("this farm gives no result before its verdict, so there is nothing to confirm")
-	case found.Builds == 0:
-		term.Print("this key's account has built nothing in the last %v; Bazel without a proxy builds with --key FARM/keys/local", since)
-	default:
-		term.Print("all results held (%s)", words.Count(found.Builds, "build"))
-	}
-	if found.Unchecked > 0 {
-		term.Say("nothing confirms %s whose results differ from build to build: gavel flaky lists them", words.Count(found.Unchecked, "action"))
+	term.Say("%s did not hold: remove what was built (bazel clean) and build again", words.Count(len(fallen), "result"))
+	term.Say("then give --since the time since that clean, or this list comes again")
+	for _, name := range slices.Sorted(maps.Keys(workers)) {
+		term.Say("unless these actions depend on the machine or the date, %s is not to be trusted: gavel worker remove %[1]s", name)
 	}
 }

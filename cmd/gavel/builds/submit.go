@@ -20,6 +20,7 @@ import (
 	"gavel/api/refusal"
 	"gavel/cas"
 	"gavel/cmd/gavel/cli"
+	"gavel/internal/assured"
 	"gavel/raftfsm/build"
 )
 
@@ -163,7 +164,8 @@ Exit status:
      output, and all results agree on that; or --vary found that the result
      depends on the environment
   2  wrong usage, or refused before anything ran
-  3  not verified, or --vary could vary nothing (0 with --on-unverified warn)
+  3  not verified, or --vary could vary nothing (0 with --on-unverified warn,
+     unless more machines contradict the result than confirm it)
   4  no farm answers
   5  verified and succeeded, but an output is not what --expect says
   130  interrupted, such as by Ctrl-C. A build that was submitted goes on, and the
@@ -255,9 +257,33 @@ func (f *SubmitFlags) CarryOut(ctx context.Context, term *cli.Terminal, farm *cl
 			return cli.Refused(fmt.Errorf("the receipt cannot be saved: %w. Nothing was submitted", err))
 		}
 	}
+	for resubmitted := 0; ; resubmitted++ {
+		report, err := f.once(ctx, term, farm, order)
+		if report == nil {
+			return err
+		}
+		// A budget is the most that the user pays in all, so it covers one build.
+		if report.Contradicted && resubmitted < assured.MaxResubmissions && order.Budget == nil {
+			term.Say("more machines contradict the result of %s than confirm it, so the build is submitted again", report.Winner)
+			again := *order
+			order, again.Cached = &again, false
+			continue
+		}
+		if err := (page{report}).print(term, f.JSON); err != nil {
+			return err
+		}
+		if code := report.ExitStatus(f.onUnverified == "warn"); code != client.ExitDone {
+			return &cli.Exit{Code: code}
+		}
+		return nil
+	}
+}
+
+// once submits an order and follows its build. With --detach it prints the build and returns no report.
+func (f *SubmitFlags) once(ctx context.Context, term *cli.Terminal, farm *client.Farm, order *client.Order) (*client.Report, error) {
 	placed, err := farm.Place(ctx, order)
 	if err != nil {
-		return refusedUnless(err)
+		return nil, refusedUnless(err)
 	}
 	id := placed.ID
 	remind(ctx, farm, term, placed.Pool)
@@ -269,24 +295,18 @@ func (f *SubmitFlags) CarryOut(ctx context.Context, term *cli.Terminal, farm *cl
 		}
 	}
 	if f.detach {
-		return printDetached(ctx, farm, term, f.JSON, id)
+		return nil, printDetached(ctx, farm, term, f.JSON, id)
 	}
-	if f.cache {
+	if order.Cached {
 		if b, err := farm.Farm().GetBuild(ctx, &gavelv1.GetBuildRequest{Build: id[:]}); err == nil && b.State == build.Settled.String() {
 			term.Say("you had this build verified before. Its result is used again, and you pay nothing. This is its history:")
 		}
 	}
 	report, err := follow(ctx, farm, term, id, "")
 	if err != nil {
-		return Undecided(ctx, farm, text, err)
+		return nil, Undecided(ctx, farm, text, err)
 	}
-	if err := (page{report}).print(term, f.JSON); err != nil {
-		return err
-	}
-	if code := report.ExitStatus(f.onUnverified == "warn"); code != client.ExitDone {
-		return &cli.Exit{Code: code}
-	}
-	return nil
+	return report, nil
 }
 
 // refusedUnless returns the error for a build that was not accepted. Its exit status is 2,

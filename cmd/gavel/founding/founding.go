@@ -42,6 +42,9 @@ const (
 // FoundingParams are the parameters of a new farm.
 var FoundingParams = build.DefaultParams
 
+// FoundingRules are the rules under which a new farm begins. Tests set older ones.
+var FoundingRules = build.NewestRules
+
 func CoordinatorName(i int) string { return fmt.Sprintf("coordinator-%d", i) }
 
 func WorkerName(i int) string { return fmt.Sprintf("worker-%d", i) }
@@ -81,7 +84,7 @@ func CreateFarm(dir farmdir.Dir, s *Settings) error {
 // newGenesis returns a genesis without keys and members.
 func newGenesis(s *Settings) (*raftfsm.Genesis, error) {
 	g := &raftfsm.Genesis{
-		Name: "farm", CreatedWallMillis: time.Now().UnixMilli(), Currency: "credits", Simulated: true, Rules: build.NewestRules,
+		Name: "farm", CreatedWallMillis: time.Now().UnixMilli(), Currency: "credits", Simulated: true, Rules: FoundingRules,
 		Params: s.params(), Pools: []build.Pool{{Name: PoolName, Lane: build.LaneSpot, Domain: build.DomainOperator}}, Drop: drop,
 	}
 	var err error

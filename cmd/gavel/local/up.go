@@ -163,9 +163,9 @@ func up(ctx context.Context, c *cobra.Command, dir farmdir.Dir, want *founding.S
 	}
 	switch s := farm.settings; {
 	case s.Direct:
-		say("Bazel gets direct answers and results before their verdicts: run gavel confirm after it. --direct=false ends the direct answers")
+		say("Bazel gets direct answers and results before their verdicts: run gavel confirm --strict after it. --direct=false ends the direct answers")
 	case s.Early:
-		say("Bazel gets results before their verdicts: run gavel confirm after it. --early=false ends that")
+		say("Bazel gets results before their verdicts: run gavel confirm --strict after it. --early=false ends that")
 	}
 	say("watch the farm at http://%s (gavel login --web logs you in)", founding.Address(farm.settings.Host, farm.settings.LogPorts[0]))
 	fmt.Fprintf(c.OutOrStdout(), "ready %s\n", farm.endpoints()[0])

@@ -29,6 +29,15 @@ const PlayVariable = "GAVEL_TEST_PLAYS"
 // time for bids than the default of 300 ms.
 const testBiddingMillis = 1500
 
+// rulesVariable has the number of the rules under which a played gavel founds a farm.
+const rulesVariable = "GAVEL_TEST_RULES"
+
+// NewUnder starts a farm that is founded under the given rules.
+func NewUnder(t *testing.T, rules build.Rules, args ...string) *Farm {
+	t.Helper()
+	return NewWrapped(t, []string{"env", rulesVariable + "=" + strconv.Itoa(int(rules))}, args...)
+}
+
 // farmsAtOnce is how many tests with a farm run side by side: most of the time they wait.
 const farmsAtOnce = 4
 
@@ -41,6 +50,9 @@ func Main(m *testing.M) {
 			p := build.DefaultParams()
 			p.BiddingMillis = testBiddingMillis
 			return p
+		}
+		if n, err := strconv.ParseUint(os.Getenv(rulesVariable), 10, 32); err == nil {
+			founding.FoundingRules = build.Rules(n)
 		}
 		commands.Main()
 	}

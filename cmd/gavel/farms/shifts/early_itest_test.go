@@ -98,9 +98,10 @@ func TestRandomResultsAreGivenEarly(t *testing.T) {
 			t.Errorf("a copy of what differs each time: %v %v", err, a)
 		}
 	}
-	if text := f.Cli(client.ExitDone, "confirm", "--key", filepath.Join(f.Dir, "keys", "local")); !strings.Contains(text, "all results held") {
+	if text := f.Cli(client.ExitDone, "confirm", "--key", filepath.Join(f.Dir, "keys", "local")); !strings.Contains(text, "differs from build to build") {
 		t.Errorf("gavel confirm says %s", text)
 	}
+	f.Cli(client.ExitFailed, "confirm", "--strict")
 }
 
 // Clients get results before the verdict. gavel confirm names exactly those that a worker forged, and

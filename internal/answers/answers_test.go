@@ -1,0 +1,135 @@
+package answers
+
+import (
+	"errors"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"gavel/raftfsm/build"
+)
+
+func open(t *testing.T, path string) *Book {
+	t.Helper()
+	b, err := Open(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { b.Close() })
+	return b
+}
+
+var account, other = build.ID{1}, build.ID{2}
+
+// The book lists every answer since a time, and none that is more than its slack older.
+func TestBookAgainstAList(t *testing.T) {
+	type answer struct {
+		account, build build.ID
+		how            How
+		at             int64
+	}
+	rng, b := rand.New(rand.NewPCG(5, 6)), open(t, filepath.Join(t.TempDir(), "given.db"))
+	var all []answer
+	now := int64(hourMillis - 20_000)
+	for range 100 {
+		now += rng.Int64N(800)
+		a := answer{[]build.ID{account, other}[rng.IntN(2)], build.ID{byte(rng.IntN(12))}, []How{Cached, Cached | Unconfirmed, Early}[rng.IntN(3)], now}
+		if err := b.Note(a.account, a.build, a.how, a.at); err != nil {
+			t.Fatal(err)
+		}
+		all = append(all, a)
+		since := now - rng.Int64N(10_000)
+		got, err := b.Since(account, since)
+		if err != nil {
+			t.Fatal(err)
+		}
+		extra := maps.Clone(got)
+		for _, a := range all {
+			if a.account == account && a.at >= since && got[a.build]&a.how != a.how {
+				t.Fatalf("since %d: %+v is not listed", since, a)
+			}
+			if a.account == account && a.at+slackMillis >= since {
+				delete(extra, a.build)
+			}
+		}
+		if len(extra) > 0 {
+			t.Fatalf("since %d: %d builds are listed that gave nothing", since, len(extra))
+		}
+	}
+}
+
+// A result that may be wrong is on the disk before the client has it.
+func TestUnconfirmedAnswersOutliveACrash(t *testing.T) {
+	dir := t.TempDir()
+	b := open(t, filepath.Join(dir, "given.db"))
+	for _, how := range []How{Cached | Unconfirmed, Early} {
+		of := build.ID{byte(how)}
+		if err := b.Note(account, of, how, 5); err != nil {
+			t.Fatal(err)
+		}
+		left, err := os.ReadFile(filepath.Join(dir, "given.db"))
+		copied := filepath.Join(t.TempDir(), "given.db")
+		if err := errors.Join(err, os.WriteFile(copied, left, 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := open(t, copied).Since(account, 0); err != nil || got[of] != how {
+			t.Errorf("after a crash the book has %v (%v), want %v", got, err, how)
+		}
+	}
+}
+
+func TestBookSaysWhatItHasForgotten(t *testing.T) {
+	b := open(t, filepath.Join(t.TempDir(), "given.db"))
+	const late = keptMillis + 2*hourMillis
+	if err := errors.Join(b.Note(account, build.ID{1}, Early, 5), b.Note(account, build.ID{2}, Early, late)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := b.Since(account, -7); !errors.Is(err, errForgotten) {
+		t.Errorf("asked for what was dropped: %v", err)
+	}
+	if got, err := b.Since(account, hourMillis); err != nil || len(got) != 1 {
+		t.Errorf("asked for what is kept: %v, %v", got, err)
+	}
+}
+
+// shuffledLog has the SettledOrder of its builds, in the order of the log. Each settled at that time.
+type shuffledLog []uint64
+
+func (l shuffledLog) Settled(before uint64, limit int) (page []*build.Transcript, older uint64, err error) {
+	if before == 0 {
+		before = uint64(len(l))
+	}
+	for ; before > 0 && len(page) < limit; before-- {
+		page = append(page, &build.Transcript{Build: build.Build{SettledOrder: l[before-1], SettledAt: int64(l[before-1])}})
+	}
+	return page, before, nil
+}
+
+// Builds that have left the farm state are all found in the log, in whatever order it has them, or there is an error.
+func TestEarlierBuildsAreAllFound(t *testing.T) {
+	rng := rand.New(rand.NewPCG(7, 8))
+	for range 30 {
+		log := make(shuffledLog, 1+rng.IntN(3*logPage))
+		for i := range log {
+			j := max(0, i-rng.IntN(logPage))
+			log[i], log[j] = log[j], uint64(i+1)
+		}
+		last := 1 + rng.Uint64N(uint64(len(log)))
+		since := rng.Uint64N(last + 1)
+		var got, want []uint64
+		for n := last; n >= max(1, since); n-- {
+			want = append(want, n)
+		}
+		if err := earlier(log, last, int64(since), func(b *build.Build) { got = append(got, b.SettledOrder) }); err != nil || !slices.Equal(got, want) {
+			t.Fatalf("from %d back to %d: %v, %v", last, since, got, err)
+		}
+		lost := want[rng.IntN(len(want))]
+		log = slices.DeleteFunc(log, func(n uint64) bool { return n == lost })
+		if err := earlier(log, last, int64(since), func(*build.Build) {}); !errors.Is(err, errLogBehind) {
+			t.Fatalf("from %d back to %d, without %d: %v", last, since, lost, err)
+		}
+	}
+}

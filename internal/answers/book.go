@@ -1,0 +1,198 @@
+// Package answers knows which results an account was given, for gavel confirm. The account's own builds are
+// in the farm state and the log. Cache hits and early answers are in neither, so each coordinator records its
+// own in a book. The package judges no result, and fails whenever its list may lack one.
+package answers
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"go.etcd.io/bbolt"
+
+	"gavel/raftfsm/build"
+)
+
+const (
+	// keptMillis is how long, in farm time, a record stays.
+	keptMillis = 30 * 24 * hourMillis
+	hourMillis = 3_600_000
+	// slackMillis is how much older than the last answer a record's time may be. The hits of one shift then cost
+	// one write.
+	slackMillis = 1000
+	// lockTimeout is how long to wait for another process to close the book.
+	lockTimeout = time.Second
+)
+
+// How says in which ways an account was given a result. It is a set of bits, which are stored.
+type How uint8
+
+const (
+	// Cached is a hit of the action cache.
+	Cached How = 1 << iota
+	// Unconfirmed marks a hit whose result no other machine has confirmed.
+	Unconfirmed
+	// Early is the builder's result, before the verdict.
+	Early
+)
+
+// bucketGiven maps hour ‖ account ‖ build to the last farm time in that hour ‖ How. Numbers have 8 bytes,
+// big-endian. The bucket's sequence is the farm time before which records were dropped.
+var bucketGiven = []byte("given")
+
+type key [8 + 32 + 32]byte
+
+type record struct {
+	millis int64
+	how    How
+}
+
+// with returns a record that covers both.
+func (r record) with(o record) record { return record{max(r.millis, o.millis), r.how | o.how} }
+
+func decode(raw []byte) (r record, ok bool) {
+	if len(raw) != 9 {
+		return r, false
+	}
+	return record{int64(binary.BigEndian.Uint64(raw)), How(raw[8])}, true
+}
+
+func hourOf(farmMillis int64) []byte {
+	return binary.BigEndian.AppendUint64(nil, uint64(max(0, farmMillis)/hourMillis))
+}
+
+// Book is a coordinator's file of the cache hits and early answers that it gave.
+type Book struct {
+	db      *bbolt.DB
+	writing sync.Mutex // held by flush, so that all who wait share the next write
+
+	mu      sync.Mutex // guards what follows
+	pending map[key]record
+	later   *time.Timer // calls flush; nil unless it runs
+}
+
+// Open opens the file at path and creates it if necessary.
+func Open(path string) (*Book, error) {
+	db, err := bbolt.Open(path, 0o600, &bbolt.Options{Timeout: lockTimeout, NoFreelistSync: true})
+	if err != nil {
+		return nil, fmt.Errorf("opening the record of answers %s: %w", path, err)
+	}
+	err = db.Update(func(tx *bbolt.Tx) error {
+		_, err := tx.CreateBucketIfNotExists(bucketGiven)
+		return err
+	})
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("preparing the record of answers %s: %w", path, err), db.Close())
+	}
+	return &Book{db: db, pending: map[key]record{}}, nil
+}
+
+// Close writes what is pending and closes the file.
+func (b *Book) Close() error { return errors.Join(b.flush(), b.db.Close()) }
+
+// Note records that an account is given a result of a build. The record is on the disk when Note returns, unless
+// other machines have confirmed the result. Such a record matters only if a challenge withdraws the result, so it is
+// written within a second, and a crash may lose it.
+func (b *Book) Note(account, of build.ID, how How, farmMillis int64) error {
+	k, r := key(bytes.Join([][]byte{hourOf(farmMillis), account[:], of[:]}, nil)), record{farmMillis, how}
+	if how != Cached && b.has(k, r) {
+		return nil
+	}
+	b.mu.Lock()
+	b.pending[k] = b.pending[k].with(r)
+	if b.later == nil {
+		b.later = time.AfterFunc(time.Second, func() { _ = b.flush() }) // what it cannot write stays pending
+	}
+	b.mu.Unlock()
+	if how == Cached {
+		return nil
+	}
+	return b.flush()
+}
+
+// has reports whether the disk has a record that covers r.
+func (b *Book) has(k key, r record) (has bool) {
+	err := b.db.View(func(tx *bbolt.Tx) error {
+		old, ok := decode(tx.Bucket(bucketGiven).Get(k[:]))
+		has = ok && old.how&r.how == r.how && r.millis <= old.millis+slackMillis
+		return nil
+	})
+	return has && err == nil
+}
+
+// flush writes all pending records, and drops old ones.
+func (b *Book) flush() error {
+	b.writing.Lock()
+	defer b.writing.Unlock()
+	b.mu.Lock()
+	all := b.pending
+	b.pending = map[key]record{}
+	if b.later != nil {
+		b.later.Stop()
+		b.later = nil
+	}
+	b.mu.Unlock()
+	if len(all) == 0 {
+		return nil
+	}
+	err := b.db.Update(func(tx *bbolt.Tx) error { return put(tx.Bucket(bucketGiven), all) })
+	if err == nil {
+		return nil
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for k, r := range all {
+		b.pending[k] = b.pending[k].with(r)
+	}
+	return fmt.Errorf("recording answers: %w", err)
+}
+
+func put(given *bbolt.Bucket, all map[key]record) error {
+	var now int64
+	for k, r := range all {
+		old, _ := decode(given.Get(k[:]))
+		r, now = r.with(old), max(now, r.millis)
+		if err := given.Put(k[:], append(binary.BigEndian.AppendUint64(nil, uint64(r.millis)), byte(r.how))); err != nil {
+			return err
+		}
+	}
+	kept, c := hourOf(now-keptMillis), given.Cursor()
+	for k, v := c.First(); k != nil && bytes.Compare(k, kept) < 0; k, v = c.First() {
+		r, _ := decode(v)
+		if err := errors.Join(given.SetSequence(max(given.Sequence(), uint64(r.millis+slackMillis+1))), c.Delete()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// errForgotten says that records since the time asked for were dropped.
+var errForgotten = errors.New("it keeps its record of answers for 30 days: give a shorter --since")
+
+// Since returns the builds of which an account was given a result since a farm time.
+func (b *Book) Since(account build.ID, farmMillis int64) (map[build.ID]How, error) {
+	if err := b.flush(); err != nil {
+		return nil, err
+	}
+	out := map[build.ID]How{}
+	return out, b.db.View(func(tx *bbolt.Tx) error {
+		given := tx.Bucket(bucketGiven)
+		if max(0, farmMillis) < int64(given.Sequence()) {
+			return errForgotten
+		}
+		c := given.Cursor()
+		for k, v := c.Seek(hourOf(farmMillis)); k != nil; k, v = c.Next() {
+			r, ok := decode(v)
+			if !ok || len(k) != len(key{}) {
+				return fmt.Errorf("record %x of its answers is damaged", k)
+			}
+			if build.ID(k[8:40]) == account && r.millis+slackMillis >= farmMillis {
+				out[build.ID(k[40:])] |= r.how
+			}
+		}
+		return nil
+	})
+}

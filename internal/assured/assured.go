@@ -1,0 +1,96 @@
+// Package assured carries assurances and orders over the farm's protocol. It reads the assurance from the
+// view of a build, and sends an order with a call to the action cache. It decides nothing: package assurance does.
+package assured
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+
+	"google.golang.org/grpc/metadata"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/assurance"
+	"gavel/raftfsm/build"
+)
+
+// Of returns how well the result of a build was checked. It is build.Build.Assurance for a view.
+func Of(b *gavelv1.Build) assurance.Assurance {
+	verdict := verdictOf(b)
+	a := assurance.Assurance{Verdict: verdict.Assured(), Pool: b.Pool, Image: build.ImageOf(b.Platform), Withdrawn: len(b.WithdrawnBy) > 0}
+	if verdict == 0 {
+		return a
+	}
+	if len(b.Result) != len(build.ID{}) {
+		a.Verdict = assurance.Undecided
+		return a
+	}
+	if !b.SampledOut {
+		a.Validators = int(b.Validators)
+	}
+	a.Failed, a.Tools = b.Status != build.StatusExited.String() || b.ExitCode != 0, b.Tools
+	a.Confirmations, a.Contradictions = verdict.Tally(build.ID(b.Result), runs(b))
+	return a
+}
+
+// verdictOf returns the verdict that a view names. One that only a later release knows confirms nothing.
+func verdictOf(b *gavelv1.Build) build.State {
+	if b.Verdict == "" {
+		return 0
+	}
+	for s := build.Agreed; s <= build.Undecided; s++ {
+		if s.String() == b.Verdict {
+			return s
+		}
+	}
+	return build.Undecided
+}
+
+func runs(b *gavelv1.Build) (out []assurance.Run) {
+	for _, a := range b.Attempts {
+		if len(a.Result) == len(build.ID{}) {
+			limited := a.Status == build.StatusTimeout.String() || a.Status == build.StatusOOM.String()
+			out = append(out, assurance.Run{Party: string(a.WorkerId), Result: build.ID(a.Result), Recheck: a.Round == build.RoundRecheck.String(), Limited: limited})
+		}
+	}
+	return out
+}
+
+// Wavers reports whether some machine of a build got another result when it built again.
+func Wavers(b *gavelv1.Build) bool { return len(assurance.Wavering(runs(b))) > 0 }
+
+// MaxResubmissions is how often an action is submitted again because its result was contradicted.
+const MaxResubmissions = 3
+
+// Contradicted returns an error that names the builder, if more machines contradict a build's result than
+// confirm it. Farms deliver such results under rules 1 to 8. Nobody may hand them out.
+func Contradicted(b *gavelv1.Build) error {
+	if err := Of(b).Meets(assurance.Order{}); errors.Is(err, assurance.ErrContradicted) {
+		return fmt.Errorf("%s built it, and %w", b.Winner, err)
+	}
+	return nil
+}
+
+// The headers of a call that carry an order.
+const validatorsHeader, poolHeader = "gavel-validators", "gavel-pool-bin"
+
+// WithOrder returns a context whose calls tell the action cache how well a result must be checked.
+func WithOrder(ctx context.Context, o assurance.Order) context.Context {
+	return metadata.AppendToOutgoingContext(ctx, validatorsHeader, strconv.Itoa(o.Validators), poolHeader, o.Pool)
+}
+
+// OrderOf returns the order of an incoming call. A caller that names none, such as a proxy of an earlier
+// release, may have ordered rebuilds, so it gets only results that were built again.
+func OrderOf(ctx context.Context) assurance.Order {
+	o := assurance.Order{Validators: 1}
+	if said := metadata.ValueFromIncomingContext(ctx, validatorsHeader); len(said) == 1 {
+		if n, err := strconv.ParseUint(said[0], 10, 31); err == nil {
+			o.Validators = int(n)
+		}
+	}
+	if said := metadata.ValueFromIncomingContext(ctx, poolHeader); len(said) == 1 {
+		o.Pool = said[0]
+	}
+	return o
+}

@@ -1,0 +1,27 @@
+package raftfsm
+
+import (
+	"gavel/internal/assurance"
+	"gavel/raftfsm/build"
+)
+
+// Meets returns nil if a build's result is checked as well as an order asks, and if the state has nothing
+// against it now: it was not withdrawn, and some worker of its pool still has its tools. The build may have
+// left the state.
+func (s *State) Meets(b *build.Build, o assurance.Order) error {
+	a := b.Assurance()
+	_, a.Withdrawn = s.withdrawals.of(b.ID)
+	if b.State == build.Settled && !s.KnowsWithdrawalsSince(b.SettledAt) {
+		a.Withdrawn = true // it may be among those that the state has forgotten
+	}
+	if pool, ok := s.markets.pool(b.Terms.Pool); ok && a.Image == "" {
+		o.Tools = pool.Tools(s.participants.everyWorker())
+	}
+	return a.Meets(o)
+}
+
+// KnowsWithdrawalsSince reports whether the state lists every withdrawal since a farm time.
+func (s *State) KnowsWithdrawalsSince(farmMillis int64) bool {
+	v := s.withdrawals
+	return v.Count == uint64(len(v.List)) || v.List[0].FarmMillis < farmMillis
+}
