@@ -112,6 +112,9 @@ func (ps *participants) party(id ID) build.Party {
 	if w, ok := ps.workers[id]; ok {
 		p.Name, p.Operator, p.Machine, p.Class = w.Name, w.Operator, w.Machine, w.Class
 	}
+	if h, ok := ps.hosts[id]; ok {
+		p.Host = h.Host
+	}
 	return p
 }
 

@@ -40,6 +40,7 @@ const (
 	kindLoan        recordKind = 25
 	kindCIRule      recordKind = 26
 	kindJob         recordKind = 27
+	kindHost        recordKind = 28
 )
 
 // recordKey names a record. A market has several records, which part and name tell
@@ -138,7 +139,7 @@ func (s *State) record(k recordKey) (r wire.Record) {
 		r = head{s}
 	case kindBalance, kindTransfer:
 		r = ledgerRecord(s.ledger, k)
-	case kindAccount, kindWorker, kindOperator, kindUnbonding, kindLimit, kindDebt, kindLoan, kindMachine:
+	case kindAccount, kindWorker, kindOperator, kindUnbonding, kindLimit, kindDebt, kindLoan, kindMachine, kindHost:
 		r = s.participants.record(k)
 	case kindKeyring:
 		r = s.keyrings.record(k)

@@ -24,6 +24,7 @@ type participants struct {
 	debts     map[ID]*debt // of workers that sat without a stake
 	loans     map[ID]*loan // of workers whose stake a sponsor has put up
 	kinds     map[ID]*machineKind
+	hosts     map[ID]*workerHost
 
 	// Derived from the above; rebuilt at restore.
 	roster      []*build.Worker                  // all workers, sorted by id
@@ -84,6 +85,8 @@ func (ps *participants) record(k recordKey) wire.Record {
 		return recordIn(ps.limits, k.id)
 	case kindMachine:
 		return recordIn(ps.kinds, k.id)
+	case kindHost:
+		return recordIn(ps.hosts, k.id)
 	case kindLoan:
 		return recordIn(ps.loans, k.id)
 	case kindDebt:
@@ -125,6 +128,9 @@ func (ps *participants) rebuild() {
 	}
 	for id := range ps.kinds {
 		ps.touch(kindMachine, id)
+	}
+	for id := range ps.hosts {
+		ps.touch(kindHost, id)
 	}
 	for id := range ps.loans {
 		ps.touch(kindLoan, id)

@@ -147,6 +147,10 @@ func (s *State) applyWorker(m *build.Command) build.Outcome {
 				return s.lessening(w, func() build.Outcome { return s.participants.limit(w, p) })
 			})
 		}
+	case build.TypeHost:
+		if s.Rules().Has(build.RuleHostsNamed) {
+			return decoded(m, func(p *build.Host) build.Outcome { return s.participants.setHost(w.ID, *p) })
+		}
 	case build.TypeBid:
 		return decoded(m, func(p *build.PlaceBid) build.Outcome {
 			return s.onBuild(p.Build, func(e *build.Env, b *build.Build) build.Outcome { return b.Bid(e, w, p) })

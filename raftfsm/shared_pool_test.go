@@ -97,8 +97,8 @@ func TestLeasedWorkerOpensItsAsk(t *testing.T) {
 			t.Errorf("%v, the treasury has %v", b.Verdict, f.balance(f.state().Treasury()))
 		}
 		for _, a := range b.Attempts {
-			if f.workerIndex(a.Worker) == lent {
-				t.Error("the leased worker worked for a stranger")
+			if f.workerIndex(a.Worker) == lent && a.Round == build.RoundFirst && a.Seat == 0 { // it validates for everybody
+				t.Error("the leased worker built for a stranger")
 			}
 		}
 		f.tick(10_000)

@@ -95,6 +95,9 @@ func (n snapshot) Code(c *wire.Coder) {
 		s.membership.Code(c)
 		s.oldGroups.Code(c)
 	}
+	if s.Rules().Has(build.RuleHostsNamed) {
+		s.participants.codeHosts(c)
+	}
 }
 
 func codePointer[T any, P interface {

@@ -26,6 +26,7 @@ const (
 	dutyHello    dutyKind = "hello"
 	dutyStake    dutyKind = "stake"
 	dutyLimit    dutyKind = "limit"
+	dutyHost     dutyKind = "host"
 	dutyBid      dutyKind = "bid"
 	dutyReveal   dutyKind = "reveal"
 	dutySeal     dutyKind = "seal"

@@ -11,8 +11,8 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// rulesLook is how often a worker asks under which rules the farm is, while it waits for those that
-// know max_stake. Only a command is an entry of the farm's log.
+// rulesLook is how often a worker asks under which rules the farm is, while it waits for
+// newer ones. Only a command is an entry of the farm's log.
 const rulesLook = 10 * time.Second
 
 // limitRisk tells the farm how much of its stake the worker puts at risk for one build. Farms
@@ -38,9 +38,17 @@ func (w *worker) limitRisk(ctx context.Context) error {
 
 // limitLater is limitRisk once the farm's rules know the command.
 func (w *worker) limitLater(ctx context.Context) error {
+	if err := w.awaitRule(ctx, build.RuleStakeLimit); err != nil {
+		return err
+	}
+	return w.limitRisk(ctx)
+}
+
+// awaitRule returns when the farm's rules have a rule.
+func (w *worker) awaitRule(ctx context.Context, rule build.Rule) error {
 	for {
-		if rules, err := w.cluster.Rules(ctx); err == nil && rules.Has(build.RuleStakeLimit) {
-			return w.limitRisk(ctx)
+		if rules, err := w.cluster.Rules(ctx); err == nil && rules.Has(rule) {
+			return nil
 		}
 		if !pause(ctx, rulesLook) {
 			return context.Cause(ctx)

@@ -42,6 +42,7 @@ type worker struct {
 
 	connected atomic.Bool // the farm says what it asks
 	unlimited atomic.Bool // the farm's rules did not know max_stake
+	hostNamed atomic.Bool // this process has told the farm on which machine it runs
 
 	// declaring is held while a class is declared, and for reading while a result is committed to.
 	declaring sync.RWMutex
@@ -150,6 +151,9 @@ func (w *worker) asked(a *gavelv1.Assignments) []duty {
 	}
 	if a.Registered && !a.Draining && w.owes(a) {
 		ds = append(ds, duty{key: dutyKey{kind: dutyStake}, run: w.deposit})
+	}
+	if a.Registered && !w.hostNamed.Load() {
+		ds = append(ds, duty{key: dutyKey{kind: dutyHost}, run: w.nameHost})
 	}
 	if w.unlimited.Load() {
 		ds = append(ds, duty{key: dutyKey{kind: dutyLimit}, run: w.limitLater})

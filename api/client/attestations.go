@@ -13,8 +13,11 @@ import (
 	"gavel/api/client/farmdir"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
+	"gavel/cas"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+	"gavel/verify/attest"
 	"gavel/verify/dossier"
 )
 
@@ -94,7 +97,7 @@ func saveAttestationsTo(ctx, patience context.Context, f *Farm, b *gavelv1.Build
 	for name, content := range map[string]string{ // order does not matter: each is a file
 		dossier.FileSummary: got.SummaryBundle, dossier.FileEnvelope: got.SummaryEnvelope, dossier.FileTranscript: string(got.Transcript),
 		dossier.FileTrustedRoot: got.TrustedRoot, dossier.FileGenesis: string(got.Genesis), dossier.FileClusterKey: got.ClusterKey,
-		dossier.FileManifest: string(got.Manifest), dossier.FileStatus: got.Status,
+		dossier.FileManifest: string(got.Manifest), dossier.FileStatus: got.Status, dossier.FileEnds: fetchEnds(ctx, f, got.Manifest),
 	} {
 		save(name, content)
 	}
@@ -105,4 +108,26 @@ func saveAttestationsTo(ctx, patience context.Context, f *Farm, b *gavelv1.Build
 		out.summary = filepath.Join(abs, dossier.FileSummary)
 	}
 	return out, nil
+}
+
+// fetchEnds returns the output of a shift that says which of its rows failed. Summaries under rules before 9
+// lack that. It returns "" if no row failed or the farm does not give the file; gavel verify then asks for it.
+func fetchEnds(ctx context.Context, f *Farm, manifest []byte) string {
+	var m build.Manifest
+	if wire.Decode(manifest, &m) != nil {
+		return ""
+	}
+	o := attest.EndsToRead(&m)
+	if o == nil {
+		return ""
+	}
+	store, err := f.blobs()
+	if err != nil {
+		return ""
+	}
+	raw, err := cas.ReadAll(ctx, store, cas.OfSum(o.Digest, int64(o.Size)))
+	if err != nil {
+		return ""
+	}
+	return string(attest.FindEnds(o.Digest, raw))
 }

@@ -115,6 +115,7 @@ func (f *Farm) Report(ctx context.Context, id [32]byte) (*Report, error) {
 
 // Verify checks an output file of this build against the farm's summary, and against
 // everything that was saved beside the summary: signatures, the log, the draw and the verdict.
+// Publish the file only if the answer is Confirmed.
 func (f *Farm) Verify(ctx context.Context, r *Report, file string) (*dossier.Report, error) {
 	if r.Unsaved {
 		return nil, refusal.Because(fmt.Errorf("the attestations of build %s are not saved, because you may not write to the directory for them: DownloadInputs writes them to a directory of your own", r.Build))

@@ -119,6 +119,13 @@ func (p *Publisher) deriveCertified(ctx context.Context, item *raftfsm.Certified
 	if err != nil {
 		return nil, err
 	}
+	if o := attest.EndsToRead(m); o != nil && a.Rows() > 0 && t.Build.Rules.Has(build.RuleFailedRowsLeftOut) {
+		ends, err := p.config.Ends(ctx, t.Build.Requester, cas.OfSum(o.Digest, int64(o.Size)))
+		if err != nil {
+			return nil, fmt.Errorf("reading how the rows of shift %x ended: %w", item.Build, err)
+		}
+		c.Ends = attest.Ends(ends)
+	}
 	leaves, err := c.Leaves(func(attempt int) ([]byte, error) { return Statement(t, attempt, a, m) }, func(statement []byte) ([]byte, error) { return attest.Sign(statement, signer) }, clusterKey)
 	if errors.Is(err, attest.ErrSummary) {
 		// A name in the summary cannot be written as JSON, so the log has only the

@@ -54,7 +54,9 @@ type Config struct {
 	Signer  *keys.Signer   // this coordinator's key, for cosignatures
 	State   State
 	Blobs   Blobs
-	Peers   Peers
+	// Ends reads the output of a shift that says how its rows ended, with the rights of the requester.
+	Ends  func(ctx context.Context, requester ID, d cas.Digest) ([]byte, error)
+	Peers Peers
 	// Witnesses cosign checkpoints beside the coordinators.
 	Witnesses []*tlog.WitnessClient
 	Log       *slog.Logger

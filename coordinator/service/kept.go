@@ -9,7 +9,9 @@ import (
 
 	"gavel/api/action"
 	"gavel/cas"
+	"gavel/cas/scope"
 	"gavel/raftfsm/build"
+	"gavel/verify/attest"
 )
 
 // Store is the farm's store together with the blobs that are kept when it is swept. Open
@@ -43,20 +45,29 @@ func (s Store) PutNoting(ctx context.Context, d cas.Digest, r io.Reader, note fu
 	return cas.PutNoting(ctx, s.Store, d, r, note)
 }
 
-// keep copies the blobs from which the statement about a result is derived (action, command
-// and manifest) to the store that is never swept. Coordinators do this before they sign
+// keep copies the blobs from which the statement about a result is derived (action, command,
+// manifest, and the ends of a shift with a failed row) to the store that is never swept. Coordinators do this before they sign
 // that the result is stored, and so before the build settles. The transparency log then
 // never waits for a swept blob, and the statements of old builds stay available. An action
 // that cannot be decoded is refused, because the log would wait for it for ever.
 func (b *Blobs) keep(ctx context.Context, of *build.Build, m *build.Manifest) error {
 	raw, command, err := b.Encoded(ctx, of.Inputs(), cas.OfSum(of.Terms.ActionDigest, int64(of.Terms.ActionBytes)))
+	var a *action.Action
 	if err == nil {
-		_, err = action.Decode(raw, command)
+		a, err = action.Decode(raw, command)
 	}
 	if err != nil {
 		return fmt.Errorf("reading the action that the result is of: %w", err)
 	}
-	for _, raw := range [][]byte{raw, command, m.Bytes()} {
+	blobs := [][]byte{raw, command, m.Bytes()}
+	if o := attest.EndsToRead(m); o != nil && a.Rows() > 0 {
+		ends, err := cas.ReadAll(ctx, b.store, cas.OfSum(o.Digest, int64(o.Size)))
+		if err != nil {
+			return fmt.Errorf("reading how the rows of the shift ended: %w", err)
+		}
+		blobs = append(blobs, ends)
+	}
+	for _, raw := range blobs {
 		d := cas.Of(raw)
 		missing, err := b.store.Kept.Missing(ctx, []cas.Digest{d})
 		if err == nil && len(missing) > 0 {
@@ -67,4 +78,9 @@ func (b *Blobs) keep(ctx context.Context, of *build.Build, m *build.Manifest) er
 		}
 	}
 	return nil
+}
+
+// Ends reads the output of a shift that says how its rows ended, if the account may read it.
+func (b *Blobs) Ends(ctx context.Context, account build.ID, d cas.Digest) ([]byte, error) {
+	return readBlob(ctx, scope.NewView(b.store, b.accounts, account), d, attest.MaxEndsBytes)
 }

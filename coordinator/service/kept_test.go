@@ -13,8 +13,10 @@ import (
 
 	"github.com/sigstore/sigstore/pkg/signature"
 
+	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
+	"gavel/cas/tree"
 	"gavel/coordinator/publish"
 	"gavel/coordinator/retention"
 	"gavel/raftfsm"
@@ -27,7 +29,12 @@ import (
 // finish builds a project twice with the same result, which is delivered.
 func (f *farm) finish(p *project, id build.ID, content string) *build.Manifest {
 	f.t.Helper()
-	good := result(content)
+	return f.finishAs(p, id, result(content), content)
+}
+
+// finishAs is finish for any result whose files all have this content.
+func (f *farm) finishAs(p *project, id build.ID, good *build.Manifest, content string) *build.Manifest {
+	f.t.Helper()
 	f.draw()
 	holders, leases := f.leases(id)
 	builder, lease := holders[0], leases[0]
@@ -68,7 +75,7 @@ func (f *farm) publisher() *publish.Publisher {
 	check(f.t, err)
 	p, err := publish.Open(publish.Config{
 		Genesis: g, Self: keyOf("coordinator").id(), Dir: f.t.TempDir(), Cluster: []*keys.Signer{signerOf("cluster")}, Signer: signerOf("coordinator"),
-		State: fsm, Blobs: f.server.Blobs, Log: slog.New(slog.DiscardHandler),
+		State: fsm, Blobs: f.server.Blobs, Ends: f.server.Blobs.Ends, Log: slog.New(slog.DiscardHandler),
 	})
 	check(f.t, err)
 	fsm.Observe(p.Take)
@@ -158,6 +165,30 @@ func TestNothingWaitsForWhatWasSwept(t *testing.T) {
 			t.Errorf("statement %d: %v", i, err)
 		}
 	}
+	if got := f.logged(f.publisher(), id); got != want {
+		t.Errorf("after the sweep the log is %+v, before %+v", got, want)
+	}
+}
+
+// The summary of a shift with a failed row follows from the shift's ends, so they are kept too.
+func TestTheLogDoesNotWaitForSweptEnds(t *testing.T) {
+	f := newFarm(t)
+	p := newProject(t, "int main(){}")
+	shift, blobs, err := action.NewShift([]*action.Action{&p.action})
+	check(t, err)
+	p.action, p.blobs = *shift, p.blobs[:2]
+	for _, raw := range blobs {
+		p.blobs = append(p.blobs, raw)
+	}
+	root, err := tree.ParseDirectory(blobs[shift.InputRoot])
+	check(t, err)
+	p.bytes += uint64(root.Files[0].Digest.Size)
+	m, ends, err := action.Joined([]*build.Manifest{{Status: build.StatusExited, ExitCode: 1}})
+	check(t, err)
+	id := f.submit(p, "house")
+	f.finishAs(p, id, m, string(ends))
+	want := f.logged(f.publisher(), id)
+	forget(t, f.store, m.Bytes(), ends)
 	if got := f.logged(f.publisher(), id); got != want {
 		t.Errorf("after the sweep the log is %+v, before %+v", got, want)
 	}

@@ -40,6 +40,13 @@ func (w *Window) fillProof(v *visit, p *buildPage) error {
 	return nil
 }
 
+// cosignPolicy is the policy of docs/ATTESTATIONS.md, in jq's language. cosign checks a blob's signature and
+// subject, and takes no policy for it.
+const cosignPolicy = `.dsseEnvelope.payload | @base64d | fromjson | .subject[0].name as $first | .predicate
+    | .verificationResult == "PASSED" and (.verifiedLevels[0] | startswith("GAVEL_REPRODUCED_"))
+    and .gavel_result.status == "exited" and .gavel_result.exitCode == 0
+    and (has("gavel_ends") or $first != "ends")`
+
 // proofCommands returns the commands that check the first file of a result. They leave out a file with
 // control characters in its name, because a terminal acts on those even between quotes.
 func proofCommands(id, cluster []byte, m *build.Manifest) []proofCommand {
@@ -53,9 +60,9 @@ func proofCommands(id, cluster []byte, m *build.Manifest) []proofCommand {
 	file, dir := shellquote.Join(out+"/"+m.Outputs[i].Path), inputs+"/attestations/"
 	return []proofCommand{
 		{"Fetch the outputs and the attestations", fmt.Sprintf("gavel download %x -o %s\ngavel download %x --inputs %s", id, out, id, inputs)},
-		{"Check them with gavel", fmt.Sprintf("gavel verify %s %s \\\n  --cluster %x", dir+dossier.FileSummary, file, cluster)},
-		{"Check them with cosign", fmt.Sprintf("cosign verify-blob-attestation --type https://slsa.dev/verification_summary/v1 \\\n  --key %s --bundle %s \\\n  --trusted-root %s %s",
-			dir+dossier.FileClusterKey, dir+dossier.FileSummary, dir+dossier.FileTrustedRoot, file)},
+		{"Check them with gavel", fmt.Sprintf("gavel verify --strict %s %s \\\n  --cluster %x", dir+dossier.FileSummary, file, cluster)},
+		{"Check them with cosign", fmt.Sprintf("(jq -e '%s' \\\n  %s &&\ncosign verify-blob-attestation --type https://slsa.dev/verification_summary/v1 \\\n  --key %s --bundle %s \\\n  --trusted-root %s %s)",
+			cosignPolicy, dir+dossier.FileSummary, dir+dossier.FileClusterKey, dir+dossier.FileSummary, dir+dossier.FileTrustedRoot, file)},
 	}
 }
 

@@ -64,6 +64,8 @@ const (
 	TypeReserveToken Type = 45 // signed, a job's new key: only this key may use a token; since RulesOperated
 	TypeStartJob     Type = 46 // signed, with t coordinators' vouches: a CI job's account; since RulesOperated
 	TypeEndJob       Type = 47 // signed, CI job: gives its credits back; since RulesOperated
+
+	TypeHost Type = 48 // signed, worker: the machine that it runs on; since RulesAssured
 )
 
 var typeNames = [...]string{
@@ -76,7 +78,7 @@ var typeNames = [...]string{
 	TypeLeaseBid: "lease bid", TypeTickets: "tickets", TypeCommunity: "community lease",
 	TypeJoinWorker: "join as worker", TypeCIRule: "CI rule", TypeReserveToken: "reserve token", TypeStartJob: "start job", TypeEndJob: "end job",
 	TypeRevoke: "revoke", TypeRotate: "rotate", TypeChallenge: "challenge", TypeHandover: "handover", TypeRules: "rules", TypeLimit: "limit",
-	TypeKind: "kind",
+	TypeKind: "kind", TypeHost: "host",
 	TypeJoin: "join", TypeReady: "ready", TypeRemove: "remove", TypeEndorse: "endorse",
 }
 

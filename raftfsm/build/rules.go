@@ -30,7 +30,7 @@ const (
 
 // assuredDraft is the draft of RulesAssured. Each amendment before their release raises it, so that two
 // binaries which differ cannot both sign or store "rules 9".
-const assuredDraft = 2
+const assuredDraft = 3
 
 // Rule is one rule of the market. Its value is the version that brought it. Code asks for a rule by
 // its name, with [Rules.Has], and only this file compares versions.
@@ -93,8 +93,10 @@ const (
 	RuleLeasedLimitFined       = Rule(RulesGuarded) // a leased builder is fined for a limit that others did not hit
 	RuleLeasedDefaulterLeftOut = Rule(RulesGuarded) // a leased worker does not get a build again that it has given up
 
-	RuleToolsStamped    = Rule(RulesAssured) // a class ends with a stamp of the machine's tools, and challenges compare classes without it
-	RuleCacheKnowsTools = Rule(RulesAssured) // an earlier result answers a submission only while some worker has its tools, and not if it is contradicted
+	RuleToolsStamped      = Rule(RulesAssured) // a class ends with a stamp of the machine's tools, and challenges compare classes without it
+	RuleCacheKnowsTools   = Rule(RulesAssured) // an earlier result answers a submission only while some worker has its tools, and not if it is contradicted
+	RuleHostsNamed        = Rule(RulesAssured) // a worker says on which machine it runs, and transcript and summary have that
+	RuleFailedRowsLeftOut = Rule(RulesAssured) // the files of a shift's failed rows are no subjects of its summary
 )
 
 // Has reports whether a version has a rule.

@@ -25,6 +25,8 @@ type Party struct {
 	Class   string // of a worker
 	// Operator is the operator that it belongs to, or empty.
 	Operator string
+	// Host is a worker's own claim. A transcript has it behind the build, and only under RuleHostsNamed.
+	Host Host
 }
 
 // Code is the canonical encoding.
@@ -84,6 +86,11 @@ func (t *Transcript) codeRest(c *wire.Coder) {
 	wire.Records(c, &t.Coordinators, 64)
 	wire.Records(c, &t.Parties, MaxWorkers)
 	t.Build.Code(c)
+	if t.Build.Rules.Has(RuleHostsNamed) {
+		for i := range t.Parties {
+			t.Parties[i].Host.Code(c)
+		}
+	}
 }
 
 func codeGroupKey(c *wire.Coder, key *[96]byte) {

@@ -151,7 +151,7 @@ check() {
 	job gavel download "$id" -o "$out" &>"$WORK/logs/download"
 	[[ $(job cat "$out/out") == $'kept-in-a-file\n'$1 ]] || fail "the output of $1 is wrong"
 	summary=$(job gavel status --json "$id" | jq -r .summary)
-	job gavel verify "$summary" "$out/out" &>"$WORK/logs/verify"
+	job gavel verify --strict "$summary" "$out/out" &>"$WORK/logs/verify"
 }
 
 # audit N: the log has no deviation, and at least so many builds.

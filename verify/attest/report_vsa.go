@@ -44,11 +44,20 @@ func (r *Report) claimSummary(s *Summary) {
 	kind := s.DomainKind.String()
 	switch s.Verdict {
 	case build.Agreed, build.Judged:
-		claim("the verdict was %v: %d independent parties, by %s, got this result: %s", s.Verdict, len(domains), kind, strings.Join(domains, ", "))
+		claim("the verdict was %v: %d parties, counted by %s name, got this result: %s", s.Verdict, len(domains), kind, strings.Join(domains, ", "))
 	case build.Unsampled:
 		claim("nobody built it again, because it was not drawn for verification (%v)", s.Verdict)
 	default:
 		claim("the verdict was %v: the result is contested", s.Verdict)
+	}
+	for _, g := range ByHost(s.Agreed) {
+		if len(g) > 1 {
+			var names []string
+			for _, a := range g {
+				names = append(names, shown(a.Domain))
+			}
+			claim("%d of the %d workers that got this result share one machine: %s", len(g), len(s.Agreed), strings.Join(names, ", "))
+		}
 	}
 	claim("%d validators were asked for, to be drawn among %d eligible parties", s.Validators, s.Domains)
 	if s.Status != build.StatusExited || s.ExitCode != 0 {

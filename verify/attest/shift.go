@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"gavel/raftfsm/build"
 )
 
 // A shift is many actions, its rows, in one build (api/action). It succeeds even if rows fail. Its result has
@@ -46,14 +48,17 @@ func FindEnds(digest [32]byte, candidates ...[]byte) Ends {
 		}
 	}
 	for _, c := range candidates {
-		if len(c) <= MaxEndsBytes && sha256.Sum256(c) == digest {
+		if len(c) <= MaxEndsBytes && sha256.Sum256(c) == digest && endsLines.Match(c) {
 			return Ends(c)
 		}
 	}
 	return ""
 }
 
-var rowFile = regexp.MustCompile(`^outputs/([0-9]{4})/`)
+var (
+	endsLines = regexp.MustCompile(`^([0-9]{4} [a-z-]+ [0-9]+\n)+$`)
+	rowFile   = regexp.MustCompile(`^outputs/([0-9]{4})/`)
+)
 
 // RowOf returns the row that made a file of a shift's result.
 func RowOf(name string) (row int, ok bool) {
@@ -63,6 +68,26 @@ func RowOf(name string) (row int, ok bool) {
 	}
 	row, err := strconv.Atoi(m[1])
 	return row, err == nil
+}
+
+// Kept returns the files of a shift's result without those of rows that failed.
+func (e Ends) Kept(files []Subject) []Subject {
+	return slices.DeleteFunc(slices.Clone(files), func(f Subject) bool {
+		row, ok := RowOf(f.Name)
+		return ok && !e.Succeeded(row)
+	})
+}
+
+// EndsToRead returns the output EndsSubject if the result is laid out as a shift's, and the output's
+// digest does not already show that all rows succeeded. Otherwise it returns nil.
+func EndsToRead(m *build.Manifest) *build.Output {
+	if len(m.Outputs) == 0 || m.Outputs[0].Path != EndsSubject || m.Outputs[0].Size > MaxEndsBytes {
+		return nil
+	}
+	if digest, ok := ShiftEnds(SubjectsOf(m)); !ok || FindEnds(digest) != "" {
+		return nil
+	}
+	return &m.Outputs[0]
 }
 
 // ShiftEnds returns the SHA-256 of the file EndsSubject. ok is false unless the files are laid out as a

@@ -39,7 +39,20 @@ func SubjectsOf(m *build.Manifest) []Subject {
 type Agreement struct {
 	Domain   string // operator or machine that counts as one party
 	Operator string
-	Worker   [32]byte // SHA-256 of its key's PKIX DER
+	Worker   [32]byte   // SHA-256 of its key's PKIX DER
+	Host     build.Host // by its own word; 0 under rules before 9
+}
+
+// ByHost groups the parties that name a host by that host, in the order of their first members.
+func ByHost(parties []Agreement) (groups [][]Agreement) {
+	for _, a := range parties {
+		if i := slices.IndexFunc(groups, func(g []Agreement) bool { return g[0].Host == a.Host }); i >= 0 {
+			groups[i] = append(groups[i], a)
+		} else if a.Host != 0 {
+			groups = append(groups, []Agreement{a})
+		}
+	}
+	return groups
 }
 
 // LeftOut is a party that got the delivered result, but whose provenance is not among the inputs.
@@ -82,6 +95,8 @@ type Summary struct {
 	Result           [32]byte  // the result to which the commitments open
 	Manifest         [32]byte  // SHA-256 of the canonical manifest
 	Subjects         []Subject // the delivered files, as in each provenance
+	// Ends are set for a shift since rules 9. Subjects then lacks the files of rows that failed.
+	Ends Ends
 
 	GroupKey    [96]byte // of the beacon, compressed, in G2
 	Draws       []build.DrawProof
@@ -90,7 +105,7 @@ type Summary struct {
 	Expected    []Expectation // sorted by path
 }
 
-// Reproduced returns k of GAVEL_REPRODUCED_k: how many independent parties besides the first got
+// Reproduced returns k of GAVEL_REPRODUCED_k: how many parties besides the first got
 // the delivered result. It is 0 unless the verdict confirms the result.
 func (s *Summary) Reproduced() int {
 	if s.Verdict.Assured() != assurance.Reproduced {
@@ -182,6 +197,12 @@ func (s *Summary) validate() error {
 	}
 	if len(s.Subjects) == 0 {
 		return errors.New("it has no subject")
+	}
+	if s.Ends != "" {
+		digest, ok := ShiftEnds(s.Subjects)
+		if !ok || FindEnds(digest, []byte(s.Ends)) != s.Ends || len(s.Ends.Kept(s.Subjects)) != len(s.Subjects) {
+			return errors.New("its subjects are not the ends of a shift and the files of rows that succeeded")
+		}
 	}
 	if !slices.IsSortedFunc(s.Agreed, compareAgreements) {
 		return errors.New("the parties that agreed are not sorted by domain and worker")

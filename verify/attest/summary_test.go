@@ -301,7 +301,7 @@ func TestReportOnASummary(t *testing.T) {
 	}
 	for _, says := range []string{
 		"signed this verification summary", "its subject bin/app (of 2)", "PASSED, at GAVEL_REPRODUCED_2", "SIMULATED",
-		"agreed: 3 independent parties, by operator, got this result: ada, bob, cyd", "2 validators were asked for, to be drawn among 7",
+		"agreed: 3 parties, counted by operator name, got this result: ada, bob, cyd", "2 validators were asked for, to be drawn among 7",
 		"is left out: its signature does not verify", "bin/app matches a digest that somebody else published", "log does NOT match the digest that somebody else published",
 		"not proven:", "the draw's signatures (2) were not checked", "their 2 provenance statements were not checked", "no log entry", "is harmless",
 	} {

@@ -2,6 +2,7 @@ package attest
 
 import (
 	"bytes"
+	"encoding/binary"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
@@ -59,6 +60,7 @@ type summaryPredicate struct {
 	DomainKind         string        `json:"gavel_domain_kind"`
 	Domains            uint32        `json:"gavel_domains"`
 	Draws              []draw        `json:"gavel_draws"`
+	Ends               Ends          `json:"gavel_ends,omitempty"`
 	Expected           []expectation `json:"gavel_expected"`
 	GroupKey           string        `json:"gavel_group_key"`
 	LeftOut            []leftOut     `json:"gavel_left_out"`
@@ -80,6 +82,7 @@ type summaryPredicate struct {
 
 type agreement struct {
 	Domain   string `json:"domain"`
+	Host     string `json:"host,omitempty"`
 	Operator string `json:"operator"`
 	Worker   string `json:"worker"`
 }
@@ -133,7 +136,7 @@ func (s *Summary) predicate() summaryPredicate {
 		ResourceURI: buildURI + hexDigest(s.Build), Policy: resource{URI: poolURI + s.Pool, Digest: digestSet{hexDigest(s.PolicySHA256)}},
 		InputAttestations: []resource{}, VerificationResult: resultPassed, VerifiedLevels: []string{s.Level()}, SLSAVersion: slsaVersion,
 		Verdict: s.Verdict.String(), Validators: s.Validators, Domains: s.Domains, DomainKind: s.DomainKind.String(),
-		Agreed: []agreement{}, LeftOut: []leftOut{}, Platform: s.Platform,
+		Agreed: []agreement{}, LeftOut: []leftOut{}, Platform: s.Platform, Ends: s.Ends,
 		Result:   outcome{Status: s.Status.String(), ExitCode: s.ExitCode, Signal: s.Signal, Digest: hexDigest(s.Result), Manifest: hexDigest(s.Manifest)},
 		GroupKey: hex.EncodeToString(s.GroupKey[:]), Draws: []draw{}, Transcript: hexDigest(s.Transcript),
 		Certificate: certificate{Transcripts: []string{}, Signature: hex.EncodeToString(s.Certificate.Signature[:])},
@@ -146,7 +149,7 @@ func (s *Summary) predicate() summaryPredicate {
 		p.InputAttestations = append(p.InputAttestations, resource{URI: attestationURI + hexDigest(d), Digest: digestSet{hexDigest(d)}})
 	}
 	for _, a := range s.Agreed {
-		p.Agreed = append(p.Agreed, agreement{Domain: a.Domain, Operator: a.Operator, Worker: hexDigest(a.Worker)})
+		p.Agreed = append(p.Agreed, agreement{Domain: a.Domain, Host: a.Host.String(), Operator: a.Operator, Worker: hexDigest(a.Worker)})
 	}
 	for _, l := range s.LeftOut {
 		p.LeftOut = append(p.LeftOut, leftOut{Worker: hexDigest(l.Worker), Why: l.Why})
@@ -222,6 +225,14 @@ func (r *hexReader) digest(text string) (out [32]byte) {
 	return out
 }
 
+func (r *hexReader) host(text string) build.Host {
+	var raw [8]byte
+	if text != "" {
+		r.bytes(raw[:], text)
+	}
+	return build.Host(binary.BigEndian.Uint64(raw[:]))
+}
+
 func (r *hexReader) after(prefix, text string) string {
 	rest, ok := strings.CutPrefix(text, prefix)
 	if !ok {
@@ -241,7 +252,7 @@ func (r *hexReader) summary(st *summaryStatement) *Summary {
 	s := &Summary{
 		Form: form, Cluster: r.digest(cluster), Build: r.digest(r.after(buildURI, p.ResourceURI)),
 		Simulated: p.Simulated, WallMillis: r.millis(p.TimeVerified),
-		Pool: r.after(poolURI, p.Policy.URI), PolicySHA256: r.digest(p.Policy.Digest.SHA256), Platform: p.Platform,
+		Pool: r.after(poolURI, p.Policy.URI), PolicySHA256: r.digest(p.Policy.Digest.SHA256), Platform: p.Platform, Ends: p.Ends,
 		Verdict: delivering[p.Verdict], Validators: p.Validators, Domains: p.Domains, DomainKind: build.DomainOperator,
 		Status: r.status(p.Result.Status), ExitCode: p.Result.ExitCode, Signal: p.Result.Signal,
 		Result: r.digest(p.Result.Digest), Manifest: r.digest(p.Result.Manifest), Transcript: r.digest(p.Transcript),
@@ -255,7 +266,7 @@ func (r *hexReader) summary(st *summaryStatement) *Summary {
 		s.Subjects = append(s.Subjects, Subject{f.Name, r.digest(f.Digest.SHA256)})
 	}
 	for _, a := range p.Agreed {
-		s.Agreed = append(s.Agreed, Agreement{a.Domain, a.Operator, r.digest(a.Worker)})
+		s.Agreed = append(s.Agreed, Agreement{a.Domain, a.Operator, r.digest(a.Worker), r.host(a.Host)})
 	}
 	for _, l := range p.LeftOut {
 		s.LeftOut = append(s.LeftOut, LeftOut{r.digest(l.Worker), l.Why})

@@ -151,6 +151,7 @@ func (c *certified) beside(at uint64) {
 		c.a.report.deviate(at, evidence.ManifestPath(*c.content), "the delivered result", err.Error())
 		return
 	}
+	of.Ends = c.summary.Ends // they count only with the digest that the manifest has
 	logged := c.logged()
 	if got := len(c.summary.Inputs); got != len(logged) {
 		c.a.report.deviate(at, "predicate.inputAttestations", fmt.Sprintf("%d, one for each provenance", len(logged)), fmt.Sprint(got))

@@ -2,8 +2,6 @@ package dossier
 
 import (
 	"errors"
-	"fmt"
-	"slices"
 
 	"gavel/internal/assurance"
 	"gavel/raftfsm/build"
@@ -14,11 +12,13 @@ import (
 type Assurance struct {
 	// Confirmations is how many parties besides the first got the file. Contradictions is the size of the
 	// largest group that agrees on another result; only the transcript shows it.
-	Confirmations  int    `json:"confirmations"`
-	Contradictions int    `json:"contradictions"`
-	Pool           string `json:"pool,omitempty"`
-	Image          string `json:"image,omitempty"` // its config digest
-	OwnTools       bool   `json:"own_tools"`       // it was built without an image
+	Confirmations  int `json:"confirmations"`
+	Contradictions int `json:"contradictions"`
+	// Machines is how many machines the workers that got the file say they ran on; 0 where unknown.
+	Machines int    `json:"machines"`
+	Pool     string `json:"pool,omitempty"`
+	Image    string `json:"image,omitempty"` // its config digest
+	OwnTools bool   `json:"own_tools"`       // it was built without an image
 	// Failed says that the command did not succeed, or that nothing shows that it did.
 	Failed    bool `json:"failed"`
 	Withdrawn bool `json:"withdrawn"`
@@ -77,7 +77,7 @@ func (q *inquiry) assure() {
 	row := q.rowFault(files, names)
 	a.Failed = a.Failed || row != nil
 	out := &Assurance{
-		Confirmations: a.Confirmations, Contradictions: a.Contradictions, Pool: a.Pool, Image: a.Image,
+		Confirmations: a.Confirmations, Contradictions: a.Contradictions, Machines: q.machines(), Pool: a.Pool, Image: a.Image,
 		OwnTools: a.Image == "" && (q.summary != nil || recipe != nil), Failed: a.Failed, Withdrawn: a.Withdrawn,
 	}
 	if err := a.Meets(assurance.Strict()); err != nil {
@@ -107,35 +107,4 @@ func (q *inquiry) lacking(err, row error, failed bool) (brief, sentence string) 
 		return "not built again", err.Error()
 	}
 	return "not confirmed", err.Error()
-}
-
-var errEndsMissing = errors.New("the file is from a shift in which a command failed, and only the shift's output " + FileEnds +
-	" says which. Put that file beside the bundle, as gavel download BUILD --inputs DIR does")
-
-// rowFault returns an error if the file is from a shift, unless a row that succeeded made it. files are
-// the result's, and names are the file's among them.
-func (q *inquiry) rowFault(files []attest.Subject, names []string) error {
-	digest, isShift := attest.ShiftEnds(files)
-	if !isShift || q.recipe != nil && len(q.recipe.Argv) > 0 && q.recipe.Argv[0] != attest.ShiftCommand {
-		return nil
-	}
-	if slices.Contains(names, attest.EndsSubject) { // the shift's own file
-		return nil
-	}
-	ends := attest.FindEnds(digest, q.files.Ends...)
-	if ends == "" {
-		return errEndsMissing
-	}
-	var row int
-	for _, name := range names {
-		if row, _ = attest.RowOf(name); ends.Succeeded(row) {
-			q.report.claimed("row %d of a shift made the file, and that row's command succeeded", row)
-			return nil
-		}
-	}
-	return failedRow(row)
-}
-
-func failedRow(row int) error {
-	return fmt.Errorf("the command of row %d of the shift failed, and the file is what it left", row)
 }

@@ -154,7 +154,7 @@ func (q *inquiry) openBundle() error {
 		if parseErr != nil {
 			return fmt.Errorf("%w: the signer's key: %w", ErrUnusable, parseErr)
 		}
-		if q.bundle, err = attest.VerifyBundle(q.files.Bundle, q.files.Artifact, pub); err == nil {
+		if q.bundle, err = q.verifyBundle(q.files.Bundle, pub); err == nil {
 			break
 		}
 		if !errors.Is(err, attest.ErrSignature) {
@@ -206,7 +206,7 @@ func (q *inquiry) openSummary() {
 			if parseErr != nil {
 				continue
 			}
-			if q.summary, err = attest.VerifyBundle(q.files.Summary, q.files.Artifact, pub); err == nil {
+			if q.summary, err = q.verifyBundle(q.files.Summary, pub); err == nil {
 				break
 			}
 		}
@@ -431,7 +431,7 @@ func (q *inquiry) compareSummary(t *build.Transcript) {
 		return
 	}
 	q.recomputed = true
-	q.report.proven("the summary agrees with the transcript: %v, %s, %d independent parties by %s", s.Verdict, s.Level(), q.report.Domains, q.report.DomainKind)
+	q.report.proven("the summary agrees with the transcript: %v, %s, %d parties, counted by %s name", s.Verdict, s.Level(), q.report.Domains, q.report.DomainKind)
 	if m == nil {
 		q.report.notProven("that the file is in the result that was agreed on: its manifest is not at hand, and the summary's list of files is the cluster's word")
 	} else {

@@ -54,13 +54,14 @@ func (q *inquiry) evidence() policy.Evidence {
 	s := q.summary.Summary
 	e.Summarised, e.ClusterKey, e.Verdict, e.DomainKind = true, keys.ID(q.summary.PKIX), s.Verdict.String(), s.DomainKind.String()
 	e.Platform, e.WallMillis, e.Simulated = s.Platform, s.WallMillis, e.Simulated || s.Simulated
+	e.Hosts = map[policy.Party]string{}
 	for _, a := range s.Agreed {
 		// The summary says who agreed. A party's key counts only if its own signature was checked.
 		party := policy.Party{Domain: a.Domain, Operator: a.Operator}
 		if key := q.signed[a.Worker]; key != nil {
 			party.Key = keys.ID(key)
 		}
-		e.Agreed = append(e.Agreed, party)
+		e.Agreed, e.Hosts[party] = append(e.Agreed, party), a.Host.String()
 	}
 	e.Expected = len(s.Expected)
 	for _, x := range s.Expected {

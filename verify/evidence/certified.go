@@ -20,6 +20,8 @@ type Certified struct {
 	Item       *raftfsm.CertifiedItem
 	Transcript *build.Transcript // whose digest is Item.Transcript
 	Manifest   *build.Manifest   // of the delivered result
+	// Ends is the content of the output that attest.EndsToRead names, if the build is a shift.
+	Ends attest.Ends
 }
 
 // ErrManifest says that a manifest is not of the result that was delivered.
@@ -33,7 +35,7 @@ func NewCertified(item *raftfsm.CertifiedItem, t *build.Transcript, m *build.Man
 	if got := m.Summarise(); got.Digest() != t.Build.Delivered {
 		return nil, fmt.Errorf("deriving leaves of build %x: %w", item.Build, ErrManifest)
 	}
-	return &Certified{item, t, m}, nil
+	return &Certified{Item: item, Transcript: t, Manifest: m}, nil
 }
 
 // Agreeing lists the indexes of the attempts whose opened result is the delivered
@@ -74,11 +76,16 @@ func (c *Certified) Summary(inputs [][32]byte, leftOut []attest.LeftOut) *attest
 		Subjects: attest.SubjectsOf(c.Manifest), GroupKey: t.GroupKey, Draws: b.Draws,
 		Transcript: c.Item.Transcript, Certificate: c.Item.Certificate, Expected: Expected(b, c.Manifest),
 	}
+	if digest, ok := attest.ShiftEnds(s.Subjects); ok && b.Rules.Has(build.RuleFailedRowsLeftOut) {
+		if s.Ends = attest.FindEnds(digest, []byte(c.Ends)); s.Ends != "" {
+			s.Subjects = s.Ends.Kept(s.Subjects)
+		}
+	}
 	for _, i := range b.Agreeing() {
 		a := &b.Attempts[i]
 		of := attest.Agreement{Domain: a.Domain, Worker: a.Worker}
 		if p, ok := t.Party(a.Worker); ok {
-			of.Operator = p.Operator
+			of.Operator, of.Host = p.Operator, p.Host
 		}
 		s.Agreed = append(s.Agreed, of)
 	}
@@ -204,7 +211,7 @@ func (c *Certified) provenance(attempt int, of Statement) (p *Provenance, why st
 // transcript and, where it is at hand, the manifest of the delivered result. What
 // only the manifest shows is not compared without it.
 func CompareSummary(s *attest.Summary, item *raftfsm.CertifiedItem, t *build.Transcript, m *build.Manifest) ([]string, error) {
-	c := &Certified{item, t, m}
+	c := &Certified{Item: item, Transcript: t, Manifest: m}
 	if m != nil {
 		var err error
 		if c, err = NewCertified(item, t, m); err != nil {
@@ -213,9 +220,10 @@ func CompareSummary(s *attest.Summary, item *raftfsm.CertifiedItem, t *build.Tra
 	} else {
 		c.Manifest = &build.Manifest{}
 	}
+	c.Ends = s.Ends // they count only with the digest that the manifest has
 	want := c.Summary(s.Inputs, s.LeftOut)
 	if m == nil {
-		want.Status, want.ExitCode, want.Signal, want.Subjects = s.Status, s.ExitCode, s.Signal, s.Subjects
+		want.Status, want.ExitCode, want.Signal, want.Subjects, want.Ends = s.Status, s.ExitCode, s.Signal, s.Subjects, s.Ends
 		if content, _, ok := DeliveredManifest(&t.Build); ok {
 			want.Manifest = content
 		}

@@ -30,6 +30,8 @@ type Evidence struct {
 	DomainKind string   // operator or machine; empty where unknown
 	Agreed     []Party  // all parties that got this result, including the builder
 	Simulated  bool     // according to the signer
+	// Hosts has, for the parties that name one, the machine that they say they ran on.
+	Hosts map[Party]string
 
 	Platform string // "host" or an image's config digest; empty where unknown
 	Source   string // git+URL@COMMIT; empty where none is named
@@ -103,6 +105,19 @@ func (c *checker) count() {
 	}
 }
 
+// apart returns the parties that count as independent: the first of each machine, unless the policy allows
+// the processes of one machine.
+func (c *checker) apart() (out []Party) {
+	for _, party := range c.parties {
+		host := c.evidence.Hosts[party]
+		beside := func(p Party) bool { return host != "" && c.evidence.Hosts[p] == host }
+		if c.policy.Simulated || !slices.ContainsFunc(out, beside) {
+			out = append(out, party)
+		}
+	}
+	return out
+}
+
 func distinct(list []Party, of func(Party) string) []string {
 	var out []string
 	for _, p := range list {
@@ -116,13 +131,17 @@ func distinct(list []Party, of func(Party) string) []string {
 func (c *checker) agreement() {
 	p, e := c.policy, c.evidence
 	if p.MinValidators > 0 {
-		domains := distinct(c.parties, func(p Party) string { return p.Domain })
+		domains := distinct(c.apart(), func(p Party) string { return p.Domain })
+		once := ""
+		if len(c.apart()) < len(c.parties) {
+			once = ": workers that share a machine count once"
+		}
 		// Only the count matters here, because the verdict has a rule of its own.
 		counted := assurance.Assurance{Verdict: assurance.Reproduced, Confirmations: max(0, len(domains)-1)}
 		if !e.Summarised {
 			c.violated("min_validators", "%d independent rebuilds are wanted, but only a cluster's verification summary can show them, and there is none", p.MinValidators)
 		} else if counted.Meets(assurance.Order{Confirmations: p.MinValidators}) != nil {
-			c.violated("min_validators", "%d independent rebuilds with this result are wanted, there are %d%s", p.MinValidators, counted.Confirmations, named(domains))
+			c.violated("min_validators", "%d independent rebuilds with this result are wanted, there are %d%s%s", p.MinValidators, counted.Confirmations, named(domains), once)
 		}
 	}
 	if p.MinOperators > 0 {

@@ -60,7 +60,8 @@ var knownVerdicts, defaultVerdicts = func() (known, strict []string) {
 // Parse reads a policy: a JSON object whose keys, each at most once, are
 //
 //	"type"            "gavel.policy/v1"; required
-//	"min_validators"  independent parties besides the builder that got the same result
+//	"min_validators"  independent parties besides the builder that got the same result;
+//	                  workers that share a machine count once, unless "simulated" is true
 //	"min_operators"   distinct operators among all that got it, the builder's too
 //	"domain_kind"     "operator" or "machine": what counts as one party
 //	"images"          the roots it may be built in: "sha256:…" or "host"

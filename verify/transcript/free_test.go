@@ -29,6 +29,7 @@ var free = map[string]string{
 	"WallMillis":                         "the leader's clock, informative",
 	"Build.Attempts[].Class":             registry,
 	"Parties[].Class":                    registry,
+	"Parties[].Host":                     registry,
 	"Parties[].Machine":                  "in a pool of operators: " + registry,
 	"Parties[].Name":                     registry,
 	"Parties[].Operator":                 "the requester's, and in a pool of machines: " + registry,

@@ -53,7 +53,10 @@ gavel cluster invite --worker.
 The first command makes the worker's key, has the farm admit it, writes
 worker.json and exits. It talks only to the farm whose id is in the invitation,
 and so does the worker. If it was interrupted, run it again. It never changes a
-worker.json that exists; gavel worker --help explains what you can set there.`,
+worker.json that exists; gavel worker --help explains what you can set there.
+
+Workers with different --machine names validate each other, also if they run on
+one machine. Attestations then say that they share a machine.`,
 		Args: cli.WantsInvitation,
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
 			v, err := invitation.Parse(args[0], escrow.Worker)

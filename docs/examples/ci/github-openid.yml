@@ -53,7 +53,7 @@ jobs:
           gavel download "$build" -o out
           cp -R ~/.local/share/gavel/*/attestations/"$build" attestations
       - name: Verify the result
-        run: gavel verify attestations/summary.sigstore.json out/hello
+        run: gavel verify --strict attestations/summary.sigstore.json out/hello
       # Whoever may download the artefact can read the build's command and environment in it.
       - uses: actions/upload-artifact@v4
         with:

@@ -19,7 +19,7 @@ func main() {
 		log.Fatal(err)
 	}
 	proof := must(farm.Verify(ctx, report, "out/app"))
-	log.Println(report.Verdict, proof.Verified())
+	log.Println(report.Verdict, proof.Confirmed())
 }
 
 func must[T any](v T, err error) T {

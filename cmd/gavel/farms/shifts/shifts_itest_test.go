@@ -164,19 +164,14 @@ func TestAForgerInAShift(t *testing.T) {
 	f.Audits()
 
 	// One output of a shift is checked like any other, offline.
-	out := filepath.Join(t.TempDir(), "out")
-	f.Cli(client.ExitDone, "download", caught.Build, "--key", key, "-o", out)
-	files, err := filepath.Glob(filepath.Join(out, "outputs", "*", "out"))
-	if err != nil || len(files) == 0 {
-		t.Fatalf("downloaded are %v %v", files, err)
-	}
+	good, _ := rowFiles(t, f, caught.Build)
 	bundle := filepath.Join(f.Dir, "attestations", caught.Build, "summary.sigstore.json")
-	if code, text, stderr := farmtest.Call(t.Context(), "verify", bundle, files[0]); code != client.ExitDone {
+	if code, text, stderr := farmtest.Call(t.Context(), "verify", "--strict", bundle, good); code != client.ExitDone {
 		t.Errorf("gavel verify: %d %s%s", code, text, stderr)
 	}
 	dir := farmdir.Dir(f.Dir).Attestations(caught.Build)
 	summary := publictool.SignedBundle{Path: filepath.Join(dir, dossier.FileSummary), Key: filepath.Join(dir, dossier.FileClusterKey), Predicate: attest.PredicateVSA}
-	if root := filepath.Join(dir, dossier.FileTrustedRoot); !publictool.CosignTakes(t, root, summary, files[0]) || publictool.CosignTakes(t, root, summary, bundle) {
+	if root := filepath.Join(dir, dossier.FileTrustedRoot); !publictool.CosignTakes(t, root, summary, good) || publictool.CosignTakes(t, root, summary, bundle) {
 		t.Error("cosign does not tell an output of a shift from another file")
 	}
 	if !strings.Contains(f.Cli(client.ExitDone, "logs", caught.Build, "--key", key), "said ") {

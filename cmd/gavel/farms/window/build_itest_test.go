@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"net/http"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -136,26 +137,25 @@ func (s *scene) commandsWork(t *testing.T) {
 	b := &tab{t, s.shared}
 	b.open(s.url + "/build/" + s.agreed)
 	text := eval[string](b, `[...document.querySelectorAll(".paste pre")].map(e => e.textContent).join("\n")`)
-	lines, dir := strings.Split(strings.ReplaceAll(text, "\\\n", ""), "\n"), t.TempDir()
-	if len(lines) != 4 {
-		t.Fatalf("the page has these commands, want 4:\n%s", text)
+	own, public, _ := strings.Cut(text, "\n(")
+	lines, dir := strings.Split(strings.ReplaceAll(own, "\\\n", ""), "\n"), t.TempDir()
+	if len(lines) != 3 || !strings.Contains(public, "cosign") {
+		t.Fatalf("the page has these commands, want 3 with gavel and one with cosign:\n%s", text)
 	}
 	for _, line := range lines {
 		args, err := shellquote.Split(line)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if args[0] == "cosign" {
-			if out, err := publictool.Offline(t, dir, publictool.Path(t, "cosign"), args[1:]...); err != nil {
-				t.Errorf("%s: %v\n%s", line, err, out)
-			}
-			continue
-		}
 		c := farmtest.Play(t.Context(), args[1:]...)
 		c.Dir, c.Env = dir, append(c.Environ(), "GAVEL_FARM="+s.farm.Dir)
 		if out, err := c.CombinedOutput(); err != nil {
 			t.Errorf("%s: %v\n%s", line, err, out)
 		}
+	}
+	path := "PATH=" + filepath.Dir(publictool.Path(t, "cosign")) + ":/usr/bin:/bin\n"
+	if out, err := publictool.Offline(t, dir, "sh", "-c", path+"("+public); err != nil {
+		t.Errorf("(%s: %v\n%s", public, err, out)
 	}
 }
 

@@ -1,0 +1,34 @@
+package dossier
+
+import (
+	"slices"
+
+	"gavel/verify/attest"
+)
+
+// machines reports which of the workers that got the result share a machine. It returns how many machines
+// they name, or 0 if a worker names none.
+func (q *inquiry) machines() int {
+	if q.summary == nil {
+		return 0
+	}
+	agreed := q.summary.Summary.Agreed
+	groups := attest.ByHost(agreed)
+	unnamed := len(agreed)
+	for _, g := range groups {
+		unnamed -= len(g)
+	}
+	switch shared := slices.ContainsFunc(groups, func(g []attest.Agreement) bool { return len(g) > 1 }); {
+	case shared:
+		q.report.notProven("that the workers are independent of each other: some share one machine, and a fault of that machine misleads all of them")
+	case len(agreed) < 2:
+	case unnamed > 0:
+		q.report.notProven("that the workers ran on different machines: %d of %d did not say where they ran, so they may share one machine. Workers say it since rules 9", unnamed, len(agreed))
+	default:
+		q.report.notProven("that the workers ran on different machines: each names another one, but that is its own word")
+	}
+	if unnamed > 0 {
+		return 0
+	}
+	return len(groups)
+}

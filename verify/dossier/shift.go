@@ -1,0 +1,69 @@
+package dossier
+
+import (
+	"crypto"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"slices"
+
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+	"gavel/verify/attest"
+)
+
+// verifyBundle checks a bundle about the file. A shift's summary leaves the files of failed rows out of its
+// subjects. Such a file is genuine all the same if the manifest that the summary names has it.
+func (q *inquiry) verifyBundle(raw []byte, pub crypto.PublicKey) (*attest.Report, error) {
+	r, err := attest.VerifyBundle(raw, q.files.Artifact, pub)
+	var m build.Manifest
+	if !errors.Is(err, attest.ErrSubject) || wire.Decode(q.files.Manifest, &m) != nil {
+		return r, err
+	}
+	files := attest.SubjectsOf(&m)
+	ends, isShift := attest.ShiftEnds(files)
+	var names []string
+	for _, f := range files {
+		if f.SHA256 == q.files.Artifact {
+			names = append(names, f.Name)
+		}
+	}
+	if !isShift || names == nil {
+		return nil, err
+	}
+	r, other := attest.VerifyBundle(raw, ends, pub)
+	if other != nil || r.Summary == nil || r.Summary.Ends == "" || r.Summary.Manifest != sha256.Sum256(q.files.Manifest) {
+		return nil, err
+	}
+	r.Subjects, r.SHA256 = names, q.report.SHA256
+	r.Proven = []string{fmt.Sprintf("the owner of key %s signed a verification summary of a result that has the file. The file is not among its subjects", r.Key)}
+	return r, nil
+}
+
+var errEndsMissing = errors.New("the file is from a shift in which a command failed, and only the shift's output " + FileEnds +
+	" says which. Put that file beside the bundle, as gavel download BUILD --inputs DIR does")
+
+// rowFault returns an error if the file is from a shift, unless a row that succeeded made it. files are
+// the result's, and names are the file's among them.
+func (q *inquiry) rowFault(files []attest.Subject, names []string) error {
+	digest, isShift := attest.ShiftEnds(files)
+	var ends attest.Ends
+	if q.summary != nil {
+		ends = q.summary.Summary.Ends
+	}
+	other := ends == "" && q.recipe != nil && len(q.recipe.Argv) > 0 && q.recipe.Argv[0] != attest.ShiftCommand
+	if !isShift || other || slices.Contains(names, attest.EndsSubject) { // the last is the shift's own file
+		return nil
+	}
+	if ends = attest.FindEnds(digest, append(slices.Clip(q.files.Ends), []byte(ends))...); ends == "" {
+		return errEndsMissing
+	}
+	var row int
+	for _, name := range names {
+		if row, _ = attest.RowOf(name); ends.Succeeded(row) {
+			q.report.claimed("row %d of a shift made the file, and that row's command succeeded", row)
+			return nil
+		}
+	}
+	return fmt.Errorf("the command of row %d of the shift failed, and the file is what it left", row)
+}
