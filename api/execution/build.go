@@ -206,7 +206,7 @@ var errRefused = errors.New("the farm has too much to do")
 // with it.
 func (s *Server) submit(ctx context.Context, client []byte, terms *build.Terms, try uint64) ([32]byte, error) {
 	request := wire.NewHasher("execution").Fixed(terms.ActionDigest).Text(terms.Pool).U64(try).Sum()
-	if u := UserIn(ctx); u.Blobs != nil { // so that no user follows or cancels another's build
+	if u := UserIn(ctx); u.ID != (User{}).ID { // so that no user follows or cancels another's build
 		request = wire.NewHasher("execution of a user").Fixed(request).Fixed(u.ID).Sum()
 	}
 	for begun := time.Now(); ; {

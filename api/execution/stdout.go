@@ -47,7 +47,7 @@ func (s *Server) ReadStdout(q *bspb.ReadRequest, to bspb.ByteStream_ReadServer) 
 // mayFollow reports whether a user may read the log of a build: it must be that of one of the user's operations.
 // The log of a shift has the actions of others too.
 func (s *Server) mayFollow(u User, id [32]byte) bool {
-	if u.Blobs == nil {
+	if u.ID == (User{}).ID {
 		return true
 	}
 	s.mu.Lock()

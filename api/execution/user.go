@@ -16,7 +16,7 @@ import (
 // and cached results. The zero User holds the account's key, and reads all that the account may.
 type User struct {
 	ID    [32]byte
-	Blobs UserBlobs // nil for the zero User
+	Blobs UserBlobs // nil if the user reads all blobs of the account
 }
 
 // readable is the store as somebody sees it: a blob that they may not read is missing.

@@ -32,7 +32,7 @@ type proxyFlags struct {
 	validators                      uint32
 	maxPrice, budget, total         cli.Credits
 	lasts                           time.Duration
-	anyUser                         bool
+	onlyMe                          bool
 }
 
 // ProxyCommand makes gavel proxy.
@@ -54,8 +54,8 @@ cost together never exceeds --total. After --for the order expires.
 Results that were verified are kept, and are taken again for the same action. An
 action whose results differ gives a result all the same: gavel flaky lists them.
 
-On a loopback address the proxy serves only you and root. Add --any-user if Bazel
-runs as another user, such as in a container.
+Whoever reaches the proxy builds with your key. On a machine that you share, add
+--only-me: it then serves only you and root.
 
 On the machine of a private farm Bazel needs no proxy. Give it the address that
 gavel up prints.`,
@@ -68,7 +68,7 @@ gavel up prints.`,
 	cli.FarmFlag(c, &f.farm)
 	cli.KeyFlag(c, &f.key)
 	flags.StringVar(&f.listen, "listen", "127.0.0.1:8980", "`HOST:PORT` for Bazel; if it is not a loopback address, whoever reaches it builds with your key")
-	flags.BoolVar(&f.anyUser, "any-user", false, "serve every user of this machine; each can then build with your key and read what it has built")
+	flags.BoolVar(&f.onlyMe, "only-me", false, "refuse the other users of this machine, who could otherwise build with your key")
 	flags.StringVar(&f.pool, "pool", "", "the pool that builds (default: the farm's first pool)")
 	flags.Uint32Var(&f.validators, "validators", client.DefaultValidators, "how many other machines build an action again")
 	flags.StringVar(&f.verify, "verify", "100%", "the chance that other machines build an action again, such as 5%")
@@ -164,11 +164,10 @@ func proxy(ctx context.Context, term *cli.Terminal, f *proxyFlags) error {
 	}
 	defer s.Close()
 	options := []grpc.ServerOption{grpc.MaxRecvMsgSize(api.MaxMessageBytes), grpc.MaxSendMsgSize(api.MaxAnswerBytes)}
-	if !secure.Loopback(listener.Addr().String()) {
+	if !secure.Loopback(listener.Addr().String()) && !f.onlyMe {
 		term.Say("whoever reaches %s builds with your key, and can read what it has built", listener.Addr())
-	} else if !f.anyUser {
-		options = append(options, ownerOnly(localuser.Of)...)
 	}
+	options = append(options, tellUsersApart(localuser.Of, f.onlyMe)...)
 	g := grpc.NewServer(append(options, execution.Guard()...)...)
 	execution.NewProxy(farm.CASConn(), s).Register(g)
 	stop := context.AfterFunc(ctx, g.Stop)

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"testing"
 
+	"cloud.google.com/go/longrunning/autogen/longrunningpb"
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 	bspb "google.golang.org/genproto/googleapis/bytestream"
 	"google.golang.org/grpc"
@@ -137,7 +138,7 @@ func TestUsersInShifts(t *testing.T) {
 		apart(blob(cas.Of([]byte(text)).Proto()), text)
 	}
 
-	conn, err := grpc.NewClient(f.Proxy(), asUser(4711), grpc.WithTransportCredentials(insecure.NewCredentials()))
+	conn, err := grpc.NewClient(f.Proxy("--only-me"), asUser(4711), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -145,5 +146,16 @@ func TestUsersInShifts(t *testing.T) {
 	if _, err := repb.NewCapabilitiesClient(conn).GetCapabilities(t.Context(), &repb.GetCapabilitiesRequest{}); status.Code(err) != codes.PermissionDenied {
 		t.Errorf("another user calls a proxy: %v", err)
 	}
-	dial(t, f.Proxy("--any-user"), asUser(4711)).script(t, "printf shared >out")
+	shared := f.Proxy()
+	dial(t, shared, asUser(4711)).script(t, "printf shared >out")
+	for uid, want := range map[int]int{4711: 1, 4712: 0} {
+		conn, err := grpc.NewClient(shared, asUser(uid), grpc.WithTransportCredentials(insecure.NewCredentials()))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		if list, err := longrunningpb.NewOperationsClient(conn).ListOperations(t.Context(), &longrunningpb.ListOperationsRequest{}); err != nil || len(list.Operations) != want {
+			t.Errorf("at a proxy user %d lists %v (%v), want %d", uid, list, err, want)
+		}
+	}
 }

@@ -15,7 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-func TestAProxyServesItsOwnerAndRoot(t *testing.T) {
+func TestOnlyMeServesItsOwnerAndRoot(t *testing.T) {
 	me := uint32(os.Geteuid())
 	for name, c := range map[string]struct {
 		uid     uint32
@@ -27,7 +27,7 @@ func TestAProxyServesItsOwnerAndRoot(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			g := grpc.NewServer(ownerOnly(func(net.Conn) (uint32, error) { return c.uid, c.unknown })...)
+			g := grpc.NewServer(tellUsersApart(func(net.Conn) (uint32, error) { return c.uid, c.unknown }, true)...)
 			grpc_health_v1.RegisterHealthServer(g, health.NewServer())
 			go g.Serve(l)
 			defer g.Stop()
@@ -43,7 +43,7 @@ func TestAProxyServesItsOwnerAndRoot(t *testing.T) {
 				_, stream = s.Recv()
 			}
 			for _, err := range []error{unary, stream} {
-				if c.served && err != nil || !c.served && (status.Code(err) != codes.PermissionDenied || !strings.Contains(err.Error(), "--any-user")) {
+				if c.served && err != nil || !c.served && (status.Code(err) != codes.PermissionDenied || !strings.Contains(err.Error(), "--only-me")) {
 					t.Errorf("served %v: %v", c.served, err)
 				}
 			}
