@@ -63,6 +63,9 @@ func (f *farm) work(ids []ID) {
 				again = true
 				w, lease := f.workerIndex(a.Worker), a.Lease(id)
 				f.must(f.command(f.workers[w], build.TypeStart, &build.LeaseRef{Build: id, Lease: lease}))
+				if pool, _ := f.state().Pool(b.Terms.Pool); pool.Batch.Metered {
+					f.tick(2_500) // a claim counts only as far as the farm's clock has seen it
+				}
 				o := result("right", build.StatusExited)
 				o.StartedWallMillis, o.FinishedWallMillis = 1_000, 1_000+2_500
 				f.must(f.commitCommand(w, id, lease, o))

@@ -45,7 +45,7 @@ func (s *State) dispatchPool(pool *build.Pool) {
 	open, idle, leased := s.builds.auctioned(pool.Name), 0, map[ID]int{} // leased by holder
 	for _, w := range s.participants.everyWorker() {
 		switch {
-		case !w.In(pool) || !w.Idle():
+		case !w.In(pool) || !w.Idle() || s.standsBy(pool, w):
 		case w.LeasedTo == ID{}:
 			idle++
 		default:

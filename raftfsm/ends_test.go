@@ -155,7 +155,8 @@ func (f *farm) honestBuild(first, second, panel []int, verdicts map[build.State]
 	}
 	// A builder whose run ended normally is paid at least its bid, unless most of a panel
 	// hit limits. Then nobody can tell it from a builder that has built nothing.
-	alone := b.Verdict == build.Judged && limitedResult(b.Delivered)
+	alone := b.Verdict == build.Judged && limitedResult(b.Delivered) ||
+		b.Verdict == build.Unverified && !slices.Contains(panel, 0) // two parties that ended contradict the limit
 	if first[0] == 0 && !alone && b.Payment < prices(20)[0] || b.Verdict == build.Agreed && b.Payment != prices(20)[1] {
 		f.t.Errorf("%s: the builder is paid %v", name, b.Payment)
 	}

@@ -41,6 +41,7 @@ const (
 	kindCIRule      recordKind = 26
 	kindJob         recordKind = 27
 	kindHost        recordKind = 28
+	kindPenalty     recordKind = 29
 )
 
 // recordKey names a record. A market has several records, which part and name tell
@@ -139,7 +140,7 @@ func (s *State) record(k recordKey) (r wire.Record) {
 		r = head{s}
 	case kindBalance, kindTransfer:
 		r = ledgerRecord(s.ledger, k)
-	case kindAccount, kindWorker, kindOperator, kindUnbonding, kindLimit, kindDebt, kindLoan, kindMachine, kindHost:
+	case kindAccount, kindWorker, kindOperator, kindUnbonding, kindLimit, kindDebt, kindLoan, kindMachine, kindHost, kindPenalty:
 		r = s.participants.record(k)
 	case kindKeyring:
 		r = s.keyrings.record(k)

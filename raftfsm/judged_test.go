@@ -1,6 +1,9 @@
 package raftfsm
 
 import (
+	"errors"
+
+	"gavel/internal/assurance"
 	"gavel/raftfsm/beacon"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -45,6 +48,9 @@ func (f *farm) judged(a Applied) {
 			f.t.Fatalf("build %x: %v", of.Build[:4], err)
 		}
 		b := &report.Transcript.Build
+		if err := b.Assurance().Meets(assurance.Order{}); b.Rules.Has(build.RuleNeverContradicted) && errors.Is(err, assurance.ErrContradicted) {
+			f.t.Errorf("build %x was delivered as %v: %v", of.Build[:4], b.Verdict, err)
+		}
 		for _, d := range report.Deviations {
 			f.t.Errorf("build %x, %v in a %v pool, auction %d: the judge says %v", of.Build[:4], b.Verdict, report.Facts.Lane, b.AuctionNumber, d)
 		}

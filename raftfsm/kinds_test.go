@@ -51,7 +51,9 @@ func (f *farm) playKinds(output func(w int) string, afterAward ...build.Command)
 	}
 	f.run(id, func(w int, _ *build.Attempt) (string, build.Status) { return output(w), build.StatusExited })
 	f.snapshotRestore(1)
-	f.deliver(id)
+	if f.build(id).Delivers {
+		f.deliver(id)
+	}
 	f.same()
 	for w := range gains {
 		gains[w] += f.balance(build.AccountID(f.workers[w]))
@@ -69,15 +71,18 @@ func byProcessor(w int) string {
 // A requester's command reads the processor's vendor. Under rules 6 a panel of the larger kind
 // convicts honest workers of the smaller one.
 func TestMinorityKindLosesNothing(t *testing.T) {
-	for _, rules := range []build.Rules{build.RulesSecured, build.NewestRules} {
+	for _, rules := range []build.Rules{build.RulesSecured, build.RulesGuarded, build.NewestRules} {
 		f, lost, confirmed := twoKinds(t, rules), false, false
 		for range 10 {
 			b, gains := f.playKinds(byProcessor)
 			lost = lost || slices.Min(gains) < 0
+			if !b.Delivers {
+				t.Errorf("rules %d: nothing was delivered: %s", rules, b.Reason)
+			}
 			if strings.Contains(b.Reason, "kind amd") {
 				confirmed = true
-				if b.Verdict != build.EnvironmentDependent || b.Payment != prices(1)[0] || !b.Has(b.Builder()) {
-					t.Errorf("the build is %v and paid %v: want the builder's result, for its bid", b.Verdict, b.Payment)
+				if b.Verdict != build.EnvironmentDependent || b.Payment != prices(1)[0] || !b.Has(b.Builder()) && !rules.Has(build.RuleNeverContradicted) {
+					t.Errorf("the build is %v and paid %v: want the builder's bid, and before rules 9 its result", b.Verdict, b.Payment)
 				}
 			}
 		}

@@ -25,6 +25,7 @@ type participants struct {
 	loans     map[ID]*loan // of workers whose stake a sponsor has put up
 	kinds     map[ID]*machineKind
 	hosts     map[ID]*workerHost
+	penalties map[ID]*penalty
 
 	// Derived from the above; rebuilt at restore.
 	roster      []*build.Worker                  // all workers, sorted by id
@@ -87,6 +88,8 @@ func (ps *participants) record(k recordKey) wire.Record {
 		return recordIn(ps.kinds, k.id)
 	case kindHost:
 		return recordIn(ps.hosts, k.id)
+	case kindPenalty:
+		return recordIn(ps.penalties, k.id)
 	case kindLoan:
 		return recordIn(ps.loans, k.id)
 	case kindDebt:
@@ -131,6 +134,9 @@ func (ps *participants) rebuild() {
 	}
 	for id := range ps.hosts {
 		ps.touch(kindHost, id)
+	}
+	for id := range ps.penalties {
+		ps.touch(kindPenalty, id)
 	}
 	for id := range ps.loans {
 		ps.touch(kindLoan, id)

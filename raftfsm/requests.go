@@ -52,6 +52,8 @@ func once(t build.Type, rules build.Rules) bool {
 		return true
 	case build.TypeReady, build.TypeRemove:
 		return rules.Has(build.RuleMembersChange)
+	case build.TypeReinstate:
+		return rules.Has(build.RuleSuspension)
 	case build.TypeKind:
 		return rules.Has(build.RuleKinds)
 	case build.TypeHost: // an earlier one must not come back

@@ -33,6 +33,10 @@ func (s *State) applySigned(m *build.Command) build.Outcome {
 		if s.Rules().Has(build.RuleKinds) { // before them it is unknown, as in releases that do not have it
 			return s.applyAdmin(m)
 		}
+	case build.TypeReinstate:
+		if s.Rules().Has(build.RuleSuspension) {
+			return s.applyAdmin(m)
+		}
 	case build.TypeJoin, build.TypeReady, build.TypeRemove, build.TypeEndorse:
 		if s.Rules().Has(build.RuleMembersChange) {
 			return s.applyRoster(m)
@@ -100,6 +104,8 @@ func (s *State) applyAdmin(m *build.Command) build.Outcome {
 		return decoded(m, s.participants.admit)
 	case build.TypeKind:
 		return decoded(m, s.participants.setKind)
+	case build.TypeReinstate:
+		return decoded(m, s.participants.reinstate)
 	case build.TypePool:
 		return decoded(m, s.markets.add)
 	case build.TypeRemove:

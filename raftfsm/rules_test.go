@@ -2,6 +2,9 @@ package raftfsm
 
 import (
 	"bytes"
+	"encoding/binary"
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -112,4 +115,44 @@ func TestSnapshotChangesNothing(t *testing.T) {
 	if f.replicas[0].Snapshot(); f.state().rules.stored() != before {
 		t.Errorf("a snapshot has changed the state's rules from %d to %d", before, f.state().rules.stored())
 	}
+}
+
+// Two binaries with different drafts of a version must not work on one farm.
+func TestAnotherDraftIsRefused(t *testing.T) {
+	f, _ := spotUnder(t, build.RulesGuarded)
+	own := build.RulesAssured.Draft()
+	number := func(draft uint32) []byte {
+		return binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(nil, uint32(build.RulesAssured)), draft)
+	}
+	refuses := func(what string, err any) {
+		t.Helper()
+		if want := fmt.Sprintf("draft %d of rules 9 and the farm has draft %d", own, own+1); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s of another draft: %v", what, err)
+		}
+	}
+	amended := func(raw []byte) []byte {
+		at := bytes.LastIndex(raw, number(own))
+		return slices.Concat(raw[:at], number(own+1), raw[at+8:])
+	}
+	var other build.SetRules
+	raw := wire.Encode(&build.SetRules{Rules: build.RulesAssured})
+	check(t, wire.Decode(binary.BigEndian.AppendUint32(raw[:len(raw)-4], own+1), &other))
+	signed := func(m build.SetRules, msg []byte) build.Command {
+		for _, c := range f.genesis.Coordinators {
+			m.Known = append(m.Known, build.Vouch{Coordinator: c.ID, Signature: f.sign(c.Key, msg)})
+		}
+		return f.command(f.admin, build.TypeRules, &m)
+	}
+	cluster := f.state().Cluster()
+	f.refused(build.CodeNotAllowed, signed(build.SetRules{Rules: build.RulesAssured}, other.KnownBytes(cluster)))
+	f.refused(build.CodeNotAllowed, signed(other, build.RulesBytes(cluster, build.RulesAssured)))
+
+	f.must(f.rulesCommand(build.RulesAssured, 3))
+	_, snap := f.replicas[0].Snapshot()
+	refuses("a snapshot", f.startReplica().Restore(bytes.NewReader(amended(snap))))
+	b := f.build(f.submit(0, f.terms(build.LaneSpot)))
+	refuses("a build", wire.Decode(amended(wire.Encode(b)), new(build.Build)))
+	refuses("a genesis", wire.Decode(amended(wire.Encode(&Genesis{Rules: build.RulesAssured})), new(Genesis)))
+	defer func() { refuses("a log", recover()) }()
+	f.send(signed(other, other.KnownBytes(cluster)))
 }

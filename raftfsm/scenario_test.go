@@ -204,7 +204,7 @@ func TestEnvironmentDependent(t *testing.T) {
 	f.run(id, func(w int, a *build.Attempt) (string, build.Status) {
 		if a.Round == build.RoundPanel {
 			panel++
-			return string(rune('A' + panel/2)), build.StatusExited // pairs: no two thirds, not all distinct
+			return string(rune('A' + max(panel, 2))), build.StatusExited // one pair: no two thirds, not all distinct
 		}
 		return string(rune('a' + w)), build.StatusExited
 	})

@@ -98,6 +98,9 @@ func (n snapshot) Code(c *wire.Coder) {
 	if s.Rules().Has(build.RuleHostsNamed) {
 		s.participants.codeHosts(c)
 	}
+	if s.Rules().Has(build.RuleSuspension) { // the rules stand before, so no version of the snapshot need say it
+		s.participants.codePenalties(c)
+	}
 }
 
 func codePointer[T any, P interface {

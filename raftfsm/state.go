@@ -33,7 +33,7 @@ func emptyState(g *Genesis, v verifier) *State {
 	s.participants = participants{
 		basis: b, keyrings: &s.keyrings, markets: &s.markets, jobs: &s.jobs,
 		accounts: map[ID]*Account{}, operators: map[string]*build.Admit{}, workers: map[ID]*build.Worker{}, limits: map[ID]*stakeLimit{}, debts: map[ID]*debt{}, loans: map[ID]*loan{}, inDomains: map[build.Domain][]*build.Worker{},
-		kinds: map[ID]*machineKind{}, hosts: map[ID]*workerHost{},
+		kinds: map[ID]*machineKind{}, hosts: map[ID]*workerHost{}, penalties: map[ID]*penalty{},
 	}
 	s.keyrings = keyrings{basis: b, membership: &s.membership, participants: &s.participants, builds: &s.builds, evidence: &s.evidence, rings: map[ID]*Keyring{}}
 	s.membership = newMembership(b)

@@ -47,6 +47,7 @@ func (s *State) changed(b *build.Build) {
 	s.evidence.settled(t, s.oldGroups.queue(s.oldGroups.of(b.ID)))
 	s.oldGroups.release(b.ID)
 	s.jobs.settled(b)
+	s.penalise(b)
 	if b.Verdict == build.Refuted {
 		s.withdraw(b, t.Digest)
 	}
@@ -103,6 +104,7 @@ func (s *State) env(pool *build.Pool) (e *build.Env, done func()) {
 		Owed:      s.participants.owed,
 		Accepts:   s.participants.accepts,
 		Kind:      s.participants.kindLookup(),
+		Suspended: s.participants.suspended,
 		Sold:      func(x build.Sale) { s.markets.sold(pool.Name, x) },
 		Sales:     func() []build.Sale { return s.markets.salesBeside(pool) },
 		Reserved:  s.markets.reserved,

@@ -23,24 +23,32 @@ func (f *Farm) SetKind(ctx context.Context, kind string, names ...string) error 
 	if !build.Rules(info.Rules).Has(build.RuleKinds) {
 		return refusal.Because(fmt.Errorf("kinds of machines need rules %d: switch the farm with gavel cluster rules newest", build.RuleKinds.Since()))
 	}
-	all, err := f.Workers(ctx)
+	ids, err := f.workerIDs(ctx, names...)
 	if err != nil {
 		return err
 	}
-	m := &build.SetKind{Kind: kind}
+	_, err = f.Do(ctx, build.TypeKind, &build.SetKind{Kind: kind, Workers: ids})
+	return err
+}
+
+// workerIDs returns the accounts of the workers of these names.
+func (f *Farm) workerIDs(ctx context.Context, names ...string) (ids []build.ID, _ error) {
+	all, err := f.Workers(ctx)
+	if err != nil {
+		return nil, err
+	}
 	for _, name := range names {
 		i := slices.IndexFunc(all, func(w *Worker) bool { return w.Name == name })
 		if i < 0 {
-			return refusal.Because(fmt.Errorf("the farm has no worker %q: gavel worker list shows those that have registered", name))
+			return nil, refusal.Because(fmt.Errorf("the farm has no worker %q: gavel worker list shows those that have registered", name))
 		}
 		id, err := hex.DecodeString(all[i].ID)
 		if err != nil || len(id) != len(build.ID{}) {
-			return fmt.Errorf("the farm gave worker %q the malformed id %q", name, all[i].ID)
+			return nil, fmt.Errorf("the farm gave worker %q the malformed id %q", name, all[i].ID)
 		}
-		m.Workers = append(m.Workers, build.ID(id))
+		ids = append(ids, build.ID(id))
 	}
-	_, err = f.Do(ctx, build.TypeKind, m)
-	return err
+	return ids, nil
 }
 
 // SmallKind says that a worker's kind has too few domains in a pool to take staked work there.

@@ -96,17 +96,18 @@ func WhyQueued(b *gavelv1.Build, info *gavelv1.InfoResponse, workers []*gavelv1.
 
 // What keeps a worker from a build, the most passing first.
 const (
-	isBusy     = "busy with other builds"
-	isLeased   = "leased to somebody else"
-	hasNoStake = "too little free stake"
-	isDraining = "draining, so without new work"
-	isAbsent   = "absent, without an answer to the farm"
-	isYours    = "of the requester's own operator"
-	hasNoImage = "without the image that the build runs in"
-	isRareKind = "of a kind of machine that is too rare for staked work (gavel worker list)"
+	isBusy      = "busy with other builds"
+	isLeased    = "leased to somebody else"
+	hasNoStake  = "too little free stake"
+	isDraining  = "draining, so without new work"
+	isAbsent    = "absent, without an answer to the farm"
+	isSuspended = "suspended for wrong results (gavel worker list)"
+	isYours     = "of the requester's own operator"
+	hasNoImage  = "without the image that the build runs in"
+	isRareKind  = "of a kind of machine that is too rare for staked work (gavel worker list)"
 )
 
-var hindrances = []string{isBusy, isLeased, hasNoStake, isDraining, isAbsent, isYours, hasNoImage, isRareKind}
+var hindrances = []string{isBusy, isLeased, hasNoStake, isDraining, isAbsent, isSuspended, isYours, hasNoImage, isRareKind}
 
 // hindrance says why a worker does not take a build now, or "".
 func hindrance(b *gavelv1.Build, w *gavelv1.Worker, accounts []*gavelv1.Account) string {
@@ -125,6 +126,8 @@ func hindrance(b *gavelv1.Build, w *gavelv1.Worker, accounts []*gavelv1.Account)
 		return isAbsent
 	case w.Draining:
 		return isDraining
+	case w.Suspended && b.House:
+		return isSuspended
 	case !offers.Offers(b.Platform):
 		return hasNoImage
 	case b.MaximumPrice > 0 && slices.ContainsFunc(w.KindTooSmall, func(s *gavelv1.SmallKind) bool { return s.Pool == b.Pool }):

@@ -26,8 +26,8 @@ type Worker struct {
 	Machine  string `json:"machine"`
 	Pool     string `json:"pool"`
 	Class    string `json:"class"`
-	// State is idle, busy, draining (it takes no new work), absent (it does not answer), or
-	// removed.
+	// State is idle, busy, draining (it takes no new work), absent (it does not answer),
+	// suspended, or removed.
 	State     string   `json:"state"`
 	Busy      uint32   `json:"busy"` // assignments that it has not answered yet
 	Slots     uint32   `json:"slots"`
@@ -36,17 +36,24 @@ type Worker struct {
 	// that kind takes no staked work.
 	Kind         string      `json:"kind,omitempty"`
 	KindTooSmall []SmallKind `json:"kind_too_small,omitempty"`
+	// Suspended says that private pools give it work only where a verdict needs it, because of wrong results.
+	// Reinstate is the command that ends that. PenaltyBuild is the build that added to its PenaltyPoints last.
+	Suspended     bool   `json:"suspended,omitempty"`
+	Reinstate     string `json:"reinstate,omitempty"`
+	PenaltyPoints uint32 `json:"penalty_points,omitempty"`
+	PenaltyBuild  string `json:"penalty_build,omitempty"`
 
 	minFee int64
 }
 
 // The states of a worker.
 const (
-	WorkerIdle     = "idle"
-	WorkerBusy     = "busy"
-	WorkerDraining = "draining"
-	WorkerAbsent   = "absent"
-	WorkerRemoved  = "removed"
+	WorkerIdle      = "idle"
+	WorkerBusy      = "busy"
+	WorkerDraining  = "draining"
+	WorkerAbsent    = "absent"
+	WorkerSuspended = "suspended"
+	WorkerRemoved   = "removed"
 )
 
 func workerState(w *gavelv1.Worker) string {
@@ -57,6 +64,8 @@ func workerState(w *gavelv1.Worker) string {
 		return WorkerAbsent
 	case w.Draining:
 		return WorkerDraining
+	case w.Suspended:
+		return WorkerSuspended
 	case w.Engaged >= max(1, w.Slots): // an older coordinator tells no slots
 		return WorkerBusy
 	}
@@ -81,8 +90,11 @@ func (f *Farm) Workers(ctx context.Context) ([]*Worker, error) {
 		out = append(out, &Worker{
 			ID: hex.EncodeToString(w.Id), Name: w.Name, Operator: w.Operator, Machine: w.Machine, Pool: w.Pool, Class: w.Class,
 			State: workerState(w), Busy: w.Engaged, Slots: w.Slots, Platforms: w.Platforms, minFee: w.MinFee,
-			Kind: w.Kind, KindTooSmall: small,
+			Kind: w.Kind, KindTooSmall: small, Suspended: w.Suspended, PenaltyPoints: w.PenaltyPoints, PenaltyBuild: hex.EncodeToString(w.PenaltyBuild),
 		})
+		if w.Suspended {
+			out[len(out)-1].Reinstate = "gavel worker reinstate " + w.Name
+		}
 	}
 	slices.SortFunc(out, func(a, b *Worker) int { return byNumber(a.Name, b.Name) })
 	return out, nil

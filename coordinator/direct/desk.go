@@ -142,7 +142,7 @@ func (d *Desk) find(pool string, account build.ID, root string, take bool) (foun
 		p, known := st.Pool(pool)
 		for _, h := range d.hands {
 			w, registered := st.Worker(h.worker)
-			if !known || !registered || h.busy || h.ctx.Err() != nil || d.book.distrusts(h.worker) || st.KeyRevoked(h.worker) {
+			if !known || !registered || h.busy || h.ctx.Err() != nil || d.book.distrusts(h.worker) || st.KeyRevoked(h.worker) || st.Suspended(h.worker) {
 				continue
 			}
 			// A worker that has not fetched the image yet declines, because that takes long.

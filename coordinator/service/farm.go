@@ -53,7 +53,7 @@ func (s *Server) Info(ctx context.Context, in *gavelv1.InfoRequest) (*gavelv1.In
 			info.GroupKey, info.Ready = key[:], leader != ""
 		}
 		for _, p := range poolsInOrder(st) {
-			info.Pools = append(info.Pools, showPool(p, st.Workers()))
+			info.Pools = append(info.Pools, showPool(p, st.Workers(), st.Suspended))
 		}
 		info.Coordinators, info.RosterChanges = showCoordinators(st), rosterChanges(st, 0)
 	})
@@ -77,20 +77,24 @@ func (s *Server) addressOf(coordinator build.ID) string {
 	return ""
 }
 
-func showPool(p *build.Pool, workers []*build.Worker) *gavelv1.Pool {
+func showPool(p *build.Pool, workers []*build.Worker, suspended func(build.ID) bool) *gavelv1.Pool {
 	out := &gavelv1.Pool{Name: p.Name, Lane: p.Lane.String(), Domain: p.Domain.String(), Class: p.Class, Shares: p.Shares, Reserve: int64(p.Batch.Reserve), Metered: p.Batch.Metered}
-	domains, platforms := make(map[string]bool), make(map[string]bool)
+	domains, working, platforms := make(map[string]bool), make(map[string]bool), make(map[string]bool)
 	for _, w := range workers {
 		if !w.In(p) || w.Absent || w.Draining {
 			continue
 		}
 		out.Workers++
 		domains[w.DomainIn(p)] = true
+		if p.Lane != build.LaneHouse || !suspended(w.ID) {
+			working[w.DomainIn(p)] = true
+		}
 		for _, root := range w.Platforms {
 			platforms[root] = true
 		}
 	}
 	out.Domains, out.Tools = uint32(len(domains)), p.Tools(workers)
+	out.Suspended = uint32(len(domains) - len(working))
 	for root := range platforms {
 		out.Platforms = append(out.Platforms, root)
 	}
@@ -137,6 +141,9 @@ func (s *Server) Workers(ctx context.Context, _ *gavelv1.WorkersRequest) (*gavel
 				Id: raw(w.ID), Name: w.Name, Pool: w.Pool, Operator: w.Operator, Machine: w.Machine, Class: w.Class,
 				Platforms: slices.Clone(w.Platforms), Absent: w.Absent, Draining: w.Draining, Engaged: w.Engaged,
 				Slots: w.Slots, MinFee: int64(w.MinFee), LeasedTo: leasedTo(w),
+			}
+			if points, by := st.PenaltyPoints(w.ID); points > 0 {
+				shown.Suspended, shown.PenaltyPoints, shown.PenaltyBuild = st.Suspended(w.ID), points, raw(by)
 			}
 			if st.KeyRevoked(w.ID) { // it cannot remove itself, so it is shown as removed
 				shown.Platforms, shown.Draining = nil, true

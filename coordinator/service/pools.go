@@ -32,7 +32,7 @@ func (s *Server) Pools(ctx context.Context, r *gavelv1.PoolsRequest) (*gavelv1.P
 func showMarket(st *raftfsm.State, p *build.Pool) *gavelv1.PoolView {
 	k, _ := st.Market(p.Name)
 	public := k.Public()
-	v := &gavelv1.PoolView{Pool: showPool(p, st.Workers()), Rules: wire.Encode(p), Market: wire.Encode(public), Names: map[string]string{}}
+	v := &gavelv1.PoolView{Pool: showPool(p, st.Workers(), st.Suspended), Rules: wire.Encode(p), Market: wire.Encode(public), Names: map[string]string{}}
 	for _, id := range public.Accounts() {
 		v.Names[hex.EncodeToString(id[:])] = st.Name(id)
 	}
@@ -59,7 +59,7 @@ func (s *Server) PrivatePool() (name string, domains uint32) {
 	s.FSM.Read(func(st *raftfsm.State) {
 		pools := poolsInOrder(st)
 		if i := slices.IndexFunc(pools, func(p *build.Pool) bool { return p.Lane == build.LaneHouse }); i >= 0 {
-			name, domains = pools[i].Name, showPool(pools[i], st.Workers()).Domains
+			name, domains = pools[i].Name, showPool(pools[i], st.Workers(), st.Suspended).Domains
 		}
 	})
 	return name, domains

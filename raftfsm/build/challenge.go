@@ -79,8 +79,8 @@ func (m *Claim) Challengeable() Outcome {
 	return Outcome{}
 }
 
-// contestField lists the workers that may sit on a challenge's panel. They are present
-// and have the old stake. Domains that took part in the build and the challenger's
+// contestField lists the workers that may sit on a challenge's panel. They are present,
+// not suspended, and have the old stake. Domains that took part in the build and the challenger's
 // operator are left out. On the platform "host", only classes of machines that had the
 // delivered result are asked, because another root file system may give another result
 // honestly.
@@ -91,7 +91,7 @@ func (e *Env) contestField(m *Claim, requester ID, operator string) Field {
 		alike := m.Platform != PlatformHost || slices.ContainsFunc(m.Classes, func(class string) bool { return e.Rules.alike(class, w.Class) })
 		mine := operator != "" && w.Operator == operator
 		serves := w.Serves(requester) || e.Rules.Has(RuleLeasedValidateForAll)
-		if e.takesWork(w) && w.Offers(m.Platform) && serves && alike && !took && !mine && e.wholeStake(w) >= m.Stake && e.accepts(w.ID) >= m.Stake {
+		if e.takesWork(w) && !e.suspended(w.ID) && w.Offers(m.Platform) && serves && alike && !took && !mine && e.wholeStake(w) >= m.Stake && e.accepts(w.ID) >= m.Stake {
 			members = append(members, w)
 		}
 	}

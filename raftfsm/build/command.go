@@ -65,7 +65,8 @@ const (
 	TypeStartJob     Type = 46 // signed, with t coordinators' vouches: a CI job's account; since RulesOperated
 	TypeEndJob       Type = 47 // signed, CI job: gives its credits back; since RulesOperated
 
-	TypeHost Type = 48 // signed, worker: the machine that it runs on; since RulesAssured
+	TypeHost      Type = 48 // signed, worker: the machine that it runs on; since RulesAssured
+	TypeReinstate Type = 49 // signed, admin: ends a worker's suspension; since RuleSuspension
 )
 
 var typeNames = [...]string{
@@ -78,7 +79,7 @@ var typeNames = [...]string{
 	TypeLeaseBid: "lease bid", TypeTickets: "tickets", TypeCommunity: "community lease",
 	TypeJoinWorker: "join as worker", TypeCIRule: "CI rule", TypeReserveToken: "reserve token", TypeStartJob: "start job", TypeEndJob: "end job",
 	TypeRevoke: "revoke", TypeRotate: "rotate", TypeChallenge: "challenge", TypeHandover: "handover", TypeRules: "rules", TypeLimit: "limit",
-	TypeKind: "kind", TypeHost: "host",
+	TypeKind: "kind", TypeHost: "host", TypeReinstate: "reinstate",
 	TypeJoin: "join", TypeReady: "ready", TypeRemove: "remove", TypeEndorse: "endorse",
 }
 

@@ -49,6 +49,8 @@ type Env struct {
 	Accepts func(worker ID) escrow.Credits
 	// Kind is what kind of machine a worker is, or "". Nil stands for a farm without kinds.
 	Kind func(worker ID) string
+	// Suspended says that a worker is suspended from the work of private pools. Nil stands for nobody.
+	Suspended func(worker ID) bool
 	// census caches the result of counted for the life of the Env.
 	census *Census
 	// Sold notes what a build was paid, and Sales returns what builds of the pool's workers

@@ -63,6 +63,15 @@ func (b *Build) votesMissing(o oddResult) int {
 	return max(0, min(enough-o.with, enough-o.against, b.fullPanel()*o.with-o.against))
 }
 
+// tieVotes is 1 if a confirmed result has as many votes as the judged one. Each would contradict the other,
+// and neither could be delivered.
+func (b *Build) tieVotes(o oddResult, judged ID) int {
+	if b.Rules.Has(RuleNeverContradicted) && b.confirms(o) && o.with == len(slices.DeleteFunc(b.votes(), func(a *Attempt) bool { return a.Result() != judged })) {
+		return 1
+	}
+	return 0
+}
+
 // confirms says that more domains of its kind have an odd result than can collude.
 func (b *Build) confirms(o oddResult) bool { return o.with > int(b.Kinds.Colluders) }
 
@@ -86,7 +95,7 @@ func (b *Build) askKinds(e *Env, judged ID) bool {
 		return false
 	}
 	for _, o := range b.oddResults(judged) {
-		if n := b.votesMissing(o); n > 0 && b.seatKind(e, o.kind, n) {
+		if n := max(b.votesMissing(o), b.tieVotes(o, judged)); n > 0 && b.seatKind(e, o.kind, n) {
 			return true
 		}
 	}

@@ -190,20 +190,23 @@ func (b *Build) drawBuilder(e *Env, seed [32]byte) {
 	if b.OpenedAt == 0 {
 		b.OpenedAt = e.Now
 	}
+	b.noteSuspended(e)
 	b.Names, b.NextName = draw.Domains(seed, b.Eligible), 0
 	b.nextMachine(e)
 }
 
 // nextMachine awards the build to the next idle worker of the permutation that has not
-// failed it before. If there is none, the build waits for another draw.
+// failed it before. If there is none, the build waits for another draw. A suspended worker
+// builds only if no other is left.
 func (b *Build) nextMachine(e *Env) {
 	tried := map[ID]bool{}
 	for i := range b.Attempts {
 		tried[b.Attempts[i].Worker] = true
 	}
-	fresh := false
+	fresh, trusted := false, false
 	for _, c := range b.Eligible {
 		fresh = fresh || !tried[c.Worker]
+		trusted = trusted || !tried[c.Worker] && !b.standsBy(c)
 	}
 	if !fresh {
 		b.conclude(e, Failed, "every machine that could have built it gave up")
@@ -213,7 +216,7 @@ func (b *Build) nextMachine(e *Env) {
 		c := b.Names[b.NextName]
 		b.NextName++
 		w := e.Worker(c.Worker)
-		if w == nil || !w.Idle() || !w.Serves(b.Requester) || tried[c.Worker] {
+		if w == nil || !w.Idle() || !w.Serves(b.Requester) || tried[c.Worker] || trusted && b.standsBy(c) {
 			continue
 		}
 		if hold, ok := b.hold(e, c.Worker, uint64(len(b.Attempts)), "builder"); ok {

@@ -25,6 +25,7 @@ import "slices"
 //	Opening              all opened or mismatched  Agreed, Recheck or Unsampled
 //	                     unsampled, hit a limit    Committed, since rules 7
 //	Recheck              all opened or silent      NonDeterministic or Panel
+//	                     no panel left, house      Judged by a majority, since rules 9; or a panel of one or two
 //	Panel                all opened or silent      Judged, NonDeterministic, EnvironmentDependent, Unverified
 //	                     an odd result has a kind  same state, with seats of that kind
 //	Challenged           beacon                    Panel; too few there: Undecided

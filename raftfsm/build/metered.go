@@ -28,10 +28,14 @@ func (b *Build) metered(e *Env, rate escrow.Credits) escrow.Credits {
 
 // medianMillis is the median of the times that builder and validators measured for
 // their first builds. Of an even number it takes the lower one in the middle. Each time
-// counts up to the timeout. Of a cancelled build the farm time since its start counts.
+// counts up to the timeout, and under RuleMeteredByFarmTime up to the farm time from the
+// run's start to its commitment. Of a cancelled build the farm time since its start counts.
 func (b *Build) medianMillis() int64 {
 	if a := b.Builder(); a != nil && b.Verdict == Cancelled && a.StartedAt > 0 {
 		return min(b.VerdictAt-a.StartedAt, b.Terms.TimeoutMillis)
+	}
+	if b.Rules.Has(RuleMeteredByFarmTime) {
+		return min(b.workedMillis(), b.Terms.TimeoutMillis)
 	}
 	var times []int64
 	for _, a := range b.parties() {

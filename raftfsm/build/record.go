@@ -310,6 +310,9 @@ type Build struct {
 	// says that validators were drawn because the builder did not deliver. Both only under RulesGuarded.
 	Ceiling  escrow.Credits
 	KeptBack bool
+	// Suspended are the eligible workers that were suspended when Eligible was fixed, in its order. The list
+	// never changes in place. Only under RuleSuspension.
+	Suspended []ID
 }
 
 // Code is the canonical encoding.
@@ -364,6 +367,9 @@ func (b *Build) Code(c *wire.Coder) {
 	if b.Rules.Has(RuleCeiling) {
 		b.Ceiling.Code(c)
 		c.Bool(&b.KeptBack)
+	}
+	if b.Rules.Has(RuleSuspension) {
+		wire.List(c, &b.Suspended, MaxWorkers, (*wire.Coder).Bytes32)
 	}
 }
 

@@ -162,7 +162,7 @@ func (b *Build) convict(judged ID) {
 	}
 	confirmed := b.confirmedOdd(judged)
 	for _, a := range b.parties() {
-		if r := b.again(a.Worker); a.strays(judged) && !a.among(confirmed) && r != nil && r.Result() == a.Result() {
+		if a.strays(judged) && !a.among(confirmed) && b.repeated(a) {
 			a.Slashed = true
 		}
 	}
@@ -272,7 +272,7 @@ func (b *Build) wages(e *Env, a *Attempt) escrow.Credits {
 			return b.earned(e, a)
 		}
 	case NonDeterministic, EnvironmentDependent:
-		if b.Delivers && right && b.seenElsewhere(a) {
+		if b.Delivers && (right || b.displaced(a)) && b.seenElsewhere(a) {
 			return b.bidPrice(e)
 		}
 	}

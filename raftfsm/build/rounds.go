@@ -25,7 +25,7 @@ func (b *Build) drawSeats(e *Env, seed [32]byte) {
 			others = append(others, c)
 		}
 	}
-	b.Names, b.NextName = draw.Domains(seed, others), 0
+	b.Names, b.NextName = b.suspendedLast(draw.Domains(seed, others)), 0
 	b.State = Drawn
 	for seat := uint32(1); seat <= b.Terms.Validators; seat++ {
 		if !b.fillSeat(e, RoundFirst, seat) {
@@ -48,10 +48,13 @@ func (b *Build) fillSeat(e *Env, round Round, seat uint32) bool {
 	return false
 }
 
-// seat gives a seat to a worker, unless it is away or lacks the stake.
+// seat gives a seat to a worker, unless it is away, lacks the stake, or is suspended and the seat is a panel's.
 func (b *Build) seat(e *Env, round Round, seat uint32, c Candidate) bool {
 	w := e.Worker(c.Worker)
 	if w == nil || w.Absent || !b.Rules.Has(RuleLeasedValidateForAll) && !w.Serves(b.Requester) { // a leased worker validates for all
+		return false
+	}
+	if round == RoundPanel && b.standsBy(c) {
 		return false
 	}
 	hold, ok := b.seatHold(e, w, round)
@@ -295,11 +298,14 @@ func (b *Build) decideRecheck(e *Env) {
 }
 
 // callPanel calls a panel of the next names in the permutation. Its size is the largest
-// odd number of at most 2k+1, and at least 3. It starts some time after the first
-// round.
+// odd number of at most 2k+1, and at least 3 unless it only breaks a tie. It starts some
+// time after the first round.
 func (b *Build) callPanel(e *Env) {
-	seats := panelOf(b.Terms.Validators, len(b.Names)-int(b.NextName))
-	if seats < 3 {
+	left := len(b.Names) - int(b.NextName)
+	seats := panelOf(b.Terms.Validators, left)
+	if b.breaksTie(e, left) {
+		seats = left
+	} else if seats < leastPanel {
 		b.noPanel(e)
 		return
 	}
@@ -321,6 +327,9 @@ func (b *Build) noPanel(e *Env) {
 		b.conclude(e, Undecided, "fewer than three of those that were drawn were there")
 		return
 	}
+	if b.deliverMajority(e) {
+		return
+	}
 	if e.house() {
 		b.deliverBuilders(e, EnvironmentDependent, "results differ between machines, and too few other machines are left to decide")
 		return
@@ -335,7 +344,11 @@ func (b *Build) seatPanel(e *Env) {
 	for seated < b.PanelSeats && b.fillSeat(e, RoundPanel, seated+1) {
 		seated++
 	}
-	if seated < 3 {
+	if b.breaksTie(e, int(seated)) {
+		b.PanelSeats = seated
+		return
+	}
+	if seated < leastPanel {
 		b.dismiss(e)
 		b.noPanel(e)
 		return

@@ -97,6 +97,10 @@ const (
 	RuleCacheKnowsTools   = Rule(RulesAssured) // an earlier result answers a submission only while some worker has its tools, and not if it is contradicted
 	RuleHostsNamed        = Rule(RulesAssured) // a worker says on which machine it runs, and transcript and summary have that
 	RuleFailedRowsLeftOut = Rule(RulesAssured) // the files of a shift's failed rows are no subjects of its summary
+	RuleNeverContradicted = Rule(RulesAssured) // no result is delivered that more machines contradict than confirm
+	RuleMajorityDecides   = Rule(RulesAssured) // a majority decides in a private pool that has no panel left
+	RuleSuspension        = Rule(RulesAssured) // a private pool suspends a worker that is found guilty, or outvoted again and again
+	RuleMeteredByFarmTime = Rule(RulesAssured) // a metered pool pays a claimed time only as far as the farm's clock saw it
 )
 
 // Has reports whether a version has a rule.

@@ -60,6 +60,13 @@ func (b *Build) decidePanel(e *Env) {
 	j := b.judgement()
 	switch j.Verdict {
 	case Unverified:
+		if opened < leastPanel && b.deliverMajority(e) {
+			return
+		}
+		if opened < leastPanel && opened == int(b.PanelSeats) { // all that were to break a tie have answered
+			b.noPanel(e)
+			return
+		}
 		reason := fmt.Sprintf("results differ, and only %d of the panel's seats were opened", opened)
 		if opened >= 3 {
 			reason = "results differ, and the panel's machines ran into the build's limits"
@@ -106,8 +113,17 @@ func (b *Build) deliverBuilders(e *Env, verdict State, reason string) {
 	b.deliver(e, verdict, a.Result(), reason)
 }
 
-// deliver sets the verdict and asks the first worker that has the result to upload it.
+// deliver ends the rounds with a verdict that delivers a result. Every such verdict comes through here.
 func (b *Build) deliver(e *Env, verdict State, result ID, reason string) {
+	if verdict != Agreed && verdict != Unsampled && b.Rules.Has(RuleNeverContradicted) && b.contradicted(result) {
+		b.deliverLargest(e, verdict, reason)
+		return
+	}
+	b.handOut(e, verdict, result, reason)
+}
+
+// handOut sets the verdict and asks the first worker that has the result to upload it.
+func (b *Build) handOut(e *Env, verdict State, result ID, reason string) {
 	b.State, b.Verdict, b.Reason, b.VerdictAt, b.Deadline = verdict, verdict, reason, e.Now, 0
 	b.Delivers, b.Delivered = true, result
 	b.nextUploader(e)

@@ -108,6 +108,7 @@ func (j *judge) life() {
 	j.unstaked()
 	j.ceiling()
 	j.keptBack()
+	j.suspended()
 	j.settled()
 	j.money()
 	j.clock()

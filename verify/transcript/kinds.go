@@ -69,6 +69,7 @@ type vote struct {
 // poll counts the votes of a build's attempts from the first on.
 type poll struct {
 	counted int // attempts
+	judged  int // runs with the judged result, of any kind or none
 	odd     []vote
 	votes   map[vote]int
 	ofKind  map[string]int
@@ -81,6 +82,9 @@ func (j *judge) count(p *poll, end int, judged [32]byte) {
 		a := at{&j.b.Attempts[p.counted], p.counted}
 		v := vote{j.kinds[a.Worker], a.result()}
 		p.asked[[2]string{v.kind, a.Domain}] = true
+		if a.Round != build.RoundRecheck && a.opened() && v.result == judged {
+			p.judged++
+		}
 		if v.kind == "" || a.Round == build.RoundRecheck || !a.opened() || a.limited() {
 			continue
 		}
@@ -92,11 +96,12 @@ func (j *judge) count(p *poll, end int, judged [32]byte) {
 	}
 }
 
-// open reports whether an odd result is neither confirmed nor refuted.
+// open reports whether an odd result is neither confirmed nor refuted, or is confirmed and ties with the
+// judged one (9.7).
 func (j *judge) open(p *poll, v vote) bool {
 	c, yes := int(j.b.Kinds.Colluders), p.votes[v]
 	no := p.ofKind[v.kind] - yes
-	return yes <= c && no <= c && no < j.fullPanel()*yes
+	return yes <= c && no <= c && no < j.fullPanel()*yes || j.has(build.RuleNeverContradicted) && yes > c && yes == p.judged
 }
 
 // hearKinds checks the panels of kinds and notes the odd results that they confirm. The farm seats

@@ -182,7 +182,7 @@ func (j *judge) wages(w at) escrow.Credits {
 			return j.debt(j.earned(w))
 		}
 	case build.NonDeterministic, build.EnvironmentDependent:
-		if !j.ending.delivers || !right {
+		if !j.ending.delivers || !right && !j.ending.displaced {
 			return 0
 		}
 		for i := range j.b.Attempts {

@@ -24,6 +24,8 @@ type ending struct {
 	// confirmed are the odd results that a kind of machine confirms; nil if no panel judged a result.
 	confirmed map[[32]byte]bool
 	kindFee   escrow.Credits
+	// displaced: the builder's result was to be delivered, and is contradicted.
+	displaced bool
 	// panelSeats and panelled are the required fields of a panel.
 	panelled   bool
 	panelSeats uint32
@@ -69,6 +71,7 @@ func (j *judge) validation() {
 		return
 	}
 	j.firstRound()
+	j.uncontradicted()
 }
 
 func (j *judge) deliver(verdict build.State, result [32]byte) {
@@ -140,7 +143,7 @@ func (j *judge) seats() bool {
 	}
 	w := j.attempts.winner
 	others := slices.DeleteFunc(slices.Clone(b.Eligible), func(c build.Candidate) bool { return c.Domain == w.Domain })
-	j.expectNames(names(seed, others))
+	j.expectNames(j.suspendedLast(names(seed, others)))
 	last := -1
 	holders := map[uint32]at{} // the last holder of each seat
 	for i, a := range j.attempts.seats {
@@ -293,18 +296,24 @@ func (j *judge) panel(parties []at) {
 	for _, a := range j.attempts.seats {
 		used = max(used, place(j.b.Names, a.Attempt))
 	}
-	size := panelSize(j.b.Terms.Validators, len(j.b.Names)-used-1)
-	if size < 3 {
+	left := len(j.b.Names) - used - 1
+	size, seated := panelSize(j.b.Terms.Validators, left), 0
+	switch {
+	case size >= 3:
+		seated = j.seatPanel(used, size)
+	case left > 0 && j.tied():
+		seated = j.seatPanel(used, left)
+	default:
 		j.noMore(j.attempts.panel, "fewer than three domains are left")
-		j.undecided()
-		return
 	}
-	seated := j.seatPanel(used, size)
-	if seated < 3 {
+	switch opened, _ := j.openedPanel(); {
+	case len(opened) < 3 && j.byMajority():
+		j.outvote(seated)
+	case seated < 3:
 		j.undecided()
-		return
+	default:
+		j.decide(parties)
 	}
-	j.decide(parties)
 }
 
 // panelSize returns the largest odd number that is at most 2k+1 and at most the number of domains
@@ -319,7 +328,7 @@ func panelSize(k uint32, left int) int {
 
 // seatPanel checks that the panel has the next names after the last used one. It returns how many
 // of its seats count: the last one of an even panel does not, and a panel of fewer than three is
-// not asked to build.
+// asked to build only to break a tie.
 func (j *judge) seatPanel(used, size int) int {
 	seated, last, replacing := 0, used, false
 	for _, a := range j.attempts.panel {
@@ -344,12 +353,13 @@ func (j *judge) seatPanel(used, size int) int {
 	expect(j, "Build.NextName", want, j.b.NextName)
 	counts := seated
 	switch {
+	case seated < 3 && j.tied():
 	case seated < 3:
 		counts = 0
 	case seated%2 == 0:
 		counts--
 	}
-	if seated >= 3 {
+	if counts > 0 {
 		j.ending.panelSeats = uint32(counts)
 	}
 	for _, a := range j.attempts.panel {

@@ -128,9 +128,15 @@ func (j *judge) worked() int64 {
 	return took
 }
 
-// median returns the median of the times that builder and validators measured, at most the timeout.
+// median returns the median of the times that builder and validators measured, each at most the timeout.
+// Since rules 9 each is also at most the farm time from its start to its commitment.
 func (j *judge) median() (took int64, measured bool) {
-	return j.medianOf(func(at) int64 { return j.b.Terms.TimeoutMillis })
+	return j.medianOf(func(a at) int64 {
+		if j.has(build.RuleMeteredByFarmTime) {
+			return min(a.CommittedAt-a.StartedAt, j.b.Terms.TimeoutMillis)
+		}
+		return j.b.Terms.TimeoutMillis
+	})
 }
 
 func (j *judge) medianOf(most func(at) int64) (took int64, measured bool) {

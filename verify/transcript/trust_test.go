@@ -205,7 +205,9 @@ func TestFacts(t *testing.T) {
 				t.Errorf("unsampled: %+v", f)
 			}
 		case build.Judged:
-			if alone := f.PanelSeats == 0 && f.Domains == f.Validators+1; !alone && (f.PanelSeats < 3 || f.Domains < 3) { // alone: only the builder hit a limit
+			alone := f.PanelSeats == 0 && f.Domains == f.Validators+1 // only the builder hit a limit
+			majority := f.Lane == build.LaneHouse && f.PanelSeats < 3 && f.Domains >= 2
+			if !alone && !majority && (f.PanelSeats < 3 || f.Domains < 3) {
 				t.Errorf("judged: %+v", f)
 			}
 		case build.Upheld, build.Refuted, build.Undecided:

@@ -713,7 +713,8 @@ type Pool struct {
 	Shares        string                 `protobuf:"bytes,8,opt,name=shares,proto3" json:"shares,omitempty"`       // the pool whose workers serve it too
 	Reserve       int64                  `protobuf:"varint,9,opt,name=reserve,proto3" json:"reserve,omitempty"`    // batch: the most an action, metered a core-second, costs
 	Metered       bool                   `protobuf:"varint,10,opt,name=metered,proto3" json:"metered,omitempty"`
-	Tools         []string               `protobuf:"bytes,20,rep,name=tools,proto3" json:"tools,omitempty"` // name the own tools of its present workers
+	Suspended     uint32                 `protobuf:"varint,11,opt,name=suspended,proto3" json:"suspended,omitempty"` // of the domains, those whose workers are all suspended
+	Tools         []string               `protobuf:"bytes,20,rep,name=tools,proto3" json:"tools,omitempty"`          // name the own tools of its present workers
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -816,6 +817,13 @@ func (x *Pool) GetMetered() bool {
 		return x.Metered
 	}
 	return false
+}
+
+func (x *Pool) GetSuspended() uint32 {
+	if x != nil {
+		return x.Suspended
+	}
+	return 0
 }
 
 func (x *Pool) GetTools() []string {
@@ -3457,6 +3465,9 @@ type Worker struct {
 	LeasedTo      []byte                 `protobuf:"bytes,13,opt,name=leased_to,json=leasedTo,proto3" json:"leased_to,omitempty"` // the only account whose builds it takes; empty: all
 	Kind          string                 `protobuf:"bytes,20,opt,name=kind,proto3" json:"kind,omitempty"`                         // of machine, as the admin says; empty: none
 	KindTooSmall  []*SmallKind           `protobuf:"bytes,21,rep,name=kind_too_small,json=kindTooSmall,proto3" json:"kind_too_small,omitempty"`
+	Suspended     bool                   `protobuf:"varint,22,opt,name=suspended,proto3" json:"suspended,omitempty"`                              // private pools give it work only where a verdict needs it
+	PenaltyPoints uint32                 `protobuf:"varint,23,opt,name=penalty_points,json=penaltyPoints,proto3" json:"penalty_points,omitempty"` // for wrong results
+	PenaltyBuild  []byte                 `protobuf:"bytes,24,opt,name=penalty_build,json=penaltyBuild,proto3" json:"penalty_build,omitempty"`     // the build that added points last
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3592,6 +3603,27 @@ func (x *Worker) GetKind() string {
 func (x *Worker) GetKindTooSmall() []*SmallKind {
 	if x != nil {
 		return x.KindTooSmall
+	}
+	return nil
+}
+
+func (x *Worker) GetSuspended() bool {
+	if x != nil {
+		return x.Suspended
+	}
+	return false
+}
+
+func (x *Worker) GetPenaltyPoints() uint32 {
+	if x != nil {
+		return x.PenaltyPoints
+	}
+	return 0
+}
+
+func (x *Worker) GetPenaltyBuild() []byte {
+	if x != nil {
+		return x.PenaltyBuild
 	}
 	return nil
 }
@@ -6276,7 +6308,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\fstore_outage\x18< \x01(\bR\vstoreOutage\x12 \n" +
 	"\vcoordinator\x18% \x01(\fR\vcoordinator\x12\x1c\n" +
 	"\tsignature\x18& \x01(\fR\tsignature\x12%\n" +
-	"\x0eroster_changes\x182 \x03(\fR\rrosterChanges\"\x90\x02\n" +
+	"\x0eroster_changes\x182 \x03(\fR\rrosterChanges\"\xae\x02\n" +
 	"\x04Pool\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04lane\x18\x02 \x01(\tR\x04lane\x12\x16\n" +
@@ -6288,7 +6320,8 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x06shares\x18\b \x01(\tR\x06shares\x12\x18\n" +
 	"\areserve\x18\t \x01(\x03R\areserve\x12\x18\n" +
 	"\ametered\x18\n" +
-	" \x01(\bR\ametered\x12\x14\n" +
+	" \x01(\bR\ametered\x12\x1c\n" +
+	"\tsuspended\x18\v \x01(\rR\tsuspended\x12\x14\n" +
 	"\x05tools\x18\x14 \x03(\tR\x05tools\"\"\n" +
 	"\fPoolsRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"Z\n" +
@@ -6536,7 +6569,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\fstore_behind\x18\x0f \x01(\bR\vstoreBehind\"\x10\n" +
 	"\x0eWorkersRequest\"=\n" +
 	"\x0fWorkersResponse\x12*\n" +
-	"\aworkers\x18\x01 \x03(\v2\x10.gavel.v1.WorkerR\aworkers\"\x93\x03\n" +
+	"\aworkers\x18\x01 \x03(\v2\x10.gavel.v1.WorkerR\aworkers\"\xfd\x03\n" +
 	"\x06Worker\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -6553,7 +6586,10 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\amin_fee\x18\f \x01(\x03R\x06minFee\x12\x1b\n" +
 	"\tleased_to\x18\r \x01(\fR\bleasedTo\x12\x12\n" +
 	"\x04kind\x18\x14 \x01(\tR\x04kind\x129\n" +
-	"\x0ekind_too_small\x18\x15 \x03(\v2\x13.gavel.v1.SmallKindR\fkindTooSmall\"i\n" +
+	"\x0ekind_too_small\x18\x15 \x03(\v2\x13.gavel.v1.SmallKindR\fkindTooSmall\x12\x1c\n" +
+	"\tsuspended\x18\x16 \x01(\bR\tsuspended\x12%\n" +
+	"\x0epenalty_points\x18\x17 \x01(\rR\rpenaltyPoints\x12#\n" +
+	"\rpenalty_build\x18\x18 \x01(\fR\fpenaltyBuild\"i\n" +
 	"\tSmallKind\x12\x12\n" +
 	"\x04pool\x18\x01 \x01(\tR\x04pool\x12\x16\n" +
 	"\x06domain\x18\x02 \x01(\tR\x06domain\x12\x18\n" +

@@ -120,7 +120,8 @@ Who builds, and what you pay:
     by lot, and the others stay unverified.
   - If the results differ, all build once more. If they still differ, a panel of
     more workers decides. A worker whose result is judged wrong loses its stake,
-    and you still get the right result.
+    and you still get the right result. In a small private farm the majority
+    decides.
   - --budget is the most that you pay for everything. It is taken from your
     account first, and you get back what is left.
   - In a batch pool the price is fixed when the epoch ends, which can be after

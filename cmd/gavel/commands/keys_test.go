@@ -63,7 +63,7 @@ var speaking = map[string]string{
 	"cluster status": "", "cluster rules": "", "cluster handover": "", "cluster remove": "second",
 	"cluster invite": "", "ci add": "app", "ci list": "", "ci remove": "app", "ci logout": "",
 	"keys history": "", "keys revoke": "alice", "keys rotate": "alice own",
-	"worker list": "", "worker drain": "worker-1", "worker remove": "worker-1", "worker kind": "worker-1 epyc",
+	"worker list": "", "worker drain": "worker-1", "worker remove": "worker-1", "worker kind": "worker-1 epyc", "worker reinstate": "worker-1",
 }
 
 // Every command that speaks to a farm takes --key, and uses it: with a key that is not there it ends

@@ -14,12 +14,18 @@ import (
 	"gavel/api/client"
 	"gavel/cmd/gavel/commands"
 	"gavel/lab/kit/promised"
+	"gavel/raftfsm/build"
 )
 
 // Every released command has its flags, with their types, short forms and defaults, so scripts
 // that people wrote for a release still work.
 func TestPromisedCommands(t *testing.T) {
-	promised.Lines(t, "../../..", "commands", append(commandLines(commands.Root()), laboratoryLines(t)...))
+	lines := append(commandLines(commands.Root()), laboratoryLines(t)...)
+	// The default of this flag is the newest rules, which were 8 in a release.
+	if attack := `gavel lab attack --rules (uint32) = "%d"`; slices.Contains(lines, fmt.Sprintf(attack, build.NewestRules)) {
+		lines = append(lines, fmt.Sprintf(attack, build.RulesGuarded))
+	}
+	promised.Lines(t, "../../..", "commands", lines)
 }
 
 // commandLines describes each command, by each of its names, with all its flags, and the

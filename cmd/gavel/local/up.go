@@ -158,9 +158,10 @@ func up(ctx context.Context, c *cobra.Command, dir farmdir.Dir, want *founding.S
 		}
 		return err
 	}
-	if shortage := farm.settings.Shortage(farm.parties); shortage != "" {
+	if shortage := farm.settings.Shortage(int(farm.pool.Domains)); shortage != "" {
 		say("%s", shortage)
 	}
+	say("%s", founding.PoolDecides(farm.pool, farm.rules).Says)
 	switch s := farm.settings; {
 	case s.Direct:
 		say("Bazel gets direct answers and results before their verdicts: run gavel confirm --strict after it. --direct=false ends the direct answers")

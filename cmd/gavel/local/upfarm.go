@@ -26,6 +26,7 @@ import (
 	"gavel/cmd/gavel/founding"
 	"gavel/coordinator"
 	"gavel/internal/format"
+	"gavel/raftfsm/build"
 	"gavel/sandbox/slack"
 	"gavel/verify/keys"
 )
@@ -43,7 +44,8 @@ type upFarm struct {
 	stdin     *os.File        // the nodes' standard input: they stop when it ends
 	leash     *os.File        // its write end
 	again     bool            // nodes that die are started again
-	parties   int             // independent ones among the workers, when the farm was ready
+	pool      *gavelv1.Pool   // with which the farm was made, when it was ready
+	rules     build.Rules     // at that time
 	hangups   <-chan struct{} // one for each SIGHUP
 	nodes     []*nodeProcess
 	deaths    chan *nodeProcess // one message for each node
@@ -362,7 +364,7 @@ func (f *upFarm) pollReady(ctx context.Context) error {
 		if info, err := c.Info(ctx); err == nil && info.Ready {
 			workers, err := c.Farm().Workers(ctx, &gavelv1.WorkersRequest{})
 			if err == nil && f.allIn(workers.Workers) {
-				f.parties = parties(info.Pools)
+				f.pool, f.rules = firstPool(info.Pools), build.Rules(info.Rules)
 				return nil
 			}
 		}
@@ -388,14 +390,14 @@ func (f *upFarm) allIn(workers []*gavelv1.Worker) bool {
 	return in >= f.settings.Workers-int(f.gone.Load())
 }
 
-// parties counts the independent ones that take builds in the pool with which the farm was made.
-func parties(pools []*gavelv1.Pool) int {
+// firstPool returns the pool with which the farm was made.
+func firstPool(pools []*gavelv1.Pool) *gavelv1.Pool {
 	for _, p := range pools {
 		if p.Name == founding.PoolName {
-			return int(p.Domains)
+			return p
 		}
 	}
-	return 0
+	return &gavelv1.Pool{}
 }
 
 func (p *nodeProcess) how() string {

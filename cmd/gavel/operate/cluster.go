@@ -18,6 +18,7 @@ import (
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/cluster"
+	"gavel/cmd/gavel/founding"
 	"gavel/cmd/gavel/joining"
 	"gavel/raftfsm/build"
 )
@@ -34,6 +35,8 @@ type ClusterReport struct {
 	Nodes    []clusterNodeReport `json:"nodes"`
 	// Changing says what a change of members waits for; empty if none is under way.
 	Changing string `json:"changing"`
+	// Decides says for each pool what it can decide if results differ.
+	Decides []founding.Decides `json:"decides"`
 }
 
 type clusterNodeReport struct {
@@ -89,7 +92,10 @@ same hash. Then come its standing and its address:
   ready      has them, and waits for the next group key
   member     counts
   removing   was removed, and counts until the next group key
-  leaving    serves only the builds that began with it`,
+  leaving    serves only the builds that began with it
+
+A line for each pool says what it can and cannot decide if results differ, with
+the workers that take work now.`,
 		Args: cli.Wants(),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
 			f, err := cluster.Connect(ctx, dir, key)
@@ -115,6 +121,9 @@ same hash. Then come its standing and its address:
 				Cluster: hex.EncodeToString(id[:]), GroupKey: hex.EncodeToString(info.GroupKey),
 				LogURL: info.LogUrl, Leader: answer.Leader, Term: answer.Term, Rules: max(info.Rules, uint32(build.RulesFirst)), Nodes: []clusterNodeReport{},
 				Changing: cluster.Changing(answer.Nodes),
+			}
+			for _, p := range info.Pools {
+				r.Decides = append(r.Decides, founding.PoolDecides(p, build.Rules(r.Rules)))
 			}
 			for _, n := range answer.Nodes {
 				r.Nodes = append(r.Nodes, clusterNodeReport{Name: n.Name, State: n.State, Index: n.Index, StateHash: hex.EncodeToString(n.StateHash), Standing: cmp.Or(n.Standing, "member"), Address: n.Address, StoreTrouble: n.StoreTrouble})
@@ -157,6 +166,9 @@ func (r *ClusterReport) write(out io.Writer) error {
 		if n.StoreTrouble != "" {
 			fmt.Fprintf(w, "%s: %s\n", n.Name, n.StoreTrouble)
 		}
+	}
+	for _, d := range r.Decides {
+		fmt.Fprintln(w, d.Says)
 	}
 	if r.Changing != "" {
 		fmt.Fprintf(w, "under way: %s\n", r.Changing)

@@ -112,7 +112,7 @@ it away. At 16 MiB the worker renames the file to NAME.1 by itself.`,
 	c.Flags().StringVar(&config, "config", "", "the worker's configuration `FILE`")
 	given.add(c)
 	tetherFlag(c, &tethered)
-	c.AddCommand(joining.WorkerCommand(), workerListCommand(), workerDrainCommand(), workerRemoveCommand(), workerKindCommand())
+	c.AddCommand(joining.WorkerCommand(), workerListCommand(), workerDrainCommand(), workerRemoveCommand(), workerKindCommand(), workerReinstateCommand())
 	return c
 }
 

@@ -25,9 +25,10 @@ func workerListCommand() *cobra.Command {
 		Use:   "list",
 		Short: "list the farm's workers and what they do",
 		Long: `Lists the workers that have registered, with their operators and machines, and
-what they do: idle, busy, draining (it takes no new work) or absent (it does not
-answer). "1/2" says that it has answered all but one assignment, and runs two
-builds at once. The last column is its kind of machine, if it has one.
+what they do: idle, busy, draining (it takes no new work), absent (it does not
+answer) or suspended (it sent wrong results: see gavel worker reinstate). "1/2"
+says that it has answered all but one assignment, and runs two builds at once.
+The last column is its kind of machine, if it has one.
 
   gavel worker list --farm farm`,
 		Args: cli.Wants(),
@@ -60,6 +61,7 @@ builds at once. The last column is its kind of machine, if it has one.
 				fmt.Fprintln(w)
 			}
 			err = w.Flush()
+			saySuspended(term, shown)
 			saySmallKinds(term, shown)
 			return err
 		}),

@@ -1,0 +1,51 @@
+package founding
+
+import (
+	"fmt"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/api/words"
+	"gavel/raftfsm/build"
+)
+
+// Decides says what a pool can decide if the results of a build with the usual validators differ.
+type Decides struct {
+	Pool string `json:"pool"`
+	// Independent counts the machines, or operators, that take work. Suspended ones are not among them.
+	Independent int `json:"independent"`
+	// By is nothing (no build is verified), comparison (a difference is only noticed), majority or panel.
+	By   string `json:"by"`
+	Says string `json:"says"`
+}
+
+// PoolDecides says what a pool of this size can and cannot decide under a version of the rules.
+func PoolDecides(p *gavelv1.Pool, rules build.Rules) Decides {
+	const panel = 1 + usualValidators + 3
+	n, private := int(p.Domains-p.Suspended), p.Lane == build.LaneHouse.String()
+	d := Decides{Pool: p.Name, Independent: n}
+	switch {
+	case n >= panel:
+		d.By, d.Says = "panel", "a panel decides if results differ, and can find a worker guilty"
+		if private && !rules.Has(build.RuleSuspension) {
+			d.Says += fmt.Sprintf(". Under rules %d a guilty worker goes on working: switch with gavel cluster rules newest", rules)
+		}
+	case !private && n == panel-1:
+		d.By, d.Says = "panel", fmt.Sprintf("a panel decides only builds with --validators 1. The usual %d validators need %d", usualValidators, panel)
+	case !private:
+		d.By, d.Says = "nothing", fmt.Sprintf("no build can be verified, so all are refused. A pool with prices needs %d", panel)
+	case p.Domains < 2:
+		d.By, d.Says = "nothing", "no build can be verified, so all are refused. A comparison needs 2, a majority 3"
+	case p.Domains == 2:
+		d.By, d.Says = "comparison", "a build with --validators 1 shows that results differ, but not which is right: the builder's is delivered as not reproducible. A majority needs 3"
+	case !rules.Has(build.RuleMajorityDecides):
+		d.By, d.Says = "comparison", fmt.Sprintf("a build shows that results differ, but under rules %d only a panel decides which is right, and that needs %d. A majority decides after gavel cluster rules newest", rules, panel)
+	default:
+		d.By, d.Says = "majority", fmt.Sprintf("a majority outvotes one wrong worker. Two that agree on a wrong result can win, and finding a worker guilty takes a panel, which needs %d", panel)
+	}
+	size := words.Count(n, "independent "+p.Domain)
+	if p.Suspended > 0 {
+		size += fmt.Sprintf(" and %d suspended", p.Suspended)
+	}
+	d.Says = fmt.Sprintf("pool %s has %s: %s", p.Name, size, d.Says)
+	return d
+}

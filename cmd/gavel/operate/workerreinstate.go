@@ -1,0 +1,55 @@
+package operate
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"gavel/api/client"
+	"gavel/cmd/gavel/cli"
+)
+
+func workerReinstateCommand() *cobra.Command {
+	var dir, key string
+	c := &cobra.Command{
+		Use:   "reinstate NAME",
+		Short: "let a suspended worker take work again",
+		Long: `Ends the suspension of a worker, and clears its penalty points. A private pool
+suspends a worker that is found guilty of a wrong result, or that is outvoted
+again and again. It then works only where a verdict needs it.
+
+  gavel worker reinstate worker-3 --farm farm
+
+Find the cause first: gavel worker list names the last such build, and gavel diff
+shows how its results differ. A worker with other tools than the rest is outvoted
+too.
+
+This needs the admin's key, keys/admin in the farm's directory.`,
+		Args: cli.Wants("NAME"),
+		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
+			f, err := client.ConnectAdmin(ctx, dir, key)
+			if err != nil {
+				return err
+			}
+			defer f.Close()
+			if err := f.Reinstate(ctx, args[0]); err != nil {
+				return cli.NotDone("nothing was changed", err)
+			}
+			cli.NewTerminal(c).Say("%s is not suspended, and has no penalty points", cli.Visible(args[0]))
+			return nil
+		}),
+	}
+	cli.FarmFlag(c, &dir)
+	cli.AdminKeyFlag(c, &key)
+	return c
+}
+
+// saySuspended says why each suspended worker gets no work, and what lets it back.
+func saySuspended(term *cli.Terminal, workers []*client.Worker) {
+	for _, w := range workers {
+		if w.Suspended && w.State != client.WorkerRemoved {
+			term.Say("%s is suspended for wrong results, last in build %.12s. It works only where a verdict needs it. The admin lets it back with: %s",
+				cli.Visible(w.Name), w.PenaltyBuild, cli.Visible(w.Reinstate))
+		}
+	}
+}

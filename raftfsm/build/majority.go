@@ -1,0 +1,125 @@
+package build
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"gavel/internal/assurance"
+)
+
+// This file has RuleNeverContradicted and RuleMajorityDecides. docs/PROTOCOL.md, 9.7, states them.
+
+// votes lists the runs that say something about the result: the opened ones that are no recheck and
+// hit no limit. Each is of another machine.
+func (b *Build) votes() (out []*Attempt) {
+	for i := range b.Attempts {
+		if a := &b.Attempts[i]; a.Round != RoundRecheck && a.State == AttemptOpened && !a.limited() {
+			out = append(out, a)
+		}
+	}
+	return out
+}
+
+// repeated says that a worker's recheck has its first result.
+func (b *Build) repeated(a *Attempt) bool {
+	r := b.again(a.Worker)
+	return r != nil && r.Result() == a.Result()
+}
+
+// mostCommon returns the result that most runs have, of equally common ones the earliest.
+func mostCommon(runs []*Attempt) (result ID, count int) {
+	counts := map[ID]int{}
+	for _, a := range runs {
+		counts[a.Result()]++
+	}
+	for _, a := range runs {
+		if n := counts[a.Result()]; n > count {
+			result, count = a.Result(), n
+		}
+	}
+	return result, count
+}
+
+// contradicted says that readers would refuse a result, because too many machines agree on another.
+func (b *Build) contradicted(result ID) bool {
+	a := assurance.Assurance{Verdict: assurance.NotReproducible}
+	a.Confirmations, a.Contradictions = assurance.Tally(result, b.runs())
+	return a.Meets(assurance.Order{}) != nil
+}
+
+// deliverLargest ends a build whose verdict would deliver a contradicted result. A verdict that confirms
+// none delivers that of the largest group instead. A panel's judgement is never turned round.
+func (b *Build) deliverLargest(e *Env, verdict State, reason string) {
+	largest, count := mostCommon(slices.DeleteFunc(b.votes(), func(a *Attempt) bool { return a.Slashed || b.changes(a) }))
+	switch {
+	case verdict == Judged || count == 0:
+	case !b.contradicted(largest):
+		b.handOut(e, verdict, largest, reason+"; the result that most machines have is delivered")
+		return
+	case b.random(): // as where time stamps coincide in pairs
+		b.handOut(e, NonDeterministic, largest, b.flaky(reason))
+		return
+	}
+	b.conclude(e, Unverified, "results differ, and at least as many machines agree on another result as on the one that would be delivered")
+}
+
+// displaced says that the builder's result was to be delivered and gave way to that of a larger group.
+// The builder is paid all the same, so that others gain nothing by agreeing against it.
+func (b *Build) displaced(a *Attempt) bool {
+	if !b.Rules.Has(RuleNeverContradicted) || !b.contradicted(a.Result()) {
+		return false
+	}
+	judged, ok := b.judged()
+	return !ok || a.Result() == judged || a.among(b.confirmedOdd(judged))
+}
+
+// byMajority says that a majority decides the build if no panel can.
+func (b *Build) byMajority(e *Env) bool {
+	return b.Rules.Has(RuleMajorityDecides) && e.house() && b.Contest == nil
+}
+
+// majority returns the result of more than half of the votes, and of two at least. Builder and
+// validators count for it only if they have repeated it.
+func (b *Build) majority() (result ID, ok bool) {
+	votes := b.votes()
+	all := len(votes)
+	result, count := mostCommon(slices.DeleteFunc(votes, func(a *Attempt) bool { return a.Round == RoundFirst && !b.repeated(a) }))
+	return result, count > 1 && 2*count > all
+}
+
+// breaksTie says that a panel of one or two seats is asked, because the parties have no majority.
+func (b *Build) breaksTie(e *Env, seats int) bool {
+	if !b.byMajority(e) || seats < 1 || seats >= leastPanel {
+		return false
+	}
+	_, decided := b.majority()
+	return !decided
+}
+
+// deliverMajority delivers the majority's result. It returns false if there is none.
+func (b *Build) deliverMajority(e *Env) bool {
+	result, ok := b.majority()
+	if !ok || !b.byMajority(e) {
+		return false
+	}
+	const most = 4 // names, so that the reason fits into the record
+	var outvoted []string
+	with, all := 0, 0
+	for i := range b.Attempts {
+		a := &b.Attempts[i]
+		if a.Round == RoundRecheck || a.State != AttemptOpened && a.State != AttemptMismatched {
+			continue
+		}
+		if all++; a.State == AttemptOpened && a.Result() == result {
+			with++
+		} else if w := e.Peek(a.Worker); w != nil {
+			outvoted = append(outvoted, w.Name)
+		}
+	}
+	if n := len(outvoted); n > most {
+		outvoted = append(outvoted[:most], fmt.Sprintf("%d more", n-most))
+	}
+	b.deliver(e, Judged, result, fmt.Sprintf("results differed; %d of %d machines have this result and outvoted %s", with, all, strings.Join(outvoted, ", ")))
+	return true
+}

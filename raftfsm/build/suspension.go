@@ -1,0 +1,95 @@
+package build
+
+import (
+	"slices"
+
+	"gavel/raftfsm/wire"
+)
+
+// This file has RuleSuspension: a private pool has no stake, so a worker that sends wrong results loses
+// its work instead. docs/PROTOCOL.md, 9.7, has the odds for an honest worker.
+
+// The penalty points that a build gives a worker.
+const (
+	// SuspensionPoints suspend a worker. A guilty verdict gives as many.
+	SuspensionPoints = 25
+	// pointsRepeated are for an outvoted result that the worker repeated, which chance hardly ever does.
+	pointsRepeated = 10
+	// pointsOutvoted are for any other outvoted result. A flaky build gives an honest worker one in about 15 builds.
+	pointsOutvoted = 3
+	// pointsConfirmed are for a result that others confirmed. They keep bad luck from adding up.
+	pointsConfirmed = -1
+)
+
+// Reinstate ends a worker's suspension and clears its penalty points. Sender is the admin.
+type Reinstate struct{ Worker ID }
+
+// Code is the canonical encoding.
+func (m *Reinstate) Code(c *wire.Coder) { c.Bytes32(&m.Worker) }
+
+// Points calls add with the penalty points that a settled build of a private pool gives to each worker.
+// challenged is the build that a challenge is about, or nil if the farm state does not have it.
+func (b *Build) Points(challenged *Build, add func(worker ID, points int)) {
+	for i := range b.Attempts {
+		if a := &b.Attempts[i]; a.Slashed {
+			add(a.Worker, SuspensionPoints)
+		}
+	}
+	right := b.Delivered
+	switch b.Verdict {
+	case Agreed, Judged:
+	case Upheld, Refuted:
+		right, _ = b.judged()
+	default:
+		return
+	}
+	votes := b.votes()
+	if b.limits(right) || slices.ContainsFunc(votes, func(a *Attempt) bool { return a.Result() == right && b.changes(a) }) {
+		return // the judged result itself depends on chance
+	}
+	guilt := SuspensionPoints
+	for _, a := range votes {
+		switch {
+		case a.Result() == right:
+			add(a.Worker, pointsConfirmed)
+		case b.repeated(a):
+			add(a.Worker, pointsRepeated)
+		default:
+			add(a.Worker, pointsOutvoted)
+			guilt = pointsRepeated // only a unanimous panel finds guilty
+		}
+	}
+	if b.Verdict == Refuted && challenged != nil && !challenged.limits(challenged.Delivered) {
+		for _, i := range challenged.Agreeing() {
+			add(challenged.Attempts[i].Worker, guilt)
+		}
+	}
+}
+
+// suspended says that a worker is suspended from the pool's work now.
+func (e *Env) suspended(worker ID) bool {
+	return e.house() && e.Suspended != nil && e.Suspended(worker)
+}
+
+// noteSuspended records which of the eligible workers are suspended.
+func (b *Build) noteSuspended(e *Env) {
+	b.Suspended = nil
+	for _, c := range b.Eligible {
+		if b.Rules.Has(RuleSuspension) && e.suspended(c.Worker) {
+			b.Suspended = append(b.Suspended, c.Worker)
+		}
+	}
+}
+
+// standsBy says that a worker was suspended when the eligible set was fixed. It then builds or
+// validates only if no other worker can, and sits on no panel.
+func (b *Build) standsBy(c Candidate) bool { return slices.Contains(b.Suspended, c.Worker) }
+
+// suspendedLast moves the suspended workers to the end of a permutation.
+func (b *Build) suspendedLast(names []Candidate) []Candidate {
+	if len(b.Suspended) == 0 {
+		return names
+	}
+	last := slices.DeleteFunc(slices.Clone(names), func(c Candidate) bool { return !b.standsBy(c) })
+	return append(slices.DeleteFunc(names, b.standsBy), last...)
+}

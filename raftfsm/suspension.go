@@ -1,0 +1,97 @@
+package raftfsm
+
+import (
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+)
+
+// penalty is the record of a worker that has penalty points for wrong results in a private pool.
+type penalty struct {
+	Worker ID
+	Points uint32 // 1 to build.SuspensionPoints
+	Build  ID     // that added points last
+}
+
+// Code is the canonical encoding.
+func (p *penalty) Code(c *wire.Coder) {
+	c.Bytes32(&p.Worker)
+	c.U32(&p.Points)
+	c.Bytes32(&p.Build)
+}
+
+func (ps *participants) codePenalties(c *wire.Coder) {
+	codeByID(c, &ps.penalties, MaxAccounts, func(p *penalty) ID { return p.Worker })
+}
+
+// penalise gives the workers of a build that has settled their points.
+func (s *State) penalise(b *build.Build) {
+	if pool, _ := s.markets.pool(b.Terms.Pool); pool.Lane != build.LaneHouse || !b.Rules.Has(build.RuleSuspension) {
+		return
+	}
+	var challenged *build.Build
+	if b.Contest != nil {
+		challenged, _ = s.builds.build(b.Contest.Build)
+	}
+	b.Points(challenged, func(worker ID, points int) { s.participants.addPoints(worker, b.ID, points) })
+}
+
+// addPoints changes a worker's points. Those of a suspended worker stay until it is reinstated.
+func (ps *participants) addPoints(worker, by ID, points int) {
+	p := ps.penalties[worker]
+	switch {
+	case p == nil && points < 0, ps.suspended(worker):
+		return
+	case p == nil:
+		p = &penalty{Worker: worker}
+		ps.penalties[worker] = p
+	}
+	if points > 0 {
+		p.Build = by
+	}
+	if p.Points = uint32(min(max(0, int(p.Points)+points), build.SuspensionPoints)); p.Points == 0 {
+		delete(ps.penalties, worker)
+	}
+	ps.touch(kindPenalty, worker)
+}
+
+func (ps *participants) suspended(worker ID) bool {
+	p := ps.penalties[worker]
+	return p != nil && p.Points >= build.SuspensionPoints
+}
+
+// reinstate clears a worker's points.
+func (ps *participants) reinstate(m *build.Reinstate) build.Outcome {
+	if ps.workers[m.Worker] == nil {
+		return build.Refuse(build.CodeUnknownAccount, "%s is not a registered worker (gavel worker list shows them)", ps.name(m.Worker))
+	}
+	delete(ps.penalties, m.Worker)
+	ps.touch(kindPenalty, m.Worker)
+	return build.Outcome{Subject: m.Worker}
+}
+
+// standsBy says that a worker of a pool is suspended, and that the pool has others to build.
+func (s *State) standsBy(pool *build.Pool, w *build.Worker) bool {
+	if pool.Lane != build.LaneHouse || !s.Suspended(w.ID) {
+		return false
+	}
+	for _, o := range s.participants.everyWorker() {
+		if o.In(pool) && !o.Absent && !o.Draining && !s.Suspended(o.ID) {
+			return true
+		}
+	}
+	return false
+}
+
+// Suspended says that private pools give a worker no work while they can do without it, until the admin
+// reinstates it.
+func (s *State) Suspended(worker ID) bool { return s.participants.suspended(worker) }
+
+// PenaltyPoints returns a worker's points for wrong results, and the build that added some last.
+func (s *State) PenaltyPoints(worker ID) (points uint32, by ID) { return s.participants.points(worker) }
+
+func (ps *participants) points(worker ID) (points uint32, by ID) {
+	if p := ps.penalties[worker]; p != nil {
+		return p.Points, p.Build
+	}
+	return 0, ID{}
+}

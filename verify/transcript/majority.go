@@ -1,0 +1,173 @@
+package transcript
+
+import (
+	"slices"
+
+	"gavel/raftfsm/build"
+)
+
+// This file has PROTOCOL 9.7. It is implemented from that text, without calling the state machine.
+
+// recheckOf returns the opened recheck of an attempt's worker.
+func (j *judge) recheckOf(a at) (at, bool) {
+	for _, r := range j.attempts.rechecks {
+		if r.Worker == a.Worker && r.opened() {
+			return r, true
+		}
+	}
+	return at{}, false
+}
+
+// wavers reports whether a worker's recheck differs from its first result.
+func (j *judge) wavers(a at) bool {
+	r, ok := j.recheckOf(a)
+	return ok && j.differs(a, r)
+}
+
+// opened returns all opened runs but rechecks, in the order of the attempts.
+func (j *judge) opened() (out []at) {
+	for i := range j.b.Attempts {
+		if a := (at{&j.b.Attempts[i], i}); a.opened() && a.Round != build.RoundRecheck {
+			out = append(out, a)
+		}
+	}
+	return out
+}
+
+// contradicted reports whether two or more machines, and no fewer than have a result, agree on another one.
+func (j *judge) contradicted(result [32]byte) bool {
+	with, against := 0, map[[32]byte]int{}
+	for _, a := range j.opened() {
+		if a.result() == result {
+			with++
+		} else if !a.limited() && !j.wavers(a) {
+			against[a.result()]++
+		}
+	}
+	for _, n := range against {
+		if n >= max(2, with) {
+			return true
+		}
+	}
+	return false
+}
+
+// uncontradicted replaces a contradicted result by that of the largest group, or by none.
+func (j *judge) uncontradicted() {
+	e := &j.ending
+	if !j.has(build.RuleNeverContradicted) || !e.delivers || !j.contradicted(e.result) {
+		return
+	}
+	e.displaced = e.result == j.attempts.winner.result()
+	runs := j.opened()
+	steady := slices.DeleteFunc(slices.Clone(runs), func(a at) bool { return a.limited() || j.wavers(a) || e.slashed[a.index] })
+	sizes, most := map[[32]byte]int{}, 0
+	for _, a := range steady {
+		sizes[a.result()]++
+		most = max(most, sizes[a.result()])
+	}
+	first := slices.IndexFunc(steady, func(a at) bool { return sizes[a.result()] == most })
+	switch {
+	case e.verdict == build.Judged || first < 0:
+	case !j.contradicted(steady[first].result()):
+		e.result = steady[first].result()
+		return
+	case slices.ContainsFunc(runs, j.wavers):
+		e.verdict, e.result = build.NonDeterministic, steady[first].result()
+		return
+	}
+	e.verdict, e.delivers, e.result = build.Unverified, false, [32]byte{}
+}
+
+// byMajority reports whether a majority decides where no panel can.
+func (j *judge) byMajority() bool {
+	return j.has(build.RuleMajorityDecides) && j.house && j.b.Contest == nil
+}
+
+// majority returns the result that two or more machines have, and more than half of those whose run ended.
+// Builder and validators count for it only if their recheck has it too.
+func (j *judge) majority(runs []at) (result [32]byte, ok bool) {
+	ended, votes := 0, map[[32]byte]int{}
+	for _, a := range runs {
+		if !a.opened() || a.limited() {
+			continue
+		}
+		ended++
+		if r, ok := j.recheckOf(a); a.Round == build.RoundPanel || ok && r.result() == a.result() {
+			votes[a.result()]++
+		}
+	}
+	for result, n := range votes {
+		if n >= 2 && 2*n > ended {
+			return result, j.byMajority()
+		}
+	}
+	return result, false
+}
+
+// tied reports whether a panel of one or two seats is asked.
+func (j *judge) tied() bool {
+	if !j.byMajority() {
+		return false
+	}
+	_, decided := j.majority(j.firstParties())
+	return !decided
+}
+
+// outvote ends a build of a house pool of whose panel fewer than three seats opened. seated is how many
+// were asked.
+func (j *judge) outvote(seated int) {
+	opened, _ := j.openedPanel()
+	if result, ok := j.majority(j.opened()); ok {
+		j.deliver(build.Judged, result)
+	} else if len(opened) < seated {
+		j.ending.verdict = build.Unverified
+	} else {
+		j.deliverBuilders(build.EnvironmentDependent)
+	}
+}
+
+// suspended checks the list of suspended workers, and that they worked only where nobody else could.
+func (j *judge) suspended() {
+	b := j.b
+	if len(b.Suspended) == 0 {
+		return
+	}
+	var listed [][32]byte
+	others := map[[32]byte]bool{}
+	for _, c := range b.Eligible {
+		if j.house && b.Contest == nil && slices.Contains(b.Suspended, c.Worker) {
+			listed = append(listed, c.Worker)
+		} else {
+			others[c.Worker] = true
+		}
+	}
+	if !slices.Equal(listed, b.Suspended) {
+		j.deviatef("Build.Suspended", "eligible workers of a house pool, in their order", "%d workers", len(b.Suspended))
+	}
+	for _, a := range j.attempts.builders {
+		delete(others, a.Worker)
+	}
+	if w := j.attempts.winner; w != nil && slices.Contains(listed, w.Worker) && len(others) > 0 {
+		j.deviate(w.field("Worker"), "a builder that is not suspended", show(w.Worker))
+	}
+	for _, a := range j.attempts.panel {
+		if slices.Contains(listed, a.Worker) {
+			j.deviate(a.field("Worker"), "a panel seat that is not suspended", show(a.Worker))
+		}
+	}
+	j.notChecked("that %d eligible workers were suspended: that follows from earlier builds", len(b.Suspended))
+}
+
+// suspendedLast returns a permutation with the suspended workers at its end.
+func (j *judge) suspendedLast(names []build.Candidate) []build.Candidate {
+	var front, back []build.Candidate
+	for _, c := range names {
+		if slices.Contains(j.b.Suspended, c.Worker) {
+			back = append(back, c)
+		} else {
+			front = append(front, c)
+		}
+	}
+	return append(front, back...)
+}
