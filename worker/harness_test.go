@@ -309,6 +309,11 @@ func (b *bench) open() {
 	}
 	b.w.toolbox = &toolbox{
 		stamp: func() string { return b.tools.Load().stamp }, fingerprint: func() (string, error) { return b.tools.Load().fingerprint, nil },
+		wait: func(ctx context.Context) bool {
+			for *b.tools.Load() == *b.w.toolbox.last.Load() && pause(ctx, 10*time.Millisecond) {
+			}
+			return ctx.Err() == nil
+		},
 		walk: func(context.Context) {}, changed: b.w.nudge, log: log,
 	}
 	b.w.toolbox.last.Store(b.tools.Load())

@@ -61,10 +61,11 @@ const (
 
 	// rootsEvery is how often the runner is asked which roots it offers.
 	rootsEvery = 30 * time.Second
-	// toolsEvery is how often the worker asks whether the machine's tools have changed. While they
-	// keep changing, the time doubles up to toolsEveryMost.
-	toolsEvery     = 250 * time.Millisecond
-	toolsEveryMost = 8 * time.Second
+	// toolsSettle is how long the worker lets a change of the machine's tools finish before it looks. The
+	// time doubles up to toolsSettleMost, until nothing has changed for toolsQuiet.
+	toolsSettle     = 25 * time.Millisecond
+	toolsSettleMost = 8 * time.Second
+	toolsQuiet      = 2 * time.Second
 	// housekeepEvery is how often outputs that are no longer wanted are removed.
 	housekeepEvery = time.Minute
 

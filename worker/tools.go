@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"gavel/internal/format"
 	"gavel/internal/toolstamp"
@@ -34,7 +35,8 @@ func (t tools) class(rules build.Rules) string {
 type toolbox struct {
 	stamp       func() string
 	fingerprint func() (string, error)
-	walk        func(context.Context) // looks for changes that stamp misses, until the context ends
+	wait        func(context.Context) bool // until stamp may have changed; false if the context has ended
+	walk        func(context.Context)      // looks for changes that stamp misses, until the context ends
 	changed     func()
 	log         *slog.Logger
 
@@ -63,11 +65,13 @@ func (b *toolbox) look() tools {
 // watch looks at the tools until ctx ends. Each change becomes an entry of the farm's log, so it
 // looks less often while they keep changing.
 func (b *toolbox) watch(ctx context.Context) {
-	for wait := toolsEvery; pause(ctx, wait); {
-		if before := *b.last.Load(); b.look() != before {
-			wait = min(2*wait, toolsEveryMost)
-		} else {
-			wait = toolsEvery
+	gap := toolsSettle
+	for quiet := time.Now(); b.wait(ctx); quiet = time.Now() {
+		if gap = min(2*gap, toolsSettleMost); time.Since(quiet) >= toolsQuiet {
+			gap = toolsSettle
+		}
+		if pause(ctx, gap) {
+			b.look()
 		}
 	}
 }
@@ -76,7 +80,8 @@ func (b *toolbox) watch(ctx context.Context) {
 func (w *worker) openToolbox(ctx context.Context, runner sandbox.Runner) (closeIt func() error, err error) {
 	host, shown := runner.(*native.Runner)
 	b := &toolbox{
-		stamp: func() string { return "" }, walk: func(context.Context) {}, changed: w.nudge, log: w.log,
+		stamp: func() string { return "" }, wait: func(context.Context) bool { return false }, walk: func(context.Context) {},
+		changed: w.nudge, log: w.log,
 		fingerprint: func() (string, error) { return engine.Fingerprint(context.WithoutCancel(ctx), w.config.Sandbox, shown) },
 	}
 	closeIt = func() error { return nil }
@@ -85,7 +90,8 @@ func (w *worker) openToolbox(ctx context.Context, runner sandbox.Runner) (closeI
 		if err != nil {
 			return closeIt, err
 		}
-		b.stamp, b.walk, closeIt = watcher.Stamp, watcher.Walk, func() error { watcher.Close(); return nil }
+		b.stamp, b.wait, b.walk = watcher.Stamp, watcher.Wait, watcher.Walk
+		closeIt = func() error { watcher.Close(); return nil }
 	}
 	t := tools{stamp: b.stamp()} // first, so that a change in between is noticed
 	t.fingerprint, err = b.fingerprint()

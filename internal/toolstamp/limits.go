@@ -12,9 +12,9 @@ const (
 	// walkFirst is when the first slow walk begins, so that it does not delay a start.
 	walkFirst = time.Minute
 	// The walk pauses for walkPause after walkBatch files, and for walkRest at its end. With 150,000
-	// files it begins every 11 minutes, and takes about 0.1 % of a processor.
+	// files it begins every 15 minutes, and takes about 0.2 % of a processor on average.
 	walkBatch = 500
-	walkPause = 200 * time.Millisecond
+	walkPause = time.Second
 	walkRest  = 10 * time.Minute
 	// walkLevels ends the walk of a tree that is mounted within itself.
 	walkLevels = 128

@@ -77,8 +77,11 @@ func (w *Watcher) walk(pause func() bool) {
 	note := func() {
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		w.note(newest)
-		w.saveOrWarn()
+		before := w.times
+		if w.note(newest); w.times != before {
+			w.saveOrWarn()
+			w.signal()
+		}
 	}
 	files, goOn := 0, true
 	r := reader{config: &w.config, enter: func(string) {}, seen: map[fileID]int{}}

@@ -14,6 +14,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"log/slog"
+	"os"
 	"sync"
 	"time"
 
@@ -48,6 +49,8 @@ type Times struct {
 // Watcher keeps the stamp of a machine's tools up to date.
 type Watcher struct {
 	config Config
+	wake   chan struct{} // holds a token when the stamp may have changed
+	file   *os.File      // owns events; nil without it
 
 	mu      sync.Mutex
 	events  int // the inotify instance, or -1 without one
@@ -60,10 +63,16 @@ type Watcher struct {
 
 // Open makes the first quick scan. times are those that Save stored last.
 func Open(c Config, times Times) (*Watcher, error) {
-	w := &Watcher{config: c, times: times, saved: times}
+	w := &Watcher{config: c, wake: make(chan struct{}, 1), times: times, saved: times}
 	var err error
 	if w.events, err = unix.InotifyInit1(unix.IN_NONBLOCK | unix.IN_CLOEXEC); err != nil {
 		w.events = -1
+	} else {
+		w.file = os.NewFile(uintptr(w.events), "inotify")
+		if raw, err := w.file.SyscallConn(); err == nil {
+			// Read calls the function whenever events arrive, until Close. Stamp reads them.
+			go func() { _ = raw.Read(func(uintptr) bool { w.signal(); return false }) }()
+		}
 	}
 	if times.Since == 0 {
 		w.times.Since = time.Now().UnixNano()
@@ -84,7 +93,7 @@ func (w *Watcher) Close() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.events >= 0 {
-		_ = unix.Close(w.events) // nothing was written
+		_ = w.file.Close() // nothing was written
 	}
 	w.events = -1
 }
@@ -94,16 +103,40 @@ func (w *Watcher) Close() {
 func (w *Watcher) Stamp() string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	every := scanEvery
-	if w.blind {
-		every = scanBlindEvery
-	}
-	if w.drain() || time.Since(w.scanned) >= every {
+	if w.drain() || w.untilScan() <= 0 {
 		w.scan()
 		w.saveOrWarn()
 	}
 	sum := sha256.Sum256(fmt.Appendf(nil, "%x %d %s", w.quick, w.times.Newest, w.config.Fixed))
 	return hex.EncodeToString(sum[:8])
+}
+
+// Wait returns true when the stamp may have changed, and false when ctx has ended.
+func (w *Watcher) Wait(ctx context.Context) bool {
+	w.mu.Lock()
+	due := w.untilScan()
+	w.mu.Unlock()
+	select {
+	case <-ctx.Done():
+	case <-w.wake:
+	case <-time.After(due):
+	}
+	return ctx.Err() == nil
+}
+
+func (w *Watcher) signal() {
+	select {
+	case w.wake <- struct{}{}:
+	default:
+	}
+}
+
+// untilScan returns when a quick scan is due without an event. w.mu is held.
+func (w *Watcher) untilScan() time.Duration {
+	if w.blind {
+		return scanBlindEvery - time.Since(w.scanned)
+	}
+	return scanEvery - time.Since(w.scanned)
 }
 
 // drain discards the kernel's events, and reports whether there were any. w.mu is held.

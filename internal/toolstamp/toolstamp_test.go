@@ -1,6 +1,7 @@
 package toolstamp
 
 import (
+	"context"
 	"errors"
 	"log/slog"
 	"os"
@@ -157,6 +158,25 @@ func TestAnUpgradeIsOneChange(t *testing.T) {
 	m.scanned = time.Time{}
 	if upgraded := m.Stamp(); m.walked() != upgraded {
 		t.Error("the walk changes the stamp again")
+	}
+}
+
+func TestWaitReturnsAtAChange(t *testing.T) {
+	m := newMachine(t)
+	ctx, cancel := context.WithTimeout(t.Context(), scanEvery/2)
+	defer cancel()
+	for _, name := range []string{"usr/bin/cc", "usr/bin/cc", "usr/include/a/b/deep.h"} {
+		before := m.Stamp()
+		for len(m.wake) > 0 {
+			<-m.wake
+		}
+		m.tick()
+		if m.write(name, "two"); name != "usr/bin/cc" {
+			m.walk(func() bool { return true })
+		}
+		if !m.Wait(ctx) || m.Stamp() == before {
+			t.Fatalf("the change of %s is not noticed", name)
+		}
 	}
 }
 
