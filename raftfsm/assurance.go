@@ -22,6 +22,5 @@ func (s *State) Meets(b *build.Build, o assurance.Order) error {
 
 // KnowsWithdrawalsSince reports whether the state lists every withdrawal since a farm time.
 func (s *State) KnowsWithdrawalsSince(farmMillis int64) bool {
-	v := s.withdrawals
-	return v.Count == uint64(len(v.List)) || v.List[0].FarmMillis < farmMillis
+	return s.withdrawals.completeSince(farmMillis)
 }

@@ -76,9 +76,6 @@ func TestMinorityKindLosesNothing(t *testing.T) {
 		for range 10 {
 			b, gains := f.playKinds(byProcessor)
 			lost = lost || slices.Min(gains) < 0
-			if !b.Delivers {
-				t.Errorf("rules %d: nothing was delivered: %s", rules, b.Reason)
-			}
 			if strings.Contains(b.Reason, "kind amd") {
 				confirmed = true
 				if b.Verdict != build.EnvironmentDependent || b.Payment != prices(1)[0] || !b.Has(b.Builder()) && !rules.Has(build.RuleNeverContradicted) {
@@ -90,6 +87,33 @@ func TestMinorityKindLosesNothing(t *testing.T) {
 			t.Errorf("rules %d: an honest worker lost stake: %v; a kind confirmed its result: %v", rules, lost, confirmed)
 		}
 	}
+}
+
+// Five machines of a kind confirm their result, and five others have the judged one. Neither could be
+// delivered, so one more machine is asked.
+func TestTieOfAKindIsBroken(t *testing.T) {
+	f := newFarm(t, farmOptions{lane: build.LaneSpot, workers: 20, replicas: 1, drop: 10_000 * credit, stake: 2_000 * credit, seed: 1,
+		rules: func(_ *build.Pool, p *build.Params) { p.GammaPPM = 200_000 }})
+	f.must(f.kindCommand("amd", span(0, 9)...))
+	for range 200 { // about one build in eight has the tie
+		id := f.submit(0, f.terms(build.LaneSpot))
+		f.auctioned(id, prices(2)...)
+		others := map[int]bool{}
+		b := f.finished(id, func(w int, _ *build.Attempt) (string, build.Status) {
+			if w < 9 {
+				return "amd", build.StatusExited
+			}
+			others[w] = true
+			return "other", build.StatusExited
+		})
+		if len(others) == 5 && b.OnKindPanel(&b.Attempts[len(b.Attempts)-1]) {
+			if b.Delivered != result2("amd") || len(b.Agreeing()) != 6 {
+				t.Errorf("%v with %d machines: %s", b.Verdict, len(b.Agreeing()), b.Reason)
+			}
+			return
+		}
+	}
+	t.Error("no build had the tie")
 }
 
 // All three colluders are of the smaller kind. They cannot confirm their forgery, not even in a

@@ -84,6 +84,11 @@ func (v *withdrawals) of(id ID) (Withdrawal, bool) {
 	return v.List[i], true
 }
 
+// completeSince reports whether the list has every withdrawal since a farm time.
+func (v *withdrawals) completeSince(farmMillis int64) bool {
+	return v.Count == uint64(len(v.List)) || v.List[0].FarmMillis < farmMillis
+}
+
 // add withdraws what a challenge has refuted, and returns the item for the log.
 func (v *withdrawals) add(b *build.Build, panel ID) *WithdrawalItem {
 	x := b.Contest
