@@ -202,6 +202,12 @@ func (s *scene) savedPageChecks(t *testing.T) {
 	b.drop(other)
 	b.checked("bad", "NOT verified: "+markupName, "no subject has")
 	b.staysText()
+	worker := parts[slices.IndexFunc(parts, func(p string) bool { return strings.HasPrefix(filepath.Base(p), "worker-") && strings.HasSuffix(p, ".pub") })]
+	b.press("#forget", "")
+	b.do(chromedp.SetUploadFiles(chromedp.CSS("#choose"), []string{worker, strings.TrimSuffix(worker, ".pub") + ".sigstore.json"}))
+	b.shows("#held", ".pub")
+	b.drop(file)
+	b.checked("genuine", "genuine, but only its signer's word: binary")
 
 	// With a network, and without a login, it checks what the log shows of a build.
 	b.setOffline(false)
