@@ -71,6 +71,7 @@ type party struct {
 // farm is a cluster of one coordinator with the keys of all participants, served on the
 // loopback address. The test plays Raft and the coordinator's loops.
 type farm struct {
+	rules     build.Rules
 	t         *testing.T
 	server    *Server
 	fsm       *raftfsm.FSM
@@ -102,9 +103,12 @@ func check(t *testing.T, err error) {
 	}
 }
 
-func newFarm(t *testing.T) *farm {
+func newFarm(t *testing.T) *farm { return newFarmUnder(t, 0) }
+
+// newFarmUnder is newFarm under the given rules; 0 means the first.
+func newFarmUnder(t *testing.T, rules build.Rules) *farm {
 	t.Helper()
-	f := &farm{t: t, archive: make(map[build.ID]*build.Build)}
+	f := &farm{t: t, rules: rules, archive: make(map[build.ID]*build.Build)}
 	var err error
 	f.seal, err = seal.GenerateKey()
 	check(t, err)
@@ -173,7 +177,7 @@ func workerName(i int) string { return fmt.Sprintf("worker-%d", i+1) }
 func (f *farm) genesis() *raftfsm.Genesis {
 	c, public := keyOf("coordinator"), f.seal.Public()
 	g := &raftfsm.Genesis{
-		Name: "test", Currency: "credits", Simulated: true, Params: build.DefaultParams(), Drop: 10_000 * escrow.One,
+		Name: "test", Currency: "credits", Simulated: true, Rules: f.rules, Params: build.DefaultParams(), Drop: 10_000 * escrow.One,
 		Pools: []build.Pool{
 			{Name: "house", Lane: build.LaneHouse, Domain: build.DomainMachine},
 			{Name: "spot", Lane: build.LaneSpot, Domain: build.DomainOperator},

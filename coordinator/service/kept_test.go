@@ -172,7 +172,7 @@ func TestNothingWaitsForWhatWasSwept(t *testing.T) {
 
 // The summary of a shift with a failed row follows from the shift's ends, so they are kept too.
 func TestTheLogDoesNotWaitForSweptEnds(t *testing.T) {
-	f := newFarm(t)
+	f := newFarmUnder(t, build.NewestRules)
 	p := newProject(t, "int main(){}")
 	shift, blobs, err := action.NewShift([]*action.Action{&p.action})
 	check(t, err)

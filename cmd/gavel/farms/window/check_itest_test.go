@@ -202,7 +202,9 @@ func (s *scene) savedPageChecks(t *testing.T) {
 	b.drop(other)
 	b.checked("bad", "NOT verified: "+markupName, "no subject has")
 	b.staysText()
-	worker := parts[slices.IndexFunc(parts, func(p string) bool { return strings.HasPrefix(filepath.Base(p), "worker-") && strings.HasSuffix(p, ".pub") })]
+	worker := parts[slices.IndexFunc(parts, func(p string) bool {
+		return strings.HasPrefix(filepath.Base(p), "worker-") && strings.HasSuffix(p, ".pub")
+	})]
 	b.press("#forget", "")
 	b.do(chromedp.SetUploadFiles(chromedp.CSS("#choose"), []string{worker, strings.TrimSuffix(worker, ".pub") + ".sigstore.json"}))
 	b.shows("#held", ".pub")
