@@ -83,15 +83,22 @@ func ToolsOf(class string) string {
 	return tools
 }
 
-// Tools returns the own tools of the pool's workers that take work, or nil if there is none.
-func (p *Pool) Tools(workers []*Worker) (tools []string) {
+// Tools returns the own tools of the pool's workers that take work. If none does, such as while all are drained
+// for an upgrade, it returns those of all. It is nil for a pool in which no worker has named its tools.
+func (p *Pool) Tools(workers []*Worker) []string {
+	var working, all []string
 	for _, w := range workers {
-		if t := ToolsOf(w.Class); t != "" && w.In(p) && !w.Absent && !w.Draining {
-			tools = append(tools, t)
+		if t := ToolsOf(w.Class); t != "" && w.In(p) {
+			if all = append(all, t); !w.Absent && !w.Draining && w.Offers(PlatformHost) {
+				working = append(working, t)
+			}
 		}
 	}
-	slices.Sort(tools)
-	return slices.Compact(tools)
+	if working == nil {
+		working = all
+	}
+	slices.Sort(working)
+	return slices.Compact(working)
 }
 
 // Order returns how well the terms want a result checked. Terms that sample also take a result that
