@@ -23,6 +23,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"gavel/api"
 	"gavel/api/client"
 	"gavel/api/client/farmdir"
 	"gavel/cas"
@@ -205,6 +206,7 @@ func (b *bazelFarm) verifyDownloads() {
 // startCoordinators starts the coordinators without workers.
 func (b *bazelFarm) startCoordinators() (stop func()) {
 	d := farmdir.Dir(b.f.Dir)
+	b.must(d.Trust(new(api.Options))) // fails at once for a farm of another draft of the rules
 	s, err := founding.ReadSettings(d)
 	b.must(err)
 	b.must(founding.WriteConfigs(d, s)) // they name the directory in which the farm was made

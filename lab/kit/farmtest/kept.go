@@ -16,7 +16,10 @@ func (f *Farm) HasAll(dir string) {
 	f.T.Helper()
 	var before, now market.LedgerReport
 	ReadJSON(f.T, filepath.Join(dir, "accounts.json"), &before)
-	now = *f.Conserved()
+	Eventually(f.T, func() bool { // at its start a farm builds the direct answers that have no verdict
+		now = *f.Conserved()
+		return !slices.ContainsFunc(now.Accounts, func(a market.AccountReport) bool { return a.Role == "escrow" })
+	}, "no build is under way")
 	if !slices.Equal(before.Accounts, now.Accounts) || before.Total != now.Total {
 		f.T.Errorf("accounts were %+v, are %+v", before, now)
 	}
