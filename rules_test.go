@@ -30,7 +30,7 @@ var rooms = []room{
 	{"docs/examples", []string{"api"}, nil},
 	// The contract's commands are canonical records of the leaves, and its client
 	// and the mapping of REAPI actions serve requesters and workers alike.
-	{"api", append([]string{"cas", "verify/attest"}, pureLeaves...), append([]string{"github.com/bazelbuild/remote-apis"}, protocol...)},
+	{"api", append([]string{"internal/assured", "cas", "verify/attest"}, pureLeaves...), append([]string{"github.com/bazelbuild/remote-apis"}, protocol...)},
 	// What a program does with a farm; it knows neither coordinator nor worker.
 	{"api/client", append([]string{"internal/assured", "api", "cas", "verify", "raftfsm", "sandbox"}, leaves...), append([]string{"github.com/opencontainers/go-digest", "golang.org/x/sys"}, protocol...)},
 	{"api/client/upload", append([]string{"api", "cas", "verify", "sandbox", "internal/gitconfig"}, leaves...), nil},
@@ -62,7 +62,7 @@ var rooms = []room{
 	{"internal/assurance", nil, nil},
 	{"internal/toolstamp", nil, []string{"golang.org/x/sys"}},
 	{"internal/assured", append([]string{"api/gavel"}, pureLeaves...), protocol},
-	{"internal/answers", []string{"raftfsm", "api", "coordinator/service", "internal/assurance"}, append([]string{"go.etcd.io/bbolt"}, protocol...)},
+	{"internal/answers", []string{"raftfsm", "api", "coordinator/members", "coordinator/service", "internal/assurance", "internal/assured"}, append([]string{"go.etcd.io/bbolt"}, protocol...)},
 	{"internal/format", nil, nil},
 	{"internal/localuser", nil, []string{"golang.org/x/sys", "google.golang.org/grpc"}},
 	{"raftfsm/build", pureLeaves[:5], nil},

@@ -2,32 +2,23 @@ package api
 
 import (
 	"context"
-	"errors"
-	"io"
 
 	"google.golang.org/grpc"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/assured"
 )
 
-// Given lists the builds of which this account may have been given a result since a farm time. The list is whole,
-// or there is an error.
-func (c *Client) Given(ctx context.Context, sinceMillis int64) (all []*gavelv1.GivenBuild, err error) {
+// Given lists the builds of which this account may have been given a result.
+func (c *Client) Given(ctx context.Context, in *gavelv1.GivenRequest) (all *gavelv1.GivenBuilds, err error) {
 	err = c.conn.each(ctx, gavelv1.Answers_Given_FullMethodName, 0, func(ctx context.Context, conn *grpc.ClientConn, opts []grpc.CallOption) error {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
-		all = nil
-		stream, err := gavelv1.NewAnswersClient(conn).Given(ctx, &gavelv1.GivenRequest{SinceMillis: sinceMillis}, opts...)
-		for err == nil {
-			var g *gavelv1.GivenBuild
-			if g, err = stream.Recv(); err == nil {
-				all = append(all, g)
-			}
+		stream, err := gavelv1.NewAnswersClient(conn).Given(ctx, in, opts...)
+		if err == nil {
+			all, err = assured.Merged(stream)
 		}
 		return err
 	})
-	if errors.Is(err, io.EOF) {
-		return all, nil
-	}
-	return nil, err
+	return all, err
 }

@@ -13,14 +13,15 @@ import (
 	"gavel/raftfsm/draw"
 )
 
-// openAnswers opens the record of the results that this coordinator gives.
+// openAnswers opens the record of the results that this coordinator gives. It must come before Raft's
+// file is made, which shows that the coordinator has run before.
 func (n *node) openAnswers() error {
-	book, err := answers.Open(filepath.Join(n.config.Dir, "given.db"))
+	book, err := answers.Open(filepath.Join(n.config.Dir, "given.db"), exists(filepath.Join(n.config.Dir, "raft.db")))
 	if err != nil {
 		return err
 	}
 	n.onStop(book.Close)
-	n.answers = &answers.Server{Book: book, CatchUp: n.followLeader}
+	n.answers = &answers.Server{Book: book}
 	return nil
 }
 
@@ -50,7 +51,7 @@ func (l *local) order(ctx context.Context) assurance.Order {
 	if api.HasToken(ctx) {
 		return assured.OrderOf(ctx)
 	}
-	pool, domains := l.node.service.PrivatePool()
+	pool, domains := l.node.service.PrivatePool(localValidators + 1)
 	t := build.Terms{Pool: pool, Validators: validatorsAmong(max(1, domains)), SamplePPM: l.config.samplePPM()}
 	return t.Order()
 }

@@ -174,6 +174,9 @@ func start(ctx context.Context, c Config, in Surroundings) (_ *node, err error) 
 	if err := n.openEvidence(ctx, g, signer, links, files); err != nil {
 		return nil, err
 	}
+	if err := n.openAnswers(); err != nil {
+		return nil, err
+	}
 	raft, err := n.openConsensus(g, links)
 	if err != nil {
 		return nil, err
@@ -274,9 +277,6 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 		Propose: raft, Peers: links, Sign: signer, Store: files.access, Archive: archive, Log: n.log, Combiner: n.fsm, Leader: raft,
 	})
 	if err != nil {
-		return err
-	}
-	if err := n.openAnswers(); err != nil {
 		return err
 	}
 	n.service = service.New(service.Config{

@@ -31,6 +31,13 @@ type Confirmed struct {
 	NotReproducible []Unconfirmed `json:"not_reproducible,omitempty"`
 	// NotRebuilt are the results that nobody built again.
 	NotRebuilt []Unconfirmed `json:"not_rebuilt,omitempty"`
+	// Nothing says that the account was given no result at all, not even from the cache.
+	Nothing bool `json:"nothing,omitempty"`
+	// Keyless says that programs without a key on this machine were given results that may not hold. They have
+	// another account, which was not looked at.
+	Keyless bool `json:"keyless,omitempty"`
+	// Partial says that a coordinator began its record of cache hits within that time, such as at its upgrade.
+	Partial bool `json:"partial,omitempty"`
 }
 
 // Fallen is a result that a client was given and that did not hold.
@@ -62,15 +69,13 @@ type Unconfirmed struct {
 // Add adds what became of another account's results.
 func (c *Confirmed) Add(o *Confirmed) {
 	c.Early, c.Builds, c.Unchecked = c.Early || o.Early, c.Builds+o.Builds, c.Unchecked+o.Unchecked
+	c.Nothing, c.Keyless, c.Partial = c.Nothing && o.Nothing, c.Keyless && o.Keyless, c.Partial || o.Partial
 	c.Fallen, c.NotReproducible, c.NotRebuilt = append(c.Fallen, o.Fallen...), append(c.NotReproducible, o.NotReproducible...), append(c.NotRebuilt, o.NotRebuilt...)
 }
 
-// ErrOtherKey is wrapped by an error of Confirm if the results that it should look at are probably another account's.
-var ErrOtherKey = errors.New("this key was given no results in that time, but Bazel without a proxy was: give --key FARM/keys/local")
-
 // Confirm waits until all builds that this account had in the last while have a verdict. It returns the
 // results that did not hold although the account may have been given them, those that were built with them, and
-// those that nobody has confirmed. It returns an error unless it could look at all of them.
+// those that nobody has confirmed. It returns an error if a coordinator or a build is missing.
 func (f *Farm) Confirm(ctx context.Context, since time.Duration) (*Confirmed, error) {
 	info, err := f.Info(ctx)
 	if err != nil {
@@ -82,7 +87,15 @@ func (f *Farm) Confirm(ctx context.Context, since time.Duration) (*Confirmed, er
 		return nil, err
 	}
 	out := &Confirmed{Early: info.Early || answers.GetDirect(), Fallen: []Fallen{}}
-	given, err := f.givenSince(ctx, from, out.Early)
+	list, err := f.Given(ctx, &gavelv1.GivenRequest{SinceMillis: from, WindowMillis: since.Milliseconds()})
+	if status.Code(err) == codes.Unimplemented {
+		return nil, refusal.Because(errors.New("the farm runs an earlier release, which does not record the results that it gives: upgrade its coordinators"))
+	}
+	if err != nil {
+		return nil, refusal.Plain(err)
+	}
+	out.Nothing, out.Keyless, out.Partial = !list.Some, list.Keyless, list.Partial
+	given, err := f.ended(ctx, list.Builds, out.Early)
 	if err != nil {
 		return nil, err
 	}
@@ -101,26 +114,18 @@ func (f *Farm) Confirm(ctx context.Context, since time.Duration) (*Confirmed, er
 	return out, nil
 }
 
-// givenSince returns the builds of which this account may have been given a result since a farm time, the oldest
-// first. It waits for their verdicts.
-func (f *Farm) givenSince(ctx context.Context, since int64, early bool) ([]*givenBuild, error) {
-	list, err := f.Given(ctx, since)
-	if status.Code(err) == codes.Unimplemented {
-		return nil, refusal.Because(errors.New("the farm runs an earlier release, which does not record the results that it gives: upgrade its coordinators"))
-	}
-	if status.Code(err) == codes.NotFound {
-		return nil, refusal.Because(ErrOtherKey)
-	}
-	if err != nil {
-		return nil, refusal.Plain(err)
-	}
-	var out []*givenBuild
+// ended waits for the verdicts of the builds whose results this account may have, and returns them, the oldest
+// first. early says that the farm gives results before their verdicts.
+func (f *Farm) ended(ctx context.Context, list []*gavelv1.GivenBuild, early bool) (out []*givenBuild, err error) {
 	for _, g := range list {
-		b, err := f.verdictOf(ctx, g.Build)
-		if err != nil {
+		b, early := g.Build, g.Early || early && f.owns(g.Build)
+		if !early && b.Verdict == "" {
+			continue // nobody has its result
+		}
+		if b, err = f.verdictOf(ctx, b); err != nil {
 			return nil, err
 		}
-		out = append(out, &givenBuild{Build: b, assurance: assured.Of(b), recorded: g.Early, early: g.Early || early && f.owns(b)})
+		out = append(out, &givenBuild{Build: b, assurance: assured.Of(b), recorded: g.Early, early: early})
 	}
 	slices.SortStableFunc(out, func(a, b *givenBuild) int { return cmp.Compare(a.SubmittedMillis, b.SubmittedMillis) })
 	return out, nil

@@ -31,7 +31,8 @@ func CheckTarget(dir string) error {
 	return nil
 }
 
-// Download writes the outputs of a build into the directory to, which must be new or empty.
+// Download writes the outputs of a build into the directory to, which must be new or empty. It writes a
+// withdrawn result too, as evidence, and then returns an error.
 func (f *Farm) Download(ctx context.Context, id [32]byte, to string) error {
 	if err := CheckTarget(to); err != nil {
 		return err
@@ -73,7 +74,7 @@ func (f *Farm) Download(ctx context.Context, id [32]byte, to string) error {
 		f.Tell("%s", line)
 	}
 	if len(b.WithdrawnBy) > 0 {
-		f.Tell("this result was withdrawn later, because challenge %x found another one", b.WithdrawnBy)
+		return fmt.Errorf("do not use these files: this result was withdrawn later, because challenge %x found another one", b.WithdrawnBy)
 	}
 	return nil
 }

@@ -171,6 +171,9 @@ func (s *Server) settle(id [32]byte, most escrow.Credits, spend func(escrow.Cred
 // earlier returns a build of the action that an earlier process with this key has submitted and
 // that still runs. The farm forgets after some minutes which request a build answered.
 func (s *Server) earlier(ctx context.Context, action build.ID) (id [32]byte, ok bool, err error) {
+	if UserIn(ctx).ID != (User{}).ID { // a build does not say for which user it runs
+		return id, false, nil
+	}
 	select {
 	case s.listing <- struct{}{}:
 		defer func() { <-s.listing }()

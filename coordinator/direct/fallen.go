@@ -3,7 +3,6 @@ package direct
 import (
 	"context"
 	"errors"
-	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -11,6 +10,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
+	"gavel/coordinator/members"
 	"gavel/raftfsm/build"
 )
 
@@ -46,21 +46,15 @@ func (d *Desk) Fallen(ctx context.Context, in *gavelv1.FallenRequest) (*gavelv1.
 }
 
 // askPeer asks another coordinator. One of an earlier release has given no direct answers.
-func askPeer(ctx context.Context, conn grpc.ClientConnInterface, in *gavelv1.FallenRequest) (*gavelv1.FallenAnswers, error) {
-	for begun := time.Now(); ; {
-		out, err := gavelv1.NewDirectClient(conn).FallenHere(ctx, in)
-		if status.Code(err) == codes.Unimplemented {
-			return nil, nil
-		}
-		if status.Code(err) != codes.Unavailable || time.Since(begun) > peerPatience {
-			return out, err
-		}
-		select {
-		case <-time.After(peerPause):
-		case <-ctx.Done():
-			return nil, err
-		}
+func askPeer(ctx context.Context, conn grpc.ClientConnInterface, in *gavelv1.FallenRequest) (out *gavelv1.FallenAnswers, err error) {
+	err = members.Patiently(ctx, func() (err error) {
+		out, err = gavelv1.NewDirectClient(conn).FallenHere(ctx, in)
+		return err
+	})
+	if status.Code(err) == codes.Unimplemented {
+		return nil, nil
 	}
+	return out, err
 }
 
 // FallenHere implements gavelv1.DirectServer.

@@ -16,7 +16,4 @@ const (
 	adoptTimeout = time.Minute
 	// lockTimeout is how long to wait for another process to close the book.
 	lockTimeout = time.Second
-	// peerPatience is how long to wait for a coordinator that does not answer, as it may be starting.
-	peerPatience = 3 * time.Second
-	peerPause    = 200 * time.Millisecond
 )

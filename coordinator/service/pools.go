@@ -53,14 +53,22 @@ func poolsInOrder(st *raftfsm.State) (out []*build.Pool) {
 	return out
 }
 
-// PrivatePool returns the first private pool, and the number of its domains that take work. name is "" if the
-// farm has none.
-func (s *Server) PrivatePool() (name string, domains uint32) {
+// PrivatePool returns the first private pool, and the number of its domains that take work, up to most. name is ""
+// if the farm has none.
+func (s *Server) PrivatePool(most int) (name string, domains uint32) {
 	s.FSM.Read(func(st *raftfsm.State) {
 		pools := poolsInOrder(st)
-		if i := slices.IndexFunc(pools, func(p *build.Pool) bool { return p.Lane == build.LaneHouse }); i >= 0 {
-			name, domains = pools[i].Name, showPool(pools[i], st.Workers(), st.Suspended).Domains
+		i := slices.IndexFunc(pools, func(p *build.Pool) bool { return p.Lane == build.LaneHouse })
+		if i < 0 {
+			return
 		}
+		var seen []string
+		for _, w := range st.Workers() {
+			if d := w.DomainIn(pools[i]); len(seen) < most && w.In(pools[i]) && !w.Absent && !w.Draining && !slices.Contains(seen, d) {
+				seen = append(seen, d)
+			}
+		}
+		name, domains = pools[i].Name, uint32(len(seen))
 	})
 	return name, domains
 }

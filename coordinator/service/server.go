@@ -192,7 +192,7 @@ func (s *Server) find(ctx context.Context, id build.ID) (*build.Build, error) {
 	if b := s.askArchives(ctx, id); b != nil {
 		return b, nil
 	}
-	if _, _, err := s.propose(ctx, nil); err != nil {
+	if err := s.CatchUp(ctx); err != nil {
 		return nil, status.Errorf(codes.Aborted, "build %x is not known here, and this coordinator may be behind: %v", id[:6], status.Convert(err).Message())
 	}
 	if b, err := s.findHere(ctx, id); b != nil || err != nil {
@@ -211,6 +211,12 @@ func (s *Server) askArchives(ctx context.Context, id build.ID) *build.Build {
 		}
 	}
 	return nil
+}
+
+// CatchUp returns when this coordinator has applied all that was committed before the call.
+func (s *Server) CatchUp(ctx context.Context) error {
+	_, _, err := s.propose(ctx, nil)
+	return err
 }
 
 // FindHere is Find without waiting and without other coordinators. It returns nil if this one lacks the build.

@@ -8,13 +8,14 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"time"
 
 	"gavel/raftfsm/build"
 )
 
 func open(t *testing.T, path string) *Book {
 	t.Helper()
-	b, err := Open(path)
+	b, err := Open(path, false)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -95,6 +96,22 @@ func TestBookSaysWhatItHasForgotten(t *testing.T) {
 	}
 }
 
+func TestBookKnowsWhenItBegan(t *testing.T) {
+	for _, upgraded := range []bool{false, true} {
+		path := filepath.Join(t.TempDir(), "given.db")
+		for _, ranBefore := range []bool{upgraded, true} { // its first start, and a later one
+			b, err := Open(path, ranBefore)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if b.Covers(time.Hour) == upgraded || !b.Covers(-time.Hour) {
+				t.Errorf("upgraded %v: it covers the last hour: %v", upgraded, b.Covers(time.Hour))
+			}
+			b.Close()
+		}
+	}
+}
+
 // shuffledLog has the SettledOrder of its builds, in the order of the log. Each settled at that time.
 type shuffledLog []uint64
 
@@ -108,28 +125,38 @@ func (l shuffledLog) Settled(before uint64, limit int) (page []*build.Transcript
 	return page, before, nil
 }
 
-// Builds that have left the farm state are all found in the log, in whatever order it has them, or there is an error.
-func TestEarlierBuildsAreAllFound(t *testing.T) {
+// All builds since a time are found, in the farm state or else in the log, in whatever order it has them. If
+// the log lacks one, that is an error.
+func TestAllBuildsAreFound(t *testing.T) {
 	rng := rand.New(rand.NewPCG(7, 8))
-	for range 30 {
-		log := make(shuffledLog, 1+rng.IntN(3*logPage))
+	for range 50 {
+		log := make(shuffledLog, 2+rng.IntN(3*logPage))
 		for i := range log {
 			j := max(0, i-rng.IntN(logPage))
 			log[i], log[j] = log[j], uint64(i+1)
 		}
-		last := 1 + rng.Uint64N(uint64(len(log)))
-		since := rng.Uint64N(last + 1)
-		var got, want []uint64
-		for n := last; n >= max(1, since); n-- {
-			want = append(want, n)
+		all := uint64(len(log))
+		left, since := 1+rng.Uint64N(all-1), rng.Uint64N(all+1) // so many have left the state
+		retained, want := []*build.Build{{State: build.Running}}, []uint64{0}
+		for n := all; n > 0; n-- {
+			if n > left {
+				retained = append(retained, &build.Build{State: build.Settled, SettledOrder: n, SettledAt: int64(n)})
+			}
+			if n >= since {
+				want = append(want, n)
+			}
 		}
-		if err := earlier(log, last, int64(since), func(b *build.Build) { got = append(got, b.SettledOrder) }); err != nil || !slices.Equal(got, want) {
-			t.Fatalf("from %d back to %d: %v, %v", last, since, got, err)
+		list := func() (got []uint64, err error) {
+			visit := func(b *build.Build) { got = append(got, b.SettledOrder) }
+			err = earlier(log, inState(retained, int64(since), visit), int64(since), visit)
+			return got, err
 		}
-		lost := want[rng.IntN(len(want))]
-		log = slices.DeleteFunc(log, func(n uint64) bool { return n == lost })
-		if err := earlier(log, last, int64(since), func(*build.Build) {}); !errors.Is(err, errLogBehind) {
-			t.Fatalf("from %d back to %d, without %d: %v", last, since, lost, err)
+		if got, err := list(); err != nil || !slices.Equal(got, want) {
+			t.Fatalf("of %d, %d have left the state; since %d: %v, %v", all, left, since, got, err)
+		}
+		log = slices.DeleteFunc(log, func(n uint64) bool { return n == max(1, since) })
+		if _, err := list(); since <= left && !errors.Is(err, errLogBehind) {
+			t.Fatalf("the log lacks build %d: %v", since, err)
 		}
 	}
 }

@@ -43,6 +43,10 @@ const (
 // big-endian. The bucket's sequence is the farm time before which records were dropped.
 var bucketGiven = []byte("given")
 
+// bucketBegun is empty. Its sequence is the wall time in milliseconds at which the record began, if its
+// coordinator had run before, and else 0.
+var bucketBegun = []byte("begun")
+
 type key [8 + 32 + 32]byte
 
 type record struct {
@@ -67,6 +71,7 @@ func hourOf(farmMillis int64) []byte {
 // Book is a coordinator's file of the cache hits and early answers that it gave.
 type Book struct {
 	db      *bbolt.DB
+	begun   time.Time  // see bucketBegun
 	writing sync.Mutex // held by flush, so that all who wait share the next write
 
 	mu      sync.Mutex // guards what follows
@@ -74,20 +79,38 @@ type Book struct {
 	later   *time.Timer // calls flush; nil unless it runs
 }
 
-// Open opens the file at path and creates it if necessary.
-func Open(path string) (*Book, error) {
+// Open opens the file at path and creates it if necessary. ranBefore says that its coordinator may have given
+// results already, which a new file lacks.
+func Open(path string, ranBefore bool) (*Book, error) {
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{Timeout: lockTimeout, NoFreelistSync: true})
 	if err != nil {
 		return nil, fmt.Errorf("opening the record of answers %s: %w", path, err)
 	}
+	b := &Book{db: db, pending: map[key]record{}}
 	err = db.Update(func(tx *bbolt.Tx) error {
+		lacks := ranBefore && tx.Bucket(bucketGiven) == nil
 		_, err := tx.CreateBucketIfNotExists(bucketGiven)
+		begun, failed := tx.CreateBucketIfNotExists(bucketBegun)
+		if err = errors.Join(err, failed); err != nil {
+			return err
+		}
+		if lacks {
+			err = begun.SetSequence(uint64(time.Now().UnixMilli()))
+		}
+		if at := begun.Sequence(); at > 0 {
+			b.begun = time.UnixMilli(int64(at))
+		}
 		return err
 	})
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("preparing the record of answers %s: %w", path, err), db.Close())
 	}
-	return &Book{db: db, pending: map[key]record{}}, nil
+	return b, nil
+}
+
+// Covers reports whether the record has all that its coordinator gave in the last while.
+func (b *Book) Covers(window time.Duration) bool {
+	return b.begun.IsZero() || time.Since(b.begun) >= window
 }
 
 // Close writes what is pending and closes the file.

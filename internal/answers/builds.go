@@ -17,6 +17,24 @@ type Log interface {
 	Settled(before uint64, limit int) (page []*build.Transcript, older uint64, err error)
 }
 
+// inState visits the builds of the farm state that had not settled at a farm time. The state keeps those that
+// settled last. If more may have settled since, last is the SettledOrder of the newest of them, for earlier.
+func inState(retained []*build.Build, farmMillis int64, visit func(*build.Build)) (last uint64) {
+	var oldest *build.Build
+	for _, b := range retained {
+		if b.State != build.Settled || b.SettledAt >= farmMillis {
+			visit(b)
+		}
+		if b.State == build.Settled && (oldest == nil || b.SettledOrder < oldest.SettledOrder) {
+			oldest = b
+		}
+	}
+	if oldest == nil || oldest.SettledAt < farmMillis {
+		return 0
+	}
+	return oldest.SettledOrder - 1
+}
+
 // earlier visits the builds that settled since a farm time and have a SettledOrder up to last. The log has builds
 // nearly in that order, so it reads until it has seen every number down to a build that settled before that time.
 func earlier(log Log, last uint64, farmMillis int64, visit func(*build.Build)) error {

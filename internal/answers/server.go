@@ -3,7 +3,6 @@ package answers
 import (
 	"context"
 	"errors"
-	"io"
 	"maps"
 	"slices"
 	"time"
@@ -13,17 +12,20 @@ import (
 	"google.golang.org/grpc/status"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/coordinator/members"
 	"gavel/coordinator/service"
 	"gavel/internal/assurance"
+	"gavel/internal/assured"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
 
 const (
-	// peerPatience is how long to wait for a coordinator that does not answer, as it may be starting.
-	peerPatience = 3 * time.Second
-	peerPause    = 200 * time.Millisecond
+	// peerTimeout bounds the wait for another coordinator's record.
+	peerTimeout = time.Minute
+	// partBuilds is how many builds a message of GivenHere names.
+	partBuilds = 10_000
 )
 
 // Server implements the service Answers.
@@ -31,8 +33,6 @@ type Server struct {
 	gavelv1.UnimplementedAnswersServer
 	Farm *service.Server
 	Book *Book
-	// CatchUp returns when this coordinator has applied what the leader had when it was called.
-	CatchUp func(context.Context)
 	// Keyless returns the account of the programs without a key, if a call comes from their machine.
 	Keyless func(context.Context) (account build.ID, ok bool)
 }
@@ -46,27 +46,35 @@ func (s *Server) Release(ctx context.Context, account, id build.ID, o assurance.
 	if b == nil {
 		return errors.New("its build is not known here")
 	}
-	var now int64
-	s.Farm.FSM.Read(func(st *raftfsm.State) { now, err = st.Now(), st.Meets(b, o) })
+	s.Farm.FSM.Read(func(st *raftfsm.State) { err = st.Meets(b, o) })
 	if err != nil {
 		return err
 	}
-	how := Cached
-	if b.Assurance().Meets(assurance.Order{Confirmations: 1}) != nil {
-		how |= Unconfirmed
+	if confirmed(b) {
+		return s.note(account, id, Cached)
 	}
-	return s.Book.Note(account, id, how, now)
+	return s.note(account, id, Cached|Unconfirmed)
+}
+
+func confirmed(b *build.Build) bool {
+	return b.Assurance().Meets(assurance.Order{Confirmations: 1}) == nil
 }
 
 // GivesEarly records that an account may read a build's result before the verdict.
-func (s *Server) GivesEarly(account, id build.ID) error {
+func (s *Server) GivesEarly(account, id build.ID) error { return s.note(account, id, Early) }
+
+func (s *Server) note(account, id build.ID, how How) error {
 	var now int64
 	s.Farm.FSM.Read(func(st *raftfsm.State) { now = st.Now() })
-	return s.Book.Note(account, id, Early, now)
+	err := s.Book.Note(account, id, how, now)
+	if err != nil {
+		s.Farm.Log.Error("a result is not given, because it cannot be recorded", "error", err)
+	}
+	return err
 }
 
 // Given implements gavelv1.AnswersServer.
-func (s *Server) Given(in *gavelv1.GivenRequest, out grpc.ServerStreamingServer[gavelv1.GivenBuild]) error {
+func (s *Server) Given(in *gavelv1.GivenRequest, out grpc.ServerStreamingServer[gavelv1.GivenBuilds]) error {
 	ctx := out.Context()
 	account, leave, err := s.Farm.Admit(ctx)
 	if err != nil {
@@ -76,83 +84,95 @@ func (s *Server) Given(in *gavelv1.GivenRequest, out grpc.ServerStreamingServer[
 	if !s.Farm.Known(account) {
 		return status.Error(codes.PermissionDenied, "your key has no account in this farm, so it was given no results: give the key that Bazel built with")
 	}
-	s.CatchUp(ctx)
-	given, noted, err := s.given(ctx, account, in.SinceMillis)
+	if err := s.Farm.CatchUp(ctx); err != nil {
+		return status.Errorf(codes.Unavailable, "%s may lack the newest builds: %s", s.Farm.Name, status.Convert(err).Message())
+	}
+	own, err := s.given(ctx, account, in)
 	if err != nil {
 		return err
 	}
-	if keyless, ok := s.Keyless(ctx); ok && keyless != account && !noted {
-		if _, noted, err = s.given(ctx, keyless, in.SinceMillis); err != nil {
+	about := &gavelv1.GivenBuilds{Some: own.some, Partial: own.partial}
+	if keyless, ok := s.Keyless(ctx); ok && keyless != account {
+		theirs, err := s.given(ctx, keyless, in)
+		if err != nil {
 			return err
 		}
-		if noted {
-			return status.Error(codes.NotFound, "this key was given no results, but this machine's programs without a key were")
-		}
+		about.Keyless = theirs.doubtful || theirs.some && s.Farm.Early
 	}
-	for _, id := range slices.SortedFunc(maps.Keys(given), wire.Compare32) {
+	for _, id := range slices.SortedFunc(maps.Keys(own.builds), wire.Compare32) {
 		b, err := s.Farm.Find(ctx, id)
 		if err != nil {
 			return status.Errorf(codes.Unavailable, "%s cannot read build %x: %s", s.Farm.Name, id[:6], status.Convert(err).Message())
 		}
-		if err := out.Send(&gavelv1.GivenBuild{Id: id[:], Build: s.Farm.ViewFor(account, b), Early: given[id]&Early != 0}); err != nil {
+		one := &gavelv1.GivenBuild{Id: id[:], Build: s.Farm.ViewFor(account, b), Early: own.builds[id]&Early != 0}
+		if err := out.Send(&gavelv1.GivenBuilds{Builds: []*gavelv1.GivenBuild{one}}); err != nil {
 			return err
 		}
 	}
-	return nil
+	return out.Send(about)
 }
 
-// given returns the builds to look at for an account. Hits whose results are confirmed and stand are left out, but
-// they count for some.
-func (s *Server) given(ctx context.Context, account build.ID, since int64) (given map[build.ID]How, some bool, err error) {
-	if given, err = s.recorded(account, since); err != nil {
-		return nil, false, err
+// listing is what an account was given.
+type listing struct {
+	builds   map[build.ID]How // to look at: hits whose results are confirmed and stand are left out
+	some     bool             // it was given something
+	doubtful bool             // one of the results is known not to be confirmed
+	partial  bool             // a coordinator's record began later
+}
+
+// given lists what an account was given by any coordinator, and its own builds.
+func (s *Server) given(ctx context.Context, account build.ID, in *gavelv1.GivenRequest) (*listing, error) {
+	l, err := s.recorded(account, in)
+	if err != nil {
+		return nil, err
 	}
 	for _, p := range s.Farm.Members.Others() {
-		if err := askPeer(ctx, p.Conn, &gavelv1.GivenRequest{SinceMillis: since, Account: account[:]}, given); err != nil {
-			return nil, false, silent(p.Name, err)
+		if err := l.addPeer(ctx, p.Conn, &gavelv1.GivenRequest{SinceMillis: in.SinceMillis, WindowMillis: in.WindowMillis, Account: account[:]}); err != nil {
+			return nil, silent(p.Name, err)
 		}
 	}
-	some = len(given) > 0
+	l.some = len(l.builds) > 0
 	var known bool
-	var last uint64 // the SettledOrder of the newest build that is not in the state and may have settled since
-	own := func(b *build.Build) {
-		if b.Requester == account && b.Contest == nil && (b.State != build.Settled || b.SettledAt >= since) {
-			given[b.ID] |= 0 // it keeps how it was given
-			some = true
-		}
-	}
+	var last uint64
 	s.Farm.FSM.Read(func(st *raftfsm.State) {
-		known = st.KnowsWithdrawalsSince(since)
-		maps.DeleteFunc(given, func(id build.ID, how How) bool {
-			_, withdrawn := st.Withdrawn(id)
-			return how == Cached && !withdrawn
-		})
-		var oldest *build.Build
-		for _, b := range st.Builds() {
-			if own(b); b.State == build.Settled && (oldest == nil || b.SettledOrder < oldest.SettledOrder) {
-				oldest = b
-			}
+		withdrawn := func(id build.ID) bool {
+			_, is := st.Withdrawn(id)
+			return is
 		}
-		if oldest != nil && oldest.SettledAt >= since {
-			last = oldest.SettledOrder - 1
-		}
+		maps.DeleteFunc(l.builds, func(id build.ID, how How) bool { return how == Cached && !withdrawn(id) })
+		l.doubtful, known = len(l.builds) > 0, st.KnowsWithdrawalsSince(in.SinceMillis)
+		last = inState(st.Builds(), in.SinceMillis, func(b *build.Build) { l.addOwn(account, b, withdrawn(b.ID)) })
 	})
 	if !known {
-		return nil, false, status.Errorf(codes.FailedPrecondition, "more than %d results were withdrawn in that time: give a shorter --since", raftfsm.MaxWithdrawals)
+		return nil, status.Errorf(codes.FailedPrecondition, "more than %d results were withdrawn in that time: give a shorter --since", raftfsm.MaxWithdrawals)
 	}
-	if err := earlier(s.Farm, last, since, own); err != nil {
-		return nil, false, status.Errorf(codes.Unavailable, "%s cannot list all builds: %v", s.Farm.Name, status.Convert(err).Message())
+	err = earlier(s.Farm, last, in.SinceMillis, func(b *build.Build) {
+		s.Farm.FSM.Read(func(st *raftfsm.State) {
+			_, withdrawn := st.Withdrawn(b.ID)
+			l.addOwn(account, b, withdrawn)
+		})
+	})
+	if err != nil {
+		return nil, status.Errorf(codes.Unavailable, "%s cannot list all builds: %v", s.Farm.Name, status.Convert(err).Message())
 	}
-	return given, some, nil
+	return l, nil
+}
+
+// addOwn adds a build if the account has submitted it.
+func (l *listing) addOwn(account build.ID, b *build.Build, withdrawn bool) {
+	if b.Requester == account && b.Contest == nil {
+		l.builds[b.ID] |= 0 // it keeps how it was given
+		l.some, l.doubtful = true, l.doubtful || withdrawn || b.Delivers && !confirmed(b)
+	}
 }
 
 // recorded returns what this coordinator's book has.
-func (s *Server) recorded(account build.ID, since int64) (map[build.ID]How, error) {
-	given, err := s.Book.Since(account, since)
+func (s *Server) recorded(account build.ID, in *gavelv1.GivenRequest) (*listing, error) {
+	builds, err := s.Book.Since(account, in.SinceMillis)
 	if err != nil {
 		return nil, status.Errorf(codes.FailedPrecondition, "%s cannot say which results it gave: %v", s.Farm.Name, err)
 	}
-	return given, nil
+	return &listing{builds: builds, partial: !s.Book.Covers(time.Duration(in.WindowMillis) * time.Millisecond)}, nil
 }
 
 // silent is the error for a coordinator whose record is missing.
@@ -166,45 +186,48 @@ func silent(name string, err error) error {
 	return status.Errorf(codes.FailedPrecondition, "%s does not say which results it gave: start it, and try again (%s)", name, status.Convert(err).Message())
 }
 
-// askPeer adds another coordinator's record to given.
-func askPeer(ctx context.Context, conn grpc.ClientConnInterface, in *gavelv1.GivenRequest, given map[build.ID]How) error {
-	for begun := time.Now(); ; {
+// addPeer adds another coordinator's record.
+func (l *listing) addPeer(ctx context.Context, conn grpc.ClientConnInterface, in *gavelv1.GivenRequest) error {
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
+	defer cancel()
+	var theirs *gavelv1.GivenBuilds
+	err := members.Patiently(ctx, func() error {
 		stream, err := gavelv1.NewAnswersClient(conn).GivenHere(ctx, in)
-		for err == nil {
-			var g *gavelv1.GivenBuild
-			if g, err = stream.Recv(); err == nil && len(g.Id) == len(build.ID{}) {
-				given[build.ID(g.Id)] |= How(g.How)
-			} else if err == nil {
-				err = errors.New("it names a build by a malformed id")
-			}
+		if err == nil {
+			theirs, err = assured.Merged(stream)
 		}
-		if errors.Is(err, io.EOF) {
-			return nil
+		return err
+	})
+	for _, g := range theirs.GetBuilds() {
+		if len(g.Id) != len(build.ID{}) {
+			return errors.New("it names a build by a malformed id")
 		}
-		if status.Code(err) != codes.Unavailable || time.Since(begun) > peerPatience {
-			return err
-		}
-		select {
-		case <-time.After(peerPause):
-		case <-ctx.Done():
-			return err
-		}
+		l.builds[build.ID(g.Id)] |= How(g.How)
 	}
+	l.partial = l.partial || theirs.GetPartial()
+	return err
 }
 
 // GivenHere implements gavelv1.AnswersServer.
-func (s *Server) GivenHere(in *gavelv1.GivenRequest, out grpc.ServerStreamingServer[gavelv1.GivenBuild]) error {
+func (s *Server) GivenHere(in *gavelv1.GivenRequest, out grpc.ServerStreamingServer[gavelv1.GivenBuilds]) error {
 	if _, err := s.Farm.Coordinator(out.Context()); err != nil {
 		return err
 	}
 	if len(in.Account) != len(build.ID{}) {
 		return status.Errorf(codes.InvalidArgument, "an account id of %d bytes, want 32", len(in.Account))
 	}
-	given, err := s.recorded(build.ID(in.Account), in.SinceMillis)
-	for id, how := range given {
-		if err := out.Send(&gavelv1.GivenBuild{Id: id[:], How: uint32(how)}); err != nil {
+	l, err := s.recorded(build.ID(in.Account), in)
+	if err != nil {
+		return err
+	}
+	var all []*gavelv1.GivenBuild
+	for id, how := range l.builds {
+		all = append(all, &gavelv1.GivenBuild{Id: id[:], How: uint32(how)})
+	}
+	for part := range slices.Chunk(all, partBuilds) {
+		if err := out.Send(&gavelv1.GivenBuilds{Builds: part}); err != nil {
 			return err
 		}
 	}
-	return err
+	return out.Send(&gavelv1.GivenBuilds{Partial: l.partial})
 }

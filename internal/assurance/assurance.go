@@ -87,7 +87,7 @@ func (a Assurance) Meets(o Order) error {
 	case a.Withdrawn:
 		return lacks(ErrWithdrawn, "")
 	case a.contradicted():
-		return lacks(ErrContradicted, ": %d against %d", a.Contradictions, a.Confirmations+1)
+		return lacks(ErrContradicted, ": %d contradict, %d confirm", a.Contradictions, a.Confirmations)
 	case a.Verdict == Undecided, a.Verdict > Reproduced, a.Verdict == Pending && !o.Provisional:
 		return lacks(ErrNoVerdict, "")
 	case a.Failed && o.Succeeded:

@@ -66,7 +66,9 @@ const MaxResubmissions = 3
 // Contradicted returns an error that names the builder, if more machines contradict a build's result than
 // confirm it. Farms deliver such results under rules 1 to 8. Nobody may hand them out.
 func Contradicted(b *gavelv1.Build) error {
-	if err := Of(b).Meets(assurance.Order{}); errors.Is(err, assurance.ErrContradicted) {
+	a := Of(b)
+	a.Withdrawn = false // it would hide a contradiction
+	if err := a.Meets(assurance.Order{}); errors.Is(err, assurance.ErrContradicted) {
 		return fmt.Errorf("%s built it, and %w", b.Winner, err)
 	}
 	return nil

@@ -25,8 +25,9 @@ const (
 
 type GivenRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	SinceMillis   int64                  `protobuf:"varint,1,opt,name=since_millis,json=sinceMillis,proto3" json:"since_millis,omitempty"` // farm time
-	Account       []byte                 `protobuf:"bytes,2,opt,name=account,proto3" json:"account,omitempty"`                             // for GivenHere
+	SinceMillis   int64                  `protobuf:"varint,1,opt,name=since_millis,json=sinceMillis,proto3" json:"since_millis,omitempty"`    // farm time
+	WindowMillis  int64                  `protobuf:"varint,2,opt,name=window_millis,json=windowMillis,proto3" json:"window_millis,omitempty"` // how long ago that is meant to be
+	Account       []byte                 `protobuf:"bytes,3,opt,name=account,proto3" json:"account,omitempty"`                                // for GivenHere
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -68,11 +69,86 @@ func (x *GivenRequest) GetSinceMillis() int64 {
 	return 0
 }
 
+func (x *GivenRequest) GetWindowMillis() int64 {
+	if x != nil {
+		return x.WindowMillis
+	}
+	return 0
+}
+
 func (x *GivenRequest) GetAccount() []byte {
 	if x != nil {
 		return x.Account
 	}
 	return nil
+}
+
+type GivenBuilds struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Builds        []*GivenBuild          `protobuf:"bytes,1,rep,name=builds,proto3" json:"builds,omitempty"`
+	Some          bool                   `protobuf:"varint,2,opt,name=some,proto3" json:"some,omitempty"`       // the account was given something, if only verified results from the cache
+	Keyless       bool                   `protobuf:"varint,3,opt,name=keyless,proto3" json:"keyless,omitempty"` // programs without a key on the caller's machine, which have another account, were given results that may not hold
+	Partial       bool                   `protobuf:"varint,4,opt,name=partial,proto3" json:"partial,omitempty"` // a coordinator ran in that time before it began its record, so cache hits may be missing
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GivenBuilds) Reset() {
+	*x = GivenBuilds{}
+	mi := &file_gavel_v1_answers_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GivenBuilds) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GivenBuilds) ProtoMessage() {}
+
+func (x *GivenBuilds) ProtoReflect() protoreflect.Message {
+	mi := &file_gavel_v1_answers_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GivenBuilds.ProtoReflect.Descriptor instead.
+func (*GivenBuilds) Descriptor() ([]byte, []int) {
+	return file_gavel_v1_answers_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *GivenBuilds) GetBuilds() []*GivenBuild {
+	if x != nil {
+		return x.Builds
+	}
+	return nil
+}
+
+func (x *GivenBuilds) GetSome() bool {
+	if x != nil {
+		return x.Some
+	}
+	return false
+}
+
+func (x *GivenBuilds) GetKeyless() bool {
+	if x != nil {
+		return x.Keyless
+	}
+	return false
+}
+
+func (x *GivenBuilds) GetPartial() bool {
+	if x != nil {
+		return x.Partial
+	}
+	return false
 }
 
 type GivenBuild struct {
@@ -87,7 +163,7 @@ type GivenBuild struct {
 
 func (x *GivenBuild) Reset() {
 	*x = GivenBuild{}
-	mi := &file_gavel_v1_answers_proto_msgTypes[1]
+	mi := &file_gavel_v1_answers_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -99,7 +175,7 @@ func (x *GivenBuild) String() string {
 func (*GivenBuild) ProtoMessage() {}
 
 func (x *GivenBuild) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_answers_proto_msgTypes[1]
+	mi := &file_gavel_v1_answers_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -112,7 +188,7 @@ func (x *GivenBuild) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GivenBuild.ProtoReflect.Descriptor instead.
 func (*GivenBuild) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_answers_proto_rawDescGZIP(), []int{1}
+	return file_gavel_v1_answers_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *GivenBuild) GetId() []byte {
@@ -147,19 +223,25 @@ var File_gavel_v1_answers_proto protoreflect.FileDescriptor
 
 const file_gavel_v1_answers_proto_rawDesc = "" +
 	"\n" +
-	"\x16gavel/v1/answers.proto\x12\bgavel.v1\x1a\x14gavel/v1/gavel.proto\"K\n" +
+	"\x16gavel/v1/answers.proto\x12\bgavel.v1\x1a\x14gavel/v1/gavel.proto\"p\n" +
 	"\fGivenRequest\x12!\n" +
-	"\fsince_millis\x18\x01 \x01(\x03R\vsinceMillis\x12\x18\n" +
-	"\aaccount\x18\x02 \x01(\fR\aaccount\"k\n" +
+	"\fsince_millis\x18\x01 \x01(\x03R\vsinceMillis\x12#\n" +
+	"\rwindow_millis\x18\x02 \x01(\x03R\fwindowMillis\x12\x18\n" +
+	"\aaccount\x18\x03 \x01(\fR\aaccount\"\x83\x01\n" +
+	"\vGivenBuilds\x12,\n" +
+	"\x06builds\x18\x01 \x03(\v2\x14.gavel.v1.GivenBuildR\x06builds\x12\x12\n" +
+	"\x04some\x18\x02 \x01(\bR\x04some\x12\x18\n" +
+	"\akeyless\x18\x03 \x01(\bR\akeyless\x12\x18\n" +
+	"\apartial\x18\x04 \x01(\bR\apartial\"k\n" +
 	"\n" +
 	"GivenBuild\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12%\n" +
 	"\x05build\x18\x02 \x01(\v2\x0f.gavel.v1.BuildR\x05build\x12\x14\n" +
 	"\x05early\x18\x03 \x01(\bR\x05early\x12\x10\n" +
-	"\x03how\x18\x04 \x01(\rR\x03how2\x7f\n" +
-	"\aAnswers\x127\n" +
-	"\x05Given\x12\x16.gavel.v1.GivenRequest\x1a\x14.gavel.v1.GivenBuild0\x01\x12;\n" +
-	"\tGivenHere\x12\x16.gavel.v1.GivenRequest\x1a\x14.gavel.v1.GivenBuild0\x01B\x1cZ\x1agavel/api/gavel/v1;gavelv1b\x06proto3"
+	"\x03how\x18\x04 \x01(\rR\x03how2\x81\x01\n" +
+	"\aAnswers\x128\n" +
+	"\x05Given\x12\x16.gavel.v1.GivenRequest\x1a\x15.gavel.v1.GivenBuilds0\x01\x12<\n" +
+	"\tGivenHere\x12\x16.gavel.v1.GivenRequest\x1a\x15.gavel.v1.GivenBuilds0\x01B\x1cZ\x1agavel/api/gavel/v1;gavelv1b\x06proto3"
 
 var (
 	file_gavel_v1_answers_proto_rawDescOnce sync.Once
@@ -173,23 +255,25 @@ func file_gavel_v1_answers_proto_rawDescGZIP() []byte {
 	return file_gavel_v1_answers_proto_rawDescData
 }
 
-var file_gavel_v1_answers_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
+var file_gavel_v1_answers_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
 var file_gavel_v1_answers_proto_goTypes = []any{
 	(*GivenRequest)(nil), // 0: gavel.v1.GivenRequest
-	(*GivenBuild)(nil),   // 1: gavel.v1.GivenBuild
-	(*Build)(nil),        // 2: gavel.v1.Build
+	(*GivenBuilds)(nil),  // 1: gavel.v1.GivenBuilds
+	(*GivenBuild)(nil),   // 2: gavel.v1.GivenBuild
+	(*Build)(nil),        // 3: gavel.v1.Build
 }
 var file_gavel_v1_answers_proto_depIdxs = []int32{
-	2, // 0: gavel.v1.GivenBuild.build:type_name -> gavel.v1.Build
-	0, // 1: gavel.v1.Answers.Given:input_type -> gavel.v1.GivenRequest
-	0, // 2: gavel.v1.Answers.GivenHere:input_type -> gavel.v1.GivenRequest
-	1, // 3: gavel.v1.Answers.Given:output_type -> gavel.v1.GivenBuild
-	1, // 4: gavel.v1.Answers.GivenHere:output_type -> gavel.v1.GivenBuild
-	3, // [3:5] is the sub-list for method output_type
-	1, // [1:3] is the sub-list for method input_type
-	1, // [1:1] is the sub-list for extension type_name
-	1, // [1:1] is the sub-list for extension extendee
-	0, // [0:1] is the sub-list for field type_name
+	2, // 0: gavel.v1.GivenBuilds.builds:type_name -> gavel.v1.GivenBuild
+	3, // 1: gavel.v1.GivenBuild.build:type_name -> gavel.v1.Build
+	0, // 2: gavel.v1.Answers.Given:input_type -> gavel.v1.GivenRequest
+	0, // 3: gavel.v1.Answers.GivenHere:input_type -> gavel.v1.GivenRequest
+	1, // 4: gavel.v1.Answers.Given:output_type -> gavel.v1.GivenBuilds
+	1, // 5: gavel.v1.Answers.GivenHere:output_type -> gavel.v1.GivenBuilds
+	4, // [4:6] is the sub-list for method output_type
+	2, // [2:4] is the sub-list for method input_type
+	2, // [2:2] is the sub-list for extension type_name
+	2, // [2:2] is the sub-list for extension extendee
+	0, // [0:2] is the sub-list for field type_name
 }
 
 func init() { file_gavel_v1_answers_proto_init() }
@@ -204,7 +288,7 @@ func file_gavel_v1_answers_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_gavel_v1_answers_proto_rawDesc), len(file_gavel_v1_answers_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   2,
+			NumMessages:   3,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

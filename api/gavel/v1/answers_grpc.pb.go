@@ -29,14 +29,13 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Answers is served by every coordinator, beside Farm. Both methods fail unless their list is whole.
+// Answers is served by every coordinator, beside Farm. The messages of a stream are to be merged.
 type AnswersClient interface {
 	// Given lists the caller's builds that had not settled at a farm time, and the builds from which any
-	// coordinator has since given it a result that may not hold. NOT_FOUND says that the caller was given
-	// nothing, but programs without a key on its machine were.
-	Given(ctx context.Context, in *GivenRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[GivenBuild], error)
+	// coordinator has since given it a result that may not hold. It fails if a coordinator or a build is missing.
+	Given(ctx context.Context, in *GivenRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[GivenBuilds], error)
 	// GivenHere lists what one coordinator has recorded, without views. Only for coordinators.
-	GivenHere(ctx context.Context, in *GivenRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[GivenBuild], error)
+	GivenHere(ctx context.Context, in *GivenRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[GivenBuilds], error)
 }
 
 type answersClient struct {
@@ -47,13 +46,13 @@ func NewAnswersClient(cc grpc.ClientConnInterface) AnswersClient {
 	return &answersClient{cc}
 }
 
-func (c *answersClient) Given(ctx context.Context, in *GivenRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[GivenBuild], error) {
+func (c *answersClient) Given(ctx context.Context, in *GivenRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[GivenBuilds], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	stream, err := c.cc.NewStream(ctx, &Answers_ServiceDesc.Streams[0], Answers_Given_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
-	x := &grpc.GenericClientStream[GivenRequest, GivenBuild]{ClientStream: stream}
+	x := &grpc.GenericClientStream[GivenRequest, GivenBuilds]{ClientStream: stream}
 	if err := x.ClientStream.SendMsg(in); err != nil {
 		return nil, err
 	}
@@ -64,15 +63,15 @@ func (c *answersClient) Given(ctx context.Context, in *GivenRequest, opts ...grp
 }
 
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
-type Answers_GivenClient = grpc.ServerStreamingClient[GivenBuild]
+type Answers_GivenClient = grpc.ServerStreamingClient[GivenBuilds]
 
-func (c *answersClient) GivenHere(ctx context.Context, in *GivenRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[GivenBuild], error) {
+func (c *answersClient) GivenHere(ctx context.Context, in *GivenRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[GivenBuilds], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	stream, err := c.cc.NewStream(ctx, &Answers_ServiceDesc.Streams[1], Answers_GivenHere_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
-	x := &grpc.GenericClientStream[GivenRequest, GivenBuild]{ClientStream: stream}
+	x := &grpc.GenericClientStream[GivenRequest, GivenBuilds]{ClientStream: stream}
 	if err := x.ClientStream.SendMsg(in); err != nil {
 		return nil, err
 	}
@@ -83,20 +82,19 @@ func (c *answersClient) GivenHere(ctx context.Context, in *GivenRequest, opts ..
 }
 
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
-type Answers_GivenHereClient = grpc.ServerStreamingClient[GivenBuild]
+type Answers_GivenHereClient = grpc.ServerStreamingClient[GivenBuilds]
 
 // AnswersServer is the server API for Answers service.
 // All implementations must embed UnimplementedAnswersServer
 // for forward compatibility.
 //
-// Answers is served by every coordinator, beside Farm. Both methods fail unless their list is whole.
+// Answers is served by every coordinator, beside Farm. The messages of a stream are to be merged.
 type AnswersServer interface {
 	// Given lists the caller's builds that had not settled at a farm time, and the builds from which any
-	// coordinator has since given it a result that may not hold. NOT_FOUND says that the caller was given
-	// nothing, but programs without a key on its machine were.
-	Given(*GivenRequest, grpc.ServerStreamingServer[GivenBuild]) error
+	// coordinator has since given it a result that may not hold. It fails if a coordinator or a build is missing.
+	Given(*GivenRequest, grpc.ServerStreamingServer[GivenBuilds]) error
 	// GivenHere lists what one coordinator has recorded, without views. Only for coordinators.
-	GivenHere(*GivenRequest, grpc.ServerStreamingServer[GivenBuild]) error
+	GivenHere(*GivenRequest, grpc.ServerStreamingServer[GivenBuilds]) error
 	mustEmbedUnimplementedAnswersServer()
 }
 
@@ -107,10 +105,10 @@ type AnswersServer interface {
 // pointer dereference when methods are called.
 type UnimplementedAnswersServer struct{}
 
-func (UnimplementedAnswersServer) Given(*GivenRequest, grpc.ServerStreamingServer[GivenBuild]) error {
+func (UnimplementedAnswersServer) Given(*GivenRequest, grpc.ServerStreamingServer[GivenBuilds]) error {
 	return status.Error(codes.Unimplemented, "method Given not implemented")
 }
-func (UnimplementedAnswersServer) GivenHere(*GivenRequest, grpc.ServerStreamingServer[GivenBuild]) error {
+func (UnimplementedAnswersServer) GivenHere(*GivenRequest, grpc.ServerStreamingServer[GivenBuilds]) error {
 	return status.Error(codes.Unimplemented, "method GivenHere not implemented")
 }
 func (UnimplementedAnswersServer) mustEmbedUnimplementedAnswersServer() {}
@@ -139,22 +137,22 @@ func _Answers_Given_Handler(srv interface{}, stream grpc.ServerStream) error {
 	if err := stream.RecvMsg(m); err != nil {
 		return err
 	}
-	return srv.(AnswersServer).Given(m, &grpc.GenericServerStream[GivenRequest, GivenBuild]{ServerStream: stream})
+	return srv.(AnswersServer).Given(m, &grpc.GenericServerStream[GivenRequest, GivenBuilds]{ServerStream: stream})
 }
 
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
-type Answers_GivenServer = grpc.ServerStreamingServer[GivenBuild]
+type Answers_GivenServer = grpc.ServerStreamingServer[GivenBuilds]
 
 func _Answers_GivenHere_Handler(srv interface{}, stream grpc.ServerStream) error {
 	m := new(GivenRequest)
 	if err := stream.RecvMsg(m); err != nil {
 		return err
 	}
-	return srv.(AnswersServer).GivenHere(m, &grpc.GenericServerStream[GivenRequest, GivenBuild]{ServerStream: stream})
+	return srv.(AnswersServer).GivenHere(m, &grpc.GenericServerStream[GivenRequest, GivenBuilds]{ServerStream: stream})
 }
 
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
-type Answers_GivenHereServer = grpc.ServerStreamingServer[GivenBuild]
+type Answers_GivenHereServer = grpc.ServerStreamingServer[GivenBuilds]
 
 // Answers_ServiceDesc is the grpc.ServiceDesc for Answers service.
 // It's only intended for direct use with grpc.RegisterService,

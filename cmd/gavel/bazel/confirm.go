@@ -16,6 +16,7 @@ import (
 	"gavel/api/client"
 	"gavel/api/client/access"
 	"gavel/api/client/farmdir"
+	"gavel/api/refusal"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
 )
@@ -55,7 +56,8 @@ Exit status:
   0  it has looked at everything, and no result was refuted; with --strict,
      other machines have also confirmed each one
   1  a result did not hold; or, with --strict, one is not confirmed
-  2  it could not look at everything, such as while a coordinator is away
+  2  it could not look at everything, such as while a coordinator is away; or,
+     with --strict, the account was given nothing in that time
   4  the farm does not answer`,
 		Args: cli.Wants(),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
@@ -78,17 +80,22 @@ func (f *confirmFlags) confirm(ctx context.Context, term *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	keys := f.keys(at)
-	found := &client.Confirmed{Fallen: []client.Fallen{}}
-	for _, key := range keys {
-		more, err := f.confirmAs(ctx, at, key)
-		if errors.Is(err, client.ErrOtherKey) && len(keys) > 1 {
-			continue
-		}
-		if err != nil {
+	var found *client.Confirmed
+	seen := map[[32]byte]bool{} // accounts
+	for _, key := range f.keys(at) {
+		more, err := f.confirmAs(ctx, at, key, seen)
+		switch {
+		case err != nil:
 			return err
+		case found == nil:
+			found = more
+		case more != nil:
+			found.Add(more)
 		}
-		found.Add(more)
+	}
+	failed := len(found.Fallen) > 0 || f.strict && len(found.NotRebuilt)+len(found.NotReproducible) > 0
+	if err := f.overlooked(found); err != nil && !failed {
+		return cli.Refused(err)
 	}
 	if f.asJSON {
 		if err := term.JSON(found); err != nil {
@@ -97,8 +104,21 @@ func (f *confirmFlags) confirm(ctx context.Context, term *cli.Terminal) error {
 	} else {
 		f.show(term, found)
 	}
-	if len(found.Fallen) > 0 || f.strict && len(found.NotRebuilt)+len(found.NotReproducible) > 0 {
+	if failed {
 		return &cli.Exit{Code: client.ExitFailed}
+	}
+	return nil
+}
+
+// overlooked returns an error if results that the user probably means were not looked at.
+func (f *confirmFlags) overlooked(found *client.Confirmed) error {
+	switch {
+	case found.Keyless && (f.key == "" || found.Nothing):
+		return errors.New("results that Bazel got without a proxy were not looked at, and may not hold: give --key FARM/keys/local, or with --key the key of your proxy")
+	case f.strict && found.Nothing:
+		return fmt.Errorf("nothing was looked at, because the account was given no result in the last %v: give the --key that Bazel built with, or a longer --since", f.since)
+	case f.strict && found.Partial:
+		return fmt.Errorf("a coordinator has not recorded its cache hits for all of the last %v, such as before its upgrade: run bazel clean, build again, and give --since the time since that clean", f.since)
 	}
 	return nil
 }
@@ -116,12 +136,21 @@ func (f *confirmFlags) keys(at *access.Place) []string {
 	return []string{"", local} // if it cannot be read, that is an error later
 }
 
-func (f *confirmFlags) confirmAs(ctx context.Context, at *access.Place, key string) (*client.Confirmed, error) {
+// confirmAs looks at the account of a key. It returns nil for one that it has seen.
+func (f *confirmFlags) confirmAs(ctx context.Context, at *access.Place, key string, seen map[[32]byte]bool) (*client.Confirmed, error) {
 	farm, err := client.ConnectAt(ctx, at, key)
 	if err != nil {
 		return nil, err
 	}
 	defer farm.Close()
+	account, err := farm.Account(ctx)
+	if err != nil {
+		return nil, cli.Refused(refusal.Plain(err))
+	}
+	if seen[account] {
+		return nil, nil
+	}
+	seen[account] = true
 	found, err := farm.Confirm(ctx, f.since)
 	if err != nil {
 		return nil, cli.Refused(err)
@@ -136,15 +165,15 @@ func (f *confirmFlags) show(term *cli.Terminal, found *client.Confirmed) {
 		showFallen(term, found.Fallen)
 	case unconfirmed > 0:
 		term.Print("not confirmed: %s; none was refuted (%s)", words.Count(unconfirmed, "result"), words.Count(found.Builds, "build"))
-	case found.Builds == 0:
-		term.Print("nothing to confirm: the account has built nothing in the last %v, and all that it had from the cache is verified", f.since)
+	case found.Nothing:
+		term.Print("nothing to confirm: the account was given no result in the last %v", f.since)
 	default:
-		term.Print("all results held (%s)", words.Count(found.Builds, "build"))
+		term.Print("all results held (%s in the last %v)", words.Count(found.Builds, "build"), f.since)
 	}
 	showUnconfirmed(term, found.NotRebuilt, "nobody built it again")
 	showUnconfirmed(term, found.NotReproducible, "its result differs from build to build")
 	if n := len(found.NotRebuilt); n > 0 {
-		term.Say("nobody built %s again: to publish, run bazel clean and build through gavel proxy --verify 100%%", words.Count(n, "result"))
+		term.Say("nobody built %s again: to publish, run bazel clean, build through gavel proxy --verify 100%%, and confirm with its --key", words.Count(n, "result"))
 	}
 	if n := len(found.NotReproducible); n > 0 {
 		term.Say("nothing confirms %s whose results differ from build to build: gavel flaky says why", words.Count(n, "action"))

@@ -67,7 +67,7 @@ gavel up prints.`,
 	flags := c.Flags()
 	cli.FarmFlag(c, &f.farm)
 	cli.KeyFlag(c, &f.key)
-	flags.StringVar(&f.listen, "listen", "127.0.0.1:8980", "`HOST:PORT` for Bazel; if it is not a loopback address, whoever reaches it builds with your key")
+	flags.StringVar(&f.listen, "listen", "127.0.0.1:8980", "`HOST:PORT` for Bazel; whoever reaches it builds with your key")
 	flags.BoolVar(&f.onlyMe, "only-me", false, "refuse the other users of this machine, who could otherwise build with your key")
 	flags.StringVar(&f.pool, "pool", "", "the pool that builds (default: the farm's first pool)")
 	flags.Uint32Var(&f.validators, "validators", client.DefaultValidators, "how many other machines build an action again")

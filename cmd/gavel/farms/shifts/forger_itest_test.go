@@ -20,6 +20,7 @@ import (
 
 	"gavel/api/client"
 	"gavel/api/execution"
+	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/lab/kit/farmtest"
 	"gavel/lab/kit/part"
@@ -297,18 +298,19 @@ func TestAnUnsampledForgeryInTheCache(t *testing.T) {
 	defer farm.Close()
 	var since int64
 	farmtest.Eventually(t, func() bool {
+		f.Submit(farmtest.Honest).Report(client.ExitDone) // another account's, since farm time stands still on an idle farm
 		info, err := farm.Info(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
 		since = info.FarmMillis
-		given, err := farm.Given(t.Context(), since)
-		return err == nil && len(given) == 0
+		given, err := farm.Given(t.Context(), &gavelv1.GivenRequest{SinceMillis: since})
+		return err == nil && !given.Some
 	}, "the farm's time does not go on")
 	if a := again(dial(t, f.File().Endpoints[2]), forged[1]); a.from() != forged[1].from() {
 		t.Fatalf("an order that samples gets %s, want the cached %s", a.from(), forged[1].from())
 	}
-	if given, err := farm.Given(t.Context(), since); err != nil || len(given) != 1 || hex.EncodeToString(given[0].Id) != forged[1].build() {
+	if given, err := farm.Given(t.Context(), &gavelv1.GivenRequest{SinceMillis: since}); err != nil || len(given.Builds) != 1 || hex.EncodeToString(given.Builds[0].Id) != forged[1].build() {
 		t.Errorf("after a hit of %s the account was given %v (%v)", forged[1].from(), given, err)
 	}
 	if text := f.Cli(client.ExitDone, "confirm"); strings.Contains(text, "all results held") || !strings.Contains(text, "nobody built it again") {
@@ -316,6 +318,11 @@ func TestAnUnsampledForgeryInTheCache(t *testing.T) {
 	}
 	if code, _, stderr := farmtest.Call(t.Context(), "confirm", "--farm", f.Dir, "--key", filepath.Join(f.Dir, "keys", "requester")); code != client.ExitUsage || !strings.Contains(stderr, "keys/local") {
 		t.Errorf("with a key that Bazel did not use, gavel confirm ends with %d: %s", code, stderr)
+	}
+	requester := farmtest.Play(t.Context(), "confirm", "--farm", f.File().Endpoints[0])
+	requester.Env = append(requester.Env, "GAVEL_KEY="+strings.TrimSpace(f.Cli(client.ExitDone, "keys", "export", filepath.Join(f.Dir, "keys", "requester"))))
+	if out, _ := requester.CombinedOutput(); requester.ProcessState.ExitCode() != client.ExitUsage || !strings.Contains(string(out), "keys/local") {
+		t.Errorf("without --key and without the farm's directory, gavel confirm says %s", out)
 	}
 
 	report := new(client.Report)

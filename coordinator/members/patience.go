@@ -1,0 +1,30 @@
+package members
+
+import (
+	"context"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+const (
+	// patience is how long to wait for a coordinator that does not answer, as it may be starting.
+	patience = 3 * time.Second
+	askPause = 200 * time.Millisecond
+)
+
+// Patiently makes a call to another coordinator, and repeats it for a few seconds while that one is unavailable.
+func Patiently(ctx context.Context, call func() error) error {
+	for begun := time.Now(); ; {
+		err := call()
+		if status.Code(err) != codes.Unavailable || time.Since(begun) > patience {
+			return err
+		}
+		select {
+		case <-time.After(askPause):
+		case <-ctx.Done():
+			return err
+		}
+	}
+}
