@@ -25,25 +25,25 @@ type Assurance struct {
 	// Lacks says why the file does not pass --strict. It is empty if the file passes.
 	Lacks string `json:"lacks,omitempty"`
 
-	brief string // Lacks in a few words
+	brief string // Lacks in a few words; empty if only a part of the dossier is missing
 }
 
 // Confirmed reports whether the file is verified in the strict sense: there are no failures, its command
-// succeeded, and others built it again and got the same file.
+// succeeded, others built it again and got the same file, and the dossier has the parts that show this.
 func (r *Report) Confirmed() bool {
 	return r.Verified() && r.Assurance != nil && r.Assurance.Lacks == ""
 }
 
 // Headline returns the words that stand before the file's name in the first line of a report. They are
-// "verified" only if the report is [Report.Confirmed].
+// "verified" only for a file that others built again. [Report.Confirmed] also demands a whole dossier.
 func (r *Report) Headline() string {
 	switch {
-	case r.Confirmed():
-		return "verified"
-	case r.Verified() && r.Assurance != nil:
+	case !r.Verified() || r.Assurance == nil:
+		return "NOT verified"
+	case r.Assurance.brief != "":
 		return "genuine, but " + r.Assurance.brief
 	}
-	return "NOT verified"
+	return "verified"
 }
 
 // demandConfirmed makes it a failure if the report is not Confirmed.
@@ -83,6 +83,8 @@ func (q *inquiry) assure() {
 	if err := a.Meets(assurance.Strict()); err != nil {
 		out.brief, out.Lacks = q.lacking(err, row, a.Failed)
 		q.report.notProven("that the file is right: %s", out.Lacks)
+	} else {
+		out.Lacks = q.missingPart()
 	}
 	if out.OwnTools {
 		q.report.notProven("which tools built it: the build had no image and used the workers' own tools, which no digest covers")
@@ -90,6 +92,25 @@ func (q *inquiry) assure() {
 		q.report.claimed("it was built in the image %.80q", a.Image)
 	}
 	q.report.Assurance = out
+}
+
+// missingPart says which part of a dossier is missing, and how to get it. It returns "" for a whole dossier.
+// Whoever hands over a dossier could leave out the part that contradicts the summary.
+func (q *inquiry) missingPart() string {
+	const get = ". Put it beside the bundle: gavel download BUILD --inputs DIR saves all parts in DIR/attestations"
+	switch {
+	case q.trust.Genesis == nil:
+		return "without the farm's genesis nothing shows that the result was not withdrawn" + get + ". Do not give --alone"
+	case q.status == nil:
+		return "without the status list, " + FileStatus + ", nothing shows that the result was not withdrawn" + get + ". Or name one with --status FILE"
+	case len(q.files.Transcript) == 0:
+		return "without the file " + FileTranscript + " the verdict cannot be checked" + get
+	case len(q.files.Manifest) == 0:
+		return "without the file " + FileManifest + " nothing shows that this file is in the result that the workers agreed on" + get
+	case q.summaryAt == nil:
+		return "without a summary that has its log entry nothing shows that a majority of the coordinators signed for it" + get
+	}
+	return ""
 }
 
 // lacking puts an error of Meets into words: a few for the first line, and a sentence.

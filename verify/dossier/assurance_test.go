@@ -55,6 +55,57 @@ func TestOnlyRebuiltFilesAreCalledVerified(t *testing.T) {
 	}
 }
 
+// A worker's key is in the transcript, and may sign a provenance. Its summary is not the cluster's.
+func TestOnlyTheClusterSignsSummaries(t *testing.T) {
+	l := books(t)
+	b := l.agreed(t)
+	f := l.dossier(t, b)
+	statement, _ := l.statement(t, b, b.leaves-1)
+	s, err := attest.ParseSummary(statement)
+	check(t, err)
+	never := sha256.Sum256([]byte("never built"))
+	s.Subjects = []attest.Subject{{Name: "out", SHA256: never}}
+	statement, err = s.Statement()
+	check(t, err)
+	worker := l.world.Worker(b.transcript.Build.Attempts[b.transcript.Build.Agreeing()[0]].Worker)
+	sig, err := worker.Sign(attest.Payload(statement))
+	check(t, err)
+	pub, err := keys.ParsePKIX(worker.PKIX)
+	check(t, err)
+	forged, err := attest.Assemble(statement, sig, pub)
+	check(t, err)
+	for _, key := range [][]byte{nil, worker.PKIX} {
+		trust := l.trust()
+		trust.Key = key
+		r, err := dossier.Check(&dossier.Files{Artifact: never, Bundle: forged, Transcript: f.Transcript, Status: f.Status}, trust)
+		check(t, err)
+		if r.Headline() != "NOT verified" || !said(r.Failures, "is not the cluster's") {
+			t.Errorf("key named %t: %s: %q", key != nil, r.Headline(), r.Failures)
+		}
+	}
+}
+
+func TestStrictDemandsAWholeDossier(t *testing.T) {
+	l := books(t)
+	b := l.agreed(t)
+	for lacks, take := range map[string]func(*dossier.Files, *dossier.Trust){
+		"":            func(*dossier.Files, *dossier.Trust) {},
+		"genesis":     func(_ *dossier.Files, t *dossier.Trust) { t.Genesis, t.Key = nil, l.world.ClusterKey.PKIX },
+		"status.json": func(f *dossier.Files, _ *dossier.Trust) { f.Status = nil },
+		"transcript":  func(f *dossier.Files, _ *dossier.Trust) { f.Transcript = nil },
+		"manifest":    func(f *dossier.Files, _ *dossier.Trust) { f.Manifest = nil },
+		"log entry":   func(f *dossier.Files, _ *dossier.Trust) { f.Bundle = unlogged(t, l, b) },
+	} {
+		f, trust := l.dossier(t, b), l.trust()
+		take(f, trust)
+		r, err := dossier.Check(f, trust)
+		check(t, err)
+		if r.Headline() != "verified" || r.Confirmed() != (lacks == "") || !strings.Contains(r.Assurance.Lacks, lacks) {
+			t.Errorf("without %q: %s, and it lacks %q", lacks, r.Headline(), r.Assurance.Lacks)
+		}
+	}
+}
+
 // summarised is a directory with a summary that the cluster has signed, and what a test adds.
 type summarised struct {
 	t   *testing.T
@@ -96,7 +147,8 @@ func summarise(t *testing.T, rules build.Rules, change func(*attest.Summary), fi
 	return d
 }
 
-// says checks a file with and without --strict, and returns the report without.
+// says checks a file with and without --strict, and returns the report without. --strict refuses even a
+// verified file here, but only because the directory has no genesis.
 func (d summarised) says(file, want string) *dossier.Report {
 	d.t.Helper()
 	request := dossier.Request{Bundle: filepath.Join(d.dir, dossier.FileSummary), Key: filepath.Join(d.dir, dossier.FileClusterKey), File: file}
@@ -105,7 +157,7 @@ func (d summarised) says(file, want string) *dossier.Report {
 	request.Strict = true
 	strict, err := request.Check(d.t.Context())
 	check(d.t, err)
-	if r.Headline() != want || strict.Verified() != (want == "verified") {
+	if r.Headline() != want || strict.Verified() || said(strict.Failures, "without the farm's genesis") != (want == "verified") {
 		d.t.Errorf("%s: %q, want %q; with --strict %q\n%s", filepath.Base(file), r.Headline(), want, strict.Failures, r)
 	}
 	return r
@@ -187,7 +239,7 @@ func TestReportNamesSharedMachines(t *testing.T) {
 		}
 		for _, p := range []policy.Policy{{MinValidators: 1}, {MinValidators: 2}, {MinValidators: 2, Simulated: true}} {
 			r := d.says(file, "verified")
-			if r.Hold(&p, made(t, books(t))); r.Confirmed() != (p.Simulated || p.MinValidators <= c.rebuilds) {
+			if r.Hold(&p, made(t, books(t))); r.Verified() != (p.Simulated || p.MinValidators <= c.rebuilds) {
 				t.Errorf("hosts %v, policy %+v: %q", c.hosts, p, r.Failures)
 			}
 		}

@@ -174,6 +174,12 @@ func (q *inquiry) openBundle() error {
 		return nil
 	}
 	b := q.bundle
+	// Without a genesis the only candidate was the key that the reader named.
+	if b.Summary != nil && q.trust.Genesis != nil && !q.isClusterKey(b.PKIX) {
+		q.bundle = nil
+		q.report.fail("the bundle is a summary, and key %s, which signed it, is not the cluster's. If the farm has replaced its key, get a newer status list", keys.Fingerprint(keys.ID(b.PKIX)))
+		return nil
+	}
 	q.report.Bundle = b
 	q.report.Subjects, q.report.Simulated = b.Subjects, b.Simulated
 	q.report.Proven = append(q.report.Proven, b.Proven...)
@@ -193,6 +199,10 @@ func (q *inquiry) clusterKeys() [][]byte {
 		return [][]byte{g.ClusterKey}
 	}
 	return clusterKeys(g, q.files.Status)
+}
+
+func (q *inquiry) isClusterKey(pkix []byte) bool {
+	return slices.ContainsFunc(q.clusterKeys(), func(key []byte) bool { return bytes.Equal(key, pkix) })
 }
 
 // openSummary checks the cluster's summary that goes with a provenance.
@@ -227,7 +237,7 @@ func (q *inquiry) openSummary() {
 		if as := q.trust.AsOf; !as.IsZero() && q.bundle != nil && q.bundle.Finished.After(as) {
 			q.report.fail("on %s there was no such statement: by its own clock the build ended on %s", date(as.Unix()), date(q.bundle.Finished.Unix()))
 		}
-		if q.bundle != nil && len(q.trust.Key) == 0 && !slices.ContainsFunc(q.clusterKeys(), func(key []byte) bool { return bytes.Equal(key, q.bundle.PKIX) }) {
+		if q.bundle != nil && len(q.trust.Key) == 0 && !q.isClusterKey(q.bundle.PKIX) {
 			// The key was taken from the transcript, which anybody could have written.
 			q.report.fail("nothing shows whose key %s is, which signed the bundle: put the cluster's summary beside the bundle, or name the key with --key", keys.Fingerprint(keys.ID(q.bundle.PKIX)))
 		}

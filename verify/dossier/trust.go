@@ -19,7 +19,8 @@ type Trust struct {
 	Genesis *raftfsm.Genesis
 	Pinned  bool
 	// Key is the public key of the bundle's signer, as PKIX DER. If it is empty, a summary is
-	// checked with the genesis' key and a provenance with the keys in the transcript.
+	// checked with the genesis' key and a provenance with the keys in the transcript. If there is a
+	// genesis, a summary counts only with a key of that cluster.
 	Key []byte
 	// GroupKeys are the beacon's group keys, compressed. If there are none, the summary's is used,
 	// unchecked.

@@ -39,7 +39,9 @@ The first line begins with one of:
   genuine, but …  the attestation holds, but the file was not built again, or
                   a failed command left it, or the farm's summary is missing
   NOT verified:   something is wrong
---strict passes only the first. Use it before you publish a file.
+--strict passes only the first, and only with the genesis, status list,
+transcript and manifest at hand. Use it before you publish a file. A saved
+status list knows no later withdrawal: give a recent one with --status.
 
 BUNDLE is a builder's attestation or the farm's summary. gavel also reads the
 files that gavel submit saved beside it, and checks:
@@ -65,8 +67,8 @@ withdrawal or revocation does not count.
 --open and --source work with a builder's attestation, not with a summary.
 
 Exit status:
-  0  verified, or without --strict genuine. Files that are missing are listed
-     as not proven; with --policy you can demand them
+  0  verified, or without --strict genuine. Without --strict, files that are
+     missing are listed as not proven
   1  not verified
   2  wrong usage, or a file cannot be read`,
 		Args: cli.Wants("BUNDLE", "FILE"),

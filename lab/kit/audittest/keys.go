@@ -63,3 +63,13 @@ func (w *World) Agreed() (id raftfsm.ID, ok bool) {
 	}
 	return id, false
 }
+
+// Worker returns the worker with this id, or nil.
+func (w *World) Worker(id build.ID) *Party {
+	for _, k := range w.workers {
+		if k.ID == id {
+			return k.Party
+		}
+	}
+	return nil
+}

@@ -89,7 +89,7 @@ func do(job js.Value) (_ *answer, err error) {
 		return nil, err
 	}
 	a := &answer{"bad", report.Headline() + ":", report}
-	if report.Confirmed() {
+	if report.Headline() == "verified" {
 		a.state = "good"
 	} else if report.Verified() {
 		a.state = "genuine"
