@@ -211,6 +211,10 @@ func (g *gitFiles) judge(e tree.Entry) (content []byte, v verdict) {
 		}
 		return nil, asItIs
 	}
+	fixture := inside != "" && !underDotGit(p) && found == gitconfig.None
+	if fixture && g.levels[path.Dir(p)].ours.Asked(p) && !bytes.Equal(local, unreadable) {
+		return nil, asItIs
+	}
 	needed, understood := g.configs[p]
 	switch {
 	case found != gitconfig.None:
@@ -221,8 +225,10 @@ func (g *gitFiles) judge(e tree.Entry) (content []byte, v verdict) {
 			return nil, asItIs
 		}
 		g.unclear = append(g.unclear, p)
-	case inside == "", !underDotGit(p) && !gitsOwn(inside):
+	case inside == "":
 		g.unneeded = append(g.unneeded, p)
+	case fixture && !(isConfig(inside) && bytes.Equal(needed, local)):
+		g.trimmed = append(g.trimmed, p)
 	}
 	switch {
 	case isConfig(inside) && !understood:
@@ -233,12 +239,6 @@ func (g *gitFiles) judge(e tree.Entry) (content []byte, v verdict) {
 		return nil, replaced // makefiles name these files as prerequisites
 	}
 	return nil, omitted
-}
-
-// gitsOwn reports whether git itself made a file of a bare repository, so that nobody misses it.
-func gitsOwn(inside string) bool {
-	first, _, _ := strings.Cut(inside, "/")
-	return isConfig(inside) || slices.Contains([]string{"hooks", "logs", "info", "description", "FETCH_HEAD", "COMMIT_EDITMSG"}, first)
 }
 
 // pointer handles a file .git, which names the git directory of a work tree. An absolute path into

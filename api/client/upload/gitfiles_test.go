@@ -139,6 +139,35 @@ func TestGitCredentialsAreNeverInputs(t *testing.T) {
 	}
 }
 
+// A repository for a project's tests is untracked in a source archive.
+func TestUntrackedGitFixtures(t *testing.T) {
+	const own = "[tool]\n\tkey = mine\n"
+	dir := t.TempDir()
+	files.Write(t, dir, map[string]string{
+		"r.git/HEAD": onMain, "r.git/refs/x": "id", "r.git/config": own, "r.git/hooks/a.sample": "x", "r.git/hooks/update": "exit 1\n",
+		"s.git/HEAD": onMain, "s.git/refs/x": "id", "s.git/config": remote, "s.git/hooks/update": "#!/bin/sh\ngit push " + secretURL + "\n",
+		".git/config": unknown, ".git/hooks/update": "S3CRET",
+	})
+	for _, c := range []struct{ ignore, config, hook, named string }{
+		{"", "", "", "r.git/config, r.git/hooks/update, r.git/hooks/a.sample. To upload one as it is, add a line such as this to .gavelignore: !/r.git/config\n"},
+		{"!/r.git/config\n!/r.git/hooks/update\n!/s.git/config\n!/s.git/hooks/update\n!/.git/config\n!/.git/hooks/update\n", own, "exit 1\n", "r.git/hooks/a.sample. To"},
+	} {
+		files.Write(t, dir, map[string]string{IgnoreName: c.ignore})
+		build, said, err := uploaded(t, Inputs{Dir: dir})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for p, want := range map[string]string{"r.git/config": c.config, "r.git/hooks/update": c.hook, "s.git/config": cleaned} {
+			if got, _ := os.ReadFile(filepath.Join(build, p)); string(got) != want {
+				t.Errorf("with %q the build's %s is %q, want %q", c.ignore, p, got, want)
+			}
+		}
+		if !strings.Contains(said, "may have credentials: "+c.named) {
+			t.Errorf("with %q it says %q, want %q", c.ignore, said, c.named)
+		}
+	}
+}
+
 // A directory that must be uploaded unchanged is refused, and so is an image, and a token in --source.
 func TestGitCredentialsAreRefusedWhereNothingMayChange(t *testing.T) {
 	dir := t.TempDir()

@@ -29,6 +29,11 @@ func (s *selection) tell(say func(format string, args ...any), strangers bool) {
 	if len(s.credentials) > 0 {
 		say("git's credentials in these files stay on this machine: %s", words.Paths(s.credentials))
 	}
+	if len(s.trimmed) > 0 {
+		slices.SortStableFunc(s.trimmed, func(a, b string) int { return samples(a) - samples(b) })
+		say("these files of git directories are changed or left out, because they may have credentials: %s. To upload one as it is, add a line such as this to %s: !/%s",
+			words.Paths(s.trimmed), IgnoreName, pathOr(s.trimmed[0], "PATH"))
+	}
 	if len(s.rewritten) > 0 {
 		say("git changed these files when it checked them out (mostly the ends of lines). The farm builds them as they are in the commit: %s", words.Paths(s.rewritten))
 	}
@@ -50,6 +55,14 @@ func tests(p string) int {
 	if slices.ContainsFunc(parts[:len(parts)-1], func(d string) bool {
 		return slices.Contains([]string{"testdata", "test", "tests", "__tests__", "fixtures", "examples"}, d)
 	}) {
+		return 1
+	}
+	return 0
+}
+
+// samples returns 1 for a sample of a hook, which few builds miss, and else 0.
+func samples(p string) int {
+	if strings.HasSuffix(p, ".sample") {
 		return 1
 	}
 	return 0
@@ -84,7 +97,7 @@ func (s *selection) leftOut() string {
 		kinds = append(kinds, words.Paths(s.unclear)+" (gavel cannot read this as a configuration of git, and it may have credentials)")
 	}
 	if len(s.unneeded) > 0 {
-		kinds = append(kinds, words.Paths(s.unneeded)+" (in a git directory or included by git's configuration, so it may have credentials)")
+		kinds = append(kinds, words.Paths(s.unneeded)+" (included by git's configuration, so it may have credentials)")
 	}
 	if len(s.special) > 0 {
 		kinds = append(kinds, words.Paths(s.special)+" (sockets, pipes or devices)")

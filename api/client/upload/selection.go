@@ -53,6 +53,7 @@ type selection struct {
 	credentials []string // files of git that are uploaded without their credentials, or not at all
 	unclear     []string // configurations of git that are left out, because they cannot be understood
 	unneeded    []string // other files that are left out, because they may have git's credentials
+	trimmed     []string // files of git directories outside .git that are changed or left out, although no credentials were found
 
 	askGit sync.Once
 	inGit  map[string]bool // files that git tracks, once it was asked
