@@ -30,7 +30,7 @@ func (n *node) openEvidence(ctx context.Context, g *raftfsm.Genesis, signer *key
 	}
 	n.evidence, err = publish.Open(publish.Config{
 		Witnesses: witnesses,
-		Genesis:   g, Self: signer.ID, Dir: n.config.Dir, Cluster: cluster, Signer: signer, State: n.fsm, Blobs: files.access, Ends: files.access.Ends, Peers: links, Log: n.log,
+		Genesis:   g, Self: signer.ID, Dir: n.config.Dir, Cluster: cluster, Signer: signer, State: n.fsm, Blobs: files.access, Peers: links, Log: n.log,
 	})
 	if err != nil {
 		return err

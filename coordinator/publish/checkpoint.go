@@ -61,6 +61,12 @@ func (p *Publisher) checkpoint(ctx context.Context) error {
 		return err
 	}
 	note = p.witnessed(ctx, note)
+	// Whoever finds a build in the log gets a status list with it, which gavel verify --strict demands.
+	if p.log().Published().Size == 0 {
+		if err := p.statusAt(ctx, at.Leaves); err != nil {
+			return err
+		}
+	}
 	// A new key must be published before the first checkpoint that it signed.
 	if events, _, err := p.events(p.rooted, at.Leaves); err != nil {
 		return err

@@ -120,7 +120,7 @@ func (p *Publisher) deriveCertified(ctx context.Context, item *raftfsm.Certified
 		return nil, err
 	}
 	if o := attest.EndsToRead(m); o != nil && a.Rows() > 0 && t.Build.Rules.Has(build.RuleFailedRowsLeftOut) {
-		ends, err := p.config.Ends(ctx, t.Build.Requester, cas.OfSum(o.Digest, int64(o.Size)))
+		ends, err := p.readEnds(ctx, t.Build.Requester, cas.OfSum(o.Digest, int64(o.Size)))
 		if err != nil {
 			return nil, fmt.Errorf("reading how the rows of shift %x ended: %w", item.Build, err)
 		}
@@ -144,6 +144,15 @@ func (p *Publisher) deriveCertified(ctx context.Context, item *raftfsm.Certified
 		tlog.File{Path: evidence.ManifestPath(content), Content: m.Bytes()},
 		tlog.File{Path: evidence.SummaryPath(item.Build), Content: leaves.Envelope})
 	return out, nil
+}
+
+// readEnds treats Blobs that cannot read the file like a store that lacks it, so the leaves are taken from a peer.
+func (p *Publisher) readEnds(ctx context.Context, requester ID, d cas.Digest) ([]byte, error) {
+	r, ok := p.config.Blobs.(EndsReader)
+	if !ok {
+		return nil, fmt.Errorf("%w: this node's Config.Blobs, a %T, cannot read outputs. Give it the method of publish.EndsReader", cas.ErrNotFound, p.config.Blobs)
+	}
+	return r.Ends(ctx, requester, d)
 }
 
 func (d *derived) undelivered(item *raftfsm.CertifiedItem, t *build.Transcript) error {

@@ -28,6 +28,12 @@ type Blobs interface {
 	Manifest(ctx context.Context, requester ID, d cas.Digest) (*build.Manifest, error)
 }
 
+// EndsReader is what Blobs must also be to derive the summary of a shift in which a row failed.
+type EndsReader interface {
+	// Ends reads the output of a shift that says how its rows ended, with the rights of the requester.
+	Ends(ctx context.Context, requester ID, d cas.Digest) ([]byte, error)
+}
+
 // State is the replicated state of this node.
 type State interface {
 	Read(fn func(*raftfsm.State))
@@ -54,9 +60,7 @@ type Config struct {
 	Signer  *keys.Signer   // this coordinator's key, for cosignatures
 	State   State
 	Blobs   Blobs
-	// Ends reads the output of a shift that says how its rows ended, with the rights of the requester.
-	Ends  func(ctx context.Context, requester ID, d cas.Digest) ([]byte, error)
-	Peers Peers
+	Peers   Peers
 	// Witnesses cosign checkpoints beside the coordinators.
 	Witnesses []*tlog.WitnessClient
 	Log       *slog.Logger

@@ -75,7 +75,7 @@ func (f *farm) publisher() *publish.Publisher {
 	check(f.t, err)
 	p, err := publish.Open(publish.Config{
 		Genesis: g, Self: keyOf("coordinator").id(), Dir: f.t.TempDir(), Cluster: []*keys.Signer{signerOf("cluster")}, Signer: signerOf("coordinator"),
-		State: fsm, Blobs: f.server.Blobs, Ends: f.server.Blobs.Ends, Log: slog.New(slog.DiscardHandler),
+		State: fsm, Blobs: f.server.Blobs, Log: slog.New(slog.DiscardHandler),
 	})
 	check(f.t, err)
 	fsm.Observe(p.Take)
