@@ -15,7 +15,7 @@ func (s *State) Meets(b *build.Build, o assurance.Order) error {
 		a.Withdrawn = true // it may be among those that the state has forgotten
 	}
 	if pool, ok := s.markets.pool(b.Terms.Pool); ok && a.Image == "" {
-		o.Tools = pool.Tools(s.participants.everyWorker())
+		o.Tools = pool.Tools(s.participants.everyWorker(), s.Suspended)
 	}
 	return a.Meets(o)
 }

@@ -24,6 +24,10 @@ func TestWhatTheStateHasAgainstAResult(t *testing.T) {
 		"one worker has its old": {func(s *State, _ *build.Build) { classes(s, renewed, 2) }, nil},
 		"all have new tools":     {func(s *State, _ *build.Build) { classes(s, renewed, 3) }, assurance.ErrTools},
 		"the last one is away":   {func(s *State, _ *build.Build) { classes(s, renewed, 2); s.Workers()[2].Absent = true }, assurance.ErrTools},
+		"the last one is suspended": {func(s *State, _ *build.Build) {
+			classes(s, renewed, 2)
+			s.participants.addPoints(s.Workers()[2].ID, ID{}, build.SuspensionPoints)
+		}, assurance.ErrTools},
 		"all are drained for an upgrade": {func(s *State, _ *build.Build) {
 			for _, w := range s.Workers() {
 				w.Class, w.Draining = renewed, true

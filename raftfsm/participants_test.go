@@ -120,6 +120,19 @@ func TestCached(t *testing.T) {
 	f.same()
 }
 
+// Under rules 8 only Build.Answers compares the validators. The pool has enough machines for either order.
+func TestCachedNeedsAsManyValidators(t *testing.T) {
+	f := houseFarm(t, build.RulesGuarded, 4)
+	first := f.houseBuild(2, honest)
+	for i, want := range []bool{true, true, false} {
+		terms := first.Terms
+		terms.Cached, terms.Validators = true, uint32(i+1)
+		if hit := f.submit(0, terms) == first.ID; hit != want {
+			t.Errorf("a result of 2 validators answers an order of %d: %v", terms.Validators, hit)
+		}
+	}
+}
+
 // Nobody speaks for an operator whose admission does not list its key: otherwise
 // one machine could be every domain.
 func TestRegisterNeedsAdmission(t *testing.T) {

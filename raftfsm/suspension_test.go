@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 
 	"gavel/raftfsm/build"
@@ -125,13 +126,61 @@ func TestSuspensionLeavesEnough(t *testing.T) {
 		}
 	}
 	f := houseFarm(t, 0, 3)
-	for _, k := range f.workers {
+	f.suspendFirst(3)
+	if b := f.houseBuild(2, honest); b.Verdict != build.Agreed {
+		t.Errorf("with all suspended: %v", b.Verdict)
+	}
+}
+
+// suspendFirst suspends the first n workers.
+func (f *farm) suspendFirst(n int) {
+	for _, k := range f.workers[:n] {
 		for _, r := range f.replicas {
 			r.state.participants.addPoints(build.AccountID(k), ID{}, build.SuspensionPoints)
 		}
 	}
-	if b := f.houseBuild(2, honest); b.Verdict != build.Agreed {
-		t.Errorf("with all suspended: %v", b.Verdict)
+}
+
+// One suspended worker breaks a tie if nobody else can. Its vote gives nobody points.
+func TestSuspendedWorkerBreaksATie(t *testing.T) {
+	for name, c := range map[string]struct {
+		workers, suspended int
+		first, panel       string
+		points             uint32 // of the worker that has f
+	}{
+		"against the builder":       {3, 1, "fa", "a", 0},
+		"against the validator":     {3, 1, "af", "a", 0},
+		"three are no panel":        {5, 3, "fa", "a", 0},
+		"as a validator":            {3, 1, "faa", "", 0},
+		"another worker is left":    {4, 1, "fa", "a", 10},
+		"the parties have no tie":   {6, 3, "faa", "", 10},
+		"two others are not joined": {5, 1, "fa", "aa", 10},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := houseFarm(t, 0, c.workers)
+			f.suspendFirst(c.suspended)
+			b := f.houseBuild(uint32(len(c.first)-1), script(c.first, c.first, c.panel+"fff"))
+			if seats := len(b.Round(build.RoundPanel)); b.Verdict != build.Judged || b.Delivered != result2("a") || seats != len(c.panel) {
+				t.Fatalf("%v with a panel of %d: %s", b.Verdict, seats, b.Reason)
+			}
+			odd := b.Attempts[strings.Index(c.first, "f")]
+			if points, _ := f.state().PenaltyPoints(odd.Worker); points != c.points || odd.Slashed {
+				t.Errorf("the outvoted worker has %d points, want %d; slashed: %v", points, c.points, odd.Slashed)
+			}
+			f.same()
+		})
+	}
+}
+
+func TestChallengeNamesTheSuspension(t *testing.T) {
+	f := houseFarm(t, 0, 5)
+	r := f.certify()
+	f.suspendFirst(1)
+	old := f.houseBuild(1, honest)
+	f.duties()
+	out := f.send(f.command(f.requesters[1], build.TypeChallenge, r.challengeOf(r.find(old.ID))))[0]
+	if out.Code != build.CodeTooFew || !strings.Contains(out.Detail, "2 without the 1 suspended") {
+		t.Errorf("%v: %s", out.Code, out.Detail)
 	}
 }
 

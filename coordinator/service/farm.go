@@ -93,7 +93,7 @@ func showPool(p *build.Pool, workers []*build.Worker, suspended func(build.ID) b
 			platforms[root] = true
 		}
 	}
-	out.Domains, out.Tools = uint32(len(domains)), p.Tools(workers)
+	out.Domains, out.Tools = uint32(len(domains)), p.Tools(workers, suspended)
 	out.Suspended = uint32(len(domains) - len(working))
 	for root := range platforms {
 		out.Platforms = append(out.Platforms, root)

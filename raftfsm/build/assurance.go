@@ -83,13 +83,14 @@ func ToolsOf(class string) string {
 	return tools
 }
 
-// Tools returns the own tools of the pool's workers that take work. If none does, such as while all are drained
-// for an upgrade, it returns those of all. It is nil for a pool in which no worker has named its tools.
-func (p *Pool) Tools(workers []*Worker) []string {
+// Tools returns the own tools of the pool's workers that take work, which a private pool's suspended ones do not.
+// If none does, such as while all are drained for an upgrade, it returns those of all. It is nil for a pool in
+// which no worker has named its tools.
+func (p *Pool) Tools(workers []*Worker, suspended func(worker ID) bool) []string {
 	var working, all []string
 	for _, w := range workers {
 		if t := ToolsOf(w.Class); t != "" && w.In(p) {
-			if all = append(all, t); !w.Absent && !w.Draining && w.Offers(PlatformHost) {
+			if all = append(all, t); !w.Absent && !w.Draining && w.Offers(PlatformHost) && (p.Lane != LaneHouse || !suspended(w.ID)) {
 				working = append(working, t)
 			}
 		}

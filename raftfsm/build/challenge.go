@@ -83,23 +83,23 @@ func (m *Claim) Challengeable() Outcome {
 // not suspended, and have the old stake. Domains that took part in the build and the challenger's
 // operator are left out. On the platform "host", only classes of machines that had the
 // delivered result are asked, because another root file system may give another result
-// honestly.
-func (e *Env) contestField(m *Claim, requester ID, operator string) Field {
+// honestly. suspended counts the domains that only a suspension keeps out.
+func (e *Env) contestField(m *Claim, requester ID, operator string) (f Field, suspended int) {
 	var members []*Worker
 	for _, w := range e.Workers() {
 		_, took := slices.BinarySearch(m.Took, w.DomainIn(e.Pool))
 		alike := m.Platform != PlatformHost || slices.ContainsFunc(m.Classes, func(class string) bool { return e.Rules.alike(class, w.Class) })
 		mine := operator != "" && w.Operator == operator
 		serves := w.Serves(requester) || e.Rules.Has(RuleLeasedValidateForAll)
-		if e.takesWork(w) && !e.suspended(w.ID) && w.Offers(m.Platform) && serves && alike && !took && !mine && e.wholeStake(w) >= m.Stake && e.accepts(w.ID) >= m.Stake {
+		if e.takesWork(w) && w.Offers(m.Platform) && serves && alike && !took && !mine && e.wholeStake(w) >= m.Stake && e.accepts(w.ID) >= m.Stake {
 			members = append(members, w)
 		}
 	}
-	f := e.fieldOf(members)
+	f = e.fieldOf(slices.DeleteFunc(slices.Clone(members), func(w *Worker) bool { return e.suspended(w.ID) }))
 	if f.Stake = m.Stake; f.Stake > 0 {
 		f.Kinds = e.kindsOf(f.Eligible)
 	}
-	return f
+	return f, e.fieldOf(members).Domains - f.Domains
 }
 
 // panelOf is a panel's size: the largest odd number of at most 2k+1 and at most the
@@ -122,8 +122,11 @@ func ChallengeCost(e *Env, seats int) (bond, fees escrow.Credits) {
 
 // NewChallenge takes a challenge whose certificate the caller has checked.
 func NewChallenge(e *Env, challenger ID, operator string, request [16]byte, m *Challenge, claim *Claim, sequence uint64) (*Build, Outcome) {
-	f := e.contestField(claim, challenger, operator)
+	f, suspended := e.contestField(claim, challenger, operator)
 	seats := panelOf(claim.Validators, f.Domains)
+	if seats < 3 && f.Domains+suspended >= 3 {
+		return nil, Refuse(CodeTooFew, "a new panel needs at least 3 %ss of pool %q, but there are %d without the %d suspended: see gavel worker list and gavel worker reinstate", e.Pool.Domain, e.Pool.Name, f.Domains, suspended)
+	}
 	if seats < 3 {
 		return nil, Refuse(CodeTooFew, "a new panel needs at least 3 %[2]ss of pool %[3]q, but there are %[1]d: those that took part in the build, and the challenger's own, do not count", f.Domains, e.Pool.Domain, e.Pool.Name)
 	}

@@ -48,13 +48,13 @@ func (b *Build) fillSeat(e *Env, round Round, seat uint32) bool {
 	return false
 }
 
-// seat gives a seat to a worker, unless it is away, lacks the stake, or is suspended and the seat is a panel's.
+// seat gives a seat to a worker, unless it is away, lacks the stake, or is suspended and not needed on the panel.
 func (b *Build) seat(e *Env, round Round, seat uint32, c Candidate) bool {
 	w := e.Worker(c.Worker)
 	if w == nil || w.Absent || !b.Rules.Has(RuleLeasedValidateForAll) && !w.Serves(b.Requester) { // a leased worker validates for all
 		return false
 	}
-	if round == RoundPanel && b.standsBy(c) {
+	if round == RoundPanel && b.standsBy(c) && !b.lastResort(e) {
 		return false
 	}
 	hold, ok := b.seatHold(e, w, round)

@@ -47,11 +47,18 @@ func (b *Build) Points(challenged *Build, add func(worker ID, points int)) {
 	if b.limits(right) || slices.ContainsFunc(votes, func(a *Attempt) bool { return a.Result() == right && b.changes(a) }) {
 		return // the judged result itself depends on chance
 	}
+	trusted := 0
+	for _, a := range votes {
+		if a.Result() == right && !slices.Contains(b.Suspended, a.Worker) {
+			trusted++
+		}
+	}
 	guilt := SuspensionPoints
 	for _, a := range votes {
 		switch {
 		case a.Result() == right:
 			add(a.Worker, pointsConfirmed)
+		case trusted < 2: // or a forger and its suspended accomplice could have the honest workers suspended
 		case b.repeated(a):
 			add(a.Worker, pointsRepeated)
 		default:
@@ -81,9 +88,13 @@ func (b *Build) noteSuspended(e *Env) {
 	}
 }
 
-// standsBy says that a worker was suspended when the eligible set was fixed. It then builds or
-// validates only if no other worker can, and sits on no panel.
+// standsBy says that a worker was suspended when the eligible set was fixed. It then builds,
+// validates or breaks a tie only if no other worker can.
 func (b *Build) standsBy(c Candidate) bool { return slices.Contains(b.Suspended, c.Worker) }
+
+// lastResort says that a suspended worker may take the panel's next seat: the parties have no majority, and
+// nobody else took one. So it sits alone, and a panel of one finds nobody guilty.
+func (b *Build) lastResort(e *Env) bool { return len(b.Round(RoundPanel)) == 0 && b.breaksTie(e, 1) }
 
 // suspendedLast moves the suspended workers to the end of a permutation.
 func (b *Build) suspendedLast(names []Candidate) []Candidate {

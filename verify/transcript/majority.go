@@ -152,8 +152,8 @@ func (j *judge) suspended() {
 		j.deviate(w.field("Worker"), "a builder that is not suspended", show(w.Worker))
 	}
 	for _, a := range j.attempts.panel {
-		if slices.Contains(listed, a.Worker) {
-			j.deviate(a.field("Worker"), "a panel seat that is not suspended", show(a.Worker))
+		if slices.Contains(listed, a.Worker) && (len(j.attempts.panel) > 1 || j.attempts.winner == nil || !j.tied()) {
+			j.deviate(a.field("Worker"), "a panel seat that is not suspended, unless it breaks a tie alone", show(a.Worker))
 		}
 	}
 	j.notChecked("that %d eligible workers were suspended: that follows from earlier builds", len(b.Suspended))

@@ -22,7 +22,7 @@ again and again. It then works only where a verdict needs it.
 
 Find the cause first: gavel worker list names the last such build, and gavel diff
 shows how its results differ. A worker with other tools than the rest is outvoted
-too.
+too: to upgrade the machines' own tools, drain all workers first.
 
 This needs the admin's key, keys/admin in the farm's directory.`,
 		Args: cli.Wants("NAME"),
@@ -48,7 +48,7 @@ This needs the admin's key, keys/admin in the farm's directory.`,
 func saySuspended(term *cli.Terminal, workers []*client.Worker) {
 	for _, w := range workers {
 		if w.Suspended && w.State != client.WorkerRemoved {
-			term.Say("%s is suspended for wrong results, last in build %.12s. It works only where a verdict needs it. The admin lets it back with: %s",
+			term.Say("%s is suspended for wrong results, last in build %.12s. It works only where a verdict needs it. Other tools than the rest, as during an upgrade, also cause this: gavel diff shows how the results differ. The admin lets it back with: %s",
 				cli.Visible(w.Name), w.PenaltyBuild, cli.Visible(w.Reinstate))
 		}
 	}
