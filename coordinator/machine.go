@@ -3,6 +3,7 @@ package coordinator
 import (
 	"fmt"
 	"io"
+	"os"
 
 	"github.com/hashicorp/raft"
 
@@ -22,7 +23,23 @@ type machine struct {
 var _ consensus.FSM = machine{}
 
 // Apply carries out one entry and returns []build.Outcome, one for each command.
-func (m machine) Apply(l *raft.Log) any { return m.FSM.Apply(l.Index, l.Data) }
+func (m machine) Apply(l *raft.Log) any {
+	defer exitAtOtherDraft()
+	return m.FSM.Apply(l.Index, l.Data)
+}
+
+// exitAtOtherDraft ends the process with one sentence in place of a stack trace. Raft cannot be told that
+// an entry failed, and an orderly stop would take a snapshot that passes over it.
+func exitAtOtherDraft() {
+	switch p := recover().(type) {
+	case nil:
+	case raftfsm.OtherDraft:
+		fmt.Fprintln(os.Stderr, "gavel:", p)
+		os.Exit(1)
+	default:
+		panic(p)
+	}
+}
 
 // Snapshot encodes the present state.
 func (m machine) Snapshot() (raft.FSMSnapshot, error) {

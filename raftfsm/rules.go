@@ -49,6 +49,12 @@ func (r *marketRules) set(to build.Rules) {
 	r.touch(kindRules, ID{})
 }
 
+// OtherDraft is what Apply panics with at a switch to a draft of the rules that this binary does not have.
+// The log is sound, but the state is of no use from there on.
+type OtherDraft struct{ Err error }
+
+func (d OtherDraft) Error() string { return d.Err.Error() }
+
 // setRules switches to newer rules if every coordinator has signed that it knows them.
 // Until then a coordinator may still run a release without this command. All must give
 // the same outcome, so a refusal has the code and the effect that it has in that
@@ -66,7 +72,7 @@ func (s *State) setRules(c *build.Command) build.Outcome {
 	// All coordinators had the command's draft, so the farm went on under it. To refuse the command would
 	// give this replica another state.
 	if err := m.CheckDraft(); err != nil {
-		panic(err)
+		panic(OtherDraft{err})
 	}
 	switch {
 	case !build.ValidReason(m.Reason):

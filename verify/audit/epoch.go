@@ -58,7 +58,10 @@ func (a *auditor) replayEpoch(ctx context.Context, at uint64) (items []raftfsm.I
 		return nil, nil
 	}
 	for i := range entries {
-		left, ok := a.replayEntry(at, &entries[i])
+		left, ok, err := a.replayEntry(at, &entries[i])
+		if err != nil {
+			return nil, err
+		}
 		items = append(items, left...)
 		if !ok {
 			a.stop("at entry %d of epoch %d", entries[i].Index, number)
@@ -81,18 +84,22 @@ func (a *auditor) replayEpoch(ctx context.Context, at uint64) (items []raftfsm.I
 	return items, nil
 }
 
-// replayEntry applies one entry and compares the result with the entry's record.
-func (a *auditor) replayEntry(at uint64, e *raftfsm.Entry) (items []raftfsm.Item, ok bool) {
+// replayEntry applies one entry and compares the result with the entry's record. The error says that this
+// binary cannot replay the log, which is no deviation. It never hides deviations that were found before.
+func (a *auditor) replayEntry(at uint64, e *raftfsm.Entry) (items []raftfsm.Item, ok bool, err error) {
 	if e.Index <= a.index {
 		a.report.deviate(at, fmt.Sprintf("entry %d index", e.Index), fmt.Sprintf("more than %d", a.index), fmt.Sprint(e.Index))
-		return nil, false
+		return nil, false, nil
 	}
 	a.index = e.Index
 	a.receipts.entry(a, at, e)
 	applied, err := a.apply(e)
+	if errors.As(err, new(raftfsm.OtherDraft)) && a.report.Clean() {
+		return nil, false, err
+	}
 	if err != nil {
 		a.report.deviate(at, fmt.Sprintf("entry %d", e.Index), "an entry that the state machine accepts", err.Error())
-		return nil, false
+		return nil, false, nil
 	}
 	a.credit = append(a.credit, credited{at, e.Index, e.Data})
 	a.tally(e, &applied)
@@ -106,17 +113,21 @@ func (a *auditor) replayEntry(at uint64, e *raftfsm.Entry) (items []raftfsm.Item
 			(&differ{a: a, at: at, index: e.Index, left: maxFields}).entry(&want, e)
 		}
 		a.bookSpoiled = true // later balances would differ too
-		return applied.Items, false
+		return applied.Items, false, nil
 	}
 	a.take(at, e)
-	return applied.Items, true
+	return applied.Items, true, nil
 }
 
 // apply runs the state machine. A panic in it becomes an error, because a forged entry may have
 // caused it.
 func (a *auditor) apply(e *raftfsm.Entry) (out raftfsm.Applied, err error) {
 	defer func() {
-		if p := recover(); p != nil {
+		switch p := recover().(type) {
+		case nil:
+		case raftfsm.OtherDraft:
+			err = p
+		default:
 			err = fmt.Errorf("%v", p)
 		}
 	}()
