@@ -167,8 +167,8 @@ func (c *confirmation) hold(b *givenBuild, d cas.Digest, m *build.Manifest) {
 // have contradicted it, only a verified build can restore it. An action that writes the time of day may agree within
 // each later build. So if results in b changed, two verified builds with different results also show that this action does.
 func (c *confirmation) stands(b *givenBuild, d cas.Digest, m *build.Manifest) bool {
-	result, contradicted := string(m.Bytes()), b.Delivered && !b.random()
-	if c.rebuilt[d][result] || c.held[d][result] && !contradicted || c.differs[d] {
+	result, contradicted := m.Bytes(), b.Delivered && !b.random()
+	if c.rebuilt[d][string(result)] || c.held[d][string(result)] && !contradicted || c.differs[d] {
 		return true
 	}
 	if (b.random() || assured.Wavers(b.Build)) && len(c.rebuilt[d]) > 1 {
