@@ -22,3 +22,10 @@ func (c *Client) Given(ctx context.Context, in *gavelv1.GivenRequest) (all *gave
 	})
 	return all, err
 }
+
+// Record tells the farm what this account does with the result of its build, so that gavel confirm knows it.
+// early says that it hands the builder's result out before the verdict. Otherwise it keeps a contradicted one back.
+func (c *Client) Record(ctx context.Context, build []byte, early bool) error {
+	_, err := gavelv1.NewAnswersClient(c.conn).Record(ctx, &gavelv1.RecordRequest{Build: build, Early: early})
+	return err
+}

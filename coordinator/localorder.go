@@ -14,9 +14,9 @@ import (
 )
 
 // openAnswers opens the record of the results that this coordinator gives. It must come before Raft's
-// file is made, which shows that the coordinator has run before.
+// directory is made, which shows that the coordinator has run before.
 func (n *node) openAnswers() error {
-	book, err := answers.Open(filepath.Join(n.config.Dir, "given.db"), exists(filepath.Join(n.config.Dir, "raft.db")))
+	book, err := answers.Open(filepath.Join(n.config.Dir, "given.db"), exists(filepath.Join(n.config.Dir, "raft")))
 	if err != nil {
 		return err
 	}

@@ -283,9 +283,10 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 		Name: c.Name, Address: c.self().Address, Signer: commandKey{signer}, RemoteKey: strings.Contains(c.Key, "://"), FSM: n.fsm, Consensus: raft, Duties: duties,
 		Archive: archive, Members: links.Set, Seats: raft.Seats, Changing: n.members.changing, Behind: n.members.storeBehind,
 		Blobs: files.access, Names: files.names, Evidence: n.evidence, LogURL: c.logURL(), Logs: files.logs, Stores: files, Log: n.log,
-		Early: c.early(), Direct: c.LocalDirect, GivesEarly: n.answers.GivesEarly,
+		Early: c.early(), Direct: c.LocalDirect,
 	})
 	n.answers.Farm = n.service
+	n.begin(n.answers.Run)
 	n.begin(func(ctx context.Context) {
 		select {
 		case err := <-raft.Failed():

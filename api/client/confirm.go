@@ -77,6 +77,7 @@ func (c *Confirmed) Add(o *Confirmed) {
 // results that did not hold although the account may have been given them, those that were built with them, and
 // those that nobody has confirmed. It returns an error if a coordinator or a build is missing.
 func (f *Farm) Confirm(ctx context.Context, since time.Duration) (*Confirmed, error) {
+	begun := time.Now()
 	info, err := f.Info(ctx)
 	if err != nil {
 		return nil, refusal.Plain(err)
@@ -87,7 +88,7 @@ func (f *Farm) Confirm(ctx context.Context, since time.Duration) (*Confirmed, er
 		return nil, err
 	}
 	out := &Confirmed{Early: info.Early || answers.GetDirect(), Fallen: []Fallen{}}
-	list, err := f.Given(ctx, &gavelv1.GivenRequest{SinceMillis: from, WindowMillis: since.Milliseconds()})
+	list, err := f.Given(ctx, &gavelv1.GivenRequest{WindowMillis: since.Milliseconds() + time.Since(begun).Milliseconds()})
 	if status.Code(err) == codes.Unimplemented {
 		return nil, refusal.Because(errors.New("the farm runs an earlier release, which does not record the results that it gives: upgrade its coordinators"))
 	}
@@ -95,7 +96,7 @@ func (f *Farm) Confirm(ctx context.Context, since time.Duration) (*Confirmed, er
 		return nil, refusal.Plain(err)
 	}
 	out.Nothing, out.Keyless, out.Partial = !list.Some, list.Keyless, list.Partial
-	given, err := f.ended(ctx, list.Builds, out.Early)
+	given, err := f.ended(ctx, list.Builds, out.Early && list.Partial)
 	if err != nil {
 		return nil, err
 	}
@@ -106,7 +107,8 @@ func (f *Farm) Confirm(ctx context.Context, since time.Duration) (*Confirmed, er
 	}
 	c := newConfirmation(store)
 	c.hasDirect = answers.GetDirect()
-	if err := c.look(ctx, given, answers.GetAnswers()); err != nil {
+	direct := slices.DeleteFunc(answers.GetAnswers(), func(a *gavelv1.FallenAnswer) bool { return a.GivenMillis < list.SinceMillis })
+	if err := c.look(ctx, given, direct); err != nil {
 		return nil, err
 	}
 	out.Fallen, out.NotRebuilt, out.NotReproducible = append(out.Fallen, c.fallen...), c.notRebuilt, c.notReproducible
@@ -115,17 +117,17 @@ func (f *Farm) Confirm(ctx context.Context, since time.Duration) (*Confirmed, er
 }
 
 // ended waits for the verdicts of the builds whose results this account may have, and returns them, the oldest
-// first. early says that the farm gives results before their verdicts.
-func (f *Farm) ended(ctx context.Context, list []*gavelv1.GivenBuild, early bool) (out []*givenBuild, err error) {
+// first. unrecorded says that the farm may have given early answers before it kept a record of them.
+func (f *Farm) ended(ctx context.Context, list []*gavelv1.GivenBuild, unrecorded bool) (out []*givenBuild, err error) {
 	for _, g := range list {
-		b, early := g.Build, g.Early || early && f.owns(g.Build)
+		b, early := g.Build, g.Early || unrecorded && f.owns(g.Build)
 		if !early && b.Verdict == "" {
 			continue // nobody has its result
 		}
 		if b, err = f.verdictOf(ctx, b); err != nil {
 			return nil, err
 		}
-		out = append(out, &givenBuild{Build: b, assurance: assured.Of(b), recorded: g.Early, early: early})
+		out = append(out, &givenBuild{Build: b, assurance: assured.Of(b), recorded: g.Early, early: early, withheld: g.Withheld})
 	}
 	slices.SortStableFunc(out, func(a, b *givenBuild) int { return cmp.Compare(a.SubmittedMillis, b.SubmittedMillis) })
 	return out, nil

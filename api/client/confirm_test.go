@@ -41,7 +41,7 @@ type told struct {
 	runs     string
 	delivers byte
 	in       byte
-	marks    string // early, recorded, withdrawn; swept takes the builder's manifest away, and gone the action
+	marks    string // early, recorded, withheld, withdrawn; swept takes the builder's manifest away, and gone the action
 }
 
 func (h heap) build(t *testing.T, number int, x told) *givenBuild {
@@ -88,7 +88,7 @@ func (h heap) build(t *testing.T, number int, x told) *givenBuild {
 	if marked("gone") {
 		delete(h, cas.Of(raw))
 	}
-	return &givenBuild{Build: b, assurance: assured.Of(b), recorded: marked("recorded"), early: marked("early") || marked("recorded")}
+	return &givenBuild{Build: b, assurance: assured.Of(b), withheld: marked("withheld"), recorded: marked("recorded"), early: marked("early") || marked("recorded")}
 }
 
 // want has a letter for each build: f if its result falls, r if it is named as not rebuilt, d if as one that differs.
@@ -106,7 +106,8 @@ func TestWhatConfirmNames(t *testing.T) {
 		"verified":                                 {[]told{agreed('a', 0)}, "-"},
 		"unsampled":                                {[]told{unsampled('a', "")}, "r"},
 		"unsampled, and verified later":            {[]told{unsampled('a', ""), agreed('a', 0)}, "--"},
-		"unsampled, and later another":             {[]told{unsampled('x', ""), agreed('a', 0)}, "r-"},
+		"unsampled, and later another":             {[]told{unsampled('x', ""), agreed('a', 0)}, "f-"},
+		"unsampled, and later two others":          {[]told{unsampled('x', ""), agreed('a', 0), agreed('b', 0)}, "r--"},
 		"unsampled, and its blobs are gone":        {[]told{unsampled('a', "gone")}, "r"},
 		"a time stamp":                             {[]told{{build.NonDeterministic, "abc/def", 'a', 0, "early"}}, "d"},
 		"a time stamp whose blobs are gone":        {[]told{{build.NonDeterministic, "abc/def", 'a', 0, "gone"}}, "d"},
@@ -115,13 +116,14 @@ func TestWhatConfirmNames(t *testing.T) {
 		"an early forgery that never came":         {[]told{caught("early swept")}, "-"},
 		"an early forgery that was swept":          {[]told{caught("recorded swept")}, "f"},
 		"an early forgery whose action is gone":    {[]told{caught("early gone")}, "f"},
-		"an early forgery, repeated unsampled":     {[]told{caught("early"), unsampled('x', "")}, "fr"},
+		"an early forgery, repeated unsampled":     {[]told{caught("early"), unsampled('x', "")}, "ff"},
 		"an early result that a later build has":   {[]told{caught("early"), agreed('x', 0)}, "--"},
 		"an early forgery, then two other results": {[]told{caught("early"), agreed('b', 0), agreed('c', 0)}, "f--"},
 		"an early time of day":                     {[]told{{build.Judged, "xaa/aaa", 'a', 0, "early"}, agreed('b', 0)}, "d-"},
 		"an early result without a verdict":        {[]told{{build.Unverified, "xab", 0, 0, "early"}}, "f"},
 		"contradicted":                             {[]told{outvoted("")}, "f"},
-		"contradicted, and built again":            {[]told{outvoted(""), agreed('a', 0)}, "--"},
+		"contradicted, and built again":            {[]told{outvoted(""), agreed('a', 0)}, "f-"},
+		"contradicted, and kept back":              {[]told{outvoted("withheld"), agreed('a', 0)}, "--"},
 		"contradicted, given early, built again":   {[]told{outvoted("early"), agreed('a', 0)}, "f-"},
 		"withdrawn, and what it went into":         {[]told{unsampled('x', "withdrawn"), agreed('a', 0), agreed('b', 'x')}, "f-f"},
 		"withdrawn, of another account":            {[]told{{build.Agreed, "xxx", 'x', 0, "withdrawn gone"}}, "f"},

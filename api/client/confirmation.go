@@ -25,7 +25,8 @@ type givenBuild struct {
 	*gavelv1.Build
 	assurance assurance.Assurance
 	early     bool // the account may have read the builder's result before the verdict
-	recorded  bool // a coordinator has recorded that it could
+	recorded  bool // a coordinator has recorded that it did
+	withheld  bool // the account's front end has kept the contradicted result back
 
 	actions []numbered        // nil if the account cannot read them
 	results []*build.Manifest // the delivered result of each action; nil if there is none to read
@@ -37,6 +38,11 @@ func (b *givenBuild) lacks() error { return b.assurance.Meets(assurance.Order{Co
 // refuted reports whether the farm delivered a result that must not be used.
 func (b *givenBuild) refuted() bool {
 	return b.Delivered && b.assurance.Meets(assurance.Order{}) != nil
+}
+
+// keptBack reports whether no client got the delivered result. No front end hands out a contradicted shift.
+func (b *givenBuild) keptBack() bool {
+	return b.withheld || len(b.actions) > 1 && assured.Contradicted(b.Build) != nil
 }
 
 // random reports whether the build gives another result each time, or on each machine.
@@ -181,16 +187,15 @@ func (c *confirmation) stands(b *givenBuild, d cas.Digest, m *build.Manifest) bo
 // judge notes the results of a build that may have been given and did not hold.
 func (c *confirmation) judge(ctx context.Context, b *givenBuild) error {
 	if b.actions == nil {
-		if b.refuted() || len(b.doubted()) > 0 {
+		if b.refuted() && !b.keptBack() || len(b.doubted()) > 0 {
 			c.fell(b, unknownAction, &build.Manifest{}, "")
 		}
 		return nil
 	}
 	for i, m := range b.results {
-		// The front end builds a contradicted action again, so its client has the later result.
 		d := b.actions[i].Digest
-		replaced := !b.assurance.Withdrawn && (len(b.actions) > 1 || len(c.held[d]) > 0)
-		if b.refuted() && !replaced && succeeded(m) && !c.stands(b, d, m) {
+		overtaken := errors.Is(b.lacks(), assurance.ErrNotRebuilt) && len(c.rebuilt[d]) == 1 // by a verified build of the action
+		if (b.refuted() && !b.keptBack() || overtaken) && succeeded(m) && !c.stands(b, d, m) {
 			c.fell(b, b.actions[i], m, "")
 		}
 	}
@@ -275,7 +280,7 @@ func (c *confirmation) listUnconfirmed(given []*givenBuild) {
 	for _, b := range given {
 		unsampled := errors.Is(b.lacks(), assurance.ErrNotRebuilt)
 		switch {
-		case b.actions != nil, !b.Delivered:
+		case b.actions != nil, !b.Delivered, b.keptBack():
 		case b.random():
 			add(&c.notReproducible, b, unknownAction)
 		case b.lacks() != nil:

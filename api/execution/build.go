@@ -74,6 +74,9 @@ func (s *Server) build(ctx context.Context, j *job, p *Prepared, client []byte, 
 		if err = deliverable(b, order); err == nil {
 			return b, nil
 		}
+		if !old && assured.Contradicted(b) != nil {
+			s.record(ctx, b, false)
+		}
 		if !b.Delivered || resubmitted == assured.MaxResubmissions {
 			return nil, err
 		}

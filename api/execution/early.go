@@ -37,6 +37,16 @@ func (s *Server) mayGive(m *build.Manifest) bool {
 	return m.Status == build.StatusExited && m.ExitCode == 0
 }
 
+// record tells the farm that a builder's result is given early, or else that it is kept back, so that gavel confirm
+// knows. It reports whether the farm has the record.
+func (s *Server) record(ctx context.Context, b *gavelv1.Build, early bool) bool {
+	err := s.config.Farm.Record(ctx, b.Id, early)
+	if err != nil && ctx.Err() == nil {
+		s.config.Log.Warn("the farm has no record of what became of a result", "build", fmt.Sprintf("%x", b.Id), "why", err)
+	}
+	return err == nil
+}
+
 // verdict waits for the verdict about a build that a client has a result of, however long the farm is away.
 // It returns an error if the farm does not know the build or its account any more.
 func (s *Server) verdict(ctx context.Context, id [32]byte) (*gavelv1.Build, error) {
@@ -57,10 +67,11 @@ func (s *Server) verdict(ctx context.Context, id [32]byte) (*gavelv1.Build, erro
 func (s *Server) before(ctx context.Context, j *job, p *Prepared, client []byte, r request, b *gavelv1.Build) (rowEnd, error) {
 	kind := kindOf(r.metadata, p.Action)
 	end, err := s.result(ctx, b)
-	if err != nil || !s.mayGive(end.manifest) {
+	if err != nil || !s.mayGive(end.manifest) || !s.record(ctx, b, true) {
 		if b, err = s.await(ctx, j, [32]byte(b.Id), false); err == nil && !b.Delivered {
 			err = undelivered(b)
 		} else if err == nil && assured.Contradicted(b) != nil {
+			s.record(ctx, b, false)
 			r.certain = true
 			b, err = s.build(ctx, j, p, client, r)
 		}

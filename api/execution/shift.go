@@ -338,8 +338,9 @@ func (s *Server) answerEarly(ctx context.Context, rows []*row, b *gavelv1.Build)
 	if err != nil {
 		return nil // the verdict may be another
 	}
+	recorded := sync.OnceValue(func() bool { return s.record(ctx, b, true) })
 	for i, r := range rows {
-		if e := ends[i]; r.last == nil && !e.alone && s.mayGive(e.manifest) {
+		if e := ends[i]; r.last == nil && !e.alone && s.mayGive(e.manifest) && recorded() {
 			last := make(chan rowEnd, 1)
 			e.last = last
 			r.done <- e

@@ -170,9 +170,6 @@ func (s *Server) DeliverEarly(ctx context.Context, in *gavelv1.DeliverEarlyReque
 		s.Blobs.remember(b.ID, early{worker: caller, manifest: digest})
 		return &gavelv1.DeliverEarlyResponse{}, nil
 	}
-	if err == nil && s.GivesEarly != nil {
-		err = s.GivesEarly(b.Requester, b.ID)
-	}
 	if err == nil {
 		err = s.Blobs.accounts.Grant(ctx, b.Inputs(), blobs)
 	}

@@ -92,9 +92,7 @@ type Config struct {
 	Stores    StoreHealth // nil if they are not watched
 	Early     bool        // whether private pools give results before the verdict
 	Direct    bool        // whether their workers give direct answers too
-	// GivesEarly records that an account may read a build's result before the verdict; it may be nil.
-	GivesEarly func(account, id build.ID) error
-	Log        *slog.Logger
+	Log       *slog.Logger
 }
 
 // Server implements the Farm and Node services. It is safe for concurrent use.

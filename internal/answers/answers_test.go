@@ -112,6 +112,25 @@ func TestBookKnowsWhenItBegan(t *testing.T) {
 	}
 }
 
+// The clock never says that the farm's time was further than it was, and is exact for the newer half of its memory.
+func TestClock(t *testing.T) {
+	var c clock
+	begun := time.Now()
+	at := func(n int64) time.Time { return begun.Add(time.Duration(n) * time.Second) }
+	const last = 3 * maxSamples
+	for n := int64(1); n <= last; n++ {
+		c.add(sample{at(n), n})
+	}
+	for n := int64(0); n <= last; n++ {
+		if got := c.reached(at(n).Add(time.Millisecond)); got > n || got < n && n > last-maxSamples/2 || got == 0 && n > 0 {
+			t.Fatalf("after %d s the farm's time is said to be %d", n, got)
+		}
+	}
+	if len(c.samples) > maxSamples {
+		t.Errorf("it keeps %d samples", len(c.samples))
+	}
+}
+
 // shuffledLog has the SettledOrder of its builds, in the order of the log. Each settled at that time.
 type shuffledLog []uint64
 

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// keptMillis is how long, in farm time, a record stays.
+	// keptMillis is how long a record stays.
 	keptMillis = 30 * 24 * hourMillis
 	hourMillis = 3_600_000
 	// slackMillis is how much older than the last answer a record's time may be. The hits of one shift then cost
@@ -27,7 +27,7 @@ const (
 	lockTimeout = time.Second
 )
 
-// How says in which ways an account was given a result. It is a set of bits, which are stored.
+// How says what an account was given of a build. It is a set of bits, which are stored.
 type How uint8
 
 const (
@@ -37,10 +37,12 @@ const (
 	Unconfirmed
 	// Early is the builder's result, before the verdict.
 	Early
+	// Withheld says that the account's front end has kept a contradicted result back.
+	Withheld
 )
 
-// bucketGiven maps hour ‖ account ‖ build to the last farm time in that hour ‖ How. Numbers have 8 bytes,
-// big-endian. The bucket's sequence is the farm time before which records were dropped.
+// bucketGiven maps hour ‖ account ‖ build to the last wall time in that hour ‖ How. Numbers have 8 bytes,
+// big-endian. The bucket's sequence is the time before which records were dropped.
 var bucketGiven = []byte("given")
 
 // bucketBegun is empty. Its sequence is the wall time in milliseconds at which the record began, if its
@@ -64,8 +66,8 @@ func decode(raw []byte) (r record, ok bool) {
 	return record{int64(binary.BigEndian.Uint64(raw)), How(raw[8])}, true
 }
 
-func hourOf(farmMillis int64) []byte {
-	return binary.BigEndian.AppendUint64(nil, uint64(max(0, farmMillis)/hourMillis))
+func hourOf(wallMillis int64) []byte {
+	return binary.BigEndian.AppendUint64(nil, uint64(max(0, wallMillis)/hourMillis))
 }
 
 // Book is a coordinator's file of the cache hits and early answers that it gave.
@@ -119,8 +121,8 @@ func (b *Book) Close() error { return errors.Join(b.flush(), b.db.Close()) }
 // Note records that an account is given a result of a build. The record is on the disk when Note returns, unless
 // other machines have confirmed the result. Such a record matters only if a challenge withdraws the result, so it is
 // written within a second, and a crash may lose it.
-func (b *Book) Note(account, of build.ID, how How, farmMillis int64) error {
-	k, r := key(bytes.Join([][]byte{hourOf(farmMillis), account[:], of[:]}, nil)), record{farmMillis, how}
+func (b *Book) Note(account, of build.ID, how How, wallMillis int64) error {
+	k, r := key(bytes.Join([][]byte{hourOf(wallMillis), account[:], of[:]}, nil)), record{wallMillis, how}
 	if how != Cached && b.has(k, r) {
 		return nil
 	}
@@ -195,24 +197,24 @@ func put(given *bbolt.Bucket, all map[key]record) error {
 // errForgotten says that records since the time asked for were dropped.
 var errForgotten = errors.New("it keeps its record of answers for 30 days: give a shorter --since")
 
-// Since returns the builds of which an account was given a result since a farm time.
-func (b *Book) Since(account build.ID, farmMillis int64) (map[build.ID]How, error) {
+// Since returns the builds of which an account was given a result since a wall time.
+func (b *Book) Since(account build.ID, wallMillis int64) (map[build.ID]How, error) {
 	if err := b.flush(); err != nil {
 		return nil, err
 	}
 	out := map[build.ID]How{}
 	return out, b.db.View(func(tx *bbolt.Tx) error {
 		given := tx.Bucket(bucketGiven)
-		if max(0, farmMillis) < int64(given.Sequence()) {
+		if max(0, wallMillis) < int64(given.Sequence()) {
 			return errForgotten
 		}
 		c := given.Cursor()
-		for k, v := c.Seek(hourOf(farmMillis)); k != nil; k, v = c.Next() {
+		for k, v := c.Seek(hourOf(wallMillis)); k != nil; k, v = c.Next() {
 			r, ok := decode(v)
 			if !ok || len(k) != len(key{}) {
 				return fmt.Errorf("record %x of its answers is damaged", k)
 			}
-			if build.ID(k[8:40]) == account && r.millis+slackMillis >= farmMillis {
+			if build.ID(k[8:40]) == account && r.millis+slackMillis >= wallMillis {
 				out[build.ID(k[40:])] |= r.how
 			}
 		}

@@ -35,6 +35,8 @@ type Server struct {
 	Book *Book
 	// Keyless returns the account of the programs without a key, if a call comes from their machine.
 	Keyless func(context.Context) (account build.ID, ok bool)
+
+	clock clock
 }
 
 // Release returns nil if the action cache may give an account a result of a build under an order. It records the hit.
@@ -60,13 +62,39 @@ func confirmed(b *build.Build) bool {
 	return b.Assurance().Meets(assurance.Order{Confirmations: 1}) == nil
 }
 
-// GivesEarly records that an account may read a build's result before the verdict.
-func (s *Server) GivesEarly(account, id build.ID) error { return s.note(account, id, Early) }
+// Record implements gavelv1.AnswersServer.
+func (s *Server) Record(ctx context.Context, in *gavelv1.RecordRequest) (*gavelv1.RecordResponse, error) {
+	account, err := s.Farm.Caller(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if !s.Farm.Known(account) {
+		return nil, errNoAccount
+	}
+	if len(in.Build) != len(build.ID{}) {
+		return nil, status.Errorf(codes.InvalidArgument, "a build id of %d bytes, want 32", len(in.Build))
+	}
+	b, err := s.Farm.Find(ctx, build.ID(in.Build))
+	if err != nil {
+		return nil, err
+	}
+	if b.Requester != account {
+		return nil, status.Error(codes.FailedPrecondition, "the build is another account's")
+	}
+	how := Withheld
+	if in.Early {
+		how = Early
+	}
+	if s.note(account, b.ID, how) != nil {
+		return nil, status.Errorf(codes.Unavailable, "%s cannot write its record of answers", s.Farm.Name)
+	}
+	return &gavelv1.RecordResponse{}, nil
+}
+
+var errNoAccount = status.Error(codes.PermissionDenied, "your key has no account in this farm, so it was given no results: give the key that Bazel built with")
 
 func (s *Server) note(account, id build.ID, how How) error {
-	var now int64
-	s.Farm.FSM.Read(func(st *raftfsm.State) { now = st.Now() })
-	err := s.Book.Note(account, id, how, now)
+	err := s.Book.Note(account, id, how, time.Now().UnixMilli())
 	if err != nil {
 		s.Farm.Log.Error("a result is not given, because it cannot be recorded", "error", err)
 	}
@@ -82,18 +110,21 @@ func (s *Server) Given(in *gavelv1.GivenRequest, out grpc.ServerStreamingServer[
 	}
 	defer leave()
 	if !s.Farm.Known(account) {
-		return status.Error(codes.PermissionDenied, "your key has no account in this farm, so it was given no results: give the key that Bazel built with")
+		return errNoAccount
 	}
+	from := time.Now().Add(-windowOf(in))
 	if err := s.Farm.CatchUp(ctx); err != nil {
 		return status.Errorf(codes.Unavailable, "%s may lack the newest builds: %s", s.Farm.Name, status.Convert(err).Message())
 	}
-	own, err := s.given(ctx, account, in)
+	var since int64
+	s.Farm.FSM.Read(func(st *raftfsm.State) { since = max(st.Now()-time.Since(from).Milliseconds(), s.clock.reached(from)) })
+	own, err := s.given(ctx, account, from, since)
 	if err != nil {
 		return err
 	}
-	about := &gavelv1.GivenBuilds{Some: own.some, Partial: own.partial}
+	about := &gavelv1.GivenBuilds{Some: own.some, Partial: own.partial, SinceMillis: since}
 	if keyless, ok := s.Keyless(ctx); ok && keyless != account {
-		theirs, err := s.given(ctx, keyless, in)
+		theirs, err := s.given(ctx, keyless, from, since)
 		if err != nil {
 			return err
 		}
@@ -104,7 +135,8 @@ func (s *Server) Given(in *gavelv1.GivenRequest, out grpc.ServerStreamingServer[
 		if err != nil {
 			return status.Errorf(codes.Unavailable, "%s cannot read build %x: %s", s.Farm.Name, id[:6], status.Convert(err).Message())
 		}
-		one := &gavelv1.GivenBuild{Id: id[:], Build: s.Farm.ViewFor(account, b), Early: own.builds[id]&Early != 0}
+		how := own.builds[id]
+		one := &gavelv1.GivenBuild{Id: id[:], Build: s.Farm.ViewFor(account, b), Early: how&Early != 0, Withheld: how == Withheld}
 		if err := out.Send(&gavelv1.GivenBuilds{Builds: []*gavelv1.GivenBuild{one}}); err != nil {
 			return err
 		}
@@ -120,14 +152,19 @@ type listing struct {
 	partial  bool             // a coordinator's record began later
 }
 
-// given lists what an account was given by any coordinator, and its own builds.
-func (s *Server) given(ctx context.Context, account build.ID, in *gavelv1.GivenRequest) (*listing, error) {
-	l, err := s.recorded(account, in)
+// windowOf returns how far a request looks back, at most a century.
+func windowOf(in *gavelv1.GivenRequest) time.Duration {
+	return time.Duration(min(max(0, in.WindowMillis), 100*365*24*hourMillis)) * time.Millisecond
+}
+
+// given lists what any coordinator has given an account since a moment, and its own builds since a farm time.
+func (s *Server) given(ctx context.Context, account build.ID, from time.Time, since int64) (*listing, error) {
+	l, err := s.recorded(account, from)
 	if err != nil {
 		return nil, err
 	}
 	for _, p := range s.Farm.Members.Others() {
-		if err := l.addPeer(ctx, p.Conn, &gavelv1.GivenRequest{SinceMillis: in.SinceMillis, WindowMillis: in.WindowMillis, Account: account[:]}); err != nil {
+		if err := l.addPeer(ctx, p.Conn, account, from); err != nil {
 			return nil, silent(p.Name, err)
 		}
 	}
@@ -140,13 +177,13 @@ func (s *Server) given(ctx context.Context, account build.ID, in *gavelv1.GivenR
 			return is
 		}
 		maps.DeleteFunc(l.builds, func(id build.ID, how How) bool { return how == Cached && !withdrawn(id) })
-		l.doubtful, known = len(l.builds) > 0, st.KnowsWithdrawalsSince(in.SinceMillis)
-		last = inState(st.Builds(), in.SinceMillis, func(b *build.Build) { l.addOwn(account, b, withdrawn(b.ID)) })
+		l.doubtful, known = len(l.builds) > 0, st.KnowsWithdrawalsSince(since)
+		last = inState(st.Builds(), since, func(b *build.Build) { l.addOwn(account, b, withdrawn(b.ID)) })
 	})
 	if !known {
 		return nil, status.Errorf(codes.FailedPrecondition, "more than %d results were withdrawn in that time: give a shorter --since", raftfsm.MaxWithdrawals)
 	}
-	err = earlier(s.Farm, last, in.SinceMillis, func(b *build.Build) {
+	err = earlier(s.Farm, last, since, func(b *build.Build) {
 		s.Farm.FSM.Read(func(st *raftfsm.State) {
 			_, withdrawn := st.Withdrawn(b.ID)
 			l.addOwn(account, b, withdrawn)
@@ -167,12 +204,12 @@ func (l *listing) addOwn(account build.ID, b *build.Build, withdrawn bool) {
 }
 
 // recorded returns what this coordinator's book has.
-func (s *Server) recorded(account build.ID, in *gavelv1.GivenRequest) (*listing, error) {
-	builds, err := s.Book.Since(account, in.SinceMillis)
+func (s *Server) recorded(account build.ID, from time.Time) (*listing, error) {
+	builds, err := s.Book.Since(account, from.UnixMilli())
 	if err != nil {
 		return nil, status.Errorf(codes.FailedPrecondition, "%s cannot say which results it gave: %v", s.Farm.Name, err)
 	}
-	return &listing{builds: builds, partial: !s.Book.Covers(time.Duration(in.WindowMillis) * time.Millisecond)}, nil
+	return &listing{builds: builds, partial: !s.Book.Covers(time.Since(from))}, nil
 }
 
 // silent is the error for a coordinator whose record is missing.
@@ -187,12 +224,12 @@ func silent(name string, err error) error {
 }
 
 // addPeer adds another coordinator's record.
-func (l *listing) addPeer(ctx context.Context, conn grpc.ClientConnInterface, in *gavelv1.GivenRequest) error {
+func (l *listing) addPeer(ctx context.Context, conn grpc.ClientConnInterface, account build.ID, from time.Time) error {
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
 	var theirs *gavelv1.GivenBuilds
 	err := members.Patiently(ctx, func() error {
-		stream, err := gavelv1.NewAnswersClient(conn).GivenHere(ctx, in)
+		stream, err := gavelv1.NewAnswersClient(conn).GivenHere(ctx, &gavelv1.GivenRequest{WindowMillis: time.Since(from).Milliseconds(), Account: account[:]})
 		if err == nil {
 			theirs, err = assured.Merged(stream)
 		}
@@ -216,7 +253,7 @@ func (s *Server) GivenHere(in *gavelv1.GivenRequest, out grpc.ServerStreamingSer
 	if len(in.Account) != len(build.ID{}) {
 		return status.Errorf(codes.InvalidArgument, "an account id of %d bytes, want 32", len(in.Account))
 	}
-	l, err := s.recorded(build.ID(in.Account), in)
+	l, err := s.recorded(build.ID(in.Account), time.Now().Add(-windowOf(in)))
 	if err != nil {
 		return err
 	}

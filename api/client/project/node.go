@@ -119,9 +119,9 @@ func (n *nodeProject) locks(p *Project) {
 	other := n.first("yarn.lock", "pnpm-lock.yaml", "bun.lock", "bun.lockb")
 	if other == "" {
 		// Without --prefix, npm in a member of a workspace writes the lock files at the workspace's top.
-		p.unfit = errors.New("package.json needs other packages, but there is no package-lock.json, which says exactly which: " +
-			"run `npm install --package-lock-only --prefix .` in the project first, which chooses versions and writes one. " +
-			"If the project is a member of a workspace, name the workspace's directory instead, which has the lock file")
+		p.unfit = errors.New("package.json needs other packages, but there is no package-lock.json, which says exactly which. " +
+			"If the project is a member of a workspace, name the workspace's directory instead, which has the lock file. " +
+			"Only if it is not: run `npm install --package-lock-only --prefix .` in the project first, which chooses versions and writes one")
 		return
 	}
 	// No command of npm helps here. It does not know the versions of pnpm, bun and Yarn 2 or newer,

@@ -23,18 +23,105 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type RecordRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Build         []byte                 `protobuf:"bytes,1,opt,name=build,proto3" json:"build,omitempty"`
+	Early         bool                   `protobuf:"varint,2,opt,name=early,proto3" json:"early,omitempty"` // it hands the result out before the verdict; else it keeps a contradicted result back
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecordRequest) Reset() {
+	*x = RecordRequest{}
+	mi := &file_gavel_v1_answers_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecordRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecordRequest) ProtoMessage() {}
+
+func (x *RecordRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_gavel_v1_answers_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecordRequest.ProtoReflect.Descriptor instead.
+func (*RecordRequest) Descriptor() ([]byte, []int) {
+	return file_gavel_v1_answers_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *RecordRequest) GetBuild() []byte {
+	if x != nil {
+		return x.Build
+	}
+	return nil
+}
+
+func (x *RecordRequest) GetEarly() bool {
+	if x != nil {
+		return x.Early
+	}
+	return false
+}
+
+type RecordResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecordResponse) Reset() {
+	*x = RecordResponse{}
+	mi := &file_gavel_v1_answers_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecordResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecordResponse) ProtoMessage() {}
+
+func (x *RecordResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_gavel_v1_answers_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecordResponse.ProtoReflect.Descriptor instead.
+func (*RecordResponse) Descriptor() ([]byte, []int) {
+	return file_gavel_v1_answers_proto_rawDescGZIP(), []int{1}
+}
+
 type GivenRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	SinceMillis   int64                  `protobuf:"varint,1,opt,name=since_millis,json=sinceMillis,proto3" json:"since_millis,omitempty"`    // farm time
-	WindowMillis  int64                  `protobuf:"varint,2,opt,name=window_millis,json=windowMillis,proto3" json:"window_millis,omitempty"` // how long ago that is meant to be
-	Account       []byte                 `protobuf:"bytes,3,opt,name=account,proto3" json:"account,omitempty"`                                // for GivenHere
+	WindowMillis  int64                  `protobuf:"varint,1,opt,name=window_millis,json=windowMillis,proto3" json:"window_millis,omitempty"` // how far to look back
+	Account       []byte                 `protobuf:"bytes,2,opt,name=account,proto3" json:"account,omitempty"`                                // for GivenHere
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GivenRequest) Reset() {
 	*x = GivenRequest{}
-	mi := &file_gavel_v1_answers_proto_msgTypes[0]
+	mi := &file_gavel_v1_answers_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -46,7 +133,7 @@ func (x *GivenRequest) String() string {
 func (*GivenRequest) ProtoMessage() {}
 
 func (x *GivenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_answers_proto_msgTypes[0]
+	mi := &file_gavel_v1_answers_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -59,14 +146,7 @@ func (x *GivenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GivenRequest.ProtoReflect.Descriptor instead.
 func (*GivenRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_answers_proto_rawDescGZIP(), []int{0}
-}
-
-func (x *GivenRequest) GetSinceMillis() int64 {
-	if x != nil {
-		return x.SinceMillis
-	}
-	return 0
+	return file_gavel_v1_answers_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *GivenRequest) GetWindowMillis() int64 {
@@ -86,16 +166,17 @@ func (x *GivenRequest) GetAccount() []byte {
 type GivenBuilds struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Builds        []*GivenBuild          `protobuf:"bytes,1,rep,name=builds,proto3" json:"builds,omitempty"`
-	Some          bool                   `protobuf:"varint,2,opt,name=some,proto3" json:"some,omitempty"`       // the account was given something, if only verified results from the cache
-	Keyless       bool                   `protobuf:"varint,3,opt,name=keyless,proto3" json:"keyless,omitempty"` // programs without a key on the caller's machine, which have another account, were given results that may not hold
-	Partial       bool                   `protobuf:"varint,4,opt,name=partial,proto3" json:"partial,omitempty"` // a coordinator ran in that time before it began its record, so cache hits may be missing
+	Some          bool                   `protobuf:"varint,2,opt,name=some,proto3" json:"some,omitempty"`                                  // the account was given something, if only verified results from the cache
+	Keyless       bool                   `protobuf:"varint,3,opt,name=keyless,proto3" json:"keyless,omitempty"`                            // programs without a key on the caller's machine, which have another account, were given results that may not hold
+	Partial       bool                   `protobuf:"varint,4,opt,name=partial,proto3" json:"partial,omitempty"`                            // a coordinator ran in that time before it began its record, so cache hits may be missing
+	SinceMillis   int64                  `protobuf:"varint,5,opt,name=since_millis,json=sinceMillis,proto3" json:"since_millis,omitempty"` // the farm time at which the window begins, or an earlier one
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GivenBuilds) Reset() {
 	*x = GivenBuilds{}
-	mi := &file_gavel_v1_answers_proto_msgTypes[1]
+	mi := &file_gavel_v1_answers_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -107,7 +188,7 @@ func (x *GivenBuilds) String() string {
 func (*GivenBuilds) ProtoMessage() {}
 
 func (x *GivenBuilds) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_answers_proto_msgTypes[1]
+	mi := &file_gavel_v1_answers_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -120,7 +201,7 @@ func (x *GivenBuilds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GivenBuilds.ProtoReflect.Descriptor instead.
 func (*GivenBuilds) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_answers_proto_rawDescGZIP(), []int{1}
+	return file_gavel_v1_answers_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *GivenBuilds) GetBuilds() []*GivenBuild {
@@ -151,19 +232,27 @@ func (x *GivenBuilds) GetPartial() bool {
 	return false
 }
 
+func (x *GivenBuilds) GetSinceMillis() int64 {
+	if x != nil {
+		return x.SinceMillis
+	}
+	return 0
+}
+
 type GivenBuild struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Build         *Build                 `protobuf:"bytes,2,opt,name=build,proto3" json:"build,omitempty"`
-	Early         bool                   `protobuf:"varint,3,opt,name=early,proto3" json:"early,omitempty"` // the account could read the builder's result before the verdict
-	How           uint32                 `protobuf:"varint,4,opt,name=how,proto3" json:"how,omitempty"`     // for GivenHere: bits for a cache hit (1), an unconfirmed one (2) and an early answer (4)
+	Early         bool                   `protobuf:"varint,3,opt,name=early,proto3" json:"early,omitempty"`       // the builder's result was handed out before the verdict
+	Withheld      bool                   `protobuf:"varint,4,opt,name=withheld,proto3" json:"withheld,omitempty"` // its contradicted result was kept back
+	How           uint32                 `protobuf:"varint,5,opt,name=how,proto3" json:"how,omitempty"`           // for GivenHere: the bits of the coordinator's record
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GivenBuild) Reset() {
 	*x = GivenBuild{}
-	mi := &file_gavel_v1_answers_proto_msgTypes[2]
+	mi := &file_gavel_v1_answers_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -175,7 +264,7 @@ func (x *GivenBuild) String() string {
 func (*GivenBuild) ProtoMessage() {}
 
 func (x *GivenBuild) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_answers_proto_msgTypes[2]
+	mi := &file_gavel_v1_answers_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -188,7 +277,7 @@ func (x *GivenBuild) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GivenBuild.ProtoReflect.Descriptor instead.
 func (*GivenBuild) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_answers_proto_rawDescGZIP(), []int{2}
+	return file_gavel_v1_answers_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *GivenBuild) GetId() []byte {
@@ -212,6 +301,13 @@ func (x *GivenBuild) GetEarly() bool {
 	return false
 }
 
+func (x *GivenBuild) GetWithheld() bool {
+	if x != nil {
+		return x.Withheld
+	}
+	return false
+}
+
 func (x *GivenBuild) GetHow() uint32 {
 	if x != nil {
 		return x.How
@@ -223,25 +319,31 @@ var File_gavel_v1_answers_proto protoreflect.FileDescriptor
 
 const file_gavel_v1_answers_proto_rawDesc = "" +
 	"\n" +
-	"\x16gavel/v1/answers.proto\x12\bgavel.v1\x1a\x14gavel/v1/gavel.proto\"p\n" +
-	"\fGivenRequest\x12!\n" +
-	"\fsince_millis\x18\x01 \x01(\x03R\vsinceMillis\x12#\n" +
-	"\rwindow_millis\x18\x02 \x01(\x03R\fwindowMillis\x12\x18\n" +
-	"\aaccount\x18\x03 \x01(\fR\aaccount\"\x83\x01\n" +
+	"\x16gavel/v1/answers.proto\x12\bgavel.v1\x1a\x14gavel/v1/gavel.proto\";\n" +
+	"\rRecordRequest\x12\x14\n" +
+	"\x05build\x18\x01 \x01(\fR\x05build\x12\x14\n" +
+	"\x05early\x18\x02 \x01(\bR\x05early\"\x10\n" +
+	"\x0eRecordResponse\"M\n" +
+	"\fGivenRequest\x12#\n" +
+	"\rwindow_millis\x18\x01 \x01(\x03R\fwindowMillis\x12\x18\n" +
+	"\aaccount\x18\x02 \x01(\fR\aaccount\"\xa6\x01\n" +
 	"\vGivenBuilds\x12,\n" +
 	"\x06builds\x18\x01 \x03(\v2\x14.gavel.v1.GivenBuildR\x06builds\x12\x12\n" +
 	"\x04some\x18\x02 \x01(\bR\x04some\x12\x18\n" +
 	"\akeyless\x18\x03 \x01(\bR\akeyless\x12\x18\n" +
-	"\apartial\x18\x04 \x01(\bR\apartial\"k\n" +
+	"\apartial\x18\x04 \x01(\bR\apartial\x12!\n" +
+	"\fsince_millis\x18\x05 \x01(\x03R\vsinceMillis\"\x87\x01\n" +
 	"\n" +
 	"GivenBuild\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12%\n" +
 	"\x05build\x18\x02 \x01(\v2\x0f.gavel.v1.BuildR\x05build\x12\x14\n" +
-	"\x05early\x18\x03 \x01(\bR\x05early\x12\x10\n" +
-	"\x03how\x18\x04 \x01(\rR\x03how2\x81\x01\n" +
+	"\x05early\x18\x03 \x01(\bR\x05early\x12\x1a\n" +
+	"\bwithheld\x18\x04 \x01(\bR\bwithheld\x12\x10\n" +
+	"\x03how\x18\x05 \x01(\rR\x03how2\xbe\x01\n" +
 	"\aAnswers\x128\n" +
 	"\x05Given\x12\x16.gavel.v1.GivenRequest\x1a\x15.gavel.v1.GivenBuilds0\x01\x12<\n" +
-	"\tGivenHere\x12\x16.gavel.v1.GivenRequest\x1a\x15.gavel.v1.GivenBuilds0\x01B\x1cZ\x1agavel/api/gavel/v1;gavelv1b\x06proto3"
+	"\tGivenHere\x12\x16.gavel.v1.GivenRequest\x1a\x15.gavel.v1.GivenBuilds0\x01\x12;\n" +
+	"\x06Record\x12\x17.gavel.v1.RecordRequest\x1a\x18.gavel.v1.RecordResponseB\x1cZ\x1agavel/api/gavel/v1;gavelv1b\x06proto3"
 
 var (
 	file_gavel_v1_answers_proto_rawDescOnce sync.Once
@@ -255,22 +357,26 @@ func file_gavel_v1_answers_proto_rawDescGZIP() []byte {
 	return file_gavel_v1_answers_proto_rawDescData
 }
 
-var file_gavel_v1_answers_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
+var file_gavel_v1_answers_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
 var file_gavel_v1_answers_proto_goTypes = []any{
-	(*GivenRequest)(nil), // 0: gavel.v1.GivenRequest
-	(*GivenBuilds)(nil),  // 1: gavel.v1.GivenBuilds
-	(*GivenBuild)(nil),   // 2: gavel.v1.GivenBuild
-	(*Build)(nil),        // 3: gavel.v1.Build
+	(*RecordRequest)(nil),  // 0: gavel.v1.RecordRequest
+	(*RecordResponse)(nil), // 1: gavel.v1.RecordResponse
+	(*GivenRequest)(nil),   // 2: gavel.v1.GivenRequest
+	(*GivenBuilds)(nil),    // 3: gavel.v1.GivenBuilds
+	(*GivenBuild)(nil),     // 4: gavel.v1.GivenBuild
+	(*Build)(nil),          // 5: gavel.v1.Build
 }
 var file_gavel_v1_answers_proto_depIdxs = []int32{
-	2, // 0: gavel.v1.GivenBuilds.builds:type_name -> gavel.v1.GivenBuild
-	3, // 1: gavel.v1.GivenBuild.build:type_name -> gavel.v1.Build
-	0, // 2: gavel.v1.Answers.Given:input_type -> gavel.v1.GivenRequest
-	0, // 3: gavel.v1.Answers.GivenHere:input_type -> gavel.v1.GivenRequest
-	1, // 4: gavel.v1.Answers.Given:output_type -> gavel.v1.GivenBuilds
-	1, // 5: gavel.v1.Answers.GivenHere:output_type -> gavel.v1.GivenBuilds
-	4, // [4:6] is the sub-list for method output_type
-	2, // [2:4] is the sub-list for method input_type
+	4, // 0: gavel.v1.GivenBuilds.builds:type_name -> gavel.v1.GivenBuild
+	5, // 1: gavel.v1.GivenBuild.build:type_name -> gavel.v1.Build
+	2, // 2: gavel.v1.Answers.Given:input_type -> gavel.v1.GivenRequest
+	2, // 3: gavel.v1.Answers.GivenHere:input_type -> gavel.v1.GivenRequest
+	0, // 4: gavel.v1.Answers.Record:input_type -> gavel.v1.RecordRequest
+	3, // 5: gavel.v1.Answers.Given:output_type -> gavel.v1.GivenBuilds
+	3, // 6: gavel.v1.Answers.GivenHere:output_type -> gavel.v1.GivenBuilds
+	1, // 7: gavel.v1.Answers.Record:output_type -> gavel.v1.RecordResponse
+	5, // [5:8] is the sub-list for method output_type
+	2, // [2:5] is the sub-list for method input_type
 	2, // [2:2] is the sub-list for extension type_name
 	2, // [2:2] is the sub-list for extension extendee
 	0, // [0:2] is the sub-list for field type_name
@@ -288,7 +394,7 @@ func file_gavel_v1_answers_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_gavel_v1_answers_proto_rawDesc), len(file_gavel_v1_answers_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   3,
+			NumMessages:   5,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -23,6 +23,7 @@ const _ = grpc.SupportPackageIsVersion9
 const (
 	Answers_Given_FullMethodName     = "/gavel.v1.Answers/Given"
 	Answers_GivenHere_FullMethodName = "/gavel.v1.Answers/GivenHere"
+	Answers_Record_FullMethodName    = "/gavel.v1.Answers/Record"
 )
 
 // AnswersClient is the client API for Answers service.
@@ -31,11 +32,14 @@ const (
 //
 // Answers is served by every coordinator, beside Farm. The messages of a stream are to be merged.
 type AnswersClient interface {
-	// Given lists the caller's builds that had not settled at a farm time, and the builds from which any
-	// coordinator has since given it a result that may not hold. It fails if a coordinator or a build is missing.
+	// Given lists the caller's builds of the last while, and the builds from which any coordinator has given
+	// it a result in that time that may not hold. It fails if a coordinator or a build is missing.
 	Given(ctx context.Context, in *GivenRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[GivenBuilds], error)
 	// GivenHere lists what one coordinator has recorded, without views. Only for coordinators.
 	GivenHere(ctx context.Context, in *GivenRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[GivenBuilds], error)
+	// Record notes what the requester of a build does with its builder's result. The note is on the disk
+	// when the call returns.
+	Record(ctx context.Context, in *RecordRequest, opts ...grpc.CallOption) (*RecordResponse, error)
 }
 
 type answersClient struct {
@@ -84,17 +88,30 @@ func (c *answersClient) GivenHere(ctx context.Context, in *GivenRequest, opts ..
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type Answers_GivenHereClient = grpc.ServerStreamingClient[GivenBuilds]
 
+func (c *answersClient) Record(ctx context.Context, in *RecordRequest, opts ...grpc.CallOption) (*RecordResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RecordResponse)
+	err := c.cc.Invoke(ctx, Answers_Record_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // AnswersServer is the server API for Answers service.
 // All implementations must embed UnimplementedAnswersServer
 // for forward compatibility.
 //
 // Answers is served by every coordinator, beside Farm. The messages of a stream are to be merged.
 type AnswersServer interface {
-	// Given lists the caller's builds that had not settled at a farm time, and the builds from which any
-	// coordinator has since given it a result that may not hold. It fails if a coordinator or a build is missing.
+	// Given lists the caller's builds of the last while, and the builds from which any coordinator has given
+	// it a result in that time that may not hold. It fails if a coordinator or a build is missing.
 	Given(*GivenRequest, grpc.ServerStreamingServer[GivenBuilds]) error
 	// GivenHere lists what one coordinator has recorded, without views. Only for coordinators.
 	GivenHere(*GivenRequest, grpc.ServerStreamingServer[GivenBuilds]) error
+	// Record notes what the requester of a build does with its builder's result. The note is on the disk
+	// when the call returns.
+	Record(context.Context, *RecordRequest) (*RecordResponse, error)
 	mustEmbedUnimplementedAnswersServer()
 }
 
@@ -110,6 +127,9 @@ func (UnimplementedAnswersServer) Given(*GivenRequest, grpc.ServerStreamingServe
 }
 func (UnimplementedAnswersServer) GivenHere(*GivenRequest, grpc.ServerStreamingServer[GivenBuilds]) error {
 	return status.Error(codes.Unimplemented, "method GivenHere not implemented")
+}
+func (UnimplementedAnswersServer) Record(context.Context, *RecordRequest) (*RecordResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Record not implemented")
 }
 func (UnimplementedAnswersServer) mustEmbedUnimplementedAnswersServer() {}
 func (UnimplementedAnswersServer) testEmbeddedByValue()                 {}
@@ -154,13 +174,36 @@ func _Answers_GivenHere_Handler(srv interface{}, stream grpc.ServerStream) error
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type Answers_GivenHereServer = grpc.ServerStreamingServer[GivenBuilds]
 
+func _Answers_Record_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RecordRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AnswersServer).Record(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Answers_Record_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AnswersServer).Record(ctx, req.(*RecordRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Answers_ServiceDesc is the grpc.ServiceDesc for Answers service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
 var Answers_ServiceDesc = grpc.ServiceDesc{
 	ServiceName: "gavel.v1.Answers",
 	HandlerType: (*AnswersServer)(nil),
-	Methods:     []grpc.MethodDesc{},
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "Record",
+			Handler:    _Answers_Record_Handler,
+		},
+	},
 	Streams: []grpc.StreamDesc{
 		{
 			StreamName:    "Given",

@@ -307,6 +307,9 @@ func (f *SubmitFlags) once(ctx context.Context, term *cli.Terminal, farm *client
 	if err != nil {
 		return nil, Undecided(ctx, farm, text, err)
 	}
+	if report.Contradicted && !order.Cached {
+		_ = farm.Record(ctx, id[:], false) // without the record gavel confirm names the result
+	}
 	return report, nil
 }
 

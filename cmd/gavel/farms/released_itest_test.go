@@ -304,8 +304,8 @@ func (b *bazelFarm) read(d *repb.Digest) []byte {
 func (b *bazelFarm) confirm() {
 	b.t.Helper()
 	var found client.Confirmed
-	b.f.Ask(&found, "confirm", "--key", farmdir.Dir(b.f.Dir).Key(farmdir.KeyLocal), "--since", "500000h")
-	if len(found.Fallen) > 0 || found.Builds == 0 || found.Unchecked == 0 {
+	b.f.Ask(&found, "confirm", "--key", farmdir.Dir(b.f.Dir).Key(farmdir.KeyLocal), "--since", "24h")                                     // it reaches back further, since the farm has just started
+	if len(found.Fallen) > 0 || found.Builds == 0 || found.Unchecked == 0 || found.Partial != strings.HasSuffix(b.t.Name(), "/c4bcb39") { // that release kept no record
 		b.t.Errorf("gavel confirm says %+v, want that all held but for %s", found, randomOutput)
 	}
 }

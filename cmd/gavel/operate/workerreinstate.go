@@ -35,7 +35,7 @@ This needs the admin's key, keys/admin in the farm's directory.`,
 			if err := f.Reinstate(ctx, args[0]); err != nil {
 				return cli.NotDone("nothing was changed", err)
 			}
-			cli.NewTerminal(c).Say("%s is not suspended, and has no penalty points", cli.Visible(args[0]))
+			cli.NewTerminal(c).Say("%s may take work, and its penalty points are cleared", cli.Visible(args[0]))
 			return nil
 		}),
 	}
@@ -48,7 +48,7 @@ This needs the admin's key, keys/admin in the farm's directory.`,
 func saySuspended(term *cli.Terminal, workers []*client.Worker) {
 	for _, w := range workers {
 		if w.Suspended && w.State != client.WorkerRemoved {
-			term.Say("%s is suspended for wrong results, last in build %.12s. It works only where a verdict needs it. Other tools than the rest, as during an upgrade, also cause this: gavel diff shows how the results differ. The admin lets it back with: %s",
+			term.Say("%s is suspended for wrong results, last in build %.12s. It works only where a verdict needs it. Other tools than the rest, as during an upgrade, also cause this: gavel diff, with the key that submitted the build, shows how the results differ. The admin lets it back with: %s",
 				cli.Visible(w.Name), w.PenaltyBuild, cli.Visible(w.Reinstate))
 		}
 	}

@@ -58,7 +58,7 @@ var served = map[string]string{
 	"Execution": nobody, "Operations": nobody, "PublishBuildEvent": nobody,
 	"Invocations.Note": accounts, "Invocations.Pass": "coordinator",
 	"Direct.Fallen": accounts, "Direct.FallenHere": "coordinator", "Direct.Serve": nobody, // but a worker of a private pool
-	"Answers.Given": accounts, "Answers.GivenHere": "coordinator",
+	"Answers.Given": accounts, "Answers.Record": accounts, "Answers.GivenHere": "coordinator",
 	"Window.Login": accounts,
 }
 

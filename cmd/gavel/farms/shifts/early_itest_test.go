@@ -112,6 +112,7 @@ func TestForgedAnswersAreNamed(t *testing.T) {
 	key := filepath.Join(f.Dir, "keys", "local")
 	forged := 0
 	for round := 0; forged == 0 && round < 20; round++ {
+		f.Cli(client.ExitDone, "worker", "reinstate", "worker-8") // it may have been caught before anybody had its result
 		told := r.copies(t, round, 60)
 		if t.Failed() {
 			return

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 	"google.golang.org/grpc/codes"
@@ -252,6 +253,20 @@ func TestSubmitRefusesAContradictedResult(t *testing.T) {
 	if err != nil || a.Result != nil || a.Status.GetCode() != int32(codes.FailedPrecondition) || !strings.Contains(a.Status.Message, " built it, and the result is contradicted") {
 		t.Errorf("Bazel is told %v %v", a, err)
 	}
+	f.Cli(client.ExitDone, "confirm") // nobody has these results
+}
+
+// A proxy waits for verdicts, also on a farm that gives early answers. So gavel confirm has nothing against its results.
+func TestAProxyGetsNoEarlyForgery(t *testing.T) {
+	t.Parallel()
+	f := farmtest.New(t, "--private", "--early", "--coordinators", "1", "--workers", "4", "--misbehave", "1=forge")
+	c, r := cell{4, "alone", "100%", build.NewestRules}, dial(t, f.Proxy("--key", filepath.Join(f.Dir, "keys", "local")))
+	for round := 0; !t.Failed() && (round == 0 || !c.forgerBuilt(t, f)); round++ {
+		if slices.ContainsFunc(c.round(t, r, round), answered.forged) {
+			t.Error("the proxy has given a forgery")
+		}
+	}
+	f.Cli(client.ExitDone, "confirm", "--strict")
 }
 
 // An unsampled forgery is in the cache. A stricter order does not get it, gavel confirm names each use of it, and
@@ -296,27 +311,27 @@ func TestAnUnsampledForgeryInTheCache(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer farm.Close()
-	var since int64
+	var since time.Time
+	given := func() (*gavelv1.GivenBuilds, error) {
+		return farm.Given(t.Context(), &gavelv1.GivenRequest{WindowMillis: time.Since(since).Milliseconds()})
+	}
 	farmtest.Eventually(t, func() bool {
 		f.Submit(farmtest.Honest).Report(client.ExitDone) // another account's, since farm time stands still on an idle farm
-		info, err := farm.Info(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
-		since = info.FarmMillis
-		given, err := farm.Given(t.Context(), &gavelv1.GivenRequest{SinceMillis: since})
-		return err == nil && !given.Some
-	}, "the farm's time does not go on")
+		since = time.Now()
+		list, err := given()
+		return err == nil && !list.Some
+	}, "the account's results stay in the time that is looked at")
 	if a := again(dial(t, f.File().Endpoints[2]), forged[1]); a.from() != forged[1].from() {
 		t.Fatalf("an order that samples gets %s, want the cached %s", a.from(), forged[1].from())
 	}
-	if given, err := farm.Given(t.Context(), &gavelv1.GivenRequest{SinceMillis: since}); err != nil || len(given.Builds) != 1 || hex.EncodeToString(given.Builds[0].Id) != forged[1].build() {
-		t.Errorf("after a hit of %s the account was given %v (%v)", forged[1].from(), given, err)
+	if list, err := given(); err != nil || !slices.ContainsFunc(list.Builds, func(g *gavelv1.GivenBuild) bool { return hex.EncodeToString(g.Id) == forged[1].build() }) {
+		t.Errorf("after a hit of %s the account was given %v (%v)", forged[1].from(), list, err)
 	}
-	if text := f.Cli(client.ExitDone, "confirm"); strings.Contains(text, "all results held") || !strings.Contains(text, "nobody built it again") {
+	// The first forgery has a verified rival by now, and the others have none.
+	if text := f.Cli(client.ExitFailed, "confirm"); strings.Count(text, "no other machine has this result") != 1 || !strings.Contains(text, "nobody built it again") {
 		t.Errorf("gavel confirm says %s", text)
 	}
-	if code, _, stderr := farmtest.Call(t.Context(), "confirm", "--farm", f.Dir, "--key", filepath.Join(f.Dir, "keys", "requester")); code != client.ExitUsage || !strings.Contains(stderr, "keys/local") {
+	if code, _, stderr := farmtest.Call(t.Context(), "confirm", "--farm", f.Dir, "--key", filepath.Join(f.Dir, "keys", "admin")); code != client.ExitUsage || !strings.Contains(stderr, "keys/local") {
 		t.Errorf("with a key that Bazel did not use, gavel confirm ends with %d: %s", code, stderr)
 	}
 	requester := farmtest.Play(t.Context(), "confirm", "--farm", f.File().Endpoints[0])

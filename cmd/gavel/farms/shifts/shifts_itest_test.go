@@ -136,6 +136,7 @@ func TestAForgerInAShift(t *testing.T) {
 	// The forger is the first of eight to build a shift with chance 1/8: of sixty shifts, all but one
 	// time in 3000 it builds one.
 	for round := 0; caught == nil && round < 20; round++ {
+		f.Cli(client.ExitDone, "worker", "reinstate", "worker-8") // it may have been caught in a build of one action
 		builds := r.batch(t, fmt.Sprint("a", round), 200)
 		if t.Failed() {
 			return
