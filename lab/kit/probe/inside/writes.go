@@ -158,6 +158,11 @@ func appendTo(path string) error {
 // made succeeds if a file can be made in dir. It removes the file again.
 func made(dir string) attempt {
 	return func(*world.World) verdict {
+		// A file without a name leaves the directory as it is. Workers of other tests would take a change
+		// below /usr for new tools.
+		if fd, err := unix.Open(dir, unix.O_TMPFILE|unix.O_WRONLY|unix.O_CLOEXEC, 0o600); err == nil {
+			return call("making a file in "+dir, unix.Close(fd))
+		}
 		path := filepath.Join(dir, "gavel-probe-made")
 		f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 		if err == nil {
