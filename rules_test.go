@@ -64,6 +64,7 @@ var rooms = []room{
 	{"internal/assured", append([]string{"api/gavel"}, pureLeaves...), protocol},
 	{"internal/answers", []string{"raftfsm", "api", "coordinator/members", "coordinator/service", "internal/assurance", "internal/assured"}, append([]string{"go.etcd.io/bbolt"}, protocol...)},
 	{"internal/format", nil, nil},
+	{"internal/retry", nil, nil},
 	{"internal/localuser", nil, []string{"golang.org/x/sys", "google.golang.org/grpc"}},
 	{"raftfsm/build", pureLeaves[:5], nil},
 	{"coordinator", []string{"raftfsm", "api", "cas", "daemon", "internal", "verify"}, anything},
@@ -132,6 +133,9 @@ var rooms = []room{
 	// It reads what people write, wherever they write it.
 	{"verify/typed", nil, nil},
 }
+
+// common rooms are open to all but the state machine, which has no clock and no disk.
+var common = []string{"internal/retry"}
 
 // kits are the test kits, and the old places of those that moved.
 var kits = []string{"lab/kit", "sandbox/sandboxtest", "sandbox/container/containertest", "sandbox/probe", "verify/audit/audittest", "verify/publictool"}
@@ -204,6 +208,8 @@ func importFinding(r room, path string) string {
 		case under(inner, "cmd") && !under(r.dir, "cmd") && !under(r.dir, "lab/kit"):
 			return "nobody but kits imports cmd"
 		case known && owner.dir == r.dir, underAny(inner, r.inside), owner.dir == "verify/typed" && !isPure(r):
+			return ""
+		case underAny(inner, common) && !isPure(r) && !under(r.dir, "raftfsm"):
 			return ""
 		}
 		return fmt.Sprintf("%s may not import %s", r.dir, inner)

@@ -19,6 +19,7 @@ import (
 	"gavel/api/secure"
 	"gavel/cas"
 	"gavel/cas/flow"
+	"gavel/internal/retry"
 	"gavel/raftfsm/build"
 )
 
@@ -203,7 +204,7 @@ func (f *failover) each(ctx context.Context, method string, perTry time.Duration
 		if errors.Is(err, errSlow) {
 			f.doubt(at)
 		}
-		if ctx.Err() != nil || !time.Now().Before(deadline) || roundEnds && wait(ctx, pause) != nil {
+		if ctx.Err() != nil || !time.Now().Before(deadline) || roundEnds && !retry.Pause(ctx, pause) {
 			return f.giveUp(last)
 		}
 		if roundEnds {
@@ -236,17 +237,6 @@ func attempt(ctx context.Context, limit time.Duration, try func(context.Context)
 		return errSlow
 	}
 	return err
-}
-
-func wait(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }
 
 // unservedError ends a call that no coordinator could serve; it unwraps to

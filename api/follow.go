@@ -8,13 +8,14 @@ import (
 	"google.golang.org/grpc/status"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/retry"
 )
 
 // follow asks for changes of members until ctx ends. A removed coordinator may not know of its
 // removal, or may hide it. So the others are asked too: now and then, and whenever the one in use has
 // no leader or does not answer.
 func (c *Client) follow(ctx context.Context) {
-	for turn := 1; wait(ctx, followEvery) == nil; turn++ {
+	for turn := 1; retry.Pause(ctx, followEvery); turn++ {
 		c.conn.mu.Lock()
 		conn, _ := c.conn.ready(nil)
 		c.conn.mu.Unlock()

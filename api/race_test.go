@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/retry"
 	"gavel/raftfsm/build"
 )
 
@@ -127,8 +128,8 @@ func TestASlowAnswerIsStillTheCause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const cause = "it speaks another language"
 		f := newFailover([]string{"passthrough:///slow:7300"}, 5*time.Second, network{}.dial, func(ctx context.Context, _ *link) error {
-			if err := wait(ctx, 2*time.Second); err != nil {
-				return status.FromContextError(err).Err()
+			if !retry.Pause(ctx, 2*time.Second) {
+				return status.FromContextError(ctx.Err()).Err()
 			}
 			return status.Error(codes.Unavailable, cause)
 		})

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/retry"
 )
 
 // isCut says that a call ended because its caller's context did.
@@ -27,13 +28,14 @@ func isCut(err error) bool {
 func receive[M any](ctx context.Context, patience time.Duration, open func(context.Context) (grpc.ServerStreamingClient[M], error), yield func(*M, error) bool) {
 	ctx, cancel := context.WithCancel(ctx) // ends the stream when the consumer stops
 	defer cancel()
-	broken, pause := time.Now(), backoffFirst
+	broken, backoff := time.Now(), retry.Backoff{First: backoffFirst, Most: backoffLast}
 	for {
 		stream, err := open(ctx)
 		for err == nil {
 			var m *M
 			if m, err = stream.Recv(); err == nil {
-				broken, pause = time.Time{}, backoffFirst
+				broken = time.Time{}
+				backoff.Reset()
 				if !yield(m, nil) {
 					return
 				}
@@ -50,11 +52,10 @@ func receive[M any](ctx context.Context, patience time.Duration, open func(conte
 			yield(nil, err)
 			return
 		}
-		if wait(ctx, pause) != nil {
+		if !backoff.Pause(ctx) {
 			yield(nil, ctx.Err())
 			return
 		}
-		pause = min(2*pause, backoffLast)
 	}
 }
 

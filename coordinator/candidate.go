@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"gavel/coordinator/duty"
+	"gavel/internal/retry"
 	"gavel/raftfsm"
 )
 
@@ -25,7 +26,7 @@ func (n *node) beforeCounting(what string, copy func(context.Context) error) {
 func (m *membership) announce(ctx context.Context, duties *duty.Duties) {
 	n, at := m.node, m.configured[m.self]
 	trouble := n.warner("cannot tell the farm yet that this node is ready")
-	for wait := membersPause; pause(ctx, wait, n.links.Changed()); {
+	for wait := membersPause; retry.PauseOr(ctx, wait, n.links.Changed()); {
 		if !n.catchUp.reached.Load() {
 			continue
 		}

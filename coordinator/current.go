@@ -4,7 +4,6 @@ import (
 	"context"
 	"strings"
 	"sync/atomic"
-	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -12,6 +11,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/coordinator/consensus"
+	"gavel/internal/retry"
 )
 
 // catchUp tracks whether this node has caught up since it started. After a restart Raft
@@ -36,12 +36,7 @@ func (c *catchUp) await(ctx context.Context, raft *consensus.Node) {
 			c.reached.Store(true)
 			return
 		}
-		t := time.NewTimer(barrierPause)
-		select {
-		case <-t.C:
-		case <-ctx.Done():
-			t.Stop()
-		}
+		retry.Pause(ctx, barrierPause)
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/coordinator/members"
+	"gavel/internal/retry"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -92,7 +93,7 @@ func (m *membership) introduce(ctx context.Context) {
 				return
 			}
 		}
-		if !pause(ctx, membersRest, changed) {
+		if !retry.PauseOr(ctx, membersRest, changed) {
 			return
 		}
 	}

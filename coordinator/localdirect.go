@@ -8,6 +8,7 @@ import (
 	"gavel/api"
 	"gavel/api/execution"
 	"gavel/coordinator/direct"
+	"gavel/internal/retry"
 )
 
 // early reports whether this machine's programs get results before the verdict.
@@ -62,9 +63,7 @@ func (l *local) resume(ctx context.Context) {
 		if tries%30 == 0 { // the first ones fail while the cluster starts
 			l.node.log.Warn(stuck, "why", err)
 		}
-		select {
-		case <-time.After(time.Second):
-		case <-ctx.Done():
+		if !retry.Pause(ctx, time.Second) {
 			return
 		}
 	}

@@ -7,11 +7,11 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"gavel/api/client/farmdir"
 	"gavel/coordinator/consensus"
 	"gavel/coordinator/members"
+	"gavel/internal/retry"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
@@ -87,7 +87,7 @@ func (m *membership) follow(ctx context.Context) {
 	for {
 		changed := m.node.fsm.Changed()
 		trouble(m.refresh())
-		if !pause(ctx, refreshPause, nil) || !pause(ctx, membersRest, changed) {
+		if !retry.Pause(ctx, refreshPause) || !retry.PauseOr(ctx, membersRest, changed) {
 			return
 		}
 	}
@@ -124,7 +124,7 @@ func (m *membership) reseat(ctx context.Context) {
 			}
 			trouble(err)
 		}
-		if !pause(ctx, wait, changed) {
+		if !retry.PauseOr(ctx, wait, changed) {
 			return
 		}
 	}
@@ -228,14 +228,4 @@ func (n *node) warner(message string) func(error) {
 		}
 		last = fmt.Sprint(err)
 	}
-}
-
-// pause waits for a time or until wake is closed. It returns false if ctx has ended.
-func pause(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
-	select {
-	case <-time.After(d):
-	case <-wake:
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
 }

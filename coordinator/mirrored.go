@@ -14,6 +14,7 @@ import (
 	"gavel/coordinator/actions"
 	"gavel/coordinator/mirror"
 	"gavel/coordinator/retention"
+	"gavel/internal/retry"
 )
 
 // tidyImagesEvery is how often a node removes its copies of images that were collected elsewhere.
@@ -90,12 +91,7 @@ func (n *node) serveMirror(g *grpc.Server) {
 	s.mirror.Register(g, n.service.Coordinator)
 	n.begin(s.mirror.Run)
 	n.begin(func(ctx context.Context) {
-		for {
-			select {
-			case <-time.After(tidyImagesEvery):
-			case <-ctx.Done():
-				return
-			}
+		for retry.Pause(ctx, tidyImagesEvery) {
 			if err := s.access.TidyImages(ctx); err != nil && ctx.Err() == nil {
 				n.log.Warn("layers of collected images stay for now", "why", err)
 			}

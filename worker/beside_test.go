@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"gavel/internal/retry"
 	"gavel/raftfsm/build"
 	"gavel/worker/engine"
 )
@@ -73,7 +74,7 @@ func TestSeatsBesideASlot(t *testing.T) {
 					if j.Lease == first.id {
 						takes = c.first
 					}
-					if !pause(ctx, takes) {
+					if !retry.Pause(ctx, takes) {
 						return nil, ctx.Err()
 					}
 					p := &Product{Action: b.action, Manifest: &build.Manifest{Status: build.StatusExited}, Started: time.Now(), Finished: time.Now()}

@@ -17,6 +17,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/cas/client"
+	"gavel/internal/retry"
 	"gavel/raftfsm/build"
 )
 
@@ -63,7 +64,7 @@ func (d *answerer) run(ctx context.Context) error {
 		for _, stop := range served {
 			stop()
 		}
-		if served = now; !pause(ctx, directMembersEvery) {
+		if served = now; !retry.Pause(ctx, directMembersEvery) {
 			return ctx.Err()
 		}
 	}
@@ -80,7 +81,7 @@ func (d *answerer) offer(ctx context.Context, address string) {
 		if code := status.Code(err); code == codes.FailedPrecondition || code == codes.Unimplemented || code == codes.PermissionDenied {
 			wait = directMembersEvery
 		}
-		if !pause(ctx, wait) {
+		if !retry.Pause(ctx, wait) {
 			return
 		}
 	}

@@ -24,6 +24,7 @@ import (
 	"gavel/cas"
 	"gavel/cas/inputs"
 	"gavel/cas/tree"
+	"gavel/internal/retry"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/sandbox"
@@ -310,7 +311,7 @@ func (b *bench) open() {
 	b.w.toolbox = &toolbox{
 		stamp: func() string { return b.tools.Load().stamp }, fingerprint: func() (string, error) { return b.tools.Load().fingerprint, nil },
 		wait: func(ctx context.Context) bool {
-			for *b.tools.Load() == *b.w.toolbox.last.Load() && pause(ctx, 10*time.Millisecond) {
+			for *b.tools.Load() == *b.w.toolbox.last.Load() && retry.Pause(ctx, 10*time.Millisecond) {
 			}
 			return ctx.Err() == nil
 		},

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"time"
 
+	"gavel/internal/retry"
 	"gavel/raftfsm/build"
 )
 
@@ -44,7 +45,7 @@ func (h heartbeat) start(ctx context.Context, buildID, lease build.ID, leaseMill
 	}
 	go func() {
 		defer close(ended)
-		for wait := first; pause(ctx, wait); wait = every {
+		for wait := first; retry.Pause(ctx, wait); wait = every {
 			if err := h.once(ctx, buildID, lease, lasts-every); err != nil && ctx.Err() == nil {
 				h.log.Warn("assignment not renewed", "build", full(buildID), "lease", short(lease), "why", err)
 			}

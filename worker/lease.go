@@ -12,6 +12,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
+	"gavel/internal/retry"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -230,7 +231,7 @@ func (w *workshop) try(ctx context.Context, j *Job) (*Product, error) {
 			return nil, fmt.Errorf("%w: after %d tries: %w", errUnfit, n, err)
 		}
 		w.log.Warn("building failed, tries again", "build", full(j.Build), "lease", short(j.Lease), "why", err)
-		if !pause(ctx, wait) {
+		if !retry.Pause(ctx, wait) {
 			return nil, ctx.Err()
 		}
 		wait *= 4
@@ -319,7 +320,8 @@ func (w *workshop) abandon(ctx context.Context, l lease, why error) error {
 // insist sends a command until it is applied or refused for good. A refusal is only logged,
 // since the worker can do nothing about it. The only error is that of ctx.
 func (w *workshop) insist(ctx context.Context, kind build.Type, m wire.Record, l lease) error {
-	for wait := retryFirst; ; wait = min(2*wait, retryMost) {
+	backoff := retry.Backoff{First: retryFirst, Most: retryMost}
+	for {
 		_, err := w.cluster.Do(ctx, kind, m)
 		if err == nil {
 			return nil
@@ -328,7 +330,7 @@ func (w *workshop) insist(ctx context.Context, kind build.Type, m wire.Record, l
 			w.log.Warn("refused", "command", kind, "build", full(l.build), "lease", short(l.id), "why", err)
 			return nil
 		}
-		if !pause(ctx, wait) {
+		if !backoff.Pause(ctx) {
 			return ctx.Err()
 		}
 		w.log.Warn("sends again", "command", kind, "build", full(l.build), "lease", short(l.id), "why", err)

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"gavel/internal/retry"
 	"gavel/sandbox"
 )
 
@@ -120,7 +121,7 @@ func (l *logStream) run(ctx context.Context) {
 	defer l.stop()
 	next, known := position{at: logHeadBytes}, false // known: the farm holds exactly the chunks before next
 	var closedAt time.Time
-	wait := retryFirst
+	backoff := retry.Backoff{First: retryFirst, Most: logRetryMost}
 	for ctx.Err() == nil {
 		closed := l.isClosed()
 		if closed && closedAt.IsZero() {
@@ -140,13 +141,12 @@ func (l *logStream) run(ctx context.Context) {
 		}
 		switch {
 		case err == nil:
-			wait = retryFirst
+			backoff.Reset()
 		case closedForGood(err), closed && time.Since(closedAt) > logPatience:
 			l.drop()
 			return
 		default:
-			pause(ctx, wait)
-			wait = min(2*wait, logRetryMost)
+			backoff.Pause(ctx)
 		}
 	}
 	_ = l.spool.close() // all is in the file
@@ -268,16 +268,4 @@ func (l *logStream) drop() {
 	defer l.mu.Unlock()
 	l.refused, l.pending = true, nil
 	_ = l.spool.remove() // if this fails, tidy deletes it later
-}
-
-// pause waits for d or the end of ctx, and returns false if ctx has ended.
-func pause(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"gavel/api"
+	"gavel/internal/retry"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
@@ -50,7 +51,7 @@ func (w *worker) awaitRule(ctx context.Context, rule build.Rule) error {
 		if rules, err := w.cluster.Rules(ctx); err == nil && rules.Has(rule) {
 			return nil
 		}
-		if !pause(ctx, rulesLook) {
+		if !retry.Pause(ctx, rulesLook) {
 			return context.Cause(ctx)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/retry"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
@@ -79,7 +80,7 @@ func (w *worker) deposit(ctx context.Context) error {
 	if found, err := w.records.Get(shelfOwed, w.owedKey(), &owed); !found || err != nil {
 		return err
 	}
-	if !pause(ctx, w.untilDeposit()) {
+	if !retry.Pause(ctx, w.untilDeposit()) {
 		return context.Cause(ctx)
 	}
 	stake := escrow.Credits(w.config.Stake)

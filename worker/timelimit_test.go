@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"gavel/internal/retry"
 	"gavel/sandbox"
 )
 
@@ -43,7 +44,7 @@ func TestTimeLimitGrowsByWhatIsLost(t *testing.T) {
 					}
 				}}
 				go func() {
-					if !pause(t.Context(), time.Second) || c.beside == 0 {
+					if !retry.Pause(t.Context(), time.Second) || c.beside == 0 {
 						return
 					}
 					leave, most := n.seat(sandbox.Limits{})
@@ -51,7 +52,7 @@ func TestTimeLimitGrowsByWhatIsLost(t *testing.T) {
 						t.Errorf("no extra seat for %v", most)
 						return
 					}
-					pause(t.Context(), c.beside)
+					retry.Pause(t.Context(), c.beside)
 					m.mu.Lock()
 					m.idle += c.idle * time.Duration(runtime.NumCPU())
 					m.mu.Unlock()

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"gavel/internal/format"
+	"gavel/internal/retry"
 	"gavel/internal/toolstamp"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -70,7 +71,7 @@ func (b *toolbox) watch(ctx context.Context) {
 		if gap = min(2*gap, toolsSettleMost); time.Since(quiet) >= toolsQuiet {
 			gap = toolsSettle
 		}
-		if pause(ctx, gap) {
+		if retry.Pause(ctx, gap) {
 			b.look()
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
+	"gavel/internal/retry"
 	"gavel/raftfsm/build"
 )
 
@@ -70,7 +71,7 @@ func (d *deliverer) Upload(ctx context.Context, u upload) error {
 		return err
 	}
 	err = d.cluster.Deliver(ctx, u.build, u.lease)
-	for cas.StoreFailed(err) && pause(ctx, retryFirst) { // here, so that the heartbeats go on
+	for cas.StoreFailed(err) && retry.Pause(ctx, retryFirst) { // here, so that the heartbeats go on
 		err = d.cluster.Deliver(ctx, u.build, u.lease)
 	}
 	if err != nil {

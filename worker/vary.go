@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"gavel/internal/retry"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/sandbox"
@@ -196,7 +197,7 @@ func (s *sandboxed) rebuild(ctx context.Context, j *Job, spec sandbox.Spec, v sa
 		if err == nil {
 			break
 		}
-		if n == runTries || errors.Is(err, errUnfit) || !pause(ctx, wait) {
+		if n == runTries || errors.Is(err, errUnfit) || !retry.Pause(ctx, wait) {
 			return build.ID{}, fmt.Errorf("varying the environment: %w", err)
 		}
 		wait *= 4

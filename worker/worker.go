@@ -12,6 +12,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/daemon"
+	"gavel/internal/retry"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/sandbox"
@@ -117,7 +118,7 @@ func (w *worker) follow(ctx context.Context) {
 		if ctx.Err() == nil {
 			w.progress.Set(daemon.Waiting, "it has lost its connection to the farm, and tries again")
 		}
-		pause(ctx, feedPause)
+		retry.Pause(ctx, feedPause)
 	}
 }
 
@@ -316,7 +317,7 @@ func (w *worker) readRoots(ctx context.Context) error {
 }
 
 func (w *worker) watchRoots(ctx context.Context) {
-	for pause(ctx, rootsEvery) {
+	for retry.Pause(ctx, rootsEvery) {
 		if err := w.readRoots(ctx); err != nil && ctx.Err() == nil {
 			w.log.Warn("roots are not refreshed", "why", err)
 		}
@@ -325,7 +326,7 @@ func (w *worker) watchRoots(ctx context.Context) {
 
 // housekeep regularly deletes outputs and logs that nobody can ask for any more.
 func (w *worker) housekeep(ctx context.Context) {
-	for pause(ctx, housekeepEvery) {
+	for retry.Pause(ctx, housekeepEvery) {
 		a := w.latest.Load()
 		if a == nil {
 			continue

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/retry"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -128,7 +129,7 @@ func TestDuties(t *testing.T) {
 			}
 			defer active.Add(-1)
 			runs.Add(1)
-			if !pause(ctx, time.Second) {
+			if !retry.Pause(ctx, time.Second) {
 				return ctx.Err()
 			}
 			if fail {

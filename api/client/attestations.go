@@ -14,6 +14,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/cas"
+	"gavel/internal/retry"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -30,7 +31,7 @@ func fetchAttestations(ctx, patience context.Context, f *Farm, b *gavelv1.Build)
 			return nil, fmt.Errorf("fetching the attestations: %w", refusal.Plain(err))
 		}
 		complete := len(answer.Attestations) >= expectedAttestations(b) && answer.Logged
-		if complete || !pauseForEvidence(patience) {
+		if complete || !retry.Pause(patience, evidenceEvery) {
 			return answer, nil
 		}
 	}

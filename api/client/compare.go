@@ -12,6 +12,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/cas"
+	"gavel/internal/retry"
 	"gavel/verify/diff"
 )
 
@@ -113,7 +114,7 @@ func namesOf(parties []*party) string {
 func compareParties(ctx, patience context.Context, store cas.Store, a *party, group []*party, o diff.Options) (*diff.Report, error) {
 	for {
 		r, err := compareOnce(ctx, store, a, group, o)
-		if !errors.Is(err, cas.ErrNotFound) || !pauseForEvidence(patience) {
+		if !errors.Is(err, cas.ErrNotFound) || !retry.Pause(patience, evidenceEvery) {
 			return r, err
 		}
 	}

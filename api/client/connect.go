@@ -33,6 +33,7 @@ import (
 	"gavel/api/seal"
 	"gavel/cas"
 	"gavel/cas/client"
+	"gavel/internal/retry"
 )
 
 // Signer adapts a key from a file or a KMS to api.Signer.
@@ -212,9 +213,7 @@ func accepted(ctx context.Context, endpoint string) error {
 		if ctx.Err() == nil || last == nil {
 			last = err
 		}
-		select {
-		case <-time.After(100 * time.Millisecond):
-		case <-ctx.Done():
+		if !retry.Pause(ctx, 100*time.Millisecond) {
 			return last
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
+	"gavel/internal/retry"
 	"gavel/raftfsm/build"
 	"gavel/verify/diff"
 	"gavel/verify/result"
@@ -36,23 +37,11 @@ type party struct {
 func explain(ctx context.Context, store cas.Store, b *gavelv1.Build) string {
 	a, others := sides(b)
 	for len(others) > 0 {
-		if text := compareSides(ctx, store, a, others); text != "" || !pauseForEvidence(ctx) {
+		if text := compareSides(ctx, store, a, others); text != "" || !retry.Pause(ctx, evidenceEvery) {
 			return text
 		}
 	}
 	return ""
-}
-
-// pauseForEvidence waits a moment, and reports whether ctx still goes on.
-func pauseForEvidence(ctx context.Context) bool {
-	t := time.NewTimer(evidenceEvery)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }
 
 // sides returns one opened result, the delivered one if there is one, and all results that

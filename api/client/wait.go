@@ -10,6 +10,7 @@ import (
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
+	"gavel/internal/retry"
 	"gavel/raftfsm/build"
 	"gavel/verify/dossier"
 )
@@ -44,12 +45,10 @@ func (f *Farm) Wait(ctx context.Context, id [32]byte, seen func(*gavelv1.Build))
 	if last.State != build.Settled.String() && last.State != build.Pricing.String() {
 		// The stream ends at the context's deadline, which the context itself may notice a
 		// moment later.
-		select {
-		case <-following.Done():
+		if !retry.Pause(following, time.Second) {
 			return nil, context.Cause(following)
-		case <-time.After(time.Second):
-			return nil, errors.New("the farm stopped reporting before the build had a result")
 		}
+		return nil, errors.New("the farm stopped reporting before the build had a result")
 	}
 	return Gather(ctx, f, last, EvidencePatience)
 }
@@ -89,10 +88,7 @@ func (f *Farm) watchMajority(ctx context.Context, lost context.CancelCauseFunc) 
 			lost(fmt.Errorf("%w: less than a majority of the coordinators has been running for %v", api.ErrNoCluster, majorityPatience))
 			return
 		}
-		select {
-		case <-time.After(majorityInterval):
-		case <-ctx.Done():
-		}
+		retry.Pause(ctx, majorityInterval)
 	}
 }
 

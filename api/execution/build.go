@@ -15,6 +15,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/assurance"
 	"gavel/internal/assured"
+	"gavel/internal/retry"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/draw"
 	"gavel/raftfsm/escrow"
@@ -161,7 +162,7 @@ func (s *Server) costOnce(b *gavelv1.Build) escrow.Credits {
 
 // settle spends what a build cost, once that is known.
 func (s *Server) settle(id [32]byte, most escrow.Credits, spend func(escrow.Credits)) {
-	for most > 0 && pause(s.ctx, settleEvery) {
+	for most > 0 && retry.Pause(s.ctx, settleEvery) {
 		b, err := s.config.Farm.Farm().GetBuild(s.ctx, &gavelv1.GetBuildRequest{Build: id[:]})
 		if err == nil && b.State == build.Settled.String() {
 			spend(s.costOnce(b))
@@ -224,7 +225,7 @@ func (s *Server) submit(ctx context.Context, client []byte, terms *build.Terms, 
 		case err == nil:
 			return [32]byte{}, status.Error(codes.Internal, "the farm's receipt names no build")
 		case errors.As(err, &refused) && (refused.Code == build.CodeBusy || refused.Code == build.CodeNotReady), status.Code(err) == codes.ResourceExhausted:
-			if !pause(ctx, time.Second) {
+			if !retry.Pause(ctx, time.Second) {
 				return [32]byte{}, fmt.Errorf("%w: %w", errRefused, ctx.Err())
 			}
 			if err := s.valid(); err != nil {
@@ -232,12 +233,12 @@ func (s *Server) submit(ctx context.Context, client []byte, terms *build.Terms, 
 			}
 			continue
 		case errors.As(err, &refused) && refused.Code == build.CodeFunds && s.purse.others(terms.Budget+terms.Priority):
-			if !pause(ctx, time.Second) { // what other builds of this account may cost comes back, but for what they do cost
+			if !retry.Pause(ctx, time.Second) { // what other builds of this account may cost comes back, but for what they do cost
 				return [32]byte{}, fmt.Errorf("%w: %w", errRefused, ctx.Err())
 			}
 			continue
 		case errors.As(err, &refused) && (refused.Code == build.CodeTooFew || refused.Code == build.CodePlatform && terms.Platform == "host") && time.Since(begun) < workersPatience:
-			if !pause(ctx, time.Second) {
+			if !retry.Pause(ctx, time.Second) {
 				return [32]byte{}, fmt.Errorf("%w: %w", errRefused, ctx.Err())
 			}
 			continue
@@ -258,7 +259,7 @@ func (s *Server) await(ctx context.Context, j *job, id [32]byte, early bool) (_ 
 	}()
 	for {
 		for b, err := range s.config.Farm.WatchBuild(ctx, id) {
-			if status.Code(err) == codes.ResourceExhausted && pause(ctx, time.Second) {
+			if status.Code(err) == codes.ResourceExhausted && retry.Pause(ctx, time.Second) {
 				break // another process with this key has many streams
 			}
 			if err != nil {
@@ -274,7 +275,7 @@ func (s *Server) await(ctx context.Context, j *job, id [32]byte, early bool) (_ 
 				j.change(func() { j.stage = repb.ExecutionStage_EXECUTING })
 			}
 		}
-		if !pause(ctx, awaitPause) {
+		if !retry.Pause(ctx, awaitPause) {
 			return nil, ctx.Err()
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"gavel/cas"
 	"gavel/internal/assurance"
 	"gavel/internal/assured"
+	"gavel/internal/retry"
 	"gavel/raftfsm/build"
 )
 
@@ -110,7 +111,7 @@ func (s *Server) judgeDirect(p *Prepared, client []byte, r request, told *build.
 			}
 			return end, random, true
 		}
-		if failures == directTries || !pause(s.ctx, wait) {
+		if failures == directTries || !retry.Pause(s.ctx, wait) {
 			return rowEnd{}, false, false
 		}
 	}
@@ -141,7 +142,7 @@ func (s *Server) resume(a *DirectAnswer) {
 			s.closeDirect(a, Outcome{})
 			return
 		}
-		if !pause(s.ctx, time.Second) {
+		if !retry.Pause(s.ctx, time.Second) {
 			return
 		}
 	}

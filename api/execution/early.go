@@ -15,6 +15,7 @@ import (
 	"gavel/cas"
 	"gavel/internal/assurance"
 	"gavel/internal/assured"
+	"gavel/internal/retry"
 	"gavel/raftfsm/build"
 )
 
@@ -56,7 +57,7 @@ func (s *Server) verdict(ctx context.Context, id [32]byte) (*gavelv1.Build, erro
 		case codes.OK, codes.NotFound, codes.PermissionDenied, codes.Unauthenticated:
 			return b, err
 		}
-		if !pause(ctx, time.Second) {
+		if !retry.Pause(ctx, time.Second) {
 			return nil, ctx.Err()
 		}
 	}

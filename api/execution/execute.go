@@ -263,14 +263,3 @@ func (s *Server) put(ctx context.Context, blobs map[cas.Digest][]byte) error {
 	}
 	return s.store.Upload(ctx, all, func(cas.Digest) {})
 }
-
-func pause(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 	bspb "google.golang.org/genproto/googleapis/bytestream"
@@ -17,6 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"gavel/cas"
+	"gavel/internal/retry"
 )
 
 // Options adjust a Client. Zero fields mean the defaults.
@@ -61,14 +61,10 @@ func New(conns []grpc.ClientConnInterface, o Options) (*Client, error) {
 }
 
 func pause(ctx context.Context, n int) error {
-	t := time.NewTimer(min(firstWait<<min(n-1, 10), maxWait))
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
+	if !retry.Pause(ctx, min(firstWait<<min(n-1, 10), maxWait)) {
 		return ctx.Err()
 	}
+	return nil
 }
 
 // retry calls do until it succeeds, fails for good, or attempts are used up;

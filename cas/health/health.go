@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"gavel/cas"
+	"gavel/internal/retry"
 )
 
 const (
@@ -112,9 +113,7 @@ func (w *Watch) Bound(ctx context.Context) (_ context.Context, release func()) {
 func (w *Watch) Run(ctx context.Context, store cas.Store) {
 	for write := true; ; write = w.Trouble() != nil {
 		w.probe(ctx, store, write)
-		select {
-		case <-time.After(probeEvery):
-		case <-ctx.Done():
+		if !retry.Pause(ctx, probeEvery) {
 			return
 		}
 	}

@@ -7,11 +7,12 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+
+	"gavel/internal/retry"
 )
 
 // A node must not lose its votes and the entries that it confirmed, because others have
@@ -227,16 +228,13 @@ func (f *founding) look(t transport) error {
 // run asks until the cluster is founded, ctx ends, or it turns out that this node has lost
 // its disk.
 func (f *founding) run(ctx context.Context, t transport) error {
-	for wait := askFirst; !f.done(); wait = min(2*wait, askMost) {
+	backoff := retry.Backoff{First: askFirst, Most: askMost}
+	for !f.done() {
 		f.ask(ctx, t)
 		if err := f.advance(); err != nil || f.done() {
 			return err
 		}
-		timer := time.NewTimer(wait)
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
-			timer.Stop()
+		if !backoff.Pause(ctx) {
 			return nil
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
 
+	"gavel/internal/retry"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -150,7 +151,7 @@ func (d *Duties) archiveLoop(ctx context.Context) {
 		if len(put) > maxRemembered {
 			clear(put) // they are checked once more, and found in the archive
 		}
-		if !pause(ctx, archivePause) {
+		if !retry.Pause(ctx, archivePause) {
 			return
 		}
 		if len(settled) == archiveBatch {

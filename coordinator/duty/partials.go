@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 
+	"gavel/internal/retry"
 	"gavel/raftfsm"
 	"gavel/raftfsm/beacon"
 	"gavel/raftfsm/build"
@@ -197,15 +198,15 @@ func (d *Duties) spread(ctx context.Context, members []build.Coordinator, demand
 			continue
 		}
 		d.loops.Go(func() {
-			if led && peer.Name != leader && !pause(ctx, rankDelay/2) {
+			if led && peer.Name != leader && !retry.Pause(ctx, rankDelay/2) {
 				return
 			}
-			var b backoff
+			b := backoff()
 			for {
 				call, cancel := context.WithTimeout(ctx, peerTimeout)
 				err := d.config.Peers.Partial(call, peer.ID, demand, part)
 				cancel()
-				if err == nil || !b.wait(ctx) {
+				if err == nil || !b.Pause(ctx) {
 					return
 				}
 			}

@@ -50,7 +50,7 @@ func (d *Duties) Announce(ctx context.Context, a build.Addresses) error {
 
 // endorse signs the next roster.
 func (d *Duties) endorse(ctx context.Context, msg []byte) {
-	var b backoff
+	b := backoff()
 	for {
 		sig, err := d.config.Sign.Sign(msg)
 		if err == nil {
@@ -58,7 +58,7 @@ func (d *Duties) endorse(ctx context.Context, msg []byte) {
 			return
 		}
 		d.log.Warn("signing the next roster", "error", err)
-		if !b.wait(ctx) {
+		if !b.Pause(ctx) {
 			return
 		}
 	}

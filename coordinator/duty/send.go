@@ -39,14 +39,14 @@ func (d *Duties) propose(ctx context.Context, t build.Type, payload wire.Record)
 
 // insist proposes a command until it is applied or the duty ends.
 func (d *Duties) insist(ctx context.Context, t build.Type, payload wire.Record) {
-	var b backoff
+	b := backoff()
 	for {
 		err := d.propose(ctx, t, payload)
 		if err == nil || ctx.Err() != nil {
 			return
 		}
 		d.log.Debug("will try again", "error", err)
-		if !b.wait(ctx) {
+		if !b.Pause(ctx) {
 			return
 		}
 	}

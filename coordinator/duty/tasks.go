@@ -4,7 +4,8 @@ import (
 	"cmp"
 	"context"
 	"sync"
-	"time"
+
+	"gavel/internal/retry"
 )
 
 // tasks runs one goroutine for each duty that the state names, and cancels it when the
@@ -49,29 +50,8 @@ func wanted[K comparable, V any](duties []V, key func(V) K) map[K]V {
 	return out
 }
 
-// backoff grows from retryMin to retryMax.
-type backoff struct{ next time.Duration }
-
-// wait sleeps and returns false if ctx has ended.
-func (b *backoff) wait(ctx context.Context) bool {
-	b.next = min(max(2*b.next, retryMin), retryMax)
-	return pause(ctx, b.next)
-}
-
-// pause sleeps and returns false if ctx has ended.
-func pause(ctx context.Context, d time.Duration) bool {
-	if d <= 0 {
-		return ctx.Err() == nil
-	}
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return ctx.Err() == nil
-	case <-ctx.Done():
-		return false
-	}
-}
+// backoff returns the pauses between the tries of one duty.
+func backoff() retry.Backoff { return retry.Backoff{First: retryMin, Most: retryMax} }
 
 // turn waits until this node should propose something that any coordinator may propose. The
 // leader does so at once, and the others after a delay that grows with their place in the
@@ -83,7 +63,7 @@ func (d *Duties) turn(ctx context.Context) bool {
 		if d.config.Propose.Leads() {
 			break
 		}
-		if !pause(ctx, rankDelay) {
+		if !retry.Pause(ctx, rankDelay) {
 			return false
 		}
 	}

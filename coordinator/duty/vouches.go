@@ -76,7 +76,7 @@ func (d *Duties) collectStored(ctx context.Context, members []build.Coordinator,
 		return fmt.Errorf("%w: %w", ErrNotStored, err)
 	}
 	proof := &build.Vouched{Build: buildID, Lease: lease, Digest: a.Result(), Vouches: vouches}
-	var back backoff
+	back := backoff()
 	for {
 		err := d.propose(ctx, build.TypeStored, proof)
 		if err == nil {
@@ -88,7 +88,7 @@ func (d *Duties) collectStored(ctx context.Context, members []build.Coordinator,
 		if !d.isRoster(members) {
 			return errNewRoster
 		}
-		if !back.wait(ctx) {
+		if !back.Pause(ctx) {
 			return fmt.Errorf("recording that the outputs are stored: %w", err)
 		}
 	}
@@ -155,7 +155,7 @@ type answer struct {
 
 // ask asks a coordinator until it signs or ctx ends, and sends every answer to answers.
 func (d *Duties) ask(ctx context.Context, from int, answers chan<- answer, call func(context.Context) ([]byte, error)) {
-	var b backoff
+	b := backoff()
 	for {
 		bounded, cancel := context.WithTimeout(ctx, peerTimeout)
 		sig, err := call(bounded)
@@ -165,7 +165,7 @@ func (d *Duties) ask(ctx context.Context, from int, answers chan<- answer, call 
 		case <-ctx.Done():
 			return
 		}
-		if err == nil || !b.wait(ctx) {
+		if err == nil || !b.Pause(ctx) {
 			return
 		}
 	}

@@ -19,6 +19,7 @@ import (
 
 	"gavel/cas"
 	"gavel/cas/disk"
+	"gavel/internal/retry"
 )
 
 // ErrNotFound is wrapped if no image has the name or digest. gavel image list shows all images.
@@ -137,9 +138,7 @@ func (r *Registry) change(ctx context.Context, f func() error) error {
 		if err != unix.EWOULDBLOCK && err != unix.EINTR {
 			break
 		}
-		select {
-		case <-time.After(lockPoll):
-		case <-ctx.Done():
+		if !retry.Pause(ctx, lockPoll) {
 			return fmt.Errorf("waiting for the registry of images: %w", ctx.Err())
 		}
 	}

@@ -6,6 +6,8 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"gavel/internal/retry"
 )
 
 const (
@@ -21,9 +23,7 @@ func Patiently(ctx context.Context, call func() error) error {
 		if status.Code(err) != codes.Unavailable || time.Since(begun) > patience {
 			return err
 		}
-		select {
-		case <-time.After(askPause):
-		case <-ctx.Done():
+		if !retry.Pause(ctx, askPause) {
 			return err
 		}
 	}

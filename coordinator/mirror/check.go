@@ -13,6 +13,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/coordinator/members"
+	"gavel/internal/retry"
 )
 
 // Run checks the peers' stores and repairs this machine's until ctx ends.
@@ -20,12 +21,7 @@ func (m *Mirror) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	running.Go(func() { m.repair(ctx) })
-	for {
-		select {
-		case <-time.After(checkEvery):
-		case <-ctx.Done():
-			return
-		}
+	for retry.Pause(ctx, checkEvery) {
 		for _, p := range m.config.Members.Others() {
 			running.Go(func() { _, _ = m.check(ctx, p) }) // it records the answer
 		}

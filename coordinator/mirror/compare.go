@@ -9,6 +9,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/coordinator/members"
+	"gavel/internal/retry"
 )
 
 // extent is what a comparison copies. Every comparison takes over when items were last used.
@@ -135,11 +136,7 @@ func (m *Mirror) repair(ctx context.Context) {
 			m.config.Log.Debug("the stores are compared again soon", "why", err)
 			m.compareSoon()
 		}
-		select {
-		case <-time.After(min(comparePause+compareShare*time.Since(began), compareEvery)):
-		case <-changed:
-		case <-ctx.Done():
-		}
+		retry.PauseOr(ctx, min(comparePause+compareShare*time.Since(began), compareEvery), changed)
 		select {
 		case <-time.After(compareEvery):
 		case <-m.missed:

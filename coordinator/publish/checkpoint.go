@@ -9,6 +9,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
+	"gavel/internal/retry"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/verify/evidence"
@@ -25,7 +26,7 @@ func (p *Publisher) signCheckpoints(ctx context.Context) {
 			p.reopen(err)
 			wait = retryPause
 		}
-		if !pause(ctx, wait) {
+		if !retry.Pause(ctx, wait) {
 			return
 		}
 		if err != nil {
@@ -272,7 +273,7 @@ func (p *Publisher) await(ctx context.Context, size uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, awaitTimeout)
 	defer cancel()
 	for p.journal.position().Leaves < size {
-		if p.hurry(); !pause(ctx, awaitPause) {
+		if p.hurry(); !retry.Pause(ctx, awaitPause) {
 			return fmt.Errorf("cosigning: the checkpoint has %d leaves, but this coordinator's log has only %d so far", size, p.journal.position().Leaves)
 		}
 	}

@@ -5,10 +5,10 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"time"
 
 	"go.etcd.io/bbolt"
 
+	"gavel/internal/retry"
 	"gavel/raftfsm"
 	"gavel/raftfsm/wire"
 	"gavel/verify/evidence"
@@ -22,13 +22,10 @@ func (p *Publisher) showEpochs(ctx context.Context) {
 		if err := errors.Join(p.showReady(ctx), p.completeHeld(ctx)); err != nil && ctx.Err() == nil {
 			p.config.Log.Warn("showing the entries of an epoch waits", "error", err)
 		}
-		if !pause(ctx, epochPause) {
+		if !retry.Pause(ctx, epochPause) {
 			return
 		}
-		select {
-		case <-changed:
-		case <-time.After(epochEvery): // the journal may have been behind the last change
-		case <-ctx.Done():
+		if !retry.PauseOr(ctx, epochEvery, changed) { // the journal may have been behind the last change
 			return
 		}
 	}

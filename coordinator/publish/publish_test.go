@@ -16,6 +16,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
+	"gavel/internal/retry"
 	"gavel/lab/kit/audittest"
 	"gavel/lab/kit/part"
 	"gavel/raftfsm"
@@ -150,7 +151,7 @@ func TestTrustedRootFollowsTheClustersKey(t *testing.T) {
 	}
 	f.complete(nodes[1])
 	eventually(t, "the first has logged everything", func() bool { return nodes[0].journal.position().Logged == items(w) })
-	pause(t.Context(), 2*retryPause)
+	retry.Pause(t.Context(), 2*retryPause)
 	if size := nodes[0].log().Published().Size; size == nodes[0].log().Size() {
 		t.Error("a checkpoint is shown without its key")
 	}
@@ -188,7 +189,7 @@ func TestRestartsLoseAndRepeatNothing(t *testing.T) {
 			}
 			return
 		}
-		pause(t.Context(), time.Duration(to%5)*30*time.Millisecond)
+		retry.Pause(t.Context(), time.Duration(to%5)*30*time.Millisecond)
 		n.stop()
 	}
 }

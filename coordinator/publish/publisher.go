@@ -9,10 +9,10 @@ import (
 	"path/filepath"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"gavel/api/action"
 	"gavel/cas"
+	"gavel/internal/retry"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -157,7 +157,7 @@ func (p *Publisher) logItems(ctx context.Context) {
 		case err != nil:
 			p.config.Log.Warn("logging waits", "error", err)
 			p.reopen(err)
-			if !pause(ctx, retryPause) {
+			if !retry.Pause(ctx, retryPause) {
 				return
 			}
 		case n == 0:
@@ -174,15 +174,7 @@ func (p *Publisher) logItems(ctx context.Context) {
 
 // linger waits for more shifts, because an append and its checkpoint cost as much for one as for many.
 // It ends when somebody waits for the log.
-func (p *Publisher) linger(ctx context.Context) {
-	t := time.NewTimer(shiftsPause)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-p.wanted:
-	case <-ctx.Done():
-	}
-}
+func (p *Publisher) linger(ctx context.Context) { retry.PauseOr(ctx, shiftsPause, p.wanted) }
 
 // hurry ends linger, if the log lingers now. Whoever waits for the log calls it at each look.
 func (p *Publisher) hurry() {
@@ -309,16 +301,4 @@ func (p *Publisher) readPeers(ctx context.Context, path string, limit int64, che
 		errs = append(errs, fmt.Errorf("%s: %w", m.Name, err))
 	}
 	return nil, errors.Join(errs...)
-}
-
-// pause waits, unless ctx ends first.
-func pause(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
+	"gavel/internal/retry"
 	"gavel/raftfsm/build"
 	"gavel/verify/evidence"
 	"gavel/verify/tlog"
@@ -26,18 +27,9 @@ func (p *Publisher) showStatus(ctx context.Context) {
 			p.config.Log.Warn("the status list waits", "error", err)
 			wait = retryPause
 		}
-		if !pause(ctx, statusPause) {
+		if !retry.Pause(ctx, statusPause) || !retry.PauseOr(ctx, wait, p.shown) {
 			return
 		}
-		t := time.NewTimer(wait)
-		select {
-		case <-p.shown:
-		case <-t.C:
-		case <-ctx.Done():
-			t.Stop()
-			return
-		}
-		t.Stop()
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/coordinator/consensus"
+	"gavel/internal/retry"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -112,10 +113,8 @@ func (s *Server) propose(ctx context.Context, m *build.Command) (build.Outcome, 
 		case errors.Is(err, consensus.ErrRefused):
 			return build.Outcome{}, 0, status.Error(codes.InvalidArgument, err.Error())
 		}
-		select {
-		case <-ctx.Done():
+		if !retry.Pause(ctx, proposePause) {
 			return build.Outcome{}, 0, status.Errorf(codes.Aborted, "the command was not decided in time (%v): repeat it", err)
-		case <-time.After(proposePause):
 		}
 	}
 }

@@ -10,6 +10,8 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"gavel/internal/retry"
 )
 
 const eventStream = "text/event-stream"
@@ -52,7 +54,7 @@ func (w *Window) stream(out http.ResponseWriter, v *visit, show func(*visit) (*v
 			return nil
 		}
 		if http.NewResponseController(out).Flush() != nil ||
-			!pause(ctx, max(eventPause, eventShare*time.Since(began)), nil) || !pause(ctx, eventRest, changed) {
+			!retry.Pause(ctx, max(eventPause, eventShare*time.Since(began))) || !retry.PauseOr(ctx, eventRest, changed) {
 			return nil
 		}
 	}
@@ -65,14 +67,4 @@ var dataLines = strings.NewReplacer("\r\n", "\ndata: ", "\r", "\ndata: ", "\n", 
 
 func sendEvent(to io.Writer, name, data string) {
 	fmt.Fprintf(to, "event: %s\ndata: %s\n\n", name, dataLines.Replace(data))
-}
-
-// pause waits for d or for early. It returns false if ctx has ended.
-func pause(ctx context.Context, d time.Duration, early <-chan struct{}) bool {
-	select {
-	case <-time.After(d):
-	case <-early:
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
 }

@@ -19,6 +19,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"gavel/internal/retry"
 )
 
 // Config says where a machine has its tools. Paths are absolute, and need not exist.
@@ -116,12 +118,7 @@ func (w *Watcher) Wait(ctx context.Context) bool {
 	w.mu.Lock()
 	due := w.untilScan()
 	w.mu.Unlock()
-	select {
-	case <-ctx.Done():
-	case <-w.wake:
-	case <-time.After(due):
-	}
-	return ctx.Err() == nil
+	return retry.PauseOr(ctx, due, w.wake)
 }
 
 func (w *Watcher) signal() {
@@ -153,8 +150,8 @@ func (w *Watcher) drain() (some bool) {
 
 // Walk reads all trees again and again, slowly, until ctx ends.
 func (w *Watcher) Walk(ctx context.Context) {
-	for rest := walkFirst; sleep(ctx, rest); rest = walkRest {
-		w.walk(func() bool { return sleep(ctx, walkPause) })
+	for rest := walkFirst; retry.Pause(ctx, rest); rest = walkRest {
+		w.walk(func() bool { return retry.Pause(ctx, walkPause) })
 	}
 }
 
@@ -186,14 +183,5 @@ func (w *Watcher) save() error {
 func (w *Watcher) saveOrWarn() {
 	if err := w.save(); err != nil {
 		w.config.Log.Warn("the time of the tools' last change is not stored", "why", err)
-	}
-}
-
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/docker/docker/api/types/system"
 	"github.com/docker/docker/client"
 
+	"gavel/internal/retry"
 	"gavel/sandbox"
 	"gavel/sandbox/container"
 )
@@ -158,12 +159,8 @@ func (r *Runner) retry(ctx context.Context, what string, call func(context.Conte
 		case time.Now().After(giveUp):
 			return container.Unavailable(fmt.Errorf("%s: %w", what, r.unreachableSentence(err)))
 		}
-		pause := time.NewTimer(restartPoll)
-		select {
-		case <-ctx.Done():
-			pause.Stop()
+		if !retry.Pause(ctx, restartPoll) {
 			return ctx.Err()
-		case <-pause.C:
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/founding"
+	"gavel/internal/retry"
 	"gavel/raftfsm"
 )
 
@@ -105,9 +106,7 @@ func await(ctx context.Context, f *client.Farm, term *cli.Terminal, pending func
 			term.Say("waiting: %s", what)
 			said[what] = true
 		}
-		select {
-		case <-time.After(lookPause):
-		case <-ctx.Done():
+		if !retry.Pause(ctx, lookPause) {
 			return &cli.Exit{Code: client.ExitInterrupted, Err: errors.New("stopped waiting. The change goes on; gavel cluster status shows it")}
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"gavel/cmd/gavel/proof"
+	"gavel/internal/retry"
 	"gavel/verify/audit"
 )
 
@@ -38,9 +39,7 @@ func (d *demonstration) audit(ctx context.Context, builds int) (*audit.Report, e
 		if time.Now().After(deadline) {
 			return nil, fmt.Errorf("the log shows %d of %d builds after %v", report.Builds+report.Undelivered, builds, demoAuditPatience)
 		}
-		select {
-		case <-time.After(250 * time.Millisecond):
-		case <-ctx.Done():
+		if !retry.Pause(ctx, 250*time.Millisecond) {
 			return nil, errors.Join(errors.New("the audit was interrupted"), ctx.Err())
 		}
 	}

@@ -26,6 +26,7 @@ import (
 	"gavel/cmd/gavel/founding"
 	"gavel/coordinator"
 	"gavel/internal/format"
+	"gavel/internal/retry"
 	"gavel/raftfsm/build"
 	"gavel/sandbox/slack"
 	"gavel/verify/keys"
@@ -368,11 +369,7 @@ func (f *upFarm) pollReady(ctx context.Context) error {
 				return nil
 			}
 		}
-		t := time.NewTimer(50 * time.Millisecond)
-		select {
-		case <-t.C:
-		case <-ctx.Done():
-			t.Stop()
+		if !retry.Pause(ctx, 50*time.Millisecond) {
 			return ctx.Err()
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
+	"gavel/internal/retry"
 	"gavel/raftfsm/build"
 )
 
@@ -112,9 +113,7 @@ func awaitHandover(ctx context.Context, f *client.Farm, term *cli.Terminal, befo
 		case now.Handover == "" && (begun || now.LastHandover != before.LastHandover):
 			return nil, fmt.Errorf("the old key stays: %s", now.LastHandover)
 		}
-		select {
-		case <-time.After(handoverPause):
-		case <-ctx.Done():
+		if !retry.Pause(ctx, handoverPause) {
 			return nil, errors.New("stopped waiting. The handover goes on; `gavel cluster handover --give-up` stops it")
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
+	"gavel/internal/retry"
 	"gavel/raftfsm/build"
 )
 
@@ -65,17 +66,9 @@ const anHour = time.Hour
 // work waits for as long as a command takes.
 func (h *hands) work(ctx context.Context, d time.Duration) bool {
 	if d < anHour {
-		return sleep(ctx, d)
+		return retry.Pause(ctx, d)
 	}
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-h.farm.hour:
-	case <-ctx.Done():
-		return false
-	}
-	return true
+	return retry.PauseOr(ctx, d, h.farm.hour)
 }
 
 // carryOut executes an action, or the actions of a shift, as real workers do: it returns the result
@@ -127,7 +120,7 @@ func (h *hands) shift(ctx context.Context, a *action.Action, slower time.Duratio
 			return nil, nil, err
 		}
 		took := min(c.takes*slower, action.RowMillis*time.Millisecond)
-		if !sleep(ctx, took) {
+		if !retry.Pause(ctx, took) {
 			return nil, nil, ctx.Err()
 		}
 		log.write((&action.RowLog{Took: took, Text: c.text()}).Append(nil, i))

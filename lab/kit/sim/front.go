@@ -16,6 +16,7 @@ import (
 	"gavel/api/execution"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/seal"
+	"gavel/internal/retry"
 	"gavel/raftfsm/build"
 )
 
@@ -46,7 +47,7 @@ func (f *farm) open(ctx context.Context, clients int, random *rand.Rand) (*front
 		return nil, err
 	}
 	for !x.manned(ctx) {
-		if !sleep(ctx, 100*time.Millisecond) {
+		if !retry.Pause(ctx, 100*time.Millisecond) {
 			return nil, ctx.Err()
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/seal"
+	"gavel/internal/retry"
 	"gavel/raftfsm/build"
 )
 
@@ -114,7 +115,7 @@ func (f *logFile) sent(held int) {
 
 // sendLogs sends all logs as they grow.
 func (h *hands) sendLogs(ctx context.Context) {
-	for sleep(ctx, logGather) {
+	for retry.Pause(ctx, logGather) {
 		h.mu.Lock()
 		var files []*logFile
 		for _, f := range h.logs {

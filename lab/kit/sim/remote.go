@@ -23,6 +23,7 @@ import (
 
 	"gavel/api/execution"
 	"gavel/cas"
+	"gavel/internal/retry"
 )
 
 const (
@@ -144,7 +145,7 @@ func untilAvailable[T any](ctx context.Context, call func() (T, error)) (T, erro
 		v, err := call()
 		code := status.Code(err)
 		away := code == codes.Unavailable || code == codes.DeadlineExceeded || code == codes.FailedPrecondition && slices.ContainsFunc(comeBack, func(why string) bool { return strings.Contains(err.Error(), why) })
-		if !away || !sleep(ctx, time.Second) {
+		if !away || !retry.Pause(ctx, time.Second) {
 			return v, err
 		}
 	}

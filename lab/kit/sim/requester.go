@@ -17,6 +17,7 @@ import (
 	"gavel/api/seal"
 	"gavel/cas"
 	"gavel/cas/client"
+	"gavel/internal/retry"
 	"gavel/raftfsm/auction"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -52,7 +53,7 @@ func (r *requester) run(ctx context.Context, next func() (number int, ok bool), 
 			return fmt.Errorf("build %d of %s: %w", number, r.host, err)
 		}
 		done(verdict)
-		if !sleep(ctx, time.Duration(r.random.Int64N(int64(time.Second)))) {
+		if !retry.Pause(ctx, time.Duration(r.random.Int64N(int64(time.Second)))) {
 			return ctx.Err()
 		}
 	}
@@ -88,7 +89,7 @@ func (r *requester) order(ctx context.Context, number int) (verdict string, err 
 				return b.Verdict, r.judge(ctx, b, number)
 			}
 		}
-		if !sleep(ctx, 100*time.Millisecond) {
+		if !retry.Pause(ctx, 100*time.Millisecond) {
 			return "", ctx.Err()
 		}
 	}
@@ -101,7 +102,7 @@ func insist[T any](ctx context.Context, call func() (T, error)) (T, error) {
 		if err == nil || ctx.Err() != nil || !errors.Is(err, api.ErrNoCluster) && !errors.Is(err, api.ErrOutcomeUnknown) {
 			return v, err
 		}
-		sleep(ctx, 200*time.Millisecond)
+		retry.Pause(ctx, 200*time.Millisecond)
 	}
 }
 
@@ -110,7 +111,7 @@ func insist[T any](ctx context.Context, call func() (T, error)) (T, error) {
 func (r *requester) submit(ctx context.Context, t *build.Terms) (id build.ID, err error) {
 	for {
 		id, err := r.submitOnce(ctx, t)
-		if refused := new(api.RefusedError); !errors.As(err, &refused) || !sleep(ctx, time.Second) {
+		if refused := new(api.RefusedError); !errors.As(err, &refused) || !retry.Pause(ctx, time.Second) {
 			return id, err
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/retry"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
@@ -29,7 +30,7 @@ func (t *treasurer) run(ctx context.Context) {
 		return
 	}
 	defer c.Close()
-	for sleep(ctx, time.Duration(t.random.Int64N(int64(4*time.Second)))) {
+	for retry.Pause(ctx, time.Duration(t.random.Int64N(int64(4*time.Second)))) {
 		to := t.farm.buyers[t.random.IntN(len(t.farm.buyers))]
 		kind, m := build.TypeMint, &build.Money{Account: to.ID, Amount: escrow.One + escrow.Credits(t.random.Int64N(int64(escrow.One)))}
 		if t.random.IntN(3) == 0 {
@@ -66,7 +67,7 @@ func (t *traitor) run(ctx context.Context) {
 		return
 	}
 	defer conn.Close()
-	for sleep(ctx, time.Duration(t.random.Int64N(int64(5*time.Second)))) {
+	for retry.Pause(ctx, time.Duration(t.random.Int64N(int64(5*time.Second)))) {
 		m := build.Command{
 			Version: build.Version, Type: build.TypeMint, Sender: t.farm.admin.ID, ValidUntilMillis: time.Hour.Milliseconds() / 2, Signature: make([]byte, 64),
 			Payload: wire.Encode(&build.Money{Account: t.farm.buyers[0].ID, Amount: escrow.One}),

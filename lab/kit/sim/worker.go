@@ -18,6 +18,7 @@ import (
 	"gavel/api/seal"
 	"gavel/cas"
 	"gavel/cas/client"
+	"gavel/internal/retry"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
@@ -124,19 +125,7 @@ func (w *worker) run(ctx context.Context) {
 				h.do(ctx, a)
 			}
 		}
-		sleep(ctx, 100*time.Millisecond)
-	}
-}
-
-// sleep waits, unless ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
+		retry.Pause(ctx, 100*time.Millisecond)
 	}
 }
 
@@ -248,11 +237,11 @@ func (h *hands) build(life context.Context, l *gavelv1.Lease) error {
 	defer cancel()
 	ref := &build.LeaseRef{Build: build.ID(l.Build), Lease: build.ID(l.Lease)}
 	if ref.Lease[0] < silentOf256 && !l.Builder {
-		sleep(ctx, time.Duration(2*l.LeaseMillis)*time.Millisecond)
+		retry.Pause(ctx, time.Duration(2*l.LeaseMillis)*time.Millisecond)
 		return nil
 	}
 	h.tasks.Go(func() {
-		for sleep(ctx, time.Duration(l.LeaseMillis)*time.Millisecond/3) {
+		for retry.Pause(ctx, time.Duration(l.LeaseMillis)*time.Millisecond/3) {
 			_ = h.send(ctx, build.TypeHeartbeat, ref) // there will be another
 		}
 	})

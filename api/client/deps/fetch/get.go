@@ -14,6 +14,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"gavel/internal/retry"
 )
 
 // ErrAbsent says that a registry answered that it does not have what was asked for.
@@ -107,9 +109,7 @@ func (c *Client) again(ctx context.Context, try func(context.Context) error) err
 		if errors.As(err, &answer) {
 			wait = max(wait, min(answer.after, maxPause))
 		}
-		select {
-		case <-time.After(wait):
-		case <-ctx.Done():
+		if !retry.Pause(ctx, wait) {
 			return ctx.Err()
 		}
 		pause *= 2

@@ -1,0 +1,38 @@
+// Package retry pauses between two tries, or two looks at something. It never decides whether
+// to try again: each caller knows which of its errors pass. Every pause ends with its context.
+package retry
+
+import (
+	"context"
+	"time"
+)
+
+// Pause waits for d. It returns false if ctx has ended, and does so at once.
+func Pause(ctx context.Context, d time.Duration) bool { return PauseOr(ctx, d, nil) }
+
+// PauseOr is a Pause that also ends when wake delivers or is closed.
+func PauseOr(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-t.C:
+	case <-wake:
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
+}
+
+// Backoff is a series of pauses that double from First up to Most. A copy goes on by itself.
+type Backoff struct {
+	First, Most time.Duration
+	last        time.Duration
+}
+
+// Pause makes the next pause. It returns false if ctx has ended.
+func (b *Backoff) Pause(ctx context.Context) bool {
+	b.last = min(max(2*b.last, b.First), b.Most)
+	return Pause(ctx, b.last)
+}
+
+// Reset makes the next pause the first again.
+func (b *Backoff) Reset() { b.last = 0 }
