@@ -65,6 +65,7 @@ var rooms = []room{
 	{"internal/answers", []string{"raftfsm", "api", "coordinator/members", "coordinator/service", "internal/assurance", "internal/assured"}, append([]string{"go.etcd.io/bbolt"}, protocol...)},
 	{"internal/format", nil, nil},
 	{"internal/retry", nil, nil},
+	{"internal/durable", nil, nil},
 	{"internal/localuser", nil, []string{"golang.org/x/sys", "google.golang.org/grpc"}},
 	{"raftfsm/build", pureLeaves[:5], nil},
 	{"coordinator", []string{"raftfsm", "api", "cas", "daemon", "internal", "verify"}, anything},
@@ -135,7 +136,7 @@ var rooms = []room{
 }
 
 // common rooms are open to all but the state machine, which has no clock and no disk.
-var common = []string{"internal/retry"}
+var common = []string{"internal/retry", "internal/durable"}
 
 // kits are the test kits, and the old places of those that moved.
 var kits = []string{"lab/kit", "sandbox/sandboxtest", "sandbox/container/containertest", "sandbox/probe", "verify/audit/audittest", "verify/publictool"}

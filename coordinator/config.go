@@ -17,6 +17,7 @@ import (
 	"gavel/coordinator/consensus"
 	"gavel/coordinator/retention"
 	"gavel/daemon"
+	"gavel/internal/durable"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -268,28 +269,13 @@ func LoadGenesis(path string) (*raftfsm.Genesis, error) {
 
 // WriteGenesis writes a new genesis file. It never replaces one, because the genesis of a
 // cluster cannot change. A crash leaves either no file at path or a complete one.
-func WriteGenesis(path string, g *raftfsm.Genesis) (err error) {
+func WriteGenesis(path string, g *raftfsm.Genesis) error {
 	if err := g.Validate(); err != nil {
 		return fmt.Errorf("writing genesis: %w", err)
 	}
-	f, err := os.CreateTemp(filepath.Dir(path), ".genesis-*")
-	if err != nil {
+	file := durable.File{Temp: ".genesis-*", Mode: 0o644, New: true}
+	if err := file.Write(path, wire.Encode(g)); err != nil {
 		return fmt.Errorf("writing genesis: %w", err)
 	}
-	defer os.Remove(f.Name())
-	_, err = f.Write(wire.Encode(g))
-	if err == nil {
-		err = errors.Join(f.Chmod(0o644), f.Sync())
-	}
-	if err = errors.Join(err, f.Close()); err == nil {
-		err = os.Link(f.Name(), path) // unlike a rename it replaces nothing
-	}
-	if err != nil {
-		return fmt.Errorf("writing genesis: %w", err)
-	}
-	d, err := os.Open(filepath.Dir(path))
-	if err != nil {
-		return fmt.Errorf("writing genesis: %w", err)
-	}
-	return errors.Join(d.Sync(), d.Close())
+	return nil
 }

@@ -12,8 +12,8 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"path/filepath"
 
+	"gavel/internal/durable"
 	"gavel/verify/typed"
 )
 
@@ -102,24 +102,13 @@ func WriteKey(path string, k *PrivateKey) error {
 	if err != nil {
 		return err
 	}
-	f, err := os.CreateTemp(filepath.Dir(path), ".key-*") // CreateTemp makes it 0600
-	if err != nil {
-		return fmt.Errorf("writing key %s: %w", path, err)
-	}
-	defer os.Remove(f.Name())
-	if _, err = f.Write(data); err == nil {
-		err = f.Sync()
-	}
-	if err = errors.Join(err, f.Close()); err != nil {
-		return fmt.Errorf("writing key %s: %w", path, err)
-	}
-	// A link, unlike a rename, fails where the name is taken.
-	if err := os.Link(f.Name(), path); errors.Is(err, fs.ErrExist) {
+	file := durable.File{Temp: ".key-*", New: true}
+	if err := file.Write(path, data); errors.Is(err, fs.ErrExist) {
 		return fmt.Errorf("key %w: %s; name another or move it away", fs.ErrExist, path)
 	} else if err != nil {
 		return fmt.Errorf("writing key %s: %w", path, err)
 	}
-	return syncDir(filepath.Dir(path))
+	return nil
 }
 
 // ReadKey loads what WriteKey stored.
@@ -138,16 +127,4 @@ func ReadKey(path string) (*PrivateKey, error) {
 		return nil, fmt.Errorf("reading key %s: %w", path, err)
 	}
 	return k, nil
-}
-
-// syncDir makes a new name in dir last through a crash.
-func syncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return fmt.Errorf("syncing %s: %w", dir, err)
-	}
-	if err := errors.Join(d.Sync(), d.Close()); err != nil {
-		return fmt.Errorf("syncing %s: %w", dir, err)
-	}
-	return nil
 }

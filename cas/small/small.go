@@ -10,6 +10,8 @@ import (
 	"os"
 
 	"golang.org/x/sys/unix"
+
+	"gavel/internal/durable"
 )
 
 // Create creates a file, which must not exist yet, and writes its content. If finish is not nil, it
@@ -74,13 +76,7 @@ func Stat(path string) (about unix.Stat_t, err error) {
 }
 
 // SyncDir puts the names in a directory on the disk, so that they outlast a crash.
-func SyncDir(path string) error {
-	d, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
-}
+func SyncDir(path string) error { return durable.SyncDir(path) }
 
 // Lock opens a file with these flags of open(2), and locks it as flock(2) is told by how. Closing the
 // file, or the end of the process, unlocks it.

@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"gavel/cas/disk"
+	"gavel/internal/durable"
 )
 
 func (r *Registry) recordFile(hash string) string {
@@ -66,20 +66,11 @@ func (r *Registry) read(file string, v any) error {
 // write writes a file so that a crash leaves either the complete new file or none.
 func (r *Registry) write(file string, v any) error {
 	b, err := json.Marshal(v)
-	if err != nil {
-		return fmt.Errorf("writing the registry of images: %w", err)
-	}
-	temp, err := os.CreateTemp(filepath.Dir(file), ".new-*")
-	if err != nil {
-		return fmt.Errorf("writing the registry of images: %w", err)
-	}
-	_, err = temp.Write(b)
-	err = errors.Join(err, temp.Chmod(0o644), temp.Sync(), temp.Close())
 	if err == nil {
-		err = os.Rename(temp.Name(), file)
+		err = durable.File{Temp: ".new-*", Mode: 0o644}.Write(file, b)
 	}
 	if err != nil {
-		return errors.Join(fmt.Errorf("writing the registry of images: %w", err), os.Remove(temp.Name()))
+		return fmt.Errorf("writing the registry of images: %w", err)
 	}
-	return disk.SyncDir(filepath.Dir(file))
+	return nil
 }

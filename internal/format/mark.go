@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
+
+	"gavel/internal/durable"
 )
 
 // Mark gives each directory the mark of the current format, unless Check refuses one of them. It
@@ -55,16 +57,6 @@ func mark(dir string) error {
 
 // write replaces the mark. A crash leaves the old mark or the new one.
 func write(dir string) error {
-	f, err := os.CreateTemp(dir, tempPrefix)
-	if err != nil {
-		return err
-	}
-	_, err = fmt.Fprintln(f, Current)
-	if err = errors.Join(err, f.Chmod(0o644), f.Sync(), f.Close()); err == nil {
-		err = os.Rename(f.Name(), filepath.Join(dir, Name))
-	}
-	if err != nil {
-		_ = os.Remove(f.Name()) // IsMark knows a file that stays
-	}
-	return err
+	file := durable.File{Temp: tempPrefix, Mode: 0o644, Sync: durable.SyncContent}
+	return file.Write(filepath.Join(dir, Name), fmt.Appendln(nil, Current))
 }

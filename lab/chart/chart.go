@@ -8,11 +8,14 @@ package chart
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"math"
 	"os"
 	"path/filepath"
 	"strings"
+
+	"gavel/internal/durable"
 )
 
 // ErrChart is wrapped by every refusal: the file's name or the numbers are wrong.
@@ -91,19 +94,8 @@ func Write(path string, f *Figure) error {
 
 // replace draws into a temporary file and then renames it.
 func (f *Figure) replace(path, format string) error {
-	file, err := os.CreateTemp(filepath.Dir(path), ".chart-*")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(file.Name()) // it no longer exists after a successful rename
-	defer file.Close()
-	if err := f.draw(file, format); err != nil {
-		return err
-	}
-	if err := errors.Join(file.Chmod(0o644), file.Sync(), file.Close()); err != nil {
-		return err
-	}
-	return os.Rename(file.Name(), path)
+	file := durable.File{Temp: ".chart-*", Mode: 0o644, Sync: durable.SyncContent}
+	return file.Stream(path, func(w io.Writer) error { return f.draw(w, format) })
 }
 
 // cause is what a file's error says without the file: it would name the one that is

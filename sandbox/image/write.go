@@ -3,7 +3,6 @@ package image
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -13,6 +12,7 @@ import (
 	specs "github.com/opencontainers/image-spec/specs-go"
 	imagespec "github.com/opencontainers/image-spec/specs-go/v1"
 
+	"gavel/internal/durable"
 	"gavel/sandbox"
 )
 
@@ -65,7 +65,7 @@ func writeLayout(ctx context.Context, dir string, img sandbox.Image) error {
 		{blobFile(digest.FromBytes(img.Config)), img.Config}, {blobFile(digest.FromBytes(manifest)), manifest},
 		{imagespec.ImageLayoutFile, version}, {ociIndex, index},
 	} {
-		if err := replaceFile(filepath.Join(dir, f.name), func(w io.Writer) error { _, err := w.Write(f.content); return err }); err != nil {
+		if err := wholeFile.Write(filepath.Join(dir, f.name), f.content); err != nil {
 			return err
 		}
 	}
@@ -84,7 +84,7 @@ func writeLayer(ctx context.Context, dir string, img sandbox.Image, n int) error
 	if info, err := os.Stat(path); err == nil && info.Size() == img.Layers[n].Size {
 		return nil
 	}
-	return replaceFile(path, func(w io.Writer) error {
+	return wholeFile.Stream(path, func(w io.Writer) error {
 		r, err := img.Read(ctx, n)
 		if err != nil {
 			return err
@@ -95,18 +95,5 @@ func writeLayer(ctx context.Context, dir string, img sandbox.Image, n int) error
 	})
 }
 
-// replaceFile writes a file so that it is never there incomplete.
-func replaceFile(path string, write func(io.Writer) error) error {
-	f, err := os.CreateTemp(filepath.Dir(path), ".incoming-*")
-	if err != nil {
-		return err
-	}
-	err = write(f)
-	if err = errors.Join(err, f.Chmod(0o644), f.Close()); err == nil {
-		err = os.Rename(f.Name(), path)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
-	}
-	return nil
-}
+// wholeFile writes a file so that it is never there incomplete.
+var wholeFile = durable.File{Temp: ".incoming-*", Mode: 0o644, Sync: durable.SyncNothing}

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"gavel/internal/durable"
 	"gavel/sandbox"
 )
 
@@ -104,20 +105,12 @@ func (s *staging) commit(dir string) error {
 	if err := unix.Renameat2(unix.AT_FDCWD, s.root(), unix.AT_FDCWD, dir, unix.RENAME_NOREPLACE); err != nil {
 		return fmt.Errorf("naming the unpacked image %s: %w", dir, err)
 	}
-	return syncDir(filepath.Dir(dir))
+	return durable.SyncDir(filepath.Dir(dir))
 }
 
 // discard removes the directory and everything in it.
 func (s *staging) discard() error {
 	return errors.Join(Remove(s.dir), s.lock.Close())
-}
-
-func syncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
 }
 
 // Sweep removes the temporary directories in parent that dead processes left. It leaves

@@ -1,14 +1,14 @@
 package farmdir
 
 import (
-	"bytes"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"gavel/internal/durable"
 )
 
 // ReadFile reads a whole file of at most limit bytes.
@@ -40,23 +40,8 @@ func WriteJSON(path string, v any) error {
 // WriteFile writes a new file and renames it to path. After a crash there is either the old
 // file or the new one.
 func WriteFile(path string, content []byte, mode fs.FileMode) error {
-	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+"-*")
-	if err != nil {
-		return fmt.Errorf("writing %s: %w", path, err)
-	}
-	defer os.Remove(f.Name()) // if all went well, it was renamed
-	_, err = io.Copy(f, bytes.NewReader(content))
-	if err = errors.Join(err, f.Chmod(mode), f.Sync(), f.Close()); err == nil {
-		err = os.Rename(f.Name(), path)
-	}
-	if err != nil {
-		return fmt.Errorf("writing %s: %w", path, err)
-	}
-	dir, err := os.Open(filepath.Dir(path))
-	if err != nil {
-		return fmt.Errorf("writing %s: %w", path, err)
-	}
-	if err := errors.Join(dir.Sync(), dir.Close()); err != nil {
+	file := durable.File{Temp: "." + filepath.Base(path) + "-*", Mode: mode}
+	if err := file.Write(path, content); err != nil {
 		return fmt.Errorf("writing %s: %w", path, err)
 	}
 	return nil

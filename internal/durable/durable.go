@@ -1,0 +1,81 @@
+// Package durable writes a file beside its place, and gives it its name when it is complete. It
+// never makes directories, and never sweeps the temporary files that a crash leaves. A reader finds
+// the old file or the whole new one, and so does a restart, unless the caller asks for fewer syncs.
+package durable
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"runtime"
+)
+
+// Sync says what is on the disk when a write returns.
+type Sync int
+
+// What can be synced.
+const (
+	SyncAll     Sync = iota // the content and the name
+	SyncContent             // a power cut may bring the old file back
+	SyncNothing             // a power cut may damage the file
+)
+
+// File says how a kind of file is written.
+type File struct {
+	Temp string      // pattern of the temporary name, as for os.CreateTemp
+	Mode fs.FileMode // whatever the umask; without one, only the owner may read and write
+	Sync Sync
+	New  bool // a file that is there stays, and the error wraps fs.ErrExist
+}
+
+// Write writes content to path.
+func (f File) Write(path string, content []byte) error {
+	return f.Stream(path, func(w io.Writer) error { _, err := w.Write(content); return err })
+}
+
+// Stream writes to path what fill writes. If fill fails, path stays as it was.
+func (f File) Stream(path string, fill func(io.Writer) error) error {
+	dir := filepath.Dir(path)
+	temp, err := os.CreateTemp(dir, f.Temp)
+	if err != nil {
+		return err
+	}
+	defer os.Remove(temp.Name()) // does nothing once it is renamed
+	err = fill(temp)
+	if err == nil && f.Mode != 0 {
+		err = temp.Chmod(f.Mode)
+	}
+	if err == nil && f.Sync != SyncNothing {
+		err = temp.Sync()
+	}
+	if err = errors.Join(err, temp.Close()); err != nil {
+		return err
+	}
+	name := os.Rename
+	if f.New {
+		name = os.Link // unlike a rename, it fails where the name is taken
+	}
+	if err := name(temp.Name(), path); err != nil || f.Sync != SyncAll {
+		return err
+	}
+	if err := SyncDir(dir); err != nil {
+		return fmt.Errorf("syncing %s: %w", dir, err)
+	}
+	return nil
+}
+
+// SyncDir puts the names in a directory on the disk, so that they outlast a crash. On Windows,
+// which syncs only what is open for writing, it does nothing.
+func SyncDir(path string) error {
+	if runtime.GOOS == "windows" {
+		return nil
+	}
+	d, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(d.Sync(), d.Close())
+}
