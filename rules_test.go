@@ -66,6 +66,7 @@ var rooms = []room{
 	{"internal/format", nil, nil},
 	{"internal/retry", nil, nil},
 	{"internal/durable", nil, nil},
+	{"internal/xz", nil, []string{"github.com/ulikunitz/xz"}},
 	{"internal/localuser", nil, []string{"golang.org/x/sys", "google.golang.org/grpc"}},
 	{"raftfsm/build", pureLeaves[:5], nil},
 	{"coordinator", []string{"raftfsm", "api", "cas", "daemon", "internal", "verify"}, anything},
@@ -76,7 +77,7 @@ var rooms = []room{
 	// The engine's client speaks its errors through containerd's module.
 	{"sandbox/docker", []string{"sandbox"}, append([]string{"github.com/docker", "github.com/containerd/errdefs"}, isolation...)},
 	// Layers and archives come packed by gzip, zstd or xz.
-	{"sandbox/image", []string{"sandbox"}, append([]string{"github.com/google/go-containerregistry", "github.com/klauspost/compress", "github.com/ulikunitz/xz"}, isolation...)},
+	{"sandbox/image", []string{"sandbox", "internal/xz"}, append([]string{"github.com/google/go-containerregistry", "github.com/klauspost/compress"}, isolation...)},
 	{"cas", nil, append([]string{
 		"github.com/bazelbuild/remote-apis", "google.golang.org/genproto", "github.com/opencontainers/go-digest",
 		"github.com/klauspost/compress", "github.com/zeebo/blake3", "golang.org/x/sys",
@@ -98,7 +99,7 @@ var rooms = []room{
 	// The small program is all of verify/ and the state machine, and nothing else.
 	{"verify/cmd", append([]string{"raftfsm", "verify"}, leaves...), nil},
 	// It looks into archives; what verifies a bundle does not need to.
-	{"verify/diff", append([]string{"verify"}, leaves...), []string{"github.com/klauspost/compress", "github.com/ulikunitz/xz"}},
+	{"verify/diff", append([]string{"verify", "internal/xz"}, leaves...), []string{"github.com/klauspost/compress"}},
 	{"lab", leaves, anything},
 	// What a coalition can gain is played on the state machine itself.
 	{"lab/attack", append([]string{"raftfsm"}, leaves...), nil},

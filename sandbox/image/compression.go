@@ -8,6 +8,8 @@ import (
 	"io"
 
 	"github.com/klauspost/compress/zstd"
+
+	"gavel/internal/xz"
 )
 
 // compression is a format of compressed data, recognised by its first bytes.
@@ -34,7 +36,7 @@ func compressionOf(head []byte) compression {
 		return zstd1
 	case len(head) >= 4 && head[0]&0xf0 == 0x50 && bytes.Equal(head[1:4], []byte{0x2a, 0x4d, 0x18}):
 		return zstd1 // a skippable frame comes first, as pzstd writes it (RFC 8878, 3.1.2)
-	case bytes.HasPrefix(head, []byte(xzMagic)):
+	case bytes.HasPrefix(head, []byte(xz.Magic)):
 		return xz1
 	case len(head) >= magicBytes && bytes.HasPrefix(head, []byte("BZh")) && head[3] >= '1' && head[3] <= '9' &&
 		(bytes.Equal(head[4:10], []byte("1AY&SY")) || bytes.Equal(head[4:10], []byte("\x17rE8P\x90"))): // the first block, or the end of an empty stream
@@ -43,9 +45,9 @@ func compressionOf(head []byte) compression {
 	return plain
 }
 
-// maxWindowBytes is how much earlier output zstd and xz may refer to. The decoder keeps
+// maxWindowBytes is how much earlier output zstd may refer to. The decoder keeps
 // that much in memory, so an input must not choose it freely. It is the default limit of
-// the zstd command, and twice what xz -9 needs.
+// the zstd command.
 const maxWindowBytes = 128 << 20
 
 // decompress returns the uncompressed bytes of r, whose first bytes tell the format.
@@ -65,7 +67,7 @@ func decompress(r io.Reader) (io.ReadCloser, error) {
 		}
 		return d.IOReadCloser(), nil
 	case xz1:
-		return io.NopCloser(newXZReader(b)), nil
+		return io.NopCloser(xz.NewReader(b)), nil
 	case bzip21:
 		return io.NopCloser(bzip2.NewReader(b)), nil
 	}

@@ -26,8 +26,8 @@ const (
 	maxGapBytes = 4 << 20
 	// maxHiddenBytes is up to how many such bytes are compared by place.
 	maxHiddenBytes = 64 << 10
-	// maxWindowBytes is the window or dictionary that a decompressor may ask for:
-	// what xz -9 and zstd --ultra -22 use.
+	// maxWindowBytes is the window that a zstd frame may ask for:
+	// what zstd --ultra -22 uses.
 	maxWindowBytes = 128 << 20
 	// maxNameBytes limits a member's name, and any other text from a header.
 	maxNameBytes = 4096

@@ -1,12 +1,14 @@
-package image
+// Package xz reads the .xz file format 1.2.0 around the library's LZMA2 decoder. It never uses the
+// library's own reader of the format, which allocates as much memory as a block asks for, up to 4
+// GiB. It checks the checksum of every block, and skips indexes, which only repeat what the blocks
+// say. The caller limits how many bytes it takes.
+package xz
 
 import (
 	"bufio"
 	"bytes"
 	"crypto/sha256"
 	"encoding/binary"
-	"errors"
-	"fmt"
 	"hash"
 	"hash/crc32"
 	"hash/crc64"
@@ -16,22 +18,22 @@ import (
 	"github.com/ulikunitz/xz/lzma"
 )
 
-// xzMagic is the beginning of each stream of an .xz file.
-const xzMagic = "\xfd7zXZ\x00"
+// Magic is the beginning of each stream of an .xz file.
+const Magic = "\xfd7zXZ\x00"
 
-var errXZ = errors.New("not a well-formed xz file")
+// maxWindowBytes is how much earlier output a block may refer to, which the decoder keeps in
+// memory. It is twice what xz -9 needs.
+const maxWindowBytes = 128 << 20
 
-// xzReader reads the .xz file format 1.2.0 around the library's LZMA2 decoder. The
-// library's own reader of the format allocates as much memory as a block asks for, up to 4
-// GiB. xzReader checks the checksum of every block, and skips indexes, which only repeat
-// what the blocks say.
-type xzReader struct {
-	in    *countedReader
-	check byte
-	began bool
-	block io.Reader // nil between two blocks
-	sum   hash.Hash // checksum of the block so far
-	start int64     // position at which the block's compressed data begins
+// Reader decompresses the streams of one file.
+type Reader struct {
+	in           *countedReader
+	inspects     bool
+	began        bool
+	first, check byte      // kinds of checksums: of the first stream, and of this one
+	block        io.Reader // nil between two blocks
+	sum          hash.Hash // checksum of the block so far; nil if there is none to compute
+	start        int64     // position at which the block's compressed data begins
 
 	written, windows int64 // number of bytes decompressed so far, and the sum of all blocks' windows
 }
@@ -66,9 +68,23 @@ func (c *countedReader) ReadByte() (byte, error) {
 	return b, err
 }
 
-func newXZReader(r *bufio.Reader) io.Reader { return &xzReader{in: &countedReader{r: r}} }
+// NewReader returns a reader for a file whose content will be used. It refuses checksums of
+// unknown kinds, and files of tiny blocks.
+func NewReader(r io.Reader) *Reader { return &Reader{in: &countedReader{r: bufio.NewReader(r)}} }
 
-func (x *xzReader) Read(p []byte) (int, error) {
+// NewInspector returns a reader for a file that is compared with another. It skips checksums of
+// unknown kinds and takes blocks of any size. It refuses padding that is not zero, in which a
+// difference could hide.
+func NewInspector(r io.Reader) *Reader {
+	x := NewReader(r)
+	x.inspects = true
+	return x
+}
+
+// FirstCheck returns the kind of checksum that the first stream names, once something was read.
+func (x *Reader) FirstCheck() byte { return x.first }
+
+func (x *Reader) Read(p []byte) (int, error) {
 	if len(p) == 0 {
 		return 0, nil
 	}
@@ -77,6 +93,7 @@ func (x *xzReader) Read(p []byte) (int, error) {
 		if err := x.stream(); err != nil {
 			return 0, err
 		}
+		x.first = x.check
 	}
 	for {
 		if x.block == nil {
@@ -85,7 +102,9 @@ func (x *xzReader) Read(p []byte) (int, error) {
 			}
 		}
 		n, err := x.block.Read(p)
-		x.sum.Write(p[:n]) // a hash never fails
+		if x.sum != nil {
+			x.sum.Write(p[:n]) // a hash never fails
+		}
 		x.written += int64(n)
 		if err == io.EOF {
 			x.block = nil
@@ -98,11 +117,11 @@ func (x *xzReader) Read(p []byte) (int, error) {
 }
 
 // full reads exactly n bytes.
-func (x *xzReader) full(n int) ([]byte, error) {
+func (x *Reader) full(n int) ([]byte, error) {
 	out := make([]byte, n)
 	if _, err := io.ReadFull(x.in, out); err != nil {
 		if err == io.EOF || err == io.ErrUnexpectedEOF {
-			err = fmt.Errorf("%w: it ends too early, at byte %d", errXZ, x.in.at)
+			err = &Error{Fault: Short, N: x.in.at}
 		}
 		return nil, err
 	}
@@ -110,24 +129,24 @@ func (x *xzReader) full(n int) ([]byte, error) {
 }
 
 // stream reads a stream's header.
-func (x *xzReader) stream() error {
+func (x *Reader) stream() error {
 	h, err := x.full(12)
 	if err != nil {
 		return err
 	}
-	if string(h[:6]) != xzMagic || h[6] != 0 || h[7]&0xf0 != 0 || crc32.ChecksumIEEE(h[6:8]) != binary.LittleEndian.Uint32(h[8:]) {
-		return fmt.Errorf("%w: the header of a stream at byte %d is damaged", errXZ, x.in.at-12)
+	if string(h[:6]) != Magic || h[6] != 0 || h[7]&0xf0 != 0 || crc32.ChecksumIEEE(h[6:8]) != binary.LittleEndian.Uint32(h[8:]) {
+		return &Error{Fault: StreamHeader, N: x.in.at - 12}
 	}
 	x.check = h[7]
-	if newXZCheck(x.check) == nil {
-		return fmt.Errorf("%w: it has checksums of the unknown kind %d", errXZ, x.check)
+	if !x.inspects && x.check != checkNone && newCheck(x.check) == nil {
+		return &Error{Fault: UnknownCheck, N: int64(x.check)}
 	}
 	return nil
 }
 
 // next enters the next block, which may be in a further stream. It returns io.EOF after the
 // last one.
-func (x *xzReader) next() error {
+func (x *Reader) next() error {
 	for {
 		size, err := x.full(1)
 		if err != nil {
@@ -149,94 +168,93 @@ func (x *xzReader) next() error {
 }
 
 // enter reads a block's header. size is the header's first byte.
-func (x *xzReader) enter(size byte) error {
+func (x *Reader) enter(size byte) error {
 	h, err := x.full(int(size)*4 + 3)
 	if err != nil {
 		return err
 	}
 	body := h[:len(h)-4]
 	if crc32.Update(crc32.ChecksumIEEE([]byte{size}), crc32.IEEETable, body) != binary.LittleEndian.Uint32(h[len(h)-4:]) {
-		return fmt.Errorf("%w: the header of a block at byte %d is damaged", errXZ, x.in.at)
+		return &Error{Fault: BlockHeader, N: x.in.at}
 	}
 	flags, fields := body[0], bytes.NewReader(body[1:])
 	for _, bit := range []byte{0x40, 0x80} { // these sizes are optional
 		if flags&bit != 0 {
 			if _, err := binary.ReadUvarint(fields); err != nil {
-				return fmt.Errorf("%w: a size in the header of a block: %w", errXZ, err)
+				return &Error{Fault: BlockSize, Err: err}
 			}
 		}
 	}
 	filter := make([]byte, 3)
 	if _, err := io.ReadFull(fields, filter); err != nil || flags&3 != 0 || filter[0] != 0x21 || filter[1] != 1 {
-		return errors.New("it uses an xz filter that gavel does not support; compress it again with xz and no options")
+		return &Error{Fault: Filter, N: int64(flags & 3)}
 	}
 	window := int64(1<<32 - 1)
 	if bits := filter[2] & 0x3f; bits < 40 {
 		window = int64(2|bits&1) << (bits/2 + 11)
 	}
 	if window > maxWindowBytes {
-		return fmt.Errorf("decompressing it takes %d bytes of memory, and at most %d are allowed; compress it again with xz -9 or less", window, maxWindowBytes)
+		return &Error{Fault: Window, N: window}
 	}
-	if x.windows += window; x.windows > windowsAtFirst+windowsPerByte*x.written {
-		return errors.New("its blocks are much smaller than the memory that they ask for; compress it again with xz and no options")
+	if x.windows += window; !x.inspects && x.windows > windowsAtFirst+windowsPerByte*x.written {
+		return &Error{Fault: TinyBlocks}
 	}
-	x.start, x.sum = x.in.at, newXZCheck(x.check)
+	x.start, x.sum = x.in.at, newCheck(x.check)
 	x.block, err = lzma.Reader2Config{DictCap: int(max(window, lzma.MinDictCap))}.NewReader2(x.in)
 	return err
 }
 
 // endBlock skips the padding after a block and checks the block's checksum.
-func (x *xzReader) endBlock() error {
-	if _, err := x.full(int(-(x.in.at - x.start) & 3)); err != nil {
+func (x *Reader) endBlock() error {
+	padding, err := x.full(int(-(x.in.at - x.start) & 3))
+	if err != nil {
+		return err
+	}
+	if x.inspects && len(bytes.Trim(padding, "\x00")) > 0 {
+		return &Error{Fault: Padding, N: x.in.at}
+	}
+	want, err := x.full(checkBytes[x.check])
+	if err != nil || x.sum == nil {
 		return err
 	}
 	got := x.sum.Sum(nil)
-	if x.check != xzSHA256 {
+	if x.check != checkSHA256 {
 		slices.Reverse(got) // these are stored little-endian
 	}
-	want, err := x.full(len(got))
-	if err == nil && !bytes.Equal(got, want) {
-		err = fmt.Errorf("%w: the block that ends at byte %d has another checksum", errXZ, x.in.at)
+	if !bytes.Equal(got, want) {
+		return &Error{Fault: Checksum, N: x.in.at}
 	}
-	return err
+	return nil
 }
 
 // The kinds of checksums that xz writes.
 const (
-	xzNone   = 0
-	xzCRC32  = 1
-	xzCRC64  = 4
-	xzSHA256 = 10
+	checkNone   = 0
+	checkCRC32  = 1
+	checkCRC64  = 4
+	checkSHA256 = 10
 )
+
+// checkBytes is the size of a checksum by its kind.
+var checkBytes = [16]int{0, 4, 4, 4, 8, 8, 8, 16, 16, 16, 32, 32, 32, 64, 64, 64}
 
 var crc64Table = crc64.MakeTable(crc64.ECMA)
 
-// newXZCheck returns nil if the kind is unknown.
-func newXZCheck(kind byte) hash.Hash {
+// newCheck returns nil for no checksum, and if the kind is unknown.
+func newCheck(kind byte) hash.Hash {
 	switch kind {
-	case xzNone:
-		return noCheck{}
-	case xzCRC32:
+	case checkCRC32:
 		return crc32.NewIEEE()
-	case xzCRC64:
+	case checkCRC64:
 		return crc64.New(crc64Table)
-	case xzSHA256:
+	case checkSHA256:
 		return sha256.New()
 	}
 	return nil
 }
 
-// noCheck stands for the missing checksum. It has no bytes.
-type noCheck struct{}
-
-func (noCheck) Write(p []byte) (int, error) { return len(p), nil }
-func (noCheck) Sum(b []byte) []byte         { return b }
-func (noCheck) Reset()                      {}
-func (noCheck) Size() int                   { return 0 }
-func (noCheck) BlockSize() int              { return 1 }
-
 // index skips an index, whose first byte was read already, and the stream's footer.
-func (x *xzReader) index() error {
+func (x *Reader) index() error {
 	start := x.in.at - 1
 	records, err := binary.ReadUvarint(x.in)
 	for i := uint64(0); i < records && err == nil; i++ { // each record takes at least two bytes of the input, so the loop ends
@@ -245,20 +263,20 @@ func (x *xzReader) index() error {
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("%w: the index at byte %d: %w", errXZ, start, err)
+		return &Error{Fault: Index, N: start, Err: err}
 	}
 	if _, err := x.full(int(-(x.in.at-start)&3) + 4); err != nil {
 		return err
 	}
 	footer, err := x.full(12)
 	if err == nil && string(footer[10:]) != "YZ" {
-		err = fmt.Errorf("%w: the footer at byte %d is damaged", errXZ, x.in.at-12)
+		err = &Error{Fault: Footer, N: x.in.at - 12}
 	}
 	return err
 }
 
 // padding skips zeroes between streams. It returns io.EOF if nothing follows.
-func (x *xzReader) padding() error {
+func (x *Reader) padding() error {
 	for {
 		next, err := x.in.r.Peek(4)
 		if len(next) == 0 && err == io.EOF {
