@@ -149,6 +149,9 @@ var reserved = map[string]string{
 	"github.com/minio/minio-go":              "cas/remote/s3",
 }
 
+// caches is the library of bounded caches, which all but the pure rooms, the state machine and verify may import.
+const caches = "github.com/hashicorp/golang-lru/v2"
+
 // pureStandard is all of the standard library that a pure room may import: no
 // clock, randomness, I/O, goroutine, and no maps.Keys, whose order is random.
 // Signatures are only verified there: making one needs a source of randomness.
@@ -226,6 +229,9 @@ func importFinding(r room, path string) string {
 		if under(path, module) && r.dir != owner {
 			return fmt.Sprintf("only %s may import %s", owner, module)
 		}
+	}
+	if under(path, caches) && !isPure(r) && !underAny(r.dir, []string{"raftfsm", "verify"}) {
+		return ""
 	}
 	if !underAny(path, r.outside) {
 		return fmt.Sprintf("%s may not import %s", r.dir, path)

@@ -299,6 +299,8 @@ func TestTidyFindsWhatIsWrong(t *testing.T) {
 		"sandbox/rootfs/zstd.go":   {doc + "package x\nimport _ \"github.com/klauspost/compress/zstd\"", "sandbox may not import github.com/klauspost/compress"},
 		"cas/a.go":                 {doc + "package x\nimport _ \"gavel/sandbox\"", "cas may not import sandbox"},
 		"raftfsm/a.go":             {doc + "package x\nimport _ \"github.com/hashicorp/raft-boltdb/v2\"", "raftfsm may not import github.com/hashicorp/raft-boltdb/v2"},
+		"raftfsm/cache.go":         {doc + "package x\nimport _ \"github.com/hashicorp/golang-lru/v2\"", "raftfsm may not import github.com/hashicorp/golang-lru/v2"},
+		"verify/cache.go":          {doc + "package x\nimport _ \"github.com/hashicorp/golang-lru/v2\"", "verify may not import github.com/hashicorp/golang-lru/v2"},
 		"raftfsm/clock.go":         {doc + "package x\nimport _ \"time\"", "clocks and randomness"},
 		"raftfsm/float.go":         {doc + "package x\nvar x = 0.5", "floats differ between machines: 0.5"},
 		"raftfsm/draw/up.go":       {doc + "package x\nimport _ \"gavel/raftfsm/build\"", "raftfsm/draw may not import raftfsm/build"},

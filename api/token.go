@@ -79,7 +79,7 @@ func (t *Token) check(cluster [32]byte, audience string, now time.Time) error {
 	case build.AccountID(t.Key) != t.Account:
 		return fmt.Errorf("%w: its account is not the hash of its key", errToken)
 	}
-	if err := goodTokens.verify(t); err != nil {
+	if err := t.verifySignature(); err != nil {
 		return fmt.Errorf("%w: %w", errToken, err)
 	}
 	return nil

@@ -3,32 +3,24 @@ package disk
 import (
 	"hash/crc32"
 	"io"
-	"sync"
+
+	lru "github.com/hashicorp/golang-lru/v2"
 
 	"gavel/cas"
 )
 
 // checksums are the CRC-32C of large blobs whose SHA-256 this process has verified. Every worker reads the
 // same compiler, and a checksum finds a damaged file in a tenth of the time.
-type checksums struct {
-	mu sync.Mutex
-	of map[cas.Digest]uint32 // guarded by mu
-}
+type checksums struct{ *lru.Cache[cas.Digest, uint32] }
 
-func (c *checksums) note(d cas.Digest, checksum uint32) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.of == nil || len(c.of) >= maxChecksums { // simpler than forgetting the oldest
-		c.of = map[cas.Digest]uint32{}
-	}
-	c.of[d] = checksum
+func newChecksums() checksums {
+	c, _ := lru.New[cas.Digest, uint32](maxChecksums) // fails only without a size
+	return checksums{c}
 }
 
 // verify is cas.Verify, by the blob's checksum if that is known.
-func (c *checksums) verify(d cas.Digest, from io.Reader) io.Reader {
-	c.mu.Lock()
-	want, known := c.of[d]
-	c.mu.Unlock()
+func (c checksums) verify(d cas.Digest, from io.Reader) io.Reader {
+	want, known := c.Get(d)
 	if !known {
 		from = cas.Verify(d, from)
 	}
@@ -37,7 +29,7 @@ func (c *checksums) verify(d cas.Digest, from io.Reader) io.Reader {
 
 // summing computes the checksum of what it reads. It compares one that is known, and otherwise notes it.
 type summing struct {
-	checksums *checksums
+	checksums checksums
 	digest    cas.Digest
 	from      io.Reader
 	left      int64
@@ -60,7 +52,7 @@ func (s *summing) Read(p []byte) (int, error) {
 		s.end = err
 		return n, err
 	case !s.known:
-		s.checksums.note(s.digest, s.got)
+		s.checksums.Add(s.digest, s.got)
 	case s.got != s.want:
 		clear(p[:n])
 		s.end = cas.Mismatch(s.digest, "it has changed since it was verified")

@@ -17,7 +17,7 @@ func TestChecksumsFindWhatSHA256Does(t *testing.T) {
 	d, flipped := cas.Of(right), slices.Clone(right)
 	flipped[0] ^= 1
 	broken := errors.New("broken disk")
-	var c checksums
+	c := newChecksums()
 	for _, known := range []bool{false, true} {
 		for _, wrong := range []struct {
 			from io.Reader
@@ -31,7 +31,7 @@ func TestChecksumsFindWhatSHA256Does(t *testing.T) {
 				t.Errorf("known %v: read %d bytes, %v; want %v", known, len(got), err, wrong.err)
 			}
 		}
-		if _, noted := c.of[d]; noted != known {
+		if noted := c.Contains(d); noted != known {
 			t.Errorf("known %v: a checksum is noted: %v", known, noted)
 		}
 		if err := iotest.TestReader(c.verify(d, bytes.NewReader(right)), right); err != nil {

@@ -33,7 +33,7 @@ const (
 	closePatience = time.Second
 	// replacedStays is how long the old file of a blob stays that was stored again.
 	replacedStays = time.Second
-	// maxChecksums limits the checksums of large blobs that a store remembers, with some 100 bytes each.
+	// maxChecksums limits the checksums of large blobs that a store remembers, with some 200 bytes each.
 	maxChecksums = 1 << 15
 	// useGranularity is how old a cached blob's recorded use may become. Recording every read
 	// would cost more than an inexact order of eviction.

@@ -67,7 +67,7 @@ func (s *Store) putContent(b cas.Content, note func() error) error {
 		go func() {
 			err := check(b)
 			if err == nil {
-				s.checksums.note(b.Digest, crc32.Checksum(b.Data, castagnoli))
+				s.checksums.Add(b.Digest, crc32.Checksum(b.Data, castagnoli))
 			}
 			checked <- err
 		}()

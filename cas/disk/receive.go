@@ -61,7 +61,7 @@ func (s *Store) receive(ctx context.Context, d cas.Digest, r io.Reader, f file, 
 	if sum := [sha256.Size]byte(hash.Sum(nil)); sum != d.Sum() {
 		return cas.Mismatch(d, fmt.Sprintf("it hashes to %x", sum))
 	}
-	s.checksums.note(d, checksum)
+	s.checksums.Add(d, checksum)
 	return nil
 }
 

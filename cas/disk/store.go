@@ -70,7 +70,7 @@ func open(dir string, o Options, files filesystem) (*Store, error) {
 		return nil, errors.Join(fmt.Errorf("opening blob store: %w", err), st.close())
 	}
 	o.Journal = o.Journal.Of(filepath.Join(dir, "blobs"))
-	s := &Store{dir: dir, options: o, files: files, staging: st}
+	s := &Store{dir: dir, options: o, files: files, staging: st, checksums: newChecksums()}
 	s.chunks.New = func() any { return new([chunkBytes]byte) }
 	return s, nil
 }

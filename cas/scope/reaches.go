@@ -1,9 +1,10 @@
 package scope
 
 import (
-	"container/list"
 	"context"
 	"sync"
+
+	"github.com/hashicorp/golang-lru/v2/simplelru"
 
 	"gavel/cas"
 	"gavel/cas/tree"
@@ -16,10 +17,9 @@ type Reaches struct {
 	access Access
 	limits tree.Limits
 
-	mu     sync.Mutex
-	known  map[reachKey]*list.Element // of recent; guarded by mu
-	recent *list.List                 // of *reach, last used first; guarded by mu
-	size   int                        // total number of digests in known
+	mu    sync.Mutex
+	known *simplelru.LRU[reachKey, *Set] // guarded by mu
+	size  int                            // total number of digests in known; guarded by mu
 }
 
 type reachKey struct {
@@ -28,14 +28,11 @@ type reachKey struct {
 	named   bool // the set is only what the action names, and the account may not have all of it
 }
 
-type reach struct {
-	key reachKey
-	set *Set
-}
-
 // NewReaches returns a Reaches for store. access decides who may read what.
 func NewReaches(store cas.Store, access Access, l tree.Limits) *Reaches {
-	return &Reaches{store: store, access: access, limits: l, known: map[reachKey]*list.Element{}, recent: list.New()}
+	r := &Reaches{store: store, access: access, limits: l}
+	r.known, _ = simplelru.NewLRU(maxCachedDigests, func(_ reachKey, s *Set) { r.size -= s.Len() }) // fails only without a size
+	return r
 }
 
 // Of returns the set of account's action (see Reach). Two concurrent calls for an unknown set both
@@ -82,27 +79,21 @@ func (r *Reaches) Has(ctx context.Context, account [32]byte, action, d cas.Diges
 func (r *Reaches) find(k reachKey) *Set {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	e, ok := r.known[k]
-	if !ok {
-		return nil
-	}
-	r.recent.MoveToFront(e)
-	return e.Value.(*reach).set
+	s, _ := r.known.Get(k)
+	return s
 }
 
 // keep remembers a set, in place of those that were not used for the longest time.
 func (r *Reaches) keep(k reachKey, s *Set) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if _, raced := r.known[k]; raced || s.Len() > maxCachedDigests {
+	if r.known.Contains(k) || s.Len() > maxCachedDigests {
 		return
 	}
-	r.known[k] = r.recent.PushFront(&reach{k, s})
+	r.known.Add(k, s)
 	r.size += s.Len()
 	for r.size > maxCachedDigests {
-		last := r.recent.Remove(r.recent.Back()).(*reach)
-		delete(r.known, last.key)
-		r.size -= last.set.Len()
+		r.known.RemoveOldest()
 	}
 }
 
@@ -120,11 +111,6 @@ func (r *Reaches) Held(ctx context.Context, account [32]byte, action cas.Digest)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	k := reachKey{account: account, action: action}
-	if e, ok := r.known[k]; ok {
-		r.recent.Remove(e)
-		delete(r.known, k)
-		r.size -= e.Value.(*reach).set.Len()
-	}
+	r.known.Remove(reachKey{account: account, action: action})
 	return nil, &MissingError{missing}
 }

@@ -76,12 +76,8 @@ func (r *Registry) unusedFor(img *Image, long time.Duration) (bool, error) {
 }
 
 func (r *Registry) forget(gone []*Image) error {
-	r.mu.Lock()
 	for _, img := range gone {
-		delete(r.known, img.Config.Hash)
-	}
-	r.mu.Unlock()
-	for _, img := range gone {
+		r.known.Remove(img.Config.Hash)
 		if err := r.remove(r.recordFile(img.Config.Hash)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("removing the record of an image: %w", err)
 		}

@@ -15,6 +15,7 @@ import (
 	"time"
 	"unicode"
 
+	lru "github.com/hashicorp/golang-lru/v2"
 	"golang.org/x/sys/unix"
 
 	"gavel/cas"
@@ -110,8 +111,7 @@ type Registry struct {
 	mirrored *mirrored // nil in a shared directory
 
 	changing sync.Mutex // held together with the lock file, which only excludes other processes
-	mu       sync.Mutex // guards known; never held while waiting
-	known    map[string]*Image
+	known    *lru.Cache[string, *Image]
 }
 
 // Open opens the registry in dir and creates the directory if necessary.
@@ -121,7 +121,8 @@ func Open(dir string) (*Registry, error) {
 			return nil, fmt.Errorf("opening the registry of images: %w", err)
 		}
 	}
-	return &Registry{dir: dir, known: make(map[string]*Image)}, nil
+	known, err := lru.New[string, *Image](maxImages)
+	return &Registry{dir: dir, known: known}, err
 }
 
 // change runs f while no other goroutine or process changes the registry.
@@ -325,10 +326,7 @@ func (r *Registry) Find(ref string) (*Image, error) {
 	if b, err := hex.DecodeString(hash); err != nil || len(b) != 32 || hex.EncodeToString(b) != hash {
 		return nil, fmt.Errorf("%w: %q", ErrNotFound, ref)
 	}
-	r.mu.Lock()
-	img := r.known[hash]
-	r.mu.Unlock()
-	if img != nil {
+	if img, ok := r.known.Get(hash); ok {
 		// Any coordinator may have collected it meanwhile.
 		if _, err := os.Lstat(r.recordFile(hash)); err == nil {
 			return img, nil
@@ -338,12 +336,7 @@ func (r *Registry) Find(ref string) (*Image, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %q", err, ref)
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if len(r.known) >= maxImages {
-		clear(r.known)
-	}
-	r.known[hash] = img
+	r.known.Add(hash, img)
 	return img, nil
 }
 

@@ -5,7 +5,8 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
-	"sync"
+
+	lru "github.com/hashicorp/golang-lru/v2"
 
 	"gavel/cas"
 	"gavel/cas/catalog"
@@ -33,9 +34,8 @@ type Blobs struct {
 	early   earlyResults
 	errands errands
 
-	mu     sync.Mutex
-	rights map[build.ID]*rights                // by account; guarded by mu
-	sets   map[cas.Digest]map[catalog.Key]bool // the outputs in manifests that are being uploaded; guarded by mu
+	rights *lru.Cache[build.ID, *rights]                // by account
+	sets   *lru.Cache[cas.Digest, map[catalog.Key]bool] // the outputs in manifests that are being uploaded
 }
 
 // rights is what an account may do, by the farm state at an index.
@@ -66,9 +66,11 @@ type ImageStore interface {
 // uploaded or was granted. registry lists the images, whose blobs are in imageBlobs.
 func NewBlobs(store Store, accounts scope.Access, registry *images.Registry, imageBlobs ImageStore, fsm *raftfsm.FSM) *Blobs {
 	users := &scope.Users{Access: accounts}
+	derived, _ := lru.New[build.ID, *rights](maxRights) // both fail only without a size
+	sets, _ := lru.New[cas.Digest, map[catalog.Key]bool](maxUploadSets)
 	return &Blobs{
 		store: store, accounts: users, images: registry, imageBlobs: imageBlobs, fsm: fsm, reaches: scope.NewReaches(store, users, tree.DefaultLimits),
-		rights: make(map[build.ID]*rights), sets: make(map[cas.Digest]map[catalog.Key]bool),
+		rights: derived, sets: sets,
 	}
 }
 
@@ -123,20 +125,12 @@ func (b *Blobs) mayWrite(ctx context.Context, account [32]byte, d cas.Digest) er
 func (b *Blobs) rightsOf(account build.ID) *rights {
 	account = b.AccountOf(account)
 	index, _ := b.fsm.Applied()
-	b.mu.Lock()
-	known := b.rights[account]
-	b.mu.Unlock()
-	if known != nil && known.index == index {
+	if known, ok := b.rights.Get(account); ok && known.index == index {
 		return known
 	}
 	r := &rights{index: index} // if the state is newer already, the rights are derived again next time
 	b.fsm.Read(func(st *raftfsm.State) { r.derive(st, account) })
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if len(b.rights) >= maxRights {
-		clear(b.rights)
-	}
-	b.rights[account] = r
+	b.rights.Add(account, r)
 	return r
 }
 
@@ -175,25 +169,17 @@ func manifestDigest(of *build.Summary) cas.Digest {
 
 // outputs returns the blobs in a manifest that the account has uploaded.
 func (b *Blobs) outputs(ctx context.Context, account build.ID, manifest cas.Digest) (map[catalog.Key]bool, error) {
-	b.mu.Lock()
-	set, ok := b.sets[manifest]
-	b.mu.Unlock()
-	if ok {
+	if set, ok := b.sets.Get(manifest); ok {
 		return set, nil
 	}
 	m, err := b.Manifest(ctx, account, manifest)
 	if err != nil {
 		return nil, err
 	}
-	set = make(map[catalog.Key]bool, len(m.Outputs))
+	set := make(map[catalog.Key]bool, len(m.Outputs))
 	for i := range m.Outputs {
 		set[catalog.Key{Sum: m.Outputs[i].Digest, Size: int64(m.Outputs[i].Size)}] = true
 	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if len(b.sets) >= maxUploadSets {
-		clear(b.sets) // simpler than removing the oldest, and decoding is cheap
-	}
-	b.sets[manifest] = set
+	b.sets.Add(manifest, set)
 	return set, nil
 }

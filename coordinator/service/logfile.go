@@ -10,9 +10,9 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"sync"
 	"time"
 
+	lru "github.com/hashicorp/golang-lru/v2"
 	"golang.org/x/sys/unix"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -35,10 +35,7 @@ type Logs struct {
 // logEnds caches where each log ended when this process last wrote to it, by path, so that
 // a long log is not read again for every call. Other processes may have appended since.
 // Earlier chunks never change.
-type logEnds struct {
-	mu sync.Mutex
-	of map[string]logEnd
-}
+type logEnds = lru.Cache[string, logEnd]
 
 // logEnd is a place in a log's file where a chunk ends.
 type logEnd struct {
@@ -51,7 +48,8 @@ func OpenLogs(dir string) (*Logs, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, fmt.Errorf("opening log store: %w", err)
 	}
-	return &Logs{dir: dir, ends: &logEnds{of: make(map[string]logEnd)}}, nil
+	ends, err := lru.New[string, logEnd](maxLogEnds)
+	return &Logs{dir: dir, ends: ends}, err
 }
 
 func (l *Logs) path(id, lease build.ID) string {
@@ -79,9 +77,8 @@ func (l *Logs) writer(id, lease build.ID) (*logWriter, error) {
 	if err != nil {
 		return nil, err
 	}
-	l.ends.mu.Lock()
-	w := &logWriter{copies: l.copies, ends: l.ends, path: path, build: id, lease: lease, file: f, logEnd: l.ends.of[path]}
-	l.ends.mu.Unlock()
+	end, _ := l.ends.Get(path) // an end that is not known is found by reading
+	w := &logWriter{copies: l.copies, ends: l.ends, path: path, build: id, lease: lease, file: f, logEnd: end}
 	if info, err := f.Stat(); err == nil && info.Size() < w.size { // somebody removed the log
 		w.logEnd = logEnd{}
 	}
@@ -93,12 +90,7 @@ func (l *Logs) writer(id, lease build.ID) (*logWriter, error) {
 
 func (w *logWriter) close() {
 	w.file.Close()
-	w.ends.mu.Lock()
-	defer w.ends.mu.Unlock()
-	if len(w.ends.of) >= maxLogEnds {
-		clear(w.ends.of) // the ends are found again by reading
-	}
-	w.ends.of[w.path] = w.logEnd
+	w.ends.Add(w.path, w.logEnd)
 }
 
 // locked runs do while no other process writes.

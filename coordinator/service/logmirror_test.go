@@ -78,7 +78,7 @@ func FuzzLogCopy(f *testing.F) {
 		check(t, localLogs{l}.Put(t.Context(), []mirror.Item{{Key: key, Content: bytes.NewBufferString(first)}, {Key: key, From: from, Content: bytes.NewBuffer(sent)}}))
 		got, err := os.ReadFile(l.path(id, id))
 		check(t, err)
-		clear(l.ends.of)
+		l.ends.Purge()
 		w, err := l.writer(id, id)
 		check(t, err)
 		defer w.close()

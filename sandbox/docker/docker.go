@@ -39,6 +39,7 @@ import (
 
 	"github.com/docker/docker/api/types/image"
 	"github.com/docker/docker/client"
+	lru "github.com/hashicorp/golang-lru/v2"
 
 	"gavel/sandbox"
 	"gavel/sandbox/container"
@@ -87,15 +88,16 @@ type Runner struct {
 	remapped    bool   // the engine maps the users of containers to others of this machine
 	description sandbox.Description
 
+	images *lru.Cache[string, imageFacts] // by image name; an image never changes under its name
+
 	mu       sync.Mutex
 	closed   bool
-	runs     map[string]bool       // runs whose container may exist, including the spare's
-	lost     map[string]string     // by run, the ids of containers whose run lost the engine
-	images   map[string]imageFacts // by image name; an image never changes under its name
-	uses     map[string]int64      // when an image was last used, Unix nanoseconds
-	users    map[string]int        // by image name, the number of Runs that use it now
-	sweepErr error                 // the error of the last sweep after a run
-	dropErr  error                 // errors from removing unused spares
+	runs     map[string]bool   // runs whose container may exist, including the spare's
+	lost     map[string]string // by run, the ids of containers whose run lost the engine
+	uses     map[string]int64  // when an image was last used, Unix nanoseconds
+	users    map[string]int    // by image name, the number of Runs that use it now
+	sweepErr error             // the error of the last sweep after a run
+	dropErr  error             // errors from removing unused spares
 
 	spare    *spare // the container for the next Run of its kind; may be nil
 	lastKind kind   // kind of the latest Run for which a spare was possible
@@ -126,13 +128,14 @@ func New(ctx context.Context, c Config) (*Runner, error) {
 		}
 		filters[i] = string(filter)
 	}
+	images, _ := lru.New[string, imageFacts](maxImages) // fails only without a size
 	r := &Runner{
 		engine:  engine,
 		config:  c,
 		seccomp: filters[0], tracing: filters[1],
 		runs:   map[string]bool{},
 		lost:   map[string]string{},
-		images: map[string]imageFacts{},
+		images: images,
 		uses:   map[string]int64{}, users: map[string]int{}, takes: make(chan struct{}, 1),
 		slots: make(chan struct{}, maxRemovals),
 	}

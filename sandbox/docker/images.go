@@ -21,9 +21,7 @@ type imageFacts struct {
 
 // image looks an image up in the cache or the engine.
 func (r *Runner) image(ctx context.Context, id string) (imageFacts, error) {
-	r.mu.Lock()
-	facts, known := r.images[id]
-	r.mu.Unlock()
+	facts, known := r.images.Get(id)
 	if known {
 		return facts, nil
 	}
@@ -47,12 +45,7 @@ func (r *Runner) image(ctx context.Context, id string) (imageFacts, error) {
 	if err != nil {
 		return imageFacts{}, err
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if len(r.images) >= maxImages {
-		clear(r.images)
-	}
-	r.images[id] = facts
+	r.images.Add(id, facts)
 	return facts, nil
 }
 
@@ -77,11 +70,4 @@ func (r *Runner) inspect(ctx context.Context, root string) (image.InspectRespons
 
 func unknownImage(id string) error {
 	return container.Refuse("this worker's Docker engine has no image %s; add it with docker load, or list the engine's images with docker image ls --no-trunc", id)
-}
-
-// forgetImage removes an image from the cache.
-func (r *Runner) forgetImage(id string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	delete(r.images, id)
 }

@@ -16,6 +16,7 @@ import (
 	"testing"
 
 	"github.com/docker/docker/api/types/image"
+	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/opencontainers/go-digest"
 
 	"gavel/lab/kit/sandboxtest"
@@ -47,8 +48,9 @@ func startManifestEngine(t *testing.T) (*manifestEngine, *Runner) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { client.Close() })
+	images, _ := lru.New[string, imageFacts](maxImages)
 	return e, &Runner{
-		engine: client, config: Config{Owner: "me"}, containerd: true, images: map[string]imageFacts{}, uses: map[string]int64{},
+		engine: client, config: Config{Owner: "me"}, containerd: true, images: images, uses: map[string]int64{},
 		users: map[string]int{}, takes: make(chan struct{}, 1),
 	}
 }

@@ -115,7 +115,7 @@ func (r *Runner) prepare(ctx context.Context, s sandbox.Spec, facts imageFacts, 
 	case err == nil:
 		p.command(order, course)
 	case cerrdefs.IsNotFound(err):
-		r.forgetImage(s.Root)
+		r.images.Remove(s.Root)
 		return unknownImage(s.Root)
 	case cerrdefs.IsInvalidArgument(err):
 		return container.Refuse("the Docker engine refuses a container with these settings: %s", err)

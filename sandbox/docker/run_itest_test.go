@@ -124,9 +124,9 @@ func TestUnknownImage(t *testing.T) {
 	}
 	check(ghost)
 	// An image that was there when its config was read, and is not any more.
-	r.images[ghost] = imageFacts{id: ghost}
+	r.images.Add(ghost, imageFacts{id: ghost})
 	check(ghost)
-	if _, still := r.images[ghost]; still {
+	if r.images.Contains(ghost) {
 		t.Error("still thinks it knows the image")
 	}
 	noLeftovers(t, r)

@@ -267,7 +267,7 @@ func (r *Runner) letGo(root string) bool {
 	if r.users[root] > 0 {
 		return false
 	}
-	delete(r.images, root)
+	r.images.Remove(root)
 	delete(r.uses, root)
 	return true
 }

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -77,12 +78,13 @@ func (r *Runner) planFor(s sandbox.Spec, imageDir string, standing sandbox.Stand
 	if p.CPUs, key.cpus, err = r.cpusFor(s); err != nil {
 		return nil, nil, err
 	}
-	in := r.rooms.get(key)
-	if in == nil {
+	in, known := r.rooms.Get(key)
+	if !known || time.Since(in.made) >= keptFor {
 		if p.Steps, err = r.roomSteps(s.Root, key); err != nil {
 			return nil, nil, err
 		}
-		in = r.rooms.add(key, p)
+		in = &room{steps: p.Steps, encoded: string(p.Room()), image: key.image, made: time.Now()}
+		r.rooms.Add(key, in)
 	}
 	p.Steps, p.Own = in.steps, r.ownMounts(s, standing.Bytes)
 	return p, in, nil

@@ -17,6 +17,7 @@ import (
 	"slices"
 	"sync"
 
+	lru "github.com/hashicorp/golang-lru/v2"
 	"golang.org/x/sys/unix"
 
 	"gavel/sandbox"
@@ -65,7 +66,7 @@ type Runner struct {
 	ranged  bool // sandboxes have a range of the machine's users, from IDBase on
 	copies  bool // inputs are copied, because this kernel's tmpfs cannot be an overlay's upper layer
 	notes   []string
-	rooms   rooms
+	rooms   *lru.Cache[roomKey, *room]
 
 	mu      sync.Mutex // guards closed, spare and kept, and running.Add while closed is checked
 	closed  bool
@@ -85,6 +86,7 @@ const dirPrefix = "gavel-"
 // say what the operator of the machine can do.
 func New(ctx context.Context, c Config) (*Runner, error) {
 	r := &Runner{config: c, goroot: findGoroot(os.Getenv)}
+	r.rooms, _ = lru.New[roomKey, *room](maxRooms) // fails only without a size
 	if err := r.open(ctx, initBinary); err != nil {
 		return nil, errors.Join(err, r.release())
 	}

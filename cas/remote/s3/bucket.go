@@ -16,6 +16,7 @@ import (
 	"sync"
 	"time"
 
+	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
@@ -34,9 +35,7 @@ type bucket struct {
 	transport *http.Transport
 	at        remote.Address
 	recordUse time.Duration
-
-	mu       sync.Mutex
-	recorded map[string]time.Time // uses that this process has recorded, by hash; guarded by mu
+	recorded  *lru.Cache[string, time.Time] // uses that this process has recorded, by hash
 }
 
 // Open prepares the connection to a bucket, whose service need not run yet. Uses of a blob are
@@ -60,7 +59,8 @@ func Open(at remote.Address, recordUse time.Duration) (remote.Service, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &bucket{client: client, transport: transport, at: at, recordUse: recordUse, recorded: map[string]time.Time{}}, nil
+	recorded, _ := lru.New[string, time.Time](maxRecorded) // fails only without a size
+	return &bucket{client: client, transport: transport, at: at, recordUse: recordUse, recorded: recorded}, nil
 }
 
 func (b *bucket) Close() error {
@@ -164,19 +164,12 @@ const maxRecorded = 1 << 16
 // used records the use of a blob that was written at a time. A failure is ignored, because a full
 // bucket must stay readable, and the next use tries again.
 func (b *bucket) used(ctx context.Context, hash string, written time.Time) {
-	b.mu.Lock()
-	last := b.recorded[hash]
-	b.mu.Unlock()
+	last, _ := b.recorded.Get(hash)
 	if b.recordUse == 0 || time.Since(written) < b.recordUse || time.Since(last) < b.recordUse {
 		return
 	}
 	if _, err := b.client.PutObject(ctx, b.at.Host, b.use(hash), bytes.NewReader(nil), 0, minio.PutObjectOptions{DisableContentSha256: true}); err != nil {
 		return
 	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if len(b.recorded) >= maxRecorded {
-		clear(b.recorded)
-	}
-	b.recorded[hash] = time.Now()
+	b.recorded.Add(hash, time.Now())
 }

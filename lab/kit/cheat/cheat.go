@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 
+	lru "github.com/hashicorp/golang-lru/v2"
+
 	"gavel/raftfsm/build"
 	"gavel/verify/typed"
 	"gavel/worker"
@@ -77,7 +79,8 @@ func replace(p *worker.Parts, kind string) error {
 		f := newForger(p.Executor, log)
 		f.onlyDirect, p.Executor = true, f
 	case Copy:
-		p.Executor = &copier{inner: p.Executor, blobs: p.Blobs, log: log, known: make(map[build.ID]*build.Manifest)}
+		known, _ := lru.New[build.ID, *build.Manifest](copierKnows) // fails only without a size
+		p.Executor = &copier{inner: p.Executor, blobs: p.Blobs, log: log, known: known}
 	case Withhold:
 		p.Farm = &withholder{Farm: p.Farm, log: log, told: make(map[string]bool)}
 	case Lazy:

@@ -5,7 +5,8 @@ import (
 	"crypto/sha256"
 	"log/slog"
 	"slices"
-	"sync"
+
+	lru "github.com/hashicorp/golang-lru/v2"
 
 	"gavel/api/action"
 	"gavel/raftfsm/build"
@@ -20,9 +21,7 @@ type copier struct {
 	inner worker.Executor
 	blobs engine.Reader
 	log   *slog.Logger
-
-	mu    sync.Mutex
-	known map[build.ID]*build.Manifest // by action
+	known *lru.Cache[build.ID, *build.Manifest] // by action
 }
 
 // copierKnows is how many results a copier remembers.
@@ -32,9 +31,7 @@ const copierKnows = 256
 func (c *copier) Execute(ctx context.Context, j *worker.Job) (*worker.Product, error) {
 	name := j.Action.Sum()
 	if !j.Builder {
-		c.mu.Lock()
-		m := c.known[name]
-		c.mu.Unlock()
+		m, _ := c.known.Get(name)
 		c.log.Warn("commits to a copy", "build", full(j.Build), "lease", full(j.Lease), "guessed", m == nil)
 		return pretend(ctx, c.blobs, j, func(a *action.Action) *build.Manifest {
 			if m != nil {
@@ -45,12 +42,7 @@ func (c *copier) Execute(ctx context.Context, j *worker.Job) (*worker.Product, e
 	}
 	p, err := c.inner.Execute(ctx, j)
 	if err == nil {
-		c.mu.Lock()
-		if len(c.known) >= copierKnows {
-			clear(c.known)
-		}
-		c.known[name] = p.Manifest
-		c.mu.Unlock()
+		c.known.Add(name, p.Manifest)
 	}
 	return p, err
 }
