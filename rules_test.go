@@ -70,9 +70,11 @@ var rooms = []room{
 	{"internal/localuser", nil, []string{"golang.org/x/sys", "google.golang.org/grpc"}},
 	{"raftfsm/build", pureLeaves[:5], nil},
 	{"coordinator", []string{"raftfsm", "api", "cas", "daemon", "internal", "verify"}, anything},
-	{"worker", append([]string{"internal/toolstamp", "sandbox", "verify", "cas", "api", "daemon", "internal/format"}, pureLeaves...), anything},
+	{"worker", append([]string{"internal/toolstamp", "sandbox", "verify", "cas", "api", "daemon", "internal/format", "internal/watch"}, pureLeaves...), anything},
 	// What both of them are as processes; it knows no farm.
-	{"daemon", nil, []string{"golang.org/x/net", "golang.org/x/sys"}},
+	{"daemon", []string{"internal/watch", "daemon/metrics"}, []string{"golang.org/x/sys"}},
+	{"daemon/metrics", []string{"internal/watch"}, []string{"github.com/prometheus/client_golang"}},
+	{"internal/watch", nil, []string{"github.com/prometheus", "golang.org/x/net", "golang.org/x/sys"}},
 	{"sandbox", nil, isolation},
 	// The engine's client speaks its errors through containerd's module.
 	{"sandbox/docker", []string{"sandbox"}, append([]string{"github.com/docker", "github.com/containerd/errdefs"}, isolation...)},
@@ -124,7 +126,7 @@ var rooms = []room{
 	{"lab/kit/mirrortest", []string{"coordinator", "cas", "raftfsm/build"}, protocol},
 	{"lab/kit/files", nil, nil},
 	{"lab/kit/promised", nil, nil},
-	{"lab/kit/promtext", nil, nil},
+	{"internal/testkit/promtext", nil, []string{"github.com/prometheus"}},
 	{"lab/kit/registry", nil, []string{"golang.org/x/mod"}}, // modules have a hash of their own
 	// The kits' old places, which hold their old names alone.
 	{"sandbox/sandboxtest", []string{"sandbox", "lab/kit"}, nil},
@@ -132,6 +134,7 @@ var rooms = []room{
 	{"sandbox/probe", []string{"sandbox", "lab/kit"}, nil},
 	{"verify/audit/audittest", []string{"lab/kit"}, nil},
 	{"verify/publictool", []string{"lab/kit"}, nil},
+	{"lab/kit/promtext", []string{"internal/testkit"}, nil},
 	// It reads what people write, wherever they write it.
 	{"verify/typed", nil, nil},
 }
@@ -140,7 +143,7 @@ var rooms = []room{
 var common = []string{"internal/retry", "internal/durable"}
 
 // kits are the test kits, and the old places of those that moved.
-var kits = []string{"lab/kit", "sandbox/sandboxtest", "sandbox/container/containertest", "sandbox/probe", "verify/audit/audittest", "verify/publictool"}
+var kits = []string{"lab/kit", "internal/testkit", "sandbox/sandboxtest", "sandbox/container/containertest", "sandbox/probe", "verify/audit/audittest", "verify/publictool"}
 
 // reserved modules are imported in one room only, whatever else a room may import.
 var reserved = map[string]string{

@@ -38,7 +38,7 @@ func (n *node) openEvidence(ctx context.Context, g *raftfsm.Genesis, signer *key
 	n.onStop(n.evidence.Close)
 	n.fsm.Observe(func(a raftfsm.Applied) {
 		n.evidence.Take(a)
-		n.figures.applied(&a)
+		n.metrics.applied(&a)
 		n.in.Applied(n.fsm, a)
 	})
 	return n.serveWeb()

@@ -97,7 +97,7 @@ type node struct {
 	catchUp    catchUp
 	copies     []copying
 	progress   *daemon.Progress
-	figures    *figures
+	metrics    *metrics
 	failed     chan error // why the node cannot go on
 	closers    []func() error
 }
@@ -121,7 +121,7 @@ func (k commandKey) PublicPKIX() []byte { return k.Public }
 
 // start starts a node. If it fails, it stops the parts that were already started.
 func start(ctx context.Context, c Config, in Surroundings) (_ *node, err error) {
-	n := &node{config: c, in: in, progress: daemon.NewProgress(c.Host), figures: newFigures(&c), failed: make(chan error, 2)}
+	n := &node{config: c, in: in, progress: daemon.NewProgress(c.Host), metrics: newMetrics(&c), failed: make(chan error, 2)}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, n.stop())
@@ -349,7 +349,7 @@ func (n *node) serve(door *local, storage *server.Server, results *actions.Serve
 		grpc.Creds(localuser.Credentials(secure.Serving(n.encryption.door(secure.GRPC, nil)), n.in.UserOf)),
 		grpc.MaxRecvMsgSize(api.MaxMessageBytes), grpc.MaxSendMsgSize(api.MaxAnswerBytes),
 		grpc.MaxConcurrentStreams(maxStreamsPerConnection), grpc.NumStreamWorkers(streamWorkers),
-		grpc.ChainUnaryInterceptor(n.figures.unary, n.fresh, n.catchUp.unary), grpc.ChainStreamInterceptor(n.figures.stream, n.catchUp.stream),
+		grpc.ChainUnaryInterceptor(n.metrics.unary, n.fresh, n.catchUp.unary), grpc.ChainStreamInterceptor(n.metrics.stream, n.catchUp.stream),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: minPing, PermitWithoutStream: true}),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: idlePing, Timeout: pingTimeout}),
 	}, execution.Guard())...)

@@ -1,5 +1,5 @@
 // Package daemon is what a coordinator and a worker have in common as processes that run for
-// years: their log, the figures and answers that others watch them by, and what they tell
+// years: their log, the metrics and answers that others watch them by, and what they tell
 // the program that started them. It knows no farm, and never reads a signal by itself. A log
 // file that is moved away or full never stops a node.
 package daemon

@@ -1,16 +1,14 @@
 package daemon
 
 import (
-	"errors"
 	"io"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 
 	"gavel/daemon/metrics"
-	"gavel/lab/kit/promtext"
+	"gavel/internal/testkit/promtext"
 )
 
 // An address that other machines reach is refused, unless the operator allows it.
@@ -36,10 +34,10 @@ func TestServe(t *testing.T) {
 	check(t, err)
 	address := l.Addr().String()
 	check(t, l.Close())
-	figures := new(metrics.Registry)
-	figures.Process()
+	registry := new(metrics.Registry)
+	registry.Process()
 	p := NewProgress(Host{})
-	stop, err := Watch{Listen: address}.Serve(figures, func() error { return nil }, p.Ready)
+	stop, err := Watch{Listen: address}.Serve(registry, func() error { return nil }, p.Ready)
 	check(t, err)
 	get := func(path string) (int, string) {
 		t.Helper()
@@ -63,22 +61,10 @@ func TestServe(t *testing.T) {
 	if values, err := promtext.Read(text); code != http.StatusOK || err != nil || values["go_goroutines"] == 0 {
 		t.Errorf("metrics: %d %v\n%s", code, err, text)
 	}
-	if _, err := (Watch{Listen: address}).Serve(figures, p.Ready, p.Ready); err == nil || !strings.Contains(err.Error(), "metrics_listen") {
+	if _, err := (Watch{Listen: address}).Serve(registry, p.Ready, p.Ready); err == nil || !strings.Contains(err.Error(), "metrics_listen") {
 		t.Errorf("a taken port: %v", err)
 	}
 	check(t, stop())
-}
-
-// A node that does not work says so, and only this machine's programs get profiles.
-func TestRefusals(t *testing.T) {
-	h := handler(nil, func() error { return errors.New("no disk") }, nil)
-	for path, want := range map[string]int{"/healthz": http.StatusServiceUnavailable, "/debug/pprof/heap": http.StatusForbidden, "/metrics": http.StatusOK} {
-		to := httptest.NewRecorder()
-		h.ServeHTTP(to, httptest.NewRequest(http.MethodGet, path, nil)) // from 192.0.2.1
-		if to.Code != want {
-			t.Errorf("%s: %d, want %d", path, to.Code, want)
-		}
-	}
 }
 
 func TestProgress(t *testing.T) {

@@ -303,10 +303,10 @@ func (b *bench) open() {
 		rs = b.wrap(rs)
 	}
 	log := slog.New(slog.NewTextHandler(io.MultiWriter(b.log, testWriter{b.t}), nil))
-	counts := newFigures(&b.config)
+	counts := newMetrics(&b.config)
 	b.w = &worker{
 		config: b.config, key: b.signer.Public, runner: timed{b.runner, counts}, records: b.journal, log: log, wake: make(chan struct{}, 1),
-		figures: counts,
+		metrics: counts,
 	}
 	b.w.toolbox = &toolbox{
 		stamp: func() string { return b.tools.Load().stamp }, fingerprint: func() (string, error) { return b.tools.Load().fingerprint, nil },

@@ -78,7 +78,7 @@ type workshop struct {
 	kept       *kept
 	logs       *logbook
 	log        *slog.Logger
-	figures    figures
+	metrics    metrics
 }
 
 // serve builds an assignment and commits to the result. A result that an earlier process or
@@ -101,12 +101,12 @@ func (w *workshop) serve(ctx context.Context, l lease) error {
 			return err
 		}
 		if errors.Is(err, errUnfit) {
-			w.figures.gaveUp()
+			w.metrics.gaveUp()
 			return w.abandon(ctx, l, err)
 		}
 		return err
 	} else {
-		w.figures.ended(&r)
+		w.metrics.ended(&r)
 	}
 	if err := w.commit(ctx, l, &r); errors.Is(err, errUnfit) {
 		return w.abandon(ctx, l, err)

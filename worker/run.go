@@ -73,7 +73,7 @@ func RunWith(ctx context.Context, c Config, replace func(*Parts) error) (err err
 		return err
 	}
 	closers = append(closers, file.Close)
-	progress, counts := daemon.NewProgress(c.Host), newFigures(&c)
+	progress, counts := daemon.NewProgress(c.Host), newMetrics(&c)
 	stop, err := counts.serve(&c, progress)
 	if err != nil {
 		return err
@@ -94,7 +94,7 @@ func RunWith(ctx context.Context, c Config, replace func(*Parts) error) (err err
 
 // open makes the parts of a worker. It starts the sandbox first, because the sandbox may
 // start copies of this process, which is still small then.
-func open(ctx context.Context, c Config, log *slog.Logger, progress *daemon.Progress, counts figures, replace func(*Parts) error, closers *[]func() error) (*worker, error) {
+func open(ctx context.Context, c Config, log *slog.Logger, progress *daemon.Progress, counts metrics, replace func(*Parts) error, closers *[]func() error) (*worker, error) {
 	signer, err := keys.Load(ctx, c.KeyFile)
 	if err != nil {
 		return nil, err
@@ -142,7 +142,7 @@ func open(ctx context.Context, c Config, log *slog.Logger, progress *daemon.Prog
 	}
 	w := &worker{
 		config: c, key: signer.Public, runner: timed{runner, counts}, images: images, records: rs, log: log, wake: make(chan struct{}, 1),
-		progress: progress, figures: counts,
+		progress: progress, metrics: counts,
 	}
 	closeToolbox, err := w.openToolbox(ctx, runner)
 	if *closers = append(*closers, closeToolbox); err != nil {
@@ -239,7 +239,7 @@ func (w *worker) connect(farm build.ID, rs records, from blobs, to Farm, lodge l
 	w.workshop = &workshop{
 		id: id, farm: farm, cluster: p.Farm, journal: rs, executor: p.Executor, blobs: from, attester: a, classes: w, lodge: lodge,
 		estimates: estimator{rs}, slots: newSlots(c.Slots), neighbours: beside, kept: w.kept, log: w.log,
-		logs: newLogbook(filepath.Join(c.Dir, "logs"), p.Farm, w.log), figures: w.figures,
+		logs: newLogbook(filepath.Join(c.Dir, "logs"), p.Farm, w.log), metrics: w.metrics,
 	}
 	return nil
 }

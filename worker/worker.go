@@ -36,7 +36,7 @@ type worker struct {
 	duties   *duties
 	log      *slog.Logger
 	progress *daemon.Progress
-	figures  figures
+	metrics  metrics
 
 	wake   chan struct{}                       // holds a token when loop has something to do
 	latest atomic.Pointer[gavelv1.Assignments] // the newest by farm time

@@ -13,17 +13,17 @@ import (
 	"testing"
 
 	"gavel/api/client"
+	"gavel/internal/testkit/promtext"
 	"gavel/lab/kit/farmtest"
 	"gavel/lab/kit/ports"
-	"gavel/lab/kit/promtext"
 )
 
-// What an operator does on an ordinary day: look at the figures, have the logs opened again,
+// What an operator does on an ordinary day: look at the metrics, have the logs opened again,
 // see why a build waits, and take a worker out of the farm.
 func TestOperatorsDay(t *testing.T) {
 	metrics := ports.Free(t, 4) // one for each node
 	f := farmtest.New(t, "--coordinators", "1", "--workers", "3", "--private", "--metrics-listen", metrics, "--log-format", "json")
-	seesFigures(t, metrics)
+	seesMetrics(t, metrics)
 	reopensLogs(t, f)
 
 	workers := func(want ...string) {
@@ -79,7 +79,7 @@ func leavesTheLog(t *testing.T, f *farmtest.Farm, id string) {
 	}
 }
 
-func seesFigures(t *testing.T, address string) {
+func seesMetrics(t *testing.T, address string) {
 	t.Helper()
 	answer, err := http.Get("http://" + address + "/metrics")
 	if err != nil {

@@ -76,7 +76,7 @@ func TestProcess(t *testing.T) {
 	}
 }
 
-// Where nobody reads figures, counting costs nothing and breaks nothing.
+// Where nobody reads metrics, counting costs nothing and breaks nothing.
 func TestNobodyReads(t *testing.T) {
 	var r *Registry
 	r.Counter("calls_total", "Calls.").Add(1)

@@ -6,18 +6,18 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/lab/kit/promtext"
+	"gavel/internal/testkit/promtext"
 	"gavel/sandbox"
 )
 
 // A worker counts its assignments by how they ended, its starts of sandboxes, and its slots.
-func TestFigures(t *testing.T) {
+func TestMetrics(t *testing.T) {
 	b := newBench(t, func(c *Config) { c.MetricsListen, c.Slots = "127.0.0.1:9300", 3 })
-	b.w.figures.watch(b.w, func() int64 { return 7 })
+	b.w.metrics.watch(b.w, func() int64 { return 7 })
 	read := func() map[string]float64 {
 		t.Helper()
 		var text strings.Builder
-		if _, err := b.w.figures.registry.WriteTo(&text); err != nil {
+		if _, err := b.w.metrics.registry.WriteTo(&text); err != nil {
 			t.Fatal(err)
 		}
 		values, err := promtext.Read(text.String())

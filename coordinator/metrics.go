@@ -7,21 +7,22 @@ import (
 	"sync"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/status"
 
 	"gavel/coordinator/consensus"
-	"gavel/daemon/metrics"
+	"gavel/internal/watch"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
 
-// figures are what others watch a coordinator by. The zero value counts nothing.
-type figures struct {
-	registry *metrics.Registry
-	calls    *metrics.Counter
-	took     *metrics.Durations
-	settled  *metrics.Counter
+// metrics are what others watch a coordinator by. The zero value counts nothing.
+type metrics struct {
+	registry *watch.Registry
+	calls    *prometheus.CounterVec
+	took     *prometheus.HistogramVec
+	settled  *prometheus.CounterVec
 
 	mu   sync.Mutex
 	ends []build.ID    // builds that have settled and are not counted yet
@@ -31,59 +32,59 @@ type figures struct {
 // callBounds are in seconds. Streams last as long as their callers want.
 var callBounds = []float64{0.001, 0.005, 0.025, 0.1, 0.5, 2.5, 10, 60}
 
-func newFigures(c *Config) *figures {
-	f := &figures{news: make(chan struct{}, 1)}
+func newMetrics(c *Config) *metrics {
+	m := &metrics{news: make(chan struct{}, 1)}
 	if c.MetricsListen == "" {
-		return f
+		return m
 	}
-	f.registry = new(metrics.Registry)
-	f.registry.Process()
-	f.calls = f.registry.Counter("gavel_grpc_calls_total", "gRPC calls that have ended, by method and status code.", "method", "code")
-	f.took = f.registry.Durations("gavel_grpc_call_seconds", "How long gRPC calls took, by method.", callBounds, "method")
-	f.settled = f.registry.Counter("gavel_settled_builds_total", "Builds that have settled since this coordinator caught up, by verdict.", "verdict")
+	m.registry = new(watch.Registry)
+	m.registry.Process()
+	m.calls = m.registry.Counter("gavel_grpc_calls_total", "gRPC calls that have ended, by method and status code.", "method", "code")
+	m.took = m.registry.Histogram("gavel_grpc_call_seconds", "How long gRPC calls took, by method.", callBounds, "method")
+	m.settled = m.registry.Counter("gavel_settled_builds_total", "Builds that have settled since this coordinator caught up, by verdict.", "verdict")
 	for verdict := build.Agreed; verdict <= build.NoBids; verdict++ {
-		f.settled.Add(0, verdict.String()) // so that the first of each counts as an increase
+		m.settled.WithLabelValues(verdict.String()) // so that the first of each counts as an increase
 	}
-	return f
+	return m
 }
 
 // unary is the interceptor that counts plain calls.
-func (f *figures) unary(ctx context.Context, in any, call *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
+func (m *metrics) unary(ctx context.Context, in any, call *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
 	began := time.Now()
 	out, err := next(ctx, in)
-	f.called(call.FullMethod, began, err)
+	m.called(call.FullMethod, began, err)
 	return out, err
 }
 
 // stream is the interceptor that counts streams.
-func (f *figures) stream(server any, s grpc.ServerStream, call *grpc.StreamServerInfo, next grpc.StreamHandler) error {
+func (m *metrics) stream(server any, s grpc.ServerStream, call *grpc.StreamServerInfo, next grpc.StreamHandler) error {
 	began := time.Now()
 	err := next(server, s)
-	f.called(call.FullMethod, began, err)
+	m.called(call.FullMethod, began, err)
 	return err
 }
 
-func (f *figures) called(method string, began time.Time, err error) {
-	if f.registry == nil {
+func (m *metrics) called(method string, began time.Time, err error) {
+	if m.registry == nil {
 		return
 	}
 	method = strings.TrimPrefix(method, "/")
-	f.took.Took(time.Since(began), method)
-	f.calls.Add(1, method, status.Code(err).String())
+	m.took.WithLabelValues(method).Observe(time.Since(began).Seconds())
+	m.calls.WithLabelValues(method, status.Code(err).String()).Inc()
 }
 
 // applied remembers which builds an entry has settled. The state is locked meanwhile.
-func (f *figures) applied(a *raftfsm.Applied) {
-	if f.registry == nil || len(a.Transcripts) == 0 {
+func (m *metrics) applied(a *raftfsm.Applied) {
+	if m.registry == nil || len(a.Transcripts) == 0 {
 		return
 	}
-	f.mu.Lock()
+	m.mu.Lock()
 	for i := range a.Transcripts {
-		f.ends = append(f.ends, a.Transcripts[i].Build)
+		m.ends = append(m.ends, a.Transcripts[i].Build)
 	}
-	f.mu.Unlock()
+	m.mu.Unlock()
 	select {
-	case f.news <- struct{}{}:
+	case m.news <- struct{}{}:
 	default:
 	}
 }
@@ -92,59 +93,59 @@ func (f *figures) applied(a *raftfsm.Applied) {
 func (n *node) countSettled(ctx context.Context) {
 	for {
 		select {
-		case <-n.figures.news:
+		case <-n.metrics.news:
 		case <-ctx.Done():
 			return
 		}
-		n.figures.mu.Lock()
-		ends := n.figures.ends
-		n.figures.ends = nil
-		n.figures.mu.Unlock()
+		n.metrics.mu.Lock()
+		ends := n.metrics.ends
+		n.metrics.ends = nil
+		n.metrics.mu.Unlock()
 		if !n.catchUp.reached.Load() {
 			continue // these were counted before the node was started
 		}
 		n.fsm.Read(func(st *raftfsm.State) {
 			for _, id := range ends {
 				if b, ok := st.Build(id); ok { // the state keeps settled builds for a while
-					n.figures.settled.Add(1, b.Verdict.String())
+					n.metrics.settled.WithLabelValues(b.Verdict.String()).Inc()
 				}
 			}
 		})
 	}
 }
 
-// watchRaft adds the figures of the node and of the farm's state, and lets others read them.
+// watchRaft adds the metrics of the node and of the farm's state, and lets others read them.
 func (n *node) watchRaft(raft *consensus.Node) error {
-	r := n.figures.registry
+	r := n.metrics.registry
 	if r == nil {
 		return nil
 	}
-	r.Gauge("gavel_raft_leader", "1 on the coordinator that leads, otherwise 0.", nil, func(set metrics.Set) {
+	r.Gauge("gavel_raft_leader", "1 on the coordinator that leads, otherwise 0.", nil, func(set watch.Set) {
 		if raft.Leads() {
 			set(1)
 		} else {
 			set(0)
 		}
 	})
-	r.Gauge("gavel_raft_applied_index", "The last entry of Raft's log that this coordinator has applied.", nil, func(set metrics.Set) {
+	r.Gauge("gavel_raft_applied_index", "The last entry of Raft's log that this coordinator has applied.", nil, func(set watch.Set) {
 		index, _ := n.fsm.Applied()
 		set(float64(index))
 	})
-	r.Gauge("gavel_farm_time_seconds", "Farm time. It stands still while no coordinator leads, the store fails, or nothing waits for it.", nil, func(set metrics.Set) {
+	r.Gauge("gavel_farm_time_seconds", "Farm time. It stands still while no coordinator leads, the store fails, or nothing waits for it.", nil, func(set watch.Set) {
 		n.fsm.Read(func(st *raftfsm.State) { set(float64(st.Now()) / 1000) })
 	})
 	r.Gauge("gavel_builds", "Builds that have not settled, by state.", []string{"state"}, n.buildsByState)
 	r.Gauge("gavel_queued_builds", "Builds that wait for a worker, by pool.", []string{"pool"}, n.queuedByPool)
 	r.Gauge("gavel_workers", "Registered workers, by pool: present ones take work, draining ones only end what they have, absent ones do not answer.", []string{"pool", "state"}, n.workersByPool)
 	r.Free("gavel_store_free_bytes", "Free space on the disk of the farm's store.", n.config.StoreDir())
-	r.Gauge("gavel_store_failing", "1 while this coordinator's mirrored directory, bucket or CAS is full or gone, otherwise 0.", nil, func(set metrics.Set) {
+	r.Gauge("gavel_store_failing", "1 while this coordinator's mirrored directory, bucket or CAS is full or gone, otherwise 0.", nil, func(set watch.Set) {
 		if n.stores.Trouble() != nil {
 			set(1)
 		} else {
 			set(0)
 		}
 	})
-	stop, err := n.config.watch().Serve(r, func() error { return n.alive(raft) }, n.progress.Ready)
+	stop, err := watch.Serve(n.config.MetricsListen, r, func() error { return n.alive(raft) }, n.progress.Ready)
 	if err == nil {
 		n.onStop(stop)
 	}
@@ -160,7 +161,7 @@ func (n *node) alive(raft *consensus.Node) error {
 	return nil
 }
 
-func (n *node) buildsByState(set metrics.Set) {
+func (n *node) buildsByState(set watch.Set) {
 	count := make(map[build.State]int)
 	n.fsm.Read(func(st *raftfsm.State) {
 		for _, b := range st.Live() {
@@ -174,7 +175,7 @@ func (n *node) buildsByState(set metrics.Set) {
 	}
 }
 
-func (n *node) queuedByPool(set metrics.Set) {
+func (n *node) queuedByPool(set watch.Set) {
 	n.fsm.Read(func(st *raftfsm.State) {
 		count := make(map[string]int)
 		for _, b := range st.Live() {
@@ -188,7 +189,7 @@ func (n *node) queuedByPool(set metrics.Set) {
 	})
 }
 
-func (n *node) workersByPool(set metrics.Set) {
+func (n *node) workersByPool(set watch.Set) {
 	n.fsm.Read(func(st *raftfsm.State) {
 		type kind struct{ pool, state string }
 		count := make(map[kind]int)

@@ -9,13 +9,13 @@ import (
 
 	"gavel/api"
 	"gavel/daemon"
+	"gavel/internal/testkit/promtext"
 	"gavel/lab/kit/ports"
-	"gavel/lab/kit/promtext"
 )
 
-// A running coordinator can be watched over HTTP: its figures are well-formed and agree with
+// A running coordinator can be watched over HTTP: its metrics are well-formed and agree with
 // what it does, and it says that it is ready.
-func TestFigures(t *testing.T) {
+func TestMetrics(t *testing.T) {
 	c := newCluster(t, 1)
 	address := ports.Apart(t, 1)[0]
 	c.configs[0].MetricsListen = address

@@ -1,4 +1,4 @@
-package metrics
+package watch
 
 import (
 	"os"
@@ -11,8 +11,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Process adds figures about this process, under the names that Prometheus' own clients
-// use. Where the system does not tell one, it is missing.
+// Process adds metrics about this process, under the names that Prometheus' own clients
+// use. Where the system does not tell one, it is missing. The library's own collectors would change the
+// help texts and add dozens of metrics.
 func (r *Registry) Process() {
 	began := float64(time.Now().UnixMilli()) / 1000
 	r.Gauge("process_start_time_seconds", "Start of the process, in seconds since 1970.", nil, func(set Set) { set(began) })

@@ -1,0 +1,88 @@
+package watch
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/pprof"
+	"time"
+
+	"golang.org/x/net/netutil"
+)
+
+// Bounds on those who watch a node.
+const (
+	maxWatchers      = 64
+	headerPatience   = 10 * time.Second
+	longestAnswer    = 5 * time.Minute // a profile may be taken for that long
+	maxHeaderBytes   = 16 << 10
+	idleConnection   = 2 * time.Minute
+	metricsMediaType = "text/plain; version=0.0.4; charset=utf-8"
+)
+
+// Serve answers until the returned function is called: /metrics has the metrics, /healthz
+// says whether the process works, /readyz whether the node does its part. /debug/pprof/ has
+// profiles, for programs of this machine alone. alive may take long if the node hangs.
+// The caller has checked the address with daemon.Watch.Validate.
+func Serve(address string, metrics io.WriterTo, alive, ready func() error) (stop func() error, err error) {
+	listener, err := net.Listen("tcp", address)
+	if err != nil {
+		return nil, fmt.Errorf("listening for those who watch this node (metrics_listen): %w", err)
+	}
+	web := &http.Server{
+		Handler: handler(metrics, alive, ready), ReadHeaderTimeout: headerPatience, ReadTimeout: headerPatience, WriteTimeout: longestAnswer,
+		IdleTimeout: idleConnection, MaxHeaderBytes: maxHeaderBytes,
+	}
+	ended := make(chan error, 1)
+	go func() { ended <- web.Serve(netutil.LimitListener(listener, maxWatchers)) }()
+	return func() error {
+		err := web.Close()
+		if end := <-ended; !errors.Is(end, http.ErrServerClosed) {
+			err = errors.Join(err, end)
+		}
+		return err
+	}, nil
+}
+
+func handler(metrics io.WriterTo, alive, ready func() error) http.Handler {
+	mux := http.NewServeMux()
+	mux.HandleFunc("GET /metrics", func(to http.ResponseWriter, _ *http.Request) {
+		to.Header().Set("Content-Type", metricsMediaType)
+		if n, err := metrics.WriteTo(to); err != nil && n == 0 {
+			http.Error(to, err.Error(), http.StatusInternalServerError)
+		}
+	})
+	mux.Handle("GET /healthz", answer(alive))
+	mux.Handle("GET /readyz", answer(ready))
+	for path, profile := range map[string]http.HandlerFunc{
+		"/debug/pprof/": pprof.Index, "/debug/pprof/cmdline": pprof.Cmdline, "/debug/pprof/profile": pprof.Profile, "/debug/pprof/symbol": pprof.Symbol, "/debug/pprof/trace": pprof.Trace,
+	} {
+		mux.Handle(path, here(profile))
+	}
+	return mux
+}
+
+// answer says ok, or with the status 503 what is wrong.
+func answer(check func() error) http.Handler {
+	return http.HandlerFunc(func(to http.ResponseWriter, _ *http.Request) {
+		if err := check(); err != nil {
+			http.Error(to, err.Error(), http.StatusServiceUnavailable)
+			return
+		}
+		fmt.Fprintln(to, "ok")
+	})
+}
+
+// here refuses callers from other machines, because a profile costs the node time.
+func here(h http.Handler) http.Handler {
+	return http.HandlerFunc(func(to http.ResponseWriter, r *http.Request) {
+		host, _, _ := net.SplitHostPort(r.RemoteAddr)
+		if ip := net.ParseIP(host); ip == nil || !ip.IsLoopback() {
+			http.Error(to, "profiles are for programs of the node's own machine", http.StatusForbidden)
+			return
+		}
+		h.ServeHTTP(to, r)
+	})
+}
