@@ -60,6 +60,8 @@ func knownWeakness(lane build.Lane, f *Find) string {
 		return "a silent builder pays the difference in price, and not the delay"
 	case lane == build.LaneBatch && f.Goal == Profit && has(Market, "twins", Yes):
 		return "one worker of an operator sets the price of its other one"
+	case lane == build.LaneBatch && f.Goal == HurtRequesters && has(Market, "twins", Yes) && has(Reveal, "bids", No):
+		return "one worker of an operator keeps its ask shut, and builds wait for its other one"
 	case f.Goal == HurtRequesters && has(Commit, "result", Limit):
 		return "a claimed timeout costs the requester more than its author"
 	}
