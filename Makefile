@@ -5,7 +5,7 @@ FUZZTIME   ?= 10s
 STATICCHECK = $(GO) run honnef.co/go/tools/cmd/staticcheck@v0.8.2
 INIT        = sandbox/native/embed/init.bin sandbox/container/embed/init.bin
 CHECKER     = verify/page/parts/made
-ROOMS       = api cas coordinator daemon lab/kit sandbox verify/tlog worker cmd
+ROOMS       = api cas coordinator daemon internal lab/kit sandbox verify/tlog worker cmd
 # What starts goroutines or guards against them, and what is another thing with these tags.
 CONCURRENT  = $$(sh .ci/packages '\bgo (func|[a-z][A-Za-z]*[.(])|\.Go\(|\bsync\.' $(ROOMS))
 TAGGED      = $$(sh .ci/packages '^//go:build .*(itest|gavel_init)' api cas cmd internal lab sandbox verify worker)
