@@ -157,6 +157,16 @@ func TestWhatConfirmNames(t *testing.T) {
 	}
 }
 
+// No client gets a contradicted shift, even if it has a single row.
+func TestAContradictedShiftIsKeptBack(t *testing.T) {
+	for number, want := range map[int]bool{-1: false, 0: true} {
+		b := heap{}.build(t, 1, told{build.EnvironmentDependent, "xaa/xaa", 'x', 0, ""})
+		if b.actions = []numbered{{number: number}}; b.keptBack() != want {
+			t.Errorf("its action has the number %d, and it is kept back: %v", number, !want)
+		}
+	}
+}
+
 // A result that more machines contradict than confirm has no outputs, and no flag makes its exit status 0.
 func TestContradictedResultsAreNotReported(t *testing.T) {
 	for runs, contradicted := range map[string]bool{"xaa/xaa": true, "xxa/xxa": false, "xab/xab": false} {

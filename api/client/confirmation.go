@@ -42,7 +42,8 @@ func (b *givenBuild) refuted() bool {
 
 // keptBack reports whether no client got the delivered result. No front end hands out a contradicted shift.
 func (b *givenBuild) keptBack() bool {
-	return b.withheld || len(b.actions) > 1 && assured.Contradicted(b.Build) != nil
+	shift := len(b.actions) > 0 && b.actions[0].number >= 0
+	return b.withheld || shift && assured.Contradicted(b.Build) != nil
 }
 
 // random reports whether the build gives another result each time, or on each machine.
