@@ -142,7 +142,7 @@ func (s *Server) opened(ctx context.Context, id, lease, worker build.ID) (*build
 	defer patience.Stop()
 	for {
 		changed := s.FSM.Changed()
-		b, err := s.findHere(ctx, id)
+		b, err := s.FindHere(ctx, id)
 		if err != nil {
 			return nil, 0, err
 		}

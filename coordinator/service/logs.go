@@ -89,7 +89,7 @@ func (s *Server) mayLog(ctx context.Context, caller, id, lease build.ID) (err er
 	if known {
 		return err
 	}
-	b, err := s.findHere(ctx, id)
+	b, err := s.FindHere(ctx, id)
 	if err != nil {
 		return err
 	}
@@ -177,7 +177,7 @@ func (f *follower) run(ctx context.Context, follow bool, send func(*gavelv1.LogC
 		case <-ctx.Done():
 			return status.FromContextError(ctx.Err()).Err()
 		}
-		if b, err := f.server.findHere(ctx, f.build.ID); err == nil && b != nil {
+		if b, err := f.server.FindHere(ctx, f.build.ID); err == nil && b != nil {
 			f.build = b
 		}
 	}

@@ -175,7 +175,7 @@ func (s *Server) find(ctx context.Context, id build.ID) (*build.Build, error) {
 	defer patience.Stop()
 	for {
 		changed := s.FSM.Changed()
-		if b, err := s.findHere(ctx, id); b != nil || err != nil {
+		if b, err := s.FindHere(ctx, id); b != nil || err != nil {
 			return b, err
 		}
 		select {
@@ -193,7 +193,7 @@ func (s *Server) find(ctx context.Context, id build.ID) (*build.Build, error) {
 	if err := s.CatchUp(ctx); err != nil {
 		return nil, status.Errorf(codes.Aborted, "build %x is not known here, and this coordinator may be behind: %v", id[:6], status.Convert(err).Message())
 	}
-	if b, err := s.findHere(ctx, id); b != nil || err != nil {
+	if b, err := s.FindHere(ctx, id); b != nil || err != nil {
 		return b, err
 	}
 	if b := s.askArchives(ctx, id); b != nil { // a peer may not have answered before
@@ -218,11 +218,7 @@ func (s *Server) CatchUp(ctx context.Context) error {
 }
 
 // FindHere is Find without waiting and without other coordinators. It returns nil if this one lacks the build.
-func (s *Server) FindHere(ctx context.Context, id build.ID) (*build.Build, error) {
-	return s.findHere(ctx, id)
-}
-
-func (s *Server) findHere(ctx context.Context, id build.ID) (found *build.Build, err error) {
+func (s *Server) FindHere(ctx context.Context, id build.ID) (found *build.Build, err error) {
 	s.FSM.Read(func(st *raftfsm.State) {
 		if b, ok := st.Build(id); ok {
 			found = b.Clone()

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"gavel/internal/retry"
 	"gavel/raftfsm"
 )
 
@@ -60,9 +61,7 @@ func (s *Server) Run(ctx context.Context) {
 	for {
 		changed := s.Farm.FSM.Changed()
 		s.Farm.FSM.Read(func(st *raftfsm.State) { s.clock.add(sample{time.Now(), st.Now()}) })
-		select {
-		case <-time.After(sampleEvery):
-		case <-ctx.Done():
+		if !retry.Pause(ctx, sampleEvery) {
 			return
 		}
 		select {

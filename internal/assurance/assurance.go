@@ -9,7 +9,7 @@ import (
 	"slices"
 )
 
-// Verdict is what a build's verdict says about its result. Numbers are stored, so they are append-only.
+// Verdict is what a build's verdict says about its result.
 type Verdict uint8
 
 const (
