@@ -5,7 +5,9 @@ FUZZTIME   ?= 10s
 STATICCHECK = $(GO) run honnef.co/go/tools/cmd/staticcheck@v0.8.2
 INIT        = sandbox/native/embed/init.bin sandbox/container/embed/init.bin
 CHECKER     = verify/page/parts/made
-ROOMS       = api cas coordinator daemon internal lab/kit sandbox verify/tlog worker cmd
+# The rooms whose tests start whole farms, and all the rooms of make race.
+FARM_ROOMS ?= cmd internal/e2e
+ROOMS       = api cas coordinator daemon $(filter-out internal/e2e internal/repocheck,$(wildcard internal/*)) sandbox verify/tlog worker $(FARM_ROOMS)
 # What starts goroutines or guards against them, and what is another thing with these tags.
 CONCURRENT  = $$(sh .ci/packages '\bgo (func|[a-z][A-Za-z]*[.(])|\.Go\(|\bsync\.' $(ROOMS))
 TAGGED      = $$(sh .ci/packages '^//go:build .*(itest|gavel_init)' api cas cmd internal lab sandbox verify worker)
@@ -29,7 +31,7 @@ export GOGC ?= 400
 # less. Only packages that compute much have them. TESTED= tests what make build compiles.
 PLAIN   = gavel codeberg.org github.com go.opentelemetry.io golang.org google.golang.org gonum.org mvdan.cc \
 	archive crypto/tls database encoding/gob encoding/xml go html internal/fuzz mime net/http runtime/pprof testing text/template
-FAST    = gavel/lab gavel/raftfsm github.com/consensys github.com/klauspost github.com/ulikunitz github.com/zeebo golang.org/x/crypto golang.org/x/sys
+FAST    = gavel/lab gavel/internal/testkit gavel/raftfsm github.com/consensys github.com/klauspost github.com/ulikunitz github.com/zeebo golang.org/x/crypto golang.org/x/sys
 TESTED ?= $(PLAIN:%='-gcflags=%/...=-dwarf=false -N -l') $(FAST:%='-gcflags=%/...=-dwarf=false')
 
 # Long tests try a part of their cases, and always the same part. SEED=N chooses another one, and
@@ -39,10 +41,10 @@ export GAVEL_TEST_SEED = $(SEED)
 # The property tests' library would take 0 as a request for a random seed.
 export RAPID_SEED = $(patsubst 0,1,$(SEED))
 export GAVEL_TEST_WHOLE = $(WHOLE)
-# make test leaves out the tests that call part.Slow, and the tests of lab/kit, because most of their
-# time is linking. QUICK= runs all, as CI does.
+# make test leaves out the tests that call part.Slow, and the tests of internal/testkit but promtext,
+# because most of their time is linking. QUICK= runs all, as CI does.
 QUICK ?= 1
-REST   = $(if $(and $(QUICK),$(if $(WHOLE),,1)),$$($(GO) list -find ./... | grep -v /lab/kit/),./...)
+REST   = $(if $(and $(QUICK),$(if $(WHOLE),,1)),$$($(GO) list -find ./... | grep -vE "/(lab/kit|testkit)/") ./internal/testkit/promtext,./...)
 
 # A release's version, such as 1.2.3; without it gavel says what Go noted of the checkout.
 VERSION ?=
@@ -77,13 +79,13 @@ bin/gavel: go.mod $(wildcard verify/page/parts/*.*) $(shell find */ -name '*.go'
 	$(MAKE) build
 
 install: bin/gavel ## the program, its manual pages, completions, documents and systemd units, in PREFIX
-	@sh .ci/install "$(DESTDIR)$(PREFIX)" "$(DESTDIR)$(ZSHDIR)" "$(PREFIX)"
+	@sh packaging/install "$(DESTDIR)$(PREFIX)" "$(DESTDIR)$(ZSHDIR)" "$(PREFIX)"
 
 dist: ## a release in dist/: .deb, .tar.gz, image and their checksums; VERSION=1.2.3, or the tag's
-	@sh .ci/dist "$(VERSION)"
+	@sh packaging/dist "$(VERSION)"
 
 installed: ## the package of dist/ in an empty Debian, used by an ordinary user (needs root and debootstrap)
-	@sh .ci/installed
+	@sh packaging/installed
 
 demo: compiling build ## a farm on this machine, three builds, one cheat
 	bin/gavel demo
@@ -95,7 +97,7 @@ compiling:
 test: $(INIT) ## the packages' own tests but the slow ones, without root or Docker; vet is a part of make check
 	@test -e bin/tested || echo "Fetching and compiling every package and its tests. With the tests that takes some minutes on a new machine, and less the next time."
 	GAVEL_TEST_QUICK=$(QUICK) $(GO) test $(TESTED) -tags gavel_init -vet=off -timeout 30m -p $(PACKAGES) $(WAITING) $(REST)
-	@test -z "$(QUICK)" -o -n "$(WHOLE)" || echo "Not run: the slow tests, which call part.Slow, and the tests of lab/kit. make test QUICK= runs them too, and so does CI."
+	@test -z "$(QUICK)" -o -n "$(WHOLE)" || echo "Not run: the slow tests, which call part.Slow, and the tests of internal/testkit. make test QUICK= runs them too, and so does CI."
 	@mkdir -p bin && touch bin/tested
 
 # Farms of make sim, two at a time, and what happens in each.
@@ -104,7 +106,7 @@ BUILDS ?= 250
 FAULTS ?= 100
 
 sim: ## farms in simulated time with failing networks, disks and machines; FARMS=40 BUILDS=500 FAULTS=250 takes half an hour
-	$(GO) test -tags itest -vet=off -count=1 -timeout 0 ./lab/kit/sim -v -run TestFarms -args -farms $(FARMS) -builds $(BUILDS) -faults $(FAULTS)
+	$(GO) test -tags itest -vet=off -count=1 -timeout 0 ./internal/testkit/sim -v -run TestFarms -args -farms $(FARMS) -builds $(BUILDS) -faults $(FAULTS)
 
 # How long make adversary searches, and what else gavel lab attack is told: ATTACK='--lane spot --colluders 3'.
 SEARCH ?= 5m
@@ -128,7 +130,7 @@ gavel-verify: checker ## the small program that checks bundles and logs, built f
 
 probe: $(INIT) ## escapes and exhaustion against every runner of this machine; PROBE=-v prints each; CI makes one in ten
 	@sh .ci/need-itest probe
-	$(GO) build -tags gavel_init -o bin/probe ./lab/kit/probe/cmd
+	$(GO) build -tags gavel_init -o bin/probe ./internal/testkit/probe/cmd
 	bin/probe $(PROBE)
 
 check: $(INIT) ## gofmt, vet and staticcheck, with and without the itest files
@@ -138,7 +140,7 @@ check: $(INIT) ## gofmt, vet and staticcheck, with and without the itest files
 	$(STATICCHECK) $(TAGS) ./...
 	$(STATICCHECK) $(TAGGED)
 
-race: ## the packages with concurrency, under the race detector (needs a C compiler); CI leaves cmd out
+race: ## the packages with concurrency, under the race detector (needs a C compiler); CI leaves FARM_ROOMS out
 	CGO_ENABLED=1 $(GO) test -race -vet=off $(RACE) -timeout 20m $(CONCURRENT)
 
 long: ## every long test whole, every probe and whole farms under the race detector: hours
@@ -147,7 +149,7 @@ long: ## every long test whole, every probe and whole farms under the race detec
 
 # Package, pattern and runs; a few minutes in all. What is not listed promises nothing.
 BENCHES = raftfsm:Apply:5x raftfsm:Batch:3x raftfsm:Growth:10x raftfsm/auction:Standing:50x raftfsm/draw:Domains:2000x raftfsm/beacon:.:0.3s verify/attest:Bundle:0.3s verify/audit:Audit:3x verify/tlog:Append:100x cas/disk:Put:0.3s cas/inputs:Warm:10x coordinator/window:Page:15x \
-	sandbox/native:Start:150x sandbox/docker:Start:10x sandbox/oci:Start:20x sandbox/clock:.:10x cmd/gavel/farms:IdleFarm:20x cmd/gavel/farms:Submits:1x cmd/gavel/farms:ThousandModules:2x cmd/gavel/farms/window:Replay:2x
+	sandbox/native:Start:150x sandbox/docker:Start:10x sandbox/oci:Start:20x sandbox/clock:.:10x internal/e2e:IdleFarm:20x internal/e2e:Submits:1x internal/e2e:ThousandModules:2x internal/e2e/window:Replay:2x
 
 bench: build ## each promised figure, as a ratio to a limit measured in the same run
 	@sh .ci/need-itest bench

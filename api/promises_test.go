@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/lab/kit/promised"
+	"gavel/internal/testkit/promised"
 )
 
 // Every method, field and value of a release's protocol has its number and type today, so

@@ -21,7 +21,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"gavel/api"
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/part"
 )
 
 // A call may have the whole process allocate callBytes, and perSentByte for each byte that its script has

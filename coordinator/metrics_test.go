@@ -9,8 +9,8 @@ import (
 
 	"gavel/api"
 	"gavel/daemon"
+	"gavel/internal/testkit/ports"
 	"gavel/internal/testkit/promtext"
-	"gavel/lab/kit/ports"
 )
 
 // A running coordinator can be watched over HTTP: its metrics are well-formed and agree with

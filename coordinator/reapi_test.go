@@ -21,7 +21,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"gavel/cas"
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/part"
 )
 
 // keyless is a client of REAPI on the coordinators' machine, which has no key.

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"testing"
 
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/part"
 )
 
 // hurtIn simulates a mechanism in the market of Measure.

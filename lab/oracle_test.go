@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/part"
 )
 
 // games is the number of games for each mechanism. If tests run only in part, each seed adds

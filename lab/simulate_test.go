@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/part"
 )
 
 const testRounds = 6000

@@ -3,7 +3,7 @@ package raftfsm
 import (
 	"testing"
 
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/part"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )

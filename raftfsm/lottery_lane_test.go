@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/part"
 	"gavel/raftfsm/auction"
 	"gavel/raftfsm/beacon"
 	"gavel/raftfsm/build"

@@ -11,7 +11,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/part"
 )
 
 var missingHere = regexp.MustCompile(`gavel: the command prints more [^\n]*\ngavel: ([0-9]+) bytes of the log are missing here\n`)

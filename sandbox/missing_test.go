@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/part"
 )
 
 // Earlier, if one of three outputs was not made, neither the result nor the log said which

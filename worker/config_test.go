@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/lab/kit/typedtest"
+	"gavel/internal/testkit/typedtest"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )

@@ -9,7 +9,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/cas/disk"
-	"gavel/lab/kit/samples"
+	"gavel/internal/testkit/samples"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/verify/diff"

@@ -16,7 +16,7 @@ import (
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
-	"gavel/lab/kit/farmtest"
+	"gavel/internal/testkit/farmtest"
 )
 
 // The examples run in a directory with a farm in ./farm and a project in ./src, as a user's

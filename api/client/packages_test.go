@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"gavel/api/client/upload"
-	"gavel/lab/kit/registry"
+	"gavel/internal/testkit/registry"
 	"gavel/raftfsm/build"
 	"gavel/sandbox"
 	"gavel/verify/attest"

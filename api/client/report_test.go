@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/lab/kit/samples"
+	"gavel/internal/testkit/samples"
 )
 
 func TestExitCode(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/lab/kit/files"
+	"gavel/internal/testkit/files"
 	"gavel/sandbox/image"
 	"gavel/verify/attest"
 )

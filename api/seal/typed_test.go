@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"testing"
 
-	"gavel/lab/kit/typedtest"
+	"gavel/internal/testkit/typedtest"
 )
 
 // A key is the same key however its file was saved.

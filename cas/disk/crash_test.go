@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"gavel/cas"
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/part"
 )
 
 var errCrash = errors.New("crash")

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"gavel/cas"
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/part"
 )
 
 // apart is a file system that cannot be synced at once.

@@ -20,7 +20,7 @@ import (
 	"gavel/cas/disk"
 	"gavel/cas/pack"
 	"gavel/cas/tree"
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/part"
 )
 
 const epoch = 1_234_567_890

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"gavel/cas"
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/part"
 )
 
 func openCache(t *testing.T, dir string) *Cache {

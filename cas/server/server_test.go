@@ -32,7 +32,7 @@ import (
 	"gavel/cas/names"
 	"gavel/cas/scope"
 	"gavel/cas/tree"
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/part"
 )
 
 // farm is a server over a disk store, and connections of accounts to it.

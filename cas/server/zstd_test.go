@@ -17,7 +17,7 @@ import (
 	"gavel/cas"
 	"gavel/cas/client"
 	"gavel/cas/transit"
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/part"
 )
 
 func packed(t testing.TB, content []byte) []byte {

@@ -12,7 +12,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/part"
 )
 
 func noise(n int) []byte {

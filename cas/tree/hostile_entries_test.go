@@ -25,7 +25,7 @@ import (
 	"gavel/cas/scope"
 	"gavel/cas/server"
 	"gavel/cas/tree"
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/part"
 )
 
 // patience limits the time for a hostile tree, which has a few hundred messages at most.

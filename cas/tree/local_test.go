@@ -20,7 +20,7 @@ import (
 
 	"gavel/cas"
 	"gavel/cas/disk"
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/part"
 )
 
 func newStore(t testing.TB) cas.InProcess {

@@ -15,7 +15,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"gavel/lab/kit/ports"
+	"gavel/internal/testkit/ports"
 )
 
 func TestRestartFromDisk(t *testing.T) {

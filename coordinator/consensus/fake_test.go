@@ -16,8 +16,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"gavel/lab/kit/part"
-	"gavel/lab/kit/ports"
+	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/ports"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )

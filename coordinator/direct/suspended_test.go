@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"gavel/coordinator/service"
-	"gavel/lab/kit/audittest"
+	"gavel/internal/testkit/audittest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )

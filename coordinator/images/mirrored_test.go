@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"gavel/lab/kit/mirrortest"
+	"gavel/internal/testkit/mirrortest"
 )
 
 // Each step is made at a node that has missed the step before.

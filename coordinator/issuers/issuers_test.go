@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"gavel/api/openid"
-	"gavel/lab/kit/issuertest"
+	"gavel/internal/testkit/issuertest"
 	"gavel/raftfsm/build"
 )
 

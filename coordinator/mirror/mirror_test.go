@@ -21,8 +21,8 @@ import (
 	"gavel/cas/scope"
 	"gavel/coordinator/members"
 	"gavel/coordinator/mirror"
-	"gavel/lab/kit/mirrortest"
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/mirrortest"
+	"gavel/internal/testkit/part"
 )
 
 const (

@@ -18,7 +18,7 @@ import (
 
 	"gavel/api/action"
 	"gavel/cas"
-	"gavel/lab/kit/audittest"
+	"gavel/internal/testkit/audittest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"

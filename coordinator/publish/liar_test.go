@@ -10,8 +10,8 @@ import (
 
 	"go.etcd.io/bbolt"
 
-	"gavel/lab/kit/audittest"
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/audittest"
+	"gavel/internal/testkit/part"
 	"gavel/raftfsm"
 	"gavel/verify/evidence"
 	"gavel/verify/tlog"

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"testing"
 
-	"gavel/lab/kit/audittest"
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/audittest"
+	"gavel/internal/testkit/part"
 	"gavel/raftfsm"
 	"gavel/raftfsm/wire"
 	"gavel/verify/audit"

@@ -17,8 +17,8 @@ import (
 	"go.etcd.io/bbolt"
 
 	"gavel/internal/retry"
-	"gavel/lab/kit/audittest"
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/audittest"
+	"gavel/internal/testkit/part"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 
 	"gavel/coordinator/mirror"
-	"gavel/lab/kit/mirrortest"
+	"gavel/internal/testkit/mirrortest"
 	"gavel/raftfsm/build"
 )
 

@@ -21,7 +21,7 @@ import (
 	"gavel/coordinator/duty"
 	"gavel/coordinator/publish"
 	"gavel/coordinator/service"
-	"gavel/lab/kit/audittest"
+	"gavel/internal/testkit/audittest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"

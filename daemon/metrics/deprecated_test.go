@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"gavel/lab/kit/promtext"
+	"gavel/internal/testkit/promtext"
 )
 
 func text(t *testing.T, r *Registry) string {

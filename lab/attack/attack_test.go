@@ -6,7 +6,7 @@ import (
 	"runtime"
 	"testing"
 
-	chosen "gavel/lab/kit/part"
+	chosen "gavel/internal/testkit/part"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )

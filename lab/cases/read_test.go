@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/lab/kit/typedtest"
+	"gavel/internal/testkit/typedtest"
 )
 
 // Cases with the changes that Windows, spreadsheets and editors make are cleared alike, or refused

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"testing"
 
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/part"
 )
 
 // criticalAt001 is the upper critical value of the χ² distribution at

@@ -7,7 +7,7 @@ import (
 	"math/rand"
 	"testing"
 
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/part"
 	"gavel/raftfsm/wire"
 )
 

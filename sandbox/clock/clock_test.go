@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/part"
 )
 
 // number returns the only word of a log as a number.

@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 	"pgregory.net/rapid"
 
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/part"
 )
 
 // in carries out a script in the directory dir and expects exit code 0.

@@ -15,8 +15,8 @@ import (
 	"github.com/docker/docker/api/types/filters"
 	"github.com/docker/docker/api/types/volume"
 
-	"gavel/lab/kit/part"
-	"gavel/lab/kit/sandboxtest"
+	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/sandboxtest"
 	"gavel/sandbox"
 	"gavel/sandbox/container"
 )

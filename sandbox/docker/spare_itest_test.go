@@ -13,8 +13,8 @@ import (
 
 	engine "github.com/docker/docker/api/types/container"
 
-	"gavel/lab/kit/part"
-	"gavel/lab/kit/sandboxtest"
+	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/sandboxtest"
 	"gavel/sandbox"
 )
 

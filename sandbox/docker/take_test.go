@@ -13,8 +13,8 @@ import (
 
 	cerrdefs "github.com/containerd/errdefs"
 
-	"gavel/lab/kit/containertest"
-	"gavel/lab/kit/sandboxtest"
+	"gavel/internal/testkit/containertest"
+	"gavel/internal/testkit/sandboxtest"
 	"gavel/sandbox"
 	"gavel/sandbox/container"
 	"gavel/sandbox/rootfs"

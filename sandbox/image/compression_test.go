@@ -10,7 +10,7 @@ import (
 
 	"github.com/ulikunitz/xz"
 
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/part"
 )
 
 func unhex(t testing.TB, text string) []byte {

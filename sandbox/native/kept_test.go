@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/part"
 	"gavel/sandbox"
 	"gavel/sandbox/slack"
 )

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/lab/kit/sandboxtest"
+	"gavel/internal/testkit/sandboxtest"
 	"gavel/sandbox"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/part"
 	"gavel/sandbox"
 )
 

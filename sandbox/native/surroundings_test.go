@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/part"
 	"gavel/sandbox"
 )
 

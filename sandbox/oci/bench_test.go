@@ -13,7 +13,7 @@ import (
 
 	"github.com/opencontainers/runtime-spec/specs-go"
 
-	"gavel/lab/kit/containertest"
+	"gavel/internal/testkit/containertest"
 	"gavel/sandbox"
 	"gavel/sandbox/container"
 )

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"gavel/lab/kit/containertest"
+	"gavel/internal/testkit/containertest"
 	"gavel/sandbox"
 )
 

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/lab/kit/containertest"
-	"gavel/lab/kit/sandboxtest"
+	"gavel/internal/testkit/containertest"
+	"gavel/internal/testkit/sandboxtest"
 	"gavel/sandbox"
 	"gavel/sandbox/container"
 )

@@ -17,8 +17,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"gavel/lab/kit/containertest"
-	"gavel/lab/kit/sandboxtest"
+	"gavel/internal/testkit/containertest"
+	"gavel/internal/testkit/sandboxtest"
 	"gavel/sandbox"
 	"gavel/sandbox/container"
 )

@@ -9,7 +9,7 @@ import (
 	"context"
 	"io"
 
-	"gavel/lab/kit/probe"
+	"gavel/internal/testkit/probe"
 	"gavel/sandbox"
 )
 

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"gavel/lab/kit/sandboxtest"
+	"gavel/internal/testkit/sandboxtest"
 )
 
 // dyingShelf tells the test binary that it is the worker of TestDeathOfAWorker.

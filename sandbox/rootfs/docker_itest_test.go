@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/lab/kit/sandboxtest"
+	"gavel/internal/testkit/sandboxtest"
 )
 
 func docker(t *testing.T, stdin io.Reader, args ...string) string {

@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"gavel/lab/kit/sandboxtest"
+	"gavel/internal/testkit/sandboxtest"
 	"gavel/sandbox"
 )
 

@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 	"pgregory.net/rapid"
 
-	"gavel/lab/kit/sandboxtest"
+	"gavel/internal/testkit/sandboxtest"
 	"gavel/sandbox"
 )
 

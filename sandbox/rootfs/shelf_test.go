@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"gavel/lab/kit/sandboxtest"
+	"gavel/internal/testkit/sandboxtest"
 	"gavel/sandbox"
 )
 

@@ -8,7 +8,7 @@ package sandboxtest
 import (
 	"testing"
 
-	"gavel/lab/kit/sandboxtest"
+	"gavel/internal/testkit/sandboxtest"
 	"gavel/sandbox"
 )
 

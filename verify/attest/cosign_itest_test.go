@@ -14,7 +14,7 @@ import (
 
 	"github.com/sigstore/sigstore/pkg/signature"
 
-	"gavel/lab/kit/publictool"
+	"gavel/internal/testkit/publictool"
 	"gavel/raftfsm/build"
 	"gavel/verify/attest"
 	"gavel/verify/keys"

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/lab/kit/publictool"
+	"gavel/internal/testkit/publictool"
 	"gavel/raftfsm/build"
 	"gavel/verify/attest"
 	"gavel/verify/keys"

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"gavel/lab/kit/audittest"
+	"gavel/internal/testkit/audittest"
 	"gavel/raftfsm/beacon"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"

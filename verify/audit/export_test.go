@@ -14,7 +14,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/part"
 	"gavel/raftfsm/wire"
 	"gavel/verify/tlog"
 )

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/part"
 	"gavel/raftfsm/wire"
 	"gavel/verify/tlog"
 )

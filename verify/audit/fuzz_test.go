@@ -11,7 +11,7 @@ import (
 	"sync"
 	"testing"
 
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/part"
 	"gavel/raftfsm"
 	"gavel/raftfsm/wire"
 	"gavel/verify/evidence"

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"testing"
 
-	"gavel/lab/kit/audittest"
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/audittest"
+	"gavel/internal/testkit/part"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/lab/kit/audittest"
+	"gavel/internal/testkit/audittest"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/verify/evidence"

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"testing"
 
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/part"
 	"gavel/verify/evidence"
 	"gavel/verify/tlog"
 )

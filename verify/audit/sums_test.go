@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/lab/kit/typedtest"
+	"gavel/internal/testkit/typedtest"
 )
 
 // With Windows line endings in the list of checksums, every file of a copy once deviated.

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	chosen "gavel/lab/kit/part"
+	chosen "gavel/internal/testkit/part"
 	"gavel/verify/diff"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/part"
 	"gavel/verify/diff"
 )
 

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"gavel/lab/kit/audittest"
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/audittest"
+	"gavel/internal/testkit/part"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/lab/kit/audittest"
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/audittest"
+	"gavel/internal/testkit/part"
 	"gavel/verify/dossier"
 	"gavel/verify/tlog"
 )

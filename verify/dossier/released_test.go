@@ -11,7 +11,7 @@ import (
 
 	"github.com/ulikunitz/xz"
 
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/part"
 	"gavel/verify/attest"
 	"gavel/verify/dossier"
 )

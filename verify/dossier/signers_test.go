@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/part"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/verify/dossier"

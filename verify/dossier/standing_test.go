@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/part"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/verify/dossier"

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/lab/kit/audittest"
+	"gavel/internal/testkit/audittest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"

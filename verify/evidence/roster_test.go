@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/lab/kit/audittest"
+	"gavel/internal/testkit/audittest"
 	"gavel/verify/evidence"
 )
 

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"gavel/lab/kit/publictool"
+	"gavel/internal/testkit/publictool"
 )
 
 // cosign can read gavel's encrypted keys, and gavel can read cosign's.

@@ -19,7 +19,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/part"
 )
 
 const secret = "correct horse battery staple"

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/lab/kit/part"
-	"gavel/lab/kit/typedtest"
+	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/typedtest"
 )
 
 // A key can be read whatever an editor did to its file.

@@ -11,7 +11,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"gavel/lab/kit/typedtest"
+	"gavel/internal/testkit/typedtest"
 )
 
 const (

@@ -8,7 +8,7 @@ package publictool
 import (
 	"testing"
 
-	"gavel/lab/kit/publictool"
+	"gavel/internal/testkit/publictool"
 )
 
 // Path is where a program is that .ci/tools builds.

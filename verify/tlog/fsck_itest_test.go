@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/lab/kit/publictool"
+	"gavel/internal/testkit/publictool"
 )
 
 // fsck runs Tessera's reader of whole logs. Its exit status means nothing: it is 0

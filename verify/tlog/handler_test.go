@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"testing"
 
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/part"
 )
 
 // served is a log of 600 entries of which 300 are published, with files beside it.

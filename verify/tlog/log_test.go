@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/part"
 )
 
 // naive is the Merkle tree of RFC 6962, section 2.1, as it is written there.

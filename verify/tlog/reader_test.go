@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/part"
 )
 
 // published is a log of n entries with a published checkpoint.

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/part"
 )
 
 // walked makes a log of n entries and returns its directory and root.

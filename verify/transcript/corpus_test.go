@@ -4,7 +4,7 @@ import (
 	"sync"
 	"testing"
 
-	"gavel/lab/kit/audittest"
+	"gavel/internal/testkit/audittest"
 	"gavel/raftfsm/build"
 	"gavel/verify/transcript"
 )

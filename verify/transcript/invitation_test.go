@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/lab/kit/audittest"
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/audittest"
+	"gavel/internal/testkit/part"
 	"gavel/raftfsm/build"
 	"gavel/verify/transcript"
 )

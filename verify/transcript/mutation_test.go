@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/part"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/verify/transcript"

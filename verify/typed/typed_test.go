@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"gavel/lab/kit/typedtest"
+	"gavel/internal/testkit/typedtest"
 	"gavel/verify/typed"
 )
 

@@ -16,7 +16,7 @@ import (
 	"gavel/cas"
 	"gavel/cas/layout"
 	"gavel/cas/tree"
-	"gavel/lab/kit/sandboxtest"
+	"gavel/internal/testkit/sandboxtest"
 	"gavel/raftfsm/build"
 	"gavel/sandbox"
 	"gavel/verify/attest"

@@ -16,8 +16,8 @@ import (
 	"gavel/cas"
 	"gavel/cas/disk"
 	"gavel/cas/tree"
-	"gavel/lab/kit/files"
-	"gavel/lab/kit/registry"
+	"gavel/internal/testkit/files"
+	"gavel/internal/testkit/registry"
 )
 
 func directory(t *testing.T, tree map[string]string) string {

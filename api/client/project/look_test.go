@@ -9,7 +9,7 @@ import (
 	"unicode/utf16"
 
 	"gavel/api/client/project"
-	"gavel/lab/kit/files"
+	"gavel/internal/testkit/files"
 )
 
 // Files count however an editor saved them.

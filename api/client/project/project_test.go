@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"gavel/api/client/project"
-	"gavel/lab/kit/files"
+	"gavel/internal/testkit/files"
 )
 
 // example is one project of a file in testdata: a line "=== NAME", what gavel says about the

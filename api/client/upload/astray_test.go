@@ -14,7 +14,7 @@ import (
 	"gavel/cas"
 	"gavel/cas/disk"
 	"gavel/cas/tree"
-	"gavel/lab/kit/files"
+	"gavel/internal/testkit/files"
 )
 
 // A checkout could once not be built if it had the socket of git's file monitor, a pipe, or

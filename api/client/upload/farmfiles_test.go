@@ -2,7 +2,7 @@ package upload_test
 
 import (
 	"gavel/api/client/upload"
-	"gavel/lab/kit/farmfiles"
+	"gavel/internal/testkit/farmfiles"
 )
 
 // The tests inside the package cannot import the kit, because a coordinator's pages import the client.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	reapi "gavel/api/action"
-	"gavel/lab/kit/files"
+	"gavel/internal/testkit/files"
 )
 
 // script runs commands in dir, with a git that has none of this machine's settings.

@@ -15,7 +15,7 @@ import (
 	"gavel/cas"
 	"gavel/cas/disk"
 	"gavel/cas/tree"
-	"gavel/lab/kit/files"
+	"gavel/internal/testkit/files"
 )
 
 // watchedStore fails a test if a blob has the word S3CRET.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/lab/kit/files"
+	"gavel/internal/testkit/files"
 )
 
 // Tests often have more keys than a line names: the one file that is secret comes first.

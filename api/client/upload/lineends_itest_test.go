@@ -13,7 +13,7 @@ import (
 	reapi "gavel/api/action"
 	"gavel/cas"
 	"gavel/cas/tree"
-	"gavel/lab/kit/files"
+	"gavel/internal/testkit/files"
 )
 
 // A clean checkout of a project with "*.bat text eol=crlf" was refused, with advice that made

@@ -5,7 +5,7 @@ package upload
 import (
 	"testing"
 
-	"gavel/lab/kit/files"
+	"gavel/internal/testkit/files"
 )
 
 func TestTrackedFiles(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"reflect"
 	"testing"
 
-	"gavel/lab/kit/files"
+	"gavel/internal/testkit/files"
 	"gavel/verify/keys"
 )
 

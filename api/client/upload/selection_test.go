@@ -19,8 +19,8 @@ import (
 	"gavel/api/client/farmdir"
 	"gavel/api/words"
 	"gavel/cas/tree"
-	"gavel/lab/kit/files"
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/files"
+	"gavel/internal/testkit/part"
 	"gavel/verify/keys"
 )
 

@@ -19,7 +19,7 @@ import (
 	"gavel/cas"
 	"gavel/cas/health"
 	"gavel/cas/remote"
-	"gavel/lab/kit/publictool"
+	"gavel/internal/testkit/publictool"
 )
 
 func check(t *testing.T, err error) {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"gavel/cas/tree"
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/part"
 )
 
 func at(second int) time.Time { return time.Unix(int64(second), 0) }

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/part"
 )
 
 // pieces are what random patterns are made of: names that are there, and all that is

@@ -8,7 +8,7 @@ import (
 	"time"
 	"unicode/utf16"
 
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/part"
 )
 
 // What git check-ignore answers, for a checkout without git at hand; the oracle is

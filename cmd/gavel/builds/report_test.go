@@ -10,8 +10,8 @@ import (
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
-	"gavel/lab/kit/files"
-	"gavel/lab/kit/samples"
+	"gavel/internal/testkit/files"
+	"gavel/internal/testkit/samples"
 )
 
 func TestReportJSON(t *testing.T) {

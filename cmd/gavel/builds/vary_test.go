@@ -8,7 +8,7 @@ import (
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
-	"gavel/lab/kit/samples"
+	"gavel/internal/testkit/samples"
 	"gavel/raftfsm/build"
 )
 

@@ -20,7 +20,7 @@ import (
 	"gavel/coordinator"
 	"gavel/coordinator/consensus"
 	"gavel/coordinator/duty"
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/part"
 	"gavel/raftfsm/build"
 	"gavel/verify/keys"
 )

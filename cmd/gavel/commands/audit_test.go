@@ -14,8 +14,8 @@ import (
 	"gavel/cmd/gavel/builds"
 	"gavel/cmd/gavel/commands"
 	"gavel/internal/format"
-	"gavel/lab/kit/audittest"
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/audittest"
+	"gavel/internal/testkit/part"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )

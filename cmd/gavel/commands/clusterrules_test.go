@@ -6,8 +6,8 @@ import (
 
 	"gavel/api/client"
 	"gavel/coordinator"
-	"gavel/lab/kit/farmfiles"
-	"gavel/lab/kit/farmtest"
+	"gavel/internal/testkit/farmfiles"
+	"gavel/internal/testkit/farmtest"
 	"gavel/raftfsm/build"
 )
 

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
-	"gavel/lab/kit/farmtest"
+	"gavel/internal/testkit/farmtest"
 )
 
 // completions returns what a shell gets when TAB is pressed after args, without descriptions,

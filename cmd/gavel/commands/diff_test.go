@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"gavel/api/client"
-	"gavel/lab/kit/farmtest"
+	"gavel/internal/testkit/farmtest"
 	"gavel/verify/diff"
 )
 

@@ -19,8 +19,8 @@ import (
 	"gavel/cmd/gavel/commands"
 	"gavel/cmd/gavel/operate"
 	"gavel/cmd/gavel/proof"
-	"gavel/lab/kit/farmtest"
-	"gavel/lab/kit/files"
+	"gavel/internal/testkit/farmtest"
+	"gavel/internal/testkit/files"
 )
 
 // A result can be challenged with the files beside its bundle, or with only a provenance. Keys

@@ -11,10 +11,10 @@ import (
 	"gavel/api/client"
 	"gavel/api/client/farmdir"
 	"gavel/api/client/upload"
-	"gavel/lab/kit/farmfiles"
-	"gavel/lab/kit/farmtest"
-	"gavel/lab/kit/files"
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/farmfiles"
+	"gavel/internal/testkit/farmtest"
+	"gavel/internal/testkit/files"
+	"gavel/internal/testkit/part"
 )
 
 func TestFarmIsNoDirectoryToBuild(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 
 	"gavel/api/client"
 	"gavel/cmd/gavel/commands"
-	"gavel/lab/kit/farmtest"
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/farmtest"
+	"gavel/internal/testkit/part"
 	"gavel/verify/keys"
 )
 

@@ -20,7 +20,7 @@ import (
 	"gavel/cmd/gavel/commands"
 	"gavel/cmd/gavel/founding"
 	"gavel/internal/format"
-	"gavel/lab/kit/farmtest"
+	"gavel/internal/testkit/farmtest"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )

@@ -9,7 +9,7 @@ import (
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/commands"
-	"gavel/lab/kit/farmtest"
+	"gavel/internal/testkit/farmtest"
 )
 
 // Every listed command has a manual page with the text of --help. Paragraphs flow, and

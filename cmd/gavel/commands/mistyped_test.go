@@ -14,9 +14,9 @@ import (
 	"gavel/cmd/gavel/builds"
 	"gavel/cmd/gavel/commands"
 	"gavel/cmd/gavel/founding"
-	"gavel/lab/kit/farmfiles"
-	"gavel/lab/kit/farmtest"
-	"gavel/lab/kit/typedtest"
+	"gavel/internal/testkit/farmfiles"
+	"gavel/internal/testkit/farmtest"
+	"gavel/internal/testkit/typedtest"
 	"gavel/raftfsm/build"
 	"gavel/verify/typed"
 )

@@ -8,7 +8,7 @@ import (
 
 	"gavel/api/client"
 	"gavel/cmd/gavel/market"
-	"gavel/lab/kit/farmtest"
+	"gavel/internal/testkit/farmtest"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )

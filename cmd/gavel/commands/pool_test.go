@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"gavel/api/client"
-	"gavel/lab/kit/farmtest"
+	"gavel/internal/testkit/farmtest"
 	"gavel/raftfsm/build"
 )
 

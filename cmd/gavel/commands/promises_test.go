@@ -13,7 +13,7 @@ import (
 
 	"gavel/api/client"
 	"gavel/cmd/gavel/commands"
-	"gavel/lab/kit/promised"
+	"gavel/internal/testkit/promised"
 	"gavel/raftfsm/build"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/lab/kit/farmtest"
-	"gavel/lab/kit/files"
+	"gavel/internal/testkit/farmtest"
+	"gavel/internal/testkit/files"
 )
 
 // "make all" once ended with status 127 and nothing said why.

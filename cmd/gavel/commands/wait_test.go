@@ -10,9 +10,9 @@ import (
 	"testing"
 
 	"gavel/api/client"
-	"gavel/lab/kit/farmtest"
-	"gavel/lab/kit/files"
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/farmtest"
+	"gavel/internal/testkit/files"
+	"gavel/internal/testkit/part"
 )
 
 // Somebody with a key of their own submits, waits, and reads the results of their builds.

@@ -8,7 +8,7 @@ import (
 
 	"gavel/api/client"
 	"gavel/cmd/gavel/proof"
-	"gavel/lab/kit/farmtest"
+	"gavel/internal/testkit/farmtest"
 )
 
 // Two witnesses could once run in one directory, and neither knew what the other had signed.

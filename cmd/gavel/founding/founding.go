@@ -21,7 +21,7 @@ import (
 	"gavel/api/seal"
 	"gavel/coordinator"
 	"gavel/internal/format"
-	"gavel/lab/kit/cheat"
+	"gavel/internal/testkit/cheat"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"

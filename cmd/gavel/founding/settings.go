@@ -19,7 +19,7 @@ import (
 	"gavel/api/refusal"
 	"gavel/coordinator/retention"
 	"gavel/daemon"
-	"gavel/lab/kit/cheat"
+	"gavel/internal/testkit/cheat"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/verify/typed"

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"gavel/lab/kit/cheat"
+	"gavel/internal/testkit/cheat"
 	"gavel/worker"
 )
 

@@ -17,7 +17,7 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/founding"
 	"gavel/cmd/gavel/market"
-	"gavel/lab/kit/cheat"
+	"gavel/internal/testkit/cheat"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/sandbox"

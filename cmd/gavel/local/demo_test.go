@@ -18,7 +18,7 @@ import (
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/market"
-	"gavel/lab/kit/files"
+	"gavel/internal/testkit/files"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/lab/kit/samples"
+	"gavel/internal/testkit/samples"
 	"gavel/raftfsm/escrow"
 )
 

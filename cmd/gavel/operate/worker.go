@@ -12,7 +12,7 @@ import (
 	"gavel/cmd/gavel/joining"
 	"gavel/daemon"
 	"gavel/internal/format"
-	"gavel/lab/kit/cheat"
+	"gavel/internal/testkit/cheat"
 	"gavel/verify/typed"
 	"gavel/worker"
 )

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"gavel/internal/testkit/farmtest"
+	"gavel/internal/testkit/part"
 	"gavel/lab"
-	"gavel/lab/kit/farmtest"
-	"gavel/lab/kit/part"
 )
 
 func TestLabMechanisms(t *testing.T) {

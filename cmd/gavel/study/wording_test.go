@@ -9,9 +9,9 @@ import (
 
 	"gavel/api/client"
 	"gavel/cmd/gavel/commands"
+	"gavel/internal/testkit/farmtest"
+	"gavel/internal/testkit/part"
 	"gavel/lab/cases"
-	"gavel/lab/kit/farmtest"
-	"gavel/lab/kit/part"
 )
 
 // These are the laboratory's texts beside its numbers. Each of them was once wrong or missing.

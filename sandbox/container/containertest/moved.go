@@ -8,8 +8,8 @@ package containertest
 import (
 	"testing"
 
-	"gavel/lab/kit/containertest"
-	"gavel/lab/kit/sandboxtest"
+	"gavel/internal/testkit/containertest"
+	"gavel/internal/testkit/sandboxtest"
 	"gavel/sandbox"
 )
 

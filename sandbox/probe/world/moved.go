@@ -6,7 +6,7 @@
 package world
 
 import (
-	"gavel/lab/kit/probe/world"
+	"gavel/internal/testkit/probe/world"
 )
 
 // Deprecated: use those of gavel/lab/kit/probe/world.

@@ -6,7 +6,7 @@
 package audittest
 
 import (
-	"gavel/lab/kit/audittest"
+	"gavel/internal/testkit/audittest"
 )
 
 // Deprecated: use those of gavel/lab/kit/audittest.

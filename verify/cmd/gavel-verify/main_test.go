@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/lab/kit/audittest"
-	"gavel/lab/kit/part"
+	"gavel/internal/testkit/audittest"
+	"gavel/internal/testkit/part"
 )
 
 // The program needs nothing of the farm's own: no network of coordinators, no

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/lab/kit/registry"
+	"gavel/internal/testkit/registry"
 )
 
 // program needs a crate of each kind.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/lab/kit/registry"
+	"gavel/internal/testkit/registry"
 )
 
 // Whatever a lock file has in it, its crates have names that are safe in paths and URLs.

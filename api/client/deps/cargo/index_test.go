@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/lab/kit/registry"
+	"gavel/internal/testkit/registry"
 )
 
 // pack packs one file as the whole of a crate.

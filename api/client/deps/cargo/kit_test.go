@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"gavel/api/client/deps/fetch"
-	"gavel/lab/kit/registry"
+	"gavel/internal/testkit/registry"
 )
 
 // at is where the builds of these tests have CARGO_HOME.

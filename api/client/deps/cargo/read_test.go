@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/lab/kit/registry"
+	"gavel/internal/testkit/registry"
 )
 
 func read(t *testing.T, dir string, locks ...string) (map[string]string, map[string]string, []string) {

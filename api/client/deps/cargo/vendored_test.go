@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/lab/kit/registry"
+	"gavel/internal/testkit/registry"
 )
 
 const vendor = "[source.crates-io]\nreplace-with = 'vendored-sources'\n[source.vendored-sources]\ndirectory = 'vendor'\n"

@@ -13,8 +13,8 @@ import (
 	"golang.org/x/mod/module"
 
 	"gavel/api/client/deps/fetch"
-	"gavel/lab/kit/files"
-	"gavel/lab/kit/registry"
+	"gavel/internal/testkit/files"
+	"gavel/internal/testkit/registry"
 )
 
 // project writes files, and has the go command's settings name nothing of this machine.

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/lab/kit/files"
-	"gavel/lab/kit/typedtest"
+	"gavel/internal/testkit/files"
+	"gavel/internal/testkit/typedtest"
 )
 
 // The lock files were written by npm 9.2 and 10.8.

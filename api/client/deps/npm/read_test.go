@@ -14,8 +14,8 @@ import (
 	"testing"
 
 	"gavel/api/client/deps/fetch"
-	"gavel/lab/kit/files"
-	"gavel/lab/kit/registry"
+	"gavel/internal/testkit/files"
+	"gavel/internal/testkit/registry"
 )
 
 const at = "/build/deps/npm"

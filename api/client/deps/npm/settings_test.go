@@ -10,8 +10,8 @@ import (
 	"testing"
 	"unicode/utf8"
 
-	"gavel/lab/kit/files"
-	"gavel/lab/kit/typedtest"
+	"gavel/internal/testkit/files"
+	"gavel/internal/testkit/typedtest"
 )
 
 // alone makes a home and a project with files in them, and hides this machine's own settings.

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"gavel/api/client/deps/fetch"
-	"gavel/lab/kit/files"
-	"gavel/lab/kit/typedtest"
+	"gavel/internal/testkit/files"
+	"gavel/internal/testkit/typedtest"
 )
 
 // shown writes versions of Python as 3.9, 3.9+ or 3.9-3.11.

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/lab/kit/files"
-	"gavel/lab/kit/registry"
+	"gavel/internal/testkit/files"
+	"gavel/internal/testkit/registry"
 )
 
 // pip installs a project of many kinds of packages with what Read gives, and nothing else.

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"gavel/api/client/deps/fetch"
-	"gavel/lab/kit/files"
-	"gavel/lab/kit/registry"
+	"gavel/internal/testkit/files"
+	"gavel/internal/testkit/registry"
 )
 
 // projects are on the index of these tests.

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/lab/kit/files"
-	"gavel/lab/kit/typedtest"
+	"gavel/internal/testkit/files"
+	"gavel/internal/testkit/typedtest"
 )
 
 // ownSettings has a test run without the settings of whoever runs it, and returns their home.

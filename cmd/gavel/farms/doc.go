@@ -1,4 +1,0 @@
-// Package farms tests whole farms: honest and dishonest ones, their markets, and what is left after
-// kills. It has no code of its own, and nothing imports it. Its tests have the tag itest, as each
-// starts many processes.
-package farms

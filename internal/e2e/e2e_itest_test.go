@@ -1,0 +1,324 @@
+//go:build itest
+
+package e2e
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+
+	"gavel/api/client"
+	"gavel/internal/testkit/cheat"
+	"gavel/internal/testkit/farmtest"
+	"gavel/internal/testkit/part"
+)
+
+// slow takes long enough to be killed in the middle of.
+const slow = "sleep 2; mkdir -p out; echo hello > out/hello\n"
+
+const (
+	startStake   = 5_000_000_000
+	startCredits = 10_000_000_000
+)
+
+// A forger wins with a low bid, is found out, and loses its stake. Its requester pays nothing
+// and gets the output of the honest workers.
+func playForgerIsSlashed(t *testing.T) {
+	t.Parallel()
+	f := farmtest.New(t, "--coordinators", "1", "--misbehave", "8=forge")
+	r := f.Submit(farmtest.Honest).Report(client.ExitDone)
+	if r.Verdict != "judged" || r.Winner != "worker-8" || *r.Payment != 0 || len(r.Panel) != 5 || len(r.Attestations) != 8 {
+		t.Errorf("report: %+v", r)
+	}
+	if !strings.Contains(r.Reason, "out/") || !strings.Contains(r.Reason, "byte") {
+		t.Errorf("the difference is not explained: %s", r.Reason)
+	}
+	code, said, stderr := farmtest.Call(t.Context(), "diff", r.Build, "--farm", f.Dir)
+	if code != client.ExitFailed || !strings.Contains(said, "one byte differs") || !strings.Contains(said, "worker-8") {
+		t.Errorf("gavel diff: %d\n%s%s", code, said, stderr)
+	}
+	for _, seat := range slices.Concat(r.Validators, r.Panel) {
+		if !seat.Agreed {
+			t.Errorf("an honest seat is said to differ: %+v", seat)
+		}
+	}
+	if a := f.Account("worker-8"); a.Stake >= startStake {
+		t.Errorf("the forger keeps its stake: %+v", a)
+	}
+	if a := f.Account("requester"); a.Available != startCredits-1_100_000-2_000_000-100_000 {
+		t.Errorf("the requester paid otherwise than for any build: %+v", a)
+	}
+	to := t.TempDir()
+	if code, _, stderr := farmtest.Call(t.Context(), "download", r.Build, "--farm", f.Dir, "-o", to); code != client.ExitDone {
+		t.Fatalf("download: %s", stderr)
+	}
+	if content, err := os.ReadFile(to + "/out/hello"); string(content) != "hello\n" {
+		t.Errorf("served %q, %v", content, err)
+	}
+}
+
+// A validator loses its stake if it commits to a result that it did not build, or if its
+// opening cannot be decrypted. The result does not change.
+func playDishonestValidators(t *testing.T) {
+	t.Parallel()
+	for _, kind := range []string{cheat.Lazy, cheat.Garble} {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			f := farmtest.New(t, "--coordinators", "1", "--misbehave", "8="+kind)
+			r := f.Involving(t, "worker-8")
+			if r.Verdict != "judged" || r.Winner != "worker-1" || *r.Payment != 1_200_000 {
+				t.Errorf("report: %+v", r)
+			}
+			if a := f.Account("worker-8"); a.Stake >= startStake {
+				t.Errorf("it keeps its stake: %+v", a)
+			}
+		})
+	}
+}
+
+// A copier commits to a guess. For a new action the guess is wrong, and a right guess does no
+// harm.
+func playCopierGainsNothing(t *testing.T) {
+	t.Parallel()
+	f := farmtest.New(t, "--coordinators", "1", "--misbehave", "8=copy")
+	r := f.Involving(t, "worker-8")
+	if len(r.Outputs) != 2 || r.Winner != "worker-1" || *r.Payment != 1_200_000 {
+		t.Errorf("report: %+v", r)
+	}
+	if a := f.Account("worker-8"); r.Verdict == "judged" && a.Stake >= startStake {
+		t.Errorf("it keeps its stake: %+v", a)
+	}
+}
+
+// A winner that withholds its outputs is not needed: a validator delivers them.
+func playWithheldOutputsComeFromAnother(t *testing.T) {
+	t.Parallel()
+	f := farmtest.New(t, "--coordinators", "1", "--misbehave", "1=withhold")
+	if r := f.Submit(farmtest.Honest).Report(client.ExitDone); r.Verdict != "agreed" || r.Winner != "worker-1" || len(r.Outputs) != 2 || len(r.Attestations) != 3 {
+		t.Errorf("report: %+v", r)
+	}
+	f.Balanced()
+}
+
+// If a winner dies at its start, the next bidder builds, and the winner pays the extra cost.
+func playCrashedWinnerIsSucceeded(t *testing.T) {
+	t.Parallel()
+	f := farmtest.New(t, "--coordinators", "1", "--misbehave", "1=crash")
+	r := f.Submit(farmtest.Honest).Report(client.ExitDone)
+	if r.Verdict != "agreed" || r.Winner != "worker-2" || *r.Payment != 1_300_000 {
+		t.Errorf("report: %+v", r)
+	}
+	if a := f.Account("requester"); a.Available != startCredits-1_300_000+100_000-2_000_000-100_000 {
+		t.Errorf("the requester: %+v", a)
+	}
+	if text := f.Said.String(); strings.Count(text, "worker-1 (pid") != 1 {
+		t.Errorf("gavel up said %q of the death", text)
+	}
+}
+
+// kill -9 of the leader, of the winner and of a validator in the middle of a
+// build: it settles, exactly once, without an error at the requester.
+func TestKillsInTheMiddleOfABuild(t *testing.T) {
+	t.Parallel()
+	running := func(r *client.Report) bool { return r.State == "running" }
+	validating := func(r *client.Report) bool { return r.State == "validating" && len(r.Validators) > 0 }
+	type death struct {
+		name   string
+		when   func(*client.Report) bool
+		victim func(*farmtest.Farm, *client.Report) string
+	}
+	for _, c := range part.Some(t, 2, []death{
+		{"leader while the winner builds", running, func(f *farmtest.Farm, _ *client.Report) string { return f.Leader() }},
+		{"leader while others validate", validating, func(f *farmtest.Farm, _ *client.Report) string { return f.Leader() }},
+		{"winner", running, func(_ *farmtest.Farm, r *client.Report) string { return r.Winner }},
+		{"validator", validating, func(_ *farmtest.Farm, r *client.Report) string { return r.Validators[0].Worker }},
+	}) {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			f := farmtest.New(t)
+			s := f.Submit(slow)
+			victim := c.victim(f, f.Until(s.ID(), c.when))
+			f.Kill(victim)
+			r := s.Report(client.ExitDone)
+			if r.Verdict != "agreed" || r.Winner == victim || len(r.Validators) != 2 {
+				t.Errorf("%s was killed: %+v", victim, r)
+			}
+			for _, v := range r.Validators {
+				if v.Worker == victim || !v.Agreed {
+					t.Errorf("%s was killed: %+v", victim, r.Validators)
+				}
+			}
+			// Once: fees, price and refund add up to one build's.
+			if a := f.Account("requester"); a.Available < startCredits-3_600_000 || a.Available > startCredits-3_000_000 {
+				t.Errorf("the build cost %d micro-credits", startCredits-a.Available)
+			}
+			checkClusterAgrees(t, f)
+			f.Submit(farmtest.Honest).Report(client.ExitDone)
+			f.Balanced()
+		})
+	}
+}
+
+// All processes are killed at once, and gavel up starts again in the same directory.
+// Everything that the farm accepted is there, and running builds go on.
+func TestKillsOfEverything(t *testing.T) {
+	t.Parallel()
+	for name, killAll := range map[string]bool{"every process": true, "gavel up alone": false} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := farmtest.New(t)
+			before := f.Submit(farmtest.Honest).Report(client.ExitDone)
+			s := f.Submit(slow)
+			f.Until(s.ID(), func(r *client.Report) bool { return r.State == "running" })
+			nodes := f.File().Nodes
+			if err := f.Up.Process.Kill(); err != nil {
+				t.Fatal(err)
+			}
+			for _, n := range nodes {
+				if killAll {
+					_ = syscall.Kill(n.PID, syscall.SIGKILL) // up's death may have been quicker
+				}
+			}
+			_ = f.Up.Wait() // killed
+			f.Start()
+			if r := s.Report(client.ExitDone); r.Verdict != "agreed" {
+				t.Errorf("the build under way: %+v", r)
+			}
+			after := new(client.Report)
+			f.Ask(after, "status", before.Build)
+			if after.Verdict != before.Verdict || *after.Payment != *before.Payment || !slices.Equal(after.Outputs, before.Outputs) {
+				t.Errorf("acknowledged %+v, after the restart %+v", before, after)
+			}
+			f.Balanced()
+			checkClusterAgrees(t, f)
+		})
+	}
+}
+
+// The farm notices that a build embeds the time, and punishes nobody for it.
+func TestTimeEmbeddingBuild(t *testing.T) {
+	t.Parallel()
+	f := farmtest.New(t, "--coordinators", "1")
+	r := f.Submit("date +%s.%N > when; tar -cf out when").Report(client.ExitUnverified)
+	if r.Verdict != "non-deterministic" || !strings.Contains(r.Reason, "out differs at byte") || len(r.Attestations) != 3 {
+		t.Errorf("report: %+v", r)
+	}
+	if !strings.Contains(r.Reason, "Likely why: out → when: timestamp") {
+		t.Errorf("no cause is named: %s", r.Reason)
+	}
+	page := filepath.Join(t.TempDir(), "why.html")
+	code, said, stderr := farmtest.Call(t.Context(), "diff", r.Build[:12], "--farm", f.Dir, "--html", page)
+	if code != client.ExitFailed || strings.Count(said, "when (tar member") != 2 || !strings.Contains(said, "timestamp, line 1: ") {
+		t.Errorf("gavel diff of three results: %d\n%s%s", code, said, stderr)
+	}
+	if html, err := os.ReadFile(page); err != nil || !strings.Contains(string(html), "seconds since 1970") {
+		t.Errorf("the page: %v\n%s", err, html)
+	}
+	if r := f.Submit("date +%s.%N > out", "--on-unverified", "warn").Report(client.ExitDone); r.Verdict != "non-deterministic" {
+		t.Errorf("report: %+v", r)
+	}
+	for _, a := range f.Balanced().Accounts {
+		if a.Role == "worker" && a.Stake != startStake {
+			t.Errorf("%s lost stake", a.Name)
+		}
+	}
+}
+
+// Each way in which a command fails is agreed upon, and named.
+func TestFailingCommands(t *testing.T) {
+	t.Parallel()
+	f := farmtest.New(t, "--coordinators", "1")
+	for name, c := range map[string]struct {
+		script, status, says string
+		flags                []string
+	}{
+		"timeout":        {"sleep 100", "timeout", "--timeout", []string{"--timeout", "1s"}},
+		"memory":         {"head -c 400000000 /dev/zero | tail -c 399999999 > out", "out-of-memory", "--memory", []string{"--memory", "64MiB"}},
+		"missing output": {"true", "missing-output", "did not make an --output", nil},
+		"no command":     {"exec no-such-command", "exited", "status 127", nil},
+	} {
+		r := f.Submit(c.script, c.flags...).Report(client.ExitFailed)
+		if r.Verdict != "agreed" || r.Status != c.status || !strings.Contains(r.Reason, c.says) {
+			t.Errorf("%s: %+v", name, r)
+		}
+	}
+	f.Balanced()
+}
+
+// Several builds at once settle each for itself.
+func TestManyBuildsAtOnce(t *testing.T) {
+	t.Parallel()
+	f := farmtest.New(t)
+	var all []*farmtest.Submission
+	for range 6 {
+		all = append(all, f.Submit(farmtest.Honest))
+	}
+	seen := make(map[string]bool)
+	for _, s := range all {
+		r := s.Report(client.ExitDone)
+		if r.Verdict != "agreed" || seen[r.Build] {
+			t.Errorf("report: %+v", r)
+		}
+		seen[r.Build] = true
+	}
+	f.Balanced()
+}
+
+// A build that waits for an award can be withdrawn, and then costs at most the auctioneer's fee.
+func TestCancel(t *testing.T) {
+	t.Parallel()
+	f := farmtest.New(t, "--coordinators", "1")
+	// No worker bids so little, so the build waits through many auctions.
+	s := f.Submit(farmtest.Honest, "--max-price", "0.5")
+	id := s.ID()
+	for code, stderr := client.ExitUsage, ""; code != client.ExitDone; { // refused only in the moment between two auctions' ends
+		if code, _, stderr = farmtest.Call(t.Context(), "cancel", id, "--farm", f.Dir); code != client.ExitDone {
+			r := new(client.Report)
+			if f.Ask(r, "status", id); r.State == "settled" {
+				if r.Verdict != "no-bids" {
+					t.Fatalf("cannot be cancelled: %s: %+v", stderr, r)
+				}
+				s.Report(client.ExitUnverified)
+				return
+			}
+		}
+	}
+	if r := s.Report(client.ExitUnverified); r.Verdict != "cancelled" {
+		t.Errorf("report: %+v", r)
+	}
+	if a := f.Account("requester"); a.Available < startCredits-100_000 {
+		t.Errorf("the cancelled build cost %d micro-credits", startCredits-a.Available)
+	}
+}
+
+// dockerImage is a Docker image made of this machine's busybox.
+var dockerImage = sync.OnceValues(func() (string, error) {
+	out, err := exec.Command("sh", "../../testdata/images/busybox.sh").Output()
+	return strings.TrimSpace(string(out)), err
+})
+
+// With an engine, the same verdicts come from containers.
+func playDockerFarm(t *testing.T) {
+	t.Parallel()
+	id, err := dockerImage()
+	if err != nil {
+		t.Fatalf("making an image: %v", err)
+	}
+	f := farmtest.New(t, "--sandbox", "docker", "--misbehave", "8=forge")
+	if r := f.Submit(farmtest.Honest, "--image", id).Report(client.ExitDone); r.Verdict != "judged" || r.Winner != "worker-8" {
+		t.Errorf("report: %+v", r)
+	}
+	if r := f.Submit("cat /proc/uptime > out; date >> out; cat /proc/sys/kernel/random/uuid >> out", "--image", id).Report(client.ExitUnverified); r.Verdict != "non-deterministic" {
+		t.Errorf("report: %+v", r)
+	}
+	code, _, stderr := farmtest.Call(t.Context(), "submit", "--farm", f.Dir, "--output", "out", t.TempDir(), "--", "true")
+	if code != client.ExitUsage || !strings.Contains(stderr, "offers host") {
+		t.Errorf("the host's root from a Docker farm: %d %s", code, stderr)
+	}
+	f.Balanced()
+}

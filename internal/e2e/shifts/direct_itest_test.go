@@ -1,0 +1,280 @@
+//go:build itest
+
+package shifts
+
+import (
+	"encoding/hex"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+
+	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
+	"google.golang.org/grpc/codes"
+
+	"gavel/api"
+	"gavel/api/client"
+	"gavel/cas"
+	"gavel/internal/testkit/farmtest"
+	"gavel/raftfsm/wire"
+	"gavel/verify/keys"
+)
+
+const directly = "gavel direct answer of "
+
+// told is the answer to a script that writes the file out.
+type told struct {
+	action *repb.Digest
+	result *repb.ActionResult
+	worker string // if it is a direct answer
+}
+
+func (a told) out() *repb.Digest { return a.result.OutputFiles[0].Digest }
+
+// script has the farm run a script. It returns false after an error.
+func (r *remote) script(t *testing.T, script string) (a told, ok bool) {
+	t.Helper()
+	command, err := r.put(t.Context(), &repb.Command{OutputPaths: []string{"out"}, Arguments: []string{"/bin/sh", "-c", script}})
+	if err == nil {
+		a.action, err = r.put(t.Context(), &repb.Action{CommandDigest: command, InputRootDigest: r.root})
+	}
+	var answer *repb.ExecuteResponse
+	if err == nil {
+		answer, err = r.run(t.Context(), a.action)
+	}
+	if err != nil || answer.Status.GetCode() != 0 || len(answer.Result.OutputFiles) != 1 {
+		t.Errorf("%s: %v %v", script, err, answer)
+		return a, false
+	}
+	a.result = answer.Result
+	if worker, direct := strings.CutPrefix(a.result.ExecutionMetadata.Worker, directly); direct {
+		a.worker = worker
+	}
+	return a, true
+}
+
+// direct repeats a script until it has a direct answer.
+func (r *remote) direct(t *testing.T, script string) (a told) {
+	t.Helper()
+	n := 0
+	farmtest.Eventually(t, func() bool {
+		n++
+		var ok bool
+		if a, ok = r.script(t, fmt.Sprintf("%s; : %d", script, n)); !ok {
+			t.FailNow()
+		}
+		return a.worker != ""
+	}, "%s gets no direct answer", script)
+	return a
+}
+
+// round runs as many actions at once as there are workers, and returns the answers that worker-4 has given directly.
+func (r *remote) round(t *testing.T, name string) (forged []told) {
+	t.Helper()
+	var mu sync.Mutex
+	var all sync.WaitGroup
+	for i := range 4 {
+		all.Go(func() {
+			text := fmt.Sprint(name, "-", i)
+			a, ok := r.script(t, "sleep 0.05; printf "+text+" >out")
+			if ok && (a.out().Hash == cas.Of([]byte(text)).Hash) == (a.worker == "worker-4") {
+				t.Errorf("%s has the output %s from %q", text, a.out().Hash, a.result.ExecutionMetadata.Worker)
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			if a.worker == "worker-4" {
+				forged = append(forged, a)
+			}
+		})
+	}
+	if all.Wait(); t.Failed() {
+		t.FailNow()
+	}
+	return forged
+}
+
+// misled returns the first direct answer of worker-4.
+func (r *remote) misled(t *testing.T) (forged []told) {
+	t.Helper()
+	n := 0
+	farmtest.Eventually(t, func() bool {
+		n++
+		forged = r.round(t, fmt.Sprint("r", n))
+		return len(forged) > 0
+	}, "worker-4 gives no direct answer")
+	return forged
+}
+
+func confirm(t *testing.T, f *farmtest.Farm, flags ...string) (found client.Confirmed) {
+	t.Helper()
+	code, text, stderr := farmtest.Call(t.Context(), append([]string{"confirm", "--farm", f.Dir, "--key", filepath.Join(f.Dir, "keys", "local"), "--json"}, flags...)...)
+	if err := json.Unmarshal([]byte(text), &found); err != nil || code != min(len(found.Fallen), client.ExitFailed) {
+		t.Fatalf("gavel confirm ends with %d: %s%s (%v)", code, text, stderr, err)
+	}
+	return found
+}
+
+// Honest direct answers hold, whatever their actions do, and reach the cache with a verdict.
+func TestDirectAnswersHold(t *testing.T) {
+	f := farmtest.New(t, "--private", "--direct", "--verify", "50%", "--workers", "4", "--coordinators", "3")
+	r := dial(t, f.File().Endpoints[0])
+	small := r.direct(t, "echo said; printf small >out")
+	if small.out().Hash != cas.Of([]byte("small")).Hash || string(small.result.StdoutRaw) != "said\n" {
+		t.Errorf("the answer is %v", small.result)
+	}
+	large := r.direct(t, "head -c 3000000 /dev/zero >out") // more than comes with an answer
+	if large.out().Hash != cas.Of(make([]byte, 3_000_000)).Hash {
+		t.Errorf("the answer is %v", large.result)
+	}
+	for _, a := range []told{small, large, r.direct(t, "date +%N >out"), r.direct(t, "date +%s >out")} {
+		if copied, err := r.copy(t.Context(), a.out()); err != nil || copied.Status.GetCode() != 0 || copied.Result.OutputFiles[0].Digest.SizeBytes != 2*a.out().SizeBytes {
+			t.Errorf("a copy of %v: %v %v", a.out(), err, copied)
+		}
+	}
+	// All workers have a file of another account in their caches. Its digest is not enough to read it.
+	for range 3 {
+		f.SubmitFiles("cp secret out", map[string]string{"secret": "of the requester"}).Report(client.ExitDone)
+	}
+	if stolen, err := r.copy(t.Context(), cas.Of([]byte("of the requester")).Proto()); err != nil || stolen.Status.GetCode() != int32(codes.FailedPrecondition) {
+		t.Errorf("a copy of another account's file: %v %v", err, stolen)
+	}
+	if a, ok := r.script(t, ": >out; exit 3"); ok && (a.worker != "" || a.result.ExitCode != 3) {
+		t.Errorf("a failure is told as %v, want it with a verdict", a.result)
+	}
+	if found := confirm(t, f); len(found.Fallen) > 0 || !found.Early || found.Unchecked == 0 {
+		t.Errorf("gavel confirm says %+v", found)
+	}
+	for _, a := range []told{small, large} {
+		cached, err := r.results.GetActionResult(t.Context(), &repb.GetActionResultRequest{ActionDigest: a.action})
+		if err != nil || cached.OutputFiles[0].Digest.Hash != a.out().Hash || strings.HasPrefix(cached.ExecutionMetadata.Worker, directly) {
+			t.Errorf("the cache has %v (%v), want the result of a build", cached, err)
+		}
+	}
+	f.Audits()
+}
+
+// A worker tells the client one thing and the farm another. gavel confirm names it with what it has signed, and what
+// was built with that. It is not asked again.
+func TestMisleadingAnswersAreNamed(t *testing.T) {
+	f := farmtest.New(t, "--private", "--direct", "--workers", "4", "--coordinators", "3", "--misbehave", "4=mislead")
+	r := dial(t, f.File().Endpoints[1]) // gavel confirm may ask any other
+	forged := r.misled(t)
+	copied, err := r.copy(t.Context(), forged[0].out())
+	if err != nil {
+		t.Fatal(err)
+	}
+	refused := strings.Contains(copied.Status.GetMessage(), "did not confirm")
+	found := confirm(t, f)
+	named, heirs := 0, 0
+	for _, x := range found.Fallen {
+		switch {
+		case x.With == "out" && x.Direct == nil:
+			heirs++
+		case x.Direct != nil && x.Direct.Worker == "worker-4" && x.Build != "":
+			signedBy(t, f, x.Direct)
+			if x.Command[2] == "cat in in >out" { // the copy was forged too
+				heirs++
+			} else {
+				named++
+			}
+		default:
+			t.Errorf("%+v fell", x)
+		}
+	}
+	if named != len(forged) || heirs > 1 || heirs == 0 != refused {
+		t.Errorf("%d answers were forged, and a copy was refused: %v; named are %+v", len(forged), refused, found.Fallen)
+	}
+	if again, err := r.copy(t.Context(), forged[0].out()); err != nil || !strings.Contains(again.Status.GetMessage(), "did not confirm") && !again.CachedResult {
+		t.Errorf("an action builds on a refuted answer: %v %v", err, again)
+	}
+	if text := f.Cli(client.ExitFailed, "confirm", "--key", filepath.Join(f.Dir, "keys", "local")); !strings.Contains(text, "worker-4 gave Bazel a result that this build does not have") {
+		t.Errorf("gavel confirm says %s", text)
+	}
+	for i := range 5 {
+		if more := r.round(t, fmt.Sprint("later", i)); len(more) > 0 {
+			t.Fatal("worker-4 is asked again")
+		}
+	}
+	f.Audits()
+}
+
+// signedBy checks that the named worker has signed an answer.
+func signedBy(t *testing.T, f *farmtest.Farm, a *client.DirectAnswer) {
+	t.Helper()
+	var c struct {
+		Key string `json:"key_file"`
+	}
+	farmtest.ReadJSON(t, filepath.Join(f.Dir, a.Worker, a.Worker+".json"), &c)
+	if !filepath.IsAbs(c.Key) {
+		c.Key = filepath.Join(f.Dir, a.Worker, c.Key)
+	}
+	key, err := keys.Load(t.Context(), c.Key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	raw := func(text string) []byte {
+		b, err := hex.DecodeString(text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return b
+	}
+	farm, err := client.ConnectKey(t.Context(), f.Dir, filepath.Join(f.Dir, "keys", "local"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer farm.Close()
+	signed := api.DirectAnswerBytes(farm.Cluster(), [32]byte(raw(a.WorkerID)), [32]byte(raw(a.Action)), [32]byte(raw(a.Manifest)))
+	if err := wire.VerifySignature(key.Public, signed, raw(a.Signature)); err != nil {
+		t.Errorf("%+v: %v", a, err)
+	}
+}
+
+var keep = flag.String("keep", "", "write the farm whose coordinator was killed to this `FILE`, a .tar.xz for testdata/released/direct")
+
+// A coordinator dies right after an answer. gavel confirm says so, and after the next start the answer is checked,
+// even without --direct.
+func TestDirectAnswersOutliveTheirCoordinator(t *testing.T) {
+	flags := []string{"--private", "--direct", "--workers", "4", "--coordinators", "3", "--misbehave", "4=mislead"}
+	if *keep != "" {
+		flags = append(flags, "--listen", "127.0.0.1:8620") // no other test has these ports
+	}
+	f := farmtest.New(t, flags...)
+	forged := dial(t, f.File().Endpoints[0]).misled(t)
+	f.Kill("coordinator-1")
+	code, _, stderr := farmtest.Call(t.Context(), "confirm", "--farm", f.Dir, "--key", filepath.Join(f.Dir, "keys", "local"))
+	if code == client.ExitDone || !strings.Contains(stderr, "coordinator-1 does not say which of its direct answers held") {
+		t.Errorf("gavel confirm ends with %d: %s", code, stderr)
+	}
+	f.Stop()
+	if *keep != "" {
+		if out, err := exec.Command("tar", "--numeric-owner", "-cJf", *keep, "-C", filepath.Dir(f.Dir), "farm").CombinedOutput(); err != nil {
+			t.Fatalf("%v: %s", err, out)
+		}
+	}
+	f.StartWith("--direct=false")
+	if found := confirm(t, f); len(found.Fallen) != len(forged) || found.Fallen[0].Direct.Worker != "worker-4" || found.Fallen[0].Build == "" {
+		t.Errorf("%d answers were forged; named are %+v", len(forged), found.Fallen)
+	}
+}
+
+// A farm that an earlier release left with direct answers and no verdicts about them has them built.
+func TestReleasedDirectAnswersAreConfirmed(t *testing.T) {
+	archives, err := filepath.Glob(filepath.Join(farmtest.Root(t), "testdata", "released", "direct", "*.tar.xz"))
+	if err != nil || len(archives) == 0 {
+		t.Fatalf("no farm with direct answers (%v)", err)
+	}
+	for _, archive := range archives {
+		f := farmtest.Unpack(t, archive)
+		found := confirm(t, f, "--since", "1000h")
+		if len(found.Fallen) == 0 || found.Fallen[0].Direct.Worker != "worker-4" || found.Fallen[0].Build == "" {
+			t.Errorf("%s: named are %+v, want the answer of worker-4", archive, found.Fallen)
+		}
+		f.Audits()
+		f.Stop()
+	}
+}

@@ -1,0 +1,240 @@
+//go:build itest
+
+package window
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/chromedp/cdproto/input"
+	"github.com/chromedp/cdproto/network"
+	"github.com/chromedp/chromedp"
+
+	"gavel/internal/testkit/audittest"
+	"gavel/internal/testkit/farmtest"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+	checking "gavel/verify/page"
+	"gavel/verify/tlog"
+)
+
+const maxCheckerBytes = 4_000_000 // of the page as it is sent
+
+func succeed(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// checked waits for the end of a check, which must have this state and say these things. It returns the
+// report in the form that the commands print.
+func (b *tab) checked(state string, says ...string) string {
+	b.t.Helper()
+	b.until(`document.querySelector("#result[data-state]")`)
+	got := eval[string](b, `new Promise(done => {
+		const look = () => result.dataset.state !== "busy" && done(result.dataset.state);
+		new MutationObserver(look).observe(result, {attributes: true});
+		look();
+	})`)
+	text := eval[string](b, `result.innerText`)
+	if got != state || slices.ContainsFunc(says, func(s string) bool { return !strings.Contains(text, s) }) {
+		b.t.Fatalf("the check ended as %s, want %s and %q:\n%s", got, state, says, text)
+	}
+	return eval[string](b, `delete result.dataset.state,
+		[...report.querySelectorAll("p, h3, li")].map(e => (e.matches("li") ? "  - " : "") + e.textContent + "\n").join("")`)
+}
+
+// saysAs compares a report of the page with what a command prints.
+func saysAs(t testing.TB, report string, args ...string) {
+	t.Helper()
+	if _, want, stderr := farmtest.Call(t.Context(), args...); strings.TrimSpace(report) != strings.TrimSpace(want) {
+		t.Errorf("the page says\n%s\nbut gavel %s says\n%s%s", report, args[0], want, stderr)
+	}
+}
+
+// serveLog serves the checking page beside a log with builds of all lanes and verdicts, after the changes.
+func serveLog(t testing.TB, o audittest.Options, changes ...func(testing.TB, *audittest.Served)) (address, dir string) {
+	t.Helper()
+	_, err := checking.Bytes()
+	succeed(t, err)
+	w, err := audittest.New(o)
+	succeed(t, err)
+	log, err := w.Serve()
+	succeed(t, err)
+	for _, change := range changes {
+		change(t, log)
+	}
+	dir = t.TempDir()
+	succeed(t, log.Write(dir))
+	mux := http.NewServeMux()
+	mux.Handle("/", tlog.Handler(dir))
+	mux.Handle("/check", checking.Handler())
+	server := httptest.NewServer(mux)
+	t.Cleanup(server.Close)
+	return server.URL, dir
+}
+
+// forgeLastDraw replaces the signature of the last draw of seats with the group's for another message.
+// Browsers check these signatures with arithmetic of their own.
+func forgeLastDraw(t testing.TB, log *audittest.Served) {
+	for i, entry := range slices.Backward(log.Entries) {
+		var batch build.Batch
+		if wire.Decode(entry.Data, &batch) != nil {
+			continue
+		}
+		for j := range batch.Commands {
+			m, draw := &batch.Commands[j], new(build.Beacon)
+			if m.Type == build.TypeBeacon && build.Code(entry.Codes[j]) == build.Done && wire.Decode(m.Payload, draw) == nil && draw.Purpose == build.PurposeSeats {
+				draw.Signature = log.World.GroupSign([]byte("another draw"))
+				m.Payload = wire.Encode(draw)
+				log.Entries[i].Data = wire.Encode(&batch)
+				log.Rechain()
+				succeed(t, log.Derive())
+				return
+			}
+		}
+	}
+	t.Fatal("the log has no draw of seats")
+}
+
+// changeByte changes one byte of the first file that matches. It returns the file's name, and a function
+// that changes the byte back.
+func changeByte(t *testing.T, pattern string) (name string, undo func()) {
+	t.Helper()
+	paths, _ := filepath.Glob(pattern)
+	if len(paths) == 0 {
+		t.Fatalf("no file matches %s", pattern)
+	}
+	flip := func() {
+		raw, err := os.ReadFile(paths[0])
+		succeed(t, err)
+		raw[len(raw)/2] ^= 1
+		succeed(t, os.WriteFile(paths[0], raw, 0o644))
+	}
+	flip()
+	return filepath.Base(paths[0]), sync.OnceFunc(flip)
+}
+
+func (s *scene) proofIsChecked(t *testing.T) {
+	_, err := checking.Bytes()
+	succeed(t, err)
+	b := s.loggedIn(t)
+	b.open(s.url + "/build/" + s.agreed)
+	b.press(`a[href^="/check#build="]`, "")
+	b.checked("good", "verified: build "+s.agreed, "of the log, under a checkpoint", "the summary agrees with the transcript",
+		"signed a provenance for it", "claimed by the signers:", "that the genesis belongs to the farm you mean")
+	size := eval[int](b, `performance.getEntriesByType("navigation")[0].encodedBodySize`)
+	if t.Logf("the page was sent in %d bytes", size); size == 0 || size >= maxCheckerBytes {
+		t.Errorf("want less than %d: see SMALL in the Makefile", maxCheckerBytes)
+	}
+	b.controlsHaveNames("a result")
+	b.press("#cluster", strings.Repeat("0", 64))
+	b.press("#check-build button", "")
+	b.checked("bad", "NOT verified", "another farm's")
+	eval[string](b, fmt.Sprintf(`cluster.value = %q`, markupLine))
+	b.press("#check-build button", "")
+	b.checked("unusable", markupLine)
+	b.staysText()
+}
+
+func (s *scene) changedLogIsNamed(t *testing.T) {
+	b := newTab(t, s.browser)
+	name, undo := changeByte(t, filepath.Join(s.farm.Dir, "coordinator-1", "tlog", "vsa", s.agreed+"*"))
+	defer undo()
+	farmtest.Eventually(t, func() bool {
+		_, out, _ := farmtest.Call(t.Context(), "audit", "--fresh", "--url", s.url)
+		return strings.Contains(out, name)
+	}, "the farm did not publish the build's epoch")
+	b.open(s.url + "/check#audit")
+	b.checked("bad", "DEVIATIONS", "vsa/"+name)
+	undo()
+	b.press("#check-audit button", "")
+	b.checked("good", "nothing deviates")
+	b.shows("#count", " leaves, ")
+
+	// This log stands still, so the page must say exactly what the command says.
+	address, dir := serveLog(t, audittest.Options{Seed: 8}, forgeLastDraw)
+	name, _ = changeByte(t, filepath.Join(dir, "transcript", "*"))
+	changeByte(t, filepath.Join(dir, "tile", "entries", "*", "*"))
+	eval[string](b, fmt.Sprintf(`document.querySelector("#farm").value = %q`, address))
+	b.press("#check-audit button", "")
+	saysAs(t, b.checked("bad", "transcript/"+name, "tile/", "(beacon) signature"), "audit", "--fresh", "--url", address)
+}
+
+func (s *scene) savedPageChecks(t *testing.T) {
+	answer, err := http.Get(s.url + "/check")
+	succeed(t, err)
+	defer func() { _ = answer.Body.Close() }()
+	served, err := io.ReadAll(answer.Body)
+	succeed(t, err)
+	if written, err := checking.Bytes(); err != nil || !slices.Equal(served, written) {
+		t.Fatalf("the farm serves another page than gavel-verify writes: %v", err)
+	}
+	dir := t.TempDir()
+	saved, file, other := filepath.Join(dir, checking.FileName), filepath.Join(dir, "binary"), filepath.Join(dir, markupName)
+	for path, content := range map[string][]byte{saved: served, file: []byte("a\x00b"), other: []byte("a\x00c")} {
+		succeed(t, os.WriteFile(path, content, 0o644))
+	}
+	parts, _ := filepath.Glob(filepath.Join(s.farm.Dir, "attestations", s.agreed, "*"))
+	if len(parts) == 0 {
+		t.Fatal("gavel submit saved no attestations")
+	}
+
+	b := newTab(t, s.browser)
+	b.setOffline(true)
+	b.open("file://" + saved)
+	if eval[bool](b, fmt.Sprintf(`fetch(%q).then(() => true, () => false)`, s.url+"/checkpoint")) {
+		t.Fatal("the tab is not offline")
+	}
+	b.do(chromedp.SetUploadFiles(chromedp.CSS("#choose"), append(parts, file)))
+	b.shows("#held", "binary")
+	b.press("#check-files button", "")
+	saysAs(t, "verified: "+file+"\n"+b.checked("good", "verified: binary"), "verify", filepath.Join(filepath.Dir(parts[0]), "summary.sigstore.json"), file)
+	b.drop(other)
+	b.checked("bad", "NOT verified: "+markupName, "no subject has")
+	b.staysText()
+	worker := parts[slices.IndexFunc(parts, func(p string) bool {
+		return strings.HasPrefix(filepath.Base(p), "worker-") && strings.HasSuffix(p, ".pub")
+	})]
+	b.press("#forget", "")
+	b.do(chromedp.SetUploadFiles(chromedp.CSS("#choose"), []string{worker, strings.TrimSuffix(worker, ".pub") + ".sigstore.json"}))
+	b.shows("#held", ".pub")
+	b.drop(file)
+	b.checked("genuine", "genuine, but only its signer's word: binary")
+
+	// With a network, and without a login, it checks what the log shows of a build.
+	b.setOffline(false)
+	b.press("#farm", s.url)
+	b.press("#build-id", s.agreed)
+	if report := b.checked("good", "their statements are not at hand"); strings.Contains(report, "signed a provenance for it") {
+		t.Errorf("a stranger got the workers' statements:\n%s", report)
+	}
+}
+
+func (b *tab) setOffline(offline bool) {
+	b.t.Helper()
+	_, err := chromedp.Call(b.ctx, network.EmulateNetworkConditionsByRule, network.EmulateNetworkConditionsByRuleParams{
+		MatchedNetworkConditions: []*network.Conditions{{Offline: offline, DownloadThroughput: -1, UploadThroughput: -1}},
+	})
+	succeed(b.t, err)
+}
+
+// drop drags a file onto the page.
+func (b *tab) drop(path string) {
+	b.t.Helper()
+	for _, step := range []input.DispatchDragEventType{"dragEnter", "dragOver", "drop"} {
+		_, err := chromedp.Call(b.ctx, input.DispatchDragEvent, input.DispatchDragEventParams{
+			Type: step, X: 20, Y: 20, Data: &input.DragData{Items: []*input.DragDataItem{}, Files: []string{path}, DragOperationsMask: 1},
+		})
+		succeed(b.t, err)
+	}
+}

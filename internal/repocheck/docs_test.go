@@ -1,0 +1,109 @@
+package repocheck
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+var (
+	// goFile is a file that a page names by its path in the repository.
+	goFile = regexp.MustCompile("`([a-z0-9_]+(?:/[a-zA-Z0-9_.-]+)*\\.go)`")
+	// pageLink is a link to another page or file.
+	pageLink = regexp.MustCompile(`\]\(([^)#:]+)(?:#[^)]*)?\)`)
+	quoted   = regexp.MustCompile("`([A-Za-z.]+)`")
+)
+
+// Pages name files and functions where a reader goes on. Each must be there, or a colleague
+// who follows a page is lost at once.
+func TestDocsNameWhatIsThere(t *testing.T) {
+	pages, err := filepath.Glob("docs/*.md")
+	if err != nil || len(pages) == 0 {
+		t.Fatal("no pages", err)
+	}
+	for _, page := range append(pages, "README.md") {
+		raw, err := os.ReadFile(page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		code := false
+		for n, line := range strings.Split(string(raw), "\n") {
+			if strings.HasPrefix(line, "```") {
+				code = !code
+			}
+			if code {
+				continue
+			}
+			for _, m := range pageLink.FindAllStringSubmatch(line, -1) {
+				if _, err := os.Stat(filepath.Join(filepath.Dir(page), m[1])); err != nil {
+					t.Errorf("%s:%d links to %s: %v", page, n+1, m[1], err)
+				}
+			}
+			for _, m := range goFile.FindAllStringSubmatch(line, -1) {
+				if !strings.Contains(m[1], "/") {
+					continue // beside a directory that the text names
+				}
+				if _, err := os.Stat(m[1]); err != nil {
+					t.Errorf("%s:%d names %s: %v", page, n+1, m[1], err)
+				}
+			}
+			// In a table the functions of a file stand in the cell behind it.
+			if cells := strings.Split(line, "|"); len(cells) == 5 && goFile.MatchString(cells[2]) {
+				file := goFile.FindStringSubmatch(cells[2])[1]
+				there := functionsOf(t, file)
+				for _, m := range quoted.FindAllStringSubmatch(cells[3], -1) {
+					if !there[m[1]] {
+						t.Errorf("%s:%d: %s has no function %s", page, n+1, file, m[1])
+					}
+				}
+			}
+		}
+	}
+}
+
+// functionsOf are the functions and methods of a file, these as Type.Method.
+func functionsOf(t *testing.T, file string) map[string]bool {
+	t.Helper()
+	syntax, err := parser.ParseFile(token.NewFileSet(), file, nil, parser.SkipObjectResolution)
+	if err != nil {
+		t.Errorf("%v", err)
+		return nil
+	}
+	there := map[string]bool{}
+	for _, d := range syntax.Decls {
+		f, ok := d.(*ast.FuncDecl)
+		if !ok {
+			continue
+		}
+		name := f.Name.Name
+		if f.Recv != nil {
+			of := f.Recv.List[0].Type
+			if star, ok := of.(*ast.StarExpr); ok {
+				of = star.X
+			}
+			if id, ok := of.(*ast.Ident); ok {
+				name = id.Name + "." + name
+			}
+		}
+		there[name] = true
+	}
+	return there
+}
+
+// A newcomer's first command compiles for minutes, so it says that before it begins.
+func TestMakeSaysThatItCompiles(t *testing.T) {
+	raw, err := os.ReadFile("Makefile")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{"\ndemo: compiling ", `@test -e bin/gavel || echo "Fetching and compiling `, `@test -e bin/tested || echo "Fetching and compiling `} {
+		if !strings.Contains(string(raw), want) {
+			t.Errorf("the Makefile has no %q", want)
+		}
+	}
+}

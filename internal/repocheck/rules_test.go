@@ -1,0 +1,301 @@
+package repocheck
+
+import (
+	"fmt"
+	"go/ast"
+	"strings"
+)
+
+// room is what the packages under one directory may import. Paths match whole
+// elements from the left; the standard library is open to all but the pure rooms.
+type room struct {
+	dir     string
+	inside  []string // rooms of this module, besides its own
+	outside []string // modules of others; anything means any
+}
+
+var (
+	pureLeaves = []string{"raftfsm/wire", "raftfsm/escrow", "raftfsm/draw", "raftfsm/auction", "internal/assurance", "raftfsm/build"}
+	leaves     = append([]string{"raftfsm/beacon"}, pureLeaves...)
+	anything   = []string{""}
+	isolation  = []string{"golang.org/x/sys", "github.com/opencontainers", "github.com/containerd/cgroups", "github.com/moby/sys"}
+	protocol   = []string{"google.golang.org/grpc", "google.golang.org/protobuf"}
+)
+
+// rooms is the table of rooms in docs/ARCHITECTURE.md. A package belongs to the
+// longest directory that holds it.
+var rooms = []room{
+	{"cmd/gavel", anything, anything},
+	// The program of docs/CLIENT.md, as a user writes it.
+	{"docs/examples", []string{"api"}, nil},
+	// The contract's commands are canonical records of the leaves, and its client
+	// and the mapping of REAPI actions serve requesters and workers alike.
+	{"api", append([]string{"internal/assured", "cas", "verify/attest"}, pureLeaves...), append([]string{"github.com/bazelbuild/remote-apis"}, protocol...)},
+	// What a program does with a farm; it knows neither coordinator nor worker.
+	{"api/client", append([]string{"internal/assured", "api", "cas", "verify", "raftfsm", "sandbox"}, leaves...), append([]string{"github.com/opencontainers/go-digest", "golang.org/x/sys"}, protocol...)},
+	{"api/client/upload", append([]string{"api", "cas", "verify", "sandbox", "internal/gitconfig"}, leaves...), nil},
+	{"internal/gitconfig", []string{"verify/typed"}, []string{"github.com/go-git/gcfg"}},
+	// REAPI's operations and the details of its errors are Google's messages.
+	{"api/execution", append([]string{"internal/assured", "api", "cas"}, pureLeaves...), append([]string{"github.com/bazelbuild/remote-apis", "google.golang.org/genproto", "cloud.google.com/go/longrunning"}, protocol...)},
+	// What lock files name is downloaded and checked as the tools do it. Go's own package hashes
+	// modules, and a parser of the shell's language finds the tools that a script starts.
+	{"api/client/deps", []string{"api", "cas", "verify"}, []string{"golang.org/x/mod", "mvdan.cc/sh"}},
+	// Cargo's lock files, its settings and the Cargo.toml of crates are in TOML. Hosts in NO_PROXY are
+	// understood as net/http does.
+	{"api/client/deps/cargo", []string{"api/client/deps", "verify"}, []string{"github.com/pelletier/go-toml", "golang.org/x/net"}},
+	// Requirements files have options of a command line, versions and markers. Indexes answer in HTML,
+	// source archives say in TOML what builds them, and pip's cache is in MessagePack.
+	{"api/client/deps/python", []string{"api", "cas", "verify"}, []string{
+		"deps.dev/util", "github.com/hashicorp/go-msgpack", "github.com/kballard/go-shellquote", "github.com/pelletier/go-toml", "github.com/spf13/pflag", "golang.org/x/net",
+	}},
+	// It reads the files by which other tools know a project, and nothing of a farm.
+	{"api/client/project", []string{"api", "sandbox", "verify"}, []string{"golang.org/x/mod", "github.com/pelletier/go-toml", "github.com/tailscale/hujson", "mvdan.cc/sh"}},
+	{"api/stored", []string{"api", "cas", "sandbox"}, nil},
+	{"api/words", []string{"verify/diff"}, nil},
+	{"raftfsm", leaves, nil},
+	// Deals and shares are replicated, and what is replicated has one codec.
+	{"raftfsm/beacon", pureLeaves[:1], []string{"github.com/consensys/gnark-crypto"}},
+	{"raftfsm/wire", nil, nil},
+	{"raftfsm/escrow", pureLeaves[:1], nil},
+	{"raftfsm/draw", pureLeaves[:2], nil},
+	{"raftfsm/auction", pureLeaves[:3], nil},
+	{"internal/assurance", nil, nil},
+	{"internal/toolstamp", nil, []string{"golang.org/x/sys"}},
+	{"internal/assured", append([]string{"api/gavel"}, pureLeaves...), protocol},
+	{"internal/answers", []string{"raftfsm", "api", "coordinator/members", "coordinator/service", "internal/assurance", "internal/assured"}, append([]string{"go.etcd.io/bbolt"}, protocol...)},
+	{"internal/format", nil, nil},
+	{"internal/retry", nil, nil},
+	{"internal/durable", nil, nil},
+	{"internal/xz", nil, []string{"github.com/ulikunitz/xz"}},
+	{"internal/localuser", nil, []string{"golang.org/x/sys", "google.golang.org/grpc"}},
+	{"raftfsm/build", pureLeaves[:5], nil},
+	{"coordinator", []string{"raftfsm", "api", "cas", "daemon", "internal", "verify"}, anything},
+	{"worker", append([]string{"internal/toolstamp", "sandbox", "verify", "cas", "api", "daemon", "internal/format", "internal/watch"}, pureLeaves...), anything},
+	// What both of them are as processes; it knows no farm.
+	{"daemon", []string{"internal/watch", "daemon/metrics"}, []string{"golang.org/x/sys"}},
+	{"daemon/metrics", []string{"internal/watch"}, []string{"github.com/prometheus/client_golang"}},
+	{"internal/watch", nil, []string{"github.com/prometheus", "golang.org/x/net", "golang.org/x/sys"}},
+	{"sandbox", nil, isolation},
+	// The engine's client speaks its errors through containerd's module.
+	{"sandbox/docker", []string{"sandbox"}, append([]string{"github.com/docker", "github.com/containerd/errdefs"}, isolation...)},
+	// Layers and archives come packed by gzip, zstd or xz.
+	{"sandbox/image", []string{"sandbox", "internal/xz"}, append([]string{"github.com/google/go-containerregistry", "github.com/klauspost/compress"}, isolation...)},
+	{"cas", nil, append([]string{
+		"github.com/bazelbuild/remote-apis", "google.golang.org/genproto", "github.com/opencontainers/go-digest",
+		"github.com/klauspost/compress", "github.com/zeebo/blake3", "golang.org/x/sys",
+	}, protocol...)},
+	// AWS's credentials file is in the format INI.
+	{"cas/remote/s3", []string{"cas"}, []string{"github.com/minio/minio-go", "gopkg.in/ini.v1"}},
+	// Verifying a draw means verifying the beacon; the rest is signatures, attestations and log proofs.
+	// Its keys may be encrypted, and a passphrase is asked for on a terminal.
+	{"verify", leaves, []string{
+		"github.com/sigstore", "github.com/in-toto/attestation", "github.com/secure-systems-lab/go-securesystemslib",
+		"github.com/cyberphone/json-canonicalization", "github.com/transparency-dev", "github.com/opencontainers/go-digest",
+		"golang.org/x/mod", "golang.org/x/crypto", "golang.org/x/term", "google.golang.org/protobuf",
+	}},
+	// What the log says follows from what Apply leaves, and an audit runs the state
+	// machine itself: a second one would have to be audited against the first.
+	{"verify/evidence", append([]string{"raftfsm", "verify"}, leaves...), []string{"github.com/cyberphone/json-canonicalization"}},
+	{"verify/dossier", append([]string{"raftfsm", "verify"}, leaves...), nil},
+	{"verify/audit", append([]string{"raftfsm", "internal/format", "verify"}, leaves...), nil},
+	// The small program is all of verify/ and the state machine, and nothing else.
+	{"verify/cmd", append([]string{"raftfsm", "verify"}, leaves...), nil},
+	// It looks into archives; what verifies a bundle does not need to.
+	{"verify/diff", append([]string{"verify", "internal/xz"}, leaves...), []string{"github.com/klauspost/compress"}},
+	{"lab", leaves, anything},
+	// What a coalition can gain is played on the state machine itself.
+	{"lab/attack", append([]string{"raftfsm"}, leaves...), nil},
+	{"lab/reapi", append([]string{"sandbox", "cas/flow"}, leaves...), anything},
+	// Test kits: each may import what it tests, and kitFinding says who may import them.
+	{"internal/testkit/part", nil, nil},
+	{"internal/testkit/issuertest", nil, nil},
+	{"internal/testkit/typedtest", nil, nil},
+	{"internal/testkit/ports", nil, nil},
+	{"internal/testkit/publictool", []string{"internal/testkit/ports"}, nil},
+	{"internal/testkit/sandboxtest", []string{"sandbox", "internal/testkit/part"}, isolation},
+	{"internal/testkit/containertest", []string{"sandbox", "internal/testkit/sandboxtest"}, isolation},
+	// It attacks every runner, so its driver knows them all.
+	{"internal/testkit/probe", []string{"sandbox"}, isolation},
+	{"internal/testkit/audittest", append([]string{"raftfsm", "verify"}, leaves...), nil},
+	{"internal/testkit/cheat", append([]string{"worker", "api"}, pureLeaves...), nil},
+	// These start farms, or write what one is made of.
+	{"internal/testkit/farmtest", anything, anything},
+	{"internal/testkit/farmfiles", anything, nil},
+	{"internal/testkit/sim", anything, anything},
+	{"internal/testkit/samples", anything, nil},
+	{"internal/testkit/mirrortest", []string{"coordinator", "cas", "raftfsm/build"}, protocol},
+	{"internal/testkit/files", nil, nil},
+	{"internal/testkit/promised", nil, nil},
+	{"internal/testkit/promtext", nil, []string{"github.com/prometheus"}},
+	{"internal/testkit/registry", nil, []string{"golang.org/x/mod"}}, // modules have a hash of their own
+	// Only tests are here: of whole farms, and of the repository.
+	{"internal/e2e", nil, nil},
+	{"internal/repocheck", nil, nil},
+	// The kits' old places, which hold their old names alone.
+	{"sandbox/sandboxtest", []string{"sandbox", "internal/testkit"}, nil},
+	{"sandbox/container/containertest", []string{"sandbox", "internal/testkit"}, nil},
+	{"sandbox/probe", []string{"sandbox", "internal/testkit"}, nil},
+	{"verify/audit/audittest", []string{"internal/testkit"}, nil},
+	{"verify/publictool", []string{"internal/testkit"}, nil},
+	{"lab/kit", anything, nil},
+	// It reads what people write, wherever they write it.
+	{"verify/typed", nil, nil},
+}
+
+// common rooms are open to all but the state machine, which has no clock and no disk.
+var common = []string{"internal/retry", "internal/durable"}
+
+// kits are the test kits, and the old places of those that moved.
+var kits = []string{"internal/testkit", "lab/kit", "sandbox/sandboxtest", "sandbox/container/containertest", "sandbox/probe", "verify/audit/audittest", "verify/publictool"}
+
+// reserved modules are imported in one room only, whatever else a room may import.
+var reserved = map[string]string{
+	"github.com/docker/docker":               "sandbox/docker",
+	"github.com/google/go-containerregistry": "sandbox/image",
+	"github.com/minio/minio-go":              "cas/remote/s3",
+}
+
+// caches is the library of bounded caches, which all but the pure rooms, the state machine and verify may import.
+const caches = "github.com/hashicorp/golang-lru/v2"
+
+// pureStandard is all of the standard library that a pure room may import: no
+// clock, randomness, I/O, goroutine, and no maps.Keys, whose order is random.
+// Signatures are only verified there: making one needs a source of randomness.
+var pureStandard = []string{
+	"bytes", "cmp", "crypto/ecdsa", "crypto/ed25519", "crypto/elliptic", "crypto/sha256", "crypto/sha512", "encoding/base64", "encoding/binary", "encoding/hex",
+	"errors", "fmt", "hash", "math", "math/big", "math/bits", "path", "slices", "sort", "strconv", "strings", "unicode", "unicode/utf8",
+}
+
+// under tells whether path is dir or below it.
+func under(path, dir string) bool {
+	return dir == "" || path == dir || strings.HasPrefix(path, dir+"/")
+}
+
+func underAny(path string, dirs []string) bool {
+	for _, dir := range dirs {
+		if under(path, dir) {
+			return true
+		}
+	}
+	return false
+}
+
+// roomOf is the rule that dir falls under.
+func roomOf(dir string) (found room, ok bool) {
+	for _, r := range rooms {
+		if under(dir, r.dir) && (!ok || len(r.dir) > len(found.dir)) {
+			found, ok = r, true
+		}
+	}
+	return found, ok
+}
+
+func isPure(r room) bool {
+	for _, leaf := range pureLeaves {
+		if r.dir == leaf {
+			return true
+		}
+	}
+	return false
+}
+
+// kitFinding says what is wrong with an import of a test kit, or "": tests and kits
+// import them, and cmd the one whose workers cheat, to show what a farm does about it.
+// Tests are not asked.
+func kitFinding(r room, inner string) string {
+	if !underAny(inner, kits) || underAny(r.dir, kits) || under(r.dir, "cmd") && inner == "internal/testkit/cheat" {
+		return ""
+	}
+	return fmt.Sprintf("%s may not import %s, a test kit", r.dir, inner)
+}
+
+// importFinding says what is wrong with one import of a package in dir, or "".
+func importFinding(r room, path string) string {
+	if inner, ok := strings.CutPrefix(path, "gavel/"); ok {
+		if what := kitFinding(r, inner); what != "" {
+			return what
+		}
+		switch owner, known := roomOf(inner); {
+		case under(inner, "cmd") && !under(r.dir, "cmd") && !under(r.dir, "internal/testkit"):
+			return "nobody but kits imports cmd"
+		case known && owner.dir == r.dir, underAny(inner, r.inside), owner.dir == "verify/typed" && !isPure(r):
+			return ""
+		case underAny(inner, common) && !isPure(r) && !under(r.dir, "raftfsm"):
+			return ""
+		}
+		return fmt.Sprintf("%s may not import %s", r.dir, inner)
+	}
+	if first, _, _ := strings.Cut(path, "/"); !strings.Contains(first, ".") {
+		if isPure(r) && !underExactly(path, pureStandard) {
+			return fmt.Sprintf("a pure room may not import %s", path)
+		}
+		return ""
+	}
+	for module, owner := range reserved {
+		if under(path, module) && r.dir != owner {
+			return fmt.Sprintf("only %s may import %s", owner, module)
+		}
+	}
+	if under(path, caches) && !isPure(r) && !underAny(r.dir, []string{"raftfsm", "verify"}) {
+		return ""
+	}
+	if !underAny(path, r.outside) {
+		return fmt.Sprintf("%s may not import %s", r.dir, path)
+	}
+	return ""
+}
+
+func underExactly(path string, list []string) bool {
+	for _, p := range list {
+		if p == path {
+			return true
+		}
+	}
+	return false
+}
+
+// deterministicFindings are what may not occur where every replica must compute
+// the same: clocks, randomness and floats; in a pure room also goroutines,
+// channels and output.
+func deterministicFindings(file *ast.File, pure bool, report func(ast.Node, string)) {
+	ast.Inspect(file, func(n ast.Node) bool {
+		switch n := n.(type) {
+		case *ast.ImportSpec:
+			switch path := strings.Trim(n.Path.Value, `"`); path {
+			case "time", "math/rand", "math/rand/v2", "crypto/rand":
+				report(n, "clocks and randomness are inputs here, not imports: "+path)
+			}
+		case *ast.BasicLit:
+			if n.Kind.String() == "FLOAT" || n.Kind.String() == "IMAG" {
+				report(n, "floats differ between machines: "+n.Value)
+			}
+		case *ast.Ident:
+			switch n.Name {
+			case "float32", "float64", "complex64", "complex128":
+				report(n, "floats differ between machines: "+n.Name)
+			}
+		case *ast.SelectorExpr:
+			selectorFinding(n, pure, report)
+		case *ast.GoStmt, *ast.ChanType, *ast.SelectStmt:
+			if pure {
+				report(n, "goroutines and channels have no place in a pure room")
+			}
+		}
+		return true
+	})
+}
+
+func selectorFinding(n *ast.SelectorExpr, pure bool, report func(ast.Node, string)) {
+	of, ok := n.X.(*ast.Ident)
+	if !ok {
+		return
+	}
+	name := n.Sel.Name
+	bound := strings.HasPrefix(name, "MaxInt") || strings.HasPrefix(name, "MaxUint") || strings.HasPrefix(name, "MinInt")
+	if of.Name == "math" && !bound {
+		report(n, "floats differ between machines: math."+name)
+	}
+	if of.Name == "fmt" && pure && (strings.Contains(name, "rint") && !strings.HasPrefix(name, "Sprint") || strings.Contains(name, "Scan")) {
+		report(n, "a pure room does no I/O: fmt."+name)
+	}
+}
