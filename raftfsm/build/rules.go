@@ -101,6 +101,14 @@ const (
 	RuleMajorityDecides   = Rule(RulesAssured) // a majority decides in a private pool that has no panel left
 	RuleSuspension        = Rule(RulesAssured) // a private pool suspends a worker that is found guilty, or outvoted again and again
 	RuleMeteredByFarmTime = Rule(RulesAssured) // a metered pool pays a claimed time only as far as the farm's clock saw it
+
+	RuleIdleRebuilds = Rule(RulesAssured) // the rebuilds of a provisional build wait for idle time
+
+	RuleDirectBuilder = Rule(RulesAssured) // the worker that gave direct answers is the builder of their shift
+
+	RuleRowsCompared = Rule(RulesAssured) // a shift's results are compared row by row
+
+	RuleStandingOrders = Rule(RulesAssured) // coordinators submit under an account's standing order
 )
 
 // Has reports whether a version has a rule.

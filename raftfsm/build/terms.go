@@ -39,6 +39,12 @@ type Terms struct {
 	// Expect are digests of outputs that somebody else published, sorted by path. They do
 	// not affect the verdict. The evidence says whether the farm's result has them.
 	Expect []Expected
+	// Provisional says that the requester uses the builder's result before the verdict, so rebuilds may wait
+	// for idle time. Only in private pools, under RuleIdleRebuilds.
+	Provisional bool
+	// Builder, unless zero, is the worker that has run the shift's rows already, for direct answers. It is the
+	// builder without a draw. Only with Provisional, under RuleDirectBuilder.
+	Builder ID
 }
 
 // Expected is an output's published digest.
@@ -62,12 +68,7 @@ func (t *Terms) Code(c *wire.Coder) {
 	c.I64(&t.TimeoutMillis)
 	c.U64(&t.InputBytes)
 	c.I64((*int64)(&t.Reserve))
-	// A private pool's terms have no value function; every other has one.
-	valued := len(t.Value.Steps) > 0
-	c.Bool(&valued)
-	if valued {
-		t.Value.Code(c)
-	}
+	t.codeOptions(c)
 	c.I64((*int64)(&t.Budget))
 	c.I64((*int64)(&t.Priority))
 	c.U32(&t.Validators)
@@ -78,6 +79,38 @@ func (t *Terms) Code(c *wire.Coder) {
 	c.U32((*uint32)(&t.Vary))
 	c.Bool(&t.Cached)
 	wire.Records(c, &t.Expect, MaxExpected)
+}
+
+// The bits of the byte that says which optional parts terms have. Releases know only the first.
+const (
+	termsValued = 1 << iota // a private pool's terms have no value function; every other has one
+	termsProvisional
+	termsBuilder
+	termsKnown = 1<<iota - 1
+)
+
+func (t *Terms) codeOptions(c *wire.Coder) {
+	var has uint8
+	for i, set := range []bool{len(t.Value.Steps) > 0, t.Provisional, t.Builder != ID{}} {
+		if set {
+			has |= 1 << i
+		}
+	}
+	if c.U8(&has); has > termsKnown {
+		c.Refuse("bool is %d", has) // the words of the releases, which an old log may have as an outcome
+		return
+	}
+	if has&termsValued != 0 {
+		t.Value.Code(c)
+	}
+	if has&termsBuilder != 0 {
+		if c.Bytes32(&t.Builder); c.Err() == nil && t.Builder == (ID{}) {
+			c.Refuse("a builder of zeros is written by leaving it out")
+		}
+	}
+	if c.Decoding() {
+		t.Provisional = has&termsProvisional != 0
+	}
 }
 
 // MaxTimeoutMillis bounds a build's own timeout: a day.
