@@ -85,6 +85,11 @@ type Config struct {
 	// Secure refuses plain text from other machines, and never speaks it with them. Without it
 	// the node also serves programs of releases that knew no TLS, and other coordinators of them.
 	Secure bool `json:"secure,omitempty"`
+	// TLSCertificate and TLSKey are PEM files with the operator's certificate for other programs than
+	// gavel, such as Bazel. The node reads them again when they change. Without them such programs get
+	// self-signed.crt in Dir.
+	TLSCertificate string `json:"tls_certificate,omitempty"`
+	TLSKey         string `json:"tls_key,omitempty"`
 	// Peers are this node and the coordinators of the genesis. The addresses of those that joined
 	// later are in the farm state.
 	Peers []Peer `json:"peers"`
@@ -142,7 +147,7 @@ func LoadConfig(path string) (Config, error) {
 		return c, fmt.Errorf("reading configuration %s: %w", path, err)
 	}
 	base := filepath.Dir(path)
-	for _, p := range []*string{&c.Dir, &c.Farm, &c.Genesis, &c.SealKey, &c.Store, &c.LogFile, &c.LocalKey, &c.LocalLogKey} {
+	for _, p := range []*string{&c.Dir, &c.Farm, &c.Genesis, &c.SealKey, &c.Store, &c.LogFile, &c.LocalKey, &c.LocalLogKey, &c.TLSCertificate, &c.TLSKey} {
 		if *p != "" && *p != daemon.Stderr && !filepath.IsAbs(*p) && !(p == &c.Store && remote.Is(*p)) {
 			*p = filepath.Join(base, *p)
 		}
@@ -192,6 +197,12 @@ func (c *Config) validate() error {
 		if u, err := url.Parse(w.URL); w.Name == "" || w.Key == "" || err != nil || u.Host == "" {
 			return typed.At(fmt.Sprintf("witnesses[%d]", i), `is witness %q: want a "name", the file of a "key", and a "url" such as https://witness.example`, w.Name)
 		}
+	}
+	if c.TLSCertificate != "" && c.TLSKey == "" {
+		return typed.At("tls_certificate", `needs the file of its key in "tls_key"`)
+	}
+	if c.TLSKey != "" && c.TLSCertificate == "" {
+		return typed.At("tls_key", `needs the file of its certificate in "tls_certificate"`)
 	}
 	if remote.Is(c.Store) {
 		if _, err := remote.Parse(c.Store); err != nil {

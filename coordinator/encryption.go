@@ -1,15 +1,18 @@
 package coordinator
 
 import (
+	"cmp"
 	"crypto/tls"
 	"log/slog"
 	"net"
+	"path/filepath"
 
 	"google.golang.org/grpc"
 
 	"gavel/api"
 	"gavel/api/secure"
 	"gavel/coordinator/members"
+	"gavel/internal/tlsfiles"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
@@ -17,6 +20,7 @@ import (
 // encryption is how a node speaks to other machines.
 type encryption struct {
 	certificate *tls.Certificate
+	operator    *tlsfiles.Pair // nil if the operator has given no certificate
 	cluster     build.ID
 	keys        [][]byte // of the members of the genesis, in PKIX DER
 	only        bool     // plain text is for this machine
@@ -29,6 +33,11 @@ func newEncryption(c *Config, g *raftfsm.Genesis, signer api.Signer, log *slog.L
 		e.keys = append(e.keys, g.Coordinators[i].Key)
 	}
 	var err error
+	if c.TLSCertificate != "" {
+		if e.operator, err = tlsfiles.Open(c.TLSCertificate, c.TLSKey, log); err != nil {
+			return nil, err
+		}
+	}
 	e.certificate, err = secure.NewCertificate(e.cluster, signer)
 	return e, err
 }
@@ -39,6 +48,20 @@ func (e *encryption) door(p secure.Protocol, accept secure.Accept) *secure.Door 
 	d.Secure = e.only
 	d.Refused = func(from net.Addr, why error) { e.log.Warn("refuses a connection", "from", from.String(), "why", why) }
 	return d
+}
+
+// grpcDoor takes gRPC connections. Other programs than gavel get the operator's certificate, or else a
+// self-signed one that lasts. That one has no voucher, so its key on disk cannot speak for the node.
+func (e *encryption) grpcDoor(c *Config) (*secure.Door, error) {
+	d := e.door(secure.GRPC, nil)
+	if e.operator != nil {
+		d.Foreign = e.operator.Current
+		return d, nil
+	}
+	host, _, _ := net.SplitHostPort(c.self().Address) // validate has checked it
+	own, err := tlsfiles.SelfSigned(filepath.Join(c.Dir, "self-signed.crt"), filepath.Join(c.Dir, "self-signed.key"), cmp.Or(host, "localhost"), e.log)
+	d.Foreign = func() *tls.Certificate { return own }
+	return d, err
 }
 
 // plain reports that a connection to a coordinator is in plain text. It is nil if none may be.

@@ -253,6 +253,8 @@ func TestLoadConfigRefuses(t *testing.T) {
 		"unknown":                   func(m map[string]any) { m["colour"] = "red" },
 		"store":                     func(m map[string]any) { delete(m, "store") },
 		"among":                     func(m map[string]any) { m["name"] = "b" },
+		`in "tls_key"`:              func(m map[string]any) { m["tls_certificate"] = "c" },
+		`in "tls_certificate"`:      func(m map[string]any) { m["tls_key"] = "k" },
 		"HOST:PORT":                 func(m map[string]any) { m["peers"].([]any)[0].(map[string]any)["address"] = "h" },
 		`"peers" is 7, want a list`: func(m map[string]any) { m["peers"] = 7 },
 	} {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"strings"
 
 	"golang.org/x/net/netutil"
 
@@ -45,6 +46,10 @@ func (n *node) serveWeb() error {
 	}
 	// The log is public and signed, so even a secure farm serves it in plain text too.
 	door := secure.NewDoor(secure.HTTP, n.encryption.certificate, nil)
+	// With any other URL, gavel login --web prints the fingerprint of the coordinator's usual certificate.
+	if operator := n.encryption.operator; operator != nil && strings.HasPrefix(n.config.LogURL, "https:") {
+		door.Foreign = operator.Current
+	}
 	go func() {
 		if err := web.Serve(door.Listener(netutil.LimitListener(listener, maxHTTPConnections))); !errors.Is(err, http.ErrServerClosed) {
 			n.failed <- fmt.Errorf("serving the log: %w", err)

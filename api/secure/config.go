@@ -17,7 +17,7 @@ func base(p Protocol) *tls.Config {
 }
 
 // clientConfig is for the side that connects. It shows certificate, unless that is nil, to a server
-// that asks for one.
+// that asks for one. It must name no server and offer TLS 1.3 alone: see foreign.
 func clientConfig(p Protocol, certificate *tls.Certificate, accept Accept) *tls.Config {
 	c := base(p)
 	if certificate != nil {

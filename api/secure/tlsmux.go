@@ -24,6 +24,9 @@ type Door struct {
 	Secure bool
 	// Refused, unless nil, is told why a connection was refused, at most once a minute.
 	Refused func(from net.Addr, why error)
+	// Foreign, unless nil, returns the certificate for other programs than gavel, such as Bazel. They
+	// check names and authorities, so they refuse a coordinator's usual certificate.
+	Foreign func() *tls.Certificate
 
 	config *tls.Config
 	accept Accept
@@ -34,7 +37,9 @@ type Door struct {
 // NewDoor returns a Door that shows a certificate. If accept is not nil, callers in TLS must show a
 // certificate too, and be accepted. A connection of Accepted ends when its caller no longer is.
 func NewDoor(p Protocol, certificate *tls.Certificate, accept Accept) *Door {
-	return &Door{config: serverConfig(p, certificate, accept), accept: accept}
+	d := &Door{config: serverConfig(p, certificate, accept), accept: accept}
+	d.config.GetConfigForClient = d.configFor
+	return d
 }
 
 // open waits for a connection's first byte, and returns the connection as its two ends see it.

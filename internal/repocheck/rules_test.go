@@ -66,6 +66,7 @@ var rooms = []room{
 	{"internal/format", nil, nil},
 	{"internal/retry", nil, nil},
 	{"internal/durable", nil, nil},
+	{"internal/tlsfiles", nil, nil},
 	{"internal/xz", nil, []string{"github.com/ulikunitz/xz"}},
 	{"internal/localuser", nil, []string{"golang.org/x/sys", "google.golang.org/grpc"}},
 	{"raftfsm/build", pureLeaves[:5], nil},

@@ -217,6 +217,7 @@ func WriteConfigs(dir farmdir.Dir, s *Settings) error {
 			LocalKey: local, LocalLogKey: localLog, LocalVerifyPPM: s.VerifyPPM, LocalEarly: s.Early, LocalDirect: s.Direct,
 			Store: store, Mirror: s.Mirror, Retain: s.Retain, Secure: s.Secure, Peers: peers, LogFile: filepath.Join(d.Node(p.Name), "log"),
 			LogFormat: s.LogFormat, LogLevel: s.LogLevel, MetricsListen: s.metricsOf(i), MetricsRemote: s.MetricsRemote,
+			TLSCertificate: s.TLSCertificate, TLSKey: s.TLSKey,
 		}
 		if s.Everywhere() {
 			s.listenEverywhere(&c, i)

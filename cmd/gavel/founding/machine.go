@@ -28,6 +28,8 @@ type Machine struct {
 	Name   string
 	Listen string // HOST:PORT
 	Store  string // a directory or a service; empty is store in Dir
+
+	TLSCertificate, TLSKey string // as in Settings
 }
 
 // MachineNode names the key, the directory and the configuration of a Machine's coordinator.
@@ -56,7 +58,10 @@ func (m *Machine) Config() (*coordinator.Config, error) {
 	if err != nil {
 		return nil, refusal.Malformed("--store: %v", err)
 	}
-	s := &Settings{Coordinators: 1, Listen: m.Listen}
+	s := &Settings{Coordinators: 1, Listen: m.Listen, TLSCertificate: m.TLSCertificate, TLSKey: m.TLSKey}
+	if err := s.checkCertificate(); err != nil {
+		return nil, err
+	}
 	if err := s.ChoosePorts(); err != nil {
 		return nil, err
 	}
@@ -66,6 +71,7 @@ func (m *Machine) Config() (*coordinator.Config, error) {
 	c := &coordinator.Config{
 		Name: m.Name, Dir: MachineNode, Genesis: d.Genesis(), Key: d.Key(MachineNode), SealKey: d.Key(sealName(MachineNode)), ClusterKey: d.Key(farmdir.KeyCluster),
 		Store: store, Mirror: true, Secure: true, Prepared: true, Farm: ".", LogListen: Address(s.Host, s.LogPorts[0]),
+		TLSCertificate: s.TLSCertificate, TLSKey: s.TLSKey,
 		Peers: []coordinator.Peer{{Name: m.Name, Address: Address(s.Host, s.GRPCPorts[0]), RaftAddress: Address(s.Host, s.RaftPorts[0])}},
 	}
 	if s.Everywhere() {

@@ -62,6 +62,9 @@ type Settings struct {
 	// Secure has other machines speak TLS with the coordinators. Farms that earlier releases made are
 	// without it, and go on to serve programs of those releases.
 	Secure bool `json:"secure,omitempty"`
+	// TLSCertificate and TLSKey are the files of the operator's certificate for Bazel on other machines.
+	TLSCertificate string `json:"tls_certificate,omitempty"`
+	TLSKey         string `json:"tls_key,omitempty"`
 	// Mirror gives each coordinator a store of its own, so that other machines can join.
 	Mirror bool `json:"mirror,omitempty"`
 	// Listen is HOST:PORT as given by --listen. Host and the ports were chosen from it.
@@ -113,7 +116,7 @@ func (s *Settings) Validate() error {
 	if err := (daemon.Log{Format: s.LogFormat, Level: s.LogLevel}).Validate(); err != nil {
 		return refusal.Because(err)
 	}
-	if err := s.checkMetrics(); err != nil {
+	if err := cmp.Or(s.checkMetrics(), s.checkCertificate()); err != nil {
 		return err
 	}
 	if !s.Private && s.VerifyPPM != 0 {
@@ -237,6 +240,12 @@ func (s *Settings) Resume(dir farmdir.Dir, want *Settings, given func(flag strin
 	}
 	if given("metrics-remote") {
 		s.MetricsRemote = want.MetricsRemote
+	}
+	if given("tls-certificate") {
+		s.TLSCertificate = want.TLSCertificate
+	}
+	if given("tls-key") {
+		s.TLSKey = want.TLSKey
 	}
 	if given("listen") && want.Listen != s.Listen {
 		s.Listen, s.Host, s.GRPCPorts, s.RaftPorts, s.LogPorts = want.Listen, "", nil, nil, nil

@@ -83,6 +83,11 @@ says which it is. It looks again at each start.
                     + i - 1, and worker i the port + coordinators + i - 1. You
                     can change it at each start, and --log-format and
                     --log-level too
+  --tls-certificate with --tls-key: your certificate for Bazel on other
+                    machines. Coordinators read both files again when they
+                    change. They stay for later starts, until you set both to
+                    "". Without them Bazel needs a copy of
+                    D/coordinator-1/self-signed.crt
   --misbehave       makes worker N dishonest, to show what the farm does:
                     forge     bids low and changes what it built
                     copy      validates by guessing instead of building
@@ -128,6 +133,8 @@ says which it is. It looks again at each start.
 	f.BoolVar(&s.Direct, "direct", false, "with --private: as --early, and have idle workers run short actions at once")
 	f.BoolVar(&s.Mirror, "mirror", false, "give each coordinator its own copy of the store, for good, so that coordinators on other machines can join")
 	f.StringVar(&s.Listen, "listen", "127.0.0.1:7300", "`HOST:PORT` of the first coordinator; 0.0.0.0 stands for all addresses of this machine")
+	f.StringVar(&s.TLSCertificate, "tls-certificate", "", "the PEM `FILE` with your certificate and its chain, for Bazel on other machines")
+	f.StringVar(&s.TLSKey, "tls-key", "", "the PEM `FILE` with the key of --tls-certificate")
 	cli.LogFlags(c, &s.LogFormat, &s.LogLevel)
 	f.StringVar(&s.MetricsListen, "metrics-listen", "", "answer HTTP requests about the first coordinator on `HOST:PORT`, and about the others on the ports after it")
 	f.BoolVar(&s.MetricsRemote, "metrics-remote", false, "allow an address for --metrics-listen that other machines reach")

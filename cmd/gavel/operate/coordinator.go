@@ -53,6 +53,9 @@ The configuration is JSON:
     "listen": "",                  set these two if the addresses in "peers"
     "raft_listen": "",             are not addresses of this machine
     "secure": false,               true refuses plain text from other machines
+    "tls_certificate": "",         PEM files with your certificate for Bazel on
+    "tls_key": "",                 other machines, read again when they change;
+                                   default: DIR/self-signed.crt
     "log_file": "",                default: DIR/node.log; "-" is standard error
     "log_format": "text",          or "json"
     "log_level": "info",           or "debug", "warn", "error"

@@ -1,0 +1,28 @@
+package founding
+
+import (
+	"path/filepath"
+
+	"gavel/api/refusal"
+	"gavel/internal/tlsfiles"
+)
+
+// checkCertificate checks the files of --tls-certificate and --tls-key, and makes their paths absolute.
+// It keeps symbolic links, because a renewal may point them elsewhere.
+func (s *Settings) checkCertificate() (err error) {
+	if (s.TLSCertificate == "") != (s.TLSKey == "") {
+		return refusal.Malformed("--tls-certificate and --tls-key belong together: give both files, or set both to \"\"")
+	}
+	if s.TLSCertificate == "" {
+		return nil
+	}
+	for _, path := range []*string{&s.TLSCertificate, &s.TLSKey} {
+		if *path, err = filepath.Abs(*path); err != nil {
+			return err
+		}
+	}
+	if _, err := tlsfiles.Load(s.TLSCertificate, s.TLSKey); err != nil {
+		return refusal.Because(err)
+	}
+	return nil
+}

@@ -1,0 +1,110 @@
+package coordinator
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"log/slog"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/health/grpc_health_v1"
+
+	"gavel/api/secure"
+	"gavel/internal/testkit/ports"
+	"gavel/internal/tlsfiles"
+)
+
+// trusting is the TLS of a program that trusts the certificate in a file. It sends no name that is an IP address.
+func trusting(t *testing.T, file, name string) *tls.Config {
+	raw, err := os.ReadFile(file)
+	check(t, err)
+	c := &tls.Config{RootCAs: x509.NewCertPool(), ServerName: name}
+	c.RootCAs.AppendCertsFromPEM(raw)
+	return c
+}
+
+// call calls the first node over a new connection.
+func (c *cluster) call(with credentials.TransportCredentials) error {
+	conn, err := grpc.NewClient(c.endpoints()[0], grpc.WithTransportCredentials(with))
+	check(c.t, err)
+	defer conn.Close()
+	_, err = grpc_health_v1.NewHealthClient(conn).Check(c.t.Context(), &grpc_health_v1.HealthCheckRequest{})
+	return err
+}
+
+// fromAfar is the TLS of gavel's own programs on another machine. The address is not dialled.
+func (c *cluster) fromAfar() credentials.TransportCredentials {
+	return secure.Dialing("192.0.2.1:7300", secure.Only(c.genesis.Digest(), c.genesis.Coordinators[0].ID), nil)
+}
+
+func TestBazelGetsTheOperatorsCertificate(t *testing.T) {
+	c := newCluster(t, 1)
+	dir, config := t.TempDir(), &c.configs[0]
+	issue := func(name string) (certificate, key string) {
+		certificate, key = filepath.Join(dir, name+".crt"), filepath.Join(dir, name+".key")
+		_, err := tlsfiles.SelfSigned(certificate, key, "farm.example", slog.Default())
+		check(t, err)
+		return certificate, key
+	}
+	config.TLSCertificate, config.TLSKey = filepath.Join(dir, "first.crt"), filepath.Join(dir, "first.key")
+	if err := RunIn(t.Context(), *config, c.in); err == nil || !strings.Contains(err.Error(), "first.crt") {
+		t.Fatalf("a start without the files: %v", err)
+	}
+	issue("first")
+	config.LogListen = ports.Apart(t, 1)[0]
+	config.LogURL = "https://" + config.LogListen
+	c.start(0)
+	c.ready(0)
+
+	first := trusting(t, config.TLSCertificate, "farm.example")
+	old, newest := first.Clone(), first.Clone()
+	old.MaxVersion, newest.MinVersion = tls.VersionTLS12, tls.VersionTLS13
+	for who, with := range map[string]credentials.TransportCredentials{
+		"by name": credentials.NewTLS(first), "by address": credentials.NewTLS(trusting(t, config.TLSCertificate, "127.0.0.1")),
+		"TLS 1.2": credentials.NewTLS(old), "TLS 1.3": credentials.NewTLS(newest), "gavel": c.fromAfar(),
+	} {
+		if err := c.call(with); err != nil {
+			t.Errorf("%s: %v", who, err)
+		}
+	}
+	old.CipherSuites = []uint16{tls.TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA}
+	if err := c.call(credentials.NewTLS(old)); err == nil {
+		t.Error("a cipher in CBC mode is accepted")
+	}
+	browser := http.Client{Transport: &http.Transport{TLSClientConfig: first.Clone(), DisableKeepAlives: true}}
+	page, err := browser.Get(config.LogURL)
+	check(t, err)
+	check(t, page.Body.Close())
+
+	certificate, key := issue("second")
+	second := trusting(t, certificate, "farm.example")
+	check(t, os.Rename(certificate, config.TLSCertificate))
+	check(t, c.call(credentials.NewTLS(first)))
+	check(t, os.Rename(key, config.TLSKey))
+	check(t, c.call(credentials.NewTLS(second)))
+	check(t, c.call(c.fromAfar()))
+	if err := c.call(credentials.NewTLS(first)); err == nil {
+		t.Error("the first certificate is still served")
+	}
+}
+
+// A copy of the self-signed certificate still works after a restart.
+func TestBazelGetsALastingCertificate(t *testing.T) {
+	c := newCluster(t, 1)
+	var bazel *tls.Config
+	for range 2 {
+		c.start(0)
+		c.ready(0)
+		if bazel == nil {
+			bazel = trusting(t, filepath.Join(c.configs[0].Dir, "self-signed.crt"), "")
+		}
+		check(t, c.call(credentials.NewTLS(bazel)))
+		check(t, c.call(c.fromAfar()))
+		c.stops[0]()
+	}
+}

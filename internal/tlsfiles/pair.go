@@ -1,0 +1,117 @@
+// Package tlsfiles keeps a server's TLS certificate and its key in PEM files: an operator's own, or
+// self-signed ones. It never checks who has signed a certificate, because that is the client's job. A
+// Pair that has opened always has a certificate with the matching key, whatever happens to its files.
+package tlsfiles
+
+import (
+	"bytes"
+	"crypto/tls"
+	"encoding/pem"
+	"fmt"
+	"log/slog"
+	"os"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// maxFileBytes is far above a chain of certificates, which has a few KiB.
+const maxFileBytes = 1 << 20
+
+// Pair is a certificate that follows its files. It is safe for concurrent use.
+type Pair struct {
+	certificateFile, keyFile string
+	log                      *slog.Logger
+	good                     atomic.Pointer[tls.Certificate]
+
+	reading sync.Mutex
+	problem string // guarded by reading; the last one that was logged
+}
+
+// Open reads a certificate, which its chain may follow, and its key. Later problems go to log.
+func Open(certificateFile, keyFile string, log *slog.Logger) (*Pair, error) {
+	c, err := Load(certificateFile, keyFile)
+	if err != nil {
+		return nil, err
+	}
+	p := &Pair{certificateFile: certificateFile, keyFile: keyFile, log: log}
+	p.good.Store(c)
+	return p, nil
+}
+
+// Current reads the files and returns their certificate, or the last good one if they cannot be used.
+// Reading for each handshake costs about as much as its signature, and notices every kind of renewal.
+func (p *Pair) Current() *tls.Certificate {
+	if !p.reading.TryLock() { // so a disk that hangs holds up only one caller
+		return p.good.Load()
+	}
+	defer p.reading.Unlock()
+	last := p.good.Load()
+	c, err := Load(p.certificateFile, p.keyFile)
+	if err != nil {
+		if err.Error() != p.problem {
+			p.log.Warn("keeps the TLS certificate that it read before", "why", err, "expires", date(last.Leaf.NotAfter))
+		}
+		p.problem = err.Error()
+		return last
+	}
+	if !slices.EqualFunc(c.Certificate, last.Certificate, bytes.Equal) {
+		p.log.Info("serves a new TLS certificate", "file", p.certificateFile, "expires", date(c.Leaf.NotAfter))
+	}
+	p.problem = ""
+	p.good.Store(c)
+	return c
+}
+
+// Load reads a certificate and its key once. It refuses a certificate that is not valid now.
+func Load(certificateFile, keyFile string) (*tls.Certificate, error) {
+	chain, err := readPEM(certificateFile)
+	if err != nil {
+		return nil, fmt.Errorf("reading the TLS certificate: %w", err)
+	}
+	key, err := readPEM(keyFile)
+	if err != nil {
+		return nil, fmt.Errorf("reading the TLS key: %w", err)
+	}
+	if bytes.Contains(key, []byte("ENCRYPTED PRIVATE KEY")) || bytes.Contains(key, []byte("4,ENCRYPTED")) {
+		return nil, fmt.Errorf("the TLS key %s has a passphrase. Write it without one: openssl pkey -in OLD -out NEW", keyFile)
+	}
+	c, err := tls.X509KeyPair(chain, key)
+	switch now := time.Now(); {
+	case err != nil:
+		return nil, fmt.Errorf("%s and %s are not a TLS certificate and its key (%w). Name the certificate and the key that it was issued for", certificateFile, keyFile, err)
+	case now.After(c.Leaf.NotAfter):
+		return nil, fmt.Errorf("the TLS certificate %s expired at %s. Renew it", certificateFile, date(c.Leaf.NotAfter))
+	case now.Before(c.Leaf.NotBefore):
+		return nil, fmt.Errorf("the TLS certificate %s is not valid before %s. Check this machine's clock", certificateFile, date(c.Leaf.NotBefore))
+	}
+	return &c, nil
+}
+
+// readPEM refuses a file that ends within a block. crypto/tls would skip that block, and serve a chain
+// without its end.
+func readPEM(path string) ([]byte, error) {
+	info, err := os.Stat(path)
+	if err != nil {
+		return nil, err
+	}
+	if !info.Mode().IsRegular() || info.Size() > maxFileBytes {
+		return nil, fmt.Errorf("%s is not a regular file of at most %d bytes", path, maxFileBytes)
+	}
+	raw, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	raw = bytes.TrimPrefix(raw, []byte("\ufeff")) // editors of Windows write it
+	last := bytes.LastIndex(raw, []byte("-----BEGIN"))
+	if last < 0 {
+		return nil, fmt.Errorf("%s is not in PEM: it has no line -----BEGIN", path)
+	}
+	if block, _ := pem.Decode(raw[last:]); block == nil {
+		return nil, fmt.Errorf("%s ends with an incomplete PEM block", path)
+	}
+	return raw, nil
+}
+
+func date(t time.Time) string { return t.UTC().Format(time.RFC3339) }
