@@ -67,6 +67,8 @@ const (
 
 	TypeHost      Type = 48 // signed, worker: the machine that it runs on; since RulesAssured
 	TypeReinstate Type = 49 // signed, admin: ends a worker's suspension; since RuleSuspension
+
+	TypeHurry Type = 51 // signed, requester or coordinator: somebody waits for a verdict; since RuleIdleRebuilds
 )
 
 var typeNames = [...]string{
@@ -79,7 +81,7 @@ var typeNames = [...]string{
 	TypeLeaseBid: "lease bid", TypeTickets: "tickets", TypeCommunity: "community lease",
 	TypeJoinWorker: "join as worker", TypeCIRule: "CI rule", TypeReserveToken: "reserve token", TypeStartJob: "start job", TypeEndJob: "end job",
 	TypeRevoke: "revoke", TypeRotate: "rotate", TypeChallenge: "challenge", TypeHandover: "handover", TypeRules: "rules", TypeLimit: "limit",
-	TypeKind: "kind", TypeHost: "host", TypeReinstate: "reinstate",
+	TypeHurry: "hurry", TypeKind: "kind", TypeHost: "host", TypeReinstate: "reinstate",
 	TypeJoin: "join", TypeReady: "ready", TypeRemove: "remove", TypeEndorse: "endorse",
 }
 
