@@ -148,9 +148,9 @@ func (p *Publisher) deriveCertified(ctx context.Context, item *raftfsm.Certified
 
 // readEnds treats Blobs that cannot read the file like a store that lacks it, so the leaves are taken from a peer.
 func (p *Publisher) readEnds(ctx context.Context, requester ID, d cas.Digest) ([]byte, error) {
-	r, ok := p.config.Blobs.(EndsReader)
+	r, ok := p.config.Blobs.(endsReader)
 	if !ok {
-		return nil, fmt.Errorf("%w: this node's Config.Blobs, a %T, cannot read outputs. Give it the method of publish.EndsReader", cas.ErrNotFound, p.config.Blobs)
+		return nil, fmt.Errorf("%w: this node's Config.Blobs, a %T, cannot read outputs. Give it the method Ends of service.Blobs", cas.ErrNotFound, p.config.Blobs)
 	}
 	return r.Ends(ctx, requester, d)
 }

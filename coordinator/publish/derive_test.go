@@ -10,7 +10,7 @@ import (
 
 func TestBlobsThatCannotReadEnds(t *testing.T) {
 	p := &Publisher{config: Config{Blobs: &blobs{}}}
-	if _, err := p.readEnds(t.Context(), ID{}, cas.Of(nil)); !errors.Is(err, cas.ErrNotFound) || !strings.Contains(err.Error(), "publish.EndsReader") {
+	if _, err := p.readEnds(t.Context(), ID{}, cas.Of(nil)); !errors.Is(err, cas.ErrNotFound) || !strings.Contains(err.Error(), "the method Ends") {
 		t.Errorf("got %v, want an error that names the missing method", err)
 	}
 }

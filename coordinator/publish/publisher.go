@@ -28,8 +28,8 @@ type Blobs interface {
 	Manifest(ctx context.Context, requester ID, d cas.Digest) (*build.Manifest, error)
 }
 
-// EndsReader is what Blobs must also be to derive the summary of a shift in which a row failed.
-type EndsReader interface {
+// endsReader is what Blobs must also be to derive the summary of a shift in which a row failed.
+type endsReader interface {
 	// Ends reads the output of a shift that says how its rows ended, with the rights of the requester.
 	Ends(ctx context.Context, requester ID, d cas.Digest) ([]byte, error)
 }

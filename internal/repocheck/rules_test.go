@@ -64,6 +64,7 @@ var rooms = []room{
 	{"internal/assured", append([]string{"api/gavel"}, pureLeaves...), protocol},
 	{"internal/answers", []string{"raftfsm", "api", "coordinator/members", "coordinator/service", "internal/assurance", "internal/assured"}, append([]string{"go.etcd.io/bbolt"}, protocol...)},
 	{"internal/format", nil, nil},
+	{"internal/poolsize", []string{"api/gavel", "api/words", "raftfsm/build"}, nil},
 	{"internal/retry", nil, nil},
 	{"internal/durable", nil, nil},
 	{"internal/tlsfiles", nil, nil},

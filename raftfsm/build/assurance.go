@@ -50,7 +50,7 @@ func (b *Build) Assurance() assurance.Assurance {
 	for i := range b.Attempts {
 		if at := &b.Attempts[i]; b.Has(at) {
 			a.Failed = at.Opening.Summary.Status != StatusExited || at.Opening.Summary.ExitCode != 0
-			a.Tools = append(a.Tools, ToolsOf(at.Class))
+			a.Tools = append(a.Tools, toolsOf(at.Class))
 		}
 	}
 	slices.Sort(a.Tools)
@@ -77,8 +77,8 @@ func ImageOf(platform string) string {
 	return platform
 }
 
-// ToolsOf returns the end of a worker's class that names its machine's own tools, or "" if the class has none.
-func ToolsOf(class string) string {
+// toolsOf returns the end of a worker's class that names its machine's own tools, or "" if the class has none.
+func toolsOf(class string) string {
 	_, tools, _ := strings.Cut(class, "/host-")
 	return tools
 }
@@ -89,7 +89,7 @@ func ToolsOf(class string) string {
 func (p *Pool) Tools(workers []*Worker, suspended func(worker ID) bool) []string {
 	var working, all []string
 	for _, w := range workers {
-		if t := ToolsOf(w.Class); t != "" && w.In(p) {
+		if t := toolsOf(w.Class); t != "" && w.In(p) {
 			if all = append(all, t); !w.Absent && !w.Draining && w.Offers(PlatformHost) && (p.Lane != LaneHouse || !suspended(w.ID)) {
 				working = append(working, t)
 			}

@@ -3,20 +3,18 @@ package founding
 import (
 	"fmt"
 
+	"gavel/internal/poolsize"
 	"gavel/raftfsm/auction"
 )
-
-// usualValidators is how many validators a build has unless its requester asks for others.
-const usualValidators = 2
 
 // Shortage says what a farm cannot do that has workers of too few operators, or in a private farm
 // on too few machines, and how many it needs. It returns "" if builds are verified as usual.
 func (s *Settings) Shortage(workers int) string {
-	if s.suffices(workers, usualValidators) {
+	if s.suffices(workers, poolsize.UsualValidators) {
 		return ""
 	}
 	needed := max(1, workers)
-	for !s.suffices(needed, usualValidators) {
+	for !s.suffices(needed, poolsize.UsualValidators) {
 		needed++
 	}
 	kind, more := "a farm with auctions", "make a farm with --workers %d, or one without auctions with --private"
@@ -24,9 +22,9 @@ func (s *Settings) Shortage(workers int) string {
 		kind, more = "a private farm", "make a farm with --workers %d"
 	}
 	more = fmt.Sprintf(more, needed)
-	for k := usualValidators - 1; k > 0; k-- {
+	for k := poolsize.UsualValidators - 1; k > 0; k-- {
 		if s.suffices(workers, k) {
-			return fmt.Sprintf("with %d workers, builds can have at most %d validator, and those that ask for the usual %d are refused: submit with --validators %d, or %s", workers, k, usualValidators, k, more)
+			return fmt.Sprintf("with %d workers, builds can have at most %d validator, and those that ask for the usual %d are refused: submit with --validators %d, or %s", workers, k, poolsize.UsualValidators, k, more)
 		}
 	}
 	return fmt.Sprintf("this farm has too few workers to verify any build, so it refuses all of them: %s needs %d workers of different operators, and this one has %d. Admit more (gavel account admit), or %s", kind, needed, workers, more)

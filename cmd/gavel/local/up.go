@@ -16,6 +16,7 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/founding"
 	"gavel/daemon/systemd"
+	"gavel/internal/poolsize"
 	"gavel/verify/typed"
 	"gavel/worker"
 )
@@ -168,7 +169,7 @@ func up(ctx context.Context, c *cobra.Command, dir farmdir.Dir, want *founding.S
 	if shortage := farm.settings.Shortage(int(farm.pool.Domains)); shortage != "" {
 		say("%s", shortage)
 	}
-	say("%s", founding.PoolDecides(farm.pool, farm.rules).Says)
+	say("%s", poolsize.Of(farm.pool, farm.rules).Says)
 	switch s := farm.settings; {
 	case s.Direct:
 		say("Bazel gets direct answers and results before their verdicts: run gavel confirm --strict after it. --direct=false ends the direct answers")

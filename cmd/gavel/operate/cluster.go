@@ -18,8 +18,8 @@ import (
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/cluster"
-	"gavel/cmd/gavel/founding"
 	"gavel/cmd/gavel/joining"
+	"gavel/internal/poolsize"
 	"gavel/raftfsm/build"
 )
 
@@ -36,7 +36,7 @@ type ClusterReport struct {
 	// Changing says what a change of members waits for; empty if none is under way.
 	Changing string `json:"changing"`
 	// Decides says for each pool what it can decide if results differ.
-	Decides []founding.Decides `json:"decides"`
+	Decides []poolsize.Decides `json:"decides"`
 }
 
 type clusterNodeReport struct {
@@ -123,7 +123,7 @@ the workers that take work now.`,
 				Changing: cluster.Changing(answer.Nodes),
 			}
 			for _, p := range info.Pools {
-				r.Decides = append(r.Decides, founding.PoolDecides(p, build.Rules(r.Rules)))
+				r.Decides = append(r.Decides, poolsize.Of(p, build.Rules(r.Rules)))
 			}
 			for _, n := range answer.Nodes {
 				r.Nodes = append(r.Nodes, clusterNodeReport{Name: n.Name, State: n.State, Index: n.Index, StateHash: hex.EncodeToString(n.StateHash), Standing: cmp.Or(n.Standing, "member"), Address: n.Address, StoreTrouble: n.StoreTrouble})

@@ -1,4 +1,6 @@
-package founding
+// Package poolsize says what a pool of a given size can decide if results differ. It never decides
+// a build itself. Its words are the same in gavel up and in gavel cluster.
+package poolsize
 
 import (
 	"fmt"
@@ -7,6 +9,9 @@ import (
 	"gavel/api/words"
 	"gavel/raftfsm/build"
 )
+
+// UsualValidators is how many validators a build has unless its requester asks for others.
+const UsualValidators = 2
 
 // Decides says what a pool can decide if the results of a build with the usual validators differ.
 type Decides struct {
@@ -18,9 +23,9 @@ type Decides struct {
 	Says string `json:"says"`
 }
 
-// PoolDecides says what a pool of this size can and cannot decide under a version of the rules.
-func PoolDecides(p *gavelv1.Pool, rules build.Rules) Decides {
-	const panel = 1 + usualValidators + 3
+// Of says what a pool of this size can and cannot decide under a version of the rules.
+func Of(p *gavelv1.Pool, rules build.Rules) Decides {
+	const panel = 1 + UsualValidators + 3
 	n, private := int(p.Domains-p.Suspended), p.Lane == build.LaneHouse.String()
 	d := Decides{Pool: p.Name, Independent: n}
 	switch {
@@ -30,7 +35,7 @@ func PoolDecides(p *gavelv1.Pool, rules build.Rules) Decides {
 			d.Says += fmt.Sprintf(". Under rules %d a guilty worker goes on working: switch with gavel cluster rules newest", rules)
 		}
 	case !private && n == panel-1:
-		d.By, d.Says = "panel", fmt.Sprintf("a panel decides only builds with --validators 1. The usual %d validators need %d", usualValidators, panel)
+		d.By, d.Says = "panel", fmt.Sprintf("a panel decides only builds with --validators 1. The usual %d validators need %d", UsualValidators, panel)
 	case !private:
 		d.By, d.Says = "nothing", fmt.Sprintf("no build can be verified, so all are refused. A pool with prices needs %d", panel)
 	case p.Domains < 2:

@@ -1,4 +1,4 @@
-package founding
+package poolsize
 
 import (
 	"strings"
@@ -29,7 +29,7 @@ func TestPoolDecides(t *testing.T) {
 		{build.LaneSpot, build.NewestRules, 5, 0, "panel", "--validators 1"},
 		{build.LaneSpot, build.RulesGuarded, 8, 0, "panel", "guilty"},
 	} {
-		d := PoolDecides(&gavelv1.Pool{Name: "p", Lane: c.lane.String(), Domain: "machine", Domains: c.domains, Suspended: c.suspended}, c.rules)
+		d := Of(&gavelv1.Pool{Name: "p", Lane: c.lane.String(), Domain: "machine", Domains: c.domains, Suspended: c.suspended}, c.rules)
 		if d.By != c.by || !strings.Contains(d.Says, c.says) {
 			t.Errorf("%+v: %+v", c, d)
 		}
