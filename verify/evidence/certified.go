@@ -38,12 +38,6 @@ func NewCertified(item *raftfsm.CertifiedItem, t *build.Transcript, m *build.Man
 	return &Certified{Item: item, Transcript: t, Manifest: m}, nil
 }
 
-// Agreeing lists the indexes of the attempts whose opened result is the delivered
-// one, in order: a provenance of each is due. A recheck makes no statement.
-//
-// Deprecated: use [build.Build.Agreeing].
-func Agreeing(b *build.Build) []int { return b.Agreeing() }
-
 // DeliveredManifest names the manifest of the delivered result: SHA-256 and bytes.
 func DeliveredManifest(b *build.Build) (content ID, manifestBytes uint64, ok bool) {
 	for _, i := range b.Agreeing() {
