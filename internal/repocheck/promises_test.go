@@ -35,11 +35,13 @@ func TestPromisedGoAPI(t *testing.T) {
 // generated is the protobuf code, whose promises are those of the wire.
 const generated = "gavel/api/gavel/v1"
 
+// isInternal says whether a path is one that no other module can import.
+func isInternal(path string) bool { return strings.Contains("/"+path+"/", "/internal/") }
+
 func (p *program) goAPI(every bool) []string {
 	var lines []string
 	for path, u := range p.units {
-		internal := strings.Contains(path+"/", "/internal/") // no other module can import it
-		if u.ours() && u.Name != "main" && path != generated && !internal {
+		if u.ours() && u.Name != "main" && path != generated && !isInternal(path) {
 			lines = append(lines, goAPI(u.types, every)...)
 		}
 	}

@@ -241,6 +241,8 @@ func (t *tree) inspectForm(dir string, sources []source) {
 		}
 		if s.test {
 			t.inspectSkips(s)
+		} else {
+			t.inspectAliases(s)
 		}
 		t.inspectVersions(s)
 	}
