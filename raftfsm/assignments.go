@@ -51,6 +51,7 @@ type Lease struct {
 	Rules                      build.Rules      // under which the build was submitted
 	Account                    ID               // whose build it is
 	Isolated                   bool             // its result must not be sold to others
+	Answered                   bool             // the worker has run the rows already, for direct answers
 	Roster                     uint64           // the version of the roster to whose members the opening is sealed
 }
 
@@ -107,7 +108,7 @@ func (s *State) assignBuild(out *Assignments, w *build.Worker, b *build.Build) {
 				Platform: b.Terms.Platform, Builder: a.Round == build.RoundFirst && a.Seat == 0, LogKey: b.Terms.LogKey,
 				Started: a.State == build.AttemptStarted, Again: a.Round == build.RoundRecheck,
 				LeaseUntil: a.LeaseUntil, BoundUntil: a.BoundUntil, LeaseMillis: s.genesis.Params.LeaseMillis, Vary: b.VariedBy(a), Runs: b.Runs(a), Rules: b.Rules, Account: b.Requester, Isolated: b.Isolated,
-				Roster: roster,
+				Roster: roster, Answered: b.Answered(a),
 			})
 		}
 	}

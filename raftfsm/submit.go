@@ -46,6 +46,10 @@ func (s *State) submit(sender ID, request [16]byte, t *build.Terms) build.Outcom
 
 // CheckSubmit says what Apply would say of a submission now.
 func (s *State) CheckSubmit(requester ID, t *build.Terms) build.Outcome {
+	if r := s.Rules(); t.Provisional && !r.Has(build.RuleIdleRebuilds) || t.Builder != (ID{}) && !r.Has(build.RuleDirectBuilder) {
+		// The code and its place before all other checks are those of the releases, which cannot decode such terms.
+		return build.Refuse(build.CodeMalformed, "provisional terms need rules %d or newer (gavel cluster rules)", build.RuleIdleRebuilds.Since())
+	}
 	if !s.groupKeys.ready() {
 		return build.Refuse(build.CodeNotReady, "the coordinators have not generated their key yet: try again in a moment")
 	}

@@ -30,9 +30,11 @@ type Report struct {
 	Verdict string `json:"verdict"`
 	// Status is how the delivered result's command ended: exited, signaled,
 	// timeout, out-of-memory or missing-output; empty without a result.
-	Status     string   `json:"status"`
-	Reason     string   `json:"reason"`
-	Winner     string   `json:"winner"`
+	Status string `json:"status"`
+	Reason string `json:"reason"`
+	Winner string `json:"winner"`
+	// Undrawn says that no draw chose Winner: the terms named it, because it had given direct answers.
+	Undrawn    bool     `json:"undrawn,omitempty"`
 	Price      *int64   `json:"price,omitempty"`
 	Payment    *int64   `json:"payment,omitempty"`
 	Reference  *int64   `json:"reference,omitempty"`
@@ -162,6 +164,7 @@ type Output struct {
 func NewReport(b *gavelv1.Build) *Report {
 	r := &Report{
 		Build: hex.EncodeToString(b.Id), State: b.State, Verdict: b.Verdict, Reason: b.Reason, Status: b.Status, Winner: b.Winner,
+		Undrawn:    len(b.Attempts) > 0 && b.Attempts[0].Undrawn && b.Attempts[0].Worker == b.Winner,
 		Validators: Seats(b, build.RoundFirst), Panel: Seats(b, build.RoundPanel), Outputs: []Output{}, ExitCode: exitCode(b), Signal: endedBy(b),
 		Attestations: []string{}, Slashed: b.Slashed, Delivered: b.Delivered, Pool: b.Pool, Lane: b.Lane,
 		Priority: b.Priority, PriorityCharge: b.PriorityCharge, Epoch: b.Epoch, Seal: b.Seal, Slot: b.Slot,

@@ -158,7 +158,7 @@ func showAttempts(v *gavelv1.Build, b *build.Build, d directory, who insight) {
 		s := &gavelv1.Attempt{
 			Round: a.Round.String(), Seat: a.Seat, Worker: d.Name(a.Worker), WorkerId: raw(a.Worker),
 			State: shownAttempt(b, a), StartedMillis: a.StartedAt, CommittedMillis: a.CommittedAt, Slashed: a.Slashed,
-			Kind: b.KindOf(a), KindPanel: b.OnKindPanel(a),
+			Kind: b.KindOf(a), KindPanel: b.OnKindPanel(a), Undrawn: b.Undrawn(a),
 		}
 		if w, ok := d.Worker(a.Worker); ok {
 			s.Operator, s.Machine = w.Operator, w.Machine

@@ -86,6 +86,8 @@ func (p *buildPage) Part(a *gavelv1.Attempt) string {
 // Why says how a worker came to its part.
 func (p *buildPage) Why(a *gavelv1.Attempt) string {
 	switch {
+	case a.Undrawn:
+		return "named by the requester, because it had given direct answers"
 	case isBuilder(a) && p.Epoch != 0:
 		return fmt.Sprintf("chosen by its ask in epoch %d", p.Epoch)
 	case isBuilder(a) && p.Lane == build.LaneLottery.String():

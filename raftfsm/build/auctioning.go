@@ -28,6 +28,7 @@ func Take(e *Env, requester ID, operator string, request [16]byte, t *Terms, seq
 		Terms: *t, Rules: e.Rules, Sequence: sequence, State: Queued, SubmittedAt: e.Now, Deadline: t.DeadlineMillis,
 	}
 	b.lockEscrow(e)
+	b.awardNamed(e)
 	return b
 }
 

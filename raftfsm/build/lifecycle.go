@@ -8,6 +8,7 @@ import "slices"
 //
 //	state                input                     next
 //	Queued               dispatch, beacon, open    Bidding (house: Awarded)
+//	                     terms name the builder    Awarded at the submission, since rules 9
 //	                     deadline                  Expired
 //	                     allotted and overdue      Queued, not allotted; since rules 8
 //	                     cancel                    Cancelled

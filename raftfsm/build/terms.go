@@ -141,6 +141,10 @@ func (t *Terms) Validate(p *Params, pool *Pool) error {
 		return fmt.Errorf("the expected outputs are not clean relative paths in ascending order")
 	case t.InputBytes > 1<<50:
 		return fmt.Errorf("inputs of %d bytes are too large", t.InputBytes)
+	case t.Provisional && pool.Lane != LaneHouse:
+		return fmt.Errorf("only a private pool gives results before the verdict, and pool %q has prices", pool.Name)
+	case t.Builder != (ID{}) && !t.Provisional:
+		return fmt.Errorf("only provisional terms may name their builder")
 	}
 	if pool.Lane == LaneHouse {
 		if t.Reserve != 0 || t.Budget != 0 || t.Priority != 0 || t.ValueAtRisk != 0 || len(t.Value.Steps) != 0 {

@@ -40,7 +40,9 @@ func (j *judge) drawnBuilder() {
 	seed, made := j.seed(build.PurposeBuilder)
 	builders := j.attempts.builders
 	if !made {
-		if j.attempts.winner != nil || b.AuctionNumber == 0 && len(builders) > 0 {
+		if b.Terms.Builder != ([32]byte{}) && b.AuctionNumber == 0 && len(builders) > 0 {
+			j.namedBuilder()
+		} else if j.attempts.winner != nil || b.AuctionNumber == 0 && len(builders) > 0 {
 			j.deviate("Build.Draws", "the builder's draw", "none")
 		}
 		return

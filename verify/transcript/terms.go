@@ -80,6 +80,7 @@ func (j *judge) terms() {
 			j.deviate(fmt.Sprintf("Build.Terms.Expect[%d].Path", i), "clean relative paths in ascending order", show(p))
 		}
 	}
+	j.namedTerms()
 	if j.house {
 		if t.Reserve != 0 || t.Budget != 0 || t.Priority != 0 || t.ValueAtRisk != 0 || len(t.Value.Steps) != 0 {
 			j.deviate("Build.Terms", "no amounts in a private pool", "some")

@@ -2115,6 +2115,7 @@ type Attempt struct {
 	Broke           []string               `protobuf:"bytes,21,rep,name=broke,proto3" json:"broke,omitempty"`                                          // of these, each that changes the result alone
 	Kind            string                 `protobuf:"bytes,22,opt,name=kind,proto3" json:"kind,omitempty"`                                            // of its worker's machine, when the eligible workers were fixed
 	KindPanel       bool                   `protobuf:"varint,23,opt,name=kind_panel,json=kindPanel,proto3" json:"kind_panel,omitempty"`                // it was asked because a machine of its kind had an odd result
+	Undrawn         bool                   `protobuf:"varint,80,opt,name=undrawn,proto3" json:"undrawn,omitempty"`                                     // the terms named this builder, because it had given direct answers
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -2306,6 +2307,13 @@ func (x *Attempt) GetKind() string {
 func (x *Attempt) GetKindPanel() bool {
 	if x != nil {
 		return x.KindPanel
+	}
+	return false
+}
+
+func (x *Attempt) GetUndrawn() bool {
+	if x != nil {
+		return x.Undrawn
 	}
 	return false
 }
@@ -3449,27 +3457,29 @@ func (x *WorkersResponse) GetWorkers() []*Worker {
 }
 
 type Worker struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	Pool          string                 `protobuf:"bytes,3,opt,name=pool,proto3" json:"pool,omitempty"`
-	Operator      string                 `protobuf:"bytes,4,opt,name=operator,proto3" json:"operator,omitempty"`
-	Machine       string                 `protobuf:"bytes,5,opt,name=machine,proto3" json:"machine,omitempty"`
-	Class         string                 `protobuf:"bytes,6,opt,name=class,proto3" json:"class,omitempty"`
-	Platforms     []string               `protobuf:"bytes,7,rep,name=platforms,proto3" json:"platforms,omitempty"`
-	Absent        bool                   `protobuf:"varint,8,opt,name=absent,proto3" json:"absent,omitempty"`
-	Draining      bool                   `protobuf:"varint,9,opt,name=draining,proto3" json:"draining,omitempty"`
-	Engaged       uint32                 `protobuf:"varint,10,opt,name=engaged,proto3" json:"engaged,omitempty"`
-	Slots         uint32                 `protobuf:"varint,11,opt,name=slots,proto3" json:"slots,omitempty"`
-	MinFee        int64                  `protobuf:"varint,12,opt,name=min_fee,json=minFee,proto3" json:"min_fee,omitempty"`      // micro-credits
-	LeasedTo      []byte                 `protobuf:"bytes,13,opt,name=leased_to,json=leasedTo,proto3" json:"leased_to,omitempty"` // the only account whose builds it takes; empty: all
-	Kind          string                 `protobuf:"bytes,20,opt,name=kind,proto3" json:"kind,omitempty"`                         // of machine, as the admin says; empty: none
-	KindTooSmall  []*SmallKind           `protobuf:"bytes,21,rep,name=kind_too_small,json=kindTooSmall,proto3" json:"kind_too_small,omitempty"`
-	Suspended     bool                   `protobuf:"varint,22,opt,name=suspended,proto3" json:"suspended,omitempty"`                              // private pools give it work only where a verdict needs it
-	PenaltyPoints uint32                 `protobuf:"varint,23,opt,name=penalty_points,json=penaltyPoints,proto3" json:"penalty_points,omitempty"` // for wrong results
-	PenaltyBuild  []byte                 `protobuf:"bytes,24,opt,name=penalty_build,json=penaltyBuild,proto3" json:"penalty_build,omitempty"`     // the build that added points last
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	Id                []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Name              string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Pool              string                 `protobuf:"bytes,3,opt,name=pool,proto3" json:"pool,omitempty"`
+	Operator          string                 `protobuf:"bytes,4,opt,name=operator,proto3" json:"operator,omitempty"`
+	Machine           string                 `protobuf:"bytes,5,opt,name=machine,proto3" json:"machine,omitempty"`
+	Class             string                 `protobuf:"bytes,6,opt,name=class,proto3" json:"class,omitempty"`
+	Platforms         []string               `protobuf:"bytes,7,rep,name=platforms,proto3" json:"platforms,omitempty"`
+	Absent            bool                   `protobuf:"varint,8,opt,name=absent,proto3" json:"absent,omitempty"`
+	Draining          bool                   `protobuf:"varint,9,opt,name=draining,proto3" json:"draining,omitempty"`
+	Engaged           uint32                 `protobuf:"varint,10,opt,name=engaged,proto3" json:"engaged,omitempty"`
+	Slots             uint32                 `protobuf:"varint,11,opt,name=slots,proto3" json:"slots,omitempty"`
+	MinFee            int64                  `protobuf:"varint,12,opt,name=min_fee,json=minFee,proto3" json:"min_fee,omitempty"`      // micro-credits
+	LeasedTo          []byte                 `protobuf:"bytes,13,opt,name=leased_to,json=leasedTo,proto3" json:"leased_to,omitempty"` // the only account whose builds it takes; empty: all
+	Kind              string                 `protobuf:"bytes,20,opt,name=kind,proto3" json:"kind,omitempty"`                         // of machine, as the admin says; empty: none
+	KindTooSmall      []*SmallKind           `protobuf:"bytes,21,rep,name=kind_too_small,json=kindTooSmall,proto3" json:"kind_too_small,omitempty"`
+	Suspended         bool                   `protobuf:"varint,22,opt,name=suspended,proto3" json:"suspended,omitempty"`                                           // private pools give it work only where a verdict needs it
+	PenaltyPoints     uint32                 `protobuf:"varint,23,opt,name=penalty_points,json=penaltyPoints,proto3" json:"penalty_points,omitempty"`              // for wrong results
+	PenaltyBuild      []byte                 `protobuf:"bytes,24,opt,name=penalty_build,json=penaltyBuild,proto3" json:"penalty_build,omitempty"`                  // the build that added points last
+	OutvotedShifts    uint32                 `protobuf:"varint,80,opt,name=outvoted_shifts,json=outvotedShifts,proto3" json:"outvoted_shifts,omitempty"`           // in how many builds its direct answers were outvoted
+	LastOutvotedShift []byte                 `protobuf:"bytes,81,opt,name=last_outvoted_shift,json=lastOutvotedShift,proto3" json:"last_outvoted_shift,omitempty"` // the last of them
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *Worker) Reset() {
@@ -3624,6 +3634,20 @@ func (x *Worker) GetPenaltyPoints() uint32 {
 func (x *Worker) GetPenaltyBuild() []byte {
 	if x != nil {
 		return x.PenaltyBuild
+	}
+	return nil
+}
+
+func (x *Worker) GetOutvotedShifts() uint32 {
+	if x != nil {
+		return x.OutvotedShifts
+	}
+	return 0
+}
+
+func (x *Worker) GetLastOutvotedShift() []byte {
+	if x != nil {
+		return x.LastOutvotedShift
 	}
 	return nil
 }
@@ -4189,6 +4213,7 @@ type Lease struct {
 	Early            bool                   `protobuf:"varint,17,opt,name=early,proto3" json:"early,omitempty"`                                // deliver the result early, after the commitment
 	Roster           uint64                 `protobuf:"varint,18,opt,name=roster,proto3" json:"roster,omitempty"`                              // to whose members the opening is sealed: 0 is the genesis
 	Isolated         bool                   `protobuf:"varint,19,opt,name=isolated,proto3" json:"isolated,omitempty"`                          // the result must not be offered for another build
+	Answered         bool                   `protobuf:"varint,80,opt,name=answered,proto3" json:"answered,omitempty"`                          // the worker has run the shift's rows already, for direct answers: take their results
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -4352,6 +4377,13 @@ func (x *Lease) GetRoster() uint64 {
 func (x *Lease) GetIsolated() bool {
 	if x != nil {
 		return x.Isolated
+	}
+	return false
+}
+
+func (x *Lease) GetAnswered() bool {
+	if x != nil {
+		return x.Answered
 	}
 	return false
 }
@@ -6454,7 +6486,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x05price\x18\x02 \x01(\x03R\x05price\x12#\n" +
 	"\rfinish_millis\x18\x03 \x01(\x03R\ffinishMillis\x12\x16\n" +
 	"\x06result\x18\x04 \x01(\fR\x06result\x12\x1c\n" +
-	"\tdefaulted\x18\x05 \x01(\bR\tdefaulted\"\x8a\x05\n" +
+	"\tdefaulted\x18\x05 \x01(\bR\tdefaulted\"\xa4\x05\n" +
 	"\aAttempt\x12\x14\n" +
 	"\x05round\x18\x01 \x01(\tR\x05round\x12\x12\n" +
 	"\x04seat\x18\x02 \x01(\rR\x04seat\x12\x16\n" +
@@ -6482,7 +6514,8 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x05broke\x18\x15 \x03(\tR\x05broke\x12\x12\n" +
 	"\x04kind\x18\x16 \x01(\tR\x04kind\x12\x1d\n" +
 	"\n" +
-	"kind_panel\x18\x17 \x01(\bR\tkindPanel\"p\n" +
+	"kind_panel\x18\x17 \x01(\bR\tkindPanel\x12\x18\n" +
+	"\aundrawn\x18P \x01(\bR\aundrawn\"p\n" +
 	"\bTransfer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x18\n" +
 	"\apurpose\x18\x02 \x01(\tR\apurpose\x12\x12\n" +
@@ -6569,7 +6602,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\fstore_behind\x18\x0f \x01(\bR\vstoreBehind\"\x10\n" +
 	"\x0eWorkersRequest\"=\n" +
 	"\x0fWorkersResponse\x12*\n" +
-	"\aworkers\x18\x01 \x03(\v2\x10.gavel.v1.WorkerR\aworkers\"\xfd\x03\n" +
+	"\aworkers\x18\x01 \x03(\v2\x10.gavel.v1.WorkerR\aworkers\"\xd6\x04\n" +
 	"\x06Worker\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -6589,7 +6622,9 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x0ekind_too_small\x18\x15 \x03(\v2\x13.gavel.v1.SmallKindR\fkindTooSmall\x12\x1c\n" +
 	"\tsuspended\x18\x16 \x01(\bR\tsuspended\x12%\n" +
 	"\x0epenalty_points\x18\x17 \x01(\rR\rpenaltyPoints\x12#\n" +
-	"\rpenalty_build\x18\x18 \x01(\fR\fpenaltyBuild\"i\n" +
+	"\rpenalty_build\x18\x18 \x01(\fR\fpenaltyBuild\x12'\n" +
+	"\x0foutvoted_shifts\x18P \x01(\rR\x0eoutvotedShifts\x12.\n" +
+	"\x13last_outvoted_shift\x18Q \x01(\fR\x11lastOutvotedShift\"i\n" +
 	"\tSmallKind\x12\x12\n" +
 	"\x04pool\x18\x01 \x01(\tR\x04pool\x12\x16\n" +
 	"\x06domain\x18\x02 \x01(\tR\x06domain\x12\x18\n" +
@@ -6643,7 +6678,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\tValueStep\x12\x1f\n" +
 	"\vfrom_millis\x18\x01 \x01(\x03R\n" +
 	"fromMillis\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value\"\x90\x04\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value\"\xac\x04\n" +
 	"\x05Lease\x12\x14\n" +
 	"\x05lease\x18\x01 \x01(\fR\x05lease\x12\x14\n" +
 	"\x05build\x18\x02 \x01(\fR\x05build\x12#\n" +
@@ -6664,7 +6699,8 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\aaccount\x18\x10 \x01(\fR\aaccount\x12\x14\n" +
 	"\x05early\x18\x11 \x01(\bR\x05early\x12\x16\n" +
 	"\x06roster\x18\x12 \x01(\x04R\x06roster\x12\x1a\n" +
-	"\bisolated\x18\x13 \x01(\bR\bisolated\"\x8b\x01\n" +
+	"\bisolated\x18\x13 \x01(\bR\bisolated\x12\x1a\n" +
+	"\banswered\x18P \x01(\bR\banswered\"\x8b\x01\n" +
 	"\x06Upload\x12\x14\n" +
 	"\x05build\x18\x01 \x01(\fR\x05build\x12\x14\n" +
 	"\x05lease\x18\x02 \x01(\fR\x05lease\x12\x16\n" +

@@ -103,6 +103,9 @@ func appointment(b *gavelv1.Build) string {
 	case build.LaneLottery.String():
 		return fmt.Sprintf("your ticket got slot %d; %s was drawn to build", b.Slot, b.Winner)
 	}
+	if len(b.Attempts) > 0 && b.Attempts[0].Undrawn && b.Attempts[0].Worker == b.Winner {
+		return b.Winner + " is the builder without a draw, because it gave the direct answers"
+	}
 	return b.Winner + " was drawn to build"
 }
 

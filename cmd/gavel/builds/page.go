@@ -56,6 +56,9 @@ func (r page) write(term *cli.Terminal) error {
 	if r.Winner != "" {
 		term.Print("  built by %s%s", r.Winner, r.wages())
 	}
+	if r.Undrawn {
+		term.Print("  the builder was not drawn: its direct answers are its run")
+	}
 	if r.State == build.Pricing.String() {
 		term.Print("  its price is fixed when epoch %d of pool %s ends", r.Epoch, r.Pool)
 	}

@@ -1,0 +1,32 @@
+package transcript
+
+import (
+	"slices"
+
+	"gavel/raftfsm/build"
+)
+
+// namedTerms checks that the terms name a builder only where they may.
+func (j *judge) namedTerms() {
+	if t := &j.b.Terms; t.Builder != ([32]byte{}) && !(j.house && t.Provisional && j.has(build.RuleDirectBuilder)) {
+		j.deviate("Build.Terms.Builder", "a builder only in provisional terms of a private pool, since rules 9", show(t.Builder))
+	}
+}
+
+// namedBuilder checks a builder that no draw chose: it is the worker that the terms name, and it got the build at
+// the submission.
+func (j *judge) namedBuilder() {
+	b, a := j.b, j.attempts.builders[0]
+	j.noMore(j.attempts.builders[1:], "a builder after the named one needs a draw")
+	expect(j, a.field("Worker"), b.Terms.Builder, a.Worker)
+	expect(j, a.field("AssignedAt"), b.SubmittedAt, a.AssignedAt)
+	expect(j, "Build.OpenedAt", b.SubmittedAt, b.OpenedAt)
+	expect(j, "Build.Dispatched", false, b.Dispatched)
+	if _, eligible := j.eligible[a.Worker]; !eligible || slices.Contains(b.Suspended, a.Worker) {
+		j.deviate(a.field("Worker"), "a worker that is eligible and not suspended", show(a.Worker))
+	}
+	if j.attempts.winner == nil {
+		j.deviate("Build.AuctionNumber", "1 or more, because the named builder failed and the build went back to the queue", "0")
+	}
+	j.notProven("that chance chose the builder: the requester named %s, and only the validators were drawn", j.who(a.Worker))
+}
