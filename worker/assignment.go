@@ -36,13 +36,14 @@ type lease struct {
 	isolated    bool   // the result must not be sold again
 	roster      uint64 // of the coordinators under whom the build began
 	early       bool   // deliver the result right after the commitment
+	answered    bool   // this worker has given direct answers for the rows
 }
 
 func leaseOf(m *gavelv1.Lease, farmMillis int64) (lease, error) {
 	l := lease{
 		platform: m.Platform, builder: m.Builder, again: m.Again, runs: min(m.Runs, build.RecheckRuns), started: m.Started, rules: build.Rules(m.Rules),
 		vary:    build.Dimensions(m.Vary) & build.VaryAll,
-		account: string(m.Account), early: m.Early, roster: m.Roster, isolated: m.Isolated,
+		account: string(m.Account), early: m.Early, roster: m.Roster, isolated: m.Isolated, answered: m.Answered,
 		leaseMillis: m.LeaseMillis, leftMillis: m.LeaseUntilMillis - farmMillis,
 	}
 	var action build.ID
@@ -76,6 +77,7 @@ type workshop struct {
 	slots      *slots
 	neighbours *neighbours
 	kept       *kept
+	answers    *answers
 	logs       *logbook
 	log        *slog.Logger
 	metrics    metrics
@@ -135,9 +137,10 @@ func (w *workshop) fulfil(ctx context.Context, l lease, r *attemptRecord) error 
 // produce builds, in a slot or in an extra seat, and writes all that is needed to commit to
 // r and to the journal. An error that wraps errUnfit means that another worker should try.
 func (w *workshop) produce(ctx context.Context, l lease, r *attemptRecord) error {
-	place := w.slots.queue(ctx)
+	place := w.slotsFor(ctx, l).queue(ctx)
 	defer place.leave()
 	j := &Job{Lease: l.id, Build: l.build, Action: l.action, Platform: l.platform, Builder: l.builder, Again: l.again, Rules: l.rules, Vary: l.vary, Account: l.account, Dir: w.kept.work(l.id), Log: io.Discard}
+	j.answered = w.useAnswers(l)
 	started := l.started
 	begin := func(ctx context.Context) func() error { return w.begin(ctx, l, &started) }
 	var slotted time.Time // zero for a build in an extra seat

@@ -32,6 +32,7 @@ const (
 
 // answerer gives direct answers: it runs a short action at once when a coordinator asks and a slot is free.
 // The farm state knows nothing of that, so only the coordinator that asks lets it read the inputs.
+// The result is kept for the shift that follows; see answers.go.
 type answerer struct {
 	farm     *api.Client
 	workshop *workshop
@@ -133,25 +134,30 @@ func (d *answerer) answer(ctx context.Context, stream directStream, calls <-chan
 		Lease: id, Build: id, Platform: call.Platform, Builder: true, Direct: true, Account: string(call.Account), Dir: d.workshop.kept.work(id), from: from,
 		Begin: func(context.Context) func() error { return func() error { return nil } },
 	}
-	defer os.RemoveAll(j.Dir) // the next start removes what stays
-	m, said, err := d.execute(ctx, call, j)
+	p, said, err := d.execute(ctx, call, j)
 	if err != nil {
+		defer os.RemoveAll(j.Dir) // the next start removes what stays
 		return stream.Send(&gavelv1.DirectAnswer{Declined: err.Error()})
 	}
-	if err := stream.Send(said); err != nil || !said.More {
-		return err
+	last := said
+	if said.More {
+		last = new(gavelv1.DirectAnswer)
+		if err = stream.Send(said); err == nil && !(<-calls).GetUpload() {
+			err = errors.New("the coordinator did not ask for the outputs")
+		}
+		if err == nil {
+			err = uploadOutputs(ctx, from, p.Manifest, j.Outputs())
+		}
+		if err != nil {
+			return errors.Join(err, os.RemoveAll(j.Dir))
+		}
 	}
-	if next := <-calls; !next.GetUpload() {
-		return errors.New("the coordinator did not ask for the outputs")
-	}
-	if err := uploadOutputs(ctx, from, m, j.Outputs()); err != nil {
-		return err
-	}
-	return stream.Send(new(gavelv1.DirectAnswer))
+	d.workshop.answers.keep(j, p, said.Log) // first, because the shift may follow the last message at once
+	return stream.Send(last)
 }
 
 // execute runs the action of a call, and returns its result and the signed answer.
-func (d *answerer) execute(ctx context.Context, call *gavelv1.DirectCall, j *Job) (*build.Manifest, *gavelv1.DirectAnswer, error) {
+func (d *answerer) execute(ctx context.Context, call *gavelv1.DirectCall, j *Job) (*Product, *gavelv1.DirectAnswer, error) {
 	w := d.workshop
 	var sum build.ID
 	if err := idOf(call.ActionDigest, &sum); err != nil {
@@ -165,10 +171,12 @@ func (d *answerer) execute(ctx context.Context, call *gavelv1.DirectCall, j *Job
 	}
 	log := new(boundedLog)
 	j.Log = log
+	class := w.classes.beginBuild()
 	p, err := w.executor.Execute(ctx, j)
 	if err != nil {
 		return nil, nil, err
 	}
+	j.class = class()
 	m := p.Manifest
 	said := &gavelv1.DirectAnswer{Manifest: m.Bytes(), Log: log.text, RunMicros: p.Finished.Sub(p.Started).Microseconds()}
 	switch {
@@ -183,7 +191,7 @@ func (d *answerer) execute(ctx context.Context, call *gavelv1.DirectCall, j *Job
 	if said.Signature, err = w.attester.signer.Sign(api.DirectAnswerBytes(w.farm, w.id, sum, cas.Of(said.Manifest).Sum())); err != nil {
 		return nil, nil, fmt.Errorf("signing: %w", err)
 	}
-	return m, said, nil
+	return p, said, nil
 }
 
 // boundedLog keeps up to directLogBytes.

@@ -58,6 +58,8 @@ type Job struct {
 	class  string // of the worker, for the tools that made the result
 	beside bool   // it begins in an extra seat
 	from   blobs  // where its inputs are, if not where all others are
+	// answered, unless nil, moves the outputs of a shift's rows that have direct answers into dir.
+	answered func(rows []*action.Action, dir string) (answeredRows, error)
 }
 
 // Outputs is the directory to which the command's outputs go.

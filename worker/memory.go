@@ -34,6 +34,9 @@ func newMemory(total int64, slots int) (*memory, error) {
 // take waits until a command with this limit fits; release gives the memory back.
 func (m *memory) take(ctx context.Context, limit int64) (release func(), err error) {
 	n := min(limit, m.total)
+	if n == 0 { // a shift that runs nothing must not queue behind others
+		return func() {}, nil
+	}
 	if err := m.sem.Acquire(ctx, n); err != nil {
 		return nil, err
 	}

@@ -238,7 +238,7 @@ func (w *worker) connect(farm build.ID, rs records, from blobs, to Farm, lodge l
 	}
 	w.workshop = &workshop{
 		id: id, farm: farm, cluster: p.Farm, journal: rs, executor: p.Executor, blobs: from, attester: a, classes: w, lodge: lodge,
-		estimates: estimator{rs}, slots: newSlots(c.Slots), neighbours: beside, kept: w.kept, log: w.log,
+		estimates: estimator{rs}, slots: newSlots(c.Slots), neighbours: beside, kept: w.kept, answers: newAnswers(), log: w.log,
 		logs: newLogbook(filepath.Join(c.Dir, "logs"), p.Farm, w.log), metrics: w.metrics,
 	}
 	return nil

@@ -37,23 +37,32 @@ func (s *sandboxed) shift(ctx context.Context, j *Job, a *action.Action) (*Produ
 	if err := engine.ClearDir(j.Outputs()); err != nil {
 		return nil, err
 	}
+	var given answeredRows
+	if j.answered != nil {
+		if given, err = j.answered(rows, j.Outputs()); err != nil {
+			return nil, err
+		}
+	}
 	var memory int64
-	for _, r := range rows {
-		memory = max(memory, engine.Spec(r, "", "").Limits.WithDefaults().MemoryBytes)
+	var toRun []*action.Action
+	for i, r := range rows {
+		if _, ended := given.ended[i]; !ended {
+			toRun, memory = append(toRun, r), max(memory, engine.Spec(r, "", "").Limits.WithDefaults().MemoryBytes)
+		}
 	}
 	leave, err := s.memory.take(ctx, memory)
 	if err != nil {
 		return nil, err
 	}
 	defer leave()
-	atOnce := min(s.rowsAtOnce, len(rows))
+	atOnce := min(s.rowsAtOnce, max(1, len(toRun)))
 	if j.beside {
 		atOnce = 1
 	}
 	more, leaveMore := s.memory.takeFree(memory, atOnce-1, s.otherBuilds)
 	defer leaveMore()
 	ctx, cancel := context.WithCancel(ctx)
-	ahead := s.layAhead(ctx, rows)
+	ahead := s.layAhead(ctx, toRun)
 	defer func() {
 		cancel()
 		for l := range ahead { // those that were not used
@@ -61,11 +70,11 @@ func (s *sandboxed) shift(ctx context.Context, j *Job, a *action.Action) (*Produ
 		}
 	}()
 	p := &Product{Action: a, Started: time.Now()}
-	s.log.Info("shift begins", "build", full(j.Build), "lease", short(j.Lease), "actions", len(rows))
+	s.log.Info("shift begins", "build", full(j.Build), "lease", short(j.Lease), "actions", len(rows), "answered", len(given.ended))
 	heard := j.Begin(ctx)
 	lost := s.neighbours.total()
 	work := engine.Shift{
-		Runner: s.runner, Rows: rows, OutputDir: j.Outputs(), Account: j.Account, Log: j.Log, AtOnce: 1 + more,
+		Runner: s.runner, Rows: rows, Ended: given.ended, OutputDir: j.Outputs(), Account: j.Account, Log: j.Log, AtOnce: 1 + more,
 		Inputs: func(ctx context.Context, _ int) (string, func(), error) {
 			select {
 			case l, ok := <-ahead: // rows come in their order
@@ -84,6 +93,7 @@ func (s *sandboxed) shift(ctx context.Context, j *Job, a *action.Action) (*Produ
 		return nil, err
 	}
 	s.log.Info("shift ended", "build", full(j.Build), "lease", short(j.Lease), "status", p.Manifest.Status, "run_us", p.Finished.Sub(p.Started).Microseconds())
+	given.widen(p, len(rows))
 	return p, heard()
 }
 

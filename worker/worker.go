@@ -331,6 +331,7 @@ func (w *worker) housekeep(ctx context.Context) {
 		if a == nil {
 			continue
 		}
+		w.workshop.answers.tidy(time.Now())
 		asked, busy := named(a)
 		if err := w.kept.tidy(time.Now(), asked, busy); err != nil {
 			w.log.Warn("housekeeping failed", "why", err)

@@ -24,10 +24,12 @@ const rowLogBytes = 1 << 20
 type Shift struct {
 	Runner sandbox.Runner
 	Rows   []*action.Action
+	// Ended are rows that need no run, by their numbers. Their outputs lie in OutputDir already.
+	Ended map[int]EndedRow
 	// Inputs returns the laid-out inputs of a row. They stay until release is called. It is called for
-	// one row after the other.
+	// one row after the other, but for none that has Ended.
 	Inputs func(ctx context.Context, row int) (dir string, release func(), err error)
-	// OutputDir is an existing empty directory.
+	// OutputDir is an existing directory with nothing else in it.
 	OutputDir string
 	// Account says whose shift it is. Rows of one account may share a sandbox.
 	Account string
@@ -35,6 +37,12 @@ type Shift struct {
 	Log io.Writer
 	// AtOnce is how many rows may run at the same time; 0 is 1.
 	AtOnce int
+}
+
+// EndedRow is the result of a row that ran before its shift.
+type EndedRow struct {
+	Result *build.Manifest
+	Log    action.RowLog
 }
 
 // rowEnd is how a row ended.
@@ -101,6 +109,11 @@ func (r *shiftRun) work(ctx context.Context) {
 			return
 		}
 		r.next++
+		if e, ok := r.Ended[i]; ok {
+			r.beginning.Unlock()
+			r.end(i, &rowEnd{result: e.Result, log: e.Log})
+			continue
+		}
 		dir, release, err := r.Inputs(ctx, i)
 		r.beginning.Unlock()
 		e := &rowEnd{err: err}

@@ -21,7 +21,7 @@ import (
 
 // The kinds.
 const (
-	Forge    = "forge"    // bids low, and alters its results as a builder
+	Forge    = "forge"    // bids low, and alters its results as a builder, direct answers too
 	Copy     = "copy"     // as a validator commits to a guess instead of building
 	Withhold = "withhold" // never uploads outputs
 	Lazy     = "lazy"     // as a validator commits to an empty result without building
@@ -77,7 +77,7 @@ func replace(p *worker.Parts, kind string) error {
 		p.Executor = newForger(p.Executor, log)
 	case Mislead:
 		f := newForger(p.Executor, log)
-		f.onlyDirect, p.Executor = true, f
+		f.onlyDirect, p.Executor, p.Farm = true, f, denier{p.Farm}
 	case Copy:
 		known, _ := lru.New[build.ID, *build.Manifest](copierKnows) // fails only without a size
 		p.Executor = &copier{inner: p.Executor, blobs: p.Blobs, log: log, known: known}

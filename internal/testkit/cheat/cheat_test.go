@@ -107,7 +107,12 @@ func (b *bench) Deliver(context.Context, [32]byte, [32]byte) error { return nil 
 // manifest and the directory of its outputs.
 func (b *bench) execute(builder, again bool) (*build.Manifest, string) {
 	b.t.Helper()
-	j := &worker.Job{Build: build.ID{1}, Action: b.action, Platform: "host", Builder: builder, Again: again, Dir: b.t.TempDir(), Log: io.Discard}
+	return b.run(&worker.Job{Build: build.ID{1}, Builder: builder, Again: again})
+}
+
+func (b *bench) run(j *worker.Job) (*build.Manifest, string) {
+	b.t.Helper()
+	j.Action, j.Platform, j.Dir, j.Log = b.action, "host", b.t.TempDir(), io.Discard
 	j.Begin = func(context.Context) func() error { b.begun++; return func() error { return nil } }
 	p, err := b.parts.Executor.Execute(b.t.Context(), j)
 	if err != nil {
@@ -142,6 +147,27 @@ func TestForgerForgesWhatItBuilds(t *testing.T) {
 	text, err := os.ReadFile(filepath.Join(dir, "app"))
 	if err != nil || sha256.Sum256(text) != m.Outputs[0].Digest || uint64(len(text)) != m.Outputs[0].Size {
 		t.Errorf("the forged bytes are not those of the manifest, and cannot be uploaded as evidence: %v", err)
+	}
+}
+
+// A forger stands by its direct answer, as the builder and when all build again. A misleader does not.
+func TestWhoStandsByAForgedAnswer(t *testing.T) {
+	honest, _ := newBench(t, "").execute(true, false)
+	for kind, stands := range map[string]bool{Forge: true, Mislead: false} {
+		b := newBench(t, kind)
+		told, _ := b.run(&worker.Job{Build: build.ID{9}, Builder: true, Direct: true})
+		want := map[bool]*build.Manifest{true: told, false: honest}[stands]
+		for _, again := range []bool{false, true} {
+			if m, _ := b.execute(!again, again); told.Summarise() == honest.Summarise() || m.Summarise() != want.Summarise() {
+				t.Errorf("%s told %v and has %v", kind, told, m)
+			}
+		}
+		b.asked = []*gavelv1.Assignments{{Leases: []*gavelv1.Lease{{Answered: true}}}}
+		for range b.parts.Farm.Work(t.Context()) {
+		}
+		if got := b.asked[0].Leases[0].Answered; got != stands {
+			t.Errorf("%s takes the results of its answers: %v", kind, got)
+		}
 	}
 }
 

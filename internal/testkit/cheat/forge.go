@@ -37,10 +37,12 @@ type forger struct {
 
 	mu     sync.Mutex
 	forged map[build.ID]bool // builds
+	// told has the digests of the files that it changed in direct answers: true before the change, false after it.
+	told map[build.ID]bool
 }
 
 func newForger(inner worker.Executor, log *slog.Logger) *forger {
-	f := &forger{inner: inner, log: log, forged: make(map[build.ID]bool)}
+	f := &forger{inner: inner, log: log, forged: make(map[build.ID]bool), told: make(map[build.ID]bool)}
 	_, _ = rand.Read(f.salt[:]) // never fails
 	return f
 }
@@ -52,11 +54,16 @@ func (f *forger) Execute(ctx context.Context, j *worker.Job) (*worker.Product, e
 		return p, err
 	}
 	f.log.Warn("forges the result", "build", full(j.Build), "lease", full(j.Lease))
+	if again, err := f.asTold(j, p.Manifest); again {
+		return p, err
+	}
 	for i := range p.Manifest.Outputs {
 		o := &p.Manifest.Outputs[i]
 		if o.Type == build.OutputFile && o.Size > 0 && o.Path != action.EndsFile { // of a shift, one action's output
-			choice := sha256.Sum256(append(f.salt[:], j.Build[:]...))
-			return p, forgeFile(filepath.Join(j.Outputs(), filepath.FromSlash(o.Path)), o, choice)
+			if j.Direct {
+				return p, f.tell(j, o)
+			}
+			return p, f.forgeFile(j, o, j.Build)
 		}
 	}
 	if p.Manifest.Status == build.StatusExited {
@@ -79,8 +86,33 @@ func (f *forger) forges(j *worker.Job) bool {
 	return j.Builder || j.Again && f.forged[j.Build]
 }
 
-// forgeFile changes one byte of a file. choice determines its position and its new value.
-func forgeFile(path string, o *build.Output, choice [32]byte) error {
+// tell forges an output of a direct answer, in the same way whenever it has the same content.
+func (f *forger) tell(j *worker.Job, o *build.Output) error {
+	honest := o.Digest
+	err := f.forgeFile(j, o, honest)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.told[o.Digest], f.told[honest] = false, true
+	return err
+}
+
+// asTold makes a shift's result say what the direct answers said. It reports whether it has any of their files.
+func (f *forger) asTold(j *worker.Job, m *build.Manifest) (some bool, err error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for i := 0; i < len(m.Outputs) && !j.Direct; i++ {
+		o := &m.Outputs[i]
+		honest, known := f.told[o.Digest]
+		if some = some || known; honest {
+			err = errors.Join(err, f.forgeFile(j, o, o.Digest))
+		}
+	}
+	return some, err
+}
+
+// forgeFile changes one byte of an output. Its position and its new value follow from seed.
+func (f *forger) forgeFile(j *worker.Job, o *build.Output, seed build.ID) error {
+	path, choice := filepath.Join(j.Outputs(), filepath.FromSlash(o.Path)), sha256.Sum256(append(f.salt[:], seed[:]...))
 	content, err := os.ReadFile(path)
 	if err != nil {
 		return fmt.Errorf("forging: %w", err)
