@@ -55,7 +55,7 @@ RELEASE = $(if $(VERSION),-X gavel/cmd/gavel/cli.release=$(VERSION:v%=%))
 PREFIX ?= /usr/local
 ZSHDIR ?= $(PREFIX)/share/zsh/site-functions
 
-.PHONY: build checker install dist installed compiling gavel-verify demo test sim adversary itest machines probe check race long bench bench-reapi profile-reapi pictures proto fuzz clean FORCE
+.PHONY: build checker install dist installed compiling gavel-verify demo test sim adversary itest machines probe check race long bench bench-builds bench-reapi profile-reapi pictures proto fuzz clean FORCE
 
 build: $(INIT) checker ## the one binary, with PID 1 of its sandboxes and the checker for browsers inside
 	$(GO) build -tags gavel_init -ldflags "$(LDFLAGS) $(RELEASE)" -o bin/gavel ./cmd/gavel
@@ -159,6 +159,13 @@ bench: build ## each promised figure, as a ratio to a limit measured in the same
 			{ cat bin/bench.txt; exit 1; }; \
 	done
 	@awk -f .ci/bench-table bin/bench.txt
+
+# What make bench-builds is told: BENCH='-ways proxy -builds chain -runs 1 -keep'. BENCH=-h lists the flags.
+BENCH ?=
+
+bench-builds: build ## three builds of Bazel on farms, as ratios to the same builds without a farm (needs bazel and cc)
+	$(GO) build -o bin/bench-builds ./internal/bench/builds
+	@bin/bench-builds $(BENCH)
 
 bench-reapi: build ## executions a second and more, beside their limits: of a private farm, or of ADDRESS=HOST:PORT
 	@sh .ci/bench-reapi "$(ADDRESS)"

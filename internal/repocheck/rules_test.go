@@ -108,6 +108,8 @@ var rooms = []room{
 	// What a coalition can gain is played on the state machine itself.
 	{"lab/attack", append([]string{"raftfsm"}, leaves...), nil},
 	{"lab/reapi", append([]string{"sandbox", "cas/flow"}, leaves...), anything},
+	// It measures the program from outside, as users run it.
+	{"internal/bench/builds", nil, nil},
 	// Test kits: each may import what it tests, and kitFinding says who may import them.
 	{"internal/testkit/part", nil, nil},
 	{"internal/testkit/issuertest", nil, nil},
