@@ -15,7 +15,7 @@ import (
 	"gavel/verify/tlog"
 )
 
-// catchUp copies from a peer the part of the log that this node's journal lacks, because the
+// catchUp copies from a peer the part of the log that this node's outbox lacks, because the
 // node got a snapshot in place of entries. It accepts a peer's log only if a majority has
 // cosigned it and this node's own log is its beginning.
 func (p *Publisher) catchUp(ctx context.Context, at position) error {
@@ -23,7 +23,7 @@ func (p *Publisher) catchUp(ctx context.Context, at position) error {
 	for _, m := range p.peers() {
 		err := p.takeOver(ctx, at, peerLog{p.config.Peers, m.ID})
 		if err == nil {
-			p.config.Log.Info("took over what this node missed of the log", "from", m.Name, "items", p.journal.position().Logged-at.Logged)
+			p.config.Log.Info("took over what this node missed of the log", "from", m.Name, "items", p.outbox.position().Logged-at.Logged)
 			return nil
 		}
 		errs = append(errs, fmt.Errorf("%s: %w", m.Name, err))
@@ -67,7 +67,7 @@ func (p *Publisher) takeOver(ctx context.Context, at position, from peerLog) err
 		return err
 	}
 	leaves = leaves[:to.Leaves-at.Leaves]
-	// After a crash between two batches the log is ahead of the journal. The same leaves are
+	// After a crash between two batches the log is ahead of the outbox. The same leaves are
 	// then taken over once more, which changes nothing.
 	for n := 0; n < len(leaves); n += maxAppended {
 		if err := p.log().AppendAt(at.Leaves+uint64(n), leaves[n:min(n+maxAppended, len(leaves))]); err != nil {

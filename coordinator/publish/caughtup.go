@@ -12,7 +12,7 @@ import (
 
 // CaughtUp returns nil if this node has the whole log, so that the log stays whole when all other
 // coordinators leave. Otherwise the error says what lacks, and the caller asks again later. On a busy
-// farm some items are always on their way into the log: it is enough that the journal has those that
+// farm some items are always on their way into the log: it is enough that the outbox has those that
 // came after the first call.
 func (p *Publisher) CaughtUp() error {
 	if !p.named() {
@@ -21,15 +21,15 @@ func (p *Publisher) CaughtUp() error {
 	var items, open uint64
 	p.config.State.Read(func(s *raftfsm.State) {
 		items, open = s.Evidence().Items, s.Evidence().First
-		p.journal.expect(items)
+		p.outbox.expect(items)
 	})
 	p.hurry()
 	p.goal.CompareAndSwap(0, items)
-	if err := p.journal.durable(math.MaxUint64); err != nil {
+	if err := p.outbox.durable(math.MaxUint64); err != nil {
 		return err
 	}
-	at := p.journal.position()
-	gap, err := p.journal.hasGap()
+	at := p.outbox.position()
+	gap, err := p.outbox.hasGap()
 	switch {
 	case err != nil:
 		return err
@@ -38,23 +38,23 @@ func (p *Publisher) CaughtUp() error {
 	case at.Leaves > 0 && p.log().Published().Size == 0:
 		return errors.New("the transparency log here has no checkpoint yet")
 	}
-	e, _, err := p.journal.beheaded(0)
+	e, _, err := p.outbox.beheaded(0)
 	if err != nil {
 		return err
 	}
 	if e != nil {
 		return fmt.Errorf("the transparency log here lacks entries of epoch %d", e.Number)
 	}
-	first, err := p.journal.entries(open, open)
+	first, err := p.outbox.entries(open, open)
 	if err == nil && open != 0 && len(first) == 0 {
 		err = errors.New("the transparency log here lacks entries of the present epoch")
 	}
 	return err
 }
 
-// expect tells the journal how many items the state has left. After a snapshot it would learn that
+// expect tells the outbox how many items the state has left. After a snapshot it would learn that
 // only from the next entry, and an idle farm makes none. The state must be locked.
-func (j *journal) expect(items uint64) {
+func (j *outbox) expect(items uint64) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if j.written.Index == j.taken && j.written.Items < items {
@@ -63,8 +63,8 @@ func (j *journal) expect(items uint64) {
 	}
 }
 
-// hasGap reports whether an item is neither in the log nor in the journal.
-func (j *journal) hasGap() (gap bool, err error) {
+// hasGap reports whether an item is neither in the log nor in the outbox.
+func (j *outbox) hasGap() (gap bool, err error) {
 	items := j.position().Items
 	err = j.db.View(func(tx *bbolt.Tx) error {
 		at, err := stored(tx, position{})

@@ -42,7 +42,7 @@ func (p *Publisher) signCheckpoints(ctx context.Context) {
 
 // checkpoint signs the present log, has the checkpoint cosigned and publishes it.
 func (p *Publisher) checkpoint(ctx context.Context) error {
-	at := p.journal.position()
+	at := p.outbox.position()
 	if at.Leaves == p.log().Published().Size {
 		return nil
 	}
@@ -226,7 +226,7 @@ func (p *Publisher) Cosign(ctx context.Context, note []byte) ([]byte, error) {
 	}
 	p.cosigning.Lock()
 	defer p.cosigning.Unlock()
-	last, err := p.journal.lastCosigned()
+	last, err := p.outbox.lastCosigned()
 	if err != nil {
 		return nil, err
 	}
@@ -249,7 +249,7 @@ func (p *Publisher) Cosign(ctx context.Context, note []byte) ([]byte, error) {
 		}
 	}
 	if opened.Size > last.Size {
-		if err := p.journal.setCosigned(&cosigned{opened.Size, opened.Root}); err != nil {
+		if err := p.outbox.setCosigned(&cosigned{opened.Size, opened.Root}); err != nil {
 			return nil, err
 		}
 	}
@@ -268,19 +268,19 @@ func (p *Publisher) openOwn(origin string, note []byte) (opened *tlog.Opened, by
 	return nil, nil, err
 }
 
-// await waits until this node's log and journal have as many leaves as a checkpoint.
+// await waits until this node's log and outbox have as many leaves as a checkpoint.
 func (p *Publisher) await(ctx context.Context, size uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, awaitTimeout)
 	defer cancel()
-	for p.journal.position().Leaves < size {
+	for p.outbox.position().Leaves < size {
 		if p.hurry(); !retry.Pause(ctx, awaitPause) {
-			return fmt.Errorf("cosigning: the checkpoint has %d leaves, but this coordinator's log has only %d so far", size, p.journal.position().Leaves)
+			return fmt.Errorf("cosigning: the checkpoint has %d leaves, but this coordinator's log has only %d so far", size, p.outbox.position().Leaves)
 		}
 	}
 	return nil
 }
 
-func (j *journal) lastCosigned() (c cosigned, err error) {
+func (j *outbox) lastCosigned() (c cosigned, err error) {
 	err = j.db.View(func(tx *bbolt.Tx) error {
 		if raw := tx.Bucket(bucketMeta).Get(keyCosigned); raw != nil {
 			return wire.Decode(raw, &c)
@@ -293,7 +293,7 @@ func (j *journal) lastCosigned() (c cosigned, err error) {
 	return c, nil
 }
 
-func (j *journal) setCosigned(c *cosigned) error {
+func (j *outbox) setCosigned(c *cosigned) error {
 	err := j.db.Update(func(tx *bbolt.Tx) error { return tx.Bucket(bucketMeta).Put(keyCosigned, wire.Encode(c)) })
 	if err != nil {
 		return fmt.Errorf("keeping what was cosigned: %w", err)

@@ -25,7 +25,7 @@ func (p *Publisher) showEpochs(ctx context.Context) {
 		if !retry.Pause(ctx, epochPause) {
 			return
 		}
-		if !retry.PauseOr(ctx, epochEvery, changed) { // the journal may have been behind the last change
+		if !retry.PauseOr(ctx, epochEvery, changed) { // the outbox may have been behind the last change
 			return
 		}
 	}
@@ -34,11 +34,11 @@ func (p *Publisher) showEpochs(ctx context.Context) {
 // showReady writes, in order, the epochs that contain no secret any more. It stops at the
 // first that still has one, because readers replay epochs one after the other.
 func (p *Publisher) showReady(ctx context.Context) error {
-	if gap, err := p.journal.hasGap(); gap || err != nil {
+	if gap, err := p.outbox.hasGap(); gap || err != nil {
 		return err // earlier epochs are missing, which may still have secrets
 	}
 	for ctx.Err() == nil {
-		e, err := p.journal.nextEpoch()
+		e, err := p.outbox.nextEpoch()
 		if err != nil || e == nil || p.hasSecrets(e) {
 			return err
 		}
@@ -59,10 +59,10 @@ func (p *Publisher) hasSecrets(e *raftfsm.EpochItem) (stands bool) {
 	return stands
 }
 
-// show writes the entries of one epoch and deletes them from the journal. If this node
+// show writes the entries of one epoch and deletes them from the outbox. If this node
 // missed some, it takes them from a peer.
 func (p *Publisher) show(ctx context.Context, e *raftfsm.EpochItem) error {
-	entries, err := p.journal.entries(e.First, e.Last)
+	entries, err := p.outbox.entries(e.First, e.Last)
 	if err != nil {
 		return err
 	}
@@ -82,11 +82,11 @@ func (p *Publisher) show(ctx context.Context, e *raftfsm.EpochItem) error {
 	if err := p.log().PutFile(evidence.EpochPath(e.Number), raw); err != nil {
 		return err
 	}
-	return p.journal.shown(e)
+	return p.outbox.shown(e)
 }
 
 // nextEpoch returns the oldest epoch whose entries are not published, or nil.
-func (j *journal) nextEpoch() (e *raftfsm.EpochItem, err error) {
+func (j *outbox) nextEpoch() (e *raftfsm.EpochItem, err error) {
 	err = j.db.View(func(tx *bbolt.Tx) error {
 		k, raw := tx.Bucket(bucketEpochs).Cursor().First()
 		if k == nil {
@@ -102,7 +102,7 @@ func (j *journal) nextEpoch() (e *raftfsm.EpochItem, err error) {
 }
 
 // entries returns the entries from first to last that this node has.
-func (j *journal) entries(first, last uint64) (out evidence.EpochEntries, err error) {
+func (j *outbox) entries(first, last uint64) (out evidence.EpochEntries, err error) {
 	err = j.db.View(func(tx *bbolt.Tx) error {
 		c := tx.Bucket(bucketEntries).Cursor()
 		for k, raw := c.Seek(number(first)); k != nil && binary.BigEndian.Uint64(k) <= last; k, raw = c.Next() {
@@ -120,8 +120,8 @@ func (j *journal) entries(first, last uint64) (out evidence.EpochEntries, err er
 	return out, nil
 }
 
-// shown deletes an epoch and its entries from the journal.
-func (j *journal) shown(e *raftfsm.EpochItem) error {
+// shown deletes an epoch and its entries from the outbox.
+func (j *outbox) shown(e *raftfsm.EpochItem) error {
 	err := j.db.Update(func(tx *bbolt.Tx) error {
 		if err := deleteBelow(tx.Bucket(bucketEntries), e.Last+1); err != nil {
 			return err

@@ -246,7 +246,7 @@ func items(w *audittest.World) (n uint64) {
 func (f *farm) complete(n *node) tlog.Checkpoint {
 	f.t.Helper()
 	want := items(f.world)
-	eventually(f.t, "everything is logged", func() bool { return n.journal.position().Logged == want })
+	eventually(f.t, "everything is logged", func() bool { return n.outbox.position().Logged == want })
 	eventually(f.t, "the checkpoint covers the log", func() bool { return n.log().Published().Size == n.log().Size() })
 	return n.log().Published()
 }

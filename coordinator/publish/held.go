@@ -33,8 +33,8 @@ func (h *heldEpoch) check(e *raftfsm.EpochItem) error {
 	return evidence.CheckEntries(h.Entries, e.First, e.Last, e.Entries, e.Before, e.Chain)
 }
 
-// held returns a canonical heldEpoch. The error wraps fs.ErrNotExist unless the journal has all of it.
-func (j *journal) held(epoch string) ([]byte, error) {
+// held returns a canonical heldEpoch. The error wraps fs.ErrNotExist unless the outbox has all of it.
+func (j *outbox) held(epoch string) ([]byte, error) {
 	missing := fmt.Errorf("epoch %q is not held here: %w", epoch, fs.ErrNotExist)
 	n, err := strconv.ParseUint(epoch, 10, 64)
 	if err != nil {
@@ -61,7 +61,7 @@ func (j *journal) held(epoch string) ([]byte, error) {
 }
 
 // hold stores an epoch until it may be published.
-func (j *journal) hold(h *heldEpoch) error {
+func (j *outbox) hold(h *heldEpoch) error {
 	return j.db.Update(func(tx *bbolt.Tx) error {
 		for i := range h.Entries {
 			if err := tx.Bucket(bucketEntries).Put(number(h.Entries[i].Index), wire.Encode(&h.Entries[i])); err != nil {
@@ -99,12 +99,12 @@ func (p *Publisher) copyHeld(ctx context.Context, epoch uint64, leaf []byte, fro
 	if err != nil {
 		return err
 	}
-	return p.journal.hold(h)
+	return p.outbox.hold(h)
 }
 
 // completeHeld fetches the beginning of a held epoch in the middle of which this node got a snapshot.
 func (p *Publisher) completeHeld(ctx context.Context) error {
-	e, next, err := p.journal.beheaded(p.completed)
+	e, next, err := p.outbox.beheaded(p.completed)
 	if p.completed = next; e == nil || err != nil {
 		return err
 	}
@@ -120,12 +120,12 @@ func (p *Publisher) completeHeld(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return p.journal.hold(h)
+	return p.outbox.hold(h)
 }
 
-// beheaded returns the first held epoch, from a number on, whose first entry the journal lacks, or
+// beheaded returns the first held epoch, from a number on, whose first entry the outbox lacks, or
 // nil. The next search can begin at next.
-func (j *journal) beheaded(from uint64) (found *raftfsm.EpochItem, next uint64, err error) {
+func (j *outbox) beheaded(from uint64) (found *raftfsm.EpochItem, next uint64, err error) {
 	next = from
 	err = j.db.View(func(tx *bbolt.Tx) error {
 		c := tx.Bucket(bucketEpochs).Cursor()

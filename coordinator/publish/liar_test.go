@@ -73,14 +73,14 @@ func TestNothingIsTakenOverOnAPeersWord(t *testing.T) {
 	}
 	shown := f.complete(a)
 	eventually(t, "every epoch is shown", func() bool {
-		e, err := a.journal.nextEpoch()
+		e, err := a.outbox.nextEpoch()
 		return err == nil && e == nil
 	})
 	l := &liar{farm: f, who: a.config.Self}
 	f.lies = l
 	late := f.open(2, t.TempDir())
 	defer func() { check(t, late.Close()) }()
-	take := func() error { return late.takeOver(t.Context(), late.journal.position(), peerLog{l, l.who}) }
+	take := func() error { return late.takeOver(t.Context(), late.outbox.position(), peerLog{l, l.who}) }
 	var other []byte
 	for what, lie := range map[string]liar{
 		"another build's summary": {read: below("vsa/", func(raw []byte) []byte {
@@ -102,14 +102,14 @@ func TestNothingIsTakenOverOnAPeersWord(t *testing.T) {
 		if err := take(); err == nil {
 			t.Fatalf("%s: was taken over", what)
 		}
-		if at := late.journal.position(); at.Logged != 0 || late.log().Size() != 0 {
+		if at := late.outbox.position(); at.Logged != 0 || late.log().Size() != 0 {
 			t.Fatalf("%s: %d items were logged", what, at.Logged)
 		}
 	}
 	l.builds = nil
 	l.read = func(path string, raw []byte) ([]byte, error) { return raw, missing(path, 3) }
 	check(t, take())
-	part := late.journal.position()
+	part := late.outbox.position()
 	if part.Logged == 0 || part.Leaves >= shown.Size {
 		t.Fatalf("while the third epoch is not shown %d of %d leaves were taken over", part.Leaves, shown.Size)
 	}
@@ -203,7 +203,7 @@ func TestAnOutdatedStatusListIsNotCosigned(t *testing.T) {
 	check(t, ask(shown.Size-1))
 	event, err := evidence.KeyLeaf(&raftfsm.KeyItem{Account: w.Admin.ID, Role: "admin"})
 	check(t, err)
-	check(t, n.journal.db.Update(func(tx *bbolt.Tx) error { return keepEvents(tx, shown.Size-1, [][]byte{event}) }))
+	check(t, n.outbox.db.Update(func(tx *bbolt.Tx) error { return keepEvents(tx, shown.Size-1, [][]byte{event}) }))
 	check(t, ask(shown.Size))
 	if err := ask(shown.Size - 1); err == nil || !strings.Contains(err.Error(), "the log has later events") {
 		t.Errorf("a list from before the first event: %v", err)

@@ -41,7 +41,7 @@ func (p *Place) leaves() uint64 {
 // Covered returns where a build's leaves are, or nil if no published checkpoint covers them yet. Unlike
 // Lookup it makes no proofs, whose cost grows with the log.
 func (p *Publisher) Covered(id ID) (*Place, error) {
-	at, err := p.journal.place(id)
+	at, err := p.outbox.place(id)
 	if at == nil {
 		p.hurry()
 	}
@@ -54,7 +54,7 @@ func (p *Publisher) Covered(id ID) (*Place, error) {
 // Lookup returns what the log contains about a build, or nil if no published checkpoint
 // covers it yet.
 func (p *Publisher) Lookup(id ID) (*Logged, error) {
-	at, err := p.journal.place(id)
+	at, err := p.outbox.place(id)
 	if err != nil || at == nil {
 		p.hurry()
 		return nil, err
@@ -126,12 +126,12 @@ func (p *Publisher) entry(index uint64, c *tlog.Opened, key, note []byte) (*atte
 // through tlog.ReadPublished.
 func (p *Publisher) ReadFile(path string, limit int64) ([]byte, error) {
 	if epoch, ok := strings.CutPrefix(path, heldPrefix); ok {
-		return p.journal.held(epoch)
+		return p.outbox.held(epoch)
 	}
 	return tlog.DirSource(LogDir(p.config.Dir)).Read(context.Background(), path, limit)
 }
 
-func (j *journal) place(id ID) (at *Place, err error) {
+func (j *outbox) place(id ID) (at *Place, err error) {
 	err = j.db.View(func(tx *bbolt.Tx) error {
 		raw := tx.Bucket(bucketBuilds).Get(id[:])
 		if raw == nil {
@@ -149,7 +149,7 @@ func (j *journal) place(id ID) (at *Place, err error) {
 // LoggedBuilds lists the builds of this node's log whose item is from from to before to, at
 // most maxLoggedBuilds at once.
 func (p *Publisher) LoggedBuilds(from, to uint64) (out []LoggedBuild, err error) {
-	err = p.journal.db.View(func(tx *bbolt.Tx) error {
+	err = p.outbox.db.View(func(tx *bbolt.Tx) error {
 		c := tx.Bucket(bucketCertified).Cursor()
 		for k, id := c.Seek(number(from)); k != nil && len(out) < maxLoggedBuilds; k, id = c.Next() {
 			b := LoggedBuild{Item: binary.BigEndian.Uint64(k), Build: ID(id)}

@@ -24,7 +24,7 @@ func (p *Publisher) cosigners(size uint64) ([]build.Coordinator, error) {
 	m := &p.membership
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if to := p.journal.position().Leaves; to > m.read {
+	if to := p.outbox.position().Leaves; to > m.read {
 		events, _, err := p.events(m.read, to)
 		if err != nil {
 			return nil, err

@@ -53,7 +53,7 @@ func TestTheLogOutlivesItsFounder(t *testing.T) {
 			if n.CaughtUp() == nil {
 				t.Fatal("a node without the beginning of the open epoch has caught up")
 			}
-			return n.journal.position().Logged == want
+			return n.outbox.position().Logged == want
 		})
 		nodes = append(nodes, n)
 	}
@@ -65,7 +65,7 @@ func TestTheLogOutlivesItsFounder(t *testing.T) {
 		t.Errorf("the status list beside the checkpoint shows roster %d: %v", m.Version(shown.Size), err)
 	}
 	eventually(t, "every epoch is shown", func() bool {
-		e, err := last.journal.nextEpoch()
+		e, err := last.outbox.nextEpoch()
 		return err == nil && e == nil
 	})
 	check(t, last.CaughtUp())

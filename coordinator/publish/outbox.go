@@ -31,11 +31,11 @@ var (
 	keyCosigned       = []byte("cosigned")
 )
 
-// position says how far the journal and the log are.
+// position says how far the outbox and the log are.
 type position struct {
-	Index uint64 // the last Raft entry in the journal
+	Index uint64 // the last Raft entry in the outbox
 	Chain ID     // after that entry
-	Items uint64 // number of items so far; each is in the journal or in the log, or this node missed it
+	Items uint64 // number of items so far; each is in the outbox or in the log, or this node missed it
 	// Logged is the number of items in the log, and Leaves the number of their leaves.
 	Logged, Leaves uint64
 	// Key is the cluster's key for the next item, PKIX DER.
@@ -52,9 +52,9 @@ func (p *position) Code(c *wire.Coder) {
 	c.Blob(&p.Key, 512)
 }
 
-// journal stores what applied entries leave for the log until the log has it. take queues
+// outbox stores what applied entries leave for the log until the log has it. take queues
 // it in memory, and write stores it in batches. Entries that leave only a record wait up to recordsPause.
-type journal struct {
+type outbox struct {
 	db     *bbolt.DB
 	update func(func(*bbolt.Tx) error) error // db.Update; tests replace it with one that fails
 
@@ -72,9 +72,9 @@ type journal struct {
 	done    chan struct{} // the writer has ended
 }
 
-// openJournal opens the file at path. It creates the file if necessary, for a cluster with
+// openOutbox opens the file at path. It creates the file if necessary, for a cluster with
 // this key.
-func openJournal(path string, clusterKey []byte) (*journal, error) {
+func openOutbox(path string, clusterKey []byte) (*outbox, error) {
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{Timeout: lockTimeout})
 	if errors.Is(err, bolterrors.ErrTimeout) {
 		return nil, fmt.Errorf("opening the journal of evidence %s: another process holds it; stop that node first", path)
@@ -82,7 +82,7 @@ func openJournal(path string, clusterKey []byte) (*journal, error) {
 	if err != nil {
 		return nil, fmt.Errorf("opening the journal of evidence %s: %w", path, err)
 	}
-	j := &journal{db: db, update: db.Update, written: position{Key: clusterKey}, news: make(chan struct{}, 1), done: make(chan struct{})}
+	j := &outbox{db: db, update: db.Update, written: position{Key: clusterKey}, news: make(chan struct{}, 1), done: make(chan struct{})}
 	j.turned = sync.NewCond(&j.mu)
 	err = db.Update(func(tx *bbolt.Tx) error {
 		for _, name := range [][]byte{bucketEntries, bucketItems, bucketTranscripts, bucketBuilds, bucketCertified, bucketEvents, bucketEpochs, bucketMeta} {
@@ -104,7 +104,7 @@ func openJournal(path string, clusterKey []byte) (*journal, error) {
 }
 
 // close writes what is queued and closes the file.
-func (j *journal) close() error {
+func (j *outbox) close() error {
 	j.mu.Lock()
 	j.closed = true
 	j.turned.Broadcast()
@@ -113,7 +113,7 @@ func (j *journal) close() error {
 	return errors.Join(j.failure(), j.db.Close())
 }
 
-func (j *journal) failure() error {
+func (j *outbox) failure() error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.err
@@ -122,7 +122,7 @@ func (j *journal) failure() error {
 // take queues what one entry left, in order. After a restart Raft applies some entries
 // again, and take ignores those that are on disk already. It blocks only while more than
 // maxQueuedBytes wait for the disk.
-func (j *journal) take(a raftfsm.Applied) {
+func (j *outbox) take(a raftfsm.Applied) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if a.Index <= j.taken {
@@ -146,7 +146,7 @@ func (j *journal) take(a raftfsm.Applied) {
 }
 
 // hurry has the queue written; j.mu is held.
-func (j *journal) hurry() {
+func (j *outbox) hurry() {
 	j.due = len(j.queue) > 0
 	j.turned.Broadcast()
 }
@@ -160,7 +160,7 @@ func sizeOf(a *raftfsm.Applied) int {
 }
 
 // durable returns once everything up to the entry at index is on disk.
-func (j *journal) durable(index uint64) error {
+func (j *outbox) durable(index uint64) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.hurry()
@@ -177,15 +177,15 @@ func (j *journal) durable(index uint64) error {
 }
 
 // position returns the position on disk.
-func (j *journal) position() position {
+func (j *outbox) position() position {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.written
 }
 
-// write writes the queue to disk until the journal is closed. If a write fails, for example
+// write writes the queue to disk until the outbox is closed. If a write fails, for example
 // because the disk is full, it tries again.
-func (j *journal) write() {
+func (j *outbox) write() {
 	defer close(j.done)
 	for {
 		j.mu.Lock()
@@ -229,7 +229,7 @@ func (j *journal) write() {
 		j.announce()
 		switch {
 		case err == nil:
-			time.Sleep(journalPause)
+			time.Sleep(outboxPause)
 		case closed:
 			return
 		default:
@@ -238,7 +238,7 @@ func (j *journal) write() {
 	}
 }
 
-func (j *journal) announce() {
+func (j *outbox) announce() {
 	select {
 	case j.news <- struct{}{}:
 	default:
@@ -293,7 +293,7 @@ func stored(tx *bbolt.Tx, initial position) (at position, err error) {
 func number(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
 
 // item returns the item with a number, or nil if this node does not have it.
-func (j *journal) item(n uint64) (item *raftfsm.Item, err error) {
+func (j *outbox) item(n uint64) (item *raftfsm.Item, err error) {
 	err = j.db.View(func(tx *bbolt.Tx) error {
 		raw := tx.Bucket(bucketItems).Get(number(n))
 		if raw == nil {
@@ -309,7 +309,7 @@ func (j *journal) item(n uint64) (item *raftfsm.Item, err error) {
 }
 
 // transcript returns a transcript that is not in the log yet.
-func (j *journal) transcript(digest ID) (raw []byte, err error) {
+func (j *outbox) transcript(digest ID) (raw []byte, err error) {
 	err = j.db.View(func(tx *bbolt.Tx) error {
 		raw = append(raw, tx.Bucket(bucketTranscripts).Get(digest[:])...)
 		return nil
@@ -319,7 +319,7 @@ func (j *journal) transcript(digest ID) (raw []byte, err error) {
 
 // logged records how far the log is now (Logged, Leaves and Key of to), the new leaves from
 // number first on, and where those of builds are.
-func (j *journal) logged(to position, first uint64, leaves [][]byte, builds []LoggedBuild) error {
+func (j *outbox) logged(to position, first uint64, leaves [][]byte, builds []LoggedBuild) error {
 	err := j.db.Update(func(tx *bbolt.Tx) error {
 		at, err := stored(tx, position{})
 		if err != nil {

@@ -12,7 +12,7 @@ import (
 // A record waits for others to be written with it, unless somebody needs it or an item follows.
 func TestRecordsAreWrittenTogether(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		j, err := openJournal(filepath.Join(t.TempDir(), "evidence.db"), nil)
+		j, err := openOutbox(filepath.Join(t.TempDir(), "evidence.db"), nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -29,10 +29,10 @@ func TestRecordsAreWrittenTogether(t *testing.T) {
 		want(1, recordsPause/2, "after the pause")
 		j.take(raftfsm.Applied{Index: 2, Record: []byte{2}})
 		j.take(raftfsm.Applied{Index: 3, Record: []byte{3}, Transcripts: []raftfsm.TranscriptOf{{Bytes: []byte{3}}}})
-		want(3, journalPause, "with a transcript")
+		want(3, outboxPause, "with a transcript")
 		j.take(raftfsm.Applied{Index: 4, Record: []byte{4}})
 		began := time.Now()
-		if err := j.durable(4); err != nil || time.Since(began) > journalPause {
+		if err := j.durable(4); err != nil || time.Since(began) > outboxPause {
 			t.Errorf("a snapshot waits %v: %v", time.Since(began), err)
 		}
 	})

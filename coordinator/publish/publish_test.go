@@ -83,7 +83,7 @@ func TestCoordinatorsWriteOneLog(t *testing.T) {
 		t.Errorf("the log has %v, the state machine left %d certified builds and %d epochs", counts, certified, epochs)
 	}
 	eventually(t, "every epoch is shown", func() bool {
-		e, err := nodes[1].journal.nextEpoch()
+		e, err := nodes[1].outbox.nextEpoch()
 		return err == nil && e == nil
 	})
 	eventually(t, "a status list of the whole log is shown", func() bool {
@@ -129,7 +129,7 @@ func TestTrustedRootFollowsTheClustersKey(t *testing.T) {
 		t.Helper()
 		eventually(t, "the checkpoint covers the log", func() bool {
 			size := n.log().Published().Size
-			return size >= leaves && size == n.journal.position().Leaves
+			return size >= leaves && size == n.outbox.position().Leaves
 		})
 	}
 	nodes := []*node{f.start(0, dirs[0]), f.start(1, dirs[1])}
@@ -150,7 +150,7 @@ func TestTrustedRootFollowsTheClustersKey(t *testing.T) {
 		n.apply(w, changed, len(w.Entries))
 	}
 	f.complete(nodes[1])
-	eventually(t, "the first has logged everything", func() bool { return nodes[0].journal.position().Logged == items(w) })
+	eventually(t, "the first has logged everything", func() bool { return nodes[0].outbox.position().Logged == items(w) })
 	retry.Pause(t.Context(), 2*retryPause)
 	if size := nodes[0].log().Published().Size; size == nodes[0].log().Size() {
 		t.Error("a checkpoint is shown without its key")
@@ -205,7 +205,7 @@ func TestDurableIsDurable(t *testing.T) {
 	raw, err := os.ReadFile(filepath.Join(n.config.Dir, "evidence.db")) // as a crash would leave it
 	check(t, err)
 	check(t, os.WriteFile(copied, raw, 0o600))
-	j, err := openJournal(copied, w.Genesis.ClusterKey)
+	j, err := openOutbox(copied, w.Genesis.ClusterKey)
 	check(t, err)
 	defer func() { check(t, j.close()) }()
 	if at := j.position(); at.Index < w.Entries[99].Index || at.Chain != w.Applied[99].Chain {
@@ -223,14 +223,14 @@ func TestAFullDiskLosesNothing(t *testing.T) {
 	check(t, n.Durable(w.Entries[9].Index))
 	var full atomic.Bool
 	full.Store(true)
-	n.journal.mu.Lock() // the writer waits, and holds it when it looks
-	n.journal.update = func(fn func(*bbolt.Tx) error) error {
+	n.outbox.mu.Lock() // the writer waits, and holds it when it looks
+	n.outbox.update = func(fn func(*bbolt.Tx) error) error {
 		if full.Load() {
 			return errors.New("no space left on device")
 		}
-		return n.journal.db.Update(fn)
+		return n.outbox.db.Update(fn)
 	}
-	n.journal.mu.Unlock()
+	n.outbox.mu.Unlock()
 	n.apply(w, 10, 60)
 	if err := n.Durable(w.Entries[59].Index); err == nil {
 		t.Error("what could not be written is said to be durable")
@@ -238,7 +238,7 @@ func TestAFullDiskLosesNothing(t *testing.T) {
 	check(t, n.Durable(w.Entries[9].Index))
 	full.Store(false)
 	eventually(t, "it is written", func() bool { return n.Durable(w.Entries[59].Index) == nil })
-	if at := n.journal.position(); at.Chain != w.Applied[59].Chain {
+	if at := n.outbox.position(); at.Chain != w.Applied[59].Chain {
 		t.Errorf("the journal's chain is %x, want %x", at.Chain, w.Applied[59].Chain)
 	}
 }
@@ -348,7 +348,7 @@ func TestCosignRefusesWhatIsNotItsLog(t *testing.T) {
 		t.Error("a checkpoint of another log was cosigned")
 	}
 	// If a coordinator's log is replaced by an older copy, it still knows what it signed.
-	check(t, n.journal.setCosigned(&cosigned{shown.Size + 100, ID{1}}))
+	check(t, n.outbox.setCosigned(&cosigned{shown.Size + 100, ID{1}}))
 	if _, err := n.Cosign(t.Context(), sign(shown, w.ClusterKey)); !errors.Is(err, ErrInconsistent) {
 		t.Errorf("after its log went back: got %v, want %v", err, ErrInconsistent)
 	}
@@ -374,7 +374,7 @@ func TestNothingSecretIsShown(t *testing.T) {
 		fsm.Apply(e.Index, e.Data)
 		check(t, p.Durable(e.Index))
 		check(t, p.showReady(t.Context()))
-		next, err := p.journal.nextEpoch()
+		next, err := p.outbox.nextEpoch()
 		check(t, err)
 		if next != nil {
 			waited++

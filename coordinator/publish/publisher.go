@@ -68,14 +68,14 @@ type Config struct {
 
 // Publisher writes this node's log.
 type Publisher struct {
-	config  Config
-	journal *journal
-	tiles   *tlog.Log
-	origin  string
-	grown   chan struct{} // buffered; signals that the log has leaves without a checkpoint
-	wanted  chan struct{} // ends linger
-	shown   chan struct{} // buffered; signals a new checkpoint
-	rooted  uint64        // number of leaves that trusted_root.json covers; only used by signCheckpoints
+	config Config
+	outbox *outbox
+	tiles  *tlog.Log
+	origin string
+	grown  chan struct{} // buffered; signals that the log has leaves without a checkpoint
+	wanted chan struct{} // ends linger
+	shown  chan struct{} // buffered; signals a new checkpoint
+	rooted uint64        // number of leaves that trusted_root.json covers; only used by signCheckpoints
 
 	membership membership
 	completed  uint64        // held epochs before this one are whole; only used by showEpochs
@@ -89,7 +89,7 @@ type Publisher struct {
 // dir.
 func LogDir(dir string) string { return filepath.Join(dir, "tlog") }
 
-// Open opens the journal and the log, and writes the files beside the log that never
+// Open opens the outbox and the log, and writes the files beside the log that never
 // change. The caller must pass every applied entry to Take, from the first on.
 func Open(c Config) (_ *Publisher, err error) {
 	p := &Publisher{config: c, origin: tlog.Origin(c.Genesis.Digest()), grown: make(chan struct{}, 1), shown: make(chan struct{}, 1), wanted: make(chan struct{})}
@@ -100,16 +100,16 @@ func Open(c Config) (_ *Publisher, err error) {
 	if err := p.log().PutFile(evidence.GenesisPath, wire.Encode(c.Genesis)); err != nil {
 		return nil, err
 	}
-	if p.journal, err = openJournal(filepath.Join(c.Dir, "evidence.db"), c.Genesis.ClusterKey); err != nil {
+	if p.outbox, err = openOutbox(filepath.Join(c.Dir, "evidence.db"), c.Genesis.ClusterKey); err != nil {
 		return nil, err
 	}
-	at := p.journal.position()
+	at := p.outbox.position()
 	// A node that joined has no key that was replaced before. It copies what those keys signed.
 	if _, err := p.clusterSigner(at.Key); err != nil && build.MemberIndex(c.Genesis.Coordinators, c.Self) >= 0 {
-		return nil, errors.Join(fmt.Errorf("opening the log: %w", err), p.journal.close())
+		return nil, errors.Join(fmt.Errorf("opening the log: %w", err), p.outbox.close())
 	}
 	if err := p.putTrustedRoot(min(at.Leaves, p.log().Published().Size)); err != nil {
-		return nil, errors.Join(fmt.Errorf("opening the log: %w", err), p.journal.close())
+		return nil, errors.Join(fmt.Errorf("opening the log: %w", err), p.outbox.close())
 	}
 	return p, nil
 }
@@ -128,14 +128,14 @@ func (p *Publisher) reopen(err error) {
 
 // Take stores what one applied entry leaves for the log. It must be called in order, with
 // the state locked. It returns at once unless the disk is far behind.
-func (p *Publisher) Take(a raftfsm.Applied) { p.journal.take(a) }
+func (p *Publisher) Take(a raftfsm.Applied) { p.outbox.take(a) }
 
 // Durable returns once everything up to the entry at index is on disk. Raft may delete an
 // entry only after that.
-func (p *Publisher) Durable(index uint64) error { return p.journal.durable(index) }
+func (p *Publisher) Durable(index uint64) error { return p.outbox.durable(index) }
 
 // Close writes what is queued and closes the files.
-func (p *Publisher) Close() error { return p.journal.close() }
+func (p *Publisher) Close() error { return p.outbox.close() }
 
 // Run publishes until ctx ends.
 func (p *Publisher) Run(ctx context.Context) {
@@ -147,7 +147,7 @@ func (p *Publisher) Run(ctx context.Context) {
 	loops.Wait()
 }
 
-// logItems appends the items of the journal to the log, in order, until ctx ends.
+// logItems appends the items of the outbox to the log, in order, until ctx ends.
 func (p *Publisher) logItems(ctx context.Context) {
 	for {
 		n, onlyShifts, err := p.logBatch(ctx)
@@ -162,7 +162,7 @@ func (p *Publisher) logItems(ctx context.Context) {
 			}
 		case n == 0:
 			select {
-			case <-p.journal.news:
+			case <-p.outbox.news:
 			case <-ctx.Done():
 				return
 			}
@@ -188,14 +188,14 @@ func (p *Publisher) hurry() {
 // that waited and all shifts. After a crash the same leaves are appended again, which changes nothing.
 func (p *Publisher) logBatch(ctx context.Context) (items int, onlyShifts bool, err error) {
 	onlyShifts = true
-	at := p.journal.position()
+	at := p.outbox.position()
 	to := at
 	var leaves [][]byte
 	var builds []LoggedBuild
 	var beside []tlog.File
 	besideBytes := 0
 	for items < maxBatchItems && besideBytes < maxBatchFileBytes && to.Logged < at.Items {
-		item, err := p.journal.item(to.Logged)
+		item, err := p.outbox.item(to.Logged)
 		if err != nil {
 			return 0, false, err
 		}
@@ -249,7 +249,7 @@ func (p *Publisher) logBatch(ctx context.Context) (items int, onlyShifts bool, e
 
 // advance records how far the log is and requests a new checkpoint.
 func (p *Publisher) advance(to position, first uint64, leaves [][]byte, builds []LoggedBuild) error {
-	if err := p.journal.logged(to, first, leaves, builds); err != nil {
+	if err := p.outbox.logged(to, first, leaves, builds); err != nil {
 		return err
 	}
 	select {
@@ -271,10 +271,10 @@ func (p *Publisher) clusterSigner(pkix []byte) (*keys.Signer, error) {
 	return nil, fmt.Errorf("the cluster's key is now %s, and %w; set cluster_key or next_cluster_key in the node's configuration to its file", keys.Fingerprint(keys.ID(pkix)), errNoCopy)
 }
 
-// transcriptBytes returns a transcript from this node's journal or from a peer. It checks
+// transcriptBytes returns a transcript from this node's outbox or from a peer. It checks
 // the digest.
 func (p *Publisher) transcriptBytes(ctx context.Context, digest ID) ([]byte, error) {
-	raw, err := p.journal.transcript(digest)
+	raw, err := p.outbox.transcript(digest)
 	if err != nil || len(raw) > 0 {
 		return raw, err
 	}

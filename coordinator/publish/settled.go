@@ -21,9 +21,9 @@ const maxPageBytes = 4 << 20
 // below the item before, or with the newest if before is 0. older is the before of the next page, or 0
 // after the oldest build.
 //
-// It reads the index that the journal keeps for Lookup and for peers, so a farm writes nothing more for it.
+// It reads the index that the outbox keeps for Lookup and for peers, so a farm writes nothing more for it.
 func (p *Publisher) Settled(before uint64, limit int) (page []*build.Transcript, older uint64, err error) {
-	builds, err := p.journal.newest(before, limit+1)
+	builds, err := p.outbox.newest(before, limit+1)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -43,7 +43,7 @@ func (p *Publisher) Settled(before uint64, limit int) (page []*build.Transcript,
 
 // SettledBuild returns the transcript of a build, or nil if the log does not have it.
 func (p *Publisher) SettledBuild(id ID) (*build.Transcript, error) {
-	at, err := p.journal.place(id)
+	at, err := p.outbox.place(id)
 	if err != nil || at == nil {
 		return nil, err
 	}
@@ -57,7 +57,7 @@ func (p *Publisher) SettledIDs(digits string, limit int) (ids []ID, err error) {
 	if err != nil {
 		return nil, nil // no id begins like that
 	}
-	err = p.journal.db.View(func(tx *bbolt.Tx) error {
+	err = p.outbox.db.View(func(tx *bbolt.Tx) error {
 		c := tx.Bucket(bucketBuilds).Cursor()
 		for k, _ := c.Seek(from); k != nil && len(ids) < limit && strings.HasPrefix(hex.EncodeToString(k), digits); k, _ = c.Next() {
 			ids = append(ids, ID(k))
@@ -77,8 +77,8 @@ func (p *Publisher) readTranscript(digest ID) (t *build.Transcript, size int, er
 }
 
 // newest lists builds backwards, from below the item before, or from the end if before is 0. It reads no
-// other file meanwhile, because a reader holds up the writer when the journal grows.
-func (j *journal) newest(before uint64, limit int) (out []LoggedBuild, err error) {
+// other file meanwhile, because a reader holds up the writer when the outbox grows.
+func (j *outbox) newest(before uint64, limit int) (out []LoggedBuild, err error) {
 	err = j.db.View(func(tx *bbolt.Tx) error {
 		c, places := tx.Bucket(bucketCertified).Cursor(), tx.Bucket(bucketBuilds)
 		var id []byte

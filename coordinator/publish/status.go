@@ -53,7 +53,7 @@ func (p *Publisher) statusAt(ctx context.Context, size uint64) error {
 	if outdated {
 		return fmt.Errorf("the log has events after the %d leaves of the checkpoint", size)
 	}
-	key := p.journal.position().Key
+	key := p.outbox.position().Key
 	signer, err := p.clusterSigner(key)
 	if err != nil {
 		return fmt.Errorf("signing the status list: %w", err)
@@ -92,7 +92,7 @@ func (p *Publisher) statusList(size uint64) (list []byte, outdated bool, err err
 // events returns the events of this node's log from leaf from to before leaf to. beyond is
 // true if there are later ones.
 func (p *Publisher) events(from, to uint64) (list []evidence.Event, beyond bool, err error) {
-	err = p.journal.db.View(func(tx *bbolt.Tx) error {
+	err = p.outbox.db.View(func(tx *bbolt.Tx) error {
 		c := tx.Bucket(bucketEvents).Cursor()
 		for k, entry := c.Seek(number(from)); k != nil; k, entry = c.Next() {
 			leaf := binary.BigEndian.Uint64(k)

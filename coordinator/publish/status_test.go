@@ -18,7 +18,7 @@ func TestAStatusListComesBeforeTheFirstCheckpoint(t *testing.T) {
 	}
 	n.apply(w, 0, applied+1)
 	f.start(1, t.TempDir()).apply(w, 0, applied+1)
-	check(t, n.journal.durable(w.Entries[applied].Index))
+	check(t, n.outbox.durable(w.Entries[applied].Index))
 	_, _, err := n.logBatch(t.Context())
 	check(t, err)
 	check(t, n.checkpoint(t.Context()))

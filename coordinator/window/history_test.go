@@ -56,7 +56,7 @@ func newHistory(tb testing.TB, played, logged int) *history {
 	h.requesters = world.Requesters
 	dir, quiet := tb.TempDir(), slog.New(slog.DiscardHandler)
 	h.writeLog(world, publish.LogDir(dir), logged)
-	h.writeJournal(filepath.Join(dir, "evidence.db"))
+	h.writeOutbox(filepath.Join(dir, "evidence.db"))
 	fsm, err := raftfsm.New(world.Genesis)
 	h.must(err)
 	h.must(fsm.Restore(bytes.NewReader(world.Snapshot())))
@@ -125,8 +125,8 @@ func (h *history) writeLog(world *audittest.World, dir string, builds int) {
 	h.must(tiles.Publish(note))
 }
 
-// writeJournal writes the index of builds as package publish stores it.
-func (h *history) writeJournal(path string) {
+// writeOutbox writes the index of builds as package publish stores it.
+func (h *history) writeOutbox(path string) {
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{NoSync: true})
 	h.must(err)
 	item := uint64(0)
