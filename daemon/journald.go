@@ -11,9 +11,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// journal is a handler whose lines begin as journald wants it, with their priority in angle
+// journaldHandler is a handler whose lines begin as journald wants it, with their priority in angle
 // brackets (sd-daemon(3)), so that journalctl -p finds warnings and errors.
-type journal struct {
+type journaldHandler struct {
 	slog.Handler
 	to *prioritised
 }
@@ -32,7 +32,7 @@ func (p *prioritised) Write(line []byte) (int, error) {
 }
 
 // Handle implements slog.Handler.
-func (j journal) Handle(ctx context.Context, r slog.Record) error {
+func (j journaldHandler) Handle(ctx context.Context, r slog.Record) error {
 	j.to.mu.Lock()
 	defer j.to.mu.Unlock()
 	switch {
@@ -49,16 +49,18 @@ func (j journal) Handle(ctx context.Context, r slog.Record) error {
 }
 
 // WithAttrs implements slog.Handler.
-func (j journal) WithAttrs(attrs []slog.Attr) slog.Handler {
-	return journal{j.Handler.WithAttrs(attrs), j.to}
+func (j journaldHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return journaldHandler{j.Handler.WithAttrs(attrs), j.to}
 }
 
 // WithGroup implements slog.Handler.
-func (j journal) WithGroup(name string) slog.Handler { return journal{j.Handler.WithGroup(name), j.to} }
+func (j journaldHandler) WithGroup(name string) slog.Handler {
+	return journaldHandler{j.Handler.WithGroup(name), j.to}
+}
 
-// toJournal reports whether journald reads what f gets. The variable names the device and the
+// toJournald reports whether journald reads what f gets. The variable names the device and the
 // inode of its socket.
-func toJournal(f *os.File) bool {
+func toJournald(f *os.File) bool {
 	var is unix.Stat_t
 	return unix.Fstat(int(f.Fd()), &is) == nil && os.Getenv("JOURNAL_STREAM") == fmt.Sprintf("%d:%d", is.Dev, is.Ino)
 }

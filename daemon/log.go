@@ -66,7 +66,7 @@ func (l Log) Open(reopen <-chan struct{}) (io.Closer, *slog.Logger, error) {
 	o := &slog.HandlerOptions{Level: map[string]slog.Level{"debug": slog.LevelDebug, "warn": slog.LevelWarn, "error": slog.LevelError}[l.Level]}
 	var to io.Writer = f
 	lines := &prioritised{to: f}
-	if l.Path == Stderr && toJournal(os.Stderr) {
+	if l.Path == Stderr && toJournald(os.Stderr) {
 		to = lines
 	}
 	var handler slog.Handler = slog.NewTextHandler(to, o)
@@ -74,7 +74,7 @@ func (l Log) Open(reopen <-chan struct{}) (io.Closer, *slog.Logger, error) {
 		handler = slog.NewJSONHandler(to, o)
 	}
 	if to == lines {
-		handler = journal{handler, lines}
+		handler = journaldHandler{handler, lines}
 	}
 	log := slog.New(handler)
 	if reopen != nil && l.Path != Stderr {

@@ -117,10 +117,10 @@ func TestFormatAndLevel(t *testing.T) {
 }
 
 // journald learns how important a line is, also from loggers that were made of the first.
-func TestJournal(t *testing.T) {
+func TestJournald(t *testing.T) {
 	var text strings.Builder
 	lines := &prioritised{to: &text}
-	log := slog.New(journal{slog.NewTextHandler(lines, &slog.HandlerOptions{Level: slog.LevelDebug, ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
+	log := slog.New(journaldHandler{slog.NewTextHandler(lines, &slog.HandlerOptions{Level: slog.LevelDebug, ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
 		if a.Key == slog.TimeKey {
 			return slog.Attr{}
 		}
@@ -138,13 +138,13 @@ func TestJournal(t *testing.T) {
 	defer pipe.Close()
 	defer end.Close()
 	t.Setenv("JOURNAL_STREAM", "8:1")
-	if toJournal(end) {
+	if toJournald(end) {
 		t.Error("another file than journald's is taken for it")
 	}
 	var is unix.Stat_t
 	check(t, unix.Fstat(int(end.Fd()), &is))
 	t.Setenv("JOURNAL_STREAM", fmt.Sprint(is.Dev, ":", is.Ino))
-	if !toJournal(end) {
+	if !toJournald(end) {
 		t.Error("journald is not recognised")
 	}
 }
