@@ -68,7 +68,7 @@ func (m *membership) copyAll(ctx context.Context) error {
 // begin starts the loops. Raft runs by then.
 func (m *membership) begin(duties *duty.Duties) {
 	m.node.begin(m.follow)
-	m.node.begin(m.reseat)
+	m.node.begin(m.reconfigure)
 	m.node.begin(m.introduce)
 	m.node.begin(func(ctx context.Context) { m.announce(ctx, duties) })
 	if m.node.config.Farm != "" {

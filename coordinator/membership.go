@@ -93,8 +93,8 @@ func (m *membership) follow(ctx context.Context) {
 	}
 }
 
-// seats returns the configuration that Raft should have by the farm state.
-func (m *membership) seats() (want []consensus.Seat) {
+// wantedServers returns the configuration that Raft should have by the farm state.
+func (m *membership) wantedServers() (want []consensus.Seat) {
 	var listed []raftfsm.Member
 	m.node.fsm.Read(func(s *raftfsm.State) { listed = s.Members() })
 	for _, l := range listed {
@@ -103,24 +103,24 @@ func (m *membership) seats() (want []consensus.Seat) {
 	return want
 }
 
-// seated reports whether Raft has that configuration.
-func (m *membership) seated() bool {
-	have, want := m.raft.Load().Seats(), m.seats()
+// raftMatches reports whether Raft has that configuration.
+func (m *membership) raftMatches() bool {
+	have, want := m.raft.Load().Seats(), m.wantedServers()
 	return len(have) == len(want) && !slices.ContainsFunc(want, func(w consensus.Seat) bool {
 		return !slices.ContainsFunc(have, func(h consensus.Seat) bool { return h.ID == w.ID && h.Votes == w.Votes })
 	})
 }
 
-// reseat changes Raft's configuration while this node leads.
-func (m *membership) reseat(ctx context.Context) {
+// reconfigure changes Raft's configuration while this node leads.
+func (m *membership) reconfigure(ctx context.Context) {
 	trouble := m.node.warner("cannot change Raft's members yet")
 	for {
 		changed, wait := m.node.links.Changed(), membersRest
-		if !m.seated() {
+		if !m.raftMatches() {
 			wait = membersPause
 			err := m.markCompany()
 			if err == nil {
-				_, err = m.raft.Load().Reseat(m.seats)
+				_, err = m.raft.Load().Reseat(m.wantedServers)
 			}
 			trouble(err)
 		}
@@ -163,7 +163,7 @@ func (m *membership) changing() (what string) {
 			}
 		}
 	})
-	if what == "" && !m.seated() {
+	if what == "" && !m.raftMatches() {
 		what = "the leader changes who votes in Raft"
 	}
 	return what

@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// told remembers what each follower has heard from this leader. At intervals raft tells the
+// notifier remembers what each follower has heard from this leader. At intervals raft tells the
 // followers the newest commit index, whether or not it has changed. A message that says nothing new is therefore answered here, unless
 // the follower's last answer is older than repeatAfter. So raft may believe for that long that a
 // follower is there which is not: its lease must have this much room (raft.VerifyLeader, which
@@ -18,7 +18,7 @@ import (
 //
 // A message with news is sent here at once. Raft would wait for its interval, and so would the
 // callers of a follower, and all that a follower does for the farm.
-type told struct {
+type notifier struct {
 	mu        sync.Mutex
 	last      map[raft.ServerID]heard
 	committed position // the newest entry that this node knows to be committed
@@ -38,7 +38,7 @@ type heard struct {
 }
 
 // answered gives the follower's last answer again if the message says nothing new.
-func (t *told) answered(id raft.ServerID, m *raft.AppendEntriesRequest, answer *raft.AppendEntriesResponse) bool {
+func (t *notifier) answered(id raft.ServerID, m *raft.AppendEntriesRequest, answer *raft.AppendEntriesResponse) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	h, known := t.last[id]
@@ -50,7 +50,7 @@ func (t *told) answered(id raft.ServerID, m *raft.AppendEntriesRequest, answer *
 }
 
 // hears notes a message that was sent at a time, and its answer.
-func (t *told) hears(id raft.ServerID, target raft.ServerAddress, m *raft.AppendEntriesRequest, answer *raft.AppendEntriesResponse, sent time.Time) {
+func (t *notifier) hears(id raft.ServerID, target raft.ServerAddress, m *raft.AppendEntriesRequest, answer *raft.AppendEntriesResponse, sent time.Time) {
 	if m.PrevLogEntry == 0 && len(m.Entries) == 0 {
 		return // a heartbeat, or an empty log
 	}
@@ -77,7 +77,7 @@ func (t *told) hears(id raft.ServerID, target raft.ServerAddress, m *raft.Append
 // Only an entry of the term in which the follower listened says something about the follower's log.
 // A later leader may have replaced entries that this node had sent. A follower that has not heard of
 // that leader would believe the old term's message, and apply what was never committed.
-func (t *told) news(id raft.ServerID, sent bool) (m raft.AppendEntriesRequest, target raft.ServerAddress, ok bool) {
+func (t *notifier) news(id raft.ServerID, sent bool) (m raft.AppendEntriesRequest, target raft.ServerAddress, ok bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	h, known := t.last[id]
@@ -93,10 +93,10 @@ func (t *told) news(id raft.ServerID, sent bool) (m raft.AppendEntriesRequest, t
 
 // commits tells the followers that an entry is committed. Entries come in their order.
 func (t transport) commits(entry position) {
-	t.told.mu.Lock()
-	t.told.committed = entry
-	ids := slices.Collect(maps.Keys(t.told.last))
-	t.told.mu.Unlock()
+	t.notifier.mu.Lock()
+	t.notifier.committed = entry
+	ids := slices.Collect(maps.Keys(t.notifier.last))
+	t.notifier.mu.Unlock()
 	for _, id := range ids {
 		t.tell(id)
 	}
@@ -104,15 +104,15 @@ func (t transport) commits(entry position) {
 
 // tell sends news to one follower in the background, if there are any.
 func (t transport) tell(id raft.ServerID) {
-	m, target, ok := t.told.news(id, false)
+	m, target, ok := t.notifier.news(id, false)
 	if !ok {
 		return
 	}
 	go func() {
-		for ; ok; m, target, ok = t.told.news(id, true) {
+		for ; ok; m, target, ok = t.notifier.news(id, true) {
 			var answer raft.AppendEntriesResponse
 			if t.send(id, target, &m, &answer) != nil {
-				t.told.forget(id) // raft tries again
+				t.notifier.forget(id) // raft tries again
 				return
 			}
 		}
@@ -120,7 +120,7 @@ func (t transport) tell(id raft.ServerID) {
 }
 
 // reached returns the last entry of a follower that has accepted a message of this term lately.
-func (t *told) reached(id raft.ServerID, term uint64, within time.Duration) (entry uint64, ok bool) {
+func (t *notifier) reached(id raft.ServerID, term uint64, within time.Duration) (entry uint64, ok bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	h, known := t.last[id]
@@ -128,13 +128,13 @@ func (t *told) reached(id raft.ServerID, term uint64, within time.Duration) (ent
 }
 
 // forget has the next message to a follower sent, whatever it says.
-func (t *told) forget(id raft.ServerID) {
+func (t *notifier) forget(id raft.ServerID) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	delete(t.last, id)
 }
 
-// AppendEntries sends entries and what is committed to a follower; see told.
+// AppendEntries sends entries and what is committed to a follower; see notifier.
 //
 // A follower of hashicorp/raft commits all that it has, up to the commit index in a message, and
 // not only what the message has compared. If it has other entries behind those, from a leader that
@@ -144,7 +144,7 @@ func (t transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, m 
 	covered := *m
 	covered.LeaderCommitIndex = min(m.LeaderCommitIndex, m.PrevLogEntry+uint64(len(m.Entries)))
 	m = &covered
-	if t.told.answered(id, m, answer) {
+	if t.notifier.answered(id, m, answer) {
 		return nil
 	}
 	err := t.send(id, target, m, answer)
@@ -161,6 +161,6 @@ func (t transport) send(id raft.ServerID, target raft.ServerAddress, m *raft.App
 	if err := t.NetworkTransport.AppendEntries(id, target, &covered, answer); err != nil {
 		return err
 	}
-	t.told.hears(id, target, &covered, answer, sent)
+	t.notifier.hears(id, target, &covered, answer, sent)
 	return nil
 }

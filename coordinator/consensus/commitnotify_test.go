@@ -34,11 +34,11 @@ func TestOnlyNewsIsSent(t *testing.T) {
 			"heartbeats":             {message(3, 0, 0), accepted, message(3, 0, 0), "a", 0, false},
 			"a heartbeat in between": {message(3, 7, 7), accepted, message(3, 0, 0), "a", 0, false},
 		} {
-			told := &told{last: map[raft.ServerID]heard{}}
-			told.hears("a", "", c.first, &c.answer, time.Now())
+			notifier := &notifier{last: map[raft.ServerID]heard{}}
+			notifier.hears("a", "", c.first, &c.answer, time.Now())
 			time.Sleep(c.after)
 			var got raft.AppendEntriesResponse
-			if known := told.answered(c.to, c.then, &got); known != c.known {
+			if known := notifier.answered(c.to, c.then, &got); known != c.known {
 				t.Errorf("%s: answered here: %v, want %v", name, known, c.known)
 			} else if known && (got.Term != 3 || got.LastLog != 7 || !got.Success) {
 				t.Errorf("%s: the answer is %+v", name, got)
@@ -49,11 +49,11 @@ func TestOnlyNewsIsSent(t *testing.T) {
 
 // A follower learns at once which of its entries are committed, and only these.
 func TestNewsForAFollower(t *testing.T) {
-	told := &told{last: map[raft.ServerID]heard{}}
+	notifier := &notifier{last: map[raft.ServerID]heard{}}
 	accepted := raft.AppendEntriesResponse{Term: 3, Success: true}
-	hears := func(m *raft.AppendEntriesRequest) { told.hears("a", "", m, &accepted, time.Now()) }
+	hears := func(m *raft.AppendEntriesRequest) { notifier.hears("a", "", m, &accepted, time.Now()) }
 	news := func(sent bool) (commit uint64) {
-		m, _, ok := told.news("a", sent)
+		m, _, ok := notifier.news("a", sent)
 		if !ok {
 			return 0
 		}
@@ -67,12 +67,12 @@ func TestNewsForAFollower(t *testing.T) {
 		t.Errorf("nothing is committed, and it is told %d", got)
 	}
 	for _, term := range []uint64{2, 4} {
-		told.committed = position{term, 7}
+		notifier.committed = position{term, 7}
 		if got := news(false); got != 0 {
 			t.Errorf("an entry of term %d is committed, which need not be the one that it got in term 3, and it is told %d", term, got)
 		}
 	}
-	told.committed = position{3, 9}
+	notifier.committed = position{3, 9}
 	if got := news(false); got != 7 {
 		t.Errorf("it is told %d, want 7", got)
 	}

@@ -44,11 +44,11 @@ func checkPrepared(st *store) error {
 	return nil
 }
 
-var errUnseated = errors.New("this node has no seat in the cluster, and does not vote")
+var errUnlisted = errors.New("this node has no seat in the cluster, and does not vote")
 
 // vote passes on a request for a vote or a pre-vote.
 //
-// A new node may have the address of a lost one, so it votes for nobody before it has a seat.
+// A new node may have the address of a lost one, so it votes for nobody before it is in Raft's configuration.
 //
 // hashicorp/raft refuses candidates that are no voters in its own configuration. A node that was away
 // while members changed would never vote for a new one, and a majority that needs it would stay
@@ -60,14 +60,14 @@ func (g *gate) vote(rpc raft.RPC, h *raft.RPCHeader) {
 	case <-g.closed:
 		return
 	}
-	c, seats := g.founding.config, seatsOf(g.raft)
-	if _, seated := seatOf(seats, c.id()); c.Joins && !seated {
-		rpc.Respond(nil, errUnseated)
+	c, servers := g.founding.config, serversOf(g.raft)
+	if _, listed := serverOf(servers, c.id()); c.Joins && !listed {
+		rpc.Respond(nil, errUnlisted)
 		return
 	}
-	asking, _ := seatOf(seats, string(h.ID))
+	asking, _ := serverOf(servers, string(h.ID))
 	if _, known := c.find(string(h.ID)); known && !asking.Votes {
-		for _, s := range seats {
+		for _, s := range servers {
 			if s.Votes {
 				h.ID = []byte(s.ID)
 			}

@@ -52,7 +52,7 @@ const (
 	clockAge = time.Second
 
 	// commitsInLease is how often in a leader's lease, at most, raft tells the followers the commit index. That
-	// matters only if the message that told does at once was lost, and it shows that a follower is still there.
+	// matters only if the message that the notifier sends at once was lost, and it shows that a follower is still there.
 	commitsInLease = 4
 
 	// repeatAfter is after how long a follower is told again what it has heard already. It is

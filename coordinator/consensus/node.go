@@ -27,7 +27,7 @@ type Node struct {
 	store     *store
 	founding  *founding
 	counted   *counted
-	told      *told
+	notifier  *notifier
 	failed    chan error // buffered; gets at most one error, from founding
 	calls     chan *call
 	barriers  barriers
@@ -90,7 +90,7 @@ func Open(c Config) (*Node, error) {
 	}
 	g.attach(r)
 	n := &Node{
-		config: c, raft: r, store: st, founding: f, counted: fsm, told: trans.told, failed: make(chan error, 1),
+		config: c, raft: r, store: st, founding: f, counted: fsm, notifier: trans.notifier, failed: make(chan error, 1),
 		barriers: barriers{hurry: make(chan struct{}, 1)},
 		calls:    make(chan *call, maxQueuedCalls), batching: make(chan struct{}), stopped: make(chan struct{}),
 		observations: make(chan raft.Observation, 16), changed: make(chan struct{}),

@@ -9,7 +9,7 @@ import (
 )
 
 // transport is raft's own transport without its separate path for heartbeats, and without
-// messages that say nothing new (told).
+// messages that say nothing new (notifier).
 //
 // Raft gives NetworkTransport a handler that answers heartbeats on the connection's
 // goroutine and not in the main loop (hashicorp/raft issue 695, open in v1.8.0). A
@@ -23,11 +23,11 @@ import (
 // Close by type assertion and would silently work without them.
 type transport struct {
 	*raft.NetworkTransport
-	told *told
+	notifier *notifier
 }
 
 func newsOnly(n *raft.NetworkTransport) transport {
-	return transport{n, &told{last: map[raft.ServerID]heard{}}}
+	return transport{n, &notifier{last: map[raft.ServerID]heard{}}}
 }
 
 // SetHeartbeatHandler ignores the handler; see transport.

@@ -7,25 +7,25 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Seat is a node's place in Raft's configuration.
+// Seat is a server in Raft's configuration: a voter, or a node that only gets the log.
 type Seat struct {
 	ID, RaftAddr string
 	Votes        bool // a learner gets the log and counts for nothing
 }
 
 // Seats returns the newest configuration in this node's log.
-func (n *Node) Seats() []Seat { return seatsOf(n.raft) }
+func (n *Node) Seats() []Seat { return serversOf(n.raft) }
 
-func seatsOf(r *raft.Raft) (out []Seat) {
+func serversOf(r *raft.Raft) (out []Seat) {
 	for _, s := range r.GetConfiguration().Configuration().Servers {
 		out = append(out, Seat{string(s.ID), string(s.Address), s.Suffrage == raft.Voter})
 	}
 	return out
 }
 
-func seatOf(seats []Seat, id string) (Seat, bool) {
-	if i := slices.IndexFunc(seats, func(s Seat) bool { return s.ID == id }); i >= 0 {
-		return seats[i], true
+func serverOf(servers []Seat, id string) (Seat, bool) {
+	if i := slices.IndexFunc(servers, func(s Seat) bool { return s.ID == id }); i >= 0 {
+		return servers[i], true
 	}
 	return Seat{}, false
 }
@@ -47,22 +47,22 @@ const (
 // majority of such nodes, because nothing could undo it.
 func nextMove(leader string, have, want []Seat, follows func(id string) bool) (move, Seat) {
 	for _, h := range have {
-		if _, wanted := seatOf(want, h.ID); !wanted && !h.Votes {
+		if _, wanted := serverOf(want, h.ID); !wanted && !h.Votes {
 			return drop, h
 		}
 	}
 	for _, w := range want {
-		h, seated := seatOf(have, w.ID)
+		h, listed := serverOf(have, w.ID)
 		switch {
-		case !seated:
+		case !listed:
 			return admit, w
 		case w.Votes && !h.Votes && follows(w.ID):
 			return promote, h
 		}
 	}
-	own, _ := seatOf(want, leader)
+	own, _ := serverOf(want, leader)
 	for _, h := range have {
-		switch w, _ := seatOf(want, h.ID); {
+		switch w, _ := serverOf(want, h.ID); {
 		case !h.Votes || h.ID == leader:
 		case w.Votes && !own.Votes && follows(h.ID):
 			return yield, h
@@ -73,9 +73,9 @@ func nextMove(leader string, have, want []Seat, follows func(id string) bool) (m
 	return stay, Seat{}
 }
 
-func majorityWithout(id, leader string, seats []Seat, follows func(string) bool) bool {
+func majorityWithout(id, leader string, servers []Seat, follows func(string) bool) bool {
 	voters, there := 0, 0
-	for _, s := range seats {
+	for _, s := range servers {
 		if s.Votes && s.ID != id {
 			voters++
 			if s.ID == leader || follows(s.ID) {
@@ -113,7 +113,7 @@ func (n *Node) Reseat(want func() []Seat) (moved bool, err error) {
 		done = n.raft.DemoteVoter(id, 0, enqueueTimeout)
 	case drop:
 		done = n.raft.RemoveServer(id, 0, enqueueTimeout)
-		defer n.told.forget(id)
+		defer n.notifier.forget(id)
 	case yield:
 		done = n.raft.LeadershipTransferToServer(id, address)
 	}
@@ -141,6 +141,6 @@ func (n *Node) LeadsCurrent() bool {
 
 // follows reports whether a node has answered this leader lately, and lacks at most one message.
 func (n *Node) follows(id string) bool {
-	entry, ok := n.told.reached(raft.ServerID(id), n.raft.CurrentTerm(), n.config.Timing.Lease)
+	entry, ok := n.notifier.reached(raft.ServerID(id), n.raft.CurrentTerm(), n.config.Timing.Lease)
 	return ok && entry+maxAppendEntries >= n.raft.LastIndex()
 }

@@ -12,7 +12,7 @@ import (
 
 // Every configuration of four nodes, every wanted one, and every set of nodes that answer.
 func TestMovesKeepAMajorityAndArrive(t *testing.T) {
-	seats := func(code int) (out []Seat) {
+	servers := func(code int) (out []Seat) {
 		for _, id := range []string{"a", "b", "c", "d"} {
 			if code%3 > 0 {
 				out = append(out, Seat{ID: id, Votes: code%3 == 2})
@@ -22,7 +22,7 @@ func TestMovesKeepAMajorityAndArrive(t *testing.T) {
 		return out
 	}
 	for code := range 27 * 81 * 8 {
-		leader, have, want, up := "a", seats(code%27*3+2), seats(code/27%81), code/27/81<<1|1
+		leader, have, want, up := "a", servers(code%27*3+2), servers(code/27%81), code/27/81<<1|1
 		follows := func(id string) bool { return up>>(id[0]-'a')&1 == 1 }
 		works := func(all []Seat) bool {
 			lead := 0
@@ -48,7 +48,7 @@ func TestMovesKeepAMajorityAndArrive(t *testing.T) {
 			} else if have = slices.DeleteFunc(have, func(h Seat) bool { return h.ID == s.ID }); m != drop {
 				have = append(have, Seat{ID: s.ID, Votes: m == promote})
 			}
-			if own, _ := seatOf(have, leader); !own.Votes || !works(have) || steps > 9 || m == promote && !follows(s.ID) {
+			if own, _ := serverOf(have, leader); !own.Votes || !works(have) || steps > 9 || m == promote && !follows(s.ID) {
 				t.Fatalf("case %d: %s %s leaves %v", code, m, s.ID, have)
 			}
 		}
@@ -86,8 +86,8 @@ func (c growing) open(i int) error {
 	return err
 }
 
-// seat returns when these nodes are all the voters, and each that runs knows it.
-func (c growing) seat(ctx context.Context, voters ...int) {
+// setVoters returns when these nodes are all the voters, and each that runs knows it.
+func (c growing) setVoters(ctx context.Context, voters ...int) {
 	c.t.Helper()
 	var want []Seat
 	for _, i := range voters {
@@ -113,9 +113,9 @@ func (c growing) seat(ctx context.Context, voters ...int) {
 func TestNodeThatWasAwayVotesForANewMember(t *testing.T) {
 	t.Parallel()
 	c, ctx, m := newGrowing(t, 4), testContext(t), command()
-	c.seat(ctx, 0, 1, 2)
+	c.setVoters(ctx, 0, 1, 2)
 	c.stop("coordinator-2")
-	c.seat(ctx, 1, 2, 3)
+	c.setVoters(ctx, 1, 2, 3)
 	if err := insist(ctx, func() *Node { return c.node("coordinator-4") }, m); err != nil {
 		t.Fatal(err)
 	}
@@ -149,7 +149,7 @@ func TestLostDiskIsNoticedWithoutPeers(t *testing.T) {
 func TestResignAndPreVote(t *testing.T) {
 	t.Parallel()
 	c, ctx := newGrowing(t, 2), testContext(t)
-	c.seat(ctx, 0, 1)
+	c.setVoters(ctx, 0, 1)
 	leader, others := c.leader(ctx)
 	for !leader.Resign() { // a busy machine may miss the time
 		if ctx.Err() != nil {
