@@ -42,18 +42,18 @@ func newEncryption(c *Config, g *raftfsm.Genesis, signer api.Signer, log *slog.L
 	return e, err
 }
 
-// door takes connections from others. If accept is not nil, callers in TLS must pass it.
-func (e *encryption) door(p secure.Protocol, accept secure.Accept) *secure.Door {
+// mux takes connections from others. If accept is not nil, callers in TLS must pass it.
+func (e *encryption) mux(p secure.Protocol, accept secure.Accept) *secure.Door {
 	d := secure.NewDoor(p, e.certificate, accept)
 	d.Secure = e.only
 	d.Refused = func(from net.Addr, why error) { e.log.Warn("refuses a connection", "from", from.String(), "why", why) }
 	return d
 }
 
-// grpcDoor takes gRPC connections. Other programs than gavel get the operator's certificate, or else a
+// grpcMux takes gRPC connections. Other programs than gavel get the operator's certificate, or else a
 // self-signed one that lasts. That one has no voucher, so its key on disk cannot speak for the node.
-func (e *encryption) grpcDoor(c *Config) (*secure.Door, error) {
-	d := e.door(secure.GRPC, nil)
+func (e *encryption) grpcMux(c *Config) (*secure.Door, error) {
+	d := e.mux(secure.GRPC, nil)
 	if e.operator != nil {
 		d.Foreign = e.operator.Current
 		return d, nil

@@ -19,7 +19,7 @@ import (
 type raftStream struct {
 	net.Listener
 	address    net.Addr // at which the others reach this node
-	door       *secure.Door
+	mux        *secure.Door
 	caller     secure.Caller
 	encryption *encryption
 	peers      *members.Set
@@ -37,7 +37,7 @@ func listenRaft(c *Config, e *encryption, peers *members.Set) (*raftStream, erro
 		return nil, fmt.Errorf("others cannot reach this node at the raft_address %s: write the address of this machine, and what to listen on into raft_listen", self)
 	}
 	s := &raftStream{address: address, encryption: e, peers: peers}
-	s.door = e.door(secure.Raft, s.accept)
+	s.mux = e.mux(secure.Raft, s.accept)
 	s.caller = secure.Caller{Protocol: secure.Raft, Certificate: e.certificate, Open: func(ctx context.Context, address string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "tcp", address)
 	}}
@@ -57,7 +57,7 @@ func (s *raftStream) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.door.Accepted(conn), nil
+	return s.mux.Accepted(conn), nil
 }
 
 // Dial implements raft.StreamLayer.

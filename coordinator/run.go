@@ -83,7 +83,7 @@ type node struct {
 	log        *slog.Logger
 	listener   net.Listener
 	encryption *encryption
-	grpcDoor   *secure.Door
+	grpcMux    *secure.Door
 	service    *service.Server
 	direct     *direct.Desk
 	answers    *answers.Server
@@ -187,7 +187,7 @@ func start(ctx context.Context, c Config, in Surroundings) (_ *node, err error) 
 	if err := n.watchRaft(raft); err != nil {
 		return nil, err
 	}
-	if n.grpcDoor, err = n.encryption.grpcDoor(&c); err != nil { // it writes to Dir, which Raft has locked by now
+	if n.grpcMux, err = n.encryption.grpcMux(&c); err != nil { // it writes to Dir, which Raft has locked by now
 		return nil, err
 	}
 	return n, n.openService(g, signer, links, files, raft)
@@ -350,7 +350,7 @@ func (n *node) begin(loop func(context.Context)) {
 // serve registers all gRPC services and answers calls until the node stops.
 func (n *node) serve(door *local, storage *server.Server, results *actions.Server) {
 	g := grpc.NewServer(slices.Concat(flow.Server(), []grpc.ServerOption{
-		grpc.Creds(localuser.Credentials(secure.Serving(n.grpcDoor), n.in.UserOf)),
+		grpc.Creds(localuser.Credentials(secure.Serving(n.grpcMux), n.in.UserOf)),
 		grpc.MaxRecvMsgSize(api.MaxMessageBytes), grpc.MaxSendMsgSize(api.MaxAnswerBytes),
 		grpc.MaxConcurrentStreams(maxStreamsPerConnection), grpc.NumStreamWorkers(streamWorkers),
 		grpc.ChainUnaryInterceptor(n.metrics.unary, n.fresh, n.catchUp.unary), grpc.ChainStreamInterceptor(n.metrics.stream, n.catchUp.stream),

@@ -29,7 +29,7 @@ func (n *node) serveWeb() error {
 	}
 	logOnly := tlog.Handler(publish.LogDir(n.config.Dir))
 	serve := func(out http.ResponseWriter, r *http.Request) {
-		r = r.WithContext(r.Context()) // a copy: net/http does not know of the door's TLS
+		r = r.WithContext(r.Context()) // a copy: net/http does not know of the mux's TLS
 		r.TLS = secure.TLSState(r.Context().Value(connectionKey{}).(net.Conn))
 		if w := n.window.Load(); w != nil {
 			w.ServeHTTP(out, r)
@@ -45,13 +45,13 @@ func (n *node) serveWeb() error {
 		},
 	}
 	// The log is public and signed, so even a secure farm serves it in plain text too.
-	door := secure.NewDoor(secure.HTTP, n.encryption.certificate, nil)
+	mux := secure.NewDoor(secure.HTTP, n.encryption.certificate, nil)
 	// With any other URL, gavel login --web prints the fingerprint of the coordinator's usual certificate.
 	if operator := n.encryption.operator; operator != nil && strings.HasPrefix(n.config.LogURL, "https:") {
-		door.Foreign = operator.Current
+		mux.Foreign = operator.Current
 	}
 	go func() {
-		if err := web.Serve(door.Listener(netutil.LimitListener(listener, maxHTTPConnections))); !errors.Is(err, http.ErrServerClosed) {
+		if err := web.Serve(mux.Listener(netutil.LimitListener(listener, maxHTTPConnections))); !errors.Is(err, http.ErrServerClosed) {
 			n.failed <- fmt.Errorf("serving the log: %w", err)
 		}
 	}()

@@ -11,7 +11,7 @@ import (
 // and says nothing holds up others.
 type accepted struct {
 	net.Conn // the connection below TLS
-	door     *Door
+	mux      *Door
 	once     sync.Once
 	through  net.Conn // set by once, as is err
 	err      error
@@ -20,19 +20,19 @@ type accepted struct {
 
 // Accepted returns a connection that a listener has accepted, as its two ends see it. The caller reads
 // first. Errors of the Door come from that Read.
-func (d *Door) Accepted(raw net.Conn) net.Conn { return &accepted{Conn: raw, door: d} }
+func (d *Door) Accepted(raw net.Conn) net.Conn { return &accepted{Conn: raw, mux: d} }
 
 func (a *accepted) pass() error {
 	a.once.Do(func() {
 		var encrypted bool
-		if a.through, encrypted, a.err = a.door.open(a.Conn); a.err != nil || !encrypted {
+		if a.through, encrypted, a.err = a.mux.open(a.Conn); a.err != nil || !encrypted {
 			return
 		}
 		// The connection's deadlines stay as they are, because an HTTP server has set its own.
 		ctx, cancel := context.WithTimeout(context.Background(), handshakeTimeout)
 		defer cancel()
 		a.err = a.through.(*tls.Conn).HandshakeContext(ctx)
-		if a.err == nil && a.door.accept != nil {
+		if a.err == nil && a.mux.accept != nil {
 			a.who = new(Identity)
 			*a.who, a.err = identify(a.through.(*tls.Conn).ConnectionState())
 		}
@@ -47,7 +47,7 @@ func (a *accepted) Read(p []byte) (int, error) {
 	}
 	n, err := a.through.Read(p)
 	if a.who != nil {
-		if err := a.door.accept(*a.who); err != nil {
+		if err := a.mux.accept(*a.who); err != nil {
 			return 0, err
 		}
 	}

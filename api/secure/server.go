@@ -11,7 +11,7 @@ import (
 )
 
 // server is the credentials of a gRPC server.
-type server struct{ door *Door }
+type server struct{ mux *Door }
 
 // Serving returns the credentials with which a gRPC server takes connections by a Door.
 func Serving(d *Door) credentials.TransportCredentials { return server{d} }
@@ -19,7 +19,7 @@ func Serving(d *Door) credentials.TransportCredentials { return server{d} }
 // ServerHandshake implements credentials.TransportCredentials. gRPC calls it on a goroutine of the
 // connection's own, and limits its time.
 func (s server) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	conn, encrypted, err := s.door.open(raw)
+	conn, encrypted, err := s.mux.open(raw)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -9,20 +9,20 @@ import (
 const HTTP Protocol = "http/1.1"
 
 // Listener returns a listener whose connections are those of Accepted.
-func (d *Door) Listener(l net.Listener) net.Listener { return doorListener{l, d} }
+func (d *Door) Listener(l net.Listener) net.Listener { return muxListener{l, d} }
 
-type doorListener struct {
+type muxListener struct {
 	net.Listener
-	door *Door
+	mux *Door
 }
 
 // Accept implements net.Listener.
-func (l doorListener) Accept() (net.Conn, error) {
+func (l muxListener) Accept() (net.Conn, error) {
 	raw, err := l.Listener.Accept()
 	if err != nil {
 		return nil, err
 	}
-	return l.door.Accepted(raw), nil
+	return l.mux.Accepted(raw), nil
 }
 
 // TLSState returns the TLS of a connection of Accepted, or nil if it is in plain text. It waits for
