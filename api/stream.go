@@ -115,7 +115,7 @@ func (c *Client) ReadLog(ctx context.Context, id [32]byte, follow bool) iter.Seq
 // AppendLog adds sealed chunks to the log of a build, the first numbered first,
 // and returns how many the farm now holds. Chunks it already has are passed
 // over, so a caller that does not know what arrived sends them again.
-func (c *Client) AppendLog(ctx context.Context, build, lease [32]byte, first uint64, chunks [][]byte) (uint64, error) {
+func (c *Client) AppendLog(ctx context.Context, build, assignment [32]byte, first uint64, chunks [][]byte) (uint64, error) {
 	var held uint64
 	err := c.conn.each(ctx, gavelv1.Farm_AppendLog_FullMethodName, 0, func(ctx context.Context, conn *grpc.ClientConn, opts []grpc.CallOption) error {
 		ctx, cancel := context.WithCancel(ctx)
@@ -125,7 +125,7 @@ func (c *Client) AppendLog(ctx context.Context, build, lease [32]byte, first uin
 			return err
 		}
 		for i, data := range chunks {
-			err := stream.Send(&gavelv1.AppendLogRequest{Build: build[:], Lease: lease[:], Offset: first + uint64(i), Data: data})
+			err := stream.Send(&gavelv1.AppendLogRequest{Build: build[:], Lease: assignment[:], Offset: first + uint64(i), Data: data})
 			if errors.Is(err, io.EOF) {
 				break // the server ended the stream; its reason comes next
 			}

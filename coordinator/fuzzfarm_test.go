@@ -120,8 +120,8 @@ type modelWorker struct {
 	farm         *api.Client
 	store        *client.Client
 
-	begun sync.Map // of tasks, by their kind and lease
-	blobs sync.Map // of results, by lease
+	begun sync.Map // of tasks, by their kind and assignment
+	blobs sync.Map // of results, by assignment
 }
 
 func (w *modelWorker) start(t testing.TB, farm *api.Client) {
@@ -184,7 +184,7 @@ func madeUp(argv, outputs []string) (*build.Manifest, []byte) {
 	return m, content
 }
 
-// carryOut returns the result of a leased action or shift, its blobs and its log.
+// carryOut returns the result of an assigned action or shift, its blobs and its log.
 func (w *modelWorker) carryOut(ctx context.Context, l *gavelv1.Lease) (a *action.Action, m *build.Manifest, blobs [][]byte, log []byte, err error) {
 	read := func(d cas.Digest) ([]byte, error) { return cas.ReadAll(ctx, w.store, d) }
 	var raw, command []byte
@@ -223,9 +223,9 @@ func (w *modelWorker) carryOut(ctx context.Context, l *gavelv1.Lease) (a *action
 }
 
 func (w *modelWorker) build(ctx context.Context, l *gavelv1.Lease) error {
-	id, lease, cluster := build.ID(l.Build), build.ID(l.Lease), w.farm.Cluster()
+	id, assignment, cluster := build.ID(l.Build), build.ID(l.Lease), w.farm.Cluster()
 	if !l.Started {
-		if _, err := w.farm.Do(ctx, build.TypeStart, &build.LeaseRef{Build: id, Lease: lease}); err != nil {
+		if _, err := w.farm.Do(ctx, build.TypeStart, &build.LeaseRef{Build: id, Lease: assignment}); err != nil {
 			return err
 		}
 	}
@@ -233,7 +233,7 @@ func (w *modelWorker) build(ctx context.Context, l *gavelv1.Lease) error {
 	if err != nil {
 		return err
 	}
-	w.blobs.Store(lease, blobs)
+	w.blobs.Store(assignment, blobs)
 	now := time.Now().UnixMilli()
 	o := &build.Opening{Summary: m.Summarise(), StartedWallMillis: now, FinishedWallMillis: now}
 	rand.Read(o.Nonce[:])
@@ -245,11 +245,11 @@ func (w *modelWorker) build(ctx context.Context, l *gavelv1.Lease) error {
 		by.Role = attest.RoleBuilder
 		chunks := [][]byte{nil, log, nil} // the empty ones begin and end a log
 		for i := range chunks {
-			if chunks[i], err = seal.Log(build.ID(l.LogKey), id, lease, uint64(i), chunks[i]); err != nil {
+			if chunks[i], err = seal.Log(build.ID(l.LogKey), id, assignment, uint64(i), chunks[i]); err != nil {
 				return err
 			}
 		}
-		if _, err := w.farm.AppendLog(ctx, id, lease, 0, chunks); err != nil {
+		if _, err := w.farm.AppendLog(ctx, id, assignment, 0, chunks); err != nil {
 			return err
 		}
 	}
@@ -257,9 +257,9 @@ func (w *modelWorker) build(ctx context.Context, l *gavelv1.Lease) error {
 	if err == nil {
 		o.Signature, err = attest.Sign(statement, w.key)
 	}
-	commit := &build.Commit{Build: id, Lease: lease, Commitment: o.Commitment(cluster, w.key.ID, id)}
+	commit := &build.Commit{Build: id, Lease: assignment, Commitment: o.Commitment(cluster, w.key.ID, id)}
 	if err == nil {
-		commit.Lodged, err = seal.Lodgement(w.coordinators, cluster, id, lease, commit.Commitment, o)
+		commit.Lodged, err = seal.Lodgement(w.coordinators, cluster, id, assignment, commit.Commitment, o)
 	}
 	if err == nil {
 		_, err = w.farm.Do(ctx, build.TypeCommit, commit)

@@ -113,12 +113,12 @@ func (p *peers) Partial(ctx context.Context, to build.ID, d raftfsm.Demand, part
 }
 
 // Vouch implements duty.Peers.
-func (p *peers) Vouch(ctx context.Context, to build.ID, kind build.Type, buildID, lease build.ID) ([]byte, error) {
+func (p *peers) Vouch(ctx context.Context, to build.ID, kind build.Type, buildID, assignment build.ID) ([]byte, error) {
 	node, err := p.node(func(peer members.Peer) bool { return peer.ID == to })
 	if err != nil {
 		return nil, err
 	}
-	in := &gavelv1.VouchRequest{Kind: gavelv1.VouchRequest_KIND_STORED, Build: buildID[:], Lease: lease[:]}
+	in := &gavelv1.VouchRequest{Kind: gavelv1.VouchRequest_KIND_STORED, Build: buildID[:], Lease: assignment[:]}
 	if kind == build.TypeMismatch {
 		in.Kind = gavelv1.VouchRequest_KIND_MISMATCH
 	}

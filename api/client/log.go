@@ -27,7 +27,7 @@ func (f *Farm) OpenLog(ctx context.Context, id [32]byte, followIt bool) iter.Seq
 			yield(LogPart{}, err)
 			return
 		}
-		var lease []byte
+		var assignment []byte
 		for chunk, err := range f.ReadLog(ctx, id, followIt) {
 			if err != nil {
 				yield(LogPart{}, refusal.Plain(err))
@@ -37,8 +37,8 @@ func (f *Farm) OpenLog(ctx context.Context, id [32]byte, followIt bool) iter.Seq
 				yield(LogPart{}, fmt.Errorf("reading the log: a chunk names a lease of %d bytes", len(chunk.Lease)))
 				return
 			}
-			part := LogPart{First: chunk.Offset == 0, Anew: lease != nil && !bytes.Equal(lease, chunk.Lease)}
-			lease = chunk.Lease
+			part := LogPart{First: chunk.Offset == 0, Anew: assignment != nil && !bytes.Equal(assignment, chunk.Lease)}
+			assignment = chunk.Lease
 			var opened error
 			for i, k := range keys {
 				if part.Text, opened = seal.OpenLog(k, id, [32]byte(chunk.Lease), chunk.Offset, chunk.Data); opened == nil {

@@ -22,11 +22,11 @@ var ErrOpen = errors.New("sealed message does not open")
 
 // Lodgement seals an opening to every coordinator of the cluster, which must be
 // sorted by id, and returns the canonical build.Lodgement that a Commit carries.
-func Lodgement(coordinators []build.Coordinator, cluster, buildID, lease, commitment build.ID, opening *build.Opening) ([]byte, error) {
+func Lodgement(coordinators []build.Coordinator, cluster, buildID, assignment, commitment build.ID, opening *build.Opening) ([]byte, error) {
 	if len(coordinators) == 0 || len(coordinators) > MaxCoordinators {
 		return nil, fmt.Errorf("sealing an opening to %d coordinators, want 1 to %d", len(coordinators), MaxCoordinators)
 	}
-	info := build.LodgeInfo(cluster, buildID, lease, commitment)
+	info := build.LodgeInfo(cluster, buildID, assignment, commitment)
 	plain := wire.Encode(opening)
 	var l build.Lodgement
 	for i := range coordinators {
@@ -51,7 +51,7 @@ func Lodgement(coordinators []build.Coordinator, cluster, buildID, lease, commit
 // position index (from 0, of those sorted by id) among count. Whether it matches
 // the commitment is left to the caller. The error wraps ErrOpen whenever the
 // lodgement is at fault.
-func OpenLodgement(key *PrivateKey, index, count int, cluster, buildID, lease, commitment build.ID, lodged []byte) (*build.Opening, error) {
+func OpenLodgement(key *PrivateKey, index, count int, cluster, buildID, assignment, commitment build.ID, lodged []byte) (*build.Opening, error) {
 	var l build.Lodgement
 	if err := wire.Decode(lodged, &l); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrOpen, err)
@@ -59,7 +59,7 @@ func OpenLodgement(key *PrivateKey, index, count int, cluster, buildID, lease, c
 	if len(l.Sealed) != count || index < 0 || index >= count {
 		return nil, fmt.Errorf("%w: %d messages lodged, want %d, of which number %d", ErrOpen, len(l.Sealed), count, index)
 	}
-	plain, err := open(key, build.LodgeInfo(cluster, buildID, lease, commitment), l.Sealed[index])
+	plain, err := open(key, build.LodgeInfo(cluster, buildID, assignment, commitment), l.Sealed[index])
 	if err != nil {
 		return nil, err
 	}
@@ -74,11 +74,11 @@ func OpenLodgement(key *PrivateKey, index, count int, cluster, buildID, lease, c
 // build.Terms.LogKey. Chunks are numbered from 0 within their assignment; the number
 // is part of what is authenticated, so the cluster can drop the end of a log, but cannot
 // reorder a log or mix two.
-func Log(to [32]byte, buildID, lease build.ID, sequence uint64, plain []byte) ([]byte, error) {
+func Log(to [32]byte, buildID, assignment build.ID, sequence uint64, plain []byte) ([]byte, error) {
 	if len(plain) > MaxLogChunkBytes {
 		return nil, fmt.Errorf("a log chunk of %d bytes, at most %d can be sealed", len(plain), MaxLogChunkBytes)
 	}
-	sealed, err := sealTo(to[:], logInfo(buildID, lease, sequence), plain)
+	sealed, err := sealTo(to[:], logInfo(buildID, assignment, sequence), plain)
 	if err != nil {
 		return nil, fmt.Errorf("sealing log chunk %d: %w", sequence, err)
 	}
@@ -86,11 +86,11 @@ func Log(to [32]byte, buildID, lease build.ID, sequence uint64, plain []byte) ([
 }
 
 // OpenLog decrypts what Log made. The error wraps ErrOpen.
-func OpenLog(key *PrivateKey, buildID, lease build.ID, sequence uint64, sealed []byte) ([]byte, error) {
+func OpenLog(key *PrivateKey, buildID, assignment build.ID, sequence uint64, sealed []byte) ([]byte, error) {
 	if len(sealed) > MaxSealedLogChunkBytes {
 		return nil, fmt.Errorf("%w: log chunk %d has %d bytes, at most %d are possible", ErrOpen, sequence, len(sealed), MaxSealedLogChunkBytes)
 	}
-	plain, err := open(key, logInfo(buildID, lease, sequence), sealed)
+	plain, err := open(key, logInfo(buildID, assignment, sequence), sealed)
 	if err != nil {
 		return nil, fmt.Errorf("log chunk %d: %w", sequence, err)
 	}
@@ -102,10 +102,10 @@ func OpenLog(key *PrivateKey, buildID, lease build.ID, sequence uint64, sealed [
 // logs do not show whether their end is missing.
 func EmptyLog(sealed []byte) bool { return len(sealed) == overheadBytes }
 
-// logInfo is the preimage of H("log" ‖ build ‖ lease ‖ sequence). The build's id
+// logInfo is the preimage of H("log" ‖ build ‖ assignment ‖ sequence). The build's id
 // is a hash over the cluster, which therefore need not be named again.
-func logInfo(buildID, lease build.ID, sequence uint64) []byte {
-	return wire.NewHasher("log").Fixed(buildID).Fixed(lease).U64(sequence).Preimage()
+func logInfo(buildID, assignment build.ID, sequence uint64) []byte {
+	return wire.NewHasher("log").Fixed(buildID).Fixed(assignment).U64(sequence).Preimage()
 }
 
 func sealTo(public, info, plain []byte) ([]byte, error) {

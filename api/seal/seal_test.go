@@ -84,9 +84,9 @@ func TestLodgementOpensNowhereElse(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	open := func(k *seal.PrivateKey, index, count int, cluster, b, lease, commitment build.ID, lodged []byte) func() error {
+	open := func(k *seal.PrivateKey, index, count int, cluster, b, assignment, commitment build.ID, lodged []byte) func() error {
 		return func() error {
-			_, err := seal.OpenLodgement(k, index, count, cluster, b, lease, commitment, lodged)
+			_, err := seal.OpenLodgement(k, index, count, cluster, b, assignment, commitment, lodged)
 			return err
 		}
 	}

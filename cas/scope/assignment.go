@@ -12,16 +12,16 @@ import (
 // an error that wraps ErrDenied.
 func WithLeases(access Access, reads func(context.Context, [32]byte, cas.Digest) (bool, error),
 	writes func(context.Context, [32]byte, cas.Digest) error) Access {
-	return leased{access, reads, writes}
+	return assigned{access, reads, writes}
 }
 
-type leased struct {
+type assigned struct {
 	Access
 	reads  func(context.Context, [32]byte, cas.Digest) (bool, error)
 	writes func(context.Context, [32]byte, cas.Digest) error
 }
 
-func (l leased) MayRead(ctx context.Context, account [32]byte, d cas.Digest) (bool, error) {
+func (l assigned) MayRead(ctx context.Context, account [32]byte, d cas.Digest) (bool, error) {
 	// Assignments are in memory, and what a worker reads belongs to them.
 	ok, failed := l.reads(ctx, account, d)
 	if ok && failed == nil {
@@ -33,7 +33,7 @@ func (l leased) MayRead(ctx context.Context, account [32]byte, d cas.Digest) (bo
 	return false, failed
 }
 
-func (l leased) MayWrite(ctx context.Context, account [32]byte, d cas.Digest) error {
+func (l assigned) MayWrite(ctx context.Context, account [32]byte, d cas.Digest) error {
 	if l.writes != nil {
 		if err := l.writes(ctx, account, d); err != nil {
 			return err

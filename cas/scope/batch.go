@@ -39,7 +39,7 @@ func unreadable(ctx context.Context, a Access, account [32]byte, ds []cas.Digest
 // Unreadable implements ManyAccess, with the answers of MayRead. The exception is an input of one assignment
 // that is also an output to upload for another: it counts as unreadable until the account has uploaded it.
 // Otherwise the worker would be told that the store has the blob, and its delivery would lack it.
-func (l leased) Unreadable(ctx context.Context, account [32]byte, ds []cas.Digest) ([]cas.Digest, error) {
+func (l assigned) Unreadable(ctx context.Context, account [32]byte, ds []cas.Digest) ([]cas.Digest, error) {
 	rest := make([]cas.Digest, 0, len(ds))
 	var failed error
 	for _, d := range ds {

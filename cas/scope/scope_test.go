@@ -164,13 +164,13 @@ func TestOnlyContentGrants(t *testing.T) {
 	}
 }
 
-func TestLeases(t *testing.T) {
+func TestAssignments(t *testing.T) {
 	f := newFarm(t)
-	leased, other := f.put(f.view(alice), []byte("input")), f.put(f.view(alice), []byte("other"))
+	assigned, other := f.put(f.view(alice), []byte("input")), f.put(f.view(alice), []byte("other"))
 	wanted := []byte("output")
 	access := WithLeases(f.accounts,
 		func(_ context.Context, account [32]byte, d cas.Digest) (bool, error) {
-			return account == bob && d == leased, nil
+			return account == bob && d == assigned, nil
 		},
 		func(_ context.Context, account [32]byte, d cas.Digest) error {
 			if account == bob && d != cas.Of(wanted) {
@@ -179,17 +179,17 @@ func TestLeases(t *testing.T) {
 			return nil
 		})
 	b := NewView(f.store, access, bob)
-	if !f.sees(b, leased) || f.sees(b, other) {
+	if !f.sees(b, assigned) || f.sees(b, other) {
 		t.Error("the worker must see its lease's blobs and no others")
 	}
-	if f.sees(NewView(f.store, access, [32]byte{9}), leased) {
+	if f.sees(NewView(f.store, access, [32]byte{9}), assigned) {
 		t.Error("another worker sees the lease's blobs")
 	}
 	f.put(b, wanted)
 	if err := b.Put(t.Context(), cas.Of([]byte("junk")), strings.NewReader("junk")); !errors.Is(err, ErrDenied) {
 		t.Errorf("junk: %v", err)
 	}
-	if f.sees(f.view(bob), leased) {
+	if f.sees(f.view(bob), assigned) {
 		t.Error("a lease left a grant behind")
 	}
 }

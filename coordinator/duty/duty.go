@@ -37,7 +37,7 @@ type Peers interface {
 	Partial(ctx context.Context, to ID, d raftfsm.Demand, p beacon.Partial) error
 	// Vouch asks a coordinator for its signature on build.VouchBytes of kind TypeMismatch
 	// or TypeStored. The error says why it does not sign.
-	Vouch(ctx context.Context, to ID, kind build.Type, buildID, lease ID) (signature []byte, err error)
+	Vouch(ctx context.Context, to ID, kind build.Type, buildID, assignment ID) (signature []byte, err error)
 }
 
 // Signer signs with this coordinator's key.
@@ -122,7 +122,7 @@ func (d *Duties) Run(ctx context.Context) {
 	beacons := newTasks[keyedDemand](ctx, &d.loops, d.answerDemand)
 	endorsements := newTasks[string](ctx, &d.loops, d.endorse)
 	acts := newTasks[build.Auctioneer](ctx, &d.loops, d.act)
-	openings := newTasks[leaseKey](ctx, &d.loops, d.open)
+	openings := newTasks[assignmentKey](ctx, &d.loops, d.open)
 	for {
 		changed := d.config.Source.Changed() // before looking, so that no change is missed
 		look := d.look()
@@ -143,7 +143,7 @@ func (d *Duties) Run(ctx context.Context) {
 	}
 }
 
-type leaseKey struct{ Build, Lease ID }
+type assignmentKey struct{ Build, Lease ID }
 
 // compute runs fn in one of the slots for heavy computation.
 func (d *Duties) compute(ctx context.Context, fn func()) error {

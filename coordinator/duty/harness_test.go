@@ -216,7 +216,7 @@ func (m *member) Partial(_ context.Context, to ID, d raftfsm.Demand, p beacon.Pa
 	return peer.duties.TakePartial(m.id, d, p)
 }
 
-func (m *member) Vouch(ctx context.Context, to ID, kind build.Type, buildID, lease ID) ([]byte, error) {
+func (m *member) Vouch(ctx context.Context, to ID, kind build.Type, buildID, assignment ID) ([]byte, error) {
 	peer, err := m.peer(to)
 	if err != nil {
 		return nil, err
@@ -228,15 +228,15 @@ func (m *member) Vouch(ctx context.Context, to ID, kind build.Type, buildID, lea
 		return peer.Sign([]byte("something else"))
 	}
 	if kind == build.TypeMismatch {
-		return peer.duties.VouchMismatch(ctx, buildID, lease)
+		return peer.duties.VouchMismatch(ctx, buildID, assignment)
 	}
-	return peer.duties.VouchStored(ctx, buildID, lease)
+	return peer.duties.VouchStored(ctx, buildID, assignment)
 }
 
 // fakeStore lists the assignments whose outputs it has.
 type fakeStore struct {
 	mu   sync.Mutex
-	held map[ID]bool // by lease
+	held map[ID]bool // by assignment
 }
 
 func (s *fakeStore) Stored(_ context.Context, b *build.Build, attempt int) error {
@@ -248,13 +248,13 @@ func (s *fakeStore) Stored(_ context.Context, b *build.Build, attempt int) error
 	return nil
 }
 
-func (s *fakeStore) put(lease ID) {
+func (s *fakeStore) put(assignment ID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.held == nil {
 		s.held = map[ID]bool{}
 	}
-	s.held[lease] = true
+	s.held[assignment] = true
 }
 
 // send proposes a signed command and fails the test if it is refused.

@@ -35,7 +35,7 @@ func (b *bench) submit(validators uint32) ID {
 	}}).Subject
 }
 
-// work starts and commits every lease that is out. lodge may spoil what is lodged
+// work starts and commits every assignment that is out. lodge may spoil what is lodged
 // with the coordinators.
 func (b *bench) work(id ID, lodge func(a *build.Attempt, cs []build.Coordinator) []build.Coordinator) {
 	b.t.Helper()
@@ -46,10 +46,10 @@ func (b *bench) work(id ID, lodge func(a *build.Attempt, cs []build.Coordinator)
 			continue
 		}
 		w := b.worker[slices.IndexFunc(b.worker, func(s *signer) bool { return s.id == a.Worker })]
-		lease := a.Lease(id)
-		b.send(w, build.TypeStart, &build.LeaseRef{Build: id, Lease: lease})
+		assignment := a.Lease(id)
+		b.send(w, build.TypeStart, &build.LeaseRef{Build: id, Lease: assignment})
 		manifest := build.Manifest{Status: build.StatusExited}
-		o := build.Opening{Summary: manifest.Summarise(), Nonce: lease}
+		o := build.Opening{Summary: manifest.Summarise(), Nonce: assignment}
 		commitment := o.Commitment(b.genesis.Digest(), w.id, id)
 		if b.nonce != (ID{}) {
 			o.Nonce = b.nonce
@@ -59,11 +59,11 @@ func (b *bench) work(id ID, lodge func(a *build.Attempt, cs []build.Coordinator)
 		if lodge != nil {
 			to = lodge(a, slices.Clone(to))
 		}
-		lodged, err := seal.Lodgement(to, b.genesis.Digest(), id, lease, commitment, &o)
+		lodged, err := seal.Lodgement(to, b.genesis.Digest(), id, assignment, commitment, &o)
 		if err != nil {
 			b.t.Fatal(err)
 		}
-		b.send(w, build.TypeCommit, &build.Commit{Build: id, Lease: lease, Commitment: commitment, Lodged: lodged})
+		b.send(w, build.TypeCommit, &build.Commit{Build: id, Lease: assignment, Commitment: commitment, Lodged: lodged})
 	}
 }
 
@@ -105,21 +105,21 @@ func TestHouseBuildToTheEnd(t *testing.T) {
 		if n := b.count(build.TypeOpening); n != 3 {
 			t.Errorf("%d openings proposed, want 3", n)
 		}
-		lease := rec.Attempts[rec.Uploader].Lease(id)
+		assignment := rec.Attempts[rec.Uploader].Lease(id)
 		short, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		err = b.members[2].duties.CollectStored(short, id, lease)
+		err = b.members[2].duties.CollectStored(short, id, assignment)
 		if !errors.Is(err, ErrNotStored) || !strings.Contains(err.Error(), "manifest is missing") {
 			t.Errorf("outputs that nobody has: got %v", err)
 		}
 		// One signature of three is too few, and a wrong signature does not count.
-		b.store.put(lease)
+		b.store.put(assignment)
 		b.mu.Lock()
 		b.silent[0], b.liars[1] = true, true
 		b.mu.Unlock()
 		short, cancel = context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		err = b.members[2].duties.CollectStored(short, id, lease)
+		err = b.members[2].duties.CollectStored(short, id, assignment)
 		if !errors.Is(err, ErrNotStored) || !errors.Is(err, wire.ErrBadSignature) {
 			t.Errorf("a lying coordinator: got %v", err)
 		}
@@ -127,7 +127,7 @@ func TestHouseBuildToTheEnd(t *testing.T) {
 		b.silent[0] = false
 		b.mu.Unlock()
 		for range 2 { // repeating is harmless
-			if err := b.members[2].duties.CollectStored(t.Context(), id, lease); err != nil {
+			if err := b.members[2].duties.CollectStored(t.Context(), id, assignment); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -295,14 +295,14 @@ func TestStoredAwaitsTheVerdict(t *testing.T) {
 	source := newFakeSource()
 	d, b := alone(t, source, &fakeProposer{})
 	rec := &build.Build{ID: ID{1}, Attempts: []build.Attempt{{Worker: ID{2}, State: build.AttemptOpened}}}
-	lease := rec.Attempts[0].Lease(rec.ID)
+	assignment := rec.Attempts[0].Lease(rec.ID)
 	source.builds = []*build.Build{rec}
-	b.store.put(lease)
-	if _, err := d.VouchStored(t.Context(), rec.ID, lease); err == nil {
+	b.store.put(assignment)
+	if _, err := d.VouchStored(t.Context(), rec.ID, assignment); err == nil {
 		t.Error("vouched before the verdict")
 	}
 	rec.Verdict = build.Agreed
-	if _, err := d.VouchStored(t.Context(), rec.ID, lease); err != nil {
+	if _, err := d.VouchStored(t.Context(), rec.ID, assignment); err != nil {
 		t.Error(err)
 	}
 }
@@ -317,16 +317,16 @@ func TestVouchesOnlyWhatTheStateShows(t *testing.T) {
 		id := b.submit(1)
 		pass(time.Second)
 		b.work(id, nil)
-		lease := b.build(id).Attempts[0].Lease(id)
-		b.store.put(lease)
+		assignment := b.build(id).Attempts[0].Lease(id)
+		b.store.put(assignment)
 		d := b.members[0].duties
 		for name, try := range map[string]func() error{
-			"mismatch before the seats committed": func() error { _, err := d.VouchMismatch(t.Context(), id, lease); return err },
-			"mismatch of no build":                func() error { _, err := d.VouchMismatch(t.Context(), ID{9}, lease); return err },
-			"stored before the verdict":           func() error { _, err := d.VouchStored(t.Context(), id, lease); return err },
-			"stored of no build":                  func() error { _, err := d.VouchStored(t.Context(), ID{9}, lease); return err },
+			"mismatch before the seats committed": func() error { _, err := d.VouchMismatch(t.Context(), id, assignment); return err },
+			"mismatch of no build":                func() error { _, err := d.VouchMismatch(t.Context(), ID{9}, assignment); return err },
+			"stored before the verdict":           func() error { _, err := d.VouchStored(t.Context(), id, assignment); return err },
+			"stored of no build":                  func() error { _, err := d.VouchStored(t.Context(), ID{9}, assignment); return err },
 			"stored of no lease":                  func() error { _, err := d.VouchStored(t.Context(), id, ID{9}); return err },
-			"collecting before the verdict":       func() error { return d.CollectStored(t.Context(), id, lease) },
+			"collecting before the verdict":       func() error { return d.CollectStored(t.Context(), id, assignment) },
 		} {
 			if try() == nil {
 				t.Errorf("%s: vouched", name)

@@ -20,15 +20,15 @@ type lodgement struct {
 }
 
 // lodgements returns the openings that may be decrypted now and are sealed to this node.
-func (d *Duties) lodgements(look *Look) map[leaseKey]lodgement {
-	out := make(map[leaseKey]lodgement, len(look.Openings))
+func (d *Duties) lodgements(look *Look) map[assignmentKey]lodgement {
+	out := make(map[assignmentKey]lodgement, len(look.Openings))
 	for _, o := range look.Openings {
 		members, named := look.Lodged[o.Build]
 		if !named {
 			members = look.Members
 		}
 		if d.number(members) != 0 {
-			out[leaseKey{o.Build, o.Lease}] = lodgement{o, members}
+			out[assignmentKey{o.Build, o.Lease}] = lodgement{o, members}
 		}
 	}
 	return out
@@ -83,8 +83,8 @@ func (d *Duties) open(ctx context.Context, o lodgement) {
 // VouchMismatch signs that the opening of an assignment does not match its commitment. It
 // does so only if this node's own applied state allows the decryption, and its own
 // decryption shows the mismatch.
-func (d *Duties) VouchMismatch(ctx context.Context, buildID, lease ID) ([]byte, error) {
-	o, ok := d.lodgements(d.look())[leaseKey{buildID, lease}]
+func (d *Duties) VouchMismatch(ctx context.Context, buildID, assignment ID) ([]byte, error) {
+	o, ok := d.lodgements(d.look())[assignmentKey{buildID, assignment}]
 	if !ok {
 		return nil, errors.New("this coordinator's state does not allow the opening of this assignment now")
 	}
@@ -98,5 +98,5 @@ func (d *Duties) VouchMismatch(ctx context.Context, buildID, lease ID) ([]byte, 
 	if !errors.Is(err, errNoMatch) {
 		return nil, err
 	}
-	return d.config.Sign.Sign(build.VouchBytes(build.TypeMismatch, d.cluster, buildID, lease, o.Commitment))
+	return d.config.Sign.Sign(build.VouchBytes(build.TypeMismatch, d.cluster, buildID, assignment, o.Commitment))
 }

@@ -89,9 +89,9 @@ func TestBuildsOutlastTheirRosters(t *testing.T) {
 				b.work(id, nil)
 				pass(5 * time.Second)
 			}
-			lease := b.build(id).Builder().Lease(id)
-			b.store.put(lease)
-			b.check(last.duties.CollectStored(t.Context(), id, lease))
+			assignment := b.build(id).Builder().Lease(id)
+			b.store.put(assignment)
+			b.check(last.duties.CollectStored(t.Context(), id, assignment))
 		}
 		pass(5 * time.Second)
 		b.read(func(s *raftfsm.State) {

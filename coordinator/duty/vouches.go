@@ -24,25 +24,25 @@ var errNewRoster = errors.New("the members have changed")
 
 // VouchStored signs that the outputs of an assignment are in the store. It does so only if
 // this node's own applied state knows the result and its own check finds the outputs.
-func (d *Duties) VouchStored(ctx context.Context, buildID, lease ID) ([]byte, error) {
-	b, attempt, err := d.deliverable(buildID, lease)
+func (d *Duties) VouchStored(ctx context.Context, buildID, assignment ID) ([]byte, error) {
+	b, attempt, err := d.deliverable(buildID, assignment)
 	if err != nil {
 		return nil, err
 	}
 	if err := d.config.Store.Stored(ctx, b, attempt); err != nil {
 		return nil, fmt.Errorf("checking the store: %w", err)
 	}
-	return d.config.Sign.Sign(build.VouchBytes(build.TypeStored, d.cluster, buildID, lease, b.Attempts[attempt].Result()))
+	return d.config.Sign.Sign(build.VouchBytes(build.TypeStored, d.cluster, buildID, assignment, b.Attempts[attempt].Result()))
 }
 
 // deliverable finds an attempt whose outputs may be delivered, which needs an opened
 // commitment and a verdict.
-func (d *Duties) deliverable(buildID, lease ID) (*build.Build, int, error) {
+func (d *Duties) deliverable(buildID, assignment ID) (*build.Build, int, error) {
 	b, ok := d.config.Source.Build(buildID)
 	if !ok {
 		return nil, 0, errors.New("this coordinator does not know the build")
 	}
-	attempt := slices.IndexFunc(b.Attempts, func(a build.Attempt) bool { return a.Lease(b.ID) == lease })
+	attempt := slices.IndexFunc(b.Attempts, func(a build.Attempt) bool { return a.Lease(b.ID) == assignment })
 	if attempt < 0 || b.Attempts[attempt].State != build.AttemptOpened || b.Verdict == 0 {
 		return nil, 0, errors.New("no outputs of this assignment are to be delivered now")
 	}
@@ -53,17 +53,17 @@ func (d *Duties) deliverable(buildID, lease ID) (*build.Build, int, error) {
 // are stored, and proposes them. It returns at once if the state already has them. The
 // error wraps ErrNotStored, with the reasons, if fewer than t coordinators sign before ctx
 // ends.
-func (d *Duties) CollectStored(ctx context.Context, buildID, lease ID) error {
+func (d *Duties) CollectStored(ctx context.Context, buildID, assignment ID) error {
 	for {
-		if err := d.collectStored(ctx, d.roster(), buildID, lease); !errors.Is(err, errNewRoster) {
+		if err := d.collectStored(ctx, d.roster(), buildID, assignment); !errors.Is(err, errNewRoster) {
 			return err
 		}
 	}
 }
 
 // collectStored is CollectStored for as long as members are the present roster.
-func (d *Duties) collectStored(ctx context.Context, members []build.Coordinator, buildID, lease ID) error {
-	b, attempt, err := d.deliverable(buildID, lease)
+func (d *Duties) collectStored(ctx context.Context, members []build.Coordinator, buildID, assignment ID) error {
+	b, attempt, err := d.deliverable(buildID, assignment)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrNotStored, err)
 	}
@@ -71,11 +71,11 @@ func (d *Duties) collectStored(ctx context.Context, members []build.Coordinator,
 	if a.Stored {
 		return nil
 	}
-	vouches, err := d.collect(ctx, members, build.TypeStored, buildID, lease, a.Result(), d.VouchStored)
+	vouches, err := d.collect(ctx, members, build.TypeStored, buildID, assignment, a.Result(), d.VouchStored)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrNotStored, err)
 	}
-	proof := &build.Vouched{Build: buildID, Lease: lease, Digest: a.Result(), Vouches: vouches}
+	proof := &build.Vouched{Build: buildID, Lease: assignment, Digest: a.Result(), Vouches: vouches}
 	back := backoff()
 	for {
 		err := d.propose(ctx, build.TypeStored, proof)
@@ -97,13 +97,13 @@ func (d *Duties) collectStored(ctx context.Context, members []build.Coordinator,
 // collect gathers signatures on build.VouchBytes from t coordinators, sorted by id. The own
 // signature comes from own. A coordinator that does not sign may only be behind, so it is
 // asked again until ctx ends. The error then contains the last reason of each.
-func (d *Duties) collect(ctx context.Context, members []build.Coordinator, kind build.Type, buildID, lease, digest ID,
-	own func(ctx context.Context, buildID, lease ID) ([]byte, error)) ([]build.Vouch, error) {
+func (d *Duties) collect(ctx context.Context, members []build.Coordinator, kind build.Type, buildID, assignment, digest ID,
+	own func(ctx context.Context, buildID, assignment ID) ([]byte, error)) ([]build.Vouch, error) {
 	var calls sync.WaitGroup
 	defer calls.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	msg := build.VouchBytes(kind, d.cluster, buildID, lease, digest)
+	msg := build.VouchBytes(kind, d.cluster, buildID, assignment, digest)
 	answers := make(chan answer)
 	for i := range members {
 		calls.Go(func() {
@@ -112,9 +112,9 @@ func (d *Duties) collect(ctx context.Context, members []build.Coordinator, kind 
 					return nil, errRevoked
 				}
 				if members[i].ID == d.config.Self {
-					sig, err = own(ctx, buildID, lease)
+					sig, err = own(ctx, buildID, assignment)
 				} else {
-					sig, err = d.config.Peers.Vouch(ctx, members[i].ID, kind, buildID, lease)
+					sig, err = d.config.Peers.Vouch(ctx, members[i].ID, kind, buildID, assignment)
 				}
 				if err == nil {
 					err = wire.VerifySignature(members[i].Key, msg, sig)

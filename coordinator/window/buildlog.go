@@ -22,7 +22,7 @@ type buildLog struct {
 	visit             *visit
 	build             build.ID
 	to                io.Writer
-	next              map[build.ID]uint64 // the chunk that is due, by lease
+	next              map[build.ID]uint64 // the chunk that is due, by assignment
 }
 
 func newBuildLog(v *visit, id build.ID, to io.Writer) *buildLog {
@@ -34,22 +34,22 @@ func (l *buildLog) Context() context.Context { return l.visit.Context() }
 
 // Send implements grpc.ServerStreamingServer.
 func (l *buildLog) Send(c *gavelv1.LogChunk) error {
-	lease := build.ID(c.Lease)
-	next, known := l.next[lease]
+	assignment := build.ID(c.Lease)
+	next, known := l.next[assignment]
 	if c.Offset < next {
 		return nil
 	}
 	if l.visit.Reader.logKey == nil {
 		return status.Error(codes.FailedPrecondition, "the log is encrypted, and this login has withheld its key (--no-logs)")
 	}
-	text, err := seal.OpenLog(l.visit.Reader.logKey, l.build, lease, c.Offset, c.Data)
+	text, err := seal.OpenLog(l.visit.Reader.logKey, l.build, assignment, c.Offset, c.Data)
 	if err != nil {
 		return status.Error(codes.FailedPrecondition, "the log key of this login does not decrypt the log")
 	}
 	if !known && len(l.next) > 0 {
 		text = append([]byte("\n[the builder gave up; the log of the next one follows]\n"), text...)
 	}
-	l.next[lease] = c.Offset + 1
+	l.next[assignment] = c.Offset + 1
 	_, err = l.to.Write(text)
 	return err
 }

@@ -393,9 +393,9 @@ func (c *killCell) confirmed() bool {
 // check says what must have come of the build.
 //
 // A worker that dies before its commitment is succeeded, or as a validator
-// replaced, and only waited for as long as its lease. One that dies after it has
+// replaced, and only waited for as long as its assignment. One that dies after it has
 // done its part: another uploads. An engine or a first process that is killed is
-// no fault of the command, which runs again in the same lease. A killed command
+// no fault of the command, which runs again in the same assignment. A killed command
 // is another matter: to the sandbox it ended by a signal, as a command may kill
 // itself, so its worker commits to a result that nobody shares. When that is
 // found out it builds once more, now rightly, which does not take back what it

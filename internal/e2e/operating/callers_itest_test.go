@@ -42,11 +42,11 @@ import (
 
 // callers are the identities of docs/ACCESS.md on a farm where "owner" has a build and a blob.
 type callers struct {
-	t                     *testing.T
-	conn                  *grpc.ClientConn
-	keys                  map[string]*keys.Signer // by identity
-	cluster, build, lease build.ID
-	blob                  cas.Digest
+	t                          *testing.T
+	conn                       *grpc.ClientConn
+	keys                       map[string]*keys.Signer // by identity
+	cluster, build, assignment build.ID
+	blob                       cas.Digest
 }
 
 func (c *callers) check(err error) {
@@ -84,7 +84,7 @@ func newCallers(t *testing.T) *callers {
 	c.check(err)
 	_, err = hex.Decode(c.build[:], []byte(r.Build))
 	c.check(err)
-	c.cluster, c.lease = g.Digest(), build.LeaseID(c.build, c.keys["builder"].ID, 0)
+	c.cluster, c.assignment = g.Digest(), build.LeaseID(c.build, c.keys["builder"].ID, 0)
 	c.conn, err = grpc.NewClient(f.File().Endpoints[0], grpc.WithTransportCredentials(insecure.NewCredentials()))
 	c.check(err)
 	t.Cleanup(func() { c.conn.Close() })
@@ -178,7 +178,7 @@ func (c *callers) request(m protoreflect.MethodDescriptor) proto.Message {
 	case *bspb.WriteRequest:
 		return &bspb.WriteRequest{ResourceName: "uploads/1/" + resource(cas.Of(fresh)), Data: fresh, FinishWrite: true}
 	}
-	for name, value := range map[protoreflect.Name]any{"build": c.build[:], "lease": c.lease[:], "action_digest": blob.ProtoReflect(), "root_digest": blob.ProtoReflect()} {
+	for name, value := range map[protoreflect.Name]any{"build": c.build[:], "lease": c.assignment[:], "action_digest": blob.ProtoReflect(), "root_digest": blob.ProtoReflect()} {
 		if field := m.Input().Fields().ByName(name); field != nil {
 			q.Set(field, protoreflect.ValueOf(value))
 		}
@@ -195,7 +195,7 @@ func (c *callers) commands() []build.Command {
 		of(build.TypeAdmit, &build.Admit{Operator: "another"}),
 		of(build.TypeCancel, &build.Cancel{Build: c.build}),
 		of(build.TypeComplain, &build.Complain{}),
-		of(build.TypeHeartbeat, &build.LeaseRef{Build: c.build, Lease: c.lease}),
+		of(build.TypeHeartbeat, &build.LeaseRef{Build: c.build, Lease: c.assignment}),
 		of(build.TypeMint, &build.Money{Account: c.keys["other"].ID, Amount: 1}),
 		of(build.TypeRevoke, &build.Revoke{Account: c.keys["revoked"].ID, Reason: "lost"}),
 		of(build.TypeTickets, &build.BuyTickets{Pool: "none"}),

@@ -178,9 +178,9 @@ func (w *World) unseal(d raftfsm.OpeningDuty, o *build.Opening) error {
 }
 
 // vouch is signed by a majority of the coordinators.
-func (w *World) vouch(t build.Type, of, lease, digest raftfsm.ID) build.Command {
-	v := build.Vouched{Build: of, Lease: lease, Digest: digest}
-	msg := build.VouchBytes(t, w.Cluster, of, lease, digest)
+func (w *World) vouch(t build.Type, of, assignment, digest raftfsm.ID) build.Command {
+	v := build.Vouched{Build: of, Lease: assignment, Digest: digest}
+	msg := build.VouchBytes(t, w.Cluster, of, assignment, digest)
 	for _, c := range w.majority() {
 		v.Vouches = append(v.Vouches, build.Vouch{Coordinator: c.ID, Signature: c.sign(msg)})
 	}

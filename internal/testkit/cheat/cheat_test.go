@@ -103,7 +103,7 @@ func (b *bench) Rules(context.Context) (build.Rules, error) { return build.Newes
 // Deliver implements worker.Farm.
 func (b *bench) Deliver(context.Context, [32]byte, [32]byte) error { return nil }
 
-// execute makes the worker produce the result of one lease. It returns the result's
+// execute makes the worker produce the result of one assignment. It returns the result's
 // manifest and the directory of its outputs.
 func (b *bench) execute(builder, again bool) (*build.Manifest, string) {
 	b.t.Helper()
@@ -234,15 +234,15 @@ func TestGarblerLodgesWhatNobodyOpens(t *testing.T) {
 		public := k.Public()
 		keys, members = append(keys, k), append(members, build.Coordinator{ID: build.ID{byte(i + 1)}, SealKey: public[:]})
 	}
-	farm, lease, by := build.ID{1}, build.ID{2}, build.ID{3}
+	farm, assignment, by := build.ID{1}, build.ID{2}, build.ID{3}
 	o := &build.Opening{Summary: (&build.Manifest{Status: build.StatusExited}).Summarise(), Nonce: build.ID{4}, Signature: make([]byte, 64)}
 	commitment := o.Commitment(farm, by, build.ID{5})
-	lodged, err := seal.Lodgement(members, farm, build.ID{5}, lease, commitment, o)
+	lodged, err := seal.Lodgement(members, farm, build.ID{5}, assignment, commitment, o)
 	if err != nil {
 		t.Fatal(err)
 	}
 	b := newBench(t, Garble)
-	honest := &build.Commit{Build: build.ID{5}, Lease: lease, Commitment: commitment, Lodged: lodged}
+	honest := &build.Commit{Build: build.ID{5}, Lease: assignment, Commitment: commitment, Lodged: lodged}
 	for range 2 {
 		if _, err := b.parts.Farm.Do(t.Context(), build.TypeCommit, honest); err != nil {
 			t.Fatal(err)
@@ -253,10 +253,10 @@ func TestGarblerLodgesWhatNobodyOpens(t *testing.T) {
 		t.Error("a commitment that is sent again contradicts the first")
 	}
 	for i, k := range keys {
-		if _, err := seal.OpenLodgement(k, i, len(keys), farm, build.ID{5}, lease, commitment, lodged); err != nil {
+		if _, err := seal.OpenLodgement(k, i, len(keys), farm, build.ID{5}, assignment, commitment, lodged); err != nil {
 			t.Fatalf("coordinator %d cannot open the honest one: %v", i, err)
 		}
-		if _, err := seal.OpenLodgement(k, i, len(keys), farm, build.ID{5}, lease, commitment, first.Lodged); err == nil {
+		if _, err := seal.OpenLodgement(k, i, len(keys), farm, build.ID{5}, assignment, commitment, first.Lodged); err == nil {
 			t.Errorf("coordinator %d opens it", i)
 		}
 	}

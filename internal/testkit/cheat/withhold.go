@@ -15,7 +15,7 @@ import (
 type withholder struct {
 	worker.Farm
 	log  *slog.Logger
-	told map[string]bool // leases whose withheld outputs were logged already
+	told map[string]bool // assignments whose withheld outputs were logged already
 }
 
 // Work implements worker.Farm. A worker calls it again only when the last call has ended.

@@ -160,7 +160,7 @@ func (f *Farm) LogEnd(worker string) int64 {
 	return info.Size()
 }
 
-// Works says whether a worker, which has begun anew since, takes leases.
+// Works says whether a worker, which has begun anew since, takes assignments.
 func (l workerLog) Works() bool { return l.Says("said hello", "") || l.Says("registered", "") }
 
 // Says whether one line is of an event and holds some text.

@@ -22,7 +22,7 @@ const (
 
 // logFile is the log of a builder. Its chunks lie on the worker's disk until the farm has them.
 type logFile struct {
-	build, lease, key build.ID
+	build, assignment, key build.ID
 
 	mu      sync.Mutex // guards what follows
 	chunks  [][]byte
@@ -32,19 +32,19 @@ type logFile struct {
 	closed  bool
 }
 
-// openLog returns the log of a lease. After a crash it goes on where the disk has its end. Only
+// openLog returns the log of an assignment. After a crash it goes on where the disk has its end. Only
 // builders have one.
 func (h *hands) openLog(l *gavelv1.Lease) *logFile {
 	if !l.Builder || len(l.LogKey) != 32 {
 		return nil
 	}
-	lease := build.ID(l.Lease)
+	assignment := build.ID(l.Lease)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	f := h.logs[lease]
+	f := h.logs[assignment]
 	if f == nil {
-		f = &logFile{build: build.ID(l.Build), lease: lease, key: build.ID(l.LogKey), chunks: [][]byte{nil}}
-		h.logs[lease] = f
+		f = &logFile{build: build.ID(l.Build), assignment: assignment, key: build.ID(l.LogKey), chunks: [][]byte{nil}}
+		h.logs[assignment] = f
 	}
 	if l.Started {
 		f.write([]byte("\ngavel: the worker restarted, the command begins again\n"))
@@ -123,7 +123,7 @@ func (h *hands) sendLogs(ctx context.Context) {
 		}
 		h.mu.Unlock()
 		for _, f := range files {
-			h.once("log", f.lease[:], func() error { return h.sendLog(ctx, f) })
+			h.once("log", f.assignment[:], func() error { return h.sendLog(ctx, f) })
 		}
 	}
 }
@@ -140,11 +140,11 @@ func (h *hands) sendLog(ctx context.Context, f *logFile) error {
 	sealed := make([][]byte, len(chunks))
 	for i, plain := range chunks {
 		var err error
-		if sealed[i], err = seal.Log(f.key, f.build, f.lease, uint64(number+i), plain); err != nil {
+		if sealed[i], err = seal.Log(f.key, f.build, f.assignment, uint64(number+i), plain); err != nil {
 			return err
 		}
 	}
-	held, err := h.client.AppendLog(ctx, f.build, f.lease, uint64(number), sealed)
+	held, err := h.client.AppendLog(ctx, f.build, f.assignment, uint64(number), sealed)
 	switch status.Code(err) {
 	case codes.OK:
 		f.sent(int(held))
@@ -161,5 +161,5 @@ func (h *hands) sendLog(ctx context.Context, f *logFile) error {
 func (h *hands) forget(f *logFile) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	delete(h.logs, f.lease)
+	delete(h.logs, f.assignment)
 }

@@ -44,8 +44,8 @@ type worker struct {
 	mu      sync.Mutex // guards what follows
 	random  *rand.Rand
 	bids    map[build.ID]*build.Reveal // by auction
-	results map[build.ID]*product      // by lease
-	logs    map[build.ID]*logFile      // by lease
+	results map[build.ID]*product      // by assignment
+	logs    map[build.ID]*logFile      // by assignment
 	busy    map[build.ID]bool          // what is under way, by what it is about
 	turn    turn
 }
