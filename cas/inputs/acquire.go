@@ -25,7 +25,7 @@ func (c *Cache) Materialise(ctx context.Context, root cas.Digest, from cas.Fetch
 	for {
 		t, mine := c.join(k)
 		if mine {
-			c.finish(t, c.layOut(ctx, t, from))
+			c.finish(t, c.materialise(ctx, t, from))
 		}
 		select {
 		case <-t.ready:
@@ -46,7 +46,7 @@ func (c *Cache) Materialise(ctx context.Context, root cas.Digest, from cas.Fetch
 }
 
 // checkOut returns a complete tree that the caller has joined.
-func (c *Cache) checkOut(t *laidOut) (*Checkout, error) {
+func (c *Cache) checkOut(t *cachedTree) (*Checkout, error) {
 	if !t.volume {
 		return &Checkout{Dir: filepath.Join(t.dir, rootName), done: func() { c.leave(t) }}, nil
 	}
@@ -59,7 +59,7 @@ func (c *Cache) checkOut(t *laidOut) (*Checkout, error) {
 }
 
 // drop removes a volume that may be damaged, so that the next use writes it again. Its mounts stay.
-func (c *Cache) drop(t *laidOut) error {
+func (c *Cache) drop(t *cachedTree) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.trees[t.key] != t {
@@ -71,19 +71,19 @@ func (c *Cache) drop(t *laidOut) error {
 }
 
 // join adds a user to the tree k. If mine is true, the caller must write it.
-func (c *Cache) join(k key) (t *laidOut, mine bool) {
+func (c *Cache) join(k key) (t *cachedTree, mine bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	t, found := c.trees[k]
 	if !found {
-		t = &laidOut{key: k, ready: make(chan struct{})}
+		t = &cachedTree{key: k, ready: make(chan struct{})}
 		c.trees[k] = t
 	}
 	t.users++
 	return t, !found
 }
 
-func (c *Cache) leave(t *laidOut) {
+func (c *Cache) leave(t *cachedTree) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	t.users--
@@ -94,7 +94,7 @@ func (c *Cache) leave(t *laidOut) {
 	}
 }
 
-func (c *Cache) finish(t *laidOut, err error) {
+func (c *Cache) finish(t *cachedTree, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if err != nil {
@@ -106,7 +106,7 @@ func (c *Cache) finish(t *laidOut, err error) {
 }
 
 // reserve reserves space for t, by removing the least recently used trees that are not in use.
-func (c *Cache) reserve(t *laidOut, bytes int64) error {
+func (c *Cache) reserve(t *cachedTree, bytes int64) error {
 	c.mu.Lock()
 	var gone []string
 	err := c.evict(bytes, &gone)
@@ -128,7 +128,7 @@ func (c *Cache) evict(bytes int64, gone *[]string) error {
 		return fmt.Errorf("%w: it needs %d bytes and the whole cache has %d; give the worker a larger one", cas.ErrTooLarge, bytes, c.config.TreeBytes)
 	}
 	for c.used+bytes > c.config.TreeBytes {
-		var oldest *laidOut
+		var oldest *cachedTree
 		for _, t := range c.trees {
 			if t.users == 0 && (oldest == nil || t.last.Before(oldest.last)) {
 				oldest = t

@@ -18,10 +18,10 @@ import (
 
 // Config has the limits of a cache. Zero fields mean the defaults.
 type Config struct {
-	TreeBytes int64 // of laid-out trees, in use or not
+	TreeBytes int64 // of materialised trees, in use or not
 	BlobBytes int64 // of blobs; may be exceeded by a sixteenth and the trees that are being written
 	Limits    tree.Limits
-	// Volumes, unless nil, lets the cache lay out trees of many small files as volumes. Only this process can
+	// Volumes, unless nil, lets the cache materialise trees of many small files as volumes. Only this process can
 	// reach their directories by name.
 	Volumes VolumeUser
 }
@@ -56,8 +56,8 @@ type Cache struct {
 	fetched atomic.Int64 // bytes since the last trim
 
 	mu    sync.Mutex
-	trees map[key]*laidOut // guarded by mu
-	used  int64            // bytes of trees, building ones included; guarded by mu
+	trees map[key]*cachedTree // guarded by mu
+	used  int64               // bytes of trees, building ones included; guarded by mu
 }
 
 // key identifies a tree with its options.
@@ -66,9 +66,9 @@ type key struct {
 	options Options
 }
 
-// laidOut is a tree in the cache, or one that is being written. Its fields except ready are
+// cachedTree is a tree in the cache, or one that is being written. Its fields except ready are
 // guarded by Cache.mu.
-type laidOut struct {
+type cachedTree struct {
 	key    key
 	ready  chan struct{} // closed when made or failed
 	err    error         // why it failed; set before ready is closed
@@ -92,7 +92,7 @@ func Open(dir string, c Config) (*Cache, error) {
 	if err != nil {
 		return nil, fmt.Errorf("opening input cache: %w", err)
 	}
-	cache := &Cache{dir: dir, config: c, trees: map[key]*laidOut{}}
+	cache := &Cache{dir: dir, config: c, trees: map[key]*cachedTree{}}
 	if err := cache.open(); err != nil {
 		if cache.lock != nil {
 			cache.lock.Close()

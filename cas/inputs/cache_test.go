@@ -127,7 +127,7 @@ func TestModesTimesAndOwners(t *testing.T) {
 	}
 }
 
-// TestRoundTrip uploads random trees and lays them out: the listings must agree.
+// TestRoundTrip uploads random trees and materialises them: the listings must agree.
 func TestRoundTrip(t *testing.T) {
 	seed := part.Seed(t)
 	rnd := rand.New(rand.NewPCG(seed, 1))
@@ -202,7 +202,7 @@ func TestBlobsAreFetchedOnce(t *testing.T) {
 	hold(c, one, own, 0)
 	hold(c, two, own, 2) // its root and "second"
 	hold(c, one, Options{UID: -7, GID: -1, Epoch: epoch}, 0)
-	hold(c, one, Options{UID: -1, GID: -1, Epoch: 0}, 0) // laid out anew from the same blobs
+	hold(c, one, Options{UID: -1, GID: -1, Epoch: 0}, 0) // materialised anew from the same blobs
 	if n := len(c.trees); n != 3 {
 		t.Errorf("%d trees, want 3", n)
 	}
@@ -327,7 +327,7 @@ func (b blocking) Fetch(ctx context.Context, _ []cas.Digest, _ func(cas.Digest, 
 	return ctx.Err()
 }
 
-// A caller that waits for a tree which another caller is laying out must not fail because the
+// A caller that waits for a tree which another caller is materialising must not fail because the
 // other one is cancelled.
 func TestWaiterOutlivesTheOneWhoWasCalledOff(t *testing.T) {
 	r, c := newRemote(t), openCache(t, t.TempDir(), Config{})

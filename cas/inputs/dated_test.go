@@ -34,7 +34,7 @@ func TestFilesKeepTheirOwnTimes(t *testing.T) {
 		"main.c": 2, "lib/new.c": 1, "lib/old.o": 0, "out/deep/app": -1, "out/notes": -1, "both/app": -1, "both/in": 0,
 	}
 	dir := t.TempDir()
-	for range 2 { // laid out, then found
+	for range 2 { // materialised, then found
 		c := openCache(t, dir, Config{})
 		out, err := c.Materialise(t.Context(), root, r, own)
 		if err != nil {

@@ -18,7 +18,7 @@ const (
 	// beside its content.
 	freshBytes      = 32 << 20
 	freshEntryBytes = 128
-	// A tree is laid out as a volume if it has at least volumeEntries entries, of at most volumeEntryBytes on
+	// A tree is materialised as a volume if it has at least volumeEntries entries, of at most volumeEntryBytes on
 	// average. A volume saves most of the time for each entry, and each byte that a command reads is copied once more.
 	volumeEntries    = 500
 	volumeEntryBytes = 16 << 10

@@ -17,8 +17,8 @@ import (
 	"gavel/cas/tree"
 )
 
-// layOut fetches t's tree, writes it and renames it to its final path.
-func (c *Cache) layOut(ctx context.Context, t *laidOut, from cas.Fetcher) error {
+// materialise fetches t's tree, writes it and renames it to its final path.
+func (c *Cache) materialise(ctx context.Context, t *cachedTree, from cas.Fetcher) error {
 	if err := c.trimIfDue(ctx); err != nil {
 		return err
 	}

@@ -67,7 +67,7 @@ func (c *Cache) find(trees string, volume bool) error {
 		if err = errors.Join(err, ierr); err != nil {
 			return fmt.Errorf("%q is not a tree of this cache; remove it: %w", filepath.Join(trees, e.Name()), err)
 		}
-		c.trees[k] = &laidOut{key: k, ready: ready, dir: filepath.Join(trees, e.Name()), volume: volume, bytes: bytes, last: info.ModTime()}
+		c.trees[k] = &cachedTree{key: k, ready: ready, dir: filepath.Join(trees, e.Name()), volume: volume, bytes: bytes, last: info.ModTime()}
 		c.used += bytes
 	}
 	return nil

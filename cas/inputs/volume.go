@@ -28,7 +28,7 @@ type VolumeUser interface {
 	NoVolumes(why error)
 }
 
-// suitsVolume reports whether a tree is laid out faster as a volume.
+// suitsVolume reports whether a tree is materialised faster as a volume.
 func suitsVolume(t tree.Totals) bool {
 	return t.Entries >= volumeEntries && t.Bytes <= t.Entries*volumeEntryBytes
 }

@@ -54,7 +54,7 @@ func manyFiles(t *testing.T, r *remote, seed uint64) cas.Digest {
 
 var owned = Options{UID: 1 << 20, GID: 65533, Epoch: epoch}
 
-// seen lays a tree out, and returns all that a command may rely on about each entry.
+// seen materialises a tree, and returns all that a command may rely on about each entry.
 func seen(t *testing.T, c *Cache, r *remote, root cas.Digest) (entries map[string]string, volume bool) {
 	t.Helper()
 	out, err := c.Materialise(t.Context(), root, r, owned)

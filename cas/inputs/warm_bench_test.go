@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// BenchmarkWarm compares handing out an input tree that the cache has laid out
-// before with fetching and laying it out, for a tree of 1,000 files of 4 KiB in 50
+// BenchmarkWarm compares handing out an input tree that the cache has materialised
+// before with fetching and materialising it, for a tree of 1,000 files of 4 KiB in 50
 // directories, in turns, and prints the ratio.
 func BenchmarkWarm(b *testing.B) {
 	rng := rand.New(rand.NewPCG(1, 2))

@@ -69,7 +69,7 @@ func serve(t *testing.T) (*client.Client, repb.ContentAddressableStorageClient) 
 	return c, repb.NewContentAddressableStorageClient(conn)
 }
 
-// A worker loads hostile trees from its coordinator's store over the wire, and lays them out
+// A worker loads hostile trees from its coordinator's store over the wire, and materialises them
 // through its cache. Both must refuse them and leave nothing but blobs. The server, when it lists
 // such a tree, must end in time.
 func TestHostileTreesAtEveryEntryPoint(t *testing.T) {

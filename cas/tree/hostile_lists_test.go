@@ -154,7 +154,7 @@ func filesBelow(t testing.TB, dir string) (found []string) {
 	return found
 }
 
-// A valid tree with one random change is either refused, or laid out exactly as it says. Nothing
+// A valid tree with one random change is either refused, or materialised exactly as it says. Nothing
 // outside its directory is changed.
 func TestMutatedTreesAreRefusedOrExact(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {

@@ -204,7 +204,7 @@ func (s *suite) make(ctx context.Context, p Probe, h half) (_ *evidence, err err
 	if p.change != nil {
 		p.change(&e.spec)
 	}
-	if err := s.layOut(p, e.spec, h.before); err != nil {
+	if err := s.materialise(p, e.spec, h.before); err != nil {
 		return nil, fmt.Errorf("laying out inputs: %w", err)
 	}
 	before, err := listing(e.spec.InputDir)
@@ -222,8 +222,8 @@ func (s *suite) make(ctx context.Context, p Probe, h half) (_ *evidence, err err
 	return e, nil
 }
 
-// layOut writes the input tree in the form that Run expects.
-func (s *suite) layOut(p Probe, spec sandbox.Spec, before string) error {
+// materialise writes the input tree in the form that Run expects.
+func (s *suite) materialise(p Probe, spec sandbox.Spec, before string) error {
 	dir := spec.InputDir
 	if err := errors.Join(os.Chmod(filepath.Dir(dir), 0o755), os.MkdirAll(filepath.Join(dir, "input"), 0o755), os.Mkdir(spec.OutputDir, 0o755)); err != nil {
 		return err

@@ -61,14 +61,14 @@ func TestPipInstallsWithoutNetwork(t *testing.T) {
 		t.Fatal(err)
 	}
 	maps.Copy(written, w.Written)
-	laid := map[string]string{}
+	packages := map[string]string{}
 	for name, content := range written {
-		laid[name] = string(content)
+		packages[name] = string(content)
 	}
 	for _, g := range got {
-		laid[g.Place] = string(r.File(g.Name))
+		packages[g.Place] = string(r.File(g.Name))
 	}
-	files.Write(t, deps, laid)
+	files.Write(t, deps, packages)
 
 	env := []string{"PATH=/usr/bin:/bin:/usr/sbin:/sbin", "HOME=" + t.TempDir()}
 	for _, name := range slices.Sorted(maps.Keys(w.Env)) {
