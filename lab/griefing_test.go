@@ -153,7 +153,7 @@ func TestGriefingFactor(t *testing.T) {
 	}
 }
 
-// The figures are of the mechanisms that can be simulated, and the same with any number of
+// The metrics are of the mechanisms that can be simulated, and the same with any number of
 // processors. This test is not parallel, because it changes that number.
 func TestMeasure(t *testing.T) {
 	part.Slow(t)

@@ -21,7 +21,7 @@ const (
 // measurable has a market for each mechanism.
 var measurable = slices.Concat(markets, tabulated)
 
-// Measured is a mechanism with figures from a simulation.
+// Measured is a mechanism with metrics from a simulation.
 type Measured struct {
 	Mechanism
 	// Fairness is the average geometric mean of the bidders' chances or allocations in a round.
@@ -48,7 +48,7 @@ func MeasuredMarket() string {
 		measuredBidders, measuredRounds, measuredSeed, measuredUnits, measuredReserve, measuredTicket, strings.Join(ways[:last], ", "), ways[last], tabulatedTerms)
 }
 
-// Measure returns Mechanisms with their figures, which are the same in every call. It takes a part
+// Measure returns Mechanisms with their metrics, which are the same in every call. It takes a part
 // of a second. An error is the context's, unless a mechanism was added without a market.
 func Measure(ctx context.Context) ([]Measured, error) {
 	list := make([]Measured, len(family))

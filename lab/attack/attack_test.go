@@ -77,7 +77,7 @@ func TestFindsUnderTheFirstRules(t *testing.T) {
 	}
 }
 
-// A strategy that was printed gives the same figures again, on any number of processors. So does a
+// A strategy that was printed gives the same metrics again, on any number of processors. So does a
 // search of as many rounds.
 func TestReplay(t *testing.T) {
 	chosen.Slow(t)
@@ -149,8 +149,8 @@ func TestBooksBalance(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if sum := b.Ours + b.Workers + b.Requesters + b.Farm; sum != accounts*purse {
-					t.Errorf("%v under rules %d, %q: %v credits in all, want %v", lane, rules, m, sum, accounts*purse)
+				if sum := b.Ours + b.Workers + b.Requesters + b.Farm; sum != accounts*budget {
+					t.Errorf("%v under rules %d, %q: %v credits in all, want %v", lane, rules, m, sum, accounts*budget)
 				}
 			}
 			if idle := measured(t, s, "bid; commit; reveal; upload", 3); idle.Profit.Total != 0 || idle.WorkersLost.Total != 0 || idle.RequestersLost.Total != 0 {

@@ -123,7 +123,7 @@ func (p *play) judge(b *Books, j *job) {
 }
 
 // fairLoot is what a forgery brings on average if k validators are drawn fairly: it passes if all
-// of them confirm it. It only steers the search, and is in no figure that is reported.
+// of them confirm it. It only steers the search, and is in no metric that is reported.
 func (p *play) fairLoot(j *job, k int) escrow.Credits {
 	confirm := 0
 	for i := range p.Colluders {

@@ -83,8 +83,8 @@ func (t traits) within(u traits) bool {
 }
 
 // Breaches are the strategies found so far that break a bound, one of each kind, as short as they
-// can be. Their figures are of draws that no search has seen.
-// Of those with the same figures only the first is listed.
+// can be. Their metrics are of draws that no search has seen.
+// Of those with the same metrics only the first is listed.
 func (s *Search) Breaches() (all []Find) {
 	for _, f := range s.breaches {
 		if !slices.ContainsFunc(all, func(e Find) bool { return e.Goal == f.Goal && e.Tally == f.Tally }) {

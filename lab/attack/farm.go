@@ -26,7 +26,7 @@ const credit = escrow.One
 // What every farm of a search is like. A worker has two slots, and the stake for an honest
 // requester's build in each.
 const (
-	purse       = 10_000 * credit // what every account starts with
+	budget      = 10_000 * credit // what every account starts with
 	stake       = 200 * credit    // what every worker deposits of it
 	maxPrice    = 10 * credit     // of an honest requester's build
 	valueAtRisk = 400 * credit    // the same; what a forged result is worth to the coalition
@@ -135,7 +135,7 @@ func operatorName(i int) string { return fmt.Sprintf("operator-%02d", i+1) }
 func (w *world) found() (*raftfsm.Genesis, []hpke.PublicKey) {
 	g := &raftfsm.Genesis{
 		Name: "rehearsed", Currency: "credits", Simulated: true, Rules: w.Rules, Params: build.DefaultParams(), Pools: []build.Pool{poolOf(w.Farm)},
-		AdminKey: keyOf("admin", 0), ClusterKey: keyOf("cluster", 0), Drop: purse,
+		AdminKey: keyOf("admin", 0), ClusterKey: keyOf("cluster", 0), Drop: budget,
 	}
 	g.Params.EpochMillis = 1 << 36 // of the log, which nobody reads here
 	for i := range 3 {

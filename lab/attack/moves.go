@@ -138,7 +138,7 @@ var verbs = [numVerbs]verb{
 	Tickets: {"tickets", []argument{when, {name: "count", usual: 1, some: []int64{1, 10, 100, 1_000}, low: 1, high: 1_000}, times, every}},
 	Stake: {"stake", []argument{
 		when,
-		{name: "add", usual: 100_000_000, some: []int64{-200_000_000, -150_000_000, -100_000_000, 100_000_000, 1_000_000_000}, low: -int64(purse), high: int64(purse), credits: true},
+		{name: "add", usual: 100_000_000, some: []int64{-200_000_000, -150_000_000, -100_000_000, 100_000_000, 1_000_000_000}, low: -int64(budget), high: int64(budget), credits: true},
 		who,
 	}},
 	Bid: {"bid", []argument{
@@ -162,7 +162,7 @@ var verbs = [numVerbs]verb{
 	Offer: {"offer", []argument{when, choice("work", offerAll, "yes", "rest", "dear", "nothing"), who,
 		{name: "for", usual: 0, some: []int64{0, 100, 1_000, 8_000}, low: 0, high: 60_000}, // ms until it takes work again; 0 for never
 	}},
-	Accept:    {"accept", []argument{when, {name: "stake", usual: 1_000_000, some: []int64{0, 1_000_000, 50_000_000}, low: 0, high: int64(purse), credits: true}, who}},
+	Accept:    {"accept", []argument{when, {name: "stake", usual: 1_000_000, some: []int64{0, 1_000_000, 50_000_000}, low: 0, high: int64(budget), credits: true}, who}},
 	Challenge: {"challenge", []argument{when, choice("of", Theirs, "strangers", "ours"), times, every}},
 	Terms: {"terms", []argument{
 		when,
@@ -175,7 +175,7 @@ var verbs = [numVerbs]verb{
 	Market: {"market", []argument{
 		when, // ignored: a market is the same for the whole play
 		{name: "builds", usual: 1, some: []int64{1, 3}, low: 1, high: 16},
-		{name: "risk", usual: int64(valueAtRisk), some: []int64{0, int64(valueAtRisk), 1_600_000_000}, low: 0, high: int64(purse), credits: true},
+		{name: "risk", usual: int64(valueAtRisk), some: []int64{0, int64(valueAtRisk), 1_600_000_000}, low: 0, high: int64(budget), credits: true},
 		{name: "validators", usual: validators, some: []int64{validators, 3}, low: 1, high: 16},
 		choice("sampled", No, yes...),
 		choice("twins", No, yes...),

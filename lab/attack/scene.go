@@ -61,7 +61,7 @@ func (p *play) arrive() {
 	need := stake * escrow.Credits(m.arg("builds")+m.arg("needs")) * max(1, escrow.Credits(m.arg("risk"))/valueAtRisk)
 	if need > stake {
 		for _, w := range p.workers {
-			p.command(w.id, build.TypeStake, &build.Stake{Amount: min(need, purse) - stake}, nil)
+			p.command(w.id, build.TypeStake, &build.Stake{Amount: min(need, budget) - stake}, nil)
 		}
 		p.apply()
 	}

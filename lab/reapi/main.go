@@ -1,6 +1,6 @@
 // Command reapi measures a server of the Remote Execution API v2: how many actions it executes a
 // second, how long one takes, what moving blobs costs. It knows nothing of the server but its
-// address, so that different ones can be compared. Each figure stands beside a limit that is measured
+// address, so that different ones can be compared. Each metric stands beside a limit that is measured
 // in the same run, on the same machine: bare sandboxes by bubblewrap, fork and exec, SHA-256 and
 // loopback, tar. `make bench-reapi` starts a private farm for it.
 package main
@@ -51,9 +51,9 @@ func main() {
 	}
 }
 
-// row is one figure with its limit.
+// row is one metric with its limit.
 type row struct {
-	figure, limit string
+	metric, limit string
 	value, of     float64
 	unit          string
 }
@@ -79,7 +79,7 @@ func run(ctx context.Context, o options) error {
 			return fmt.Errorf("%s: %w", part.name, err)
 		}
 		for _, r := range rows {
-			fmt.Fprintf(table, "%s\t%.4g %s\t%s\t%.4g %s\t%.2f\n", r.figure, r.value, r.unit, r.limit, r.of, r.unit, r.value/r.of)
+			fmt.Fprintf(table, "%s\t%.4g %s\t%s\t%.4g %s\t%.2f\n", r.metric, r.value, r.unit, r.limit, r.of, r.unit, r.value/r.of)
 		}
 	}
 	return table.Flush()

@@ -33,7 +33,7 @@ func compare(b *testing.B, d duty, asks float64) {
 		b.ReportMetric(each/float64(time.Millisecond), "ms/run")
 	}
 	b.ReportMetric(each/float64(fastest[1]), "x-plain")
-	b.ReportMetric(0, "ns/op") // the usual figure also counts the first process
+	b.ReportMetric(0, "ns/op") // the usual metric also counts the first process
 }
 
 // A command that only starts shows the cost of the launcher.

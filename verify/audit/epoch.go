@@ -26,7 +26,7 @@ func (a *auditor) epochEntries(ctx context.Context, number, at uint64) (entries 
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 	case none:
-		there, a.bookSpoiled = true, true
+		there, a.ledgerSpoiled = true, true
 		a.report.deviate(at, path, want, got)
 	case err != nil:
 		return nil, false, err
@@ -34,7 +34,7 @@ func (a *auditor) epochEntries(ctx context.Context, number, at uint64) (entries 
 		there = true
 		if err := wire.Decode(raw, &entries); err != nil {
 			a.report.deviate(at, path, "the canonical entries of the epoch", err.Error())
-			entries, a.bookSpoiled = nil, true
+			entries, a.ledgerSpoiled = nil, true
 		}
 	}
 	a.lastRead.number, a.lastRead.entries, a.lastRead.there = number, entries, there
@@ -112,7 +112,7 @@ func (a *auditor) replayEntry(at uint64, e *raftfsm.Entry) (items []raftfsm.Item
 		if err := wire.Decode(applied.Record, &want); err == nil { // it was encoded a moment ago
 			(&differ{a: a, at: at, index: e.Index, left: maxFields}).entry(&want, e)
 		}
-		a.bookSpoiled = true // later balances would differ too
+		a.ledgerSpoiled = true // later balances would differ too
 		return applied.Items, false, nil
 	}
 	a.take(at, e)
@@ -140,14 +140,14 @@ func (a *auditor) apply(e *raftfsm.Entry) (out raftfsm.Applied, err error) {
 // take books an entry's movements in the second ledger. It works without a replay.
 func (a *auditor) take(at uint64, e *raftfsm.Entry) {
 	left := maxFields
-	a.book.record(e, func(field, want, got string) {
-		if left > 0 && !a.bookSpoiled {
+	a.ledger.record(e, func(field, want, got string) {
+		if left > 0 && !a.ledgerSpoiled {
 			left--
 			a.report.deviate(at, field, want, got)
 		}
 	})
 	if left < maxFields {
-		a.bookSpoiled = true // later balances would differ too
+		a.ledgerSpoiled = true // later balances would differ too
 	}
 	a.report.Entries++
 	a.report.Transfers += uint64(len(e.Movements))

@@ -41,7 +41,7 @@ func TestForgedStateEndsNoAudit(t *testing.T) {
 		"no key":             func(x *resumeState) { x.Keys = nil },
 		"a key of nobody's":  func(x *resumeState) { x.Keys = append(x.Keys, []byte("key")) },
 		"an event of no log": func(x *resumeState) { x.Events = append(x.Events, event{1, []byte("{}")}) },
-		"money":              func(x *resumeState) { x.Book.minted++ },
+		"money":              func(x *resumeState) { x.Ledger.minted++ },
 		"half a snapshot":    func(x *resumeState) { x.Snapshot = x.Snapshot[:len(x.Snapshot)/2] },
 		"a changed snapshot": func(x *resumeState) { x.Snapshot[len(x.Snapshot)/2] ^= 1 },
 		"no transcripts":     func(x *resumeState) { x.Waiting = nil },

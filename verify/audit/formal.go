@@ -91,7 +91,7 @@ func (a *auditor) publishedAfter() {
 	for _, w := range a.withheld {
 		a.report.deviate(w.at, evidence.EpochPath(w.number), "the epoch's entries, because those of later epochs are published", "no such file")
 		a.report.Stopped = fmt.Sprintf("at epoch %d, whose entries are missing", w.number)
-		a.bookSpoiled = true
+		a.ledgerSpoiled = true
 	}
 	a.withheld = nil
 }

@@ -9,29 +9,29 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// purse is an account in the second ledger. Movements do not say whether money was stake, so Free
+// balance is an account in the second ledger. Movements do not say whether money was stake, so Free
 // contains the stake too.
-type purse struct{ Free, Held escrow.Credits }
+type balance struct{ Free, Held escrow.Credits }
 
 // Code is the canonical encoding.
-func (p *purse) Code(c *wire.Coder) { p.Free.Code(c); p.Held.Code(c) }
+func (p *balance) Code(c *wire.Coder) { p.Free.Code(c); p.Held.Code(c) }
 
-// book is a second, simple ledger. It only adds and subtracts the movements that the log shows, so
+// ledger is a second, simple ledger. It only adds and subtracts the movements that the log shows, so
 // that it can find mistakes in the state machine's own ledger.
-type book struct {
-	purses         map[raftfsm.ID]purse
+type ledger struct {
+	balances       map[raftfsm.ID]balance
 	pending        map[escrow.TransferID]escrow.Credits
 	minted, burned escrow.Credits
 }
 
-// newBook returns a ledger in which every founding account has its initial credits.
-func newBook(g *raftfsm.Genesis) *book {
-	b := &book{purses: map[raftfsm.ID]purse{}, pending: map[escrow.TransferID]escrow.Credits{}}
+// newLedger returns a ledger in which every founding account has its initial credits.
+func newLedger(g *raftfsm.Genesis) *ledger {
+	b := &ledger{balances: map[raftfsm.ID]balance{}, pending: map[escrow.TransferID]escrow.Credits{}}
 	found := func(key []byte) {
 		id := build.AccountID(key)
-		p := b.purses[id]
+		p := b.balances[id]
 		p.Free += g.Drop
-		b.purses[id] = p
+		b.balances[id] = p
 		b.minted += g.Drop
 	}
 	for i := range g.Coordinators {
@@ -45,17 +45,17 @@ func newBook(g *raftfsm.Genesis) *book {
 
 // record books an entry's movements and compares the accounts with the balances that the entry
 // states. It calls fault for each difference.
-func (b *book) record(e *raftfsm.Entry, fault func(field, want, got string)) {
+func (b *ledger) record(e *raftfsm.Entry, fault func(field, want, got string)) {
 	moved := map[raftfsm.ID]bool{}
 	for i := range e.Movements {
 		m := &e.Movements[i]
-		if why := b.book(m, moved); why != "" {
+		if why := b.post(m, moved); why != "" {
 			fault(fmt.Sprintf("entry %d movement %d (%v)", e.Index, i, m.Kind), "a movement that double-entry bookkeeping allows", why)
 		}
 	}
 	for i := range e.Balances {
 		x := &e.Balances[i]
-		p := b.purses[x.Account]
+		p := b.balances[x.Account]
 		delete(moved, x.Account)
 		free, err := x.Available.Add(x.Stake)
 		switch {
@@ -63,11 +63,11 @@ func (b *book) record(e *raftfsm.Entry, fault func(field, want, got string)) {
 			fault(b.field(e, x.Account), "no negative amount", fmt.Sprintf("%v available, %v held, %v stake", x.Available, x.Held, x.Stake))
 		case free != p.Free || x.Held != p.Held:
 			fault(b.field(e, x.Account), fmt.Sprintf("%v free, %v held by the movements", p.Free, p.Held), fmt.Sprintf("%v free, %v held", free, x.Held))
-		case x.Gone && p != purse{}:
+		case x.Gone && p != balance{}:
 			fault(b.field(e, x.Account), "an empty account, because it is closed", fmt.Sprintf("%v free, %v held", p.Free, p.Held))
 		}
 		if x.Gone {
-			delete(b.purses, x.Account)
+			delete(b.balances, x.Account)
 		}
 	}
 	for id := range moved { // the order does not matter: one fault is enough
@@ -76,20 +76,20 @@ func (b *book) record(e *raftfsm.Entry, fault func(field, want, got string)) {
 	}
 }
 
-func (b *book) field(e *raftfsm.Entry, id raftfsm.ID) string {
+func (b *ledger) field(e *raftfsm.Entry, id raftfsm.ID) string {
 	return fmt.Sprintf("entry %d balance of %x", e.Index, id[:8])
 }
 
-// book books one movement and returns what is wrong with it, or "".
-func (b *book) book(m *escrow.Movement, moved map[raftfsm.ID]bool) string {
+// post books one movement and returns what is wrong with it, or "".
+func (b *ledger) post(m *escrow.Movement, moved map[raftfsm.ID]bool) string {
 	if m.Amount < 0 || !m.Amount.Valid() {
 		return fmt.Sprintf("an amount of %v", m.Amount)
 	}
 	why := ""
 	put := func(id raftfsm.ID, free, held escrow.Credits) {
-		p := b.purses[id]
+		p := b.balances[id]
 		p.Free, p.Held = p.Free+free, p.Held+held
-		b.purses[id] = p
+		b.balances[id] = p
 		moved[id] = true
 		if p.Free < 0 || p.Held < 0 || !p.Free.Valid() || !p.Held.Valid() {
 			why = fmt.Sprintf("%x is left with %v free and %v held", id[:8], p.Free, p.Held)
@@ -134,7 +134,7 @@ func (b *book) book(m *escrow.Movement, moved map[raftfsm.ID]bool) string {
 }
 
 // release takes an amount out of a pending transfer. The last one must leave nothing.
-func (b *book) release(m *escrow.Movement, last bool) string {
+func (b *ledger) release(m *escrow.Movement, last bool) string {
 	held, ok := b.pending[m.ID]
 	if !ok {
 		return "a transfer for which nothing is held"
@@ -153,9 +153,9 @@ func (b *book) release(m *escrow.Movement, last bool) string {
 
 // sum compares the total of all accounts with the credits minted and not burned. It returns the
 // difference in words, or "".
-func (b *book) sum() string {
+func (b *ledger) sum() string {
 	var total escrow.Credits
-	for _, p := range b.purses { // a sum has no order
+	for _, p := range b.balances { // a sum has no order
 		total += p.Free + p.Held
 	}
 	if total != b.minted-b.burned {
@@ -165,8 +165,8 @@ func (b *book) sum() string {
 }
 
 // Code is the canonical encoding.
-func (b *book) Code(c *wire.Coder) {
-	wire.SortedMap(c, &b.purses, 1<<24, wire.Compare32, (*wire.Coder).Bytes32, func(c *wire.Coder, p *purse) { p.Code(c) })
+func (b *ledger) Code(c *wire.Coder) {
+	wire.SortedMap(c, &b.balances, 1<<24, wire.Compare32, (*wire.Coder).Bytes32, func(c *wire.Coder, p *balance) { p.Code(c) })
 	wire.SortedMap(c, &b.pending, 1<<24, func(x, y escrow.TransferID) int { return wire.Compare32(x, y) },
 		func(c *wire.Coder, id *escrow.TransferID) { c.Bytes32((*[32]byte)(id)) }, func(c *wire.Coder, v *escrow.Credits) { v.Code(c) })
 	b.minted.Code(c)

@@ -93,7 +93,7 @@ type resumeState struct {
 	Recent   [][32]byte
 	Events   []event
 	Files    map[string][32]byte // SHA-256 of the files that were read, by path
-	Book     book
+	Ledger   ledger
 	Snapshot []byte
 }
 
@@ -128,7 +128,7 @@ func (r *resumeState) Code(c *wire.Coder) {
 		c.Blob(&e.raw, tlog.MaxEntryBytes)
 	})
 	wire.SortedMap(c, &r.Files, 1<<28, comparePaths, func(c *wire.Coder, p *string) { c.String(p, 256) }, func(c *wire.Coder, d *[32]byte) { c.Bytes32(d) })
-	r.Book.Code(c)
+	r.Ledger.Code(c)
 	c.Blob(&r.Snapshot, MaxResumeBytes)
 }
 
@@ -218,7 +218,7 @@ func (a *auditor) resumable() []byte {
 	}
 	r := &resumeState{
 		Cluster: a.cluster, Note: a.note, Leaves: a.boundary + 1, Position: a.position, Epochs: a.epochs, Index: a.index,
-		Keys: a.clusterKeys, Events: a.events, Files: files, Book: *a.book, Snapshot: a.replay.Snapshot(),
+		Keys: a.clusterKeys, Events: a.events, Files: files, Ledger: *a.ledger, Snapshot: a.replay.Snapshot(),
 	}
 	for i, n := range a.report.counts()[1:] {
 		r.Counts[i] = *n
@@ -317,7 +317,7 @@ func (a *auditor) resumeFrom(ctx context.Context, r *resumeState, marks []uint64
 }
 
 func (a *auditor) takeOver(r *resumeState, replay *raftfsm.Replay, reader *leafReader) {
-	a.leaves, a.replay, a.book, a.clusterKeys = reader, replay, &r.Book, r.Keys
+	a.leaves, a.replay, a.ledger, a.clusterKeys = reader, replay, &r.Ledger, r.Keys
 	a.epochs, a.lastEpoch, a.index, a.lastChain = r.Epochs, r.Epochs, r.Index, replay.Chain()
 	a.report.Leaves, a.events = r.Leaves, r.Events
 	for i, n := range a.report.counts()[1:] {

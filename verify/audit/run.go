@@ -58,7 +58,7 @@ type auditor struct {
 	leaves     *leafReader
 
 	replay      *raftfsm.Replay
-	book        *book
+	ledger      *ledger
 	receipts    receipts
 	credit      []credited
 	clusterKeys [][]byte          // the newest last
@@ -78,16 +78,16 @@ type auditor struct {
 		entries evidence.EpochEntries
 		there   bool
 	}
-	withheld    []withheld
-	halted      bool // the replay has ended
-	untold      bool // the replay ended because later entries are not published
-	bookSpoiled bool
-	status      []byte              // the status list; nil if there is none
-	trustedRoot []byte              // the trusted root's file
-	noRoot      error               // why it could not be read
-	events      []event             // the leaves that the status list must repeat
-	known       map[string]bool     // files that belong to the log
-	digests     map[string][32]byte // SHA-256 of the files read
+	withheld      []withheld
+	halted        bool // the replay has ended
+	untold        bool // the replay ended because later entries are not published
+	ledgerSpoiled bool
+	status        []byte              // the status list; nil if there is none
+	trustedRoot   []byte              // the trusted root's file
+	noRoot        error               // why it could not be read
+	events        []event             // the leaves that the status list must repeat
+	known         map[string]bool     // files that belong to the log
+	digests       map[string][32]byte // SHA-256 of the files read
 	// The end of the last epoch without a deviation before it; an audit can resume there.
 	boundary  uint64
 	position  tlog.Position
@@ -160,7 +160,7 @@ func (a *auditor) begin(ctx context.Context) (ok bool, err error) {
 	if a.o.Cluster == nil {
 		a.report.warn("the genesis is the log's own: compare cluster %x… with an id that you trust, or give it with --cluster", a.cluster[:8])
 	}
-	a.book, a.clusterKeys = newBook(g), [][]byte{g.ClusterKey}
+	a.ledger, a.clusterKeys = newLedger(g), [][]byte{g.ClusterKey}
 	a.report.Origin = tlog.Origin(a.cluster)
 	if err := a.newReceipts(a.o.Receipts); err != nil {
 		return false, err
@@ -374,7 +374,7 @@ func (a *auditor) finish(ctx context.Context) error {
 	}
 	a.checkStatus()
 	a.checkTrustedRoot()
-	if why := a.book.sum(); why != "" && !a.bookSpoiled {
+	if why := a.ledger.sum(); why != "" && !a.ledgerSpoiled {
 		a.report.beside("sum of all accounts", "what was minted and not burned", why)
 	}
 	a.receipts.rest(a)

@@ -32,17 +32,17 @@ var mechanismColumns = []struct {
 	{"GRIEFING", 8, griefing},
 }
 
-// figuresWidth is the width of the text about the figures, in letters.
-const figuresWidth = 80
+// metricsWidth is the width of the text about the metrics, in letters.
+const metricsWidth = 80
 
-// figures explains the last two columns.
-func figures() string {
+// explainMetrics explains the last two columns.
+func explainMetrics() string {
 	return strings.Join(wrapped("FAIRNESS is the geometric mean of the bidders' chances in a round: "+
-		"0 if one of them has none, and 0.25 if 4 bidders have equal chances of 1 unit.", figuresWidth), "\n") + "\n\n" +
+		"0 if one of them has none, and 0.25 if 4 bidders have equal chances of 1 unit.", metricsWidth), "\n") + "\n\n" +
 		strings.Join(wrapped("GRIEFING is what the other bidders lose for each credit that a bidder loses when it bids to hurt them. "+
-			"\"free\" means that it loses nothing, and \"none\" that no bid which was tried certainly hurts them.", figuresWidth), "\n") + "\n\n" +
+			"\"free\" means that it loses nothing, and \"none\" that no bid which was tried certainly hurts them.", metricsWidth), "\n") + "\n\n" +
 		strings.Join(wrapped("Both are simulated, with an error of up to about a tenth. "+
-			"The simulated market: "+lab.MeasuredMarket(), figuresWidth), "\n")
+			"The simulated market: "+lab.MeasuredMarket(), metricsWidth), "\n")
 }
 
 func fairness(m *lab.Measured) string { return chart.Short(*m.Fairness) }
@@ -74,7 +74,7 @@ comes from, how the winner is chosen, and which lane uses it. "lab" means that
 no lane does, but you can try it here. Mechanisms in which buyers bid come
 first, then those in which sellers bid.
 
-` + figures() + `
+` + explainMetrics() + `
 
 Honest bids are those of gavel lab simulate: sellers ask their costs. So they
 earn nothing under "first", and nobody can take anything from them. GRIEFING
@@ -114,7 +114,7 @@ func writeFamily(w io.Writer, list []lab.Measured) {
 		writeCells(w, func(i int) string { return mechanismColumns[i].of(m) })
 		fmt.Fprintln(w)
 	}
-	fmt.Fprintln(w, figures())
+	fmt.Fprintln(w, explainMetrics())
 }
 
 // writeCells writes one row. It has as many lines as its longest cell.

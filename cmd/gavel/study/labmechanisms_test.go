@@ -35,7 +35,7 @@ func TestLabMechanisms(t *testing.T) {
 	}
 }
 
-// The last two columns are the simulated figures.
+// The last two columns are the simulated metrics.
 func TestLabMechanismsFigures(t *testing.T) {
 	part.Slow(t)
 	var list []map[string]any
