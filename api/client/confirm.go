@@ -83,7 +83,7 @@ func (f *Farm) Confirm(ctx context.Context, since time.Duration) (*Confirmed, er
 		return nil, refusal.Plain(err)
 	}
 	from := info.FarmMillis - since.Milliseconds()
-	answers, err := f.fallenAnswers(ctx, from) // first, because it waits until their builds have ended
+	answers, err := f.refutedAnswers(ctx, from) // first, because it waits until their builds have ended
 	if err != nil {
 		return nil, err
 	}
@@ -111,7 +111,7 @@ func (f *Farm) Confirm(ctx context.Context, since time.Duration) (*Confirmed, er
 	if err := c.look(ctx, given, direct); err != nil {
 		return nil, err
 	}
-	out.Fallen, out.NotRebuilt, out.NotReproducible = append(out.Fallen, c.fallen...), c.notRebuilt, c.notReproducible
+	out.Fallen, out.NotRebuilt, out.NotReproducible = append(out.Fallen, c.refuted...), c.notRebuilt, c.notReproducible
 	out.Unchecked = len(out.NotReproducible)
 	return out, nil
 }

@@ -141,7 +141,7 @@ func TestWhatConfirmNames(t *testing.T) {
 		for _, b := range given {
 			id := fmt.Sprintf("%x", b.Id)
 			switch has := func(x Unconfirmed) bool { return x.Build == id }; {
-			case slices.ContainsFunc(found.fallen, func(x Fallen) bool { return x.Build == id }):
+			case slices.ContainsFunc(found.refuted, func(x Fallen) bool { return x.Build == id }):
 				got += "f"
 			case slices.ContainsFunc(found.notRebuilt, has):
 				got += "r"

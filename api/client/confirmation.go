@@ -80,10 +80,10 @@ type confirmation struct {
 	varied  map[cas.Digest]bool            // further actions that nothing confirms; see stands
 	differs map[cas.Digest]bool            // actions that give another result each time: gavel flaky lists them
 	wrong   map[cas.Digest]string          // files that did not hold, and files that were built with them: their names
-	named   map[place]bool                 // those that have fallen
-	listed  map[cas.Digest]bool            // the actions among fallen
+	named   map[place]bool                 // those that are refuted
+	listed  map[cas.Digest]bool            // the actions among refuted
 
-	fallen                      []Fallen
+	refuted                     []Fallen
 	notRebuilt, notReproducible []Unconfirmed
 }
 
@@ -252,7 +252,7 @@ func (c *confirmation) inherit(ctx context.Context, b *givenBuild) error {
 func (c *confirmation) fell(b *givenBuild, a numbered, m *build.Manifest, with string) {
 	at := place{string(b.Id), a.number}
 	if !c.named[at] && (with == "" || !c.listed[a.Digest]) { // an action may have been built several times
-		c.fallen = append(c.fallen, Fallen{
+		c.refuted = append(c.refuted, Fallen{
 			Build: hex.EncodeToString(b.Id), Action: a.number, Command: a.Argv, Outputs: a.Outputs, Verdict: b.Verdict, With: with,
 			WithdrawnBy: hex.EncodeToString(b.WithdrawnBy),
 		})
@@ -270,7 +270,7 @@ func (c *confirmation) spoil(m *build.Manifest) {
 	}
 }
 
-// listUnconfirmed lists each action once whose result has not fallen and was not confirmed either.
+// listUnconfirmed lists each action once whose result is not refuted and was not confirmed either.
 func (c *confirmation) listUnconfirmed(given []*givenBuild) {
 	seen := map[cas.Digest]bool{}
 	add := func(to *[]Unconfirmed, b *givenBuild, a numbered) {

@@ -25,9 +25,9 @@ type DirectAnswer struct {
 	Signature string `json:"signature"`
 }
 
-// fallenAnswers waits until the farm has built the actions of this account's direct answers since a farm
+// refutedAnswers waits until the farm has built the actions of this account's direct answers since a farm
 // time, and returns the answers that did not hold.
-func (f *Farm) fallenAnswers(ctx context.Context, since int64) (*gavelv1.FallenAnswers, error) {
+func (f *Farm) refutedAnswers(ctx context.Context, since int64) (*gavelv1.FallenAnswers, error) {
 	found, err := gavelv1.NewDirectClient(f.CASConn()).Fallen(ctx, &gavelv1.FallenRequest{SinceMillis: since})
 	// An earlier release has no direct answers, and neither has a key without an account.
 	if code := status.Code(err); code == codes.Unimplemented || code == codes.PermissionDenied {
@@ -68,6 +68,6 @@ func (c *confirmation) direct(ctx context.Context, a *gavelv1.FallenAnswer) erro
 	} else if !errors.Is(err, cas.ErrNotFound) {
 		return err
 	}
-	c.fallen, c.listed[d] = append(c.fallen, x), true
+	c.refuted, c.listed[d] = append(c.refuted, x), true
 	return nil
 }

@@ -115,7 +115,7 @@ func (s *selection) leaveOut(p string, info fs.FileInfo) (bool, error) {
 		s.special = append(s.special, p)
 		return true, nil
 	case info.Mode()&fs.ModeSymlink != 0 && !s.commit:
-		return s.astray(p), nil
+		return s.checkSymlink(p), nil
 	}
 	return false, nil
 }

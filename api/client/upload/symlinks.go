@@ -15,13 +15,13 @@ import (
 // these directories of the machine.
 var systemDirs = []string{"usr", "bin", "sbin", "lib", "lib32", "lib64", "libx32"}
 
-// astray handles a symbolic link that would not work on another machine, because it is
+// checkSymlink handles a symbolic link that would not work on another machine, because it is
 // absolute or leads out of the directory. A link to a path in the directory becomes relative.
 // A link to a file of the system, such as .venv/bin/python, is replaced by a copy of that
 // file, as with `python -m venv --copies`, so that every machine builds with the same bytes.
 // All other links are left out: their targets could be secret, and a cloned repository can
 // have links that its user never looked at.
-func (s *selection) astray(p string) (out bool) {
+func (s *selection) checkSymlink(p string) (out bool) {
 	local := filepath.Join(s.dir, filepath.FromSlash(p))
 	target, err := os.Readlink(local)
 	if err != nil || tree.CheckLink(p, target) == nil {

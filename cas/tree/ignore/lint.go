@@ -25,7 +25,7 @@ func ParseDoubting(content []byte) (Patterns, []Doubt) {
 	number := 0
 	patterns := parse(content, func(line string) []string {
 		number++
-		line = meant(line)
+		line = normalise(line)
 		if line == "" || line[0] == '#' {
 			return nil
 		}
@@ -38,8 +38,8 @@ func ParseDoubting(content []byte) (Patterns, []Doubt) {
 	return patterns, doubts
 }
 
-// meant is a line as git would want it written.
-func meant(line string) string {
+// normalise returns a line as git would want it written.
+func normalise(line string) string {
 	line = strings.TrimLeft(line, " \t")
 	for _, comment := range []string{" #", "\t#"} {
 		line, _, _ = strings.Cut(line, comment)
