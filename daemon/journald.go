@@ -32,30 +32,30 @@ func (p *prioritised) Write(line []byte) (int, error) {
 }
 
 // Handle implements slog.Handler.
-func (j journaldHandler) Handle(ctx context.Context, r slog.Record) error {
-	j.to.mu.Lock()
-	defer j.to.mu.Unlock()
+func (h journaldHandler) Handle(ctx context.Context, r slog.Record) error {
+	h.to.mu.Lock()
+	defer h.to.mu.Unlock()
 	switch {
 	case r.Level >= slog.LevelError:
-		j.to.priority = 3
+		h.to.priority = 3
 	case r.Level >= slog.LevelWarn:
-		j.to.priority = 4
+		h.to.priority = 4
 	case r.Level >= slog.LevelInfo:
-		j.to.priority = 6
+		h.to.priority = 6
 	default:
-		j.to.priority = 7
+		h.to.priority = 7
 	}
-	return j.Handler.Handle(ctx, r)
+	return h.Handler.Handle(ctx, r)
 }
 
 // WithAttrs implements slog.Handler.
-func (j journaldHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
-	return journaldHandler{j.Handler.WithAttrs(attrs), j.to}
+func (h journaldHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return journaldHandler{h.Handler.WithAttrs(attrs), h.to}
 }
 
 // WithGroup implements slog.Handler.
-func (j journaldHandler) WithGroup(name string) slog.Handler {
-	return journaldHandler{j.Handler.WithGroup(name), j.to}
+func (h journaldHandler) WithGroup(name string) slog.Handler {
+	return journaldHandler{h.Handler.WithGroup(name), h.to}
 }
 
 // toJournald reports whether journald reads what f gets. The variable names the device and the

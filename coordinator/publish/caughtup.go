@@ -54,19 +54,19 @@ func (p *Publisher) CaughtUp() error {
 
 // expect tells the outbox how many items the state has left. After a snapshot it would learn that
 // only from the next entry, and an idle farm makes none. The state must be locked.
-func (j *outbox) expect(items uint64) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	if j.written.Index == j.taken && j.written.Items < items {
-		j.written.Items = items
-		j.announce()
+func (o *outbox) expect(items uint64) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.written.Index == o.taken && o.written.Items < items {
+		o.written.Items = items
+		o.announce()
 	}
 }
 
 // hasGap reports whether an item is neither in the log nor in the outbox.
-func (j *outbox) hasGap() (gap bool, err error) {
-	items := j.position().Items
-	err = j.db.View(func(tx *bbolt.Tx) error {
+func (o *outbox) hasGap() (gap bool, err error) {
+	items := o.position().Items
+	err = o.db.View(func(tx *bbolt.Tx) error {
 		at, err := stored(tx, position{})
 		for n := at.Logged; n < items && !gap; n++ {
 			gap = tx.Bucket(bucketItems).Get(number(n)) == nil

@@ -280,8 +280,8 @@ func (p *Publisher) await(ctx context.Context, size uint64) error {
 	return nil
 }
 
-func (j *outbox) lastCosigned() (c cosigned, err error) {
-	err = j.db.View(func(tx *bbolt.Tx) error {
+func (o *outbox) lastCosigned() (c cosigned, err error) {
+	err = o.db.View(func(tx *bbolt.Tx) error {
 		if raw := tx.Bucket(bucketMeta).Get(keyCosigned); raw != nil {
 			return wire.Decode(raw, &c)
 		}
@@ -293,8 +293,8 @@ func (j *outbox) lastCosigned() (c cosigned, err error) {
 	return c, nil
 }
 
-func (j *outbox) setCosigned(c *cosigned) error {
-	err := j.db.Update(func(tx *bbolt.Tx) error { return tx.Bucket(bucketMeta).Put(keyCosigned, wire.Encode(c)) })
+func (o *outbox) setCosigned(c *cosigned) error {
+	err := o.db.Update(func(tx *bbolt.Tx) error { return tx.Bucket(bucketMeta).Put(keyCosigned, wire.Encode(c)) })
 	if err != nil {
 		return fmt.Errorf("keeping what was cosigned: %w", err)
 	}

@@ -34,14 +34,14 @@ func (h *heldEpoch) check(e *raftfsm.EpochItem) error {
 }
 
 // held returns a canonical heldEpoch. The error wraps fs.ErrNotExist unless the outbox has all of it.
-func (j *outbox) held(epoch string) ([]byte, error) {
+func (o *outbox) held(epoch string) ([]byte, error) {
 	missing := fmt.Errorf("epoch %q is not held here: %w", epoch, fs.ErrNotExist)
 	n, err := strconv.ParseUint(epoch, 10, 64)
 	if err != nil {
 		return nil, missing
 	}
 	var h heldEpoch
-	err = j.db.View(func(tx *bbolt.Tx) error {
+	err = o.db.View(func(tx *bbolt.Tx) error {
 		raw := tx.Bucket(bucketEpochs).Get(number(n))
 		if raw == nil {
 			return missing
@@ -49,7 +49,7 @@ func (j *outbox) held(epoch string) ([]byte, error) {
 		return wire.Decode(raw, &h.Item)
 	})
 	if err == nil {
-		h.Entries, err = j.entries(h.Item.First, h.Item.Last)
+		h.Entries, err = o.entries(h.Item.First, h.Item.Last)
 	}
 	if err != nil {
 		return nil, err
@@ -61,8 +61,8 @@ func (j *outbox) held(epoch string) ([]byte, error) {
 }
 
 // hold stores an epoch until it may be published.
-func (j *outbox) hold(h *heldEpoch) error {
-	return j.db.Update(func(tx *bbolt.Tx) error {
+func (o *outbox) hold(h *heldEpoch) error {
+	return o.db.Update(func(tx *bbolt.Tx) error {
 		for i := range h.Entries {
 			if err := tx.Bucket(bucketEntries).Put(number(h.Entries[i].Index), wire.Encode(&h.Entries[i])); err != nil {
 				return err
@@ -125,9 +125,9 @@ func (p *Publisher) completeHeld(ctx context.Context) error {
 
 // beheaded returns the first held epoch, from a number on, whose first entry the outbox lacks, or
 // nil. The next search can begin at next.
-func (j *outbox) beheaded(from uint64) (found *raftfsm.EpochItem, next uint64, err error) {
+func (o *outbox) beheaded(from uint64) (found *raftfsm.EpochItem, next uint64, err error) {
 	next = from
-	err = j.db.View(func(tx *bbolt.Tx) error {
+	err = o.db.View(func(tx *bbolt.Tx) error {
 		c := tx.Bucket(bucketEpochs).Cursor()
 		for k, raw := c.Seek(number(from)); k != nil && found == nil; k, raw = c.Next() {
 			e := new(raftfsm.EpochItem)

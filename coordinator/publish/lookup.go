@@ -131,8 +131,8 @@ func (p *Publisher) ReadFile(path string, limit int64) ([]byte, error) {
 	return tlog.DirSource(LogDir(p.config.Dir)).Read(context.Background(), path, limit)
 }
 
-func (j *outbox) place(id ID) (at *Place, err error) {
-	err = j.db.View(func(tx *bbolt.Tx) error {
+func (o *outbox) place(id ID) (at *Place, err error) {
+	err = o.db.View(func(tx *bbolt.Tx) error {
 		raw := tx.Bucket(bucketBuilds).Get(id[:])
 		if raw == nil {
 			return nil

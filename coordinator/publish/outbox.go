@@ -82,8 +82,8 @@ func openOutbox(path string, clusterKey []byte) (*outbox, error) {
 	if err != nil {
 		return nil, fmt.Errorf("opening the journal of evidence %s: %w", path, err)
 	}
-	j := &outbox{db: db, update: db.Update, written: position{Key: clusterKey}, news: make(chan struct{}, 1), done: make(chan struct{})}
-	j.turned = sync.NewCond(&j.mu)
+	o := &outbox{db: db, update: db.Update, written: position{Key: clusterKey}, news: make(chan struct{}, 1), done: make(chan struct{})}
+	o.turned = sync.NewCond(&o.mu)
 	err = db.Update(func(tx *bbolt.Tx) error {
 		for _, name := range [][]byte{bucketEntries, bucketItems, bucketTranscripts, bucketBuilds, bucketCertified, bucketEvents, bucketEpochs, bucketMeta} {
 			if _, err := tx.CreateBucketIfNotExists(name); err != nil {
@@ -91,64 +91,64 @@ func openOutbox(path string, clusterKey []byte) (*outbox, error) {
 			}
 		}
 		if raw := tx.Bucket(bucketMeta).Get(keyPosition); raw != nil {
-			return wire.Decode(raw, &j.written)
+			return wire.Decode(raw, &o.written)
 		}
 		return nil
 	})
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("reading the journal of evidence %s: %w", path, err), db.Close())
 	}
-	j.taken = j.written.Index
-	go j.write()
-	return j, nil
+	o.taken = o.written.Index
+	go o.write()
+	return o, nil
 }
 
 // close writes what is queued and closes the file.
-func (j *outbox) close() error {
-	j.mu.Lock()
-	j.closed = true
-	j.turned.Broadcast()
-	j.mu.Unlock()
-	<-j.done
-	return errors.Join(j.failure(), j.db.Close())
+func (o *outbox) close() error {
+	o.mu.Lock()
+	o.closed = true
+	o.turned.Broadcast()
+	o.mu.Unlock()
+	<-o.done
+	return errors.Join(o.failure(), o.db.Close())
 }
 
-func (j *outbox) failure() error {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return j.err
+func (o *outbox) failure() error {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.err
 }
 
 // take queues what one entry left, in order. After a restart Raft applies some entries
 // again, and take ignores those that are on disk already. It blocks only while more than
 // maxQueuedBytes wait for the disk.
-func (j *outbox) take(a raftfsm.Applied) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	if a.Index <= j.taken {
+func (o *outbox) take(a raftfsm.Applied) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if a.Index <= o.taken {
 		return
 	}
-	for j.bytes > maxQueuedBytes && !j.closed {
-		j.turned.Wait()
+	for o.bytes > maxQueuedBytes && !o.closed {
+		o.turned.Wait()
 	}
-	j.taken = a.Index
-	j.queue = append(j.queue, a)
-	j.bytes += sizeOf(&a)
-	if len(a.Items) > 0 || len(a.Transcripts) > 0 || j.bytes > maxQueuedBytes/2 {
-		j.hurry()
-	} else if j.late == nil {
-		j.late = time.AfterFunc(recordsPause, func() {
-			j.mu.Lock()
-			defer j.mu.Unlock()
-			j.hurry()
+	o.taken = a.Index
+	o.queue = append(o.queue, a)
+	o.bytes += sizeOf(&a)
+	if len(a.Items) > 0 || len(a.Transcripts) > 0 || o.bytes > maxQueuedBytes/2 {
+		o.hurry()
+	} else if o.late == nil {
+		o.late = time.AfterFunc(recordsPause, func() {
+			o.mu.Lock()
+			defer o.mu.Unlock()
+			o.hurry()
 		})
 	}
 }
 
 // hurry has the queue written; j.mu is held.
-func (j *outbox) hurry() {
-	j.due = len(j.queue) > 0
-	j.turned.Broadcast()
+func (o *outbox) hurry() {
+	o.due = len(o.queue) > 0
+	o.turned.Broadcast()
 }
 
 func sizeOf(a *raftfsm.Applied) int {
@@ -160,48 +160,48 @@ func sizeOf(a *raftfsm.Applied) int {
 }
 
 // durable returns once everything up to the entry at index is on disk.
-func (j *outbox) durable(index uint64) error {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	j.hurry()
-	for j.written.Index < min(index, j.taken) && j.err == nil && !j.closed {
-		j.turned.Wait()
+func (o *outbox) durable(index uint64) error {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.hurry()
+	for o.written.Index < min(index, o.taken) && o.err == nil && !o.closed {
+		o.turned.Wait()
 	}
 	switch {
-	case j.written.Index >= min(index, j.taken):
+	case o.written.Index >= min(index, o.taken):
 		return nil
-	case j.err != nil:
-		return fmt.Errorf("keeping evidence: %w", j.err)
+	case o.err != nil:
+		return fmt.Errorf("keeping evidence: %w", o.err)
 	}
 	return errors.New("keeping evidence: the node stops")
 }
 
 // position returns the position on disk.
-func (j *outbox) position() position {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return j.written
+func (o *outbox) position() position {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.written
 }
 
 // write writes the queue to disk until the outbox is closed. If a write fails, for example
 // because the disk is full, it tries again.
-func (j *outbox) write() {
-	defer close(j.done)
+func (o *outbox) write() {
+	defer close(o.done)
 	for {
-		j.mu.Lock()
-		for !j.due && !j.closed {
-			j.turned.Wait()
+		o.mu.Lock()
+		for !o.due && !o.closed {
+			o.turned.Wait()
 		}
-		if j.late != nil {
-			j.late.Stop()
+		if o.late != nil {
+			o.late.Stop()
 		}
-		batch, at := j.queue, j.written
-		j.queue, j.due, j.late = nil, false, nil
-		j.mu.Unlock()
+		batch, at := o.queue, o.written
+		o.queue, o.due, o.late = nil, false, nil
+		o.mu.Unlock()
 		if len(batch) == 0 {
 			return
 		}
-		err := j.update(func(tx *bbolt.Tx) (err error) {
+		err := o.update(func(tx *bbolt.Tx) (err error) {
 			if at, err = stored(tx, at); err != nil {
 				return err
 			}
@@ -212,21 +212,21 @@ func (j *outbox) write() {
 			}
 			return tx.Bucket(bucketMeta).Put(keyPosition, wire.Encode(&at))
 		})
-		j.mu.Lock()
-		j.err = nil
+		o.mu.Lock()
+		o.err = nil
 		if err != nil {
-			j.err = fmt.Errorf("writing the journal of evidence: %w", err)
-			j.queue, j.due = append(batch, j.queue...), true
+			o.err = fmt.Errorf("writing the journal of evidence: %w", err)
+			o.queue, o.due = append(batch, o.queue...), true
 		} else {
-			j.written.Index, j.written.Chain, j.written.Items = at.Index, at.Chain, at.Items
+			o.written.Index, o.written.Chain, o.written.Items = at.Index, at.Chain, at.Items
 			for i := range batch {
-				j.bytes -= sizeOf(&batch[i])
+				o.bytes -= sizeOf(&batch[i])
 			}
 		}
-		j.turned.Broadcast()
-		closed := j.closed
-		j.mu.Unlock()
-		j.announce()
+		o.turned.Broadcast()
+		closed := o.closed
+		o.mu.Unlock()
+		o.announce()
 		switch {
 		case err == nil:
 			time.Sleep(outboxPause)
@@ -238,9 +238,9 @@ func (j *outbox) write() {
 	}
 }
 
-func (j *outbox) announce() {
+func (o *outbox) announce() {
 	select {
-	case j.news <- struct{}{}:
+	case o.news <- struct{}{}:
 	default:
 	}
 }
@@ -293,8 +293,8 @@ func stored(tx *bbolt.Tx, initial position) (at position, err error) {
 func number(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
 
 // item returns the item with a number, or nil if this node does not have it.
-func (j *outbox) item(n uint64) (item *raftfsm.Item, err error) {
-	err = j.db.View(func(tx *bbolt.Tx) error {
+func (o *outbox) item(n uint64) (item *raftfsm.Item, err error) {
+	err = o.db.View(func(tx *bbolt.Tx) error {
 		raw := tx.Bucket(bucketItems).Get(number(n))
 		if raw == nil {
 			return nil
@@ -309,8 +309,8 @@ func (j *outbox) item(n uint64) (item *raftfsm.Item, err error) {
 }
 
 // transcript returns a transcript that is not in the log yet.
-func (j *outbox) transcript(digest ID) (raw []byte, err error) {
-	err = j.db.View(func(tx *bbolt.Tx) error {
+func (o *outbox) transcript(digest ID) (raw []byte, err error) {
+	err = o.db.View(func(tx *bbolt.Tx) error {
 		raw = append(raw, tx.Bucket(bucketTranscripts).Get(digest[:])...)
 		return nil
 	})
@@ -319,8 +319,8 @@ func (j *outbox) transcript(digest ID) (raw []byte, err error) {
 
 // logged records how far the log is now (Logged, Leaves and Key of to), the new leaves from
 // number first on, and where those of builds are.
-func (j *outbox) logged(to position, first uint64, leaves [][]byte, builds []LoggedBuild) error {
-	err := j.db.Update(func(tx *bbolt.Tx) error {
+func (o *outbox) logged(to position, first uint64, leaves [][]byte, builds []LoggedBuild) error {
+	err := o.db.Update(func(tx *bbolt.Tx) error {
 		at, err := stored(tx, position{})
 		if err != nil {
 			return err
@@ -347,9 +347,9 @@ func (j *outbox) logged(to position, first uint64, leaves [][]byte, builds []Log
 	if err != nil {
 		return fmt.Errorf("writing the journal of evidence: %w", err)
 	}
-	j.mu.Lock()
-	j.written.Logged, j.written.Leaves, j.written.Key = to.Logged, to.Leaves, to.Key
-	j.mu.Unlock()
+	o.mu.Lock()
+	o.written.Logged, o.written.Leaves, o.written.Key = to.Logged, to.Leaves, to.Key
+	o.mu.Unlock()
 	return nil
 }
 

@@ -12,27 +12,27 @@ import (
 // A record waits for others to be written with it, unless somebody needs it or an item follows.
 func TestRecordsAreWrittenTogether(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		j, err := openOutbox(filepath.Join(t.TempDir(), "evidence.db"), nil)
+		o, err := openOutbox(filepath.Join(t.TempDir(), "evidence.db"), nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer j.close()
+		defer o.close()
 		want := func(index uint64, after time.Duration, when string) {
 			t.Helper()
 			time.Sleep(after)
-			if synctest.Wait(); j.position().Index != index {
-				t.Errorf("%s entry %d is on disk, want %d", when, j.position().Index, index)
+			if synctest.Wait(); o.position().Index != index {
+				t.Errorf("%s entry %d is on disk, want %d", when, o.position().Index, index)
 			}
 		}
-		j.take(raftfsm.Applied{Index: 1, Record: []byte{1}})
+		o.take(raftfsm.Applied{Index: 1, Record: []byte{1}})
 		want(0, recordsPause/2, "at first")
 		want(1, recordsPause/2, "after the pause")
-		j.take(raftfsm.Applied{Index: 2, Record: []byte{2}})
-		j.take(raftfsm.Applied{Index: 3, Record: []byte{3}, Transcripts: []raftfsm.TranscriptOf{{Bytes: []byte{3}}}})
+		o.take(raftfsm.Applied{Index: 2, Record: []byte{2}})
+		o.take(raftfsm.Applied{Index: 3, Record: []byte{3}, Transcripts: []raftfsm.TranscriptOf{{Bytes: []byte{3}}}})
 		want(3, outboxPause, "with a transcript")
-		j.take(raftfsm.Applied{Index: 4, Record: []byte{4}})
+		o.take(raftfsm.Applied{Index: 4, Record: []byte{4}})
 		began := time.Now()
-		if err := j.durable(4); err != nil || time.Since(began) > outboxPause {
+		if err := o.durable(4); err != nil || time.Since(began) > outboxPause {
 			t.Errorf("a snapshot waits %v: %v", time.Since(began), err)
 		}
 	})

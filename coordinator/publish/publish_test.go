@@ -205,10 +205,10 @@ func TestDurableIsDurable(t *testing.T) {
 	raw, err := os.ReadFile(filepath.Join(n.config.Dir, "evidence.db")) // as a crash would leave it
 	check(t, err)
 	check(t, os.WriteFile(copied, raw, 0o600))
-	j, err := openOutbox(copied, w.Genesis.ClusterKey)
+	o, err := openOutbox(copied, w.Genesis.ClusterKey)
 	check(t, err)
-	defer func() { check(t, j.close()) }()
-	if at := j.position(); at.Index < w.Entries[99].Index || at.Chain != w.Applied[99].Chain {
+	defer func() { check(t, o.close()) }()
+	if at := o.position(); at.Index < w.Entries[99].Index || at.Chain != w.Applied[99].Chain {
 		t.Errorf("after a crash the journal ends at entry %d with chain %x, want %d and %x", at.Index, at.Chain, w.Entries[99].Index, w.Applied[99].Chain)
 	}
 }

@@ -78,8 +78,8 @@ func (p *Publisher) readTranscript(digest ID) (t *build.Transcript, size int, er
 
 // newest lists builds backwards, from below the item before, or from the end if before is 0. It reads no
 // other file meanwhile, because a reader holds up the writer when the outbox grows.
-func (j *outbox) newest(before uint64, limit int) (out []LoggedBuild, err error) {
-	err = j.db.View(func(tx *bbolt.Tx) error {
+func (o *outbox) newest(before uint64, limit int) (out []LoggedBuild, err error) {
+	err = o.db.View(func(tx *bbolt.Tx) error {
 		c, places := tx.Bucket(bucketCertified).Cursor(), tx.Bucket(bucketBuilds)
 		var id []byte
 		k, _ := c.Seek(number(before))

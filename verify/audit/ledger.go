@@ -26,13 +26,13 @@ type ledger struct {
 
 // newLedger returns a ledger in which every founding account has its initial credits.
 func newLedger(g *raftfsm.Genesis) *ledger {
-	b := &ledger{balances: map[raftfsm.ID]balance{}, pending: map[escrow.TransferID]escrow.Credits{}}
+	l := &ledger{balances: map[raftfsm.ID]balance{}, pending: map[escrow.TransferID]escrow.Credits{}}
 	found := func(key []byte) {
 		id := build.AccountID(key)
-		p := b.balances[id]
+		p := l.balances[id]
 		p.Free += g.Drop
-		b.balances[id] = p
-		b.minted += g.Drop
+		l.balances[id] = p
+		l.minted += g.Drop
 	}
 	for i := range g.Coordinators {
 		found(g.Coordinators[i].Key)
@@ -40,56 +40,56 @@ func newLedger(g *raftfsm.Genesis) *ledger {
 	for i := range g.Founders {
 		found(g.Founders[i].Key)
 	}
-	return b
+	return l
 }
 
 // record books an entry's movements and compares the accounts with the balances that the entry
 // states. It calls fault for each difference.
-func (b *ledger) record(e *raftfsm.Entry, fault func(field, want, got string)) {
+func (l *ledger) record(e *raftfsm.Entry, fault func(field, want, got string)) {
 	moved := map[raftfsm.ID]bool{}
 	for i := range e.Movements {
 		m := &e.Movements[i]
-		if why := b.post(m, moved); why != "" {
+		if why := l.post(m, moved); why != "" {
 			fault(fmt.Sprintf("entry %d movement %d (%v)", e.Index, i, m.Kind), "a movement that double-entry bookkeeping allows", why)
 		}
 	}
 	for i := range e.Balances {
 		x := &e.Balances[i]
-		p := b.balances[x.Account]
+		p := l.balances[x.Account]
 		delete(moved, x.Account)
 		free, err := x.Available.Add(x.Stake)
 		switch {
 		case x.Available < 0 || x.Held < 0 || x.Stake < 0 || err != nil:
-			fault(b.field(e, x.Account), "no negative amount", fmt.Sprintf("%v available, %v held, %v stake", x.Available, x.Held, x.Stake))
+			fault(l.field(e, x.Account), "no negative amount", fmt.Sprintf("%v available, %v held, %v stake", x.Available, x.Held, x.Stake))
 		case free != p.Free || x.Held != p.Held:
-			fault(b.field(e, x.Account), fmt.Sprintf("%v free, %v held by the movements", p.Free, p.Held), fmt.Sprintf("%v free, %v held", free, x.Held))
+			fault(l.field(e, x.Account), fmt.Sprintf("%v free, %v held by the movements", p.Free, p.Held), fmt.Sprintf("%v free, %v held", free, x.Held))
 		case x.Gone && p != balance{}:
-			fault(b.field(e, x.Account), "an empty account, because it is closed", fmt.Sprintf("%v free, %v held", p.Free, p.Held))
+			fault(l.field(e, x.Account), "an empty account, because it is closed", fmt.Sprintf("%v free, %v held", p.Free, p.Held))
 		}
 		if x.Gone {
-			delete(b.balances, x.Account)
+			delete(l.balances, x.Account)
 		}
 	}
 	for id := range moved { // the order does not matter: one fault is enough
-		fault(b.field(e, id), "the account's balance, because a movement changed it", "absent")
+		fault(l.field(e, id), "the account's balance, because a movement changed it", "absent")
 		return
 	}
 }
 
-func (b *ledger) field(e *raftfsm.Entry, id raftfsm.ID) string {
+func (l *ledger) field(e *raftfsm.Entry, id raftfsm.ID) string {
 	return fmt.Sprintf("entry %d balance of %x", e.Index, id[:8])
 }
 
 // post books one movement and returns what is wrong with it, or "".
-func (b *ledger) post(m *escrow.Movement, moved map[raftfsm.ID]bool) string {
+func (l *ledger) post(m *escrow.Movement, moved map[raftfsm.ID]bool) string {
 	if m.Amount < 0 || !m.Amount.Valid() {
 		return fmt.Sprintf("an amount of %v", m.Amount)
 	}
 	why := ""
 	put := func(id raftfsm.ID, free, held escrow.Credits) {
-		p := b.balances[id]
+		p := l.balances[id]
 		p.Free, p.Held = p.Free+free, p.Held+held
-		b.balances[id] = p
+		l.balances[id] = p
 		moved[id] = true
 		if p.Free < 0 || p.Held < 0 || !p.Free.Valid() || !p.Held.Valid() {
 			why = fmt.Sprintf("%x is left with %v free and %v held", id[:8], p.Free, p.Held)
@@ -98,10 +98,10 @@ func (b *ledger) post(m *escrow.Movement, moved map[raftfsm.ID]bool) string {
 	switch m.Kind {
 	case escrow.Minted:
 		put(m.To, m.Amount, 0)
-		b.minted += m.Amount
+		l.minted += m.Amount
 	case escrow.BurnedUp:
 		put(m.From, -m.Amount, 0)
-		b.burned += m.Amount
+		l.burned += m.Amount
 	case escrow.Moved:
 		put(m.From, -m.Amount, 0)
 		put(m.To, m.Amount, 0)
@@ -111,19 +111,19 @@ func (b *ledger) post(m *escrow.Movement, moved map[raftfsm.ID]bool) string {
 		}
 		put(m.From, 0, 0)
 	case escrow.HeldBack:
-		if _, twice := b.pending[m.ID]; twice {
+		if _, twice := l.pending[m.ID]; twice {
 			return "a transfer whose amount is held already"
 		}
-		b.pending[m.ID] = m.Amount
+		l.pending[m.ID] = m.Amount
 		put(m.From, -m.Amount, m.Amount)
 	case escrow.Posted:
-		if why := b.release(m, false); why != "" {
+		if why := l.release(m, false); why != "" {
 			return why
 		}
 		put(m.From, 0, -m.Amount)
 		put(m.To, m.Amount, 0)
 	case escrow.Returned:
-		if why := b.release(m, true); why != "" {
+		if why := l.release(m, true); why != "" {
 			return why
 		}
 		put(m.From, m.Amount, -m.Amount)
@@ -134,8 +134,8 @@ func (b *ledger) post(m *escrow.Movement, moved map[raftfsm.ID]bool) string {
 }
 
 // release takes an amount out of a pending transfer. The last one must leave nothing.
-func (b *ledger) release(m *escrow.Movement, last bool) string {
-	held, ok := b.pending[m.ID]
+func (l *ledger) release(m *escrow.Movement, last bool) string {
+	held, ok := l.pending[m.ID]
 	if !ok {
 		return "a transfer for which nothing is held"
 	}
@@ -144,31 +144,31 @@ func (b *ledger) release(m *escrow.Movement, last bool) string {
 	case held < 0 || last && held != 0:
 		return fmt.Sprintf("parts whose sum differs by %v from the amount held", held)
 	case last:
-		delete(b.pending, m.ID)
+		delete(l.pending, m.ID)
 	default:
-		b.pending[m.ID] = held
+		l.pending[m.ID] = held
 	}
 	return ""
 }
 
 // sum compares the total of all accounts with the credits minted and not burned. It returns the
 // difference in words, or "".
-func (b *ledger) sum() string {
+func (l *ledger) sum() string {
 	var total escrow.Credits
-	for _, p := range b.balances { // a sum has no order
+	for _, p := range l.balances { // a sum has no order
 		total += p.Free + p.Held
 	}
-	if total != b.minted-b.burned {
-		return fmt.Sprintf("%v in all accounts, %v was minted and not burned", total, b.minted-b.burned)
+	if total != l.minted-l.burned {
+		return fmt.Sprintf("%v in all accounts, %v was minted and not burned", total, l.minted-l.burned)
 	}
 	return ""
 }
 
 // Code is the canonical encoding.
-func (b *ledger) Code(c *wire.Coder) {
-	wire.SortedMap(c, &b.balances, 1<<24, wire.Compare32, (*wire.Coder).Bytes32, func(c *wire.Coder, p *balance) { p.Code(c) })
-	wire.SortedMap(c, &b.pending, 1<<24, func(x, y escrow.TransferID) int { return wire.Compare32(x, y) },
+func (l *ledger) Code(c *wire.Coder) {
+	wire.SortedMap(c, &l.balances, 1<<24, wire.Compare32, (*wire.Coder).Bytes32, func(c *wire.Coder, p *balance) { p.Code(c) })
+	wire.SortedMap(c, &l.pending, 1<<24, func(x, y escrow.TransferID) int { return wire.Compare32(x, y) },
 		func(c *wire.Coder, id *escrow.TransferID) { c.Bytes32((*[32]byte)(id)) }, func(c *wire.Coder, v *escrow.Credits) { v.Code(c) })
-	b.minted.Code(c)
-	b.burned.Code(c)
+	l.minted.Code(c)
+	l.burned.Code(c)
 }
