@@ -136,6 +136,7 @@ func (n *node) watchRaft(raft *consensus.Node) error {
 	})
 	r.Gauge("gavel_builds", "Builds that have not settled, by state.", []string{"state"}, n.buildsByState)
 	r.Gauge("gavel_queued_builds", "Builds that wait for a worker, by pool.", []string{"pool"}, n.queuedByPool)
+	r.Gauge("gavel_deferred_rebuilds", "Rebuilds behind provisional answers that are no ordinary assignments yet, by pool: idle ones wait for idle time, due ones are next.", []string{"pool", "state"}, n.backlogByPool)
 	r.Gauge("gavel_workers", "Registered workers, by pool: present ones take work, draining ones only end what they have, absent ones do not answer.", []string{"pool", "state"}, n.workersByPool)
 	r.Free("gavel_store_free_bytes", "Free space on the disk of the farm's store.", n.config.StoreDir())
 	r.Gauge("gavel_store_failing", "1 while this coordinator's mirrored directory, bucket or CAS is full or gone, otherwise 0.", nil, func(set watch.Set) {
@@ -185,6 +186,21 @@ func (n *node) queuedByPool(set watch.Set) {
 		}
 		for _, p := range st.Pools() {
 			set(float64(count[p.Name]), p.Name)
+		}
+	})
+}
+
+func (n *node) backlogByPool(set watch.Set) {
+	n.fsm.Read(func(st *raftfsm.State) {
+		idle, due := make(map[string]int), make(map[string]int)
+		for _, w := range st.Workers() {
+			all, waited := st.Backlog(w.ID)
+			idle[w.Pool] += all - waited
+			due[w.Pool] += waited
+		}
+		for _, p := range st.Pools() {
+			set(float64(idle[p.Name]), p.Name, "idle")
+			set(float64(due[p.Name]), p.Name, "due")
 		}
 	})
 }

@@ -31,6 +31,7 @@ func (s *State) applyEntry(index uint64, data []byte) Applied {
 	for i := range batch.Commands {
 		outcomes[i] = s.apply(&batch.Commands[i], proven)
 	}
+	s.callRebuilds()
 	s.dispatch()
 	s.watchOldGroups()
 	s.groupKeys.changeMembers()
@@ -158,6 +159,9 @@ func (s *State) SenderKey(m *build.Command) ([]byte, build.Outcome) {
 func (s *State) mayUse(m *build.Command) build.Outcome {
 	if m.Type != build.TypeRevoke && s.keyrings.revoked(m.Sender) {
 		return build.Refuse(build.CodeNotAllowed, "the key of %s was revoked: the admin can put a new one in its place (gavel keys rotate)", s.participants.name(m.Sender))
+	}
+	if m.Type == build.TypeHurry && s.Rules().Has(build.RuleIdleRebuilds) {
+		return build.Outcome{} // also for a CI job
 	}
 	return s.jobs.allows(m)
 }

@@ -53,6 +53,7 @@ type Lease struct {
 	Isolated                   bool             // its result must not be sold to others
 	Answered                   bool             // the worker has run the rows already, for direct answers
 	Roster                     uint64           // the version of the roster to whose members the opening is sealed
+	Deferred                   bool             // it waits for idle time, and needs no heartbeat
 }
 
 // Upload asks for the outputs of an opened attempt.
@@ -81,6 +82,7 @@ func (s *State) Assignments(worker ID) Assignments {
 			s.assignBuild(&out, w, b)
 		}
 	}
+	s.assignBacklog(&out, w)
 	s.assignAsks(&out, w)
 	for _, b := range s.builds.lastSettled(evidenceBuilds) {
 		if pool, _ := s.markets.pool(b.Terms.Pool); w.In(pool) {
@@ -100,16 +102,9 @@ func (s *State) assignBuild(out *Assignments, w *build.Worker, b *build.Build) {
 		if a.Worker != w.ID {
 			continue
 		}
-		part = part || a.State != build.AttemptSilent && a.State != build.AttemptReleased && a.State != build.AttemptLimited
-		if a.Active() {
-			roster, _ := s.RosterOf(b.ID)
-			out.Leases = append(out.Leases, Lease{
-				Lease: a.Lease(b.ID), Build: b.ID, ActionDigest: b.Terms.ActionDigest, ActionBytes: b.Terms.ActionBytes,
-				Platform: b.Terms.Platform, Builder: a.Round == build.RoundFirst && a.Seat == 0, LogKey: b.Terms.LogKey,
-				Started: a.State == build.AttemptStarted, Again: a.Round == build.RoundRecheck,
-				LeaseUntil: a.LeaseUntil, BoundUntil: a.BoundUntil, LeaseMillis: s.genesis.Params.LeaseMillis, Vary: b.VariedBy(a), Runs: b.Runs(a), Rules: b.Rules, Account: b.Requester, Isolated: b.Isolated,
-				Roster: roster, Answered: b.Answered(a),
-			})
+		part = part || takesPart(a)
+		if a.Active() && !a.Deferred {
+			out.Leases = append(out.Leases, s.lease(b, a))
 		}
 	}
 	if part {
@@ -122,6 +117,18 @@ func (s *State) assignBuild(out *Assignments, w *build.Worker, b *build.Build) {
 		out.Uploads = append(out.Uploads, Upload{Build: b.ID, Lease: a.Lease(b.ID), Result: b.Delivered, Until: min(a.LeaseUntil, a.BoundUntil)})
 	}
 	out.Uploads = append(out.Uploads, explaining(b, w.ID)...)
+}
+
+// lease is an active attempt as its worker sees it.
+func (s *State) lease(b *build.Build, a *build.Attempt) Lease {
+	roster, _ := s.RosterOf(b.ID)
+	return Lease{
+		Lease: a.Lease(b.ID), Build: b.ID, ActionDigest: b.Terms.ActionDigest, ActionBytes: b.Terms.ActionBytes,
+		Platform: b.Terms.Platform, Builder: a.Round == build.RoundFirst && a.Seat == 0, LogKey: b.Terms.LogKey,
+		Started: a.State == build.AttemptStarted, Again: a.Round == build.RoundRecheck,
+		LeaseUntil: a.LeaseUntil, BoundUntil: a.BoundUntil, LeaseMillis: s.genesis.Params.LeaseMillis, Vary: b.VariedBy(a), Runs: b.Runs(a), Rules: b.Rules, Account: b.Requester, Isolated: b.Isolated,
+		Roster: roster, Deferred: a.Deferred, Answered: b.Answered(a),
+	}
 }
 
 func (s *State) assignAuction(out *Assignments, w *build.Worker, b *build.Build) {

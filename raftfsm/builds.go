@@ -30,7 +30,9 @@ type builds struct {
 
 	// Derived from the above; rebuilt at restore.
 	live      map[ID]*build.Build
-	moving    []*build.Build    // live builds that do more than wait, oldest first
+	moving    []*build.Build // live builds that do more than wait, oldest first
+	awake     []*build.Build // those of them that do not rest in the backlog
+	backlog   backlog
 	settled   []ID              // retained settled builds, oldest first
 	verified  map[ID]ID         // newest retained build with a verified result, by cache key
 	queues    map[string]*queue // by pool
@@ -113,9 +115,17 @@ func (bs *builds) lastSettled(n int) []*build.Build {
 	return out
 }
 
-// inMotion returns the live builds of which something may be asked, oldest first. The next change
-// of a build changes the list.
-func (bs *builds) inMotion() []*build.Build { return bs.moving }
+// inMotion returns the live builds of which something may be asked, oldest first, without those that rest
+// in the backlog. The next change of a build changes the list.
+func (bs *builds) inMotion() []*build.Build { return bs.awake }
+
+// underWay is inMotion with the builds that rest.
+func (bs *builds) underWay() []*build.Build { return bs.moving }
+
+// takesPart says that an attempt's worker still has a part in the build.
+func takesPart(a *build.Attempt) bool {
+	return a.State != build.AttemptSilent && a.State != build.AttemptReleased && a.State != build.AttemptLimited
+}
 
 // settledBefore returns up to n builds that settled before the newest ones.
 func (bs *builds) settledBefore(newest, n int) (out []*build.Build) {
@@ -129,9 +139,7 @@ func (bs *builds) settledBefore(newest, n int) (out []*build.Build) {
 // engaging counts the live builds in which a worker has a part.
 func (bs *builds) engaging(worker ID) (n int) {
 	for _, b := range bs.moving {
-		if slices.ContainsFunc(b.Attempts, func(a build.Attempt) bool {
-			return a.Worker == worker && a.State != build.AttemptSilent && a.State != build.AttemptReleased && a.State != build.AttemptLimited
-		}) {
+		if slices.ContainsFunc(b.Attempts, func(a build.Attempt) bool { return a.Worker == worker && takesPart(&a) }) {
 			n++
 		}
 	}
@@ -189,18 +197,25 @@ func (bs *builds) changed(b *build.Build) (settled bool) {
 // indexBuild puts b where its state and its deadline now belong.
 func (bs *builds) indexBuild(b *build.Build) {
 	bs.deadlines.set(b)
-	switch at, in := slices.BinarySearchFunc(bs.moving, b, bySubmission); {
-	case in && !moves(b):
-		bs.moving = slices.Delete(bs.moving, at, at+1)
-	case !in && moves(b):
-		bs.moving = slices.Insert(bs.moving, at, b)
-	}
+	rests := bs.backlog.set(b)
+	bs.moving, bs.awake = listed(bs.moving, b, moves(b)), listed(bs.awake, b, moves(b) && !rests)
 	q := bs.queues[b.Terms.Pool]
 	if q == nil {
 		q = newQueue()
 		bs.queues[b.Terms.Pool] = q
 	}
 	q.set(b)
+}
+
+// listed returns a list in the order of submission, with b or without it.
+func listed(list []*build.Build, b *build.Build, with bool) []*build.Build {
+	switch at, in := slices.BinarySearchFunc(list, b, bySubmission); {
+	case in && !with:
+		return slices.Delete(list, at, at+1)
+	case !in && with:
+		return slices.Insert(list, at, b)
+	}
+	return list
 }
 
 // due is the live build with the earliest deadline, if its time has come.
@@ -250,6 +265,7 @@ func (bs *builds) codeCounts(c *wire.Coder) {
 func (bs *builds) rebuild() {
 	bs.live, bs.moving, bs.queues, bs.deadlines = map[ID]*build.Build{}, nil, map[string]*queue{}, deadlineQueue{}
 	bs.settled, bs.verified, bs.listed = nil, map[ID]ID{}, map[ID]lists{}
+	bs.awake, bs.backlog = nil, backlog{workers: map[ID]*workerBacklog{}, noted: map[ID]backlogNote{}}
 	for id, b := range bs.byID { // order does not matter: the targets are sets, or keep their own order
 		bs.touch(kindBuild, id)
 		bs.touchLists(b)

@@ -33,6 +33,7 @@ func (s *State) expireBuilds() {
 		b.Expire(e)
 		s.changed(b)
 		done()
+		s.relieve(b)
 	}
 }
 

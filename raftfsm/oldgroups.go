@@ -87,7 +87,7 @@ func (gs *oldGroups) retire(keys *KeyGeneration, roster uint64) {
 	q := gs.evidence.queue()
 	o := &oldGroup{Keys: *keys, Roster: roster, certificates: *q}
 	*q = certificates{}
-	for _, b := range gs.builds.inMotion() {
+	for _, b := range gs.builds.underWay() {
 		if gs.of(b.ID) == nil {
 			o.Builds = append(o.Builds, b.ID)
 		}

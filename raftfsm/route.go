@@ -41,6 +41,10 @@ func (s *State) applySigned(m *build.Command) build.Outcome {
 		if s.Rules().Has(build.RuleMembersChange) {
 			return s.applyRoster(m)
 		}
+	case build.TypeHurry:
+		if s.Rules().Has(build.RuleIdleRebuilds) {
+			return decoded(m, func(p *build.Hurry) build.Outcome { return s.hurry(sender, p) })
+		}
 	case build.TypeRules:
 		return s.setRules(m)
 	case build.TypeRevoke:

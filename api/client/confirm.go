@@ -73,15 +73,17 @@ func (c *Confirmed) Add(o *Confirmed) {
 	c.Fallen, c.NotReproducible, c.NotRebuilt = append(c.Fallen, o.Fallen...), append(c.NotReproducible, o.NotReproducible...), append(c.NotRebuilt, o.NotRebuilt...)
 }
 
-// Confirm waits until all builds that this account had in the last while have a verdict. It returns the
-// results that did not hold although the account may have been given them, those that were built with them, and
-// those that nobody has confirmed. It returns an error if a coordinator or a build is missing.
+// Confirm waits until all builds that this account had in the last while have a verdict. Meanwhile their
+// rebuilds come before first runs. It returns the results that did not hold although the account may have been
+// given them, those that were built with them, and those that nobody has confirmed. It returns an error if a
+// coordinator or a build is missing.
 func (f *Farm) Confirm(ctx context.Context, since time.Duration) (*Confirmed, error) {
 	begun := time.Now()
 	info, err := f.Info(ctx)
 	if err != nil {
 		return nil, refusal.Plain(err)
 	}
+	defer f.hurry(ctx, build.Rules(info.Rules))()
 	from := info.FarmMillis - since.Milliseconds()
 	answers, err := f.refutedAnswers(ctx, from) // first, because it waits until their builds have ended
 	if err != nil {

@@ -26,6 +26,7 @@ import (
 type earlyResults struct {
 	mu     sync.Mutex
 	builds map[build.ID]early
+	stayed int // how many were left when those of ended builds were last forgotten
 }
 
 // early is such a result.
@@ -35,7 +36,7 @@ type early struct {
 	ready    bool // all outputs are in the store
 }
 
-// maxEarly is how many results are known before those of ended builds are forgotten.
+// maxEarly is how many more results are noted before those of ended builds are forgotten.
 const maxEarly = 1024
 
 func (e *earlyResults) of(id build.ID) (early, bool) {
@@ -55,7 +56,7 @@ func (e *earlyResults) put(id build.ID, r early) (many []build.ID) {
 	if had := e.builds[id]; !had.ready || had.worker != r.worker {
 		e.builds[id] = r
 	}
-	if len(e.builds) > maxEarly {
+	if len(e.builds) > e.stayed+maxEarly {
 		many = slices.Collect(maps.Keys(e.builds))
 	}
 	return many
@@ -67,6 +68,7 @@ func (e *earlyResults) forget(ids []build.ID) {
 	for _, id := range ids {
 		delete(e.builds, id)
 	}
+	e.stayed = len(e.builds)
 }
 
 // committedBy lists what a worker has committed to and not uploaded yet: its manifests, by build.

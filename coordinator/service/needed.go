@@ -17,7 +17,7 @@ type need struct {
 }
 
 // Needed returns the hashes of the blobs that must stay, however old they are: the inputs
-// and results of running builds, and the delivered results of builds that are still in the
+// and results of running builds, also before their verdict, and the delivered results of builds that are still in the
 // farm state, because those can answer a later submission. It fails if any blob cannot be
 // read, because the sweeper would otherwise delete blobs that are in use.
 func (b *Blobs) Needed(ctx context.Context) (map[string]bool, error) {
@@ -25,6 +25,9 @@ func (b *Blobs) Needed(ctx context.Context) (map[string]bool, error) {
 	b.fsm.Read(func(st *raftfsm.State) {
 		for _, x := range st.Live() {
 			actions = append(actions, need{x.Inputs(), cas.OfSum(x.Terms.ActionDigest, int64(x.Terms.ActionBytes))})
+			if r, _ := b.early.of(x.ID); r.ready {
+				manifests = append(manifests, need{r.worker, r.manifest})
+			}
 		}
 		for _, x := range st.Builds() {
 			manifests = append(manifests, storedManifests(x)...)

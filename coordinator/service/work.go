@@ -84,7 +84,7 @@ func assignments(st *raftfsm.State, worker build.ID) *gavelv1.Assignments {
 			Lease: raw(l.Lease), Build: raw(l.Build), ActionDigest: raw(l.ActionDigest), ActionBytes: l.ActionBytes, Platform: l.Platform,
 			Builder: l.Builder, Started: l.Started, Again: l.Again,
 			LeaseUntilMillis: l.LeaseUntil, BoundMillis: l.BoundUntil, LeaseMillis: l.LeaseMillis, Vary: uint32(l.Vary), Runs: l.Runs, Rules: uint32(l.Rules), Account: raw(l.Account),
-			Roster: l.Roster, Isolated: l.Isolated, Answered: l.Answered,
+			Roster: l.Roster, Isolated: l.Isolated, Deferred: l.Deferred, Answered: l.Answered,
 		}
 		if l.Builder {
 			lease.LogKey = raw(l.LogKey)

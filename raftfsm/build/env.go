@@ -51,6 +51,9 @@ type Env struct {
 	Kind func(worker ID) string
 	// Suspended says that a worker is suspended from the work of private pools. Nil stands for nobody.
 	Suspended func(worker ID) bool
+	// Defer returns until when one more rebuild of a worker may wait for idle time, or false if the backlog
+	// is full. Nil stands for no backlog.
+	Defer func(worker ID) (until int64, ok bool)
 	// census caches the result of counted for the life of the Env.
 	census *Census
 	// Sold notes what a build was paid, and Sales returns what builds of the pool's workers

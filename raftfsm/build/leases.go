@@ -16,9 +16,7 @@ func (b *Build) bound(e *Env, round Round, seat uint32) int64 {
 	return builds*b.Terms.TimeoutMillis + e.Params.GraceMillis + megabytes(b.Terms.InputBytes)*e.Params.MillisPerMB
 }
 
-// assign gives a worker an assignment. A drawn worker may be busy, so its bound also
-// covers the work that it has to do before. When it starts, the bound is set anew for
-// this build alone.
+// assign gives a worker an assignment.
 func (b *Build) assign(e *Env, round Round, seat uint32, c Candidate, hold escrow.TransferID) {
 	ordinal := uint32(0)
 	for i := range b.Attempts {
@@ -26,16 +24,25 @@ func (b *Build) assign(e *Env, round Round, seat uint32, c Candidate, hold escro
 			ordinal++
 		}
 	}
-	waiting := int64(0)
-	if w := e.Worker(c.Worker); w != nil {
-		waiting = int64(w.Engaged)
-	}
 	b.Attempts = append(b.Attempts, Attempt{
 		Round: round, Seat: seat, Worker: c.Worker, Ordinal: ordinal, Domain: c.Domain, State: AttemptAssigned, Hold: hold,
-		AssignedAt: e.Now, LeaseUntil: e.Now + e.Params.LeaseMillis,
-		BoundUntil: e.Now + b.bound(e, round, seat)*(1+waiting),
+		AssignedAt: e.Now,
 	})
-	e.engage(c.Worker)
+	if !b.deferLast(e) {
+		b.engage(e, &b.Attempts[len(b.Attempts)-1])
+	}
+}
+
+// engage begins the lease of an assignment. A drawn worker may be busy, so its bound also
+// covers the work that it has to do before. When it starts, the bound is set anew for
+// this build alone.
+func (b *Build) engage(e *Env, a *Attempt) {
+	waiting := int64(0)
+	if w := e.Worker(a.Worker); w != nil {
+		waiting = int64(w.Engaged)
+	}
+	a.LeaseUntil, a.BoundUntil = e.Now+e.Params.LeaseMillis, e.Now+b.bound(e, a.Round, a.Seat)*(1+waiting)
+	e.engage(a.Worker)
 }
 
 // megabytes converts bytes to MB, rounded up.
@@ -48,6 +55,7 @@ func (b *Build) Start(e *Env, worker, lease ID) Outcome {
 		return out
 	}
 	if a.State == AttemptAssigned {
+		b.Undefer(e, a)
 		a.State, a.StartedAt, a.BoundUntil = AttemptStarted, e.Now, e.Now+b.bound(e, a.Round, a.Seat)
 		switch {
 		case b.State == Awarded:
@@ -94,7 +102,7 @@ func (b *Build) Commit(e *Env, worker ID, m *Commit) Outcome {
 	if out := a.held(worker); out.Code != Done {
 		return out
 	}
-	if a.State != AttemptStarted {
+	if a.State != AttemptStarted && !b.rebuilds(a) { // a rebuild in idle time is started by its commitment
 		return Refuse(CodeWrongState, "an assignment must be started before it is committed")
 	}
 	var lodged Lodgement
@@ -106,6 +114,9 @@ func (b *Build) Commit(e *Env, worker ID, m *Commit) Outcome {
 	}
 	if promised := b.promised(a); promised != (ID{}) && promised != m.Commitment {
 		return Refuse(CodeNoMatch, "the winning bid committed to a finished result, and this is not its commitment")
+	}
+	if a.State == AttemptAssigned {
+		b.Start(e, worker, m.Lease)
 	}
 	a.State, a.CommittedAt, a.Commitment, a.Lodged = AttemptCommitted, e.Now, m.Commitment, m.Lodged
 	if w := e.Worker(worker); w != nil {
@@ -143,6 +154,7 @@ func (b *Build) Abandon(e *Env, worker, lease ID) Outcome {
 // validator or panel seat is replaced, and a missing recheck counts as one with an
 // unchanged result.
 func (b *Build) lapse(e *Env, a *Attempt) {
+	b.Undefer(e, a)
 	a.State = AttemptSilent
 	e.release(a.Worker)
 	if w := e.Worker(a.Worker); w != nil {

@@ -22,6 +22,7 @@ import "slices"
 //	Awarded, Running     cancel, since rules 7     Cancelled
 //	Committed            beacon                    Drawn; unsampled: Opening; no names: TooFew
 //	Drawn, Validating    seat lapses               next name; none left: TooFew
+//	                     deferred too long, hurry  same state, due; since rules 9
 //	                     all seats committed       Opening
 //	Opening              all opened or mismatched  Agreed, Recheck or Unsampled
 //	                     unsampled, hit a limit    Committed, since rules 7
@@ -50,9 +51,7 @@ func (b *Build) NextDeadline() (at int64, ok bool) {
 		earliest(b.NotBefore)
 	}
 	for i := range b.Attempts {
-		if a := &b.Attempts[i]; a.Active() {
-			earliest(min(a.LeaseUntil, a.BoundUntil))
-		}
+		earliest(b.deadline(&b.Attempts[i]))
 	}
 	if b.State.Delivering() {
 		a := &b.Attempts[b.Uploader]
@@ -78,10 +77,16 @@ func (b *Build) Expire(e *Env) {
 		b.nextUploader(e)
 	default:
 		for i := range b.Attempts {
-			if a := &b.Attempts[i]; a.Active() && min(a.LeaseUntil, a.BoundUntil) <= e.Now {
-				b.lapse(e, a)
-				return
+			a := &b.Attempts[i]
+			if at := b.deadline(a); at == 0 || at > e.Now {
+				continue
 			}
+			if a.Deferred {
+				b.Due = true
+			} else {
+				b.lapse(e, a)
+			}
+			return
 		}
 	}
 }

@@ -107,6 +107,7 @@ type Attempt struct {
 	Slashed     bool
 	Stored      bool // its outputs are stored
 	UploadTried bool // was asked to upload
+	Deferred    bool // waits for idle time; its build codes this
 }
 
 // Code is the canonical encoding.
@@ -273,6 +274,9 @@ type Build struct {
 	Reference escrow.Credits
 	Penalties []Penalty
 
+	// Due says that the rebuilds of a provisional build wait for idle time no longer.
+	Due bool
+
 	// The draw.
 	Sampling   Sampling
 	Names      []Candidate // the permutation
@@ -338,6 +342,7 @@ func (b *Build) Code(c *wire.Coder) {
 	c.Bool(&b.Panelled)
 	c.U32(&b.PanelSeats)
 	wire.Records(c, &b.Attempts, MaxAttempts)
+	b.codeDeferral(c)
 	wire.Records(c, &b.Draws, 16)
 	c.Bool(&b.Delivers)
 	c.Bytes32(&b.Delivered)

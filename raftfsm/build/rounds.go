@@ -367,6 +367,7 @@ func (b *Build) seatPanel(e *Env) {
 func (b *Build) dismiss(e *Env) {
 	for i := range b.Attempts {
 		if a := &b.Attempts[i]; a.Active() {
+			b.Undefer(e, a)
 			a.State = AttemptReleased
 			e.release(a.Worker)
 		}

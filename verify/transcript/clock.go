@@ -27,6 +27,9 @@ func (j *judge) clock() {
 	if !j.ending.delivers && !b.Posted {
 		expect(j, "Build.SettledAt", b.VerdictAt, b.SettledAt)
 	}
+	if t := &b.Terms; t.Provisional && !(j.house && j.has(build.RuleIdleRebuilds)) {
+		j.deviate("Build.Terms.Provisional", "provisional terms only in a private pool, since rules 9", "provisional")
+	}
 	j.awardTimes()
 	var committed, started int64 // latest times in the first round
 	for i := range b.Attempts {
@@ -124,6 +127,7 @@ func (j *judge) attemptTimes(a at) {
 	if a.committed() {
 		j.after(a.field("LeaseUntil"), a.LeaseUntil, "it was committed, and a moment", a.CommittedAt+1)
 	}
+	expect(j, a.field("Deferred"), false, a.Deferred)
 	if a.UploadTried {
 		j.uploadTimes(a)
 		return
@@ -138,6 +142,8 @@ func (j *judge) attemptTimes(a at) {
 	bound := builds*b.Terms.TimeoutMillis + p.GraceMillis + megabytes(b.Terms.InputBytes)*p.MillisPerMB
 	if a.StartedAt != 0 || a.committed() {
 		expect(j, a.field("BoundUntil"), a.StartedAt+bound, a.BoundUntil)
+	} else if b.Terms.Provisional && a.Round == build.RoundFirst && a.Seat != 0 { // its bound counts from when it ceased to wait
+		j.after(a.field("BoundUntil"), a.BoundUntil, "its bound from the draw", a.AssignedAt+bound)
 	} else if d := a.BoundUntil - a.AssignedAt; bound > 0 && (d < bound || d%bound != 0) {
 		j.deviatef(a.field("BoundUntil"), fmt.Sprintf("a multiple of %d ms after %d", bound, a.AssignedAt), "%d", a.BoundUntil)
 	}

@@ -4213,6 +4213,7 @@ type Lease struct {
 	Early            bool                   `protobuf:"varint,17,opt,name=early,proto3" json:"early,omitempty"`                                // deliver the result early, after the commitment
 	Roster           uint64                 `protobuf:"varint,18,opt,name=roster,proto3" json:"roster,omitempty"`                              // to whose members the opening is sealed: 0 is the genesis
 	Isolated         bool                   `protobuf:"varint,19,opt,name=isolated,proto3" json:"isolated,omitempty"`                          // the result must not be offered for another build
+	Deferred         bool                   `protobuf:"varint,90,opt,name=deferred,proto3" json:"deferred,omitempty"`                          // a rebuild that waits for idle time: it needs no heartbeat and no start
 	Answered         bool                   `protobuf:"varint,80,opt,name=answered,proto3" json:"answered,omitempty"`                          // the worker has run the shift's rows already, for direct answers: take their results
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
@@ -4377,6 +4378,13 @@ func (x *Lease) GetRoster() uint64 {
 func (x *Lease) GetIsolated() bool {
 	if x != nil {
 		return x.Isolated
+	}
+	return false
+}
+
+func (x *Lease) GetDeferred() bool {
+	if x != nil {
+		return x.Deferred
 	}
 	return false
 }
@@ -6678,7 +6686,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\tValueStep\x12\x1f\n" +
 	"\vfrom_millis\x18\x01 \x01(\x03R\n" +
 	"fromMillis\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value\"\xac\x04\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value\"\xc8\x04\n" +
 	"\x05Lease\x12\x14\n" +
 	"\x05lease\x18\x01 \x01(\fR\x05lease\x12\x14\n" +
 	"\x05build\x18\x02 \x01(\fR\x05build\x12#\n" +
@@ -6700,6 +6708,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x05early\x18\x11 \x01(\bR\x05early\x12\x16\n" +
 	"\x06roster\x18\x12 \x01(\x04R\x06roster\x12\x1a\n" +
 	"\bisolated\x18\x13 \x01(\bR\bisolated\x12\x1a\n" +
+	"\bdeferred\x18Z \x01(\bR\bdeferred\x12\x1a\n" +
 	"\banswered\x18P \x01(\bR\banswered\"\x8b\x01\n" +
 	"\x06Upload\x12\x14\n" +
 	"\x05build\x18\x01 \x01(\fR\x05build\x12\x14\n" +
