@@ -159,7 +159,7 @@ func (r answeredRows) widen(p *Product, rows int) {
 }
 
 // useAnswers returns what puts the kept answers into an assignment's shift, or nil if it may have none.
-func (w *workshop) useAnswers(l lease) func([]*action.Action, string) (answeredRows, error) {
+func (w *workshop) useAnswers(l assignment) func([]*action.Action, string) (answeredRows, error) {
 	if !l.answered {
 		return nil
 	}
@@ -170,7 +170,7 @@ func (w *workshop) useAnswers(l lease) func([]*action.Action, string) (answeredR
 
 // slotsFor returns the slots in whose queue an assignment waits. A shift whose rows all have answers runs nothing,
 // so it gets a slot of its own.
-func (w *workshop) slotsFor(ctx context.Context, l lease) *slots {
+func (w *workshop) slotsFor(ctx context.Context, l assignment) *slots {
 	if !l.answered {
 		return w.slots
 	}

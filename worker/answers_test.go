@@ -81,9 +81,9 @@ func (b *answering) answer(account string, rows ...int) map[int][]byte {
 }
 
 // build has the worker build the shift for the account "a". It returns the assignment and the manifests of the rows.
-func (b *answering) build(name string, answered bool) (lease, []*build.Manifest) {
+func (b *answering) build(name string, answered bool) (assignment, []*build.Manifest) {
 	b.t.Helper()
-	l := b.parsed(b.lease(name, true))
+	l := b.parsed(b.assignment(name, true))
 	l.action, l.account, l.answered = b.shift.Digest, "a", answered
 	ctx, cancel := context.WithTimeout(b.t.Context(), 20*time.Second)
 	defer cancel()
@@ -169,7 +169,7 @@ func TestWhichAnswersAreUsed(t *testing.T) {
 func TestShiftWithARowToRunWaitsForASlot(t *testing.T) {
 	b := newAnswering(t)
 	b.answer("a", 0, 1)
-	l := lease{action: b.shift.Digest, account: "a", answered: true}
+	l := assignment{action: b.shift.Digest, account: "a", answered: true}
 	if b.w.workshop.slotsFor(t.Context(), l) != b.w.workshop.slots {
 		t.Error("a row runs beside the slots")
 	}

@@ -17,34 +17,34 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// lease is an assignment: one build that this worker is asked to run, decoded and checked.
+// assignment is one build that this worker is asked to run, decoded and checked.
 // A validator cannot tell whether it was drawn for the first check or for a panel.
-type lease struct {
-	id, build   build.ID
-	action      cas.Digest
-	platform    string
-	builder     bool
-	again       bool
-	rules       build.Rules
-	runs        uint32 // how often a recheck may build, at most
-	vary        build.Dimensions
-	started     bool
-	logKey      build.ID
-	leaseMillis int64
-	leftMillis  int64 // until it expires, counted from when it was received
-	account     string
-	isolated    bool   // the result must not be sold again
-	roster      uint64 // of the coordinators under whom the build began
-	early       bool   // deliver the result right after the commitment
-	answered    bool   // this worker has given direct answers for the rows
+type assignment struct {
+	id, build     build.ID
+	action        cas.Digest
+	platform      string
+	builder       bool
+	again         bool
+	rules         build.Rules
+	runs          uint32 // how often a recheck may build, at most
+	vary          build.Dimensions
+	started       bool
+	logKey        build.ID
+	timeoutMillis int64
+	leftMillis    int64 // until it expires, counted from when it was received
+	account       string
+	isolated      bool   // the result must not be sold again
+	roster        uint64 // of the coordinators under whom the build began
+	early         bool   // deliver the result right after the commitment
+	answered      bool   // this worker has given direct answers for the rows
 }
 
-func leaseOf(m *gavelv1.Lease, farmMillis int64) (lease, error) {
-	l := lease{
+func assignmentOf(m *gavelv1.Lease, farmMillis int64) (assignment, error) {
+	l := assignment{
 		platform: m.Platform, builder: m.Builder, again: m.Again, runs: min(m.Runs, build.RecheckRuns), started: m.Started, rules: build.Rules(m.Rules),
 		vary:    build.Dimensions(m.Vary) & build.VaryAll,
 		account: string(m.Account), early: m.Early, roster: m.Roster, isolated: m.Isolated, answered: m.Answered,
-		leaseMillis: m.LeaseMillis, leftMillis: m.LeaseUntilMillis - farmMillis,
+		timeoutMillis: m.LeaseMillis, leftMillis: m.LeaseUntilMillis - farmMillis,
 	}
 	var action build.ID
 	if err := errors.Join(idOf(m.Lease, &l.id), idOf(m.Build, &l.build), idOf(m.ActionDigest, &action)); err != nil {
@@ -56,8 +56,8 @@ func leaseOf(m *gavelv1.Lease, farmMillis int64) (lease, error) {
 		}
 	}
 	l.action = cas.OfSum(action, int64(m.ActionBytes))
-	if l.leaseMillis <= 0 {
-		return l, fmt.Errorf("a lease of %d ms", l.leaseMillis)
+	if l.timeoutMillis <= 0 {
+		return l, fmt.Errorf("a lease of %d ms", l.timeoutMillis)
 	}
 	return l, l.action.Validate()
 }
@@ -86,9 +86,9 @@ type workshop struct {
 // serve builds an assignment and commits to the result. A result that an earlier process or
 // try finished is not built again. It returns nil when nothing more is to be done for the
 // assignment.
-func (w *workshop) serve(ctx context.Context, l lease) error {
+func (w *workshop) serve(ctx context.Context, l assignment) error {
 	// After a restart the assignment may be about to expire.
-	stop := heartbeat{w.cluster, w.log}.start(ctx, l.build, l.id, l.leaseMillis, l.leftMillis < l.leaseMillis/2)
+	stop := heartbeat{w.cluster, w.log}.start(ctx, l.build, l.id, l.timeoutMillis, l.leftMillis < l.timeoutMillis/2)
 	defer stop()
 	var r attemptRecord
 	found, err := w.journal.Get(shelfAttempts, l.id, &r)
@@ -121,7 +121,7 @@ func (w *workshop) serve(ctx context.Context, l lease) error {
 
 // fulfil makes the result to commit to. It builds, or takes the finished result that the
 // winning bid offered.
-func (w *workshop) fulfil(ctx context.Context, l lease, r *attemptRecord) error {
+func (w *workshop) fulfil(ctx context.Context, l assignment, r *attemptRecord) error {
 	if l.builder && !l.again {
 		f, found, err := w.sold(l.build)
 		if err != nil {
@@ -136,7 +136,7 @@ func (w *workshop) fulfil(ctx context.Context, l lease, r *attemptRecord) error 
 
 // produce builds, in a slot or in an extra seat, and writes all that is needed to commit to
 // r and to the journal. An error that wraps errUnfit means that another worker should try.
-func (w *workshop) produce(ctx context.Context, l lease, r *attemptRecord) error {
+func (w *workshop) produce(ctx context.Context, l assignment, r *attemptRecord) error {
 	place := w.slotsFor(ctx, l).queue(ctx)
 	defer place.leave()
 	j := &Job{Lease: l.id, Build: l.build, Action: l.action, Platform: l.platform, Builder: l.builder, Again: l.again, Rules: l.rules, Vary: l.vary, Account: l.account, Dir: w.kept.work(l.id), Log: io.Discard}
@@ -175,7 +175,7 @@ func (w *workshop) produce(ctx context.Context, l lease, r *attemptRecord) error
 }
 
 // inSlot builds in a slot and sends the log to the farm.
-func (w *workshop) inSlot(ctx context.Context, l lease, j *Job) (*Product, error) {
+func (w *workshop) inSlot(ctx context.Context, l assignment, j *Job) (*Product, error) {
 	end := func(context.Context, bool) {}
 	if l.builder && !l.again {
 		j.Log, end = w.openLog(l)
@@ -188,7 +188,7 @@ func (w *workshop) inSlot(ctx context.Context, l lease, j *Job) (*Product, error
 // repeat executes j. A recheck is executed up to l.runs times, until a result differs from
 // the first one that this worker committed to. Such a result shows that the build depends
 // on chance, and clears workers whose result differed by accident.
-func (w *workshop) repeat(ctx context.Context, l lease, j *Job) (*Product, error) {
+func (w *workshop) repeat(ctx context.Context, l assignment, j *Job) (*Product, error) {
 	first, known := build.ID{}, false
 	if l.runs > 1 {
 		err := w.journal.Each(shelfAttempts, func(_ build.ID, raw []byte) error {
@@ -245,7 +245,7 @@ func (w *workshop) try(ctx context.Context, j *Job) (*Product, error) {
 // part, the log continues after it. The caller must call end after the last write, with
 // whether there is a result. end does not wait: the rest of the log is sent in the
 // background.
-func (w *workshop) openLog(l lease) (log io.Writer, end func(ctx context.Context, built bool)) {
+func (w *workshop) openLog(l assignment) (log io.Writer, end func(ctx context.Context, built bool)) {
 	s, again, err := w.logs.open(l)
 	if err != nil {
 		w.log.Warn("the build has no log", "build", full(l.build), "lease", short(l.id), "why", err)
@@ -265,7 +265,7 @@ func (w *workshop) openLog(l lease) (log io.Writer, end func(ctx context.Context
 
 // begin tells the farm in the background that the command begins. It sets done once the
 // farm has answered.
-func (w *workshop) begin(ctx context.Context, l lease, done *bool) (wait func() error) {
+func (w *workshop) begin(ctx context.Context, l assignment, done *bool) (wait func() error) {
 	if *done {
 		return func() error { return nil }
 	}
@@ -280,7 +280,7 @@ func (w *workshop) begin(ctx context.Context, l lease, done *bool) (wait func() 
 
 // conclude makes the commitment to a product: the opening with the given nonce, its
 // signature and its encrypted copy for the coordinators. All is on disk when it returns.
-func (w *workshop) conclude(l lease, j *Job, p *Product, nonce build.ID, r *attemptRecord) error {
+func (w *workshop) conclude(l assignment, j *Job, p *Product, nonce build.ID, r *attemptRecord) error {
 	o := build.Opening{
 		Summary: p.Manifest.Summarise(), StartedWallMillis: p.Started.UnixMilli(), FinishedWallMillis: p.Finished.UnixMilli(), Nonce: nonce,
 		Findings: p.Findings,
@@ -299,13 +299,13 @@ func (w *workshop) conclude(l lease, j *Job, p *Product, nonce build.ID, r *atte
 	}
 	*r = attemptRecord{
 		Build: j.Build, Action: l.resoldAs(), Builder: j.Builder, Class: j.class, Commitment: commitment, Lodged: lodged,
-		Opening: o, LeaseMillis: l.leaseMillis, WallMillis: time.Now().UnixMilli(),
+		Opening: o, LeaseMillis: l.timeoutMillis, WallMillis: time.Now().UnixMilli(),
 	}
 	return w.journal.Put(shelfAttempts, j.Lease, r)
 }
 
 // commit sends the commitment until the farm accepts or refuses it.
-func (w *workshop) commit(ctx context.Context, l lease, r *attemptRecord) error {
+func (w *workshop) commit(ctx context.Context, l assignment, r *attemptRecord) error {
 	m := &build.Commit{Build: l.build, Lease: l.id, Commitment: r.Commitment, Lodged: r.Lodged}
 	if err := w.classes.asClass(ctx, r.Class, func() error { return w.insist(ctx, build.TypeCommit, m, l) }); err != nil {
 		return err
@@ -315,14 +315,14 @@ func (w *workshop) commit(ctx context.Context, l lease, r *attemptRecord) error 
 }
 
 // abandon gives the assignment up, so that the farm need not wait until it expires.
-func (w *workshop) abandon(ctx context.Context, l lease, why error) error {
+func (w *workshop) abandon(ctx context.Context, l assignment, why error) error {
 	w.log.Error("gives the assignment up", "build", full(l.build), "lease", short(l.id), "why", why)
 	return w.insist(ctx, build.TypeAbandon, &build.LeaseRef{Build: l.build, Lease: l.id}, l)
 }
 
 // insist sends a command until it is applied or refused for good. A refusal is only logged,
 // since the worker can do nothing about it. The only error is that of ctx.
-func (w *workshop) insist(ctx context.Context, kind build.Type, m wire.Record, l lease) error {
+func (w *workshop) insist(ctx context.Context, kind build.Type, m wire.Record, l assignment) error {
 	backoff := retry.Backoff{First: retryFirst, Most: retryMost}
 	for {
 		_, err := w.cluster.Do(ctx, kind, m)

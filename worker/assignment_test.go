@@ -26,7 +26,7 @@ func TestCommitOpensAndIsSigned(t *testing.T) {
 	for _, builder := range []bool{true, false} {
 		t.Run(fmt.Sprint("builder ", builder), func(t *testing.T) {
 			b := newBench(t, nil)
-			l := b.parsed(b.lease("l", builder))
+			l := b.parsed(b.assignment("l", builder))
 			if err := b.w.workshop.serve(t.Context(), l); err != nil {
 				t.Fatal(err)
 			}
@@ -63,7 +63,7 @@ func TestCommitOpensAndIsSigned(t *testing.T) {
 }
 
 // checkSignature derives the statement as a coordinator does, and checks its signature.
-func (b *bench) checkSignature(l lease, m *build.Manifest, o *build.Opening) {
+func (b *bench) checkSignature(l assignment, m *build.Manifest, o *build.Opening) {
 	b.t.Helper()
 	a := &attester{farm: b.cluster, self: &build.Worker{ID: b.signer.ID, Name: "w1", Operator: "o1"}}
 	statement, err := a.statement(&Job{Build: l.build, Builder: l.builder, class: "linux/amd64"}, &Product{Action: b.action, Manifest: m}, o)
@@ -78,7 +78,7 @@ func (b *bench) checkSignature(l lease, m *build.Manifest, o *build.Opening) {
 // After a crash during a build, the worker builds again. After a crash when it had
 // finished, it sends the same commitment again. Even if the journal fails, it never sends
 // two different commitments.
-func TestLeaseIsTakenUpAfterRestart(t *testing.T) {
+func TestAssignmentIsTakenUpAfterRestart(t *testing.T) {
 	for name, f := range faults {
 		t.Run("record "+name, func(t *testing.T) {
 			b := newBench(t, nil)
@@ -104,7 +104,7 @@ func TestLeaseIsTakenUpAfterRestart(t *testing.T) {
 				}
 				return nil
 			}
-			l := b.parsed(b.lease("l", true))
+			l := b.parsed(b.assignment("l", true))
 			if err := b.w.workshop.serve(ctx, l); err == nil {
 				t.Fatal("the lease was served although the machine died")
 			}
@@ -137,16 +137,16 @@ func TestLeaseIsTakenUpAfterRestart(t *testing.T) {
 	}
 }
 
-// A recheck is another lease of the same build: it is built afresh.
+// A recheck is another assignment of the same build: it is built afresh.
 func TestRecheckBuildsAfresh(t *testing.T) {
 	b := newBench(t, nil)
 	text := "first"
 	b.runner.run = func(_ context.Context, s sandbox.Spec) (sandbox.Result, error) { return writeOutputs(s, text) }
-	if err := b.w.workshop.serve(t.Context(), b.parsed(b.lease("l", true))); err != nil {
+	if err := b.w.workshop.serve(t.Context(), b.parsed(b.assignment("l", true))); err != nil {
 		t.Fatal(err)
 	}
 	text = "second"
-	again := b.parsed(b.lease("l again", true))
+	again := b.parsed(b.assignment("l again", true))
 	again.again = true
 	if err := b.w.workshop.serve(t.Context(), again); err != nil {
 		t.Fatal(err)
@@ -157,13 +157,13 @@ func TestRecheckBuildsAfresh(t *testing.T) {
 	}
 }
 
-// Two leases and one slot: the second is renewed while it waits, and is run when
+// Two assignments and one slot: the second is renewed while it waits, and is run when
 // the first is done.
 func TestHeartbeatsContinueWhileQueued(t *testing.T) {
 	b := newBench(t, nil)
-	first, second := b.parsed(b.lease("first", false)), b.parsed(b.lease("second", false))
-	first.leaseMillis, second.leaseMillis = 3000, 3000
-	beats := func(l lease) (n int) {
+	first, second := b.parsed(b.assignment("first", false)), b.parsed(b.assignment("second", false))
+	first.timeoutMillis, second.timeoutMillis = 3000, 3000
+	beats := func(l assignment) (n int) {
 		for _, r := range b.farm.of(build.TypeHeartbeat) {
 			if r.(*build.LeaseRef).Lease == l.id {
 				n++
@@ -222,7 +222,7 @@ func TestGivesUpWhatItCannotBuild(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			b := newBench(t, nil)
 			b.runner.run = func(context.Context, sandbox.Spec) (sandbox.Result, error) { return sandbox.Result{}, err }
-			if err := b.w.workshop.serve(t.Context(), b.parsed(b.lease("l", false))); err != nil {
+			if err := b.w.workshop.serve(t.Context(), b.parsed(b.assignment("l", false))); err != nil {
 				t.Fatal(err)
 			}
 			if len(b.farm.of(build.TypeAbandon)) != 1 || len(b.commits()) != 0 {
@@ -243,7 +243,7 @@ func TestGivesUpWhatItCannotBuild(t *testing.T) {
 }
 
 // An assignment that the farm no longer lists is cancelled at once, and its slot is free.
-func TestLeaseThatIsNoLongerAskedForIsCancelled(t *testing.T) {
+func TestAssignmentThatIsNoLongerAskedForIsCancelled(t *testing.T) {
 	b := newBench(t, nil)
 	running, killed := make(chan struct{}), make(chan struct{})
 	b.runner.run = func(ctx context.Context, s sandbox.Spec) (sandbox.Result, error) {
@@ -253,11 +253,11 @@ func TestLeaseThatIsNoLongerAskedForIsCancelled(t *testing.T) {
 		return sandbox.Result{}, ctx.Err()
 	}
 	b.loop()
-	b.farm.feed <- &gavelv1.Assignments{Registered: true, FarmMillis: 10, Leases: []*gavelv1.Lease{b.lease("l", false)}}
+	b.farm.feed <- &gavelv1.Assignments{Registered: true, FarmMillis: 10, Leases: []*gavelv1.Lease{b.assignment("l", false)}}
 	<-running
 	// An older list from a coordinator that lags behind changes nothing.
 	b.farm.feed <- &gavelv1.Assignments{Registered: true, FarmMillis: 5}
-	b.farm.feed <- &gavelv1.Assignments{Registered: true, FarmMillis: 10, Leases: []*gavelv1.Lease{b.lease("l", false)}}
+	b.farm.feed <- &gavelv1.Assignments{Registered: true, FarmMillis: 10, Leases: []*gavelv1.Lease{b.assignment("l", false)}}
 	select {
 	case <-killed:
 		t.Fatal("cancelled by old assignments")
@@ -295,10 +295,10 @@ func TestRecheckLooksForAnotherResult(t *testing.T) {
 				}
 				return writeOutputs(s, c.results[n-1])
 			}
-			if err := b.w.workshop.serve(t.Context(), b.parsed(b.lease("l", false))); err != nil {
+			if err := b.w.workshop.serve(t.Context(), b.parsed(b.assignment("l", false))); err != nil {
 				t.Fatal(err)
 			}
-			recheck := b.lease("recheck", false)
+			recheck := b.assignment("recheck", false)
 			recheck.Again, recheck.Runs = true, build.RecheckRuns
 			if err := b.w.workshop.serve(t.Context(), b.parsed(recheck)); err != nil {
 				t.Fatal(err)

@@ -52,7 +52,7 @@ func (b *bench) awaitClass(want string) {
 }
 
 // recordedClass returns the class of the last commitment, and checks that its statement names the same.
-func (b *bench) recordedClass(l lease) string {
+func (b *bench) recordedClass(l assignment) string {
 	b.t.Helper()
 	_, committed := b.farm.classes()
 	class, o := committed[len(committed)-1], b.opening(b.commits()[len(committed)-1])
@@ -67,9 +67,9 @@ func (b *bench) recordedClass(l lease) string {
 	return class
 }
 
-func (b *bench) build(name string) lease {
+func (b *bench) build(name string) assignment {
 	b.t.Helper()
-	l := b.parsed(b.lease(name, true))
+	l := b.parsed(b.assignment(name, true))
 	if err := b.w.workshop.serve(b.t.Context(), l); err != nil {
 		b.t.Fatal(err)
 	}

@@ -23,10 +23,10 @@ type Farm interface {
 	// AppendLog adds sealed chunks to a log; first is the number of the first one. It
 	// returns how many chunks the farm then holds. Chunks that the farm has already are
 	// ignored.
-	AppendLog(ctx context.Context, build, lease [32]byte, first uint64, chunks [][]byte) (uint64, error)
+	AppendLog(ctx context.Context, build, assignment [32]byte, first uint64, chunks [][]byte) (uint64, error)
 	// Deliver reports that the outputs of an assignment are uploaded. It returns when the
 	// coordinators have found them.
-	Deliver(ctx context.Context, build, lease [32]byte) error
+	Deliver(ctx context.Context, build, assignment [32]byte) error
 	// Rules returns the rules of the market under which builds are submitted now.
 	Rules(ctx context.Context) (build.Rules, error)
 }
@@ -35,8 +35,8 @@ type Farm interface {
 type farmClient struct{ *api.Client }
 
 // Deliver implements Farm.
-func (f farmClient) Deliver(ctx context.Context, build, lease [32]byte) error {
-	r, err := f.Farm().Deliver(ctx, &gavelv1.DeliverRequest{Build: build[:], Lease: lease[:]})
+func (f farmClient) Deliver(ctx context.Context, build, assignment [32]byte) error {
+	r, err := f.Farm().Deliver(ctx, &gavelv1.DeliverRequest{Build: build[:], Lease: assignment[:]})
 	if err != nil {
 		return fmt.Errorf("delivering the outputs of build %x: %w", build[:6], err)
 	}

@@ -13,5 +13,5 @@
 // no longer asks. No other list of things to do exists, so a restart needs no recovery.
 //
 // One build that the worker is asked to run, as builder or as validator, is an assignment.
-// The code and the wire call it a lease.
+// The wire, the log keys and released names call it a Lease.
 package worker

@@ -21,23 +21,23 @@ var errWaits = errors.New("waits")
 type dutyKind string
 
 const (
-	dutyRegister dutyKind = "register"
-	dutyClass    dutyKind = "class"
-	dutyHello    dutyKind = "hello"
-	dutyStake    dutyKind = "stake"
-	dutyLimit    dutyKind = "limit"
-	dutyHost     dutyKind = "host"
-	dutyBid      dutyKind = "bid"
-	dutyReveal   dutyKind = "reveal"
-	dutySeal     dutyKind = "seal"
-	dutyOpen     dutyKind = "open ask"
-	dutyLease    dutyKind = "lease"
-	dutyDeliver  dutyKind = "deliver"
-	dutyEvidence dutyKind = "evidence"
-	dutyDirect   dutyKind = "direct answers"
+	dutyRegister   dutyKind = "register"
+	dutyClass      dutyKind = "class"
+	dutyHello      dutyKind = "hello"
+	dutyStake      dutyKind = "stake"
+	dutyLimit      dutyKind = "limit"
+	dutyHost       dutyKind = "host"
+	dutyBid        dutyKind = "bid"
+	dutyReveal     dutyKind = "reveal"
+	dutySeal       dutyKind = "seal"
+	dutyOpen       dutyKind = "open ask"
+	dutyAssignment dutyKind = "lease"
+	dutyDeliver    dutyKind = "deliver"
+	dutyEvidence   dutyKind = "evidence"
+	dutyDirect     dutyKind = "direct answers"
 )
 
-// dutyKey names a duty: its kind and the auction or lease it is about.
+// dutyKey names a duty: its kind and the auction or assignment it is about.
 type dutyKey struct {
 	kind dutyKind
 	id   build.ID

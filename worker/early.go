@@ -36,7 +36,7 @@ func (f farmClient) DeliverEarly(ctx context.Context, in *gavelv1.DeliverEarlyRe
 
 // deliverEarly gives the requester the result that this worker has just committed to. If it fails, the
 // requester waits for the verdict, so the failure is only logged.
-func (w *workshop) deliverEarly(ctx context.Context, l lease, r *attemptRecord) {
+func (w *workshop) deliverEarly(ctx context.Context, l assignment, r *attemptRecord) {
 	to, ok := w.cluster.(earlyTaker)
 	if !ok {
 		return
@@ -54,7 +54,7 @@ func (w *workshop) deliverEarly(ctx context.Context, l lease, r *attemptRecord) 
 	}
 }
 
-func (w *workshop) sendEarly(ctx context.Context, to earlyTaker, l lease, r *attemptRecord) error {
+func (w *workshop) sendEarly(ctx context.Context, to earlyTaker, l assignment, r *attemptRecord) error {
 	m, dir, err := w.kept.open(l.id)
 	if err != nil {
 		return err

@@ -21,7 +21,7 @@ var errNotQuick = errors.New("the build takes longer than is allowed in an extra
 
 // beside builds in an extra seat if one is free before the slot is. It returns nil and no
 // error if the caller must build in the slot.
-func (w *workshop) beside(ctx context.Context, l lease, j *Job, place *place, begin func(context.Context) func() error) (*Product, error) {
+func (w *workshop) beside(ctx context.Context, l assignment, j *Job, place *place, begin func(context.Context) func() error) (*Product, error) {
 	if l.builder || l.vary != 0 || l.runs > 1 || place.ready() {
 		return nil, nil
 	}

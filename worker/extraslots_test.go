@@ -56,8 +56,8 @@ func TestSeatsBesideASlot(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := newBench(t, nil)
-			first, second := b.parsed(b.lease("first", false)), b.parsed(b.lease("second", c.builder))
-			first.leaseMillis, second.leaseMillis = 3000, 3000
+			first, second := b.parsed(b.assignment("first", false)), b.parsed(b.assignment("second", c.builder))
+			first.timeoutMillis, second.timeoutMillis = 3000, 3000
 			second.vary, second.again = c.vary, c.builder // a recheck shows no log
 			var runs atomic.Int32
 			synctest.Test(t, func(t *testing.T) {

@@ -49,7 +49,7 @@ func (c *call) awardWithin() time.Duration {
 
 // resoldAs is the action for which an assignment's result may be offered again. It is zero for an
 // isolated build, whose result is never offered.
-func (l *lease) resoldAs() build.ID {
+func (l *assignment) resoldAs() build.ID {
 	if l.isolated {
 		return build.ID{}
 	}
@@ -125,7 +125,7 @@ func (w *workshop) sold(id build.ID) (r finishedRecord, found bool, err error) {
 // handOver fills the record of a commitment for an assignment that was won with a finished
 // result, without building. If the result is gone, the error wraps errUnfit, because the
 // worker may commit to nothing else.
-func (w *workshop) handOver(ctx context.Context, l lease, f *finishedRecord, r *attemptRecord) error {
+func (w *workshop) handOver(ctx context.Context, l assignment, f *finishedRecord, r *attemptRecord) error {
 	var from attemptRecord
 	found, err := w.journal.Get(shelfAttempts, f.From, &from)
 	if err != nil {

@@ -23,15 +23,15 @@ func sellsFinished(c *Config) {
 
 // auctionFor is an auction of the bench's own action, for another build of it.
 func (b *bench) auctionFor(name string) (*gavelv1.Auction, *gavelv1.Lease) {
-	a, l := auction(name), b.lease("lease of "+name, true)
+	a, l := auction(name), b.assignment("lease of "+name, true)
 	a.ActionDigest, l.Build = l.ActionDigest, a.Build
 	return a, l
 }
 
 // buildOnce builds the bench's action once, so that the worker has its result.
-func (b *bench) buildOnce(name string) lease {
+func (b *bench) buildOnce(name string) assignment {
 	b.t.Helper()
-	l := b.parsed(b.lease(name, false))
+	l := b.parsed(b.assignment(name, false))
 	if err := b.w.workshop.serve(b.t.Context(), l); err != nil {
 		b.t.Fatal(err)
 	}
@@ -39,9 +39,9 @@ func (b *bench) buildOnce(name string) lease {
 }
 
 // lose deletes a kept result, as a broken disk would.
-func (b *bench) lose(lease build.ID) {
+func (b *bench) lose(assignment build.ID) {
 	b.t.Helper()
-	if err := errors.Join(b.journal.Delete(shelfAttempts, lease), os.RemoveAll(b.w.kept.path(lease))); err != nil {
+	if err := errors.Join(b.journal.Delete(shelfAttempts, assignment), os.RemoveAll(b.w.kept.path(assignment))); err != nil {
 		b.t.Fatal(err)
 	}
 }
@@ -72,10 +72,10 @@ func (b *bench) tidyAt(at time.Time, busy ...build.ID) {
 }
 
 // keeps says whether a result is kept.
-func (b *bench) keeps(lease build.ID) bool {
+func (b *bench) keeps(assignment build.ID) bool {
 	b.t.Helper()
-	found, err := b.journal.Get(shelfAttempts, lease, &attemptRecord{})
-	_, _, gone := b.w.kept.open(lease)
+	found, err := b.journal.Get(shelfAttempts, assignment, &attemptRecord{})
+	_, _, gone := b.w.kept.open(assignment)
 	if err != nil || found != (gone == nil) {
 		b.t.Fatalf("record and files disagree: %v, %v, %v", found, err, gone)
 	}

@@ -42,7 +42,7 @@ type sent struct {
 type fakeFarm struct {
 	mu        sync.Mutex
 	commands  []sent
-	delivered []build.ID // leases
+	delivered []build.ID // assignments
 	chunks    map[build.ID][][]byte
 	answer    func(build.Type, wire.Record) error // nil: takes all
 	onLog     func() error
@@ -96,7 +96,7 @@ func (f *fakeFarm) Work(ctx context.Context) iter.Seq2[*gavelv1.Assignments, err
 	}
 }
 
-func (f *fakeFarm) AppendLog(_ context.Context, _, lease [32]byte, first uint64, chunks [][]byte) (uint64, error) {
+func (f *fakeFarm) AppendLog(_ context.Context, _, assignment [32]byte, first uint64, chunks [][]byte) (uint64, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.onLog != nil {
@@ -106,18 +106,18 @@ func (f *fakeFarm) AppendLog(_ context.Context, _, lease [32]byte, first uint64,
 	}
 	for i, c := range chunks {
 		switch at := int(first) + i; {
-		case at == len(f.chunks[lease]):
-			f.chunks[lease] = append(f.chunks[lease], slices.Clone(c))
-		case at > len(f.chunks[lease]):
+		case at == len(f.chunks[assignment]):
+			f.chunks[assignment] = append(f.chunks[assignment], slices.Clone(c))
+		case at > len(f.chunks[assignment]):
 			return 0, errors.New("a gap in the log")
 		}
 	}
-	return uint64(len(f.chunks[lease])), nil
+	return uint64(len(f.chunks[assignment])), nil
 }
 
-func (f *fakeFarm) Deliver(_ context.Context, _, lease [32]byte) error {
+func (f *fakeFarm) Deliver(_ context.Context, _, assignment [32]byte) error {
 	f.mu.Lock()
-	f.delivered = append(f.delivered, lease)
+	f.delivered = append(f.delivered, assignment)
 	f.mu.Unlock()
 	f.news <- struct{}{}
 	return nil
@@ -326,7 +326,7 @@ func (b *bench) open() {
 	}
 	local := cas.InProcess{Store: b.store}
 	from := &lateCache{content: &content{Uploader: local, fetcher: local, layout: inputs.Options{UID: -1, GID: -1}}, b: b}
-	lodge := func(l lease, commitment build.ID, o *build.Opening) ([]byte, error) {
+	lodge := func(l assignment, commitment build.ID, o *build.Opening) ([]byte, error) {
 		return seal.Lodgement(b.members, b.cluster, l.build, l.id, commitment, o)
 	}
 	err = b.w.connect(b.cluster, rs, from, b.farm, lodge, &attester{
@@ -405,11 +405,11 @@ func (b *bench) restart() {
 	b.open()
 }
 
-// lease is one for the bench's action.
-func (b *bench) lease(name string, builder bool) *gavelv1.Lease {
-	buildID, leaseID, digest := id("build"), id(name), b.action.Digest.Sum()
+// assignment is one for the bench's action.
+func (b *bench) assignment(name string, builder bool) *gavelv1.Lease {
+	buildID, assignmentID, digest := id("build"), id(name), b.action.Digest.Sum()
 	l := &gavelv1.Lease{
-		Lease: leaseID[:], Build: buildID[:], ActionDigest: digest[:], ActionBytes: uint64(b.action.Digest.Size), Platform: "host",
+		Lease: assignmentID[:], Build: buildID[:], ActionDigest: digest[:], ActionBytes: uint64(b.action.Digest.Size), Platform: "host",
 		Builder: builder, LeaseMillis: 60_000, LeaseUntilMillis: 60_000, BoundMillis: 120_000,
 	}
 	if builder {
@@ -419,18 +419,18 @@ func (b *bench) lease(name string, builder bool) *gavelv1.Lease {
 	return l
 }
 
-// parsed is the lease as the worker reads it.
-func (b *bench) parsed(m *gavelv1.Lease) lease {
+// parsed is the assignment as the worker reads it.
+func (b *bench) parsed(m *gavelv1.Lease) assignment {
 	b.t.Helper()
-	l, err := leaseOf(m, 0)
+	l, err := assignmentOf(m, 0)
 	if err != nil {
 		b.t.Fatal(err)
 	}
 	return l
 }
 
-// printed is what the requester reads of a lease's log, once nothing more is sent.
-func (b *bench) printed(l lease) string {
+// printed is what the requester reads of an assignment's log, once nothing more is sent.
+func (b *bench) printed(l assignment) string {
 	b.t.Helper()
 	logs := b.w.workshop.logs
 	logs.mu.Lock()

@@ -15,29 +15,29 @@ type heartbeat struct {
 	log     *slog.Logger
 }
 
-// outage is how much of a lease is left when a heartbeat is sent. In that time a worker notices that
+// outage is how much of an assignment's timeout is left when a heartbeat is sent. In that time a worker notices that
 // its coordinator's machine has vanished, and reaches another.
 const outage = 3300 * time.Millisecond
 
 // soonBeat is longer than most deliveries take, which then need no heartbeat.
 const soonBeat = 100 * time.Millisecond
 
-// beatEvery is the time between two heartbeats: a third of the lease, or less if that leaves time for
-// an outage. Each heartbeat stays in the farm's log, so leases too short for an outage get no more.
-func beatEvery(lease time.Duration) time.Duration {
-	if spare := lease - outage; spare >= time.Second {
-		return min(lease/3, spare)
+// beatEvery is the time between two heartbeats: a third of the timeout, or less if that leaves time for
+// an outage. Each heartbeat stays in the farm's log, so timeouts too short for an outage get no more.
+func beatEvery(timeout time.Duration) time.Duration {
+	if spare := timeout - outage; spare >= time.Second {
+		return min(timeout/3, spare)
 	}
-	return max(lease/3, 10*time.Millisecond)
+	return max(timeout/3, 10*time.Millisecond)
 }
 
-// start sends a heartbeat at least three times in each leaseMillis until stop is called. stop
+// start sends a heartbeat at least three times in each timeoutMillis until stop is called. stop
 // waits until the last heartbeat has ended. With soon the first is sent after soonBeat, for
 // assignments that may be about to expire.
-func (h heartbeat) start(ctx context.Context, buildID, lease build.ID, leaseMillis int64, soon bool) (stop func()) {
+func (h heartbeat) start(ctx context.Context, buildID, assignment build.ID, timeoutMillis int64, soon bool) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan struct{})
-	lasts := time.Duration(leaseMillis) * time.Millisecond
+	lasts := time.Duration(timeoutMillis) * time.Millisecond
 	every := beatEvery(lasts)
 	first := every
 	if soon {
@@ -46,8 +46,8 @@ func (h heartbeat) start(ctx context.Context, buildID, lease build.ID, leaseMill
 	go func() {
 		defer close(ended)
 		for wait := first; retry.Pause(ctx, wait); wait = every {
-			if err := h.once(ctx, buildID, lease, lasts-every); err != nil && ctx.Err() == nil {
-				h.log.Warn("assignment not renewed", "build", full(buildID), "lease", short(lease), "why", err)
+			if err := h.once(ctx, buildID, assignment, lasts-every); err != nil && ctx.Err() == nil {
+				h.log.Warn("assignment not renewed", "build", full(buildID), "lease", short(assignment), "why", err)
 			}
 		}
 	}()
@@ -59,9 +59,9 @@ func (h heartbeat) start(ctx context.Context, buildID, lease build.ID, leaseMill
 
 // once sends one heartbeat. It gives up early enough for another try, perhaps through
 // another coordinator, before the assignment expires.
-func (h heartbeat) once(ctx context.Context, buildID, lease build.ID, left time.Duration) error {
+func (h heartbeat) once(ctx context.Context, buildID, assignment build.ID, left time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, max(left, time.Second))
 	defer cancel()
-	_, err := h.cluster.Do(ctx, build.TypeHeartbeat, &build.LeaseRef{Build: buildID, Lease: lease})
+	_, err := h.cluster.Do(ctx, build.TypeHeartbeat, &build.LeaseRef{Build: buildID, Lease: assignment})
 	return err
 }

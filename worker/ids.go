@@ -10,7 +10,7 @@ import (
 // full names a build in the log, as every command prints it.
 func full(id build.ID) string { return hex.EncodeToString(id[:]) }
 
-// short names a lease or an auction in the log.
+// short names an assignment or an auction in the log.
 func short(id build.ID) string { return hex.EncodeToString(id[:8]) }
 
 // idOf copies a 32-byte id of a message.

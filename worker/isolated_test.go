@@ -8,7 +8,7 @@ import (
 
 func TestIsolatedResultIsNotSoldAgain(t *testing.T) {
 	b := newBench(t, sellsFinished)
-	first := b.lease("first", false)
+	first := b.assignment("first", false)
 	first.Isolated = true
 	if err := b.w.workshop.serve(t.Context(), b.parsed(first)); err != nil {
 		t.Fatal(err)

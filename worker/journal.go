@@ -20,7 +20,7 @@ const (
 	shelfBids      shelf = "bids"      // by auction
 	shelfAsks      shelf = "asks"      // by pool and epoch
 	shelfFinished  shelf = "finished"  // results that bids offered, by auction
-	shelfAttempts  shelf = "attempts"  // by lease
+	shelfAttempts  shelf = "attempts"  // by assignment
 	shelfDurations shelf = "durations" // by action, or platform
 	shelfOwed      shelf = "owed"      // the stake to deposit, under one key
 	shelfTools     shelf = "tools"     // when the machine's tools changed, under one key

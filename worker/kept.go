@@ -27,7 +27,7 @@ const (
 
 // kept stores the outputs of builds that the worker committed to, until the farm asks for
 // them or can no longer do so. Each result is made in DIR/work and then moved to
-// DIR/kept/LEASE. A crash between this move and the write of the journal record leaves a
+// DIR/kept/ASSIGNMENT. A crash between this move and the write of the journal record leaves a
 // directory without a record. The next start deletes the directory, and the worker builds
 // again.
 type kept struct {
@@ -79,7 +79,7 @@ func openKept(dir string, limit int64, rs records, log *slog.Logger) (*kept, err
 // bytes returns the size of all kept outputs.
 func (k *kept) bytes() (sum int64, err error) {
 	err = k.journal.Each(shelfAttempts, func(key build.ID, raw []byte) error {
-		r := result{lease: key}
+		r := result{assignment: key}
 		err := wire.Decode(raw, &r.attemptRecord)
 		sum += r.bytes()
 		return err
@@ -88,17 +88,17 @@ func (k *kept) bytes() (sum int64, err error) {
 }
 
 // work returns the directory in which an assignment is built.
-func (k *kept) work(lease build.ID) string {
-	return filepath.Join(k.dir, "work", hex.EncodeToString(lease[:]))
+func (k *kept) work(assignment build.ID) string {
+	return filepath.Join(k.dir, "work", hex.EncodeToString(assignment[:]))
 }
 
-func (k *kept) path(lease build.ID) string {
-	return filepath.Join(k.dir, "kept", hex.EncodeToString(lease[:]))
+func (k *kept) path(assignment build.ID) string {
+	return filepath.Join(k.dir, "kept", hex.EncodeToString(assignment[:]))
 }
 
 // keep stores the manifest beside the outputs and moves the work directory to DIR/kept.
-func (k *kept) keep(lease build.ID, m *build.Manifest) error {
-	work, place := k.work(lease), k.path(lease)
+func (k *kept) keep(assignment build.ID, m *build.Manifest) error {
+	work, place := k.work(assignment), k.path(assignment)
 	if err := os.WriteFile(filepath.Join(work, manifestName), m.Bytes(), 0o600); err != nil {
 		return fmt.Errorf("keeping the manifest: %w", err)
 	}
@@ -111,9 +111,9 @@ func (k *kept) keep(lease build.ID, m *build.Manifest) error {
 	return nil
 }
 
-// open returns the manifest that is kept for a lease, and the directory of its outputs.
-func (k *kept) open(lease build.ID) (*build.Manifest, string, error) {
-	raw, err := os.ReadFile(filepath.Join(k.path(lease), manifestName))
+// open returns the manifest that is kept for an assignment, and the directory of its outputs.
+func (k *kept) open(assignment build.ID) (*build.Manifest, string, error) {
+	raw, err := os.ReadFile(filepath.Join(k.path(assignment), manifestName))
 	if err != nil {
 		return nil, "", fmt.Errorf("reading the kept manifest: %w", err)
 	}
@@ -121,12 +121,12 @@ func (k *kept) open(lease build.ID) (*build.Manifest, string, error) {
 	if err := wire.Decode(raw, &m); err != nil {
 		return nil, "", fmt.Errorf("reading the kept manifest: %w", err)
 	}
-	return &m, filepath.Join(k.path(lease), outputsName), nil
+	return &m, filepath.Join(k.path(assignment), outputsName), nil
 }
 
 // result is one kept result, as drop considers it.
 type result struct {
-	lease build.ID
+	assignment build.ID
 	attemptRecord
 }
 
@@ -139,11 +139,11 @@ func (k *kept) tidy(now time.Time, asked, busy map[build.ID]bool) error {
 	dropped, err := k.drop(now, asked, busy)
 	for i := range dropped {
 		r := &dropped[i]
-		if e := os.RemoveAll(k.path(r.lease)); e != nil {
+		if e := os.RemoveAll(k.path(r.assignment)); e != nil {
 			err = errors.Join(err, fmt.Errorf("removing kept outputs: %w", e))
 			continue
 		}
-		k.log.Info("outputs are no longer kept", "build", full(r.Build), "lease", short(r.lease))
+		k.log.Info("outputs are no longer kept", "build", full(r.Build), "lease", short(r.assignment))
 	}
 	return err
 }
@@ -164,7 +164,7 @@ func (k *kept) drop(now time.Time, asked, busy map[build.ID]bool) (dropped []res
 	count := 0
 	gone := make(map[build.ID]time.Time)
 	err = k.journal.Each(shelfAttempts, func(key build.ID, raw []byte) error {
-		r := result{lease: key}
+		r := result{assignment: key}
 		if err := wire.Decode(raw, &r.attemptRecord); err != nil {
 			return err
 		}
@@ -189,10 +189,10 @@ func (k *kept) drop(now time.Time, asked, busy map[build.ID]bool) (dropped []res
 	var keys []build.ID
 	for i := range free {
 		r := &free[i]
-		if now.Sub(gone[r.lease]) < keptAfterSettled && bytes <= k.limit && count <= keptBuilds {
+		if now.Sub(gone[r.assignment]) < keptAfterSettled && bytes <= k.limit && count <= keptBuilds {
 			continue
 		}
-		dropped, keys = append(dropped, *r), append(keys, r.lease)
+		dropped, keys = append(dropped, *r), append(keys, r.assignment)
 		bytes -= r.bytes()
 		count--
 	}

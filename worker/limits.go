@@ -14,11 +14,11 @@ const (
 	// make another miss its deadline.
 	uploadsAtOnce = 2
 
-	// logLeaseBytes bounds what all tries of one assignment print together. It is more than
+	// logAssignmentBytes bounds what all tries of one assignment print together. It is more than
 	// one try may print (sandbox.DefaultLimits) and less than the 96 MiB of sealed chunks
-	// that the farm keeps. The last try may always print logLeaseLeastBytes.
-	logLeaseBytes      = 72 << 20
-	logLeaseLeastBytes = 4 << 20
+	// that the farm keeps. The last try may always print logAssignmentLeastBytes.
+	logAssignmentBytes      = 72 << 20
+	logAssignmentLeastBytes = 4 << 20
 	// logChunkBytes is the size of a full chunk before it is sealed. The sealed chunk must
 	// stay below seal.MaxSealedLogChunkBytes.
 	logChunkBytes = 48 << 10

@@ -13,7 +13,7 @@ import (
 
 // lodger encrypts an opening to the coordinators under whom an assignment's build began. See
 // seal.Lodgement.
-type lodger func(l lease, commitment build.ID, o *build.Opening) ([]byte, error)
+type lodger func(l assignment, commitment build.ID, o *build.Opening) ([]byte, error)
 
 // rosterSource knows a farm's changes of members, and learns of new ones from Info.
 type rosterSource interface {
@@ -35,7 +35,7 @@ func foundersOf(info *gavelv1.InfoResponse) ([]build.Coordinator, error) {
 
 // lodgerFor returns the lodger of a farm. Until ctx ends, it asks for rosters that it does not know.
 func lodgerFor(ctx context.Context, cluster build.ID, founders []build.Coordinator, farm rosterSource) lodger {
-	return func(l lease, commitment build.ID, o *build.Opening) ([]byte, error) {
+	return func(l assignment, commitment build.ID, o *build.Opening) ([]byte, error) {
 		if l.roster > uint64(len(farm.Rosters())) {
 			if _, err := farm.Info(ctx); err != nil {
 				return nil, err

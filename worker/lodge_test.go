@@ -34,7 +34,7 @@ func TestOpeningsAreSealedToTheRosterOfTheirBuild(t *testing.T) {
 	lodge := lodgerFor(t.Context(), id, rosters[0].Members, &lateRosters{all: rosters[1:]})
 	opening := &build.Opening{Summary: build.Summary{Status: build.StatusExited}}
 	for _, version := range []int{2, 0, 1} {
-		lodged, err := lodge(lease{roster: uint64(version)}, id, opening)
+		lodged, err := lodge(assignment{roster: uint64(version)}, id, opening)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -44,7 +44,7 @@ func TestOpeningsAreSealedToTheRosterOfTheirBuild(t *testing.T) {
 			}
 		}
 	}
-	if _, err := lodge(lease{roster: 3}, id, opening); err == nil {
+	if _, err := lodge(assignment{roster: 3}, id, opening); err == nil {
 		t.Error("an opening was sealed to a roster that does not exist")
 	}
 }

@@ -35,13 +35,13 @@ func newLogbook(dir string, c Farm, log *slog.Logger) *logbook {
 	return &logbook{dir: dir, cluster: c, log: log, ctx: ctx, stop: stop, streams: make(map[build.ID]*logStream)}
 }
 
-func (b *logbook) path(lease build.ID) string {
-	return filepath.Join(b.dir, hex.EncodeToString(lease[:]))
+func (b *logbook) path(assignment build.ID) string {
+	return filepath.Join(b.dir, hex.EncodeToString(assignment[:]))
 }
 
 // open begins the log of an assignment. If an earlier try or process left a part of it, the
 // log continues after that part and again is true.
-func (b *logbook) open(l lease) (s *logStream, again bool, err error) {
+func (b *logbook) open(l assignment) (s *logStream, again bool, err error) {
 	b.mu.Lock()
 	earlier := b.streams[l.id]
 	b.mu.Unlock()
@@ -133,10 +133,10 @@ func (b *logbook) tidy(now time.Time, asked map[build.ID]bool) error {
 	return errors.Join(failures...)
 }
 
-func (b *logbook) sends(lease build.ID) bool {
+func (b *logbook) sends(assignment build.ID) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.streams[lease] != nil
+	return b.streams[assignment] != nil
 }
 
 func (b *logbook) names() ([]string, error) {

@@ -17,7 +17,7 @@ func TestCommitmentDoesNotWaitForTheLog(t *testing.T) {
 	for _, restarted := range []bool{false, true} {
 		b := newBench(t, nil)
 		b.farm.setLog(errors.New("no room"))
-		l := b.parsed(b.lease("l", true))
+		l := b.parsed(b.assignment("l", true))
 		if err := b.w.workshop.serve(t.Context(), l); err != nil {
 			t.Fatal(err)
 		}
@@ -58,7 +58,7 @@ func TestLogOfAResultIsWhole(t *testing.T) {
 	}
 	b.open()
 	b.farm.setLog(errors.New("no room"))
-	l := b.parsed(b.lease("l", true))
+	l := b.parsed(b.assignment("l", true))
 	if err := b.w.workshop.serve(ctx, l); err == nil {
 		t.Fatal("the lease was served by a process that has ended")
 	}
@@ -78,9 +78,9 @@ func TestLogOfAResultIsWhole(t *testing.T) {
 
 // The log of an interrupted build waits until the assignment is continued, and is deleted
 // when the farm no longer names the assignment.
-func TestUnfinishedLogsWaitForTheirLeases(t *testing.T) {
+func TestUnfinishedLogsWaitForTheirAssignments(t *testing.T) {
 	b := newBench(t, nil)
-	l := b.parsed(b.lease("l", true))
+	l := b.parsed(b.assignment("l", true))
 	s, _, err := b.w.workshop.logs.open(l)
 	if err != nil {
 		t.Fatal(err)

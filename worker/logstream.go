@@ -41,7 +41,7 @@ func startLog(ctx context.Context, spool *logSpool, seal func(uint64, []byte) ([
 	send func(context.Context, uint64, [][]byte) (uint64, error)) *logStream {
 	ctx, stop := context.WithCancel(ctx)
 	l := &logStream{spool: spool, seal: seal, append: send, began: time.Now(), ready: make(chan struct{}, 1), ended: make(chan struct{}), stop: stop}
-	l.CappedLog = sandbox.NewEndedLog(logTaker{l}, max(logLeaseBytes-spool.bytes(), logLeaseLeastBytes))
+	l.CappedLog = sandbox.NewEndedLog(logTaker{l}, max(logAssignmentBytes-spool.bytes(), logAssignmentLeastBytes))
 	go l.run(ctx)
 	return l
 }

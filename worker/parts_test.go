@@ -42,7 +42,7 @@ func TestReplacedPartsAreUsed(t *testing.T) {
 		return nil
 	}
 	b.open()
-	if err := b.w.workshop.serve(t.Context(), b.parsed(b.lease("l", true))); err != nil {
+	if err := b.w.workshop.serve(t.Context(), b.parsed(b.assignment("l", true))); err != nil {
 		t.Fatal(err)
 	}
 	if jobs.Load() != 1 || b.runner.count() != 1 || commands.Load() == 0 || len(b.commits()) != 1 {

@@ -13,11 +13,11 @@ import (
 func (k *kept) promise(auction, action build.ID, class string, r *finishedRecord, now time.Time, commit func(*build.Opening) build.ID) (bool, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	lease, a, found, err := k.newest(action, class)
+	assignment, a, found, err := k.newest(action, class)
 	if err != nil || !found {
 		return false, err
 	}
-	fits, err := k.fits(lease, now)
+	fits, err := k.fits(assignment, now)
 	if err != nil {
 		return false, err
 	}
@@ -25,35 +25,35 @@ func (k *kept) promise(auction, action build.ID, class string, r *finishedRecord
 		k.log.Info("no finished result is bid: those promised already take all the room", "build", full(r.Build), "limit_bytes", k.limit)
 		return false, nil
 	}
-	r.From, r.Commitment = lease, commit(&a.Opening)
+	r.From, r.Commitment = assignment, commit(&a.Opening)
 	return true, k.journal.Put(shelfFinished, auction, r)
 }
 
 // newest finds the newest kept result of an action whose command exited by itself. A
 // command that hit a limit here may end differently on another machine. A result of another
 // class was made with other tools than validators have now.
-func (k *kept) newest(action build.ID, class string) (lease build.ID, r attemptRecord, found bool, err error) {
+func (k *kept) newest(action build.ID, class string) (assignment build.ID, r attemptRecord, found bool, err error) {
 	err = k.journal.Each(shelfAttempts, func(key build.ID, raw []byte) error {
 		var a attemptRecord
 		if err := wire.Decode(raw, &a); err != nil {
 			return err
 		}
 		if a.Action == action && a.Class == class && action != (build.ID{}) && a.Opening.Summary.Status == build.StatusExited && (!found || a.WallMillis > r.WallMillis) {
-			lease, r, found = key, a, true
+			assignment, r, found = key, a, true
 		}
 		return nil
 	})
-	return lease, r, found, err
+	return assignment, r, found, err
 }
 
 // fits reports whether the promised results stay within the limits with one more. tidy may
 // not delete promised results, so this is their only bound. k.mu is held.
-func (k *kept) fits(lease build.ID, now time.Time) (bool, error) {
+func (k *kept) fits(assignment build.ID, now time.Time) (bool, error) {
 	pins, err := k.pinned(now)
 	if err != nil {
 		return false, err
 	}
-	pins[lease] = true
+	pins[assignment] = true
 	var bytes int64
 	err = k.journal.Each(shelfAttempts, func(key build.ID, raw []byte) error {
 		if !pins[key] {

@@ -11,7 +11,7 @@ import (
 	"gavel/verify/attest"
 )
 
-// The statement has the form that the build's rules want, which its lease names; a
+// The statement has the form that the build's rules want, which its assignment names; a
 // coordinator of an earlier release names none.
 func TestStatementHasTheFormOfTheBuildsRules(t *testing.T) {
 	a := &attester{self: &build.Worker{Name: "w"}}
@@ -21,7 +21,7 @@ func TestStatementHasTheFormOfTheBuildsRules(t *testing.T) {
 	}
 	id := make([]byte, 32)
 	for rules, want := range map[build.Rules]attest.Form{0: attest.FormFirst, build.RulesRepeat: attest.FormFirst, build.RulesStated: attest.FormStated} {
-		l, err := leaseOf(&gavelv1.Lease{Lease: id, Build: id, ActionDigest: id, ActionBytes: 1, LeaseMillis: 1, Rules: uint32(rules)}, 0)
+		l, err := assignmentOf(&gavelv1.Lease{Lease: id, Build: id, ActionDigest: id, ActionBytes: 1, LeaseMillis: 1, Rules: uint32(rules)}, 0)
 		if err != nil {
 			t.Fatal(err)
 		}

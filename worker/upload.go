@@ -16,13 +16,13 @@ import (
 
 // upload is the farm's request, after the verdict, to upload the outputs of a result.
 type upload struct {
-	lease, build, result build.ID
-	evidence             bool // outputs that only explain why results differ
+	assignment, build, result build.ID
+	evidence                  bool // outputs that only explain why results differ
 }
 
 func uploadOf(m *gavelv1.Upload) (upload, error) {
 	u := upload{evidence: m.Evidence}
-	return u, errors.Join(idOf(m.Lease, &u.lease), idOf(m.Build, &u.build), idOf(m.Result, &u.result))
+	return u, errors.Join(idOf(m.Lease, &u.assignment), idOf(m.Build, &u.build), idOf(m.Result, &u.result))
 }
 
 // uploader uploads outputs.
@@ -45,11 +45,11 @@ type deliverer struct {
 func (d *deliverer) Upload(ctx context.Context, u upload) error {
 	if !u.evidence {
 		var r attemptRecord
-		if found, err := d.journal.Get(shelfAttempts, u.lease, &r); err != nil {
+		if found, err := d.journal.Get(shelfAttempts, u.assignment, &r); err != nil {
 			return err
 		} else if found {
 			// The delivery is an assignment too, which needs heartbeats.
-			defer heartbeat{d.cluster, d.log}.start(ctx, u.build, u.lease, r.LeaseMillis, true)()
+			defer heartbeat{d.cluster, d.log}.start(ctx, u.build, u.assignment, r.LeaseMillis, true)()
 		}
 	}
 	release, err := d.slots.take(ctx)
@@ -57,27 +57,27 @@ func (d *deliverer) Upload(ctx context.Context, u upload) error {
 		return err
 	}
 	defer release()
-	m, dir, err := d.kept.open(u.lease)
+	m, dir, err := d.kept.open(u.assignment)
 	if err != nil {
-		d.log.Error("outputs that are asked for are gone", "build", full(u.build), "lease", short(u.lease), "why", err)
+		d.log.Error("outputs that are asked for are gone", "build", full(u.build), "lease", short(u.assignment), "why", err)
 		return nil
 	}
 	summary := m.Summarise()
 	if summary.Digest() != u.result {
-		d.log.Error("another result is asked for than this worker has", "build", full(u.build), "lease", short(u.lease))
+		d.log.Error("another result is asked for than this worker has", "build", full(u.build), "lease", short(u.assignment))
 		return nil
 	}
 	if err := d.send(ctx, m, dir); err != nil {
 		return err
 	}
-	err = d.cluster.Deliver(ctx, u.build, u.lease)
+	err = d.cluster.Deliver(ctx, u.build, u.assignment)
 	for cas.StoreFailed(err) && retry.Pause(ctx, retryFirst) { // here, so that the heartbeats go on
-		err = d.cluster.Deliver(ctx, u.build, u.lease)
+		err = d.cluster.Deliver(ctx, u.build, u.assignment)
 	}
 	if err != nil {
 		return err
 	}
-	d.log.Info("outputs uploaded", "build", full(u.build), "lease", short(u.lease), "evidence", u.evidence, "bytes", summary.OutputBytes)
+	d.log.Info("outputs uploaded", "build", full(u.build), "lease", short(u.assignment), "evidence", u.evidence, "bytes", summary.OutputBytes)
 	return nil
 }
 

@@ -21,7 +21,7 @@ func (b *bench) uploads() int {
 	return len(b.store.blobs) - 4
 }
 
-func (b *bench) upload(l lease, o *build.Opening, evidence bool) *gavelv1.Upload {
+func (b *bench) upload(l assignment, o *build.Opening, evidence bool) *gavelv1.Upload {
 	result := o.Summary.Digest()
 	return &gavelv1.Upload{Build: l.build[:], Lease: l.id[:], Result: result[:], Evidence: evidence, UntilMillis: 60_000}
 }
@@ -32,8 +32,8 @@ func TestUploadOnlyAfterTheVerdict(t *testing.T) {
 	for _, evidence := range []bool{false, true} {
 		b := newBench(t, nil)
 		b.loop()
-		l := b.parsed(b.lease("l", true))
-		b.farm.feed <- &gavelv1.Assignments{Registered: true, FarmMillis: 1, Leases: []*gavelv1.Lease{b.lease("l", true)}}
+		l := b.parsed(b.assignment("l", true))
+		b.farm.feed <- &gavelv1.Assignments{Registered: true, FarmMillis: 1, Leases: []*gavelv1.Lease{b.assignment("l", true)}}
 		b.farm.await(t, "the commitment", func() bool { return len(b.commits()) > 0 })
 		b.farm.feed <- &gavelv1.Assignments{Registered: true, FarmMillis: 2, Awarded: [][]byte{l.build[:]}}
 		b.stop()
@@ -67,13 +67,13 @@ func TestUploadOnlyAfterTheVerdict(t *testing.T) {
 // The worker uploads only the result that it committed to.
 func TestUploadRefusesAnotherResult(t *testing.T) {
 	b := newBench(t, nil)
-	l := b.parsed(b.lease("l", false))
+	l := b.parsed(b.assignment("l", false))
 	if err := b.w.workshop.serve(t.Context(), l); err != nil {
 		t.Fatal(err)
 	}
 	for _, u := range []upload{
-		{lease: l.id, build: l.build, result: id("another")},
-		{lease: id("unknown"), build: l.build, result: id("another")},
+		{assignment: l.id, build: l.build, result: id("another")},
+		{assignment: id("unknown"), build: l.build, result: id("another")},
 	} {
 		if err := b.w.uploader.Upload(t.Context(), u); err != nil {
 			t.Errorf("%v: no retry helps", err)
@@ -104,7 +104,7 @@ func TestEvidenceWaitsForDeliveries(t *testing.T) {
 	g := &gatedUploader{began: make(chan upload, 4), end: make(chan struct{})}
 	b.w.uploader = g
 	b.loop()
-	l := b.parsed(b.lease("l", false))
+	l := b.parsed(b.assignment("l", false))
 	delivery, evidence := b.upload(l, &build.Opening{}, false), b.upload(l, &build.Opening{}, true)
 	other := id("other lease")
 	evidence.Lease = other[:]
@@ -126,17 +126,17 @@ func TestEvidenceWaitsForDeliveries(t *testing.T) {
 // many. Records and files are deleted together.
 func TestKeptOutputsAreTidied(t *testing.T) {
 	b := newBench(t, nil)
-	var leases []lease
+	var assignments []assignment
 	for _, name := range []string{"a", "b", "c"} {
-		l := b.parsed(b.lease(name, false))
+		l := b.parsed(b.assignment(name, false))
 		l.build = id("build " + name)
 		if err := b.w.workshop.serve(t.Context(), l); err != nil {
 			t.Fatal(err)
 		}
-		leases = append(leases, l)
+		assignments = append(assignments, l)
 	}
 	kept := func() (names string) {
-		for i, l := range leases {
+		for i, l := range assignments {
 			_, _, err := b.w.kept.open(l.id)
 			found, jerr := b.journal.Get(shelfAttempts, l.id, &attemptRecord{})
 			if jerr != nil || found != (err == nil) {
@@ -149,7 +149,7 @@ func TestKeptOutputsAreTidied(t *testing.T) {
 		return names
 	}
 	now := time.Now()
-	asked, busy := map[build.ID]bool{leases[0].id: true}, map[build.ID]bool{leases[1].build: true}
+	asked, busy := map[build.ID]bool{assignments[0].id: true}, map[build.ID]bool{assignments[1].build: true}
 	for _, step := range []struct {
 		after time.Duration
 		limit int64

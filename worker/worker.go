@@ -162,26 +162,26 @@ func (w *worker) asked(a *gavelv1.Assignments) []duty {
 	if a.Direct && w.direct != nil {
 		ds = append(ds, duty{key: dutyKey{kind: dutyDirect}, run: w.direct.run})
 	}
-	ds = w.askedLeases(ds, a)
+	ds = w.askedAssignments(ds, a)
 	ds = w.askedBids(ds, a)
 	ds = w.askedAsks(ds, a)
 	return w.askedUploads(ds, a)
 }
 
-func (w *worker) askedLeases(ds []duty, a *gavelv1.Assignments) []duty {
+func (w *worker) askedAssignments(ds []duty, a *gavelv1.Assignments) []duty {
 	for _, m := range a.Leases {
-		l, err := leaseOf(m, a.FarmMillis)
+		l, err := assignmentOf(m, a.FarmMillis)
 		if err != nil {
 			w.log.Error("ill-formed assignment", "why", err)
 			continue
 		}
-		ds = append(ds, duty{key: dutyKey{dutyLease, l.id}, run: func(ctx context.Context) error { return w.workshop.serve(ctx, l) }})
+		ds = append(ds, duty{key: dutyKey{dutyAssignment, l.id}, run: func(ctx context.Context) error { return w.workshop.serve(ctx, l) }})
 	}
 	return ds
 }
 
 func (w *worker) askedBids(ds []duty, a *gavelv1.Assignments) []duty {
-	taken := max(len(a.Leases), w.duties.busy(dutyLease))
+	taken := max(len(a.Leases), w.duties.busy(dutyAssignment))
 	for _, m := range a.Auctions {
 		c, err := callOf(m, a.FarmMillis, escrow.Credits(a.Stake), taken, w.config.Slots)
 		if err != nil {
@@ -214,7 +214,7 @@ func (w *worker) askedUploads(ds []duty, a *gavelv1.Assignments) []duty {
 			w.log.Error("ill-formed upload", "why", err)
 			continue
 		}
-		d := duty{key: dutyKey{dutyDeliver, u.lease}, run: func(ctx context.Context) error { return w.uploader.Upload(ctx, u) }}
+		d := duty{key: dutyKey{dutyDeliver, u.assignment}, run: func(ctx context.Context) error { return w.uploader.Upload(ctx, u) }}
 		if u.evidence {
 			d.key.kind, d.once = dutyEvidence, true
 			evidence = append(evidence, d)
@@ -344,8 +344,8 @@ func (w *worker) housekeep(ctx context.Context) {
 
 // named returns the assignments and builds in the farm's list. Their results are asked for,
 // or may still be.
-func named(a *gavelv1.Assignments) (leases, builds map[build.ID]bool) {
-	leases, builds = make(map[build.ID]bool), make(map[build.ID]bool)
+func named(a *gavelv1.Assignments) (assignments, builds map[build.ID]bool) {
+	assignments, builds = make(map[build.ID]bool), make(map[build.ID]bool)
 	add := func(to map[build.ID]bool, raw []byte) {
 		var id build.ID
 		if idOf(raw, &id) == nil {
@@ -353,13 +353,13 @@ func named(a *gavelv1.Assignments) (leases, builds map[build.ID]bool) {
 		}
 	}
 	for _, l := range a.Leases {
-		add(leases, l.Lease)
+		add(assignments, l.Lease)
 	}
 	for _, u := range a.Uploads {
-		add(leases, u.Lease)
+		add(assignments, u.Lease)
 	}
 	for _, raw := range a.Awarded {
 		add(builds, raw)
 	}
-	return leases, builds
+	return assignments, builds
 }

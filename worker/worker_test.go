@@ -78,12 +78,12 @@ func TestLoopServesWhatIsAsked(t *testing.T) {
 	b.farm.await(t, "the bid", func() bool { return len(b.farm.of(build.TypeBid)) == 1 })
 	b.farm.feed <- &gavelv1.Assignments{Registered: true, FarmMillis: 2, Reveals: [][]byte{a.Auction}}
 	b.farm.await(t, "the opening", func() bool { return len(b.farm.of(build.TypeReveal)) == 1 })
-	b.farm.feed <- &gavelv1.Assignments{Registered: true, FarmMillis: 3, Leases: []*gavelv1.Lease{b.lease("l", true), {}}}
+	b.farm.feed <- &gavelv1.Assignments{Registered: true, FarmMillis: 3, Leases: []*gavelv1.Lease{b.assignment("l", true), {}}}
 	b.farm.await(t, "the commitment", func() bool { return len(b.commits()) == 1 })
 }
 
-// An uploader holds a lease too: it is renewed for as long as the upload waits.
-func TestUploaderKeepsItsLease(t *testing.T) {
+// An uploader holds an assignment too: it is renewed for as long as the upload waits.
+func TestUploaderKeepsItsAssignment(t *testing.T) {
 	b := newBench(t, nil)
 	o := b.serve("l", false)
 	var r attemptRecord
@@ -105,7 +105,7 @@ func TestUploaderKeepsItsLease(t *testing.T) {
 	}
 	done := make(chan error, 1)
 	go func() {
-		done <- d.Upload(t.Context(), upload{lease: id("l"), build: id("build"), result: o.Summary.Digest()})
+		done <- d.Upload(t.Context(), upload{assignment: id("l"), build: id("build"), result: o.Summary.Digest()})
 	}()
 	b.farm.await(t, "three heartbeats", func() bool { return len(b.farm.of(build.TypeHeartbeat)) >= 3 })
 	for _, release := range releases {
@@ -188,7 +188,7 @@ func TestRefusals(t *testing.T) {
 			}
 			return nil
 		}
-		if err := b.w.workshop.serve(t.Context(), b.parsed(b.lease("l", false))); err != nil {
+		if err := b.w.workshop.serve(t.Context(), b.parsed(b.assignment("l", false))); err != nil {
 			t.Fatal(err)
 		}
 		if got := tries == 1; got != final {
@@ -200,7 +200,7 @@ func TestRefusals(t *testing.T) {
 // serve fulfils an assignment and returns its opening.
 func (b *bench) serve(name string, builder bool) *build.Opening {
 	b.t.Helper()
-	if err := b.w.workshop.serve(b.t.Context(), b.parsed(b.lease(name, builder))); err != nil {
+	if err := b.w.workshop.serve(b.t.Context(), b.parsed(b.assignment(name, builder))); err != nil {
 		b.t.Fatal(err)
 	}
 	c := b.commits()
