@@ -56,7 +56,7 @@ func (b *bidder) capacityOf(epochMillis int64) (uint64, error) {
 	return uint64(min(max(1, fits), build.MaxCapacity)), nil
 }
 
-// askKey names an ask in the journal: one for each pool and epoch.
+// askKey names an ask in the state database: one for each pool and epoch.
 func (b *bidder) askKey(pool string, epoch uint64) build.ID {
 	return wire.NewHasher("ask-key").Fixed(b.farm).Text(pool).U64(epoch).Sum()
 }
@@ -78,7 +78,7 @@ func (b *bidder) asking(metered bool) (escrow.Credits, bool, error) {
 	return price, err == nil, err
 }
 
-// seal writes a standing ask for the next epoch of a batch pool to the journal and then
+// seal writes a standing ask for the next epoch of a batch pool to the state database and then
 // sends its commitment. After a crash it sends the same ask again, because an ask that
 // cannot be opened costs its bond. If the free stake does not cover the bond at the moment,
 // the error wraps errWaits. After any other refusal the worker makes no ask for this epoch.
@@ -97,7 +97,7 @@ func (b *bidder) seal(ctx context.Context, d *gavelv1.AskDuty, stake escrow.Cred
 	}
 	key := b.askKey(d.Pool, d.Epoch)
 	var r askRecord
-	found, err := b.journal.Get(shelfAsks, key, &r)
+	found, err := b.stateDB.Get(shelfAsks, key, &r)
 	if err != nil {
 		return err
 	}
@@ -110,7 +110,7 @@ func (b *bidder) seal(ctx context.Context, d *gavelv1.AskDuty, stake escrow.Cred
 		if _, err := rand.Read(r.Nonce[:]); err != nil {
 			return fmt.Errorf("making a nonce: %w", err)
 		}
-		if err := b.journal.Put(shelfAsks, key, &r); err != nil {
+		if err := b.stateDB.Put(shelfAsks, key, &r); err != nil {
 			return err
 		}
 	}
@@ -130,11 +130,11 @@ func (b *bidder) seal(ctx context.Context, d *gavelv1.AskDuty, stake escrow.Cred
 	return nil
 }
 
-// open sends the opening of an epoch's ask, as the journal has it.
+// open sends the opening of an epoch's ask, as the state database has it.
 func (b *bidder) open(ctx context.Context, pool string, epoch uint64) error {
 	log := b.log.With("pool", pool, "epoch", epoch)
 	var r askRecord
-	found, err := b.journal.Get(shelfAsks, b.askKey(pool, epoch), &r)
+	found, err := b.stateDB.Get(shelfAsks, b.askKey(pool, epoch), &r)
 	if err != nil {
 		return err
 	}

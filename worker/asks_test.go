@@ -12,7 +12,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// checkAsks fails unless each sealed ask can be opened from the journal and no
+// checkAsks fails unless each sealed ask can be opened from the state database and no
 // epoch got two different ones. It returns the openings.
 func (b *bench) checkAsks(pool string, epochs ...uint64) []*build.OpenAsk {
 	b.t.Helper()
@@ -45,7 +45,7 @@ func (b *bench) checkAsks(pool string, epochs ...uint64) []*build.OpenAsk {
 
 // As with bids, a sealed ask can always be opened and is never replaced, whether or not the
 // write succeeds, and after a restart.
-func TestAskIsJournaledBeforeItIsSent(t *testing.T) {
+func TestAskIsStoredBeforeItIsSent(t *testing.T) {
 	for name, f := range faults {
 		t.Run(name, func(t *testing.T) {
 			b := newBench(t, nil)

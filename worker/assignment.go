@@ -67,7 +67,7 @@ func assignmentOf(m *gavelv1.Lease, farmMillis int64) (assignment, error) {
 type workshop struct {
 	id, farm   build.ID
 	cluster    Farm
-	journal    records
+	stateDB    records
 	executor   Executor
 	blobs      blobs
 	attester   *attester
@@ -78,7 +78,7 @@ type workshop struct {
 	neighbours *neighbours
 	kept       *kept
 	answers    *answers
-	logs       *logbook
+	logs       *logStore
 	log        *slog.Logger
 	metrics    metrics
 }
@@ -91,7 +91,7 @@ func (w *workshop) serve(ctx context.Context, l assignment) error {
 	stop := heartbeat{w.cluster, w.log}.start(ctx, l.build, l.id, l.timeoutMillis, l.leftMillis < l.timeoutMillis/2)
 	defer stop()
 	var r attemptRecord
-	found, err := w.journal.Get(shelfAttempts, l.id, &r)
+	found, err := w.stateDB.Get(shelfAttempts, l.id, &r)
 	if err != nil {
 		return err
 	}
@@ -134,8 +134,8 @@ func (w *workshop) fulfil(ctx context.Context, l assignment, r *attemptRecord) e
 	return w.produce(ctx, l, r)
 }
 
-// produce builds, in a slot or in an extra seat, and writes all that is needed to commit to
-// r and to the journal. An error that wraps errUnfit means that another worker should try.
+// produce builds, in a slot or in an extra slot, and writes all that is needed to commit to
+// r and to the state database. An error that wraps errUnfit means that another worker should try.
 func (w *workshop) produce(ctx context.Context, l assignment, r *attemptRecord) error {
 	place := w.slotsFor(ctx, l).queue(ctx)
 	defer place.leave()
@@ -143,7 +143,7 @@ func (w *workshop) produce(ctx context.Context, l assignment, r *attemptRecord) 
 	j.answered = w.useAnswers(l)
 	started := l.started
 	begin := func(ctx context.Context) func() error { return w.begin(ctx, l, &started) }
-	var slotted time.Time // zero for a build in an extra seat
+	var slotted time.Time // zero for a build in an extra slot
 	class := w.classes.beginBuild()
 	p, err := w.beside(ctx, l, j, place, begin)
 	if p == nil && err == nil {
@@ -181,7 +181,7 @@ func (w *workshop) inSlot(ctx context.Context, l assignment, j *Job) (*Product, 
 		j.Log, end = w.openLog(l)
 	}
 	p, err := w.repeat(ctx, l, j)
-	end(ctx, err == nil) // must come before the journal has the result; from then on no process opens the log again
+	end(ctx, err == nil) // must come before the state database has the result; from then on no process opens the log again
 	return p, err
 }
 
@@ -191,7 +191,7 @@ func (w *workshop) inSlot(ctx context.Context, l assignment, j *Job) (*Product, 
 func (w *workshop) repeat(ctx context.Context, l assignment, j *Job) (*Product, error) {
 	first, known := build.ID{}, false
 	if l.runs > 1 {
-		err := w.journal.Each(shelfAttempts, func(_ build.ID, raw []byte) error {
+		err := w.stateDB.Each(shelfAttempts, func(_ build.ID, raw []byte) error {
 			var r attemptRecord
 			if err := wire.Decode(raw, &r); err != nil || r.Build != l.build {
 				return err
@@ -301,7 +301,7 @@ func (w *workshop) conclude(l assignment, j *Job, p *Product, nonce build.ID, r 
 		Build: j.Build, Action: l.resoldAs(), Builder: j.Builder, Class: j.class, Commitment: commitment, Lodged: lodged,
 		Opening: o, LeaseMillis: l.timeoutMillis, WallMillis: time.Now().UnixMilli(),
 	}
-	return w.journal.Put(shelfAttempts, j.Lease, r)
+	return w.stateDB.Put(shelfAttempts, j.Lease, r)
 }
 
 // commit sends the commitment until the farm accepts or refuses it.

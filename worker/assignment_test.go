@@ -76,7 +76,7 @@ func (b *bench) checkSignature(l assignment, m *build.Manifest, o *build.Opening
 }
 
 // After a crash during a build, the worker builds again. After a crash when it had
-// finished, it sends the same commitment again. Even if the journal fails, it never sends
+// finished, it sends the same commitment again. Even if the state database fails, it never sends
 // two different commitments.
 func TestAssignmentIsTakenUpAfterRestart(t *testing.T) {
 	for name, f := range faults {
@@ -127,7 +127,7 @@ func TestAssignmentIsTakenUpAfterRestart(t *testing.T) {
 				t.Fatalf("%d commits", len(commits))
 			}
 			var r attemptRecord
-			if found, err := b.journal.Get(shelfAttempts, l.id, &r); !found || err != nil || r.Commitment != commits[0].Commitment {
+			if found, err := b.stateDB.Get(shelfAttempts, l.id, &r); !found || err != nil || r.Commitment != commits[0].Commitment {
 				t.Errorf("committed to something else than is kept (%v, %v)", found, err)
 			}
 			if o := b.opening(commits[0]); o.Commitment(b.cluster, b.signer.ID, l.build) != commits[0].Commitment {

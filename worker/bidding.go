@@ -13,14 +13,14 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// bidder places sealed bids and opens them. It writes a bid to the journal before it sends
+// bidder places sealed bids and opens them. It writes a bid to the state database before it sends
 // the commitment, and never changes the record afterwards. Two commitments to one auction,
 // or one that cannot be opened, would cost the bond.
 type bidder struct {
 	id        build.ID
 	farm      build.ID // the cluster
 	cluster   Farm
-	journal   records
+	stateDB   records
 	kept      *kept
 	estimates estimator
 	price     pricer // nil in a private pool
@@ -56,7 +56,7 @@ func callOf(a *gavelv1.Auction, farmMillis int64, stake escrow.Credits, unstarte
 // bid places the worker's bid, or says in the log why it does not bid.
 func (b *bidder) bid(ctx context.Context, c call) error {
 	var r bidRecord
-	found, err := b.journal.Get(shelfBids, c.auction, &r)
+	found, err := b.stateDB.Get(shelfBids, c.auction, &r)
 	if err != nil {
 		return err
 	}
@@ -69,7 +69,7 @@ func (b *bidder) bid(ctx context.Context, c call) error {
 			b.log.Info("no bid", "build", full(c.build), "auction", short(c.auction), "why", why)
 			return nil
 		}
-		if err := b.journal.Put(shelfBids, c.auction, &r); err != nil {
+		if err := b.stateDB.Put(shelfBids, c.auction, &r); err != nil {
 			return err
 		}
 	}
@@ -139,10 +139,10 @@ func (b *bidder) terms(c call, sells bool) (price escrow.Credits, millis int64, 
 	return price, millis, err
 }
 
-// reveal opens the bid of an auction, from the journal.
+// reveal opens the bid of an auction, from the state database.
 func (b *bidder) reveal(ctx context.Context, auction build.ID) error {
 	var r bidRecord
-	found, err := b.journal.Get(shelfBids, auction, &r)
+	found, err := b.stateDB.Get(shelfBids, auction, &r)
 	if err != nil {
 		return err
 	}

@@ -23,7 +23,7 @@ var faults = map[string]fault{
 
 var errDisk = errors.New("the disk says no")
 
-// faulty is a journal some of whose writes fail.
+// faulty is a state database some of whose writes fail.
 type faulty struct {
 	records
 	mu   sync.Mutex
@@ -65,7 +65,7 @@ func (b *bench) bid(a *gavelv1.Auction, busy int) error {
 	return b.w.bidder.bid(b.t.Context(), c)
 }
 
-// checkBids fails unless every commitment sent can be opened from the journal,
+// checkBids fails unless every commitment sent can be opened from the state database,
 // and no auction got two different ones.
 func (b *bench) checkBids(auctions ...string) {
 	b.t.Helper()
@@ -99,7 +99,7 @@ func (b *bench) checkBids(auctions ...string) {
 // The nonce must be on disk before the commitment is sent. Whether or not the write
 // succeeds, and whether the process dies before or after sending, the bid can be opened and
 // is never replaced.
-func TestBidIsJournaledBeforeItIsSent(t *testing.T) {
+func TestBidIsStoredBeforeItIsSent(t *testing.T) {
 	for name, f := range faults {
 		for _, crash := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s, crash %v", name, crash), func(t *testing.T) {
@@ -113,7 +113,7 @@ func TestBidIsJournaledBeforeItIsSent(t *testing.T) {
 						return nil
 					}
 					var r bidRecord
-					found, err := b.journal.Get(shelfBids, m.Auction, &r)
+					found, err := b.stateDB.Get(shelfBids, m.Auction, &r)
 					if err != nil || !found || b.w.bidder.commitment(m.Auction, &r, build.ID{}) != m.Commitment {
 						t.Errorf("a commitment was sent that is not in the journal (found %v, %v)", found, err)
 					}
@@ -130,7 +130,7 @@ func TestBidIsJournaledBeforeItIsSent(t *testing.T) {
 				if crash {
 					b.restart()
 				} else {
-					b.w.bidder.journal = b.journal
+					b.w.bidder.stateDB = b.stateDB
 				}
 				if err := b.bid(auction("a"), 0); err != nil {
 					t.Fatal(err)
@@ -233,7 +233,7 @@ func TestPricePerSecondFollowsWhatWasLearned(t *testing.T) {
 			t.Fatal(err)
 		}
 		var r bidRecord
-		if _, err := b.journal.Get(shelfBids, id(name), &r); err != nil {
+		if _, err := b.stateDB.Get(shelfBids, id(name), &r); err != nil {
 			t.Fatal(err)
 		}
 		return r.Price, r.FinishMillis
@@ -256,14 +256,14 @@ func TestPricePerSecondFollowsWhatWasLearned(t *testing.T) {
 		t.Fatal(err)
 	}
 	var r bidRecord
-	if _, err := b.journal.Get(shelfBids, id("other action"), &r); err != nil || r.Price != escrow.One/5 {
+	if _, err := b.stateDB.Get(shelfBids, id("other action"), &r); err != nil || r.Price != escrow.One/5 {
 		t.Errorf("another action, capped by its timeout: %v credits, %v", r.Price, err)
 	}
 }
 
 func TestMedianAndMemoryAreBounded(t *testing.T) {
 	b := newBench(t, nil)
-	e := estimator{b.journal}
+	e := estimator{b.stateDB}
 	for i := range int64(40) {
 		if err := e.learn(id("x"), "host", i); err != nil {
 			t.Fatal(err)

@@ -43,7 +43,7 @@ const (
 type Config struct {
 	// Name is the worker's name, unique in the farm.
 	Name string `json:"name"`
-	// Dir is the worker's own directory, for its journal, caches, outputs and log. Only one
+	// Dir is the worker's own directory, for its state database, caches, outputs and log. Only one
 	// process may use it at a time.
 	Dir string `json:"dir"`
 	// Endpoints are coordinators, as HOST:PORT. One that answers is enough.
@@ -226,8 +226,8 @@ func (c Config) validate() error {
 		return typed.At("price_per_second", `and "price" are both set; keep one`)
 	case c.Slots < 1 || c.Slots > 1024:
 		return typed.At("slots", "is %d, want 1 to 1024", c.Slots)
-	case *c.ExtraSeats < 0 || *c.ExtraSeats > maxExtraSeats:
-		return typed.At("extra_seats", "is %d, want 0 to %d", *c.ExtraSeats, maxExtraSeats)
+	case *c.ExtraSeats < 0 || *c.ExtraSeats > maxExtraSlots:
+		return typed.At("extra_seats", "is %d, want 0 to %d", *c.ExtraSeats, maxExtraSlots)
 	case c.AskCapacity > build.MaxCapacity:
 		return typed.At("ask_capacity", "is %d; the farm takes asks for at most %d actions of an epoch", c.AskCapacity, uint64(build.MaxCapacity))
 	case c.MemoryBytes < 0:

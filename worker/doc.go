@@ -3,7 +3,7 @@
 // after the verdict. It never reads the farm state, another worker's result or a
 // coordinator's key, and it sends no output before the farm asks for it.
 //
-// The worker writes to disk before it acts. A bid's nonce is in the journal before the
+// The worker writes to disk before it acts. A bid's nonce is in the state database before the
 // bid's commitment is sent, and so are a result and its opening. A worker that is killed at
 // any moment can therefore open every bid that it placed, and sends the same commitment
 // again instead of a different one.

@@ -56,7 +56,7 @@ type Job struct {
 	Direct bool
 
 	class  string // of the worker, for the tools that made the result
-	beside bool   // it begins in an extra seat
+	beside bool   // it begins in an extra slot
 	from   blobs  // where its inputs are, if not where all others are
 	// answered, unless nil, moves the outputs of a shift's rows that have direct answers into dir.
 	answered func(rows []*action.Action, dir string) (answeredRows, error)
@@ -78,7 +78,7 @@ type Product struct {
 	// Fetching is how long the download of the image took. It is not part of the build's
 	// usual duration, because the next build finds the image here.
 	Fetching time.Duration
-	// Lost is how long the command may have been held up by builds in extra seats.
+	// Lost is how long the command may have been held up by builds in extra slots.
 	Lost time.Duration
 }
 
@@ -98,7 +98,7 @@ type sandboxed struct {
 	neighbours  *neighbours
 	memory      *memory
 	rowsAtOnce  int // of a shift, if there is memory for them
-	otherBuilds int // that may run beside one, in slots and extra seats
+	otherBuilds int // that may run beside one, in slots, extra ones too
 }
 
 // Execute implements Executor. An error that wraps errUnfit must not be retried.

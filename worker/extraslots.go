@@ -11,15 +11,15 @@ import (
 
 // A machine that is drawn to validate a quick build may be busy with a long one. The quick
 // build would then wait while other machines are idle. So while a validation waits for a
-// slot, the worker may run it in an extra seat, beside the builds in its slots. If the
+// slot, the worker may run it in an extra slot, beside the builds in its slots. If the
 // build is not quick, or hits a limit, the worker stops it and runs it again in the slot.
 // The worker tells the farm that the build has begun only when this can no longer happen,
 // because the farm bounds the build's time from then on.
 
-// errNotQuick is why a build in an extra seat is stopped when its time there is over.
+// errNotQuick is why a build in an extra slot is stopped when its time there is over.
 var errNotQuick = errors.New("the build takes longer than is allowed in an extra seat")
 
-// beside builds in an extra seat if one is free before the slot is. It returns nil and no
+// beside builds in an extra slot if one is free before the slot is. It returns nil and no
 // error if the caller must build in the slot.
 func (w *workshop) beside(ctx context.Context, l assignment, j *Job, place *place, begin func(context.Context) func() error) (*Product, error) {
 	if l.builder || l.vary != 0 || l.runs > 1 || place.ready() {
@@ -31,7 +31,7 @@ func (w *workshop) beside(ctx context.Context, l assignment, j *Job, place *plac
 	}
 	limits := engine.Spec(a, "", "").Limits
 	for look := extraLook; ; look = min(2*look, extraLookMost) {
-		if leave, most := w.neighbours.seat(limits); leave != nil {
+		if leave, most := w.neighbours.extraSlot(limits); leave != nil {
 			defer leave()
 			w.log.Info("builds beside its slots", "build", full(l.build), "lease", short(l.id))
 			return w.hurry(ctx, j, place, sync.OnceValue(func() error { return begin(ctx)() }), leave, most)
@@ -46,8 +46,8 @@ func (w *workshop) beside(ctx context.Context, l assignment, j *Job, place *plac
 	}
 }
 
-// hurry builds in an extra seat for at most the given time. If the slot becomes free
-// meanwhile, the build moves to the slot: its time there is not limited, and the extra seat
+// hurry builds in an extra slot for at most the given time. If the slot becomes free
+// meanwhile, the build moves to the slot: its time there is not limited, and the extra slot
 // is free again.
 func (w *workshop) hurry(ctx context.Context, j *Job, place *place, begun func() error, leave func(), most time.Duration) (*Product, error) {
 	run, stop := context.WithCancelCause(ctx)

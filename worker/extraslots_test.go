@@ -30,12 +30,12 @@ func (m *fakeMachine) Idle() (time.Duration, error) {
 }
 
 // A quick build once waited for a long one while other machines were idle, because the
-// machine with the long one was drawn to validate it. Now it is built in an extra seat. If
+// machine with the long one was drawn to validate it. Now it is built in an extra slot. If
 // it is not quick, it is stopped there and built again in the slot. If the slot becomes
 // free meanwhile, it continues in the slot. Builds won in an auction wait for a slot, and
-// so do those that take the time of several builds, and all if there is no extra seat or no
+// so do those that take the time of several builds, and all if there is no extra slot or no
 // room.
-func TestSeatsBesideASlot(t *testing.T) {
+func TestExtraSlotsBesideASlot(t *testing.T) {
 	const long = time.Minute
 	for name, c := range map[string]struct {
 		first, second time.Duration // how long each takes alone
@@ -50,7 +50,7 @@ func TestSeatsBesideASlot(t *testing.T) {
 		"slot in between": {first: 5 * time.Second, second: 20 * time.Second, runs: 2, done: 20 * time.Second, all: 20 * time.Second},
 		"won":             {first: long, second: time.Second, builder: true, runs: 2, done: long + time.Second, all: long + time.Second},
 		"varied":          {first: long, second: time.Second, vary: build.VaryPath, runs: 2, done: long + time.Second, all: long + time.Second},
-		"none wanted":     {first: long, second: time.Second, change: func(n *neighbours) { n.seats = 0 }, runs: 2, done: long + time.Second, all: long + time.Second},
+		"none wanted":     {first: long, second: time.Second, change: func(n *neighbours) { n.extraSlots = 0 }, runs: 2, done: long + time.Second, all: long + time.Second},
 		"no memory":       {first: long, second: time.Second, change: func(n *neighbours) { n.machine = &fakeMachine{free: 1 << 30} }, runs: 2, done: long + time.Second, all: long + time.Second},
 		"paid by time":    {first: long, second: time.Second, change: func(n *neighbours) { n.close(true) }, runs: 2, done: long + time.Second, all: long + time.Second},
 	} {

@@ -80,7 +80,7 @@ func (b *bidder) offer(c call) (sells bool, err error) {
 // withdraw deletes the results promised for a build.
 func (b *bidder) withdraw(id build.ID) error {
 	var stale []build.ID
-	err := eachPromise(b.journal, func(auction build.ID, f *finishedRecord) {
+	err := eachPromise(b.stateDB, func(auction build.ID, f *finishedRecord) {
 		if f.Build == id {
 			stale = append(stale, auction)
 		}
@@ -88,7 +88,7 @@ func (b *bidder) withdraw(id build.ID) error {
 	if err != nil {
 		return err
 	}
-	return b.journal.Delete(shelfFinished, stale...)
+	return b.stateDB.Delete(shelfFinished, stale...)
 }
 
 // eachPromise calls fn for every promised result.
@@ -107,14 +107,14 @@ func eachPromise(rs records, fn func(auction build.ID, f *finishedRecord)) error
 // or zeros if the bid is to build.
 func (b *bidder) promised(auction build.ID) (build.ID, error) {
 	var r finishedRecord
-	_, err := b.journal.Get(shelfFinished, auction, &r)
+	_, err := b.stateDB.Get(shelfFinished, auction, &r)
 	return r.Commitment, err
 }
 
 // sold returns the finished result that the winning bid of a build offered, if it offered
 // one.
 func (w *workshop) sold(id build.ID) (r finishedRecord, found bool, err error) {
-	err = eachPromise(w.journal, func(_ build.ID, f *finishedRecord) {
+	err = eachPromise(w.stateDB, func(_ build.ID, f *finishedRecord) {
 		if f.Build == id {
 			r, found = *f, true
 		}
@@ -127,7 +127,7 @@ func (w *workshop) sold(id build.ID) (r finishedRecord, found bool, err error) {
 // worker may commit to nothing else.
 func (w *workshop) handOver(ctx context.Context, l assignment, f *finishedRecord, r *attemptRecord) error {
 	var from attemptRecord
-	found, err := w.journal.Get(shelfAttempts, f.From, &from)
+	found, err := w.stateDB.Get(shelfAttempts, f.From, &from)
 	if err != nil {
 		return err
 	}

@@ -41,7 +41,7 @@ func (b *bench) buildOnce(name string) assignment {
 // lose deletes a kept result, as a broken disk would.
 func (b *bench) lose(assignment build.ID) {
 	b.t.Helper()
-	if err := errors.Join(b.journal.Delete(shelfAttempts, assignment), os.RemoveAll(b.w.kept.path(assignment))); err != nil {
+	if err := errors.Join(b.stateDB.Delete(shelfAttempts, assignment), os.RemoveAll(b.w.kept.path(assignment))); err != nil {
 		b.t.Fatal(err)
 	}
 }
@@ -74,7 +74,7 @@ func (b *bench) tidyAt(at time.Time, busy ...build.ID) {
 // keeps says whether a result is kept.
 func (b *bench) keeps(assignment build.ID) bool {
 	b.t.Helper()
-	found, err := b.journal.Get(shelfAttempts, assignment, &attemptRecord{})
+	found, err := b.stateDB.Get(shelfAttempts, assignment, &attemptRecord{})
 	_, _, gone := b.w.kept.open(assignment)
 	if err != nil || found != (gone == nil) {
 		b.t.Fatalf("record and files disagree: %v, %v, %v", found, err, gone)
@@ -291,7 +291,7 @@ func TestPromisesAreBounded(t *testing.T) {
 		t.Helper()
 		r := attemptRecord{Build: id("build"), Action: id("action of " + name), Class: "linux/amd64", WallMillis: time.Now().UnixMilli()}
 		r.Opening.Summary.Status, r.Opening.Summary.OutputBytes = build.StatusExited, bytes
-		if err := b.journal.Put(shelfAttempts, id(name), &r); err != nil {
+		if err := b.stateDB.Put(shelfAttempts, id(name), &r); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -328,7 +328,7 @@ func TestPromisesAreBounded(t *testing.T) {
 		t.Error("promised although what is promised exceeds the limit")
 	}
 	b.w.kept.limit = 1 << 30
-	err := b.journal.db.Update(func(tx *bolt.Tx) error {
+	err := b.stateDB.db.Update(func(tx *bolt.Tx) error {
 		for i := range keptBuilds - 2 {
 			key, r := id(fmt.Sprint(i)), finishedRecord{From: id(fmt.Sprint(i)), UntilMillis: 1 << 60}
 			if err := tx.Bucket([]byte(shelfFinished)).Put(key[:], wire.Encode(&r)); err != nil {
@@ -358,7 +358,7 @@ func TestLostPromiseIsGivenUp(t *testing.T) {
 	}
 }
 
-// hooked is a journal that calls a function before each walk of the attempts.
+// hooked is a state database that calls a function before each walk of the attempts.
 type hooked struct {
 	records
 	before func()

@@ -210,9 +210,9 @@ type bench struct {
 	log        *lockedBuffer
 	config     Config
 	tools      atomic.Pointer[tools] // of the machine
-	wrap       func(records) records // around the journal
+	wrap       func(records) records // around the state database
 	replace    func(*Parts) error
-	journal    *journal
+	stateDB    *stateDB
 	cache      *inputs.Cache
 	w          *worker
 	cancelLoop context.CancelFunc
@@ -295,17 +295,17 @@ func (b *bench) uploadAction() {
 func (b *bench) open() {
 	b.t.Helper()
 	var err error
-	if b.journal, err = openJournal(filepath.Join(b.dir, "journal.db")); err != nil {
+	if b.stateDB, err = openStateDB(filepath.Join(b.dir, "journal.db")); err != nil {
 		b.t.Fatal(err)
 	}
-	var rs records = b.journal
+	var rs records = b.stateDB
 	if b.wrap != nil {
 		rs = b.wrap(rs)
 	}
 	log := slog.New(slog.NewTextHandler(io.MultiWriter(b.log, testWriter{b.t}), nil))
 	counts := newMetrics(&b.config)
 	b.w = &worker{
-		config: b.config, key: b.signer.Public, runner: timed{b.runner, counts}, records: b.journal, log: log, wake: make(chan struct{}, 1),
+		config: b.config, key: b.signer.Public, runner: timed{b.runner, counts}, records: b.stateDB, log: log, wake: make(chan struct{}, 1),
 		metrics: counts,
 	}
 	b.w.toolbox = &toolbox{
@@ -388,9 +388,9 @@ func (b *bench) stop() {
 	if b.w != nil {
 		b.w.workshop.logs.close()
 	}
-	if b.journal != nil {
-		_ = b.journal.Close()
-		b.journal = nil
+	if b.stateDB != nil {
+		_ = b.stateDB.Close()
+		b.stateDB = nil
 		if b.cache != nil {
 			_ = b.cache.Close()
 			b.cache = nil

@@ -27,13 +27,13 @@ const (
 
 // kept stores the outputs of builds that the worker committed to, until the farm asks for
 // them or can no longer do so. Each result is made in DIR/work and then moved to
-// DIR/kept/ASSIGNMENT. A crash between this move and the write of the journal record leaves a
+// DIR/kept/ASSIGNMENT. A crash between this move and the write of the state database record leaves a
 // directory without a record. The next start deletes the directory, and the worker builds
 // again.
 type kept struct {
 	dir     string
 	limit   int64 // bytes
-	journal records
+	stateDB records
 	log     *slog.Logger
 
 	// mu is held while a bid chooses a result to promise, and while tidy chooses results
@@ -46,7 +46,7 @@ type kept struct {
 
 // openKept creates the directories and deletes what a crash left in them.
 func openKept(dir string, limit int64, rs records, log *slog.Logger) (*kept, error) {
-	k := &kept{dir: dir, limit: limit, journal: rs, log: log}
+	k := &kept{dir: dir, limit: limit, stateDB: rs, log: log}
 	if err := engine.ClearDir(filepath.Join(dir, "work")); err != nil {
 		return nil, err
 	}
@@ -78,7 +78,7 @@ func openKept(dir string, limit int64, rs records, log *slog.Logger) (*kept, err
 
 // bytes returns the size of all kept outputs.
 func (k *kept) bytes() (sum int64, err error) {
-	err = k.journal.Each(shelfAttempts, func(key build.ID, raw []byte) error {
+	err = k.stateDB.Each(shelfAttempts, func(key build.ID, raw []byte) error {
 		r := result{assignment: key}
 		err := wire.Decode(raw, &r.attemptRecord)
 		sum += r.bytes()
@@ -163,7 +163,7 @@ func (k *kept) drop(now time.Time, asked, busy map[build.ID]bool) (dropped []res
 	var bytes int64
 	count := 0
 	gone := make(map[build.ID]time.Time)
-	err = k.journal.Each(shelfAttempts, func(key build.ID, raw []byte) error {
+	err = k.stateDB.Each(shelfAttempts, func(key build.ID, raw []byte) error {
 		r := result{assignment: key}
 		if err := wire.Decode(raw, &r.attemptRecord); err != nil {
 			return err
@@ -196,7 +196,7 @@ func (k *kept) drop(now time.Time, asked, busy map[build.ID]bool) (dropped []res
 		bytes -= r.bytes()
 		count--
 	}
-	if err := k.journal.Delete(shelfAttempts, keys...); err != nil {
+	if err := k.stateDB.Delete(shelfAttempts, keys...); err != nil {
 		return nil, err
 	}
 	return dropped, nil

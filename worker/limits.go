@@ -37,21 +37,21 @@ const (
 	// deletes it.
 	logPatience = 24 * time.Hour
 
-	// maxExtraSeats bounds the builds in extra seats, since each may need as much memory
+	// maxExtraSlots bounds the builds in extra slots, since each may need as much memory
 	// and processor time as a build in a slot.
-	maxExtraSeats = 8
-	// extraMost is how long a build may take in an extra seat. With less than extraLeast
-	// available the worker does not start one. A build that waits looks for a free seat
+	maxExtraSlots = 8
+	// extraMost is how long a build may take in an extra slot. With less than extraLeast
+	// available the worker does not start one. A build that waits looks for a free one
 	// after extraLook, then after twice as long each time, up to extraLookMost.
 	extraMost     = 10 * time.Second
 	extraLeast    = 2 * time.Second
 	extraLook     = 50 * time.Millisecond
 	extraLookMost = time.Second
-	// lostMost is how much time a build may lose to builds in extra seats. Its time limit
+	// lostMost is how much time a build may lose to builds in extra slots. Its time limit
 	// grows by as much. The farm allows the limit and a grace, one minute by default, in
 	// which the worker must also commit to the result.
 	lostMost = 30 * time.Second
-	// sharedLeast is the least time limit of a build beside which extra seats are given. A
+	// sharedLeast is the least time limit of a build beside which extra slots are given. A
 	// build with a shorter limit ends soon anyway.
 	sharedLeast = time.Minute
 

@@ -16,9 +16,9 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// logbook stores the build logs that the farm does not have in full yet. Each is a file in
+// logStore stores the build logs that the farm does not have in full yet. Each is a file in
 // dir, named after its assignment. The files survive the assignment and the process.
-type logbook struct {
+type logStore struct {
 	dir     string
 	cluster Farm
 	log     *slog.Logger
@@ -30,18 +30,18 @@ type logbook struct {
 	sending sync.WaitGroup
 }
 
-func newLogbook(dir string, c Farm, log *slog.Logger) *logbook {
+func newLogStore(dir string, c Farm, log *slog.Logger) *logStore {
 	ctx, stop := context.WithCancel(context.Background())
-	return &logbook{dir: dir, cluster: c, log: log, ctx: ctx, stop: stop, streams: make(map[build.ID]*logStream)}
+	return &logStore{dir: dir, cluster: c, log: log, ctx: ctx, stop: stop, streams: make(map[build.ID]*logStream)}
 }
 
-func (b *logbook) path(assignment build.ID) string {
+func (b *logStore) path(assignment build.ID) string {
 	return filepath.Join(b.dir, hex.EncodeToString(assignment[:]))
 }
 
 // open begins the log of an assignment. If an earlier try or process left a part of it, the
 // log continues after that part and again is true.
-func (b *logbook) open(l assignment) (s *logStream, again bool, err error) {
+func (b *logStore) open(l assignment) (s *logStream, again bool, err error) {
 	b.mu.Lock()
 	earlier := b.streams[l.id]
 	b.mu.Unlock()
@@ -62,7 +62,7 @@ func (b *logbook) open(l assignment) (s *logStream, again bool, err error) {
 }
 
 // send starts a stream that sends a spool to the farm.
-func (b *logbook) send(spool *logSpool) *logStream {
+func (b *logStore) send(spool *logSpool) *logStream {
 	h := spool.head
 	s := startLog(b.ctx, spool,
 		func(n uint64, plain []byte) ([]byte, error) { return seal.Log(h.Key, h.Build, h.Lease, n, plain) },
@@ -85,7 +85,7 @@ func (b *logbook) send(spool *logSpool) *logStream {
 
 // resume sends the finished logs that an earlier process left. Unfinished ones stay until
 // their assignment is continued.
-func (b *logbook) resume() error {
+func (b *logStore) resume() error {
 	names, err := b.names()
 	if err != nil {
 		return err
@@ -115,7 +115,7 @@ func (b *logbook) resume() error {
 }
 
 // tidy deletes unfinished logs of assignments that the farm no longer names.
-func (b *logbook) tidy(now time.Time, asked map[build.ID]bool) error {
+func (b *logStore) tidy(now time.Time, asked map[build.ID]bool) error {
 	names, err := b.names()
 	if err != nil {
 		return err
@@ -133,13 +133,13 @@ func (b *logbook) tidy(now time.Time, asked map[build.ID]bool) error {
 	return errors.Join(failures...)
 }
 
-func (b *logbook) sends(assignment build.ID) bool {
+func (b *logStore) sends(assignment build.ID) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.streams[assignment] != nil
 }
 
-func (b *logbook) names() ([]string, error) {
+func (b *logStore) names() ([]string, error) {
 	entries, err := os.ReadDir(b.dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("reading the directory of logs: %w", err)
@@ -152,7 +152,7 @@ func (b *logbook) names() ([]string, error) {
 }
 
 // close ends all sending. What was not sent stays on disk.
-func (b *logbook) close() {
+func (b *logStore) close() {
 	b.stop()
 	b.sending.Wait()
 }

@@ -42,7 +42,7 @@ func TestCommitmentDoesNotWaitForTheLog(t *testing.T) {
 	}
 }
 
-// If a process ends after its result is in the journal and before it commits, the log is
+// If a process ends after its result is in the state database and before it commits, the log is
 // complete. The next process commits and does not build again.
 func TestLogOfAResultIsWhole(t *testing.T) {
 	b := newBench(t, nil)

@@ -10,21 +10,21 @@ import (
 )
 
 // neighbours tracks the commands that run on this worker at the same time. For each it
-// knows how much time the command may have lost to builds in extra seats, and it decides
-// whether another build may have an extra seat.
+// knows how much time the command may have lost to builds in extra slots, and it decides
+// whether another build may have an extra slot.
 //
 // No command loses time while a processor is idle. If the machine's processors were idle
 // for i in total during a time d, a command lost at most d - i/processors. The worker
 // counts this upper limit, although the real loss is often smaller.
 type neighbours struct {
-	seats   int // extra ones
-	machine machine
+	extraSlots int // extra ones
+	machine    machine
 
 	mu      sync.Mutex
 	running map[*turn]sandbox.Limits // by the turn of each command; by mu
-	extra   int                      // builds in extra seats; by mu
+	extra   int                      // builds in extra slots; by mu
 	granted int64                    // bytes of memory that those may need; by mu
-	closed  bool                     // no extra seat is given; by mu
+	closed  bool                     // no extra slot is given; by mu
 	lost    time.Duration            // that a command could have lost up to since; by mu
 	since   time.Time                // by mu
 	idle    time.Duration            // idle time of the machine at since; by mu
@@ -39,8 +39,8 @@ type machine interface {
 	Idle() (time.Duration, error)
 }
 
-func newNeighbours(seats int) *neighbours {
-	return &neighbours{seats: seats, machine: load.Machine{}, running: make(map[*turn]sandbox.Limits)}
+func newNeighbours(extraSlots int) *neighbours {
+	return &neighbours{extraSlots: extraSlots, machine: load.Machine{}, running: make(map[*turn]sandbox.Limits)}
 }
 
 // turn is one running command.
@@ -50,7 +50,7 @@ type turn struct {
 	from  time.Duration // n.lost when it began
 }
 
-// begin registers a running command and how much time it may lose to extra seats. The
+// begin registers a running command and how much time it may lose to extra slots. The
 // limits must be complete.
 func (n *neighbours) begin(l sandbox.Limits, spare time.Duration) *turn {
 	n.mu.Lock()
@@ -76,7 +76,7 @@ func (t *turn) end() {
 	delete(t.n.running, t)
 }
 
-// settle adds the time lost since the last call; n.mu is held. Without a build in an extra seat
+// settle adds the time lost since the last call; n.mu is held. Without a build in an extra slot
 // nothing is lost, and the kernel is not asked.
 func (n *neighbours) settle() {
 	if n.extra > 0 {
@@ -107,21 +107,21 @@ func (n *neighbours) total() time.Duration {
 	return n.lost
 }
 
-// close forbids new extra seats, or allows them again.
+// close forbids new extra slots, or allows them again.
 func (n *neighbours) close(closed bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.closed = closed
 }
 
-// seat gives a build with these limits an extra seat for at most the returned time. It
-// returns nil for leave if no seat is free, if the machine has too little memory for the
+// extraSlot gives a build with these limits an extra slot for at most the returned time. It
+// returns nil for leave if none is free, if the machine has too little memory for the
 // limits of all running builds, or if a running build has already lost so much that it
 // could hit its time limit.
-func (n *neighbours) seat(l sandbox.Limits) (leave func(), most time.Duration) {
+func (n *neighbours) extraSlot(l sandbox.Limits) (leave func(), most time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.closed || n.extra >= n.seats {
+	if n.closed || n.extra >= n.extraSlots {
 		return nil, 0
 	}
 	n.measure()

@@ -20,7 +20,7 @@ func (c *Config) settle(dir string) error {
 		key     string
 		path    *string
 		witness string // the file in it that shows that it is in use
-	}{{"dir", &c.Dir, journalName}, {"key_file", &c.KeyFile, ""}, {"log_file", &c.LogFile, ""}} {
+	}{{"dir", &c.Dir, stateDBName}, {"key_file", &c.KeyFile, ""}, {"log_file", &c.LogFile, ""}} {
 		path := *p.path
 		if path == "" || path == daemon.Stderr || filepath.IsAbs(path) || strings.Contains(path, "://") {
 			continue // missing, standard error, or a key in a KMS

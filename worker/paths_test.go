@@ -36,11 +36,11 @@ func TestRelativePaths(t *testing.T) {
 	etc, elsewhere := setUp("") // a new worker
 	read(etc, filepath.Join(etc, "data"), filepath.Join(etc, "keys/w1"), filepath.Join(etc, "data/worker.log"), 0)
 
-	write(filepath.Join(elsewhere, "data", journalName), "") // one that has worked
+	write(filepath.Join(elsewhere, "data", stateDBName), "") // one that has worked
 	write(filepath.Join(elsewhere, "keys/w1"), "")
 	read(etc, filepath.Join(elsewhere, "data"), filepath.Join(elsewhere, "keys/w1"), filepath.Join(elsewhere, "data/worker.log"), 2)
 
-	write(filepath.Join(etc, "data", journalName), "") // two with the same names in two directories
+	write(filepath.Join(etc, "data", stateDBName), "") // two with the same names in two directories
 	write(filepath.Join(etc, "keys/w1"), "")
 	read(etc, filepath.Join(etc, "data"), filepath.Join(etc, "keys/w1"), filepath.Join(etc, "data/worker.log"), 0)
 

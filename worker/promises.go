@@ -26,14 +26,14 @@ func (k *kept) promise(auction, action build.ID, class string, r *finishedRecord
 		return false, nil
 	}
 	r.From, r.Commitment = assignment, commit(&a.Opening)
-	return true, k.journal.Put(shelfFinished, auction, r)
+	return true, k.stateDB.Put(shelfFinished, auction, r)
 }
 
 // newest finds the newest kept result of an action whose command exited by itself. A
 // command that hit a limit here may end differently on another machine. A result of another
 // class was made with other tools than validators have now.
 func (k *kept) newest(action build.ID, class string) (assignment build.ID, r attemptRecord, found bool, err error) {
-	err = k.journal.Each(shelfAttempts, func(key build.ID, raw []byte) error {
+	err = k.stateDB.Each(shelfAttempts, func(key build.ID, raw []byte) error {
 		var a attemptRecord
 		if err := wire.Decode(raw, &a); err != nil {
 			return err
@@ -55,7 +55,7 @@ func (k *kept) fits(assignment build.ID, now time.Time) (bool, error) {
 	}
 	pins[assignment] = true
 	var bytes int64
-	err = k.journal.Each(shelfAttempts, func(key build.ID, raw []byte) error {
+	err = k.stateDB.Each(shelfAttempts, func(key build.ID, raw []byte) error {
 		if !pins[key] {
 			return nil
 		}
@@ -73,7 +73,7 @@ func (k *kept) fits(assignment build.ID, now time.Time) (bool, error) {
 // still win, or has won. k.mu is held.
 func (k *kept) pinned(now time.Time) (map[build.ID]bool, error) {
 	out := make(map[build.ID]bool)
-	err := eachPromise(k.journal, func(auction build.ID, f *finishedRecord) {
+	err := eachPromise(k.stateDB, func(auction build.ID, f *finishedRecord) {
 		if _, won := k.awarded[auction]; won || now.UnixMilli() < f.UntilMillis {
 			out[f.From] = true
 		}
@@ -87,7 +87,7 @@ func (k *kept) pinned(now time.Time) (map[build.ID]bool, error) {
 func (k *kept) release(now time.Time, busy map[build.ID]bool) error {
 	awarded := make(map[build.ID]time.Time)
 	var over []build.ID
-	err := eachPromise(k.journal, func(auction build.ID, f *finishedRecord) {
+	err := eachPromise(k.stateDB, func(auction build.ID, f *finishedRecord) {
 		last, had := k.awarded[auction]
 		switch {
 		case busy[f.Build]:
@@ -101,7 +101,7 @@ func (k *kept) release(now time.Time, busy map[build.ID]bool) error {
 	if err != nil {
 		return err
 	}
-	if err := k.journal.Delete(shelfFinished, over...); err != nil {
+	if err := k.stateDB.Delete(shelfFinished, over...); err != nil {
 		return err
 	}
 	k.awarded = awarded

@@ -104,7 +104,7 @@ func open(ctx context.Context, c Config, log *slog.Logger, progress *daemon.Prog
 		return nil, fmt.Errorf("starting the %s sandbox: %w", c.Sandbox, err)
 	}
 	*closers = append(*closers, runner.Close)
-	rs, err := openJournal(filepath.Join(c.Dir, journalName))
+	rs, err := openStateDB(filepath.Join(c.Dir, stateDBName))
 	if err != nil {
 		return nil, err
 	}
@@ -227,19 +227,19 @@ func (w *worker) connect(farm build.ID, rs records, from blobs, to Farm, lodge l
 		price = secondPrice(*c.PricePerSecond)
 	}
 	w.cluster = p.Farm
-	w.uploader = &deliverer{cluster: p.Farm, journal: rs, blobs: from, kept: w.kept, slots: newSlots(uploadsAtOnce), log: w.log}
+	w.uploader = &deliverer{cluster: p.Farm, stateDB: rs, blobs: from, kept: w.kept, slots: newSlots(uploadsAtOnce), log: w.log}
 	w.duties = newDuties(w.log, w.nudge)
 	w.bidder = &bidder{
 		standing: standing{action: (*escrow.Credits)(c.Ask), second: (*escrow.Credits)(c.AskPerSecond), capacity: c.AskCapacity, slots: c.Slots},
 		finished: (*escrow.Credits)(c.FinishedPrice),
-		id:       id, farm: farm, cluster: p.Farm, journal: rs, kept: w.kept, estimates: estimator{rs}, price: price, offers: w.offers, log: w.log,
+		id:       id, farm: farm, cluster: p.Farm, stateDB: rs, kept: w.kept, estimates: estimator{rs}, price: price, offers: w.offers, log: w.log,
 		offered: func() []string { platforms, _ := w.offered(); return platforms },
 		class:   func() string { return w.toolbox.look().class(w.rules()) },
 	}
 	w.workshop = &workshop{
-		id: id, farm: farm, cluster: p.Farm, journal: rs, executor: p.Executor, blobs: from, attester: a, classes: w, lodge: lodge,
+		id: id, farm: farm, cluster: p.Farm, stateDB: rs, executor: p.Executor, blobs: from, attester: a, classes: w, lodge: lodge,
 		estimates: estimator{rs}, slots: newSlots(c.Slots), neighbours: beside, kept: w.kept, answers: newAnswers(), log: w.log,
-		logs: newLogbook(filepath.Join(c.Dir, "logs"), p.Farm, w.log), metrics: w.metrics,
+		logs: newLogStore(filepath.Join(c.Dir, "logs"), p.Farm, w.log), metrics: w.metrics,
 	}
 	return nil
 }

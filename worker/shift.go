@@ -12,8 +12,8 @@ import (
 	"gavel/worker/engine"
 )
 
-// laidAhead is how many rows of a shift have their inputs before their turn.
-const laidAhead = 3
+// rowsAhead is how many rows of a shift have their inputs before their turn.
+const rowsAhead = 3
 
 // rowsAtOnce returns how many rows of a shift run at the same time: one on each processor of a slot. If those are
 // several, one more fills the time in which the others wait for their sandboxes.
@@ -62,7 +62,7 @@ func (s *sandboxed) shift(ctx context.Context, j *Job, a *action.Action) (*Produ
 	more, leaveMore := s.memory.takeFree(memory, atOnce-1, s.otherBuilds)
 	defer leaveMore()
 	ctx, cancel := context.WithCancel(ctx)
-	ahead := s.layAhead(ctx, toRun)
+	ahead := s.materialiseAhead(ctx, toRun)
 	defer func() {
 		cancel()
 		for l := range ahead { // those that were not used
@@ -97,16 +97,16 @@ func (s *sandboxed) shift(ctx context.Context, j *Job, a *action.Action) (*Produ
 	return p, heard()
 }
 
-// laid are the inputs of a row.
-type laid struct {
+// rowInputs are the inputs of a row.
+type rowInputs struct {
 	dir     string
 	release func()
 	err     error
 }
 
-// layAhead lays out the inputs of the rows in their order, a few before they are taken.
-func (s *sandboxed) layAhead(ctx context.Context, rows []*action.Action) <-chan laid {
-	out := make(chan laid, laidAhead)
+// materialiseAhead materialises the inputs of the rows in their order, a few before they are taken.
+func (s *sandboxed) materialiseAhead(ctx context.Context, rows []*action.Action) <-chan rowInputs {
+	out := make(chan rowInputs, rowsAhead)
 	go func() {
 		defer close(out)
 		for _, r := range rows {
@@ -115,7 +115,7 @@ func (s *sandboxed) layAhead(ctx context.Context, rows []*action.Action) <-chan 
 				release, err = func() {}, fmt.Errorf("fetching the input tree: %w", err)
 			}
 			select {
-			case out <- laid{dir, release, err}:
+			case out <- rowInputs{dir, release, err}:
 			case <-ctx.Done():
 				release()
 				return

@@ -47,7 +47,7 @@ func TestTimeLimitGrowsByWhatIsLost(t *testing.T) {
 					if !retry.Pause(t.Context(), time.Second) || c.beside == 0 {
 						return
 					}
-					leave, most := n.seat(sandbox.Limits{})
+					leave, most := n.extraSlot(sandbox.Limits{})
 					if leave == nil || most != extraMost {
 						t.Errorf("no extra seat for %v", most)
 						return
@@ -73,19 +73,19 @@ func TestTimeLimitGrowsByWhatIsLost(t *testing.T) {
 
 // However many quick builds come, a build loses no more time than its assignment allows
 // for. If its time limit is short, none runs beside it.
-func TestExtraSeatsAreBounded(t *testing.T) {
+func TestExtraSlotsAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNeighbours(2)
 		n.machine = &fakeMachine{free: 1 << 40}
 		host := n.begin(sandbox.Limits{}, lostMost)
 		var shared time.Duration
 		for {
-			leave, most := n.seat(sandbox.Limits{})
+			leave, most := n.extraSlot(sandbox.Limits{})
 			if leave == nil {
 				break
 			}
-			second, _ := n.seat(sandbox.Limits{})
-			if third, _ := n.seat(sandbox.Limits{}); second == nil || third != nil {
+			second, _ := n.extraSlot(sandbox.Limits{})
+			if third, _ := n.extraSlot(sandbox.Limits{}); second == nil || third != nil {
 				t.Fatal("not two extra seats")
 			}
 			time.Sleep(most)
@@ -98,11 +98,11 @@ func TestExtraSeatsAreBounded(t *testing.T) {
 		}
 		host.end()
 		short := n.begin(sandbox.Limits{}, 0)
-		if leave, _ := n.seat(sandbox.Limits{}); leave != nil {
+		if leave, _ := n.extraSlot(sandbox.Limits{}); leave != nil {
 			t.Error("an extra seat beside a build that has no time to lose")
 		}
 		short.end()
-		if leave, _ := n.seat(sandbox.Limits{}); leave == nil {
+		if leave, _ := n.extraSlot(sandbox.Limits{}); leave == nil {
 			t.Error("no extra seat when they have ended")
 		}
 	})

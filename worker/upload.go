@@ -34,7 +34,7 @@ type uploader interface {
 // deliverer uploads kept outputs. Nothing else in this package writes to the farm's store.
 type deliverer struct {
 	cluster Farm
-	journal records
+	stateDB records
 	blobs   blobs
 	kept    *kept
 	slots   *slots
@@ -45,7 +45,7 @@ type deliverer struct {
 func (d *deliverer) Upload(ctx context.Context, u upload) error {
 	if !u.evidence {
 		var r attemptRecord
-		if found, err := d.journal.Get(shelfAttempts, u.assignment, &r); err != nil {
+		if found, err := d.stateDB.Get(shelfAttempts, u.assignment, &r); err != nil {
 			return err
 		} else if found {
 			// The delivery is an assignment too, which needs heartbeats.

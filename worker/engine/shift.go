@@ -26,7 +26,7 @@ type Shift struct {
 	Rows   []*action.Action
 	// Ended are rows that need no run, by their numbers. Their outputs lie in OutputDir already.
 	Ended map[int]EndedRow
-	// Inputs returns the laid-out inputs of a row. They stay until release is called. It is called for
+	// Inputs returns the materialised inputs of a row. They stay until release is called. It is called for
 	// one row after the other, but for none that has Ended.
 	Inputs func(ctx context.Context, row int) (dir string, release func(), err error)
 	// OutputDir is an existing directory with nothing else in it.

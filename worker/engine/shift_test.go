@@ -53,21 +53,21 @@ func (s *script) Run(_ context.Context, spec sandbox.Spec) (sandbox.Result, erro
 func play(t *testing.T, steps []step, atOnce int) (seen string, most int) {
 	runner, inputs := &script{steps: steps}, t.TempDir()
 	var log bytes.Buffer
-	var laid sync.WaitGroup
+	var checkout sync.WaitGroup
 	asked := 0
 	s := Shift{Runner: runner, OutputDir: t.TempDir(), Log: &log, AtOnce: atOnce, Inputs: func(_ context.Context, row int) (string, func(), error) {
 		if row != asked {
 			t.Errorf("the inputs of row %d are asked for in place %d", row, asked)
 		}
 		asked++
-		laid.Add(1)
-		return inputs, laid.Done, nil
+		checkout.Add(1)
+		return inputs, checkout.Done, nil
 	}}
 	for i := range steps {
 		s.Rows = append(s.Rows, &action.Action{Root: sandbox.HostRoot, Argv: []string{strconv.Itoa(i)}, Outputs: []string{"out"}, TimeoutMillis: 1000})
 	}
 	m, err := s.Run(t.Context())
-	laid.Wait()
+	checkout.Wait()
 	return fmt.Sprintf("%+v, %v\n%s", m, err, &log), runner.most
 }
 

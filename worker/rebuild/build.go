@@ -68,19 +68,19 @@ func (p *Plan) Build(ctx context.Context, o Options) (*Built, error) {
 	}
 	defer cache.Close()
 	d := o.Runner.Describe()
-	laid, err := cache.Materialise(ctx, from.root, from.from, inputs.Options{UID: d.InputUID, GID: d.InputGID, Epoch: p.Action.InputEpoch()})
+	checkout, err := cache.Materialise(ctx, from.root, from.from, inputs.Options{UID: d.InputUID, GID: d.InputGID, Epoch: p.Action.InputEpoch()})
 	if err != nil {
 		return nil, err
 	}
-	defer laid.Release()
+	defer checkout.Release()
 	if err := engine.ClearDir(o.OutputDir); err != nil {
 		return nil, err
 	}
 	b := &Built{InputRoot: from.root, Root: root, Started: time.Now()}
 	if p.Action.Rows() > 0 {
-		return b, b.shift(ctx, p.Action, laid.Dir, from.from, o)
+		return b, b.shift(ctx, p.Action, checkout.Dir, from.from, o)
 	}
-	spec := engine.Spec(p.Action, laid.Dir, o.OutputDir)
+	spec := engine.Spec(p.Action, checkout.Dir, o.OutputDir)
 	spec.Root, spec.Log = root, o.Log
 	o.Progress("running the command")
 	res, err := engine.Run(ctx, o.Runner, spec)
@@ -101,7 +101,7 @@ func (p *Plan) Build(ctx context.Context, o Options) (*Built, error) {
 	return b, nil
 }
 
-// shift runs the actions of a shift, whose inputs are laid out in dir.
+// shift runs the actions of a shift, whose inputs are materialised in dir.
 func (b *Built) shift(ctx context.Context, a *action.Action, dir string, from cas.Fetcher, o Options) error {
 	of := *a
 	of.InputRoot = b.InputRoot

@@ -26,8 +26,8 @@ const (
 	shelfTools     shelf = "tools"     // when the machine's tools changed, under one key
 )
 
-// journalName is the journal's file in the worker's directory.
-const journalName = "journal.db"
+// stateDBName is the state database's file in the worker's directory.
+const stateDBName = "journal.db"
 
 // records stores what a worker must not lose.
 type records interface {
@@ -118,11 +118,11 @@ func (r *durationRecord) Code(c *wire.Coder) {
 	wire.List(c, &r.Millis, estimateSamples, func(c *wire.Coder, v *int64) { c.I64(v) })
 }
 
-// journal implements records in a bbolt file. Each Put is one transaction, which is on disk
+// stateDB implements records in a bbolt file. Each Put is one transaction, which is on disk
 // when Put returns. A crash during Put leaves the earlier record.
-type journal struct{ db *bolt.DB }
+type stateDB struct{ db *bolt.DB }
 
-func openJournal(path string) (*journal, error) {
+func openStateDB(path string) (*stateDB, error) {
 	db, err := bolt.Open(path, 0o600, &bolt.Options{Timeout: 2 * time.Second, FreelistType: bolt.FreelistMapType})
 	if errors.Is(err, bolterrors.ErrTimeout) {
 		return nil, fmt.Errorf("opening the journal %s: another process holds it; is this worker running already?", path)
@@ -141,11 +141,11 @@ func openJournal(path string) (*journal, error) {
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("preparing the journal %s: %w", path, err), db.Close())
 	}
-	return &journal{db: db}, nil
+	return &stateDB{db: db}, nil
 }
 
 // Put implements records.
-func (j *journal) Put(s shelf, key build.ID, r wire.Record) error {
+func (j *stateDB) Put(s shelf, key build.ID, r wire.Record) error {
 	raw := wire.Encode(r)
 	if err := j.db.Update(func(tx *bolt.Tx) error { return tx.Bucket([]byte(s)).Put(key[:], raw) }); err != nil {
 		return fmt.Errorf("writing %s %x to the journal: %w", s, key[:6], err)
@@ -154,7 +154,7 @@ func (j *journal) Put(s shelf, key build.ID, r wire.Record) error {
 }
 
 // Get implements records.
-func (j *journal) Get(s shelf, key build.ID, r wire.Record) (bool, error) {
+func (j *stateDB) Get(s shelf, key build.ID, r wire.Record) (bool, error) {
 	var raw []byte
 	err := j.db.View(func(tx *bolt.Tx) error {
 		raw = bytes.Clone(tx.Bucket([]byte(s)).Get(key[:]))
@@ -170,7 +170,7 @@ func (j *journal) Get(s shelf, key build.ID, r wire.Record) (bool, error) {
 }
 
 // Delete implements records.
-func (j *journal) Delete(s shelf, keys ...build.ID) error {
+func (j *stateDB) Delete(s shelf, keys ...build.ID) error {
 	if len(keys) == 0 {
 		return nil
 	}
@@ -189,7 +189,7 @@ func (j *journal) Delete(s shelf, keys ...build.ID) error {
 }
 
 // Each implements records.
-func (j *journal) Each(s shelf, fn func(key build.ID, raw []byte) error) error {
+func (j *stateDB) Each(s shelf, fn func(key build.ID, raw []byte) error) error {
 	err := j.db.View(func(tx *bolt.Tx) error {
 		return tx.Bucket([]byte(s)).ForEach(func(k, v []byte) error {
 			if len(k) != len(build.ID{}) {
@@ -204,7 +204,7 @@ func (j *journal) Each(s shelf, fn func(key build.ID, raw []byte) error) error {
 	return nil
 }
 
-func (j *journal) Close() error {
+func (j *stateDB) Close() error {
 	if err := j.db.Close(); err != nil {
 		return fmt.Errorf("closing the journal: %w", err)
 	}

@@ -28,7 +28,7 @@ func TestMain(m *testing.M) {
 
 // writeForever writes bids and says of each, once Put has returned, that it is there.
 func writeForever(path string) {
-	j, err := openJournal(path)
+	j, err := openStateDB(path)
 	if err != nil {
 		fmt.Println("error", err)
 		os.Exit(1)
@@ -44,7 +44,7 @@ func writeForever(path string) {
 }
 
 // Whatever was acknowledged before kill -9 is there afterwards, whole.
-func TestJournalSurvivesKill(t *testing.T) {
+func TestStateDBSurvivesKill(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "journal.db")
 	var acknowledged []build.ID
 	for round := range 3 {
@@ -69,7 +69,7 @@ func TestJournalSurvivesKill(t *testing.T) {
 			}
 		}
 		_ = cmd.Wait() // killed
-		j, err := openJournal(path)
+		j, err := openStateDB(path)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -85,14 +85,14 @@ func TestJournalSurvivesKill(t *testing.T) {
 	}
 }
 
-func TestJournalBelongsToOneProcess(t *testing.T) {
+func TestStateDBBelongsToOneProcess(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "journal.db")
-	j, err := openJournal(path)
+	j, err := openStateDB(path)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer j.Close()
-	if _, err := openJournal(path); err == nil || !strings.Contains(err.Error(), "running already") {
+	if _, err := openStateDB(path); err == nil || !strings.Contains(err.Error(), "running already") {
 		t.Errorf("a second process: %v", err)
 	}
 }
@@ -101,15 +101,15 @@ func TestOldBidsAreForgotten(t *testing.T) {
 	b := newBench(t, nil)
 	now := time.Now()
 	for name, age := range map[string]time.Duration{"old": bidAge + time.Hour, "young": bidAge - time.Hour} {
-		if err := b.journal.Put(shelfBids, id(name), &bidRecord{WallMillis: now.Add(-age).UnixMilli()}); err != nil {
+		if err := b.stateDB.Put(shelfBids, id(name), &bidRecord{WallMillis: now.Add(-age).UnixMilli()}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := forgetPromises(b.journal, now); err != nil {
+	if err := forgetPromises(b.stateDB, now); err != nil {
 		t.Fatal(err)
 	}
 	for name, want := range map[string]bool{"old": false, "young": true} {
-		if found, err := b.journal.Get(shelfBids, id(name), &bidRecord{}); err != nil || found != want {
+		if found, err := b.stateDB.Get(shelfBids, id(name), &bidRecord{}); err != nil || found != want {
 			t.Errorf("%s: found %v, %v", name, found, err)
 		}
 	}
