@@ -41,7 +41,7 @@ type Blobs struct {
 // rights is what an account may do, by the farm state at an index.
 type rights struct {
 	index   uint64
-	actions []leasedAction
+	actions []assignedAction
 	uploads []cas.Digest // manifests that it is asked to upload
 	images  []string     // platforms of its assignments
 	worker  bool
@@ -49,8 +49,8 @@ type rights struct {
 	writes  bool // whether it may store anything, as a requester or admin
 }
 
-// leasedAction is an assigned action and the account that owns its blobs.
-type leasedAction struct {
+// assignedAction is an assigned action and the account that owns its blobs.
+type assignedAction struct {
 	requester build.ID
 	action    cas.Digest
 }
@@ -149,7 +149,7 @@ func (r *rights) derive(st *raftfsm.State, account build.ID) {
 		l := &work.Leases[i]
 		if b, ok := st.Build(l.Build); ok {
 			r.images = append(r.images, b.Terms.Platform)
-			r.actions = append(r.actions, leasedAction{b.Inputs(), cas.OfSum(l.ActionDigest, int64(l.ActionBytes))})
+			r.actions = append(r.actions, assignedAction{b.Inputs(), cas.OfSum(l.ActionDigest, int64(l.ActionBytes))})
 		}
 	}
 	for i := range work.Uploads {

@@ -25,15 +25,15 @@ func TestResultBeforeTheVerdict(t *testing.T) {
 	p := newProject(t, "int main(){}")
 	id := f.submit(p, "house")
 	f.draw()
-	holders, leases := f.leases(id)
-	builder, lease := holders[0], leases[0]
+	holders, assignments := f.assignments(id)
+	builder, assignment := holders[0], assignments[0]
 	small, large := []byte("small"), bytes.Repeat([]byte("large"), 1000)
 	m := &build.Manifest{Status: build.StatusExited, Outputs: []build.Output{
 		{Path: "app/a", Type: build.OutputFile, Digest: cas.Of(small).Sum(), Size: uint64(len(small))},
 		{Path: "app/b", Type: build.OutputFile, Digest: cas.Of(large).Sum(), Size: uint64(len(large))},
 	}}
 	deliver := func(by *party, o *build.Opening, m *build.Manifest, files ...[]byte) (bool, error) {
-		r, err := by.Farm().DeliverEarly(ctx, &gavelv1.DeliverEarlyRequest{Build: id[:], Lease: lease[:], Opening: wire.Encode(o), Manifest: m.Bytes(), Files: files})
+		r, err := by.Farm().DeliverEarly(ctx, &gavelv1.DeliverEarlyRequest{Build: id[:], Lease: assignment[:], Opening: wire.Encode(o), Manifest: m.Bytes(), Files: files})
 		return r.GetDelivered(), err
 	}
 	watched := make(chan *gavelv1.Build, 1)
@@ -48,7 +48,7 @@ func TestResultBeforeTheVerdict(t *testing.T) {
 		}
 	}()
 
-	o := f.commit(p, builder, id, lease, m, attest.RoleBuilder)
+	o := f.commit(p, builder, id, assignment, m, attest.RoleBuilder)
 	other := result("another binary")
 	lie := *o
 	lie.Summary = other.Summarise()
@@ -103,7 +103,7 @@ func TestResultBeforeTheVerdict(t *testing.T) {
 	}
 
 	f.draw()
-	validators, seats := f.leases(id)
+	validators, seats := f.assignments(id)
 	if err := read(validators[0], ctx, small); !errors.Is(err, cas.ErrNotFound) {
 		t.Errorf("a validator reads the result: %v", err)
 	}
@@ -124,10 +124,10 @@ func TestNoEarlyResultElsewhere(t *testing.T) {
 	p := newProject(t, "int main(){}")
 	id := f.submit(p, "house")
 	f.draw()
-	holders, leases := f.leases(id)
+	holders, assignments := f.assignments(id)
 	m := result("binary")
-	o := f.commit(p, holders[0], id, leases[0], m, attest.RoleBuilder)
-	_, err := holders[0].Farm().DeliverEarly(t.Context(), &gavelv1.DeliverEarlyRequest{Build: id[:], Lease: leases[0][:], Opening: wire.Encode(o), Manifest: m.Bytes()})
+	o := f.commit(p, holders[0], id, assignments[0], m, attest.RoleBuilder)
+	_, err := holders[0].Farm().DeliverEarly(t.Context(), &gavelv1.DeliverEarlyRequest{Build: id[:], Lease: assignments[0][:], Opening: wire.Encode(o), Manifest: m.Bytes()})
 	if status.Code(err) != codes.FailedPrecondition {
 		t.Errorf("a farm without early results takes one: %v", err)
 	}

@@ -17,7 +17,7 @@ import (
 type Errand struct {
 	blobs  *Blobs
 	worker build.ID
-	leasedAction
+	assignedAction
 	manifest cas.Digest // zero unless the worker is to upload its files; guarded by errands.mu
 }
 
@@ -27,11 +27,11 @@ type errands struct {
 	of map[build.ID][]*Errand // by worker
 }
 
-func (e *errands) actionsOf(worker build.ID) (out []leasedAction) {
+func (e *errands) actionsOf(worker build.ID) (out []assignedAction) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for _, x := range e.of[worker] {
-		out = append(out, x.leasedAction)
+		out = append(out, x.assignedAction)
 	}
 	return out
 }
@@ -63,7 +63,7 @@ func (b *Blobs) Errand(ctx context.Context, worker, requester build.ID, action c
 	if err := b.Holds(ctx, requester, action); err != nil {
 		return nil, err
 	}
-	x := &Errand{blobs: b, worker: worker, leasedAction: leasedAction{requester, action}}
+	x := &Errand{blobs: b, worker: worker, assignedAction: assignedAction{requester, action}}
 	b.errands.mu.Lock()
 	defer b.errands.mu.Unlock()
 	if b.errands.of == nil {

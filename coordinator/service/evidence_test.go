@@ -18,12 +18,12 @@ func TestDifferingResultsCanBeSeen(t *testing.T) {
 	p := newProject(t, "date > app")
 	id := f.submit(p, "house")
 	f.draw()
-	holders, leases := f.leases(id)
-	builder, builderLease := holders[0], leases[0]
+	holders, assignments := f.assignments(id)
+	builder, builderLease := holders[0], assignments[0]
 	f.commit(p, builder, id, builderLease, result("monday"), attest.RoleBuilder)
 	f.draw()
-	holders, leases = f.leases(id)
-	validator, validatorLease := holders[0], leases[0]
+	holders, assignments = f.assignments(id)
+	validator, validatorLease := holders[0], assignments[0]
 	f.commit(p, validator, id, validatorLease, result("tuesday"), attest.RoleValidator)
 	f.openAll()
 
@@ -35,12 +35,12 @@ func TestDifferingResultsCanBeSeen(t *testing.T) {
 	if v := outsiders(); v.State != "validating" || len(v.Attempts) != 1 || v.Version != 0 {
 		t.Errorf("a stranger sees the recheck: %v", v)
 	}
-	holders, leases = f.leases(id)
+	holders, assignments = f.assignments(id)
 	if len(holders) != 2 {
 		t.Fatalf("%d leases in the recheck", len(holders))
 	}
 	for i, w := range holders {
-		f.commit(p, w, id, leases[i], result("day "+string(rune('0'+i))), attest.RoleValidator)
+		f.commit(p, w, id, assignments[i], result("day "+string(rune('0'+i))), attest.RoleValidator)
 	}
 	f.openAll()
 	if v := outsiders(); v.Verdict != "non-deterministic" || len(v.Attempts) != 4 {
@@ -96,8 +96,8 @@ func TestFollowedLogEnds(t *testing.T) {
 	p := newProject(t, "x")
 	id := f.submit(p, "house")
 	type got struct {
-		lease build.ID
-		data  byte
+		assignment build.ID
+		data       byte
 	}
 	chunks := make(chan got)
 	ended := make(chan error, 1)
@@ -113,28 +113,28 @@ func TestFollowedLogEnds(t *testing.T) {
 		ended <- nil
 	}()
 	f.draw()
-	holders, leases := f.leases(id)
-	_, err := holders[0].AppendLog(ctx, id, leases[0], 0, [][]byte{{1}})
+	holders, assignments := f.assignments(id)
+	_, err := holders[0].AppendLog(ctx, id, assignments[0], 0, [][]byte{{1}})
 	check(t, err)
-	if c := <-chunks; c != (got{leases[0], 1}) {
+	if c := <-chunks; c != (got{assignments[0], 1}) {
 		t.Errorf("first builder: %v", c)
 	}
-	_, err = holders[0].Do(ctx, build.TypeAbandon, &build.LeaseRef{Build: id, Lease: leases[0]})
+	_, err = holders[0].Do(ctx, build.TypeAbandon, &build.LeaseRef{Build: id, Lease: assignments[0]})
 	check(t, err)
-	if _, err := holders[0].AppendLog(ctx, id, leases[0], 1, [][]byte{{2}}); err == nil {
+	if _, err := holders[0].AppendLog(ctx, id, assignments[0], 1, [][]byte{{2}}); err == nil {
 		t.Error("a builder that gave up still writes")
 	}
 	f.draw()
-	holders, leases = f.leases(id)
+	holders, assignments = f.assignments(id)
 	if len(holders) != 1 {
 		t.Fatalf("%d successors", len(holders))
 	}
-	_, err = holders[0].AppendLog(ctx, id, leases[0], 0, [][]byte{{3}})
+	_, err = holders[0].AppendLog(ctx, id, assignments[0], 0, [][]byte{{3}})
 	check(t, err)
-	if c := <-chunks; c != (got{leases[0], 3}) {
+	if c := <-chunks; c != (got{assignments[0], 3}) {
 		t.Errorf("its successor: %v", c)
 	}
-	f.commit(p, holders[0], id, leases[0], result("x"), attest.RoleBuilder)
+	f.commit(p, holders[0], id, assignments[0], result("x"), attest.RoleBuilder)
 	if _, more := <-chunks; more {
 		t.Error("a chunk nobody wrote")
 	}

@@ -299,12 +299,12 @@ func (f *farm) VouchStored(context.Context, build.ID, build.ID) ([]byte, error) 
 }
 
 // CollectStored implements Duties: t is one.
-func (f *farm) CollectStored(_ context.Context, id, lease build.ID) error {
-	m := build.Vouched{Build: id, Lease: lease}
+func (f *farm) CollectStored(_ context.Context, id, assignment build.ID) error {
+	m := build.Vouched{Build: id, Lease: assignment}
 	f.fsm.Read(func(s *raftfsm.State) {
 		b, _ := s.Build(id)
-		m.Digest = b.Attempt(lease).Result()
-		sig, _ := keyOf("coordinator").Sign(build.VouchBytes(build.TypeStored, s.Cluster(), id, lease, m.Digest))
+		m.Digest = b.Attempt(assignment).Result()
+		sig, _ := keyOf("coordinator").Sign(build.VouchBytes(build.TypeStored, s.Cluster(), id, assignment, m.Digest))
 		m.Vouches = []build.Vouch{{Coordinator: keyOf("coordinator").id(), Signature: sig}}
 	})
 	if out := f.apply(f.command(signer{}, build.TypeStored, &m))[0]; out.Code != build.Done {
@@ -434,13 +434,13 @@ func (f *farm) submit(p *project, pool string) build.ID {
 	return build.ID(receipt.Subject)
 }
 
-// lease returns who holds an active lease of a build, in order of assignment.
-func (f *farm) leases(id build.ID) (holders []*party, leases []build.ID) {
+// assignment returns who holds an active assignment of a build, in order of assignment.
+func (f *farm) assignments(id build.ID) (holders []*party, assignments []build.ID) {
 	f.fsm.Read(func(s *raftfsm.State) {
 		b, _ := s.Build(id)
 		for i := range b.Attempts {
 			if a := &b.Attempts[i]; a.Active() {
-				leases = append(leases, a.Lease(id))
+				assignments = append(assignments, a.Lease(id))
 				for _, w := range f.workers {
 					if w.id() == a.Worker {
 						holders = append(holders, w)
@@ -449,7 +449,7 @@ func (f *farm) leases(id build.ID) (holders []*party, leases []build.ID) {
 			}
 		}
 	})
-	return holders, leases
+	return holders, assignments
 }
 
 // result is a result with one file as output.
@@ -461,9 +461,9 @@ func result(content string) *build.Manifest {
 
 // commit starts an assignment for a worker and commits to a result with a signed statement. It returns
 // the opening.
-func (f *farm) commit(p *project, w *party, id, lease build.ID, m *build.Manifest, role attest.Role) *build.Opening {
+func (f *farm) commit(p *project, w *party, id, assignment build.ID, m *build.Manifest, role attest.Role) *build.Opening {
 	f.t.Helper()
-	_, err := w.Do(f.t.Context(), build.TypeStart, &build.LeaseRef{Build: id, Lease: lease})
+	_, err := w.Do(f.t.Context(), build.TypeStart, &build.LeaseRef{Build: id, Lease: assignment})
 	check(f.t, err)
 	o := build.Opening{Summary: m.Summarise(), StartedWallMillis: 1000, FinishedWallMillis: 2000}
 	rand.Read(o.Nonce[:])
@@ -479,9 +479,9 @@ func (f *farm) commit(p *project, w *party, id, lease build.ID, m *build.Manifes
 	o.Signature, err = w.Sign(attest.Payload(statement))
 	check(f.t, err)
 	commitment := o.Commitment(w.Cluster(), w.id(), id)
-	lodged, err := seal.Lodgement(coordinators, w.Cluster(), id, lease, commitment, &o)
+	lodged, err := seal.Lodgement(coordinators, w.Cluster(), id, assignment, commitment, &o)
 	check(f.t, err)
-	_, err = w.Do(f.t.Context(), build.TypeCommit, &build.Commit{Build: id, Lease: lease, Commitment: commitment, Lodged: lodged})
+	_, err = w.Do(f.t.Context(), build.TypeCommit, &build.Commit{Build: id, Lease: assignment, Commitment: commitment, Lodged: lodged})
 	check(f.t, err)
 	return &o
 }

@@ -317,7 +317,7 @@ func (a imageAccess) MayRead(ctx context.Context, account [32]byte, d cas.Digest
 	if r.writes {
 		return true, nil
 	}
-	return a.blobs.leasedImage(ctx, r.images, d)
+	return a.blobs.assignedImage(ctx, r.images, d)
 }
 
 // MayWrite implements scope.Access.
@@ -335,8 +335,8 @@ func (a imageAccess) MayWrite(_ context.Context, account [32]byte, _ cas.Digest)
 // accounts.
 func (imageAccess) Grant(context.Context, [32]byte, []cas.Digest) error { return nil }
 
-// leasedImage reports whether d belongs to an image with one of these platforms.
-func (b *Blobs) leasedImage(ctx context.Context, platforms []string, d cas.Digest) (bool, error) {
+// assignedImage reports whether d belongs to an image with one of these platforms.
+func (b *Blobs) assignedImage(ctx context.Context, platforms []string, d cas.Digest) (bool, error) {
 	for _, p := range platforms {
 		img, err := b.images.Find(p)
 		if errors.Is(err, images.ErrNotFound) {

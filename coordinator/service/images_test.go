@@ -85,7 +85,7 @@ func TestImagesAreNamedReadAndCollected(t *testing.T) {
 
 // An assignment lets its worker read the build's image and no other. The image of a running
 // build is not collected.
-func TestLeaseOpensItsImage(t *testing.T) {
+func TestAssignmentOpensItsImage(t *testing.T) {
 	f := newFarm(t)
 	ctx := t.Context()
 	q, other := imageRequest(t, f.requester, "base", "leased layer"), imageRequest(t, f.requester, "other", "other layer")
@@ -101,7 +101,7 @@ func TestLeaseOpensItsImage(t *testing.T) {
 	p.in(t, q.Digest, q.ConfigBytes+q.Layers[0].Bytes)
 	id := f.submit(p, "house")
 	f.draw()
-	holders, _ := f.leases(id)
+	holders, _ := f.assignments(id)
 	if len(holders) == 0 {
 		t.Fatal("nobody builds it")
 	}

@@ -50,7 +50,7 @@ func TestNotesAreTheirAccountsAlone(t *testing.T) {
 }
 
 func TestInvocationsAreBounded(t *testing.T) {
-	var b invocationBook
+	var b invocationStore
 	small, large, many := build.ID{1}, build.ID{2}, build.ID{3}
 	b.take(small, builtNotes(1, "small", 5), time.Time{})
 	for i := range uint64(2 * maxInvocations) {

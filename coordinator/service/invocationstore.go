@@ -72,16 +72,16 @@ func (v *Invocation) take(n *gavelv1.InvocationNote) {
 	}
 }
 
-// invocationBook keeps the newest invocations of each account. When it is full, the account that holds
+// invocationStore keeps the newest invocations of each account. When it is full, the account that holds
 // most loses its oldest one, so no account displaces a smaller one.
-type invocationBook struct {
+type invocationStore struct {
 	mu       sync.Mutex                 // guards what follows
 	accounts map[build.ID][]*Invocation // the newest news last
 	weights  map[build.ID]int
 	weight   int
 }
 
-func (b *invocationBook) take(account build.ID, in *gavelv1.InvocationNotes, now time.Time) {
+func (b *invocationStore) take(account build.ID, in *gavelv1.InvocationNotes, now time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.accounts == nil {
@@ -119,7 +119,7 @@ func (b *invocationBook) take(account build.ID, in *gavelv1.InvocationNotes, now
 	}
 }
 
-func (b *invocationBook) set(account build.ID, list []*Invocation) {
+func (b *invocationStore) set(account build.ID, list []*Invocation) {
 	weight := 0
 	for _, v := range list {
 		weight += v.weight()
@@ -133,7 +133,7 @@ func (b *invocationBook) set(account build.ID, list []*Invocation) {
 }
 
 // of returns an account's invocations, the one with the newest news first.
-func (b *invocationBook) of(account build.ID) (out []Invocation) {
+func (b *invocationStore) of(account build.ID) (out []Invocation) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, v := range slices.Backward(b.accounts[account]) {

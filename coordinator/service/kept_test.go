@@ -36,15 +36,15 @@ func (f *farm) finish(p *project, id build.ID, content string) *build.Manifest {
 func (f *farm) finishAs(p *project, id build.ID, good *build.Manifest, content string) *build.Manifest {
 	f.t.Helper()
 	f.draw()
-	holders, leases := f.leases(id)
-	builder, lease := holders[0], leases[0]
-	f.commit(p, builder, id, lease, good, attest.RoleBuilder)
+	holders, assignments := f.assignments(id)
+	builder, assignment := holders[0], assignments[0]
+	f.commit(p, builder, id, assignment, good, attest.RoleBuilder)
 	f.draw()
-	holders, leases = f.leases(id)
-	f.commit(p, holders[0], id, leases[0], good, attest.RoleValidator)
+	holders, assignments = f.assignments(id)
+	f.commit(p, holders[0], id, assignments[0], good, attest.RoleValidator)
 	f.openAll()
 	upload(f.t, builder, good.Bytes(), []byte(content))
-	_, err := builder.Farm().Deliver(f.t.Context(), &gavelv1.DeliverRequest{Build: id[:], Lease: lease[:]})
+	_, err := builder.Farm().Deliver(f.t.Context(), &gavelv1.DeliverRequest{Build: id[:], Lease: assignment[:]})
 	check(f.t, err)
 	f.draw() // the certificate
 	return good

@@ -134,18 +134,18 @@ func (f *farm) settle(p *project, binary string) build.ID {
 	good := result(binary)
 	roles := []attest.Role{attest.RoleBuilder, attest.RoleValidator}
 	var first *party
-	var lease build.ID
+	var assignment build.ID
 	for i := range roles {
 		f.draw()
-		holders, leases := f.leases(id)
+		holders, assignments := f.assignments(id)
 		if i == 0 {
-			first, lease = holders[0], leases[0]
+			first, assignment = holders[0], assignments[0]
 		}
-		f.commit(p, holders[0], id, leases[0], good, roles[i])
+		f.commit(p, holders[0], id, assignments[0], good, roles[i])
 	}
 	f.openAll()
 	upload(f.t, first, good.Bytes(), []byte(binary))
-	_, err := first.Farm().Deliver(f.t.Context(), &gavelv1.DeliverRequest{Build: id[:], Lease: lease[:]})
+	_, err := first.Farm().Deliver(f.t.Context(), &gavelv1.DeliverRequest{Build: id[:], Lease: assignment[:]})
 	check(f.t, err)
 	return id
 }
@@ -180,7 +180,7 @@ func TestChallenge(t *testing.T) {
 	check(t, err)
 	id := build.ID(receipt.Subject)
 	f.draw()
-	holders, leases := f.leases(id)
+	holders, assignments := f.assignments(id)
 	if len(holders) != 3 {
 		t.Fatalf("a panel of %d", len(holders))
 	}
@@ -192,7 +192,7 @@ func TestChallenge(t *testing.T) {
 		t.Errorf("a stranger to the challenge sees %v, %v", outsiders, err)
 	}
 	for i, w := range holders {
-		f.commit(p, w, id, leases[i], result("another binary"), attest.RoleValidator)
+		f.commit(p, w, id, assignments[i], result("another binary"), attest.RoleValidator)
 	}
 	f.openAll()
 	v, err := f.stranger.Farm().GetBuild(ctx, &gavelv1.GetBuildRequest{Build: id[:]})

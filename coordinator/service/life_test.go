@@ -41,11 +41,11 @@ func TestABuildsLife(t *testing.T) {
 	source, binary := p.blobs[0], []byte("the binary")
 	good := result(string(binary))
 	f.draw()
-	holders, leases := f.leases(id)
+	holders, assignments := f.assignments(id)
 	if len(holders) != 1 {
 		t.Fatalf("%d leases after the award", len(holders))
 	}
-	builder, lease := holders[0], leases[0]
+	builder, assignment := holders[0], assignments[0]
 	var idle *party
 	for _, w := range f.workers {
 		if w != builder {
@@ -64,14 +64,14 @@ func TestABuildsLife(t *testing.T) {
 		t.Error("an output was stored before the verdict")
 	}
 
-	testLog(t, f, builder, idle, id, lease)
-	f.commit(p, builder, id, lease, good, attest.RoleBuilder)
+	testLog(t, f, builder, idle, id, assignment)
+	f.commit(p, builder, id, assignment, good, attest.RoleBuilder)
 	f.draw()
-	holders, leases = f.leases(id)
+	holders, assignments = f.assignments(id)
 	if len(holders) != 1 || holders[0] == builder {
 		t.Fatalf("%d leases after the draw", len(holders))
 	}
-	f.commit(p, holders[0], id, leases[0], good, attest.RoleValidator)
+	f.commit(p, holders[0], id, assignments[0], good, attest.RoleValidator)
 	v, err := f.requester.Farm().GetBuild(ctx, &gavelv1.GetBuildRequest{Build: id[:]})
 	check(t, err)
 	if v.State != "opening" || v.Result != nil || len(v.Attempts) != 2 {
@@ -79,10 +79,10 @@ func TestABuildsLife(t *testing.T) {
 	}
 	f.openAll()
 
-	if _, err := idle.Farm().Deliver(ctx, &gavelv1.DeliverRequest{Build: id[:], Lease: lease[:]}); status.Code(err) != codes.PermissionDenied {
+	if _, err := idle.Farm().Deliver(ctx, &gavelv1.DeliverRequest{Build: id[:], Lease: assignment[:]}); status.Code(err) != codes.PermissionDenied {
 		t.Errorf("another worker delivers: %v", err)
 	}
-	if _, err := builder.Farm().Deliver(ctx, &gavelv1.DeliverRequest{Build: id[:], Lease: lease[:]}); status.Code(err) != codes.FailedPrecondition {
+	if _, err := builder.Farm().Deliver(ctx, &gavelv1.DeliverRequest{Build: id[:], Lease: assignment[:]}); status.Code(err) != codes.FailedPrecondition {
 		t.Errorf("delivering without uploading: %v", err)
 	}
 	if err := builder.put(ctx, binary); err == nil {
@@ -95,7 +95,7 @@ func TestABuildsLife(t *testing.T) {
 	if err := read(f.requester, ctx, binary); !errors.Is(err, cas.ErrNotFound) {
 		t.Errorf("the requester reads before delivery: %v", err)
 	}
-	d, err := builder.Farm().Deliver(ctx, &gavelv1.DeliverRequest{Build: id[:], Lease: lease[:]})
+	d, err := builder.Farm().Deliver(ctx, &gavelv1.DeliverRequest{Build: id[:], Lease: assignment[:]})
 	if err != nil || !d.Stored {
 		t.Fatalf("delivering: %v, %v", d, err)
 	}
@@ -110,19 +110,19 @@ func TestABuildsLife(t *testing.T) {
 }
 
 // testLog lets the builder write and only the requester read.
-func testLog(t *testing.T, f *farm, builder, idle *party, id, lease build.ID) {
+func testLog(t *testing.T, f *farm, builder, idle *party, id, assignment build.ID) {
 	t.Helper()
 	ctx := t.Context()
-	if held, err := builder.AppendLog(ctx, id, lease, 0, [][]byte{{1}, {2, 2}}); err != nil || held != 2 {
+	if held, err := builder.AppendLog(ctx, id, assignment, 0, [][]byte{{1}, {2, 2}}); err != nil || held != 2 {
 		t.Fatalf("appending: %d, %v", held, err)
 	}
-	if held, err := builder.AppendLog(ctx, id, lease, 1, [][]byte{{2, 2}, {3}}); err != nil || held != 3 {
+	if held, err := builder.AppendLog(ctx, id, assignment, 1, [][]byte{{2, 2}, {3}}); err != nil || held != 3 {
 		t.Errorf("appending with an overlap: %d, %v", held, err)
 	}
-	if _, err := builder.AppendLog(ctx, id, lease, 9, [][]byte{{9}}); status.Code(err) != codes.OutOfRange {
+	if _, err := builder.AppendLog(ctx, id, assignment, 9, [][]byte{{9}}); status.Code(err) != codes.OutOfRange {
 		t.Errorf("appending past the end: %v", err)
 	}
-	if _, err := idle.AppendLog(ctx, id, lease, 3, [][]byte{{4}}); status.Code(err) != codes.PermissionDenied {
+	if _, err := idle.AppendLog(ctx, id, assignment, 3, [][]byte{{4}}); status.Code(err) != codes.PermissionDenied {
 		t.Errorf("another worker appends: %v", err)
 	}
 	var got []string

@@ -23,7 +23,7 @@ import (
 )
 
 // Logs stores the encrypted logs of builds in a directory that the coordinators of a farm
-// share or mirror. The file BUILD/LEASE contains the chunks, each after its length in four bytes,
+// share or mirror. The file BUILD/ASSIGNMENT contains the chunks, each after its length in four bytes,
 // big-endian. Nothing is fsynced. A power cut may lose the end of a log, but no proof and
 // no payment depends on logs.
 type Logs struct {
@@ -52,8 +52,8 @@ func OpenLogs(dir string) (*Logs, error) {
 	return &Logs{dir: dir, ends: ends}, err
 }
 
-func (l *Logs) path(id, lease build.ID) string {
-	return filepath.Join(l.dir, hex.EncodeToString(id[:]), hex.EncodeToString(lease[:]))
+func (l *Logs) path(id, assignment build.ID) string {
+	return filepath.Join(l.dir, hex.EncodeToString(id[:]), hex.EncodeToString(assignment[:]))
 }
 
 // logWriter appends to the log of one assignment. Another process may append to the same
@@ -61,15 +61,15 @@ func (l *Logs) path(id, lease build.ID) string {
 // still be writing its last chunks.
 type logWriter struct {
 	logEnd
-	copies       *mirror.Shelf
-	ends         *logEnds
-	path         string
-	build, lease build.ID
-	file         *os.File
+	copies            *mirror.Shelf
+	ends              *logEnds
+	path              string
+	build, assignment build.ID
+	file              *os.File
 }
 
-func (l *Logs) writer(id, lease build.ID) (*logWriter, error) {
-	path := l.path(id, lease)
+func (l *Logs) writer(id, assignment build.ID) (*logWriter, error) {
+	path := l.path(id, assignment)
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return nil, err
 	}
@@ -78,7 +78,7 @@ func (l *Logs) writer(id, lease build.ID) (*logWriter, error) {
 		return nil, err
 	}
 	end, _ := l.ends.Get(path) // an end that is not known is found by reading
-	w := &logWriter{copies: l.copies, ends: l.ends, path: path, build: id, lease: lease, file: f, logEnd: end}
+	w := &logWriter{copies: l.copies, ends: l.ends, path: path, build: id, assignment: assignment, file: f, logEnd: end}
 	if info, err := f.Stat(); err == nil && info.Size() < w.size { // somebody removed the log
 		w.logEnd = logEnd{}
 	}
@@ -177,8 +177,8 @@ type logReader struct {
 }
 
 // reader opens a log. It returns nil if nothing was ever written.
-func (l *Logs) reader(id, lease build.ID) (*logReader, error) {
-	f, err := os.Open(l.path(id, lease))
+func (l *Logs) reader(id, assignment build.ID) (*logReader, error) {
+	f, err := os.Open(l.path(id, assignment))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}

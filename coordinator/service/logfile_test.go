@@ -11,9 +11,9 @@ import (
 	"gavel/raftfsm/build"
 )
 
-func readAll(t *testing.T, l *Logs, id, lease build.ID) (out [][]byte) {
+func readAll(t *testing.T, l *Logs, id, assignment build.ID) (out [][]byte) {
 	t.Helper()
-	r, err := l.reader(id, lease)
+	r, err := l.reader(id, assignment)
 	check(t, err)
 	if r == nil {
 		return nil
@@ -37,29 +37,29 @@ func readAll(t *testing.T, l *Logs, id, lease build.ID) (out [][]byte) {
 func TestLogSurvivesATornChunk(t *testing.T) {
 	l, err := OpenLogs(t.TempDir())
 	check(t, err)
-	lease := build.ID{2}
+	assignment := build.ID{2}
 	chunk := []byte{7, 7, 7}
 	for torn := range 4 + len(chunk) {
 		id := build.ID{1, byte(torn)}
-		w, err := l.writer(id, lease)
+		w, err := l.writer(id, assignment)
 		check(t, err)
 		check(t, w.append(0, chunk))
 		check(t, w.append(1, chunk))
 		w.close()
-		info, err := os.Stat(l.path(id, lease))
+		info, err := os.Stat(l.path(id, assignment))
 		check(t, err)
-		check(t, os.Truncate(l.path(id, lease), info.Size()-int64(len(chunk))-4+int64(torn)))
-		if got := readAll(t, l, id, lease); len(got) != 1 {
+		check(t, os.Truncate(l.path(id, assignment), info.Size()-int64(len(chunk))-4+int64(torn)))
+		if got := readAll(t, l, id, assignment); len(got) != 1 {
 			t.Fatalf("torn after %d bytes: %d chunks are read", torn, len(got))
 		}
-		w, err = l.writer(id, lease)
+		w, err = l.writer(id, assignment)
 		check(t, err)
 		if w.chunks != 1 {
 			t.Fatalf("torn after %d bytes: the writer counts %d chunks", torn, w.chunks)
 		}
 		check(t, w.append(1, []byte{8}))
 		w.close()
-		if got := readAll(t, l, id, lease); len(got) != 2 || !bytes.Equal(got[1], []byte{8}) {
+		if got := readAll(t, l, id, assignment); len(got) != 2 || !bytes.Equal(got[1], []byte{8}) {
 			t.Fatalf("torn after %d bytes: then %v is read", torn, got)
 		}
 	}
@@ -70,11 +70,11 @@ func TestLogSurvivesATornChunk(t *testing.T) {
 func TestLogOfTwoWriters(t *testing.T) {
 	l, err := OpenLogs(t.TempDir())
 	check(t, err)
-	id, lease := build.ID{1}, build.ID{2}
-	a, err := l.writer(id, lease)
+	id, assignment := build.ID{1}, build.ID{2}
+	a, err := l.writer(id, assignment)
 	check(t, err)
 	defer a.close()
-	b, err := l.writer(id, lease)
+	b, err := l.writer(id, assignment)
 	check(t, err)
 	defer b.close()
 	for i := range byte(6) {
@@ -85,7 +85,7 @@ func TestLogOfTwoWriters(t *testing.T) {
 		check(t, w.append(uint64(i), []byte{i}))
 		check(t, a.append(uint64(i), []byte{99})) // again, late, elsewhere
 	}
-	got := readAll(t, l, id, lease)
+	got := readAll(t, l, id, assignment)
 	if len(got) != 6 {
 		t.Fatalf("%d chunks", len(got))
 	}

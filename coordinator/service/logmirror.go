@@ -21,14 +21,14 @@ import (
 // Mirror has the logs mirrored. Call it before they are used.
 func (l *Logs) Mirror(m *mirror.Mirror) { l.copies = m.Add("logs", localLogs{l}, 0) }
 
-func logKey(id, lease build.ID) string { return fmt.Sprintf("%x/%x", id[:], lease[:]) }
+func logKey(id, assignment build.ID) string { return fmt.Sprintf("%x/%x", id[:], assignment[:]) }
 
 // fetch copies what other coordinators have more of a log.
-func (l *Logs) fetch(ctx context.Context, id, lease build.ID) error {
+func (l *Logs) fetch(ctx context.Context, id, assignment build.ID) error {
 	if l.copies == nil {
 		return nil
 	}
-	return l.copies.Fetch(ctx, logKey(id, lease))
+	return l.copies.Fetch(ctx, logKey(id, assignment))
 }
 
 // spread returns when a majority of the coordinators has as much of a log as this one.
@@ -36,7 +36,7 @@ func (l *Logs) spread(ctx context.Context, w *logWriter) error {
 	if l.copies == nil {
 		return nil
 	}
-	return l.copies.Spread(ctx, logKey(w.build, w.lease))
+	return l.copies.Spread(ctx, logKey(w.build, w.assignment))
 }
 
 // fetch copies the build's logs from other coordinators. They send new chunks by themselves, so
@@ -55,7 +55,7 @@ func (f *follower) fetch(ctx context.Context, running bool) {
 	f.fetched = time.Now()
 }
 
-// localLogs is a mirror.Local whose keys are BUILD/LEASE. The version of a log is the size of its
+// localLogs is a mirror.Local whose keys are BUILD/ASSIGNMENT. The version of a log is the size of its
 // complete chunks. A chunk that a worker sends twice is sealed twice, but has the same size.
 type localLogs struct{ logs *Logs }
 
@@ -67,11 +67,11 @@ func (l localLogs) open(key string, create bool) (*logWriter, error) {
 		return nil, fmt.Errorf("%.80q is not the key of a log", key)
 	}
 	both, _ := hex.DecodeString(key[:64] + key[65:])
-	id, lease := build.ID(both[:32]), build.ID(both[32:])
-	if _, err := os.Lstat(l.logs.path(id, lease)); !create && errors.Is(err, fs.ErrNotExist) {
+	id, assignment := build.ID(both[:32]), build.ID(both[32:])
+	if _, err := os.Lstat(l.logs.path(id, assignment)); !create && errors.Is(err, fs.ErrNotExist) {
 		return nil, cas.ErrNotFound
 	}
-	return l.logs.writer(id, lease)
+	return l.logs.writer(id, assignment)
 }
 
 func (l localLogs) Version(key string, _ time.Time) (uint64, error) {

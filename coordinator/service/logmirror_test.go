@@ -16,7 +16,7 @@ import (
 // Each chunk comes to a node that has missed the chunk before.
 func TestLogGoesOnAtAnyCoordinator(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ctx, id, lease := t.Context(), build.ID{1}, build.ID{2}
+		ctx, id, assignment := t.Context(), build.ID{1}, build.ID{2}
 		nodes := mirrortest.New(t, 3)
 		var all []*Logs
 		for _, n := range nodes {
@@ -28,20 +28,20 @@ func TestLogGoesOnAtAnyCoordinator(t *testing.T) {
 		for i := range 6 {
 			mirrortest.Without(nodes, (i+1)%3)
 			l := all[i%3]
-			check(t, l.fetch(ctx, id, lease))
-			w, err := l.writer(id, lease)
+			check(t, l.fetch(ctx, id, assignment))
+			w, err := l.writer(id, assignment)
 			check(t, err)
 			check(t, w.append(uint64(i), bytes.Repeat(fmt.Append(nil, i), 5000)))
 			check(t, l.spread(ctx, w))
 			w.close()
 			synctest.Wait()
 		}
-		whole, err := os.ReadFile(all[2].path(id, lease))
+		whole, err := os.ReadFile(all[2].path(id, assignment))
 		check(t, err)
 		mirrortest.Without(nodes, 2)
-		check(t, os.Truncate(all[0].path(id, lease), 5*5004+100)) // zeros, as after a power cut
+		check(t, os.Truncate(all[0].path(id, assignment), 5*5004+100)) // zeros, as after a power cut
 		check(t, nodes[0].CopyAll(ctx))
-		if got, err := os.ReadFile(all[0].path(id, lease)); len(got) != 6*5004 || !bytes.Equal(got, whole) {
+		if got, err := os.ReadFile(all[0].path(id, assignment)); len(got) != 6*5004 || !bytes.Equal(got, whole) {
 			t.Errorf("the copy has %d bytes and differs: %v", len(got), err)
 		}
 	})

@@ -49,24 +49,24 @@ func (s *Server) AppendLog(stream grpc.ClientStreamingServer[gavelv1.AppendLogRe
 		if err != nil {
 			return err
 		}
-		lease, err := id32("lease", m.Lease)
+		assignment, err := id32("lease", m.Lease)
 		if err != nil {
 			return err
 		}
-		if err := s.mayLog(stream.Context(), caller, id, lease); err != nil {
+		if err := s.mayLog(stream.Context(), caller, id, assignment); err != nil {
 			return err
 		}
 		if w == nil {
 			// A worker sends the first chunk to learn how many the farm has, also after OutOfRange.
 			if m.Offset == 0 {
-				if err := s.Logs.fetch(stream.Context(), id, lease); err != nil {
+				if err := s.Logs.fetch(stream.Context(), id, assignment); err != nil {
 					return err
 				}
 			}
-			if w, err = s.Logs.writer(id, lease); err != nil {
+			if w, err = s.Logs.writer(id, assignment); err != nil {
 				return cmp.Or(s.Logs.copies.Failed(err), status.Errorf(codes.Internal, "opening the log: %v", err))
 			}
-		} else if w.lease != lease {
+		} else if w.assignment != assignment {
 			return status.Error(codes.InvalidArgument, "one stream can only carry the log of one assignment")
 		}
 		if err := w.append(m.Offset, m.Data); err != nil {
@@ -77,13 +77,13 @@ func (s *Server) AppendLog(stream grpc.ClientStreamingServer[gavelv1.AppendLogRe
 
 // mayLog returns an error unless the caller is the builder of the build, or was when it
 // committed.
-func (s *Server) mayLog(ctx context.Context, caller, id, lease build.ID) (err error) {
+func (s *Server) mayLog(ctx context.Context, caller, id, assignment build.ID) (err error) {
 	var now int64
 	known := false
 	s.FSM.Read(func(st *raftfsm.State) {
 		now = st.Now()
 		if b, ok := st.Build(id); ok {
-			known, err = true, writesLog(b, caller, lease, now)
+			known, err = true, writesLog(b, caller, assignment, now)
 		}
 	})
 	if known {
@@ -97,15 +97,15 @@ func (s *Server) mayLog(ctx context.Context, caller, id, lease build.ID) (err er
 		// Another coordinator may already know the build.
 		return status.Errorf(codes.Aborted, "build %x is not known here", id[:6])
 	}
-	return writesLog(b, caller, lease, now)
+	return writesLog(b, caller, assignment, now)
 }
 
 // writesLog returns why a worker may not write to b's log, or nil if it may.
-func writesLog(b *build.Build, worker, lease build.ID, now int64) error {
-	a := b.Attempt(lease)
+func writesLog(b *build.Build, worker, assignment build.ID, now int64) error {
+	a := b.Attempt(assignment)
 	switch {
 	case a == nil && b.Verdict == 0:
-		return status.Errorf(codes.Aborted, "lease %x is not known here", lease[:6])
+		return status.Errorf(codes.Aborted, "lease %x is not known here", assignment[:6])
 	case a == nil || a.Worker != worker || a.Round != build.RoundFirst || a.Seat != 0:
 		return status.Error(codes.PermissionDenied, "only the builder writes a build's log")
 	case b.Verdict != 0 && now-b.VerdictAt > logAfterVerdict.Milliseconds(), !a.Active() && a.State != build.AttemptCommitted && a.State != build.AttemptOpened:
@@ -137,7 +137,7 @@ func (s *Server) ReadLog(in *gavelv1.ReadLogRequest, stream grpc.ServerStreaming
 type follower struct {
 	server  *Server
 	build   *build.Build
-	readers map[build.ID]*logReader // by lease
+	readers map[build.ID]*logReader // by assignment
 	quiet   time.Time               // since when the builder has ended and no chunk has come; set by run
 	fetched time.Time               // when other coordinators were last asked
 }
@@ -212,16 +212,16 @@ func (f *follower) sendNew(send func(*gavelv1.LogChunk) error) (sent bool, err e
 		if a.Round != build.RoundFirst || a.Seat != 0 {
 			continue
 		}
-		lease := a.Lease(f.build.ID)
-		r := f.readers[lease]
+		assignment := a.Lease(f.build.ID)
+		r := f.readers[assignment]
 		if r == nil {
-			if r, err = f.server.Logs.reader(f.build.ID, lease); err != nil {
+			if r, err = f.server.Logs.reader(f.build.ID, assignment); err != nil {
 				return sent, status.Errorf(codes.Internal, "opening the log: %v", err)
 			}
 			if r == nil {
 				continue // nothing was written yet
 			}
-			f.readers[lease] = r
+			f.readers[assignment] = r
 		}
 		for {
 			offset, data, err := r.next()
@@ -232,7 +232,7 @@ func (f *follower) sendNew(send func(*gavelv1.LogChunk) error) (sent bool, err e
 				break
 			}
 			sent = true
-			if err := send(&gavelv1.LogChunk{Offset: offset, Data: data, Lease: raw(lease)}); err != nil {
+			if err := send(&gavelv1.LogChunk{Offset: offset, Data: data, Lease: raw(assignment)}); err != nil {
 				return sent, err
 			}
 		}

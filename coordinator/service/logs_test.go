@@ -15,10 +15,10 @@ import (
 )
 
 // logText seals chunks of a build's log as its worker does.
-func (f *farm) logText(t *testing.T, id, lease build.ID, first uint64, texts ...string) (chunks [][]byte) {
+func (f *farm) logText(t *testing.T, id, assignment build.ID, first uint64, texts ...string) (chunks [][]byte) {
 	t.Helper()
 	for i, text := range texts {
-		c, err := seal.Log(f.seal.Public(), id, lease, first+uint64(i), []byte(text))
+		c, err := seal.Log(f.seal.Public(), id, assignment, first+uint64(i), []byte(text))
 		check(t, err)
 		chunks = append(chunks, c)
 	}
@@ -33,9 +33,9 @@ func TestLogIsCompletedAfterTheVerdict(t *testing.T) {
 	p := newProject(t, "int main(){}")
 	id := f.submit(p, "house")
 	f.draw()
-	holders, leases := f.leases(id)
-	builder, lease := holders[0], leases[0]
-	_, err := builder.AppendLog(ctx, id, lease, 0, f.logText(t, id, lease, 0, "", "begin"))
+	holders, assignments := f.assignments(id)
+	builder, assignment := holders[0], assignments[0]
+	_, err := builder.AppendLog(ctx, id, assignment, 0, f.logText(t, id, assignment, 0, "", "begin"))
 	check(t, err)
 	count := func() (n int) {
 		for _, err := range f.requester.ReadLog(ctx, id, false) {
@@ -47,9 +47,9 @@ func TestLogIsCompletedAfterTheVerdict(t *testing.T) {
 	if n := count(); n != 2 {
 		t.Errorf("while the command runs %d chunks are read, want the 2 that there are", n)
 	}
-	f.commit(p, builder, id, lease, result("x"), attest.RoleBuilder)
+	f.commit(p, builder, id, assignment, result("x"), attest.RoleBuilder)
 	f.draw()
-	validators, seats := f.leases(id)
+	validators, seats := f.assignments(id)
 	f.commit(p, validators[0], id, seats[0], result("x"), attest.RoleValidator)
 	f.openAll()
 	for _, follow := range []bool{false, true} {
@@ -71,7 +71,7 @@ func TestLogIsCompletedAfterTheVerdict(t *testing.T) {
 				}
 			}
 			if !follow { // the second reader finds it whole
-				held, err := builder.AppendLog(ctx, id, lease, 2, f.logText(t, id, lease, 2, "the error", ""))
+				held, err := builder.AppendLog(ctx, id, assignment, 2, f.logText(t, id, assignment, 2, "the error", ""))
 				if err != nil || held != 4 {
 					t.Fatalf("after the verdict %d chunks are held: %v", held, err)
 				}
@@ -101,13 +101,13 @@ func TestNobodyWaitsForALostWorker(t *testing.T) {
 	l, err := OpenLogs(t.TempDir())
 	check(t, err)
 	b := &build.Build{ID: build.ID{1}, Verdict: build.Agreed, Attempts: []build.Attempt{{Round: build.RoundFirst, State: build.AttemptOpened}}}
-	lease := b.Attempts[0].Lease(b.ID)
-	w, err := l.writer(b.ID, lease)
+	assignment := b.Attempts[0].Lease(b.ID)
+	w, err := l.writer(b.ID, assignment)
 	check(t, err)
 	check(t, w.append(0, make([]byte, 48))) // as an empty chunk is sealed
 	check(t, w.append(1, []byte("text")))
 	w.close()
-	r, err := l.reader(b.ID, lease)
+	r, err := l.reader(b.ID, assignment)
 	check(t, err)
 	defer r.close()
 	for range 3 {
@@ -115,18 +115,18 @@ func TestNobodyWaitsForALostWorker(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	f := &follower{server: &Server{now: time.Now}, build: b, readers: map[build.ID]*logReader{lease: r}, quiet: time.Now()}
+	f := &follower{server: &Server{now: time.Now}, build: b, readers: map[build.ID]*logReader{assignment: r}, quiet: time.Now()}
 	if f.over(false) {
 		t.Error("the rest of a log that was written to just now is not waited for")
 	}
 	long := time.Now().Add(-2 * logGone)
-	check(t, os.Chtimes(l.path(b.ID, lease), long, long))
+	check(t, os.Chtimes(l.path(b.ID, assignment), long, long))
 	if !f.over(false) || !f.over(true) {
 		t.Error("the rest of a log is waited for although its worker is gone")
 	}
 	// For a minute after a build was cancelled, each load of its page once took ten seconds.
 	lately := time.Now().Add(-2 * logQuiet)
-	check(t, os.Chtimes(l.path(b.ID, lease), lately, lately))
+	check(t, os.Chtimes(l.path(b.ID, assignment), lately, lately))
 	if b.Verdict = build.Cancelled; !f.over(false) {
 		t.Error("the rest of a cancelled build's log is waited for")
 	}
@@ -137,30 +137,30 @@ func TestNobodyWaitsForALostWorker(t *testing.T) {
 func TestWriterGoesOnWhereTheLastEnded(t *testing.T) {
 	l, err := OpenLogs(t.TempDir())
 	check(t, err)
-	id, lease := build.ID{1}, build.ID{2}
+	id, assignment := build.ID{1}, build.ID{2}
 	for i := range uint64(3) {
-		w, err := l.writer(id, lease)
+		w, err := l.writer(id, assignment)
 		check(t, err)
 		check(t, w.append(i, []byte{byte(i)}))
 		w.close()
 	}
 	// The part before the known end is not read again, even if it is damaged.
-	f, err := os.OpenFile(l.path(id, lease), os.O_WRONLY, 0)
+	f, err := os.OpenFile(l.path(id, assignment), os.O_WRONLY, 0)
 	check(t, err)
 	_, err = f.WriteAt([]byte{255, 255, 255, 255}, 0)
 	check(t, err)
 	check(t, f.Close())
-	w, err := l.writer(id, lease)
+	w, err := l.writer(id, assignment)
 	check(t, err)
 	check(t, w.append(3, []byte{3}))
 	w.close()
 	// A log that was removed starts from the beginning.
-	check(t, os.Remove(l.path(id, lease)))
-	w, err = l.writer(id, lease)
+	check(t, os.Remove(l.path(id, assignment)))
+	w, err = l.writer(id, assignment)
 	check(t, err)
 	defer w.close()
 	check(t, w.append(0, []byte{9}))
-	if got := readAll(t, l, id, lease); len(got) != 1 || got[0][0] != 9 {
+	if got := readAll(t, l, id, assignment); len(got) != 1 || got[0][0] != 9 {
 		t.Errorf("the new log has %v", got)
 	}
 }

@@ -119,7 +119,7 @@ func (n *node) Vouch(ctx context.Context, in *gavelv1.VouchRequest) (*gavelv1.Vo
 	if err != nil {
 		return nil, err
 	}
-	lease, err := id32("lease", in.Lease)
+	assignment, err := id32("lease", in.Lease)
 	if err != nil {
 		return nil, err
 	}
@@ -132,7 +132,7 @@ func (n *node) Vouch(ctx context.Context, in *gavelv1.VouchRequest) (*gavelv1.Vo
 		return nil, status.Errorf(codes.InvalidArgument, "unknown kind of vouch %d", in.Kind)
 	}
 	out := &gavelv1.VouchResponse{Coordinator: raw(n.id)}
-	if out.Signature, err = vouch(ctx, id, lease); err != nil {
+	if out.Signature, err = vouch(ctx, id, assignment); err != nil {
 		out.Signature, out.Reason = nil, err.Error()
 	}
 	return out, nil

@@ -271,7 +271,7 @@ func TestWorkIsSentWhenItChanges(t *testing.T) {
 	for range 20 {
 		f.apply(tick)
 	}
-	for range workersOfFarm { // one build each, so that worker 1 gets a lease
+	for range workersOfFarm { // one build each, so that worker 1 gets an assignment
 		f.submit(p, "house")
 		f.draw()
 	}

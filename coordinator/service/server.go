@@ -35,11 +35,11 @@ type Duties interface {
 	// TakePartial stores a peer's partial beacon signature.
 	TakePartial(from build.ID, demand raftfsm.Demand, p beacon.Partial) error
 	// VouchMismatch signs that an opening does not match its commitment, if that is so.
-	VouchMismatch(ctx context.Context, buildID, lease build.ID) ([]byte, error)
+	VouchMismatch(ctx context.Context, buildID, assignment build.ID) ([]byte, error)
 	// VouchStored signs that the outputs of an attempt are stored, if that is so.
-	VouchStored(ctx context.Context, buildID, lease build.ID) ([]byte, error)
+	VouchStored(ctx context.Context, buildID, assignment build.ID) ([]byte, error)
 	// CollectStored gathers t such signatures and proposes them.
-	CollectStored(ctx context.Context, buildID, lease build.ID) error
+	CollectStored(ctx context.Context, buildID, assignment build.ID) error
 }
 
 // Archive stores settled builds that have left the farm state.
@@ -106,7 +106,7 @@ type Server struct {
 	greetings *greetings    // nil if the key is in a file
 	checks    chan struct{} // bounds how many submissions are checked at once
 	issuers   *issuers.Checker
-	bazel     invocationBook
+	bazel     invocationStore
 	now       func() time.Time
 }
 

@@ -39,7 +39,7 @@ func runBox() {
 		err = keep(plan)
 	}
 	if err == nil {
-		err = plan.lay()
+		err = plan.prepare()
 	}
 	if err != nil {
 		exit(failure(err))

@@ -63,7 +63,7 @@ func mount(p *Plan, plans chan<- *Plan, ends <-chan Report) {
 		exit(failure(err))
 	}
 	for read := 0; ; {
-		if err := p.lay(); err != nil {
+		if err := p.prepare(); err != nil {
 			exit(failure(err))
 		}
 		plans <- p

@@ -16,8 +16,8 @@ import (
 // addrNoRandomize turns address space randomisation off (linux/personality.h).
 const addrNoRandomize = 0x0040000
 
-// lay makes what belongs to the command alone, and returns when the command may start.
-func (p *Plan) lay() error {
+// prepare sets up the files and mounts of one command, and returns when the command may start.
+func (p *Plan) prepare() error {
 	if err := p.take(p.Own); err != nil {
 		return err
 	}
