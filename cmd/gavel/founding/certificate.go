@@ -10,8 +10,11 @@ import (
 // checkCertificate checks the files of --tls-certificate and --tls-key, and makes their paths absolute.
 // It keeps symbolic links, because a renewal may point them elsewhere.
 func (s *Settings) checkCertificate() (err error) {
+	if s.TLSCertificate == "none" {
+		s.TLSCertificate, s.TLSKey = "", ""
+	}
 	if (s.TLSCertificate == "") != (s.TLSKey == "") {
-		return refusal.Malformed("--tls-certificate and --tls-key belong together: give both files, or set both to \"\"")
+		return refusal.Malformed("--tls-certificate and --tls-key belong together: give both files, or --tls-certificate none")
 	}
 	if s.TLSCertificate == "" {
 		return nil

@@ -9,7 +9,7 @@ import (
 	"gavel/internal/tlsfiles"
 )
 
-// Coordinators get absolute paths. The files stay for later starts, until both flags are empty.
+// Coordinators get absolute paths. The files stay for later starts, until --tls-certificate none.
 func TestTheOperatorsCertificate(t *testing.T) {
 	dir := t.TempDir()
 	t.Chdir(dir)
@@ -36,8 +36,8 @@ func TestTheOperatorsCertificate(t *testing.T) {
 	if c := written(t, s); c.TLSCertificate != certificate || c.TLSKey != key {
 		t.Errorf("gavel up writes %+v", c)
 	}
-	if err := resume("", "", true); err != nil || written(t, s).TLSCertificate != "" {
-		t.Errorf("empty flags leave %q: %v", s.TLSCertificate, err)
+	if err := resume("none", "my.key", true); err != nil || written(t, s).TLSCertificate != "" {
+		t.Errorf("none leaves %q: %v", s.TLSCertificate, err)
 	}
 	m := Machine{Dir: "farm", Listen: "127.0.0.1:0", TLSCertificate: "my.crt", TLSKey: "my.key"}
 	if c, err := m.Config(); err != nil || c.TLSCertificate != certificate || c.TLSKey != key {

@@ -86,8 +86,8 @@ says which it is. It looks again at each start.
                     --log-level too
   --tls-certificate with --tls-key: your certificate for Bazel on other
                     machines. Coordinators read both files again when they
-                    change. They stay for later starts, until you set both to
-                    "". Without them Bazel needs a copy of
+                    change. They stay for later starts, until
+                    --tls-certificate none. Without them Bazel needs a copy of
                     D/coordinator-1/self-signed.crt
   --misbehave       makes worker N dishonest, to show what the farm does:
                     forge     bids low and changes what it built
