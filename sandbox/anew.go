@@ -1,3 +1,5 @@
+//go:build linux
+
 package sandbox
 
 import (
@@ -94,16 +96,8 @@ func liesBeneath(dir int, p string) bool {
 	return unix.Fstatat(parent, path.Base(p), &st, unix.AT_SYMLINK_NOFOLLOW) == nil
 }
 
-// mark identifies an entry and its last change, so that a replaced or touched entry has
-// another mark. It uses the change time because no command can set that.
-type mark struct {
-	inode   uint64
-	changed unix.Timespec
-	dir     bool
-}
-
 func markOf(st *unix.Stat_t) mark {
-	return mark{inode: st.Ino, changed: st.Ctim, dir: st.Mode&unix.S_IFMT == unix.S_IFDIR}
+	return mark{inode: st.Ino, changed: st.Ctim.Nano(), dir: st.Mode&unix.S_IFMT == unix.S_IFDIR}
 }
 
 // Observed returns s with a record of which outputs exist in work, and how they look. work
@@ -227,12 +221,4 @@ func (c *collector) same(a, b io.Reader) (bool, error) {
 			return true, nil
 		}
 	}
-}
-
-// LeftOut counts the files of a declared directory that existed before and that the command
-// did not touch.
-type LeftOut struct {
-	Output string
-	Files  int
-	One    string // one of these files, as an example
 }

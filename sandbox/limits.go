@@ -2,11 +2,8 @@ package sandbox
 
 import (
 	"fmt"
-	"math"
 	"sync"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 // DefaultLimits are what a zero field of Limits means. CPUMillis stays 0: all CPUs.
@@ -53,25 +50,6 @@ const (
 type ResourceLimit struct {
 	Resource   int
 	Soft, Hard uint64
-}
-
-// ResourceLimits are what every command starts with besides Limits, whoever runs
-// it; hard limits of the worker that are lower count. Those that a kernel takes from the
-// machine's memory (processes, pending signals) are inherited.
-func ResourceLimits() []ResourceLimit {
-	const (
-		lockedBytes = 64 << 10  // memory that cannot be swapped: a few keys
-		queueBytes  = 800 << 10 // of POSIX message queues, as kernels have it
-	)
-	return []ResourceLimit{
-		{unix.RLIMIT_CORE, 0, 0},
-		{unix.RLIMIT_MEMLOCK, lockedBytes, lockedBytes},
-		{unix.RLIMIT_MSGQUEUE, queueBytes, queueBytes},
-		{unix.RLIMIT_NICE, 0, 0},
-		{unix.RLIMIT_NOFILE, OpenFiles, OpenFiles},
-		{unix.RLIMIT_RTPRIO, 0, 0},
-		{unix.RLIMIT_STACK, StackBytes, math.MaxUint64},
-	}
 }
 
 // WithDefaults returns l with zero fields replaced by DefaultLimits.

@@ -1,3 +1,5 @@
+//go:build linux
+
 package sandbox
 
 import (
@@ -320,7 +322,7 @@ func (c *collector) directory(parent, dst int, name, rel string, st *unix.Stat_t
 			}
 		}
 		if errors.Is(err, io.EOF) {
-			if stood && made == 0 && (listed > 0 || before.changed == st.Ctim) {
+			if stood && made == 0 && (listed > 0 || before.changed == st.Ctim.Nano()) {
 				return cmp.Or(unix.Unlinkat(dst, name, unix.AT_REMOVEDIR), errUntouched)
 			}
 			return nil

@@ -3,6 +3,8 @@
 // network or a store. Two runs of one Spec see the same environment down to
 // user, names, paths, modes and times, whichever Runner carries them out, and
 // when Run returns no process of it is left.
+//
+// Clients on any system use its types and limits. What touches files or the kernel is for Linux only.
 package sandbox
 
 import (
@@ -122,6 +124,22 @@ type Result struct {
 	// which it took, of the monotonic clock.
 	SetupNanos, RunNanos int64
 	LogTruncated         bool
+}
+
+// LeftOut counts the files of a declared directory that existed before and that the command
+// did not touch.
+type LeftOut struct {
+	Output string
+	Files  int
+	One    string // one of these files, as an example
+}
+
+// mark identifies an entry and its last change, so that a replaced or touched entry has
+// another mark. It uses the change time because no command can set that.
+type mark struct {
+	inode   uint64
+	changed int64 // in nanoseconds
+	dir     bool
 }
 
 // Description says what a Runner is and what it needs of its inputs.

@@ -1,13 +1,11 @@
 package sandbox
 
 import (
-	"fmt"
 	"path"
 	"path/filepath"
 	"strings"
 
 	"github.com/opencontainers/go-digest"
-	"golang.org/x/sys/unix"
 )
 
 // Complete is s as it runs: with all limits, if any runner could run it; see Validate.
@@ -94,24 +92,6 @@ func (s Spec) validateOutputs() error {
 		seen[o] = true
 	}
 	return nil
-}
-
-// ValidateInputs says whether s's working directory exists in its input tree,
-// as a directory that no symlink leads to. Runners call it after Validate.
-func (s Spec) ValidateInputs() error {
-	dir, err := unix.Open(s.InputDir, unix.O_PATH|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
-	if err != nil {
-		return fmt.Errorf("opening the input tree %s: %w: %w", s.InputDir, ErrUnavailable, err)
-	}
-	defer unix.Close(dir)
-	if s.WorkDir == "" {
-		return nil
-	}
-	work, err := openBeneath(dir, s.WorkDir, unix.O_PATH|unix.O_DIRECTORY)
-	if err != nil {
-		return refuse("the working directory %q is not a directory of the input tree; add it to the inputs", s.WorkDir)
-	}
-	return unix.Close(work)
 }
 
 // pathError completes a sentence that begins with the path.

@@ -6,9 +6,6 @@ import (
 	"path"
 	"slices"
 	"strings"
-	"syscall"
-
-	"golang.org/x/sys/unix"
 
 	reapi "gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
@@ -70,27 +67,10 @@ func exited(code uint32) string {
 		return text + "; gavel logs shows what it printed"
 	}
 	text += ", which is how a shell reports that a command was ended by " + signalText(code-bySignal)
-	if code-bySignal == uint32(syscall.SIGKILL) {
+	if signalName(code-bySignal) == "SIGKILL" {
 		text += "; often the reason is too little memory, and --memory gives more"
 	}
 	return text
-}
-
-// signalName returns a signal's name, such as SIGSEGV, or "" if there is no such signal.
-func signalName(number uint32) string {
-	if number == 0 || number > 64 {
-		return ""
-	}
-	return unix.SignalName(syscall.Signal(number))
-}
-
-// signalText names a signal for a person.
-func signalText(number uint32) string {
-	name := signalName(number)
-	if name == "" {
-		return "a signal"
-	}
-	return fmt.Sprintf("signal %d, %s (%v)", number, name, syscall.Signal(number))
 }
 
 // endedBy returns the name of the signal that ended a result's command, or a command that it

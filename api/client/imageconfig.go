@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"gavel/internal/ociimage"
 	"gavel/sandbox"
-	"gavel/sandbox/image"
 	"gavel/verify/attest"
 )
 
@@ -27,7 +27,7 @@ func (f *Farm) surround(ctx context.Context, o *Order) error {
 		f.Tell("the farm's store does not have image %s, so its variables (ENV, PATH) are not used: set them with --env", o.Action.Root)
 		return nil
 	}
-	s, err := image.SurroundingsOf(img.Config)
+	s, err := ociimage.SurroundingsOf(img.Config)
 	if err != nil {
 		return fmt.Errorf("reading the environment of image %s: %w", o.Action.Root, err)
 	}
@@ -36,7 +36,7 @@ func (f *Farm) surround(ctx context.Context, o *Order) error {
 }
 
 // take adds an image's variables and working directory to the action.
-func (o *Order) take(s image.Surroundings, say func(format string, args ...any)) {
+func (o *Order) take(s ociimage.Surroundings, say func(format string, args ...any)) {
 	a := &o.Action
 	given := func(name string) bool {
 		return slices.ContainsFunc(a.Env, func(v attest.EnvVar) bool { return v.Name == name })

@@ -18,8 +18,8 @@ import (
 	"gavel/cas/client"
 	"gavel/cas/layout"
 	"gavel/cas/tree"
+	"gavel/internal/ociimage"
 	"gavel/sandbox"
-	"gavel/sandbox/image"
 )
 
 // AttestationsDir is the directory with the attestations, in a directory of inputs.
@@ -150,7 +150,7 @@ func (f *Farm) writeImage(ctx context.Context, dir, root string) error {
 		return nil
 	}
 	f.Tell("fetching image %s, %s", root, words.Size(int64(found.Bytes)))
-	return refusal.Plain(image.WriteLayout(ctx, dir, img))
+	return refusal.Plain(ociimage.WriteLayout(ctx, dir, img))
 }
 
 // imageIn opens an image as the farm describes it.

@@ -2,13 +2,8 @@ package names
 
 import (
 	"context"
-	"io/fs"
-	"os"
-	"path/filepath"
-	"time"
 
 	"gavel/cas"
-	"gavel/cas/disk"
 )
 
 // Copies are the tables of other machines. All digests are BLAKE3 names.
@@ -27,19 +22,6 @@ func (t *Table) Own(other cas.Digest) (cas.Digest, bool, error) { return t.own(o
 
 // Add records on this machine both names of a blob. The caller must know that they are right.
 func (t *Table) Add(other, own cas.Digest) error { return t.add(other, own) }
-
-// Each calls visit for every BLAKE3 name on this machine, until visit fails.
-func (t *Table) Each(ctx context.Context, visit func(other cas.Digest, made time.Time) error) error {
-	return disk.Walk(ctx, filepath.Join(t.dir, toOwn), func(parent string, info fs.FileInfo) error {
-		target, _ := os.Readlink(filepath.Join(t.dir, toOwn, parent, info.Name()))
-		own, _ := cas.ParseDigest(target)
-		other, err := cas.NewDigest(info.Name(), own.Size)
-		if err != nil {
-			return nil // the file is no name, or has been swept
-		}
-		return visit(other, info.ModTime())
-	})
-}
 
 // fetch asks other machines for the names that this one does not know.
 func (t *Table) fetch(ctx context.Context, others ...cas.Digest) error {

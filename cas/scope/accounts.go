@@ -1,3 +1,5 @@
+//go:build linux
+
 package scope
 
 import (
@@ -15,23 +17,6 @@ import (
 	"gavel/cas/disk"
 	"gavel/cas/small"
 )
-
-// ErrDenied says that an account may not store a blob now.
-var ErrDenied = errors.New("not allowed")
-
-// Access decides what an account may do with a blob. Implementations are safe for concurrent use.
-// Assignments and quotas are added by wrapping an Access.
-type Access interface {
-	// MayRead reports whether account may know of d and read it, if it exists.
-	MayRead(ctx context.Context, account [32]byte, d cas.Digest) (bool, error)
-	// MayWrite returns nil if account may upload d, else an error wrapping ErrDenied.
-	MayWrite(ctx context.Context, account [32]byte, d cas.Digest) error
-	// Grant allows account to read ds from now on. The caller must make sure that this is right.
-	// For example, before granting a requester the blobs in a worker's manifest, check that the
-	// worker's own View has all of them. Otherwise a forged manifest could reveal the blobs of
-	// others.
-	Grant(ctx context.Context, account [32]byte, ds []cas.Digest) error
-}
 
 // Accounts is the durable record of the blobs that each account uploaded or was granted. Several
 // processes can share its directory. Each account has a directory, named in hex, with empty files
@@ -124,15 +109,6 @@ func (a *Accounts) Unreadable(ctx context.Context, account [32]byte, ds []cas.Di
 		ok, err := a.marked(account, d)
 		return !ok, err
 	})
-}
-
-func validate(ds []cas.Digest) error {
-	for _, d := range ds {
-		if err := d.Validate(); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // MayWrite implements Access.

@@ -2,6 +2,7 @@ package scope
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -10,23 +11,30 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"gavel/cas"
-	"gavel/cas/catalog"
 	"gavel/cas/tree"
 )
 
 // Set has all blobs that an action needs: itself, its command, and all directories and files of
 // its input root. It never changes.
 type Set struct {
-	blobs  map[catalog.Key]struct{}
+	blobs  map[key]struct{}
 	Totals tree.Totals // of the input root, expanded
 }
+
+// key is a valid digest in 40 bytes, with no pointer for the collector to follow.
+type key struct {
+	sum  [sha256.Size]byte
+	size int64
+}
+
+func keyOf(d cas.Digest) key { return key{d.Sum(), d.Size} }
 
 // Has reports whether d is in the set.
 func (s *Set) Has(d cas.Digest) bool {
 	if d.Validate() != nil {
 		return false
 	}
-	_, ok := s.blobs[catalog.KeyOf(d)]
+	_, ok := s.blobs[keyOf(d)]
 	return ok
 }
 
@@ -37,14 +45,14 @@ func (s *Set) Len() int { return len(s.blobs) }
 func (s *Set) Digests() []cas.Digest {
 	out := make([]cas.Digest, 0, len(s.blobs))
 	for b := range s.blobs {
-		out = append(out, b.Digest())
+		out = append(out, cas.OfSum(b.sum, b.size))
 	}
 	return out
 }
 
 func (s *Set) add(ds ...cas.Digest) {
 	for _, d := range ds {
-		s.blobs[catalog.KeyOf(d)] = struct{}{}
+		s.blobs[keyOf(d)] = struct{}{}
 	}
 }
 
@@ -99,7 +107,7 @@ func named(ctx context.Context, view cas.Store, action cas.Digest, l tree.Limits
 		return nil, nil, err
 	}
 	files := inputs.Files()
-	s := &Set{blobs: make(map[catalog.Key]struct{}, len(files)+len(inputs.Directories())+2), Totals: inputs.Totals}
+	s := &Set{blobs: make(map[key]struct{}, len(files)+len(inputs.Directories())+2), Totals: inputs.Totals}
 	s.add(action, command)
 	s.add(inputs.Directories()...)
 	s.add(files...)

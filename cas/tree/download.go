@@ -7,6 +7,8 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -24,6 +26,9 @@ import (
 func Download(ctx context.Context, from cas.Fetcher, es []Entry, dir string, o Options) error {
 	if err := CheckEntries(es, o.Limits); err != nil {
 		return fmt.Errorf("refusing to download: %w", err)
+	}
+	if err := checkNames(runtime.GOOS, es); err != nil {
+		return fmt.Errorf("refusing to download: %w. Download on Linux, or let the build pack its outputs in an archive", err)
 	}
 	if err := os.MkdirAll(dir, 0o777); err != nil {
 		return fmt.Errorf("downloading: %w", err)
@@ -189,5 +194,9 @@ func (w *download) symlink(e Entry) error {
 			return err
 		}
 	}
-	return w.root.Symlink(e.Target, e.Path)
+	err := w.root.Symlink(filepath.FromSlash(e.Target), e.Path)
+	if err != nil && runtime.GOOS == "windows" {
+		return fmt.Errorf("%w. Windows makes symbolic links only in Developer Mode, or for an administrator", err)
+	}
+	return err
 }

@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
 	"sync"
 	"syscall"
@@ -118,6 +119,10 @@ func (s *scan) entry(path string) error {
 		if e.Target, err = s.root.Readlink(path); err != nil {
 			return err
 		}
+		if filepath.VolumeName(e.Target) != "" { // CheckEntries would take C: for a directory's name
+			return fmt.Errorf("link %q: its target %q is absolute; make it relative", path, e.Target)
+		}
+		e.Target = filepath.ToSlash(e.Target)
 	default:
 		return fmt.Errorf("%q is a %s; only files, directories and symlinks can be uploaded: remove it or leave its directory out", path, kind(mode))
 	}

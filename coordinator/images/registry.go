@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -20,6 +19,7 @@ import (
 
 	"gavel/cas"
 	"gavel/cas/disk"
+	"gavel/internal/ociimage"
 	"gavel/internal/retry"
 )
 
@@ -28,9 +28,6 @@ var ErrNotFound = errors.New("the farm has no such image")
 
 // ErrTaken is wrapped if the name belongs to another account. Choose another name.
 var ErrTaken = errors.New("the name is taken")
-
-// ErrName is wrapped if a text cannot be the name of an image.
-var ErrName = errors.New("not a name of an image")
 
 // ErrFull is wrapped if the account or the farm has as many images as it may have. Remove
 // names and run gavel image gc.
@@ -43,8 +40,6 @@ const (
 	maxNames         = 4096
 	maxAccountImages = 512
 	maxAccountNames  = 1024
-	// maxNameBytes is the longest name that, in hex, still fits into a file name.
-	maxNameBytes = 120
 	// maxSourceBytes bounds the text about an image's origin.
 	maxSourceBytes = 1024
 	// admission is how long after Use a build may still enter the farm state: twice the time
@@ -53,11 +48,6 @@ const (
 	// lockPoll is how often a lock that another process holds is tried.
 	lockPoll = 10 * time.Millisecond
 )
-
-// digests matches the beginning of a digest, with which no name may begin.
-var digests = regexp.MustCompile(`^sha[0-9]+:`)
-
-var names = regexp.MustCompile(`^[a-z0-9]+([._/:-][a-z0-9]+)*$`)
 
 // Image is what an image is made of.
 type Image struct {
@@ -152,19 +142,11 @@ func (r *Registry) change(ctx context.Context, f func() error) error {
 	return r.spread(ctx)
 }
 
-// CheckName returns an error if a text cannot be the name of an image.
-func CheckName(n string) error {
-	if len(n) > maxNameBytes || !names.MatchString(n) || digests.MatchString(n) || n == "host" || n == "images" {
-		return fmt.Errorf("%w: %q: want at most %d of a-z, 0-9 and single . _ / : - between them, and not host, images or sha256:…", ErrName, n, maxNameBytes)
-	}
-	return nil
-}
-
 // Put records an image and gives it a name. The name must be free or belong to by, unless
 // admin is set. Put calls stored, while nothing can be collected, to check that the image's
 // blobs are there, and returns its error.
 func (r *Registry) Put(ctx context.Context, n string, img *Image, by [32]byte, admin bool, stored func() error) error {
-	if err := CheckName(n); err != nil {
+	if err := ociimage.CheckName(n); err != nil {
 		return err
 	}
 	if err := r.Refresh(ctx); err != nil {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"gavel/cas"
+	"gavel/internal/ociimage"
 )
 
 var alice, bob = [32]byte{1}, [32]byte{2}
@@ -240,12 +241,12 @@ func TestAccountsHaveTheirShare(t *testing.T) {
 }
 
 func TestNames(t *testing.T) {
-	for _, good := range []string{"a", "debian:12", "team/go-1.26_x", strings.Repeat("a", maxNameBytes)} {
+	for _, good := range []string{"a", "debian:12", "team/go-1.26_x", strings.Repeat("a", ociimage.MaxNameBytes)} {
 		if err := CheckName(good); err != nil {
 			t.Errorf("%q: %v", good, err)
 		}
 	}
-	for _, bad := range []string{"", "A", "a b", "a//b", "/a", "a/", "../a", "a/../b", "host", "images", "sha256:aa", "a\x00", "ä", strings.Repeat("a", maxNameBytes+1)} {
+	for _, bad := range []string{"", "A", "a b", "a//b", "/a", "a/", "../a", "a/../b", "host", "images", "sha256:aa", "a\x00", "ä", strings.Repeat("a", ociimage.MaxNameBytes+1)} {
 		if err := CheckName(bad); !errors.Is(err, ErrName) {
 			t.Errorf("%q: %v", bad, err)
 		}

@@ -12,6 +12,7 @@ import (
 
 	"gavel/api/action"
 	"gavel/cas"
+	"gavel/internal/format"
 	"gavel/internal/retry"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -87,7 +88,7 @@ type Publisher struct {
 
 // LogDir returns the directory of the published log of a coordinator whose own directory is
 // dir.
-func LogDir(dir string) string { return filepath.Join(dir, "tlog") }
+func LogDir(dir string) string { return format.Log(dir) }
 
 // Open opens the outbox and the log, and writes the files beside the log that never
 // change. The caller must pass every applied entry to Take, from the first on.

@@ -32,7 +32,7 @@ var rooms = []room{
 	// and the mapping of REAPI actions serve requesters and workers alike.
 	{"api", append([]string{"internal/assured", "cas", "verify/attest"}, pureLeaves...), append([]string{"github.com/bazelbuild/remote-apis"}, protocol...)},
 	// What a program does with a farm; it knows neither coordinator nor worker.
-	{"api/client", append([]string{"internal/assured", "api", "cas", "verify", "raftfsm", "sandbox"}, leaves...), append([]string{"github.com/opencontainers/go-digest", "golang.org/x/sys"}, protocol...)},
+	{"api/client", append([]string{"internal/ociimage", "internal/assured", "api", "cas", "verify", "raftfsm", "sandbox"}, leaves...), append([]string{"github.com/opencontainers/go-digest", "golang.org/x/sys"}, protocol...)},
 	{"api/client/upload", append([]string{"api", "cas", "verify", "sandbox", "internal/gitconfig"}, leaves...), nil},
 	{"internal/gitconfig", []string{"verify/typed"}, []string{"github.com/go-git/gcfg"}},
 	// REAPI's operations and the details of its errors are Google's messages.
@@ -67,6 +67,8 @@ var rooms = []room{
 	{"internal/poolsize", []string{"api/gavel", "api/words", "raftfsm/build"}, nil},
 	{"internal/retry", nil, nil},
 	{"internal/durable", nil, nil},
+	{"internal/hostos", nil, []string{"golang.org/x/sys"}},
+	{"internal/ociimage", []string{"sandbox"}, []string{"github.com/opencontainers"}},
 	{"internal/tlsfiles", nil, nil},
 	{"internal/xz", nil, []string{"github.com/ulikunitz/xz"}},
 	{"internal/localuser", nil, []string{"golang.org/x/sys", "google.golang.org/grpc"}},
@@ -81,7 +83,7 @@ var rooms = []room{
 	// The engine's client speaks its errors through containerd's module.
 	{"sandbox/docker", []string{"sandbox"}, append([]string{"github.com/docker", "github.com/containerd/errdefs"}, isolation...)},
 	// Layers and archives come packed by gzip, zstd or xz.
-	{"sandbox/image", []string{"sandbox", "internal/xz"}, append([]string{"github.com/google/go-containerregistry", "github.com/klauspost/compress"}, isolation...)},
+	{"sandbox/image", []string{"sandbox", "internal/xz", "internal/ociimage"}, append([]string{"github.com/google/go-containerregistry", "github.com/klauspost/compress"}, isolation...)},
 	{"cas", nil, append([]string{
 		"github.com/bazelbuild/remote-apis", "google.golang.org/genproto", "github.com/opencontainers/go-digest",
 		"github.com/klauspost/compress", "github.com/zeebo/blake3", "golang.org/x/sys",
@@ -147,7 +149,7 @@ var rooms = []room{
 }
 
 // common rooms are open to all but the state machine, which has no clock and no disk.
-var common = []string{"internal/retry", "internal/durable"}
+var common = []string{"internal/retry", "internal/durable", "internal/hostos"}
 
 // kits are the test kits, and the old places of those that moved.
 var kits = []string{"internal/testkit", "lab/kit", "sandbox/sandboxtest", "sandbox/container/containertest", "sandbox/probe", "verify/audit/audittest", "verify/publictool"}

@@ -13,6 +13,7 @@ import (
 	"github.com/opencontainers/go-digest"
 	imagespec "github.com/opencontainers/image-spec/specs-go/v1"
 
+	"gavel/internal/ociimage"
 	"gavel/sandbox"
 )
 
@@ -32,15 +33,8 @@ type blobs interface {
 // layout is an OCI layout in a directory or an archive.
 type layout struct{ files members }
 
-func blobName(d digest.Digest) (string, error) {
-	if err := d.Validate(); err != nil || d.Algorithm() != digest.SHA256 {
-		return "", refuse("it refers to a part as %q, which is not a SHA-256 digest", d)
-	}
-	return "blobs/sha256/" + d.Encoded(), nil
-}
-
 func (l *layout) manifest(_ context.Context, d imagespec.Descriptor) ([]byte, error) {
-	name, err := blobName(d.Digest)
+	name, err := ociimage.BlobName(d.Digest)
 	if err != nil {
 		return nil, err
 	}
@@ -48,7 +42,7 @@ func (l *layout) manifest(_ context.Context, d imagespec.Descriptor) ([]byte, er
 }
 
 func (l *layout) blob(_ context.Context, d imagespec.Descriptor) (io.ReadCloser, error) {
-	name, err := blobName(d.Digest)
+	name, err := ociimage.BlobName(d.Digest)
 	if err != nil {
 		return nil, err
 	}
@@ -121,7 +115,7 @@ func fetchManifest(ctx context.Context, from blobs, d imagespec.Descriptor) ([]b
 }
 
 func matches(b []byte, d imagespec.Descriptor) error {
-	if _, err := blobName(d.Digest); err != nil {
+	if _, err := ociimage.BlobName(d.Digest); err != nil {
 		return err
 	}
 	if got := digest.FromBytes(b); got != d.Digest {
@@ -188,7 +182,7 @@ func (r *reader) blobLayer(ctx context.Context, from blobs, d imagespec.Descript
 	if !isLayer[d.MediaType] {
 		return sandbox.Layer{}, refuse("its layer %s has the type %q, which is not a file system", d.Digest, d.MediaType)
 	}
-	if _, err := blobName(d.Digest); err != nil {
+	if _, err := ociimage.BlobName(d.Digest); err != nil {
 		return sandbox.Layer{}, err
 	}
 	if d.Size < 0 || d.Size > r.left {

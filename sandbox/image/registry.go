@@ -15,6 +15,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
 	"github.com/opencontainers/go-digest"
 	imagespec "github.com/opencontainers/image-spec/specs-go/v1"
+
+	"gavel/internal/ociimage"
 )
 
 // isReference returns whether source, without docker:// before it, is the name of an image
@@ -45,7 +47,7 @@ func (r *registry) manifest(ctx context.Context, d imagespec.Descriptor) ([]byte
 }
 
 func (r *registry) blob(ctx context.Context, d imagespec.Descriptor) (io.ReadCloser, error) {
-	if _, err := blobName(d.Digest); err != nil {
+	if _, err := ociimage.BlobName(d.Digest); err != nil {
 		return nil, err
 	}
 	l, err := r.puller.Layer(ctx, r.repository.Digest(d.Digest.String()))

@@ -9,6 +9,7 @@ import (
 	"runtime"
 	"strings"
 
+	"gavel/internal/ociimage"
 	"gavel/sandbox"
 	"gavel/sandbox/rootfs"
 )
@@ -179,13 +180,4 @@ func openerOfDirectory(dir string) (func(context.Context, *reader) error, error)
 	return nil, unknown(dir, "the directory is neither an OCI layout nor a root file system; write dir: in front of it to use it anyway")
 }
 
-func refuse(format string, args ...any) error { return refusal(fmt.Sprintf(format, args...)) }
-
-// refusal is an error about the input. errors.Is treats it as sandbox.ErrRefused. Its text
-// does not mention a sandbox, because the image was not given to one.
-type refusal string
-
-func (r refusal) Error() string { return string(r) }
-
-// Is implements errors.Is.
-func (refusal) Is(target error) bool { return target == sandbox.ErrRefused }
+func refuse(format string, args ...any) error { return ociimage.Refuse(format, args...) }

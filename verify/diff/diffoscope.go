@@ -11,8 +11,9 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
-	"syscall"
 	"time"
+
+	"gavel/internal/hostos"
 )
 
 // ErrNoDiffoscope says that diffoscope was requested, but is not installed.
@@ -122,8 +123,7 @@ func runDiffoscope(ctx context.Context, program, dir string, most time.Duration)
 	// diffoscope starts other tools. They are ended with it, and their files are deleted with the
 	// directory.
 	c.Env = append(os.Environ(), "TMPDIR="+dir)
-	c.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	c.Cancel = func() error { return syscall.Kill(-c.Process.Pid, syscall.SIGKILL) }
+	hostos.CancelChildren(c)
 	c.WaitDelay = 5 * time.Second
 	var out, complaints bounded
 	c.Stdout, c.Stderr = &out, &complaints

@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"runtime"
 	"strconv"
 	"sync"
 
 	"golang.org/x/term"
 
+	"gavel/internal/hostos"
 	"gavel/verify/internal/openflag"
 	"gavel/verify/typed"
 )
@@ -96,7 +98,7 @@ func readPassphraseFile(path string) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading the passphrase: %w", err)
 	}
-	if mode := info.Mode().Perm(); info.Mode().IsRegular() && mode&0o007 != 0 {
+	if mode := info.Mode().Perm(); info.Mode().IsRegular() && hostos.OpenToAll(mode) {
 		return nil, fmt.Errorf("the passphrase's file %s has mode %04o, open to everyone; chmod 600 it", path, mode)
 	}
 	return firstLine(f)
@@ -146,7 +148,11 @@ func (d *descriptorReader) read(fd int) ([]byte, error) {
 // askPassphrase asks on the process's controlling terminal, even if standard input is something
 // else.
 func askPassphrase(path string, newKey bool) ([]byte, error) {
-	tty, err := os.OpenFile("/dev/tty", os.O_RDWR|openflag.NoTerminal, 0)
+	name := "/dev/tty"
+	if runtime.GOOS == "windows" {
+		name = "CONIN$"
+	}
+	tty, err := os.OpenFile(name, os.O_RDWR|openflag.NoTerminal, 0)
 	if err != nil {
 		return nil, fmt.Errorf("there is no terminal to ask on; set %s, or %s to a file with it, or %s to an open descriptor", PasswordVariable, PasswordFileVariable, PasswordFDVariable)
 	}
@@ -155,12 +161,16 @@ func askPassphrase(path string, newKey bool) ([]byte, error) {
 }
 
 func askOn(tty *os.File, path string, newKey bool) ([]byte, error) {
+	prompts := tty
+	if runtime.GOOS == "windows" { // a console's input cannot be written to
+		prompts = os.Stderr
+	}
 	ask := func(what string) ([]byte, error) {
-		if _, err := fmt.Fprintf(tty, "%s %s: ", what, path); err != nil {
+		if _, err := fmt.Fprintf(prompts, "%s %s: ", what, path); err != nil {
 			return nil, err
 		}
 		pass, err := term.ReadPassword(int(tty.Fd()))
-		_, _ = fmt.Fprintln(tty)
+		_, _ = fmt.Fprintln(prompts)
 		if len(pass) > maxPassphraseBytes {
 			err = fmt.Errorf("the passphrase has more than %d bytes", maxPassphraseBytes)
 		}

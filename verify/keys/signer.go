@@ -21,6 +21,8 @@ import (
 	"github.com/sigstore/sigstore/pkg/signature"
 	"github.com/sigstore/sigstore/pkg/signature/kms"
 
+	"gavel/internal/durable"
+	"gavel/internal/hostos"
 	"gavel/verify/typed"
 )
 
@@ -117,11 +119,7 @@ func writeNew(path string, content []byte, mode fs.FileMode) (err error) {
 		// A partly written key would block the next attempt.
 		return fmt.Errorf("writing key file: %w", errors.Join(err, os.Remove(path)))
 	}
-	dir, err := os.Open(filepath.Dir(path))
-	if err != nil {
-		return fmt.Errorf("opening directory of key file: %w", err)
-	}
-	if err := errors.Join(dir.Sync(), dir.Close()); err != nil {
+	if err := durable.SyncDir(filepath.Dir(path)); err != nil {
 		return fmt.Errorf("writing directory of key file: %w", err)
 	}
 	return nil
@@ -165,7 +163,7 @@ func readPrivate(path string) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading key file: %w", err)
 	}
-	if mode := info.Mode().Perm(); mode&0o007 != 0 {
+	if mode := info.Mode().Perm(); hostos.OpenToAll(mode) {
 		defer clear(content)
 		// If the file has no private key, the error is about that, not about its mode.
 		if block, err := typed.PEM(content); err != nil {

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+
+	"gavel/internal/durable"
 )
 
 // filesystem has the disk operations of Log and Witness, so that tests can make each one fail.
@@ -58,13 +60,7 @@ func (osFiles) MakeDir(path string) error {
 }
 
 func (osFiles) SyncDirs(dirs []string) error {
-	return atOnce(len(dirs), func(i int) error {
-		d, err := os.Open(dirs[i])
-		if err != nil {
-			return err
-		}
-		return errors.Join(d.Sync(), d.Close())
-	})
+	return atOnce(len(dirs), func(i int) error { return durable.SyncDir(dirs[i]) })
 }
 
 // atOnce runs n tasks, syncsAtOnce at a time, and joins their errors.

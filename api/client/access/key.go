@@ -13,6 +13,7 @@ import (
 	"gavel/api"
 	"gavel/api/client/farmdir"
 	"gavel/api/seal"
+	"gavel/internal/hostos"
 	"gavel/verify/keys"
 	"gavel/verify/typed"
 )
@@ -109,7 +110,7 @@ func lineIn(path string) (*Key, error) {
 	if err != nil || !isLine(text) {
 		return nil, nil
 	}
-	if mode := info.Mode().Perm(); mode&0o007 != 0 {
+	if mode := info.Mode().Perm(); hostos.OpenToAll(mode) {
 		return nil, fmt.Errorf("key file %s has mode %04o, open to everyone; chmod 600 it, and replace the key if others use this machine", path, mode)
 	}
 	key, err := parseLine(text)

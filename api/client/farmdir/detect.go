@@ -12,6 +12,7 @@ import (
 
 	"gavel/api/refusal"
 	"gavel/cas/tree/secret"
+	"gavel/internal/hostos"
 	"gavel/verify/diff"
 )
 
@@ -71,7 +72,7 @@ func SecretAt(path string) secret.Kind {
 // Head reads the beginning of a regular file. It returns nil if the file cannot be read; the
 // upload will then report the error.
 func Head(path string) []byte {
-	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK|syscall.O_NOFOLLOW, 0)
+	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK|hostos.NoFollow, 0)
 	if err != nil {
 		return nil
 	}

@@ -2,6 +2,7 @@ package upload
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -156,7 +157,8 @@ func readSmall(file string) []byte {
 // expand returns the absolute path of a file that a configuration names.
 func expand(name, from string) string {
 	if rest, ok := strings.CutPrefix(name, "~/"); ok {
-		return os.Getenv("HOME") + "/" + rest
+		home, _ := os.UserHomeDir() // git on Windows takes it if HOME is not set
+		return cmp.Or(os.Getenv("HOME"), home) + "/" + rest
 	}
 	if filepath.IsAbs(name) {
 		return name
@@ -173,7 +175,7 @@ func (g *gitFiles) locate(name, from string) (p string, inside bool) {
 	if err == nil {
 		p, err = filepath.Rel(g.top, real)
 	}
-	return p, err == nil && filepath.IsLocal(p)
+	return filepath.ToSlash(p), err == nil && filepath.IsLocal(p)
 }
 
 // verdict says what is uploaded of a file.
@@ -247,7 +249,7 @@ func (g *gitFiles) pointer(e tree.Entry) (content []byte, v verdict) {
 	target, ok := strings.CutPrefix(strings.TrimSpace(string(readSmall(filepath.Join(g.top, e.Path)))), "gitdir: ")
 	if p, inside := g.locate(target, ""); ok && inside && filepath.IsAbs(target) && !g.exact {
 		if relative, err := filepath.Rel(path.Dir(e.Path), p); err == nil {
-			return []byte("gitdir: " + relative + "\n"), replaced
+			return []byte("gitdir: " + filepath.ToSlash(relative) + "\n"), replaced
 		}
 	}
 	return nil, asItIs

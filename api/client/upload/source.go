@@ -78,7 +78,7 @@ func (o *Inputs) committed(ctx context.Context, commit string, want cas.Digest, 
 func (s *selection) scan(ctx context.Context, progress func(tree.Progress)) ([]tree.Entry, cas.Digest, error) {
 	options := s.options()
 	options.Progress = progress
-	entries, err := tree.Scan(ctx, s.dir, options)
+	entries, err := scanDir(ctx, s.dir, options)
 	if err != nil {
 		return nil, cas.Digest{}, err
 	}

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 
@@ -24,7 +25,7 @@ var systemDirs = []string{"usr", "bin", "sbin", "lib", "lib32", "lib64", "libx32
 func (s *selection) checkSymlink(p string) (out bool) {
 	local := filepath.Join(s.dir, filepath.FromSlash(p))
 	target, err := os.Readlink(local)
-	if err != nil || tree.CheckLink(p, target) == nil {
+	if err != nil || !filepath.IsAbs(target) && tree.CheckLink(p, filepath.ToSlash(target)) == nil {
 		return false // the scan says what is wrong
 	}
 	if inside, ok := s.within(p, target); ok {
@@ -87,8 +88,11 @@ func (s *selection) replace(p string, in tree.Instead) {
 }
 
 // ofSystem reports whether real, a path without links, is a file of the system that every user
-// may read.
+// may read. Only the files of Linux are of use to a build.
 func ofSystem(real string) bool {
+	if runtime.GOOS != "linux" {
+		return false
+	}
 	for dir := path.Dir(real); dir != "/"; dir = path.Dir(dir) {
 		if info, err := os.Stat(dir); err != nil || info.Mode().Perm()&0o001 == 0 {
 			return false

@@ -53,7 +53,7 @@ func (o *Inputs) Upload(ctx context.Context, store cas.Uploader, strangers bool)
 			options = s.options()
 		}
 		options.Progress = progress.Show
-		entries, err = tree.Scan(ctx, o.Dir, options)
+		entries, err = scanDir(ctx, o.Dir, options)
 		if err == nil && !o.Whole {
 			entries, added = o.addOutputDirs(entries)
 		}
@@ -113,7 +113,7 @@ func (o *Inputs) outputsHere() map[string]bool {
 			continue // nothing is there yet
 		}
 		if below, err := filepath.Rel(top, behind); err == nil && filepath.IsLocal(below) {
-			all[path.Join(below, path.Base(p))] = true
+			all[path.Join(filepath.ToSlash(below), path.Base(p))] = true
 		}
 	}
 	return all

@@ -3,7 +3,6 @@ package builds
 import (
 	"context"
 	"encoding/json"
-
 	"fmt"
 	"net"
 	"os"
@@ -21,6 +20,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
+	"gavel/internal/hostos"
 	"gavel/sandbox"
 )
 
@@ -196,7 +196,7 @@ func lacks(l project.Lacks) string {
 
 // ask returns what the farm offers. Without a farm, it is what a farm on this machine would offer.
 func (f *InitFlags) ask(ctx context.Context) (offer, error) {
-	alone := offer{here: true}
+	alone := offer{here: runtime.GOOS == "linux"}
 	if _, err := access.Locate(f.farm); err != nil {
 		return alone, nil
 	}
@@ -213,12 +213,12 @@ func (f *InitFlags) ask(ctx context.Context) (offer, error) {
 	if err != nil {
 		return alone, refusal.Plain(err)
 	}
-	o := offer{here: near(farm.File.Endpoints)}
+	o := offer{here: alone.here && near(farm.File.Endpoints)}
 	if len(info.Pools) > 0 && !slices.Contains(info.Pools[0].Platforms, sandbox.HostRoot) {
 		o.here = false
 	}
 	for _, i := range list.Images {
-		if i.Platform == "linux/"+runtime.GOARCH {
+		if i.Platform == "linux/"+hostos.WorkerArch() {
 			o.images = append(o.images, project.Image{Names: i.Names, Source: i.Source})
 		}
 	}

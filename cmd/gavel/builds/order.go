@@ -8,7 +8,7 @@ import (
 	"gavel/api/client"
 	"gavel/api/client/deps"
 	"gavel/cmd/gavel/cli"
-	"gavel/coordinator/images"
+	"gavel/internal/ociimage"
 	"gavel/raftfsm/build"
 	"gavel/sandbox"
 	"gavel/verify/attest"
@@ -104,7 +104,7 @@ func (f *SubmitFlags) Order(dir string, command []string) (*client.Order, error)
 
 // parseRoot accepts host, a digest, or a name that an image can have.
 func parseRoot(text string) (string, error) {
-	if !sandbox.ValidRoot(text) && images.CheckName(text) != nil {
+	if !sandbox.ValidRoot(text) && ociimage.CheckName(text) != nil {
 		return "", cli.Usage("--image %q is no image: give host, a name from gavel image list, or a digest, which is sha256: and 64 lower-case hex digits", text)
 	}
 	return text, nil

@@ -6,7 +6,6 @@ import (
 	"strconv"
 
 	"gavel/raftfsm/escrow"
-	"gavel/worker"
 )
 
 // Credits is a flag with an amount of decimal credits, not negative.
@@ -41,11 +40,6 @@ func (c *Credits) Asked() *escrow.Credits {
 	}
 	v := c.Value
 	return &v
-}
-
-func (c *Credits) Amount() *worker.Amount {
-	a := worker.Amount(c.Value)
-	return &a
 }
 
 // ParseCredits reads an amount. If it is too large, the error says what the highest amount is.

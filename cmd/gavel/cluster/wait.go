@@ -13,7 +13,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/founding"
+	"gavel/internal/format"
 	"gavel/internal/retry"
 	"gavel/raftfsm"
 )
@@ -121,7 +121,7 @@ func Connect(ctx context.Context, farm, key string) (*client.Farm, error) {
 	}
 	if at.Dir != "" && key == "" && os.Getenv(access.KeyVariable) == "" {
 		if file, err := at.Dir.Read(); err == nil && file.Requester.Key == "" {
-			key = at.Dir.Key(founding.MachineNode)
+			key = at.Dir.Key(format.MachineNode)
 		}
 	}
 	return client.ConnectAt(ctx, at, key)

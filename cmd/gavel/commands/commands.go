@@ -21,31 +21,23 @@ import (
 	"gavel/cmd/gavel/builds"
 	"gavel/cmd/gavel/ci"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/local"
 	"gavel/cmd/gavel/market"
 	"gavel/cmd/gavel/operate"
 	"gavel/cmd/gavel/proof"
-	"gavel/cmd/gavel/study"
-	"gavel/sandbox/container/pid1"
-	"gavel/sandbox/native"
+	"gavel/internal/hostos"
 )
 
 // Main is the program: it runs the command of this process's arguments and ends the
 // process with its exit status.
 func Main() {
 	MaybeInit()
+	hostos.EnableEscapes(os.Stdout)
+	hostos.EnableEscapes(os.Stderr)
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop) // a second signal ends the process at once
 	code := Run(ctx, os.Args[1:], os.Stdout, os.Stderr)
 	stop()
 	os.Exit(code)
-}
-
-// MaybeInit runs the inner process of a sandbox, and does not return, if this process was
-// started as one.
-func MaybeInit() {
-	pid1.MaybeRun()    // in a container that has no smaller init program, gavel is PID 1
-	native.MaybeInit() // a worker starts its sandboxes by starting this program again
 }
 
 // Run is main without the process around it; it returns the exit status.
@@ -125,12 +117,16 @@ type group struct {
 	commands []*cobra.Command
 }
 
+// bySystem are the commands that are complete only on Linux.
+type bySystem struct{ up, demo, coordinator, rebuild, lab, proxy *cobra.Command }
+
 // groups are all commands but version, as gavel --help lists them. Each group is a package.
 func groups() []group {
+	linux := linuxCommands()
 	return []group{
-		{"Builds:", []*cobra.Command{builds.SubmitCommand(), builds.InitCommand(), builds.WaitCommand(), builds.StatusCommand(), operate.BuildsCommand(), builds.LogsCommand(), builds.DownloadCommand(), builds.CancelCommand(), builds.DiffCommand(), bazel.FlakyCommand(), bazel.ConfirmCommand(), bazel.ProxyCommand()}},
-		{"Proofs:", []*cobra.Command{proof.VerifyCommand(), proof.AuditCommand(), proof.RebuildCommand(), proof.ChallengeCommand(), proof.WitnessCommand()}},
-		{"Market:", []*cobra.Command{market.AccountCommand(), market.PoolCommand(), market.LeaseCommand(), market.TicketCommand(), study.LabCommand()}},
-		{"A farm:", []*cobra.Command{access.LoginCommand(), access.LogoutCommand(), ci.Command(), local.UpCommand(), local.DemoCommand(), operate.ImageCommand(), operate.ClusterCommand(), operate.KeysCommand(), operate.CoordinatorCommand(), operate.WorkerCommand()}},
+		{"Builds:", []*cobra.Command{builds.SubmitCommand(), builds.InitCommand(), builds.WaitCommand(), builds.StatusCommand(), operate.BuildsCommand(), builds.LogsCommand(), builds.DownloadCommand(), builds.CancelCommand(), builds.DiffCommand(), bazel.FlakyCommand(), bazel.ConfirmCommand(), linux.proxy}},
+		{"Proofs:", []*cobra.Command{proof.VerifyCommand(), proof.AuditCommand(), linux.rebuild, proof.ChallengeCommand(), proof.WitnessCommand()}},
+		{"Market:", []*cobra.Command{market.AccountCommand(), market.PoolCommand(), market.LeaseCommand(), market.TicketCommand(), linux.lab}},
+		{"A farm:", []*cobra.Command{access.LoginCommand(), access.LogoutCommand(), ci.Command(), linux.up, linux.demo, operate.ImageCommand(), operate.ClusterCommand(), operate.KeysCommand(), linux.coordinator, operate.WorkerCommand()}},
 	}
 }

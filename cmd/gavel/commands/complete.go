@@ -8,12 +8,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"gavel/cmd/gavel/builds"
-	"gavel/daemon"
-	"gavel/lab"
 	"gavel/raftfsm/auction"
 	"gavel/raftfsm/build"
 	"gavel/verify/keys"
-	"gavel/worker"
 )
 
 // complete adds completion for shells: names that the farm knows, the values of flags that
@@ -41,30 +38,25 @@ func completeBelow(c *cobra.Command) {
 	}
 }
 
-// choices are the values of flags that accept one of a few values, or several with commas
-// between them. If a command's flag differs from the flags of the same name, the key begins
-// with the command.
-var choices = map[string]struct {
+// choice has the values of a flag that accepts one of a few values, or several with commas between them.
+type choice struct {
 	values  []string
 	several bool
-}{
-	"sandbox":                {worker.Sandboxes, false},
-	"up sandbox":             {worker.Sandboxes, true},
-	"demo sandbox":           {[]string{worker.SandboxNative, worker.SandboxDocker}, false},
-	"vary":                   {append([]string{builds.VaryDefault}, strings.Split(build.VaryAll.String(), ", ")...), true},
-	"treasury":               {named(build.TreasuryKeep, build.TreasurySmooth), false},
-	"lane":                   {named(build.LaneSpot, build.LaneLottery), false},
-	"pricing":                {auction.PricingNames(), false},
-	"rule":                   {named(auction.TicketAllPay, auction.TicketWinnerPays), false},
-	"domain":                 {[]string{"operator", "machine"}, false},
-	"runtime":                {[]string{"crun", "runc", "runsc"}, false},
-	"on-unverified":          {[]string{"fail", "warn"}, false},
-	"algorithm":              {[]string{string(keys.Ed25519), string(keys.ECDSAP256)}, false},
-	"lab compare mechanism":  {solvable(), true},
-	"lab simulate mechanism": {lab.SimulatedMechanisms(), false},
-	"retain":                 {[]string{"forever", "30d"}, false},
-	"log-format":             {daemon.LogFormats, false},
-	"log-level":              {daemon.LogLevels, false},
+}
+
+// choices are by flag. If a command's flag differs from the flags of the same name, the key begins
+// with the command.
+var choices = map[string]choice{
+	"vary":          {append([]string{builds.VaryDefault}, strings.Split(build.VaryAll.String(), ", ")...), true},
+	"treasury":      {named(build.TreasuryKeep, build.TreasurySmooth), false},
+	"lane":          {named(build.LaneSpot, build.LaneLottery), false},
+	"pricing":       {auction.PricingNames(), false},
+	"rule":          {named(auction.TicketAllPay, auction.TicketWinnerPays), false},
+	"domain":        {[]string{"operator", "machine"}, false},
+	"runtime":       {[]string{"crun", "runc", "runsc"}, false},
+	"on-unverified": {[]string{"fail", "warn"}, false},
+	"algorithm":     {[]string{string(keys.Ed25519), string(keys.ECDSAP256)}, false},
+	"retain":        {[]string{"forever", "30d"}, false},
 }
 
 // named are the names of the numbers from first to last.
@@ -74,16 +66,6 @@ func named[T interface {
 }](first, last T) (names []string) {
 	for v := first; v <= last; v++ {
 		names = append(names, v.String())
-	}
-	return names
-}
-
-// solvable are the mechanisms that have an equilibrium to compute.
-func solvable() (names []string) {
-	for _, m := range lab.Mechanisms() {
-		if m.Solvable {
-			names = append(names, m.Name)
-		}
 	}
 	return names
 }

@@ -33,7 +33,7 @@ type Machine struct {
 }
 
 // MachineNode names the key, the directory and the configuration of a Machine's coordinator.
-const MachineNode = "coordinator"
+const MachineNode = format.MachineNode
 
 // machineLeaseMillis is how long a worker of such a farm may be silent. The build of a lost machine must
 // run elsewhere within 5 s, which leaves half a second for the next tick, the award and a sandbox.

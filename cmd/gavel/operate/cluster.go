@@ -68,7 +68,8 @@ make a new group key, or switches the farm to newer market rules.
 			return cli.Usage("say what to do: gavel cluster status, init, invite, join, remove, handover or rules")
 		}),
 	}
-	c.AddCommand(cluster.InitCommand(), joining.InviteCommand(), cluster.JoinCommand(), cluster.RemoveCommand(), clusterStatusCommand(), clusterHandoverCommand(), clusterRulesCommand())
+	c.AddCommand(machineCommands()...)
+	c.AddCommand(joining.InviteCommand(), cluster.RemoveCommand(), clusterStatusCommand(), clusterHandoverCommand(), clusterRulesCommand())
 	return c
 }
 

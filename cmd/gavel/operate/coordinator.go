@@ -1,3 +1,5 @@
+//go:build linux
+
 package operate
 
 import (
@@ -8,9 +10,15 @@ import (
 	"gavel/cas/remote"
 	"gavel/cas/remote/s3"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/cluster"
 	"gavel/coordinator"
 	"gavel/daemon"
 )
+
+// machineCommands are the commands below gavel cluster that make this machine a coordinator.
+func machineCommands() []*cobra.Command {
+	return []*cobra.Command{cluster.InitCommand(), cluster.JoinCommand()}
+}
 
 func CoordinatorCommand() *cobra.Command {
 	var config, store string

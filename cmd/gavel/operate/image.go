@@ -3,10 +3,7 @@ package operate
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
@@ -16,15 +13,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
-	"gavel/api/client/upload"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
-	"gavel/coordinator/images"
-	"gavel/sandbox"
-	"gavel/sandbox/image"
-	"gavel/sandbox/rootfs"
 )
 
 func ImageCommand() *cobra.Command {
@@ -86,111 +78,6 @@ func newImageReport(i *gavelv1.Image) ImageReport {
 		r.Layers = append(r.Layers, layerReport{client.SHA256(l.Digest).String(), l.Bytes})
 	}
 	return r
-}
-
-func imageAddCommand() *cobra.Command {
-	var dir, key string
-	var asJSON bool
-	c := &cobra.Command{
-		Use:   "add NAME SOURCE",
-		Short: "add an image to the farm and name it",
-		Long: `Reads an image from SOURCE, uploads the parts that the farm does not have, and
-gives it the name NAME.
-
-  gavel image add debian:12 debootstrap:bookworm?include=gcc,make
-
-SOURCE is one of:
-  FILE                a file of docker save or of an OCI tool; it may be
-                      compressed with gzip, bzip2, xz or zstd
-  DIR                 an OCI layout (it has a file oci-layout), or else a root
-                      directory
-  debootstrap:SUITE   a Debian root that is made now, such as
-                      debootstrap:bookworm?include=gcc,make (also
-                      variant=minbase or buildd, and mirror=URL); needs root
-  docker://REF        from a registry: docker://docker.io/library/debian:12. You
-                      can leave docker:// out if REF begins with a host
-  docker-archive:FILE, oci:PATH, dir:DIR
-                      the same, if gavel does not recognise what PATH is
-
-Everybody who may submit builds can read the farm's images, so put no secrets
-into them. A root directory that has a farm's directory or gavel's private keys
-in it is refused.
-
-If you used NAME before, it now means the new image. Builds that name an image
-by its digest are not affected.
-
-What a build finds in the image:
-  - The image's variables (ENV), above all PATH. --env overrides them.
-  - HOME is /tmp, because nothing else of an image can be written to.
-  - If COMMAND is a relative path that is not in the build's directory, it is
-    looked for in the image's working directory.
-  - Entry point, user and volumes of the image have no effect.
-
-The digest is the image's own, as docker image inspect prints it. The digest of
-a directory depends only on its files: the same files have the same digest on
-every machine. --json prints {"name","digest","size"}.`,
-		Args: cli.Wants("NAME", "SOURCE"),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
-			return addImage(ctx, cli.NewTerminal(c), dir, key, args[0], args[1], asJSON)
-		}),
-	}
-	cli.FarmFlag(c, &dir)
-	cli.KeyFlag(c, &key)
-	c.Flags().BoolVar(&asJSON, "json", false, "print the result as JSON; progress goes to standard error")
-	return c
-}
-
-func addImage(ctx context.Context, term *cli.Terminal, dir, key, name, source string, asJSON bool) error {
-	if err := images.CheckName(name); err != nil {
-		return cli.Usage("%v", err)
-	}
-	if err := upload.RefusePrivate(source); err != nil {
-		return err
-	}
-	farm, err := client.ConnectKey(ctx, dir, key)
-	if err != nil {
-		return err
-	}
-	defer farm.Close()
-	stop := term.During(ctx, "reading and packing the image")
-	src, err := image.Open(ctx, source, image.Options{Progress: func(line string) { term.Say("%s", line) }})
-	stop()
-	if err != nil {
-		return cli.Refused(fmt.Errorf("reading the image: %w. Nothing was added", err))
-	}
-	defer src.Close()
-	term.Say("unpacking the image once, to check that workers can")
-	stop = term.During(ctx, "unpacking the image")
-	err = tryUnpacking(ctx, src.Image)
-	stop()
-	if err != nil {
-		return cli.Refused(fmt.Errorf("the image cannot be unpacked: %w. Nothing was added", err))
-	}
-	surroundings, err := image.SurroundingsOf(src.Image.Config)
-	if err != nil {
-		return cli.Refused(fmt.Errorf("reading the image: %w. Nothing was added", err))
-	}
-	term.Watch(farm)
-	added, err := farm.PutImage(ctx, name, source, src.Image)
-	if err != nil {
-		return err
-	}
-	describeSurroundings(term, surroundings)
-	if asJSON {
-		return json.NewEncoder(term.Out).Encode(map[string]any{"name": name, "digest": added.Digest, "size": added.Bytes})
-	}
-	term.Print("%s  %s  %s", name, added.Digest, words.Size(int64(added.Bytes)))
-	return nil
-}
-
-// tryUnpacking unpacks an image once. If this fails, no worker could use the image, so it is
-// not added.
-func tryUnpacking(ctx context.Context, img sandbox.Image) error {
-	dir, err := os.MkdirTemp("", "gavel-image-")
-	if err != nil {
-		return err
-	}
-	return errors.Join(rootfs.Unpack(ctx, img, filepath.Join(dir, "root"), rootfs.Options{}), rootfs.Remove(dir))
 }
 
 func imageListCommand() *cobra.Command {
@@ -389,22 +276,4 @@ func writeCollected(term *cli.Terminal, r *gavelv1.CollectImagesResponse, dry, a
 	}
 	term.Print("%s %s, %s of the store", verb, words.Count(int64(len(r.Images)), "image"), words.Size(int64(r.Bytes)))
 	return nil
-}
-
-// describeSurroundings says which variables and which directory builds in the image will have.
-func describeSurroundings(term *cli.Terminal, s image.Surroundings) {
-	var names []string
-	for _, kv := range s.Env {
-		name, _, _ := strings.Cut(kv, "=")
-		names = append(names, name)
-	}
-	if len(names) > 0 {
-		term.Say("builds in this image get its variables %s, unless --env sets them", strings.Join(names, ", "))
-	}
-	if s.WorkDir != "" {
-		term.Say("builds start in the copy of their own directory, not in the image's working directory %s", s.WorkDir)
-	}
-	for _, line := range s.Left {
-		term.Say("%s", line)
-	}
 }

@@ -1,13 +1,20 @@
+//go:build linux
+
 package operate
 
 import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"io/fs"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
 
+	"gavel/api"
+	"gavel/api/client/access"
+	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/joining"
 	"gavel/daemon"
@@ -112,8 +119,26 @@ it away. At 16 MiB the worker renames the file to NAME.1 by itself.`,
 	c.Flags().StringVar(&config, "config", "", "the worker's configuration `FILE`")
 	given.add(c)
 	tetherFlag(c, &tethered)
-	c.AddCommand(joining.WorkerCommand(), workerListCommand(), workerDrainCommand(), workerRemoveCommand(), workerKindCommand(), workerReinstateCommand())
+	c.AddCommand(append(workerCommands(), joining.WorkerCommand())...)
 	return c
+}
+
+// locateJoined is locateWorker for the directory of gavel worker join. For another it returns noFarm.
+func locateJoined(at *access.Place, key string, noFarm error) (*access.Place, string, error) {
+	c, err := worker.ReadConfig(at.Dir.Node(joining.ConfigName))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, "", noFarm
+	}
+	if err != nil {
+		return nil, "", cli.Refused(err)
+	}
+	id, err := access.ParseCluster(c.Cluster)
+	if err != nil {
+		return nil, "", cli.Refused(fmt.Errorf(`"cluster" in %s: %w`, at.Dir.Node(joining.ConfigName), err))
+	}
+	o := api.Options{Endpoints: c.Endpoints, Cluster: id}
+	farmdir.Dir(c.Dir).Follow(&o, nil) // the coordinators of the configuration may all have been replaced
+	return &access.Place{Addresses: o.Addresses(), Cluster: id}, cmp.Or(key, c.KeyFile), nil
 }
 
 // workerFlags are the flags for the keys of the configuration.

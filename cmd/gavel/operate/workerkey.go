@@ -1,22 +1,14 @@
 package operate
 
 import (
-	"cmp"
 	"context"
-	"errors"
-	"fmt"
-	"io/fs"
 	"os"
 
 	"github.com/spf13/cobra"
 
-	"gavel/api"
 	"gavel/api/client"
 	"gavel/api/client/access"
-	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/joining"
-	"gavel/worker"
 )
 
 func workerKeyFlag(c *cobra.Command, key *string) {
@@ -52,20 +44,7 @@ func locateWorker(farm, key, name string) (*access.Place, string, error) {
 		return at, key, err
 	}
 	if _, noFarm := at.Dir.Read(); noFarm != nil {
-		c, err := worker.ReadConfig(at.Dir.Node(joining.ConfigName))
-		if errors.Is(err, fs.ErrNotExist) {
-			return nil, "", noFarm
-		}
-		if err != nil {
-			return nil, "", cli.Refused(err)
-		}
-		id, err := access.ParseCluster(c.Cluster)
-		if err != nil {
-			return nil, "", cli.Refused(fmt.Errorf(`"cluster" in %s: %w`, at.Dir.Node(joining.ConfigName), err))
-		}
-		o := api.Options{Endpoints: c.Endpoints, Cluster: id}
-		farmdir.Dir(c.Dir).Follow(&o, nil) // the coordinators of the configuration may all have been replaced
-		return &access.Place{Addresses: o.Addresses(), Cluster: id}, cmp.Or(key, c.KeyFile), nil
+		return locateJoined(at, key, noFarm)
 	}
 	if key != "" {
 		return at, key, nil

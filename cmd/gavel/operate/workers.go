@@ -9,14 +9,21 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
+	"gavel/api/client/farmdir"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/cluster"
-	"gavel/coordinator"
+	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
+	"gavel/verify/dossier"
 )
+
+// workerCommands are the commands below gavel worker that only talk to a farm.
+func workerCommands() []*cobra.Command {
+	return []*cobra.Command{workerListCommand(), workerDrainCommand(), workerRemoveCommand(), workerKindCommand(), workerReinstateCommand()}
+}
 
 func workerListCommand() *cobra.Command {
 	var dir, key string
@@ -227,7 +234,11 @@ func howToStop(f *client.Farm, w *client.Worker) string {
 
 // afterUnbonding says how long stake takes to come back.
 func afterUnbonding(f *client.Farm) string {
-	genesis, err := coordinator.LoadGenesis(f.Dir.Genesis())
+	raw, err := farmdir.ReadFile(f.Dir.Genesis(), raftfsm.MaxGenesisBytes)
+	if err != nil {
+		return ""
+	}
+	genesis, err := dossier.ReadGenesis(raw)
 	if err != nil {
 		return ""
 	}

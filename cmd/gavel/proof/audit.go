@@ -17,8 +17,6 @@ import (
 	"gavel/api/client/access"
 	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/founding"
-	"gavel/coordinator/publish"
 	"gavel/internal/format"
 	"gavel/verify/audit"
 	"gavel/verify/tlog"
@@ -234,7 +232,7 @@ func FindLog(ctx context.Context, d farmdir.Dir, key string, r *audit.Request) e
 		return logOf(ctx, live, r)
 	}
 	// The farm's file does not list a coordinator that has joined from this machine.
-	if err := longestLog(d, r, founding.MachineNode); err != nil || r.Served != "" {
+	if err := longestLog(d, r, format.MachineNode); err != nil || r.Served != "" {
 		return err
 	}
 	return cli.Refused(fmt.Errorf("no coordinator of %s has a log on this machine: %w", d, unreached))
@@ -244,7 +242,7 @@ func FindLog(ctx context.Context, d farmdir.Dir, key string, r *audit.Request) e
 func longestLog(d farmdir.Dir, r *audit.Request, names ...string) error {
 	longest := uint64(0)
 	for _, name := range names {
-		dir := publish.LogDir(d.Node(name))
+		dir := format.Log(d.Node(name))
 		note, err := farmdir.ReadFile(filepath.Join(dir, tlog.CheckpointPath), tlog.MaxNoteBytes)
 		if err != nil {
 			continue // this coordinator has no log yet, or runs on another machine

@@ -1,3 +1,5 @@
+//go:build linux
+
 package proof
 
 import (
@@ -14,6 +16,7 @@ import (
 
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
+	"gavel/internal/ociimage"
 	"gavel/raftfsm/build"
 	"gavel/sandbox/image"
 	"gavel/sandbox/rootfs"
@@ -128,7 +131,7 @@ func (f *debFlags) root(ctx context.Context, term *cli.Terminal, apt *deb.Apt, p
 		return nil, cli.Refused(err)
 	}
 	if f.saveImage != "" {
-		if err := image.WriteLayout(ctx, f.saveImage, src.Image); err != nil {
+		if err := ociimage.WriteLayout(ctx, f.saveImage, src.Image); err != nil {
 			return nil, errors.Join(cli.Refused(err), src.Close())
 		}
 	}

@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/sys/unix"
 
 	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/cli"
+	"gavel/internal/hostos"
 	"gavel/verify/dossier"
 	"gavel/verify/keys"
 	"gavel/verify/tlog"
@@ -111,7 +111,7 @@ func LockWitness(dir string) (*os.File, error) {
 	if err != nil {
 		return nil, fmt.Errorf("locking the witness' directory: %w", err)
 	}
-	if err := unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
+	if err := hostos.TryLock(lock); err != nil {
 		_ = lock.Close()
 		return nil, fmt.Errorf("a witness runs in %s already: stop it first. Two witnesses could sign two different logs", dir)
 	}

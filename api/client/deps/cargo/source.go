@@ -139,5 +139,5 @@ func (s source) address() string {
 // below reports whether a path lies in a directory or is it. Both are absolute.
 func below(path, dir string) bool {
 	rel, err := filepath.Rel(dir, path)
-	return err == nil && rel != ".." && !strings.HasPrefix(rel, "../")
+	return err == nil && filepath.IsLocal(rel)
 }

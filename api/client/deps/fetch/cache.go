@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"gavel/cas"
+	"gavel/internal/durable"
 )
 
 // The cache has the files under the digest of their content, and for each hash of a lock file a
@@ -24,7 +25,7 @@ const (
 // find returns a file that is in the cache.
 func (c *Client) find(f *File) (Got, bool) {
 	for _, s := range f.Sums {
-		target, err := os.Readlink(filepath.Join(c.dir, sumsDir, s.key()))
+		target, err := readLink(filepath.Join(c.dir, sumsDir, s.key()))
 		if err != nil {
 			continue
 		}
@@ -39,6 +40,25 @@ func (c *Client) find(f *File) (Got, bool) {
 		}
 	}
 	return Got{}, false
+}
+
+// makeLink makes a symbolic link. Where that is not allowed, as for most users of Windows, it writes the
+// target into a file.
+func makeLink(target, link string) error {
+	err := os.Symlink(target, link)
+	if err != nil && !errors.Is(err, fs.ErrExist) {
+		return durable.File{Temp: ".link-*", Sync: durable.SyncNothing}.Write(link, []byte(target))
+	}
+	return err
+}
+
+// readLink reads what makeLink has made.
+func readLink(link string) (string, error) {
+	if target, err := os.Readlink(link); err == nil || errors.Is(err, fs.ErrNotExist) {
+		return target, err
+	}
+	target, err := os.ReadFile(link)
+	return string(target), err
 }
 
 // adopt takes a file of another place into the cache, if it has one of the wanted hashes. The
@@ -133,7 +153,7 @@ func (c *Client) keep(f *File, temporary string) (Got, error) {
 	if err := os.Remove(link); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return Got{}, err
 	}
-	if err := os.Symlink(filepath.Join("..", filesDir, name), link); err != nil && !errors.Is(err, fs.ErrExist) {
+	if err := makeLink(filepath.Join("..", filesDir, name), link); err != nil && !errors.Is(err, fs.ErrExist) {
 		return Got{}, err // if it exists, another process was faster
 	}
 	return Got{File: f, Path: at, Digest: d}, nil

@@ -2,15 +2,16 @@ package fetch
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"sync"
-	"syscall"
 
 	"gavel/cas"
+	"gavel/internal/hostos"
 )
 
 // Fetch returns the files in the order in which they were asked for. Those that are not on this
@@ -231,13 +232,19 @@ func (c *Client) part(s Sum) (*part, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("making the cache: %w", err)
 	}
-	f, err := os.OpenFile(filepath.Join(dir, s.key()), os.O_RDWR|os.O_CREATE, 0o600)
+	// Windows can rename an open file only if it was opened through a Root.
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return nil, fmt.Errorf("writing to the cache: %w", err)
+	}
+	defer root.Close()
+	f, err := root.OpenFile(s.key(), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return nil, fmt.Errorf("writing to the cache: %w", err)
 	}
 	if !reserve(f) {
 		f.Close()
-		if f, err = os.CreateTemp(dir, "new-*"); err != nil {
+		if f, err = root.OpenFile("new-"+rand.Text(), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600); err != nil {
 			return nil, fmt.Errorf("writing to the cache: %w", err)
 		}
 		return &part{File: f, own: true}, nil
@@ -253,7 +260,7 @@ func (c *Client) part(s Sum) (*part, error) {
 // reserve locks a download for this process. It returns false if another process has it, or has
 // moved it to its place since f was opened: then f is a finished file, which nobody may change.
 func reserve(f *os.File) bool {
-	if syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB) != nil {
+	if hostos.TryLock(f) != nil {
 		return false
 	}
 	opened, err := f.Stat()

@@ -1,8 +1,9 @@
 package npm
 
 import (
-	"runtime"
 	"strings"
+
+	"gavel/internal/hostos"
 )
 
 // processors are Node's names for processors, where they differ from Go's.
@@ -10,12 +11,12 @@ var processors = map[string]string{
 	"amd64": "x64", "386": "ia32", "ppc64le": "ppc64", "mips64le": "mips64el", "mipsle": "mipsel",
 }
 
-// processor returns Node's name for this machine's processor.
+// processor returns Node's name for the workers' processor.
 func processor() string {
-	if name := processors[runtime.GOARCH]; name != "" {
+	if name := processors[hostos.WorkerArch()]; name != "" {
 		return name
 	}
-	return runtime.GOARCH
+	return hostos.WorkerArch()
 }
 
 // suits reports whether npm installs an optional package on Linux with a processor. Which C library

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"strings"
 
 	"gavel/verify/typed"
@@ -24,17 +25,21 @@ func configFiles() (out []string) {
 		out = append(out, filepath.Join(dir, "pip", "pip.conf"))
 	}
 	out = append(out, "/etc/pip.conf")
+	name := "pip.conf"
+	if runtime.GOOS == "windows" {
+		name = "pip.ini"
+	}
 	if _, err := os.Stat(own); own == "" || err != nil { // the file that is named takes the place of the user's
 		if home, err := os.UserHomeDir(); err == nil {
 			out = append(out, filepath.Join(home, ".pip", "pip.conf"))
 		}
 		if dir, err := os.UserConfigDir(); err == nil {
-			out = append(out, filepath.Join(dir, "pip", "pip.conf"))
+			out = append(out, filepath.Join(dir, "pip", name))
 		}
 	}
 	for _, environment := range []string{"CONDA_PREFIX", "VIRTUAL_ENV"} {
 		if dir := os.Getenv(environment); dir != "" {
-			out = append(out, filepath.Join(dir, "pip.conf"))
+			out = append(out, filepath.Join(dir, name))
 		}
 	}
 	if own != "" {

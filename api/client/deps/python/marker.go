@@ -4,11 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
-	"runtime"
 	"slices"
 	"strings"
 
 	"deps.dev/util/semver"
+
+	"gavel/internal/hostos"
 )
 
 // verdict says whether a marker holds. It is maybe where that depends on what only the build's
@@ -45,13 +46,13 @@ var formerly = map[string]string{
 	"platform.python_implementation": "platform_python_implementation", "python_implementation": "platform_python_implementation",
 }
 
-// machine is how Python calls this machine's architecture, which counts for the build too.
+// machine is how Python calls the workers' architecture.
 func machine() string {
 	names := map[string]string{"amd64": "x86_64", "arm64": "aarch64", "386": "i686", "arm": "armv7l", "loong64": "loongarch64"}
-	if name := names[runtime.GOARCH]; name != "" {
+	if name := names[hostos.WorkerArch()]; name != "" {
 		return name
 	}
-	return runtime.GOARCH
+	return hostos.WorkerArch()
 }
 
 var markerToken = regexp.MustCompile(`^\s*('[^']*'|"[^"]*"|[()]|[<>=!~]+|[A-Za-z_][A-Za-z0-9_.]*)`)

@@ -2,15 +2,36 @@ package scope
 
 import (
 	"context"
-	"encoding/hex"
-	"io/fs"
-	"strings"
-	"time"
+	"errors"
 
 	"gavel/cas"
-	"gavel/cas/catalog"
-	"gavel/cas/disk"
 )
+
+// ErrDenied says that an account may not store a blob now.
+var ErrDenied = errors.New("not allowed")
+
+// Access decides what an account may do with a blob. Implementations are safe for concurrent use.
+// Assignments and quotas are added by wrapping an Access.
+type Access interface {
+	// MayRead reports whether account may know of d and read it, if it exists.
+	MayRead(ctx context.Context, account [32]byte, d cas.Digest) (bool, error)
+	// MayWrite returns nil if account may upload d, else an error wrapping ErrDenied.
+	MayWrite(ctx context.Context, account [32]byte, d cas.Digest) error
+	// Grant allows account to read ds from now on. The caller must make sure that this is right.
+	// For example, before granting a requester the blobs in a worker's manifest, check that the
+	// worker's own View has all of them. Otherwise a forged manifest could reveal the blobs of
+	// others.
+	Grant(ctx context.Context, account [32]byte, ds []cas.Digest) error
+}
+
+func validate(ds []cas.Digest) error {
+	for _, d := range ds {
+		if err := d.Validate(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
 
 // ManyAccess is an Access that decides about many blobs faster in one call than one by one.
 type ManyAccess interface {
@@ -59,38 +80,4 @@ func (l assigned) Unreadable(ctx context.Context, account [32]byte, ds []cas.Dig
 		err = failed
 	}
 	return closed, err
-}
-
-// Each calls visit for every grant that is not about to expire, until visit fails. A grant that was made
-// again may come twice.
-func (a *Accounts) Each(ctx context.Context, visit func(account [32]byte, d cas.Digest) error) error {
-	show := func(account [32]byte, d cas.Digest, made time.Time) error {
-		if a.hidden(account, d, made) {
-			return nil
-		}
-		return visit(account, d)
-	}
-	if err := a.walk(ctx, show); err != nil {
-		return err
-	}
-	return a.lists.each(ctx, func(account [32]byte, c *catalog.Catalog) error {
-		for _, g := range c.All() {
-			if err := show(account, g.Digest(), g.Time()); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-}
-
-// walk calls visit for every grant that has a file.
-func (a *Accounts) walk(ctx context.Context, visit func(account [32]byte, d cas.Digest, made time.Time) error) error {
-	return disk.Walk(ctx, a.dir, func(parent string, info fs.FileInfo) error {
-		account, _ := hex.DecodeString(parent)
-		d, err := cas.ParseDigest(strings.Replace(info.Name(), "-", "/", 1))
-		if err != nil || len(account) != 32 {
-			return nil // the file is no grant
-		}
-		return visit([32]byte(account), d, info.ModTime())
-	})
 }

@@ -1,4 +1,4 @@
-package image
+package ociimage
 
 import (
 	"context"
@@ -63,7 +63,7 @@ func writeLayout(ctx context.Context, dir string, img sandbox.Image) error {
 		content []byte
 	}{
 		{blobFile(digest.FromBytes(img.Config)), img.Config}, {blobFile(digest.FromBytes(manifest)), manifest},
-		{imagespec.ImageLayoutFile, version}, {ociIndex, index},
+		{imagespec.ImageLayoutFile, version}, {imagespec.ImageIndexFile, index},
 	} {
 		if err := wholeFile.Write(filepath.Join(dir, f.name), f.content); err != nil {
 			return err
@@ -72,12 +72,19 @@ func writeLayout(ctx context.Context, dir string, img sandbox.Image) error {
 	return nil
 }
 
+func BlobName(d digest.Digest) (string, error) {
+	if err := d.Validate(); err != nil || d.Algorithm() != digest.SHA256 {
+		return "", Refuse("it refers to a part as %q, which is not a SHA-256 digest", d)
+	}
+	return "blobs/sha256/" + d.Encoded(), nil
+}
+
 func blobFile(d digest.Digest) string { return filepath.Join("blobs", "sha256", d.Encoded()) }
 
 // writeLayer writes layer n, unless a file of its size exists. Readers check its digest
 // anyway.
 func writeLayer(ctx context.Context, dir string, img sandbox.Image, n int) error {
-	if _, err := blobName(img.Layers[n].DiffID); err != nil {
+	if _, err := BlobName(img.Layers[n].DiffID); err != nil {
 		return err
 	}
 	path := filepath.Join(dir, blobFile(img.Layers[n].DiffID))

@@ -1,4 +1,4 @@
-package image
+package ociimage
 
 import (
 	"encoding/json"
@@ -31,7 +31,7 @@ type Surroundings struct {
 func SurroundingsOf(config []byte) (Surroundings, error) {
 	var c imagespec.Image
 	if err := json.Unmarshal(config, &c); err != nil {
-		return Surroundings{}, refuse("its config is not a valid OCI image configuration: %v", err)
+		return Surroundings{}, Refuse("its config is not a valid OCI image configuration: %v", err)
 	}
 	var s Surroundings
 	if dir := path.Join("/", c.Config.WorkingDir); dir != "/" && !strings.ContainsRune(dir, 0) {

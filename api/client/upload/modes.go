@@ -1,0 +1,49 @@
+package upload
+
+import (
+	"bytes"
+	"context"
+	"path/filepath"
+	"runtime"
+	"strings"
+
+	"gavel/api/client/farmdir"
+	"gavel/cas/tree"
+)
+
+// scanDir is tree.Scan, with the modes that the files would have on Linux.
+func scanDir(ctx context.Context, dir string, o tree.Options) ([]tree.Entry, error) {
+	entries, err := tree.Scan(ctx, dir, o)
+	if err == nil && runtime.GOOS == "windows" {
+		restoreModes(dir, entries)
+	}
+	return entries, err
+}
+
+// restoreModes makes up for a file system without executable bits, on which git may also check out a
+// symbolic link as a file that holds the target. Git's index decides for the files that it tracks. Any
+// other file is executable if it begins like a script or a program for Linux.
+func restoreModes(dir string, entries []tree.Entry) {
+	index, _ := askGit(dir, "ls-files", "-z", "--stage", "--recurse-submodules") // without git nothing is tracked
+	modes := map[string]string{}
+	for line := range strings.SplitSeq(string(index), "\x00") {
+		about, p, _ := strings.Cut(line, "\t")
+		modes[p], _, _ = strings.Cut(about, " ")
+	}
+	for i, e := range entries {
+		if e.Type != tree.File {
+			continue
+		}
+		switch local := filepath.Join(dir, e.Path); modes[e.Path] {
+		case "":
+			head := farmdir.Head(local)
+			entries[i].Executable = bytes.HasPrefix(head, []byte("#!")) || bytes.HasPrefix(head, []byte("\x7fELF"))
+		case "100755":
+			entries[i].Executable = true
+		case "120000":
+			if target, err := farmdir.ReadFile(local, tree.MaxTargetBytes); err == nil && tree.CheckLink(e.Path, string(target)) == nil {
+				entries[i] = tree.Entry{Path: e.Path, Type: tree.Symlink, Target: string(target)}
+			}
+		}
+	}
+}

@@ -1,0 +1,35 @@
+package tree
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+)
+
+// notOnWindows matches a path that Windows refuses or reads as another one: it has a character with a
+// meaning there, a name that ends with a dot or a space, or the name of a device.
+var notOnWindows = regexp.MustCompile(`(?i)[\\:*?"<>|\x00-\x1f]|[. ](/|$)|(^|/)(con|prn|aux|nul|com[0-9]|lpt[0-9]|conin\$|conout\$)(/|$)`)
+
+// checkNames returns an error if a system, named as by runtime.GOOS, cannot hold the entries as they
+// are. File systems of macOS and Windows usually ignore case, so one file would replace another in silence.
+func checkNames(system string, es []Entry) error {
+	if system != "darwin" && system != "windows" {
+		return nil
+	}
+	seen := make(map[string]string, len(es))
+	for _, e := range es {
+		folded := strings.ToLower(e.Path)
+		if other, ok := seen[folded]; ok {
+			return fmt.Errorf("%q and %q differ only in case, which this system ignores", other, e.Path)
+		}
+		seen[folded] = e.Path
+		switch {
+		case system != "windows":
+		case notOnWindows.MatchString(e.Path):
+			return fmt.Errorf("%q cannot be the name of a file on Windows", e.Path)
+		case strings.ContainsAny(e.Target, `\:`): // CheckEntries has taken ..\.. for one name
+			return fmt.Errorf("the link %q would lead elsewhere on Windows, because its target is %q", e.Path, e.Target)
+		}
+	}
+	return nil
+}

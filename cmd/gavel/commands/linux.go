@@ -1,0 +1,54 @@
+//go:build linux
+
+package commands
+
+import (
+	"maps"
+
+	"gavel/cmd/gavel/bazel"
+	"gavel/cmd/gavel/local"
+	"gavel/cmd/gavel/operate"
+	"gavel/cmd/gavel/proof"
+	"gavel/cmd/gavel/study"
+	"gavel/daemon"
+	"gavel/lab"
+	"gavel/sandbox/container/pid1"
+	"gavel/sandbox/native"
+	"gavel/worker"
+)
+
+// MaybeInit runs the inner process of a sandbox, and does not return, if this process was
+// started as one.
+func MaybeInit() {
+	pid1.MaybeRun()    // in a container that has no smaller init program, gavel is PID 1
+	native.MaybeInit() // a worker starts its sandboxes by starting this program again
+}
+
+func linuxCommands() bySystem {
+	return bySystem{
+		up: local.UpCommand(), demo: local.DemoCommand(), coordinator: operate.CoordinatorCommand(),
+		rebuild: proof.RebuildCommand(), lab: study.LabCommand(), proxy: bazel.ProxyCommand(),
+	}
+}
+
+func init() {
+	maps.Copy(choices, map[string]choice{
+		"sandbox":                {worker.Sandboxes, false},
+		"up sandbox":             {worker.Sandboxes, true},
+		"demo sandbox":           {[]string{worker.SandboxNative, worker.SandboxDocker}, false},
+		"lab compare mechanism":  {solvable(), true},
+		"lab simulate mechanism": {lab.SimulatedMechanisms(), false},
+		"log-format":             {daemon.LogFormats, false},
+		"log-level":              {daemon.LogLevels, false},
+	})
+}
+
+// solvable are the mechanisms that have an equilibrium to compute.
+func solvable() (names []string) {
+	for _, m := range lab.Mechanisms() {
+		if m.Solvable {
+			names = append(names, m.Name)
+		}
+	}
+	return names
+}

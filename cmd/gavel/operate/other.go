@@ -1,0 +1,30 @@
+//go:build !linux
+
+package operate
+
+import (
+	"github.com/spf13/cobra"
+
+	"gavel/api/client/access"
+	"gavel/cmd/gavel/internal/linuxonly"
+)
+
+// WorkerCommand makes gavel worker. It runs no worker here, but manages those of a farm.
+func WorkerCommand() *cobra.Command {
+	c := linuxonly.Command("worker")
+	c.Short = "list, drain or remove workers; running one needs Linux"
+	c.AddCommand(append(workerCommands(), linuxonly.Command("join"))...)
+	return c
+}
+
+func machineCommands() []*cobra.Command {
+	return []*cobra.Command{linuxonly.Command("init"), linuxonly.Command("join")}
+}
+
+// imageAddCommand needs Linux because it unpacks the image, to check that workers can.
+func imageAddCommand() *cobra.Command { return linuxonly.Command("add") }
+
+// locateJoined finds nothing, because no worker has joined from this machine.
+func locateJoined(_ *access.Place, _ string, noFarm error) (*access.Place, string, error) {
+	return nil, "", noFarm
+}

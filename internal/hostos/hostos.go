@@ -1,0 +1,22 @@
+// Package hostos has what the client's commands do differently on Linux, macOS and Windows. It knows
+// no farm, and nothing of the nodes, which run only on Linux. Each name means the same on every system,
+// unless its comment says otherwise.
+package hostos
+
+import (
+	"io/fs"
+	"runtime"
+)
+
+// OpenToAll reports whether a file's mode lets every user in. On Windows it is always false: Go shows
+// each file there as 0666, and the access list of its directory protects it.
+func OpenToAll(mode fs.FileMode) bool { return runtime.GOOS != "windows" && mode&0o007 != 0 }
+
+// WorkerArch is the architecture for which a client fetches packages and proposes images. On Linux the
+// workers are taken to be like this machine. A Mac's processor says nothing of them, so it is the usual one.
+func WorkerArch() string {
+	if runtime.GOOS == "linux" {
+		return runtime.GOARCH
+	}
+	return "amd64"
+}

@@ -1,0 +1,24 @@
+//go:build unix
+
+package hostos
+
+import (
+	"os"
+	"os/exec"
+	"syscall"
+)
+
+// NoFollow is the flag with which os.OpenFile refuses a symbolic link.
+const NoFollow = syscall.O_NOFOLLOW
+
+// TryLock locks a file against other callers of TryLock until it is closed, or fails at once.
+func TryLock(f *os.File) error { return syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB) }
+
+// CancelChildren makes the end of a command's context end the processes that it has started too.
+func CancelChildren(c *exec.Cmd) {
+	c.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	c.Cancel = func() error { return syscall.Kill(-c.Process.Pid, syscall.SIGKILL) }
+}
+
+// EnableEscapes does nothing, because terminals understand ANSI escape sequences already.
+func EnableEscapes(*os.File) {}
