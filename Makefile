@@ -55,7 +55,7 @@ RELEASE = $(if $(VERSION),-X gavel/cmd/gavel/cli.release=$(VERSION:v%=%))
 PREFIX ?= /usr/local
 ZSHDIR ?= $(PREFIX)/share/zsh/site-functions
 
-.PHONY: build checker install dist installed compiling gavel-verify demo test sim adversary itest machines probe check race long bench bench-builds bench-reapi profile-reapi pictures proto fuzz clean FORCE
+.PHONY: build checker clients cross install dist installed compiling gavel-verify demo test sim adversary itest machines probe check race long bench bench-builds bench-reapi profile-reapi pictures proto fuzz clean FORCE
 
 build: $(INIT) checker ## the one binary, with PID 1 of its sandboxes and the checker for browsers inside
 	$(GO) build -tags gavel_init -ldflags "$(LDFLAGS) $(RELEASE)" -o bin/gavel ./cmd/gavel
@@ -74,6 +74,20 @@ checker: ## verify/ as WebAssembly, which verify/page embeds
 	@mkdir -p $(CHECKER) && cat "$$($(GO) env GOROOT)/lib/wasm/wasm_exec.js" >$(CHECKER)/wasm_exec.js
 	@gzip -dc $(CHECKER)/checker.wasm.gz 2>/dev/null | cmp -s - bin/checker.wasm || gzip -9n <bin/checker.wasm >$(CHECKER)/checker.wasm.gz
 
+# Systems that get the client's commands. make cross and make dist both build them here, so that each is compiled once.
+CLIENTS ?= darwin-arm64 darwin-amd64 windows-amd64
+
+clients: ## gavel for macOS and Windows, in bin/clients/SYSTEM
+	@set -e; for system in $(CLIENTS); do \
+		echo "building bin/clients/$$system"; \
+		GOOS=$${system%-*} GOARCH=$${system#*-} $(GO) build -ldflags "$(LDFLAGS) $(RELEASE)" -o bin/clients/$$system/ ./cmd/gavel; \
+	done
+
+cross: clients ## compile and vet gavel for macOS and Windows; nothing is run
+	@set -e; for system in $(CLIENTS); do \
+		GOOS=$${system%-*} GOARCH=$${system#*-} GO="$(GO)" sh .ci/vet-client; \
+	done
+
 # As root there may be no Go: what make build left is taken, unless a source is newer.
 bin/gavel: go.mod $(wildcard verify/page/parts/*.*) $(shell find */ -name '*.go' ! -name '*_test.go')
 	$(MAKE) build
@@ -81,7 +95,7 @@ bin/gavel: go.mod $(wildcard verify/page/parts/*.*) $(shell find */ -name '*.go'
 install: bin/gavel ## the program, its manual pages, completions, documents and systemd units, in PREFIX
 	@sh packaging/install "$(DESTDIR)$(PREFIX)" "$(DESTDIR)$(ZSHDIR)" "$(PREFIX)"
 
-dist: ## a release in dist/: .deb, .tar.gz, image and their checksums; VERSION=1.2.3, or the tag's
+dist: ## a release in dist/: .deb, .tar.gz, image, clients for macOS and Windows, and their checksums; VERSION=1.2.3, or the tag's
 	@sh packaging/dist "$(VERSION)"
 
 installed: ## the package of dist/ in an empty Debian, used by an ordinary user (needs root and debootstrap)

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -59,5 +60,18 @@ func TestLinksToLocalFiles(t *testing.T) {
 	}
 	if info, err := os.Lstat(got[0].Path); err != nil || !info.Mode().IsRegular() {
 		t.Errorf("the cache has %v, %v", info.Mode(), err)
+	}
+}
+
+// A file stands in for a symbolic link that cannot be made. Linux makes none with so long a target.
+func TestLinksAsFiles(t *testing.T) {
+	for _, target := range []string{"../files/a", strings.Repeat("../", 2000) + "files/a"} {
+		link := filepath.Join(t.TempDir(), "link")
+		if err := makeLink(target, link); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := readLink(link); err != nil || got != target {
+			t.Errorf("a target of %d bytes comes back with %d: %v", len(target), len(got), err)
+		}
 	}
 }
