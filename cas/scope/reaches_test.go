@@ -3,7 +3,6 @@ package scope
 import (
 	"testing"
 
-	"gavel/cas/catalog"
 	"gavel/cas/tree"
 )
 
@@ -11,9 +10,9 @@ import (
 // longest time makes room.
 func TestReachesStayWithinTheirLimit(t *testing.T) {
 	const each = 1 << 10
-	s := &Set{blobs: map[catalog.Key]struct{}{}}
+	s := &Set{blobs: map[key]struct{}{}}
 	for size := range int64(each) {
-		s.blobs[catalog.Key{Size: size}] = struct{}{}
+		s.blobs[key{size: size}] = struct{}{}
 	}
 	key := func(i int) reachKey { return reachKey{account: [32]byte{byte(i), byte(i >> 8)}} }
 	r := NewReaches(nil, nil, tree.Limits{})

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"gavel/cmd/gavel/builds"
+	"gavel/cmd/gavel/internal/manuals"
 	"gavel/raftfsm/auction"
 	"gavel/raftfsm/build"
 	"gavel/verify/keys"
@@ -17,7 +18,7 @@ import (
 // accept only a few, and files only if a file is wanted. It also adds the hidden command that
 // writes manual pages.
 func complete(root *cobra.Command) {
-	root.AddCommand(manualsCommand())
+	root.AddCommand(manuals.Command())
 	completeBelow(root)
 }
 

@@ -1,4 +1,6 @@
-// Package linuxonly has the refusals of the programs for macOS and Windows, which are clients only.
+// Package linuxonly has the refusals of the programs for macOS and Windows, which are clients only. It
+// never asks which system this is; its callers are compiled only there. A refusal is one sentence, with
+// exit status 2.
 package linuxonly
 
 import (

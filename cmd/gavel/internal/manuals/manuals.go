@@ -1,4 +1,6 @@
-package commands
+// Package manuals writes manual pages from the help texts of commands. It never has a text of its own for
+// a command. The same commands and date give the same bytes.
+package manuals
 
 import (
 	"fmt"
@@ -14,8 +16,8 @@ import (
 	"gavel/cmd/gavel/cli"
 )
 
-// manualsCommand is not listed, because only people who package gavel need it.
-func manualsCommand() *cobra.Command {
+// Command makes gavel manuals. It is not listed, because only people who package gavel need it.
+func Command() *cobra.Command {
 	return &cobra.Command{
 		Use:    "manuals DIR",
 		Hidden: true,
