@@ -32,7 +32,7 @@ func TestAllottedBuildsLeaveAWorkerThatWentAway(t *testing.T) {
 	if begun != 2 {
 		t.Fatalf("%d builds began, want one for each slot", begun)
 	}
-	f.tick(5_000) // the leases lapse, and the worker is absent
+	f.tick(5_000) // the assignments lapse, and the worker is absent
 	f.tick(1_000)
 	f.duties()
 	for _, id := range ids {
@@ -92,7 +92,7 @@ func TestAllottedBuildsDoNotRunOut(t *testing.T) {
 	f.same()
 }
 
-// renewAll sends a heartbeat for every lease, as its worker would.
+// renewAll sends a heartbeat for every assignment, as its worker would.
 func (f *farm) renewAll(ids []ID) {
 	f.t.Helper()
 	for _, id := range ids {

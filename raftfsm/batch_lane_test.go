@@ -45,7 +45,7 @@ func (f *farm) seal(pool string, asks map[int]standing) (open func()) {
 	}
 }
 
-// work carries out every lease and delivers what is asked for, until all builds
+// work carries out every assignment and delivers what is asked for, until all builds
 // have what they can get without the passing of time.
 func (f *farm) work(ids []ID) {
 	f.t.Helper()
@@ -203,7 +203,7 @@ func TestBatchDefaultAndForfeit(t *testing.T) {
 	if f.workerIndex(b.Allotted) != 0 || b.State != build.Awarded {
 		t.Fatalf("allotted to worker %d, %v", f.workerIndex(b.Allotted), b.State)
 	}
-	f.tick(5_000) // its lease lapses
+	f.tick(5_000) // its assignment lapses
 	f.tick(1_000)
 	f.duties()
 	b = f.build(id)

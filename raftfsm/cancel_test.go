@@ -7,7 +7,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// startBuilder has a build's builder begin, and returns its number and its lease.
+// startBuilder has a build's builder begin, and returns its number and its assignment.
 func (f *farm) startBuilder(id ID) (int, ID) {
 	b := f.build(id)
 	w, lease := f.workerIndex(b.Builder().Worker), b.Builder().Lease(id)

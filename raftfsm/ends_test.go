@@ -20,7 +20,7 @@ var ends = []struct {
 	{"right", build.StatusExited, false},
 	{"", build.StatusTimeout, false},
 	{"", build.StatusOOM, false},
-	{"", 0, true}, // the lease lapses: a lost connection
+	{"", 0, true}, // the assignment lapses: a lost connection
 }
 
 // play takes a build through its rounds. First and second are the ends of the parties'

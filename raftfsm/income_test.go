@@ -83,7 +83,7 @@ func income(t *testing.T, rule build.TreasuryRule) {
 	// An absent worker gets no share until it sends a command.
 	id := f.submit(0, f.terms(build.LaneLottery))
 	f.duties()
-	f.tick(5_000) // its builder lets the lease lapse
+	f.tick(5_000) // its builder lets the assignment lapse
 	for w := range workers {
 		if f.worker(w).Absent {
 			present--

@@ -165,7 +165,7 @@ func TestRotateWhileEngaged(t *testing.T) {
 	f.same()
 }
 
-// A winner whose key is revoked lets its lease lapse: the next bidder builds.
+// A winner whose key is revoked lets its assignment lapse: the next bidder builds.
 func TestRevokedWinnerIsReplaced(t *testing.T) {
 	f, _ := spot(t)
 	id := f.submit(0, f.terms(build.LaneSpot))

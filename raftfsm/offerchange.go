@@ -18,10 +18,10 @@ func (s *State) offered(w *build.Worker) offered {
 	return offered{w.Platforms, s.participants.accepts(w.ID), s.participants.unbondingStake(w.ID)}
 }
 
-// lessening carries out a command by which a worker may offer less than before. If a leased worker does, it
+// changeOffer carries out a command by which a worker may offer less than before. If a leased worker does, it
 // serves its holder no more in this period, and the holder gets the period's amount back. Before RulesSecured only
 // the end of the period counted, so a worker could rest until then and be paid.
-func (s *State) lessening(w *build.Worker, command func() build.Outcome) build.Outcome {
+func (s *State) changeOffer(w *build.Worker, command func() build.Outcome) build.Outcome {
 	before := s.offered(w)
 	out := command()
 	if out.Code != build.Done || w.LeasedTo == (ID{}) || !s.Rules().Has(build.RuleLeaseNeedsService) {
@@ -40,7 +40,7 @@ func (s *State) lessening(w *build.Worker, command func() build.Outcome) build.O
 func (s *State) stake(request, account ID, amount escrow.Credits) build.Outcome {
 	command := func() build.Outcome { return s.participants.stake(request, account, amount) }
 	if w, ok := s.participants.worker(account); ok {
-		return s.lessening(w, command)
+		return s.changeOffer(w, command)
 	}
 	return command()
 }

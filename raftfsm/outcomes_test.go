@@ -153,7 +153,7 @@ func TestTimeoutIsNotSlashed(t *testing.T) {
 	f.same()
 }
 
-// After the winner's upload lease the others who hold the result are asked in
+// After the winner's time for the upload the others who hold the result are asked in
 // seat order, for the upload fee; if nobody delivers the build has failed.
 func TestUploaders(t *testing.T) {
 	f, before := spot(t)
@@ -177,7 +177,7 @@ func TestUploaders(t *testing.T) {
 	f.auctioned(id, prices(8)...)
 	f.run(id, honest)
 	for range 3 {
-		f.tick(5000) // each holder's lease begins when the one before it lapsed
+		f.tick(5000) // each holder's assignment begins when the one before it lapsed
 	}
 	b = f.build(id)
 	if b.Verdict != build.Failed || b.Payment != prices(8)[1] {
@@ -245,7 +245,7 @@ func TestCommitmentPrecedesDraw(t *testing.T) {
 	f.same()
 }
 
-// A panel seat's lease differs in nothing from a validator's.
+// A panel seat's assignment differs in nothing from a validator's.
 func TestPanelLooksLikeValidation(t *testing.T) {
 	f, _ := spot(t)
 	id := f.submit(0, f.terms(build.LaneSpot))

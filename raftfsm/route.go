@@ -149,12 +149,12 @@ func (s *State) applyWorker(m *build.Command) build.Outcome {
 	switch m.Type {
 	case build.TypeUpdate:
 		return decoded(m, func(p *build.Update) build.Outcome {
-			return s.lessening(w, func() build.Outcome { return s.update(w, p) })
+			return s.changeOffer(w, func() build.Outcome { return s.update(w, p) })
 		})
 	case build.TypeLimit:
 		if s.Rules().Has(build.RuleStakeLimit) { // before them it is unknown, as in releases that do not have it
 			return decoded(m, func(p *build.Limit) build.Outcome {
-				return s.lessening(w, func() build.Outcome { return s.participants.limit(w, p) })
+				return s.changeOffer(w, func() build.Outcome { return s.participants.limit(w, p) })
 			})
 		}
 	case build.TypeHost:

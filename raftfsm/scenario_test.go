@@ -37,7 +37,7 @@ func (f *farm) auctioned(id ID, prices ...escrow.Credits) {
 	f.duties()
 }
 
-// run starts and commits every lease of a build; outcome says what a worker gets.
+// run starts and commits every assignment of a build; outcome says what a worker gets.
 func (f *farm) run(id ID, outcome func(w int, a *build.Attempt) (string, build.Status)) {
 	f.t.Helper()
 	for again := true; again; {

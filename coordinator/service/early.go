@@ -151,7 +151,7 @@ func (s *Server) DeliverEarly(ctx context.Context, in *gavelv1.DeliverEarlyReque
 	}
 	defer leave()
 	// Others are refused before their opening is looked at. This node may be behind, so it asks again below.
-	if lease, err := id32("lease", in.Lease); err == nil && b.Attempt(lease) != nil && b.Attempt(lease).Worker != caller {
+	if assignment, err := id32("lease", in.Lease); err == nil && b.Attempt(assignment) != nil && b.Attempt(assignment).Worker != caller {
 		return nil, errOtherWorker
 	}
 	b, a, o, err := s.committed(ctx, in.Build, in.Lease, in.Opening)
@@ -203,7 +203,7 @@ func (s *Server) tellEarly(id build.ID, r early) {
 // committed returns a running build of a private pool, its builder's attempt, and the opening that
 // matches the attempt's commitment. It waits a little for the commitment, because this coordinator
 // may be behind.
-func (s *Server) committed(ctx context.Context, rawBuild, rawLease, opening []byte) (*build.Build, *build.Attempt, *build.Opening, error) {
+func (s *Server) committed(ctx context.Context, rawBuild, rawAssignment, opening []byte) (*build.Build, *build.Attempt, *build.Opening, error) {
 	fail := func(err error) (*build.Build, *build.Attempt, *build.Opening, error) { return nil, nil, nil, err }
 	if !s.Early {
 		return fail(status.Error(codes.FailedPrecondition, "this farm gives no results before the verdict"))
@@ -212,7 +212,7 @@ func (s *Server) committed(ctx context.Context, rawBuild, rawLease, opening []by
 	if err != nil {
 		return fail(err)
 	}
-	lease, err := id32("lease", rawLease)
+	assignment, err := id32("lease", rawAssignment)
 	if err != nil {
 		return fail(err)
 	}
@@ -236,7 +236,7 @@ func (s *Server) committed(ctx context.Context, rawBuild, rawLease, opening []by
 			}
 		})
 		if b != nil {
-			a := b.Attempt(lease)
+			a := b.Attempt(assignment)
 			switch {
 			case !house:
 				return fail(status.Error(codes.FailedPrecondition, "only private pools give results before the verdict"))

@@ -32,8 +32,8 @@ func (m *Vouched) Code(c *wire.Coder) {
 }
 
 // VouchBytes is what a coordinator signs: the 32 bytes of
-// H("mismatch" or "stored" ‖ cluster ‖ build ‖ lease ‖ digest).
-func VouchBytes(t Type, cluster, build, lease, digest ID) []byte {
-	h := wire.NewHasher(t.String()).Fixed(cluster).Fixed(build).Fixed(lease).Fixed(digest).Sum()
+// H("mismatch" or "stored" ‖ cluster ‖ build ‖ assignment ‖ digest).
+func VouchBytes(t Type, cluster, build, assignment, digest ID) []byte {
+	h := wire.NewHasher(t.String()).Fixed(cluster).Fixed(build).Fixed(assignment).Fixed(digest).Sum()
 	return h[:]
 }

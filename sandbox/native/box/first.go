@@ -31,7 +31,7 @@ var ended atomic.Bool
 // runBox is the main function of a sandbox's first process. It never returns.
 func runBox() {
 	slack.Restore() // this thread starts the commands
-	plan, err := prepare()
+	plan, err := awaitPlan()
 	if err == nil {
 		err = enter(plan)
 	}
@@ -85,9 +85,9 @@ func exit(r Report) {
 	select {} // the other goroutine that reports is about to exit
 }
 
-// prepare does everything that needs no plan, and then waits for the plan. Runners start
+// awaitPlan does everything that needs no plan, and then waits for the plan. Runners start
 // boxes ahead, so that commands do not have to wait for that.
-func prepare() (*Plan, error) {
+func awaitPlan() (*Plan, error) {
 	if err := closeOnExec(controlFD); err != nil {
 		return nil, &setupError{"closing descriptors", err}
 	}

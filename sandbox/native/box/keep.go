@@ -13,7 +13,7 @@ import (
 // A kept box runs one command after another, for the same account and in the same room. The
 // commands get their own directories, and no process of one is left when the next begins.
 // Two threads share the work. The launcher, this process's first thread, starts the
-// commands, and ends and reaps all that they leave. It cannot mount. The mounter lays and
+// commands, and ends and reaps all that they leave. It cannot mount. The mounter prepares and
 // removes their directories. As the command is another user than this process, it can
 // neither send signals to it nor change its limits.
 
