@@ -127,7 +127,7 @@ func FuzzResumeState(f *testing.F) {
 	f.Add(wire.Encode(&resumeState{
 		Note: []byte("note"), Leaves: 3, Position: tlog.Position{Size: 256, Hashes: [][][32]byte{nil, {{1}}}}, Keys: [][]byte{{1}},
 		Waiting: []raftfsm.TranscriptOf{{Bytes: []byte{2}}}, Recent: [][32]byte{{3}}, Events: []event{{4, []byte{5}}},
-		Files: map[string][32]byte{"a": {6}}, Book: *newLedger(small().Genesis), Snapshot: []byte{7},
+		Files: map[string][32]byte{"a": {6}}, Ledger: *newLedger(small().Genesis), Snapshot: []byte{7},
 	}))
 	f.Add([]byte{resumeVersion})
 	f.Fuzz(func(t *testing.T, raw []byte) {
