@@ -167,7 +167,8 @@ func TestSelfSigned(t *testing.T) {
 }
 
 func FuzzLoad(f *testing.F) {
-	f.Add(issue(f, "seed", -time.Hour))
+	certificate, key := issue(f, "seed", -time.Hour)
+	f.Add(certificate, key)
 	f.Fuzz(func(t *testing.T, certificate, key []byte) {
 		if c, err := Load(write(t, t.TempDir(), certificate, key)); err == nil && (c.Leaf == nil || c.PrivateKey == nil) {
 			t.Error("a pair is incomplete")
