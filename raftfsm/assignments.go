@@ -47,6 +47,8 @@ type Lease struct {
 	LeaseUntil, BoundUntil     int64
 	LeaseMillis                int64
 	Vary                       build.Dimensions // to build once more in, beside the fixed environment
+	Rows                       build.RowPlan    // what to do with each row of a shift
+	MayLeaveOut                bool             // rows that hit a limit
 	Runs                       uint32           // in a recheck: how often to build at most, until a result differs from the first
 	Rules                      build.Rules      // under which the build was submitted
 	Account                    ID               // whose build it is
@@ -122,12 +124,13 @@ func (s *State) assignBuild(out *Assignments, w *build.Worker, b *build.Build) {
 // lease is an active attempt as its worker sees it.
 func (s *State) lease(b *build.Build, a *build.Attempt) Lease {
 	roster, _ := s.RosterOf(b.ID)
+	pool, _ := s.markets.pool(b.Terms.Pool)
 	return Lease{
 		Lease: a.Lease(b.ID), Build: b.ID, ActionDigest: b.Terms.ActionDigest, ActionBytes: b.Terms.ActionBytes,
 		Platform: b.Terms.Platform, Builder: a.Round == build.RoundFirst && a.Seat == 0, LogKey: b.Terms.LogKey,
 		Started: a.State == build.AttemptStarted, Again: a.Round == build.RoundRecheck,
 		LeaseUntil: a.LeaseUntil, BoundUntil: a.BoundUntil, LeaseMillis: s.genesis.Params.LeaseMillis, Vary: b.VariedBy(a), Runs: b.Runs(a), Rules: b.Rules, Account: b.Requester, Isolated: b.Isolated,
-		Roster: roster, Deferred: a.Deferred, Answered: b.Answered(a),
+		Roster: roster, Deferred: a.Deferred, Answered: b.Answered(a), Rows: b.Plan(a), MayLeaveOut: b.MayLeaveOut(a, pool),
 	}
 }
 

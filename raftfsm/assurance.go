@@ -8,8 +8,11 @@ import (
 // Meets returns nil if a build's result is checked as well as an order asks, and if the state has nothing
 // against it now: it was not withdrawn, and some worker of its pool still has its tools. The build may have
 // left the state.
-func (s *State) Meets(b *build.Build, o assurance.Order) error {
-	a := b.Assurance()
+func (s *State) Meets(b *build.Build, o assurance.Order) error { return s.MeetsRow(b, -1, o) }
+
+// MeetsRow is Meets for one row of a shift. Row -1 stands for the whole result.
+func (s *State) MeetsRow(b *build.Build, row int, o assurance.Order) error {
+	a := b.RowAssurance(row)
 	_, a.Withdrawn = s.withdrawals.of(b.ID)
 	if b.State == build.Settled && !s.KnowsWithdrawalsSince(b.SettledAt) {
 		a.Withdrawn = true // it may be among those that the state has forgotten

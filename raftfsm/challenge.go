@@ -5,7 +5,6 @@ import (
 
 	"gavel/raftfsm/beacon"
 	"gavel/raftfsm/build"
-	"gavel/raftfsm/wire"
 )
 
 // challenge takes a challenge of an old result. If it was taken before, it returns the
@@ -35,8 +34,8 @@ func (s *State) challenge(sender ID, request [16]byte, m *build.Challenge) build
 // transcript's claim. It checks neither the size of the panel nor the challenger's
 // balance.
 func (s *State) CheckChallenge(sender ID, m *build.Challenge) (*build.Claim, build.Outcome) {
-	claim := new(build.Claim)
-	if err := wire.Decode(m.Claim, claim); err != nil {
+	claim, err := build.DecodeClaim(m.Claim, s.Rules())
+	if err != nil {
 		return nil, build.Refuse(build.CodeMalformed, "the claim: %v", err)
 	}
 	if out := claim.Challengeable(); out.Code != build.Done {

@@ -61,6 +61,7 @@ func (s *State) AuctioneerDuties(coordinator ID) []build.Auctioneer {
 type OpeningDuty struct {
 	Build, Lease, Worker, Commitment ID
 	Lodged                           []byte
+	Rules                            build.Rules // of the build
 }
 
 // Openings lists the lodged openings that may be decrypted: those of rounds in
@@ -69,7 +70,7 @@ func (s *State) Openings() []OpeningDuty {
 	var out []OpeningDuty
 	for _, b := range s.builds.inMotion() {
 		for _, a := range b.OpenNow() {
-			out = append(out, OpeningDuty{b.ID, a.Lease(b.ID), a.Worker, a.Commitment, a.Lodged})
+			out = append(out, OpeningDuty{b.ID, a.Lease(b.ID), a.Worker, a.Commitment, a.Lodged, b.Rules})
 		}
 	}
 	return out

@@ -178,9 +178,11 @@ func (s *State) applyWorker(m *build.Command) build.Outcome {
 			return s.onMarket(p.Pool, func(e *build.Env, k *build.Market) build.Outcome { return k.OpenAsk(e, w, p) })
 		})
 	case build.TypeCommit:
-		return decoded(m, func(p *build.Commit) build.Outcome {
-			return s.onBuild(p.Build, func(e *build.Env, b *build.Build) build.Outcome { return b.Commit(e, w.ID, p) })
-		})
+		p, err := build.DecodeCommit(m.Payload, s.Rules())
+		if err != nil {
+			return build.Refuse(build.CodeMalformed, "%v", err)
+		}
+		return s.onBuild(p.Build, func(e *build.Env, b *build.Build) build.Outcome { return b.Commit(e, w.ID, p) })
 	case build.TypeStart, build.TypeHeartbeat, build.TypeAbandon:
 		return decoded(m, func(p *build.LeaseRef) build.Outcome {
 			return s.onBuild(p.Build, func(e *build.Env, b *build.Build) build.Outcome {

@@ -1,6 +1,7 @@
 package action
 
 import (
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"slices"
@@ -33,7 +34,7 @@ const (
 
 	// MaxRows is how many rows a shift can have.
 	MaxRows = attest.MaxRows
-	// RowMillis is the time limit of a row. A shift in which a row takes longer has no result.
+	// RowMillis is the time limit of a row.
 	RowMillis = 10_000
 
 	rowsFile    = "rows"
@@ -82,10 +83,19 @@ func (r *rows) Code(c *wire.Coder) { wire.Records(c, (*[]row)(r), MaxRows) }
 func nameOf(row int) string { return fmt.Sprintf("%04d", row) }
 
 // NewShift returns the shift of actions with the same root, and the blobs that it needs besides
-// their input roots.
+// their input roots. Its time limit is RowMillis for each row.
 func NewShift(of []*Action) (*Action, map[cas.Digest][]byte, error) {
+	return NewShiftWithin(of, int64(len(of))*RowMillis)
+}
+
+// NewShiftWithin is NewShift with a time limit for all rows together. A builder that may leave rows out begins
+// none after half of it, so the limit should be well above twice the time that the rows usually take.
+func NewShiftWithin(of []*Action, timeoutMillis int64) (*Action, map[cas.Digest][]byte, error) {
 	if len(of) == 0 || len(of) > MaxRows {
 		return nil, nil, fmt.Errorf("%w: a shift of %d actions, want 1 to %d", ErrMalformed, len(of), MaxRows)
+	}
+	if timeoutMillis < 1 || timeoutMillis > build.MaxTimeoutMillis {
+		return nil, nil, fmt.Errorf("%w: a shift with a time limit of %d ms, want 1 to %d", ErrMalformed, timeoutMillis, build.MaxTimeoutMillis)
 	}
 	encoded := make(rows, len(of))
 	root := &tree.Directory{}
@@ -118,7 +128,7 @@ func NewShift(of []*Action) (*Action, map[cas.Digest][]byte, error) {
 	}
 	s := &Action{
 		Argv: []string{shiftCommand, strconv.Itoa(len(of))}, Outputs: []string{endsFile, rowsOutputs},
-		Root: of[0].Root, InputRoot: cas.Of(directory), TimeoutMillis: int64(len(of)) * RowMillis,
+		Root: of[0].Root, InputRoot: cas.Of(directory), TimeoutMillis: timeoutMillis,
 	}
 	action, command, err := s.Encode()
 	if err != nil {
@@ -175,7 +185,7 @@ func RowInputs(row int) string { return nameOf(row) }
 func RowOutputs(row int) string { return rowsOutputs + "/" + nameOf(row) }
 
 // Joined returns the result of a shift whose rows have the given results, and the content of the
-// file that says how each ended. None of the rows may have hit a limit.
+// file that says how each ended. A row that hit a limit is left out: it stands there without outputs.
 func Joined(results []*build.Manifest) (m *build.Manifest, ends []byte, err error) {
 	m = &build.Manifest{Status: build.StatusExited}
 	var text strings.Builder
@@ -199,8 +209,8 @@ func Joined(results []*build.Manifest) (m *build.Manifest, ends []byte, err erro
 // EndsFile is the path of the file that Joined makes.
 const EndsFile = endsFile
 
-// Split returns the results of a shift's rows. It is the inverse of Joined. read returns a blob
-// after checking its digest.
+// Split returns the results of a shift's rows. It is the inverse of Joined, so a row that was left
+// out has a status that is a ResourceLimit. read returns a blob after checking its digest.
 func Split(m *build.Manifest, rows int, read func(cas.Digest) ([]byte, error)) ([]*build.Manifest, error) {
 	if m.Status != build.StatusExited || m.ExitCode != 0 || len(m.Outputs) == 0 || m.Outputs[0].Path != endsFile || m.Outputs[0].Size > attest.MaxEndsBytes {
 		return nil, errors.New("this is no result of a shift")
@@ -239,14 +249,23 @@ func Split(m *build.Manifest, rows int, read func(cas.Digest) ([]byte, error)) (
 	return out, nil
 }
 
+// RowDigests returns the digest of each row of a shift, given the result of each.
+func RowDigests(rows []*Action, results []*build.Manifest) []build.ID {
+	out := make([]build.ID, len(rows))
+	for i, r := range rows {
+		out[i] = build.RowDigest(r.Digest.Sum(), sha256.Sum256(results[i].Bytes()))
+	}
+	return out
+}
+
 func readEnd(row int, line string) (*build.Manifest, error) {
-	for _, s := range []build.Status{build.StatusExited, build.StatusSignaled, build.StatusMissingOutput} {
+	for _, s := range []build.Status{build.StatusExited, build.StatusSignaled, build.StatusMissingOutput, build.StatusTimeout, build.StatusOOM} {
 		code, ok := strings.CutPrefix(line, nameOf(row)+" "+s.String()+" ")
 		if !ok {
 			continue
 		}
 		n, err := strconv.ParseUint(code, 10, 8)
-		if err != nil || strconv.FormatUint(n, 10) != code {
+		if err != nil || strconv.FormatUint(n, 10) != code || s.ResourceLimit() && n != 0 {
 			break
 		}
 		if s == build.StatusSignaled {

@@ -41,8 +41,8 @@ func Lodgement(coordinators []build.Coordinator, cluster, buildID, assignment, c
 		l.Sealed = append(l.Sealed, sealed)
 	}
 	lodged := wire.Encode(&l)
-	if len(lodged) > build.MaxLodgedBytes {
-		return nil, fmt.Errorf("an opening sealed to %d coordinators takes %d bytes, at most %d fit in a commit", len(coordinators), len(lodged), build.MaxLodgedBytes)
+	if len(lodged) > build.MaxShiftLodgedBytes {
+		return nil, fmt.Errorf("an opening sealed to %d coordinators takes %d bytes, at most %d fit in a commit", len(coordinators), len(lodged), build.MaxShiftLodgedBytes)
 	}
 	return lodged, nil
 }

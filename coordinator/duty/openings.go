@@ -50,6 +50,9 @@ func (d *Duties) decrypt(o lodgement) (*build.Opening, error) {
 	if opening.Commitment(d.cluster, o.Worker, o.Build) != o.Commitment {
 		return nil, fmt.Errorf("%w: it contains another result or nonce", errNoMatch)
 	}
+	if len(opening.Rows) > 0 && !o.Rules.Has(build.RuleRowsCompared) {
+		return nil, fmt.Errorf("%w: it has row digests, which the build's rules do not know", errNoMatch)
+	}
 	return opening, nil
 }
 

@@ -2,6 +2,7 @@ package service
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/cas/scope"
@@ -46,11 +48,38 @@ func (b *Blobs) Stored(ctx context.Context, of *build.Build, attempt int) error 
 	if err != nil {
 		return err
 	}
+	if err := b.checkRows(ctx, of, a, m); err != nil {
+		return err
+	}
 	if err := b.keep(ctx, of, m); err != nil {
 		return err
 	}
 	if err := b.accounts.Grant(ctx, of.Inputs(), blobs); err != nil {
 		return fmt.Errorf("granting outputs to the requester: %w", err)
+	}
+	return nil
+}
+
+// checkRows returns an error if an opening has row digests that are not those of its manifest. Readers rely on
+// the digests of a stored result.
+func (b *Blobs) checkRows(ctx context.Context, of *build.Build, a *build.Attempt, m *build.Manifest) error {
+	if len(a.Opening.Rows) == 0 {
+		return nil
+	}
+	shift, _, err := b.actionOf(ctx, of)
+	if err != nil {
+		return err
+	}
+	rows, err := shift.ReadRows(func(d cas.Digest) ([]byte, error) { return cas.ReadAll(ctx, b.store, d) })
+	if err != nil {
+		return fmt.Errorf("reading the rows that the opening has digests of: %w", err)
+	}
+	results, err := action.Split(m, len(rows), func(d cas.Digest) ([]byte, error) { return b.Ends(ctx, a.Worker, d) })
+	if err != nil {
+		return fmt.Errorf("reading the rows that the opening has digests of: %w", err)
+	}
+	if !slices.Equal(a.Opening.Rows, action.RowDigests(rows, results)) {
+		return errors.New("the row digests in the opening are not those of the manifest")
 	}
 	return nil
 }

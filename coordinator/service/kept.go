@@ -51,15 +51,11 @@ func (s Store) PutNoting(ctx context.Context, d cas.Digest, r io.Reader, note fu
 // never waits for a swept blob, and the statements of old builds stay available. An action
 // that cannot be decoded is refused, because the log would wait for it for ever.
 func (b *Blobs) keep(ctx context.Context, of *build.Build, m *build.Manifest) error {
-	raw, command, err := b.Encoded(ctx, of.Inputs(), cas.OfSum(of.Terms.ActionDigest, int64(of.Terms.ActionBytes)))
-	var a *action.Action
-	if err == nil {
-		a, err = action.Decode(raw, command)
-	}
+	a, blobs, err := b.actionOf(ctx, of)
 	if err != nil {
-		return fmt.Errorf("reading the action that the result is of: %w", err)
+		return err
 	}
-	blobs := [][]byte{raw, command, m.Bytes()}
+	blobs = append(blobs, m.Bytes())
 	if o := attest.EndsToRead(m); o != nil && a.Rows() > 0 {
 		ends, err := cas.ReadAll(ctx, b.store, cas.OfSum(o.Digest, int64(o.Size)))
 		if err != nil {
@@ -78,6 +74,18 @@ func (b *Blobs) keep(ctx context.Context, of *build.Build, m *build.Manifest) er
 		}
 	}
 	return nil
+}
+
+// actionOf returns the action of a build, and the blobs of the action and its command.
+func (b *Blobs) actionOf(ctx context.Context, of *build.Build) (a *action.Action, blobs [][]byte, err error) {
+	raw, command, err := b.Encoded(ctx, of.Inputs(), cas.OfSum(of.Terms.ActionDigest, int64(of.Terms.ActionBytes)))
+	if err == nil {
+		a, err = action.Decode(raw, command)
+	}
+	if err != nil {
+		return nil, nil, fmt.Errorf("reading the action that the result is of: %w", err)
+	}
+	return a, [][]byte{raw, command}, nil
 }
 
 // Ends reads the output of a shift that says how its rows ended, if the account may read it.

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/assured"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
@@ -211,7 +212,7 @@ func showVerdict(v *gavelv1.Build, b *build.Build, d directory) {
 	}
 	a := &b.Attempts[agreeing[0]]
 	summary := &a.Opening.Summary
-	v.Tools = b.Assurance().Tools
+	v.Tools, v.RowChecks = b.Assurance().Tools, assured.RowChecks(b)
 	v.Result, v.Manifest, v.ManifestBytes = raw(summary.Digest()), raw(summary.Content), summary.ManifestBytes
 	v.Status, v.ExitCode, v.Signal = summary.Status.String(), summary.ExitCode, summary.Signal
 	v.Delivered, v.RunMillis = readable(b, a), a.Opening.FinishedWallMillis-a.Opening.StartedWallMillis

@@ -105,7 +105,7 @@ func (b *Build) Commit(e *Env, worker ID, m *Commit) Outcome {
 	if a.State != AttemptStarted && !b.rebuilds(a) { // a rebuild in idle time is started by its commitment
 		return Refuse(CodeWrongState, "an assignment must be started before it is committed")
 	}
-	var lodged Lodgement
+	lodged := Lodgement{beforeRows: !b.Rules.Has(RuleRowsCompared)}
 	if err := wire.Decode(m.Lodged, &lodged); err != nil {
 		return Refuse(CodeMalformed, "the lodged opening: %v", err)
 	}
@@ -114,6 +114,12 @@ func (b *Build) Commit(e *Env, worker ID, m *Commit) Outcome {
 	}
 	if promised := b.promised(a); promised != (ID{}) && promised != m.Commitment {
 		return Refuse(CodeNoMatch, "the winning bid committed to a finished result, and this is not its commitment")
+	}
+	if m.LeftOut != "" {
+		if !b.MayLeaveOut(a, e.Pool) {
+			return Refuse(CodeNotAllowed, "only the builder in a private pool may leave rows out")
+		}
+		b.LeftOut = m.LeftOut
 	}
 	if a.State == AttemptAssigned {
 		b.Start(e, worker, m.Lease)

@@ -60,10 +60,13 @@ func (b *Build) Assurance() assurance.Assurance {
 }
 
 // runs lists the opened results of all rounds.
-func (b *Build) runs() (out []assurance.Run) {
+func (b *Build) runs() []assurance.Run { return b.runsBy((*Attempt).Result) }
+
+// runsBy is runs with another digest in place of each result.
+func (b *Build) runsBy(digest func(*Attempt) ID) (out []assurance.Run) {
 	for i := range b.Attempts {
 		if a := &b.Attempts[i]; a.State == AttemptOpened {
-			out = append(out, assurance.Run{Party: string(a.Worker[:]), Result: a.Result(), Recheck: a.Round == RoundRecheck, Limited: a.limited()})
+			out = append(out, assurance.Run{Party: string(a.Worker[:]), Result: digest(a), Recheck: a.Round == RoundRecheck, Limited: a.limited()})
 		}
 	}
 	return out

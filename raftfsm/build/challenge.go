@@ -142,7 +142,7 @@ func NewChallenge(e *Env, challenger ID, operator string, request [16]byte, m *C
 			Pool: claim.Pool, ActionDigest: claim.ActionDigest, ActionBytes: claim.ActionBytes, Platform: claim.Platform, TimeoutMillis: claim.TimeoutMillis,
 			InputBytes: claim.InputBytes, Validators: claim.Validators, SamplePPM: draw.PPM, Budget: bond + fees,
 		},
-		State: Challenged, SubmittedAt: e.Now, OpenedAt: e.Now, Eligible: f.Eligible, Domains: uint32(f.Domains), Stake: f.Stake, Kinds: f.Kinds, PanelSeats: uint32(seats),
+		State: Challenged, SubmittedAt: e.Now, OpenedAt: e.Now, Eligible: f.Eligible, Domains: uint32(f.Domains), Stake: f.Stake, Kinds: f.Kinds, PanelSeats: uint32(seats), LeftOut: claim.LeftOut,
 		Contest: &Contest{Build: claim.Build, Requester: claim.Requester, Transcript: transcript, Result: claim.Result, Bond: bond, Reason: m.Reason},
 	}
 	b.lockEscrow(e)

@@ -31,6 +31,9 @@ type Claim struct {
 	Result        ID       // the delivered result's digest
 	Classes       []string // fingerprint classes of the machines that had the result, sorted
 	Took          []string // domains that took part in the build, sorted
+	LeftOut       RowPlan  // rows of a shift that the result leaves out, as a challenge's panel must too
+
+	beforeRows bool // as in Commit
 }
 
 // MaxClaimBytes bounds a claim, which must fit into a command.
@@ -55,6 +58,15 @@ func (m *Claim) Code(c *wire.Coder) {
 	c.Bytes32(&m.Result)
 	c.Strings(&m.Classes, MaxAttempts, MaxClassBytes)
 	c.Strings(&m.Took, MaxAttempts, MaxNameBytes)
+	if !m.beforeRows {
+		m.LeftOut.codeLast(c)
+	}
+}
+
+// DecodeClaim decodes a claim as a farm with these rules does.
+func DecodeClaim(raw []byte, r Rules) (*Claim, error) {
+	m := &Claim{beforeRows: !r.Has(RuleRowsCompared)}
+	return m, wire.Decode(raw, m)
 }
 
 // Claim derives the claim from the rest of the transcript.
@@ -63,7 +75,7 @@ func (t *Transcript) Claim() Claim {
 	m := Claim{
 		Cluster: t.Cluster, GroupKey: t.GroupKey, Build: b.ID, Requester: b.Inputs(), Pool: b.Terms.Pool, ActionDigest: b.Terms.ActionDigest, ActionBytes: b.Terms.ActionBytes,
 		Platform: b.Terms.Platform, TimeoutMillis: b.Terms.TimeoutMillis, InputBytes: b.Terms.InputBytes, Validators: b.Terms.Validators,
-		Stake: b.Stake, Verdict: b.Verdict, Delivers: b.Delivers, Result: b.Delivered,
+		Stake: b.Stake, Verdict: b.Verdict, Delivers: b.Delivers, Result: b.Delivered, LeftOut: b.LeftOut,
 	}
 	for i := range b.Attempts {
 		a := &b.Attempts[i]

@@ -445,50 +445,6 @@ type LeaseRef struct{ Build, Lease ID }
 // Code is the canonical encoding.
 func (m *LeaseRef) Code(c *wire.Coder) { c.Bytes32(&m.Build); c.Bytes32(&m.Lease) }
 
-// Commit ends the work on an assignment. It carries the commitment, and the opening
-// sealed to each coordinator.
-type Commit struct {
-	Build, Lease ID
-	Commitment   ID
-	Lodged       []byte // canonical Lodgement
-}
-
-// Code is the canonical encoding.
-func (m *Commit) Code(c *wire.Coder) {
-	c.Bytes32(&m.Build)
-	c.Bytes32(&m.Lease)
-	c.Bytes32(&m.Commitment)
-	c.Blob(&m.Lodged, MaxLodgedBytes)
-}
-
-// Lodgement holds an Opening sealed to every coordinator. Entry i is for the i-th
-// coordinator by id. Each is one HPKE base-mode message (RFC 9180; DHKEM(X25519,
-// HKDF-SHA256), HKDF-SHA256, ChaCha20Poly1305) with LodgeInfo as info.
-type Lodgement struct{ Sealed [][]byte }
-
-// Code is the canonical encoding.
-func (m *Lodgement) Code(c *wire.Coder) {
-	wire.List(c, &m.Sealed, 64, func(c *wire.Coder, b *[]byte) { c.Blob(b, 4096) })
-}
-
-// LodgeInfo binds a sealed opening to its commitment.
-func LodgeInfo(cluster, build, lease, commitment ID) []byte {
-	return wire.NewHasher("lodge").Fixed(cluster).Fixed(build).Fixed(lease).Fixed(commitment).Preimage()
-}
-
-// OpeningOf is the payload of TypeOpening.
-type OpeningOf struct {
-	Build, Lease ID
-	Opening      Opening
-}
-
-// Code is the canonical encoding.
-func (m *OpeningOf) Code(c *wire.Coder) {
-	c.Bytes32(&m.Build)
-	c.Bytes32(&m.Lease)
-	m.Opening.Code(c)
-}
-
 // LeaseID names an assignment: H("lease" ‖ build ‖ worker ‖ ordinal). Ordinal counts
 // the worker's own attempts at the build from 0. So the id does not tell the worker
 // whether it is a validator or sits on a panel.

@@ -124,7 +124,7 @@ func (a *Attempt) Code(c *wire.Coder) {
 		c.I64(v)
 	}
 	c.Bytes32(&a.Commitment)
-	c.Blob(&a.Lodged, MaxLodgedBytes)
+	c.Blob(&a.Lodged, MaxShiftLodgedBytes)
 	c.Bool(&a.Slashed)
 	c.Bool(&a.Stored)
 	c.Bool(&a.UploadTried)
@@ -317,6 +317,8 @@ type Build struct {
 	// Suspended are the eligible workers that were suspended when Eligible was fixed, in its order. The list
 	// never changes in place. Only under RuleSuspension.
 	Suspended []ID
+	// LeftOut names the rows of a shift that its builder has left out. Only under RuleRowsCompared.
+	LeftOut RowPlan
 }
 
 // Code is the canonical encoding.
@@ -375,6 +377,9 @@ func (b *Build) Code(c *wire.Coder) {
 	}
 	if b.Rules.Has(RuleSuspension) {
 		wire.List(c, &b.Suspended, MaxWorkers, (*wire.Coder).Bytes32)
+	}
+	if b.Rules.Has(RuleRowsCompared) {
+		b.LeftOut.Code(c)
 	}
 }
 

@@ -152,7 +152,7 @@ func (b *Build) convict(judged ID) {
 	if b.limits(judged) {
 		return
 	}
-	if b.random() {
+	if b.random() || b.rowsBelied(judged) {
 		return
 	}
 	for _, a := range b.firstPanel() {
@@ -272,7 +272,7 @@ func (b *Build) wages(e *Env, a *Attempt) escrow.Credits {
 			return b.earned(e, a)
 		}
 	case NonDeterministic, EnvironmentDependent:
-		if b.Delivers && (right || b.displaced(a)) && b.seenElsewhere(a) {
+		if b.Delivers && (right && !b.skimps(a) || b.displaced(a)) && b.seenElsewhere(a) {
 			return b.bidPrice(e)
 		}
 	}

@@ -218,6 +218,8 @@ type Opening struct {
 	Signature []byte
 	// Findings are the results of the worker's varied builds, if the terms ask for them.
 	Findings Findings
+	// Rows has the RowDigest of each row of a shift. Only under RuleRowsCompared.
+	Rows []ID
 }
 
 // Code is the canonical encoding.
@@ -227,23 +229,23 @@ func (o *Opening) Code(c *wire.Coder) {
 	c.I64(&o.StartedWallMillis)
 	c.I64(&o.FinishedWallMillis)
 	c.Blob(&o.Signature, MaxSignatureBytes)
-	o.Findings.Code(c)
+	o.codeFindingsAndRows(c)
 }
 
 // Commitment hides the opening until it is published. It covers the result, the
-// findings and the times.
+// findings, the row digests and the times.
 func (o *Opening) Commitment(cluster, worker, build [32]byte) [32]byte {
 	return Commitment(cluster, o.Summary.Digest(), worker, build, o.blind())
 }
 
-// blind is the nonce of the commitment: that of the findings, or if the worker measured
-// times
+// blind is the nonce of the commitment: that of the findings and rows, or if the worker
+// measured times
 //
 //	H("measured" ‖ nonce ‖ started ‖ finished)
 //
 // So whoever proposes the opening cannot change the times by which a metered pool pays.
 func (o *Opening) blind() [32]byte {
-	nonce := o.Findings.Blind(o.Nonce)
+	nonce := blindRows(o.Findings.Blind(o.Nonce), o.Rows)
 	if o.StartedWallMillis == 0 && o.FinishedWallMillis == 0 {
 		return nonce
 	}

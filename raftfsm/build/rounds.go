@@ -178,6 +178,9 @@ func (b *Build) Open(e *Env, m *OpeningOf) Outcome {
 	if m.Opening.Commitment(e.Cluster, a.Worker, b.ID) != a.Commitment {
 		return Refuse(CodeNoMatch, "the opening does not match the commitment")
 	}
+	if len(m.Opening.Rows) > 0 && !b.Rules.Has(RuleRowsCompared) {
+		return Refuse(CodeMalformed, "the opening has row digests, which the build's rules do not know")
+	}
 	a.State, a.Opening, a.Lodged = AttemptOpened, m.Opening, nil
 	b.advance(e)
 	return Outcome{Subject: m.Lease}

@@ -112,6 +112,10 @@ type Findings struct {
 // Code is the canonical encoding.
 func (f *Findings) Code(c *wire.Coder) {
 	c.U8((*uint8)(&f.Finding))
+	f.codeDimensions(c)
+}
+
+func (f *Findings) codeDimensions(c *wire.Coder) {
 	c.U32((*uint32)(&f.Tried))
 	c.U32((*uint32)(&f.Broke))
 	if c.Decoding() && c.Err() == nil {

@@ -71,6 +71,15 @@ func Decode(b []byte, r Record) error {
 // a field already read needs to know.
 func (c *Coder) Decoding() bool { return c.decoding }
 
+// More reports whether an optional last part of a message is there. An encoder says so by present. A
+// decoder finds it if bytes are left, so the record must not lie within another.
+func (c *Coder) More(present bool) bool {
+	if c.decoding {
+		return c.err == nil && len(c.buf) > 0
+	}
+	return present
+}
+
 // Err is the first error met.
 func (c *Coder) Err() error { return c.err }
 

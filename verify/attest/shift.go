@@ -19,7 +19,7 @@ const (
 	// EndsSubject is the file of a shift's result that says how each row ended.
 	EndsSubject = "ends"
 	// MaxRows is how many rows a shift can have.
-	MaxRows = 200
+	MaxRows = build.MaxRows
 	// MaxEndsBytes limits the file EndsSubject.
 	MaxEndsBytes = 64 * MaxRows
 )

@@ -91,6 +91,7 @@ func (j *judge) sortAttempts() {
 			j.deviate(a.field("State"), "silent, or committed", stateName(a.State))
 		}
 	}
+	j.leftOut()
 	if len(j.b.Attempts) > 0 {
 		j.proven("%d openings match the commitments, which were made before anybody's result was known", j.openings())
 	}
@@ -156,12 +157,22 @@ func (j *judge) attempt(a at) {
 }
 
 // opening recomputes a commitment from its opening: H("commit" ‖ cluster ‖ result digest ‖ worker
-// ‖ build ‖ nonce). Findings and times, if there are any, are hashed into the nonce.
+// ‖ build ‖ nonce). Findings, row digests and times, if there are any, are hashed into the nonce.
 func (j *judge) opening(a at) {
 	o := &a.Opening
 	nonce := o.Nonce
 	if f := o.Findings; f != (build.Findings{}) {
 		nonce = wire.NewHasher("findings").Fixed(nonce).U64(uint64(f.Finding)).U64(uint64(f.Tried)).U64(uint64(f.Broke)).Sum()
+	}
+	if len(o.Rows) > 0 {
+		h := wire.NewHasher("rows").Fixed(nonce).U64(uint64(len(o.Rows)))
+		for _, d := range o.Rows {
+			h = h.Fixed(d)
+		}
+		nonce = h.Sum()
+		if !j.has(build.RuleRowsCompared) {
+			j.deviatef(a.field("Opening.Rows"), "none before rules 9", "%d", len(o.Rows))
+		}
 	}
 	if o.StartedWallMillis != 0 || o.FinishedWallMillis != 0 {
 		nonce = wire.NewHasher("measured").Fixed(nonce).I64(o.StartedWallMillis).I64(o.FinishedWallMillis).Sum()

@@ -81,6 +81,7 @@ func (j *judge) challenged() {
 	expect(j, "Build.Contest.Build", m.Build, x.Build)
 	expect(j, "Build.Contest.Requester", m.Requester, x.Requester)
 	expect(j, "Build.Contest.Result", m.Result, x.Result)
+	expect(j, "Build.LeftOut", m.LeftOut, b.LeftOut)
 	expect(j, "Build.Terms.Pool", m.Pool, t.Pool)
 	expect(j, "Build.Terms.ActionDigest", m.ActionDigest, t.ActionDigest)
 	expect(j, "Build.Terms.ActionBytes", m.ActionBytes, t.ActionBytes)

@@ -89,6 +89,9 @@ func (j *judge) decideRepeat(parties []at) {
 // guilty slashes the parties that twice got the same result, but not the judged one. It slashes
 // nobody if any party's own results differ or the panel disagrees.
 func (j *judge) guilty(parties, voters []at, judged [32]byte) {
+	if j.rowsBelied(judged) {
+		return
+	}
 	repeated := map[int]bool{}
 	for _, first := range parties {
 		for _, second := range j.attempts.rechecks {
@@ -182,7 +185,7 @@ func (j *judge) wages(w at) escrow.Credits {
 			return j.debt(j.earned(w))
 		}
 	case build.NonDeterministic, build.EnvironmentDependent:
-		if !j.ending.delivers || !right && !j.ending.displaced {
+		if !j.ending.delivers || (!right || j.skimps(w)) && !j.ending.displaced {
 			return 0
 		}
 		for i := range j.b.Attempts {

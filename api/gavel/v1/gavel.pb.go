@@ -78,7 +78,7 @@ func (x VouchRequest_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use VouchRequest_Kind.Descriptor instead.
 func (VouchRequest_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{78, 0}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{79, 0}
 }
 
 type LoggedBuildsRequest struct {
@@ -1323,6 +1323,7 @@ type Build struct {
 	EarlyManifest      []byte                 `protobuf:"bytes,73,opt,name=early_manifest,json=earlyManifest,proto3" json:"early_manifest,omitempty"`     // SHA-256 of the builder's manifest, if its requester can read it before the verdict
 	EarlyManifestBytes uint64                 `protobuf:"varint,74,opt,name=early_manifest_bytes,json=earlyManifestBytes,proto3" json:"early_manifest_bytes,omitempty"`
 	Tools              []string               `protobuf:"bytes,75,rep,name=tools,proto3" json:"tools,omitempty"`                                     // the own tools of the machines that got the delivered result, as in Pool
+	RowChecks          *RowChecks             `protobuf:"bytes,76,opt,name=row_checks,json=rowChecks,proto3" json:"row_checks,omitempty"`            // set if the rows of a shift may be checked better or worse than its whole result
 	KindsLeftOut       []string               `protobuf:"bytes,80,rep,name=kinds_left_out,json=kindsLeftOut,proto3" json:"kinds_left_out,omitempty"` // kinds of machines with too few domains for staked work
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
@@ -1806,9 +1807,61 @@ func (x *Build) GetTools() []string {
 	return nil
 }
 
+func (x *Build) GetRowChecks() *RowChecks {
+	if x != nil {
+		return x.RowChecks
+	}
+	return nil
+}
+
 func (x *Build) GetKindsLeftOut() []string {
 	if x != nil {
 		return x.KindsLeftOut
+	}
+	return nil
+}
+
+// RowChecks says how well each row of a shift's result was checked. A row that it lacks has no verdict.
+type RowChecks struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Rows          []*RowChecks_Row       `protobuf:"bytes,1,rep,name=rows,proto3" json:"rows,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RowChecks) Reset() {
+	*x = RowChecks{}
+	mi := &file_gavel_v1_gavel_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RowChecks) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RowChecks) ProtoMessage() {}
+
+func (x *RowChecks) ProtoReflect() protoreflect.Message {
+	mi := &file_gavel_v1_gavel_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RowChecks.ProtoReflect.Descriptor instead.
+func (*RowChecks) Descriptor() ([]byte, []int) {
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *RowChecks) GetRows() []*RowChecks_Row {
+	if x != nil {
+		return x.Rows
 	}
 	return nil
 }
@@ -1828,7 +1881,7 @@ type Contest struct {
 
 func (x *Contest) Reset() {
 	*x = Contest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[18]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1840,7 +1893,7 @@ func (x *Contest) String() string {
 func (*Contest) ProtoMessage() {}
 
 func (x *Contest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[18]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1853,7 +1906,7 @@ func (x *Contest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Contest.ProtoReflect.Descriptor instead.
 func (*Contest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{18}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Contest) GetBuild() []byte {
@@ -1910,7 +1963,7 @@ type Dependence struct {
 
 func (x *Dependence) Reset() {
 	*x = Dependence{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[19]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1922,7 +1975,7 @@ func (x *Dependence) String() string {
 func (*Dependence) ProtoMessage() {}
 
 func (x *Dependence) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[19]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1935,7 +1988,7 @@ func (x *Dependence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dependence.ProtoReflect.Descriptor instead.
 func (*Dependence) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{19}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Dependence) GetDimension() string {
@@ -1970,7 +2023,7 @@ type Expected struct {
 
 func (x *Expected) Reset() {
 	*x = Expected{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[20]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1982,7 +2035,7 @@ func (x *Expected) String() string {
 func (*Expected) ProtoMessage() {}
 
 func (x *Expected) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[20]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1995,7 +2048,7 @@ func (x *Expected) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Expected.ProtoReflect.Descriptor instead.
 func (*Expected) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{20}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Expected) GetPath() string {
@@ -2026,7 +2079,7 @@ type Bid struct {
 
 func (x *Bid) Reset() {
 	*x = Bid{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[21]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2038,7 +2091,7 @@ func (x *Bid) String() string {
 func (*Bid) ProtoMessage() {}
 
 func (x *Bid) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[21]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2051,7 +2104,7 @@ func (x *Bid) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bid.ProtoReflect.Descriptor instead.
 func (*Bid) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{21}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Bid) GetWorker() string {
@@ -2122,7 +2175,7 @@ type Attempt struct {
 
 func (x *Attempt) Reset() {
 	*x = Attempt{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[22]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2134,7 +2187,7 @@ func (x *Attempt) String() string {
 func (*Attempt) ProtoMessage() {}
 
 func (x *Attempt) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[22]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2147,7 +2200,7 @@ func (x *Attempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attempt.ProtoReflect.Descriptor instead.
 func (*Attempt) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{22}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Attempt) GetRound() string {
@@ -2331,7 +2384,7 @@ type Transfer struct {
 
 func (x *Transfer) Reset() {
 	*x = Transfer{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[23]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2343,7 +2396,7 @@ func (x *Transfer) String() string {
 func (*Transfer) ProtoMessage() {}
 
 func (x *Transfer) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[23]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2356,7 +2409,7 @@ func (x *Transfer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transfer.ProtoReflect.Descriptor instead.
 func (*Transfer) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{23}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Transfer) GetId() []byte {
@@ -2404,7 +2457,7 @@ type ListBuildsRequest struct {
 
 func (x *ListBuildsRequest) Reset() {
 	*x = ListBuildsRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[24]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2416,7 +2469,7 @@ func (x *ListBuildsRequest) String() string {
 func (*ListBuildsRequest) ProtoMessage() {}
 
 func (x *ListBuildsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[24]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2429,7 +2482,7 @@ func (x *ListBuildsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBuildsRequest.ProtoReflect.Descriptor instead.
 func (*ListBuildsRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{24}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ListBuildsRequest) GetLimit() uint32 {
@@ -2455,7 +2508,7 @@ type ListBuildsResponse struct {
 
 func (x *ListBuildsResponse) Reset() {
 	*x = ListBuildsResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[25]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2467,7 +2520,7 @@ func (x *ListBuildsResponse) String() string {
 func (*ListBuildsResponse) ProtoMessage() {}
 
 func (x *ListBuildsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[25]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2480,7 +2533,7 @@ func (x *ListBuildsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBuildsResponse.ProtoReflect.Descriptor instead.
 func (*ListBuildsResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{25}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ListBuildsResponse) GetBuilds() []*Build {
@@ -2498,7 +2551,7 @@ type AccountsRequest struct {
 
 func (x *AccountsRequest) Reset() {
 	*x = AccountsRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[26]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2510,7 +2563,7 @@ func (x *AccountsRequest) String() string {
 func (*AccountsRequest) ProtoMessage() {}
 
 func (x *AccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[26]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2523,7 +2576,7 @@ func (x *AccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountsRequest.ProtoReflect.Descriptor instead.
 func (*AccountsRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{26}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{27}
 }
 
 type AccountsResponse struct {
@@ -2540,7 +2593,7 @@ type AccountsResponse struct {
 
 func (x *AccountsResponse) Reset() {
 	*x = AccountsResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[27]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2552,7 +2605,7 @@ func (x *AccountsResponse) String() string {
 func (*AccountsResponse) ProtoMessage() {}
 
 func (x *AccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[27]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2565,7 +2618,7 @@ func (x *AccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountsResponse.ProtoReflect.Descriptor instead.
 func (*AccountsResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{27}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *AccountsResponse) GetAccounts() []*Account {
@@ -2627,7 +2680,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[28]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2639,7 +2692,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[28]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2652,7 +2705,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{28}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Account) GetId() []byte {
@@ -2726,7 +2779,7 @@ type SelfRequest struct {
 
 func (x *SelfRequest) Reset() {
 	*x = SelfRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[29]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2738,7 +2791,7 @@ func (x *SelfRequest) String() string {
 func (*SelfRequest) ProtoMessage() {}
 
 func (x *SelfRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[29]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2751,7 +2804,7 @@ func (x *SelfRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SelfRequest.ProtoReflect.Descriptor instead.
 func (*SelfRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{29}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{30}
 }
 
 type SelfResponse struct {
@@ -2764,7 +2817,7 @@ type SelfResponse struct {
 
 func (x *SelfResponse) Reset() {
 	*x = SelfResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[30]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2776,7 +2829,7 @@ func (x *SelfResponse) String() string {
 func (*SelfResponse) ProtoMessage() {}
 
 func (x *SelfResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[30]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2789,7 +2842,7 @@ func (x *SelfResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SelfResponse.ProtoReflect.Descriptor instead.
 func (*SelfResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{30}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *SelfResponse) GetAccount() []byte {
@@ -2815,7 +2868,7 @@ type KeysRequest struct {
 
 func (x *KeysRequest) Reset() {
 	*x = KeysRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[31]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2827,7 +2880,7 @@ func (x *KeysRequest) String() string {
 func (*KeysRequest) ProtoMessage() {}
 
 func (x *KeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[31]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2840,7 +2893,7 @@ func (x *KeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeysRequest.ProtoReflect.Descriptor instead.
 func (*KeysRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{31}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *KeysRequest) GetName() string {
@@ -2859,7 +2912,7 @@ type KeysResponse struct {
 
 func (x *KeysResponse) Reset() {
 	*x = KeysResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[32]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2871,7 +2924,7 @@ func (x *KeysResponse) String() string {
 func (*KeysResponse) ProtoMessage() {}
 
 func (x *KeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[32]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2884,7 +2937,7 @@ func (x *KeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeysResponse.ProtoReflect.Descriptor instead.
 func (*KeysResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{32}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *KeysResponse) GetKeys() []*KeyHistory {
@@ -2908,7 +2961,7 @@ type KeyHistory struct {
 
 func (x *KeyHistory) Reset() {
 	*x = KeyHistory{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[33]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2920,7 +2973,7 @@ func (x *KeyHistory) String() string {
 func (*KeyHistory) ProtoMessage() {}
 
 func (x *KeyHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[33]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2933,7 +2986,7 @@ func (x *KeyHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyHistory.ProtoReflect.Descriptor instead.
 func (*KeyHistory) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{33}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *KeyHistory) GetAccount() []byte {
@@ -2994,7 +3047,7 @@ type KeyEvent struct {
 
 func (x *KeyEvent) Reset() {
 	*x = KeyEvent{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[34]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3006,7 +3059,7 @@ func (x *KeyEvent) String() string {
 func (*KeyEvent) ProtoMessage() {}
 
 func (x *KeyEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[34]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3019,7 +3072,7 @@ func (x *KeyEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyEvent.ProtoReflect.Descriptor instead.
 func (*KeyEvent) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{34}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *KeyEvent) GetOldKey() []byte {
@@ -3086,7 +3139,7 @@ type ClusterRequest struct {
 
 func (x *ClusterRequest) Reset() {
 	*x = ClusterRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[35]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3098,7 +3151,7 @@ func (x *ClusterRequest) String() string {
 func (*ClusterRequest) ProtoMessage() {}
 
 func (x *ClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[35]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3111,7 +3164,7 @@ func (x *ClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterRequest.ProtoReflect.Descriptor instead.
 func (*ClusterRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{35}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{36}
 }
 
 type ClusterResponse struct {
@@ -3125,7 +3178,7 @@ type ClusterResponse struct {
 
 func (x *ClusterResponse) Reset() {
 	*x = ClusterResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[36]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3137,7 +3190,7 @@ func (x *ClusterResponse) String() string {
 func (*ClusterResponse) ProtoMessage() {}
 
 func (x *ClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[36]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3150,7 +3203,7 @@ func (x *ClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterResponse.ProtoReflect.Descriptor instead.
 func (*ClusterResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{36}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ClusterResponse) GetLeader() string {
@@ -3182,7 +3235,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[37]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3194,7 +3247,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[37]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3207,7 +3260,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{37}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{38}
 }
 
 type NodeStatus struct {
@@ -3236,7 +3289,7 @@ type NodeStatus struct {
 
 func (x *NodeStatus) Reset() {
 	*x = NodeStatus{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[38]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3248,7 +3301,7 @@ func (x *NodeStatus) String() string {
 func (*NodeStatus) ProtoMessage() {}
 
 func (x *NodeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[38]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3261,7 +3314,7 @@ func (x *NodeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatus.ProtoReflect.Descriptor instead.
 func (*NodeStatus) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{38}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *NodeStatus) GetName() string {
@@ -3384,7 +3437,7 @@ type WorkersRequest struct {
 
 func (x *WorkersRequest) Reset() {
 	*x = WorkersRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[39]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3396,7 +3449,7 @@ func (x *WorkersRequest) String() string {
 func (*WorkersRequest) ProtoMessage() {}
 
 func (x *WorkersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[39]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3409,7 +3462,7 @@ func (x *WorkersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkersRequest.ProtoReflect.Descriptor instead.
 func (*WorkersRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{39}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{40}
 }
 
 type WorkersResponse struct {
@@ -3421,7 +3474,7 @@ type WorkersResponse struct {
 
 func (x *WorkersResponse) Reset() {
 	*x = WorkersResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[40]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3433,7 +3486,7 @@ func (x *WorkersResponse) String() string {
 func (*WorkersResponse) ProtoMessage() {}
 
 func (x *WorkersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[40]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3446,7 +3499,7 @@ func (x *WorkersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkersResponse.ProtoReflect.Descriptor instead.
 func (*WorkersResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{40}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *WorkersResponse) GetWorkers() []*Worker {
@@ -3484,7 +3537,7 @@ type Worker struct {
 
 func (x *Worker) Reset() {
 	*x = Worker{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[41]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3496,7 +3549,7 @@ func (x *Worker) String() string {
 func (*Worker) ProtoMessage() {}
 
 func (x *Worker) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[41]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3509,7 +3562,7 @@ func (x *Worker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Worker.ProtoReflect.Descriptor instead.
 func (*Worker) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{41}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Worker) GetId() []byte {
@@ -3665,7 +3718,7 @@ type SmallKind struct {
 
 func (x *SmallKind) Reset() {
 	*x = SmallKind{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[42]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3677,7 +3730,7 @@ func (x *SmallKind) String() string {
 func (*SmallKind) ProtoMessage() {}
 
 func (x *SmallKind) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[42]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3690,7 +3743,7 @@ func (x *SmallKind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SmallKind.ProtoReflect.Descriptor instead.
 func (*SmallKind) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{42}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *SmallKind) GetPool() string {
@@ -3729,7 +3782,7 @@ type WorkRequest struct {
 
 func (x *WorkRequest) Reset() {
 	*x = WorkRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[43]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3741,7 +3794,7 @@ func (x *WorkRequest) String() string {
 func (*WorkRequest) ProtoMessage() {}
 
 func (x *WorkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[43]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3754,7 +3807,7 @@ func (x *WorkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkRequest.ProtoReflect.Descriptor instead.
 func (*WorkRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{43}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{44}
 }
 
 // Assignments is all that is asked of a worker now; what is missing from it is
@@ -3780,7 +3833,7 @@ type Assignments struct {
 
 func (x *Assignments) Reset() {
 	*x = Assignments{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[44]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3792,7 +3845,7 @@ func (x *Assignments) String() string {
 func (*Assignments) ProtoMessage() {}
 
 func (x *Assignments) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[44]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3805,7 +3858,7 @@ func (x *Assignments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assignments.ProtoReflect.Descriptor instead.
 func (*Assignments) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{44}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Assignments) GetFarmMillis() int64 {
@@ -3916,7 +3969,7 @@ type AskDuty struct {
 
 func (x *AskDuty) Reset() {
 	*x = AskDuty{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[45]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3928,7 +3981,7 @@ func (x *AskDuty) String() string {
 func (*AskDuty) ProtoMessage() {}
 
 func (x *AskDuty) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[45]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3941,7 +3994,7 @@ func (x *AskDuty) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskDuty.ProtoReflect.Descriptor instead.
 func (*AskDuty) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{45}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *AskDuty) GetPool() string {
@@ -4021,7 +4074,7 @@ type Auction struct {
 
 func (x *Auction) Reset() {
 	*x = Auction{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[46]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4033,7 +4086,7 @@ func (x *Auction) String() string {
 func (*Auction) ProtoMessage() {}
 
 func (x *Auction) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[46]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4046,7 +4099,7 @@ func (x *Auction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Auction.ProtoReflect.Descriptor instead.
 func (*Auction) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{46}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Auction) GetAuction() []byte {
@@ -4150,7 +4203,7 @@ type ValueStep struct {
 
 func (x *ValueStep) Reset() {
 	*x = ValueStep{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[47]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4162,7 +4215,7 @@ func (x *ValueStep) String() string {
 func (*ValueStep) ProtoMessage() {}
 
 func (x *ValueStep) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[47]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4175,7 +4228,7 @@ func (x *ValueStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValueStep.ProtoReflect.Descriptor instead.
 func (*ValueStep) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{47}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ValueStep) GetFromMillis() int64 {
@@ -4204,24 +4257,26 @@ type Lease struct {
 	Started          bool                   `protobuf:"varint,8,opt,name=started,proto3" json:"started,omitempty"`
 	LeaseUntilMillis int64                  `protobuf:"varint,9,opt,name=lease_until_millis,json=leaseUntilMillis,proto3" json:"lease_until_millis,omitempty"`
 	BoundMillis      int64                  `protobuf:"varint,10,opt,name=bound_millis,json=boundMillis,proto3" json:"bound_millis,omitempty"`
-	Again            bool                   `protobuf:"varint,11,opt,name=again,proto3" json:"again,omitempty"`                                // a recheck: build afresh, do not answer from memory
-	LeaseMillis      int64                  `protobuf:"varint,12,opt,name=lease_millis,json=leaseMillis,proto3" json:"lease_millis,omitempty"` // renew well within this
-	Vary             uint32                 `protobuf:"varint,13,opt,name=vary,proto3" json:"vary,omitempty"`                                  // build.Dimensions to build once more in, 0 for none
-	Runs             uint32                 `protobuf:"varint,14,opt,name=runs,proto3" json:"runs,omitempty"`                                  // of a recheck: how often to build at most, until a result differs from the worker's first
-	Rules            uint32                 `protobuf:"varint,15,opt,name=rules,proto3" json:"rules,omitempty"`                                // of the market, that the build was submitted under: they decide the form of its statement
-	Account          []byte                 `protobuf:"bytes,16,opt,name=account,proto3" json:"account,omitempty"`                             // whose build it is: only builds of one account may share a sandbox
-	Early            bool                   `protobuf:"varint,17,opt,name=early,proto3" json:"early,omitempty"`                                // deliver the result early, after the commitment
-	Roster           uint64                 `protobuf:"varint,18,opt,name=roster,proto3" json:"roster,omitempty"`                              // to whose members the opening is sealed: 0 is the genesis
-	Isolated         bool                   `protobuf:"varint,19,opt,name=isolated,proto3" json:"isolated,omitempty"`                          // the result must not be offered for another build
-	Deferred         bool                   `protobuf:"varint,90,opt,name=deferred,proto3" json:"deferred,omitempty"`                          // a rebuild that waits for idle time: it needs no heartbeat and no start
-	Answered         bool                   `protobuf:"varint,80,opt,name=answered,proto3" json:"answered,omitempty"`                          // the worker has run the shift's rows already, for direct answers: take their results
+	Again            bool                   `protobuf:"varint,11,opt,name=again,proto3" json:"again,omitempty"`                                  // a recheck: build afresh, do not answer from memory
+	LeaseMillis      int64                  `protobuf:"varint,12,opt,name=lease_millis,json=leaseMillis,proto3" json:"lease_millis,omitempty"`   // renew well within this
+	Vary             uint32                 `protobuf:"varint,13,opt,name=vary,proto3" json:"vary,omitempty"`                                    // build.Dimensions to build once more in, 0 for none
+	Runs             uint32                 `protobuf:"varint,14,opt,name=runs,proto3" json:"runs,omitempty"`                                    // of a recheck: how often to build at most, until a result differs from the worker's first
+	Rules            uint32                 `protobuf:"varint,15,opt,name=rules,proto3" json:"rules,omitempty"`                                  // of the market, that the build was submitted under: they decide the form of its statement
+	Account          []byte                 `protobuf:"bytes,16,opt,name=account,proto3" json:"account,omitempty"`                               // whose build it is: only builds of one account may share a sandbox
+	Early            bool                   `protobuf:"varint,17,opt,name=early,proto3" json:"early,omitempty"`                                  // deliver the result early, after the commitment
+	Roster           uint64                 `protobuf:"varint,18,opt,name=roster,proto3" json:"roster,omitempty"`                                // to whose members the opening is sealed: 0 is the genesis
+	Isolated         bool                   `protobuf:"varint,19,opt,name=isolated,proto3" json:"isolated,omitempty"`                            // the result must not be offered for another build
+	Deferred         bool                   `protobuf:"varint,90,opt,name=deferred,proto3" json:"deferred,omitempty"`                            // a rebuild that waits for idle time: it needs no heartbeat and no start
+	Answered         bool                   `protobuf:"varint,80,opt,name=answered,proto3" json:"answered,omitempty"`                            // the worker has run the shift's rows already, for direct answers: take their results
+	Rows             string                 `protobuf:"bytes,70,opt,name=rows,proto3" json:"rows,omitempty"`                                     // build.RowPlan: the rows of a shift to leave out, and those that a recheck keeps
+	MayLeaveOut      bool                   `protobuf:"varint,71,opt,name=may_leave_out,json=mayLeaveOut,proto3" json:"may_leave_out,omitempty"` // the builder of a shift may leave out rows that hit a limit
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[48]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4233,7 +4288,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[48]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4246,7 +4301,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{48}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Lease) GetLease() []byte {
@@ -4396,6 +4451,20 @@ func (x *Lease) GetAnswered() bool {
 	return false
 }
 
+func (x *Lease) GetRows() string {
+	if x != nil {
+		return x.Rows
+	}
+	return ""
+}
+
+func (x *Lease) GetMayLeaveOut() bool {
+	if x != nil {
+		return x.MayLeaveOut
+	}
+	return false
+}
+
 // Upload asks for the outputs of a lease whose opening was accepted.
 type Upload struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4410,7 +4479,7 @@ type Upload struct {
 
 func (x *Upload) Reset() {
 	*x = Upload{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[49]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4422,7 +4491,7 @@ func (x *Upload) String() string {
 func (*Upload) ProtoMessage() {}
 
 func (x *Upload) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[49]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4435,7 +4504,7 @@ func (x *Upload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Upload.ProtoReflect.Descriptor instead.
 func (*Upload) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{49}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Upload) GetBuild() []byte {
@@ -4485,7 +4554,7 @@ type AppendLogRequest struct {
 
 func (x *AppendLogRequest) Reset() {
 	*x = AppendLogRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[50]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4497,7 +4566,7 @@ func (x *AppendLogRequest) String() string {
 func (*AppendLogRequest) ProtoMessage() {}
 
 func (x *AppendLogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[50]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4510,7 +4579,7 @@ func (x *AppendLogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendLogRequest.ProtoReflect.Descriptor instead.
 func (*AppendLogRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{50}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *AppendLogRequest) GetBuild() []byte {
@@ -4550,7 +4619,7 @@ type AppendLogResponse struct {
 
 func (x *AppendLogResponse) Reset() {
 	*x = AppendLogResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[51]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4562,7 +4631,7 @@ func (x *AppendLogResponse) String() string {
 func (*AppendLogResponse) ProtoMessage() {}
 
 func (x *AppendLogResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[51]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4575,7 +4644,7 @@ func (x *AppendLogResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendLogResponse.ProtoReflect.Descriptor instead.
 func (*AppendLogResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{51}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *AppendLogResponse) GetChunks() uint64 {
@@ -4595,7 +4664,7 @@ type ReadLogRequest struct {
 
 func (x *ReadLogRequest) Reset() {
 	*x = ReadLogRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[52]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4607,7 +4676,7 @@ func (x *ReadLogRequest) String() string {
 func (*ReadLogRequest) ProtoMessage() {}
 
 func (x *ReadLogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[52]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4620,7 +4689,7 @@ func (x *ReadLogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLogRequest.ProtoReflect.Descriptor instead.
 func (*ReadLogRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{52}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ReadLogRequest) GetBuild() []byte {
@@ -4648,7 +4717,7 @@ type LogChunk struct {
 
 func (x *LogChunk) Reset() {
 	*x = LogChunk{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[53]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4660,7 +4729,7 @@ func (x *LogChunk) String() string {
 func (*LogChunk) ProtoMessage() {}
 
 func (x *LogChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[53]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4673,7 +4742,7 @@ func (x *LogChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogChunk.ProtoReflect.Descriptor instead.
 func (*LogChunk) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{53}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *LogChunk) GetOffset() uint64 {
@@ -4707,7 +4776,7 @@ type DeliverRequest struct {
 
 func (x *DeliverRequest) Reset() {
 	*x = DeliverRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[54]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4719,7 +4788,7 @@ func (x *DeliverRequest) String() string {
 func (*DeliverRequest) ProtoMessage() {}
 
 func (x *DeliverRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[54]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4732,7 +4801,7 @@ func (x *DeliverRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverRequest.ProtoReflect.Descriptor instead.
 func (*DeliverRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{54}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *DeliverRequest) GetBuild() []byte {
@@ -4758,7 +4827,7 @@ type DeliverResponse struct {
 
 func (x *DeliverResponse) Reset() {
 	*x = DeliverResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[55]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4770,7 +4839,7 @@ func (x *DeliverResponse) String() string {
 func (*DeliverResponse) ProtoMessage() {}
 
 func (x *DeliverResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[55]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4783,7 +4852,7 @@ func (x *DeliverResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverResponse.ProtoReflect.Descriptor instead.
 func (*DeliverResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{55}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *DeliverResponse) GetStored() bool {
@@ -4806,7 +4875,7 @@ type DeliverEarlyRequest struct {
 
 func (x *DeliverEarlyRequest) Reset() {
 	*x = DeliverEarlyRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[56]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4818,7 +4887,7 @@ func (x *DeliverEarlyRequest) String() string {
 func (*DeliverEarlyRequest) ProtoMessage() {}
 
 func (x *DeliverEarlyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[56]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4831,7 +4900,7 @@ func (x *DeliverEarlyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverEarlyRequest.ProtoReflect.Descriptor instead.
 func (*DeliverEarlyRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{56}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *DeliverEarlyRequest) GetBuild() []byte {
@@ -4878,7 +4947,7 @@ type DeliverEarlyResponse struct {
 
 func (x *DeliverEarlyResponse) Reset() {
 	*x = DeliverEarlyResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[57]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4890,7 +4959,7 @@ func (x *DeliverEarlyResponse) String() string {
 func (*DeliverEarlyResponse) ProtoMessage() {}
 
 func (x *DeliverEarlyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[57]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4903,7 +4972,7 @@ func (x *DeliverEarlyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverEarlyResponse.ProtoReflect.Descriptor instead.
 func (*DeliverEarlyResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{57}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *DeliverEarlyResponse) GetDelivered() bool {
@@ -4924,7 +4993,7 @@ type EarlyRequest struct {
 
 func (x *EarlyRequest) Reset() {
 	*x = EarlyRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[58]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4936,7 +5005,7 @@ func (x *EarlyRequest) String() string {
 func (*EarlyRequest) ProtoMessage() {}
 
 func (x *EarlyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[58]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4949,7 +5018,7 @@ func (x *EarlyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EarlyRequest.ProtoReflect.Descriptor instead.
 func (*EarlyRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{58}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *EarlyRequest) GetBuild() []byte {
@@ -4981,7 +5050,7 @@ type EarlyResponse struct {
 
 func (x *EarlyResponse) Reset() {
 	*x = EarlyResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[59]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4993,7 +5062,7 @@ func (x *EarlyResponse) String() string {
 func (*EarlyResponse) ProtoMessage() {}
 
 func (x *EarlyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[59]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5006,7 +5075,7 @@ func (x *EarlyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EarlyResponse.ProtoReflect.Descriptor instead.
 func (*EarlyResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{59}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{60}
 }
 
 type AttestationsResponse struct {
@@ -5029,7 +5098,7 @@ type AttestationsResponse struct {
 
 func (x *AttestationsResponse) Reset() {
 	*x = AttestationsResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[60]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5041,7 +5110,7 @@ func (x *AttestationsResponse) String() string {
 func (*AttestationsResponse) ProtoMessage() {}
 
 func (x *AttestationsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[60]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5054,7 +5123,7 @@ func (x *AttestationsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttestationsResponse.ProtoReflect.Descriptor instead.
 func (*AttestationsResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{60}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *AttestationsResponse) GetAttestations() []*Attestation {
@@ -5140,7 +5209,7 @@ type Attestation struct {
 
 func (x *Attestation) Reset() {
 	*x = Attestation{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[61]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5152,7 +5221,7 @@ func (x *Attestation) String() string {
 func (*Attestation) ProtoMessage() {}
 
 func (x *Attestation) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[61]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5165,7 +5234,7 @@ func (x *Attestation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attestation.ProtoReflect.Descriptor instead.
 func (*Attestation) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{61}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Attestation) GetName() string {
@@ -5222,7 +5291,7 @@ type Image struct {
 
 func (x *Image) Reset() {
 	*x = Image{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[62]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5234,7 +5303,7 @@ func (x *Image) String() string {
 func (*Image) ProtoMessage() {}
 
 func (x *Image) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[62]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5247,7 +5316,7 @@ func (x *Image) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Image.ProtoReflect.Descriptor instead.
 func (*Image) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{62}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Image) GetNames() []string {
@@ -5330,7 +5399,7 @@ type ImageLayer struct {
 
 func (x *ImageLayer) Reset() {
 	*x = ImageLayer{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[63]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5342,7 +5411,7 @@ func (x *ImageLayer) String() string {
 func (*ImageLayer) ProtoMessage() {}
 
 func (x *ImageLayer) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[63]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5355,7 +5424,7 @@ func (x *ImageLayer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageLayer.ProtoReflect.Descriptor instead.
 func (*ImageLayer) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{63}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ImageLayer) GetDigest() []byte {
@@ -5385,7 +5454,7 @@ type PutImageRequest struct {
 
 func (x *PutImageRequest) Reset() {
 	*x = PutImageRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[64]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5397,7 +5466,7 @@ func (x *PutImageRequest) String() string {
 func (*PutImageRequest) ProtoMessage() {}
 
 func (x *PutImageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[64]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5410,7 +5479,7 @@ func (x *PutImageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutImageRequest.ProtoReflect.Descriptor instead.
 func (*PutImageRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{64}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *PutImageRequest) GetName() string {
@@ -5457,7 +5526,7 @@ type ImagesRequest struct {
 
 func (x *ImagesRequest) Reset() {
 	*x = ImagesRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[65]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5469,7 +5538,7 @@ func (x *ImagesRequest) String() string {
 func (*ImagesRequest) ProtoMessage() {}
 
 func (x *ImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[65]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5482,7 +5551,7 @@ func (x *ImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImagesRequest.ProtoReflect.Descriptor instead.
 func (*ImagesRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{65}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ImagesRequest) GetImage() string {
@@ -5501,7 +5570,7 @@ type ImagesResponse struct {
 
 func (x *ImagesResponse) Reset() {
 	*x = ImagesResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[66]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5513,7 +5582,7 @@ func (x *ImagesResponse) String() string {
 func (*ImagesResponse) ProtoMessage() {}
 
 func (x *ImagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[66]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5526,7 +5595,7 @@ func (x *ImagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImagesResponse.ProtoReflect.Descriptor instead.
 func (*ImagesResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{66}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ImagesResponse) GetImages() []*Image {
@@ -5545,7 +5614,7 @@ type RemoveImageRequest struct {
 
 func (x *RemoveImageRequest) Reset() {
 	*x = RemoveImageRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[67]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5557,7 +5626,7 @@ func (x *RemoveImageRequest) String() string {
 func (*RemoveImageRequest) ProtoMessage() {}
 
 func (x *RemoveImageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[67]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5570,7 +5639,7 @@ func (x *RemoveImageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveImageRequest.ProtoReflect.Descriptor instead.
 func (*RemoveImageRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{67}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *RemoveImageRequest) GetName() string {
@@ -5589,7 +5658,7 @@ type RemoveImageResponse struct {
 
 func (x *RemoveImageResponse) Reset() {
 	*x = RemoveImageResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[68]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5601,7 +5670,7 @@ func (x *RemoveImageResponse) String() string {
 func (*RemoveImageResponse) ProtoMessage() {}
 
 func (x *RemoveImageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[68]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5614,7 +5683,7 @@ func (x *RemoveImageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveImageResponse.ProtoReflect.Descriptor instead.
 func (*RemoveImageResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{68}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *RemoveImageResponse) GetDigest() string {
@@ -5637,7 +5706,7 @@ type RenameRequest struct {
 
 func (x *RenameRequest) Reset() {
 	*x = RenameRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[69]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5649,7 +5718,7 @@ func (x *RenameRequest) String() string {
 func (*RenameRequest) ProtoMessage() {}
 
 func (x *RenameRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[69]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5662,7 +5731,7 @@ func (x *RenameRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameRequest.ProtoReflect.Descriptor instead.
 func (*RenameRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{69}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *RenameRequest) GetAction() string {
@@ -5691,7 +5760,7 @@ type RenameResponse struct {
 
 func (x *RenameResponse) Reset() {
 	*x = RenameResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[70]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5703,7 +5772,7 @@ func (x *RenameResponse) String() string {
 func (*RenameResponse) ProtoMessage() {}
 
 func (x *RenameResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[70]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5716,7 +5785,7 @@ func (x *RenameResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameResponse.ProtoReflect.Descriptor instead.
 func (*RenameResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{70}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *RenameResponse) GetAction() string {
@@ -5742,7 +5811,7 @@ type CollectImagesRequest struct {
 
 func (x *CollectImagesRequest) Reset() {
 	*x = CollectImagesRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[71]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5754,7 +5823,7 @@ func (x *CollectImagesRequest) String() string {
 func (*CollectImagesRequest) ProtoMessage() {}
 
 func (x *CollectImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[71]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5767,7 +5836,7 @@ func (x *CollectImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectImagesRequest.ProtoReflect.Descriptor instead.
 func (*CollectImagesRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{71}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *CollectImagesRequest) GetDryRun() bool {
@@ -5788,7 +5857,7 @@ type CollectImagesResponse struct {
 
 func (x *CollectImagesResponse) Reset() {
 	*x = CollectImagesResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[72]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5800,7 +5869,7 @@ func (x *CollectImagesResponse) String() string {
 func (*CollectImagesResponse) ProtoMessage() {}
 
 func (x *CollectImagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[72]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5813,7 +5882,7 @@ func (x *CollectImagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectImagesResponse.ProtoReflect.Descriptor instead.
 func (*CollectImagesResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{72}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *CollectImagesResponse) GetImages() []*Image {
@@ -5846,7 +5915,7 @@ type ProposeRequest struct {
 
 func (x *ProposeRequest) Reset() {
 	*x = ProposeRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[73]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5858,7 +5927,7 @@ func (x *ProposeRequest) String() string {
 func (*ProposeRequest) ProtoMessage() {}
 
 func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[73]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5871,7 +5940,7 @@ func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeRequest.ProtoReflect.Descriptor instead.
 func (*ProposeRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{73}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ProposeRequest) GetCommands() [][]byte {
@@ -5891,7 +5960,7 @@ type ProposeResponse struct {
 
 func (x *ProposeResponse) Reset() {
 	*x = ProposeResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[74]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5903,7 +5972,7 @@ func (x *ProposeResponse) String() string {
 func (*ProposeResponse) ProtoMessage() {}
 
 func (x *ProposeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[74]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5916,7 +5985,7 @@ func (x *ProposeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeResponse.ProtoReflect.Descriptor instead.
 func (*ProposeResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{74}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *ProposeResponse) GetOutcomes() []*Outcome {
@@ -5945,7 +6014,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[75]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5957,7 +6026,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[75]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5970,7 +6039,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{75}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *Outcome) GetCode() uint32 {
@@ -6014,7 +6083,7 @@ type PartialRequest struct {
 
 func (x *PartialRequest) Reset() {
 	*x = PartialRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[76]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6026,7 +6095,7 @@ func (x *PartialRequest) String() string {
 func (*PartialRequest) ProtoMessage() {}
 
 func (x *PartialRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[76]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6039,7 +6108,7 @@ func (x *PartialRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartialRequest.ProtoReflect.Descriptor instead.
 func (*PartialRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{76}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *PartialRequest) GetPurpose() string {
@@ -6085,7 +6154,7 @@ type PartialResponse struct {
 
 func (x *PartialResponse) Reset() {
 	*x = PartialResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[77]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6097,7 +6166,7 @@ func (x *PartialResponse) String() string {
 func (*PartialResponse) ProtoMessage() {}
 
 func (x *PartialResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[77]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6110,7 +6179,7 @@ func (x *PartialResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartialResponse.ProtoReflect.Descriptor instead.
 func (*PartialResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{77}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{78}
 }
 
 type VouchRequest struct {
@@ -6126,7 +6195,7 @@ type VouchRequest struct {
 
 func (x *VouchRequest) Reset() {
 	*x = VouchRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[78]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6138,7 +6207,7 @@ func (x *VouchRequest) String() string {
 func (*VouchRequest) ProtoMessage() {}
 
 func (x *VouchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[78]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6151,7 +6220,7 @@ func (x *VouchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VouchRequest.ProtoReflect.Descriptor instead.
 func (*VouchRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{78}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *VouchRequest) GetKind() VouchRequest_Kind {
@@ -6200,7 +6269,7 @@ type VouchResponse struct {
 
 func (x *VouchResponse) Reset() {
 	*x = VouchResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[79]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6212,7 +6281,7 @@ func (x *VouchResponse) String() string {
 func (*VouchResponse) ProtoMessage() {}
 
 func (x *VouchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[79]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6225,7 +6294,7 @@ func (x *VouchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VouchResponse.ProtoReflect.Descriptor instead.
 func (*VouchResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{79}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *VouchResponse) GetCoordinator() []byte {
@@ -6258,7 +6327,7 @@ type ArchivedResponse struct {
 
 func (x *ArchivedResponse) Reset() {
 	*x = ArchivedResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[80]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6270,7 +6339,7 @@ func (x *ArchivedResponse) String() string {
 func (*ArchivedResponse) ProtoMessage() {}
 
 func (x *ArchivedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[80]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6283,7 +6352,7 @@ func (x *ArchivedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchivedResponse.ProtoReflect.Descriptor instead.
 func (*ArchivedResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{80}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ArchivedResponse) GetRecord() []byte {
@@ -6291,6 +6360,66 @@ func (x *ArchivedResponse) GetRecord() []byte {
 		return x.Record
 	}
 	return nil
+}
+
+type RowChecks_Row struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Verdict        uint32                 `protobuf:"varint,1,opt,name=verdict,proto3" json:"verdict,omitempty"` // 1 none, 2 not built again, 3 not reproducible, 4 reproduced
+	Confirmations  uint32                 `protobuf:"varint,2,opt,name=confirmations,proto3" json:"confirmations,omitempty"`
+	Contradictions uint32                 `protobuf:"varint,3,opt,name=contradictions,proto3" json:"contradictions,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *RowChecks_Row) Reset() {
+	*x = RowChecks_Row{}
+	mi := &file_gavel_v1_gavel_proto_msgTypes[83]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RowChecks_Row) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RowChecks_Row) ProtoMessage() {}
+
+func (x *RowChecks_Row) ProtoReflect() protoreflect.Message {
+	mi := &file_gavel_v1_gavel_proto_msgTypes[83]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RowChecks_Row.ProtoReflect.Descriptor instead.
+func (*RowChecks_Row) Descriptor() ([]byte, []int) {
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{18, 0}
+}
+
+func (x *RowChecks_Row) GetVerdict() uint32 {
+	if x != nil {
+		return x.Verdict
+	}
+	return 0
+}
+
+func (x *RowChecks_Row) GetConfirmations() uint32 {
+	if x != nil {
+		return x.Confirmations
+	}
+	return 0
+}
+
+func (x *RowChecks_Row) GetContradictions() uint32 {
+	if x != nil {
+		return x.Contradictions
+	}
+	return 0
 }
 
 var File_gavel_v1_gavel_proto protoreflect.FileDescriptor
@@ -6396,7 +6525,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\vcoordinator\x18\x06 \x01(\fR\vcoordinator\x12\x1c\n" +
 	"\tsignature\x18\a \x01(\fR\tsignature\"'\n" +
 	"\x0fGetBuildRequest\x12\x14\n" +
-	"\x05build\x18\x01 \x01(\fR\x05build\"\x80\x10\n" +
+	"\x05build\x18\x01 \x01(\fR\x05build\"\xb4\x10\n" +
 	"\x05Build\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x1c\n" +
 	"\trequester\x18\x02 \x01(\fR\trequester\x12\x14\n" +
@@ -6470,8 +6599,16 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"run_millis\x18H \x01(\x03R\trunMillis\x12%\n" +
 	"\x0eearly_manifest\x18I \x01(\fR\rearlyManifest\x120\n" +
 	"\x14early_manifest_bytes\x18J \x01(\x04R\x12earlyManifestBytes\x12\x14\n" +
-	"\x05tools\x18K \x03(\tR\x05tools\x12$\n" +
-	"\x0ekinds_left_out\x18P \x03(\tR\fkindsLeftOut\"\x99\x01\n" +
+	"\x05tools\x18K \x03(\tR\x05tools\x122\n" +
+	"\n" +
+	"row_checks\x18L \x01(\v2\x13.gavel.v1.RowChecksR\trowChecks\x12$\n" +
+	"\x0ekinds_left_out\x18P \x03(\tR\fkindsLeftOut\"\xa7\x01\n" +
+	"\tRowChecks\x12+\n" +
+	"\x04rows\x18\x01 \x03(\v2\x17.gavel.v1.RowChecks.RowR\x04rows\x1am\n" +
+	"\x03Row\x12\x18\n" +
+	"\averdict\x18\x01 \x01(\rR\averdict\x12$\n" +
+	"\rconfirmations\x18\x02 \x01(\rR\rconfirmations\x12&\n" +
+	"\x0econtradictions\x18\x03 \x01(\rR\x0econtradictions\"\x99\x01\n" +
 	"\aContest\x12\x14\n" +
 	"\x05build\x18\x01 \x01(\fR\x05build\x12\x1e\n" +
 	"\n" +
@@ -6686,7 +6823,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\tValueStep\x12\x1f\n" +
 	"\vfrom_millis\x18\x01 \x01(\x03R\n" +
 	"fromMillis\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value\"\xc8\x04\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value\"\x80\x05\n" +
 	"\x05Lease\x12\x14\n" +
 	"\x05lease\x18\x01 \x01(\fR\x05lease\x12\x14\n" +
 	"\x05build\x18\x02 \x01(\fR\x05build\x12#\n" +
@@ -6709,7 +6846,9 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x06roster\x18\x12 \x01(\x04R\x06roster\x12\x1a\n" +
 	"\bisolated\x18\x13 \x01(\bR\bisolated\x12\x1a\n" +
 	"\bdeferred\x18Z \x01(\bR\bdeferred\x12\x1a\n" +
-	"\banswered\x18P \x01(\bR\banswered\"\x8b\x01\n" +
+	"\banswered\x18P \x01(\bR\banswered\x12\x12\n" +
+	"\x04rows\x18F \x01(\tR\x04rows\x12\"\n" +
+	"\rmay_leave_out\x18G \x01(\bR\vmayLeaveOut\"\x8b\x01\n" +
 	"\x06Upload\x12\x14\n" +
 	"\x05build\x18\x01 \x01(\fR\x05build\x12\x14\n" +
 	"\x05lease\x18\x02 \x01(\fR\x05lease\x12\x16\n" +
@@ -6897,7 +7036,7 @@ func file_gavel_v1_gavel_proto_rawDescGZIP() []byte {
 }
 
 var file_gavel_v1_gavel_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_gavel_v1_gavel_proto_msgTypes = make([]protoimpl.MessageInfo, 82)
+var file_gavel_v1_gavel_proto_msgTypes = make([]protoimpl.MessageInfo, 84)
 var file_gavel_v1_gavel_proto_goTypes = []any{
 	(VouchRequest_Kind)(0),        // 0: gavel.v1.VouchRequest.Kind
 	(*LoggedBuildsRequest)(nil),   // 1: gavel.v1.LoggedBuildsRequest
@@ -6918,70 +7057,72 @@ var file_gavel_v1_gavel_proto_goTypes = []any{
 	(*Receipt)(nil),               // 16: gavel.v1.Receipt
 	(*GetBuildRequest)(nil),       // 17: gavel.v1.GetBuildRequest
 	(*Build)(nil),                 // 18: gavel.v1.Build
-	(*Contest)(nil),               // 19: gavel.v1.Contest
-	(*Dependence)(nil),            // 20: gavel.v1.Dependence
-	(*Expected)(nil),              // 21: gavel.v1.Expected
-	(*Bid)(nil),                   // 22: gavel.v1.Bid
-	(*Attempt)(nil),               // 23: gavel.v1.Attempt
-	(*Transfer)(nil),              // 24: gavel.v1.Transfer
-	(*ListBuildsRequest)(nil),     // 25: gavel.v1.ListBuildsRequest
-	(*ListBuildsResponse)(nil),    // 26: gavel.v1.ListBuildsResponse
-	(*AccountsRequest)(nil),       // 27: gavel.v1.AccountsRequest
-	(*AccountsResponse)(nil),      // 28: gavel.v1.AccountsResponse
-	(*Account)(nil),               // 29: gavel.v1.Account
-	(*SelfRequest)(nil),           // 30: gavel.v1.SelfRequest
-	(*SelfResponse)(nil),          // 31: gavel.v1.SelfResponse
-	(*KeysRequest)(nil),           // 32: gavel.v1.KeysRequest
-	(*KeysResponse)(nil),          // 33: gavel.v1.KeysResponse
-	(*KeyHistory)(nil),            // 34: gavel.v1.KeyHistory
-	(*KeyEvent)(nil),              // 35: gavel.v1.KeyEvent
-	(*ClusterRequest)(nil),        // 36: gavel.v1.ClusterRequest
-	(*ClusterResponse)(nil),       // 37: gavel.v1.ClusterResponse
-	(*StatusRequest)(nil),         // 38: gavel.v1.StatusRequest
-	(*NodeStatus)(nil),            // 39: gavel.v1.NodeStatus
-	(*WorkersRequest)(nil),        // 40: gavel.v1.WorkersRequest
-	(*WorkersResponse)(nil),       // 41: gavel.v1.WorkersResponse
-	(*Worker)(nil),                // 42: gavel.v1.Worker
-	(*SmallKind)(nil),             // 43: gavel.v1.SmallKind
-	(*WorkRequest)(nil),           // 44: gavel.v1.WorkRequest
-	(*Assignments)(nil),           // 45: gavel.v1.Assignments
-	(*AskDuty)(nil),               // 46: gavel.v1.AskDuty
-	(*Auction)(nil),               // 47: gavel.v1.Auction
-	(*ValueStep)(nil),             // 48: gavel.v1.ValueStep
-	(*Lease)(nil),                 // 49: gavel.v1.Lease
-	(*Upload)(nil),                // 50: gavel.v1.Upload
-	(*AppendLogRequest)(nil),      // 51: gavel.v1.AppendLogRequest
-	(*AppendLogResponse)(nil),     // 52: gavel.v1.AppendLogResponse
-	(*ReadLogRequest)(nil),        // 53: gavel.v1.ReadLogRequest
-	(*LogChunk)(nil),              // 54: gavel.v1.LogChunk
-	(*DeliverRequest)(nil),        // 55: gavel.v1.DeliverRequest
-	(*DeliverResponse)(nil),       // 56: gavel.v1.DeliverResponse
-	(*DeliverEarlyRequest)(nil),   // 57: gavel.v1.DeliverEarlyRequest
-	(*DeliverEarlyResponse)(nil),  // 58: gavel.v1.DeliverEarlyResponse
-	(*EarlyRequest)(nil),          // 59: gavel.v1.EarlyRequest
-	(*EarlyResponse)(nil),         // 60: gavel.v1.EarlyResponse
-	(*AttestationsResponse)(nil),  // 61: gavel.v1.AttestationsResponse
-	(*Attestation)(nil),           // 62: gavel.v1.Attestation
-	(*Image)(nil),                 // 63: gavel.v1.Image
-	(*ImageLayer)(nil),            // 64: gavel.v1.ImageLayer
-	(*PutImageRequest)(nil),       // 65: gavel.v1.PutImageRequest
-	(*ImagesRequest)(nil),         // 66: gavel.v1.ImagesRequest
-	(*ImagesResponse)(nil),        // 67: gavel.v1.ImagesResponse
-	(*RemoveImageRequest)(nil),    // 68: gavel.v1.RemoveImageRequest
-	(*RemoveImageResponse)(nil),   // 69: gavel.v1.RemoveImageResponse
-	(*RenameRequest)(nil),         // 70: gavel.v1.RenameRequest
-	(*RenameResponse)(nil),        // 71: gavel.v1.RenameResponse
-	(*CollectImagesRequest)(nil),  // 72: gavel.v1.CollectImagesRequest
-	(*CollectImagesResponse)(nil), // 73: gavel.v1.CollectImagesResponse
-	(*ProposeRequest)(nil),        // 74: gavel.v1.ProposeRequest
-	(*ProposeResponse)(nil),       // 75: gavel.v1.ProposeResponse
-	(*Outcome)(nil),               // 76: gavel.v1.Outcome
-	(*PartialRequest)(nil),        // 77: gavel.v1.PartialRequest
-	(*PartialResponse)(nil),       // 78: gavel.v1.PartialResponse
-	(*VouchRequest)(nil),          // 79: gavel.v1.VouchRequest
-	(*VouchResponse)(nil),         // 80: gavel.v1.VouchResponse
-	(*ArchivedResponse)(nil),      // 81: gavel.v1.ArchivedResponse
-	nil,                           // 82: gavel.v1.PoolView.NamesEntry
+	(*RowChecks)(nil),             // 19: gavel.v1.RowChecks
+	(*Contest)(nil),               // 20: gavel.v1.Contest
+	(*Dependence)(nil),            // 21: gavel.v1.Dependence
+	(*Expected)(nil),              // 22: gavel.v1.Expected
+	(*Bid)(nil),                   // 23: gavel.v1.Bid
+	(*Attempt)(nil),               // 24: gavel.v1.Attempt
+	(*Transfer)(nil),              // 25: gavel.v1.Transfer
+	(*ListBuildsRequest)(nil),     // 26: gavel.v1.ListBuildsRequest
+	(*ListBuildsResponse)(nil),    // 27: gavel.v1.ListBuildsResponse
+	(*AccountsRequest)(nil),       // 28: gavel.v1.AccountsRequest
+	(*AccountsResponse)(nil),      // 29: gavel.v1.AccountsResponse
+	(*Account)(nil),               // 30: gavel.v1.Account
+	(*SelfRequest)(nil),           // 31: gavel.v1.SelfRequest
+	(*SelfResponse)(nil),          // 32: gavel.v1.SelfResponse
+	(*KeysRequest)(nil),           // 33: gavel.v1.KeysRequest
+	(*KeysResponse)(nil),          // 34: gavel.v1.KeysResponse
+	(*KeyHistory)(nil),            // 35: gavel.v1.KeyHistory
+	(*KeyEvent)(nil),              // 36: gavel.v1.KeyEvent
+	(*ClusterRequest)(nil),        // 37: gavel.v1.ClusterRequest
+	(*ClusterResponse)(nil),       // 38: gavel.v1.ClusterResponse
+	(*StatusRequest)(nil),         // 39: gavel.v1.StatusRequest
+	(*NodeStatus)(nil),            // 40: gavel.v1.NodeStatus
+	(*WorkersRequest)(nil),        // 41: gavel.v1.WorkersRequest
+	(*WorkersResponse)(nil),       // 42: gavel.v1.WorkersResponse
+	(*Worker)(nil),                // 43: gavel.v1.Worker
+	(*SmallKind)(nil),             // 44: gavel.v1.SmallKind
+	(*WorkRequest)(nil),           // 45: gavel.v1.WorkRequest
+	(*Assignments)(nil),           // 46: gavel.v1.Assignments
+	(*AskDuty)(nil),               // 47: gavel.v1.AskDuty
+	(*Auction)(nil),               // 48: gavel.v1.Auction
+	(*ValueStep)(nil),             // 49: gavel.v1.ValueStep
+	(*Lease)(nil),                 // 50: gavel.v1.Lease
+	(*Upload)(nil),                // 51: gavel.v1.Upload
+	(*AppendLogRequest)(nil),      // 52: gavel.v1.AppendLogRequest
+	(*AppendLogResponse)(nil),     // 53: gavel.v1.AppendLogResponse
+	(*ReadLogRequest)(nil),        // 54: gavel.v1.ReadLogRequest
+	(*LogChunk)(nil),              // 55: gavel.v1.LogChunk
+	(*DeliverRequest)(nil),        // 56: gavel.v1.DeliverRequest
+	(*DeliverResponse)(nil),       // 57: gavel.v1.DeliverResponse
+	(*DeliverEarlyRequest)(nil),   // 58: gavel.v1.DeliverEarlyRequest
+	(*DeliverEarlyResponse)(nil),  // 59: gavel.v1.DeliverEarlyResponse
+	(*EarlyRequest)(nil),          // 60: gavel.v1.EarlyRequest
+	(*EarlyResponse)(nil),         // 61: gavel.v1.EarlyResponse
+	(*AttestationsResponse)(nil),  // 62: gavel.v1.AttestationsResponse
+	(*Attestation)(nil),           // 63: gavel.v1.Attestation
+	(*Image)(nil),                 // 64: gavel.v1.Image
+	(*ImageLayer)(nil),            // 65: gavel.v1.ImageLayer
+	(*PutImageRequest)(nil),       // 66: gavel.v1.PutImageRequest
+	(*ImagesRequest)(nil),         // 67: gavel.v1.ImagesRequest
+	(*ImagesResponse)(nil),        // 68: gavel.v1.ImagesResponse
+	(*RemoveImageRequest)(nil),    // 69: gavel.v1.RemoveImageRequest
+	(*RemoveImageResponse)(nil),   // 70: gavel.v1.RemoveImageResponse
+	(*RenameRequest)(nil),         // 71: gavel.v1.RenameRequest
+	(*RenameResponse)(nil),        // 72: gavel.v1.RenameResponse
+	(*CollectImagesRequest)(nil),  // 73: gavel.v1.CollectImagesRequest
+	(*CollectImagesResponse)(nil), // 74: gavel.v1.CollectImagesResponse
+	(*ProposeRequest)(nil),        // 75: gavel.v1.ProposeRequest
+	(*ProposeResponse)(nil),       // 76: gavel.v1.ProposeResponse
+	(*Outcome)(nil),               // 77: gavel.v1.Outcome
+	(*PartialRequest)(nil),        // 78: gavel.v1.PartialRequest
+	(*PartialResponse)(nil),       // 79: gavel.v1.PartialResponse
+	(*VouchRequest)(nil),          // 80: gavel.v1.VouchRequest
+	(*VouchResponse)(nil),         // 81: gavel.v1.VouchResponse
+	(*ArchivedResponse)(nil),      // 82: gavel.v1.ArchivedResponse
+	nil,                           // 83: gavel.v1.PoolView.NamesEntry
+	(*RowChecks_Row)(nil),         // 84: gavel.v1.RowChecks.Row
 }
 var file_gavel_v1_gavel_proto_depIdxs = []int32{
 	3,  // 0: gavel.v1.LoggedBuildsResponse.builds:type_name -> gavel.v1.LoggedBuild
@@ -6989,99 +7130,101 @@ var file_gavel_v1_gavel_proto_depIdxs = []int32{
 	14, // 2: gavel.v1.InfoResponse.coordinators:type_name -> gavel.v1.Coordinator
 	13, // 3: gavel.v1.PoolsResponse.pools:type_name -> gavel.v1.PoolView
 	10, // 4: gavel.v1.PoolView.pool:type_name -> gavel.v1.Pool
-	82, // 5: gavel.v1.PoolView.names:type_name -> gavel.v1.PoolView.NamesEntry
-	23, // 6: gavel.v1.Build.attempts:type_name -> gavel.v1.Attempt
-	24, // 7: gavel.v1.Build.transfers:type_name -> gavel.v1.Transfer
-	22, // 8: gavel.v1.Build.opened:type_name -> gavel.v1.Bid
-	20, // 9: gavel.v1.Build.dependences:type_name -> gavel.v1.Dependence
-	21, // 10: gavel.v1.Build.expected:type_name -> gavel.v1.Expected
-	19, // 11: gavel.v1.Build.contest:type_name -> gavel.v1.Contest
-	18, // 12: gavel.v1.ListBuildsResponse.builds:type_name -> gavel.v1.Build
-	29, // 13: gavel.v1.AccountsResponse.accounts:type_name -> gavel.v1.Account
-	34, // 14: gavel.v1.KeysResponse.keys:type_name -> gavel.v1.KeyHistory
-	35, // 15: gavel.v1.KeyHistory.events:type_name -> gavel.v1.KeyEvent
-	39, // 16: gavel.v1.ClusterResponse.nodes:type_name -> gavel.v1.NodeStatus
-	42, // 17: gavel.v1.WorkersResponse.workers:type_name -> gavel.v1.Worker
-	43, // 18: gavel.v1.Worker.kind_too_small:type_name -> gavel.v1.SmallKind
-	47, // 19: gavel.v1.Assignments.auctions:type_name -> gavel.v1.Auction
-	49, // 20: gavel.v1.Assignments.leases:type_name -> gavel.v1.Lease
-	50, // 21: gavel.v1.Assignments.uploads:type_name -> gavel.v1.Upload
-	46, // 22: gavel.v1.Assignments.asks:type_name -> gavel.v1.AskDuty
-	48, // 23: gavel.v1.Auction.value:type_name -> gavel.v1.ValueStep
-	62, // 24: gavel.v1.AttestationsResponse.attestations:type_name -> gavel.v1.Attestation
-	64, // 25: gavel.v1.Image.layers:type_name -> gavel.v1.ImageLayer
-	64, // 26: gavel.v1.PutImageRequest.layers:type_name -> gavel.v1.ImageLayer
-	63, // 27: gavel.v1.ImagesResponse.images:type_name -> gavel.v1.Image
-	63, // 28: gavel.v1.CollectImagesResponse.images:type_name -> gavel.v1.Image
-	76, // 29: gavel.v1.ProposeResponse.outcomes:type_name -> gavel.v1.Outcome
-	0,  // 30: gavel.v1.VouchRequest.kind:type_name -> gavel.v1.VouchRequest.Kind
-	8,  // 31: gavel.v1.Farm.Info:input_type -> gavel.v1.InfoRequest
-	15, // 32: gavel.v1.Farm.Send:input_type -> gavel.v1.SendRequest
-	17, // 33: gavel.v1.Farm.GetBuild:input_type -> gavel.v1.GetBuildRequest
-	17, // 34: gavel.v1.Farm.WatchBuild:input_type -> gavel.v1.GetBuildRequest
-	25, // 35: gavel.v1.Farm.ListBuilds:input_type -> gavel.v1.ListBuildsRequest
-	27, // 36: gavel.v1.Farm.Accounts:input_type -> gavel.v1.AccountsRequest
-	36, // 37: gavel.v1.Farm.Cluster:input_type -> gavel.v1.ClusterRequest
-	40, // 38: gavel.v1.Farm.Workers:input_type -> gavel.v1.WorkersRequest
-	11, // 39: gavel.v1.Farm.Pools:input_type -> gavel.v1.PoolsRequest
-	44, // 40: gavel.v1.Farm.Work:input_type -> gavel.v1.WorkRequest
-	51, // 41: gavel.v1.Farm.AppendLog:input_type -> gavel.v1.AppendLogRequest
-	53, // 42: gavel.v1.Farm.ReadLog:input_type -> gavel.v1.ReadLogRequest
-	55, // 43: gavel.v1.Farm.Deliver:input_type -> gavel.v1.DeliverRequest
-	57, // 44: gavel.v1.Farm.DeliverEarly:input_type -> gavel.v1.DeliverEarlyRequest
-	30, // 45: gavel.v1.Farm.Self:input_type -> gavel.v1.SelfRequest
-	32, // 46: gavel.v1.Farm.Keys:input_type -> gavel.v1.KeysRequest
-	17, // 47: gavel.v1.Farm.Attestations:input_type -> gavel.v1.GetBuildRequest
-	65, // 48: gavel.v1.Farm.PutImage:input_type -> gavel.v1.PutImageRequest
-	66, // 49: gavel.v1.Farm.Images:input_type -> gavel.v1.ImagesRequest
-	68, // 50: gavel.v1.Farm.RemoveImage:input_type -> gavel.v1.RemoveImageRequest
-	70, // 51: gavel.v1.Farm.Rename:input_type -> gavel.v1.RenameRequest
-	72, // 52: gavel.v1.Farm.CollectImages:input_type -> gavel.v1.CollectImagesRequest
-	74, // 53: gavel.v1.Node.Propose:input_type -> gavel.v1.ProposeRequest
-	77, // 54: gavel.v1.Node.Partial:input_type -> gavel.v1.PartialRequest
-	79, // 55: gavel.v1.Node.Vouch:input_type -> gavel.v1.VouchRequest
-	59, // 56: gavel.v1.Node.Early:input_type -> gavel.v1.EarlyRequest
-	38, // 57: gavel.v1.Node.Status:input_type -> gavel.v1.StatusRequest
-	17, // 58: gavel.v1.Node.Archived:input_type -> gavel.v1.GetBuildRequest
-	4,  // 59: gavel.v1.Node.Cosign:input_type -> gavel.v1.CosignRequest
-	6,  // 60: gavel.v1.Node.ReadLogFile:input_type -> gavel.v1.ReadLogFileRequest
-	1,  // 61: gavel.v1.Node.LoggedBuilds:input_type -> gavel.v1.LoggedBuildsRequest
-	9,  // 62: gavel.v1.Farm.Info:output_type -> gavel.v1.InfoResponse
-	16, // 63: gavel.v1.Farm.Send:output_type -> gavel.v1.Receipt
-	18, // 64: gavel.v1.Farm.GetBuild:output_type -> gavel.v1.Build
-	18, // 65: gavel.v1.Farm.WatchBuild:output_type -> gavel.v1.Build
-	26, // 66: gavel.v1.Farm.ListBuilds:output_type -> gavel.v1.ListBuildsResponse
-	28, // 67: gavel.v1.Farm.Accounts:output_type -> gavel.v1.AccountsResponse
-	37, // 68: gavel.v1.Farm.Cluster:output_type -> gavel.v1.ClusterResponse
-	41, // 69: gavel.v1.Farm.Workers:output_type -> gavel.v1.WorkersResponse
-	12, // 70: gavel.v1.Farm.Pools:output_type -> gavel.v1.PoolsResponse
-	45, // 71: gavel.v1.Farm.Work:output_type -> gavel.v1.Assignments
-	52, // 72: gavel.v1.Farm.AppendLog:output_type -> gavel.v1.AppendLogResponse
-	54, // 73: gavel.v1.Farm.ReadLog:output_type -> gavel.v1.LogChunk
-	56, // 74: gavel.v1.Farm.Deliver:output_type -> gavel.v1.DeliverResponse
-	58, // 75: gavel.v1.Farm.DeliverEarly:output_type -> gavel.v1.DeliverEarlyResponse
-	31, // 76: gavel.v1.Farm.Self:output_type -> gavel.v1.SelfResponse
-	33, // 77: gavel.v1.Farm.Keys:output_type -> gavel.v1.KeysResponse
-	61, // 78: gavel.v1.Farm.Attestations:output_type -> gavel.v1.AttestationsResponse
-	63, // 79: gavel.v1.Farm.PutImage:output_type -> gavel.v1.Image
-	67, // 80: gavel.v1.Farm.Images:output_type -> gavel.v1.ImagesResponse
-	69, // 81: gavel.v1.Farm.RemoveImage:output_type -> gavel.v1.RemoveImageResponse
-	71, // 82: gavel.v1.Farm.Rename:output_type -> gavel.v1.RenameResponse
-	73, // 83: gavel.v1.Farm.CollectImages:output_type -> gavel.v1.CollectImagesResponse
-	75, // 84: gavel.v1.Node.Propose:output_type -> gavel.v1.ProposeResponse
-	78, // 85: gavel.v1.Node.Partial:output_type -> gavel.v1.PartialResponse
-	80, // 86: gavel.v1.Node.Vouch:output_type -> gavel.v1.VouchResponse
-	60, // 87: gavel.v1.Node.Early:output_type -> gavel.v1.EarlyResponse
-	39, // 88: gavel.v1.Node.Status:output_type -> gavel.v1.NodeStatus
-	81, // 89: gavel.v1.Node.Archived:output_type -> gavel.v1.ArchivedResponse
-	5,  // 90: gavel.v1.Node.Cosign:output_type -> gavel.v1.CosignResponse
-	7,  // 91: gavel.v1.Node.ReadLogFile:output_type -> gavel.v1.LogFilePart
-	2,  // 92: gavel.v1.Node.LoggedBuilds:output_type -> gavel.v1.LoggedBuildsResponse
-	62, // [62:93] is the sub-list for method output_type
-	31, // [31:62] is the sub-list for method input_type
-	31, // [31:31] is the sub-list for extension type_name
-	31, // [31:31] is the sub-list for extension extendee
-	0,  // [0:31] is the sub-list for field type_name
+	83, // 5: gavel.v1.PoolView.names:type_name -> gavel.v1.PoolView.NamesEntry
+	24, // 6: gavel.v1.Build.attempts:type_name -> gavel.v1.Attempt
+	25, // 7: gavel.v1.Build.transfers:type_name -> gavel.v1.Transfer
+	23, // 8: gavel.v1.Build.opened:type_name -> gavel.v1.Bid
+	21, // 9: gavel.v1.Build.dependences:type_name -> gavel.v1.Dependence
+	22, // 10: gavel.v1.Build.expected:type_name -> gavel.v1.Expected
+	20, // 11: gavel.v1.Build.contest:type_name -> gavel.v1.Contest
+	19, // 12: gavel.v1.Build.row_checks:type_name -> gavel.v1.RowChecks
+	84, // 13: gavel.v1.RowChecks.rows:type_name -> gavel.v1.RowChecks.Row
+	18, // 14: gavel.v1.ListBuildsResponse.builds:type_name -> gavel.v1.Build
+	30, // 15: gavel.v1.AccountsResponse.accounts:type_name -> gavel.v1.Account
+	35, // 16: gavel.v1.KeysResponse.keys:type_name -> gavel.v1.KeyHistory
+	36, // 17: gavel.v1.KeyHistory.events:type_name -> gavel.v1.KeyEvent
+	40, // 18: gavel.v1.ClusterResponse.nodes:type_name -> gavel.v1.NodeStatus
+	43, // 19: gavel.v1.WorkersResponse.workers:type_name -> gavel.v1.Worker
+	44, // 20: gavel.v1.Worker.kind_too_small:type_name -> gavel.v1.SmallKind
+	48, // 21: gavel.v1.Assignments.auctions:type_name -> gavel.v1.Auction
+	50, // 22: gavel.v1.Assignments.leases:type_name -> gavel.v1.Lease
+	51, // 23: gavel.v1.Assignments.uploads:type_name -> gavel.v1.Upload
+	47, // 24: gavel.v1.Assignments.asks:type_name -> gavel.v1.AskDuty
+	49, // 25: gavel.v1.Auction.value:type_name -> gavel.v1.ValueStep
+	63, // 26: gavel.v1.AttestationsResponse.attestations:type_name -> gavel.v1.Attestation
+	65, // 27: gavel.v1.Image.layers:type_name -> gavel.v1.ImageLayer
+	65, // 28: gavel.v1.PutImageRequest.layers:type_name -> gavel.v1.ImageLayer
+	64, // 29: gavel.v1.ImagesResponse.images:type_name -> gavel.v1.Image
+	64, // 30: gavel.v1.CollectImagesResponse.images:type_name -> gavel.v1.Image
+	77, // 31: gavel.v1.ProposeResponse.outcomes:type_name -> gavel.v1.Outcome
+	0,  // 32: gavel.v1.VouchRequest.kind:type_name -> gavel.v1.VouchRequest.Kind
+	8,  // 33: gavel.v1.Farm.Info:input_type -> gavel.v1.InfoRequest
+	15, // 34: gavel.v1.Farm.Send:input_type -> gavel.v1.SendRequest
+	17, // 35: gavel.v1.Farm.GetBuild:input_type -> gavel.v1.GetBuildRequest
+	17, // 36: gavel.v1.Farm.WatchBuild:input_type -> gavel.v1.GetBuildRequest
+	26, // 37: gavel.v1.Farm.ListBuilds:input_type -> gavel.v1.ListBuildsRequest
+	28, // 38: gavel.v1.Farm.Accounts:input_type -> gavel.v1.AccountsRequest
+	37, // 39: gavel.v1.Farm.Cluster:input_type -> gavel.v1.ClusterRequest
+	41, // 40: gavel.v1.Farm.Workers:input_type -> gavel.v1.WorkersRequest
+	11, // 41: gavel.v1.Farm.Pools:input_type -> gavel.v1.PoolsRequest
+	45, // 42: gavel.v1.Farm.Work:input_type -> gavel.v1.WorkRequest
+	52, // 43: gavel.v1.Farm.AppendLog:input_type -> gavel.v1.AppendLogRequest
+	54, // 44: gavel.v1.Farm.ReadLog:input_type -> gavel.v1.ReadLogRequest
+	56, // 45: gavel.v1.Farm.Deliver:input_type -> gavel.v1.DeliverRequest
+	58, // 46: gavel.v1.Farm.DeliverEarly:input_type -> gavel.v1.DeliverEarlyRequest
+	31, // 47: gavel.v1.Farm.Self:input_type -> gavel.v1.SelfRequest
+	33, // 48: gavel.v1.Farm.Keys:input_type -> gavel.v1.KeysRequest
+	17, // 49: gavel.v1.Farm.Attestations:input_type -> gavel.v1.GetBuildRequest
+	66, // 50: gavel.v1.Farm.PutImage:input_type -> gavel.v1.PutImageRequest
+	67, // 51: gavel.v1.Farm.Images:input_type -> gavel.v1.ImagesRequest
+	69, // 52: gavel.v1.Farm.RemoveImage:input_type -> gavel.v1.RemoveImageRequest
+	71, // 53: gavel.v1.Farm.Rename:input_type -> gavel.v1.RenameRequest
+	73, // 54: gavel.v1.Farm.CollectImages:input_type -> gavel.v1.CollectImagesRequest
+	75, // 55: gavel.v1.Node.Propose:input_type -> gavel.v1.ProposeRequest
+	78, // 56: gavel.v1.Node.Partial:input_type -> gavel.v1.PartialRequest
+	80, // 57: gavel.v1.Node.Vouch:input_type -> gavel.v1.VouchRequest
+	60, // 58: gavel.v1.Node.Early:input_type -> gavel.v1.EarlyRequest
+	39, // 59: gavel.v1.Node.Status:input_type -> gavel.v1.StatusRequest
+	17, // 60: gavel.v1.Node.Archived:input_type -> gavel.v1.GetBuildRequest
+	4,  // 61: gavel.v1.Node.Cosign:input_type -> gavel.v1.CosignRequest
+	6,  // 62: gavel.v1.Node.ReadLogFile:input_type -> gavel.v1.ReadLogFileRequest
+	1,  // 63: gavel.v1.Node.LoggedBuilds:input_type -> gavel.v1.LoggedBuildsRequest
+	9,  // 64: gavel.v1.Farm.Info:output_type -> gavel.v1.InfoResponse
+	16, // 65: gavel.v1.Farm.Send:output_type -> gavel.v1.Receipt
+	18, // 66: gavel.v1.Farm.GetBuild:output_type -> gavel.v1.Build
+	18, // 67: gavel.v1.Farm.WatchBuild:output_type -> gavel.v1.Build
+	27, // 68: gavel.v1.Farm.ListBuilds:output_type -> gavel.v1.ListBuildsResponse
+	29, // 69: gavel.v1.Farm.Accounts:output_type -> gavel.v1.AccountsResponse
+	38, // 70: gavel.v1.Farm.Cluster:output_type -> gavel.v1.ClusterResponse
+	42, // 71: gavel.v1.Farm.Workers:output_type -> gavel.v1.WorkersResponse
+	12, // 72: gavel.v1.Farm.Pools:output_type -> gavel.v1.PoolsResponse
+	46, // 73: gavel.v1.Farm.Work:output_type -> gavel.v1.Assignments
+	53, // 74: gavel.v1.Farm.AppendLog:output_type -> gavel.v1.AppendLogResponse
+	55, // 75: gavel.v1.Farm.ReadLog:output_type -> gavel.v1.LogChunk
+	57, // 76: gavel.v1.Farm.Deliver:output_type -> gavel.v1.DeliverResponse
+	59, // 77: gavel.v1.Farm.DeliverEarly:output_type -> gavel.v1.DeliverEarlyResponse
+	32, // 78: gavel.v1.Farm.Self:output_type -> gavel.v1.SelfResponse
+	34, // 79: gavel.v1.Farm.Keys:output_type -> gavel.v1.KeysResponse
+	62, // 80: gavel.v1.Farm.Attestations:output_type -> gavel.v1.AttestationsResponse
+	64, // 81: gavel.v1.Farm.PutImage:output_type -> gavel.v1.Image
+	68, // 82: gavel.v1.Farm.Images:output_type -> gavel.v1.ImagesResponse
+	70, // 83: gavel.v1.Farm.RemoveImage:output_type -> gavel.v1.RemoveImageResponse
+	72, // 84: gavel.v1.Farm.Rename:output_type -> gavel.v1.RenameResponse
+	74, // 85: gavel.v1.Farm.CollectImages:output_type -> gavel.v1.CollectImagesResponse
+	76, // 86: gavel.v1.Node.Propose:output_type -> gavel.v1.ProposeResponse
+	79, // 87: gavel.v1.Node.Partial:output_type -> gavel.v1.PartialResponse
+	81, // 88: gavel.v1.Node.Vouch:output_type -> gavel.v1.VouchResponse
+	61, // 89: gavel.v1.Node.Early:output_type -> gavel.v1.EarlyResponse
+	40, // 90: gavel.v1.Node.Status:output_type -> gavel.v1.NodeStatus
+	82, // 91: gavel.v1.Node.Archived:output_type -> gavel.v1.ArchivedResponse
+	5,  // 92: gavel.v1.Node.Cosign:output_type -> gavel.v1.CosignResponse
+	7,  // 93: gavel.v1.Node.ReadLogFile:output_type -> gavel.v1.LogFilePart
+	2,  // 94: gavel.v1.Node.LoggedBuilds:output_type -> gavel.v1.LoggedBuildsResponse
+	64, // [64:95] is the sub-list for method output_type
+	33, // [33:64] is the sub-list for method input_type
+	33, // [33:33] is the sub-list for extension type_name
+	33, // [33:33] is the sub-list for extension extendee
+	0,  // [0:33] is the sub-list for field type_name
 }
 
 func init() { file_gavel_v1_gavel_proto_init() }
@@ -7095,7 +7238,7 @@ func file_gavel_v1_gavel_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_gavel_v1_gavel_proto_rawDesc), len(file_gavel_v1_gavel_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   82,
+			NumMessages:   84,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

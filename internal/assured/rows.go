@@ -1,0 +1,34 @@
+package assured
+
+import (
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/assurance"
+	"gavel/raftfsm/build"
+)
+
+// RowChecks returns what the view of a build needs for OfRow.
+func RowChecks(b *build.Build) *gavelv1.RowChecks {
+	if !b.RowsDiffer() {
+		return nil
+	}
+	out := &gavelv1.RowChecks{}
+	for row := range b.DeliveredRows() {
+		a := b.RowAssurance(row)
+		out.Rows = append(out.Rows, &gavelv1.RowChecks_Row{Verdict: uint32(a.Verdict), Confirmations: uint32(a.Confirmations), Contradictions: uint32(a.Contradictions)})
+	}
+	return out
+}
+
+// OfRow returns how well one row of a shift was checked. It is build.Build.RowAssurance for a view, and final
+// once the view says that the result is delivered. Row -1 stands for the whole result.
+func OfRow(b *gavelv1.Build, row int) assurance.Assurance {
+	a := Of(b)
+	if row < 0 || b.RowChecks == nil {
+		return a
+	}
+	a.Verdict, a.Confirmations, a.Contradictions = assurance.Undecided, 0, 0
+	if rows := b.RowChecks.Rows; row < len(rows) && rows[row].Verdict > uint32(assurance.Undecided) && rows[row].Verdict <= uint32(assurance.Reproduced) {
+		a.Verdict, a.Confirmations, a.Contradictions = assurance.Verdict(rows[row].Verdict), int(rows[row].Confirmations), int(rows[row].Contradictions)
+	}
+	return a
+}
