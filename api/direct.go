@@ -3,14 +3,13 @@ package api
 import (
 	"google.golang.org/grpc"
 
-	"gavel/raftfsm/wire"
+	"gavel/raftfsm/build"
 )
 
 // DirectAnswerBytes is what a worker signs when it gives a direct answer: the 32 bytes of
 // H("direct answer" ‖ cluster ‖ worker ‖ action ‖ manifest). The last two are SHA-256 digests.
 func DirectAnswerBytes(cluster, worker, action, manifest [32]byte) []byte {
-	h := wire.NewHasher("direct answer").Fixed(cluster).Fixed(worker).Fixed(action).Fixed(manifest).Sum()
-	return h[:]
+	return (&build.RefuteAnswer{Worker: worker, Action: action, Signed: manifest}).AnswerBytes(cluster)
 }
 
 // Only returns a connection whose calls go to the coordinator at one address, and to no other. It

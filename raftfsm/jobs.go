@@ -141,7 +141,7 @@ func (js *jobs) dueIn(j *Job, millis int64) {
 
 // allows refuses every command by which a job could keep credits, or its key, beyond its end.
 func (js *jobs) allows(m *build.Command) build.Outcome {
-	if js.byAccount[m.Sender] == nil || m.Type == build.TypeSubmit || m.Type == build.TypeCancel || m.Type == build.TypeEndJob {
+	if js.byAccount[m.Sender] == nil || m.Type == build.TypeSubmit || m.Type == build.TypeCancel || m.Type == build.TypeEndJob || m.Type == build.TypeRefuteAnswer {
 		return build.Outcome{}
 	}
 	return build.Refuse(build.CodeNotAllowed, "the key of a CI job can only submit and cancel builds")

@@ -45,6 +45,10 @@ func (s *State) applySigned(m *build.Command) build.Outcome {
 		if s.Rules().Has(build.RuleIdleRebuilds) {
 			return decoded(m, func(p *build.Hurry) build.Outcome { return s.hurry(sender, p) })
 		}
+	case build.TypeRefuteAnswer:
+		if s.Rules().Has(build.RuleDirectBuilder) {
+			return decoded(m, s.refuteAnswer)
+		}
 	case build.TypeRules:
 		return s.setRules(m)
 	case build.TypeRevoke:

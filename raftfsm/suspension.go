@@ -8,8 +8,10 @@ import (
 // penalty is the record of a worker that has penalty points for wrong results in a private pool.
 type penalty struct {
 	Worker ID
-	Points uint32 // 1 to build.SuspensionPoints
+	Points uint32 // up to build.SuspensionPoints; 0 only with Shifts
 	Build  ID     // that added points last
+	Shifts uint32 // builds in which its direct answers were outvoted
+	Shift  ID     // the last of them
 }
 
 // Code is the canonical encoding.
@@ -17,6 +19,8 @@ func (p *penalty) Code(c *wire.Coder) {
 	c.Bytes32(&p.Worker)
 	c.U32(&p.Points)
 	c.Bytes32(&p.Build)
+	c.U32(&p.Shifts)
+	c.Bytes32(&p.Shift)
 }
 
 func (ps *participants) codePenalties(c *wire.Coder) {
@@ -32,7 +36,7 @@ func (s *State) penalise(b *build.Build) {
 	if b.Contest != nil {
 		challenged, _ = s.builds.build(b.Contest.Build)
 	}
-	b.Points(challenged, func(worker ID, points int) { s.participants.addPoints(worker, b.ID, points) })
+	b.Points(challenged, func(worker ID, points int) { s.participants.penalise(b, worker, points) })
 }
 
 // addPoints changes a worker's points. Those of a suspended worker stay until it is reinstated.
@@ -48,7 +52,7 @@ func (ps *participants) addPoints(worker, by ID, points int) {
 	if points > 0 {
 		p.Build = by
 	}
-	if p.Points = uint32(min(max(0, int(p.Points)+points), build.SuspensionPoints)); p.Points == 0 {
+	if p.Points = uint32(min(max(0, int(p.Points)+points), build.SuspensionPoints)); p.Points == 0 && p.Shifts == 0 {
 		delete(ps.penalties, worker)
 	}
 	ps.touch(kindPenalty, worker)

@@ -42,6 +42,9 @@ type Worker struct {
 	Reinstate     string `json:"reinstate,omitempty"`
 	PenaltyPoints uint32 `json:"penalty_points,omitempty"`
 	PenaltyBuild  string `json:"penalty_build,omitempty"`
+	// OutvotedShifts counts the builds in which its direct answers were outvoted. LastOutvotedShift is the last.
+	OutvotedShifts    uint32 `json:"outvoted_shifts,omitempty"`
+	LastOutvotedShift string `json:"last_outvoted_shift,omitempty"`
 
 	minFee int64
 }
@@ -91,6 +94,7 @@ func (f *Farm) Workers(ctx context.Context) ([]*Worker, error) {
 			ID: hex.EncodeToString(w.Id), Name: w.Name, Operator: w.Operator, Machine: w.Machine, Pool: w.Pool, Class: w.Class,
 			State: workerState(w), Busy: w.Engaged, Slots: w.Slots, Platforms: w.Platforms, minFee: w.MinFee,
 			Kind: w.Kind, KindTooSmall: small, Suspended: w.Suspended, PenaltyPoints: w.PenaltyPoints, PenaltyBuild: hex.EncodeToString(w.PenaltyBuild),
+			OutvotedShifts: w.OutvotedShifts, LastOutvotedShift: hex.EncodeToString(w.LastOutvotedShift),
 		})
 		if w.Suspended {
 			out[len(out)-1].Reinstate = "gavel worker reinstate " + w.Name

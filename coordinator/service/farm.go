@@ -145,6 +145,9 @@ func (s *Server) Workers(ctx context.Context, _ *gavelv1.WorkersRequest) (*gavel
 			if points, by := st.PenaltyPoints(w.ID); points > 0 {
 				shown.Suspended, shown.PenaltyPoints, shown.PenaltyBuild = st.Suspended(w.ID), points, raw(by)
 			}
+			if n, last := st.OutvotedShifts(w.ID); n > 0 {
+				shown.OutvotedShifts, shown.LastOutvotedShift = n, raw(last)
+			}
 			if st.KeyRevoked(w.ID) { // it cannot remove itself, so it is shown as removed
 				shown.Platforms, shown.Draining = nil, true
 			}

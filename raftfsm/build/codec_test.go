@@ -77,7 +77,7 @@ func vectors() []vector {
 
 // The vectors of docs/PROTOCOL.md. If an encoding changes, it is another protocol.
 func TestVectors(t *testing.T) {
-	got, err := json.MarshalIndent(vectors(), "", " ")
+	got, err := json.MarshalIndent(append(vectors(), directVectors()...), "", " ")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,5 +1,7 @@
 package build
 
+import "slices"
+
 // This file has RuleDirectBuilder: a direct answer is the builder's run. docs/PROTOCOL.md states it in the section
 // on provisional answers.
 
@@ -29,4 +31,57 @@ func (b *Build) Answered(a *Attempt) bool {
 func (b *Build) Undrawn(a *Attempt) bool {
 	_, drawn := b.Draw(PurposeBuilder)
 	return b.Answered(a) && a.AssignedAt == b.SubmittedAt && (!drawn || a.State == AttemptSilent)
+}
+
+// answerPointsMost is as far as direct answers that the worker does not repeat can raise its penalty points. Such an
+// answer proves no guilt: the action may write the date, the requester chooses when it is built again, and the
+// signature has no time in it. So these points suspend nobody, not even together with one repeated result.
+const answerPointsMost = 4 * pointsOutvoted
+
+// Capped returns how many of the points that the build gives a worker count, if the worker has some already.
+func (b *Build) Capped(worker ID, points int, has uint32) int {
+	if worker != b.Terms.Builder || points != pointsOutvoted {
+		return points
+	}
+	return max(0, min(points, answerPointsMost-int(has)))
+}
+
+// Refute notes that the named builder has signed another result for a row than the farm verified. The caller has
+// checked the signature. points is 0 if the build counts against the worker already.
+func (b *Build) Refute(m *RefuteAnswer) (points int, out Outcome) {
+	row := int(min(m.Row, MaxRows))
+	agreed, verified := b.AgreedRow(row)
+	switch {
+	case m.Worker != b.Terms.Builder:
+		return 0, Refuse(CodeNotAllowed, "the build's terms do not name this worker as the builder")
+	case b.State != Settled || !verified:
+		return 0, Refuse(CodeWrongState, "the farm has no verified result of row %d", m.Row)
+	case RowDigest(m.Action, m.Delivered) != agreed:
+		return 0, Refuse(CodeNoMatch, "row %d has another action or another result", m.Row)
+	case m.Signed == m.Delivered:
+		return 0, Refuse(CodeNoMatch, "the worker signed the result that the farm verified")
+	case !b.outvotes(row, agreed):
+		return 0, Refuse(CodeRefused, "row %d outvotes nobody: its result depends on chance, or fewer than two workers that are not suspended have it", m.Row)
+	}
+	counted := b.AnswerRefuted
+	b.Points(nil, func(worker ID, points int) { counted = counted || worker == m.Worker && points > 0 })
+	if !counted {
+		b.AnswerRefuted, points = true, pointsOutvoted
+	}
+	return points, Outcome{Subject: b.ID}
+}
+
+// outvotes says that a row's digest stands as firmly as Points demands of a judged result.
+func (b *Build) outvotes(row int, digest ID) bool {
+	trusted := 0
+	for _, a := range b.votes() {
+		switch {
+		case a.row(row) != digest:
+		case b.wavers(a, row):
+			return false
+		case !slices.Contains(b.Suspended, a.Worker):
+			trusted++
+		}
+	}
+	return trusted >= 2
 }

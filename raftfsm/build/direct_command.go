@@ -26,3 +26,9 @@ func (m *RefuteAnswer) Code(c *wire.Coder) {
 	}
 	c.Blob(&m.Signature, MaxSignatureBytes)
 }
+
+// AnswerBytes is what the worker has signed: the 32 bytes of H("direct answer" ‖ cluster ‖ worker ‖ action ‖ signed).
+func (m *RefuteAnswer) AnswerBytes(cluster ID) []byte {
+	h := wire.NewHasher("direct answer").Fixed(cluster).Fixed(m.Worker).Fixed(m.Action).Fixed(m.Signed).Sum()
+	return h[:]
+}

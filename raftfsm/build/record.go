@@ -319,6 +319,8 @@ type Build struct {
 	Suspended []ID
 	// LeftOut names the rows of a shift that its builder has left out. Only under RuleRowsCompared.
 	LeftOut RowPlan
+	// AnswerRefuted says that a refutation has counted against Terms.Builder, after the settlement.
+	AnswerRefuted bool
 }
 
 // Code is the canonical encoding.
@@ -328,6 +330,9 @@ func (b *Build) Code(c *wire.Coder) {
 	c.String(&b.Operator, MaxNameBytes)
 	c.Bytes16(&b.Request)
 	b.Terms.Code(c)
+	if b.Terms.Builder != (ID{}) {
+		c.Bool(&b.AnswerRefuted)
+	}
 	c.U64(&b.Sequence)
 	c.U64(&b.SettledOrder)
 	c.U64(&b.Version)

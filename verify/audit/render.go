@@ -36,6 +36,9 @@ func (r *Report) String() string {
 	if r.Withdrawn > 0 {
 		say("withdrawn since: the results of %d", r.Withdrawn)
 	}
+	for _, o := range r.Outvoted {
+		say("outvoted: the direct answers of %s in %d of the builds, last in %.12s", o.Worker, o.Builds, o.Last)
+	}
 	if r.Receipts > 0 {
 		say("receipts: %d, each with its command in the log", r.Receipts)
 	}

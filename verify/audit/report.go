@@ -54,6 +54,9 @@ type Report struct {
 	// Unpublished counts the last epochs, whose entries are still secret.
 	Unpublished uint64 `json:"unpublished_epochs"`
 
+	// Outvoted are the workers whose direct answers were outvoted.
+	Outvoted []Outvoted `json:"outvoted,omitempty"`
+
 	Deviations     []Deviation `json:"deviations"`
 	MoreDeviations uint64      `json:"more_deviations,omitempty"`
 	// Stopped says where and why the replay ended before the log did.

@@ -379,6 +379,7 @@ func (a *auditor) finish(ctx context.Context) error {
 	}
 	a.receipts.rest(a)
 	a.report.Unpublished, a.report.Withdrawn = uint64(len(a.withheld)), a.withdrawn()
+	a.report.Outvoted = a.outvoted()
 	a.doubt()
 	if err := a.unaccounted(ctx); err != nil {
 		return err

@@ -11,6 +11,7 @@ func (j *judge) namedTerms() {
 	if t := &j.b.Terms; t.Builder != ([32]byte{}) && !(j.house && t.Provisional && j.has(build.RuleDirectBuilder)) {
 		j.deviate("Build.Terms.Builder", "a builder only in provisional terms of a private pool, since rules 9", show(t.Builder))
 	}
+	expect(j, "Build.AnswerRefuted", false, j.b.AnswerRefuted) // a refutation follows the transcript
 }
 
 // namedBuilder checks a builder that no draw chose: it is the worker that the terms name, and it got the build at

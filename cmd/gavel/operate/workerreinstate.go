@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
+	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
 )
 
@@ -44,9 +45,14 @@ This needs the admin's key, keys/admin in the farm's directory.`,
 	return c
 }
 
-// saySuspended says why each suspended worker gets no work, and what lets it back.
+// saySuspended says why each suspended worker gets no work, and what lets it back. It also names
+// the workers whose direct answers were outvoted.
 func saySuspended(term *cli.Terminal, workers []*client.Worker) {
 	for _, w := range workers {
+		if w.OutvotedShifts > 0 && w.State != client.WorkerRemoved {
+			term.Say("%s gave direct answers that were outvoted in %s, last in %.12s. An action that writes the date also causes this. The admin clears the record with: gavel worker reinstate %[1]s",
+				cli.Visible(w.Name), words.Count(w.OutvotedShifts, "build"), w.LastOutvotedShift)
+		}
 		if w.Suspended && w.State != client.WorkerRemoved {
 			term.Say("%s is suspended for wrong results, last in build %.12s. It works only where a verdict needs it. Other tools than the rest, as during an upgrade, also cause this: gavel diff, with the key that submitted the build, shows how the results differ. The admin lets it back with: %s",
 				cli.Visible(w.Name), w.PenaltyBuild, cli.Visible(w.Reinstate))

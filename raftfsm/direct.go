@@ -1,0 +1,72 @@
+package raftfsm
+
+import (
+	"slices"
+
+	"gavel/raftfsm/build"
+)
+
+// answerMillis is how long before its shift a direct answer may have been signed with a key that is replaced now.
+// Otherwise a worker could disown its answers by a rotation.
+const answerMillis = 60_000
+
+// refuteAnswer counts a worker as outvoted if it has signed another result than its shift has.
+func (s *State) refuteAnswer(m *build.RefuteAnswer) build.Outcome {
+	b, ok := s.builds.build(m.Build)
+	if !ok {
+		return build.Refuse(build.CodeUnknownBuild, "no such build here, or it settled long ago")
+	}
+	if _, withdrawn := s.withdrawals.of(b.ID); withdrawn {
+		return build.Refuse(build.CodeWrongState, "a challenge has withdrawn the build's result")
+	}
+	if _, ok := s.participants.worker(m.Worker); !ok {
+		return build.Refuse(build.CodeUnknownAccount, "%s is not a registered worker", s.participants.name(m.Worker))
+	}
+	signs := func(key []byte) bool { return s.verify.signature(key, m.AnswerBytes(s.cluster), m.Signature) == nil }
+	if !slices.ContainsFunc(s.keyrings.keysSince(m.Worker, b.SubmittedAt-answerMillis), signs) {
+		return build.Refuse(build.CodeBadSignature, "%s has not signed this direct answer", s.participants.name(m.Worker))
+	}
+	points, out := b.Refute(m)
+	if points > 0 {
+		s.changed(b)
+		s.participants.penalise(b, m.Worker, points)
+	}
+	return out
+}
+
+// keysSince returns the keys that an account has had since a farm time.
+func (ks *keyrings) keysSince(account ID, farmMillis int64) [][]byte {
+	a, _ := ks.participants.account(account)
+	keys := [][]byte{a.Key}
+	for _, e := range ks.events(account) {
+		if e.FarmMillis >= farmMillis {
+			keys = append(keys, e.OldKey)
+		}
+	}
+	return keys
+}
+
+// penalise gives a worker the points of a build. If the build's terms name the worker, it also notes that its
+// direct answers were outvoted.
+func (ps *participants) penalise(b *build.Build, worker ID, points int) {
+	if points > 0 && worker == b.Terms.Builder {
+		if ps.penalties[worker] == nil {
+			ps.penalties[worker] = &penalty{Worker: worker}
+		}
+		if p := ps.penalties[worker]; p.Shift != b.ID {
+			p.Shifts, p.Shift = p.Shifts+1, b.ID
+		}
+		ps.touch(kindPenalty, worker)
+	}
+	has, _ := ps.points(worker)
+	ps.addPoints(worker, b.ID, b.Capped(worker, points, has))
+}
+
+// OutvotedShifts returns in how many builds a worker's direct answers were outvoted since it was last
+// reinstated, and the last of them.
+func (s *State) OutvotedShifts(worker ID) (n uint32, last ID) {
+	if p := s.participants.penalties[worker]; p != nil {
+		return p.Shifts, p.Shift
+	}
+	return 0, ID{}
+}
