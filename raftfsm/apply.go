@@ -77,16 +77,18 @@ func (s *State) apply(m *build.Command, proven proofs) build.Outcome {
 	if !once(m.Type, s.Rules()) {
 		return s.applySigned(m)
 	}
-	key := requestKey(m)
+	asked := *m
+	asked.Sender = s.OnBehalf(m)
+	key := requestKey(&asked)
 	if out, ok := s.requests.answered(key); ok {
 		return out
 	}
-	if out := s.requests.room(m.Sender); out.Code != build.Done {
+	if out := s.requests.room(asked.Sender); out.Code != build.Done {
 		return out
 	}
 	out := s.applySigned(m)
 	if out.Code == build.Done {
-		s.requests.add(key, m, out)
+		s.requests.add(key, &asked, out)
 	}
 	return out
 }
@@ -163,5 +165,5 @@ func (s *State) mayUse(m *build.Command) build.Outcome {
 	if m.Type == build.TypeHurry && s.Rules().Has(build.RuleIdleRebuilds) {
 		return build.Outcome{} // also for a CI job
 	}
-	return s.jobs.allows(m)
+	return s.jobs.allows(m, s.Rules())
 }

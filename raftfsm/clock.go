@@ -20,6 +20,7 @@ func (s *State) tick(m *build.Tick) build.Outcome {
 	s.participants.payUnbonded()
 	s.invitations.forget()
 	s.jobs.expire()
+	s.orders.expire()
 	return build.Outcome{}
 }
 

@@ -42,6 +42,7 @@ const (
 	kindJob         recordKind = 27
 	kindHost        recordKind = 28
 	kindPenalty     recordKind = 29
+	kindOrder       recordKind = 30
 )
 
 // recordKey names a record. A market has several records, which part and name tell
@@ -160,6 +161,8 @@ func (s *State) record(k recordKey) (r wire.Record) {
 		r = cmp.Or(s.invitations.record(k), s.jobs.record(k))
 	case kindCIRule, kindJob:
 		r = s.jobs.record(k)
+	case kindOrder:
+		r = s.orders.record(k)
 	case kindEvidence:
 		r = &s.evidence
 	case kindWithdrawals:

@@ -26,6 +26,7 @@ type jobs struct {
 	*basis
 	participants *participants
 	keyrings     *keyrings
+	orders       *standingOrders
 
 	rules          map[ID]*build.CIRule
 	byAccount      map[ID]*Job
@@ -36,9 +37,9 @@ type jobs struct {
 	funded   int   // jobs that have a budget and have not ended
 }
 
-func newJobs(b *basis, ps *participants, ks *keyrings) jobs {
+func newJobs(b *basis, ps *participants, ks *keyrings, os *standingOrders) jobs {
 	return jobs{
-		basis: b, participants: ps, keyrings: ks, rules: map[ID]*build.CIRule{}, byAccount: map[ID]*Job{},
+		basis: b, participants: ps, keyrings: ks, orders: os, rules: map[ID]*build.CIRule{}, byAccount: map[ID]*Job{},
 		reserved: newSpent(b, "reserved tokens"), used: newSpent(b, "tokens"),
 	}
 }
@@ -140,7 +141,10 @@ func (js *jobs) dueIn(j *Job, millis int64) {
 }
 
 // allows refuses every command by which a job could keep credits, or its key, beyond its end.
-func (js *jobs) allows(m *build.Command) build.Outcome {
+func (js *jobs) allows(m *build.Command, rules build.Rules) build.Outcome {
+	if rules.Has(build.RuleStandingOrders) && (m.Type == build.TypeOpenOrder || m.Type == build.TypeRevokeOrder) {
+		return build.Outcome{} // its orders end with it
+	}
 	if js.byAccount[m.Sender] == nil || m.Type == build.TypeSubmit || m.Type == build.TypeCancel || m.Type == build.TypeEndJob || m.Type == build.TypeRefuteAnswer {
 		return build.Outcome{}
 	}
@@ -186,6 +190,7 @@ func (js *jobs) end(j *Job) {
 		return
 	}
 	j.Ended = true
+	js.orders.endAll(j.Account)
 	if j.Budget > 0 {
 		js.funded--
 	}
@@ -224,6 +229,7 @@ func (js *jobs) close(j *Job) {
 	if len(js.keyrings.events(j.Account)) == 0 {
 		js.participants.close(j.Account)
 	}
+	js.orders.removeAll(j.Account)
 	delete(js.byAccount, j.Account)
 	js.touch(kindJob, j.Account)
 }

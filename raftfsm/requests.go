@@ -58,6 +58,8 @@ func once(t build.Type, rules build.Rules) bool {
 		return rules.Has(build.RuleKinds)
 	case build.TypeHost: // an earlier one must not come back
 		return rules.Has(build.RuleHostsNamed)
+	case build.TypeOpenOrder, build.TypeSubmitFor:
+		return rules.Has(build.RuleStandingOrders)
 	case build.TypeCIRule:
 		return rules.Has(build.RuleNewcomers)
 	}

@@ -23,6 +23,9 @@ func (s *State) applySigned(m *build.Command) build.Outcome {
 	if out, known := s.applyAccess(m); known {
 		return out
 	}
+	if out, known := s.applyOrder(m); known {
+		return out
+	}
 	sender := m.Sender
 	switch m.Type {
 	case build.TypeDeal, build.TypeComplain, build.TypeJustify, build.TypeAuctioneer:
@@ -52,7 +55,13 @@ func (s *State) applySigned(m *build.Command) build.Outcome {
 	case build.TypeRules:
 		return s.setRules(m)
 	case build.TypeRevoke:
-		return decoded(m, func(p *build.Revoke) build.Outcome { return s.keyrings.revoke(sender, p) })
+		return decoded(m, func(p *build.Revoke) build.Outcome {
+			out := s.keyrings.revoke(sender, p)
+			if out.Code == build.Done {
+				s.orders.endAll(p.Account)
+			}
+			return out
+		})
 	case build.TypeRotate:
 		return decoded(m, func(p *build.Rotate) build.Outcome { return s.keyrings.rotate(sender, p) })
 	case build.TypeOpen:
@@ -72,6 +81,9 @@ func (s *State) applySigned(m *build.Command) build.Outcome {
 			return s.onBuild(p.Build, func(e *build.Env, b *build.Build) build.Outcome {
 				if sender == s.adminID() {
 					return b.CancelAsAdmin(e, sender)
+				}
+				if s.ShareIndex(sender) != 0 {
+					return b.CancelAsCoordinator(e, sender)
 				}
 				return b.Cancel(e, sender)
 			})

@@ -10,19 +10,20 @@ import (
 // State belongs to the FSM; readers get it under its lock and must copy what they keep.
 type State struct {
 	*basis
-	participants participants // accounts, operators, workers and their stake
-	keyrings     keyrings     // keys that were revoked or replaced
-	groupKeys    groupKeys    // the coordinators' common keys
-	membership   membership   // who the coordinators are
-	oldGroups    oldGroups    // that were replaced and still have builds
-	markets      markets      // pools and what they sell
-	builds       builds       // live and retained, with their queues and deadlines
-	withdrawals  withdrawals  // results that challenges have refuted
-	requests     requests     // commands that must not be carried out twice
-	invitations  spent        // that were used and have not expired
-	jobs         jobs         // of CI systems, and the rules for them
-	evidence     evidence     // what the log does not hold yet
-	rules        marketRules  // the rules for builds that are submitted now
+	participants participants   // accounts, operators, workers and their stake
+	keyrings     keyrings       // keys that were revoked or replaced
+	groupKeys    groupKeys      // the coordinators' common keys
+	membership   membership     // who the coordinators are
+	oldGroups    oldGroups      // that were replaced and still have builds
+	markets      markets        // pools and what they sell
+	builds       builds         // live and retained, with their queues and deadlines
+	withdrawals  withdrawals    // results that challenges have refuted
+	requests     requests       // commands that must not be carried out twice
+	invitations  spent          // that were used and have not expired
+	jobs         jobs           // of CI systems, and the rules for them
+	orders       standingOrders // under which coordinators submit for accounts
+	evidence     evidence       // what the log does not hold yet
+	rules        marketRules    // the rules for builds that are submitted now
 }
 
 // emptyState is a state without records. It gives each concern those others that it may
@@ -44,7 +45,8 @@ func emptyState(g *Genesis, v verifier) *State {
 	s.withdrawals = withdrawals{basis: b}
 	s.requests = requests{basis: b, byKey: map[ID]*request{}}
 	s.invitations = newSpent(b, "invitations")
-	s.jobs = newJobs(b, &s.participants, &s.keyrings)
+	s.jobs = newJobs(b, &s.participants, &s.keyrings, &s.orders)
+	s.orders = standingOrders{basis: b, byID: map[ID]*build.StandingOrder{}}
 	s.evidence = evidence{basis: b}
 	s.rules = marketRules{basis: b, inUse: g.Rules}
 	return s
@@ -67,7 +69,7 @@ func (s *State) rebuild() {
 	for _, c := range []interface{ rebuild() }{
 		&s.participants, &s.keyrings, &s.groupKeys, &s.membership, &s.oldGroups, &s.markets,
 		&s.withdrawals, &s.builds, // builds come after withdrawals, which decide what results answer submissions
-		&s.requests, &s.invitations, &s.jobs, &s.evidence, &s.rules,
+		&s.requests, &s.invitations, &s.jobs, &s.orders, &s.evidence, &s.rules,
 	} {
 		c.rebuild()
 	}

@@ -14,14 +14,23 @@ type Submission struct {
 // Submission judges a submission. Both Apply and the coordinator that receives the
 // submission call it, so that they give the same answer.
 func (s *State) Submission(sender ID, request [16]byte, t *build.Terms) Submission {
-	id := build.BuildID(s.cluster, sender, request, t)
+	return s.judge(sender, request, t, func() build.Outcome { return s.CheckSubmit(sender, t) })
+}
+
+func (j *Submission) makesBuild() bool {
+	return j.Outcome.Code == build.Done && !j.Taken && !j.Answered
+}
+
+// judge runs check unless the submission was sent before.
+func (s *State) judge(requester ID, request [16]byte, t *build.Terms, check func() build.Outcome) Submission {
+	id := build.BuildID(s.cluster, requester, request, t)
 	if _, ok := s.Build(id); ok {
 		return Submission{Outcome: build.Outcome{Subject: id}, Taken: true}
 	}
-	if out := s.CheckSubmit(sender, t); out.Code != build.Done {
+	if out := check(); out.Code != build.Done {
 		return Submission{Outcome: out}
 	}
-	if hit, ok := s.cached(sender, t); ok {
+	if hit, ok := s.cached(requester, t); ok {
 		return Submission{Outcome: build.Outcome{Subject: hit.ID}, Answered: true}
 	}
 	return Submission{}
@@ -31,13 +40,21 @@ func (s *State) Submission(sender ID, request [16]byte, t *build.Terms) Submissi
 // answers it.
 func (s *State) submit(sender ID, request [16]byte, t *build.Terms) build.Outcome {
 	judged := s.Submission(sender, request, t)
-	if judged.Outcome.Code != build.Done || judged.Taken || judged.Answered {
+	if !judged.makesBuild() {
 		return judged.Outcome
 	}
+	return s.take(sender, request, t, nil)
+}
+
+// take makes a build. order is nil if the requester has signed the terms.
+func (s *State) take(requester ID, request [16]byte, t *build.Terms, order *build.StandingOrder) build.Outcome {
 	pool, _ := s.markets.pool(t.Pool)
 	e, done := s.env(pool)
 	defer done()
-	b := build.Take(e, sender, s.participants.operatorOf(sender), request, t, s.builds.submitted())
+	b := build.Take(e, requester, s.participants.operatorOf(requester), request, t, s.builds.submitted())
+	if order != nil {
+		s.orders.submitted(order, b)
+	}
 	s.jobs.submitted(b)
 	s.builds.add(b)
 	s.changed(b)
@@ -46,6 +63,10 @@ func (s *State) submit(sender ID, request [16]byte, t *build.Terms) build.Outcom
 
 // CheckSubmit says what Apply would say of a submission now.
 func (s *State) CheckSubmit(requester ID, t *build.Terms) build.Outcome {
+	return s.checkSubmit(requester, t, false)
+}
+
+func (s *State) checkSubmit(requester ID, t *build.Terms, grace bool) build.Outcome {
 	if r := s.Rules(); t.Provisional && !r.Has(build.RuleIdleRebuilds) || t.Builder != (ID{}) && !r.Has(build.RuleDirectBuilder) {
 		// The code and its place before all other checks are those of the releases, which cannot decode such terms.
 		return build.Refuse(build.CodeMalformed, "provisional terms need rules %d or newer (gavel cluster rules)", build.RuleIdleRebuilds.Since())
@@ -53,19 +74,9 @@ func (s *State) CheckSubmit(requester ID, t *build.Terms) build.Outcome {
 	if !s.groupKeys.ready() {
 		return build.Refuse(build.CodeNotReady, "the coordinators have not generated their key yet: try again in a moment")
 	}
-	pool, ok := s.markets.pool(t.Pool)
-	if !ok {
-		return build.Refuse(build.CodeRefused, "there is no pool %q", t.Pool)
-	}
-	if j, _ := s.jobs.job(requester); j.Ended {
-		return build.Refuse(build.CodeNotAllowed, "the key of this CI job has ended and can submit no more builds: a longer job needs a rule with a longer --lifetime (gavel ci add)")
-	}
-	a, ok := s.participants.account(s.jobs.principal(requester))
-	if !ok {
-		return build.Refuse(build.CodeUnknownAccount, "the requester has no account")
-	}
-	if pool.Lane == build.LaneHouse && s.participants.operatorOf(requester) == "" && !a.Founder {
-		return build.Refuse(build.CodeNotAllowed, "this pool is private: the admin must list the requester under an operator (gavel account admit)")
+	pool, out := s.poolFor(requester, t.Pool, grace)
+	if out.Code != build.Done {
+		return out
 	}
 	if _, hit := s.cached(requester, t); hit {
 		return build.Outcome{}
@@ -74,6 +85,25 @@ func (s *State) CheckSubmit(requester ID, t *build.Terms) build.Outcome {
 		return out
 	}
 	return build.Acceptable(s.reading(pool), requester, s.participants.operatorOf(requester), t)
+}
+
+// poolFor returns a pool if the requester may submit to it. With grace, a CI job may have ended.
+func (s *State) poolFor(requester ID, name string, grace bool) (*build.Pool, build.Outcome) {
+	pool, ok := s.markets.pool(name)
+	if !ok {
+		return nil, build.Refuse(build.CodeRefused, "there is no pool %q", name)
+	}
+	if j, _ := s.jobs.job(requester); j.Ended && !grace {
+		return nil, build.Refuse(build.CodeNotAllowed, "the key of this CI job has ended and can submit no more builds: a longer job needs a rule with a longer --lifetime (gavel ci add)")
+	}
+	a, ok := s.participants.account(s.jobs.principal(requester))
+	if !ok {
+		return nil, build.Refuse(build.CodeUnknownAccount, "the requester has no account")
+	}
+	if pool.Lane == build.LaneHouse && s.participants.operatorOf(requester) == "" && !a.Founder {
+		return nil, build.Refuse(build.CodeNotAllowed, "this pool is private: the admin must list the requester under an operator (gavel account admit)")
+	}
+	return pool, build.Outcome{}
 }
 
 // roomForBuild refuses further builds if too many are live or wait for the group's

@@ -47,6 +47,7 @@ func (s *State) changed(b *build.Build) {
 	s.evidence.settled(t, s.oldGroups.queue(s.oldGroups.of(b.ID)))
 	s.oldGroups.release(b.ID)
 	s.jobs.settled(b)
+	s.orders.settled(b)
 	s.penalise(b)
 	if b.Verdict == build.Refuted {
 		s.withdraw(b, t.Digest)

@@ -20,11 +20,10 @@ import (
 // Send proposes one signed command and returns its signed outcome. Commands that this
 // coordinator can refuse by itself never reach Raft, and their receipt has index 0.
 func (s *Server) Send(ctx context.Context, in *gavelv1.SendRequest) (*gavelv1.Receipt, error) {
-	caller, leave, err := s.admit(ctx, s.pending)
+	caller, err := s.Caller(ctx)
 	if err != nil {
 		return nil, err
 	}
-	defer leave()
 	var m build.Command
 	if len(in.Command) > maxCommandBytes {
 		return nil, status.Errorf(codes.InvalidArgument, "a command of %d bytes, at most %d", len(in.Command), maxCommandBytes)
@@ -35,10 +34,15 @@ func (s *Server) Send(ctx context.Context, in *gavelv1.SendRequest) (*gavelv1.Re
 	if m.Sender != caller {
 		return nil, status.Error(codes.PermissionDenied, "the command belongs to another account than the key of this call")
 	}
+	leave, err := s.enterFor(&m)
+	if err != nil {
+		return nil, err
+	}
+	defer leave()
 	outcome, index := s.precheck(&m), uint64(0)
 	if outcome.Code == build.Done {
 		switch m.Type {
-		case build.TypeSubmit:
+		case build.TypeSubmit, build.TypeSubmitFor:
 			outcome, err = s.checkSubmission(ctx, &m)
 		case build.TypeChallenge:
 			outcome, err = s.checkChallenge(ctx, &m)
@@ -57,6 +61,25 @@ func (s *Server) Send(ctx context.Context, in *gavelv1.SendRequest) (*gavelv1.Re
 		return nil, status.Error(codes.Internal, err.Error())
 	}
 	return receipt, nil
+}
+
+// enterFor registers a command's call. What a coordinator submits or cancels under a standing order counts
+// for that order, so that one token cannot keep the others waiting.
+func (s *Server) enterFor(m *build.Command) (leave func(), err error) {
+	var by build.ID
+	s.FSM.Read(func(st *raftfsm.State) {
+		by = st.OnBehalf(m)
+		var p build.Cancel
+		if m.Type == build.TypeCancel && st.ShareIndex(m.Sender) != 0 && wire.Decode(m.Payload, &p) == nil {
+			if b, ok := st.Build(p.Build); ok && b.Order != (build.ID{}) {
+				by = b.Order
+			}
+		}
+	})
+	if by != m.Sender {
+		return s.pending.enter(by)
+	}
+	return s.enter(s.pending, by)
 }
 
 // maxValidAhead is how far ahead of farm time a command may be valid.

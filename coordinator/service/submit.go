@@ -22,17 +22,27 @@ import (
 // and belong to the requester, and that the terms match the action. A refusal is an
 // outcome. An error means that the coordinator itself has a problem.
 func (s *Server) checkSubmission(ctx context.Context, m *build.Command) (build.Outcome, error) {
-	var p build.Submit
-	if err := wire.Decode(m.Payload, &p); err != nil {
+	var p build.SubmitFor
+	payload := wire.Record(&p)
+	if m.Type == build.TypeSubmit {
+		payload = &p.Terms // which is all that a build.Submit has
+	}
+	if err := wire.Decode(m.Payload, payload); err != nil {
 		return build.Refuse(build.CodeMalformed, "%v", err), nil
 	}
 	var judged raftfsm.Submission
 	var lane build.Lane
+	requester := m.Sender
 	s.FSM.Read(func(st *raftfsm.State) {
 		if pool, ok := st.Pool(p.Terms.Pool); ok {
 			lane = pool.Lane
 		}
-		judged = st.Submission(m.Sender, m.Request, &p.Terms)
+		if m.Type == build.TypeSubmit {
+			judged = st.Submission(m.Sender, m.Request, &p.Terms)
+			return
+		}
+		order, _ := st.StandingOrder(p.Order)
+		judged, requester = st.SubmissionFor(m.Sender, m.Request, &p), order.Owner
 	})
 	if judged.Taken || judged.Outcome.Code != build.Done {
 		return judged.Outcome, nil // a repeated submission returns the same build
@@ -41,7 +51,7 @@ func (s *Server) checkSubmission(ctx context.Context, m *build.Command) (build.O
 	if err != nil || outcome.Code != build.Done && !judged.Answered { // an existing result answers it, so no worker is needed
 		return outcome, err
 	}
-	a, set, err := s.held(ctx, m.Sender, cas.OfSum(p.Terms.ActionDigest, int64(p.Terms.ActionBytes)))
+	a, set, err := s.held(ctx, requester, cas.OfSum(p.Terms.ActionDigest, int64(p.Terms.ActionBytes)))
 	if err != nil {
 		return submissionError(ctx, err)
 	}

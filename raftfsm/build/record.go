@@ -310,6 +310,8 @@ type Build struct {
 	// Isolated says that the result must answer no other account, because a CI job submitted the build
 	// that may run code from outside. Only under RulesOperated.
 	Isolated bool
+	// Order, unless zero, is the standing order under which a coordinator submitted the build. Only under RuleStandingOrders.
+	Order ID
 	// Ceiling is the most that the builder is paid, because few workers were free; 0 for none. KeptBack
 	// says that validators were drawn because the builder did not deliver. Both only under RulesGuarded.
 	Ceiling  escrow.Credits
@@ -379,6 +381,9 @@ func (b *Build) Code(c *wire.Coder) {
 	if b.Rules.Has(RuleCeiling) {
 		b.Ceiling.Code(c)
 		c.Bool(&b.KeptBack)
+	}
+	if b.Rules.Has(RuleStandingOrders) {
+		b.codeOrder(c)
 	}
 	if b.Rules.Has(RuleSuspension) {
 		wire.List(c, &b.Suspended, MaxWorkers, (*wire.Coder).Bytes32)

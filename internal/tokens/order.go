@@ -1,0 +1,115 @@
+package tokens
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"slices"
+	"time"
+
+	"gavel/api/action"
+	"gavel/api/client"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/api/refusal"
+	"gavel/internal/tokens/logkey"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+	"gavel/sandbox"
+)
+
+// Order is what a new token may do.
+type Order struct {
+	Each  client.Order   // of one build; only Pool, Validators, SamplePPM, MaxPrice and Budget count
+	Total escrow.Credits // of all builds; a priced pool needs it
+	For   time.Duration
+	Early bool
+	Name  string // may be empty
+}
+
+// Open opens a standing order for the account of farm, and returns its token.
+func Open(ctx context.Context, farm *client.Farm, order Order) (Token, error) {
+	info, err := farm.Info(ctx)
+	if err != nil {
+		return Token{}, err
+	}
+	m, err := order.command(info)
+	if err != nil {
+		return Token{}, err
+	}
+	owner, err := farm.Account(ctx)
+	if err != nil {
+		return Token{}, err
+	}
+	own, err := farm.LogKey()
+	if err != nil {
+		return Token{}, err
+	}
+	var request [16]byte
+	rand.Read(request[:])
+	t := Token{order: build.OrderID(farm.Cluster(), owner, request)}
+	key, err := logkey.Of(own, t.order)
+	if err != nil {
+		return Token{}, err
+	}
+	rand.Read(t.secret[copy(t.secret[:], key.Bytes()):])
+	m.Order.SecretHash, m.Order.LogKey = t.hash(), key.Public()
+	if _, err := farm.DoAs(ctx, request, build.TypeOpenOrder, m); err != nil {
+		return Token{}, err
+	}
+	return t, nil
+}
+
+// command fills in the pool's defaults, and refuses an order under which no action could be built.
+func (order Order) command(info *gavelv1.InfoResponse) (*build.OpenOrder, error) {
+	if rule := build.RuleStandingOrders; !build.Rules(info.Rules).Has(rule) {
+		return nil, refusal.Because(fmt.Errorf("the farm is under rules %d, and tokens need rules %d: the admin starts this release on every coordinator, and then runs gavel cluster rules %[2]d", max(1, info.Rules), rule.Since()))
+	}
+	each := order.Each
+	each.Action = action.Action{Root: sandbox.HostRoot, TimeoutMillis: action.ForeignTimeout}
+	t, pool, err := each.Terms(info, build.ID{})
+	if err != nil {
+		return nil, err
+	}
+	o := build.StandingOrder{Name: order.Name, Pool: pool.Name, Validators: t.Validators, SamplePPM: t.SamplePPM, Total: order.Total, Early: order.Early}
+	if each.MaxPrice != nil || pool.Lane != build.LaneBatch.String() { // a batch pool's default depends on the action
+		o.MaxPrice = t.Reserve
+	}
+	if each.Budget != nil {
+		o.Budget = t.Budget
+	}
+	each.Budget = nil
+	least, _, err := each.Terms(info, build.ID{})
+	switch {
+	case err != nil:
+		return nil, err
+	case t.Budget < least.Budget:
+		return nil, refusal.Malformed("--budget %v is too little for one action, which may cost %v with all fees: give more, or a smaller --max-price", t.Budget, least.Budget)
+	case o.Total > 0 && o.Total < t.Budget:
+		return nil, refusal.Malformed("--total %v is too little for one action, which may cost %v: give more, or a smaller --max-price or --budget", o.Total, t.Budget)
+	case o.Early && pool.Lane == build.LaneHouse.String() && !info.Early:
+		return nil, refusal.Because(fmt.Errorf("this farm gives no answers before the verdict: leave --early out, or ask its admin to start the farm with --early"))
+	}
+	return &build.OpenOrder{Order: o, LifeMillis: order.For.Milliseconds()}, nil
+}
+
+// Revoke ends a standing order. The account of farm must be its owner or the admin.
+func Revoke(ctx context.Context, farm *client.Farm, order build.ID) error {
+	_, err := farm.Do(ctx, build.TypeRevokeOrder, &build.RevokeOrder{Order: order})
+	return err
+}
+
+// Terms returns the terms of an action under a standing order, as client.Order.Terms does.
+func Terms(o *build.StandingOrder, info *gavelv1.InfoResponse, a *action.Action) (*build.Terms, error) {
+	each := client.Order{Action: *a, Pool: o.Pool, Validators: o.Validators, SamplePPM: o.SamplePPM}
+	auctioned := func(p *gavelv1.Pool) bool {
+		return p.Name == o.Pool && (p.Lane == build.LaneSpot.String() || p.Lane == build.LaneLease.String())
+	}
+	if o.MaxPrice > 0 || slices.ContainsFunc(info.Pools, auctioned) { // where the default is not the pool's own
+		each.MaxPrice = &o.MaxPrice
+	}
+	if o.Budget > 0 {
+		each.Budget = &o.Budget
+	}
+	t, _, err := each.Terms(info, o.LogKey)
+	return t, err
+}

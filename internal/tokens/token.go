@@ -1,0 +1,132 @@
+// Package tokens owns the bearer tokens with which plain Bazel uses a farm: their text, how they are made
+// and revoked, and how a coordinator checks one. A token names a standing order, and the farm state has
+// only a hash of its secret. It is no key: it signs nothing, and only the Remote Execution API takes it.
+package tokens
+
+import (
+	"context"
+	"crypto/subtle"
+	"encoding/base32"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+
+	"gavel/api/seal"
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+)
+
+// Prefix begins every token, so that secret scanners find it.
+const Prefix = "gaveltoken1_"
+
+const (
+	logKeyBytes = 32
+	// randomBytes follow the log key in the secret. Several accounts may share the owner's log key, so
+	// that key must be enough to read logs, but not to spend.
+	randomBytes = 16
+	rawBytes    = len(build.ID{}) + logKeyBytes + randomBytes
+)
+
+// text needs no quotes in a shell, a .bazelrc or a header.
+var text = base32.NewEncoding("abcdefghijklmnopqrstuvwxyz234567").WithPadding(base32.NoPadding)
+
+// Token is a standing order's id and its secret. Tokens can be compared with ==.
+type Token struct {
+	order  build.ID
+	secret [logKeyBytes + randomBytes]byte
+}
+
+// String is the token's text, which is secret.
+func (t Token) String() string {
+	return Prefix + text.EncodeToString(slices.Concat(t.order[:], t.secret[:]))
+}
+
+// LogValue keeps the secret out of logs.
+func (t Token) LogValue() slog.Value { return slog.StringValue(fmt.Sprintf("%x", t.order[:6])) }
+
+// Order is the id of the token's standing order, which is public.
+func (t Token) Order() build.ID { return t.order }
+
+// LogKey opens the logs of the order's builds. It costs a scalar multiplication, so keep the result.
+func (t Token) LogKey() *seal.PrivateKey {
+	k, err := seal.NewKey(t.secret[:logKeyBytes])
+	if err != nil {
+		panic(err) // any 32 bytes are an X25519 key
+	}
+	return k
+}
+
+func (t Token) hash() build.ID {
+	return wire.NewHasher("token-secret").Fixed(t.order).Var(t.secret[:]).Sum()
+}
+
+// Parse reads a token's text. Its errors never repeat the text.
+func Parse(s string) (t Token, err error) {
+	body, ok := strings.CutPrefix(strings.TrimSpace(s), Prefix)
+	if !ok {
+		return t, errors.New("this is not a token of gavel keys token, which begins with " + Prefix)
+	}
+	if want := text.EncodedLen(rawBytes); len(body) != want {
+		return t, fmt.Errorf("the token has %d characters, want %d: copy all of it again", len(Prefix)+len(body), len(Prefix)+want)
+	}
+	raw, err := text.DecodeString(body)
+	if err != nil || len(raw) != rawBytes {
+		return t, errors.New("the token has a character that no token has: copy it again")
+	}
+	copy(t.secret[:], raw[copy(t.order[:], raw):])
+	return t, nil
+}
+
+// FromCall returns the token in a call's header "authorization: Bearer …". A header with anything else
+// counts as absent. The error is a gRPC status.
+func FromCall(ctx context.Context) (t Token, present bool, err error) {
+	for _, header := range metadata.ValueFromIncomingContext(ctx, "authorization") {
+		scheme, rest, _ := strings.Cut(strings.TrimSpace(header), " ")
+		if strings.HasPrefix(scheme, Prefix) {
+			return Token{}, true, status.Error(codes.Unauthenticated, `the word Bearer is missing before the token: write --remote_header=authorization="Bearer TOKEN"`)
+		}
+		if !strings.EqualFold(scheme, "Bearer") || !strings.HasPrefix(strings.TrimSpace(rest), Prefix) {
+			continue
+		}
+		next, err := Parse(rest)
+		if err != nil {
+			return Token{}, true, status.Error(codes.Unauthenticated, err.Error())
+		}
+		if present && next != t {
+			return Token{}, true, status.Error(codes.Unauthenticated, "the call has two different tokens: remove one --remote_header or the --credential_helper")
+		}
+		t, present = next, true
+	}
+	return t, present, nil
+}
+
+// ErrUnknown is Check's error for a token whose order is not in the farm state. A coordinator that is
+// behind gives it for a new token too.
+var ErrUnknown = status.Error(codes.Unauthenticated, "this farm does not know the token: it is another farm's, or it has ended. Make a new one with gavel keys token")
+
+// Check returns the order of a token that is valid now. The error is a gRPC status.
+func Check(st *raftfsm.State, t Token, now time.Time) (build.StandingOrder, error) {
+	o, ok := st.StandingOrder(t.order)
+	if !ok {
+		return build.StandingOrder{}, ErrUnknown
+	}
+	if hash := t.hash(); subtle.ConstantTimeCompare(hash[:], o.SecretHash[:]) != 1 {
+		return build.StandingOrder{}, status.Error(codes.Unauthenticated, "the token's secret is wrong: copy the token again, or make a new one with gavel keys token")
+	}
+	if !o.Ended(now.UnixMilli()) {
+		return o, nil
+	}
+	how := "expired"
+	if o.Revoked {
+		how = "was revoked"
+	}
+	return build.StandingOrder{}, status.Errorf(codes.Unauthenticated, "the token %s at %s: make a new one with gavel keys token", how, time.UnixMilli(o.UntilWallMillis).UTC().Format(time.RFC3339))
+}

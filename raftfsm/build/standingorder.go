@@ -1,0 +1,192 @@
+package build
+
+import (
+	"fmt"
+
+	"gavel/raftfsm/escrow"
+	"gavel/raftfsm/wire"
+)
+
+// The commands of standing orders, since RuleStandingOrders.
+const (
+	TypeOpenOrder   Type = 52 // signed, requester: a standing order
+	TypeRevokeOrder Type = 53 // signed, its owner or the admin: ends a standing order
+	TypeSubmitFor   Type = 54 // signed, coordinator: a build under a standing order
+)
+
+const (
+	// MaxOrderMillis is the longest life of a standing order, so that a forgotten token ends.
+	MaxOrderMillis = 366 * 24 * 3_600_000
+	// OrderGraceMillis is how long an ended order stays in the farm state. An Early one takes
+	// submissions until then, so that answers that were given get their verdict.
+	OrderGraceMillis = 24 * 3_600_000
+)
+
+// StandingOrder lets the coordinators submit builds for an account, within limits. They do so for
+// whoever shows them its token. Its times are wall times, because farm time stands still on an idle farm.
+type StandingOrder struct {
+	// What the owner signs.
+	Name       string // may be empty
+	SecretHash ID     // of the token's secret
+	Pool       string
+	Validators uint32 // at least
+	SamplePPM  uint32 // at least
+	// MaxPrice bounds a build's maximum price. In a batch pool 0 stands for the pool's reserve.
+	MaxPrice escrow.Credits
+	Budget   escrow.Credits // of one build; 0 stands for Terms.MinBudget
+	Total    escrow.Credits // of all builds; Held + Spent never exceeds it
+	Early    bool           // builds may be provisional and name their builder
+	LogKey   ID             // of every build
+
+	// What the farm state keeps.
+	ID, Owner        ID
+	OpenedWallMillis int64
+	UntilWallMillis  int64 // when it expires, or when it was revoked
+	Revoked          bool  // also if the owner's key was revoked, or its CI job has ended
+	Spent            escrow.Credits
+	Held             escrow.Credits // the budgets of Builds
+	Builds           uint32         // that have not settled
+}
+
+func (o *StandingOrder) codeSigned(c *wire.Coder) {
+	c.String(&o.Name, MaxNameBytes)
+	c.Bytes32(&o.SecretHash)
+	c.String(&o.Pool, MaxNameBytes)
+	c.U32(&o.Validators)
+	c.U32(&o.SamplePPM)
+	o.MaxPrice.Code(c)
+	o.Budget.Code(c)
+	o.Total.Code(c)
+	c.Bool(&o.Early)
+	c.Bytes32(&o.LogKey)
+}
+
+// Code is the canonical encoding.
+func (o *StandingOrder) Code(c *wire.Coder) {
+	o.codeSigned(c)
+	c.Bytes32(&o.ID)
+	c.Bytes32(&o.Owner)
+	c.I64(&o.OpenedWallMillis)
+	c.I64(&o.UntilWallMillis)
+	c.Bool(&o.Revoked)
+	o.Spent.Code(c)
+	o.Held.Code(c)
+	c.U32(&o.Builds)
+}
+
+// Ended reports whether the order has expired or was revoked.
+func (o *StandingOrder) Ended(wallMillis int64) bool {
+	return o.Revoked || wallMillis >= o.UntilWallMillis
+}
+
+// OrderID is H("standing-order" ‖ cluster ‖ owner ‖ the request id of the command that opens it).
+func OrderID(cluster, owner ID, request [16]byte) ID {
+	return wire.NewHasher("standing-order").Fixed(cluster).Fixed(owner).Var(request[:]).Sum()
+}
+
+// OpenOrder opens a standing order. It carries only the part of Order that the owner signs.
+type OpenOrder struct {
+	Order      StandingOrder
+	LifeMillis int64
+}
+
+// Code is the canonical encoding.
+func (m *OpenOrder) Code(c *wire.Coder) { m.Order.codeSigned(c); c.I64(&m.LifeMillis) }
+
+// Validate checks what depends only on the order's pool.
+func (m *OpenOrder) Validate(pool *Pool) error {
+	o, house := &m.Order, pool.Lane == LaneHouse
+	switch {
+	case m.LifeMillis < 1 || m.LifeMillis > MaxOrderMillis:
+		return fmt.Errorf("the order is valid for %d ms, want 1 ms to 366 days", m.LifeMillis)
+	case o.Validators < 1 || o.Validators > MaxSeats:
+		return fmt.Errorf("%d validators asked for, want 1 to %d", o.Validators, MaxSeats)
+	case o.SamplePPM < 1 || o.SamplePPM > 1_000_000:
+		return fmt.Errorf("a sampling rate of %d ppm, want 1 to 1000000", o.SamplePPM)
+	case min(o.MaxPrice, o.Budget, o.Total) < 0 || max(o.MaxPrice, o.Budget, o.Total) > maxAmount:
+		return fmt.Errorf("the maximum price, the budget and the total must be between 0 and %s credits", maxAmount)
+	case house && max(o.MaxPrice, o.Budget, o.Total) > 0:
+		return fmt.Errorf("pool %s is private and has no prices: leave --max-price, --budget and --total out", pool.Name)
+	case !house && o.Early:
+		return fmt.Errorf("pool %s has prices, and only private pools answer before the verdict: leave --early out", pool.Name)
+	case !house && o.Total == 0:
+		return fmt.Errorf("pool %s has prices: say with --total what all builds may cost together", pool.Name)
+	}
+	return nil
+}
+
+// RevokeOrder ends a standing order.
+type RevokeOrder struct{ Order ID }
+
+// Code is the canonical encoding.
+func (m *RevokeOrder) Code(c *wire.Coder) { c.Bytes32(&m.Order) }
+
+// SubmitFor asks for a build whose requester is the owner of a standing order.
+type SubmitFor struct {
+	Order ID
+	Terms Terms
+}
+
+// Code is the canonical encoding.
+func (m *SubmitFor) Code(c *wire.Coder) { c.Bytes32(&m.Order); m.Terms.Code(c) }
+
+// Covers returns an error if terms are not within the order. It does not look at the total.
+func (o *StandingOrder) Covers(t *Terms, p *Params, pool *Pool) error {
+	switch {
+	case t.Pool != o.Pool:
+		return fmt.Errorf("the order is for pool %s, not %s", o.Pool, t.Pool)
+	case t.Validators < o.Validators:
+		return fmt.Errorf("the order asks for %d validators, not %d", o.Validators, t.Validators)
+	case t.SamplePPM < o.SamplePPM:
+		return fmt.Errorf("the order asks for a sampling rate of %d ppm, not %d", o.SamplePPM, t.SamplePPM)
+	case t.LogKey != o.LogKey:
+		return fmt.Errorf("the order has another log key")
+	case !o.Early && (t.Provisional || t.Builder != ID{}):
+		return fmt.Errorf("the order allows no answers before the verdict")
+	case t.Priority != 0 || t.ValueAtRisk != 0 || t.Vary != 0 || len(t.Expect) > 0:
+		return fmt.Errorf("an order allows no priority, value at risk, varied environment or expected outputs")
+	case o.MaxPrice == 0 && pool.Lane == LaneBatch:
+		if most := pool.Batch.Most(t.TimeoutMillis); t.Reserve > most {
+			return fmt.Errorf("the order allows the pool's highest price of %s credits, not %s", most, t.Reserve)
+		}
+	case t.Reserve > o.MaxPrice:
+		return fmt.Errorf("the order allows a maximum price of %s credits, not %s", o.MaxPrice, t.Reserve)
+	}
+	budget := o.Budget
+	if budget == 0 {
+		budget = t.MinBudget(p)
+	}
+	if t.Budget > budget {
+		return fmt.Errorf("the order allows a budget of %s credits for one build, not %s", budget, t.Budget)
+	}
+	return nil
+}
+
+// Cost is the part of its budget and priority extra that a settled build did not return to its requester.
+func (b *Build) Cost() escrow.Credits {
+	cost, esc := b.Terms.Budget+b.Terms.Priority, EscrowID(b.ID)
+	for i := range b.Transfers {
+		if t := &b.Transfers[i]; t.From == esc && t.To == b.Requester {
+			cost -= t.Amount
+		}
+	}
+	return max(0, cost)
+}
+
+// CancelAsCoordinator is Cancel for a coordinator, which may cancel the builds of standing orders.
+func (b *Build) CancelAsCoordinator(e *Env, coordinator ID) Outcome {
+	if b.Order == (ID{}) {
+		return b.Cancel(e, coordinator)
+	}
+	return b.cancel(e, "cancelled by a coordinator, for the holder of its token")
+}
+
+func (b *Build) codeOrder(c *wire.Coder) {
+	ordered := b.Order != ID{}
+	if c.Bool(&ordered); !ordered {
+		return
+	}
+	if c.Bytes32(&b.Order); c.Err() == nil && b.Order == (ID{}) {
+		c.Refuse("an order of zeros is written by leaving it out")
+	}
+}
