@@ -37,6 +37,7 @@ type assignment struct {
 	roster        uint64 // of the coordinators under whom the build began
 	early         bool   // deliver the result right after the commitment
 	answered      bool   // this worker has given direct answers for the rows
+	rows          rowOrders
 }
 
 func assignmentOf(m *gavelv1.Lease, farmMillis int64) (assignment, error) {
@@ -44,6 +45,7 @@ func assignmentOf(m *gavelv1.Lease, farmMillis int64) (assignment, error) {
 		platform: m.Platform, builder: m.Builder, again: m.Again, runs: min(m.Runs, build.RecheckRuns), started: m.Started, rules: build.Rules(m.Rules),
 		vary:    build.Dimensions(m.Vary) & build.VaryAll,
 		account: string(m.Account), early: m.Early, roster: m.Roster, isolated: m.Isolated, answered: m.Answered,
+		rows:          rowOrders{plan: build.RowPlan(m.Rows), mayLeaveOut: m.MayLeaveOut},
 		timeoutMillis: m.LeaseMillis, leftMillis: m.LeaseUntilMillis - farmMillis,
 	}
 	var action build.ID
@@ -140,7 +142,7 @@ func (w *workshop) produce(ctx context.Context, l assignment, r *attemptRecord) 
 	place := w.slotsFor(ctx, l).queue(ctx)
 	defer place.leave()
 	j := &Job{Lease: l.id, Build: l.build, Action: l.action, Platform: l.platform, Builder: l.builder, Again: l.again, Rules: l.rules, Vary: l.vary, Account: l.account, Dir: w.kept.work(l.id), Log: io.Discard}
-	j.answered = w.useAnswers(l)
+	j.answered, j.rows = w.useAnswers(l), l.rows
 	started := l.started
 	begin := func(ctx context.Context) func() error { return w.begin(ctx, l, &started) }
 	var slotted time.Time // zero for a build in an extra slot
@@ -191,16 +193,21 @@ func (w *workshop) inSlot(ctx context.Context, l assignment, j *Job) (*Product, 
 func (w *workshop) repeat(ctx context.Context, l assignment, j *Job) (*Product, error) {
 	first, known := build.ID{}, false
 	if l.runs > 1 {
-		err := w.stateDB.Each(shelfAttempts, func(_ build.ID, raw []byte) error {
+		var kept build.ID
+		var rows int
+		err := w.stateDB.Each(shelfAttempts, func(key build.ID, raw []byte) error {
 			var r attemptRecord
 			if err := wire.Decode(raw, &r); err != nil || r.Build != l.build {
 				return err
 			}
-			first, known = r.Opening.Summary.Digest(), true
+			first, known, kept, rows = r.Opening.Summary.Digest(), true, key, len(r.Opening.Rows)
 			return nil
 		})
 		if err != nil {
 			return nil, err
+		}
+		if rows > 0 {
+			j.rows.first = w.kept.firstRows(kept, rows)
 		}
 	}
 	var last *Product
@@ -285,7 +292,11 @@ func (w *workshop) conclude(l assignment, j *Job, p *Product, nonce build.ID, r 
 		Summary: p.Manifest.Summarise(), StartedWallMillis: p.Started.UnixMilli(), FinishedWallMillis: p.Finished.UnixMilli(), Nonce: nonce,
 		Findings: p.Findings,
 	}
+	var leftOut build.RowPlan
 	var err error
+	if o.Rows, leftOut, err = rowsOf(j, p); err != nil {
+		return fmt.Errorf("reading the rows of the shift's result: %w", err)
+	}
 	if o.Signature, err = w.attester.sign(j, p, &o); err != nil {
 		return err
 	}
@@ -299,14 +310,17 @@ func (w *workshop) conclude(l assignment, j *Job, p *Product, nonce build.ID, r 
 	}
 	*r = attemptRecord{
 		Build: j.Build, Action: l.resoldAs(), Builder: j.Builder, Class: j.class, Commitment: commitment, Lodged: lodged,
-		Opening: o, LeaseMillis: l.timeoutMillis, WallMillis: time.Now().UnixMilli(),
+		LeftOut: leftOut, Opening: o, LeaseMillis: l.timeoutMillis, WallMillis: time.Now().UnixMilli(),
+	}
+	if leftOut != "" || l.rows.plan != "" {
+		r.Action = build.ID{} // it lacks the outputs of some rows, so it cannot be sold
 	}
 	return w.stateDB.Put(shelfAttempts, j.Lease, r)
 }
 
 // commit sends the commitment until the farm accepts or refuses it.
 func (w *workshop) commit(ctx context.Context, l assignment, r *attemptRecord) error {
-	m := &build.Commit{Build: l.build, Lease: l.id, Commitment: r.Commitment, Lodged: r.Lodged}
+	m := &build.Commit{Build: l.build, Lease: l.id, Commitment: r.Commitment, Lodged: r.Lodged, LeftOut: r.LeftOut}
 	if err := w.classes.asClass(ctx, r.Class, func() error { return w.insist(ctx, build.TypeCommit, m, l) }); err != nil {
 		return err
 	}

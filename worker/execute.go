@@ -60,6 +60,7 @@ type Job struct {
 	from   blobs  // where its inputs are, if not where all others are
 	// answered, unless nil, moves the outputs of a shift's rows that have direct answers into dir.
 	answered func(rows []*action.Action, dir string) (answeredRows, error)
+	rows     rowOrders // of a shift
 }
 
 // Outputs is the directory to which the command's outputs go.
@@ -80,6 +81,8 @@ type Product struct {
 	Fetching time.Duration
 	// Lost is how long the command may have been held up by builds in extra slots.
 	Lost time.Duration
+
+	shift *shiftRows // nil for any other action
 }
 
 // Executor builds a job.

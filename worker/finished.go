@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"gavel/cas"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/worker/engine"
@@ -72,7 +73,7 @@ func (b *bidder) offer(c call) (sells bool, err error) {
 		return false, fmt.Errorf("making a nonce: %w", err)
 	}
 	return b.kept.promise(c.auction, c.action, b.class(), &r, now, func(o *build.Opening) build.ID {
-		sold := build.Opening{Summary: o.Summary, Nonce: r.Nonce, StartedWallMillis: o.StartedWallMillis, FinishedWallMillis: o.FinishedWallMillis}
+		sold := build.Opening{Summary: o.Summary, Nonce: r.Nonce, StartedWallMillis: o.StartedWallMillis, FinishedWallMillis: o.FinishedWallMillis, Rows: o.Rows}
 		return sold.Commitment(b.farm, b.id, c.build)
 	})
 }
@@ -158,6 +159,12 @@ func (w *workshop) handOver(ctx context.Context, l assignment, f *finishedRecord
 		return err
 	}
 	p := &Product{Action: a, Manifest: m, Started: time.UnixMilli(from.Opening.StartedWallMillis), Finished: time.UnixMilli(from.Opening.FinishedWallMillis)}
+	if len(from.Opening.Rows) > 0 { // the commitment in the bid covers them
+		p.shift = new(shiftRows)
+		if p.shift.actions, err = a.ReadRows(func(d cas.Digest) ([]byte, error) { return w.blobs.Read(ctx, d) }); err != nil {
+			return err
+		}
+	}
 	if err := w.conclude(l, j, p, f.Nonce, r); err != nil {
 		return err
 	}

@@ -43,10 +43,11 @@ func (s *sandboxed) shift(ctx context.Context, j *Job, a *action.Action) (*Produ
 			return nil, err
 		}
 	}
+	ended := j.rows.ended(len(rows), given.ended)
 	var memory int64
 	var toRun []*action.Action
 	for i, r := range rows {
-		if _, ended := given.ended[i]; !ended {
+		if _, has := ended[i]; !has {
 			toRun, memory = append(toRun, r), max(memory, engine.Spec(r, "", "").Limits.WithDefaults().MemoryBytes)
 		}
 	}
@@ -69,12 +70,13 @@ func (s *sandboxed) shift(ctx context.Context, j *Job, a *action.Action) (*Produ
 			l.release()
 		}
 	}()
-	p := &Product{Action: a, Started: time.Now()}
-	s.log.Info("shift begins", "build", full(j.Build), "lease", short(j.Lease), "actions", len(rows), "answered", len(given.ended))
+	p := &Product{Action: a, Started: time.Now(), shift: &shiftRows{rows}}
+	s.log.Info("shift begins", "build", full(j.Build), "lease", short(j.Lease), "actions", len(rows), "answered", len(given.ended), "runs", len(toRun))
 	heard := j.Begin(ctx)
 	lost := s.neighbours.total()
 	work := engine.Shift{
-		Runner: s.runner, Rows: rows, Ended: given.ended, OutputDir: j.Outputs(), Account: j.Account, Log: j.Log, AtOnce: 1 + more,
+		Runner: s.runner, Rows: rows, Ended: ended, OutputDir: j.Outputs(), Account: j.Account, Log: j.Log, AtOnce: 1 + more,
+		Limit: time.Duration(a.TimeoutMillis) * time.Millisecond, Lost: s.neighbours.total, LeaveOut: j.rows.mayLeaveOut,
 		Inputs: func(ctx context.Context, _ int) (string, func(), error) {
 			select {
 			case l, ok := <-ahead: // rows come in their order

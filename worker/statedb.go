@@ -69,6 +69,7 @@ type attemptRecord struct {
 	Class      string // that the statement names; empty in records of data format 9 and older
 	Commitment build.ID
 	Lodged     []byte
+	LeftOut    build.RowPlan // as in the commit
 	Opening    build.Opening
 	// LeaseMillis is for how long the farm gave the assignment at a time. The upload is
 	// given for as long.
@@ -80,6 +81,7 @@ type attemptRecord struct {
 const (
 	flagBuilder = 1 << iota
 	flagClass   // the class follows
+	flagLeftOut // the rows that are left out follow
 )
 
 func (r *attemptRecord) Code(c *wire.Coder) {
@@ -92,16 +94,22 @@ func (r *attemptRecord) Code(c *wire.Coder) {
 	if r.Class != "" {
 		flags |= flagClass
 	}
+	if r.LeftOut != "" {
+		flags |= flagLeftOut
+	}
 	c.U8(&flags)
 	if flags&flagClass != 0 {
 		c.String(&r.Class, build.MaxClassBytes)
 	}
-	if flags > flagBuilder|flagClass || flags&flagClass != 0 && r.Class == "" {
+	if flags&flagLeftOut != 0 {
+		r.LeftOut.Code(c)
+	}
+	if flags > flagBuilder|flagClass|flagLeftOut || flags&flagClass != 0 && r.Class == "" || flags&flagLeftOut != 0 && r.LeftOut == "" {
 		c.Refuse("flags %#x with the class %q", flags, r.Class)
 	}
 	r.Builder = flags&flagBuilder != 0
 	c.Bytes32(&r.Commitment)
-	c.Blob(&r.Lodged, build.MaxLodgedBytes)
+	c.Blob(&r.Lodged, build.MaxShiftLodgedBytes)
 	r.Opening.Code(c)
 	c.I64(&r.LeaseMillis)
 	c.I64(&r.WallMillis)

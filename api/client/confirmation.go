@@ -32,28 +32,43 @@ type givenBuild struct {
 	results []*build.Manifest // the delivered result of each action; nil if there is none to read
 }
 
-// lacks returns why the delivered result is not one that other machines confirm, or nil.
-func (b *givenBuild) lacks() error { return b.assurance.Meets(assurance.Order{Confirmations: 1}) }
+// whole stands for all rows of a build together, and for the action of a build that is no shift.
+const whole = -1
 
-// refuted reports whether the farm delivered a result that must not be used.
-func (b *givenBuild) refuted() bool {
-	return b.Delivered && b.assurance.Meets(assurance.Order{}) != nil
+// of returns how well a row of the delivered result was checked.
+func (b *givenBuild) of(row int) assurance.Assurance {
+	if row == whole || b.RowChecks == nil {
+		return b.assurance
+	}
+	return assured.OfRow(b.Build, row)
 }
 
-// keptBack reports whether no client got the delivered result. No front end hands out a contradicted shift.
-func (b *givenBuild) keptBack() bool {
-	shift := len(b.actions) > 0 && b.actions[0].number >= 0
-	return b.withheld || shift && assured.Contradicted(b.Build) != nil
+// lacks returns why a delivered row is not one that other machines confirm, or nil.
+func (b *givenBuild) lacks(row int) error { return b.of(row).Meets(assurance.Order{Confirmations: 1}) }
+
+// refuted reports whether the farm delivered a row that must not be used.
+func (b *givenBuild) refuted(row int) bool {
+	return b.Delivered && b.of(row).Meets(assurance.Order{}) != nil
 }
 
-// random reports whether the build gives another result each time, or on each machine.
-func (b *givenBuild) random() bool { return errors.Is(b.lacks(), assurance.ErrNotReproducible) }
+// keptBack reports whether no client got a delivered row. No front end hands out a row of a shift that is
+// contradicted or has no verdict.
+func (b *givenBuild) keptBack(row int) bool {
+	a := b.of(row)
+	a.Withdrawn = false // that came later
+	return b.withheld && b.RowChecks == nil || row != whole && a.Meets(assurance.Order{}) != nil
+}
+
+// random reports whether a row gives another result each time, or on each machine.
+func (b *givenBuild) random(row int) bool {
+	return errors.Is(b.lacks(row), assurance.ErrNotReproducible)
+}
 
 // doubted lists the attempts of builders whose results may have been given early, and that no verdict stands by.
 func (b *givenBuild) doubted() (out []*gavelv1.Attempt) {
 	for _, a := range b.Attempts {
 		builder := a.Round == build.RoundFirst.String() && a.Seat == 0 && len(a.Commitment) > 0
-		if b.early && builder && (!b.Delivered || b.random() || b.refuted() || !bytes.Equal(a.Result, b.Result)) {
+		if b.early && builder && (!b.Delivered || b.random(whole) || b.refuted(whole) || !bytes.Equal(a.Result, b.Result)) {
 			out = append(out, a)
 		}
 	}
@@ -61,7 +76,9 @@ func (b *givenBuild) doubted() (out []*gavelv1.Attempt) {
 }
 
 // suspect reports whether the account may have a result of the build that other machines do not confirm.
-func (b *givenBuild) suspect() bool { return b.Delivered && b.lacks() != nil || len(b.doubted()) > 0 }
+func (b *givenBuild) suspect() bool {
+	return b.Delivered && b.lacks(whole) != nil || len(b.doubted()) > 0
+}
 
 // blobSource reads an account's blobs.
 type blobSource interface {
@@ -146,26 +163,32 @@ func (c *confirmation) learn(ctx context.Context, b *givenBuild) (err error) {
 		b.actions, b.results = nil, nil
 		return nil
 	}
-	switch {
-	case err != nil, b.refuted():
-	case b.random() && len(b.actions) == 1:
-		c.differs[b.actions[0].Digest] = true
-	case !b.random():
-		for i, m := range b.results {
-			c.hold(b, b.actions[i].Digest, m)
+	if err != nil {
+		return err
+	}
+	for i, a := range b.actions {
+		switch {
+		case b.refuted(a.number):
+		case b.random(a.number):
+			if len(b.actions) == 1 || b.RowChecks != nil { // before rules 9 nothing says which row it is
+				c.differs[a.Digest] = true
+			}
+		case b.results != nil:
+			c.hold(b, a, b.results[i])
 		}
 	}
-	return err
+	return nil
 }
 
 // hold notes the result that a build has delivered for an action.
-func (c *confirmation) hold(b *givenBuild, d cas.Digest, m *build.Manifest) {
+func (c *confirmation) hold(b *givenBuild, a numbered, m *build.Manifest) {
+	d := a.Digest
 	if c.held[d] == nil {
 		c.held[d], c.rebuilt[d] = map[string]bool{}, map[string]bool{}
 	}
 	result := string(m.Bytes())
 	c.held[d][result] = true
-	if b.lacks() == nil {
+	if b.lacks(a.number) == nil {
 		c.rebuilt[d][result] = true
 	}
 }
@@ -173,12 +196,12 @@ func (c *confirmation) hold(b *givenBuild, d cas.Digest, m *build.Manifest) {
 // stands reports whether nothing speaks against what the builder of b has made of an action. If other machines
 // have contradicted it, only a verified build can restore it. An action that writes the time of day may agree within
 // each later build. So if results in b changed, two verified builds with different results also show that this action does.
-func (c *confirmation) stands(b *givenBuild, d cas.Digest, m *build.Manifest) bool {
-	result, contradicted := m.Bytes(), b.Delivered && !b.random()
+func (c *confirmation) stands(b *givenBuild, a numbered, m *build.Manifest) bool {
+	d, result, contradicted := a.Digest, m.Bytes(), b.Delivered && !b.random(a.number)
 	if c.rebuilt[d][string(result)] || c.held[d][string(result)] && !contradicted || c.differs[d] {
 		return true
 	}
-	if (b.random() || assured.Wavers(b.Build)) && len(c.rebuilt[d]) > 1 {
+	if (b.random(whole) || assured.Wavers(b.Build)) && len(c.rebuilt[d]) > 1 {
 		c.varied[d] = true
 		return true
 	}
@@ -188,16 +211,16 @@ func (c *confirmation) stands(b *givenBuild, d cas.Digest, m *build.Manifest) bo
 // judge notes the results of a build that may have been given and did not hold.
 func (c *confirmation) judge(ctx context.Context, b *givenBuild) error {
 	if b.actions == nil {
-		if b.refuted() && !b.keptBack() || len(b.doubted()) > 0 {
+		if b.refuted(whole) && !b.keptBack(whole) || len(b.doubted()) > 0 {
 			c.fell(b, unknownAction, &build.Manifest{}, "")
 		}
 		return nil
 	}
 	for i, m := range b.results {
-		d := b.actions[i].Digest
-		overtaken := errors.Is(b.lacks(), assurance.ErrNotRebuilt) && len(c.rebuilt[d]) == 1 // by a verified build of the action
-		if (b.refuted() && !b.keptBack() || overtaken) && succeeded(m) && !c.stands(b, d, m) {
-			c.fell(b, b.actions[i], m, "")
+		a := b.actions[i]
+		overtaken := errors.Is(b.lacks(whole), assurance.ErrNotRebuilt) && len(c.rebuilt[a.Digest]) == 1 // by a verified build of the action
+		if (b.refuted(a.number) && !b.keptBack(a.number) || overtaken) && succeeded(m) && !c.stands(b, a, m) {
+			c.fell(b, a, m, "")
 		}
 	}
 	for _, a := range b.doubted() {
@@ -216,7 +239,7 @@ func (c *confirmation) judge(ctx context.Context, b *givenBuild) error {
 			}
 		}
 		for i, m := range given {
-			if succeeded(m) && !c.stands(b, b.actions[i].Digest, m) {
+			if succeeded(m) && !c.stands(b, b.actions[i], m) {
 				c.fell(b, b.actions[i], m, "")
 			}
 		}
@@ -279,12 +302,12 @@ func (c *confirmation) listUnconfirmed(given []*givenBuild) {
 		}
 	}
 	for _, b := range given {
-		unsampled := errors.Is(b.lacks(), assurance.ErrNotRebuilt)
+		unsampled := errors.Is(b.lacks(whole), assurance.ErrNotRebuilt)
 		switch {
-		case b.actions != nil, !b.Delivered, b.keptBack():
-		case b.random():
+		case b.actions != nil, !b.Delivered, b.keptBack(whole):
+		case b.random(whole):
 			add(&c.notReproducible, b, unknownAction)
-		case b.lacks() != nil:
+		case b.lacks(whole) != nil:
 			add(&c.notRebuilt, b, unknownAction)
 		}
 		for i, m := range b.results {

@@ -3,9 +3,15 @@ package client
 import (
 	"context"
 	"encoding/hex"
+	"errors"
 	"slices"
+	"strings"
+	"sync"
 	"time"
 
+	"gavel/api/action"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cas"
 	"gavel/verify/diff"
 )
 
@@ -44,38 +50,70 @@ func (f *Farm) Flaky(ctx context.Context, o diff.Options) ([]*Flaky, error) {
 		if _, others := sides(b); len(others) == 0 {
 			continue
 		}
-		name := hex.EncodeToString(b.ActionDigest)
-		if i := slices.IndexFunc(found, func(x *Flaky) bool { return x.Action == name }); i >= 0 {
-			found[i].Builds++
-			continue
-		}
-		x := &Flaky{Action: name, Build: hex.EncodeToString(b.Id), Builds: 1, Verdict: b.Verdict, Causes: []diff.Cause{}}
-		found = append(found, x)
-		if x.Command, x.Outputs, err = asked(ctx, storedReader{store}, b); err != nil {
+		actions, err := differing(ctx, store, b)
+		if err != nil {
 			return nil, err
 		}
-		bounded, cancel := context.WithTimeout(ctx, flakyPatience)
-		answer, err := compareBuild(bounded, store, b, o)
-		cancel()
-		if err != nil {
-			continue // what is left of its results cannot be compared
-		}
-		var differ []string
-		for _, r := range answer.Comparisons {
-			for _, d := range r.Differences {
-				if !slices.Contains(differ, d.Name) {
-					differ = append(differ, d.Name)
-				}
+		compared := sync.OnceValue(func() []*diff.Report {
+			bounded, cancel := context.WithTimeout(ctx, flakyPatience)
+			defer cancel()
+			answer, err := compareBuild(bounded, store, b, o)
+			if err != nil {
+				return nil // what is left of its results cannot be compared
 			}
-			for _, c := range r.Causes {
-				if !slices.Contains(x.Causes, c) {
-					x.Causes = append(x.Causes, c)
-				}
+			return answer.Comparisons
+		})
+		for _, a := range actions {
+			if i := slices.IndexFunc(found, func(x *Flaky) bool { return x.Action == a.Digest.Hash }); i >= 0 {
+				found[i].Builds++
+				continue
 			}
-		}
-		if len(differ) > 0 {
-			x.Outputs = differ
+			x := &Flaky{Action: a.Digest.Hash, Command: a.Argv, Outputs: a.Outputs, Build: hex.EncodeToString(b.Id), Builds: 1, Verdict: b.Verdict, Causes: []diff.Cause{}}
+			x.explain(compared(), a.number)
+			found = append(found, x)
 		}
 	}
 	return found, nil
+}
+
+// differing returns the rows of a shift whose results differ. Where these are not known it returns the build's action.
+func differing(ctx context.Context, store blobSource, b *gavelv1.Build) ([]numbered, error) {
+	if len(b.DifferingRows) > 0 {
+		rows, err := newConfirmation(store).actions(ctx, b)
+		if err != nil && !errors.Is(err, cas.ErrNotFound) {
+			return nil, err
+		}
+		rows = slices.DeleteFunc(rows, func(a numbered) bool { return a.number == whole || !slices.Contains(b.DifferingRows, uint32(a.number)) })
+		if len(rows) > 0 {
+			return rows, nil
+		}
+	}
+	a := &action.Action{Digest: cas.OfSum([32]byte(b.ActionDigest), int64(b.ActionBytes))}
+	var err error
+	a.Argv, a.Outputs, err = asked(ctx, storedReader{store}, b)
+	return []numbered{{a, whole}}, err
+}
+
+// explain notes the outputs of a row that differ, and why.
+func (x *Flaky) explain(reports []*diff.Report, row int) {
+	prefix := ""
+	if row != whole {
+		prefix = action.RowOutputs(row) + "/"
+	}
+	var differ []string
+	for _, r := range reports {
+		for _, d := range r.Differences {
+			if name, own := strings.CutPrefix(d.Name, prefix); own && !slices.Contains(differ, name) {
+				differ = append(differ, name)
+			}
+		}
+		for _, c := range r.CausesBelow(prefix) {
+			if !slices.Contains(x.Causes, c) {
+				x.Causes = append(x.Causes, c)
+			}
+		}
+	}
+	if len(differ) > 0 {
+		x.Outputs = differ
+	}
 }

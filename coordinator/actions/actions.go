@@ -61,9 +61,9 @@ type Config struct {
 	Build     func(ctx context.Context, id build.ID) (*build.Build, error)
 	// Order returns how well a caller wants results checked. If it is nil, the call's headers say so.
 	Order func(context.Context) assurance.Order
-	// Release returns nil if an account may now be given a result of a build under an order. If it is nil,
-	// the record that Build returns decides alone.
-	Release func(ctx context.Context, account, id build.ID, o assurance.Order) error
+	// Release returns nil if an account may now be given a result of a build under an order. row is the
+	// result's number in a shift, or -1. If Release is nil, the record that Build returns decides alone.
+	Release func(ctx context.Context, account, id build.ID, row int, o assurance.Order) error
 	Log     *slog.Logger
 }
 
@@ -81,12 +81,12 @@ func New(c Config) *Server {
 		c.Order = assured.OrderOf
 	}
 	if c.Release == nil {
-		c.Release = func(ctx context.Context, _, id build.ID, o assurance.Order) error {
+		c.Release = func(ctx context.Context, _, id build.ID, row int, o assurance.Order) error {
 			b, err := c.Build(ctx, id)
 			if err != nil {
 				return err
 			}
-			return b.Assurance().Meets(o)
+			return b.RowAssurance(row).Meets(o)
 		}
 	}
 	return &Server{config: c, calls: semaphore.NewWeighted(maxCalls)}
@@ -246,9 +246,9 @@ func (s *Server) give(ctx context.Context, to build.ID, d cas.Digest, e *entry) 
 		}
 		r.StdoutRaw = nil // nobody has compared what the command printed
 	}
-	id, _, err := execution.BuildOf(r.ExecutionMetadata.GetWorker())
+	id, row, err := execution.BuildOf(r.ExecutionMetadata.GetWorker())
 	if err == nil {
-		err = s.config.Release(ctx, s.accountOf(to), id, s.config.Order(ctx))
+		err = s.config.Release(ctx, s.accountOf(to), id, row, s.config.Order(ctx))
 	}
 	if err != nil {
 		return nil, err
@@ -290,7 +290,7 @@ func (s *Server) UpdateActionResult(ctx context.Context, q *repb.UpdateActionRes
 		return nil, status.Errorf(codes.InvalidArgument, "action %s: %v", d, err)
 	}
 	// Whether an output may be missing is known only to the client that asked for it.
-	a := b.Assurance()
+	a := b.RowAssurance(row)
 	a.Failed = m.Status != build.StatusExited
 	e.Verified = a.Meets(assurance.Strict()) == nil
 	kept := proto.CloneOf(q.ActionResult)

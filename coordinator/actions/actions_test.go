@@ -216,7 +216,7 @@ func TestHitsMeetTheOrder(t *testing.T) {
 		}
 	}
 	withdraw := func(w *world) {
-		w.server.config.Release = func(context.Context, build.ID, build.ID, assurance.Order) error { return assurance.ErrWithdrawn }
+		w.server.config.Release = func(context.Context, build.ID, build.ID, int, assurance.Order) error { return assurance.ErrWithdrawn }
 	}
 	for name, c := range map[string]struct {
 		verdict build.State
@@ -246,28 +246,34 @@ func TestHitsMeetTheOrder(t *testing.T) {
 	}
 }
 
+// asShift makes the build a shift whose row 1 is the action, and has the result name a row.
+func (w *world) asShift(row int) {
+	t := w.t
+	another := *w.farms
+	another.Argv = []string{"forge"}
+	shift, blobs, err := action.NewShift([]*action.Action{&another, w.farms})
+	if err != nil {
+		t.Fatal(err)
+	}
+	maps.Copy(w.blobs, blobs)
+	one, err := w.Manifest(t.Context(), owner, cas.OfSum(w.build.Attempts[0].Opening.Summary.Content, int64(w.build.Attempts[0].Opening.Summary.ManifestBytes)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	m, ends, err := action.Joined([]*build.Manifest{one, one})
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.blobs[cas.Of(ends)], w.build.Terms.ActionDigest, w.build.Terms.ActionBytes = ends, shift.Digest.Sum(), uint64(shift.Digest.Size)
+	w.delivers(m)
+	w.result.ExecutionMetadata.Worker = execution.RowOf(w.build.ID, row)
+}
+
 // Two rows of a shift have the same result. The cache takes it only from the row that has the action.
 func TestARowMustBeTheAction(t *testing.T) {
 	for row, want := range []codes.Code{codes.InvalidArgument, codes.OK, codes.InvalidArgument} {
 		w := newWorld(t, build.Agreed)
-		another := *w.farms
-		another.Argv = []string{"forge"}
-		shift, blobs, err := action.NewShift([]*action.Action{&another, w.farms})
-		if err != nil {
-			t.Fatal(err)
-		}
-		maps.Copy(w.blobs, blobs)
-		one, err := w.Manifest(t.Context(), owner, cas.OfSum(w.build.Attempts[0].Opening.Summary.Content, int64(w.build.Attempts[0].Opening.Summary.ManifestBytes)))
-		if err != nil {
-			t.Fatal(err)
-		}
-		m, ends, err := action.Joined([]*build.Manifest{one, one})
-		if err != nil {
-			t.Fatal(err)
-		}
-		w.blobs[cas.Of(ends)], w.build.Terms.ActionDigest, w.build.Terms.ActionBytes = ends, shift.Digest.Sum(), uint64(shift.Digest.Size)
-		w.delivers(m)
-		w.result.ExecutionMetadata.Worker = execution.RowOf(w.build.ID, row)
+		w.asShift(row)
 		if err := w.update(); status.Code(err) != want {
 			t.Errorf("row %d: %v, want %v", row, err, want)
 		}
@@ -367,5 +373,40 @@ func TestIsolatedResultAnswersOnlyItsOwner(t *testing.T) {
 	}
 	if _, err := w.get(other); status.Code(err) != codes.NotFound {
 		t.Errorf("another account gets %v", err)
+	}
+}
+
+// In a shift that is not reproducible, other accounts get a row that nobody disputes, and only its owner a flaky one.
+func TestTheCacheJudgesByTheRow(t *testing.T) {
+	for name, c := range map[string]struct {
+		first, recheck string // the digests of the row, by seat; the other row is flaky
+		own, others    bool
+	}{
+		"undisputed":   {"aaa", "aaa", true, true},
+		"flaky":        {"abc", "def", true, false},
+		"contradicted": {"abb", "cbb", false, false},
+		"unexplained":  {"aab", "aab", false, false},
+	} {
+		w := newWorld(t, build.NonDeterministic)
+		w.asShift(1)
+		w.readers[other] = true
+		b := w.build
+		b.Rules = build.RulesAssured
+		for i, digest := range []byte(c.first + c.recheck) {
+			if i >= 3 {
+				b.Attempts = append(b.Attempts, build.Attempt{Worker: b.Attempts[i-3].Worker, Round: build.RoundRecheck, State: build.AttemptOpened})
+			}
+			a := &b.Attempts[i]
+			a.Seat, a.Opening.Rows = uint32(i%3), []build.ID{{byte(i)}, {digest}}
+			a.Opening.Summary.Shape[0] ^= byte(i)
+		}
+		if err := w.update(); err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		_, own := w.get(owner)
+		_, others := w.get(other)
+		if (own == nil) != c.own || (others == nil) != c.others {
+			t.Errorf("%s: its owner gets %v, and others %v", name, own, others)
+		}
 	}
 }

@@ -206,6 +206,7 @@ func showVerdict(v *gavelv1.Build, b *build.Build, d directory) {
 		v.Dependences = append(v.Dependences, &gavelv1.Dependence{Dimension: x.Dimension.String(), Found: x.Found, Tried: x.Tried})
 	}
 	showBids(v, b, d)
+	v.DifferingRows = assured.DifferingRows(b)
 	agreeing := b.Agreeing()
 	if len(agreeing) == 0 {
 		return

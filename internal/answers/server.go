@@ -39,8 +39,9 @@ type Server struct {
 	clock clock
 }
 
-// Release returns nil if the action cache may give an account a result of a build under an order. It records the hit.
-func (s *Server) Release(ctx context.Context, account, id build.ID, o assurance.Order) error {
+// Release returns nil if the action cache may give an account a result of a build under an order. It records
+// the hit. row is the result's number in a shift, or -1.
+func (s *Server) Release(ctx context.Context, account, id build.ID, row int, o assurance.Order) error {
 	b, err := s.Farm.FindHere(ctx, id)
 	if err != nil {
 		return err
@@ -48,18 +49,18 @@ func (s *Server) Release(ctx context.Context, account, id build.ID, o assurance.
 	if b == nil {
 		return errors.New("its build is not known here")
 	}
-	s.Farm.FSM.Read(func(st *raftfsm.State) { err = st.Meets(b, o) })
+	s.Farm.FSM.Read(func(st *raftfsm.State) { err = st.MeetsRow(b, row, o) })
 	if err != nil {
 		return err
 	}
-	if confirmed(b) {
+	if confirmed(b, row) {
 		return s.note(account, id, Cached)
 	}
 	return s.note(account, id, Cached|Unconfirmed)
 }
 
-func confirmed(b *build.Build) bool {
-	return b.Assurance().Meets(assurance.Order{Confirmations: 1}) == nil
+func confirmed(b *build.Build, row int) bool {
+	return b.RowAssurance(row).Meets(assurance.Order{Confirmations: 1}) == nil
 }
 
 // Record implements gavelv1.AnswersServer.
@@ -199,7 +200,7 @@ func (s *Server) given(ctx context.Context, account build.ID, from time.Time, si
 func (l *listing) addOwn(account build.ID, b *build.Build, withdrawn bool) {
 	if b.Requester == account && b.Contest == nil {
 		l.builds[b.ID] |= 0 // it keeps how it was given
-		l.some, l.doubtful = true, l.doubtful || withdrawn || b.Delivers && !confirmed(b)
+		l.some, l.doubtful = true, l.doubtful || withdrawn || b.Delivers && !confirmed(b, -1)
 	}
 }
 

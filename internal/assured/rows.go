@@ -1,6 +1,8 @@
 package assured
 
 import (
+	"slices"
+
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/assurance"
 	"gavel/raftfsm/build"
@@ -19,6 +21,24 @@ func RowChecks(b *build.Build) *gavelv1.RowChecks {
 	return out
 }
 
+// DifferingRows lists the rows of a shift of which some runs claim different digests.
+func DifferingRows(b *build.Build) (out []uint32) {
+	var first []build.ID
+	for i := range b.Attempts {
+		rows := b.Attempts[i].Opening.Rows
+		if first == nil {
+			first = rows
+		}
+		for row := range min(len(first), len(rows)) {
+			if rows[row] != first[row] {
+				out = append(out, uint32(row))
+			}
+		}
+	}
+	slices.Sort(out)
+	return slices.Compact(out)
+}
+
 // OfRow returns how well one row of a shift was checked. It is build.Build.RowAssurance for a view, and final
 // once the view says that the result is delivered. Row -1 stands for the whole result.
 func OfRow(b *gavelv1.Build, row int) assurance.Assurance {
@@ -27,7 +47,7 @@ func OfRow(b *gavelv1.Build, row int) assurance.Assurance {
 		return a
 	}
 	a.Verdict, a.Confirmations, a.Contradictions = assurance.Undecided, 0, 0
-	if rows := b.RowChecks.Rows; row < len(rows) && rows[row].Verdict > uint32(assurance.Undecided) && rows[row].Verdict <= uint32(assurance.Reproduced) {
+	if rows := b.RowChecks.Rows; row < len(rows) && rows[row].Verdict >= uint32(assurance.Undecided) && rows[row].Verdict <= uint32(assurance.Reproduced) {
 		a.Verdict, a.Confirmations, a.Contradictions = assurance.Verdict(rows[row].Verdict), int(rows[row].Confirmations), int(rows[row].Contradictions)
 	}
 	return a

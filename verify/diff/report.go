@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"unicode/utf8"
 )
 
@@ -187,14 +188,20 @@ func or(s, empty string) string {
 // finish sets the fields that follow from the differences.
 func (r *Report) finish() *Report {
 	r.Schema = schema
-	r.Causes = []Cause{}
 	if r.Differences == nil {
 		r.Differences = []*Difference{}
 	}
+	r.Causes = r.CausesBelow("")
+	return r
+}
+
+// CausesBelow is Causes for the differences whose names begin with a prefix.
+func (r *Report) CausesBelow(prefix string) []Cause {
+	causes := []Cause{}
 	seen := make(map[Cause]bool)
 	for _, l := range r.Leaves() {
 		c := Unknown
-		if d := l.Chain[len(l.Chain)-1]; d.MayFollow || d.Follows && l.Finding == nil {
+		if d := l.Chain[len(l.Chain)-1]; !strings.HasPrefix(l.Chain[0].Name, prefix) || d.MayFollow || d.Follows && l.Finding == nil {
 			continue
 		}
 		if l.Finding != nil {
@@ -202,10 +209,10 @@ func (r *Report) finish() *Report {
 		}
 		if !seen[c] {
 			seen[c] = true
-			r.Causes = append(r.Causes, c)
+			causes = append(causes, c)
 		}
 	}
-	return r
+	return causes
 }
 
 // Quote makes text from a file safe for a terminal: it quotes text with characters that are not

@@ -66,6 +66,9 @@ func (q *inquiry) assure() {
 		if q.recomputed {
 			a.Contradictions = q.record.Transcript.Build.Assurance().Contradictions
 		}
+		if q.byRows && !q.rowReproduced(&a, names) {
+			q.refuseFailed(q.summary)
+		}
 		a.Withdrawn = q.withdrawn
 	case recipe != nil:
 		a.Image, a.Failed = build.ImageOf(recipe.Platform), recipe.Status != build.StatusExited.String() || recipe.ExitCode != 0

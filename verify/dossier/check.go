@@ -56,6 +56,7 @@ type inquiry struct {
 	signed map[ID][]byte
 	// recomputed says that the transcript follows the rules and that the summary agrees with it.
 	recomputed bool
+	byRows     bool // the summary says FAILED of a shift that did not reproduce as a whole, so the file's row decides
 	withdrawn  bool // at the date that was asked about
 }
 

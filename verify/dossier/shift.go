@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"gavel/internal/assurance"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/verify/attest"
@@ -66,4 +67,25 @@ func (q *inquiry) rowFault(files []attest.Subject, names []string) error {
 		}
 	}
 	return fmt.Errorf("the command of row %d of the shift failed, and the file is what it left", row)
+}
+
+// rowReproduced reports whether others reproduced a row that made the file, in a shift that did not reproduce as a
+// whole. That row's verdict then replaces the one in a. Only transcript and manifest together show it.
+func (q *inquiry) rowReproduced(a *assurance.Assurance, names []string) bool {
+	if !q.recomputed || len(q.files.Manifest) == 0 {
+		return false
+	}
+	b := &q.record.Transcript.Build
+	for _, name := range names {
+		row, inRow := attest.RowOf(name)
+		if _, agreed := b.AgreedRow(row); !inRow || !agreed {
+			continue
+		}
+		of := b.RowAssurance(row)
+		a.Verdict, a.Confirmations, a.Contradictions = of.Verdict, of.Confirmations, of.Contradictions
+		q.report.proven("the summary says FAILED because other rows of the shift differ: %d more machines committed to the same digest of row %d", of.Confirmations, row)
+		q.report.notProven("that this digest is that of the row's files: the coordinators compared them before they signed that the result is stored")
+		return true
+	}
+	return false
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"gavel/internal/assurance"
 	"gavel/raftfsm"
 	"gavel/verify/attest"
 	"gavel/verify/evidence"
@@ -15,6 +16,15 @@ func (q *inquiry) stoodBy(r *attest.Report) {
 	if as := q.trust.AsOf; !as.IsZero() && r.Summary != nil && r.Summary.WallMillis > as.UnixMilli() {
 		q.report.fail("on %s there was no such summary: by its own clock it was made on %s", date(as.Unix()), date(r.Summary.WallMillis/1000))
 	}
+	if s := r.Summary; s != nil && s.Ends != "" && s.Verdict.Assured() == assurance.NotReproducible && len(s.Expected) == 0 {
+		q.byRows = true
+		return
+	}
+	q.refuseFailed(r)
+}
+
+// refuseFailed reports a failure if the summary says FAILED.
+func (q *inquiry) refuseFailed(r *attest.Report) {
 	if r.Failed() {
 		why := ""
 		if r.Summary != nil {

@@ -37,9 +37,16 @@ type Shift struct {
 	Log io.Writer
 	// AtOnce is how many rows may run at the same time; 0 is 1.
 	AtOnce int
+	// Limit bounds the time that all rows take together, so it does not depend on AtOnce; 0 is none.
+	Limit time.Duration
+	// Lost, unless nil, is how long commands have been held up so far by others. That time does not count.
+	Lost func() time.Duration
+	// LeaveOut lets the shift go on without a row that hits a limit. No row begins once those that have results
+	// took half of Limit, so that a machine of half the speed can still run them in time.
+	LeaveOut bool
 }
 
-// EndedRow is the result of a row that ran before its shift.
+// EndedRow is the result of a row that ran before its shift, or that is left out.
 type EndedRow struct {
 	Result *build.Manifest
 	Log    action.RowLog
@@ -50,13 +57,12 @@ type rowEnd struct {
 	result *build.Manifest
 	log    action.RowLog
 	err    error
+	last   bool // it ends the shift
+	unrun  bool // it is left out because the shift's time was over, and so it is not in the log
 }
 
-// last reports whether the row ends its shift.
-func (e *rowEnd) last() bool { return e.err != nil || e.result.Status.ResourceLimit() }
-
-// Run returns the result of the shift. If a row hits a limit of time or memory, that is how the
-// shift ends, and it has no outputs: the cause may be this machine.
+// Run returns the result of the shift. If a row hits a limit of time or memory and is not left out, that is
+// how the shift ends, and it has no outputs: the cause may be this machine.
 func (s *Shift) Run(ctx context.Context) (*build.Manifest, error) {
 	r := &shiftRun{Shift: s, ends: make([]*rowEnd, len(s.Rows))}
 	if err := os.MkdirAll(filepath.Dir(filepath.Join(s.OutputDir, action.RowOutputs(0))), 0o755); err != nil {
@@ -73,7 +79,7 @@ func (s *Shift) Run(ctx context.Context) (*build.Manifest, error) {
 		if e.err != nil {
 			return nil, fmt.Errorf("action %d of the shift: %w", i, e.err)
 		}
-		if e.last() {
+		if e.last {
 			return &build.Manifest{Status: e.result.Status}, nil
 		}
 		results[i] = e.result
@@ -97,6 +103,8 @@ type shiftRun struct {
 	mu     sync.Mutex // guards what follows
 	ends   []*rowEnd  // nil until a row has ended
 	logged int        // rows that are in the log
+	// spent is the time of all rows that have run, and useful that of those with a result.
+	spent, useful time.Duration
 }
 
 // work runs rows until none is left.
@@ -114,21 +122,61 @@ func (r *shiftRun) work(ctx context.Context) {
 			r.end(i, &rowEnd{result: e.Result, log: e.Log})
 			continue
 		}
+		left := r.left()
+		if left == 0 {
+			r.beginning.Unlock()
+			log := action.RowLog{Text: []byte("gavel: the time of the shift was over before this action began\n")}
+			r.end(i, &rowEnd{result: &build.Manifest{Status: build.StatusTimeout}, log: log, last: !r.LeaveOut, unrun: r.LeaveOut})
+			continue
+		}
 		dir, release, err := r.Inputs(ctx, i)
 		r.beginning.Unlock()
 		e := &rowEnd{err: err}
 		if err == nil {
-			e.result, e.log, e.err = r.row(ctx, i, dir)
+			lost := r.lost()
+			e.result, e.log, e.err = r.row(ctx, i, dir, left)
 			release()
+			r.spend(e, max(0, e.log.Took-(r.lost()-lost)))
 		}
+		e.last = e.err != nil || e.result.Status.ResourceLimit() && !r.LeaveOut
 		r.end(i, e)
 	}
+}
+
+// left returns the time limit of the next row. Once it is 0 it stays 0, and no row begins any more.
+func (r *shiftRun) left() time.Duration {
+	const most = action.RowMillis * time.Millisecond
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch {
+	case r.Limit == 0:
+		return most
+	case r.LeaveOut && 2*r.useful >= r.Limit:
+		return 0
+	}
+	return min(most, max(0, r.Limit-r.spent).Truncate(time.Millisecond))
+}
+
+// spend counts the time that a row took.
+func (r *shiftRun) spend(e *rowEnd, took time.Duration) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.spent += took; e.err == nil && !e.result.Status.ResourceLimit() {
+		r.useful += took
+	}
+}
+
+func (s *Shift) lost() time.Duration {
+	if s.Lost == nil {
+		return 0
+	}
+	return s.Lost()
 }
 
 // end notes the end of a row, and logs the rows whose turn has come. A row that ends the shift is the
 // last in the log, because clients find it that way.
 func (r *shiftRun) end(i int, e *rowEnd) {
-	if e.last() {
+	if e.last {
 		r.over.Store(true)
 	}
 	r.mu.Lock()
@@ -136,18 +184,18 @@ func (r *shiftRun) end(i int, e *rowEnd) {
 	r.ends[i] = e
 	for r.logged < len(r.ends) && r.ends[r.logged] != nil {
 		next := r.ends[r.logged]
-		if next.err == nil {
+		if next.err == nil && !next.unrun {
 			r.say(next.log.Append(nil, r.logged))
 			next.log.Text = nil
 		}
-		if r.logged++; next.last() {
+		if r.logged++; next.last {
 			r.logged = len(r.ends)
 		}
 	}
 }
 
-// row runs one row with the inputs in dir.
-func (s *Shift) row(ctx context.Context, i int, dir string) (m *build.Manifest, log action.RowLog, err error) {
+// row runs one row with the inputs in dir, for at most the given time.
+func (s *Shift) row(ctx context.Context, i int, dir string, most time.Duration) (m *build.Manifest, log action.RowLog, err error) {
 	out := filepath.Join(s.OutputDir, action.RowOutputs(i))
 	if err := os.Mkdir(out, 0o755); err != nil {
 		return nil, log, err
@@ -155,7 +203,7 @@ func (s *Shift) row(ctx context.Context, i int, dir string) (m *build.Manifest, 
 	var printed bytes.Buffer
 	spec := Spec(s.Rows[i], dir, out)
 	spec.Account, spec.Log, spec.Limits.LogBytes = s.Account, &printed, rowLogBytes
-	spec.Limits.TimeMillis = min(spec.Limits.TimeMillis, action.RowMillis)
+	spec.Limits.TimeMillis = min(spec.Limits.TimeMillis, most.Milliseconds())
 	begun := time.Now()
 	res, err := Run(ctx, s.Runner, spec)
 	if err != nil {
@@ -165,6 +213,11 @@ func (s *Shift) row(ctx context.Context, i int, dir string) (m *build.Manifest, 
 	m, note, err := Manifest(ctx, res, out, spec.Outputs)
 	if err != nil {
 		return nil, log, err
+	}
+	if m.Status.ResourceLimit() {
+		if err := ClearDir(out); err != nil { // no manifest names what it left
+			return nil, log, err
+		}
 	}
 	for _, n := range append([]string{res.Detail, note}, Untouched(res)...) {
 		if n != "" {

@@ -101,7 +101,8 @@ func (p *Plan) Build(ctx context.Context, o Options) (*Built, error) {
 	return b, nil
 }
 
-// shift runs the actions of a shift, whose inputs are materialised in dir.
+// shift runs the actions of a shift, whose inputs are materialised in dir. It leaves out those that hit a limit, as
+// the builder of a private pool does.
 func (b *Built) shift(ctx context.Context, a *action.Action, dir string, from cas.Fetcher, o Options) error {
 	of := *a
 	of.InputRoot = b.InputRoot
@@ -119,7 +120,7 @@ func (b *Built) shift(ctx context.Context, a *action.Action, dir string, from ca
 		r.Root = b.Root
 	}
 	o.Progress(fmt.Sprintf("running the %d actions of the shift", len(rows)))
-	work := engine.Shift{Runner: o.Runner, Rows: rows, OutputDir: o.OutputDir, Log: o.Log, Inputs: func(_ context.Context, row int) (string, func(), error) {
+	work := engine.Shift{Runner: o.Runner, Rows: rows, OutputDir: o.OutputDir, Log: o.Log, LeaveOut: true, Inputs: func(_ context.Context, row int) (string, func(), error) {
 		return filepath.Join(dir, action.RowInputs(row)), func() {}, nil
 	}}
 	b.Manifest, err = work.Run(ctx)

@@ -1322,9 +1322,10 @@ type Build struct {
 	RunMillis          int64                  `protobuf:"varint,72,opt,name=run_millis,json=runMillis,proto3" json:"run_millis,omitempty"`                // how long the command of the delivered result took, by its worker's clock
 	EarlyManifest      []byte                 `protobuf:"bytes,73,opt,name=early_manifest,json=earlyManifest,proto3" json:"early_manifest,omitempty"`     // SHA-256 of the builder's manifest, if its requester can read it before the verdict
 	EarlyManifestBytes uint64                 `protobuf:"varint,74,opt,name=early_manifest_bytes,json=earlyManifestBytes,proto3" json:"early_manifest_bytes,omitempty"`
-	Tools              []string               `protobuf:"bytes,75,rep,name=tools,proto3" json:"tools,omitempty"`                                     // the own tools of the machines that got the delivered result, as in Pool
-	RowChecks          *RowChecks             `protobuf:"bytes,76,opt,name=row_checks,json=rowChecks,proto3" json:"row_checks,omitempty"`            // set if the rows of a shift may be checked better or worse than its whole result
-	KindsLeftOut       []string               `protobuf:"bytes,80,rep,name=kinds_left_out,json=kindsLeftOut,proto3" json:"kinds_left_out,omitempty"` // kinds of machines with too few domains for staked work
+	Tools              []string               `protobuf:"bytes,75,rep,name=tools,proto3" json:"tools,omitempty"`                                              // the own tools of the machines that got the delivered result, as in Pool
+	RowChecks          *RowChecks             `protobuf:"bytes,76,opt,name=row_checks,json=rowChecks,proto3" json:"row_checks,omitempty"`                     // set if the rows of a shift may be checked better or worse than its whole result
+	DifferingRows      []uint32               `protobuf:"varint,77,rep,packed,name=differing_rows,json=differingRows,proto3" json:"differing_rows,omitempty"` // the rows of a shift of which some runs have different digests; after the verdict
+	KindsLeftOut       []string               `protobuf:"bytes,80,rep,name=kinds_left_out,json=kindsLeftOut,proto3" json:"kinds_left_out,omitempty"`          // kinds of machines with too few domains for staked work
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -1810,6 +1811,13 @@ func (x *Build) GetTools() []string {
 func (x *Build) GetRowChecks() *RowChecks {
 	if x != nil {
 		return x.RowChecks
+	}
+	return nil
+}
+
+func (x *Build) GetDifferingRows() []uint32 {
+	if x != nil {
+		return x.DifferingRows
 	}
 	return nil
 }
@@ -6525,7 +6533,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\vcoordinator\x18\x06 \x01(\fR\vcoordinator\x12\x1c\n" +
 	"\tsignature\x18\a \x01(\fR\tsignature\"'\n" +
 	"\x0fGetBuildRequest\x12\x14\n" +
-	"\x05build\x18\x01 \x01(\fR\x05build\"\xb4\x10\n" +
+	"\x05build\x18\x01 \x01(\fR\x05build\"\xdb\x10\n" +
 	"\x05Build\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x1c\n" +
 	"\trequester\x18\x02 \x01(\fR\trequester\x12\x14\n" +
@@ -6601,7 +6609,8 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x14early_manifest_bytes\x18J \x01(\x04R\x12earlyManifestBytes\x12\x14\n" +
 	"\x05tools\x18K \x03(\tR\x05tools\x122\n" +
 	"\n" +
-	"row_checks\x18L \x01(\v2\x13.gavel.v1.RowChecksR\trowChecks\x12$\n" +
+	"row_checks\x18L \x01(\v2\x13.gavel.v1.RowChecksR\trowChecks\x12%\n" +
+	"\x0ediffering_rows\x18M \x03(\rR\rdifferingRows\x12$\n" +
 	"\x0ekinds_left_out\x18P \x03(\tR\fkindsLeftOut\"\xa7\x01\n" +
 	"\tRowChecks\x12+\n" +
 	"\x04rows\x18\x01 \x03(\v2\x17.gavel.v1.RowChecks.RowR\x04rows\x1am\n" +
