@@ -72,6 +72,9 @@ type Spec struct {
 	// Lost is how long the command has been held up so far by what is none of its own
 	// doing; its time limit grows by that. nil is never.
 	Lost func() time.Duration
+	// Yield, unless nil, gives the command the lowest priority until that context ends. A runner
+	// without cgroups cannot raise the priority again.
+	Yield context.Context
 	// Network gives the command the host's network; off by default.
 	Network bool
 	// Variation changes parts of the fixed environment. Its zero value changes nothing.
@@ -82,6 +85,9 @@ type Spec struct {
 
 	before map[string]mark // what lay there, by path below WorkDir; see Observed
 }
+
+// Yields returns whether the command is to have the lowest priority now.
+func (s *Spec) Yields() bool { return s.Yield != nil && s.Yield.Err() == nil }
 
 // Limits bound one command. Zero means DefaultLimits' value.
 type Limits struct {

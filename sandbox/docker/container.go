@@ -89,6 +89,9 @@ func (r *Runner) hostConfig(run string, s sandbox.Spec, facts imageFacts, f file
 			NanoCPUs:   min(s.Limits.CPUMillis*1e6, int64(r.cpus)*1e9),
 		},
 	}
+	if s.Yield != nil {
+		h.CPUShares = lowShares
+	}
 	if s.Network {
 		h.NetworkMode = "host"
 	}

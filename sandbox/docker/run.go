@@ -82,6 +82,9 @@ func (r *Runner) runIn(ctx context.Context, s sandbox.Spec, facts imageFacts, sh
 			return sandbox.Result{}, err
 		}
 	}
+	if s.Yield != nil {
+		defer p.raiseAfter(s.Yield)()
+	}
 	if res, err = p.follow(ctx); err != nil {
 		return sandbox.Result{}, err
 	}

@@ -22,6 +22,7 @@ import (
 
 	"gavel/sandbox"
 	"gavel/sandbox/cpus"
+	"gavel/sandbox/internal/priority"
 	"gavel/sandbox/native/box"
 	"gavel/sandbox/rootfs"
 )
@@ -55,18 +56,19 @@ type Config struct {
 
 // Runner is the native sandbox.Runner.
 type Runner struct {
-	config  Config
-	dir     string   // this runner's directory, in ScratchDir
-	lock    *os.File // held as long as the runner lives
-	goroot  goroot
-	shelf   *rootfs.Shelf // nil without Config.ImageDir
-	cgroups *cgroups      // nil if the machine does not allow them
-	spawner *spawner
-	spread  *cpus.Spread
-	ranged  bool // sandboxes have a range of the machine's users, from IDBase on
-	copies  bool // inputs are copied, because this kernel's tmpfs cannot be an overlay's upper layer
-	notes   []string
-	rooms   *lru.Cache[roomKey, *room]
+	config     Config
+	dir        string   // this runner's directory, in ScratchDir
+	lock       *os.File // held as long as the runner lives
+	goroot     goroot
+	shelf      *rootfs.Shelf // nil without Config.ImageDir
+	cgroups    *cgroups      // nil if the machine does not allow them
+	spawner    *spawner
+	spread     *cpus.Spread
+	ranged     bool // sandboxes have a range of the machine's users, from IDBase on
+	copies     bool // inputs are copied, because this kernel's tmpfs cannot be an overlay's upper layer
+	notes      []string
+	priorities priority.Groups
+	rooms      *lru.Cache[roomKey, *room]
 
 	mu      sync.Mutex // guards closed, spare and kept, and running.Add while closed is checked
 	closed  bool

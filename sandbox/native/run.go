@@ -105,7 +105,8 @@ func (r *Runner) run(ctx context.Context, s sandbox.Spec, imageDir string) (sand
 
 // attempt runs s in one box of kind k.
 func (r *Runner) attempt(ctx context.Context, plan *box.Plan, s sandbox.Spec, k kind) (res sandbox.Result, err error) {
-	c := &command{start: time.Now()}
+	c := &command{start: time.Now(), raise: func() {}}
+	defer r.priorities.Enter()()
 	log := sandbox.NewEndedLog(s.Log, s.Limits.LogBytes)
 	defer log.End() // adds the end of a long log, after all of it was read
 	if c.cell, c.again, err = r.take(k, plan.Kept); err != nil {
@@ -115,11 +116,14 @@ func (r *Runner) attempt(ctx context.Context, plan *box.Plan, s sandbox.Spec, k 
 	if err := c.begin(r, plan, s, log); err != nil {
 		return res, err
 	}
-	ready := r.makeSpare
-	if len(s.Argv) == 0 || c.again { // a Spec without Argv only tests whether cgroups work
-		ready = func() {}
+	ready := func() {
+		c.yield(r, s)
+		if len(s.Argv) > 0 && !c.again { // a Spec without Argv only tests whether cgroups work
+			r.makeSpare()
+		}
 	}
-	if s, err = c.follow(ctx, s, ready); err != nil {
+	s, err = c.follow(ctx, s, ready)
+	if c.raise(); err != nil {
 		return res, err
 	}
 	if err := ctx.Err(); err != nil {
@@ -149,8 +153,9 @@ type command struct {
 	setup     time.Duration
 	timedOut  atomic.Bool
 
-	mu   sync.Mutex
-	over bool // the cell is for other commands, which stop must not kill
+	mu    sync.Mutex
+	over  bool   // the cell is for other commands, which stop must not kill
+	raise func() // gives the command the usual priority
 }
 
 // stop kills the command together with its box.
@@ -158,6 +163,7 @@ func (c *command) stop() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.over {
+		c.raise() // a process needs a processor to die
 		c.kill()
 	}
 }
@@ -296,6 +302,7 @@ func (c *command) follow(ctx context.Context, s sandbox.Spec, ready func()) (san
 			c.sigkilled = unix.Signal(r.Code) == unix.SIGKILL
 		default:
 			c.end = &r
+			c.raise()
 		}
 	}
 	inTime()

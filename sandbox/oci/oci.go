@@ -14,6 +14,7 @@ import (
 
 	"gavel/sandbox"
 	"gavel/sandbox/container"
+	"gavel/sandbox/internal/priority"
 	"gavel/sandbox/native"
 	"gavel/sandbox/rootfs"
 	"gavel/sandbox/seccomp/profile"
@@ -44,6 +45,8 @@ type Config struct {
 
 // Runner is a sandbox.ImageTaker that uses an OCI runtime.
 type Runner struct {
+	priorities priority.Groups
+
 	config      Config
 	runtime     runtime
 	name        string // made from the owner; names directories and cgroups

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -13,6 +14,7 @@ import (
 	"gavel/sandbox"
 	"gavel/sandbox/container"
 	"gavel/sandbox/container/pid1"
+	"gavel/sandbox/internal/priority"
 	"gavel/sandbox/oom"
 )
 
@@ -22,6 +24,7 @@ type process struct {
 	r      *Runner
 	run    string
 	course *container.Course
+	yield  context.Context // see sandbox.Spec.Yield
 
 	input    *os.File   // PID 1's standard input; closing it ends PID 1
 	log      *os.File   // the command's output
@@ -66,7 +69,9 @@ func (p *process) execute(ctx context.Context, order pid1.Order, uid int) (_ san
 		<-p.reported
 		ended <- awaitExit(first)
 	}()
-	if err := p.course.Watch(ctx, ended, p.kill); err != nil {
+	raise := p.lower()
+	defer raise()
+	if err := p.course.Watch(ctx, ended, func() { raise(); p.kill() }); err != nil { // a process needs a processor to die
 		return sandbox.Result{}, container.Unavailable(fmt.Errorf("container %s is still running %v after SIGKILL: %w", p.run, container.KillTimeout, err))
 	}
 	drainErr := p.drain()
@@ -81,6 +86,18 @@ func (p *process) execute(ctx context.Context, order pid1.Order, uid int) (_ san
 		p.course.OutOfMemory = kills == oom.Own
 	}
 	return p.course.Result(func() bool { return false }, drainErr, "without a report from its first process")
+}
+
+// lower gives the container the lowest priority if its command yields, until raise is called.
+func (p *process) lower() (raise func()) {
+	if p.yield != nil {
+		mounts, _ := findHierarchies() // without them the command runs as any other
+		dirs := mounts.groups(p.r.cgroup(p.run))
+		if i := slices.IndexFunc(dirs, priority.Controls); i >= 0 {
+			return p.r.priorities.Lower(p.yield, dirs[i])
+		}
+	}
+	return func() {}
 }
 
 // open makes the streams and starts to read them. It returns the container's ends.

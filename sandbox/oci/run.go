@@ -77,7 +77,8 @@ func (r *Runner) runIn(ctx context.Context, s sandbox.Spec, image string) (_ san
 	if err := writeBundle(r.bundlePath(run), r.spec(run, s, d)); err != nil {
 		return sandbox.Result{}, container.Unavailable(err)
 	}
-	p := &process{r: r, run: run, course: container.NewCourse(s, began)}
+	defer r.priorities.Enter()()
+	p := &process{r: r, run: run, yield: s.Yield, course: container.NewCourse(s, began)}
 	res, err := p.execute(ctx, container.Order(s, taken), s.Surroundings().UID)
 	p.course.Log.End()
 	if err != nil {

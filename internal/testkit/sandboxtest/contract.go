@@ -79,6 +79,7 @@ func Contract(t *testing.T, c Config) {
 		{"variation", variation},
 		{"lifetime", lifetime},
 		{"refusals", refusals},
+		{"yielding", yielding},
 	}
 	n := groupsOfPart
 	if c.Whole {

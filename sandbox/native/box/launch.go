@@ -111,6 +111,9 @@ func (p *Plan) run() Report {
 			return failure(&setupError{"fixing addresses", errno})
 		}
 	}
+	if p.Idle { // also for this thread; where that is refused, the command runs as any other
+		_ = unix.SchedSetAttr(0, &unix.SchedAttr{Policy: unix.SCHED_IDLE, Nice: niceness()}, 0)
+	}
 	unix.Umask(int(p.Umask))
 	err := p.missing
 	if err == nil {
@@ -122,6 +125,12 @@ func (p *Plan) run() Report {
 	r := Report{Kind: LaunchFailed}
 	r.Errno, _ = err.(unix.Errno)
 	return r
+}
+
+// niceness returns this thread's nice value, which it may not lower. The system call returns 20 less that value.
+func niceness() int32 {
+	n, _ := unix.Getpriority(unix.PRIO_PROCESS, 0) // never fails for the caller
+	return int32(20 - n)
 }
 
 // start starts the program and waits for its end. Its error is execve's.

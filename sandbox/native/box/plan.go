@@ -77,6 +77,8 @@ type Plan struct {
 	CPUs []int
 	// FixedAddresses turns address space randomisation off.
 	FixedAddresses bool
+	// Idle runs the command under SCHED_IDLE. The box must not be Kept.
+	Idle bool
 	// Clock gives the command its own time of day, as Time says.
 	Clock bool
 	Time  clock.Setting
@@ -102,6 +104,22 @@ type Plan struct {
 
 // ErrEncoding is wrapped by errors about malformed messages.
 var ErrEncoding = errors.New("malformed message between runner and box")
+
+// A box may be Kept or Idle and never both, so one number encodes them.
+const (
+	endsKept = 1
+	endsIdle = 2
+)
+
+func (p *Plan) afterwards() uint64 {
+	switch {
+	case p.Idle:
+		return endsIdle
+	case p.Kept:
+		return endsKept
+	}
+	return 0
+}
 
 // Room returns the encoded room. Plans with the same encoding can be carried out in the same box.
 // Integers take 8 bytes, little-endian. Lists and strings follow their length.
@@ -183,7 +201,7 @@ func (p *Plan) Encode() []byte {
 	e.strs(p.Standing)
 	e.bool(p.Waits)
 	e.u64(p.PollBytes)
-	e.bool(p.Kept)
+	e.u64(p.afterwards())
 	return e.b
 }
 
@@ -203,7 +221,8 @@ func DecodePlan(b []byte) (*Plan, error) {
 	p.Standing = d.strs()
 	p.Waits = d.bool()
 	p.PollBytes = d.u64()
-	p.Kept = d.bool()
+	end := d.max(endsIdle)
+	p.Kept, p.Idle = end == endsKept, end == endsIdle
 	if d.bad || len(d.b) != 0 {
 		return nil, ErrEncoding
 	}

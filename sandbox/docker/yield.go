@@ -1,0 +1,26 @@
+package docker
+
+import (
+	"context"
+
+	engine "github.com/docker/docker/api/types/container"
+)
+
+// The shares of the processors of a container that yields, and of any other. The engine owns the cgroups, so these
+// count only against what shares their parent: other containers, and under systemd other services.
+const (
+	lowShares   = 2
+	usualShares = 1024
+)
+
+// raiseAfter gives a container that was made with lowShares the usual ones when the context ends, unless stop is
+// called before.
+func (p *process) raiseAfter(until context.Context) (stop func() bool) {
+	name := p.container
+	return context.AfterFunc(until, func() {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(until), callTimeout)
+		defer cancel()
+		// If this fails, the container has ended, or goes on at the low priority.
+		_, _ = p.r.engine.ContainerUpdate(ctx, name, engine.UpdateConfig{Resources: engine.Resources{CPUShares: usualShares}})
+	})
+}
