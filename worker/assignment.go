@@ -38,6 +38,8 @@ type assignment struct {
 	early         bool   // deliver the result right after the commitment
 	answered      bool   // this worker has given direct answers for the rows
 	rows          rowOrders
+	// due, unless nil, ends when a deferred assignment becomes an ordinary one.
+	due context.Context
 }
 
 func assignmentOf(m *gavelv1.Lease, farmMillis int64) (assignment, error) {
@@ -78,6 +80,7 @@ type workshop struct {
 	estimates  estimator
 	slots      *slots
 	neighbours *neighbours
+	idle       *idleTime
 	kept       *kept
 	answers    *answers
 	logs       *logStore
@@ -89,9 +92,7 @@ type workshop struct {
 // try finished is not built again. It returns nil when nothing more is to be done for the
 // assignment.
 func (w *workshop) serve(ctx context.Context, l assignment) error {
-	// After a restart the assignment may be about to expire.
-	stop := heartbeat{w.cluster, w.log}.start(ctx, l.build, l.id, l.timeoutMillis, l.leftMillis < l.timeoutMillis/2)
-	defer stop()
+	defer w.renew(ctx, l)()
 	var r attemptRecord
 	found, err := w.stateDB.Get(shelfAttempts, l.id, &r)
 	if err != nil {
@@ -136,18 +137,24 @@ func (w *workshop) fulfil(ctx context.Context, l assignment, r *attemptRecord) e
 	return w.produce(ctx, l, r)
 }
 
-// produce builds, in a slot or in an extra slot, and writes all that is needed to commit to
+// produce builds, in a slot, an extra slot or idle time, and writes all that is needed to commit to
 // r and to the state database. An error that wraps errUnfit means that another worker should try.
 func (w *workshop) produce(ctx context.Context, l assignment, r *attemptRecord) error {
-	place := w.slotsFor(ctx, l).queue(ctx)
+	place := w.slotsFor(ctx, l).queueWhen(ctx, l.due)
 	defer place.leave()
 	j := &Job{Lease: l.id, Build: l.build, Action: l.action, Platform: l.platform, Builder: l.builder, Again: l.again, Rules: l.rules, Vary: l.vary, Account: l.account, Dir: w.kept.work(l.id), Log: io.Discard}
 	j.answered, j.rows = w.useAnswers(l), l.rows
 	started := l.started
 	begin := func(ctx context.Context) func() error { return w.begin(ctx, l, &started) }
-	var slotted time.Time // zero for a build in an extra slot
+	var slotted time.Time // zero for a build that began outside the slots
+	if l.due != nil {
+		j.idle = w.idle.enter(ctx, l.due)
+	}
 	class := w.classes.beginBuild()
-	p, err := w.beside(ctx, l, j, place, begin)
+	p, err := w.inIdleTime(ctx, l, j, place, begin)
+	if p == nil && err == nil {
+		p, err = w.beside(ctx, l, j, place, begin)
+	}
 	if p == nil && err == nil {
 		if err := place.wait(); err != nil {
 			return err

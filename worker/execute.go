@@ -55,9 +55,10 @@ type Job struct {
 	// Direct says that the job is for a direct answer. It has no build yet, and Build and Lease are random.
 	Direct bool
 
-	class  string // of the worker, for the tools that made the result
-	beside bool   // it begins in an extra slot
-	from   blobs  // where its inputs are, if not where all others are
+	class  string    // of the worker, for the tools that made the result
+	beside bool      // it begins in an extra slot
+	idle   *idleTurn // nil unless it begins in idle time
+	from   blobs     // where its inputs are, if not where all others are
 	// answered, unless nil, moves the outputs of a shift's rows that have direct answers into dir.
 	answered func(rows []*action.Action, dir string) (answeredRows, error)
 	rows     rowOrders // of a shift
@@ -110,6 +111,10 @@ func (s *sandboxed) Execute(ctx context.Context, j *Job) (*Product, error) {
 		other := *s
 		other.blobs, s = j.from, &other
 	}
+	if j.idle != nil {
+		other := *s
+		other.runner, s = yielding{s.runner, j.idle.low}, &other
+	}
 	a, err := engine.FetchAction(ctx, s.blobs, j.Action)
 	if err != nil {
 		return nil, err
@@ -146,7 +151,7 @@ func (s *sandboxed) Execute(ctx context.Context, j *Job) (*Product, error) {
 	}
 	spec := engine.Spec(a, dir, j.Outputs())
 	spec.Log, spec.Account = j.Log, j.Account
-	leave, err := s.memory.take(ctx, spec.Limits.WithDefaults().MemoryBytes)
+	leave, err := s.memory.takeFor(ctx, j.idle, spec.Limits.WithDefaults().MemoryBytes)
 	if err != nil {
 		return nil, err
 	}

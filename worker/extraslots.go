@@ -33,8 +33,9 @@ func (w *workshop) beside(ctx context.Context, l assignment, j *Job, place *plac
 	for look := extraLook; ; look = min(2*look, extraLookMost) {
 		if leave, most := w.neighbours.extraSlot(limits); leave != nil {
 			defer leave()
+			j.beside = true
 			w.log.Info("builds beside its slots", "build", full(l.build), "lease", short(l.id))
-			return w.hurry(ctx, j, place, sync.OnceValue(func() error { return begin(ctx)() }), leave, most)
+			return w.outside(ctx, j, place, sync.OnceValue(func() error { return begin(ctx)() }), leave, most)
 		}
 		again := time.NewTimer(look)
 		select {
@@ -46,13 +47,12 @@ func (w *workshop) beside(ctx context.Context, l assignment, j *Job, place *plac
 	}
 }
 
-// hurry builds in an extra slot for at most the given time. If the slot becomes free
-// meanwhile, the build moves to the slot: its time there is not limited, and the extra slot
-// is free again.
-func (w *workshop) hurry(ctx context.Context, j *Job, place *place, begun func() error, leave func(), most time.Duration) (*Product, error) {
+// outside builds outside the slots: in an extra slot for at most the given time, or with 0 in idle
+// time. If the slot becomes free meanwhile, the build moves to the slot: its time there is not
+// limited, and leave gives back the place that it had.
+func (w *workshop) outside(ctx context.Context, j *Job, place *place, begun func() error, leave func(), most time.Duration) (*Product, error) {
 	run, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	j.beside = true
 	j.Begin = func(context.Context) func() error { return func() error { return nil } }
 	type end struct {
 		p   *Product
@@ -63,8 +63,10 @@ func (w *workshop) hurry(ctx context.Context, j *Job, place *place, begun func()
 		p, err := w.try(run, j)
 		ended <- end{p, err}
 	}()
-	over := time.NewTimer(most)
-	defer over.Stop()
+	var over <-chan time.Time
+	if most > 0 {
+		over = time.After(most)
+	}
 	granted, kept := place.granted, false
 	for {
 		select {
@@ -76,6 +78,8 @@ func (w *workshop) hurry(ctx context.Context, j *Job, place *place, begun func()
 				return nil, e.err
 			case !kept && e.p.Manifest.Status.ResourceLimit():
 				return nil, nil // perhaps for lack of memory
+			case !kept && j.idle != nil:
+				return e.p, nil // the farm takes the commitment of a rebuild without a start
 			}
 			return e.p, begun()
 		case <-granted:
@@ -84,7 +88,7 @@ func (w *workshop) hurry(ctx context.Context, j *Job, place *place, begun func()
 				leave()
 				go func() { _ = begun() }() // the call at the end of the build repeats it if it fails
 			}
-		case <-over.C:
+		case <-over:
 			if !kept {
 				granted = nil // the slot is used by the next try
 				stop(errNotQuick)

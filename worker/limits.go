@@ -55,6 +55,21 @@ const (
 	// build with a shorter limit ends soon anyway.
 	sharedLeast = time.Minute
 
+	// idleLook is how long a deferred rebuild watches the machine at a time. It is far longer than the gap between
+	// two actions of a chain, and twenty times the unit in which the kernel counts idle time.
+	idleLook = 200 * time.Millisecond
+	// idleProcessors is how many processors must have been idle then: one for the rebuild's command, and half of
+	// one for its work that has the usual priority. A machine that has too few for that needs idleShare of its own.
+	idleProcessors = 1.5
+	idleShare      = 0.75
+	// A rebuild that has waited for idlePatience needs only idleLeast processors. So a machine that is never quite
+	// idle works its backlog off long before the farm's bound, where first runs would wait.
+	idlePatience = 15 * time.Second
+	idleLeast    = 0.5
+	// idleLookHolds is how long a rebuild goes on after a look although first runs arrive. A worker that gets them
+	// all the time would otherwise look before every row.
+	idleLookHolds = 500 * time.Millisecond
+
 	// runTries is how often the worker tries an assignment if the sandbox or a download
 	// fails. Then it gives the assignment up, so that another worker can take it.
 	runTries = 3

@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"context"
 	"runtime"
 	"sync"
 	"time"
@@ -92,10 +93,35 @@ func (n *neighbours) measure() {
 		idle = n.idle // count no idle time, so the loss is not underestimated
 	}
 	if n.extra > 0 {
-		shared := (idle - n.idle) / time.Duration(runtime.NumCPU())
-		n.lost += max(0, now.Sub(n.since)-max(0, shared))
+		n.lost += crowded(now.Sub(n.since), idle-n.idle)
 	}
 	n.since, n.idle = now, idle
+}
+
+// crowded returns for how much of a time at most no processor was idle, from the idle time of all together.
+func crowded(d, idle time.Duration) time.Duration {
+	return max(0, d-max(0, idle/time.Duration(runtime.NumCPU())))
+}
+
+// withWait adds to a lost time how long at most a command at the lowest priority has waited for a processor, from
+// now until the context ends. The caller must call stop in the end.
+func (n *neighbours) withWait(lost func() time.Duration, until context.Context) (both func() time.Duration, stop func() bool) {
+	begun := time.Now()
+	before, unknown := n.machine.Idle()
+	measure := func() time.Duration {
+		idle, err := n.machine.Idle()
+		if unknown != nil || err != nil {
+			idle = before // as in measure
+		}
+		return crowded(time.Since(begun), idle-before)
+	}
+	inAll := sync.OnceValue(measure)
+	return func() time.Duration {
+		if until.Err() != nil {
+			return lost() + inAll()
+		}
+		return lost() + measure()
+	}, context.AfterFunc(until, func() { inAll() })
 }
 
 // total returns the time that a command could have lost since the start. The difference

@@ -241,6 +241,7 @@ func (w *worker) connect(farm build.ID, rs records, from blobs, to Farm, lodge l
 		estimates: estimator{rs}, slots: newSlots(c.Slots), neighbours: beside, kept: w.kept, answers: newAnswers(), log: w.log,
 		logs: newLogStore(filepath.Join(c.Dir, "logs"), p.Farm, w.log), metrics: w.metrics,
 	}
+	w.workshop.idle = newIdleTime(beside.machine, w.workshop.slots, c.Slots)
 	return nil
 }
 

@@ -51,7 +51,7 @@ func (s *sandboxed) shift(ctx context.Context, j *Job, a *action.Action) (*Produ
 			toRun, memory = append(toRun, r), max(memory, engine.Spec(r, "", "").Limits.WithDefaults().MemoryBytes)
 		}
 	}
-	leave, err := s.memory.take(ctx, memory)
+	leave, err := s.memory.takeFor(ctx, j.idle, memory)
 	if err != nil {
 		return nil, err
 	}
@@ -74,10 +74,17 @@ func (s *sandboxed) shift(ctx context.Context, j *Job, a *action.Action) (*Produ
 	s.log.Info("shift begins", "build", full(j.Build), "lease", short(j.Lease), "actions", len(rows), "answered", len(given.ended), "runs", len(toRun))
 	heard := j.Begin(ctx)
 	lost := s.neighbours.total()
+	heldUp := s.neighbours.total
+	if j.idle != nil {
+		var stop func() bool
+		heldUp, stop = s.neighbours.withWait(heldUp, j.idle.low)
+		defer stop()
+	}
 	work := engine.Shift{
 		Runner: s.runner, Rows: rows, Ended: ended, OutputDir: j.Outputs(), Account: j.Account, Log: j.Log, AtOnce: 1 + more,
-		Limit: time.Duration(a.TimeoutMillis) * time.Millisecond, Lost: s.neighbours.total, LeaveOut: j.rows.mayLeaveOut,
+		Limit: time.Duration(a.TimeoutMillis) * time.Millisecond, Lost: heldUp, LeaveOut: j.rows.mayLeaveOut,
 		Inputs: func(ctx context.Context, _ int) (string, func(), error) {
+			j.idle.pause()
 			select {
 			case l, ok := <-ahead: // rows come in their order
 				if !ok {

@@ -10,8 +10,9 @@ import (
 // slots bounds how many commands run at once. Those that wait get their slot in order of
 // arrival, so that later wins cannot hold a validation up for ever.
 type slots struct {
-	sem  *semaphore.Weighted
-	busy atomic.Int64 // for those who watch the worker
+	sem   *semaphore.Weighted
+	busy  atomic.Int64 // for those who watch the worker
+	taken atomic.Int64 // how often a slot was taken
 }
 
 func newSlots(n int) *slots { return &slots{sem: semaphore.NewWeighted(int64(n))} }
@@ -27,9 +28,14 @@ func (s *slots) take(ctx context.Context) (release func(), err error) {
 func (s *slots) acquire(ctx context.Context) error {
 	err := s.sem.Acquire(ctx, 1)
 	if err == nil {
-		s.busy.Add(1)
+		s.note()
 	}
 	return err
+}
+
+func (s *slots) note() {
+	s.busy.Add(1)
+	s.taken.Add(1)
 }
 
 func (s *slots) release() {
@@ -39,6 +45,7 @@ func (s *slots) release() {
 
 // place is a place in the queue for a slot, and later the slot itself.
 type place struct {
+	joined  chan struct{} // closed when it is in the queue, or has the slot
 	granted chan struct{} // closed when the slot is there, or waiting has failed
 	err     error         // why waiting failed; read after granted is closed
 	cancel  context.CancelFunc
@@ -46,19 +53,35 @@ type place struct {
 }
 
 // queue takes a place in the queue. The caller must give it back with leave.
-func (s *slots) queue(ctx context.Context) *place {
+func (s *slots) queue(ctx context.Context) *place { return s.queueWhen(ctx, nil) }
+
+// queueWhen is queue for a deferred assignment, which joins the queue when it is due.
+func (s *slots) queueWhen(ctx, due context.Context) *place {
 	ctx, cancel := context.WithCancel(ctx)
-	p := &place{granted: make(chan struct{}), cancel: cancel, slots: s}
-	if s.sem.TryAcquire(1) {
-		s.busy.Add(1)
-		close(p.granted)
+	p := &place{joined: make(chan struct{}), granted: make(chan struct{}), cancel: cancel, slots: s}
+	if due == nil {
+		p.join(ctx)
 		return p
 	}
 	go func() {
-		p.err = s.acquire(ctx)
-		close(p.granted)
+		_ = await(ctx, due) // join notices the end of ctx
+		p.join(ctx)
 	}()
 	return p
+}
+
+// join takes a free slot, or begins to wait for one.
+func (p *place) join(ctx context.Context) {
+	defer close(p.joined)
+	if ctx.Err() == nil && p.slots.sem.TryAcquire(1) {
+		p.slots.note()
+		close(p.granted)
+		return
+	}
+	go func() {
+		p.err = p.slots.acquire(ctx)
+		close(p.granted)
+	}()
 }
 
 // ready reports whether the slot is there.

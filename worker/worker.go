@@ -38,6 +38,8 @@ type worker struct {
 	progress *daemon.Progress
 	metrics  metrics
 
+	deferred deferrals // by loop
+
 	wake   chan struct{}                       // holds a token when loop has something to do
 	latest atomic.Pointer[gavelv1.Assignments] // the newest by farm time
 
@@ -169,19 +171,21 @@ func (w *worker) asked(a *gavelv1.Assignments) []duty {
 }
 
 func (w *worker) askedAssignments(ds []duty, a *gavelv1.Assignments) []duty {
+	w.deferred = w.deferred.follow(a.Leases)
 	for _, m := range a.Leases {
 		l, err := assignmentOf(m, a.FarmMillis)
 		if err != nil {
 			w.log.Error("ill-formed assignment", "why", err)
 			continue
 		}
+		l.due = w.deferred[l.id].due
 		ds = append(ds, duty{key: dutyKey{dutyAssignment, l.id}, run: func(ctx context.Context) error { return w.workshop.serve(ctx, l) }})
 	}
 	return ds
 }
 
 func (w *worker) askedBids(ds []duty, a *gavelv1.Assignments) []duty {
-	taken := max(len(a.Leases), w.duties.busy(dutyAssignment))
+	taken := max(len(a.Leases), w.duties.busy(dutyAssignment)) - len(w.deferred)
 	for _, m := range a.Auctions {
 		c, err := callOf(m, a.FarmMillis, escrow.Credits(a.Stake), taken, w.config.Slots)
 		if err != nil {
