@@ -132,6 +132,8 @@ func TestRowsOfAShift(t *testing.T) {
 		"two time stamps":                {house, 3, "aaa abb acc", "add aee aff", "", "k..", build.NonDeterministic, "rff", false, false},
 		"a host name":                    {house, 3, "aaa aba aca", "aaa aba aca", "", "k.k", build.EnvironmentDependent, "rfr", false, false},
 		"a coin":                         {spot, 8, "aaa aba aba", "aba aaa aba", "aaa aba aaa aba aba", "k.k", build.EnvironmentDependent, "rfr", false, false},
+		"a forger behind a coin":         {spot, 8, "xaa aaa aaa", "yaa aaa aaa", "aba aaa aba aaa aba", ".kk", build.EnvironmentDependent, "frr", false, true},
+		"two kinds of machines":          {spot, 8, "aba aaa aaa", "aba aaa aaa", "aba aaa aba aaa aba", "k.k", build.EnvironmentDependent, "rfr", false, false},
 		"a forger":                       {spot, 8, "axa aaa aaa", "axa aaa aaa", "aaa aaa aaa aaa aaa", "k.k", build.Judged, "rrr", true, true},
 		"a forger behind a time stamp":   {spot, 8, "xaa aba aca", "yda aea afa", "", "..k", build.NonDeterministic, "-fr", false, true},
 		"the same against one validator": {house, 8, "xaa aba", "yda aea", "", "..k", build.NonDeterministic, "-fr", false, false},
@@ -354,7 +356,7 @@ func TestRandomShifts(t *testing.T) {
 				fail("%v seat %d is slashed", a.Round, a.Seat)
 			}
 		}
-		if k == 2 && s.seat == 0 && slices.Contains([]string{"forges", "wavers", "hides"}, s.odd) && b.Payment > 0 {
+		if k == 2 && s.seat == 0 && (s.odd == "forges" || s.odd == "wavers") && b.Payment > 0 {
 			fail("the forger earns %v", b.Payment)
 		}
 		f.same()

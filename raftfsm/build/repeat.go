@@ -272,7 +272,7 @@ func (b *Build) wages(e *Env, a *Attempt) escrow.Credits {
 			return b.earned(e, a)
 		}
 	case NonDeterministic, EnvironmentDependent:
-		if b.Delivers && (right && !b.skimps(a) || b.displaced(a)) && b.seenElsewhere(a) {
+		if b.Delivers && (right || b.displaced(a)) && b.seenElsewhere(a) && !b.skimps(a) {
 			return b.bidPrice(e)
 		}
 	}

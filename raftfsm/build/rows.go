@@ -185,15 +185,18 @@ func (b *Build) rowsBelied(result ID) bool {
 }
 
 // skimps says that the validators of a shift, two at least, all have one other digest for some row than the
-// builder, and none of them wavers in it. One flaky row would otherwise earn a builder the price of all rows.
+// builder, none of them wavers in it, and no other machine has the builder's. One flaky row would otherwise earn a
+// builder the price of rows that it did not run.
 func (b *Build) skimps(builder *Attempt) bool {
 	validators := slices.DeleteFunc(b.voters(), func(a *Attempt) bool { return a == builder })
 	if len(validators) < max(2, int(b.Terms.Validators)) {
 		return false
 	}
-	for row, digest := range validators[0].Opening.Rows {
+	votes := b.votes()
+	for row := range validators[0].Opening.Rows {
 		wavers := func(a *Attempt) bool { return b.wavers(a, row) }
-		if digest != builder.row(row) && !disputed(validators, row) && !slices.ContainsFunc(validators, wavers) {
+		confirms := func(a *Attempt) bool { return a != builder && a.row(row) == builder.row(row) }
+		if !disputed(validators, row) && !slices.ContainsFunc(validators, wavers) && !slices.ContainsFunc(votes, confirms) {
 			return true
 		}
 	}

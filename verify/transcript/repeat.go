@@ -185,7 +185,7 @@ func (j *judge) wages(w at) escrow.Credits {
 			return j.debt(j.earned(w))
 		}
 	case build.NonDeterministic, build.EnvironmentDependent:
-		if !j.ending.delivers || (!right || j.skimps(w)) && !j.ending.displaced {
+		if !j.ending.delivers || !right && !j.ending.displaced || j.skimps(w) {
 			return 0
 		}
 		for i := range j.b.Attempts {

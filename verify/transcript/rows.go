@@ -27,14 +27,14 @@ func (j *judge) rowsBelied(result [32]byte) bool {
 }
 
 // skimps reports whether k validators, and two at least, contradict a row of the builder: all that have a result
-// claim one other digest, and no recheck of theirs has changed it.
+// claim one other digest, no recheck of theirs has changed it, and no other machine claims the builder's.
 func (j *judge) skimps(builder at) bool {
 	validators := slices.DeleteFunc(slices.Clone(j.firstParties()), func(a at) bool { return a.index == builder.index || !a.opened() || a.limited() })
 	if len(validators) < 2 || len(validators) < int(j.b.Terms.Validators) {
 		return false
 	}
 	for row, theirs := range validators[0].Opening.Rows {
-		steady := theirs != builder.row(row)
+		steady := !slices.ContainsFunc(j.opened(), func(a at) bool { return a.index != builder.index && !a.limited() && a.row(row) == builder.row(row) })
 		for _, a := range validators {
 			again, ok := j.recheckOf(a)
 			steady = steady && a.row(row) == theirs && (!ok || again.limited() || again.row(row) == theirs)
