@@ -133,7 +133,7 @@ func TestRowsOfAShift(t *testing.T) {
 		"a host name":                    {house, 3, "aaa aba aca", "aaa aba aca", "", "k.k", build.EnvironmentDependent, "rfr", false, false},
 		"a coin":                         {spot, 8, "aaa aba aba", "aba aaa aba", "aaa aba aaa aba aba", "k.k", build.EnvironmentDependent, "rfr", false, false},
 		"a forger behind a coin":         {spot, 8, "xaa aaa aaa", "yaa aaa aaa", "aba aaa aba aaa aba", ".kk", build.EnvironmentDependent, "frr", false, true},
-		"two kinds of machines":          {spot, 8, "aba aaa aaa", "aba aaa aaa", "aba aaa aba aaa aba", "k.k", build.EnvironmentDependent, "rfr", false, false},
+		"two kinds of machines":          {spot, 8, "aba aaa aaa", "aba aaa aaa", "aba aaa aba aca aba", "k.k", build.EnvironmentDependent, "rfr", false, false},
 		"a forger":                       {spot, 8, "axa aaa aaa", "axa aaa aaa", "aaa aaa aaa aaa aaa", "k.k", build.Judged, "rrr", true, true},
 		"a forger behind a time stamp":   {spot, 8, "xaa aba aca", "yda aea afa", "", "..k", build.NonDeterministic, "-fr", false, true},
 		"the same against one validator": {house, 8, "xaa aba", "yda aea", "", "..k", build.NonDeterministic, "-fr", false, false},

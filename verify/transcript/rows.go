@@ -2,8 +2,7 @@ package transcript
 
 import "slices"
 
-// This file has the rules for the rows of a shift. They are implemented from PROTOCOL's section on shifts, without
-// calling the state machine.
+// This file has PROTOCOL 7.9. It is implemented from that text, without calling the state machine.
 
 // row returns the digest that an attempt claims for a row, or zeros.
 func (a at) row(i int) (digest [32]byte) {
