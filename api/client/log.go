@@ -10,6 +10,7 @@ import (
 
 	"gavel/api/refusal"
 	"gavel/api/seal"
+	"gavel/internal/tokens/logkey"
 )
 
 // LogPart is a decrypted piece of a log.
@@ -38,6 +39,14 @@ func (f *Farm) OpenLog(ctx context.Context, id [32]byte, followIt bool) iter.Seq
 				return
 			}
 			part := LogPart{First: chunk.Offset == 0, Anew: assignment != nil && !bytes.Equal(assignment, chunk.Lease)}
+			if assignment == nil { // the first chunk
+				for i := range keys {
+					if keys[i], err = logkey.Of(keys[i], chunk.Order); err != nil {
+						yield(LogPart{}, err)
+						return
+					}
+				}
+			}
 			assignment = chunk.Lease
 			var opened error
 			for i, k := range keys {

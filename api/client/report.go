@@ -64,8 +64,11 @@ type Report struct {
 	Contradicted bool `json:"contradicted,omitempty"`
 	// Waiting are sentences that say why a queued build has no builder yet.
 	Waiting []string `json:"waiting,omitempty"`
-	Pool    string   `json:"pool"`
-	Lane    string   `json:"lane"`
+	// Token is the id of the token for which a coordinator submitted the build. It is empty if the
+	// requester signed the build.
+	Token string `json:"token,omitempty"`
+	Pool  string `json:"pool"`
+	Lane  string `json:"lane"`
 	// Bids are the opened bids, after the verdict.
 	Bids []Bid `json:"bids,omitempty"`
 	// Priority is the most that was offered to move up in the queue, and PriorityCharge is
@@ -166,7 +169,7 @@ func NewReport(b *gavelv1.Build) *Report {
 		Build: hex.EncodeToString(b.Id), State: b.State, Verdict: b.Verdict, Reason: b.Reason, Status: b.Status, Winner: b.Winner,
 		Undrawn:    len(b.Attempts) > 0 && b.Attempts[0].Undrawn && b.Attempts[0].Worker == b.Winner,
 		Validators: Seats(b, build.RoundFirst), Panel: Seats(b, build.RoundPanel), Outputs: []Output{}, ExitCode: exitCode(b), Signal: endedBy(b),
-		Attestations: []string{}, Slashed: b.Slashed, Delivered: b.Delivered, Pool: b.Pool, Lane: b.Lane,
+		Attestations: []string{}, Slashed: b.Slashed, Delivered: b.Delivered, Pool: b.Pool, Lane: b.Lane, Token: hex.EncodeToString(b.Order),
 		Priority: b.Priority, PriorityCharge: b.PriorityCharge, Epoch: b.Epoch, Seal: b.Seal, Slot: b.Slot,
 		Varied: b.Vary, DependsOn: dependences(b), WithdrawnBy: hex.EncodeToString(b.WithdrawnBy), Fined: fines(b), KindsLeftOut: b.KindsLeftOut,
 	}

@@ -232,7 +232,7 @@ func (f *follower) sendNew(send func(*gavelv1.LogChunk) error) (sent bool, err e
 				break
 			}
 			sent = true
-			if err := send(&gavelv1.LogChunk{Offset: offset, Data: data, Lease: raw(assignment)}); err != nil {
+			if err := send(&gavelv1.LogChunk{Offset: offset, Data: data, Lease: raw(assignment), Order: orderOf(f.build)}); err != nil {
 				return sent, err
 			}
 		}

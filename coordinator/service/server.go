@@ -2,6 +2,7 @@ package service
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"log/slog"
 	"time"
@@ -93,6 +94,8 @@ type Config struct {
 	Early     bool        // whether private pools give results before the verdict
 	Direct    bool        // whether their workers give direct answers too
 	Log       *slog.Logger
+
+	Certificate func() *tls.Certificate // that Bazel is shown; may be nil
 }
 
 // Server implements the Farm and Node services. It is safe for concurrent use.
@@ -129,6 +132,7 @@ func (s *Server) Register(g grpc.ServiceRegistrar) {
 	gavelv1.RegisterFarmServer(g, s)
 	gavelv1.RegisterInvocationsServer(g, invocations{Server: s})
 	gavelv1.RegisterJobsServer(g, &jobs{Server: s})
+	gavelv1.RegisterTokensServer(g, tokenService{server: s})
 	gavelv1.RegisterNodeServer(g, &node{Server: s})
 }
 

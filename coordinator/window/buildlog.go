@@ -12,6 +12,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/seal"
+	"gavel/internal/tokens/logkey"
 	"gavel/raftfsm/build"
 )
 
@@ -42,7 +43,11 @@ func (l *buildLog) Send(c *gavelv1.LogChunk) error {
 	if l.visit.Reader.logKey == nil {
 		return status.Error(codes.FailedPrecondition, "the log is encrypted, and this login has withheld its key (--no-logs)")
 	}
-	text, err := seal.OpenLog(l.visit.Reader.logKey, l.build, assignment, c.Offset, c.Data)
+	key, err := logkey.Of(l.visit.Reader.logKey, c.Order)
+	if err != nil {
+		return err
+	}
+	text, err := seal.OpenLog(key, l.build, assignment, c.Offset, c.Data)
 	if err != nil {
 		return status.Error(codes.FailedPrecondition, "the log key of this login does not decrypt the log")
 	}

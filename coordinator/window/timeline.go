@@ -87,7 +87,7 @@ func (p *buildPage) Part(a *gavelv1.Attempt) string {
 func (p *buildPage) Why(a *gavelv1.Attempt) string {
 	switch {
 	case a.Undrawn:
-		return "named by the requester, because it had given direct answers"
+		return "named in the terms, because it had given direct answers"
 	case isBuilder(a) && p.Epoch != 0:
 		return fmt.Sprintf("chosen by its ask in epoch %d", p.Epoch)
 	case isBuilder(a) && p.Lane == build.LaneLottery.String():

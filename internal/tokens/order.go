@@ -3,6 +3,7 @@ package tokens
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -26,9 +27,18 @@ type Order struct {
 	Name  string // may be empty
 }
 
+// Supported describes the farm if its rules have tokens. Otherwise its error says how to upgrade.
+func Supported(ctx context.Context, farm *client.Farm) (*gavelv1.InfoResponse, error) {
+	info, err := farm.Info(ctx)
+	if rule := build.RuleStandingOrders; err == nil && !build.Rules(info.Rules).Has(rule) {
+		return nil, refusal.Because(fmt.Errorf("tokens need the market's rules %d, and the farm is under rules %d: its admin starts this release on every coordinator, and switches with `gavel cluster rules newest`", rule.Since(), max(1, info.Rules)))
+	}
+	return info, refusal.Plain(err)
+}
+
 // Open opens a standing order for the account of farm, and returns its token.
 func Open(ctx context.Context, farm *client.Farm, order Order) (Token, error) {
-	info, err := farm.Info(ctx)
+	info, err := Supported(ctx, farm)
 	if err != nil {
 		return Token{}, err
 	}
@@ -47,7 +57,7 @@ func Open(ctx context.Context, farm *client.Farm, order Order) (Token, error) {
 	var request [16]byte
 	rand.Read(request[:])
 	t := Token{order: build.OrderID(farm.Cluster(), owner, request)}
-	key, err := logkey.Of(own, t.order)
+	key, err := logkey.Of(own, t.order[:])
 	if err != nil {
 		return Token{}, err
 	}
@@ -61,9 +71,6 @@ func Open(ctx context.Context, farm *client.Farm, order Order) (Token, error) {
 
 // command fills in the pool's defaults, and refuses an order under which no action could be built.
 func (order Order) command(info *gavelv1.InfoResponse) (*build.OpenOrder, error) {
-	if rule := build.RuleStandingOrders; !build.Rules(info.Rules).Has(rule) {
-		return nil, refusal.Because(fmt.Errorf("the farm is under rules %d, and tokens need rules %d: the admin starts this release on every coordinator, and then runs gavel cluster rules %[2]d", max(1, info.Rules), rule.Since()))
-	}
 	each := order.Each
 	each.Action = action.Action{Root: sandbox.HostRoot, TimeoutMillis: action.ForeignTimeout}
 	t, pool, err := each.Terms(info, build.ID{})
@@ -87,7 +94,7 @@ func (order Order) command(info *gavelv1.InfoResponse) (*build.OpenOrder, error)
 	case o.Total > 0 && o.Total < t.Budget:
 		return nil, refusal.Malformed("--total %v is too little for one action, which may cost %v: give more, or a smaller --max-price or --budget", o.Total, t.Budget)
 	case o.Early && pool.Lane == build.LaneHouse.String() && !info.Early:
-		return nil, refusal.Because(fmt.Errorf("this farm gives no answers before the verdict: leave --early out, or ask its admin to start the farm with --early"))
+		return nil, refusal.Because(errors.New("this farm gives no answers before the verdict: leave --early out, or ask its admin to start the farm with --early"))
 	}
 	return &build.OpenOrder{Order: o, LifeMillis: order.For.Milliseconds()}, nil
 }

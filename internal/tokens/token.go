@@ -10,12 +10,16 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
 	"gavel/api/seal"
@@ -37,6 +41,11 @@ const (
 
 // text needs no quotes in a shell, a .bazelrc or a header.
 var text = base32.NewEncoding("abcdefghijklmnopqrstuvwxyz234567").WithPadding(base32.NoPadding)
+
+var anyToken = regexp.MustCompile(`(?i)` + Prefix + `[a-z0-9]+`)
+
+// Hide replaces tokens, and parts of them, in a text that people will see.
+func Hide(s string) string { return anyToken.ReplaceAllLiteralString(s, Prefix+"…") }
 
 // Token is a standing order's id and its secret. Tokens can be compared with ==.
 type Token struct {
@@ -86,7 +95,7 @@ func Parse(s string) (t Token, err error) {
 }
 
 // FromCall returns the token in a call's header "authorization: Bearer …". A header with anything else
-// counts as absent. The error is a gRPC status.
+// counts as absent. A token in plain text from another machine is refused. The error is a gRPC status.
 func FromCall(ctx context.Context) (t Token, present bool, err error) {
 	for _, header := range metadata.ValueFromIncomingContext(ctx, "authorization") {
 		scheme, rest, _ := strings.Cut(strings.TrimSpace(header), " ")
@@ -105,7 +114,22 @@ func FromCall(ctx context.Context) (t Token, present bool, err error) {
 		}
 		t, present = next, true
 	}
+	if from, ok := peer.FromContext(ctx); present && ok && exposed(from) {
+		return Token{}, true, status.Error(codes.Unauthenticated, "the token came in plain text from another machine, so others may have read it: revoke it, and use a new one with grpcs:// (gavel bazelrc prints the lines)")
+	}
 	return t, present, nil
+}
+
+// exposed reports whether a call has crossed a network without encryption.
+func exposed(p *peer.Peer) bool {
+	if info, ok := p.AuthInfo.(interface {
+		GetCommonAuthInfo() credentials.CommonAuthInfo
+	}); ok && info.GetCommonAuthInfo().SecurityLevel == credentials.PrivacyAndIntegrity {
+		return false
+	}
+	from, tcp := p.Addr.(*net.TCPAddr)
+	to, _ := p.LocalAddr.(*net.TCPAddr)
+	return tcp && !from.IP.IsLoopback() && (to == nil || !from.IP.Equal(to.IP))
 }
 
 // ErrUnknown is Check's error for a token whose order is not in the farm state. A coordinator that is

@@ -29,5 +29,5 @@ func (j *judge) namedBuilder() {
 	if j.attempts.winner == nil {
 		j.deviate("Build.AuctionNumber", "1 or more, because the named builder failed and the build went back to the queue", "0")
 	}
-	j.notProven("that chance chose the builder: the requester named %s, and only the validators were drawn", j.who(a.Worker))
+	j.notProven("that chance chose the builder: the terms name %s, and only the validators were drawn", j.who(a.Worker))
 }

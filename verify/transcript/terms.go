@@ -56,12 +56,14 @@ func (j *judge) between(field string, v, low, high int64) bool {
 	return true
 }
 
-// terms checks that the terms which the requester signed match the build's id, and that the farm
-// accepts them.
+// terms checks that the terms match the build's id, and that the farm accepts them.
 func (j *judge) terms() {
 	t := &j.b.Terms
 	id := wire.NewHasher("build").Fixed(j.t.Cluster).Fixed(j.b.Requester).Var(j.b.Request[:]).Var(wire.Encode(t)).Sum()
 	expect(j, "Build.ID", id, j.b.ID)
+	if j.b.Order != ([32]byte{}) {
+		j.notChecked("that the terms are within the requester's standing order %x, under which a coordinator signed them: an audit of the log shows it", j.b.Order[:6])
+	}
 	j.between("Build.Terms.TimeoutMillis", t.TimeoutMillis, 1, day)
 	j.between("Build.Terms.Validators", int64(t.Validators), 1, build.MaxSeats)
 	j.between("Build.Terms.SamplePPM", int64(t.SamplePPM), 1, ppm)

@@ -1326,6 +1326,7 @@ type Build struct {
 	RowChecks          *RowChecks             `protobuf:"bytes,76,opt,name=row_checks,json=rowChecks,proto3" json:"row_checks,omitempty"`                     // set if the rows of a shift may be checked better or worse than its whole result
 	DifferingRows      []uint32               `protobuf:"varint,77,rep,packed,name=differing_rows,json=differingRows,proto3" json:"differing_rows,omitempty"` // the rows of a shift of which some runs have different digests; after the verdict
 	KindsLeftOut       []string               `protobuf:"bytes,80,rep,name=kinds_left_out,json=kindsLeftOut,proto3" json:"kinds_left_out,omitempty"`          // kinds of machines with too few domains for staked work
+	Order              []byte                 `protobuf:"bytes,100,opt,name=order,proto3" json:"order,omitempty"`                                             // the standing order under which a coordinator submitted it; empty if its requester signed it
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -1825,6 +1826,13 @@ func (x *Build) GetDifferingRows() []uint32 {
 func (x *Build) GetKindsLeftOut() []string {
 	if x != nil {
 		return x.KindsLeftOut
+	}
+	return nil
+}
+
+func (x *Build) GetOrder() []byte {
+	if x != nil {
+		return x.Order
 	}
 	return nil
 }
@@ -4718,7 +4726,8 @@ type LogChunk struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Offset        uint64                 `protobuf:"varint,1,opt,name=offset,proto3" json:"offset,omitempty"`
 	Data          []byte                 `protobuf:"bytes,2,opt,name=data,proto3" json:"data,omitempty"`
-	Lease         []byte                 `protobuf:"bytes,3,opt,name=lease,proto3" json:"lease,omitempty"` // whose log; a successor begins a new one
+	Lease         []byte                 `protobuf:"bytes,3,opt,name=lease,proto3" json:"lease,omitempty"`   // whose log; a successor begins a new one
+	Order         []byte                 `protobuf:"bytes,100,opt,name=order,proto3" json:"order,omitempty"` // as in Build; the log is encrypted to the order's key
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4770,6 +4779,13 @@ func (x *LogChunk) GetData() []byte {
 func (x *LogChunk) GetLease() []byte {
 	if x != nil {
 		return x.Lease
+	}
+	return nil
+}
+
+func (x *LogChunk) GetOrder() []byte {
+	if x != nil {
+		return x.Order
 	}
 	return nil
 }
@@ -6533,7 +6549,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\vcoordinator\x18\x06 \x01(\fR\vcoordinator\x12\x1c\n" +
 	"\tsignature\x18\a \x01(\fR\tsignature\"'\n" +
 	"\x0fGetBuildRequest\x12\x14\n" +
-	"\x05build\x18\x01 \x01(\fR\x05build\"\xdb\x10\n" +
+	"\x05build\x18\x01 \x01(\fR\x05build\"\xf1\x10\n" +
 	"\x05Build\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x1c\n" +
 	"\trequester\x18\x02 \x01(\fR\trequester\x12\x14\n" +
@@ -6611,7 +6627,8 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\n" +
 	"row_checks\x18L \x01(\v2\x13.gavel.v1.RowChecksR\trowChecks\x12%\n" +
 	"\x0ediffering_rows\x18M \x03(\rR\rdifferingRows\x12$\n" +
-	"\x0ekinds_left_out\x18P \x03(\tR\fkindsLeftOut\"\xa7\x01\n" +
+	"\x0ekinds_left_out\x18P \x03(\tR\fkindsLeftOut\x12\x14\n" +
+	"\x05order\x18d \x01(\fR\x05order\"\xa7\x01\n" +
 	"\tRowChecks\x12+\n" +
 	"\x04rows\x18\x01 \x03(\v2\x17.gavel.v1.RowChecks.RowR\x04rows\x1am\n" +
 	"\x03Row\x12\x18\n" +
@@ -6873,11 +6890,12 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x06chunks\x18\x01 \x01(\x04R\x06chunks\">\n" +
 	"\x0eReadLogRequest\x12\x14\n" +
 	"\x05build\x18\x01 \x01(\fR\x05build\x12\x16\n" +
-	"\x06follow\x18\x02 \x01(\bR\x06follow\"L\n" +
+	"\x06follow\x18\x02 \x01(\bR\x06follow\"b\n" +
 	"\bLogChunk\x12\x16\n" +
 	"\x06offset\x18\x01 \x01(\x04R\x06offset\x12\x12\n" +
 	"\x04data\x18\x02 \x01(\fR\x04data\x12\x14\n" +
-	"\x05lease\x18\x03 \x01(\fR\x05lease\"<\n" +
+	"\x05lease\x18\x03 \x01(\fR\x05lease\x12\x14\n" +
+	"\x05order\x18d \x01(\fR\x05order\"<\n" +
 	"\x0eDeliverRequest\x12\x14\n" +
 	"\x05build\x18\x01 \x01(\fR\x05build\x12\x14\n" +
 	"\x05lease\x18\x02 \x01(\fR\x05lease\")\n" +

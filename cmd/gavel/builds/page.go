@@ -56,6 +56,9 @@ func (r page) write(term *cli.Terminal) error {
 	if r.Winner != "" {
 		term.Print("  built by %s%s", r.Winner, r.wages())
 	}
+	if r.Token != "" {
+		term.Print("  submitted by a coordinator, for token %.12s", r.Token)
+	}
 	if r.Undrawn {
 		term.Print("  the builder was not drawn: its direct answers are its run")
 	}

@@ -21,6 +21,7 @@ import (
 	"gavel/api/invitation"
 	"gavel/api/words"
 	"gavel/cas/tree"
+	"gavel/internal/tokens"
 )
 
 // Terminal prints for a subcommand: results to out, everything else to err.
@@ -135,7 +136,7 @@ func harmless(args []any) []any {
 // Visible escapes characters that would control a terminal or be invisible, except line ends
 // and tabs. It hides keys.
 func Visible(s string) string {
-	s = invitation.Hide(access.Hide(s))
+	s = tokens.Hide(invitation.Hide(access.Hide(s)))
 	shown := func(r rune) bool { return strconv.IsPrint(r) || r == '\n' || r == '\t' }
 	if utf8.ValidString(s) && strings.IndexFunc(s, func(r rune) bool { return !shown(r) }) < 0 {
 		return s

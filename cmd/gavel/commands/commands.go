@@ -42,6 +42,9 @@ func Main() {
 
 // Run is main without the process around it; it returns the exit status.
 func Run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
+	if len(args) == 1 && args[0] == "get" { // Bazel gives a credential helper no other argument
+		args = []string{"credential-helper", "get"}
+	}
 	root := Root()
 	root.SetArgs(args)
 	root.SetOut(stdout)
@@ -124,7 +127,7 @@ type bySystem struct{ up, demo, coordinator, rebuild, lab, proxy *cobra.Command 
 func groups() []group {
 	linux := linuxCommands()
 	return []group{
-		{"Builds:", []*cobra.Command{builds.SubmitCommand(), builds.InitCommand(), builds.WaitCommand(), builds.StatusCommand(), operate.BuildsCommand(), builds.LogsCommand(), builds.DownloadCommand(), builds.CancelCommand(), builds.DiffCommand(), bazel.FlakyCommand(), bazel.ConfirmCommand(), linux.proxy}},
+		{"Builds:", []*cobra.Command{builds.SubmitCommand(), builds.InitCommand(), builds.WaitCommand(), builds.StatusCommand(), operate.BuildsCommand(), builds.LogsCommand(), builds.DownloadCommand(), builds.CancelCommand(), builds.DiffCommand(), bazel.FlakyCommand(), bazel.ConfirmCommand(), linux.proxy, bazel.BazelrcCommand(), bazel.HelperCommand()}},
 		{"Proofs:", []*cobra.Command{proof.VerifyCommand(), proof.AuditCommand(), linux.rebuild, proof.ChallengeCommand(), proof.WitnessCommand()}},
 		{"Market:", []*cobra.Command{market.AccountCommand(), market.PoolCommand(), market.LeaseCommand(), market.TicketCommand(), linux.lab}},
 		{"A farm:", []*cobra.Command{access.LoginCommand(), access.LogoutCommand(), ci.Command(), linux.up, linux.demo, operate.ImageCommand(), operate.ClusterCommand(), operate.KeysCommand(), linux.coordinator, operate.WorkerCommand()}},

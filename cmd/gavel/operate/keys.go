@@ -14,6 +14,7 @@ import (
 	"gavel/api/client/farmdir"
 	"gavel/api/seal"
 	"gavel/cmd/gavel/access"
+	"gavel/cmd/gavel/bazel"
 	"gavel/cmd/gavel/cli"
 	"gavel/verify/keys"
 )
@@ -27,6 +28,7 @@ func KeysCommand() *cobra.Command {
   gavel keys new alice              writes alice (0600) and alice.pub
   gavel keys show alice             its account, fingerprint and public key
   gavel keys export alice           the key as one line, for another machine
+  gavel keys token --total 50       a token for Bazel on another machine
   gavel keys revoke worker-3        by the admin: the key is refused from now on
   gavel keys rotate alice alice-2 --key alice      replace a key by a new one
   gavel keys history                which keys were revoked or replaced
@@ -34,10 +36,10 @@ func KeysCommand() *cobra.Command {
 Each account belongs to a key: its id is the SHA-256 of its first public key.`,
 		Args: cobra.NoArgs,
 		RunE: cli.Action(func(_ context.Context, c *cobra.Command, _ []string) error {
-			return cli.Usage("say what to do: gavel keys new, show, export, revoke, rotate or history")
+			return cli.Usage("say what to do: gavel keys new, show, export, token, revoke, rotate or history")
 		}),
 	}
-	c.AddCommand(keysNewCommand(), keysShowCommand(), keysRevokeCommand(), keysRotateCommand(), keysHistoryCommand(), access.ExportCommand())
+	c.AddCommand(keysNewCommand(), keysShowCommand(), keysRevokeCommand(), keysRotateCommand(), keysHistoryCommand(), access.ExportCommand(), bazel.TokenCommand())
 	return c
 }
 

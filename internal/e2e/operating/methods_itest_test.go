@@ -49,6 +49,7 @@ var served = map[string]string{
 	"Membership.Welcome": nobody, // but a coordinator that is joining
 
 	"History.Rosters": everybody, "History.Published": accounts,
+	"Tokens":     anyKey,                                                    // the caller's own, and the coordinator's certificate
 	"Jobs.Rules": "admin", "Jobs.Reserved": nobody, "Jobs.Exchange": nobody, // but a job with an OpenID token
 
 	"ContentAddressableStorage.FindMissingBlobs": "owner", "ContentAddressableStorage.BatchReadBlobs": "owner",

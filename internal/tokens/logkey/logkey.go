@@ -10,8 +10,12 @@ import (
 )
 
 // Of returns the log key of an order. It reveals nothing of the owner's key or of other orders' keys.
-func Of(owner *seal.PrivateKey, order [32]byte) (*seal.PrivateKey, error) {
-	raw, err := hkdf.Key(sha256.New, owner.Bytes(), order[:], "gavel standing order log key", 32)
+// Without an order it is the owner's key.
+func Of(owner *seal.PrivateKey, order []byte) (*seal.PrivateKey, error) {
+	if len(order) == 0 {
+		return owner, nil
+	}
+	raw, err := hkdf.Key(sha256.New, owner.Bytes(), order, "gavel standing order log key", 32)
 	if err != nil {
 		return nil, err
 	}

@@ -1,0 +1,181 @@
+package bazel
+
+import (
+	"cmp"
+	"context"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"path/filepath"
+	"strings"
+
+	"github.com/kballard/go-shellquote"
+	"github.com/spf13/cobra"
+
+	"gavel/api/client"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/api/refusal"
+	"gavel/api/secure"
+	"gavel/cmd/gavel/cli"
+	"gavel/internal/durable"
+	"gavel/internal/tokens"
+)
+
+// Bounds of Bazel's --jobs. A shift builds many short actions in one slot, so even a small farm wants
+// many at once. Each job is a thread of Bazel.
+const (
+	minJobs, maxJobs = 64, 1000
+	jobsPerSlot      = 4
+)
+
+// bazelrcFlags are the flags of bazelrc.
+type bazelrcFlags struct {
+	address, certificate string
+	helper, noBES        bool
+}
+
+// BazelrcCommand makes gavel bazelrc.
+func BazelrcCommand() *cobra.Command {
+	var f bazelrcFlags
+	c := onFarm(&cobra.Command{
+		Use:   "bazelrc",
+		Short: "print the lines with which Bazel uses a token",
+		Long: `Prints the lines of a .bazelrc with which Bazel builds on a farm, with a token of
+gavel keys token. The lines have no secret, so you can commit them.
+
+  gavel bazelrc >> .bazelrc
+
+Each user puts the token into user.bazelrc, which must not be committed; the
+printed comment shows how. With --helper, Bazel 7 or newer asks gavel
+credential-helper instead.
+
+If the coordinator's certificate is self-signed, it is written to the file of
+--certificate. Run the command at the top of the workspace, and commit that too.
+
+Bazel 4 needs --no-bes, because it cannot send the token with its events.`,
+		Args: cli.Wants(),
+	}, f.run)
+	flags := c.Flags()
+	flags.StringVar(&f.address, "address", "", "the `HOST:PORT` at which Bazel reaches the coordinator (default: the coordinator's own)")
+	flags.StringVar(&f.certificate, "certificate", "gavel-farm.crt", "the `FILE` with the certificate that Bazel trusts, if it needs one")
+	flags.BoolVar(&f.helper, "helper", false, "take the token from gavel credential-helper")
+	flags.BoolVar(&f.noBES, "no-bes", false, "send no build events, so that the farm's pages do not show Bazel's runs")
+	return c
+}
+
+func (f *bazelrcFlags) run(ctx context.Context, farm *client.Farm, term *cli.Terminal, _ []string) error {
+	if host, _, err := net.SplitHostPort(f.address); f.address != "" && (err != nil || host == "") {
+		return cli.Usage("--address %q: want HOST:PORT, such as farm.example:7300", f.address)
+	}
+	if _, err := tokens.Supported(ctx, farm); err != nil {
+		return err
+	}
+	pages, err := farm.Pages(ctx) // it picks the first coordinator, which then answers the next call too
+	if err != nil {
+		return refusal.Plain(err)
+	}
+	at, err := gavelv1.NewTokensClient(farm.CASConn()).Endpoint(ctx, &gavelv1.EndpointRequest{})
+	if err != nil {
+		return refusal.Plain(err)
+	}
+	workers, err := farm.Farm().Workers(ctx, &gavelv1.WorkersRequest{})
+	if err != nil {
+		return refusal.Plain(err)
+	}
+	rc := bazelrc{address: cmp.Or(f.address, at.Address), helper: f.helper, bes: !f.noBES, pages: pages}
+	for _, w := range workers.Workers {
+		if !w.Absent && !w.Draining {
+			rc.slots += int(w.Slots)
+		}
+	}
+	if !secure.Loopback(rc.address) {
+		if err := f.trust(&rc, at.Certificates, term); err != nil {
+			return cli.Refused(err)
+		}
+	}
+	if f.helper && strings.HasPrefix(rc.address, "[") {
+		return cli.Usage("Bazel chooses a credential helper by a host's name, and %s has none: give --address NAME:PORT", rc.address)
+	}
+	_, err = io.WriteString(term.Out, rc.String())
+	return err
+}
+
+// trust sets the address and the certificate with which Bazel accepts the coordinator's chain.
+func (f *bazelrcFlags) trust(rc *bazelrc, chain [][]byte, term *cli.Terminal) error {
+	var leaf *x509.Certificate
+	others := x509.NewCertPool()
+	for _, der := range chain {
+		c, err := x509.ParseCertificate(der)
+		if err != nil {
+			return fmt.Errorf("reading the coordinator's certificate: %w", err)
+		}
+		leaf = cmp.Or(leaf, c)
+		others.AddCert(c)
+	}
+	if leaf == nil {
+		return errors.New("the coordinator has no certificate for Bazel: use gavel proxy")
+	}
+	host, port, _ := net.SplitHostPort(rc.address)
+	if err := leaf.VerifyHostname(host); err != nil {
+		if f.address != "" || len(leaf.DNSNames) == 0 || strings.HasPrefix(leaf.DNSNames[0], "*") {
+			return fmt.Errorf("the coordinator's certificate does not fit its address, so Bazel would refuse it: %w. Give one of its names with --address", err)
+		}
+		rc.address = net.JoinHostPort(leaf.DNSNames[0], port)
+	}
+	if _, err := leaf.Verify(x509.VerifyOptions{Intermediates: others}); err == nil {
+		return nil
+	}
+	rc.certificate = filepath.ToSlash(f.certificate)
+	if leaf.CheckSignature(leaf.SignatureAlgorithm, leaf.RawTBSCertificate, leaf.Signature) != nil {
+		term.Say("this machine does not know the authority %q: put its certificate into %s", leaf.Issuer.String(), f.certificate)
+		return nil
+	}
+	if err := (durable.File{Temp: ".crt-*", Mode: 0o644}).Write(f.certificate, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: leaf.Raw})); err != nil {
+		return fmt.Errorf("writing the coordinator's certificate: %w. Name another file with --certificate", err)
+	}
+	term.Say("wrote the coordinator's self-signed certificate to %s. It is no secret", f.certificate)
+	return nil
+}
+
+// bazelrc is what the lines of a .bazelrc say.
+type bazelrc struct {
+	address, certificate, pages string
+	slots                       int // of the farm's workers
+	helper, bes                 bool
+}
+
+func (rc bazelrc) String() string {
+	var b strings.Builder
+	option := func(name, value string) {
+		fmt.Fprintf(&b, "build --%s=%s\n", name, shellquote.Join(cli.Visible(value)))
+	}
+	endpoint := "grpcs://" + rc.address
+	if secure.Loopback(rc.address) {
+		endpoint = "grpc://" + rc.address
+	}
+	option("remote_executor", endpoint)
+	if rc.certificate != "" {
+		option("tls_certificate", rc.certificate)
+	}
+	option("jobs", fmt.Sprint(min(max(minJobs, jobsPerSlot*rc.slots), maxJobs)))
+	if rc.bes = rc.bes && rc.pages != ""; rc.bes {
+		option("bes_backend", endpoint)
+		option("bes_results_url", rc.pages+"/bazel/")
+	}
+	if rc.helper {
+		host, _, _ := net.SplitHostPort(rc.address)
+		fmt.Fprintf(&b, "# Each user runs: gavel keys token | gavel credential-helper store --farm %s\n", cli.Visible(rc.address))
+		option("credential_helper", host+"=gavel")
+		return b.String()
+	}
+	b.WriteString("# Each user writes the token of gavel keys token into user.bazelrc. Do not commit that file.\n")
+	b.WriteString("#   build --remote_header=authorization=\"Bearer TOKEN\"\n")
+	if rc.bes {
+		b.WriteString("#   build --bes_header=authorization=\"Bearer TOKEN\"\n")
+	}
+	b.WriteString("try-import %workspace%/user.bazelrc\n")
+	return b.String()
+}

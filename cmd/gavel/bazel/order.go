@@ -1,0 +1,49 @@
+package bazel
+
+import (
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"gavel/api/client"
+	"gavel/cmd/gavel/cli"
+	"gavel/internal/tokens"
+)
+
+// orderFlags say how Bazel's actions are built and what they may cost, for a proxy and for a token.
+type orderFlags struct {
+	pool, verify            string
+	validators              uint32
+	maxPrice, budget, total cli.Credits
+	lasts                   time.Duration
+	early                   bool
+}
+
+// add adds the flags to a command. lasts is the default of --for, and noTotal says what holds without --total.
+func (f *orderFlags) add(c *cobra.Command, lasts time.Duration, noTotal string) {
+	f.maxPrice.Value = client.DefaultMaxPrice
+	flags := c.Flags()
+	flags.StringVar(&f.pool, "pool", "", "the pool that builds (default: the farm's first pool)")
+	flags.Uint32Var(&f.validators, "validators", client.DefaultValidators, "how many other machines build an action again")
+	flags.StringVar(&f.verify, "verify", "100%", "the chance that other machines build an action again, such as 5%")
+	flags.Var(&f.maxPrice, "max-price", "the most that the winner of an action is paid, in credits")
+	flags.Var(&f.budget, "budget", "the most that one action costs, in credits (default: --max-price and all fees)")
+	flags.Var(&f.total, "total", "the most that all actions cost together, in credits ("+noTotal+")")
+	flags.DurationVar(&f.lasts, "for", lasts, "how long the order is valid")
+	flags.BoolVar(&f.early, "early", false, "give Bazel each result before others have built it again; only in a private pool")
+}
+
+// order returns the order that the flags describe.
+func (f *orderFlags) order() (o tokens.Order, err error) {
+	o = tokens.Order{
+		Each:  client.Order{Pool: f.pool, Validators: f.validators, MaxPrice: f.maxPrice.Asked(), Budget: f.budget.Asked()},
+		Total: f.total.Value, For: f.lasts, Early: f.early,
+	}
+	if o.Each.SamplePPM, err = cli.ParsePercent(f.verify); err != nil {
+		return o, err
+	}
+	if f.lasts <= 0 {
+		return o, cli.Usage("--for %v: want a time above 0, such as 8h", f.lasts)
+	}
+	return o, nil
+}

@@ -1,0 +1,159 @@
+package bazel
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"gavel/api/client"
+	"gavel/cmd/gavel/cli"
+	"gavel/internal/tokens"
+	"gavel/raftfsm/build"
+)
+
+// tokenLife is the default of --for. A laptop then needs a new token once a month.
+const tokenLife = 30 * 24 * time.Hour
+
+// onFarm gives c the flags --farm and --key, and runs it with a connection.
+func onFarm(c *cobra.Command, run func(ctx context.Context, f *client.Farm, term *cli.Terminal, args []string) error) *cobra.Command {
+	var farm, key string
+	cli.FarmFlag(c, &farm)
+	cli.KeyFlag(c, &key)
+	c.RunE = cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
+		f, err := client.ConnectKey(ctx, farm, key)
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		return run(ctx, f, cli.NewTerminal(c), args)
+	})
+	return c
+}
+
+// TokenCommand makes gavel keys token.
+func TokenCommand() *cobra.Command {
+	var flags orderFlags
+	var name string
+	c := onFarm(&cobra.Command{
+		Use:   "token",
+		Short: "make, list and revoke tokens for Bazel",
+		Long: `Prints a token with which Bazel on another machine builds for your account. That
+machine needs no gavel.
+
+  gavel keys token --name laptop --total 50 --for 168h
+  gavel bazelrc                       the lines for Bazel
+  gavel keys token list               what each token has spent
+  gavel keys token revoke laptop
+
+The flags below are the token's order. The farm keeps it, and refuses builds
+that are not within it. A pool with prices needs --total.
+
+The token is printed once. Store it as a secret: whoever has it builds with your
+credits, and reads your account's blobs and results by their digests. It cannot
+move credits or make keys. A coordinator can spend what is left of --total. If
+you trust no coordinator, use gavel proxy.
+
+The token ends when your key is revoked, or when the CI job ends that made it.`,
+		Args: cli.Wants(),
+	}, func(ctx context.Context, f *client.Farm, term *cli.Terminal, _ []string) error {
+		order, err := flags.order()
+		if err != nil {
+			return err
+		}
+		if order.Name = name; name != "" {
+			if err := cli.CheckName("a token", name); err != nil {
+				return err
+			}
+		}
+		if flags.lasts > build.MaxOrderMillis*time.Millisecond {
+			return cli.Usage("--for %v: a token is valid for at most 366 days, which are 8784h", flags.lasts)
+		}
+		t, err := tokens.Open(ctx, f, order)
+		if err != nil {
+			return cli.NotDone("no token was made", err)
+		}
+		if _, err := fmt.Fprintln(term.Out, t); err != nil {
+			return err
+		}
+		term.Say("the token is shown only this once. To end it: gavel keys token revoke %s%s", cmp.Or(name, fmt.Sprintf("%.6x", t.Order())), f.Again())
+		return nil
+	})
+	flags.add(c, tokenLife, "a pool with prices needs it")
+	c.Flags().StringVar(&name, "name", "", "a `NAME` by which you know the token, such as laptop")
+	c.AddCommand(listTokensCommand(), revokeTokenCommand())
+	return c
+}
+
+func listTokensCommand() *cobra.Command {
+	var asJSON bool
+	c := onFarm(&cobra.Command{
+		Use:   "list",
+		Short: "show your tokens, and what they have spent",
+		Long: `Shows the tokens of your account. The admin's key shows those of all accounts.
+A token leaves the list a day after its end.
+
+  gavel keys token list --farm farm`,
+		Args: cli.Wants(),
+	}, func(ctx context.Context, f *client.Farm, term *cli.Terminal, _ []string) error {
+		list, err := tokens.List(ctx, f)
+		switch {
+		case err != nil:
+			return err
+		case asJSON:
+			return term.JSON(list)
+		case len(list) == 0:
+			term.Say("this account has no token: `gavel keys token` makes one")
+			return nil
+		}
+		w := tabwriter.NewWriter(term.Out, 0, 0, 2, ' ', 0)
+		fmt.Fprintln(w, "id\tname\towner\tpool\tspent\tstate\tuntil (UTC)")
+		for _, t := range list {
+			spent := "–"
+			if t.Total > 0 {
+				spent = fmt.Sprintf("%v of %v", t.Spent, t.Total)
+			}
+			if t.Held > 0 {
+				spent += fmt.Sprintf(", %v held", t.Held)
+			}
+			if t.Early {
+				t.Pool += ", early"
+			}
+			fmt.Fprintf(w, "%.12s\t%s\t%s\t%s\t%s\t%s\t%s\n", t.ID, cli.Visible(cmp.Or(t.Name, "–")), cli.Visible(t.Owner), cli.Visible(t.Pool), spent, t.State, t.Until.Format("2006-01-02 15:04"))
+		}
+		return w.Flush()
+	})
+	c.Flags().BoolVar(&asJSON, "json", false, "print the tokens as JSON, with amounts in micro-credits")
+	return c
+}
+
+func revokeTokenCommand() *cobra.Command {
+	return onFarm(&cobra.Command{
+		Use:   "revoke TOKEN",
+		Short: "end a token",
+		Long: `Ends a token at once. Builds that are running go on, and results that Bazel was
+given early still get their verdict. The admin's key can end any token.
+
+  gavel keys token revoke laptop --farm farm
+
+TOKEN is the token's name, at least 8 digits of its id, or the token itself.`,
+		Args: cli.Wants("TOKEN"),
+	}, func(ctx context.Context, f *client.Farm, term *cli.Terminal, args []string) error {
+		list, err := tokens.List(ctx, f)
+		if err != nil {
+			return err
+		}
+		t, err := tokens.Find(list, args[0])
+		if err == nil {
+			err = tokens.Revoke(ctx, f, t.Order)
+		}
+		if err != nil {
+			return cli.NotDone("no token was revoked", err)
+		}
+		term.Say("token %s of %s has ended", cmp.Or(t.Name, t.ID[:12]), t.Owner)
+		return nil
+	})
+}

@@ -1,0 +1,60 @@
+package service
+
+import (
+	"context"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+)
+
+// maxListedTokens keeps the admin's list within one message. The newest tokens are listed.
+const maxListedTokens = 8192
+
+// tokenService implements the service Tokens.
+type tokenService struct {
+	gavelv1.UnimplementedTokensServer
+	server *Server
+}
+
+// List implements gavelv1.TokensServer.
+func (t tokenService) List(ctx context.Context, _ *gavelv1.ListTokensRequest) (*gavelv1.ListTokensResponse, error) {
+	s := t.server
+	caller, leave, err := s.admit(ctx, s.pending)
+	if err != nil {
+		return nil, err
+	}
+	defer leave()
+	if err := s.CatchUp(ctx); err != nil { // another coordinator may just have opened or revoked one
+		return nil, err
+	}
+	out := &gavelv1.ListTokensResponse{WallMillis: s.now().UnixMilli()}
+	s.FSM.Read(func(st *raftfsm.State) {
+		orders := st.StandingOrders(caller)
+		for _, o := range orders[max(0, len(orders)-maxListedTokens):] {
+			out.Tokens = append(out.Tokens, &gavelv1.ListTokensResponse_Token{Order: wire.Encode(&o), Owner: st.Name(o.Owner)})
+		}
+	})
+	return out, nil
+}
+
+// Endpoint implements gavelv1.TokensServer.
+func (t tokenService) Endpoint(ctx context.Context, _ *gavelv1.EndpointRequest) (*gavelv1.EndpointResponse, error) {
+	if _, err := t.server.Caller(ctx); err != nil {
+		return nil, err
+	}
+	out := &gavelv1.EndpointResponse{Address: t.server.Address}
+	if t.server.Certificate != nil {
+		out.Certificates = t.server.Certificate().Certificate
+	}
+	return out, nil
+}
+
+// orderOf returns the standing order of a build, or nil if its requester signed it.
+func orderOf(b *build.Build) []byte {
+	if b.Order == (build.ID{}) {
+		return nil
+	}
+	return raw(b.Order)
+}
