@@ -75,6 +75,23 @@ func TestNeeded(t *testing.T) {
 	}
 }
 
+// A result that was given before its verdict stays, however long its rebuilds wait.
+func TestEarlyResultIsNeeded(t *testing.T) {
+	f := newFarm(t)
+	id := f.submit(newProject(t, "int main(){}"), "house")
+	binary := []byte("the binary")
+	m := build.Manifest{Status: build.StatusExited, Outputs: []build.Output{{Path: "out", Type: build.OutputFile, Digest: cas.Of(binary).Sum(), Size: uint64(len(binary))}}}
+	upload(t, f.requester, m.Bytes())
+	reader, err := f.requester.Account(t.Context())
+	check(t, err)
+	for _, ready := range []bool{false, true} {
+		f.server.Blobs.remember(id, early{reader, cas.Of(m.Bytes()), ready})
+		if got := needs(t, f, m.Bytes(), binary); got[0] != ready || got[1] != ready {
+			t.Errorf("given: %v; manifest and output must stay: %v", ready, got)
+		}
+	}
+}
+
 // If inputs were swept, a later submission of the same action asks for them again. While a
 // running build lacks inputs, Needed fails.
 func TestRemovedInputsAreAskedFor(t *testing.T) {
