@@ -122,9 +122,12 @@ func (l *backlog) edit(worker ID) *workerBacklog {
 	return l.workers[worker]
 }
 
-// of returns a worker's part for reading. The next change of a build changes its lists.
-func (l *backlog) of(worker ID) workerBacklog {
-	if w := l.workers[worker]; w != nil {
+// anyDeferred says that some assignment is deferred.
+func (bs *builds) anyDeferred() bool { return bs.backlog.deferred > 0 }
+
+// backlogOf returns a worker's part for reading. The next change of a build changes its lists.
+func (bs *builds) backlogOf(worker ID) workerBacklog {
+	if w := bs.backlog.workers[worker]; w != nil {
 		return *w
 	}
 	return workerBacklog{}
@@ -133,7 +136,7 @@ func (l *backlog) of(worker ID) workerBacklog {
 // room returns until when one more assignment of a worker may wait, or false if the backlog is full. The time is
 // later than that of the worker's others, so that it orders them.
 func (bs *builds) room(worker ID) (until int64, ok bool) {
-	have := bs.backlog.of(worker).deferred
+	have := bs.backlogOf(worker).deferred
 	until = bs.now + backlogMillis
 	if len(have) > 0 {
 		until = max(until, have[len(have)-1].until+1)
@@ -143,6 +146,6 @@ func (bs *builds) room(worker ID) (until int64, ok bool) {
 
 // Backlog is how many rebuilds wait for idle time at a worker, and for how many of those somebody waits.
 func (s *State) Backlog(worker ID) (deferred, due int) {
-	w := s.builds.backlog.of(worker)
+	w := s.builds.backlogOf(worker)
 	return len(w.deferred), w.due
 }

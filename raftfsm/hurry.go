@@ -31,11 +31,11 @@ func (s *State) hurry(sender ID, m *build.Hurry) build.Outcome {
 // has slots: so it always has a next one and takes no first run, and the rest cost no heartbeats yet. An absent
 // worker gets all, so that they lapse together.
 func (s *State) callRebuilds() {
-	if s.builds.backlog.deferred == 0 {
+	if !s.builds.anyDeferred() {
 		return
 	}
 	for _, w := range s.participants.everyWorker() {
-		for has := s.builds.backlog.of(w.ID); has.due > 0 && (w.Absent || has.called <= int(w.Slots)); has = s.builds.backlog.of(w.ID) {
+		for has := s.builds.backlogOf(w.ID); has.due > 0 && (w.Absent || has.called <= int(w.Slots)); has = s.builds.backlogOf(w.ID) {
 			r := has.deferred[slices.IndexFunc(has.deferred, func(r rebuild) bool { return r.of.Due })]
 			e, done := s.envOf(r.of)
 			r.of.Undefer(e, r.assignment())
@@ -52,7 +52,7 @@ func (s *State) relieve(b *build.Build) {
 		if a.State != build.AttemptSilent || !s.participants.peek(a.Worker).Absent {
 			continue
 		}
-		for _, r := range slices.Clone(s.builds.backlog.of(a.Worker).deferred) {
+		for _, r := range slices.Clone(s.builds.backlogOf(a.Worker).deferred) {
 			e, done := s.envOf(r.of)
 			if r.of.Reassign(e, r.assignment()) {
 				s.changed(r.of)
@@ -66,7 +66,7 @@ func (s *State) relieve(b *build.Build) {
 // It lists enough that the worker need not wait for the next message. One that is listed stays listed until it
 // ends, because newer ones come behind it.
 func (s *State) assignBacklog(out *Assignments, w *build.Worker) {
-	has := s.builds.backlog.of(w.ID)
+	has := s.builds.backlogOf(w.ID)
 	for _, r := range has.deferred[:min(len(has.deferred), 2*int(w.Slots))] {
 		out.Leases = append(out.Leases, s.lease(r.of, r.assignment()))
 	}
