@@ -67,7 +67,7 @@ sandbox/%/embed/init.bin: FORCE
 
 # The checker names no commit, so it is linked and compressed again only when its own code changes.
 # Large packages that compute little are not inlined, which keeps the page below 4 MB.
-SMALL = gavel/verify google.golang.org github.com/sigstore github.com/in-toto golang.org/x/crypto regexp encoding/asn1 crypto/x509 net
+SMALL = gavel/verify google.golang.org github.com/sigstore github.com/in-toto golang.org/x/crypto regexp encoding/asn1 crypto/x509 net encoding/json reflect time fmt os compress github.com/google
 
 checker: ## verify/ as WebAssembly, which verify/page embeds
 	GOOS=js GOARCH=wasm GOWASM= $(GO) build -buildvcs=false $(SMALL:%='-gcflags=%/...=-dwarf=false -l') -ldflags "-s -w" -o bin/checker.wasm ./verify/cmd/checker
