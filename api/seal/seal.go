@@ -40,9 +40,12 @@ func Lodgement(coordinators []build.Coordinator, cluster, buildID, assignment, c
 		}
 		l.Sealed = append(l.Sealed, sealed)
 	}
-	lodged := wire.Encode(&l)
-	if len(lodged) > build.MaxShiftLodgedBytes {
-		return nil, fmt.Errorf("an opening sealed to %d coordinators takes %d bytes, at most %d fit in a commit", len(coordinators), len(lodged), build.MaxShiftLodgedBytes)
+	lodged, most := wire.Encode(&l), build.MaxLodgedBytes
+	if len(opening.Rows) > 0 {
+		most = build.MaxShiftLodgedBytes
+	}
+	if len(lodged) > most {
+		return nil, fmt.Errorf("an opening sealed to %d coordinators takes %d bytes, at most %d fit in a commit", len(coordinators), len(lodged), most)
 	}
 	return lodged, nil
 }

@@ -121,6 +121,24 @@ func TestLodgementOpensNowhereElse(t *testing.T) {
 	}
 }
 
+// The largest shift can be committed to in the largest farm.
+func TestTheOpeningOfAFullShiftFits(t *testing.T) {
+	cs, keys := coordinators(t, 9)
+	o := opening()
+	o.Rows, o.Signature = make([]build.ID, build.MaxRows), make([]byte, build.MaxSignatureBytes)
+	lodged, err := seal.Lodgement(cs, id(1), id(2), id(3), id(4), o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	commit := wire.Encode(&build.Commit{Lodged: lodged, LeftOut: build.RowPlan(bytes.Repeat([]byte("t"), build.MaxRows))})
+	if _, err := build.DecodeCommit(commit, build.RulesAssured); err != nil || len(commit) > build.MaxPayloadBytes {
+		t.Errorf("a commit of %d bytes: %v", len(commit), err)
+	}
+	if got, err := seal.OpenLodgement(keys[8], 8, 9, id(1), id(2), id(3), id(4), lodged); err != nil || len(got.Rows) != build.MaxRows {
+		t.Errorf("%v, %v", got, err)
+	}
+}
+
 func TestLodgementRefusesBadCoordinators(t *testing.T) {
 	cs, _ := coordinators(t, 3)
 	reversed := slices.Clone(cs)

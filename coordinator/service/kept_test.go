@@ -170,11 +170,11 @@ func TestNothingWaitsForWhatWasSwept(t *testing.T) {
 	}
 }
 
-// The summary of a shift with a failed row follows from the shift's ends, so they are kept too.
-func TestTheLogDoesNotWaitForSweptEnds(t *testing.T) {
-	f := newFarmUnder(t, build.NewestRules)
+// newShift returns a shift and its one row.
+func newShift(t *testing.T) (*project, *action.Action) {
 	p := newProject(t, "int main(){}")
-	shift, blobs, err := action.NewShift([]*action.Action{&p.action})
+	row := p.action
+	shift, blobs, err := action.NewShift([]*action.Action{&row})
 	check(t, err)
 	p.action, p.blobs = *shift, p.blobs[:2]
 	for _, raw := range blobs {
@@ -183,6 +183,39 @@ func TestTheLogDoesNotWaitForSweptEnds(t *testing.T) {
 	root, err := tree.ParseDirectory(blobs[shift.InputRoot])
 	check(t, err)
 	p.bytes += uint64(root.Files[0].Digest.Size)
+	return p, &row
+}
+
+// Readers rely on the row digests of a stored result.
+func TestFalseRowDigestsAreNotStored(t *testing.T) {
+	for claimed, honest := range map[string]bool{"0": true, "1": false, "00": false} { // exit codes
+		f := newFarmUnder(t, build.NewestRules)
+		p, row := newShift(t)
+		for _, code := range claimed {
+			p.rows = append(p.rows, action.RowDigests([]*action.Action{row}, []*build.Manifest{{Status: build.StatusExited, ExitCode: uint32(code - '0')}})...)
+		}
+		m, ends, err := action.Joined([]*build.Manifest{{Status: build.StatusExited}})
+		check(t, err)
+		id := f.submit(p, "house")
+		f.draw()
+		builders, leases := f.assignments(id)
+		f.commit(p, builders[0], id, leases[0], m, attest.RoleBuilder)
+		f.draw()
+		validators, seats := f.assignments(id)
+		f.commit(p, validators[0], id, seats[0], m, attest.RoleValidator)
+		f.openAll()
+		upload(t, builders[0], m.Bytes(), ends)
+		_, err = builders[0].Farm().Deliver(t.Context(), &gavelv1.DeliverRequest{Build: id[:], Lease: leases[0][:]})
+		if (err == nil) != honest || err != nil && !strings.Contains(err.Error(), "row digests") {
+			t.Errorf("digests of the exit codes %s: %v", claimed, err)
+		}
+	}
+}
+
+// The summary of a shift with a failed row follows from the shift's ends, so they are kept too.
+func TestTheLogDoesNotWaitForSweptEnds(t *testing.T) {
+	f := newFarmUnder(t, build.NewestRules)
+	p, _ := newShift(t)
 	m, ends, err := action.Joined([]*build.Manifest{{Status: build.StatusExited, ExitCode: 1}})
 	check(t, err)
 	id := f.submit(p, "house")

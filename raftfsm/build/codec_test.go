@@ -125,6 +125,9 @@ func FuzzPayloads(f *testing.F) {
 	f.Add(wire.Encode(&Challenge{Claim: wire.Encode(&claim), Rest: fill(1), Certificate: Certificate{Transcripts: []ID{fill(2)}}, Reason: "odd"}))
 	f.Add(wire.Encode(&Revoke{Account: fill(1), Key: fill(2), Reason: "lost"}))
 	f.Add(wire.Encode(&Rotate{Account: fill(1), OldKey: fill(1), NewKey: []byte{3}, Possession: []byte{4}, Vouches: []Vouch{{fill(1), []byte{2}}}}))
+	f.Add(wire.Encode(&Commit{LeftOut: ".tm"}))
+	f.Add(wire.Encode(&Claim{LeftOut: ".t"}))
+	f.Add(wire.Encode(&OpeningOf{Opening: Opening{Rows: []ID{{1}, {2}}}}))
 	f.Add(wire.Encode(&Commit{Lodged: wire.Encode(&Lodgement{Sealed: [][]byte{{1}, {2}}})}))
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		for _, r := range []wire.Record{&Tick{}, &Deal{}, &Complain{}, &Justify{}, &Admit{}, &Money{}, &Open{}, &Register{}, &Update{}, &Stake{},
