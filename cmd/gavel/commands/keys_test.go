@@ -42,6 +42,7 @@ func TestKeysWithAPassphrase(t *testing.T) {
 
 // keyless are the commands that take --farm and need no key.
 var keyless = []string{
+	"credential-helper store", "credential-helper erase", // they read only the farm's addresses
 	"ci login",    // it makes its key
 	"keys export", // it reads the farm's id from the genesis, or from what gavel login remembered
 }
@@ -62,6 +63,7 @@ var speaking = map[string]string{
 	"image add": "debian src", "image list": "", "image show": "debian", "image rm": "debian", "image gc": "",
 	"cluster status": "", "cluster rules": "", "cluster handover": "", "cluster remove": "second",
 	"cluster invite": "", "ci add": "app", "ci list": "", "ci remove": "app", "ci logout": "",
+	"keys token": "", "keys token list": "", "keys token revoke": "laptop", "bazelrc": "",
 	"keys history": "", "keys revoke": "alice", "keys rotate": "alice own",
 	"worker list": "", "worker drain": "worker-1", "worker remove": "worker-1", "worker kind": "worker-1 epyc", "worker reinstate": "worker-1",
 }

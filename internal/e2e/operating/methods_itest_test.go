@@ -40,6 +40,8 @@ var served = map[string]string{
 	"Farm.Send: cancel": "owner admin", "Farm.Send: mint": "admin", "Farm.Send: admit": "admin", "Farm.Send: revoke": "admin",
 	"Farm.Send: heartbeat": "builder", "Farm.Send: complain": "coordinator", "Farm.Send: tickets": "other owner",
 
+	"Tokens": anyKey, // the caller's own, and the coordinator's certificate
+
 	"Farm.Work": anyKey, // the caller's own assignments
 
 	"Farm.AppendLog": "builder", "Farm.Deliver": "builder", "Farm.DeliverEarly": "builder",
@@ -49,7 +51,6 @@ var served = map[string]string{
 	"Membership.Welcome": nobody, // but a coordinator that is joining
 
 	"History.Rosters": everybody, "History.Published": accounts,
-	"Tokens":     anyKey,                                                    // the caller's own, and the coordinator's certificate
 	"Jobs.Rules": "admin", "Jobs.Reserved": nobody, "Jobs.Exchange": nobody, // but a job with an OpenID token
 
 	"ContentAddressableStorage.FindMissingBlobs": "owner", "ContentAddressableStorage.BatchReadBlobs": "owner",

@@ -1,0 +1,113 @@
+//go:build itest
+
+package bazel
+
+import (
+	"bytes"
+	"encoding/hex"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"google.golang.org/grpc"
+
+	"gavel/api/client"
+	"gavel/api/client/upload"
+	"gavel/cas"
+	casclient "gavel/cas/client"
+	"gavel/internal/testkit/farmtest"
+	"gavel/internal/tokens"
+	"gavel/raftfsm/build"
+)
+
+func must[T any](v T, err error) func(*testing.T) T {
+	return func(t *testing.T) T {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return v
+	}
+}
+
+// refuses runs a command that the farm must refuse for a cause.
+func refuses(f *farmtest.Farm, cause string, args ...string) {
+	f.T.Helper()
+	code, stdout, stderr := farmtest.Call(f.T.Context(), append(args, "--farm", f.Dir)...)
+	if code != client.ExitUsage || stdout != "" || !strings.Contains(stderr, cause) {
+		f.T.Errorf("gavel %v: exit status %d, %q, %q; want %q", args, code, stdout, stderr, cause)
+	}
+}
+
+func listed(f *farmtest.Farm, name string, flags ...string) tokens.Listed {
+	f.T.Helper()
+	var list []tokens.Listed
+	f.Ask(&list, append([]string{"keys", "token", "list"}, flags...)...)
+	return must(tokens.Find(list, name))(f.T)
+}
+
+// The test plays a coordinator's front end. The build is the owner's, who reads its log with a key's line alone.
+func TestCoordinatorSubmitsUnderAnOrder(t *testing.T) {
+	f, ctx := farmtest.New(t), t.Context()
+	key := f.Bidders(1)["team-1"]
+	line := strings.TrimSpace(f.Cli(client.ExitDone, "keys", "export", key))
+	refuses(f, "--total", "keys", "token")
+	refuses(f, "too little", "keys", "token", "--total", "1")
+	refuses(f, "only private pools", "keys", "token", "--total", "50", "--early")
+	token := must(tokens.Parse(f.Cli(client.ExitDone, "keys", "token", "--key", key, "--total", "50", "--name", "laptop")))(t)
+	refuses(f, "no token", "keys", "token", "revoke", token.String())
+
+	owner := must(client.ConnectKey(ctx, f.Dir, key))(t)
+	defer owner.Close()
+	name := f.File().Nodes[0].Name
+	coordinator := must(client.ConnectKey(ctx, f.Dir, filepath.Join(f.Dir, "keys", name)))(t)
+	defer coordinator.Close()
+	order := must(client.NewOrder(t.TempDir(), []string{"sh", "-c", "echo for the owner; echo > out"}, "out"))(t)
+	store := must(casclient.New([]grpc.ClientConnInterface{owner.CASConn()}, casclient.Options{}))(t)
+	if err := os.WriteFile(filepath.Join(order.Dir, "in"), nil, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	must((&upload.Inputs{Dir: order.Dir, Action: &order.Action}).Upload(ctx, store, true))(t)
+	action, command, err := order.Action.Encode()
+	if err != nil {
+		t.Fatal(err)
+	}
+	terms, _, err := order.Terms(must(owner.Info(ctx))(t), token.LogKey().Public())
+	if err != nil {
+		t.Fatal(err)
+	}
+	terms.ActionDigest, terms.ActionBytes = cas.Of(action).Sum(), uint64(len(action))
+	submit := &build.SubmitFor{Order: token.Order(), Terms: *terms}
+	if _, err := coordinator.Do(ctx, build.TypeSubmitFor, submit); err == nil || !strings.Contains(err.Error(), "not all uploaded") {
+		t.Errorf("an action that the owner does not have: %v", err)
+	}
+	for _, raw := range [][]byte{command, action} {
+		blob := cas.Blob{Digest: cas.Of(raw), Open: func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(raw)), nil }}
+		if err := store.Upload(ctx, []cas.Blob{blob}, func(cas.Digest) {}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	id := hex.EncodeToString(must(coordinator.Do(ctx, build.TypeSubmitFor, submit))(t).Subject)
+	if said := f.Cli(client.ExitDone, "wait", id, "--key", key); !strings.Contains(said, "submitted by a coordinator") {
+		t.Errorf("gavel wait:\n%s", said)
+	}
+	if log := f.Cli(client.ExitDone, "logs", id, "--key", line); log != "for the owner\n" {
+		t.Errorf("the owner reads %q", log)
+	}
+	f.Cli(client.ExitDone, "keys", "token", "revoke", "laptop", "--key", filepath.Join(f.Dir, "keys", "admin"))
+	if got := listed(f, "laptop", "--key", key); got.State != tokens.Revoked || got.Spent == 0 || int64(got.Spent) != 1000e6-int64(f.Account("team-1").Available) {
+		t.Errorf("the token is %+v, and its owner has %+v", got, f.Account("team-1"))
+	}
+	farmtest.CheckAudit(t, f, 1)
+}
+
+func TestTokensNeedTheirRules(t *testing.T) {
+	f := farmtest.NewUnder(t, build.RulesGuarded, "--private", "--workers", "3")
+	refuses(f, "gavel cluster rules newest", "keys", "token")
+	f.Cli(client.ExitDone, "cluster", "rules", "newest")
+	refuses(f, "start the farm with --early", "keys", "token", "--early")
+	refuses(f, "has no prices", "keys", "token", "--total", "5")
+	f.Cli(client.ExitDone, "keys", "token")
+}
