@@ -25,6 +25,7 @@ import (
 	"gavel/cas"
 	"gavel/cas/client"
 	"gavel/cas/flow"
+	"gavel/internal/reapi/frontend"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/draw"
@@ -90,7 +91,7 @@ func startProxy(t testing.TB, farm *api.Client, logKeyFile string) string {
 	logKey, err := seal.ReadKey(logKeyFile)
 	check(t, err)
 	s, err := execution.New(t.Context(), execution.Config{
-		Farm: farm, LogKey: logKey, Log: slog.New(slog.DiscardHandler),
+		Farm: farm, Shifts: true, LogKey: logKey, Log: slog.New(slog.DiscardHandler),
 		Notes: execution.NewNotes(func(ctx context.Context, n *gavelv1.InvocationNotes) error {
 			_, err := gavelv1.NewInvocationsClient(farm.CASConn()).Note(ctx, n)
 			return err
@@ -105,7 +106,7 @@ func startProxy(t testing.TB, farm *api.Client, logKeyFile string) string {
 	check(t, err)
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	check(t, err)
-	g := grpc.NewServer(append(execution.Guard(), grpc.MaxRecvMsgSize(api.MaxMessageBytes), grpc.MaxSendMsgSize(api.MaxAnswerBytes))...)
+	g := grpc.NewServer(append(frontend.Guard(), grpc.MaxRecvMsgSize(api.MaxMessageBytes), grpc.MaxSendMsgSize(api.MaxAnswerBytes))...)
 	execution.NewProxy(farm.CASConn(), s).Register(g)
 	go func() { _ = g.Serve(listener) }() // until Stop
 	t.Cleanup(func() { g.Stop(); s.Close() })

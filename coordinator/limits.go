@@ -48,11 +48,6 @@ const (
 	// introduceTimeout bounds one exchange of rosters, which have a few megabytes at most.
 	introduceTimeout = 3 * time.Second
 
-	// localValidators is how many validators build an action of this machine's programs again,
-	// where the private pool is large enough. localDeadline is how long it may wait for a worker.
-	localValidators = 2
-	localDeadline   = time.Hour
-
 	// httpHeaderTimeout, httpTimeout and maxHTTPHeaderBytes bound what one reader of the
 	// log may use. The log's largest files have some megabytes.
 	httpHeaderTimeout  = 5 * time.Second

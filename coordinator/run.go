@@ -14,23 +14,18 @@ import (
 	"sync/atomic"
 	"time"
 
-	"cloud.google.com/go/longrunning/autogen/longrunningpb"
-	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/health"
 	"google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/keepalive"
 
 	"gavel/api"
-	"gavel/api/execution"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/seal"
 	"gavel/api/secure"
 	"gavel/cas/flow"
 	"gavel/cas/server"
-	"gavel/coordinator/actions"
 	"gavel/coordinator/consensus"
-	"gavel/coordinator/direct"
 	"gavel/coordinator/duty"
 	"gavel/coordinator/publish"
 	"gavel/coordinator/service"
@@ -38,6 +33,8 @@ import (
 	"gavel/daemon"
 	"gavel/internal/answers"
 	"gavel/internal/localuser"
+	"gavel/internal/reapi/door"
+	"gavel/internal/reapi/frontend"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/verify/keys"
@@ -85,7 +82,6 @@ type node struct {
 	encryption *encryption
 	grpcMux    *secure.Door
 	service    *service.Server
-	direct     *direct.Desk
 	answers    *answers.Server
 	window     atomic.Pointer[window.Window] // nil while the node starts
 	links      *peers
@@ -302,32 +298,21 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 	n.begin(duties.Run)
 	n.begin(n.countSettled)
 	n.begin(n.evidence.Run)
-	if err := n.openDirect(); err != nil {
-		return err
-	}
-	door, err := n.openLocal(context.Background())
+	reapi, err := n.openDoor(files)
 	if err != nil {
 		return err
 	}
-	n.onStop(door.close)
-	n.answers.Keyless = door.account
-	results := actions.New(actions.Config{
-		Dir: files.actionsDir(), Copies: files.results, Caller: door.Caller, AccountOf: files.access.AccountOf, Known: n.service.Known, Blobs: files.access, Names: files.names, Build: n.service.Find,
-		Order: door.order, Release: n.answers.Release, Log: n.log,
-	})
-	door.results = results
-	n.begin(door.resume)
-	if err := n.beginSweeping(files, results, raft); err != nil {
+	if err := n.beginSweeping(files, reapi.Cache, raft); err != nil {
 		return err
 	}
 	n.openWindow()
-	n.serve(door, server.New(server.Config{
-		Instance: server.Instance{Store: files.served, Access: files.access.Access()}, AccountFrom: door.Caller, Log: n.log,
+	n.serve(reapi, server.New(server.Config{
+		Instance: server.Instance{Store: files.served, Access: files.access.Access()}, AccountFrom: reapi.Caller, Log: n.log,
 		Instances: map[string]server.Instance{api.ImagesInstance: {Store: files.imageBlobs, Access: files.access.ImageAccess()}},
 		Executes:  true, // to a program without a key Execute says what to do; a client that sees false does not ask
 		Names:     files.names,
-		Stream:    door.stream, ReadsAtOnce: files.readsAtOnce,
-	}), results)
+		Stream:    reapi.Stream, ReadsAtOnce: files.readsAtOnce,
+	}))
 	n.beforeCounting("the archive of builds", n.archiveCopier())
 	n.beforeCounting("the blobs", files.copyLive)
 	n.beforeCounting("the transparency log", func(context.Context) error { return n.evidence.CaughtUp() })
@@ -348,7 +333,7 @@ func (n *node) begin(loop func(context.Context)) {
 }
 
 // serve registers all gRPC services and answers calls until the node stops.
-func (n *node) serve(door *local, storage *server.Server, results *actions.Server) {
+func (n *node) serve(reapi *door.Door, storage *server.Server) {
 	g := grpc.NewServer(slices.Concat(flow.Server(), []grpc.ServerOption{
 		grpc.Creds(localuser.Credentials(secure.Serving(n.grpcMux), n.in.UserOf)),
 		grpc.MaxRecvMsgSize(api.MaxMessageBytes), grpc.MaxSendMsgSize(api.MaxAnswerBytes),
@@ -356,20 +341,17 @@ func (n *node) serve(door *local, storage *server.Server, results *actions.Serve
 		grpc.ChainUnaryInterceptor(n.metrics.unary, n.fresh, n.catchUp.unary), grpc.ChainStreamInterceptor(n.metrics.stream, n.catchUp.stream),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: minPing, PermitWithoutStream: true}),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: idlePing, Timeout: pingTimeout}),
-	}, execution.Guard())...)
+	}, frontend.Guard())...)
 	n.health = health.NewServer()
 	n.health.SetServingStatus("", grpc_health_v1.HealthCheckResponse_NOT_SERVING)
 	grpc_health_v1.RegisterHealthServer(g, n.health)
 	n.service.Register(g)
-	gavelv1.RegisterDirectServer(g, n.direct)
 	gavelv1.RegisterAnswersServer(g, n.answers)
 	gavelv1.RegisterMembershipServer(g, &entrance{membership: n.members})
 	storage.Register(g)
 	n.window.Load().Register(g)
 	n.serveMirror(g)
-	door.registerNoted(g, results)
-	repb.RegisterExecutionServer(g, door)
-	longrunningpb.RegisterOperationsServer(g, door)
+	reapi.Register(g)
 	go func() { n.failed <- fmt.Errorf("serving: %w", g.Serve(n.listener)) }()
 	n.onStop(func() error {
 		n.health.Shutdown()

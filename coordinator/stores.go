@@ -14,12 +14,12 @@ import (
 	"gavel/cas/pack"
 	"gavel/cas/remote"
 	"gavel/cas/scope"
-	"gavel/coordinator/actions"
 	"gavel/coordinator/consensus"
 	"gavel/coordinator/images"
 	"gavel/coordinator/mirror"
 	"gavel/coordinator/retention"
 	"gavel/coordinator/service"
+	"gavel/internal/reapi/actioncache"
 )
 
 // stores holds the farm's blobs, images and logs, and the rules about who may read and write them.
@@ -161,7 +161,7 @@ func preparePacks(dir string) error {
 func (s *stores) actionsDir() string { return filepath.Join(s.dir, "actions") }
 
 // beginSweeping starts the sweeper, which regularly deletes unused blobs and results of actions.
-func (n *node) beginSweeping(files *stores, results *actions.Server, raft *consensus.Node) error {
+func (n *node) beginSweeping(files *stores, results *actioncache.Server, raft *consensus.Node) error {
 	if files.retain == 0 {
 		return nil
 	}

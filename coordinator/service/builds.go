@@ -36,12 +36,24 @@ func (s *Server) ViewFor(caller build.ID, b *build.Build) *gavelv1.Build {
 // WatchBuild sends a build at once and after every change that the caller may see, until it
 // has settled. It skips states that pass faster than the caller reads.
 func (s *Server) WatchBuild(in *gavelv1.GetBuildRequest, stream grpc.ServerStreamingServer[gavelv1.Build]) error {
-	ctx := stream.Context()
-	caller, b, leave, err := s.ask(ctx, s.streams, in.Build)
+	caller, b, leave, err := s.ask(stream.Context(), s.streams, in.Build)
 	if err != nil {
 		return err
 	}
 	defer leave()
+	return s.watch(stream.Context(), caller, b, stream.Send)
+}
+
+// FollowBuild is WatchBuild for an account. The caller bounds how many run at once.
+func (s *Server) FollowBuild(ctx context.Context, account, id build.ID, send func(*gavelv1.Build) error) error {
+	b, err := s.find(ctx, id)
+	if err != nil {
+		return err
+	}
+	return s.watch(ctx, account, b, send)
+}
+
+func (s *Server) watch(ctx context.Context, caller build.ID, b *build.Build, send func(*gavelv1.Build) error) error {
 	concerned := s.FSM.Follow(b.ID)
 	defer concerned.Close()
 	var last *gavelv1.Build
@@ -55,7 +67,7 @@ func (s *Server) WatchBuild(in *gavelv1.GetBuildRequest, stream grpc.ServerStrea
 			now = s.ViewFor(caller, b) // the build is in the archive
 		}
 		if now != nil {
-			if err := stream.Send(now); err != nil {
+			if err := send(now); err != nil {
 				return err
 			}
 			if now.State == build.Settled.String() {

@@ -84,7 +84,7 @@ func showPool(p *build.Pool, workers []*build.Worker, suspended func(build.ID) b
 		if !w.In(p) || w.Absent || w.Draining {
 			continue
 		}
-		out.Workers++
+		out.Workers, out.Slots = out.Workers+1, out.Slots+w.Slots
 		domains[w.DomainIn(p)] = true
 		if p.Lane != build.LaneHouse || !suspended(w.ID) {
 			working[w.DomainIn(p)] = true

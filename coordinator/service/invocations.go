@@ -7,8 +7,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"gavel/api/execution"
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/reapi/frontend"
 	"gavel/raftfsm/build"
 )
 
@@ -61,8 +61,8 @@ func (s *Server) keepNotes(account build.ID, in *gavelv1.InvocationNotes) error 
 	if !s.Known(account) {
 		return status.Error(codes.PermissionDenied, "only keys with an account of this farm may send notes")
 	}
-	if in.GetBatch() == 0 || len(in.Notes) > execution.MaxNotes {
-		return status.Errorf(codes.InvalidArgument, "want a batch number and at most %d notes", execution.MaxNotes)
+	if in.GetBatch() == 0 || len(in.Notes) > frontend.MaxNotes {
+		return status.Errorf(codes.InvalidArgument, "want a batch number and at most %d notes", frontend.MaxNotes)
 	}
 	s.bazel.take(account, in, s.now())
 	return nil

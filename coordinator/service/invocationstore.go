@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"gavel/api/execution"
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/reapi/frontend"
 	"gavel/raftfsm/build"
 )
 
@@ -92,7 +92,7 @@ func (b *invocationStore) take(account build.ID, in *gavelv1.InvocationNotes, no
 		return
 	}
 	for _, n := range in.Notes {
-		if n = execution.Bounded(n); n.Invocation == "" {
+		if n = frontend.Bounded(n); n.Invocation == "" {
 			continue
 		}
 		v := &Invocation{ID: n.Invocation, First: now}

@@ -125,12 +125,25 @@ func (s *Server) ReadLog(in *gavelv1.ReadLogRequest, stream grpc.ServerStreaming
 		return err
 	}
 	defer leave()
+	return s.sendLog(ctx, caller, b, in.Follow, stream.Send)
+}
+
+// FollowLog is ReadLog for an account. The caller bounds how many run at once.
+func (s *Server) FollowLog(ctx context.Context, account, id build.ID, follow bool, send func(*gavelv1.LogChunk) error) error {
+	b, err := s.find(ctx, id)
+	if err != nil {
+		return err
+	}
+	return s.sendLog(ctx, account, b, follow, send)
+}
+
+func (s *Server) sendLog(ctx context.Context, caller build.ID, b *build.Build, follow bool, send func(*gavelv1.LogChunk) error) error {
 	if b.Requester != caller {
 		return status.Error(codes.PermissionDenied, "only the build's requester may read its log")
 	}
 	f := &follower{server: s, build: b, readers: make(map[build.ID]*logReader)}
 	defer f.close()
-	return f.run(ctx, in.Follow, stream.Send)
+	return f.run(ctx, follow, send)
 }
 
 // follower sends a log as it grows.

@@ -8,9 +8,9 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"gavel/api/execution"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
+	"gavel/internal/reapi/frontend"
 )
 
 // Rename implements gavelv1.FarmServer.
@@ -40,7 +40,7 @@ func (s *Server) RenameFor(ctx context.Context, account [32]byte, in *gavelv1.Re
 		}
 		r, err := view.Result(ctx, r)
 		if err != nil {
-			return nil, execution.Untranslated(ctx, s.Log, err)
+			return nil, frontend.Untranslated(ctx, s.Log, err)
 		}
 		raw, err := proto.Marshal(r)
 		return &gavelv1.RenameResponse{Result: raw}, err
@@ -51,7 +51,7 @@ func (s *Server) RenameFor(ctx context.Context, account [32]byte, in *gavelv1.Re
 	}
 	own, err := view.Action(ctx, d)
 	if err != nil {
-		return nil, execution.Untranslated(ctx, s.Log, err)
+		return nil, frontend.Untranslated(ctx, s.Log, err)
 	}
 	return &gavelv1.RenameResponse{Action: own.String()}, nil
 }

@@ -32,7 +32,7 @@ func TestBookAgainstAList(t *testing.T) {
 		how            How
 		at             int64
 	}
-	rng, b := rand.New(rand.NewPCG(5, 6)), open(t, filepath.Join(t.TempDir(), "given.db"))
+	rng, b := rand.New(rand.NewPCG(5, 6)), open(t, filepath.Join(t.TempDir(), "answers.db"))
 	var all []answer
 	now := int64(hourMillis - 20_000)
 	for range 100 {
@@ -65,14 +65,14 @@ func TestBookAgainstAList(t *testing.T) {
 // A result that may be wrong is on the disk before the client has it.
 func TestUnconfirmedAnswersOutliveACrash(t *testing.T) {
 	dir := t.TempDir()
-	b := open(t, filepath.Join(dir, "given.db"))
+	b := open(t, filepath.Join(dir, "answers.db"))
 	for _, how := range []How{Cached | Unconfirmed, Early} {
 		of := build.ID{byte(how)}
 		if err := b.Note(account, of, how, 5); err != nil {
 			t.Fatal(err)
 		}
-		left, err := os.ReadFile(filepath.Join(dir, "given.db"))
-		copied := filepath.Join(t.TempDir(), "given.db")
+		left, err := os.ReadFile(filepath.Join(dir, "answers.db"))
+		copied := filepath.Join(t.TempDir(), "answers.db")
 		if err := errors.Join(err, os.WriteFile(copied, left, 0o600)); err != nil {
 			t.Fatal(err)
 		}
@@ -83,7 +83,7 @@ func TestUnconfirmedAnswersOutliveACrash(t *testing.T) {
 }
 
 func TestBookSaysWhatItHasForgotten(t *testing.T) {
-	b := open(t, filepath.Join(t.TempDir(), "given.db"))
+	b := open(t, filepath.Join(t.TempDir(), "answers.db"))
 	const late = keptMillis + 2*hourMillis
 	if err := errors.Join(b.Note(account, build.ID{1}, Early, 5), b.Note(account, build.ID{2}, Early, late)); err != nil {
 		t.Fatal(err)
@@ -98,7 +98,7 @@ func TestBookSaysWhatItHasForgotten(t *testing.T) {
 
 func TestBookKnowsWhenItBegan(t *testing.T) {
 	for _, upgraded := range []bool{false, true} {
-		path := filepath.Join(t.TempDir(), "given.db")
+		path := filepath.Join(t.TempDir(), "answers.db")
 		for _, ranBefore := range []bool{upgraded, true} { // its first start, and a later one
 			b, err := Open(path, ranBefore)
 			if err != nil {

@@ -1,6 +1,6 @@
 // Package answers knows which results an account was given, for gavel confirm. The account's own builds are
-// in the farm state and the log. Cache hits and early answers are in neither, so each coordinator records its
-// own in a book. The package judges no result, and fails whenever its list may lack one.
+// in the farm state and the log. Cache hits and answers before their verdict are in neither, so each coordinator
+// records its own in a book. The package judges no result, and fails whenever its list may lack one.
 package answers
 
 import (
@@ -8,6 +8,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"maps"
 	"sync"
 	"time"
 
@@ -70,7 +71,7 @@ func hourOf(wallMillis int64) []byte {
 	return binary.BigEndian.AppendUint64(nil, uint64(max(0, wallMillis)/hourMillis))
 }
 
-// Book is a coordinator's file of the cache hits and early answers that it gave.
+// Book is a coordinator's file of the cache hits and the answers before their verdict that it gave.
 type Book struct {
 	db      *bbolt.DB
 	begun   time.Time  // see bucketBegun
@@ -78,7 +79,9 @@ type Book struct {
 
 	mu      sync.Mutex // guards what follows
 	pending map[key]record
-	later   *time.Timer // calls flush; nil unless it runs
+	entries map[uint64]*entry // pending too; nil deletes one
+	later   *time.Timer       // calls flush; nil unless it runs
+	provisional
 }
 
 // Open opens the file at path and creates it if necessary. ranBefore says that its coordinator may have given
@@ -88,7 +91,7 @@ func Open(path string, ranBefore bool) (*Book, error) {
 	if err != nil {
 		return nil, fmt.Errorf("opening the record of answers %s: %w", path, err)
 	}
-	b := &Book{db: db, pending: map[key]record{}}
+	b := &Book{db: db, pending: map[key]record{}, entries: map[uint64]*entry{}}
 	err = db.Update(func(tx *bbolt.Tx) error {
 		lacks := ranBefore && tx.Bucket(bucketGiven) == nil
 		_, err := tx.CreateBucketIfNotExists(bucketGiven)
@@ -102,7 +105,7 @@ func Open(path string, ranBefore bool) (*Book, error) {
 		if at := begun.Sequence(); at > 0 {
 			b.begun = time.UnixMilli(int64(at))
 		}
-		return err
+		return errors.Join(err, b.read(tx))
 	})
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("preparing the record of answers %s: %w", path, err), db.Close())
@@ -122,20 +125,34 @@ func (b *Book) Close() error { return errors.Join(b.flush(), b.db.Close()) }
 // other machines have confirmed the result. Such a record matters only if a challenge withdraws the result, so it is
 // written within a second, and a crash may lose it.
 func (b *Book) Note(account, of build.ID, how How, wallMillis int64) error {
-	k, r := key(bytes.Join([][]byte{hourOf(wallMillis), account[:], of[:]}, nil)), record{wallMillis, how}
-	if how != Cached && b.has(k, r) {
+	if how != Cached && b.has(keyOf(account, of, wallMillis), record{wallMillis, how}) {
 		return nil
 	}
 	b.mu.Lock()
-	b.pending[k] = b.pending[k].with(r)
-	if b.later == nil {
-		b.later = time.AfterFunc(time.Second, func() { _ = b.flush() }) // what it cannot write stays pending
-	}
+	b.add(account, of, how, wallMillis)
 	b.mu.Unlock()
 	if how == Cached {
 		return nil
 	}
 	return b.flush()
+}
+
+func keyOf(account, of build.ID, wallMillis int64) key {
+	return key(bytes.Join([][]byte{hourOf(wallMillis), account[:], of[:]}, nil))
+}
+
+// add makes a record pending. b.mu is held.
+func (b *Book) add(account, of build.ID, how How, wallMillis int64) {
+	k := keyOf(account, of, wallMillis)
+	b.pending[k] = b.pending[k].with(record{wallMillis, how})
+	b.flushSoon()
+}
+
+// flushSoon has what is pending written within a second. b.mu is held.
+func (b *Book) flushSoon() {
+	if b.later == nil {
+		b.later = time.AfterFunc(time.Second, func() { _ = b.flush() }) // what it cannot write stays pending
+	}
 }
 
 // has reports whether the disk has a record that covers r.
@@ -153,17 +170,19 @@ func (b *Book) flush() error {
 	b.writing.Lock()
 	defer b.writing.Unlock()
 	b.mu.Lock()
-	all := b.pending
-	b.pending = map[key]record{}
+	all, entries := b.pending, b.entries
+	b.pending, b.entries = map[key]record{}, map[uint64]*entry{}
 	if b.later != nil {
 		b.later.Stop()
 		b.later = nil
 	}
 	b.mu.Unlock()
-	if len(all) == 0 {
+	if len(all)+len(entries) == 0 {
 		return nil
 	}
-	err := b.db.Update(func(tx *bbolt.Tx) error { return put(tx.Bucket(bucketGiven), all) })
+	err := b.db.Update(func(tx *bbolt.Tx) error {
+		return errors.Join(put(tx.Bucket(bucketGiven), all), writeEntries(tx, entries))
+	})
 	if err == nil {
 		return nil
 	}
@@ -172,6 +191,8 @@ func (b *Book) flush() error {
 	for k, r := range all {
 		b.pending[k] = b.pending[k].with(r)
 	}
+	maps.Copy(entries, b.entries) // the newer ones count
+	b.entries = entries
 	return fmt.Errorf("recording answers: %w", err)
 }
 

@@ -20,6 +20,8 @@ var (
 	anything   = []string{""}
 	isolation  = []string{"golang.org/x/sys", "github.com/opencontainers", "github.com/containerd/cgroups", "github.com/moby/sys"}
 	protocol   = []string{"google.golang.org/grpc", "google.golang.org/protobuf"}
+	// REAPI's operations and the details of its errors are Google's messages.
+	reapi = append([]string{"github.com/bazelbuild/remote-apis", "google.golang.org/genproto", "cloud.google.com/go/longrunning"}, protocol...)
 )
 
 // rooms is the table of rooms in docs/ARCHITECTURE.md. A package belongs to the
@@ -35,8 +37,13 @@ var rooms = []room{
 	{"api/client", append([]string{"internal/tokens/logkey", "internal/ociimage", "internal/assured", "api", "cas", "verify", "raftfsm", "sandbox"}, leaves...), append([]string{"github.com/opencontainers/go-digest", "golang.org/x/sys"}, protocol...)},
 	{"api/client/upload", append([]string{"api", "cas", "verify", "sandbox", "internal/gitconfig"}, leaves...), nil},
 	{"internal/gitconfig", []string{"verify/typed"}, []string{"github.com/go-git/gcfg"}},
-	// REAPI's operations and the details of its errors are Google's messages.
-	{"api/execution", append([]string{"internal/assured", "api", "cas"}, pureLeaves...), append([]string{"github.com/bazelbuild/remote-apis", "google.golang.org/genproto", "cloud.google.com/go/longrunning"}, protocol...)},
+	{"api/execution", append([]string{"internal/reapi", "api", "cas"}, pureLeaves...), reapi},
+	// The front end runs in gavel proxy too, so only its parts that serve a coordinator know one.
+	{"internal/reapi/batch", []string{"api/action", "cas/tree"}, nil},
+	{"internal/reapi/pipeline", append([]string{"internal/reapi/batch", "internal/assured", "api", "cas"}, pureLeaves...), append([]string{"golang.org/x/sync"}, reapi...)},
+	{"internal/reapi/frontend", append([]string{"internal/reapi/pipeline", "internal/assured", "api", "cas"}, pureLeaves...), reapi},
+	{"internal/reapi/remote", append([]string{"internal/reapi/pipeline", "internal/reapi/frontend", "internal/assured", "api", "cas"}, pureLeaves...), reapi},
+	{"internal/reapi", []string{"internal", "coordinator/members", "coordinator/mirror", "coordinator/service", "raftfsm", "api", "cas"}, append([]string{"golang.org/x/sync"}, reapi...)},
 	// What lock files name is downloaded and checked as the tools do it. Go's own package hashes
 	// modules, and a parser of the shell's language finds the tools that a script starts.
 	{"api/client/deps", []string{"api", "cas", "verify"}, []string{"golang.org/x/mod", "mvdan.cc/sh"}},
@@ -62,7 +69,7 @@ var rooms = []room{
 	{"internal/assurance", nil, nil},
 	{"internal/toolstamp", nil, []string{"golang.org/x/sys"}},
 	{"internal/assured", append([]string{"api/gavel"}, pureLeaves...), protocol},
-	{"internal/answers", []string{"raftfsm", "api", "coordinator/members", "coordinator/service", "internal/assurance", "internal/assured"}, append([]string{"go.etcd.io/bbolt"}, protocol...)},
+	{"internal/answers", []string{"internal/reapi/pipeline", "cas", "raftfsm", "api", "coordinator/members", "coordinator/service", "internal/assurance", "internal/assured"}, append([]string{"go.etcd.io/bbolt"}, protocol...)},
 	{"internal/tokens", []string{"raftfsm", "api", "sandbox"}, protocol},
 	{"internal/format", nil, nil},
 	{"internal/poolsize", []string{"api/gavel", "api/words", "raftfsm/build"}, nil},

@@ -714,6 +714,7 @@ type Pool struct {
 	Reserve       int64                  `protobuf:"varint,9,opt,name=reserve,proto3" json:"reserve,omitempty"`    // batch: the most an action, metered a core-second, costs
 	Metered       bool                   `protobuf:"varint,10,opt,name=metered,proto3" json:"metered,omitempty"`
 	Suspended     uint32                 `protobuf:"varint,11,opt,name=suspended,proto3" json:"suspended,omitempty"` // of the domains, those whose workers are all suspended
+	Slots         uint32                 `protobuf:"varint,12,opt,name=slots,proto3" json:"slots,omitempty"`         // of its present workers: how many builds they run at once
 	Tools         []string               `protobuf:"bytes,20,rep,name=tools,proto3" json:"tools,omitempty"`          // name the own tools of its present workers
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -822,6 +823,13 @@ func (x *Pool) GetMetered() bool {
 func (x *Pool) GetSuspended() uint32 {
 	if x != nil {
 		return x.Suspended
+	}
+	return 0
+}
+
+func (x *Pool) GetSlots() uint32 {
+	if x != nil {
+		return x.Slots
 	}
 	return 0
 }
@@ -6501,7 +6509,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\fstore_outage\x18< \x01(\bR\vstoreOutage\x12 \n" +
 	"\vcoordinator\x18% \x01(\fR\vcoordinator\x12\x1c\n" +
 	"\tsignature\x18& \x01(\fR\tsignature\x12%\n" +
-	"\x0eroster_changes\x182 \x03(\fR\rrosterChanges\"\xae\x02\n" +
+	"\x0eroster_changes\x182 \x03(\fR\rrosterChanges\"\xc4\x02\n" +
 	"\x04Pool\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04lane\x18\x02 \x01(\tR\x04lane\x12\x16\n" +
@@ -6515,6 +6523,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\ametered\x18\n" +
 	" \x01(\bR\ametered\x12\x1c\n" +
 	"\tsuspended\x18\v \x01(\rR\tsuspended\x12\x14\n" +
+	"\x05slots\x18\f \x01(\rR\x05slots\x12\x14\n" +
 	"\x05tools\x18\x14 \x03(\tR\x05tools\"\"\n" +
 	"\fPoolsRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"Z\n" +

@@ -1,6 +1,6 @@
 // Package bazel has the commands for people whose builds are made of many small actions, as
 // Bazel's are: one that lets Bazel build on a farm, and one that lists what does not reproduce.
-// It submits nothing itself; package api/execution does. It keeps nothing between two runs.
+// It submits nothing itself; internal/reapi does. It keeps nothing between two runs.
 package bazel
 
 import (
@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/kballard/go-shellquote"
@@ -18,26 +19,27 @@ import (
 	"gavel/api/action"
 	"gavel/api/client"
 	"gavel/api/client/access"
-	"gavel/api/execution"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/secure"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/localuser"
+	"gavel/internal/reapi/frontend"
+	"gavel/internal/reapi/pipeline"
+	"gavel/internal/reapi/remote"
+	"gavel/internal/tokens"
 	"gavel/raftfsm/build"
 )
 
 // proxyFlags are the flags of proxy.
 type proxyFlags struct {
-	farm, key, listen, pool, verify string
-	validators                      uint32
-	maxPrice, budget, total         cli.Credits
-	lasts                           time.Duration
-	onlyMe                          bool
+	orderFlags
+	farm, key, listen string
+	onlyMe            bool
 }
 
 // ProxyCommand makes gavel proxy.
 func ProxyCommand() *cobra.Command {
-	f := proxyFlags{maxPrice: cli.Credits{Value: client.DefaultMaxPrice}}
+	var f proxyFlags
 	c := &cobra.Command{
 		Use:   "proxy",
 		Short: "let Bazel build on a farm, with your key",
@@ -50,6 +52,9 @@ has the farm build what they ask for. It runs until you stop it.
 Each action is submitted with your key, under one order: the flags below say in
 which pool, how often it is built again, and what it may cost. What the actions
 cost together never exceeds --total. After --for the order expires.
+
+With --early Bazel gets each result before others have built it again, where a
+private pool allows that. Run gavel confirm before you publish what was built.
 
 Results that were verified are kept, and are taken again for the same action. An
 action whose results differ gives a result all the same: gavel flaky lists them.
@@ -69,26 +74,8 @@ gavel up prints.`,
 	cli.KeyFlag(c, &f.key)
 	flags.StringVar(&f.listen, "listen", "127.0.0.1:8980", "`HOST:PORT` for Bazel; whoever reaches it builds with your key")
 	flags.BoolVar(&f.onlyMe, "only-me", false, "refuse the other users of this machine, who could otherwise build with your key")
-	flags.StringVar(&f.pool, "pool", "", "the pool that builds (default: the farm's first pool)")
-	flags.Uint32Var(&f.validators, "validators", client.DefaultValidators, "how many other machines build an action again")
-	flags.StringVar(&f.verify, "verify", "100%", "the chance that other machines build an action again, such as 5%")
-	flags.Var(&f.maxPrice, "max-price", "the most that the winner of an action is paid, in credits")
-	flags.Var(&f.budget, "budget", "the most that one action costs, in credits (default: --max-price and all fees)")
-	flags.Var(&f.total, "total", "the most that all actions cost together, in credits (default: no limit)")
-	flags.DurationVar(&f.lasts, "for", 12*time.Hour, "how long the order is valid")
+	f.add(c, 12*time.Hour, "default: no limit")
 	return c
-}
-
-// order returns what each action is submitted under.
-func (f *proxyFlags) order() (o client.Order, err error) {
-	o = client.Order{Pool: f.pool, Validators: f.validators, MaxPrice: f.maxPrice.Asked(), Budget: f.budget.Asked()}
-	if o.SamplePPM, err = cli.ParsePercent(f.verify); err != nil {
-		return o, err
-	}
-	if f.lasts <= 0 {
-		return o, cli.Usage("--for %v: want a time above 0, such as 8h", f.lasts)
-	}
-	return o, nil
 }
 
 // feasible returns an error if no action at all can be built under the order.
@@ -129,49 +116,44 @@ func proxy(ctx context.Context, term *cli.Terminal, f *proxyFlags) error {
 		return err
 	}
 	defer farm.Close()
-	logKey, err := farm.LogKey()
-	if err != nil {
-		return err
-	}
 	listener, err := net.Listen("tcp", f.listen)
 	if err != nil {
 		return cli.Refused(fmt.Errorf("listening for Bazel: %w. Give another address with --listen", err))
 	}
-	until := time.Now().Add(f.lasts)
-	terms := func(info *gavelv1.InfoResponse, a *action.Action) (*build.Terms, error) {
-		o := order
-		o.Action = *a
-		t, _, err := o.Terms(info, logKey.Public())
-		return t, err
-	}
-	if err := f.feasible(ctx, farm, terms); err != nil {
-		return err
-	}
+	defer listener.Close()
 	pages, err := farm.Pages(ctx)
 	if err != nil {
 		return err
 	}
-	notes := execution.NewNotes(func(ctx context.Context, n *gavelv1.InvocationNotes) error {
+	notes := frontend.NewNotes(func(ctx context.Context, n *gavelv1.InvocationNotes) error {
 		_, err := gavelv1.NewInvocationsClient(farm.CASConn()).Note(ctx, n)
 		return err
 	})
-	s, err := execution.New(ctx, execution.Config{
-		Farm: farm.Client, Terms: terms, Total: f.total.Value, LogKey: logKey, Until: until, Notes: notes, Pages: pages,
-		Flags: again(f.farm, f.key), Log: slog.New(slog.NewTextHandler(term.Err, nil)),
-	})
-	if err != nil {
-		return err
-	}
-	defer s.Close()
+	defer notes.Flush()
 	options := []grpc.ServerOption{grpc.MaxRecvMsgSize(api.MaxMessageBytes), grpc.MaxSendMsgSize(api.MaxAnswerBytes)}
+	g := grpc.NewServer(slices.Concat(options, tellUsersApart(localuser.Of, f.onlyMe), frontend.Guard())...)
+	until := time.Now().Add(f.lasts)
+	if order.Early { // the coordinators run its pipeline, so that its answers get their verdicts without this process
+		token, err := tokens.Open(ctx, farm, order)
+		if err != nil {
+			return cli.Refused(err)
+		}
+		defer revoke(term, farm, token)
+		frontend.RegisterRelay(g, farm.CASConn(), token.String(), userOf, notes)
+	} else {
+		session := frontend.Session{Notes: notes, Pages: pages, Flags: again(f.farm, f.key)}
+		s, err := f.server(ctx, farm, order.Each, until, session, slog.New(slog.NewTextHandler(term.Err, nil)))
+		if err != nil {
+			return err
+		}
+		defer s.Close()
+		frontend.NewProxy(farm.CASConn(), s).Register(g)
+	}
+	stop := context.AfterFunc(ctx, g.Stop)
+	defer stop()
 	if !secure.Loopback(listener.Addr().String()) && !f.onlyMe {
 		term.Say("whoever reaches %s builds with your key, and can read what it has built", listener.Addr())
 	}
-	options = append(options, tellUsersApart(localuser.Of, f.onlyMe)...)
-	g := grpc.NewServer(append(options, execution.Guard()...)...)
-	execution.NewProxy(farm.CASConn(), s).Register(g)
-	stop := context.AfterFunc(ctx, g.Stop)
-	defer stop()
 	term.Say("the order is valid until %s", until.Format(time.DateTime))
 	if pages != "" {
 		term.Say("Bazel prints a link to each run if you add --bes_backend=grpc://%s --bes_results_url=%s/bazel/", listener.Addr(), pages)
@@ -181,4 +163,39 @@ func proxy(ctx context.Context, term *cli.Terminal, f *proxyFlags) error {
 		return fmt.Errorf("serving Bazel: %w", err)
 	}
 	return nil
+}
+
+// server starts the pipeline of an order in this process.
+func (f *proxyFlags) server(ctx context.Context, farm *client.Farm, each client.Order, until time.Time, session frontend.Session, log *slog.Logger) (*frontend.Server, error) {
+	logKey, err := farm.LogKey()
+	if err != nil {
+		return nil, err
+	}
+	public := logKey.Public()
+	terms := func(info *gavelv1.InfoResponse, a *action.Action) (*build.Terms, error) {
+		o := each
+		o.Action = *a
+		t, _, err := o.Terms(info, public)
+		return t, err
+	}
+	if err := f.feasible(ctx, farm, terms); err != nil {
+		return nil, err
+	}
+	parts, err := remote.Parts(farm.Client, pipeline.Order{Terms: terms, Total: f.total.Value, Until: until, LogKey: logKey}, log)
+	if err != nil {
+		return nil, err
+	}
+	return remote.Serve(ctx, farm.Client, parts, session, userOf)
+}
+
+// revokeTimeout bounds how long a proxy that stops waits for the farm.
+const revokeTimeout = 3 * time.Second
+
+// revoke ends the standing order of a proxy that stops.
+func revoke(term *cli.Terminal, farm *client.Farm, token tokens.Token) {
+	ctx, cancel := context.WithTimeout(context.Background(), revokeTimeout)
+	defer cancel()
+	if err := tokens.Revoke(ctx, farm, token.Order()); err != nil {
+		term.Say("the order stays in the farm until it expires, but nobody has its token: %v", err)
+	}
 }

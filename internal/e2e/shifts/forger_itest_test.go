@@ -20,9 +20,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"gavel/api/client"
-	"gavel/api/execution"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
+	"gavel/internal/reapi/pipeline"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/part"
 	"gavel/raftfsm/build"
@@ -139,7 +139,7 @@ func (a answered) forged() bool {
 
 // build returns the build that the answer names, or "" for a direct answer.
 func (a answered) build() string {
-	id, _, err := execution.BuildOf(a.from())
+	id, _, err := pipeline.BuildOf(a.from())
 	if err != nil {
 		return ""
 	}
@@ -148,7 +148,7 @@ func (a answered) build() string {
 
 // meant reports whether an answer came in the cell's way.
 func (c cell) meant(a answered) bool {
-	_, row, err := execution.BuildOf(a.from())
+	_, row, err := pipeline.BuildOf(a.from())
 	return map[string]bool{"alone": row < 0, "shift": row >= 0, "early": true}[c.way] && err == nil || c.way == "direct" && err != nil
 }
 

@@ -20,8 +20,8 @@ import (
 
 	"gavel/api/client"
 	"gavel/api/client/farmdir"
-	"gavel/api/execution"
 	"gavel/cas"
+	"gavel/internal/reapi/pipeline"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/publictool"
 	"gavel/verify/attest"
@@ -109,7 +109,7 @@ func (r *remote) batch(t *testing.T, name string, n int) map[string]int {
 			if a.Result.ExitCode != int32(code) || len(out) != 1 || out[0].Digest.Hash != cas.Of([]byte(own)).Hash || string(a.Result.StdoutRaw) != "said "+own+"\n" {
 				t.Errorf("%s: %v", own, a.Result)
 			}
-			id, _, err := execution.BuildOf(a.Result.ExecutionMetadata.GetWorker())
+			id, _, err := pipeline.BuildOf(a.Result.ExecutionMetadata.GetWorker())
 			if err != nil {
 				t.Errorf("%s: %v", own, err)
 			}

@@ -20,9 +20,9 @@ import (
 	"google.golang.org/grpc/status"
 
 	"gavel/api/client"
-	"gavel/api/execution"
 	"gavel/cas"
 	"gavel/cas/names"
+	"gavel/internal/reapi/pipeline"
 	"gavel/internal/testkit/farmtest"
 )
 
@@ -65,7 +65,7 @@ func TestUsersOfOneMachine(t *testing.T) {
 			if !ok {
 				return
 			}
-			id, _, err := execution.BuildOf(built.result.ExecutionMetadata.Worker)
+			id, _, err := pipeline.BuildOf(built.result.ExecutionMetadata.Worker)
 			if err != nil {
 				t.Fatal(err)
 			}

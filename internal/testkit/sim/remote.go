@@ -21,8 +21,8 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"gavel/api/execution"
 	"gavel/cas"
+	"gavel/internal/reapi/pipeline"
 	"gavel/internal/retry"
 )
 
@@ -222,7 +222,7 @@ func (r *remote) ask(ctx context.Context, c command, d *repb.Digest) error {
 	if a.Result.ExitCode != int32(c.code) || len(out) != 1 || out[0].Path != "out" || out[0].Digest.Hash != cas.Of(c.output()).Hash {
 		return fmt.Errorf("a wrong result: exit code %d, outputs %v", a.Result.ExitCode, out)
 	}
-	_, row, err := execution.BuildOf(a.Result.ExecutionMetadata.GetWorker())
+	_, row, err := pipeline.BuildOf(a.Result.ExecutionMetadata.GetWorker())
 	if err != nil {
 		return err
 	}

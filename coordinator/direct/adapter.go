@@ -1,0 +1,73 @@
+// Package direct has the released names of direct answers. It passes all calls on to the coordinator's own parts.
+//
+// Deprecated: a coordinator gives direct answers by its setting local_direct.
+package direct
+
+import (
+	"context"
+
+	"google.golang.org/grpc"
+
+	"gavel/api/action"
+	"gavel/api/execution"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cas"
+	"gavel/coordinator/service"
+	"gavel/internal/answers"
+	"gavel/internal/reapi/direct"
+	"gavel/internal/reapi/pipeline"
+	"gavel/raftfsm/build"
+)
+
+// Desk implements the service Direct.
+type Desk struct {
+	gavelv1.UnimplementedDirectServer
+	farm    *service.Server
+	book    *Book
+	workers *direct.Workers
+}
+
+// NewDesk makes the desk of a coordinator. book may be nil unless the farm gives direct answers.
+func NewDesk(farm *service.Server, book *Book) *Desk {
+	return &Desk{farm: farm, book: book, workers: direct.New(farm, book)}
+}
+
+// Serve implements gavelv1.DirectServer.
+func (d *Desk) Serve(stream grpc.BidiStreamingServer[gavelv1.DirectAnswer, gavelv1.DirectCall]) error {
+	return d.workers.Serve(stream)
+}
+
+// Fallen implements gavelv1.DirectServer.
+func (d *Desk) Fallen(ctx context.Context, in *gavelv1.FallenRequest) (*gavelv1.FallenAnswers, error) {
+	return d.workers.Fallen(ctx, in)
+}
+
+// FallenHere implements gavelv1.DirectServer.
+func (d *Desk) FallenHere(ctx context.Context, in *gavelv1.FallenRequest) (*gavelv1.FallenAnswers, error) {
+	return d.workers.FallenHere(ctx, in)
+}
+
+// Owes reports whether there are answers that the farm has not decided about.
+func (d *Desk) Owes() bool { return d.book != nil && len(d.book.Orphaned()) > 0 }
+
+// For returns the direct answers of an account that builds in a pool, or nil if the desk has no book.
+func (d *Desk) For(account build.ID, pool string) execution.Direct {
+	if d.book == nil {
+		return nil
+	}
+	return recorded{d.workers.For(account, pool), d.book.Of(answers.Order{Account: account}, d.farm.FSM)}
+}
+
+type recorded struct {
+	pipeline.Direct
+	pipeline.Record
+}
+
+// Ask implements execution.Direct.
+func (r recorded) Ask(ctx context.Context, a *action.Action, client cas.Digest) (*execution.DirectAnswer, error) {
+	g, err := r.Direct.Ask(ctx, a, client)
+	if err != nil {
+		return nil, err
+	}
+	return g, r.Open(ctx, g)
+}

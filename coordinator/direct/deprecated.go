@@ -1,0 +1,9 @@
+package direct
+
+import "gavel/internal/answers"
+
+// Book is a coordinator's record of answers.
+type Book = answers.Book
+
+// OpenBook opens the file at path and creates it if necessary.
+func OpenBook(path string) (*Book, error) { return answers.Open(path, false) }

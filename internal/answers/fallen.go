@@ -1,0 +1,62 @@
+package answers
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cas"
+	"gavel/raftfsm/build"
+)
+
+// maxFallen is how many answers that did not hold are returned, the newest ones. More would not fit into a message.
+const maxFallen = 1000
+
+// ErrUntended says that nobody has the answers of an earlier process confirmed.
+var ErrUntended = errors.New("open answers were not adopted")
+
+// Fallen waits until the answers have their verdicts that an account was given since a farm time. It returns the
+// direct ones that did not hold.
+func (b *Book) Fallen(ctx context.Context, account build.ID, since int64) (*gavelv1.FallenAnswers, error) {
+	other := func(e *entry) bool { return e.account != account || e.givenMillis < since }
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for awaited := slices.DeleteFunc(slices.Collect(maps.Values(b.open)), other); len(awaited) > 0; {
+		if b.open[awaited[0].number] == nil {
+			awaited = awaited[1:]
+			continue
+		}
+		var overdue <-chan time.Time
+		if b.orphans[awaited[0].number] {
+			if !time.Now().Before(b.overdue) {
+				return nil, ErrUntended
+			}
+			overdue = time.After(time.Until(b.overdue))
+		}
+		changed := b.changed
+		b.mu.Unlock()
+		select {
+		case <-changed:
+		case <-overdue:
+		case <-ctx.Done():
+		}
+		if b.mu.Lock(); ctx.Err() != nil {
+			return nil, ctx.Err()
+		}
+	}
+	out := &gavelv1.FallenAnswers{Direct: b.hasDirect}
+	fallen := slices.DeleteFunc(slices.Clone(b.fallen), other)
+	for _, e := range fallen[max(0, len(fallen)-maxFallen):] {
+		manifest := cas.Of(e.manifest.Bytes())
+		actionSum, manifestSum := e.action.Sum(), manifest.Sum()
+		out.Answers = append(out.Answers, &gavelv1.FallenAnswer{
+			GivenMillis: e.givenMillis, ActionDigest: actionSum[:], ActionBytes: uint64(e.action.Size),
+			ManifestDigest: manifestSum[:], ManifestBytes: uint64(manifest.Size),
+			Worker: e.worker[:], WorkerName: e.workerName, Signature: e.signature, Build: e.build, Row: int32(e.row), Verdict: e.verdict,
+		})
+	}
+	return out, nil
+}

@@ -1,0 +1,207 @@
+package answers
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"go.etcd.io/bbolt"
+
+	"gavel/internal/reapi/pipeline"
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+)
+
+const (
+	// distrustFor is how long a worker is not asked after a direct answer that was refuted.
+	distrustFor = 24 * time.Hour
+	// adoptTimeout is how long after its start a coordinator may take to go on with the answers of earlier processes.
+	adoptTimeout = time.Minute
+)
+
+// bucketProvisional has the answers without a verdict, and the direct answers that did not hold. Their numbers are
+// the keys, 8 bytes big-endian.
+var bucketProvisional = []byte("provisional")
+
+// bucketDirect exists if the coordinator has ever given direct answers. Formats 8 and 9 have their records in it.
+var bucketDirect = []byte("answers")
+
+// provisional is the part of a book that has the answers before their verdict. Book.mu guards it.
+type provisional struct {
+	last      uint64 // the highest number
+	open      map[uint64]*entry
+	orphans   map[uint64]bool        // open ones of earlier processes that nobody has adopted
+	fallen    []*entry               // by the time at which they fell
+	distrust  map[build.ID]time.Time // until when a worker is not asked
+	hasDirect bool
+	changed   chan struct{} // closed when an open one ends
+	overdue   time.Time     // when the orphans should have been adopted
+}
+
+// read loads the answers, after it has moved those of earlier formats.
+func (p *provisional) read(tx *bbolt.Tx) error {
+	*p = provisional{open: map[uint64]*entry{}, orphans: map[uint64]bool{}, distrust: map[build.ID]time.Time{}, changed: make(chan struct{}), overdue: time.Now().Add(adoptTimeout)}
+	all, err := tx.CreateBucketIfNotExists(bucketProvisional)
+	if err != nil {
+		return err
+	}
+	if old := tx.Bucket(bucketDirect); old != nil {
+		p.hasDirect = true
+		c := old.Cursor()
+		for k, raw := c.First(); k != nil; k, raw = c.First() {
+			if err := errors.Join(all.Put(slices.Clone(k), slices.Concat(raw, wire.Encode(new(ordered)))), c.Delete()); err != nil {
+				return err
+			}
+		}
+	}
+	err = all.ForEach(func(k, raw []byte) error {
+		e := new(entry)
+		if err := wire.Decode(slices.Clone(raw), e); err != nil || len(k) != 8 {
+			return fmt.Errorf("record %x is damaged", k)
+		}
+		if e.number = binary.BigEndian.Uint64(k); e.fallen {
+			p.noteFallen(e)
+		} else {
+			p.open[e.number], p.orphans[e.number] = e, true
+		}
+		p.last = e.number
+		return nil
+	})
+	slices.SortStableFunc(p.fallen, func(x, y *entry) int { return cmp.Compare(x.fellMillis, y.fellMillis) })
+	return err
+}
+
+// writeEntries stores entries by their numbers, and deletes those that are nil.
+func writeEntries(tx *bbolt.Tx, changes map[uint64]*entry) (err error) {
+	for number, e := range changes {
+		k := binary.BigEndian.AppendUint64(nil, number)
+		if e == nil {
+			err = tx.Bucket(bucketProvisional).Delete(k)
+		} else if err = tx.Bucket(bucketProvisional).Put(k, wire.Encode(e)); err == nil && e.direct() {
+			_, err = tx.CreateBucketIfNotExists(bucketDirect)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (p *provisional) noteFallen(e *entry) {
+	p.fallen = append(p.fallen, e)
+	if until := time.UnixMilli(e.fellMillis).Add(distrustFor); len(e.build) > 0 && until.After(p.distrust[e.worker]) {
+		p.distrust[e.worker] = until
+	}
+}
+
+// Order says under what answers were given. The zero ID stands for the programs of the coordinator's machine.
+type Order struct {
+	Account, ID build.ID
+	LogKey      string // the private key of a standing order, which a later process cannot derive
+}
+
+// Orphaned returns the orders that have open answers of earlier processes.
+func (b *Book) Orphaned() (out []Order) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for number := range b.orphans {
+		if o := b.open[number].of(); !slices.Contains(out, o) {
+			out = append(out, o)
+		}
+	}
+	return out
+}
+
+// Distrusts reports whether the farm has refuted a direct answer of a worker lately.
+func (b *Book) Distrusts(worker build.ID) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return time.Now().Before(b.distrust[worker])
+}
+
+// Of returns the record of an order. farm tells the time.
+func (b *Book) Of(o Order, farm *raftfsm.FSM) pipeline.Record { return scoped{b, o, farm} }
+
+// scoped implements pipeline.Record.
+type scoped struct {
+	*Book
+	order Order
+	farm  *raftfsm.FSM
+}
+
+// Open implements pipeline.Record. Answers that come together share one write.
+func (s scoped) Open(_ context.Context, g *pipeline.Given) error {
+	e := &entry{
+		account: s.order.Account, client: g.Client, action: g.Action, worker: g.Worker, workerName: g.WorkerName, manifest: *g.Manifest, signature: g.Signature,
+		ordered: ordered{s.order.ID, []byte(s.order.LogKey)},
+	}
+	s.farm.Read(func(st *raftfsm.State) { e.givenMillis = st.Now() })
+	s.mu.Lock()
+	s.last++
+	e.number, g.Record = s.last, s.last
+	s.open[e.number], s.entries[e.number], s.hasDirect = e, e, s.hasDirect || e.direct()
+	if !e.direct() {
+		s.add(e.account, g.Build, Early, time.Now().UnixMilli())
+	}
+	s.mu.Unlock()
+	err := s.flush()
+	if err != nil {
+		_ = s.Close(g, pipeline.Outcome{Held: true}) // nobody has it
+	}
+	return err
+}
+
+// Close implements pipeline.Record. Only a direct answer that did not hold stays: the log has the others' builds. If a
+// crash loses the end of one that held, it is confirmed once more.
+func (s scoped) Close(g *pipeline.Given, o pipeline.Outcome) error {
+	s.mu.Lock()
+	was, ok := s.open[g.Record]
+	if !ok {
+		s.mu.Unlock()
+		return fmt.Errorf("answer %d is not open", g.Record)
+	}
+	var stays *entry
+	if !o.Held && was.direct() {
+		e := *was
+		e.fallen, e.fellMillis, e.build, e.row, e.verdict = true, time.Now().UnixMilli(), o.Build.GetId(), -1, o.Build.GetVerdict()
+		if o.Build != nil {
+			e.row = int64(o.Row)
+		}
+		stays = &e
+		s.noteFallen(stays)
+	}
+	s.entries[g.Record] = stays
+	delete(s.open, g.Record)
+	close(s.changed)
+	s.changed = make(chan struct{})
+	s.flushSoon()
+	s.mu.Unlock()
+	if stays == nil {
+		return nil
+	}
+	return s.flush()
+}
+
+// Unconfirmed implements pipeline.Record.
+func (s scoped) Unconfirmed() (out []*pipeline.Given) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, number := range slices.Sorted(maps.Keys(s.orphans)) {
+		if e := s.open[number]; e.account == s.order.Account && e.order == s.order.ID {
+			delete(s.orphans, number)
+			out = append(out, &pipeline.Given{Record: number, Client: e.client, Action: e.action, Manifest: &e.manifest, Worker: e.worker, WorkerName: e.workerName, Signature: e.signature})
+		}
+	}
+	return out
+}
+
+// Withhold implements pipeline.Record.
+func (s scoped) Withhold(_ context.Context, of build.ID) error {
+	return s.Note(s.order.Account, of, Withheld, time.Now().UnixMilli())
+}

@@ -1,0 +1,208 @@
+package batch
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"gavel/api/action"
+)
+
+// maxWaiting bounds the rows that wait.
+const maxWaiting = 100_000
+
+// ErrCrowded is the error of Add when too many rows wait.
+var ErrCrowded = errors.New("too many actions wait for this account")
+
+// Row is an action that waits for its build.
+type Row struct {
+	Key
+	Item           any    // the caller's
+	Group          string // only rows of one group share a shift
+	Invocation     string
+	Priority       int64 // within its invocation the lower comes first
+	Most           int   // rows of its build; 1 has it built alone
+	Answered       bool  // it has a direct answer, so no client waits for it
+	Bytes, Entries int64 // of its inputs
+
+	came  time.Time
+	adds  time.Duration
+	short bool
+	ready time.Time // from when it may go
+	gone  bool
+}
+
+// Queue holds the rows of one order. Invocations take turns, so that a large one does not keep a small one waiting.
+// Each time a row is passed over, its priority value counts one less, so that none waits for ever.
+type Queue struct {
+	*Estimator
+	turns    [][]*Row // the rows of each invocation in order of arrival, and these in the order of their turns
+	answered []*Row
+	waiting  int
+	scouts   map[string]time.Time // when the first action of a kind left that is not known yet
+	builds   int                  // at the farm, whose clients have no answers yet
+	short    int                  // short rows in these builds
+	crowd    int                  // short rows that were in flight when the last of them were answered
+}
+
+// NewQueue makes an empty queue.
+func NewQueue() *Queue { return &Queue{Estimator: NewEstimator(), scouts: map[string]time.Time{}} }
+
+// Add has a row wait. A new invocation has the last turn.
+func (q *Queue) Add(r *Row, now time.Time) error {
+	r.came = now
+	if r.Answered {
+		q.answered = append(q.answered, r)
+		return nil
+	}
+	if q.waiting >= maxWaiting {
+		return ErrCrowded
+	}
+	q.waiting++
+	if i := slices.IndexFunc(q.turns, func(rows []*Row) bool { return rows[0].Invocation == r.Invocation }); i >= 0 {
+		q.turns[i] = append(q.turns[i], r)
+	} else {
+		q.turns = append(q.turns, []*Row{r})
+	}
+	return nil
+}
+
+// Remove takes out a row that nobody wants any more. It does nothing to one that has left the queue.
+func (q *Queue) Remove(r *Row) { r.gone = true }
+
+// InFlight returns how many actions wait for the farm, here or in shifts.
+func (q *Queue) InFlight() int { return q.waiting + q.short }
+
+// Next returns the rows of the next build. If there is none now, wake is when there may be one although nothing
+// else happens; it is zero if no row waits. Call Done for each build when its rows have their answers.
+func (q *Queue) Next(now time.Time, c Capacity) (rows []*Row, wake time.Time) {
+	if len(q.answered) > 0 {
+		if wake = q.answered[0].came.Add(answeredFor); !now.Before(wake) || len(q.answered) >= action.MaxRows {
+			return q.nextAnswered(), wake
+		}
+	}
+	if q.sweep(); q.waiting == 0 || q.builds >= c.width() {
+		return nil, wake
+	}
+	short, share, length := q.plan(now, c)
+	first, ready := q.head(now)
+	if first == nil {
+		if wake.IsZero() || ready.Before(wake) {
+			wake = ready
+		}
+		return nil, wake
+	}
+	var l load
+	l.take(first, share, length)
+	if first.short {
+		for _, r := range short {
+			if r != first {
+				l.take(r, share, length)
+			}
+		}
+		q.short += len(l.rows)
+	} else if _, known := q.Expect(first.Key, now); !known && q.scouts[first.Kind].IsZero() {
+		if len(q.scouts) >= maxKinds {
+			clear(q.scouts)
+		}
+		q.scouts[first.Kind] = now
+	}
+	for _, r := range l.rows {
+		r.gone = true
+	}
+	q.builds++
+	q.sweep()
+	return l.rows, wake
+}
+
+// Done gives the place of a build back.
+func (q *Queue) Done(rows []*Row) {
+	if rows[0].Answered {
+		return
+	}
+	if q.builds--; rows[0].short {
+		q.crowd = q.InFlight()
+		q.short -= len(rows)
+	}
+}
+
+// sweep drops the rows that are gone.
+func (q *Queue) sweep() {
+	q.waiting = 0
+	for i := range q.turns {
+		q.turns[i] = slices.DeleteFunc(q.turns[i], func(r *Row) bool { return r.gone })
+		q.waiting += len(q.turns[i])
+	}
+	q.turns = slices.DeleteFunc(q.turns, func(rows []*Row) bool { return len(rows) == 0 })
+}
+
+// plan sets from when each row may go. It returns the short ones, and the rows and the length of a full shift.
+func (q *Queue) plan(now time.Time, c Capacity) (short []*Row, share int, length time.Duration) {
+	var work time.Duration
+	oldest, newest := now, time.Time{}
+	for _, r := range slices.Concat(q.turns...) {
+		e, known := q.Expect(r.Key, now)
+		r.adds, r.short, r.ready = max(e.Adds, time.Millisecond), known && e.Takes < shortBelow && r.Most > 1, now
+		if left, ok := q.scouts[r.Kind]; !known && ok && r.Most > 1 {
+			r.ready = left.Add(scoutFor)
+		}
+		if r.short {
+			short, work = append(short, r), work+r.adds
+			if r.came.Before(oldest) {
+				oldest = r.came
+			}
+			if r.came.After(newest) {
+				newest = r.came
+			}
+		}
+	}
+	if len(short) == 0 {
+		return nil, 1, 0
+	}
+	share, length = c.share(max(q.crowd, len(short)+q.short), work/time.Duration(len(short)))
+	if full := min(share, short[0].Most); len(short) < full {
+		patience := min(time.Duration(full)*patienceEach, mostPatience)
+		if q.short == 0 || len(short) >= full-full/8 { // the last shift may have had a few more
+			patience = min(patience, newest.Sub(oldest)+lull)
+		}
+		for _, r := range short {
+			r.ready = oldest.Add(patience)
+		}
+	}
+	return short, share, length
+}
+
+// head returns the row whose turn it is, among those that may go. If none may, it returns when the first one may.
+func (q *Queue) head(now time.Time) (_ *Row, ready time.Time) {
+	for i, rows := range q.turns {
+		best := -1
+		for j, r := range rows {
+			if !r.ready.After(now) && (best < 0 || r.Priority < rows[best].Priority) {
+				best = j
+			}
+			if ready.IsZero() || r.ready.Before(ready) {
+				ready = r.ready
+			}
+		}
+		if best >= 0 {
+			for _, passed := range rows[:best] {
+				passed.Priority--
+			}
+			q.turns = append(slices.Delete(q.turns, i, i+1), rows)
+			return rows[best], now
+		}
+	}
+	return nil, ready
+}
+
+// nextAnswered takes the oldest row that has a direct answer, and those that can share its shift.
+func (q *Queue) nextAnswered() []*Row {
+	var l load
+	for _, r := range q.answered {
+		e, _ := q.Expect(r.Key, r.came)
+		r.adds = min(e.Takes, shortBelow)
+		l.take(r, action.MaxRows, mostLength)
+	}
+	q.answered = slices.DeleteFunc(q.answered, func(r *Row) bool { return slices.Contains(l.rows, r) })
+	return l.rows
+}

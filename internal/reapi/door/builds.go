@@ -1,0 +1,113 @@
+package door
+
+import (
+	"context"
+	"sync"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/coordinator/service"
+	"gavel/internal/reapi/pipeline"
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+)
+
+// builds implements the service Builds, for pipelines that run elsewhere.
+type builds struct {
+	gavelv1.UnimplementedBuildsServer
+	farm *service.Server
+}
+
+// admit begins a call of a key that has an account.
+func (b builds) admit(ctx context.Context) (account build.ID, leave func(), err error) {
+	if account, leave, err = b.farm.Admit(ctx); err == nil && !b.farm.Known(account) {
+		leave()
+		err = status.Error(codes.PermissionDenied, "your key has no account in this farm; ask its admin for one")
+	}
+	return account, leave, err
+}
+
+// Watch implements gavelv1.BuildsServer. A stream watches at most twice as many builds as the farm can have.
+func (b builds) Watch(stream grpc.BidiStreamingServer[gavelv1.WatchRequest, gavelv1.Watched]) error {
+	account, leave, err := b.admit(stream.Context())
+	if err != nil {
+		return err
+	}
+	defer leave()
+	var all sync.WaitGroup
+	defer all.Wait()
+	life, end := context.WithCancel(stream.Context())
+	defer end()
+	var mu, sending sync.Mutex
+	stops := map[uint64]context.CancelFunc{} // guarded by mu
+	send := func(m *gavelv1.Watched) error {
+		sending.Lock()
+		defer sending.Unlock()
+		return stream.Send(m)
+	}
+	for {
+		q, err := stream.Recv()
+		if err != nil {
+			return status.Error(codes.Unavailable, "the stream has ended")
+		}
+		ctx, stop := context.WithCancel(life)
+		mu.Lock()
+		old, many := stops[q.Tag], len(stops) >= 2*raftfsm.MaxLive
+		begins := len(q.Build) == len(build.ID{}) && old == nil && !many
+		if begins {
+			stops[q.Tag] = stop
+		}
+		mu.Unlock()
+		if !begins {
+			if stop(); len(q.Build) > 0 {
+				return status.Errorf(codes.InvalidArgument, "want a new tag, a build id of 32 bytes, and at most %d watches", 2*raftfsm.MaxLive)
+			} else if old != nil {
+				old()
+			}
+			continue
+		}
+		all.Go(func() {
+			defer stop()
+			err := b.farm.FollowBuild(ctx, account, build.ID(q.Build), func(v *gavelv1.Build) error { return send(&gavelv1.Watched{Tag: q.Tag, Build: v}) })
+			mu.Lock()
+			delete(stops, q.Tag)
+			mu.Unlock()
+			if why := status.Convert(err); err != nil && ctx.Err() == nil {
+				_ = send(&gavelv1.Watched{Tag: q.Tag, Code: uint32(why.Code()), Message: why.Message()}) // Recv learns of a broken stream
+			}
+		})
+	}
+}
+
+// Recent implements gavelv1.BuildsServer.
+func (b builds) Recent(ctx context.Context, _ *gavelv1.RecentRequest) (*gavelv1.ListBuildsResponse, error) {
+	account, leave, err := b.admit(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer leave()
+	list, err := recent(ctx, b.farm, account)
+	return &gavelv1.ListBuildsResponse{Builds: list}, err
+}
+
+// recent lists the newest builds of an account, after all commands that were proposed before. A build has only what
+// names it and says how far it is.
+func recent(ctx context.Context, farm *service.Server, account build.ID) (out []*gavelv1.Build, err error) {
+	if err := farm.CatchUp(ctx); err != nil {
+		return nil, err
+	}
+	farm.FSM.Read(func(st *raftfsm.State) {
+		for _, b := range st.Builds() {
+			if id, action := b.ID, b.Terms.ActionDigest; b.Requester == account && b.Contest == nil && len(out) < pipeline.MaxRecent {
+				out = append(out, &gavelv1.Build{
+					Id: id[:], State: b.State.String(), ActionDigest: action[:], ActionBytes: b.Terms.ActionBytes,
+					SubmittedMillis: b.SubmittedAt, SettledMillis: b.SettledAt, Delivered: b.Delivers,
+				})
+			}
+		}
+	})
+	return out, nil
+}

@@ -1,0 +1,110 @@
+package frontend
+
+import (
+	"context"
+	"log/slog"
+	"strings"
+
+	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cas"
+	"gavel/internal/reapi/pipeline"
+)
+
+// named is an action as its client names it.
+type named struct {
+	action cas.Digest
+	blake3 bool // the name is by BLAKE3, and so are those in the action
+}
+
+// ActionOf reads the name of the action that a request is about.
+func ActionOf(p *repb.Digest, f repb.DigestFunction_Value) (d cas.Digest, blake3 bool, err error) {
+	if f != repb.DigestFunction_UNKNOWN && f != repb.DigestFunction_SHA256 && f != repb.DigestFunction_BLAKE3 {
+		return d, false, status.Errorf(codes.InvalidArgument, "digest function %v is not offered, use SHA256 or BLAKE3", f)
+	}
+	if d, err = cas.FromProto(p); err != nil {
+		return d, false, status.Errorf(codes.InvalidArgument, "action: %v", err)
+	}
+	return d, f == repb.DigestFunction_BLAKE3, nil
+}
+
+func (n named) function() repb.DigestFunction_Value {
+	if n.blake3 {
+		return repb.DigestFunction_BLAKE3
+	}
+	return repb.DigestFunction_SHA256
+}
+
+// namePrefix begins the names of operations. The name of the action follows, so that every process
+// finds the action again.
+const namePrefix, blake3Prefix = "operations/", "operations/blake3/"
+
+// operation returns the name of the operation that executes the action.
+func (n named) operation() string {
+	if n.blake3 {
+		return blake3Prefix + n.action.String()
+	}
+	return namePrefix + n.action.String()
+}
+
+func actionOf(operation string) (named, error) {
+	digest, blake3 := strings.CutPrefix(operation, blake3Prefix)
+	if !blake3 {
+		digest = strings.TrimPrefix(operation, namePrefix)
+	}
+	d, err := cas.ParseDigest(digest)
+	n := named{d, blake3}
+	if err != nil || n.operation() != operation {
+		return n, status.Errorf(codes.NotFound, "there is no operation %.100q", operation)
+	}
+	return n, nil
+}
+
+// Untranslated returns the status for an error of cas/names. What is not the client's to know is
+// logged.
+func Untranslated(ctx context.Context, log *slog.Logger, err error) error {
+	if s := statusOf(err); s.Code() != codes.Internal {
+		return s.Err()
+	}
+	if ctx.Err() != nil {
+		return status.FromContextError(ctx.Err()).Err()
+	}
+	log.Error("translating names of blobs", "error", err)
+	return status.Error(codes.Internal, "the farm cannot translate names by BLAKE3; ask its operator")
+}
+
+// renamed executes an action that is named by BLAKE3: the farm translates it, and its result.
+func (s *Session) renamed(ctx context.Context, a pipeline.Action) (answer pipeline.Answer, err error) {
+	client := &gavelv1.RenameRequest{Action: a.Name.String()}
+	own, err := s.Rename(ctx, client)
+	if err != nil {
+		return answer, err
+	}
+	if a.Name, err = cas.ParseDigest(own.Action); err != nil {
+		return answer, err
+	}
+	answer, err = s.Pipeline.Execute(ctx, a)
+	if status.Code(err) == codes.FailedPrecondition {
+		// An input may have gone meanwhile, and the client knows it only by BLAKE3.
+		if _, gone := s.Rename(ctx, client); gone != nil {
+			err = gone
+		}
+	}
+	if err != nil {
+		return answer, err
+	}
+	raw, err := proto.Marshal(answer.Result)
+	if err != nil {
+		return pipeline.Answer{}, err
+	}
+	other, err := s.Rename(ctx, &gavelv1.RenameRequest{Result: raw})
+	if err != nil {
+		return pipeline.Answer{}, err
+	}
+	answer.Result = &repb.ActionResult{}
+	return answer, proto.Unmarshal(other.Result, answer.Result)
+}

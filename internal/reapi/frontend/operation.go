@@ -1,0 +1,139 @@
+package frontend
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"cloud.google.com/go/longrunning/autogen/longrunningpb"
+	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/anypb"
+
+	"gavel/internal/reapi/pipeline"
+	"gavel/raftfsm/build"
+)
+
+const (
+	// abandonedAfter is how long an action goes on that nobody follows. Bazel comes back within seconds if only its
+	// connection broke.
+	abandonedAfter = 15 * time.Second
+	// aliveEvery is how often a client is told that its action is still under way.
+	aliveEvery = 10 * time.Second
+)
+
+var errAbandoned = fmt.Errorf("%w: nobody has followed it for %v", pipeline.ErrCancelled, abandonedAfter)
+
+// operation is the execution of one action, which clients follow.
+type operation struct {
+	key
+	cancel context.CancelCauseFunc
+
+	mu sync.Mutex // guards what follows
+	pipeline.Progress
+	response  *repb.ExecuteResponse // nil until it has ended
+	ran       time.Duration         // its command, if it was built alone
+	changed   chan struct{}         // closed at the next change
+	followers int
+	abandon   *time.Timer // runs while nobody follows
+	abandoned bool
+	cancelled bool
+}
+
+func (op *operation) change(do func()) {
+	op.mu.Lock()
+	defer op.mu.Unlock()
+	do()
+	close(op.changed)
+	op.changed = make(chan struct{})
+}
+
+func (op *operation) progress() pipeline.Progress {
+	op.mu.Lock()
+	defer op.mu.Unlock()
+	return op.Progress
+}
+
+// took notes the build that has answered.
+func (op *operation) took(a pipeline.Answer) {
+	op.mu.Lock()
+	defer op.mu.Unlock()
+	if op.Build = (build.ID{}); a.Build != nil {
+		op.Build, op.Shared = build.ID(a.Build.Id), a.Row >= 0
+		if !op.Shared {
+			op.ran = a.Took()
+		}
+	}
+}
+
+// report returns the operation as clients see it.
+func (op *operation) report() (out *longrunningpb.Operation, changed <-chan struct{}, err error) {
+	op.mu.Lock()
+	defer op.mu.Unlock()
+	out = &longrunningpb.Operation{Name: op.operation(), Done: op.response != nil}
+	m := &repb.ExecuteOperationMetadata{Stage: op.Stage, ActionDigest: op.action.Proto(), DigestFunction: op.function()}
+	if op.Build != (build.ID{}) && !op.Shared {
+		m.StdoutStreamName = stdoutOf(op.Build)
+	}
+	if out.Metadata, err = anypb.New(m); err != nil || op.response == nil {
+		return out, op.changed, err
+	}
+	response, err := anypb.New(op.response)
+	out.Result = &longrunningpb.Operation_Response{Response: response}
+	return out, op.changed, err
+}
+
+// join adds a follower, and reports whether there is something to follow.
+func (op *operation) join(alsoEnded bool) bool {
+	op.mu.Lock()
+	defer op.mu.Unlock()
+	if op.abandoned || !alsoEnded && (op.response != nil || op.cancelled) {
+		return false
+	}
+	op.followers++
+	if op.abandon != nil {
+		op.abandon.Stop()
+	}
+	return true
+}
+
+// leave takes a follower away. The action is cancelled if nobody comes back for it.
+func (op *operation) leave() {
+	op.mu.Lock()
+	defer op.mu.Unlock()
+	if op.followers--; op.followers > 0 || op.response != nil {
+		return
+	}
+	op.abandon = time.AfterFunc(abandonedAfter, func() {
+		op.mu.Lock()
+		defer op.mu.Unlock()
+		if op.followers == 0 && op.response == nil {
+			op.abandoned = true
+			op.cancel(errAbandoned)
+		}
+	})
+}
+
+// follow sends an operation that was joined until it has ended, and leaves it.
+func (op *operation) follow(ctx context.Context, send func(*longrunningpb.Operation) error) error {
+	defer op.leave()
+	alive := time.NewTicker(aliveEvery)
+	defer alive.Stop()
+	for {
+		out, changed, err := op.report()
+		if err != nil {
+			return status.Error(codes.Internal, err.Error())
+		}
+		if err := send(out); err != nil || out.Done {
+			return err
+		}
+		select {
+		case <-changed:
+		case <-alive.C:
+		case <-ctx.Done():
+			return status.FromContextError(ctx.Err()).Err()
+		}
+	}
+}

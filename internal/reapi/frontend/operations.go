@@ -1,0 +1,113 @@
+package frontend
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"cloud.google.com/go/longrunning/autogen/longrunningpb"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/emptypb"
+
+	"gavel/internal/reapi/pipeline"
+)
+
+// maxListBytes bounds a page of operations, with its framing, below the 4 MiB that gRPC's clients take.
+const maxListBytes = 4<<20 - 128<<10
+
+// find returns an operation of a call's session.
+func (s *Server) find(ctx context.Context, name string) (*operation, error) {
+	session, err := s.admit(ctx)
+	if err != nil {
+		return nil, err
+	}
+	n, err := actionOf(name)
+	if err != nil {
+		return nil, err
+	}
+	if op := s.ops.find(key{session.ID, n}); op != nil {
+		return op, nil
+	}
+	return nil, status.Errorf(codes.NotFound, "there is no operation %q", name)
+}
+
+// GetOperation implements Operations. A client that polls counts as following.
+func (s *Server) GetOperation(ctx context.Context, q *longrunningpb.GetOperationRequest) (*longrunningpb.Operation, error) {
+	op, err := s.find(ctx, q.Name)
+	if err != nil {
+		return nil, err
+	}
+	if op.join(true) {
+		defer op.leave()
+	}
+	out, _, err := op.report()
+	return out, err
+}
+
+// CancelOperation implements Operations: the farm gives the build up, unless others want it too.
+func (s *Server) CancelOperation(ctx context.Context, q *longrunningpb.CancelOperationRequest) (*emptypb.Empty, error) {
+	op, err := s.find(ctx, q.Name)
+	if err != nil {
+		return nil, err
+	}
+	op.mu.Lock()
+	defer op.mu.Unlock()
+	if op.followers <= 1 {
+		op.cancelled = true
+		op.cancel(pipeline.ErrCancelled)
+	}
+	return &emptypb.Empty{}, nil
+}
+
+// DeleteOperation implements Operations: the client is no longer interested, and the action goes on for the others.
+func (s *Server) DeleteOperation(ctx context.Context, q *longrunningpb.DeleteOperationRequest) (*emptypb.Empty, error) {
+	_, err := s.find(ctx, q.Name)
+	return &emptypb.Empty{}, err
+}
+
+// WaitOperation implements Operations.
+func (s *Server) WaitOperation(ctx context.Context, q *longrunningpb.WaitOperationRequest) (last *longrunningpb.Operation, err error) {
+	op, err := s.find(ctx, q.Name)
+	if err != nil {
+		return nil, err
+	}
+	if !op.join(true) {
+		return nil, status.Errorf(codes.NotFound, "operation %q ended, because nobody followed it", q.Name)
+	}
+	if q.Timeout != nil {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, q.Timeout.AsDuration())
+		defer cancel()
+	}
+	err = op.follow(ctx, func(now *longrunningpb.Operation) error { last = now; return nil })
+	if last != nil { // also when the time is over
+		err = nil
+	}
+	return last, err
+}
+
+// ListOperations implements Operations. It lists those of the call's session by their names, in pages of
+// maxListBytes. A page token is the name at which the page begins.
+func (s *Server) ListOperations(ctx context.Context, q *longrunningpb.ListOperationsRequest) (*longrunningpb.ListOperationsResponse, error) {
+	session, err := s.admit(ctx)
+	if err != nil {
+		return nil, err
+	}
+	all := slices.DeleteFunc(s.ops.of(session.ID), func(op *operation) bool { return op.operation() < q.GetPageToken() })
+	slices.SortFunc(all, func(a, b *operation) int { return strings.Compare(a.operation(), b.operation()) })
+	out, bytes := &longrunningpb.ListOperationsResponse{}, 0
+	for _, op := range all {
+		one, _, err := op.report()
+		if err != nil {
+			return nil, err
+		}
+		if bytes += proto.Size(one); bytes > maxListBytes && len(out.Operations) > 0 {
+			out.NextPageToken = one.Name
+			break
+		}
+		out.Operations = append(out.Operations, one)
+	}
+	return out, nil
+}

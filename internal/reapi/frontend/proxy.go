@@ -1,0 +1,149 @@
+package frontend
+
+import (
+	"context"
+	"errors"
+	"io"
+
+	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
+	bspb "google.golang.org/genproto/googleapis/bytestream"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"gavel/cas/server"
+	"gavel/internal/assured"
+)
+
+// Proxy passes calls for blobs and cached results on to the farm, with the account's key. With a
+// Server it serves all that a client of REAPI needs.
+type Proxy struct {
+	repb.UnimplementedCapabilitiesServer
+	repb.UnimplementedContentAddressableStorageServer
+	repb.UnimplementedActionCacheServer
+	bspb.UnimplementedByteStreamServer
+	offers  repb.CapabilitiesClient
+	blobs   repb.ContentAddressableStorageClient
+	results repb.ActionCacheClient
+	streams bspb.ByteStreamClient
+	server  *Server // nil if the farm executes too
+}
+
+// NewProxy makes a proxy to the farm at conn, beside s.
+func NewProxy(conn grpc.ClientConnInterface, s *Server) *Proxy {
+	return &Proxy{offers: repb.NewCapabilitiesClient(conn), blobs: repb.NewContentAddressableStorageClient(conn), results: repb.NewActionCacheClient(conn), streams: bspb.NewByteStreamClient(conn), server: s}
+}
+
+// Register adds the services to a gRPC server, those of execution too.
+func (p *Proxy) Register(to *grpc.Server) {
+	repb.RegisterCapabilitiesServer(to, p)
+	repb.RegisterContentAddressableStorageServer(to, p)
+	repb.RegisterActionCacheServer(to, p)
+	bspb.RegisterByteStreamServer(to, p)
+	if p.server != nil {
+		RegisterEvents(to, p.server.admit)
+		p.server.Register(to)
+	}
+}
+
+// GetCapabilities implements repb.CapabilitiesServer: it offers what the farm does, and execution.
+func (p *Proxy) GetCapabilities(ctx context.Context, q *repb.GetCapabilitiesRequest) (*repb.ServerCapabilities, error) {
+	out, err := p.offers.GetCapabilities(ctx, q)
+	if status.Code(err) == codes.Unimplemented { // an earlier release, which offers what all do
+		return server.Capabilities(true), nil
+	}
+	if err == nil && out.ExecutionCapabilities != nil {
+		out.ExecutionCapabilities.ExecEnabled = true
+	}
+	return out, err
+}
+
+// GetActionResult implements repb.ActionCacheServer.
+func (p *Proxy) GetActionResult(ctx context.Context, q *repb.GetActionResultRequest) (*repb.ActionResult, error) {
+	if p.server == nil {
+		return p.results.GetActionResult(ctx, q)
+	}
+	session, err := p.server.admit(ctx)
+	if err != nil {
+		return nil, err
+	}
+	r, err := p.results.GetActionResult(assured.WithOrder(ctx, session.Pipeline.Order()), q)
+	if err == nil {
+		session.Notes.Cached(ctx, r)
+	}
+	return r, err
+}
+
+// FindMissingBlobs implements repb.ContentAddressableStorageServer.
+func (p *Proxy) FindMissingBlobs(ctx context.Context, q *repb.FindMissingBlobsRequest) (*repb.FindMissingBlobsResponse, error) {
+	return p.blobs.FindMissingBlobs(ctx, q)
+}
+
+// BatchUpdateBlobs implements repb.ContentAddressableStorageServer.
+func (p *Proxy) BatchUpdateBlobs(ctx context.Context, q *repb.BatchUpdateBlobsRequest) (*repb.BatchUpdateBlobsResponse, error) {
+	return p.blobs.BatchUpdateBlobs(ctx, q)
+}
+
+// BatchReadBlobs implements repb.ContentAddressableStorageServer.
+func (p *Proxy) BatchReadBlobs(ctx context.Context, q *repb.BatchReadBlobsRequest) (*repb.BatchReadBlobsResponse, error) {
+	return p.blobs.BatchReadBlobs(ctx, q)
+}
+
+// GetTree implements repb.ContentAddressableStorageServer.
+func (p *Proxy) GetTree(q *repb.GetTreeRequest, to grpc.ServerStreamingServer[repb.GetTreeResponse]) error {
+	from, err := p.blobs.GetTree(to.Context(), q)
+	return pass(from, err, to.Send)
+}
+
+// Read implements bspb.ByteStreamServer.
+func (p *Proxy) Read(q *bspb.ReadRequest, to bspb.ByteStream_ReadServer) error {
+	if IsStdout(q.ResourceName) && p.server != nil {
+		return p.server.ReadStdout(q, to)
+	}
+	from, err := p.streams.Read(to.Context(), q)
+	return pass(from, err, to.Send)
+}
+
+// pass sends all messages of a stream on.
+func pass[M any](from grpc.ServerStreamingClient[M], err error, send func(*M) error) error {
+	for err == nil {
+		var m *M
+		if m, err = from.Recv(); err == nil {
+			err = send(m)
+		}
+	}
+	if errors.Is(err, io.EOF) {
+		return nil
+	}
+	return err
+}
+
+// Write implements bspb.ByteStreamServer.
+func (p *Proxy) Write(from bspb.ByteStream_WriteServer) error {
+	to, err := p.streams.Write(from.Context())
+	if err != nil {
+		return err
+	}
+	for {
+		m, err := from.Recv()
+		if errors.Is(err, io.EOF) {
+			break
+		}
+		if err != nil {
+			return err
+		}
+		if err := to.Send(m); err != nil {
+			break // the farm has answered: it has the blob already, or an error
+		}
+	}
+	answer, err := to.CloseAndRecv()
+	if err != nil {
+		return err
+	}
+	return from.SendAndClose(answer)
+}
+
+// QueryWriteStatus implements bspb.ByteStreamServer.
+func (p *Proxy) QueryWriteStatus(ctx context.Context, q *bspb.QueryWriteStatusRequest) (*bspb.QueryWriteStatusResponse, error) {
+	return p.streams.QueryWriteStatus(ctx, q)
+}

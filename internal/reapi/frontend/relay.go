@@ -1,0 +1,96 @@
+package frontend
+
+import (
+	"context"
+
+	"cloud.google.com/go/longrunning/autogen/longrunningpb"
+	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/emptypb"
+
+	"gavel/raftfsm/build"
+)
+
+// UserHeader keeps the operations of a token's users apart. It gives no rights.
+const UserHeader = "gavel-user-bin"
+
+// RegisterRelay adds the services of REAPI to a gRPC server, and passes all their calls on to the farm with a token.
+// The coordinators then run the token's pipeline, so answers get their verdicts although this process has ended.
+// user returns who makes a call.
+func RegisterRelay(to *grpc.Server, farm grpc.ClientConnInterface, token string, user func(context.Context) build.ID, n *Notes) {
+	r := &relay{conn: withToken{farm, token, user}}
+	NewProxy(r.conn, nil).Register(to)
+	RegisterEvents(to, n.session)
+	repb.RegisterExecutionServer(to, r)
+	longrunningpb.RegisterOperationsServer(to, r)
+}
+
+// withToken is a connection whose calls have a token, and what the client said about the call that they serve.
+type withToken struct {
+	to    grpc.ClientConnInterface
+	token string
+	user  func(context.Context) build.ID
+}
+
+func (c withToken) headers(ctx context.Context) context.Context {
+	user := c.user(ctx)
+	md := metadata.Pairs("authorization", "Bearer "+c.token, UserHeader, string(user[:]))
+	md.Set(metadataHeader, metadata.ValueFromIncomingContext(ctx, metadataHeader)...)
+	return metadata.NewOutgoingContext(ctx, md)
+}
+
+// Invoke implements grpc.ClientConnInterface.
+func (c withToken) Invoke(ctx context.Context, method string, in, out any, opts ...grpc.CallOption) error {
+	return c.to.Invoke(c.headers(ctx), method, in, out, opts...)
+}
+
+// NewStream implements grpc.ClientConnInterface.
+func (c withToken) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string, opts ...grpc.CallOption) (grpc.ClientStream, error) {
+	return c.to.NewStream(c.headers(ctx), desc, method, opts...)
+}
+
+// relay implements the services Execution and Operations by the farm's.
+type relay struct {
+	repb.UnimplementedExecutionServer
+	longrunningpb.UnimplementedOperationsServer
+	conn grpc.ClientConnInterface
+}
+
+// call passes the unary call of ctx on.
+func call[M any](ctx context.Context, r *relay, q proto.Message) (*M, error) {
+	method, _ := grpc.Method(ctx)
+	out := new(M)
+	return out, r.conn.Invoke(ctx, method, q, out)
+}
+
+func (r *relay) Execute(q *repb.ExecuteRequest, to grpc.ServerStreamingServer[longrunningpb.Operation]) error {
+	from, err := repb.NewExecutionClient(r.conn).Execute(to.Context(), q)
+	return pass(from, err, to.Send)
+}
+
+func (r *relay) WaitExecution(q *repb.WaitExecutionRequest, to grpc.ServerStreamingServer[longrunningpb.Operation]) error {
+	from, err := repb.NewExecutionClient(r.conn).WaitExecution(to.Context(), q)
+	return pass(from, err, to.Send)
+}
+
+func (r *relay) GetOperation(ctx context.Context, q *longrunningpb.GetOperationRequest) (*longrunningpb.Operation, error) {
+	return call[longrunningpb.Operation](ctx, r, q)
+}
+
+func (r *relay) WaitOperation(ctx context.Context, q *longrunningpb.WaitOperationRequest) (*longrunningpb.Operation, error) {
+	return call[longrunningpb.Operation](ctx, r, q)
+}
+
+func (r *relay) ListOperations(ctx context.Context, q *longrunningpb.ListOperationsRequest) (*longrunningpb.ListOperationsResponse, error) {
+	return call[longrunningpb.ListOperationsResponse](ctx, r, q)
+}
+
+func (r *relay) CancelOperation(ctx context.Context, q *longrunningpb.CancelOperationRequest) (*emptypb.Empty, error) {
+	return call[emptypb.Empty](ctx, r, q)
+}
+
+func (r *relay) DeleteOperation(ctx context.Context, q *longrunningpb.DeleteOperationRequest) (*emptypb.Empty, error) {
+	return call[emptypb.Empty](ctx, r, q)
+}

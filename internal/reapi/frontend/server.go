@@ -1,0 +1,186 @@
+// Package frontend speaks the Remote Execution API v2 to clients such as Bazel: operations, names by BLAKE3, build
+// events, and a proxy for the rest. One server serves local callers, tokens and gavel proxy alike; a [Session] says
+// whose pipeline a call uses. It holds no state that matters, because an operation's name follows from its action.
+package frontend
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"sync"
+	"time"
+
+	"cloud.google.com/go/longrunning/autogen/longrunningpb"
+	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cas"
+	"gavel/internal/assurance"
+	"gavel/internal/reapi/pipeline"
+	"gavel/raftfsm/build"
+)
+
+// Pipeline executes the actions of an order. *pipeline.Pipeline implements it.
+type Pipeline interface {
+	pipeline.Executor
+	Order() assurance.Order
+	ReadLog(ctx context.Context, id build.ID, take func(text []byte, anew bool) error) error
+}
+
+// Session is what a caller may use.
+type Session struct {
+	ID       build.ID // callers with the same id share their operations
+	Owner    bool     // it may follow the log of every build of the account
+	Pipeline Pipeline
+	User     *pipeline.User // nil if it has all rights of the account
+	// Rename translates between names by BLAKE3 and the farm's own.
+	Rename func(context.Context, *gavelv1.RenameRequest) (*gavelv1.RenameResponse, error)
+	Notes  *Notes // may be nil
+	Flags  string // what gavel status needs to find a build of the account, with a space before it
+	Pages  string // the address of the farm's web pages, for links; may be empty
+}
+
+// Server implements the services Execution and Operations.
+type Server struct {
+	repb.UnimplementedExecutionServer
+	longrunningpb.UnimplementedOperationsServer
+	admit   func(context.Context) (*Session, error)
+	onClose func()
+	ops     operations
+	ctx     context.Context // of all operations
+	stop    context.CancelFunc
+	work    sync.WaitGroup
+}
+
+// New makes a server. admit returns the session of a call, or why it has none. Close calls onClose when no operation
+// runs any more.
+func New(admit func(context.Context) (*Session, error), onClose func()) *Server {
+	s := &Server{admit: admit, onClose: onClose, ops: operations{byKey: map[key]*operation{}}}
+	s.ctx, s.stop = context.WithCancel(context.Background())
+	return s
+}
+
+// Register adds both services to a gRPC server.
+func (s *Server) Register(to *grpc.Server) {
+	repb.RegisterExecutionServer(to, s)
+	longrunningpb.RegisterOperationsServer(to, s)
+}
+
+// Close ends all operations, when the gRPC server has stopped. The farm goes on with their builds.
+func (s *Server) Close() {
+	s.stop()
+	s.work.Wait()
+	s.onClose()
+}
+
+// Execute implements REAPI. A client that asks for an action which is under way follows that.
+func (s *Server) Execute(q *repb.ExecuteRequest, stream grpc.ServerStreamingServer[longrunningpb.Operation]) error {
+	session, err := s.admit(stream.Context())
+	if err != nil {
+		return err
+	}
+	d, blake3, err := ActionOf(q.ActionDigest, q.DigestFunction)
+	if err != nil {
+		return err
+	}
+	return s.attend(session, named{d, blake3}, pipeline.Action{Fresh: q.SkipCacheLookup, Priority: q.GetExecutionPolicy().GetPriority()}, stream)
+}
+
+// WaitExecution implements REAPI. If this process does not know the operation, it goes on with it: the farm may still
+// have its build.
+func (s *Server) WaitExecution(q *repb.WaitExecutionRequest, stream grpc.ServerStreamingServer[longrunningpb.Operation]) error {
+	session, err := s.admit(stream.Context())
+	if err != nil {
+		return err
+	}
+	n, err := actionOf(q.Name)
+	if err != nil {
+		return err
+	}
+	return s.attend(session, n, pipeline.Action{Resumed: true}, stream)
+}
+
+// attend follows the operation of an action for a client, and starts it if there is none.
+func (s *Server) attend(session *Session, n named, a pipeline.Action, stream grpc.ServerStreamingServer[longrunningpb.Operation]) error {
+	began := time.Now()
+	a.Name, a.User, a.Metadata = n.action, session.User, metadataOf(stream.Context())
+	op := s.ops.join(key{session.ID, n}, a.Resumed, func(op *operation) {
+		var ctx context.Context
+		ctx, op.cancel = context.WithCancelCause(s.ctx)
+		a.Progress = func(p pipeline.Progress) { op.change(func() { op.Progress = p }) }
+		s.work.Go(func() {
+			defer op.cancel(nil)
+			response := s.respond(ctx, session, op, a)
+			s.ops.end(op, response)
+		})
+	})
+	err := op.follow(stream.Context(), stream.Send)
+	if err == nil {
+		session.Notes.answered(a.Metadata, op, time.Since(began))
+	}
+	return err
+}
+
+// respond executes an action and returns what its client is told.
+func (s *Server) respond(ctx context.Context, session *Session, op *operation, a pipeline.Action) *repb.ExecuteResponse {
+	execute := session.Pipeline.Execute
+	if op.blake3 {
+		execute = session.renamed
+	}
+	answer, err := execute(ctx, a)
+	out, hint := &repb.ExecuteResponse{Result: answer.Result, CachedResult: answer.Cached}, ""
+	switch cause := context.Cause(ctx); {
+	case err == nil && answer.Cached:
+		return out
+	case err == nil:
+		op.took(answer)
+		session.Notes.whenVerified(a.Metadata, answer)
+		if answer.Manifest.Status == build.StatusTimeout { // clients know it by the status
+			err = status.Errorf(codes.DeadlineExceeded, "the command was stopped at its time limit of %v", time.Duration(answer.Of.Action.TimeoutMillis)*time.Millisecond)
+		} else if answer.Result.ExitCode != 0 && wantsNetwork(answer.Result.StdoutRaw) {
+			hint = ". Builds see no network: what an action needs must be among its inputs"
+		}
+	case errors.Is(cause, pipeline.ErrCancelled):
+		err = status.Error(codes.Canceled, cause.Error())
+	case errors.Is(err, cas.ErrNotFound):
+		err = status.Error(codes.FailedPrecondition, err.Error())
+	case s.ctx.Err() != nil:
+		err = status.Error(codes.Unavailable, "the server stops; try again")
+	}
+	out.Status, out.Message = statusOf(err).Proto(), session.whereToLook(op.progress().Build, hint, a.Metadata)
+	return out
+}
+
+// whereToLook says where a person finds more about a build. Bazel prints it if the action fails.
+func (s *Session) whereToLook(id build.ID, hint string, m *repb.RequestMetadata) string {
+	if id == (build.ID{}) {
+		return ""
+	}
+	text := fmt.Sprintf("gavel status %x%s shows what became of it%s", id, s.Flags, hint)
+	if s.Pages == "" {
+		return text
+	}
+	text += fmt.Sprintf("\nthis action: %s/build/%x", s.Pages, id)
+	if invocation := m.GetToolInvocationId(); invocation != "" && s.Notes != nil {
+		text += fmt.Sprintf("\nall actions: %s/bazel/%s", s.Pages, url.PathEscape(invocation))
+	}
+	return text
+}
+
+// metadataHeader carries what a client says about a call, such as the invocation that it is for.
+const metadataHeader = "build.bazel.remote.execution.v2.requestmetadata-bin"
+
+func metadataOf(ctx context.Context) *repb.RequestMetadata {
+	for _, raw := range metadata.ValueFromIncomingContext(ctx, metadataHeader) {
+		if m := new(repb.RequestMetadata); proto.Unmarshal([]byte(raw), m) == nil {
+			return m
+		}
+	}
+	return nil
+}

@@ -1,0 +1,243 @@
+package pipeline
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"path"
+	"sync"
+	"time"
+
+	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"gavel/api"
+	"gavel/api/action"
+	"gavel/internal/assurance"
+	"gavel/internal/reapi/batch"
+	"gavel/raftfsm/build"
+)
+
+const (
+	// directBelow is how many actions may wait for the farm while the next one gets a direct answer. Many actions at
+	// once cost less in a shift.
+	directBelow = 8
+	// directWithin is how long an action may take at worst to get a direct answer.
+	directWithin = 500 * time.Millisecond
+)
+
+// batcher gives the farm as many builds as it has room for. Short actions share a shift, and a lone action is a
+// batch of one.
+type batcher struct {
+	next     Executor
+	capacity func() batch.Capacity
+	alone    bool
+	store    *blobs
+	tasks    *tasks
+	log      *slog.Logger
+	changed  chan struct{} // wakes dispatch
+
+	mu    sync.Mutex // guards the queue, and the rows' field batch
+	queue *batch.Queue
+}
+
+// row is an action in the queue.
+type row struct {
+	Action
+	done  chan outcome // takes one value
+	batch *flight      // nil while it waits
+}
+
+// outcome is what a build did for a row. If again is not 0, the row needs another build of at most so many rows.
+type outcome struct {
+	answer Answer
+	err    error
+	again  int
+	final  func() outcome // in place of answer.Final
+}
+
+// flight is a batch at the farm. It is cancelled when the last of its rows is not wanted any more.
+type flight struct {
+	wanted int
+	cancel context.CancelCauseFunc
+}
+
+func newBatcher(next Executor, capacity func() batch.Capacity, store *blobs, t *tasks, c Config) *batcher {
+	b := &batcher{next: next, capacity: capacity, alone: c.Order.Alone, store: store, tasks: t, log: c.Log, changed: make(chan struct{}, 1), queue: batch.NewQueue()}
+	t.all.Go(b.dispatch)
+	return b
+}
+
+func keyOf(a Action) batch.Key {
+	k := batch.Key{Kind: a.Metadata.GetActionMnemonic() + " " + path.Base(a.Action.Argv[0])}
+	if len(a.Action.Outputs) > 0 {
+		k.Output = path.Join(a.Action.WorkDir, a.Action.Outputs[0])
+	}
+	return k
+}
+
+// quiet reports whether an action is short and few others wait for the farm.
+func (b *batcher) quiet(a Action) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	e, known := b.queue.Expect(keyOf(a), time.Now())
+	return !b.alone && known && e.Takes < directWithin && b.queue.InFlight() < directBelow
+}
+
+// change changes the queue, and has dispatch look at it.
+func (b *batcher) change(do func()) {
+	b.mu.Lock()
+	do()
+	b.mu.Unlock()
+	select {
+	case b.changed <- struct{}{}:
+	default:
+	}
+}
+
+// Execute implements Executor.
+func (b *batcher) Execute(ctx context.Context, a Action) (Answer, error) {
+	if b.alone {
+		return b.finish(ctx, a, outcome{again: 1})
+	}
+	return b.finish(ctx, a, b.try(ctx, a, action.MaxRows))
+}
+
+// finish has an action built until it has an answer or an error.
+func (b *batcher) finish(ctx context.Context, a Action, o outcome) (Answer, error) {
+	for a.builder = (build.ID{}); o.again > 0; {
+		o = b.try(ctx, a, o.again)
+	}
+	if o.final != nil {
+		a.provisional, a.Progress = false, nil
+		o.answer.Final = sync.OnceValues(func() (Answer, error) { return b.finish(b.tasks.ctx, a, o.final()) })
+	}
+	return o.answer, o.err
+}
+
+// try has an action wait for one build of at most so many rows.
+func (b *batcher) try(ctx context.Context, a Action, most int) (o outcome) {
+	a.report(Progress{Stage: repb.ExecutionStage_QUEUED})
+	r := &row{Action: a, done: make(chan outcome, 1)}
+	queued := &batch.Row{
+		Key: keyOf(a), Item: r, Invocation: a.Metadata.GetToolInvocationId(), Priority: int64(a.Priority), Most: most,
+		Group: groupOf(a), Answered: a.builder != build.ID{}, Bytes: a.InputBytes, Entries: a.inputs,
+	}
+	if b.change(func() { o.err = b.queue.Add(queued, time.Now()) }); o.err != nil {
+		return outcome{err: status.Error(codes.ResourceExhausted, o.err.Error())}
+	}
+	select {
+	case o = <-r.done:
+		return o
+	case <-ctx.Done():
+	}
+	b.change(func() {
+		if b.queue.Remove(queued); r.batch != nil {
+			if r.batch.wanted--; r.batch.wanted == 0 {
+				r.batch.cancel(context.Cause(ctx))
+			}
+		}
+	})
+	return outcome{err: ctx.Err()}
+}
+
+// dispatch starts builds until the pipeline stops.
+func (b *batcher) dispatch() {
+	alarm := time.NewTimer(infoFor)
+	defer alarm.Stop()
+	for {
+		c := b.capacity()
+		b.mu.Lock()
+		queued, wake := b.queue.Next(time.Now(), c)
+		for ; queued != nil; queued, wake = b.queue.Next(time.Now(), c) {
+			b.start(queued)
+		}
+		if soon := time.Now().Add(infoFor); b.queue.InFlight() > 0 && (wake.IsZero() || wake.After(soon)) {
+			wake = soon // workers may have come
+		}
+		b.mu.Unlock()
+		if alarm.Stop(); !wake.IsZero() {
+			alarm.Reset(time.Until(wake))
+		}
+		select {
+		case <-b.changed:
+		case <-alarm.C:
+		case <-b.tasks.ctx.Done():
+			return
+		}
+	}
+}
+
+// start has the farm build a batch. b.mu is held.
+func (b *batcher) start(queued []*batch.Row) {
+	ctx, cancel := context.WithCancelCause(b.tasks.ctx)
+	f, rows := &flight{len(queued), cancel}, make([]*row, len(queued))
+	for i, q := range queued {
+		rows[i] = q.Item.(*row)
+		rows[i].batch = f
+	}
+	b.tasks.run(func() {
+		defer cancel(nil)
+		outcomes := b.build(ctx, rows)
+		b.change(func() { b.queue.Done(queued) })
+		for i, r := range rows {
+			r.done <- outcomes[i]
+		}
+	})
+}
+
+// build returns the outcome of each row.
+func (b *batcher) build(ctx context.Context, rows []*row) []outcome {
+	if a := rows[0].Action; len(rows) == 1 && a.builder == (build.ID{}) {
+		answer, err := b.next.Execute(ctx, a)
+		return b.outcomes(rows, answer, err, func(whole Answer) parts {
+			took := whole.Took()
+			return parts{answers: []Answer{whole}, seen: []batch.Estimate{{Adds: took, Takes: took}}}
+		})
+	}
+	var answer Answer
+	shift, err := shiftOf(rows)
+	if err == nil {
+		answer, err = b.next.Execute(ctx, shift)
+	}
+	return b.outcomes(rows, answer, err, func(whole Answer) parts { return split(b.tasks.ctx, b.store, whole, len(rows)) })
+}
+
+// outcomes divides the answer of a build among its rows, and learns from it.
+func (b *batcher) outcomes(rows []*row, whole Answer, err error, divide func(Answer) parts) []outcome {
+	out := make([]outcome, len(rows))
+	if err != nil {
+		o := outcome{err: err}
+		lone := len(rows) == 1 && rows[0].builder == build.ID{}
+		if !lone && !errors.Is(err, api.ErrOutcomeUnknown) && !errors.Is(err, api.ErrNoCluster) && !errors.As(err, new(orderError)) {
+			b.log.Info("a shift has no result; its actions are tried again", "actions", len(rows), "why", err)
+			o = outcome{again: max(1, len(rows)/2)}
+		}
+		for i := range out {
+			out[i] = o
+		}
+		return out
+	}
+	p := divide(whole)
+	final := sync.OnceValue(func() []outcome {
+		last, err := whole.Final()
+		return b.outcomes(rows, last, err, divide)
+	})
+	b.change(func() {
+		for i, r := range rows {
+			if p.seen[i].Takes > 0 {
+				b.queue.Learn(keyOf(r.Action), p.seen[i])
+			}
+			if p.answers[i].Assurance.Verdict == assurance.NotReproducible {
+				b.queue.Avoid(keyOf(r.Action), time.Now())
+			}
+			if out[i].answer = p.answers[i]; p.answers[i].Manifest == nil {
+				out[i].again = p.again[i]
+			} else if whole.Final != nil {
+				out[i].final = func() outcome { return final()[i] }
+			}
+		}
+	})
+	return out
+}

@@ -1,0 +1,230 @@
+package pipeline
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
+	"golang.org/x/sync/semaphore"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cas"
+	"gavel/internal/assurance"
+	"gavel/internal/assured"
+	"gavel/internal/retry"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+)
+
+const (
+	// callsAtOnce bounds the submissions, and the logs that are read, at the same time. An account may have 64 calls
+	// and 64 streams at a coordinator.
+	callsAtOnce = 24
+	// tellTimeout bounds a command that nobody waits for.
+	tellTimeout = 10 * time.Second
+)
+
+// ErrCancelled is the cause of a context whose action nobody wants any more.
+var ErrCancelled = errors.New("the client cancelled the action")
+
+// farm submits an action, which may be a shift, and waits for its result.
+type farm struct {
+	*standing
+	to     Farm
+	store  *blobs
+	logs   *logs
+	record Record
+	budget *budget
+	calls  *semaphore.Weighted
+	tasks  *tasks
+	log    *slog.Logger
+}
+
+func newFarm(c Config, store *blobs, t *tasks) *farm {
+	return &farm{
+		standing: &standing{Order: c.Order, info: &info{farm: c.Farm, tasks: t}}, to: c.Farm, store: store, record: c.Record, tasks: t, log: c.Log,
+		logs:   &logs{farm: c.Farm, key: c.Order.LogKey, streams: semaphore.NewWeighted(callsAtOnce), log: c.Log},
+		budget: newBudget(c.Order.Total), calls: semaphore.NewWeighted(callsAtOnce),
+	}
+}
+
+// Execute implements Executor.
+func (f *farm) Execute(ctx context.Context, a Action) (Answer, error) {
+	return f.build(ctx, a, assured.MaxResubmissions)
+}
+
+// build submits an action, and again so many times if its result is not checked as well as the order asks.
+func (f *farm) build(ctx context.Context, a Action, again int) (Answer, error) {
+	id, order := a.earlier, f.orderNow()
+	if a.earlier == (build.ID{}) {
+		terms, submitted, err := f.submit(ctx, a)
+		if err != nil {
+			return Answer{}, err
+		}
+		id, order = submitted, terms.Order()
+		a.report(Progress{Stage: repb.ExecutionStage_QUEUED, Build: id})
+	} else {
+		again = 0
+	}
+	conclude := func(ctx context.Context, b *gavelv1.Build, early Answer) (Answer, error) {
+		err := deliverable(b, order)
+		if err == nil {
+			return f.read(ctx, a, b, early)
+		}
+		if assured.Contradicted(b) != nil && early.Manifest == nil && a.earlier == (build.ID{}) {
+			if err := f.record.Withhold(ctx, id); err != nil {
+				f.log.Warn("the farm has no record that a result was kept back", "build", fmt.Sprintf("%x", id), "why", err)
+			}
+		}
+		if !b.Delivered || again == 0 || a.Action.Rows() > 0 { // the rows of a shift are tried in smaller ones
+			return Answer{}, err
+		}
+		f.log.Warn("an action is submitted again", "why", status.Convert(err).Message())
+		a.provisional = false
+		return f.build(ctx, a, again-1)
+	}
+	b, err := f.await(ctx, a, id)
+	if err != nil {
+		if errors.Is(context.Cause(ctx), ErrCancelled) {
+			f.tell(0, build.TypeCancel, &build.Cancel{Build: id})
+		}
+		return Answer{}, err
+	}
+	if !isEarly(b) {
+		return conclude(ctx, b, Answer{})
+	}
+	early, err := f.read(ctx, a, b, Answer{})
+	a.Progress = nil
+	final := sync.OnceValues(func() (Answer, error) {
+		b, err := f.verdict(id, ended)
+		if err != nil {
+			return Answer{}, err
+		}
+		return conclude(f.tasks.ctx, b, early)
+	})
+	if err != nil {
+		return final()
+	}
+	answer := early
+	answer.Final = final
+	return answer, nil
+}
+
+// isEarly reports whether a build has no verdict yet, but a result that its builder has committed to.
+func isEarly(b *gavelv1.Build) bool { return len(b.EarlyManifest) > 0 }
+
+// settled reports whether the cost of a build is known, and ended whether its result is.
+func settled(b *gavelv1.Build) bool { return b.State == build.Settled.String() }
+func ended(b *gavelv1.Build) bool   { return settled(b) || b.State == build.Pricing.String() }
+
+// await follows a build until it has a result that the action takes.
+func (f *farm) await(ctx context.Context, a Action, id build.ID) (*gavelv1.Build, error) {
+	started := false
+	return f.watch(ctx, id, func(b *gavelv1.Build) bool {
+		if b.StartedMillis > 0 && !started {
+			started = true
+			a.report(Progress{Stage: repb.ExecutionStage_EXECUTING, Build: id})
+		}
+		return ended(b) || a.provisional && isEarly(b)
+	})
+}
+
+// watch returns the first view of a build that is enough.
+func (f *farm) watch(ctx context.Context, id build.ID, enough func(*gavelv1.Build) bool) (*gavelv1.Build, error) {
+	for {
+		for b, err := range f.to.WatchBuild(ctx, id) {
+			if status.Code(err) == codes.ResourceExhausted { // another process with this key has many streams
+				break
+			}
+			if err != nil || enough(b) {
+				return b, err
+			}
+		}
+		if !retry.Pause(ctx, time.Second) {
+			return nil, ctx.Err()
+		}
+	}
+}
+
+// verdict is watch for a build that no client waits for, however long the farm is away. It returns an error if the
+// farm does not know the build or its account any more.
+func (f *farm) verdict(id build.ID, enough func(*gavelv1.Build) bool) (*gavelv1.Build, error) {
+	for {
+		b, err := f.watch(f.tasks.ctx, id, enough)
+		switch status.Code(err) {
+		case codes.OK, codes.NotFound, codes.PermissionDenied, codes.Unauthenticated:
+			return b, err
+		}
+		if !retry.Pause(f.tasks.ctx, time.Second) {
+			return nil, f.tasks.ctx.Err()
+		}
+	}
+}
+
+// deliverable returns nil if a client may have the result of a build that has ended.
+func deliverable(b *gavelv1.Build, o assurance.Order) error {
+	if b.Delivered {
+		if err := assured.Of(b).Meets(o); err != nil {
+			return status.Errorf(codes.FailedPrecondition, "build %x: %s built it, and %v", b.Id, b.Winner, err)
+		}
+		return nil
+	}
+	code, hint := codes.FailedPrecondition, "" // Bazel does not try again
+	switch b.Verdict {
+	case build.NoBids.String():
+		code, hint = codes.Unavailable, "; a larger --max-price offers more"
+	case build.Expired.String(), build.TooFew.String():
+		code = codes.Unavailable
+	case build.Cancelled.String():
+		code = codes.Canceled
+	}
+	return status.Errorf(code, "build %x ended %s: %s%s", b.Id, b.Verdict, b.Reason, hint)
+}
+
+// read returns the result of a build. If it is that of an early answer, it is not read again.
+func (f *farm) read(ctx context.Context, a Action, b *gavelv1.Build, early Answer) (Answer, error) {
+	answer := Answer{Assurance: assured.Of(b), Build: b, Row: -1, Manifest: early.Manifest, log: early.log}
+	sum, size := b.Manifest, b.ManifestBytes
+	if isEarly(b) {
+		sum, size = b.EarlyManifest, b.EarlyManifestBytes
+	}
+	if len(sum) != len(build.ID{}) {
+		return Answer{}, status.Errorf(codes.Internal, "build %x was delivered without a manifest", b.Id)
+	}
+	if !early.cut && bytes.Equal(sum, early.Build.GetEarlyManifest()) {
+		return answer, nil
+	}
+	answer.Manifest = new(build.Manifest)
+	raw, err := f.store.read(ctx, cas.OfSum(build.ID(sum), int64(size)), build.MaxManifestBytes)
+	if err == nil {
+		err = wire.Decode(raw, answer.Manifest)
+	}
+	if err != nil {
+		return Answer{}, fmt.Errorf("reading the manifest: %w", err)
+	}
+	most, end := maxLogBytes, answer.Manifest.Status != build.StatusExited
+	if a.Action.Rows() > 0 {
+		most, end = maxShiftLogBytes, true
+	}
+	answer.log, answer.cut = f.logs.read(ctx, build.ID(b.Id), end, most)
+	return answer, nil
+}
+
+// tell sends a command whose failure costs only time, if the farm has the rule for it.
+func (f *farm) tell(rule build.Rule, kind build.Type, payload wire.Record) {
+	if !build.Rules(f.info.last().Rules).Has(rule) {
+		return
+	}
+	ctx, stop := context.WithTimeout(f.tasks.ctx, tellTimeout)
+	defer stop()
+	if _, err := f.to.Do(ctx, kind, payload); err != nil {
+		f.log.Info("the farm does not take a command", "command", kind, "why", err)
+	}
+}

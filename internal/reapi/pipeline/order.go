@@ -1,0 +1,110 @@
+package pipeline
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"gavel/api/action"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/assurance"
+	"gavel/internal/reapi/batch"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/draw"
+)
+
+// infoFor is how long the farm's word about its pools is used.
+const infoFor = time.Second
+
+// info is what the farm says about itself.
+type info struct {
+	farm  Farm
+	tasks *tasks
+
+	mu     sync.Mutex // guards what follows
+	said   *gavelv1.InfoResponse
+	at     time.Time
+	asking bool // in the background
+}
+
+// get returns an answer of at most infoFor.
+func (i *info) get(ctx context.Context) (*gavelv1.InfoResponse, error) {
+	i.mu.Lock()
+	said, fresh := i.said, time.Since(i.at) < infoFor
+	i.mu.Unlock()
+	if fresh {
+		return said, nil
+	}
+	said, err := i.farm.Info(ctx)
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	if i.asking = false; err == nil {
+		i.said, i.at = said, time.Now()
+	}
+	return said, err
+}
+
+// last returns the last answer without waiting, because cached results are served while the farm has no leader.
+// If that answer is old, the next one is asked for.
+func (i *info) last() *gavelv1.InfoResponse {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	if !i.asking && time.Since(i.at) >= infoFor && i.tasks.ctx.Err() == nil {
+		i.asking = true
+		go i.get(i.tasks.ctx) // it ends with the pipeline
+	}
+	return i.said
+}
+
+// standing says what an order means on the farm as it is now.
+type standing struct {
+	Order
+	info *info
+}
+
+// usual returns the terms of an ordinary action, and their pool. Without them nothing is built either.
+func (s *standing) usual() (*build.Terms, *gavelv1.Pool) {
+	info := s.info.last()
+	t, err := s.Terms(info, &action.Action{Root: build.PlatformHost, TimeoutMillis: action.ForeignTimeout})
+	if err != nil {
+		return &build.Terms{Validators: 1, SamplePPM: draw.PPM}, nil
+	}
+	if i := slices.IndexFunc(info.Pools, func(p *gavelv1.Pool) bool { return p.Name == t.Pool }); i >= 0 {
+		return t, info.Pools[i]
+	}
+	return t, nil
+}
+
+// order returns how well a result must be checked.
+func (s *standing) order() assurance.Order {
+	t, _ := s.usual()
+	return t.Order()
+}
+
+// orderNow is order for a build from before, whose tools may have changed since.
+func (s *standing) orderNow() assurance.Order {
+	t, pool := s.usual()
+	o := t.Order()
+	o.Tools = pool.GetTools()
+	return o
+}
+
+// givesEarly reports whether the order takes answers before the verdict and its pool gives them.
+func (s *standing) givesEarly() bool {
+	if !s.Provisional {
+		return false
+	}
+	_, pool := s.usual()
+	return s.info.last().Early && pool.GetLane() == build.LaneHouse.String()
+}
+
+// capacity returns the pool's slots. A farm of an earlier release names only its workers.
+func (s *standing) capacity() batch.Capacity {
+	t, pool := s.usual()
+	c := batch.Capacity{Slots: int(max(pool.GetSlots(), pool.GetWorkers())), Runs: 1}
+	if !s.givesEarly() {
+		c.Runs += int(uint64(t.Validators) * uint64(t.SamplePPM) / draw.PPM)
+	}
+	return c
+}

@@ -1,0 +1,169 @@
+package pipeline
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
+
+	"gavel/api"
+	"gavel/api/action"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cas"
+	"gavel/raftfsm/build"
+)
+
+const (
+	// MaxRecent is how many of an account's newest builds are looked at.
+	MaxRecent = 500
+	// tailMillis is how long before the account's last submission a build may have settled whose result a process
+	// that died has not put into the cache.
+	tailMillis = 2 * 60_000
+	// runningFor is how long after a look at the farm a build that ran then counts as the client's own execution.
+	runningFor = 5 * time.Minute
+	// readsAtOnce bounds the builds whose actions are read at the same time.
+	readsAtOnce = 16
+)
+
+// resume gives an action the result of a build that the account has submitted already, so that nothing is paid twice.
+// The farm is the record of those builds. It is asked at the first action, for an execution that this process does
+// not know, and after the farm was out of reach.
+type resume struct {
+	next, farm Executor
+	recent     func(context.Context) ([]*gavelv1.Build, error)
+	store      *blobs
+	tasks      *tasks
+
+	mu     sync.Mutex // guards what follows, and is held while the farm is asked
+	looked time.Time  // when the last look began; zero if the next action must look
+	rows   map[build.ID]earlier
+}
+
+// earlier is an action in such a build.
+type earlier struct {
+	build *gavelv1.Build
+	row   int                      // -1 if it was built alone
+	all   func() ([]Answer, error) // waits for the answers of all its actions
+}
+
+// Execute implements Executor.
+func (r *resume) Execute(ctx context.Context, a Action) (answer Answer, err error) {
+	defer func() {
+		if errors.Is(err, api.ErrOutcomeUnknown) || errors.Is(err, api.ErrNoCluster) { // its build may run
+			r.mu.Lock()
+			r.looked = time.Time{}
+			r.mu.Unlock()
+		}
+	}()
+	e, own, err := r.find(ctx, a)
+	if err != nil {
+		return Answer{}, err
+	}
+	if e.build == nil || a.Fresh && !own {
+		return r.next.Execute(ctx, a)
+	}
+	a.report(Progress{repb.ExecutionStage_EXECUTING, build.ID(e.build.Id), e.row >= 0})
+	var all []Answer
+	ended := make(chan error, 1)
+	r.tasks.run(func() { // others may want the build, so this client does not cancel it
+		var err error
+		all, err = e.all()
+		ended <- err
+	})
+	select {
+	case err = <-ended:
+	case <-ctx.Done():
+		return Answer{}, ctx.Err()
+	}
+	if errors.Is(err, api.ErrNoCluster) {
+		return Answer{}, err
+	}
+	if err == nil {
+		answer = all[max(0, e.row)]
+	}
+	if m := answer.Manifest; m == nil || !own && (m.Status != build.StatusExited || m.ExitCode != 0) { // a failure is not repeated
+		return r.next.Execute(ctx, a)
+	}
+	answer.earlier = true
+	return answer, nil
+}
+
+// find takes the earlier build of an action, if it has one. own says that it is the execution that the client waits for.
+func (r *resume) find(ctx context.Context, a Action) (e earlier, own bool, err error) {
+	asked := time.Now()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	sum := a.Action.Digest.Sum()
+	if r.looked.IsZero() || a.Resumed && r.rows[sum].build == nil && r.looked.Before(asked) {
+		begun := time.Now()
+		if err := r.look(ctx); err != nil {
+			return e, false, err
+		}
+		r.looked = begun
+	}
+	e = r.rows[sum]
+	delete(r.rows, sum)
+	ran := e.build != nil && !ended(e.build) && time.Since(r.looked) < runningFor
+	return e, a.Resumed || ran && !a.verified && a.builder == build.ID{}, nil
+}
+
+// look reads the actions of the builds that run or have just settled. r.mu is held.
+func (r *resume) look(ctx context.Context) error {
+	builds, err := r.recent(ctx)
+	if err != nil {
+		return err
+	}
+	var last int64
+	for _, b := range builds {
+		last = max(last, b.SubmittedMillis)
+	}
+	var mu sync.Mutex
+	rows := map[build.ID]earlier{}
+	err = cas.Parallel(ctx, readsAtOnce, builds, func(ctx context.Context, b *gavelv1.Build) error {
+		if ended(b) && (!b.Delivered || b.SettledMillis > 0 && b.SettledMillis < last-tailMillis) {
+			return nil
+		}
+		of, actions, err := r.actionsOf(ctx, b)
+		if err != nil { // it is gone from the store, or a challenge of another account's build
+			return ctx.Err()
+		}
+		all := sync.OnceValues(func() ([]Answer, error) {
+			whole, err := r.farm.Execute(r.tasks.ctx, Action{Prepared: &Prepared{Action: of}, earlier: build.ID(b.Id)})
+			if err != nil || of.Rows() == 0 {
+				return []Answer{whole}, err
+			}
+			return split(r.tasks.ctx, r.store, whole, len(actions)).answers, nil
+		})
+		mu.Lock()
+		defer mu.Unlock()
+		for i, a := range actions {
+			if of.Rows() == 0 {
+				i = -1
+			}
+			if had := rows[a.Digest.Sum()].build; had == nil || had.SubmittedMillis < b.SubmittedMillis {
+				rows[a.Digest.Sum()] = earlier{b, i, all}
+			}
+		}
+		return nil
+	})
+	r.rows = rows
+	return err
+}
+
+// actionsOf returns the action of a build, and its rows or else the action itself.
+func (r *resume) actionsOf(ctx context.Context, b *gavelv1.Build) (of *action.Action, rows []*action.Action, err error) {
+	if len(b.ActionDigest) != len(build.ID{}) {
+		return nil, nil, cas.ErrNotFound
+	}
+	raw, command, err := readAction(ctx, r.store, cas.OfSum(build.ID(b.ActionDigest), int64(b.ActionBytes)))
+	if err != nil {
+		return nil, nil, err
+	}
+	if of, err = action.Decode(raw, command); err != nil || of.Rows() == 0 {
+		return of, []*action.Action{of}, err
+	}
+	rows, err = of.ReadRows(r.store.reader(ctx))
+	return of, rows, err
+}

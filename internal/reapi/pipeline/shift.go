@@ -1,0 +1,98 @@
+package pipeline
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"gavel/api/action"
+	"gavel/internal/assurance"
+	"gavel/internal/assured"
+	"gavel/internal/reapi/batch"
+)
+
+// shiftMillis is the time limit of a shift whose rows together have a longer one. A shift usually takes two seconds
+// at most, and stakes follow the limit.
+const shiftMillis = 3 * action.RowMillis
+
+// groupOf returns what the actions of one shift have in common.
+func groupOf(a Action) string {
+	return fmt.Sprintf("%s %x %t %t", a.Action.Root, a.builder, a.provisional, a.verified)
+}
+
+// shiftOf returns the action that stands for rows.
+func shiftOf(rows []*row) (Action, error) {
+	var of []*action.Action
+	for _, r := range rows {
+		of = append(of, r.Action.Action)
+	}
+	a, blobs, err := action.NewShiftWithin(of, shiftMillis)
+	if err != nil {
+		return Action{}, err
+	}
+	p := &Prepared{Action: a, Blobs: blobs}
+	for d := range blobs {
+		if d != a.Digest && d != a.Command && d != a.InputRoot { // the file in the input root
+			p.InputBytes += d.Size
+		}
+	}
+	for _, r := range rows {
+		p.InputBytes += r.InputBytes
+		for d, raw := range r.Blobs {
+			if d != r.Action.Action.Digest && d != r.Action.Action.Command { // the shift has these two
+				blobs[d] = raw
+			}
+		}
+	}
+	first := rows[0]
+	return Action{Prepared: p, provisional: first.provisional, verified: first.verified, builder: first.builder, Progress: func(p Progress) {
+		p.Shared = true
+		for _, r := range rows {
+			r.report(p)
+		}
+	}}, nil
+}
+
+// parts is what a build says about each of its actions.
+type parts struct {
+	answers []Answer         // without a Manifest if the action needs another build
+	again   []int            // then: how many rows that build may have
+	seen    []batch.Estimate // how long it took; zero if that is not known
+}
+
+// split divides the answer of a shift. A row that hit a limit, or whose own result is not good enough, is tried again
+// alone. If nothing says which row has failed the shift, all are tried again in smaller ones.
+func split(ctx context.Context, store *blobs, whole Answer, rows int) parts {
+	p := parts{make([]Answer, rows), make([]int, rows), make([]batch.Estimate, rows)}
+	printed, last := action.ReadRowLogs(whole.log)
+	results, err := action.Split(whole.Manifest, rows, store.reader(ctx))
+	var together time.Duration
+	for _, log := range printed {
+		together += log.Took
+	}
+	atOnce := min(max(1, float64(together)/float64(whole.Took())), action.MaxRowsAtOnce)
+	stopped := whole.Manifest.Status.ResourceLimit() && !whole.cut && last >= 0 // by the row that is the last in the log
+	for i := range rows {
+		log, logged := printed[i]
+		is := whole.Assurance
+		if whole.Final == nil {
+			is = assured.OfRow(whole.Build, i)
+		}
+		if logged {
+			p.seen[i] = batch.Estimate{Adds: time.Duration(float64(log.Took) / atOnce), Takes: max(log.Took, time.Millisecond)}
+		}
+		switch {
+		case stopped && i == last, err == nil && results[i].Status.ResourceLimit():
+			p.again[i], p.seen[i] = 1, batch.Estimate{Adds: action.RowMillis * time.Millisecond, Takes: action.RowMillis * time.Millisecond}
+		case stopped:
+			p.again[i] = rows
+		case err != nil, is.Verdict == assurance.NotReproducible && whole.Build.RowChecks == nil: // rules 8 and older compare only whole results
+			p.again[i] = max(1, rows/4)
+		case !logged, is.Meets(assurance.Order{Provisional: whole.Final != nil}) != nil:
+			p.again[i] = 1
+		default:
+			p.answers[i] = Answer{Assurance: is, Manifest: results[i], Build: whole.Build, Row: i, log: log.Text}
+		}
+	}
+	return p
+}

@@ -1,0 +1,102 @@
+package pipeline
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"sync"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"gavel/cas"
+	"gavel/raftfsm/build"
+)
+
+// maxKnownBytes bounds the blobs that are kept in memory, because the input trees of one invocation have most of
+// their directories in common.
+const maxKnownBytes = 64 << 20
+
+// Readable is the store as somebody sees it: a blob that they may not read is missing.
+type Readable interface {
+	cas.Fetcher
+	Missing(ctx context.Context, ds []cas.Digest) ([]cas.Digest, error)
+}
+
+// Store is the farm's store, with the rights of the order's account.
+type Store interface {
+	Readable
+	// PutAll stores small blobs.
+	PutAll(ctx context.Context, blobs map[cas.Digest][]byte) error
+	// ImageBytes returns the size of an image, or 0 if the store lacks it.
+	ImageBytes(ctx context.Context, root string) (uint64, error)
+}
+
+// User is one of several people who build under one account. Each has their own blobs and cached results.
+type User struct {
+	ID    build.ID
+	Blobs UserBlobs
+}
+
+// UserBlobs is the part of the account's blobs that a user has uploaded or built.
+type UserBlobs interface {
+	Readable
+	// Holds returns nil if the user may read an action and all its inputs.
+	Holds(ctx context.Context, action cas.Digest) error
+	// Share lets the user read blobs of the account.
+	Share(ctx context.Context, ds []cas.Digest) error
+}
+
+// blobs is a Store that remembers the directories that it has fetched.
+type blobs struct {
+	Store
+
+	mu    sync.Mutex // guards what follows
+	known map[cas.Digest][]byte
+	bytes int64
+}
+
+// Fetch implements cas.Fetcher, for directories.
+func (b *blobs) Fetch(ctx context.Context, ds []cas.Digest, sink func(cas.Digest, io.Reader) error) error {
+	var unknown []cas.Digest
+	for _, d := range cas.Unique(ds) {
+		b.mu.Lock()
+		raw, ok := b.known[d]
+		b.mu.Unlock()
+		if !ok {
+			unknown = append(unknown, d)
+		} else if err := sink(d, bytes.NewReader(raw)); err != nil {
+			return err
+		}
+	}
+	return b.Store.Fetch(ctx, unknown, func(d cas.Digest, r io.Reader) error {
+		raw, err := io.ReadAll(r)
+		if err != nil {
+			return err
+		}
+		b.mu.Lock()
+		if b.bytes += d.Size; b.bytes > maxKnownBytes || b.known == nil {
+			b.known, b.bytes = map[cas.Digest][]byte{}, d.Size // to fetch them again is cheap
+		}
+		b.known[d] = raw
+		b.mu.Unlock()
+		return sink(d, bytes.NewReader(raw))
+	})
+}
+
+// read returns a blob of at most limit bytes.
+func (b *blobs) read(ctx context.Context, d cas.Digest, limit int64) (raw []byte, err error) {
+	if d.Size > limit {
+		return nil, status.Errorf(codes.InvalidArgument, "blob %s is larger than %d bytes", d, limit)
+	}
+	err = b.Store.Fetch(ctx, []cas.Digest{d}, func(_ cas.Digest, r io.Reader) (err error) {
+		raw, err = io.ReadAll(r)
+		return err
+	})
+	return raw, err
+}
+
+// reader returns read for the parts of a shift.
+func (b *blobs) reader(ctx context.Context) func(cas.Digest) ([]byte, error) {
+	return func(d cas.Digest) ([]byte, error) { return b.read(ctx, d, build.MaxManifestBytes) }
+}

@@ -1,0 +1,135 @@
+package pipeline
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"gavel/api"
+	"gavel/internal/retry"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/draw"
+)
+
+const (
+	// workersPatience is how long an action waits if too few workers are there. They may only have lost their
+	// coordinators for a moment.
+	workersPatience = 5 * time.Second
+	// submitTimeout bounds a submission. Its client's leaving does not end it, or nobody would know the build to cancel.
+	submitTimeout = 2 * time.Minute
+)
+
+// refusedError says that the farm does not take an action, perhaps because an input is missing.
+type refusedError struct{ detail string }
+
+func (e refusedError) Error() string { return e.detail }
+
+// GRPCStatus gives it the code after which Bazel does not try again.
+func (e refusedError) GRPCStatus() *status.Status {
+	return status.New(codes.FailedPrecondition, e.detail)
+}
+
+// orderError says that the order is spent or has expired, so a smaller shift would be refused too.
+type orderError struct{ refusedError }
+
+// submit submits an action within the order's budget, and waits while the farm has no room for it.
+func (f *farm) submit(ctx context.Context, a Action) (*build.Terms, build.ID, error) {
+	for begun := time.Now(); ; {
+		terms, err := f.terms(ctx, a)
+		if err != nil {
+			return nil, build.ID{}, err
+		}
+		most := terms.Budget + terms.Priority
+		spend, err := f.budget.hold(ctx, most)
+		if err != nil {
+			return nil, build.ID{}, err
+		}
+		id, err := f.send(ctx, a, terms)
+		switch {
+		case err == nil && most > 0:
+			f.tasks.run(func() {
+				if b, err := f.verdict(id, settled); err == nil {
+					most = costOf(b)
+				}
+				spend(most)
+			})
+		case errors.Is(err, api.ErrOutcomeUnknown):
+			spend(most) // it may run
+		default:
+			spend(0)
+		}
+		refused, _ := errors.AsType[*api.RefusedError](err)
+		switch {
+		case status.Code(err) == codes.ResourceExhausted:
+		case refused == nil:
+			return terms, id, err
+		case refused.Code == build.CodeBusy, refused.Code == build.CodeNotReady:
+		case refused.Code == build.CodeFunds && f.budget.holds(): // what other builds may cost comes back, but for what they do cost
+		case refused.Code == build.CodeFunds:
+			return nil, id, orderError{refusedError{refused.Detail}}
+		case (refused.Code == build.CodeTooFew || refused.Code == build.CodePlatform && terms.Platform == build.PlatformHost) && time.Since(begun) < workersPatience:
+		default:
+			return nil, id, refusedError{refused.Detail}
+		}
+		if !retry.Pause(ctx, time.Second) {
+			return nil, id, ctx.Err()
+		}
+	}
+}
+
+// terms returns the terms under which an action is submitted now.
+func (f *farm) terms(ctx context.Context, a Action) (*build.Terms, error) {
+	info, err := f.info.get(ctx)
+	if err != nil {
+		return nil, err
+	}
+	t, err := f.Terms(info, a.Action)
+	if err != nil {
+		return nil, status.Error(codes.FailedPrecondition, err.Error())
+	}
+	t.ActionDigest, t.ActionBytes, t.InputBytes = a.Action.Digest.Sum(), uint64(a.Action.Digest.Size), uint64(a.InputBytes)
+	if strings.HasPrefix(a.Action.Root, "sha256:") { // it counts as input, because a worker may have to fetch it
+		image, err := f.store.ImageBytes(ctx, a.Action.Root)
+		if err != nil {
+			return nil, err
+		}
+		t.InputBytes += image
+	}
+	if a.verified {
+		t.SamplePPM = draw.PPM
+	}
+	rules := build.Rules(info.Rules)
+	if rules.Has(build.RuleDirectBuilder) {
+		t.Builder = a.builder
+	}
+	t.Provisional = rules.Has(build.RuleIdleRebuilds) && (a.provisional || a.builder != build.ID{})
+	return t, nil
+}
+
+// send stores the blobs of an action and sends its submission.
+func (f *farm) send(ctx context.Context, a Action, terms *build.Terms) (id build.ID, err error) {
+	if err := f.calls.Acquire(ctx, 1); err != nil {
+		return id, err
+	}
+	defer f.calls.Release(1)
+	if err := f.store.PutAll(ctx, a.Blobs); err != nil {
+		return id, err
+	}
+	if !f.Until.IsZero() && time.Now().After(f.Until) {
+		return id, orderError{refusedError{"the standing order expired at " + f.Until.Format(time.DateTime) + ": start gavel proxy again"}}
+	}
+	ctx, stop := context.WithTimeout(f.tasks.ctx, submitTimeout)
+	defer stop()
+	receipt, err := f.to.Do(ctx, build.TypeSubmit, &build.Submit{Terms: *terms})
+	if err != nil {
+		return id, err
+	}
+	if len(receipt.Subject) != len(id) {
+		return id, status.Error(codes.Internal, "the farm's receipt names no build")
+	}
+	return build.ID(receipt.Subject), nil
+}

@@ -1,0 +1,175 @@
+package pipeline
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
+	"google.golang.org/genproto/googleapis/rpc/errdetails"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"gavel/api/action"
+	"gavel/cas"
+	"gavel/cas/scope"
+	"gavel/cas/tree"
+	"gavel/raftfsm/build"
+)
+
+// maxMissingNamed bounds the missing blobs that one answer names: about 1 MiB, so that every client takes the answer.
+// The client uploads them and hears of the next.
+const maxMissingNamed = 10_000
+
+// translate makes an action of the farm of a client's action, and a client's result of the farm's.
+type translate struct {
+	next  Executor
+	store *blobs
+}
+
+// Execute implements Executor.
+func (t *translate) Execute(ctx context.Context, a Action) (Answer, error) {
+	if err := t.admit(ctx, a); err != nil {
+		return Answer{}, err
+	}
+	raw, command, err := readAction(ctx, t.store, a.Name)
+	if err != nil {
+		return Answer{}, err
+	}
+	p, err := Prepare(ctx, t.store, raw, command)
+	if errors.Is(err, cas.ErrNotFound) {
+		err = t.lacking(ctx, a, err)
+	}
+	if err != nil {
+		return Answer{}, err
+	}
+	a.Prepared, a.Fresh = p, a.Fresh || p.cacheless
+	answer, err := t.next.Execute(ctx, a)
+	if errors.As(err, new(refusedError)) {
+		err = t.lacking(ctx, a, err)
+	}
+	if err != nil {
+		return Answer{}, err
+	}
+	if final := answer.Final; final != nil {
+		answer.Final = sync.OnceValues(func() (Answer, error) {
+			last, err := final()
+			if err != nil {
+				return last, err
+			}
+			return t.compose(context.WithoutCancel(ctx), a, last)
+		})
+	}
+	return t.compose(ctx, a, answer)
+}
+
+// admit returns an error unless the user has an action and all its inputs. The farm checks only that the account
+// has them, so a user could otherwise name another's file by its digest and have a command copy it.
+func (t *translate) admit(ctx context.Context, a Action) error {
+	if a.User == nil {
+		return nil
+	}
+	err := a.User.Blobs.Holds(ctx, a.Name)
+	if missing, ok := errors.AsType[*scope.MissingError](err); ok {
+		return Missing(false, missing.Digests...)
+	}
+	if errors.Is(err, cas.ErrNotFound) { // the user has the action, and lacks a directory
+		return t.lacking(ctx, a, err)
+	}
+	return err
+}
+
+// readAction reads an action and its command. What is missing is said in REAPI's own way.
+func readAction(ctx context.Context, from *blobs, d cas.Digest) (raw, command []byte, err error) {
+	if raw, err = from.read(ctx, d, cas.MaxActionBytes); err == nil {
+		if d, err = action.CommandDigest(raw); err == nil {
+			command, err = from.read(ctx, d, cas.MaxCommandBytes)
+		}
+	}
+	if errors.Is(err, cas.ErrNotFound) {
+		err = Missing(false, d)
+	}
+	return raw, command, err
+}
+
+// lacking names the inputs of an action that are missing, or else returns why.
+func (t *translate) lacking(ctx context.Context, a Action, why error) error {
+	var m repb.Action
+	if raw, err := t.store.read(ctx, a.Name, cas.MaxActionBytes); err != nil || proto.Unmarshal(raw, &m) != nil {
+		return why
+	}
+	root, err := cas.FromProto(m.InputRootDigest)
+	if err != nil {
+		return why
+	}
+	var view Readable = t.store.Store
+	if a.User != nil {
+		view = a.User.Blobs
+	}
+	gone, err := tree.Missing(ctx, view, root)
+	switch {
+	case errors.Is(err, cas.ErrMalformed), errors.Is(err, cas.ErrTooLarge): // no upload would help
+		return err
+	case err == nil && len(gone) > 0:
+		return Missing(false, gone...)
+	}
+	return why
+}
+
+// Missing tells a client which blobs it must upload, in the form that REAPI prescribes. Of very many it
+// names the first.
+func Missing(blake3 bool, ds ...cas.Digest) error {
+	detail := &errdetails.PreconditionFailure{}
+	for _, d := range ds[:min(len(ds), maxMissingNamed)] {
+		detail.Violations = append(detail.Violations, &errdetails.PreconditionFailure_Violation{Type: "MISSING", Subject: cas.Resource{Blake3: blake3, Digest: d}.String()})
+	}
+	s := status.New(codes.FailedPrecondition, "an input of the action is not in the store: "+ds[0].String())
+	if with, err := s.WithDetails(detail); err == nil {
+		s = with
+	}
+	return s.Err()
+}
+
+// compose sets the result of an answer, and lets the action's user read its files.
+func (t *translate) compose(ctx context.Context, a Action, answer Answer) (Answer, error) {
+	m, log := answer.Manifest, answer.log
+	r, trees, err := a.Action.Result(m)
+	if err == nil && len(trees) > 0 {
+		err = t.store.PutAll(ctx, trees)
+	}
+	if err == nil && a.User != nil {
+		err = a.User.Blobs.Share(ctx, slices.AppendSeq(filesOf(m), maps.Keys(trees)))
+	}
+	if err != nil {
+		return Answer{}, err
+	}
+	if m.Status == build.StatusMissingOutput {
+		if answer.cut {
+			return Answer{}, status.Errorf(codes.Unavailable, "%s has not all outputs, and its log, which says why, has not come", answer.source())
+		}
+		refused, rest := whyMissing(log)
+		if refused {
+			r.ExitCode = 1
+		}
+		if len(m.Outputs) > 0 {
+			log = rest
+		}
+	}
+	r.StdoutRaw, r.ExecutionMetadata = log, answer.metadata(time.Now())
+	answer.Result, answer.Of = r, a.Prepared
+	return answer, nil
+}
+
+// filesOf returns the digests of the files of a result that are not empty.
+func filesOf(m *build.Manifest) (out []cas.Digest) {
+	for i := range m.Outputs {
+		if o := &m.Outputs[i]; o.Type == build.OutputFile && o.Size > 0 {
+			out = append(out, cas.OfSum(o.Digest, int64(o.Size)))
+		}
+	}
+	return out
+}

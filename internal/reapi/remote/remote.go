@@ -1,0 +1,120 @@
+// Package remote runs the pipeline of an order away from the coordinators, as gavel proxy does. All its calls are
+// signed with the account's key. It stores nothing.
+package remote
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"log/slog"
+	"slices"
+
+	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"gavel/api"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cas"
+	"gavel/cas/client"
+	"gavel/internal/assurance"
+	"gavel/internal/assured"
+	"gavel/internal/reapi/frontend"
+	"gavel/internal/reapi/pipeline"
+	"gavel/raftfsm/build"
+)
+
+// Parts returns what the pipeline of an order needs of a farm.
+func Parts(c *api.Client, o pipeline.Order, log *slog.Logger) (pipeline.Config, error) {
+	blobs, err := client.New([]grpc.ClientConnInterface{c.CASConn()}, client.Options{})
+	a := account{c}
+	return pipeline.Config{Order: o, Farm: &farm{Client: c}, Store: store{blobs, c}, Cache: a, Record: a, Recent: a.recent, Log: log}, err
+}
+
+// Serve makes a front end for one pipeline. Its callers have the given session, each with the id that user returns.
+// The zero id is that of the key's owner.
+func Serve(ctx context.Context, c *api.Client, parts pipeline.Config, all frontend.Session, user func(context.Context) build.ID) (*frontend.Server, error) {
+	p, err := pipeline.New(ctx, parts)
+	if err != nil {
+		return nil, err
+	}
+	all.Pipeline = p
+	all.Rename = func(ctx context.Context, q *gavelv1.RenameRequest) (*gavelv1.RenameResponse, error) {
+		return c.Farm().Rename(ctx, q)
+	}
+	admit := func(ctx context.Context) (*frontend.Session, error) {
+		own := all
+		own.ID = user(ctx)
+		own.Owner = own.ID == build.ID{}
+		return &own, nil
+	}
+	return frontend.New(admit, func() { p.Close(); all.Notes.Flush() }), nil
+}
+
+// store implements pipeline.Store.
+type store struct {
+	*client.Client
+	farm *api.Client
+}
+
+func (s store) PutAll(ctx context.Context, blobs map[cas.Digest][]byte) error {
+	var all []cas.Blob
+	for d, raw := range blobs {
+		all = append(all, cas.Blob{Digest: d, Open: func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(raw)), nil }})
+	}
+	return s.Upload(ctx, all, func(cas.Digest) {})
+}
+
+func (s store) ImageBytes(ctx context.Context, root string) (uint64, error) {
+	found, err := s.farm.Farm().Images(ctx, &gavelv1.ImagesRequest{Image: root})
+	if status.Code(err) == codes.NotFound {
+		return 0, nil
+	}
+	if err == nil && len(found.Images) != 1 {
+		err = status.Errorf(codes.Internal, "the farm answers with %d images for %s", len(found.Images), root)
+	}
+	if err != nil {
+		return 0, err
+	}
+	return found.Images[0].Bytes, nil
+}
+
+// account implements pipeline.Cache and pipeline.Record. The coordinators keep the record, by build, and
+// gavel confirm judges those builds itself.
+type account struct{ farm *api.Client }
+
+func (c account) Lookup(ctx context.Context, a pipeline.Action, o assurance.Order) (*repb.ActionResult, error) {
+	return repb.NewActionCacheClient(c.farm.CASConn()).GetActionResult(assured.WithOrder(ctx, o), &repb.GetActionResultRequest{ActionDigest: a.Name.Proto()})
+}
+
+func (c account) Keep(ctx context.Context, a pipeline.Action, r *repb.ActionResult) error {
+	_, err := repb.NewActionCacheClient(c.farm.CASConn()).UpdateActionResult(ctx, &repb.UpdateActionResultRequest{ActionDigest: a.Name.Proto(), ActionResult: r})
+	return err
+}
+
+func (c account) Open(ctx context.Context, g *pipeline.Given) error {
+	if g.Build == (build.ID{}) { // whoever gave the direct answer has recorded it
+		return nil
+	}
+	return c.farm.Record(ctx, g.Build[:], true)
+}
+
+func (c account) Withhold(ctx context.Context, of build.ID) error {
+	return c.farm.Record(ctx, of[:], false)
+}
+func (account) Close(*pipeline.Given, pipeline.Outcome) error { return nil }
+func (account) Unconfirmed() []*pipeline.Given                { return nil }
+
+// recent lists the account's newest builds. A farm of an earlier release lists only those of all accounts together.
+func (c account) recent(ctx context.Context) ([]*gavelv1.Build, error) {
+	list, err := gavelv1.NewBuildsClient(c.farm.CASConn()).Recent(ctx, &gavelv1.RecentRequest{})
+	if status.Code(err) != codes.Unimplemented {
+		return list.GetBuilds(), err
+	}
+	own, err := c.farm.Account(ctx)
+	if err == nil {
+		list, err = c.farm.Farm().ListBuilds(ctx, &gavelv1.ListBuildsRequest{Limit: pipeline.MaxRecent})
+	}
+	return slices.DeleteFunc(list.GetBuilds(), func(b *gavelv1.Build) bool { return !bytes.Equal(b.Requester, own[:]) }), err
+}

@@ -1,0 +1,152 @@
+package remote
+
+import (
+	"context"
+	"iter"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"gavel/api"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/retry"
+	"gavel/raftfsm/build"
+)
+
+// reopenPause is the pause before a stream that broke is opened again.
+const reopenPause = 100 * time.Millisecond
+
+// farm implements pipeline.Farm. It watches all builds through one stream, because an account may have only 64.
+type farm struct {
+	*api.Client
+
+	mu     sync.Mutex // guards stream, and is held while one is opened
+	stream *stream    // nil before the first watch
+}
+
+// stream is one call of Builds.Watch.
+type stream struct {
+	call   grpc.BidiStreamingClient[gavelv1.WatchRequest, gavelv1.Watched]
+	broken chan struct{}
+	err    error // why; set before broken is closed
+
+	sending sync.Mutex
+	mu      sync.Mutex // guards what follows
+	tags    uint64
+	watches map[uint64]chan *gavelv1.Watched // each has the newest message
+}
+
+// WatchBuild is that of api.Client.
+func (f *farm) WatchBuild(ctx context.Context, id [32]byte) iter.Seq2[*gavelv1.Build, error] {
+	return func(yield func(*gavelv1.Build, error) bool) {
+		for {
+			s, err := f.open(ctx)
+			if err == nil {
+				err = s.watch(ctx, id, yield)
+			}
+			switch code := status.Code(err); {
+			case err == nil:
+				return
+			case code == codes.Unimplemented: // an earlier release
+				f.Client.WatchBuild(ctx, id)(yield)
+				return
+			case code != codes.Unavailable && code != codes.Aborted || !retry.Pause(ctx, reopenPause):
+				yield(nil, err)
+				return
+			}
+		}
+	}
+}
+
+// open returns a stream that has not broken. It lasts until the client is closed.
+func (f *farm) open(ctx context.Context) (*stream, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.stream != nil {
+		select {
+		case <-f.stream.broken:
+		default:
+			return f.stream, nil
+		}
+	}
+	life, end := context.WithCancel(context.Background())
+	stop := context.AfterFunc(ctx, end)
+	call, err := gavelv1.NewBuildsClient(f.CASConn()).Watch(life)
+	if !stop() {
+		err = ctx.Err()
+	}
+	if err != nil {
+		end()
+		return nil, err
+	}
+	s := &stream{call: call, broken: make(chan struct{}), watches: map[uint64]chan *gavelv1.Watched{}}
+	go func() {
+		defer end()
+		s.err = s.receive()
+		close(s.broken)
+	}()
+	f.stream = s
+	return s, nil
+}
+
+func (s *stream) receive() error {
+	for {
+		m, err := s.call.Recv()
+		if err != nil {
+			return err
+		}
+		s.mu.Lock()
+		if to := s.watches[m.Tag]; to != nil {
+			select {
+			case <-to:
+			default:
+			}
+			to <- m
+		}
+		s.mu.Unlock()
+	}
+}
+
+// send sends a request. If that fails, receive learns why.
+func (s *stream) send(q *gavelv1.WatchRequest) {
+	s.sending.Lock()
+	defer s.sending.Unlock()
+	_ = s.call.Send(q)
+}
+
+// watch yields the views of a build until it has settled, or until yield has had enough.
+func (s *stream) watch(ctx context.Context, id [32]byte, yield func(*gavelv1.Build, error) bool) error {
+	from, over := make(chan *gavelv1.Watched, 1), false
+	s.mu.Lock()
+	s.tags++
+	tag := s.tags
+	s.watches[tag] = from
+	s.mu.Unlock()
+	defer func() {
+		s.mu.Lock()
+		delete(s.watches, tag)
+		s.mu.Unlock()
+		if !over {
+			s.send(&gavelv1.WatchRequest{Tag: tag})
+		}
+	}()
+	s.send(&gavelv1.WatchRequest{Tag: tag, Build: id[:]})
+	for {
+		select {
+		case m := <-from:
+			if over = m.Build == nil || m.Build.State == build.Settled.String(); m.Build == nil {
+				return status.Errorf(max(codes.Code(m.Code), codes.Canceled), "watching build %x: %s", id[:4], m.Message)
+			}
+			if !yield(m.Build, nil) || over {
+				return nil
+			}
+		case <-s.broken:
+			return s.err
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
