@@ -61,6 +61,7 @@ var served = map[string]string{
 	"Invocations.Note": accounts, "Invocations.Pass": "coordinator",
 	"Direct.Fallen": accounts, "Direct.FallenHere": "coordinator", "Direct.Serve": nobody, // but a worker of a private pool
 	"Answers.Given": accounts, "Answers.Record": accounts, "Answers.GivenHere": "coordinator",
+	"Builds.Recent": accounts, "Builds.Watch": accounts,
 	"Window.Login": accounts,
 }
 

@@ -2,6 +2,8 @@ package door
 
 import (
 	"context"
+	"errors"
+	"io"
 	"sync"
 
 	"google.golang.org/grpc"
@@ -50,8 +52,10 @@ func (b builds) Watch(stream grpc.BidiStreamingServer[gavelv1.WatchRequest, gave
 	}
 	for {
 		q, err := stream.Recv()
-		if err != nil {
-			return status.Error(codes.Unavailable, "the stream has ended")
+		if errors.Is(err, io.EOF) {
+			return nil
+		} else if err != nil {
+			return err
 		}
 		ctx, stop := context.WithCancel(life)
 		mu.Lock()
