@@ -5,10 +5,15 @@ package shifts
 import (
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
+	"io"
+	"net/http"
+	"net/netip"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -20,7 +25,10 @@ import (
 	"gavel/api/client"
 	"gavel/cas"
 	"gavel/internal/testkit/farmtest"
+	"gavel/internal/testkit/ports"
+	"gavel/internal/testkit/promtext"
 	"gavel/raftfsm/wire"
+	"gavel/verify/audit"
 	"gavel/verify/keys"
 )
 
@@ -72,27 +80,30 @@ func (r *remote) direct(t *testing.T, script string) (a told) {
 	return a
 }
 
-// round runs as many actions at once as there are workers, and returns the answers that worker-4 has given directly.
-func (r *remote) round(t *testing.T, name string) (forged []told) {
+// atOnce runs as many actions at once as there are workers. The i-th writes name-i.
+func (r *remote) atOnce(t *testing.T, name string) []told {
 	t.Helper()
-	var mu sync.Mutex
+	answers := make([]told, 4)
 	var all sync.WaitGroup
-	for i := range 4 {
-		all.Go(func() {
-			text := fmt.Sprint(name, "-", i)
-			a, ok := r.script(t, "sleep 0.05; printf "+text+" >out")
-			if ok && (a.out().Hash == cas.Of([]byte(text)).Hash) == (a.worker == "worker-4") {
-				t.Errorf("%s has the output %s from %q", text, a.out().Hash, a.result.ExecutionMetadata.Worker)
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			if a.worker == "worker-4" {
-				forged = append(forged, a)
-			}
-		})
+	for i := range answers {
+		all.Go(func() { answers[i], _ = r.script(t, fmt.Sprintf("sleep 0.05; printf %s-%d >out", name, i)) })
 	}
 	if all.Wait(); t.Failed() {
 		t.FailNow()
+	}
+	return answers
+}
+
+// round returns the answers of atOnce that worker-4 has given directly. These must be wrong, and all others right.
+func (r *remote) round(t *testing.T, name string) (forged []told) {
+	t.Helper()
+	for i, a := range r.atOnce(t, name) {
+		if text := fmt.Sprint(name, "-", i); (a.out().Hash == cas.Of([]byte(text)).Hash) == (a.worker == "worker-4") {
+			t.Fatalf("%s has the output %s from %q", text, a.out().Hash, a.result.ExecutionMetadata.Worker)
+		}
+		if a.worker == "worker-4" {
+			forged = append(forged, a)
+		}
 	}
 	return forged
 }
@@ -157,8 +168,107 @@ func TestDirectAnswersHold(t *testing.T) {
 	f.Audits()
 }
 
+// runs returns how many commands the workers of a farm with one coordinator have started.
+func runs(t *testing.T, metrics string, workers int) (n int) {
+	t.Helper()
+	first := netip.MustParseAddrPort(metrics)
+	for i := range uint16(workers) {
+		answer, err := http.Get("http://" + netip.AddrPortFrom(first.Addr(), first.Port()+1+i).String() + "/metrics")
+		if err != nil {
+			t.Fatal(err)
+		}
+		text, err := io.ReadAll(answer.Body)
+		values, malformed := promtext.Read(string(text))
+		if err := errors.Join(err, malformed, answer.Body.Close()); err != nil {
+			t.Fatal(err)
+		}
+		n += int(values["gavel_worker_sandbox_start_seconds_count"])
+	}
+	return n
+}
+
+// The direct answer is the builder's run, and two validators make the others.
+func TestAnsweredActionRunsThreeTimes(t *testing.T) {
+	metrics := ports.Free(t, 4)
+	f := farmtest.New(t, "--private", "--direct", "--workers", "3", "--coordinators", "1", "--metrics-listen", metrics)
+	r := dial(t, f.File().Endpoints[0])
+	r.direct(t, "printf first >out")
+	confirm(t, f)
+	const actions = 10
+	before, direct := runs(t, metrics, 3), 0
+	for i := range actions {
+		if a, _ := r.script(t, fmt.Sprintf("printf %d >out", i)); a.worker != "" {
+			direct++
+		}
+	}
+	if found := confirm(t, f, "--strict"); len(found.Fallen) > 0 || direct == 0 {
+		t.Fatalf("after %d direct answers gavel confirm says %+v", direct, found)
+	}
+	if n := runs(t, metrics, 3) - before; n != 3*actions {
+		t.Errorf("%d actions, %d of them with direct answers, ran %d times", actions, direct, n)
+	}
+	f.Audits()
+}
+
+// outvoted waits until gavel worker list and gavel audit say that direct answers of worker-4, and of no other, were
+// outvoted. It returns the last such build.
+func outvoted(t *testing.T, f *farmtest.Farm) (shift client.Report) {
+	t.Helper()
+	var found audit.Report
+	farmtest.Eventually(t, func() bool {
+		_, text, _ := farmtest.Call(t.Context(), "audit", "--farm", f.Dir, "--json") // it fails until an epoch has ended
+		return json.Unmarshal([]byte(text), &found) == nil && len(found.Outvoted) > 0
+	}, "the log outvotes nobody")
+	if !found.Clean() || len(found.Outvoted) != 1 || found.Outvoted[0].Worker != "worker-4" {
+		t.Fatalf("the audit says %s", &found)
+	}
+	if _, _, text := farmtest.Call(t.Context(), "worker", "list", "--farm", f.Dir); strings.Count(text, "gave direct answers") != 1 || !strings.Contains(text, "worker-4 gave direct answers that were outvoted") {
+		t.Errorf("gavel worker list says %s", text)
+	}
+	f.Ask(&shift, "status", found.Outvoted[0].Last, "--key", filepath.Join(f.Dir, "keys", "local"))
+	return shift
+}
+
+// A worker stands by its forged answers. The verdict about their shift outvotes it.
+func TestForgedAnswersAreOutvoted(t *testing.T) {
+	f := farmtest.New(t, "--private", "--direct", "--workers", "4", "--coordinators", "1", "--misbehave", "4=forge")
+	r := dial(t, f.File().Endpoints[0])
+	var forged []told
+	n := 0
+	farmtest.Eventually(t, func() bool {
+		n++
+		forged = slices.DeleteFunc(r.atOnce(t, fmt.Sprint("r", n)), func(a told) bool { return a.worker != "worker-4" })
+		return len(forged) > 0
+	}, "worker-4 gives no direct answer")
+	named := slices.DeleteFunc(confirm(t, f).Fallen, func(x client.Fallen) bool { return x.Direct == nil }) // it forges early answers too
+	if len(named) != len(forged) || named[0].Direct.Worker != "worker-4" || named[0].Verdict != "judged" {
+		t.Errorf("%d answers were forged; named are %+v", len(forged), named)
+	}
+	if shift := outvoted(t, f); shift.Verdict != "judged" || shift.Winner != "worker-4" || !shift.Undrawn {
+		t.Errorf("the shift is %+v", shift)
+	}
+}
+
+// A worker dies after its answer. Others build the action, and the answer holds only if it was true.
+func TestDirectAnswersOutliveTheirWorker(t *testing.T) {
+	f := farmtest.New(t, "--private", "--direct", "--workers", "5", "--coordinators", "1", "--misbehave", "4=mislead")
+	r := dial(t, f.File().Endpoints[0])
+	forged := r.misled(t)
+	f.Kill("worker-4")
+	honest := r.direct(t, "printf honest >out")
+	f.Kill(honest.worker)
+	found := confirm(t, f)
+	if len(found.Fallen) != len(forged) || found.Fallen[0].Direct.Worker != "worker-4" || found.Fallen[0].Build == "" {
+		t.Errorf("%d answers were forged; named are %+v", len(forged), found.Fallen)
+	}
+	if cached, err := r.results.GetActionResult(t.Context(), &repb.GetActionResultRequest{ActionDigest: honest.action}); err != nil || cached.OutputFiles[0].Digest.Hash != honest.out().Hash {
+		t.Errorf("the cache has %v (%v)", cached, err)
+	}
+	outvoted(t, f)
+}
+
 // A worker tells the client one thing and the farm another. gavel confirm names it with what it has signed, and what
-// was built with that. It is not asked again.
+// was built with that. It is refuted in the log, and not asked again.
 func TestMisleadingAnswersAreNamed(t *testing.T) {
 	f := farmtest.New(t, "--private", "--direct", "--workers", "4", "--coordinators", "3", "--misbehave", "4=mislead")
 	r := dial(t, f.File().Endpoints[1]) // gavel confirm may ask any other
@@ -199,7 +309,9 @@ func TestMisleadingAnswersAreNamed(t *testing.T) {
 			t.Fatal("worker-4 is asked again")
 		}
 	}
-	f.Audits()
+	if shift := outvoted(t, f); shift.Verdict != "agreed" {
+		t.Errorf("the shift is %+v", shift)
+	}
 }
 
 // signedBy checks that the named worker has signed an answer.
