@@ -48,23 +48,15 @@ func listed(f *farmtest.Farm, name string, flags ...string) tokens.Listed {
 	return must(tokens.Find(list, name))(f.T)
 }
 
-// The test plays a coordinator's front end. The build is the owner's, who reads its log with a key's line alone.
-func TestCoordinatorSubmitsUnderAnOrder(t *testing.T) {
-	f, ctx := farmtest.New(t), t.Context()
-	key := f.Bidders(1)["team-1"]
-	line := strings.TrimSpace(f.Cli(client.ExitDone, "keys", "export", key))
-	refuses(f, "--total", "keys", "token")
-	refuses(f, "too little", "keys", "token", "--total", "1")
-	refuses(f, "only private pools", "keys", "token", "--total", "50", "--early")
-	token := must(tokens.Parse(f.Cli(client.ExitDone, "keys", "token", "--key", key, "--total", "50", "--name", "laptop")))(t)
-	refuses(f, "no token", "keys", "token", "revoke", token.String())
-
+// submitFor plays a coordinator's front end: it submits a script under the token of a key's account.
+func submitFor(f *farmtest.Farm, key string, token tokens.Token, script string) (id string) {
+	t, ctx := f.T, f.T.Context()
 	owner := must(client.ConnectKey(ctx, f.Dir, key))(t)
 	defer owner.Close()
 	name := f.File().Nodes[0].Name
 	coordinator := must(client.ConnectKey(ctx, f.Dir, filepath.Join(f.Dir, "keys", name)))(t)
 	defer coordinator.Close()
-	order := must(client.NewOrder(t.TempDir(), []string{"sh", "-c", "echo for the owner; echo > out"}, "out"))(t)
+	order := must(client.NewOrder(t.TempDir(), []string{"sh", "-c", script + "; echo > out"}, "out"))(t)
 	store := must(casclient.New([]grpc.ClientConnInterface{owner.CASConn()}, casclient.Options{}))(t)
 	if err := os.WriteFile(filepath.Join(order.Dir, "in"), nil, 0o644); err != nil {
 		t.Fatal(err)
@@ -79,6 +71,7 @@ func TestCoordinatorSubmitsUnderAnOrder(t *testing.T) {
 		t.Fatal(err)
 	}
 	terms.ActionDigest, terms.ActionBytes = cas.Of(action).Sum(), uint64(len(action))
+	terms.Budget = max(terms.Budget, listed(f, token.String(), "--key", key).Budget)
 	submit := &build.SubmitFor{Order: token.Order(), Terms: *terms}
 	if _, err := coordinator.Do(ctx, build.TypeSubmitFor, submit); err == nil || !strings.Contains(err.Error(), "not all uploaded") {
 		t.Errorf("an action that the owner does not have: %v", err)
@@ -89,7 +82,21 @@ func TestCoordinatorSubmitsUnderAnOrder(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	id := hex.EncodeToString(must(coordinator.Do(ctx, build.TypeSubmitFor, submit))(t).Subject)
+	return hex.EncodeToString(must(coordinator.Do(ctx, build.TypeSubmitFor, submit))(t).Subject)
+}
+
+// The build is the owner's, who reads its log with a key's line alone.
+func TestCoordinatorSubmitsUnderAnOrder(t *testing.T) {
+	f := farmtest.New(t)
+	key := f.Bidders(1)["team-1"]
+	line := strings.TrimSpace(f.Cli(client.ExitDone, "keys", "export", key))
+	refuses(f, "--total", "keys", "token")
+	refuses(f, "too little", "keys", "token", "--total", "1")
+	refuses(f, "only private pools", "keys", "token", "--total", "50", "--early")
+	token := must(tokens.Parse(f.Cli(client.ExitDone, "keys", "token", "--key", key, "--total", "50", "--name", "laptop")))(t)
+	refuses(f, "no token", "keys", "token", "revoke", token.String())
+
+	id := submitFor(f, key, token, "echo for the owner")
 	if said := f.Cli(client.ExitDone, "wait", id, "--key", key); !strings.Contains(said, "submitted by a coordinator") {
 		t.Errorf("gavel wait:\n%s", said)
 	}

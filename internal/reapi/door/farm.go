@@ -59,7 +59,7 @@ func patiently(ctx context.Context, call func() error) error {
 // Do signs a command with the order's key. A coordinator's key submits under the standing order.
 func (f *farm) Do(ctx context.Context, kind build.Type, payload wire.Record) (receipt *gavelv1.Receipt, err error) {
 	if submit, ok := payload.(*build.Submit); ok && f.order.ID != (build.ID{}) {
-		kind, payload = build.TypeSubmitFor, &build.SubmitFor{Order: f.order.ID, Terms: submit.Terms}
+		return f.submitFor(ctx, &submit.Terms)
 	}
 	key := build.AccountID(f.order.key.PublicPKIX())
 	m := build.Command{Version: build.Version, Type: kind, Payload: wire.Encode(payload)}

@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/grpc/metadata"
 
+	"gavel/api"
 	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/seal"
@@ -14,11 +15,26 @@ import (
 	"gavel/internal/assurance"
 	"gavel/internal/reapi/frontend"
 	"gavel/internal/reapi/pipeline"
+	"gavel/internal/retry"
 	"gavel/internal/tokens"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
+
+// appearWithin is how long a call waits for a token that this coordinator does not know. The one that opened its
+// order may be ahead, and Bazel does not try again. It proposes nothing, because anybody can invent tokens.
+const appearWithin = 2 * time.Second
+
+// check returns the order of a valid token.
+func (d *Door) check(ctx context.Context, t tokens.Token) (o build.StandingOrder, err error) {
+	for begun := time.Now(); ; {
+		d.Farm.FSM.Read(func(st *raftfsm.State) { o, err = tokens.Check(st, t, time.Now()) })
+		if !errors.Is(err, tokens.ErrUnknown) || time.Since(begun) > appearWithin || !retry.Pause(ctx, againAfter) {
+			return o, err
+		}
+	}
+}
 
 // bearer returns the caller of a call that has a token.
 func (d *Door) bearer(ctx context.Context) (_ *caller, present bool, err error) {
@@ -26,8 +42,8 @@ func (d *Door) bearer(ctx context.Context) (_ *caller, present bool, err error) 
 	if !present || err != nil {
 		return nil, present, err
 	}
-	var o build.StandingOrder
-	if d.Farm.FSM.Read(func(st *raftfsm.State) { o, err = tokens.Check(st, t, time.Now()) }); err != nil {
+	o, err := d.check(ctx, t)
+	if err != nil {
 		return nil, true, err
 	}
 	session := wire.NewHasher("session").Fixed(t.Order())
@@ -52,6 +68,23 @@ func (d *Door) standing(id build.ID, o *build.StandingOrder, logKey *seal.Privat
 		Order:    answers.Order{Account: o.Owner, ID: id, LogKey: string(logKey.Bytes())},
 		pipeline: pipeline.Order{Terms: terms, LogKey: logKey, Provisional: o.Early}, pool: o.Pool, key: d.Farm.Signer,
 	}
+}
+
+// submitFor submits under the standing order. If the credits that it lacks are held by the order's builds, it says
+// that the farm is busy, so that the pipeline waits. The pipeline does not know the builds of other coordinators.
+func (f *farm) submitFor(ctx context.Context, t *build.Terms) (*gavelv1.Receipt, error) {
+	now := func() (o build.StandingOrder) {
+		f.FSM.Read(func(st *raftfsm.State) { o, _ = st.StandingOrder(f.order.ID) })
+		return o
+	}
+	before := now()
+	receipt, err := f.Do(ctx, build.TypeSubmitFor, &build.SubmitFor{Order: f.order.ID, Terms: *t})
+	if refused, ok := errors.AsType[*api.RefusedError](err); ok && refused.Code == build.CodeFunds {
+		if after := now(); before.Held+after.Held > 0 && t.Budget <= after.Total-after.Spent {
+			refused.Code = build.CodeBusy
+		}
+	}
+	return receipt, err
 }
 
 // recordedStanding is recorded for a standing order, which may have ended since.
