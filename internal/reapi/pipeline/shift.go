@@ -9,6 +9,7 @@ import (
 	"gavel/internal/assurance"
 	"gavel/internal/assured"
 	"gavel/internal/reapi/batch"
+	"gavel/raftfsm/build"
 )
 
 // shiftMillis is the time limit of a shift whose rows together have a longer one. A shift usually takes two seconds
@@ -61,7 +62,7 @@ type parts struct {
 }
 
 // split divides the answer of a shift. A row that hit a limit, or whose own result is not good enough, is tried again
-// alone. If nothing says which row has failed the shift, all are tried again in smaller ones.
+// alone. One that ends the whole shift is the last in the log. If nothing says which row has failed the shift, all are tried again in smaller ones.
 func split(ctx context.Context, store *blobs, whole Answer, rows int) parts {
 	p := parts{make([]Answer, rows), make([]int, rows), make([]batch.Estimate, rows)}
 	printed, last := action.ReadRowLogs(whole.log)
@@ -71,7 +72,6 @@ func split(ctx context.Context, store *blobs, whole Answer, rows int) parts {
 		together += log.Took
 	}
 	atOnce := min(max(1, float64(together)/float64(whole.Took())), action.MaxRowsAtOnce)
-	stopped := whole.Manifest.Status.ResourceLimit() && !whole.cut && last >= 0 // by the row that is the last in the log
 	for i := range rows {
 		log, logged := printed[i]
 		is := whole.Assurance
@@ -81,11 +81,16 @@ func split(ctx context.Context, store *blobs, whole Answer, rows int) parts {
 		if logged {
 			p.seen[i] = batch.Estimate{Adds: time.Duration(float64(log.Took) / atOnce), Takes: max(log.Took, time.Millisecond)}
 		}
-		switch {
-		case stopped && i == last, err == nil && results[i].Status.ResourceLimit():
-			p.again[i], p.seen[i] = 1, batch.Estimate{Adds: action.RowMillis * time.Millisecond, Takes: action.RowMillis * time.Millisecond}
-		case stopped:
-			p.again[i] = rows
+		limit := whole.Manifest.Status
+		if err == nil {
+			limit = results[i].Status
+		}
+		const rowLimit = action.RowMillis * time.Millisecond
+		switch own := limit == build.StatusOOM || log.Took >= rowLimit/2; { // else it is the shift's time that ran out
+		case limit.ResourceLimit() && own && (err == nil || i == last && !whole.cut):
+			p.again[i], p.seen[i] = 1, batch.Estimate{Adds: rowLimit, Takes: rowLimit}
+		case limit.ResourceLimit():
+			p.again[i] = max(1, rows-1)
 		case err != nil, is.Verdict == assurance.NotReproducible && whole.Build.RowChecks == nil: // rules 8 and older compare only whole results
 			p.again[i] = max(1, rows/4)
 		case !logged, is.Meets(assurance.Order{Provisional: whole.Final != nil}) != nil:
