@@ -21,7 +21,9 @@ func (f *farm) finishedShift(id ID, of outcome) ID {
 			if w := f.workerIndex(a.Worker); a.Active() {
 				content, status := of(w, &a)
 				o := result(content, status)
-				o.Rows = []ID{build.RowDigest(rowAction, manifestOf(content))}
+				if !status.ResourceLimit() {
+					o.Rows = []ID{build.RowDigest(rowAction, manifestOf(content))}
+				}
 				f.must(f.command(f.workers[w], build.TypeStart, &build.LeaseRef{Build: id, Lease: a.Lease(id)}))
 				f.must(f.commitCommand(w, id, a.Lease(id), o))
 			}
@@ -136,6 +138,20 @@ func TestPlayingDeadIsRefuted(t *testing.T) {
 	id := f.submit(0, f.namedTerms(0))
 	f.tick(f.genesis.Params.LeaseMillis)
 	f.must(f.refute(f.finishedShift(id, allHave("right")), nil))
+	f.wantRecord(3, 1)
+}
+
+// A worker that left the row of its answer out, or claimed a limit, would keep its signature out of the log.
+func TestClaimedLimitIsRefuted(t *testing.T) {
+	f := houseFarm(t, 0, 4)
+	id := f.submit(0, f.namedTerms(0))
+	if l := f.state().Assignments(build.AccountID(f.workers[0])).Leases[0]; l.MayLeaveOut {
+		t.Error("the named builder may leave rows out")
+	}
+	f.finishedShift(id, func(w int, _ *build.Attempt) (string, build.Status) {
+		return "right", map[bool]build.Status{true: build.StatusTimeout, false: build.StatusExited}[w == 0]
+	})
+	f.must(f.refute(id, nil))
 	f.wantRecord(3, 1)
 }
 

@@ -117,7 +117,7 @@ func (b *Build) Commit(e *Env, worker ID, m *Commit) Outcome {
 	}
 	if m.LeftOut != "" {
 		if !b.MayLeaveOut(a, e.Pool) {
-			return Refuse(CodeNotAllowed, "only the builder in a private pool may leave rows out")
+			return Refuse(CodeNotAllowed, "only a builder in a private pool that gave no direct answers may leave rows out")
 		}
 		b.LeftOut = m.LeftOut
 	}

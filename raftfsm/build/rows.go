@@ -128,9 +128,10 @@ func DecodeCommit(payload []byte, r Rules) (*Commit, error) {
 }
 
 // MayLeaveOut reports whether an attempt's worker may leave out rows that hit a limit. Only the builder of a private
-// pool may, because a builder that is paid would earn the price of rows that it did not run.
+// pool may, because a builder that is paid would earn the price of rows that it did not run. One that gave direct
+// answers may not, because nothing could refute its answer for such a row.
 func (b *Build) MayLeaveOut(a *Attempt, pool *Pool) bool {
-	return b.Rules.Has(RuleRowsCompared) && pool.Lane == LaneHouse && a.Round == RoundFirst && a.Seat == 0
+	return b.Rules.Has(RuleRowsCompared) && pool.Lane == LaneHouse && a.Round == RoundFirst && a.Seat == 0 && !b.Answered(a)
 }
 
 // Plan returns what the worker of an attempt does with each row. Everybody leaves out the rows that the builder

@@ -11,6 +11,9 @@ func (j *judge) namedTerms() {
 	if t := &j.b.Terms; t.Builder != ([32]byte{}) && !(j.house && t.Provisional && j.has(build.RuleDirectBuilder)) {
 		j.deviate("Build.Terms.Builder", "a builder only in provisional terms of a private pool, since rules 9", show(t.Builder))
 	}
+	if w := j.b.Builder(); w != nil && w.Worker == j.b.Terms.Builder {
+		expect(j, "Build.LeftOut", "", j.b.LeftOut)
+	}
 	expect(j, "Build.AnswerRefuted", false, j.b.AnswerRefuted) // a refutation follows the transcript
 }
 

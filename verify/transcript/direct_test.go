@@ -23,6 +23,7 @@ func TestOnlyTheNamedWorkerBuildsWithoutADraw(t *testing.T) {
 		"not provisional":   {func(_ *judge, b *build.Build) { b.Terms.Provisional = false }, "Build.Terms.Builder"},
 		"in a lottery":      {func(j *judge, _ *build.Build) { j.house = false }, "Build.Terms.Builder"},
 		"under older rules": {func(_ *judge, b *build.Build) { b.Rules = build.RulesGuarded }, "Build.Terms.Builder"},
+		"a row is left out": {func(_ *judge, b *build.Build) { b.LeftOut = "t" }, "Build.LeftOut"},
 		"refuted already":   {func(_ *judge, b *build.Build) { b.AnswerRefuted = true }, "Build.AnswerRefuted"},
 	} {
 		record := &build.Transcript{Build: build.Build{
