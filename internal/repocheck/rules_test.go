@@ -133,6 +133,7 @@ var rooms = []room{
 	{"internal/testkit/audittest", append([]string{"raftfsm", "verify"}, leaves...), nil},
 	{"internal/testkit/cheat", append([]string{"worker", "api"}, pureLeaves...), nil},
 	// These start farms, or write what one is made of.
+	{"internal/testkit/fakefarm", append([]string{"internal/reapi/pipeline", "api", "cas"}, pureLeaves...), reapi},
 	{"internal/testkit/farmtest", anything, anything},
 	{"internal/testkit/farmfiles", anything, nil},
 	{"internal/testkit/sim", anything, anything},
