@@ -1,6 +1,7 @@
 package batch
 
 import (
+	"cmp"
 	"time"
 
 	"gavel/api/action"
@@ -53,19 +54,18 @@ func (c Capacity) share(inFlight int, each time.Duration) (rows int, length time
 // load is the rows of one shift. Their inputs are one tree, which must stay within its limits.
 type load struct {
 	rows           []*Row
+	most           int // rows, by the strictest of them
 	length         time.Duration
 	bytes, entries int64
 }
 
 // take adds a row if the shift is not full without it. The first one always fits.
 func (l *load) take(r *Row, rows int, length time.Duration) {
-	if len(l.rows) > 0 {
-		first := l.rows[0]
-		if r.Group != first.Group || len(l.rows) >= min(rows, r.Most, first.Most) || l.length >= length ||
-			l.bytes+r.Bytes > tree.DefaultLimits.Bytes/2 || l.entries+r.Entries > tree.DefaultLimits.Entries/2 {
-			return
-		}
+	most := min(cmp.Or(l.most, rows), r.Most)
+	if len(l.rows) > 0 && (r.Group != l.rows[0].Group || len(l.rows) >= most || l.length >= length ||
+		l.bytes+r.Bytes > tree.DefaultLimits.Bytes/2 || l.entries+r.Entries > tree.DefaultLimits.Entries/2) {
+		return
 	}
-	l.rows = append(l.rows, r)
+	l.rows, l.most = append(l.rows, r), most
 	l.length, l.bytes, l.entries = l.length+r.adds, l.bytes+r.Bytes, l.entries+r.Entries
 }

@@ -76,12 +76,12 @@ func (q *Queue) InFlight() int { return q.waiting + q.short }
 // Next returns the rows of the next build. If there is none now, wake is when there may be one although nothing
 // else happens; it is zero if no row waits. Call Done for each build when its rows have their answers.
 func (q *Queue) Next(now time.Time, c Capacity) (rows []*Row, wake time.Time) {
-	if len(q.answered) > 0 {
+	if q.sweep(); len(q.answered) > 0 {
 		if wake = q.answered[0].came.Add(answeredFor); !now.Before(wake) || len(q.answered) >= action.MaxRows {
 			return q.nextAnswered(), wake
 		}
 	}
-	if q.sweep(); q.waiting == 0 || q.builds >= c.width() {
+	if q.waiting == 0 || q.builds >= c.width() {
 		return nil, wake
 	}
 	short, share, length := q.plan(now, c)
@@ -128,9 +128,10 @@ func (q *Queue) Done(rows []*Row) {
 
 // sweep drops the rows that are gone.
 func (q *Queue) sweep() {
-	q.waiting = 0
+	gone := func(r *Row) bool { return r.gone }
+	q.waiting, q.answered = 0, slices.DeleteFunc(q.answered, gone)
 	for i := range q.turns {
-		q.turns[i] = slices.DeleteFunc(q.turns[i], func(r *Row) bool { return r.gone })
+		q.turns[i] = slices.DeleteFunc(q.turns[i], gone)
 		q.waiting += len(q.turns[i])
 	}
 	q.turns = slices.DeleteFunc(q.turns, func(rows []*Row) bool { return len(rows) == 0 })
