@@ -111,7 +111,7 @@ func (b *batcher) finish(ctx context.Context, a Action, o outcome) (Answer, erro
 	}
 	if o.final != nil {
 		a.provisional, a.Progress = false, nil
-		o.answer.Final = sync.OnceValues(func() (Answer, error) { return b.finish(b.tasks.ctx, a, o.final()) })
+		o.answer.Final = once(func() (Answer, error) { return b.finish(b.tasks.ctx, a, o.final()) })
 	}
 	return o.answer, o.err
 }
@@ -220,9 +220,9 @@ func (b *batcher) outcomes(rows []*row, whole Answer, err error, divide func(Ans
 		return out
 	}
 	p := divide(whole)
-	final := sync.OnceValue(func() []outcome {
+	final := once(func() ([]outcome, error) {
 		last, err := whole.Final()
-		return b.outcomes(rows, last, err, divide)
+		return b.outcomes(rows, last, err, divide), nil
 	})
 	b.change(func() {
 		for i, r := range rows {
@@ -235,7 +235,7 @@ func (b *batcher) outcomes(rows []*row, whole Answer, err error, divide func(Ans
 			if out[i].answer = p.answers[i]; p.answers[i].Manifest == nil {
 				out[i].again = p.again[i]
 			} else if whole.Final != nil {
-				out[i].final = func() outcome { return final()[i] }
+				out[i].final = func() outcome { all, _ := final(); return all[i] }
 			}
 		}
 	})

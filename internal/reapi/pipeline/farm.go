@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"sync"
 	"time"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
@@ -102,7 +101,7 @@ func (f *farm) build(ctx context.Context, a Action, again int) (Answer, error) {
 	}
 	early, err := f.read(ctx, a, b, Answer{})
 	a.Progress = nil
-	final := sync.OnceValues(func() (Answer, error) {
+	final := once(func() (Answer, error) {
 		b, err := f.verdict(id, ended)
 		if err != nil {
 			return Answer{}, err

@@ -184,3 +184,31 @@ func (t *tasks) run(task func()) {
 		task()
 	})
 }
+
+// wait calls a function in the background, and returns when that or ctx has ended.
+func wait[T any](ctx context.Context, t *tasks, f func() (T, error)) (none T, _ error) {
+	var value T
+	ended := make(chan error, 1)
+	t.run(func() {
+		var err error
+		value, err = f()
+		ended <- err
+	})
+	select {
+	case err := <-ended:
+		return value, err
+	case <-ctx.Done():
+		return none, ctx.Err()
+	}
+}
+
+// once is sync.OnceValues for a function that waits long. Its callers wait on a channel, because the clock of
+// testing/synctest stands still while one waits for a mutex.
+func once[T any](f func() (T, error)) func() (T, error) {
+	turn, first := make(chan struct{}, 1), sync.OnceValues(f)
+	return func() (T, error) {
+		turn <- struct{}{}
+		defer func() { <-turn }()
+		return first()
+	}
+}

@@ -181,7 +181,7 @@ func (p *provisional) give(a Action, g *Given, answer Answer) Answer {
 		bound.builder, bound.Fresh = g.Worker, true
 		first = func() (Answer, error) { return p.next.Execute(p.tasks.ctx, bound) }
 	}
-	answer.Final = sync.OnceValues(func() (Answer, error) { return p.confirm(a, g, first) })
+	answer.Final = once(func() (Answer, error) { return p.confirm(a, g, first) })
 	p.count(1)
 	p.tasks.run(func() {
 		defer p.count(-1)

@@ -65,19 +65,8 @@ func (r *resume) Execute(ctx context.Context, a Action) (answer Answer, err erro
 		return r.next.Execute(ctx, a)
 	}
 	a.report(Progress{repb.ExecutionStage_EXECUTING, build.ID(e.build.Id), e.row >= 0})
-	var all []Answer
-	ended := make(chan error, 1)
-	r.tasks.run(func() { // others may want the build, so this client does not cancel it
-		var err error
-		all, err = e.all()
-		ended <- err
-	})
-	select {
-	case err = <-ended:
-	case <-ctx.Done():
-		return Answer{}, ctx.Err()
-	}
-	if errors.Is(err, api.ErrNoCluster) {
+	all, err := wait(ctx, r.tasks, e.all) // others may want the build, so this client does not cancel it
+	if errors.Is(err, api.ErrNoCluster) || err != nil && ctx.Err() != nil {
 		return Answer{}, err
 	}
 	if err == nil {
@@ -129,7 +118,7 @@ func (r *resume) look(ctx context.Context) error {
 		if err != nil { // it is gone from the store, or a challenge of another account's build
 			return ctx.Err()
 		}
-		all := sync.OnceValues(func() ([]Answer, error) {
+		all := once(func() ([]Answer, error) {
 			whole, err := r.farm.Execute(r.tasks.ctx, Action{Prepared: &Prepared{Action: of}, earlier: build.ID(b.Id)})
 			if err != nil || of.Rows() == 0 {
 				return []Answer{whole}, err

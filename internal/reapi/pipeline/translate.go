@@ -5,7 +5,6 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
@@ -56,7 +55,7 @@ func (t *translate) Execute(ctx context.Context, a Action) (Answer, error) {
 		return Answer{}, err
 	}
 	if final := answer.Final; final != nil {
-		answer.Final = sync.OnceValues(func() (Answer, error) {
+		answer.Final = once(func() (Answer, error) {
 			last, err := final()
 			if err != nil {
 				return last, err
