@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 	"gavel/api"
 	"gavel/cas"
 	"gavel/cas/scope"
+	"gavel/internal/assurance"
 	"gavel/internal/assured"
 	"gavel/internal/reapi/pipeline"
 	"gavel/internal/testkit/fakefarm"
@@ -222,6 +224,19 @@ func TestUsersHaveTheirOwnBlobsAndResults(t *testing.T) {
 		}
 		if !r.begin(j, pipeline.Action{User: ann}).wait().Cached {
 			r.Error("a user does not get their own result again")
+		}
+	})
+}
+
+// A build does not say for which user it runs. A user who waited for an unknown execution got the build of another
+// one, with its log and with a result that nobody else can make, such as a key.
+func TestAUserNeverResumesAnothersBuild(t *testing.T) {
+	onFarm(t, nil, func(r *rig) {
+		j := job{Name: "keygen", Flaky: assurance.NotReproducible}
+		ann := r.begin(j, pipeline.Action{User: userWith(1, j)}).wait()
+		bob := r.begin(j, pipeline.Action{User: userWith(2, j), Resumed: true}).wait()
+		if hers, his := r.farm.Output(ann.Result), r.farm.Output(bob.Result); hers == his || !strings.HasPrefix(his, "run") {
+			r.Errorf("the users have %q and %q", hers, his)
 		}
 	})
 }

@@ -50,6 +50,9 @@ type earlier struct {
 
 // Execute implements Executor.
 func (r *resume) Execute(ctx context.Context, a Action) (answer Answer, err error) {
+	if a.User != nil { // a build does not say for which user it runs
+		return r.next.Execute(ctx, a)
+	}
 	defer func() {
 		if errors.Is(err, api.ErrOutcomeUnknown) || errors.Is(err, api.ErrNoCluster) { // its build may run
 			r.mu.Lock()
