@@ -15,6 +15,7 @@ import (
 	"time"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
+	"golang.org/x/sync/semaphore"
 
 	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
@@ -133,7 +134,7 @@ func New(ctx context.Context, c Config) (*Pipeline, error) {
 		return nil, err
 	}
 	b := newBatcher(f, f.capacity, store, t, c)
-	var next Executor = &resume{next: b, farm: f, recent: c.Recent, store: store, tasks: t}
+	var next Executor = &resume{next: b, farm: f, recent: c.Recent, store: store, tasks: t, turn: semaphore.NewWeighted(1)}
 	next = &provisional{next: next, record: c.Record, direct: c.Direct, quiet: b.quiet, farm: f, store: store, tasks: t, log: c.Log}
 	next = &translate{next: next, store: store}
 	p := &Pipeline{first: &cache{next: next, results: c.Cache, order: f.order, tasks: t, log: c.Log}, farm: f, tasks: t}

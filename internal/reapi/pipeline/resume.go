@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
+	"golang.org/x/sync/semaphore"
 
 	"gavel/api"
 	"gavel/api/action"
@@ -36,9 +38,10 @@ type resume struct {
 	store      *blobs
 	tasks      *tasks
 
-	mu     sync.Mutex // guards what follows, and is held while the farm is asked
-	looked time.Time  // when the last look began; zero if the next action must look
-	rows   map[build.ID]earlier
+	stale  atomic.Bool         // the next action must look
+	turn   *semaphore.Weighted // guards what follows, and is held while the farm is asked
+	looked time.Time           // when the last look began
+	rows   map[build.ID]*earlier
 }
 
 // earlier is an action in such a build.
@@ -46,6 +49,7 @@ type earlier struct {
 	build *gavelv1.Build
 	row   int                      // -1 if it was built alone
 	all   func() ([]Answer, error) // waits for the answers of all its actions
+	used  atomic.Bool              // a client has waited for it to the end
 }
 
 // Execute implements Executor.
@@ -55,16 +59,14 @@ func (r *resume) Execute(ctx context.Context, a Action) (answer Answer, err erro
 	}
 	defer func() {
 		if errors.Is(err, api.ErrOutcomeUnknown) || errors.Is(err, api.ErrNoCluster) { // its build may run
-			r.mu.Lock()
-			r.looked = time.Time{}
-			r.mu.Unlock()
+			r.stale.Store(true)
 		}
 	}()
 	e, own, err := r.find(ctx, a)
 	if err != nil {
 		return Answer{}, err
 	}
-	if e.build == nil || a.Fresh && !own {
+	if e == nil || a.Fresh && !own {
 		return r.next.Execute(ctx, a)
 	}
 	a.report(Progress{repb.ExecutionStage_EXECUTING, build.ID(e.build.Id), e.row >= 0})
@@ -72,7 +74,7 @@ func (r *resume) Execute(ctx context.Context, a Action) (answer Answer, err erro
 	if errors.Is(err, api.ErrNoCluster) || err != nil && ctx.Err() != nil {
 		return Answer{}, err
 	}
-	if err == nil {
+	if e.used.Store(true); err == nil {
 		answer = all[max(0, e.row)]
 	}
 	if m := answer.Manifest; m == nil || !own && (m.Status != build.StatusExited || m.ExitCode != 0) { // a failure is not repeated
@@ -82,37 +84,40 @@ func (r *resume) Execute(ctx context.Context, a Action) (answer Answer, err erro
 	return answer, nil
 }
 
-// find takes the earlier build of an action, if it has one. own says that it is the execution that the client waits for.
-func (r *resume) find(ctx context.Context, a Action) (e earlier, own bool, err error) {
+// find returns the earlier build of an action, if it has one. own says that it is the execution that the client waits for.
+func (r *resume) find(ctx context.Context, a Action) (e *earlier, own bool, err error) {
 	asked := time.Now()
-	r.mu.Lock()
-	defer r.mu.Unlock()
+	if err := r.turn.Acquire(ctx, 1); err != nil {
+		return nil, false, err
+	}
+	defer r.turn.Release(1)
 	sum := a.Action.Digest.Sum()
-	if r.looked.IsZero() || a.Resumed && r.rows[sum].build == nil && r.looked.Before(asked) {
-		begun := time.Now()
-		if err := r.look(ctx); err != nil {
-			return e, false, err
+	if e = r.rows[sum]; e != nil && e.used.Load() {
+		delete(r.rows, sum)
+	}
+	if r.stale.Swap(false) || r.rows == nil || a.Resumed && r.rows[sum] == nil && r.looked.Before(asked) {
+		r.looked = time.Now()
+		if r.rows, err = r.look(ctx); err != nil {
+			return nil, false, err
 		}
-		r.looked = begun
 	}
 	e = r.rows[sum]
-	delete(r.rows, sum)
-	ran := e.build != nil && !ended(e.build) && time.Since(r.looked) < runningFor
+	ran := e != nil && !ended(e.build) && time.Since(r.looked) < runningFor
 	return e, a.Resumed || ran && !a.verified && a.builder == build.ID{}, nil
 }
 
-// look reads the actions of the builds that run or have just settled. r.mu is held.
-func (r *resume) look(ctx context.Context) error {
+// look reads the actions of the builds that run or have just settled.
+func (r *resume) look(ctx context.Context) (map[build.ID]*earlier, error) {
 	builds, err := r.recent(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	var last int64
 	for _, b := range builds {
 		last = max(last, b.SubmittedMillis)
 	}
 	var mu sync.Mutex
-	rows := map[build.ID]earlier{}
+	rows := map[build.ID]*earlier{}
 	err = cas.Parallel(ctx, readsAtOnce, builds, func(ctx context.Context, b *gavelv1.Build) error {
 		if ended(b) && (!b.Delivered || b.SettledMillis > 0 && b.SettledMillis < last-tailMillis) {
 			return nil
@@ -134,14 +139,16 @@ func (r *resume) look(ctx context.Context) error {
 			if of.Rows() == 0 {
 				i = -1
 			}
-			if had := rows[a.Digest.Sum()].build; had == nil || had.SubmittedMillis < b.SubmittedMillis {
-				rows[a.Digest.Sum()] = earlier{b, i, all}
+			if had := rows[a.Digest.Sum()]; had == nil || had.build.SubmittedMillis < b.SubmittedMillis {
+				rows[a.Digest.Sum()] = &earlier{build: b, row: i, all: all}
 			}
 		}
 		return nil
 	})
-	r.rows = rows
-	return err
+	if err != nil {
+		return nil, err
+	}
+	return rows, nil
 }
 
 // actionsOf returns the action of a build, and its rows or else the action itself.

@@ -1,11 +1,14 @@
 package pipeline_test
 
 import (
+	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"gavel/api"
+	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/reapi/pipeline"
 )
 
@@ -96,5 +99,31 @@ func TestAnExecutionOfAnotherProcessIsFound(t *testing.T) {
 		other.stop()
 		r.right(r.begin(j, pipeline.Action{Resumed: true}))
 		r.built(before, 1)
+	})
+}
+
+// A client that left an earlier build and came back paid for a second one.
+func TestAnEarlierBuildWaitsForItsClient(t *testing.T) {
+	onFarm(t, priced, func(r *rig) {
+		j := r.beginAll(jobs("a", 1, long))[0].job
+		r.restart()
+		c := r.beginAll([]job{j})[0]
+		c.cancel(pipeline.ErrCancelled)
+		c.wait()
+		r.right(r.run(j))
+		r.built(0, 1)
+	})
+}
+
+// While one action asked a silent farm for earlier builds, the others could not be cancelled.
+func TestCancellingWhileTheFarmIsAskedForEarlierBuilds(t *testing.T) {
+	onFarm(t, nil, func(r *rig) {
+		r.config.Recent = func(ctx context.Context) ([]*gavelv1.Build, error) { <-ctx.Done(); return nil, ctx.Err() }
+		r.restart()
+		second := r.beginAll(jobs("a", 2, short))[1]
+		second.cancel(pipeline.ErrCancelled)
+		if synctest.Wait(); !errors.Is(second.wait().err, context.Canceled) {
+			r.Error(second.err)
+		}
 	})
 }
