@@ -89,7 +89,15 @@ func (f *farm) build(ctx context.Context, a Action, again int) (Answer, error) {
 		a.provisional = false
 		return f.build(ctx, a, again-1)
 	}
+	var early Answer
 	b, err := f.await(ctx, a, id)
+	if err == nil && isEarly(b) {
+		if early, err = f.read(ctx, a, b, Answer{}); err != nil || early.cut || failed(early.Manifest) { // nobody may have it
+			a.provisional = false
+			f.tell(build.RuleIdleRebuilds, build.TypeHurry, &build.Hurry{Build: id})
+			b, err = f.await(ctx, a, id)
+		}
+	}
 	if err != nil {
 		if errors.Is(context.Cause(ctx), ErrCancelled) {
 			f.tell(0, build.TypeCancel, &build.Cancel{Build: id})
@@ -99,25 +107,23 @@ func (f *farm) build(ctx context.Context, a Action, again int) (Answer, error) {
 	if !isEarly(b) {
 		return conclude(ctx, b, Answer{})
 	}
-	early, err := f.read(ctx, a, b, Answer{})
+	answer := early
 	a.Progress = nil
-	final := once(func() (Answer, error) {
+	answer.Final = once(func() (Answer, error) {
 		b, err := f.verdict(id, ended)
 		if err != nil {
 			return Answer{}, err
 		}
 		return conclude(f.tasks.ctx, b, early)
 	})
-	if err != nil {
-		return final()
-	}
-	answer := early
-	answer.Final = final
 	return answer, nil
 }
 
 // isEarly reports whether a build has no verdict yet, but a result that its builder has committed to.
 func isEarly(b *gavelv1.Build) bool { return len(b.EarlyManifest) > 0 }
+
+// failed reports whether a command has not succeeded.
+func failed(m *build.Manifest) bool { return m.Status != build.StatusExited || m.ExitCode != 0 }
 
 // settled reports whether the cost of a build is known, and ended whether its result is.
 func settled(b *gavelv1.Build) bool { return b.State == build.Settled.String() }
@@ -197,7 +203,7 @@ func (f *farm) read(ctx context.Context, a Action, b *gavelv1.Build, early Answe
 	if len(sum) != len(build.ID{}) {
 		return Answer{}, status.Errorf(codes.Internal, "build %x was delivered without a manifest", b.Id)
 	}
-	if !early.cut && bytes.Equal(sum, early.Build.GetEarlyManifest()) {
+	if bytes.Equal(sum, early.Build.GetEarlyManifest()) {
 		return answer, nil
 	}
 	answer.Manifest = new(build.Manifest)

@@ -110,11 +110,11 @@ func (p *provisional) Execute(ctx context.Context, a Action) (Answer, error) {
 	answer, err := p.next.Execute(ctx, a)
 	if err == nil && answer.Final != nil {
 		id := build.ID(answer.Build.Id)
-		if g := (&Given{Manifest: answer.Manifest, Build: id}); !answer.cut && p.mayGive(ctx, a, g) {
+		if g := (&Given{Manifest: answer.Manifest, Build: id}); p.mayGive(ctx, a, g) {
 			return p.give(a, g, answer), nil
 		}
 		p.farm.tell(build.RuleIdleRebuilds, build.TypeHurry, &build.Hurry{Build: id})
-		answer, err = answer.Final()
+		answer, err = wait(ctx, p.tasks, answer.Final)
 	}
 	if err == nil {
 		p.learn(nil, answer)
@@ -155,7 +155,7 @@ func (p *provisional) ask(ctx context.Context, a Action) *Given {
 // mayGive records an answer if a client may have it before the verdict. A failure must be confirmed first, so that
 // one bad machine fails nobody's build, and so must a file that was refuted before.
 func (p *provisional) mayGive(ctx context.Context, a Action, g *Given) bool {
-	is := assurance.Assurance{Failed: g.Manifest.Status != build.StatusExited || g.Manifest.ExitCode != 0}
+	is := assurance.Assurance{Failed: failed(g.Manifest)}
 	p.mu.Lock()
 	for _, d := range filesOf(g.Manifest) {
 		is.Withdrawn = is.Withdrawn || p.refuted[d] != nil
@@ -215,8 +215,8 @@ func (p *provisional) confirm(a Action, g *Given, first func() (Answer, error)) 
 			})
 		}
 	}
-	if failed := p.record.Close(g, Outcome{Held: err == nil && !final.Refuted, Build: against.Build, Row: against.Row}); failed != nil {
-		p.log.Warn("an answer is confirmed again after the next start", "action", a.Name, "why", failed)
+	if lost := p.record.Close(g, Outcome{Held: err == nil && !final.Refuted, Build: against.Build, Row: against.Row}); lost != nil {
+		p.log.Warn("an answer is confirmed again after the next start", "action", a.Name, "why", lost)
 	}
 	return final, err
 }

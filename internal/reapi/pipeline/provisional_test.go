@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -105,6 +106,56 @@ func TestFailuresWaitForTheirVerdict(t *testing.T) {
 			}
 		})
 	}
+}
+
+// An action that waited for the verdict about its builder's failure did not end with its context. Its build went on,
+// and a server could not stop.
+func TestCancellingAFailureThatWaits(t *testing.T) {
+	onFarm(t, func(s *settings, o *pipeline.Order) { early(s, o); s.Rules = build.RulesGuarded }, func(r *rig) {
+		c := r.beginAll([]job{{Name: "a", Exit: 1}})[0]
+		c.cancel(pipeline.ErrCancelled)
+		c.wait()
+		if synctest.Wait(); c.err == nil || c.took > 0 || len(fakefarm.Told[*build.Cancel](r.farm)) != 1 {
+			r.Errorf("it ends after %v with %v, or its build goes on", c.took, c.err)
+		}
+	})
+}
+
+func TestCancellingAFailedRowThatWaits(t *testing.T) {
+	onFarm(t, func(s *settings, o *pipeline.Order) { early(s, o); s.Rules = build.RulesGuarded }, func(r *rig) {
+		r.learn()
+		calls := r.beginAll(append(jobs("a", rows, short), job{Name: "fails", Exit: 1}))
+		r.right(calls[:rows]...)
+		calls[rows].cancel(pipeline.ErrCancelled)
+		if c := calls[rows].wait(); c.err == nil || c.took >= long {
+			r.Errorf("it ends after %v with %v", c.took, c.err)
+		}
+		r.ended(calls[0].job, true)
+	})
+}
+
+// Each row of a shift whose log had not come with the builder's result was built again alone.
+func TestALateLogCostsNoSecondBuild(t *testing.T) {
+	onFarm(t, early, func(r *rig) {
+		before := r.learn()
+		r.farm.Set(func(s *settings) { s.LateLogs = true })
+		for _, c := range r.beginAll(mixed()) {
+			if r.right(c); c.Final != nil || c.took > 2*pipeline.LogPatience {
+				r.Errorf("%s is answered after %v with %+v", c.job.Name, c.took, c.Assurance)
+			}
+		}
+		r.built(before, 1, rows)
+	})
+}
+
+// A forged failure is not given, and gavel confirm must know that.
+func TestAContradictedFailureIsKeptBack(t *testing.T) {
+	onFarm(t, func(s *settings, o *pipeline.Order) { early(s, o); s.Rules = build.RulesGuarded }, func(r *rig) {
+		r.right(r.run(job{Name: "a", Exit: 1, Forged: 1}))
+		if notes := r.farm.Answers(); len(notes) != 1 || !notes[0].Withheld {
+			r.Errorf("the record has %+v", notes)
+		}
+	})
 }
 
 func TestARefutedFileIsNotBuiltOn(t *testing.T) {

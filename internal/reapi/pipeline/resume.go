@@ -77,7 +77,7 @@ func (r *resume) Execute(ctx context.Context, a Action) (answer Answer, err erro
 	if e.used.Store(true); err == nil {
 		answer = all[max(0, e.row)]
 	}
-	if m := answer.Manifest; m == nil || !own && (m.Status != build.StatusExited || m.ExitCode != 0) { // a failure is not repeated
+	if m := answer.Manifest; m == nil || !own && failed(m) { // a failure is not repeated
 		return r.next.Execute(ctx, a)
 	}
 	answer.earlier = true
