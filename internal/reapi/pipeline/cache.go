@@ -32,8 +32,10 @@ func (c *cache) Execute(ctx context.Context, a Action) (Answer, error) {
 			return Answer{Result: known, Cached: true}, nil
 		}
 	}
+	a.kept = make(chan struct{})
 	answer, err := c.next.Execute(ctx, a)
 	if err != nil {
+		close(a.kept)
 		return answer, err
 	}
 	if answer.Final == nil {
@@ -41,6 +43,7 @@ func (c *cache) Execute(ctx context.Context, a Action) (Answer, error) {
 		return answer, nil
 	}
 	c.tasks.run(func() {
+		defer close(a.kept)
 		if final, err := answer.Final(); err == nil {
 			c.keep(c.tasks.ctx, a, final)
 		}

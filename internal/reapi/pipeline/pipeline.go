@@ -43,11 +43,12 @@ type Action struct {
 	Progress func(Progress) // may be nil
 
 	*Prepared
-	provisional bool     // an answer before the verdict is welcome
-	verified    bool     // others build it again, however seldom the order has them do it
-	given       *Given   // the answer that its client has already
-	builder     build.ID // the worker that has run it, or zero
-	earlier     build.ID // a build to follow in place of a new one, or zero
+	provisional bool          // an answer before the verdict is welcome
+	verified    bool          // others build it again, however seldom the order has them do it
+	given       *Given        // the answer that its client has already
+	builder     build.ID      // the worker that has run it, or zero
+	earlier     build.ID      // a build to follow in place of a new one, or zero
+	kept        chan struct{} // closed when the cache has been offered its result
 }
 
 // Progress says where an action is.
@@ -136,7 +137,7 @@ func New(ctx context.Context, c Config) (*Pipeline, error) {
 	b := newBatcher(f, f.capacity, store, t, c)
 	var next Executor = &resume{next: b, farm: f, recent: c.Recent, store: store, tasks: t, turn: semaphore.NewWeighted(1)}
 	next = &provisional{next: next, record: c.Record, direct: c.Direct, quiet: b.quiet, farm: f, store: store, tasks: t, log: c.Log}
-	next = &translate{next: next, store: store}
+	next = &translate{next: next, store: store, tasks: t}
 	p := &Pipeline{first: &cache{next: next, results: c.Cache, order: f.order, tasks: t, log: c.Log}, farm: f, tasks: t}
 	for _, g := range c.Record.Unconfirmed() {
 		t.run(func() { p.reconfirm(g, c) })

@@ -215,9 +215,12 @@ func (p *provisional) confirm(a Action, g *Given, first func() (Answer, error)) 
 			})
 		}
 	}
-	if lost := p.record.Close(g, Outcome{Held: err == nil && !final.Refuted, Build: against.Build, Row: against.Row}); lost != nil {
-		p.log.Warn("an answer is confirmed again after the next start", "action", a.Name, "why", lost)
-	}
+	p.tasks.run(func() {
+		<-a.kept // a client may go on as soon as gavel confirm returns
+		if lost := p.record.Close(g, Outcome{Held: err == nil && !final.Refuted, Build: against.Build, Row: against.Row}); lost != nil {
+			p.log.Warn("an answer is confirmed again after the next start", "action", a.Name, "why", lost)
+		}
+	})
 	return final, err
 }
 

@@ -70,6 +70,15 @@ func TestEarlyAnswersAreRecordedAndThenConfirmed(t *testing.T) {
 	})
 }
 
+// A client may go on as soon as gavel confirm returns, and it then found no result in the cache.
+func TestTheCacheHasAResultBeforeItsRecordIsClosed(t *testing.T) {
+	onFarm(t, early, func(r *rig) {
+		if j := r.run(job{Name: "a"}).job; !r.ended(j, true).Cached {
+			r.Error("the record was closed first")
+		}
+	})
+}
+
 func TestWhoGetsNoProvisionalAnswer(t *testing.T) {
 	for name, change := range map[string]func(*settings, *pipeline.Order){
 		"an order that did not ask":   func(_ *settings, o *pipeline.Order) { o.Provisional = false },

@@ -28,6 +28,7 @@ const maxMissingNamed = 10_000
 type translate struct {
 	next  Executor
 	store *blobs
+	tasks *tasks
 }
 
 // Execute implements Executor.
@@ -60,7 +61,7 @@ func (t *translate) Execute(ctx context.Context, a Action) (Answer, error) {
 			if err != nil {
 				return last, err
 			}
-			return t.compose(context.WithoutCancel(ctx), a, last)
+			return t.compose(t.tasks.ctx, a, last)
 		})
 	}
 	return t.compose(ctx, a, answer)
