@@ -224,8 +224,8 @@ func (p *provisional) confirm(a Action, g *Given, first func() (Answer, error)) 
 	return final, err
 }
 
-// judge builds an action until it is known whether its answer holds. It takes two verified builds that agree to
-// refute an answer; against is the first of them.
+// judge builds an action until it is known whether its answer holds. Its own build refutes an early answer.
+// Otherwise that takes two verified builds that agree; against is the first of them.
 func (p *provisional) judge(a Action, g *Given, first func() (Answer, error)) (final, against Answer, err error) {
 	a.Fresh, a.Resumed, a.verified = true, false, true
 	final, err = first()
@@ -241,6 +241,9 @@ func (p *provisional) judge(a Action, g *Given, first func() (Answer, error)) (f
 		case err != nil:
 			wait = time.Duration(failures) * confirmPause
 			failures++
+		case build.ID(final.Build.Id) == g.Build: // its own verdict has outvoted the builder
+			final.Refuted = true
+			return final, final, nil
 		case against.Build == nil:
 			against = final
 		default:

@@ -182,6 +182,14 @@ func TestARefutedFileIsNotBuiltOn(t *testing.T) {
 	}
 }
 
+// The verdict of its own build had outvoted an early answer, and clients built on it until a second build agreed.
+func TestItsOwnVerdictRefutesAnEarlyAnswer(t *testing.T) {
+	onFarm(t, early, func(r *rig) {
+		r.ended(r.run(job{Name: "a", Forged: 1}).job, false)
+		r.built(0, 1)
+	})
+}
+
 func TestARefutedFileIsNotGivenEarlyAgain(t *testing.T) {
 	onFarm(t, early, func(r *rig) {
 		j := job{Name: "a", Forged: 100, NoCache: true}
