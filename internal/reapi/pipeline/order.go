@@ -90,9 +90,11 @@ func (s *standing) orderNow() assurance.Order {
 	return o
 }
 
+func (s *standing) expired() bool { return !s.Until.IsZero() && time.Now().After(s.Until) }
+
 // givesEarly reports whether the order takes answers before the verdict and its pool gives them.
 func (s *standing) givesEarly() bool {
-	if !s.Provisional {
+	if !s.Provisional || s.expired() {
 		return false
 	}
 	_, pool := s.usual()

@@ -102,6 +102,14 @@ func TestWhoGetsNoProvisionalAnswer(t *testing.T) {
 	}
 }
 
+// An order that has expired could not have the answer confirmed.
+func TestAnExpiredOrderGetsNoDirectAnswer(t *testing.T) {
+	onFarm(t, func(s *settings, o *pipeline.Order) { early(s, o); o.Until = time.Now().Add(later / 2) }, func(r *rig) {
+		r.learnDirect()
+		r.fails(r.run(job{Name: "a"}), codes.FailedPrecondition, "expired")
+	})
+}
+
 func TestFailuresWaitForTheirVerdict(t *testing.T) {
 	for rules, hurries := range map[build.Rules]int{build.NewestRules: 1, build.RulesGuarded: 0} {
 		onFarm(t, func(s *settings, o *pipeline.Order) { early(s, o); s.Rules = rules }, func(r *rig) {

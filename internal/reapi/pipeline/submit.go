@@ -119,7 +119,7 @@ func (f *farm) send(ctx context.Context, a Action, terms *build.Terms) (id build
 	if err := f.store.PutAll(ctx, a.Blobs); err != nil {
 		return id, err
 	}
-	if !f.Until.IsZero() && time.Now().After(f.Until) {
+	if f.expired() {
 		return id, orderError{refusedError{"the standing order expired at " + f.Until.Format(time.DateTime) + ": start gavel proxy again"}}
 	}
 	ctx, stop := context.WithTimeout(f.tasks.ctx, submitTimeout)
