@@ -239,3 +239,17 @@ func TestAnAccountWithoutFundsWaitsForItsOtherBuilds(t *testing.T) {
 		}
 	})
 }
+
+// Each of many actions that were refused for lack of funds took the credits that the others held for their own tries
+// as a reason to wait, so they failed one by one.
+func TestActionsWithoutFundsDoNotWaitForEachOther(t *testing.T) {
+	onFarm(t, func(s *settings, o *pipeline.Order) {
+		s.Price, s.Slots, s.Consensus, s.Refuse, o.Alone = price, 100, 100*time.Millisecond, &api.RefusedError{Code: build.CodeFunds, Detail: "no funds"}, true
+	}, func(r *rig) {
+		for _, c := range r.beginAll(jobs("a", 100, long)) {
+			if r.fails(c, codes.FailedPrecondition, "no funds"); c.took > 10*time.Second {
+				r.Fatalf("%s fails after %v", c.job.Name, c.took)
+			}
+		}
+	})
+}

@@ -46,13 +46,6 @@ func (b *budget) hold(ctx context.Context, most escrow.Credits) (spend func(cost
 	}
 }
 
-// holds reports whether builds hold credits.
-func (b *budget) holds() bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.held > 0
-}
-
 func (b *budget) spend(most, cost escrow.Credits) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
@@ -44,6 +45,8 @@ type farm struct {
 	calls  *semaphore.Weighted
 	tasks  *tasks
 	log    *slog.Logger
+
+	unsettled atomic.Int64 // builds that hold credits of the account
 }
 
 func newFarm(c Config, store *blobs, t *tasks) *farm {

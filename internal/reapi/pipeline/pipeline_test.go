@@ -124,7 +124,7 @@ func TestRefusals(t *testing.T) {
 	}{
 		{refused(build.CodeBusy), -1}, {refused(build.CodeNotReady), -1}, {status.Error(codes.ResourceExhausted, "too many calls"), -1},
 		{refused(build.CodeTooFew), pipeline.WorkersPatience}, {refused(build.CodePlatform), pipeline.WorkersPatience},
-		{refused(build.CodeFunds), 0}, {refused(build.CodeMalformed), 0},
+		{refused(build.CodeFunds), time.Second}, {refused(build.CodeMalformed), 0},
 	} {
 		onFarm(t, func(s *settings, _ *pipeline.Order) { s.Refuse = c.refusal }, func(r *rig) {
 			a := r.begin(job{Name: "a"}, pipeline.Action{})

@@ -38,7 +38,7 @@ type orderError struct{ refusedError }
 
 // submit submits an action within the order's budget, and waits while the farm has no room for it.
 func (f *farm) submit(ctx context.Context, a Action) (*build.Terms, build.ID, error) {
-	for begun := time.Now(); ; {
+	for begun, hope := time.Now(), true; ; {
 		terms, err := f.terms(ctx, a)
 		if err != nil {
 			return nil, build.ID{}, err
@@ -51,7 +51,9 @@ func (f *farm) submit(ctx context.Context, a Action) (*build.Terms, build.ID, er
 		id, err := f.send(ctx, a, terms)
 		switch {
 		case err == nil && most > 0:
+			f.unsettled.Add(1)
 			f.tasks.run(func() {
+				defer f.unsettled.Add(-1)
 				if b, err := f.verdict(id, settled); err == nil {
 					most = costOf(b)
 				}
@@ -68,7 +70,8 @@ func (f *farm) submit(ctx context.Context, a Action) (*build.Terms, build.ID, er
 		case refused == nil:
 			return terms, id, err
 		case refused.Code == build.CodeBusy, refused.Code == build.CodeNotReady:
-		case refused.Code == build.CodeFunds && f.budget.holds(): // what other builds may cost comes back, but for what they do cost
+		case refused.Code == build.CodeFunds && (hope || f.unsettled.Load() > 0): // what other builds may cost comes back, but for what they do cost
+			hope = f.unsettled.Load() > 0 // one more try, because a receipt or a settlement may be on its way
 		case refused.Code == build.CodeFunds:
 			return nil, id, orderError{refusedError{refused.Detail}}
 		case (refused.Code == build.CodeTooFew || refused.Code == build.CodePlatform && terms.Platform == build.PlatformHost) && time.Since(begun) < workersPatience:
