@@ -1,0 +1,100 @@
+package frontend
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+	"unicode/utf8"
+
+	bespb "google.golang.org/genproto/googleapis/devtools/build/v1"
+	"google.golang.org/grpc/codes"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/assurance"
+	"gavel/internal/testkit/fakefarm"
+	"gavel/raftfsm/build"
+)
+
+// noted checks the notes that the farm has got since the last call.
+func (r *rig) noted(want ...string) {
+	r.Helper()
+	time.Sleep(time.Minute)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	var got []string
+	for _, n := range r.notes {
+		got = append(got, strings.Join(strings.Fields(fmt.Sprint(n.Invocation, " ", n.Kind, " ", n.Target, " ", n.Output, " ", len(n.Build), " ", n.Detail)), " "))
+	}
+	if r.notes = nil; !slices.EqualFunc(got, want, strings.HasPrefix) {
+		r.Errorf("the notes are %q, want %q", got, want)
+	}
+}
+
+func TestWhatIsNotedOfActions(t *testing.T) {
+	onFarm(t, func(r *rig) {
+		ctx := within(r.Context(), "//t")
+		r.run(ctx, job{Name: "a"})
+		r.run(ctx, job{Name: "a"})
+		r.run(ctx, job{Name: "b", Exit: 3})
+		r.run(r.Context(), job{Name: "of no invocation"})
+		r.noted("run KIND_BUILT //t out/a 32", "run KIND_CACHED //t out/a 32", "run KIND_FAILED //t out/b 32 exit status 3")
+
+		r.run(ctx, job{Name: "c", Flaky: assurance.NotReproducible})
+		r.noted("run KIND_DIFFERS //t out/c 32 non-deterministic", "run KIND_BUILT")
+
+		r.farm.Set(func(s *fakefarm.Settings) { s.Early = true })
+		r.run(ctx, job{Name: "asks the farm again"})
+		r.run(ctx, job{Name: "d", Forged: 1})
+		r.noted("run KIND_BUILT", "run KIND_BUILT", "run KIND_DIFFERS //t out/d 32 the early answer was not confirmed")
+
+		r.farm.Set(func(s *fakefarm.Settings) { s.Ends = build.NoBids })
+		r.run(ctx, job{Name: "e"})
+		r.noted("run KIND_FAILED //t 32 build ")
+	})
+}
+
+func TestBuildEvents(t *testing.T) {
+	onFarm(t, func(r *rig) {
+		client, id := bespb.NewPublishBuildEventClient(r.conn), &bespb.StreamId{InvocationId: "run"}
+		finished := func(result bespb.BuildStatus_Result) *bespb.BuildEvent {
+			return &bespb.BuildEvent{Event: &bespb.BuildEvent_InvocationAttemptFinished_{InvocationAttemptFinished: &bespb.BuildEvent_InvocationAttemptFinished{InvocationStatus: &bespb.BuildStatus{Result: result}}}}
+		}
+		for _, e := range []*bespb.BuildEvent{
+			nil, {Event: &bespb.BuildEvent_InvocationAttemptStarted_{InvocationAttemptStarted: &bespb.BuildEvent_InvocationAttemptStarted{}}},
+			finished(bespb.BuildStatus_COMMAND_SUCCEEDED), finished(bespb.BuildStatus_COMMAND_FAILED), finished(bespb.BuildStatus_CANCELLED),
+		} {
+			q := &bespb.PublishLifecycleEventRequest{BuildEvent: &bespb.OrderedBuildEvent{StreamId: id, Event: e}}
+			check(r.T, errorOf(client.PublishLifecycleEvent(r.Context(), q)))
+			wantCode(r.T, "a stranger's event", errorOf(client.PublishLifecycleEvent(as(r.Context(), "stranger"), q)), codes.Unauthenticated)
+		}
+		stream, err := client.PublishBuildToolEventStream(r.Context())
+		check(r.T, err)
+		check(r.T, errors.Join(stream.Send(&bespb.PublishBuildToolEventStreamRequest{OrderedBuildEvent: &bespb.OrderedBuildEvent{StreamId: id, SequenceNumber: 7}}), stream.CloseSend()))
+		if acks, err := all[bespb.PublishBuildToolEventStreamResponse](stream, nil); err != nil || len(acks) != 1 || acks[0].SequenceNumber != 7 {
+			r.Errorf("Bazel's own event: %v, %v", acks, err)
+		}
+		r.noted("run KIND_STATE 0 running", "run KIND_STATE 0 succeeded", "run KIND_STATE 0 failed", "run KIND_STATE 0 ended")
+	})
+}
+
+func TestNotesAreBounded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		calls := make(chan []*gavelv1.InvocationNote, maxWaitingNotes)
+		n := NewNotes(func(_ context.Context, some *gavelv1.InvocationNotes) error { calls <- some.Notes; return nil })
+		for range maxWaitingNotes + 1 {
+			n.add(&gavelv1.InvocationNote{Invocation: "run", Target: strings.Repeat("€", maxNoteText) + "end", Build: []byte("short")})
+		}
+		time.Sleep(notesPause)
+		if synctest.Wait(); len(calls) != maxWaitingNotes/MaxNotes {
+			t.Fatalf("%d calls", len(calls))
+		}
+		if note := (<-calls)[0]; len(note.Target) > maxNoteText || !utf8.ValidString(note.Target) || !strings.HasSuffix(note.Target, "end") || note.Build != nil {
+			t.Errorf("a note is %v", note)
+		}
+	})
+}
