@@ -50,6 +50,15 @@ func (op *operation) change(do func()) {
 	op.changed = make(chan struct{})
 }
 
+// advance notes where the action is. Its shift may go on after it has ended.
+func (op *operation) advance(p pipeline.Progress) {
+	op.change(func() {
+		if op.response == nil {
+			op.Progress = p
+		}
+	})
+}
+
 func (op *operation) progress() pipeline.Progress {
 	op.mu.Lock()
 	defer op.mu.Unlock()

@@ -113,7 +113,7 @@ func (s *Server) attend(session *Session, n named, a pipeline.Action, stream grp
 	op := s.ops.join(key{session.ID, n}, a.Resumed, func(op *operation) {
 		var ctx context.Context
 		ctx, op.cancel = context.WithCancelCause(s.ctx)
-		a.Progress = func(p pipeline.Progress) { op.change(func() { op.Progress = p }) }
+		a.Progress = op.advance
 		s.work.Go(func() {
 			defer op.cancel(nil)
 			response := s.respond(ctx, session, op, a)

@@ -189,6 +189,20 @@ func (r *rig) shift(ctx context.Context) (operations []string, streams []executi
 	return operations, streams
 }
 
+// When its shift started, an operation that had been cancelled said that it was executing.
+func TestAnOperationThatHasEndedStaysSo(t *testing.T) {
+	onFarm(t, func(r *rig) {
+		operations, streams := r.shift(r.Context())
+		check(r.T, errorOf(r.ops.CancelOperation(r.Context(), &longrunningpb.CancelOperationRequest{Name: operations[0]})))
+		r.end(streams[0])
+		r.farm.Set(func(s *fakefarm.Settings) { s.Slots = 1 })
+		r.end(streams[1])
+		if m := r.state(r.Context(), operations[0]); m.Stage != repb.ExecutionStage_COMPLETED {
+			r.Errorf("its stage is %v", m.Stage)
+		}
+	})
+}
+
 func (r *rig) stdout(ctx context.Context, name string, offset int64) (text string, err error) {
 	parts, err := all(bspb.NewByteStreamClient(r.conn).Read(ctx, &bspb.ReadRequest{ResourceName: name, ReadOffset: offset}))
 	for _, p := range parts {
