@@ -55,7 +55,7 @@ RELEASE = $(if $(VERSION),-X gavel/cmd/gavel/cli.release=$(VERSION:v%=%))
 PREFIX ?= /usr/local
 ZSHDIR ?= $(PREFIX)/share/zsh/site-functions
 
-.PHONY: build checker clients cross install dist installed compiling gavel-verify demo test sim adversary itest machines probe check race long bench bench-builds bench-reapi profile-reapi pictures proto fuzz clean FORCE
+.PHONY: build checker clients cross install dist installed compiling gavel-verify demo test sim adversary itest machines probe check cover-reapi race long bench bench-builds bench-reapi profile-reapi pictures proto fuzz clean FORCE
 
 build: $(INIT) checker ## the one binary, with PID 1 of its sandboxes and the checker for browsers inside
 	$(GO) build -tags gavel_init -ldflags "$(LDFLAGS) $(RELEASE)" -o bin/gavel ./cmd/gavel
@@ -153,6 +153,9 @@ check: $(INIT) ## gofmt, vet and staticcheck, with and without the itest files
 	$(GO) vet $(TAGGED)
 	$(STATICCHECK) $(TAGS) ./...
 	$(STATICCHECK) $(TAGGED)
+
+cover-reapi: ## how much of the front end its own tests cover, without a farm; fails below 85 %
+	@GO="$(GO)" sh .ci/cover-reapi
 
 race: ## the packages with concurrency, under the race detector (needs a C compiler); CI leaves FARM_ROOMS out
 	CGO_ENABLED=1 $(GO) test -race -vet=off $(RACE) -timeout 20m $(CONCURRENT)

@@ -115,6 +115,7 @@ func inspect(files fs.FS) ([]string, error) {
 	}
 	for dir, sources := range t.packages {
 		t.inspectForm(dir, sources)
+		t.inspectMethods(dir, sources)
 		r, ok := roomOf(dir)
 		if !ok {
 			t.find(dir, "no room in the table; add it to the table of rooms or move it")
