@@ -26,7 +26,7 @@ func (t *tree) inspectMethods(dir string, sources []source) {
 			for n := range ast.Preorder(f.Recv.List[0].Type) { // the first name in *T[K] is the type's
 				if of, ok := n.(*ast.Ident); ok {
 					if methods[of.Name]++; methods[of.Name] == maxMethods+1 {
-						t.find(t.at(f), "%s has more than %d methods; give a part of its work to another type", of.Name, maxMethods)
+						t.find(t.at(f), fmt.Sprintf("%s has more than %d methods; give a part of its work to another type", of.Name, maxMethods))
 					}
 					break
 				}
