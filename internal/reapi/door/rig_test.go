@@ -93,7 +93,7 @@ func newRig(t *testing.T) *rig {
 	blobs := service.NewBlobs(store, must(scope.OpenAccounts(filepath.Join(dir, "accounts"))), must(images.Open(filepath.Join(dir, "images"))), open("layers"), r.fsm)
 	farm := service.New(service.Config{
 		Name: "coordinator", Signer: coordinator, FSM: r.fsm, Consensus: r, Archive: nothing{}, Evidence: nothing{}, Blobs: blobs, Names: table,
-		Logs: must(service.OpenLogs(filepath.Join(dir, "logs"))), Early: true, Log: log,
+		Logs: must(service.OpenLogs(filepath.Join(dir, "logs"))), Early: true, Direct: true, Log: log,
 	})
 	r.Door = New(Config{
 		Farm: farm, Book: must(answers.Open(r.book, false)), Local: &Local{Key: requester, LogKey: must(seal.GenerateKey()), Machine: "here"}, Log: log,

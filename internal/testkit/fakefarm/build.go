@@ -120,7 +120,7 @@ func (f *Farm) work(b *Build) work {
 	for i, name := range b.Jobs {
 		j := f.jobs[name]
 		said, right := f.runJob(j)
-		row := action.RowLog{Took: j.Takes, Text: Printed(name)}
+		row := action.RowLog{Took: j.Takes, Text: append(Printed(name), j.Lacks...)}
 		limit := time.Duration(b.Terms.TimeoutMillis) * time.Millisecond
 		if b.Shift {
 			limit = action.RowMillis * time.Millisecond
@@ -168,7 +168,9 @@ func (f *Farm) runJob(j *Job) (said, right *build.Manifest) {
 		d := f.Add([]byte(content))
 		return &build.Manifest{Status: build.StatusExited, ExitCode: j.Exit, Outputs: []build.Output{{Path: "out/" + j.Name, Type: build.OutputFile, Digest: d.Sum(), Size: uint64(d.Size)}}}
 	}
-	right = result(Right(j.Name))
+	if right = result(Right(j.Name)); j.Lacks != "" {
+		right = &build.Manifest{Status: build.StatusMissingOutput}
+	}
 	if j.runs++; j.Flaky != 0 || j.Clock {
 		right = result(fmt.Sprint("run ", j.runs, " of ", j.Name))
 	}

@@ -24,6 +24,7 @@ type Job struct {
 	Clock   bool              // each build has another result, on which its machines agree
 	Forged  int               // how many of its first runs are forged
 	NoCache bool
+	Lacks   string // unless empty, it makes no output, and its log ends with this note of the worker
 
 	runs int
 }
