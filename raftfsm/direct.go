@@ -65,7 +65,11 @@ func (ps *participants) penalise(b *build.Build, worker ID, points int) {
 // OutvotedShifts returns in how many builds a worker's direct answers were outvoted since it was last
 // reinstated, and the last of them.
 func (s *State) OutvotedShifts(worker ID) (n uint32, last ID) {
-	if p := s.participants.penalties[worker]; p != nil {
+	return s.participants.outvotedShifts(worker)
+}
+
+func (ps *participants) outvotedShifts(worker ID) (n uint32, last ID) {
+	if p := ps.penalties[worker]; p != nil {
 		return p.Shifts, p.Shift
 	}
 	return 0, ID{}
