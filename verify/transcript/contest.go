@@ -61,6 +61,8 @@ func (j *judge) contestTerms() {
 	expect(j, "Build.Terms.Vary", 0, t.Vary)
 	expect(j, "Build.Terms.Cached", false, t.Cached)
 	expect(j, "Build.Terms.Expect", 0, len(t.Expect))
+	expect(j, "Build.Terms.Provisional", false, t.Provisional)
+	expect(j, "Build.Terms.Builder", [32]byte{}, t.Builder)
 }
 
 // challenged compares the challenge with the challenged transcript.
