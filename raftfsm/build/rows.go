@@ -135,14 +135,15 @@ func (b *Build) MayLeaveOut(a *Attempt, pool *Pool) bool {
 }
 
 // Plan returns what the worker of an attempt does with each row. Everybody leaves out the rows that the builder
-// left out. A recheck also keeps the rows that are not disputed, if its worker has first results of them.
+// left out. A recheck also keeps the rows that are not disputed, if its worker has first results of them. The only
+// voter keeps none: nobody can dispute its rows, and a panel may still judge against it.
 func (b *Build) Plan(a *Attempt) RowPlan {
 	if a.Round != RoundRecheck {
 		return b.LeftOut
 	}
 	voters := b.voters()
 	own := slices.IndexFunc(voters, func(v *Attempt) bool { return v.Worker == a.Worker })
-	if own < 0 || len(voters[own].Opening.Rows) == 0 {
+	if own < 0 || len(voters) == 1 || len(voters[own].Opening.Rows) == 0 {
 		return b.LeftOut
 	}
 	plan := make([]byte, len(voters[own].Opening.Rows))
