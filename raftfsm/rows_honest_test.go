@@ -31,3 +31,23 @@ func TestTheOnlyVoterRunsAllRowsAgain(t *testing.T) {
 		}
 	}
 }
+
+// A requester knows the rows of its direct answers. Its validator claims their digests, so no row is run again.
+func TestFalseRowDigestsSuspendNoHonestBuilder(t *testing.T) {
+	f := houseFarm(t, 0, 6)
+	for range 3 {
+		terms := f.namedTerms(0)
+		terms.Validators = 1
+		id := f.submit(0, terms)
+		f.runRows(id, func(a *build.Attempt, l Lease) string {
+			if a.Round != build.RoundPanel && a.Seat > 0 {
+				return "aba/aaa"
+			}
+			return dated(a, l)
+		})
+		if b := f.build(id); b.Verdict != build.Judged {
+			t.Fatalf("%v: %s", b.Verdict, b.Reason)
+		}
+	}
+	f.wantRecord(9, 3)
+}

@@ -59,7 +59,7 @@ func (b *Build) Points(challenged *Build, add func(worker ID, points int)) {
 		case a.Result() == right:
 			add(a.Worker, pointsConfirmed)
 		case trusted < 2: // or a forger and its suspended accomplice could have the honest workers suspended
-		case b.repeated(a):
+		case b.repeated(a) && !b.rowsBelied(right):
 			add(a.Worker, pointsRepeated)
 		default:
 			add(a.Worker, pointsOutvoted)
