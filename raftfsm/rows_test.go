@@ -213,6 +213,7 @@ func TestWhoMayLeaveRowsOut(t *testing.T) {
 	w, lease = started(f, id)
 	f.must(f.commitRun(w, id, lease, "aa", ""))
 	f.refused(build.CodeMalformed, f.openCommand(f.state().Openings()[0]))
+	f.refused(build.CodeMalformed, f.command(nil, build.TypeOpening, &build.OpeningOf{Opening: openingOf("aa")})) // before the build is looked up
 }
 
 // A challenge's panel would refute an honest result if it ran a row that the result leaves out.
