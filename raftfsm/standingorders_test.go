@@ -232,3 +232,40 @@ func TestOrdersAreUnknownUnderEarlierRules(t *testing.T) {
 		}
 	}
 }
+
+// Coordinators finish the direct answers of a CI job that has ended: they submit, cancel, hurry and refute.
+func TestDirectAnswersOfAnEndedJobGetTheirVerdict(t *testing.T) {
+	f := houseFarm(t, 0, 4)
+	add := &build.ChangeCIRule{Rule: build.CIRule{Name: "app", System: build.GitLab, Payer: build.AccountID(f.requesters[0]), LifeMillis: jobLife}}
+	job := f.jobOf(f.must(f.command(f.admin, build.TypeCIRule, add)), 0)
+	f.must(f.command(job.Key, build.TypeReserveToken, &job.TokenUse))
+	f.must(f.startJob(job, 2))
+	early := orderOf(0)
+	early.Order.Early = true
+	order := f.must(f.command(job.Key, build.TypeOpenOrder, early))
+	f.must(f.command(job.Key, build.TypeEndJob, &build.EndJob{}))
+
+	coordinator := f.genesis.Coordinators[1].Key
+	f.must(f.command(coordinator, build.TypeCancel, &build.Cancel{Build: f.must(f.submitFor(order, f.namedTerms(1)))}))
+	id := f.must(f.submitFor(order, f.namedTerms(0)))
+	w, lease := f.startBuilder(id)
+	f.refused(build.CodeNotAllowed, f.commitRun(w, id, lease, "t", "t"))
+	o := result("right", build.StatusExited)
+	o.Rows = []ID{build.RowDigest(rowAction, manifestOf("right"))}
+	f.must(f.commitCommand(w, id, lease, o))
+	f.duties()
+	f.wallAt(f.state().wall + 2*jobGraceMillis) // the build keeps the account open
+	f.snapshotRestore(1)
+	f.wantBacklog("drawn", 2, 0)
+	f.must(f.hurry(coordinator, id))
+	f.wantBacklog("hurried", 0, 2)
+	f.finishedShift(id, allHave("right"))
+
+	f.wallAt(f.state().wall + 2*jobGraceMillis)
+	if _, stays := f.state().StandingOrder(order); stays {
+		t.Error("the order outlasts its job's account")
+	}
+	f.must(f.command(coordinator, build.TypeRefuteAnswer, f.refutation(id, nil)))
+	f.wantRecord(3, 1)
+	f.same()
+}
