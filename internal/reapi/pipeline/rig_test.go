@@ -115,12 +115,8 @@ func (r *rig) beginAll(jobs []job) (calls []*call) {
 
 // learn has the pipeline know that actions are short, and that many come at once. It returns the builds so far.
 func (r *rig) learn() int {
-	var calls []*call
 	r.run(job{Name: "first", Takes: short})
-	for _, j := range jobs("learn", 40, short) {
-		calls = append(calls, r.begin(j, pipeline.Action{}))
-	}
-	r.right(calls...)
+	r.right(r.beginAll(jobs("learn", 40, short))...)
 	time.Sleep(later)
 	return len(r.farm.Builds())
 }
