@@ -15,6 +15,10 @@ import (
 	"gavel/internal/reapi/pipeline"
 )
 
+// renamesAtOnce bounds the actions and results that are renamed at the same time. Each reads whole trees, and an
+// account may have 64 calls at a coordinator, of which the pipeline takes 24.
+const renamesAtOnce = 24
+
 // named is an action as its client names it.
 type named struct {
 	action cas.Digest
@@ -77,20 +81,32 @@ func Untranslated(ctx context.Context, log *slog.Logger, err error) error {
 	return status.Error(codes.Internal, "the farm cannot translate names by BLAKE3; ask its operator")
 }
 
-// renamed executes an action that is named by BLAKE3: the farm translates it, and its result.
-func (s *Session) renamed(ctx context.Context, a pipeline.Action) (answer pipeline.Answer, err error) {
+// rename calls the session's Rename when it is its turn.
+func (s *Server) rename(ctx context.Context, session *Session, q *gavelv1.RenameRequest) (*gavelv1.RenameResponse, error) {
+	if err := s.renames.Acquire(ctx, 1); err != nil {
+		return nil, err
+	}
+	defer s.renames.Release(1)
+	return session.Rename(ctx, q)
+}
+
+// execute executes an action. If it is named by BLAKE3, the farm translates it, and its result.
+func (s *Server) execute(ctx context.Context, session *Session, a pipeline.Action, blake3 bool) (answer pipeline.Answer, err error) {
+	if !blake3 {
+		return session.Pipeline.Execute(ctx, a)
+	}
 	client := &gavelv1.RenameRequest{Action: a.Name.String()}
-	own, err := s.Rename(ctx, client)
+	own, err := s.rename(ctx, session, client)
 	if err != nil {
 		return answer, err
 	}
 	if a.Name, err = cas.ParseDigest(own.Action); err != nil {
 		return answer, err
 	}
-	answer, err = s.Pipeline.Execute(ctx, a)
+	answer, err = session.Pipeline.Execute(ctx, a)
 	if status.Code(err) == codes.FailedPrecondition {
 		// An input may have gone meanwhile, and the client knows it only by BLAKE3.
-		if _, gone := s.Rename(ctx, client); gone != nil {
+		if _, gone := s.rename(ctx, session, client); gone != nil {
 			err = gone
 		}
 	}
@@ -101,7 +117,7 @@ func (s *Session) renamed(ctx context.Context, a pipeline.Action) (answer pipeli
 	if err != nil {
 		return pipeline.Answer{}, err
 	}
-	other, err := s.Rename(ctx, &gavelv1.RenameRequest{Result: raw})
+	other, err := s.rename(ctx, session, &gavelv1.RenameRequest{Result: raw})
 	if err != nil {
 		return pipeline.Answer{}, err
 	}

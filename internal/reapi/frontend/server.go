@@ -13,6 +13,7 @@ import (
 
 	"cloud.google.com/go/longrunning/autogen/longrunningpb"
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
+	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
@@ -53,7 +54,8 @@ type Server struct {
 	admit   func(context.Context) (*Session, error)
 	onClose func()
 	ops     operations
-	ctx     context.Context // of all operations
+	renames *semaphore.Weighted // of renamesAtOnce
+	ctx     context.Context     // of all operations
 	stop    context.CancelFunc
 	work    sync.WaitGroup
 }
@@ -61,7 +63,7 @@ type Server struct {
 // New makes a server. admit returns the session of a call, or why it has none. Close calls onClose when no operation
 // runs any more.
 func New(admit func(context.Context) (*Session, error), onClose func()) *Server {
-	s := &Server{admit: admit, onClose: onClose, ops: operations{byKey: map[key]*operation{}}}
+	s := &Server{admit: admit, onClose: onClose, ops: operations{byKey: map[key]*operation{}}, renames: semaphore.NewWeighted(renamesAtOnce)}
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	return s
 }
@@ -129,11 +131,7 @@ func (s *Server) attend(session *Session, n named, a pipeline.Action, stream grp
 
 // respond executes an action and returns what its client is told.
 func (s *Server) respond(ctx context.Context, session *Session, op *operation, a pipeline.Action) *repb.ExecuteResponse {
-	execute := session.Pipeline.Execute
-	if op.blake3 {
-		execute = session.renamed
-	}
-	answer, err := execute(ctx, a)
+	answer, err := s.execute(ctx, session, a, op.blake3)
 	out, hint := &repb.ExecuteResponse{Result: answer.Result, CachedResult: answer.Cached}, ""
 	switch cause := context.Cause(ctx); {
 	case err == nil && answer.Cached:

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -267,6 +268,30 @@ func TestActionsThatAreNamedByBLAKE3(t *testing.T) {
 			if len(why.Details()) != 1 || why.Details()[0].(*errdetails.PreconditionFailure).Violations[0].Subject != "blobs/blake3/"+names.Of(input).String() {
 				r.Errorf("a missing input: %v", why.Proto())
 			}
+		}
+	})
+}
+
+// All actions of a client were renamed at once, however many they were.
+func TestOnlySomeActionsAreRenamedAtOnce(t *testing.T) {
+	onFarm(t, func(r *rig) {
+		var asked atomic.Int64
+		goOn := make(chan struct{})
+		r.session.Rename = func(context.Context, *gavelv1.RenameRequest) (*gavelv1.RenameResponse, error) {
+			asked.Add(1)
+			<-goOn
+			return nil, status.Error(codes.NotFound, "there is no such action")
+		}
+		for i := range 2 * renamesAtOnce {
+			_, err := repb.NewExecutionClient(r.conn).Execute(r.Context(), &repb.ExecuteRequest{ActionDigest: names.Of([]byte{byte(i)}).Proto(), DigestFunction: repb.DigestFunction_BLAKE3})
+			check(r.T, err)
+		}
+		if synctest.Wait(); asked.Load() != renamesAtOnce {
+			r.Errorf("%d actions are renamed at once", asked.Load())
+		}
+		close(goOn)
+		if synctest.Wait(); asked.Load() != 2*renamesAtOnce {
+			r.Errorf("only %d actions had their turn", asked.Load())
 		}
 	})
 }

@@ -2,10 +2,12 @@ package pipeline
 
 // The limits that the tests on a fake farm name.
 const (
-	InfoFor         = infoFor
-	LogPatience     = logPatience
-	WorkersPatience = workersPatience
-	DirectBelow     = directBelow
-	DirectWithin    = directWithin
-	TailMillis      = tailMillis
+	InfoFor            = infoFor
+	LogPatience        = logPatience
+	WorkersPatience    = workersPatience
+	DirectBelow        = directBelow
+	DirectWithin       = directWithin
+	TailMillis         = tailMillis
+	TranslationsAtOnce = translationsAtOnce
+	StorePatience      = storePatience
 )

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/internal/assurance"
@@ -29,6 +30,8 @@ const (
 	callsAtOnce = 24
 	// tellTimeout bounds a command that nobody waits for.
 	tellTimeout = 10 * time.Second
+	// insistFor is how long a command that must arrive is sent again. The farm forgets a build some time after its end.
+	insistFor = time.Hour
 )
 
 // ErrCancelled is the cause of a context whose action nobody wants any more.
@@ -166,8 +169,7 @@ func (f *farm) watch(ctx context.Context, id build.ID, enough func(*gavelv1.Buil
 func (f *farm) verdict(id build.ID, enough func(*gavelv1.Build) bool) (*gavelv1.Build, error) {
 	for {
 		b, err := f.watch(f.tasks.ctx, id, enough)
-		switch status.Code(err) {
-		case codes.OK, codes.NotFound, codes.PermissionDenied, codes.Unauthenticated:
+		if !mayPass(err) {
 			return b, err
 		}
 		if !retry.Pause(f.tasks.ctx, time.Second) {
@@ -210,7 +212,7 @@ func (f *farm) read(ctx context.Context, a Action, b *gavelv1.Build, early Answe
 		return answer, nil
 	}
 	answer.Manifest = new(build.Manifest)
-	raw, err := f.store.read(ctx, cas.OfSum(build.ID(sum), int64(size)), build.MaxManifestBytes)
+	raw, err := f.store.reader(ctx)(cas.OfSum(build.ID(sum), int64(size)))
 	if err == nil {
 		err = wire.Decode(raw, answer.Manifest)
 	}
@@ -225,14 +227,41 @@ func (f *farm) read(ctx context.Context, a Action, b *gavelv1.Build, early Answe
 	return answer, nil
 }
 
-// tell sends a command whose failure costs only time, if the farm has the rule for it.
-func (f *farm) tell(rule build.Rule, kind build.Type, payload wire.Record) {
+// tell sends a command once, if the farm has the rule for it. It reports whether another try may succeed.
+func (f *farm) tell(rule build.Rule, kind build.Type, payload wire.Record) (again bool) {
 	if !build.Rules(f.info.last().Rules).Has(rule) {
-		return
+		return false
 	}
 	ctx, stop := context.WithTimeout(f.tasks.ctx, tellTimeout)
 	defer stop()
-	if _, err := f.to.Do(ctx, kind, payload); err != nil {
+	_, err := f.to.Do(ctx, kind, payload)
+	if err != nil {
 		f.log.Info("the farm does not take a command", "command", kind, "why", err)
 	}
+	return mayPass(err)
+}
+
+// insist is tell for a command that must arrive, and counts only once. Further tries are made in the background.
+func (f *farm) insist(rule build.Rule, kind build.Type, payload wire.Record) {
+	if !f.tell(rule, kind, payload) {
+		return
+	}
+	f.tasks.run(func() {
+		ctx, stop := context.WithTimeout(f.tasks.ctx, insistFor)
+		defer stop()
+		for pauses := (retry.Backoff{First: time.Second, Most: time.Minute}); pauses.Pause(ctx) && f.tell(rule, kind, payload); {
+		}
+	})
+}
+
+// mayPass reports whether a call has failed for a reason that may be gone at the next try.
+func mayPass(err error) bool {
+	if refused, ok := errors.AsType[*api.RefusedError](err); ok {
+		return refused.Code == build.CodeBusy || refused.Code == build.CodeNotReady
+	}
+	switch status.Code(err) {
+	case codes.OK, codes.NotFound, codes.InvalidArgument, codes.PermissionDenied, codes.Unauthenticated:
+		return false
+	}
+	return !errors.Is(err, cas.ErrNotFound)
 }

@@ -137,7 +137,7 @@ func New(ctx context.Context, c Config) (*Pipeline, error) {
 	b := newBatcher(f, f.capacity, store, t, c)
 	var next Executor = &resume{next: b, farm: f, recent: c.Recent, store: store, tasks: t, turn: semaphore.NewWeighted(1)}
 	next = &provisional{next: next, record: c.Record, direct: c.Direct, quiet: b.quiet, farm: f, store: store, tasks: t, log: c.Log}
-	next = &translate{next: next, store: store, tasks: t}
+	next = &translate{next: next, store: store, tasks: t, turns: semaphore.NewWeighted(translationsAtOnce)}
 	p := &Pipeline{first: &cache{next: next, results: c.Cache, order: f.order, tasks: t, log: c.Log}, farm: f, tasks: t}
 	for _, g := range c.Record.Unconfirmed() {
 		t.run(func() { p.reconfirm(g, c) })

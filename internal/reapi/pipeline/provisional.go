@@ -209,7 +209,7 @@ func (p *provisional) confirm(a Action, g *Given, first func() (Answer, error)) 
 		p.log.Error("a client was given a result early that did not hold", "action", a.Name, "instead", against.source())
 		p.learn(g, final)
 		if g.Worker != (build.ID{}) && against.Row >= 0 {
-			p.farm.tell(build.RuleDirectBuilder, build.TypeRefuteAnswer, &build.RefuteAnswer{
+			p.farm.insist(build.RuleDirectBuilder, build.TypeRefuteAnswer, &build.RefuteAnswer{
 				Build: build.ID(against.Build.Id), Row: uint32(against.Row), Worker: g.Worker, Action: g.Action.Sum(),
 				Signed: cas.Of(g.Manifest.Bytes()).Sum(), Delivered: cas.Of(against.Manifest.Bytes()).Sum(), Signature: g.Signature,
 			})

@@ -5,17 +5,23 @@ import (
 	"context"
 	"io"
 	"sync"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"gavel/cas"
+	"gavel/internal/retry"
 	"gavel/raftfsm/build"
 )
 
-// maxKnownBytes bounds the blobs that are kept in memory, because the input trees of one invocation have most of
-// their directories in common.
-const maxKnownBytes = 64 << 20
+const (
+	// maxKnownBytes bounds the blobs that are kept in memory, because the input trees of one invocation have most of
+	// their directories in common.
+	maxKnownBytes = 64 << 20
+	// storePatience is how long the store may fail to give a part of a build. It outlasts the restart of a coordinator.
+	storePatience = time.Minute
+)
 
 // Readable is the store as somebody sees it: a blob that they may not read is missing.
 type Readable interface {
@@ -96,7 +102,15 @@ func (b *blobs) read(ctx context.Context, d cas.Digest, limit int64) (raw []byte
 	return raw, err
 }
 
-// reader returns read for the parts of a shift.
+// reader returns read for the manifest of a build and the parts of a shift. It tries again while the store fails,
+// because the build would otherwise be paid twice.
 func (b *blobs) reader(ctx context.Context) func(cas.Digest) ([]byte, error) {
-	return func(d cas.Digest) ([]byte, error) { return b.read(ctx, d, build.MaxManifestBytes) }
+	return func(d cas.Digest) ([]byte, error) {
+		for begun := time.Now(); ; {
+			raw, err := b.read(ctx, d, build.MaxManifestBytes)
+			if !mayPass(err) || time.Since(begun) > storePatience || !retry.Pause(ctx, time.Second) {
+				return raw, err
+			}
+		}
+	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
+	"golang.org/x/sync/semaphore"
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -20,30 +21,25 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// maxMissingNamed bounds the missing blobs that one answer names: about 1 MiB, so that every client takes the answer.
-// The client uploads them and hears of the next.
-const maxMissingNamed = 10_000
+const (
+	// maxMissingNamed bounds the missing blobs that one answer names: about 1 MiB, so that every client takes the
+	// answer. The client uploads them and hears of the next.
+	maxMissingNamed = 10_000
+	// translationsAtOnce bounds the actions whose input trees are read at the same time, because a tree may be large.
+	translationsAtOnce = 28
+)
 
 // translate makes an action of the farm of a client's action, and a client's result of the farm's.
 type translate struct {
 	next  Executor
 	store *blobs
 	tasks *tasks
+	turns *semaphore.Weighted // of translationsAtOnce
 }
 
 // Execute implements Executor.
 func (t *translate) Execute(ctx context.Context, a Action) (Answer, error) {
-	if err := t.admit(ctx, a); err != nil {
-		return Answer{}, err
-	}
-	raw, command, err := readAction(ctx, t.store, a.Name)
-	if err != nil {
-		return Answer{}, err
-	}
-	p, err := Prepare(ctx, t.store, raw, command)
-	if errors.Is(err, cas.ErrNotFound) {
-		err = t.lacking(ctx, a, err)
-	}
+	p, err := t.prepare(ctx, a)
 	if err != nil {
 		return Answer{}, err
 	}
@@ -67,20 +63,30 @@ func (t *translate) Execute(ctx context.Context, a Action) (Answer, error) {
 	return t.compose(ctx, a, answer)
 }
 
-// admit returns an error unless the user has an action and all its inputs. The farm checks only that the account
-// has them, so a user could otherwise name another's file by its digest and have a command copy it.
-func (t *translate) admit(ctx context.Context, a Action) error {
-	if a.User == nil {
-		return nil
+// prepare translates an action. Its user must have the action and all its inputs. The farm checks only that the
+// account has them, so a user could otherwise name another's file by its digest and have a command copy it.
+func (t *translate) prepare(ctx context.Context, a Action) (p *Prepared, err error) {
+	if err := t.turns.Acquire(ctx, 1); err != nil {
+		return nil, err
 	}
-	err := a.User.Blobs.Holds(ctx, a.Name)
+	defer t.turns.Release(1)
+	if a.User != nil {
+		err = a.User.Blobs.Holds(ctx, a.Name)
+	}
 	if missing, ok := errors.AsType[*scope.MissingError](err); ok {
-		return Missing(false, missing.Digests...)
+		return nil, Missing(false, missing.Digests...)
 	}
-	if errors.Is(err, cas.ErrNotFound) { // the user has the action, and lacks a directory
-		return t.lacking(ctx, a, err)
+	var raw, command []byte
+	if err == nil {
+		raw, command, err = readAction(ctx, t.store, a.Name)
 	}
-	return err
+	if err == nil {
+		p, err = Prepare(ctx, t.store, raw, command)
+	}
+	if errors.Is(err, cas.ErrNotFound) { // the action is there, and a directory is not
+		err = t.lacking(ctx, a, err)
+	}
+	return p, err
 }
 
 // readAction reads an action and its command. What is missing is said in REAPI's own way.
