@@ -140,7 +140,6 @@ func (q *Queue) sweep() {
 // plan sets from when each row may go. It returns the short ones, and the rows and the length of a full shift.
 func (q *Queue) plan(now time.Time, c Capacity) (short []*Row, share int, length time.Duration) {
 	var work time.Duration
-	oldest, newest := now, time.Time{}
 	for _, r := range slices.Concat(q.turns...) {
 		e, known := q.Expect(r.Key, now)
 		r.adds, r.short, r.ready = max(e.Adds, time.Millisecond), known && e.Takes < shortBelow && r.Most > 1, now
@@ -149,12 +148,6 @@ func (q *Queue) plan(now time.Time, c Capacity) (short []*Row, share int, length
 		}
 		if r.short {
 			short, work = append(short, r), work+r.adds
-			if r.came.Before(oldest) {
-				oldest = r.came
-			}
-			if r.came.After(newest) {
-				newest = r.came
-			}
 		}
 	}
 	if len(short) == 0 {
@@ -162,6 +155,8 @@ func (q *Queue) plan(now time.Time, c Capacity) (short []*Row, share int, length
 	}
 	share, length = c.share(max(q.crowd, len(short)+q.short), work/time.Duration(len(short)))
 	if full := min(share, short[0].Most); len(short) < full {
+		byArrival := func(a, b *Row) int { return a.came.Compare(b.came) }
+		oldest, newest := slices.MinFunc(short, byArrival).came, slices.MaxFunc(short, byArrival).came
 		patience := min(time.Duration(full)*patienceEach, mostPatience)
 		if q.short == 0 || len(short) >= full-full/8 { // the last shift may have had a few more
 			patience = min(patience, newest.Sub(oldest)+lull)

@@ -1,6 +1,7 @@
 package door
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -139,14 +140,7 @@ func (s store) PutAll(ctx context.Context, blobs map[cas.Digest][]byte) error {
 	for d, raw := range blobs {
 		all = append(all, cas.Content{Digest: d, Data: raw})
 	}
-	return patiently(ctx, func() error {
-		for _, err := range cas.PutAll(ctx, s.Store, all) {
-			if err != nil {
-				return err
-			}
-		}
-		return nil
-	})
+	return patiently(ctx, func() error { return cmp.Or(cas.PutAll(ctx, s.Store, all)...) })
 }
 
 func (s store) ImageBytes(ctx context.Context, root string) (uint64, error) {

@@ -4,13 +4,17 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
+	bespb "google.golang.org/genproto/googleapis/devtools/build/v1"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/emptypb"
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/assurance"
@@ -90,12 +94,10 @@ func (n *Notes) Flush() {
 	n.mu.Unlock()
 	ctx, cancel := context.WithTimeout(context.Background(), notesTimeout)
 	defer cancel()
-	for len(rest) > 0 {
-		count := min(len(rest), MaxNotes)
-		if n.send(ctx, &gavelv1.InvocationNotes{Batch: rand.Uint64() | 1, Notes: rest[:count]}) != nil {
+	for notes := range slices.Chunk(rest, MaxNotes) {
+		if n.send(ctx, &gavelv1.InvocationNotes{Batch: rand.Uint64() | 1, Notes: notes}) != nil {
 			return // the farm is away, or of an earlier release
 		}
-		rest = rest[count:]
 	}
 }
 
@@ -103,9 +105,6 @@ func (n *Notes) Flush() {
 func (n *Notes) Cached(ctx context.Context, r *repb.ActionResult) {
 	n.add(noteOf(gavelv1.InvocationNote_KIND_CACHED, metadataOf(ctx), r))
 }
-
-// session returns a session that has only these notes.
-func (n *Notes) session(context.Context) (*Session, error) { return &Session{Notes: n}, nil }
 
 // whenVerified notes an action whose results differ, when its answer has a verdict.
 func (n *Notes) whenVerified(m *repb.RequestMetadata, a pipeline.Answer) {
@@ -165,4 +164,52 @@ func noteOf(kind gavelv1.InvocationNote_Kind, m *repb.RequestMetadata, r *repb.A
 		note.Build = id[:]
 	}
 	return note
+}
+
+// events is the Build Event Service, for Bazel's --bes_backend. It notes when an invocation begins and how
+// it ends. It acknowledges Bazel's own events without reading them: they hold the user's environment,
+// which must not reach the farm.
+type events struct {
+	admit func(context.Context) (*Session, error)
+}
+
+// RegisterEvents adds the Build Event Service to a gRPC server. admit returns a session with the notes of a call.
+func RegisterEvents(to *grpc.Server, admit func(context.Context) (*Session, error)) {
+	bespb.RegisterPublishBuildEventServer(to, events{admit})
+}
+
+// PublishLifecycleEvent implements bespb.PublishBuildEventServer.
+func (e events) PublishLifecycleEvent(ctx context.Context, q *bespb.PublishLifecycleEventRequest) (*emptypb.Empty, error) {
+	session, err := e.admit(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if state := stateAfter(q.GetBuildEvent().GetEvent()); state != "" {
+		session.Notes.add(&gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_STATE, Invocation: q.BuildEvent.GetStreamId().GetInvocationId(), Detail: state})
+	}
+	return &emptypb.Empty{}, nil
+}
+
+// stateAfter returns the state of an invocation after an event, or "" if the event does not change it.
+func stateAfter(e *bespb.BuildEvent) string {
+	switch end := e.GetInvocationAttemptFinished(); {
+	case e.GetInvocationAttemptStarted() != nil:
+		return "running"
+	case end == nil:
+		return ""
+	case end.GetInvocationStatus().GetResult() == bespb.BuildStatus_COMMAND_SUCCEEDED:
+		return "succeeded"
+	case end.GetInvocationStatus().GetResult() == bespb.BuildStatus_COMMAND_FAILED:
+		return "failed"
+	}
+	return "ended"
+}
+
+// PublishBuildToolEventStream implements bespb.PublishBuildEventServer.
+func (e events) PublishBuildToolEventStream(stream bespb.PublishBuildEvent_PublishBuildToolEventStreamServer) error {
+	_, err := e.admit(stream.Context())
+	return pass(stream, err, func(q *bespb.PublishBuildToolEventStreamRequest) error {
+		event := q.GetOrderedBuildEvent()
+		return stream.Send(&bespb.PublishBuildToolEventStreamResponse{StreamId: event.GetStreamId(), SequenceNumber: event.GetSequenceNumber()})
+	})
 }

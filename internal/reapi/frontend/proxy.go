@@ -105,7 +105,7 @@ func (p *Proxy) Read(q *bspb.ReadRequest, to bspb.ByteStream_ReadServer) error {
 }
 
 // pass sends all messages of a stream on.
-func pass[M any](from grpc.ServerStreamingClient[M], err error, send func(*M) error) error {
+func pass[M any](from interface{ Recv() (*M, error) }, err error, send func(*M) error) error {
 	for err == nil {
 		var m *M
 		if m, err = from.Recv(); err == nil {
@@ -124,17 +124,8 @@ func (p *Proxy) Write(from bspb.ByteStream_WriteServer) error {
 	if err != nil {
 		return err
 	}
-	for {
-		m, err := from.Recv()
-		if errors.Is(err, io.EOF) {
-			break
-		}
-		if err != nil {
-			return err
-		}
-		if err := to.Send(m); err != nil {
-			break // the farm has answered: it has the blob already, or an error
-		}
+	if err := pass(from, nil, to.Send); err != nil { // Send gives io.EOF if the farm has answered: it has the blob, or an error
+		return err
 	}
 	answer, err := to.CloseAndRecv()
 	if err != nil {

@@ -22,7 +22,7 @@ const UserHeader = "gavel-user-bin"
 func RegisterRelay(to *grpc.Server, farm grpc.ClientConnInterface, token string, user func(context.Context) build.ID, n *Notes) {
 	r := &relay{conn: withToken{farm, token, user}}
 	NewProxy(r.conn, nil).Register(to)
-	RegisterEvents(to, n.session)
+	RegisterEvents(to, func(context.Context) (*Session, error) { return &Session{Notes: n}, nil })
 	repb.RegisterExecutionServer(to, r)
 	longrunningpb.RegisterOperationsServer(to, r)
 }

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"math"
 	"path"
+	"slices"
 	"sync"
 	"time"
 
@@ -16,6 +18,7 @@ import (
 	"gavel/api/action"
 	"gavel/internal/assurance"
 	"gavel/internal/reapi/batch"
+	"gavel/internal/retry"
 	"gavel/raftfsm/build"
 )
 
@@ -54,6 +57,7 @@ type outcome struct {
 	answer Answer
 	err    error
 	again  int
+	seen   batch.Estimate // how long it took; zero if that is not known
 	final  func() outcome // in place of answer.Final
 }
 
@@ -144,8 +148,6 @@ func (b *batcher) try(ctx context.Context, a Action, most int) (o outcome) {
 
 // dispatch starts builds until the pipeline stops.
 func (b *batcher) dispatch() {
-	alarm := time.NewTimer(infoFor)
-	defer alarm.Stop()
 	for {
 		c := b.capacity()
 		b.mu.Lock()
@@ -153,17 +155,15 @@ func (b *batcher) dispatch() {
 		for ; queued != nil; queued, wake = b.queue.Next(time.Now(), c) {
 			b.start(queued)
 		}
-		if soon := time.Now().Add(infoFor); b.queue.InFlight() > 0 && (wake.IsZero() || wake.After(soon)) {
-			wake = soon // workers may have come
+		pause := time.Duration(math.MaxInt64)
+		if !wake.IsZero() {
+			pause = time.Until(wake)
+		}
+		if b.queue.InFlight() > 0 {
+			pause = min(pause, infoFor) // workers may have come
 		}
 		b.mu.Unlock()
-		if alarm.Stop(); !wake.IsZero() {
-			alarm.Reset(time.Until(wake))
-		}
-		select {
-		case <-b.changed:
-		case <-alarm.C:
-		case <-b.tasks.ctx.Done():
+		if !retry.PauseOr(b.tasks.ctx, pause, b.changed) {
 			return
 		}
 	}
@@ -179,7 +179,12 @@ func (b *batcher) start(queued []*batch.Row) {
 	}
 	b.tasks.run(func() {
 		defer cancel(nil)
-		outcomes := b.build(ctx, rows)
+		var whole Answer
+		a, err := shiftOf(rows)
+		if err == nil {
+			whole, err = b.next.Execute(ctx, a)
+		}
+		outcomes := b.outcomes(rows, whole, err)
 		b.change(func() { b.queue.Done(queued) })
 		for i, r := range rows {
 			r.done <- outcomes[i]
@@ -187,54 +192,30 @@ func (b *batcher) start(queued []*batch.Row) {
 	})
 }
 
-// build returns the outcome of each row.
-func (b *batcher) build(ctx context.Context, rows []*row) []outcome {
-	if a := rows[0].Action; len(rows) == 1 && a.builder == (build.ID{}) {
-		answer, err := b.next.Execute(ctx, a)
-		return b.outcomes(rows, answer, err, func(whole Answer) parts {
-			took := whole.Took()
-			return parts{answers: []Answer{whole}, seen: []batch.Estimate{{Adds: took, Takes: took}}}
-		})
-	}
-	var answer Answer
-	shift, err := shiftOf(rows)
-	if err == nil {
-		answer, err = b.next.Execute(ctx, shift)
-	}
-	return b.outcomes(rows, answer, err, func(whole Answer) parts { return split(b.tasks.ctx, b.store, whole, len(rows)) })
-}
-
 // outcomes divides the answer of a build among its rows, and learns from it.
-func (b *batcher) outcomes(rows []*row, whole Answer, err error, divide func(Answer) parts) []outcome {
-	out := make([]outcome, len(rows))
+func (b *batcher) outcomes(rows []*row, whole Answer, err error) []outcome {
 	if err != nil {
 		o := outcome{err: err}
-		lone := len(rows) == 1 && rows[0].builder == build.ID{}
-		if !lone && !errors.Is(err, api.ErrOutcomeUnknown) && !errors.Is(err, api.ErrNoCluster) && !errors.As(err, new(orderError)) {
+		if inShift(rows) > 0 && !errors.Is(err, api.ErrOutcomeUnknown) && !errors.Is(err, api.ErrNoCluster) && !errors.As(err, new(orderError)) {
 			b.log.Info("a shift has no result; its actions are tried again", "actions", len(rows), "why", err)
 			o = outcome{again: max(1, len(rows)/2)}
 		}
-		for i := range out {
-			out[i] = o
-		}
-		return out
+		return slices.Repeat([]outcome{o}, len(rows))
 	}
-	p := divide(whole)
+	out := split(b.tasks.ctx, b.store, whole, inShift(rows))
 	final := once(func() ([]outcome, error) {
 		last, err := whole.Final()
-		return b.outcomes(rows, last, err, divide), nil
+		return b.outcomes(rows, last, err), nil
 	})
 	b.change(func() {
 		for i, r := range rows {
-			if p.seen[i].Takes > 0 {
-				b.queue.Learn(keyOf(r.Action), p.seen[i])
+			if out[i].seen.Takes > 0 {
+				b.queue.Learn(keyOf(r.Action), out[i].seen)
 			}
-			if p.answers[i].Assurance.Verdict == assurance.NotReproducible {
+			if out[i].answer.Assurance.Verdict == assurance.NotReproducible {
 				b.queue.Avoid(keyOf(r.Action), time.Now())
 			}
-			if out[i].answer = p.answers[i]; p.answers[i].Manifest == nil {
-				out[i].again = p.again[i]
-			} else if whole.Final != nil {
+			if out[i].again == 0 && whole.Final != nil {
 				out[i].final = func() outcome { all, _ := final(); return all[i] }
 			}
 		}

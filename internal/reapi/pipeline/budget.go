@@ -20,28 +20,24 @@ type budget struct {
 	changed chan struct{} // closed, and replaced, when something is given back
 }
 
-func newBudget(limit escrow.Credits) *budget {
-	return &budget{limit: limit, changed: make(chan struct{})}
-}
-
 // hold takes the most that a build can cost. Call spend once with what it did cost.
-func (b *budget) hold(ctx context.Context, most escrow.Credits) (spend func(cost escrow.Credits), err error) {
+func (b *budget) hold(ctx context.Context, most escrow.Credits) error {
 	for {
 		b.mu.Lock()
 		left, changed := b.limit-b.spent, b.changed
 		if b.limit == 0 || b.held+most <= left {
 			b.held += most
 			b.mu.Unlock()
-			return func(cost escrow.Credits) { b.spend(most, cost) }, nil
+			return nil
 		}
 		b.mu.Unlock()
 		if most > left {
-			return nil, orderError{refusedError{fmt.Sprintf("the standing order has %s credits left, and this action may cost %s: start gavel proxy again with a larger --total, or have fewer machines build again (--validators, --verify 5%%)", left, most)}}
+			return orderError{refusedError{fmt.Sprintf("the standing order has %s credits left, and this action may cost %s: start gavel proxy again with a larger --total, or have fewer machines build again (--validators, --verify 5%%)", left, most)}}
 		}
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return nil, ctx.Err()
+			return ctx.Err()
 		}
 	}
 }

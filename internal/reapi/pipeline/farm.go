@@ -40,13 +40,11 @@ var ErrCancelled = errors.New("the client cancelled the action")
 // farm submits an action, which may be a shift, and waits for its result.
 type farm struct {
 	*standing
-	to     Farm
 	store  *blobs
 	logs   *logs
 	record Record
 	budget *budget
 	calls  *semaphore.Weighted
-	tasks  *tasks
 	log    *slog.Logger
 
 	unsettled atomic.Int64 // builds that hold credits of the account
@@ -54,9 +52,9 @@ type farm struct {
 
 func newFarm(c Config, store *blobs, t *tasks) *farm {
 	return &farm{
-		standing: &standing{Order: c.Order, info: &info{farm: c.Farm, tasks: t}}, to: c.Farm, store: store, record: c.Record, tasks: t, log: c.Log,
+		standing: &standing{Order: c.Order, to: c.Farm, tasks: t}, store: store, record: c.Record, log: c.Log,
 		logs:   &logs{farm: c.Farm, key: c.Order.LogKey, streams: semaphore.NewWeighted(callsAtOnce), log: c.Log},
-		budget: newBudget(c.Order.Total), calls: semaphore.NewWeighted(callsAtOnce),
+		budget: &budget{limit: c.Order.Total, changed: make(chan struct{})}, calls: semaphore.NewWeighted(callsAtOnce),
 	}
 }
 
@@ -229,7 +227,7 @@ func (f *farm) read(ctx context.Context, a Action, b *gavelv1.Build, early Answe
 
 // tell sends a command once, if the farm has the rule for it. It reports whether another try may succeed.
 func (f *farm) tell(rule build.Rule, kind build.Type, payload wire.Record) (again bool) {
-	if !build.Rules(f.info.last().Rules).Has(rule) {
+	if !build.Rules(f.lastInfo().Rules).Has(rule) {
 		return false
 	}
 	ctx, stop := context.WithTimeout(f.tasks.ctx, tellTimeout)

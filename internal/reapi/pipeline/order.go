@@ -3,7 +3,7 @@ package pipeline
 import (
 	"context"
 	"slices"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"gavel/api/action"
@@ -17,55 +17,49 @@ import (
 // infoFor is how long the farm's word about its pools is used.
 const infoFor = time.Second
 
-// info is what the farm says about itself.
-type info struct {
-	farm  Farm
-	tasks *tasks
-
-	mu     sync.Mutex // guards what follows
-	said   *gavelv1.InfoResponse
-	at     time.Time
-	asking bool // in the background
-}
-
-// get returns an answer of at most infoFor.
-func (i *info) get(ctx context.Context) (*gavelv1.InfoResponse, error) {
-	i.mu.Lock()
-	said, fresh := i.said, time.Since(i.at) < infoFor
-	i.mu.Unlock()
-	if fresh {
-		return said, nil
-	}
-	said, err := i.farm.Info(ctx)
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	if i.asking = false; err == nil {
-		i.said, i.at = said, time.Now()
-	}
-	return said, err
-}
-
-// last returns the last answer without waiting, because cached results are served while the farm has no leader.
-// If that answer is old, the next one is asked for.
-func (i *info) last() *gavelv1.InfoResponse {
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	if !i.asking && time.Since(i.at) >= infoFor && i.tasks.ctx.Err() == nil {
-		i.asking = true
-		go i.get(i.tasks.ctx) // it ends with the pipeline
-	}
-	return i.said
-}
-
 // standing says what an order means on the farm as it is now.
 type standing struct {
 	Order
-	info *info
+	to     Farm
+	tasks  *tasks
+	heard  atomic.Pointer[heard]
+	asking atomic.Bool // in the background
+}
+
+// heard is what the farm has said about itself, and when.
+type heard struct {
+	info *gavelv1.InfoResponse
+	at   time.Time
+}
+
+// info returns an answer of at most infoFor.
+func (s *standing) info(ctx context.Context) (*gavelv1.InfoResponse, error) {
+	if h := s.heard.Load(); h != nil && time.Since(h.at) < infoFor {
+		return h.info, nil
+	}
+	info, err := s.to.Info(ctx)
+	if err == nil {
+		s.heard.Store(&heard{info, time.Now()})
+	}
+	return info, err
+}
+
+// lastInfo returns the last answer without waiting, because cached results are served while the farm has no leader.
+// If that answer is old, the next one is asked for.
+func (s *standing) lastInfo() *gavelv1.InfoResponse {
+	h := s.heard.Load()
+	if time.Since(h.at) >= infoFor && s.tasks.ctx.Err() == nil && !s.asking.Swap(true) {
+		go func() { // it ends with the pipeline
+			defer s.asking.Store(false)
+			_, _ = s.info(s.tasks.ctx)
+		}()
+	}
+	return h.info
 }
 
 // usual returns the terms of an ordinary action, and their pool. Without them nothing is built either.
 func (s *standing) usual() (*build.Terms, *gavelv1.Pool) {
-	info := s.info.last()
+	info := s.lastInfo()
 	t, err := s.Terms(info, &action.Action{Root: build.PlatformHost, TimeoutMillis: action.ForeignTimeout})
 	if err != nil {
 		return &build.Terms{Validators: 1, SamplePPM: draw.PPM}, nil
@@ -98,7 +92,7 @@ func (s *standing) givesEarly() bool {
 		return false
 	}
 	_, pool := s.usual()
-	return s.info.last().Early && pool.GetLane() == build.LaneHouse.String()
+	return s.lastInfo().Early && pool.GetLane() == build.LaneHouse.String()
 }
 
 // capacity returns the pool's slots. A farm of an earlier release names only its workers.

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
+	lru "github.com/hashicorp/golang-lru/v2"
 	"golang.org/x/sync/semaphore"
 
 	"gavel/api/action"
@@ -130,13 +131,14 @@ func New(ctx context.Context, c Config) (*Pipeline, error) {
 	t.ctx, t.stop = context.WithCancel(context.Background())
 	store := &blobs{Store: c.Store}
 	f := newFarm(c, store, t)
-	if _, err := f.info.get(ctx); err != nil {
+	if _, err := f.info(ctx); err != nil {
 		t.stop()
 		return nil, err
 	}
 	b := newBatcher(f, f.capacity, store, t, c)
 	var next Executor = &resume{next: b, farm: f, recent: c.Recent, store: store, tasks: t, turn: semaphore.NewWeighted(1)}
-	next = &provisional{next: next, record: c.Record, direct: c.Direct, quiet: b.quiet, farm: f, store: store, tasks: t, log: c.Log}
+	refuted, _ := lru.New[cas.Digest, build.ID](maxRefuted) // it fails only without a size
+	next = &provisional{next: next, refuted: refuted, record: c.Record, direct: c.Direct, quiet: b.quiet, farm: f, store: store, tasks: t, log: c.Log}
 	next = &translate{next: next, store: store, tasks: t, turns: semaphore.NewWeighted(translationsAtOnce)}
 	p := &Pipeline{first: &cache{next: next, results: c.Cache, order: f.order, tasks: t, log: c.Log}, farm: f, tasks: t}
 	for _, g := range c.Record.Unconfirmed() {

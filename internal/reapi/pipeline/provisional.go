@@ -2,18 +2,22 @@ package pipeline
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
-	"sync"
+	"slices"
+	"sync/atomic"
 	"time"
 
+	lru "github.com/hashicorp/golang-lru/v2"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
+	"gavel/cas/scope"
 	"gavel/internal/assurance"
 	"gavel/internal/retry"
 	"gavel/raftfsm/build"
@@ -89,9 +93,8 @@ type provisional struct {
 	tasks  *tasks
 	log    *slog.Logger
 
-	mu      sync.Mutex // guards what follows
-	open    int
-	refuted map[cas.Digest][]byte // files that a client was given and that did not hold: their builds
+	open    atomic.Int64
+	refuted *lru.Cache[cas.Digest, build.ID] // files that a client was given and that did not hold: their builds
 }
 
 // Execute implements Executor.
@@ -99,11 +102,10 @@ func (p *provisional) Execute(ctx context.Context, a Action) (Answer, error) {
 	if a.given != nil { // by an earlier process
 		return p.give(a, a.given, Answer{Manifest: a.given.Manifest, Row: -1, direct: a.given}), nil
 	}
-	room, err := p.admit(a)
-	if err != nil {
+	if err := p.admit(a); err != nil {
 		return Answer{}, err
 	}
-	a.provisional = a.provisional && room
+	a.provisional = a.provisional && p.open.Load() < maxOpen
 	if g := p.ask(ctx, a); g != nil && p.mayGive(ctx, a, g) {
 		return p.give(a, g, Answer{Manifest: g.Manifest, Row: -1, log: g.Log, direct: g}), nil
 	}
@@ -117,23 +119,22 @@ func (p *provisional) Execute(ctx context.Context, a Action) (Answer, error) {
 		answer, err = wait(ctx, p.tasks, answer.Final)
 	}
 	if err == nil {
-		p.learn(nil, answer)
+		p.clear(answer)
 	}
 	return answer, err
 }
 
-// admit refuses an action that would build on a result that did not hold. room says that it may be answered early.
-func (p *provisional) admit(a Action) (room bool, err error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if len(p.refuted) > 0 {
-		for _, d := range a.files() {
-			if id, ok := p.refuted[d]; ok {
-				return false, status.Errorf(codes.FailedPrecondition, "the input %s is a result of build %x that other machines did not confirm: remove what was built with it (bazel clean) and build again", d, id)
-			}
+// admit refuses an action that would build on a result that did not hold.
+func (p *provisional) admit(a Action) error {
+	if p.refuted.Len() == 0 {
+		return nil
+	}
+	for _, d := range a.files() {
+		if id, ok := p.refuted.Peek(d); ok {
+			return status.Errorf(codes.FailedPrecondition, "the input %s is a result of build %x that other machines did not confirm: remove what was built with it (bazel clean) and build again", d, id)
 		}
 	}
-	return p.open < maxOpen, nil
+	return nil
 }
 
 // ask returns a direct answer, or nil if there is none now.
@@ -155,12 +156,7 @@ func (p *provisional) ask(ctx context.Context, a Action) *Given {
 // mayGive records an answer if a client may have it before the verdict. A failure must be confirmed first, so that
 // one bad machine fails nobody's build, and so must a file that was refuted before.
 func (p *provisional) mayGive(ctx context.Context, a Action, g *Given) bool {
-	is := assurance.Assurance{Failed: failed(g.Manifest)}
-	p.mu.Lock()
-	for _, d := range filesOf(g.Manifest) {
-		is.Withdrawn = is.Withdrawn || p.refuted[d] != nil
-	}
-	p.mu.Unlock()
+	is := assurance.Assurance{Failed: failed(g.Manifest), Withdrawn: slices.ContainsFunc(filesOf(g.Manifest), p.refuted.Contains)}
 	if is.Meets(assurance.Order{Provisional: a.provisional, Succeeded: true}) != nil {
 		return false
 	}
@@ -182,18 +178,12 @@ func (p *provisional) give(a Action, g *Given, answer Answer) Answer {
 		first = func() (Answer, error) { return p.next.Execute(p.tasks.ctx, bound) }
 	}
 	answer.Final = once(func() (Answer, error) { return p.confirm(a, g, first) })
-	p.count(1)
+	p.open.Add(1)
 	p.tasks.run(func() {
-		defer p.count(-1)
+		defer p.open.Add(-1)
 		_, _ = answer.Final() // confirm logs what fails
 	})
 	return answer
-}
-
-func (p *provisional) count(more int) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.open += more
 }
 
 // confirm returns the answer that holds, and closes the record. If the pipeline stops first, the record stays open
@@ -207,7 +197,7 @@ func (p *provisional) confirm(a Action, g *Given, first func() (Answer, error)) 
 		p.log.Warn("a result that a client was given early was not confirmed", "action", a.Name, "why", err)
 	case final.Refuted:
 		p.log.Error("a client was given a result early that did not hold", "action", a.Name, "instead", against.source())
-		p.learn(g, final)
+		p.refute(g, final)
 		if g.Worker != (build.ID{}) && against.Row >= 0 {
 			p.farm.insist(build.RuleDirectBuilder, build.TypeRefuteAnswer, &build.RefuteAnswer{
 				Build: build.ID(against.Build.Id), Row: uint32(against.Row), Worker: g.Worker, Action: g.Action.Sum(),
@@ -258,24 +248,19 @@ func (p *provisional) judge(a Action, g *Given, first func() (Answer, error)) (f
 
 func same(a, b *build.Manifest) bool { return bytes.Equal(a.Bytes(), b.Bytes()) }
 
-// learn notes that the files of wrong, unless it is nil, are refuted, and that those of an answer with a verdict are not.
-func (p *provisional) learn(wrong *Given, right Answer) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if wrong != nil {
-		if p.refuted == nil || len(p.refuted) > maxRefuted {
-			p.refuted = map[cas.Digest][]byte{}
-		}
-		id := right.Build.Id
-		if wrong.Build != (build.ID{}) {
-			id = wrong.Build[:]
-		}
-		for _, d := range filesOf(wrong.Manifest) {
-			p.refuted[d] = id
-		}
+// refute notes that the files of wrong are refuted, but for those that right has too.
+func (p *provisional) refute(wrong *Given, right Answer) {
+	id := cmp.Or(wrong.Build, build.ID(right.Build.Id))
+	for _, d := range scope.Without(filesOf(wrong.Manifest), filesOf(right.Manifest)) {
+		p.refuted.Add(d, id)
 	}
+	p.clear(right)
+}
+
+// clear notes that the files of an answer with a verdict are not refuted.
+func (p *provisional) clear(right Answer) {
 	for _, d := range filesOf(right.Manifest) {
-		delete(p.refuted, d)
+		p.refuted.Remove(d)
 	}
 }
 

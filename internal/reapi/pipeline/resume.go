@@ -47,9 +47,9 @@ type resume struct {
 // earlier is an action in such a build.
 type earlier struct {
 	build *gavelv1.Build
-	row   int                      // -1 if it was built alone
-	all   func() ([]Answer, error) // waits for the answers of all its actions
-	used  atomic.Bool              // a client has waited for it to the end
+	row   int                       // -1 if it was built alone
+	all   func() ([]outcome, error) // waits for the answers of all its actions
+	used  atomic.Bool               // a client has waited for it to the end
 }
 
 // Execute implements Executor.
@@ -75,7 +75,7 @@ func (r *resume) Execute(ctx context.Context, a Action) (answer Answer, err erro
 		return Answer{}, err
 	}
 	if e.used.Store(true); err == nil {
-		answer = all[max(0, e.row)]
+		answer = all[max(0, e.row)].answer
 	}
 	if m := answer.Manifest; m == nil || !own && failed(m) { // a failure is not repeated
 		return r.next.Execute(ctx, a)
@@ -126,12 +126,12 @@ func (r *resume) look(ctx context.Context) (map[build.ID]*earlier, error) {
 		if err != nil { // it is gone from the store, or a challenge of another account's build
 			return ctx.Err()
 		}
-		all := once(func() ([]Answer, error) {
+		all := once(func() ([]outcome, error) {
 			whole, err := r.farm.Execute(r.tasks.ctx, Action{Prepared: &Prepared{Action: of}, earlier: build.ID(b.Id)})
-			if err != nil || of.Rows() == 0 {
-				return []Answer{whole}, err
+			if err != nil {
+				return nil, err
 			}
-			return split(r.tasks.ctx, r.store, whole, len(actions)).answers, nil
+			return split(r.tasks.ctx, r.store, whole, of.Rows()), nil
 		})
 		mu.Lock()
 		defer mu.Unlock()

@@ -21,8 +21,20 @@ func groupOf(a Action) string {
 	return fmt.Sprintf("%s %x %t %t", a.Action.Root, a.builder, a.provisional, a.verified)
 }
 
+// inShift returns how many rows their shift has, or 0 for a lone action. One with a direct answer always needs a shift.
+func inShift(rows []*row) int {
+	if len(rows) == 1 && rows[0].builder == (build.ID{}) {
+		return 0
+	}
+	return len(rows)
+}
+
 // shiftOf returns the action that stands for rows.
 func shiftOf(rows []*row) (Action, error) {
+	first := rows[0]
+	if inShift(rows) == 0 {
+		return first.Action, nil
+	}
 	var of []*action.Action
 	for _, r := range rows {
 		of = append(of, r.Action.Action)
@@ -45,7 +57,6 @@ func shiftOf(rows []*row) (Action, error) {
 			}
 		}
 	}
-	first := rows[0]
 	return Action{Prepared: p, provisional: first.provisional, verified: first.verified, builder: first.builder, Progress: func(p Progress) {
 		p.Shared = true
 		for _, r := range rows {
@@ -54,17 +65,14 @@ func shiftOf(rows []*row) (Action, error) {
 	}}, nil
 }
 
-// parts is what a build says about each of its actions.
-type parts struct {
-	answers []Answer         // without a Manifest if the action needs another build
-	again   []int            // then: how many rows that build may have
-	seen    []batch.Estimate // how long it took; zero if that is not known
-}
-
-// split divides the answer of a shift. A row that hit a limit, or whose own result is not good enough, is tried again
-// alone. One that ends the whole shift is the last in the log. If nothing says which row has failed the shift, all are tried again in smaller ones.
-func split(ctx context.Context, store *blobs, whole Answer, rows int) parts {
-	p := parts{make([]Answer, rows), make([]int, rows), make([]batch.Estimate, rows)}
+// split divides the answer of a shift; rows is 0 for a lone action. A row that hit a limit, or whose own result is not
+// good enough, is tried again alone. One that ends the whole shift is the last in the log. If nothing says which row
+// has failed the shift, all are tried again in smaller ones.
+func split(ctx context.Context, store *blobs, whole Answer, rows int) []outcome {
+	if rows == 0 {
+		return []outcome{{answer: whole, seen: batch.Estimate{Adds: whole.Took(), Takes: whole.Took()}}}
+	}
+	out := make([]outcome, rows)
 	printed, last := action.ReadRowLogs(whole.log)
 	results, err := action.Split(whole.Manifest, rows, store.reader(ctx))
 	var together time.Duration
@@ -79,7 +87,7 @@ func split(ctx context.Context, store *blobs, whole Answer, rows int) parts {
 			is = assured.OfRow(whole.Build, i)
 		}
 		if logged {
-			p.seen[i] = batch.Estimate{Adds: time.Duration(float64(log.Took) / atOnce), Takes: max(log.Took, time.Millisecond)}
+			out[i].seen = batch.Estimate{Adds: time.Duration(float64(log.Took) / atOnce), Takes: max(log.Took, time.Millisecond)}
 		}
 		limit := whole.Manifest.Status
 		if err == nil {
@@ -88,16 +96,16 @@ func split(ctx context.Context, store *blobs, whole Answer, rows int) parts {
 		const rowLimit = action.RowMillis * time.Millisecond
 		switch own := limit == build.StatusOOM || log.Took >= rowLimit/2; { // else it is the shift's time that ran out
 		case limit.ResourceLimit() && own && (err == nil || i == last && !whole.cut):
-			p.again[i], p.seen[i] = 1, batch.Estimate{Adds: rowLimit, Takes: rowLimit}
+			out[i].again, out[i].seen = 1, batch.Estimate{Adds: rowLimit, Takes: rowLimit}
 		case limit.ResourceLimit():
-			p.again[i] = max(1, rows-1)
+			out[i].again = max(1, rows-1)
 		case err != nil, is.Verdict == assurance.NotReproducible && whole.Build.RowChecks == nil: // rules 8 and older compare only whole results
-			p.again[i] = max(1, rows/4)
+			out[i].again = max(1, rows/4)
 		case !logged, is.Meets(assurance.Order{Provisional: whole.Final != nil}) != nil:
-			p.again[i] = 1
+			out[i].again = 1
 		default:
-			p.answers[i] = Answer{Assurance: is, Manifest: results[i], Build: whole.Build, Row: i, log: log.Text}
+			out[i].answer = Answer{Assurance: is, Manifest: results[i], Build: whole.Build, Row: i, log: log.Text}
 		}
 	}
-	return p
+	return out
 }

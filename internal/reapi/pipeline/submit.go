@@ -44,8 +44,7 @@ func (f *farm) submit(ctx context.Context, a Action) (*build.Terms, build.ID, er
 			return nil, build.ID{}, err
 		}
 		most := terms.Budget + terms.Priority
-		spend, err := f.budget.hold(ctx, most)
-		if err != nil {
+		if err := f.budget.hold(ctx, most); err != nil {
 			return nil, build.ID{}, err
 		}
 		id, err := f.send(ctx, a, terms)
@@ -54,15 +53,16 @@ func (f *farm) submit(ctx context.Context, a Action) (*build.Terms, build.ID, er
 			f.unsettled.Add(1)
 			f.tasks.run(func() {
 				defer f.unsettled.Add(-1)
+				cost := most
 				if b, err := f.verdict(id, settled); err == nil {
-					most = costOf(b)
+					cost = costOf(b)
 				}
-				spend(most)
+				f.budget.spend(most, cost)
 			})
 		case errors.Is(err, api.ErrOutcomeUnknown):
-			spend(most) // it may run
+			f.budget.spend(most, most) // it may run
 		default:
-			spend(0)
+			f.budget.spend(most, 0)
 		}
 		refused, _ := errors.AsType[*api.RefusedError](err)
 		switch {
@@ -86,7 +86,7 @@ func (f *farm) submit(ctx context.Context, a Action) (*build.Terms, build.ID, er
 
 // terms returns the terms under which an action is submitted now.
 func (f *farm) terms(ctx context.Context, a Action) (*build.Terms, error) {
-	info, err := f.info.get(ctx)
+	info, err := f.info(ctx)
 	if err != nil {
 		return nil, err
 	}

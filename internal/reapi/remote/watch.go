@@ -29,9 +29,8 @@ type farm struct {
 
 // stream is one call of Builds.Watch.
 type stream struct {
-	call   grpc.BidiStreamingClient[gavelv1.WatchRequest, gavelv1.Watched]
-	broken chan struct{}
-	err    error // why; set before broken is closed
+	call grpc.BidiStreamingClient[gavelv1.WatchRequest, gavelv1.Watched]
+	life context.Context // its cause says why the stream broke
 
 	sending sync.Mutex
 	mu      sync.Mutex // guards what follows
@@ -65,29 +64,21 @@ func (f *farm) WatchBuild(ctx context.Context, id [32]byte) iter.Seq2[*gavelv1.B
 func (f *farm) open(ctx context.Context) (*stream, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.stream != nil {
-		select {
-		case <-f.stream.broken:
-		default:
-			return f.stream, nil
-		}
+	if f.stream != nil && f.stream.life.Err() == nil {
+		return f.stream, nil
 	}
-	life, end := context.WithCancel(context.Background())
-	stop := context.AfterFunc(ctx, end)
+	life, end := context.WithCancelCause(context.Background())
+	stop := context.AfterFunc(ctx, func() { end(nil) })
 	call, err := gavelv1.NewBuildsClient(f.CASConn()).Watch(life)
 	if !stop() {
 		err = ctx.Err()
 	}
 	if err != nil {
-		end()
+		end(err)
 		return nil, err
 	}
-	s := &stream{call: call, broken: make(chan struct{}), watches: map[uint64]chan *gavelv1.Watched{}}
-	go func() {
-		defer end()
-		s.err = s.receive()
-		close(s.broken)
-	}()
+	s := &stream{call: call, life: life, watches: map[uint64]chan *gavelv1.Watched{}}
+	go func() { end(s.receive()) }()
 	f.stream = s
 	return s, nil
 }
@@ -143,8 +134,8 @@ func (s *stream) watch(ctx context.Context, id [32]byte, yield func(*gavelv1.Bui
 			if !yield(m.Build, nil) || over {
 				return nil
 			}
-		case <-s.broken:
-			return s.err
+		case <-s.life.Done():
+			return context.Cause(s.life)
 		case <-ctx.Done():
 			return ctx.Err()
 		}
