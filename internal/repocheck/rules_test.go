@@ -41,7 +41,7 @@ var rooms = []room{
 	// The front end runs in gavel proxy too, so only its parts that serve a coordinator know one.
 	{"internal/reapi/batch", []string{"api/action", "cas/tree"}, nil},
 	{"internal/reapi/pipeline", append([]string{"internal/reapi/batch", "internal/assured", "api", "cas"}, pureLeaves...), append([]string{"golang.org/x/sync"}, reapi...)},
-	{"internal/reapi/frontend", append([]string{"internal/reapi/pipeline", "internal/assured", "api", "cas"}, pureLeaves...), reapi},
+	{"internal/reapi/frontend", append([]string{"internal/reapi/pipeline", "internal/assured", "api", "cas"}, pureLeaves...), append([]string{"golang.org/x/sync"}, reapi...)},
 	{"internal/reapi/remote", append([]string{"internal/reapi/pipeline", "internal/reapi/frontend", "internal/assured", "api", "cas"}, pureLeaves...), reapi},
 	{"internal/reapi", []string{"internal", "coordinator/members", "coordinator/mirror", "coordinator/service", "raftfsm", "api", "cas"}, append([]string{"golang.org/x/sync"}, reapi...)},
 	// What lock files name is downloaded and checked as the tools do it. Go's own package hashes
