@@ -14,7 +14,8 @@ import (
 // processors to spare for a while, which the gaps between first runs do not count as. It holds no slot.
 //
 // The kernel does not say which of the busy processors only run rebuilds. So a rebuild goes on to its next row,
-// and hands its turn to the next rebuild, without another look for as long as this worker gets no other work.
+// and hands its turn to the next rebuild, only while its last look holds. The rebuilds of all workers of a machine
+// then pause together, and the next look sees what others want of it.
 type idleTime struct {
 	machine    machine
 	processors int
@@ -42,9 +43,8 @@ type idleTurn struct {
 	ended        sync.Once
 	endedAt      time.Time // set before it is handed over
 
-	mu    sync.Mutex
-	seen  time.Time // when the machine last had processors to spare; by mu
-	taken int64     // slots.taken at that time; by mu
+	mu   sync.Mutex
+	seen time.Time // when the machine last had processors to spare; by mu
 }
 
 // enter waits for a turn. It returns nil if the rebuild becomes due first, or ctx ends.
@@ -64,7 +64,7 @@ func (i *idleTime) enter(ctx, due context.Context) *idleTurn {
 		look := i.look(since)
 		select {
 		case before := <-i.handover:
-			t.seen, t.taken = before.seen, before.taken
+			t.seen = before.seen
 			if time.Since(before.endedAt) < idleLook && t.undisturbed() && i.takeTurn() {
 				return t
 			}
@@ -119,15 +119,15 @@ func (t *idleTurn) spare(look func() bool) bool {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.seen, t.taken = time.Now(), t.time.slots.taken.Load()
+	t.seen = time.Now()
 	return true
 }
 
-// undisturbed says that the last look still holds: it is recent, or the worker has had no other work since.
+// undisturbed says that the last look still holds.
 func (t *idleTurn) undisturbed() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.taken == t.time.slots.taken.Load() || time.Since(t.seen) < idleLookHolds
+	return time.Since(t.seen) < idleLookHolds
 }
 
 // pause returns when the rebuild may go on to its next row. A nil turn never pauses.

@@ -138,9 +138,11 @@ func TestRebuildsWaitForAnIdleMachine(t *testing.T) {
 			time.Sleep(10 * time.Millisecond)
 		}
 		time.Sleep(time.Second / 2)
-		b.machine.set(0) // the rebuilds of all workers fill the machine, which must not stop them
+		b.machine.set(0) // another worker of the machine has first runs now
+		time.Sleep(2500 * time.Millisecond)
+		b.machine.set(2)
 		b.want("first", `["10 low"]`)
-		b.want("second", `["11 low"]`)
+		b.want("second", `["13 low"]`)
 		b.wantSent(build.TypeCommit, 2)
 		b.wantSent(build.TypeStart, 0)
 		b.wantSent(build.TypeHeartbeat, 0)

@@ -66,9 +66,9 @@ const (
 	// idle works its backlog off long before the farm's bound, where first runs would wait.
 	idlePatience = 15 * time.Second
 	idleLeast    = 0.5
-	// idleLookHolds is how long a rebuild goes on after a look although first runs arrive. A worker that gets them
-	// all the time would otherwise look before every row.
-	idleLookHolds = 500 * time.Millisecond
+	// idleLookHolds is how long a rebuild goes on after a look. First runs may have come since, also to another
+	// worker of the machine.
+	idleLookHolds = 800 * time.Millisecond
 
 	// runTries is how often the worker tries an assignment if the sandbox or a download
 	// fails. Then it gives the assignment up, so that another worker can take it.

@@ -46,7 +46,7 @@ type derived struct {
 	files  []tlog.File
 	build  ID     // set if the item is about a build
 	place  *Place // First is yet to be set
-	shift  bool   // the build is a shift that has delivered
+	brief  bool   // the build has delivered, and is a shift or was so quick that many more may follow
 	// clusterKey is the cluster's new key after this item; empty if it does not change.
 	clusterKey []byte
 }
@@ -135,7 +135,7 @@ func (p *Publisher) deriveCertified(ctx context.Context, item *raftfsm.Certified
 	if err != nil {
 		return nil, err
 	}
-	out.leaves, out.shift = leaves.All(), a.Rows() > 0
+	out.leaves, out.brief = leaves.All(), a.Rows() > 0 || t.Build.SettledAt-t.Build.SubmittedAt < briefMillis
 	out.place.Summary = true
 	for i := range leaves.Provenances {
 		out.place.Attempts = append(out.place.Attempts, uint32(leaves.Provenances[i].Attempt))

@@ -39,8 +39,10 @@ const (
 	// checkpointPause is the pause between two checkpoints, since each needs signatures
 	// from other nodes.
 	checkpointPause = 100 * time.Millisecond
-	// shiftsPause is the pause after shifts were logged, unless somebody waits for the log.
-	shiftsPause = time.Second
+	// briefPause is the pause after shifts were logged, or builds that settled within briefMillis of their submission,
+	// unless somebody waits for the log. Bazel sends several such builds a second.
+	briefPause  = time.Second
+	briefMillis = 250
 	// statusEvery is how old a status list may become. statusPause is the least time between
 	// two lists.
 	statusEvery = time.Minute

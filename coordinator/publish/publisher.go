@@ -151,7 +151,7 @@ func (p *Publisher) Run(ctx context.Context) {
 // logItems appends the items of the outbox to the log, in order, until ctx ends.
 func (p *Publisher) logItems(ctx context.Context) {
 	for {
-		n, onlyShifts, err := p.logBatch(ctx)
+		n, onlyBrief, err := p.logBatch(ctx)
 		switch {
 		case ctx.Err() != nil:
 			return
@@ -167,15 +167,15 @@ func (p *Publisher) logItems(ctx context.Context) {
 			case <-ctx.Done():
 				return
 			}
-		case onlyShifts:
+		case onlyBrief:
 			p.linger(ctx)
 		}
 	}
 }
 
-// linger waits for more shifts, because an append and its checkpoint cost as much for one as for many.
+// linger waits for more builds, because an append and its checkpoint cost as much for one as for many.
 // It ends when somebody waits for the log.
-func (p *Publisher) linger(ctx context.Context) { retry.PauseOr(ctx, shiftsPause, p.wanted) }
+func (p *Publisher) linger(ctx context.Context) { retry.PauseOr(ctx, briefPause, p.wanted) }
 
 // hurry ends linger, if the log lingers now. Whoever waits for the log calls it at each look.
 func (p *Publisher) hurry() {
@@ -186,9 +186,9 @@ func (p *Publisher) hurry() {
 }
 
 // logBatch appends the leaves of the next items. It returns their number, and whether they were all
-// that waited and all shifts. After a crash the same leaves are appended again, which changes nothing.
-func (p *Publisher) logBatch(ctx context.Context) (items int, onlyShifts bool, err error) {
-	onlyShifts = true
+// that waited and all brief. After a crash the same leaves are appended again, which changes nothing.
+func (p *Publisher) logBatch(ctx context.Context) (items int, onlyBrief bool, err error) {
+	onlyBrief = true
 	at := p.outbox.position()
 	to := at
 	var leaves [][]byte
@@ -233,7 +233,7 @@ func (p *Publisher) logBatch(ctx context.Context) (items int, onlyShifts bool, e
 		leaves = append(leaves, d.leaves...)
 		to.Logged, to.Leaves, to.Key = to.Logged+1, to.Leaves+uint64(len(d.leaves)), d.keyAfter(to.Key)
 		items++
-		onlyShifts = onlyShifts && d.shift
+		onlyBrief = onlyBrief && d.brief
 	}
 	if items == 0 {
 		return 0, false, nil
@@ -245,7 +245,7 @@ func (p *Publisher) logBatch(ctx context.Context) (items int, onlyShifts bool, e
 	if err := p.log().AppendAt(at.Leaves, leaves); err != nil {
 		return 0, false, err
 	}
-	return items, onlyShifts && to.Logged == at.Items, p.advance(to, at.Leaves, leaves, builds)
+	return items, onlyBrief && to.Logged == at.Items, p.advance(to, at.Leaves, leaves, builds)
 }
 
 // advance records how far the log is and requests a new checkpoint.

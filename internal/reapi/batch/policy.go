@@ -33,7 +33,7 @@ const (
 // Capacity is what the farm can do for an order.
 type Capacity struct {
 	Slots int // of the pool's present workers
-	Runs  int // that a client waits for: the builder's, and those of the validators
+	Runs  int // of each action: the builder's, and those of the validators
 }
 
 // width is how many builds may wait for their answers at the farm. It is above the slots, so that the next build

@@ -98,9 +98,5 @@ func (s *standing) givesEarly() bool {
 // capacity returns the pool's slots. A farm of an earlier release names only its workers.
 func (s *standing) capacity() batch.Capacity {
 	t, pool := s.usual()
-	c := batch.Capacity{Slots: int(max(pool.GetSlots(), pool.GetWorkers())), Runs: 1}
-	if !s.givesEarly() {
-		c.Runs += int(uint64(t.Validators) * uint64(t.SamplePPM) / draw.PPM)
-	}
-	return c
+	return batch.Capacity{Slots: int(max(pool.GetSlots(), pool.GetWorkers())), Runs: 1 + int(uint64(t.Validators)*uint64(t.SamplePPM)/draw.PPM)}
 }
