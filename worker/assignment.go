@@ -113,13 +113,14 @@ func (w *workshop) serve(ctx context.Context, l assignment) error {
 	} else {
 		w.metrics.ended(&r)
 	}
-	if err := w.commit(ctx, l, &r); errors.Is(err, errUnfit) {
+	if err = w.commit(ctx, l, &r); errors.Is(err, errUnfit) {
 		return w.abandon(ctx, l, err)
-	} else if err != nil || !l.early {
-		return err
 	}
-	w.deliverEarly(ctx, l, &r)
-	return nil
+	// The farm stops asking for the assignment when it has the commitment, and that news may overtake the receipt.
+	if l.early && (err == nil || errors.Is(context.Cause(ctx), errNotAsked)) {
+		w.deliverEarly(ctx, l, &r)
+	}
+	return err
 }
 
 // fulfil makes the result to commit to. It builds, or takes the finished result that the

@@ -42,7 +42,7 @@ func TestWhoWaitsForTheLogEndsItsPause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := &Publisher{wanted: make(chan struct{})}
 		p.hurry() // it does not count for a later pause
-		for _, c := range []struct{ asked, want time.Duration }{{shiftsPause / 4, shiftsPause / 4}, {time.Hour, shiftsPause}} {
+		for _, c := range []struct{ asked, want time.Duration }{{briefPause / 4, briefPause / 4}, {time.Hour, briefPause}} {
 			began, asks := time.Now(), time.AfterFunc(c.asked, p.hurry)
 			p.linger(t.Context())
 			if asks.Stop(); time.Since(began) != c.want {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"sync/atomic"
 	"time"
 
@@ -25,6 +26,9 @@ import (
 )
 
 const (
+	// earlyPatience is how long after its commitment a builder's result may take. If it does not come, its client waits
+	// for the verdict, and the rebuilds must not wait for idle time.
+	earlyPatience = 2 * time.Second
 	// callsAtOnce bounds the submissions, and the logs that are read, at the same time. An account may have 64 calls
 	// and 64 streams at a coordinator.
 	callsAtOnce = 24
@@ -135,8 +139,14 @@ func ended(b *gavelv1.Build) bool   { return settled(b) || b.State == build.Pric
 
 // await follows a build until it has a result that the action takes.
 func (f *farm) await(ctx context.Context, a Action, id build.ID) (*gavelv1.Build, error) {
-	started := false
+	started, committed := false, false
+	hurry := time.AfterFunc(math.MaxInt64, func() { f.tell(build.RuleIdleRebuilds, build.TypeHurry, &build.Hurry{Build: id}) })
+	defer hurry.Stop()
 	return f.watch(ctx, id, func(b *gavelv1.Build) bool {
+		if b.CommittedMillis > 0 && !committed && a.provisional {
+			committed = true
+			hurry.Reset(earlyPatience)
+		}
 		if b.StartedMillis > 0 && !started {
 			started = true
 			a.report(Progress{Stage: repb.ExecutionStage_EXECUTING, Build: id})

@@ -123,6 +123,9 @@ func (r *resume) look(ctx context.Context) (map[build.ID]*earlier, error) {
 			return nil
 		}
 		of, actions, err := r.actionsOf(ctx, b)
+		if errors.Is(err, api.ErrNoCluster) || cas.StoreFailed(err) { // the next action looks again
+			return err
+		}
 		if err != nil { // it is gone from the store, or a challenge of another account's build
 			return ctx.Err()
 		}
