@@ -324,3 +324,15 @@ func TestAnswersAreConfirmedAfterARestart(t *testing.T) {
 		r.fails(r.run(job{Name: "b", Input: fakefarm.Forged("forged")}), codes.FailedPrecondition, "bazel clean")
 	})
 }
+
+// A builder's early result was lost, and its client waited for rebuilds that waited for idle time.
+func TestABuildWhoseEarlyResultDoesNotComeIsHurried(t *testing.T) {
+	onFarm(t, early, func(r *rig) {
+		begun, calls := time.Now(), r.beginAll([]job{{Name: "lost", Takes: 10 * time.Second}})
+		time.Sleep(5 * time.Second)
+		r.farm.Set(func(s *settings) { s.Early = false })
+		if r.right(calls[0]); calls[0].Final != nil || len(fakefarm.Told[*build.Hurry](r.farm)) != 1 || time.Since(begun) > 20*time.Second {
+			r.Errorf("it is answered after %v, and %d hurries", time.Since(begun), len(fakefarm.Told[*build.Hurry](r.farm)))
+		}
+	})
+}
