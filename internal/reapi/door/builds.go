@@ -43,11 +43,12 @@ func (b builds) Watch(stream grpc.BidiStreamingServer[gavelv1.WatchRequest, gave
 	defer all.Wait()
 	life, end := context.WithCancel(stream.Context())
 	defer end()
-	var mu, sending sync.Mutex
+	var mu sync.Mutex
+	sending := make(chan struct{}, 1)        // full during a Send
 	stops := map[uint64]context.CancelFunc{} // guarded by mu
 	send := func(m *gavelv1.Watched) error {
-		sending.Lock()
-		defer sending.Unlock()
+		sending <- struct{}{}
+		defer func() { <-sending }()
 		return stream.Send(m)
 	}
 	for {

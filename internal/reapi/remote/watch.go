@@ -23,8 +23,8 @@ const reopenPause = 100 * time.Millisecond
 type farm struct {
 	*api.Client
 
-	mu     sync.Mutex // guards stream, and is held while one is opened
-	stream *stream    // nil before the first watch
+	opening chan struct{} // full while somebody looks at stream, or opens one
+	stream  *stream       // nil before the first watch
 }
 
 // stream is one call of Builds.Watch.
@@ -32,7 +32,8 @@ type stream struct {
 	call grpc.BidiStreamingClient[gavelv1.WatchRequest, gavelv1.Watched]
 	life context.Context // its cause says why the stream broke
 
-	sending sync.Mutex
+	sending chan struct{} // full during a Send
+
 	mu      sync.Mutex // guards what follows
 	tags    uint64
 	watches map[uint64]chan *gavelv1.Watched // each has the newest message
@@ -62,8 +63,12 @@ func (f *farm) WatchBuild(ctx context.Context, id [32]byte) iter.Seq2[*gavelv1.B
 
 // open returns a stream that has not broken. It lasts until the client is closed.
 func (f *farm) open(ctx context.Context) (*stream, error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
+	select {
+	case f.opening <- struct{}{}:
+		defer func() { <-f.opening }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
 	if f.stream != nil && f.stream.life.Err() == nil {
 		return f.stream, nil
 	}
@@ -77,7 +82,7 @@ func (f *farm) open(ctx context.Context) (*stream, error) {
 		end(err)
 		return nil, err
 	}
-	s := &stream{call: call, life: life, watches: map[uint64]chan *gavelv1.Watched{}}
+	s := &stream{call: call, life: life, sending: make(chan struct{}, 1), watches: map[uint64]chan *gavelv1.Watched{}}
 	go func() { end(s.receive()) }()
 	f.stream = s
 	return s, nil
@@ -103,8 +108,8 @@ func (s *stream) receive() error {
 
 // send sends a request. If that fails, receive learns why.
 func (s *stream) send(q *gavelv1.WatchRequest) {
-	s.sending.Lock()
-	defer s.sending.Unlock()
+	s.sending <- struct{}{}
+	defer func() { <-s.sending }()
 	_ = s.call.Send(q)
 }
 
