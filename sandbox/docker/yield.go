@@ -21,6 +21,12 @@ func (p *process) raiseAfter(until context.Context) (stop func() bool) {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(until), callTimeout)
 		defer cancel()
 		// If this fails, the container has ended, or goes on at the low priority.
-		_, _ = p.r.engine.ContainerUpdate(ctx, name, engine.UpdateConfig{Resources: engine.Resources{CPUShares: usualShares}})
+		is, err := p.r.engine.ContainerInspect(ctx, name)
+		if err != nil || is.HostConfig == nil {
+			return
+		}
+		limits := is.HostConfig.Resources // all are named again, because crun takes a missing limit for 0
+		limits.CPUShares = usualShares
+		_, _ = p.r.engine.ContainerUpdate(ctx, name, engine.UpdateConfig{Resources: limits})
 	})
 }
