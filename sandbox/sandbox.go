@@ -59,6 +59,17 @@ type Spec struct {
 	// Log receives stdout and stderr as they come. Of more than Limits.LogBytes it
 	// gets the first part and, when the command has ended, the last; see CappedLog.
 	Log io.Writer
+	// Stdout and Stderr, unless nil, also receive each stream by itself, whole, and with nothing of the sandbox's
+	// in it. Set both or none. After an error of a writer the rest of its stream is dropped.
+	Stdout, Stderr io.Writer
+	// Optional says that the command need not make its outputs. The status is then MissingOutput only if it made
+	// one that is refused.
+	Optional bool
+	// OutputsAtRoot says that Outputs are relative to WorkRoot and not to WorkDir. "." is then all of WorkRoot.
+	OutputsAtRoot bool
+	// Grace, unless 0, has the command's processes get SIGTERM at the time limit, and SIGKILL so much later. Its
+	// outputs are then collected, although its status is Timeout.
+	Grace time.Duration
 	// SourceDateEpoch is seconds since 1970, for SOURCE_DATE_EPOCH.
 	SourceDateEpoch int64
 	// InputEpoch is the time of WorkRoot itself, and of what else a sandbox makes for

@@ -11,7 +11,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -51,6 +50,12 @@ const (
 	// propertyInputs is "later" where inputs are dated from LaterInputEpoch.
 	propertyInputs = "inputs"
 	inputsLater    = "later"
+	propertyAnnex  = "annex" // annexStreams, or annexReports for a test
+	annexStreams   = "streams"
+	annexReports   = "reports"
+	// propertyPaths is "root" where outputs are relative to the input root.
+	propertyPaths = "paths"
+	pathsRoot     = "root"
 )
 
 // withheldSalt begins the salt of an action whose command and environment its
@@ -91,6 +96,18 @@ type Action struct {
 	// Salt is random where command and environment are withheld from the published
 	// provenance, which then holds a commitment under it; nil where they are not.
 	Salt *[32]byte
+	// Silo, unless empty, tells this action from others that are the same in all else. It is the salt of the encoded
+	// action, unless Salt is set.
+	Silo string
+	// Annexed says that a run leaves an annex (docs/PROTOCOL.md, 7.10), that the command need not make its
+	// outputs, and that it gets SIGTERM and a grace at its time limit. It is for farms under build.RuleAnnex.
+	Annexed bool
+	// Test says that all outputs are reports: they stand in the annex, and only the exit status is compared.
+	// It needs Annexed.
+	Test bool
+	// OutputsAtRoot says that Outputs are relative to the input root and not to WorkDir, and that "." may be
+	// one. It needs Annexed.
+	OutputsAtRoot bool
 
 	command []byte // the encoded Command, of an action with a Salt
 }
@@ -131,7 +148,7 @@ func (a *Action) Encode() (action, command []byte, err error) {
 		CommandDigest: a.Command.Proto(), InputRootDigest: a.InputRoot.Proto(), Platform: a.platform(),
 		Timeout: durationpb.New(time.Duration(a.TimeoutMillis) * time.Millisecond),
 	}
-	if a.Salt != nil {
+	if m.Salt = []byte(a.Silo); a.Salt != nil {
 		m.Salt = append([]byte(withheldSalt), a.Salt[:]...)
 	}
 	if action, err = marshal.Marshal(m); err != nil {
@@ -154,6 +171,11 @@ func (a *Action) platform() *repb.Platform {
 			add(name, strconv.FormatInt(value, 10))
 		}
 	}
+	if a.Test {
+		add(propertyAnnex, annexReports)
+	} else if a.Annexed {
+		add(propertyAnnex, annexStreams)
+	}
 	if a.Limits.CPUMillis != 0 {
 		add(propertyCPUs, (escrow.Credits(a.Limits.CPUMillis) * 1000).String()) // exact decimals with six places
 	}
@@ -170,6 +192,9 @@ func (a *Action) platform() *repb.Platform {
 	number(propertyMemory, a.Limits.MemoryBytes)
 	if a.Anew {
 		add(propertyOutputs, outputsAnew)
+	}
+	if a.OutputsAtRoot {
+		add(propertyPaths, pathsRoot)
 	}
 	number(propertyPids, a.Limits.Pids)
 	add(propertyRoot, a.Root)
@@ -263,6 +288,7 @@ func (a *Action) decode(action, command []byte) error {
 func (a *Action) readSalt(salt []byte) error {
 	rest, ok := bytes.CutPrefix(salt, []byte(withheldSalt))
 	if !ok {
+		a.Silo = string(salt)
 		return nil
 	}
 	a.Salt = new([32]byte)
@@ -301,6 +327,14 @@ func (a *Action) readPlatform(platform *repb.Platform) error {
 		case propertyInputs:
 			if a.LaterInputs = p.Value == inputsLater; !a.LaterInputs {
 				err = fmt.Errorf("%q: want %s", p.Value, inputsLater)
+			}
+		case propertyAnnex:
+			if a.Annexed, a.Test = true, p.Value == annexReports; !a.Test && p.Value != annexStreams {
+				err = fmt.Errorf("%q: want %s or %s", p.Value, annexStreams, annexReports)
+			}
+		case propertyPaths:
+			if a.OutputsAtRoot = p.Value == pathsRoot; !a.OutputsAtRoot {
+				err = fmt.Errorf("%q: want %s", p.Value, pathsRoot)
 			}
 		case propertyRows:
 			if n := a.Rows(); n == 0 || strconv.Itoa(n) != p.Value {
@@ -359,6 +393,12 @@ func (a *Action) validate() error {
 	if l := a.Limits; min(l.MemoryBytes, l.CPUMillis, l.Pids, l.DiskBytes) < 0 {
 		return errors.New("a limit is negative")
 	}
+	if (a.Test || a.OutputsAtRoot) && !a.Annexed {
+		return errors.New("a test, or outputs at the input root, need an annex")
+	}
+	if strings.HasPrefix(a.Silo, withheldSalt) {
+		return errors.New("the silo looks like the salt of a withheld command")
+	}
 	if a.Source != "" {
 		if _, _, err := attest.ParseSource(a.Source); err != nil {
 			return err
@@ -378,65 +418,5 @@ func (a *Action) validate() error {
 			return fmt.Errorf("environment variable %q is out of order or given twice", v.Name)
 		}
 	}
-	for i, p := range a.Outputs {
-		// A path out of the working directory stays inside the tree or is refused.
-		if !build.CleanPath(p) || !build.CleanPath(path.Join(a.WorkDir, p)) {
-			return fmt.Errorf("output path %q is not a clean relative path", p)
-		}
-		if i > 0 && a.Outputs[i-1] >= p {
-			return fmt.Errorf("output path %q is out of order or given twice", p)
-		}
-	}
-	return nil
+	return a.checkOutputs()
 }
-
-// Author is who built, as the farm's record has it.
-type Author struct {
-	Cluster, Build build.ID
-	Worker         *build.Worker
-	Role           attest.Role // of a panel's seat: validator
-	Simulated      bool        // as in genesis
-	Form           attest.Form // of the statement: attest.FormUnder the build's rules
-	// The author's wall clock in milliseconds since 1970.
-	StartedWallMillis, FinishedWallMillis int64
-}
-
-// AuthorOf is the author of an opened attempt at a build: the worker as it was when
-// it committed, in the role that its seat has.
-func AuthorOf(cluster, of build.ID, a *build.Attempt, worker build.Worker, simulated bool) Author {
-	worker.Class = a.Class
-	by := Author{
-		Cluster: cluster, Build: of, Worker: &worker, Role: attest.RoleValidator, Simulated: simulated,
-		StartedWallMillis: a.Opening.StartedWallMillis, FinishedWallMillis: a.Opening.FinishedWallMillis,
-	}
-	if a.Round == build.RoundFirst && a.Seat == 0 {
-		by.Role = attest.RoleBuilder
-	}
-	return by
-}
-
-// Provenance is what the author states about a result of this action, which was
-// encoded or decoded. Worker and coordinators derive the same from the same bytes;
-// what is withheld is so by the action itself.
-func (a *Action) Provenance(by Author, result *build.Manifest) *attest.Provenance {
-	p := &attest.Provenance{
-		Cluster: by.Cluster, Build: by.Build, Role: by.Role, Simulated: by.Simulated, Form: by.Form,
-		Builder: attest.Builder{Name: by.Worker.Name, Operator: by.Worker.Operator, Key: by.Worker.ID, Class: by.Worker.Class},
-		Action:  blob(a.Digest), InputRoot: blob(a.InputRoot), Source: a.Source, Dependencies: a.Dependencies,
-		WorkingDirectory: a.WorkDir, Platform: a.Root, Outputs: a.Outputs,
-		TimeoutMillis: a.TimeoutMillis, SourceDateEpoch: SourceDateEpoch, Limits: a.Limits,
-		Result: result, StartedMillis: by.StartedWallMillis, FinishedMillis: by.FinishedWallMillis,
-	}
-	if a.DependencyRoot != (cas.Digest{}) {
-		p.DependencyRoot = blob(a.DependencyRoot)
-	}
-	if w := a.Withheld(); w != nil {
-		commitment := w.Commitment()
-		p.Withheld = &commitment
-	} else {
-		p.Command, p.Argv, p.Env = blob(a.Command), a.Argv, a.Env
-	}
-	return p
-}
-
-func blob(d cas.Digest) attest.Digest { return attest.Digest{SHA256: d.Sum(), SizeBytes: d.Size} }

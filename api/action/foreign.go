@@ -11,14 +11,12 @@ import (
 
 	"gavel/cas"
 	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
 	"gavel/verify/attest"
 )
 
 // ForeignTimeout is the time limit of an action whose client gave none.
 const ForeignTimeout = 10 * 60 * 1000
-
-// maxForeignOutputs is how many outputs the sandbox takes.
-const maxForeignOutputs = 10_000
 
 // foreignIgnored are platform properties of other farms that change nothing here. What they
 // ask for is what every worker has, or is not this farm's to decide.
@@ -27,11 +25,56 @@ var foreignIgnored = map[string][]string{
 	"dockernetwork": {"off", "standard", ""}, "pool": nil, "cache-silo-key": nil,
 }
 
-// Foreign reads an action as any client of REAPI v2 writes it, such as Bazel, and returns it as
-// this farm builds it. The same bytes always give the same action, so that a client's action and
-// the farm's can be compared. Errors wrap ErrMalformed.
+// Place is what the platform of a client's action means on a farm.
+type Place struct {
+	Root   string          // "host" or an image's config digest
+	Env    []attest.EnvVar // of the image; the command's own variables replace them
+	Limits attest.Limits
+	// TimeoutMillis is the time limit of an action that has none, and MaxTimeoutMillis the longest that it may have.
+	TimeoutMillis, MaxTimeoutMillis int64
+	Silo                            string // keeps its results apart from those of other silos
+	Pool, Kind                      string // that must build it; empty is the order's pool, and any kind of machines
+}
+
+// Foreign is ForeignAt as the releases up to c4bcb39 have it, whose proxies still offer results to the cache.
 func Foreign(action, command []byte) (*Action, error) {
-	a, err := foreign(action, command)
+	a, err := ForeignAt(action, command, build.RulesGuarded, func(p *repb.Platform) (Place, error) {
+		a := Action{Root: build.PlatformHost}
+		if err := a.readForeignPlatform(p); err != nil {
+			return Place{}, fmt.Errorf("%w: %w", ErrMalformed, err)
+		}
+		return Place{Root: a.Root, Limits: a.Limits, TimeoutMillis: ForeignTimeout, MaxTimeoutMillis: build.MaxTimeoutMillis}, nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	a.Silo = ""
+	_, _, err = a.Encode()
+	return a, err
+}
+
+// ForeignAt reads an action as any client of REAPI v2 writes it, such as Bazel, and returns it as a farm with these
+// rules builds it. The same bytes and the same place always give the same action, so that a client's action and the
+// farm's can be compared. Errors are those of place, or wrap ErrMalformed.
+func ForeignAt(action, command []byte, rules build.Rules, place func(*repb.Platform) (Place, error)) (*Action, error) {
+	var m repb.Action
+	var c repb.Command
+	if err := cas.Unmarshal(action, &m); err != nil {
+		return nil, fmt.Errorf("%w: not a REAPI Action: %w", ErrMalformed, err)
+	}
+	if err := cas.Unmarshal(command, &c); err != nil {
+		return nil, fmt.Errorf("%w: not a REAPI Command: %w", ErrMalformed, err)
+	}
+	platform := m.Platform
+	if platform == nil {
+		//lint:ignore SA1019 clients of REAPI 2.0 put it here
+		platform = c.GetPlatform()
+	}
+	at, err := place(platform)
+	if err != nil {
+		return nil, err
+	}
+	a, err := foreign(&m, &c, rules, at)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrMalformed, err)
 	}
@@ -39,19 +82,14 @@ func Foreign(action, command []byte) (*Action, error) {
 	return a, err
 }
 
-func foreign(action, command []byte) (*Action, error) {
-	var m repb.Action
-	var c repb.Command
-	if err := cas.Unmarshal(action, &m); err != nil {
-		return nil, fmt.Errorf("not a REAPI Action: %w", err)
-	}
-	if err := cas.Unmarshal(command, &c); err != nil {
-		return nil, fmt.Errorf("not a REAPI Command: %w", err)
-	}
-	a := &Action{Argv: c.Arguments, TimeoutMillis: ForeignTimeout, Root: "host"}
-	var err error
+func foreign(m *repb.Action, c *repb.Command, _ build.Rules, at Place) (a *Action, err error) {
+	a = &Action{Argv: c.Arguments, TimeoutMillis: at.TimeoutMillis, Root: at.Root, Limits: at.Limits}
 	if a.InputRoot, err = cas.FromProto(m.InputRootDigest); err != nil {
 		return nil, fmt.Errorf("input root: %w", err)
+	}
+	if len(m.Salt) > 0 || at.Silo != "" {
+		sum := wire.NewHasher("silo").Text(string(m.Salt)).Text(at.Silo).Sum()
+		a.Silo = string(sum[:])
 	}
 	if m.Timeout != nil {
 		if !m.Timeout.IsValid() || m.Timeout.AsDuration() < 0 {
@@ -61,8 +99,8 @@ func foreign(action, command []byte) (*Action, error) {
 			a.TimeoutMillis = ms
 		}
 	}
-	if a.TimeoutMillis > build.MaxTimeoutMillis {
-		return nil, fmt.Errorf("the timeout is %d ms, at most %d", a.TimeoutMillis, build.MaxTimeoutMillis)
+	if a.TimeoutMillis > at.MaxTimeoutMillis {
+		return nil, fmt.Errorf("the timeout is %d ms, at most %d", a.TimeoutMillis, at.MaxTimeoutMillis)
 	}
 	if i := slices.IndexFunc(a.Argv, func(arg string) bool { return strings.ContainsRune(arg, 0) }); i >= 0 {
 		return nil, fmt.Errorf("argument %d of the command has a NUL", i)
@@ -73,31 +111,13 @@ func foreign(action, command []byte) (*Action, error) {
 	for _, v := range c.EnvironmentVariables {
 		a.Env = append(a.Env, attest.EnvVar{Name: v.GetName(), Value: v.GetValue()})
 	}
+	for _, v := range at.Env {
+		if !slices.ContainsFunc(a.Env, func(own attest.EnvVar) bool { return own.Name == v.Name }) {
+			a.Env = append(a.Env, v)
+		}
+	}
 	slices.SortStableFunc(a.Env, func(x, y attest.EnvVar) int { return strings.Compare(x.Name, y.Name) })
-	if a.Outputs = declared(&c); len(a.Outputs) > maxForeignOutputs {
-		return nil, fmt.Errorf("%d declared outputs, at most %d: declare their directory instead", len(a.Outputs), maxForeignOutputs)
-	}
-	platform := m.Platform
-	if platform == nil {
-		//lint:ignore SA1019 clients of REAPI 2.0 put it here
-		platform = c.GetPlatform()
-	}
-	return a, a.readForeignPlatform(platform)
-}
-
-// declared returns the outputs of a command, which clients name in one list or, before REAPI 2.1,
-// in two.
-func declared(c *repb.Command) []string {
-	outputs := slices.Clone(c.OutputPaths)
-	if len(outputs) == 0 {
-		//lint:ignore SA1019 clients of REAPI 2.0 have two lists
-		outputs = slices.Concat(c.GetOutputFiles(), c.GetOutputDirectories())
-	}
-	for i := range outputs {
-		outputs[i] = path.Clean(outputs[i])
-	}
-	slices.Sort(outputs)
-	return slices.Compact(outputs)
+	return a, a.declare(c)
 }
 
 func (a *Action) readForeignPlatform(platform *repb.Platform) error {

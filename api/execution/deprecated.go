@@ -55,7 +55,7 @@ func Missing(blake3 bool, ds ...cas.Digest) error { return pipeline.Missing(blak
 
 // Prepare translates an encoded action and its command.
 func Prepare(ctx context.Context, from cas.Fetcher, raw, command []byte) (*Prepared, error) {
-	return pipeline.Prepare(ctx, from, raw, command)
+	return pipeline.PrepareAsReleased(ctx, from, raw, command)
 }
 
 // WorkerOf names a build where REAPI names a worker.

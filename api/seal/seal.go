@@ -130,3 +130,16 @@ func open(key *PrivateKey, info, sealed []byte) ([]byte, error) {
 	}
 	return plain, nil
 }
+
+// Stream encrypts a whole stream of a command to a log key. sum is the SHA-256 of plain.
+func Stream(to, sum [32]byte, plain []byte) ([]byte, error) {
+	return sealTo(to[:], streamInfo(sum), plain)
+}
+
+// OpenStream decrypts what Stream made.
+func OpenStream(key *PrivateKey, sum [32]byte, sealed []byte) ([]byte, error) {
+	return open(key, streamInfo(sum), sealed)
+}
+
+// streamInfo is the preimage of H("stream" ‖ sum).
+func streamInfo(sum [32]byte) []byte { return wire.NewHasher("stream").Fixed(sum).Preimage() }

@@ -40,9 +40,11 @@ var rooms = []room{
 	{"api/execution", append([]string{"internal/reapi", "api", "cas"}, pureLeaves...), reapi},
 	// The front end runs in gavel proxy too, so only its parts that serve a coordinator know one.
 	{"internal/reapi/batch", []string{"api/action", "cas/tree"}, nil},
-	{"internal/reapi/pipeline", append([]string{"internal/reapi/batch", "internal/assured", "api", "cas"}, pureLeaves...), append([]string{"golang.org/x/sync"}, reapi...)},
-	{"internal/reapi/frontend", append([]string{"internal/reapi/pipeline", "internal/assured", "api", "cas"}, pureLeaves...), append([]string{"golang.org/x/sync"}, reapi...)},
-	{"internal/reapi/remote", append([]string{"internal/reapi/pipeline", "internal/reapi/frontend", "internal/assured", "api", "cas"}, pureLeaves...), reapi},
+	{"internal/reapi/platform", append([]string{"internal/ociimage", "api", "verify/attest"}, pureLeaves...), reapi},
+	{"internal/annex", append([]string{"api/seal", "cas"}, pureLeaves...), nil},
+	{"internal/reapi/pipeline", append([]string{"internal/reapi/platform", "internal/annex", "internal/reapi/batch", "internal/assured", "api", "cas"}, pureLeaves...), append([]string{"golang.org/x/sync"}, reapi...)},
+	{"internal/reapi/frontend", append([]string{"internal/reapi/platform", "internal/annex", "internal/reapi/pipeline", "internal/assured", "api", "cas"}, pureLeaves...), append([]string{"golang.org/x/sync"}, reapi...)},
+	{"internal/reapi/remote", append([]string{"internal/reapi/platform", "internal/annex", "internal/reapi/pipeline", "internal/reapi/frontend", "internal/assured", "api", "cas"}, pureLeaves...), reapi},
 	{"internal/reapi", []string{"internal", "coordinator/members", "coordinator/mirror", "coordinator/service", "raftfsm", "api", "cas"}, append([]string{"golang.org/x/sync"}, reapi...)},
 	// What lock files name is downloaded and checked as the tools do it. Go's own package hashes
 	// modules, and a parser of the shell's language finds the tools that a script starts.
@@ -82,7 +84,7 @@ var rooms = []room{
 	{"internal/localuser", nil, []string{"golang.org/x/sys", "google.golang.org/grpc"}},
 	{"raftfsm/build", pureLeaves[:5], nil},
 	{"coordinator", []string{"raftfsm", "api", "cas", "daemon", "internal", "verify"}, anything},
-	{"worker", append([]string{"internal/toolstamp", "sandbox", "verify", "cas", "api", "daemon", "internal/format", "internal/watch"}, pureLeaves...), anything},
+	{"worker", append([]string{"internal/annex", "internal/toolstamp", "sandbox", "verify", "cas", "api", "daemon", "internal/format", "internal/watch"}, pureLeaves...), anything},
 	// What both of them are as processes; it knows no farm.
 	{"daemon", []string{"internal/watch", "daemon/metrics"}, []string{"golang.org/x/sys"}},
 	{"daemon/metrics", []string{"internal/watch"}, []string{"github.com/prometheus/client_golang"}},
@@ -133,7 +135,7 @@ var rooms = []room{
 	{"internal/testkit/audittest", append([]string{"raftfsm", "verify"}, leaves...), nil},
 	{"internal/testkit/cheat", append([]string{"worker", "api"}, pureLeaves...), nil},
 	// These start farms, or write what one is made of.
-	{"internal/testkit/fakefarm", append([]string{"internal/reapi/pipeline", "api", "cas"}, pureLeaves...), reapi},
+	{"internal/testkit/fakefarm", append([]string{"internal/reapi/platform", "internal/annex", "internal/reapi/pipeline", "api", "cas"}, pureLeaves...), reapi},
 	{"internal/testkit/farmtest", anything, anything},
 	{"internal/testkit/farmfiles", anything, nil},
 	{"internal/testkit/sim", anything, anything},

@@ -109,6 +109,11 @@ const (
 	RuleRowsCompared = Rule(RulesAssured) // a shift's results are compared row by row
 
 	RuleStandingOrders = Rule(RulesAssured) // coordinators submit under an account's standing order
+
+	RuleAnnex     = Rule(RulesAssured) // a run leaves its streams and reports in an annex, which decides no verdict
+	RuleTestsOnce = Rule(RulesAssured) // an order may leave tests without rebuilds
+	RulePlatforms = Rule(RulesAssured) // the admin says what platform properties mean, and terms may name a kind of machines
+	RuleTeams     = Rule(RulesAssured) // the admin says which accounts share cached results
 )
 
 // Has reports whether a version has a rule.

@@ -1335,6 +1335,9 @@ type Build struct {
 	DifferingRows      []uint32               `protobuf:"varint,77,rep,packed,name=differing_rows,json=differingRows,proto3" json:"differing_rows,omitempty"` // the rows of a shift of which some runs have different digests; after the verdict
 	KindsLeftOut       []string               `protobuf:"bytes,80,rep,name=kinds_left_out,json=kindsLeftOut,proto3" json:"kinds_left_out,omitempty"`          // kinds of machines with too few domains for staked work
 	Order              []byte                 `protobuf:"bytes,100,opt,name=order,proto3" json:"order,omitempty"`                                             // the standing order under which a coordinator submitted it; empty if its requester signed it
+	Annex              []byte                 `protobuf:"bytes,110,opt,name=annex,proto3" json:"annex,omitempty"`                                             // SHA-256 of the annex beside manifest, or beside early_manifest while that is set; empty if there is none
+	AnnexBytes         uint64                 `protobuf:"varint,111,opt,name=annex_bytes,json=annexBytes,proto3" json:"annex_bytes,omitempty"`
+	StreamsCompared    []byte                 `protobuf:"bytes,112,opt,name=streams_compared,json=streamsCompared,proto3" json:"streams_compared,omitempty"` // a byte for each row, or one: 1 if other machines confirm its standard output, plus 2 for its standard error
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -1841,6 +1844,27 @@ func (x *Build) GetKindsLeftOut() []string {
 func (x *Build) GetOrder() []byte {
 	if x != nil {
 		return x.Order
+	}
+	return nil
+}
+
+func (x *Build) GetAnnex() []byte {
+	if x != nil {
+		return x.Annex
+	}
+	return nil
+}
+
+func (x *Build) GetAnnexBytes() uint64 {
+	if x != nil {
+		return x.AnnexBytes
+	}
+	return 0
+}
+
+func (x *Build) GetStreamsCompared() []byte {
+	if x != nil {
+		return x.StreamsCompared
 	}
 	return nil
 }
@@ -6558,7 +6582,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\vcoordinator\x18\x06 \x01(\fR\vcoordinator\x12\x1c\n" +
 	"\tsignature\x18\a \x01(\fR\tsignature\"'\n" +
 	"\x0fGetBuildRequest\x12\x14\n" +
-	"\x05build\x18\x01 \x01(\fR\x05build\"\xf1\x10\n" +
+	"\x05build\x18\x01 \x01(\fR\x05build\"\xd3\x11\n" +
 	"\x05Build\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x1c\n" +
 	"\trequester\x18\x02 \x01(\fR\trequester\x12\x14\n" +
@@ -6637,7 +6661,11 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"row_checks\x18L \x01(\v2\x13.gavel.v1.RowChecksR\trowChecks\x12%\n" +
 	"\x0ediffering_rows\x18M \x03(\rR\rdifferingRows\x12$\n" +
 	"\x0ekinds_left_out\x18P \x03(\tR\fkindsLeftOut\x12\x14\n" +
-	"\x05order\x18d \x01(\fR\x05order\"\xa7\x01\n" +
+	"\x05order\x18d \x01(\fR\x05order\x12\x14\n" +
+	"\x05annex\x18n \x01(\fR\x05annex\x12\x1f\n" +
+	"\vannex_bytes\x18o \x01(\x04R\n" +
+	"annexBytes\x12)\n" +
+	"\x10streams_compared\x18p \x01(\fR\x0fstreamsCompared\"\xa7\x01\n" +
 	"\tRowChecks\x12+\n" +
 	"\x04rows\x18\x01 \x03(\v2\x17.gavel.v1.RowChecks.RowR\x04rows\x1am\n" +
 	"\x03Row\x12\x18\n" +

@@ -11,10 +11,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"log/slog"
-	"maps"
 	"path/filepath"
-	"slices"
-	"strings"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 	"golang.org/x/sync/semaphore"
@@ -22,7 +19,6 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"gavel/api/action"
 	"gavel/cas"
 	"gavel/cas/names"
 	"gavel/coordinator/mirror"
@@ -30,6 +26,7 @@ import (
 	"gavel/internal/assured"
 	"gavel/internal/reapi/frontend"
 	"gavel/internal/reapi/pipeline"
+	"gavel/internal/reapi/platform"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -65,7 +62,9 @@ type Config struct {
 	// Release returns nil if an account may now be given a result of a build under an order. row is the
 	// result's number in a shift, or -1. If Release is nil, the record that Build returns decides alone.
 	Release func(ctx context.Context, account, id build.ID, row int, o assurance.Order) error
-	Log     *slog.Logger
+	// Platforms returns what platforms mean for an account now. With nil they mean what they do in the releases.
+	Platforms func(account build.ID) platform.Farm
+	Log       *slog.Logger
 }
 
 // Server implements the service ActionCache.
@@ -275,7 +274,7 @@ func (s *Server) UpdateActionResult(ctx context.Context, q *repb.UpdateActionRes
 
 // Keep takes a caller's result of an action, if the build that it names delivered exactly that. prepared is the action
 // as the farm builds it, or nil if the caller has not translated it.
-func (s *Server) Keep(ctx context.Context, caller build.ID, d cas.Digest, prepared *action.Action, r *repb.ActionResult) error {
+func (s *Server) Keep(ctx context.Context, caller build.ID, d cas.Digest, prepared *pipeline.Prepared, r *repb.ActionResult) error {
 	id, row, err := pipeline.BuildOf(r.GetExecutionMetadata().GetWorker())
 	if err != nil {
 		return status.Errorf(codes.PermissionDenied, "the action cache takes only results that this farm delivered: %v", err)
@@ -289,20 +288,14 @@ func (s *Server) Keep(ctx context.Context, caller build.ID, d cas.Digest, prepar
 		return err
 	}
 	defer leave()
-	e := entry{Owner: caller}
-	var m *build.Manifest
-	if m, e.Blobs, err = s.check(ctx, s.accountOf(caller), d, prepared, b, row, r); cas.StoreFailed(err) {
+	c, err := s.check(ctx, s.accountOf(caller), d, prepared, b, row, r)
+	if cas.StoreFailed(err) {
 		return err
 	} else if err != nil {
 		return status.Errorf(codes.InvalidArgument, "action %s: %v", d, err)
 	}
-	// Whether an output may be missing is known only to the client that asked for it.
-	a := b.RowAssurance(row)
-	a.Failed = m.Status != build.StatusExited
-	e.Verified = a.Meets(assurance.Strict()) == nil
-	kept := proto.CloneOf(r)
-	kept.ExecutionMetadata = said(r.ExecutionMetadata)
-	if e.Result, err = proto.Marshal(kept); err != nil || len(e.Result) > maxResultBytes {
+	e := entry{Owner: caller, Blobs: c.blobs, Verified: c.public && b.RowAssurance(row).Meets(assurance.Strict()) == nil}
+	if e.Result, err = proto.Marshal(c.result); err != nil || len(e.Result) > maxResultBytes {
 		return status.Errorf(codes.InvalidArgument, "a result of %d bytes, at most %d", len(e.Result), maxResultBytes)
 	}
 	paths := []string{s.path(d, &caller)} // also has what the command printed, whoever builds it later
@@ -319,62 +312,4 @@ func (s *Server) Keep(ctx context.Context, caller build.ID, d cas.Digest, prepar
 		}
 	}
 	return nil
-}
-
-// said returns the fields of a result's metadata that are kept: no text that a client may choose.
-func said(m *repb.ExecutedActionMetadata) *repb.ExecutedActionMetadata {
-	return &repb.ExecutedActionMetadata{
-		Worker: m.GetWorker(), QueuedTimestamp: m.GetQueuedTimestamp(),
-		WorkerStartTimestamp: m.GetWorkerStartTimestamp(), WorkerCompletedTimestamp: m.GetWorkerCompletedTimestamp(),
-		ExecutionStartTimestamp: m.GetExecutionStartTimestamp(), ExecutionCompletedTimestamp: m.GetExecutionCompletedTimestamp(),
-	}
-}
-
-// check returns the manifest and the blobs of a result if an account's build delivered exactly it
-// for the action. row is the action's number if the build is a shift, or -1.
-func (s *Server) check(ctx context.Context, caller build.ID, d cas.Digest, a *action.Action, b *build.Build, row int, r *repb.ActionResult) (_ *build.Manifest, _ []blob, err error) {
-	if b.Requester != caller || b.State != build.Settled && b.State != build.Pricing {
-		return nil, nil, errors.New("the build that it names is not yours, or has no result yet")
-	}
-	if a == nil {
-		if a, err = s.prepare(ctx, caller, d); err != nil {
-			return nil, nil, err
-		}
-	}
-	m, err := s.result(ctx, caller, b, a, row)
-	if err != nil {
-		return nil, nil, err
-	}
-	want, trees, err := a.Result(m)
-	if err != nil {
-		return nil, nil, err
-	}
-	got := proto.CloneOf(r)
-	got.StdoutRaw, got.ExecutionMetadata = nil, nil
-	if !proto.Equal(got, want) || want.ExitCode != 0 {
-		return nil, nil, errors.New("the build that it names delivered something else")
-	}
-	var blobs []blob
-	for i := range m.Outputs {
-		if o := &m.Outputs[i]; o.Type == build.OutputFile {
-			blobs = append(blobs, blob{o.Digest, o.Size})
-		}
-	}
-	for _, t := range slices.SortedFunc(maps.Keys(trees), func(a, b cas.Digest) int { return strings.Compare(a.Hash, b.Hash) }) {
-		blobs = append(blobs, blob{t.Sum(), uint64(t.Size)})
-	}
-	return m, blobs, nil
-}
-
-// prepare returns a client's action as the farm builds it.
-func (s *Server) prepare(ctx context.Context, caller build.ID, d cas.Digest) (*action.Action, error) {
-	raw, command, err := s.config.Blobs.Encoded(ctx, caller, d)
-	if err != nil {
-		return nil, err
-	}
-	prepared, err := pipeline.Prepare(ctx, cas.InProcess{Store: s.config.Blobs.View(caller)}, raw, command)
-	if err != nil {
-		return nil, err
-	}
-	return prepared.Action, nil
 }

@@ -57,7 +57,7 @@ func newWorld(t *testing.T, verdict build.State) *world {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p, err := pipeline.Prepare(t.Context(), cas.InProcess{Store: w.View(owner)}, raw, rawCommand)
+	p, err := pipeline.PrepareAsReleased(t.Context(), cas.InProcess{Store: w.View(owner)}, raw, rawCommand)
 	if err != nil {
 		t.Fatal(err)
 	}

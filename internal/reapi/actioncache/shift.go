@@ -49,7 +49,7 @@ func (s *Server) result(ctx context.Context, caller build.ID, b *build.Build, a 
 		return nil, errors.New("the build that it names delivered nothing")
 	}
 	if row < 0 && a.Digest.Sum() != b.Terms.ActionDigest {
-		return nil, errors.New("the build that it names was of another action")
+		return nil, errOtherAction
 	}
 	delivered := cas.OfSum(b.Attempts[i].Opening.Summary.Content, int64(b.Attempts[i].Opening.Summary.ManifestBytes))
 	if row < 0 {
@@ -64,7 +64,7 @@ func (s *Server) result(ctx context.Context, caller build.ID, b *build.Build, a 
 		s.shifts.put(b.ID, of)
 	}
 	if row >= len(of.actions) || of.actions[row] != a.Digest.Sum() {
-		return nil, errors.New("the build that it names had another action in this place")
+		return nil, errOtherAction
 	}
 	return of.results[row], nil
 }

@@ -23,7 +23,7 @@ const worker key = "w1"
 func (r *rig) prepared(name string) *pipeline.Prepared {
 	must(r.bazel(here, owner).upload(name))
 	store, blobs := newStore(r.Farm, requester.id()), fakefarm.Job{Name: name}.Blobs()
-	p := must(pipeline.Prepare(r.Context(), store, blobs[0], blobs[1]))
+	p := must(pipeline.PrepareAsReleased(r.Context(), store, blobs[0], blobs[1]))
 	check(r.T, store.PutAll(r.Context(), p.Blobs))
 	return p
 }

@@ -69,7 +69,7 @@ type tenant struct {
 // New makes a door.
 func New(c Config) *Door {
 	d := &Door{Config: c, workers: direct.New(c.Farm, c.Book), tenants: map[build.ID]*tenant{}}
-	c.Results.Caller, c.Results.Order = d.Caller, d.wants
+	c.Results.Caller, c.Results.Order, c.Results.Platforms = d.Caller, d.wants, d.platforms
 	d.Cache = actioncache.New(c.Results)
 	d.server = frontend.New(d.session, func() { d.evict(func(*tenant) bool { return true }) })
 	return d

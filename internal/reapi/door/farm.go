@@ -9,7 +9,6 @@ import (
 	"iter"
 	"time"
 
-	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -17,9 +16,6 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/coordinator/service"
-	"gavel/internal/assurance"
-	"gavel/internal/reapi/actioncache"
-	"gavel/internal/reapi/pipeline"
 	"gavel/internal/retry"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -141,26 +137,4 @@ func (s store) PutAll(ctx context.Context, blobs map[cas.Digest][]byte) error {
 		all = append(all, cas.Content{Digest: d, Data: raw})
 	}
 	return patiently(ctx, func() error { return cmp.Or(cas.PutAll(ctx, s.Store, all)...) })
-}
-
-func (s store) ImageBytes(ctx context.Context, root string) (uint64, error) {
-	return s.farm.ImageBytes(ctx, root)
-}
-
-// results implements pipeline.Cache.
-type results struct {
-	cache   *actioncache.Server
-	account build.ID
-}
-
-func (r results) owner(a pipeline.Action) build.ID {
-	return (&caller{account: r.account, user: a.User}).reader()
-}
-
-func (r results) Lookup(ctx context.Context, a pipeline.Action, o assurance.Order) (*repb.ActionResult, error) {
-	return r.cache.Find(ctx, r.owner(a), a.Name, o)
-}
-
-func (r results) Keep(ctx context.Context, a pipeline.Action, result *repb.ActionResult) error {
-	return r.cache.Keep(ctx, r.owner(a), a.Name, a.Action, result)
 }

@@ -74,6 +74,11 @@ func (p *Proxy) GetActionResult(ctx context.Context, q *repb.GetActionResultRequ
 	return r, err
 }
 
+// UpdateActionResult implements repb.ActionCacheServer. Its receiver is a value, as in the releases.
+func (p Proxy) UpdateActionResult(ctx context.Context, q *repb.UpdateActionResultRequest) (*repb.ActionResult, error) {
+	return p.results.UpdateActionResult(ctx, q)
+}
+
 // FindMissingBlobs implements repb.ContentAddressableStorageServer.
 func (p *Proxy) FindMissingBlobs(ctx context.Context, q *repb.FindMissingBlobsRequest) (*repb.FindMissingBlobsResponse, error) {
 	return p.blobs.FindMissingBlobs(ctx, q)

@@ -5,9 +5,6 @@ package frontend
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"net/url"
 	"sync"
 	"time"
 
@@ -15,13 +12,10 @@ import (
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/cas"
 	"gavel/internal/assurance"
 	"gavel/internal/reapi/pipeline"
 	"gavel/raftfsm/build"
@@ -91,7 +85,7 @@ func (s *Server) Execute(q *repb.ExecuteRequest, stream grpc.ServerStreamingServ
 	if err != nil {
 		return err
 	}
-	return s.attend(session, named{d, blake3}, pipeline.Action{Fresh: q.SkipCacheLookup, Priority: q.GetExecutionPolicy().GetPriority()}, stream)
+	return s.attend(session, named{d, blake3}, pipeline.Action{Instance: q.InstanceName, Fresh: q.SkipCacheLookup, Priority: q.GetExecutionPolicy().GetPriority()}, stream)
 }
 
 // WaitExecution implements REAPI. If this process does not know the operation, it goes on with it: the farm may still
@@ -127,48 +121,6 @@ func (s *Server) attend(session *Session, n named, a pipeline.Action, stream grp
 		session.Notes.answered(a.Metadata, op, time.Since(began))
 	}
 	return err
-}
-
-// respond executes an action and returns what its client is told.
-func (s *Server) respond(ctx context.Context, session *Session, op *operation, a pipeline.Action) *repb.ExecuteResponse {
-	answer, err := s.execute(ctx, session, a, op.blake3)
-	out, hint := &repb.ExecuteResponse{Result: answer.Result, CachedResult: answer.Cached}, ""
-	switch cause := context.Cause(ctx); {
-	case err == nil && answer.Cached:
-		return out
-	case err == nil:
-		op.took(answer)
-		session.Notes.whenVerified(a.Metadata, answer)
-		if answer.Manifest.Status == build.StatusTimeout { // clients know it by the status
-			err = status.Errorf(codes.DeadlineExceeded, "the command was stopped at its time limit of %v", time.Duration(answer.Of.Action.TimeoutMillis)*time.Millisecond)
-		} else if answer.Result.ExitCode != 0 && wantsNetwork(answer.Result.StdoutRaw) {
-			hint = ". Builds see no network: what an action needs must be among its inputs"
-		}
-	case errors.Is(cause, pipeline.ErrCancelled):
-		err = status.Error(codes.Canceled, cause.Error())
-	case errors.Is(err, cas.ErrNotFound):
-		err = status.Error(codes.FailedPrecondition, err.Error())
-	case s.ctx.Err() != nil:
-		err = status.Error(codes.Unavailable, "the server stops; try again")
-	}
-	out.Status, out.Message = statusOf(err).Proto(), session.whereToLook(op.progress().Build, hint, a.Metadata)
-	return out
-}
-
-// whereToLook says where a person finds more about a build. Bazel prints it if the action fails.
-func (s *Session) whereToLook(id build.ID, hint string, m *repb.RequestMetadata) string {
-	if id == (build.ID{}) {
-		return ""
-	}
-	text := fmt.Sprintf("gavel status %x%s shows what became of it%s", id, s.Flags, hint)
-	if s.Pages == "" {
-		return text
-	}
-	text += fmt.Sprintf("\nthis action: %s/build/%x", s.Pages, id)
-	if invocation := m.GetToolInvocationId(); invocation != "" && s.Notes != nil {
-		text += fmt.Sprintf("\nall actions: %s/bazel/%s", s.Pages, url.PathEscape(invocation))
-	}
-	return text
 }
 
 // metadataHeader carries what a client says about a call, such as the invocation that it is for.

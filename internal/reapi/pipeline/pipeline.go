@@ -36,6 +36,7 @@ type Executor interface {
 // Action is what a client wants executed. Stages fill in what the next ones need.
 type Action struct {
 	Name     cas.Digest // as the client has it, by SHA-256
+	Instance string     // the client's instance name; each has its own cached results
 	User     *User      // nil for a caller with all rights of the account
 	Fresh    bool       // no result from before counts
 	Resumed  bool       // the client waits for an execution that this process does not know, so any result of it counts
@@ -139,7 +140,7 @@ func New(ctx context.Context, c Config) (*Pipeline, error) {
 	var next Executor = &resume{next: b, farm: f, recent: c.Recent, store: store, tasks: t, turn: semaphore.NewWeighted(1)}
 	refuted, _ := lru.New[cas.Digest, build.ID](maxRefuted) // it fails only without a size
 	next = &provisional{next: next, refuted: refuted, record: c.Record, direct: c.Direct, quiet: b.quiet, farm: f, store: store, tasks: t, log: c.Log}
-	next = &translate{next: next, store: store, tasks: t, turns: semaphore.NewWeighted(translationsAtOnce)}
+	next = &translate{next: next, store: store, info: f.lastInfo, tasks: t, turns: semaphore.NewWeighted(translationsAtOnce)}
 	p := &Pipeline{first: &cache{next: next, results: c.Cache, order: f.order, tasks: t, log: c.Log}, farm: f, tasks: t}
 	for _, g := range c.Record.Unconfirmed() {
 		t.run(func() { p.reconfirm(g, c) })

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"gavel/cas"
+	"gavel/internal/reapi/platform"
 	"gavel/internal/retry"
 	"gavel/raftfsm/build"
 )
@@ -34,8 +35,8 @@ type Store interface {
 	Readable
 	// PutAll stores small blobs.
 	PutAll(ctx context.Context, blobs map[cas.Digest][]byte) error
-	// ImageBytes returns the size of an image, or 0 if the store lacks it.
-	ImageBytes(ctx context.Context, root string) (uint64, error)
+	// Image finds an image by the name that a client gives it. See platform.Images.
+	Image(ctx context.Context, name string) (platform.Image, error)
 }
 
 // User is one of several people who build under one account. Each has their own blobs and cached results.

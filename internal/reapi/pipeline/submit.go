@@ -96,11 +96,11 @@ func (f *farm) terms(ctx context.Context, a Action) (*build.Terms, error) {
 	}
 	t.ActionDigest, t.ActionBytes, t.InputBytes = a.Action.Digest.Sum(), uint64(a.Action.Digest.Size), uint64(a.InputBytes)
 	if strings.HasPrefix(a.Action.Root, "sha256:") { // it counts as input, because a worker may have to fetch it
-		image, err := f.store.ImageBytes(ctx, a.Action.Root)
+		image, err := f.store.Image(ctx, a.Action.Root)
 		if err != nil {
 			return nil, err
 		}
-		t.InputBytes += image
+		t.InputBytes += image.Bytes
 	}
 	if a.verified {
 		t.SamplePPM = draw.PPM

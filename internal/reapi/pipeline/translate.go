@@ -3,9 +3,7 @@ package pipeline
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
-	"path"
 	"slices"
 	"time"
 
@@ -17,9 +15,11 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"gavel/api/action"
+	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/cas/scope"
 	"gavel/cas/tree"
+	"gavel/internal/reapi/platform"
 	"gavel/raftfsm/build"
 )
 
@@ -35,6 +35,7 @@ const (
 type translate struct {
 	next  Executor
 	store *blobs
+	info  func() *gavelv1.InfoResponse
 	tasks *tasks
 	turns *semaphore.Weighted // of translationsAtOnce
 }
@@ -83,7 +84,7 @@ func (t *translate) prepare(ctx context.Context, a Action) (p *Prepared, err err
 		raw, command, err = readAction(ctx, t.store, a.Name)
 	}
 	if err == nil {
-		p, err = Prepare(ctx, t.store, raw, command)
+		p, err = Prepare(ctx, t.store, platform.Of(t.info(), t.store.Image), raw, command)
 	}
 	if errors.Is(err, cas.ErrNotFound) { // the action is there, and a directory is not
 		err = t.lacking(ctx, a, err)
@@ -180,53 +181,4 @@ func filesOf(m *build.Manifest) (out []cas.Digest) {
 		}
 	}
 	return out
-}
-
-// Prepared is a client's action as the farm builds it.
-type Prepared struct {
-	Action     *action.Action
-	InputBytes int64
-	Blobs      map[cas.Digest][]byte // of the action, that the client did not upload
-	inputs     int64                 // files, directories and links
-	files      func() []cas.Digest   // among the inputs
-	cacheless  bool                  // its result must not be kept
-}
-
-// Prepare translates an encoded action and its command. The same bytes always give the same
-// action. The directories that lead to its outputs are added to the inputs, because REAPI promises
-// them to the command. If an input is missing, the error wraps cas.ErrNotFound, and if the action
-// cannot be built as it is written, action.ErrMalformed.
-func Prepare(ctx context.Context, from cas.Fetcher, raw, command []byte) (*Prepared, error) {
-	a, err := action.Foreign(raw, command)
-	if err != nil {
-		return nil, err
-	}
-	inputs, err := tree.Load(ctx, from, a.InputRoot, tree.Limits{})
-	if err != nil {
-		return nil, fmt.Errorf("reading the inputs: %w", err)
-	}
-	// A missing working directory is added if it leads to an output.
-	if is := inputs.TypeOf(a.WorkDir); a.WorkDir != "" && is != tree.Dir && (is != 0 || len(a.Outputs) == 0) {
-		return nil, fmt.Errorf("%w: the working directory %q is no directory of the inputs", action.ErrMalformed, a.WorkDir)
-	}
-	leading := []string{}
-	for _, out := range a.Outputs {
-		if _, err := tree.NewComponent(path.Base(out)); err != nil {
-			return nil, fmt.Errorf("%w: an output: %w", action.ErrMalformed, err)
-		}
-		if above := path.Dir(path.Join(a.WorkDir, out)); above != "." {
-			leading = append(leading, above)
-		}
-	}
-	var m repb.Action
-	p := &Prepared{Action: a, InputBytes: inputs.Totals.Bytes, inputs: inputs.Totals.Entries, files: inputs.Files, cacheless: proto.Unmarshal(raw, &m) != nil || m.DoNotCache}
-	if a.InputRoot, p.Blobs, err = inputs.WithDirectories(leading); err != nil {
-		return nil, fmt.Errorf("%w: %w", action.ErrMalformed, err)
-	}
-	rawAction, rawCommand, err := a.Encode()
-	if err != nil {
-		return nil, err
-	}
-	p.Blobs[cas.Of(rawAction)], p.Blobs[cas.Of(rawCommand)] = rawAction, rawCommand
-	return p, nil
 }

@@ -66,20 +66,6 @@ func (s store) PutAll(ctx context.Context, blobs map[cas.Digest][]byte) error {
 	return s.Upload(ctx, all, func(cas.Digest) {})
 }
 
-func (s store) ImageBytes(ctx context.Context, root string) (uint64, error) {
-	found, err := s.farm.Farm().Images(ctx, &gavelv1.ImagesRequest{Image: root})
-	if status.Code(err) == codes.NotFound {
-		return 0, nil
-	}
-	if err == nil && len(found.Images) != 1 {
-		err = status.Errorf(codes.Internal, "the farm answers with %d images for %s", len(found.Images), root)
-	}
-	if err != nil {
-		return 0, err
-	}
-	return found.Images[0].Bytes, nil
-}
-
 // account implements pipeline.Cache and pipeline.Record. The coordinators keep the record, by build, and
 // gavel confirm judges those builds itself.
 type account struct{ farm *api.Client }

@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"context"
 	"io"
+	"strings"
 	"sync"
 
 	"gavel/cas"
+	"gavel/internal/reapi/platform"
 )
 
 // Store implements cas.Store and pipeline.Store.
@@ -71,5 +73,7 @@ func (s *Store) PutAll(_ context.Context, blobs map[cas.Digest][]byte) error {
 	return nil
 }
 
-// ImageBytes implements pipeline.Store. There are no images.
-func (*Store) ImageBytes(context.Context, string) (uint64, error) { return 0, nil }
+// Image implements pipeline.Store. There are no images.
+func (*Store) Image(_ context.Context, name string) (platform.Image, error) {
+	return platform.Image{Root: strings.TrimPrefix(name, "docker://")}, nil
+}

@@ -1,0 +1,144 @@
+// Package annex is what a run leaves beside its result: standard output, standard error, gavel's remarks, and files that
+// are not compared. It stores and fetches nothing. An annex is its worker's own word, so it never decides a verdict,
+// and its files never count as verified. docs/PROTOCOL.md, 7.10, specifies it.
+package annex
+
+import (
+	"fmt"
+	"time"
+
+	"gavel/cas"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+)
+
+const (
+	// MaxStreamBytes bounds one stream of one run. A client holds it in memory to decrypt it.
+	MaxStreamBytes = 64 << 20
+	// Grace is the time between SIGTERM and SIGKILL for a command at its time limit.
+	Grace = 5 * time.Second
+)
+
+// The bits of a byte of streams_compared.
+const (
+	StdoutCompared = 1 << iota
+	StderrCompared
+)
+
+// Annex is a blob that the uploader of a result stores beside its manifest.
+type Annex struct {
+	Runs []Run // one for each row of a shift, or one
+}
+
+// Run is what one command left.
+type Run struct {
+	Stdout, Stderr Stream
+	// Remarks are gavel's own lines about the run, for people.
+	Remarks Stream
+	// Files are the reports of a test, or the outputs of a command that was stopped at its time limit. They are
+	// sorted as in a manifest.
+	Files []build.Output
+	// TookMillis is at least 1, or 0 for a row that did not run.
+	TookMillis uint64
+	// EndedShift says that this row hit a limit and so ended its shift.
+	EndedShift bool
+}
+
+// Stream is the bytes of a stream. The zero value is an empty one.
+type Stream struct {
+	Plain Blob
+	// Sealed, unless zero, is the only form in the store: the bytes, encrypted to the LogKey of the build's terms.
+	Sealed Blob
+	// Cut says that the command printed more than MaxStreamBytes. The stream has the first of them.
+	Cut bool
+}
+
+// Blob names bytes. No bytes have the zero value.
+type Blob struct {
+	Sum  build.ID
+	Size uint64
+}
+
+// BlobOf names the bytes that have a digest.
+func BlobOf(d cas.Digest) Blob {
+	if d.Size == 0 {
+		return Blob{}
+	}
+	return Blob{d.Sum(), uint64(d.Size)}
+}
+
+// Digest returns the digest of the bytes.
+func (b Blob) Digest() cas.Digest {
+	if b.Size == 0 {
+		return cas.Of(nil)
+	}
+	return cas.OfSum(b.Sum, int64(b.Size))
+}
+
+// Stored returns the blob that the store has for a stream.
+func (s Stream) Stored() Blob {
+	if s.Sealed.Size > 0 {
+		return s.Sealed
+	}
+	return s.Plain
+}
+
+// Blobs returns all that the store must have beside the annex itself, without empty blobs.
+func (a *Annex) Blobs() (out []cas.Digest) {
+	add := func(b Blob) {
+		if b.Size > 0 {
+			out = append(out, b.Digest())
+		}
+	}
+	for i := range a.Runs {
+		r := &a.Runs[i]
+		add(r.Stdout.Stored())
+		add(r.Stderr.Stored())
+		add(r.Remarks.Stored())
+		for _, f := range r.Files {
+			add(Blob{f.Digest, f.Size})
+		}
+	}
+	return cas.Unique(out)
+}
+
+// Decode reads an annex.
+func Decode(raw []byte) (*Annex, error) {
+	a := new(Annex)
+	if err := wire.Decode(raw, a); err != nil {
+		return nil, fmt.Errorf("reading an annex: %w", err)
+	}
+	return a, nil
+}
+
+// Code is the canonical encoding.
+func (a *Annex) Code(c *wire.Coder) { wire.Records(c, &a.Runs, build.MaxRows) }
+
+// Code is the canonical encoding.
+func (r *Run) Code(c *wire.Coder) {
+	r.Stdout.code(c)
+	r.Stderr.code(c)
+	r.Remarks.code(c)
+	wire.Records(c, &r.Files, build.MaxOutputs)
+	c.U64(&r.TookMillis)
+	c.Bool(&r.EndedShift)
+	if c.Decoding() && c.Err() == nil {
+		if err := (&build.Manifest{Status: build.StatusExited, Outputs: r.Files}).Validate(); err != nil {
+			c.Refuse("%v", err)
+		}
+	}
+}
+
+func (s *Stream) code(c *wire.Coder) {
+	s.Plain.code(c, MaxStreamBytes)
+	s.Sealed.code(c, 2*MaxStreamBytes)
+	c.Bool(&s.Cut)
+}
+
+func (b *Blob) code(c *wire.Coder, most uint64) {
+	if c.U64(&b.Size); b.Size > most {
+		c.Refuse("a stream of %d bytes, at most %d", b.Size, most)
+	} else if b.Size > 0 {
+		c.Bytes32(&b.Sum)
+	}
+}

@@ -1,0 +1,94 @@
+package actioncache
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+
+	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
+	"google.golang.org/protobuf/proto"
+
+	"gavel/cas"
+	"gavel/internal/reapi/pipeline"
+	"gavel/raftfsm/build"
+)
+
+// checked is a result that a build has delivered.
+type checked struct {
+	*pipeline.Prepared
+	result *repb.ActionResult // as it is kept
+	blobs  []blob             // of its outputs, in directories too
+	// streams are the blobs of standard output and standard error, which only the owner and the team get.
+	streams []blob
+	// public says that strangers may get the result if it is verified. They get none that lacks an output, because
+	// only the client that asked knows whether it may, and no reports.
+	public bool
+}
+
+var errOtherAction = errors.New("the build that it names was of another action")
+
+// said returns the fields of a result's metadata that are kept: no text that a client may choose.
+func said(m *repb.ExecutedActionMetadata) *repb.ExecutedActionMetadata {
+	return &repb.ExecutedActionMetadata{
+		Worker: m.GetWorker(), QueuedTimestamp: m.GetQueuedTimestamp(),
+		WorkerStartTimestamp: m.GetWorkerStartTimestamp(), WorkerCompletedTimestamp: m.GetWorkerCompletedTimestamp(),
+		ExecutionStartTimestamp: m.GetExecutionStartTimestamp(), ExecutionCompletedTimestamp: m.GetExecutionCompletedTimestamp(),
+	}
+}
+
+// check returns a result if an account's build delivered exactly it for the action. p is nil if the caller has not
+// translated the action. row is the action's number if the build is a shift, or -1.
+func (s *Server) check(ctx context.Context, caller build.ID, d cas.Digest, p *pipeline.Prepared, b *build.Build, row int, r *repb.ActionResult) (*checked, error) {
+	if b.Requester != caller || b.State != build.Settled && b.State != build.Pricing {
+		return nil, errors.New("the build that it names is not yours, or has no result yet")
+	}
+	if p != nil {
+		return s.compare(ctx, caller, p, b, row, r)
+	}
+	raw, command, err := s.config.Blobs.Encoded(ctx, caller, d)
+	if err != nil {
+		return nil, err
+	}
+	inputs := cas.InProcess{Store: s.config.Blobs.View(caller)}
+	if s.config.Platforms != nil {
+		if p, err = pipeline.Prepare(ctx, inputs, s.config.Platforms(caller), raw, command); err == nil {
+			if c, err := s.compare(ctx, caller, p, b, row, r); !errors.Is(err, errOtherAction) {
+				return c, err
+			}
+		}
+	}
+	if p, err = pipeline.PrepareAsReleased(ctx, inputs, raw, command); err != nil {
+		return nil, err
+	}
+	return s.compare(ctx, caller, p, b, row, r)
+}
+
+// compare is check for one translation of the action.
+func (s *Server) compare(ctx context.Context, caller build.ID, p *pipeline.Prepared, b *build.Build, row int, r *repb.ActionResult) (*checked, error) {
+	m, err := s.result(ctx, caller, b, p.Action, row)
+	if err != nil {
+		return nil, err
+	}
+	want, trees, err := p.Action.Result(m)
+	if err != nil {
+		return nil, err
+	}
+	got := proto.CloneOf(r)
+	got.StdoutRaw, got.ExecutionMetadata = nil, nil
+	if !proto.Equal(got, want) || want.ExitCode != 0 {
+		return nil, errors.New("the build that it names delivered something else")
+	}
+	got.StdoutRaw, got.ExecutionMetadata = r.StdoutRaw, said(r.ExecutionMetadata)
+	c := &checked{Prepared: p, result: got, public: m.Status == build.StatusExited}
+	for i := range m.Outputs {
+		if o := &m.Outputs[i]; o.Type == build.OutputFile {
+			c.blobs = append(c.blobs, blob{o.Digest, o.Size})
+		}
+	}
+	for _, t := range slices.SortedFunc(maps.Keys(trees), func(a, b cas.Digest) int { return strings.Compare(a.Hash, b.Hash) }) {
+		c.blobs = append(c.blobs, blob{t.Sum(), uint64(t.Size)})
+	}
+	return c, nil
+}

@@ -1,0 +1,14 @@
+package door
+
+import (
+	"gavel/internal/reapi/platform"
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+)
+
+// platforms returns what platforms mean for an account now. It needs no leader, and pulls no image.
+func (d *Door) platforms(account build.ID) platform.Farm {
+	f := platform.Farm{Images: newStore(d.Farm, account).knownImage}
+	d.Farm.FSM.Read(func(st *raftfsm.State) { f.Rules = st.Rules() })
+	return f
+}

@@ -1,0 +1,90 @@
+package pipeline
+
+import (
+	"context"
+	"fmt"
+	"path"
+
+	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
+	"google.golang.org/protobuf/proto"
+
+	"gavel/api/action"
+	"gavel/cas"
+	"gavel/cas/tree"
+	"gavel/internal/reapi/platform"
+)
+
+// Prepared is a client's action as the farm builds it.
+type Prepared struct {
+	Action     *action.Action
+	InputBytes int64
+	Platform   *repb.Platform        // as the client wrote it
+	Place      action.Place          // what that means on this farm
+	Blobs      map[cas.Digest][]byte // of the action, that the client did not upload
+	inputs     int64                 // files, directories and links
+	files      func() []cas.Digest   // among the inputs
+	cacheless  bool                  // its result must not be kept
+}
+
+// Prepare translates an encoded action and its command. The same bytes give the same action
+// while their platform means the same. The directories that lead to its outputs are added to the inputs, because REAPI promises
+// them to the command. If an input is missing, the error wraps cas.ErrNotFound, and if the action
+// cannot be built as it is written, action.ErrMalformed.
+func Prepare(ctx context.Context, from cas.Fetcher, on platform.Farm, raw, command []byte) (*Prepared, error) {
+	var asked *repb.Platform
+	var at action.Place
+	a, err := action.ForeignAt(raw, command, on.Rules, func(p *repb.Platform) (_ action.Place, err error) {
+		asked = p
+		at, err = on.Place(ctx, p)
+		return at, err
+	})
+	if err != nil {
+		return nil, err
+	}
+	p, err := withInputs(ctx, from, a, raw)
+	if err == nil {
+		p.Platform, p.Place = asked, at
+	}
+	return p, err
+}
+
+// PrepareAsReleased is Prepare as the releases up to c4bcb39 have it.
+func PrepareAsReleased(ctx context.Context, from cas.Fetcher, raw, command []byte) (*Prepared, error) {
+	a, err := action.Foreign(raw, command)
+	if err != nil {
+		return nil, err
+	}
+	return withInputs(ctx, from, a, raw)
+}
+
+// withInputs reads the inputs of a translated action; raw is the client's.
+func withInputs(ctx context.Context, from cas.Fetcher, a *action.Action, raw []byte) (*Prepared, error) {
+	inputs, err := tree.Load(ctx, from, a.InputRoot, tree.Limits{})
+	if err != nil {
+		return nil, fmt.Errorf("reading the inputs: %w", err)
+	}
+	// A missing working directory is added if it leads to an output.
+	if is := inputs.TypeOf(a.WorkDir); a.WorkDir != "" && is != tree.Dir && (is != 0 || len(a.Outputs) == 0) {
+		return nil, fmt.Errorf("%w: the working directory %q is no directory of the inputs", action.ErrMalformed, a.WorkDir)
+	}
+	leading := []string{}
+	for _, out := range a.Outputs {
+		if _, err := tree.NewComponent(path.Base(out)); err != nil {
+			return nil, fmt.Errorf("%w: an output: %w", action.ErrMalformed, err)
+		}
+		if above := path.Dir(path.Join(a.WorkDir, out)); above != "." {
+			leading = append(leading, above)
+		}
+	}
+	var m repb.Action
+	p := &Prepared{Action: a, InputBytes: inputs.Totals.Bytes, inputs: inputs.Totals.Entries, files: inputs.Files, cacheless: proto.Unmarshal(raw, &m) != nil || m.DoNotCache}
+	if a.InputRoot, p.Blobs, err = inputs.WithDirectories(leading); err != nil {
+		return nil, fmt.Errorf("%w: %w", action.ErrMalformed, err)
+	}
+	rawAction, rawCommand, err := a.Encode()
+	if err != nil {
+		return nil, err
+	}
+	p.Blobs[cas.Of(rawAction)], p.Blobs[cas.Of(rawCommand)] = rawAction, rawCommand
+	return p, nil
+}
