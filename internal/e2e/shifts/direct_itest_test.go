@@ -156,7 +156,9 @@ func TestDirectAnswersHold(t *testing.T) {
 	if a, ok := r.script(t, ": >out; exit 3"); ok && (a.worker != "" || a.result.ExitCode != 3) {
 		t.Errorf("a failure is told as %v, want it with a verdict", a.result)
 	}
-	if found := confirm(t, f); len(found.Fallen) > 0 || !found.Early || found.Unchecked == 0 {
+	// The draw decides whether anybody finds that the nanoseconds differ. They count as confirmed in neither case.
+	nanoseconds := func(u client.Unconfirmed) bool { return strings.Contains(strings.Join(u.Command, " "), "date +%N") }
+	if found := confirm(t, f); len(found.Fallen) > 0 || !found.Early || !slices.ContainsFunc(slices.Concat(found.NotReproducible, found.NotRebuilt), nanoseconds) {
 		t.Errorf("gavel confirm says %+v", found)
 	}
 	for _, a := range []told{small, large} {
