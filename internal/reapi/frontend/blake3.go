@@ -8,11 +8,9 @@ import (
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/proto"
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
-	"gavel/internal/reapi/pipeline"
 )
 
 // renamesAtOnce bounds the actions and results that are renamed at the same time. Each reads whole trees, and an
@@ -88,39 +86,4 @@ func (s *Server) rename(ctx context.Context, session *Session, q *gavelv1.Rename
 	}
 	defer s.renames.Release(1)
 	return session.Rename(ctx, q)
-}
-
-// execute executes an action. If it is named by BLAKE3, the farm translates it, and its result.
-func (s *Server) execute(ctx context.Context, session *Session, a pipeline.Action, blake3 bool) (answer pipeline.Answer, err error) {
-	if !blake3 {
-		return session.Pipeline.Execute(ctx, a)
-	}
-	client := &gavelv1.RenameRequest{Action: a.Name.String()}
-	own, err := s.rename(ctx, session, client)
-	if err != nil {
-		return answer, err
-	}
-	if a.Name, err = cas.ParseDigest(own.Action); err != nil {
-		return answer, err
-	}
-	answer, err = session.Pipeline.Execute(ctx, a)
-	if status.Code(err) == codes.FailedPrecondition {
-		// An input may have gone meanwhile, and the client knows it only by BLAKE3.
-		if _, gone := s.rename(ctx, session, client); gone != nil {
-			err = gone
-		}
-	}
-	if err != nil {
-		return answer, err
-	}
-	raw, err := proto.Marshal(answer.Result)
-	if err != nil {
-		return pipeline.Answer{}, err
-	}
-	other, err := s.rename(ctx, session, &gavelv1.RenameRequest{Result: raw})
-	if err != nil {
-		return pipeline.Answer{}, err
-	}
-	answer.Result = &repb.ActionResult{}
-	return answer, proto.Unmarshal(other.Result, answer.Result)
 }

@@ -48,6 +48,7 @@ type Server struct {
 	admit   func(context.Context) (*Session, error)
 	onClose func()
 	ops     operations
+	sealed  sealedStreams
 	renames *semaphore.Weighted // of renamesAtOnce
 	ctx     context.Context     // of all operations
 	stop    context.CancelFunc

@@ -1,0 +1,3 @@
+package frontend
+
+type sealedStreams struct{}

@@ -1,0 +1,57 @@
+package pipeline
+
+import (
+	"context"
+	"time"
+
+	"gavel/api/action"
+	"gavel/internal/assurance"
+	"gavel/internal/assured"
+	"gavel/internal/reapi/batch"
+	"gavel/raftfsm/build"
+)
+
+// split divides the answer of a shift; rows is 0 for a lone action. A row that hit a limit, or whose own result is not
+// good enough, is tried again alone. One that ends the whole shift is the last in the log. If nothing says which row
+// has failed the shift, all are tried again in smaller ones.
+func split(ctx context.Context, store *blobs, whole Answer, rows int) []outcome {
+	if rows == 0 {
+		return []outcome{{answer: whole, seen: batch.Estimate{Adds: whole.Took(), Takes: whole.Took()}}}
+	}
+	out := make([]outcome, rows)
+	printed, last := action.ReadRowLogs(whole.log)
+	results, err := action.Split(whole.Manifest, rows, store.reader(ctx))
+	var together time.Duration
+	for _, log := range printed {
+		together += log.Took
+	}
+	atOnce := min(max(1, float64(together)/float64(whole.Took())), action.MaxRowsAtOnce)
+	for i := range rows {
+		log, logged := printed[i]
+		is := whole.Assurance
+		if whole.Final == nil {
+			is = assured.OfRow(whole.Build, i)
+		}
+		if logged {
+			out[i].seen = batch.Estimate{Adds: time.Duration(float64(log.Took) / atOnce), Takes: max(log.Took, time.Millisecond)}
+		}
+		limit := whole.Manifest.Status
+		if err == nil {
+			limit = results[i].Status
+		}
+		const rowLimit = action.RowMillis * time.Millisecond
+		switch own := limit == build.StatusOOM || log.Took >= rowLimit/2; { // else it is the shift's time that ran out
+		case limit.ResourceLimit() && own && (err == nil || i == last && !whole.cut):
+			out[i].again, out[i].seen = 1, batch.Estimate{Adds: rowLimit, Takes: rowLimit}
+		case limit.ResourceLimit():
+			out[i].again = max(1, rows-1)
+		case err != nil, is.Verdict == assurance.NotReproducible && whole.Build.RowChecks == nil: // rules 8 and older compare only whole results
+			out[i].again = max(1, rows/4)
+		case !logged, is.Meets(assurance.Order{Provisional: whole.Final != nil}) != nil:
+			out[i].again = 1
+		default:
+			out[i].answer = Answer{Assurance: is, Manifest: results[i], Build: whole.Build, Row: i, log: log.Text}
+		}
+	}
+	return out
+}
