@@ -80,6 +80,14 @@ func (s *Spec) TimeLeft(begun time.Time) time.Duration {
 	return left
 }
 
+// TimeoutDetail is the Detail of a command that reached its time limit. Limits are complete.
+func (s *Spec) TimeoutDetail() string {
+	if s.Grace > 0 {
+		return fmt.Sprintf("stopped at its time limit of %v: it got SIGTERM, and %v to end", s.Limits.Timeout(), s.Grace)
+	}
+	return fmt.Sprintf("killed at its time limit of %v", s.Limits.Timeout())
+}
+
 // AtTimeLimit calls f in a goroutine when a command that begins now has reached its time
 // limit, unless stop is called before.
 func (s *Spec) AtTimeLimit(f func()) (stop func()) {

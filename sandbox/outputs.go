@@ -34,11 +34,16 @@ func CollectOutputs(ctx context.Context, work *os.File, s Spec) (missing []strin
 	return res.Missing, res.Detail, err
 }
 
-// Collect copies the outputs of a command that ended by itself, like CollectOutputs, and
-// records in res which are missing. For a command that was killed at a limit it does
+// HasOutputs returns whether the outputs of a command that ended this way are collected.
+func (res *Result) HasOutputs(s Spec) bool {
+	return res.Status == Exited || res.Status == Signaled || res.Status == Timeout && s.Grace > 0
+}
+
+// Collect copies the outputs of a command, like CollectOutputs, and
+// records in res which are missing. Unless HasOutputs, it does
 // nothing. Its errors are ctx's or wrap ErrUnavailable.
 func (res *Result) Collect(ctx context.Context, work *os.File, s Spec) error {
-	if res.Status != Exited && res.Status != Signaled {
+	if !res.HasOutputs(s) {
 		return nil
 	}
 	before := res.Detail
@@ -50,11 +55,15 @@ func (res *Result) Collect(ctx context.Context, work *os.File, s Spec) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrUnavailable, err)
 	}
+	failed := len(res.Missing) > 0
+	if s.Optional {
+		failed = res.Detail != "" // it names only outputs that were refused
+	}
 	if before != "" && res.Detail != "" {
 		before += "; "
 	}
 	res.Detail = before + res.Detail
-	if len(res.Missing) > 0 && res.Status == Exited && res.ExitCode == 0 {
+	if failed && res.Status == Exited && res.ExitCode == 0 {
 		res.Status = MissingOutput
 	}
 	return nil
@@ -67,7 +76,9 @@ func (res *Result) collect(ctx context.Context, work *os.File, s Spec) error {
 	if s.WorkDir != "" {
 		fd, err := openBeneath(base, s.WorkDir, unix.O_PATH|unix.O_DIRECTORY)
 		if err != nil {
-			res.Missing, res.Detail = slices.Clone(s.Outputs), fmt.Sprintf("working directory %q is gone", s.WorkDir)
+			if res.Missing = slices.Clone(s.Outputs); !s.Optional || !errors.Is(err, unix.ENOENT) {
+				res.Detail = fmt.Sprintf("working directory %q is gone", s.WorkDir)
+			}
 			return nil
 		}
 		defer unix.Close(fd)
@@ -111,7 +122,7 @@ func (res *Result) collect(ctx context.Context, work *os.File, s Spec) error {
 			res.Untouched = append(res.Untouched, out)
 		}
 	}
-	if len(absent) > 0 && res.Status == Exited && res.ExitCode == 0 { // if the command failed, its log says more
+	if len(absent) > 0 && !s.Optional && res.Status == Exited && res.ExitCode == 0 { // if the command failed, its log says more
 		details = append(details, c.nameMissing(base, absent)...)
 	}
 	res.Detail = strings.Join(details, "; ")

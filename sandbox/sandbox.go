@@ -67,8 +67,8 @@ type Spec struct {
 	Optional bool
 	// OutputsAtRoot says that Outputs are relative to WorkRoot and not to WorkDir. "." is then all of WorkRoot.
 	OutputsAtRoot bool
-	// Grace, unless 0, has the command's processes get SIGTERM at the time limit, and SIGKILL so much later. Its
-	// outputs are then collected, although its status is Timeout.
+	// Grace, unless 0, has the command's processes get SIGTERM at the time limit, and SIGKILL so much later, unless
+	// all have ended. Its outputs are then collected. Its status is Timeout, however it ends.
 	Grace time.Duration
 	// SourceDateEpoch is seconds since 1970, for SOURCE_DATE_EPOCH.
 	SourceDateEpoch int64
@@ -113,7 +113,8 @@ type Limits struct {
 // Status is how a command ended.
 type Status uint8
 
-// The ways a command ends. Everything but Exited carries no exit code; Timeout and OOM carry no outputs.
+// The ways a command ends. Everything but Exited carries no exit code; OOM carries no outputs, and Timeout
+// only with Spec.Grace.
 const (
 	Exited        Status = 1 // by itself, with Result.ExitCode
 	Signaled      Status = 2 // by Result.Signal, neither for time nor for memory

@@ -36,6 +36,12 @@ func (s Spec) Validate() error {
 	if err := s.validateOutputs(); err != nil {
 		return err
 	}
+	if (s.Stdout == nil) != (s.Stderr == nil) {
+		return refuse("only one of the two streams has a writer; set both or none")
+	}
+	if s.Grace < 0 {
+		return refuse("the grace of %v is negative", s.Grace)
+	}
 	if err := s.Variation.validate(); err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 	"syscall"
 	"time"
@@ -16,10 +17,14 @@ import (
 var ErrUndead = errors.New("the container did not die of SIGKILL")
 
 // Course follows one container's command, from PID 1's reports and the clock. The goroutine
-// that reads the container's streams writes to Log and Report. All methods run in the
+// that reads the container's streams writes to Output and Report. All methods run in the
 // goroutine of the run.
 type Course struct {
-	Log    *sandbox.CappedLog
+	Log *sandbox.CappedLog
+	// Output takes PID 1's standard output, and passes it to Log and the Spec's streams.
+	Output io.Writer
+	// Input is PID 1's standard input. It must be set before Watch if the Spec has a Grace.
+	Input  io.Writer
 	Report pid1.ReportReader // read it only after its stream has ended
 	// OutOfMemory is set if the runner itself saw that the kernel killed a process for
 	// memory.
@@ -41,6 +46,10 @@ func NewCourse(s sandbox.Spec, began time.Time) *Course {
 		Log: sandbox.NewEndedLog(s.Log, s.Limits.LogBytes), began: began, spec: s,
 		starts: make(chan time.Time, 1), ends: make(chan time.Time, 1),
 	}
+	if c.Output = c.Log; s.Apart() {
+		stdout, stderr := s.Streams(c.Log)
+		c.Output = &pid1.Frames{To: [2]io.Writer{stdout, stderr}}
+	}
 	c.Report.OnLine = stamp(c.starts, c.ends)
 	return c
 }
@@ -59,7 +68,7 @@ func stamp(starts, ends chan<- time.Time) func(pid1.Report) {
 	}
 }
 
-// Watch waits for a value from ended and returns it. It calls kill at the time limit, when
+// Watch waits for a value from ended and returns it. It calls kill after the time limit and its grace, when
 // ctx ends, or if the command does not start in time.
 func (c *Course) Watch(ctx context.Context, ended <-chan error, kill func()) error {
 	deadline := time.NewTimer(LaunchTimeout)
@@ -86,10 +95,19 @@ func (c *Course) Watch(ctx context.Context, ended <-chan error, kill func()) err
 			cancelled = nil
 			killOnce()
 		case <-deadline.C:
+			if c.timedOut { // the grace is over
+				killOnce()
+				continue
+			}
 			c.timedOut = undead == nil && !c.startedAt.IsZero() && c.endedAt.IsZero()
 			if left := c.spec.TimeLeft(c.startedAt); c.timedOut && left > 0 {
 				c.timedOut = false
 				deadline.Reset(left)
+				continue
+			}
+			if c.timedOut && c.spec.Grace > 0 {
+				deadline.Reset(c.spec.Grace)
+				go c.Input.Write([]byte{pid1.Terminate}) // if it does not arrive, SIGKILL does
 				continue
 			}
 			killOnce()
@@ -109,6 +127,10 @@ func (c *Course) Result(oomKilled func() bool, drained error, how string) (sandb
 	switch {
 	case c.OutOfMemory, rep.Ended && rep.OOMKills > 0:
 		c.outOfMemory(&res)
+	case c.timedOut && (!rep.Ended || c.spec.Grace > 0):
+		res.Status, res.Detail = sandbox.Timeout, c.spec.TimeoutDetail()
+	case rep.Ended && drained != nil && c.spec.Apart():
+		return sandbox.Result{}, Unavailable(fmt.Errorf("a part of what the command printed is lost: %w", drained))
 	case rep.Ended && rep.Signal != 0:
 		if rep.OOMKills < 0 && rep.Signal == int(syscall.SIGKILL) && oomKilled() {
 			c.outOfMemory(&res)
@@ -116,10 +138,7 @@ func (c *Course) Result(oomKilled func() bool, drained error, how string) (sandb
 		}
 		res.Status, res.Signal = sandbox.Signaled, rep.Signal
 	case rep.Ended:
-		res.Status, res.ExitCode = sandbox.Exited, rep.Code
-	case c.timedOut:
-		res.Status = sandbox.Timeout
-		res.Detail = fmt.Sprintf("killed at its time limit of %v", c.spec.Limits.Timeout())
+		res.Status, res.ExitCode, res.Detail = sandbox.Exited, rep.Code, rep.Unlaunched
 	case rep.Failure != "":
 		return sandbox.Result{}, Unavailable(errors.New("the container's first process (PID 1) failed: " + rep.Failure))
 	case oomKilled():

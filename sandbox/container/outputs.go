@@ -6,11 +6,11 @@ import (
 	"gavel/sandbox"
 )
 
-// Collect copies the outputs of a command that ended by itself from its build directory,
+// Collect copies the outputs of a command from its build directory,
 // and records in res which are missing. Its errors are ctx's or wrap
 // sandbox.ErrUnavailable.
 func Collect(ctx context.Context, s sandbox.Spec, sc Scratch, res *sandbox.Result) error {
-	if res.Status != sandbox.Exited && res.Status != sandbox.Signaled {
+	if !res.HasOutputs(s) {
 		return nil
 	}
 	if len(s.Outputs) == 0 {

@@ -76,9 +76,9 @@ func (p *process) attach(ctx context.Context) error {
 func (p *process) command(order pid1.Order, course *container.Course) {
 	stream := p.stream
 	drained := make(chan error, 1)
-	p.course, p.drained = course, drained
+	p.course, p.drained, course.Input = course, drained, stream.Conn
 	go func() {
-		_, err := stdcopy.StdCopy(course.Log, &course.Report, stream.Reader)
+		_, err := stdcopy.StdCopy(course.Output, &course.Report, stream.Reader)
 		drained <- err
 	}()
 	// The engine accepts input before the container starts, as much as its buffers take. If

@@ -55,7 +55,7 @@ func (r *Runner) planFor(s sandbox.Spec, imageDir string, standing sandbox.Stand
 	p := &box.Plan{
 		Hostname: v.Hostname, Loopback: !s.Network, Epoch: s.FileEpoch(), Rooted: r.ranged,
 		WorkRoot: v.WorkRoot, Dir: s.Dir(), Argv: s.Argv, Umask: v.Umask, User: -1, FixedAddresses: v.FixedAddresses,
-		Standing: standing.Paths, Waits: s.Anew, Idle: r.yieldsByPolicy(s),
+		Standing: standing.Paths, Waits: s.Anew, Apart: s.Apart(), Idle: r.yieldsByPolicy(s),
 	}
 	p.Kept = r.keeps(s) && !p.Idle
 	for _, l := range sandbox.ResourceLimits() {

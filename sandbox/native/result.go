@@ -44,9 +44,8 @@ func (c *command) judge(res *sandbox.Result, s sandbox.Spec, log *sandbox.Capped
 	case outOfMemory:
 		res.Status = sandbox.OOM
 		res.Detail = fmt.Sprintf("killed at its memory limit of %d bytes, which also holds what it writes to %s, /tmp and /dev/shm", s.Limits.MemoryBytes, sandbox.WorkRoot)
-	case c.end == nil && c.timedOut.Load():
-		res.Status = sandbox.Timeout
-		res.Detail = fmt.Sprintf("killed at its time limit of %v", s.Limits.Timeout())
+	case (c.end == nil || s.Grace > 0) && c.timedOut.Load():
+		res.Status, res.Detail = sandbox.Timeout, s.TimeoutDetail()
 	case c.end == nil && c.spawnerDied():
 		return errSpawnerLostMidway
 	case c.end == nil && c.sigkilled:
@@ -56,7 +55,11 @@ func (c *command) judge(res *sandbox.Result, s sandbox.Spec, log *sandbox.Capped
 		res.Detail = "the first process of the sandbox broke, as nothing from outside makes it do"
 	case c.end.Kind == box.LaunchFailed:
 		code, line := sandbox.LaunchFailure(s.Argv[0], c.end.Errno)
-		_, _ = log.Write([]byte(line)) // a CappedLog never fails
+		if s.Apart() {
+			res.Detail = sandbox.LaunchDetail(line)
+		} else {
+			_, _ = log.Write([]byte(line)) // a CappedLog never fails
+		}
 		res.Status, res.ExitCode = sandbox.Exited, code
 	case c.end.Kind == box.Signaled:
 		res.Status, res.Signal = sandbox.Signaled, int(c.end.Code)

@@ -105,7 +105,7 @@ func (r *Runner) leave(c *command) error {
 	c.mu.Lock()
 	c.over = true
 	c.mu.Unlock()
-	if c.end != nil && c.end.Kept && c.reusable() {
+	if c.end != nil && c.end.Kept && !c.timedOut.Load() && c.reusable() {
 		c.close()
 		r.keep(c.cell)
 		return nil

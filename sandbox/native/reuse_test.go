@@ -256,3 +256,23 @@ func TestCommandsHaveTheUsualTimerSlack(t *testing.T) {
 		}
 	}
 }
+
+// A box serves commands with one pipe and with two, and none after a grace.
+func TestStreamsInAKeptBox(t *testing.T) {
+	r := newRunner(t)
+	if !needKept(t, r) {
+		return
+	}
+	first, _ := accountShell(t, r, "a", inBox)
+	for _, word := range []string{"one", "two"} {
+		var stdout, stderr bytes.Buffer
+		accountShell(t, r, "a", inBox+"; echo "+word+" >&2", func(s *sandbox.Spec) { s.Stdout, s.Stderr = &stdout, &stderr })
+		if stdout.String() != first || stderr.String() != word+"\n" {
+			t.Errorf("standard output %q, want %q; standard error %q", &stdout, first, &stderr)
+		}
+	}
+	_, res := accountShell(t, r, "a", "exec sleep 1000", func(s *sandbox.Spec) { s.Limits.TimeMillis, s.Grace = 50, time.Second })
+	if _, next := accountShell(t, r, "a", "exit 3"); res.Status != sandbox.Timeout || next.ExitCode != 3 {
+		t.Errorf("%+v, then %+v", res, next)
+	}
+}

@@ -21,10 +21,6 @@ const (
 	// setupPatience is the time limit for building a sandbox, which usually takes
 	// milliseconds.
 	setupPatience = 30 * time.Second
-	// logPatience is the time limit for reading the rest of the log after all processes of
-	// the sandbox are dead. The log pipe only stays open longer if a descriptor got out of
-	// the sandbox.
-	logPatience = time.Second
 	// deathPatience is how much later than its boxes a spawner may be seen to be dead.
 	deathPatience = 200 * time.Millisecond
 	// spawnAttempts is how often a command that did not start is tried, each time with
@@ -142,10 +138,9 @@ func unavailable(err error) error {
 // command is one command in a cell.
 type command struct {
 	*cell
-	again   bool // the cell has run others before
-	logRead *os.File
-	logDone chan struct{} // closed when all of the log was read; nil before begin
-	start   time.Time
+	again bool // the cell has run others before
+	logs  logs
+	start time.Time
 
 	work      *os.File    // WorkRoot inside the sandbox; nil before the box is ready
 	end       *box.Report // how the command ended; nil if it was killed with the box
@@ -179,19 +174,16 @@ func (c *command) begin(r *Runner, plan *box.Plan, s sandbox.Spec, log *sandbox.
 		return err
 	}
 	defer closeAll(trees)
-	var write int
-	if c.logRead, write, err = logPipe(); err != nil {
-		return unavailable(fmt.Errorf("making the log pipe: %w", err))
-	}
-	defer unix.Close(write)
+	owner := -1
 	if r.ranged {
-		// The command must own the pipe, because otherwise it could not open /dev/stdout.
-		owner := IDBase + s.Surroundings().UID
-		if err := unix.Fchown(write, owner, owner); err != nil {
-			return unavailable(fmt.Errorf("giving the log pipe to the command: %w", err))
-		}
+		owner = IDBase + s.Surroundings().UID
 	}
-	body, fds := []byte(box.PlanMessage), []int{write}
+	fds, err := c.logs.open(s, log, owner)
+	defer closeAll(fds)
+	if err != nil {
+		return unavailable(err)
+	}
+	body := []byte(box.PlanMessage)
 	if encoded := turn.Encode(); len(encoded) <= box.InlineBytes {
 		body = append(body, encoded...)
 	} else {
@@ -200,10 +192,8 @@ func (c *command) begin(r *Runner, plan *box.Plan, s sandbox.Spec, log *sandbox.
 			return unavailable(err)
 		}
 		defer unix.Close(file)
-		fds = []int{file, write}
+		fds = append([]int{file}, fds...)
 	}
-	c.logDone = make(chan struct{})
-	go c.copyLog(log)
 	err = send(c.control, body, append(fds, trees...))
 	if errors.Is(err, unix.EPIPE) || errors.Is(err, unix.ECONNRESET) {
 		return nil // there is no box any more; follow finds out why
@@ -213,40 +203,6 @@ func (c *command) begin(r *Runner, plan *box.Plan, s sandbox.Spec, log *sandbox.
 	}
 	return nil
 }
-
-// logPipe makes the pipe for the log. Only this process's end has deadlines. The command's
-// end must block when the log is read more slowly than it is written.
-func logPipe() (*os.File, int, error) {
-	var fds [2]int
-	if err := unix.Pipe2(fds[:], unix.O_CLOEXEC); err != nil {
-		return nil, -1, err
-	}
-	if err := unix.SetNonblock(fds[0], true); err != nil {
-		closeAll(fds[:])
-		return nil, -1, err
-	}
-	return os.NewFile(uintptr(fds[0]), "log"), fds[1], nil
-}
-
-func (c *command) copyLog(log *sandbox.CappedLog) {
-	defer close(c.logDone)
-	// This ends when the last writer closes the pipe, or at the deadline after the
-	// sandbox's death.
-	buffer := logBuffers.Get().(*[32 << 10]byte)
-	defer logBuffers.Put(buffer)
-	for {
-		n, err := c.logRead.Read(buffer[:])
-		if n > 0 {
-			_, _ = log.Write(buffer[:n]) // a CappedLog never fails
-		}
-		if err != nil {
-			return
-		}
-	}
-}
-
-// logBuffers are used again, because most commands print little or nothing.
-var logBuffers = sync.Pool{New: func() any { return new([32 << 10]byte) }}
 
 // memoryFile writes b to a file in memory, so that it can be sent as a descriptor, whatever
 // its size.
@@ -268,7 +224,7 @@ func memoryFile(b []byte) (int, error) {
 func (c *command) follow(ctx context.Context, s sandbox.Spec, ready func()) (sandbox.Spec, error) {
 	cancel := context.AfterFunc(ctx, c.stop)
 	defer cancel()
-	inTime := func() {}
+	inTime, grace := func() {}, s.Grace
 	var failure error
 	_ = c.control.SetReadDeadline(time.Now().Add(setupPatience)) // this never fails for a socket
 	for c.end == nil || !c.end.Kept {
@@ -294,7 +250,7 @@ func (c *command) follow(ctx context.Context, s sandbox.Spec, ready func()) (san
 			}
 			c.setup = time.Since(c.start)
 			_ = c.control.SetReadDeadline(time.Time{})
-			inTime = s.AtTimeLimit(func() { c.timedOut.Store(true); c.stop() })
+			inTime = s.AtTimeLimit(func() { c.expire(grace) })
 			ready()
 		case box.SpawnFailed, box.SetupFailed:
 			failure = setupFailure(r)
@@ -309,7 +265,7 @@ func (c *command) follow(ctx context.Context, s sandbox.Spec, ready func()) (san
 	if c.end == nil || !c.end.Kept {
 		c.awaitDeath()
 	}
-	c.finishLog()
+	c.logs.finish()
 	if c.work == nil && c.again && ctx.Err() == nil {
 		return s, errStale
 	}
@@ -337,19 +293,8 @@ func (c *command) observe(s sandbox.Spec) (sandbox.Spec, error) {
 
 // close releases what belongs to the command alone. Its processes must be dead.
 func (c *command) close() {
-	if c.logRead != nil {
-		c.finishLog()
-		c.logRead.Close()
-	}
+	c.logs.close()
 	if c.work != nil {
 		c.work.Close() // this also frees the overlay and its memory
-	}
-}
-
-// finishLog reads the rest of a dead sandbox's log from the pipe.
-func (c *command) finishLog() {
-	if c.logDone != nil {
-		_ = c.logRead.SetReadDeadline(time.Now().Add(logPatience)) // this never fails for a pipe
-		<-c.logDone
 	}
 }

@@ -133,9 +133,10 @@ func (p *process) open(uid int) (theirs [3]*os.File, err error) {
 	if err = theirs[1].Chown(sandbox.IDBase+uid, sandbox.IDBase+uid); err != nil {
 		return theirs, err
 	}
+	p.course.Input = p.input
 	p.drained, p.reported = make(chan error, 1), make(chan error, 1)
 	go func() {
-		_, err := io.Copy(p.course.Log, p.log)
+		_, err := io.Copy(p.course.Output, p.log)
 		p.drained <- err
 	}()
 	go func() {

@@ -8,6 +8,7 @@ import (
 	"gavel/api/action"
 	"gavel/api/stored"
 	"gavel/cas"
+	"gavel/internal/annex"
 	"gavel/sandbox"
 )
 
@@ -35,7 +36,7 @@ func Spec(a *action.Action, inputDir, outputDir string) sandbox.Spec {
 	for _, v := range a.Env {
 		env = append(env, v.Name+"="+v.Value)
 	}
-	return sandbox.Spec{
+	s := sandbox.Spec{
 		Root: a.Root, Argv: a.Argv, Env: env, WorkDir: a.WorkDir, InputDir: inputDir, OutputDir: outputDir,
 		Outputs: a.Outputs, Anew: a.Anew, SourceDateEpoch: action.SourceDateEpoch, InputEpoch: a.InputEpoch(),
 		Limits: sandbox.Limits{
@@ -43,4 +44,8 @@ func Spec(a *action.Action, inputDir, outputDir string) sandbox.Spec {
 			Pids: a.Limits.Pids, DiskBytes: a.Limits.DiskBytes,
 		},
 	}
+	if a.Annexed {
+		s.Optional, s.Grace = true, annex.Grace
+	}
+	return s
 }

@@ -42,18 +42,27 @@ func Manifest(ctx context.Context, res sandbox.Result, dir string, declared []st
 	if status.ResourceLimit() {
 		return m, "", m.Validate()
 	}
+	if m.Outputs, note, err = Files(ctx, dir, declared); err != nil {
+		return nil, "", err
+	}
+	if note != "" && m.Status == build.StatusExited && m.ExitCode == 0 {
+		m.Status = build.StatusMissingOutput
+	}
+	return m, note, m.Validate()
+}
+
+// Files lists everything in dir below the declared outputs, as a manifest does. If a tree cannot store it, Files lists
+// nothing, and note says why. The error is about reading dir.
+func Files(ctx context.Context, dir string, declared []string) (files []build.Output, note string, err error) {
 	entries, err := listOutputs(ctx, dir, declared)
 	if err != nil {
 		return nil, "", fmt.Errorf("reading the outputs: %w", err)
 	}
+	m := &build.Manifest{Status: build.StatusExited}
 	if err := carry(m, entries); err != nil {
-		m.Outputs = nil
-		if m.Status == build.StatusExited && m.ExitCode == 0 {
-			m.Status = build.StatusMissingOutput
-		}
-		note = fmt.Sprintf("the outputs cannot be stored: %v", err)
+		return nil, fmt.Sprintf("the outputs cannot be stored: %v", err), nil
 	}
-	return m, note, m.Validate()
+	return m.Outputs, "", nil
 }
 
 // carry adds entries to m, or fails if a tree or a manifest cannot hold them.

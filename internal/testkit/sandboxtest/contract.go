@@ -75,6 +75,8 @@ func Contract(t *testing.T, c Config) {
 		{"limits", limits},
 		{"outputs", outputs},
 		{"outputs anew", anew},
+		{"streams", streams},
+		{"grace", grace},
 		{"inputs", inputs},
 		{"variation", variation},
 		{"lifetime", lifetime},

@@ -6,7 +6,7 @@
 //
 // It communicates only by its three standard streams. An Order comes on standard input. The
 // command's stdout and stderr go to standard output, in the order in which they were
-// written. Report lines go to standard error, which the command does not get.
+// written, or in Frames. Report lines go to standard error, which the command does not get.
 package pid1
 
 // Path is where the engine shows this program in the container. The program is also started

@@ -4,13 +4,13 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/signal"
 	"runtime"
 	"runtime/debug"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -59,7 +59,15 @@ func Main() {
 	if err != nil {
 		fail(err)
 	}
-	go dieWithWorker()
+	go followWorker()
+	streams := [2]uintptr{1, 1} // one pipe keeps the order in which the command wrote
+	var frames *relay
+	if order.Apart {
+		if frames, err = startRelay(); err != nil {
+			fail(err)
+		}
+		streams = frames.theirs
+	}
 
 	// What surround sets belongs to a thread, and the command inherits it from the thread
 	// that starts it. Afterwards this thread is unlocked, because otherwise the runtime
@@ -68,14 +76,18 @@ func Main() {
 	if err := surround(order); err != nil {
 		fail(err)
 	}
-	wait, err := start(order)
+	wait, err := start(order, streams)
 	if !order.Clock { // with a clock, the tracer stays on one thread until the end
 		runtime.UnlockOSThread()
 	}
 	var launch launchError
 	if errors.As(err, &launch) {
 		code, line := sandbox.LaunchFailure(order.Argv[0], launch.err)
-		os.Stdout.WriteString(line)
+		if order.Apart {
+			report(unlaunchedLine(sandbox.LaunchDetail(line)))
+		} else {
+			os.Stdout.WriteString(line)
+		}
 		report(startedLine() + endedLine(code, 0, 0))
 		os.Exit(0)
 	}
@@ -84,6 +96,12 @@ func Main() {
 	}
 	report(startedLine())
 	status, err := wait()
+	if inGrace.Load() {
+		_, _ = wait() // it fails when no process is left
+	}
+	if err == nil && order.Apart {
+		err = frames.finish()
+	}
 	if err != nil {
 		fail(err)
 	}
@@ -169,9 +187,8 @@ type launchError struct{ err error }
 
 func (e launchError) Error() string { return e.err.Error() }
 
-// start starts the command with standard output for both its output streams, so that the
-// log keeps the order in which it wrote. wait returns how the command ended.
-func start(o Order) (wait func() (syscall.WaitStatus, error), err error) {
+// start starts the command with these two output streams. wait returns how the command ended.
+func start(o Order, streams [2]uintptr) (wait func() (syscall.WaitStatus, error), err error) {
 	if err := signals.Default(); err != nil {
 		return nil, fmt.Errorf("resetting the signals that the worker ignores: %w", err)
 	}
@@ -187,10 +204,11 @@ func start(o Order) (wait func() (syscall.WaitStatus, error), err error) {
 	if err != nil {
 		return nil, launchError{err}
 	}
+	files := [3]uintptr{null.Fd(), streams[0], streams[1]}
 	if o.Clock {
-		wait, err = startWithClock(o, file, null.Fd())
+		wait, err = startWithClock(o, file, files)
 	} else {
-		wait, err = startPlainly(o, file, null.Fd())
+		wait, err = startPlainly(o, file, files)
 	}
 	var setup *clock.SetupError
 	switch {
@@ -202,10 +220,10 @@ func start(o Order) (wait func() (syscall.WaitStatus, error), err error) {
 	return nil, launchError{err}
 }
 
-func startPlainly(o Order, file string, null uintptr) (func() (syscall.WaitStatus, error), error) {
+func startPlainly(o Order, file string, files [3]uintptr) (func() (syscall.WaitStatus, error), error) {
 	pid, err := syscall.ForkExec(file, o.Argv, &syscall.ProcAttr{
 		Env:   o.Env,
-		Files: []uintptr{null, 1, 1},
+		Files: files[:],
 		// With a session of its own, signals to the command's process group do not reach
 		// this process.
 		Sys: &syscall.SysProcAttr{Setsid: true},
@@ -215,9 +233,9 @@ func startPlainly(o Order, file string, null uintptr) (func() (syscall.WaitStatu
 
 // startWithClock also installs the strict filter for the command, because the container's
 // filter allows ptrace so that this process can trace.
-func startWithClock(o Order, file string, null uintptr) (func() (syscall.WaitStatus, error), error) {
+func startWithClock(o Order, file string, files [3]uintptr) (func() (syscall.WaitStatus, error), error) {
 	tree, err := clock.Start(o.Time, clock.Command{
-		Program: file, Argv: o.Argv, Env: o.Env, Files: [3]uintptr{null, 1, 1}, Filter: seccomp.Program(),
+		Program: file, Argv: o.Argv, Env: o.Env, Files: files, Filter: seccomp.Program(),
 	})
 	if err != nil {
 		return nil, err
@@ -246,11 +264,21 @@ func reap(pid int) (syscall.WaitStatus, error) {
 	}
 }
 
-// dieWithWorker ends the sandbox when standard input ends. The engine closes standard input
+// inGrace is set when Terminate has come.
+var inGrace atomic.Bool
+
+// followWorker carries out Terminate, and ends the sandbox when standard input ends. The engine closes standard input
 // when the worker's connection closes, for any reason.
-func dieWithWorker() {
-	io.Copy(io.Discard, os.Stdin)
-	os.Exit(exitFault)
+func followWorker() {
+	for b := make([]byte, 1); ; {
+		if _, err := os.Stdin.Read(b); err != nil {
+			os.Exit(exitFault)
+		}
+		if b[0] == Terminate {
+			inGrace.Store(true)
+			_ = unix.Kill(-1, unix.SIGTERM) // ESRCH means that the command has ended
+		}
+	}
 }
 
 // killedAbove returns whether the kernel killed because of memory that processes outside
@@ -298,5 +326,5 @@ func fail(err error) {
 }
 
 // report writes whole lines in one call. The error is ignored: if nobody reads any more,
-// dieWithWorker ends the sandbox.
+// followWorker ends the sandbox.
 func report(lines string) { os.Stderr.WriteString(lines) }

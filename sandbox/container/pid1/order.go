@@ -23,7 +23,13 @@ type Order struct {
 	// Clock gives the command its own time of day, as Time says.
 	Clock bool
 	Time  clock.Setting
+	// Apart keeps the command's two streams apart; see Frames.
+	Apart bool
 }
+
+// Terminate follows an Order on standard input at the command's time limit. PID 1 then sends SIGTERM to all processes,
+// and waits for all of them.
+const Terminate = 'T'
 
 // maxOrderBytes is the most bytes that an Order may take: twice what the kernel usually
 // accepts as arguments and environment.
@@ -36,8 +42,8 @@ const maxCPUs = 8192
 var ErrOrder = errors.New("malformed order")
 
 // AppendOrder appends o's encoding to b: the length of the rest, Dir, the number of Argv
-// and each, the number of Env and each, Umask, the number of CPUs and each, FixedAddresses
-// and Clock as 0 or 1, and the start and step of Time, each as its high and its low half.
+// and each, the number of Env and each, Umask, the number of CPUs and each, FixedAddresses,
+// Clock and Apart as 0 or 1, and the start and step of Time, each as its high and its low half.
 // Lengths and numbers take 4 bytes, big-endian. Strings follow their length.
 func AppendOrder(b []byte, o Order) []byte {
 	start := len(b)
@@ -53,7 +59,7 @@ func AppendOrder(b []byte, o Order) []byte {
 	for _, cpu := range o.CPUs {
 		b = binary.BigEndian.AppendUint32(b, cpu)
 	}
-	for _, set := range []bool{o.FixedAddresses, o.Clock} {
+	for _, set := range []bool{o.FixedAddresses, o.Clock, o.Apart} {
 		var n uint32
 		if set {
 			n = 1
@@ -87,14 +93,14 @@ func ReadOrder(r io.Reader) (Order, error) {
 	}
 	d := decoder{rest: body}
 	o := Order{Dir: d.text(), Argv: d.list(), Env: d.list(), Umask: uint32(d.number()), CPUs: d.numbers()}
-	fixed, clocked := d.number(), d.number()
-	o.FixedAddresses, o.Clock = fixed == 1, clocked == 1
+	fixed, clocked, apart := d.number(), d.number(), d.number()
+	o.FixedAddresses, o.Clock, o.Apart = fixed == 1, clocked == 1, apart == 1
 	o.Time = clock.Setting{StartSeconds: d.long(), StepSeconds: d.long()}
 	if d.bad || len(d.rest) != 0 || len(o.Argv) == 0 {
 		return Order{}, fmt.Errorf("%w: its lengths do not add up or it names no command", ErrOrder)
 	}
-	if o.Umask > 0o777 || fixed > 1 || clocked > 1 {
-		return Order{}, fmt.Errorf("%w: the umask is %o (at most 777), and fixed addresses and clock are %d and %d (each 0 or 1)", ErrOrder, o.Umask, fixed, clocked)
+	if o.Umask > 0o777 || max(fixed, clocked, apart) > 1 {
+		return Order{}, fmt.Errorf("%w: the umask is %o (at most 777), and fixed addresses, clock and apart are %d, %d and %d (each 0 or 1)", ErrOrder, o.Umask, fixed, clocked, apart)
 	}
 	for _, cpu := range o.CPUs {
 		if cpu >= maxCPUs {

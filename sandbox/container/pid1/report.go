@@ -20,6 +20,8 @@ type Report struct {
 	OOMKills int64
 	// Failure says why the command could not be started, if the sandbox is at fault.
 	Failure string
+	// Unlaunched says why the command could not be executed, if its streams are kept apart.
+	Unlaunched string
 }
 
 // maxReportBytes limits how much of standard error is kept. A report has three short lines.
@@ -33,6 +35,11 @@ func endedLine(code, signal int, oomKills int64) string {
 
 func failedLine(err error) string {
 	return "failed " + strings.ReplaceAll(err.Error(), "\n", " ") + "\n"
+}
+
+func unlaunchedLine(why string) string {
+	const most = maxReportBytes / 2 // the command's name may be longer than a report
+	return "unlaunched " + strings.ReplaceAll(why[max(0, len(why)-most):], "\n", " ") + "\n"
 }
 
 // ParseReport reads the report lines in text. It ignores lines that are incomplete or
@@ -51,6 +58,8 @@ func ParseReport(text string) Report {
 			r.Started = true
 		case "failed":
 			r.Failure = args
+		case "unlaunched":
+			r.Unlaunched = args
 		case "ended":
 			r.parseEnd(args)
 		}
@@ -100,7 +109,7 @@ func (r *ReportReader) Stray() string {
 	var b strings.Builder
 	for line := range strings.Lines(string(r.text)) {
 		verb, _, _ := strings.Cut(strings.TrimSuffix(line, "\n"), " ")
-		if verb != "started" && verb != "failed" && verb != "ended" {
+		if verb != "started" && verb != "failed" && verb != "unlaunched" && verb != "ended" {
 			b.WriteString(line)
 		}
 	}

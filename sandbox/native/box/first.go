@@ -132,13 +132,17 @@ func receivePlan() (*Plan, error) {
 			fds = fds[1:]
 		}
 		p, err := DecodePlan(encoded)
-		if err == nil && len(fds) == 0 {
-			err = ErrEncoding
-		}
 		if err != nil {
 			return nil, err
 		}
-		p.log, p.trees, p.size = fds[0], fds[1:], len(encoded)
+		logs := 1
+		if p.Apart {
+			logs = 2
+		}
+		if len(fds) < logs {
+			return nil, ErrEncoding
+		}
+		p.logs, p.trees, p.size = fds[:logs], fds[logs:], len(encoded)
 		return p, nil
 	}
 }

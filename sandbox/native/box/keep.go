@@ -41,7 +41,9 @@ func keep(first *Plan) error {
 	}
 	for p := range plans {
 		r := p.run()
-		unix.Close(p.log)
+		for _, fd := range p.logs {
+			unix.Close(fd)
+		}
 		if err := endAll(); err != nil {
 			r = failure(&setupError{"ending the processes of a command", err})
 		}

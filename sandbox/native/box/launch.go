@@ -141,7 +141,7 @@ func (p *Plan) start() (Report, error) {
 		return failure(&setupError{"opening /dev/null", err}), nil
 	}
 	defer unix.Close(null)
-	files := [3]uintptr{uintptr(null), uintptr(p.log), uintptr(p.log)}
+	files := [3]uintptr{uintptr(null), uintptr(p.logs[0]), uintptr(p.logs[len(p.logs)-1])}
 	if p.Clock {
 		if err := unix.Chdir(p.Dir); err != nil {
 			return Report{}, err
@@ -154,6 +154,9 @@ func (p *Plan) start() (Report, error) {
 			return Report{}, err
 		}
 		st, err := tree.Wait()
+		if inGrace() {
+			_, _ = tree.Wait() // it fails when no process is left
+		}
 		return endOf(st, err, begun), nil
 	}
 	sys := &syscall.SysProcAttr{Setsid: true}
@@ -166,7 +169,17 @@ func (p *Plan) start() (Report, error) {
 		return Report{}, err
 	}
 	st, err := reap(pid)
+	if inGrace() {
+		_, _ = reap(0) // it fails when no process is left
+	}
 	return endOf(st, err, begun), nil
+}
+
+// inGrace returns whether GraceMessage has come.
+func inGrace() bool {
+	var body [len(GraceMessage)]byte
+	n, _, err := unix.Recvfrom(controlFD, body[:], unix.MSG_DONTWAIT)
+	return err == nil && string(body[:n]) == GraceMessage
 }
 
 // reap collects every process that ends, as a first process must, until the command ends.

@@ -87,6 +87,8 @@ type Plan struct {
 	Standing []string
 	// Waits means that the box waits for GoMessage before it starts the command.
 	Waits bool
+	// Apart means that the command has a pipe for each of its streams, and not one for both.
+	Apart bool
 	// PollBytes is the memory limit of all processes together. If they exceed it, the box
 	// ends itself. 0 means no limit.
 	PollBytes uint64
@@ -98,7 +100,7 @@ type Plan struct {
 	program string // what find found
 	missing error  // why it found none
 
-	log   int   // descriptor of the command's output
+	logs  []int // descriptors of the command's output: one, or two if Apart
 	trees []int // descriptors for Tree steps, by their FD
 }
 
@@ -200,6 +202,7 @@ func (p *Plan) Encode() []byte {
 	e.u64(uint64(p.Time.StepSeconds))
 	e.strs(p.Standing)
 	e.bool(p.Waits)
+	e.bool(p.Apart)
 	e.u64(p.PollBytes)
 	e.u64(p.afterwards())
 	return e.b
@@ -219,7 +222,7 @@ func DecodePlan(b []byte) (*Plan, error) {
 	p.Clock = d.bool()
 	p.Time = clock.Setting{StartSeconds: int64(d.u64()), StepSeconds: int64(d.u64())}
 	p.Standing = d.strs()
-	p.Waits = d.bool()
+	p.Waits, p.Apart = d.bool(), d.bool()
 	p.PollBytes = d.u64()
 	end := d.max(endsIdle)
 	p.Kept, p.Idle = end == endsKept, end == endsIdle

@@ -56,7 +56,7 @@ func DecodeReport(b []byte) (Report, error) {
 
 // PlanMessage begins the runner's first message to a box, and one for each later command. An
 // encoded Plan of at most InlineBytes follows; a longer one is in a file, whose descriptor
-// comes first. The next descriptors are the log, and the trees of the steps in their order.
+// comes first. The next descriptors are the one or two logs, and the trees of the steps in their order.
 const PlanMessage = "plan"
 
 // InlineBytes is the longest Plan that fits its message.
@@ -65,6 +65,10 @@ const InlineBytes = 32 << 10
 // GoMessage is the body of the second message, if Plan.Waits is set. It means that the
 // runner has recorded the outputs in the build directory, and the command may start.
 const GoMessage = "go"
+
+// GraceMessage comes while a command runs, before the runner sends SIGTERM to its processes. The box then waits for all
+// of them, and gets no further plan.
+const GraceMessage = "grace"
 
 // Request asks the spawner for a box. It carries the descriptors of the control socket and
 // of the cgroup.procs files to join.
@@ -82,7 +86,7 @@ type Request struct {
 }
 
 // maxFDs is how many descriptors a message may carry: those of the socket and three cgroup
-// hierarchies, or of the plan, log, inputs, root, etc and GOROOT.
+// hierarchies, or of the plan, logs, inputs, root, etc and GOROOT.
 const maxFDs = 16
 
 // Encode returns the encoded request.

@@ -1,0 +1,119 @@
+package pid1
+
+import (
+	"encoding/binary"
+	"fmt"
+	"io"
+	"os"
+
+	"golang.org/x/sys/unix"
+)
+
+// A container has only one stream for its command. If an Order keeps the command's two streams apart, PID 1 reads them
+// from pipes and writes frames: a byte that is 0 for standard output and 1 for standard error, the length in two
+// bytes, big-endian, and so many bytes.
+const (
+	frameHead  = 3
+	frameBytes = 32 << 10
+)
+
+// relay passes the command's streams on in frames.
+type relay struct {
+	theirs [2]uintptr
+	ends   [3]unix.PollFd // of the two streams, and of the pipe that says that the command is dead
+	stop   int
+	done   chan error
+}
+
+// startRelay makes the pipes. PID 1 keeps the command's ends open, so they never end.
+func startRelay() (*relay, error) {
+	r := &relay{done: make(chan error, 1)}
+	for i := range r.ends {
+		var fds [2]int
+		if err := unix.Pipe2(fds[:], unix.O_CLOEXEC); err != nil {
+			return nil, fmt.Errorf("making a pipe for the command: %w", err)
+		}
+		r.ends[i] = unix.PollFd{Fd: int32(fds[0]), Events: unix.POLLIN}
+		if r.stop = fds[1]; i < len(r.theirs) {
+			r.theirs[i] = uintptr(fds[1])
+		}
+	}
+	go func() { r.done <- r.pass() }()
+	return r, nil
+}
+
+func (r *relay) pass() error {
+	frame := make([]byte, frameHead+frameBytes)
+	for dead := false; ; {
+		if _, err := unix.Poll(r.ends[:], -1); err == unix.EINTR {
+			continue
+		} else if err != nil {
+			return err
+		}
+		// The last look at the streams must begin after the command's death.
+		if dead && r.ends[0].Revents|r.ends[1].Revents == 0 {
+			return nil
+		}
+		dead = r.ends[2].Revents != 0
+		for i, end := range r.ends[:2] {
+			if end.Revents == 0 {
+				continue
+			}
+			n, err := unix.Read(int(end.Fd), frame[frameHead:])
+			if err == nil {
+				frame[0] = byte(i)
+				binary.BigEndian.PutUint16(frame[1:], uint16(n))
+				_, err = os.Stdout.Write(frame[:frameHead+n])
+			}
+			if err != nil && err != unix.EINTR {
+				return err
+			}
+		}
+	}
+}
+
+// finish kills what the command left running, and returns when all that was printed is passed on.
+func (r *relay) finish() error {
+	_ = unix.Kill(-1, unix.SIGKILL) // ESRCH means that nothing is left
+	for {
+		if _, err := unix.Wait4(-1, nil, unix.WALL, nil); err != nil && err != unix.EINTR {
+			break
+		}
+	}
+	unix.Close(r.stop)
+	if err := <-r.done; err != nil {
+		return fmt.Errorf("passing on what the command printed: %w", err)
+	}
+	return nil
+}
+
+// Frames takes the standard output of a PID 1 that keeps the streams apart, and writes each stream to its writer.
+type Frames struct {
+	To [2]io.Writer // for standard output and standard error
+
+	head []byte // what has come of the current frame's head
+	left int    // bytes of its content that are still to come
+}
+
+// Write accepts any part of the frames.
+func (f *Frames) Write(p []byte) (int, error) {
+	for rest := p; len(rest) > 0; {
+		if len(f.head) < frameHead {
+			if f.head, rest = append(f.head, rest[0]), rest[1:]; len(f.head) < frameHead {
+				continue
+			}
+			f.left = int(binary.BigEndian.Uint16(f.head[1:]))
+		}
+		if int(f.head[0]) >= len(f.To) {
+			return 0, fmt.Errorf("the container's first process sent a frame of the unknown stream %d", f.head[0])
+		}
+		n := min(f.left, len(rest))
+		if _, err := f.To[f.head[0]].Write(rest[:n]); err != nil {
+			return 0, err
+		}
+		if rest, f.left = rest[n:], f.left-n; f.left == 0 {
+			f.head = f.head[:0]
+		}
+	}
+	return len(p), nil
+}
