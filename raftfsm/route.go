@@ -224,8 +224,8 @@ func (s *State) applyProven(m *build.Command, proven proofs) build.Outcome {
 		return decoded(m, func(p *build.Beacon) build.Outcome { return s.beacon(p, proven) })
 	case build.TypeOpening:
 		return decoded(m, func(p *build.OpeningOf) build.Outcome {
-			if len(p.Opening.Rows) > 0 && !s.Rules().Has(build.RuleRowsCompared) { // releases cannot decode it
-				return build.Refuse(build.CodeMalformed, "the opening has row digests, which the farm's rules do not know")
+			if what := p.Opening.Unknown(s.Rules()); what != "" { // releases cannot decode it
+				return build.Refuse(build.CodeMalformed, "the opening has %s, which the farm's rules do not know", what)
 			}
 			return s.onBuild(p.Build, func(e *build.Env, b *build.Build) build.Outcome { return s.opened(b, b.Open(e, p)) })
 		})

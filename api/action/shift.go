@@ -61,7 +61,7 @@ func (a *Action) checkShift() error {
 	if len(a.Argv) == 0 || a.Argv[0] != shiftCommand {
 		return nil
 	}
-	if a.Rows() == 0 || len(a.Env) > 0 || a.WorkDir != "" || !slices.Equal(a.Outputs, []string{endsFile, rowsOutputs}) {
+	if a.Rows() == 0 || len(a.Env) > 0 || a.WorkDir != "" || a.Test || a.OutputsAtRoot || !slices.Equal(a.Outputs, []string{endsFile, rowsOutputs}) {
 		return fmt.Errorf("the farm itself uses the command %s, for many actions that it builds at once; give yours another name", shiftCommand)
 	}
 	return nil
@@ -82,7 +82,7 @@ func (r *rows) Code(c *wire.Coder) { wire.Records(c, (*[]row)(r), MaxRows) }
 // nameOf returns the name of a row's directories.
 func nameOf(row int) string { return fmt.Sprintf("%04d", row) }
 
-// NewShift returns the shift of actions with the same root, and the blobs that it needs besides
+// NewShift returns the shift of actions with the same root, annexed all or none, and the blobs that it needs besides
 // their input roots. Its time limit is RowMillis for each row.
 func NewShift(of []*Action) (*Action, map[cas.Digest][]byte, error) {
 	return NewShiftWithin(of, int64(len(of))*RowMillis)
@@ -100,7 +100,7 @@ func NewShiftWithin(of []*Action, timeoutMillis int64) (*Action, map[cas.Digest]
 	encoded := make(rows, len(of))
 	root := &tree.Directory{}
 	for i, a := range of {
-		if a.Root != of[0].Root || a.Rows() > 0 {
+		if a.Root != of[0].Root || a.Rows() > 0 || a.Annexed != of[0].Annexed {
 			return nil, nil, fmt.Errorf("%w: actions that cannot be in one shift", ErrMalformed)
 		}
 		var err error
@@ -128,7 +128,7 @@ func NewShiftWithin(of []*Action, timeoutMillis int64) (*Action, map[cas.Digest]
 	}
 	s := &Action{
 		Argv: []string{shiftCommand, strconv.Itoa(len(of))}, Outputs: []string{endsFile, rowsOutputs},
-		Root: of[0].Root, InputRoot: cas.Of(directory), TimeoutMillis: timeoutMillis,
+		Root: of[0].Root, InputRoot: cas.Of(directory), TimeoutMillis: timeoutMillis, Annexed: of[0].Annexed,
 	}
 	action, command, err := s.Encode()
 	if err != nil {
@@ -169,7 +169,7 @@ func (a *Action) ReadRows(read func(cas.Digest) ([]byte, error)) ([]*Action, err
 			return nil, fmt.Errorf("action %d of the shift: %w", i, err)
 		}
 		d := root.Directories[i]
-		if one.Rows() > 0 || one.Root != a.Root || d.Name.String() != nameOf(i) || d.Digest != one.InputRoot {
+		if one.Rows() > 0 || one.Root != a.Root || one.Annexed != a.Annexed || d.Name.String() != nameOf(i) || d.Digest != one.InputRoot {
 			return nil, fmt.Errorf("%w: action %d of the shift does not belong there", ErrMalformed, i)
 		}
 		out[i] = one

@@ -41,7 +41,7 @@ func Lodgement(coordinators []build.Coordinator, cluster, buildID, assignment, c
 		l.Sealed = append(l.Sealed, sealed)
 	}
 	lodged, most := wire.Encode(&l), build.MaxLodgedBytes
-	if len(opening.Rows) > 0 {
+	if len(opening.Rows) > 0 || opening.Annex.Present() {
 		most = build.MaxShiftLodgedBytes
 	}
 	if len(lodged) > most {

@@ -50,8 +50,8 @@ func (d *Duties) decrypt(o lodgement) (*build.Opening, error) {
 	if opening.Commitment(d.cluster, o.Worker, o.Build) != o.Commitment {
 		return nil, fmt.Errorf("%w: it contains another result or nonce", errNoMatch)
 	}
-	if len(opening.Rows) > 0 && !o.Rules.Has(build.RuleRowsCompared) {
-		return nil, fmt.Errorf("%w: it has row digests, which the build's rules do not know", errNoMatch)
+	if what := opening.Unknown(o.Rules); what != "" {
+		return nil, fmt.Errorf("%w: it has %s, which the build's rules do not know", errNoMatch, what)
 	}
 	return opening, nil
 }

@@ -34,16 +34,16 @@ type Blobs struct {
 	early   earlyResults
 	errands errands
 
-	rights *lru.Cache[build.ID, *rights]                // by account
-	sets   *lru.Cache[cas.Digest, map[catalog.Key]bool] // the outputs in manifests that are being uploaded
+	rights *lru.Cache[build.ID, *rights]             // by account
+	sets   *lru.Cache[listing, map[catalog.Key]bool] // the blobs of listings that are being uploaded
 }
 
 // rights is what an account may do, by the farm state at an index.
 type rights struct {
 	index   uint64
 	actions []assignedAction
-	uploads []cas.Digest // manifests that it is asked to upload
-	images  []string     // platforms of its assignments
+	uploads []listing // that it is asked to upload
+	images  []string  // platforms of its assignments
 	worker  bool
 	job     bool // of a CI system
 	writes  bool // whether it may store anything, as a requester or admin
@@ -67,7 +67,7 @@ type ImageStore interface {
 func NewBlobs(store Store, accounts scope.Access, registry *images.Registry, imageBlobs ImageStore, fsm *raftfsm.FSM) *Blobs {
 	users := &scope.Users{Access: accounts}
 	derived, _ := lru.New[build.ID, *rights](maxRights) // both fail only without a size
-	sets, _ := lru.New[cas.Digest, map[catalog.Key]bool](maxUploadSets)
+	sets, _ := lru.New[listing, map[catalog.Key]bool](maxUploadSets)
 	return &Blobs{
 		store: store, accounts: users, images: registry, imageBlobs: imageBlobs, fsm: fsm, reaches: scope.NewReaches(store, users, tree.DefaultLimits),
 		rights: derived, sets: sets,
@@ -104,13 +104,13 @@ func (b *Blobs) mayWrite(ctx context.Context, account [32]byte, d cas.Digest) er
 		return fmt.Errorf("%w: only requesters and workers with a result to deliver store blobs: open an account first", scope.ErrDenied)
 	}
 	uploads := slices.Concat(b.errands.uploadsOf(account), b.earlyUploads(account), r.uploads)
-	for _, manifest := range uploads {
-		if d == manifest {
+	for _, l := range uploads {
+		if d == l.Digest {
 			return nil
 		}
 	}
-	for _, manifest := range uploads {
-		set, err := b.outputs(ctx, account, manifest)
+	for _, l := range uploads {
+		set, err := b.outputs(ctx, account, l)
 		if cas.StoreFailed(err) {
 			return err
 		}
@@ -156,7 +156,7 @@ func (r *rights) derive(st *raftfsm.State, account build.ID) {
 		u := &work.Uploads[i]
 		if b, ok := st.Build(u.Build); ok {
 			if attempt := b.Attempt(u.Lease); attempt != nil {
-				r.uploads = append(r.uploads, manifestDigest(&attempt.Opening.Summary))
+				r.uploads = append(r.uploads, listingsOf(&attempt.Opening)...)
 			}
 		}
 	}
@@ -167,19 +167,19 @@ func manifestDigest(of *build.Summary) cas.Digest {
 	return cas.OfSum(of.Content, int64(of.ManifestBytes))
 }
 
-// outputs returns the blobs in a manifest that the account has uploaded.
-func (b *Blobs) outputs(ctx context.Context, account build.ID, manifest cas.Digest) (map[catalog.Key]bool, error) {
-	if set, ok := b.sets.Get(manifest); ok {
+// outputs returns the blobs in a listing that the account has uploaded.
+func (b *Blobs) outputs(ctx context.Context, account build.ID, l listing) (map[catalog.Key]bool, error) {
+	if set, ok := b.sets.Get(l); ok {
 		return set, nil
 	}
-	m, err := b.Manifest(ctx, account, manifest)
+	blobs, err := b.listed(ctx, account, l)
 	if err != nil {
 		return nil, err
 	}
-	set := make(map[catalog.Key]bool, len(m.Outputs))
-	for i := range m.Outputs {
-		set[catalog.Key{Sum: m.Outputs[i].Digest, Size: int64(m.Outputs[i].Size)}] = true
+	set := make(map[catalog.Key]bool, len(blobs))
+	for _, d := range blobs {
+		set[catalog.KeyOf(d)] = true
 	}
-	b.sets.Add(manifest, set)
+	b.sets.Add(l, set)
 	return set, nil
 }

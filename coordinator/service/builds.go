@@ -93,7 +93,7 @@ func (s *Server) changedView(caller, id build.ID, last *gavelv1.Build) (now *gav
 			}
 			return
 		}
-		_, early := s.earlyManifest(caller, b)
+		_, early := s.earlyResult(caller, b)
 		if last != nil && last.Version != 0 && last.Version == b.Version && early == (len(last.EarlyManifest) > 0) {
 			return
 		}

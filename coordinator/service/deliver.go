@@ -14,6 +14,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/cas/scope"
+	"gavel/internal/annex"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -44,44 +45,40 @@ func (b *Blobs) Stored(ctx context.Context, of *build.Build, attempt int) error 
 	if of.Verdict == 0 || a.State != build.AttemptOpened {
 		return fmt.Errorf("assignment %x has nothing to deliver", a.Lease(of.ID))
 	}
-	m, blobs, err := b.uploaded(ctx, a.Worker, &a.Opening.Summary)
+	u, err := b.uploaded(ctx, a.Worker, &a.Opening)
 	if err != nil {
 		return err
 	}
-	if err := b.checkRows(ctx, of, a, m); err != nil {
+	if err := b.checkOpening(ctx, of, a.Worker, &a.Opening, u); err != nil {
 		return err
 	}
-	if err := b.keep(ctx, of, m); err != nil {
+	if err := b.keep(ctx, of, u.manifest); err != nil {
 		return err
 	}
-	if err := b.accounts.Grant(ctx, of.Inputs(), blobs); err != nil {
+	if err := b.accounts.Grant(ctx, of.Inputs(), u.blobs); err != nil {
 		return fmt.Errorf("granting outputs to the requester: %w", err)
 	}
 	return nil
 }
 
-// checkRows returns an error if an opening has row digests that are not those of its manifest. Readers rely on
-// the digests of a stored result.
-func (b *Blobs) checkRows(ctx context.Context, of *build.Build, a *build.Attempt, m *build.Manifest) error {
-	if len(a.Opening.Rows) == 0 {
-		return nil
-	}
-	shift, _, err := b.actionOf(ctx, of)
-	if err != nil {
-		return err
-	}
+// checkedRows returns the rows of a shift and their results, or an error if the opening's row digests are not theirs.
+// All rows of a shift that failed as a whole count as stopped at a limit.
+func (b *Blobs) checkedRows(ctx context.Context, shift *action.Action, worker build.ID, o *build.Opening, m *build.Manifest) ([]*action.Action, []*build.Manifest, error) {
 	rows, err := shift.ReadRows(func(d cas.Digest) ([]byte, error) { return cas.ReadAll(ctx, b.store, d) })
 	if err != nil {
-		return fmt.Errorf("reading the rows that the opening has digests of: %w", err)
+		return nil, nil, fmt.Errorf("reading the rows that the opening has digests of: %w", err)
 	}
-	results, err := action.Split(m, len(rows), func(d cas.Digest) ([]byte, error) { return b.Ends(ctx, a.Worker, d) })
+	if len(o.Rows) == 0 && (m.Status != build.StatusExited || m.ExitCode != 0) {
+		return rows, annex.Failed(len(rows)), nil
+	}
+	results, err := action.Split(m, len(rows), func(d cas.Digest) ([]byte, error) { return b.Ends(ctx, worker, d) })
 	if err != nil {
-		return fmt.Errorf("reading the rows that the opening has digests of: %w", err)
+		return nil, nil, fmt.Errorf("reading the rows that the opening has digests of: %w", err)
 	}
-	if !slices.Equal(a.Opening.Rows, action.RowDigests(rows, results)) {
-		return errors.New("the row digests in the opening are not those of the manifest")
+	if !slices.Equal(o.Rows, action.RowDigests(rows, results)) {
+		return nil, nil, errors.New("the row digests in the opening are not those of the manifest")
 	}
-	return nil
+	return rows, results, nil
 }
 
 // missingError says that outputs of a result are not uploaded.
@@ -94,32 +91,40 @@ func (e *missingError) Error() string {
 	return fmt.Sprintf("%d of %d blobs are not uploaded, the first is %s", e.n, e.from, e.first)
 }
 
-// uploaded returns the manifest of a result and the blobs of the manifest and its outputs, if the
-// worker has uploaded all of them.
-func (b *Blobs) uploaded(ctx context.Context, worker build.ID, of *build.Summary) (*build.Manifest, []cas.Digest, error) {
-	digest := manifestDigest(of)
-	m, err := b.Manifest(ctx, worker, digest)
-	if err != nil {
-		return nil, nil, err
+// upload is a result that a worker has uploaded.
+type upload struct {
+	manifest *build.Manifest
+	annex    *annex.Annex // nil if there is none
+	blobs    []cas.Digest // these two, and all that they name
+}
+
+// uploaded returns the result of an opening, if the worker has uploaded all of its blobs.
+func (b *Blobs) uploaded(ctx context.Context, worker build.ID, o *build.Opening) (u *upload, err error) {
+	digest := manifestDigest(&o.Summary)
+	u = new(upload)
+	if u.manifest, err = b.Manifest(ctx, worker, digest); err != nil {
+		return nil, err
 	}
-	if m.Summarise() != *of {
-		return nil, nil, fmt.Errorf("manifest %s is not the one that was committed to", digest)
+	if u.manifest.Summarise() != o.Summary {
+		return nil, fmt.Errorf("manifest %s is not the one that was committed to", digest)
 	}
-	blobs := []cas.Digest{digest}
-	for i := range m.Outputs {
-		if o := &m.Outputs[i]; o.Type == build.OutputFile {
-			blobs = append(blobs, cas.OfSum(o.Digest, int64(o.Size)))
+	u.blobs = append(filesOf(u.manifest), digest)
+	if o.Annex.Present() {
+		d := annex.Digest(&o.Annex)
+		if u.annex, err = b.annex(ctx, worker, d); err != nil {
+			return nil, err
 		}
+		u.blobs = append(append(u.blobs, d), u.annex.Blobs()...)
 	}
-	blobs = cas.Unique(blobs)
-	missing, err := scope.NewView(b.store, b.accounts, worker).Missing(ctx, blobs)
+	u.blobs = cas.Unique(u.blobs)
+	missing, err := scope.NewView(b.store, b.accounts, worker).Missing(ctx, u.blobs)
 	if err != nil {
-		return nil, nil, fmt.Errorf("looking for outputs: %w", err)
+		return nil, fmt.Errorf("looking for outputs: %w", err)
 	}
 	if len(missing) > 0 {
-		return nil, nil, &missingError{missing[0], len(missing), len(blobs)}
+		return nil, &missingError{missing[0], len(missing), len(u.blobs)}
 	}
-	return m, blobs, nil
+	return u, nil
 }
 
 // Deliver checks that the outputs of an assignment are uploaded. It returns when enough

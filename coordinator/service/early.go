@@ -12,8 +12,8 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
-	"gavel/cas/catalog"
 	"gavel/cas/scope"
+	"gavel/internal/annex"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -32,8 +32,8 @@ type earlyResults struct {
 // early is such a result.
 type early struct {
 	worker   build.ID
-	manifest cas.Digest
-	ready    bool // all outputs are in the store
+	listings []listing // the manifest, and the annex if there is one
+	ready    bool      // all outputs are in the store
 }
 
 // maxEarly is how many more results are noted before those of ended builds are forgotten.
@@ -71,24 +71,24 @@ func (e *earlyResults) forget(ids []build.ID) {
 	e.stayed = len(e.builds)
 }
 
-// committedBy lists what a worker has committed to and not uploaded yet: its manifests, by build.
-func (e *earlyResults) committedBy(worker build.ID) map[build.ID]cas.Digest {
+// committedBy lists what a worker has committed to and not uploaded yet: its listings, by build.
+func (e *earlyResults) committedBy(worker build.ID) map[build.ID][]listing {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	out := map[build.ID]cas.Digest{}
+	out := map[build.ID][]listing{}
 	for id, r := range e.builds {
 		if r.worker == worker && !r.ready {
-			out[id] = r.manifest
+			out[id] = r.listings
 		}
 	}
 	return out
 }
 
-// earlyUploads lists the manifests whose outputs a worker may upload before the verdict.
-func (b *Blobs) earlyUploads(worker build.ID) (out []cas.Digest) {
-	for id, manifest := range b.early.committedBy(worker) {
+// earlyUploads returns the listings whose blobs a worker may upload before the verdict.
+func (b *Blobs) earlyUploads(worker build.ID) (out []listing) {
+	for id, listings := range b.early.committedBy(worker) {
 		if !b.decided(id) {
-			out = append(out, manifest)
+			out = append(out, listings...)
 		}
 	}
 	return out
@@ -126,18 +126,21 @@ func (s *Server) askEarly(st *raftfsm.State, worker build.ID, a *gavelv1.Assignm
 	return a
 }
 
-// earlyManifest returns the manifest that a caller can read before the verdict, if there is one.
-func (s *Server) earlyManifest(caller build.ID, b *build.Build) (d cas.Digest, ok bool) {
+// earlyResult returns the manifest and the annex that a caller can read before the verdict, if it can.
+func (s *Server) earlyResult(caller build.ID, b *build.Build) (listings []listing, ok bool) {
 	r, _ := s.Blobs.early.of(b.ID)
 	a := b.Builder()
-	return r.manifest, r.ready && b.Verdict == 0 && caller == b.Requester && a != nil && a.Worker == r.worker
+	return r.listings, r.ready && b.Verdict == 0 && caller == b.Requester && a != nil && a.Worker == r.worker
 }
 
 // view returns what a caller may see of a build.
 func (s *Server) view(caller build.ID, b *build.Build, st *raftfsm.State) *gavelv1.Build {
 	v := view(b, st, s.insight(caller, b, st))
-	if d, ok := s.earlyManifest(caller, b); ok {
-		v.EarlyManifest, v.EarlyManifestBytes = raw(d.Sum()), uint64(d.Size)
+	if l, ok := s.earlyResult(caller, b); ok {
+		v.EarlyManifest, v.EarlyManifestBytes = raw(l[0].Sum()), uint64(l[0].Size)
+		if len(l) > 1 {
+			v.Annex, v.AnnexBytes = raw(l[1].Sum()), uint64(l[1].Size)
+		}
 	}
 	return v
 }
@@ -161,19 +164,21 @@ func (s *Server) DeliverEarly(ctx context.Context, in *gavelv1.DeliverEarlyReque
 	if a.Worker != caller {
 		return nil, errOtherWorker
 	}
-	if err := s.Blobs.takeEarly(ctx, caller, &o.Summary, in); cas.StoreFailed(err) {
+	if err := s.Blobs.takeEarly(ctx, caller, o, in); cas.StoreFailed(err) {
 		return nil, err
 	} else if err != nil {
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}
-	digest := manifestDigest(&o.Summary)
-	_, blobs, err := s.Blobs.uploaded(ctx, caller, &o.Summary)
+	u, err := s.Blobs.uploaded(ctx, caller, o)
 	if missing := new(missingError); errors.As(err, &missing) {
-		s.Blobs.remember(b.ID, early{worker: caller, manifest: digest})
+		s.Blobs.remember(b.ID, early{worker: caller, listings: listingsOf(o)})
 		return &gavelv1.DeliverEarlyResponse{}, nil
 	}
 	if err == nil {
-		err = s.Blobs.accounts.Grant(ctx, b.Inputs(), blobs)
+		err = s.Blobs.checkOpening(ctx, b, caller, o, u)
+	}
+	if err == nil {
+		err = s.Blobs.accounts.Grant(ctx, b.Inputs(), u.blobs)
 	}
 	if cas.StoreFailed(err) {
 		return nil, err
@@ -181,7 +186,7 @@ func (s *Server) DeliverEarly(ctx context.Context, in *gavelv1.DeliverEarlyReque
 	if err != nil {
 		return nil, status.Error(codes.FailedPrecondition, err.Error())
 	}
-	s.tellEarly(b.ID, early{caller, digest, true})
+	s.tellEarly(b.ID, early{caller, listingsOf(o), true})
 	for _, p := range s.peers() {
 		go func() { // the requester may be connected to any coordinator
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), statusTimeout)
@@ -259,40 +264,51 @@ func (s *Server) committed(ctx context.Context, rawBuild, rawAssignment, opening
 	}
 }
 
-// takeEarly stores the manifest and the files that come with a call.
-func (b *Blobs) takeEarly(ctx context.Context, worker build.ID, of *build.Summary, in *gavelv1.DeliverEarlyRequest) error {
+// takeEarly stores the manifest, the annex and the files that come with a call.
+func (b *Blobs) takeEarly(ctx context.Context, worker build.ID, o *build.Opening, in *gavelv1.DeliverEarlyRequest) error {
 	var m build.Manifest
 	if err := wire.Decode(in.Manifest, &m); err != nil {
 		return err
 	}
-	if m.Summarise() != *of {
+	if m.Summarise() != o.Summary {
 		return errors.New("the manifest is not the one that was committed to")
 	}
-	blobs, err := contentsOf(&m, in.Files)
+	var x *annex.Annex
+	if o.Annex.Present() {
+		if cas.Of(in.Annex) != annex.Digest(&o.Annex) {
+			return errors.New("the annex is not the one that was committed to")
+		}
+		var err error
+		if x, err = annex.Decode(in.Annex); err != nil {
+			return err
+		}
+	}
+	blobs, _, err := contentsOf(&m, x, in.Files)
 	if err != nil {
 		return err
 	}
 	return errors.Join(scope.NewView(b.store, b.accounts, worker).PutAll(ctx, blobs)...)
 }
 
-// contentsOf returns a manifest and files that came with it as blobs. It must name all of them.
-func contentsOf(m *build.Manifest, files [][]byte) ([]cas.Content, error) {
-	named := map[catalog.Key]bool{}
-	for i := range m.Outputs {
-		if o := &m.Outputs[i]; o.Type == build.OutputFile {
-			named[catalog.Key{Sum: o.Digest, Size: int64(o.Size)}] = true
-		}
+// contentsOf returns a manifest, an annex unless it is nil, and files that came with them as blobs. The two must name
+// all of the files. whole says that they name no others.
+func contentsOf(m *build.Manifest, x *annex.Annex, files [][]byte) (blobs []cas.Content, whole bool, err error) {
+	named, listings := filesOf(m), [][]byte{m.Bytes()}
+	if x != nil {
+		named, listings = append(named, x.Blobs()...), append(listings, wire.Encode(x))
 	}
-	encoded := m.Bytes()
-	blobs := []cas.Content{{Digest: cas.Of(encoded), Data: encoded}}
-	for _, raw := range files {
+	came := map[cas.Digest]bool{}
+	for _, d := range named {
+		came[d] = d == cas.Empty
+	}
+	for i, raw := range append(listings, files...) {
 		d := cas.Of(raw)
-		if !named[catalog.KeyOf(d)] {
-			return nil, errors.New("the manifest does not name a file that came with it")
+		if _, ok := came[d]; !ok && i >= len(listings) {
+			return nil, false, errors.New("the manifest does not name a file that came with it")
 		}
-		blobs = append(blobs, cas.Content{Digest: d, Data: raw})
+		came[d], blobs = true, append(blobs, cas.Content{Digest: d, Data: raw})
 	}
-	return blobs, nil
+	return blobs, !slices.ContainsFunc(named, func(d cas.Digest) bool { return !came[d] }), nil
 }
 
 // Early takes over a result that another coordinator has delivered. This node checks the opening
@@ -305,6 +321,6 @@ func (n *node) Early(ctx context.Context, in *gavelv1.EarlyRequest) (*gavelv1.Ea
 	if err != nil {
 		return nil, err
 	}
-	n.tellEarly(b.ID, early{a.Worker, manifestDigest(&o.Summary), true})
+	n.tellEarly(b.ID, early{a.Worker, listingsOf(o), true})
 	return &gavelv1.EarlyResponse{}, nil
 }

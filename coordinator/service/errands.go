@@ -8,6 +8,7 @@ import (
 
 	"gavel/cas"
 	"gavel/cas/scope"
+	"gavel/internal/annex"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
@@ -18,7 +19,7 @@ type Errand struct {
 	blobs  *Blobs
 	worker build.ID
 	assignedAction
-	manifest cas.Digest // zero unless the worker is to upload its files; guarded by errands.mu
+	listings []listing // nil unless the worker is to upload its files; guarded by errands.mu
 }
 
 // errands are those that have not ended.
@@ -36,13 +37,11 @@ func (e *errands) actionsOf(worker build.ID) (out []assignedAction) {
 	return out
 }
 
-func (e *errands) uploadsOf(worker build.ID) (out []cas.Digest) {
+func (e *errands) uploadsOf(worker build.ID) (out []listing) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for _, x := range e.of[worker] {
-		if x.manifest != (cas.Digest{}) {
-			out = append(out, x.manifest)
-		}
+		out = append(out, x.listings...)
 	}
 	return out
 }
@@ -50,11 +49,7 @@ func (e *errands) uploadsOf(worker build.ID) (out []cas.Digest) {
 // InPrivatePool reports whether an account is a worker of a private pool.
 func InPrivatePool(st *raftfsm.State, account build.ID) bool {
 	w, ok := st.Worker(account)
-	if !ok {
-		return false
-	}
-	pool, ok := st.Pool(w.Pool)
-	return ok && pool.Lane == build.LaneHouse
+	return ok && isPrivate(st, w.Pool)
 }
 
 // Errand lets a worker read the blobs of a requester's action, until the errand is ended. The requester must have
@@ -86,13 +81,18 @@ func (x *Errand) End() {
 // Deliver stores a result for the requester. files are contents of outputs. If there are others, upload must
 // have the worker upload them; otherwise it is nil.
 func (x *Errand) Deliver(ctx context.Context, m *build.Manifest, files [][]byte, upload func() error) error {
+	return x.DeliverAnnexed(ctx, m, nil, files, upload)
+}
+
+// DeliverAnnexed is Deliver for a result that may have an annex, whose blobs count as outputs.
+func (x *Errand) DeliverAnnexed(ctx context.Context, m *build.Manifest, beside *annex.Annex, files [][]byte, upload func() error) error {
 	b := x.blobs
-	contents, err := contentsOf(m, files)
+	contents, whole, err := contentsOf(m, beside, files)
 	if err != nil {
 		return err
 	}
 	if upload == nil {
-		if !hasAll(m, contents) {
+		if !whole {
 			return errors.New("the manifest names a file that did not come with it")
 		}
 		return errors.Join(scope.NewView(b.store, b.accounts, x.requester).PutAll(ctx, contents)...)
@@ -100,27 +100,19 @@ func (x *Errand) Deliver(ctx context.Context, m *build.Manifest, files [][]byte,
 	if err := errors.Join(scope.NewView(b.store, b.accounts, x.worker).PutAll(ctx, contents)...); err != nil {
 		return err
 	}
-	summary := m.Summarise()
+	o := &build.Opening{Summary: m.Summarise()}
+	if beside != nil {
+		o.Annex = beside.Claim(func(int) bool { return true })
+	}
 	b.errands.mu.Lock()
-	x.manifest = manifestDigest(&summary)
+	x.listings = listingsOf(o)
 	b.errands.mu.Unlock()
 	if err := upload(); err != nil {
 		return err
 	}
-	_, blobs, err := b.uploaded(ctx, x.worker, &summary)
+	u, err := b.uploaded(ctx, x.worker, o)
 	if err != nil {
 		return err
 	}
-	return b.accounts.Grant(ctx, x.requester, blobs)
-}
-
-// hasAll reports whether all files of a manifest are among the contents.
-func hasAll(m *build.Manifest, contents []cas.Content) bool {
-	came := map[cas.Digest]bool{cas.Empty: true}
-	for _, c := range contents {
-		came[c.Digest] = true
-	}
-	return !slices.ContainsFunc(m.Outputs, func(o build.Output) bool {
-		return o.Type == build.OutputFile && !came[cas.OfSum(o.Digest, int64(o.Size))]
-	})
+	return b.accounts.Grant(ctx, x.requester, u.blobs)
 }

@@ -10,10 +10,10 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// need is an action or a manifest, with an account that may read it.
+// need is an action or a listing, with an account that may read it.
 type need struct {
 	account build.ID
-	blob    cas.Digest
+	blob    listing
 }
 
 // Needed returns the hashes of the blobs that must stay, however old they are: the inputs
@@ -24,9 +24,9 @@ func (b *Blobs) Needed(ctx context.Context) (map[string]bool, error) {
 	var actions, manifests []need
 	b.fsm.Read(func(st *raftfsm.State) {
 		for _, x := range st.Live() {
-			actions = append(actions, need{x.Inputs(), cas.OfSum(x.Terms.ActionDigest, int64(x.Terms.ActionBytes))})
+			actions = append(actions, need{x.Inputs(), listing{Digest: cas.OfSum(x.Terms.ActionDigest, int64(x.Terms.ActionBytes))}})
 			if r, _ := b.early.of(x.ID); r.ready {
-				manifests = append(manifests, need{r.worker, r.manifest})
+				manifests = append(manifests, needs(r.worker, r.listings)...)
 			}
 		}
 		for _, x := range st.Builds() {
@@ -35,7 +35,7 @@ func (b *Blobs) Needed(ctx context.Context) (map[string]bool, error) {
 	})
 	hashes := make(map[string]bool)
 	for _, n := range actions {
-		set, err := b.reaches.Of(ctx, n.account, n.blob)
+		set, err := b.reaches.Of(ctx, n.account, n.blob.Digest)
 		if err != nil {
 			return nil, fmt.Errorf("finding the inputs of running builds: %w", err)
 		}
@@ -44,7 +44,7 @@ func (b *Blobs) Needed(ctx context.Context) (map[string]bool, error) {
 		}
 	}
 	for _, n := range manifests {
-		m, err := b.Manifest(ctx, n.account, n.blob)
+		blobs, err := b.listed(ctx, n.account, n.blob)
 		if errors.Is(err, cas.ErrNotFound) {
 			continue // the manifest is damaged or was lost with its store, so its outputs cannot be found
 		}
@@ -52,21 +52,26 @@ func (b *Blobs) Needed(ctx context.Context) (map[string]bool, error) {
 			return nil, fmt.Errorf("finding the outputs of results: %w", err)
 		}
 		hashes[n.blob.Hash] = true
-		for i := range m.Outputs {
-			if o := &m.Outputs[i]; o.Type == build.OutputFile {
-				hashes[cas.OfSum(o.Digest, int64(o.Size)).Hash] = true
-			}
+		for _, d := range blobs {
+			hashes[d.Hash] = true
 		}
 	}
 	return hashes, nil
 }
 
-// storedManifests returns the manifests of a build's results that are recorded as stored.
+// storedManifests returns the manifests and annexes of a build's results that are recorded as stored.
 func storedManifests(b *build.Build) (out []need) {
 	for i := range b.Attempts {
 		if a := &b.Attempts[i]; a.State == build.AttemptOpened && a.Stored {
-			out = append(out, need{a.Worker, manifestDigest(&a.Opening.Summary)})
+			out = append(out, needs(a.Worker, listingsOf(&a.Opening))...)
 		}
+	}
+	return out
+}
+
+func needs(account build.ID, listings []listing) (out []need) {
+	for _, l := range listings {
+		out = append(out, need{account, l})
 	}
 	return out
 }

@@ -60,6 +60,9 @@ func (s *Server) checkSubmission(ctx context.Context, m *build.Command) (build.O
 			return build.Refuse(build.CodeRefused, "the action lists %s, which is not among its inputs", absent.URL), nil
 		}
 	}
+	if out := s.Blobs.checkOnce(ctx, &p.Terms, a); out.Code != build.Done {
+		return out, nil
+	}
 	return matchTerms(&p.Terms, a, set.Totals.Bytes+imageBytes(img), lane), nil
 }
 

@@ -216,6 +216,9 @@ func showVerdict(v *gavelv1.Build, b *build.Build, d directory) {
 	v.Tools, v.RowChecks = b.Assurance().Tools, assured.RowChecks(b)
 	v.Result, v.Manifest, v.ManifestBytes = raw(summary.Digest()), raw(summary.Content), summary.ManifestBytes
 	v.Status, v.ExitCode, v.Signal = summary.Status.String(), summary.ExitCode, summary.Signal
+	if x := b.DeliveredAnnex(); x != nil {
+		v.Annex, v.AnnexBytes, v.StreamsCompared = raw(x.Sum), x.Bytes, b.StreamsCompared()
+	}
 	v.Delivered, v.RunMillis = readable(b, a), a.Opening.FinishedWallMillis-a.Opening.StartedWallMillis
 }
 

@@ -1,5 +1,5 @@
 // Package annex is what a run leaves beside its result: standard output, standard error, gavel's remarks, and files that
-// are not compared. It stores and fetches nothing. An annex is its worker's own word, so it never decides a verdict,
+// are not compared. It uploads and fetches nothing. An annex is its worker's own word, so it never decides a verdict,
 // and its files never count as verified. docs/PROTOCOL.md, 7.10, specifies it.
 package annex
 
@@ -14,9 +14,13 @@ import (
 
 const (
 	// MaxStreamBytes bounds one stream of one run. A client holds it in memory to decrypt it.
-	MaxStreamBytes = 64 << 20
+	MaxStreamBytes = 256 << 20
 	// Grace is the time between SIGTERM and SIGKILL for a command at its time limit.
 	Grace = 5 * time.Second
+	// MaxBytes bounds an encoded annex. One run may list as many files as a manifest.
+	MaxBytes = build.MaxManifestBytes + 1024
+	// maxFileBytes keeps the sum of all sizes from overflowing.
+	maxFileBytes = 1 << 38
 )
 
 // The bits of a byte of streams_compared.
@@ -43,6 +47,9 @@ type Run struct {
 	// EndedShift says that this row hit a limit and so ended its shift.
 	EndedShift bool
 }
+
+// Streams returns standard output, standard error and the remarks.
+func (r *Run) Streams() [3]*Stream { return [3]*Stream{&r.Stdout, &r.Stderr, &r.Remarks} }
 
 // Stream is the bytes of a stream. The zero value is an empty one.
 type Stream struct {
@@ -92,9 +99,9 @@ func (a *Annex) Blobs() (out []cas.Digest) {
 	}
 	for i := range a.Runs {
 		r := &a.Runs[i]
-		add(r.Stdout.Stored())
-		add(r.Stderr.Stored())
-		add(r.Remarks.Stored())
+		for _, s := range r.Streams() {
+			add(s.Stored())
+		}
 		for _, f := range r.Files {
 			add(Blob{f.Digest, f.Size})
 		}
@@ -116,9 +123,9 @@ func (a *Annex) Code(c *wire.Coder) { wire.Records(c, &a.Runs, build.MaxRows) }
 
 // Code is the canonical encoding.
 func (r *Run) Code(c *wire.Coder) {
-	r.Stdout.code(c)
-	r.Stderr.code(c)
-	r.Remarks.code(c)
+	for _, s := range r.Streams() {
+		s.code(c)
+	}
 	wire.Records(c, &r.Files, build.MaxOutputs)
 	c.U64(&r.TookMillis)
 	c.Bool(&r.EndedShift)

@@ -41,7 +41,7 @@ var rooms = []room{
 	// The front end runs in gavel proxy too, so only its parts that serve a coordinator know one.
 	{"internal/reapi/batch", []string{"api/action", "cas/tree"}, nil},
 	{"internal/reapi/platform", append([]string{"internal/ociimage", "api", "verify/attest"}, pureLeaves...), reapi},
-	{"internal/annex", append([]string{"api/seal", "cas"}, pureLeaves...), nil},
+	{"internal/annex", append([]string{"api/seal", "api/action", "cas"}, pureLeaves...), nil},
 	{"internal/reapi/pipeline", append([]string{"internal/reapi/platform", "internal/annex", "internal/reapi/batch", "internal/assured", "api", "cas"}, pureLeaves...), append([]string{"golang.org/x/sync"}, reapi...)},
 	{"internal/reapi/frontend", append([]string{"internal/reapi/platform", "internal/annex", "internal/reapi/pipeline", "internal/assured", "api", "cas"}, pureLeaves...), append([]string{"golang.org/x/sync"}, reapi...)},
 	{"internal/reapi/remote", append([]string{"internal/reapi/platform", "internal/annex", "internal/reapi/pipeline", "internal/reapi/frontend", "internal/assured", "api", "cas"}, pureLeaves...), reapi},

@@ -46,7 +46,7 @@ func (b *Build) lockEscrow(e *Env) {
 
 // Acceptable checks whether a submission would be taken. Its outcome says why not.
 func Acceptable(e *Env, requester ID, operator string, t *Terms) Outcome {
-	if err := t.Validate(e.Params, e.Pool); err != nil {
+	if err := t.validateUnder(e.Rules, e.Params, e.Pool); err != nil {
 		return Refuse(CodeRefused, "%v", err)
 	}
 	if t.DeadlineMillis <= e.Now || t.DeadlineMillis > e.Now+e.Params.MaxDeadlineMillis {

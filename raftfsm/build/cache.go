@@ -27,6 +27,9 @@ func (b *Build) Answers(t *Terms, house bool) bool {
 	if !house {
 		domains += 3
 	}
+	if !house && b.DeliveredAnnex() != nil && b.Terms.LogKey != t.LogKey {
+		return false // its streams are encrypted to another key
+	}
 	a := b.Assurance()
 	a.Contradictions = 0 // rules 1 to 8 ignore them here; under RuleCacheKnowsTools State.Meets counts them
 	enough := a.Meets(assurance.Order{Validators: int(t.Validators)}) == nil

@@ -308,7 +308,7 @@ func (e *Env) requiredStake(rules Rules, t *Terms, n int, by margin) (escrow.Cre
 	if !auction.AcceptableOdds(c, k, m, uint64(e.Params.PMaxPPM)) {
 		return 0, Refuse(CodeTooFew, "too few independent validators: if %d of %d %ss collude, all %d drawn to validate do with a chance above %s %%; ask for more validators or start more workers", c, m, e.Pool.Domain, k, percent(e.Params.PMaxPPM))
 	}
-	s, err := auction.Stake(m, c, k, auction.PanelSize(m, k), t.Reserve+e.drawnPrice(rules), t.ValueAtRisk, uint64(t.SamplePPM))
+	s, err := auction.Stake(m, c, k, auction.PanelSize(m, k), t.Reserve+e.drawnPrice(rules), t.ValueAtRisk, t.stakedPPM())
 	if err != nil {
 		return 0, Refuse(CodeRefused, "no stake can secure these terms: %v", err)
 	}

@@ -29,7 +29,7 @@ func (b *Build) Agreeing() []int {
 }
 
 // holders lists the indexes of the attempts that may be asked to upload the delivered
-// result, in the order in which they are asked: builder, validators, panel. Workers
+// result, in the order in which they are asked: builder, validators, panel, but see confirmedFirst. Workers
 // that are slashed are left out.
 func (b *Build) holders() []int {
 	var out []int
@@ -42,5 +42,5 @@ func (b *Build) holders() []int {
 			}
 		}
 	}
-	return out
+	return b.confirmedFirst(out)
 }

@@ -8,7 +8,7 @@ import "gavel/raftfsm/escrow"
 // validateAfterAll takes the verdict Unsampled back after the builder has not delivered. Validators
 // are drawn, so that others have the outputs too. It returns false for all other builds.
 func (b *Build) validateAfterAll(e *Env) bool {
-	if !b.Rules.Has(RuleKeptBackValidated) || e.house() || b.Verdict != Unsampled {
+	if !b.Rules.Has(RuleKeptBackValidated) || e.house() || b.Verdict != Unsampled || b.Terms.once() {
 		return false
 	}
 	a := b.Builder()

@@ -219,7 +219,7 @@ func (b *Build) fine(e *Env, a *Attempt) escrow.Credits {
 	m := int(b.Domains) - 1
 	k := int(b.Terms.Validators)
 	price := max(0, b.earned(e, a), b.bidPrice(e))
-	deterrent, err := auction.Deterrent(m, auction.Colluders(uint64(e.Params.GammaPPM), m), k, auction.PanelSize(m, k), price, b.Terms.ValueAtRisk, uint64(b.Terms.SamplePPM))
+	deterrent, err := auction.Deterrent(m, auction.Colluders(uint64(e.Params.GammaPPM), m), k, auction.PanelSize(m, k), price, b.Terms.ValueAtRisk, b.Terms.stakedPPM())
 	if err != nil { // ErrNoStake and overflow: take the whole stake
 		return b.Stake
 	}

@@ -220,6 +220,8 @@ type Opening struct {
 	Findings Findings
 	// Rows has the RowDigest of each row of a shift. Only under RuleRowsCompared.
 	Rows []ID
+	// Annex describes what the run left beside its result. Only under RuleAnnex.
+	Annex Annexed
 }
 
 // Code is the canonical encoding.
@@ -233,19 +235,19 @@ func (o *Opening) Code(c *wire.Coder) {
 }
 
 // Commitment hides the opening until it is published. It covers the result, the
-// findings, the row digests and the times.
+// findings, the row digests, the annex and the times.
 func (o *Opening) Commitment(cluster, worker, build [32]byte) [32]byte {
 	return Commitment(cluster, o.Summary.Digest(), worker, build, o.blind())
 }
 
-// blind is the nonce of the commitment: that of the findings and rows, or if the worker
+// blind is the nonce of the commitment: that of the findings, rows and annex, or if the worker
 // measured times
 //
 //	H("measured" ‖ nonce ‖ started ‖ finished)
 //
 // So whoever proposes the opening cannot change the times by which a metered pool pays.
 func (o *Opening) blind() [32]byte {
-	nonce := blindRows(o.Findings.Blind(o.Nonce), o.Rows)
+	nonce := o.Annex.blind(blindRows(o.Findings.Blind(o.Nonce), o.Rows))
 	if o.StartedWallMillis == 0 && o.FinishedWallMillis == 0 {
 		return nonce
 	}

@@ -178,8 +178,8 @@ func (b *Build) Open(e *Env, m *OpeningOf) Outcome {
 	if m.Opening.Commitment(e.Cluster, a.Worker, b.ID) != a.Commitment {
 		return Refuse(CodeNoMatch, "the opening does not match the commitment")
 	}
-	if len(m.Opening.Rows) > 0 && !b.Rules.Has(RuleRowsCompared) {
-		return Refuse(CodeMalformed, "the opening has row digests, which the build's rules do not know")
+	if what := m.Opening.Unknown(b.Rules); what != "" {
+		return Refuse(CodeMalformed, "the opening has %s, which the build's rules do not know", what)
 	}
 	a.State, a.Opening, a.Lodged = AttemptOpened, m.Opening, nil
 	b.advance(e)
@@ -261,6 +261,8 @@ func (b *Build) decideUnsampled(e *Env, builder *Attempt) {
 	switch {
 	case builder.State != AttemptOpened:
 		b.conclude(e, Failed, "the builder lodged no opening that matches its commitment")
+	case b.Terms.once():
+		b.deliver(e, Unsampled, builder.Result(), "the terms ask for one run only: nobody repeated it")
 	case builder.limited() && b.Rules.Has(RuleLimitAlwaysValidated) && !e.house():
 		b.State, b.Sampling, b.Seal = Committed, Sampled, 0
 	default:

@@ -89,17 +89,23 @@ func (p *RowPlan) codeLast(c *wire.Coder) {
 	}
 }
 
-// flagRows is the bit of an opening's finding that says that row digests follow the findings.
-const flagRows = 0x80
+// The bits of an opening's finding that say what follows the findings.
+const (
+	flagRows  = 0x80
+	flagAnnex = 0x40
+)
 
-// codeFindingsAndRows codes the end of an opening. Without rows it is the encoding of the findings.
+// codeFindingsAndRows codes the end of an opening. Without rows and annex it is the encoding of the findings.
 func (o *Opening) codeFindingsAndRows(c *wire.Coder) {
 	first := uint8(o.Findings.Finding)
 	if len(o.Rows) > 0 {
 		first |= flagRows
 	}
+	if o.Annex.Present() {
+		first |= flagAnnex
+	}
 	if c.U8(&first); c.Decoding() {
-		o.Findings.Finding, o.Rows = Finding(first&^flagRows), nil
+		o.Findings.Finding, o.Rows, o.Annex = Finding(first&^(flagRows|flagAnnex)), nil, Annexed{}
 	}
 	o.Findings.codeDimensions(c)
 	if first&flagRows != 0 {
@@ -107,6 +113,20 @@ func (o *Opening) codeFindingsAndRows(c *wire.Coder) {
 			c.Refuse("an empty list of rows is written by leaving it out")
 		}
 	}
+	if first&flagAnnex != 0 {
+		o.Annex.Code(c)
+	}
+}
+
+// Unknown names what an opening has that these rules do not know, or returns "".
+func (o *Opening) Unknown(r Rules) string {
+	switch {
+	case len(o.Rows) > 0 && !r.Has(RuleRowsCompared):
+		return "row digests"
+	case o.Annex.Present() && !r.Has(RuleAnnex):
+		return "an annex"
+	}
+	return ""
 }
 
 // blindRows is the nonce of a commitment that also covers row digests: H("rows" ‖ nonce ‖ count ‖ digests).

@@ -147,7 +147,7 @@ func (b *Build) nextUploader(e *Env) {
 		s := &a.Opening.Summary
 		// The uploader itself reported the sizes, so they must not extend the time without a
 		// limit.
-		size := min(s.ManifestBytes, maxDelivered) + min(s.OutputBytes, maxDelivered)
+		size := min(s.ManifestBytes, maxDelivered) + min(s.OutputBytes, maxDelivered) + min(a.Opening.Annex.Bytes, maxDelivered) + min(a.Opening.Annex.BlobBytes, maxDelivered)
 		a.BoundUntil = e.Now + e.Params.UploadMillis + megabytes(size)*e.Params.MillisPerMB
 		return
 	}

@@ -157,7 +157,7 @@ func (j *judge) attempt(a at) {
 }
 
 // opening recomputes a commitment from its opening: H("commit" ‖ cluster ‖ result digest ‖ worker
-// ‖ build ‖ nonce). Findings, row digests and times, if there are any, are hashed into the nonce.
+// ‖ build ‖ nonce). Findings, row digests, the annex and times, if there are any, are hashed into the nonce.
 func (j *judge) opening(a at) {
 	o := &a.Opening
 	nonce := o.Nonce
@@ -172,6 +172,12 @@ func (j *judge) opening(a at) {
 		nonce = h.Sum()
 		if !j.has(build.RuleRowsCompared) {
 			j.deviatef(a.field("Opening.Rows"), "none before rules 9", "%d", len(o.Rows))
+		}
+	}
+	if o.Annex.Bytes > 0 {
+		nonce = wire.NewHasher("annex").Fixed(nonce).Var(wire.Encode(&o.Annex)).Sum()
+		if !j.has(build.RuleAnnex) {
+			j.deviatef(a.field("Opening.Annex"), "none before rules 9", "%d bytes", o.Annex.Bytes)
 		}
 	}
 	if o.StartedWallMillis != 0 || o.FinishedWallMillis != 0 {

@@ -30,5 +30,16 @@ func (j *judge) bidPrice() escrow.Credits { return j.metered(j.b.Price) + j.lott
 // builder's run hit a limit, or because it did not deliver (9.6).
 func (j *judge) sampledAnyway() bool {
 	w := j.attempts.winner
-	return j.priced(build.RuleLimitAlwaysValidated) && j.b.Terms.SamplePPM < ppm && w.opened() && (w.limited() || j.b.KeptBack)
+	return j.priced(build.RuleLimitAlwaysValidated) && j.b.Terms.SamplePPM < ppm && !j.once() && w.opened() && (w.limited() || j.b.KeptBack)
+}
+
+// once reports whether the terms ask for no rebuild at all (7.10).
+func (j *judge) once() bool { return j.b.Terms.SamplePPM == 0 && j.has(build.RuleTestsOnce) }
+
+// stakedRate returns the sampling rate from which the stake is computed.
+func (j *judge) stakedRate() int64 {
+	if j.once() {
+		return ppm
+	}
+	return int64(j.b.Terms.SamplePPM)
 }

@@ -39,7 +39,7 @@ func (j *judge) keptBack() {
 	if !j.b.KeptBack {
 		return
 	}
-	if !j.priced(build.RuleKeptBackValidated) || j.b.Terms.SamplePPM >= ppm || w == nil || !w.opened() || w.limited() {
+	if !j.priced(build.RuleKeptBackValidated) || j.b.Terms.SamplePPM >= ppm || j.once() || w == nil || !w.opened() || w.limited() {
 		expect(j, "Build.KeptBack", false, j.b.KeptBack)
 		return
 	}

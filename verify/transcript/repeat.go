@@ -165,7 +165,7 @@ func (j *judge) deterrent(w at) escrow.Credits {
 	t := &j.b.Terms
 	price := max(0, j.earned(w), j.bidPrice())
 	others := int(j.b.Domains) - 1
-	loss, ok := lossOf(others, j.colluders(others), int(t.Validators), price, t.ValueAtRisk, int64(t.SamplePPM))
+	loss, ok := lossOf(others, j.colluders(others), int(t.Validators), price, t.ValueAtRisk, j.stakedRate())
 	if !ok {
 		return j.b.Stake
 	}

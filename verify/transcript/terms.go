@@ -66,7 +66,12 @@ func (j *judge) terms() {
 	}
 	j.between("Build.Terms.TimeoutMillis", t.TimeoutMillis, 1, day)
 	j.between("Build.Terms.Validators", int64(t.Validators), 1, build.MaxSeats)
-	j.between("Build.Terms.SamplePPM", int64(t.SamplePPM), 1, ppm)
+	if j.once() {
+		expect(j, "Build.Terms.ValueAtRisk", 0, t.ValueAtRisk)
+		expect(j, "Build.Terms.Vary", 0, t.Vary)
+	} else {
+		j.between("Build.Terms.SamplePPM", int64(t.SamplePPM), 1, ppm)
+	}
 	if t.InputBytes > mostInputs {
 		j.deviatef("Build.Terms.InputBytes", fmt.Sprintf("at most %d", uint64(mostInputs)), "%d", t.InputBytes)
 	}
@@ -240,7 +245,7 @@ func (j *judge) stake(n int) {
 	if bad.Cmp(new(big.Int).Mul(all, big.NewInt(int64(j.t.Params.PMaxPPM)))) > 0 {
 		j.deviatef("Build.Domains", fmt.Sprintf("enough that the chance of %d colluding validators is at most %d ppm", k, j.t.Params.PMaxPPM), "%d, of which %d may collude", n, colluders)
 	}
-	s, ok := stakeOf(others, colluders, k, t.Reserve+j.lotteryPrice(), t.ValueAtRisk, int64(t.SamplePPM))
+	s, ok := stakeOf(others, colluders, k, t.Reserve+j.lotteryPrice(), t.ValueAtRisk, j.stakedRate())
 	if !ok {
 		j.deviatef("Build.Stake", "a stake that makes cheating unprofitable", "%v, but no stake can do that", j.b.Stake)
 		return

@@ -201,7 +201,7 @@ func (j *judge) settled() {
 }
 
 // holders returns the attempts with the delivered result, in the order in which their workers are
-// asked to upload it: the builder, the seats, the panel.
+// asked to upload it: the builder, the seats, the panel. The first is asked last if only the next two agree on the streams (7.10).
 func (j *judge) holders() []at {
 	var out []at
 	add := func(a at) {
@@ -218,6 +218,10 @@ func (j *judge) holders() []at {
 		for _, a := range list {
 			add(a)
 		}
+	}
+	same := func(i, k int) bool { return slices.Equal(out[i].Opening.Annex.Streams, out[k].Opening.Annex.Streams) }
+	if len(out) >= 3 && same(1, 2) && !same(0, 1) {
+		out = append(out[1:], out[0])
 	}
 	return out
 }

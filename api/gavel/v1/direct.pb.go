@@ -109,6 +109,7 @@ type DirectAnswer struct {
 	More          bool                   `protobuf:"varint,5,opt,name=more,proto3" json:"more,omitempty"`          // there are other outputs, so the worker waits for a call with upload
 	Log           []byte                 `protobuf:"bytes,6,opt,name=log,proto3" json:"log,omitempty"`
 	RunMicros     int64                  `protobuf:"varint,7,opt,name=run_micros,json=runMicros,proto3" json:"run_micros,omitempty"`
+	Annex         []byte                 `protobuf:"bytes,113,opt,name=annex,proto3" json:"annex,omitempty"` // canonical, with one run, if the action asks for one; its blobs travel like outputs
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -190,6 +191,13 @@ func (x *DirectAnswer) GetRunMicros() int64 {
 		return x.RunMicros
 	}
 	return 0
+}
+
+func (x *DirectAnswer) GetAnnex() []byte {
+	if x != nil {
+		return x.Annex
+	}
+	return nil
 }
 
 type FallenRequest struct {
@@ -431,7 +439,7 @@ const file_gavel_v1_direct_proto_rawDesc = "" +
 	"\faction_bytes\x18\x02 \x01(\x04R\vactionBytes\x12\x1a\n" +
 	"\bplatform\x18\x03 \x01(\tR\bplatform\x12\x18\n" +
 	"\aaccount\x18\x04 \x01(\fR\aaccount\x12\x16\n" +
-	"\x06upload\x18\x05 \x01(\bR\x06upload\"\xbf\x01\n" +
+	"\x06upload\x18\x05 \x01(\bR\x06upload\"\xd5\x01\n" +
 	"\fDirectAnswer\x12\x1a\n" +
 	"\bdeclined\x18\x01 \x01(\tR\bdeclined\x12\x1a\n" +
 	"\bmanifest\x18\x02 \x01(\fR\bmanifest\x12\x1c\n" +
@@ -440,7 +448,8 @@ const file_gavel_v1_direct_proto_rawDesc = "" +
 	"\x04more\x18\x05 \x01(\bR\x04more\x12\x10\n" +
 	"\x03log\x18\x06 \x01(\fR\x03log\x12\x1d\n" +
 	"\n" +
-	"run_micros\x18\a \x01(\x03R\trunMicros\"L\n" +
+	"run_micros\x18\a \x01(\x03R\trunMicros\x12\x14\n" +
+	"\x05annex\x18q \x01(\fR\x05annex\"L\n" +
 	"\rFallenRequest\x12!\n" +
 	"\fsince_millis\x18\x01 \x01(\x03R\vsinceMillis\x12\x18\n" +
 	"\aaccount\x18\x02 \x01(\fR\aaccount\"Y\n" +

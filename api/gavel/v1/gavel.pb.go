@@ -4318,6 +4318,7 @@ type Lease struct {
 	Answered         bool                   `protobuf:"varint,80,opt,name=answered,proto3" json:"answered,omitempty"`                            // the worker has run the shift's rows already, for direct answers: take their results
 	Rows             string                 `protobuf:"bytes,70,opt,name=rows,proto3" json:"rows,omitempty"`                                     // build.RowPlan: the rows of a shift to leave out, and those that a recheck keeps
 	MayLeaveOut      bool                   `protobuf:"varint,71,opt,name=may_leave_out,json=mayLeaveOut,proto3" json:"may_leave_out,omitempty"` // the builder of a shift may leave out rows that hit a limit
+	SealTo           []byte                 `protobuf:"bytes,113,opt,name=seal_to,json=sealTo,proto3" json:"seal_to,omitempty"`                  // X25519, to encrypt the streams of an annex to; empty in a private pool
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -4511,6 +4512,13 @@ func (x *Lease) GetMayLeaveOut() bool {
 		return x.MayLeaveOut
 	}
 	return false
+}
+
+func (x *Lease) GetSealTo() []byte {
+	if x != nil {
+		return x.SealTo
+	}
+	return nil
 }
 
 // Upload asks for the outputs of a lease whose opening was accepted.
@@ -4925,6 +4933,7 @@ type DeliverEarlyRequest struct {
 	Opening       []byte                 `protobuf:"bytes,3,opt,name=opening,proto3" json:"opening,omitempty"`   // canonical encoding of the opening that matches the commitment
 	Manifest      []byte                 `protobuf:"bytes,4,opt,name=manifest,proto3" json:"manifest,omitempty"` // canonical encoding
 	Files         [][]byte               `protobuf:"bytes,5,rep,name=files,proto3" json:"files,omitempty"`       // contents of small outputs; the others are uploaded
+	Annex         []byte                 `protobuf:"bytes,113,opt,name=annex,proto3" json:"annex,omitempty"`     // canonical encoding, if the opening names one; its small blobs are among the files
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4990,6 +4999,13 @@ func (x *DeliverEarlyRequest) GetManifest() []byte {
 func (x *DeliverEarlyRequest) GetFiles() [][]byte {
 	if x != nil {
 		return x.Files
+	}
+	return nil
+}
+
+func (x *DeliverEarlyRequest) GetAnnex() []byte {
+	if x != nil {
+		return x.Annex
 	}
 	return nil
 }
@@ -6886,7 +6902,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\tValueStep\x12\x1f\n" +
 	"\vfrom_millis\x18\x01 \x01(\x03R\n" +
 	"fromMillis\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value\"\x80\x05\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value\"\x99\x05\n" +
 	"\x05Lease\x12\x14\n" +
 	"\x05lease\x18\x01 \x01(\fR\x05lease\x12\x14\n" +
 	"\x05build\x18\x02 \x01(\fR\x05build\x12#\n" +
@@ -6911,7 +6927,8 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\bdeferred\x18Z \x01(\bR\bdeferred\x12\x1a\n" +
 	"\banswered\x18P \x01(\bR\banswered\x12\x12\n" +
 	"\x04rows\x18F \x01(\tR\x04rows\x12\"\n" +
-	"\rmay_leave_out\x18G \x01(\bR\vmayLeaveOut\"\x8b\x01\n" +
+	"\rmay_leave_out\x18G \x01(\bR\vmayLeaveOut\x12\x17\n" +
+	"\aseal_to\x18q \x01(\fR\x06sealTo\"\x8b\x01\n" +
 	"\x06Upload\x12\x14\n" +
 	"\x05build\x18\x01 \x01(\fR\x05build\x12\x14\n" +
 	"\x05lease\x18\x02 \x01(\fR\x05lease\x12\x16\n" +
@@ -6937,13 +6954,14 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x05build\x18\x01 \x01(\fR\x05build\x12\x14\n" +
 	"\x05lease\x18\x02 \x01(\fR\x05lease\")\n" +
 	"\x0fDeliverResponse\x12\x16\n" +
-	"\x06stored\x18\x01 \x01(\bR\x06stored\"\x8d\x01\n" +
+	"\x06stored\x18\x01 \x01(\bR\x06stored\"\xa3\x01\n" +
 	"\x13DeliverEarlyRequest\x12\x14\n" +
 	"\x05build\x18\x01 \x01(\fR\x05build\x12\x14\n" +
 	"\x05lease\x18\x02 \x01(\fR\x05lease\x12\x18\n" +
 	"\aopening\x18\x03 \x01(\fR\aopening\x12\x1a\n" +
 	"\bmanifest\x18\x04 \x01(\fR\bmanifest\x12\x14\n" +
-	"\x05files\x18\x05 \x03(\fR\x05files\"4\n" +
+	"\x05files\x18\x05 \x03(\fR\x05files\x12\x14\n" +
+	"\x05annex\x18q \x01(\fR\x05annex\"4\n" +
 	"\x14DeliverEarlyResponse\x12\x1c\n" +
 	"\tdelivered\x18\x01 \x01(\bR\tdelivered\"T\n" +
 	"\fEarlyRequest\x12\x14\n" +

@@ -10,6 +10,7 @@ import (
 	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
+	"gavel/internal/annex"
 	"gavel/internal/reapi/pipeline"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -74,8 +75,12 @@ func (q asker) Ask(ctx context.Context, a *action.Action, client cas.Digest) (_ 
 		}
 	}
 	err = w.readAnswer(said, cluster, a, g.Manifest)
+	var beside *annex.Annex
+	if err == nil && a.Annexed {
+		beside, g.Run, err = readRun(said.Annex, a, g.Manifest)
+	}
 	if err == nil {
-		err = errand.Deliver(ctx, g.Manifest, said.Files, upload)
+		err = errand.DeliverAnnexed(ctx, g.Manifest, beside, said.Files, upload)
 	}
 	if err != nil {
 		w.drop() // it may wait for the call to upload
@@ -100,4 +105,16 @@ func (w candidate) readAnswer(said *gavelv1.DirectAnswer, cluster build.ID, a *a
 	}
 	_, _, err := a.Result(m)
 	return err
+}
+
+// readRun decodes the annex of an answer, and returns its only run too.
+func readRun(raw []byte, a *action.Action, m *build.Manifest) (*annex.Annex, *annex.Run, error) {
+	x, err := annex.Decode(raw)
+	if err != nil {
+		return nil, nil, err
+	}
+	if len(x.Runs) != 1 {
+		return nil, nil, fmt.Errorf("the annex has %d runs, want 1", len(x.Runs))
+	}
+	return x, &x.Runs[0], x.Runs[0].Check(a, m, false)
 }

@@ -20,6 +20,7 @@ import (
 	"gavel/cas/scope"
 	"gavel/internal/assurance"
 	"gavel/internal/retry"
+	"gavel/internal/annex"
 	"gavel/raftfsm/build"
 )
 
@@ -51,6 +52,7 @@ type Given struct {
 	Signature  []byte
 	Log        []byte        // not recorded
 	Took       time.Duration // not recorded
+	Run        *annex.Run    // not recorded; nil unless the action is annexed. Its blobs are in the store
 }
 
 // Outcome is what the farm has found about a given answer.

@@ -1,0 +1,121 @@
+package service
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"gavel/api/action"
+	"gavel/cas"
+	"gavel/cas/scope"
+	"gavel/internal/annex"
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+)
+
+// listing is a blob that names other blobs: a manifest or an annex.
+type listing struct {
+	cas.Digest
+	annex bool
+}
+
+// listingsOf returns the manifest of an opening, and its annex if it has one.
+func listingsOf(o *build.Opening) []listing {
+	out := []listing{{Digest: manifestDigest(&o.Summary)}}
+	if o.Annex.Present() {
+		out = append(out, listing{annex.Digest(&o.Annex), true})
+	}
+	return out
+}
+
+// listed returns the blobs that a listing names, if the account may read it.
+func (b *Blobs) listed(ctx context.Context, account build.ID, l listing) ([]cas.Digest, error) {
+	if l.annex {
+		x, err := b.annex(ctx, account, l.Digest)
+		if err != nil {
+			return nil, err
+		}
+		return x.Blobs(), nil
+	}
+	m, err := b.Manifest(ctx, account, l.Digest)
+	if err != nil {
+		return nil, err
+	}
+	return filesOf(m), nil
+}
+
+// filesOf returns the contents of a manifest's files.
+func filesOf(m *build.Manifest) (out []cas.Digest) {
+	for i := range m.Outputs {
+		if o := &m.Outputs[i]; o.Type == build.OutputFile {
+			out = append(out, cas.OfSum(o.Digest, int64(o.Size)))
+		}
+	}
+	return out
+}
+
+// annex reads and decodes an annex with the rights of an account.
+func (b *Blobs) annex(ctx context.Context, account build.ID, d cas.Digest) (*annex.Annex, error) {
+	raw, err := readBlob(ctx, scope.NewView(b.store, b.accounts, account), d, annex.MaxBytes)
+	if err != nil {
+		return nil, fmt.Errorf("reading the annex: %w", err)
+	}
+	return annex.Decode(raw)
+}
+
+// checkOpening returns an error if an opening has row digests or an annex that do not fit its action and what its
+// worker has uploaded. Readers rely on both, once a result is stored.
+func (b *Blobs) checkOpening(ctx context.Context, of *build.Build, worker build.ID, o *build.Opening, u *upload) error {
+	if len(o.Rows) == 0 && !of.Rules.Has(build.RuleAnnex) {
+		return nil
+	}
+	a, _, err := b.actionOf(ctx, of)
+	if err != nil {
+		return err
+	}
+	if wanted := a.Annexed && of.Rules.Has(build.RuleAnnex); wanted != o.Annex.Present() {
+		return errors.New("the opening lacks the annex that its action asks for, or has one that it does not ask for")
+	}
+	if len(o.Rows) == 0 && !o.Annex.Present() {
+		return nil
+	}
+	actions, results := []*action.Action{a}, []*build.Manifest{u.manifest}
+	if a.Rows() > 0 || len(o.Rows) > 0 {
+		if actions, results, err = b.checkedRows(ctx, a, worker, o, u.manifest); err != nil {
+			return err
+		}
+	}
+	if u.annex == nil {
+		return nil
+	}
+	var private bool
+	b.fsm.Read(func(st *raftfsm.State) { private = isPrivate(st, of.Terms.Pool) })
+	return u.annex.Check(&o.Annex, actions, results, !private)
+}
+
+// isPrivate reports whether a pool is a private one.
+func isPrivate(st *raftfsm.State, name string) bool {
+	pool, ok := st.Pool(name)
+	return ok && pool.Lane == build.LaneHouse
+}
+
+// checkOnce refuses terms without rebuilds for anything but tests. So a program that forgets to set the sampling rate
+// gets no unchecked build.
+func (b *Blobs) checkOnce(ctx context.Context, t *build.Terms, a *action.Action) build.Outcome {
+	if t.SamplePPM > 0 {
+		return build.Outcome{}
+	}
+	actions := []*action.Action{a}
+	if a.Rows() > 0 {
+		var err error
+		if actions, err = a.ReadRows(func(d cas.Digest) ([]byte, error) { return cas.ReadAll(ctx, b.store, d) }); err != nil {
+			return build.Refuse(build.CodeRefused, "the build's inputs cannot be used: %v", err)
+		}
+	}
+	for _, one := range actions {
+		if !one.Test {
+			return build.Refuse(build.CodeRefused, "a sampling rate of 0 ppm, want 1 to 1000000: only tests may go without rebuilds")
+		}
+	}
+	return build.Outcome{}
+}

@@ -1,0 +1,125 @@
+package annex
+
+import (
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+
+	"gavel/api/action"
+	"gavel/cas"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+)
+
+// Digest returns the digest of the annex that an opening names.
+func Digest(x *build.Annexed) cas.Digest { return cas.OfSum(x.Sum, int64(x.Bytes)) }
+
+// Claim returns what an opening says of the annex, which has at least one run. The streams of a run are not compared if
+// skip says so, or if it did not run.
+func (a *Annex) Claim(skip func(run int) bool) build.Annexed {
+	d := cas.Of(wire.Encode(a))
+	x := build.Annexed{Sum: d.Sum(), Bytes: uint64(d.Size), Skipped: make([]byte, (len(a.Runs)+7)/8)}
+	for _, b := range a.Blobs() {
+		x.BlobBytes += uint64(b.Size)
+	}
+	for i := range a.Runs {
+		if skip(i) || a.Runs[i].TookMillis == 0 {
+			x.Skipped[i/8] |= 1 << (i % 8)
+		}
+	}
+	for x.Width = 1; ; x.Width *= 2 { // groups of 128 always fit
+		if x.Streams = a.digests(&x); len(x.Streams) <= build.MaxStreamDigests(len(a.Runs)) {
+			return x
+		}
+	}
+}
+
+// digests returns the digests of the groups' streams. Each is H("streams" ‖ width ‖ run, size, SHA-256 and cut of each
+// stream that is neither empty nor skipped).
+func (a *Annex) digests(x *build.Annexed) (out []build.StreamDigest) {
+	width := int(x.Width)
+	for place := 0; place/2*width < len(a.Runs); place++ {
+		var h *wire.Hasher
+		for i := place / 2 * width; i < min(len(a.Runs), (place/2+1)*width); i++ {
+			s := a.Runs[i].Streams()[place%2]
+			if x.Skips(i) || s.Plain.Size == 0 && !s.Cut {
+				continue
+			}
+			if h == nil {
+				h = wire.NewHasher("streams").U64(uint64(width))
+			}
+			var cut uint64
+			if s.Cut {
+				cut = 1
+			}
+			h.U64(uint64(i)).U64(s.Plain.Size).Fixed(s.Plain.Sum).U64(cut)
+		}
+		if h != nil {
+			out = append(out, build.StreamDigest{Place: uint16(place), Digest: h.Sum()})
+		}
+	}
+	return out
+}
+
+// Check returns an error unless the annex is the one that x describes, and fits the actions that were run and their
+// results. sealed says that streams must be encrypted.
+func (a *Annex) Check(x *build.Annexed, actions []*action.Action, results []*build.Manifest, sealed bool) error {
+	if len(a.Runs) != len(actions) {
+		return fmt.Errorf("the annex has %d runs for %d actions", len(a.Runs), len(actions))
+	}
+	for i := range a.Runs {
+		if err := a.Runs[i].Check(actions[i], results[i], sealed); err != nil {
+			return fmt.Errorf("run %d of the annex: %w", i, err)
+		}
+	}
+	want := a.Claim(func(i int) bool { return x.Skips(i) || Uncompared(actions[i], results[i]) })
+	if !slices.Equal(wire.Encode(&want), wire.Encode(x)) {
+		return errors.New("the opening does not describe the annex")
+	}
+	return nil
+}
+
+// Uncompared says that the streams of a run are never compared: it is a test, or it was stopped at a limit.
+func Uncompared(of *action.Action, result *build.Manifest) bool {
+	return of.Test || result.Status.ResourceLimit()
+}
+
+// Check returns an error unless a run fits its action and its result.
+func (r *Run) Check(of *action.Action, result *build.Manifest, sealed bool) error {
+	for _, s := range r.Streams() {
+		switch encrypted := s.Sealed.Size > 0; {
+		case !encrypted && sealed && s.Plain.Size > 0:
+			return errors.New("a stream is not encrypted, as it must be in a pool with prices")
+		case encrypted && (!sealed || s.Plain.Size == 0):
+			return errors.New("a stream is encrypted that must not be")
+		}
+	}
+	switch {
+	case of.Test && len(result.Outputs) > 0:
+		return errors.New("the result of a test has outputs")
+	case len(r.Files) > 0 && !of.Test && result.Status != build.StatusTimeout:
+		return errors.New("it has files, but is no test and did not reach its time limit")
+	}
+	for i := range r.Files {
+		if f := &r.Files[i]; !declares(of, f.Path) || f.Size > maxFileBytes {
+			return fmt.Errorf("the file %q is no declared output, or too large", f.Path)
+		}
+	}
+	return nil
+}
+
+// declares reports whether a clean path is an output of an action, or lies below one.
+func declares(of *action.Action, p string) bool {
+	for ; ; p = path.Dir(p) {
+		if _, found := slices.BinarySearch(of.Outputs, p); found || p == "." {
+			return found
+		}
+	}
+}
+
+// Failed returns what stands for the results of the rows of a shift that failed as a whole. Their streams are not
+// compared, and only a test may have files.
+func Failed(rows int) []*build.Manifest {
+	return slices.Repeat([]*build.Manifest{{Status: build.StatusOOM}}, rows)
+}
