@@ -1,6 +1,7 @@
 package farmtest
 
 import (
+	"encoding/json"
 	"os"
 	"path/filepath"
 	"slices"
@@ -66,8 +67,16 @@ func (f *Farm) HasBuilds(dir string) {
 // Audits holds the whole log to the rules, from the first entry on.
 func (f *Farm) Audits() {
 	f.T.Helper()
+	var code int
+	var text, stderr string
+	Eventually(f.T, func() bool { // a quick test ends before the farm's first epoch does
+		code, text, stderr = Call(f.T.Context(), "audit", "--farm", f.Dir, "--fresh", "--json")
+		return !strings.Contains(text+stderr, "no epoch could be replayed")
+	}, "the first epoch is not published")
 	var r struct{ Deviations []any }
-	f.Ask(&r, "audit", "--fresh")
+	if err := json.Unmarshal([]byte(text), &r); err != nil || code != client.ExitDone {
+		f.T.Fatalf("gavel audit ends with %d: %s%s (%v)", code, text, stderr, err)
+	}
 	if len(r.Deviations) > 0 {
 		f.T.Errorf("the audit finds %v", r.Deviations)
 	}
