@@ -91,7 +91,11 @@ func (p *Proxy) BatchUpdateBlobs(ctx context.Context, q *repb.BatchUpdateBlobsRe
 
 // BatchReadBlobs implements repb.ContentAddressableStorageServer.
 func (p *Proxy) BatchReadBlobs(ctx context.Context, q *repb.BatchReadBlobsRequest) (*repb.BatchReadBlobsResponse, error) {
-	return p.blobs.BatchReadBlobs(ctx, q)
+	batch, err := p.blobs.BatchReadBlobs(ctx, q)
+	if err == nil && p.server != nil {
+		p.server.sealed.fill(ctx, batch)
+	}
+	return batch, err
 }
 
 // GetTree implements repb.ContentAddressableStorageServer.
@@ -102,8 +106,13 @@ func (p *Proxy) GetTree(q *repb.GetTreeRequest, to grpc.ServerStreamingServer[re
 
 // Read implements bspb.ByteStreamServer.
 func (p *Proxy) Read(q *bspb.ReadRequest, to bspb.ByteStream_ReadServer) error {
-	if IsStdout(q.ResourceName) && p.server != nil {
-		return p.server.ReadStdout(q, to)
+	if p.server != nil {
+		if IsStdout(q.ResourceName) {
+			return p.server.ReadStdout(q, to)
+		}
+		if taken, err := p.server.sealed.read(q, to); taken {
+			return err
+		}
 	}
 	from, err := p.streams.Read(to.Context(), q)
 	return pass(from, err, to.Send)

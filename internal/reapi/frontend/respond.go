@@ -1,10 +1,12 @@
 package frontend
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/url"
+	"strings"
 	"time"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
@@ -14,24 +16,29 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
+	"gavel/cas/names"
 	"gavel/internal/reapi/pipeline"
 	"gavel/raftfsm/build"
 )
 
+// maxRemarksBytes bounds the remarks in an answer's message. Its server log has all.
+const maxRemarksBytes = 8 << 10
+
 // respond executes an action and returns what its client is told.
 func (s *Server) respond(ctx context.Context, session *Session, op *operation, a pipeline.Action) *repb.ExecuteResponse {
 	answer, err := s.execute(ctx, session, a, op.blake3)
-	out, hint := &repb.ExecuteResponse{Result: answer.Result, CachedResult: answer.Cached}, ""
+	out, remarks := &repb.ExecuteResponse{Result: answer.Result, CachedResult: answer.Cached}, ""
 	switch cause := context.Cause(ctx); {
 	case err == nil && answer.Cached:
 		return out
 	case err == nil:
 		op.took(answer)
 		session.Notes.whenVerified(a.Metadata, answer)
-		if answer.Manifest.Status == build.StatusTimeout { // clients know it by the status
-			err = status.Errorf(codes.DeadlineExceeded, "the command was stopped at its time limit of %v", time.Duration(answer.Of.Action.TimeoutMillis)*time.Millisecond)
-		} else if answer.Result.ExitCode != 0 && wantsNetwork(answer.Result.StdoutRaw) {
-			hint = ". Builds see no network: what an action needs must be among its inputs"
+		if err, remarks = answer.Fault(), remarksOn(answer); answer.RemarksDigest.Size > 0 {
+			out.ServerLogs = map[string]*repb.LogFile{"gavel": {Digest: answer.RemarksDigest.Proto(), HumanReadable: true}}
+		}
+		if answer.Of.Action.Test && err == nil && remarks == "" && answer.Result.ExitCode != 0 {
+			return out // Bazel would write a message into the test's log
 		}
 	case errors.Is(cause, pipeline.ErrCancelled):
 		err = status.Error(codes.Canceled, cause.Error())
@@ -40,16 +47,33 @@ func (s *Server) respond(ctx context.Context, session *Session, op *operation, a
 	case s.ctx.Err() != nil:
 		err = status.Error(codes.Unavailable, "the server stops; try again")
 	}
-	out.Status, out.Message = statusOf(err).Proto(), session.whereToLook(op.progress().Build, hint, a.Metadata)
+	out.Status, out.Message = statusOf(err).Proto(), strings.TrimSpace(remarks+session.whereToLook(op.progress().Build, a.Metadata))
 	return out
 }
 
+// remarksOn returns gavel's own lines about an answer.
+func remarksOn(a pipeline.Answer) string {
+	text := strings.ToValidUTF8(string(a.Remarks[:min(len(a.Remarks), maxRemarksBytes)]), "")
+	if text != "" && !strings.HasSuffix(text, "\n") {
+		text += "\n"
+	}
+	switch r := a.Result; {
+	case a.Manifest.Status == build.StatusTimeout:
+		text += fmt.Sprintf("The command was stopped at its time limit of %v\n", time.Duration(a.Of.Action.TimeoutMillis)*time.Millisecond)
+	case r.ExitCode != 0 && (wantsNetwork(r.StdoutRaw) || wantsNetwork(r.StderrRaw)):
+		text += "Builds see no network: what an action needs must be among its inputs\n"
+	case r.ExitCode == 0 && a.Of.Action.Test:
+		text += "This is a test: its reports and streams are not compared\n"
+	}
+	return text
+}
+
 // whereToLook says where a person finds more about a build. Bazel prints it if the action fails.
-func (s *Session) whereToLook(id build.ID, hint string, m *repb.RequestMetadata) string {
+func (s *Session) whereToLook(id build.ID, m *repb.RequestMetadata) string {
 	if id == (build.ID{}) {
 		return ""
 	}
-	text := fmt.Sprintf("gavel status %x%s shows what became of it%s", id, s.Flags, hint)
+	text := fmt.Sprintf("gavel status %x%s shows what became of it", id, s.Flags)
 	if s.Pages == "" {
 		return text
 	}
@@ -63,7 +87,11 @@ func (s *Session) whereToLook(id build.ID, hint string, m *repb.RequestMetadata)
 // execute executes an action. If it is named by BLAKE3, the farm translates it, and its result.
 func (s *Server) execute(ctx context.Context, session *Session, a pipeline.Action, blake3 bool) (answer pipeline.Answer, err error) {
 	if !blake3 {
-		return session.Pipeline.Execute(ctx, a)
+		answer, err = session.Pipeline.Execute(ctx, a)
+		for d, open := range answer.Sealed {
+			s.sealed.all().Add(d, open)
+		}
+		return answer, err
 	}
 	client := &gavelv1.RenameRequest{Action: a.Name.String()}
 	own, err := s.rename(ctx, session, client)
@@ -83,14 +111,38 @@ func (s *Server) execute(ctx context.Context, session *Session, a pipeline.Actio
 	if err != nil {
 		return answer, err
 	}
-	raw, err := proto.Marshal(answer.Result)
-	if err != nil {
+	if err = s.renameAnswer(ctx, session, &answer); err != nil {
 		return pipeline.Answer{}, err
+	}
+	return answer, nil
+}
+
+// renameAnswer gives an answer the names by BLAKE3. The farm cannot name the streams that it has only encrypted.
+func (s *Server) renameAnswer(ctx context.Context, session *Session, answer *pipeline.Answer) error {
+	own, sealed := proto.CloneOf(answer.Result), [2]*repb.Digest{}
+	for i, d := range []**repb.Digest{&own.StdoutDigest, &own.StderrDigest} {
+		if open := answer.Sealed[cas.Digest{Hash: (*d).GetHash(), Size: (*d).GetSizeBytes()}]; open != nil {
+			plain, err := open(ctx)
+			if err != nil {
+				return err
+			}
+			s.sealed.all().Add(names.Of(plain), open)
+			*d, sealed[i] = nil, names.Of(plain).Proto()
+		}
+	}
+	raw, err := proto.Marshal(own)
+	if err != nil {
+		return err
 	}
 	other, err := s.rename(ctx, session, &gavelv1.RenameRequest{Result: raw})
 	if err != nil {
-		return pipeline.Answer{}, err
+		return err
 	}
-	answer.Result = &repb.ActionResult{}
-	return answer, proto.Unmarshal(other.Result, answer.Result)
+	r := new(repb.ActionResult)
+	if err := proto.Unmarshal(other.Result, r); err != nil {
+		return err
+	}
+	r.StdoutDigest, r.StderrDigest = cmp.Or(sealed[0], r.StdoutDigest), cmp.Or(sealed[1], r.StderrDigest)
+	answer.Result, answer.RemarksDigest = r, cas.Empty // the message has the remarks
+	return nil
 }

@@ -1,3 +1,88 @@
 package frontend
 
-type sealedStreams struct{}
+import (
+	"bytes"
+	"context"
+	"io"
+	"sync"
+
+	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
+	lru "github.com/hashicorp/golang-lru/v2"
+	bspb "google.golang.org/genproto/googleapis/bytestream"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"gavel/cas"
+	"gavel/cas/transit"
+	"gavel/internal/reapi/pipeline"
+)
+
+const (
+	// maxSealed bounds the streams that a proxy remembers. Clients read one right after their answer.
+	maxSealed = 1 << 16
+	// sealedChunkBytes is the most that one message of ByteStream carries.
+	sealedChunkBytes = 1 << 20
+)
+
+// sealedStreams are the streams of answers that the farm has only encrypted. A proxy has the key, and serves them by
+// the digests that its clients were given. The zero value has none.
+type sealedStreams struct {
+	once    sync.Once
+	openers *lru.Cache[cas.Digest, pipeline.Opener]
+}
+
+func (s *sealedStreams) all() *lru.Cache[cas.Digest, pipeline.Opener] {
+	s.once.Do(func() { s.openers, _ = lru.New[cas.Digest, pipeline.Opener](maxSealed) }) // it fails only without a size
+	return s.openers
+}
+
+// read serves a read of ByteStream if it names a sealed stream.
+func (s *sealedStreams) read(q *bspb.ReadRequest, to bspb.ByteStream_ReadServer) (taken bool, err error) {
+	name, zstd := cas.PlainName(q.ResourceName)
+	resource, err := cas.ParseReadName(name)
+	open, known := s.all().Get(resource.Digest)
+	if err != nil || !known {
+		return false, nil
+	}
+	if q.ReadOffset < 0 || q.ReadOffset > resource.Digest.Size {
+		return true, status.Errorf(codes.OutOfRange, "the offset %d lies outside blob %s", q.ReadOffset, resource.Digest)
+	}
+	if q.ReadLimit < 0 || zstd && q.ReadLimit != 0 {
+		return true, status.Errorf(codes.InvalidArgument, "a read limit of %d; a compressed read takes none", q.ReadLimit)
+	}
+	plain, err := open(to.Context())
+	if err != nil {
+		return true, err
+	}
+	if plain = plain[q.ReadOffset:]; q.ReadLimit > 0 {
+		plain = plain[:min(q.ReadLimit, int64(len(plain)))]
+	}
+	var from io.Reader = bytes.NewReader(plain)
+	if zstd {
+		from = transit.Pack(from)
+	}
+	for {
+		chunk, err := io.ReadAll(io.LimitReader(from, sealedChunkBytes))
+		if err == nil && len(chunk) > 0 {
+			err = to.Send(&bspb.ReadResponse{Data: chunk})
+		}
+		if err != nil || len(chunk) < sealedChunkBytes {
+			return true, err
+		}
+	}
+}
+
+// fill adds sealed streams to the farm's answer to a batch.
+func (s *sealedStreams) fill(ctx context.Context, batch *repb.BatchReadBlobsResponse) {
+	for _, r := range batch.GetResponses() {
+		if r.Status.GetCode() != int32(codes.NotFound) {
+			continue
+		}
+		if open, known := s.all().Get(cas.Digest{Hash: r.Digest.GetHash(), Size: r.Digest.GetSizeBytes()}); known {
+			plain, err := open(ctx)
+			if r.Data, r.Status = plain, status.New(codes.OK, "").Proto(); err != nil {
+				r.Status = statusOf(err).Proto()
+			}
+		}
+	}
+}

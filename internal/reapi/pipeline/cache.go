@@ -52,7 +52,7 @@ func (c *cache) Execute(ctx context.Context, a Action) (Answer, error) {
 }
 
 func (c *cache) keep(ctx context.Context, a Action, answer Answer) {
-	if a.Prepared = answer.Of; answer.Result.ExitCode != 0 || a.cacheless {
+	if a.Prepared = answer.Of; !answer.keepable() {
 		return
 	}
 	if err := c.results.Keep(ctx, a, answer.Result); err != nil {

@@ -206,9 +206,9 @@ func deliverable(b *gavelv1.Build, o assurance.Order) error {
 	return status.Errorf(code, "build %x ended %s: %s%s", b.Id, b.Verdict, b.Reason, hint)
 }
 
-// read returns the result of a build. If it is that of an early answer, it is not read again.
-func (f *farm) read(ctx context.Context, a Action, b *gavelv1.Build, early Answer) (Answer, error) {
-	answer := Answer{Assurance: assured.Of(b), Build: b, Row: -1, Manifest: early.Manifest, log: early.log}
+// read returns the result of a build. What an early answer has of it is not read again.
+func (f *farm) read(ctx context.Context, a Action, b *gavelv1.Build, early Answer) (answer Answer, err error) {
+	answer = Answer{Assurance: assured.Of(b), Build: b, Row: -1, Manifest: early.Manifest, log: early.log, runs: early.runs}
 	sum, size := b.Manifest, b.ManifestBytes
 	if isEarly(b) {
 		sum, size = b.EarlyManifest, b.EarlyManifestBytes
@@ -216,22 +216,31 @@ func (f *farm) read(ctx context.Context, a Action, b *gavelv1.Build, early Answe
 	if len(sum) != len(build.ID{}) {
 		return Answer{}, status.Errorf(codes.Internal, "build %x was delivered without a manifest", b.Id)
 	}
-	if bytes.Equal(sum, early.Build.GetEarlyManifest()) {
-		return answer, nil
+	known := bytes.Equal(sum, early.Build.GetEarlyManifest())
+	if !known {
+		answer.Manifest = new(build.Manifest)
+		raw, err := f.store.reader(ctx)(cas.OfSum(build.ID(sum), int64(size)))
+		if err == nil {
+			err = wire.Decode(raw, answer.Manifest)
+		}
+		if err != nil {
+			return Answer{}, fmt.Errorf("reading the manifest: %w", err)
+		}
 	}
-	answer.Manifest = new(build.Manifest)
-	raw, err := f.store.reader(ctx)(cas.OfSum(build.ID(sum), int64(size)))
-	if err == nil {
-		err = wire.Decode(raw, answer.Manifest)
+	switch {
+	case a.Action.Annexed:
+		if early.runs == nil || !bytes.Equal(b.Annex, early.Build.Annex) {
+			if answer.runs, err = f.readAnnex(ctx, a.Action, b); err != nil {
+				return Answer{}, err
+			}
+		}
+		answer.run = &answer.runs[0]
+	case known:
+	case a.Action.Rows() > 0:
+		answer.log, answer.cut = f.logs.read(ctx, build.ID(b.Id), true, maxShiftLogBytes)
+	default:
+		answer.log, answer.cut = f.logs.read(ctx, build.ID(b.Id), answer.Manifest.Status != build.StatusExited, maxLogBytes)
 	}
-	if err != nil {
-		return Answer{}, fmt.Errorf("reading the manifest: %w", err)
-	}
-	most, end := maxLogBytes, answer.Manifest.Status != build.StatusExited
-	if a.Action.Rows() > 0 {
-		most, end = maxShiftLogBytes, true
-	}
-	answer.log, answer.cut = f.logs.read(ctx, build.ID(b.Id), end, most)
 	return answer, nil
 }
 

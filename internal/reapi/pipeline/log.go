@@ -122,6 +122,25 @@ func (l *logs) read(ctx context.Context, id build.ID, all bool, most int) (text 
 	return p.bytes(), cut
 }
 
+// addLog gives an answer the log of its command as standard output. Rules 8 and older have no annex, so there only the
+// log says whether an output was refused.
+func (a *Answer) addLog() error {
+	if a.Result.StdoutRaw = a.log; a.Manifest.Status != build.StatusMissingOutput {
+		return nil
+	}
+	if a.cut {
+		return status.Errorf(codes.Unavailable, "%s has not all outputs, and its log, which says why, has not come", a.source())
+	}
+	refused, rest := whyMissing(a.log)
+	if refused {
+		a.Result.ExitCode = 1
+	}
+	if len(a.Manifest.Outputs) > 0 {
+		a.Result.StdoutRaw = rest
+	}
+	return nil
+}
+
 // By these lines at the end of a log the worker tells what is missing of a result.
 var (
 	fromWorker = []byte("gavel: ")

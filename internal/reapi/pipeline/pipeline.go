@@ -22,6 +22,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/seal"
 	"gavel/cas"
+	"gavel/internal/annex"
 	"gavel/internal/assurance"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -79,7 +80,14 @@ type Answer struct {
 	Final func() (Answer, error)
 	// Refuted says that the answer that came before this one did not hold.
 	Refuted bool
+	// Remarks are gavel's own lines about the run, and RemarksDigest names them.
+	Remarks       []byte
+	RemarksDigest cas.Digest
+	// Sealed are the streams that the store has only encrypted, by their digests.
+	Sealed map[cas.Digest]Opener
 
+	run     *annex.Run  // nil under rules without an annex, which have log instead
+	runs    []annex.Run // of a shift's rows
 	log     []byte
 	cut     bool   // a part of the log did not come
 	direct  *Given // in place of Build
@@ -142,7 +150,7 @@ func New(ctx context.Context, c Config) (*Pipeline, error) {
 	var next Executor = &resume{next: b, farm: f, recent: c.Recent, store: store, tasks: t, turn: semaphore.NewWeighted(1)}
 	refuted, _ := lru.New[cas.Digest, build.ID](maxRefuted) // it fails only without a size
 	next = &provisional{next: next, refuted: refuted, record: c.Record, direct: c.Direct, quiet: b.quiet, farm: f, store: store, tasks: t, log: c.Log}
-	next = &translate{next: next, store: store, info: f.lastInfo, tasks: t, turns: semaphore.NewWeighted(translationsAtOnce)}
+	next = &translate{next: next, store: store, info: f.lastInfo, key: c.Order.LogKey, ownKey: c.OwnKey, tasks: t, turns: semaphore.NewWeighted(translationsAtOnce)}
 	p := &Pipeline{first: &cache{next: next, results: c.Cache, order: f.order, tasks: t, log: c.Log}, farm: f, tasks: t}
 	for _, g := range c.Record.Unconfirmed() {
 		t.run(func() { p.reconfirm(g, c) })

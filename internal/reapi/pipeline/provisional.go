@@ -18,6 +18,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/cas/scope"
+	"gavel/internal/annex"
 	"gavel/internal/assurance"
 	"gavel/internal/retry"
 	"gavel/internal/annex"
@@ -51,6 +52,7 @@ type Given struct {
 	WorkerName string
 	Signature  []byte
 	Log        []byte        // not recorded
+	Run        *annex.Run    // not recorded; nil unless the action has an annex
 	Took       time.Duration // not recorded
 	Run        *annex.Run    // not recorded; nil unless the action is annexed. Its blobs are in the store
 }
@@ -109,7 +111,7 @@ func (p *provisional) Execute(ctx context.Context, a Action) (Answer, error) {
 	}
 	a.provisional = a.provisional && p.open.Load() < maxOpen
 	if g := p.ask(ctx, a); g != nil && p.mayGive(ctx, a, g) {
-		return p.give(a, g, Answer{Manifest: g.Manifest, Row: -1, log: g.Log, direct: g}), nil
+		return p.give(a, g, Answer{Manifest: g.Manifest, Row: -1, log: g.Log, run: g.Run, direct: g}), nil
 	}
 	answer, err := p.next.Execute(ctx, a)
 	if err == nil && answer.Final != nil {

@@ -12,6 +12,8 @@ import (
 
 	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cas"
+	"gavel/raftfsm/build"
 )
 
 // workerPrefix begins the name of the worker in a result. A build has several workers, and what
@@ -64,6 +66,21 @@ func (a Answer) Took() time.Duration {
 	return time.Duration(max(1, millis)) * time.Millisecond
 }
 
+// streamsCompared returns the answer's byte of Build.streams_compared.
+func (a Answer) streamsCompared() byte {
+	if all, row := a.Build.GetStreamsCompared(), max(0, a.Row); row < len(all) {
+		return all[row]
+	}
+	return 0
+}
+
+// keepable reports whether the action cache may have an answer.
+func (a Answer) keepable() bool {
+	_, stdout := a.Sealed[cas.Digest{Hash: a.Result.StdoutDigest.GetHash(), Size: a.Result.StdoutDigest.GetSizeBytes()}]
+	_, stderr := a.Sealed[cas.Digest{Hash: a.Result.StderrDigest.GetHash(), Size: a.Result.StderrDigest.GetSizeBytes()}]
+	return a.Result.ExitCode == 0 && !a.Of.cacheless && a.Fault() == nil && !stdout && !stderr
+}
+
 // metadata says who made a result and when, by this machine's clock.
 func (a Answer) metadata(now time.Time) *repb.ExecutedActionMetadata {
 	b := a.Build
@@ -74,8 +91,12 @@ func (a Answer) metadata(now time.Time) *repb.ExecutedActionMetadata {
 	at := func(farmMillis int64) *timestamppb.Timestamp {
 		return timestamppb.New(now.Add(time.Duration(farmMillis-last) * time.Millisecond))
 	}
+	started := b.StartedMillis
+	if a.run != nil { // a row took only a part of its shift's time, and clients show this as a test's duration
+		started = max(b.AwardedMillis, b.CommittedMillis-int64(min(a.run.TookMillis, build.MaxTimeoutMillis)))
+	}
 	return &repb.ExecutedActionMetadata{
 		Worker: a.source(), QueuedTimestamp: at(b.SubmittedMillis), WorkerStartTimestamp: at(b.AwardedMillis),
-		ExecutionStartTimestamp: at(b.StartedMillis), ExecutionCompletedTimestamp: at(b.CommittedMillis), WorkerCompletedTimestamp: at(last),
+		ExecutionStartTimestamp: at(started), ExecutionCompletedTimestamp: at(b.CommittedMillis), WorkerCompletedTimestamp: at(last),
 	}
 }

@@ -12,14 +12,14 @@ import (
 )
 
 // split divides the answer of a shift; rows is 0 for a lone action. A row that hit a limit, or whose own result is not
-// good enough, is tried again alone. One that ends the whole shift is the last in the log. If nothing says which row
+// good enough, is tried again alone. One that ends the whole shift is named by the annex, or is the last in the log. If nothing says which row
 // has failed the shift, all are tried again in smaller ones.
 func split(ctx context.Context, store *blobs, whole Answer, rows int) []outcome {
 	if rows == 0 {
 		return []outcome{{answer: whole, seen: batch.Estimate{Adds: whole.Took(), Takes: whole.Took()}}}
 	}
 	out := make([]outcome, rows)
-	printed, last := action.ReadRowLogs(whole.log)
+	printed, last := whole.rowLogs()
 	results, err := action.Split(whole.Manifest, rows, store.reader(ctx))
 	var together time.Duration
 	for _, log := range printed {
@@ -51,7 +51,27 @@ func split(ctx context.Context, store *blobs, whole Answer, rows int) []outcome 
 			out[i].again = 1
 		default:
 			out[i].answer = Answer{Assurance: is, Manifest: results[i], Build: whole.Build, Row: i, log: log.Text}
+			if whole.runs != nil {
+				out[i].answer.run = &whole.runs[i]
+			}
 		}
 	}
 	return out
+}
+
+// rowLogs returns the rows of a shift that have run, by their numbers, and the one that may have ended it, or -1.
+func (a Answer) rowLogs() (ran map[int]action.RowLog, last int) {
+	if a.runs == nil {
+		return action.ReadRowLogs(a.log)
+	}
+	ran, last = map[int]action.RowLog{}, -1
+	for i := range a.runs {
+		if took := min(a.runs[i].TookMillis, build.MaxTimeoutMillis); took > 0 {
+			ran[i] = action.RowLog{Took: time.Duration(took) * time.Millisecond}
+		}
+		if a.runs[i].EndedShift {
+			last = i
+		}
+	}
+	return ran, last
 }

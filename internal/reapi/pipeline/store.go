@@ -103,15 +103,18 @@ func (b *blobs) read(ctx context.Context, d cas.Digest, limit int64) (raw []byte
 	return raw, err
 }
 
-// reader returns read for the manifest of a build and the parts of a shift. It tries again while the store fails,
-// because the build would otherwise be paid twice.
+// reader returns patiently for the manifest and the annex of a build, and the parts of a shift.
 func (b *blobs) reader(ctx context.Context) func(cas.Digest) ([]byte, error) {
-	return func(d cas.Digest) ([]byte, error) {
-		for begun := time.Now(); ; {
-			raw, err := b.read(ctx, d, build.MaxManifestBytes)
-			if !mayPass(err) || time.Since(begun) > storePatience || !retry.Pause(ctx, time.Second) {
-				return raw, err
-			}
+	return func(d cas.Digest) ([]byte, error) { return b.patiently(ctx, d, build.MaxManifestBytes) }
+}
+
+// patiently is read for a part of a result. It tries again while the store fails, because the build would otherwise
+// be paid twice.
+func (b *blobs) patiently(ctx context.Context, d cas.Digest, limit int64) ([]byte, error) {
+	for begun := time.Now(); ; {
+		raw, err := b.read(ctx, d, limit)
+		if !mayPass(err) || time.Since(begun) > storePatience || !retry.Pause(ctx, time.Second) {
+			return raw, err
 		}
 	}
 }

@@ -16,6 +16,7 @@ import (
 
 	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/api/seal"
 	"gavel/cas"
 	"gavel/cas/scope"
 	"gavel/cas/tree"
@@ -33,11 +34,13 @@ const (
 
 // translate makes an action of the farm of a client's action, and a client's result of the farm's.
 type translate struct {
-	next  Executor
-	store *blobs
-	info  func() *gavelv1.InfoResponse
-	tasks *tasks
-	turns *semaphore.Weighted // of translationsAtOnce
+	next   Executor
+	store  *blobs
+	info   func() *gavelv1.InfoResponse
+	key    *seal.PrivateKey // opens the streams of a priced pool
+	ownKey bool             // the coordinators lack it
+	tasks  *tasks
+	turns  *semaphore.Weighted // of translationsAtOnce
 }
 
 // Execute implements Executor.
@@ -143,33 +146,31 @@ func Missing(blake3 bool, ds ...cas.Digest) error {
 	return s.Err()
 }
 
-// compose sets the result of an answer, and lets the action's user read its files.
+// compose sets the result of an answer, and lets the action's user read its blobs.
 func (t *translate) compose(ctx context.Context, a Action, answer Answer) (Answer, error) {
-	m, log := answer.Manifest, answer.log
-	r, trees, err := a.Action.Result(m)
+	r, trees, blobs, err := ResultOf(a.Action, answer.Manifest, answer.run)
+	if err != nil {
+		return Answer{}, err
+	}
+	r.ExecutionMetadata = answer.metadata(time.Now())
+	answer.Result, answer.Of = r, a.Prepared
+	var streams []cas.Digest
+	if answer.run == nil {
+		err = answer.addLog()
+	} else {
+		r.ExecutionMetadata.AuxiliaryMetadata = Compared(a.Action, answer.Manifest, answer.streamsCompared())
+		answer.RemarksDigest, answer.Sealed = answer.run.Remarks.Plain.Digest(), map[cas.Digest]Opener{}
+		streams, err = t.addStreams(ctx, a, &answer)
+	}
 	if err == nil && len(trees) > 0 {
 		err = t.store.PutAll(ctx, trees)
 	}
 	if err == nil && a.User != nil {
-		err = a.User.Blobs.Share(ctx, slices.AppendSeq(filesOf(m), maps.Keys(trees)))
+		err = a.User.Blobs.Share(ctx, slices.AppendSeq(append(blobs, streams...), maps.Keys(trees)))
 	}
 	if err != nil {
 		return Answer{}, err
 	}
-	if m.Status == build.StatusMissingOutput {
-		if answer.cut {
-			return Answer{}, status.Errorf(codes.Unavailable, "%s has not all outputs, and its log, which says why, has not come", answer.source())
-		}
-		refused, rest := whyMissing(log)
-		if refused {
-			r.ExitCode = 1
-		}
-		if len(m.Outputs) > 0 {
-			log = rest
-		}
-	}
-	r.StdoutRaw, r.ExecutionMetadata = log, answer.metadata(time.Now())
-	answer.Result, answer.Of = r, a.Prepared
 	return answer, nil
 }
 
