@@ -52,7 +52,6 @@ type Given struct {
 	WorkerName string
 	Signature  []byte
 	Log        []byte        // not recorded
-	Run        *annex.Run    // not recorded; nil unless the action has an annex
 	Took       time.Duration // not recorded
 	Run        *annex.Run    // not recorded; nil unless the action is annexed. Its blobs are in the store
 }
