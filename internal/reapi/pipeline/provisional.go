@@ -21,7 +21,6 @@ import (
 	"gavel/internal/annex"
 	"gavel/internal/assurance"
 	"gavel/internal/retry"
-	"gavel/internal/annex"
 	"gavel/raftfsm/build"
 )
 
