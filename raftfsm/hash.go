@@ -43,6 +43,7 @@ const (
 	kindHost        recordKind = 28
 	kindPenalty     recordKind = 29
 	kindOrder       recordKind = 30
+	kindTeam        recordKind = 35
 )
 
 // recordKey names a record. A market has several records, which part and name tell
@@ -159,6 +160,8 @@ func (s *State) record(k recordKey) (r wire.Record) {
 		r = s.requests.record(k)
 	case kindSpent:
 		r = cmp.Or(s.invitations.record(k), s.jobs.record(k))
+	case kindTeam:
+		r = recordIn(s.teams.byID, k.id)
 	case kindCIRule, kindJob:
 		r = s.jobs.record(k)
 	case kindOrder:

@@ -40,6 +40,10 @@ func (s *State) applySigned(m *build.Command) build.Outcome {
 		if s.Rules().Has(build.RuleSuspension) {
 			return s.applyAdmin(m)
 		}
+	case build.TypeTeam, build.TypeTeamUploads:
+		if s.Rules().Has(build.RuleTeams) {
+			return s.applyAdmin(m)
+		}
 	case build.TypeJoin, build.TypeReady, build.TypeRemove, build.TypeEndorse:
 		if s.Rules().Has(build.RuleMembersChange) {
 			return s.applyRoster(m)
@@ -126,6 +130,10 @@ func (s *State) applyAdmin(m *build.Command) build.Outcome {
 		return decoded(m, s.participants.setKind)
 	case build.TypeReinstate:
 		return decoded(m, s.participants.reinstate)
+	case build.TypeTeam:
+		return decoded(m, s.teams.set)
+	case build.TypeTeamUploads:
+		return decoded(m, s.teams.setUploads)
 	case build.TypePool:
 		return decoded(m, s.markets.add)
 	case build.TypeRemove:

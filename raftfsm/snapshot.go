@@ -101,6 +101,9 @@ func (n snapshot) Code(c *wire.Coder) {
 	if s.Rules().Has(build.RuleSuspension) { // the rules stand before, so no version of the snapshot need say it
 		s.participants.codePenalties(c)
 	}
+	if s.Rules().Has(build.RuleTeams) {
+		s.teams.codeAll(c)
+	}
 	if s.Rules().Has(build.RuleStandingOrders) {
 		s.orders.codeAll(c)
 	}

@@ -19,6 +19,7 @@ type State struct {
 	builds       builds         // live and retained, with their queues and deadlines
 	withdrawals  withdrawals    // results that challenges have refuted
 	requests     requests       // commands that must not be carried out twice
+	teams        teams          // of accounts that share cached results
 	invitations  spent          // that were used and have not expired
 	jobs         jobs           // of CI systems, and the rules for them
 	orders       standingOrders // under which coordinators submit for accounts
@@ -44,6 +45,7 @@ func emptyState(g *Genesis, v verifier) *State {
 	s.builds = builds{basis: b, withdrawals: &s.withdrawals, byID: map[ID]*build.Build{}}
 	s.withdrawals = withdrawals{basis: b}
 	s.requests = requests{basis: b, byKey: map[ID]*request{}}
+	s.teams = teams{basis: b, participants: &s.participants, jobs: &s.jobs, byID: map[ID]*Team{}}
 	s.invitations = newSpent(b, "invitations")
 	s.jobs = newJobs(b, &s.participants, &s.keyrings, &s.orders)
 	s.orders = standingOrders{basis: b, byID: map[ID]*build.StandingOrder{}}
@@ -68,7 +70,7 @@ func foundState(g *Genesis, v verifier) (*State, error) {
 func (s *State) rebuild() {
 	for _, c := range []interface{ rebuild() }{
 		&s.participants, &s.keyrings, &s.groupKeys, &s.membership, &s.oldGroups, &s.markets,
-		&s.withdrawals, &s.builds, // builds come after withdrawals, which decide what results answer submissions
+		&s.teams, &s.withdrawals, &s.builds, // builds come after withdrawals, which decide what results answer submissions
 		&s.requests, &s.invitations, &s.jobs, &s.orders, &s.evidence, &s.rules,
 	} {
 		c.rebuild()

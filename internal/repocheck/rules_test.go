@@ -70,7 +70,7 @@ var rooms = []room{
 	{"raftfsm/auction", pureLeaves[:3], nil},
 	{"internal/assurance", nil, nil},
 	{"internal/toolstamp", nil, []string{"golang.org/x/sys"}},
-	{"internal/assured", append([]string{"api/gavel"}, pureLeaves...), protocol},
+	{"internal/assured", append([]string{"api/gavel", "cas"}, pureLeaves...), protocol},
 	{"internal/answers", []string{"internal/reapi/pipeline", "cas", "raftfsm", "api", "coordinator/members", "coordinator/service", "internal/assurance", "internal/assured"}, append([]string{"go.etcd.io/bbolt"}, protocol...)},
 	{"internal/tokens", []string{"raftfsm", "api", "sandbox"}, protocol},
 	{"internal/format", nil, nil},

@@ -83,6 +83,7 @@ var typeNames = [...]string{
 	TypeRevoke: "revoke", TypeRotate: "rotate", TypeChallenge: "challenge", TypeHandover: "handover", TypeRules: "rules", TypeLimit: "limit",
 	TypeHurry: "hurry", TypeKind: "kind", TypeRefuteAnswer: "refute answer", TypeHost: "host", TypeReinstate: "reinstate",
 	TypeOpenOrder: "open order", TypeRevokeOrder: "revoke order", TypeSubmitFor: "submit for",
+	TypeTeam: "team", TypeTeamUploads: "team uploads",
 	TypeJoin: "join", TypeReady: "ready", TypeRemove: "remove", TypeEndorse: "endorse",
 }
 

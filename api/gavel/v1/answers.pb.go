@@ -112,9 +112,11 @@ func (*RecordResponse) Descriptor() ([]byte, []int) {
 }
 
 type GivenRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	WindowMillis  int64                  `protobuf:"varint,1,opt,name=window_millis,json=windowMillis,proto3" json:"window_millis,omitempty"` // how far to look back
-	Account       []byte                 `protobuf:"bytes,2,opt,name=account,proto3" json:"account,omitempty"`                                // for GivenHere
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	WindowMillis int64                  `protobuf:"varint,1,opt,name=window_millis,json=windowMillis,proto3" json:"window_millis,omitempty"` // how far to look back
+	Account      []byte                 `protobuf:"bytes,2,opt,name=account,proto3" json:"account,omitempty"`                                // for GivenHere
+	// List no builds, but the uploads that were withdrawn in that time: those of the caller and its team, and for the admin all.
+	Withdrawn     bool `protobuf:"varint,140,opt,name=withdrawn,proto3" json:"withdrawn,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -163,6 +165,13 @@ func (x *GivenRequest) GetAccount() []byte {
 	return nil
 }
 
+func (x *GivenRequest) GetWithdrawn() bool {
+	if x != nil {
+		return x.Withdrawn
+	}
+	return false
+}
+
 type GivenBuilds struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Builds        []*GivenBuild          `protobuf:"bytes,1,rep,name=builds,proto3" json:"builds,omitempty"`
@@ -170,6 +179,7 @@ type GivenBuilds struct {
 	Keyless       bool                   `protobuf:"varint,3,opt,name=keyless,proto3" json:"keyless,omitempty"`                            // programs without a key on the caller's machine, which have another account, were given results that may not hold
 	Partial       bool                   `protobuf:"varint,4,opt,name=partial,proto3" json:"partial,omitempty"`                            // a coordinator ran in that time before it began its record, so cache hits may be missing
 	SinceMillis   int64                  `protobuf:"varint,5,opt,name=since_millis,json=sinceMillis,proto3" json:"since_millis,omitempty"` // the farm time at which the window begins, or an earlier one
+	Uploads       []*UploadedResult      `protobuf:"bytes,140,rep,name=uploads,proto3" json:"uploads,omitempty"`                           // that the account has used, and the withdrawn ones that it has uploaded or whose build it ran
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -237,6 +247,13 @@ func (x *GivenBuilds) GetSinceMillis() int64 {
 		return x.SinceMillis
 	}
 	return 0
+}
+
+func (x *GivenBuilds) GetUploads() []*UploadedResult {
+	if x != nil {
+		return x.Uploads
+	}
+	return nil
 }
 
 type GivenBuild struct {
@@ -315,6 +332,288 @@ func (x *GivenBuild) GetHow() uint32 {
 	return 0
 }
 
+// UploadedResult is a result that a client has put into the action cache, and that no build of the farm delivered.
+type UploadedResult struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`         // the same for all uploads of one result of one action within a team
+	Action        string                 `protobuf:"bytes,2,opt,name=action,proto3" json:"action,omitempty"` // as the client named it: HASH/SIZE
+	Instance      string                 `protobuf:"bytes,3,opt,name=instance,proto3" json:"instance,omitempty"`
+	Uploader      []byte                 `protobuf:"bytes,4,opt,name=uploader,proto3" json:"uploader,omitempty"` // its account
+	UploaderName  string                 `protobuf:"bytes,5,opt,name=uploader_name,json=uploaderName,proto3" json:"uploader_name,omitempty"`
+	Team          string                 `protobuf:"bytes,6,opt,name=team,proto3" json:"team,omitempty"`        // of the uploader at that time
+	Outputs       []string               `protobuf:"bytes,7,rep,name=outputs,proto3" json:"outputs,omitempty"`  // the first few
+	Command       []string               `protobuf:"bytes,8,rep,name=command,proto3" json:"command,omitempty"`  // its beginning; only of a withdrawn upload
+	Build         []byte                 `protobuf:"bytes,9,opt,name=build,proto3" json:"build,omitempty"`      // the verified build that it was compared with; empty if there is none
+	Row           int32                  `protobuf:"varint,10,opt,name=row,proto3" json:"row,omitempty"`        // the action's number in that build, or -1
+	Differs       string                 `protobuf:"bytes,11,opt,name=differs,proto3" json:"differs,omitempty"` // how it differs from that build's result; empty unless it is withdrawn
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UploadedResult) Reset() {
+	*x = UploadedResult{}
+	mi := &file_gavel_v1_answers_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UploadedResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UploadedResult) ProtoMessage() {}
+
+func (x *UploadedResult) ProtoReflect() protoreflect.Message {
+	mi := &file_gavel_v1_answers_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UploadedResult.ProtoReflect.Descriptor instead.
+func (*UploadedResult) Descriptor() ([]byte, []int) {
+	return file_gavel_v1_answers_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *UploadedResult) GetId() []byte {
+	if x != nil {
+		return x.Id
+	}
+	return nil
+}
+
+func (x *UploadedResult) GetAction() string {
+	if x != nil {
+		return x.Action
+	}
+	return ""
+}
+
+func (x *UploadedResult) GetInstance() string {
+	if x != nil {
+		return x.Instance
+	}
+	return ""
+}
+
+func (x *UploadedResult) GetUploader() []byte {
+	if x != nil {
+		return x.Uploader
+	}
+	return nil
+}
+
+func (x *UploadedResult) GetUploaderName() string {
+	if x != nil {
+		return x.UploaderName
+	}
+	return ""
+}
+
+func (x *UploadedResult) GetTeam() string {
+	if x != nil {
+		return x.Team
+	}
+	return ""
+}
+
+func (x *UploadedResult) GetOutputs() []string {
+	if x != nil {
+		return x.Outputs
+	}
+	return nil
+}
+
+func (x *UploadedResult) GetCommand() []string {
+	if x != nil {
+		return x.Command
+	}
+	return nil
+}
+
+func (x *UploadedResult) GetBuild() []byte {
+	if x != nil {
+		return x.Build
+	}
+	return nil
+}
+
+func (x *UploadedResult) GetRow() int32 {
+	if x != nil {
+		return x.Row
+	}
+	return 0
+}
+
+func (x *UploadedResult) GetDiffers() string {
+	if x != nil {
+		return x.Differs
+	}
+	return ""
+}
+
+type TeamsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TeamsRequest) Reset() {
+	*x = TeamsRequest{}
+	mi := &file_gavel_v1_answers_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TeamsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TeamsRequest) ProtoMessage() {}
+
+func (x *TeamsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_gavel_v1_answers_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TeamsRequest.ProtoReflect.Descriptor instead.
+func (*TeamsRequest) Descriptor() ([]byte, []int) {
+	return file_gavel_v1_answers_proto_rawDescGZIP(), []int{6}
+}
+
+type TeamsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Teams         []*Team                `protobuf:"bytes,1,rep,name=teams,proto3" json:"teams,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TeamsResponse) Reset() {
+	*x = TeamsResponse{}
+	mi := &file_gavel_v1_answers_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TeamsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TeamsResponse) ProtoMessage() {}
+
+func (x *TeamsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_gavel_v1_answers_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TeamsResponse.ProtoReflect.Descriptor instead.
+func (*TeamsResponse) Descriptor() ([]byte, []int) {
+	return file_gavel_v1_answers_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *TeamsResponse) GetTeams() []*Team {
+	if x != nil {
+		return x.Teams
+	}
+	return nil
+}
+
+// Team is a group of accounts that share cached results.
+type Team struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Accounts      []string               `protobuf:"bytes,2,rep,name=accounts,proto3" json:"accounts,omitempty"`  // the names of all members but CI jobs
+	Rules         []string               `protobuf:"bytes,3,rep,name=rules,proto3" json:"rules,omitempty"`        // for CI, whose jobs are members
+	Operator      bool                   `protobuf:"varint,4,opt,name=operator,proto3" json:"operator,omitempty"` // the requesters of the operator of this name are members
+	Uploads       bool                   `protobuf:"varint,5,opt,name=uploads,proto3" json:"uploads,omitempty"`   // a result that a member uploads answers the whole team
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Team) Reset() {
+	*x = Team{}
+	mi := &file_gavel_v1_answers_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Team) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Team) ProtoMessage() {}
+
+func (x *Team) ProtoReflect() protoreflect.Message {
+	mi := &file_gavel_v1_answers_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Team.ProtoReflect.Descriptor instead.
+func (*Team) Descriptor() ([]byte, []int) {
+	return file_gavel_v1_answers_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *Team) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Team) GetAccounts() []string {
+	if x != nil {
+		return x.Accounts
+	}
+	return nil
+}
+
+func (x *Team) GetRules() []string {
+	if x != nil {
+		return x.Rules
+	}
+	return nil
+}
+
+func (x *Team) GetOperator() bool {
+	if x != nil {
+		return x.Operator
+	}
+	return false
+}
+
+func (x *Team) GetUploads() bool {
+	if x != nil {
+		return x.Uploads
+	}
+	return false
+}
+
 var File_gavel_v1_answers_proto protoreflect.FileDescriptor
 
 const file_gavel_v1_answers_proto_rawDesc = "" +
@@ -323,27 +622,52 @@ const file_gavel_v1_answers_proto_rawDesc = "" +
 	"\rRecordRequest\x12\x14\n" +
 	"\x05build\x18\x01 \x01(\fR\x05build\x12\x14\n" +
 	"\x05early\x18\x02 \x01(\bR\x05early\"\x10\n" +
-	"\x0eRecordResponse\"M\n" +
+	"\x0eRecordResponse\"l\n" +
 	"\fGivenRequest\x12#\n" +
 	"\rwindow_millis\x18\x01 \x01(\x03R\fwindowMillis\x12\x18\n" +
-	"\aaccount\x18\x02 \x01(\fR\aaccount\"\xa6\x01\n" +
+	"\aaccount\x18\x02 \x01(\fR\aaccount\x12\x1d\n" +
+	"\twithdrawn\x18\x8c\x01 \x01(\bR\twithdrawn\"\xdb\x01\n" +
 	"\vGivenBuilds\x12,\n" +
 	"\x06builds\x18\x01 \x03(\v2\x14.gavel.v1.GivenBuildR\x06builds\x12\x12\n" +
 	"\x04some\x18\x02 \x01(\bR\x04some\x12\x18\n" +
 	"\akeyless\x18\x03 \x01(\bR\akeyless\x12\x18\n" +
 	"\apartial\x18\x04 \x01(\bR\apartial\x12!\n" +
-	"\fsince_millis\x18\x05 \x01(\x03R\vsinceMillis\"\x87\x01\n" +
+	"\fsince_millis\x18\x05 \x01(\x03R\vsinceMillis\x123\n" +
+	"\auploads\x18\x8c\x01 \x03(\v2\x18.gavel.v1.UploadedResultR\auploads\"\x87\x01\n" +
 	"\n" +
 	"GivenBuild\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12%\n" +
 	"\x05build\x18\x02 \x01(\v2\x0f.gavel.v1.BuildR\x05build\x12\x14\n" +
 	"\x05early\x18\x03 \x01(\bR\x05early\x12\x1a\n" +
 	"\bwithheld\x18\x04 \x01(\bR\bwithheld\x12\x10\n" +
-	"\x03how\x18\x05 \x01(\rR\x03how2\xbe\x01\n" +
+	"\x03how\x18\x05 \x01(\rR\x03how\"\x9f\x02\n" +
+	"\x0eUploadedResult\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\fR\x02id\x12\x16\n" +
+	"\x06action\x18\x02 \x01(\tR\x06action\x12\x1a\n" +
+	"\binstance\x18\x03 \x01(\tR\binstance\x12\x1a\n" +
+	"\buploader\x18\x04 \x01(\fR\buploader\x12#\n" +
+	"\ruploader_name\x18\x05 \x01(\tR\fuploaderName\x12\x12\n" +
+	"\x04team\x18\x06 \x01(\tR\x04team\x12\x18\n" +
+	"\aoutputs\x18\a \x03(\tR\aoutputs\x12\x18\n" +
+	"\acommand\x18\b \x03(\tR\acommand\x12\x14\n" +
+	"\x05build\x18\t \x01(\fR\x05build\x12\x10\n" +
+	"\x03row\x18\n" +
+	" \x01(\x05R\x03row\x12\x18\n" +
+	"\adiffers\x18\v \x01(\tR\adiffers\"\x0e\n" +
+	"\fTeamsRequest\"5\n" +
+	"\rTeamsResponse\x12$\n" +
+	"\x05teams\x18\x01 \x03(\v2\x0e.gavel.v1.TeamR\x05teams\"\x82\x01\n" +
+	"\x04Team\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
+	"\baccounts\x18\x02 \x03(\tR\baccounts\x12\x14\n" +
+	"\x05rules\x18\x03 \x03(\tR\x05rules\x12\x1a\n" +
+	"\boperator\x18\x04 \x01(\bR\boperator\x12\x18\n" +
+	"\auploads\x18\x05 \x01(\bR\auploads2\xf8\x01\n" +
 	"\aAnswers\x128\n" +
 	"\x05Given\x12\x16.gavel.v1.GivenRequest\x1a\x15.gavel.v1.GivenBuilds0\x01\x12<\n" +
 	"\tGivenHere\x12\x16.gavel.v1.GivenRequest\x1a\x15.gavel.v1.GivenBuilds0\x01\x12;\n" +
-	"\x06Record\x12\x17.gavel.v1.RecordRequest\x1a\x18.gavel.v1.RecordResponseB\x1cZ\x1agavel/api/gavel/v1;gavelv1b\x06proto3"
+	"\x06Record\x12\x17.gavel.v1.RecordRequest\x1a\x18.gavel.v1.RecordResponse\x128\n" +
+	"\x05Teams\x12\x16.gavel.v1.TeamsRequest\x1a\x17.gavel.v1.TeamsResponseB\x1cZ\x1agavel/api/gavel/v1;gavelv1b\x06proto3"
 
 var (
 	file_gavel_v1_answers_proto_rawDescOnce sync.Once
@@ -357,29 +681,37 @@ func file_gavel_v1_answers_proto_rawDescGZIP() []byte {
 	return file_gavel_v1_answers_proto_rawDescData
 }
 
-var file_gavel_v1_answers_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_gavel_v1_answers_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_gavel_v1_answers_proto_goTypes = []any{
 	(*RecordRequest)(nil),  // 0: gavel.v1.RecordRequest
 	(*RecordResponse)(nil), // 1: gavel.v1.RecordResponse
 	(*GivenRequest)(nil),   // 2: gavel.v1.GivenRequest
 	(*GivenBuilds)(nil),    // 3: gavel.v1.GivenBuilds
 	(*GivenBuild)(nil),     // 4: gavel.v1.GivenBuild
-	(*Build)(nil),          // 5: gavel.v1.Build
+	(*UploadedResult)(nil), // 5: gavel.v1.UploadedResult
+	(*TeamsRequest)(nil),   // 6: gavel.v1.TeamsRequest
+	(*TeamsResponse)(nil),  // 7: gavel.v1.TeamsResponse
+	(*Team)(nil),           // 8: gavel.v1.Team
+	(*Build)(nil),          // 9: gavel.v1.Build
 }
 var file_gavel_v1_answers_proto_depIdxs = []int32{
 	4, // 0: gavel.v1.GivenBuilds.builds:type_name -> gavel.v1.GivenBuild
-	5, // 1: gavel.v1.GivenBuild.build:type_name -> gavel.v1.Build
-	2, // 2: gavel.v1.Answers.Given:input_type -> gavel.v1.GivenRequest
-	2, // 3: gavel.v1.Answers.GivenHere:input_type -> gavel.v1.GivenRequest
-	0, // 4: gavel.v1.Answers.Record:input_type -> gavel.v1.RecordRequest
-	3, // 5: gavel.v1.Answers.Given:output_type -> gavel.v1.GivenBuilds
-	3, // 6: gavel.v1.Answers.GivenHere:output_type -> gavel.v1.GivenBuilds
-	1, // 7: gavel.v1.Answers.Record:output_type -> gavel.v1.RecordResponse
-	5, // [5:8] is the sub-list for method output_type
-	2, // [2:5] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	5, // 1: gavel.v1.GivenBuilds.uploads:type_name -> gavel.v1.UploadedResult
+	9, // 2: gavel.v1.GivenBuild.build:type_name -> gavel.v1.Build
+	8, // 3: gavel.v1.TeamsResponse.teams:type_name -> gavel.v1.Team
+	2, // 4: gavel.v1.Answers.Given:input_type -> gavel.v1.GivenRequest
+	2, // 5: gavel.v1.Answers.GivenHere:input_type -> gavel.v1.GivenRequest
+	0, // 6: gavel.v1.Answers.Record:input_type -> gavel.v1.RecordRequest
+	6, // 7: gavel.v1.Answers.Teams:input_type -> gavel.v1.TeamsRequest
+	3, // 8: gavel.v1.Answers.Given:output_type -> gavel.v1.GivenBuilds
+	3, // 9: gavel.v1.Answers.GivenHere:output_type -> gavel.v1.GivenBuilds
+	1, // 10: gavel.v1.Answers.Record:output_type -> gavel.v1.RecordResponse
+	7, // 11: gavel.v1.Answers.Teams:output_type -> gavel.v1.TeamsResponse
+	8, // [8:12] is the sub-list for method output_type
+	4, // [4:8] is the sub-list for method input_type
+	4, // [4:4] is the sub-list for extension type_name
+	4, // [4:4] is the sub-list for extension extendee
+	0, // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_gavel_v1_answers_proto_init() }
@@ -394,7 +726,7 @@ func file_gavel_v1_answers_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_gavel_v1_answers_proto_rawDesc), len(file_gavel_v1_answers_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   5,
+			NumMessages:   9,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -24,6 +24,7 @@ const (
 	Answers_Given_FullMethodName     = "/gavel.v1.Answers/Given"
 	Answers_GivenHere_FullMethodName = "/gavel.v1.Answers/GivenHere"
 	Answers_Record_FullMethodName    = "/gavel.v1.Answers/Record"
+	Answers_Teams_FullMethodName     = "/gavel.v1.Answers/Teams"
 )
 
 // AnswersClient is the client API for Answers service.
@@ -40,6 +41,8 @@ type AnswersClient interface {
 	// Record notes what the requester of a build does with its builder's result. The note is on the disk
 	// when the call returns.
 	Record(ctx context.Context, in *RecordRequest, opts ...grpc.CallOption) (*RecordResponse, error)
+	// Teams lists the caller's team, and for the admin all teams.
+	Teams(ctx context.Context, in *TeamsRequest, opts ...grpc.CallOption) (*TeamsResponse, error)
 }
 
 type answersClient struct {
@@ -98,6 +101,16 @@ func (c *answersClient) Record(ctx context.Context, in *RecordRequest, opts ...g
 	return out, nil
 }
 
+func (c *answersClient) Teams(ctx context.Context, in *TeamsRequest, opts ...grpc.CallOption) (*TeamsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(TeamsResponse)
+	err := c.cc.Invoke(ctx, Answers_Teams_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // AnswersServer is the server API for Answers service.
 // All implementations must embed UnimplementedAnswersServer
 // for forward compatibility.
@@ -112,6 +125,8 @@ type AnswersServer interface {
 	// Record notes what the requester of a build does with its builder's result. The note is on the disk
 	// when the call returns.
 	Record(context.Context, *RecordRequest) (*RecordResponse, error)
+	// Teams lists the caller's team, and for the admin all teams.
+	Teams(context.Context, *TeamsRequest) (*TeamsResponse, error)
 	mustEmbedUnimplementedAnswersServer()
 }
 
@@ -130,6 +145,9 @@ func (UnimplementedAnswersServer) GivenHere(*GivenRequest, grpc.ServerStreamingS
 }
 func (UnimplementedAnswersServer) Record(context.Context, *RecordRequest) (*RecordResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Record not implemented")
+}
+func (UnimplementedAnswersServer) Teams(context.Context, *TeamsRequest) (*TeamsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Teams not implemented")
 }
 func (UnimplementedAnswersServer) mustEmbedUnimplementedAnswersServer() {}
 func (UnimplementedAnswersServer) testEmbeddedByValue()                 {}
@@ -192,6 +210,24 @@ func _Answers_Record_Handler(srv interface{}, ctx context.Context, dec func(inte
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Answers_Teams_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(TeamsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AnswersServer).Teams(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Answers_Teams_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AnswersServer).Teams(ctx, req.(*TeamsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Answers_ServiceDesc is the grpc.ServiceDesc for Answers service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -202,6 +238,10 @@ var Answers_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Record",
 			Handler:    _Answers_Record_Handler,
+		},
+		{
+			MethodName: "Teams",
+			Handler:    _Answers_Teams_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{

@@ -60,7 +60,7 @@ var served = map[string]string{
 	"Execution": nobody, "Operations": nobody, "PublishBuildEvent": nobody,
 	"Invocations.Note": accounts, "Invocations.Pass": "coordinator",
 	"Direct.Fallen": accounts, "Direct.FallenHere": "coordinator", "Direct.Serve": nobody, // but a worker of a private pool
-	"Answers.Given": accounts, "Answers.Record": accounts, "Answers.GivenHere": "coordinator",
+	"Answers.Given": accounts, "Answers.Record": accounts, "Answers.Teams": accounts, "Answers.GivenHere": "coordinator",
 	"Builds.Recent": accounts, "Builds.Watch": accounts,
 	"Window.Login": accounts,
 }

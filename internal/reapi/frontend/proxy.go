@@ -48,7 +48,7 @@ func (p *Proxy) Register(to *grpc.Server) {
 
 // GetCapabilities implements repb.CapabilitiesServer: it offers what the farm does, and execution.
 func (p *Proxy) GetCapabilities(ctx context.Context, q *repb.GetCapabilitiesRequest) (*repb.ServerCapabilities, error) {
-	out, err := p.offers.GetCapabilities(ctx, q)
+	out, err := p.offers.GetCapabilities(assured.AsClient(ctx), q)
 	if status.Code(err) == codes.Unimplemented { // an earlier release, which offers what all do
 		return server.Capabilities(true), nil
 	}
@@ -67,7 +67,7 @@ func (p *Proxy) GetActionResult(ctx context.Context, q *repb.GetActionResultRequ
 	if err != nil {
 		return nil, err
 	}
-	r, err := p.results.GetActionResult(assured.WithOrder(ctx, session.Pipeline.Order()), q)
+	r, err := p.results.GetActionResult(assured.WithOrder(assured.AsClient(ctx), session.Pipeline.Order()), q)
 	if err == nil {
 		session.Notes.Cached(ctx, r)
 	}
@@ -76,7 +76,7 @@ func (p *Proxy) GetActionResult(ctx context.Context, q *repb.GetActionResultRequ
 
 // UpdateActionResult implements repb.ActionCacheServer. Its receiver is a value, as in the releases.
 func (p Proxy) UpdateActionResult(ctx context.Context, q *repb.UpdateActionResultRequest) (*repb.ActionResult, error) {
-	return p.results.UpdateActionResult(ctx, q)
+	return p.results.UpdateActionResult(assured.AsClient(ctx), q)
 }
 
 // FindMissingBlobs implements repb.ContentAddressableStorageServer.

@@ -93,6 +93,7 @@ func (s *Server) execute(ctx context.Context, session *Session, a pipeline.Actio
 		}
 		return answer, err
 	}
+	a.Blake3 = a.Name
 	client := &gavelv1.RenameRequest{Action: a.Name.String()}
 	own, err := s.rename(ctx, session, client)
 	if err != nil {

@@ -37,6 +37,7 @@ type Executor interface {
 // Action is what a client wants executed. Stages fill in what the next ones need.
 type Action struct {
 	Name     cas.Digest // as the client has it, by SHA-256
+	Blake3   cas.Digest // the client's own name of it, if that is by BLAKE3
 	Instance string     // the client's instance name; each has its own cached results
 	User     *User      // nil for a caller with all rights of the account
 	Fresh    bool       // no result from before counts

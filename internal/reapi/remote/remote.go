@@ -71,11 +71,13 @@ func (s store) PutAll(ctx context.Context, blobs map[cas.Digest][]byte) error {
 type account struct{ farm *api.Client }
 
 func (c account) Lookup(ctx context.Context, a pipeline.Action, o assurance.Order) (*repb.ActionResult, error) {
-	return repb.NewActionCacheClient(c.farm.CASConn()).GetActionResult(assured.WithOrder(ctx, o), &repb.GetActionResultRequest{ActionDigest: a.Name.Proto()})
+	q := &repb.GetActionResultRequest{InstanceName: a.Instance, ActionDigest: a.Name.Proto()}
+	return repb.NewActionCacheClient(c.farm.CASConn()).GetActionResult(assured.WithOrder(assured.AsExecute(ctx, a.Blake3), o), q)
 }
 
 func (c account) Keep(ctx context.Context, a pipeline.Action, r *repb.ActionResult) error {
-	_, err := repb.NewActionCacheClient(c.farm.CASConn()).UpdateActionResult(ctx, &repb.UpdateActionResultRequest{ActionDigest: a.Name.Proto(), ActionResult: r})
+	q := &repb.UpdateActionResultRequest{InstanceName: a.Instance, ActionDigest: a.Name.Proto(), ActionResult: r}
+	_, err := repb.NewActionCacheClient(c.farm.CASConn()).UpdateActionResult(assured.AsExecute(ctx, a.Blake3), q)
 	return err
 }
 

@@ -1,0 +1,52 @@
+package build
+
+import "gavel/raftfsm/wire"
+
+// The admin's commands about teams, since RuleTeams.
+const (
+	TypeTeam        Type = 58 // signed, admin: sets the members of a team, or removes it
+	TypeTeamUploads Type = 59 // signed, admin: whether uploaded results answer the whole team
+)
+
+// A team lists at most so many accounts and rules for CI jobs. Both lists fit into one command.
+const MaxTeamAccounts, MaxTeamRules = 1024, 256
+
+// TeamMembers are the accounts that share cached results as one team.
+type TeamMembers struct {
+	Operator bool     // the requesters of the operator that has the team's name
+	Accounts []ID     // sorted
+	Rules    []string // the jobs of these rules for CI; sorted
+}
+
+// Code is the canonical encoding.
+func (m *TeamMembers) Code(c *wire.Coder) {
+	c.Bool(&m.Operator)
+	wire.List(c, &m.Accounts, MaxTeamAccounts, (*wire.Coder).Bytes32)
+	c.Strings(&m.Rules, MaxTeamRules, MaxNameBytes)
+}
+
+// SetTeam replaces the members of a team, or removes all that the admin has said about it.
+type SetTeam struct {
+	Name    string
+	Remove  bool
+	Members TeamMembers
+}
+
+// Code is the canonical encoding.
+func (m *SetTeam) Code(c *wire.Coder) {
+	c.String(&m.Name, MaxNameBytes)
+	c.Bool(&m.Remove)
+	m.Members.Code(c)
+}
+
+// SetTeamUploads says whether a result that a member uploads answers the whole team, or only that member.
+type SetTeamUploads struct {
+	Name   string
+	Shared bool
+}
+
+// Code is the canonical encoding.
+func (m *SetTeamUploads) Code(c *wire.Coder) {
+	c.String(&m.Name, MaxNameBytes)
+	c.Bool(&m.Shared)
+}

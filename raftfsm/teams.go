@@ -1,0 +1,226 @@
+package raftfsm
+
+import (
+	"maps"
+	"slices"
+
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+	"gavel/raftfsm/wire"
+)
+
+// maxTeams bounds the teams that the admin has set.
+const maxTeams = 4096
+
+// Team is a group of accounts that share cached results. It changes no verdict and no payment.
+type Team struct {
+	Name    string
+	Members build.TeamMembers
+	Uploads bool // a result that a member uploads answers the whole team
+}
+
+// Code is the canonical encoding.
+func (t *Team) Code(c *wire.Coder) {
+	c.String(&t.Name, build.MaxNameBytes)
+	t.Members.Code(c)
+	c.Bool(&t.Uploads)
+}
+
+func teamID(name string) ID { return wire.NewHasher("team").Text(name).Sum() }
+
+// teams are the teams that the admin has set. A record is replaced and never changed.
+type teams struct {
+	*basis
+	participants *participants
+	jobs         *jobs
+
+	byID map[ID]*Team
+
+	// Derived from the above; rebuilt at restore.
+	ofAccount map[ID]*Team
+	ofRule    map[string]*Team
+}
+
+// byDefault reports whether each operator is a team unless the admin says otherwise. That is so in a farm that
+// was founded private and under rules with teams. Nobody has promised its accounts that they stay apart.
+func (ts *teams) byDefault() bool {
+	priced := func(p build.Pool) bool { return p.Lane != build.LaneHouse }
+	return ts.genesis.Rules.Has(build.RuleTeams) && !slices.ContainsFunc(ts.genesis.Pools, priced)
+}
+
+// named returns the team of a name, or nil.
+func (ts *teams) named(name string) *Team {
+	if t := ts.byID[teamID(name)]; t != nil {
+		return t
+	}
+	if ts.byDefault() && ts.participants.operators[name] != nil {
+		return &Team{Name: name, Members: build.TeamMembers{Operator: true}}
+	}
+	return nil
+}
+
+// of returns the team of an account that is no job's, or nil. A team that lists it comes before its operator's.
+func (ts *teams) of(account ID) *Team {
+	if t := ts.ofAccount[account]; t != nil {
+		return t
+	}
+	if a, ok := ts.participants.account(account); !ok || a.Role != escrow.Requester {
+		return nil
+	}
+	if t := ts.named(ts.participants.operatorOf(account)); t != nil && t.Members.Operator {
+		return t
+	}
+	return nil
+}
+
+// ofJobs returns the team of a rule's jobs, or nil. A team that lists the rule comes before its payer's.
+func (ts *teams) ofJobs(r *build.CIRule) *Team {
+	if t := ts.ofRule[r.Name]; t != nil {
+		return t
+	}
+	return ts.of(r.Payer)
+}
+
+// Teammate says with whom an account shares cached results.
+type Teammate struct {
+	Name     string // of the account
+	Rule     string // that has let it in, if it is a CI job's
+	Isolated bool   // it reads the team's results and adds none
+	Team     string // empty if it has none
+	Uploads  bool   // see Team
+}
+
+// Teammate returns the team that an account has now. rule is its Rule from an earlier time, or empty. It counts
+// when the account's job is gone.
+func (s *State) Teammate(account ID, rule string) Teammate {
+	m := Teammate{Name: s.Name(account), Rule: rule}
+	var r *build.CIRule
+	var t *Team
+	if j, ok := s.jobs.job(account); ok {
+		r, m.Isolated = s.jobs.rules[j.Rule], j.Isolated
+	} else if rule == "" {
+		t = s.teams.of(account)
+	} else if id, ok := s.jobs.ruleNamed(rule); ok {
+		r = s.jobs.rules[id]
+	}
+	if r != nil {
+		m.Rule, t = r.Name, s.teams.ofJobs(r)
+	}
+	if t != nil {
+		m.Team, m.Uploads = t.Name, t.Uploads
+	}
+	return m
+}
+
+// Teams returns all teams, sorted by name. Readers may keep them.
+func (s *State) Teams() (all []*Team) {
+	names := slices.Collect(maps.Keys(s.participants.operators))
+	for _, t := range s.teams.byID {
+		names = append(names, t.Name)
+	}
+	slices.Sort(names)
+	for _, name := range slices.Compact(names) {
+		if t := s.teams.named(name); t != nil {
+			all = append(all, t)
+		}
+	}
+	return all
+}
+
+// set replaces the members of a team, and keeps its setting for uploads.
+func (ts *teams) set(m *build.SetTeam) build.Outcome {
+	id := teamID(m.Name)
+	if m.Remove {
+		if ts.byID[id] == nil {
+			return build.Refuse(build.CodeRefused, "the admin has set no team %q (gavel team list shows the teams)", m.Name)
+		}
+		delete(ts.byID, id)
+		return ts.changed(id)
+	}
+	if out := ts.mayHave(m.Name, &m.Members); out.Code != build.Done {
+		return out
+	}
+	old := ts.byID[id]
+	return ts.put(Team{Name: m.Name, Members: m.Members, Uploads: old != nil && old.Uploads})
+}
+
+func (ts *teams) mayHave(name string, m *build.TeamMembers) build.Outcome {
+	if !ValidName(name) {
+		return build.Refuse(build.CodeMalformed, "a team needs a name of letters, digits, '.', '_' and '-'")
+	}
+	if m.Operator && ts.participants.operators[name] == nil {
+		return build.Refuse(build.CodeRefused, "there is no operator %q: gavel account admit makes one", name)
+	}
+	for i, id := range m.Accounts {
+		a, known := ts.participants.account(id)
+		_, job := ts.jobs.job(id)
+		switch other := ts.ofAccount[id]; {
+		case i > 0 && wire.Compare32(m.Accounts[i-1], id) >= 0:
+			return build.Refuse(build.CodeMalformed, "a team's accounts must be sorted, none twice")
+		case !known:
+			return build.Refuse(build.CodeUnknownAccount, "there is no account %x", id[:8])
+		case a.Role != escrow.Requester && a.Role != escrow.Admin || job:
+			return build.Refuse(build.CodeRefused, "%s cannot be listed in a team: name requesters, and CI jobs by their rule", a.Name)
+		case other != nil && other.Name != name:
+			return build.Refuse(build.CodeExists, "%s is in team %q: set that team without it first", a.Name, other.Name)
+		}
+	}
+	for i, rule := range m.Rules {
+		_, known := ts.jobs.ruleNamed(rule)
+		switch other := ts.ofRule[rule]; {
+		case i > 0 && m.Rules[i-1] >= rule:
+			return build.Refuse(build.CodeMalformed, "a team's rules must be sorted, none twice")
+		case !known:
+			return build.Refuse(build.CodeRefused, "there is no rule %q (gavel ci list shows them)", rule)
+		case other != nil && other.Name != name:
+			return build.Refuse(build.CodeExists, "rule %q is in team %q: set that team without it first", rule, other.Name)
+		}
+	}
+	return build.Outcome{}
+}
+
+func (ts *teams) setUploads(m *build.SetTeamUploads) build.Outcome {
+	t := ts.named(m.Name)
+	if t == nil {
+		return build.Refuse(build.CodeRefused, "there is no team %q (gavel team list shows them)", m.Name)
+	}
+	return ts.put(Team{Name: t.Name, Members: t.Members, Uploads: m.Shared})
+}
+
+func (ts *teams) put(t Team) build.Outcome {
+	id := teamID(t.Name)
+	if ts.byID[id] == nil && len(ts.byID) >= maxTeams {
+		return build.Refuse(build.CodeBusy, "there are %d teams, no more are taken", maxTeams)
+	}
+	ts.byID[id] = &t
+	return ts.changed(id)
+}
+
+func (ts *teams) changed(id ID) build.Outcome {
+	ts.touch(kindTeam, id)
+	ts.index()
+	return build.Outcome{Subject: id}
+}
+
+func (ts *teams) index() {
+	ts.ofAccount, ts.ofRule = map[ID]*Team{}, map[string]*Team{}
+	for _, t := range sortedValues(ts.byID) {
+		for _, account := range t.Members.Accounts {
+			ts.ofAccount[account] = t
+		}
+		for _, rule := range t.Members.Rules {
+			ts.ofRule[rule] = t
+		}
+	}
+}
+
+func (ts *teams) codeAll(c *wire.Coder) {
+	codeByID(c, &ts.byID, maxTeams, func(t *Team) ID { return teamID(t.Name) })
+}
+
+func (ts *teams) rebuild() {
+	ts.index()
+	for id := range ts.byID { // marks are a set, whatever the order
+		ts.touch(kindTeam, id)
+	}
+}
