@@ -64,6 +64,11 @@ func (k *answers) keep(j *Job, p *Product, log []byte) {
 	}
 	s := p.Manifest.Summarise()
 	a.bytes = s.OutputBytes + memoryWeight*(s.ManifestBytes+uint64(len(log)))
+	if p.Annex != nil {
+		a.Run = p.Annex.Runs[0]
+		x := p.Annex.Claim(func(int) bool { return true })
+		a.bytes += x.BlobBytes + memoryWeight*x.Bytes
+	}
 	key := answerKey{j.Account, j.Action}
 	k.mu.Lock()
 	earlier := k.remove(key)
@@ -124,8 +129,9 @@ type answeredRows struct {
 	started, finished time.Time // of the first and of the last
 }
 
-// use moves the outputs of the rows that have answers to their places in dir, and forgets those answers.
-func (k *answers) use(account, class string, rows []*action.Action, dir string) (answeredRows, error) {
+// use moves the outputs of the rows that have answers to their places in a job's directory, and forgets those answers.
+func (k *answers) use(account, class string, rows []*action.Action, job string) (answeredRows, error) {
+	dir := filepath.Join(job, outputsName)
 	out := answeredRows{ended: map[int]engine.EndedRow{}}
 	if err := os.MkdirAll(filepath.Dir(filepath.Join(dir, action.RowOutputs(0))), 0o755); err != nil {
 		return out, fmt.Errorf("making the directory of the rows: %w", err)
@@ -134,7 +140,8 @@ func (k *answers) use(account, class string, rows []*action.Action, dir string) 
 		k.mu.Lock()
 		a := k.remove(answerKey{account, r.Digest})
 		k.mu.Unlock()
-		if a != nil && a.class == class && os.Rename(filepath.Join(a.dir, outputsName), filepath.Join(dir, action.RowOutputs(i))) == nil {
+		if a != nil && a.class == class && spoolIn(job).TakeRun(spoolIn(a.dir), &a.Run) == nil &&
+			os.Rename(filepath.Join(a.dir, outputsName), filepath.Join(dir, action.RowOutputs(i))) == nil {
 			out.ended[i] = a.EndedRow
 			if out.started.IsZero() || a.started.Before(out.started) {
 				out.started = a.started

@@ -30,6 +30,7 @@ type assignment struct {
 	vary          build.Dimensions
 	started       bool
 	logKey        build.ID
+	sealTo        *build.ID // the key for the streams of an annex; nil in a private pool
 	timeoutMillis int64
 	leftMillis    int64 // until it expires, counted from when it was received
 	account       string
@@ -56,6 +57,12 @@ func assignmentOf(m *gavelv1.Lease, farmMillis int64) (assignment, error) {
 	}
 	if l.builder {
 		if err := idOf(m.LogKey, &l.logKey); err != nil {
+			return l, fmt.Errorf("log key: %w", err)
+		}
+	}
+	if len(m.SealTo) > 0 {
+		l.sealTo = new(build.ID)
+		if err := idOf(m.SealTo, l.sealTo); err != nil {
 			return l, fmt.Errorf("log key: %w", err)
 		}
 	}
@@ -300,10 +307,9 @@ func (w *workshop) conclude(l assignment, j *Job, p *Product, nonce build.ID, r 
 		Summary: p.Manifest.Summarise(), StartedWallMillis: p.Started.UnixMilli(), FinishedWallMillis: p.Finished.UnixMilli(), Nonce: nonce,
 		Findings: p.Findings,
 	}
-	var leftOut build.RowPlan
-	var err error
-	if o.Rows, leftOut, err = rowsOf(j, p); err != nil {
-		return fmt.Errorf("reading the rows of the shift's result: %w", err)
+	leftOut, err := describe(l, j, p, &o)
+	if err != nil {
+		return err
 	}
 	if o.Signature, err = w.attester.sign(j, p, &o); err != nil {
 		return err
@@ -320,8 +326,8 @@ func (w *workshop) conclude(l assignment, j *Job, p *Product, nonce build.ID, r 
 		Build: j.Build, Action: l.resoldAs(), Builder: j.Builder, Class: j.class, Commitment: commitment, Lodged: lodged,
 		LeftOut: leftOut, Opening: o, LeaseMillis: l.timeoutMillis, WallMillis: time.Now().UnixMilli(),
 	}
-	if leftOut != "" || l.rows.plan != "" {
-		r.Action = build.ID{} // it lacks the outputs of some rows, so it cannot be sold
+	if leftOut != "" || l.rows.plan != "" || p.Annex != nil {
+		r.Action = build.ID{} // it cannot be sold: it lacks the outputs of some rows, or its streams are for one key
 	}
 	return w.stateDB.Put(shelfAttempts, j.Lease, r)
 }

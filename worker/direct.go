@@ -146,7 +146,7 @@ func (d *answerer) answer(ctx context.Context, stream directStream, calls <-chan
 			err = errors.New("the coordinator did not ask for the outputs")
 		}
 		if err == nil {
-			err = uploadOutputs(ctx, from, p.Manifest, j.Outputs())
+			err = parcel{p.Manifest, p.Annex, j.Dir}.upload(ctx, from)
 		}
 		if err != nil {
 			return errors.Join(err, os.RemoveAll(j.Dir))
@@ -177,15 +177,15 @@ func (d *answerer) execute(ctx context.Context, call *gavelv1.DirectCall, j *Job
 		return nil, nil, err
 	}
 	j.class = class()
-	m := p.Manifest
-	said := &gavelv1.DirectAnswer{Manifest: m.Bytes(), Log: log.text, RunMicros: p.Finished.Sub(p.Started).Microseconds()}
+	m, result := p.Manifest, parcel{p.Manifest, p.Annex, j.Dir}
+	said := &gavelv1.DirectAnswer{Manifest: m.Bytes(), Annex: result.encodedAnnex(), Log: log.text, RunMicros: p.Finished.Sub(p.Started).Microseconds()}
 	switch {
 	case m.Status != build.StatusExited || m.ExitCode != 0:
 		return nil, nil, errors.New("the command did not succeed")
-	case log.cut || len(said.Manifest) > directManifestBytes:
+	case log.cut || len(said.Manifest)+len(said.Annex) > directManifestBytes:
 		return nil, nil, errors.New("the command printed too much, or made too many files")
 	}
-	if said.Files, said.More, err = smallFiles(m, j.Outputs()); err != nil {
+	if said.Files, said.More, err = result.smallBlobs(); err != nil {
 		return nil, nil, err
 	}
 	if said.Signature, err = w.attester.signer.Sign(api.DirectAnswerBytes(w.farm, w.id, sum, cas.Of(said.Manifest).Sum())); err != nil {

@@ -55,12 +55,12 @@ func (w *workshop) deliverEarly(ctx context.Context, l assignment, r *attemptRec
 }
 
 func (w *workshop) sendEarly(ctx context.Context, to earlyTaker, l assignment, r *attemptRecord) error {
-	m, dir, err := w.kept.open(l.id)
+	p, err := w.kept.parcel(l.id)
 	if err != nil {
 		return err
 	}
-	in := &gavelv1.DeliverEarlyRequest{Build: l.build[:], Lease: l.id[:], Opening: wire.Encode(&r.Opening), Manifest: m.Bytes()}
-	if in.Files, _, err = smallFiles(m, dir); err != nil {
+	in := &gavelv1.DeliverEarlyRequest{Build: l.build[:], Lease: l.id[:], Opening: wire.Encode(&r.Opening), Manifest: p.manifest.Bytes(), Annex: p.encodedAnnex()}
+	if in.Files, _, err = p.smallBlobs(); err != nil {
 		return err
 	}
 	delivered, err := to.DeliverEarly(ctx, in)
@@ -68,7 +68,7 @@ func (w *workshop) sendEarly(ctx context.Context, to earlyTaker, l assignment, r
 		return err
 	}
 	in.Files = nil
-	if err := uploadOutputs(ctx, w.blobs, m, dir); err != nil {
+	if err := p.upload(ctx, w.blobs); err != nil {
 		return err
 	}
 	if delivered, err = to.DeliverEarly(ctx, in); err == nil && !delivered {

@@ -11,6 +11,7 @@ import (
 
 	"gavel/api/action"
 	"gavel/cas"
+	"gavel/internal/annex"
 	"gavel/raftfsm/build"
 	"gavel/sandbox"
 	"gavel/worker/engine"
@@ -59,7 +60,7 @@ type Job struct {
 	beside bool      // it begins in an extra slot
 	idle   *idleTurn // nil unless it begins in idle time
 	from   blobs     // where its inputs are, if not where all others are
-	// answered, unless nil, moves the outputs of a shift's rows that have direct answers into dir.
+	// answered, unless nil, moves the outputs of a shift's rows that have direct answers into the job's directory.
 	answered func(rows []*action.Action, dir string) (answeredRows, error)
 	rows     rowOrders // of a shift
 }
@@ -71,6 +72,8 @@ func (j *Job) Outputs() string { return filepath.Join(j.Dir, outputsName) }
 type Product struct {
 	Action   *action.Action
 	Manifest *build.Manifest
+	// Annex is nil unless the action asks for one. Its blobs are in the job's Spool, and none is encrypted yet.
+	Annex *annex.Annex
 	// Started and Finished are the wall clock before and after the command.
 	Started, Finished time.Time
 	// Findings are what the builds in other environments showed. Varying is how long those
@@ -149,6 +152,10 @@ func (s *sandboxed) Execute(ctx context.Context, j *Job) (*Product, error) {
 	if err := engine.ClearDir(j.Outputs()); err != nil {
 		return nil, err
 	}
+	spool, err := j.emptySpool(a)
+	if err != nil {
+		return nil, err
+	}
 	spec := engine.Spec(a, dir, j.Outputs())
 	spec.Log, spec.Account = j.Log, j.Account
 	leave, err := s.memory.takeFor(ctx, j.idle, spec.Limits.WithDefaults().MemoryBytes)
@@ -160,31 +167,25 @@ func (s *sandboxed) Execute(ctx context.Context, j *Job) (*Product, error) {
 	s.log.Info("command begins", "build", full(j.Build), "lease", short(j.Lease))
 	heard := j.Begin(ctx)
 	lost := s.neighbours.total()
-	res, err := engine.Run(ctx, s.runner, spec)
-	p.Finished, p.Lost = time.Now(), s.neighbours.total()-lost
+	begun := time.Now()
+	res, err := engine.Perform(ctx, s.runner, a, spec, spool)
 	if err != nil {
 		return nil, err
 	}
+	p.Manifest, p.Finished, p.Lost = res.Manifest, begun.Add(res.Took), min(res.Took, s.neighbours.total()-lost)
 	s.log.Info("command ended", "build", full(j.Build), "lease", short(j.Lease), "status", engine.Statuses[res.Status],
 		"exit_code", res.ExitCode, "setup_us", res.SetupNanos/1000, "run_us", res.RunNanos/1000)
-	if res.Detail != "" {
-		fmt.Fprintf(j.Log, "gavel: %s\n", res.Detail)
+	if len(res.Notes) > 0 {
+		_, _ = j.Log.Write(res.Remarks()) // a log that takes no more does not end the build
 	}
-	var note string
-	if p.Manifest, note, err = engine.Manifest(ctx, res, j.Outputs(), spec.Outputs); err != nil {
-		return nil, err
-	}
-	if note != "" {
-		fmt.Fprintf(j.Log, "gavel: %s\n", note)
-	}
-	for _, note := range engine.Untouched(res) {
-		fmt.Fprintf(j.Log, "gavel: %s\n", note)
+	if spool != "" {
+		p.Annex = &annex.Annex{Runs: []annex.Run{res.Run}}
 	}
 	if err := heard(); err != nil || j.Vary == 0 {
 		return p, err
 	}
 	began := time.Now()
-	p.Findings, err = s.explore(ctx, j, spec, p.Manifest)
+	p.Findings, err = s.explore(ctx, j, a, spec, p.Manifest)
 	p.Varying = time.Since(began)
 	return p, err
 }

@@ -23,6 +23,8 @@ const (
 	outputsName  = "outputs"
 	variedName   = "varied" // outputs of a varied build, deleted after it
 	manifestName = "manifest"
+	annexName    = "annex"
+	spoolName    = "spool" // the blobs of the annex
 )
 
 // kept stores the outputs of builds that the worker committed to, until the farm asks for

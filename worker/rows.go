@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
@@ -15,7 +16,7 @@ import (
 type rowOrders struct {
 	plan        build.RowPlan
 	mayLeaveOut bool
-	first       []*build.Manifest // in a recheck: this worker's first result of each row; nil runs them again
+	first       []engine.EndedRow // in a recheck: this worker's first result of each row; nil runs them again
 }
 
 // ended returns the rows of a shift that need no run: the given ones, those that are left out, and those of which a
@@ -27,7 +28,7 @@ func (o *rowOrders) ended(rows int, given map[int]engine.EndedRow) map[int]engin
 		if status, ok := o.plan.LeftOut(i); ok {
 			out[i] = engine.EndedRow{Result: &build.Manifest{Status: status}}
 		} else if o.plan.Keeps(i) && len(o.first) == rows {
-			out[i] = engine.EndedRow{Result: o.first[i]}
+			out[i] = o.first[i]
 		}
 	}
 	return out
@@ -47,31 +48,36 @@ func splitIn(dir string, m *build.Manifest, rows int) ([]*build.Manifest, error)
 	})
 }
 
-// rowsOf returns the row digests for the opening of a product, and the rows that the job's worker has left out by
-// itself. A shift that ended without results of its rows has neither.
-func rowsOf(j *Job, p *Product) (digests []build.ID, leftOut build.RowPlan, err error) {
-	if p.shift == nil || !j.Rules.Has(build.RuleRowsCompared) || p.Manifest.Status != build.StatusExited || p.Manifest.ExitCode != 0 {
-		return nil, "", nil
+// describe adds the row digests and the annex of a product to its opening. It returns the rows that the job's worker
+// has left out by itself. A shift that ended without results of its rows has no digests and leaves nothing out.
+func describe(l assignment, j *Job, p *Product, o *build.Opening) (leftOut build.RowPlan, err error) {
+	var results []*build.Manifest
+	if p.shift != nil && j.Rules.Has(build.RuleRowsCompared) && p.Manifest.Status == build.StatusExited && p.Manifest.ExitCode == 0 {
+		if results, err = splitIn(j.Outputs(), p.Manifest, len(p.shift.actions)); err != nil {
+			return "", fmt.Errorf("reading the rows of the shift's result: %w", err)
+		}
+		if o.Rows = action.RowDigests(p.shift.actions, results); j.rows.mayLeaveOut {
+			leftOut = build.LeavingOut(results)
+		}
 	}
-	results, err := splitIn(j.Outputs(), p.Manifest, len(p.shift.actions))
-	if err != nil {
-		return nil, "", err
-	}
-	if j.rows.mayLeaveOut {
-		leftOut = build.LeavingOut(results)
-	}
-	return action.RowDigests(p.shift.actions, results), leftOut, nil
+	o.Annex, err = closeAnnex(l, j, p, results)
+	return leftOut, err
 }
 
-// firstRows returns the result of each row that is kept for an assignment, or nil if they cannot be read.
-func (k *kept) firstRows(assignment build.ID, rows int) []*build.Manifest {
-	m, dir, err := k.open(assignment)
+// firstRows returns the result and the run of each row that is kept for an assignment, or nil if they cannot be read.
+func (k *kept) firstRows(assignment build.ID, rows int) (out []engine.EndedRow) {
+	p, err := k.parcel(assignment)
 	var results []*build.Manifest
 	if err == nil {
-		results, err = splitIn(dir, m, rows)
+		results, err = splitIn(p.outputs(), p.manifest, rows)
 	}
 	if err != nil {
 		k.log.Warn("a recheck runs all rows of its shift", "lease", short(assignment), "why", err)
 	}
-	return results
+	for i, m := range results {
+		if out = append(out, engine.EndedRow{Result: m}); p.annex != nil && i < len(p.annex.Runs) {
+			out[i].Run = p.annex.Runs[i]
+		}
+	}
+	return out
 }

@@ -37,9 +37,13 @@ func (s *sandboxed) shift(ctx context.Context, j *Job, a *action.Action) (*Produ
 	if err := engine.ClearDir(j.Outputs()); err != nil {
 		return nil, err
 	}
+	spool, err := j.emptySpool(a)
+	if err != nil {
+		return nil, err
+	}
 	var given answeredRows
 	if j.answered != nil {
-		if given, err = j.answered(rows, j.Outputs()); err != nil {
+		if given, err = j.answered(rows, j.Dir); err != nil {
 			return nil, err
 		}
 	}
@@ -82,7 +86,7 @@ func (s *sandboxed) shift(ctx context.Context, j *Job, a *action.Action) (*Produ
 	}
 	work := engine.Shift{
 		Runner: s.runner, Rows: rows, Ended: ended, OutputDir: j.Outputs(), Account: j.Account, Log: j.Log, AtOnce: 1 + more,
-		Limit: time.Duration(a.TimeoutMillis) * time.Millisecond, Lost: heldUp, LeaveOut: j.rows.mayLeaveOut,
+		Limit: time.Duration(a.TimeoutMillis) * time.Millisecond, Lost: heldUp, LeaveOut: j.rows.mayLeaveOut, Spool: spool,
 		Inputs: func(ctx context.Context, _ int) (string, func(), error) {
 			j.idle.pause()
 			select {
@@ -96,7 +100,7 @@ func (s *sandboxed) shift(ctx context.Context, j *Job, a *action.Action) (*Produ
 			}
 		},
 	}
-	p.Manifest, err = work.Run(ctx)
+	p.Manifest, p.Annex, err = work.RunAnnexed(ctx)
 	p.Finished, p.Lost = time.Now(), s.neighbours.total()-lost
 	if err != nil {
 		return nil, err

@@ -116,7 +116,7 @@ func (r *attemptRecord) Code(c *wire.Coder) {
 }
 
 func (r *attemptRecord) bytes() int64 {
-	return int64(r.Opening.Summary.ManifestBytes + r.Opening.Summary.OutputBytes)
+	return int64(r.Opening.Summary.ManifestBytes + r.Opening.Summary.OutputBytes + r.Opening.Annex.Bytes + r.Opening.Annex.BlobBytes)
 }
 
 // durationRecord holds the newest durations of an action or a platform.

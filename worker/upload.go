@@ -57,17 +57,17 @@ func (d *deliverer) Upload(ctx context.Context, u upload) error {
 		return err
 	}
 	defer release()
-	m, dir, err := d.kept.open(u.assignment)
+	p, err := d.kept.parcel(u.assignment)
 	if err != nil {
 		d.log.Error("outputs that are asked for are gone", "build", full(u.build), "lease", short(u.assignment), "why", err)
 		return nil
 	}
-	summary := m.Summarise()
+	summary := p.manifest.Summarise()
 	if summary.Digest() != u.result {
 		d.log.Error("another result is asked for than this worker has", "build", full(u.build), "lease", short(u.assignment))
 		return nil
 	}
-	if err := d.send(ctx, m, dir); err != nil {
+	if err := d.send(ctx, p); err != nil {
 		return err
 	}
 	err = d.cluster.Deliver(ctx, u.build, u.assignment)
@@ -81,13 +81,16 @@ func (d *deliverer) Upload(ctx context.Context, u upload) error {
 	return nil
 }
 
-// send uploads the manifest first and then its files, because the farm's store accepts only
-// blobs that a manifest names.
-func (d *deliverer) send(ctx context.Context, m *build.Manifest, dir string) error {
-	raw := m.Bytes()
-	blob := cas.Blob{Digest: cas.Of(raw), Open: func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(raw)), nil }}
-	if err := d.blobs.Upload(ctx, []cas.Blob{blob}, func(cas.Digest) {}); err != nil {
+// send uploads the manifest and the annex first, because the farm's store accepts only blobs that they name.
+func (d *deliverer) send(ctx context.Context, p parcel) error {
+	var lists []cas.Blob
+	for _, raw := range [][]byte{p.manifest.Bytes(), p.encodedAnnex()} {
+		if raw != nil {
+			lists = append(lists, cas.Blob{Digest: cas.Of(raw), Open: func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(raw)), nil }})
+		}
+	}
+	if err := d.blobs.Upload(ctx, lists, func(cas.Digest) {}); err != nil {
 		return fmt.Errorf("uploading the manifest: %w", err)
 	}
-	return uploadOutputs(ctx, d.blobs, m, dir)
+	return p.upload(ctx, d.blobs)
 }

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"gavel/api/action"
 	"gavel/internal/retry"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -152,7 +153,7 @@ var errLimit = errors.New("a varied build hit a limit")
 
 // explore builds once more in another environment. If the result differs, it finds out
 // which dimensions the result depends on.
-func (s *sandboxed) explore(ctx context.Context, j *Job, spec sandbox.Spec, fixed *build.Manifest) (build.Findings, error) {
+func (s *sandboxed) explore(ctx context.Context, j *Job, a *action.Action, spec sandbox.Spec, fixed *build.Manifest) (build.Findings, error) {
 	if fixed.Status != build.StatusExited || fixed.ExitCode != 0 {
 		return build.Findings{}, nil // a failed build has no outputs to compare
 	}
@@ -169,7 +170,7 @@ func (s *sandboxed) explore(ctx context.Context, j *Job, spec sandbox.Spec, fixe
 	able := e.able(build.VaryAll, s.runner.Describe().CannotVary)
 	summary := fixed.Summarise()
 	search := search{environments: e, tried: j.Vary & able, able: able, fixed: summary.Digest(),
-		build: func(v sandbox.Variation) (build.ID, error) { return s.rebuild(ctx, j, spec, v) }}
+		build: func(v sandbox.Variation) (build.ID, error) { return s.rebuild(ctx, j, a, spec, v) }}
 	f, err := search.findings()
 	if err != nil && (ctx.Err() == nil || errors.Is(context.Cause(ctx), errLimit)) {
 		// The fixed build has succeeded. A failure here only makes the report about varying
@@ -184,7 +185,7 @@ func (s *sandboxed) explore(ctx context.Context, j *Job, spec sandbox.Spec, fixe
 }
 
 // rebuild runs a job's command in another environment and returns its result's digest.
-func (s *sandboxed) rebuild(ctx context.Context, j *Job, spec sandbox.Spec, v sandbox.Variation) (build.ID, error) {
+func (s *sandboxed) rebuild(ctx context.Context, j *Job, a *action.Action, spec sandbox.Spec, v sandbox.Variation) (build.ID, error) {
 	spec.Variation, spec.OutputDir, spec.Log = v, filepath.Join(j.Dir, variedName), nil
 	defer os.RemoveAll(spec.OutputDir) // if this fails, it is deleted with the job's directory
 	var res sandbox.Result
@@ -202,7 +203,7 @@ func (s *sandboxed) rebuild(ctx context.Context, j *Job, spec sandbox.Spec, v sa
 		}
 		wait *= 4
 	}
-	m, _, err := engine.Manifest(ctx, res, spec.OutputDir, spec.Outputs)
+	m, _, err := engine.Manifest(ctx, res, spec.OutputDir, engine.Compared(a))
 	if err != nil {
 		return build.ID{}, err
 	}

@@ -3,6 +3,7 @@ package engine
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -12,7 +13,9 @@ import (
 	"time"
 
 	"gavel/api/action"
+	"gavel/internal/annex"
 	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
 	"gavel/sandbox"
 )
 
@@ -44,18 +47,22 @@ type Shift struct {
 	// LeaveOut lets the shift go on without a row that hits a limit. No row begins once those that have results
 	// took half of Limit, so that a machine of half the speed can still run them in time.
 	LeaveOut bool
+	// Spool, unless empty, takes the blobs of the shift's annex. It has those of the rows that have Ended.
+	Spool annex.Spool
 }
 
 // EndedRow is the result of a row that ran before its shift, or that is left out.
 type EndedRow struct {
 	Result *build.Manifest
 	Log    action.RowLog
+	Run    annex.Run
 }
 
 // rowEnd is how a row ended.
 type rowEnd struct {
 	result *build.Manifest
 	log    action.RowLog
+	run    annex.Run
 	err    error
 	last   bool // it ends the shift
 	unrun  bool // it is left out because the shift's time was over, and so it is not in the log
@@ -64,9 +71,15 @@ type rowEnd struct {
 // Run returns the result of the shift. If a row hits a limit of time or memory and is not left out, that is
 // how the shift ends, and it has no outputs: the cause may be this machine.
 func (s *Shift) Run(ctx context.Context) (*build.Manifest, error) {
+	m, _, err := s.RunAnnexed(ctx)
+	return m, err
+}
+
+// RunAnnexed is Run that also returns the annex, or nil if there is no Spool.
+func (s *Shift) RunAnnexed(ctx context.Context) (*build.Manifest, *annex.Annex, error) {
 	r := &shiftRun{Shift: s, ends: make([]*rowEnd, len(s.Rows))}
 	if err := os.MkdirAll(filepath.Dir(filepath.Join(s.OutputDir, action.RowOutputs(0))), 0o755); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	var others sync.WaitGroup
 	for range min(s.AtOnce, len(s.Rows)) - 1 {
@@ -74,22 +87,54 @@ func (s *Shift) Run(ctx context.Context) (*build.Manifest, error) {
 	}
 	r.work(ctx)
 	others.Wait()
-	results := make([]*build.Manifest, len(s.Rows))
+	x := &annex.Annex{Runs: make([]annex.Run, len(s.Rows))}
+	m, err := r.join(x)
+	if err != nil || s.Spool == "" {
+		return m, nil, err
+	}
+	return m, x, nil
+}
+
+// join returns the result of a shift whose rows have ended, and puts their runs into x.
+func (r *shiftRun) join(x *annex.Annex) (*build.Manifest, error) {
+	results := make([]*build.Manifest, len(r.Rows))
 	for i, e := range r.ends { // all have ended, up to the first that ends the shift
 		if e.err != nil {
 			return nil, fmt.Errorf("action %d of the shift: %w", i, e.err)
 		}
-		if e.last {
-			return &build.Manifest{Status: e.result.Status}, nil
+		if x.Runs[i] = e.run; e.last {
+			x.Runs[i].EndedShift = true
+			return failed(x, e.result.Status), nil
 		}
 		results[i] = e.result
 	}
 	m, ends, err := action.Joined(results)
-	if err != nil { // every machine finds the same
-		s.say([]byte("gavel: " + err.Error() + "\n"))
-		return &build.Manifest{Status: build.StatusMissingOutput}, nil
+	if err == nil && r.Spool != "" && len(wire.Encode(x)) > build.MaxManifestBytes/2 { // encryption adds to it
+		err = errors.New("the tests have too many reports for one shift")
 	}
-	return m, os.WriteFile(filepath.Join(s.OutputDir, action.EndsFile), ends, 0o644)
+	if err != nil { // every machine finds the same
+		text := []byte("gavel: " + err.Error() + "\n")
+		r.say(text)
+		x.Runs[0].Remarks, err = r.remark(text)
+		return failed(x, build.StatusMissingOutput), err
+	}
+	return m, os.WriteFile(filepath.Join(r.OutputDir, action.EndsFile), ends, 0o644)
+}
+
+// failed returns the result of a shift that fails as a whole. Its annex lists no files, as the result has no outputs.
+func failed(x *annex.Annex, status build.Status) *build.Manifest {
+	for i := range x.Runs {
+		x.Runs[i].Files = nil
+	}
+	return &build.Manifest{Status: status}
+}
+
+// remark returns a text as the remarks of a run.
+func (s *Shift) remark(text []byte) (annex.Stream, error) {
+	if s.Spool == "" {
+		return annex.Stream{}, nil
+	}
+	return s.Spool.Put(text)
 }
 
 // shiftRun is a shift that runs.
@@ -119,14 +164,18 @@ func (r *shiftRun) work(ctx context.Context) {
 		r.next++
 		if e, ok := r.Ended[i]; ok {
 			r.beginning.Unlock()
-			r.end(i, &rowEnd{result: e.Result, log: e.Log})
+			r.end(i, &rowEnd{result: e.Result, log: e.Log, run: e.Run})
 			continue
 		}
 		left := r.left()
 		if left == 0 {
 			r.beginning.Unlock()
 			log := action.RowLog{Text: []byte("gavel: the time of the shift was over before this action began\n")}
-			r.end(i, &rowEnd{result: &build.Manifest{Status: build.StatusTimeout}, log: log, last: !r.LeaveOut, unrun: r.LeaveOut})
+			e := &rowEnd{result: &build.Manifest{Status: build.StatusTimeout}, log: log, last: !r.LeaveOut, unrun: r.LeaveOut}
+			if e.last {
+				e.run.Remarks, e.err = r.remark(log.Text)
+			}
+			r.end(i, e)
 			continue
 		}
 		dir, release, err := r.Inputs(ctx, i)
@@ -134,7 +183,7 @@ func (r *shiftRun) work(ctx context.Context) {
 		e := &rowEnd{err: err}
 		if err == nil {
 			lost := r.lost()
-			e.result, e.log, e.err = r.row(ctx, i, dir, left)
+			e.err = r.row(ctx, i, dir, left, e)
 			release()
 			r.spend(e, max(0, e.log.Took-(r.lost()-lost)))
 		}
@@ -194,37 +243,27 @@ func (r *shiftRun) end(i int, e *rowEnd) {
 	}
 }
 
-// row runs one row with the inputs in dir, for at most the given time.
-func (s *Shift) row(ctx context.Context, i int, dir string, most time.Duration) (m *build.Manifest, log action.RowLog, err error) {
+// row runs one row with the inputs in dir, for at most the given time, and notes in e what it left.
+func (s *Shift) row(ctx context.Context, i int, dir string, most time.Duration, e *rowEnd) error {
 	out := filepath.Join(s.OutputDir, action.RowOutputs(i))
 	if err := os.Mkdir(out, 0o755); err != nil {
-		return nil, log, err
+		return err
 	}
 	var printed bytes.Buffer
 	spec := Spec(s.Rows[i], dir, out)
 	spec.Account, spec.Log, spec.Limits.LogBytes = s.Account, &printed, rowLogBytes
 	spec.Limits.TimeMillis = min(spec.Limits.TimeMillis, most.Milliseconds())
-	begun := time.Now()
-	res, err := Run(ctx, s.Runner, spec)
+	p, err := Perform(ctx, s.Runner, s.Rows[i], spec, s.Spool)
 	if err != nil {
-		return nil, log, err
+		return err
 	}
-	took := time.Since(begun)
-	m, note, err := Manifest(ctx, res, out, spec.Outputs)
-	if err != nil {
-		return nil, log, err
-	}
-	if m.Status.ResourceLimit() {
+	if p.Manifest.Status.ResourceLimit() {
 		if err := ClearDir(out); err != nil { // no manifest names what it left
-			return nil, log, err
+			return err
 		}
 	}
-	for _, n := range append([]string{res.Detail, note}, Untouched(res)...) {
-		if n != "" {
-			fmt.Fprintf(&printed, "gavel: %s\n", n)
-		}
-	}
-	return m, action.RowLog{Took: took, Text: printed.Bytes()}, nil
+	e.result, e.run, e.log = p.Manifest, p.Run, action.RowLog{Took: p.Took, Text: append(printed.Bytes(), p.Remarks()...)}
+	return nil
 }
 
 // say writes to the log. A log that takes no more does not end the shift.

@@ -83,21 +83,13 @@ func (p *Plan) Build(ctx context.Context, o Options) (*Built, error) {
 	spec := engine.Spec(p.Action, checkout.Dir, o.OutputDir)
 	spec.Root, spec.Log = root, o.Log
 	o.Progress("running the command")
-	res, err := engine.Run(ctx, o.Runner, spec)
+	res, err := engine.Perform(ctx, o.Runner, p.Action, spec, "")
 	b.Finished = time.Now()
 	if err != nil {
 		return nil, err
 	}
-	b.SetupNanos, b.RunNanos = res.SetupNanos, res.RunNanos
-	b.note(res.Detail)
-	var note string
-	if b.Manifest, note, err = engine.Manifest(ctx, res, o.OutputDir, spec.Outputs); err != nil {
-		return nil, err
-	}
-	b.note(note)
-	for _, note := range engine.Untouched(res) {
-		b.note(note)
-	}
+	b.Manifest, b.SetupNanos, b.RunNanos = res.Manifest, res.SetupNanos, res.RunNanos
+	b.Notes = append(b.Notes, res.Notes...)
 	return b, nil
 }
 
@@ -127,12 +119,6 @@ func (b *Built) shift(ctx context.Context, a *action.Action, dir string, from ca
 	b.Finished = time.Now()
 	b.RunNanos = int64(b.Finished.Sub(b.Started))
 	return err
-}
-
-func (b *Built) note(text string) {
-	if text != "" {
-		b.Notes = append(b.Notes, text)
-	}
 }
 
 // source returns the input tree to build from.

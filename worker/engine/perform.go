@@ -1,0 +1,85 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"gavel/api/action"
+	"gavel/internal/annex"
+	"gavel/raftfsm/build"
+	"gavel/sandbox"
+)
+
+// Performed is what the command of an action left.
+type Performed struct {
+	sandbox.Result
+	Manifest *build.Manifest
+	// Notes are gavel's remarks about the run.
+	Notes []string
+	Took  time.Duration
+	// Run is the zero value unless there is a spool.
+	Run annex.Run
+}
+
+// Perform runs an action and reads its result. With a spool, which is for annexed actions, the streams and the files
+// that are not compared go there.
+func Perform(ctx context.Context, runner sandbox.Runner, a *action.Action, spec sandbox.Spec, spool annex.Spool) (*Performed, error) {
+	stdout, stderr := spool.Writer(), spool.Writer()
+	if spool != "" {
+		spec.Stdout, spec.Stderr = stdout, stderr
+	}
+	p, begun := new(Performed), time.Now()
+	var errs [3]error
+	p.Result, errs[0] = Run(ctx, runner, spec)
+	p.Took = time.Since(begun)
+	p.Run.Stdout, errs[1] = stdout.Close()
+	p.Run.Stderr, errs[2] = stderr.Close()
+	if err := errors.Join(errs[:]...); err != nil {
+		return nil, err
+	}
+	if err := p.read(ctx, a, spec, spool); err != nil {
+		return nil, err
+	}
+	return p, nil
+}
+
+// read fills in what follows from the outputs of a command that has ended.
+func (p *Performed) read(ctx context.Context, a *action.Action, spec sandbox.Spec, spool annex.Spool) (err error) {
+	var note string
+	if p.Manifest, note, err = Manifest(ctx, p.Result, spec.OutputDir, Compared(a)); err != nil {
+		return err
+	}
+	if spool != "" && (a.Test || p.Manifest.Status == build.StatusTimeout) {
+		if p.Run.Files, note, err = Files(ctx, spec.OutputDir, spec.Outputs); err != nil {
+			return err
+		}
+	}
+	p.Notes = slices.DeleteFunc(append([]string{p.Detail, note}, Untouched(p.Result)...), func(n string) bool { return n == "" })
+	if spool == "" {
+		return nil
+	}
+	p.Run.TookMillis = uint64(max(1, p.Took.Milliseconds()))
+	if p.Run.Remarks, err = spool.Put(p.Remarks()); err != nil {
+		return err
+	}
+	return spool.TakeFiles(spec.OutputDir, p.Run.Files)
+}
+
+// Remarks returns the notes as lines of a log.
+func (p *Performed) Remarks() (text []byte) {
+	for _, n := range p.Notes {
+		text = fmt.Appendf(text, "gavel: %s\n", n)
+	}
+	return text
+}
+
+// Compared returns the declared outputs that belong to an action's result. Those of a test do not.
+func Compared(a *action.Action) []string {
+	if a.Test {
+		return nil
+	}
+	return a.Outputs
+}
