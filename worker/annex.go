@@ -57,7 +57,7 @@ func closeAnnex(l assignment, j *Job, p *Product, results []*build.Manifest) (bu
 	if err := os.WriteFile(filepath.Join(j.Dir, annexName), wire.Encode(p.Annex), 0o600); err != nil {
 		return build.Annexed{}, fmt.Errorf("keeping the annex: %w", err)
 	}
-	return p.Annex.Claim(func(i int) bool { return keptBack || annex.Uncompared(actions[i], results[i]) }), nil
+	return p.Annex.Claim(actions, results, func(int) bool { return keptBack }), nil
 }
 
 // parcel is a result on this worker's disk.

@@ -66,7 +66,7 @@ func (k *answers) keep(j *Job, p *Product, log []byte) {
 	a.bytes = s.OutputBytes + memoryWeight*(s.ManifestBytes+uint64(len(log)))
 	if p.Annex != nil {
 		a.Run = p.Annex.Runs[0]
-		x := p.Annex.Claim(func(int) bool { return true })
+		x := p.Annex.Name()
 		a.bytes += x.BlobBytes + memoryWeight*x.Bytes
 	}
 	key := answerKey{j.Account, j.Action}

@@ -40,7 +40,7 @@ func (a *Action) Provenance(by Author, result *build.Manifest) *attest.Provenanc
 		Builder: attest.Builder{Name: by.Worker.Name, Operator: by.Worker.Operator, Key: by.Worker.ID, Class: by.Worker.Class},
 		Action:  blob(a.Digest), InputRoot: blob(a.InputRoot), Source: a.Source, Dependencies: a.Dependencies,
 		WorkingDirectory: a.WorkDir, Platform: a.Root, Outputs: a.Outputs,
-		TimeoutMillis: a.TimeoutMillis, SourceDateEpoch: SourceDateEpoch, Limits: a.Limits,
+		TimeoutMillis: a.TimeoutMillis, SourceDateEpoch: SourceDateEpoch, Limits: a.Limits, Test: a.Test, OutputsAtRoot: a.OutputsAtRoot,
 		Result: result, StartedMillis: by.StartedWallMillis, FinishedMillis: by.FinishedWallMillis,
 	}
 	if a.DependencyRoot != (cas.Digest{}) {

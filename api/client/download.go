@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 
 	"gavel/api/client/upload"
 	gavelv1 "gavel/api/gavel/v1"
@@ -32,7 +33,7 @@ func CheckTarget(dir string) error {
 }
 
 // Download writes the outputs of a build into the directory to, which must be new or empty. It writes a
-// withdrawn result too, as evidence, and then returns an error.
+// withdrawn result too, as evidence, and then returns an error. Reports of tests go below not-compared.
 func (f *Farm) Download(ctx context.Context, id [32]byte, to string) error {
 	if err := CheckTarget(to); err != nil {
 		return err
@@ -58,7 +59,11 @@ func (f *Farm) Download(ctx context.Context, id [32]byte, to string) error {
 	if err != nil {
 		return f.hidden(b, err)
 	}
-	entries := entriesOf(m)
+	_, notCompared, err := readAnnex(ctx, store, b)
+	if err != nil {
+		return f.hidden(b, err)
+	}
+	entries := entriesOf(withNotCompared(m, notCompared))
 	var bytes int64
 	for _, e := range entries {
 		bytes += e.Digest.Size
@@ -70,6 +75,9 @@ func (f *Farm) Download(ctx context.Context, id [32]byte, to string) error {
 		return f.hidden(b, err)
 	}
 	f.Tell("wrote %s, %s, to %s (%s)", words.Count(len(entries), "path"), words.Size(bytes), to, b.Verdict)
+	if len(notCompared) > 0 {
+		f.Tell("the files below %s are NOT compared and not attested: one machine wrote them, in a test or before a time limit", filepath.Join(to, notComparedDir))
+	}
 	for _, line := range DeadLinkLines(DeadLinks(m)) {
 		f.Tell("%s", line)
 	}

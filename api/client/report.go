@@ -42,6 +42,11 @@ type Report struct {
 	Validators []Seat   `json:"validators"`
 	Panel      []Seat   `json:"panel"`
 	Outputs    []Output `json:"outputs"`
+	// NotCompared are the reports of tests, and what a command left at its time limit. One machine made them, and no
+	// attestation covers them.
+	NotCompared []Output `json:"not_compared,omitempty"`
+	// Streams are what the commands of a Remote Execution client printed, without those that are empty.
+	Streams []Stream `json:"streams,omitempty"`
 	// Expected are the digests that submit --expect named.
 	Expected []Expected `json:"expected,omitempty"`
 	ExitCode uint32     `json:"exit_code"`
@@ -232,11 +237,11 @@ func Gather(ctx context.Context, f *Farm, b *gavelv1.Build, wait time.Duration) 
 		if delivered, err = readManifest(ctx, store, b.Manifest, b.ManifestBytes); err != nil {
 			return nil, f.hidden(b, err)
 		}
-		for _, o := range delivered.Outputs {
-			if o.Type == build.OutputFile {
-				r.Outputs = append(r.Outputs, Output{Path: o.Path, Digest: SHA256(o.Digest[:]), Size: o.Size})
-			}
+		streams, files, err := readAnnex(ctx, store, b)
+		if err != nil {
+			return nil, f.hidden(b, err)
 		}
+		r.Outputs, r.NotCompared, r.Streams = append(r.Outputs, regular(delivered.Outputs)...), regular(files), streams
 		r.MissingOutputs = missingOutputs(ctx, store, b, delivered)
 		r.Command = commandNotFound(ctx, store, b)
 		r.DeadLinks = DeadLinks(delivered)

@@ -102,7 +102,7 @@ func (x *Errand) DeliverAnnexed(ctx context.Context, m *build.Manifest, beside *
 	}
 	o := &build.Opening{Summary: m.Summarise()}
 	if beside != nil {
-		o.Annex = beside.Claim(func(int) bool { return true })
+		o.Annex = beside.Name()
 	}
 	b.errands.mu.Lock()
 	x.listings = listingsOf(o)

@@ -15,16 +15,26 @@ import (
 // Digest returns the digest of the annex that an opening names.
 func Digest(x *build.Annexed) cas.Digest { return cas.OfSum(x.Sum, int64(x.Bytes)) }
 
-// Claim returns what an opening says of the annex, which has at least one run. The streams of a run are not compared if
-// skip says so, or if it did not run.
-func (a *Annex) Claim(skip func(run int) bool) build.Annexed {
+// Name returns the digest and the sizes of the annex, as an opening has them.
+func (a *Annex) Name() build.Annexed {
 	d := cas.Of(wire.Encode(a))
-	x := build.Annexed{Sum: d.Sum(), Bytes: uint64(d.Size), Skipped: make([]byte, (len(a.Runs)+7)/8)}
+	x := build.Annexed{Sum: d.Sum(), Bytes: uint64(d.Size)}
 	for _, b := range a.Blobs() {
 		x.BlobBytes += uint64(b.Size)
 	}
+	return x
+}
+
+// Claim returns all that an opening says of the annex, which has a run for each action and result. The streams of a run
+// are not compared if it is a test, hit a limit or did not run, or if skip says so.
+func (a *Annex) Claim(actions []*action.Action, results []*build.Manifest, skip func(run int) bool) build.Annexed {
+	x := a.Name()
+	x.Tests, x.Skipped = make([]byte, (len(a.Runs)+7)/8), make([]byte, (len(a.Runs)+7)/8)
 	for i := range a.Runs {
-		if skip(i) || a.Runs[i].TookMillis == 0 {
+		if actions[i].Test {
+			x.Tests[i/8] |= 1 << (i % 8)
+		}
+		if actions[i].Test || results[i].Status.ResourceLimit() || a.Runs[i].TookMillis == 0 || skip(i) {
 			x.Skipped[i/8] |= 1 << (i % 8)
 		}
 	}
@@ -73,16 +83,11 @@ func (a *Annex) Check(x *build.Annexed, actions []*action.Action, results []*bui
 			return fmt.Errorf("run %d of the annex: %w", i, err)
 		}
 	}
-	want := a.Claim(func(i int) bool { return x.Skips(i) || Uncompared(actions[i], results[i]) })
+	want := a.Claim(actions, results, x.Skips)
 	if !slices.Equal(wire.Encode(&want), wire.Encode(x)) {
 		return errors.New("the opening does not describe the annex")
 	}
 	return nil
-}
-
-// Uncompared says that the streams of a run are never compared: it is a test, or it was stopped at a limit.
-func Uncompared(of *action.Action, result *build.Manifest) bool {
-	return of.Test || result.Status.ResourceLimit()
 }
 
 // Check returns an error unless a run fits its action and its result.

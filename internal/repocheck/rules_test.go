@@ -34,7 +34,7 @@ var rooms = []room{
 	// and the mapping of REAPI actions serve requesters and workers alike.
 	{"api", append([]string{"internal/assured", "cas", "verify/attest"}, pureLeaves...), append([]string{"github.com/bazelbuild/remote-apis"}, protocol...)},
 	// What a program does with a farm; it knows neither coordinator nor worker.
-	{"api/client", append([]string{"internal/tokens/logkey", "internal/ociimage", "internal/assured", "api", "cas", "verify", "raftfsm", "sandbox"}, leaves...), append([]string{"github.com/opencontainers/go-digest", "golang.org/x/sys"}, protocol...)},
+	{"api/client", append([]string{"internal/tokens/logkey", "internal/annex", "internal/ociimage", "internal/assured", "api", "cas", "verify", "raftfsm", "sandbox"}, leaves...), append([]string{"github.com/opencontainers/go-digest", "golang.org/x/sys"}, protocol...)},
 	{"api/client/upload", append([]string{"api", "cas", "verify", "sandbox", "internal/gitconfig"}, leaves...), nil},
 	{"internal/gitconfig", []string{"verify/typed"}, []string{"github.com/go-git/gcfg"}},
 	{"api/execution", append([]string{"internal/reapi", "api", "cas"}, pureLeaves...), reapi},

@@ -14,8 +14,9 @@ type Annexed struct {
 	Sum ID // SHA-256 of the annex
 	// Bytes is the size of the annex, and BlobBytes that of the blobs that it names.
 	Bytes, BlobBytes uint64
-	// Skipped has a bit for each run, the lowest first. It is set where the run's streams are not to be compared.
-	Skipped []byte
+	// Tests and Skipped have a bit for each run, the lowest first. It is set where the run is that of a test, and where
+	// its streams are not to be compared.
+	Tests, Skipped []byte
 	// Width is how many neighbouring runs form a group. It is 1 unless too many runs have printed something.
 	Width uint8
 	// Streams has a digest for each stream of a group that is not empty, in ascending order of Place.
@@ -36,7 +37,7 @@ func (d *StreamDigest) Code(c *wire.Coder) {
 
 // MaxStreamDigests is how many digests of streams an opening for so many runs has room for. They share that room
 // with the digests of rows.
-func MaxStreamDigests(runs int) int { return 6 + (MaxRows-runs)*32/34 }
+func MaxStreamDigests(runs int) int { return 5 + (MaxRows-runs)*32/34 }
 
 // Present reports whether there is an annex.
 func (x *Annexed) Present() bool { return x.Bytes > 0 }
@@ -46,6 +47,7 @@ func (x *Annexed) Code(c *wire.Coder) {
 	c.Bytes32(&x.Sum)
 	c.U64(&x.Bytes)
 	c.U64(&x.BlobBytes)
+	c.Blob(&x.Tests, MaxRows/8)
 	c.Blob(&x.Skipped, MaxRows/8)
 	c.U8(&x.Width)
 	wire.Records(c, &x.Streams, MaxStreamDigests(1))
@@ -73,6 +75,16 @@ func (x *Annexed) blind(nonce ID) ID {
 // Skips reports whether the streams of a run are not to be compared.
 func (x *Annexed) Skips(run int) bool {
 	return run/8 >= len(x.Skipped) || x.Skipped[run/8]>>(run%8)&1 != 0
+}
+
+// TestRuns lists the runs that are those of tests.
+func (x *Annexed) TestRuns() (out []uint32) {
+	for run := range uint32(8 * len(x.Tests)) {
+		if x.Tests[run/8]>>(run%8)&1 != 0 {
+			out = append(out, run)
+		}
+	}
+	return out
 }
 
 // digest returns the digest that covers a stream of a run, or zeros if the stream is empty in the whole group.

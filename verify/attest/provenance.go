@@ -76,6 +76,10 @@ type Provenance struct {
 	SourceDateEpoch int64 // seconds since 1970
 	Network         bool
 	Limits          Limits
+	// Test says that only the exit status is compared. The outputs are reports, which are no part of Result.
+	Test bool
+	// OutputsAtRoot says that Outputs are relative to the input root, and not to WorkingDirectory.
+	OutputsAtRoot bool
 
 	// Result is the build's result. Its regular files are the statement's subjects.
 	Result *build.Manifest
@@ -116,6 +120,9 @@ func (p *Provenance) validate() error {
 	}
 	if p.Result == nil {
 		return errors.New("the result is missing")
+	}
+	if p.Test && len(p.Result.Outputs) > 0 {
+		return errors.New("the result of a test has outputs")
 	}
 	if err := p.Result.Validate(); err != nil {
 		return fmt.Errorf("result: %w", err)

@@ -173,6 +173,7 @@ func parseRecipe(payload []byte) (*Recipe, error) {
 func (r *Recipe) readExternal(x *externalParameters) error {
 	r.Argv, r.WorkingDirectory, r.Platform, r.Outputs = x.Arguments, x.WorkingDirectory, x.PlatformRoot, x.OutputPaths
 	r.TimeoutMillis, r.SourceDateEpoch, r.Network = x.TimeoutMillis, x.SourceDateEpoch, x.Network
+	r.Test, r.OutputsAtRoot = x.Test, x.OutputsAtRoot
 	l := &x.Limits
 	r.Limits = Limits{MemoryBytes: l.MemoryBytes, CPUMillis: l.CPUMillis, Pids: l.Pids, DiskBytes: l.DiskBytes}
 	for _, name := range slices.Sorted(maps.Keys(x.Environment)) {

@@ -108,6 +108,8 @@ func parseVerification(st *intoto.Statement, payload []byte) (*parsedStatement, 
 	return out, nil
 }
 
+const notCompared = "anything about the reports of a test: only its exit status was compared"
+
 func newReport(st *parsedStatement, names []string, artifact, key [32]byte) *Report {
 	r := &Report{
 		Predicate: st.statement.PredicateType, Subjects: names, SHA256: hexDigest(artifact), Key: keys.Fingerprint(key), Summary: st.summary,
@@ -117,6 +119,9 @@ func newReport(st *parsedStatement, names []string, artifact, key [32]byte) *Rep
 		kind = "verification summary"
 		r.VerifierID, r.ResourceURI, r.Result, r.Levels = v.Verifier.Id, v.ResourceUri, v.VerificationResult, v.VerifiedLevels
 		r.claimVerification(v)
+		if st.summary != nil && len(st.summary.Tests) > 0 {
+			r.NotProven = append(r.NotProven, notCompared)
+		}
 	} else {
 		definition, run := st.provenance.BuildDefinition, st.provenance.RunDetails
 		r.BuilderID, r.BuildType, r.InvocationID = run.Builder.Id, definition.BuildType, run.GetMetadata().GetInvocationId()
@@ -126,6 +131,9 @@ func newReport(st *parsedStatement, names []string, artifact, key [32]byte) *Rep
 			r.Finished = finished.AsTime()
 		}
 		r.claim(run, internal["role"].GetStringValue())
+		if definition.GetExternalParameters().GetFields()["test"].GetBoolValue() {
+			r.NotProven = append(r.NotProven, notCompared)
+		}
 	}
 	if r.Simulated {
 		r.Claimed = append(r.Claimed, "the farm was SIMULATED: its workers were processes of one machine and one owner")

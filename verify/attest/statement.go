@@ -78,9 +78,11 @@ type externalParameters struct {
 	Limits           limits            `json:"limits"`
 	Network          bool              `json:"network"`
 	OutputPaths      []string          `json:"outputPaths"`
+	OutputsAtRoot    bool              `json:"outputsAtRoot,omitempty"`
 	PlatformRoot     string            `json:"platformRoot"`
 	Source           *sourceOf         `json:"source,omitempty"`
 	SourceDateEpoch  int64             `json:"sourceDateEpoch,string"`
+	Test             bool              `json:"test,omitempty"`
 	TimeoutMillis    int64             `json:"timeoutMillis,string"`
 	Withheld         string            `json:"withheld,omitempty"` // replaces command, arguments and environment
 	WorkingDirectory string            `json:"workingDirectory"`
@@ -158,6 +160,7 @@ func (p *Provenance) definition() buildDefinition {
 		Action: p.Action.blob(), InputRoot: p.InputRoot.blob(), WorkingDirectory: p.WorkingDirectory,
 		PlatformRoot: p.Platform, OutputPaths: append([]string{}, p.Outputs...),
 		TimeoutMillis: p.TimeoutMillis, SourceDateEpoch: p.SourceDateEpoch, Network: p.Network, Limits: statedLimits(p.Limits),
+		Test: p.Test, OutputsAtRoot: p.OutputsAtRoot,
 	}
 	if p.Withheld != nil {
 		external.Withheld = hexDigest(*p.Withheld)

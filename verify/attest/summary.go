@@ -97,6 +97,8 @@ type Summary struct {
 	Subjects         []Subject // the delivered files, as in each provenance
 	// Ends are set for a shift since rules 9. Subjects then lacks the files of rows that failed.
 	Ends Ends
+	// Tests are the rows that are tests, or 0 for a test that ran alone. Only their exit status was compared.
+	Tests []uint32
 
 	GroupKey    [96]byte // of the beacon, compressed, in G2
 	Draws       []build.DrawProof

@@ -75,6 +75,9 @@ func (c *Certified) Summary(inputs [][32]byte, leftOut []attest.LeftOut) *attest
 			s.Subjects = s.Ends.Kept(s.Subjects)
 		}
 	}
+	if x := b.DeliveredAnnex(); x != nil {
+		s.Tests = x.TestRuns()
+	}
 	for _, i := range b.Agreeing() {
 		a := &b.Attempts[i]
 		of := attest.Agreement{Domain: a.Domain, Worker: a.Worker}

@@ -86,6 +86,7 @@ func (r page) write(term *cli.Terminal) error {
 	for _, o := range r.Outputs {
 		term.Print("  %s  %s  %d bytes", diff.QuoteWhole(o.Path), o.Digest, o.Size)
 	}
+	r.writeAnnex(term)
 	for _, line := range client.DeadLinkLines(r.DeadLinks) {
 		term.Print("  %s", line)
 	}
@@ -100,6 +101,26 @@ func (r page) write(term *cli.Terminal) error {
 		term.Print("  in the farm's log, with the summary %s", r.Summary)
 	}
 	return nil
+}
+
+// writeAnnex names the files and streams that are no part of the result, and says which other machines confirm.
+func (r page) writeAnnex(term *cli.Terminal) {
+	for _, o := range r.NotCompared {
+		term.Print("  %s  %s  %d bytes, not compared", diff.QuoteWhole(o.Path), o.Digest, o.Size)
+	}
+	for _, s := range r.Streams {
+		name, how := s.Name, "not compared"
+		if s.Row != nil {
+			name += fmt.Sprintf(" of row %d", *s.Row)
+		}
+		if s.Compared {
+			how = "compared"
+		}
+		if s.Cut {
+			how += ", the rest was cut off"
+		}
+		term.Print("  %s  %d bytes, %s", name, s.Size, how)
+	}
 }
 
 func (r page) writeSeats(term *cli.Terminal, title string, seats []client.Seat) {

@@ -1,0 +1,87 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"gavel/api/action"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cas"
+	"gavel/cas/client"
+	"gavel/internal/annex"
+	"gavel/raftfsm/build"
+)
+
+// notComparedDir is where Download writes the files of an annex.
+const notComparedDir = "not-compared"
+
+// Stream is standard output or standard error of a command of Bazel or another client.
+type Stream struct {
+	Name string `json:"name"`          // stdout or stderr
+	Row  *int   `json:"row,omitempty"` // of a shift
+	Size uint64 `json:"size"`
+	// Compared says that other machines printed the same bytes.
+	Compared bool `json:"compared"`
+	// Cut says that the command printed more than the farm keeps.
+	Cut bool `json:"cut,omitempty"`
+}
+
+// readAnnex returns the streams of a delivered result that are not empty, and the files that are not compared. Those
+// of a shift have the paths that outputs of their rows would have.
+func readAnnex(ctx context.Context, from *client.Client, b *gavelv1.Build) (streams []Stream, files []build.Output, err error) {
+	if len(b.Annex) == 0 {
+		return nil, nil, nil
+	}
+	if len(b.Annex) != len(build.ID{}) || b.AnnexBytes > annex.MaxBytes {
+		return nil, nil, fmt.Errorf("reading the result: its annex has a digest of %d bytes and %d bytes", len(b.Annex), b.AnnexBytes)
+	}
+	raw, err := cas.ReadAll(ctx, from, cas.OfSum(build.ID(b.Annex), int64(b.AnnexBytes)))
+	if err != nil {
+		return nil, nil, fmt.Errorf("reading the result's annex: %w", err)
+	}
+	x, err := annex.Decode(raw)
+	if err != nil {
+		return nil, nil, err
+	}
+	shift := len(x.Runs) > 1 || storedAction(ctx, from, b).Rows() > 0
+	for i := range x.Runs {
+		var row *int
+		var below string
+		if shift {
+			row, below = &i, action.RowOutputs(i)+"/"
+		}
+		for bit, name := range []string{"stdout", "stderr"} {
+			if s := x.Runs[i].Streams()[bit]; s.Plain.Size > 0 {
+				compared := i < len(b.StreamsCompared) && b.StreamsCompared[i]>>bit&1 != 0
+				streams = append(streams, Stream{Name: name, Row: row, Size: s.Plain.Size, Compared: compared, Cut: s.Cut})
+			}
+		}
+		for _, f := range x.Runs[i].Files {
+			f.Path = below + f.Path
+			files = append(files, f)
+		}
+	}
+	return streams, files, nil
+}
+
+// withNotCompared returns a manifest that also has files of an annex, below a directory of their own.
+func withNotCompared(m *build.Manifest, files []build.Output) *build.Manifest {
+	out := &build.Manifest{Outputs: slices.Clone(m.Outputs)}
+	for _, f := range files {
+		f.Path = notComparedDir + "/" + f.Path
+		out.Outputs = append(out.Outputs, f)
+	}
+	out.Sort()
+	return out
+}
+
+// regular lists the regular files among outputs.
+func regular(outputs []build.Output) (out []Output) {
+	for _, o := range outputs {
+		if o.Type == build.OutputFile {
+			out = append(out, Output{Path: o.Path, Digest: SHA256(o.Digest[:]), Size: o.Size})
+		}
+	}
+	return out
+}
