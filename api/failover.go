@@ -136,7 +136,7 @@ func (f *failover) dial(endpoint string) (*link, error) {
 		grpc.WithTransportCredentials(server),
 		grpc.WithKeepaliveParams(f.keepalive),
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: reconnect, MinConnectTimeout: infoTimeout}),
-		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(MaxAnswerBytes), grpc.MaxCallSendMsgSize(MaxMessageBytes)),
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(MaxAnswerBytes), grpc.MaxCallSendMsgSize(MaxListMessageBytes)),
 	}
 	if f.dialer != nil {
 		options = append(options, grpc.WithContextDialer(server.dial(fallback.Through(f.dialer))))

@@ -56,6 +56,9 @@ const (
 	// MaxMessageBytes bounds a gRPC message that a coordinator takes: CAS batches
 	// of 4 MiB and their framing.
 	MaxMessageBytes = 4<<20 + 64<<10
+	// MaxListMessageBytes takes its place for the requests of the Remote Execution API that list blobs, such as
+	// a result with 100,000 outputs.
+	MaxListMessageBytes = 24 << 20
 	// MaxAnswerBytes bounds what a coordinator answers: the statements of a result
 	// of very many files, or a ledger of very many accounts.
 	MaxAnswerBytes = 64 << 20

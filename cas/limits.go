@@ -5,14 +5,14 @@ const (
 	// MaxBlobBytes limits one blob. Builds, with 4 GiB of disk, cannot leave larger files, and one
 	// upload cannot fill a store unnoticed.
 	MaxBlobBytes = 16 << 30
-	// MaxBatchBytes limits the total BatchCost of a batch call: gRPC's default message limit is 4
-	// MiB, and names and framing need some of it.
+	// MaxBatchBytes limits the total size of the blobs in a batch call. Gavel's client keeps their total BatchCost
+	// below it: gRPC's default message limit is 4 MiB, and names and framing need some of it.
 	MaxBatchBytes = 4<<20 - 64<<10
 	// batchOverheadBytes is the size of a blob's other data in a batch message: 64 hex digits, a
 	// size, a status and their framing.
 	batchOverheadBytes = 128
-	// MaxMissingDigests limits one FindMissingBlobs or BatchUpdateBlobs call to the digests that fit a 4 MiB message.
-	MaxMissingDigests = 1 << 16
+	// MaxMissingDigests limits the digests of one FindMissingBlobs or batch call. It has room for all outputs of an action.
+	MaxMissingDigests = 1 << 17
 	// MaxResourceNameBytes limits a ByteStream resource name: instance, uuid, digest and a
 	// trailing file name.
 	MaxResourceNameBytes = 4096

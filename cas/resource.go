@@ -26,6 +26,9 @@ const (
 // reserved are the segments that an instance name must not hold (REAPI v2).
 var reserved = []string{"blobs", "uploads", "actions", "actionResults", "operations", "capabilities", "compressed-blobs"}
 
+// ReservedSegments returns the segments that an instance name must not have.
+func ReservedSegments() []string { return slices.Clone(reserved) }
+
 // ParseReadName parses the name of a download.
 func ParseReadName(name string) (Resource, error) {
 	return parseName(name, "blobs")

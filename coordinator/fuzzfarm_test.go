@@ -106,7 +106,7 @@ func startProxy(t testing.TB, farm *api.Client, logKeyFile string) string {
 	check(t, err)
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	check(t, err)
-	g := grpc.NewServer(append(frontend.Guard(), grpc.MaxRecvMsgSize(api.MaxMessageBytes), grpc.MaxSendMsgSize(api.MaxAnswerBytes))...)
+	g := grpc.NewServer(frontend.Guard()...)
 	execution.NewProxy(farm.CASConn(), s).Register(g)
 	go func() { _ = g.Serve(listener) }() // until Stop
 	t.Cleanup(func() { g.Stop(); s.Close() })

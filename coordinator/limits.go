@@ -12,11 +12,6 @@ const (
 	// maxLogFileBytes is the size at which the log file is renamed to NAME.1.
 	maxLogFileBytes = 16 << 20
 
-	// maxStreamsPerConnection bounds the calls of one connection. The service also has a
-	// bound for each account.
-	maxStreamsPerConnection = 256
-	// minPing is the shortest time between two keepalive pings of a client.
-	minPing = 5 * time.Second
 	// idlePing is after how long without traffic the node checks that a client is still
 	// there.
 	idlePing    = 30 * time.Second

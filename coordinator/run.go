@@ -336,10 +336,8 @@ func (n *node) begin(loop func(context.Context)) {
 func (n *node) serve(reapi *door.Door, storage *server.Server) {
 	g := grpc.NewServer(slices.Concat(flow.Server(), []grpc.ServerOption{
 		grpc.Creds(localuser.Credentials(secure.Serving(n.grpcMux), n.in.UserOf)),
-		grpc.MaxRecvMsgSize(api.MaxMessageBytes), grpc.MaxSendMsgSize(api.MaxAnswerBytes),
-		grpc.MaxConcurrentStreams(maxStreamsPerConnection), grpc.NumStreamWorkers(streamWorkers),
+		grpc.NumStreamWorkers(streamWorkers),
 		grpc.ChainUnaryInterceptor(n.metrics.unary, n.fresh, n.catchUp.unary), grpc.ChainStreamInterceptor(n.metrics.stream, n.catchUp.stream),
-		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: minPing, PermitWithoutStream: true}),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: idlePing, Timeout: pingTimeout}),
 	}, frontend.Guard())...)
 	n.health = health.NewServer()

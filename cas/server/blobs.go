@@ -3,10 +3,13 @@ package server
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
+	spb "google.golang.org/genproto/googleapis/rpc/status"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	"gavel/cas"
 )
@@ -48,10 +51,14 @@ func (s *Server) BatchUpdateBlobs(ctx context.Context, q *repb.BatchUpdateBlobsR
 	}
 	var cost int64
 	for _, r := range q.Requests {
-		cost += int64(len(r.Data))
+		if r.Compressor == repb.Compressor_ZSTD {
+			cost += min(max(r.Digest.GetSizeBytes(), 0), cas.MaxBatchBytes+1) // so that the sum cannot overflow
+		} else {
+			cost += int64(len(r.Data))
+		}
 	}
 	if cost > cas.MaxBatchBytes {
-		return nil, invalid("batch of %d bytes, at most %d; use ByteStream", cost, cas.MaxBatchBytes)
+		return nil, invalid("batch of more than %d bytes; use ByteStream", cas.MaxBatchBytes)
 	}
 	answers := make([]*repb.BatchUpdateBlobsResponse_Response, len(q.Requests))
 	blobs, at := make([]cas.Content, 0, len(q.Requests)), make([]int, 0, len(q.Requests))
@@ -60,14 +67,19 @@ func (s *Server) BatchUpdateBlobs(ctx context.Context, q *repb.BatchUpdateBlobsR
 	}
 	for i, r := range q.Requests {
 		d, err := view.digest(r.Digest)
-		if err == nil && r.Compressor != repb.Compressor_IDENTITY {
-			err = invalid("compressor %v is not offered", r.Compressor)
+		data := r.Data
+		switch {
+		case err != nil, r.Compressor == repb.Compressor_IDENTITY:
+		case r.Compressor == repb.Compressor_ZSTD:
+			data, err = unpackWhole(data, d)
+		default:
+			err = invalid("compressor %v is not offered, use ZSTD or none", r.Compressor)
 		}
 		if err != nil {
 			answer(i, err)
 			continue
 		}
-		blobs, at = append(blobs, cas.Content{Digest: d, Data: r.Data}), append(at, i)
+		blobs, at = append(blobs, cas.Content{Digest: d, Data: data}), append(at, i)
 	}
 	errs := cas.PutAll(ctx, view.Store, blobs)
 	if ctx.Err() != nil {
@@ -79,7 +91,9 @@ func (s *Server) BatchUpdateBlobs(ctx context.Context, q *repb.BatchUpdateBlobsR
 		}
 		answer(at[i], s.fail(ctx, err))
 	}
-	return &repb.BatchUpdateBlobsResponse{Responses: answers}, nil
+	out := &repb.BatchUpdateBlobsResponse{Responses: answers}
+	shorten(out, answers)
+	return out, nil
 }
 
 // BatchReadBlobs implements REAPI: each blob succeeds or fails for itself.
@@ -88,30 +102,56 @@ func (s *Server) BatchReadBlobs(ctx context.Context, q *repb.BatchReadBlobsReque
 	if err != nil {
 		return nil, err
 	}
-	ds := make([]cas.Digest, len(q.Digests))
+	if n := len(q.Digests); n > cas.MaxMissingDigests {
+		return nil, invalid("%d blobs in one call, at most %d", n, cas.MaxMissingDigests)
+	}
+	ds, malformed := make([]cas.Digest, len(q.Digests)), make([]error, len(q.Digests))
 	var cost int64
 	for i, p := range q.Digests {
-		if ds[i], err = view.digest(p); err != nil {
-			return nil, err
-		}
+		ds[i], malformed[i] = view.digest(p)
 		// Checked one by one: sizes are the caller's, and their sum could overflow.
-		if cost += cas.BatchCost(ds[i]); ds[i].Size > cas.MaxBatchBytes || cost > cas.MaxBatchBytes {
+		if cost += min(max(p.GetSizeBytes(), 0), cas.MaxBatchBytes+1); cost > cas.MaxBatchBytes {
 			return nil, invalid("batch of more than %d bytes; use ByteStream", cas.MaxBatchBytes)
 		}
 	}
+	packs := slices.Contains(q.AcceptableCompressors, repb.Compressor_ZSTD)
 	answers := make([]*repb.BatchReadBlobsResponse_Response, len(ds))
 	err = each(ctx, len(ds), s.config.ReadsAtOnce, func(ctx context.Context, i int) error {
-		data, err := cas.ReadAll(ctx, view, ds[i])
+		a, err := &repb.BatchReadBlobsResponse_Response{Digest: q.Digests[i]}, malformed[i]
+		if err == nil {
+			a.Data, err = cas.ReadAll(ctx, view, ds[i])
+		}
 		if ctx.Err() != nil || cas.StoreFailed(err) {
 			return cmp.Or(ctx.Err(), err)
 		}
-		answers[i] = &repb.BatchReadBlobsResponse_Response{Digest: q.Digests[i], Data: data, Status: status.Convert(s.fail(ctx, err)).Proto()}
+		if packs && len(a.Data) >= minPackedBytes {
+			if packed := wholeEncoder().EncodeAll(a.Data, nil); len(packed) < len(a.Data) {
+				a.Data, a.Compressor = packed, repb.Compressor_ZSTD
+			}
+		}
+		answers[i], a.Status = a, status.Convert(s.fail(ctx, err)).Proto()
 		return nil
 	})
 	if err != nil {
 		return nil, s.fail(ctx, err)
 	}
-	return &repb.BatchReadBlobsResponse{Responses: answers}, nil
+	out := &repb.BatchReadBlobsResponse{Responses: answers}
+	shorten(out, answers)
+	return out, nil
+}
+
+// shorten drops the texts of the errors in a batch's answer, but for the first, if clients would not take it otherwise.
+func shorten[A interface{ GetStatus() *spb.Status }](whole proto.Message, answers []A) {
+	failed := func(a A) bool { return a.GetStatus() != nil }
+	first := slices.IndexFunc(answers, failed)
+	if first < 0 || proto.Size(whole) <= clientMessageBytes {
+		return
+	}
+	for _, a := range answers[first+1:] {
+		if failed(a) {
+			a.GetStatus().Message = ""
+		}
+	}
 }
 
 // each calls do for 0 to n-1, so many at once, until a call fails.

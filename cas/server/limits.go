@@ -9,13 +9,25 @@ const (
 	// maxUploads bounds unfinished ByteStream uploads, each holding two chunks and
 	// a goroutine.
 	maxUploads = 2048
-	// maxUnpacked limits the uploads in zstd that go on at once, and maxUnpackedPerAccount
-	// those of one account: each may ask for 8 MiB of memory. More of them are refused, and
-	// clients send those blobs without compression.
-	maxUnpacked           = 32
-	maxUnpackedPerAccount = 8
-	// maxUploadsPerAccount keeps one account from taking all of them.
+	// maxUploadsPerAccount keeps one account from taking all of them. Further ones wait.
 	maxUploadsPerAccount = 256
+	// maxUnpacked limits the uploads in zstd that are decoded while they come, and maxUnpackedPerAccount
+	// those of one account: each may ask for 8 MiB of memory. Further ones wait.
+	maxUnpacked           = 64
+	maxUnpackedPerAccount = 8
+	// wholeBytes is the largest blob in zstd that is received first and decoded afterwards.
+	wholeBytes = 1 << 20
+	// minPackedBytes is the smallest blob of a batch that is worth compressing.
+	minPackedBytes = 128
+	// othersPatience is how long an upload waits for those of other accounts. It is shorter than Bazel's time
+	// limit for a call.
+	othersPatience = 30 * time.Second
+	// offeredBatchBytes is the size of a batch that GetCapabilities names. Clients count only the content, but each blob
+	// adds up to 76 bytes to a message, and gRPC's clients take 4 MiB unless they are told otherwise. The smallest
+	// blobs that add up to this size are 51,328, and they fit. Batches up to cas.MaxBatchBytes are taken too.
+	offeredBatchBytes = 100 << 10
+	// clientMessageBytes is the largest message that gRPC's clients take by default.
+	clientMessageBytes = 4 << 20
 	// resumeWindow is how long an interrupted upload waits for its continuation.
 	resumeWindow = 2 * time.Minute
 	// maxTreePage is how many directories one GetTree message carries at most.

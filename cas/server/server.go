@@ -48,12 +48,13 @@ type Server struct {
 	bspb.UnimplementedByteStreamServer
 	config    Config
 	uploads   *uploads
-	unpacking unpacking
+	writing   *turns // of the uploads that a stream is attached to
+	unpacking *turns // of those among them that have a zstd decoder
 }
 
 // New returns a server; Close it when its gRPC server has stopped.
 func New(c Config) *Server {
-	return &Server{config: c, uploads: newUploads()}
+	return &Server{config: c, uploads: newUploads(), writing: newTurns(maxUploadsPerAccount, maxUploads), unpacking: newTurns(maxUnpackedPerAccount, maxUnpacked)}
 }
 
 // Register adds both services to a gRPC server, and the one that says what they offer.

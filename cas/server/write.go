@@ -59,13 +59,27 @@ func (s *Server) Write(stream bspb.ByteStream_WriteServer) error {
 		}
 		return stream.SendAndClose(&bspb.WriteResponse{CommittedSize: name.Digest.Size})
 	}
+	var from *packedUpload
 	if packed {
-		release, ok := s.unpacking.take(account)
-		if !ok {
-			return status.Error(codes.FailedPrecondition, "too many compressed uploads at once; send this one without compression")
+		first.Data = bytes.Clone(first.Data) // a decoder may read ahead
+		from = &packedUpload{stream: stream, name: first.ResourceName, offset: first.WriteOffset}
+		from.take(first)
+		if first.WriteOffset == 0 && name.Digest.Size <= wholeBytes {
+			if from.gather(2 * wholeBytes); from.finished {
+				return s.putWhole(view, name.Digest, from)
+			}
+		}
+		release, err := s.unpacking.take(ctx, account)
+		if err != nil {
+			return s.fail(ctx, err)
 		}
 		defer release()
 	}
+	release, err := s.writing.take(ctx, account)
+	if err != nil {
+		return s.fail(ctx, err)
+	}
+	defer release()
 	u, err := s.uploads.attach(uploadKey{account, name}, view)
 	if err != nil {
 		return s.fail(ctx, err)
@@ -73,8 +87,7 @@ func (s *Server) Write(stream bspb.ByteStream_WriteServer) error {
 	var complete bool
 	var end int64
 	if packed {
-		first.Data = bytes.Clone(first.Data) // a decoder may read ahead
-		complete, end, err = receivePacked(u, first, stream)
+		complete, end, err = receivePacked(u, first.WriteOffset, from)
 	} else {
 		complete, err = receive(u, first, func() (*bspb.WriteRequest, error) { return messages.Write(stream) })
 	}
@@ -97,6 +110,19 @@ func (s *Server) Write(stream bspb.ByteStream_WriteServer) error {
 		end = u.committed.Load()
 	}
 	return stream.SendAndClose(&bspb.WriteResponse{CommittedSize: end})
+}
+
+// putWhole stores a small blob of which all has come in zstd. It waits for no other upload.
+func (s *Server) putWhole(to view, d cas.Digest, from *packedUpload) error {
+	ctx := from.stream.Context()
+	content, err := unpackWhole(from.data, d)
+	if err == nil {
+		err = to.Put(ctx, d, bytes.NewBuffer(content))
+	}
+	if err != nil {
+		return s.fail(ctx, err)
+	}
+	return from.stream.SendAndClose(&bspb.WriteResponse{CommittedSize: from.offset})
 }
 
 // interrupted says whether err is about the connection, not the content.

@@ -1,14 +1,12 @@
 package server
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
 	"sync"
 
-	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
-	"github.com/bazelbuild/remote-apis/build/bazel/semver"
+	"github.com/klauspost/compress/zstd"
 	bspb "google.golang.org/genproto/googleapis/bytestream"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -17,68 +15,26 @@ import (
 	"gavel/cas/transit"
 )
 
-// capabilities implements REAPI's service of that name, which says that blobs may travel
-// in zstd: clients that do not ask go on without.
-type capabilities struct {
-	repb.UnimplementedCapabilitiesServer
-	executes, blake3 bool
-}
+// The coders of blobs that are in memory as a whole. Each lets as many calls run as there are CPUs. Neither fails with
+// these options.
+var (
+	wholeEncoder = sync.OnceValue(func() *zstd.Encoder {
+		e, _ := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderCRC(false), zstd.WithLowerEncoderMem(true))
+		return e
+	})
+	wholeDecoder = sync.OnceValue(func() *zstd.Decoder {
+		d, _ := zstd.NewReader(nil, zstd.WithDecoderConcurrency(0), zstd.WithDecodeAllCapLimit(true))
+		return d
+	})
+)
 
-// GetCapabilities implements Capabilities.
-func (c capabilities) GetCapabilities(context.Context, *repb.GetCapabilitiesRequest) (*repb.ServerCapabilities, error) {
-	out := Capabilities(c.executes)
-	if c.blake3 {
-		out.CacheCapabilities.DigestFunctions = append(out.CacheCapabilities.DigestFunctions, repb.DigestFunction_BLAKE3)
-		out.ExecutionCapabilities.DigestFunctions = append(out.ExecutionCapabilities.DigestFunctions, repb.DigestFunction_BLAKE3)
+// unpackWhole returns the content of a small blob that has come in zstd. It decodes no more than d announces.
+func unpackWhole(packed []byte, d cas.Digest) ([]byte, error) {
+	content, err := wholeDecoder().DecodeAll(packed, make([]byte, 0, d.Size))
+	if err != nil {
+		return nil, invalid("the data is not %d bytes in zstd: %v", d.Size, err)
 	}
-	return out, nil
-}
-
-// Capabilities says what a server of this package offers, with or without execution.
-func Capabilities(executes bool) *repb.ServerCapabilities {
-	return &repb.ServerCapabilities{
-		CacheCapabilities: &repb.CacheCapabilities{
-			DigestFunctions:        []repb.DigestFunction_Value{repb.DigestFunction_SHA256},
-			SupportedCompressors:   []repb.Compressor_Value{repb.Compressor_ZSTD},
-			MaxBatchTotalSizeBytes: cas.MaxBatchBytes, MaxCasBlobSizeBytes: cas.MaxBlobBytes,
-			SymlinkAbsolutePathStrategy:   repb.SymlinkAbsolutePathStrategy_DISALLOWED,
-			ActionCacheUpdateCapabilities: &repb.ActionCacheUpdateCapabilities{}, // only what the farm built is in it
-		},
-		ExecutionCapabilities: &repb.ExecutionCapabilities{
-			DigestFunction: repb.DigestFunction_SHA256, DigestFunctions: []repb.DigestFunction_Value{repb.DigestFunction_SHA256}, ExecEnabled: executes,
-			ExecutionPriorityCapabilities: &repb.PriorityCapabilities{Priorities: []*repb.PriorityCapabilities_PriorityRange{{MinPriority: -1000, MaxPriority: 1000}}},
-		},
-		LowApiVersion: &semver.SemVer{Major: 2}, HighApiVersion: &semver.SemVer{Major: 2, Minor: 13},
-	}
-}
-
-// unpacking counts the uploads in zstd that go on now.
-type unpacking struct {
-	mu  sync.Mutex
-	all int              // guarded by mu, as what follows
-	by  map[[32]byte]int // by account
-}
-
-// take admits one more upload, unless there are too many.
-func (u *unpacking) take(account [32]byte) (release func(), ok bool) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	if u.all >= maxUnpacked || u.by[account] >= maxUnpackedPerAccount {
-		return nil, false
-	}
-	if u.by == nil {
-		u.by = map[[32]byte]int{}
-	}
-	u.all++
-	u.by[account]++
-	return func() {
-		u.mu.Lock()
-		defer u.mu.Unlock()
-		u.all--
-		if u.by[account]--; u.by[account] == 0 {
-			delete(u.by, account)
-		}
-	}, true
+	return content, nil
 }
 
 // sendPacked sends all of r in zstd.
@@ -113,53 +69,58 @@ var errPaused = errors.New("the stream ends before the upload does")
 
 // Read implements io.Reader.
 func (p *packedUpload) Read(to []byte) (int, error) {
-	for len(p.data) == 0 {
-		if p.finished {
-			return 0, io.EOF
-		}
-		m, err := p.stream.Recv()
-		if err == io.EOF {
-			err = errPaused
-		} else if err != nil {
-			err = errors.Join(errInterrupted, err)
-		} else {
-			err = p.take(m)
-		}
-		if err != nil {
-			p.err = err
-			return 0, err
-		}
+	switch p.gather(1); {
+	case len(p.data) > 0:
+		n := copy(to, p.data)
+		p.data = p.data[n:]
+		return n, nil
+	case p.finished:
+		return 0, io.EOF
 	}
-	n := copy(to, p.data)
-	p.data = p.data[n:]
-	return n, nil
+	return 0, p.err
 }
 
-func (p *packedUpload) take(m *bspb.WriteRequest) error {
-	if m.ResourceName != "" && m.ResourceName != p.name {
-		return invalid("resource name changes within a stream")
+// gather receives until so many bytes are unread, or no more will come.
+func (p *packedUpload) gather(bytes int) {
+	for len(p.data) < bytes && !p.finished && p.err == nil {
+		m, err := p.stream.Recv()
+		switch {
+		case err == io.EOF:
+			p.err = errPaused
+		case err != nil:
+			p.err = errors.Join(errInterrupted, err)
+		default:
+			p.take(m)
+		}
 	}
-	if m.WriteOffset != p.offset {
-		return invalid("write offset %d where %d follows", m.WriteOffset, p.offset)
+}
+
+func (p *packedUpload) take(m *bspb.WriteRequest) {
+	switch {
+	case m.ResourceName != "" && m.ResourceName != p.name:
+		p.err = invalid("resource name changes within a stream")
+	case m.WriteOffset != p.offset:
+		p.err = invalid("write offset %d where %d follows", m.WriteOffset, p.offset)
+	default:
+		if len(p.data) == 0 {
+			p.data = m.Data
+		} else {
+			p.data = append(p.data, m.Data...)
+		}
+		p.finished = m.FinishWrite
+		p.offset += int64(len(m.Data))
 	}
-	p.data, p.finished = m.Data, m.FinishWrite
-	p.offset += int64(len(m.Data))
-	return nil
 }
 
 // receivePacked is receive for an upload in zstd. Its first offset is one of the blob's
 // own bytes, so it goes on where any other upload of the blob was interrupted; end is the
 // offset behind its last message.
-func receivePacked(u *upload, first *bspb.WriteRequest, stream bspb.ByteStream_WriteServer) (complete bool, end int64, err error) {
-	offset, size := first.WriteOffset, u.key.Digest.Size
+func receivePacked(u *upload, offset int64, from *packedUpload) (complete bool, end int64, err error) {
+	size := u.key.Digest.Size
 	if committed := u.committed.Load(); offset < 0 || offset > size {
 		return false, 0, invalid("write offset %d of %d bytes", offset, size)
 	} else if offset > committed {
 		return false, 0, status.Errorf(codes.OutOfRange, "write offset %d, but only %d bytes are committed: continue there", offset, committed)
-	}
-	from := &packedUpload{stream: stream, name: first.ResourceName, offset: offset}
-	if err := from.take(first); err != nil {
-		return false, 0, err
 	}
 	content, err := transit.Unpack(from)
 	if err != nil {

@@ -119,7 +119,7 @@ func TestBadPackedUploadsAreRefused(t *testing.T) {
 	if missing, err := f.store.Missing(t.Context(), []cas.Digest{cas.Of(content)}); err != nil || len(missing) != 1 {
 		t.Errorf("something was stored: %v", err)
 	}
-	if f.server.unpacking.all != 0 || len(f.server.unpacking.by) != 0 {
+	if len(f.server.unpacking.all) != 0 || len(f.server.unpacking.by) != 0 {
 		t.Error("uploads that ended still count")
 	}
 }
@@ -201,27 +201,4 @@ func BenchmarkNoise(b *testing.B) {
 		}
 	}
 	b.ReportMetric(float64(took[1])/float64(took[0]), "x-plain")
-}
-
-// One account must not take the memory of all compressed uploads.
-func TestCompressedUploadsAreShared(t *testing.T) {
-	var u unpacking
-	var releases []func()
-	for n := range maxUnpackedPerAccount {
-		release, ok := u.take([32]byte{1})
-		if !ok {
-			t.Fatalf("upload %d is refused", n+1)
-		}
-		releases = append(releases, release)
-	}
-	if _, ok := u.take([32]byte{1}); ok {
-		t.Error("one account has more than its share")
-	}
-	if _, ok := u.take([32]byte{2}); !ok {
-		t.Error("another account is refused")
-	}
-	releases[0]()
-	if _, ok := u.take([32]byte{1}); !ok {
-		t.Error("an upload that ended still counts")
-	}
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
 
-	"gavel/api"
 	"gavel/api/action"
 	"gavel/api/client"
 	"gavel/api/client/access"
@@ -130,8 +129,7 @@ func proxy(ctx context.Context, term *cli.Terminal, f *proxyFlags) error {
 		return err
 	})
 	defer notes.Flush()
-	options := []grpc.ServerOption{grpc.MaxRecvMsgSize(api.MaxMessageBytes), grpc.MaxSendMsgSize(api.MaxAnswerBytes)}
-	g := grpc.NewServer(slices.Concat(options, tellUsersApart(localuser.Of, f.onlyMe), frontend.Guard())...)
+	g := grpc.NewServer(slices.Concat(tellUsersApart(localuser.Of, f.onlyMe), frontend.Guard())...)
 	until := time.Now().Add(f.lasts)
 	if order.Early { // the coordinators run its pipeline, so that its answers get their verdicts without this process
 		token, err := tokens.Open(ctx, farm, order)

@@ -3,7 +3,6 @@ package frontend
 import (
 	"context"
 	"log/slog"
-	"strings"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 	"google.golang.org/grpc/codes"
@@ -16,12 +15,6 @@ import (
 // renamesAtOnce bounds the actions and results that are renamed at the same time. Each reads whole trees, and an
 // account may have 64 calls at a coordinator, of which the pipeline takes 24.
 const renamesAtOnce = 24
-
-// named is an action as its client names it.
-type named struct {
-	action cas.Digest
-	blake3 bool // the name is by BLAKE3, and so are those in the action
-}
 
 // ActionOf reads the name of the action that a request is about.
 func ActionOf(p *repb.Digest, f repb.DigestFunction_Value) (d cas.Digest, blake3 bool, err error) {
@@ -39,31 +32,6 @@ func (n named) function() repb.DigestFunction_Value {
 		return repb.DigestFunction_BLAKE3
 	}
 	return repb.DigestFunction_SHA256
-}
-
-// namePrefix begins the names of operations. The name of the action follows, so that every process
-// finds the action again.
-const namePrefix, blake3Prefix = "operations/", "operations/blake3/"
-
-// operation returns the name of the operation that executes the action.
-func (n named) operation() string {
-	if n.blake3 {
-		return blake3Prefix + n.action.String()
-	}
-	return namePrefix + n.action.String()
-}
-
-func actionOf(operation string) (named, error) {
-	digest, blake3 := strings.CutPrefix(operation, blake3Prefix)
-	if !blake3 {
-		digest = strings.TrimPrefix(operation, namePrefix)
-	}
-	d, err := cas.ParseDigest(digest)
-	n := named{d, blake3}
-	if err != nil || n.operation() != operation {
-		return n, status.Errorf(codes.NotFound, "there is no operation %.100q", operation)
-	}
-	return n, nil
 }
 
 // Untranslated returns the status for an error of cas/names. What is not the client's to know is

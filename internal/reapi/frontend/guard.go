@@ -6,11 +6,14 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"time"
 
+	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/encoding"
 	protocodec "google.golang.org/grpc/encoding/proto"
+	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/protowire"
@@ -18,19 +21,42 @@ import (
 
 	"gavel/api"
 	"gavel/api/action"
+	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/cas/names"
 	"gavel/internal/reapi/pipeline"
 )
 
-// Guard returns the options of a gRPC server that serves REAPI. A request that cannot be decoded, or
-// that has more than cas.MaxListItems items, gets INVALID_ARGUMENT. No call ends with UNKNOWN. Other
-// services of the server stay as they are. Interceptors of earlier options see the final status.
+const (
+	// maxStreamsPerConnection bounds the calls of one connection; a client queues further ones. Each action that runs or
+	// waits has a call, so a low bound would hold up the uploads of the next ones.
+	maxStreamsPerConnection = 4096
+	// minPing is the shortest time between two keepalive pings of a client. gRPC's default of 5 minutes would end the
+	// connections of Siso and Buck2.
+	minPing = 5 * time.Second
+)
+
+// Guard returns the options of a gRPC server that serves REAPI, with the limits of its messages and connections. A
+// request that cannot be decoded, that has more than cas.MaxListItems items or that names an impossible instance gets
+// INVALID_ARGUMENT. No call ends with UNKNOWN. Other services of the server keep their statuses. Interceptors of earlier
+// options see the final status.
 func Guard() []grpc.ServerOption {
 	return []grpc.ServerOption{
+		grpc.MaxRecvMsgSize(api.MaxListMessageBytes), grpc.MaxSendMsgSize(api.MaxAnswerBytes), grpc.MaxConcurrentStreams(maxStreamsPerConnection),
+		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: minPing, PermitWithoutStream: true}),
 		grpc.ForceServerCodecV2(guardCodec{encoding.GetCodecV2(protocodec.Name)}),
 		grpc.ChainUnaryInterceptor(guardUnary), grpc.ChainStreamInterceptor(guardStream),
 	}
+}
+
+// listsBlobs reports whether a request may have up to api.MaxListMessageBytes. All others end at api.MaxMessageBytes.
+func listsBlobs(request proto.Message) bool {
+	switch request.(type) {
+	case *repb.FindMissingBlobsRequest, *repb.BatchUpdateBlobsRequest, *repb.BatchReadBlobsRequest, *repb.UpdateActionResultRequest,
+		*repb.GetActionResultRequest, *repb.ExecuteRequest, *gavelv1.RenameRequest:
+		return true
+	}
+	return false
 }
 
 // guarded reports whether a method or a message belongs to REAPI, to Google's services that it uses,
@@ -59,6 +85,10 @@ func (c guardCodec) Unmarshal(data mem.BufferSlice, to any) (err error) {
 	if !ok {
 		return c.CodecV2.Unmarshal(data, to)
 	}
+	if data.Len() > api.MaxMessageBytes && !listsBlobs(m) {
+		refuse(m, status.Newf(codes.ResourceExhausted, "the message has %d bytes, at most %d", data.Len(), api.MaxMessageBytes))
+		return nil
+	}
 	of := m.ProtoReflect().Descriptor()
 	if !guarded(string(of.FullName())) {
 		return c.CodecV2.Unmarshal(data, to)
@@ -72,41 +102,54 @@ func (c guardCodec) Unmarshal(data mem.BufferSlice, to any) (err error) {
 		err = c.CodecV2.Unmarshal(data, to)
 	}
 	if err != nil {
-		m.ProtoReflect().SetUnknown(protowire.AppendString(protowire.AppendTag(nil, refusalField, protowire.BytesType), err.Error()))
+		refuse(m, status.Newf(codes.InvalidArgument, "the request cannot be read: %v", err))
 	}
 	return nil
 }
 
-// refusalIn returns the reason for which guardCodec has refused a request, or nil.
+// refuse notes in a request why it is refused: one byte with the code, and the text.
+func refuse(request proto.Message, why *status.Status) {
+	text := append([]byte{byte(why.Code())}, why.Message()...)
+	request.ProtoReflect().SetUnknown(protowire.AppendBytes(protowire.AppendTag(nil, refusalField, protowire.BytesType), text))
+}
+
+// refusalIn returns the reason for which a request is refused, or nil.
 func refusalIn(request any) error {
 	m, ok := request.(proto.Message)
 	if !ok {
 		return nil
 	}
 	unknown := m.ProtoReflect().GetUnknown()
-	number, _, n := protowire.ConsumeTag(unknown)
-	if n < 0 || number != refusalField {
-		return nil
+	if number, _, n := protowire.ConsumeTag(unknown); n > 0 && number == refusalField {
+		why, _ := protowire.ConsumeBytes(unknown[n:])
+		code := codes.InvalidArgument // also if the client itself has sent the field
+		if len(why) > 0 && codes.Code(why[0]) == codes.ResourceExhausted {
+			code = codes.ResourceExhausted
+		}
+		return statusOf(status.Error(code, string(why[min(1, len(why)):]))).Err()
 	}
-	why, _ := protowire.ConsumeString(unknown[n:])
-	return status.Errorf(codes.InvalidArgument, "the request cannot be read: %s", why)
+	if q, ok := request.(interface{ GetInstanceName() string }); ok {
+		return checkInstance(q.GetInstanceName())
+	}
+	return nil
 }
 
 func guardUnary(ctx context.Context, request any, call *grpc.UnaryServerInfo, next grpc.UnaryHandler) (answer any, err error) {
-	if !guarded(call.FullMethod) {
-		return next(ctx, request)
-	}
 	if err = refusalIn(request); err == nil {
 		answer, err = next(ctx, request)
 	}
-	return answer, statusOf(err).Err()
+	if guarded(call.FullMethod) {
+		err = statusOf(err).Err()
+	}
+	return answer, err
 }
 
 func guardStream(server any, stream grpc.ServerStream, call *grpc.StreamServerInfo, next grpc.StreamHandler) error {
-	if !guarded(call.FullMethod) {
-		return next(server, stream)
+	err := next(server, guardedStream{stream})
+	if guarded(call.FullMethod) {
+		err = statusOf(err).Err()
 	}
-	return statusOf(next(server, guardedStream{stream})).Err()
+	return err
 }
 
 type guardedStream struct{ grpc.ServerStream }

@@ -32,6 +32,7 @@ var errAbandoned = fmt.Errorf("%w: nobody has followed it for %v", pipeline.ErrC
 type operation struct {
 	key
 	cancel context.CancelCauseFunc
+	fresh  bool // it takes no result from the cache
 
 	mu sync.Mutex // guards what follows
 	pipeline.Progress
@@ -86,7 +87,7 @@ func (op *operation) report() (out *longrunningpb.Operation, changed <-chan stru
 	out = &longrunningpb.Operation{Name: op.operation(), Done: op.response != nil}
 	m := &repb.ExecuteOperationMetadata{Stage: op.Stage, ActionDigest: op.action.Proto(), DigestFunction: op.function()}
 	if op.Build != (build.ID{}) && !op.Shared {
-		m.StdoutStreamName = stdoutOf(op.Build)
+		m.StdoutStreamName = under(op.instance, stdoutOf(op.Build))
 	}
 	if out.Metadata, err = anypb.New(m); err != nil || op.response == nil {
 		return out, op.changed, err

@@ -3,6 +3,7 @@ package frontend
 import (
 	"context"
 	"encoding/hex"
+	"path"
 	"slices"
 	"strings"
 
@@ -91,13 +92,16 @@ func (s *Server) WaitOperation(ctx context.Context, q *longrunningpb.WaitOperati
 }
 
 // ListOperations implements Operations. It lists those of the call's session by their names, in pages of
-// maxListBytes. A page token is the name at which the page begins.
+// maxListBytes: all of them, or those of the instance that the request names. A page token is the name at which the page begins.
 func (s *Server) ListOperations(ctx context.Context, q *longrunningpb.ListOperationsRequest) (*longrunningpb.ListOperationsResponse, error) {
 	session, err := s.admit(ctx)
 	if err != nil {
 		return nil, err
 	}
-	all := slices.DeleteFunc(s.ops.of(session.ID), func(op *operation) bool { return op.operation() < q.GetPageToken() })
+	instance := strings.TrimSuffix(strings.TrimSuffix(q.GetName()+"/", operationsSegment), "/")
+	all := slices.DeleteFunc(s.ops.of(session.ID), func(op *operation) bool {
+		return op.operation() < q.GetPageToken() || q.GetName() != "" && op.instance != instance
+	})
 	slices.SortFunc(all, func(a, b *operation) int { return strings.Compare(a.operation(), b.operation()) })
 	out, bytes := &longrunningpb.ListOperationsResponse{}, 0
 	for _, op := range all {
@@ -114,21 +118,13 @@ func (s *Server) ListOperations(ctx context.Context, q *longrunningpb.ListOperat
 	return out, nil
 }
 
-// What a command prints can be read while it runs, as a stream of this name and the build's id.
-const stdoutPrefix = "stdout/"
-
-func stdoutOf(id [32]byte) string { return stdoutPrefix + hex.EncodeToString(id[:]) }
-
-// IsStdout reports whether a resource of ByteStream is what a command prints.
-func IsStdout(resource string) bool { return strings.HasPrefix(resource, stdoutPrefix) }
-
 // ReadStdout sends what a command prints, until it has ended.
 func (s *Server) ReadStdout(q *bspb.ReadRequest, to bspb.ByteStream_ReadServer) error {
 	session, err := s.admit(to.Context())
 	if err != nil {
 		return err
 	}
-	raw, err := hex.DecodeString(strings.TrimPrefix(q.ResourceName, stdoutPrefix))
+	raw, err := hex.DecodeString(path.Base(q.ResourceName))
 	// The log of a shift has the actions of others too.
 	own := func(op *operation) bool { p := op.progress(); return p.Build == [32]byte(raw) && !p.Shared }
 	if err != nil || len(raw) != 32 || !session.Owner && !slices.ContainsFunc(s.ops.of(session.ID), own) {

@@ -5,6 +5,7 @@ package frontend
 
 import (
 	"context"
+	"crypto/rand"
 	"sync"
 	"time"
 
@@ -12,10 +13,14 @@ import (
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cas"
 	"gavel/internal/assurance"
 	"gavel/internal/reapi/pipeline"
 	"gavel/raftfsm/build"
@@ -25,6 +30,7 @@ import (
 type Pipeline interface {
 	pipeline.Executor
 	Order() assurance.Order
+	Cacheable(ctx context.Context, action cas.Digest) bool
 	ReadLog(ctx context.Context, id build.ID, take func(text []byte, anew bool) error) error
 }
 
@@ -76,7 +82,7 @@ func (s *Server) Close() {
 	s.onClose()
 }
 
-// Execute implements REAPI. A client that asks for an action which is under way follows that.
+// Execute implements REAPI. A client that asks for an action which is under way follows that, if it may.
 func (s *Server) Execute(q *repb.ExecuteRequest, stream grpc.ServerStreamingServer[longrunningpb.Operation]) error {
 	session, err := s.admit(stream.Context())
 	if err != nil {
@@ -86,7 +92,11 @@ func (s *Server) Execute(q *repb.ExecuteRequest, stream grpc.ServerStreamingServ
 	if err != nil {
 		return err
 	}
-	return s.attend(session, named{d, blake3}, pipeline.Action{Instance: q.InstanceName, Fresh: q.SkipCacheLookup, Priority: q.GetExecutionPolicy().GetPriority()}, stream)
+	if q.InstanceName == api.ImagesInstance {
+		return status.Errorf(codes.InvalidArgument, "the instance %q holds the farm's images and executes nothing: choose another instance name", q.InstanceName)
+	}
+	n := named{instance: q.InstanceName, action: d, blake3: blake3}
+	return s.attend(session, n, pipeline.Action{Fresh: q.SkipCacheLookup, Priority: q.GetExecutionPolicy().GetPriority()}, stream)
 }
 
 // WaitExecution implements REAPI. If this process does not know the operation, it goes on with it: the farm may still
@@ -100,28 +110,57 @@ func (s *Server) WaitExecution(q *repb.WaitExecutionRequest, stream grpc.ServerS
 	if err != nil {
 		return err
 	}
+	if n.apart != "" && s.ops.find(key{session.ID, n}) == nil { // any build that the farm has may be another's
+		return status.Errorf(codes.NotFound, "there is no operation %q any more: execute the action again", q.Name)
+	}
 	return s.attend(session, n, pipeline.Action{Resumed: true}, stream)
 }
 
 // attend follows the operation of an action for a client, and starts it if there is none.
 func (s *Server) attend(session *Session, n named, a pipeline.Action, stream grpc.ServerStreamingServer[longrunningpb.Operation]) error {
 	began := time.Now()
-	a.Name, a.User, a.Metadata = n.action, session.User, metadataOf(stream.Context())
-	op := s.ops.join(key{session.ID, n}, a.Resumed, func(op *operation) {
+	a.Name, a.Instance, a.User, a.Metadata = n.action, n.instance, session.User, metadataOf(stream.Context())
+	started := false
+	start := func(op *operation) {
 		var ctx context.Context
 		ctx, op.cancel = context.WithCancelCause(s.ctx)
-		a.Progress = op.advance
+		a.Progress, op.fresh, started = op.advance, a.Fresh, true
 		s.work.Go(func() {
 			defer op.cancel(nil)
 			response := s.respond(ctx, session, op, a)
 			s.ops.end(op, response)
 		})
-	})
+	}
+	op := s.ops.join(key{session.ID, n}, a.Resumed, start)
+	if !started && !a.Resumed && !s.mayShare(stream.Context(), session, op, a.Fresh) {
+		op.leave()
+		n.apart = rand.Text()
+		op = s.ops.join(key{session.ID, n}, false, start)
+	}
 	err := op.follow(stream.Context(), stream.Send)
 	if err == nil {
 		session.Notes.answered(a.Metadata, op, time.Since(began))
 	}
 	return err
+}
+
+// mayShare reports whether a request may follow an operation that another has started. It may not if the action has
+// do_not_cache, or if the request skips the cache and the operation may still answer from it.
+func (s *Server) mayShare(ctx context.Context, session *Session, op *operation, fresh bool) bool {
+	if fresh && !op.fresh && op.progress().Stage == repb.ExecutionStage_CACHE_CHECK {
+		return false
+	}
+	own := op.action
+	if op.blake3 {
+		renamed, err := s.rename(ctx, session, &gavelv1.RenameRequest{Action: own.String()})
+		if err == nil {
+			own, err = cas.ParseDigest(renamed.Action)
+		}
+		if err != nil {
+			return false
+		}
+	}
+	return session.Pipeline.Cacheable(ctx, own)
 }
 
 // metadataHeader carries what a client says about a call, such as the invocation that it is for.

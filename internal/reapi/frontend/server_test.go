@@ -260,7 +260,7 @@ func TestActionsThatAreNamedByBLAKE3(t *testing.T) {
 			return r.end(stream)
 		}
 		first := execute()
-		if r.right(first, "a"); string(first.Result.StderrRaw) != "renamed" || r.state(r.Context(), blake3Prefix+theirs.String()).DigestFunction != repb.DigestFunction_BLAKE3 {
+		if r.right(first, "a"); string(first.Result.StderrRaw) != "renamed" || r.state(r.Context(), operationsSegment+blake3Segment+theirs.String()).DigestFunction != repb.DigestFunction_BLAKE3 {
 			r.Error("the result or the operation has the farm's own names")
 		}
 		for range 2 { // and the second time it is gone before

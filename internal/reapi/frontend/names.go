@@ -1,0 +1,91 @@
+package frontend
+
+import (
+	"encoding/hex"
+	"slices"
+	"strings"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"gavel/cas"
+)
+
+// maxInstanceBytes bounds the name of an instance, so that a resource name of ByteStream has room for it.
+const maxInstanceBytes = 1024
+
+// reservedIn returns the first segment of a name that REAPI forbids in the name of an instance, or "".
+func reservedIn(name string) string {
+	reserved := cas.ReservedSegments()
+	for segment := range strings.SplitSeq(name, "/") {
+		if slices.Contains(reserved, segment) {
+			return segment
+		}
+	}
+	return ""
+}
+
+// checkInstance refuses the name of an instance that cannot begin the names of blobs and operations.
+func checkInstance(name string) error {
+	if len(name) > maxInstanceBytes {
+		return status.Errorf(codes.InvalidArgument, "the instance name has %d bytes, at most %d", len(name), maxInstanceBytes)
+	}
+	if word := reservedIn(name); word != "" {
+		return status.Errorf(codes.InvalidArgument, "the instance name %q has the segment %q, which the Remote Execution API reserves: choose another name", name, word)
+	}
+	return nil
+}
+
+// under returns a name within an instance.
+func under(instance, name string) string {
+	if instance == "" {
+		return name
+	}
+	return instance + "/" + name
+}
+
+// named is an execution of an action as its client names it.
+type named struct {
+	instance string
+	action   cas.Digest
+	blake3   bool   // the name is by BLAKE3, and so are those in the action
+	apart    string // random if the execution runs beside another of the same action; else empty
+}
+
+// An operation's name is [INSTANCE/]operations/[blake3/]HASH/SIZE[~APART], so that every process finds the action again.
+const operationsSegment, blake3Segment, apartMark = "operations/", "blake3/", "~"
+
+// operation returns the name of the operation that executes the action.
+func (n named) operation() string {
+	name := n.action.String()
+	if n.blake3 {
+		name = blake3Segment + name
+	}
+	if n.apart != "" {
+		name += apartMark + n.apart
+	}
+	return under(n.instance, operationsSegment+name)
+}
+
+// actionOf reads the name of an operation.
+func actionOf(operation string) (n named, err error) {
+	instance, rest, _ := strings.Cut("/"+operation, "/"+operationsSegment)
+	n.instance = strings.TrimPrefix(instance, "/")
+	rest, n.blake3 = strings.CutPrefix(rest, blake3Segment)
+	rest, n.apart, _ = strings.Cut(rest, apartMark)
+	if n.action, err = cas.ParseDigest(rest); err != nil || n.operation() != operation || checkInstance(n.instance) != nil {
+		return n, status.Errorf(codes.NotFound, "there is no operation %.100q", operation)
+	}
+	return n, nil
+}
+
+// What a command prints can be read while it runs, as the stream [INSTANCE/]stdout/BUILD.
+const stdoutSegment = "stdout/"
+
+func stdoutOf(id [32]byte) string { return stdoutSegment + hex.EncodeToString(id[:]) }
+
+// IsStdout reports whether a resource of ByteStream is what a command prints. An instance may be called stdout too.
+func IsStdout(resource string) bool {
+	above := resource[:strings.LastIndex(resource, "/")+1]
+	return strings.HasSuffix("/"+above, "/"+stdoutSegment) && reservedIn(above) == ""
+}
