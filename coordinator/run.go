@@ -285,6 +285,7 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 		Blobs: files.access, Names: files.names, Evidence: n.evidence, LogURL: c.logURL(), Logs: files.logs, Stores: files, Log: n.log,
 		Early: c.early(), Direct: c.LocalDirect, Certificate: n.grpcMux.Foreign,
 	})
+	n.onStop(n.service.Finder().Close)
 	n.answers.Farm = n.service
 	n.begin(n.answers.Run)
 	n.begin(func(ctx context.Context) {

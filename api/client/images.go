@@ -27,12 +27,18 @@ var withoutPassword = regexp.MustCompile(`://[^/@\s]*@`)
 // PutImage uploads the parts of an image that the farm does not have, and names the image. If
 // gavel image gc removed a part in the meantime, it uploads again.
 func (f *Farm) PutImage(ctx context.Context, name, source string, img sandbox.Image) (*gavelv1.Image, error) {
+	return f.PutImageWithManifests(ctx, name, source, img, nil)
+}
+
+// PutImageWithManifests is PutImage with the OCI manifests and indexes that lead to the image. Their digests then
+// name it too.
+func (f *Farm) PutImageWithManifests(ctx context.Context, name, source string, img sandbox.Image, manifests [][]byte) (*gavelv1.Image, error) {
 	store, err := f.images()
 	if err != nil {
 		return nil, err
 	}
 	config := cas.Of(img.Config)
-	q := &gavelv1.PutImageRequest{Name: name, Digest: img.Root(), ConfigBytes: uint64(config.Size), Source: withoutPassword.ReplaceAllString(source, "://")}
+	q := &gavelv1.PutImageRequest{Name: name, Digest: img.Root(), ConfigBytes: uint64(config.Size), Source: withoutPassword.ReplaceAllString(source, "://"), Manifests: manifests}
 	blobs := []cas.Blob{{Digest: config, Open: func() (io.ReadCloser, error) {
 		return io.NopCloser(strings.NewReader(string(img.Config))), nil
 	}}}

@@ -10,7 +10,9 @@ import (
 	"path/filepath"
 	"strings"
 
+	"gavel/cas"
 	"gavel/internal/durable"
+	"gavel/internal/ociimage"
 )
 
 func (r *Registry) recordFile(hash string) string {
@@ -18,7 +20,15 @@ func (r *Registry) recordFile(hash string) string {
 }
 
 func (r *Registry) nameFile(n string) string {
-	return filepath.Join(r.dir, "names", hex.EncodeToString([]byte(n))+".json")
+	return filepath.Join(r.dir, "names", fileOf(n))
+}
+
+// fileOf returns the name of the file for a text: the text in hex, or its hash if that would be too long.
+func fileOf(text string) string {
+	if len(text) > ociimage.MaxNameBytes {
+		return cas.Of([]byte(text)).Hash + ".json"
+	}
+	return hex.EncodeToString([]byte(text)) + ".json"
 }
 
 func (r *Registry) record(hash string) (*Image, error) {

@@ -3,7 +3,6 @@ package images
 import (
 	"bytes"
 	"context"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -20,6 +19,7 @@ import (
 	"gavel/cas"
 	"gavel/cas/disk"
 	"gavel/coordinator/mirror"
+	"gavel/internal/ociimage"
 )
 
 const (
@@ -49,12 +49,12 @@ type mirrored struct {
 	revisions map[string]revision
 }
 
-var fileKeys = regexp.MustCompile(`^(records/[0-9a-f]{64}|names/[0-9a-f]{2,240})\.json$`)
+var fileKeys = regexp.MustCompile(`^(records/[0-9a-f]{64}|(names|allowed)/[0-9a-f]{2,240})\.json$`)
 
 // Mirror has the registry mirrored. Call it before the registry is used.
 func (r *Registry) Mirror(ctx context.Context, with *mirror.Mirror) error {
 	m := &mirrored{registry: r, revisions: map[string]revision{}}
-	for _, kind := range []string{"records", "names"} {
+	for _, kind := range []string{"records", "names", "allowed"} {
 		if err := m.load(ctx, kind); err != nil {
 			return fmt.Errorf("opening the registry of images: %w", err)
 		}
@@ -168,6 +168,10 @@ func (r *Registry) recordUse(img *Image) error {
 	if due, err := r.unusedFor(img, useEvery); err != nil || !due {
 		return err
 	}
+	img, err := r.record(img.Config.Hash) // with its newest digests
+	if err != nil {
+		return err
+	}
 	return r.mirrored.revise(file, img, now.UnixMilli())
 }
 
@@ -264,7 +268,13 @@ func decodeRevision(key string, raw []byte) (v revision, ok bool) {
 	}
 	if strings.HasPrefix(key, "names/") {
 		var x name
-		return v, json.Unmarshal(v.Content, &x) == nil && CheckName(x.Name) == nil && key == "names/"+hex.EncodeToString([]byte(x.Name))+".json"
+		return v, json.Unmarshal(v.Content, &x) == nil && (CheckName(x.Name) == nil || isPulled(x.Name)) && key == "names/"+fileOf(x.Name)
+	}
+	if strings.HasPrefix(key, "allowed/") {
+		var a allowance
+		ok = json.Unmarshal(v.Content, &a) == nil
+		usual, err := ociimage.ParsePrefix(a.Prefix)
+		return v, ok && err == nil && usual == a.Prefix && key == "allowed/"+fileOf(usual)
 	}
 	var img Image
 	ok = json.Unmarshal(v.Content, &img) == nil && key == "records/"+img.Config.Hash+".json"

@@ -58,6 +58,8 @@ type Image struct {
 	// AddedBy is the account that uploaded it, at its coordinator's wall time.
 	AddedBy         [32]byte `json:"added_by"`
 	AddedWallMillis int64    `json:"added_wall_millis"`
+	// Manifests are its other digests. They are the only part of a record that changes.
+	Manifests []Manifest `json:"manifests,omitempty"`
 }
 
 // Root returns the digest by which builds name the image.
@@ -92,6 +94,8 @@ type name struct {
 //
 //	records/HASH.json  an Image, HASH its config's; its modification time is its last use
 //	names/HEX.json     a name in hex, pointing at a record
+//	allowed/HEX.json   a registry from which the farm pulls
+//	pulls/             temporary files of pulls
 //	revisions/…        where the registry is mirrored: the last change of each of these files
 //	lock               held while anything is changed
 //
@@ -101,19 +105,30 @@ type Registry struct {
 	mirrored *mirrored // nil in a shared directory
 
 	changing sync.Mutex // held together with the lock file, which only excludes other processes
-	known    *lru.Cache[string, *Image]
+	known    *lru.Cache[string, knownImage]
+	roots    *lru.Cache[string, string] // by the digests of manifests
+}
+
+// knownImage is a record that was read, with the size of its file.
+type knownImage struct {
+	*Image
+	fileBytes int64
 }
 
 // Open opens the registry in dir and creates the directory if necessary.
 func Open(dir string) (*Registry, error) {
-	for _, d := range []string{dir, filepath.Join(dir, "records"), filepath.Join(dir, "names")} {
+	for _, d := range []string{dir, filepath.Join(dir, "records"), filepath.Join(dir, "names"), filepath.Join(dir, "allowed")} {
 		if err := os.MkdirAll(d, 0o755); err != nil {
 			return nil, fmt.Errorf("opening the registry of images: %w", err)
 		}
 	}
-	known, err := lru.New[string, *Image](maxImages)
-	return &Registry{dir: dir, known: known}, err
+	known, _ := lru.New[string, knownImage](maxImages) // both fail only without a size
+	roots, _ := lru.New[string, string](maxImages)
+	return &Registry{dir: dir, known: known, roots: roots}, nil
 }
+
+// TempDir returns where pulls keep their temporary files, on the disk of the images.
+func (r *Registry) TempDir() string { return filepath.Join(r.dir, "pulls") }
 
 // change runs f while no other goroutine or process changes the registry.
 func (r *Registry) change(ctx context.Context, f func() error) error {
@@ -149,6 +164,11 @@ func (r *Registry) Put(ctx context.Context, n string, img *Image, by [32]byte, a
 	if err := ociimage.CheckName(n); err != nil {
 		return err
 	}
+	return r.put(ctx, n, img, by, admin, time.Unix(0, 0), stored) // the name keeps the image; no build has used it yet
+}
+
+// put is Put for any name, or for none.
+func (r *Registry) put(ctx context.Context, n string, img *Image, by [32]byte, admin bool, used time.Time, stored func() error) error {
 	if err := r.Refresh(ctx); err != nil {
 		return err
 	}
@@ -158,24 +178,13 @@ func (r *Registry) Put(ctx context.Context, n string, img *Image, by [32]byte, a
 		if err != nil {
 			return err
 		}
-		if err := mayTake(all, n, by, admin); err != nil {
+		if err := mayTake(all, n, by, admin); err != nil && n != "" {
 			return err
 		}
 		if err := stored(); err != nil {
 			return err
 		}
-		if _, err := r.record(img.Config.Hash); errors.Is(err, ErrNotFound) {
-			if err := r.roomFor(by); err != nil {
-				return err
-			}
-			if err := r.set(r.recordFile(img.Config.Hash), img); err != nil {
-				return err
-			}
-			never := time.Unix(0, 0) // the image is kept by its name; no build has used it yet
-			if err := os.Chtimes(r.recordFile(img.Config.Hash), never, never); err != nil {
-				return fmt.Errorf("writing the registry of images: %w", err)
-			}
-		} else if err != nil {
+		if err := r.keep(img, by, used); err != nil || n == "" {
 			return err
 		}
 		// A crash between the two writes leaves a record without a name, which is collected
@@ -197,13 +206,13 @@ func printable(text string) string {
 }
 
 func mayTake(all []name, n string, by [32]byte, admin bool) error {
-	own := 0
+	if i := slices.IndexFunc(all, func(x name) bool { return x.Name == n }); i >= 0 && (all[i].Owner == by || admin) {
+		return nil
+	}
+	own, same := 0, spellings(n)
 	for _, x := range all {
-		if x.Name == n {
-			if x.Owner != by && !admin {
-				return fmt.Errorf("%w: %q is another account's image; choose another name", ErrTaken, n)
-			}
-			return nil
+		if slices.Contains(same, x.Name) && x.Owner != by && !admin {
+			return fmt.Errorf("%w: %q is another account's image; choose another name", ErrTaken, x.Name)
 		}
 		if x.Owner == by {
 			own++
@@ -242,14 +251,18 @@ func (r *Registry) Unname(ctx context.Context, n string, by [32]byte, admin bool
 	}
 	err = r.change(ctx, func() error {
 		var x name
-		if err := r.read(r.nameFile(n), &x); err != nil {
+		err := r.read(r.nameFile(n), &x)
+		if ref, bad := ociimage.ParseReference(n); errors.Is(err, ErrNotFound) && bad == nil && ref.Digest == "" {
+			err = r.read(r.nameFile(ref.Source()), &x) // a pulled tag
+		}
+		if err != nil {
 			return fmt.Errorf("%w: %q", err, n)
 		}
 		if x.Owner != by && !admin {
 			return fmt.Errorf("%w: %q is another account's image", ErrTaken, n)
 		}
 		root = "sha256:" + x.Hash
-		if err := r.remove(r.nameFile(n)); err != nil {
+		if err := r.remove(r.nameFile(x.Name)); err != nil {
 			return fmt.Errorf("removing the name of an image: %w", err)
 		}
 		return disk.SyncDir(filepath.Join(r.dir, "names"))
@@ -296,7 +309,7 @@ func namesOf(all []name, img *Image) (names []string) {
 func (r *Registry) Find(ref string) (*Image, error) {
 	hash, ok := strings.CutPrefix(ref, "sha256:")
 	if !ok {
-		if CheckName(ref) != nil {
+		if CheckName(ref) != nil && !isPulled(ref) {
 			return nil, fmt.Errorf("%w: %q", ErrNotFound, ref)
 		}
 		var x name
@@ -308,17 +321,18 @@ func (r *Registry) Find(ref string) (*Image, error) {
 	if b, err := hex.DecodeString(hash); err != nil || len(b) != 32 || hex.EncodeToString(b) != hash {
 		return nil, fmt.Errorf("%w: %q", ErrNotFound, ref)
 	}
-	if img, ok := r.known.Get(hash); ok {
-		// Any coordinator may have collected it meanwhile.
-		if _, err := os.Lstat(r.recordFile(hash)); err == nil {
-			return img, nil
-		}
+	// Any coordinator may have collected it meanwhile, or given it another digest.
+	info, unseen := os.Lstat(r.recordFile(hash))
+	if known, ok := r.known.Get(hash); ok && unseen == nil && info.Size() == known.fileBytes {
+		return known.Image, nil
 	}
 	img, err := r.record(hash)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %q", err, ref)
 	}
-	r.known.Add(hash, img)
+	if unseen == nil {
+		r.known.Add(hash, knownImage{img, info.Size()})
+	}
 	return img, nil
 }
 

@@ -19,6 +19,8 @@ import (
 	"gavel/cas"
 	"gavel/cas/scope"
 	"gavel/coordinator/images"
+	"gavel/internal/farmimages"
+	"gavel/internal/ociimage"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -64,6 +66,8 @@ func (s *Server) PutImage(ctx context.Context, q *gavelv1.PutImageRequest) (*gav
 		return nil, err
 	}
 	img.AddedBy, img.AddedWallMillis = id, s.now().UnixMilli()
+	img.Manifests = farmimages.Manifests(img.Root(), q.Manifests, id)
+	defer s.Finder().Changed()
 	stored := func() (err error) {
 		img.Platform, err = s.Blobs.checkImage(ctx, img)
 		return err
@@ -71,7 +75,7 @@ func (s *Server) PutImage(ctx context.Context, q *gavelv1.PutImageRequest) (*gav
 	if err := s.Blobs.images.Put(ctx, q.Name, img, id, admin, stored); err != nil {
 		return nil, imageError(err)
 	}
-	return s.findImage(q.Name)
+	return s.findImage(id, q.Name)
 }
 
 // imageOf returns the image that a request describes.
@@ -83,6 +87,9 @@ func imageOf(q *gavelv1.PutImageRequest) (*images.Image, error) {
 	}
 	if len(q.Layers) > maxImageLayers {
 		return nil, status.Errorf(codes.InvalidArgument, "the image has %d layers, at most %d", len(q.Layers), maxImageLayers)
+	}
+	if len(q.Manifests) > ociimage.MaxManifests || slices.ContainsFunc(q.Manifests, func(m []byte) bool { return len(m) > ociimage.MaxManifestBytes }) {
+		return nil, status.Errorf(codes.InvalidArgument, "an image may come with %d manifests of at most %d bytes", ociimage.MaxManifests, ociimage.MaxManifestBytes)
 	}
 	img := &images.Image{Config: config, Source: q.Source}
 	for i, l := range q.Layers {
@@ -175,7 +182,7 @@ func (s *Server) Images(ctx context.Context, q *gavelv1.ImagesRequest) (*gavelv1
 		return nil, err
 	}
 	if q.Image != "" {
-		img, err := s.findImage(q.Image)
+		img, err := s.findImage(id, q.Image)
 		if err != nil {
 			return nil, err
 		}
@@ -194,9 +201,13 @@ func (s *Server) Images(ctx context.Context, q *gavelv1.ImagesRequest) (*gavelv1
 	return out, nil
 }
 
-// findImage returns the image with a name or digest, with all its names.
-func (s *Server) findImage(ref string) (*gavelv1.Image, error) {
-	img, err := s.Blobs.images.Find(ref)
+// findImage returns the image with a name or digest, with all its names. A digest alone is a config's, because
+// workers ask so for the root of a build.
+func (s *Server) findImage(caller build.ID, name string) (*gavelv1.Image, error) {
+	img, err := s.Blobs.images.Find(name)
+	if ref, bad := ociimage.ParseReference(name); errors.Is(err, images.ErrNotFound) && bad == nil && ref.Digest != name {
+		img, err = s.Finder().Stored(caller, ref)
+	}
 	if err != nil {
 		return nil, imageError(err)
 	}
@@ -214,6 +225,9 @@ func showImage(n *images.Named, d directory) *gavelv1.Image {
 		Names: n.Names, Digest: n.Root(), ConfigBytes: uint64(n.Config.Size), Bytes: uint64(n.Bytes()), Source: n.Source, Platform: n.Platform,
 		AddedBy: raw(n.AddedBy), AddedByName: d.Name(n.AddedBy), AddedWallMillis: n.AddedWallMillis,
 	}
+	for _, m := range n.Manifests {
+		out.Manifests = append(out.Manifests, m.Digest)
+	}
 	for _, l := range n.Layers {
 		sum := l.Sum()
 		out.Layers = append(out.Layers, &gavelv1.ImageLayer{Digest: sum[:], Bytes: uint64(l.Size)})
@@ -227,6 +241,7 @@ func (s *Server) RemoveImage(ctx context.Context, q *gavelv1.RemoveImageRequest)
 	if err != nil {
 		return nil, err
 	}
+	defer s.Finder().Changed()
 	root, err := s.Blobs.images.Unname(ctx, q.Name, id, admin)
 	if err != nil {
 		return nil, imageError(err)
@@ -248,6 +263,7 @@ func (s *Server) CollectImages(ctx context.Context, q *gavelv1.CollectImagesRequ
 	defer release()
 	out := &gavelv1.CollectImagesResponse{}
 	old := s.now().Add(-uploadTime)
+	defer s.Finder().Changed()
 	gone, err := s.Blobs.images.Collect(ctx, images.Collection{
 		Dry: q.DryRun,
 		Unwanted: func() (func(*images.Image) bool, error) {

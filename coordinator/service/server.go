@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"log/slog"
+	"sync"
 	"time"
 
 	"google.golang.org/grpc"
@@ -19,6 +20,7 @@ import (
 	"gavel/coordinator/issuers"
 	"gavel/coordinator/members"
 	"gavel/coordinator/publish"
+	"gavel/internal/farmimages"
 	"gavel/raftfsm"
 	"gavel/raftfsm/beacon"
 	"gavel/raftfsm/build"
@@ -110,6 +112,8 @@ type Server struct {
 	checks    chan struct{} // bounds how many submissions are checked at once
 	issuers   *issuers.Checker
 	bazel     invocationStore
+	finding   sync.Once // makes finder
+	finder    *farmimages.Finder
 	now       func() time.Time
 }
 
@@ -132,6 +136,7 @@ func (s *Server) Register(g grpc.ServiceRegistrar) {
 	gavelv1.RegisterFarmServer(g, s)
 	gavelv1.RegisterInvocationsServer(g, invocations{Server: s})
 	gavelv1.RegisterJobsServer(g, &jobs{Server: s})
+	gavelv1.RegisterRegistriesServer(g, registries{server: s})
 	gavelv1.RegisterTokensServer(g, tokenService{server: s})
 	gavelv1.RegisterNodeServer(g, &node{Server: s})
 }

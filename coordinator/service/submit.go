@@ -131,15 +131,6 @@ func fetchable(img *images.Image, root string, w *build.Worker) build.Outcome {
 	return build.Outcome{}
 }
 
-// ImageBytes returns the size of the image with a root, or 0 if the store lacks it.
-func (s *Server) ImageBytes(ctx context.Context, root string) (uint64, error) {
-	img, err := s.Blobs.images.Use(ctx, root)
-	if errors.Is(err, images.ErrNotFound) {
-		return 0, nil
-	}
-	return uint64(imageBytes(img)), err
-}
-
 // imageBytes returns the size of an image in the store. It counts as input, because a
 // worker may have to fetch it.
 func imageBytes(img *images.Image) int64 {

@@ -9,7 +9,7 @@ import (
 // ErrName is wrapped if a text cannot be the name of an image.
 var ErrName = errors.New("not a name of an image")
 
-// MaxNameBytes is the longest name that, in hex, still fits into a file name.
+// MaxNameBytes is the longest name without a registry's host. In hex it still fits into a file name.
 const MaxNameBytes = 120
 
 // digests matches the beginning of a digest, with which no name may begin.
@@ -19,8 +19,9 @@ var names = regexp.MustCompile(`^[a-z0-9]+([._/:-][a-z0-9]+)*$`)
 
 // CheckName returns an error if a text cannot be the name of an image.
 func CheckName(n string) error {
-	if len(n) > MaxNameBytes || !names.MatchString(n) || digests.MatchString(n) || n == "host" || n == "images" {
-		return fmt.Errorf("%w: %q: want at most %d of a-z, 0-9 and single . _ / : - between them, and not host, images or sha256:…", ErrName, n, MaxNameBytes)
+	ref, isDockers := inRegistry(n)
+	if len(n) > MaxNameBytes && !ref.Hosted || !names.MatchString(n) && !isDockers || digests.MatchString(n) || n == "host" || n == "images" {
+		return fmt.Errorf("%w: %q: want at most %d of a-z, 0-9 and single . _ / : - between them, or NAME:TAG as in a registry, and not host, images or sha256:…", ErrName, n, MaxNameBytes)
 	}
 	return nil
 }

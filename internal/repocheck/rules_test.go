@@ -44,7 +44,7 @@ var rooms = []room{
 	{"internal/annex", append([]string{"api/seal", "api/action", "cas"}, pureLeaves...), nil},
 	{"internal/reapi/pipeline", append([]string{"internal/reapi/platform", "internal/annex", "internal/reapi/batch", "internal/assured", "api", "cas"}, pureLeaves...), append([]string{"golang.org/x/sync"}, reapi...)},
 	{"internal/reapi/frontend", append([]string{"internal/reapi/platform", "internal/annex", "internal/reapi/pipeline", "internal/assured", "api", "cas"}, pureLeaves...), append([]string{"golang.org/x/sync"}, reapi...)},
-	{"internal/reapi/remote", append([]string{"internal/reapi/platform", "internal/annex", "internal/reapi/pipeline", "internal/reapi/frontend", "internal/assured", "api", "cas"}, pureLeaves...), reapi},
+	{"internal/reapi/remote", append([]string{"internal/ociimage", "verify/attest", "internal/reapi/platform", "internal/annex", "internal/reapi/pipeline", "internal/reapi/frontend", "internal/assured", "api", "cas"}, pureLeaves...), reapi},
 	{"internal/reapi", []string{"internal", "coordinator/members", "coordinator/mirror", "coordinator/service", "raftfsm", "api", "cas"}, append([]string{"golang.org/x/sync"}, reapi...)},
 	// What lock files name is downloaded and checked as the tools do it. Go's own package hashes
 	// modules, and a parser of the shell's language finds the tools that a script starts.
@@ -78,7 +78,9 @@ var rooms = []room{
 	{"internal/retry", nil, nil},
 	{"internal/durable", nil, nil},
 	{"internal/hostos", nil, []string{"golang.org/x/sys"}},
-	{"internal/ociimage", []string{"sandbox"}, []string{"github.com/opencontainers"}},
+	{"internal/ociimage", []string{"sandbox"}, []string{"github.com/opencontainers", imageNames}},
+	{"internal/farmimages", []string{"coordinator/images", "internal/ociimage", "internal/reapi/platform", "sandbox", "cas"}, append([]string{"github.com/opencontainers"}, protocol...)},
+	{"internal/recent", nil, nil},
 	{"internal/tlsfiles", nil, nil},
 	{"internal/xz", nil, []string{"github.com/ulikunitz/xz"}},
 	{"internal/localuser", nil, []string{"golang.org/x/sys", "google.golang.org/grpc"}},
@@ -160,7 +162,7 @@ var rooms = []room{
 }
 
 // common rooms are open to all but the state machine, which has no clock and no disk.
-var common = []string{"internal/retry", "internal/durable", "internal/hostos"}
+var common = []string{"internal/recent", "internal/retry", "internal/durable", "internal/hostos"}
 
 // kits are the test kits, and the old places of those that moved.
 var kits = []string{"internal/testkit", "lab/kit", "sandbox/sandboxtest", "sandbox/container/containertest", "sandbox/probe", "verify/audit/audittest", "verify/publictool"}
@@ -171,6 +173,9 @@ var reserved = map[string]string{
 	"github.com/google/go-containerregistry": "sandbox/image",
 	"github.com/minio/minio-go":              "cas/remote/s3",
 }
+
+// imageNames is the part of a reserved module that only knows names. Clients on any system need it.
+const imageNames = "github.com/google/go-containerregistry/pkg/name"
 
 // caches is the library of bounded caches, which all but the pure rooms, the state machine and verify may import.
 const caches = "github.com/hashicorp/golang-lru/v2"
@@ -249,7 +254,7 @@ func importFinding(r room, path string) string {
 		return ""
 	}
 	for module, owner := range reserved {
-		if under(path, module) && r.dir != owner {
+		if under(path, module) && r.dir != owner && (path != imageNames || r.dir != "internal/ociimage") {
 			return fmt.Sprintf("only %s may import %s", owner, module)
 		}
 	}

@@ -63,6 +63,7 @@ func readDockerArchive(ctx context.Context, r *reader, m members) error {
 		return err
 	}
 	r.source.Image.Config = config
+	r.noteLayout(ctx, m)
 	for n, name := range names {
 		if name, err = cleanName(name); err != nil {
 			return err

@@ -77,26 +77,32 @@ func openOCI(ctx context.Context, r *reader, rest string) error {
 
 // readOCI reads the image in a layout that is for this machine, or the one that was chosen.
 func readOCI(ctx context.Context, r *reader, l *layout, chosen digest.Digest) error {
+	picked, err := r.pickIn(ctx, l, chosen)
+	if err != nil {
+		return err
+	}
+	return r.readManifest(ctx, noting{l, r}, picked)
+}
+
+// pickIn finds the manifest that readOCI reads.
+func (r *reader) pickIn(ctx context.Context, l *layout, chosen digest.Digest) (none imagespec.Descriptor, _ error) {
 	b, err := read(l.files, ociIndex, maxManifestBytes)
 	if errors.Is(err, fs.ErrNotExist) {
-		return refuse("it has no %s, so it is not an OCI layout", ociIndex)
+		return none, refuse("it has no %s, so it is not an OCI layout", ociIndex)
 	}
 	if err != nil {
-		return err
+		return none, err
 	}
+	r.note(b)
 	var index imagespec.Index
 	if err := json.Unmarshal(b, &index); err != nil {
-		return refuse("its %s is not a valid OCI index: %v", ociIndex, err)
+		return none, refuse("its %s is not a valid OCI index: %v", ociIndex, err)
 	}
-	p := &picker{from: l, chosen: chosen, seen: map[digest.Digest]bool{}}
+	p := &picker{from: noting{l, r}, chosen: chosen, seen: map[digest.Digest]bool{}}
 	if err := p.walk(ctx, index.Manifests, 1); err != nil {
-		return err
+		return none, err
 	}
-	picked, err := p.pick("write oci:PATH@DIGEST with the digest of one")
-	if err != nil {
-		return err
-	}
-	return r.readManifest(ctx, l, picked)
+	return p.pick("write oci:PATH@DIGEST with the digest of one")
 }
 
 // fetchManifest returns a manifest and checks its digest.

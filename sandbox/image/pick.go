@@ -10,6 +10,8 @@ import (
 
 	"github.com/opencontainers/go-digest"
 	imagespec "github.com/opencontainers/image-spec/specs-go/v1"
+
+	"gavel/internal/ociimage"
 )
 
 // Media types of OCI and of Docker.
@@ -86,7 +88,7 @@ func (p *picker) look(ctx context.Context, d imagespec.Descriptor, depth int) er
 	case !isManifest[d.MediaType]:
 		p.note(d, "with the type "+d.MediaType)
 		return nil
-	case d.Annotations["vnd.docker.reference.type"] != "": // an attestation about an image, not an image
+	case ociimage.IsAttestation(d):
 		return nil
 	}
 	platform := d.Platform
@@ -140,7 +142,7 @@ func (p *picker) pick(choose string) (imagespec.Descriptor, error) {
 		slices.Sort(p.all)
 		there = "\n  " + strings.Join(p.all, "\n  ") + "\n"
 	}
-	switch {
+	switch p.fit = ociimage.Plainest(p.fit); {
 	case len(p.fit) == 1:
 		return p.fit[0], nil
 	case len(p.fit) > 1:

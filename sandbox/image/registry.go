@@ -76,20 +76,29 @@ func registryError(err error) error {
 	return fmt.Errorf("asking the registry: %w", err)
 }
 
+// dialRegistry returns the repository of a reference. via may be nil.
+func dialRegistry(source string, via http.RoundTripper) (name.Reference, *registry, error) {
+	ref, err := name.ParseReference(source)
+	if err != nil {
+		return nil, nil, refuse("%v; write HOST/NAME:TAG or HOST/NAME@sha256:...", err)
+	}
+	if via == nil {
+		via = remote.DefaultTransport
+	}
+	puller, err := remote.NewPuller(remote.WithAuthFromKeychain(authn.DefaultKeychain), remote.WithUserAgent("gavel"), remote.WithTransport(via))
+	return ref, &registry{ref.Context(), puller}, err
+}
+
 // openRegistry reads the image of a reference. If the reference stands for several images,
 // it reads the one for this machine.
 func openRegistry(ctx context.Context, r *reader, source string) error {
-	ref, err := name.ParseReference(source)
-	if err != nil {
-		return refuse("%v; write HOST/NAME:TAG or HOST/NAME@sha256:...", err)
-	}
-	puller, err := remote.NewPuller(remote.WithAuthFromKeychain(authn.DefaultKeychain), remote.WithUserAgent("gavel"))
+	ref, repository, err := dialRegistry(source, r.transport)
 	if err != nil {
 		return err
 	}
-	from := &registry{ref.Context(), puller}
+	from := noting{repository, r}
 	r.progress("asking " + ref.Context().RegistryStr() + " for " + ref.Name())
-	got, err := puller.Get(ctx, ref)
+	got, err := repository.puller.Get(ctx, ref)
 	if err != nil {
 		return registryError(err)
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/http"
 	"os"
 	"runtime"
 	"strings"
@@ -38,6 +39,8 @@ type Source struct {
 	// Image has uncompressed layers. Until Close, each can be opened any number of times,
 	// also at the same time.
 	Image sandbox.Image
+	// Manifests are the manifests and indexes of the source that lead to the image.
+	Manifests [][]byte
 
 	temp  string // directory for the temporary files of this source
 	close []func() error
@@ -69,6 +72,10 @@ func Open(ctx context.Context, source string, opts Options) (*Source, error) {
 	if err != nil {
 		return nil, err
 	}
+	return openWith(ctx, source, opts, open)
+}
+
+func openWith(ctx context.Context, source string, opts Options, open func(context.Context, *reader) error) (*Source, error) {
 	temp, err := os.MkdirTemp(opts.TempDir, "gavel-image-")
 	if err != nil {
 		return nil, fmt.Errorf("making a directory for the image's temporary files: %w", err)
@@ -85,6 +92,7 @@ func Open(ctx context.Context, source string, opts Options) (*Source, error) {
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("reading image %s: %w", source, err), s.Close())
 	}
+	s.Manifests = r.manifests()
 	return s, nil
 }
 
@@ -103,6 +111,10 @@ type reader struct {
 	source   *Source
 	progress func(string)
 	left     int64 // how many bytes further layers may have
+
+	transport  http.RoundTripper // to registries; nil is the usual one
+	noted      [][]byte          // manifests and indexes that were read
+	notedBytes int
 }
 
 // opener returns the function that opens source. If source has no explicit form, opener

@@ -5357,6 +5357,7 @@ type Image struct {
 	AddedByName     string                 `protobuf:"bytes,8,opt,name=added_by_name,json=addedByName,proto3" json:"added_by_name,omitempty"`
 	AddedWallMillis int64                  `protobuf:"varint,9,opt,name=added_wall_millis,json=addedWallMillis,proto3" json:"added_wall_millis,omitempty"` // informative
 	Platform        string                 `protobuf:"bytes,10,opt,name=platform,proto3" json:"platform,omitempty"`                                        // such as "linux/amd64"
+	Manifests       []string               `protobuf:"bytes,130,rep,name=manifests,proto3" json:"manifests,omitempty"`                                     // digests of the manifests and indexes that name it too
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -5461,6 +5462,13 @@ func (x *Image) GetPlatform() string {
 	return ""
 }
 
+func (x *Image) GetManifests() []string {
+	if x != nil {
+		return x.Manifests
+	}
+	return nil
+}
+
 type ImageLayer struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Digest        []byte                 `protobuf:"bytes,1,opt,name=digest,proto3" json:"digest,omitempty"` // SHA-256 of the uncompressed archive, 32 bytes
@@ -5520,6 +5528,7 @@ type PutImageRequest struct {
 	ConfigBytes   uint64                 `protobuf:"varint,3,opt,name=config_bytes,json=configBytes,proto3" json:"config_bytes,omitempty"`
 	Layers        []*ImageLayer          `protobuf:"bytes,4,rep,name=layers,proto3" json:"layers,omitempty"`
 	Source        string                 `protobuf:"bytes,5,opt,name=source,proto3" json:"source,omitempty"`
+	Manifests     [][]byte               `protobuf:"bytes,130,rep,name=manifests,proto3" json:"manifests,omitempty"` // manifests and indexes of its source; the farm keeps the digests of those that lead to it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5587,6 +5596,13 @@ func (x *PutImageRequest) GetSource() string {
 		return x.Source
 	}
 	return ""
+}
+
+func (x *PutImageRequest) GetManifests() [][]byte {
+	if x != nil {
+		return x.Manifests
+	}
+	return nil
 }
 
 type ImagesRequest struct {
@@ -6990,7 +7006,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x06bundle\x18\x03 \x01(\tR\x06bundle\x12\x1d\n" +
 	"\n" +
 	"public_key\x18\x04 \x01(\tR\tpublicKey\x12\x16\n" +
-	"\x06result\x18\x05 \x01(\fR\x06result\"\xbb\x02\n" +
+	"\x06result\x18\x05 \x01(\fR\x06result\"\xda\x02\n" +
 	"\x05Image\x12\x14\n" +
 	"\x05names\x18\x01 \x03(\tR\x05names\x12\x16\n" +
 	"\x06digest\x18\x02 \x01(\tR\x06digest\x12!\n" +
@@ -7002,17 +7018,19 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\radded_by_name\x18\b \x01(\tR\vaddedByName\x12*\n" +
 	"\x11added_wall_millis\x18\t \x01(\x03R\x0faddedWallMillis\x12\x1a\n" +
 	"\bplatform\x18\n" +
-	" \x01(\tR\bplatform\":\n" +
+	" \x01(\tR\bplatform\x12\x1d\n" +
+	"\tmanifests\x18\x82\x01 \x03(\tR\tmanifests\":\n" +
 	"\n" +
 	"ImageLayer\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\fR\x06digest\x12\x14\n" +
-	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\"\xa6\x01\n" +
+	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\"\xc5\x01\n" +
 	"\x0fPutImageRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06digest\x18\x02 \x01(\tR\x06digest\x12!\n" +
 	"\fconfig_bytes\x18\x03 \x01(\x04R\vconfigBytes\x12,\n" +
 	"\x06layers\x18\x04 \x03(\v2\x14.gavel.v1.ImageLayerR\x06layers\x12\x16\n" +
-	"\x06source\x18\x05 \x01(\tR\x06source\"%\n" +
+	"\x06source\x18\x05 \x01(\tR\x06source\x12\x1d\n" +
+	"\tmanifests\x18\x82\x01 \x03(\fR\tmanifests\"%\n" +
 	"\rImagesRequest\x12\x14\n" +
 	"\x05image\x18\x01 \x01(\tR\x05image\"9\n" +
 	"\x0eImagesResponse\x12'\n" +

@@ -61,6 +61,7 @@ var speaking = map[string]string{
 	"pool list": "", "pool show": "free", "pool verify": "free", "pool create": "free",
 	"lease list": "", "lease bid": "--price 1", "lease lend": "--to alice", "ticket list": "", "ticket buy": "1",
 	"image add": "debian src", "image list": "", "image show": "debian", "image rm": "debian", "image gc": "",
+	"image allow": "registry.example", "image disallow": "registry.example", "image allowed": "",
 	"cluster status": "", "cluster rules": "", "cluster handover": "", "cluster remove": "second",
 	"cluster invite": "", "ci add": "app", "ci list": "", "ci remove": "app", "ci logout": "",
 	"keys token": "", "keys token list": "", "keys token revoke": "laptop", "bazelrc": "",

@@ -30,6 +30,7 @@ run. No registry is needed.
   gavel image add app app.tar       a file of docker save, podman save or skopeo
   gavel image add app ./layout      an OCI layout, or any root directory
   gavel image add app docker://registry.example/app:1.2
+  gavel image allow registry.example    the farm pulls what Bazel's actions name
   gavel image list
   gavel image show debian:12
   gavel image rm app && gavel image gc
@@ -41,7 +42,8 @@ config, which covers every byte of the image.`,
 		Args: cli.Wants(),
 		RunE: cli.Action(func(_ context.Context, c *cobra.Command, _ []string) error { return c.Help() }),
 	}
-	c.AddCommand(imageAddCommand(), imageListCommand(), imageShowCommand(), imageRemoveCommand(), imageCollectCommand())
+	c.AddCommand(imageAddCommand(), imageListCommand(), imageShowCommand(), imageRemoveCommand(), imageCollectCommand(),
+		imageAllowCommand(), imageDisallowCommand(), imageAllowedCommand())
 	return c
 }
 
@@ -56,6 +58,8 @@ type ImageReport struct {
 	AddedBy  string        `json:"added_by"`
 	Added    string        `json:"added"` // RFC 3339
 	Layers   []layerReport `json:"layers"`
+	// Manifests are the digests of manifests and indexes that name the image too.
+	Manifests []string `json:"manifests"`
 }
 
 type layerReport struct {
@@ -67,6 +71,7 @@ func newImageReport(i *gavelv1.Image) ImageReport {
 	r := ImageReport{
 		Digest: i.Digest, Size: i.Bytes, Names: slices.Clone(i.Names), Platform: i.Platform, Source: i.Source, AddedBy: i.AddedByName,
 		Added: time.UnixMilli(i.AddedWallMillis).UTC().Format(time.RFC3339), Layers: []layerReport{},
+		Manifests: append([]string{}, i.Manifests...),
 	}
 	if r.Names == nil {
 		r.Names = []string{}
@@ -178,6 +183,9 @@ func (r ImageReport) write(term *cli.Terminal, asJSON bool) error {
 	term.Print("  size      %s", words.Size(int64(r.Size)))
 	term.Print("  source    %s", r.Source)
 	term.Print("  added     %s by %s", r.Added, r.AddedBy)
+	for _, d := range r.Manifests {
+		term.Print("  manifest  %s", d)
+	}
 	for _, l := range r.Layers {
 		term.Print("  layer     %s  %s", l.Digest, words.Size(int64(l.Size)))
 	}

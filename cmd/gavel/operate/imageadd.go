@@ -52,7 +52,8 @@ into them. A root directory that has a farm's directory or gavel's private keys
 in it is refused.
 
 If you used NAME before, it now means the new image. Builds that name an image
-by its digest are not affected.
+by its digest are not affected. The farm also keeps the digests of the image's
+manifest and index, if SOURCE has them, so that NAME@sha256:... finds it.
 
 What a build finds in the image:
   - The image's variables (ENV), above all PATH. --env overrides them.
@@ -106,7 +107,7 @@ func addImage(ctx context.Context, term *cli.Terminal, dir, key, name, source st
 		return cli.Refused(fmt.Errorf("reading the image: %w. Nothing was added", err))
 	}
 	term.Watch(farm)
-	added, err := farm.PutImage(ctx, name, source, src.Image)
+	added, err := farm.PutImageWithManifests(ctx, name, source, src.Image, src.Manifests)
 	if err != nil {
 		return err
 	}

@@ -47,6 +47,7 @@ var served = map[string]string{
 	"Farm.AppendLog": "builder", "Farm.Deliver": "builder", "Farm.DeliverEarly": "builder",
 	"Farm.ReadLog": "owner", "Farm.Attestations": "owner coordinator", "Farm.Rename": accounts,
 	"Farm.PutImage": uploaders, "Farm.RemoveImage": uploaders, "Farm.CollectImages": uploaders, "Farm.Images": anyKey,
+	"Registries.Resolve": uploaders, "Registries.Allowed": uploaders, "Registries.Allow": "admin",
 	"Node": "coordinator", "Mirror": "coordinator", "Membership": "coordinator",
 	"Membership.Welcome": nobody, // but a coordinator that is joining
 

@@ -124,11 +124,12 @@ func (f *farm) recent(ctx context.Context) (list []*gavelv1.Build, err error) {
 // store implements pipeline.Store.
 type store struct {
 	cas.InProcess
-	farm *service.Server
+	farm    *service.Server
+	account build.ID
 }
 
 func newStore(farm *service.Server, account build.ID) store {
-	return store{cas.InProcess{Store: farm.Blobs.View(account)}, farm}
+	return store{cas.InProcess{Store: farm.Blobs.View(account)}, farm, account}
 }
 
 func (s store) PutAll(ctx context.Context, blobs map[cas.Digest][]byte) error {

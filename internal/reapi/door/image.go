@@ -2,18 +2,20 @@ package door
 
 import (
 	"context"
-	"strings"
 
 	"gavel/internal/reapi/platform"
 )
 
-func (s store) Image(ctx context.Context, name string) (platform.Image, error) {
-	root := strings.TrimPrefix(name, "docker://")
-	bytes, err := s.farm.ImageBytes(ctx, root)
-	return platform.Image{Root: root, Bytes: bytes}, err
+// Image implements pipeline.Store. It waits while the farm pulls the image.
+func (s store) Image(ctx context.Context, name string) (img platform.Image, err error) {
+	err = patiently(ctx, func() (err error) {
+		img, err = s.farm.Finder().Find(ctx, s.account, name)
+		return err
+	})
+	return img, err
 }
 
-// knownImage is Image for the action cache, which pulls nothing.
+// knownImage is Image for the action cache, which waits for no pull.
 func (s store) knownImage(ctx context.Context, name string) (platform.Image, error) {
-	return s.Image(ctx, name)
+	return s.farm.Finder().Known(ctx, s.account, name)
 }

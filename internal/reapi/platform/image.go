@@ -2,9 +2,19 @@ package platform
 
 import (
 	"context"
+	"fmt"
+	"strings"
+	"time"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"gavel/internal/ociimage"
 	"gavel/verify/attest"
 )
+
+// ImagesRemembered is how long a coordinator, and a proxy after it, remember which image a name means.
+const ImagesRemembered = time.Second
 
 // Images finds an image by the value of container-image, or by its config digest. If the farm lacks it, the error
 // has a gRPC status and says how to add it.
@@ -13,6 +23,39 @@ type Images func(ctx context.Context, name string) (Image, error)
 // Image is an image of the farm.
 type Image struct {
 	Root  string          // its config digest
-	Env   []attest.EnvVar // its ENV
-	Bytes uint64          // in the store
+	Env   []attest.EnvVar // its ENV; callers share it
+	Bytes uint64          // in the store; 0 if only workers can have it
+}
+
+// ImageReference reads the value of container-image. The error has a gRPC status.
+func ImageReference(name string) (ociimage.Reference, error) {
+	ref, err := ociimage.ParseReference(name)
+	if err != nil {
+		return ref, status.Errorf(codes.InvalidArgument, "container-image is %v", err)
+	}
+	return ref, nil
+}
+
+// StoredImage describes an image of the store, with the variables that gavel submit gives a build in it.
+func StoredImage(root string, config []byte, bytes uint64) (Image, error) {
+	s, err := ociimage.SurroundingsOf(config)
+	if err != nil {
+		return Image{}, status.Errorf(codes.FailedPrecondition, "reading the environment of image %s: %v", root, err)
+	}
+	img := Image{Root: root, Bytes: bytes}
+	for _, kv := range s.Env {
+		name, value, _ := strings.Cut(kv, "=")
+		img.Env = append(img.Env, attest.EnvVar{Name: name, Value: value})
+	}
+	return img, nil
+}
+
+// NoImage refuses an action whose image the farm lacks, with a status after which Bazel does not try again. pulls says
+// whether the farm could be allowed to pull the image.
+func NoImage(ref ociimage.Reference, pulls bool) error {
+	text := fmt.Sprintf("the farm has no image %s. Add it with `%s`", ref, ref.AddCommand())
+	if pulls && ref.Registry != "" {
+		text += fmt.Sprintf(", or let the admin allow the farm to pull it with `gavel image allow %s`", ref.Registry)
+	}
+	return status.Error(codes.FailedPrecondition, text+". `gavel image list` shows the farm's images")
 }

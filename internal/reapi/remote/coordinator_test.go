@@ -15,7 +15,6 @@ import (
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/status"
 	"google.golang.org/grpc/test/bufconn"
@@ -72,6 +71,7 @@ func newCoordinator(t *testing.T, earlierRelease bool) *coordinator {
 	c.account.Store(new(build.AccountID(key.PublicPKIX())))
 	blobs := server.New(server.Config{
 		Instance: server.Instance{Store: c.farm.Store, Access: everybody{}}, Log: slog.New(slog.DiscardHandler),
+		Instances:   map[string]server.Instance{api.ImagesInstance: {Store: c.farm.Store, Access: everybody{}}},
 		AccountFrom: func(context.Context) ([32]byte, error) { return [32]byte{1}, nil },
 	})
 	blobs.Register(c.server)
@@ -80,6 +80,7 @@ func newCoordinator(t *testing.T, earlierRelease bool) *coordinator {
 	if !earlierRelease {
 		gavelv1.RegisterBuildsServer(c.server, c)
 		gavelv1.RegisterAnswersServer(c.server, c)
+		gavelv1.RegisterRegistriesServer(c.server, &registries{})
 	}
 	go c.server.Serve(c.listener)
 	t.Cleanup(func() { c.server.Stop(); blobs.Close() })
@@ -187,15 +188,6 @@ func (c *coordinator) ListBuilds(ctx context.Context, _ *gavelv1.ListBuildsReque
 		b.Requester = c.account.Load()[:]
 	}
 	return list, err
-}
-
-const imageBytes = 1234
-
-func (c *coordinator) Images(_ context.Context, q *gavelv1.ImagesRequest) (*gavelv1.ImagesResponse, error) {
-	if q.Image != "known" {
-		return nil, status.Error(codes.NotFound, "there is no such image")
-	}
-	return &gavelv1.ImagesResponse{Images: []*gavelv1.Image{{Bytes: imageBytes}}}, nil
 }
 
 func (c *coordinator) Record(ctx context.Context, q *gavelv1.RecordRequest) (*gavelv1.RecordResponse, error) {

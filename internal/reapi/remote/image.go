@@ -2,26 +2,103 @@ package remote
 
 import (
 	"context"
+	"fmt"
 	"strings"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/api/stored"
+	"gavel/cas"
+	"gavel/cas/client"
+	"gavel/internal/ociimage"
 	"gavel/internal/reapi/platform"
+	"gavel/internal/recent"
+	"gavel/verify/attest"
 )
 
-func (s store) Image(ctx context.Context, name string) (platform.Image, error) {
-	root := strings.TrimPrefix(name, "docker://")
-	found, err := s.farm.Farm().Images(ctx, &gavelv1.ImagesRequest{Image: root})
-	if status.Code(err) == codes.NotFound {
-		return platform.Image{Root: root}, nil
-	}
-	if err == nil && len(found.Images) != 1 {
-		err = status.Errorf(codes.Internal, "the farm answers with %d images for %s", len(found.Images), root)
-	}
+// images asks a farm for images by name.
+type images struct {
+	farm  *api.Client
+	found *recent.Answers[string, platform.Image]
+}
+
+func newImages(farm *api.Client) images {
+	return images{farm, recent.New[string, platform.Image](platform.ImagesRemembered)}
+}
+
+// Image implements pipeline.Store. It waits while the farm pulls the image.
+func (i images) Image(ctx context.Context, name string) (platform.Image, error) {
+	ref, err := platform.ImageReference(name)
 	if err != nil {
-		return platform.Image{Root: root}, err
+		return platform.Image{}, err
 	}
-	return platform.Image{Root: root, Bytes: found.Images[0].Bytes}, nil
+	return i.found.Get(ctx, ref.String(), func() (platform.Image, bool, error) {
+		img, err := i.resolve(ctx, name)
+		if status.Code(err) == codes.Unimplemented {
+			img, err = i.released(ctx, ref)
+		}
+		return img, img.Bytes > 0, err // an image that was just added must be found at once
+	})
+}
+
+func (i images) resolve(ctx context.Context, name string) (platform.Image, error) {
+	for {
+		r, err := gavelv1.NewRegistriesClient(i.farm.CASConn()).Resolve(ctx, &gavelv1.ResolveImageRequest{Name: name})
+		if err != nil {
+			return platform.Image{}, err
+		}
+		if r.Pulling { // the coordinator has waited
+			continue
+		}
+		img := platform.Image{Root: r.Digest, Bytes: r.Bytes}
+		for _, kv := range r.Env {
+			name, value, _ := strings.Cut(kv, "=")
+			img.Env = append(img.Env, attest.EnvVar{Name: name, Value: value})
+		}
+		return img, nil
+	}
+}
+
+// released finds an image on a farm of an earlier release, which knows only its own names and config digests.
+func (i images) released(ctx context.Context, ref ociimage.Reference) (platform.Image, error) {
+	names := ref.Spellings()
+	if ref.Digest != "" {
+		names = []string{ref.Digest}
+	}
+	for _, name := range names {
+		found, err := i.farm.Farm().Images(ctx, &gavelv1.ImagesRequest{Image: name})
+		switch {
+		case status.Code(err) == codes.NotFound:
+		case err != nil:
+			return platform.Image{}, err
+		case len(found.Images) != 1:
+			return platform.Image{}, status.Errorf(codes.Internal, "the farm answers with %d images for %s", len(found.Images), name)
+		default:
+			return i.describe(ctx, found.Images[0])
+		}
+	}
+	if ref.Digest != "" { // the submission is refused if workers lack it
+		return platform.Image{Root: ref.Digest}, nil
+	}
+	return platform.Image{}, platform.NoImage(ref, false)
+}
+
+func (i images) describe(ctx context.Context, img *gavelv1.Image) (platform.Image, error) {
+	d, err := cas.NewDigest(strings.TrimPrefix(img.Digest, "sha256:"), int64(img.ConfigBytes))
+	if err != nil {
+		return platform.Image{}, err
+	}
+	blobs, err := client.New([]grpc.ClientConnInterface{i.farm.CASConn()}, client.Options{Instance: api.ImagesInstance})
+	if err != nil {
+		return platform.Image{}, err
+	}
+	got, err := stored.Image(ctx, blobs, d, nil)
+	if err != nil {
+		return platform.Image{}, fmt.Errorf("reading the config of image %s: %w", img.Digest, err)
+	}
+	return platform.StoredImage(img.Digest, got.Config, img.Bytes)
 }

@@ -29,7 +29,7 @@ import (
 func Parts(c *api.Client, o pipeline.Order, log *slog.Logger) (pipeline.Config, error) {
 	blobs, err := client.New([]grpc.ClientConnInterface{c.CASConn()}, client.Options{})
 	a := account{c}
-	return pipeline.Config{Order: o, Farm: &farm{Client: c, opening: make(chan struct{}, 1)}, Store: store{blobs, c}, Cache: a, Record: a, OwnKey: true, Recent: a.recent, Log: log}, err
+	return pipeline.Config{Order: o, Farm: &farm{Client: c, opening: make(chan struct{}, 1)}, Store: store{blobs, newImages(c)}, Cache: a, Record: a, OwnKey: true, Recent: a.recent, Log: log}, err
 }
 
 // Serve makes a front end for one pipeline. Its callers have the given session, each with the id that user returns.
@@ -55,7 +55,7 @@ func Serve(ctx context.Context, c *api.Client, parts pipeline.Config, all fronte
 // store implements pipeline.Store.
 type store struct {
 	*client.Client
-	farm *api.Client
+	images
 }
 
 func (s store) PutAll(ctx context.Context, blobs map[cas.Digest][]byte) error {

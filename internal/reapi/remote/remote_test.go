@@ -198,13 +198,3 @@ func TestTheFarmRecordsEarlyAndWithheldResults(t *testing.T) {
 		}
 	})
 }
-
-func TestTheSizeOfAnImage(t *testing.T) {
-	onFarm(t, false, func(r *rig) {
-		for image, want := range map[string]uint64{"known": imageBytes, "unknown": 0} {
-			if got, err := r.parts.Store.Image(r.Context(), image); got.Bytes != want || err != nil {
-				r.Errorf("%s: %d, %v", image, got, err)
-			}
-		}
-	})
-}

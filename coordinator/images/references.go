@@ -1,0 +1,143 @@
+package images
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"time"
+
+	"gavel/internal/ociimage"
+)
+
+const (
+	// maxAccountManifests bounds the digests that one account gives one image; its oldest make room. maxManifests
+	// bounds those of all accounts, so that a record fits into a revision.
+	maxAccountManifests = 32
+	maxManifests        = 1024
+)
+
+// Manifest is the digest of a manifest or an index that leads to an image. The caller of Put has checked that.
+type Manifest struct {
+	Digest string   `json:"digest"`
+	By     [32]byte `json:"by"`
+}
+
+// keep records an image, or adds its manifests to the record that there is, during a change. A new record gets used as
+// the time of its last use.
+func (r *Registry) keep(img *Image, by [32]byte, used time.Time) error {
+	file := r.recordFile(img.Config.Hash)
+	old, err := r.record(img.Config.Hash)
+	switch {
+	case errors.Is(err, ErrNotFound):
+		if err := r.roomFor(by); err != nil {
+			return err
+		}
+		return r.setRecord(img, used)
+	case err != nil:
+		return err
+	}
+	changed := false
+	for _, m := range img.Manifests {
+		if old.hasManifest(m.Digest) {
+			continue
+		}
+		others := func(x Manifest) bool { return x.By != by }
+		if own := slices.DeleteFunc(slices.Clone(old.Manifests), others); len(own) >= maxAccountManifests {
+			old.Manifests = slices.DeleteFunc(old.Manifests, func(x Manifest) bool { return x == own[0] })
+		}
+		if len(old.Manifests) >= maxManifests {
+			return fmt.Errorf("%w: image %s has the digests of %d manifests already", ErrFull, old.Root(), maxManifests)
+		}
+		old.Manifests, changed = append(old.Manifests, m), true
+	}
+	info, err := os.Lstat(file)
+	if err != nil || !changed {
+		return err
+	}
+	if info.ModTime().After(used) {
+		used = info.ModTime()
+	}
+	return r.setRecord(old, used)
+}
+
+func (r *Registry) setRecord(img *Image, used time.Time) error {
+	file := r.recordFile(img.Config.Hash)
+	r.known.Remove(img.Config.Hash)
+	if r.mirrored != nil {
+		return r.mirrored.revise(file, img, used.UnixMilli())
+	}
+	if err := r.write(file, img); err != nil {
+		return err
+	}
+	return os.Chtimes(file, used, used)
+}
+
+func (i *Image) hasManifest(digest string) bool {
+	return slices.ContainsFunc(i.Manifests, func(m Manifest) bool { return m.Digest == digest })
+}
+
+// PutPulled is Put for an image that the farm has pulled for an account. A tag gets ref.Source() as its name, which no
+// account can take. An image that was pulled by its digest gets no name.
+func (r *Registry) PutPulled(ctx context.Context, ref ociimage.Reference, img *Image, by [32]byte, stored func() error) error {
+	if ref.Digest != "" {
+		return r.put(ctx, "", img, by, true, time.Now(), stored)
+	}
+	return r.put(ctx, ref.Source(), img, by, true, time.Now(), stored)
+}
+
+// isPulled reports whether a name is that of a pulled tag.
+func isPulled(n string) bool {
+	ref, err := ociimage.ParseReference(n)
+	return err == nil && ref.Digest == "" && ref.Source() == n
+}
+
+// ByDigest returns an image by the digest of its config, of a manifest or of an index.
+func (r *Registry) ByDigest(digest string) (*Image, error) {
+	root, ok := r.roots.Get(digest)
+	if !ok {
+		root = digest
+	}
+	img, missing := r.Find(root)
+	if !errors.Is(missing, ErrNotFound) {
+		return img, missing
+	}
+	all, err := r.records()
+	if err != nil {
+		return nil, err
+	}
+	for _, img := range all {
+		if img.hasManifest(digest) {
+			r.roots.Add(digest, img.Root())
+			return img, nil
+		}
+	}
+	return nil, missing
+}
+
+// ByTag returns the image that has a spelling of ref as its name, if the name's owner is one that counts. Otherwise it
+// returns the image that was pulled for ref, and says so.
+func (r *Registry) ByTag(ref ociimage.Reference, counts func(owner [32]byte) bool) (img *Image, pulled bool, err error) {
+	for _, n := range append(ref.Spellings(), ref.Source()) {
+		var x name
+		err := r.read(r.nameFile(n), &x)
+		if pulled = n == ref.Source(); err == nil && (pulled || counts(x.Owner)) {
+			if img, err = r.Find("sha256:" + x.Hash); err == nil {
+				return img, pulled, nil
+			}
+		}
+		if err != nil && !errors.Is(err, ErrNotFound) {
+			return nil, false, err
+		}
+	}
+	return nil, false, fmt.Errorf("%w: %q", ErrNotFound, ref)
+}
+
+// spellings returns the names that mean the same as a name.
+func spellings(n string) []string {
+	if ref, err := ociimage.ParseReference(n); err == nil && !isPulled(n) {
+		return ref.Spellings()
+	}
+	return []string{n}
+}

@@ -1,0 +1,127 @@
+package service
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/farmimages"
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+)
+
+// resolveWait is how long Resolve waits for a pull before it tells its caller to ask again.
+const resolveWait = 10 * time.Second
+
+// Finder returns what finds and pulls images by name. Close it when the coordinator stops.
+func (s *Server) Finder() *farmimages.Finder {
+	s.finding.Do(func() {
+		s.finder = farmimages.New(farmimages.Config{
+			Registry: s.Blobs.images, Blobs: s.Blobs.imageBlobs, TempDir: s.Blobs.images.TempDir(), IsAdmin: s.isAdmin, Offered: s.offered, Log: s.Log,
+		})
+	})
+	return s.finder
+}
+
+func (s *Server) isAdmin(account [32]byte) (is bool) {
+	s.FSM.Read(func(st *raftfsm.State) {
+		a, ok := st.Account(account)
+		is = ok && a.Role == escrow.Admin
+	})
+	return is
+}
+
+func (s *Server) offered(root string) (is bool) {
+	s.FSM.Read(func(st *raftfsm.State) {
+		for _, w := range st.Workers() {
+			is = is || slices.Contains(w.Platforms, root)
+		}
+	})
+	return is
+}
+
+// registries implements the service Registries.
+type registries struct {
+	gavelv1.UnimplementedRegistriesServer
+	server *Server
+}
+
+// admit begins a call of an account that may submit builds.
+func (r registries) admit(ctx context.Context, g *gate) (account build.ID, leave func(), err error) {
+	if account, leave, err = r.server.admit(ctx, g); err == nil && !r.server.Blobs.rightsOf(account).writes {
+		leave()
+		err = status.Error(codes.PermissionDenied, "only requesters and admins can use images; open an account first (gavel account open)")
+	}
+	return account, leave, err
+}
+
+// Resolve implements gavelv1.RegistriesServer.
+func (r registries) Resolve(ctx context.Context, q *gavelv1.ResolveImageRequest) (*gavelv1.ResolvedImage, error) {
+	account, leave, err := r.admit(ctx, r.server.streams)
+	if err != nil {
+		return nil, err
+	}
+	defer leave()
+	waiting, cancel := context.WithTimeout(ctx, resolveWait)
+	defer cancel()
+	img, err := r.server.Finder().Find(waiting, account, q.Name)
+	if errors.Is(err, context.DeadlineExceeded) && waiting.Err() != nil && ctx.Err() == nil {
+		return &gavelv1.ResolvedImage{Pulling: true}, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	out := &gavelv1.ResolvedImage{Digest: img.Root, Bytes: img.Bytes}
+	for _, v := range img.Env {
+		out.Env = append(out.Env, v.Name+"="+v.Value)
+	}
+	return out, nil
+}
+
+// Allowed implements gavelv1.RegistriesServer.
+func (r registries) Allowed(ctx context.Context, _ *gavelv1.AllowedRegistriesRequest) (*gavelv1.AllowedRegistries, error) {
+	_, leave, err := r.admit(ctx, r.server.pending)
+	if err != nil {
+		return nil, err
+	}
+	defer leave()
+	if err := r.server.Blobs.images.Refresh(ctx); err != nil {
+		return nil, err
+	}
+	return r.list()
+}
+
+func (r registries) list() (*gavelv1.AllowedRegistries, error) {
+	prefixes, err := r.server.Blobs.images.Allowed()
+	return &gavelv1.AllowedRegistries{Prefixes: prefixes}, err
+}
+
+// Allow implements gavelv1.RegistriesServer.
+func (r registries) Allow(ctx context.Context, q *gavelv1.AllowRegistryRequest) (*gavelv1.AllowedRegistries, error) {
+	s := r.server
+	account, leave, err := s.admit(ctx, s.pending)
+	if err != nil {
+		return nil, err
+	}
+	defer leave()
+	if !s.isAdmin(account) {
+		return nil, status.Error(codes.PermissionDenied, "only the admin says from which registries the farm pulls; use --key with keys/admin of the farm's directory")
+	}
+	var rules build.Rules
+	s.FSM.Read(func(st *raftfsm.State) { rules = st.Rules() })
+	if !rules.Has(build.RulePlatforms) { // a coordinator of an earlier release could not mirror the list
+		return nil, status.Errorf(codes.FailedPrecondition, "the farm pulls images from rules %d on, and has rules %d; see gavel cluster rules", build.RulePlatforms.Since(), rules)
+	}
+	defer s.Finder().Changed()
+	if err := s.Blobs.images.Allow(ctx, q.Prefix, q.Withdraw); err != nil {
+		return nil, imageError(err)
+	}
+	s.Log.Info("the allowed registries were changed", "registry", q.Prefix, "withdrawn", q.Withdraw)
+	return r.list()
+}

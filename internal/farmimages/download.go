@@ -1,0 +1,186 @@
+package farmimages
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/opencontainers/go-digest"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"gavel/cas"
+	"gavel/coordinator/images"
+	"gavel/internal/ociimage"
+	"gavel/internal/reapi/platform"
+	"gavel/sandbox"
+	"gavel/sandbox/image"
+)
+
+// Manifests returns the digests of those documents that name an image on this farm.
+func Manifests(root string, documents [][]byte, by [32]byte) (out []images.Manifest) {
+	for _, raw := range ociimage.Naming(digest.Digest(root), runtime.GOARCH, documents) {
+		out = append(out, images.Manifest{Digest: digest.FromBytes(raw).String(), By: by})
+	}
+	return out
+}
+
+// run does a pull. Its error has a gRPC status.
+func (f *Finder) run(life context.Context, p *pull) (platform.Image, error) {
+	ctx, cancel := context.WithTimeout(life, f.limits.time)
+	defer cancel()
+	img, err := f.fetch(ctx, p)
+	switch {
+	case err == nil:
+		return f.describe(ctx, img)
+	case life.Err() != nil:
+		return platform.Image{}, errStopping
+	case ctx.Err() != nil:
+		err = fmt.Errorf("it takes longer than %v", f.limits.time)
+	}
+	why := strings.Map(func(c rune) rune { // it has the registry's own words
+		if unicode.IsPrint(c) {
+			return c
+		}
+		return ' '
+	}, fmt.Sprintf("%.1000s", err))
+	f.Log.Warn("an image was not pulled", "image", p.ref.Source(), "why", why)
+	if code := status.Code(err); code == codes.Unavailable || code == codes.Aborted { // the farm's own store
+		return platform.Image{}, err
+	}
+	return platform.Image{}, status.Errorf(codes.FailedPrecondition, "the farm cannot pull image %s: %s. You can add it from your own machine with `%s`", p.ref, why, p.ref.AddCommand())
+}
+
+// fetch asks the registry what the pull's reference names, and downloads that unless the farm has it.
+func (f *Finder) fetch(ctx context.Context, p *pull) (*images.Image, error) {
+	prefixes, err := f.allowing(p.ref)
+	if err != nil {
+		return nil, err
+	}
+	from := image.NewPuller(prefixes)
+	defer from.Close()
+	pinned := p.ref
+	if pinned.Digest == "" {
+		asking, cancel := context.WithTimeout(ctx, f.limits.askTime)
+		pinned.Digest, err = from.Digest(asking, p.ref.Source())
+		cancel()
+	}
+	if err != nil && p.had != "" {
+		f.Log.Warn("a tag keeps its image, because its registry does not say what it names", "image", p.ref.Source(), "why", err)
+		return f.Registry.Find(p.had)
+	}
+	if err != nil {
+		return nil, err
+	}
+	img, _ := f.Registry.ByDigest(pinned.Digest)
+	if img != nil && img.Root() == p.had {
+		return img, nil
+	}
+	close(p.moved)
+	if img == nil || f.complete(ctx, img) != nil {
+		if img, err = f.download(ctx, from, pinned, p.account); err != nil {
+			return nil, err
+		}
+	}
+	return img, f.Registry.PutPulled(ctx, p.ref, img, p.account, func() error {
+		if _, err := f.allowing(p.ref); err != nil {
+			return err
+		}
+		return f.complete(ctx, img)
+	})
+}
+
+// allowing returns the allowed registries, if an image is in one of them.
+func (f *Finder) allowing(ref ociimage.Reference) ([]string, error) {
+	prefixes, err := f.Registry.Allowed()
+	if err == nil && !ref.Under(prefixes) {
+		err = errors.New("the admin no longer allows its registry")
+	}
+	return prefixes, err
+}
+
+func (f *Finder) complete(ctx context.Context, img *images.Image) error {
+	missing, err := f.Blobs.Missing(ctx, img.Blobs())
+	if err == nil && len(missing) > 0 {
+		err = fmt.Errorf("its blob %s was collected meanwhile", missing[0])
+	}
+	return err
+}
+
+// download stores the blobs of an image that is named by a digest. Package image checks each part against that digest.
+func (f *Finder) download(ctx context.Context, from *image.Puller, ref ociimage.Reference, by [32]byte) (*images.Image, error) {
+	select {
+	case f.pulls.turns <- struct{}{}:
+		defer func() { <-f.pulls.turns }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	began := time.Now()
+	if err := f.prepareTemp(); err != nil {
+		return nil, err
+	}
+	src, err := from.Open(ctx, ref.Source(), f.limits.bytes, image.Options{TempDir: f.TempDir})
+	if err != nil {
+		return nil, err
+	}
+	defer src.Close()
+	if _, err := platform.StoredImage(src.Image.Root(), src.Image.Config, 0); err != nil {
+		return nil, err
+	}
+	img := &images.Image{
+		Config: cas.Of(src.Image.Config), Platform: "linux/" + runtime.GOARCH, Source: ref.Source(), AddedBy: by,
+		AddedWallMillis: time.Now().UnixMilli(), Manifests: Manifests(src.Image.Root(), src.Manifests, by),
+	}
+	if err := f.store(ctx, img, src.Image); err != nil {
+		return nil, fmt.Errorf("storing it: %w", err)
+	}
+	f.Log.Info("image pulled", "source", img.Source, "image", img.Root(), "bytes", img.Bytes(), "ms", time.Since(began).Milliseconds())
+	return img, nil
+}
+
+// store stores the blobs that the farm lacks, and sets img.Layers.
+func (f *Finder) store(ctx context.Context, img *images.Image, from sandbox.Image) error {
+	open := map[cas.Digest]func(context.Context) (io.ReadCloser, error){
+		img.Config: func(context.Context) (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(from.Config)), nil },
+	}
+	for _, l := range from.Layers {
+		d, err := cas.NewDigest(l.DiffID.Encoded(), l.Size)
+		if err != nil {
+			return err
+		}
+		img.Layers, open[d] = append(img.Layers, d), l.Open
+	}
+	missing, err := f.Blobs.Missing(ctx, img.Blobs())
+	if err != nil {
+		return err
+	}
+	for _, d := range missing {
+		r, err := open[d](ctx)
+		if err == nil {
+			err = errors.Join(f.Blobs.Put(ctx, d, r), r.Close())
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// prepareTemp makes TempDir, and removes what a coordinator left there when it was killed during a pull.
+func (f *Finder) prepareTemp() error {
+	left, _ := os.ReadDir(f.TempDir) // it may not exist yet
+	for _, e := range left {
+		if info, err := e.Info(); err == nil && time.Since(info.ModTime()) > 2*usualLimits.time {
+			_ = os.RemoveAll(filepath.Join(f.TempDir, e.Name())) // the next pull tries again
+		}
+	}
+	return os.MkdirAll(f.TempDir, 0o700)
+}

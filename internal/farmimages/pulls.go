@@ -1,0 +1,156 @@
+package farmimages
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"gavel/internal/ociimage"
+	"gavel/internal/reapi/platform"
+)
+
+// limits are the bounds of one coordinator's pulls. docs/IMAGES.md lists them.
+type limits struct {
+	bytes      int64         // of an image's uncompressed layers: half of what a worker keeps by default
+	time       time.Duration // of a pull, with its wait for a turn
+	askTime    time.Duration // for a registry to say what a tag names
+	tagLasts   time.Duration // until the registry is asked for a tag again
+	failLasts  time.Duration // until a failed pull is tried again
+	lookUpWait time.Duration // of a look-up in the cache for the registry's word on a tag
+	running    int           // pulls that run or wait
+	perAccount int           // of those
+}
+
+var usualLimits = limits{
+	bytes: 16 << 30, time: 30 * time.Minute, askTime: 20 * time.Second, tagLasts: time.Minute, failLasts: 15 * time.Second,
+	lookUpWait: time.Second, running: 64, perAccount: 16,
+}
+
+const (
+	// downloadsAtOnce bounds the temporary files of a coordinator, together with limits.bytes.
+	downloadsAtOnce = 2
+	// maxEnded bounds the ended pulls that are remembered: as many as a farm has names.
+	maxEnded = 4096
+)
+
+// pull is one question to a registry, and the download that may follow.
+type pull struct {
+	ref     ociimage.Reference
+	account [32]byte // that asked first
+	had     string   // the root that the tag named so far; may be empty
+	began   time.Time
+
+	moved chan struct{} // closed when the tag is known to name another image than had
+	done  chan struct{} // closed when what follows is set
+	image platform.Image
+	err   error
+	until time.Time // when the outcome is too old
+}
+
+func (p *pull) ended() bool { return closed(p.done) }
+
+// hasMoved reports whether the tag names another image now. It waits for the registry only in the pull's first moment.
+func (p *pull) hasMoved(ctx context.Context, moment time.Duration) bool {
+	select {
+	case <-p.moved:
+	case <-p.done:
+	case <-ctx.Done():
+	case <-time.After(time.Until(p.began.Add(moment))):
+	}
+	return closed(p.moved)
+}
+
+func closed(c chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}
+
+// pulls are those that run, and those that have ended lately, by their sources.
+type pulls struct {
+	life  context.Context
+	stop  context.CancelFunc
+	work  sync.WaitGroup
+	turns chan struct{} // of downloadsAtOnce
+
+	mu      sync.Mutex // guards what follows
+	running map[string]*pull
+	ended   *lru.Cache[string, *pull]
+}
+
+func (t *pulls) init() {
+	t.life, t.stop = context.WithCancel(context.Background())
+	t.turns, t.running = make(chan struct{}, downloadsAtOnce), map[string]*pull{}
+	t.ended, _ = lru.New[string, *pull](maxEnded) // it fails only without a size
+}
+
+func (t *pulls) forgetFailures() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, p := range t.ended.Values() {
+		if p.err != nil {
+			t.ended.Remove(p.ref.Source())
+		}
+	}
+}
+
+var errStopping = status.Error(codes.Unavailable, "the coordinator that pulls the image is stopping")
+
+// Close ends all pulls.
+func (f *Finder) Close() error {
+	f.pulls.mu.Lock()
+	f.pulls.stop()
+	f.pulls.mu.Unlock()
+	f.pulls.work.Wait()
+	return nil
+}
+
+// pull returns the pull of an image that runs or has ended lately, or starts one. has is the root that the farm has
+// for it, if any.
+func (f *Finder) pull(ref ociimage.Reference, account [32]byte, has string) (*pull, error) {
+	t, source := &f.pulls, ref.Source()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if p := t.running[source]; p != nil {
+		return p, nil
+	}
+	// An image may have been removed since its pull, or another coordinator may have pulled a newer one.
+	if p, ok := t.ended.Get(source); ok && time.Now().Before(p.until) && (p.err != nil && p.had == has || p.err == nil && p.image.Root == has) {
+		return p, nil
+	}
+	own := 0
+	for _, p := range t.running {
+		if p.account == account {
+			own++
+		}
+	}
+	if len(t.running) >= f.limits.running || own >= f.limits.perAccount {
+		return nil, status.Errorf(codes.ResourceExhausted, "image %s is not pulled now: %d pulls are under way, %d of them for this account; the most are %d and %d. Try again later",
+			ref, len(t.running), own, f.limits.running, f.limits.perAccount)
+	}
+	if t.life.Err() != nil {
+		return nil, errStopping
+	}
+	p := &pull{ref: ref, account: account, had: has, began: time.Now(), moved: make(chan struct{}), done: make(chan struct{})}
+	t.running[source] = p
+	t.work.Go(func() {
+		p.image, p.err = f.run(t.life, p)
+		if p.until = time.Now().Add(f.limits.tagLasts); p.err != nil {
+			p.until = time.Now().Add(f.limits.failLasts)
+		}
+		f.found.Forget()
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		delete(t.running, source)
+		t.ended.Add(source, p)
+		close(p.done)
+	})
+	return p, nil
+}

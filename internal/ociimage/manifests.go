@@ -1,0 +1,76 @@
+package ociimage
+
+import (
+	"encoding/json"
+	"slices"
+
+	"github.com/opencontainers/go-digest"
+	imagespec "github.com/opencontainers/image-spec/specs-go/v1"
+)
+
+// Bounds on the manifests and indexes that come with one image. Together they fit into one message.
+const (
+	MaxManifests     = 8
+	MaxManifestBytes = 256 << 10
+)
+
+// Naming returns those of the documents whose digests name an image: each manifest of its config, and each index that
+// leads to such a manifest on linux/architecture. Only a document's own bytes say what it names, and it names one
+// config. So whoever chooses the documents cannot make a digest name another image.
+func Naming(config digest.Digest, architecture string, documents [][]byte) (naming [][]byte) {
+	next := map[digest.Digest]digest.Digest{}
+	for _, raw := range documents {
+		next[digest.FromBytes(raw)] = leadsTo(raw, architecture)
+	}
+	for _, raw := range documents {
+		d := next[digest.FromBytes(raw)]
+		for d != "" && d != config { // digests cannot form a circle
+			d = next[d]
+		}
+		if d == config && !slices.ContainsFunc(naming, func(seen []byte) bool { return slices.Equal(seen, raw) }) {
+			naming = append(naming, raw)
+		}
+	}
+	return naming
+}
+
+// leadsTo returns the config of a manifest, or the entry of an index that is for an architecture, or "".
+func leadsTo(raw []byte, architecture string) digest.Digest {
+	var d struct {
+		Config    imagespec.Descriptor   `json:"config"`
+		Manifests []imagespec.Descriptor `json:"manifests"`
+	}
+	if json.Unmarshal(raw, &d) != nil || d.Config.Digest != "" && len(d.Manifests) > 0 {
+		return ""
+	}
+	if d.Config.Digest != "" {
+		return d.Config.Digest
+	}
+	var fit []imagespec.Descriptor
+	for _, m := range d.Manifests {
+		again := slices.ContainsFunc(fit, func(seen imagespec.Descriptor) bool { return seen.Digest == m.Digest })
+		if !again && !IsAttestation(m) && (m.Platform == nil || m.Platform.OS == "linux" && m.Platform.Architecture == architecture) {
+			fit = append(fit, m)
+		}
+	}
+	if fit = Plainest(fit); len(fit) != 1 {
+		return ""
+	}
+	return fit[0].Digest
+}
+
+// IsAttestation reports whether an entry of an index is about an image, and is none itself.
+func IsAttestation(d imagespec.Descriptor) bool {
+	return d.Annotations["vnd.docker.reference.type"] != ""
+}
+
+// Plainest leaves out the images that need a newer processor, such as amd64/v3, if there are others.
+func Plainest(fit []imagespec.Descriptor) []imagespec.Descriptor {
+	plain := slices.DeleteFunc(slices.Clone(fit), func(d imagespec.Descriptor) bool {
+		return d.Platform != nil && !slices.Contains([]string{"", "v1", "v8"}, d.Platform.Variant)
+	})
+	if len(plain) == 0 {
+		return fit
+	}
+	return plain
+}

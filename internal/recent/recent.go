@@ -1,0 +1,83 @@
+// Package recent remembers answers for a moment, so that many callers with one question cost one call. It never
+// remembers an error. A caller that leaves does not fail those that wait for its answer.
+package recent
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+)
+
+// maxAnswers bounds the answers that are remembered.
+const maxAnswers = 1024
+
+// Answers holds answers by their questions. It is safe for concurrent use.
+type Answers[K comparable, V any] struct {
+	keep time.Duration
+
+	mu    sync.Mutex // makes a look-up and its insertion one step
+	known *lru.Cache[K, *answer[V]]
+}
+
+type answer[V any] struct {
+	done  chan struct{} // closed when what follows is set
+	value V
+	err   error
+	left  bool // the caller that asked has left
+	until time.Time
+}
+
+// New returns answers that are remembered for so long.
+func New[K comparable, V any](keep time.Duration) *Answers[K, V] {
+	known, _ := lru.New[K, *answer[V]](maxAnswers) // it fails only without a size
+	return &Answers[K, V]{keep: keep, known: known}
+}
+
+// Get returns a recent answer, or waits for a caller that is asking, or else calls ask. ask also says whether its
+// answer may be remembered.
+func (a *Answers[K, V]) Get(ctx context.Context, key K, ask func() (value V, lasts bool, err error)) (none V, _ error) {
+	for {
+		x, own := a.join(key)
+		if own {
+			var lasts bool
+			if x.value, lasts, x.err = ask(); lasts && x.err == nil {
+				x.until = time.Now().Add(a.keep)
+			}
+			x.left = x.err != nil && ctx.Err() != nil
+			close(x.done)
+			return x.value, x.err
+		}
+		select {
+		case <-ctx.Done():
+			return none, ctx.Err()
+		case <-x.done:
+			if !x.left {
+				return x.value, x.err
+			}
+		}
+	}
+}
+
+// join returns the answer to wait for. own says that the caller must give it.
+func (a *Answers[K, V]) join(key K) (x *answer[V], own bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if x, ok := a.known.Get(key); ok {
+		select {
+		case <-x.done:
+			if time.Now().Before(x.until) {
+				return x, false
+			}
+		default:
+			return x, false
+		}
+	}
+	x = &answer[V]{done: make(chan struct{})}
+	a.known.Add(key, x)
+	return x, true
+}
+
+// Forget makes later callers ask again.
+func (a *Answers[K, V]) Forget() { a.known.Purge() }

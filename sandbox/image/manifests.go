@@ -1,0 +1,49 @@
+package image
+
+import (
+	"context"
+	"runtime"
+
+	"github.com/opencontainers/go-digest"
+	imagespec "github.com/opencontainers/image-spec/specs-go/v1"
+
+	"gavel/internal/ociimage"
+)
+
+// maxNotedBytes bounds the manifests and indexes of a source that are kept while it is read.
+const maxNotedBytes = 32 << 20
+
+// noting is blobs whose manifests and indexes the reader keeps.
+type noting struct {
+	blobs
+	reader *reader
+}
+
+func (n noting) manifest(ctx context.Context, d imagespec.Descriptor) ([]byte, error) {
+	raw, err := n.blobs.manifest(ctx, d)
+	if err == nil {
+		n.reader.note(raw)
+	}
+	return raw, err
+}
+
+func (r *reader) note(document []byte) {
+	if len(document) <= ociimage.MaxManifestBytes && r.notedBytes+len(document) <= maxNotedBytes {
+		r.noted, r.notedBytes = append(r.noted, document), r.notedBytes+len(document)
+	}
+}
+
+// manifests returns the noted documents that name the image.
+func (r *reader) manifests() [][]byte {
+	all := ociimage.Naming(digest.FromBytes(r.source.Image.Config), runtime.GOARCH, r.noted)
+	return all[max(0, len(all)-ociimage.MaxManifests):] // manifests are read after their indexes
+}
+
+// noteLayout notes the manifests in an archive of docker save, which is also an OCI layout since Docker 25. The image
+// does not depend on them, so a fault in them only leaves it without these digests.
+func (r *reader) noteLayout(ctx context.Context, m members) {
+	l := &layout{m}
+	if picked, err := r.pickIn(ctx, l, ""); err == nil {
+		_, _ = fetchManifest(ctx, noting{l, r}, picked)
+	}
+}
