@@ -44,6 +44,7 @@ const (
 	kindPenalty     recordKind = 29
 	kindOrder       recordKind = 30
 	kindTeam        recordKind = 35
+	kindPlatforms   recordKind = 33
 )
 
 // recordKey names a record. A market has several records, which part and name tell
@@ -170,6 +171,8 @@ func (s *State) record(k recordKey) (r wire.Record) {
 		r = &s.evidence
 	case kindWithdrawals:
 		r = &s.withdrawals
+	case kindPlatforms:
+		r = s.platforms.record()
 	case kindRules:
 		r = s.rules.record()
 	}

@@ -60,6 +60,8 @@ func once(t build.Type, rules build.Rules) bool {
 		return rules.Has(build.RuleHostsNamed)
 	case build.TypeOpenOrder, build.TypeSubmitFor:
 		return rules.Has(build.RuleStandingOrders)
+	case build.TypePlatformRow, build.TypePlatformLimits:
+		return rules.Has(build.RulePlatforms)
 	case build.TypeCIRule:
 		return rules.Has(build.RuleNewcomers)
 	}

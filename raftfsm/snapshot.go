@@ -107,6 +107,9 @@ func (n snapshot) Code(c *wire.Coder) {
 	if s.Rules().Has(build.RuleStandingOrders) {
 		s.orders.codeAll(c)
 	}
+	if s.Rules().Has(build.RulePlatforms) {
+		s.platforms.codeAll(c)
+	}
 }
 
 func codePointer[T any, P interface {

@@ -23,6 +23,7 @@ type State struct {
 	invitations  spent          // that were used and have not expired
 	jobs         jobs           // of CI systems, and the rules for them
 	orders       standingOrders // under which coordinators submit for accounts
+	platforms    platforms      // what the properties of clients' actions mean
 	evidence     evidence       // what the log does not hold yet
 	rules        marketRules    // the rules for builds that are submitted now
 }
@@ -49,6 +50,7 @@ func emptyState(g *Genesis, v verifier) *State {
 	s.invitations = newSpent(b, "invitations")
 	s.jobs = newJobs(b, &s.participants, &s.keyrings, &s.orders)
 	s.orders = standingOrders{basis: b, byID: map[ID]*build.StandingOrder{}}
+	s.platforms = platforms{basis: b}
 	s.evidence = evidence{basis: b}
 	s.rules = marketRules{basis: b, inUse: g.Rules}
 	return s
@@ -71,7 +73,7 @@ func (s *State) rebuild() {
 	for _, c := range []interface{ rebuild() }{
 		&s.participants, &s.keyrings, &s.groupKeys, &s.membership, &s.oldGroups, &s.markets,
 		&s.teams, &s.withdrawals, &s.builds, // builds come after withdrawals, which decide what results answer submissions
-		&s.requests, &s.invitations, &s.jobs, &s.orders, &s.evidence, &s.rules,
+		&s.requests, &s.invitations, &s.jobs, &s.orders, &s.platforms, &s.evidence, &s.rules,
 	} {
 		c.rebuild()
 	}

@@ -32,9 +32,13 @@ type Place struct {
 	Limits attest.Limits
 	// TimeoutMillis is the time limit of an action that has none, and MaxTimeoutMillis the longest that it may have.
 	TimeoutMillis, MaxTimeoutMillis int64
-	Silo                            string // keeps its results apart from those of other silos
-	Pool, Kind                      string // that must build it; empty is the order's pool, and any kind of machines
+	Silo                            string   // keeps its results apart from those of other silos
+	Pool, Kind                      string   // that must build it; empty is the order's pool, and any kind of machines
+	Warnings                        []string // about properties that have no effect, for the client
 }
+
+// Routed reports whether the platform asks for a pool or a kind of machines.
+func (p Place) Routed() bool { return p.Pool != "" || p.Kind != "" }
 
 // Foreign is ForeignAt as the releases up to c4bcb39 have it, whose proxies still offer results to the cache.
 func Foreign(action, command []byte) (*Action, error) {
@@ -100,7 +104,7 @@ func foreign(m *repb.Action, c *repb.Command, _ build.Rules, at Place) (a *Actio
 		}
 	}
 	if a.TimeoutMillis > at.MaxTimeoutMillis {
-		return nil, fmt.Errorf("the timeout is %d ms, at most %d", a.TimeoutMillis, at.MaxTimeoutMillis)
+		return nil, fmt.Errorf("the timeout is %d ms, at most %d on this farm: ask for less, or its admin allows up to 24h with gavel platform limits --max-timeout", a.TimeoutMillis, at.MaxTimeoutMillis)
 	}
 	if i := slices.IndexFunc(a.Argv, func(arg string) bool { return strings.ContainsRune(arg, 0) }); i >= 0 {
 		return nil, fmt.Errorf("argument %d of the command has a NUL", i)

@@ -53,7 +53,12 @@ func (s *Server) Info(ctx context.Context, in *gavelv1.InfoRequest) (*gavelv1.In
 			info.GroupKey, info.Ready = key[:], leader != ""
 		}
 		for _, p := range poolsInOrder(st) {
-			info.Pools = append(info.Pools, showPool(p, st.Workers(), st.Suspended))
+			shown := showPool(p, st.Workers(), st.Suspended)
+			shown.KindDomains = kindDomains(st, p)
+			info.Pools = append(info.Pools, shown)
+		}
+		if settings := st.Platforms(); st.Rules().Has(build.RulePlatforms) {
+			info.Platforms = wire.Encode(&settings)
 		}
 		info.Coordinators, info.RosterChanges = showCoordinators(st), rosterChanges(st, 0)
 	})
@@ -75,6 +80,23 @@ func (s *Server) addressOf(coordinator build.ID) string {
 		}
 	}
 	return ""
+}
+
+// kindDomains counts the domains of a pool's present workers by kind. It is nil if none has a kind.
+func kindDomains(st *raftfsm.State, p *build.Pool) (domains map[string]uint32) {
+	counted := map[[2]string]bool{}
+	for _, w := range st.Workers() {
+		pair := [2]string{st.Kind(w.ID), w.DomainIn(p)}
+		if pair[0] == "" || !w.In(p) || w.Absent || w.Draining || counted[pair] {
+			continue
+		}
+		if domains == nil {
+			domains = map[string]uint32{}
+		}
+		counted[pair] = true
+		domains[pair[0]]++
+	}
+	return domains
 }
 
 func showPool(p *build.Pool, workers []*build.Worker, suspended func(build.ID) bool) *gavelv1.Pool {

@@ -61,6 +61,24 @@ type Order struct {
 	// Tools, unless nil, name the own tools that workers have now. A result that was built without an
 	// image counts only if one of its machines had one of these.
 	Tools []string
+	// TestsOnce says that tests need no rebuild. See [Order.For].
+	TestsOnce bool
+	// Fitted says that Validators follows the size of Pool, so other machines may have room for fewer.
+	Fitted bool
+}
+
+// For returns the order for one action. pool and kind are those that its platform asks for, or empty.
+func (o Order) For(test bool, pool, kind string) Order {
+	if o.Fitted && (kind != "" || pool != "" && pool != o.Pool) {
+		o.Validators = min(o.Validators, 1)
+	}
+	if test && o.TestsOnce {
+		o.Validators = 0
+	}
+	if pool != "" && pool != o.Pool {
+		o.Pool, o.Tools = pool, nil
+	}
+	return o
 }
 
 // Strict is the order of --strict, and of a result that another account gets: the command succeeded,

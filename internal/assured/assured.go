@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 
 	"google.golang.org/grpc/metadata"
@@ -75,17 +76,20 @@ func Contradicted(b *gavelv1.Build) error {
 }
 
 // The headers of a call that carry an order.
-const validatorsHeader, poolHeader = "gavel-validators", "gavel-pool-bin"
+const validatorsHeader, poolHeader, testsHeader = "gavel-validators", "gavel-pool-bin", "gavel-tests"
 
 // WithOrder returns a context whose calls tell the action cache how well a result must be checked.
 func WithOrder(ctx context.Context, o assurance.Order) context.Context {
+	if o.TestsOnce {
+		ctx = metadata.AppendToOutgoingContext(ctx, testsHeader, "once")
+	}
 	return metadata.AppendToOutgoingContext(ctx, validatorsHeader, strconv.Itoa(o.Validators), poolHeader, o.Pool)
 }
 
 // OrderOf returns the order of an incoming call. A caller that names none, such as a proxy of an earlier
 // release, may have ordered rebuilds, so it gets only results that were built again.
 func OrderOf(ctx context.Context) assurance.Order {
-	o := assurance.Order{Validators: 1}
+	o := assurance.Order{Validators: 1, TestsOnce: slices.Contains(metadata.ValueFromIncomingContext(ctx, testsHeader), "once")}
 	if said := metadata.ValueFromIncomingContext(ctx, validatorsHeader); len(said) == 1 {
 		if n, err := strconv.ParseUint(said[0], 10, 31); err == nil {
 			o.Validators = int(n)

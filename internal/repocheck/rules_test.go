@@ -40,8 +40,8 @@ var rooms = []room{
 	{"api/execution", append([]string{"internal/reapi", "api", "cas"}, pureLeaves...), reapi},
 	// The front end runs in gavel proxy too, so only its parts that serve a coordinator know one.
 	{"internal/reapi/batch", []string{"api/action", "cas/tree"}, nil},
-	{"internal/reapi/platform", append([]string{"internal/ociimage", "api", "verify/attest"}, pureLeaves...), reapi},
 	{"internal/annex", append([]string{"api/seal", "api/action", "cas"}, pureLeaves...), nil},
+	{"internal/reapi/platform", append([]string{"internal/ociimage", "internal/quantity", "api", "sandbox", "verify/attest"}, pureLeaves...), append([]string{"github.com/kballard/go-shellquote"}, reapi...)},
 	{"internal/reapi/pipeline", append([]string{"internal/reapi/platform", "internal/annex", "internal/reapi/batch", "internal/assured", "api", "cas"}, pureLeaves...), append([]string{"golang.org/x/sync"}, reapi...)},
 	{"internal/reapi/frontend", append([]string{"internal/reapi/platform", "internal/annex", "internal/reapi/pipeline", "internal/assured", "api", "cas"}, pureLeaves...), append([]string{"golang.org/x/sync"}, reapi...)},
 	{"internal/reapi/remote", append([]string{"internal/ociimage", "verify/attest", "internal/reapi/platform", "internal/annex", "internal/reapi/pipeline", "internal/reapi/frontend", "internal/assured", "api", "cas"}, pureLeaves...), reapi},
@@ -76,6 +76,7 @@ var rooms = []room{
 	{"internal/format", nil, nil},
 	{"internal/poolsize", []string{"api/gavel", "api/words", "raftfsm/build"}, nil},
 	{"internal/retry", nil, nil},
+	{"internal/quantity", nil, nil},
 	{"internal/durable", nil, nil},
 	{"internal/hostos", nil, []string{"golang.org/x/sys"}},
 	{"internal/ociimage", []string{"sandbox"}, []string{"github.com/opencontainers", imageNames}},

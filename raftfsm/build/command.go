@@ -84,6 +84,7 @@ var typeNames = [...]string{
 	TypeHurry: "hurry", TypeKind: "kind", TypeRefuteAnswer: "refute answer", TypeHost: "host", TypeReinstate: "reinstate",
 	TypeOpenOrder: "open order", TypeRevokeOrder: "revoke order", TypeSubmitFor: "submit for",
 	TypeTeam: "team", TypeTeamUploads: "team uploads",
+	TypePlatformRow: "platform row", TypePlatformLimits: "platform limits",
 	TypeJoin: "join", TypeReady: "ready", TypeRemove: "remove", TypeEndorse: "endorse",
 }
 

@@ -485,6 +485,7 @@ type InfoResponse struct {
 	Coordinator      []byte                 `protobuf:"bytes,37,opt,name=coordinator,proto3" json:"coordinator,omitempty"`                                     // id of the one that answers; earlier releases say it only after a challenge
 	Signature        []byte                 `protobuf:"bytes,38,opt,name=signature,proto3" json:"signature,omitempty"`                                         // its own, over H("greeting" ‖ cluster ‖ coordinator ‖ challenge)
 	RosterChanges    [][]byte               `protobuf:"bytes,50,rep,name=roster_changes,json=rosterChanges,proto3" json:"roster_changes,omitempty"`            // canonical build.Roster, each signed by the one before; coordinators are the last one's
+	Platforms        []byte                 `protobuf:"bytes,120,opt,name=platforms,proto3" json:"platforms,omitempty"`                                        // canonical build.Platforms; empty before rules 9
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -701,6 +702,13 @@ func (x *InfoResponse) GetRosterChanges() [][]byte {
 	return nil
 }
 
+func (x *InfoResponse) GetPlatforms() []byte {
+	if x != nil {
+		return x.Platforms
+	}
+	return nil
+}
+
 type Pool struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -713,9 +721,10 @@ type Pool struct {
 	Shares        string                 `protobuf:"bytes,8,opt,name=shares,proto3" json:"shares,omitempty"`       // the pool whose workers serve it too
 	Reserve       int64                  `protobuf:"varint,9,opt,name=reserve,proto3" json:"reserve,omitempty"`    // batch: the most an action, metered a core-second, costs
 	Metered       bool                   `protobuf:"varint,10,opt,name=metered,proto3" json:"metered,omitempty"`
-	Suspended     uint32                 `protobuf:"varint,11,opt,name=suspended,proto3" json:"suspended,omitempty"` // of the domains, those whose workers are all suspended
-	Slots         uint32                 `protobuf:"varint,12,opt,name=slots,proto3" json:"slots,omitempty"`         // of its present workers: how many builds they run at once
-	Tools         []string               `protobuf:"bytes,20,rep,name=tools,proto3" json:"tools,omitempty"`          // name the own tools of its present workers
+	Suspended     uint32                 `protobuf:"varint,11,opt,name=suspended,proto3" json:"suspended,omitempty"`                                                                                                   // of the domains, those whose workers are all suspended
+	Slots         uint32                 `protobuf:"varint,12,opt,name=slots,proto3" json:"slots,omitempty"`                                                                                                           // of its present workers: how many builds they run at once
+	Tools         []string               `protobuf:"bytes,20,rep,name=tools,proto3" json:"tools,omitempty"`                                                                                                            // name the own tools of its present workers
+	KindDomains   map[string]uint32      `protobuf:"bytes,120,rep,name=kind_domains,json=kindDomains,proto3" json:"kind_domains,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // domains, by the kind of their present workers
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -837,6 +846,13 @@ func (x *Pool) GetSlots() uint32 {
 func (x *Pool) GetTools() []string {
 	if x != nil {
 		return x.Tools
+	}
+	return nil
+}
+
+func (x *Pool) GetKindDomains() map[string]uint32 {
+	if x != nil {
+		return x.KindDomains
 	}
 	return nil
 }
@@ -6461,7 +6477,7 @@ type RowChecks_Row struct {
 
 func (x *RowChecks_Row) Reset() {
 	*x = RowChecks_Row{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[83]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6473,7 +6489,7 @@ func (x *RowChecks_Row) String() string {
 func (*RowChecks_Row) ProtoMessage() {}
 
 func (x *RowChecks_Row) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[83]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6535,7 +6551,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\vLogFilePart\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\"+\n" +
 	"\vInfoRequest\x12\x1c\n" +
-	"\tchallenge\x18\x01 \x01(\fR\tchallenge\"\xd9\x06\n" +
+	"\tchallenge\x18\x01 \x01(\fR\tchallenge\"\xf7\x06\n" +
 	"\fInfoResponse\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\fR\acluster\x12\x1f\n" +
 	"\vfarm_millis\x18\x02 \x01(\x03R\n" +
@@ -6565,7 +6581,8 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\fstore_outage\x18< \x01(\bR\vstoreOutage\x12 \n" +
 	"\vcoordinator\x18% \x01(\fR\vcoordinator\x12\x1c\n" +
 	"\tsignature\x18& \x01(\fR\tsignature\x12%\n" +
-	"\x0eroster_changes\x182 \x03(\fR\rrosterChanges\"\xc4\x02\n" +
+	"\x0eroster_changes\x182 \x03(\fR\rrosterChanges\x12\x1c\n" +
+	"\tplatforms\x18x \x01(\fR\tplatforms\"\xc8\x03\n" +
 	"\x04Pool\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04lane\x18\x02 \x01(\tR\x04lane\x12\x16\n" +
@@ -6580,7 +6597,11 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	" \x01(\bR\ametered\x12\x1c\n" +
 	"\tsuspended\x18\v \x01(\rR\tsuspended\x12\x14\n" +
 	"\x05slots\x18\f \x01(\rR\x05slots\x12\x14\n" +
-	"\x05tools\x18\x14 \x03(\tR\x05tools\"\"\n" +
+	"\x05tools\x18\x14 \x03(\tR\x05tools\x12B\n" +
+	"\fkind_domains\x18x \x03(\v2\x1f.gavel.v1.Pool.KindDomainsEntryR\vkindDomains\x1a>\n" +
+	"\x10KindDomainsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\"\n" +
 	"\fPoolsRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"Z\n" +
 	"\rPoolsResponse\x12(\n" +
@@ -7136,7 +7157,7 @@ func file_gavel_v1_gavel_proto_rawDescGZIP() []byte {
 }
 
 var file_gavel_v1_gavel_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_gavel_v1_gavel_proto_msgTypes = make([]protoimpl.MessageInfo, 84)
+var file_gavel_v1_gavel_proto_msgTypes = make([]protoimpl.MessageInfo, 85)
 var file_gavel_v1_gavel_proto_goTypes = []any{
 	(VouchRequest_Kind)(0),        // 0: gavel.v1.VouchRequest.Kind
 	(*LoggedBuildsRequest)(nil),   // 1: gavel.v1.LoggedBuildsRequest
@@ -7221,110 +7242,112 @@ var file_gavel_v1_gavel_proto_goTypes = []any{
 	(*VouchRequest)(nil),          // 80: gavel.v1.VouchRequest
 	(*VouchResponse)(nil),         // 81: gavel.v1.VouchResponse
 	(*ArchivedResponse)(nil),      // 82: gavel.v1.ArchivedResponse
-	nil,                           // 83: gavel.v1.PoolView.NamesEntry
-	(*RowChecks_Row)(nil),         // 84: gavel.v1.RowChecks.Row
+	nil,                           // 83: gavel.v1.Pool.KindDomainsEntry
+	nil,                           // 84: gavel.v1.PoolView.NamesEntry
+	(*RowChecks_Row)(nil),         // 85: gavel.v1.RowChecks.Row
 }
 var file_gavel_v1_gavel_proto_depIdxs = []int32{
 	3,  // 0: gavel.v1.LoggedBuildsResponse.builds:type_name -> gavel.v1.LoggedBuild
 	10, // 1: gavel.v1.InfoResponse.pools:type_name -> gavel.v1.Pool
 	14, // 2: gavel.v1.InfoResponse.coordinators:type_name -> gavel.v1.Coordinator
-	13, // 3: gavel.v1.PoolsResponse.pools:type_name -> gavel.v1.PoolView
-	10, // 4: gavel.v1.PoolView.pool:type_name -> gavel.v1.Pool
-	83, // 5: gavel.v1.PoolView.names:type_name -> gavel.v1.PoolView.NamesEntry
-	24, // 6: gavel.v1.Build.attempts:type_name -> gavel.v1.Attempt
-	25, // 7: gavel.v1.Build.transfers:type_name -> gavel.v1.Transfer
-	23, // 8: gavel.v1.Build.opened:type_name -> gavel.v1.Bid
-	21, // 9: gavel.v1.Build.dependences:type_name -> gavel.v1.Dependence
-	22, // 10: gavel.v1.Build.expected:type_name -> gavel.v1.Expected
-	20, // 11: gavel.v1.Build.contest:type_name -> gavel.v1.Contest
-	19, // 12: gavel.v1.Build.row_checks:type_name -> gavel.v1.RowChecks
-	84, // 13: gavel.v1.RowChecks.rows:type_name -> gavel.v1.RowChecks.Row
-	18, // 14: gavel.v1.ListBuildsResponse.builds:type_name -> gavel.v1.Build
-	30, // 15: gavel.v1.AccountsResponse.accounts:type_name -> gavel.v1.Account
-	35, // 16: gavel.v1.KeysResponse.keys:type_name -> gavel.v1.KeyHistory
-	36, // 17: gavel.v1.KeyHistory.events:type_name -> gavel.v1.KeyEvent
-	40, // 18: gavel.v1.ClusterResponse.nodes:type_name -> gavel.v1.NodeStatus
-	43, // 19: gavel.v1.WorkersResponse.workers:type_name -> gavel.v1.Worker
-	44, // 20: gavel.v1.Worker.kind_too_small:type_name -> gavel.v1.SmallKind
-	48, // 21: gavel.v1.Assignments.auctions:type_name -> gavel.v1.Auction
-	50, // 22: gavel.v1.Assignments.leases:type_name -> gavel.v1.Lease
-	51, // 23: gavel.v1.Assignments.uploads:type_name -> gavel.v1.Upload
-	47, // 24: gavel.v1.Assignments.asks:type_name -> gavel.v1.AskDuty
-	49, // 25: gavel.v1.Auction.value:type_name -> gavel.v1.ValueStep
-	63, // 26: gavel.v1.AttestationsResponse.attestations:type_name -> gavel.v1.Attestation
-	65, // 27: gavel.v1.Image.layers:type_name -> gavel.v1.ImageLayer
-	65, // 28: gavel.v1.PutImageRequest.layers:type_name -> gavel.v1.ImageLayer
-	64, // 29: gavel.v1.ImagesResponse.images:type_name -> gavel.v1.Image
-	64, // 30: gavel.v1.CollectImagesResponse.images:type_name -> gavel.v1.Image
-	77, // 31: gavel.v1.ProposeResponse.outcomes:type_name -> gavel.v1.Outcome
-	0,  // 32: gavel.v1.VouchRequest.kind:type_name -> gavel.v1.VouchRequest.Kind
-	8,  // 33: gavel.v1.Farm.Info:input_type -> gavel.v1.InfoRequest
-	15, // 34: gavel.v1.Farm.Send:input_type -> gavel.v1.SendRequest
-	17, // 35: gavel.v1.Farm.GetBuild:input_type -> gavel.v1.GetBuildRequest
-	17, // 36: gavel.v1.Farm.WatchBuild:input_type -> gavel.v1.GetBuildRequest
-	26, // 37: gavel.v1.Farm.ListBuilds:input_type -> gavel.v1.ListBuildsRequest
-	28, // 38: gavel.v1.Farm.Accounts:input_type -> gavel.v1.AccountsRequest
-	37, // 39: gavel.v1.Farm.Cluster:input_type -> gavel.v1.ClusterRequest
-	41, // 40: gavel.v1.Farm.Workers:input_type -> gavel.v1.WorkersRequest
-	11, // 41: gavel.v1.Farm.Pools:input_type -> gavel.v1.PoolsRequest
-	45, // 42: gavel.v1.Farm.Work:input_type -> gavel.v1.WorkRequest
-	52, // 43: gavel.v1.Farm.AppendLog:input_type -> gavel.v1.AppendLogRequest
-	54, // 44: gavel.v1.Farm.ReadLog:input_type -> gavel.v1.ReadLogRequest
-	56, // 45: gavel.v1.Farm.Deliver:input_type -> gavel.v1.DeliverRequest
-	58, // 46: gavel.v1.Farm.DeliverEarly:input_type -> gavel.v1.DeliverEarlyRequest
-	31, // 47: gavel.v1.Farm.Self:input_type -> gavel.v1.SelfRequest
-	33, // 48: gavel.v1.Farm.Keys:input_type -> gavel.v1.KeysRequest
-	17, // 49: gavel.v1.Farm.Attestations:input_type -> gavel.v1.GetBuildRequest
-	66, // 50: gavel.v1.Farm.PutImage:input_type -> gavel.v1.PutImageRequest
-	67, // 51: gavel.v1.Farm.Images:input_type -> gavel.v1.ImagesRequest
-	69, // 52: gavel.v1.Farm.RemoveImage:input_type -> gavel.v1.RemoveImageRequest
-	71, // 53: gavel.v1.Farm.Rename:input_type -> gavel.v1.RenameRequest
-	73, // 54: gavel.v1.Farm.CollectImages:input_type -> gavel.v1.CollectImagesRequest
-	75, // 55: gavel.v1.Node.Propose:input_type -> gavel.v1.ProposeRequest
-	78, // 56: gavel.v1.Node.Partial:input_type -> gavel.v1.PartialRequest
-	80, // 57: gavel.v1.Node.Vouch:input_type -> gavel.v1.VouchRequest
-	60, // 58: gavel.v1.Node.Early:input_type -> gavel.v1.EarlyRequest
-	39, // 59: gavel.v1.Node.Status:input_type -> gavel.v1.StatusRequest
-	17, // 60: gavel.v1.Node.Archived:input_type -> gavel.v1.GetBuildRequest
-	4,  // 61: gavel.v1.Node.Cosign:input_type -> gavel.v1.CosignRequest
-	6,  // 62: gavel.v1.Node.ReadLogFile:input_type -> gavel.v1.ReadLogFileRequest
-	1,  // 63: gavel.v1.Node.LoggedBuilds:input_type -> gavel.v1.LoggedBuildsRequest
-	9,  // 64: gavel.v1.Farm.Info:output_type -> gavel.v1.InfoResponse
-	16, // 65: gavel.v1.Farm.Send:output_type -> gavel.v1.Receipt
-	18, // 66: gavel.v1.Farm.GetBuild:output_type -> gavel.v1.Build
-	18, // 67: gavel.v1.Farm.WatchBuild:output_type -> gavel.v1.Build
-	27, // 68: gavel.v1.Farm.ListBuilds:output_type -> gavel.v1.ListBuildsResponse
-	29, // 69: gavel.v1.Farm.Accounts:output_type -> gavel.v1.AccountsResponse
-	38, // 70: gavel.v1.Farm.Cluster:output_type -> gavel.v1.ClusterResponse
-	42, // 71: gavel.v1.Farm.Workers:output_type -> gavel.v1.WorkersResponse
-	12, // 72: gavel.v1.Farm.Pools:output_type -> gavel.v1.PoolsResponse
-	46, // 73: gavel.v1.Farm.Work:output_type -> gavel.v1.Assignments
-	53, // 74: gavel.v1.Farm.AppendLog:output_type -> gavel.v1.AppendLogResponse
-	55, // 75: gavel.v1.Farm.ReadLog:output_type -> gavel.v1.LogChunk
-	57, // 76: gavel.v1.Farm.Deliver:output_type -> gavel.v1.DeliverResponse
-	59, // 77: gavel.v1.Farm.DeliverEarly:output_type -> gavel.v1.DeliverEarlyResponse
-	32, // 78: gavel.v1.Farm.Self:output_type -> gavel.v1.SelfResponse
-	34, // 79: gavel.v1.Farm.Keys:output_type -> gavel.v1.KeysResponse
-	62, // 80: gavel.v1.Farm.Attestations:output_type -> gavel.v1.AttestationsResponse
-	64, // 81: gavel.v1.Farm.PutImage:output_type -> gavel.v1.Image
-	68, // 82: gavel.v1.Farm.Images:output_type -> gavel.v1.ImagesResponse
-	70, // 83: gavel.v1.Farm.RemoveImage:output_type -> gavel.v1.RemoveImageResponse
-	72, // 84: gavel.v1.Farm.Rename:output_type -> gavel.v1.RenameResponse
-	74, // 85: gavel.v1.Farm.CollectImages:output_type -> gavel.v1.CollectImagesResponse
-	76, // 86: gavel.v1.Node.Propose:output_type -> gavel.v1.ProposeResponse
-	79, // 87: gavel.v1.Node.Partial:output_type -> gavel.v1.PartialResponse
-	81, // 88: gavel.v1.Node.Vouch:output_type -> gavel.v1.VouchResponse
-	61, // 89: gavel.v1.Node.Early:output_type -> gavel.v1.EarlyResponse
-	40, // 90: gavel.v1.Node.Status:output_type -> gavel.v1.NodeStatus
-	82, // 91: gavel.v1.Node.Archived:output_type -> gavel.v1.ArchivedResponse
-	5,  // 92: gavel.v1.Node.Cosign:output_type -> gavel.v1.CosignResponse
-	7,  // 93: gavel.v1.Node.ReadLogFile:output_type -> gavel.v1.LogFilePart
-	2,  // 94: gavel.v1.Node.LoggedBuilds:output_type -> gavel.v1.LoggedBuildsResponse
-	64, // [64:95] is the sub-list for method output_type
-	33, // [33:64] is the sub-list for method input_type
-	33, // [33:33] is the sub-list for extension type_name
-	33, // [33:33] is the sub-list for extension extendee
-	0,  // [0:33] is the sub-list for field type_name
+	83, // 3: gavel.v1.Pool.kind_domains:type_name -> gavel.v1.Pool.KindDomainsEntry
+	13, // 4: gavel.v1.PoolsResponse.pools:type_name -> gavel.v1.PoolView
+	10, // 5: gavel.v1.PoolView.pool:type_name -> gavel.v1.Pool
+	84, // 6: gavel.v1.PoolView.names:type_name -> gavel.v1.PoolView.NamesEntry
+	24, // 7: gavel.v1.Build.attempts:type_name -> gavel.v1.Attempt
+	25, // 8: gavel.v1.Build.transfers:type_name -> gavel.v1.Transfer
+	23, // 9: gavel.v1.Build.opened:type_name -> gavel.v1.Bid
+	21, // 10: gavel.v1.Build.dependences:type_name -> gavel.v1.Dependence
+	22, // 11: gavel.v1.Build.expected:type_name -> gavel.v1.Expected
+	20, // 12: gavel.v1.Build.contest:type_name -> gavel.v1.Contest
+	19, // 13: gavel.v1.Build.row_checks:type_name -> gavel.v1.RowChecks
+	85, // 14: gavel.v1.RowChecks.rows:type_name -> gavel.v1.RowChecks.Row
+	18, // 15: gavel.v1.ListBuildsResponse.builds:type_name -> gavel.v1.Build
+	30, // 16: gavel.v1.AccountsResponse.accounts:type_name -> gavel.v1.Account
+	35, // 17: gavel.v1.KeysResponse.keys:type_name -> gavel.v1.KeyHistory
+	36, // 18: gavel.v1.KeyHistory.events:type_name -> gavel.v1.KeyEvent
+	40, // 19: gavel.v1.ClusterResponse.nodes:type_name -> gavel.v1.NodeStatus
+	43, // 20: gavel.v1.WorkersResponse.workers:type_name -> gavel.v1.Worker
+	44, // 21: gavel.v1.Worker.kind_too_small:type_name -> gavel.v1.SmallKind
+	48, // 22: gavel.v1.Assignments.auctions:type_name -> gavel.v1.Auction
+	50, // 23: gavel.v1.Assignments.leases:type_name -> gavel.v1.Lease
+	51, // 24: gavel.v1.Assignments.uploads:type_name -> gavel.v1.Upload
+	47, // 25: gavel.v1.Assignments.asks:type_name -> gavel.v1.AskDuty
+	49, // 26: gavel.v1.Auction.value:type_name -> gavel.v1.ValueStep
+	63, // 27: gavel.v1.AttestationsResponse.attestations:type_name -> gavel.v1.Attestation
+	65, // 28: gavel.v1.Image.layers:type_name -> gavel.v1.ImageLayer
+	65, // 29: gavel.v1.PutImageRequest.layers:type_name -> gavel.v1.ImageLayer
+	64, // 30: gavel.v1.ImagesResponse.images:type_name -> gavel.v1.Image
+	64, // 31: gavel.v1.CollectImagesResponse.images:type_name -> gavel.v1.Image
+	77, // 32: gavel.v1.ProposeResponse.outcomes:type_name -> gavel.v1.Outcome
+	0,  // 33: gavel.v1.VouchRequest.kind:type_name -> gavel.v1.VouchRequest.Kind
+	8,  // 34: gavel.v1.Farm.Info:input_type -> gavel.v1.InfoRequest
+	15, // 35: gavel.v1.Farm.Send:input_type -> gavel.v1.SendRequest
+	17, // 36: gavel.v1.Farm.GetBuild:input_type -> gavel.v1.GetBuildRequest
+	17, // 37: gavel.v1.Farm.WatchBuild:input_type -> gavel.v1.GetBuildRequest
+	26, // 38: gavel.v1.Farm.ListBuilds:input_type -> gavel.v1.ListBuildsRequest
+	28, // 39: gavel.v1.Farm.Accounts:input_type -> gavel.v1.AccountsRequest
+	37, // 40: gavel.v1.Farm.Cluster:input_type -> gavel.v1.ClusterRequest
+	41, // 41: gavel.v1.Farm.Workers:input_type -> gavel.v1.WorkersRequest
+	11, // 42: gavel.v1.Farm.Pools:input_type -> gavel.v1.PoolsRequest
+	45, // 43: gavel.v1.Farm.Work:input_type -> gavel.v1.WorkRequest
+	52, // 44: gavel.v1.Farm.AppendLog:input_type -> gavel.v1.AppendLogRequest
+	54, // 45: gavel.v1.Farm.ReadLog:input_type -> gavel.v1.ReadLogRequest
+	56, // 46: gavel.v1.Farm.Deliver:input_type -> gavel.v1.DeliverRequest
+	58, // 47: gavel.v1.Farm.DeliverEarly:input_type -> gavel.v1.DeliverEarlyRequest
+	31, // 48: gavel.v1.Farm.Self:input_type -> gavel.v1.SelfRequest
+	33, // 49: gavel.v1.Farm.Keys:input_type -> gavel.v1.KeysRequest
+	17, // 50: gavel.v1.Farm.Attestations:input_type -> gavel.v1.GetBuildRequest
+	66, // 51: gavel.v1.Farm.PutImage:input_type -> gavel.v1.PutImageRequest
+	67, // 52: gavel.v1.Farm.Images:input_type -> gavel.v1.ImagesRequest
+	69, // 53: gavel.v1.Farm.RemoveImage:input_type -> gavel.v1.RemoveImageRequest
+	71, // 54: gavel.v1.Farm.Rename:input_type -> gavel.v1.RenameRequest
+	73, // 55: gavel.v1.Farm.CollectImages:input_type -> gavel.v1.CollectImagesRequest
+	75, // 56: gavel.v1.Node.Propose:input_type -> gavel.v1.ProposeRequest
+	78, // 57: gavel.v1.Node.Partial:input_type -> gavel.v1.PartialRequest
+	80, // 58: gavel.v1.Node.Vouch:input_type -> gavel.v1.VouchRequest
+	60, // 59: gavel.v1.Node.Early:input_type -> gavel.v1.EarlyRequest
+	39, // 60: gavel.v1.Node.Status:input_type -> gavel.v1.StatusRequest
+	17, // 61: gavel.v1.Node.Archived:input_type -> gavel.v1.GetBuildRequest
+	4,  // 62: gavel.v1.Node.Cosign:input_type -> gavel.v1.CosignRequest
+	6,  // 63: gavel.v1.Node.ReadLogFile:input_type -> gavel.v1.ReadLogFileRequest
+	1,  // 64: gavel.v1.Node.LoggedBuilds:input_type -> gavel.v1.LoggedBuildsRequest
+	9,  // 65: gavel.v1.Farm.Info:output_type -> gavel.v1.InfoResponse
+	16, // 66: gavel.v1.Farm.Send:output_type -> gavel.v1.Receipt
+	18, // 67: gavel.v1.Farm.GetBuild:output_type -> gavel.v1.Build
+	18, // 68: gavel.v1.Farm.WatchBuild:output_type -> gavel.v1.Build
+	27, // 69: gavel.v1.Farm.ListBuilds:output_type -> gavel.v1.ListBuildsResponse
+	29, // 70: gavel.v1.Farm.Accounts:output_type -> gavel.v1.AccountsResponse
+	38, // 71: gavel.v1.Farm.Cluster:output_type -> gavel.v1.ClusterResponse
+	42, // 72: gavel.v1.Farm.Workers:output_type -> gavel.v1.WorkersResponse
+	12, // 73: gavel.v1.Farm.Pools:output_type -> gavel.v1.PoolsResponse
+	46, // 74: gavel.v1.Farm.Work:output_type -> gavel.v1.Assignments
+	53, // 75: gavel.v1.Farm.AppendLog:output_type -> gavel.v1.AppendLogResponse
+	55, // 76: gavel.v1.Farm.ReadLog:output_type -> gavel.v1.LogChunk
+	57, // 77: gavel.v1.Farm.Deliver:output_type -> gavel.v1.DeliverResponse
+	59, // 78: gavel.v1.Farm.DeliverEarly:output_type -> gavel.v1.DeliverEarlyResponse
+	32, // 79: gavel.v1.Farm.Self:output_type -> gavel.v1.SelfResponse
+	34, // 80: gavel.v1.Farm.Keys:output_type -> gavel.v1.KeysResponse
+	62, // 81: gavel.v1.Farm.Attestations:output_type -> gavel.v1.AttestationsResponse
+	64, // 82: gavel.v1.Farm.PutImage:output_type -> gavel.v1.Image
+	68, // 83: gavel.v1.Farm.Images:output_type -> gavel.v1.ImagesResponse
+	70, // 84: gavel.v1.Farm.RemoveImage:output_type -> gavel.v1.RemoveImageResponse
+	72, // 85: gavel.v1.Farm.Rename:output_type -> gavel.v1.RenameResponse
+	74, // 86: gavel.v1.Farm.CollectImages:output_type -> gavel.v1.CollectImagesResponse
+	76, // 87: gavel.v1.Node.Propose:output_type -> gavel.v1.ProposeResponse
+	79, // 88: gavel.v1.Node.Partial:output_type -> gavel.v1.PartialResponse
+	81, // 89: gavel.v1.Node.Vouch:output_type -> gavel.v1.VouchResponse
+	61, // 90: gavel.v1.Node.Early:output_type -> gavel.v1.EarlyResponse
+	40, // 91: gavel.v1.Node.Status:output_type -> gavel.v1.NodeStatus
+	82, // 92: gavel.v1.Node.Archived:output_type -> gavel.v1.ArchivedResponse
+	5,  // 93: gavel.v1.Node.Cosign:output_type -> gavel.v1.CosignResponse
+	7,  // 94: gavel.v1.Node.ReadLogFile:output_type -> gavel.v1.LogFilePart
+	2,  // 95: gavel.v1.Node.LoggedBuilds:output_type -> gavel.v1.LoggedBuildsResponse
+	65, // [65:96] is the sub-list for method output_type
+	34, // [34:65] is the sub-list for method input_type
+	34, // [34:34] is the sub-list for extension type_name
+	34, // [34:34] is the sub-list for extension extendee
+	0,  // [0:34] is the sub-list for field type_name
 }
 
 func init() { file_gavel_v1_gavel_proto_init() }
@@ -7338,7 +7361,7 @@ func file_gavel_v1_gavel_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_gavel_v1_gavel_proto_rawDesc), len(file_gavel_v1_gavel_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   84,
+			NumMessages:   85,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -2,11 +2,11 @@ package cli
 
 import (
 	"errors"
-	"math/big"
 	"slices"
 	"strings"
 
 	"gavel/api/refusal"
+	"gavel/internal/quantity"
 	"gavel/raftfsm/escrow"
 	"gavel/verify/attest"
 )
@@ -48,25 +48,6 @@ func ParseThousandths(text string) (int64, error) {
 	return int64(micro / 1000), nil
 }
 
-var byteUnits = map[string]int64{
-	"": 1, "b": 1, "k": 1 << 10, "kib": 1 << 10, "m": 1 << 20, "mib": 1 << 20, "g": 1 << 30, "gib": 1 << 30, "t": 1 << 40, "tib": 1 << 40,
-	"kb": 1e3, "mb": 1e6, "gb": 1e9, "tb": 1e12,
-}
-
 // ParseBytes reads "512MiB", "4G", "1.5GB": units with an i, or one letter, are
 // powers of 1024.
-func ParseBytes(text string) (int64, error) {
-	bad := errors.New("want a number of bytes, such as 512MiB or 4GiB")
-	at := strings.LastIndexAny(text, "0123456789.") + 1
-	unit, ok := byteUnits[strings.ToLower(strings.TrimSpace(text[at:]))]
-	value, isNumber := new(big.Rat).SetString(text[:at])
-	if !ok || !isNumber || strings.ContainsAny(text[:at], "/eExXpP_+") {
-		return 0, bad
-	}
-	value.Mul(value, new(big.Rat).SetInt64(unit))
-	n := new(big.Int).Quo(value.Num(), value.Denom())
-	if n.Sign() <= 0 || !n.IsInt64() {
-		return 0, bad
-	}
-	return n.Int64(), nil
-}
+func ParseBytes(text string) (int64, error) { return quantity.Bytes(text, 1) }

@@ -9,6 +9,11 @@ import (
 // platforms returns what platforms mean for an account now. It needs no leader, and pulls no image.
 func (d *Door) platforms(account build.ID) platform.Farm {
 	f := platform.Farm{Images: newStore(d.Farm, account).knownImage}
-	d.Farm.FSM.Read(func(st *raftfsm.State) { f.Rules = st.Rules() })
+	d.Farm.FSM.Read(func(st *raftfsm.State) {
+		f.Rules, f.Settings = st.Rules(), st.Platforms()
+		for _, p := range st.Pools() {
+			f.Pools = append(f.Pools, p.Name)
+		}
+	})
 	return f
 }

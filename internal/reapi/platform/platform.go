@@ -3,35 +3,202 @@
 package platform
 
 import (
+	"cmp"
 	"context"
+	"fmt"
+	"slices"
+	"strings"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
-	"google.golang.org/protobuf/proto"
+	"github.com/kballard/go-shellquote"
 
 	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
 )
+
+// maxProperties bounds the properties of a platform, each of which is compared with every row.
+const maxProperties = 1000
 
 // Farm is what platforms mean on a farm at one time.
 type Farm struct {
-	Rules  build.Rules
-	Images Images
+	Rules    build.Rules
+	Images   Images
+	Settings build.Platforms
+	Pools    []string // the names of all pools
+
+	unread error // why Settings are not the farm's
 }
 
 // Of returns the platforms of a farm that has described itself.
 func Of(info *gavelv1.InfoResponse, images Images) Farm {
-	return Farm{Rules: build.Rules(info.Rules), Images: images}
+	f := Farm{Rules: build.Rules(info.Rules), Images: images}
+	f.Settings, f.unread = SettingsOf(info)
+	for _, p := range info.Pools {
+		f.Pools = append(f.Pools, p.Name)
+	}
+	return f
+}
+
+// SettingsOf returns the admin's settings. A farm before build.RulePlatforms has none.
+func SettingsOf(info *gavelv1.InfoResponse) (s build.Platforms, err error) {
+	if len(info.Platforms) > 0 {
+		if err = wire.Decode(info.Platforms, &s); err != nil {
+			err = fmt.Errorf("this gavel cannot read the farm's table of platform properties, so use the farm's release: %w", err)
+		}
+	}
+	return s, err
 }
 
 // Place returns what a platform means. Errors wrap action.ErrMalformed or have a gRPC status.
-func (f Farm) Place(_ context.Context, p *repb.Platform) (action.Place, error) {
-	empty := &repb.Digest{Hash: "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"}
-	raw, _ := proto.Marshal(&repb.Action{Platform: p, InputRootDigest: empty})
-	command, _ := proto.Marshal(&repb.Command{Arguments: []string{"true"}})
-	a, err := action.Foreign(raw, command)
-	if err != nil {
-		return action.Place{}, err
+func (f Farm) Place(ctx context.Context, p *repb.Platform) (action.Place, error) {
+	r := reading{Farm: &f}
+	err := f.unread
+	if err == nil {
+		err = r.read(p.GetProperties())
 	}
-	return action.Place{Root: a.Root, Limits: a.Limits, TimeoutMillis: action.ForeignTimeout, MaxTimeoutMillis: build.MaxTimeoutMillis}, nil
+	if err != nil {
+		return action.Place{}, fmt.Errorf("%w: %w", action.ErrMalformed, err)
+	}
+	r.at.Root = build.PlatformHost
+	for i, name := range r.images { // last, because an image may be pulled
+		image := Image{Root: build.PlatformHost}
+		if name != build.PlatformHost {
+			if image, err = f.Images(ctx, name); err != nil {
+				return action.Place{}, err
+			}
+		}
+		if i > 0 && image.Root != r.at.Root {
+			return action.Place{}, fmt.Errorf("%w: the platform names two images, %.200q and %.200q: leave one out", action.ErrMalformed, r.images[0], name)
+		}
+		r.at.Root, r.at.Env = image.Root, image.Env
+	}
+	return r.at, nil
+}
+
+// reading collects what the properties of one platform ask for.
+type reading struct {
+	*Farm
+	at            action.Place
+	amounts       amounts
+	images, silos []string
+}
+
+// read fills in all of r.at but the image.
+func (r *reading) read(properties []*repb.Platform_Property) error {
+	if len(properties) > maxProperties {
+		return fmt.Errorf("the platform has %d properties, at most %d", len(properties), maxProperties)
+	}
+	for _, p := range properties {
+		if err := r.take(p.GetName(), p.GetValue()); err != nil {
+			return err
+		}
+	}
+	// The route is part of the silo, so that no result of other machines answers the action.
+	if len(r.silos) > 0 || r.at.Routed() {
+		slices.Sort(r.silos)
+		r.at.Silo = fmt.Sprintf("%q %q %q", r.at.Pool, r.at.Kind, slices.Compact(r.silos))
+	}
+	return r.amounts.settle(Limits(r.Settings.Limits), &r.at)
+}
+
+// take reads one property.
+func (r *reading) take(name, value string) (err error) {
+	row := find(r.Settings.Rows, name, value)
+	if row == nil {
+		return fmt.Errorf("the platform property %.100q is unknown on this farm. If it changes nothing, %s; gavel platform set --help has the other meanings", name, r.admin("set", name, "ignore"))
+	}
+	to := cmp.Or(row.To, value)
+	if to == "" { // clients unset a property in this way
+		return nil
+	}
+	property := name + "=" + value
+	switch row.Means {
+	case build.MeansIgnore:
+	case build.MeansWarn:
+		r.at.Warnings = append(r.at.Warnings, fmt.Sprintf("the platform property %.100q has no effect: %s", property, cmp.Or(row.Why, "this farm does not provide it")))
+	case build.MeansRefuse:
+		return fmt.Errorf("the platform property %.100q is refused: %s. Leave it out, or %s", property, cmp.Or(row.Why, "the farm's admin has decided so"), r.mend(property))
+	case build.MeansSilo:
+		r.silos = append(r.silos, strings.ToLower(name)+"="+value)
+	case build.MeansImage:
+		if !slices.Contains(r.images, to) {
+			r.images = append(r.images, to)
+		}
+	case build.MeansPool:
+		i := slices.Index(r.Pools, to)
+		if i < 0 {
+			i = slices.IndexFunc(r.Pools, func(pool string) bool { return strings.EqualFold(pool, to) })
+		}
+		if i < 0 {
+			return fmt.Errorf("the platform property %.100q names no pool of this farm, which has %s. Name one of them, or %s", property, strings.Join(r.Pools, ", "), r.mend(property))
+		}
+		err = route(&r.at.Pool, r.Pools[i], "pool")
+	case build.MeansKind:
+		err = route(&r.at.Kind, to, "kind of worker")
+	default:
+		err = r.amounts.take(row, to)
+	}
+	if err != nil {
+		return fmt.Errorf("the platform property %.100q: %w", property, err)
+	}
+	return nil
+}
+
+// route sets a pool or a kind, unless another one is set.
+func route(set *string, to, what string) error {
+	if len(to) > build.MaxNameBytes {
+		return fmt.Errorf("the name of a %s has at most %d bytes", what, build.MaxNameBytes)
+	}
+	if *set != "" && *set != to {
+		return fmt.Errorf("it asks for the %s %q, and another property for %q: leave one out", what, to, *set)
+	}
+	*set = to
+	return nil
+}
+
+// mend names the commands that let an action with a property run.
+func (f *Farm) mend(property string) string {
+	return f.admin("set", property, "kind=KIND") + " (workers of that kind run it), or the same with pool=POOL, or with ignore (any worker runs it)"
+}
+
+// admin names a command of gavel platform.
+func (f *Farm) admin(args ...string) string {
+	for i := range args {
+		args[i] = fmt.Sprintf("%.*s", build.MaxPlatformText, args[i])
+	}
+	command := "gavel platform " + shellquote.Join(args...)
+	if !f.Rules.Has(build.RulePlatforms) {
+		command = "gavel cluster rules newest, and then " + command
+	}
+	return "the farm's admin runs: " + command
+}
+
+// find returns the row of a property, or nil. The row with the most exact name wins, then the admin's before a
+// default, then the one with the most exact value.
+func find(own []build.PlatformRow, name, value string) (best *build.PlatformRow) {
+	var rank []int
+	for source, rows := range [][]build.PlatformRow{defaults, own} {
+		for i := range rows {
+			if n := match(rows[i].Name, name); n > 0 {
+				if is := []int{n, source, match(rows[i].Value, value)}; is[2] > 0 && slices.Compare(is, rank) > 0 {
+					best, rank = &rows[i], is
+				}
+			}
+		}
+	}
+	return best
+}
+
+// match returns 0 if a pattern does not match a text, and else a number that is higher for a more exact pattern.
+func match(pattern, text string) int {
+	prefix, open := strings.CutSuffix(pattern, "*")
+	switch {
+	case len(text) < len(prefix) || !open && len(text) > len(prefix) || !strings.EqualFold(prefix, text[:len(prefix)]):
+		return 0
+	case open:
+		return len(prefix) + 1
+	}
+	return len(prefix) + 2
 }

@@ -1,0 +1,156 @@
+package platform
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"gavel/api/action"
+	"gavel/internal/quantity"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+	"gavel/sandbox"
+)
+
+// Limits returns the admin's limits with gavel's own values for those that are not set. No default is above its
+// largest value. MaxMemoryBytes stays 0 if any amount is allowed.
+func Limits(l build.PlatformLimits) build.PlatformLimits {
+	l.MaxTimeoutMillis = cmp.Or(l.MaxTimeoutMillis, build.MaxTimeoutMillis)
+	l.TimeoutMillis = cmp.Or(l.TimeoutMillis, min(action.ForeignTimeout, l.MaxTimeoutMillis))
+	l.MemoryBytes = cmp.Or(l.MemoryBytes, lower(sandbox.DefaultLimits.MemoryBytes, l.MaxMemoryBytes))
+	return l
+}
+
+// lower returns the lower of two limits, of which 0 is none.
+func lower(a, b int64) int64 { return min(cmp.Or(a, b), cmp.Or(b, a)) }
+
+// Check returns an error if a row is malformed, or names an amount that no action can have.
+func Check(row *build.PlatformRow) error {
+	if err := row.Validate(); err != nil {
+		return err
+	}
+	switch {
+	case row.Unit != "":
+		_, err := unitOf(row)
+		return err
+	case row.To == "", row.Means == build.MeansImage, row.Means == build.MeansPool, row.Means == build.MeansKind:
+		return nil
+	}
+	return new(amounts).take(row, row.To)
+}
+
+// amounts are the limits that properties ask for. Of several ceilings the lowest holds, and of several minimums
+// the highest.
+type amounts struct {
+	most               sandbox.Limits
+	minMemory, minDisk int64
+}
+
+func (a *amounts) take(row *build.PlatformRow, text string) error {
+	var n int64
+	var err error
+	var asked sandbox.Limits // for the check of its range
+	switch row.Means {
+	case build.MeansMemory:
+		n, err = size(row, text)
+		asked.MemoryBytes, a.most.MemoryBytes = n, lower(a.most.MemoryBytes, n)
+	case build.MeansDisk:
+		n, err = size(row, text)
+		asked.DiskBytes, a.most.DiskBytes = n, lower(a.most.DiskBytes, n)
+	case build.MeansMinMemory:
+		n, err = minimum(row, text)
+		asked.MemoryBytes, a.minMemory = max(n, sandbox.DefaultLimits.MemoryBytes), max(a.minMemory, n)
+	case build.MeansMinDisk:
+		n, err = minimum(row, text)
+		asked.DiskBytes, a.minDisk = max(n, sandbox.DefaultLimits.DiskBytes), max(a.minDisk, n)
+	case build.MeansCPUs:
+		n, err = cpuMillis(text)
+		asked.CPUMillis, a.most.CPUMillis = n, lower(a.most.CPUMillis, n)
+	case build.MeansPids:
+		if n, err = strconv.ParseInt(text, 10, 64); err != nil || n <= 0 {
+			err = errors.New("want a whole number above 0")
+		}
+		asked.Pids, a.most.Pids = n, lower(a.most.Pids, n)
+	case build.MeansTimeout:
+		n, err = millis(text)
+		a.most.TimeMillis = lower(a.most.TimeMillis, n)
+	default:
+		err = fmt.Errorf("this gavel does not know the meaning %q: use the farm's release", row.Means)
+	}
+	if err == nil {
+		err = asked.Validate()
+	}
+	return err
+}
+
+// settle sets the limits of a place. One that equals the sandbox's default stays 0 unless a property names it, as
+// in the releases, so the farm's action stays the same.
+func (a *amounts) settle(farm build.PlatformLimits, at *action.Place) error {
+	memory := cmp.Or(a.most.MemoryBytes, max(farm.MemoryBytes, a.minMemory))
+	if farm.MaxMemoryBytes > 0 && memory > farm.MaxMemoryBytes {
+		return fmt.Errorf("the platform asks for %d bytes of memory, and this farm allows %d. Ask for less, or the farm's admin runs: gavel platform limits --max-memory %[1]d", memory, farm.MaxMemoryBytes)
+	}
+	at.Limits.MemoryBytes, at.Limits.DiskBytes = a.most.MemoryBytes, a.most.DiskBytes
+	at.Limits.CPUMillis, at.Limits.Pids = a.most.CPUMillis, a.most.Pids
+	if memory != sandbox.DefaultLimits.MemoryBytes {
+		at.Limits.MemoryBytes = memory
+	}
+	if a.most.DiskBytes == 0 && a.minDisk > sandbox.DefaultLimits.DiskBytes {
+		at.Limits.DiskBytes = a.minDisk
+	}
+	at.TimeoutMillis, at.MaxTimeoutMillis = cmp.Or(a.most.TimeMillis, farm.TimeoutMillis), farm.MaxTimeoutMillis
+	return nil
+}
+
+func unitOf(row *build.PlatformRow) (int64, error) {
+	unit := row.Unit
+	if unit == "" || unit[0] > '9' {
+		unit = "1" + unit
+	}
+	return quantity.Bytes(unit, 1)
+}
+
+func size(row *build.PlatformRow, text string) (int64, error) {
+	unit, err := unitOf(row)
+	if err != nil {
+		return 0, err
+	}
+	return quantity.Bytes(text, unit)
+}
+
+// minimum is size for an amount that may be 0.
+func minimum(row *build.PlatformRow, text string) (int64, error) {
+	if text == "0" {
+		return 0, nil
+	}
+	return size(row, text)
+}
+
+// cpuMillis reads "1.5" and "1500m" as 1500.
+func cpuMillis(text string) (int64, error) {
+	number, milli := strings.CutSuffix(text, "m")
+	micro, err := escrow.Parse(number) // exact decimals with six places
+	per := escrow.Credits(1000)
+	if milli {
+		per = escrow.One
+	}
+	if err != nil || micro <= 0 || micro%per != 0 {
+		return 0, errors.New("want a number of CPUs with at most three decimals, such as 2, 1.5 or 500m")
+	}
+	return int64(micro / per), nil
+}
+
+// millis reads a time such as "30m". A number without a unit counts seconds.
+func millis(text string) (int64, error) {
+	d, err := time.ParseDuration(text)
+	if err != nil && strings.Trim(text, "0123456789") == "" {
+		d, err = time.ParseDuration(text + "s")
+	}
+	if err != nil || d < time.Millisecond || d.Milliseconds() > build.MaxTimeoutMillis {
+		return 0, errors.New("want a time of at most 24h, such as 90s or 30m")
+	}
+	return d.Milliseconds(), nil
+}

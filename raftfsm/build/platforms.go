@@ -1,0 +1,166 @@
+package build
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"gavel/raftfsm/wire"
+)
+
+// The commands that change the platform settings, since RulePlatforms.
+const (
+	TypePlatformRow    Type = 56 // signed, admin: sets or removes a row of the table of platform properties
+	TypePlatformLimits Type = 57 // signed, admin: the default and the largest time and memory of an action
+)
+
+const (
+	// MaxPlatformRows bounds the admin's rows. Every description of the farm has them all.
+	MaxPlatformRows = 256
+	// MaxPlatformText bounds each text of a row, in bytes.
+	MaxPlatformText = 256
+)
+
+// Meaning is what a row makes of a platform property.
+type Meaning string
+
+// The meanings. A limit is a ceiling. A minimum only raises the default limit.
+const (
+	MeansIgnore    Meaning = "ignore"
+	MeansWarn      Meaning = "warn"
+	MeansRefuse    Meaning = "refuse"
+	MeansSilo      Meaning = "silo"
+	MeansImage     Meaning = "image"
+	MeansPool      Meaning = "pool"
+	MeansKind      Meaning = "kind"
+	MeansMemory    Meaning = "memory"
+	MeansMinMemory Meaning = "min-memory"
+	MeansDisk      Meaning = "disk"
+	MeansMinDisk   Meaning = "min-disk"
+	MeansCPUs      Meaning = "cpus"
+	MeansPids      Meaning = "pids"
+	MeansTimeout   Meaning = "timeout"
+)
+
+// PlatformRow says what a platform property means. docs/PLATFORMS.md has the rules.
+type PlatformRow struct {
+	// Name and Value match in any case. A * at the end stands for any text.
+	Name, Value string
+	Means       Meaning
+	To          string // the pool, kind, image or amount; empty takes the property's value
+	Unit        string // the size that a number without a unit counts; empty is bytes
+	Why         string // for the client, of a refusal or a warning
+}
+
+// Code is the canonical encoding.
+func (r *PlatformRow) Code(c *wire.Coder) {
+	for _, text := range r.texts() {
+		c.String(text, MaxPlatformText)
+	}
+}
+
+func (r *PlatformRow) texts() []*string {
+	return []*string{&r.Name, &r.Value, (*string)(&r.Means), &r.To, &r.Unit, &r.Why}
+}
+
+// Same reports whether two rows match the same properties.
+func (r *PlatformRow) Same(other *PlatformRow) bool {
+	return strings.EqualFold(r.Name, other.Name) && strings.EqualFold(r.Value, other.Value)
+}
+
+// Validate checks the form of a row. The front end reads amounts and images.
+func (r *PlatformRow) Validate() error {
+	for _, text := range r.texts() {
+		if len(*text) > MaxPlatformText || !utf8.ValidString(*text) || strings.ContainsFunc(*text, unicode.IsControl) {
+			return fmt.Errorf("each part of a row has at most %d bytes of UTF-8, without control characters", MaxPlatformText)
+		}
+	}
+	for _, pattern := range []string{r.Name, r.Value} {
+		if pattern == "" || strings.Contains(strings.TrimSuffix(pattern, "*"), "*") || strings.ContainsFunc(pattern, func(c rune) bool { return c > unicode.MaxASCII }) {
+			return errors.New("a property's name and value are ASCII and not empty, and may have one * at the end")
+		}
+	}
+	says := r.Means == MeansWarn || r.Means == MeansRefuse
+	plain := says || r.Means == MeansIgnore || r.Means == MeansSilo
+	size := slices.Contains([]Meaning{MeansMemory, MeansMinMemory, MeansDisk, MeansMinDisk}, r.Means)
+	switch {
+	case !plain && !size && !slices.Contains([]Meaning{MeansImage, MeansPool, MeansKind, MeansCPUs, MeansPids, MeansTimeout}, r.Means):
+		return fmt.Errorf("%q is no meaning: want ignore, warn, refuse, silo, image, pool, kind, memory, min-memory, disk, min-disk, cpus, pids or timeout", r.Means)
+	case plain && r.To != "":
+		return fmt.Errorf("%s takes no value", r.Means)
+	case r.Unit != "" && (!size || r.To != ""):
+		return errors.New("a unit is only for memory or disk that the property's value gives")
+	case r.Why != "" && !says:
+		return errors.New("a reason is only for warn and refuse")
+	}
+	return nil
+}
+
+// PlatformLimits are the time and the memory of a client's action. Zero stands for gavel's own value.
+type PlatformLimits struct {
+	TimeoutMillis, MaxTimeoutMillis int64
+	MemoryBytes, MaxMemoryBytes     int64
+}
+
+// Code is the canonical encoding.
+func (l *PlatformLimits) Code(c *wire.Coder) {
+	c.I64(&l.TimeoutMillis)
+	c.I64(&l.MaxTimeoutMillis)
+	c.I64(&l.MemoryBytes)
+	c.I64(&l.MaxMemoryBytes)
+}
+
+// Validate checks the ranges, and that no default is above its largest value.
+func (l *PlatformLimits) Validate() error {
+	const leastMemory, mostMemory = 16 << 20, 1 << 44 // as the sandbox has them
+	odd := func(memory int64) bool { return memory != 0 && (memory < leastMemory || memory > mostMemory) }
+	switch {
+	case min(l.TimeoutMillis, l.MaxTimeoutMillis) < 0 || max(l.TimeoutMillis, l.MaxTimeoutMillis) > MaxTimeoutMillis:
+		return errors.New("a time limit must be between 1ms and 24h")
+	case odd(l.MemoryBytes) || odd(l.MaxMemoryBytes):
+		return errors.New("a memory limit must be between 16MiB and 16TiB")
+	case l.MaxTimeoutMillis > 0 && l.TimeoutMillis > l.MaxTimeoutMillis:
+		return errors.New("the default time is above the largest: change --timeout or --max-timeout too")
+	case l.MaxMemoryBytes > 0 && l.MemoryBytes > l.MaxMemoryBytes:
+		return errors.New("the default memory is above the largest: change --memory or --max-memory too")
+	}
+	return nil
+}
+
+// Platforms are the admin's platform settings. The zero value leaves everything to the front end's defaults.
+type Platforms struct {
+	Rows   []PlatformRow // in the order in which they were first set
+	Limits PlatformLimits
+}
+
+// Code is the canonical encoding.
+func (p *Platforms) Code(c *wire.Coder) {
+	wire.Records(c, &p.Rows, MaxPlatformRows)
+	p.Limits.Code(c)
+}
+
+// RoutesTo reports whether some property sends actions to a pool. The property Pool names any pool, unless a row
+// replaces that default.
+func (p *Platforms) RoutesTo(pool string) bool {
+	byName := true
+	for i := range p.Rows {
+		r := &p.Rows[i]
+		if r.Means == MeansPool && (r.To == "" || r.To == pool) {
+			return true
+		}
+		byName = byName && !r.Same(&PlatformRow{Name: "Pool", Value: "*"})
+	}
+	return byName
+}
+
+// ChangePlatformRow sets a row, or removes the one that has Row's name and value.
+type ChangePlatformRow struct {
+	Remove bool
+	Row    PlatformRow
+}
+
+// Code is the canonical encoding.
+func (m *ChangePlatformRow) Code(c *wire.Coder) { c.Bool(&m.Remove); m.Row.Code(c) }
