@@ -86,8 +86,8 @@ func ForeignAt(action, command []byte, rules build.Rules, place func(*repb.Platf
 	return a, err
 }
 
-func foreign(m *repb.Action, c *repb.Command, _ build.Rules, at Place) (a *Action, err error) {
-	a = &Action{Argv: c.Arguments, TimeoutMillis: at.TimeoutMillis, Root: at.Root, Limits: at.Limits}
+func foreign(m *repb.Action, c *repb.Command, rules build.Rules, at Place) (a *Action, err error) {
+	a = &Action{Argv: c.Arguments, TimeoutMillis: at.TimeoutMillis, Root: at.Root, Limits: at.Limits, Annexed: rules.Has(build.RuleAnnex)}
 	if a.InputRoot, err = cas.FromProto(m.InputRootDigest); err != nil {
 		return nil, fmt.Errorf("input root: %w", err)
 	}
@@ -121,7 +121,9 @@ func foreign(m *repb.Action, c *repb.Command, _ build.Rules, at Place) (a *Actio
 		}
 	}
 	slices.SortStableFunc(a.Env, func(x, y attest.EnvVar) int { return strings.Compare(x.Name, y.Name) })
-	return a, a.declare(c)
+	err = a.declare(c)
+	a.Test = a.Annexed && a.runsTest()
+	return a, err
 }
 
 func (a *Action) readForeignPlatform(platform *repb.Platform) error {

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"gavel/cas"
+	"gavel/internal/annex"
 	"gavel/internal/reapi/pipeline"
 	"gavel/raftfsm/build"
 )
@@ -71,24 +72,48 @@ func (s *Server) compare(ctx context.Context, caller build.ID, p *pipeline.Prepa
 	if err != nil {
 		return nil, err
 	}
-	want, trees, err := p.Action.Result(m)
+	run, err := s.run(ctx, caller, b, p.Action, row)
+	if err != nil {
+		return nil, err
+	}
+	want, trees, files, err := pipeline.ResultOf(p.Action, m, run)
 	if err != nil {
 		return nil, err
 	}
 	got := proto.CloneOf(r)
-	got.StdoutRaw, got.ExecutionMetadata = nil, nil
-	if !proto.Equal(got, want) || want.ExitCode != 0 {
+	if got.StdoutRaw, got.ExecutionMetadata = nil, nil; run != nil {
+		got.StderrRaw = nil
+	}
+	if !proto.Equal(got, want) || run != nil && !(inlines(r.StdoutRaw, run.Stdout) && inlines(r.StderrRaw, run.Stderr)) {
 		return nil, errors.New("the build that it names delivered something else")
 	}
-	got.StdoutRaw, got.ExecutionMetadata = r.StdoutRaw, said(r.ExecutionMetadata)
+	got.StdoutRaw, got.StderrRaw, got.ExecutionMetadata = r.StdoutRaw, r.StderrRaw, said(r.ExecutionMetadata)
 	c := &checked{Prepared: p, result: got, public: m.Status == build.StatusExited}
-	for i := range m.Outputs {
-		if o := &m.Outputs[i]; o.Type == build.OutputFile {
-			c.blobs = append(c.blobs, blob{o.Digest, o.Size})
+	for _, d := range append(files, slices.SortedFunc(maps.Keys(trees), func(a, b cas.Digest) int { return strings.Compare(a.Hash, b.Hash) })...) {
+		c.blobs = append(c.blobs, blob{d.Sum(), uint64(d.Size)})
+	}
+	if run == nil {
+		return c, nil
+	}
+	for _, printed := range []annex.Blob{run.Stdout.Plain, run.Stderr.Plain} {
+		if printed.Size > 0 {
+			c.streams = append(c.streams, blob(printed))
 		}
 	}
-	for _, t := range slices.SortedFunc(maps.Keys(trees), func(a, b cas.Digest) int { return strings.Compare(a.Hash, b.Hash) }) {
-		c.blobs = append(c.blobs, blob{t.Sum(), uint64(t.Size)})
-	}
+	c.public = c.public && !p.Action.Test && hasAll(m, p.Action.Outputs)
+	got.ExecutionMetadata.AuxiliaryMetadata = pipeline.Compared(p.Action, m, b.StreamsCompared(), row)
 	return c, nil
+}
+
+// inlines reports whether a result has none or all of a stream's bytes within it.
+func inlines(raw []byte, s annex.Stream) bool {
+	return len(raw) == 0 || cas.Of(raw) == s.Plain.Digest()
+}
+
+// hasAll reports whether a result has every declared output.
+func hasAll(m *build.Manifest, declared []string) bool {
+	return !slices.ContainsFunc(declared, func(path string) bool {
+		_, found := slices.BinarySearchFunc(m.Outputs, path, func(o build.Output, path string) int { return strings.Compare(o.Path, path) })
+		return !found && path != "."
+	})
 }

@@ -8,6 +8,7 @@ import (
 
 	"gavel/api/action"
 	"gavel/cas"
+	"gavel/internal/annex"
 	"gavel/raftfsm/build"
 )
 
@@ -15,6 +16,7 @@ import (
 type shift struct {
 	actions []build.ID
 	results []*build.Manifest
+	runs    []annex.Run // nil if it has no annex
 }
 
 // shifts remembers the last shifts, because the results of a shift's rows come together.
@@ -78,15 +80,7 @@ func (s *Server) readShift(ctx context.Context, caller build.ID, b *build.Build,
 	if err != nil {
 		return nil, err
 	}
-	view := s.config.Blobs.View(caller)
-	read := func(d cas.Digest) ([]byte, error) {
-		r, err := view.Open(ctx, d)
-		if err != nil {
-			return nil, err
-		}
-		raw, err := io.ReadAll(r)
-		return raw, errors.Join(err, r.Close())
-	}
+	read := s.reader(ctx, caller)
 	rows, err := a.ReadRows(read)
 	if err != nil {
 		return nil, err
@@ -99,6 +93,57 @@ func (s *Server) readShift(ctx context.Context, caller build.ID, b *build.Build,
 	for _, r := range rows {
 		of.actions = append(of.actions, r.Digest.Sum())
 	}
-	of.results, err = action.Split(m, len(rows), read)
+	if of.results, err = action.Split(m, len(rows), read); err == nil && a.Annexed {
+		of.runs, err = s.runs(ctx, caller, b, len(rows))
+	}
 	return of, err
+}
+
+// run returns what an action left beside the result that an account's build delivered, or nil if it has no annex.
+func (s *Server) run(ctx context.Context, caller build.ID, b *build.Build, a *action.Action, row int) (*annex.Run, error) {
+	if !a.Annexed {
+		return nil, nil
+	}
+	if of := s.shifts.get(b.ID); of != nil && row >= 0 && row < len(of.runs) {
+		return &of.runs[row], nil
+	}
+	row = max(0, row)
+	runs, err := s.runs(ctx, caller, b, row+1)
+	if err != nil {
+		return nil, err
+	}
+	return &runs[row], nil
+}
+
+// runs reads the annex of a build, which must have at least so many runs.
+func (s *Server) runs(ctx context.Context, caller build.ID, b *build.Build, least int) ([]annex.Run, error) {
+	named := b.DeliveredAnnex()
+	if named == nil {
+		return nil, errors.New("the build that it names delivered no annex")
+	}
+	raw, err := s.reader(ctx, caller)(annex.Digest(named))
+	if err != nil {
+		return nil, err
+	}
+	x, err := annex.Decode(raw)
+	if err == nil && len(x.Runs) < least {
+		err = errOtherAction
+	}
+	if err != nil {
+		return nil, err
+	}
+	return x.Runs, nil
+}
+
+// reader returns a function that reads blobs with the rights of an account.
+func (s *Server) reader(ctx context.Context, caller build.ID) func(cas.Digest) ([]byte, error) {
+	view := s.config.Blobs.View(caller)
+	return func(d cas.Digest) ([]byte, error) {
+		r, err := view.Open(ctx, d)
+		if err != nil {
+			return nil, err
+		}
+		raw, err := io.ReadAll(r)
+		return raw, errors.Join(err, r.Close())
+	}
 }

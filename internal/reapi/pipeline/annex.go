@@ -40,9 +40,13 @@ func ResultOf(a *action.Action, m *build.Manifest, run *annex.Run) (r *repb.Acti
 	return r, trees, filesOf(m), nil
 }
 
-// Compared returns the auxiliary metadata that says which parts of a result are not compared. streams is the
-// result's byte of Build.streams_compared.
-func Compared(a *action.Action, m *build.Manifest, streams byte) []*anypb.Any {
+// Compared returns the auxiliary metadata that says which parts of a result are not compared. all is its build's
+// streams_compared, and row its number in a shift, or -1.
+func Compared(a *action.Action, m *build.Manifest, all []byte, row int) []*anypb.Any {
+	var streams byte
+	if row = max(0, row); row < len(all) {
+		streams = all[row]
+	}
 	said, _ := anypb.New(&gavelv1.Compared{ // fails only for text that is not UTF-8
 		Stdout: streams&annex.StdoutCompared != 0, Stderr: streams&annex.StderrCompared != 0, Reports: a.Test || m.Status.ResourceLimit(),
 	})
@@ -54,7 +58,7 @@ func (f *farm) readAnnex(ctx context.Context, a *action.Action, b *gavelv1.Build
 	if len(b.Annex) != len(build.ID{}) {
 		return nil, status.Errorf(codes.Internal, "build %x was delivered without an annex", b.Id)
 	}
-	raw, err := f.store.reader(ctx)(cas.OfSum(build.ID(b.Annex), int64(b.AnnexBytes)))
+	raw, err := f.store.patiently(ctx, cas.OfSum(build.ID(b.Annex), int64(b.AnnexBytes)), annex.MaxBytes)
 	if err != nil {
 		return nil, fmt.Errorf("reading the annex: %w", err)
 	}

@@ -3,7 +3,6 @@ package pipeline
 // The limits that the tests on a fake farm name.
 const (
 	InfoFor            = infoFor
-	LogPatience        = logPatience
 	WorkersPatience    = workersPatience
 	DirectBelow        = directBelow
 	DirectWithin       = directWithin

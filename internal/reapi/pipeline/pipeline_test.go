@@ -103,17 +103,6 @@ func TestMissingBlobsAreNamed(t *testing.T) {
 	}
 }
 
-// An output that was not made may be one that the client does not need. One that the farm refuses fails the action.
-func TestMissingOutputs(t *testing.T) {
-	for note, exit := range map[string]int32{"gavel: the output \"out/a\" was not made\n": 0, "gavel: \"out/a\" is a symlink out of the build\n": 1} {
-		onFarm(t, nil, func(r *rig) {
-			if c := r.run(job{Name: "a", Lacks: note}); c.err != nil || c.Result.ExitCode != exit || len(c.Result.OutputFiles) > 0 {
-				r.Errorf("after %q: %v, %v", note, c.Result, c.err)
-			}
-		})
-	}
-}
-
 func TestBuildsWithoutAResult(t *testing.T) {
 	for end, code := range map[build.State]codes.Code{
 		build.NoBids: codes.Unavailable, build.Expired: codes.Unavailable, build.TooFew: codes.Unavailable,

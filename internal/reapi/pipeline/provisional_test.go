@@ -153,11 +153,11 @@ func TestCancellingAFailedRowThatWaits(t *testing.T) {
 
 // Each row of a shift whose log had not come with the builder's result was built again alone.
 func TestALateLogCostsNoSecondBuild(t *testing.T) {
-	onFarm(t, early, func(r *rig) {
+	onFarm(t, func(s *settings, o *pipeline.Order) { early(s, o); s.Rules = build.RulesGuarded }, func(r *rig) {
 		before := r.learn()
 		r.farm.Set(func(s *settings) { s.LateLogs = true })
 		for _, c := range r.beginAll(mixed()) {
-			if r.right(c); c.Final != nil || c.took > 2*pipeline.LogPatience {
+			if r.right(c); c.Final != nil {
 				r.Errorf("%s is answered after %v with %+v", c.job.Name, c.took, c.Assurance)
 			}
 		}

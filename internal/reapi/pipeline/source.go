@@ -66,14 +66,6 @@ func (a Answer) Took() time.Duration {
 	return time.Duration(max(1, millis)) * time.Millisecond
 }
 
-// streamsCompared returns the answer's byte of Build.streams_compared.
-func (a Answer) streamsCompared() byte {
-	if all, row := a.Build.GetStreamsCompared(), max(0, a.Row); row < len(all) {
-		return all[row]
-	}
-	return 0
-}
-
 // keepable reports whether the action cache may have an answer.
 func (a Answer) keepable() bool {
 	_, stdout := a.Sealed[cas.Digest{Hash: a.Result.StdoutDigest.GetHash(), Size: a.Result.StdoutDigest.GetSizeBytes()}]

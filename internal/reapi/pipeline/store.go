@@ -103,7 +103,7 @@ func (b *blobs) read(ctx context.Context, d cas.Digest, limit int64) (raw []byte
 	return raw, err
 }
 
-// reader returns patiently for the manifest and the annex of a build, and the parts of a shift.
+// reader returns patiently for the manifest of a build and the parts of a shift.
 func (b *blobs) reader(ctx context.Context) func(cas.Digest) ([]byte, error) {
 	return func(d cas.Digest) ([]byte, error) { return b.patiently(ctx, d, build.MaxManifestBytes) }
 }

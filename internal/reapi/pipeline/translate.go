@@ -158,7 +158,7 @@ func (t *translate) compose(ctx context.Context, a Action, answer Answer) (Answe
 	if answer.run == nil {
 		err = answer.addLog()
 	} else {
-		r.ExecutionMetadata.AuxiliaryMetadata = Compared(a.Action, answer.Manifest, answer.streamsCompared())
+		r.ExecutionMetadata.AuxiliaryMetadata = Compared(a.Action, answer.Manifest, answer.Build.GetStreamsCompared(), answer.Row)
 		answer.RemarksDigest, answer.Sealed = answer.run.Remarks.Plain.Digest(), map[cas.Digest]Opener{}
 		streams, err = t.addStreams(ctx, a, &answer)
 	}

@@ -128,7 +128,10 @@ func (d direct) Ask(ctx context.Context, a *action.Action, _ cas.Digest) (*pipel
 	d.change(func() {
 		j := d.jobs[a.Argv[1]]
 		g.Manifest, _ = d.runJob(j)
-		g.Took = j.Takes
+		if g.Took = j.Takes; a.Annexed {
+			run := d.left(j, j.Takes, nil, build.ID{})
+			g.Run = &run
+		}
 	})
 	if !retry.Pause(ctx, g.Took) || g.Manifest.ExitCode != 0 {
 		return nil, errors.New("the command did not succeed")

@@ -1,6 +1,7 @@
 package fakefarm
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/seal"
+	"gavel/internal/annex"
 	"gavel/internal/assurance"
 	"gavel/internal/retry"
 	"gavel/raftfsm/build"
@@ -27,6 +29,7 @@ type Build struct {
 	log     *gavelv1.LogChunk
 	cancel  context.CancelFunc
 	hurried bool
+	annexed bool
 }
 
 func (b *Build) settled() bool { return b.View.State == build.Settled.String() }
@@ -67,6 +70,8 @@ func (f *Farm) run(ctx context.Context, b *Build) {
 		m, d := runs[0], f.Add(runs[0].Bytes())
 		sum := d.Sum()
 		v.Delivered, v.Result, v.Manifest, v.ManifestBytes, v.Status, v.ExitCode = true, sum[:], sum[:], uint64(d.Size), m.Status.String(), m.ExitCode
+		f.showAnnex(b, v, &w)
+		v.StreamsCompared = bytes.Repeat([]byte{annex.StdoutCompared}, len(w.annex.Runs))
 		v.RunMillis, v.RowChecks = w.took.Milliseconds(), w.checks
 		v.Transfers = []*gavelv1.Transfer{{From: requester, Amount: int64(b.Terms.Budget)}, {To: requester, Amount: int64(b.Terms.Budget - s.Price)}}
 	})
@@ -97,6 +102,7 @@ func (f *Farm) execute(ctx context.Context, b *Build, w *work) bool {
 		if d := f.Add(w.builder.Bytes()); f.set.Early {
 			sum := d.Sum()
 			v.EarlyManifest, v.EarlyManifestBytes = sum[:], uint64(d.Size)
+			f.showAnnex(b, v, w)
 		}
 	})
 	return true
@@ -108,6 +114,7 @@ type work struct {
 	verdict         build.State
 	checks          *gavelv1.RowChecks
 	log             []byte
+	annex           annex.Annex
 	took            time.Duration
 }
 
@@ -125,9 +132,16 @@ func (f *Farm) work(b *Build) work {
 		if b.Shift {
 			limit = action.RowMillis * time.Millisecond
 		}
+		var run annex.Run
 		if row.Took > limit {
-			row.Took, said = limit, &build.Manifest{Status: build.StatusTimeout}
+			row.Took, run.Files, said = limit, said.Outputs, &build.Manifest{Status: build.StatusTimeout}
 			right = said
+		} else if b.annexed && j.Test {
+			run.Files, said = said.Outputs, &build.Manifest{Status: said.Status, ExitCode: said.ExitCode}
+			right = said
+		}
+		if b.annexed {
+			w.annex.Runs = append(w.annex.Runs, f.left(j, row.Took, run.Files, b.Terms.LogKey))
 		}
 		w.took, builder, honest = w.took+row.Took, append(builder, said), append(honest, right)
 		checks.Rows = append(checks.Rows, &gavelv1.RowChecks_Row{Verdict: uint32(cmp.Or(j.Flaky, assurance.Reproduced)), Confirmations: 2})
@@ -169,7 +183,9 @@ func (f *Farm) runJob(j *Job) (said, right *build.Manifest) {
 		return &build.Manifest{Status: build.StatusExited, ExitCode: j.Exit, Outputs: []build.Output{{Path: "out/" + j.Name, Type: build.OutputFile, Digest: d.Sum(), Size: uint64(d.Size)}}}
 	}
 	if right = result(Right(j.Name)); j.Lacks != "" {
-		right = &build.Manifest{Status: build.StatusMissingOutput}
+		if right = (&build.Manifest{Status: build.StatusMissingOutput}); f.set.Rules.Has(build.RuleAnnex) && !j.Refused {
+			right.Status = build.StatusExited
+		}
 	}
 	if j.runs++; j.Flaky != 0 || j.Clock {
 		right = result(fmt.Sprint("run ", j.runs, " of ", j.Name))

@@ -208,7 +208,7 @@ func (f *Farm) submit(ctx context.Context, terms build.Terms) (*gavelv1.Receipt,
 		f.t.Errorf("terms name %d bytes of inputs, and the action has %d", terms.InputBytes, inputs.Totals.Bytes)
 	}
 	life, cancel := context.WithCancel(f.t.Context())
-	b := &Build{Terms: terms, Shift: a.Rows() > 0, cancel: cancel}
+	b := &Build{Terms: terms, Shift: a.Rows() > 0, annexed: a.Annexed, cancel: cancel}
 	for _, row := range rows {
 		b.Jobs = append(b.Jobs, row.Argv[1])
 	}

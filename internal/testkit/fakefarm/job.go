@@ -25,6 +25,9 @@ type Job struct {
 	Forged  int               // how many of its first runs are forged
 	NoCache bool
 	Lacks   string // unless empty, it makes no output, and its log ends with this note of the worker
+	Refused bool   // the farm does not take its output
+	Warns   string // what it prints to standard error
+	Test    bool   // it is a test of Please, and its output a report
 
 	runs int
 }
@@ -42,7 +45,11 @@ func (j Job) Blobs() [][]byte {
 	}
 	input := []byte(cmp.Or(j.Input, "input of "+j.Name))
 	root := encode(&repb.Directory{Files: []*repb.FileNode{{Name: "in", Digest: cas.Of(input).Proto()}}})
-	command := encode(&repb.Command{Arguments: []string{cmp.Or(j.Tool, "cc"), j.Name}, OutputPaths: []string{"out/" + j.Name}})
+	c := &repb.Command{Arguments: []string{cmp.Or(j.Tool, "cc"), j.Name}, OutputPaths: []string{"out/" + j.Name}}
+	if j.Test {
+		c.EnvironmentVariables = []*repb.Command_EnvironmentVariable{{Name: "RESULTS_FILE", Value: "out"}, {Name: "TEST_DIR", Value: "."}}
+	}
+	command := encode(c)
 	return [][]byte{encode(&repb.Action{CommandDigest: cas.Of(command).Proto(), InputRootDigest: cas.Of(root).Proto(), DoNotCache: j.NoCache}), command, root, input}
 }
 

@@ -1,0 +1,36 @@
+package action
+
+import (
+	"strings"
+	"testing"
+
+	"gavel/verify/attest"
+)
+
+func TestTestsAreKnownByTheirAction(t *testing.T) {
+	const bazel, pants = "TEST_SRCDIR=r TEST_TMPDIR=t XML_OUTPUT_FILE=testlogs/a/test.xml", "PANTS_CACHE_KEY_EXECUTION_STRATEGY=remote"
+	for _, c := range []struct {
+		name, env, argv, outputs string
+		test                     bool
+	}{
+		{"Bazel", bazel, "test-setup.sh a", "testlogs/a/test.outputs testlogs/a/test.xml", true},
+		{"a genrule that inherits a test's variables", bazel, "bash -c x", "bin/a.o", false},
+		{"a genrule that writes test.xml", "", "bash -c x", "bin/test.xml", false},
+		{"Please", "TEST_DIR=. RESULTS_FILE=test.results", "bash -c x", "test.results", true},
+		{"a build of Please", "TMP_DIR=. OUT=a", "bash -c x", "a", false},
+		{"Pants", pants, "./pytest_runner.pex_pex_shim.sh --junit-xml=a.xml", "a.xml", true},
+		{"Pants, which builds the runner", pants, "./pex --output-file pytest_runner.pex", "pytest_runner.pex", false},
+		{"a program with the name of a runner", "", "./test_runner", "a", false},
+		{"Justbuild", "", "./runner", "result stderr stdout time-start time-stop", true},
+		{"an output with the name result", "", "./runner", "result", false},
+	} {
+		a := &Action{Argv: strings.Fields(c.argv), Outputs: strings.Fields(c.outputs)}
+		for v := range strings.FieldsSeq(c.env) {
+			name, value, _ := strings.Cut(v, "=")
+			a.Env = append(a.Env, attest.EnvVar{Name: name, Value: value})
+		}
+		if a.runsTest() != c.test {
+			t.Errorf("%s: a test is %v", c.name, !c.test)
+		}
+	}
+}
