@@ -65,7 +65,7 @@ func (b *Blobs) annex(ctx context.Context, account build.ID, d cas.Digest) (*ann
 
 // checkOpening returns an error if an opening has row digests or an annex that do not fit its action and what its
 // worker has uploaded. Readers rely on both, once a result is stored.
-func (b *Blobs) checkOpening(ctx context.Context, of *build.Build, worker build.ID, o *build.Opening, u *upload) error {
+func (b *Blobs) checkOpening(ctx context.Context, of *build.Build, worker build.ID, o *build.Opening, u *uploadedResult) error {
 	if len(o.Rows) == 0 && !of.Rules.Has(build.RuleAnnex) {
 		return nil
 	}

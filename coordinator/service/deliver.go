@@ -91,17 +91,17 @@ func (e *missingError) Error() string {
 	return fmt.Sprintf("%d of %d blobs are not uploaded, the first is %s", e.n, e.from, e.first)
 }
 
-// upload is a result that a worker has uploaded.
-type upload struct {
+// uploadedResult is a result that a worker has uploaded.
+type uploadedResult struct {
 	manifest *build.Manifest
 	annex    *annex.Annex // nil if there is none
 	blobs    []cas.Digest // these two, and all that they name
 }
 
 // uploaded returns the result of an opening, if the worker has uploaded all of its blobs.
-func (b *Blobs) uploaded(ctx context.Context, worker build.ID, o *build.Opening) (u *upload, err error) {
+func (b *Blobs) uploaded(ctx context.Context, worker build.ID, o *build.Opening) (u *uploadedResult, err error) {
 	digest := manifestDigest(&o.Summary)
-	u = new(upload)
+	u = new(uploadedResult)
 	if u.manifest, err = b.Manifest(ctx, worker, digest); err != nil {
 		return nil, err
 	}

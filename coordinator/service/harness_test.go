@@ -364,7 +364,8 @@ func (f *farm) openAll() {
 
 // project is a small action with its blobs.
 type project struct {
-	rows   []build.ID // that workers claim, if it is a shift
+	rows   []build.ID    // that workers claim, if it is a shift
+	annex  build.Annexed // that workers claim
 	action action.Action
 	blobs  [][]byte
 	bytes  uint64
@@ -466,7 +467,7 @@ func (f *farm) commit(p *project, w *party, id, assignment build.ID, m *build.Ma
 	f.t.Helper()
 	_, err := w.Do(f.t.Context(), build.TypeStart, &build.LeaseRef{Build: id, Lease: assignment})
 	check(f.t, err)
-	o := build.Opening{Summary: m.Summarise(), StartedWallMillis: 1000, FinishedWallMillis: 2000, Rows: p.rows}
+	o := build.Opening{Summary: m.Summarise(), StartedWallMillis: 1000, FinishedWallMillis: 2000, Rows: p.rows, Annex: p.annex}
 	rand.Read(o.Nonce[:])
 	by := action.Author{Cluster: w.Cluster(), Build: id, Role: role, Simulated: true, StartedWallMillis: 1000, FinishedWallMillis: 2000}
 	var coordinators []build.Coordinator

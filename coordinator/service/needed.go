@@ -26,7 +26,7 @@ func (b *Blobs) Needed(ctx context.Context) (map[string]bool, error) {
 		for _, x := range st.Live() {
 			actions = append(actions, need{x.Inputs(), listing{Digest: cas.OfSum(x.Terms.ActionDigest, int64(x.Terms.ActionBytes))}})
 			if r, _ := b.early.of(x.ID); r.ready {
-				manifests = append(manifests, needs(r.worker, r.listings)...)
+				manifests = append(manifests, needsOf(r.worker, r.listings)...)
 			}
 		}
 		for _, x := range st.Builds() {
@@ -63,13 +63,13 @@ func (b *Blobs) Needed(ctx context.Context) (map[string]bool, error) {
 func storedManifests(b *build.Build) (out []need) {
 	for i := range b.Attempts {
 		if a := &b.Attempts[i]; a.State == build.AttemptOpened && a.Stored {
-			out = append(out, needs(a.Worker, listingsOf(&a.Opening))...)
+			out = append(out, needsOf(a.Worker, listingsOf(&a.Opening))...)
 		}
 	}
 	return out
 }
 
-func needs(account build.ID, listings []listing) (out []need) {
+func needsOf(account build.ID, listings []listing) (out []need) {
 	for _, l := range listings {
 		out = append(out, need{account, l})
 	}

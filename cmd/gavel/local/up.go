@@ -96,7 +96,8 @@ says which it is. It looks again at each start.
                     lazy      validates with an empty result, without building
                     crash     kills itself when its first command starts
                     garble    sends bid openings that cannot be decrypted
-                    mislead   with --direct: changes only its direct answers`,
+                    mislead   with --direct: changes only its direct answers
+                    misprint  changes only what the commands of Bazel print`,
 		Args: cli.Wants(),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
 			if dir == "" {

@@ -28,10 +28,11 @@ const (
 	Crash    = "crash"    // kills itself when its first command starts
 	Garble   = "garble"   // lodges openings that do not decrypt
 	Mislead  = "mislead"  // alters its direct answers, and nothing that it commits to
+	Misprint = "misprint" // alters what commands print, and no result
 )
 
 // Kinds are all of them.
-var Kinds = []string{Forge, Copy, Withhold, Lazy, Crash, Garble, Mislead}
+var Kinds = []string{Forge, Copy, Withhold, Lazy, Crash, Garble, Mislead, Misprint}
 
 // ErrRefused is wrapped by errors that say why a worker may not cheat. Such a worker was
 // not started, and has sent nothing to the farm.
@@ -78,6 +79,8 @@ func replace(p *worker.Parts, kind string) error {
 	case Mislead:
 		f := newForger(p.Executor, log)
 		f.onlyDirect, p.Executor, p.Farm = true, f, denier{p.Farm}
+	case Misprint:
+		p.Executor = &misprinter{p.Executor, log}
 	case Copy:
 		known, _ := lru.New[build.ID, *build.Manifest](copierKnows) // fails only without a size
 		p.Executor = &copier{inner: p.Executor, blobs: p.Blobs, log: log, known: known}
