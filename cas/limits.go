@@ -23,6 +23,8 @@ const (
 	// MaxCommandBytes limits an encoded REAPI Command: names, and arguments and environment,
 	// which Linux limits to 2 MiB together.
 	MaxCommandBytes = 4 << 20
+	// MaxWideCommandBytes is the same for an action with an annex, which may declare 100,000 outputs and more.
+	MaxWideCommandBytes = 16 << 20
 	// MaxListItems limits the items in all lists of one request, Action or Command. A request of 4
 	// MiB has room for 60,000 digests, and Linux starts no command with more than 233,000
 	// arguments and variables.

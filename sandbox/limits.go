@@ -35,6 +35,7 @@ const (
 	maxArgBytes      = 128 << 10 // the kernel's MAX_ARG_STRLEN for one string
 	maxArgTotalBytes = 2 << 20   // the kernel's usual room for argv and environment together
 	maxOutputs       = 10_000    // declared paths; more belong in a directory
+	maxWideOutputs   = 125_000   // the same with Spec.Wide
 	maxPathBytes     = 4095      // the kernel's PATH_MAX without its NUL
 	maxOutputEntries = 250_000   // files, directories and links of all outputs together, somewhat more than a result can name
 	maxOutputDepth   = 200       // nested directories; each costs the collector two descriptors

@@ -107,7 +107,7 @@ func likeness(missing, entry string) likenessKind {
 
 // wasInput returns whether p existed before the command started.
 func (c *collector) wasInput(p string) bool {
-	_, err := os.Lstat(filepath.Join(c.spec.InputDir, filepath.FromSlash(path.Join(c.spec.WorkDir, p))))
+	_, err := os.Lstat(filepath.Join(c.spec.InputDir, filepath.FromSlash(path.Join(c.spec.outputBase(), p))))
 	return !errors.Is(err, fs.ErrNotExist)
 }
 

@@ -16,6 +16,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"gavel/internal/symlinks"
 )
 
 // CollectOutputs copies the declared outputs of s from work to s.OutputDir. work is an open
@@ -73,7 +75,7 @@ func (res *Result) collect(ctx context.Context, work *os.File, s Spec) error {
 	c := collector{ctx: ctx, spec: s, root: s.OutputDir, bytesLeft: s.Limits.WithDefaults().DiskBytes, entriesLeft: maxOutputEntries}
 	base := int(work.Fd())
 	defer runtime.KeepAlive(work)
-	if s.WorkDir != "" {
+	if s.outputBase() != "" {
 		fd, err := openBeneath(base, s.WorkDir, unix.O_PATH|unix.O_DIRECTORY)
 		if err != nil {
 			if res.Missing = slices.Clone(s.Outputs); !s.Optional || !errors.Is(err, unix.ENOENT) {
@@ -84,13 +86,15 @@ func (res *Result) collect(ctx context.Context, work *os.File, s Spec) error {
 		defer unix.Close(fd)
 		base = fd
 	}
+	c.links = linksBelow(base)
 	// Shorter paths first, so that a directory comes before the outputs inside it. Those
 	// are then copied already, or are copied by themselves if the directory was refused.
 	order := slices.Clone(s.Outputs)
-	slices.SortFunc(order, func(a, b string) int { return cmp.Compare(len(a), len(b)) })
+	slices.SortFunc(order, func(a, b string) int { return cmp.Compare(length(a), length(b)) })
 	const made, untouched, refused = 1, 2, 3
 	became := make(map[string]int, len(order))
 	var details []string
+	refusals := 0
 	for _, out := range order {
 		c.left = LeftOut{Output: out}
 		switch err := c.collect(base, out); {
@@ -105,10 +109,15 @@ func (res *Result) collect(ctx context.Context, work *os.File, s Spec) error {
 			became[out] = untouched
 		case errors.As(err, new(refusal)):
 			became[out] = refused
-			details = append(details, err.Error())
+			if refusals++; refusals <= maxNamed {
+				details = append(details, err.Error())
+			}
 		case !errors.Is(err, unix.ENOENT):
 			return fmt.Errorf("collecting output %q: %w", out, err)
 		}
+	}
+	if refusals > maxNamed {
+		details = append(details, fmt.Sprintf("%d more outputs were refused", refusals-maxNamed))
 	}
 	var absent []string
 	for _, out := range s.Outputs {
@@ -129,6 +138,22 @@ func (res *Result) collect(ctx context.Context, work *os.File, s Spec) error {
 	return nil
 }
 
+// outputBase returns the directory below WorkRoot to which Outputs are relative.
+func (s Spec) outputBase() string {
+	if s.OutputsAtRoot {
+		return ""
+	}
+	return s.WorkDir
+}
+
+// length orders outputs so that the root comes first.
+func length(out string) int {
+	if out == "." {
+		return 0
+	}
+	return len(out)
+}
+
 // refusal says why something that the command made is not accepted as an output.
 type refusal struct{ path, why string }
 
@@ -142,6 +167,7 @@ type collector struct {
 	spec                   Spec
 	left                   LeftOut // of the output that is being copied now
 	root                   string
+	links                  *symlinks.Walker[string]
 	bytesLeft, entriesLeft int64
 	buffer                 []byte // for copying; allocated at the first copy
 }
@@ -172,17 +198,30 @@ func (c *collector) collect(base int, out string) error {
 		return fmt.Errorf("opening %s: %w", above, err)
 	}
 	defer unix.Close(to)
+	if c.spec.Wide && out != "." && unix.Fstatat(to, name, new(unix.Stat_t), unix.AT_SYMLINK_NOFOLLOW) == nil {
+		return nil // it came with a directory, and must not count against the limits twice
+	}
 	err = c.entry(parent, to, name, out, 0)
 	if errors.As(err, new(refusal)) {
-		if rmErr := os.RemoveAll(filepath.Join(c.root, filepath.FromSlash(out))); rmErr != nil {
-			return rmErr
-		}
+		return cmp.Or(c.remove(out), err)
+	}
+	return err
+}
+
+// remove removes what was copied of an output. The output directory itself stays.
+func (c *collector) remove(out string) error {
+	if out != "." {
+		return os.RemoveAll(filepath.Join(c.root, filepath.FromSlash(out)))
+	}
+	entries, err := os.ReadDir(c.root)
+	for _, e := range entries {
+		err = cmp.Or(err, c.remove(e.Name()))
 	}
 	return err
 }
 
 // entry copies the entry name of the directory parent to the directory to. rel is its path
-// relative to the working directory.
+// as outputs are declared.
 func (c *collector) entry(parent, to int, name, rel string, depth int) error {
 	if err := c.ctx.Err(); err != nil {
 		return err
@@ -325,7 +364,7 @@ func (c *collector) directory(parent, dst int, name, rel string, st *unix.Stat_t
 				return refusal{rel, "contains a path that is too long"}
 			}
 			listed++
-			err := c.entry(fd, to, n, rel+"/"+n, depth+1)
+			err := c.entry(fd, to, n, path.Join(rel, n), depth+1)
 			if err == nil {
 				made++
 			} else if !errors.Is(err, errUntouched) {
@@ -351,40 +390,13 @@ func (c *collector) symlink(parent, to int, name, rel string) error {
 		return err
 	}
 	target := string(buf[:n])
-	if path.IsAbs(target) {
-		return refusal{rel, fmt.Sprintf("is a symlink to %q, an absolute path, which leads elsewhere outside of the build: have the command make it relative (ln -sr), or copy the file", target)}
-	}
-	if !staysInside(rel, target) {
-		return refusal{rel, fmt.Sprintf("is a symlink to %q, out of the tree", target)}
+	if err := c.checkLink(rel, target); err != nil {
+		return err
 	}
 	if err := unix.Symlinkat(target, to, name); err != nil && !errors.Is(err, unix.EEXIST) {
 		return fmt.Errorf("making %q: %w", rel, err)
 	}
 	return nil
-}
-
-// staysInside returns whether a symlink at rel with this target stays below the working
-// directory. The directories of rel must not be symlinks. A ".." after a name is not
-// allowed, because the name may be a symlink itself, and then ".." leads to an unknown
-// directory.
-func staysInside(rel, target string) bool {
-	if target == "" || path.IsAbs(target) {
-		return false
-	}
-	room := strings.Count(rel, "/")
-	descended := false
-	for name := range strings.SplitSeq(target, "/") {
-		switch name {
-		case "", ".":
-		case "..":
-			if room--; descended || room < 0 {
-				return false
-			}
-		default:
-			descended = true
-		}
-	}
-	return true
 }
 
 // openReadable opens an entry of the given mode for reading. The command may have removed

@@ -66,7 +66,11 @@ type Spec struct {
 	// one that is refused.
 	Optional bool
 	// OutputsAtRoot says that Outputs are relative to WorkRoot and not to WorkDir. "." is then all of WorkRoot.
+	// It excludes Anew.
 	OutputsAtRoot bool
+	// Wide allows more declared outputs, and links among them that have ".." after a name and stay inside. Without it
+	// a command ends as in earlier releases, whose workers may rebuild it.
+	Wide bool
 	// Grace, unless 0, has the command's processes get SIGTERM at the time limit, and SIGKILL so much later, unless
 	// all have ended. Its outputs are then collected. Its status is Timeout, however it ends.
 	Grace time.Duration

@@ -1,6 +1,7 @@
 package sandbox
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -152,12 +153,25 @@ func TestSymlinksStayInside(t *testing.T) {
 			}
 		}
 		places := []string{"l1", "a/l2", "a/b/l3", "a/b/c/l4", "d/l5", "d/e/l6"}
+		targets := map[string]string{}
 		name := rapid.SampledFrom([]string{"..", "..", ".", "a", "b", "c", "d", "e", "l1", "l2", "l3", "l4", "l5", "l6", ""})
 		for _, p := range places {
 			target := strings.Join(rapid.SliceOfN(name, 1, 5).Draw(t, p), "/")
-			if staysInside(p, target) {
-				if err := os.Symlink(target, filepath.Join(root, p)); err != nil {
-					t.Fatal(err)
+			if targets[p] = cmp.Or(target, "."); os.Symlink(targets[p], filepath.Join(root, p)) != nil {
+				t.Fatalf("cannot make %s", p)
+			}
+		}
+		dir, err := os.Open(root)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer dir.Close()
+		c := &collector{spec: Spec{Wide: rapid.Bool().Draw(t, "wide")}, links: linksBelow(int(dir.Fd()))}
+		for again := true; again; { // the others may lead elsewhere without a link that is refused
+			again = false
+			for _, p := range places {
+				if c.checkLink(p, targets[p]) != nil && os.Remove(filepath.Join(root, p)) == nil {
+					again = true
 				}
 			}
 		}
@@ -168,8 +182,8 @@ func TestSymlinksStayInside(t *testing.T) {
 			}
 		}
 	})
-	for _, absolute := range []string{"/", "/etc/passwd", "//x", ""} {
-		if staysInside("a/l", absolute) {
+	for _, absolute := range []string{"/", "/etc/passwd", "//x"} {
+		if new(collector).checkLink("a/l", absolute) == nil {
 			t.Errorf("%q stays inside", absolute)
 		}
 	}

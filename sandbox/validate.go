@@ -84,12 +84,19 @@ func (s Spec) validateCommand() error {
 }
 
 func (s Spec) validateOutputs() error {
-	if len(s.Outputs) > maxOutputs {
-		return refuse("%d outputs are declared; at most %d, declare their directory", len(s.Outputs), maxOutputs)
+	most := maxOutputs
+	if s.Wide {
+		most = maxWideOutputs
+	}
+	if s.OutputsAtRoot && s.Anew {
+		return refuse("outputs at the input root cannot be made anew")
+	}
+	if len(s.Outputs) > most {
+		return refuse("%d outputs are declared; at most %d, declare their directory", len(s.Outputs), most)
 	}
 	seen := make(map[string]bool, len(s.Outputs))
 	for _, o := range s.Outputs {
-		if err := ValidatePath(o); err != nil {
+		if err := ValidatePath(o); err != nil && (o != "." || !s.OutputsAtRoot) {
 			return refuse("output %q %s", o, err)
 		}
 		if seen[o] {

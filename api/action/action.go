@@ -110,6 +110,7 @@ type Action struct {
 	OutputsAtRoot bool
 
 	command []byte // the encoded Command, of an action with a Salt
+	asked   *asked // nil unless it is a client's, and Annexed
 }
 
 // InputEpoch is the time of the inputs, in seconds since 1970, but for those whose own

@@ -1,11 +1,14 @@
 package action
 
 import (
+	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
 	"gavel/cas"
@@ -13,34 +16,171 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Result returns the manifest of a result as REAPI has it, and the Tree messages that it names.
-// Outputs that were not made are absent, as REAPI wants it.
+// maxTreeEntries bounds the entries of all Trees of a result. Each output directory repeats those below it.
+const maxTreeEntries = 10 * build.MaxOutputs
+
+// ErrOutputType is wrapped where a command succeeded, and made a file where its client declared a directory or the
+// other way round. REAPI answers that with FAILED_PRECONDITION.
+var ErrOutputType = errors.New("an output has another type than was declared")
+
+// Result returns the manifest of a result as REAPI has it, and the Tree and Directory messages that it names.
+// Outputs that were not made are absent, as REAPI wants it. An action without an annex has the same result as in the
+// releases up to c4bcb39, because their proxies and coordinators compare results.
 func (a *Action) Result(m *build.Manifest) (*repb.ActionResult, map[cas.Digest][]byte, error) {
-	r := &repb.ActionResult{ExitCode: exitCode(m)}
-	trees := map[cas.Digest][]byte{}
-	for _, declared := range a.Outputs {
-		at, found := slices.BinarySearchFunc(m.Outputs, declared, func(o build.Output, p string) int { return strings.Compare(o.Path, p) })
-		if !found {
-			continue
-		}
-		switch o := &m.Outputs[at]; o.Type {
-		case build.OutputFile:
-			r.OutputFiles = append(r.OutputFiles, &repb.OutputFile{Path: declared, Digest: cas.OfSum(o.Digest, int64(o.Size)).Proto(), IsExecutable: o.Executable})
-		case build.OutputSymlink:
-			r.OutputSymlinks = append(r.OutputSymlinks, &repb.OutputSymlink{Path: declared, Target: o.Target})
-			//lint:ignore SA1019 clients before REAPI 2.1 look here
-			r.OutputFileSymlinks = append(r.OutputFileSymlinks, &repb.OutputSymlink{Path: declared, Target: o.Target})
-		case build.OutputDir:
-			raw, err := treeOf(m.Outputs[at+1:], declared)
-			if err != nil {
-				return nil, nil, fmt.Errorf("output directory %s: %w", declared, err)
-			}
-			d := cas.Of(raw)
-			trees[d] = raw
-			r.OutputDirectories = append(r.OutputDirectories, &repb.OutputDirectory{Path: declared, TreeDigest: d.Proto()})
+	r := &results{ActionResult: &repb.ActionResult{ExitCode: exitCode(m)}, manifest: m, asked: a.asked, sorted: a.Annexed, blobs: map[cas.Digest][]byte{}}
+	if r.asked == nil {
+		r.asked = &asked{}
+		for _, p := range a.Outputs {
+			r.asked.outputs = append(r.asked.outputs, askedOutput{p, p, inPaths})
 		}
 	}
-	return r, trees, nil
+	for _, out := range r.asked.outputs {
+		if err := r.add(out); err != nil {
+			return nil, nil, err
+		}
+	}
+	return r.ActionResult, r.blobs, nil
+}
+
+// results is an ActionResult that is being made.
+type results struct {
+	*repb.ActionResult
+	manifest *build.Manifest
+	asked    *asked
+	sorted   bool // Trees have parents before their children, and not the order of their digests
+	blobs    map[cas.Digest][]byte
+	entries  int // of all Trees
+}
+
+// from returns the place of the first output whose path is not before p, and whether it is p.
+func (r *results) from(p string) (int, bool) {
+	return slices.BinarySearchFunc(r.manifest.Outputs, p, func(o build.Output, p string) int { return strings.Compare(o.Path, p) })
+}
+
+func (r *results) add(out askedOutput) error {
+	m := r.manifest
+	o := &build.Output{Type: build.OutputDir} // no manifest lists the root itself
+	if at, found := r.from(out.path); found {
+		o = &m.Outputs[at]
+	} else if out.path != "." || len(m.Outputs) == 0 && m.Status != build.StatusExited {
+		return nil
+	}
+	switch {
+	case o.Type == build.OutputFile && out.in == inDirectories:
+		return r.mistyped("%q is a file, and the command lists it in output_directories", out.spelled)
+	case o.Type == build.OutputDir && out.in == inFiles:
+		return r.mistyped("%q is a directory, and the command lists it in output_files. Declare it as a directory", out.spelled)
+	case o.Type == build.OutputFile:
+		r.OutputFiles = append(r.OutputFiles, &repb.OutputFile{Path: out.spelled, Digest: cas.OfSum(o.Digest, int64(o.Size)).Proto(), IsExecutable: o.Executable})
+	case o.Type == build.OutputSymlink:
+		// Clients of REAPI 2.0 read only the old lists, and some that send the old lists read only the new one.
+		r.OutputSymlinks = append(r.OutputSymlinks, &repb.OutputSymlink{Path: out.spelled, Target: o.Target})
+		//lint:ignore SA1019 see above
+		old, directories := &r.OutputFileSymlinks, &r.OutputDirectorySymlinks
+		if out.in&^inPaths == inDirectories {
+			old = directories
+		}
+		*old = append(*old, &repb.OutputSymlink{Path: out.spelled, Target: o.Target})
+	default:
+		if err := r.addDirectory(out); err != nil {
+			return fmt.Errorf("output directory %q: %w", out.spelled, err)
+		}
+	}
+	return nil
+}
+
+// mistyped returns ErrOutputType. If the command failed, its own failure says more, and the output is only left out.
+func (r *results) mistyped(format, spelled string) error {
+	if r.manifest.Status != build.StatusExited || r.ExitCode != 0 {
+		return nil
+	}
+	return fmt.Errorf("%w: %s", ErrOutputType, fmt.Sprintf(format, spelled))
+}
+
+func (r *results) addDirectory(out askedOutput) error {
+	below, prefix := r.manifest.Outputs, ""
+	if out.path != "." {
+		prefix = out.path + "/"
+		first, _ := r.from(prefix)
+		end, _ := r.from(out.path + "0") // the character after the slash
+		below = below[first:end]
+	}
+	if r.entries += len(below); r.entries > maxTreeEntries {
+		return fmt.Errorf("%w: the output directories hold more than %d entries together; declare fewer that lie inside each other", cas.ErrTooLarge, maxTreeEntries)
+	}
+	root, encoded, err := tree.Directories(entriesOf(below, prefix))
+	if err != nil {
+		return err
+	}
+	children := slices.SortedFunc(maps.Keys(encoded), func(a, b cas.Digest) int { return strings.Compare(a.Hash, b.Hash) })
+	if r.sorted {
+		if children, err = parentsFirst(root, encoded); err != nil {
+			return err
+		}
+	}
+	// A Tree is its root as field 1, and each other directory as field 2.
+	raw := protowire.AppendBytes(protowire.AppendTag(nil, 1, protowire.BytesType), encoded[root])
+	for _, d := range children {
+		if d != root {
+			raw = protowire.AppendBytes(protowire.AppendTag(raw, 2, protowire.BytesType), encoded[d])
+		}
+	}
+	d := cas.Of(raw)
+	r.blobs[d] = raw
+	o := &repb.OutputDirectory{Path: out.spelled, TreeDigest: d.Proto(), IsTopologicallySorted: r.sorted}
+	if r.asked.directories {
+		o.RootDirectoryDigest = root.Proto()
+		delete(encoded, cas.Empty) // every store has it
+		maps.Copy(r.blobs, encoded)
+	}
+	r.OutputDirectories = append(r.OutputDirectories, o)
+	return nil
+}
+
+// entriesOf returns outputs as entries of a tree, without the beginning that all their paths have.
+func entriesOf(outputs []build.Output, prefix string) []tree.Entry {
+	entries := make([]tree.Entry, len(outputs))
+	for i := range outputs {
+		o := &outputs[i]
+		e := tree.Entry{Path: o.Path[len(prefix):], Executable: o.Executable, Target: o.Target}
+		switch o.Type {
+		case build.OutputFile:
+			e.Type, e.Digest = tree.File, cas.OfSum(o.Digest, int64(o.Size))
+		case build.OutputDir:
+			e.Type = tree.Dir
+		case build.OutputSymlink:
+			e.Type = tree.Symlink
+		}
+		entries[i] = e
+	}
+	return entries
+}
+
+// parentsFirst lists each directory once, after all that hold it.
+func parentsFirst(root cas.Digest, encoded map[cas.Digest][]byte) (order []cas.Digest, _ error) {
+	seen := make(map[cas.Digest]bool, len(encoded))
+	var visit func(cas.Digest) error
+	visit = func(d cas.Digest) error {
+		seen[d] = true
+		var m repb.Directory
+		if err := proto.Unmarshal(encoded[d], &m); err != nil {
+			return err
+		}
+		for _, n := range slices.Backward(m.Directories) {
+			child, err := cas.FromProto(n.Digest)
+			if err == nil && !seen[child] {
+				err = visit(child)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		order = append(order, d)
+		return nil
+	}
+	err := visit(root)
+	slices.Reverse(order)
+	return order, err
 }
 
 // exitCode is the command's, or what a shell makes of a signal, or of a limit.
@@ -55,48 +195,4 @@ func exitCode(m *build.Manifest) int32 {
 	default:
 		return int32(m.ExitCode)
 	}
-}
-
-// treeOf encodes a REAPI Tree of what lies below dir. The outputs are sorted, and after dir's own.
-func treeOf(outputs []build.Output, dir string) ([]byte, error) {
-	var below []tree.Entry
-	for i := range outputs {
-		o := &outputs[i]
-		inner, ok := strings.CutPrefix(o.Path, dir+"/")
-		if !ok {
-			continue // "a-b" lies between "a" and "a/b"
-		}
-		e := tree.Entry{Path: inner, Executable: o.Executable, Target: o.Target}
-		switch o.Type {
-		case build.OutputFile:
-			e.Type, e.Digest = tree.File, cas.OfSum(o.Digest, int64(o.Size))
-		case build.OutputDir:
-			e.Type = tree.Dir
-		case build.OutputSymlink:
-			e.Type = tree.Symlink
-		}
-		below = append(below, e)
-	}
-	root, encoded, err := tree.Directories(below)
-	if err != nil {
-		return nil, err
-	}
-	t := &repb.Tree{Root: &repb.Directory{}}
-	if err := proto.Unmarshal(encoded[root], t.Root); err != nil {
-		return nil, err
-	}
-	delete(encoded, root)
-	digests := make([]cas.Digest, 0, len(encoded))
-	for d := range encoded {
-		digests = append(digests, d)
-	}
-	slices.SortFunc(digests, func(a, b cas.Digest) int { return strings.Compare(a.Hash, b.Hash) })
-	for _, d := range digests {
-		child := &repb.Directory{}
-		if err := proto.Unmarshal(encoded[d], child); err != nil {
-			return nil, err
-		}
-		t.Children = append(t.Children, child)
-	}
-	return proto.MarshalOptions{Deterministic: true}.Marshal(t)
 }

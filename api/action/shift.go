@@ -72,7 +72,7 @@ type row struct{ action, command []byte }
 
 func (r *row) Code(c *wire.Coder) {
 	c.Blob(&r.action, cas.MaxActionBytes)
-	c.Blob(&r.command, cas.MaxCommandBytes)
+	c.Blob(&r.command, cas.MaxWideCommandBytes)
 }
 
 type rows []row

@@ -32,7 +32,7 @@ func Action(ctx context.Context, from Reader, digest cas.Digest) (*action.Action
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrRefused, err)
 	}
-	command, err := small(ctx, from, named, cas.MaxCommandBytes)
+	command, err := small(ctx, from, named, cas.MaxWideCommandBytes)
 	if err != nil {
 		return nil, fmt.Errorf("fetching the command: %w", err)
 	}

@@ -99,7 +99,7 @@ func named(ctx context.Context, view cas.Store, action cas.Digest, l tree.Limits
 	if err != nil {
 		return nil, nil, fmt.Errorf("action's input root: %w", cas.Malformed(err))
 	}
-	if err := readMessage(ctx, view, command, cas.MaxCommandBytes, &repb.Command{}); err != nil {
+	if err := readMessage(ctx, view, command, cas.MaxWideCommandBytes, &repb.Command{}); err != nil {
 		return nil, nil, fmt.Errorf("command: %w", err)
 	}
 	inputs, err := tree.Load(ctx, cas.InProcess{Store: view}, root, l)

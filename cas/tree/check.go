@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"gavel/cas"
+	"gavel/internal/symlinks"
 )
 
 // measure has the sizes of one distinct directory. Those of a tree are computed from its
@@ -18,6 +19,8 @@ type measure struct {
 	path    int // length of the longest path below it
 	climbs  int // how far a link below it leads above this directory
 	climber string
+	winding []SymlinkNode // its own links with ".." after a name
+	winds   bool          // it or a directory below it has such links
 }
 
 type checker struct {
@@ -44,7 +47,7 @@ func (t *Tree) check(l Limits) error {
 		return fmt.Errorf("%w: more than %d bytes when expanded", cas.ErrTooLarge, l.Bytes)
 	}
 	t.Totals = m.totals
-	return nil
+	return c.checkWinding()
 }
 
 func (c *checker) directory(at cas.Digest, path string, depth int) (*measure, error) {
@@ -87,6 +90,7 @@ func tooDeep(path string) error {
 func (m *measure) add(name Component, below *measure) {
 	m.totals.Entries = addCapped(m.totals.Entries, addCapped(1, below.totals.Entries))
 	m.totals.Bytes = addCapped(m.totals.Bytes, below.totals.Bytes)
+	m.winds = m.winds || below.winds
 	m.height = max(m.height, below.height+1)
 	m.path = max(m.path, len(name.name)+1+below.path)
 	if below.climbs-1 > m.climbs {
@@ -111,6 +115,9 @@ func (c *checker) symlinks(d *Directory, m *measure) error {
 		ups, err := climb(s.Target)
 		if err != nil {
 			return fmt.Errorf("symlink %q: %w", s.Name, err)
+		}
+		if symlinks.Winds(s.Target) {
+			m.winding, m.winds = append(m.winding, s), true
 		}
 		if ups > m.climbs {
 			m.climbs, m.climber = ups, s.Name.name

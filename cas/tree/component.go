@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"unicode/utf8"
+
+	"gavel/internal/symlinks"
 )
 
 // Component is one name in a path. It cannot be "", "." or "..", contain a slash or a NUL, have
@@ -48,10 +50,9 @@ func checkPath(p string) (depth int, err error) {
 }
 
 // climb returns how many directories a symlink's target leads upwards from the link's directory.
-// ".." is allowed only at the beginning of a target. There it leads exactly to the parents of a
-// real directory. Everything after it leads downwards, perhaps through other links that follow the
-// same rule. So a link that does not climb above the root cannot lead out of it, unlike
-// "link/../..".
+// It counts only the ".." at the beginning, which lead exactly to the parents of a real directory.
+// If the target has no others, the rest leads downwards, perhaps through other links that follow the
+// same rule. So such a link cannot lead out of the tree unless it climbs above the root.
 func climb(target string) (int, error) {
 	switch {
 	case target == "":
@@ -68,7 +69,6 @@ func climb(target string) (int, error) {
 		switch {
 		case name == "" || name == ".":
 		case name == ".." && down:
-			return 0, fmt.Errorf("its target %q has .. after a name; write it without", target)
 		case name == "..":
 			ups++
 		case len(name) > MaxNameBytes:
@@ -83,9 +83,13 @@ func climb(target string) (int, error) {
 // CheckLink returns an error if a symbolic link at path cannot be in a tree: its target leads out
 // of it, or might, or is not valid text.
 func CheckLink(path, target string) error {
-	return checkTarget(target, strings.Count(path, "/"))
+	if err := checkTarget(target, strings.Count(path, "/")); err != nil || !symlinks.Winds(target) {
+		return err
+	}
+	return fmt.Errorf("its target %q has .. after a name; write it without", target)
 }
 
+// checkTarget is CheckLink without a look at any ".." after a name.
 func checkTarget(target string, depth int) error {
 	ups, err := climb(target)
 	if err != nil {

@@ -18,6 +18,8 @@ type Directory struct {
 	Files       []FileNode
 	Directories []DirectoryNode
 	Symlinks    []SymlinkNode
+
+	properties bool // it was decoded from node properties that Encode does not write
 }
 
 // FileNode is a file in a Directory.
@@ -41,8 +43,8 @@ type SymlinkNode struct {
 }
 
 // ParseDirectory decodes and checks a REAPI Directory. It refuses what the canonical form forbids
-// (wrong order, repeats), unknown fields, and all node properties except a file's modification
-// time, because the farm would ignore them. Errors wrap cas.ErrMalformed.
+// (wrong order, repeats) and unknown fields. Of node properties it reads only a file's execute bit, and its
+// modification time if that is within the limits. It ignores all others. Errors wrap cas.ErrMalformed.
 func ParseDirectory(raw []byte) (*Directory, error) { return new(Budget).parse(raw) }
 
 func (b *Budget) parse(raw []byte) (_ *Directory, err error) {
@@ -54,10 +56,10 @@ func (b *Budget) parse(raw []byte) (_ *Directory, err error) {
 	if err := b.Decode(raw, &m); err != nil {
 		return nil, err
 	}
-	if m.NodeProperties != nil || len(m.ProtoReflect().GetUnknown()) > 0 {
-		return nil, errors.New("directory has properties or fields that this farm does not honour")
+	if len(m.ProtoReflect().GetUnknown()) > 0 {
+		return nil, errors.New("directory has fields that this farm does not honour")
 	}
-	d := &Directory{}
+	d := &Directory{properties: m.NodeProperties != nil}
 	for i, n := range m.Files {
 		if err := d.addFile(i, n); err != nil {
 			return nil, err
@@ -84,15 +86,14 @@ func (d *Directory) addFile(i int, n *repb.FileNode) error {
 	if len(n.ProtoReflect().GetUnknown()) > 0 || len(n.GetDigest().ProtoReflect().GetUnknown()) > 0 {
 		return fmt.Errorf("file %q has fields that this farm does not honour", name)
 	}
-	offset, err := offsetOf(n.NodeProperties)
-	if err != nil {
-		return fmt.Errorf("file %q %w", name, err)
-	}
+	offset := offsetOf(n.NodeProperties)
+	d.properties = d.properties || n.NodeProperties != nil && (offset == 0 || !proto.Equal(n.NodeProperties, propertiesOf(offset)))
+	executable := n.IsExecutable || n.NodeProperties.GetUnixMode().GetValue()&0o100 != 0
 	digest, err := cas.FromProto(n.Digest)
 	if err != nil {
 		return fmt.Errorf("file %q: %w", name, err)
 	}
-	d.Files = append(d.Files, FileNode{name, digest, n.IsExecutable, offset})
+	d.Files = append(d.Files, FileNode{name, digest, executable, offset})
 	return nil
 }
 
@@ -120,8 +121,9 @@ func (d *Directory) addSymlink(i int, n *repb.SymlinkNode) error {
 	if err != nil {
 		return fmt.Errorf("symlink %d of the directory: %w", i+1, err) // it has no name to be called by
 	}
-	if n.NodeProperties != nil || len(n.ProtoReflect().GetUnknown()) > 0 {
-		return fmt.Errorf("symlink %q has properties or fields that this farm does not honour", name)
+	d.properties = d.properties || n.NodeProperties != nil
+	if len(n.ProtoReflect().GetUnknown()) > 0 {
+		return fmt.Errorf("symlink %q has fields that this farm does not honour", name)
 	}
 	if _, err := climb(n.Target); err != nil {
 		return fmt.Errorf("symlink %q: %w", name, err)

@@ -33,8 +33,17 @@ type Entry struct {
 
 // CheckEntries returns an error unless es is a valid flat list of a tree: sorted by path, bytewise
 // and without repeats, with valid entries, none of them below a file or symlink, and with one size
-// for each hash. Only empty directories must be listed.
-func CheckEntries(es []Entry, l Limits) error {
+// for each hash. Only empty directories must be listed. Links must pass CheckLink, so they stay inside whatever else
+// lies in a directory to which they are written.
+func CheckEntries(es []Entry, l Limits) error { return checkEntries(es, l, CheckLink) }
+
+// CheckCollected is CheckEntries for outputs that a sandbox has collected. It allows links with ".." after a name,
+// which the sandbox has followed through files that the list does not have.
+func CheckCollected(es []Entry, l Limits) error {
+	return checkEntries(es, l, func(path, target string) error { return checkTarget(target, strings.Count(path, "/")) })
+}
+
+func checkEntries(es []Entry, l Limits, link func(path, target string) error) error {
 	l = l.orDefault()
 	if int64(len(es)) > l.Entries {
 		return fmt.Errorf("list of %d entries: %w: at most %d", len(es), cas.ErrTooLarge, l.Entries)
@@ -46,7 +55,7 @@ func CheckEntries(es []Entry, l Limits) error {
 		if i > 0 && es[i-1].Path >= e.Path {
 			return fmt.Errorf("entry %q is out of order or listed twice", e.Path)
 		}
-		if err := e.check(); err != nil {
+		if err := e.check(link); err != nil {
 			return err
 		}
 		if bytes = addCapped(bytes, e.Digest.Size); bytes > l.Bytes {
@@ -63,7 +72,10 @@ func CheckEntries(es []Entry, l Limits) error {
 		}
 		// A path is sorted after its parents, so they are known already.
 		for at, c := range e.Path {
-			if _, leaf := leaves[e.Path[:at]]; c == '/' && leaf {
+			if c != '/' {
+				continue
+			}
+			if _, leaf := leaves[e.Path[:at]]; leaf {
 				return fmt.Errorf("entry %q is below %q, which is not a directory", e.Path, e.Path[:at])
 			}
 		}
@@ -71,9 +83,8 @@ func CheckEntries(es []Entry, l Limits) error {
 	return nil
 }
 
-func (e Entry) check() error {
-	depth, err := checkPath(e.Path)
-	if err != nil {
+func (e Entry) check(link func(path, target string) error) error {
+	if _, err := checkPath(e.Path); err != nil {
 		return err
 	}
 	var zero cas.Digest
@@ -89,7 +100,7 @@ func (e Entry) check() error {
 			return fmt.Errorf("file %q: %w", e.Path, err)
 		}
 	case e.Type == Symlink:
-		if err := checkTarget(e.Target, depth-1); err != nil {
+		if err := link(e.Path, e.Target); err != nil {
 			return fmt.Errorf("symlink %q: %w", e.Path, err)
 		}
 	}

@@ -12,10 +12,11 @@ import (
 
 // WithDirectories returns the root of a tree that also has the directories at the given clean
 // relative paths, and its directories that t lacks, encoded. Where a file or a link stands in the
-// way nothing is added. The paths and the entries must be within the limits of a tree. A few bytes of
+// way nothing is added. A directory that is written anew loses the node properties that ParseDirectory ignores.
+// The paths and the entries must be within the limits of a tree. A few bytes of
 // paths ask for many directories, so maxGrownDirectories and maxGrownBytes limit the work too.
 func (t *Tree) WithDirectories(paths []string) (root cas.Digest, added map[cas.Digest][]byte, err error) {
-	need, budget := &branch{}, &Budget{limits: Limits{ListBytes: maxGrownBytes}}
+	need, budget := &branch{}, &Budget{limits: Limits{Directories: maxGrownDirectories + 1, ListBytes: maxGrownBytes}}
 	for _, d := range t.order {
 		budget.limits.ListBytes += d.Size
 	}

@@ -2,7 +2,6 @@ package tree
 
 import (
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -10,8 +9,6 @@ import (
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/timestamppb"
-	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"gavel/cas"
 )
@@ -63,8 +60,8 @@ var badTargets = []struct {
 	{0, "../..", "out of the tree"}, {0, strings.Repeat("../", 100) + "x", "out of the tree"}, {0, "../self", "out of the tree"},
 	{1, "../..", "out of the tree"}, {1, "../../x", "out of the tree"}, {1, ".././../x", "out of the tree"}, {1, "..//../", "out of the tree"},
 	{2, "../../..", "out of the tree"}, {5, strings.Repeat("../", 6) + "x", "out of the tree"},
-	{0, "a/..", "after a name"}, {0, "a/../b", "after a name"}, {0, "a/../..", "after a name"}, {0, "a//..", "after a name"}, {0, "a/./..", "after a name"},
-	{3, "../a/../../../..", "after a name"}, {3, "../a/..", "after a name"}, {0, ".../..", "after a name"}, {0, "..a/..", "after a name"}, {0, " /..", "after a name"},
+	{0, "a/../..", "out of the tree"}, {0, "a//.././../b", "out of the tree"}, {3, "../a/../../../..", "out of the tree"},
+	{0, ".../../..", "out of the tree"},
 	{0, "a\x00", "NUL"}, {0, "\x00/etc/passwd", "NUL"}, {0, "..\x00", "NUL"},
 	{0, strings.Repeat("a", 256), "name of 256 bytes"}, {0, "a/" + strings.Repeat("b", 300) + "/c", "name of 300 bytes"},
 	{0, strings.Repeat("a/", 2048), "4095"}, {0, strings.Repeat("./", 3000) + "a", "4095"}, {0, strings.Repeat("x/", 1<<20), "4095"},
@@ -150,19 +147,6 @@ var badPairs = []struct {
 	}},
 }
 
-// badProperties are node properties that this package does not support.
-var badProperties = map[string]*repb.NodeProperties{
-	"modification time":           {Mtime: &timestamppb.Timestamp{Seconds: 1}},
-	"the time of all files":       {Mtime: &timestamppb.Timestamp{Seconds: EpochSeconds}},
-	"a fraction of a second":      {Mtime: &timestamppb.Timestamp{Seconds: EpochSeconds + 1, Nanos: 1}},
-	"too old a time":              {Mtime: &timestamppb.Timestamp{Seconds: EpochSeconds + MinOffsetSeconds - 1}},
-	"too new a time":              {Mtime: &timestamppb.Timestamp{Seconds: EpochSeconds + MaxOffsetSeconds + 1}},
-	"a time beyond all reckoning": {Mtime: &timestamppb.Timestamp{Seconds: math.MinInt64}},
-	"a time and a mode":           {Mtime: &timestamppb.Timestamp{Seconds: EpochSeconds + 1}, UnixMode: wrapperspb.UInt32(0o644)},
-	"a time and a property":       {Mtime: &timestamppb.Timestamp{Seconds: EpochSeconds + 1}, Properties: []*repb.NodeProperty{{Name: "owner", Value: "root"}}},
-	"a property":                  {Properties: []*repb.NodeProperty{{Name: "owner", Value: "root"}}},
-}
-
 // allHostile returns the hostile trees of all tables.
 func allHostile() []hostileTree {
 	all := slices.Clone(hostile)
@@ -196,12 +180,6 @@ func allHostile() []hostileTree {
 	}
 	for _, b := range badPairs {
 		add(b.what, b.wantErr, func(rawBlobs) *repb.Directory { return b.make() })
-	}
-	for name, p := range badProperties {
-		add("file with "+name, `file "named"`, func(rawBlobs) *repb.Directory {
-			return &repb.Directory{Files: []*repb.FileNode{{Name: "named", Digest: blob, NodeProperties: p}}}
-		})
-		add("directory with "+name, "does not honour", func(rawBlobs) *repb.Directory { return &repb.Directory{NodeProperties: p} })
 	}
 	return all
 }

@@ -12,7 +12,6 @@ import (
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"gavel/cas"
 )
@@ -138,8 +137,8 @@ var hostile = []hostileTree{
 	{"target is parent of root", "out of the tree", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory { return link("a", "..") }},
 	{"target above root behind dots", "out of the tree", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory { return link("a", "././/../x") }},
 	{"target above root from below", "out of the tree", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory { return chain(t, m, 3, "d", link("a", "../../../../x")) }},
-	{"target climbs after a name", "after a name", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory { return link("a", "b/../../x") }},
-	{"target climbs through another link", "after a name", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory {
+	{"target climbs after a name", "out of the tree", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory { return link("a", "b/../../x") }},
+	{"target climbs through another link", "out of the tree", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory {
 		// d/up → .. is harmless, but d/up/.. is outside: lexically it is the root.
 		d := dirs(m.put(t, link("up", "..")), "d")
 		d.Symlinks = link("z", "d/up/..").Symlinks
@@ -195,24 +194,6 @@ var hostile = []hostileTree{
 		return dirs(&repb.Digest{Hash: blob.Hash, SizeBytes: MaxDirectoryBytes + 1}, "a")
 	}},
 
-	{"modes asked for", "does not honour", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory {
-		d := files("a")
-		d.Files[0].NodeProperties = &repb.NodeProperties{UnixMode: wrapperspb.UInt32(0o4755)}
-		return d
-	}},
-	{"empty file properties", "does not honour", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory {
-		d := files("a")
-		d.Files[0].NodeProperties = &repb.NodeProperties{}
-		return d
-	}},
-	{"directory properties", "does not honour", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory {
-		return &repb.Directory{NodeProperties: &repb.NodeProperties{}}
-	}},
-	{"symlink properties", "does not honour", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory {
-		d := link("a", "b")
-		d.Symlinks[0].NodeProperties = &repb.NodeProperties{}
-		return d
-	}},
 	{"unknown field", "does not honour", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory {
 		d := files("a")
 		withUnknown(d)

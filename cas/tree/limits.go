@@ -53,9 +53,9 @@ func (l Limits) orDefault() Limits {
 
 const (
 	// maxGrownDirectories limits the directories that lead to the outputs of an action: two for each
-	// of the 10,000 outputs that it may have. maxGrownBytes is how much more than the tree's own
+	// of the 125,000 outputs that it may have. maxGrownBytes is how much more than the tree's own
 	// listings may be written for them.
-	maxGrownDirectories = 20_000
+	maxGrownDirectories = 250_000
 	maxGrownBytes       = 2 * MaxDirectoryBytes
 	// hashers is how many files a scan hashes at the same time. Hashing needs the processor and
 	// reading the disk, so it is slightly more than small machines have cores.

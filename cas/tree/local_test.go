@@ -319,7 +319,7 @@ func TestLinksStayInside(t *testing.T) {
 			target := randomTarget(r, names)
 			if r.IntN(3) == 0 {
 				_ = os.Mkdir(filepath.Join(dir, path), 0o755)
-			} else if checkTarget(target, strings.Count(path, "/")) == nil {
+			} else if CheckLink(path, target) == nil {
 				_ = os.Symlink(target, filepath.Join(dir, path))
 			}
 		}

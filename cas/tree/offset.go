@@ -1,7 +1,6 @@
 package tree
 
 import (
-	"errors"
 	"fmt"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
@@ -17,20 +16,13 @@ func propertiesOf(offsetSeconds int64) *repb.NodeProperties {
 	return &repb.NodeProperties{Mtime: &timestamppb.Timestamp{Seconds: EpochSeconds + offsetSeconds}}
 }
 
-// offsetOf reads properties in exactly the form that propertiesOf writes.
-func offsetOf(p *repb.NodeProperties) (offsetSeconds int64, err error) {
-	if p == nil {
-		return 0, nil
+// offsetOf returns the offset of a file's modification time in whole seconds, or 0 if it has none within the limits.
+func offsetOf(p *repb.NodeProperties) (offsetSeconds int64) {
+	seconds := p.GetMtime().GetSeconds()
+	if seconds < EpochSeconds+MinOffsetSeconds || seconds > EpochSeconds+MaxOffsetSeconds {
+		return 0
 	}
-	m := p.Mtime
-	if m == nil || m.Nanos != 0 || m.Seconds == EpochSeconds || p.UnixMode != nil || len(p.Properties) > 0 ||
-		len(p.ProtoReflect().GetUnknown()) > 0 || len(m.ProtoReflect().GetUnknown()) > 0 {
-		return 0, errors.New("has properties that this farm does not honour: want only a modification time in whole seconds, and none if it is the default one")
-	}
-	if m.Seconds < EpochSeconds+MinOffsetSeconds || m.Seconds > EpochSeconds+MaxOffsetSeconds {
-		return 0, fmt.Errorf("was modified at %d seconds since 1970, which this farm does not honour: want %d to %d", m.Seconds, EpochSeconds+MinOffsetSeconds, EpochSeconds+MaxOffsetSeconds)
-	}
-	return m.Seconds - EpochSeconds, nil
+	return seconds - EpochSeconds
 }
 
 func checkOffset(seconds int64) error {

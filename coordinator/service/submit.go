@@ -198,7 +198,7 @@ func (b *Blobs) Encoded(ctx context.Context, account build.ID, digest cas.Digest
 	if err != nil {
 		return nil, nil, err
 	}
-	command, err = readBlob(ctx, view, d, cas.MaxCommandBytes)
+	command, err = readBlob(ctx, view, d, cas.MaxWideCommandBytes)
 	return raw, command, err
 }
 

@@ -92,12 +92,13 @@ var rooms = []room{
 	{"daemon", []string{"internal/watch", "daemon/metrics"}, []string{"golang.org/x/sys"}},
 	{"daemon/metrics", []string{"internal/watch"}, []string{"github.com/prometheus/client_golang"}},
 	{"internal/watch", nil, []string{"github.com/prometheus", "golang.org/x/net", "golang.org/x/sys"}},
-	{"sandbox", nil, isolation},
+	{"internal/symlinks", nil, nil},
+	{"sandbox", []string{"internal/symlinks"}, isolation},
 	// The engine's client speaks its errors through containerd's module.
 	{"sandbox/docker", []string{"sandbox"}, append([]string{"github.com/docker", "github.com/containerd/errdefs"}, isolation...)},
 	// Layers and archives come packed by gzip, zstd or xz.
 	{"sandbox/image", []string{"sandbox", "internal/xz", "internal/ociimage"}, append([]string{"github.com/google/go-containerregistry", "github.com/klauspost/compress"}, isolation...)},
-	{"cas", nil, append([]string{
+	{"cas", []string{"internal/symlinks"}, append([]string{
 		"github.com/bazelbuild/remote-apis", "google.golang.org/genproto", "github.com/opencontainers/go-digest",
 		"github.com/klauspost/compress", "github.com/zeebo/blake3", "golang.org/x/sys",
 	}, protocol...)},

@@ -45,7 +45,7 @@ func Spec(a *action.Action, inputDir, outputDir string) sandbox.Spec {
 		},
 	}
 	if a.Annexed {
-		s.Optional, s.Grace = true, annex.Grace
+		s.Optional, s.Wide, s.OutputsAtRoot, s.Grace = true, true, a.OutputsAtRoot, annex.Grace
 	}
 	return s
 }

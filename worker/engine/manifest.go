@@ -67,7 +67,7 @@ func Files(ctx context.Context, dir string, declared []string) (files []build.Ou
 
 // carry adds entries to m, or fails if a tree or a manifest cannot hold them.
 func carry(m *build.Manifest, entries []tree.Entry) error {
-	if err := tree.CheckEntries(entries, tree.Limits{Entries: build.MaxOutputs}); err != nil {
+	if err := tree.CheckCollected(entries, tree.Limits{Entries: build.MaxOutputs}); err != nil {
 		return err
 	}
 	for _, e := range entries {
@@ -148,6 +148,9 @@ func (l *lister) add(p string) error {
 	// hashed.
 	if _, done := l.found[p]; done || len(l.found) > build.MaxOutputs {
 		return nil
+	}
+	if p == "." { // a manifest has no entry for its root
+		return l.below(p)
 	}
 	info, err := l.root.Lstat(p)
 	if err != nil {

@@ -14,6 +14,10 @@ import (
 	"gavel/internal/reapi/platform"
 )
 
+// outputWeight is how many inputs an output counts for in a shift. A shift's result holds a fifth as many entries as its
+// inputs, so an action with very many outputs leaves no room for others, and cannot make their shift fail.
+const outputWeight = 5
+
 // Prepared is a client's action as the farm builds it.
 type Prepared struct {
 	Action     *action.Action
@@ -21,7 +25,7 @@ type Prepared struct {
 	Platform   *repb.Platform        // as the client wrote it
 	Place      action.Place          // what that means on this farm
 	Blobs      map[cas.Digest][]byte // of the action, that the client did not upload
-	inputs     int64                 // files, directories and links
+	inputs     int64                 // files, directories and links, and outputWeight for each output
 	files      func() []cas.Digest   // among the inputs
 	cacheless  bool                  // its result must not be kept
 }
@@ -63,27 +67,36 @@ func withInputs(ctx context.Context, from cas.Fetcher, a *action.Action, raw []b
 	if err != nil {
 		return nil, fmt.Errorf("reading the inputs: %w", err)
 	}
-	// A missing working directory is added if it leads to an output.
+	if what := inputs.Unusual(); what != "" && !a.Annexed {
+		return nil, fmt.Errorf("%w: the inputs have %s; %s", action.ErrMalformed, what, action.NeedsRules9)
+	}
+	// A missing working directory is added if the command has outputs.
 	if is := inputs.TypeOf(a.WorkDir); a.WorkDir != "" && is != tree.Dir && (is != 0 || len(a.Outputs) == 0) {
 		return nil, fmt.Errorf("%w: the working directory %q is no directory of the inputs", action.ErrMalformed, a.WorkDir)
 	}
 	leading := []string{}
+	if a.OutputsAtRoot && a.WorkDir != "" {
+		leading = append(leading, a.WorkDir)
+	}
 	for _, out := range a.Outputs {
-		if _, err := tree.NewComponent(path.Base(out)); err != nil {
+		if _, err := tree.NewComponent(path.Base(out)); err != nil && out != "." {
 			return nil, fmt.Errorf("%w: an output: %w", action.ErrMalformed, err)
 		}
-		if above := path.Dir(path.Join(a.WorkDir, out)); above != "." {
+		if above := path.Dir(path.Join(a.OutputBase(), out)); above != "." {
 			leading = append(leading, above)
 		}
 	}
 	var m repb.Action
-	p := &Prepared{Action: a, InputBytes: inputs.Totals.Bytes, inputs: inputs.Totals.Entries, files: inputs.Files, cacheless: proto.Unmarshal(raw, &m) != nil || m.DoNotCache}
+	p := &Prepared{Action: a, InputBytes: inputs.Totals.Bytes, inputs: inputs.Totals.Entries + outputWeight*int64(len(a.Outputs)), files: inputs.Files, cacheless: proto.Unmarshal(raw, &m) != nil || m.DoNotCache}
 	if a.InputRoot, p.Blobs, err = inputs.WithDirectories(leading); err != nil {
 		return nil, fmt.Errorf("%w: %w", action.ErrMalformed, err)
 	}
 	rawAction, rawCommand, err := a.Encode()
 	if err != nil {
 		return nil, err
+	}
+	if len(rawCommand) > cas.MaxWideCommandBytes {
+		return nil, fmt.Errorf("%w: with its outputs named from the input root the command has %d bytes, at most %d: declare their directory instead", action.ErrMalformed, len(rawCommand), cas.MaxWideCommandBytes)
 	}
 	p.Blobs[cas.Of(rawAction)], p.Blobs[cas.Of(rawCommand)] = rawAction, rawCommand
 	return p, nil

@@ -99,7 +99,7 @@ func (t *translate) prepare(ctx context.Context, a Action) (p *Prepared, err err
 func readAction(ctx context.Context, from *blobs, d cas.Digest) (raw, command []byte, err error) {
 	if raw, err = from.read(ctx, d, cas.MaxActionBytes); err == nil {
 		if d, err = action.CommandDigest(raw); err == nil {
-			command, err = from.read(ctx, d, cas.MaxCommandBytes)
+			command, err = from.read(ctx, d, cas.MaxWideCommandBytes)
 		}
 	}
 	if errors.Is(err, cas.ErrNotFound) {

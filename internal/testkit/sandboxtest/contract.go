@@ -75,6 +75,7 @@ func Contract(t *testing.T, c Config) {
 		{"limits", limits},
 		{"outputs", outputs},
 		{"outputs anew", anew},
+		{"outputs at the root", atRoot},
 		{"streams", streams},
 		{"grace", grace},
 		{"inputs", inputs},

@@ -90,6 +90,38 @@ func outputs(t *testing.T, h *harness) {
 	})
 }
 
+// atRoot checks outputs that are relative to the input root, and the links among them.
+func atRoot(t *testing.T, h *harness) {
+	const in = "-rw-r--r-- in \"i\"\n"
+	for name, c := range map[string]struct {
+		script       string
+		outputs      []string
+		want, detail string
+	}{
+		"everything":       {"echo x > x", []string{".", "in", "w/x"}, in + "drwxr-xr-x w\n-rw-r--r-- w/x \"x\\n\"\n", ""},
+		"beside":           {"echo x > ../x; echo y > y", []string{"x", "y"}, "-rw-r--r-- x \"x\\n\"\n", ""},
+		"link to an input": {"ln -s ../in l", []string{"w/l"}, "drwxr-xr-x w\nLrwxrwxrwx w/l ../in\n", ""},
+		"winding links": {"mkdir -p a/b/c; ln -s a/b/c s; ln -s s/../../../../in l; ln -s gone/../x m", []string{"w/l", "w/m"},
+			"drwxr-xr-x w\nLrwxrwxrwx w/l s/../../../../in\nLrwxrwxrwx w/m gone/../x\n", ""},
+		"link that climbs out": {"ln -s ../../x ../l", []string{"l"}, "", `"l" is a symlink to "../../x", out of the tree`},
+		"link that winds out":  {"ln -s .. s; ln -s w/s/.. ../l", []string{"l"}, "", `"l" is a symlink to "w/s/..", out of the tree`},
+		"fifo in everything":   {"mkfifo p", []string{".", "in"}, in, `"w/p" is a fifo, not a file, directory or symlink`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := h.spec(t, c.script, map[string]input{"in": {content: "i"}, "w/": {}})
+			s.WorkDir, s.Outputs, s.OutputsAtRoot, s.Optional, s.Wide = "w", c.outputs, true, true, true
+			o, status := h.run(t, s), sandbox.Exited
+			if c.detail != "" {
+				status = sandbox.MissingOutput
+			}
+			o.want(t, status, 0)
+			if got := listing(t, o.out); got != c.want || o.Detail != c.detail {
+				t.Errorf("detail %q, outputs\n%swant\n%s", o.Detail, got, c.want)
+			}
+		})
+	}
+}
+
 // listing describes a tree: mode, path, and content or target, one line each.
 func listing(t testing.TB, root string) string {
 	t.Helper()

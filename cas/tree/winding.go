@@ -1,0 +1,71 @@
+package tree
+
+import (
+	"fmt"
+
+	"gavel/cas"
+	"gavel/internal/symlinks"
+)
+
+// checkWinding follows the links that have ".." after a name. Where one leads depends on the place of its directory, so
+// it looks at each place. The tree has passed all other checks.
+func (c *checker) checkWinding() error {
+	w := &symlinks.Walker[*Directory]{Enter: func(d *Directory, name string) (*Directory, string) {
+		if d == nil {
+			return nil, ""
+		}
+		if i, ok := search(d.Symlinks, name); ok {
+			return nil, d.Symlinks[i].Target
+		}
+		if i, ok := search(d.Directories, name); ok {
+			return c.tree.dirs[d.Directories[i].Digest], ""
+		}
+		return nil, ""
+	}}
+	var visit func(above []*Directory, at cas.Digest) error
+	visit = func(above []*Directory, at cas.Digest) error {
+		m := c.measures[at]
+		if !m.winds {
+			return nil
+		}
+		dirs := append(above, c.tree.dirs[at])
+		for _, s := range m.winding {
+			if err := w.Check(dirs, s.Target); err != nil {
+				return &linkError{s.Name.name, s.Target, err}
+			}
+		}
+		for _, n := range c.tree.dirs[at].Directories {
+			if err := visit(dirs, n.Digest); err != nil {
+				err.(*linkError).path = n.Name.name + "/" + err.(*linkError).path
+				return err
+			}
+		}
+		return nil
+	}
+	return visit(nil, c.tree.Root)
+}
+
+type linkError struct {
+	path, target string
+	why          error
+}
+
+func (e *linkError) Error() string {
+	return fmt.Sprintf("symlink %q: its target %q %v", e.path, e.target, e.why)
+}
+
+// Unusual describes something in the tree that the releases up to c4bcb39 refuse, or returns "" if it has nothing such.
+func (t *Tree) Unusual() string {
+	for _, at := range t.order {
+		d := t.dirs[at]
+		if d.properties {
+			return "node properties"
+		}
+		for _, s := range d.Symlinks {
+			if symlinks.Winds(s.Target) {
+				return fmt.Sprintf("the link %q to %q, with .. after a name", s.Name, s.Target)
+			}
+		}
+	}
+	return ""
+}

@@ -1,0 +1,55 @@
+//go:build linux
+
+package sandbox
+
+import (
+	"errors"
+	"fmt"
+	"path"
+
+	"golang.org/x/sys/unix"
+
+	"gavel/internal/symlinks"
+)
+
+// checkLink refuses a symlink at rel unless it stays below the directory to which the outputs are relative. The
+// directories of rel are no symlinks.
+func (c *collector) checkLink(rel, target string) error {
+	if path.IsAbs(target) {
+		return refusal{rel, fmt.Sprintf("is a symlink to %q, an absolute path, which leads elsewhere outside of the build: have the command make it relative (ln -sr), or copy the file", target)}
+	}
+	dirs := []string{"."}
+	for i := range len(rel) {
+		if rel[i] == '/' {
+			dirs = append(dirs, rel[:i])
+		}
+	}
+	err := symlinks.ErrEscapes
+	if !symlinks.Winds(target) {
+		err = new(symlinks.Walker[string]).Check(dirs, target) // it looks at no file
+	} else if c.spec.Wide {
+		err = c.links.Check(dirs, target)
+	}
+	switch {
+	case errors.Is(err, symlinks.ErrEscapes):
+		return refusal{rel, fmt.Sprintf("is a symlink to %q, out of the tree", target)}
+	case err != nil:
+		return refusal{rel, fmt.Sprintf("is a symlink to %q, which %v", target, err)}
+	}
+	return nil
+}
+
+// linksBelow returns a Walker over the files below a directory.
+func linksBelow(base int) *symlinks.Walker[string] {
+	var target [maxPathBytes + 1]byte
+	return &symlinks.Walker[string]{Enter: func(dir, name string) (string, string) {
+		p := dir + "/" + name // the Walker has seen that no part of dir is a link
+		switch n, err := unix.Readlinkat(base, p, target[:]); err {
+		case nil:
+			return "", string(target[:n])
+		case unix.EINVAL, unix.ENOENT, unix.ENOTDIR:
+			return p, ""
+		}
+		return "", "/" // what cannot be read may lead anywhere
+	}}
+}
