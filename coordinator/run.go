@@ -351,6 +351,7 @@ func (n *node) serve(reapi *door.Door, storage *server.Server) {
 	n.window.Load().Register(g)
 	n.serveMirror(g)
 	reapi.Register(g)
+	n.assetServer(n.stores, reapi).Register(g)
 	go func() { n.failed <- fmt.Errorf("serving: %w", g.Serve(n.listener)) }()
 	n.onStop(func() error {
 		n.health.Shutdown()

@@ -20,6 +20,7 @@ import (
 	"gavel/coordinator/retention"
 	"gavel/coordinator/service"
 	"gavel/internal/reapi/actioncache"
+	"gavel/internal/reapi/asset"
 )
 
 // stores holds the farm's blobs, images and logs, and the rules about who may read and write them.
@@ -34,6 +35,7 @@ type stores struct {
 	accounts   scope.Access
 	swept      retention.Store
 	names      *names.Table
+	assets     *asset.Records
 	registry   *images.Registry
 	logs       *service.Logs
 
@@ -88,6 +90,7 @@ func (n *node) openStores() (_ *stores, err error) {
 			return nil, err
 		}
 	}
+	s.assets = asset.OpenRecords(filepath.Join(s.dir, "assets"), s.mirror, s.retain)
 	s.access = service.NewBlobs(s.served, s.accounts, s.registry, s.imageBlobs, n.fsm)
 	n.stores = s
 	return s, nil
@@ -168,7 +171,7 @@ func (n *node) beginSweeping(files *stores, results *actioncache.Server, raft *c
 	sweeper, err := retention.New(retention.Config{
 		Retain: files.retain, Dir: files.dir, Store: files.swept, Log: n.log,
 		Also: func(ctx context.Context, before time.Time) error {
-			return errors.Join(results.Sweep(ctx, before), files.names.Sweep(ctx, before, files.here.have), files.sweepGrants(ctx, grantees(n.fsm), before))
+			return errors.Join(results.Sweep(ctx, before), files.assets.Sweep(ctx, before), files.names.Sweep(ctx, before, files.here.have), files.sweepGrants(ctx, grantees(n.fsm), before))
 		},
 		Needed: func(ctx context.Context) (map[string]bool, error) {
 			if files.mirror != nil {

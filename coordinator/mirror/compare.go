@@ -7,6 +7,9 @@ import (
 	"io"
 	"time"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/coordinator/members"
 	"gavel/internal/retry"
@@ -33,7 +36,8 @@ func (s *Shelf) compare(ctx context.Context, with members.Peer, copies extent) e
 	pages, err := client(with).List(ctx, &gavelv1.MirrorListRequest{Shelf: s.name})
 	for err == nil {
 		var page *gavelv1.MirrorStamps
-		if page, err = pages.Recv(); err == io.EOF {
+		// A coordinator of an earlier release lacks a newer shelf, so it has nothing to copy.
+		if page, err = pages.Recv(); err == io.EOF || status.Code(err) == codes.FailedPrecondition {
 			return nil
 		}
 		if err == nil {

@@ -58,6 +58,7 @@ var served = map[string]string{
 	"ContentAddressableStorage.GetTree": "owner", "ContentAddressableStorage.BatchUpdateBlobs": uploaders,
 	"ByteStream.Read": "owner", "ByteStream.QueryWriteStatus": "owner", "ByteStream.Write": uploaders,
 	"ActionCache.GetActionResult": accounts, "ActionCache.UpdateActionResult": nobody,
+	"Fetch": anyKey, "Push": uploaders, // Fetch finds only what the caller or its team can read
 	"Execution": nobody, "Operations": nobody, "PublishBuildEvent": nobody,
 	"Invocations.Note": accounts, "Invocations.Pass": "coordinator",
 	"Direct.Fallen": accounts, "Direct.FallenHere": "coordinator", "Direct.Serve": nobody, // but a worker of a private pool

@@ -26,12 +26,13 @@ type Proxy struct {
 	blobs   repb.ContentAddressableStorageClient
 	results repb.ActionCacheClient
 	streams bspb.ByteStreamClient
+	assets  assetProxy
 	server  *Server // nil if the farm executes too
 }
 
 // NewProxy makes a proxy to the farm at conn, beside s.
 func NewProxy(conn grpc.ClientConnInterface, s *Server) *Proxy {
-	return &Proxy{offers: repb.NewCapabilitiesClient(conn), blobs: repb.NewContentAddressableStorageClient(conn), results: repb.NewActionCacheClient(conn), streams: bspb.NewByteStreamClient(conn), server: s}
+	return &Proxy{offers: repb.NewCapabilitiesClient(conn), blobs: repb.NewContentAddressableStorageClient(conn), results: repb.NewActionCacheClient(conn), streams: bspb.NewByteStreamClient(conn), assets: assetProxy{farm: conn}, server: s}
 }
 
 // Register adds the services to a gRPC server, those of execution too.
@@ -40,6 +41,7 @@ func (p *Proxy) Register(to *grpc.Server) {
 	repb.RegisterContentAddressableStorageServer(to, p)
 	repb.RegisterActionCacheServer(to, p)
 	bspb.RegisterByteStreamServer(to, p)
+	p.assets.register(to)
 	if p.server != nil {
 		RegisterEvents(to, p.server.admit)
 		p.server.Register(to)

@@ -59,10 +59,10 @@ type relay struct {
 }
 
 // call passes the unary call of ctx on.
-func call[M any](ctx context.Context, r *relay, q proto.Message) (*M, error) {
+func call[M any](ctx context.Context, to grpc.ClientConnInterface, q proto.Message) (*M, error) {
 	method, _ := grpc.Method(ctx)
 	out := new(M)
-	return out, r.conn.Invoke(ctx, method, q, out)
+	return out, to.Invoke(ctx, method, q, out)
 }
 
 func (r *relay) Execute(q *repb.ExecuteRequest, to grpc.ServerStreamingServer[longrunningpb.Operation]) error {
@@ -76,21 +76,21 @@ func (r *relay) WaitExecution(q *repb.WaitExecutionRequest, to grpc.ServerStream
 }
 
 func (r *relay) GetOperation(ctx context.Context, q *longrunningpb.GetOperationRequest) (*longrunningpb.Operation, error) {
-	return call[longrunningpb.Operation](ctx, r, q)
+	return call[longrunningpb.Operation](ctx, r.conn, q)
 }
 
 func (r *relay) WaitOperation(ctx context.Context, q *longrunningpb.WaitOperationRequest) (*longrunningpb.Operation, error) {
-	return call[longrunningpb.Operation](ctx, r, q)
+	return call[longrunningpb.Operation](ctx, r.conn, q)
 }
 
 func (r *relay) ListOperations(ctx context.Context, q *longrunningpb.ListOperationsRequest) (*longrunningpb.ListOperationsResponse, error) {
-	return call[longrunningpb.ListOperationsResponse](ctx, r, q)
+	return call[longrunningpb.ListOperationsResponse](ctx, r.conn, q)
 }
 
 func (r *relay) CancelOperation(ctx context.Context, q *longrunningpb.CancelOperationRequest) (*emptypb.Empty, error) {
-	return call[emptypb.Empty](ctx, r, q)
+	return call[emptypb.Empty](ctx, r.conn, q)
 }
 
 func (r *relay) DeleteOperation(ctx context.Context, q *longrunningpb.DeleteOperationRequest) (*emptypb.Empty, error) {
-	return call[emptypb.Empty](ctx, r, q)
+	return call[emptypb.Empty](ctx, r.conn, q)
 }

@@ -1,0 +1,88 @@
+package bazel
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"io"
+	"net/url"
+	"os"
+
+	rapb "github.com/bazelbuild/remote-apis/build/bazel/remote/asset/v1"
+	"github.com/spf13/cobra"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"gavel/api/client"
+	"gavel/cas"
+	casclient "gavel/cas/client"
+	"gavel/cmd/gavel/cli"
+)
+
+// PushCommand makes gavel push.
+func PushCommand() *cobra.Command {
+	var farm, key, instance string
+	c := &cobra.Command{
+		Use:   "push FILE URL",
+		Short: "store a file that builds would download from a URL",
+		Long: `Stores a file in the farm under a URL, and prints its SHA-256. Clients of the
+Remote Asset API then get it from the farm, by that checksum or by the URL. The
+farm itself downloads nothing.
+
+  gavel push zlib-1.3.tar.gz https://example.org/zlib-1.3.tar.gz
+  bazel build --experimental_remote_downloader=grpc://ADDRESS //...
+
+Your account and your team get the file. It stays as long as other unused blobs
+do. A later push under the same URL replaces it.`,
+		Args: cli.Wants("FILE", "URL"),
+		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
+			if u, err := url.Parse(args[1]); err != nil || u.Scheme == "" {
+				return cli.Usage("%q is no URL. Give the file first: gavel push FILE https://…", args[1])
+			}
+			f, err := client.ConnectKey(ctx, farm, key)
+			if err != nil {
+				return err
+			}
+			defer f.Close()
+			d, err := push(ctx, f.CASConn(), args[0], &rapb.PushBlobRequest{InstanceName: instance, Uris: args[1:]})
+			if err == nil {
+				cli.NewTerminal(c).Print("%s", d.Hash)
+			}
+			return err
+		}),
+	}
+	cli.FarmFlag(c, &farm)
+	cli.KeyFlag(c, &key)
+	c.Flags().StringVar(&instance, "instance", "", "the instance `NAME` of clients that ask by URL alone (Bazel's --remote_instance_name)")
+	return c
+}
+
+// push uploads a file, and sends q for it.
+func push(ctx context.Context, farm grpc.ClientConnInterface, path string, q *rapb.PushBlobRequest) (d cas.Digest, _ error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return d, cli.Refused(err)
+	}
+	defer file.Close()
+	sum := sha256.New()
+	size, err := io.Copy(sum, file)
+	if err == nil {
+		_, err = file.Seek(0, io.SeekStart)
+	}
+	if err != nil {
+		return d, cli.Refused(fmt.Errorf("%w. Give a regular file", err))
+	}
+	d = cas.OfSum([sha256.Size]byte(sum.Sum(nil)), size)
+	blobs, err := casclient.New([]grpc.ClientConnInterface{farm}, casclient.Options{})
+	if err == nil {
+		err = blobs.Put(ctx, d, file)
+	}
+	if q.BlobDigest = d.Proto(); err == nil {
+		_, err = rapb.NewPushClient(farm).PushBlob(ctx, q)
+	}
+	if status.Code(err) == codes.Unimplemented {
+		return d, cli.Usage("this farm runs a release without the Remote Asset API: ask its operator to upgrade")
+	}
+	return d, cli.NotDone("pushing "+path, err)
+}

@@ -1,0 +1,24 @@
+package coordinator
+
+import (
+	"gavel/cas/remote"
+	"gavel/internal/reapi/asset"
+	"gavel/internal/reapi/door"
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+)
+
+// assetServer makes the Remote Asset API. It has the callers of the Remote Execution API.
+func (n *node) assetServer(files *stores, reapi *door.Door) *asset.Server {
+	sizeOf := func(_ build.ID, hash string) (int64, bool, error) { return files.here.blobs.SizeOf(hash) }
+	if remote.Is(n.config.Store) {
+		sizeOf = files.here.accounts.SizeOf
+	}
+	return asset.New(asset.Config{
+		Records: files.assets, Blobs: files.access, Blake3: files.names, Caller: reapi.Caller, SizeOf: sizeOf, Log: n.log,
+		Teammate: func(reader build.ID, rule string) (m raftfsm.Teammate) {
+			n.fsm.Read(func(st *raftfsm.State) { m = st.Teammate(files.access.AccountOf(reader), rule) })
+			return m
+		},
+	})
+}

@@ -1,0 +1,101 @@
+// Package asset serves the Remote Asset API at a coordinator: it finds blobs by their checksum, and by the names under
+// which they were pushed. It never fetches from the network, and it stores only hashes of URIs and qualifiers, which may
+// have passwords. A caller gets only what it can read, or what a member of its team has pushed and can read.
+package asset
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+
+	rapb "github.com/bazelbuild/remote-apis/build/bazel/remote/asset/v1"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"gavel/cas"
+	"gavel/cas/names"
+	"gavel/cas/scope"
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+)
+
+// Blobs is the farm's store. service.Blobs implements it.
+type Blobs interface {
+	// View returns the store as a reader sees it.
+	View(reader build.ID) cas.Store
+	// Share lets a reader read blobs.
+	Share(ctx context.Context, reader build.ID, ds []cas.Digest) error
+	Access() scope.Access
+}
+
+// Config is what New needs. A reader is an account, or a user of one.
+type Config struct {
+	Records *Records
+	Blobs   Blobs
+	Blake3  *names.Table
+	// Caller returns the reader of a call, or why it has none.
+	Caller func(context.Context) (build.ID, error)
+	// Teammate returns the team of a reader, as raftfsm.State.Teammate does.
+	Teammate func(reader build.ID, rule string) raftfsm.Teammate
+	// SizeOf returns the size of a blob with a SHA-256 hash. The reader need not be able to read it.
+	SizeOf func(reader build.ID, hash string) (size int64, found bool, err error)
+	Log    *slog.Logger
+}
+
+// Server implements the services Fetch and Push.
+type Server struct {
+	rapb.UnimplementedFetchServer
+	rapb.UnimplementedPushServer
+	config Config
+}
+
+// New makes a server.
+func New(c Config) *Server { return &Server{config: c} }
+
+// Register adds both services to a gRPC server.
+func (s *Server) Register(to grpc.ServiceRegistrar) {
+	rapb.RegisterFetchServer(to, s)
+	rapb.RegisterPushServer(to, s)
+}
+
+// caller is who makes a call.
+type caller struct {
+	reader build.ID
+	raftfsm.Teammate
+}
+
+func (s *Server) caller(ctx context.Context) (caller, error) {
+	reader, err := s.config.Caller(ctx)
+	if err != nil {
+		return caller{}, err
+	}
+	return caller{reader, s.config.Teammate(reader, "")}, nil
+}
+
+// spaces returns whose names a caller reads or writes: its own, and its team's.
+func (c caller) spaces(writes bool) []build.ID {
+	spaces := []build.ID{wire.NewHasher("assets of a reader").Fixed(c.reader).Sum()}
+	if c.Team != "" && !(writes && c.Isolated) {
+		spaces = append(spaces, wire.NewHasher("assets of a team").Text(c.Team).Sum())
+	}
+	return spaces
+}
+
+// fail returns what a caller may know of an error. Errors of this machine are logged, because they name paths.
+func (s *Server) fail(ctx context.Context, err error) error {
+	if _, isStatus := status.FromError(err); isStatus {
+		return err
+	}
+	switch {
+	case ctx.Err() != nil:
+		return status.FromContextError(ctx.Err()).Err()
+	case errors.Is(err, scope.ErrDenied):
+		return status.Error(codes.PermissionDenied, err.Error())
+	case errors.Is(err, cas.ErrMalformed), errors.Is(err, cas.ErrTooLarge):
+		return status.Error(codes.InvalidArgument, err.Error())
+	}
+	s.config.Log.Error("a call of the Remote Asset API failed", "error", err)
+	return status.Error(codes.Internal, "the farm's store of assets failed; try again, and ask its operator if it persists")
+}

@@ -1,0 +1,170 @@
+package asset
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"slices"
+	"time"
+
+	rapb "github.com/bazelbuild/remote-apis/build/bazel/remote/asset/v1"
+	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"gavel/cas"
+	"gavel/raftfsm/build"
+)
+
+// fetchRequest is what both requests of Fetch have in common.
+type fetchRequest interface {
+	request
+	GetOldestContentAccepted() *timestamppb.Timestamp
+}
+
+// found is an asset that a caller can read.
+type found struct {
+	content cas.Digest
+	uri     string
+	reader  build.ID
+}
+
+// FetchBlob implements rapb.FetchServer. A miss is the status of the call and not of the answer, because Please and
+// Bazel 4 do not look at the answer's.
+func (s *Server) FetchBlob(ctx context.Context, q *rapb.FetchBlobRequest) (*rapb.FetchBlobResponse, error) {
+	f, err := s.fetch(ctx, q, false)
+	if err != nil {
+		return nil, s.fail(ctx, err)
+	}
+	out := &rapb.FetchBlobResponse{Uri: f.uri, BlobDigest: f.content.Proto(), DigestFunction: repb.DigestFunction_SHA256}
+	if q.DigestFunction == repb.DigestFunction_BLAKE3 {
+		renamed, err := s.config.Blake3.View(s.config.Blobs.View(f.reader)).Result(ctx, &repb.ActionResult{StdoutDigest: out.BlobDigest})
+		if err != nil {
+			return nil, s.fail(ctx, err)
+		}
+		out.BlobDigest, out.DigestFunction = renamed.StdoutDigest, q.DigestFunction
+	}
+	return out, nil
+}
+
+// FetchDirectory implements rapb.FetchServer. It unpacks no archives.
+func (s *Server) FetchDirectory(ctx context.Context, q *rapb.FetchDirectoryRequest) (*rapb.FetchDirectoryResponse, error) {
+	f, err := s.fetch(ctx, q, true)
+	if err != nil {
+		return nil, s.fail(ctx, err)
+	}
+	return &rapb.FetchDirectoryResponse{Uri: f.uri, RootDirectoryDigest: f.content.Proto(), DigestFunction: repb.DigestFunction_SHA256}, nil
+}
+
+// candidate is a record that may answer a request.
+type candidate struct {
+	*record
+	uri string
+}
+
+// fetch looks among the pushed assets first, because they bring their references, and then among the caller's blobs.
+func (s *Server) fetch(ctx context.Context, q fetchRequest, directory bool) (found, error) {
+	who, err := s.caller(ctx)
+	if err != nil {
+		return found{}, err
+	}
+	about, err := subjectOf(q, directory)
+	if err != nil {
+		return found{}, err
+	}
+	candidates, err := s.candidates(ctx, who, about)
+	if err != nil {
+		return found{}, err
+	}
+	why := "Nobody has pushed it"
+	for _, c := range candidates {
+		if oldest := q.GetOldestContentAccepted(); oldest != nil && c.pushedMicros < oldest.AsTime().UnixMicro() {
+			why = "What was pushed is older than the request accepts (Bazel accepts nothing without a checksum)"
+			continue
+		}
+		switch ok, err := s.hand(ctx, who, about, c.record); {
+		case ok:
+			return found{c.content, c.uri, who.reader}, nil
+		case errors.Is(err, cas.ErrNotFound):
+			why = "What was pushed has left the store"
+		case err != nil:
+			return found{}, err
+		default:
+			why = "What was pushed has another checksum"
+		}
+	}
+	for _, sum := range about.sums() {
+		if d, ok, err := s.bySum(ctx, who.reader, sum); ok || err != nil {
+			return found{d, about.uris[0], who.reader}, err
+		}
+	}
+	return found{}, miss(about, why)
+}
+
+// candidates returns the records of a subject that count for a caller, the newest first.
+func (s *Server) candidates(ctx context.Context, who caller, about subject) (all []candidate, _ error) {
+	var names []build.ID
+	uris := slices.Clone(about.uris)
+	for _, uri := range about.uris {
+		names = append(names, about.name(uri))
+	}
+	for _, sum := range about.sums() {
+		names, uris = append(names, nameOfSum(sum)), append(uris, uris[0])
+	}
+	records, err := s.config.Records.get(ctx, keysOf(who.spaces(false), names))
+	now := time.Now().UnixMicro()
+	for i, r := range records {
+		if r == nil || r.expiresMicros != 0 && r.expiresMicros <= now {
+			continue
+		}
+		if r.pusher == who.reader || s.config.Teammate(r.pusher, r.rule).Team == who.Team { // it may have left the team
+			all = append(all, candidate{r, uris[i%len(names)]})
+		}
+	}
+	slices.SortStableFunc(all, func(a, b candidate) int { return cmp.Compare(b.pushedMicros, a.pushedMicros) })
+	return slices.CompactFunc(all, func(a, b candidate) bool { return a.pushedMicros == b.pushedMicros && a.content == b.content }), err
+}
+
+// hand lets a caller read what a record leads to, if that is the subject and its pusher can read it.
+func (s *Server) hand(ctx context.Context, who caller, about subject, r *record) (ok bool, _ error) {
+	view := s.config.Blobs.View(r.pusher)
+	all, err := present(ctx, view, r, about.directory)
+	if err == nil {
+		ok, err = about.matches(ctx, view, r.content)
+	}
+	if ok && r.pusher != who.reader {
+		err = s.config.Blobs.Share(ctx, who.reader, all)
+	}
+	return ok && err == nil, err
+}
+
+// bySum finds a blob that a reader can read.
+func (s *Server) bySum(ctx context.Context, reader build.ID, sum [32]byte) (d cas.Digest, ok bool, err error) {
+	if d = cas.OfSum(sum, 0); d == cas.Empty {
+		return d, true, nil
+	}
+	if d.Size, ok, err = s.config.SizeOf(reader, d.Hash); !ok || err != nil {
+		return d, false, err
+	}
+	missing, err := s.config.Blobs.View(reader).Missing(ctx, []cas.Digest{d})
+	return d, err == nil && len(missing) == 0, err
+}
+
+// miss says why an asset is not found, and what to do.
+func miss(about subject, why string) error {
+	uri := about.uris[0]
+	if u, err := url.Parse(uri); err == nil {
+		uri = u.Redacted()
+	}
+	next := "Push it with PushDirectory"
+	if !about.directory {
+		next = "Download it, and run: gavel push FILE URL"
+		if about.instance != "" {
+			next += fmt.Sprintf(" --instance %q", about.instance)
+		}
+	}
+	return status.Errorf(codes.NotFound, "the farm does not have %.500s, and it fetches nothing from the network. %s. %s", uri, why, next)
+}
