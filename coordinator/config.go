@@ -59,6 +59,8 @@ type Config struct {
 	// LocalVerifyPPM is the chance, in millionths, that what they build is built again. 0 means
 	// always.
 	LocalVerifyPPM uint32 `json:"local_verify_ppm,omitempty"`
+	// LocalTestsOnce says that nobody runs their tests again.
+	LocalTestsOnce bool `json:"local_tests_once,omitempty"`
 	// LocalEarly gives them results that have no verdict yet.
 	LocalEarly bool `json:"local_early,omitempty"`
 	// LocalDirect gives them results of short actions straight from an idle worker, before the farm has

@@ -67,5 +67,5 @@ func (c *Config) local() (*door.Local, error) {
 	host, _ := os.Hostname()                // if either changes, users upload their inputs again
 	// gavel up puts the key into keys/ of the farm's directory.
 	flags := " --farm " + shellquote.Join(filepath.Dir(filepath.Dir(c.LocalKey))) + " --key " + shellquote.Join(c.LocalKey)
-	return &door.Local{Key: commandKey{key}, LogKey: logKey, VerifyPPM: c.LocalVerifyPPM, Machine: string(id) + host, Flags: flags}, nil
+	return &door.Local{Key: commandKey{key}, LogKey: logKey, VerifyPPM: c.LocalVerifyPPM, TestsOnce: c.LocalTestsOnce, Machine: string(id) + host, Flags: flags}, nil
 }

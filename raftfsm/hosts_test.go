@@ -10,7 +10,9 @@ import (
 // Workers on one host build and validate as any others, and the transcript has the host that each named last.
 func TestTranscriptsHaveHosts(t *testing.T) {
 	f := twoKinds(t, build.NewestRules)
-	name := func(w int, host build.Host) build.Command { return f.command(f.workers[w], build.TypeHost, &host) }
+	name := func(w int, host build.Host) build.Command {
+		return f.command(f.workers[w], build.TypeHost, &build.NameHost{Host: host})
+	}
 	earlier := name(0, 5)
 	f.must(earlier)
 	for w := range f.workers {
@@ -18,7 +20,7 @@ func TestTranscriptsHaveHosts(t *testing.T) {
 	}
 	f.must(earlier) // answered as it was, and without effect
 	f.must(name(1, 0))
-	f.refused(build.CodeNotAllowed, f.command(f.requesters[0], build.TypeHost, new(build.Host(7))))
+	f.refused(build.CodeNotAllowed, f.command(f.requesters[0], build.TypeHost, &build.NameHost{Host: 7}))
 	b, _ := f.playKinds(func(int) string { return "same" }) // it restores a replica from a snapshot
 	var got build.Transcript
 	check(t, wire.Decode(f.state().transcript(b).Bytes, &got))
@@ -35,5 +37,5 @@ func TestTranscriptsHaveHosts(t *testing.T) {
 		}
 	}
 	old := twoKinds(t, build.RulesGuarded) // refuses it like any unknown command
-	old.refused(build.CodeMalformed, old.command(old.workers[0], build.TypeHost, new(build.Host(7))))
+	old.refused(build.CodeMalformed, old.command(old.workers[0], build.TypeHost, &build.NameHost{Host: 7}))
 }

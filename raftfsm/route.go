@@ -186,7 +186,7 @@ func (s *State) applyWorker(m *build.Command) build.Outcome {
 		}
 	case build.TypeHost:
 		if s.Rules().Has(build.RuleHostsNamed) {
-			return decoded(m, func(p *build.Host) build.Outcome { return s.participants.setHost(w.ID, *p) })
+			return decoded(m, func(p *build.NameHost) build.Outcome { return s.participants.setHost(w.ID, *p) })
 		}
 	case build.TypeBid:
 		return decoded(m, func(p *build.PlaceBid) build.Outcome {

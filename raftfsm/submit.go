@@ -71,6 +71,9 @@ func (s *State) checkSubmit(requester ID, t *build.Terms, grace bool) build.Outc
 		// The code and its place before all other checks are those of the releases, which cannot decode such terms.
 		return build.Refuse(build.CodeMalformed, "provisional terms need rules %d or newer (gavel cluster rules)", build.RuleIdleRebuilds.Since())
 	}
+	if t.Kind != "" && (!s.Rules().Has(build.RulePlatforms) || !ValidName(t.Kind)) { // the code and its place as above
+		return build.Refuse(build.CodeMalformed, `a kind in terms needs rules %d or newer, and has 1 to 64 letters, digits, ".", "_" or "-"`, build.RulePlatforms.Since())
+	}
 	if !s.groupKeys.ready() {
 		return build.Refuse(build.CodeNotReady, "the coordinators have not generated their key yet: try again in a moment")
 	}

@@ -66,8 +66,12 @@ func (s *State) checkSubmitFor(o *build.StandingOrder, t *build.Terms) build.Out
 		return build.Refuse(build.CodeNotAllowed, "the token has expired or was revoked: make a new one with gavel keys token")
 	}
 	pool, _ := s.markets.pool(o.Pool)
-	if err := o.Covers(t, &s.genesis.Params, pool); err != nil {
+	table := s.Platforms()
+	if err := o.Covers(t, &s.genesis.Params, pool, &table); err != nil {
 		return build.Refuse(build.CodeRefused, "%v", err)
+	}
+	if to, ok := s.markets.pool(t.Pool); ok && pool.Lane == build.LaneHouse && to.Lane != build.LaneHouse {
+		return build.Refuse(build.CodeRefused, "the order is for the private pool %s, and pool %s has prices", o.Pool, t.Pool)
 	}
 	switch left := o.Total - o.Spent; {
 	case t.Budget > left:

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"gavel/raftfsm/build"
+	"gavel/worker/load"
 )
 
 // bootIDFile has a random id that the kernel makes when it starts. Containers and namespaces of one machine
@@ -26,7 +27,11 @@ func (w *worker) nameHost(ctx context.Context) error {
 	} else {
 		w.log.Warn("the kernel's boot id cannot be read, so attestations cannot say whether this worker shares a machine", "file", bootIDFile, "why", err)
 	}
-	if _, err := w.cluster.Do(ctx, build.TypeHost, &host); err != nil {
+	memory := w.config.MemoryBytes
+	if memory == 0 {
+		memory, _ = load.Machine{}.TotalBytes() // 0 says that it is not known
+	}
+	if _, err := w.cluster.Do(ctx, build.TypeHost, &build.NameHost{Host: host, MemoryBytes: uint64(memory)}); err != nil {
 		return fmt.Errorf("telling the farm on which machine the worker runs: %w", err)
 	}
 	w.hostNamed.Store(true)

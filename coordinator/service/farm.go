@@ -1,6 +1,7 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"slices"
@@ -54,7 +55,7 @@ func (s *Server) Info(ctx context.Context, in *gavelv1.InfoRequest) (*gavelv1.In
 		}
 		for _, p := range poolsInOrder(st) {
 			shown := showPool(p, st.Workers(), st.Suspended)
-			shown.KindDomains = kindDomains(st, p)
+			showMachines(st, p, shown)
 			info.Pools = append(info.Pools, shown)
 		}
 		if settings := st.Platforms(); st.Rules().Has(build.RulePlatforms) {
@@ -82,21 +83,22 @@ func (s *Server) addressOf(coordinator build.ID) string {
 	return ""
 }
 
-// kindDomains counts the domains of a pool's present workers by kind. It is nil if none has a kind.
-func kindDomains(st *raftfsm.State, p *build.Pool) (domains map[string]uint32) {
+// showMachines adds the kinds and the memory of a pool's present workers.
+func showMachines(st *raftfsm.State, p *build.Pool, out *gavelv1.Pool) {
+	out.KindDomains = map[string]uint32{}
 	counted := map[[2]string]bool{}
 	for _, w := range st.Workers() {
-		pair := [2]string{st.Kind(w.ID), w.DomainIn(p)}
-		if pair[0] == "" || !w.In(p) || w.Absent || w.Draining || counted[pair] {
+		if !w.In(p) || w.Absent || w.Draining {
 			continue
 		}
-		if domains == nil {
-			domains = map[string]uint32{}
+		if pair := [2]string{st.Kind(w.ID), w.DomainIn(p)}; pair[0] != "" && !counted[pair] {
+			counted[pair] = true
+			out.KindDomains[pair[0]]++
 		}
-		counted[pair] = true
-		domains[pair[0]]++
+		if memory := st.Memory(w.ID); memory > 0 {
+			out.LeastMemoryBytes, out.MostMemoryBytes = min(cmp.Or(out.LeastMemoryBytes, memory), memory), max(out.MostMemoryBytes, memory)
+		}
 	}
-	return domains
 }
 
 func showPool(p *build.Pool, workers []*build.Worker, suspended func(build.ID) bool) *gavelv1.Pool {

@@ -36,6 +36,7 @@ type Listed struct {
 	Validators uint32         `json:"validators"`
 	SamplePPM  uint32         `json:"sample_ppm"`
 	Early      bool           `json:"early"`
+	TestsOnce  bool           `json:"tests_once"`
 	MaxPrice   escrow.Credits `json:"max_price"`
 	Budget     escrow.Credits `json:"budget"`
 	Total      escrow.Credits `json:"total"`
@@ -69,7 +70,7 @@ func List(ctx context.Context, farm *client.Farm) ([]Listed, error) {
 		}
 		list = append(list, Listed{
 			Order: o.ID, ID: hex.EncodeToString(o.ID[:]), Name: o.Name, Owner: t.Owner, State: state, Pool: o.Pool, Validators: o.Validators, SamplePPM: o.SamplePPM,
-			Early: o.Early, MaxPrice: o.MaxPrice, Budget: o.Budget, Total: o.Total, Spent: o.Spent, Held: o.Held, Running: o.Builds,
+			Early: o.Early, TestsOnce: o.TestsOnce, MaxPrice: o.MaxPrice, Budget: o.Budget, Total: o.Total, Spent: o.Spent, Held: o.Held, Running: o.Builds,
 			Opened: time.UnixMilli(o.OpenedWallMillis).UTC(), Until: time.UnixMilli(o.UntilWallMillis).UTC(),
 		})
 	}

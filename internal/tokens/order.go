@@ -20,11 +20,12 @@ import (
 
 // Order is what a new token may do.
 type Order struct {
-	Each  client.Order   // of one build; only Pool, Validators, SamplePPM, MaxPrice and Budget count
-	Total escrow.Credits // of all builds; a priced pool needs it
-	For   time.Duration
-	Early bool
-	Name  string // may be empty
+	Each      client.Order   // of one build; only Pool, Validators, SamplePPM, MaxPrice and Budget count
+	Total     escrow.Credits // of all builds; a priced pool needs it
+	For       time.Duration
+	Early     bool
+	TestsOnce bool   // nobody runs a test again
+	Name      string // may be empty
 }
 
 // Supported describes the farm if its rules have tokens. Otherwise its error says how to upgrade.
@@ -77,7 +78,7 @@ func (order Order) command(info *gavelv1.InfoResponse) (*build.OpenOrder, error)
 	if err != nil {
 		return nil, err
 	}
-	o := build.StandingOrder{Name: order.Name, Pool: pool.Name, Validators: t.Validators, SamplePPM: t.SamplePPM, Total: order.Total, Early: order.Early}
+	o := build.StandingOrder{Name: order.Name, Pool: pool.Name, Validators: t.Validators, SamplePPM: t.SamplePPM, Total: order.Total, Early: order.Early, TestsOnce: order.TestsOnce}
 	if each.MaxPrice != nil || pool.Lane != build.LaneBatch.String() { // a batch pool's default depends on the action
 		o.MaxPrice = t.Reserve
 	}

@@ -104,7 +104,7 @@ func TestTermsAreTheOwners(t *testing.T) {
 			if pool.Lane == "batch" {
 				rules = &build.Pool{Lane: build.LaneBatch, Batch: build.BatchRules{Reserve: escrow.Credits(pool.Reserve), Metered: pool.Metered}}
 			}
-			if err := m.Order.Covers(got, params, rules); err != nil {
+			if err := m.Order.Covers(got, params, rules, new(build.Platforms)); err != nil {
 				t.Errorf("%s: %v", pool.Name, err)
 			}
 		}

@@ -12,6 +12,7 @@ import (
 // same field.
 type kind struct {
 	platform, operator string
+	machine            string // the kind of machine that the terms name
 	requester          ID
 	validators, sample uint32
 	reserve, risk      escrow.Credits
@@ -24,7 +25,7 @@ type kind struct {
 func kindOf(b *Build) kind {
 	t := &b.Terms
 	return kind{
-		platform: t.Platform, operator: b.Operator, requester: b.Requester, validators: t.Validators, sample: t.SamplePPM,
+		platform: t.Platform, machine: t.Kind, operator: b.Operator, requester: b.Requester, validators: t.Validators, sample: t.SamplePPM,
 		reserve: t.Reserve, risk: t.ValueAtRisk, varied: b.Rules.Has(RuleLeastStake) && t.Vary != 0,
 		heldStake: b.Rules.Has(RuleHeldStakeCounts), kinds: b.Rules.Has(RuleKinds), halfStake: b.Rules.Has(RuleHalfStake),
 	}

@@ -32,6 +32,7 @@ type Claim struct {
 	Classes       []string // fingerprint classes of the machines that had the result, sorted
 	Took          []string // domains that took part in the build, sorted
 	LeftOut       RowPlan  // rows of a shift that the result leaves out, as a challenge's panel must too
+	Kind          string   // of machines, as in Terms
 
 	beforeRows bool // as in Commit
 }
@@ -58,8 +59,17 @@ func (m *Claim) Code(c *wire.Coder) {
 	c.Bytes32(&m.Result)
 	c.Strings(&m.Classes, MaxAttempts, MaxClassBytes)
 	c.Strings(&m.Took, MaxAttempts, MaxNameBytes)
-	if !m.beforeRows {
-		m.LeftOut.codeLast(c)
+	if !m.beforeRows && c.More(m.LeftOut != "" || m.Kind != "") {
+		m.codeEnd(c)
+	}
+}
+
+// codeEnd codes the plan, and then the kind if there is one. Only a kind may follow an empty plan.
+func (m *Claim) codeEnd(c *wire.Coder) {
+	if m.LeftOut.Code(c); c.More(m.Kind != "") {
+		codeKind(c, &m.Kind)
+	} else if c.Err() == nil && m.LeftOut == "" {
+		c.Refuse("an empty plan is written by leaving it out")
 	}
 }
 
@@ -75,7 +85,7 @@ func (t *Transcript) Claim() Claim {
 	m := Claim{
 		Cluster: t.Cluster, GroupKey: t.GroupKey, Build: b.ID, Requester: b.Inputs(), Pool: b.Terms.Pool, ActionDigest: b.Terms.ActionDigest, ActionBytes: b.Terms.ActionBytes,
 		Platform: b.Terms.Platform, TimeoutMillis: b.Terms.TimeoutMillis, InputBytes: b.Terms.InputBytes, Validators: b.Terms.Validators,
-		Stake: b.Stake, Verdict: b.Verdict, Delivers: b.Delivers, Result: b.Delivered, LeftOut: b.LeftOut,
+		Stake: b.Stake, Verdict: b.Verdict, Delivers: b.Delivers, Result: b.Delivered, LeftOut: b.LeftOut, Kind: b.Terms.Kind,
 	}
 	for i := range b.Attempts {
 		a := &b.Attempts[i]

@@ -179,6 +179,11 @@ func (e *Env) fieldUnder(rules Rules, t *Terms, requester ID, operator string, s
 		workers = e.ByDomain
 	}
 	all := workers()
+	if t.Kind != "" {
+		if all = slices.DeleteFunc(slices.Clone(all), func(w *Worker) bool { return !e.ofKind(w, t.Kind) }); len(all) == 0 {
+			return Field{}, Refuse(CodePlatform, "no worker of pool %q is of the kind %q: the admin names some with gavel worker kind WORKER... %[2]s", e.Pool.Name, t.Kind)
+		}
+	}
 	members := make([]*Worker, 0, len(all)) // those that may serve the build
 	for _, w := range all {
 		if !w.Offers(t.Platform) {
@@ -191,10 +196,17 @@ func (e *Env) fieldUnder(rules Rules, t *Terms, requester ID, operator string, s
 		}
 		members = append(members, w)
 	}
+	if !offered && t.Kind != "" {
+		return Field{}, Refuse(CodePlatform, "no worker of the kind %q in pool %q offers %s", t.Kind, e.Pool.Name, t.Platform)
+	}
 	if !offered {
 		return Field{}, Refuse(CodePlatform, "no worker of pool %q offers %s; the workers offer: %s%s", e.Pool.Name, t.Platform, e.offers(), e.platformHint(t.Platform))
 	}
-	return e.stakedField(rules, t, members, stake, m)
+	f, out := e.stakedField(rules, t, members, stake, m)
+	if out.Code == CodeTooFew && t.Kind != "" {
+		out.Detail += ". Only workers of the kind " + t.Kind + " count (gavel worker kind)"
+	}
+	return f, out
 }
 
 // stakedField narrows the workers that could serve a build to those that may put up its stake.

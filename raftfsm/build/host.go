@@ -26,5 +26,16 @@ func (h Host) String() string {
 	return fmt.Sprintf("%016x", uint64(h))
 }
 
-// Code is the canonical encoding. A host is the whole payload of TypeHost.
+// Code is the canonical encoding.
 func (h *Host) Code(c *wire.Coder) { c.U64((*uint64)(h)) }
+
+// NameHost is the payload of TypeHost.
+type NameHost struct {
+	Host Host
+	// MemoryBytes is what the worker's builds can have together, or 0 if it does not know. Only the admin's
+	// tools read it.
+	MemoryBytes uint64
+}
+
+// Code is the canonical encoding.
+func (m *NameHost) Code(c *wire.Coder) { m.Host.Code(c); c.U64(&m.MemoryBytes) }

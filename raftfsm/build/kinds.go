@@ -33,6 +33,18 @@ func (m *SetKind) Code(c *wire.Coder) {
 	c.String(&m.Kind, MaxNameBytes)
 }
 
+// codeKind codes the kind that terms or a claim name.
+func codeKind(c *wire.Coder, kind *string) {
+	if c.String(kind, MaxNameBytes); c.Err() == nil && *kind == "" {
+		c.Refuse("an empty kind is written by leaving it out")
+	}
+}
+
+// ofKind reports whether a worker is of the kind that terms ask for. Every worker is if they name none.
+func (e *Env) ofKind(w *Worker, kind string) bool {
+	return kind == "" || e.Kind != nil && e.Kind(w.ID) == kind
+}
+
 // Kinds is what a build knows of kinds of machines. It is fixed with the eligible workers, and
 // its lists never change.
 type Kinds struct {

@@ -32,11 +32,12 @@ type StandingOrder struct {
 	Validators uint32 // at least
 	SamplePPM  uint32 // at least
 	// MaxPrice bounds a build's maximum price. In a batch pool 0 stands for the pool's reserve.
-	MaxPrice escrow.Credits
-	Budget   escrow.Credits // of one build; 0 stands for Terms.MinBudget
-	Total    escrow.Credits // of all builds; Held + Spent never exceeds it
-	Early    bool           // builds may be provisional and name their builder
-	LogKey   ID             // of every build
+	MaxPrice  escrow.Credits
+	Budget    escrow.Credits // of one build; 0 stands for Terms.MinBudget
+	Total     escrow.Credits // of all builds; Held + Spent never exceeds it
+	Early     bool           // builds may be provisional and name their builder
+	TestsOnce bool           // builds may ask for no rebuild; a coordinator lets only tests do so
+	LogKey    ID             // of every build
 
 	// What the farm state keeps.
 	ID, Owner        ID
@@ -58,6 +59,7 @@ func (o *StandingOrder) codeSigned(c *wire.Coder) {
 	o.Budget.Code(c)
 	o.Total.Code(c)
 	c.Bool(&o.Early)
+	c.Bool(&o.TestsOnce)
 	c.Bytes32(&o.LogKey)
 }
 
@@ -130,14 +132,15 @@ type SubmitFor struct {
 // Code is the canonical encoding.
 func (m *SubmitFor) Code(c *wire.Coder) { c.Bytes32(&m.Order); m.Terms.Code(c) }
 
-// Covers returns an error if terms are not within the order. It does not look at the total.
-func (o *StandingOrder) Covers(t *Terms, p *Params, pool *Pool) error {
+// Covers returns an error if terms are not within the order. It does not look at the total. pool is the order's
+// own, whose prices also bound a build that the table of platforms routes to another pool.
+func (o *StandingOrder) Covers(t *Terms, p *Params, pool *Pool, table *Platforms) error {
 	switch {
-	case t.Pool != o.Pool:
+	case t.Pool != o.Pool && !table.RoutesTo(t.Pool):
 		return fmt.Errorf("the order is for pool %s, not %s", o.Pool, t.Pool)
 	case t.Validators < o.Validators:
 		return fmt.Errorf("the order asks for %d validators, not %d", o.Validators, t.Validators)
-	case t.SamplePPM < o.SamplePPM:
+	case t.SamplePPM < o.SamplePPM && !(o.TestsOnce && t.once()):
 		return fmt.Errorf("the order asks for a sampling rate of %d ppm, not %d", o.SamplePPM, t.SamplePPM)
 	case t.LogKey != o.LogKey:
 		return fmt.Errorf("the order has another log key")

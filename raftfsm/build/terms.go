@@ -45,6 +45,8 @@ type Terms struct {
 	// Builder, unless zero, is the worker that has run the shift's rows already, for direct answers. It is the
 	// builder without a draw. Only with Provisional, under RuleDirectBuilder.
 	Builder ID
+	// Kind, unless empty, is the kind of machine of the builder, the validators and all panels. Under RulePlatforms.
+	Kind string
 }
 
 // Expected is an output's published digest.
@@ -86,12 +88,13 @@ const (
 	termsValued = 1 << iota // a private pool's terms have no value function; every other has one
 	termsProvisional
 	termsBuilder
+	termsKind
 	termsKnown = 1<<iota - 1
 )
 
 func (t *Terms) codeOptions(c *wire.Coder) {
 	var has uint8
-	for i, set := range []bool{len(t.Value.Steps) > 0, t.Provisional, t.Builder != ID{}} {
+	for i, set := range []bool{len(t.Value.Steps) > 0, t.Provisional, t.Builder != ID{}, t.Kind != ""} {
 		if set {
 			has |= 1 << i
 		}
@@ -107,6 +110,9 @@ func (t *Terms) codeOptions(c *wire.Coder) {
 		if c.Bytes32(&t.Builder); c.Err() == nil && t.Builder == (ID{}) {
 			c.Refuse("a builder of zeros is written by leaving it out")
 		}
+	}
+	if has&termsKind != 0 {
+		codeKind(c, &t.Kind)
 	}
 	if c.Decoding() {
 		t.Provisional = has&termsProvisional != 0

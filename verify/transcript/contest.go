@@ -88,6 +88,7 @@ func (j *judge) challenged() {
 	expect(j, "Build.Terms.ActionDigest", m.ActionDigest, t.ActionDigest)
 	expect(j, "Build.Terms.ActionBytes", m.ActionBytes, t.ActionBytes)
 	expect(j, "Build.Terms.Platform", m.Platform, t.Platform)
+	expect(j, "Build.Terms.Kind", m.Kind, t.Kind)
 	expect(j, "Build.Terms.TimeoutMillis", m.TimeoutMillis, t.TimeoutMillis)
 	expect(j, "Build.Terms.InputBytes", m.InputBytes, t.InputBytes)
 	expect(j, "Build.Terms.Validators", m.Validators, t.Validators)

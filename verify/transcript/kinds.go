@@ -32,6 +32,12 @@ func (j *judge) readKinds() {
 		j.between("Build.Kinds.Colluders", int64(k.Colluders), int64(j.colluders(int(b.Domains))), build.MaxWorkers)
 		j.notChecked("the kinds of %d workers, and that %d domains of the pool are assumed to collude: the log has the admin's commands", len(j.kinds), k.Colluders)
 	}
+	if asked := b.Terms.Kind; asked != "" {
+		if slices.ContainsFunc(k.Of, func(kind string) bool { return kind != asked }) || b.Stake > 0 && len(k.Of) != len(b.Eligible) {
+			j.deviate("Build.Kinds.Of", "only the kind "+show(asked)+", which the terms name", "another kind, or none")
+		}
+		j.notChecked("that all eligible workers are of the kind %s: the log has the admin's commands", show(asked))
+	}
 	for i, kind := range k.LeftOut {
 		if kind == "" || b.Stake == 0 || slices.Contains(k.Of, kind) || i > 0 && k.LeftOut[i-1] >= kind {
 			j.deviate(fmt.Sprintf("Build.Kinds.LeftOut[%d]", i), "kinds of no eligible worker, ascending, in a build with a stake", show(kind))

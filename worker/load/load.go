@@ -39,6 +39,15 @@ func (Machine) FreeBytes() (int64, error) {
 	return min(free, leftOf("/sys/fs/cgroup", string(groups))), nil
 }
 
+// TotalBytes returns the memory that the machine has.
+func (Machine) TotalBytes() (int64, error) {
+	raw, err := os.ReadFile("/proc/meminfo")
+	if err != nil {
+		return 0, fmt.Errorf("reading the size of the memory: %w", err)
+	}
+	return bytesOf(raw, "MemTotal")
+}
+
 // Idle returns how long all processors together have been idle since the machine started,
 // to some hundredths of a second. If this process may use only some of the processors, the
 // error wraps ErrShared.
@@ -56,14 +65,16 @@ func (Machine) Idle() (time.Duration, error) {
 // ErrShared is wrapped if this process may not use all processors of the machine.
 var ErrShared = errors.New("the idle time of the whole machine does not apply to it")
 
-func freeBytes(meminfo []byte) (int64, error) {
+func freeBytes(meminfo []byte) (int64, error) { return bytesOf(meminfo, "MemAvailable") }
+
+func bytesOf(meminfo []byte, name string) (int64, error) {
 	for line := range bytes.Lines(meminfo) {
-		if f := bytes.Fields(line); len(f) == 3 && string(f[0]) == "MemAvailable:" && string(f[2]) == "kB" {
+		if f := bytes.Fields(line); len(f) == 3 && string(f[0]) == name+":" && string(f[2]) == "kB" {
 			kilobytes, err := strconv.ParseInt(string(f[1]), 10, 53)
 			return kilobytes << 10, err
 		}
 	}
-	return 0, errors.New("/proc/meminfo has no MemAvailable")
+	return 0, errors.New("/proc/meminfo has no " + name)
 }
 
 // idle adds the fourth and fifth number of the first line: time idle, and time idle while

@@ -710,23 +710,25 @@ func (x *InfoResponse) GetPlatforms() []byte {
 }
 
 type Pool struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Lane          string                 `protobuf:"bytes,2,opt,name=lane,proto3" json:"lane,omitempty"`     // "spot", "house", "batch", "lease" or "lottery"
-	Domain        string                 `protobuf:"bytes,3,opt,name=domain,proto3" json:"domain,omitempty"` // "operator" or "machine"
-	Class         string                 `protobuf:"bytes,4,opt,name=class,proto3" json:"class,omitempty"`
-	Workers       uint32                 `protobuf:"varint,5,opt,name=workers,proto3" json:"workers,omitempty"`    // registered and present
-	Domains       uint32                 `protobuf:"varint,6,opt,name=domains,proto3" json:"domains,omitempty"`    // independent parties among them
-	Platforms     []string               `protobuf:"bytes,7,rep,name=platforms,proto3" json:"platforms,omitempty"` // roots offered, sorted
-	Shares        string                 `protobuf:"bytes,8,opt,name=shares,proto3" json:"shares,omitempty"`       // the pool whose workers serve it too
-	Reserve       int64                  `protobuf:"varint,9,opt,name=reserve,proto3" json:"reserve,omitempty"`    // batch: the most an action, metered a core-second, costs
-	Metered       bool                   `protobuf:"varint,10,opt,name=metered,proto3" json:"metered,omitempty"`
-	Suspended     uint32                 `protobuf:"varint,11,opt,name=suspended,proto3" json:"suspended,omitempty"`                                                                                                   // of the domains, those whose workers are all suspended
-	Slots         uint32                 `protobuf:"varint,12,opt,name=slots,proto3" json:"slots,omitempty"`                                                                                                           // of its present workers: how many builds they run at once
-	Tools         []string               `protobuf:"bytes,20,rep,name=tools,proto3" json:"tools,omitempty"`                                                                                                            // name the own tools of its present workers
-	KindDomains   map[string]uint32      `protobuf:"bytes,120,rep,name=kind_domains,json=kindDomains,proto3" json:"kind_domains,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // domains, by the kind of their present workers
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	Name             string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Lane             string                 `protobuf:"bytes,2,opt,name=lane,proto3" json:"lane,omitempty"`     // "spot", "house", "batch", "lease" or "lottery"
+	Domain           string                 `protobuf:"bytes,3,opt,name=domain,proto3" json:"domain,omitempty"` // "operator" or "machine"
+	Class            string                 `protobuf:"bytes,4,opt,name=class,proto3" json:"class,omitempty"`
+	Workers          uint32                 `protobuf:"varint,5,opt,name=workers,proto3" json:"workers,omitempty"`    // registered and present
+	Domains          uint32                 `protobuf:"varint,6,opt,name=domains,proto3" json:"domains,omitempty"`    // independent parties among them
+	Platforms        []string               `protobuf:"bytes,7,rep,name=platforms,proto3" json:"platforms,omitempty"` // roots offered, sorted
+	Shares           string                 `protobuf:"bytes,8,opt,name=shares,proto3" json:"shares,omitempty"`       // the pool whose workers serve it too
+	Reserve          int64                  `protobuf:"varint,9,opt,name=reserve,proto3" json:"reserve,omitempty"`    // batch: the most an action, metered a core-second, costs
+	Metered          bool                   `protobuf:"varint,10,opt,name=metered,proto3" json:"metered,omitempty"`
+	Suspended        uint32                 `protobuf:"varint,11,opt,name=suspended,proto3" json:"suspended,omitempty"`                                                                                                   // of the domains, those whose workers are all suspended
+	Slots            uint32                 `protobuf:"varint,12,opt,name=slots,proto3" json:"slots,omitempty"`                                                                                                           // of its present workers: how many builds they run at once
+	Tools            []string               `protobuf:"bytes,20,rep,name=tools,proto3" json:"tools,omitempty"`                                                                                                            // name the own tools of its present workers
+	KindDomains      map[string]uint32      `protobuf:"bytes,120,rep,name=kind_domains,json=kindDomains,proto3" json:"kind_domains,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // domains, by the kind of their present workers
+	LeastMemoryBytes uint64                 `protobuf:"varint,121,opt,name=least_memory_bytes,json=leastMemoryBytes,proto3" json:"least_memory_bytes,omitempty"`                                                          // that one of its present workers says it has for builds; 0 if none has said it
+	MostMemoryBytes  uint64                 `protobuf:"varint,122,opt,name=most_memory_bytes,json=mostMemoryBytes,proto3" json:"most_memory_bytes,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Pool) Reset() {
@@ -855,6 +857,20 @@ func (x *Pool) GetKindDomains() map[string]uint32 {
 		return x.KindDomains
 	}
 	return nil
+}
+
+func (x *Pool) GetLeastMemoryBytes() uint64 {
+	if x != nil {
+		return x.LeastMemoryBytes
+	}
+	return 0
+}
+
+func (x *Pool) GetMostMemoryBytes() uint64 {
+	if x != nil {
+		return x.MostMemoryBytes
+	}
+	return 0
 }
 
 type PoolsRequest struct {
@@ -6582,7 +6598,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\vcoordinator\x18% \x01(\fR\vcoordinator\x12\x1c\n" +
 	"\tsignature\x18& \x01(\fR\tsignature\x12%\n" +
 	"\x0eroster_changes\x182 \x03(\fR\rrosterChanges\x12\x1c\n" +
-	"\tplatforms\x18x \x01(\fR\tplatforms\"\xc8\x03\n" +
+	"\tplatforms\x18x \x01(\fR\tplatforms\"\xa2\x04\n" +
 	"\x04Pool\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04lane\x18\x02 \x01(\tR\x04lane\x12\x16\n" +
@@ -6598,7 +6614,9 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\tsuspended\x18\v \x01(\rR\tsuspended\x12\x14\n" +
 	"\x05slots\x18\f \x01(\rR\x05slots\x12\x14\n" +
 	"\x05tools\x18\x14 \x03(\tR\x05tools\x12B\n" +
-	"\fkind_domains\x18x \x03(\v2\x1f.gavel.v1.Pool.KindDomainsEntryR\vkindDomains\x1a>\n" +
+	"\fkind_domains\x18x \x03(\v2\x1f.gavel.v1.Pool.KindDomainsEntryR\vkindDomains\x12,\n" +
+	"\x12least_memory_bytes\x18y \x01(\x04R\x10leastMemoryBytes\x12*\n" +
+	"\x11most_memory_bytes\x18z \x01(\x04R\x0fmostMemoryBytes\x1a>\n" +
 	"\x10KindDomainsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\"\n" +

@@ -16,6 +16,7 @@ type orderFlags struct {
 	validators              uint32
 	maxPrice, budget, total cli.Credits
 	lasts                   time.Duration
+	testsOnce               bool
 	early                   bool
 }
 
@@ -26,6 +27,7 @@ func (f *orderFlags) add(c *cobra.Command, lasts time.Duration, noTotal string) 
 	flags.StringVar(&f.pool, "pool", "", "the pool that builds (default: the farm's first pool)")
 	flags.Uint32Var(&f.validators, "validators", client.DefaultValidators, "how many other machines build an action again")
 	flags.StringVar(&f.verify, "verify", "100%", "the chance that other machines build an action again, such as 5%")
+	flags.Var(cli.Tests(&f.testsOnce), "tests", "once: nobody runs a test again; verify: tests follow --verify")
 	flags.Var(&f.maxPrice, "max-price", "the most that the winner of an action is paid, in credits")
 	flags.Var(&f.budget, "budget", "the most that one action costs, in credits (default: --max-price and all fees)")
 	flags.Var(&f.total, "total", "the most that all actions cost together, in credits ("+noTotal+")")
@@ -37,7 +39,7 @@ func (f *orderFlags) add(c *cobra.Command, lasts time.Duration, noTotal string) 
 func (f *orderFlags) order() (o tokens.Order, err error) {
 	o = tokens.Order{
 		Each:  client.Order{Pool: f.pool, Validators: f.validators, MaxPrice: f.maxPrice.Asked(), Budget: f.budget.Asked()},
-		Total: f.total.Value, For: f.lasts, Early: f.early,
+		Total: f.total.Value, For: f.lasts, Early: f.early, TestsOnce: f.testsOnce,
 	}
 	if o.Each.SamplePPM, err = cli.ParsePercent(f.verify); err != nil {
 		return o, err

@@ -83,6 +83,9 @@ func (f *proxyFlags) feasible(ctx context.Context, farm *client.Farm, terms func
 	if err != nil {
 		return cli.Refused(err)
 	}
+	if f.testsOnce && !build.Rules(info.Rules).Has(build.RuleTestsOnce) {
+		return cli.Refused(fmt.Errorf("--tests once needs the market's rules %d, and the farm is under rules %d: leave it out, or the admin switches with `gavel cluster rules newest`", build.RuleTestsOnce.Since(), max(1, info.Rules)))
+	}
 	t, err := terms(info, &action.Action{Root: "host", TimeoutMillis: action.ForeignTimeout})
 	if err != nil {
 		return cli.Refused(err)
@@ -179,7 +182,7 @@ func (f *proxyFlags) server(ctx context.Context, farm *client.Farm, each client.
 	if err := f.feasible(ctx, farm, terms); err != nil {
 		return nil, err
 	}
-	parts, err := remote.Parts(farm.Client, pipeline.Order{Terms: terms, Total: f.total.Value, Until: until, LogKey: logKey}, log)
+	parts, err := remote.Parts(farm.Client, pipeline.Order{Terms: terms, Total: f.total.Value, Until: until, LogKey: logKey, TestsOnce: f.testsOnce}, log)
 	if err != nil {
 		return nil, err
 	}

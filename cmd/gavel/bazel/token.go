@@ -122,6 +122,9 @@ A token leaves the list a day after its end.
 			if t.Early {
 				t.Pool += ", early"
 			}
+			if t.TestsOnce {
+				t.Pool += ", tests once"
+			}
 			fmt.Fprintf(w, "%.12s\t%s\t%s\t%s\t%s\t%s\t%s\n", t.ID, cli.Visible(cmp.Or(t.Name, "–")), cli.Visible(t.Owner), cli.Visible(t.Pool), spent, t.State, t.Until.Format("2006-01-02 15:04"))
 		}
 		return w.Flush()

@@ -51,3 +51,29 @@ func ParseThousandths(text string) (int64, error) {
 // ParseBytes reads "512MiB", "4G", "1.5GB": units with an i, or one letter, are
 // powers of 1024.
 func ParseBytes(text string) (int64, error) { return quantity.Bytes(text, 1) }
+
+// tests is the flag --tests.
+type tests bool
+
+// Tests returns the flag --tests, which sets *once.
+func Tests(once *bool) *tests { return (*tests)(once) }
+
+// String, Set and Type implement pflag's Value.
+func (t *tests) String() string {
+	if *t {
+		return "once"
+	}
+	return "verify"
+}
+
+// Set reads once or verify.
+func (t *tests) Set(text string) error {
+	if text != "once" && text != "verify" {
+		return errors.New("want once or verify")
+	}
+	*t = text == "once"
+	return nil
+}
+
+// Type names the value in the manual.
+func (t *tests) Type() string { return "HOW" }

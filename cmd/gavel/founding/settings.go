@@ -48,6 +48,8 @@ type Settings struct {
 	// VerifyPPM is the chance, in millionths, that actions of the Remote Execution API are built again
 	// in a private pool. 0 means always.
 	VerifyPPM uint32 `json:"verify_ppm,omitempty"`
+	// TestsOnce says that nobody runs the tests among those actions again.
+	TestsOnce bool `json:"tests_once,omitempty"`
 	// Early gives clients of the Remote Execution API results that have no verdict yet.
 	Early bool `json:"early,omitempty"`
 	// Direct gives them results of short actions straight from an idle worker. It includes Early.
@@ -121,6 +123,9 @@ func (s *Settings) Validate() error {
 	}
 	if !s.Private && s.VerifyPPM != 0 {
 		return refusal.Malformed("--verify is for --private: in a farm with prices each requester says how often others build again (gavel submit --verify, gavel proxy --verify)")
+	}
+	if !s.Private && s.TestsOnce {
+		return refusal.Malformed("--tests is for --private: in a farm with prices each requester says whether tests run again (gavel proxy --tests, gavel keys token --tests)")
 	}
 	if !s.Private && s.Early {
 		return refusal.Malformed("--early is for --private: where strangers build, nobody gets a result before the verdict")
@@ -222,6 +227,9 @@ func (s *Settings) Resume(dir farmdir.Dir, want *Settings, given func(flag strin
 	}
 	if given("verify") {
 		s.VerifyPPM = want.VerifyPPM
+	}
+	if given("tests") {
+		s.TestsOnce = want.TestsOnce
 	}
 	if given("early") {
 		s.Early = want.Early

@@ -71,6 +71,9 @@ says which it is. It looks again at each start.
                     what Bazel builds here. With 5% a farm builds nearly twice
                     as much, and most results are one worker's word. You can
                     change it at each start
+  --tests           with --private: once runs each test of Bazel on one worker
+                    only. By default tests follow --verify. You can change it
+                    at each start
   --early           with --private: Bazel gets each result as soon as its
                     builder has committed to it, and others build it again
                     meanwhile. gavel confirm then says whether all of them held.
@@ -130,6 +133,7 @@ says which it is. It looks again at each start.
 	f.StringVar(&s.Treasury, "treasury", "keep", "what happens to the treasury's income: keep, burn or smooth")
 	f.Var(&finished, "finished-price", "the price of a result that a worker has already, in credits (default: workers do not sell such results)")
 	f.StringVar(&s.Retain, "retain", "", "how long the farm keeps files that nobody uses: forever, 30d (the default), 36h, …")
+	f.Var(cli.Tests(&s.TestsOnce), "tests", "with --private: once, so that nobody runs a test of Bazel again, or verify")
 	f.StringVar(&verify, "verify", "100%", "with --private: the chance that others build an action of Bazel again, such as 5%")
 	f.BoolVar(&s.Early, "early", false, "with --private: give Bazel each result before others have built it again")
 	f.BoolVar(&s.Direct, "direct", false, "with --private: as --early, and have idle workers run short actions at once")

@@ -39,6 +39,7 @@ type Local struct {
 	Key       api.Signer
 	LogKey    *seal.PrivateKey
 	VerifyPPM uint32 // the chance that others build an action again; 0 is always
+	TestsOnce bool   // nobody runs a test again
 	Machine   string // tells this machine from others that have the same key
 	Flags     string // that name the farm and the key, with a space before them
 }
@@ -79,7 +80,9 @@ func (d *Door) neighbour(ctx context.Context) (*caller, error) {
 	}
 	c := &caller{order: source{load: d.localOrder}, account: account, wants: func() assurance.Order {
 		pool, domains := d.Farm.PrivatePool(localValidators + 1)
-		return d.Local.terms(pool, max(1, domains)).Order()
+		o := d.Local.terms(pool, max(1, domains)).Order()
+		o.TestsOnce, o.Fitted = d.Local.TestsOnce, true
+		return o
 	}}
 	if !localuser.Owner(uid) {
 		c.session = d.Farm.Blobs.User(account, d.Local.Machine, uid)
@@ -90,11 +93,14 @@ func (d *Door) neighbour(ctx context.Context) (*caller, error) {
 
 // terms has an action built again by as many validators as a pool of so many domains has room for.
 func (l *Local) terms(pool string, domains uint32) *build.Terms {
-	t := &build.Terms{Pool: pool, Validators: localValidators, SamplePPM: cmp.Or(l.VerifyPPM, draw.PPM)}
-	if domains > 0 { // else the workers may only have lost their coordinators for a moment
-		t.Validators = min(localValidators, max(1, domains-1))
+	return &build.Terms{Pool: pool, Validators: validatorsAmong(domains), SamplePPM: cmp.Or(l.VerifyPPM, draw.PPM)}
+}
+
+func validatorsAmong(domains uint32) uint32 {
+	if domains == 0 { // the workers may only have lost their coordinators for a moment
+		return localValidators
 	}
-	return t
+	return min(localValidators, max(1, domains-1))
 }
 
 // localOrder returns the order of this machine's programs. They take answers before the verdict if the farm gives them.
@@ -112,7 +118,7 @@ func (d *Door) localOrder() (*order, error) {
 		return nil, errors.New("the farm has no private pool: use gavel proxy, or a token")
 	}
 	pool, _ := d.Farm.PrivatePool(0)
-	return &order{Order: answers.Order{Account: account}, pipeline: pipeline.Order{Terms: terms, LogKey: l.LogKey, Provisional: true}, pool: pool, key: l.Key, flags: l.Flags}, err
+	return &order{Order: answers.Order{Account: account}, pipeline: pipeline.Order{Terms: terms, LogKey: l.LogKey, Provisional: true, TestsOnce: l.TestsOnce, Validators: validatorsAmong}, pool: pool, key: l.Key, flags: l.Flags}, err
 }
 
 // userBlobs implements pipeline.UserBlobs.

@@ -54,7 +54,9 @@ func (d *Door) bearer(ctx context.Context) (_ *caller, present bool, err error) 
 		order:   source{t.Order(), func() (*order, error) { return d.standing(t.Order(), &o, t.LogKey()), nil }},
 		account: o.Owner, session: session.Sum(),
 		wants: func() assurance.Order {
-			return (&build.Terms{Pool: o.Pool, Validators: o.Validators, SamplePPM: o.SamplePPM}).Order()
+			wanted := (&build.Terms{Pool: o.Pool, Validators: o.Validators, SamplePPM: o.SamplePPM}).Order()
+			wanted.TestsOnce = o.TestsOnce
+			return wanted
 		},
 	}, true, nil
 }
@@ -66,7 +68,7 @@ func (d *Door) standing(id build.ID, o *build.StandingOrder, logKey *seal.Privat
 	}
 	return &order{
 		Order:    answers.Order{Account: o.Owner, ID: id, LogKey: string(logKey.Bytes())},
-		pipeline: pipeline.Order{Terms: terms, LogKey: logKey, Provisional: o.Early}, pool: o.Pool, key: d.Farm.Signer,
+		pipeline: pipeline.Order{Terms: terms, LogKey: logKey, Provisional: o.Early, TestsOnce: o.TestsOnce}, pool: o.Pool, key: d.Farm.Signer,
 	}
 }
 

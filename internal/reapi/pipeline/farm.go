@@ -69,7 +69,7 @@ func (f *farm) Execute(ctx context.Context, a Action) (Answer, error) {
 
 // build submits an action, and again so many times if its result is not checked as well as the order asks.
 func (f *farm) build(ctx context.Context, a Action, again int) (Answer, error) {
-	id, order := a.earlier, f.orderNow()
+	id, order := a.earlier, f.orderNow(a)
 	if a.earlier == (build.ID{}) {
 		terms, submitted, err := f.submit(ctx, a)
 		if err != nil {

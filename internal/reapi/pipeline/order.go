@@ -2,7 +2,6 @@ package pipeline
 
 import (
 	"context"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -64,23 +63,21 @@ func (s *standing) usual() (*build.Terms, *gavelv1.Pool) {
 	if err != nil {
 		return &build.Terms{Validators: 1, SamplePPM: draw.PPM}, nil
 	}
-	if i := slices.IndexFunc(info.Pools, func(p *gavelv1.Pool) bool { return p.Name == t.Pool }); i >= 0 {
-		return t, info.Pools[i]
-	}
-	return t, nil
+	return t, poolNamed(info, t.Pool)
 }
 
 // order returns how well a result must be checked.
 func (s *standing) order() assurance.Order {
 	t, _ := s.usual()
-	return t.Order()
+	o := t.Order()
+	o.TestsOnce, o.Fitted = s.TestsOnce, s.Validators != nil
+	return o
 }
 
 // orderNow is order for a build from before, whose tools may have changed since.
-func (s *standing) orderNow() assurance.Order {
-	t, pool := s.usual()
-	o := t.Order()
-	o.Tools = pool.GetTools()
+func (s *standing) orderNow(a Action) assurance.Order {
+	o := s.order().For(a.isTest(), a.Place.Pool, a.Place.Kind)
+	o.Tools = poolNamed(s.lastInfo(), o.Pool).GetTools()
 	return o
 }
 
@@ -92,7 +89,7 @@ func (s *standing) givesEarly() bool {
 		return false
 	}
 	_, pool := s.usual()
-	return s.lastInfo().Early && pool.GetLane() == build.LaneHouse.String()
+	return s.lastInfo().Early && private(pool)
 }
 
 // capacity returns the pool's slots. A farm of an earlier release names only its workers.

@@ -49,6 +49,7 @@ type Action struct {
 	*Prepared
 	provisional bool          // an answer before the verdict is welcome
 	verified    bool          // others build it again, however seldom the order has them do it
+	tests       bool          // it is a shift of tests
 	given       *Given        // the answer that its client has already
 	builder     build.ID      // the worker that has run it, or zero
 	earlier     build.ID      // a build to follow in place of a new one, or zero
@@ -104,6 +105,9 @@ type Order struct {
 	LogKey      *seal.PrivateKey // opens the logs of its builds
 	Alone       bool             // no actions share a shift
 	Provisional bool             // it takes answers before the verdict, where the pool gives them
+	TestsOnce   bool             // nobody runs a test again
+	// Validators, unless nil, fits the validators of a routed action to the number of domains that can build it.
+	Validators func(domains uint32) uint32
 }
 
 // Farm builds for the order's account. api.Client implements it, and so does a coordinator for itself.
@@ -148,7 +152,7 @@ func New(ctx context.Context, c Config) (*Pipeline, error) {
 		return nil, err
 	}
 	b := newBatcher(f, f.capacity, store, t, c)
-	var next Executor = &resume{next: b, farm: f, recent: c.Recent, store: store, tasks: t, turn: semaphore.NewWeighted(1)}
+	var next Executor = &resume{next: b, farm: f, recent: c.Recent, order: f.order, store: store, tasks: t, turn: semaphore.NewWeighted(1)}
 	refuted, _ := lru.New[cas.Digest, build.ID](maxRefuted) // it fails only without a size
 	next = &provisional{next: next, refuted: refuted, record: c.Record, direct: c.Direct, quiet: b.quiet, farm: f, store: store, tasks: t, log: c.Log}
 	next = &translate{next: next, store: store, info: f.lastInfo, key: c.Order.LogKey, ownKey: c.OwnKey, tasks: t, turns: semaphore.NewWeighted(translationsAtOnce)}

@@ -141,7 +141,7 @@ func (p *provisional) admit(a Action) error {
 
 // ask returns a direct answer, or nil if there is none now.
 func (p *provisional) ask(ctx context.Context, a Action) *Given {
-	if p.direct == nil || !a.provisional || a.Resumed || !p.quiet(a) || !p.direct.Idle(a.Action.Root) {
+	if p.direct == nil || !a.provisional || a.Resumed || a.Place.Routed() || !p.quiet(a) || !p.direct.Idle(a.Action.Root) {
 		return nil
 	}
 	var g *Given

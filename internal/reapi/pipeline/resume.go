@@ -1,6 +1,7 @@
 package pipeline
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -14,6 +15,7 @@ import (
 	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
+	"gavel/internal/assurance"
 	"gavel/raftfsm/build"
 )
 
@@ -35,6 +37,7 @@ const (
 type resume struct {
 	next, farm Executor
 	recent     func(context.Context) ([]*gavelv1.Build, error)
+	order      func() assurance.Order
 	store      *blobs
 	tasks      *tasks
 
@@ -66,7 +69,7 @@ func (r *resume) Execute(ctx context.Context, a Action) (answer Answer, err erro
 	if err != nil {
 		return Answer{}, err
 	}
-	if e == nil || a.Fresh && !own {
+	if e == nil || a.Fresh && !own || e.build.Pool != cmp.Or(a.Place.Pool, r.order().Pool) {
 		return r.next.Execute(ctx, a)
 	}
 	a.report(Progress{repb.ExecutionStage_EXECUTING, build.ID(e.build.Id), e.row >= 0})
@@ -130,7 +133,7 @@ func (r *resume) look(ctx context.Context) (map[build.ID]*earlier, error) {
 			return ctx.Err()
 		}
 		all := once(func() ([]outcome, error) {
-			whole, err := r.farm.Execute(r.tasks.ctx, Action{Prepared: &Prepared{Action: of}, earlier: build.ID(b.Id)})
+			whole, err := r.farm.Execute(r.tasks.ctx, Action{Prepared: &Prepared{Action: of, Place: action.Place{Pool: b.Pool}}, tests: actions[0].Test, earlier: build.ID(b.Id)})
 			if err != nil {
 				return nil, err
 			}

@@ -13,8 +13,11 @@ const shiftMillis = 3 * action.RowMillis
 
 // groupOf returns what the actions of one shift have in common.
 func groupOf(a Action) string {
-	return fmt.Sprintf("%s %t %t %x %t %t", a.Action.Root, a.Action.Annexed, a.Action.Test, a.builder, a.provisional, a.verified)
+	return fmt.Sprintf("%q %q %s %t %t %x %t %t", a.Place.Pool, a.Place.Kind, a.Action.Root, a.Action.Annexed, a.Action.Test, a.builder, a.provisional, a.verified)
 }
+
+// isTest reports whether an action is a test, or a shift of tests.
+func (a Action) isTest() bool { return a.tests || a.Action.Test }
 
 // inShift returns how many rows their shift has, or 0 for a lone action. One with a direct answer always needs a shift.
 func inShift(rows []*row) int {
@@ -38,7 +41,7 @@ func shiftOf(rows []*row) (Action, error) {
 	if err != nil {
 		return Action{}, err
 	}
-	p := &Prepared{Action: a, Blobs: blobs}
+	p := &Prepared{Action: a, Blobs: blobs, Place: first.Place}
 	for d := range blobs {
 		if d != a.Digest && d != a.Command && d != a.InputRoot { // the file in the input root
 			p.InputBytes += d.Size
@@ -52,7 +55,7 @@ func shiftOf(rows []*row) (Action, error) {
 			}
 		}
 	}
-	return Action{Prepared: p, provisional: first.provisional, verified: first.verified, builder: first.builder, Progress: func(p Progress) {
+	return Action{Prepared: p, tests: first.isTest(), provisional: first.provisional, verified: first.verified, builder: first.builder, Progress: func(p Progress) {
 		p.Shared = true
 		for _, r := range rows {
 			r.report(p)

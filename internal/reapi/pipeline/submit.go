@@ -91,6 +91,9 @@ func (f *farm) terms(ctx context.Context, a Action) (*build.Terms, error) {
 		return nil, err
 	}
 	t, err := f.Terms(info, a.Action)
+	if err == nil && a.Place.Routed() {
+		err = f.route(info, t, a.Place)
+	}
 	if err != nil {
 		return nil, status.Error(codes.FailedPrecondition, err.Error())
 	}
@@ -102,10 +105,12 @@ func (f *farm) terms(ctx context.Context, a Action) (*build.Terms, error) {
 		}
 		t.InputBytes += image.Bytes
 	}
+	rules := build.Rules(info.Rules)
 	if a.verified {
 		t.SamplePPM = draw.PPM
+	} else if f.TestsOnce && a.isTest() && rules.Has(build.RuleTestsOnce) {
+		t.SamplePPM = 0
 	}
-	rules := build.Rules(info.Rules)
 	if rules.Has(build.RuleDirectBuilder) {
 		t.Builder = a.builder
 	}

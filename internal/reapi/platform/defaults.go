@@ -8,8 +8,14 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Defaults returns the rows that every farm has. A row of the admin's replaces them.
-func Defaults() []build.PlatformRow { return slices.Clone(defaults) }
+// InEffect returns the admin's rows, and after them the defaults that those do not replace.
+func InEffect(own []build.PlatformRow) []build.PlatformRow {
+	return slices.Concat(own, slices.DeleteFunc(slices.Clone(defaults), func(d build.PlatformRow) bool {
+		return slices.ContainsFunc(own, func(r build.PlatformRow) bool {
+			return r.Same(&d) || r.Value == "*" && strings.EqualFold(r.Name, d.Name)
+		})
+	}))
+}
 
 // Row returns a row that matches NAME or NAME=VALUE.
 func Row(property string) build.PlatformRow {
