@@ -40,6 +40,9 @@ func (s *Server) respond(ctx context.Context, session *Session, op *operation, a
 		if answer.Of.Action.Test && err == nil && remarks == "" && answer.Result.ExitCode != 0 {
 			return out // Bazel would write a message into the test's log
 		}
+		for _, warning := range answer.Of.Place.Warnings {
+			remarks += warning + "\n"
+		}
 	case errors.Is(cause, pipeline.ErrCancelled):
 		err = status.Error(codes.Canceled, cause.Error())
 	case errors.Is(err, cas.ErrNotFound):

@@ -87,12 +87,19 @@ func (t *translate) prepare(ctx context.Context, a Action) (p *Prepared, err err
 		raw, command, err = readAction(ctx, t.store, a.Name)
 	}
 	if err == nil {
-		p, err = Prepare(ctx, t.store, platform.Of(t.info(), t.store.Image), raw, command)
+		p, err = Prepare(ctx, t.store, platform.Of(t.info(), t.image), raw, command)
 	}
 	if errors.Is(err, cas.ErrNotFound) { // the action is there, and a directory is not
 		err = t.lacking(ctx, a, err)
 	}
 	return p, err
+}
+
+// image finds an image for prepare. It gives up its turn meanwhile, because the farm may take minutes to pull one.
+func (t *translate) image(ctx context.Context, name string) (platform.Image, error) {
+	t.turns.Release(1)
+	defer t.turns.Acquire(context.WithoutCancel(ctx), 1) // it fails only when its context ends
+	return t.store.Image(ctx, name)
 }
 
 // readAction reads an action and its command. What is missing is said in REAPI's own way.
