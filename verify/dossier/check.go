@@ -94,6 +94,7 @@ func Check(f *Files, t *Trust) (*Report, error) {
 	q.statements()
 	q.standing()
 	q.assure()
+	q.tests()
 	q.remarks()
 	q.report.evidence = q.evidence()
 	q.report.list(q.report.evidence.Dependencies)

@@ -89,3 +89,10 @@ func (q *inquiry) rowReproduced(a *assurance.Assurance, names []string) bool {
 	}
 	return false
 }
+
+// tests says that the statements cover no report, if the build is a test or a shift with one.
+func (q *inquiry) tests() {
+	if q.summary != nil && len(q.summary.Summary.Tests) > 0 || q.recipe != nil && q.recipe.Test {
+		q.report.notProven("anything about the reports of a test in this build: only its exit status was compared")
+	}
+}
