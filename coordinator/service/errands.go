@@ -19,7 +19,7 @@ type Errand struct {
 	blobs  *Blobs
 	worker build.ID
 	assignedAction
-	listings []listing // nil unless the worker is to upload its files; guarded by errands.mu
+	result *build.Opening // its summary and annex; nil unless the worker is to upload its files; guarded by errands.mu
 }
 
 // errands are those that have not ended.
@@ -41,7 +41,9 @@ func (e *errands) uploadsOf(worker build.ID) (out []listing) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for _, x := range e.of[worker] {
-		out = append(out, x.listings...)
+		if x.result != nil {
+			out = append(out, listingsOf(x.result)...)
+		}
 	}
 	return out
 }
@@ -105,7 +107,7 @@ func (x *Errand) DeliverAnnexed(ctx context.Context, m *build.Manifest, beside *
 		o.Annex = beside.Name()
 	}
 	b.errands.mu.Lock()
-	x.listings = listingsOf(o)
+	x.result = o
 	b.errands.mu.Unlock()
 	if err := upload(); err != nil {
 		return err
