@@ -16,8 +16,8 @@ func (n *node) assetServer(files *stores, reapi *door.Door) *asset.Server {
 	}
 	return asset.New(asset.Config{
 		Records: files.assets, Blobs: files.access, Blake3: files.names, Caller: reapi.Caller, SizeOf: sizeOf, Log: n.log,
-		Teammate: func(reader build.ID, rule string) (m raftfsm.Teammate) {
-			n.fsm.Read(func(st *raftfsm.State) { m = st.Teammate(files.access.AccountOf(reader), rule) })
+		Teammate: func(account build.ID, rule string) (m raftfsm.Teammate) {
+			n.fsm.Read(func(st *raftfsm.State) { m = st.Teammate(account, rule) })
 			return m
 		},
 	})

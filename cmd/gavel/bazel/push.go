@@ -81,7 +81,10 @@ func push(ctx context.Context, farm grpc.ClientConnInterface, path string, q *ra
 	if q.BlobDigest = d.Proto(); err == nil {
 		_, err = rapb.NewPushClient(farm).PushBlob(ctx, q)
 	}
-	if status.Code(err) == codes.Unimplemented {
+	switch status.Code(err) {
+	case codes.OK:
+		return d, nil
+	case codes.Unimplemented:
 		return d, cli.Usage("this farm runs a release without the Remote Asset API: ask its operator to upgrade")
 	}
 	return d, cli.NotDone("pushing "+path, err)

@@ -27,6 +27,7 @@ type Blobs interface {
 	View(reader build.ID) cas.Store
 	// Share lets a reader read blobs.
 	Share(ctx context.Context, reader build.ID, ds []cas.Digest) error
+	AccountOf(reader build.ID) build.ID
 	Access() scope.Access
 }
 
@@ -37,8 +38,8 @@ type Config struct {
 	Blake3  *names.Table
 	// Caller returns the reader of a call, or why it has none.
 	Caller func(context.Context) (build.ID, error)
-	// Teammate returns the team of a reader, as raftfsm.State.Teammate does.
-	Teammate func(reader build.ID, rule string) raftfsm.Teammate
+	// Teammate returns the team of an account, as raftfsm.State.Teammate does.
+	Teammate func(account build.ID, rule string) raftfsm.Teammate
 	// SizeOf returns the size of a blob with a SHA-256 hash. The reader need not be able to read it.
 	SizeOf func(reader build.ID, hash string) (size int64, found bool, err error)
 	Log    *slog.Logger
@@ -62,7 +63,7 @@ func (s *Server) Register(to grpc.ServiceRegistrar) {
 
 // caller is who makes a call.
 type caller struct {
-	reader build.ID
+	reader, account build.ID
 	raftfsm.Teammate
 }
 
@@ -71,7 +72,8 @@ func (s *Server) caller(ctx context.Context) (caller, error) {
 	if err != nil {
 		return caller{}, err
 	}
-	return caller{reader, s.config.Teammate(reader, "")}, nil
+	account := s.config.Blobs.AccountOf(reader)
+	return caller{reader, account, s.config.Teammate(account, "")}, nil
 }
 
 // spaces returns whose names a caller reads or writes: its own, and its team's.

@@ -66,8 +66,9 @@ func newWorld(t *testing.T) *world {
 	return w
 }
 
-func (w *world) View(id build.ID) cas.Store { return scope.NewView(w.store, w.accounts, id) }
-func (w *world) Access() scope.Access       { return w.accounts }
+func (w *world) View(id build.ID) cas.Store     { return scope.NewView(w.store, w.accounts, id) }
+func (w *world) Access() scope.Access           { return w.accounts }
+func (w *world) AccountOf(id build.ID) build.ID { return build.ID{id[0]} }
 func (w *world) Share(ctx context.Context, id build.ID, ds []cas.Digest) error {
 	return w.accounts.Grant(ctx, id, ds)
 }
@@ -187,6 +188,7 @@ func TestWhoGetsWhatWasPushed(t *testing.T) {
 	w.gets("the job's", address)
 	w.as(bob).gets("ann's", address)
 	w.gets(codes.NotFound, address, sri("sha256", "the job's"))
+	w.as(build.ID{ann[0], 1}).gets(codes.NotFound, address) // another user of the account
 	w.as(stranger).gets(codes.NotFound, address)
 	w.gets(codes.NotFound, address, sri("sha256", "ann's"))
 	w.as(bob).pushes("bob's", address)

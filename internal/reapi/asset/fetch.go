@@ -120,7 +120,8 @@ func (s *Server) candidates(ctx context.Context, who caller, about subject) (all
 		if r == nil || r.expiresMicros != 0 && r.expiresMicros <= now {
 			continue
 		}
-		if r.pusher == who.reader || s.config.Teammate(r.pusher, r.rule).Team == who.Team { // it may have left the team
+		// The users of one account stay apart, and another account may have left the team.
+		if r.pusher == who.reader || r.account != who.account && s.config.Teammate(r.account, r.rule).Team == who.Team {
 			all = append(all, candidate{r, uris[i%len(names)]})
 		}
 	}

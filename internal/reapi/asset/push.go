@@ -84,7 +84,7 @@ func recordOf(q pushRequest, content *repb.Digest, who caller) (*record, error) 
 			return nil, invalid("%v", err)
 		}
 	}
-	r := &record{pusher: who.reader, rule: who.Rule, pushedMicros: time.Now().UnixMicro(), content: ds[0], blobs: ds[1 : 1+len(blobs)], directories: ds[1+len(blobs):]}
+	r := &record{pusher: who.reader, account: who.account, rule: who.Rule, pushedMicros: time.Now().UnixMicro(), content: ds[0], blobs: ds[1 : 1+len(blobs)], directories: ds[1+len(blobs):]}
 	if at := q.GetExpireAt(); at.GetSeconds() != 0 { // some clients send an empty time for none
 		if err := at.CheckValid(); err != nil {
 			return nil, invalid("expire_at: %v", err)

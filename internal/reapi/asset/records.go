@@ -36,7 +36,7 @@ const (
 
 // record says what was pushed under a name.
 type record struct {
-	pusher             build.ID
+	pusher, account    build.ID
 	rule               string // of the pusher, if it is a CI job
 	pushedMicros       int64  // its version: a later push replaces an earlier one
 	expiresMicros      int64  // 0 for never
@@ -47,7 +47,8 @@ type record struct {
 // Code is the encoding of a record's file.
 func (r *record) Code(c *wire.Coder) {
 	c.Bytes32(&r.pusher)
-	c.String(&r.rule, build.MaxNameBytes)
+	c.Bytes32(&r.account)
+	c.String(&r.rule, build.MaxCITextBytes)
 	c.I64(&r.pushedMicros)
 	c.I64(&r.expiresMicros)
 	codeDigest(c, &r.content)

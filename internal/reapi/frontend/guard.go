@@ -192,6 +192,8 @@ func statusOf(err error) *status.Status {
 	case code != codes.Unknown:
 	case errors.Is(err, cas.ErrMalformed), errors.Is(err, cas.ErrTooLarge), errors.Is(err, action.ErrMalformed):
 		code = codes.InvalidArgument
+	case errors.Is(err, action.ErrOutputType):
+		code = codes.FailedPrecondition
 	case errors.Is(err, cas.ErrNotFound):
 		code = codes.NotFound
 	case errors.Is(err, context.Canceled):

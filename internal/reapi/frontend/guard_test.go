@@ -27,6 +27,7 @@ func TestEveryErrorHasAStatusThatCanBeSent(t *testing.T) {
 	}{
 		{tree.ErrTooDeep, codes.InvalidArgument},
 		{action.ErrMalformed, codes.InvalidArgument},
+		{action.ErrOutputType, codes.FailedPrecondition},
 		{cas.Malformed(errors.New("\xff" + strings.Repeat("€", 1<<20))), codes.InvalidArgument},
 		{cas.NotFound(cas.Empty), codes.NotFound},
 		{&names.MissingError{Digests: []cas.Digest{cas.Empty}}, codes.FailedPrecondition},
