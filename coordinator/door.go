@@ -41,11 +41,11 @@ func (n *node) openDoor(files *stores) (*door.Door, error) {
 		Farm: n.service, Book: n.answers.Book, Local: local, Pages: secure.Pages(n.config.logURL()), Log: n.log,
 		Results: actioncache.Config{
 			Dir: files.actionsDir(), Copies: files.results, AccountOf: files.access.AccountOf, Known: n.service.Known, Blobs: files.access,
-			Names: files.names, Build: n.service.Find, Release: n.answers.Release, Log: n.log,
+			Names: files.names, Build: n.service.Find, Release: n.answers.Release, Note: n.answers.NoteUpload, Log: n.log,
 		},
 	})
 	n.onStop(d.Close)
-	n.answers.Keyless = d.Keyless
+	n.answers.Keyless, n.answers.Judged = d.Keyless, d.Cache.Judged
 	n.begin(d.Run)
 	return d, nil
 }

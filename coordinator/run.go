@@ -311,6 +311,7 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 		Instance: server.Instance{Store: files.served, Access: files.access.Access()}, AccountFrom: reapi.Caller, Log: n.log,
 		Instances: map[string]server.Instance{api.ImagesInstance: {Store: files.imageBlobs, Access: files.access.ImageAccess()}},
 		Executes:  true, // to a program without a key Execute says what to do; a client that sees false does not ask
+		Uploads:   reapi.Cache.TakesUploads,
 		Names:     files.names,
 		Stream:    reapi.Stream, ReadsAtOnce: files.readsAtOnce,
 	}))

@@ -31,6 +31,8 @@ type Confirmed struct {
 	NotReproducible []Unconfirmed `json:"not_reproducible,omitempty"`
 	// NotRebuilt are the results that nobody built again.
 	NotRebuilt []Unconfirmed `json:"not_rebuilt,omitempty"`
+	// Uploads are the results that a client has uploaded and the account has used. No verified build has confirmed them.
+	Uploads []UsedUpload `json:"uploads,omitempty"`
 	// Nothing says that the account was given no result at all, not even from the cache.
 	Nothing bool `json:"nothing,omitempty"`
 	// Keyless says that programs without a key on this machine were given results that may not hold. They have
@@ -56,6 +58,9 @@ type Fallen struct {
 	Direct *DirectAnswer `json:"direct,omitempty"`
 	// WithdrawnBy is the challenge that refuted the result, if one did.
 	WithdrawnBy string `json:"withdrawn_by,omitempty"`
+	// Upload is set if a client has uploaded the result. Build then is the verified one that contradicts it, and
+	// Command and Outputs may be cut short.
+	Upload *WithdrawnUpload `json:"upload,omitempty"`
 }
 
 // Unconfirmed is a result that nothing refutes and no other machine confirms. Its fields are those of Fallen.
@@ -69,8 +74,15 @@ type Unconfirmed struct {
 // Add adds what became of another account's results.
 func (c *Confirmed) Add(o *Confirmed) {
 	c.Early, c.Builds, c.Unchecked = c.Early || o.Early, c.Builds+o.Builds, c.Unchecked+o.Unchecked
+	c.Uploads = append(c.Uploads, o.Uploads...)
 	c.Nothing, c.Keyless, c.Partial = c.Nothing && o.Nothing, c.Keyless && o.Keyless, c.Partial || o.Partial
-	c.Fallen, c.NotReproducible, c.NotRebuilt = append(c.Fallen, o.Fallen...), append(c.NotReproducible, o.NotReproducible...), append(c.NotRebuilt, o.NotRebuilt...)
+	for _, x := range o.Fallen {
+		// Both accounts hear of an upload that one has made and the other's build has withdrawn.
+		if x.Upload == nil || !slices.ContainsFunc(c.Fallen, func(y Fallen) bool { return y.Upload != nil && *y.Upload == *x.Upload }) {
+			c.Fallen = append(c.Fallen, x)
+		}
+	}
+	c.NotReproducible, c.NotRebuilt = append(c.NotReproducible, o.NotReproducible...), append(c.NotRebuilt, o.NotRebuilt...)
 }
 
 // Confirm waits until all builds that this account had in the last while have a verdict. Meanwhile their
@@ -114,6 +126,8 @@ func (f *Farm) Confirm(ctx context.Context, since time.Duration) (*Confirmed, er
 		return nil, err
 	}
 	out.Fallen, out.NotRebuilt, out.NotReproducible = append(out.Fallen, c.refuted...), c.notRebuilt, c.notReproducible
+	withdrawn, used := sortUploads(list.Uploads)
+	out.Fallen, out.Uploads = append(out.Fallen, withdrawn...), used
 	out.Unchecked = len(out.NotReproducible)
 	return out, nil
 }

@@ -14,13 +14,14 @@ import (
 type capabilities struct {
 	repb.UnimplementedCapabilitiesServer
 	executes, blake3 bool
+	uploads          func(context.Context) bool // see Config
 }
 
 // GetCapabilities implements Capabilities.
-func (c capabilities) GetCapabilities(context.Context, *repb.GetCapabilitiesRequest) (*repb.ServerCapabilities, error) {
+func (c capabilities) GetCapabilities(ctx context.Context, _ *repb.GetCapabilitiesRequest) (*repb.ServerCapabilities, error) {
 	out := Capabilities(c.executes)
 	out.CacheCapabilities.SupportedBatchUpdateCompressors = []repb.Compressor_Value{repb.Compressor_ZSTD}
-	out.CacheCapabilities.ActionCacheUpdateCapabilities.UpdateEnabled = c.executes // the action cache is at the same address
+	out.CacheCapabilities.ActionCacheUpdateCapabilities.UpdateEnabled = c.uploads != nil && c.uploads(ctx)
 	if c.blake3 {
 		out.CacheCapabilities.DigestFunctions = append(out.CacheCapabilities.DigestFunctions, repb.DigestFunction_BLAKE3)
 		out.ExecutionCapabilities.DigestFunctions = append(out.ExecutionCapabilities.DigestFunctions, repb.DigestFunction_BLAKE3)

@@ -25,6 +25,8 @@ type Config struct {
 	AccountFrom func(context.Context) ([32]byte, error)
 	// Stream, if set, serves reads of other resources than blobs. taken is false for a blob.
 	Stream func(q *bspb.ReadRequest, to bspb.ByteStream_ReadServer) (taken bool, err error)
+	// Uploads reports whether the action cache at this address takes results that the caller has made. It may be nil.
+	Uploads func(context.Context) bool
 	// Names has the names of blobs by BLAKE3; nil if they have none.
 	Names *names.Table
 	// ReadsAtOnce is how many blobs of a batch are read at the same time. 0 means one, which is
@@ -59,7 +61,7 @@ func New(c Config) *Server {
 
 // Register adds both services to a gRPC server, and the one that says what they offer.
 func (s *Server) Register(to *grpc.Server) {
-	repb.RegisterCapabilitiesServer(to, capabilities{executes: s.config.Executes, blake3: s.config.Names != nil})
+	repb.RegisterCapabilitiesServer(to, capabilities{executes: s.config.Executes, uploads: s.config.Uploads, blake3: s.config.Names != nil})
 	repb.RegisterContentAddressableStorageServer(to, s)
 	bspb.RegisterByteStreamServer(to, s)
 }

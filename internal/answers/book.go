@@ -80,6 +80,7 @@ type Book struct {
 	mu      sync.Mutex // guards what follows
 	pending map[key]record
 	entries map[uint64]*entry // pending too; nil deletes one
+	uploads map[key][]byte    // pending too; see bucketUploads
 	later   *time.Timer       // calls flush; nil unless it runs
 	provisional
 }
@@ -91,12 +92,13 @@ func Open(path string, ranBefore bool) (*Book, error) {
 	if err != nil {
 		return nil, fmt.Errorf("opening the record of answers %s: %w", path, err)
 	}
-	b := &Book{db: db, pending: map[key]record{}, entries: map[uint64]*entry{}}
+	b := &Book{db: db, pending: map[key]record{}, entries: map[uint64]*entry{}, uploads: map[key][]byte{}}
 	err = db.Update(func(tx *bbolt.Tx) error {
 		lacks := ranBefore && tx.Bucket(bucketGiven) == nil
 		_, err := tx.CreateBucketIfNotExists(bucketGiven)
 		begun, failed := tx.CreateBucketIfNotExists(bucketBegun)
-		if err = errors.Join(err, failed); err != nil {
+		_, alsoFailed := tx.CreateBucketIfNotExists(bucketUploads)
+		if err = errors.Join(err, failed, alsoFailed); err != nil {
 			return err
 		}
 		if lacks {
@@ -170,18 +172,18 @@ func (b *Book) flush() error {
 	b.writing.Lock()
 	defer b.writing.Unlock()
 	b.mu.Lock()
-	all, entries := b.pending, b.entries
-	b.pending, b.entries = map[key]record{}, map[uint64]*entry{}
+	all, entries, uploads := b.pending, b.entries, b.uploads
+	b.pending, b.entries, b.uploads = map[key]record{}, map[uint64]*entry{}, map[key][]byte{}
 	if b.later != nil {
 		b.later.Stop()
 		b.later = nil
 	}
 	b.mu.Unlock()
-	if len(all)+len(entries) == 0 {
+	if len(all)+len(entries)+len(uploads) == 0 {
 		return nil
 	}
 	err := b.db.Update(func(tx *bbolt.Tx) error {
-		return errors.Join(put(tx.Bucket(bucketGiven), all), writeEntries(tx, entries))
+		return errors.Join(put(tx.Bucket(bucketGiven), all), writeEntries(tx, entries), putUploads(tx.Bucket(bucketUploads), uploads))
 	})
 	if err == nil {
 		return nil
@@ -192,7 +194,8 @@ func (b *Book) flush() error {
 		b.pending[k] = b.pending[k].with(r)
 	}
 	maps.Copy(entries, b.entries) // the newer ones count
-	b.entries = entries
+	maps.Copy(uploads, b.uploads)
+	b.entries, b.uploads = entries, uploads
 	return fmt.Errorf("recording answers: %w", err)
 }
 
@@ -205,10 +208,18 @@ func put(given *bbolt.Bucket, all map[key]record) error {
 			return err
 		}
 	}
-	kept, c := hourOf(now-keptMillis), given.Cursor()
+	return dropOld(given, now)
+}
+
+// dropOld deletes the records that are too old at a wall time. Each begins with its own.
+func dropOld(from *bbolt.Bucket, now int64) error {
+	kept, c := hourOf(now-keptMillis), from.Cursor()
 	for k, v := c.First(); k != nil && bytes.Compare(k, kept) < 0; k, v = c.First() {
-		r, _ := decode(v)
-		if err := errors.Join(given.SetSequence(max(given.Sequence(), uint64(r.millis+slackMillis+1))), c.Delete()); err != nil {
+		var millis uint64
+		if len(v) >= 8 {
+			millis = binary.BigEndian.Uint64(v)
+		}
+		if err := errors.Join(from.SetSequence(max(from.Sequence(), millis+slackMillis+1)), c.Delete()); err != nil {
 			return err
 		}
 	}

@@ -35,6 +35,8 @@ type Server struct {
 	Book *Book
 	// Keyless returns the account of the programs without a key, if a call comes from their machine.
 	Keyless func(context.Context) (account build.ID, ok bool)
+	// Judged fills in what verified builds have said about uploads.
+	Judged func(context.Context, []*gavelv1.UploadedResult) error
 
 	clock clock
 }
@@ -117,6 +119,13 @@ func (s *Server) Given(in *gavelv1.GivenRequest, out grpc.ServerStreamingServer[
 	if err := s.Farm.CatchUp(ctx); err != nil {
 		return status.Errorf(codes.Unavailable, "%s may lack the newest builds: %s", s.Farm.Name, status.Convert(err).Message())
 	}
+	if in.Withdrawn {
+		l, err := s.everywhere(ctx, account, from, true)
+		if err != nil {
+			return err
+		}
+		return sendUploads(out.Send, l.uploads)
+	}
 	var since int64
 	s.Farm.FSM.Read(func(st *raftfsm.State) { since = max(st.Now()-time.Since(from).Milliseconds(), s.clock.reached(from)) })
 	own, err := s.given(ctx, account, from, since)
@@ -142,15 +151,19 @@ func (s *Server) Given(in *gavelv1.GivenRequest, out grpc.ServerStreamingServer[
 			return err
 		}
 	}
+	if err := sendUploads(out.Send, own.uploads); err != nil {
+		return err
+	}
 	return out.Send(about)
 }
 
 // listing is what an account was given.
 type listing struct {
 	builds   map[build.ID]How // to look at: hits whose results are confirmed and stand are left out
-	some     bool             // it was given something
-	doubtful bool             // one of the results is known not to be confirmed
-	partial  bool             // a coordinator's record began later
+	uploads  []*gavelv1.UploadedResult
+	some     bool // it was given something
+	doubtful bool // one of the results is known not to be confirmed
+	partial  bool // a coordinator's record began later
 }
 
 // windowOf returns how far a request looks back, at most a century.
@@ -158,18 +171,28 @@ func windowOf(in *gavelv1.GivenRequest) time.Duration {
 	return time.Duration(min(max(0, in.WindowMillis), 100*365*24*hourMillis)) * time.Millisecond
 }
 
-// given lists what any coordinator has given an account since a moment, and its own builds since a farm time.
-func (s *Server) given(ctx context.Context, account build.ID, from time.Time, since int64) (*listing, error) {
-	l, err := s.recorded(account, from)
+// everywhere returns what the books of all coordinators have. withdrawn is that of gavelv1.GivenRequest.
+func (s *Server) everywhere(ctx context.Context, account build.ID, from time.Time, withdrawn bool) (*listing, error) {
+	l, err := s.recorded(account, from, withdrawn)
 	if err != nil {
 		return nil, err
 	}
 	for _, p := range s.Farm.Members.Others() {
-		if err := l.addPeer(ctx, p.Conn, account, from); err != nil {
+		if err := l.addPeer(ctx, p.Conn, account, from, withdrawn); err != nil {
 			return nil, silent(p.Name, err)
 		}
 	}
-	l.some = len(l.builds) > 0
+	l.some = len(l.builds)+len(l.uploads) > 0
+	l.uploads, err = s.doubted(ctx, l.uploads)
+	return l, err
+}
+
+// given lists what any coordinator has given an account since a moment, and its own builds since a farm time.
+func (s *Server) given(ctx context.Context, account build.ID, from time.Time, since int64) (*listing, error) {
+	l, err := s.everywhere(ctx, account, from, false)
+	if err != nil {
+		return nil, err
+	}
 	var known bool
 	var last uint64
 	s.Farm.FSM.Read(func(st *raftfsm.State) {
@@ -178,7 +201,7 @@ func (s *Server) given(ctx context.Context, account build.ID, from time.Time, si
 			return is
 		}
 		maps.DeleteFunc(l.builds, func(id build.ID, how How) bool { return how == Cached && !withdrawn(id) })
-		l.doubtful, known = len(l.builds) > 0, st.KnowsWithdrawalsSince(since)
+		l.doubtful, known = len(l.builds)+len(l.uploads) > 0, st.KnowsWithdrawalsSince(since)
 		last = inState(st.Builds(), since, func(b *build.Build) { l.addOwn(account, b, withdrawn(b.ID)) })
 	})
 	if !known {
@@ -205,12 +228,13 @@ func (l *listing) addOwn(account build.ID, b *build.Build, withdrawn bool) {
 }
 
 // recorded returns what this coordinator's book has.
-func (s *Server) recorded(account build.ID, from time.Time) (*listing, error) {
+func (s *Server) recorded(account build.ID, from time.Time, withdrawn bool) (*listing, error) {
 	builds, err := s.Book.Since(account, from.UnixMilli())
 	if err != nil {
 		return nil, status.Errorf(codes.FailedPrecondition, "%s cannot say which results it gave: %v", s.Farm.Name, err)
 	}
-	return &listing{builds: builds, partial: !s.Book.Covers(time.Since(from))}, nil
+	uploads, err := s.uploadsHere(account, from, withdrawn)
+	return &listing{builds: builds, uploads: uploads, partial: !s.Book.Covers(time.Since(from))}, err
 }
 
 // silent is the error for a coordinator whose record is missing.
@@ -225,12 +249,12 @@ func silent(name string, err error) error {
 }
 
 // addPeer adds another coordinator's record.
-func (l *listing) addPeer(ctx context.Context, conn grpc.ClientConnInterface, account build.ID, from time.Time) error {
+func (l *listing) addPeer(ctx context.Context, conn grpc.ClientConnInterface, account build.ID, from time.Time, withdrawn bool) error {
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
 	var theirs *gavelv1.GivenBuilds
 	err := members.Patiently(ctx, func() error {
-		stream, err := gavelv1.NewAnswersClient(conn).GivenHere(ctx, &gavelv1.GivenRequest{WindowMillis: time.Since(from).Milliseconds(), Account: account[:]})
+		stream, err := gavelv1.NewAnswersClient(conn).GivenHere(ctx, &gavelv1.GivenRequest{WindowMillis: time.Since(from).Milliseconds(), Account: account[:], Withdrawn: withdrawn})
 		if err == nil {
 			theirs, err = assured.Merged(stream)
 		}
@@ -242,7 +266,7 @@ func (l *listing) addPeer(ctx context.Context, conn grpc.ClientConnInterface, ac
 		}
 		l.builds[build.ID(g.Id)] |= How(g.How)
 	}
-	l.partial = l.partial || theirs.GetPartial()
+	l.uploads, l.partial = append(l.uploads, theirs.GetUploads()...), l.partial || theirs.GetPartial()
 	return err
 }
 
@@ -254,7 +278,7 @@ func (s *Server) GivenHere(in *gavelv1.GivenRequest, out grpc.ServerStreamingSer
 	if len(in.Account) != len(build.ID{}) {
 		return status.Errorf(codes.InvalidArgument, "an account id of %d bytes, want 32", len(in.Account))
 	}
-	l, err := s.recorded(build.ID(in.Account), time.Now().Add(-windowOf(in)))
+	l, err := s.recorded(build.ID(in.Account), time.Now().Add(-windowOf(in)), in.Withdrawn)
 	if err != nil {
 		return err
 	}
@@ -266,6 +290,9 @@ func (s *Server) GivenHere(in *gavelv1.GivenRequest, out grpc.ServerStreamingSer
 		if err := out.Send(&gavelv1.GivenBuilds{Builds: part}); err != nil {
 			return err
 		}
+	}
+	if err := sendUploads(out.Send, l.uploads); err != nil {
+		return err
 	}
 	return out.Send(&gavelv1.GivenBuilds{Partial: l.partial})
 }

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -42,12 +43,14 @@ action cache. Run it after Bazel, before you publish what it built:
 
 It lists the results that did not hold, with what was built from them: answers
 of --early or --direct that other machines contradict, and results that a
-challenge has withdrawn. Then remove what was built (bazel clean), build again,
-and give --since the time since that clean.
+challenge has withdrawn. It also lists each result that a client has uploaded
+and a verified build contradicts, if this account uploaded it, used it or ran
+that build. Then remove what was built (bazel clean), build again, and give
+--since the time since that clean.
 
-It also names the results that nobody built again (--verify below 100%), and
-the actions that give another result each time. They change the exit status
-only with --strict.
+It also names the results that nobody built again (--verify below 100%), the
+uploads that were used, and the actions that give another result each time.
+They change the exit status only with --strict.
 
 It looks at the account of --key. Without that flag it looks at your usual
 account, and at Bazel without a proxy if --farm has its key, FARM/keys/local.
@@ -93,7 +96,7 @@ func (f *confirmFlags) confirm(ctx context.Context, term *cli.Terminal) error {
 			found.Add(more)
 		}
 	}
-	failed := len(found.Fallen) > 0 || f.strict && len(found.NotRebuilt)+len(found.NotReproducible) > 0
+	failed := len(found.Fallen) > 0 || f.strict && len(found.NotRebuilt)+len(found.NotReproducible)+len(found.Uploads) > 0
 	if err := f.overlooked(found); err != nil && !failed {
 		return cli.Refused(err)
 	}
@@ -159,7 +162,7 @@ func (f *confirmFlags) confirmAs(ctx context.Context, at *access.Place, key stri
 }
 
 func (f *confirmFlags) show(term *cli.Terminal, found *client.Confirmed) {
-	unconfirmed := len(found.NotRebuilt) + len(found.NotReproducible)
+	unconfirmed := len(found.NotRebuilt) + len(found.NotReproducible) + len(found.Uploads)
 	switch {
 	case len(found.Fallen) > 0:
 		showFallen(term, found.Fallen)
@@ -172,6 +175,7 @@ func (f *confirmFlags) show(term *cli.Terminal, found *client.Confirmed) {
 	}
 	showUnconfirmed(term, found.NotRebuilt, "nobody built it again")
 	showUnconfirmed(term, found.NotReproducible, "its result differs from build to build")
+	showUploads(term, found.Uploads)
 	if n := len(found.NotRebuilt); n > 0 {
 		term.Say("nobody built %s again: to publish, run bazel clean, build through gavel proxy --verify 100%%, and confirm with its --key and with --since the time since that clean", words.Count(n, "result"))
 	}
@@ -201,11 +205,34 @@ func showUnconfirmed(term *cli.Terminal, list []client.Unconfirmed, why string) 
 	}
 }
 
+func showUploads(term *cli.Terminal, list []client.UsedUpload) {
+	for _, u := range list[:min(len(list), maxShown)] {
+		term.Print("upload of %s  %s: no build of the farm has confirmed it", u.Uploader, cmp.Or(words.First(u.Outputs), "action "+u.Action))
+	}
+	if len(list) > maxShown {
+		term.Print("and %d more: --json lists them", len(list)-maxShown)
+	}
+	if len(list) > 0 {
+		term.Say("%s came from clients: to check them, run bazel clean and build with --remote_executor and --noremote_accept_cached", words.Count(len(list), "result"))
+	}
+}
+
+// withdrawnLine is an upload that a verified build contradicts, in a list.
+func withdrawnLine(x client.Fallen) string {
+	if len(x.Outputs) == 0 {
+		x.Outputs = []string{cmp.Or(strings.Join(x.Command, " "), "action "+x.Upload.Action)}
+	}
+	return line(x.Build, x.Action, x.Outputs, "this build contradicts the upload of "+x.Upload.Uploader+", which is withdrawn: "+x.Upload.Why)
+}
+
 func showFallen(term *cli.Terminal, fallen []client.Fallen) {
 	workers := map[string]bool{} // whose direct answers were refuted
 	for _, x := range fallen {
 		why := "no other machine has this result"
 		switch {
+		case x.Upload != nil:
+			term.Print("%s", withdrawnLine(x))
+			continue
 		case x.With != "":
 			why = "it was built with " + x.With
 		case x.WithdrawnBy != "":

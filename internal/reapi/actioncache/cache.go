@@ -1,34 +1,30 @@
-// Package actioncache is the farm's action cache, as REAPI has it: which result an action had. It
-// takes a result only from the account whose build delivered exactly that, and gives it to other
-// accounts only if it was verified, if its build was not isolated, and if they can read all inputs themselves.
-// Every hit must meet the caller's order, by what is known of its build at that moment.
-// It needs neither a leader nor a worker. Coordinators that share or mirror a store share the cache.
+// Package actioncache is the farm's action cache, as REAPI has it: which result an action had. A result of the farm
+// comes only from the account whose build delivered exactly that. Its team gets it, and others only if it was verified
+// and they can read all inputs themselves. Every such hit must meet the caller's order, by what is known of its build now.
+// A result that a client uploads is marked as unverified, answers no Execute, and is withdrawn when a verified build
+// contradicts it. The cache needs neither a leader nor a worker. Coordinators that share or mirror a store share it.
 package actioncache
 
 import (
-	"cmp"
 	"context"
-	"encoding/hex"
 	"errors"
 	"log/slog"
-	"path/filepath"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/proto"
 
+	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/cas/names"
 	"gavel/coordinator/mirror"
 	"gavel/internal/assurance"
 	"gavel/internal/assured"
 	"gavel/internal/reapi/frontend"
-	"gavel/internal/reapi/pipeline"
 	"gavel/internal/reapi/platform"
+	"gavel/raftfsm"
 	"gavel/raftfsm/build"
-	"gavel/raftfsm/wire"
 )
 
 // Blobs is the farm's store with its rules.
@@ -64,7 +60,13 @@ type Config struct {
 	Release func(ctx context.Context, account, id build.ID, row int, o assurance.Order) error
 	// Platforms returns what platforms mean for an account now. With nil they mean what they do in the releases.
 	Platforms func(account build.ID) platform.Farm
-	Log       *slog.Logger
+	// Teammate is raftfsm.State.Teammate. With nil no account has a team.
+	Teammate func(account build.ID, rule string) raftfsm.Teammate
+	// Client reports whether a call comes straight from a client of REAPI. With nil only the call's headers say so.
+	Client func(context.Context) bool
+	// Note records that an account has used an upload, or must hear that it was withdrawn. With nil no upload is taken.
+	Note func(account build.ID, u *gavelv1.UploadedResult) error
+	Log  *slog.Logger
 }
 
 // Server implements the service ActionCache.
@@ -89,25 +91,75 @@ func New(c Config) *Server {
 			return b.RowAssurance(row).Meets(o)
 		}
 	}
+	if c.Teammate == nil {
+		c.Teammate = func(build.ID, string) raftfsm.Teammate { return raftfsm.Teammate{} }
+	}
 	return &Server{config: c, calls: semaphore.NewWeighted(maxCalls)}
 }
 
 // maxCalls is how many calls run at once; others wait. Each may read trees of the store.
 const maxCalls = 64
 
-// about returns the account that makes a call, and the action that the call is about.
-func (s *Server) about(ctx context.Context, q interface {
+// Query says who asks about which action.
+type Query struct {
+	Caller   build.ID   // an account, or one of its users
+	Action   cas.Digest // by SHA-256; zero if only Blake3 is known
+	Blake3   cas.Digest // the client's own name of the action, if that is by BLAKE3
+	Instance string
+
+	origin      assured.Origin
+	anyInstance bool // the result is offered by a proxy of an earlier release, which passes no instance name on
+	claimed     bool // nobody has checked that Blake3 and Action are the same
+}
+
+// maxInstanceBytes bounds an instance name.
+const maxInstanceBytes = 1024
+
+// about returns who makes a call, and the action that the call is about.
+func (s *Server) about(ctx context.Context, in interface {
+	GetInstanceName() string
 	GetActionDigest() *repb.Digest
 	GetDigestFunction() repb.DigestFunction_Value
-}) (caller build.ID, d cas.Digest, err error) {
-	if caller, err = s.config.Caller(ctx); err != nil {
-		return caller, d, err
+}) (q Query, err error) {
+	if q.Caller, err = s.config.Caller(ctx); err != nil {
+		return q, err
 	}
-	if !s.config.Known(s.accountOf(caller)) {
-		return caller, d, status.Error(codes.PermissionDenied, "your key has no account in this farm; ask its admin for one")
+	if !s.config.Known(s.accountOf(q.Caller)) {
+		return q, status.Error(codes.PermissionDenied, "your key has no account in this farm; ask its admin for one")
 	}
-	d, _, err = frontend.ActionOf(q.GetActionDigest(), q.GetDigestFunction())
-	return caller, d, err
+	if q.Instance = in.GetInstanceName(); len(q.Instance) > maxInstanceBytes {
+		return q, status.Errorf(codes.InvalidArgument, "the instance name has %d bytes, at most %d", len(q.Instance), maxInstanceBytes)
+	}
+	d, blake3, err := frontend.ActionOf(in.GetActionDigest(), in.GetDigestFunction())
+	if err != nil {
+		return q, err
+	}
+	var claim string
+	if q.origin, claim = s.origin(ctx); blake3 {
+		q.Blake3 = d
+	} else if q.Action = d; claim != "" {
+		q.claimed = true
+		if q.Blake3, err = cas.ParseDigest(claim); err != nil {
+			return q, status.Errorf(codes.InvalidArgument, "the action's name by BLAKE3: %v", err)
+		}
+	}
+	return q, nil
+}
+
+// origin is assured.OriginOf. A caller without the account's key is always a client: the cache checks only that a build
+// is the account's, so such a caller could otherwise name another's build and then read its outputs.
+func (s *Server) origin(ctx context.Context) (_ assured.Origin, blake3 string) {
+	if s.config.Client != nil && s.config.Client(ctx) {
+		return assured.Client, ""
+	}
+	return assured.OriginOf(ctx)
+}
+
+// TakesUploads reports whether the caller may give and get uploads. A proxy of an earlier release may not, because its
+// Execute looks results up as its clients do.
+func (s *Server) TakesUploads(ctx context.Context) bool {
+	origin, _ := s.origin(ctx)
+	return origin == assured.Client && s.config.Note != nil
 }
 
 func (s *Server) accountOf(caller build.ID) build.ID {
@@ -125,45 +177,9 @@ func (s *Server) enter(ctx context.Context) (leave func(), err error) {
 	return func() { s.calls.Release(1) }, nil
 }
 
-// entry is a file of the cache. Its result names its build, which has the assurance.
-type entry struct {
-	Owner    build.ID
-	Verified bool   // other accounts may get it
-	Result   []byte // repb.ActionResult
-	Blobs    []blob // of the outputs, in directories too
-}
-
-type blob struct {
-	Sum  build.ID
-	Size uint64
-}
-
-// Code is the canonical encoding.
-func (b *blob) Code(c *wire.Coder) { c.Bytes32(&b.Sum); c.U64(&b.Size) }
-
-// Code is the canonical encoding.
-func (e *entry) Code(c *wire.Coder) {
-	c.Bytes32(&e.Owner)
-	c.Bool(&e.Verified)
-	c.Blob(&e.Result, maxResultBytes)
-	wire.Records(c, &e.Blobs, 2*build.MaxOutputs)
-}
-
-// maxResultBytes bounds a result: tens of thousands of outputs.
-const maxResultBytes = 16 << 20
-
-// path returns the file of an action's result: that for everybody, or an account's own.
-func (s *Server) path(d cas.Digest, owner *build.ID) string {
-	name := d.Hash
-	if owner != nil {
-		name += "-" + hex.EncodeToString(owner[:])
-	}
-	return filepath.Join(s.config.Dir, d.Hash[:2], name)
-}
-
-// GetActionResult implements ActionCache.
-func (s *Server) GetActionResult(ctx context.Context, q *repb.GetActionResultRequest) (*repb.ActionResult, error) {
-	caller, d, err := s.about(ctx, q)
+// GetActionResult implements ActionCache. A result of the farm comes before every upload.
+func (s *Server) GetActionResult(ctx context.Context, in *repb.GetActionResultRequest) (*repb.ActionResult, error) {
+	q, err := s.about(ctx, in)
 	if err != nil {
 		return nil, err
 	}
@@ -172,23 +188,33 @@ func (s *Server) GetActionResult(ctx context.Context, q *repb.GetActionResultReq
 		return nil, err
 	}
 	defer leave()
-	if q.DigestFunction == repb.DigestFunction_BLAKE3 {
-		return s.renamed(ctx, caller, d)
+	who, n := s.readerOf(q.Caller), q.names()[0]
+	r, err := s.find(ctx, who, q, n, s.config.Order(ctx))
+	if n.blake3 {
+		r, err = s.renamed(ctx, who, q, r, err)
 	}
-	return s.Find(ctx, caller, d, s.config.Order(ctx))
-}
-
-// renamed returns the result of an action that is named by BLAKE3.
-func (s *Server) renamed(ctx context.Context, caller build.ID, d cas.Digest) (*repb.ActionResult, error) {
-	view := s.config.Names.View(s.config.Blobs.View(caller))
-	own, err := view.Action(ctx, d)
-	if errors.Is(err, cas.ErrNotFound) {
-		return nil, status.Errorf(codes.NotFound, "there is no result of action %s: %v", d, err)
+	if status.Code(err) == codes.NotFound && q.origin == assured.Client && s.config.Note != nil {
+		r, err = s.uploaded(ctx, who, q, n)
 	}
 	if err != nil {
-		return nil, frontend.Untranslated(ctx, s.config.Log, err)
+		return nil, err
 	}
-	r, err := s.Find(ctx, caller, own, s.config.Order(ctx))
+	inline(ctx, s.view(q.Caller, n), in, r)
+	return r, nil
+}
+
+// renamed ends a look-up by BLAKE3 that has found r or err under that name. Strangers and earlier releases have results
+// only under the name by SHA-256, which follows from the inputs.
+func (s *Server) renamed(ctx context.Context, who reader, q Query, r *repb.ActionResult, err error) (*repb.ActionResult, error) {
+	view := s.config.Names.View(s.config.Blobs.View(q.Caller))
+	if status.Code(err) == codes.NotFound {
+		if q.Action, err = view.Action(ctx, q.Blake3); errors.Is(err, cas.ErrNotFound) {
+			return nil, status.Errorf(codes.NotFound, "there is no result of action %s: %v", q.Blake3, err)
+		} else if err != nil {
+			return nil, frontend.Untranslated(ctx, s.config.Log, err)
+		}
+		r, err = s.find(ctx, who, q, name{Digest: q.Action}, s.config.Order(ctx))
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -198,118 +224,26 @@ func (s *Server) renamed(ctx context.Context, caller build.ID, d cas.Digest) (*r
 	return r, nil
 }
 
-// Find returns the result of an action that a caller may use under an order.
-func (s *Server) Find(ctx context.Context, caller build.ID, d cas.Digest, o assurance.Order) (*repb.ActionResult, error) {
-	paths := []string{s.path(d, &caller), s.path(d, nil)}
-	r, err := s.findIn(ctx, caller, d, o, paths)
-	if status.Code(err) != codes.NotFound || s.config.Copies == nil {
-		return r, err
+// view returns the store as a caller sees it, with the names that an action has.
+func (s *Server) view(caller build.ID, n name) cas.Store {
+	if n.blake3 {
+		return s.config.Names.View(s.config.Blobs.View(caller))
 	}
-	if err := s.config.Copies.Fetch(ctx, keysOf(paths)...); err != nil {
-		return nil, err
-	}
-	return s.findIn(ctx, caller, d, o, paths)
+	return s.config.Blobs.View(caller)
 }
 
-// findIn is Find in this machine's files.
-func (s *Server) findIn(ctx context.Context, caller build.ID, d cas.Digest, o assurance.Order, paths []string) (*repb.ActionResult, error) {
-	for _, path := range paths {
-		e, err := read(path)
-		if err != nil {
-			s.config.Log.Warn("an entry of the action cache cannot be read", "path", path, "error", err)
-		}
-		if e == nil {
-			continue
-		}
-		if r, err := s.give(ctx, caller, d, o, e); err == nil {
-			s.use(path)
-			return r, nil
-		} else if cas.StoreFailed(err) {
-			return nil, err
-		}
-	}
-	return nil, status.Errorf(codes.NotFound, "there is no result of action %s that this account may use", d)
-}
-
-// give returns a result to an account that may have it, if its blobs are still there.
-func (s *Server) give(ctx context.Context, to build.ID, d cas.Digest, o assurance.Order, e *entry) (*repb.ActionResult, error) {
-	r := &repb.ActionResult{}
-	if err := proto.Unmarshal(e.Result, r); err != nil {
+// UpdateActionResult implements ActionCache. It takes a client's result as an upload, whatever that says about itself.
+// From a proxy's pipeline it takes only a result that names the build which delivered it.
+func (s *Server) UpdateActionResult(ctx context.Context, in *repb.UpdateActionResultRequest) (*repb.ActionResult, error) {
+	q, err := s.about(ctx, in)
+	switch {
+	case err != nil:
 		return nil, err
-	}
-	if e.Owner != to {
-		if !e.Verified {
-			return nil, errors.New("not verified")
-		}
-		if err := s.config.Blobs.Holds(ctx, to, d); err != nil {
-			return nil, err
-		}
-		r.StdoutRaw = nil // nobody has compared what the command printed
-	}
-	id, row, err := pipeline.BuildOf(r.ExecutionMetadata.GetWorker())
-	if err == nil {
-		err = s.config.Release(ctx, s.accountOf(to), id, row, o)
-	}
-	if err != nil {
-		return nil, err
-	}
-	var blobs []cas.Digest
-	for _, b := range e.Blobs {
-		blobs = append(blobs, cas.OfSum(b.Sum, int64(b.Size)))
-	}
-	return r, s.config.Blobs.Share(ctx, to, blobs)
-}
-
-// UpdateActionResult implements ActionCache, for results that name the build which delivered them.
-func (s *Server) UpdateActionResult(ctx context.Context, q *repb.UpdateActionResultRequest) (*repb.ActionResult, error) {
-	caller, d, err := s.about(ctx, q)
-	if err != nil {
-		return nil, err
-	}
-	if q.DigestFunction == repb.DigestFunction_BLAKE3 {
+	case q.origin == assured.Client && s.config.Note != nil:
+		return s.take(ctx, q, in.ActionResult)
+	case q.origin == assured.Client || q.Action == cas.Digest{}:
 		return nil, status.Error(codes.PermissionDenied, "the action cache takes only results that this farm delivered, and has them already")
 	}
-	return q.ActionResult, s.Keep(ctx, caller, d, nil, q.ActionResult)
-}
-
-// Keep takes a caller's result of an action, if the build that it names delivered exactly that. prepared is the action
-// as the farm builds it, or nil if the caller has not translated it.
-func (s *Server) Keep(ctx context.Context, caller build.ID, d cas.Digest, prepared *pipeline.Prepared, r *repb.ActionResult) error {
-	id, row, err := pipeline.BuildOf(r.GetExecutionMetadata().GetWorker())
-	if err != nil {
-		return status.Errorf(codes.PermissionDenied, "the action cache takes only results that this farm delivered: %v", err)
-	}
-	b, err := s.config.Build(ctx, id) // may wait for a leader
-	if err != nil {
-		return err
-	}
-	leave, err := s.enter(ctx)
-	if err != nil {
-		return err
-	}
-	defer leave()
-	c, err := s.check(ctx, s.accountOf(caller), d, prepared, b, row, r)
-	if cas.StoreFailed(err) {
-		return err
-	} else if err != nil {
-		return status.Errorf(codes.InvalidArgument, "action %s: %v", d, err)
-	}
-	e := entry{Owner: caller, Blobs: c.blobs, Verified: c.public && b.RowAssurance(row).Meets(assurance.Strict()) == nil}
-	if e.Result, err = proto.Marshal(c.result); err != nil || len(e.Result) > maxResultBytes {
-		return status.Errorf(codes.InvalidArgument, "a result of %d bytes, at most %d", len(e.Result), maxResultBytes)
-	}
-	paths := []string{s.path(d, &caller)} // also has what the command printed, whoever builds it later
-	if e.Verified && !b.Isolated {
-		paths = append(paths, s.path(d, nil))
-	}
-	if err := write(wire.Encode(&e), paths...); err != nil {
-		s.config.Log.Error("writing to the action cache", "error", err)
-		return cmp.Or(s.config.Copies.Failed(err), status.Error(codes.Internal, "the action cache cannot be written; ask the farm's operator"))
-	}
-	if s.config.Copies != nil {
-		if err := s.config.Copies.Spread(ctx, keysOf(paths)...); err != nil {
-			return err
-		}
-	}
-	return nil
+	q.anyInstance = q.origin == assured.Unnamed && q.Instance == ""
+	return in.ActionResult, s.Keep(ctx, q, nil, in.ActionResult)
 }

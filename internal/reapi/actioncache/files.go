@@ -1,6 +1,7 @@
 package actioncache
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -8,6 +9,9 @@ import (
 	"os"
 	"path/filepath"
 	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"gavel/cas/small"
 	"gavel/internal/format"
@@ -28,6 +32,21 @@ func read(path string) (*entry, error) {
 		return nil, err
 	}
 	return e, nil
+}
+
+// read is read for an entry whose loss costs one more build.
+func (s *Server) read(path string) *entry {
+	e, err := read(path)
+	if err != nil {
+		s.config.Log.Warn("an entry of the action cache cannot be read", "path", path, "error", err)
+	}
+	return e
+}
+
+// unwritten returns what a client is told after a write has failed.
+func (s *Server) unwritten(err error) error {
+	s.config.Log.Error("writing to the action cache", "error", err)
+	return cmp.Or(s.config.Copies.Failed(err), status.Error(codes.Internal, "the action cache cannot be written; ask the farm's operator"))
 }
 
 // write replaces files of one directory as a whole, by links to one new file. So a use of one keeps all

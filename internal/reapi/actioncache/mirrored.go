@@ -29,8 +29,24 @@ func keysOf(paths []string) (keys []string) {
 	return keys
 }
 
-// local is a directory as a mirror.Local whose keys are the names of entries' files. All have
-// version 1: a coordinator that misses a newer entry still has a result that the farm delivered.
+// fetch brings this machine's files up to every write that has returned.
+func (s *Server) fetch(ctx context.Context, paths ...string) error {
+	if s.config.Copies == nil {
+		return nil
+	}
+	return s.config.Copies.Fetch(ctx, keysOf(paths)...)
+}
+
+// spread sends files to the other coordinators.
+func (s *Server) spread(ctx context.Context, paths ...string) error {
+	if s.config.Copies == nil {
+		return nil
+	}
+	return s.config.Copies.Spread(ctx, keysOf(paths)...)
+}
+
+// local is a directory as a mirror.Local whose keys are the names of entries' files. Only lists of uploads have
+// versions above 1: a coordinator that misses a newer result of the farm still has one that the farm delivered.
 type local string
 
 var entryName = regexp.MustCompile(`^[0-9a-f]{64}(-[0-9a-f]{64})?$`)
@@ -50,7 +66,15 @@ func (l local) Version(key string, used time.Time) (uint64, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, nil
 	}
-	return 1, err
+	return versionOf(path), err
+}
+
+// versionOf returns the version of a file that exists. A damaged list counts as absent, so that it is copied again.
+func versionOf(path string) uint64 {
+	if !isList(filepath.Base(path)) {
+		return 1
+	}
+	return readList(path).Version
 }
 
 func (l local) Open(_ context.Context, key string, _ uint64) (io.ReadCloser, int64, error) {
@@ -72,10 +96,13 @@ func (l local) Put(_ context.Context, items []mirror.Item) error {
 			return err
 		}
 		raw, err := item.ReadAll(2 * maxResultBytes) // the list of blobs is shorter than the result
+		e := new(entry)
 		if err == nil {
-			err = wire.Decode(raw, new(entry))
+			err = wire.Decode(raw, e)
 		}
-		if err == nil {
+		if err == nil && isList(item.Key) {
+			err = putList(path, e)
+		} else if err == nil {
 			err = write(raw, path)
 		}
 		if err != nil {
@@ -90,7 +117,8 @@ func (l local) List(ctx context.Context, visit func(mirror.Stamp) error) error {
 		if !entryName.MatchString(info.Name()) {
 			return nil
 		}
-		return visit(mirror.Stamp{Key: info.Name(), Version: 1, Used: info.ModTime()})
+		path, _ := l.path(info.Name())
+		return visit(mirror.Stamp{Key: info.Name(), Version: versionOf(path), Used: info.ModTime()})
 	})
 }
 

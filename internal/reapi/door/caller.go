@@ -13,6 +13,7 @@ import (
 	"gavel/internal/assured"
 	"gavel/internal/reapi/actioncache"
 	"gavel/internal/reapi/pipeline"
+	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
 
@@ -84,6 +85,18 @@ func (d *Door) wants(ctx context.Context) assurance.Order {
 	return assured.OrderOf(ctx)
 }
 
+// client reports whether a call comes straight from a client of REAPI: it has a token, or comes from this machine.
+func (d *Door) client(ctx context.Context) bool {
+	_, err := d.identify(ctx)
+	return err == nil
+}
+
+// teammate returns the team that an account has now.
+func (d *Door) teammate(account build.ID, rule string) (m raftfsm.Teammate) {
+	d.Farm.FSM.Read(func(st *raftfsm.State) { m = st.Teammate(account, rule) })
+	return m
+}
+
 // notedCache notes the hits of the callers whose pipelines run here. gavel proxy notes its own.
 type notedCache struct {
 	*actioncache.Server
@@ -99,13 +112,4 @@ func (c notedCache) GetActionResult(ctx context.Context, q *repb.GetActionResult
 		}
 	}
 	return r, err
-}
-
-// UpdateActionResult implements repb.ActionCacheServer. It refuses all who do not hold the account's key: the cache
-// checks only that the build is the account's, so they could name another's build and then read its outputs.
-func (c notedCache) UpdateActionResult(ctx context.Context, q *repb.UpdateActionResultRequest) (*repb.ActionResult, error) {
-	if who, err := c.door.identify(ctx); err == nil && who.session != (build.ID{}) {
-		return nil, status.Error(codes.PermissionDenied, "the action cache takes only results that this farm delivered, and has them already")
-	}
-	return c.Server.UpdateActionResult(ctx, q)
 }

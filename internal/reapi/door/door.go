@@ -70,6 +70,7 @@ type tenant struct {
 func New(c Config) *Door {
 	d := &Door{Config: c, workers: direct.New(c.Farm, c.Book), tenants: map[build.ID]*tenant{}}
 	c.Results.Caller, c.Results.Order, c.Results.Platforms = d.Caller, d.wants, d.platforms
+	c.Results.Client, c.Results.Teammate = d.client, d.teammate
 	d.Cache = actioncache.New(c.Results)
 	d.server = frontend.New(d.session, func() { d.evict(func(*tenant) bool { return true }) })
 	return d

@@ -17,14 +17,14 @@ type results struct {
 	account build.ID
 }
 
-func (r results) owner(a pipeline.Action) build.ID {
-	return (&caller{account: r.account, user: a.User}).reader()
+func (r results) query(a pipeline.Action) actioncache.Query {
+	return actioncache.Query{Caller: (&caller{account: r.account, user: a.User}).reader(), Action: a.Name, Blake3: a.Blake3, Instance: a.Instance}
 }
 
 func (r results) Lookup(ctx context.Context, a pipeline.Action, o assurance.Order) (*repb.ActionResult, error) {
-	return r.cache.Find(ctx, r.owner(a), a.Name, o)
+	return r.cache.Find(ctx, r.query(a), o)
 }
 
 func (r results) Keep(ctx context.Context, a pipeline.Action, result *repb.ActionResult) error {
-	return r.cache.Keep(ctx, r.owner(a), a.Name, a.Prepared, result)
+	return r.cache.Keep(ctx, r.query(a), a.Prepared, result)
 }

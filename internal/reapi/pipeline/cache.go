@@ -16,6 +16,10 @@ type Cache interface {
 	Keep(ctx context.Context, a Action, r *repb.ActionResult) error
 }
 
+// Unkept is the exit code of an offer that only names a build, such as one that failed. The cache keeps nothing of it,
+// and compares the results that clients have uploaded with the build's.
+const Unkept = -1
+
 // cache answers from the action cache, and offers it each result that has a verdict.
 type cache struct {
 	next    Executor
@@ -53,6 +57,9 @@ func (c *cache) Execute(ctx context.Context, a Action) (Answer, error) {
 
 func (c *cache) keep(ctx context.Context, a Action, answer Answer) {
 	if a.Prepared = answer.Of; !answer.keepable() {
+		if !a.cacheless && answer.Fault() == nil { // a farm of an earlier release refuses this
+			_ = c.results.Keep(ctx, a, &repb.ActionResult{ExitCode: Unkept, ExecutionMetadata: answer.Result.ExecutionMetadata})
+		}
 		return
 	}
 	if err := c.results.Keep(ctx, a, answer.Result); err != nil {

@@ -51,7 +51,9 @@ func (c cache) Keep(ctx context.Context, a pipeline.Action, r *repb.ActionResult
 	if id, _, err := pipeline.BuildOf(r.GetExecutionMetadata().GetWorker()); err != nil || !c.find(id).View.Delivered {
 		c.t.Errorf("the cache is offered a result without a verdict: %v", r)
 	}
-	c.kept[keyOf(a)] = r
+	if r.ExitCode != pipeline.Unkept {
+		c.kept[keyOf(a)] = r
+	}
 	return nil
 }
 

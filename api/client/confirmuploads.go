@@ -1,0 +1,53 @@
+package client
+
+import (
+	"context"
+	"encoding/hex"
+	"time"
+
+	gavelv1 "gavel/api/gavel/v1"
+)
+
+// UsedUpload is a result that a client has uploaded to the action cache, and that a look-up has returned.
+type UsedUpload struct {
+	Uploader string   `json:"uploader"`      // the name of its account
+	Action   string   `json:"action_digest"` // as the client named the action: HASH/SIZE
+	Instance string   `json:"instance,omitempty"`
+	Outputs  []string `json:"outputs"` // the first few
+}
+
+// WithdrawnUpload is an upload that a verified build contradicts. Its first fields are those of UsedUpload.
+type WithdrawnUpload struct {
+	Uploader string `json:"uploader"`
+	Action   string `json:"action_digest"`
+	Instance string `json:"instance,omitempty"`
+	Why      string `json:"why"` // the first difference
+}
+
+// sortUploads parts the uploads that were withdrawn from those that no build has judged.
+func sortUploads(all []*gavelv1.UploadedResult) (withdrawn []Fallen, used []UsedUpload) {
+	withdrawn = []Fallen{}
+	for _, u := range all {
+		outputs := append([]string{}, u.Outputs...)
+		if u.Differs == "" {
+			used = append(used, UsedUpload{u.UploaderName, u.Action, u.Instance, outputs})
+			continue
+		}
+		withdrawn = append(withdrawn, Fallen{
+			Build: hex.EncodeToString(u.Build), Action: int(u.Row), Command: append([]string{}, u.Command...), Outputs: outputs, Verdict: "contradicted",
+			Upload: &WithdrawnUpload{u.UploaderName, u.Action, u.Instance, u.Differs},
+		})
+	}
+	return withdrawn, used
+}
+
+// WithdrawnUploads lists the uploads of this account and its team that were withdrawn in the last while. The admin gets
+// those of all accounts, without their commands.
+func (f *Farm) WithdrawnUploads(ctx context.Context, since time.Duration) ([]Fallen, error) {
+	list, err := f.Given(ctx, &gavelv1.GivenRequest{WindowMillis: since.Milliseconds(), Withdrawn: true})
+	if err != nil {
+		return nil, withoutTeams(err)
+	}
+	withdrawn, _ := sortUploads(list.Uploads)
+	return withdrawn, nil
+}

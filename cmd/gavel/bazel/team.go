@@ -1,0 +1,208 @@
+package bazel
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"gavel/api/client"
+	"gavel/api/words"
+	"gavel/cmd/gavel/cli"
+)
+
+// TeamCommand makes gavel team.
+func TeamCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use:   "team",
+		Short: "say which accounts share cached results",
+		Long: `Says which accounts share cached results. The accounts of a team get each
+other's results from the action cache, with their output and their tests. In a
+farm that was made with --private by this release, the accounts of one operator
+are a team already.
+
+  gavel team set web ann ben --ci app     by the admin
+  gavel team uploads web shared           what one uploads answers all
+  gavel team withdrawn                    uploads that builds have contradicted`,
+		Args: cobra.NoArgs,
+		RunE: cli.Action(func(context.Context, *cobra.Command, []string) error {
+			return cli.Usage("say what to do: gavel team list, set, remove, uploads or withdrawn")
+		}),
+	}
+	c.AddCommand(teamListCommand(), teamSetCommand(), teamRemoveCommand(), teamUploadsCommand(), teamWithdrawnCommand())
+	return c
+}
+
+// aboutTeams makes c a command that has the admin's key, unless --key names another. Its first argument is a team.
+func aboutTeams(c *cobra.Command, run func(ctx context.Context, f *client.Farm, term *cli.Terminal, args []string) error) *cobra.Command {
+	var farm, key string
+	cli.FarmFlag(c, &farm)
+	cli.AdminKeyFlag(c, &key)
+	c.RunE = cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
+		if len(args) > 0 {
+			if err := cli.CheckName("a team", args[0]); err != nil {
+				return err
+			}
+		}
+		f, err := client.ConnectAdmin(ctx, farm, key)
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		return run(ctx, f, cli.NewTerminal(c), args)
+	})
+	return c
+}
+
+func teamListCommand() *cobra.Command {
+	var asJSON bool
+	c := &cobra.Command{
+		Use:   "list",
+		Short: "list the teams and their members",
+		Long: `Lists the teams and their members. The admin sees all teams. With --key, any
+other account sees its own.
+
+  gavel team list --farm farm`,
+		Args: cli.Wants(),
+	}
+	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	return aboutTeams(c, func(ctx context.Context, f *client.Farm, term *cli.Terminal, _ []string) error {
+		all, err := f.Teams(ctx)
+		switch {
+		case err != nil:
+			return cli.Refused(err)
+		case asJSON:
+			return term.JSON(all)
+		case len(all) == 0:
+			term.Say("no team: the admin makes one with gavel team set")
+		}
+		for _, t := range all {
+			term.Print("%s", teamLine(t))
+		}
+		return nil
+	})
+}
+
+func teamLine(t client.Team) string {
+	members, uploads := slices.Clone(t.Accounts), "uploads answer only their account"
+	for _, rule := range t.CIRules {
+		members = append(members, "jobs of "+rule)
+	}
+	if t.SharedUploads {
+		uploads = "uploads answer the team"
+	}
+	return t.Name + ": " + cmp.Or(strings.Join(members, ", "), "no members") + "; " + uploads
+}
+
+// sayTeam says how a team is after a command that returned err.
+func sayTeam(ctx context.Context, f *client.Farm, term *cli.Terminal, name string, err error) error {
+	if err != nil {
+		return cli.NotDone("nothing was changed", err)
+	}
+	all, err := f.Teams(ctx)
+	if i := slices.IndexFunc(all, func(t client.Team) bool { return t.Name == name }); i >= 0 {
+		term.Say("team %s", teamLine(all[i]))
+	} else if err == nil {
+		term.Say("team %s has no members", name)
+	}
+	return err
+}
+
+func teamSetCommand() *cobra.Command {
+	var t client.Team
+	c := &cobra.Command{
+		Use:   "set TEAM [ACCOUNT...]",
+		Short: "make a team, or replace its members",
+		Long: `Makes a team, or replaces its members. An account is in one team: the one that
+lists it, or else its operator's. A CI job is in the team that lists its rule,
+or else in its payer's. An account that is left out gets no more hits.
+
+  gavel team set web ann ben --ci app --farm farm
+  gavel team set acme --operator      all requesters of the operator acme
+  gavel team set acme                 they share nothing
+
+This needs the admin's key, keys/admin in the farm's directory.`,
+		Args: func(c *cobra.Command, args []string) error { return cli.Wants("TEAM")(c, args[:min(1, len(args))]) },
+	}
+	c.Flags().BoolVar(&t.Operator, "operator", false, "add the requesters of the operator that has the team's name, also later ones")
+	c.Flags().StringArrayVar(&t.CIRules, "ci", nil, "add the jobs of a `RULE` of gavel ci; may be repeated")
+	return aboutTeams(c, func(ctx context.Context, f *client.Farm, term *cli.Terminal, args []string) error {
+		for _, rule := range t.CIRules {
+			if err := cli.CheckName("a rule", rule); err != nil {
+				return err
+			}
+		}
+		t.Name, t.Accounts = args[0], args[1:]
+		return sayTeam(ctx, f, term, t.Name, f.SetTeam(ctx, t))
+	})
+}
+
+func teamRemoveCommand() *cobra.Command {
+	return aboutTeams(&cobra.Command{
+		Use:   "remove TEAM",
+		Short: "remove what the admin has set for a team",
+		Long: `Removes the members and the setting that the admin has given a team. Where each
+operator is a team by default, that of this name is one again.
+
+  gavel team remove web --farm farm`,
+		Args: cli.Wants("TEAM"),
+	}, func(ctx context.Context, f *client.Farm, term *cli.Terminal, args []string) error {
+		return sayTeam(ctx, f, term, args[0], f.RemoveTeam(ctx, args[0]))
+	})
+}
+
+func teamUploadsCommand() *cobra.Command {
+	return aboutTeams(&cobra.Command{
+		Use:   "uploads TEAM shared|own",
+		Short: "say whom the results answer that members upload",
+		Long: `Says whom a result answers that a member has built itself and uploaded, as Bazel
+does with --remote_cache. With own, the default, it answers only its account.
+With shared it answers the whole team. Nobody has verified such a result, so
+each member can then put any file into the builds of the others.
+
+  gavel team uploads web shared --farm farm`,
+		Args: cli.Wants("TEAM", "shared|own"),
+	}, func(ctx context.Context, f *client.Farm, term *cli.Terminal, args []string) error {
+		if args[1] != "shared" && args[1] != "own" {
+			return cli.Usage("uploads are shared or own, not %.40q", args[1])
+		}
+		return sayTeam(ctx, f, term, args[0], f.ShareUploads(ctx, args[0], args[1] == "shared"))
+	})
+}
+
+func teamWithdrawnCommand() *cobra.Command {
+	var asJSON bool
+	var since time.Duration
+	c := &cobra.Command{
+		Use:   "withdrawn",
+		Short: "list the uploads that verified builds have contradicted",
+		Long: `Lists the uploaded results that verified builds have contradicted. The cache
+gives them to nobody any more. The admin sees those of all accounts. With --key,
+any other account sees its own and its team's.
+
+  gavel team withdrawn --since 168h --farm farm`,
+		Args: cli.Wants(),
+	}
+	c.Flags().DurationVar(&since, "since", 24*time.Hour, "list those of the last `TIME`")
+	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	return aboutTeams(c, func(ctx context.Context, f *client.Farm, term *cli.Terminal, _ []string) error {
+		if since <= 0 {
+			return cli.Usage("--since wants a time such as 1h or 30m")
+		}
+		all, err := f.WithdrawnUploads(ctx, since)
+		if err != nil {
+			return cli.Refused(err)
+		}
+		if asJSON {
+			return term.JSON(all)
+		}
+		for _, x := range all {
+			term.Print("%s", withdrawnLine(x))
+		}
+		term.Say("%s withdrawn in the last %v", words.Count(len(all), "upload"), since)
+		return nil
+	})
+}

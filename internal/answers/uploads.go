@@ -1,0 +1,148 @@
+package answers
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/binary"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"go.etcd.io/bbolt"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+	"gavel/raftfsm/wire"
+)
+
+// bucketUploads maps hour ‖ account ‖ the id of an upload to the last wall time in that hour ‖ gavelv1.UploadedResult.
+// The account has used the upload, or must hear that it was withdrawn. Its sequence is that of bucketGiven.
+var bucketUploads = []byte("uploads")
+
+// NoteUpload records an upload for an account. The record is on the disk when it returns.
+func (b *Book) NoteUpload(account build.ID, u *gavelv1.UploadedResult, wallMillis int64) error {
+	raw, err := proto.Marshal(u)
+	if err != nil {
+		return err
+	}
+	id := build.ID(u.Id)
+	if u.Differs != "" { // a use at the same time must not replace it, nor another uploader of the same result
+		id = wire.NewHasher("withdrawal").Fixed(id).Var(u.Uploader).Sum()
+	}
+	b.mu.Lock()
+	b.uploads[keyOf(account, id, wallMillis)] = append(binary.BigEndian.AppendUint64(nil, uint64(wallMillis)), raw...)
+	b.mu.Unlock()
+	return b.flush()
+}
+
+// putUploads writes records, and drops old ones.
+func putUploads(to *bbolt.Bucket, all map[key][]byte) error {
+	var now int64
+	for k, v := range all {
+		now = max(now, int64(binary.BigEndian.Uint64(v)))
+		if err := to.Put(k[:], v); err != nil {
+			return err
+		}
+	}
+	return dropOld(to, now)
+}
+
+// UploadsSince returns the uploads that were recorded since a wall time, and that wanted takes for their account.
+func (b *Book) UploadsSince(wallMillis int64, wanted func(account build.ID, u *gavelv1.UploadedResult) bool) (all []*gavelv1.UploadedResult, _ error) {
+	err := b.db.View(func(tx *bbolt.Tx) error {
+		uploads := tx.Bucket(bucketUploads)
+		if max(0, wallMillis) < int64(uploads.Sequence()) {
+			return errForgotten
+		}
+		c := uploads.Cursor()
+		for k, v := c.Seek(hourOf(wallMillis)); k != nil; k, v = c.Next() {
+			u := &gavelv1.UploadedResult{}
+			if len(k) != len(key{}) || len(v) < 8 || proto.Unmarshal(v[8:], u) != nil {
+				return fmt.Errorf("record %x of its uploads is damaged", k)
+			}
+			if int64(binary.BigEndian.Uint64(v)) >= wallMillis && wanted(build.ID(k[8:40]), u) {
+				all = append(all, u)
+			}
+		}
+		return nil
+	})
+	return all, err
+}
+
+// NoteUpload records that an account has used an upload, or must hear that it was withdrawn.
+func (s *Server) NoteUpload(account build.ID, u *gavelv1.UploadedResult) error {
+	err := s.Book.NoteUpload(account, u, time.Now().UnixMilli())
+	if err != nil {
+		s.Farm.Log.Error("an upload cannot be recorded", "error", err)
+	}
+	return err
+}
+
+// uploadsHere returns an account's uploads in this coordinator's book. withdrawn asks for all that it may see withdrawn.
+func (s *Server) uploadsHere(account build.ID, from time.Time, withdrawn bool) ([]*gavelv1.UploadedResult, error) {
+	team, admin := s.teamOf(account)
+	all, err := s.Book.UploadsSince(from.UnixMilli(), func(of build.ID, u *gavelv1.UploadedResult) bool {
+		if !withdrawn {
+			return of == account
+		}
+		mine := of == account || team != "" && u.Team == team
+		if !mine {
+			u.Command = nil // it may have a secret, and the admin cannot read those of builds either
+		}
+		return u.Differs != "" && (mine || admin)
+	})
+	if err != nil {
+		return nil, status.Errorf(codes.FailedPrecondition, "%s cannot say which uploads it gave: %v", s.Farm.Name, err)
+	}
+	return all, nil
+}
+
+// teamOf returns the team whose affairs an account may see, and whether it is the admin.
+func (s *Server) teamOf(account build.ID) (team string, admin bool) {
+	s.Farm.FSM.Read(func(st *raftfsm.State) {
+		if m := st.Teammate(account, ""); !m.Isolated {
+			team = m.Team
+		}
+		a, known := st.Account(account)
+		admin = known && a.Role == escrow.Admin
+	})
+	return team, admin
+}
+
+// doubted returns each upload once, without those that a verified build has confirmed.
+func (s *Server) doubted(ctx context.Context, all []*gavelv1.UploadedResult) ([]*gavelv1.UploadedResult, error) {
+	once := map[string]*gavelv1.UploadedResult{}
+	for _, u := range all {
+		if k := string(u.Id) + string(u.Uploader); once[k].GetDiffers() == "" {
+			once[k] = u
+		}
+	}
+	all = slices.SortedFunc(maps.Values(once), func(a, b *gavelv1.UploadedResult) int {
+		return cmp.Or(slices.Compare(a.Outputs, b.Outputs), bytes.Compare(a.Id, b.Id), bytes.Compare(a.Uploader, b.Uploader))
+	})
+	if len(all) > 0 {
+		if err := s.Judged(ctx, all); err != nil {
+			return nil, status.Errorf(codes.Unavailable, "%s cannot say what became of the uploads: %s", s.Farm.Name, status.Convert(err).Message())
+		}
+	}
+	return slices.DeleteFunc(all, func(u *gavelv1.UploadedResult) bool { return len(u.Build) > 0 && u.Differs == "" }), nil
+}
+
+// partUploads is how many uploads a message names. Each has at most 4 KiB.
+const partUploads = 500
+
+func sendUploads(send func(*gavelv1.GivenBuilds) error, all []*gavelv1.UploadedResult) error {
+	for part := range slices.Chunk(all, partUploads) {
+		if err := send(&gavelv1.GivenBuilds{Uploads: part}); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,96 @@
+package actioncache
+
+import (
+	"bytes"
+	"errors"
+
+	"gavel/cas"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+)
+
+// entry is a file of the cache as the releases have it. Its result names its build, which has the assurance.
+type entry struct {
+	Owner    build.ID
+	Verified bool   // accounts of other teams may get it
+	Result   []byte // repb.ActionResult, or see wrapped
+	Blobs    []blob // of the outputs, in directories too
+}
+
+// Code is the canonical encoding.
+func (e *entry) Code(c *wire.Coder) {
+	c.Bytes32(&e.Owner)
+	c.Bool(&e.Verified)
+	c.Blob(&e.Result, maxResultBytes)
+	wire.Records(c, &e.Blobs, maxBlobs)
+}
+
+const (
+	// maxResultBytes bounds a result: a hundred thousand outputs.
+	maxResultBytes = 16 << 20
+	maxBlobs       = 2 * build.MaxOutputs
+)
+
+type blob struct {
+	Sum  build.ID
+	Size uint64
+}
+
+// Code is the canonical encoding.
+func (b *blob) Code(c *wire.Coder) { c.Bytes32(&b.Sum); c.U64(&b.Size) }
+
+func digestsOf(blobs []blob) (ds []cas.Digest) {
+	for _, b := range blobs {
+		ds = append(ds, cas.OfSum(b.Sum, int64(b.Size)))
+	}
+	return ds
+}
+
+// wrapped returns a record in the form of entry.Result. It begins with a byte with which no protobuf begins. So a
+// coordinator of a release mirrors the entry and gives it to nobody.
+func wrapped(r wire.Record) []byte { return wire.Append([]byte{0}, r) }
+
+var errNotWrapped = errors.New("the entry has a bare result")
+
+// unwrap reads what wrapped has made.
+func (e *entry) unwrap(r wire.Record) error {
+	raw, ok := bytes.CutPrefix(e.Result, []byte{0})
+	if !ok {
+		return errNotWrapped
+	}
+	return wire.Decode(raw, r)
+}
+
+// kept is a result of the farm.
+type kept struct {
+	author
+	Result   []byte // repb.ActionResult
+	Streams  []blob // of standard output and standard error
+	Test     bool
+	Platform []byte // repb.Platform, as the client wrote it
+	route           // what the platform meant; zero if a release has translated the action
+}
+
+// route is the part of an action.Place that decides where an action runs.
+type route struct{ Root, Pool, Kind, Silo string }
+
+// Code is the canonical encoding.
+func (k *kept) Code(c *wire.Coder) {
+	k.author.Code(c)
+	c.Blob(&k.Result, maxResultBytes)
+	wire.Records(c, &k.Streams, maxBlobs)
+	c.Bool(&k.Test)
+	c.Blob(&k.Platform, maxResultBytes)
+	for _, text := range []*string{&k.Root, &k.Pool, &k.Kind, &k.Silo} {
+		c.String(text, maxResultBytes)
+	}
+}
+
+// kept returns the result of the farm that an entry has.
+func (e *entry) kept() (*kept, error) {
+	k := new(kept)
+	if err := e.unwrap(k); !errors.Is(err, errNotWrapped) {
+		return k, err
+	}
+	return &kept{author: author{Owner: e.Owner}, Result: e.Result}, nil
+}

@@ -1,0 +1,122 @@
+package actioncache
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"gavel/api/action"
+	"gavel/cas"
+	"gavel/internal/assurance"
+	"gavel/internal/assured"
+	"gavel/internal/reapi/pipeline"
+)
+
+// Find returns a result of the farm that answers a caller's Execute under an order.
+func (s *Server) Find(ctx context.Context, q Query, o assurance.Order) (*repb.ActionResult, error) {
+	q.origin = assured.Execute
+	return s.find(ctx, s.readerOf(q.Caller), q, name{Digest: q.Action}, o)
+}
+
+func notFound(n name) error {
+	return status.Errorf(codes.NotFound, "there is no result of action %s that this account may use", n.Digest)
+}
+
+// find returns a result of the farm. If there is none, this machine has the newest lists of uploads afterwards.
+func (s *Server) find(ctx context.Context, who reader, q Query, n name, o assurance.Order) (*repb.ActionResult, error) {
+	paths := s.places(who, n, q.Instance)
+	r, err := s.findIn(ctx, who, q, o, paths)
+	if status.Code(err) != codes.NotFound || s.config.Copies == nil {
+		return r, err
+	}
+	if err := s.fetch(ctx, slices.Concat(paths, s.lists(n, q.Instance, who.reads()...))...); err != nil {
+		return nil, err
+	}
+	return s.findIn(ctx, who, q, o, paths)
+}
+
+// places returns the files in which a reader looks for a result of the farm. Those with streams come first.
+func (s *Server) places(who reader, n name, instance string) []string {
+	named, all := s.slots(who, n, instance, false), slots{}
+	if !n.blake3 {
+		all = s.slots(who, n, instance, true)
+	}
+	paths := []string{named.own, named.teamVerified, named.team, all.own, all.teamVerified, all.team, named.public, all.public}
+	return slices.DeleteFunc(paths, func(path string) bool { return path == "" })
+}
+
+// findIn is find in this machine's files.
+func (s *Server) findIn(ctx context.Context, who reader, q Query, o assurance.Order, paths []string) (*repb.ActionResult, error) {
+	for _, path := range paths {
+		e := s.read(path)
+		if e == nil {
+			continue
+		}
+		r, k, err := s.give(ctx, who, q, o, e)
+		if err == nil {
+			s.use(path)
+			s.judge(ctx, who, q, q.origin == assured.Execute, func() (*outcome, error) { return &outcome{r, k.author, k.Test}, nil })
+			return r, nil
+		} else if cas.StoreFailed(err) {
+			return nil, err
+		}
+	}
+	return nil, notFound(q.names()[0])
+}
+
+// give returns a result to a reader who may have it, if its blobs are still there.
+func (s *Server) give(ctx context.Context, to reader, q Query, o assurance.Order, e *entry) (*repb.ActionResult, *kept, error) {
+	k, err := e.kept()
+	r := &repb.ActionResult{}
+	if err == nil {
+		err = proto.Unmarshal(k.Result, r)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	blobs := slices.Concat(e.Blobs, k.Streams)
+	if k.Owner != to.id && !s.inTeam(to, k.author) {
+		if !e.Verified || q.Action == (cas.Digest{}) {
+			return nil, nil, errors.New("it is not for strangers")
+		}
+		if err := s.config.Blobs.Holds(ctx, to.id, q.Action); err != nil {
+			return nil, nil, err
+		}
+		r.StdoutRaw, r.StderrRaw, r.StdoutDigest, r.StderrDigest, blobs = nil, nil, nil, nil, e.Blobs
+	}
+	if err := s.sameRoute(ctx, to, k); err != nil {
+		return nil, nil, err
+	}
+	id, row, err := pipeline.BuildOf(r.ExecutionMetadata.GetWorker())
+	if err == nil {
+		err = s.config.Release(ctx, to.account, id, row, o.For(k.Test, k.Pool, k.Kind))
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	return r, k, s.config.Blobs.Share(ctx, to.id, digestsOf(blobs))
+}
+
+func routeOf(at action.Place) route { return route{at.Root, at.Pool, at.Kind, at.Silo} }
+
+// sameRoute returns nil if a result's platform still means what it meant. An image's tag may have moved, or the admin
+// may have changed the table of properties.
+func (s *Server) sameRoute(ctx context.Context, to reader, k *kept) error {
+	if k.route == (route{}) || s.config.Platforms == nil {
+		return nil
+	}
+	asked := &repb.Platform{}
+	if err := proto.Unmarshal(k.Platform, asked); err != nil {
+		return err
+	}
+	at, err := s.config.Platforms(to.account).Place(ctx, asked)
+	if err == nil && routeOf(at) != k.route {
+		err = errors.New("its platform means something else now")
+	}
+	return err
+}

@@ -1,0 +1,56 @@
+package actioncache
+
+import (
+	"context"
+	"strconv"
+
+	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
+	"google.golang.org/protobuf/proto"
+
+	"gavel/cas"
+)
+
+// maxAnswerBytes is what an answer may grow to by inlining. gRPC's clients take 4 MiB unless they say otherwise.
+const maxAnswerBytes = 4<<20 - 64<<10
+
+// part is a content that a result may have inline.
+type part struct {
+	name   string // for a person
+	raw    *[]byte
+	digest **repb.Digest
+}
+
+// partsOf returns standard output, standard error, and then each output file.
+func partsOf(r *repb.ActionResult) []part {
+	all := []part{{"standard output", &r.StdoutRaw, &r.StdoutDigest}, {"standard error", &r.StderrRaw, &r.StderrDigest}}
+	for _, f := range r.OutputFiles {
+		all = append(all, part{strconv.Quote(f.Path), &f.Contents, &f.Digest})
+	}
+	return all
+}
+
+// inline adds the contents that a request asks for, as far as they fit and can be read. They are only a hint. Streams
+// that the entry has inline stay, because programs of the releases look only there.
+func inline(ctx context.Context, from cas.Store, in *repb.GetActionResultRequest, r *repb.ActionResult) {
+	const fieldBytes = 16 // for its tag, its length, and the longer length of its file
+	wanted, files := []bool{in.InlineStdout, in.InlineStderr}, map[string]bool{}
+	for _, path := range in.InlineOutputFiles {
+		files[path] = true
+	}
+	for _, f := range r.OutputFiles {
+		wanted = append(wanted, files[f.Path])
+	}
+	room := int64(maxAnswerBytes - proto.Size(r))
+	for i, p := range partsOf(r) {
+		d := cas.Digest{Hash: (*p.digest).GetHash(), Size: (*p.digest).GetSizeBytes()}
+		switch {
+		case d.Size == 0:
+		case room < 0:
+			room, *p.raw = room+int64(len(*p.raw)), nil
+		case wanted[i] && len(*p.raw) == 0 && d.Size+fieldBytes <= room:
+			if raw, err := cas.ReadAll(ctx, from, d); err == nil {
+				room, *p.raw = room-d.Size-fieldBytes, raw
+			}
+		}
+	}
+}

@@ -1,0 +1,217 @@
+package actioncache
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
+	"google.golang.org/protobuf/proto"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cas"
+	"gavel/internal/assurance"
+	"gavel/internal/assured"
+	"gavel/internal/reapi/pipeline"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+)
+
+// outcome is what a build of the farm has made of an action.
+type outcome struct {
+	result *repb.ActionResult // names the build
+	by     author
+	test   bool
+}
+
+// judge compares the uploads of an action with a result of the farm, if that is verified. It calls built only if an
+// upload waits for that; built may return nil. everywhere also looks at what other coordinators took. After a failure
+// the uploads stay unverified, and the next build or hit compares them.
+func (s *Server) judge(ctx context.Context, who reader, q Query, everywhere bool, built func() (*outcome, error)) {
+	for _, n := range q.names() {
+		open, err := s.unjudged(ctx, who, n, q.Instance, everywhere)
+		if len(open) > 0 && (!n.blake3 || s.unclaimed(ctx, q).Blake3 == n.Digest) {
+			var o *outcome
+			if o, err = built(); o != nil {
+				err = s.judgeBy(ctx, who, q, n, o, open)
+			}
+		}
+		if err != nil && ctx.Err() == nil {
+			s.config.Log.Warn("the uploads of an action are not compared with its build", "action", n.Digest, "why", err)
+		}
+	}
+}
+
+// unjudged returns the uploads that a reader's build may judge, and that no build has judged yet.
+func (s *Server) unjudged(ctx context.Context, who reader, n name, instance string, everywhere bool) ([]upload, error) {
+	if s.config.Note == nil {
+		return nil, nil
+	}
+	lists := s.lists(n, instance, who.writes()...)
+	if everywhere {
+		if err := s.fetch(ctx, lists...); err != nil {
+			return nil, err
+		}
+	}
+	var open []upload
+	for _, u := range listed(lists) {
+		path := s.path(n.Digest, new(u.idIn(n, instance, u.Circle)))
+		j, err := s.judgement(path)
+		if j == nil && err == nil {
+			if err = s.fetch(ctx, path); err == nil {
+				j, err = s.judgement(path)
+			}
+		}
+		if err != nil {
+			return nil, err
+		}
+		if j == nil {
+			open = append(open, u)
+		}
+	}
+	return open, nil
+}
+
+// judgeBy confirms or withdraws uploads.
+func (s *Server) judgeBy(ctx context.Context, who reader, q Query, n name, o *outcome, open []upload) error {
+	id, row, err := pipeline.BuildOf(o.result.ExecutionMetadata.GetWorker())
+	if err != nil || s.config.Release(ctx, who.account, id, row, assurance.Order{Confirmations: 1}) != nil {
+		return err // only a verified result says anything about another
+	}
+	outputs := &repb.ActionResult{ExitCode: o.result.ExitCode}
+	if !o.test && !hasReport(o.result) {
+		outputs = proto.CloneOf(o.result)
+		outputs.StdoutDigest, outputs.StderrDigest = nil, nil
+	}
+	farm, err := s.listingOf(ctx, who.id, false, outputs)
+	if err != nil {
+		return err
+	}
+	for _, u := range open {
+		j := u.shown(n, q.Instance)
+		j.Build, j.Row = id[:], int32(row)
+		var decided bool
+		if j.Differs, decided = s.difference(ctx, n, &u, farm, o.test || hasReport(o.result)); !decided {
+			continue
+		}
+		changed := []string{s.path(n.Digest, (*build.ID)(j.Id))}
+		if j.Differs != "" { // first, so that a crash leaves no withdrawal of which nobody hears
+			if err := s.announce(ctx, who, q, n, &u, o, j); err != nil {
+				return err
+			}
+			changed = append(changed, s.lists(n, q.Instance, slices.Compact([]build.ID{u.Owner, u.Circle})...)...)
+		}
+		raw, err := proto.Marshal(j)
+		if err == nil {
+			err = write(wire.Encode(&entry{Result: wrapped(&judgement{raw})}), changed[0])
+		}
+		if err == nil {
+			err = s.fetch(ctx, changed[1:]...)
+		}
+		for _, path := range changed[1:] {
+			err = errors.Join(err, changeList(path, func(l *list) { l.Uploads = slices.DeleteFunc(l.Uploads, u.same) }))
+		}
+		if err = errors.Join(err, s.spread(ctx, changed...)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// hasReport reports whether a result is a test's although its action was not built as one, as by a proxy of a release.
+func hasReport(r *repb.ActionResult) bool {
+	return slices.ContainsFunc(r.OutputFiles, func(f *repb.OutputFile) bool {
+		return path.Base(f.Path) == "test.xml" && strings.Contains(f.Path, "/testlogs/")
+	})
+}
+
+// difference says how an upload differs from the farm's result, or returns "" if they agree. Of a test only the exit
+// code counts. decided is false if neither can be said.
+func (s *Server) difference(ctx context.Context, n name, u *upload, farm *listing, test bool) (differs string, decided bool) {
+	r := &repb.ActionResult{}
+	switch err := proto.Unmarshal(u.Result, r); {
+	case err != nil:
+		return "", false
+	case r.ExitCode != farm.exitCode:
+		return fmt.Sprintf("it has exit code %d, and the build %d", r.ExitCode, farm.exitCode), true
+	case test, u.Content == farm.sum():
+		return "", true
+	}
+	theirs, err := s.listingOf(ctx, u.Owner, n.blake3, r)
+	if err != nil { // its blobs may be gone
+		return "its outputs differ", !farm.hasLinks()
+	}
+	differs = theirs.differsFrom(farm)
+	return differs, differs != ""
+}
+
+// announce tells the log, the uploader and those who asked for the build that an upload is withdrawn. Those who have
+// used it find the judgement by its id.
+func (s *Server) announce(ctx context.Context, who reader, q Query, n name, u *upload, o *outcome, j *gavelv1.UploadedResult) error {
+	if j.Command = u.Command; j.Command == nil {
+		j.Command = s.describe(ctx, who.id, n).command
+	}
+	s.config.Log.Warn("an uploaded result is withdrawn, because a verified build contradicts it", "action", j.Action, "instance", j.Instance,
+		"uploader", j.UploaderName, "outputs", j.Outputs, "build", fmt.Sprintf("%x", j.Build), "why", j.Differs)
+	hear := []build.ID{u.Account}
+	if q.origin == assured.Execute || o.by.Account == who.account {
+		hear = append(hear, who.account)
+	}
+	if s.inTeam(who, o.by) {
+		hear = append(hear, o.by.Account)
+	}
+	var err error
+	for _, account := range hear {
+		err = errors.Join(err, s.config.Note(account, j))
+	}
+	return err
+}
+
+// judgement is the file in which a verified build has confirmed or withdrawn an upload. It never changes.
+type judgement struct {
+	shown []byte // gavelv1.UploadedResult
+}
+
+// Code is the canonical encoding.
+func (j *judgement) Code(c *wire.Coder) { c.Blob(&j.shown, maxResultBytes) }
+
+// judgement returns what a file says about an upload, or nil if there is none.
+func (s *Server) judgement(path string) (*gavelv1.UploadedResult, error) {
+	e, err := read(path)
+	if e == nil {
+		return nil, err
+	}
+	var j judgement
+	out := &gavelv1.UploadedResult{}
+	if err := errors.Join(e.unwrap(&j), proto.Unmarshal(j.shown, out)); err != nil {
+		return nil, err
+	}
+	s.use(path)
+	return out, nil
+}
+
+// Judged fills in what verified builds have said about uploads since they were used.
+func (s *Server) Judged(ctx context.Context, all []*gavelv1.UploadedResult) error {
+	var paths []string
+	for _, u := range all {
+		d, err := cas.ParseDigest(u.Action)
+		if err != nil || len(u.Id) != len(build.ID{}) {
+			return fmt.Errorf("the record of upload %x is damaged", u.Id)
+		}
+		paths = append(paths, s.path(d, (*build.ID)(u.Id)))
+	}
+	if err := s.fetch(ctx, paths...); err != nil {
+		return err
+	}
+	for i, u := range all {
+		if j, err := s.judgement(paths[i]); err != nil {
+			return err
+		} else if j != nil && u.Differs == "" {
+			u.Command, u.Build, u.Row, u.Differs = j.Command, j.Build, j.Row, j.Differs
+		}
+	}
+	return nil
+}

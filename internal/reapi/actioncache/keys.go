@@ -1,0 +1,139 @@
+package actioncache
+
+import (
+	"encoding/hex"
+	"path/filepath"
+	"strings"
+
+	"gavel/cas"
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+)
+
+// A file of the cache is called HASH or HASH-ID after its action. The releases have HASH for everybody and HASH-OWNER
+// for an account, and these answer every instance name. All other ids are hashes of what a file is for. So all names
+// have the form that the mirrors of a release take.
+
+// name is an action as a client names it.
+type name struct {
+	cas.Digest
+	blake3 bool
+}
+
+// names returns the names of the action that are known, the one by SHA-256 first.
+func (q Query) names() (all []name) {
+	for _, n := range []name{{q.Action, false}, {q.Blake3, true}} {
+		if n.Digest != (cas.Digest{}) {
+			all = append(all, n)
+		}
+	}
+	return all
+}
+
+// id returns the id of a file of some kind, for a circle: one owner, or a team.
+func (n name) id(kind, instance string, circle build.ID) build.ID {
+	function := "sha256"
+	if n.blake3 {
+		function = "blake3"
+	}
+	return wire.NewHasher("action-cache").Text(kind).Text(function).I64(n.Size).Text(instance).Fixed(circle).Sum()
+}
+
+// path returns a file about an action.
+func (s *Server) path(d cas.Digest, id *build.ID) string {
+	file := d.Hash
+	if id != nil {
+		file += "-" + hex.EncodeToString(id[:])
+	}
+	return filepath.Join(s.config.Dir, d.Hash[:2], file)
+}
+
+// reader is a caller with the team that its account has now.
+type reader struct {
+	id, account build.ID
+	raftfsm.Teammate
+}
+
+func (s *Server) readerOf(caller build.ID) reader {
+	account := s.accountOf(caller)
+	return reader{caller, account, s.config.Teammate(account, "")}
+}
+
+func (r reader) team() build.ID { return wire.NewHasher("team").Text(r.Team).Sum() }
+
+// reads returns the circles whose files the reader reads.
+func (r reader) reads() []build.ID {
+	if r.Team == "" {
+		return []build.ID{r.id}
+	}
+	return []build.ID{r.id, r.team()}
+}
+
+// writes returns those of them whose files the reader writes.
+func (r reader) writes() []build.ID {
+	if r.Isolated {
+		return []build.ID{r.id}
+	}
+	return r.reads()
+}
+
+// author is who has put something into the cache.
+type author struct {
+	Owner, Account build.ID
+	Rule           string // see raftfsm.Teammate
+}
+
+func (r reader) author() author { return author{r.id, r.account, r.Rule} }
+
+// Code is the canonical encoding.
+func (a *author) Code(c *wire.Coder) {
+	c.Bytes32(&a.Owner)
+	c.Bytes32(&a.Account)
+	c.String(&a.Rule, build.MaxCITextBytes)
+}
+
+// inTeam reports whether an author is in the reader's team now. The users of one account stay apart.
+func (s *Server) inTeam(r reader, a author) bool {
+	return r.Team != "" && a.Account != r.account && s.config.Teammate(a.Account, a.Rule).Team == r.Team
+}
+
+// slots are the files that may have a result of the farm. A team has two, so that an unsampled result does not
+// replace a verified one. The paths of a team are empty without one, and public is empty for a name by BLAKE3.
+type slots struct{ own, teamVerified, team, public string }
+
+func (s *Server) slots(who reader, n name, instance string, anyInstance bool) (out slots) {
+	at := func(kind string, circle build.ID) string {
+		if anyInstance {
+			kind, instance = kind+" of any instance", ""
+		}
+		return s.path(n.Digest, new(n.id(kind, instance, circle)))
+	}
+	switch {
+	case n.blake3:
+		out.own = at("result", who.id)
+	case anyInstance:
+		out.own, out.public = s.path(n.Digest, &who.id), s.path(n.Digest, nil)
+	default:
+		out.own, out.public = at("result", who.id), at("result", build.ID{})
+	}
+	if who.Team != "" {
+		out.teamVerified, out.team = at("verified result", who.team()), at("result", who.team())
+	}
+	return out
+}
+
+// listMark begins the id of a list of uploads. Such a file changes, so mirrors compare its version.
+const listMark = "0000000000000000"
+
+func isList(file string) bool { return strings.Contains(file, "-"+listMark) }
+
+// lists returns the files with the uploads of some circles.
+func (s *Server) lists(n name, instance string, circles ...build.ID) (paths []string) {
+	for _, circle := range circles {
+		id := n.id("uploads", instance, circle)
+		clear(id[:len(listMark)/2])
+		paths = append(paths, s.path(n.Digest, &id))
+	}
+	return paths
+}

@@ -1,0 +1,141 @@
+package actioncache
+
+import (
+	"cmp"
+	"hash/maphash"
+	"slices"
+	"sync"
+	"time"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+)
+
+const (
+	// maxListed is how many uploads of one action a circle keeps. Only the newest answers, but somebody may have used
+	// an earlier one, so a build is compared with all.
+	maxListed = 16
+	// maxUploadBytes bounds one upload, and those of a list together.
+	maxUploadBytes = maxResultBytes - 1024
+)
+
+// upload is a result that a client has uploaded.
+type upload struct {
+	author
+	Name, Team       string // of the account at that time
+	Circle           build.ID
+	Content          build.ID // see listing.sum
+	WallMicros       int64
+	Command, Outputs []string // the beginning of each
+	Result           []byte   // repb.ActionResult, with the names that the client has for blobs
+	Blobs            []blob   // all that the result needs, by SHA-256
+}
+
+// Code is the canonical encoding.
+func (u *upload) Code(c *wire.Coder) {
+	u.author.Code(c)
+	c.String(&u.Name, maxShownBytes)
+	c.String(&u.Team, build.MaxNameBytes)
+	c.Bytes32(&u.Circle)
+	c.Bytes32(&u.Content)
+	c.I64(&u.WallMicros)
+	c.Strings(&u.Command, maxShownBytes, maxShownBytes)
+	c.Strings(&u.Outputs, maxShownBytes, maxShownBytes)
+	c.Blob(&u.Result, maxResultBytes)
+	wire.Records(c, &u.Blobs, maxBlobs)
+}
+
+// idIn returns the id of the upload's content in a circle. The file with that id has the judgement of a verified build.
+func (u *upload) idIn(n name, instance string, circle build.ID) build.ID {
+	return wire.NewHasher("upload").Fixed(n.id("judgement", instance, circle)).Fixed(u.Content).Sum()
+}
+
+// shown returns the upload as gavel confirm names it.
+func (u *upload) shown(n name, instance string) *gavelv1.UploadedResult {
+	id := u.idIn(n, instance, u.Circle)
+	return &gavelv1.UploadedResult{
+		Id: id[:], Action: n.Digest.String(), Instance: instance, Uploader: u.Account[:], UploaderName: u.Name, Team: u.Team, Outputs: u.Outputs, Row: -1,
+	}
+}
+
+// same reports whether two uploads have one owner and one content.
+func (u *upload) same(o upload) bool { return u.Owner == o.Owner && u.Content == o.Content }
+
+// list is a circle's uploads of one action, the newest first. If two coordinators change it at once, the later change
+// stays. That may lose an upload, but no withdrawal: a judgement is a file of its own.
+type list struct {
+	Version uint64 // a wall time in microseconds, or more
+	Uploads []upload
+}
+
+// Code is the canonical encoding.
+func (l *list) Code(c *wire.Coder) {
+	c.U64(&l.Version)
+	wire.Records(c, &l.Uploads, maxListed)
+}
+
+// add puts an upload first, and drops the oldest for which there is no room.
+func (l *list) add(u upload) {
+	l.Uploads = slices.Insert(slices.DeleteFunc(l.Uploads, u.same), 0, u)
+	size := 0
+	for i := range l.Uploads {
+		if size += len(wire.Encode(&l.Uploads[i])); i == maxListed || size > maxUploadBytes {
+			l.Uploads = l.Uploads[:i]
+			break
+		}
+	}
+}
+
+// readList returns the list of a file. It is empty if the file is missing or damaged.
+func readList(path string) *list {
+	l := new(list)
+	if e, _ := read(path); e == nil || e.unwrap(l) != nil {
+		return new(list)
+	}
+	return l
+}
+
+// listLocks make a list's reading and writing one step in this process. Nobody holds one during a call to a peer.
+var (
+	listLocks [64]sync.Mutex
+	listSeed  = maphash.MakeSeed()
+)
+
+func lockList(path string) (unlock func()) {
+	mu := &listLocks[maphash.String(listSeed, path)%uint64(len(listLocks))]
+	mu.Lock()
+	return mu.Unlock
+}
+
+// changeList changes the list of a file, and raises its version.
+func changeList(path string, change func(*list)) error {
+	defer lockList(path)()
+	l := readList(path)
+	change(l)
+	l.Version = max(l.Version+1, uint64(time.Now().UnixMicro()))
+	return write(wire.Encode(&entry{Result: wrapped(l)}), path)
+}
+
+// putList stores another coordinator's list, unless this one's is newer.
+func putList(path string, e *entry) error {
+	defer lockList(path)()
+	theirs := new(list)
+	if err := e.unwrap(theirs); err != nil || theirs.Version < readList(path).Version {
+		return err
+	}
+	return write(wire.Encode(e), path)
+}
+
+// listed returns the uploads of some files, the newest first.
+func listed(paths []string) (all []upload) {
+	for _, path := range paths {
+		for _, u := range readList(path).Uploads {
+			if !slices.ContainsFunc(all, u.same) {
+				all = append(all, u)
+			}
+		}
+	}
+	slices.SortStableFunc(all, func(a, b upload) int { return cmp.Compare(b.WallMicros, a.WallMicros) })
+	return all
+}

@@ -1,0 +1,332 @@
+package actioncache
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
+	"google.golang.org/protobuf/encoding/protowire"
+
+	"gavel/cas"
+	"gavel/cas/names"
+	"gavel/cas/tree"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+)
+
+// maxListingBytes bounds the trees of one result together, and all its paths.
+const maxListingBytes = 64 << 20
+
+// listing is what counts when two results are compared: the exit code, the files and the links. Bazel uploads every
+// file as executable and clients differ in empty directories, so neither counts.
+type listing struct {
+	exitCode int32
+	leaves   map[string]leaf // by path
+	declared []string        // the paths of its outputs, sorted
+	blobs    []blob          // all that it needs, by SHA-256
+}
+
+// leaf is a file, by SHA-256, or a link.
+type leaf struct {
+	file   cas.Digest
+	target string
+}
+
+func (l *listing) sum() build.ID {
+	h := wire.NewHasher("listing").I64(int64(l.exitCode))
+	for _, p := range slices.Sorted(maps.Keys(l.leaves)) {
+		h = h.Text(p).Text(l.leaves[p].file.String()).Text(l.leaves[p].target)
+	}
+	return h.Sum()
+}
+
+// differsFrom says how an upload differs from the farm's result, or returns "". A client may have followed a link of
+// the farm's result, and then nothing says that the two differ.
+func (l *listing) differsFrom(farm *listing) string {
+	followed := func(p string) bool {
+		for ; p != "." && p != "/" && path.Base(p) != ".."; p = path.Dir(p) {
+			if farm.leaves[p].target != "" && l.leaves[p].target == "" {
+				return true
+			}
+		}
+		return false
+	}
+	both := maps.Clone(farm.leaves)
+	maps.Copy(both, l.leaves)
+	for _, p := range slices.Sorted(maps.Keys(both)) {
+		switch ours, theirs := l.leaves[p], farm.leaves[p]; {
+		case ours == theirs, followed(p):
+		case ours == leaf{}:
+			return fmt.Sprintf("it lacks %.200q", p)
+		case theirs == leaf{}:
+			return fmt.Sprintf("the build does not make %.200q", p)
+		default:
+			return fmt.Sprintf("%.200q differs", p)
+		}
+	}
+	return ""
+}
+
+func (l *listing) hasLinks() bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(l.leaves)), func(x leaf) bool { return x.target != "" })
+}
+
+func digestOf(content []byte, blake3 bool) cas.Digest {
+	if blake3 {
+		return names.Of(content)
+	}
+	return cas.Of(content)
+}
+
+func parseDigest(p *repb.Digest, blake3 bool) (d cas.Digest, err error) {
+	if blake3 {
+		d, err = names.FromProto(p)
+	} else {
+		d, err = cas.FromProto(p)
+	}
+	return d, cas.Malformed(err)
+}
+
+// listingOf reads a result with the rights of a caller. If that cannot read a blob, the error is a *names.MissingError.
+// Other errors of the result wrap cas.ErrMalformed or cas.ErrTooLarge.
+func (s *Server) listingOf(ctx context.Context, caller build.ID, blake3 bool, r *repb.ActionResult) (*listing, error) {
+	w := &walk{ctx: ctx, from: s.view(caller, name{blake3: blake3}), blake3: blake3, listing: listing{exitCode: r.ExitCode, leaves: map[string]leaf{}}}
+	if err := w.result(r); err != nil {
+		return nil, err
+	}
+	needed := cas.Unique(w.needed)
+	if gone, err := w.from.Missing(ctx, needed); err != nil {
+		return nil, err
+	} else if len(gone) > 0 {
+		return nil, &names.MissingError{Digests: gone}
+	}
+	own := make(map[cas.Digest]cas.Digest, len(needed))
+	for _, d := range needed {
+		if own[d] = d; blake3 {
+			o, known, err := s.config.Names.Own(d)
+			if err != nil || !known {
+				return nil, errors.Join(err, &names.MissingError{Digests: []cas.Digest{d}})
+			}
+			own[d] = o
+		}
+		w.blobs = append(w.blobs, blob{own[d].Sum(), uint64(d.Size)})
+	}
+	for p, x := range w.leaves {
+		w.leaves[p] = leaf{own[x.file], x.target}
+	}
+	slices.Sort(w.declared)
+	w.declared = slices.Compact(w.declared)
+	return &w.listing, nil
+}
+
+// walk makes the listing of a result, with the client's names for blobs.
+type walk struct {
+	listing
+	ctx     context.Context
+	from    cas.Store
+	blake3  bool
+	needed  []cas.Digest
+	budget  tree.Budget
+	bytes   int64 // of trees and paths
+	entries int
+}
+
+func malformed(format string, args ...any) error { return cas.Malformed(fmt.Errorf(format, args...)) }
+
+func (w *walk) result(r *repb.ActionResult) error {
+	for _, p := range []*repb.Digest{r.StdoutDigest, r.StderrDigest} {
+		if p.GetHash() != "" || p.GetSizeBytes() != 0 { // some clients leave an empty message for no output
+			if _, err := w.need(p); err != nil {
+				return fmt.Errorf("a stream: %w", err)
+			}
+		}
+	}
+	output := func(p string, add func(clean string) error) error {
+		if w.declared = append(w.declared, p); path.IsAbs(p) || strings.ContainsRune(p, 0) {
+			return malformed("output %.200q is not a relative path", p)
+		}
+		if err := add(path.Clean(p)); err != nil {
+			return fmt.Errorf("output %.200q: %w", p, err)
+		}
+		return nil
+	}
+	for _, f := range r.OutputFiles {
+		if err := output(f.Path, func(p string) error { return w.file(p, f.Digest) }); err != nil {
+			return err
+		}
+	}
+	//lint:ignore SA1019 clients before REAPI 2.1 have two lists
+	for _, l := range slices.Concat(r.OutputSymlinks, r.OutputFileSymlinks, r.OutputDirectorySymlinks) {
+		if err := output(l.Path, func(p string) error { return w.link(p, l.Target) }); err != nil {
+			return err
+		}
+	}
+	for _, d := range r.OutputDirectories {
+		if err := output(d.Path, func(p string) error { return w.output(p, d) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// need notes a blob that the store must have.
+func (w *walk) need(p *repb.Digest) (cas.Digest, error) {
+	d, err := parseDigest(p, w.blake3)
+	if err == nil {
+		w.needed = append(w.needed, d)
+	}
+	return d, err
+}
+
+// count ends a walk that grows too large. A small tree can name the same directory very often.
+func (w *walk) count(bytes int64) error {
+	if w.entries++; w.entries > 2*build.MaxOutputs || bytes > maxListingBytes-w.bytes {
+		return fmt.Errorf("%w: more than %d paths, or %d bytes of trees and paths", cas.ErrTooLarge, 2*build.MaxOutputs, maxListingBytes)
+	}
+	w.bytes += bytes
+	return w.ctx.Err()
+}
+
+func (w *walk) file(p string, digest *repb.Digest) error {
+	d, err := w.need(digest)
+	if err != nil {
+		return err
+	}
+	return w.add(p, leaf{file: d})
+}
+
+func (w *walk) link(p, target string) error {
+	if target == "" {
+		return malformed("link %.200q has no target", p)
+	}
+	return w.add(p, leaf{target: target})
+}
+
+func (w *walk) add(p string, x leaf) error {
+	if p == "." {
+		return malformed("only a directory may have an empty path")
+	}
+	if old, twice := w.leaves[p]; twice && old != x {
+		return malformed("%.200q has two contents", p)
+	}
+	w.leaves[p] = x
+	return w.count(int64(len(p)))
+}
+
+// read returns a blob that lists directories.
+func (w *walk) read(p *repb.Digest) ([]byte, error) {
+	d, err := w.need(p)
+	if err == nil {
+		err = w.count(d.Size)
+	}
+	if err != nil || d.Size == 0 {
+		return nil, err
+	}
+	raw, err := cas.ReadAll(w.ctx, w.from, d)
+	if errors.Is(err, cas.ErrNotFound) {
+		err = &names.MissingError{Digests: []cas.Digest{d}}
+	}
+	return raw, err
+}
+
+// output adds an output directory, which has a Tree, or Directory messages in the store, or both.
+func (w *walk) output(p string, d *repb.OutputDirectory) error {
+	if d.TreeDigest == nil && d.RootDirectoryDigest == nil {
+		return malformed("it has no digest")
+	}
+	var root []byte
+	if d.TreeDigest != nil {
+		raw, err := w.read(d.TreeDigest)
+		if err != nil {
+			return err
+		}
+		var children map[cas.Digest][]byte
+		if root, children, err = w.split(raw); err != nil {
+			return err
+		}
+		err = w.directory(p, root, 0, func(of *repb.Digest) ([]byte, error) {
+			d, err := parseDigest(of, w.blake3)
+			if child, ok := children[d]; ok || err != nil || d.Size == 0 {
+				return child, err
+			}
+			return nil, malformed("its tree lacks directory %s", d)
+		})
+		if err != nil || d.RootDirectoryDigest == nil {
+			return err
+		}
+		if said, _ := parseDigest(d.RootDirectoryDigest, w.blake3); said != digestOf(root, w.blake3) {
+			return malformed("its root directory is not that of its tree")
+		}
+	}
+	root, err := w.read(d.RootDirectoryDigest)
+	if err != nil {
+		return err
+	}
+	return w.directory(p, root, 0, w.read)
+}
+
+// split returns the directories of a Tree as they are encoded, because their digests are of those bytes.
+func (w *walk) split(raw []byte) (root []byte, children map[cas.Digest][]byte, _ error) {
+	const rootField, childField = 1, 2
+	children = map[cas.Digest][]byte{}
+	for len(raw) > 0 {
+		number, kind, n := protowire.ConsumeTag(raw)
+		if n < 0 || kind != protowire.BytesType {
+			return nil, nil, malformed("its tree is no Tree message")
+		}
+		value, size := protowire.ConsumeBytes(raw[n:])
+		if size < 0 || number != rootField && number != childField {
+			return nil, nil, malformed("its tree is no Tree message")
+		}
+		if raw = raw[n+size:]; number == rootField {
+			root = value
+		}
+		children[digestOf(value, w.blake3)] = value
+		if err := w.count(0); err != nil {
+			return nil, nil, err
+		}
+	}
+	return root, children, nil
+}
+
+func (w *walk) directory(at string, raw []byte, depth int, child func(*repb.Digest) ([]byte, error)) error {
+	if depth > tree.MaxDepth {
+		return cas.Malformed(tree.ErrTooDeep)
+	}
+	var m repb.Directory
+	if err := cmp.Or(w.count(int64(len(at)+len(raw))), w.budget.Decode(raw, &m)); err != nil {
+		return err
+	}
+	entry := func(name string, add func(p string) error) error {
+		if _, err := tree.NewComponent(name); err != nil {
+			return cas.Malformed(err)
+		}
+		return add(path.Join(at, name))
+	}
+	for _, f := range m.Files {
+		if err := entry(f.Name, func(p string) error { return w.file(p, f.Digest) }); err != nil {
+			return err
+		}
+	}
+	for _, l := range m.Symlinks {
+		if err := entry(l.Name, func(p string) error { return w.link(p, l.Target) }); err != nil {
+			return err
+		}
+	}
+	for _, d := range m.Directories {
+		below, err := child(d.Digest)
+		if err == nil {
+			err = entry(d.Name, func(p string) error { return w.directory(p, below, depth+1, child) })
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,214 @@
+package actioncache
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"gavel/cas"
+	"gavel/cas/names"
+	"gavel/cas/scope"
+	"gavel/internal/assurance"
+	"gavel/internal/reapi/pipeline"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+)
+
+// uploadPrefix begins the name of the worker in an upload. No build has such a name.
+const uploadPrefix = "unverified upload of "
+
+// take stores a client's result as an upload, and returns it as it is kept.
+func (s *Server) take(ctx context.Context, q Query, r *repb.ActionResult) (*repb.ActionResult, error) {
+	leave, err := s.enter(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer leave()
+	who, n := s.readerOf(q.Caller), q.names()[0]
+	u, r, err := s.examine(ctx, who, n, r)
+	if err != nil {
+		return nil, s.refusal(ctx, n, err)
+	}
+	lists, results := s.lists(n, q.Instance, who.writes()...), s.places(who, n, q.Instance)
+	var judgements []string
+	for _, circle := range who.reads() {
+		judgements = append(judgements, s.path(n.Digest, new(u.idIn(n, q.Instance, circle))))
+	}
+	if err := s.fetch(ctx, slices.Concat(lists, results, judgements)...); err != nil {
+		return nil, err
+	}
+	for _, path := range judgements {
+		if j, err := s.judgement(path); err != nil {
+			return nil, s.refusal(ctx, n, err)
+		} else if j.GetDiffers() != "" {
+			return nil, status.Errorf(codes.FailedPrecondition, "this result of action %s was withdrawn, because the verified build %x contradicts it: %s. Let the farm build the action, or use the farm's tools", n.Digest, j.Build, j.Differs)
+		}
+	}
+	for _, path := range lists {
+		if err := changeList(path, func(l *list) { l.add(*u) }); err != nil {
+			return nil, s.unwritten(err)
+		}
+	}
+	if err := s.spread(ctx, lists...); err != nil {
+		return nil, err
+	}
+	// The farm may have built the action before. A hit compares the uploads with its result.
+	_, _ = s.findIn(ctx, who, q, assurance.Order{Confirmations: 1}, results)
+	return r, nil
+}
+
+// examine returns a client's result as it is kept, if it has the form that REAPI demands and the client can read all its blobs.
+func (s *Server) examine(ctx context.Context, who reader, n name, r *repb.ActionResult) (*upload, *repb.ActionResult, error) {
+	if r == nil {
+		return nil, nil, cas.Malformed(errors.New("the request has no result"))
+	}
+	about := s.describe(ctx, who.id, n)
+	if about.doNotCache {
+		return nil, nil, cas.Malformed(errDoNotCache)
+	}
+	r = proto.CloneOf(r)
+	r.ExecutionMetadata = said(r.ExecutionMetadata)
+	r.ExecutionMetadata.Worker = uploadPrefix + who.Name
+	if err := outline(ctx, s.view(who.id, n), n, r); err != nil {
+		return nil, nil, err
+	}
+	made, err := s.listingOf(ctx, who.id, n.blake3, r)
+	if err != nil {
+		return nil, nil, err
+	}
+	circles := who.writes()
+	u := &upload{
+		author: who.author(), Name: who.Name, Circle: circles[len(circles)-1], Content: made.sum(), WallMicros: time.Now().UnixMicro(),
+		Command: about.command, Outputs: beginning(made.declared[:min(len(made.declared), maxShownOutputs)]), Blobs: made.blobs,
+	}
+	if !who.Isolated {
+		u.Team = who.Team
+	}
+	if u.Result, err = proto.Marshal(r); err != nil {
+		return nil, nil, cas.Malformed(err)
+	}
+	if len(u.Result) > maxUploadBytes || len(u.Blobs) > maxBlobs || len(wire.Encode(u)) > maxUploadBytes {
+		return nil, nil, fmt.Errorf("%w: the result and the list of its blobs have more than %d bytes", cas.ErrTooLarge, maxUploadBytes)
+	}
+	return u, r, nil
+}
+
+// outline moves the contents that a result has inline into the store.
+func outline(ctx context.Context, to cas.Store, n name, r *repb.ActionResult) error {
+	for _, p := range partsOf(r) {
+		if len(*p.raw) == 0 {
+			continue
+		}
+		d := digestOf(*p.raw, n.blake3)
+		if said := *p.digest; said != nil && (said.Hash != d.Hash || said.SizeBytes != d.Size) {
+			return cas.Malformed(fmt.Errorf("the inline content of %s does not have its digest", p.name))
+		}
+		if err := to.Put(ctx, d, bytes.NewReader(*p.raw)); err != nil {
+			return err
+		}
+		*p.raw, *p.digest = nil, d.Proto()
+	}
+	return nil
+}
+
+// refusal returns the status for an upload that is not taken.
+func (s *Server) refusal(ctx context.Context, n name, err error) error {
+	missing, lacks := errors.AsType[*names.MissingError](err)
+	switch {
+	case ctx.Err() != nil:
+		return status.FromContextError(ctx.Err()).Err()
+	case lacks:
+		p := status.Convert(pipeline.Missing(n.blake3, missing.Digests...)).Proto()
+		p.Message = fmt.Sprintf("the result of action %s names blob %s, which is not in the store: upload its outputs first", n.Digest, missing.Digests[0])
+		return status.ErrorProto(p)
+	case errors.Is(err, cas.ErrMalformed), errors.Is(err, cas.ErrTooLarge):
+		return status.Errorf(codes.InvalidArgument, "the result of action %s: %v", n.Digest, err)
+	case errors.Is(err, scope.ErrDenied):
+		return status.Errorf(codes.PermissionDenied, "the result of action %s: %v", n.Digest, err)
+	case cas.StoreFailed(err):
+		return err
+	}
+	return s.unwritten(err)
+}
+
+// description is what an action says about itself.
+type description struct {
+	doNotCache bool
+	command    []string // its beginning
+}
+
+// describe reads an action as far as the store has it. REAPI wants it there before its result, but Please never uploads it.
+func (s *Server) describe(ctx context.Context, caller build.ID, n name) (out description) {
+	view := s.view(caller, n)
+	decode := func(d cas.Digest, most int64, m proto.Message) bool {
+		if d.Size > most {
+			return false
+		}
+		raw, err := cas.ReadAll(ctx, view, d)
+		return err == nil && cas.Unmarshal(raw, m) == nil
+	}
+	var a repb.Action
+	var c repb.Command
+	if decode(n.Digest, cas.MaxActionBytes, &a) {
+		out.doNotCache = a.DoNotCache
+		if d, err := parseDigest(a.CommandDigest, n.blake3); err == nil && decode(d, cas.MaxCommandBytes, &c) {
+			out.command = beginning(c.Arguments)
+		}
+	}
+	return out
+}
+
+// An upload is named by so many of its outputs, and by so many bytes of these and of its command.
+const maxShownOutputs, maxShownBytes = 4, 1024
+
+// beginning cuts a list of words to maxShownBytes.
+func beginning(words []string) (out []string) {
+	room := maxShownBytes - len("…")
+	for _, w := range words {
+		if len(w) >= room {
+			return append(out, strings.ToValidUTF8(w[:room], "")+"…")
+		}
+		out, room = append(out, w), room-len(w)-1
+	}
+	return out
+}
+
+// uploaded returns the newest upload that a reader may use, and records that. It answers every order: a client that
+// only uses the cache must get its hits, and gavel confirm --strict is the check.
+func (s *Server) uploaded(ctx context.Context, who reader, q Query, n name) (*repb.ActionResult, error) {
+	lists := s.lists(n, q.Instance, who.reads()...)
+	for _, u := range listed(lists) {
+		if u.Owner != who.id && !(who.Uploads && s.inTeam(who, u.author)) {
+			continue
+		}
+		path, r := s.path(n.Digest, new(u.idIn(n, q.Instance, u.Circle))), &repb.ActionResult{}
+		if err := s.fetch(ctx, path); err != nil {
+			return nil, err
+		}
+		if j, err := s.judgement(path); err != nil || j.GetDiffers() != "" || proto.Unmarshal(u.Result, r) != nil {
+			continue
+		}
+		if err := s.config.Blobs.Share(ctx, who.id, digestsOf(u.Blobs)); cas.StoreFailed(err) {
+			return nil, err
+		} else if err != nil {
+			continue
+		}
+		if err := s.config.Note(who.account, u.shown(n, q.Instance)); err != nil {
+			return nil, status.Error(codes.Unavailable, "the farm cannot write its record of answers; ask its operator")
+		}
+		for _, path := range lists {
+			s.use(path)
+		}
+		return r, nil
+	}
+	return nil, notFound(n)
+}
