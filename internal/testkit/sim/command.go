@@ -5,12 +5,14 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
 	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
+	"gavel/internal/annex"
 	"gavel/internal/retry"
 	"gavel/raftfsm/build"
 )
@@ -71,9 +73,9 @@ func (h *hands) work(ctx context.Context, d time.Duration) bool {
 	return retry.PauseOr(ctx, d, h.farm.hour)
 }
 
-// carryOut executes an action, or the actions of a shift, as real workers do: it returns the result
-// and the contents of all outputs. Validators are up to three times slower than builders.
-func (h *hands) carryOut(ctx context.Context, l *gavelv1.Lease, a *action.Action) (*build.Manifest, [][]byte, error) {
+// carryOut executes an action, or the actions of a shift, as real workers do: it puts the result,
+// the runs and the contents of all outputs into p. Validators are up to three times slower than builders.
+func (h *hands) carryOut(ctx context.Context, l *gavelv1.Lease, a *action.Action, p *product) error {
 	h.mu.Lock()
 	likes, slower := time.Duration(100+h.random.IntN(1500))*time.Millisecond, time.Duration(1)
 	if !l.Builder {
@@ -81,11 +83,11 @@ func (h *hands) carryOut(ctx context.Context, l *gavelv1.Lease, a *action.Action
 	}
 	h.mu.Unlock()
 	if a.Rows() > 0 {
-		return h.shift(ctx, a, slower, h.openLog(l))
+		return h.shift(ctx, a, slower, h.openLog(l), p)
 	}
 	c, err := commandOf(a.Argv)
 	if err != nil {
-		return nil, nil, err
+		return err
 	}
 	var log *logFile // of orders nobody reads it
 	if c.prints > 0 {
@@ -96,7 +98,7 @@ func (h *hands) carryOut(ctx context.Context, l *gavelv1.Lease, a *action.Action
 		takes = likes
 	}
 	if !h.work(ctx, takes) {
-		return nil, nil, ctx.Err()
+		return ctx.Err()
 	}
 	log.write(c.text())
 	log.end()
@@ -104,34 +106,47 @@ func (h *hands) carryOut(ctx context.Context, l *gavelv1.Lease, a *action.Action
 	if h.forges {
 		out = append(out, " by "+h.name...)
 	}
-	return c.manifest(out), [][]byte{out}, nil
+	p.manifest, p.contents = c.manifest(out), [][]byte{out}
+	p.actions, p.results = []*action.Action{a}, []*build.Manifest{p.manifest}
+	p.annex.Runs = []annex.Run{p.run(a, c, takes)}
+	return nil
 }
 
-func (h *hands) shift(ctx context.Context, a *action.Action, slower time.Duration, log *logFile) (*build.Manifest, [][]byte, error) {
+// run returns what a command leaves in an annex, and adds its text to the contents if the action asks for an annex.
+func (p *product) run(a *action.Action, c command, took time.Duration) annex.Run {
+	if a.Annexed && c.prints > 0 {
+		p.contents = append(p.contents, c.text())
+	}
+	return annex.Run{Stdout: annex.Stream{Plain: annex.BlobOf(cas.Of(c.text()))}, TookMillis: uint64(max(1, took.Milliseconds()))}
+}
+
+func (h *hands) shift(ctx context.Context, a *action.Action, slower time.Duration, log *logFile, p *product) error {
 	rows, err := a.ReadRows(func(d cas.Digest) ([]byte, error) { return h.read(ctx, d) })
 	if err != nil {
-		return nil, nil, err
+		return err
 	}
-	var results []*build.Manifest
+	p.actions, p.annex.Runs = rows, make([]annex.Run, len(rows))
 	var contents [][]byte
 	for i, r := range rows {
 		c, err := commandOf(r.Argv)
 		if err != nil {
-			return nil, nil, err
+			return err
 		}
 		took := min(c.takes*slower, action.RowMillis*time.Millisecond)
 		if !retry.Pause(ctx, took) {
-			return nil, nil, ctx.Err()
+			return ctx.Err()
 		}
 		log.write((&action.RowLog{Took: took, Text: c.text()}).Append(nil, i))
-		if took == action.RowMillis*time.Millisecond {
+		if p.annex.Runs[i] = p.run(r, c, took); took == action.RowMillis*time.Millisecond {
 			log.end()
-			return &build.Manifest{Status: build.StatusTimeout}, nil, nil
+			p.manifest, p.results, p.annex.Runs[i].EndedShift = &build.Manifest{Status: build.StatusTimeout}, annex.Failed(len(rows)), true
+			return nil
 		}
 		out := c.output()
-		results, contents = append(results, c.manifest(out)), append(contents, out)
+		p.results, contents = append(p.results, c.manifest(out)), append(contents, out)
 	}
 	log.end()
-	m, ends, err := action.Joined(results)
-	return m, append([][]byte{ends}, contents...), err
+	m, ends, err := action.Joined(p.results)
+	p.manifest, p.contents = m, slices.Concat([][]byte{ends}, contents, p.contents)
+	return err
 }

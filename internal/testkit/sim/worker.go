@@ -18,6 +18,7 @@ import (
 	"gavel/api/seal"
 	"gavel/cas"
 	"gavel/cas/client"
+	"gavel/internal/annex"
 	"gavel/internal/retry"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -62,8 +63,12 @@ const (
 // product is a result that a worker has committed to, or is about to.
 type product struct {
 	manifest *build.Manifest
-	contents [][]byte // of its outputs
-	shift    bool     // as the builder
+	contents [][]byte // of its outputs and streams
+	actions  []*action.Action
+	results  []*build.Manifest // of each action
+	annex    annex.Annex
+	encoded  []byte // the annex; nil unless the action asks for one
+	shift    bool   // as the builder
 	opening  *build.Opening
 	commit   *build.Commit
 }
@@ -275,7 +280,7 @@ func (h *hands) build(life context.Context, l *gavelv1.Lease) error {
 // deliverEarly gives the requester what the worker has committed to. Some of it may come too late, or not at
 // all.
 func (h *hands) deliverEarly(ctx context.Context, l *gavelv1.Lease, p *product) {
-	in := &gavelv1.DeliverEarlyRequest{Build: l.Build, Lease: l.Lease, Opening: wire.Encode(p.opening), Manifest: p.manifest.Bytes(), Files: p.contents}
+	in := &gavelv1.DeliverEarlyRequest{Build: l.Build, Lease: l.Lease, Opening: wire.Encode(p.opening), Manifest: p.manifest.Bytes(), Annex: p.encoded, Files: p.contents}
 	if len(in.Files) > 1 && l.Lease[0]%4 == 0 {
 		in.Files = in.Files[1:]
 	}
@@ -301,10 +306,16 @@ func (h *hands) conclude(ctx context.Context, l *gavelv1.Lease) (*product, error
 	if p.shift {
 		h.at(building)
 	}
-	if p.manifest, p.contents, err = h.carryOut(ctx, l, a); err != nil {
+	if err = h.carryOut(ctx, l, a, p); err != nil {
 		return nil, err
 	}
 	o := build.Opening{Summary: p.manifest.Summarise(), StartedWallMillis: began.UnixMilli(), FinishedWallMillis: time.Now().UnixMilli()}
+	if a.Annexed {
+		p.encoded, o.Annex = wire.Encode(&p.annex), p.annex.Claim(p.actions, p.results, func(int) bool { return false })
+		if a.Rows() > 0 && p.manifest.Status == build.StatusExited {
+			o.Rows = action.RowDigests(p.actions, p.results)
+		}
+	}
 	h.bytes(o.Nonce[:])
 	by := action.Author{
 		Cluster: h.client.Cluster(), Build: build.ID(l.Build), Role: attest.RoleValidator, Simulated: true, Form: attest.FormUnder(build.Rules(l.Rules)),
@@ -368,8 +379,13 @@ func (h *hands) deliver(ctx context.Context, u *gavelv1.Upload) error {
 	if p == nil {
 		return errors.New("a result that this worker does not have")
 	}
-	blobs := append([][]byte{p.manifest.Bytes()}, p.contents...)
-	if h.farm.full.Load() && len(p.contents) > 1 {
+	blobs := [][]byte{p.manifest.Bytes()}
+	if p.encoded != nil {
+		blobs = append(blobs, p.encoded)
+	}
+	blobs = append(blobs, p.contents...)
+	full := h.farm.full.Load() && len(p.contents) > 1
+	if full {
 		blobs = blobs[:len(blobs)-1]
 	}
 	for _, raw := range blobs {
@@ -377,7 +393,7 @@ func (h *hands) deliver(ctx context.Context, u *gavelv1.Upload) error {
 			return err
 		}
 	}
-	if len(blobs) <= len(p.contents) {
+	if full {
 		return errors.New("the store is full")
 	}
 	_, err := h.client.Farm().Deliver(ctx, &gavelv1.DeliverRequest{Build: u.Build, Lease: u.Lease})
