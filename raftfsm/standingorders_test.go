@@ -50,6 +50,7 @@ func TestOrdersAreRefused(t *testing.T) {
 	order := f.must(f.command(owner, build.TypeOpenOrder, named))
 	f.refused(build.CodeExists, f.command(owner, build.TypeOpenOrder, named))
 
+	f.must(f.platformRow("Pool", "*", build.MeansIgnore, "")) // so the table routes to no other pool
 	for cause, change := range map[string]func(*build.Terms){
 		"is for pool":        func(t *build.Terms) { t.Pool = "other" },
 		"2 validators":       func(t *build.Terms) { t.Validators = 1 },

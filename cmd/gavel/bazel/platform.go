@@ -12,8 +12,11 @@ import (
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
+	"gavel/internal/reapi/pipeline"
 	"gavel/internal/reapi/platform"
+	"gavel/internal/retry"
 	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
 )
 
 // PlatformCommand makes gavel platform.
@@ -104,8 +107,8 @@ This needs the admin's key, keys/admin in the farm's directory.`,
 		row.Means, row.To, row.Unit, row.Why = build.Meaning(means), to, unit, why
 		return platform.Check(&row)
 	}, func(ctx context.Context, f *client.Farm, info *gavelv1.InfoResponse, term *cli.Terminal) error {
-		if _, err := f.Do(ctx, build.TypePlatformRow, &build.ChangePlatformRow{Row: row}); err != nil {
-			return cli.NotDone("nothing was changed", err)
+		if err := change(ctx, f, build.TypePlatformRow, &build.ChangePlatformRow{Row: row}); err != nil {
+			return err
 		}
 		term.Say("%s: %s", propertyOf(&row), cli.Visible(meaningOf(&row)))
 		enough := func(p *gavelv1.Pool) bool { return p.KindDomains[row.To] >= 2 }
@@ -135,12 +138,21 @@ This needs the admin's key, keys/admin in the farm's directory.`,
 		row.Means = build.MeansIgnore
 		return row.Validate()
 	}, func(ctx context.Context, f *client.Farm, _ *gavelv1.InfoResponse, term *cli.Terminal) error {
-		if _, err := f.Do(ctx, build.TypePlatformRow, &build.ChangePlatformRow{Remove: true, Row: row}); err != nil {
-			return cli.NotDone("nothing was changed", err)
+		if err := change(ctx, f, build.TypePlatformRow, &build.ChangePlatformRow{Remove: true, Row: row}); err != nil {
+			return err
 		}
 		term.Say("the row %s is removed", propertyOf(&row))
 		return nil
 	})
+}
+
+// change sends a command, and returns when no front end uses the settings from before it.
+func change(ctx context.Context, f *client.Farm, kind build.Type, payload wire.Record) error {
+	if _, err := f.Do(ctx, kind, payload); err != nil {
+		return cli.NotDone("nothing was changed", err)
+	}
+	retry.Pause(ctx, pipeline.InfoFor)
+	return nil
 }
 
 // propertyOf and meaningOf return the arguments that set a row.

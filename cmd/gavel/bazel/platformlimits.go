@@ -85,8 +85,8 @@ This needs the admin's key, keys/admin in the farm's directory.`,
 			return cli.Refused(err)
 		}
 		if l != s.Limits {
-			if _, err := farm.Do(ctx, build.TypePlatformLimits, &l); err != nil {
-				return cli.NotDone("nothing was changed", err)
+			if err := change(ctx, farm, build.TypePlatformLimits, &l); err != nil {
+				return err
 			}
 		}
 		for _, line := range short {
@@ -103,11 +103,11 @@ func shortOfMemory(info *gavelv1.InfoResponse, memory uint64) (warnings []string
 	var most uint64
 	for _, p := range info.Pools {
 		if most = max(most, p.MostMemoryBytes); p.LeastMemoryBytes > 0 && p.LeastMemoryBytes < memory {
-			warnings = append(warnings, fmt.Sprintf("a worker of pool %s has only %s: it runs one action at a time, and an action that needs more fails there", cli.Visible(p.Name), words.Size(int64(p.LeastMemoryBytes))))
+			warnings = append(warnings, fmt.Sprintf("a worker of pool %s has only %s: it runs one action at a time, and an action that needs more fails there", cli.Visible(p.Name), gibibytes(int64(p.LeastMemoryBytes))))
 		}
 	}
 	if most > 0 && most < memory {
-		return nil, fmt.Errorf("no worker has %s of memory, and the largest has %s: nothing was changed. Give a smaller --memory, or start larger workers first", words.Size(int64(memory)), words.Size(int64(most)))
+		return nil, fmt.Errorf("no worker has %s of memory, and the largest has %s: nothing was changed. Give a smaller --memory, or start larger workers first", gibibytes(int64(memory)), gibibytes(int64(most)))
 	}
 	return warnings, nil
 }
@@ -115,8 +115,11 @@ func shortOfMemory(info *gavelv1.InfoResponse, memory uint64) (warnings []string
 func limitsText(l build.PlatformLimits) string {
 	most := "any amount"
 	if l.MaxMemoryBytes > 0 {
-		most = "up to " + words.Size(l.MaxMemoryBytes)
+		most = "up to " + gibibytes(l.MaxMemoryBytes)
 	}
 	return fmt.Sprintf("time: %s by default, and an action may ask for up to %s\nmemory: %s by default, and an action may ask for %s",
-		words.LastingMillis(l.TimeoutMillis), words.LastingMillis(l.MaxTimeoutMillis), words.Size(l.MemoryBytes), most)
+		words.LastingMillis(l.TimeoutMillis), words.LastingMillis(l.MaxTimeoutMillis), gibibytes(l.MemoryBytes), most)
 }
+
+// gibibytes writes a size as the flags take it.
+func gibibytes(n int64) string { return fmt.Sprintf("%.5g GiB", float64(n)/(1<<30)) }

@@ -32,7 +32,9 @@ the result, the build is environment-dependent and the worker loses nothing.
 A kind needs more than twice as many operators as are assumed to collude: by
 default more than half of its pool's. A smaller kind takes no staked work, and
 this command says so. Workers without a kind take all work and get no second
-panel. In a private pool kinds change nothing.
+panel. In a private pool a kind of any size takes work.
+
+gavel platform set sends actions with a platform property to one kind.
 
 This needs the admin's key, keys/admin in the farm's directory.`,
 		Args: func(c *cobra.Command, args []string) error {

@@ -160,7 +160,7 @@ func (b *batcher) dispatch() {
 			pause = time.Until(wake)
 		}
 		if b.queue.InFlight() > 0 {
-			pause = min(pause, infoFor) // workers may have come
+			pause = min(pause, InfoFor) // workers may have come
 		}
 		b.mu.Unlock()
 		if !retry.PauseOr(b.tasks.ctx, pause, b.changed) {

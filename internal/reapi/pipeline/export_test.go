@@ -2,7 +2,6 @@ package pipeline
 
 // The limits that the tests on a fake farm name.
 const (
-	InfoFor            = infoFor
 	WorkersPatience    = workersPatience
 	DirectBelow        = directBelow
 	DirectWithin       = directWithin

@@ -13,8 +13,8 @@ import (
 	"gavel/raftfsm/draw"
 )
 
-// infoFor is how long the farm's word about its pools is used.
-const infoFor = time.Second
+// InfoFor is how long the farm's word about its pools and its platforms is used.
+const InfoFor = time.Second
 
 // standing says what an order means on the farm as it is now.
 type standing struct {
@@ -31,9 +31,9 @@ type heard struct {
 	at   time.Time
 }
 
-// info returns an answer of at most infoFor.
+// info returns an answer of at most InfoFor.
 func (s *standing) info(ctx context.Context) (*gavelv1.InfoResponse, error) {
-	if h := s.heard.Load(); h != nil && time.Since(h.at) < infoFor {
+	if h := s.heard.Load(); h != nil && time.Since(h.at) < InfoFor {
 		return h.info, nil
 	}
 	info, err := s.to.Info(ctx)
@@ -47,7 +47,7 @@ func (s *standing) info(ctx context.Context) (*gavelv1.InfoResponse, error) {
 // If that answer is old, the next one is asked for.
 func (s *standing) lastInfo() *gavelv1.InfoResponse {
 	h := s.heard.Load()
-	if time.Since(h.at) >= infoFor && s.tasks.ctx.Err() == nil && !s.asking.Swap(true) {
+	if time.Since(h.at) >= InfoFor && s.tasks.ctx.Err() == nil && !s.asking.Swap(true) {
 		go func() { // it ends with the pipeline
 			defer s.asking.Store(false)
 			_, _ = s.info(s.tasks.ctx)

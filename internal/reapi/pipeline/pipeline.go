@@ -155,7 +155,7 @@ func New(ctx context.Context, c Config) (*Pipeline, error) {
 	var next Executor = &resume{next: b, farm: f, recent: c.Recent, order: f.order, store: store, tasks: t, turn: semaphore.NewWeighted(1)}
 	refuted, _ := lru.New[cas.Digest, build.ID](maxRefuted) // it fails only without a size
 	next = &provisional{next: next, refuted: refuted, record: c.Record, direct: c.Direct, quiet: b.quiet, farm: f, store: store, tasks: t, log: c.Log}
-	next = &translate{next: next, store: store, info: f.lastInfo, key: c.Order.LogKey, ownKey: c.OwnKey, tasks: t, turns: semaphore.NewWeighted(translationsAtOnce)}
+	next = &translate{next: next, store: store, info: f.info, key: c.Order.LogKey, ownKey: c.OwnKey, tasks: t, turns: semaphore.NewWeighted(translationsAtOnce)}
 	p := &Pipeline{first: &cache{next: next, results: c.Cache, order: f.order, tasks: t, log: c.Log}, farm: f, tasks: t}
 	for _, g := range c.Record.Unconfirmed() {
 		t.run(func() { p.reconfirm(g, c) })

@@ -36,7 +36,7 @@ const (
 type translate struct {
 	next   Executor
 	store  *blobs
-	info   func() *gavelv1.InfoResponse
+	info   func(context.Context) (*gavelv1.InfoResponse, error)
 	key    *seal.PrivateKey // opens the streams of a priced pool
 	ownKey bool             // the coordinators lack it
 	tasks  *tasks
@@ -76,6 +76,10 @@ func (t *translate) prepare(ctx context.Context, a Action) (p *Prepared, err err
 		return nil, err
 	}
 	defer t.turns.Release(1)
+	info, err := t.info(ctx) // an older answer could have an older table of platforms
+	if err != nil {
+		return nil, err
+	}
 	if a.User != nil {
 		err = a.User.Blobs.Holds(ctx, a.Name)
 	}
@@ -87,7 +91,7 @@ func (t *translate) prepare(ctx context.Context, a Action) (p *Prepared, err err
 		raw, command, err = readAction(ctx, t.store, a.Name)
 	}
 	if err == nil {
-		p, err = Prepare(ctx, t.store, platform.Of(t.info(), t.image), raw, command)
+		p, err = Prepare(ctx, t.store, platform.Of(info, t.image), raw, command)
 	}
 	if errors.Is(err, cas.ErrNotFound) { // the action is there, and a directory is not
 		err = t.lacking(ctx, a, err)

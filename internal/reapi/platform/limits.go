@@ -118,6 +118,9 @@ func size(row *build.PlatformRow, text string) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
+	if strings.HasSuffix(text, "i") { // as Kubernetes writes it
+		text += "B"
+	}
 	return quantity.Bytes(text, unit)
 }
 

@@ -40,6 +40,9 @@ type Settings struct {
 	Verify time.Duration  // from the builder's result to the verdict, unless the build is hurried
 	Ends   build.State    // unless 0, builds end so, without a result
 
+	Pools     []*gavelv1.Pool // besides the order's; all build alike
+	Platforms []byte          // as in the farm's description
+
 	Consensus time.Duration // how long a submission takes
 
 	Away       bool  // no coordinator answers
@@ -167,7 +170,7 @@ func (f *Farm) Info(context.Context) (*gavelv1.InfoResponse, error) {
 	if s.Price > 0 {
 		lane = build.LaneSpot
 	}
-	return &gavelv1.InfoResponse{Rules: uint32(s.Rules), Early: s.Early, Pools: []*gavelv1.Pool{{Name: pool, Lane: lane.String(), Slots: uint32(s.Slots)}}}, nil
+	return &gavelv1.InfoResponse{Rules: uint32(s.Rules), Early: s.Early, Platforms: s.Platforms, Pools: append([]*gavelv1.Pool{{Name: pool, Lane: lane.String(), Slots: uint32(s.Slots)}}, s.Pools...)}, nil
 }
 
 // Do implements pipeline.Farm.
@@ -215,7 +218,7 @@ func (f *Farm) submit(ctx context.Context, terms build.Terms) (*gavelv1.Receipt,
 	f.change(func() {
 		b.ID = cas.Of(fmt.Append(nil, "build", len(f.builds))).Sum()
 		b.View = &gavelv1.Build{
-			Id: b.ID[:], State: build.Queued.String(), Pool: pool, Platform: terms.Platform, RequesterName: requester, Winner: "builder",
+			Id: b.ID[:], State: build.Queued.String(), Pool: terms.Pool, Platform: terms.Platform, RequesterName: requester, Winner: "builder",
 			ActionDigest: terms.ActionDigest[:], ActionBytes: terms.ActionBytes, Validators: terms.Validators, SubmittedMillis: time.Now().UnixMilli(),
 		}
 		f.builds = append(f.builds, b)

@@ -3,6 +3,7 @@ package fakefarm
 import (
 	"cmp"
 	"fmt"
+	"strings"
 	"time"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
@@ -15,19 +16,20 @@ import (
 
 // Job is what an action does. It writes one file.
 type Job struct {
-	Name    string
-	Tool    string // its program, and so its kind; "cc" if empty
-	Takes   time.Duration
-	Exit    uint32
-	Input   string            // the content of its input file
-	Flaky   assurance.Verdict // unless 0, each run has another result, and a row has this verdict
-	Clock   bool              // each build has another result, on which its machines agree
-	Forged  int               // how many of its first runs are forged
-	NoCache bool
-	Lacks   string // unless empty, it makes no output, and its log ends with this note of the worker
-	Refused bool   // the farm does not take its output
-	Warns   string // what it prints to standard error
-	Test    bool   // it is a test of Please, and its output a report
+	Name     string
+	Tool     string // its program, and so its kind; "cc" if empty
+	Takes    time.Duration
+	Exit     uint32
+	Input    string            // the content of its input file
+	Flaky    assurance.Verdict // unless 0, each run has another result, and a row has this verdict
+	Clock    bool              // each build has another result, on which its machines agree
+	Forged   int               // how many of its first runs are forged
+	NoCache  bool
+	Lacks    string // unless empty, it makes no output, and its log ends with this note of the worker
+	Refused  bool   // the farm does not take its output
+	Warns    string // what it prints to standard error
+	Test     bool   // it is a test of Please, and its output a report
+	Property string // its platform: NAME=VALUE, or several with spaces between
 
 	runs int
 }
@@ -49,8 +51,13 @@ func (j Job) Blobs() [][]byte {
 	if j.Test {
 		c.EnvironmentVariables = []*repb.Command_EnvironmentVariable{{Name: "RESULTS_FILE", Value: "out"}, {Name: "TEST_DIR", Value: "."}}
 	}
+	var platform *repb.Platform
+	for property := range strings.FieldsSeq(j.Property) {
+		name, value, _ := strings.Cut(property, "=")
+		platform = &repb.Platform{Properties: append(platform.GetProperties(), &repb.Platform_Property{Name: name, Value: value})}
+	}
 	command := encode(c)
-	return [][]byte{encode(&repb.Action{CommandDigest: cas.Of(command).Proto(), InputRootDigest: cas.Of(root).Proto(), DoNotCache: j.NoCache}), command, root, input}
+	return [][]byte{encode(&repb.Action{CommandDigest: cas.Of(command).Proto(), InputRootDigest: cas.Of(root).Proto(), DoNotCache: j.NoCache, Platform: platform}), command, root, input}
 }
 
 // Upload stores a job as its client would, and returns the name of its action.

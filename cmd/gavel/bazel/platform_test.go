@@ -1,0 +1,48 @@
+package bazel
+
+import (
+	"io"
+	"strings"
+	"testing"
+
+	gavelv1 "gavel/api/gavel/v1"
+)
+
+func TestPlatformCommandsRefuseBadArgumentsBeforeTheyConnect(t *testing.T) {
+	for args, says := range map[string]string{
+		"set a gpu":                          "no meaning",
+		"set a= ignore":                      "nothing follows",
+		"set a kind=":                        "nothing follows",
+		"set a*b ignore":                     "one * at the end",
+		"set a ignore=1":                     "takes no value",
+		"set a memory=lots":                  "such as 512MiB",
+		"set a memory --unit cups":           "such as 512MiB",
+		"set a cpus --unit KiB":              "only for memory or disk",
+		"set a ignore --why no":              "only for warn and refuse",
+		"unset =b":                           "not empty",
+		"limits --timeout 0s":                "such as 90s",
+		"limits --max-timeout 25h":           "24h",
+		"limits --memory 1KiB":               "16MiB",
+		"limits --memory 2G --max-memory 1G": "above the largest",
+	} {
+		c := PlatformCommand()
+		c.SetArgs(append(strings.Fields(args), "--farm", t.TempDir()))
+		c.SetOut(io.Discard)
+		c.SetErr(io.Discard)
+		if err := c.Execute(); err == nil || !strings.Contains(err.Error(), says) {
+			t.Errorf("%s: %v, want an error with %q", args, err, says)
+		}
+	}
+}
+
+func TestADefaultMemoryMustFitSomeWorker(t *testing.T) {
+	info := &gavelv1.InfoResponse{Pools: []*gavelv1.Pool{{Name: "mine", LeastMemoryBytes: 4e9, MostMemoryBytes: 8e9}, {Name: "empty"}}}
+	for memory, warned := range map[uint64]int{0: 0, 4e9: 0, 8e9: 1} {
+		if warnings, err := shortOfMemory(info, memory); err != nil || len(warnings) != warned {
+			t.Errorf("%d bytes: %q, %v", memory, warnings, err)
+		}
+	}
+	if _, err := shortOfMemory(info, 9e9); err == nil || !strings.Contains(err.Error(), "no worker has") {
+		t.Errorf("more than any worker has: %v", err)
+	}
+}
