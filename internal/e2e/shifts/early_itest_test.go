@@ -117,7 +117,7 @@ func TestForgedAnswersAreNamed(t *testing.T) {
 		if t.Failed() {
 			return
 		}
-		wrong, heirs := map[string]bool{}, 0 // the commands' own texts name the actions
+		wrong, spoiled := map[string]bool{}, 0 // the commands' own texts name the actions; spoiled counts wrong copies
 		for _, g := range told {
 			right := cas.Of([]byte(g.name))
 			twice := cas.Of([]byte(g.name + g.name))
@@ -126,7 +126,7 @@ func TestForgedAnswersAreNamed(t *testing.T) {
 				forged++
 				wrong[g.name] = true
 				if g.copied != nil {
-					heirs++
+					spoiled++
 				}
 				if g.copied == nil && !strings.Contains(g.refusal, "did not confirm") {
 					t.Errorf("%s: a copy of a forged file was refused: %s", g.name, g.refusal)
@@ -135,6 +135,7 @@ func TestForgedAnswersAreNamed(t *testing.T) {
 				t.Errorf("%s: a copy was refused: %s", g.name, g.refusal)
 			case g.copied.Hash != twice.Hash: // the copy itself was forged
 				forged++
+				spoiled++
 			}
 		}
 		code, text, stderr := farmtest.Call(t.Context(), "confirm", "--farm", f.Dir, "--key", key, "--json")
@@ -145,10 +146,12 @@ func TestForgedAnswersAreNamed(t *testing.T) {
 		if want := min(len(found.Fallen), client.ExitFailed); code != want || !found.Early {
 			t.Errorf("gavel confirm ends with %d, want %d: %s", code, want, text)
 		}
-		alone, with := 0, 0
+		alone, copies := 0, 0
 		for _, x := range found.Fallen {
+			if strings.HasPrefix(x.Command[2], "cat ") { // if worker-8 has copied a forged file, it is named as forged itself
+				copies++
+			}
 			if x.With != "" {
-				with++
 				continue
 			}
 			alone++
@@ -160,10 +163,9 @@ func TestForgedAnswersAreNamed(t *testing.T) {
 				t.Errorf("a result of %s fell, which is honest", report.Winner)
 			}
 		}
-		if len(wrong) > 0 || alone < forged || with < heirs {
-			t.Errorf("%d answers were forged and %d built with them, %d and %d are named; not named are %v", forged, heirs, alone, with, wrong)
+		if len(wrong) > 0 || alone < forged || copies < spoiled {
+			t.Errorf("%d answers were forged and %d copies are wrong, %d and %d are named; not named are %v", forged, spoiled, alone, copies, wrong)
 		}
-		t.Logf("round %d: %d answers were forged; %d results fell, and %d that were built with them", round, forged, alone, with)
 	}
 	if forged == 0 {
 		t.Fatal("worker-8 never built any action first")

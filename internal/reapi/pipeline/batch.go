@@ -76,7 +76,7 @@ func newBatcher(next Executor, capacity func() batch.Capacity, store *blobs, t *
 func keyOf(a Action) batch.Key {
 	k := batch.Key{Kind: a.Metadata.GetActionMnemonic() + " " + path.Base(a.Action.Argv[0])}
 	if len(a.Action.Outputs) > 0 {
-		k.Output = path.Join(a.Action.WorkDir, a.Action.Outputs[0])
+		k.Output = path.Join(a.Action.OutputBase(), a.Action.Outputs[0])
 	}
 	return k
 }
