@@ -146,6 +146,7 @@ var rooms = []room{
 	{"internal/testkit/samples", anything, nil},
 	{"internal/testkit/mirrortest", []string{"coordinator", "cas", "raftfsm/build"}, protocol},
 	{"internal/testkit/files", nil, nil},
+	{"internal/testkit/imagetest", nil, []string{"github.com/opencontainers"}},
 	{"internal/testkit/promised", nil, nil},
 	{"internal/testkit/promtext", nil, []string{"github.com/prometheus"}},
 	{"internal/testkit/registry", nil, []string{"golang.org/x/mod"}}, // modules have a hash of their own
