@@ -63,7 +63,7 @@ func (s *Server) checkSubmission(ctx context.Context, m *build.Command) (build.O
 	if out := s.Blobs.checkOnce(ctx, &p.Terms, a); out.Code != build.Done {
 		return out, nil
 	}
-	return matchTerms(&p.Terms, a, set.Totals.Bytes+imageBytes(img), lane), nil
+	return matchTerms(&p.Terms, s.Blobs.withoutImageEnv(ctx, a, img), set.Totals.Bytes+imageBytes(img), lane), nil
 }
 
 // held reads an action of an account and checks that all its blobs are in the store and
