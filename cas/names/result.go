@@ -97,6 +97,7 @@ type renaming struct {
 	bytes    int64                                // of them
 	children map[cas.Digest]*repb.Directory       // of the present one, by their own names
 	done     map[cas.Digest]cas.Digest            // those that have their new names inside
+	apart    bool                                 // its client wants each directory as a blob too
 }
 
 // tree writes the tree of an output directory anew.
@@ -129,6 +130,7 @@ func (w *renaming) tree(ctx context.Context, d *repb.OutputDirectory) error {
 		}
 		w.children[cas.Of(raw)] = c
 	}
+	w.apart = d.RootDirectoryDigest != nil
 	root, err := w.directory(ctx, t.Root, 0)
 	if err != nil {
 		return err
@@ -174,5 +176,8 @@ func (w *renaming) directory(ctx context.Context, m *repb.Directory, depth int) 
 		c.Digest = Proto(name)
 	}
 	raw, err := proto.MarshalOptions{Deterministic: true}.Marshal(m)
+	if err == nil && w.apart {
+		err = w.Put(ctx, Of(raw), bytes.NewReader(raw))
+	}
 	return Of(raw), err
 }
