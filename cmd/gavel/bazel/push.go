@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"gavel/api/client"
+	"gavel/api/client/farmdir"
 	"gavel/cas"
 	casclient "gavel/cas/client"
 	"gavel/cmd/gavel/cli"
@@ -33,19 +34,15 @@ farm itself downloads nothing.
   gavel push zlib-1.3.tar.gz https://example.org/zlib-1.3.tar.gz
   bazel build --experimental_remote_downloader=grpc://ADDRESS //...
 
-Your account and your team get the file. It stays as long as other unused blobs
-do. A later push under the same URL replaces it.`,
+Your account and your team get the file. Without --key, so does your Bazel on the
+machine of your private farm. The file stays as long as other unused blobs do. A
+later push under the same URL replaces it.`,
 		Args: cli.Wants("FILE", "URL"),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
 			if u, err := url.Parse(args[1]); err != nil || u.Scheme == "" {
 				return cli.Usage("%q is no URL. Give the file first: gavel push FILE https://…", args[1])
 			}
-			f, err := client.ConnectKey(ctx, farm, key)
-			if err != nil {
-				return err
-			}
-			defer f.Close()
-			d, err := push(ctx, f.CASConn(), args[0], &rapb.PushBlobRequest{InstanceName: instance, Uris: args[1:]})
+			d, err := pushAs(ctx, farm, key, args[0], &rapb.PushBlobRequest{InstanceName: instance, Uris: args[1:]})
 			if err == nil {
 				cli.NewTerminal(c).Print("%s", d.Hash)
 			}
@@ -56,6 +53,23 @@ do. A later push under the same URL replaces it.`,
 	cli.KeyFlag(c, &key)
 	c.Flags().StringVar(&instance, "instance", "", "the instance `NAME` of clients that ask by URL alone (Bazel's --remote_instance_name)")
 	return c
+}
+
+// pushAs pushes with a key. Without one it also pushes for Bazel on a private farm's machine, which has an account of its own.
+func pushAs(ctx context.Context, dir, key, path string, q *rapb.PushBlobRequest) (d cas.Digest, _ error) {
+	farm, err := client.ConnectKey(ctx, dir, key)
+	if err != nil {
+		return d, err
+	}
+	defer farm.Close()
+	if d, err = push(ctx, farm.CASConn(), path, q); err != nil || key != "" || farm.Dir == "" {
+		return d, err
+	}
+	local := farm.Dir.Key(farmdir.KeyLocal)
+	if _, err := os.ReadFile(local); err != nil { // the farm is not private, or is another user's
+		return d, nil
+	}
+	return pushAs(ctx, dir, local, path, q)
 }
 
 // push uploads a file, and sends q for it.
