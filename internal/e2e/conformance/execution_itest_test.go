@@ -43,6 +43,7 @@ var (
 		},
 	}
 	late    = job{sh: "echo 1 >o; echo begun; sleep 600", out: []string{"o"}, timeout: 5 * time.Second}
+	linked  = job{sh: "mkdir d; ln -s d l", with: command(func(m *repb.Command) { m.OutputFiles = []string{"l"} })}
 	lacking = job{sh: "cat absent", root: &repb.Directory{Files: []*repb.FileNode{{Name: "absent", Digest: digest([]byte("absent"))}}}}
 )
 
@@ -246,13 +247,15 @@ var execution = []demand{
 	met("ExecutionCapabilities.digest_functions", "a result has the function of its action", func(c *caller) {
 		const by = repb.DigestFunction_BLAKE3
 		other := func(b []byte) *repb.Digest { return names.Proto(names.Of(b)) }
-		m := encoded(&repb.Command{Arguments: []string{"/bin/sh", "-c", "printf 1 >o; printf 2"}, OutputPaths: []string{"o"}})
+		m := encoded(&repb.Command{Arguments: []string{"/bin/sh", "-c", "printf 1 >o; printf 2; mkdir d; cp o d"}, OutputPaths: []string{"d", "o"}, OutputDirectoryFormat: repb.Command_DIRECTORY_ONLY})
 		a := encoded(&repb.Action{CommandDigest: other(m), InputRootDigest: other(nil), Salt: []byte(c.salt)})
 		for _, b := range [][]byte{m, a} {
 			must(c.write(plainly+"blake3/"+nameOf(other(b)), b))(c)
 		}
 		r := c.made(c.execute(&repb.ExecuteRequest{ActionDigest: other(a), DigestFunction: by}))
 		c.want(proto.Equal(r.OutputFiles[0].Digest, other([]byte("1"))) && proto.Equal(r.StdoutDigest, other([]byte("2"))), r)
+		root, err := c.read(&bspb.ReadRequest{ResourceName: "blobs/blake3/" + nameOf(r.OutputDirectories[0].RootDirectoryDigest)})
+		c.want(bytes.Contains(root, []byte(r.OutputFiles[0].Digest.Hash)), err)
 	}),
 }
 
@@ -307,6 +310,10 @@ var executionOthers = []demand{
 	met("ActionResult.output_files", "a directory in place of a file is an error", func(c *caller) {
 		c.wantCode(codes.FailedPrecondition, c.run(job{sh: "mkdir f", with: command(func(m *repb.Command) { m.OutputFiles = []string{"f"} })}).err)
 	}),
+	unmet("ActionResult.output_symlinks", "is empty for a command without output_paths", func(c *caller) {
+		c.want(len(c.made(c.once(linked)).OutputSymlinks) == 0)
+	}),
+	unmet("ActionResult.output_file_symlinks", "a link to a directory is an error", func(c *caller) { c.wantCode(codes.FailedPrecondition, c.once(linked).err) }),
 	unmet("Command.output_node_properties", "an unknown one is refused", func(c *caller) {
 		c.wantCode(codes.InvalidArgument, c.run(job{sh: "true", with: command(func(m *repb.Command) { m.OutputNodeProperties = []string{"no-such"} })}).err)
 	}),
