@@ -1,0 +1,260 @@
+package actioncache
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cas"
+	"gavel/cas/names"
+	"gavel/internal/assured"
+	"gavel/internal/reapi/pipeline"
+	"gavel/internal/reapi/platform"
+	"gavel/internal/testkit/mirrortest"
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+)
+
+// withdrawn counts the uploads that an account's gavel confirm would name as withdrawn.
+func (w *team) withdrawn(account build.ID) (n int) {
+	w.t.Helper()
+	w.must(w.server.Judged(w.t.Context(), w.heard[account]))
+	ids := map[string]bool{}
+	for _, u := range w.heard[account] {
+		if u.Differs != "" {
+			ids[string(u.Id)] = true
+		}
+	}
+	return len(ids)
+}
+
+func TestWhomAnUploadAnswers(t *testing.T) {
+	for shared, mates := range map[bool]string{false: "", true: "mine"} {
+		w := newTeam(t, build.Unsampled, shared)
+		w.readers[other] = true
+		posing := w.made("mine")
+		posing.ExecutionMetadata = w.result.ExecutionMetadata
+		w.must(w.offer(owner, assured.Client, "", posing))
+		if r := w.wants(owner, assured.Client, "", "mine"); r.GetExecutionMetadata().GetWorker() != "unverified upload of ann" || len(w.heard[owner]) != 1 {
+			t.Errorf("the hit is %v, and recorded are %v", r, w.heard[owner])
+		}
+		w.wants(mate, assured.Client, "", mates)
+		w.wants(other, assured.Client, "", "")
+		w.wants(owner, assured.Execute, "", "")
+		w.wants(owner, assured.Unnamed, "", "")
+		w.members[owner] = raftfsm.Teammate{Name: "ann"}
+		w.wants(mate, assured.Client, "", "")
+		w.built()
+		w.wants(owner, assured.Client, "", "right")
+	}
+}
+
+func TestARefusedOfferIsNoUpload(t *testing.T) {
+	for _, origin := range []assured.Origin{assured.Unnamed, assured.Execute} {
+		w := newTeam(t, build.Agreed, true)
+		if w.offer(owner, origin, "", w.made("mine")) == nil {
+			t.Errorf("origin %d: taken", origin)
+		}
+		w.wants(owner, assured.Client, "", "")
+	}
+}
+
+func TestUploadsAreValidated(t *testing.T) {
+	gone := cas.Of([]byte("gone")).Proto()
+	withTree := func(tree *repb.Tree) func(*team, *repb.ActionResult) {
+		return func(w *team, r *repb.ActionResult) {
+			r.OutputDirectories = []*repb.OutputDirectory{{Path: "dir", TreeDigest: w.put(tree)}}
+		}
+	}
+	for name, c := range map[string]struct {
+		change func(*team, *repb.ActionResult)
+		want   codes.Code
+	}{
+		"without its action": {func(w *team, _ *repb.ActionResult) { w.action = gone }, codes.OK},
+		"inline output":      {func(_ *team, r *repb.ActionResult) { r.StdoutRaw = []byte("said") }, codes.OK},
+		"an empty tree":      {withTree(&repb.Tree{Root: &repb.Directory{}}), codes.OK},
+		"a missing file":     {func(_ *team, r *repb.ActionResult) { r.OutputFiles[0].Digest = gone }, codes.FailedPrecondition},
+		"a missing stream":   {func(_ *team, r *repb.ActionResult) { r.StderrDigest = gone }, codes.FailedPrecondition},
+		"missing in a tree":  {withTree(&repb.Tree{Root: &repb.Directory{Files: []*repb.FileNode{{Name: "f", Digest: gone}}}}), codes.FailedPrecondition},
+		"an open tree":       {withTree(&repb.Tree{Root: &repb.Directory{Directories: []*repb.DirectoryNode{{Name: "d", Digest: gone}}}}), codes.InvalidArgument},
+		"a bad name":         {withTree(&repb.Tree{Root: &repb.Directory{Symlinks: []*repb.SymlinkNode{{Name: "..", Target: "x"}}}}), codes.InvalidArgument},
+		"an absolute path":   {func(_ *team, r *repb.ActionResult) { r.OutputFiles[0].Path = "/out" }, codes.InvalidArgument},
+		"no digest":          {func(_ *team, r *repb.ActionResult) { r.OutputFiles[0].Digest = nil }, codes.InvalidArgument},
+		"another content":    {func(_ *team, r *repb.ActionResult) { r.OutputFiles[0].Contents = []byte("x") }, codes.InvalidArgument},
+		"do_not_cache":       {func(w *team, _ *repb.ActionResult) { w.action = w.put(&repb.Action{DoNotCache: true}) }, codes.InvalidArgument},
+	} {
+		w := newTeam(t, build.Agreed, false)
+		r := w.made("mine")
+		c.change(w, r)
+		if err := w.offer(owner, assured.Client, "", r); status.Code(err) != c.want {
+			t.Errorf("%s: %v, want %v", name, err, c.want)
+		}
+		w.wants(owner, assured.Client, "", map[bool]string{true: "mine"}[c.want == codes.OK])
+	}
+}
+
+func TestOnlyAVerifiedBuildWithdraws(t *testing.T) {
+	for verdict, want := range map[build.State]int{build.Agreed: 1, build.Unsampled: 0, build.NonDeterministic: 0} {
+		w := newTeam(t, verdict, true)
+		honest := w.made("right")
+		honest.OutputFiles[0].IsExecutable = true // as Bazel has it
+		for _, r := range []*repb.ActionResult{honest, w.made("poison")} {
+			w.must(w.offer(mate, assured.Client, "", r))
+			w.wants(owner, assured.Client, "", string(w.blobs[w.digest(r.OutputFiles[0].Digest)]))
+		}
+		w.built()
+		if w.withdrawn(owner) != want || w.withdrawn(mate) != want || (len(w.heard[owner][0].Build) > 0) != (want == 1) {
+			t.Errorf("%v: the builder hears %v, and the uploader %v", verdict, w.heard[owner], w.heard[mate])
+		}
+		if err := w.offer(owner, assured.Client, "", w.made("poison")); (err != nil) != (want == 1) {
+			t.Errorf("%v: the same upload again: %v", verdict, err)
+		}
+	}
+}
+
+func TestAnUploadAfterTheBuildIsCompared(t *testing.T) {
+	w := newTeam(t, build.Agreed, false)
+	w.built()
+	w.must(w.offer(mate, assured.Client, "", w.made("poison")))
+	w.wants(mate, assured.Client, "", "right")
+	if w.withdrawn(mate) != 1 || !slices.Equal(w.heard[mate][0].Command, []string{"make"}) {
+		t.Errorf("the uploader hears %v", w.heard[mate])
+	}
+}
+
+func TestAVerifiedFailureWithdrawsASuccess(t *testing.T) {
+	w := newTeam(t, build.Agreed, true)
+	w.must(w.offer(mate, assured.Client, "", w.made("right")))
+	w.makes(pipeline.Unkept, "right")
+	raw, command, err := w.Encoded(t.Context(), owner, w.digest(w.action))
+	w.must(err)
+	p, err := pipeline.PrepareAsReleased(t.Context(), cas.InProcess{Store: w.View(owner)}, raw, command)
+	w.must(err)
+	w.must(w.server.Keep(t.Context(), Query{Caller: owner, Action: w.digest(w.action)}, p, w.result))
+	w.wants(mate, assured.Client, "", "")
+	if w.withdrawn(mate) != 1 || !strings.Contains(w.heard[mate][0].Differs, "exit code 0") {
+		t.Errorf("the uploader hears %v", w.heard[mate])
+	}
+}
+
+func TestWhatCountsAsADifference(t *testing.T) {
+	w := newTeam(t, build.Agreed, false)
+	link := &repb.ActionResult{OutputSymlinks: []*repb.OutputSymlink{{Path: "out", Target: "x"}}}
+	for what, c := range map[string]struct {
+		upload, farm     *repb.ActionResult
+		test             bool
+		differs, decided bool
+	}{
+		"another file":       {w.made("a"), w.made("b"), false, true, true},
+		"another report":     {w.made("a"), w.made("b"), true, false, true},
+		"a test that failed": {w.made("a"), &repb.ActionResult{ExitCode: 1}, true, true, true},
+		"a file more":        {w.made("a"), &repb.ActionResult{}, false, true, true},
+		"a link for a file":  {link, w.made("a"), false, true, true},
+		"a followed link":    {w.made("a"), link, false, false, false},
+	} {
+		n := name{Digest: w.digest(w.action)}
+		u, _, err := w.server.examine(t.Context(), w.server.readerOf(owner), n, c.upload)
+		w.must(err)
+		farm, err := w.server.listingOf(t.Context(), owner, false, c.farm)
+		w.must(err)
+		if differs, decided := w.server.difference(t.Context(), n, u, farm, c.test); (differs != "") != c.differs || decided != c.decided {
+			t.Errorf("%s: %q, decided: %v", what, differs, decided)
+		}
+	}
+}
+
+func TestUploadsByBLAKE3(t *testing.T) {
+	w := newTeam(t, build.Agreed, true)
+	w.server.config.Names = names.Open(t.TempDir())
+	own, blake3 := w.digest(w.action), names.Of([]byte("the action"))
+	r := &repb.ActionResult{OutputFiles: []*repb.OutputFile{{Path: "out", Contents: []byte("poison")}}}
+	_, err := w.server.UpdateActionResult(w.from(owner, assured.Client), &repb.UpdateActionResultRequest{ActionDigest: blake3.Proto(), DigestFunction: repb.DigestFunction_BLAKE3, ActionResult: r})
+	w.must(err)
+	for _, want := range []string{"poison", "right"} {
+		r, err = w.server.GetActionResult(w.from(mate, assured.Client), &repb.GetActionResultRequest{ActionDigest: blake3.Proto(), DigestFunction: repb.DigestFunction_BLAKE3})
+		if err != nil || r.OutputFiles[0].Digest.Hash != names.Of([]byte(want)).Hash {
+			t.Errorf("a colleague gets %v, %v, want %q", r, err, want)
+		}
+		w.must(w.server.Keep(t.Context(), Query{Caller: owner, Action: own, Blake3: blake3}, nil, w.result))
+	}
+	if w.withdrawn(mate) != 1 {
+		t.Errorf("the colleague hears %v", w.heard[mate])
+	}
+}
+
+func TestAResultCountsWhileItsPlatformMeansTheSame(t *testing.T) {
+	w := newTeam(t, build.Agreed, false)
+	w.server.config.Platforms = func(build.ID) platform.Farm { return platform.Farm{Rules: build.NewestRules} }
+	at, err := w.server.config.Platforms(owner).Place(t.Context(), nil)
+	w.must(err)
+	for root, want := range map[string]string{at.Root: "right", "the image that the tag had": ""} {
+		c := &checked{Prepared: &pipeline.Prepared{Action: w.farms, Place: at}, result: w.result}
+		c.Place.Root = root
+		w.must(w.server.store(t.Context(), w.server.readerOf(owner), Query{Action: w.digest(w.action)}, c, true))
+		w.wants(mate, assured.Execute, "", want)
+	}
+}
+
+// One coordinator takes the upload and is away while another withdraws it.
+func TestAWithdrawalReachesAllCoordinators(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTeam(t, build.Agreed, true)
+		nodes := mirrortest.New(t, 3)
+		var servers []*Server
+		for _, n := range nodes {
+			c := w.server.config
+			c.Dir = t.TempDir()
+			c.Copies = Mirrored(n.Mirror, c.Dir, 0)
+			servers = append(servers, New(c))
+		}
+		at := func(i, without int) {
+			synctest.Wait()
+			mirrortest.Without(nodes, without)
+			w.server = servers[i]
+		}
+		at(0, 2)
+		w.must(w.offer(mate, assured.Client, "", w.made("poison")))
+		w.wants(mate, assured.Client, "", "poison")
+		at(2, 0)
+		w.built()
+		at(0, 2)
+		w.order.Pool = "another" // so the farm's result does not hide the upload
+		w.wants(mate, assured.Client, "", "")
+		if w.heard[mate] = w.heard[mate][:1]; w.withdrawn(mate) != 1 {
+			t.Errorf("who has used it hears %v", w.heard[mate])
+		}
+	})
+}
+
+// Any bytes as a tree, or as a file of the cache, give an error or a value.
+func FuzzUploads(f *testing.F) {
+	tree, _ := proto.Marshal(&repb.Tree{Root: &repb.Directory{Symlinks: []*repb.SymlinkNode{{Name: "l", Target: "t"}}}})
+	shown, _ := proto.Marshal(&gavelv1.UploadedResult{Differs: "x"})
+	for _, seed := range [][]byte{tree, wire.Encode(&list{Uploads: []upload{{Name: "ann"}}}), wire.Encode(&kept{Test: true}), wire.Encode(&judgement{shown})} {
+		f.Add(seed)
+	}
+	f.Fuzz(func(t *testing.T, raw []byte) {
+		w := &walk{ctx: context.Background(), from: exact{cas.Of(raw): raw}, listing: listing{leaves: map[string]leaf{}}}
+		if err := w.output("dir", &repb.OutputDirectory{TreeDigest: cas.Of(raw).Proto()}); err == nil {
+			for p := range w.leaves {
+				if !strings.HasPrefix(p, "dir/") {
+					t.Errorf("%q is outside the directory", p)
+				}
+			}
+		}
+		for _, r := range []wire.Record{&list{}, &kept{}, &judgement{}} {
+			if wire.Decode(raw, r) == nil && !slices.Equal(wire.Encode(r), raw) {
+				t.Errorf("%x is encoded as %x", raw, wire.Encode(r))
+			}
+		}
+	})
+}
