@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"path"
 	"slices"
 	"strings"
@@ -178,16 +179,17 @@ type judgement struct {
 // Code is the canonical encoding.
 func (j *judgement) Code(c *wire.Coder) { c.Blob(&j.shown, maxResultBytes) }
 
-// judgement returns what a file says about an upload, or nil if there is none.
+// judgement returns what a file says about an upload, or nil if there is none. A file that a crash has damaged says
+// nothing, so its upload is unverified until the next build.
 func (s *Server) judgement(path string) (*gavelv1.UploadedResult, error) {
 	e, err := read(path)
-	if e == nil {
+	if _, unreadable := errors.AsType[*fs.PathError](err); unreadable {
 		return nil, err
 	}
 	var j judgement
 	out := &gavelv1.UploadedResult{}
-	if err := errors.Join(e.unwrap(&j), proto.Unmarshal(j.shown, out)); err != nil {
-		return nil, err
+	if e == nil || e.unwrap(&j) != nil || proto.Unmarshal(j.shown, out) != nil {
+		return nil, nil
 	}
 	s.use(path)
 	return out, nil

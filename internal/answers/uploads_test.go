@@ -1,0 +1,39 @@
+package answers
+
+import (
+	"errors"
+	"path/filepath"
+	"testing"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/raftfsm/build"
+)
+
+// The record of an upload outlives the process, a later use does not hide a withdrawal, and a dropped record is missed.
+func TestUploadsAreRecorded(t *testing.T) {
+	path, ann, id := filepath.Join(t.TempDir(), "answers"), build.ID{1}, build.ID{2}
+	b, err := Open(path, false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	used, withdrawn := &gavelv1.UploadedResult{Id: id[:]}, &gavelv1.UploadedResult{Id: id[:], Differs: "out differs"}
+	if err := errors.Join(b.NoteUpload(ann, withdrawn, 10), b.NoteUpload(ann, used, 20), b.NoteUpload(build.ID{3}, used, 20), b.Close()); err != nil {
+		t.Fatal(err)
+	}
+	if b, err = Open(path, true); err != nil {
+		t.Fatal(err)
+	}
+	defer b.Close()
+	anns := func(account build.ID, _ *gavelv1.UploadedResult) bool { return account == ann }
+	for since, want := range map[int64]int{10: 2, 11: 1, 21: 0} {
+		if got, err := b.UploadsSince(since, anns); len(got) != want || err != nil {
+			t.Errorf("since %d: %v, %v", since, got, err)
+		}
+	}
+	if err := b.NoteUpload(ann, used, keptMillis+2*hourMillis); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := b.UploadsSince(0, anns); !errors.Is(err, errForgotten) {
+		t.Errorf("after 30 days: %v", err)
+	}
+}
