@@ -72,6 +72,7 @@ type Config struct {
 // Server implements the service ActionCache.
 type Server struct {
 	repb.UnimplementedActionCacheServer
+	uploads
 	config Config
 	calls  *semaphore.Weighted
 	shifts shifts
@@ -94,7 +95,9 @@ func New(c Config) *Server {
 	if c.Teammate == nil {
 		c.Teammate = func(build.ID, string) raftfsm.Teammate { return raftfsm.Teammate{} }
 	}
-	return &Server{config: c, calls: semaphore.NewWeighted(maxCalls)}
+	s := &Server{config: c, calls: semaphore.NewWeighted(maxCalls)}
+	s.files.config = &s.config
+	return s
 }
 
 // maxCalls is how many calls run at once; others wait. Each may read trees of the store.
@@ -124,7 +127,7 @@ func (s *Server) about(ctx context.Context, in interface {
 	if q.Caller, err = s.config.Caller(ctx); err != nil {
 		return q, err
 	}
-	if !s.config.Known(s.accountOf(q.Caller)) {
+	if !s.config.Known(s.config.accountOf(q.Caller)) {
 		return q, status.Error(codes.PermissionDenied, "your key has no account in this farm; ask its admin for one")
 	}
 	if q.Instance = in.GetInstanceName(); len(q.Instance) > maxInstanceBytes {
@@ -135,7 +138,7 @@ func (s *Server) about(ctx context.Context, in interface {
 		return q, err
 	}
 	var claim string
-	if q.origin, claim = s.origin(ctx); blake3 {
+	if q.origin, claim = s.config.origin(ctx); blake3 {
 		q.Blake3 = d
 	} else if q.Action = d; claim != "" {
 		q.claimed = true
@@ -148,8 +151,8 @@ func (s *Server) about(ctx context.Context, in interface {
 
 // origin is assured.OriginOf. A caller without the account's key is always a client: the cache checks only that a build
 // is the account's, so such a caller could otherwise name another's build and then read its outputs.
-func (s *Server) origin(ctx context.Context) (_ assured.Origin, blake3 string) {
-	if s.config.Client != nil && s.config.Client(ctx) {
+func (c *Config) origin(ctx context.Context) (_ assured.Origin, blake3 string) {
+	if c.Client != nil && c.Client(ctx) {
 		return assured.Client, ""
 	}
 	return assured.OriginOf(ctx)
@@ -158,15 +161,15 @@ func (s *Server) origin(ctx context.Context) (_ assured.Origin, blake3 string) {
 // TakesUploads reports whether the caller may give and get uploads. A proxy of an earlier release may not, because its
 // Execute looks results up as its clients do.
 func (s *Server) TakesUploads(ctx context.Context) bool {
-	origin, _ := s.origin(ctx)
+	origin, _ := s.config.origin(ctx)
 	return origin == assured.Client && s.config.Note != nil
 }
 
-func (s *Server) accountOf(caller build.ID) build.ID {
-	if s.config.AccountOf == nil {
+func (c *Config) accountOf(caller build.ID) build.ID {
+	if c.AccountOf == nil {
 		return caller
 	}
-	return s.config.AccountOf(caller)
+	return c.AccountOf(caller)
 }
 
 // enter waits until there is room for a call. Call leave at its end.
@@ -188,7 +191,7 @@ func (s *Server) GetActionResult(ctx context.Context, in *repb.GetActionResultRe
 		return nil, err
 	}
 	defer leave()
-	who, n := s.readerOf(q.Caller), q.names()[0]
+	who, n := s.config.readerOf(q.Caller), q.names()[0]
 	r, err := s.find(ctx, who, q, n, s.config.Order(ctx))
 	if n.blake3 {
 		r, err = s.renamed(ctx, who, q, r, err)
@@ -199,7 +202,7 @@ func (s *Server) GetActionResult(ctx context.Context, in *repb.GetActionResultRe
 	if err != nil {
 		return nil, err
 	}
-	inline(ctx, s.view(q.Caller, n), in, r)
+	inline(ctx, s.config.view(q.Caller, n), in, r)
 	return r, nil
 }
 
@@ -225,11 +228,11 @@ func (s *Server) renamed(ctx context.Context, who reader, q Query, r *repb.Actio
 }
 
 // view returns the store as a caller sees it, with the names that an action has.
-func (s *Server) view(caller build.ID, n name) cas.Store {
+func (c *Config) view(caller build.ID, n name) cas.Store {
 	if n.blake3 {
-		return s.config.Names.View(s.config.Blobs.View(caller))
+		return c.Names.View(c.Blobs.View(caller))
 	}
-	return s.config.Blobs.View(caller)
+	return c.Blobs.View(caller)
 }
 
 // UpdateActionResult implements ActionCache. It takes a client's result as an upload, whatever that says about itself.

@@ -18,6 +18,9 @@ import (
 	"gavel/raftfsm/wire"
 )
 
+// files names, reads and mirrors the files of the cache.
+type files struct{ config *Config }
+
 // read returns an entry, or nil if there is none.
 func read(path string) (*entry, error) {
 	raw, err := os.ReadFile(path)
@@ -35,7 +38,7 @@ func read(path string) (*entry, error) {
 }
 
 // read is read for an entry whose loss costs one more build.
-func (s *Server) read(path string) *entry {
+func (s files) read(path string) *entry {
 	e, err := read(path)
 	if err != nil {
 		s.config.Log.Warn("an entry of the action cache cannot be read", "path", path, "error", err)
@@ -44,7 +47,7 @@ func (s *Server) read(path string) *entry {
 }
 
 // unwritten returns what a client is told after a write has failed.
-func (s *Server) unwritten(err error) error {
+func (s files) unwritten(err error) error {
 	s.config.Log.Error("writing to the action cache", "error", err)
 	return cmp.Or(s.config.Copies.Failed(err), status.Error(codes.Internal, "the action cache cannot be written; ask the farm's operator"))
 }
@@ -78,7 +81,7 @@ func write(raw []byte, paths ...string) error {
 const useEvery = 10 * time.Minute
 
 // use records in the file's time that an entry is used.
-func (s *Server) use(path string) {
+func (s files) use(path string) {
 	if err := usedAt(path, time.Now()); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		s.config.Log.Warn("the use of an entry of the action cache cannot be recorded", "path", path, "error", err)
 	}

@@ -20,7 +20,7 @@ import (
 // Find returns a result of the farm that answers a caller's Execute under an order.
 func (s *Server) Find(ctx context.Context, q Query, o assurance.Order) (*repb.ActionResult, error) {
 	q.origin = assured.Execute
-	return s.find(ctx, s.readerOf(q.Caller), q, name{Digest: q.Action}, o)
+	return s.find(ctx, s.config.readerOf(q.Caller), q, name{Digest: q.Action}, o)
 }
 
 func notFound(n name) error {
@@ -41,7 +41,7 @@ func (s *Server) find(ctx context.Context, who reader, q Query, n name, o assura
 }
 
 // places returns the files in which a reader looks for a result of the farm. Those with streams come first.
-func (s *Server) places(who reader, n name, instance string) []string {
+func (s files) places(who reader, n name, instance string) []string {
 	named, all := s.slots(who, n, instance, false), slots{}
 	if !n.blake3 {
 		all = s.slots(who, n, instance, true)
@@ -57,7 +57,7 @@ func (s *Server) findIn(ctx context.Context, who reader, q Query, o assurance.Or
 		if e == nil {
 			continue
 		}
-		r, k, err := s.give(ctx, who, q, o, e)
+		r, k, err := s.config.give(ctx, who, q, o, e)
 		if err == nil {
 			s.use(path)
 			s.judge(ctx, who, q, q.origin == assured.Execute, func() (*outcome, error) { return &outcome{r, k.author, k.Test}, nil })
@@ -70,7 +70,7 @@ func (s *Server) findIn(ctx context.Context, who reader, q Query, o assurance.Or
 }
 
 // give returns a result to a reader who may have it, if its blobs are still there.
-func (s *Server) give(ctx context.Context, to reader, q Query, o assurance.Order, e *entry) (*repb.ActionResult, *kept, error) {
+func (c *Config) give(ctx context.Context, to reader, q Query, o assurance.Order, e *entry) (*repb.ActionResult, *kept, error) {
 	k, err := e.kept()
 	r := &repb.ActionResult{}
 	if err == nil {
@@ -80,41 +80,41 @@ func (s *Server) give(ctx context.Context, to reader, q Query, o assurance.Order
 		return nil, nil, err
 	}
 	blobs := slices.Concat(e.Blobs, k.Streams)
-	if k.Owner != to.id && !s.inTeam(to, k.author) {
+	if k.Owner != to.id && !c.inTeam(to, k.author) {
 		if !e.Verified || q.Action == (cas.Digest{}) {
 			return nil, nil, errors.New("it is not for strangers")
 		}
-		if err := s.config.Blobs.Holds(ctx, to.id, q.Action); err != nil {
+		if err := c.Blobs.Holds(ctx, to.id, q.Action); err != nil {
 			return nil, nil, err
 		}
 		r.StdoutRaw, r.StderrRaw, r.StdoutDigest, r.StderrDigest, blobs = nil, nil, nil, nil, e.Blobs
 	}
-	if err := s.sameRoute(ctx, to, k); err != nil {
+	if err := c.sameRoute(ctx, to, k); err != nil {
 		return nil, nil, err
 	}
 	id, row, err := pipeline.BuildOf(r.ExecutionMetadata.GetWorker())
 	if err == nil {
-		err = s.config.Release(ctx, to.account, id, row, o.For(k.Test, k.Pool, k.Kind))
+		err = c.Release(ctx, to.account, id, row, o.For(k.Test, k.Pool, k.Kind))
 	}
 	if err != nil {
 		return nil, nil, err
 	}
-	return r, k, s.config.Blobs.Share(ctx, to.id, digestsOf(blobs))
+	return r, k, c.Blobs.Share(ctx, to.id, digestsOf(blobs))
 }
 
 func routeOf(at action.Place) route { return route{at.Root, at.Pool, at.Kind, at.Silo} }
 
 // sameRoute returns nil if a result's platform still means what it meant. An image's tag may have moved, or the admin
 // may have changed the table of properties.
-func (s *Server) sameRoute(ctx context.Context, to reader, k *kept) error {
-	if k.route == (route{}) || s.config.Platforms == nil {
+func (c *Config) sameRoute(ctx context.Context, to reader, k *kept) error {
+	if k.route == (route{}) || c.Platforms == nil {
 		return nil
 	}
 	asked := &repb.Platform{}
 	if err := proto.Unmarshal(k.Platform, asked); err != nil {
 		return err
 	}
-	at, err := s.config.Platforms(to.account).Place(ctx, asked)
+	at, err := c.Platforms(to.account).Place(ctx, asked)
 	if err == nil && routeOf(at) != k.route {
 		err = errors.New("its platform means something else now")
 	}

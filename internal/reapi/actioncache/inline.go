@@ -33,12 +33,12 @@ func partsOf(r *repb.ActionResult) []part {
 // that the entry has inline stay, because programs of the releases look only there.
 func inline(ctx context.Context, from cas.Store, in *repb.GetActionResultRequest, r *repb.ActionResult) {
 	const fieldBytes = 16 // for its tag, its length, and the longer length of its file
-	wanted, files := []bool{in.InlineStdout, in.InlineStderr}, map[string]bool{}
+	wanted, named := []bool{in.InlineStdout, in.InlineStderr}, map[string]bool{}
 	for _, path := range in.InlineOutputFiles {
-		files[path] = true
+		named[path] = true
 	}
 	for _, f := range r.OutputFiles {
-		wanted = append(wanted, files[f.Path])
+		wanted = append(wanted, named[f.Path])
 	}
 	room := int64(maxAnswerBytes - proto.Size(r))
 	for i, p := range partsOf(r) {

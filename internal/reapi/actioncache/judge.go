@@ -31,7 +31,7 @@ type outcome struct {
 // judge compares the uploads of an action with a result of the farm, if that is verified. It calls built only if an
 // upload waits for that; built may return nil. everywhere also looks at what other coordinators took. After a failure
 // the uploads stay unverified, and the next build or hit compares them.
-func (s *Server) judge(ctx context.Context, who reader, q Query, everywhere bool, built func() (*outcome, error)) {
+func (s uploads) judge(ctx context.Context, who reader, q Query, everywhere bool, built func() (*outcome, error)) {
 	for _, n := range q.names() {
 		open, err := s.unjudged(ctx, who, n, q.Instance, everywhere)
 		if len(open) > 0 && (!n.blake3 || s.unclaimed(ctx, q).Blake3 == n.Digest) {
@@ -47,7 +47,7 @@ func (s *Server) judge(ctx context.Context, who reader, q Query, everywhere bool
 }
 
 // unjudged returns the uploads that a reader's build may judge, and that no build has judged yet.
-func (s *Server) unjudged(ctx context.Context, who reader, n name, instance string, everywhere bool) ([]upload, error) {
+func (s uploads) unjudged(ctx context.Context, who reader, n name, instance string, everywhere bool) ([]upload, error) {
 	if s.config.Note == nil {
 		return nil, nil
 	}
@@ -77,7 +77,7 @@ func (s *Server) unjudged(ctx context.Context, who reader, n name, instance stri
 }
 
 // judgeBy confirms or withdraws uploads.
-func (s *Server) judgeBy(ctx context.Context, who reader, q Query, n name, o *outcome, open []upload) error {
+func (s uploads) judgeBy(ctx context.Context, who reader, q Query, n name, o *outcome, open []upload) error {
 	id, row, err := pipeline.BuildOf(o.result.ExecutionMetadata.GetWorker())
 	if err != nil || s.config.Release(ctx, who.account, id, row, assurance.Order{Confirmations: 1}) != nil {
 		return err // only a verified result says anything about another
@@ -131,7 +131,7 @@ func hasReport(r *repb.ActionResult) bool {
 
 // difference says how an upload differs from the farm's result, or returns "" if they agree. Of a test only the exit
 // code counts. decided is false if neither can be said.
-func (s *Server) difference(ctx context.Context, n name, u *upload, farm *listing, test bool) (differs string, decided bool) {
+func (s uploads) difference(ctx context.Context, n name, u *upload, farm *listing, test bool) (differs string, decided bool) {
 	r := &repb.ActionResult{}
 	switch err := proto.Unmarshal(u.Result, r); {
 	case err != nil:
@@ -151,7 +151,7 @@ func (s *Server) difference(ctx context.Context, n name, u *upload, farm *listin
 
 // announce tells the log, the uploader and those who asked for the build that an upload is withdrawn. Those who have
 // used it find the judgement by its id.
-func (s *Server) announce(ctx context.Context, who reader, q Query, n name, u *upload, o *outcome, j *gavelv1.UploadedResult) error {
+func (s uploads) announce(ctx context.Context, who reader, q Query, n name, u *upload, o *outcome, j *gavelv1.UploadedResult) error {
 	if j.Command = u.Command; j.Command == nil {
 		j.Command = s.describe(ctx, who.id, n).command
 	}
@@ -161,7 +161,7 @@ func (s *Server) announce(ctx context.Context, who reader, q Query, n name, u *u
 	if q.origin == assured.Execute || o.by.Account == who.account {
 		hear = append(hear, who.account)
 	}
-	if s.inTeam(who, o.by) {
+	if s.config.inTeam(who, o.by) {
 		hear = append(hear, o.by.Account)
 	}
 	var err error
@@ -181,7 +181,7 @@ func (j *judgement) Code(c *wire.Coder) { c.Blob(&j.shown, maxResultBytes) }
 
 // judgement returns what a file says about an upload, or nil if there is none. A file that a crash has damaged says
 // nothing, so its upload is unverified until the next build.
-func (s *Server) judgement(path string) (*gavelv1.UploadedResult, error) {
+func (s uploads) judgement(path string) (*gavelv1.UploadedResult, error) {
 	e, err := read(path)
 	if _, unreadable := errors.AsType[*fs.PathError](err); unreadable {
 		return nil, err
@@ -196,7 +196,7 @@ func (s *Server) judgement(path string) (*gavelv1.UploadedResult, error) {
 }
 
 // Judged fills in what verified builds have said about uploads since they were used.
-func (s *Server) Judged(ctx context.Context, all []*gavelv1.UploadedResult) error {
+func (s uploads) Judged(ctx context.Context, all []*gavelv1.UploadedResult) error {
 	var paths []string
 	for _, u := range all {
 		d, err := cas.ParseDigest(u.Action)

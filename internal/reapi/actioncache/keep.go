@@ -35,7 +35,7 @@ func (s *Server) Keep(ctx context.Context, q Query, prepared *pipeline.Prepared,
 		return err
 	}
 	defer leave()
-	who := s.readerOf(q.Caller)
+	who := s.config.readerOf(q.Caller)
 	q.origin = assured.Execute
 	who.Isolated = who.Isolated || b.Isolated
 	if r.ExitCode == pipeline.Unkept {
@@ -63,7 +63,7 @@ func (s *Server) Keep(ctx context.Context, q Query, prepared *pipeline.Prepared,
 var errDoNotCache = errors.New("it has do_not_cache, so no result of it is kept")
 
 // unclaimed returns a query without a name by BLAKE3 that is not the action's.
-func (s *Server) unclaimed(ctx context.Context, q Query) Query {
+func (s uploads) unclaimed(ctx context.Context, q Query) Query {
 	if q.claimed {
 		if own, err := s.config.Names.View(s.config.Blobs.View(q.Caller)).Action(ctx, q.Blake3); err != nil || own != q.Action {
 			q.Blake3 = cas.Digest{}
@@ -74,7 +74,7 @@ func (s *Server) unclaimed(ctx context.Context, q Query) Query {
 }
 
 // store writes a result of the farm into the files of all who may get it.
-func (s *Server) store(ctx context.Context, who reader, q Query, c *checked, verified bool) error {
+func (s files) store(ctx context.Context, who reader, q Query, c *checked, verified bool) error {
 	k := &kept{author: who.author(), Streams: c.streams, Test: c.Action.Test, route: routeOf(c.Place)}
 	var err, failed error
 	k.Result, err = proto.Marshal(c.result)

@@ -41,7 +41,7 @@ func (n name) id(kind, instance string, circle build.ID) build.ID {
 }
 
 // path returns a file about an action.
-func (s *Server) path(d cas.Digest, id *build.ID) string {
+func (s files) path(d cas.Digest, id *build.ID) string {
 	file := d.Hash
 	if id != nil {
 		file += "-" + hex.EncodeToString(id[:])
@@ -55,9 +55,9 @@ type reader struct {
 	raftfsm.Teammate
 }
 
-func (s *Server) readerOf(caller build.ID) reader {
-	account := s.accountOf(caller)
-	return reader{caller, account, s.config.Teammate(account, "")}
+func (c *Config) readerOf(caller build.ID) reader {
+	account := c.accountOf(caller)
+	return reader{caller, account, c.Teammate(account, "")}
 }
 
 func (r reader) team() build.ID { return wire.NewHasher("team").Text(r.Team).Sum() }
@@ -94,15 +94,15 @@ func (a *author) Code(c *wire.Coder) {
 }
 
 // inTeam reports whether an author is in the reader's team now. The users of one account stay apart.
-func (s *Server) inTeam(r reader, a author) bool {
-	return r.Team != "" && a.Account != r.account && s.config.Teammate(a.Account, a.Rule).Team == r.Team
+func (c *Config) inTeam(r reader, a author) bool {
+	return r.Team != "" && a.Account != r.account && c.Teammate(a.Account, a.Rule).Team == r.Team
 }
 
 // slots are the files that may have a result of the farm. A team has two, so that an unsampled result does not
 // replace a verified one. The paths of a team are empty without one, and public is empty for a name by BLAKE3.
 type slots struct{ own, teamVerified, team, public string }
 
-func (s *Server) slots(who reader, n name, instance string, anyInstance bool) (out slots) {
+func (s files) slots(who reader, n name, instance string, anyInstance bool) (out slots) {
 	at := func(kind string, circle build.ID) string {
 		if anyInstance {
 			kind, instance = kind+" of any instance", ""
@@ -129,7 +129,7 @@ const listMark = "0000000000000000"
 func isList(file string) bool { return strings.Contains(file, "-"+listMark) }
 
 // lists returns the files with the uploads of some circles.
-func (s *Server) lists(n name, instance string, circles ...build.ID) (paths []string) {
+func (s files) lists(n name, instance string, circles ...build.ID) (paths []string) {
 	for _, circle := range circles {
 		id := n.id("uploads", instance, circle)
 		clear(id[:len(listMark)/2])

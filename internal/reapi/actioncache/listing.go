@@ -95,8 +95,8 @@ func parseDigest(p *repb.Digest, blake3 bool) (d cas.Digest, err error) {
 
 // listingOf reads a result with the rights of a caller. If that cannot read a blob, the error is a *names.MissingError.
 // Other errors of the result wrap cas.ErrMalformed or cas.ErrTooLarge.
-func (s *Server) listingOf(ctx context.Context, caller build.ID, blake3 bool, r *repb.ActionResult) (*listing, error) {
-	w := &walk{ctx: ctx, from: s.view(caller, name{blake3: blake3}), blake3: blake3, listing: listing{exitCode: r.ExitCode, leaves: map[string]leaf{}}}
+func (s uploads) listingOf(ctx context.Context, caller build.ID, blake3 bool, r *repb.ActionResult) (*listing, error) {
+	w := &walk{ctx: ctx, from: s.config.view(caller, name{blake3: blake3}), blake3: blake3, listing: listing{exitCode: r.ExitCode, leaves: map[string]leaf{}}}
 	if err := w.result(r); err != nil {
 		return nil, err
 	}

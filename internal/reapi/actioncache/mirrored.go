@@ -30,7 +30,7 @@ func keysOf(paths []string) (keys []string) {
 }
 
 // fetch brings this machine's files up to every write that has returned.
-func (s *Server) fetch(ctx context.Context, paths ...string) error {
+func (s files) fetch(ctx context.Context, paths ...string) error {
 	if s.config.Copies == nil {
 		return nil
 	}
@@ -38,7 +38,7 @@ func (s *Server) fetch(ctx context.Context, paths ...string) error {
 }
 
 // spread sends files to the other coordinators.
-func (s *Server) spread(ctx context.Context, paths ...string) error {
+func (s files) spread(ctx context.Context, paths ...string) error {
 	if s.config.Copies == nil {
 		return nil
 	}

@@ -26,6 +26,9 @@ import (
 // uploadPrefix begins the name of the worker in an upload. No build has such a name.
 const uploadPrefix = "unverified upload of "
 
+// uploads is the tier of results that clients have made.
+type uploads struct{ files }
+
 // take stores a client's result as an upload, and returns it as it is kept.
 func (s *Server) take(ctx context.Context, q Query, r *repb.ActionResult) (*repb.ActionResult, error) {
 	leave, err := s.enter(ctx)
@@ -33,7 +36,7 @@ func (s *Server) take(ctx context.Context, q Query, r *repb.ActionResult) (*repb
 		return nil, err
 	}
 	defer leave()
-	who, n := s.readerOf(q.Caller), q.names()[0]
+	who, n := s.config.readerOf(q.Caller), q.names()[0]
 	u, r, err := s.examine(ctx, who, n, r)
 	if err != nil {
 		return nil, s.refusal(ctx, n, err)
@@ -67,7 +70,7 @@ func (s *Server) take(ctx context.Context, q Query, r *repb.ActionResult) (*repb
 }
 
 // examine returns a client's result as it is kept, if it has the form that REAPI demands and the client can read all its blobs.
-func (s *Server) examine(ctx context.Context, who reader, n name, r *repb.ActionResult) (*upload, *repb.ActionResult, error) {
+func (s uploads) examine(ctx context.Context, who reader, n name, r *repb.ActionResult) (*upload, *repb.ActionResult, error) {
 	if r == nil {
 		return nil, nil, cas.Malformed(errors.New("the request has no result"))
 	}
@@ -78,7 +81,7 @@ func (s *Server) examine(ctx context.Context, who reader, n name, r *repb.Action
 	r = proto.CloneOf(r)
 	r.ExecutionMetadata = said(r.ExecutionMetadata)
 	r.ExecutionMetadata.Worker = uploadPrefix + who.Name
-	if err := outline(ctx, s.view(who.id, n), n, r); err != nil {
+	if err := outline(ctx, s.config.view(who.id, n), n, r); err != nil {
 		return nil, nil, err
 	}
 	made, err := s.listingOf(ctx, who.id, n.blake3, r)
@@ -121,7 +124,7 @@ func outline(ctx context.Context, to cas.Store, n name, r *repb.ActionResult) er
 }
 
 // refusal returns the status for an upload that is not taken.
-func (s *Server) refusal(ctx context.Context, n name, err error) error {
+func (s uploads) refusal(ctx context.Context, n name, err error) error {
 	missing, lacks := errors.AsType[*names.MissingError](err)
 	switch {
 	case ctx.Err() != nil:
@@ -147,8 +150,8 @@ type description struct {
 }
 
 // describe reads an action as far as the store has it. REAPI wants it there before its result, but Please never uploads it.
-func (s *Server) describe(ctx context.Context, caller build.ID, n name) (out description) {
-	view := s.view(caller, n)
+func (s uploads) describe(ctx context.Context, caller build.ID, n name) (out description) {
+	view := s.config.view(caller, n)
 	decode := func(d cas.Digest, most int64, m proto.Message) bool {
 		if d.Size > most {
 			return false
@@ -184,10 +187,10 @@ func beginning(words []string) (out []string) {
 
 // uploaded returns the newest upload that a reader may use, and records that. It answers every order: a client that
 // only uses the cache must get its hits, and gavel confirm --strict is the check.
-func (s *Server) uploaded(ctx context.Context, who reader, q Query, n name) (*repb.ActionResult, error) {
+func (s uploads) uploaded(ctx context.Context, who reader, q Query, n name) (*repb.ActionResult, error) {
 	lists := s.lists(n, q.Instance, who.reads()...)
 	for _, u := range listed(lists) {
-		if u.Owner != who.id && !(who.Uploads && s.inTeam(who, u.author)) {
+		if u.Owner != who.id && !(who.Uploads && s.config.inTeam(who, u.author)) {
 			continue
 		}
 		path, r := s.path(n.Digest, new(u.idIn(n, q.Instance, u.Circle))), &repb.ActionResult{}

@@ -162,7 +162,7 @@ func TestWhatCountsAsADifference(t *testing.T) {
 		"a followed link":    {w.made("a"), link, false, false, false},
 	} {
 		n := name{Digest: w.digest(w.action)}
-		u, _, err := w.server.examine(t.Context(), w.server.readerOf(owner), n, c.upload)
+		u, _, err := w.server.examine(t.Context(), w.server.config.readerOf(owner), n, c.upload)
 		w.must(err)
 		farm, err := w.server.listingOf(t.Context(), owner, false, c.farm)
 		w.must(err)
@@ -199,7 +199,7 @@ func TestAResultCountsWhileItsPlatformMeansTheSame(t *testing.T) {
 	for root, want := range map[string]string{at.Root: "right", "the image that the tag had": ""} {
 		c := &checked{Prepared: &pipeline.Prepared{Action: w.farms, Place: at}, result: w.result}
 		c.Place.Root = root
-		w.must(w.server.store(t.Context(), w.server.readerOf(owner), Query{Action: w.digest(w.action)}, c, true))
+		w.must(w.server.store(t.Context(), w.server.config.readerOf(owner), Query{Action: w.digest(w.action)}, c, true))
 		w.wants(mate, assured.Execute, "", want)
 	}
 }

@@ -13,7 +13,6 @@ import (
 	"gavel/internal/assured"
 	"gavel/internal/reapi/actioncache"
 	"gavel/internal/reapi/pipeline"
-	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
 
@@ -83,18 +82,6 @@ func (d *Door) wants(ctx context.Context) assurance.Order {
 		return c.wants()
 	}
 	return assured.OrderOf(ctx)
-}
-
-// client reports whether a call comes straight from a client of REAPI: it has a token, or comes from this machine.
-func (d *Door) client(ctx context.Context) bool {
-	_, err := d.identify(ctx)
-	return err == nil
-}
-
-// teammate returns the team that an account has now.
-func (d *Door) teammate(account build.ID, rule string) (m raftfsm.Teammate) {
-	d.Farm.FSM.Read(func(st *raftfsm.State) { m = st.Teammate(account, rule) })
-	return m
 }
 
 // notedCache notes the hits of the callers whose pipelines run here. gavel proxy notes its own.

@@ -21,6 +21,7 @@ import (
 	"gavel/internal/reapi/frontend"
 	"gavel/internal/reapi/pipeline"
 	"gavel/internal/retry"
+	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
 
@@ -70,7 +71,14 @@ type tenant struct {
 func New(c Config) *Door {
 	d := &Door{Config: c, workers: direct.New(c.Farm, c.Book), tenants: map[build.ID]*tenant{}}
 	c.Results.Caller, c.Results.Order, c.Results.Platforms = d.Caller, d.wants, d.platforms
-	c.Results.Client, c.Results.Teammate = d.client, d.teammate
+	c.Results.Client = func(ctx context.Context) bool { // it has a token, or comes from this machine
+		_, err := d.identify(ctx)
+		return err == nil
+	}
+	c.Results.Teammate = func(account build.ID, rule string) (m raftfsm.Teammate) {
+		d.Farm.FSM.Read(func(st *raftfsm.State) { m = st.Teammate(account, rule) })
+		return m
+	}
 	d.Cache = actioncache.New(c.Results)
 	d.server = frontend.New(d.session, func() { d.evict(func(*tenant) bool { return true }) })
 	return d
