@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"gavel/coordinator/publish"
+	"gavel/raftfsm"
 	"gavel/verify/audit"
 	"gavel/verify/tlog"
 )
@@ -251,12 +252,32 @@ func (s *simulation) finish(failed <-chan error) error {
 	if len(s.farm.history.wrong()) == 0 {
 		s.front.await(context.Background(), mending)
 	}
+	s.awaitVerdicts()
 	time.Sleep(20 * time.Second) // the log is a little behind
 	synctest.Wait()
 	s.farm.history.same(s.farm.nodes)
 	s.farm.history.kept(s.farm.nodes)
 	s.farm.history.fair(s.farm.workers)
 	return s.audit()
+}
+
+// awaitVerdicts waits until no build is under way. A rebuild of an early answer may wait for minutes, and until its
+// verdict the log shows no entry since that build began.
+func (s *simulation) awaitVerdicts() {
+	for until := time.Now().Add(mending); len(s.farm.history.wrong()) == 0; time.Sleep(time.Second) {
+		live := 0
+		for _, n := range s.farm.nodes {
+			if fsm := n.machine(); fsm != nil {
+				fsm.Read(func(st *raftfsm.State) { live = max(live, len(st.Live())) })
+			}
+		}
+		if live == 0 {
+			return
+		}
+		if time.Now().After(until) {
+			s.farm.history.find("%d builds have not ended %v after all actions had their answers", live, mending)
+		}
+	}
 }
 
 // audit has the log of a coordinator checked by the rules as auditors have them.
