@@ -1,4 +1,5 @@
-// Package quantity reads sizes as people write them, in flags and in platform properties.
+// Package quantity reads sizes as people write them, in flags and in platform properties. It never uses floating-point
+// numbers, so every machine reads the same size. It keeps nothing.
 package quantity
 
 import (
