@@ -59,6 +59,7 @@ var speaking = map[string]string{
 	"rebuild deb": notCalled, "rebuild gotoolchain": notCalled, // they first download what others published
 	"account": "", "account grant": "alice 1", "account mint": "alice 1", "account burn": "alice 1", "account admit": "acme own.pub", "account open": "alice",
 	"pool list": "", "pool show": "free", "pool verify": "free", "pool create": "free",
+	"team list": "", "team set": "web alice", "team remove": "web", "team uploads": "web shared", "team withdrawn": "",
 	"lease list": "", "lease bid": "--price 1", "lease lend": "--to alice", "ticket list": "", "ticket buy": "1",
 	"image add": "debian src", "image list": "", "image show": "debian", "image rm": "debian", "image gc": "",
 	"image allow": "registry.example", "image disallow": "registry.example", "image allowed": "",
