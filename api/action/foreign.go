@@ -115,16 +115,26 @@ func foreign(m *repb.Action, c *repb.Command, rules build.Rules, at Place) (a *A
 	for _, v := range c.EnvironmentVariables {
 		a.Env = append(a.Env, attest.EnvVar{Name: v.GetName(), Value: v.GetValue()})
 	}
-	for _, v := range at.Env {
+	if err := a.declare(c); err != nil {
+		return nil, err
+	}
+	a.Test = a.Annexed && a.runsTest() // before the image's variables, which all its actions have
+	further := at.Env
+	if a.Annexed && a.Root != build.PlatformHost {
+		further = slices.Concat(further, imageLocale)
+	}
+	for _, v := range further {
 		if !slices.ContainsFunc(a.Env, func(own attest.EnvVar) bool { return own.Name == v.Name }) {
 			a.Env = append(a.Env, v)
 		}
 	}
 	slices.SortStableFunc(a.Env, func(x, y attest.EnvVar) int { return strings.Compare(x.Name, y.Name) })
-	err = a.declare(c)
-	a.Test = a.Annexed && a.runsTest()
-	return a, err
+	return a, nil
 }
+
+// imageLocale replaces the sandbox's LC_ALL in an image. If the image lacks that locale, bash would write a warning to
+// standard error, and it says nothing about LANG.
+var imageLocale = []attest.EnvVar{{Name: "LANG", Value: "C.UTF-8"}, {Name: "LC_ALL"}}
 
 func (a *Action) readForeignPlatform(platform *repb.Platform) error {
 	own := &repb.Platform{}

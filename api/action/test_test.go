@@ -1,9 +1,15 @@
 package action
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
+	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
+	"google.golang.org/protobuf/proto"
+
+	"gavel/cas"
+	"gavel/raftfsm/build"
 	"gavel/verify/attest"
 )
 
@@ -32,5 +38,17 @@ func TestTestsAreKnownByTheirAction(t *testing.T) {
 		if a.runsTest() != c.test {
 			t.Errorf("%s: a test is %v", c.name, !c.test)
 		}
+	}
+}
+
+func TestAnImageGivesVariablesAndMakesNoTest(t *testing.T) {
+	command, _ := proto.Marshal(&repb.Command{Arguments: []string{"cc"}, EnvironmentVariables: []*repb.Command_EnvironmentVariable{{Name: "LANG", Value: "own"}}})
+	raw, _ := proto.Marshal(&repb.Action{InputRootDigest: cas.Empty.Proto()})
+	a, err := ForeignAt(raw, command, build.NewestRules, func(*repb.Platform) (Place, error) {
+		env := []attest.EnvVar{{Name: "TEST_DIR", Value: "d"}, {Name: "RESULTS_FILE", Value: "f"}, {Name: "LANG", Value: "image"}}
+		return Place{Root: "sha256:" + cas.Empty.Hash, Env: env, TimeoutMillis: 1, MaxTimeoutMillis: 1}, nil
+	})
+	if err != nil || a.Test || fmt.Sprint(a.Env) != "[{LANG own} {LC_ALL } {RESULTS_FILE f} {TEST_DIR d}]" {
+		t.Errorf("%+v, %v", a, err)
 	}
 }
