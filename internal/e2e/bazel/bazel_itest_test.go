@@ -129,9 +129,6 @@ func TestPrivateFarm(t *testing.T) {
 		t.Errorf("the second build was not all cached:\n%s", again)
 	}
 	w.right()
-	if out := w.bazel("test", "--remote_executor=grpc://"+address, "//:t"); !strings.Contains(out, "PASSED") {
-		t.Errorf("the test:\n%s", out)
-	}
 	web.shows(web.build(w, address, "//:clock"), "Do not reproduce 1 .* How [^ ]*clock")
 	code, out, stderr := farmtest.Call(t.Context(), "flaky", "--farm", f.Dir, "--key", filepath.Join(f.Dir, "keys", "local"))
 	if code != client.ExitFailed || !strings.Contains(out, "clock.txt: timestamp") {
@@ -152,10 +149,16 @@ func TestPrivateFarm(t *testing.T) {
 	}
 }
 
-// In a pool with prices a proxy signs for Bazel. What the builds cost is what the account lost, and
-// the audit agrees.
-func TestProxyInAMarket(t *testing.T) {
-	f := farmtest.New(t)
+// In a pool with prices Bazel builds through a proxy and with tokens, and the audit agrees.
+func TestInAMarket(t *testing.T) {
+	f, w := farmtest.New(t), newWorkspace(t, 4)
+	proxyInAMarket(t, f, w)
+	tokensInAMarket(t, f, w)
+	farmtest.CheckAudit(t, f, 10)
+}
+
+// A proxy signs for Bazel, and the account pays. A test runs there too.
+func proxyInAMarket(t *testing.T, f *farmtest.Farm, w *workspace) {
 	before := f.Account("requester")
 	proxy := farmtest.Play(t.Context(), "proxy", "--farm", f.Dir, "--listen", "127.0.0.1:0", "--total", "1000")
 	out, err := proxy.StdoutPipe()
@@ -172,11 +175,13 @@ func TestProxyInAMarket(t *testing.T) {
 	if err != nil || !ok {
 		t.Fatalf("gavel proxy printed %q: %v", line, err)
 	}
-	w := newWorkspace(t, 4)
 	web := logIn(t, f, "requester")
 	printed := web.build(w, address, "//...")
 	web.shows(printed, "succeeded .* Built "+counted(printed, "remote")+" Failed 0 .* Slowest")
 	w.right()
+	if out := w.bazel("test", "--remote_executor=grpc://"+address, "--test_output=all", "//:t"); !strings.Contains(out, "Executing tests from //:t") {
+		t.Errorf("the test's log is missing:\n%s", out)
+	}
 	if err := proxy.Process.Signal(syscall.SIGTERM); err != nil {
 		t.Error(err)
 	}
@@ -194,5 +199,4 @@ func TestProxyInAMarket(t *testing.T) {
 	if after := f.Account("requester"); after.Available >= before.Available || after.Held != 0 {
 		t.Errorf("the requester had %+v and has %+v", before, after)
 	}
-	farmtest.CheckAudit(t, f, 8)
 }

@@ -93,11 +93,10 @@ func TestTokensInAPrivatePool(t *testing.T) {
 }
 
 // Each token spends its own account's credits, and no more than its total.
-func TestTokensInAMarket(t *testing.T) {
-	f := farmtest.New(t)
+func tokensInAMarket(t *testing.T, f *farmtest.Farm, w *workspace) {
 	keys := f.Bidders(2)
-	w := newWorkspace(t, 4)
 	w.configure(f)
+	w.write("in.txt", "not in the cache\n")
 	token := w.useToken(f, "ample", "--key", keys["team-1"], "--budget", "100", "--total", "150")
 	w.bazel("build", "--nobuild", "//:g0", "//:g1")
 	submitFor(f, keys["team-1"], token, "sleep 3") // as another coordinator would: Bazel must wait for the credits that it holds
@@ -114,5 +113,4 @@ func TestTokensInAMarket(t *testing.T) {
 			t.Errorf("the token is %+v, and its owner has %+v", got, a)
 		}
 	}
-	farmtest.CheckAudit(t, f, 2)
 }
