@@ -11,8 +11,8 @@ const (
 	// batchOverheadBytes is the size of a blob's other data in a batch message: 64 hex digits, a
 	// size, a status and their framing.
 	batchOverheadBytes = 128
-	// MaxMissingDigests limits the digests of one FindMissingBlobs or batch call. It has room for all outputs of an action.
-	MaxMissingDigests = 1 << 17
+	// MaxMissingDigests is how many digests a server of any release takes in one FindMissingBlobs or BatchUpdateBlobs call.
+	MaxMissingDigests = 1 << 16
 	// MaxResourceNameBytes limits a ByteStream resource name: instance, uuid, digest and a
 	// trailing file name.
 	MaxResourceNameBytes = 4096

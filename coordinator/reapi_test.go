@@ -112,7 +112,7 @@ func TestRemoteExecutionRefusesWhatIsWrong(t *testing.T) {
 		}
 		return err
 	}
-	many := make([]*repb.Digest, cas.MaxMissingDigests+1)
+	many := make([]*repb.Digest, 2*cas.MaxMissingDigests+1)
 	for i := range many {
 		many[i] = absent
 	}

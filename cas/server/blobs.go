@@ -20,8 +20,8 @@ func (s *Server) FindMissingBlobs(ctx context.Context, q *repb.FindMissingBlobsR
 	if err != nil {
 		return nil, err
 	}
-	if n := len(q.BlobDigests); n > cas.MaxMissingDigests {
-		return nil, invalid("%d digests in one call, at most %d", n, cas.MaxMissingDigests)
+	if n := len(q.BlobDigests); n > maxDigests {
+		return nil, invalid("%d digests in one call, at most %d", n, maxDigests)
 	}
 	ds := make([]cas.Digest, len(q.BlobDigests))
 	for i, p := range q.BlobDigests {
@@ -46,8 +46,8 @@ func (s *Server) BatchUpdateBlobs(ctx context.Context, q *repb.BatchUpdateBlobsR
 	if err != nil {
 		return nil, err
 	}
-	if n := len(q.Requests); n > cas.MaxMissingDigests {
-		return nil, invalid("%d blobs in one call, at most %d", n, cas.MaxMissingDigests)
+	if n := len(q.Requests); n > maxDigests {
+		return nil, invalid("%d blobs in one call, at most %d", n, maxDigests)
 	}
 	var cost int64
 	for _, r := range q.Requests {
@@ -102,8 +102,8 @@ func (s *Server) BatchReadBlobs(ctx context.Context, q *repb.BatchReadBlobsReque
 	if err != nil {
 		return nil, err
 	}
-	if n := len(q.Digests); n > cas.MaxMissingDigests {
-		return nil, invalid("%d blobs in one call, at most %d", n, cas.MaxMissingDigests)
+	if n := len(q.Digests); n > maxDigests {
+		return nil, invalid("%d blobs in one call, at most %d", n, maxDigests)
 	}
 	ds, malformed := make([]cas.Digest, len(q.Digests)), make([]error, len(q.Digests))
 	var cost int64

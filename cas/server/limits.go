@@ -1,6 +1,10 @@
 package server
 
-import "time"
+import (
+	"time"
+
+	"gavel/cas"
+)
 
 const (
 	// readChunkBytes is one message of a download: large enough that framing is
@@ -26,6 +30,8 @@ const (
 	// adds up to 76 bytes to a message, and gRPC's clients take 4 MiB unless they are told otherwise. The smallest
 	// blobs that add up to this size are 51,328, and they fit. Batches up to cas.MaxBatchBytes are taken too.
 	offeredBatchBytes = 100 << 10
+	// maxDigests limits the digests of one FindMissingBlobs or batch call. It has room for all outputs of an action.
+	maxDigests = 2 * cas.MaxMissingDigests
 	// clientMessageBytes is the largest message that gRPC's clients take by default.
 	clientMessageBytes = 4 << 20
 	// resumeWindow is how long an interrupted upload waits for its continuation.
