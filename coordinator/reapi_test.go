@@ -130,7 +130,7 @@ func TestRemoteExecutionRefusesWhatIsWrong(t *testing.T) {
 		"GetActionResult, unknown":         {codes.NotFound, last(r.results.GetActionResult(ctx, &repb.GetActionResultRequest{ActionDigest: absent}))},
 		"GetActionResult, no digest":       {codes.InvalidArgument, last(r.results.GetActionResult(ctx, &repb.GetActionResultRequest{}))},
 		"GetActionResult, other function":  {codes.InvalidArgument, last(r.results.GetActionResult(ctx, &repb.GetActionResultRequest{ActionDigest: absent, DigestFunction: blake}))},
-		"UpdateActionResult, nobody's":     {codes.PermissionDenied, last(r.results.UpdateActionResult(ctx, &repb.UpdateActionResultRequest{ActionDigest: absent, ActionResult: &repb.ActionResult{}}))},
+		"UpdateActionResult, no digest":    {codes.InvalidArgument, last(r.results.UpdateActionResult(ctx, &repb.UpdateActionResultRequest{ActionResult: &repb.ActionResult{}}))},
 		"FindMissingBlobs, short digest":   {codes.InvalidArgument, last(r.blobs.FindMissingBlobs(ctx, &repb.FindMissingBlobsRequest{BlobDigests: []*repb.Digest{short}}))},
 		"FindMissingBlobs, too many":       {codes.InvalidArgument, last(r.blobs.FindMissingBlobs(ctx, &repb.FindMissingBlobsRequest{BlobDigests: many}))},
 		"BatchReadBlobs, too large":        {codes.InvalidArgument, last(r.blobs.BatchReadBlobs(ctx, &repb.BatchReadBlobsRequest{Digests: []*repb.Digest{huge}}))},
