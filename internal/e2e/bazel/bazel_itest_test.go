@@ -179,8 +179,9 @@ func proxyInAMarket(t *testing.T, f *farmtest.Farm, w *workspace) {
 	printed := web.build(w, address, "//...")
 	web.shows(printed, "succeeded .* Built "+counted(printed, "remote")+" Failed 0 .* Slowest")
 	w.right()
-	if out := w.bazel("test", "--remote_executor=grpc://"+address, "--test_output=all", "//:t"); !strings.Contains(out, "Executing tests from //:t") {
-		t.Errorf("the test's log is missing:\n%s", out)
+	w.bazel("test", "--remote_executor=grpc://"+address, "//:t")
+	if log := must(os.ReadFile(filepath.Join(w.dir, "bazel-testlogs", "t", "test.log")))(t); !bytes.Contains(log, []byte("Executing tests from //:t\n")) {
+		t.Errorf("the test's log is %q", log)
 	}
 	if err := proxy.Process.Signal(syscall.SIGTERM); err != nil {
 		t.Error(err)

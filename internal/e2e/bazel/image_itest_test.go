@@ -13,6 +13,7 @@ import (
 
 // addCompiler copies bash and this machine's C compiler into the working directory, with the libraries that they
 // and their programs need, and with the headers of the source $0. Busybox gives all other tools.
+// The image has no locale, so bash writes a warning into each log if the farm names one in LC_ALL.
 const addCompiler = `set -e
 mkdir -p usr/lib usr/lib64 && mv bin usr && ln -s usr/bin usr/lib usr/lib64 .
 programs="$(command -v bash gcc as ld ld.gold ar) $(gcc -print-prog-name=cc1) $(gcc -print-prog-name=collect2)"
@@ -21,7 +22,6 @@ libraries=$(for l in liblto_plugin.so Scrt1.o crti.o crtn.o crtbeginS.o crtendS.
 for f in $programs $libraries $(ldd $programs | grep -o '[[:space:]]/[^ ]*') $(gcc -M -I "${0%/*/*}" "$0" | grep -o ' /usr/[^ ]*'); do
 	f=$(realpath -s "$f") && mkdir -p ".${f%/*}" && { [ -e ".$f" ] || cp -L "$f" ".$f"; }
 done
-mkdir usr/lib/locale && cp -r /usr/lib/locale/C.utf8 usr/lib/locale
 mkdir etc && echo nobody:x:65534:65534::/:/bin/sh >etc/passwd # for the whoami of Bazel's test-setup.sh
 for tool in $(busybox --list); do [ -e "bin/$tool" ] || ln -s busybox "bin/$tool"; done
 chmod -R a+rX .
