@@ -156,6 +156,17 @@ func TestIsolatedJobsOnlyRead(t *testing.T) {
 	w.wants(mate, assured.Client, "", "ben's")
 }
 
+// Otherwise any pull request could make gavel confirm fail for the team, with a text of its choice.
+func TestNobodyElseHearsOfAnIsolatedJobsUpload(t *testing.T) {
+	w := newTeam(t, build.Agreed, true)
+	w.members[mate] = raftfsm.Teammate{Name: "job", Team: "web", Uploads: true, Isolated: true}
+	w.built()
+	w.must(w.offer(mate, assured.Client, "", w.made("poison")))
+	if w.withdrawn(mate) != 1 || len(w.heard[owner]) > 0 {
+		t.Errorf("the job hears %v, and the builder %v", w.heard[mate], w.heard[owner])
+	}
+}
+
 func TestUsersOfOneAccountAreNoTeam(t *testing.T) {
 	w := newTeam(t, build.Agreed, true)
 	first, second := build.ID{1, 1}, build.ID{1, 2}
