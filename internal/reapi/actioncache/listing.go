@@ -285,6 +285,9 @@ func (w *walk) split(raw []byte) (root []byte, children map[cas.Digest][]byte, _
 			return nil, nil, malformed("its tree is no Tree message")
 		}
 		if raw = raw[n+size:]; number == rootField {
+			if root != nil { // a client would merge them, and get files that were never compared
+				return nil, nil, malformed("its tree has two roots")
+			}
 			root = value
 		}
 		children[digestOf(value, w.blake3)] = value

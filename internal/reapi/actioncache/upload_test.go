@@ -75,6 +75,11 @@ func TestUploadsAreValidated(t *testing.T) {
 			r.OutputDirectories = []*repb.OutputDirectory{{Path: "dir", TreeDigest: w.put(tree)}}
 		}
 	}
+	twoRoots := func(w *team, r *repb.ActionResult) {
+		hidden := &repb.Tree{Root: &repb.Directory{Symlinks: []*repb.SymlinkNode{{Name: "l", Target: "x"}}}}
+		raw := slices.Concat(w.blobs[w.digest(w.put(hidden))], w.blobs[w.digest(w.put(&repb.Tree{Root: &repb.Directory{}}))])
+		r.OutputDirectories = []*repb.OutputDirectory{{Path: "dir", TreeDigest: w.made(string(raw)).OutputFiles[0].Digest}}
+	}
 	for name, c := range map[string]struct {
 		change func(*team, *repb.ActionResult)
 		want   codes.Code
@@ -87,6 +92,7 @@ func TestUploadsAreValidated(t *testing.T) {
 		"missing in a tree":  {withTree(&repb.Tree{Root: &repb.Directory{Files: []*repb.FileNode{{Name: "f", Digest: gone}}}}), codes.FailedPrecondition},
 		"an open tree":       {withTree(&repb.Tree{Root: &repb.Directory{Directories: []*repb.DirectoryNode{{Name: "d", Digest: gone}}}}), codes.InvalidArgument},
 		"a bad name":         {withTree(&repb.Tree{Root: &repb.Directory{Symlinks: []*repb.SymlinkNode{{Name: "..", Target: "x"}}}}), codes.InvalidArgument},
+		"two roots":          {twoRoots, codes.InvalidArgument},
 		"an absolute path":   {func(_ *team, r *repb.ActionResult) { r.OutputFiles[0].Path = "/out" }, codes.InvalidArgument},
 		"no digest":          {func(_ *team, r *repb.ActionResult) { r.OutputFiles[0].Digest = nil }, codes.InvalidArgument},
 		"another content":    {func(_ *team, r *repb.ActionResult) { r.OutputFiles[0].Contents = []byte("x") }, codes.InvalidArgument},
