@@ -8,6 +8,7 @@ import (
 	"maps"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
@@ -23,8 +24,8 @@ import (
 // maxListingBytes bounds the trees of one result together, and all its paths.
 const maxListingBytes = 64 << 20
 
-// listing is what counts when two results are compared: the exit code, the files and the links. Bazel uploads every
-// file as executable and clients differ in empty directories, so neither counts.
+// listing is what counts when two results are compared: the exit code, the files and the links. Clients differ in empty
+// directories, so these do not count.
 type listing struct {
 	exitCode int32
 	leaves   map[string]leaf // by path
@@ -34,14 +35,21 @@ type listing struct {
 
 // leaf is a file, by SHA-256, or a link.
 type leaf struct {
-	file   cas.Digest
-	target string
+	file       cas.Digest
+	executable bool // false if it does not count; see ofBazel
+	target     string
 }
+
+// ofBazel reports whether a path is that of an output of Bazel, whose executable bit says nothing. Bazel sets it on
+// every output before it uses one. Newer versions upload every output with it. Older ones upload the real bit, but send
+// every input with it, so a copy of a source has it only on the farm.
+func ofBazel(p string) bool { return strings.Contains("/"+p, "/bazel-out/") }
 
 func (l *listing) sum() build.ID {
 	h := wire.NewHasher("listing").I64(int64(l.exitCode))
 	for _, p := range slices.Sorted(maps.Keys(l.leaves)) {
-		h = h.Text(p).Text(l.leaves[p].file.String()).Text(l.leaves[p].target)
+		x := l.leaves[p]
+		h = h.Text(p).Text(x.file.String()).Text(strconv.FormatBool(x.executable)).Text(x.target)
 	}
 	return h.Sum()
 }
@@ -66,6 +74,8 @@ func (l *listing) differsFrom(farm *listing) string {
 			return fmt.Sprintf("it lacks %.200q", p)
 		case theirs == leaf{}:
 			return fmt.Sprintf("the build does not make %.200q", p)
+		case ours.file == theirs.file && ours.target == theirs.target:
+			return fmt.Sprintf("%.200q has another executable bit", p)
 		default:
 			return fmt.Sprintf("%.200q differs", p)
 		}
@@ -118,7 +128,7 @@ func (s uploads) listingOf(ctx context.Context, caller build.ID, blake3 bool, r 
 		w.blobs = append(w.blobs, blob{own[d].Sum(), uint64(d.Size)})
 	}
 	for p, x := range w.leaves {
-		w.leaves[p] = leaf{own[x.file], x.target}
+		w.leaves[p] = leaf{own[x.file], x.executable, x.target}
 	}
 	slices.Sort(w.declared)
 	w.declared = slices.Compact(w.declared)
@@ -157,7 +167,7 @@ func (w *walk) result(r *repb.ActionResult) error {
 		return nil
 	}
 	for _, f := range r.OutputFiles {
-		if err := output(f.Path, func(p string) error { return w.file(p, f.Digest) }); err != nil {
+		if err := output(f.Path, func(p string) error { return w.file(p, f.Digest, f.IsExecutable) }); err != nil {
 			return err
 		}
 	}
@@ -193,12 +203,12 @@ func (w *walk) count(bytes int64) error {
 	return w.ctx.Err()
 }
 
-func (w *walk) file(p string, digest *repb.Digest) error {
+func (w *walk) file(p string, digest *repb.Digest, executable bool) error {
 	d, err := w.need(digest)
 	if err != nil {
 		return err
 	}
-	return w.add(p, leaf{file: d})
+	return w.add(p, leaf{file: d, executable: executable && !ofBazel(p)})
 }
 
 func (w *walk) link(p, target string) error {
@@ -313,7 +323,7 @@ func (w *walk) directory(at string, raw []byte, depth int, child func(*repb.Dige
 		return add(path.Join(at, name))
 	}
 	for _, f := range m.Files {
-		if err := entry(f.Name, func(p string) error { return w.file(p, f.Digest) }); err != nil {
+		if err := entry(f.Name, func(p string) error { return w.file(p, f.Digest, f.IsExecutable) }); err != nil {
 			return err
 		}
 	}

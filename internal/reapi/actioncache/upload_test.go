@@ -111,9 +111,7 @@ func TestUploadsAreValidated(t *testing.T) {
 func TestOnlyAVerifiedBuildWithdraws(t *testing.T) {
 	for verdict, want := range map[build.State]int{build.Agreed: 1, build.Unsampled: 0, build.NonDeterministic: 0} {
 		w := newTeam(t, verdict, true)
-		honest := w.made("right")
-		honest.OutputFiles[0].IsExecutable = true // as Bazel has it
-		for _, r := range []*repb.ActionResult{honest, w.made("poison")} {
+		for _, r := range []*repb.ActionResult{w.made("right"), w.made("poison")} {
 			w.must(w.offer(mate, assured.Client, "", r))
 			w.wants(owner, assured.Client, "", string(w.blobs[w.digest(r.OutputFiles[0].Digest)]))
 		}
@@ -155,12 +153,21 @@ func TestAVerifiedFailureWithdrawsASuccess(t *testing.T) {
 func TestWhatCountsAsADifference(t *testing.T) {
 	w := newTeam(t, build.Agreed, false)
 	link := &repb.ActionResult{OutputSymlinks: []*repb.OutputSymlink{{Path: "out", Target: "x"}}}
+	at := func(path string, executable bool) *repb.ActionResult {
+		r := w.made("a")
+		r.OutputFiles[0].Path, r.OutputFiles[0].IsExecutable = path, executable
+		return r
+	}
 	for what, c := range map[string]struct {
 		upload, farm     *repb.ActionResult
 		test             bool
 		differs, decided bool
 	}{
 		"another file":       {w.made("a"), w.made("b"), false, true, true},
+		"a lost bit":         {at("out", false), at("out", true), false, true, true},
+		"an added bit":       {at("out", true), at("out", false), false, true, true},
+		"a copy by Bazel 4":  {at("bazel-out/k8/a", false), at("bazel-out/k8/a", true), false, false, true},
+		"a newer Bazel":      {at("bazel-out/k8/a", true), at("bazel-out/k8/a", false), false, false, true},
 		"another report":     {w.made("a"), w.made("b"), true, false, true},
 		"a test that failed": {w.made("a"), &repb.ActionResult{ExitCode: 1}, true, true, true},
 		"a file more":        {w.made("a"), &repb.ActionResult{}, false, true, true},
