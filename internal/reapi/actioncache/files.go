@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"gavel/cas/small"
+	"gavel/internal/durable"
 	"gavel/internal/format"
 	"gavel/raftfsm/wire"
 )
@@ -75,6 +76,18 @@ func write(raw []byte, paths ...string) error {
 		_ = os.Remove(temp) // if this fails too, a sweep removes the file
 	}
 	return err
+}
+
+// put is write for one file. It syncs a withdrawal, because after its loss a false upload would answer again.
+func put(e *entry, path string) error {
+	if e.judgement().GetDiffers() == "" {
+		return write(wire.Encode(e), path)
+	}
+	dir := filepath.Dir(path)
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	return errors.Join(durable.File{Temp: ".new-*"}.Write(path, wire.Encode(e)), durable.SyncDir(filepath.Dir(dir)))
 }
 
 // useEvery is how often an entry's use is recorded.

@@ -46,8 +46,15 @@ func (s uploads) judge(ctx context.Context, who reader, q Query, everywhere bool
 	}
 }
 
-// unjudged returns the uploads that a reader's build may judge, and that no build has judged yet.
-func (s uploads) unjudged(ctx context.Context, who reader, n name, instance string, everywhere bool) ([]upload, error) {
+// waiting is an upload that a build may judge.
+type waiting struct {
+	upload
+	// withdrawal is nil if no build has judged it yet. A withdrawn upload stays listed until all have heard of that.
+	withdrawal *gavelv1.UploadedResult
+}
+
+// unjudged returns the uploads that wait for a reader's build.
+func (s uploads) unjudged(ctx context.Context, who reader, n name, instance string, everywhere bool) ([]waiting, error) {
 	if s.config.Note == nil {
 		return nil, nil
 	}
@@ -57,7 +64,7 @@ func (s uploads) unjudged(ctx context.Context, who reader, n name, instance stri
 			return nil, err
 		}
 	}
-	var open []upload
+	var open []waiting
 	for _, u := range listed(lists) {
 		path := s.path(n.Digest, new(u.idIn(n, instance, u.Circle)))
 		j, err := s.judgement(path)
@@ -69,15 +76,15 @@ func (s uploads) unjudged(ctx context.Context, who reader, n name, instance stri
 		if err != nil {
 			return nil, err
 		}
-		if j == nil {
-			open = append(open, u)
+		if j == nil || j.Differs != "" {
+			open = append(open, waiting{u, j})
 		}
 	}
 	return open, nil
 }
 
 // judgeBy confirms or withdraws uploads.
-func (s uploads) judgeBy(ctx context.Context, who reader, q Query, n name, o *outcome, open []upload) error {
+func (s uploads) judgeBy(ctx context.Context, who reader, q Query, n name, o *outcome, open []waiting) error {
 	id, row, err := pipeline.BuildOf(o.result.ExecutionMetadata.GetWorker())
 	if err != nil || s.config.Release(ctx, who.account, id, row, assurance.Order{Confirmations: 1}) != nil {
 		return err // only a verified result says anything about another
@@ -93,33 +100,60 @@ func (s uploads) judgeBy(ctx context.Context, who reader, q Query, n name, o *ou
 	}
 	for _, u := range open {
 		j := u.shown(n, q.Instance)
-		j.Build, j.Row = id[:], int32(row)
-		var decided bool
-		if j.Differs, decided = s.difference(ctx, n, &u, farm, o.test || hasReport(o.result)); !decided {
-			continue
+		if u.withdrawal != nil {
+			copyVerdict(j, u.withdrawal)
+		} else {
+			var decided bool
+			if j.Differs, decided = s.difference(ctx, n, &u.upload, farm, o.test || hasReport(o.result)); !decided {
+				continue
+			}
+			if j.Build, j.Row = id[:], int32(row); j.Differs != "" {
+				if j.Command = u.Command; j.Command == nil {
+					j.Command = s.describe(ctx, who.id, n).command
+				}
+			}
 		}
-		changed := []string{s.path(n.Digest, (*build.ID)(j.Id))}
-		if j.Differs != "" { // first, so that a crash leaves no withdrawal of which nobody hears
-			if err := s.announce(ctx, who, q, n, &u, o, j); err != nil {
+		if err := s.record(ctx, n, j); err != nil {
+			return err
+		}
+		if j.Differs != "" {
+			if err := s.announce(who, q, &u.upload, o, j); err != nil {
 				return err
 			}
-			changed = append(changed, s.lists(n, q.Instance, slices.Compact([]build.ID{u.Owner, u.Circle})...)...)
-		}
-		raw, err := proto.Marshal(j)
-		if err == nil {
-			err = write(wire.Encode(&entry{Result: wrapped(&judgement{raw})}), changed[0])
-		}
-		if err == nil {
-			err = s.fetch(ctx, changed[1:]...)
-		}
-		for _, path := range changed[1:] {
-			err = errors.Join(err, changeList(path, func(l *list) { l.Uploads = slices.DeleteFunc(l.Uploads, u.same) }))
-		}
-		if err = errors.Join(err, s.spread(ctx, changed...)); err != nil {
-			return err
+			if err := s.unlist(ctx, n, q.Instance, &u.upload); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
+}
+
+// copyVerdict gives an upload what a build has said about its content.
+func copyVerdict(to, from *gavelv1.UploadedResult) {
+	to.Command, to.Build, to.Row, to.Differs = from.Command, from.Build, from.Row, from.Differs
+}
+
+// record stores a judgement. A withdrawal is on the disks of a majority when it returns.
+func (s uploads) record(ctx context.Context, n name, j *gavelv1.UploadedResult) error {
+	raw, err := proto.Marshal(j)
+	if err != nil {
+		return err
+	}
+	path := s.path(n.Digest, (*build.ID)(j.Id))
+	if err := put(&entry{Result: wrapped(&judgement{raw})}, path); err != nil {
+		return err
+	}
+	return s.spread(ctx, path)
+}
+
+// unlist takes an upload from its lists.
+func (s uploads) unlist(ctx context.Context, n name, instance string, u *upload) error {
+	lists := s.lists(n, instance, slices.Compact([]build.ID{u.Owner, u.Circle})...)
+	err := s.fetch(ctx, lists...)
+	for _, path := range lists {
+		err = errors.Join(err, changeList(path, func(l *list) { l.Uploads = slices.DeleteFunc(l.Uploads, u.same) }))
+	}
+	return errors.Join(err, s.spread(ctx, lists...))
 }
 
 // hasReport reports whether a result is a test's although its action was not built as one, as by a proxy of a release.
@@ -151,10 +185,7 @@ func (s uploads) difference(ctx context.Context, n name, u *upload, farm *listin
 
 // announce tells the log, the uploader and those who asked for the build that an upload is withdrawn. Those who have
 // used it find the judgement by its id.
-func (s uploads) announce(ctx context.Context, who reader, q Query, n name, u *upload, o *outcome, j *gavelv1.UploadedResult) error {
-	if j.Command = u.Command; j.Command == nil {
-		j.Command = s.describe(ctx, who.id, n).command
-	}
+func (s uploads) announce(who reader, q Query, u *upload, o *outcome, j *gavelv1.UploadedResult) error {
 	s.config.Log.Warn("an uploaded result is withdrawn, because a verified build contradicts it", "action", j.Action, "instance", j.Instance,
 		"uploader", j.UploaderName, "outputs", j.Outputs, "build", fmt.Sprintf("%x", j.Build), "why", j.Differs)
 	hear := []build.ID{u.Account}
@@ -186,13 +217,21 @@ func (s uploads) judgement(path string) (*gavelv1.UploadedResult, error) {
 	if _, unreadable := errors.AsType[*fs.PathError](err); unreadable {
 		return nil, err
 	}
+	j := e.judgement()
+	if j != nil {
+		s.use(path)
+	}
+	return j, nil
+}
+
+// judgement returns nil if there is no entry, or if it is no judgement.
+func (e *entry) judgement() *gavelv1.UploadedResult {
 	var j judgement
 	out := &gavelv1.UploadedResult{}
 	if e == nil || e.unwrap(&j) != nil || proto.Unmarshal(j.shown, out) != nil {
-		return nil, nil
+		return nil
 	}
-	s.use(path)
-	return out, nil
+	return out
 }
 
 // Judged fills in what verified builds have said about uploads since they were used.
@@ -212,7 +251,7 @@ func (s uploads) Judged(ctx context.Context, all []*gavelv1.UploadedResult) erro
 		if j, err := s.judgement(paths[i]); err != nil {
 			return err
 		} else if j != nil && u.Differs == "" {
-			u.Command, u.Build, u.Row, u.Differs = j.Command, j.Build, j.Row, j.Differs
+			copyVerdict(u, j)
 		}
 	}
 	return nil

@@ -103,7 +103,7 @@ func (l local) Put(_ context.Context, items []mirror.Item) error {
 		if err == nil && isList(item.Key) {
 			err = putList(path, e)
 		} else if err == nil {
-			err = write(raw, path)
+			err = put(e, path)
 		}
 		if err != nil {
 			return err

@@ -2,6 +2,7 @@ package actioncache
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -131,6 +132,27 @@ func TestAnUploadAfterTheBuildIsCompared(t *testing.T) {
 	w.must(w.offer(mate, assured.Client, "", w.made("poison")))
 	w.wants(mate, assured.Client, "", "right")
 	if w.withdrawn(mate) != 1 || !slices.Equal(w.heard[mate][0].Command, []string{"make"}) {
+		t.Errorf("the uploader hears %v", w.heard[mate])
+	}
+}
+
+// Nobody hears of a withdrawal that is not stored. If the process ends between the two, the next hit tells them.
+func TestAWithdrawalIsStoredBeforeItIsTold(t *testing.T) {
+	w := newTeam(t, build.Agreed, true)
+	w.must(w.offer(mate, assured.Client, "", w.made("poison")))
+	note, tried := w.server.config.Note, false
+	w.server.config.Note = func(_ build.ID, u *gavelv1.UploadedResult) error {
+		if j, err := w.server.judgement(w.server.path(w.digest(w.action), (*build.ID)(u.Id))); j.GetDiffers() == "" {
+			t.Errorf("it is told, and stored is %v, %v", j, err)
+		}
+		tried = true
+		return errors.New("the process ends")
+	}
+	w.built()
+	w.server.config.Note = note
+	w.wants(mate, assured.Client, "", "right")
+	w.wants(mate, assured.Client, "", "right")
+	if !tried || len(w.heard[mate]) != 1 || w.withdrawn(mate) != 1 {
 		t.Errorf("the uploader hears %v", w.heard[mate])
 	}
 }
