@@ -101,7 +101,7 @@ func (f *Farm) Confirm(ctx context.Context, since time.Duration) (*Confirmed, er
 	if err != nil {
 		return nil, err
 	}
-	out := &Confirmed{Early: info.Early || answers.GetDirect(), Fallen: []Fallen{}}
+	out := &Confirmed{Early: info.Early || answers.GetDirect()}
 	list, err := f.Given(ctx, &gavelv1.GivenRequest{WindowMillis: since.Milliseconds() + time.Since(begun).Milliseconds()})
 	if status.Code(err) == codes.Unimplemented {
 		return nil, refusal.Because(errors.New("the farm runs an earlier release, which does not record the results that it gives: upgrade its coordinators"))
@@ -122,12 +122,14 @@ func (f *Farm) Confirm(ctx context.Context, since time.Duration) (*Confirmed, er
 	c := newConfirmation(store)
 	c.hasDirect = answers.GetDirect()
 	direct := slices.DeleteFunc(answers.GetAnswers(), func(a *gavelv1.FallenAnswer) bool { return a.GivenMillis < list.SinceMillis })
+	if err := c.spoilUploads(list.Uploads); err != nil {
+		return nil, err
+	}
 	if err := c.look(ctx, given, direct); err != nil {
 		return nil, err
 	}
+	out.Fallen, out.Uploads = sortUploads(list.Uploads)
 	out.Fallen, out.NotRebuilt, out.NotReproducible = append(out.Fallen, c.refuted...), c.notRebuilt, c.notReproducible
-	withdrawn, used := sortUploads(list.Uploads)
-	out.Fallen, out.Uploads = append(out.Fallen, withdrawn...), used
 	out.Unchecked = len(out.NotReproducible)
 	return out, nil
 }

@@ -3,6 +3,7 @@ package client
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -154,6 +155,22 @@ func TestWhatConfirmNames(t *testing.T) {
 		if got != c.want {
 			t.Errorf("%s: %s, want %s", name, got, c.want)
 		}
+	}
+}
+
+func TestAWithdrawnUploadIsFollowed(t *testing.T) {
+	store := heap{}
+	given := []*givenBuild{
+		store.build(t, 0, told{build.Agreed, "bbb", 'b', 'x', ""}), store.build(t, 1, told{build.Agreed, "ccc", 'c', 'b', ""}),
+		store.build(t, 2, told{build.Agreed, "ddd", 'd', 'a', ""}),
+	}
+	c := newConfirmation(cas.InProcess{Store: store})
+	wrong := []*gavelv1.UploadedFile{{Path: "lib.o", Digest: cas.Of([]byte{'x'}).String()}}
+	if err := errors.Join(c.spoilUploads([]*gavelv1.UploadedResult{{Wrong: wrong}}), c.look(t.Context(), given, nil)); err != nil {
+		t.Fatal(err)
+	}
+	if len(c.refuted) != 2 || c.refuted[0].With != "lib.o" || c.refuted[1].With != "out" {
+		t.Errorf("these fall: %+v", c.refuted)
 	}
 }
 

@@ -119,7 +119,7 @@ type place struct {
 
 // look judges builds, the oldest first, and direct answers that the farm did not confirm.
 func (c *confirmation) look(ctx context.Context, given []*givenBuild, direct []*gavelv1.FallenAnswer) error {
-	if len(direct) == 0 && !c.hasDirect && !slices.ContainsFunc(given, (*givenBuild).suspect) {
+	if len(direct)+len(c.wrong) == 0 && !c.hasDirect && !slices.ContainsFunc(given, (*givenBuild).suspect) {
 		return nil
 	}
 	each := func(do func(context.Context, *givenBuild) error) error {

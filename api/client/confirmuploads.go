@@ -3,9 +3,11 @@ package client
 import (
 	"context"
 	"encoding/hex"
+	"fmt"
 	"time"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cas"
 )
 
 // UsedUpload is a result that a client has uploaded to the action cache, and that a look-up has returned.
@@ -39,6 +41,20 @@ func sortUploads(all []*gavelv1.UploadedResult) (withdrawn []Fallen, used []Used
 		})
 	}
 	return withdrawn, used
+}
+
+// spoilUploads notes the files of withdrawn uploads, so that look finds what the farm has built from them.
+func (c *confirmation) spoilUploads(all []*gavelv1.UploadedResult) error {
+	for _, u := range all {
+		for _, f := range u.Wrong {
+			d, err := cas.ParseDigest(f.Digest)
+			if err != nil {
+				return fmt.Errorf("the farm names a file of the upload of %s: %w", u.UploaderName, err)
+			}
+			c.wrong[d] = f.Path
+		}
+	}
+	return nil
 }
 
 // WithdrawnUploads lists the uploads of this account and its team that were withdrawn in the last while. The admin gets

@@ -92,6 +92,7 @@ func (s *Server) uploadsHere(account build.ID, from time.Time, withdrawn bool) (
 		if !withdrawn {
 			return of == account
 		}
+		u.Wrong = nil
 		mine := of == account || team != "" && u.Team == team
 		if !mine {
 			u.Command = nil // it may have a secret, and the admin cannot read those of builds either
@@ -135,14 +136,19 @@ func (s *Server) doubted(ctx context.Context, all []*gavelv1.UploadedResult) ([]
 	return slices.DeleteFunc(all, func(u *gavelv1.UploadedResult) bool { return len(u.Build) > 0 && u.Differs == "" }), nil
 }
 
-// partUploads is how many uploads a message names. Each has at most 4 KiB.
-const partUploads = 500
+// partUploadBytes is the size from which a message names no further upload. One has less than 512 KiB.
+const partUploadBytes = 1 << 20
 
 func sendUploads(send func(*gavelv1.GivenBuilds) error, all []*gavelv1.UploadedResult) error {
-	for part := range slices.Chunk(all, partUploads) {
-		if err := send(&gavelv1.GivenBuilds{Uploads: part}); err != nil {
+	for len(all) > 0 {
+		var n, size int
+		for ; n < len(all) && size < partUploadBytes; n++ {
+			size += proto.Size(all[n])
+		}
+		if err := send(&gavelv1.GivenBuilds{Uploads: all[:n]}); err != nil {
 			return err
 		}
+		all = all[n:]
 	}
 	return nil
 }

@@ -3,7 +3,11 @@ package answers
 import (
 	"errors"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
+
+	"google.golang.org/protobuf/proto"
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/raftfsm/build"
@@ -35,5 +39,19 @@ func TestUploadsAreRecorded(t *testing.T) {
 	}
 	if _, err := b.UploadsSince(0, anns); !errors.Is(err, errForgotten) {
 		t.Errorf("after 30 days: %v", err)
+	}
+}
+
+func TestManyWrongFilesFitIntoMessages(t *testing.T) {
+	large := &gavelv1.UploadedResult{Wrong: slices.Repeat([]*gavelv1.UploadedFile{{Path: strings.Repeat("p", 280)}}, 1000)}
+	sent := 0
+	err := sendUploads(func(m *gavelv1.GivenBuilds) error {
+		if sent += len(m.Uploads); proto.Size(m) > 4<<20 {
+			t.Errorf("a message has %d bytes", proto.Size(m))
+		}
+		return nil
+	}, slices.Repeat([]*gavelv1.UploadedResult{large}, 21))
+	if sent != 21 || err != nil {
+		t.Errorf("%d uploads are sent, %v", sent, err)
 	}
 }

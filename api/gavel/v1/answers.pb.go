@@ -346,6 +346,7 @@ type UploadedResult struct {
 	Build         []byte                 `protobuf:"bytes,9,opt,name=build,proto3" json:"build,omitempty"`      // the verified build that it was compared with; empty if there is none
 	Row           int32                  `protobuf:"varint,10,opt,name=row,proto3" json:"row,omitempty"`        // the action's number in that build, or -1
 	Differs       string                 `protobuf:"bytes,11,opt,name=differs,proto3" json:"differs,omitempty"` // how it differs from that build's result; empty unless it is withdrawn
+	Wrong         []*UploadedFile        `protobuf:"bytes,12,rep,name=wrong,proto3" json:"wrong,omitempty"`     // the first 1000 of its files that this result lacks; not in a list of withdrawals
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -457,6 +458,66 @@ func (x *UploadedResult) GetDiffers() string {
 	return ""
 }
 
+func (x *UploadedResult) GetWrong() []*UploadedFile {
+	if x != nil {
+		return x.Wrong
+	}
+	return nil
+}
+
+// UploadedFile is a file of an upload.
+type UploadedFile struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Path          string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`     // its end, if it is long
+	Digest        string                 `protobuf:"bytes,2,opt,name=digest,proto3" json:"digest,omitempty"` // by SHA-256: HASH/SIZE
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UploadedFile) Reset() {
+	*x = UploadedFile{}
+	mi := &file_gavel_v1_answers_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UploadedFile) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UploadedFile) ProtoMessage() {}
+
+func (x *UploadedFile) ProtoReflect() protoreflect.Message {
+	mi := &file_gavel_v1_answers_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UploadedFile.ProtoReflect.Descriptor instead.
+func (*UploadedFile) Descriptor() ([]byte, []int) {
+	return file_gavel_v1_answers_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *UploadedFile) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *UploadedFile) GetDigest() string {
+	if x != nil {
+		return x.Digest
+	}
+	return ""
+}
+
 type TeamsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -465,7 +526,7 @@ type TeamsRequest struct {
 
 func (x *TeamsRequest) Reset() {
 	*x = TeamsRequest{}
-	mi := &file_gavel_v1_answers_proto_msgTypes[6]
+	mi := &file_gavel_v1_answers_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -477,7 +538,7 @@ func (x *TeamsRequest) String() string {
 func (*TeamsRequest) ProtoMessage() {}
 
 func (x *TeamsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_answers_proto_msgTypes[6]
+	mi := &file_gavel_v1_answers_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -490,7 +551,7 @@ func (x *TeamsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TeamsRequest.ProtoReflect.Descriptor instead.
 func (*TeamsRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_answers_proto_rawDescGZIP(), []int{6}
+	return file_gavel_v1_answers_proto_rawDescGZIP(), []int{7}
 }
 
 type TeamsResponse struct {
@@ -502,7 +563,7 @@ type TeamsResponse struct {
 
 func (x *TeamsResponse) Reset() {
 	*x = TeamsResponse{}
-	mi := &file_gavel_v1_answers_proto_msgTypes[7]
+	mi := &file_gavel_v1_answers_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -514,7 +575,7 @@ func (x *TeamsResponse) String() string {
 func (*TeamsResponse) ProtoMessage() {}
 
 func (x *TeamsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_answers_proto_msgTypes[7]
+	mi := &file_gavel_v1_answers_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -527,7 +588,7 @@ func (x *TeamsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TeamsResponse.ProtoReflect.Descriptor instead.
 func (*TeamsResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_answers_proto_rawDescGZIP(), []int{7}
+	return file_gavel_v1_answers_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *TeamsResponse) GetTeams() []*Team {
@@ -551,7 +612,7 @@ type Team struct {
 
 func (x *Team) Reset() {
 	*x = Team{}
-	mi := &file_gavel_v1_answers_proto_msgTypes[8]
+	mi := &file_gavel_v1_answers_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -563,7 +624,7 @@ func (x *Team) String() string {
 func (*Team) ProtoMessage() {}
 
 func (x *Team) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_answers_proto_msgTypes[8]
+	mi := &file_gavel_v1_answers_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -576,7 +637,7 @@ func (x *Team) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Team.ProtoReflect.Descriptor instead.
 func (*Team) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_answers_proto_rawDescGZIP(), []int{8}
+	return file_gavel_v1_answers_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Team) GetName() string {
@@ -640,7 +701,7 @@ const file_gavel_v1_answers_proto_rawDesc = "" +
 	"\x05build\x18\x02 \x01(\v2\x0f.gavel.v1.BuildR\x05build\x12\x14\n" +
 	"\x05early\x18\x03 \x01(\bR\x05early\x12\x1a\n" +
 	"\bwithheld\x18\x04 \x01(\bR\bwithheld\x12\x10\n" +
-	"\x03how\x18\x05 \x01(\rR\x03how\"\x9f\x02\n" +
+	"\x03how\x18\x05 \x01(\rR\x03how\"\xcd\x02\n" +
 	"\x0eUploadedResult\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x16\n" +
 	"\x06action\x18\x02 \x01(\tR\x06action\x12\x1a\n" +
@@ -653,7 +714,11 @@ const file_gavel_v1_answers_proto_rawDesc = "" +
 	"\x05build\x18\t \x01(\fR\x05build\x12\x10\n" +
 	"\x03row\x18\n" +
 	" \x01(\x05R\x03row\x12\x18\n" +
-	"\adiffers\x18\v \x01(\tR\adiffers\"\x0e\n" +
+	"\adiffers\x18\v \x01(\tR\adiffers\x12,\n" +
+	"\x05wrong\x18\f \x03(\v2\x16.gavel.v1.UploadedFileR\x05wrong\":\n" +
+	"\fUploadedFile\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12\x16\n" +
+	"\x06digest\x18\x02 \x01(\tR\x06digest\"\x0e\n" +
 	"\fTeamsRequest\"5\n" +
 	"\rTeamsResponse\x12$\n" +
 	"\x05teams\x18\x01 \x03(\v2\x0e.gavel.v1.TeamR\x05teams\"\x82\x01\n" +
@@ -681,7 +746,7 @@ func file_gavel_v1_answers_proto_rawDescGZIP() []byte {
 	return file_gavel_v1_answers_proto_rawDescData
 }
 
-var file_gavel_v1_answers_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_gavel_v1_answers_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_gavel_v1_answers_proto_goTypes = []any{
 	(*RecordRequest)(nil),  // 0: gavel.v1.RecordRequest
 	(*RecordResponse)(nil), // 1: gavel.v1.RecordResponse
@@ -689,29 +754,31 @@ var file_gavel_v1_answers_proto_goTypes = []any{
 	(*GivenBuilds)(nil),    // 3: gavel.v1.GivenBuilds
 	(*GivenBuild)(nil),     // 4: gavel.v1.GivenBuild
 	(*UploadedResult)(nil), // 5: gavel.v1.UploadedResult
-	(*TeamsRequest)(nil),   // 6: gavel.v1.TeamsRequest
-	(*TeamsResponse)(nil),  // 7: gavel.v1.TeamsResponse
-	(*Team)(nil),           // 8: gavel.v1.Team
-	(*Build)(nil),          // 9: gavel.v1.Build
+	(*UploadedFile)(nil),   // 6: gavel.v1.UploadedFile
+	(*TeamsRequest)(nil),   // 7: gavel.v1.TeamsRequest
+	(*TeamsResponse)(nil),  // 8: gavel.v1.TeamsResponse
+	(*Team)(nil),           // 9: gavel.v1.Team
+	(*Build)(nil),          // 10: gavel.v1.Build
 }
 var file_gavel_v1_answers_proto_depIdxs = []int32{
-	4, // 0: gavel.v1.GivenBuilds.builds:type_name -> gavel.v1.GivenBuild
-	5, // 1: gavel.v1.GivenBuilds.uploads:type_name -> gavel.v1.UploadedResult
-	9, // 2: gavel.v1.GivenBuild.build:type_name -> gavel.v1.Build
-	8, // 3: gavel.v1.TeamsResponse.teams:type_name -> gavel.v1.Team
-	2, // 4: gavel.v1.Answers.Given:input_type -> gavel.v1.GivenRequest
-	2, // 5: gavel.v1.Answers.GivenHere:input_type -> gavel.v1.GivenRequest
-	0, // 6: gavel.v1.Answers.Record:input_type -> gavel.v1.RecordRequest
-	6, // 7: gavel.v1.Answers.Teams:input_type -> gavel.v1.TeamsRequest
-	3, // 8: gavel.v1.Answers.Given:output_type -> gavel.v1.GivenBuilds
-	3, // 9: gavel.v1.Answers.GivenHere:output_type -> gavel.v1.GivenBuilds
-	1, // 10: gavel.v1.Answers.Record:output_type -> gavel.v1.RecordResponse
-	7, // 11: gavel.v1.Answers.Teams:output_type -> gavel.v1.TeamsResponse
-	8, // [8:12] is the sub-list for method output_type
-	4, // [4:8] is the sub-list for method input_type
-	4, // [4:4] is the sub-list for extension type_name
-	4, // [4:4] is the sub-list for extension extendee
-	0, // [0:4] is the sub-list for field type_name
+	4,  // 0: gavel.v1.GivenBuilds.builds:type_name -> gavel.v1.GivenBuild
+	5,  // 1: gavel.v1.GivenBuilds.uploads:type_name -> gavel.v1.UploadedResult
+	10, // 2: gavel.v1.GivenBuild.build:type_name -> gavel.v1.Build
+	6,  // 3: gavel.v1.UploadedResult.wrong:type_name -> gavel.v1.UploadedFile
+	9,  // 4: gavel.v1.TeamsResponse.teams:type_name -> gavel.v1.Team
+	2,  // 5: gavel.v1.Answers.Given:input_type -> gavel.v1.GivenRequest
+	2,  // 6: gavel.v1.Answers.GivenHere:input_type -> gavel.v1.GivenRequest
+	0,  // 7: gavel.v1.Answers.Record:input_type -> gavel.v1.RecordRequest
+	7,  // 8: gavel.v1.Answers.Teams:input_type -> gavel.v1.TeamsRequest
+	3,  // 9: gavel.v1.Answers.Given:output_type -> gavel.v1.GivenBuilds
+	3,  // 10: gavel.v1.Answers.GivenHere:output_type -> gavel.v1.GivenBuilds
+	1,  // 11: gavel.v1.Answers.Record:output_type -> gavel.v1.RecordResponse
+	8,  // 12: gavel.v1.Answers.Teams:output_type -> gavel.v1.TeamsResponse
+	9,  // [9:13] is the sub-list for method output_type
+	5,  // [5:9] is the sub-list for method input_type
+	5,  // [5:5] is the sub-list for extension type_name
+	5,  // [5:5] is the sub-list for extension extendee
+	0,  // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_gavel_v1_answers_proto_init() }
@@ -726,7 +793,7 @@ func file_gavel_v1_answers_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_gavel_v1_answers_proto_rawDesc), len(file_gavel_v1_answers_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   9,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -89,8 +90,8 @@ func (s uploads) judgeBy(ctx context.Context, who reader, q Query, n name, o *ou
 	if err != nil || s.config.Release(ctx, who.account, id, row, assurance.Order{Confirmations: 1}) != nil {
 		return err // only a verified result says anything about another
 	}
-	outputs := &repb.ActionResult{ExitCode: o.result.ExitCode}
-	if !o.test && !hasReport(o.result) {
+	outputs, test := &repb.ActionResult{ExitCode: o.result.ExitCode}, o.test || hasReport(o.result)
+	if !test {
 		outputs = proto.CloneOf(o.result)
 		outputs.StdoutDigest, outputs.StderrDigest = nil, nil
 	}
@@ -104,10 +105,13 @@ func (s uploads) judgeBy(ctx context.Context, who reader, q Query, n name, o *ou
 			copyVerdict(j, u.withdrawal)
 		} else {
 			var decided bool
-			if j.Differs, decided = s.difference(ctx, n, &u.upload, farm, o.test || hasReport(o.result)); !decided {
+			if j.Differs, decided = s.difference(ctx, n, &u.upload, farm, test); !decided {
 				continue
 			}
 			if j.Build, j.Row = id[:], int32(row); j.Differs != "" {
+				if !test {
+					j.Wrong = s.wrongFiles(ctx, n, &u.upload, farm)
+				}
 				if j.Command = u.Command; j.Command == nil {
 					j.Command = s.describe(ctx, who.id, n).command
 				}
@@ -130,7 +134,7 @@ func (s uploads) judgeBy(ctx context.Context, who reader, q Query, n name, o *ou
 
 // copyVerdict gives an upload what a build has said about its content.
 func copyVerdict(to, from *gavelv1.UploadedResult) {
-	to.Command, to.Build, to.Row, to.Differs = from.Command, from.Build, from.Row, from.Differs
+	to.Command, to.Build, to.Row, to.Differs, to.Wrong = from.Command, from.Build, from.Row, from.Differs, from.Wrong
 }
 
 // record stores a judgement. A withdrawal is on the disks of a majority when it returns.
@@ -181,6 +185,33 @@ func (s uploads) difference(ctx context.Context, n name, u *upload, farm *listin
 	}
 	differs = theirs.differsFrom(farm)
 	return differs, differs != ""
+}
+
+// gavel confirm follows so many files of an upload, and names each by so many bytes.
+const maxWrongFiles, maxWrongPathBytes = 1000, 200
+
+// wrongFiles returns the files of an upload that the farm's result has under no path. Empty files say nothing. It
+// returns none if one of the upload's blobs is gone.
+func (s uploads) wrongFiles(ctx context.Context, n name, u *upload, farm *listing) (wrong []*gavelv1.UploadedFile) {
+	r := &repb.ActionResult{}
+	if proto.Unmarshal(u.Result, r) != nil {
+		return nil
+	}
+	theirs, err := s.listingOf(ctx, u.Owner, n.blake3, r)
+	if err != nil {
+		return nil
+	}
+	seen := map[cas.Digest]bool{}
+	for _, x := range farm.leaves {
+		seen[x.file] = true
+	}
+	for _, p := range slices.Sorted(maps.Keys(theirs.leaves)) {
+		if d := theirs.leaves[p].file; d.Size > 0 && !seen[d] && !theirs.followed(p, farm) && len(wrong) < maxWrongFiles {
+			end := strings.ToValidUTF8(p[max(0, len(p)-maxWrongPathBytes):], "")
+			wrong, seen[d] = append(wrong, &gavelv1.UploadedFile{Path: end, Digest: d.String()}), true
+		}
+	}
+	return wrong
 }
 
 // announce tells the log, the uploader and those who asked for the build that an upload is withdrawn. Those who have

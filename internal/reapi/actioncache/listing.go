@@ -54,22 +54,24 @@ func (l *listing) sum() build.ID {
 	return h.Sum()
 }
 
-// differsFrom says how an upload differs from the farm's result, or returns "". A client may have followed a link of
-// the farm's result, and then nothing says that the two differ.
-func (l *listing) differsFrom(farm *listing) string {
-	followed := func(p string) bool {
-		for ; p != "." && p != "/" && path.Base(p) != ".."; p = path.Dir(p) {
-			if farm.leaves[p].target != "" && l.leaves[p].target == "" {
-				return true
-			}
+// followed reports whether an upload's client may have followed a link of the farm's result to a path. Then nothing
+// says that the two differ there.
+func (l *listing) followed(p string, farm *listing) bool {
+	for ; p != "." && p != "/" && path.Base(p) != ".."; p = path.Dir(p) {
+		if farm.leaves[p].target != "" && l.leaves[p].target == "" {
+			return true
 		}
-		return false
 	}
+	return false
+}
+
+// differsFrom says how an upload differs from the farm's result, or returns "".
+func (l *listing) differsFrom(farm *listing) string {
 	both := maps.Clone(farm.leaves)
 	maps.Copy(both, l.leaves)
 	for _, p := range slices.Sorted(maps.Keys(both)) {
 		switch ours, theirs := l.leaves[p], farm.leaves[p]; {
-		case ours == theirs, followed(p):
+		case ours == theirs, l.followed(p, farm):
 		case ours == leaf{}:
 			return fmt.Sprintf("it lacks %.200q", p)
 		case theirs == leaf{}:

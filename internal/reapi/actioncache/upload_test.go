@@ -126,6 +126,20 @@ func TestOnlyAVerifiedBuildWithdraws(t *testing.T) {
 	}
 }
 
+// gavel confirm follows these files. One that the farm has made too is right wherever it went.
+func TestAWithdrawalNamesTheWrongFiles(t *testing.T) {
+	w := newTeam(t, build.Agreed, true)
+	r := w.made("poison")
+	r.OutputFiles = append(r.OutputFiles, &repb.OutputFile{Path: "copy", Contents: []byte("right")}, &repb.OutputFile{Path: "empty", Digest: cas.Empty.Proto()})
+	w.must(w.offer(mate, assured.Client, "", r))
+	w.wants(owner, assured.Client, "", "poison")
+	w.built()
+	w.withdrawn(owner)
+	if used := w.heard[owner][0]; len(used.Wrong) != 1 || used.Wrong[0].Path != "out" || used.Wrong[0].Digest != cas.Of([]byte("poison")).String() {
+		t.Errorf("who has used it hears %v", used)
+	}
+}
+
 func TestAnUploadAfterTheBuildIsCompared(t *testing.T) {
 	w := newTeam(t, build.Agreed, false)
 	w.built()
