@@ -54,6 +54,9 @@ func (s *Server) Keep(ctx context.Context, q Query, prepared *pipeline.Prepared,
 	} else if err != nil {
 		return status.Errorf(codes.InvalidArgument, "action %s: %v", q.Action, err)
 	}
+	if c.blobs, err = s.withDirectories(ctx, who.id, c.result, c.blobs); err != nil {
+		return err
+	}
 	q = s.unclaimed(ctx, q)
 	err = s.store(ctx, who, q, c, b.RowAssurance(row).Meets(assurance.Strict()) == nil)
 	s.judge(ctx, who, q, true, func() (*outcome, error) { return &outcome{c.result, who.author(), c.Action.Test}, nil })

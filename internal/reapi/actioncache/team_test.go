@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"io"
+	"maps"
 	"slices"
 	"testing"
 
@@ -77,6 +78,14 @@ func (s exact) Put(_ context.Context, d cas.Digest, r io.Reader) (err error) {
 	return err
 }
 
+// PutAll implements cas.Batcher, so that no two goroutines write the map.
+func (s exact) PutAll(_ context.Context, blobs []cas.Content) []error {
+	for _, b := range blobs {
+		s[b.Digest] = b.Data
+	}
+	return make([]error, len(blobs))
+}
+
 func (s exact) Open(_ context.Context, d cas.Digest) (io.ReadCloser, error) {
 	if s[d] == nil && d != cas.Empty {
 		return nil, cas.NotFound(d)
@@ -143,6 +152,30 @@ func TestATeamSharesResultsWithTheirOutput(t *testing.T) {
 		}
 		w.order, w.members[mate] = assurance.Order{}, raftfsm.Teammate{Name: "ben"}
 		w.wants(mate, assured.Client, "", "")
+	}
+}
+
+// Please takes the directories of a Tree for blobs of the store.
+func TestAHitSharesTheDirectoriesOfItsTrees(t *testing.T) {
+	for _, origin := range []assured.Origin{assured.Execute, assured.Client} {
+		w := newTeam(t, build.Agreed, true)
+		file := w.digest(w.made("f").OutputFiles[0].Digest)
+		m := &build.Manifest{Status: build.StatusExited, Outputs: []build.Output{
+			{Path: "dir", Type: build.OutputDir}, {Path: "dir/sub", Type: build.OutputDir}, {Path: "dir/sub/f", Type: build.OutputFile, Digest: file.Sum(), Size: 1},
+		}}
+		w.delivers(m)
+		r, trees, err := w.farms.Result(m)
+		w.must(err)
+		maps.Copy(w.blobs, trees)
+		r.ExecutionMetadata = w.result.ExecutionMetadata
+		w.must(w.offer(owner, origin, "", r))
+		_, err = w.server.GetActionResult(w.from(mate, assured.Client), &repb.GetActionResultRequest{ActionDigest: w.action})
+		w.must(err)
+		var tree repb.Tree
+		w.must(proto.Unmarshal(w.blobs[w.digest(r.OutputDirectories[0].TreeDigest)], &tree))
+		if w.blobs[w.digest(tree.Root.Directories[0].Digest)] == nil || w.shared[mate] != 4 {
+			t.Errorf("origin %d: the colleague was given %d blobs, want a file, a Tree and two directories of the store", origin, w.shared[mate])
+		}
 	}
 }
 

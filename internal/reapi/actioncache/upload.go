@@ -88,6 +88,11 @@ func (s uploads) examine(ctx context.Context, who reader, n name, r *repb.Action
 	if err != nil {
 		return nil, nil, err
 	}
+	if !n.blake3 {
+		if made.blobs, err = s.withDirectories(ctx, who.id, r, made.blobs); err != nil {
+			return nil, nil, err
+		}
+	}
 	circles := who.writes()
 	u := &upload{
 		author: who.author(), Name: who.Name, Circle: circles[len(circles)-1], Content: made.sum(), WallMicros: time.Now().UnixMicro(),

@@ -1,0 +1,53 @@
+package actioncache
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+
+	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
+
+	"gavel/cas"
+	"gavel/raftfsm/build"
+)
+
+// withDirectories stores each Directory of a result's Trees as a blob, and adds these to the blobs that a hit shares.
+// Please names them as inputs of its next actions. REAPI does not promise them, so those of Trees that are too large or
+// cannot be read are left out. It fails only if the store does.
+func (s files) withDirectories(ctx context.Context, caller build.ID, r *repb.ActionResult, blobs []blob) ([]blob, error) {
+	if len(r.OutputDirectories) == 0 {
+		return blobs, nil
+	}
+	w, all := &walk{ctx: ctx, from: s.config.Blobs.View(caller)}, map[cas.Digest][]byte{}
+	for _, d := range r.OutputDirectories {
+		raw, err := w.read(d.TreeDigest)
+		if cas.StoreFailed(err) {
+			return nil, err
+		}
+		_, directories, _ := w.split(raw)
+		maps.Copy(all, directories)
+	}
+	delete(all, cas.Empty)
+	for _, d := range digestsOf(blobs) {
+		delete(all, d)
+	}
+	if len(all) == 0 || len(blobs)+len(all) > maxBlobs {
+		return blobs, nil
+	}
+	ds := slices.Collect(maps.Keys(all))
+	missing, err := w.from.Missing(ctx, ds)
+	var contents []cas.Content
+	for _, d := range missing {
+		contents = append(contents, cas.Content{Digest: d, Data: all[d]})
+	}
+	if err = errors.Join(err, errors.Join(cas.PutAll(ctx, w.from, contents)...)); cas.StoreFailed(err) {
+		return nil, err
+	} else if err != nil {
+		return blobs, nil
+	}
+	for _, d := range ds {
+		blobs = append(blobs, blob{d.Sum(), uint64(d.Size)})
+	}
+	return blobs, nil
+}
