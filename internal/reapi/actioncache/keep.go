@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"gavel/api/action"
 	"gavel/cas"
 	"gavel/internal/assurance"
 	"gavel/internal/assured"
@@ -43,6 +44,9 @@ func (s *Server) Keep(ctx context.Context, q Query, prepared *pipeline.Prepared,
 		return nil
 	}
 	c, err := s.check(ctx, who.account, q.Action, prepared, b, row, r)
+	if err == nil {
+		err = builtAt(b, c.Place)
+	}
 	if err == nil && c.result.ExitCode != 0 {
 		err = errors.New("its command failed, so its result is not kept")
 	}
@@ -61,6 +65,15 @@ func (s *Server) Keep(ctx context.Context, q Query, prepared *pipeline.Prepared,
 	err = s.store(ctx, who, q, c, b.RowAssurance(row).Meets(assurance.Strict()) == nil)
 	s.judge(ctx, who, q, true, func() (*outcome, error) { return &outcome{c.result, who.author(), c.Action.Test}, nil })
 	return err
+}
+
+// builtAt returns nil if a build ran on the machines that its action's platform asks for. Its requester has chosen its
+// terms, and may have left the route out.
+func builtAt(b *build.Build, at action.Place) error {
+	if at.Pool != "" && at.Pool != b.Terms.Pool || at.Kind != "" && at.Kind != b.Terms.Kind {
+		return errors.New("the build that it names ran on other machines than its platform asks for")
+	}
+	return nil
 }
 
 var errDoNotCache = errors.New("it has do_not_cache, so no result of it is kept")
@@ -127,6 +140,9 @@ func (s *Server) outcomeOf(ctx context.Context, who reader, d cas.Digest, p *pip
 		if p, err = pipeline.Prepare(ctx, cas.InProcess{Store: s.config.Blobs.View(who.account)}, s.config.Platforms(who.account), raw, command); err != nil {
 			return nil, err
 		}
+	}
+	if err := builtAt(b, p.Place); err != nil {
+		return nil, err
 	}
 	m, err := s.result(ctx, who.account, b, p.Action, row)
 	if err != nil || m.Status == build.StatusTimeout || m.Status == build.StatusOOM { // the uploader had other limits

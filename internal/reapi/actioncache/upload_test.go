@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/cas/names"
@@ -250,6 +251,19 @@ func TestAResultCountsWhileItsPlatformMeansTheSame(t *testing.T) {
 		c.Place.Root = root
 		w.must(w.server.store(t.Context(), w.server.config.readerOf(owner), Query{Action: w.digest(w.action)}, c, true))
 		w.wants(mate, assured.Execute, "", want)
+	}
+}
+
+func TestABuildOnOtherMachinesIsNotKept(t *testing.T) {
+	for at, want := range map[[2]string]string{{"default", "gpu"}: "right", {"", "arm"}: "poison", {"large", ""}: "poison"} {
+		w := newTeam(t, build.Agreed, true)
+		w.must(w.offer(mate, assured.Client, "", w.made("poison")))
+		w.build.Terms.Kind = "gpu"
+		p := &pipeline.Prepared{Action: w.farms, Place: action.Place{Pool: at[0], Kind: at[1]}}
+		for _, r := range []*repb.ActionResult{w.result, {ExitCode: pipeline.Unkept, ExecutionMetadata: w.result.ExecutionMetadata}} {
+			_ = w.server.Keep(t.Context(), Query{Caller: owner, Action: w.digest(w.action)}, p, r) // the look-up shows it
+		}
+		w.wants(mate, assured.Client, "", want)
 	}
 }
 
