@@ -64,11 +64,24 @@ func (e *entry) unwrap(r wire.Record) error {
 // kept is a result of the farm.
 type kept struct {
 	author
-	Result   []byte // repb.ActionResult
-	Streams  []blob // of standard output and standard error
-	Test     bool
+	Result  []byte // repb.ActionResult
+	Streams []blob // of standard output and standard error
+	Test    bool
+	placed
+}
+
+// placed is an action's platform at the time of a result.
+type placed struct {
 	Platform []byte // repb.Platform, as the client wrote it
-	route           // what the platform meant; zero if a release has translated the action
+	route           // what it meant; zero if that is not known, as when a release has translated the action
+}
+
+// Code is the canonical encoding.
+func (p *placed) Code(c *wire.Coder) {
+	c.Blob(&p.Platform, maxResultBytes)
+	for _, text := range []*string{&p.Root, &p.Pool, &p.Kind, &p.Silo} {
+		c.String(text, maxResultBytes)
+	}
 }
 
 // route is the part of an action.Place that decides where an action runs.
@@ -80,10 +93,7 @@ func (k *kept) Code(c *wire.Coder) {
 	c.Blob(&k.Result, maxResultBytes)
 	wire.Records(c, &k.Streams, maxBlobs)
 	c.Bool(&k.Test)
-	c.Blob(&k.Platform, maxResultBytes)
-	for _, text := range []*string{&k.Root, &k.Pool, &k.Kind, &k.Silo} {
-		c.String(text, maxResultBytes)
-	}
+	k.placed.Code(c)
 }
 
 // kept returns the result of the farm that an entry has.

@@ -89,7 +89,7 @@ func (c *Config) give(ctx context.Context, to reader, q Query, o assurance.Order
 		}
 		r.StdoutRaw, r.StderrRaw, r.StdoutDigest, r.StderrDigest, blobs = nil, nil, nil, nil, e.Blobs
 	}
-	if err := c.sameRoute(ctx, to, k); err != nil {
+	if err := c.sameRoute(ctx, to, k.placed); err != nil {
 		return nil, nil, err
 	}
 	id, row, err := pipeline.BuildOf(r.ExecutionMetadata.GetWorker())
@@ -104,9 +104,23 @@ func (c *Config) give(ctx context.Context, to reader, q Query, o assurance.Order
 
 func routeOf(at action.Place) route { return route{at.Root, at.Pool, at.Kind, at.Silo} }
 
+// placedNow returns what a platform means now, or nothing if the farm cannot say. A client that only uses the cache may
+// name any.
+func (c *Config) placedNow(ctx context.Context, to reader, asked *repb.Platform) placed {
+	raw, err := proto.Marshal(asked)
+	if err != nil || len(raw) == 0 || c.Platforms == nil {
+		return placed{}
+	}
+	at, err := c.Platforms(to.account).Place(ctx, asked)
+	if err != nil {
+		return placed{}
+	}
+	return placed{raw, routeOf(at)}
+}
+
 // sameRoute returns nil if a result's platform still means what it meant. An image's tag may have moved, or the admin
 // may have changed the table of properties.
-func (c *Config) sameRoute(ctx context.Context, to reader, k *kept) error {
+func (c *Config) sameRoute(ctx context.Context, to reader, k placed) error {
 	if k.route == (route{}) || c.Platforms == nil {
 		return nil
 	}

@@ -77,7 +77,7 @@ func (s uploads) unjudged(ctx context.Context, who reader, n name, instance stri
 		if err != nil {
 			return nil, err
 		}
-		if j == nil || j.Differs != "" {
+		if j.GetDiffers() != "" || j == nil && s.config.sameRoute(ctx, who, u.placed) == nil {
 			open = append(open, waiting{u, j})
 		}
 	}

@@ -91,7 +91,7 @@ func (s uploads) unclaimed(ctx context.Context, q Query) Query {
 
 // store writes a result of the farm into the files of all who may get it.
 func (s files) store(ctx context.Context, who reader, q Query, c *checked, verified bool) error {
-	k := &kept{author: who.author(), Streams: c.streams, Test: c.Action.Test, route: routeOf(c.Place)}
+	k := &kept{author: who.author(), Streams: c.streams, Test: c.Action.Test, placed: placed{route: routeOf(c.Place)}}
 	var err, failed error
 	k.Result, err = proto.Marshal(c.result)
 	k.Platform, failed = proto.Marshal(c.Platform)

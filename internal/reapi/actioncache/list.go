@@ -30,6 +30,7 @@ type upload struct {
 	Command, Outputs []string // the beginning of each
 	Result           []byte   // repb.ActionResult, with the names that the client has for blobs
 	Blobs            []blob   // all that the result needs, by SHA-256
+	placed
 }
 
 // Code is the canonical encoding.
@@ -44,11 +45,14 @@ func (u *upload) Code(c *wire.Coder) {
 	c.Strings(&u.Outputs, maxShownBytes, maxShownBytes)
 	c.Blob(&u.Result, maxResultBytes)
 	wire.Records(c, &u.Blobs, maxBlobs)
+	u.placed.Code(c)
 }
 
 // idIn returns the id of the upload's content in a circle. The file with that id has the judgement of a verified build.
+// That says nothing about the same content in another image.
 func (u *upload) idIn(n name, instance string, circle build.ID) build.ID {
-	return wire.NewHasher("upload").Fixed(n.id("judgement", instance, circle)).Fixed(u.Content).Sum()
+	return wire.NewHasher("upload").Fixed(n.id("judgement", instance, circle)).Fixed(u.Content).
+		Text(u.Root).Text(u.Pool).Text(u.Kind).Text(u.Silo).Sum()
 }
 
 // shown returns the upload as gavel confirm names it.

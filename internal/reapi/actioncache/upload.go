@@ -2,6 +2,7 @@ package actioncache
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -97,6 +98,7 @@ func (s uploads) examine(ctx context.Context, who reader, n name, r *repb.Action
 	u := &upload{
 		author: who.author(), Name: who.Name, Circle: circles[len(circles)-1], Content: made.sum(), WallMicros: time.Now().UnixMicro(),
 		Command: about.command, Outputs: beginning(made.declared[:min(len(made.declared), maxShownOutputs)]), Blobs: made.blobs,
+		placed: s.config.placedNow(ctx, who, about.platform),
 	}
 	if !who.Isolated {
 		u.Team = who.Team
@@ -152,6 +154,7 @@ func (s uploads) refusal(ctx context.Context, n name, err error) error {
 type description struct {
 	doNotCache bool
 	command    []string // its beginning
+	platform   *repb.Platform
 }
 
 // describe reads an action as far as the store has it. REAPI wants it there before its result, but Please never uploads it.
@@ -167,9 +170,10 @@ func (s uploads) describe(ctx context.Context, caller build.ID, n name) (out des
 	var a repb.Action
 	var c repb.Command
 	if decode(n.Digest, cas.MaxActionBytes, &a) {
-		out.doNotCache = a.DoNotCache
+		out.doNotCache, out.platform = a.DoNotCache, a.Platform
 		if d, err := parseDigest(a.CommandDigest, n.blake3); err == nil && decode(d, cas.MaxCommandBytes, &c) {
-			out.command = beginning(c.Arguments)
+			//lint:ignore SA1019 clients of REAPI 2.0 put it here
+			out.command, out.platform = beginning(c.Arguments), cmp.Or(a.Platform, c.GetPlatform())
 		}
 	}
 	return out
@@ -195,7 +199,7 @@ func beginning(words []string) (out []string) {
 func (s uploads) uploaded(ctx context.Context, who reader, q Query, n name) (*repb.ActionResult, error) {
 	lists := s.lists(n, q.Instance, who.reads()...)
 	for _, u := range listed(lists) {
-		if u.Owner != who.id && !(who.Uploads && s.config.inTeam(who, u.author)) {
+		if u.Owner != who.id && !(who.Uploads && s.config.inTeam(who, u.author)) || s.config.sameRoute(ctx, who, u.placed) != nil {
 			continue
 		}
 		path, r := s.path(n.Digest, new(u.idIn(n, q.Instance, u.Circle))), &repb.ActionResult{}

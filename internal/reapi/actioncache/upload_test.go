@@ -254,6 +254,26 @@ func TestAResultCountsWhileItsPlatformMeansTheSame(t *testing.T) {
 	}
 }
 
+// Otherwise an upload that a build in the old image has confirmed would answer, and nothing would compare it again.
+func TestAnUploadCountsWhileItsTagStays(t *testing.T) {
+	w, root := newTeam(t, build.Agreed, true), "sha256:old"
+	w.server.config.Platforms = func(build.ID) platform.Farm {
+		return platform.Farm{Rules: build.NewestRules, Images: func(context.Context, string) (platform.Image, error) { return platform.Image{Root: root}, nil }}
+	}
+	w.action = w.put(&repb.Action{Platform: &repb.Platform{Properties: []*repb.Platform_Property{{Name: "container-image", Value: "docker://tools:1"}}}})
+	w.must(w.offer(owner, assured.Client, "", w.made("mine")))
+	w.wants(mate, assured.Client, "", "mine")
+	root = "sha256:new"
+	w.wants(mate, assured.Client, "", "")
+	if open, err := w.server.unjudged(t.Context(), w.server.config.readerOf(mate), name{Digest: w.digest(w.action)}, "", true); len(open) > 0 || err != nil {
+		t.Errorf("a build in the new image would judge %v, %v", open, err)
+	}
+	w.must(w.offer(owner, assured.Client, "", w.made("mine")))
+	if w.wants(mate, assured.Client, "", "mine"); slices.Equal(w.heard[mate][0].Id, w.heard[mate][1].Id) {
+		t.Error("the uploads for both images have one judgement")
+	}
+}
+
 func TestABuildOnOtherMachinesIsNotKept(t *testing.T) {
 	for at, want := range map[[2]string]string{{"default", "gpu"}: "right", {"", "arm"}: "poison", {"large", ""}: "poison"} {
 		w := newTeam(t, build.Agreed, true)
