@@ -10,6 +10,7 @@ import (
 
 	"gavel/api/seal"
 	"gavel/api/secure"
+	"gavel/cas"
 	"gavel/internal/answers"
 	"gavel/internal/reapi/actioncache"
 	"gavel/internal/reapi/door"
@@ -42,6 +43,9 @@ func (n *node) openDoor(files *stores) (*door.Door, error) {
 		Results: actioncache.Config{
 			Dir: files.actionsDir(), Copies: files.results, AccountOf: files.access.AccountOf, Known: n.service.Known, Blobs: files.access,
 			Names: files.names, Build: n.service.Find, Release: n.answers.Release, Note: n.answers.NoteUpload, Log: n.log,
+			MayUpload: func(ctx context.Context, caller [32]byte) error {
+				return files.access.Access().MayWrite(ctx, caller, cas.Empty)
+			},
 		},
 	})
 	n.onStop(d.Close)

@@ -64,6 +64,8 @@ type Config struct {
 	Teammate func(account build.ID, rule string) raftfsm.Teammate
 	// Client reports whether a call comes straight from a client of REAPI. With nil only the call's headers say so.
 	Client func(context.Context) bool
+	// MayUpload returns nil if a caller may store blobs, and so results. With nil every account may.
+	MayUpload func(ctx context.Context, caller build.ID) error
 	// Note records that an account has used an upload, or must hear that it was withdrawn. With nil no upload is taken.
 	Note func(account build.ID, u *gavelv1.UploadedResult) error
 	Log  *slog.Logger

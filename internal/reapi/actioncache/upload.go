@@ -75,6 +75,11 @@ func (s uploads) examine(ctx context.Context, who reader, n name, r *repb.Action
 	if r == nil {
 		return nil, nil, cas.Malformed(errors.New("the request has no result"))
 	}
+	if may := s.config.MayUpload; may != nil {
+		if err := may(ctx, who.id); err != nil {
+			return nil, nil, err
+		}
+	}
 	about := s.describe(ctx, who.id, n)
 	if about.doNotCache {
 		return nil, nil, cas.Malformed(errDoNotCache)

@@ -17,6 +17,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/cas/names"
+	"gavel/cas/scope"
 	"gavel/internal/assured"
 	"gavel/internal/reapi/pipeline"
 	"gavel/internal/reapi/platform"
@@ -98,7 +99,10 @@ func TestUploadsAreValidated(t *testing.T) {
 		"an absolute path":   {func(_ *team, r *repb.ActionResult) { r.OutputFiles[0].Path = "/out" }, codes.InvalidArgument},
 		"no digest":          {func(_ *team, r *repb.ActionResult) { r.OutputFiles[0].Digest = nil }, codes.InvalidArgument},
 		"another content":    {func(_ *team, r *repb.ActionResult) { r.OutputFiles[0].Contents = []byte("x") }, codes.InvalidArgument},
-		"do_not_cache":       {func(w *team, _ *repb.ActionResult) { w.action = w.put(&repb.Action{DoNotCache: true}) }, codes.InvalidArgument},
+		"of a worker": {func(w *team, _ *repb.ActionResult) {
+			w.server.config.MayUpload = func(context.Context, build.ID) error { return scope.ErrDenied }
+		}, codes.PermissionDenied},
+		"do_not_cache": {func(w *team, _ *repb.ActionResult) { w.action = w.put(&repb.Action{DoNotCache: true}) }, codes.InvalidArgument},
 	} {
 		w := newTeam(t, build.Agreed, false)
 		r := w.made("mine")
