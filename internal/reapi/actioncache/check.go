@@ -3,6 +3,7 @@ package actioncache
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -99,6 +100,12 @@ func (s *Server) compare(ctx context.Context, caller build.ID, p *pipeline.Prepa
 		if printed.Size > 0 {
 			c.streams = append(c.streams, blob(printed))
 		}
+	}
+	// Nobody has checked the digest of an encrypted stream. It may be that of another account's blob, which a hit would share.
+	if missing, err := s.config.Blobs.View(caller).Missing(ctx, digestsOf(c.streams)); err != nil {
+		return nil, err
+	} else if len(missing) > 0 {
+		return nil, fmt.Errorf("its stream %s is not uploaded", missing[0])
 	}
 	c.public = c.public && !p.Action.Test && hasAll(m, p.Action.Outputs)
 	got.ExecutionMetadata.AuxiliaryMetadata = pipeline.Compared(p.Action, m, b.StreamsCompared(), row)
