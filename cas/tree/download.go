@@ -24,7 +24,11 @@ import (
 // 0755, as the umask allows. Modification times are the current time, unless any file has a time
 // offset: then each file gets its own time, counted from EpochSeconds.
 func Download(ctx context.Context, from cas.Fetcher, es []Entry, dir string, o Options) error {
-	if err := CheckEntries(es, o.Limits); err != nil {
+	check := CheckEntries
+	if o.Alone {
+		check = CheckAlone
+	}
+	if err := check(es, o.Limits); err != nil {
 		return fmt.Errorf("refusing to download: %w", err)
 	}
 	if err := checkNames(runtime.GOOS, es); err != nil {

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+
+	"gavel/internal/symlinks"
 )
 
 // notOnWindows matches a path that Windows refuses or reads as another one: it has a character with a
@@ -24,6 +26,8 @@ func checkNames(system string, es []Entry) error {
 		}
 		seen[folded] = e.Path
 		switch {
+		case symlinks.Winds(e.Target): // the name before a ".." may be a link in another case
+			return fmt.Errorf("the link %q could lead elsewhere on this system, because its target %q has .. after a name", e.Path, e.Target)
 		case system != "windows":
 		case notOnWindows.MatchString(e.Path):
 			return fmt.Errorf("%q cannot be the name of a file on Windows", e.Path)

@@ -22,6 +22,8 @@ type Options struct {
 	// OffsetSeconds, if set, returns how much later than EpochSeconds a file was modified. It is
 	// called after every file was read.
 	OffsetSeconds func(path string) int64
+	// Alone says that the directory of a download is new or empty, so its links need only pass CheckAlone.
+	Alone bool
 }
 
 // Instead is a replacement for a file or a link of a local directory.

@@ -2,6 +2,8 @@ package tree
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 
 	"gavel/cas"
 	"gavel/internal/symlinks"
@@ -43,6 +45,35 @@ func (c *checker) checkWinding() error {
 		return nil
 	}
 	return visit(nil, c.tree.Root)
+}
+
+// CheckAlone is CheckEntries for a tree beside which nothing else lies. It allows a link with ".." after a name, if that
+// stays inside when it is followed through the entries.
+func CheckAlone(es []Entry, l Limits) error {
+	if err := CheckCollected(es, l); err != nil {
+		return err
+	}
+	w := &symlinks.Walker[string]{Enter: func(dir, name string) (string, string) {
+		if i, ok := slices.BinarySearchFunc(es, dir+name, func(e Entry, p string) int { return strings.Compare(e.Path, p) }); ok && es[i].Type == Symlink {
+			return "", es[i].Target
+		}
+		return dir + name + "/", ""
+	}}
+	for _, e := range es {
+		if !symlinks.Winds(e.Target) {
+			continue
+		}
+		dirs := []string{""}
+		for i := range len(e.Path) {
+			if e.Path[i] == '/' {
+				dirs = append(dirs, e.Path[:i+1])
+			}
+		}
+		if err := w.Check(dirs, e.Target); err != nil {
+			return &linkError{e.Path, e.Target, err}
+		}
+	}
+	return nil
 }
 
 type linkError struct {

@@ -2,6 +2,8 @@ package tree
 
 import (
 	"math"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -99,5 +101,19 @@ func TestNodeProperties(t *testing.T) {
 	dated.Files[0].NodeProperties = propertiesOf(5)
 	if loaded, err := loadRaw(t, rawBlobs{}, dated); err != nil || loaded.Unusual() != "" {
 		t.Errorf("a time that every release takes: %v", err)
+	}
+}
+
+func TestDownloadsWriteLinksThatWindAndStayInside(t *testing.T) {
+	for target, stays := range map[string]bool{"a/../b": true, "deep/../../../x": true, "a/../../..": false, "up/../x": false} {
+		es := []Entry{linkAt("d/deep", "a/b"), linkAt("d/l", target), linkAt("d/up", "..")}
+		dir := t.TempDir()
+		err := Download(t.Context(), rawBlobs{}, es, dir, Options{Alone: true})
+		if got, _ := os.Readlink(filepath.Join(dir, "d/l")); (err == nil) != stays || (got == target) != stays {
+			t.Errorf("%s: the link is %q: %v", target, got, err)
+		}
+		if Download(t.Context(), rawBlobs{}, es, t.TempDir(), Options{}) == nil || checkNames("darwin", es) == nil {
+			t.Errorf("%s is written where other names may lie", target)
+		}
 	}
 }
