@@ -17,7 +17,7 @@ func (f *farm) runAnnexed(id ID, status build.Status, stdout func(a *build.Attem
 				continue
 			}
 			w, lease, o := f.workerIndex(a.Worker), a.Lease(id), result("", status)
-			o.Annex = build.Annexed{Sum: a.Worker, Bytes: 100, BlobBytes: 3 << 20, Skipped: []byte{0}, Width: 1, Streams: []build.StreamDigest{{Digest: ID{stdout(&a)}}}}
+			o.Annex = build.Annexed{Sum: a.Worker, Bytes: 100, BlobBytes: 1 << 40, Skipped: []byte{0}, Width: 1, Streams: []build.StreamDigest{{Digest: ID{stdout(&a)}}}}
 			f.must(f.command(f.workers[w], build.TypeStart, &build.LeaseRef{Build: id, Lease: lease}))
 			f.must(f.commitCommand(w, id, lease, o))
 		}
@@ -43,9 +43,16 @@ func TestAStreamDecidesNoVerdict(t *testing.T) {
 			f := rowsFarm(t, lane, 8, 1)
 			log, id := f.certify(), f.submitRows(lane, 2)
 			f.runAnnexed(id, build.StatusExited, func(a *build.Attempt) byte { return map[bool]byte{true: 'f', false: 'h'}[a.Seat == odd] })
-			f.deliver(id)
 			b := f.build(id)
-			if b.Verdict != build.Agreed || len(b.Attempts) != 3 || !bytes.Equal(b.StreamsCompared(), []byte{want}) || b.DeliveredAnnex().Streams[0].Digest != (ID{'h'}) {
+			for i, a := range b.Attempts {
+				if i != int(b.Uploader) { // it must not push ahead with its own streams
+					f.refused(build.CodeWrongState, f.vouch(build.TypeStored, id, a.Lease(id), b.Delivered, 2))
+				} else if given := a.BoundUntil - b.VerdictAt; given > f.genesis.Params.UploadMillis+300*f.genesis.Params.MillisPerMB {
+					t.Errorf("%v, seat %d: a size that nobody confirms gives the upload %d ms", lane, odd, given)
+				}
+			}
+			f.deliver(id)
+			if b = f.build(id); b.Verdict != build.Agreed || len(b.Attempts) != 3 || !bytes.Equal(b.StreamsCompared(), []byte{want}) || b.DeliveredAnnex().Streams[0].Digest != (ID{'h'}) {
 				t.Errorf("%v, seat %d: %v after %d runs, with %v and %+v", lane, odd, b.Verdict, len(b.Attempts), b.StreamsCompared(), b.DeliveredAnnex())
 			}
 			b.Points(nil, func(worker ID, points int) {

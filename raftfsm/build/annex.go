@@ -42,6 +42,13 @@ func MaxStreamDigests(runs int) int { return 5 + (MaxRows-runs)*32/34 }
 // Present reports whether there is an annex.
 func (x *Annexed) Present() bool { return x.Bytes > 0 }
 
+// timedBytes returns the size for which an annex extends the time of an upload. No other worker confirms its sizes, so
+// the limit is far below that of a result: a false size holds a build up for minutes at most.
+func (x *Annexed) timedBytes() uint64 {
+	const most = 256 << 20
+	return min(most, min(x.Bytes, most)+min(x.BlobBytes, most))
+}
+
 // Code is the canonical encoding of an annex that is present.
 func (x *Annexed) Code(c *wire.Coder) {
 	c.Bytes32(&x.Sum)

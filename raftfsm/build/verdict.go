@@ -147,7 +147,7 @@ func (b *Build) nextUploader(e *Env) {
 		s := &a.Opening.Summary
 		// The uploader itself reported the sizes, so they must not extend the time without a
 		// limit.
-		size := min(s.ManifestBytes, maxDelivered) + min(s.OutputBytes, maxDelivered) + min(a.Opening.Annex.Bytes, maxDelivered) + min(a.Opening.Annex.BlobBytes, maxDelivered)
+		size := min(s.ManifestBytes, maxDelivered) + min(s.OutputBytes, maxDelivered) + a.Opening.Annex.timedBytes()
 		a.BoundUntil = e.Now + e.Params.UploadMillis + megabytes(size)*e.Params.MillisPerMB
 		return
 	}
@@ -171,6 +171,10 @@ func (b *Build) Stored(e *Env, m *Vouched) Outcome {
 	}
 	if a.Result() != m.Digest {
 		return Refuse(CodeNoMatch, "the coordinators signed for another result")
+	}
+	// Holders of one result have different annexes, so none may push ahead with its own.
+	if a.Opening.Annex.Present() && m.Digest == b.Delivered && !a.UploadTried {
+		return Refuse(CodeWrongState, "this assignment has not been asked to deliver")
 	}
 	a.Stored = true
 	if b.State.Delivering() && m.Digest == b.Delivered {

@@ -177,8 +177,9 @@ func (j *judge) uploadTimes(a at) {
 // askedAt returns when an attempt's author was asked to upload, computed from its time limit.
 func (j *judge) askedAt(a at) int64 {
 	p, s, x := &j.t.Params, &a.Opening.Summary, &a.Opening.Annex
-	const most = 4 << 30
-	return a.BoundUntil - p.UploadMillis - megabytes(min(s.ManifestBytes, most)+min(s.OutputBytes, most)+min(x.Bytes, most)+min(x.BlobBytes, most))*p.MillisPerMB
+	const most, mostOfAnnex = 4 << 30, 256 << 20
+	annex := min(min(x.Bytes, most)+min(x.BlobBytes, most), mostOfAnnex)
+	return a.BoundUntil - p.UploadMillis - megabytes(min(s.ManifestBytes, most)+min(s.OutputBytes, most)+annex)*p.MillisPerMB
 }
 
 // megabytes returns the size in MiB, rounded up.
