@@ -12,8 +12,8 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/api/words"
-	"gavel/cas"
 	"gavel/cas/tree"
+	"gavel/internal/annex"
 	"gavel/internal/assured"
 	"gavel/raftfsm/build"
 )
@@ -63,13 +63,13 @@ func (f *Farm) Download(ctx context.Context, id [32]byte, to string) error {
 	if err != nil {
 		return f.hidden(b, err)
 	}
-	entries := entriesOf(withNotCompared(m, notCompared))
+	entries := annex.Entries(withNotCompared(m, notCompared).Outputs)
 	var bytes int64
 	for _, e := range entries {
 		bytes += e.Digest.Size
 	}
 	progress := &upload.Transfer{To: &f.Observer, Verb: upload.Downloading, Dir: to}
-	err = tree.Download(ctx, store, entries, to, tree.Options{Progress: progress.Show})
+	err = tree.Download(ctx, store, entries, to, tree.Options{Progress: progress.Show, Alone: true})
 	progress.End(err == nil)
 	if err != nil {
 		return f.hidden(b, err)
@@ -85,18 +85,4 @@ func (f *Farm) Download(ctx context.Context, id [32]byte, to string) error {
 		return fmt.Errorf("do not use these files: this result was withdrawn later, because challenge %x found another one", b.WithdrawnBy)
 	}
 	return nil
-}
-
-// entriesOf converts the outputs of a result to entries of a tree.
-func entriesOf(m *build.Manifest) []tree.Entry {
-	types := map[build.OutputType]tree.Type{build.OutputFile: tree.File, build.OutputDir: tree.Dir, build.OutputSymlink: tree.Symlink}
-	out := make([]tree.Entry, 0, len(m.Outputs))
-	for _, o := range m.Outputs {
-		e := tree.Entry{Path: o.Path, Type: types[o.Type], Executable: o.Executable, Target: o.Target}
-		if o.Type == build.OutputFile {
-			e.Digest = cas.OfSum(o.Digest, int64(o.Size))
-		}
-		out = append(out, e)
-	}
-	return out
 }

@@ -19,8 +19,8 @@ const (
 	Grace = 5 * time.Second
 	// MaxBytes bounds an encoded annex. One run may list as many files as a manifest.
 	MaxBytes = build.MaxManifestBytes + 1024
-	// maxFileBytes keeps the sum of all sizes from overflowing.
-	maxFileBytes = 1 << 38
+	// sealBytes is what encryption adds to a stream: a key of X25519 and a tag.
+	sealBytes = 32 + 16
 )
 
 // The bits of a byte of streams_compared.

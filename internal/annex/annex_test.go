@@ -23,6 +23,10 @@ func file(path, content string) build.Output {
 	return build.Output{Path: path, Type: build.OutputFile, Digest: cas.Of([]byte(content)).Sum(), Size: uint64(len(content))}
 }
 
+func link(path, target string) build.Output {
+	return build.Output{Path: path, Type: build.OutputSymlink, Target: target}
+}
+
 func never(int) bool { return false }
 
 func all(b byte) build.ID { return build.ID(bytes.Repeat([]byte{b}, 32)) }
@@ -68,18 +72,23 @@ func TestCheck(t *testing.T) {
 		"files at the time limit": {before: func(p parts) {
 			p.Runs[0].Files, p.results[0].Status = []build.Output{file("out", "a")}, build.StatusTimeout
 		}},
-		"files of a build":     {before: func(p parts) { p.Runs[0].Files = []build.Output{file("out", "a")} }, want: "is no test"},
-		"an undeclared file":   {before: func(p parts) { p.Runs[1].Files[0].Path = "logs2/a" }, want: "no declared output"},
-		"a huge file":          {before: func(p parts) { p.Runs[1].Files[0].Size = 1 << 63 }, want: "too large"},
-		"a test with outputs":  {before: func(p parts) { p.results[1].Outputs = p.Runs[1].Files }, want: "has outputs"},
-		"a run too few":        {before: func(p parts) { p.Runs = p.Runs[:2] }, want: "2 runs for 3"},
-		"readable in a market": {sealed: true, want: "not encrypted"},
-		"encrypted in private": {before: func(p parts) { p.Runs[0].Stdout.Sealed = Blob{all(9), 54} }, want: "must not be"},
-		"another stream":       {after: func(x *build.Annexed) { x.Streams[0].Digest[0]++ }, want: "does not describe"},
-		"a hidden stream":      {after: func(x *build.Annexed) { x.Streams = x.Streams[1:] }, want: "does not describe"},
-		"a compared test":      {after: func(x *build.Annexed) { x.Skipped[0] = 0 }, want: "does not describe"},
-		"a denied test":        {after: func(x *build.Annexed) { x.Tests[0] = 0 }, want: "does not describe"},
-		"more time to upload":  {after: func(x *build.Annexed) { x.BlobBytes += 1 << 30 }, want: "does not describe"},
+		"files of a build":      {before: func(p parts) { p.Runs[0].Files = []build.Output{file("out", "a")} }, want: "is no test"},
+		"an undeclared file":    {before: func(p parts) { p.Runs[1].Files[0].Path = "logs2/a" }, want: "no declared output"},
+		"a huge file":           {before: func(p parts) { p.Runs[1].Files[0].Size = 1 << 63 }, want: "too large"},
+		"an absolute link":      {before: func(p parts) { p.Runs[1].Files[0] = link("test.xml", "/etc") }, want: "absolute"},
+		"a link that winds out": {before: func(p parts) { p.Runs[1].Files[0] = link("logs/l", "a/../../..") }, want: "out of the tree"},
+		"a link that winds":     {before: func(p parts) { p.Runs[1].Files[0] = link("logs/l", "a/../b") }},
+		"a file below a link":   {before: func(p parts) { p.Runs[1].Files = []build.Output{link("logs", "a"), file("logs/b", "")} }, want: "not a directory"},
+		"a bloated stream":      {before: func(p parts) { p.Runs[0].Stdout.Sealed = Blob{all(9), 1 << 28} }, sealed: true, want: "another size"},
+		"a test with outputs":   {before: func(p parts) { p.results[1].Outputs = p.Runs[1].Files }, want: "has outputs"},
+		"a run too few":         {before: func(p parts) { p.Runs = p.Runs[:2] }, want: "2 runs for 3"},
+		"readable in a market":  {sealed: true, want: "not encrypted"},
+		"encrypted in private":  {before: func(p parts) { p.Runs[0].Stdout.Sealed = Blob{all(9), 54} }, want: "must not be"},
+		"another stream":        {after: func(x *build.Annexed) { x.Streams[0].Digest[0]++ }, want: "does not describe"},
+		"a hidden stream":       {after: func(x *build.Annexed) { x.Streams = x.Streams[1:] }, want: "does not describe"},
+		"a compared test":       {after: func(x *build.Annexed) { x.Skipped[0] = 0 }, want: "does not describe"},
+		"a denied test":         {after: func(x *build.Annexed) { x.Tests[0] = 0 }, want: "does not describe"},
+		"more time to upload":   {after: func(x *build.Annexed) { x.BlobBytes += 1 << 30 }, want: "does not describe"},
 	} {
 		a, actions, results := example()
 		if c.before != nil {
@@ -151,6 +160,9 @@ func TestASpoolKeepsTheFirstBytesAndEncryptsThem(t *testing.T) {
 	key, _ := seal.NewKey(bytes.Repeat([]byte{7}, 32))
 	if err := s.Seal(a, key.Public()); err != nil || len(a.Blobs()) != 1 {
 		t.Fatal(err, a)
+	}
+	if err := a.Runs[0].Check(new(action.Action), new(build.Manifest), true); err != nil {
+		t.Error(err)
 	}
 	stored, _ := s.Read(a.Blobs()[0])
 	if plain, err := a.Runs[0].Stderr.Open(key, stored); err != nil || string(plain) != "abcde" || bytes.Contains(stored, plain) {

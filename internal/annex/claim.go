@@ -3,11 +3,13 @@ package annex
 import (
 	"errors"
 	"fmt"
+	"math"
 	"path"
 	"slices"
 
 	"gavel/api/action"
 	"gavel/cas"
+	"gavel/cas/tree"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -98,6 +100,8 @@ func (r *Run) Check(of *action.Action, result *build.Manifest, sealed bool) erro
 			return errors.New("a stream is not encrypted, as it must be in a pool with prices")
 		case encrypted && (!sealed || s.Plain.Size == 0):
 			return errors.New("a stream is encrypted that must not be")
+		case encrypted && s.Sealed.Size != s.Plain.Size+sealBytes:
+			return errors.New("an encrypted stream has another size than its bytes would have")
 		}
 	}
 	switch {
@@ -107,11 +111,28 @@ func (r *Run) Check(of *action.Action, result *build.Manifest, sealed bool) erro
 		return errors.New("it has files, but is no test and did not reach its time limit")
 	}
 	for i := range r.Files {
-		if f := &r.Files[i]; !declares(of, f.Path) || f.Size > maxFileBytes {
-			return fmt.Errorf("the file %q is no declared output, or too large", f.Path)
+		if f := &r.Files[i]; !declares(of, f.Path) {
+			return fmt.Errorf("the file %q is no declared output", f.Path)
 		}
 	}
-	return nil
+	return CheckFiles(r.Files)
+}
+
+// CheckFiles returns an error unless a client may write files to its disk. No other machine has made them, so nothing
+// else keeps out a link that leads out of the build.
+func CheckFiles(files []build.Output) error { return tree.CheckAlone(Entries(files), tree.Limits{}) }
+
+// Entries returns outputs as entries of a tree.
+func Entries(outputs []build.Output) []tree.Entry {
+	types := map[build.OutputType]tree.Type{build.OutputFile: tree.File, build.OutputDir: tree.Dir, build.OutputSymlink: tree.Symlink}
+	out := make([]tree.Entry, len(outputs))
+	for i, o := range outputs {
+		out[i] = tree.Entry{Path: o.Path, Type: types[o.Type], Executable: o.Executable, Target: o.Target}
+		if o.Type == build.OutputFile {
+			out[i].Digest = cas.OfSum(o.Digest, int64(min(o.Size, math.MaxInt64)))
+		}
+	}
+	return out
 }
 
 // declares reports whether a clean path is an output of an action, or lies below one.

@@ -2,20 +2,24 @@ package annex
 
 import (
 	"errors"
+	"fmt"
 
 	"gavel/api/seal"
 	"gavel/cas"
 )
 
+// ErrGarbled says that an uploader has lied about a stream. Coordinators cannot see that if it is encrypted.
+var ErrGarbled = errors.New("a stream has other bytes than its annex says")
+
 // Open returns the bytes of a stream, given the blob that Stored names.
 func (s Stream) Open(key *seal.PrivateKey, stored []byte) (plain []byte, err error) {
 	if plain = stored; s.Sealed.Size > 0 {
 		if plain, err = seal.OpenStream(key, s.Plain.Sum, stored); err != nil {
-			return nil, err
+			return nil, fmt.Errorf("%w: %w", ErrGarbled, err)
 		}
 	}
 	if cas.Of(plain) != s.Plain.Digest() {
-		return nil, errors.New("a stream has other bytes than its annex says")
+		return nil, ErrGarbled
 	}
 	return plain, nil
 }

@@ -13,6 +13,7 @@ import (
 
 	"gavel/cas"
 	"gavel/cas/tree"
+	"gavel/internal/annex"
 	"gavel/raftfsm/build"
 	"gavel/sandbox"
 )
@@ -51,6 +52,9 @@ func Manifest(ctx context.Context, res sandbox.Result, dir string, declared []st
 	return m, note, m.Validate()
 }
 
+// notStored is the note about outputs that are left out.
+const notStored = "the outputs cannot be stored: %v"
+
 // Files lists everything in dir below the declared outputs, as a manifest does. If a tree cannot store it, Files lists
 // nothing, and note says why. The error is about reading dir.
 func Files(ctx context.Context, dir string, declared []string) (files []build.Output, note string, err error) {
@@ -60,7 +64,7 @@ func Files(ctx context.Context, dir string, declared []string) (files []build.Ou
 	}
 	m := &build.Manifest{Status: build.StatusExited}
 	if err := carry(m, entries); err != nil {
-		return nil, fmt.Sprintf("the outputs cannot be stored: %v", err), nil
+		return nil, fmt.Sprintf(notStored, err), nil
 	}
 	return m.Outputs, "", nil
 }
@@ -93,19 +97,7 @@ func outputOf(e tree.Entry) build.Output {
 }
 
 // Entries lists a manifest's outputs as a tree.
-func Entries(m *build.Manifest) []tree.Entry {
-	types := map[build.OutputType]tree.Type{build.OutputFile: tree.File, build.OutputDir: tree.Dir, build.OutputSymlink: tree.Symlink}
-	es := make([]tree.Entry, 0, len(m.Outputs))
-	for i := range m.Outputs {
-		o := &m.Outputs[i]
-		e := tree.Entry{Path: o.Path, Type: types[o.Type], Executable: o.Executable, Target: o.Target}
-		if o.Type == build.OutputFile {
-			e.Digest = cas.OfSum(o.Digest, int64(o.Size))
-		}
-		es = append(es, e)
-	}
-	return es
-}
+func Entries(m *build.Manifest) []tree.Entry { return annex.Entries(m.Outputs) }
 
 // listOutputs lists the declared outputs in dir, which only the sandbox has written to.
 // Directories that only lead to an output are not listed.

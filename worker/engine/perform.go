@@ -56,6 +56,9 @@ func (p *Performed) read(ctx context.Context, a *action.Action, spec sandbox.Spe
 		if p.Run.Files, note, err = Files(ctx, spec.OutputDir, spec.Outputs); err != nil {
 			return err
 		}
+		if err := annex.CheckFiles(p.Run.Files); err != nil { // a link leads through an input, which coordinators do not follow
+			p.Run.Files, note = nil, fmt.Sprintf(notStored, err)
+		}
 	}
 	p.Notes = slices.DeleteFunc(append([]string{p.Detail, note}, Untouched(p.Result)...), func(n string) bool { return n == "" })
 	if spool == "" {
