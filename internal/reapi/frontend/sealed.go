@@ -3,6 +3,7 @@ package frontend
 import (
 	"bytes"
 	"context"
+	"errors"
 	"io"
 	"sync"
 
@@ -14,6 +15,7 @@ import (
 
 	"gavel/cas"
 	"gavel/cas/transit"
+	"gavel/internal/annex"
 	"gavel/internal/reapi/pipeline"
 )
 
@@ -44,15 +46,19 @@ func (s *sealedStreams) read(q *bspb.ReadRequest, to bspb.ByteStream_ReadServer)
 	if err != nil || !known {
 		return false, nil
 	}
+	plain, err := open(to.Context())
+	if errors.Is(err, annex.ErrGarbled) { // its worker may have named a blob that the farm has
+		s.all().Remove(resource.Digest)
+		return false, nil
+	}
+	if err != nil {
+		return true, err
+	}
 	if q.ReadOffset < 0 || q.ReadOffset > resource.Digest.Size {
 		return true, status.Errorf(codes.OutOfRange, "the offset %d lies outside blob %s", q.ReadOffset, resource.Digest)
 	}
 	if q.ReadLimit < 0 || zstd && q.ReadLimit != 0 {
 		return true, status.Errorf(codes.InvalidArgument, "a read limit of %d; a compressed read takes none", q.ReadLimit)
-	}
-	plain, err := open(to.Context())
-	if err != nil {
-		return true, err
 	}
 	if plain = plain[q.ReadOffset:]; q.ReadLimit > 0 {
 		plain = plain[:min(q.ReadLimit, int64(len(plain)))]

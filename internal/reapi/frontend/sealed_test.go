@@ -17,6 +17,7 @@ import (
 	"gavel/cas"
 	"gavel/cas/names"
 	"gavel/cas/transit"
+	"gavel/internal/annex"
 	"gavel/internal/reapi/pipeline"
 	"gavel/internal/testkit/fakefarm"
 )
@@ -98,3 +99,21 @@ func TestRemarksGoToMessageAndServerLogs(t *testing.T) {
 		}
 	})
 }
+
+// A worker that gives the digest of some output for a stream must not keep clients from reading that output.
+func TestAGarbledStreamHidesNoBlob(t *testing.T) {
+	var s sealedStreams
+	d := cas.Of([]byte("an output"))
+	s.all().Add(d, func(context.Context) ([]byte, error) { return nil, annex.ErrGarbled })
+	if taken, err := s.read(&bspb.ReadRequest{ResourceName: "blobs/" + d.String()}, reading{ctx: t.Context()}); taken || err != nil {
+		t.Errorf("the read does not go to the farm: %v", err)
+	}
+}
+
+// reading is a read of ByteStream that takes no data.
+type reading struct {
+	bspb.ByteStream_ReadServer
+	ctx context.Context
+}
+
+func (r reading) Context() context.Context { return r.ctx }

@@ -3,6 +3,7 @@ package pipeline
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
@@ -100,7 +101,9 @@ func (t *translate) addStreams(ctx context.Context, a Action, answer *Answer) (s
 		secret := sealed && t.ownKey && !s.cached
 		var plain []byte
 		if fits || sealed && !secret {
-			if plain, err = open(ctx); err != nil {
+			if plain, err = open(ctx); errors.Is(err, annex.ErrGarbled) { // clients try again after this code
+				return nil, status.Errorf(codes.Unavailable, "%s: %v. Its worker is at fault: execute the action again", answer.source(), err)
+			} else if err != nil {
 				return nil, err
 			}
 		}

@@ -129,3 +129,13 @@ func TestUncomparedFilesComeBackMarked(t *testing.T) {
 		})
 	}
 }
+
+func TestAnActionWithAGarbledStreamCanBeTriedAgain(t *testing.T) {
+	onFarm(t, func(s *settings, _ *pipeline.Order) { s.Price = 1 }, func(r *rig) {
+		j := job{Name: "a", Garbled: true}
+		if c := r.run(j); status.Code(c.err) != codes.Unavailable {
+			r.Errorf("the first try ends with %v", c.err)
+		}
+		r.right(r.run(j))
+	})
+}

@@ -23,6 +23,9 @@ func (f *Farm) left(j *Job, took time.Duration, files []build.Output, key build.
 		if err != nil {
 			f.t.Error(err)
 		}
+		if j.Garbled && j.runs == 1 {
+			clear(sealed)
+		}
 		s.Sealed = annex.BlobOf(f.Add(sealed))
 		return s
 	}

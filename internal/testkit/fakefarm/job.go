@@ -28,6 +28,7 @@ type Job struct {
 	Lacks    string // unless empty, it makes no output, and its log ends with this note of the worker
 	Refused  bool   // the farm does not take its output
 	Warns    string // what it prints to standard error
+	Garbled  bool   // its first run uploads noise for its encrypted streams
 	Test     bool   // it is a test of Please, and its output a report
 	Property string // its platform: NAME=VALUE, or several with spaces between
 
