@@ -85,7 +85,8 @@ func streams(t *testing.T, h *harness) {
 
 // grace checks that a command at its time limit may clean up, and that its outputs are collected.
 func grace(t *testing.T, h *harness) {
-	const cleans = `trap 'sleep 0.2; echo last > out; echo bye >&2; exit 0' TERM; echo ready; while :; do sleep 1000 & wait; done`
+	// The child starts first: one that starts with the signal may miss it, and would use up the grace.
+	const cleans = `sleep 1000 & trap 'sleep 0.2; echo last > out; echo bye >&2; exit 0' TERM; echo ready; wait`
 	for name, c := range map[string]struct {
 		script, out, stderr string
 		grace               time.Duration
