@@ -209,7 +209,9 @@ func (w *team) runsThreeTimes(args []string) {
 		}
 		var r client.Report
 		w.f.Ask(&r, "status", b.Build, "--key", w.ann.key)
-		verdicts = append(verdicts, fmt.Sprintf("%s after %d runs", r.Verdict, 1+len(r.Validators)+len(r.Panel)))
+		// On a busy machine a validator may lose its seat to another.
+		again := slices.DeleteFunc(slices.Concat(r.Validators, r.Panel), func(s client.Seat) bool { return s.Digest == client.Seat{}.Digest })
+		verdicts = append(verdicts, fmt.Sprintf("%s after %d runs", r.Verdict, 1+len(again)))
 	}
 	if want := []string{"agreed after 3 runs", "agreed after 3 runs"}; !slices.Equal(verdicts, want) {
 		w.t.Errorf("the test and the action that writes its report: %q, want %q", verdicts, want)
