@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"gavel/api/client"
+	"gavel/cas"
 	"gavel/internal/testkit/farmtest"
 )
 
@@ -81,12 +82,21 @@ func TestATeamLearnsThatItsCacheIsPoisoned(t *testing.T) {
 		t.Errorf("a withdrawn upload answers: %v, %v", r, err)
 	}
 
+	// What the farm builds from a wrong file falls too.
+	var err error
+	colleague.root, err = colleague.put(ctx, &repb.Directory{Files: []*repb.FileNode{{Name: "in", Digest: cas.Of([]byte("poison")).Proto()}}})
+	must(err)
+	colleague.script(t, "wc -c <in >out")
+	if found := confirm(client.ExitFailed, "--key", requester); len(found.Fallen) != 3 || found.Fallen[2].With != "out" {
+		t.Errorf("after a build with the poison: %+v", found)
+	}
+
 	// A colleague's result that does not reproduce is named, although the account cannot read its build.
 	random, ok := colleague.script(t, "od -An -N16 -tx1 /dev/urandom >out")
 	if !ok {
 		return
 	}
-	_, err := uploader.results.GetActionResult(ctx, &repb.GetActionResultRequest{ActionDigest: random.action})
+	_, err = uploader.results.GetActionResult(ctx, &repb.GetActionResultRequest{ActionDigest: random.action})
 	must(err)
 	if found := confirm(client.ExitFailed, "--key", local); len(found.Fallen) != 2 || len(found.NotReproducible) != 1 {
 		t.Errorf("after a colleague's result: %+v", found)
