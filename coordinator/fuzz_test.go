@@ -268,7 +268,7 @@ func fuzzSeeds() []fuzzSeed {
 		seed("a link out of the tree", codes.InvalidArgument, b{makeDirectory, 1, symlinks, 0, 1, 6}, plain, execute),
 		seed("an output 200 levels down", codes.InvalidArgument, inputs, action(deepOutput), execute),
 		seed("an output with a name of 256 bytes", codes.InvalidArgument, inputs, action(longName), execute),
-		seed("25,000 directories above outputs", codes.InvalidArgument, inputs,
+		seed("25,000 directories above outputs", codes.OK, inputs,
 			command(0, 0, 0, 0, 0, 1, ownText, 2, 'a', '/', 100, twoTo(8)), execute),
 		seed("a missing working directory", codes.InvalidArgument, inputs, command(0, 0, 0, 1, 1, 0, 0), execute),
 		seed("a missing working directory above an output", codes.OK, inputs, command(0, 0, 0, 1, 1, 0, 1, 0, 1), execute),

@@ -25,11 +25,13 @@ import (
 	"gavel/cas"
 	"gavel/cas/client"
 	"gavel/cas/flow"
+	"gavel/internal/annex"
 	"gavel/internal/reapi/frontend"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/draw"
 	"gavel/raftfsm/escrow"
+	"gavel/raftfsm/wire"
 	"gavel/verify/attest"
 	"gavel/verify/keys"
 )
@@ -177,6 +179,9 @@ func madeUp(argv, outputs []string) (*build.Manifest, []byte) {
 		return m, nil
 	}
 	file := outputs[0]
+	if file == "." {
+		file = "made"
+	}
 	if strings.HasSuffix(file, "d") && build.CleanPath(file+"/sub/file") {
 		m.Outputs = []build.Output{{Path: file, Type: build.OutputDir}, {Path: file + "/sub", Type: build.OutputDir}}
 		file += "/sub/file"
@@ -185,8 +190,16 @@ func madeUp(argv, outputs []string) (*build.Manifest, []byte) {
 	return m, content
 }
 
-// carryOut returns the result of an assigned action or shift, its blobs and its log.
-func (w *modelWorker) carryOut(ctx context.Context, l *gavelv1.Lease) (a *action.Action, m *build.Manifest, blobs [][]byte, log []byte, err error) {
+// made is what a worker has made of an assignment.
+type made struct {
+	manifest *build.Manifest
+	blobs    [][]byte
+	log      []byte
+	opening  build.Opening // its row digests and its annex
+}
+
+// carryOut returns an assigned action or shift, and its result.
+func (w *modelWorker) carryOut(ctx context.Context, l *gavelv1.Lease) (a *action.Action, out made, err error) {
 	read := func(d cas.Digest) ([]byte, error) { return cas.ReadAll(ctx, w.store, d) }
 	var raw, command []byte
 	var of cas.Digest
@@ -199,28 +212,37 @@ func (w *modelWorker) carryOut(ctx context.Context, l *gavelv1.Lease) (a *action
 	if err == nil {
 		a, err = action.Decode(raw, command)
 	}
+	rows := []*action.Action{a}
+	if err == nil && a.Rows() > 0 {
+		rows, err = a.ReadRows(read)
+	}
 	if err != nil {
-		return nil, nil, nil, nil, err
+		return nil, out, err
 	}
-	if a.Rows() == 0 {
-		m, content := madeUp(a.Argv, a.Outputs)
-		return a, m, [][]byte{m.Bytes(), content}, []byte("printed\n"), nil
-	}
-	rows, err := a.ReadRows(read)
-	if err != nil {
-		return nil, nil, nil, nil, err
-	}
+	printed := []byte("printed\n")
 	var results []*build.Manifest
+	var x annex.Annex
 	for i, r := range rows {
 		m, content := madeUp(r.Argv, r.Outputs)
-		results, blobs = append(results, m), append(blobs, content)
-		log = (&action.RowLog{Text: []byte("printed\n")}).Append(log, i)
+		run := annex.Run{Stdout: annex.Stream{Plain: annex.BlobOf(cas.Of(printed))}, TookMillis: 1}
+		if r.Test {
+			run.Files, m.Outputs = m.Outputs, nil
+		}
+		results, x.Runs, out.blobs = append(results, m), append(x.Runs, run), append(out.blobs, content)
+		out.log = (&action.RowLog{Text: printed}).Append(out.log, i)
 	}
-	m, ends, err := action.Joined(results)
-	if err != nil {
-		return nil, nil, nil, nil, err
+	if a.Rows() == 0 {
+		out.manifest, out.log = results[0], printed
+	} else {
+		var ends []byte
+		if out.manifest, ends, err = action.Joined(results); err != nil {
+			return nil, out, err
+		}
+		out.blobs, out.opening.Rows = append(out.blobs, ends), action.RowDigests(rows, results)
 	}
-	return a, m, append([][]byte{m.Bytes(), ends}, blobs...), log, nil
+	out.opening.Annex = x.Claim(rows, results, func(int) bool { return false })
+	out.blobs = append([][]byte{out.manifest.Bytes(), wire.Encode(&x), printed}, out.blobs...)
+	return a, out, nil
 }
 
 func (w *modelWorker) build(ctx context.Context, l *gavelv1.Lease) error {
@@ -230,13 +252,14 @@ func (w *modelWorker) build(ctx context.Context, l *gavelv1.Lease) error {
 			return err
 		}
 	}
-	a, m, blobs, log, err := w.carryOut(ctx, l)
+	a, out, err := w.carryOut(ctx, l)
 	if err != nil {
 		return err
 	}
-	w.blobs.Store(assignment, blobs)
+	w.blobs.Store(assignment, out.blobs)
 	now := time.Now().UnixMilli()
-	o := &build.Opening{Summary: m.Summarise(), StartedWallMillis: now, FinishedWallMillis: now}
+	m, o := out.manifest, &out.opening
+	o.Summary, o.StartedWallMillis, o.FinishedWallMillis = m.Summarise(), now, now
 	rand.Read(o.Nonce[:])
 	by := action.Author{
 		Cluster: cluster, Build: id, Role: attest.RoleValidator, Form: attest.FormUnder(build.Rules(l.Rules)), StartedWallMillis: now, FinishedWallMillis: now,
@@ -244,7 +267,7 @@ func (w *modelWorker) build(ctx context.Context, l *gavelv1.Lease) error {
 	}
 	if l.Builder {
 		by.Role = attest.RoleBuilder
-		chunks := [][]byte{nil, log, nil} // the empty ones begin and end a log
+		chunks := [][]byte{nil, out.log, nil} // the empty ones begin and end a log
 		for i := range chunks {
 			if chunks[i], err = seal.Log(build.ID(l.LogKey), id, assignment, uint64(i), chunks[i]); err != nil {
 				return err

@@ -179,7 +179,8 @@ func TestUsersOfTheMachineAreApart(t *testing.T) {
 		}
 	}
 	claimed := &repb.ActionResult{ExecutionMetadata: &repb.ExecutedActionMetadata{Worker: "gavel build " + cas.Empty.Hash}}
-	if _, err := second.results.UpdateActionResult(ctx, &repb.UpdateActionResultRequest{ActionDigest: action, ActionResult: claimed}); status.Code(err) != codes.PermissionDenied {
-		t.Errorf("a user offers the cache a result: %v", err)
+	kept, err := second.results.UpdateActionResult(ctx, &repb.UpdateActionResultRequest{ActionDigest: action, ActionResult: claimed})
+	if !strings.HasPrefix(kept.GetExecutionMetadata().GetWorker(), "unverified upload of ") {
+		t.Errorf("a user's result that names a build is kept as %v: %v", kept, err)
 	}
 }

@@ -162,7 +162,7 @@ func (s *State) record(k recordKey) (r wire.Record) {
 	case kindSpent:
 		r = cmp.Or(s.invitations.record(k), s.jobs.record(k))
 	case kindTeam:
-		r = recordIn(s.teams.byID, k.id)
+		r = s.teams.record(k)
 	case kindCIRule, kindJob:
 		r = s.jobs.record(k)
 	case kindOrder:

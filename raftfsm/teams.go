@@ -41,6 +41,13 @@ type teams struct {
 	ofRule    map[string]*Team
 }
 
+func (ps *participants) isOperator(name string) bool { return ps.operators[name] != nil }
+
+// operatorNames returns the names in any order.
+func (ps *participants) operatorNames() []string { return slices.Collect(maps.Keys(ps.operators)) }
+
+func (js *jobs) rule(id ID) *build.CIRule { return js.rules[id] }
+
 // byDefault reports whether each operator is a team unless the admin says otherwise. That is so in a farm that
 // was founded private and under rules with teams. Nobody has promised its accounts that they stay apart.
 func (ts *teams) byDefault() bool {
@@ -53,7 +60,7 @@ func (ts *teams) named(name string) *Team {
 	if t := ts.byID[teamID(name)]; t != nil {
 		return t
 	}
-	if ts.byDefault() && ts.participants.operators[name] != nil {
+	if ts.byDefault() && ts.participants.isOperator(name) {
 		return &Team{Name: name, Members: build.TeamMembers{Operator: true}}
 	}
 	return nil
@@ -97,11 +104,11 @@ func (s *State) Teammate(account ID, rule string) Teammate {
 	var r *build.CIRule
 	var t *Team
 	if j, ok := s.jobs.job(account); ok {
-		r, m.Isolated = s.jobs.rules[j.Rule], j.Isolated
+		r, m.Isolated = s.jobs.rule(j.Rule), j.Isolated
 	} else if rule == "" {
 		t = s.teams.of(account)
 	} else if id, ok := s.jobs.ruleNamed(rule); ok {
-		r = s.jobs.rules[id]
+		r = s.jobs.rule(id)
 	}
 	if r != nil {
 		m.Rule, t = r.Name, s.teams.ofJobs(r)
@@ -113,14 +120,16 @@ func (s *State) Teammate(account ID, rule string) Teammate {
 }
 
 // Teams returns all teams, sorted by name. Readers may keep them.
-func (s *State) Teams() (all []*Team) {
-	names := slices.Collect(maps.Keys(s.participants.operators))
-	for _, t := range s.teams.byID {
+func (s *State) Teams() []*Team { return s.teams.all() }
+
+func (ts *teams) all() (all []*Team) {
+	names := ts.participants.operatorNames()
+	for _, t := range ts.byID {
 		names = append(names, t.Name)
 	}
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
-		if t := s.teams.named(name); t != nil {
+		if t := ts.named(name); t != nil {
 			all = append(all, t)
 		}
 	}
@@ -148,7 +157,7 @@ func (ts *teams) mayHave(name string, m *build.TeamMembers) build.Outcome {
 	if !ValidName(name) {
 		return build.Refuse(build.CodeMalformed, "a team needs a name of letters, digits, '.', '_' and '-'")
 	}
-	if m.Operator && ts.participants.operators[name] == nil {
+	if m.Operator && !ts.participants.isOperator(name) {
 		return build.Refuse(build.CodeRefused, "there is no operator %q: gavel account admit makes one", name)
 	}
 	for i, id := range m.Accounts {
@@ -213,6 +222,8 @@ func (ts *teams) index() {
 		}
 	}
 }
+
+func (ts *teams) record(k recordKey) wire.Record { return recordIn(ts.byID, k.id) }
 
 func (ts *teams) codeAll(c *wire.Coder) {
 	codeByID(c, &ts.byID, maxTeams, func(t *Team) ID { return teamID(t.Name) })

@@ -50,7 +50,11 @@ func (s *Server) respond(ctx context.Context, session *Session, op *operation, a
 	case s.ctx.Err() != nil:
 		err = status.Error(codes.Unavailable, "the server stops; try again")
 	}
-	out.Status, out.Message = statusOf(err).Proto(), strings.TrimSpace(remarks+session.whereToLook(op.progress().Build, a.Metadata))
+	where := session.whereToLook(op.progress().Build, a.Metadata)
+	out.Status, out.Message = statusOf(err).Proto(), strings.TrimSpace(remarks+where)
+	if out.Status.GetCode() == int32(codes.FailedPrecondition) && where != "" { // Bazel prints only the status then
+		out.Status.Message += "\n" + where
+	}
 	return out
 }
 

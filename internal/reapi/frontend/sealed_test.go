@@ -91,7 +91,7 @@ func TestRemarksGoToMessageAndServerLogs(t *testing.T) {
 	onFarm(t, func(r *rig) {
 		const remark = "\"out/a\" is a symlink out of the build\n"
 		got := r.run(r.Context(), job{Name: "a", Lacks: remark, Refused: true})
-		if got.Status.GetCode() != int32(codes.FailedPrecondition) || !strings.HasPrefix(got.Message, remark) || got.ServerLogs["gavel"].GetDigest().GetHash() != cas.Of([]byte(remark)).Hash {
+		if got.Status.GetCode() != int32(codes.FailedPrecondition) || !strings.Contains(got.Status.Message, "gavel status") || !strings.HasPrefix(got.Message, remark) || got.ServerLogs["gavel"].GetDigest().GetHash() != cas.Of([]byte(remark)).Hash {
 			r.Errorf("a refused output: %v", got)
 		}
 		if got := r.run(r.Context(), job{Name: "b", Test: true, Exit: 1}); got.Message != "" || got.Status != nil {
