@@ -132,14 +132,16 @@ func TestTheListsOfOldClients(t *testing.T) {
 		t.Errorf("got %v", r)
 	}
 	a, _ := declaring(command, true)
-	for _, m := range []*build.Manifest{made("d"), made("f/")} {
-		if _, _, err := a.Result(m); !errors.Is(err, ErrOutputType) {
-			t.Errorf("%v: %v", m.Outputs[0], err)
-		}
-		m.ExitCode = 1
-		if r, _, err := a.Result(m); err != nil || !proto.Equal(r, &repb.ActionResult{ExitCode: 1}) {
-			t.Errorf("%v of a failure: %v, %v", m.Outputs[0], r, err)
-		}
+	m := made("d")
+	if _, _, err := a.Result(m); !errors.Is(err, ErrOutputType) {
+		t.Errorf("a file in place of a directory: %v", err)
+	}
+	m.ExitCode = 1
+	if r, _, err := a.Result(m); err != nil || !proto.Equal(r, &repb.ActionResult{ExitCode: 1}) {
+		t.Errorf("the same of a failure: %v, %v", r, err)
+	}
+	if r, _ := resultOf(t, command, true, made("f/")); len(r.OutputDirectories) != 1 {
+		t.Errorf("a directory in place of a file: %v", r)
 	}
 	command.OutputPaths = []string{"f"}
 	if r, _ := resultOf(t, command, true, made("d/", "f/")); len(r.OutputDirectories) != 1 || r.OutputDirectories[0].Path != "f" {

@@ -19,8 +19,8 @@ import (
 // maxTreeEntries bounds the entries of all Trees of a result. Each output directory repeats those below it.
 const maxTreeEntries = 10 * build.MaxOutputs
 
-// ErrOutputType is wrapped where a command succeeded, and made a file where its client declared a directory or the
-// other way round. REAPI answers that with FAILED_PRECONDITION.
+// ErrOutputType is wrapped where a command succeeded, and made a file where its client declared a directory.
+// REAPI answers that with FAILED_PRECONDITION. A directory in place of a file is delivered, because genrules of Bazel 4 make those.
 var ErrOutputType = errors.New("an output has another type than was declared")
 
 // Result returns the manifest of a result as REAPI has it, and the Tree and Directory messages that it names.
@@ -67,9 +67,9 @@ func (r *results) add(out askedOutput) error {
 	}
 	switch {
 	case o.Type == build.OutputFile && out.in == inDirectories:
-		return r.mistyped("%q is a file, and the command lists it in output_directories", out.spelled)
-	case o.Type == build.OutputDir && out.in == inFiles:
-		return r.mistyped("%q is a directory, and the command lists it in output_files. Declare it as a directory", out.spelled)
+		if m.Status == build.StatusExited && r.ExitCode == 0 { // else the command's own failure says more
+			return fmt.Errorf("%w: %q is a file, and the command lists it in output_directories", ErrOutputType, out.spelled)
+		}
 	case o.Type == build.OutputFile:
 		r.OutputFiles = append(r.OutputFiles, &repb.OutputFile{Path: out.spelled, Digest: cas.OfSum(o.Digest, int64(o.Size)).Proto(), IsExecutable: o.Executable})
 	case o.Type == build.OutputSymlink:
@@ -87,14 +87,6 @@ func (r *results) add(out askedOutput) error {
 		}
 	}
 	return nil
-}
-
-// mistyped returns ErrOutputType. If the command failed, its own failure says more, and the output is only left out.
-func (r *results) mistyped(format, spelled string) error {
-	if r.manifest.Status != build.StatusExited || r.ExitCode != 0 {
-		return nil
-	}
-	return fmt.Errorf("%w: %s", ErrOutputType, fmt.Sprintf(format, spelled))
 }
 
 func (r *results) addDirectory(out askedOutput) error {

@@ -307,7 +307,10 @@ var executionOthers = []demand{
 		t, _ := c.tree(r)
 		c.want(len(r.OutputDirectories) == 2 && len(t.Root.Files) == 1 && c.file(r, "../x") == "2", r)
 	}),
-	met("ActionResult.output_files", "a directory in place of a file is an error", func(c *caller) {
+	met("ActionResult.output_directories", "a file in place of a directory is an error", func(c *caller) {
+		c.wantCode(codes.FailedPrecondition, c.run(job{sh: ": >d", with: command(func(m *repb.Command) { m.OutputDirectories = []string{"d"} })}).err)
+	}),
+	unmet("ActionResult.output_files", "a directory in place of a file is an error", func(c *caller) {
 		c.wantCode(codes.FailedPrecondition, c.run(job{sh: "mkdir f", with: command(func(m *repb.Command) { m.OutputFiles = []string{"f"} })}).err)
 	}),
 	unmet("ActionResult.output_symlinks", "is empty for a command without output_paths", func(c *caller) {
