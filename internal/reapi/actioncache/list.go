@@ -49,9 +49,9 @@ func (u *upload) Code(c *wire.Coder) {
 }
 
 // idIn returns the id of the upload's content in a circle. The file with that id has the judgement of a verified build.
-// That says nothing about the same content in another image.
+// That says nothing about the same content for another action, or in another image.
 func (u *upload) idIn(n name, instance string, circle build.ID) build.ID {
-	return wire.NewHasher("upload").Fixed(n.id("judgement", instance, circle)).Fixed(u.Content).
+	return wire.NewHasher("upload").Text(n.Hash).Fixed(n.id("judgement", instance, circle)).Fixed(u.Content).
 		Text(u.Root).Text(u.Pool).Text(u.Kind).Text(u.Silo).Sum()
 }
 

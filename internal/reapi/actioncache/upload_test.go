@@ -345,3 +345,13 @@ func FuzzUploads(f *testing.F) {
 		}
 	})
 }
+
+// One stale result was uploaded for two actions. The record of answers knows uploads by their ids, so gavel confirm
+// took them for one, and passed when a build had confirmed the right one.
+func TestEqualUploadsOfTwoActionsHaveTwoIds(t *testing.T) {
+	u := &upload{Content: build.ID{1}}
+	a, b := u.shown(name{Digest: cas.Of([]byte("a"))}, ""), u.shown(name{Digest: cas.Of([]byte("b"))}, "")
+	if slices.Equal(a.Id, b.Id) {
+		t.Errorf("both have the id %x", a.Id)
+	}
+}
