@@ -13,6 +13,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/verify/diff"
+	"gavel/verify/result"
 )
 
 // Flaky is an action that did not give the same result on every machine.
@@ -113,7 +114,11 @@ func (x *Flaky) explain(reports []*diff.Report, row int) {
 			}
 		}
 	}
-	if len(differ) > 0 {
+	ends := func(d *diff.Difference) bool { return d.Name == action.EndsFile }
+	switch {
+	case len(differ) > 0:
 		x.Outputs = differ
+	case row != whole && slices.ContainsFunc(reports, func(r *diff.Report) bool { return slices.ContainsFunc(r.Differences, ends) }):
+		x.Outputs, x.Causes = []string{string(result.ExitCode)}, []diff.Cause{diff.Unknown} // as for an action that is built alone
 	}
 }
