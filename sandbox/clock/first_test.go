@@ -7,6 +7,7 @@ import (
 	"math"
 	"os"
 	"os/exec"
+	"runtime"
 	"syscall"
 	"testing"
 	"time"
@@ -86,6 +87,9 @@ func playFirst() {
 }
 
 func (d duty) do() (outcome, error) {
+	if d.Plain {
+		runtime.LockOSThread() // no_new_privs belongs to a thread, so the same one must fork
+	}
 	if err := unix.CloseRange(3, math.MaxUint32, unix.CLOSE_RANGE_CLOEXEC); err != nil {
 		return outcome{}, err
 	}
