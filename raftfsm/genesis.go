@@ -128,6 +128,9 @@ func (g *Genesis) Validate() error {
 		if i > 0 && g.Pools[i-1].Name >= g.Pools[i].Name {
 			return errors.New("genesis: pools are not sorted by name")
 		}
+		if !g.Pools[i].KnownTo(g.Rules) {
+			return fmt.Errorf("genesis: pool %q needs rules %d or newer", g.Pools[i].Name, build.RuleRates.Since())
+		}
 		if err := checkPool(&g.Pools[i], g.pool); err != nil {
 			return fmt.Errorf("genesis: %w", err)
 		}

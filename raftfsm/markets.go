@@ -73,8 +73,11 @@ func (ms *markets) found() {
 }
 
 // add adds a pool, by the admin's word.
-func (ms *markets) add(m *build.MakePool) build.Outcome {
+func (ms *markets) add(m *build.MakePool, rules build.Rules) build.Outcome {
 	p := &m.Pool
+	if !p.KnownTo(rules) { // the code and its place are those of the releases, which cannot decode such a pool
+		return build.Refuse(build.CodeMalformed, "such a pool needs rules %d or newer (gavel cluster rules)", build.RuleRates.Since())
+	}
 	if _, ok := ms.pool(p.Name); ok {
 		return build.Refuse(build.CodeExists, "there is a pool %q already: its rules cannot change", p.Name)
 	}

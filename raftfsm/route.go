@@ -138,7 +138,7 @@ func (s *State) applyAdmin(m *build.Command) build.Outcome {
 	case build.TypeTeamUploads:
 		return decoded(m, s.teams.setUploads)
 	case build.TypePool:
-		return decoded(m, s.markets.add)
+		return decoded(m, func(p *build.MakePool) build.Outcome { return s.markets.add(p, s.Rules()) })
 	case build.TypeRemove:
 		return decoded(m, s.removeMember)
 	case build.TypeHandover:

@@ -74,6 +74,9 @@ func (s *State) checkSubmit(requester ID, t *build.Terms, grace bool) build.Outc
 	if t.Kind != "" && (!s.Rules().Has(build.RulePlatforms) || !ValidName(t.Kind)) { // the code and its place as above
 		return build.Refuse(build.CodeMalformed, `a kind in terms needs rules %d or newer, and has 1 to 64 letters, digits, ".", "_" or "-"`, build.RulePlatforms.Since())
 	}
+	if t.Size.Declared() && !s.Rules().Has(build.RuleDeclaredSize) { // likewise
+		return build.Refuse(build.CodeMalformed, "a declared size needs rules %d or newer (gavel cluster rules)", build.RuleDeclaredSize.Since())
+	}
 	if !s.groupKeys.ready() {
 		return build.Refuse(build.CodeNotReady, "the coordinators have not generated their key yet: try again in a moment")
 	}

@@ -102,7 +102,7 @@ func showMachines(st *raftfsm.State, p *build.Pool, out *gavelv1.Pool) {
 }
 
 func showPool(p *build.Pool, workers []*build.Worker, suspended func(build.ID) bool) *gavelv1.Pool {
-	out := &gavelv1.Pool{Name: p.Name, Lane: p.Lane.String(), Domain: p.Domain.String(), Class: p.Class, Shares: p.Shares, Reserve: int64(p.Batch.Reserve), Metered: p.Batch.Metered}
+	out := &gavelv1.Pool{Name: p.Name, Lane: p.Lane.String(), Domain: p.Domain.String(), Class: p.Class, Shares: p.Shares, Reserve: int64(p.Batch.Reserve), Metered: p.Batch.Metered, Rules: wire.Encode(p)}
 	domains, working, platforms := make(map[string]bool), make(map[string]bool), make(map[string]bool)
 	for _, w := range workers {
 		if !w.In(p) || w.Absent || w.Draining {

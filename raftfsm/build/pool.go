@@ -23,9 +23,10 @@ const (
 	LaneBatch   Lane = 3 // standing sealed asks, many builds priced together at an epoch's end
 	LaneLease   Lane = 4 // as spot, and workers can be leased ahead of time in a candle auction
 	LaneLottery Lane = 5 // slots go to drawn tickets, and the builder is drawn
+	LaneRate    Lane = 6 // standing sealed rates; the cheapest free worker builds, and every run is paid by its time
 )
 
-var laneNames = [...]string{LaneSpot: "spot", LaneHouse: "house", LaneBatch: "batch", LaneLease: "lease", LaneLottery: "lottery"}
+var laneNames = [...]string{LaneSpot: "spot", LaneHouse: "house", LaneBatch: "batch", LaneLease: "lease", LaneLottery: "lottery", LaneRate: "rate"}
 
 func (l Lane) String() string {
 	if int(l) < len(laneNames) && laneNames[l] != "" {
@@ -36,12 +37,12 @@ func (l Lane) String() string {
 
 // ParseLane reads a lane's name.
 func ParseLane(text string) (Lane, error) {
-	for l := LaneSpot; l <= LaneLottery; l++ {
+	for l := LaneSpot; l <= LaneRate; l++ {
 		if text == l.String() {
 			return l, nil
 		}
 	}
-	return 0, fmt.Errorf("lane %q: want spot, house, batch, lease or lottery", text)
+	return 0, fmt.Errorf("lane %q: want spot, rate, house, batch, lease or lottery", text)
 }
 
 // Auctions says that each build of the lane has an auction of its own.
@@ -83,6 +84,9 @@ type Pool struct {
 	Batch   BatchRules
 	Lease   LeaseRules
 	Lottery LotteryRules
+	Rate    RateRules
+	// Settings take the place of some of the farm's Params.
+	Settings Settings
 }
 
 // TakesOperator says whether an operator's workers may serve the pool.
@@ -125,13 +129,19 @@ type LotteryRules struct {
 // Code is the canonical encoding.
 func (p *Pool) Code(c *wire.Coder) {
 	c.String(&p.Name, MaxNameBytes)
-	c.U8((*uint8)(&p.Lane))
+	lane := uint8(p.Lane)
+	if p.Settings != (Settings{}) {
+		lane |= flagSettings
+	}
+	if c.U8(&lane); c.Decoding() {
+		p.Lane, p.Settings = Lane(lane&^flagSettings), Settings{}
+	}
 	c.U8((*uint8)(&p.Domain))
 	c.String(&p.Class, MaxClassBytes)
 	c.Strings(&p.Operators, MaxWorkers, MaxNameBytes)
 	c.String(&p.Shares, MaxNameBytes)
-	if c.Decoding() && c.Err() == nil && (p.Lane < LaneSpot || p.Lane > LaneLottery) {
-		c.Refuse("a pool of unknown lane %d", p.Lane)
+	if c.Decoding() && c.Err() == nil && (p.Lane < LaneSpot || p.Lane > LaneRate) {
+		c.Refuse("a pool of unknown lane %d", lane)
 	}
 	switch p.Lane {
 	case LaneBatch:
@@ -151,6 +161,11 @@ func (p *Pool) Code(c *wire.Coder) {
 		c.U8((*uint8)(&p.Lottery.Rule))
 		c.U32(&p.Lottery.Lookahead)
 		c.I64(&p.Lottery.SlotMillis)
+	case LaneRate:
+		p.Rate.Code(c)
+	}
+	if lane&flagSettings != 0 {
+		p.Settings.Code(c)
 	}
 }
 
@@ -167,7 +182,7 @@ const (
 
 // Validate checks the ranges of the pool's own fields.
 func (p *Pool) Validate() error {
-	if p.Lane < LaneSpot || p.Lane > LaneLottery {
+	if p.Lane < LaneSpot || p.Lane > LaneRate {
 		return fmt.Errorf("pool %q: unknown lane %d", p.Name, p.Lane)
 	}
 	if p.Domain != DomainOperator && p.Domain != DomainMachine {
@@ -185,8 +200,15 @@ func (p *Pool) Validate() error {
 		}
 		return nil
 	}
+	if err := p.Settings.validate(p.Lane); err != nil {
+		return fmt.Errorf("pool %q: %w", p.Name, err)
+	}
 	var checks []error
 	switch p.Lane {
+	case LaneRate:
+		if err := p.Rate.validate(); err != nil {
+			return fmt.Errorf("pool %q: %w", p.Name, err)
+		}
 	case LaneBatch:
 		checks = []error{
 			between("the epoch in milliseconds", p.Batch.EpochMillis, 100, maxEpochMillis),

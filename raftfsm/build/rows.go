@@ -104,8 +104,11 @@ func (o *Opening) codeFindingsAndRows(c *wire.Coder) {
 	if o.Annex.Present() {
 		first |= flagAnnex
 	}
+	if o.Work != (Work{}) {
+		first |= flagWork
+	}
 	if c.U8(&first); c.Decoding() {
-		o.Findings.Finding, o.Rows, o.Annex = Finding(first&^(flagRows|flagAnnex)), nil, Annexed{}
+		o.Findings.Finding, o.Rows, o.Annex, o.Work = Finding(first&^(flagRows|flagAnnex|flagWork)), nil, Annexed{}, Work{}
 	}
 	o.Findings.codeDimensions(c)
 	if first&flagRows != 0 {
@@ -116,6 +119,9 @@ func (o *Opening) codeFindingsAndRows(c *wire.Coder) {
 	if first&flagAnnex != 0 {
 		o.Annex.Code(c)
 	}
+	if first&flagWork != 0 {
+		o.Work.Code(c)
+	}
 }
 
 // Unknown names what an opening has that these rules do not know, or returns "".
@@ -125,6 +131,10 @@ func (o *Opening) Unknown(r Rules) string {
 		return "row digests"
 	case o.Annex.Present() && !r.Has(RuleAnnex):
 		return "an annex"
+	case o.Work.Millis > 0 && !r.Has(RuleDeclaredSize):
+		return "the time of its run"
+	case o.Work.Salted != ID{} && !r.Has(RuleSaltedOutputs):
+		return "a salted digest"
 	}
 	return ""
 }

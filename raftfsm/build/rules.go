@@ -30,7 +30,7 @@ const (
 
 // assuredDraft is the draft of RulesAssured. Each amendment before their release raises it, so that two
 // binaries which differ cannot both sign or store "rules 9".
-const assuredDraft = 6
+const assuredDraft = 7
 
 // Rule is one rule of the market. Its value is the version that brought it. Code asks for a rule by
 // its name, with [Rules.Has], and only this file compares versions.
@@ -114,6 +114,23 @@ const (
 	RuleTestsOnce = Rule(RulesAssured) // an order may leave tests without rebuilds
 	RulePlatforms = Rule(RulesAssured) // the admin says what platform properties mean, and terms may name a kind of machines
 	RuleTeams     = Rule(RulesAssured) // the admin says which accounts share cached results
+
+	RuleDeclaredSize = Rule(RulesAssured) // terms may declare a build's size, and openings say how long a run took
+	RulePoolSettings = Rule(RulesAssured) // a pool may have fees and a time for bids of its own
+	RuleRates        = Rule(RulesAssured) // a rate pool pays builder and validators by rate and time
+
+	RuleBiddingWaits    = Rule(RulesAssured) // bidding stays open longer while fewer than two workers have bid
+	RuleEqualChance     = Rule(RulesAssured) // a pool may draw the builder among the lowest bids
+	RuleNegativePrices  = Rule(RulesAssured) // a bid may be below 0
+	RuleFreeWorkerFirst = Rule(RulesAssured) // a build of a batch pool does not wait for a busy worker while another is free
+	RuleSpareCapacity   = Rule(RulesAssured) // the workers of a private pool may serve a priced one
+
+	RuleSaltedOutputs = Rule(RulesAssured) // a commitment covers the outputs' bytes, salted for each seat
+
+	RuleTreasurer = Rule(RulesAssured) // a treasurer books deposits and payouts, and accounts transfer credits
+
+	RuleLeaseDeposits = Rule(RulesAssured) // a lease may be paid by a deposit that returns
+	RuleResale        = Rule(RulesAssured) // leases and tickets can be sold on
 )
 
 // Has reports whether a version has a rule.

@@ -47,6 +47,8 @@ type Terms struct {
 	Builder ID
 	// Kind, unless empty, is the kind of machine of the builder, the validators and all panels. Under RulePlatforms.
 	Kind string
+	// Size is what the requester expects the build to need. A rate pool demands it. Under RuleDeclaredSize.
+	Size Size
 }
 
 // Expected is an output's published digest.
@@ -89,12 +91,13 @@ const (
 	termsProvisional
 	termsBuilder
 	termsKind
+	termsSize
 	termsKnown = 1<<iota - 1
 )
 
 func (t *Terms) codeOptions(c *wire.Coder) {
 	var has uint8
-	for i, set := range []bool{len(t.Value.Steps) > 0, t.Provisional, t.Builder != ID{}, t.Kind != ""} {
+	for i, set := range []bool{len(t.Value.Steps) > 0, t.Provisional, t.Builder != ID{}, t.Kind != "", t.Size.Declared()} {
 		if set {
 			has |= 1 << i
 		}
@@ -113,6 +116,9 @@ func (t *Terms) codeOptions(c *wire.Coder) {
 	}
 	if has&termsKind != 0 {
 		codeKind(c, &t.Kind)
+	}
+	if has&termsSize != 0 {
+		t.Size.Code(c)
 	}
 	if c.Decoding() {
 		t.Provisional = has&termsProvisional != 0
@@ -152,6 +158,9 @@ func (t *Terms) Validate(p *Params, pool *Pool) error {
 	case t.Builder != (ID{}) && !t.Provisional:
 		return fmt.Errorf("only provisional terms may name their builder")
 	}
+	if err := t.Size.validate(t.TimeoutMillis); err != nil {
+		return err
+	}
 	if pool.Lane == LaneHouse {
 		if t.Reserve != 0 || t.Budget != 0 || t.Priority != 0 || t.ValueAtRisk != 0 || len(t.Value.Steps) != 0 {
 			return fmt.Errorf("a private pool has no prices: leave price, budget, value at risk and priority out")
@@ -172,7 +181,12 @@ func (t *Terms) Validate(p *Params, pool *Pool) error {
 	if err := pool.prices(t); err != nil {
 		return err
 	}
-	if need := t.MinBudget(p); t.Budget < need {
+	switch need := pool.LeastBudget(p, t); {
+	case t.Budget >= need:
+	case pool.Lane == LaneRate:
+		return fmt.Errorf("the budget of %s credits is below %s, which builder, validators and a dispute can cost in pool %q", t.Budget, need, pool.Name)
+	default:
+		p = p.In(pool)
 		return fmt.Errorf("the budget of %s credits is below %s: maximum price %s + auctioneer's fee %s + %d validator's fees of %s + upload fee %s",
 			t.Budget, need, t.Reserve, p.AuctioneerFee, t.rebuilds(), p.ValidatorFee, p.UploadFee)
 	}
@@ -195,6 +209,15 @@ func (p *Pool) prices(t *Terms) error {
 	case LaneLottery:
 		if t.Reserve != 0 {
 			return fmt.Errorf("pool %q gives its slots to tickets: leave the maximum price out", p.Name)
+		}
+	case LaneRate:
+		switch {
+		case !t.Size.Declared():
+			return fmt.Errorf("pool %q pays by time: the terms must declare the build's size", p.Name)
+		case len(t.Value.Steps) != 1:
+			return fmt.Errorf("pool %q pays by time: its value function has one step", p.Name)
+		case t.Reserve < p.Rate.Most(t):
+			return fmt.Errorf("the maximum price of %s credits is below %s, the most that a build of this size may cost in pool %q", t.Reserve, p.Rate.Most(t), p.Name)
 		}
 	case LaneBatch:
 		if len(t.Value.Steps) != 1 {

@@ -78,7 +78,7 @@ func (x VouchRequest_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use VouchRequest_Kind.Descriptor instead.
 func (VouchRequest_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{79, 0}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{80, 0}
 }
 
 type LoggedBuildsRequest struct {
@@ -712,7 +712,7 @@ func (x *InfoResponse) GetPlatforms() []byte {
 type Pool struct {
 	state            protoimpl.MessageState `protogen:"open.v1"`
 	Name             string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Lane             string                 `protobuf:"bytes,2,opt,name=lane,proto3" json:"lane,omitempty"`     // "spot", "house", "batch", "lease" or "lottery"
+	Lane             string                 `protobuf:"bytes,2,opt,name=lane,proto3" json:"lane,omitempty"`     // "spot", "house", "batch", "lease", "lottery" or "rate"
 	Domain           string                 `protobuf:"bytes,3,opt,name=domain,proto3" json:"domain,omitempty"` // "operator" or "machine"
 	Class            string                 `protobuf:"bytes,4,opt,name=class,proto3" json:"class,omitempty"`
 	Workers          uint32                 `protobuf:"varint,5,opt,name=workers,proto3" json:"workers,omitempty"`    // registered and present
@@ -727,6 +727,7 @@ type Pool struct {
 	KindDomains      map[string]uint32      `protobuf:"bytes,120,rep,name=kind_domains,json=kindDomains,proto3" json:"kind_domains,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // domains, by the kind of their present workers
 	LeastMemoryBytes uint64                 `protobuf:"varint,121,opt,name=least_memory_bytes,json=leastMemoryBytes,proto3" json:"least_memory_bytes,omitempty"`                                                          // that one of its present workers says it has for builds; 0 if none has said it
 	MostMemoryBytes  uint64                 `protobuf:"varint,122,opt,name=most_memory_bytes,json=mostMemoryBytes,proto3" json:"most_memory_bytes,omitempty"`
+	Rules            []byte                 `protobuf:"bytes,150,opt,name=rules,proto3" json:"rules,omitempty"` // canonical build.Pool; earlier releases leave it out
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -873,6 +874,82 @@ func (x *Pool) GetMostMemoryBytes() uint64 {
 	return 0
 }
 
+func (x *Pool) GetRules() []byte {
+	if x != nil {
+		return x.Rules
+	}
+	return nil
+}
+
+// Size is what a build's terms declare, as in build.Size.
+type Size struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Millis        int64                  `protobuf:"varint,1,opt,name=millis,proto3" json:"millis,omitempty"`
+	CpuMillis     uint32                 `protobuf:"varint,2,opt,name=cpu_millis,json=cpuMillis,proto3" json:"cpu_millis,omitempty"`
+	MemoryBytes   uint64                 `protobuf:"varint,3,opt,name=memory_bytes,json=memoryBytes,proto3" json:"memory_bytes,omitempty"`
+	Rows          uint32                 `protobuf:"varint,4,opt,name=rows,proto3" json:"rows,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Size) Reset() {
+	*x = Size{}
+	mi := &file_gavel_v1_gavel_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Size) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Size) ProtoMessage() {}
+
+func (x *Size) ProtoReflect() protoreflect.Message {
+	mi := &file_gavel_v1_gavel_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Size.ProtoReflect.Descriptor instead.
+func (*Size) Descriptor() ([]byte, []int) {
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *Size) GetMillis() int64 {
+	if x != nil {
+		return x.Millis
+	}
+	return 0
+}
+
+func (x *Size) GetCpuMillis() uint32 {
+	if x != nil {
+		return x.CpuMillis
+	}
+	return 0
+}
+
+func (x *Size) GetMemoryBytes() uint64 {
+	if x != nil {
+		return x.MemoryBytes
+	}
+	return 0
+}
+
+func (x *Size) GetRows() uint32 {
+	if x != nil {
+		return x.Rows
+	}
+	return 0
+}
+
 type PoolsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"` // empty: all
@@ -882,7 +959,7 @@ type PoolsRequest struct {
 
 func (x *PoolsRequest) Reset() {
 	*x = PoolsRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[10]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -894,7 +971,7 @@ func (x *PoolsRequest) String() string {
 func (*PoolsRequest) ProtoMessage() {}
 
 func (x *PoolsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[10]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -907,7 +984,7 @@ func (x *PoolsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolsRequest.ProtoReflect.Descriptor instead.
 func (*PoolsRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{10}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *PoolsRequest) GetName() string {
@@ -927,7 +1004,7 @@ type PoolsResponse struct {
 
 func (x *PoolsResponse) Reset() {
 	*x = PoolsResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[11]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -939,7 +1016,7 @@ func (x *PoolsResponse) String() string {
 func (*PoolsResponse) ProtoMessage() {}
 
 func (x *PoolsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[11]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -952,7 +1029,7 @@ func (x *PoolsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolsResponse.ProtoReflect.Descriptor instead.
 func (*PoolsResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{11}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *PoolsResponse) GetPools() []*PoolView {
@@ -983,7 +1060,7 @@ type PoolView struct {
 
 func (x *PoolView) Reset() {
 	*x = PoolView{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[12]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -995,7 +1072,7 @@ func (x *PoolView) String() string {
 func (*PoolView) ProtoMessage() {}
 
 func (x *PoolView) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[12]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1008,7 +1085,7 @@ func (x *PoolView) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolView.ProtoReflect.Descriptor instead.
 func (*PoolView) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{12}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *PoolView) GetPool() *Pool {
@@ -1052,7 +1129,7 @@ type Coordinator struct {
 
 func (x *Coordinator) Reset() {
 	*x = Coordinator{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[13]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1064,7 +1141,7 @@ func (x *Coordinator) String() string {
 func (*Coordinator) ProtoMessage() {}
 
 func (x *Coordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[13]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1077,7 +1154,7 @@ func (x *Coordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Coordinator.ProtoReflect.Descriptor instead.
 func (*Coordinator) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{13}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Coordinator) GetName() string {
@@ -1124,7 +1201,7 @@ type SendRequest struct {
 
 func (x *SendRequest) Reset() {
 	*x = SendRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[14]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1136,7 +1213,7 @@ func (x *SendRequest) String() string {
 func (*SendRequest) ProtoMessage() {}
 
 func (x *SendRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[14]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1149,7 +1226,7 @@ func (x *SendRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SendRequest.ProtoReflect.Descriptor instead.
 func (*SendRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{14}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *SendRequest) GetCommand() []byte {
@@ -1176,7 +1253,7 @@ type Receipt struct {
 
 func (x *Receipt) Reset() {
 	*x = Receipt{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[15]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1188,7 +1265,7 @@ func (x *Receipt) String() string {
 func (*Receipt) ProtoMessage() {}
 
 func (x *Receipt) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[15]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1201,7 +1278,7 @@ func (x *Receipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Receipt.ProtoReflect.Descriptor instead.
 func (*Receipt) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{15}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Receipt) GetCommandDigest() []byte {
@@ -1262,7 +1339,7 @@ type GetBuildRequest struct {
 
 func (x *GetBuildRequest) Reset() {
 	*x = GetBuildRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[16]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1274,7 +1351,7 @@ func (x *GetBuildRequest) String() string {
 func (*GetBuildRequest) ProtoMessage() {}
 
 func (x *GetBuildRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[16]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1287,7 +1364,7 @@ func (x *GetBuildRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBuildRequest.ProtoReflect.Descriptor instead.
 func (*GetBuildRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{16}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *GetBuildRequest) GetBuild() []byte {
@@ -1370,13 +1447,16 @@ type Build struct {
 	Annex              []byte                 `protobuf:"bytes,110,opt,name=annex,proto3" json:"annex,omitempty"`                                             // SHA-256 of the annex beside manifest, or beside early_manifest while that is set; empty if there is none
 	AnnexBytes         uint64                 `protobuf:"varint,111,opt,name=annex_bytes,json=annexBytes,proto3" json:"annex_bytes,omitempty"`
 	StreamsCompared    []byte                 `protobuf:"bytes,112,opt,name=streams_compared,json=streamsCompared,proto3" json:"streams_compared,omitempty"` // a byte for each row, or one: 1 if other machines confirm its standard output, plus 2 for its standard error
+	Size               *Size                  `protobuf:"bytes,150,opt,name=size,proto3" json:"size,omitempty"`                                              // if the terms declare one
+	LimitMillis        int64                  `protobuf:"varint,151,opt,name=limit_millis,json=limitMillis,proto3" json:"limit_millis,omitempty"`            // after which a run is stopped
+	Rate               int64                  `protobuf:"varint,152,opt,name=rate,proto3" json:"rate,omitempty"`                                             // in a rate pool: what the builder earns for a core-second; after the award
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
 
 func (x *Build) Reset() {
 	*x = Build{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[17]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1388,7 +1468,7 @@ func (x *Build) String() string {
 func (*Build) ProtoMessage() {}
 
 func (x *Build) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[17]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1401,7 +1481,7 @@ func (x *Build) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Build.ProtoReflect.Descriptor instead.
 func (*Build) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{17}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Build) GetId() []byte {
@@ -1901,6 +1981,27 @@ func (x *Build) GetStreamsCompared() []byte {
 	return nil
 }
 
+func (x *Build) GetSize() *Size {
+	if x != nil {
+		return x.Size
+	}
+	return nil
+}
+
+func (x *Build) GetLimitMillis() int64 {
+	if x != nil {
+		return x.LimitMillis
+	}
+	return 0
+}
+
+func (x *Build) GetRate() int64 {
+	if x != nil {
+		return x.Rate
+	}
+	return 0
+}
+
 // RowChecks says how well each row of a shift's result was checked. A row that it lacks has no verdict.
 type RowChecks struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1911,7 +2012,7 @@ type RowChecks struct {
 
 func (x *RowChecks) Reset() {
 	*x = RowChecks{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[18]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1923,7 +2024,7 @@ func (x *RowChecks) String() string {
 func (*RowChecks) ProtoMessage() {}
 
 func (x *RowChecks) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[18]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1936,7 +2037,7 @@ func (x *RowChecks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowChecks.ProtoReflect.Descriptor instead.
 func (*RowChecks) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{18}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *RowChecks) GetRows() []*RowChecks_Row {
@@ -1961,7 +2062,7 @@ type Contest struct {
 
 func (x *Contest) Reset() {
 	*x = Contest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[19]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1973,7 +2074,7 @@ func (x *Contest) String() string {
 func (*Contest) ProtoMessage() {}
 
 func (x *Contest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[19]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1986,7 +2087,7 @@ func (x *Contest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Contest.ProtoReflect.Descriptor instead.
 func (*Contest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{19}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Contest) GetBuild() []byte {
@@ -2043,7 +2144,7 @@ type Dependence struct {
 
 func (x *Dependence) Reset() {
 	*x = Dependence{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[20]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2055,7 +2156,7 @@ func (x *Dependence) String() string {
 func (*Dependence) ProtoMessage() {}
 
 func (x *Dependence) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[20]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2068,7 +2169,7 @@ func (x *Dependence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dependence.ProtoReflect.Descriptor instead.
 func (*Dependence) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{20}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Dependence) GetDimension() string {
@@ -2103,7 +2204,7 @@ type Expected struct {
 
 func (x *Expected) Reset() {
 	*x = Expected{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[21]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2115,7 +2216,7 @@ func (x *Expected) String() string {
 func (*Expected) ProtoMessage() {}
 
 func (x *Expected) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[21]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2128,7 +2229,7 @@ func (x *Expected) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Expected.ProtoReflect.Descriptor instead.
 func (*Expected) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{21}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Expected) GetPath() string {
@@ -2159,7 +2260,7 @@ type Bid struct {
 
 func (x *Bid) Reset() {
 	*x = Bid{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[22]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2171,7 +2272,7 @@ func (x *Bid) String() string {
 func (*Bid) ProtoMessage() {}
 
 func (x *Bid) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[22]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2184,7 +2285,7 @@ func (x *Bid) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bid.ProtoReflect.Descriptor instead.
 func (*Bid) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{22}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Bid) GetWorker() string {
@@ -2249,13 +2350,15 @@ type Attempt struct {
 	Kind            string                 `protobuf:"bytes,22,opt,name=kind,proto3" json:"kind,omitempty"`                                            // of its worker's machine, when the eligible workers were fixed
 	KindPanel       bool                   `protobuf:"varint,23,opt,name=kind_panel,json=kindPanel,proto3" json:"kind_panel,omitempty"`                // it was asked because a machine of its kind had an odd result
 	Undrawn         bool                   `protobuf:"varint,80,opt,name=undrawn,proto3" json:"undrawn,omitempty"`                                     // the terms named this builder, because it had given direct answers
+	WorkedMillis    int64                  `protobuf:"varint,150,opt,name=worked_millis,json=workedMillis,proto3" json:"worked_millis,omitempty"`      // how long it says that its run took; after the verdict
+	PaidMillis      int64                  `protobuf:"varint,151,opt,name=paid_millis,json=paidMillis,proto3" json:"paid_millis,omitempty"`            // in a rate pool: the time by which it is paid; after the verdict
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Attempt) Reset() {
 	*x = Attempt{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[23]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2267,7 +2370,7 @@ func (x *Attempt) String() string {
 func (*Attempt) ProtoMessage() {}
 
 func (x *Attempt) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[23]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2280,7 +2383,7 @@ func (x *Attempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attempt.ProtoReflect.Descriptor instead.
 func (*Attempt) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{23}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Attempt) GetRound() string {
@@ -2451,6 +2554,20 @@ func (x *Attempt) GetUndrawn() bool {
 	return false
 }
 
+func (x *Attempt) GetWorkedMillis() int64 {
+	if x != nil {
+		return x.WorkedMillis
+	}
+	return 0
+}
+
+func (x *Attempt) GetPaidMillis() int64 {
+	if x != nil {
+		return x.PaidMillis
+	}
+	return 0
+}
+
 type Transfer struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -2464,7 +2581,7 @@ type Transfer struct {
 
 func (x *Transfer) Reset() {
 	*x = Transfer{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[24]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2476,7 +2593,7 @@ func (x *Transfer) String() string {
 func (*Transfer) ProtoMessage() {}
 
 func (x *Transfer) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[24]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2489,7 +2606,7 @@ func (x *Transfer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transfer.ProtoReflect.Descriptor instead.
 func (*Transfer) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{24}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Transfer) GetId() []byte {
@@ -2537,7 +2654,7 @@ type ListBuildsRequest struct {
 
 func (x *ListBuildsRequest) Reset() {
 	*x = ListBuildsRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[25]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2549,7 +2666,7 @@ func (x *ListBuildsRequest) String() string {
 func (*ListBuildsRequest) ProtoMessage() {}
 
 func (x *ListBuildsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[25]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2562,7 +2679,7 @@ func (x *ListBuildsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBuildsRequest.ProtoReflect.Descriptor instead.
 func (*ListBuildsRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{25}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ListBuildsRequest) GetLimit() uint32 {
@@ -2588,7 +2705,7 @@ type ListBuildsResponse struct {
 
 func (x *ListBuildsResponse) Reset() {
 	*x = ListBuildsResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[26]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2600,7 +2717,7 @@ func (x *ListBuildsResponse) String() string {
 func (*ListBuildsResponse) ProtoMessage() {}
 
 func (x *ListBuildsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[26]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2613,7 +2730,7 @@ func (x *ListBuildsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBuildsResponse.ProtoReflect.Descriptor instead.
 func (*ListBuildsResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{26}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ListBuildsResponse) GetBuilds() []*Build {
@@ -2631,7 +2748,7 @@ type AccountsRequest struct {
 
 func (x *AccountsRequest) Reset() {
 	*x = AccountsRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[27]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2643,7 +2760,7 @@ func (x *AccountsRequest) String() string {
 func (*AccountsRequest) ProtoMessage() {}
 
 func (x *AccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[27]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2656,7 +2773,7 @@ func (x *AccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountsRequest.ProtoReflect.Descriptor instead.
 func (*AccountsRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{27}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{28}
 }
 
 type AccountsResponse struct {
@@ -2673,7 +2790,7 @@ type AccountsResponse struct {
 
 func (x *AccountsResponse) Reset() {
 	*x = AccountsResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[28]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2685,7 +2802,7 @@ func (x *AccountsResponse) String() string {
 func (*AccountsResponse) ProtoMessage() {}
 
 func (x *AccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[28]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2698,7 +2815,7 @@ func (x *AccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountsResponse.ProtoReflect.Descriptor instead.
 func (*AccountsResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{28}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *AccountsResponse) GetAccounts() []*Account {
@@ -2760,7 +2877,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[29]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2772,7 +2889,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[29]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2785,7 +2902,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{29}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Account) GetId() []byte {
@@ -2859,7 +2976,7 @@ type SelfRequest struct {
 
 func (x *SelfRequest) Reset() {
 	*x = SelfRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[30]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2871,7 +2988,7 @@ func (x *SelfRequest) String() string {
 func (*SelfRequest) ProtoMessage() {}
 
 func (x *SelfRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[30]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2884,7 +3001,7 @@ func (x *SelfRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SelfRequest.ProtoReflect.Descriptor instead.
 func (*SelfRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{30}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{31}
 }
 
 type SelfResponse struct {
@@ -2897,7 +3014,7 @@ type SelfResponse struct {
 
 func (x *SelfResponse) Reset() {
 	*x = SelfResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[31]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2909,7 +3026,7 @@ func (x *SelfResponse) String() string {
 func (*SelfResponse) ProtoMessage() {}
 
 func (x *SelfResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[31]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2922,7 +3039,7 @@ func (x *SelfResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SelfResponse.ProtoReflect.Descriptor instead.
 func (*SelfResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{31}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *SelfResponse) GetAccount() []byte {
@@ -2948,7 +3065,7 @@ type KeysRequest struct {
 
 func (x *KeysRequest) Reset() {
 	*x = KeysRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[32]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2960,7 +3077,7 @@ func (x *KeysRequest) String() string {
 func (*KeysRequest) ProtoMessage() {}
 
 func (x *KeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[32]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2973,7 +3090,7 @@ func (x *KeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeysRequest.ProtoReflect.Descriptor instead.
 func (*KeysRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{32}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *KeysRequest) GetName() string {
@@ -2992,7 +3109,7 @@ type KeysResponse struct {
 
 func (x *KeysResponse) Reset() {
 	*x = KeysResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[33]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3004,7 +3121,7 @@ func (x *KeysResponse) String() string {
 func (*KeysResponse) ProtoMessage() {}
 
 func (x *KeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[33]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3017,7 +3134,7 @@ func (x *KeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeysResponse.ProtoReflect.Descriptor instead.
 func (*KeysResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{33}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *KeysResponse) GetKeys() []*KeyHistory {
@@ -3041,7 +3158,7 @@ type KeyHistory struct {
 
 func (x *KeyHistory) Reset() {
 	*x = KeyHistory{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[34]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3053,7 +3170,7 @@ func (x *KeyHistory) String() string {
 func (*KeyHistory) ProtoMessage() {}
 
 func (x *KeyHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[34]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3066,7 +3183,7 @@ func (x *KeyHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyHistory.ProtoReflect.Descriptor instead.
 func (*KeyHistory) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{34}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *KeyHistory) GetAccount() []byte {
@@ -3127,7 +3244,7 @@ type KeyEvent struct {
 
 func (x *KeyEvent) Reset() {
 	*x = KeyEvent{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[35]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3139,7 +3256,7 @@ func (x *KeyEvent) String() string {
 func (*KeyEvent) ProtoMessage() {}
 
 func (x *KeyEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[35]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3152,7 +3269,7 @@ func (x *KeyEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyEvent.ProtoReflect.Descriptor instead.
 func (*KeyEvent) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{35}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *KeyEvent) GetOldKey() []byte {
@@ -3219,7 +3336,7 @@ type ClusterRequest struct {
 
 func (x *ClusterRequest) Reset() {
 	*x = ClusterRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[36]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3231,7 +3348,7 @@ func (x *ClusterRequest) String() string {
 func (*ClusterRequest) ProtoMessage() {}
 
 func (x *ClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[36]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3244,7 +3361,7 @@ func (x *ClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterRequest.ProtoReflect.Descriptor instead.
 func (*ClusterRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{36}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{37}
 }
 
 type ClusterResponse struct {
@@ -3258,7 +3375,7 @@ type ClusterResponse struct {
 
 func (x *ClusterResponse) Reset() {
 	*x = ClusterResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[37]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3270,7 +3387,7 @@ func (x *ClusterResponse) String() string {
 func (*ClusterResponse) ProtoMessage() {}
 
 func (x *ClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[37]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3283,7 +3400,7 @@ func (x *ClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterResponse.ProtoReflect.Descriptor instead.
 func (*ClusterResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{37}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ClusterResponse) GetLeader() string {
@@ -3315,7 +3432,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[38]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3327,7 +3444,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[38]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3340,7 +3457,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{38}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{39}
 }
 
 type NodeStatus struct {
@@ -3369,7 +3486,7 @@ type NodeStatus struct {
 
 func (x *NodeStatus) Reset() {
 	*x = NodeStatus{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[39]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3381,7 +3498,7 @@ func (x *NodeStatus) String() string {
 func (*NodeStatus) ProtoMessage() {}
 
 func (x *NodeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[39]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3394,7 +3511,7 @@ func (x *NodeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatus.ProtoReflect.Descriptor instead.
 func (*NodeStatus) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{39}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *NodeStatus) GetName() string {
@@ -3517,7 +3634,7 @@ type WorkersRequest struct {
 
 func (x *WorkersRequest) Reset() {
 	*x = WorkersRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[40]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3529,7 +3646,7 @@ func (x *WorkersRequest) String() string {
 func (*WorkersRequest) ProtoMessage() {}
 
 func (x *WorkersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[40]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3542,7 +3659,7 @@ func (x *WorkersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkersRequest.ProtoReflect.Descriptor instead.
 func (*WorkersRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{40}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{41}
 }
 
 type WorkersResponse struct {
@@ -3554,7 +3671,7 @@ type WorkersResponse struct {
 
 func (x *WorkersResponse) Reset() {
 	*x = WorkersResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[41]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3566,7 +3683,7 @@ func (x *WorkersResponse) String() string {
 func (*WorkersResponse) ProtoMessage() {}
 
 func (x *WorkersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[41]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3579,7 +3696,7 @@ func (x *WorkersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkersResponse.ProtoReflect.Descriptor instead.
 func (*WorkersResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{41}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *WorkersResponse) GetWorkers() []*Worker {
@@ -3617,7 +3734,7 @@ type Worker struct {
 
 func (x *Worker) Reset() {
 	*x = Worker{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[42]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3629,7 +3746,7 @@ func (x *Worker) String() string {
 func (*Worker) ProtoMessage() {}
 
 func (x *Worker) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[42]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3642,7 +3759,7 @@ func (x *Worker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Worker.ProtoReflect.Descriptor instead.
 func (*Worker) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{42}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Worker) GetId() []byte {
@@ -3798,7 +3915,7 @@ type SmallKind struct {
 
 func (x *SmallKind) Reset() {
 	*x = SmallKind{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[43]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3810,7 +3927,7 @@ func (x *SmallKind) String() string {
 func (*SmallKind) ProtoMessage() {}
 
 func (x *SmallKind) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[43]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3823,7 +3940,7 @@ func (x *SmallKind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SmallKind.ProtoReflect.Descriptor instead.
 func (*SmallKind) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{43}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *SmallKind) GetPool() string {
@@ -3862,7 +3979,7 @@ type WorkRequest struct {
 
 func (x *WorkRequest) Reset() {
 	*x = WorkRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[44]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3874,7 +3991,7 @@ func (x *WorkRequest) String() string {
 func (*WorkRequest) ProtoMessage() {}
 
 func (x *WorkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[44]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3887,7 +4004,7 @@ func (x *WorkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkRequest.ProtoReflect.Descriptor instead.
 func (*WorkRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{44}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{45}
 }
 
 // Assignments is all that is asked of a worker now; what is missing from it is
@@ -3913,7 +4030,7 @@ type Assignments struct {
 
 func (x *Assignments) Reset() {
 	*x = Assignments{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[45]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3925,7 +4042,7 @@ func (x *Assignments) String() string {
 func (*Assignments) ProtoMessage() {}
 
 func (x *Assignments) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[45]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3938,7 +4055,7 @@ func (x *Assignments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assignments.ProtoReflect.Descriptor instead.
 func (*Assignments) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{45}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Assignments) GetFarmMillis() int64 {
@@ -4049,7 +4166,7 @@ type AskDuty struct {
 
 func (x *AskDuty) Reset() {
 	*x = AskDuty{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[46]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4061,7 +4178,7 @@ func (x *AskDuty) String() string {
 func (*AskDuty) ProtoMessage() {}
 
 func (x *AskDuty) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[46]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4074,7 +4191,7 @@ func (x *AskDuty) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskDuty.ProtoReflect.Descriptor instead.
 func (*AskDuty) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{46}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *AskDuty) GetPool() string {
@@ -4148,13 +4265,14 @@ type Auction struct {
 	EndsMillis    int64                  `protobuf:"varint,11,opt,name=ends_millis,json=endsMillis,proto3" json:"ends_millis,omitempty"`
 	Committed     bool                   `protobuf:"varint,12,opt,name=committed,proto3" json:"committed,omitempty"` // this worker's commitment is in
 	Value         []*ValueStep           `protobuf:"bytes,13,rep,name=value,proto3" json:"value,omitempty"`
+	Size          *Size                  `protobuf:"bytes,150,opt,name=size,proto3" json:"size,omitempty"` // if the terms declare one
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Auction) Reset() {
 	*x = Auction{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[47]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4166,7 +4284,7 @@ func (x *Auction) String() string {
 func (*Auction) ProtoMessage() {}
 
 func (x *Auction) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[47]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4179,7 +4297,7 @@ func (x *Auction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Auction.ProtoReflect.Descriptor instead.
 func (*Auction) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{47}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Auction) GetAuction() []byte {
@@ -4273,6 +4391,13 @@ func (x *Auction) GetValue() []*ValueStep {
 	return nil
 }
 
+func (x *Auction) GetSize() *Size {
+	if x != nil {
+		return x.Size
+	}
+	return nil
+}
+
 type ValueStep struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	FromMillis    int64                  `protobuf:"varint,1,opt,name=from_millis,json=fromMillis,proto3" json:"from_millis,omitempty"`
@@ -4283,7 +4408,7 @@ type ValueStep struct {
 
 func (x *ValueStep) Reset() {
 	*x = ValueStep{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[48]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4295,7 +4420,7 @@ func (x *ValueStep) String() string {
 func (*ValueStep) ProtoMessage() {}
 
 func (x *ValueStep) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[48]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4308,7 +4433,7 @@ func (x *ValueStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValueStep.ProtoReflect.Descriptor instead.
 func (*ValueStep) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{48}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ValueStep) GetFromMillis() int64 {
@@ -4351,13 +4476,15 @@ type Lease struct {
 	Rows             string                 `protobuf:"bytes,70,opt,name=rows,proto3" json:"rows,omitempty"`                                     // build.RowPlan: the rows of a shift to leave out, and those that a recheck keeps
 	MayLeaveOut      bool                   `protobuf:"varint,71,opt,name=may_leave_out,json=mayLeaveOut,proto3" json:"may_leave_out,omitempty"` // the builder of a shift may leave out rows that hit a limit
 	SealTo           []byte                 `protobuf:"bytes,113,opt,name=seal_to,json=sealTo,proto3" json:"seal_to,omitempty"`                  // X25519, to encrypt the streams of an annex to; empty in a private pool
+	Size             *Size                  `protobuf:"bytes,150,opt,name=size,proto3" json:"size,omitempty"`                                    // in a rate pool: the cores and memory that the run may use
+	LimitMillis      int64                  `protobuf:"varint,151,opt,name=limit_millis,json=limitMillis,proto3" json:"limit_millis,omitempty"`  // unless 0, the run is stopped after this time, before its action's timeout
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[49]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4369,7 +4496,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[49]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4382,7 +4509,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{49}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Lease) GetLease() []byte {
@@ -4553,6 +4680,20 @@ func (x *Lease) GetSealTo() []byte {
 	return nil
 }
 
+func (x *Lease) GetSize() *Size {
+	if x != nil {
+		return x.Size
+	}
+	return nil
+}
+
+func (x *Lease) GetLimitMillis() int64 {
+	if x != nil {
+		return x.LimitMillis
+	}
+	return 0
+}
+
 // Upload asks for the outputs of a lease whose opening was accepted.
 type Upload struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4567,7 +4708,7 @@ type Upload struct {
 
 func (x *Upload) Reset() {
 	*x = Upload{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[50]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4579,7 +4720,7 @@ func (x *Upload) String() string {
 func (*Upload) ProtoMessage() {}
 
 func (x *Upload) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[50]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4592,7 +4733,7 @@ func (x *Upload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Upload.ProtoReflect.Descriptor instead.
 func (*Upload) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{50}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Upload) GetBuild() []byte {
@@ -4642,7 +4783,7 @@ type AppendLogRequest struct {
 
 func (x *AppendLogRequest) Reset() {
 	*x = AppendLogRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[51]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4654,7 +4795,7 @@ func (x *AppendLogRequest) String() string {
 func (*AppendLogRequest) ProtoMessage() {}
 
 func (x *AppendLogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[51]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4667,7 +4808,7 @@ func (x *AppendLogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendLogRequest.ProtoReflect.Descriptor instead.
 func (*AppendLogRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{51}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *AppendLogRequest) GetBuild() []byte {
@@ -4707,7 +4848,7 @@ type AppendLogResponse struct {
 
 func (x *AppendLogResponse) Reset() {
 	*x = AppendLogResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[52]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4719,7 +4860,7 @@ func (x *AppendLogResponse) String() string {
 func (*AppendLogResponse) ProtoMessage() {}
 
 func (x *AppendLogResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[52]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4732,7 +4873,7 @@ func (x *AppendLogResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendLogResponse.ProtoReflect.Descriptor instead.
 func (*AppendLogResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{52}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *AppendLogResponse) GetChunks() uint64 {
@@ -4752,7 +4893,7 @@ type ReadLogRequest struct {
 
 func (x *ReadLogRequest) Reset() {
 	*x = ReadLogRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[53]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4764,7 +4905,7 @@ func (x *ReadLogRequest) String() string {
 func (*ReadLogRequest) ProtoMessage() {}
 
 func (x *ReadLogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[53]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4777,7 +4918,7 @@ func (x *ReadLogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLogRequest.ProtoReflect.Descriptor instead.
 func (*ReadLogRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{53}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ReadLogRequest) GetBuild() []byte {
@@ -4806,7 +4947,7 @@ type LogChunk struct {
 
 func (x *LogChunk) Reset() {
 	*x = LogChunk{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[54]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4818,7 +4959,7 @@ func (x *LogChunk) String() string {
 func (*LogChunk) ProtoMessage() {}
 
 func (x *LogChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[54]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4831,7 +4972,7 @@ func (x *LogChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogChunk.ProtoReflect.Descriptor instead.
 func (*LogChunk) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{54}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *LogChunk) GetOffset() uint64 {
@@ -4872,7 +5013,7 @@ type DeliverRequest struct {
 
 func (x *DeliverRequest) Reset() {
 	*x = DeliverRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[55]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4884,7 +5025,7 @@ func (x *DeliverRequest) String() string {
 func (*DeliverRequest) ProtoMessage() {}
 
 func (x *DeliverRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[55]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4897,7 +5038,7 @@ func (x *DeliverRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverRequest.ProtoReflect.Descriptor instead.
 func (*DeliverRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{55}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *DeliverRequest) GetBuild() []byte {
@@ -4923,7 +5064,7 @@ type DeliverResponse struct {
 
 func (x *DeliverResponse) Reset() {
 	*x = DeliverResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[56]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4935,7 +5076,7 @@ func (x *DeliverResponse) String() string {
 func (*DeliverResponse) ProtoMessage() {}
 
 func (x *DeliverResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[56]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4948,7 +5089,7 @@ func (x *DeliverResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverResponse.ProtoReflect.Descriptor instead.
 func (*DeliverResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{56}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *DeliverResponse) GetStored() bool {
@@ -4972,7 +5113,7 @@ type DeliverEarlyRequest struct {
 
 func (x *DeliverEarlyRequest) Reset() {
 	*x = DeliverEarlyRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[57]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4984,7 +5125,7 @@ func (x *DeliverEarlyRequest) String() string {
 func (*DeliverEarlyRequest) ProtoMessage() {}
 
 func (x *DeliverEarlyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[57]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4997,7 +5138,7 @@ func (x *DeliverEarlyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverEarlyRequest.ProtoReflect.Descriptor instead.
 func (*DeliverEarlyRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{57}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *DeliverEarlyRequest) GetBuild() []byte {
@@ -5051,7 +5192,7 @@ type DeliverEarlyResponse struct {
 
 func (x *DeliverEarlyResponse) Reset() {
 	*x = DeliverEarlyResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[58]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5063,7 +5204,7 @@ func (x *DeliverEarlyResponse) String() string {
 func (*DeliverEarlyResponse) ProtoMessage() {}
 
 func (x *DeliverEarlyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[58]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5076,7 +5217,7 @@ func (x *DeliverEarlyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverEarlyResponse.ProtoReflect.Descriptor instead.
 func (*DeliverEarlyResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{58}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *DeliverEarlyResponse) GetDelivered() bool {
@@ -5097,7 +5238,7 @@ type EarlyRequest struct {
 
 func (x *EarlyRequest) Reset() {
 	*x = EarlyRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[59]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5109,7 +5250,7 @@ func (x *EarlyRequest) String() string {
 func (*EarlyRequest) ProtoMessage() {}
 
 func (x *EarlyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[59]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5122,7 +5263,7 @@ func (x *EarlyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EarlyRequest.ProtoReflect.Descriptor instead.
 func (*EarlyRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{59}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *EarlyRequest) GetBuild() []byte {
@@ -5154,7 +5295,7 @@ type EarlyResponse struct {
 
 func (x *EarlyResponse) Reset() {
 	*x = EarlyResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[60]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5166,7 +5307,7 @@ func (x *EarlyResponse) String() string {
 func (*EarlyResponse) ProtoMessage() {}
 
 func (x *EarlyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[60]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5179,7 +5320,7 @@ func (x *EarlyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EarlyResponse.ProtoReflect.Descriptor instead.
 func (*EarlyResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{60}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{61}
 }
 
 type AttestationsResponse struct {
@@ -5202,7 +5343,7 @@ type AttestationsResponse struct {
 
 func (x *AttestationsResponse) Reset() {
 	*x = AttestationsResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[61]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5214,7 +5355,7 @@ func (x *AttestationsResponse) String() string {
 func (*AttestationsResponse) ProtoMessage() {}
 
 func (x *AttestationsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[61]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5227,7 +5368,7 @@ func (x *AttestationsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttestationsResponse.ProtoReflect.Descriptor instead.
 func (*AttestationsResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{61}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *AttestationsResponse) GetAttestations() []*Attestation {
@@ -5313,7 +5454,7 @@ type Attestation struct {
 
 func (x *Attestation) Reset() {
 	*x = Attestation{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[62]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5325,7 +5466,7 @@ func (x *Attestation) String() string {
 func (*Attestation) ProtoMessage() {}
 
 func (x *Attestation) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[62]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5338,7 +5479,7 @@ func (x *Attestation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attestation.ProtoReflect.Descriptor instead.
 func (*Attestation) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{62}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Attestation) GetName() string {
@@ -5396,7 +5537,7 @@ type Image struct {
 
 func (x *Image) Reset() {
 	*x = Image{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[63]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5408,7 +5549,7 @@ func (x *Image) String() string {
 func (*Image) ProtoMessage() {}
 
 func (x *Image) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[63]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5421,7 +5562,7 @@ func (x *Image) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Image.ProtoReflect.Descriptor instead.
 func (*Image) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{63}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Image) GetNames() []string {
@@ -5511,7 +5652,7 @@ type ImageLayer struct {
 
 func (x *ImageLayer) Reset() {
 	*x = ImageLayer{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[64]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5523,7 +5664,7 @@ func (x *ImageLayer) String() string {
 func (*ImageLayer) ProtoMessage() {}
 
 func (x *ImageLayer) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[64]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5536,7 +5677,7 @@ func (x *ImageLayer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageLayer.ProtoReflect.Descriptor instead.
 func (*ImageLayer) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{64}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ImageLayer) GetDigest() []byte {
@@ -5567,7 +5708,7 @@ type PutImageRequest struct {
 
 func (x *PutImageRequest) Reset() {
 	*x = PutImageRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[65]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5579,7 +5720,7 @@ func (x *PutImageRequest) String() string {
 func (*PutImageRequest) ProtoMessage() {}
 
 func (x *PutImageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[65]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5592,7 +5733,7 @@ func (x *PutImageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutImageRequest.ProtoReflect.Descriptor instead.
 func (*PutImageRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{65}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *PutImageRequest) GetName() string {
@@ -5646,7 +5787,7 @@ type ImagesRequest struct {
 
 func (x *ImagesRequest) Reset() {
 	*x = ImagesRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[66]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5658,7 +5799,7 @@ func (x *ImagesRequest) String() string {
 func (*ImagesRequest) ProtoMessage() {}
 
 func (x *ImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[66]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5671,7 +5812,7 @@ func (x *ImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImagesRequest.ProtoReflect.Descriptor instead.
 func (*ImagesRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{66}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ImagesRequest) GetImage() string {
@@ -5690,7 +5831,7 @@ type ImagesResponse struct {
 
 func (x *ImagesResponse) Reset() {
 	*x = ImagesResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[67]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5702,7 +5843,7 @@ func (x *ImagesResponse) String() string {
 func (*ImagesResponse) ProtoMessage() {}
 
 func (x *ImagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[67]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5715,7 +5856,7 @@ func (x *ImagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImagesResponse.ProtoReflect.Descriptor instead.
 func (*ImagesResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{67}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ImagesResponse) GetImages() []*Image {
@@ -5734,7 +5875,7 @@ type RemoveImageRequest struct {
 
 func (x *RemoveImageRequest) Reset() {
 	*x = RemoveImageRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[68]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5746,7 +5887,7 @@ func (x *RemoveImageRequest) String() string {
 func (*RemoveImageRequest) ProtoMessage() {}
 
 func (x *RemoveImageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[68]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5759,7 +5900,7 @@ func (x *RemoveImageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveImageRequest.ProtoReflect.Descriptor instead.
 func (*RemoveImageRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{68}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *RemoveImageRequest) GetName() string {
@@ -5778,7 +5919,7 @@ type RemoveImageResponse struct {
 
 func (x *RemoveImageResponse) Reset() {
 	*x = RemoveImageResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[69]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5790,7 +5931,7 @@ func (x *RemoveImageResponse) String() string {
 func (*RemoveImageResponse) ProtoMessage() {}
 
 func (x *RemoveImageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[69]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5803,7 +5944,7 @@ func (x *RemoveImageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveImageResponse.ProtoReflect.Descriptor instead.
 func (*RemoveImageResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{69}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *RemoveImageResponse) GetDigest() string {
@@ -5826,7 +5967,7 @@ type RenameRequest struct {
 
 func (x *RenameRequest) Reset() {
 	*x = RenameRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[70]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5838,7 +5979,7 @@ func (x *RenameRequest) String() string {
 func (*RenameRequest) ProtoMessage() {}
 
 func (x *RenameRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[70]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5851,7 +5992,7 @@ func (x *RenameRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameRequest.ProtoReflect.Descriptor instead.
 func (*RenameRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{70}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *RenameRequest) GetAction() string {
@@ -5880,7 +6021,7 @@ type RenameResponse struct {
 
 func (x *RenameResponse) Reset() {
 	*x = RenameResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[71]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5892,7 +6033,7 @@ func (x *RenameResponse) String() string {
 func (*RenameResponse) ProtoMessage() {}
 
 func (x *RenameResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[71]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5905,7 +6046,7 @@ func (x *RenameResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameResponse.ProtoReflect.Descriptor instead.
 func (*RenameResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{71}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *RenameResponse) GetAction() string {
@@ -5931,7 +6072,7 @@ type CollectImagesRequest struct {
 
 func (x *CollectImagesRequest) Reset() {
 	*x = CollectImagesRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[72]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5943,7 +6084,7 @@ func (x *CollectImagesRequest) String() string {
 func (*CollectImagesRequest) ProtoMessage() {}
 
 func (x *CollectImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[72]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5956,7 +6097,7 @@ func (x *CollectImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectImagesRequest.ProtoReflect.Descriptor instead.
 func (*CollectImagesRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{72}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *CollectImagesRequest) GetDryRun() bool {
@@ -5977,7 +6118,7 @@ type CollectImagesResponse struct {
 
 func (x *CollectImagesResponse) Reset() {
 	*x = CollectImagesResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[73]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5989,7 +6130,7 @@ func (x *CollectImagesResponse) String() string {
 func (*CollectImagesResponse) ProtoMessage() {}
 
 func (x *CollectImagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[73]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6002,7 +6143,7 @@ func (x *CollectImagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectImagesResponse.ProtoReflect.Descriptor instead.
 func (*CollectImagesResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{73}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *CollectImagesResponse) GetImages() []*Image {
@@ -6035,7 +6176,7 @@ type ProposeRequest struct {
 
 func (x *ProposeRequest) Reset() {
 	*x = ProposeRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[74]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6047,7 +6188,7 @@ func (x *ProposeRequest) String() string {
 func (*ProposeRequest) ProtoMessage() {}
 
 func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[74]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6060,7 +6201,7 @@ func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeRequest.ProtoReflect.Descriptor instead.
 func (*ProposeRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{74}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *ProposeRequest) GetCommands() [][]byte {
@@ -6080,7 +6221,7 @@ type ProposeResponse struct {
 
 func (x *ProposeResponse) Reset() {
 	*x = ProposeResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[75]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6092,7 +6233,7 @@ func (x *ProposeResponse) String() string {
 func (*ProposeResponse) ProtoMessage() {}
 
 func (x *ProposeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[75]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6105,7 +6246,7 @@ func (x *ProposeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeResponse.ProtoReflect.Descriptor instead.
 func (*ProposeResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{75}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *ProposeResponse) GetOutcomes() []*Outcome {
@@ -6134,7 +6275,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[76]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6146,7 +6287,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[76]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6159,7 +6300,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{76}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *Outcome) GetCode() uint32 {
@@ -6203,7 +6344,7 @@ type PartialRequest struct {
 
 func (x *PartialRequest) Reset() {
 	*x = PartialRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[77]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6215,7 +6356,7 @@ func (x *PartialRequest) String() string {
 func (*PartialRequest) ProtoMessage() {}
 
 func (x *PartialRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[77]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6228,7 +6369,7 @@ func (x *PartialRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartialRequest.ProtoReflect.Descriptor instead.
 func (*PartialRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{77}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *PartialRequest) GetPurpose() string {
@@ -6274,7 +6415,7 @@ type PartialResponse struct {
 
 func (x *PartialResponse) Reset() {
 	*x = PartialResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[78]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6286,7 +6427,7 @@ func (x *PartialResponse) String() string {
 func (*PartialResponse) ProtoMessage() {}
 
 func (x *PartialResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[78]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6299,7 +6440,7 @@ func (x *PartialResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartialResponse.ProtoReflect.Descriptor instead.
 func (*PartialResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{78}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{79}
 }
 
 type VouchRequest struct {
@@ -6315,7 +6456,7 @@ type VouchRequest struct {
 
 func (x *VouchRequest) Reset() {
 	*x = VouchRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[79]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6327,7 +6468,7 @@ func (x *VouchRequest) String() string {
 func (*VouchRequest) ProtoMessage() {}
 
 func (x *VouchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[79]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6340,7 +6481,7 @@ func (x *VouchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VouchRequest.ProtoReflect.Descriptor instead.
 func (*VouchRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{79}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *VouchRequest) GetKind() VouchRequest_Kind {
@@ -6389,7 +6530,7 @@ type VouchResponse struct {
 
 func (x *VouchResponse) Reset() {
 	*x = VouchResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[80]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6401,7 +6542,7 @@ func (x *VouchResponse) String() string {
 func (*VouchResponse) ProtoMessage() {}
 
 func (x *VouchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[80]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6414,7 +6555,7 @@ func (x *VouchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VouchResponse.ProtoReflect.Descriptor instead.
 func (*VouchResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{80}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *VouchResponse) GetCoordinator() []byte {
@@ -6447,7 +6588,7 @@ type ArchivedResponse struct {
 
 func (x *ArchivedResponse) Reset() {
 	*x = ArchivedResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[81]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6459,7 +6600,7 @@ func (x *ArchivedResponse) String() string {
 func (*ArchivedResponse) ProtoMessage() {}
 
 func (x *ArchivedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[81]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6472,7 +6613,7 @@ func (x *ArchivedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchivedResponse.ProtoReflect.Descriptor instead.
 func (*ArchivedResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{81}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ArchivedResponse) GetRecord() []byte {
@@ -6493,7 +6634,7 @@ type RowChecks_Row struct {
 
 func (x *RowChecks_Row) Reset() {
 	*x = RowChecks_Row{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[84]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6505,7 +6646,7 @@ func (x *RowChecks_Row) String() string {
 func (*RowChecks_Row) ProtoMessage() {}
 
 func (x *RowChecks_Row) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[84]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6518,7 +6659,7 @@ func (x *RowChecks_Row) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowChecks_Row.ProtoReflect.Descriptor instead.
 func (*RowChecks_Row) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{18, 0}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{19, 0}
 }
 
 func (x *RowChecks_Row) GetVerdict() uint32 {
@@ -6598,7 +6739,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\vcoordinator\x18% \x01(\fR\vcoordinator\x12\x1c\n" +
 	"\tsignature\x18& \x01(\fR\tsignature\x12%\n" +
 	"\x0eroster_changes\x182 \x03(\fR\rrosterChanges\x12\x1c\n" +
-	"\tplatforms\x18x \x01(\fR\tplatforms\"\xa2\x04\n" +
+	"\tplatforms\x18x \x01(\fR\tplatforms\"\xb9\x04\n" +
 	"\x04Pool\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04lane\x18\x02 \x01(\tR\x04lane\x12\x16\n" +
@@ -6616,10 +6757,17 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x05tools\x18\x14 \x03(\tR\x05tools\x12B\n" +
 	"\fkind_domains\x18x \x03(\v2\x1f.gavel.v1.Pool.KindDomainsEntryR\vkindDomains\x12,\n" +
 	"\x12least_memory_bytes\x18y \x01(\x04R\x10leastMemoryBytes\x12*\n" +
-	"\x11most_memory_bytes\x18z \x01(\x04R\x0fmostMemoryBytes\x1a>\n" +
+	"\x11most_memory_bytes\x18z \x01(\x04R\x0fmostMemoryBytes\x12\x15\n" +
+	"\x05rules\x18\x96\x01 \x01(\fR\x05rules\x1a>\n" +
 	"\x10KindDomainsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\"\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"t\n" +
+	"\x04Size\x12\x16\n" +
+	"\x06millis\x18\x01 \x01(\x03R\x06millis\x12\x1d\n" +
+	"\n" +
+	"cpu_millis\x18\x02 \x01(\rR\tcpuMillis\x12!\n" +
+	"\fmemory_bytes\x18\x03 \x01(\x04R\vmemoryBytes\x12\x12\n" +
+	"\x04rows\x18\x04 \x01(\rR\x04rows\"\"\n" +
 	"\fPoolsRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"Z\n" +
 	"\rPoolsResponse\x12(\n" +
@@ -6653,7 +6801,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\vcoordinator\x18\x06 \x01(\fR\vcoordinator\x12\x1c\n" +
 	"\tsignature\x18\a \x01(\fR\tsignature\"'\n" +
 	"\x0fGetBuildRequest\x12\x14\n" +
-	"\x05build\x18\x01 \x01(\fR\x05build\"\xd3\x11\n" +
+	"\x05build\x18\x01 \x01(\fR\x05build\"\xb1\x12\n" +
 	"\x05Build\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x1c\n" +
 	"\trequester\x18\x02 \x01(\fR\trequester\x12\x14\n" +
@@ -6736,7 +6884,10 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x05annex\x18n \x01(\fR\x05annex\x12\x1f\n" +
 	"\vannex_bytes\x18o \x01(\x04R\n" +
 	"annexBytes\x12)\n" +
-	"\x10streams_compared\x18p \x01(\fR\x0fstreamsCompared\"\xa7\x01\n" +
+	"\x10streams_compared\x18p \x01(\fR\x0fstreamsCompared\x12#\n" +
+	"\x04size\x18\x96\x01 \x01(\v2\x0e.gavel.v1.SizeR\x04size\x12\"\n" +
+	"\flimit_millis\x18\x97\x01 \x01(\x03R\vlimitMillis\x12\x13\n" +
+	"\x04rate\x18\x98\x01 \x01(\x03R\x04rate\"\xa7\x01\n" +
 	"\tRowChecks\x12+\n" +
 	"\x04rows\x18\x01 \x03(\v2\x17.gavel.v1.RowChecks.RowR\x04rows\x1am\n" +
 	"\x03Row\x12\x18\n" +
@@ -6765,7 +6916,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x05price\x18\x02 \x01(\x03R\x05price\x12#\n" +
 	"\rfinish_millis\x18\x03 \x01(\x03R\ffinishMillis\x12\x16\n" +
 	"\x06result\x18\x04 \x01(\fR\x06result\x12\x1c\n" +
-	"\tdefaulted\x18\x05 \x01(\bR\tdefaulted\"\xa4\x05\n" +
+	"\tdefaulted\x18\x05 \x01(\bR\tdefaulted\"\xec\x05\n" +
 	"\aAttempt\x12\x14\n" +
 	"\x05round\x18\x01 \x01(\tR\x05round\x12\x12\n" +
 	"\x04seat\x18\x02 \x01(\rR\x04seat\x12\x16\n" +
@@ -6794,7 +6945,10 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x04kind\x18\x16 \x01(\tR\x04kind\x12\x1d\n" +
 	"\n" +
 	"kind_panel\x18\x17 \x01(\bR\tkindPanel\x12\x18\n" +
-	"\aundrawn\x18P \x01(\bR\aundrawn\"p\n" +
+	"\aundrawn\x18P \x01(\bR\aundrawn\x12$\n" +
+	"\rworked_millis\x18\x96\x01 \x01(\x03R\fworkedMillis\x12 \n" +
+	"\vpaid_millis\x18\x97\x01 \x01(\x03R\n" +
+	"paidMillis\"p\n" +
 	"\bTransfer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x18\n" +
 	"\apurpose\x18\x02 \x01(\tR\apurpose\x12\x12\n" +
@@ -6936,7 +7090,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x06sealed\x18\x05 \x01(\bR\x06sealed\x12\x14\n" +
 	"\x05opens\x18\x06 \x01(\x04R\x05opens\x12\x12\n" +
 	"\x04bond\x18\a \x01(\x03R\x04bond\x12!\n" +
-	"\fepoch_millis\x18\b \x01(\x03R\vepochMillis\"\xa2\x03\n" +
+	"\fepoch_millis\x18\b \x01(\x03R\vepochMillis\"\xc7\x03\n" +
 	"\aAuction\x12\x18\n" +
 	"\aauction\x18\x01 \x01(\fR\aauction\x12\x14\n" +
 	"\x05build\x18\x02 \x01(\fR\x05build\x12#\n" +
@@ -6953,11 +7107,12 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\vends_millis\x18\v \x01(\x03R\n" +
 	"endsMillis\x12\x1c\n" +
 	"\tcommitted\x18\f \x01(\bR\tcommitted\x12)\n" +
-	"\x05value\x18\r \x03(\v2\x13.gavel.v1.ValueStepR\x05value\"B\n" +
+	"\x05value\x18\r \x03(\v2\x13.gavel.v1.ValueStepR\x05value\x12#\n" +
+	"\x04size\x18\x96\x01 \x01(\v2\x0e.gavel.v1.SizeR\x04size\"B\n" +
 	"\tValueStep\x12\x1f\n" +
 	"\vfrom_millis\x18\x01 \x01(\x03R\n" +
 	"fromMillis\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value\"\x99\x05\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value\"\xe2\x05\n" +
 	"\x05Lease\x12\x14\n" +
 	"\x05lease\x18\x01 \x01(\fR\x05lease\x12\x14\n" +
 	"\x05build\x18\x02 \x01(\fR\x05build\x12#\n" +
@@ -6983,7 +7138,9 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\banswered\x18P \x01(\bR\banswered\x12\x12\n" +
 	"\x04rows\x18F \x01(\tR\x04rows\x12\"\n" +
 	"\rmay_leave_out\x18G \x01(\bR\vmayLeaveOut\x12\x17\n" +
-	"\aseal_to\x18q \x01(\fR\x06sealTo\"\x8b\x01\n" +
+	"\aseal_to\x18q \x01(\fR\x06sealTo\x12#\n" +
+	"\x04size\x18\x96\x01 \x01(\v2\x0e.gavel.v1.SizeR\x04size\x12\"\n" +
+	"\flimit_millis\x18\x97\x01 \x01(\x03R\vlimitMillis\"\x8b\x01\n" +
 	"\x06Upload\x12\x14\n" +
 	"\x05build\x18\x01 \x01(\fR\x05build\x12\x14\n" +
 	"\x05lease\x18\x02 \x01(\fR\x05lease\x12\x16\n" +
@@ -7175,7 +7332,7 @@ func file_gavel_v1_gavel_proto_rawDescGZIP() []byte {
 }
 
 var file_gavel_v1_gavel_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_gavel_v1_gavel_proto_msgTypes = make([]protoimpl.MessageInfo, 85)
+var file_gavel_v1_gavel_proto_msgTypes = make([]protoimpl.MessageInfo, 86)
 var file_gavel_v1_gavel_proto_goTypes = []any{
 	(VouchRequest_Kind)(0),        // 0: gavel.v1.VouchRequest.Kind
 	(*LoggedBuildsRequest)(nil),   // 1: gavel.v1.LoggedBuildsRequest
@@ -7188,184 +7345,188 @@ var file_gavel_v1_gavel_proto_goTypes = []any{
 	(*InfoRequest)(nil),           // 8: gavel.v1.InfoRequest
 	(*InfoResponse)(nil),          // 9: gavel.v1.InfoResponse
 	(*Pool)(nil),                  // 10: gavel.v1.Pool
-	(*PoolsRequest)(nil),          // 11: gavel.v1.PoolsRequest
-	(*PoolsResponse)(nil),         // 12: gavel.v1.PoolsResponse
-	(*PoolView)(nil),              // 13: gavel.v1.PoolView
-	(*Coordinator)(nil),           // 14: gavel.v1.Coordinator
-	(*SendRequest)(nil),           // 15: gavel.v1.SendRequest
-	(*Receipt)(nil),               // 16: gavel.v1.Receipt
-	(*GetBuildRequest)(nil),       // 17: gavel.v1.GetBuildRequest
-	(*Build)(nil),                 // 18: gavel.v1.Build
-	(*RowChecks)(nil),             // 19: gavel.v1.RowChecks
-	(*Contest)(nil),               // 20: gavel.v1.Contest
-	(*Dependence)(nil),            // 21: gavel.v1.Dependence
-	(*Expected)(nil),              // 22: gavel.v1.Expected
-	(*Bid)(nil),                   // 23: gavel.v1.Bid
-	(*Attempt)(nil),               // 24: gavel.v1.Attempt
-	(*Transfer)(nil),              // 25: gavel.v1.Transfer
-	(*ListBuildsRequest)(nil),     // 26: gavel.v1.ListBuildsRequest
-	(*ListBuildsResponse)(nil),    // 27: gavel.v1.ListBuildsResponse
-	(*AccountsRequest)(nil),       // 28: gavel.v1.AccountsRequest
-	(*AccountsResponse)(nil),      // 29: gavel.v1.AccountsResponse
-	(*Account)(nil),               // 30: gavel.v1.Account
-	(*SelfRequest)(nil),           // 31: gavel.v1.SelfRequest
-	(*SelfResponse)(nil),          // 32: gavel.v1.SelfResponse
-	(*KeysRequest)(nil),           // 33: gavel.v1.KeysRequest
-	(*KeysResponse)(nil),          // 34: gavel.v1.KeysResponse
-	(*KeyHistory)(nil),            // 35: gavel.v1.KeyHistory
-	(*KeyEvent)(nil),              // 36: gavel.v1.KeyEvent
-	(*ClusterRequest)(nil),        // 37: gavel.v1.ClusterRequest
-	(*ClusterResponse)(nil),       // 38: gavel.v1.ClusterResponse
-	(*StatusRequest)(nil),         // 39: gavel.v1.StatusRequest
-	(*NodeStatus)(nil),            // 40: gavel.v1.NodeStatus
-	(*WorkersRequest)(nil),        // 41: gavel.v1.WorkersRequest
-	(*WorkersResponse)(nil),       // 42: gavel.v1.WorkersResponse
-	(*Worker)(nil),                // 43: gavel.v1.Worker
-	(*SmallKind)(nil),             // 44: gavel.v1.SmallKind
-	(*WorkRequest)(nil),           // 45: gavel.v1.WorkRequest
-	(*Assignments)(nil),           // 46: gavel.v1.Assignments
-	(*AskDuty)(nil),               // 47: gavel.v1.AskDuty
-	(*Auction)(nil),               // 48: gavel.v1.Auction
-	(*ValueStep)(nil),             // 49: gavel.v1.ValueStep
-	(*Lease)(nil),                 // 50: gavel.v1.Lease
-	(*Upload)(nil),                // 51: gavel.v1.Upload
-	(*AppendLogRequest)(nil),      // 52: gavel.v1.AppendLogRequest
-	(*AppendLogResponse)(nil),     // 53: gavel.v1.AppendLogResponse
-	(*ReadLogRequest)(nil),        // 54: gavel.v1.ReadLogRequest
-	(*LogChunk)(nil),              // 55: gavel.v1.LogChunk
-	(*DeliverRequest)(nil),        // 56: gavel.v1.DeliverRequest
-	(*DeliverResponse)(nil),       // 57: gavel.v1.DeliverResponse
-	(*DeliverEarlyRequest)(nil),   // 58: gavel.v1.DeliverEarlyRequest
-	(*DeliverEarlyResponse)(nil),  // 59: gavel.v1.DeliverEarlyResponse
-	(*EarlyRequest)(nil),          // 60: gavel.v1.EarlyRequest
-	(*EarlyResponse)(nil),         // 61: gavel.v1.EarlyResponse
-	(*AttestationsResponse)(nil),  // 62: gavel.v1.AttestationsResponse
-	(*Attestation)(nil),           // 63: gavel.v1.Attestation
-	(*Image)(nil),                 // 64: gavel.v1.Image
-	(*ImageLayer)(nil),            // 65: gavel.v1.ImageLayer
-	(*PutImageRequest)(nil),       // 66: gavel.v1.PutImageRequest
-	(*ImagesRequest)(nil),         // 67: gavel.v1.ImagesRequest
-	(*ImagesResponse)(nil),        // 68: gavel.v1.ImagesResponse
-	(*RemoveImageRequest)(nil),    // 69: gavel.v1.RemoveImageRequest
-	(*RemoveImageResponse)(nil),   // 70: gavel.v1.RemoveImageResponse
-	(*RenameRequest)(nil),         // 71: gavel.v1.RenameRequest
-	(*RenameResponse)(nil),        // 72: gavel.v1.RenameResponse
-	(*CollectImagesRequest)(nil),  // 73: gavel.v1.CollectImagesRequest
-	(*CollectImagesResponse)(nil), // 74: gavel.v1.CollectImagesResponse
-	(*ProposeRequest)(nil),        // 75: gavel.v1.ProposeRequest
-	(*ProposeResponse)(nil),       // 76: gavel.v1.ProposeResponse
-	(*Outcome)(nil),               // 77: gavel.v1.Outcome
-	(*PartialRequest)(nil),        // 78: gavel.v1.PartialRequest
-	(*PartialResponse)(nil),       // 79: gavel.v1.PartialResponse
-	(*VouchRequest)(nil),          // 80: gavel.v1.VouchRequest
-	(*VouchResponse)(nil),         // 81: gavel.v1.VouchResponse
-	(*ArchivedResponse)(nil),      // 82: gavel.v1.ArchivedResponse
-	nil,                           // 83: gavel.v1.Pool.KindDomainsEntry
-	nil,                           // 84: gavel.v1.PoolView.NamesEntry
-	(*RowChecks_Row)(nil),         // 85: gavel.v1.RowChecks.Row
+	(*Size)(nil),                  // 11: gavel.v1.Size
+	(*PoolsRequest)(nil),          // 12: gavel.v1.PoolsRequest
+	(*PoolsResponse)(nil),         // 13: gavel.v1.PoolsResponse
+	(*PoolView)(nil),              // 14: gavel.v1.PoolView
+	(*Coordinator)(nil),           // 15: gavel.v1.Coordinator
+	(*SendRequest)(nil),           // 16: gavel.v1.SendRequest
+	(*Receipt)(nil),               // 17: gavel.v1.Receipt
+	(*GetBuildRequest)(nil),       // 18: gavel.v1.GetBuildRequest
+	(*Build)(nil),                 // 19: gavel.v1.Build
+	(*RowChecks)(nil),             // 20: gavel.v1.RowChecks
+	(*Contest)(nil),               // 21: gavel.v1.Contest
+	(*Dependence)(nil),            // 22: gavel.v1.Dependence
+	(*Expected)(nil),              // 23: gavel.v1.Expected
+	(*Bid)(nil),                   // 24: gavel.v1.Bid
+	(*Attempt)(nil),               // 25: gavel.v1.Attempt
+	(*Transfer)(nil),              // 26: gavel.v1.Transfer
+	(*ListBuildsRequest)(nil),     // 27: gavel.v1.ListBuildsRequest
+	(*ListBuildsResponse)(nil),    // 28: gavel.v1.ListBuildsResponse
+	(*AccountsRequest)(nil),       // 29: gavel.v1.AccountsRequest
+	(*AccountsResponse)(nil),      // 30: gavel.v1.AccountsResponse
+	(*Account)(nil),               // 31: gavel.v1.Account
+	(*SelfRequest)(nil),           // 32: gavel.v1.SelfRequest
+	(*SelfResponse)(nil),          // 33: gavel.v1.SelfResponse
+	(*KeysRequest)(nil),           // 34: gavel.v1.KeysRequest
+	(*KeysResponse)(nil),          // 35: gavel.v1.KeysResponse
+	(*KeyHistory)(nil),            // 36: gavel.v1.KeyHistory
+	(*KeyEvent)(nil),              // 37: gavel.v1.KeyEvent
+	(*ClusterRequest)(nil),        // 38: gavel.v1.ClusterRequest
+	(*ClusterResponse)(nil),       // 39: gavel.v1.ClusterResponse
+	(*StatusRequest)(nil),         // 40: gavel.v1.StatusRequest
+	(*NodeStatus)(nil),            // 41: gavel.v1.NodeStatus
+	(*WorkersRequest)(nil),        // 42: gavel.v1.WorkersRequest
+	(*WorkersResponse)(nil),       // 43: gavel.v1.WorkersResponse
+	(*Worker)(nil),                // 44: gavel.v1.Worker
+	(*SmallKind)(nil),             // 45: gavel.v1.SmallKind
+	(*WorkRequest)(nil),           // 46: gavel.v1.WorkRequest
+	(*Assignments)(nil),           // 47: gavel.v1.Assignments
+	(*AskDuty)(nil),               // 48: gavel.v1.AskDuty
+	(*Auction)(nil),               // 49: gavel.v1.Auction
+	(*ValueStep)(nil),             // 50: gavel.v1.ValueStep
+	(*Lease)(nil),                 // 51: gavel.v1.Lease
+	(*Upload)(nil),                // 52: gavel.v1.Upload
+	(*AppendLogRequest)(nil),      // 53: gavel.v1.AppendLogRequest
+	(*AppendLogResponse)(nil),     // 54: gavel.v1.AppendLogResponse
+	(*ReadLogRequest)(nil),        // 55: gavel.v1.ReadLogRequest
+	(*LogChunk)(nil),              // 56: gavel.v1.LogChunk
+	(*DeliverRequest)(nil),        // 57: gavel.v1.DeliverRequest
+	(*DeliverResponse)(nil),       // 58: gavel.v1.DeliverResponse
+	(*DeliverEarlyRequest)(nil),   // 59: gavel.v1.DeliverEarlyRequest
+	(*DeliverEarlyResponse)(nil),  // 60: gavel.v1.DeliverEarlyResponse
+	(*EarlyRequest)(nil),          // 61: gavel.v1.EarlyRequest
+	(*EarlyResponse)(nil),         // 62: gavel.v1.EarlyResponse
+	(*AttestationsResponse)(nil),  // 63: gavel.v1.AttestationsResponse
+	(*Attestation)(nil),           // 64: gavel.v1.Attestation
+	(*Image)(nil),                 // 65: gavel.v1.Image
+	(*ImageLayer)(nil),            // 66: gavel.v1.ImageLayer
+	(*PutImageRequest)(nil),       // 67: gavel.v1.PutImageRequest
+	(*ImagesRequest)(nil),         // 68: gavel.v1.ImagesRequest
+	(*ImagesResponse)(nil),        // 69: gavel.v1.ImagesResponse
+	(*RemoveImageRequest)(nil),    // 70: gavel.v1.RemoveImageRequest
+	(*RemoveImageResponse)(nil),   // 71: gavel.v1.RemoveImageResponse
+	(*RenameRequest)(nil),         // 72: gavel.v1.RenameRequest
+	(*RenameResponse)(nil),        // 73: gavel.v1.RenameResponse
+	(*CollectImagesRequest)(nil),  // 74: gavel.v1.CollectImagesRequest
+	(*CollectImagesResponse)(nil), // 75: gavel.v1.CollectImagesResponse
+	(*ProposeRequest)(nil),        // 76: gavel.v1.ProposeRequest
+	(*ProposeResponse)(nil),       // 77: gavel.v1.ProposeResponse
+	(*Outcome)(nil),               // 78: gavel.v1.Outcome
+	(*PartialRequest)(nil),        // 79: gavel.v1.PartialRequest
+	(*PartialResponse)(nil),       // 80: gavel.v1.PartialResponse
+	(*VouchRequest)(nil),          // 81: gavel.v1.VouchRequest
+	(*VouchResponse)(nil),         // 82: gavel.v1.VouchResponse
+	(*ArchivedResponse)(nil),      // 83: gavel.v1.ArchivedResponse
+	nil,                           // 84: gavel.v1.Pool.KindDomainsEntry
+	nil,                           // 85: gavel.v1.PoolView.NamesEntry
+	(*RowChecks_Row)(nil),         // 86: gavel.v1.RowChecks.Row
 }
 var file_gavel_v1_gavel_proto_depIdxs = []int32{
 	3,  // 0: gavel.v1.LoggedBuildsResponse.builds:type_name -> gavel.v1.LoggedBuild
 	10, // 1: gavel.v1.InfoResponse.pools:type_name -> gavel.v1.Pool
-	14, // 2: gavel.v1.InfoResponse.coordinators:type_name -> gavel.v1.Coordinator
-	83, // 3: gavel.v1.Pool.kind_domains:type_name -> gavel.v1.Pool.KindDomainsEntry
-	13, // 4: gavel.v1.PoolsResponse.pools:type_name -> gavel.v1.PoolView
+	15, // 2: gavel.v1.InfoResponse.coordinators:type_name -> gavel.v1.Coordinator
+	84, // 3: gavel.v1.Pool.kind_domains:type_name -> gavel.v1.Pool.KindDomainsEntry
+	14, // 4: gavel.v1.PoolsResponse.pools:type_name -> gavel.v1.PoolView
 	10, // 5: gavel.v1.PoolView.pool:type_name -> gavel.v1.Pool
-	84, // 6: gavel.v1.PoolView.names:type_name -> gavel.v1.PoolView.NamesEntry
-	24, // 7: gavel.v1.Build.attempts:type_name -> gavel.v1.Attempt
-	25, // 8: gavel.v1.Build.transfers:type_name -> gavel.v1.Transfer
-	23, // 9: gavel.v1.Build.opened:type_name -> gavel.v1.Bid
-	21, // 10: gavel.v1.Build.dependences:type_name -> gavel.v1.Dependence
-	22, // 11: gavel.v1.Build.expected:type_name -> gavel.v1.Expected
-	20, // 12: gavel.v1.Build.contest:type_name -> gavel.v1.Contest
-	19, // 13: gavel.v1.Build.row_checks:type_name -> gavel.v1.RowChecks
-	85, // 14: gavel.v1.RowChecks.rows:type_name -> gavel.v1.RowChecks.Row
-	18, // 15: gavel.v1.ListBuildsResponse.builds:type_name -> gavel.v1.Build
-	30, // 16: gavel.v1.AccountsResponse.accounts:type_name -> gavel.v1.Account
-	35, // 17: gavel.v1.KeysResponse.keys:type_name -> gavel.v1.KeyHistory
-	36, // 18: gavel.v1.KeyHistory.events:type_name -> gavel.v1.KeyEvent
-	40, // 19: gavel.v1.ClusterResponse.nodes:type_name -> gavel.v1.NodeStatus
-	43, // 20: gavel.v1.WorkersResponse.workers:type_name -> gavel.v1.Worker
-	44, // 21: gavel.v1.Worker.kind_too_small:type_name -> gavel.v1.SmallKind
-	48, // 22: gavel.v1.Assignments.auctions:type_name -> gavel.v1.Auction
-	50, // 23: gavel.v1.Assignments.leases:type_name -> gavel.v1.Lease
-	51, // 24: gavel.v1.Assignments.uploads:type_name -> gavel.v1.Upload
-	47, // 25: gavel.v1.Assignments.asks:type_name -> gavel.v1.AskDuty
-	49, // 26: gavel.v1.Auction.value:type_name -> gavel.v1.ValueStep
-	63, // 27: gavel.v1.AttestationsResponse.attestations:type_name -> gavel.v1.Attestation
-	65, // 28: gavel.v1.Image.layers:type_name -> gavel.v1.ImageLayer
-	65, // 29: gavel.v1.PutImageRequest.layers:type_name -> gavel.v1.ImageLayer
-	64, // 30: gavel.v1.ImagesResponse.images:type_name -> gavel.v1.Image
-	64, // 31: gavel.v1.CollectImagesResponse.images:type_name -> gavel.v1.Image
-	77, // 32: gavel.v1.ProposeResponse.outcomes:type_name -> gavel.v1.Outcome
-	0,  // 33: gavel.v1.VouchRequest.kind:type_name -> gavel.v1.VouchRequest.Kind
-	8,  // 34: gavel.v1.Farm.Info:input_type -> gavel.v1.InfoRequest
-	15, // 35: gavel.v1.Farm.Send:input_type -> gavel.v1.SendRequest
-	17, // 36: gavel.v1.Farm.GetBuild:input_type -> gavel.v1.GetBuildRequest
-	17, // 37: gavel.v1.Farm.WatchBuild:input_type -> gavel.v1.GetBuildRequest
-	26, // 38: gavel.v1.Farm.ListBuilds:input_type -> gavel.v1.ListBuildsRequest
-	28, // 39: gavel.v1.Farm.Accounts:input_type -> gavel.v1.AccountsRequest
-	37, // 40: gavel.v1.Farm.Cluster:input_type -> gavel.v1.ClusterRequest
-	41, // 41: gavel.v1.Farm.Workers:input_type -> gavel.v1.WorkersRequest
-	11, // 42: gavel.v1.Farm.Pools:input_type -> gavel.v1.PoolsRequest
-	45, // 43: gavel.v1.Farm.Work:input_type -> gavel.v1.WorkRequest
-	52, // 44: gavel.v1.Farm.AppendLog:input_type -> gavel.v1.AppendLogRequest
-	54, // 45: gavel.v1.Farm.ReadLog:input_type -> gavel.v1.ReadLogRequest
-	56, // 46: gavel.v1.Farm.Deliver:input_type -> gavel.v1.DeliverRequest
-	58, // 47: gavel.v1.Farm.DeliverEarly:input_type -> gavel.v1.DeliverEarlyRequest
-	31, // 48: gavel.v1.Farm.Self:input_type -> gavel.v1.SelfRequest
-	33, // 49: gavel.v1.Farm.Keys:input_type -> gavel.v1.KeysRequest
-	17, // 50: gavel.v1.Farm.Attestations:input_type -> gavel.v1.GetBuildRequest
-	66, // 51: gavel.v1.Farm.PutImage:input_type -> gavel.v1.PutImageRequest
-	67, // 52: gavel.v1.Farm.Images:input_type -> gavel.v1.ImagesRequest
-	69, // 53: gavel.v1.Farm.RemoveImage:input_type -> gavel.v1.RemoveImageRequest
-	71, // 54: gavel.v1.Farm.Rename:input_type -> gavel.v1.RenameRequest
-	73, // 55: gavel.v1.Farm.CollectImages:input_type -> gavel.v1.CollectImagesRequest
-	75, // 56: gavel.v1.Node.Propose:input_type -> gavel.v1.ProposeRequest
-	78, // 57: gavel.v1.Node.Partial:input_type -> gavel.v1.PartialRequest
-	80, // 58: gavel.v1.Node.Vouch:input_type -> gavel.v1.VouchRequest
-	60, // 59: gavel.v1.Node.Early:input_type -> gavel.v1.EarlyRequest
-	39, // 60: gavel.v1.Node.Status:input_type -> gavel.v1.StatusRequest
-	17, // 61: gavel.v1.Node.Archived:input_type -> gavel.v1.GetBuildRequest
-	4,  // 62: gavel.v1.Node.Cosign:input_type -> gavel.v1.CosignRequest
-	6,  // 63: gavel.v1.Node.ReadLogFile:input_type -> gavel.v1.ReadLogFileRequest
-	1,  // 64: gavel.v1.Node.LoggedBuilds:input_type -> gavel.v1.LoggedBuildsRequest
-	9,  // 65: gavel.v1.Farm.Info:output_type -> gavel.v1.InfoResponse
-	16, // 66: gavel.v1.Farm.Send:output_type -> gavel.v1.Receipt
-	18, // 67: gavel.v1.Farm.GetBuild:output_type -> gavel.v1.Build
-	18, // 68: gavel.v1.Farm.WatchBuild:output_type -> gavel.v1.Build
-	27, // 69: gavel.v1.Farm.ListBuilds:output_type -> gavel.v1.ListBuildsResponse
-	29, // 70: gavel.v1.Farm.Accounts:output_type -> gavel.v1.AccountsResponse
-	38, // 71: gavel.v1.Farm.Cluster:output_type -> gavel.v1.ClusterResponse
-	42, // 72: gavel.v1.Farm.Workers:output_type -> gavel.v1.WorkersResponse
-	12, // 73: gavel.v1.Farm.Pools:output_type -> gavel.v1.PoolsResponse
-	46, // 74: gavel.v1.Farm.Work:output_type -> gavel.v1.Assignments
-	53, // 75: gavel.v1.Farm.AppendLog:output_type -> gavel.v1.AppendLogResponse
-	55, // 76: gavel.v1.Farm.ReadLog:output_type -> gavel.v1.LogChunk
-	57, // 77: gavel.v1.Farm.Deliver:output_type -> gavel.v1.DeliverResponse
-	59, // 78: gavel.v1.Farm.DeliverEarly:output_type -> gavel.v1.DeliverEarlyResponse
-	32, // 79: gavel.v1.Farm.Self:output_type -> gavel.v1.SelfResponse
-	34, // 80: gavel.v1.Farm.Keys:output_type -> gavel.v1.KeysResponse
-	62, // 81: gavel.v1.Farm.Attestations:output_type -> gavel.v1.AttestationsResponse
-	64, // 82: gavel.v1.Farm.PutImage:output_type -> gavel.v1.Image
-	68, // 83: gavel.v1.Farm.Images:output_type -> gavel.v1.ImagesResponse
-	70, // 84: gavel.v1.Farm.RemoveImage:output_type -> gavel.v1.RemoveImageResponse
-	72, // 85: gavel.v1.Farm.Rename:output_type -> gavel.v1.RenameResponse
-	74, // 86: gavel.v1.Farm.CollectImages:output_type -> gavel.v1.CollectImagesResponse
-	76, // 87: gavel.v1.Node.Propose:output_type -> gavel.v1.ProposeResponse
-	79, // 88: gavel.v1.Node.Partial:output_type -> gavel.v1.PartialResponse
-	81, // 89: gavel.v1.Node.Vouch:output_type -> gavel.v1.VouchResponse
-	61, // 90: gavel.v1.Node.Early:output_type -> gavel.v1.EarlyResponse
-	40, // 91: gavel.v1.Node.Status:output_type -> gavel.v1.NodeStatus
-	82, // 92: gavel.v1.Node.Archived:output_type -> gavel.v1.ArchivedResponse
-	5,  // 93: gavel.v1.Node.Cosign:output_type -> gavel.v1.CosignResponse
-	7,  // 94: gavel.v1.Node.ReadLogFile:output_type -> gavel.v1.LogFilePart
-	2,  // 95: gavel.v1.Node.LoggedBuilds:output_type -> gavel.v1.LoggedBuildsResponse
-	65, // [65:96] is the sub-list for method output_type
-	34, // [34:65] is the sub-list for method input_type
-	34, // [34:34] is the sub-list for extension type_name
-	34, // [34:34] is the sub-list for extension extendee
-	0,  // [0:34] is the sub-list for field type_name
+	85, // 6: gavel.v1.PoolView.names:type_name -> gavel.v1.PoolView.NamesEntry
+	25, // 7: gavel.v1.Build.attempts:type_name -> gavel.v1.Attempt
+	26, // 8: gavel.v1.Build.transfers:type_name -> gavel.v1.Transfer
+	24, // 9: gavel.v1.Build.opened:type_name -> gavel.v1.Bid
+	22, // 10: gavel.v1.Build.dependences:type_name -> gavel.v1.Dependence
+	23, // 11: gavel.v1.Build.expected:type_name -> gavel.v1.Expected
+	21, // 12: gavel.v1.Build.contest:type_name -> gavel.v1.Contest
+	20, // 13: gavel.v1.Build.row_checks:type_name -> gavel.v1.RowChecks
+	11, // 14: gavel.v1.Build.size:type_name -> gavel.v1.Size
+	86, // 15: gavel.v1.RowChecks.rows:type_name -> gavel.v1.RowChecks.Row
+	19, // 16: gavel.v1.ListBuildsResponse.builds:type_name -> gavel.v1.Build
+	31, // 17: gavel.v1.AccountsResponse.accounts:type_name -> gavel.v1.Account
+	36, // 18: gavel.v1.KeysResponse.keys:type_name -> gavel.v1.KeyHistory
+	37, // 19: gavel.v1.KeyHistory.events:type_name -> gavel.v1.KeyEvent
+	41, // 20: gavel.v1.ClusterResponse.nodes:type_name -> gavel.v1.NodeStatus
+	44, // 21: gavel.v1.WorkersResponse.workers:type_name -> gavel.v1.Worker
+	45, // 22: gavel.v1.Worker.kind_too_small:type_name -> gavel.v1.SmallKind
+	49, // 23: gavel.v1.Assignments.auctions:type_name -> gavel.v1.Auction
+	51, // 24: gavel.v1.Assignments.leases:type_name -> gavel.v1.Lease
+	52, // 25: gavel.v1.Assignments.uploads:type_name -> gavel.v1.Upload
+	48, // 26: gavel.v1.Assignments.asks:type_name -> gavel.v1.AskDuty
+	50, // 27: gavel.v1.Auction.value:type_name -> gavel.v1.ValueStep
+	11, // 28: gavel.v1.Auction.size:type_name -> gavel.v1.Size
+	11, // 29: gavel.v1.Lease.size:type_name -> gavel.v1.Size
+	64, // 30: gavel.v1.AttestationsResponse.attestations:type_name -> gavel.v1.Attestation
+	66, // 31: gavel.v1.Image.layers:type_name -> gavel.v1.ImageLayer
+	66, // 32: gavel.v1.PutImageRequest.layers:type_name -> gavel.v1.ImageLayer
+	65, // 33: gavel.v1.ImagesResponse.images:type_name -> gavel.v1.Image
+	65, // 34: gavel.v1.CollectImagesResponse.images:type_name -> gavel.v1.Image
+	78, // 35: gavel.v1.ProposeResponse.outcomes:type_name -> gavel.v1.Outcome
+	0,  // 36: gavel.v1.VouchRequest.kind:type_name -> gavel.v1.VouchRequest.Kind
+	8,  // 37: gavel.v1.Farm.Info:input_type -> gavel.v1.InfoRequest
+	16, // 38: gavel.v1.Farm.Send:input_type -> gavel.v1.SendRequest
+	18, // 39: gavel.v1.Farm.GetBuild:input_type -> gavel.v1.GetBuildRequest
+	18, // 40: gavel.v1.Farm.WatchBuild:input_type -> gavel.v1.GetBuildRequest
+	27, // 41: gavel.v1.Farm.ListBuilds:input_type -> gavel.v1.ListBuildsRequest
+	29, // 42: gavel.v1.Farm.Accounts:input_type -> gavel.v1.AccountsRequest
+	38, // 43: gavel.v1.Farm.Cluster:input_type -> gavel.v1.ClusterRequest
+	42, // 44: gavel.v1.Farm.Workers:input_type -> gavel.v1.WorkersRequest
+	12, // 45: gavel.v1.Farm.Pools:input_type -> gavel.v1.PoolsRequest
+	46, // 46: gavel.v1.Farm.Work:input_type -> gavel.v1.WorkRequest
+	53, // 47: gavel.v1.Farm.AppendLog:input_type -> gavel.v1.AppendLogRequest
+	55, // 48: gavel.v1.Farm.ReadLog:input_type -> gavel.v1.ReadLogRequest
+	57, // 49: gavel.v1.Farm.Deliver:input_type -> gavel.v1.DeliverRequest
+	59, // 50: gavel.v1.Farm.DeliverEarly:input_type -> gavel.v1.DeliverEarlyRequest
+	32, // 51: gavel.v1.Farm.Self:input_type -> gavel.v1.SelfRequest
+	34, // 52: gavel.v1.Farm.Keys:input_type -> gavel.v1.KeysRequest
+	18, // 53: gavel.v1.Farm.Attestations:input_type -> gavel.v1.GetBuildRequest
+	67, // 54: gavel.v1.Farm.PutImage:input_type -> gavel.v1.PutImageRequest
+	68, // 55: gavel.v1.Farm.Images:input_type -> gavel.v1.ImagesRequest
+	70, // 56: gavel.v1.Farm.RemoveImage:input_type -> gavel.v1.RemoveImageRequest
+	72, // 57: gavel.v1.Farm.Rename:input_type -> gavel.v1.RenameRequest
+	74, // 58: gavel.v1.Farm.CollectImages:input_type -> gavel.v1.CollectImagesRequest
+	76, // 59: gavel.v1.Node.Propose:input_type -> gavel.v1.ProposeRequest
+	79, // 60: gavel.v1.Node.Partial:input_type -> gavel.v1.PartialRequest
+	81, // 61: gavel.v1.Node.Vouch:input_type -> gavel.v1.VouchRequest
+	61, // 62: gavel.v1.Node.Early:input_type -> gavel.v1.EarlyRequest
+	40, // 63: gavel.v1.Node.Status:input_type -> gavel.v1.StatusRequest
+	18, // 64: gavel.v1.Node.Archived:input_type -> gavel.v1.GetBuildRequest
+	4,  // 65: gavel.v1.Node.Cosign:input_type -> gavel.v1.CosignRequest
+	6,  // 66: gavel.v1.Node.ReadLogFile:input_type -> gavel.v1.ReadLogFileRequest
+	1,  // 67: gavel.v1.Node.LoggedBuilds:input_type -> gavel.v1.LoggedBuildsRequest
+	9,  // 68: gavel.v1.Farm.Info:output_type -> gavel.v1.InfoResponse
+	17, // 69: gavel.v1.Farm.Send:output_type -> gavel.v1.Receipt
+	19, // 70: gavel.v1.Farm.GetBuild:output_type -> gavel.v1.Build
+	19, // 71: gavel.v1.Farm.WatchBuild:output_type -> gavel.v1.Build
+	28, // 72: gavel.v1.Farm.ListBuilds:output_type -> gavel.v1.ListBuildsResponse
+	30, // 73: gavel.v1.Farm.Accounts:output_type -> gavel.v1.AccountsResponse
+	39, // 74: gavel.v1.Farm.Cluster:output_type -> gavel.v1.ClusterResponse
+	43, // 75: gavel.v1.Farm.Workers:output_type -> gavel.v1.WorkersResponse
+	13, // 76: gavel.v1.Farm.Pools:output_type -> gavel.v1.PoolsResponse
+	47, // 77: gavel.v1.Farm.Work:output_type -> gavel.v1.Assignments
+	54, // 78: gavel.v1.Farm.AppendLog:output_type -> gavel.v1.AppendLogResponse
+	56, // 79: gavel.v1.Farm.ReadLog:output_type -> gavel.v1.LogChunk
+	58, // 80: gavel.v1.Farm.Deliver:output_type -> gavel.v1.DeliverResponse
+	60, // 81: gavel.v1.Farm.DeliverEarly:output_type -> gavel.v1.DeliverEarlyResponse
+	33, // 82: gavel.v1.Farm.Self:output_type -> gavel.v1.SelfResponse
+	35, // 83: gavel.v1.Farm.Keys:output_type -> gavel.v1.KeysResponse
+	63, // 84: gavel.v1.Farm.Attestations:output_type -> gavel.v1.AttestationsResponse
+	65, // 85: gavel.v1.Farm.PutImage:output_type -> gavel.v1.Image
+	69, // 86: gavel.v1.Farm.Images:output_type -> gavel.v1.ImagesResponse
+	71, // 87: gavel.v1.Farm.RemoveImage:output_type -> gavel.v1.RemoveImageResponse
+	73, // 88: gavel.v1.Farm.Rename:output_type -> gavel.v1.RenameResponse
+	75, // 89: gavel.v1.Farm.CollectImages:output_type -> gavel.v1.CollectImagesResponse
+	77, // 90: gavel.v1.Node.Propose:output_type -> gavel.v1.ProposeResponse
+	80, // 91: gavel.v1.Node.Partial:output_type -> gavel.v1.PartialResponse
+	82, // 92: gavel.v1.Node.Vouch:output_type -> gavel.v1.VouchResponse
+	62, // 93: gavel.v1.Node.Early:output_type -> gavel.v1.EarlyResponse
+	41, // 94: gavel.v1.Node.Status:output_type -> gavel.v1.NodeStatus
+	83, // 95: gavel.v1.Node.Archived:output_type -> gavel.v1.ArchivedResponse
+	5,  // 96: gavel.v1.Node.Cosign:output_type -> gavel.v1.CosignResponse
+	7,  // 97: gavel.v1.Node.ReadLogFile:output_type -> gavel.v1.LogFilePart
+	2,  // 98: gavel.v1.Node.LoggedBuilds:output_type -> gavel.v1.LoggedBuildsResponse
+	68, // [68:99] is the sub-list for method output_type
+	37, // [37:68] is the sub-list for method input_type
+	37, // [37:37] is the sub-list for extension type_name
+	37, // [37:37] is the sub-list for extension extendee
+	0,  // [0:37] is the sub-list for field type_name
 }
 
 func init() { file_gavel_v1_gavel_proto_init() }
@@ -7379,7 +7540,7 @@ func file_gavel_v1_gavel_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_gavel_v1_gavel_proto_rawDesc), len(file_gavel_v1_gavel_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   85,
+			NumMessages:   86,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

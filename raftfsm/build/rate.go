@@ -1,0 +1,107 @@
+package build
+
+import (
+	"fmt"
+
+	"gavel/raftfsm/escrow"
+	"gavel/raftfsm/wire"
+)
+
+// RateRules are a rate pool's. A rate is in micro-credits for a core-second. Only under RuleRates.
+type RateRules struct {
+	EpochMillis int64 // how long asks stand at least, before workers can replace them
+	// ValidatorRate is what validators earn. A worker that asks more is not eligible, so no builder earns more.
+	ValidatorRate escrow.Credits
+	FixedMillis   int64  // paid for each run beside its time, for fetching and storing
+	Multiple      uint32 // a run is stopped after this multiple of the declared time
+	FloorMillis   int64  // a shorter declaration counts as this for the multiple, because short times vary most
+	CoreBytes     uint64 // declared memory counts as one core for each so many bytes, if that is more than the declared cores
+}
+
+// DefaultRateRules are the rules of a rate pool unless its maker chooses others.
+func DefaultRateRules() RateRules {
+	return RateRules{EpochMillis: 10_000, ValidatorRate: 20_000, FixedMillis: 20, Multiple: 4, FloorMillis: 2_500, CoreBytes: 4 << 30}
+}
+
+// Code is the canonical encoding.
+func (r *RateRules) Code(c *wire.Coder) {
+	c.I64(&r.EpochMillis)
+	r.ValidatorRate.Code(c)
+	c.I64(&r.FixedMillis)
+	c.U32(&r.Multiple)
+	c.I64(&r.FloorMillis)
+	c.U64(&r.CoreBytes)
+}
+
+// Bounds of a rate pool's rules.
+const (
+	maxRate        = 1 << 36
+	maxFixedMillis = 60_000
+	maxMultiple    = 100
+	minCoreBytes   = 1 << 24
+)
+
+func (r *RateRules) validate() error {
+	for _, v := range []struct {
+		what             string
+		value, low, high int64
+	}{
+		{"the epoch in milliseconds", r.EpochMillis, 100, maxEpochMillis},
+		{"the validators' rate in micro-credits", int64(r.ValidatorRate), 1, maxRate},
+		{"the fixed part in milliseconds", r.FixedMillis, 0, maxFixedMillis},
+		{"the multiple", int64(r.Multiple), 1, maxMultiple},
+		{"the floor in milliseconds", r.FloorMillis, 0, MaxTimeoutMillis},
+		{"the memory of a core in bytes", int64(min(r.CoreBytes, MaxMemoryBytes+1)), minCoreBytes, MaxMemoryBytes},
+	} {
+		if v.value < v.low || v.value > v.high {
+			return fmt.Errorf("%s is %d, want %d to %d", v.what, v.value, v.low, v.high)
+		}
+	}
+	return nil
+}
+
+// LimitMillis is when a run with these terms is stopped, and the most time that it is paid for.
+func (r *RateRules) LimitMillis(t *Terms) int64 {
+	return min(t.TimeoutMillis, int64(r.Multiple)*max(t.Size.Millis, r.FloorMillis))
+}
+
+// PaidCPUMillis is for how many thousandths of a core a run of this size is paid.
+func (r *RateRules) PaidCPUMillis(s Size) int64 {
+	return int64(max(uint64(s.CPUMillis), s.MemoryBytes*1000/r.CoreBytes))
+}
+
+// Cost is what one run earns at a rate: ⌊rate · cores · (fixed part + time)⌋. If that overflows, it is more than
+// anybody can pay.
+func (r *RateRules) Cost(rate escrow.Credits, s Size, millis int64) escrow.Credits {
+	cost, err := rate.MulDivFloor(r.PaidCPUMillis(s)*(r.FixedMillis+millis), 1_000_000)
+	if err != nil {
+		return maxAmount + 1
+	}
+	return min(cost, maxAmount+1)
+}
+
+// Most is the most that one run with these terms can earn. It is the terms' maximum price R.
+func (r *RateRules) Most(t *Terms) escrow.Credits {
+	return r.Cost(r.ValidatorRate, t.Size, r.LimitMillis(t))
+}
+
+// LimitMillis is when a run with these terms is stopped in the pool.
+func (p *Pool) LimitMillis(t *Terms) int64 {
+	if p.Lane == LaneRate {
+		return p.Rate.LimitMillis(t)
+	}
+	return t.TimeoutMillis
+}
+
+// LeastBudget is the most that a build of the pool can cost, and so the least budget of its terms. In a rate
+// pool every run may last until it is stopped.
+func (p *Pool) LeastBudget(farm *Params, t *Terms) escrow.Credits {
+	if p.Lane != LaneRate {
+		return t.MinBudget(farm.In(p))
+	}
+	runs, err := p.Rate.Most(t).MulDivFloor(t.rebuilds()+1, 1)
+	if err != nil {
+		return maxAmount + 1
+	}
+	return min(runs, maxAmount) + t.Reserve
+}

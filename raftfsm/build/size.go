@@ -1,0 +1,52 @@
+package build
+
+import (
+	"fmt"
+
+	"gavel/raftfsm/wire"
+)
+
+// Size is how large a requester expects a build to be. Bidders of every lane see it, and a rate pool's escrow, stake
+// and time limit follow from it. The zero Size declares nothing. Only under RuleDeclaredSize.
+type Size struct {
+	Millis      int64  // how long the command runs; of a shift, the sum over its rows
+	CPUMillis   uint32 // thousandths of a core that the command may use; of a shift, each row
+	MemoryBytes uint64 // that the command may use; 0 for the action's own limit
+	Rows        uint32 // of a shift; 0 for any other action
+}
+
+// The bounds of a declaration. With them no cost overflows.
+const (
+	MaxCPUMillis   = 1024_000
+	MaxMemoryBytes = 1 << 44
+)
+
+// Declared says that the terms have a size.
+func (s Size) Declared() bool { return s != Size{} }
+
+// Code is the canonical encoding.
+func (s *Size) Code(c *wire.Coder) {
+	c.I64(&s.Millis)
+	c.U32(&s.CPUMillis)
+	c.U64(&s.MemoryBytes)
+	c.U32(&s.Rows)
+	if c.Err() == nil && !s.Declared() {
+		c.Refuse("a size of zeros is written by leaving it out")
+	}
+}
+
+// validate checks the ranges of a size, for a build with this timeout.
+func (s Size) validate(timeoutMillis int64) error {
+	switch {
+	case !s.Declared():
+	case s.Millis < 1 || s.Millis > timeoutMillis:
+		return fmt.Errorf("the expected time is %d ms, want 1 ms to the timeout of %d ms", s.Millis, timeoutMillis)
+	case s.CPUMillis < 1 || s.CPUMillis > MaxCPUMillis:
+		return fmt.Errorf("the terms declare %d thousandths of a core, want 1 to %d", s.CPUMillis, MaxCPUMillis)
+	case s.MemoryBytes > MaxMemoryBytes:
+		return fmt.Errorf("the terms declare %d bytes of memory, want at most %d", s.MemoryBytes, uint64(MaxMemoryBytes))
+	case s.Rows > MaxRows:
+		return fmt.Errorf("the terms declare %d rows, want at most %d", s.Rows, MaxRows)
+	}
+	return nil
+}
