@@ -123,8 +123,16 @@ func TestEveryOpeningFits(t *testing.T) {
 			}
 			actions, results := slices.Repeat([]*action.Action{{}}, rows), slices.Repeat([]*build.Manifest{{}}, rows)
 			o := build.Opening{Signature: make([]byte, build.MaxSignatureBytes), Rows: make([]build.ID, rows), Annex: a.Claim(actions, results, never)}
-			if _, err := seal.Lodgement(coordinators, all(1), all(2), all(3), all(4), &o); err != nil {
+			o.Work = build.Work{Millis: 1, Salted: all(5)}
+			fullest := o
+			fullest.Annex.Streams = make([]build.StreamDigest, build.MaxStreamDigests(rows))
+			lodged, err := seal.Lodgement(coordinators, all(1), all(2), all(3), all(4), &fullest)
+			if err != nil {
 				t.Errorf("%d of %d rows print: %v", loud, rows, err)
+			}
+			commit := &build.Commit{Lodged: lodged, LeftOut: build.RowPlan(bytes.Repeat([]byte("t"), rows))}
+			if n := len(wire.Encode(commit)); n > build.MaxPayloadBytes {
+				t.Errorf("the commit of %d rows has %d bytes", rows, n)
 			}
 			if fits := 2*loud <= build.MaxStreamDigests(rows); fits != (o.Annex.Width == 1) {
 				t.Errorf("%d of %d rows print, and a group has %d", loud, rows, o.Annex.Width)

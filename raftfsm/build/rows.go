@@ -16,8 +16,8 @@ const (
 	// MaxRows is how many rows a shift can have. An opening with as many digests, sealed to nine coordinators,
 	// still fits into a command.
 	MaxRows = 200
-	// MaxShiftLodgedBytes is MaxLodgedBytes under RuleRowsCompared.
-	MaxShiftLodgedBytes = MaxPayloadBytes - 1024
+	// MaxShiftLodgedBytes is MaxLodgedBytes under RuleRowsCompared. The rest of a commit takes 304 bytes at most.
+	MaxShiftLodgedBytes = MaxPayloadBytes - 512
 )
 
 // RowDigest is H("row" ‖ the row's action digest ‖ SHA-256 of the row's manifest).
