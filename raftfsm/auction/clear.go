@@ -54,6 +54,7 @@ type Outcome struct {
 	Ranking   []Ranked       // every bid, best first
 	Awarded   bool           // whether the first of Ranking has a score of at least 0
 	Reference escrow.Credits // best score among other domains than the winner's, at least 0
+	drawn     int            // the winner's place in Ranking; 0 unless [Outcome.Among] drew it
 }
 
 // Winner is the winning bid, if any. Awarding nobody counts as a score of 0, and every
@@ -62,7 +63,7 @@ func (o Outcome) Winner() (Ranked, bool) {
 	if !o.Awarded {
 		return Ranked{}, false
 	}
-	return o.Ranking[0], true
+	return o.Ranking[o.drawn], true
 }
 
 // Clear ranks bids by score, then by the lowest H(σ ‖ operator key), then, within one
