@@ -15,6 +15,13 @@ type AskDuty struct {
 	Sealed      bool           // the ask for Epoch is sealed, or none is wanted
 	Opens       uint64         // the epoch whose ask must be opened now, 0 for none
 	Bond        escrow.Credits // free stake that the ask's bond needs
+	// Rated says that the pool is a rate pool. Reserve is then the validators' rate, and a worker that wants more asks
+	// it all the same: otherwise it is drawn as a validator.
+	Rated bool
+	// Stands says that the worker's ask of Standing stands in a rate pool, and that it has sealed no other. The worker
+	// seals an ask for Epoch, although none is wanted, if it wants another rate.
+	Stands   bool
+	Standing escrow.Credits
 }
 
 // assignAsks lists the standing asks that batch pools want of a worker.

@@ -30,7 +30,8 @@ type AuctionOffer struct {
 	Reserve, Bond                escrow.Credits
 	Value                        auction.ValueFunction
 	OpenedAt, EndsAt             int64
-	Committed                    bool // the worker has bid
+	Committed                    bool       // the worker has bid
+	Size                         build.Size // as the terms declare it
 }
 
 // RevealDuty is an auction in which the worker must open its bid.
@@ -56,6 +57,8 @@ type Lease struct {
 	Answered                   bool             // the worker has run the rows already, for direct answers
 	Roster                     uint64           // the version of the roster to whose members the opening is sealed
 	Deferred                   bool             // it waits for idle time, and needs no heartbeat
+	LimitMillis                int64            // after which the run is stopped; only in a rate pool is it below the action's timeout
+	Size                       build.Size       // as the terms declare it
 }
 
 // Upload asks for the outputs of an opened attempt.
@@ -131,6 +134,7 @@ func (s *State) lease(b *build.Build, a *build.Attempt) Lease {
 		Started: a.State == build.AttemptStarted, Again: a.Round == build.RoundRecheck,
 		LeaseUntil: a.LeaseUntil, BoundUntil: a.BoundUntil, LeaseMillis: s.genesis.Params.LeaseMillis, Vary: b.VariedBy(a), Runs: b.Runs(a), Rules: b.Rules, Account: b.Requester, Isolated: b.Isolated,
 		Roster: roster, Deferred: a.Deferred, Answered: b.Answered(a), Rows: b.Plan(a), MayLeaveOut: b.MayLeaveOut(a, pool),
+		LimitMillis: pool.LimitMillis(&b.Terms), Size: b.Terms.Size,
 	}
 }
 
@@ -152,7 +156,7 @@ func (s *State) assignAuction(out *Assignments, w *build.Worker, b *build.Build)
 		out.Auctions = append(out.Auctions, AuctionOffer{
 			Auction: b.Auction(), Build: b.ID, ActionDigest: t.ActionDigest, ActionBytes: t.ActionBytes, Platform: t.Platform,
 			TimeoutMillis: t.TimeoutMillis, InputBytes: t.InputBytes, Reserve: t.Reserve, Bond: b.Bond(), Value: t.Value,
-			OpenedAt: b.OpenedAt, EndsAt: b.Deadline, Committed: committed,
+			OpenedAt: b.OpenedAt, EndsAt: b.Deadline, Committed: committed, Size: t.Size,
 		})
 	}
 	if b.State == build.Revealing && committed && !revealed && !b.RevealsDone {
