@@ -51,13 +51,15 @@ func (s *State) conclude(index uint64, data []byte, outcomes []build.Outcome) Ap
 		return Applied{Index: index, Outcomes: outcomes}
 	}
 	record := wire.Encode(entryOf(s.ledger, index, data, outcomes))
-	ended := s.evidence.bind(index, record)
+	ended, bookings := s.evidence.bind(index, record), s.ledger.Bookings()
 	s.rehash()
 	if ended != nil {
 		ended.State, ended.Secrets = s.root, s.secrets()
 		s.evidence.leave(Item{Epoch: ended})
 	}
-	return s.evidence.take(index, record, outcomes)
+	out := s.evidence.take(index, record, outcomes)
+	out.Bookings, out.WallMillis = bookings, s.wall
+	return out
 }
 
 // apply carries out one command.

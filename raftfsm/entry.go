@@ -66,6 +66,9 @@ type Applied struct {
 	Transcripts []TranscriptOf // of builds that settled in it
 	FirstItem   uint64         // number of items that all earlier entries have left
 	Items       []Item
+	// Bookings are the record's movements with their labels, and WallMillis is the leader's clock at the last tick.
+	Bookings   []escrow.Booking
+	WallMillis int64
 }
 
 // entryOf is the record of what the entry under way did.

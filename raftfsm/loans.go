@@ -65,6 +65,7 @@ func (b *basis) move(purpose string, from, to ID, amount escrow.Credits) {
 	if amount > 0 {
 		id := b.nextTransferID(purpose, from, to)
 		must(b.ledger.Transfer(id, from, to, amount))
+		b.ledger.Label(escrow.Label{Purpose: purpose})
 		must(b.ledger.Retire(id))
 	}
 }

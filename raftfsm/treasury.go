@@ -50,6 +50,7 @@ func (ps *participants) money(t build.Type, request ID, m *build.Money) build.Ou
 	if err != nil {
 		return build.Refuse(build.CodeFunds, "%v", err)
 	}
+	ps.ledger.Label(escrow.Label{Purpose: t.String()})
 	must(ps.ledger.Retire(id))
 	return build.Outcome{Subject: m.Account}
 }
@@ -82,6 +83,7 @@ func (ps *participants) spendIncome() {
 	for _, worker := range present {
 		id := ps.transferID(entry, "smooth", ps.treasury, worker)
 		must(ps.ledger.Transfer(id, ps.treasury, worker, share))
+		ps.ledger.Label(escrow.Label{Purpose: "surplus"})
 		must(ps.ledger.Retire(id))
 	}
 }

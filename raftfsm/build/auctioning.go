@@ -37,9 +37,7 @@ func (b *Build) lockEscrow(e *Env) {
 	esc := EscrowID(b.ID)
 	must(e.Ledger.Open(esc, escrow.Escrow, ""))
 	if amount := b.Terms.Budget + b.Terms.Priority; amount > 0 {
-		d := due{to: esc, amount: amount, purpose: "escrow"}
-		id := b.record(e, b.Requester, d)
-		must(e.Ledger.Transfer(id, b.Requester, esc, amount))
+		id := b.transfer(e, b.Requester, due{to: esc, amount: amount, purpose: "escrow"})
 		must(e.Ledger.Retire(id)) // it cannot be made twice, because the state machine makes each build only once
 	}
 }

@@ -236,8 +236,6 @@ func (b *Build) settleBond(e *Env, fees escrow.Credits) {
 		if amount == 0 {
 			return
 		}
-		id := b.record(e, e.Treasury, due{to: b.Requester, amount: amount, purpose: "reimbursement"})
-		must(e.Ledger.Transfer(id, e.Treasury, b.Requester, amount))
-		b.Used = append(b.Used, id)
+		b.Used = append(b.Used, b.transfer(e, e.Treasury, due{to: b.Requester, amount: amount, purpose: "reimbursement"}))
 	}
 }

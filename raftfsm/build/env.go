@@ -374,6 +374,7 @@ func (b *Build) post(e *Env, hold *escrow.TransferID, from ID, parts []due) {
 		}
 	}
 	must(e.Ledger.Post(*hold, ps))
+	e.Ledger.Label(escrow.Label{Build: b.ID})
 	*hold = escrow.TransferID{}
 }
 
@@ -382,9 +383,15 @@ func (b *Build) pay(e *Env, d due) {
 	if d.amount == 0 {
 		return
 	}
-	id := b.record(e, EscrowID(b.ID), d)
-	must(e.Ledger.Transfer(id, EscrowID(b.ID), d.to, d.amount))
-	b.Used = append(b.Used, id)
+	b.Used = append(b.Used, b.transfer(e, EscrowID(b.ID), d))
+}
+
+// transfer pays from an available balance, and records that.
+func (b *Build) transfer(e *Env, from ID, d due) escrow.TransferID {
+	id := b.record(e, from, d)
+	must(e.Ledger.Transfer(id, from, d.to, d.amount))
+	e.Ledger.Label(escrow.Label{Purpose: d.purpose, Build: b.ID})
+	return id
 }
 
 // record adds a transfer to the build's record and returns its id.

@@ -173,6 +173,7 @@ func (m *Market) Buy(e *Env, owner ID, p *BuyTickets) Outcome {
 	if rules.Rule == auction.TicketAllPay {
 		id := m.transferID(e, l.Sold, "tickets", owner, e.Treasury)
 		must(e.Ledger.Transfer(id, owner, e.Treasury, cost))
+		e.Ledger.Label(escrow.Label{Purpose: "ticket", Reference: m.Pool})
 		must(e.Ledger.Retire(id))
 	} else {
 		for n := range p.Count {

@@ -47,6 +47,3 @@ func (m *Movement) Code(c *wire.Coder) {
 	c.Bytes32(&m.To)
 	m.Amount.Code(c)
 }
-
-// note journals a movement that was carried out.
-func (l *Ledger) note(m Movement) { l.movements = append(l.movements, m) }

@@ -101,10 +101,7 @@ func (l *Ledger) end(id TransferID, parts []Part) error {
 	r.pendings--
 	delete(l.pendings, id)
 	e.commitFinished(id)
-	for _, part := range parts {
-		l.note(Movement{ID: id, Kind: Posted, From: p.From, To: part.To, Amount: part.Amount})
-	}
-	l.note(Movement{ID: id, Kind: Returned, From: p.From, To: p.From, Amount: rest})
+	l.note(Movement{ID: id, Kind: Returned, From: p.From, To: p.From, Amount: rest}, parts...)
 	return nil
 }
 

@@ -116,6 +116,9 @@ func (a *auditor) replayEntry(at uint64, e *raftfsm.Entry) (items []raftfsm.Item
 		return applied.Items, false, nil
 	}
 	a.take(at, e)
+	if a.o.Observe != nil {
+		a.o.Observe(a.replay.State(), &applied)
+	}
 	return applied.Items, true, nil
 }
 

@@ -37,6 +37,8 @@ type Request struct {
 	Fresh    bool   // neither load nor save a resume state
 	Out      io.Writer
 	Live     bool // Out is a terminal
+	// Observe is as in Options.
+	Observe func(*raftfsm.State, *raftfsm.Applied)
 }
 
 // source returns the log and its place.
@@ -82,7 +84,7 @@ func (r *Request) options() (o Options, err error) {
 	if o.Cluster, err = r.cluster(); err != nil {
 		return o, err
 	}
-	o.Since = r.Notes
+	o.Since, o.Observe = r.Notes, r.Observe
 	for _, path := range r.Since {
 		raw, err := readFile(path, tlog.MaxNoteBytes)
 		if err != nil {

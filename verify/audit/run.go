@@ -34,6 +34,9 @@ type Options struct {
 	Progress func(Progress)
 	// Resume saves the state of an interrupted audit; nil saves nothing.
 	Resume Resumer
+	// Observe, if set, sees the state after each entry whose replay matches the log. An audit that resumes
+	// does not show the earlier entries.
+	Observe func(*raftfsm.State, *raftfsm.Applied)
 }
 
 // Note is a signed checkpoint with a name that says where it is from.
