@@ -30,6 +30,7 @@ func (s *State) applyEntry(index uint64, data []byte) Applied {
 	outcomes := make([]build.Outcome, len(batch.Commands))
 	for i := range batch.Commands {
 		outcomes[i] = s.apply(&batch.Commands[i], proven)
+		must(s.books.balanced())
 	}
 	s.callRebuilds()
 	s.dispatch()
@@ -39,6 +40,7 @@ func (s *State) applyEntry(index uint64, data []byte) Applied {
 	s.participants.collect(s.Rules())
 	s.participants.spendIncome()
 	s.participants.repayLoans()
+	must(s.books.balanced())
 	return s.conclude(index, data, outcomes)
 }
 

@@ -21,7 +21,7 @@ const MaxGenesisBytes = 64 << 20
 type Founder struct {
 	Key  []byte // PKIX DER
 	Name string
-	Role escrow.Role // Requester or Worker
+	Role escrow.Role // Requester or Worker; Treasury makes a requester that is the treasurer (RuleTreasurer)
 }
 
 // Code is the canonical encoding.
@@ -145,9 +145,35 @@ func (g *Genesis) Validate() error {
 	if g.Drop < 0 || g.Drop > 1<<50 {
 		return fmt.Errorf("genesis: a drop of %s credits is out of range", g.Drop)
 	}
+	if err := g.checkTreasurer(); err != nil {
+		return err
+	}
 	d := g.Digest()
 	if err := wire.VerifySignature(g.AdminKey, d[:], g.Signature); err != nil {
 		return fmt.Errorf("genesis: the admin's signature: %w", err)
+	}
+	return nil
+}
+
+func (g *Genesis) isTreasurer(f Founder) bool {
+	return f.Role == escrow.Treasury && g.Rules.Has(build.RuleTreasurer)
+}
+
+// treasurer is the account of the first treasurer, or zero.
+func (g *Genesis) treasurer() ID {
+	if i := slices.IndexFunc(g.Founders, g.isTreasurer); i >= 0 {
+		return build.AccountID(g.Founders[i].Key)
+	}
+	return ID{}
+}
+
+func (g *Genesis) checkTreasurer() error {
+	switch i := slices.IndexFunc(g.Founders, g.isTreasurer); {
+	case i < 0:
+	case slices.ContainsFunc(g.Founders[i+1:], g.isTreasurer):
+		return errors.New("genesis names two treasurers")
+	case g.Drop != 0 || g.Params.Treasury == build.TreasuryBurn:
+		return errors.New("genesis: a farm with a treasurer has no drop, and does not burn the treasury's income")
 	}
 	return nil
 }

@@ -45,6 +45,9 @@ const (
 	kindOrder       recordKind = 30
 	kindTeam        recordKind = 35
 	kindPlatforms   recordKind = 33
+	kindBooks       recordKind = 44
+	kindDeposit     recordKind = 45
+	kindSpender     recordKind = 46
 )
 
 // recordKey names a record. A market has several records, which part and name tell
@@ -165,6 +168,8 @@ func (s *State) record(k recordKey) (r wire.Record) {
 		r = s.teams.record(k)
 	case kindCIRule, kindJob:
 		r = s.jobs.record(k)
+	case kindBooks, kindDeposit, kindSpender:
+		r = s.books.record(k)
 	case kindOrder:
 		r = s.orders.record(k)
 	case kindEvidence:

@@ -44,7 +44,7 @@ func (ps *participants) mayLend(sponsor ID, amount escrow.Credits) build.Outcome
 	case ps.loans[sponsor] != nil:
 		return build.Refuse(build.CodeFunds, "the sponsor %s has not repaid its own stake yet", ps.name(sponsor))
 	case a.Available < amount:
-		return build.Refuse(build.CodeFunds, "the sponsor %[1]s has %[2]s credits available, and the stake is %[3]s: try the same invitation again after the admin has run gavel account mint %[1]s %[3]s", ps.name(sponsor), a.Available, amount)
+		return build.Refuse(build.CodeFunds, "the sponsor %[1]s has %[2]s credits available, and the stake is %[3]s: try the same invitation again when it has them. The admin runs gavel account mint %[1]s %[3]s, or a treasurer gavel account deposit", ps.name(sponsor), a.Available, amount)
 	}
 	return build.Outcome{}
 }

@@ -54,7 +54,10 @@ func (ps *participants) found() error {
 		}
 	}
 	for i := range g.Founders {
-		f := &g.Founders[i]
+		f := g.Founders[i]
+		if g.isTreasurer(f) {
+			f.Role = escrow.Requester
+		}
 		if err := ps.openFounder(f.Key, f.Name, ps.operatorOf(build.AccountID(f.Key)), f.Role); err != nil {
 			return err
 		}
@@ -68,7 +71,7 @@ func (ps *participants) openFounder(key []byte, name, operator string, role escr
 		return build.Failure(out)
 	}
 	ps.accounts[id].Founder = true
-	if role == escrow.Admin {
+	if role == escrow.Admin || ps.genesis.treasurer() != (ID{}) {
 		return nil
 	}
 	return ps.drop(id)

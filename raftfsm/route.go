@@ -29,6 +29,9 @@ func (s *State) applySigned(m *build.Command) build.Outcome {
 	if out, known := s.applyPlatforms(m); known {
 		return out
 	}
+	if out, known := s.applyMoney(m); known {
+		return out
+	}
 	sender := m.Sender
 	switch m.Type {
 	case build.TypeDeal, build.TypeComplain, build.TypeJustify, build.TypeAuctioneer:

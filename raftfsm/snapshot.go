@@ -110,6 +110,9 @@ func (n snapshot) Code(c *wire.Coder) {
 	if s.Rules().Has(build.RulePlatforms) {
 		s.platforms.codeAll(c)
 	}
+	if s.Rules().Has(build.RuleTreasurer) {
+		s.books.codeAll(c)
+	}
 }
 
 func codePointer[T any, P interface {

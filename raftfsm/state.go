@@ -24,6 +24,7 @@ type State struct {
 	jobs         jobs           // of CI systems, and the rules for them
 	orders       standingOrders // under which coordinators submit for accounts
 	platforms    platforms      // what the properties of clients' actions mean
+	books        books          // the treasurer, deposits, transfers and payouts
 	evidence     evidence       // what the log does not hold yet
 	rules        marketRules    // the rules for builds that are submitted now
 }
@@ -51,6 +52,7 @@ func emptyState(g *Genesis, v verifier) *State {
 	s.jobs = newJobs(b, &s.participants, &s.keyrings, &s.orders)
 	s.orders = standingOrders{basis: b, byID: map[ID]*build.StandingOrder{}}
 	s.platforms = platforms{basis: b}
+	s.books = books{basis: b, participants: &s.participants, keyrings: &s.keyrings, jobs: &s.jobs, builds: &s.builds, deposits: map[ID]*deposit{}, spenders: map[ID]*spender{}}
 	s.evidence = evidence{basis: b}
 	s.rules = marketRules{basis: b, inUse: g.Rules}
 	return s
@@ -64,6 +66,7 @@ func foundState(g *Genesis, v verifier) (*State, error) {
 		return nil, err
 	}
 	s.markets.found()
+	s.books.found()
 	s.rebuild()
 	return s, nil
 }
@@ -73,7 +76,7 @@ func (s *State) rebuild() {
 	for _, c := range []interface{ rebuild() }{
 		&s.participants, &s.keyrings, &s.groupKeys, &s.membership, &s.oldGroups, &s.markets,
 		&s.teams, &s.withdrawals, &s.builds, // builds come after withdrawals, which decide what results answer submissions
-		&s.requests, &s.invitations, &s.jobs, &s.orders, &s.platforms, &s.evidence, &s.rules,
+		&s.requests, &s.invitations, &s.jobs, &s.orders, &s.platforms, &s.books, &s.evidence, &s.rules,
 	} {
 		c.rebuild()
 	}

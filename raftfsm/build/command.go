@@ -83,6 +83,7 @@ var typeNames = [...]string{
 	TypeRevoke: "revoke", TypeRotate: "rotate", TypeChallenge: "challenge", TypeHandover: "handover", TypeRules: "rules", TypeLimit: "limit",
 	TypeHurry: "hurry", TypeKind: "kind", TypeRefuteAnswer: "refute answer", TypeHost: "host", TypeReinstate: "reinstate",
 	TypeOpenOrder: "open order", TypeRevokeOrder: "revoke order", TypeSubmitFor: "submit for",
+	TypeTreasurer: "treasurer", TypeDeposit: "deposit", TypeTransfer: "transfer", TypePayout: "payout", TypePayoutStep: "payout step",
 	TypeTeam: "team", TypeTeamUploads: "team uploads",
 	TypePlatformRow: "platform row", TypePlatformLimits: "platform limits",
 	TypeJoin: "join", TypeReady: "ready", TypeRemove: "remove", TypeEndorse: "endorse",

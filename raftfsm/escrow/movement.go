@@ -18,9 +18,11 @@ const (
 	HeldBack  // to held, as a pending transfer
 	Posted    // one part of a pending transfer
 	Returned  // the part of a pending transfer that was not posted; all of it after a void
+	PaidIn    // a deposit at the bank
+	PaidOut   // all of a pending transfer, which the bank has paid
 )
 
-var kindNames = [...]string{Minted: "mint", BurnedUp: "burn", Moved: "transfer", Deposited: "deposit", Withdrawn: "withdraw", HeldBack: "hold", Posted: "post", Returned: "return"}
+var kindNames = [...]string{Minted: "mint", BurnedUp: "burn", Moved: "transfer", Deposited: "deposit", Withdrawn: "withdraw", HeldBack: "hold", Posted: "post", Returned: "return", PaidIn: "pay in", PaidOut: "pay out"}
 
 // String is the kind's lower-case name.
 func (k Kind) String() string {
@@ -31,7 +33,7 @@ func (k Kind) String() string {
 }
 
 // Movement is one movement of money. The log of evidence publishes them as the ledger's
-// journal. From is zero for a mint, To for a burn.
+// journal. From is zero for credits that are minted or paid in, To for those burned or paid out.
 type Movement struct {
 	ID       TransferID
 	Kind     Kind

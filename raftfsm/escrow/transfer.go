@@ -27,6 +27,13 @@ const (
 
 // Mint creates amount in to's available balance, under an admin command.
 func (l *Ledger) Mint(id TransferID, to [32]byte, amount Credits) error {
+	if err := l.create(id, Minted, to, amount); err != nil {
+		return fmt.Errorf("minting %v to %x: %w", amount, to[:4], err)
+	}
+	return nil
+}
+
+func (l *Ledger) create(id TransferID, kind Kind, to [32]byte, amount Credits) error {
 	e, err := l.begin(id, amount)
 	if err == nil {
 		e.minted, err = e.minted.Add(amount)
@@ -35,10 +42,10 @@ func (l *Ledger) Mint(id TransferID, to [32]byte, amount Credits) error {
 		err = e.put(to, available, amount)
 	}
 	if err != nil {
-		return fmt.Errorf("minting %v to %x: %w", amount, to[:4], err)
+		return err
 	}
 	e.commitFinished(id)
-	l.note(Movement{ID: id, Kind: Minted, To: to, Amount: amount})
+	l.note(Movement{ID: id, Kind: kind, To: to, Amount: amount})
 	return nil
 }
 

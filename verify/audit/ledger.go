@@ -96,11 +96,17 @@ func (l *ledger) post(m *escrow.Movement, moved map[raftfsm.ID]bool) string {
 		}
 	}
 	switch m.Kind {
-	case escrow.Minted:
+	case escrow.Minted, escrow.PaidIn:
 		put(m.To, m.Amount, 0)
 		l.minted += m.Amount
 	case escrow.BurnedUp:
 		put(m.From, -m.Amount, 0)
+		l.burned += m.Amount
+	case escrow.PaidOut:
+		if why := l.release(m, true); why != "" {
+			return why
+		}
+		put(m.From, 0, -m.Amount)
 		l.burned += m.Amount
 	case escrow.Moved:
 		put(m.From, -m.Amount, 0)

@@ -1,0 +1,198 @@
+package raftfsm
+
+import (
+	"fmt"
+	"slices"
+
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+	"gavel/raftfsm/wire"
+)
+
+// Bounds of payouts.
+const (
+	maxOpenPayouts     = 16384 // all fit into one answer to the treasurer
+	maxOpenPayoutsEach = 4
+	maxListedPayouts   = 8                // of one account; the log has all
+	leastPayout        = escrow.One / 100 // no bank pays less
+)
+
+// Payout is an account's demand for its credits as money. It names no destination, because the log is
+// public: the treasurer knows where each account's money goes.
+type Payout struct {
+	Account ID
+	Number  uint64
+	Amount  escrow.Credits
+	State   build.PayoutState
+	// Before is how many builds had been submitted when it was asked for. It waits for no later one, so a
+	// worker that keeps working is paid too.
+	Before     uint64
+	WallMillis int64 // when it was asked for
+	SentBy     ID    // the treasurer that has sent it, or zero
+}
+
+// Code is the canonical encoding.
+func (p *Payout) Code(c *wire.Coder) {
+	c.Bytes32(&p.Account)
+	c.U64(&p.Number)
+	p.Amount.Code(c)
+	c.U8((*uint8)(&p.State))
+	c.U64(&p.Before)
+	c.I64(&p.WallMillis)
+	c.Bytes32(&p.SentBy)
+}
+
+// Movement is the id of the payout's movements.
+func (p *Payout) Movement(cluster ID) escrow.TransferID {
+	return (&build.Spend{Number: p.Number}).Movement(cluster, p.Account)
+}
+
+// Payouts calls visit for the payouts of all accounts, sorted by account and number. waits says why a held
+// payout cannot be sent yet, or is empty.
+func (s *State) Payouts(visit func(p Payout, waits string)) { s.books.payouts(visit) }
+
+// Owed is what a worker owes in fines.
+func (s *State) Owed(worker ID) escrow.Credits { return s.participants.owed(worker) }
+
+// Unbonding is how much of an account's stake is being withdrawn, and the farm time at which the last of it is available.
+func (s *State) Unbonding(account ID) (amount escrow.Credits, at int64) {
+	return s.participants.unbondingUntil(account)
+}
+
+func (ps *participants) unbondingUntil(account ID) (amount escrow.Credits, at int64) {
+	for _, u := range ps.unbonds {
+		if u.Account == account {
+			amount, at = amount+u.Amount, u.At
+		}
+	}
+	return amount, at
+}
+
+func (bk *books) payouts(visit func(p Payout, waits string)) {
+	oldest := bk.builds.oldestParts()
+	for _, s := range sortedValues(bk.spenders) {
+		for _, p := range s.Payouts {
+			visit(p, bk.waits(&p, oldest))
+		}
+	}
+}
+
+// oldestParts maps each worker to the Sequence of the oldest live build for which it has bid or built.
+func (bs *builds) oldestParts() map[ID]uint64 {
+	oldest := map[ID]uint64{}
+	for _, b := range slices.Backward(bs.liveInOrder()) {
+		for _, id := range b.Named() {
+			if id != b.Requester { // whose money is in the escrow already
+				oldest[id] = b.Sequence
+			}
+		}
+	}
+	return oldest
+}
+
+// waits says why a held payout cannot be sent yet, or is empty. An account with a loan cannot have one.
+func (bk *books) waits(p *Payout, oldest map[ID]uint64) string {
+	sequence, engaged := oldest[p.Account]
+	switch debt := bk.participants.owed(p.Account); {
+	case p.State != build.PayoutHeld:
+	case bk.keyrings.revoked(p.Account):
+		return "the account's key is revoked"
+	case debt > 0:
+		return fmt.Sprintf("the account owes %s credits in fines, which its stake must pay", debt)
+	case engaged && sequence < p.Before:
+		return "earlier builds of this worker have not settled"
+	}
+	return ""
+}
+
+func (s *spender) open() (n int) {
+	for i := range s.Payouts {
+		if s.Payouts[i].State.Open() {
+			n++
+		}
+	}
+	return n
+}
+
+// askPayout holds the amount of a new payout.
+func (bk *books) askPayout(s *spender, id escrow.TransferID, m *build.Spend) build.Outcome {
+	switch {
+	case bk.head.Treasurer == ID{}:
+		return build.Refuse(build.CodeWrongState, "this farm has no treasurer, so its credits are no money. They can pay for builds: gavel account transfer moves them to a requester")
+	case m.Amount < leastPayout:
+		return build.Refuse(build.CodeRefused, "a payout is at least %s credits", leastPayout)
+	case s.open() >= maxOpenPayoutsEach || bk.open >= maxOpenPayouts:
+		return build.Refuse(build.CodeBusy, "%d payouts of this account and %d of all are open: wait for the treasurer, or cancel one", s.open(), bk.open)
+	}
+	if out := bk.affords(s.Account, m.Amount, 0); out.Code != build.Done {
+		return out
+	}
+	must(bk.ledger.Hold(id, s.Account, escrow.FromAvailable, m.Amount))
+	if len(s.Payouts) == maxListedPayouts {
+		ended := slices.IndexFunc(s.Payouts, func(p Payout) bool { return !p.State.Open() })
+		s.Payouts = slices.Delete(s.Payouts, ended, ended+1)
+	}
+	s.Payouts = append(s.Payouts, Payout{Account: s.Account, Number: m.Number, Amount: m.Amount, State: build.PayoutHeld, Before: bk.builds.submitted(), WallMillis: bk.wall})
+	bk.open++
+	return build.Outcome{}
+}
+
+// step brings a payout into another state. To bring it into its present one changes nothing.
+func (bk *books) step(sender ID, m *build.PayoutStep) build.Outcome {
+	switch {
+	case m.State < build.PayoutSent || m.State > build.PayoutCancelled:
+		return build.Refuse(build.CodeMalformed, "no command makes a payout %v", m.State)
+	case m.State != build.PayoutCancelled:
+		if out := bk.mustBeTreasurer(sender); out.Code != build.Done {
+			return out
+		}
+	case sender != m.Account:
+		return build.Refuse(build.CodeNotAllowed, "only its owner may cancel a payout. The treasurer can return it")
+	}
+	s := bk.spender(m.Account)
+	i := slices.IndexFunc(s.Payouts, func(p Payout) bool { return p.Number == m.Number })
+	if i < 0 {
+		return build.Refuse(build.CodeRefused, "there is no such payout, or it ended long ago")
+	}
+	p, id := &s.Payouts[i], s.Payouts[i].Movement(bk.cluster)
+	if out := bk.mayStep(sender, p, m.State); out.Code != build.Done {
+		return out
+	}
+	switch m.State {
+	case p.State:
+		return build.Outcome{Subject: id, Detail: doneBefore}
+	case build.PayoutSent:
+		p.SentBy = sender
+	case build.PayoutPaid:
+		must(bk.ledger.PayOut(id))
+		bk.head.PaidOut += p.Amount
+		bk.touch(kindBooks, ID{})
+	default:
+		must(bk.ledger.Void(id))
+	}
+	if p.State = m.State; !p.State.Open() {
+		must(bk.ledger.Retire(id))
+		bk.open--
+	}
+	bk.touch(kindSpender, m.Account)
+	return build.Outcome{Subject: id}
+}
+
+func (bk *books) mayStep(sender ID, p *Payout, to build.PayoutState) build.Outcome {
+	switch sent := p.State == build.PayoutSent; {
+	case sent && to == build.PayoutSent && p.SentBy != sender: // another bank would pay it a second time
+		return build.Refuse(build.CodeWrongState, "the former treasurer %s has sent this payout: ask its bank, then confirm or return it", bk.participants.name(p.SentBy))
+	case p.State == to:
+	case !p.State.Open():
+		return build.Refuse(build.CodeWrongState, "the payout is %v already", p.State)
+	case sent && to == build.PayoutCancelled:
+		return build.Refuse(build.CodeWrongState, "the bank may have this payout already, so only the treasurer can return it")
+	case !sent && to == build.PayoutPaid:
+		return build.Refuse(build.CodeWrongState, "the payout was not sent: gavel treasurer send comes before the bank pays")
+	case to == build.PayoutSent:
+		if why := bk.waits(p, bk.builds.oldestParts()); why != "" {
+			return build.Refuse(build.CodeWrongState, "the payout waits, because %s", why)
+		}
+	}
+	return build.Outcome{}
+}

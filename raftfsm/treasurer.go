@@ -1,0 +1,230 @@
+package raftfsm
+
+import (
+	"fmt"
+
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+	"gavel/raftfsm/wire"
+)
+
+// maxDeposits bounds the deposits of a farm's life, because each reference is remembered for good. That is
+// 100 a day for 28 years, in 110 MB of a snapshot.
+const maxDeposits = 1 << 20
+
+// books are what RuleTreasurer adds: the treasurer, the deposits, and each account's transfers and payouts.
+// In a farm with a treasurer the ledger's minted credits are the deposits, and its burned ones the payouts.
+type books struct {
+	*basis
+	participants *participants
+	keyrings     *keyrings
+	jobs         *jobs
+	builds       *builds
+
+	head     booksHead
+	deposits map[ID]*deposit
+	spenders map[ID]*spender
+
+	// Derived from the above; rebuilt at restore.
+	open int // payouts that have not ended
+}
+
+// booksHead is the record of a farm that has a treasurer.
+type booksHead struct {
+	Treasurer          ID // an account; zero for none
+	Deposited, PaidOut escrow.Credits
+}
+
+// Code is the canonical encoding.
+func (h *booksHead) Code(c *wire.Coder) {
+	c.Bytes32(&h.Treasurer)
+	h.Deposited.Code(c)
+	h.PaidOut.Code(c)
+}
+
+// deposit is what was booked under a reference.
+type deposit struct {
+	ID, Account ID
+	Amount      escrow.Credits
+}
+
+// Code is the canonical encoding.
+func (d *deposit) Code(c *wire.Coder) {
+	c.Bytes32(&d.ID)
+	c.Bytes32(&d.Account)
+	d.Amount.Code(c)
+}
+
+// Treasurer is the treasurer's account, or zero if the farm has none.
+func (s *State) Treasurer() ID { return s.books.treasurer() }
+
+// Deposited returns what was booked under a reference. The amount is 0 if nothing was.
+func (s *State) Deposited(reference string) (account ID, amount escrow.Credits) {
+	return s.books.deposited(reference)
+}
+
+func (bk *books) treasurer() ID { return bk.head.Treasurer }
+
+func (bk *books) deposited(reference string) (account ID, amount escrow.Credits) {
+	if d := bk.deposits[(&build.Deposit{Reference: reference}).ID()]; d != nil {
+		return d.Account, d.Amount
+	}
+	return ID{}, 0
+}
+
+// applyMoney carries out the commands of RuleTreasurer, and refuses those that a farm with a treasurer
+// lacks. known is false for all others.
+func (s *State) applyMoney(m *build.Command) (out build.Outcome, known bool) {
+	if !s.Rules().Has(build.RuleTreasurer) {
+		return out, false
+	}
+	bk := &s.books
+	switch m.Type {
+	case build.TypeTreasurer:
+		return decoded(m, func(p *build.SetTreasurer) build.Outcome { return bk.appoint(m.Sender, p) }), true
+	case build.TypeDeposit:
+		return decoded(m, func(p *build.Deposit) build.Outcome { return bk.deposit(m.Sender, p) }), true
+	case build.TypeTransfer, build.TypePayout:
+		return decoded(m, func(p *build.Spend) build.Outcome { return bk.spend(m.Sender, m.Type, p) }), true
+	case build.TypePayoutStep:
+		return decoded(m, func(p *build.PayoutStep) build.Outcome { return bk.step(m.Sender, p) }), true
+	case build.TypeMint, build.TypeBurn:
+		return build.Refuse(build.CodeRefused, "this farm has a treasurer, so nobody mints or burns. Credits come by gavel account deposit, move by gavel account transfer, and leave by gavel account payout"), bk.treasurer() != ID{}
+	}
+	return out, false
+}
+
+// found takes the treasurer that the genesis names.
+func (bk *books) found() { bk.head.Treasurer = bk.genesis.treasurer() }
+
+// appoint makes the account of a key the treasurer.
+func (bk *books) appoint(sender ID, m *build.SetTreasurer) build.Outcome {
+	id, current, known := bk.keyrings.inUse(build.AccountID(m.Key))
+	_, job := bk.jobs.job(id)
+	switch {
+	case sender != bk.adminID():
+		return build.Refuse(build.CodeNotAllowed, "only the admin named in genesis may do this")
+	case bk.head.Treasurer == ID{} && bk.ledger.Minted() > 0:
+		return build.Refuse(build.CodeWrongState, "this farm has minted %s credits, for which no bank holds money, so it cannot get a treasurer: found another farm with --treasurer", bk.ledger.Minted())
+	case bk.genesis.Params.Treasury == build.TreasuryBurn:
+		return build.Refuse(build.CodeWrongState, "this farm burns the treasury's income, so it cannot get a treasurer: found another farm with --treasurer")
+	case known && (!current || job || id == bk.clusterKeyID()):
+		return build.Refuse(build.CodeRefused, "this key is revoked, replaced, a CI job's or the cluster's: make another (gavel keys new)")
+	case !known:
+		id = build.AccountID(m.Key)
+		if out := bk.participants.open(id, m.Key, m.Name, bk.participants.operatorOf(id), escrow.Requester); out.Code != build.Done {
+			return out
+		}
+	}
+	bk.head.Treasurer = id
+	bk.touch(kindBooks, ID{})
+	return build.Outcome{Subject: id}
+}
+
+// mustBeTreasurer refuses every other sender.
+func (bk *books) mustBeTreasurer(sender ID) build.Outcome {
+	switch bk.head.Treasurer {
+	case sender:
+		return build.Outcome{}
+	case ID{}:
+		return build.Refuse(build.CodeWrongState, "this farm has no treasurer, so no money comes in or leaves. Its admin makes credits with gavel account mint, or names one with gavel treasurer set")
+	}
+	return build.Refuse(build.CodeNotAllowed, "only the treasurer may do this, which is the account %s: give its key with --key", bk.participants.name(bk.head.Treasurer))
+}
+
+// mayReceive refuses an account in which a deposit or a transfer would not stay.
+func (bk *books) mayReceive(account ID) build.Outcome {
+	_, known := bk.participants.account(account)
+	_, job := bk.jobs.job(account)
+	switch rule := bk.genesis.Params.Treasury; {
+	case account == bk.treasury && rule != build.TreasuryKeep:
+		return build.Refuse(build.CodeRefused, "the treasury keeps nothing, because its rule is %v: name another account", rule)
+	case account != bk.treasury && !known:
+		return build.Refuse(build.CodeUnknownAccount, "there is no such account")
+	case job:
+		return build.Refuse(build.CodeRefused, "a CI job has only the budget of its rule: name the account that pays for the rule")
+	}
+	return build.Outcome{}
+}
+
+// deposit books a receipt. The same receipt again changes nothing, and its outcome has a detail.
+func (bk *books) deposit(sender ID, m *build.Deposit) build.Outcome {
+	if out := bk.mustBeTreasurer(sender); out.Code != build.Done {
+		return out
+	}
+	if err := build.CheckReference(m.Reference); err != nil {
+		return build.Refuse(build.CodeMalformed, "%v", err)
+	}
+	d := &deposit{m.ID(), m.Account, m.Amount}
+	switch old := bk.deposits[d.ID]; {
+	case m.Amount <= 0:
+		return build.Refuse(build.CodeMalformed, "an amount of %s credits, want more than 0", m.Amount)
+	case old != nil && *old == *d:
+		return build.Outcome{Subject: d.ID, Detail: doneBefore}
+	case old != nil:
+		return build.Refuse(build.CodeExists, "the reference %q was booked as %s credits for %s: another payment needs another reference", m.Reference, old.Amount, bk.participants.name(old.Account))
+	case len(bk.deposits) >= maxDeposits:
+		return build.Refuse(build.CodeRefused, "the farm has booked %d deposits, and takes no more", maxDeposits)
+	}
+	if out := bk.mayReceive(m.Account); out.Code != build.Done {
+		return out
+	}
+	id := m.Movement(bk.cluster)
+	if err := bk.ledger.PayIn(id, m.Account, m.Amount); err != nil {
+		return build.Refuse(build.CodeFunds, "%v", err)
+	}
+	must(bk.ledger.Retire(id))
+	bk.participants.repay(m.Account) // before another command of this entry can stake it
+	bk.deposits[d.ID] = d
+	bk.head.Deposited += m.Amount
+	bk.touch(kindDeposit, d.ID)
+	bk.touch(kindBooks, ID{})
+	return build.Outcome{Subject: d.ID}
+}
+
+// doneBefore is the detail of a deposit, transfer or payout that is sent again.
+const doneBefore = "done before"
+
+// balanced returns an error unless all balances together equal deposits less payouts. The ledger holds
+// them to minted less burned.
+func (bk *books) balanced() error {
+	if h, l := &bk.head, bk.ledger; h.Treasurer != (ID{}) && (l.Minted() != h.Deposited || l.Burned() != h.PaidOut) {
+		return fmt.Errorf("%v credits came in and %v left, but deposits are %v and payouts %v", l.Minted(), l.Burned(), h.Deposited, h.PaidOut)
+	}
+	return nil
+}
+
+func (bk *books) record(k recordKey) wire.Record {
+	switch {
+	case k.kind == kindDeposit:
+		return recordIn(bk.deposits, k.id)
+	case k.kind == kindSpender:
+		return recordIn(bk.spenders, k.id)
+	case bk.head.Treasurer == ID{}:
+		return nil
+	}
+	return &bk.head
+}
+
+func (bk *books) codeAll(c *wire.Coder) {
+	bk.head.Code(c)
+	codeByID(c, &bk.deposits, maxDeposits, func(d *deposit) ID { return d.ID })
+	codeByID(c, &bk.spenders, MaxAccounts, func(s *spender) ID { return s.Account })
+	if c.Decoding() && c.Err() == nil {
+		if err := bk.balanced(); err != nil {
+			c.Refuse("%v", err)
+		}
+	}
+}
+
+func (bk *books) rebuild() {
+	bk.touch(kindBooks, ID{})
+	for id := range bk.deposits { // marks are a set, whatever the order
+		bk.touch(kindDeposit, id)
+	}
+	bk.open = 0
+	for id, s := range bk.spenders { // and a sum has no order
+		bk.touch(kindSpender, id)
+		bk.open += s.open()
+	}
+}
