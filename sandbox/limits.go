@@ -69,6 +69,14 @@ func (l Limits) WithDefaults() Limits {
 	return l
 }
 
+// Quota is how many thousandths of a CPU the command may use, or 0 for all.
+func (l Limits) Quota() int64 {
+	if l.CPUMillis == 0 || l.QuotaMillis == 0 {
+		return max(l.CPUMillis, l.QuotaMillis)
+	}
+	return min(l.CPUMillis, l.QuotaMillis)
+}
+
 // Timeout is TimeMillis as a duration.
 func (l Limits) Timeout() time.Duration { return time.Duration(l.TimeMillis) * time.Millisecond }
 
@@ -127,8 +135,10 @@ func (l Limits) validate() error {
 			return refuse("the %s is %d; ask for %d to %d", f.name, f.v, f.min, f.max)
 		}
 	}
-	if l.CPUMillis != 0 && (l.CPUMillis < minCPUMillis || l.CPUMillis > maxCPUMillis) {
-		return refuse("the CPU limit is %d thousandths of a CPU; ask for %d to %d, or 0 for all", l.CPUMillis, minCPUMillis, int64(maxCPUMillis))
+	for _, cpu := range []int64{l.CPUMillis, l.QuotaMillis} {
+		if cpu != 0 && (cpu < minCPUMillis || cpu > maxCPUMillis) {
+			return refuse("the CPU limit is %d thousandths of a CPU; ask for %d to %d, or 0 for all", cpu, minCPUMillis, int64(maxCPUMillis))
+		}
 	}
 	return nil
 }

@@ -112,6 +112,8 @@ type Limits struct {
 	Pids        int64 // processes and threads at once
 	DiskBytes   int64 // bytes it may write to WorkRoot and /tmp, each
 	LogBytes    int64 // bytes of log kept; what is dropped in the middle is said there
+	// QuotaMillis bounds the processor time as CPUMillis does, but not how many CPUs the command sees.
+	QuotaMillis int64
 }
 
 // Status is how a command ended.

@@ -40,6 +40,7 @@ type answer struct {
 	dir               string // of its job
 	class             string
 	started, finished time.Time
+	ran               time.Duration
 	bytes             uint64
 }
 
@@ -60,7 +61,7 @@ func newAnswers() *answers {
 func (k *answers) keep(j *Job, p *Product, log []byte) {
 	a := &answer{
 		EndedRow: engine.EndedRow{Result: p.Manifest, Log: action.RowLog{Took: p.Finished.Sub(p.Started), Text: log}},
-		dir:      j.Dir, class: j.class, started: p.Started, finished: p.Finished,
+		dir:      j.Dir, class: j.class, started: p.Started, finished: p.Finished, ran: p.ran,
 	}
 	s := p.Manifest.Summarise()
 	a.bytes = s.OutputBytes + memoryWeight*(s.ManifestBytes+uint64(len(log)))
@@ -126,13 +127,14 @@ func (k *answers) cover(account, class string, rows []*action.Action) bool {
 // answeredRows are the rows of a shift that need no run.
 type answeredRows struct {
 	ended             map[int]engine.EndedRow
+	times             rowTimes
 	started, finished time.Time // of the first and of the last
 }
 
 // use moves the outputs of the rows that have answers to their places in a job's directory, and forgets those answers.
 func (k *answers) use(account, class string, rows []*action.Action, job string) (answeredRows, error) {
 	dir := filepath.Join(job, outputsName)
-	out := answeredRows{ended: map[int]engine.EndedRow{}}
+	out := answeredRows{ended: map[int]engine.EndedRow{}, times: rowTimes{}}
 	if err := os.MkdirAll(filepath.Dir(filepath.Join(dir, action.RowOutputs(0))), 0o755); err != nil {
 		return out, fmt.Errorf("making the directory of the rows: %w", err)
 	}
@@ -142,7 +144,7 @@ func (k *answers) use(account, class string, rows []*action.Action, job string) 
 		k.mu.Unlock()
 		if a != nil && a.class == class && spoolIn(job).TakeRun(spoolIn(a.dir), &a.Run) == nil &&
 			os.Rename(filepath.Join(a.dir, outputsName), filepath.Join(dir, action.RowOutputs(i))) == nil {
-			out.ended[i] = a.EndedRow
+			out.ended[i], out.times[i] = a.EndedRow, a.ran
 			if out.started.IsZero() || a.started.Before(out.started) {
 				out.started = a.started
 			}

@@ -32,10 +32,11 @@ func (r *askRecord) Code(c *wire.Coder) {
 	c.I64(&r.WallMillis)
 }
 
-// standing holds the prices that a worker asks in batch pools.
+// standing holds the prices that a worker asks in batch and rate pools.
 type standing struct {
 	action   *escrow.Credits // for an action; nil means the worker's flat price
 	second   *escrow.Credits // for a core-second; nil means its price for a second, or else its flat price
+	rate     *escrow.Credits // for a core-second of a rate pool; nil means no ask
 	capacity uint64          // units in one epoch; 0 means as many as it can finish
 	slots    int
 }
@@ -44,7 +45,10 @@ type standing struct {
 // number, or else what it can finish in an epoch, judged by how long past builds took. If
 // it offered more, work would wait for it while other workers are idle, because the farm
 // fills the cheapest ask first.
-func (b *bidder) capacityOf(epochMillis int64) (uint64, error) {
+func (b *bidder) capacityOf(d *gavelv1.AskDuty) (uint64, error) {
+	if d.Rate {
+		return 1, nil // a rate is for all of the worker's slots
+	}
 	if b.standing.capacity > 0 {
 		return b.standing.capacity, nil
 	}
@@ -52,7 +56,7 @@ func (b *bidder) capacityOf(epochMillis int64) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	fits := int64(b.standing.slots) * (max(0, epochMillis) / max(1, unit))
+	fits := int64(b.standing.slots) * (max(0, d.EpochMillis) / max(1, unit))
 	return uint64(min(max(1, fits), build.MaxCapacity)), nil
 }
 
@@ -63,9 +67,13 @@ func (b *bidder) askKey(pool string, epoch uint64) build.ID {
 
 // asking returns the least price for one unit of a pool. It returns false if none is
 // configured.
-func (b *bidder) asking(metered bool) (escrow.Credits, bool, error) {
+func (b *bidder) asking(d *gavelv1.AskDuty) (escrow.Credits, bool, error) {
+	if d.Rate {
+		rate, known := b.rateIn(d)
+		return rate, known, nil
+	}
 	own := b.standing.action
-	if metered {
+	if d.Metered {
 		own = b.standing.second
 	}
 	if own != nil {
@@ -75,20 +83,48 @@ func (b *bidder) asking(metered bool) (escrow.Credits, bool, error) {
 		return 0, false, nil
 	}
 	price, err := b.price.Price(1000)
-	return price, err == nil, err
+	return max(0, price), err == nil, err
 }
 
-// seal writes a standing ask for the next epoch of a batch pool to the state database and then
+// rateIn returns the worker's rate for a rate pool. It asks a rate above the validators' too, because the farm
+// would otherwise draw it as a validator.
+func (b *bidder) rateIn(d *gavelv1.AskDuty) (escrow.Credits, bool) {
+	rate, why := b.standing.rate, ""
+	switch {
+	case rate == nil:
+		why = "no rate is configured"
+	case *rate > escrow.Credits(d.Reserve):
+		why = fmt.Sprintf("its rate of %s credits a core-second is above the validators' rate of %s", *rate, escrow.Credits(d.Reserve))
+	}
+	if _, said := b.unasked.LoadOrStore(d.Pool, true); why != "" && !said {
+		b.log.Warn("gets no work in this pool", "pool", d.Pool, "why", why)
+	}
+	if rate == nil {
+		return 0, false
+	}
+	return *rate, true
+}
+
+// outdated says that another rate than the configured one stands for this worker in a rate pool.
+func (b *bidder) outdated(d *gavelv1.AskDuty) bool {
+	if d.Standing == nil {
+		return false
+	}
+	rate, known := b.rateIn(d)
+	return known && rate != escrow.Credits(*d.Standing)
+}
+
+// seal writes a standing ask for the next epoch of a pool to the state database and then
 // sends its commitment. After a crash it sends the same ask again, because an ask that
 // cannot be opened costs its bond. If the free stake does not cover the bond at the moment,
 // the error wraps errWaits. After any other refusal the worker makes no ask for this epoch.
 func (b *bidder) seal(ctx context.Context, d *gavelv1.AskDuty, stake escrow.Credits) error {
 	log := b.log.With("pool", d.Pool, "epoch", d.Epoch)
-	price, known, err := b.asking(d.Metered)
+	price, known, err := b.asking(d)
 	if err != nil {
 		return err
 	}
-	if !known || price > escrow.Credits(d.Reserve) {
+	if !known || !d.Rate && price > escrow.Credits(d.Reserve) {
 		log.Info("no standing ask", "price", price, "reserve", escrow.Credits(d.Reserve))
 		return nil
 	}
@@ -102,7 +138,7 @@ func (b *bidder) seal(ctx context.Context, d *gavelv1.AskDuty, stake escrow.Cred
 		return err
 	}
 	if !found {
-		capacity, err := b.capacityOf(d.EpochMillis)
+		capacity, err := b.capacityOf(d)
 		if err != nil {
 			return err
 		}
@@ -154,13 +190,13 @@ func (b *bidder) open(ctx context.Context, pool string, epoch uint64) error {
 	return nil
 }
 
-// askedAsks adds a duty for each ask that a batch pool wants sealed or opened.
+// askedAsks adds a duty for each ask that a pool wants sealed or opened.
 func (w *worker) askedAsks(ds []duty, a *gavelv1.Assignments) []duty {
 	// A metered pool pays by the time that a build takes, so no build may slow another
 	// down.
-	w.workshop.neighbours.close(slices.ContainsFunc(a.Asks, func(d *gavelv1.AskDuty) bool { return d.Metered }))
+	w.workshop.neighbours.close(slices.ContainsFunc(a.Asks, func(d *gavelv1.AskDuty) bool { return d.Metered && !d.Rate }))
 	for _, d := range a.Asks {
-		if !d.Sealed {
+		if !d.Sealed || w.bidder.outdated(d) {
 			key := dutyKey{dutySeal, w.bidder.askKey(d.Pool, d.Epoch)}
 			stake := escrow.Credits(a.Stake)
 			ds = append(ds, duty{key: key, once: true, run: func(ctx context.Context) error { return w.bidder.seal(ctx, d, stake) }})

@@ -39,6 +39,8 @@ type assignment struct {
 	early         bool   // deliver the result right after the commitment
 	answered      bool   // this worker has given direct answers for the rows
 	rows          rowOrders
+	allowance     allowance
+	bidMillis     int64 // the declared time, if this worker has won the build's auction
 	// due, unless nil, ends when a deferred assignment becomes an ordinary one.
 	due context.Context
 }
@@ -48,7 +50,8 @@ func assignmentOf(m *gavelv1.Lease, farmMillis int64) (assignment, error) {
 		platform: m.Platform, builder: m.Builder, again: m.Again, runs: min(m.Runs, build.RecheckRuns), started: m.Started, rules: build.Rules(m.Rules),
 		vary:    build.Dimensions(m.Vary) & build.VaryAll,
 		account: string(m.Account), early: m.Early, roster: m.Roster, isolated: m.Isolated, answered: m.Answered,
-		rows:          rowOrders{plan: build.RowPlan(m.Rows), mayLeaveOut: m.MayLeaveOut},
+		rows:      rowOrders{plan: build.RowPlan(m.Rows), mayLeaveOut: m.MayLeaveOut},
+		allowance: allowanceOf(m), bidMillis: m.DeclaredMillis,
 		timeoutMillis: m.LeaseMillis, leftMillis: m.LeaseUntilMillis - farmMillis,
 	}
 	var action build.ID
@@ -151,7 +154,7 @@ func (w *workshop) produce(ctx context.Context, l assignment, r *attemptRecord) 
 	place := w.slotsFor(ctx, l).queueWhen(ctx, l.due)
 	defer place.leave()
 	j := &Job{Lease: l.id, Build: l.build, Action: l.action, Platform: l.platform, Builder: l.builder, Again: l.again, Rules: l.rules, Vary: l.vary, Account: l.account, Dir: w.kept.work(l.id), Log: io.Discard}
-	j.answered, j.rows = w.useAnswers(l), l.rows
+	j.answered, j.rows, j.allowance = w.useAnswers(l), l.rows, l.allowance
 	started := l.started
 	begin := func(ctx context.Context) func() error { return w.begin(ctx, l, &started) }
 	var slotted time.Time // zero for a build that began outside the slots
@@ -182,6 +185,7 @@ func (w *workshop) produce(ctx context.Context, l assignment, r *attemptRecord) 
 	if err := w.conclude(l, j, p, nonce, r); err != nil {
 		return err
 	}
+	w.noteOverrun(l, p)
 	if l.runs > 1 || slotted.IsZero() || p.Action != nil && p.Action.Rows() > 0 {
 		return nil // not a usual duration: several builds, one that others slowed down, or a shift
 	}
@@ -222,7 +226,7 @@ func (w *workshop) repeat(ctx context.Context, l assignment, j *Job) (*Product, 
 			return nil, err
 		}
 		if rows > 0 {
-			j.rows.first = w.kept.firstRows(kept, rows)
+			j.rows.first, j.rows.firstTimes = w.kept.firstRows(kept, rows), readRowTimes(w.kept.path(kept))
 		}
 	}
 	var last *Product
@@ -305,7 +309,7 @@ func (w *workshop) begin(ctx context.Context, l assignment, done *bool) (wait fu
 func (w *workshop) conclude(l assignment, j *Job, p *Product, nonce build.ID, r *attemptRecord) error {
 	o := build.Opening{
 		Summary: p.Manifest.Summarise(), StartedWallMillis: p.Started.UnixMilli(), FinishedWallMillis: p.Finished.UnixMilli(), Nonce: nonce,
-		Findings: p.Findings,
+		Findings: p.Findings, Work: build.Work{Millis: workMillis(j.Rules, p.ran)},
 	}
 	leftOut, err := describe(l, j, p, &o)
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync"
 	"time"
 
 	gavelv1 "gavel/api/gavel/v1"
@@ -30,13 +31,17 @@ type bidder struct {
 	offered   func() []string // platforms
 	class     func() string   // the worker's present one
 	log       *slog.Logger
+	unasked   sync.Map // by rate pool: the worker has said why it gets no work there
 }
 
 // call is one open auction, decoded and checked.
 type call struct {
 	auction, build, action   build.ID
 	platform                 string
+	account                  string
+	rules                    build.Rules
 	timeoutMillis            int64
+	declaredMillis           int64 // 0 if the terms declare no size
 	inputBytes               uint64
 	reserve, bond, stake     escrow.Credits // since rules 8 the bond is 0, so stake that other builds hold stops no bid
 	farmMillis, openedMillis int64
@@ -47,6 +52,7 @@ type call struct {
 func callOf(a *gavelv1.Auction, farmMillis int64, stake escrow.Credits, unstarted, slots int) (call, error) {
 	c := call{
 		platform: a.Platform, timeoutMillis: a.TimeoutMillis, inputBytes: a.InputBytes, reserve: escrow.Credits(a.Reserve), bond: escrow.Credits(a.Bond),
+		account: string(a.Account), rules: build.Rules(a.Rules), declaredMillis: min(a.Size.GetMillis(), a.TimeoutMillis),
 		stake: stake, farmMillis: farmMillis, openedMillis: a.OpenedMillis, unstarted: unstarted, slots: slots,
 	}
 	err := errors.Join(idOf(a.Auction, &c.auction), idOf(a.Build, &c.build), idOf(a.ActionDigest, &c.action))
@@ -127,16 +133,24 @@ func (b *bidder) decide(c call, r *bidRecord) (why string, err error) {
 }
 
 // terms returns the price of a bid and how long the worker needs from the award to its
-// commitment.
+// commitment. Its own earlier builds may tell the time, but never the price: the next build may be far longer.
 func (b *bidder) terms(c call, sells bool) (price escrow.Credits, millis int64, err error) {
 	if sells {
 		return *b.finished, finishMillis, nil
 	}
-	if millis, err = b.estimates.estimate(c.action, c.platform, c.timeoutMillis); err != nil {
+	if millis = c.declaredMillis; millis <= 0 {
+		if millis, err = b.estimates.estimate(c.action, c.platform, c.timeoutMillis); err != nil {
+			return 0, 0, err
+		}
+	}
+	priced, err := b.pricedMillis(c)
+	if err != nil {
 		return 0, 0, err
 	}
-	price, err = b.price.Price(millis)
-	return price, millis, err
+	if price, err = b.price.Price(priced); !c.rules.Has(build.RuleNegativePrices) {
+		price = max(0, price)
+	}
+	return price, millis + int64(c.inputBytes/fetchBytesPerMilli), err
 }
 
 // reveal opens the bid of an auction, from the state database.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/raftfsm/build"
@@ -224,40 +225,58 @@ func TestBidsOnlyWhatItCanServe(t *testing.T) {
 	}
 }
 
-func TestPricePerSecondFollowsWhatWasLearned(t *testing.T) {
-	rate := Amount(100_000)
-	b := newBench(t, func(c *Config) { c.Price, c.PricePerSecond = nil, &rate })
-	price := func(name string) (escrow.Credits, int64) {
-		t.Helper()
-		if err := b.bid(auction(name), 0); err != nil {
-			t.Fatal(err)
-		}
-		var r bidRecord
-		if _, err := b.stateDB.Get(shelfBids, id(name), &r); err != nil {
-			t.Fatal(err)
-		}
-		return r.Price, r.FinishMillis
-	}
-	if p, finish := price("unknown"); p != 3*escrow.One || finish != 100+auctionMillis+defaultEstimateMillis {
-		t.Errorf("without experience: %v credits, finish %d", p, finish)
-	}
-	for _, ms := range []int64{9000, 1000, 5000} {
-		if err := b.w.bidder.estimates.learn(id("action"), "host", ms); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if p, _ := price("known"); p != escrow.One/2 {
-		t.Errorf("median 5 s: %v credits", p)
-	}
-	other := auction("other action")
-	another := id("another action")
-	other.ActionDigest, other.TimeoutMillis = another[:], 2000
-	if err := b.bid(other, 0); err != nil {
+// A worker once bid 0.043 credits for a build of 20 s, because its last build had been short.
+func TestPricePerSecondFollowsTheTerms(t *testing.T) {
+	b := newBench(t, func(c *Config) { c.Price, c.PricePerSecond = nil, new(Amount(10_000)) })
+	if err := b.w.bidder.estimates.learn(id("action"), "host", 40); err != nil {
 		t.Fatal(err)
 	}
-	var r bidRecord
-	if _, err := b.stateDB.Get(shelfBids, id("other action"), &r); err != nil || r.Price != escrow.One/5 {
-		t.Errorf("another action, capped by its timeout: %v credits, %v", r.Price, err)
+	check := func(name, account string, declared int64, price escrow.Credits, finish int64) {
+		t.Helper()
+		a := auction(name)
+		a.Account, a.Size = []byte(account), &gavelv1.Size{Millis: declared}
+		if r := b.bidOn(a); r.Price != price || r.FinishMillis != 100+auctionMillis+finish {
+			t.Errorf("%s: %v credits and a finish of %d ms, want %v and %d after the award", name, r.Price, r.FinishMillis, price, finish)
+		}
+	}
+	check("by the time limit", "ann", 0, 6*escrow.One, 40)
+	check("by the declared time", "ann", 5000, 50_000, 5000)
+	for account, ran := range map[string]time.Duration{"ann": 19 * time.Second, "bob": 20 * time.Second} {
+		b.runner.run = taking(ran)
+		m := b.assignment(account, true)
+		m.Account, m.DeclaredMillis = []byte(account), 5000
+		if err := b.w.workshop.serve(t.Context(), b.parsed(m)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	b.restart()
+	check("after a longer build", "ann", 5000, 50_000, 5000)
+	check("after an overrun", "bob", 5000, 6*escrow.One, 5000)
+	if err := b.stateDB.Put(shelfOverruns, accountKey("bob"), &overrunRecord{time.Now().Add(-overrunAge).UnixMilli()}); err != nil {
+		t.Fatal(err)
+	}
+	check("a day later", "bob", 5000, 50_000, 5000)
+}
+
+// bidOn returns the worker's bid in an auction.
+func (b *bench) bidOn(a *gavelv1.Auction) (r bidRecord) {
+	b.t.Helper()
+	if err := b.bid(a, 0); err != nil {
+		b.t.Fatal(err)
+	}
+	if found, err := b.stateDB.Get(shelfBids, build.ID(a.Auction), &r); err != nil || !found {
+		b.t.Fatalf("no bid: %v", err)
+	}
+	return r
+}
+
+func TestNegativePriceNeedsItsRule(t *testing.T) {
+	b := newBench(t, func(c *Config) { c.Price = new(Amount(-escrow.One)) })
+	for rules, want := range map[build.Rules]escrow.Credits{build.NewestRules: -escrow.One, build.RuleNegativePrices.Since() - 1: 0} {
+		a := auction(fmt.Sprint(rules))
+		if a.Rules = uint32(rules); b.bidOn(a).Price != want {
+			t.Errorf("under rules %d it bids %v, want %v", rules, b.bidOn(a).Price, want)
+		}
 	}
 }
 

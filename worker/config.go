@@ -76,15 +76,19 @@ type Config struct {
 	// 32 GiB unless set.
 	ImageBytes int64 `json:"image_bytes,omitempty"`
 
-	// Price is a flat price for a build, in credits.
+	// Price is a flat price for a build, in credits. It may be below 0.
 	Price *Amount `json:"price,omitempty"`
-	// PricePerSecond is a price for a second of building, in credits. The time is estimated
-	// from past builds. Set one of Price and PricePerSecond, or neither in a private pool.
+	// PricePerSecond is a price for a second of building, in credits. It counts for a build's declared
+	// time, or else its time limit. Set one of Price and PricePerSecond, or neither in a private pool.
 	PricePerSecond *Amount `json:"price_per_second,omitempty"`
 	// Ask is the price of an action in a batch pool, in credits; Price unless set.
 	// AskPerSecond is the price of a core-second in metered pools.
 	Ask          *Amount `json:"ask,omitempty"`
 	AskPerSecond *Amount `json:"ask_per_second,omitempty"`
+	// Rate is the price of a core-second in rate pools. Unless set, it follows from MachineCost, or is AskPerSecond,
+	// PricePerSecond, or 0.015 credits for a worker with only a flat price.
+	Rate        *Amount  `json:"rate,omitempty"`
+	MachineCost *Machine `json:"machine_cost,omitempty"`
 	// AskCapacity is how many actions the worker takes in one epoch, at most 2^32. Unless
 	// set, it takes as many as it can finish, judged by how long past builds took.
 	AskCapacity uint64 `json:"ask_capacity,omitempty"`
@@ -249,14 +253,14 @@ func (c Config) validate() error {
 		key   string
 		value *Amount
 	}{
-		{"price", c.Price}, {"price_per_second", c.PricePerSecond}, {"ask", c.Ask}, {"ask_per_second", c.AskPerSecond}, {"finished_price", c.FinishedPrice},
+		{"rate", c.Rate}, {"price_per_second", c.PricePerSecond}, {"ask", c.Ask}, {"ask_per_second", c.AskPerSecond}, {"finished_price", c.FinishedPrice},
 		{"stake", &c.Stake}, {"max_stake", &c.MaxStake}, {"min_fee", &c.MinFee},
 	} {
 		if f.value != nil && *f.value < 0 {
 			return typed.At(f.key, "is %s credits, which is negative", escrow.Credits(*f.value))
 		}
 	}
-	return errors.Join(c.log().Validate(), c.watch().Validate())
+	return errors.Join(c.validateRate(), c.log().Validate(), c.watch().Validate())
 }
 
 func (c Config) log() daemon.Log {

@@ -38,19 +38,22 @@ func TestReadConfig(t *testing.T) {
 
 func TestConfigRefusals(t *testing.T) {
 	for name, c := range map[string]struct{ from, to, say string }{
-		"unknown key":    {`"name"`, `"nome":"x","name"`, "nome"},
-		"no name":        {`"w1"`, `""`, `"name" is missing`},
-		"no endpoints":   {`["h:1"]`, `[]`, "endpoints"},
-		"negative price": {`"1.25"`, `"-1"`, "negative"},
-		"malformed":      {`"1.25"`, `"1.2.5"`, "amount of credits"},
-		"two prices":     {`"1.25"`, `"1","price_per_second":"1"`, "both set"},
-		"sandbox":        {`"w1"`, `"w1","sandbox":"chroot"`, "chroot"},
-		"spare":          {`"w1"`, `"w1","spare_container":true`, "needs the sandbox"},
-		"runtime":        {`"w1"`, `"w1","runtime":"runsc"`, "needs the sandbox"},
-		"slots":          {`"w1"`, `"w1","slots":-1`, "slots"},
-		"cluster":        {`"w1"`, `"w1","cluster":"farm"`, "64 hexadecimal digits"},
-		"cache":          {`"w1"`, `"w1","cache_bytes":5`, "too small"},
-		"more behind":    {`"1.25"}`, `"1.25"} {}`, "more after"},
+		"unknown key":   {`"name"`, `"nome":"x","name"`, "nome"},
+		"no name":       {`"w1"`, `""`, `"name" is missing`},
+		"no endpoints":  {`["h:1"]`, `[]`, "endpoints"},
+		"negative rate": {`"price":"1.25"`, `"rate":"-1"`, "negative"},
+		"two rates":     {`"price":"1.25"`, `"rate":"1","machine_cost":{"cost_per_hour":1}`, "both set"},
+		"no cost":       {`"price":"1.25"`, `"machine_cost":{"cores":4}`, "want more than 0"},
+		"overused":      {`"price":"1.25"`, `"machine_cost":{"cost_per_hour":1,"use_percent":101}`, "1 to 100"},
+		"malformed":     {`"1.25"`, `"1.2.5"`, "amount of credits"},
+		"two prices":    {`"1.25"`, `"1","price_per_second":"1"`, "both set"},
+		"sandbox":       {`"w1"`, `"w1","sandbox":"chroot"`, "chroot"},
+		"spare":         {`"w1"`, `"w1","spare_container":true`, "needs the sandbox"},
+		"runtime":       {`"w1"`, `"w1","runtime":"runsc"`, "needs the sandbox"},
+		"slots":         {`"w1"`, `"w1","slots":-1`, "slots"},
+		"cluster":       {`"w1"`, `"w1","cluster":"farm"`, "64 hexadecimal digits"},
+		"cache":         {`"w1"`, `"w1","cache_bytes":5`, "too small"},
+		"more behind":   {`"1.25"}`, `"1.25"} {}`, "more after"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			text := strings.Replace(goodConfig, c.from, c.to, 1)

@@ -9,7 +9,7 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// estimator guesses how long a build will take. The guess is the median of the same
+// estimator guesses how long a build that declares no size will take, for a bid's finish and an ask's capacity. The guess is the median of the same
 // action's past durations, or else of the platform's, or else defaultEstimateMillis, and
 // never more than the build's timeout. It can use nothing but the action's digest, because
 // a worker may not read an action before it is assigned.
@@ -94,7 +94,7 @@ func median(v []int64) int64 {
 
 // pricer sets the price of a bid.
 type pricer interface {
-	Price(estimateMillis int64) (escrow.Credits, error)
+	Price(millis int64) (escrow.Credits, error)
 }
 
 // flatPrice is the same for every build.
@@ -107,10 +107,10 @@ func (p flatPrice) Price(int64) (escrow.Credits, error) { return escrow.Credits(
 type secondPrice escrow.Credits
 
 // Price implements pricer; it rounds up, so that a bid covers its cost.
-func (p secondPrice) Price(estimateMillis int64) (escrow.Credits, error) {
-	c, err := escrow.Credits(p).MulDivCeil(estimateMillis, 1000)
+func (p secondPrice) Price(millis int64) (escrow.Credits, error) {
+	c, err := escrow.Credits(p).MulDivCeil(millis, 1000)
 	if err != nil {
-		return 0, fmt.Errorf("pricing %d ms at %s credits a second: %w", estimateMillis, escrow.Credits(p), err)
+		return 0, fmt.Errorf("pricing %d ms at %s credits a second: %w", millis, escrow.Credits(p), err)
 	}
 	return c, nil
 }

@@ -61,8 +61,9 @@ type Job struct {
 	idle   *idleTurn // nil unless it begins in idle time
 	from   blobs     // where its inputs are, if not where all others are
 	// answered, unless nil, moves the outputs of a shift's rows that have direct answers into the job's directory.
-	answered func(rows []*action.Action, dir string) (answeredRows, error)
-	rows     rowOrders // of a shift
+	answered  func(rows []*action.Action, dir string) (answeredRows, error)
+	rows      rowOrders // of a shift
+	allowance allowance
 }
 
 // Outputs is the directory to which the command's outputs go.
@@ -86,7 +87,8 @@ type Product struct {
 	// Lost is how long the command may have been held up by builds in extra slots.
 	Lost time.Duration
 
-	shift *shiftRows // nil for any other action
+	ran   time.Duration // the command itself, without its sandbox; of a shift, all rows together
+	shift *shiftRows    // nil for any other action
 }
 
 // Executor builds a job.
@@ -110,14 +112,15 @@ type sandboxed struct {
 
 // Execute implements Executor. An error that wraps errUnfit must not be retried.
 func (s *sandboxed) Execute(ctx context.Context, j *Job) (*Product, error) {
-	if j.from != nil {
-		other := *s
-		other.blobs, s = j.from, &other
+	own := *s
+	if s = &own; j.from != nil {
+		s.blobs = j.from
 	}
 	if j.idle != nil {
-		other := *s
-		other.runner, s = yielding{s.runner, j.idle.low}, &other
+		s.runner = yielding{s.runner, j.idle.low}
 	}
+	runner := &sized{Runner: s.runner, allowance: j.allowance, ran: map[string]time.Duration{}}
+	s.runner = runner
 	a, err := engine.FetchAction(ctx, s.blobs, j.Action)
 	if err != nil {
 		return nil, err
@@ -134,7 +137,7 @@ func (s *sandboxed) Execute(ctx context.Context, j *Job) (*Product, error) {
 		if err := s.images.ensure(ctx, a.Root); err != nil {
 			return nil, err
 		}
-		return s.shift(ctx, j, a)
+		return s.shift(ctx, j, a, runner)
 	}
 	asked := time.Now()
 	if err := s.images.ensure(ctx, a.Root); err != nil {
@@ -158,7 +161,7 @@ func (s *sandboxed) Execute(ctx context.Context, j *Job) (*Product, error) {
 	}
 	spec := engine.Spec(a, dir, j.Outputs())
 	spec.Log, spec.Account = j.Log, j.Account
-	leave, err := s.memory.takeFor(ctx, j.idle, spec.Limits.WithDefaults().MemoryBytes)
+	leave, err := s.memory.takeFor(ctx, j.idle, j.allowance.limits(a).MemoryBytes)
 	if err != nil {
 		return nil, err
 	}
@@ -173,6 +176,7 @@ func (s *sandboxed) Execute(ctx context.Context, j *Job) (*Product, error) {
 		return nil, err
 	}
 	p.Manifest, p.Finished, p.Lost = res.Manifest, begun.Add(res.Took), min(res.Took, s.neighbours.total()-lost)
+	p.ran = time.Duration(res.RunNanos)
 	s.log.Info("command ended", "build", full(j.Build), "lease", short(j.Lease), "status", engine.Statuses[res.Status],
 		"exit_code", res.ExitCode, "setup_us", res.SetupNanos/1000, "run_us", res.RunNanos/1000)
 	if len(res.Notes) > 0 {

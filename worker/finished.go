@@ -74,6 +74,7 @@ func (b *bidder) offer(c call) (sells bool, err error) {
 	}
 	return b.kept.promise(c.auction, c.action, b.class(), &r, now, func(o *build.Opening) build.ID {
 		sold := build.Opening{Summary: o.Summary, Nonce: r.Nonce, StartedWallMillis: o.StartedWallMillis, FinishedWallMillis: o.FinishedWallMillis, Rows: o.Rows}
+		sold.Work.Millis = workMillis(c.rules, ranFor(o))
 		return sold.Commitment(b.farm, b.id, c.build)
 	})
 }
@@ -159,6 +160,7 @@ func (w *workshop) handOver(ctx context.Context, l assignment, f *finishedRecord
 		return err
 	}
 	p := &Product{Action: a, Manifest: m, Started: time.UnixMilli(from.Opening.StartedWallMillis), Finished: time.UnixMilli(from.Opening.FinishedWallMillis)}
+	p.ran = ranFor(&from.Opening)
 	if len(from.Opening.Rows) > 0 { // the commitment in the bid covers them
 		p.shift = new(shiftRows)
 		if p.shift.actions, err = a.ReadRows(func(d cas.Digest) ([]byte, error) { return w.blobs.Read(ctx, d) }); err != nil {

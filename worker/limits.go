@@ -127,6 +127,8 @@ const (
 	// defaultEstimateMillis is the assumed duration of a build while the worker has no past
 	// builds to go by: half a minute, as for an ordinary compilation.
 	defaultEstimateMillis = 30_000
+	// fetchBytesPerMilli is how fast a worker expects to get a build's inputs: 50 MB a second.
+	fetchBytesPerMilli = 50_000
 	// auctionMillis is the time from the start of the bidding to the award with the default
 	// windows.
 	auctionMillis = 1_000

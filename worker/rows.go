@@ -17,6 +17,7 @@ type rowOrders struct {
 	plan        build.RowPlan
 	mayLeaveOut bool
 	first       []engine.EndedRow // in a recheck: this worker's first result of each row; nil runs them again
+	firstTimes  rowTimes          // how long those ran
 }
 
 // ended returns the rows of a shift that need no run: the given ones, those that are left out, and those of which a

@@ -230,7 +230,7 @@ func (w *worker) connect(farm build.ID, rs records, from blobs, to Farm, lodge l
 	w.uploader = &deliverer{cluster: p.Farm, stateDB: rs, blobs: from, kept: w.kept, slots: newSlots(uploadsAtOnce), log: w.log}
 	w.duties = newDuties(w.log, w.nudge)
 	w.bidder = &bidder{
-		standing: standing{action: (*escrow.Credits)(c.Ask), second: (*escrow.Credits)(c.AskPerSecond), capacity: c.AskCapacity, slots: c.Slots},
+		standing: standing{action: (*escrow.Credits)(c.Ask), second: (*escrow.Credits)(c.AskPerSecond), rate: c.rate(), capacity: c.AskCapacity, slots: c.Slots},
 		finished: (*escrow.Credits)(c.FinishedPrice),
 		id:       id, farm: farm, cluster: p.Farm, stateDB: rs, kept: w.kept, estimates: estimator{rs}, price: price, offers: w.offers, log: w.log,
 		offered: func() []string { platforms, _ := w.offered(); return platforms },
@@ -261,6 +261,9 @@ func (w *worker) logStart() {
 	platforms, _ := w.offered()
 	w.log.Info("started", "name", c.Name, "operator", c.Operator, "pool", c.Pool, "machine", c.Machine, "class", w.class(),
 		"sandbox", c.Sandbox, "platforms", len(platforms), "slots", c.Slots, "extra_seats", *c.ExtraSeats, "stake", escrow.Credits(c.Stake), "cache_bytes", c.CacheBytes)
+	if rate := c.rate(); rate != nil {
+		w.log.Info("its rate for a core-second in rate pools", "rate", *rate)
+	}
 	for _, note := range c.notes {
 		w.log.Warn(note)
 	}

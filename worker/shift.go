@@ -26,7 +26,7 @@ func rowsAtOnce(slots int) int {
 }
 
 // shift executes the job of a shift.
-func (s *sandboxed) shift(ctx context.Context, j *Job, a *action.Action) (*Product, error) {
+func (s *sandboxed) shift(ctx context.Context, j *Job, a *action.Action, runner *sized) (*Product, error) {
 	rows, err := a.ReadRows(func(d cas.Digest) ([]byte, error) { return s.blobs.Read(ctx, d) })
 	if errors.Is(err, action.ErrMalformed) {
 		err = fmt.Errorf("%w: %w", errUnfit, err)
@@ -52,7 +52,7 @@ func (s *sandboxed) shift(ctx context.Context, j *Job, a *action.Action) (*Produ
 	var toRun []*action.Action
 	for i, r := range rows {
 		if _, has := ended[i]; !has {
-			toRun, memory = append(toRun, r), max(memory, engine.Spec(r, "", "").Limits.WithDefaults().MemoryBytes)
+			toRun, memory = append(toRun, r), max(memory, j.allowance.limits(r).MemoryBytes)
 		}
 	}
 	leave, err := s.memory.takeFor(ctx, j.idle, memory)
@@ -84,6 +84,7 @@ func (s *sandboxed) shift(ctx context.Context, j *Job, a *action.Action) (*Produ
 		heldUp, stop = s.neighbours.withWait(heldUp, j.idle.low)
 		defer stop()
 	}
+	runner.heldUp = heldUp
 	work := engine.Shift{
 		Runner: s.runner, Rows: rows, Ended: ended, OutputDir: j.Outputs(), Account: j.Account, Log: j.Log, AtOnce: 1 + more,
 		Limit: time.Duration(a.TimeoutMillis) * time.Millisecond, Lost: heldUp, LeaveOut: j.rows.mayLeaveOut, Spool: spool,
@@ -107,7 +108,9 @@ func (s *sandboxed) shift(ctx context.Context, j *Job, a *action.Action) (*Produ
 	}
 	s.log.Info("shift ended", "build", full(j.Build), "lease", short(j.Lease), "status", p.Manifest.Status, "run_us", p.Finished.Sub(p.Started).Microseconds())
 	given.widen(p, len(rows))
-	return p, heard()
+	times := runner.ofRows(j, len(rows), given.times)
+	p.ran = times.sum()
+	return p, errors.Join(times.write(j.Dir, len(rows)), heard())
 }
 
 // rowInputs are the inputs of a row.

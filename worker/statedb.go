@@ -23,6 +23,7 @@ const (
 	shelfAttempts  shelf = "attempts"  // by assignment
 	shelfDurations shelf = "durations" // by action, or platform
 	shelfOwed      shelf = "owed"      // the stake to deposit, under one key
+	shelfOverruns  shelf = "overruns"  // by account
 	shelfTools     shelf = "tools"     // when the machine's tools changed, under one key
 )
 
@@ -139,7 +140,7 @@ func openStateDB(path string) (*stateDB, error) {
 		return nil, fmt.Errorf("opening the journal %s: %w", path, err)
 	}
 	err = db.Update(func(tx *bolt.Tx) error {
-		for _, s := range []shelf{shelfBids, shelfAsks, shelfFinished, shelfAttempts, shelfDurations, shelfOwed, shelfTools} {
+		for _, s := range []shelf{shelfBids, shelfAsks, shelfFinished, shelfAttempts, shelfDurations, shelfOwed, shelfOverruns, shelfTools} {
 			if _, err := tx.CreateBucketIfNotExists([]byte(s)); err != nil {
 				return err
 			}
@@ -248,11 +249,12 @@ func forget[R dated](rs records, s shelf, blank func() R, now time.Time, age tim
 	return rs.Delete(s, old...)
 }
 
-// forgetPromises deletes old bids, asks and promised results.
+// forgetPromises deletes old bids, asks, overruns and promised results.
 func forgetPromises(rs records, now time.Time) error {
 	return errors.Join(
 		forget(rs, shelfBids, func() *bidRecord { return new(bidRecord) }, now, bidAge),
 		forget(rs, shelfAsks, func() *askRecord { return new(askRecord) }, now, askAge),
+		forget(rs, shelfOverruns, func() *overrunRecord { return new(overrunRecord) }, now, overrunAge),
 		forget(rs, shelfFinished, func() *finishedRecord { return new(finishedRecord) }, now, bidAge),
 	)
 }

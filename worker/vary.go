@@ -159,7 +159,7 @@ func (s *sandboxed) explore(ctx context.Context, j *Job, a *action.Action, spec 
 	}
 	// The limit is below the time of the assignment, so that the fixed build's result can
 	// always be committed to.
-	ctx, cancel := context.WithTimeoutCause(ctx, time.Duration(build.VariedBuilds-1)*spec.Limits.Timeout(), errLimit)
+	ctx, cancel := context.WithTimeoutCause(ctx, time.Duration(build.VariedBuilds-1)*j.allowance.narrow(spec.Limits).Timeout(), errLimit)
 	defer cancel()
 	e := environments{
 		seed: wire.NewHasher("environment").Fixed(j.Build).Fixed(j.Lease).Sum(), machine: runtime.NumCPU(), now: time.Now().Unix(),

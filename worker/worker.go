@@ -249,7 +249,7 @@ func (w *worker) register(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if c.Price != nil || c.PricePerSecond != nil || c.MaxStake > 0 { // in a private pool there is no stake
+	if c.rate() != nil || c.MaxStake > 0 { // in a private pool there is no stake
 		if err := w.limitRisk(ctx); err != nil {
 			return err
 		}

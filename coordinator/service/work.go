@@ -73,7 +73,7 @@ func assignments(st *raftfsm.State, worker build.ID) *gavelv1.Assignments {
 		out.Draining = w.Draining
 	}
 	for i := range a.Auctions {
-		out.Auctions = append(out.Auctions, showAuction(&a.Auctions[i]))
+		out.Auctions = append(out.Auctions, showAuction(st, &a.Auctions[i]))
 	}
 	for _, r := range a.Reveals {
 		out.Reveals = append(out.Reveals, raw(r.Auction))
@@ -93,6 +93,7 @@ func assignments(st *raftfsm.State, worker build.ID) *gavelv1.Assignments {
 		if b, ok := st.Build(l.Build); ok && l.Rules.Has(build.RuleAnnex) && !isPrivate(st, b.Terms.Pool) {
 			lease.SealTo = raw(l.LogKey)
 		}
+		addSize(st, l, lease)
 		out.Leases = append(out.Leases, lease)
 	}
 	for i := range a.Uploads {
@@ -101,8 +102,10 @@ func assignments(st *raftfsm.State, worker build.ID) *gavelv1.Assignments {
 	}
 	for i := range a.Asks {
 		q := &a.Asks[i]
+		pool, _ := st.Pool(q.Pool)
 		out.Asks = append(out.Asks, &gavelv1.AskDuty{
 			Pool: q.Pool, Epoch: q.Epoch, Reserve: int64(q.Reserve), Metered: q.Metered, Sealed: q.Sealed, Opens: q.Opens, Bond: int64(q.Bond), EpochMillis: q.EpochMillis,
+			Rate: pool.Lane == build.LaneRate,
 		})
 	}
 	for _, id := range a.Busy {
@@ -111,11 +114,35 @@ func assignments(st *raftfsm.State, worker build.ID) *gavelv1.Assignments {
 	return out
 }
 
-func showAuction(a *raftfsm.AuctionOffer) *gavelv1.Auction {
+// addSize adds to an assignment what follows from the size that its build declares.
+func addSize(st *raftfsm.State, l *raftfsm.Lease, out *gavelv1.Lease) {
+	b, ok := st.Build(l.Build)
+	if !ok {
+		return
+	}
+	switch pool, _ := st.Pool(b.Terms.Pool); {
+	case pool.Lane == build.LaneRate:
+		out.Size, out.LimitMillis = declaredSize(b.Terms.Size), pool.LimitMillis(&b.Terms)
+	case l.Builder && len(b.Bids) > 0:
+		out.DeclaredMillis = b.Terms.Size.Millis
+	}
+}
+
+func declaredSize(s build.Size) *gavelv1.Size {
+	if !s.Declared() {
+		return nil
+	}
+	return &gavelv1.Size{Millis: s.Millis, CpuMillis: s.CPUMillis, MemoryBytes: s.MemoryBytes, Rows: s.Rows}
+}
+
+func showAuction(st *raftfsm.State, a *raftfsm.AuctionOffer) *gavelv1.Auction {
 	out := &gavelv1.Auction{
 		Auction: raw(a.Auction), Build: raw(a.Build), ActionDigest: raw(a.ActionDigest), ActionBytes: a.ActionBytes,
 		Platform: a.Platform, TimeoutMillis: a.TimeoutMillis, InputBytes: a.InputBytes,
 		Reserve: int64(a.Reserve), Bond: int64(a.Bond), OpenedMillis: a.OpenedAt, EndsMillis: a.EndsAt, Committed: a.Committed,
+	}
+	if b, ok := st.Build(a.Build); ok {
+		out.Size, out.Rules, out.Account = declaredSize(b.Terms.Size), uint32(b.Rules), raw(b.Requester)
 	}
 	for _, step := range a.Value.Steps {
 		out.Value = append(out.Value, &gavelv1.ValueStep{FromMillis: int64(step.StartMillis), Value: int64(step.Value)})

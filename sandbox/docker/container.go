@@ -86,7 +86,7 @@ func (r *Runner) hostConfig(run string, s sandbox.Spec, facts imageFacts, f file
 			Memory:     s.Limits.MemoryBytes,
 			MemorySwap: s.Limits.MemoryBytes, // the sum of memory and swap, so there is no swap
 			PidsLimit:  &pids,
-			NanoCPUs:   min(s.Limits.CPUMillis*1e6, int64(r.cpus)*1e9),
+			NanoCPUs:   min(s.Limits.Quota()*1e6, int64(r.cpus)*1e9),
 		},
 	}
 	if s.Yield != nil {

@@ -81,7 +81,7 @@ func (r *Runner) run(ctx context.Context, s sandbox.Spec, imageDir string) (sand
 		plan.Limits = append(plan.Limits, box.Limit{Resource: unix.RLIMIT_NPROC, Soft: processes, Hard: processes})
 	}
 	k := kind{
-		account: s.Account, image: in.image, request: r.request(s, plan), memory: limits.MemoryBytes, cpu: limits.CPUMillis, pids: limits.Pids + own,
+		account: s.Account, image: in.image, request: r.request(s, plan), memory: limits.MemoryBytes, cpu: limits.Quota(), pids: limits.Pids + own,
 		room: in.encoded,
 	}
 	for attempt := 1; ; {

@@ -92,8 +92,8 @@ func (r *Runner) resources(s sandbox.Spec) *specs.LinuxResources {
 	if r.swap {
 		res.Memory.Swap = &l.MemoryBytes // the sum of memory and swap, so there is no swap
 	}
-	if l.CPUMillis > 0 {
-		period, quota := uint64(cpuPeriodMicros), l.CPUMillis*cpuPeriodMicros/1000
+	if l.Quota() > 0 {
+		period, quota := uint64(cpuPeriodMicros), l.Quota()*cpuPeriodMicros/1000
 		res.CPU = &specs.LinuxCPU{Period: &period, Quota: &quota}
 	}
 	return res

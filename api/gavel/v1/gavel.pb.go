@@ -4149,7 +4149,7 @@ func (x *Assignments) GetRules() uint32 {
 	return 0
 }
 
-// AskDuty asks what an action would cost in an epoch of a batch pool.
+// AskDuty asks for a worker's price in an epoch of a batch or rate pool.
 type AskDuty struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Pool          string                 `protobuf:"bytes,1,opt,name=pool,proto3" json:"pool,omitempty"`
@@ -4160,6 +4160,8 @@ type AskDuty struct {
 	Opens         uint64                 `protobuf:"varint,6,opt,name=opens,proto3" json:"opens,omitempty"`                                // the epoch whose ask must be opened now, 0 for none
 	Bond          int64                  `protobuf:"varint,7,opt,name=bond,proto3" json:"bond,omitempty"`                                  // free stake that an ask needs
 	EpochMillis   int64                  `protobuf:"varint,8,opt,name=epoch_millis,json=epochMillis,proto3" json:"epoch_millis,omitempty"` // how long the epoch lasts
+	Rate          bool                   `protobuf:"varint,170,opt,name=rate,proto3" json:"rate,omitempty"`                                // it is a rate pool, and reserve is its validators' rate
+	Standing      *int64                 `protobuf:"varint,171,opt,name=standing,proto3,oneof" json:"standing,omitempty"`                  // in a rate pool: the worker's rate that stands; an ask for epoch replaces it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4250,6 +4252,20 @@ func (x *AskDuty) GetEpochMillis() int64 {
 	return 0
 }
 
+func (x *AskDuty) GetRate() bool {
+	if x != nil {
+		return x.Rate
+	}
+	return false
+}
+
+func (x *AskDuty) GetStanding() int64 {
+	if x != nil && x.Standing != nil {
+		return *x.Standing
+	}
+	return 0
+}
+
 type Auction struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Auction       []byte                 `protobuf:"bytes,1,opt,name=auction,proto3" json:"auction,omitempty"`
@@ -4265,7 +4281,9 @@ type Auction struct {
 	EndsMillis    int64                  `protobuf:"varint,11,opt,name=ends_millis,json=endsMillis,proto3" json:"ends_millis,omitempty"`
 	Committed     bool                   `protobuf:"varint,12,opt,name=committed,proto3" json:"committed,omitempty"` // this worker's commitment is in
 	Value         []*ValueStep           `protobuf:"bytes,13,rep,name=value,proto3" json:"value,omitempty"`
-	Size          *Size                  `protobuf:"bytes,150,opt,name=size,proto3" json:"size,omitempty"` // if the terms declare one
+	Size          *Size                  `protobuf:"bytes,150,opt,name=size,proto3" json:"size,omitempty"`       // if the terms declare one
+	Rules         uint32                 `protobuf:"varint,170,opt,name=rules,proto3" json:"rules,omitempty"`    // of the market, that the build was submitted under
+	Account       []byte                 `protobuf:"bytes,171,opt,name=account,proto3" json:"account,omitempty"` // whose build it is
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4398,6 +4416,20 @@ func (x *Auction) GetSize() *Size {
 	return nil
 }
 
+func (x *Auction) GetRules() uint32 {
+	if x != nil {
+		return x.Rules
+	}
+	return 0
+}
+
+func (x *Auction) GetAccount() []byte {
+	if x != nil {
+		return x.Account
+	}
+	return nil
+}
+
 type ValueStep struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	FromMillis    int64                  `protobuf:"varint,1,opt,name=from_millis,json=fromMillis,proto3" json:"from_millis,omitempty"`
@@ -4462,22 +4494,23 @@ type Lease struct {
 	Started          bool                   `protobuf:"varint,8,opt,name=started,proto3" json:"started,omitempty"`
 	LeaseUntilMillis int64                  `protobuf:"varint,9,opt,name=lease_until_millis,json=leaseUntilMillis,proto3" json:"lease_until_millis,omitempty"`
 	BoundMillis      int64                  `protobuf:"varint,10,opt,name=bound_millis,json=boundMillis,proto3" json:"bound_millis,omitempty"`
-	Again            bool                   `protobuf:"varint,11,opt,name=again,proto3" json:"again,omitempty"`                                  // a recheck: build afresh, do not answer from memory
-	LeaseMillis      int64                  `protobuf:"varint,12,opt,name=lease_millis,json=leaseMillis,proto3" json:"lease_millis,omitempty"`   // renew well within this
-	Vary             uint32                 `protobuf:"varint,13,opt,name=vary,proto3" json:"vary,omitempty"`                                    // build.Dimensions to build once more in, 0 for none
-	Runs             uint32                 `protobuf:"varint,14,opt,name=runs,proto3" json:"runs,omitempty"`                                    // of a recheck: how often to build at most, until a result differs from the worker's first
-	Rules            uint32                 `protobuf:"varint,15,opt,name=rules,proto3" json:"rules,omitempty"`                                  // of the market, that the build was submitted under: they decide the form of its statement
-	Account          []byte                 `protobuf:"bytes,16,opt,name=account,proto3" json:"account,omitempty"`                               // whose build it is: only builds of one account may share a sandbox
-	Early            bool                   `protobuf:"varint,17,opt,name=early,proto3" json:"early,omitempty"`                                  // deliver the result early, after the commitment
-	Roster           uint64                 `protobuf:"varint,18,opt,name=roster,proto3" json:"roster,omitempty"`                                // to whose members the opening is sealed: 0 is the genesis
-	Isolated         bool                   `protobuf:"varint,19,opt,name=isolated,proto3" json:"isolated,omitempty"`                            // the result must not be offered for another build
-	Deferred         bool                   `protobuf:"varint,90,opt,name=deferred,proto3" json:"deferred,omitempty"`                            // a rebuild that waits for idle time: it needs no heartbeat and no start
-	Answered         bool                   `protobuf:"varint,80,opt,name=answered,proto3" json:"answered,omitempty"`                            // the worker has run the shift's rows already, for direct answers: take their results
-	Rows             string                 `protobuf:"bytes,70,opt,name=rows,proto3" json:"rows,omitempty"`                                     // build.RowPlan: the rows of a shift to leave out, and those that a recheck keeps
-	MayLeaveOut      bool                   `protobuf:"varint,71,opt,name=may_leave_out,json=mayLeaveOut,proto3" json:"may_leave_out,omitempty"` // the builder of a shift may leave out rows that hit a limit
-	SealTo           []byte                 `protobuf:"bytes,113,opt,name=seal_to,json=sealTo,proto3" json:"seal_to,omitempty"`                  // X25519, to encrypt the streams of an annex to; empty in a private pool
-	Size             *Size                  `protobuf:"bytes,150,opt,name=size,proto3" json:"size,omitempty"`                                    // in a rate pool: the cores and memory that the run may use
-	LimitMillis      int64                  `protobuf:"varint,151,opt,name=limit_millis,json=limitMillis,proto3" json:"limit_millis,omitempty"`  // unless 0, the run is stopped after this time, before its action's timeout
+	Again            bool                   `protobuf:"varint,11,opt,name=again,proto3" json:"again,omitempty"`                                          // a recheck: build afresh, do not answer from memory
+	LeaseMillis      int64                  `protobuf:"varint,12,opt,name=lease_millis,json=leaseMillis,proto3" json:"lease_millis,omitempty"`           // renew well within this
+	Vary             uint32                 `protobuf:"varint,13,opt,name=vary,proto3" json:"vary,omitempty"`                                            // build.Dimensions to build once more in, 0 for none
+	Runs             uint32                 `protobuf:"varint,14,opt,name=runs,proto3" json:"runs,omitempty"`                                            // of a recheck: how often to build at most, until a result differs from the worker's first
+	Rules            uint32                 `protobuf:"varint,15,opt,name=rules,proto3" json:"rules,omitempty"`                                          // of the market, that the build was submitted under: they decide the form of its statement
+	Account          []byte                 `protobuf:"bytes,16,opt,name=account,proto3" json:"account,omitempty"`                                       // whose build it is: only builds of one account may share a sandbox
+	Early            bool                   `protobuf:"varint,17,opt,name=early,proto3" json:"early,omitempty"`                                          // deliver the result early, after the commitment
+	Roster           uint64                 `protobuf:"varint,18,opt,name=roster,proto3" json:"roster,omitempty"`                                        // to whose members the opening is sealed: 0 is the genesis
+	Isolated         bool                   `protobuf:"varint,19,opt,name=isolated,proto3" json:"isolated,omitempty"`                                    // the result must not be offered for another build
+	Deferred         bool                   `protobuf:"varint,90,opt,name=deferred,proto3" json:"deferred,omitempty"`                                    // a rebuild that waits for idle time: it needs no heartbeat and no start
+	Answered         bool                   `protobuf:"varint,80,opt,name=answered,proto3" json:"answered,omitempty"`                                    // the worker has run the shift's rows already, for direct answers: take their results
+	Rows             string                 `protobuf:"bytes,70,opt,name=rows,proto3" json:"rows,omitempty"`                                             // build.RowPlan: the rows of a shift to leave out, and those that a recheck keeps
+	MayLeaveOut      bool                   `protobuf:"varint,71,opt,name=may_leave_out,json=mayLeaveOut,proto3" json:"may_leave_out,omitempty"`         // the builder of a shift may leave out rows that hit a limit
+	SealTo           []byte                 `protobuf:"bytes,113,opt,name=seal_to,json=sealTo,proto3" json:"seal_to,omitempty"`                          // X25519, to encrypt the streams of an annex to; empty in a private pool
+	Size             *Size                  `protobuf:"bytes,150,opt,name=size,proto3" json:"size,omitempty"`                                            // in a rate pool: the cores and memory that the run may use
+	LimitMillis      int64                  `protobuf:"varint,151,opt,name=limit_millis,json=limitMillis,proto3" json:"limit_millis,omitempty"`          // unless 0, the run is stopped after this time, before its action's timeout
+	DeclaredMillis   int64                  `protobuf:"varint,170,opt,name=declared_millis,json=declaredMillis,proto3" json:"declared_millis,omitempty"` // for the winner of an auction: the time that the terms declare, if any
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -4690,6 +4723,13 @@ func (x *Lease) GetSize() *Size {
 func (x *Lease) GetLimitMillis() int64 {
 	if x != nil {
 		return x.LimitMillis
+	}
+	return 0
+}
+
+func (x *Lease) GetDeclaredMillis() int64 {
+	if x != nil {
+		return x.DeclaredMillis
 	}
 	return 0
 }
@@ -7081,7 +7121,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	" \x03(\v2\x11.gavel.v1.AskDutyR\x04asks\x12\x1a\n" +
 	"\bdraining\x18\v \x01(\bR\bdraining\x12\x16\n" +
 	"\x06direct\x18\f \x01(\bR\x06direct\x12\x14\n" +
-	"\x05rules\x18\r \x01(\rR\x05rules\"\xcc\x01\n" +
+	"\x05rules\x18\r \x01(\rR\x05rules\"\x90\x02\n" +
 	"\aAskDuty\x12\x12\n" +
 	"\x04pool\x18\x01 \x01(\tR\x04pool\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x18\n" +
@@ -7090,7 +7130,10 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x06sealed\x18\x05 \x01(\bR\x06sealed\x12\x14\n" +
 	"\x05opens\x18\x06 \x01(\x04R\x05opens\x12\x12\n" +
 	"\x04bond\x18\a \x01(\x03R\x04bond\x12!\n" +
-	"\fepoch_millis\x18\b \x01(\x03R\vepochMillis\"\xc7\x03\n" +
+	"\fepoch_millis\x18\b \x01(\x03R\vepochMillis\x12\x13\n" +
+	"\x04rate\x18\xaa\x01 \x01(\bR\x04rate\x12 \n" +
+	"\bstanding\x18\xab\x01 \x01(\x03H\x00R\bstanding\x88\x01\x01B\v\n" +
+	"\t_standing\"\xf9\x03\n" +
 	"\aAuction\x12\x18\n" +
 	"\aauction\x18\x01 \x01(\fR\aauction\x12\x14\n" +
 	"\x05build\x18\x02 \x01(\fR\x05build\x12#\n" +
@@ -7108,11 +7151,13 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"endsMillis\x12\x1c\n" +
 	"\tcommitted\x18\f \x01(\bR\tcommitted\x12)\n" +
 	"\x05value\x18\r \x03(\v2\x13.gavel.v1.ValueStepR\x05value\x12#\n" +
-	"\x04size\x18\x96\x01 \x01(\v2\x0e.gavel.v1.SizeR\x04size\"B\n" +
+	"\x04size\x18\x96\x01 \x01(\v2\x0e.gavel.v1.SizeR\x04size\x12\x15\n" +
+	"\x05rules\x18\xaa\x01 \x01(\rR\x05rules\x12\x19\n" +
+	"\aaccount\x18\xab\x01 \x01(\fR\aaccount\"B\n" +
 	"\tValueStep\x12\x1f\n" +
 	"\vfrom_millis\x18\x01 \x01(\x03R\n" +
 	"fromMillis\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value\"\xe2\x05\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value\"\x8c\x06\n" +
 	"\x05Lease\x12\x14\n" +
 	"\x05lease\x18\x01 \x01(\fR\x05lease\x12\x14\n" +
 	"\x05build\x18\x02 \x01(\fR\x05build\x12#\n" +
@@ -7140,7 +7185,8 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\rmay_leave_out\x18G \x01(\bR\vmayLeaveOut\x12\x17\n" +
 	"\aseal_to\x18q \x01(\fR\x06sealTo\x12#\n" +
 	"\x04size\x18\x96\x01 \x01(\v2\x0e.gavel.v1.SizeR\x04size\x12\"\n" +
-	"\flimit_millis\x18\x97\x01 \x01(\x03R\vlimitMillis\"\x8b\x01\n" +
+	"\flimit_millis\x18\x97\x01 \x01(\x03R\vlimitMillis\x12(\n" +
+	"\x0fdeclared_millis\x18\xaa\x01 \x01(\x03R\x0edeclaredMillis\"\x8b\x01\n" +
 	"\x06Upload\x12\x14\n" +
 	"\x05build\x18\x01 \x01(\fR\x05build\x12\x14\n" +
 	"\x05lease\x18\x02 \x01(\fR\x05lease\x12\x16\n" +
@@ -7534,6 +7580,7 @@ func file_gavel_v1_gavel_proto_init() {
 	if File_gavel_v1_gavel_proto != nil {
 		return
 	}
+	file_gavel_v1_gavel_proto_msgTypes[47].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

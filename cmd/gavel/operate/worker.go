@@ -53,7 +53,8 @@ prints it there. The worker then sends nothing to anybody else.
 
 The configuration is JSON with these keys: name, dir, endpoints, cluster,
 key_file, pool, operator, machine, sandbox ("native", "docker" or "oci"), runtime, image_bytes,
-price or price_per_second, stake, min_fee, slots, cache_bytes, log_file,
+price or price_per_second, rate or machine_cost (an object with cost_per_hour,
+cores and use_percent), stake, min_fee, slots, cache_bytes, log_file,
 log_format, log_level, metrics_listen and metrics_remote. Amounts are credits,
 such as "1.25". Relative paths count from the file's directory. Flags override the
 file. These keys have no flag:
@@ -76,6 +77,13 @@ file. These keys have no flag:
   spare_container  true: with the sandbox docker, it keeps a container ready for
                    the next build of the same kind, which then starts several
                    times as fast
+
+In a rate pool the worker asks one rate for a core-second. gavel worker rate
+computes it from what the machine costs an hour. Without rate and machine_cost
+it is ask_per_second, price_per_second, or else 0.015.
+
+In an auction, price_per_second counts for the time that the build declares, or
+else for its time limit.
 
 In a batch pool the cheapest worker gets work first, up to its capacity, then
 the next one. A worker that asks for more than the pool's reserve gets none.
@@ -119,7 +127,7 @@ it away. At 16 MiB the worker renames the file to NAME.1 by itself.`,
 	c.Flags().StringVar(&config, "config", "", "the worker's configuration `FILE`")
 	given.add(c)
 	tetherFlag(c, &tethered)
-	c.AddCommand(append(workerCommands(), joining.WorkerCommand())...)
+	c.AddCommand(append(workerCommands(), workerRateCommand(), joining.WorkerCommand())...)
 	return c
 }
 
@@ -144,9 +152,11 @@ func locateJoined(at *access.Place, key string, noFarm error) (*access.Place, st
 // workerFlags are the flags for the keys of the configuration.
 type workerFlags struct {
 	worker.Config
-	price, pricePerSecond, stake, minFee cli.Credits
-	misbehave                            string
-	daemon                               daemonFlags
+	price                               signedCredits
+	cost                                costFlags
+	rate, pricePerSecond, stake, minFee cli.Credits
+	misbehave                           string
+	daemon                              daemonFlags
 }
 
 func (w *workerFlags) add(c *cobra.Command) {
@@ -161,8 +171,10 @@ func (w *workerFlags) add(c *cobra.Command) {
 	f.StringVar(&w.Machine, "machine", "", "the machine that it runs on, as the admin admitted it")
 	f.StringVar(&w.Sandbox, "sandbox", worker.SandboxNative, typed.Choice(worker.Sandboxes))
 	f.StringVar(&w.Runtime, "runtime", "", "the OCI runtime: with --sandbox docker one that the Docker engine knows, with --sandbox oci a program such as crun, runc or runsc")
-	f.Var(&w.price, "price", "the price of a build, however long it takes, in credits")
+	f.Var(&w.price, "price", "the price of a build, however long it takes, in credits; it may be below 0")
 	f.Var(&w.pricePerSecond, "price-per-second", "the price of a second of building, in credits")
+	f.Var(&w.rate, "rate", "the price of a core-second in rate pools, in credits (default: --price-per-second, or 0.015)")
+	w.cost.add(c)
 	f.Var(&w.stake, "stake", "the stake that it pays when it registers, in credits")
 	f.Var(&w.minFee, "min-fee", "the lowest fee for which it works as a validator, in credits")
 	f.IntVar(&w.Slots, "slots", 1, "how many builds it runs at once")
@@ -215,6 +227,19 @@ func (w *workerFlags) apply(c *cobra.Command, cfg *worker.Config) error {
 	}
 	if w.pricePerSecond.Given {
 		cfg.Price, cfg.PricePerSecond = nil, w.pricePerSecond.Amount()
+	}
+	if w.rate.Given && w.cost.perHour.Given {
+		return cli.Usage("--rate and --cost-per-hour exclude each other")
+	}
+	if w.rate.Given {
+		cfg.Rate, cfg.MachineCost = w.rate.Amount(), nil
+	}
+	var err error
+	if cfg.MachineCost, err = w.cost.over(cfg.MachineCost); err != nil {
+		return err
+	}
+	if cfg.MachineCost != nil {
+		cfg.Rate = nil
 	}
 	if w.stake.Given {
 		cfg.Stake = *w.stake.Amount()

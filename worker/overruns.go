@@ -1,0 +1,50 @@
+package worker
+
+import (
+	"time"
+
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+)
+
+// A flat pool does not stop a build at its declared size, so a requester could declare little and get a low bid for
+// a long build. The worker notes each account that did so, and bids for its builds by their time limits for a while.
+const (
+	// A build has overrun if it took overrunMultiple times its declared time, and overrunLeast or more. A rate
+	// pool with the default rules stops it there.
+	overrunMultiple = 4
+	overrunLeast    = 10 * time.Second
+	overrunAge      = 24 * time.Hour
+)
+
+// overrunRecord says when a build of an account last took far longer than it had declared.
+type overrunRecord struct{ WallMillis int64 }
+
+func (r *overrunRecord) Code(c *wire.Coder) { c.I64(&r.WallMillis) }
+
+func (r *overrunRecord) written() time.Time { return time.UnixMilli(r.WallMillis) }
+
+func accountKey(account string) build.ID { return wire.NewHasher("overrun").Text(account).Sum() }
+
+// noteOverrun remembers the account of an assignment that was won by its declared time and took far longer.
+func (w *workshop) noteOverrun(l assignment, p *Product) {
+	if l.bidMillis <= 0 || p.ran-p.Lost < max(overrunLeast, overrunMultiple*time.Duration(l.bidMillis)*time.Millisecond) {
+		return
+	}
+	w.log.Warn("the build took far longer than it declared; a price per second counts the time limit of this account's builds for a day",
+		"build", full(l.build), "declared_ms", l.bidMillis, "ran_ms", p.ran.Milliseconds())
+	if err := w.stateDB.Put(shelfOverruns, accountKey(l.account), &overrunRecord{time.Now().UnixMilli()}); err != nil {
+		w.log.Warn("the overrun is not remembered", "why", err)
+	}
+}
+
+// pricedMillis returns the time that a price per second is multiplied with: the declared one if the worker believes
+// it, or else the time limit.
+func (b *bidder) pricedMillis(c call) (int64, error) {
+	var r overrunRecord
+	found, err := b.stateDB.Get(shelfOverruns, accountKey(c.account), &r)
+	if c.declaredMillis <= 0 || found && time.Since(r.written()) < overrunAge {
+		return c.timeoutMillis, err
+	}
+	return c.declaredMillis, err
+}

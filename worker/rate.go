@@ -1,0 +1,77 @@
+package worker
+
+import (
+	"cmp"
+	"fmt"
+	"runtime"
+
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+	"gavel/verify/typed"
+)
+
+const (
+	// defaultRate is what a worker with only a flat price asks for a core-second in a rate pool. It is three
+	// quarters of the validators' default rate.
+	defaultRate escrow.Credits = 15_000
+	// defaultUsePercent is the share of its time in which a machine is assumed to have paid work.
+	defaultUsePercent = 50
+)
+
+// Machine says what a machine costs. The rate that covers this cost follows from it.
+type Machine struct {
+	// CostPerHour is in credits, whether the machine works or not.
+	CostPerHour Amount `json:"cost_per_hour"`
+	// Cores is how many the machine has; those of this machine unless set.
+	Cores int `json:"cores,omitempty"`
+	// UsePercent is the share of the time in which the cores have paid work; 50 unless set.
+	UsePercent int `json:"use_percent,omitempty"`
+}
+
+// WithDefaults returns m with its unset fields filled in.
+func (m Machine) WithDefaults() Machine {
+	m.Cores, m.UsePercent = cmp.Or(m.Cores, runtime.NumCPU()), cmp.Or(m.UsePercent, defaultUsePercent)
+	return m
+}
+
+// Rate returns the price of a core-second that covers the cost, rounded up.
+func (m Machine) Rate() (escrow.Credits, error) {
+	switch m = m.WithDefaults(); {
+	case m.CostPerHour <= 0:
+		return 0, fmt.Errorf("the cost of an hour is %s credits, want more than 0", escrow.Credits(m.CostPerHour))
+	case m.Cores < 1 || m.Cores > build.MaxCPUMillis/1000:
+		return 0, fmt.Errorf("the machine has %d cores, want 1 to %d", m.Cores, build.MaxCPUMillis/1000)
+	case m.UsePercent < 1 || m.UsePercent > 100:
+		return 0, fmt.Errorf("the machine is in use %d %% of the time, want 1 to 100", m.UsePercent)
+	}
+	return escrow.Credits(m.CostPerHour).MulDivCeil(100, 3600*int64(m.Cores*m.UsePercent))
+}
+
+// rate returns what the worker asks for a core-second in rate pools, or nil if it has no price at all. The
+// configuration is valid.
+func (c *Config) rate() *escrow.Credits {
+	if c.MachineCost != nil {
+		rate, _ := c.MachineCost.Rate()
+		return &rate
+	}
+	if own := cmp.Or(c.Rate, c.AskPerSecond, c.PricePerSecond); own != nil {
+		return (*escrow.Credits)(own)
+	}
+	if c.Price != nil || c.Ask != nil {
+		return new(defaultRate)
+	}
+	return nil
+}
+
+func (c *Config) validateRate() error {
+	if c.MachineCost == nil {
+		return nil
+	}
+	if c.Rate != nil {
+		return typed.At("machine_cost", `and "rate" are both set; keep one`)
+	}
+	if _, err := c.MachineCost.Rate(); err != nil {
+		return typed.At("machine_cost", "is wrong: %v", err)
+	}
+	return nil
+}
