@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
+	"strings"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/words"
+	"gavel/internal/poolwords"
 	"gavel/raftfsm/auction"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -47,7 +49,7 @@ func (p *poolMarket) When(at int64) string {
 
 // Unit returns what the pool's prices are for.
 func (p *poolMarket) Unit() string {
-	if p.Rules.Batch.Metered {
+	if p.Rules.Batch.Metered || p.Rules.Lane == build.LaneRate {
 		return "a core-second"
 	}
 	return "a build"
@@ -61,9 +63,19 @@ var pricingWords = map[auction.Pricing]string{
 	auction.PricingFirst:       "their own price",
 }
 
-// Sentence says the pool's rules.
+// Sentence says the pool's rules and settings.
 func (p *poolMarket) Sentence() string {
+	text := p.lane()
+	for _, line := range append(poolwords.Rate(&p.Rules), poolwords.Settings(&p.Rules)...) {
+		text += " " + strings.ToUpper(line[:1]) + line[1:] + "."
+	}
+	return text
+}
+
+func (p *poolMarket) lane() string {
 	switch r := &p.Rules; r.Lane {
+	case build.LaneRate:
+		return fmt.Sprintf("Workers ask a sealed rate for a core-second; the cheapest free one builds, at the rate of the next free operator. Validators earn %s a core-second.", r.Rate.ValidatorRate)
 	case build.LaneHouse:
 		return "Nobody bids: the builder and its validators are drawn at random."
 	case build.LaneBatch:

@@ -76,6 +76,7 @@ var rooms = []room{
 	{"internal/format", nil, nil},
 	{"internal/poolsize", []string{"api/gavel", "api/words", "raftfsm/build"}, nil},
 	{"internal/retry", nil, nil},
+	{"internal/poolwords", []string{"api/words", "raftfsm/build"}, nil},
 	{"internal/quantity", nil, nil},
 	{"internal/durable", nil, nil},
 	{"internal/hostos", nil, []string{"golang.org/x/sys"}},

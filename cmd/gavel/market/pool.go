@@ -8,6 +8,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"strings"
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
@@ -17,6 +18,7 @@ import (
 	"gavel/api/refusal"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/internal/poolwords"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -37,6 +39,8 @@ says which worker gets which build.
 The lanes:
   spot     workers send sealed bids for each build; the lowest bid wins and is
            paid the second price
+  rate     workers send a sealed rate for a core-second; the cheapest free worker
+           builds at the next rate, and every run is paid by its time
   house    a private pool: machines of one owner, without bids and prices
   batch    workers send sealed asks ahead; many builds get their prices together
            when an epoch ends
@@ -124,7 +128,7 @@ the farm's first pool.`,
 			w := tabwriter.NewWriter(c.OutOrStdout(), 0, 0, 2, ' ', 0)
 			fmt.Fprintln(w, "pool\tlane\tworkers\tdomains\tshares\trules")
 			for _, v := range views {
-				fmt.Fprintf(w, "%s\t%s\t%d\t%s\t%s\t%s\n", v.Pool.Name, v.Pool.Lane, v.Pool.Workers, words.Count(v.Pool.Domains, v.Pool.Domain), v.Pool.Shares, v.sentence())
+				fmt.Fprintf(w, "%s\t%s\t%d\t%s\t%s\t%s\n", v.Pool.Name, v.Pool.Lane, v.Pool.Workers, words.Count(v.Pool.Domains, v.Pool.Domain), v.Pool.Shares, strings.Join(append([]string{v.sentence()}, poolwords.Settings(&v.rules)...), "; "))
 			}
 			return w.Flush()
 		}),

@@ -32,13 +32,18 @@ type poolFlags struct {
 	samples, slots, lookahead   uint32
 	rule                        string
 	slot                        time.Duration
+	rate                        rateFlags
+	settings                    settingFlags
 }
 
 // laneFlags says for which lanes a flag has an effect.
 var laneFlags = map[string][]build.Lane{
-	"epoch": {build.LaneBatch}, "pricing": {build.LaneBatch}, "metered": {build.LaneBatch}, "reserve": {build.LaneBatch, build.LaneLease},
+	"epoch": {build.LaneBatch, build.LaneRate}, "pricing": {build.LaneBatch}, "metered": {build.LaneBatch}, "reserve": {build.LaneBatch, build.LaneLease},
 	"period": {build.LaneLease}, "opening": {build.LaneLease}, "ending": {build.LaneLease}, "samples": {build.LaneLease}, "slots": {build.LaneLease},
 	"ticket": {build.LaneLottery}, "rule": {build.LaneLottery}, "lookahead": {build.LaneLottery}, "slot": {build.LaneLottery},
+	"validator-rate": {build.LaneRate}, "fixed": {build.LaneRate}, "multiple": {build.LaneRate}, "floor": {build.LaneRate}, "core-memory": {build.LaneRate},
+	"auctioneer-fee": feeLanes, "validator-fee": feeLanes, "upload-fee": feeLanes,
+	"bidding": {build.LaneSpot, build.LaneLease, build.LaneBatch, build.LaneRate}, "chance": {build.LaneSpot, build.LaneLease, build.LaneRate},
 }
 
 func poolCreateCommand() *cobra.Command {
@@ -51,6 +56,8 @@ func poolCreateCommand() *cobra.Command {
 		Long: `Makes a pool. Its rules cannot change later. This needs the admin's key,
 keys/admin in the farm's directory.
 
+  gavel pool create fast --lane rate --validator-rate 0.05 --chance 3
+  gavel pool create cheap --lane spot --validator-fee 0.1 --bidding 2s
   gavel pool create burst --lane batch --pricing uniform --reserve 2 --epoch 10s
   gavel pool create metered --lane batch --metered --reserve 2
   gavel pool create ahead --lane lease --period 1h --opening 10m --ending 10m \
@@ -63,7 +70,12 @@ workers until some join it (gavel worker --pool).
 
 In a batch pool, workers that ask for more than --reserve get no work, and
 builds wait until a worker asks for less. The workers of gavel up ask for 1.1
-credits or more, for an action and for a core-second.`,
+credits or more, for an action and for a core-second.
+
+In a rate pool, workers that ask for more than --validator-rate get no work. The
+workers of gavel up ask 0.010 to 0.018 credits for a core-second there.
+
+Fees and the time for bids are the farm's unless you set them.`,
 		Args: cli.Wants("NAME"),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
 			p, err := f.pool(args[0], c.Flags().Changed)
@@ -75,14 +87,15 @@ credits or more, for an action and for a core-second.`,
 				return err
 			}
 			defer farm.Close()
-			if !f.own && f.shares == "" {
-				info, err := farm.Info(ctx)
-				if err != nil {
-					return err
-				}
-				if len(info.Pools) > 0 {
-					p.Shares = info.Pools[0].Name
-				}
+			info, err := farm.Info(ctx)
+			if err != nil {
+				return err
+			}
+			if !f.own && f.shares == "" && len(info.Pools) > 0 {
+				p.Shares = info.Pools[0].Name
+			}
+			if err := f.settings.complete(p, info); err != nil {
+				return err
 			}
 			if _, err := farm.Do(ctx, build.TypePool, &build.MakePool{Pool: *p}); err != nil {
 				return cli.NotDone("no pool was made", err)
@@ -100,19 +113,19 @@ credits or more, for an action and for a core-second.`,
 func defaultPoolFlags() *poolFlags {
 	return &poolFlags{
 		reserve: cli.Credits{Value: client.DefaultMaxPrice}, ticket: cli.Credits{Value: client.DefaultMaxPrice / 20},
-		samples: 20, slots: 5, lookahead: 4,
+		samples: 20, slots: 5, lookahead: 4, rate: defaultRateFlags(),
 	}
 }
 
 func (f *poolFlags) add(c *cobra.Command) {
 	flags := c.Flags()
-	flags.StringVar(&f.lane, "lane", "spot", "spot, house, batch, lease or lottery")
+	flags.StringVar(&f.lane, "lane", "spot", "spot, rate, house, batch, lease or lottery")
 	flags.StringVar(&f.domain, "domain", "operator", "what counts as one independent domain: operator or machine")
 	flags.StringVar(&f.class, "class", "", "take only workers whose fingerprint class begins with this")
 	flags.StringSliceVar(&f.operators, "operators", nil, "take only workers of these operators, with commas between them (default: all that are admitted)")
 	flags.StringVar(&f.shares, "shares", "", "the workers of `POOL` serve this pool too (default: the farm's first pool)")
 	flags.BoolVar(&f.own, "own", false, "share no workers with another pool")
-	flags.DurationVar(&f.epoch, "epoch", 10*time.Second, "batch: how long builds are collected before they get their prices")
+	flags.DurationVar(&f.epoch, "epoch", 10*time.Second, "batch: how long builds are collected before they get their prices; rate: how long rates stand before workers can change them")
 	flags.Var(&f.reserve, "reserve", fmt.Sprintf("batch: the highest price of an action, or with --metered of a core-second (default %s); lease: the lowest bid for a period (default 0)", f.reserve.Value))
 	flags.Lookup("reserve").DefValue = "" // the text has one for each lane
 	flags.StringVar(&f.pricing, "pricing", auction.PricingVCG.String(), "batch: how sellers are paid: "+strings.Join(auction.PricingNames(), ", "))
@@ -126,6 +139,8 @@ func (f *poolFlags) add(c *cobra.Command) {
 	flags.StringVar(&f.rule, "rule", "all-pay", "lottery: all-pay (tickets are paid when bought) or winner-pays (when drawn)")
 	flags.Var(cli.NumberOf(&f.lookahead, 0, maxLookahead), "lookahead", "lottery: how many slots are drawn ahead")
 	flags.DurationVar(&f.slot, "slot", 5*time.Second, "lottery: how long a drawn ticket waits for a build of its owner")
+	f.rate.add(c)
+	f.settings.add(c)
 }
 
 // These are the ranges of a pool's rules, as in build.Pool.Validate (a test compares). They
@@ -172,6 +187,9 @@ func (f *poolFlags) pool(name string, given func(string) bool) (*build.Pool, err
 	if err := f.rules(p, given); err != nil {
 		return nil, err
 	}
+	if err := f.settings.set(&p.Settings, given); err != nil {
+		return nil, err
+	}
 	if err := p.Validate(); err != nil {
 		return nil, cli.Usage("%v", err)
 	}
@@ -208,6 +226,8 @@ func (f *poolFlags) checkNames(name string) error {
 // rules sets the rules of the pool's lane.
 func (f *poolFlags) rules(p *build.Pool, given func(string) bool) error {
 	switch p.Lane {
+	case build.LaneRate:
+		return f.rate.set(&p.Rate, f.epoch)
 	case build.LaneBatch:
 		pricing, err := auction.ParsePricing(f.pricing)
 		if err != nil {

@@ -1,11 +1,16 @@
 package market
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"gavel/api/client"
+	"gavel/cmd/gavel/cli"
+	"gavel/internal/poolwords"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
@@ -30,6 +35,15 @@ func TestPoolFlagsHaveTheFarmsRanges(t *testing.T) {
 	}{
 		{"epoch", build.LaneBatch, func(f *poolFlags, v int64) { f.epoch = time.Duration(v) }, int64(minWait), int64(day), int64(time.Millisecond), false},
 		{"reserve", build.LaneBatch, func(f *poolFlags, v int64) { f.reserve.Value = escrow.Credits(v) }, 1, int64(maxUnitReserve), 1, false},
+		{"rate epoch", build.LaneRate, func(f *poolFlags, v int64) { f.epoch = time.Duration(v) }, int64(minWait), int64(day), int64(time.Millisecond), false},
+		{"validator-rate", build.LaneRate, func(f *poolFlags, v int64) { f.rate.validators.Value = escrow.Credits(v) }, 1, int64(maxRate), 1, false},
+		{"fixed", build.LaneRate, func(f *poolFlags, v int64) { f.rate.fixed = time.Duration(v) }, 0, int64(maxFixed), int64(time.Millisecond), false},
+		{"floor", build.LaneRate, func(f *poolFlags, v int64) { f.rate.floor = time.Duration(v) }, 0, int64(maxFloor), int64(time.Millisecond), false},
+		{"multiple", build.LaneRate, func(f *poolFlags, v int64) { f.rate.multiple = uint32(v) }, 1, maxMultiple, 1, true},
+		{"core-memory", build.LaneRate, func(f *poolFlags, v int64) { f.rate.coreMemory = fmt.Sprint(v) }, minCoreBytes, build.MaxMemoryBytes, 1, false},
+		{"fee", build.LaneSpot, func(f *poolFlags, v int64) { f.settings.upload = cli.Credits{Value: escrow.Credits(v), Given: true} }, 0, int64(maxFee), 1, false},
+		{"bidding", build.LaneSpot, func(f *poolFlags, v int64) { f.settings.bidding = time.Duration(v) }, -1, int64(maxBidding), int64(time.Millisecond), false},
+		{"chance", build.LaneSpot, func(f *poolFlags, v int64) { f.settings.chance = uint32(v) }, -1, build.MaxInvited - 1, 1, true},
 		{"period", build.LaneLease, func(f *poolFlags, v int64) { f.period = time.Duration(v) }, int64(minPeriod), int64(maxPeriod), int64(time.Millisecond), false},
 		{"opening", build.LaneLease, func(f *poolFlags, v int64) { f.opening = time.Duration(v) }, 0, int64(maxPeriod), int64(time.Millisecond), false},
 		{"ending", build.LaneLease, func(f *poolFlags, v int64) { f.ending = time.Duration(v) }, int64(20 * time.Millisecond), int64(maxPeriod), int64(time.Millisecond), false},
@@ -46,7 +60,8 @@ func TestPoolFlagsHaveTheFarmsRanges(t *testing.T) {
 			f.pricing, f.rule = "vcg", "all-pay"
 			c.set(f, v)
 			p := rules(f, c.lane)
-			return f.rules(p, func(string) bool { return true }), p.Validate()
+			said = f.settings.set(&p.Settings, func(string) bool { return f.settings.bidding != 0 })
+			return firstOf(said, f.rules(p, func(string) bool { return true })), p.Validate()
 		}
 		for _, v := range []int64{max(0, c.low), c.high} {
 			if said, farm := try(v); said != nil || farm != nil {
@@ -78,6 +93,33 @@ func TestReserveDefaultsByLane(t *testing.T) {
 		p, err := f.pool("p", func(string) bool { return false })
 		if err != nil || p.Batch.Reserve+p.Lease.Reserve != want {
 			t.Errorf("%s: %v, %+v", lane, err, p)
+		}
+	}
+}
+
+func TestPoolTakesRatesAndSettings(t *testing.T) {
+	for flags, want := range map[string]string{
+		"--lane rate --validator-rate 0.05 --multiple 3 --chance 2": "validators at 0.05 a core-second; stopped after 3 times; not before 7.5; drawn among the 2 lowest",
+		"--validator-fee 0 --bidding 2s":                            "0 for a validator; 2s to bid",
+		"--lane rate --validator-fee 1":                             "--validator-fee has no effect with --lane rate",
+		"--lane house --bidding 1s":                                 "--bidding has no effect with --lane house",
+		"--bidding 0s":                                              "--bidding 0",
+		"--lane rate --core-memory lots":                            "--core-memory",
+	} {
+		f, c := defaultPoolFlags(), new(cobra.Command)
+		f.add(c)
+		if err := c.ParseFlags(strings.Fields(flags)); err != nil {
+			t.Fatal(err)
+		}
+		p, err := f.pool("p", c.Flags().Changed)
+		said := fmt.Sprint(err)
+		if err == nil {
+			said = fmt.Sprint((&PoolView{rules: *p}).sentence(), poolwords.Rate(p), poolwords.Settings(p))
+		}
+		for part := range strings.SplitSeq(want, "; ") {
+			if !strings.Contains(said, part) {
+				t.Errorf("%s: %q lacks %q", flags, said, part)
+			}
 		}
 	}
 }

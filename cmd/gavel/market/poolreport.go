@@ -9,6 +9,7 @@ import (
 
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/internal/poolwords"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
@@ -27,6 +28,8 @@ type poolReport struct {
 	Domains   uint32   `json:"domains"`
 	// Rules are the lane's.
 	Rules map[string]any `json:"rules"`
+	// Settings are those that the pool has in place of the farm's.
+	Settings map[string]any `json:"settings,omitempty"`
 	// FarmMillis is farm time now, to compare deadlines with.
 	FarmMillis int64          `json:"farm_millis"`
 	Epoch      *epochReport   `json:"epoch,omitempty"`
@@ -77,7 +80,7 @@ type lotReport struct {
 
 // unit returns for what a batch pool's prices are.
 func (v *PoolView) unit() string {
-	if v.rules.Batch.Metered {
+	if v.rules.Batch.Metered || v.rules.Lane == build.LaneRate {
 		return "a core-second"
 	}
 	return "an action"
@@ -93,7 +96,7 @@ func (v *PoolView) unitOf(kind build.QuoteKind) string {
 	case build.QuotePriority:
 		return "a place in the queue"
 	}
-	if v.rules.Lane == build.LaneBatch {
+	if v.rules.Lane == build.LaneBatch || v.rules.Lane == build.LaneRate {
 		return v.unit()
 	}
 	return "a build"
@@ -102,6 +105,8 @@ func (v *PoolView) unitOf(kind build.QuoteKind) string {
 // sentence describes a pool's rules in one line.
 func (v *PoolView) sentence() string {
 	switch p := &v.rules; p.Lane {
+	case build.LaneRate:
+		return fmt.Sprintf("sealed rates, second price, validators at %s a core-second", p.Rate.ValidatorRate)
 	case build.LaneBatch:
 		return fmt.Sprintf("%s, at most %s %s, epochs of %s", p.Batch.Pricing, p.Batch.Reserve, v.unit(), words.LastingMillis(p.Batch.EpochMillis))
 	case build.LaneLease:
@@ -123,7 +128,12 @@ func (v *PoolView) report() *poolReport {
 	for _, q := range k.Index {
 		r.Index = append(r.Index, quoteReport{At: q.At, Kind: q.Kind.String(), Amount: int64(q.Amount), Units: q.Units})
 	}
+	r.Settings = settingsReport(&p.Settings)
 	switch p.Lane {
+	case build.LaneRate:
+		q := p.Rate
+		r.Rules["epoch_millis"], r.Rules["validator_rate"], r.Rules["fixed_millis"] = q.EpochMillis, q.ValidatorRate, q.FixedMillis
+		r.Rules["multiple"], r.Rules["floor_millis"], r.Rules["core_bytes"] = q.Multiple, q.FloorMillis, q.CoreBytes
 	case build.LaneBatch:
 		r.Rules["epoch_millis"], r.Rules["reserve"], r.Rules["pricing"], r.Rules["metered"] = p.Batch.EpochMillis, p.Batch.Reserve, p.Batch.Pricing.String(), p.Batch.Metered
 		r.Epoch = v.epoch()
@@ -232,6 +242,9 @@ func (r *poolReport) write(term *cli.Terminal, v *PoolView) {
 	term.Print("  %s present, %s; %s", words.Count(r.Workers, "worker"), words.Count(r.Domains, r.Domain), words.FarmNow(r.FarmMillis))
 	if r.Shares != "" {
 		term.Print("  the workers of pool %s serve it too", r.Shares)
+	}
+	for _, line := range append(poolwords.Rate(&v.rules), poolwords.Settings(&v.rules)...) {
+		term.Print("  %s", line)
 	}
 	switch {
 	case r.Epoch != nil:

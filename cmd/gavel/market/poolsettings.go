@@ -1,0 +1,148 @@
+package market
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"gavel/api/client"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/api/words"
+	"gavel/cmd/gavel/cli"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+	"gavel/verify/dossier"
+)
+
+// The ranges of build.RateRules and build.Settings (a test compares).
+const (
+	maxRate      = escrow.Credits(1) << 36
+	maxFixed     = time.Minute
+	maxMultiple  = 100
+	maxFloor     = build.MaxTimeoutMillis * time.Millisecond
+	minCoreBytes = 1 << 24
+	maxFee       = escrow.Credits(1) << 50
+	maxBidding   = 10 * time.Minute
+)
+
+// rateFlags are the flags for the rules of a rate pool.
+type rateFlags struct {
+	validators   cli.Credits
+	fixed, floor time.Duration
+	multiple     uint32
+	coreMemory   string
+}
+
+func defaultRateFlags() rateFlags {
+	r := build.DefaultRateRules()
+	return rateFlags{
+		validators: cli.Credits{Value: r.ValidatorRate}, fixed: time.Duration(r.FixedMillis) * time.Millisecond,
+		floor: time.Duration(r.FloorMillis) * time.Millisecond, multiple: r.Multiple, coreMemory: fmt.Sprintf("%dGiB", r.CoreBytes>>30),
+	}
+}
+
+func (f *rateFlags) add(c *cobra.Command) {
+	flags := c.Flags()
+	flags.Var(&f.validators, "validator-rate", "rate: what validators earn for a core-second; a worker that asks more gets no work")
+	flags.DurationVar(&f.fixed, "fixed", f.fixed, "rate: the time that each run is paid for beside its own, for fetching and storing")
+	flags.Var(cli.NumberOf(&f.multiple, 1, maxMultiple), "multiple", "rate: a run is stopped after this many times its declared time")
+	flags.DurationVar(&f.floor, "floor", f.floor, "rate: for --multiple, a shorter declared time counts as this")
+	flags.StringVar(&f.coreMemory, "core-memory", f.coreMemory, "rate: this `SIZE` of declared memory is paid like a core")
+}
+
+func (f *rateFlags) set(r *build.RateRules, epoch time.Duration) error {
+	bytes, err := cli.ParseBytes(f.coreMemory)
+	if err != nil {
+		return cli.Usage("--core-memory: %v", err)
+	}
+	*r = build.RateRules{
+		EpochMillis: epoch.Milliseconds(), ValidatorRate: f.validators.Value, FixedMillis: f.fixed.Milliseconds(), Multiple: f.multiple,
+		FloorMillis: f.floor.Milliseconds(), CoreBytes: uint64(bytes),
+	}
+	if bytes < minCoreBytes || bytes > build.MaxMemoryBytes {
+		return cli.Usage("--core-memory %s: want %s to %s", f.coreMemory, words.Size(minCoreBytes), words.Size(build.MaxMemoryBytes))
+	}
+	return firstOf(lasts("epoch", epoch, minWait, maxWait), client.CheckAmount("validator-rate", r.ValidatorRate, 1, maxRate),
+		lasts("fixed", f.fixed, 0, maxFixed), lasts("floor", f.floor, 0, maxFloor))
+}
+
+// feeLanes are the lanes whose builds pay the three fees.
+var feeLanes = []build.Lane{build.LaneSpot, build.LaneBatch, build.LaneLease, build.LaneLottery}
+
+// settingFlags are the flags for what a pool has in place of the farm's constants.
+type settingFlags struct {
+	auctioneer, validator, upload cli.Credits
+	bidding                       time.Duration
+	chance                        uint32
+}
+
+func (f *settingFlags) add(c *cobra.Command) {
+	flags := c.Flags()
+	flags.Var(&f.auctioneer, "auctioneer-fee", "what a build pays its auctioneer (default: as in the farm); not in rate pools")
+	flags.Var(&f.validator, "validator-fee", "what a build pays each validator (default: as in the farm); not in rate pools")
+	flags.Var(&f.upload, "upload-fee", "what a validator earns that uploads in place of the builder (default: as in the farm); not in rate pools")
+	flags.DurationVar(&f.bidding, "bidding", 0, "how long workers have for their bids or asks (default: as in the farm)")
+	f.chance = 1
+	flags.Var(cli.NumberOf(&f.chance, 1, build.MaxInvited-1), "chance", "spot, lease, rate: draw the builder among this many lowest bids, and pay it the next")
+	for _, name := range []string{"auctioneer-fee", "validator-fee", "upload-fee", "bidding"} {
+		flags.Lookup(name).DefValue = "0"
+	}
+}
+
+// set writes the settings that were given. Those at their defaults stay zero, so that older rules take the pool.
+func (f *settingFlags) set(s *build.Settings, given func(string) bool) error {
+	*s = build.Settings{
+		OwnFees:       f.auctioneer.Given || f.validator.Given || f.upload.Given,
+		AuctioneerFee: f.auctioneer.Value, ValidatorFee: f.validator.Value, UploadFee: f.upload.Value, BiddingMillis: f.bidding.Milliseconds(),
+	}
+	if f.chance > 1 {
+		s.Chance = f.chance
+	}
+	if err := lasts("bidding", f.bidding, time.Millisecond, maxBidding); err != nil && given("bidding") {
+		return err
+	}
+	return firstOf(client.CheckAmount("auctioneer-fee", s.AuctioneerFee, 0, maxFee), client.CheckAmount("validator-fee", s.ValidatorFee, 0, maxFee),
+		client.CheckAmount("upload-fee", s.UploadFee, 0, maxFee))
+}
+
+// complete checks that the farm's rules know a pool. If the pool has fees of its own, those that were not given
+// become the farm's.
+func (f *settingFlags) complete(p *build.Pool, info *gavelv1.InfoResponse) error {
+	if !p.KnownTo(build.Rules(info.Rules)) {
+		return cli.Refused(fmt.Errorf("no pool was made: rate pools and a pool's own settings need rules %d, and the farm has rules %d. The admin can switch with gavel cluster rules newest",
+			build.RuleRates.Since(), info.Rules))
+	}
+	if !p.Settings.OwnFees {
+		return nil
+	}
+	g, err := dossier.ReadGenesis(info.Genesis)
+	if err != nil {
+		return err
+	}
+	if !f.auctioneer.Given {
+		p.Settings.AuctioneerFee = g.Params.AuctioneerFee
+	}
+	if !f.validator.Given {
+		p.Settings.ValidatorFee = g.Params.ValidatorFee
+	}
+	if !f.upload.Given {
+		p.Settings.UploadFee = g.Params.UploadFee
+	}
+	return nil
+}
+
+// settingsReport returns a pool's settings for JSON.
+func settingsReport(s *build.Settings) map[string]any {
+	out := map[string]any{}
+	if s.OwnFees {
+		out["auctioneer_fee"], out["validator_fee"], out["upload_fee"] = s.AuctioneerFee, s.ValidatorFee, s.UploadFee
+	}
+	if s.BiddingMillis > 0 {
+		out["bidding_millis"] = s.BiddingMillis
+	}
+	if s.Chance > 1 {
+		out["chance"] = s.Chance
+	}
+	return out
+}
