@@ -49,6 +49,7 @@ type Lease struct {
 	LeaseMillis                int64
 	Vary                       build.Dimensions // to build once more in, beside the fixed environment
 	Rows                       build.RowPlan    // what to do with each row of a shift
+	Salts                      bool             // the opening needs a salted digest
 	MayLeaveOut                bool             // rows that hit a limit
 	Runs                       uint32           // in a recheck: how often to build at most, until a result differs from the first
 	Rules                      build.Rules      // under which the build was submitted
@@ -133,7 +134,7 @@ func (s *State) lease(b *build.Build, a *build.Attempt) Lease {
 		Platform: b.Terms.Platform, Builder: a.Round == build.RoundFirst && a.Seat == 0, LogKey: b.Terms.LogKey,
 		Started: a.State == build.AttemptStarted, Again: a.Round == build.RoundRecheck,
 		LeaseUntil: a.LeaseUntil, BoundUntil: a.BoundUntil, LeaseMillis: s.genesis.Params.LeaseMillis, Vary: b.VariedBy(a), Runs: b.Runs(a), Rules: b.Rules, Account: b.Requester, Isolated: b.Isolated,
-		Roster: roster, Deferred: a.Deferred, Answered: b.Answered(a), Rows: b.Plan(a), MayLeaveOut: b.MayLeaveOut(a, pool),
+		Roster: roster, Deferred: a.Deferred, Answered: b.Answered(a), Rows: b.Plan(a), MayLeaveOut: b.MayLeaveOut(a, pool), Salts: b.Salts(a, pool),
 		LimitMillis: pool.LimitMillis(&b.Terms), Size: b.Terms.Size,
 	}
 }

@@ -244,6 +244,9 @@ func (s *State) applyProven(m *build.Command, proven proofs) build.Outcome {
 			return s.onBuild(p.Build, func(e *build.Env, b *build.Build) build.Outcome { return s.opened(b, b.Open(e, p)) })
 		})
 	case build.TypeMismatch, build.TypeStored:
+		if m.Type == build.TypeStored && s.Rules().Has(build.RuleSaltedOutputs) {
+			return decoded(m, s.storedChecked)
+		}
 		return decoded(m, func(p *build.Vouched) build.Outcome {
 			if out := s.vouched(m.Type, p); out.Code != build.Done {
 				return out
@@ -257,6 +260,14 @@ func (s *State) applyProven(m *build.Command, proven proofs) build.Outcome {
 		})
 	}
 	return build.Refuse(build.CodeMalformed, "unknown %v", m.Type)
+}
+
+// storedChecked applies TypeStored with what the coordinators found of salted digests.
+func (s *State) storedChecked(m *build.Checked) build.Outcome {
+	if out := s.keyrings.quorum(s.membership.present(), m.Signed(s.cluster), m.Vouches); out.Code != build.Done {
+		return out
+	}
+	return s.onBuild(m.Build, func(e *build.Env, b *build.Build) build.Outcome { return b.StoredChecked(e, m) })
 }
 
 // vouched checks that at least t coordinators signed. The present roster has the store, and only the

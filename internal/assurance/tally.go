@@ -11,6 +11,25 @@ type Run struct {
 	Recheck bool
 	// Limited says that the run hit a limit of time or memory. It then says nothing against another result.
 	Limited bool
+	// Copied says that the party had only the result's digest, and not its bytes.
+	Copied bool
+}
+
+// Backed returns the runs that were really made.
+func Backed(runs []Run) []Run {
+	return slices.DeleteFunc(slices.Clone(runs), func(r Run) bool { return r.Copied })
+}
+
+// WithoutCopies lowers an assurance whose verdict counted copied runs. A validator that copied has checked nothing,
+// and a result that only copies confirm was not built again.
+func (a Assurance) WithoutCopies(runs []Run) Assurance {
+	if !slices.ContainsFunc(runs, func(r Run) bool { return r.Copied }) {
+		return a
+	}
+	if a.Validators = min(a.Validators, a.Confirmations); a.Verdict == Reproduced && a.Confirmations == 0 {
+		a.Verdict = Unsampled
+	}
+	return a
 }
 
 // Wavering returns the parties whose recheck differs from their own first result.

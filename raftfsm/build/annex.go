@@ -143,7 +143,7 @@ func (b *Build) streamConfirmed(own *Attempt, row, stream int) bool {
 	digest, others := x.digest(row, stream), 0
 	for i := range b.Attempts {
 		a := &b.Attempts[i]
-		if a.State != AttemptOpened || a.row(row) != own.row(row) || len(own.Opening.Rows) == 0 && !b.Has(a) {
+		if a.State != AttemptOpened || a.LackedBytes || a.row(row) != own.row(row) || len(own.Opening.Rows) == 0 && !b.Has(a) {
 			continue
 		}
 		if y := &a.Opening.Annex; y.Skips(row) || y.digest(row, stream) != digest {

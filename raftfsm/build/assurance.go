@@ -48,15 +48,16 @@ func (b *Build) Assurance() assurance.Assurance {
 		a.Validators = int(b.Terms.Validators)
 	}
 	for i := range b.Attempts {
-		if at := &b.Attempts[i]; b.Has(at) {
+		if at := &b.Attempts[i]; b.Confirms(at) {
 			a.Failed = at.Opening.Summary.Status != StatusExited || at.Opening.Summary.ExitCode != 0
 			a.Tools = append(a.Tools, toolsOf(at.Class))
 		}
 	}
 	slices.Sort(a.Tools)
 	a.Tools = slices.Compact(a.Tools)
-	a.Confirmations, a.Contradictions = b.Verdict.Tally(b.Delivered, b.runs())
-	return a
+	runs := b.runs()
+	a.Confirmations, a.Contradictions = b.Verdict.Tally(b.Delivered, assurance.Backed(runs))
+	return a.WithoutCopies(runs)
 }
 
 // runs lists the opened results of all rounds.
@@ -66,7 +67,7 @@ func (b *Build) runs() []assurance.Run { return b.runsBy((*Attempt).Result) }
 func (b *Build) runsBy(digest func(*Attempt) ID) (out []assurance.Run) {
 	for i := range b.Attempts {
 		if a := &b.Attempts[i]; a.State == AttemptOpened {
-			out = append(out, assurance.Run{Party: string(a.Worker[:]), Result: digest(a), Recheck: a.Round == RoundRecheck, Limited: a.limited()})
+			out = append(out, assurance.Run{Party: string(a.Worker[:]), Result: digest(a), Recheck: a.Round == RoundRecheck, Limited: a.limited(), Copied: a.LackedBytes})
 		}
 	}
 	return out

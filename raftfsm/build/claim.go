@@ -90,7 +90,7 @@ func (t *Transcript) Claim() Claim {
 	for i := range b.Attempts {
 		a := &b.Attempts[i]
 		m.Took = append(m.Took, a.Domain)
-		if b.Delivers && b.Has(a) {
+		if b.Delivers && b.Confirms(a) {
 			m.Classes = append(m.Classes, a.Class)
 		}
 	}

@@ -120,6 +120,7 @@ func FuzzPayloads(f *testing.F) {
 	f.Add(wire.Encode(&Submit{terms}))
 	f.Add(wire.Encode(&Register{Key: []byte{1}, Name: "w", Platforms: []string{"host"}}))
 	f.Add(wire.Encode(&Vouched{Vouches: []Vouch{{fill(1), []byte{2}}}}))
+	f.Add(wire.Encode(&Checked{Attempts: 3, Lacking: []uint32{1}}))
 	claim := sampleTranscript().Claim()
 	f.Add(wire.Encode(&claim))
 	f.Add(wire.Encode(&Challenge{Claim: wire.Encode(&claim), Rest: fill(1), Certificate: Certificate{Transcripts: []ID{fill(2)}}, Reason: "odd"}))
@@ -131,7 +132,7 @@ func FuzzPayloads(f *testing.F) {
 	f.Add(wire.Encode(&Commit{Lodged: wire.Encode(&Lodgement{Sealed: [][]byte{{1}, {2}}})}))
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		for _, r := range []wire.Record{&Tick{}, &Deal{}, &Complain{}, &Justify{}, &Admit{}, &Money{}, &Open{}, &Register{}, &Update{}, &Stake{},
-			&Submit{}, &Cancel{}, &PlaceBid{}, &Reveal{}, &Auctioneer{}, &Beacon{}, &LeaseRef{}, &Commit{}, &Lodgement{}, &OpeningOf{}, &Vouched{}, &Revoke{}, &Rotate{}, &Challenge{}, &Claim{}, &Handover{}, &SetKind{}, &SetTeam{}, &SetTeamUploads{}, &Kinds{}, &LateAsk{}} {
+			&Submit{}, &Cancel{}, &PlaceBid{}, &Reveal{}, &Auctioneer{}, &Beacon{}, &LeaseRef{}, &Commit{}, &Lodgement{}, &OpeningOf{}, &Vouched{}, &Checked{}, &Revoke{}, &Rotate{}, &Challenge{}, &Claim{}, &Handover{}, &SetKind{}, &SetTeam{}, &SetTeamUploads{}, &Kinds{}, &LateAsk{}} {
 			roundTrip(t, raw, r)
 		}
 	})

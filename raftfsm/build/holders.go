@@ -14,14 +14,14 @@ func (b *Build) Has(a *Attempt) bool {
 
 // Agreeing lists the indexes of the attempts whose opened result is the delivered one,
 // in order. The worker of each must have signed a provenance statement. Rechecks are
-// left out, because they make no statement.
+// left out, because they make no statement, and so are those that lacked the bytes.
 func (b *Build) Agreeing() []int {
 	if !b.Delivers {
 		return nil
 	}
 	var out []int
 	for i := range b.Attempts {
-		if a := &b.Attempts[i]; a.Round != RoundRecheck && b.Has(a) {
+		if a := &b.Attempts[i]; a.Round != RoundRecheck && b.Confirms(a) {
 			out = append(out, i)
 		}
 	}

@@ -81,8 +81,8 @@ func (b *Build) leftUpload(a *Attempt) bool {
 	return false
 }
 
-// payBuilder moves what the builder is paid, or owes if price is negative, and the fee for an upload
-// that it withheld.
+// payBuilder moves what the builder is paid, or owes if price is negative, the fee for an upload
+// that it withheld, and its fine if it lacked the bytes.
 func (b *Build) payBuilder(e *Env, price, withheld escrow.Credits) {
 	a := b.Builder()
 	if price > 0 {
@@ -95,6 +95,9 @@ func (b *Build) payBuilder(e *Env, price, withheld escrow.Credits) {
 	}
 	if withheld > 0 {
 		parts = append(parts, due{to: b.Attempts[b.Uploader].Worker, amount: withheld, purpose: "upload"})
+	}
+	if a.LackedBytes {
+		parts = append(parts, due{to: e.Treasury, amount: min(b.lackingFine(e), b.Stake+b.Payment-withheld), purpose: "fine"})
 	}
 	if len(parts) > 0 {
 		b.post(e, &a.Hold, a.Worker, parts)
@@ -146,7 +149,7 @@ func (b *Build) supplements(e *Env, fees []due, left escrow.Credits) []due {
 			total += more
 		}
 	}
-	if a := b.Builder(); a != nil && a.State == AttemptOpened && !a.Slashed && b.Delivers && a.Result() == b.Delivered && !b.KeptBack {
+	if a := b.Builder(); a != nil && !a.Slashed && b.Delivers && b.Confirms(a) && !b.KeptBack {
 		add(a.Worker, RoundFirst, rent)
 	}
 	longer := escrow.Credits(max(1, (took+longMillis-1)/longMillis) - 1)

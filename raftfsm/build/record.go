@@ -106,6 +106,7 @@ type Attempt struct {
 	Opening     Opening
 	Slashed     bool
 	Stored      bool // its outputs are stored
+	LackedBytes bool // its salted digest does not fit the delivered outputs. Only under RuleSaltedOutputs
 	UploadTried bool // was asked to upload
 	Deferred    bool // waits for idle time; its build codes this
 }
@@ -126,7 +127,7 @@ func (a *Attempt) Code(c *wire.Coder) {
 	c.Bytes32(&a.Commitment)
 	c.Blob(&a.Lodged, MaxShiftLodgedBytes)
 	c.Bool(&a.Slashed)
-	c.Bool(&a.Stored)
+	a.codeStored(c)
 	c.Bool(&a.UploadTried)
 	if a.State == AttemptOpened || a.State == AttemptLimited {
 		a.Opening.Code(c)

@@ -324,5 +324,6 @@ func (b *Build) losses(e *Env) map[int]escrow.Credits {
 		}
 	}
 	b.shareDispute(e, out)
+	b.fineLacking(e, out)
 	return out
 }

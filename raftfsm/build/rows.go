@@ -276,7 +276,7 @@ func (b *Build) RowAssurance(row int) assurance.Assurance {
 		a.Verdict, a.Confirmations, a.Contradictions = assurance.Undecided, 0, 0
 		return a
 	}
-	a.Confirmations, a.Contradictions = assurance.Tally(rows[row], b.runsBy(func(at *Attempt) ID { return at.row(row) }))
+	a.Confirmations, a.Contradictions = assurance.Tally(rows[row], assurance.Backed(b.runsBy(func(at *Attempt) ID { return at.row(row) })))
 	voters := b.voters()
 	switch {
 	case !disputed(voters, row) && a.Confirmations >= int(b.Terms.Validators) && len(voters) > 0 && voters[0].row(row) == rows[row]:

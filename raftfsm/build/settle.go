@@ -31,7 +31,7 @@ func (b *Build) settle(e *Env) {
 		return
 	}
 	price := b.winnerPayment(e)
-	if e.house() {
+	if a := b.Builder(); e.house() || price > 0 && a.LackedBytes {
 		price = 0
 	}
 	losses, withheld := b.losses(e), b.withheld(e)
@@ -121,7 +121,7 @@ func (b *Build) fees(e *Env, losses map[int]escrow.Credits) []due {
 	}
 	loses := map[ID]bool{}
 	for i := range b.Attempts {
-		if _, loss := losses[i]; loss {
+		if _, loss := losses[i]; loss || b.Attempts[i].LackedBytes {
 			loses[b.Attempts[i].Worker] = true
 		}
 	}

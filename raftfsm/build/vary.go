@@ -185,7 +185,7 @@ func (b *Build) seatFee(p *Params, round Round, seat uint32) escrow.Credits {
 // Reported returns an attempt's findings. It returns none if they name a dimension that
 // the worker was not asked to vary.
 func (b *Build) Reported(a *Attempt) Findings {
-	if a.State != AttemptOpened || a.Opening.Findings.Tried&^b.VariedBy(a) != 0 {
+	if a.State != AttemptOpened || a.LackedBytes || a.Opening.Findings.Tried&^b.VariedBy(a) != 0 {
 		return Findings{}
 	}
 	return a.Opening.Findings

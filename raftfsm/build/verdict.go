@@ -164,7 +164,10 @@ func (b *Build) nextUploader(e *Env) {
 
 // Stored records that t coordinators have stored the outputs of an attempt. If these
 // are the delivered result, the build settles. The caller has checked the signatures.
-func (b *Build) Stored(e *Env, m *Vouched) Outcome {
+func (b *Build) Stored(e *Env, m *Vouched) Outcome { return b.stored(e, m, nil) }
+
+// stored is Stored with the attempts that lacked the bytes of the delivered result.
+func (b *Build) stored(e *Env, m *Vouched, lacking []uint32) Outcome {
 	a := b.Attempt(m.Lease)
 	if a == nil || a.Round == RoundRecheck || a.State != AttemptOpened || b.Verdict == 0 {
 		return Refuse(CodeWrongState, "this assignment has nothing to deliver now")
@@ -182,6 +185,9 @@ func (b *Build) Stored(e *Env, m *Vouched) Outcome {
 			if &b.Attempts[i] == a {
 				b.Uploader = uint32(i)
 			}
+		}
+		for _, i := range lacking {
+			b.Attempts[i].LackedBytes = true
 		}
 		b.settle(e)
 	}

@@ -180,6 +180,12 @@ func (j *judge) opening(a at) {
 			j.deviatef(a.field("Opening.Annex"), "none before rules 9", "%d bytes", o.Annex.Bytes)
 		}
 	}
+	if w := o.Work; w != (build.Work{}) {
+		nonce = wire.NewHasher("work").Fixed(nonce).U64(uint64(w.Millis)).Fixed(w.Salted).Sum()
+		if w.Millis > 0 && !j.has(build.RuleDeclaredSize) || w.Salted != ([32]byte{}) && !j.has(build.RuleSaltedOutputs) {
+			j.deviate(a.field("Opening.Work"), "none before rules 9", "a time or a salted digest")
+		}
+	}
 	if o.StartedWallMillis != 0 || o.FinishedWallMillis != 0 {
 		nonce = wire.NewHasher("measured").Fixed(nonce).I64(o.StartedWallMillis).I64(o.FinishedWallMillis).Sum()
 	}

@@ -71,7 +71,7 @@ func (j *judge) facts() {
 		case !builder:
 			f.Seats++
 		}
-		if !b.Delivers || a.result() != b.Delivered || j.ending.slashed[i] {
+		if !b.Delivers || a.result() != b.Delivered || j.ending.slashed[i] || a.LackedBytes {
 			continue
 		}
 		agreed := Agreement{

@@ -48,7 +48,7 @@ func (j *judge) claim(raw []byte) [32]byte {
 	for i := range b.Attempts {
 		a := at{&b.Attempts[i], i}
 		want.Took = append(want.Took, a.Domain)
-		if a.opened() && b.Delivers && a.result() == b.Delivered {
+		if a.opened() && b.Delivers && a.result() == b.Delivered && !a.LackedBytes {
 			want.Classes = append(want.Classes, a.Class)
 		}
 	}

@@ -110,6 +110,7 @@ func (j *judge) life() {
 	j.keptBack()
 	j.suspended()
 	j.settled()
+	j.salted()
 	j.money()
 	j.clock()
 }

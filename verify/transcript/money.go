@@ -26,6 +26,9 @@ func (j *judge) money() {
 		j.notChecked("the charge of %v for the build's place in the queue: it depends on who waited behind it", b.PriorityCharge)
 	}
 	price := j.payment()
+	if w := j.attempts.winner; w != nil && w.LackedBytes {
+		price = min(0, price)
+	}
 	expect(j, "Build.Payment", price, b.Payment)
 	first := j.intoEscrow()
 	last := j.settlement(price)
@@ -117,6 +120,9 @@ func (j *judge) fees(losses map[int]escrow.Credits) (dues []movement, earners []
 	for i := range losses {
 		loses[b.Attempts[i].Worker] = true
 	}
+	if w := j.attempts.winner; w != nil && w.LackedBytes {
+		loses[w.Worker] = true
+	}
 	ends := j.ending.judged && !j.ending.atLimit // then workers that hit a limit get no fee
 	for _, kind := range []struct {
 		purpose  string
@@ -159,7 +165,7 @@ func (j *judge) settlement(price escrow.Credits) []movement {
 			out = append(out, m)
 		}
 	}
-	losses := j.losses()
+	losses := j.withLacking(j.losses())
 	dues, earners := j.fees(losses)
 	for i := range b.Attempts {
 		left, loses := losses[i]
@@ -204,10 +210,11 @@ func (j *judge) settlement(price escrow.Credits) []movement {
 		} else {
 			move(movement{"failure", w.Worker, b.Requester, -price, 0})
 		}
-		pay(movement{"price", j.escrow, j.treasury, max(0, j.unearned(price)-dispute), 0})
 		if part := j.carriage(); part > 0 {
 			move(movement{"upload", w.Worker, b.Attempts[b.Uploader].Worker, part, 0})
 		}
+		move(movement{"fine", w.Worker, j.treasury, j.builderLacking(*w, price, losses), 0})
+		pay(movement{"price", j.escrow, j.treasury, max(0, j.unearned(price)-dispute), 0})
 	}
 	for _, m := range j.supplements(earners, rest-b.Terms.Priority) {
 		pay(m)

@@ -99,7 +99,7 @@ func (j *judge) supplements(earners []at, left escrow.Credits) []movement {
 		dues = append(dues, due{a, amount})
 		sum.Add(sum, amount)
 	}
-	if w.opened() && j.ending.delivers && !j.ending.slashed[w.index] && w.result() == j.ending.result && !j.b.KeptBack {
+	if w.opened() && j.ending.delivers && !j.ending.slashed[w.index] && w.result() == j.ending.result && !j.b.KeptBack && !w.LackedBytes {
 		add(*w, held)
 	}
 	for _, a := range earners {
