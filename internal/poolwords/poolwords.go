@@ -1,5 +1,5 @@
-// Package poolwords says a pool's rate rules and settings in words, for the terminal and the window alike. It decides
-// nothing and asks no farm.
+// Package poolwords says a pool's rate rules and settings in words. It decides nothing and asks no farm. The
+// terminal and the window use the same lines, which begin in lower case and have no full stop.
 package poolwords
 
 import (
