@@ -5,7 +5,7 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// AskDuty tells a worker that a batch pool wants an ask from it.
+// AskDuty tells a worker that a batch pool or a rate pool wants an ask from it.
 type AskDuty struct {
 	EpochMillis int64 // how long an epoch lasts
 	Pool        string
@@ -24,13 +24,17 @@ type AskDuty struct {
 	Standing escrow.Credits
 }
 
-// assignAsks lists the standing asks that batch pools want of a worker.
+// assignAsks lists the standing asks that pools want of a worker.
 func (s *State) assignAsks(out *Assignments, w *build.Worker) {
 	for _, pool := range s.markets.all() {
-		if pool.Lane != build.LaneBatch || !w.In(pool) {
+		if !pool.Lane.Asks() || !w.In(pool) {
 			continue
 		}
 		k, _ := s.markets.market(pool.Name)
+		if pool.Lane == build.LaneRate {
+			s.assignRate(out, w, pool, k)
+			continue
+		}
 		p := &k.Epoch
 		// A worker that takes no new work still opens the ask that it has sealed, or loses its bond.
 		closed := w.Draining || w.LeasedTo != (ID{})
@@ -44,6 +48,20 @@ func (s *State) assignAsks(out *Assignments, w *build.Worker) {
 	}
 }
 
+// assignRate wants an ask of a worker that has none in a rate pool, and tells the others which rate stands.
+func (s *State) assignRate(out *Assignments, w *build.Worker, pool *build.Pool, k *build.Market) {
+	p := &k.Epoch
+	opens, awaited := p.Opens(w.ID), p.Awaits(w.ID)
+	if w.Draining && opens == 0 {
+		return
+	}
+	rate, stands := k.Rate(w.ID)
+	out.Asks = append(out.Asks, AskDuty{
+		EpochMillis: pool.Rate.EpochMillis, Pool: pool.Name, Epoch: p.Number + 1, Reserve: pool.Rate.ValidatorRate, Metered: true, Rated: true,
+		Bond: s.reading(pool).AskBond(w), Sealed: stands || awaited, Opens: opens, Stands: stands && !awaited, Standing: rate,
+	})
+}
+
 // update changes what a worker offers. One that takes no new work has no standing asks.
 func (s *State) update(w *build.Worker, m *build.Update) build.Outcome {
 	out := s.participants.offer(w, m)
@@ -51,7 +69,7 @@ func (s *State) update(w *build.Worker, m *build.Update) build.Outcome {
 		return out
 	}
 	for _, p := range s.markets.all() {
-		if p.Lane == build.LaneBatch && w.In(p) {
+		if p.Lane.Asks() && w.In(p) {
 			e, done := s.env(p)
 			e.Market.Withdraw(e, w.ID)
 			done()

@@ -42,6 +42,12 @@ func (s *State) dispatchPool(pool *build.Pool) {
 	if len(waiting) == 0 {
 		return
 	}
+	if pool.Lane == build.LaneRate {
+		e, done := s.env(pool)
+		e.Market.Award(e, waiting, s.builds.auctioned(pool.Name))
+		done() // only now does the queue move
+		return
+	}
 	open, idle, leased := s.builds.auctioned(pool.Name), 0, map[ID]int{} // leased by holder
 	for _, w := range s.participants.everyWorker() {
 		switch {

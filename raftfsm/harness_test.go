@@ -152,6 +152,8 @@ func newFarm(t testing.TB, o farmOptions) *farm {
 		g.Pools[0].Domain = build.DomainMachine
 	case build.LaneBatch:
 		g.Pools[0].Batch = build.BatchRules{EpochMillis: 10_000, Reserve: 10_000_000, Pricing: auction.PricingVCG}
+	case build.LaneRate:
+		g.Pools[0].Rate = build.DefaultRateRules()
 	case build.LaneLease:
 		g.Pools[0].Lease = build.LeaseRules{PeriodMillis: 60_000, OpeningMillis: 10_000, EndingMillis: 10_000, Samples: 10, Slots: 5, Reserve: 1_000_000}
 	case build.LaneLottery:

@@ -70,11 +70,12 @@ func (s *State) transcript(b *build.Build) TranscriptOf {
 	return TranscriptOf{b.ID, build.TranscriptDigest(raw), raw}
 }
 
-// envOf is env for a transition of one build, with the build's roster.
+// envOf is env for a transition of one build, with the build's roster and fees.
 func (s *State) envOf(b *build.Build) (e *build.Env, done func()) {
 	pool, _ := s.markets.pool(b.Terms.Pool)
 	e, done = s.env(pool)
 	_, e.Coordinators = s.RosterOf(b.ID)
+	e.Params = s.genesis.Params.For(pool, &b.Terms)
 	return e, done
 }
 

@@ -75,8 +75,9 @@ func (b *Build) passOn(e *Env, seat uint32) bool {
 	}
 	if at >= 0 {
 		a := &b.Attempts[at]
-		a.State = AttemptLimited
-		b.void(e, &a.Hold)
+		if a.State = AttemptLimited; e.Pool.Lane != LaneRate { // there it may be fined
+			b.void(e, &a.Hold)
+		}
 	}
 	return true
 }

@@ -58,11 +58,11 @@ func (m *Market) bond(e *Env, w *Worker) (escrow.TransferID, Outcome) {
 // Ask takes a sealed ask for the next epoch.
 func (m *Market) Ask(e *Env, worker *Worker, p *PlaceAsk) Outcome {
 	switch {
-	case e.Pool.Lane != LaneBatch:
+	case !e.Pool.Lane.Asks():
 		return Refuse(CodeWrongState, "pool %q takes no standing asks: its lane is %v", e.Pool.Name, e.Pool.Lane)
 	case !worker.In(e.Pool):
 		return Refuse(CodeNotAllowed, "this worker does not serve pool %q", e.Pool.Name)
-	case e.gone(worker, ID{}):
+	case e.cannotAsk(worker):
 		return Refuse(CodeNotAllowed, "a worker that is draining or leased cannot send an ask")
 	case p.Epoch != m.Epoch.Number+1:
 		return Refuse(CodeStale, "asks are taken for epoch %d", m.Epoch.Number+1)
@@ -82,6 +82,7 @@ func (m *Market) Ask(e *Env, worker *Worker, p *PlaceAsk) Outcome {
 	}
 	m.Epoch.Next = slices.Insert(m.Epoch.Next, i, Ask{Worker: worker.ID, Commitment: p.Commitment, Bond: bond})
 	e.TouchPart(PartNext, worker.ID)
+	m.gatherRates(e)
 	return Outcome{Subject: m.ID}
 }
 
@@ -115,6 +116,7 @@ func (m *Market) OpenAsk(e *Env, worker *Worker, p *OpenAsk) Outcome {
 	}
 	if !slices.ContainsFunc(m.Epoch.Asks, func(a Ask) bool { return !a.Opened }) {
 		m.remake(e, func() { m.Epoch.opened(e) })
+		m.gatherRates(e)
 	}
 	return Outcome{Subject: m.ID}
 }
@@ -150,7 +152,9 @@ func (p *Epoch) opened(e *Env) {
 		p.State = EpochIdle
 		return
 	}
-	p.State = EpochTied
+	if p.State = EpochTied; e.Pool.Lane == LaneRate {
+		p.stand(e)
+	}
 }
 
 // Withdraw takes back a worker's ask for the next epoch and returns its bond.
@@ -169,7 +173,7 @@ func (m *Market) Withdraw(e *Env, worker ID) {
 // that has not opened a late ask counts as away.
 func (p *Epoch) dropGone(e *Env) {
 	p.Asks = slices.DeleteFunc(p.Asks, func(a Ask) bool {
-		if !e.gone(e.Peek(a.Worker), ID{}) && p.late(a.Worker) < 0 {
+		if !e.cannotAsk(e.Peek(a.Worker)) && p.late(a.Worker) < 0 {
 			return false
 		}
 		must(e.Ledger.Void(a.Bond))

@@ -6,14 +6,14 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// bound is the longest time that an attempt may take: the timeout for each build that
+// bound is the longest time that an attempt may take: the time limit for each build that
 // it may need, a grace period, and some time for each MB of input.
 func (b *Build) bound(e *Env, round Round, seat uint32) int64 {
 	builds := int64(b.rechecks(round))
 	if b.varies(round, seat) {
 		builds = VariedBuilds
 	}
-	return builds*b.Terms.TimeoutMillis + e.Params.GraceMillis + megabytes(b.Terms.InputBytes)*e.Params.MillisPerMB
+	return builds*e.Pool.LimitMillis(&b.Terms) + e.Params.GraceMillis + megabytes(b.Terms.InputBytes)*e.Params.MillisPerMB
 }
 
 // assign gives a worker an assignment.
@@ -168,6 +168,9 @@ func (b *Build) lapse(e *Env, a *Attempt) {
 	}
 	switch {
 	case a.Round == RoundRecheck:
+		if e.Pool.Lane == LaneRate { // it has no hold, and stands for up to three runs
+			e.owe(a.Worker, (RecheckRuns-1)*e.mostFee(&b.Terms))
+		}
 		b.advance(e)
 	case a.Seat == 0:
 		b.defaulted(e, a)

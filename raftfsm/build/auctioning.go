@@ -161,6 +161,9 @@ func (b *Build) requeue(e *Env) {
 	b.Used = nil
 	b.State, b.Deadline = Queued, b.Terms.DeadlineMillis
 	b.Dispatched, b.NotBefore = false, e.Now+e.Params.RetryMillis
+	if e.Pool.Lane == LaneRate { // it leaves the queue only when a worker is free, so it needs no pause
+		b.NotBefore = 0
+	}
 	b.AuctionNumber++
 	b.Auctioneer, b.AuctioneerRound, b.ActDeadline = ID{}, 0, 0
 	b.Invitation, b.Bids, b.BiddingDone, b.RevealsDone, b.Sigma = nil, nil, false, false, [48]byte{}

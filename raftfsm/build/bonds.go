@@ -93,7 +93,7 @@ func (b *Build) stakeLosers(e *Env, losses map[int]escrow.Credits) {
 // AskBond is the free stake that a worker's ask holds: the pool's reserve. Since RulesGuarded a worker
 // that has the reserve as stake bonds as much of it as is free.
 func (e *Env) AskBond(w *Worker) escrow.Credits {
-	reserve := e.Pool.Batch.Reserve
+	reserve := e.Pool.askStake()
 	if e.Rules.Has(RuleAskBondsFreeStake) && e.wholeStake(w) >= reserve {
 		return min(reserve, e.FreeStake(w))
 	}

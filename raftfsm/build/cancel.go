@@ -48,11 +48,11 @@ func (b *Build) cancel(e *Env, reason string) Outcome {
 // sparedFees is what the validators of a stopped build would have earned on average. Since RulesGuarded
 // the treasury gets it. Otherwise cancelled builds would be a cheap way to keep workers busy, or to
 // raise the price of a batch.
-func (b *Build) sparedFees(p *Params) escrow.Credits {
+func (b *Build) sparedFees(e *Env) escrow.Credits {
 	if !b.Rules.Has(RuleCancelPaysValidators) || b.Verdict != Cancelled || b.Builder() == nil {
 		return 0
 	}
-	fees, err := b.validatorsFees(p).MulDivFloor(int64(b.Terms.SamplePPM), draw.PPM)
+	fees, err := b.validatorsFees(e).MulDivFloor(int64(b.Terms.SamplePPM), draw.PPM)
 	must(err) // the rate is at most one
 	return fees
 }

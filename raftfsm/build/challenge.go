@@ -112,7 +112,7 @@ func panelOf(validators uint32, left int) int {
 	return seats
 }
 
-// ChallengeCost is what a challenge puts into escrow: the bond and the panel's fees.
+// ChallengeCost is what a challenge puts into escrow in a pool with flat fees: the bond and the panel's fees.
 func ChallengeCost(e *Env, seats int) (bond, fees escrow.Credits) {
 	if e.house() {
 		return 0, 0
@@ -131,6 +131,9 @@ func NewChallenge(e *Env, challenger ID, operator string, request [16]byte, m *C
 		return nil, Refuse(CodeTooFew, "a new panel needs at least 3 %[2]ss of pool %[3]q, but there are %[1]d: those that took part in the build, and the challenger's own, do not count", f.Domains, e.Pool.Domain, e.Pool.Name)
 	}
 	bond, fees := ChallengeCost(e, seats)
+	if e.Pool.Lane == LaneRate { // escrow covers runs that last until they are stopped
+		fees = escrow.Credits(seats) * e.mostFee(&Terms{TimeoutMillis: claim.TimeoutMillis, Size: claim.Size})
+	}
 	a, ok := e.Ledger.Account(challenger)
 	if !ok || a.Available < bond+fees {
 		return nil, Refuse(CodeFunds, "the balance of %s credits does not cover a bond of %s and a panel's fees of %s", a.Available, bond, fees)
@@ -140,7 +143,7 @@ func NewChallenge(e *Env, challenger ID, operator string, request [16]byte, m *C
 		ID: ChallengeID(e.Cluster, challenger, request, transcript), Requester: challenger, Operator: operator, Request: request, Sequence: sequence, Rules: e.Rules,
 		Terms: Terms{
 			Pool: claim.Pool, ActionDigest: claim.ActionDigest, ActionBytes: claim.ActionBytes, Platform: claim.Platform, TimeoutMillis: claim.TimeoutMillis,
-			InputBytes: claim.InputBytes, Validators: claim.Validators, SamplePPM: draw.PPM, Budget: bond + fees, Kind: claim.Kind,
+			InputBytes: claim.InputBytes, Validators: claim.Validators, SamplePPM: draw.PPM, Budget: bond + fees, Kind: claim.Kind, Size: claim.Size,
 		},
 		State: Challenged, SubmittedAt: e.Now, OpenedAt: e.Now, Eligible: f.Eligible, Domains: uint32(f.Domains), Stake: f.Stake, Kinds: f.Kinds, PanelSeats: uint32(seats), LeftOut: claim.LeftOut,
 		Contest: &Contest{Build: claim.Build, Requester: claim.Requester, Transcript: transcript, Result: claim.Result, Bond: bond, Reason: m.Reason},

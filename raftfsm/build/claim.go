@@ -33,6 +33,7 @@ type Claim struct {
 	Took          []string // domains that took part in the build, sorted
 	LeftOut       RowPlan  // rows of a shift that the result leaves out, as a challenge's panel must too
 	Kind          string   // of machines, as in Terms
+	Size          Size     // as in Terms, but only in a rate pool, where a challenge's panel is paid and stopped by it
 
 	beforeRows bool // as in Commit
 }
@@ -59,17 +60,21 @@ func (m *Claim) Code(c *wire.Coder) {
 	c.Bytes32(&m.Result)
 	c.Strings(&m.Classes, MaxAttempts, MaxClassBytes)
 	c.Strings(&m.Took, MaxAttempts, MaxNameBytes)
-	if !m.beforeRows && c.More(m.LeftOut != "" || m.Kind != "") {
+	if !m.beforeRows && c.More(m.LeftOut != "" || m.Kind != "" || m.Size.Declared()) {
 		m.codeEnd(c)
 	}
 }
 
-// codeEnd codes the plan, and then the kind if there is one. Only a kind may follow an empty plan.
+// codeEnd codes the plan, the kind and the size. It ends with the last of them that is not empty.
 func (m *Claim) codeEnd(c *wire.Coder) {
-	if m.LeftOut.Code(c); c.More(m.Kind != "") {
-		codeKind(c, &m.Kind)
-	} else if c.Err() == nil && m.LeftOut == "" {
-		c.Refuse("an empty plan is written by leaving it out")
+	if m.LeftOut.Code(c); !c.More(m.Kind != "" || m.Size.Declared()) {
+		if c.Err() == nil && m.LeftOut == "" {
+			c.Refuse("an empty plan is written by leaving it out")
+		}
+	} else if c.String(&m.Kind, MaxNameBytes); c.More(m.Size.Declared()) {
+		m.Size.Code(c)
+	} else if c.Err() == nil && m.Kind == "" {
+		c.Refuse("an empty kind is written by leaving it out")
 	}
 }
 
@@ -86,6 +91,9 @@ func (t *Transcript) Claim() Claim {
 		Cluster: t.Cluster, GroupKey: t.GroupKey, Build: b.ID, Requester: b.Inputs(), Pool: b.Terms.Pool, ActionDigest: b.Terms.ActionDigest, ActionBytes: b.Terms.ActionBytes,
 		Platform: b.Terms.Platform, TimeoutMillis: b.Terms.TimeoutMillis, InputBytes: b.Terms.InputBytes, Validators: b.Terms.Validators,
 		Stake: b.Stake, Verdict: b.Verdict, Delivers: b.Delivers, Result: b.Delivered, LeftOut: b.LeftOut, Kind: b.Terms.Kind,
+	}
+	if t.Pool.Lane == LaneRate {
+		m.Size = b.Terms.Size
 	}
 	for i := range b.Attempts {
 		a := &b.Attempts[i]

@@ -24,7 +24,7 @@ const (
 func (b *Build) Demand(lane Lane) (Demand, bool) {
 	number := uint64(b.AuctionNumber) << 32
 	switch {
-	case b.State == Queued && b.Dispatched && lane.Draws():
+	case b.State == Queued && b.Dispatched && (lane.Draws() || lane == LaneRate):
 		return Demand{PurposeBuilder, number}, true
 	case b.wantsAuctioneer() && b.Auctioneer == (ID{}):
 		return Demand{PurposeAuctioneer, number | uint64(b.AuctioneerRound)}, true
@@ -56,7 +56,11 @@ func (b *Build) Drawn(e *Env, d Demand, signature [48]byte, seed [32]byte) {
 	case PurposeAward:
 		b.Sigma = signature
 	case PurposeBuilder:
-		b.drawBuilder(e, seed)
+		if e.Pool.Lane == LaneRate {
+			b.drawRate(e, signature, seed)
+		} else {
+			b.drawBuilder(e, seed)
+		}
 	case PurposeSample:
 		b.sample(seed)
 	case PurposeSeats:

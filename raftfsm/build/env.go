@@ -122,7 +122,7 @@ func (e *Env) accepts(worker ID) escrow.Credits {
 // takesWork says that a worker is present, takes work, offers a platform and accepts
 // the validator's fee, and that its kind has enough domains.
 func (e *Env) takesWork(w *Worker) bool {
-	return !w.Absent && !w.Draining && len(w.Platforms) > 0 && w.MinFee <= e.Params.ValidatorFee && !e.tooSmall(w)
+	return !w.Absent && !w.Draining && len(w.Platforms) > 0 && !e.declines(w) && !e.tooSmall(w)
 }
 
 // kindField is the field of a kind of build. ok is false if no such build can be
@@ -164,7 +164,7 @@ func (f *Field) has(worker ID) (domain string, ok bool) {
 // domains, and that number on who has S. So workers without S are removed and S is
 // computed again until all that are left have it.
 func (e *Env) Field(t *Terms, requester ID, operator string, stake stakeOf) (Field, Outcome) {
-	return e.fieldUnder(e.Rules, t, requester, operator, stake, fullMargin)
+	return e.of(t).fieldUnder(e.Rules, t, requester, operator, stake, fullMargin)
 }
 
 // fieldUnder is Field for a build under given rules. Since RulesSecured leased workers are
@@ -191,7 +191,7 @@ func (e *Env) fieldUnder(rules Rules, t *Terms, requester ID, operator string, s
 		}
 		offered = true
 		mine := operator != "" && w.Operator == operator
-		if w.Absent || w.Draining || mine || w.MinFee > e.Params.ValidatorFee || !rules.Has(RuleLeasedValidateForAll) && !w.Serves(requester) {
+		if w.Absent || w.Draining || mine || e.declines(w) || !rules.Has(RuleLeasedValidateForAll) && !w.Serves(requester) {
 			continue
 		}
 		members = append(members, w)

@@ -17,7 +17,7 @@ func (t *Terms) leastStake(p *Params, rules Rules) escrow.Credits {
 // panelFees is what a panel of 2k+1 seats earns.
 func (t *Terms) panelFees(p *Params) escrow.Credits {
 	b := Build{Terms: *t}
-	return escrow.Credits(b.fullPanel()) * b.seatFee(p, RoundPanel, 1)
+	return escrow.Credits(b.fullPanel()) * b.seatRuns(RoundPanel, 1) * p.ValidatorFee
 }
 
 // drawnPrice is what a lottery's builder earns, and 0 in other lanes. An unpaid builder would gain by

@@ -21,14 +21,14 @@ func (b *Build) validateAfterAll(e *Env) bool {
 
 // keptBackCosts is what the builder's price is lower by, because validators were drawn for its sake.
 // If they could not deliver either, the farm's store was at fault.
-func (b *Build) keptBackCosts(p *Params) escrow.Credits {
+func (b *Build) keptBackCosts(e *Env) escrow.Credits {
 	if !b.KeptBack || !b.Delivers {
 		return 0
 	}
-	return b.validatorsFees(p)
+	return b.validatorsFees(e)
 }
 
-// validatorsFees is what the k validators of the first round earn together.
-func (b *Build) validatorsFees(p *Params) escrow.Credits {
-	return escrow.Credits(b.Terms.Validators) * b.seatFee(p, RoundFirst, 1)
+// validatorsFees is what the k validators of the first round earn together, in a rate pool for the builder's time.
+func (b *Build) validatorsFees(e *Env) escrow.Credits {
+	return escrow.Credits(b.Terms.Validators) * b.seatRuns(RoundFirst, 1) * b.fee(e, b.Builder())
 }

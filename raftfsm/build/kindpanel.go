@@ -139,7 +139,7 @@ func (b *Build) deliverByKind(e *Env, judged ID, confirmed []oddResult) {
 		"the result depends on the kind of machine: %d %ss of kind %s have one result, and the panel has another", confirmed[0].with, e.Pool.Domain, confirmed[0].kind)))
 }
 
-// kindFee is what a seat of a kind's panel earns: a panel's fee, or less if the budget would not
+// kindFee is the most that a seat of a kind's panel earns: a panel's fee, or less if the budget would not
 // cover that beside the price and all other fees that the build can owe.
 func (b *Build) kindFee(e *Env) escrow.Credits {
 	seats := escrow.Credits(b.kindSeats())
@@ -147,14 +147,14 @@ func (b *Build) kindFee(e *Env) escrow.Credits {
 		return 0
 	}
 	price := max(0, b.earned(e, b.Builder()), b.bidPrice(e))
-	spare := b.Terms.Budget - price - e.Params.AuctioneerFee - escrow.Credits(b.Terms.rebuilds())*e.Params.ValidatorFee
-	return min(b.seatFee(e.Params, RoundPanel, 1), max(0, spare)/seats)
+	spare := b.Terms.Budget - price - e.Params.AuctioneerFee - escrow.Credits(b.Terms.rebuilds())*e.mostFee(&b.Terms)
+	return min(b.seatRuns(RoundPanel, 1)*e.mostFee(&b.Terms), max(0, spare)/seats)
 }
 
 // kindCosts is what the fine of a worker with a kind grows by: the fees of as many seats as its
 // vote can have called. So accomplices on these seats earn nothing that the coalition has not paid.
 func (b *Build) kindCosts(e *Env) escrow.Credits {
-	return escrow.Credits(min(b.kindSeats(), b.fullPanel())) * b.kindFee(e)
+	return escrow.Credits(min(b.kindSeats(), b.fullPanel())) * min(b.kindFee(e), b.seatRuns(RoundPanel, 1)*e.Params.ValidatorFee)
 }
 
 // uncontradicted says that a challenge's seat has a kind of which nobody has the decided result.

@@ -33,7 +33,7 @@ func (m *SetKind) Code(c *wire.Coder) {
 	c.String(&m.Kind, MaxNameBytes)
 }
 
-// codeKind codes the kind that terms or a claim name.
+// codeKind codes the kind that terms name.
 func codeKind(c *wire.Coder, kind *string) {
 	if c.String(kind, MaxNameBytes); c.Err() == nil && *kind == "" {
 		c.Refuse("an empty kind is written by leaving it out")

@@ -136,6 +136,6 @@ func (p *Epoch) expireLate(e *Env) {
 
 // forfeit gives the bond of an ask that was never opened to the treasury.
 func (a *Ask) forfeit(e *Env) {
-	a.charge(e, e.Pool.Batch.Reserve, "forfeit")
+	a.charge(e, e.Pool.askStake(), "forfeit")
 	must(e.Ledger.Retire(a.Bond))
 }

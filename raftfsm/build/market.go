@@ -167,6 +167,7 @@ func (m *Market) Expire(e *Env) {
 	switch {
 	case due(m.Epoch.Deadline):
 		m.remake(e, func() { m.Epoch.expire(e) })
+		m.gatherRates(e)
 	case due(m.Epoch.lateDeadline()):
 		m.Epoch.expireLate(e)
 	case due(m.Candle.Deadline):

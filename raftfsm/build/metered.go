@@ -12,10 +12,13 @@ func (b *Build) awaitsPrice() bool {
 	return b.Allotted != (ID{}) && b.Posted && !b.Priced && b.Builder() != nil
 }
 
-// metered is what a build earns at a rate. In a metered pool it is the rate times the
+// metered is what a build earns at a rate. In a rate pool and a metered pool it is the rate times the
 // core-seconds used, rounded down, and never more than R. In all others it is the rate
 // itself.
 func (b *Build) metered(e *Env, rate escrow.Credits) escrow.Credits {
+	if e.Pool.Lane == LaneRate {
+		return b.runCost(e.Pool, rate, b.Builder())
+	}
 	if !b.Posted || e.Pool.Lane != LaneBatch || !e.Pool.Batch.Metered {
 		return rate
 	}

@@ -139,6 +139,10 @@ func (b *Build) supplements(e *Env, fees []due, left escrow.Credits) []due {
 		return nil
 	}
 	took := b.workedMillis()
+	longer := escrow.Credits(max(1, (took+longMillis-1)/longMillis) - 1)
+	if e.Pool.Lane == LaneRate { // it pays for time anyway, and nobody's report may enter their own rent
+		took, longer = b.Terms.Size.Millis, 0
+	}
 	rent, err := b.Terms.ValueAtRisk.MulDivCeil(took/rentMillis+1, 1_000)
 	must(err) // a day of the greatest value at risk is in range
 	var all []due
@@ -152,7 +156,6 @@ func (b *Build) supplements(e *Env, fees []due, left escrow.Credits) []due {
 	if a := b.Builder(); a != nil && !a.Slashed && b.Delivers && b.Confirms(a) && !b.KeptBack {
 		add(a.Worker, RoundFirst, rent)
 	}
-	longer := escrow.Credits(max(1, (took+longMillis-1)/longMillis) - 1)
 	for i := range fees {
 		f := &fees[i]
 		if f.purpose != seatPurposes[f.round] || f.to == e.Treasury {

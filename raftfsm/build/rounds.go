@@ -65,7 +65,7 @@ func (b *Build) seat(e *Env, round Round, seat uint32, c Candidate) bool {
 	return true
 }
 
-// silentSeat replaces a worker that did not commit. It pays min(S, f).
+// silentSeat replaces a worker that did not commit. It pays a fine.
 func (b *Build) silentSeat(e *Env, a *Attempt) {
 	round, seat := a.Round, a.Seat
 	b.forfeitSilence(e, a)
@@ -78,9 +78,9 @@ func (b *Build) silentSeat(e *Env, a *Attempt) {
 	b.advance(e)
 }
 
-// forfeitSilence takes min(S, f) from a worker that did not answer in time.
+// forfeitSilence takes a fee, at most S, from a worker that did not answer in time.
 func (b *Build) forfeitSilence(e *Env, a *Attempt) {
-	fine := min(b.Stake, e.Params.ValidatorFee)
+	fine := min(b.Stake, e.mostFee(&b.Terms))
 	for i := range b.Attempts {
 		if &b.Attempts[i] == a {
 			b.owes(e, i, due{amount: fine})

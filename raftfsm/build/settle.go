@@ -35,6 +35,7 @@ func (b *Build) settle(e *Env) {
 		price = 0
 	}
 	losses, withheld := b.losses(e), b.withheld(e)
+	b.fineLimits(e, losses)
 	b.stakeLosers(e, losses)
 	b.fineLeasedLimit(e)
 	dues := b.fees(e, losses)
@@ -52,7 +53,7 @@ func (b *Build) settle(e *Env) {
 		b.settleBond(e, fees)
 	}
 	b.Payment = price
-	if price > 0 && !b.Priced { // a batch epoch has already quoted its own price
+	if price > 0 && !b.Priced { // a batch epoch and a rate pool have quoted their own prices
 		e.quote(QuotePaid, price, 1)
 		if b.Ceiling == 0 { // or each price at the ceiling would raise the next ceiling
 			e.sold(b.Builder().Worker, price)
@@ -127,16 +128,16 @@ func (b *Build) fees(e *Env, losses map[int]escrow.Credits) []due {
 	}
 	_, ends := b.ends()
 	kindFee := b.kindFee(e)
-	unearned := b.sparedFees(e.Params) // by validators; the requester owes it all the same
+	unearned := b.sparedFees(e) // by validators; the requester owes it all the same
 	for _, round := range []Round{RoundFirst, RoundRecheck, RoundPanel} {
 		for _, a := range b.Round(round) {
 			// If the panel saw the build end, a worker whose run hit a limit may not have run it
 			// at all.
 			worked := a.State == AttemptOpened && !(ends && a.limited()) || a.State == AttemptCommitted
 			paidByPrice := round == RoundFirst && a.Seat == 0
-			fee := b.seatFee(e.Params, round, a.Seat)
+			fee := b.seatRuns(round, a.Seat) * b.fee(e, a)
 			if b.OnKindPanel(a) {
-				fee = kindFee
+				fee = min(fee, kindFee)
 			}
 			switch {
 			case paidByPrice:
@@ -224,7 +225,7 @@ func (b *Build) winnerPayment(e *Env) escrow.Credits {
 
 // earned is what the builder earns for a right result.
 func (b *Build) earned(e *Env, a *Attempt) escrow.Credits {
-	return b.capped(b.lanePrice(e, a)) - b.keptBackCosts(e.Params)
+	return b.capped(b.lanePrice(e, a)) - b.keptBackCosts(e)
 }
 
 // lanePrice is the price that the lane sets, or V(actual finish) − reference within [−R, R]. The time

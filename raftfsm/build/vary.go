@@ -173,13 +173,13 @@ func (b *Build) VariedBy(a *Attempt) Dimensions {
 	return b.Terms.Vary
 }
 
-// seatFee is what an attempt earns: f, or 2f if its worker also builds in a varied
+// seatRuns is how many fees an attempt earns: two if its worker also builds in a varied
 // environment.
-func (b *Build) seatFee(p *Params, round Round, seat uint32) escrow.Credits {
+func (b *Build) seatRuns(round Round, seat uint32) escrow.Credits {
 	if b.varies(round, seat) {
-		return 2 * p.ValidatorFee
+		return 2
 	}
-	return p.ValidatorFee
+	return 1
 }
 
 // Reported returns an attempt's findings. It returns none if they name a dimension that

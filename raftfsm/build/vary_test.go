@@ -144,7 +144,7 @@ func TestVariedBuildsCostAndTakeMore(t *testing.T) {
 	if more := varied.MinBudget(&p) - plain.MinBudget(&p); more != 7*p.ValidatorFee {
 		t.Errorf("a varied build may cost %v more", more)
 	}
-	e := &Env{Params: &p}
+	e := &Env{Params: &p, Pool: &Pool{}}
 	b := Build{Terms: Terms{TimeoutMillis: 1000, Vary: VaryClock}}
 	once := 1000 + p.GraceMillis
 	for _, c := range []struct {

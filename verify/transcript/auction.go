@@ -47,8 +47,10 @@ func (j *judge) allocation() {
 		j.drawnBuilder()
 	case build.LaneBatch:
 		j.allotted()
+	case build.LaneRate:
+		j.rateAward()
 	}
-	if j.t.Pool.Lane != build.LaneBatch {
+	if j.t.Pool.Lane != build.LaneBatch && !j.rated() {
 		expect(j, "Build.Allotted", [32]byte{}, b.Allotted)
 		expect(j, "Build.Epoch", 0, b.Epoch)
 		expect(j, "Build.Priced", false, b.Priced)
@@ -74,18 +76,10 @@ func (j *judge) allocation() {
 // unauctioned checks that all fields of an auction are empty.
 func (j *judge) unauctioned(price escrow.Credits) {
 	b := j.b
-	if b.Invitation != nil {
-		j.deviate("Build.Invitation", "none, because nobody bids", "one")
-	}
+	j.noAuctioneer()
 	expect(j, "Build.Bids", 0, len(b.Bids))
-	expect(j, "Build.Penalties", 0, len(b.Penalties))
-	expect(j, "Build.BiddingDone", false, b.BiddingDone)
-	expect(j, "Build.RevealsDone", false, b.RevealsDone)
 	expect(j, "Build.Sigma", [48]byte{}, b.Sigma)
-	expect(j, "Build.Auctioneer", [32]byte{}, b.Auctioneer)
-	expect(j, "Build.AuctioneerRound", 0, b.AuctioneerRound)
 	expect(j, "Build.Winner", 0, b.Winner)
-	expect(j, "Build.Reference", 0, b.Reference)
 	expect(j, "Build.Price", price, b.Price)
 	if j.t.Pool.Lane == build.LaneLease && b.AuctionNumber > 0 {
 		return // an earlier auction may have an earner

@@ -139,7 +139,7 @@ func (j *judge) attemptTimes(a at) {
 	if j.has(build.RuleGuiltNeedsRepeat) && a.Round == build.RoundRecheck {
 		builds = 3
 	}
-	bound := builds*b.Terms.TimeoutMillis + p.GraceMillis + megabytes(b.Terms.InputBytes)*p.MillisPerMB
+	bound := builds*j.limit() + p.GraceMillis + megabytes(b.Terms.InputBytes)*p.MillisPerMB
 	if a.StartedAt != 0 || a.committed() {
 		expect(j, a.field("BoundUntil"), a.StartedAt+bound, a.BoundUntil)
 	} else if b.Terms.Provisional && a.Round == build.RoundFirst && a.Seat != 0 { // its bound counts from when it ceased to wait

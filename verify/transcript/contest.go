@@ -47,7 +47,7 @@ func (j *judge) contestTerms() {
 	size := panelSize(t.Validators, int(b.Domains))
 	var bond, fees escrow.Credits
 	if !j.house {
-		bond, fees = j.t.Params.ChallengeBond, escrow.Credits(max(0, size))*j.t.Params.ValidatorFee
+		bond, fees = j.t.Params.ChallengeBond, escrow.Credits(max(0, size))*j.mostFee()
 	}
 	expect(j, "Build.Contest.Bond", bond, x.Bond)
 	expect(j, "Build.Terms.Budget", bond+fees, t.Budget)
@@ -89,6 +89,7 @@ func (j *judge) challenged() {
 	expect(j, "Build.Terms.ActionBytes", m.ActionBytes, t.ActionBytes)
 	expect(j, "Build.Terms.Platform", m.Platform, t.Platform)
 	expect(j, "Build.Terms.Kind", m.Kind, t.Kind)
+	expect(j, "Build.Terms.Size", m.Size, t.Size)
 	expect(j, "Build.Terms.TimeoutMillis", m.TimeoutMillis, t.TimeoutMillis)
 	expect(j, "Build.Terms.InputBytes", m.InputBytes, t.InputBytes)
 	expect(j, "Build.Terms.Validators", m.Validators, t.Validators)

@@ -58,7 +58,7 @@ func (j *judge) purposes() []string {
 	switch j.t.Pool.Lane {
 	case build.LaneBatch:
 		return []string{build.PurposeSeal}
-	case build.LaneHouse, build.LaneLottery:
+	case build.LaneHouse, build.LaneLottery, build.LaneRate:
 		return []string{build.PurposeBuilder, build.PurposeSample, build.PurposeSeats}
 	}
 	return []string{build.PurposeAuctioneer, build.PurposeAward, build.PurposeSample, build.PurposeSeats}

@@ -60,13 +60,13 @@ func (j *judge) demanded() []movement {
 // silences returns the fines of workers that let a seat's assignment expire, min(S, f) each, and
 // of such builders in lanes that draw them. A house pool has none.
 func (j *judge) silences() []movement {
-	fine := min(j.b.Stake, j.t.Params.ValidatorFee)
+	fine := min(j.b.Stake, j.mostFee())
 	if j.house || fine == 0 {
 		return nil
 	}
 	var out []movement
 	list := slices.Concat(j.attempts.seats, j.attempts.panel, j.attempts.kin)
-	if j.drawLane() && j.b.AuctionNumber == 0 {
+	if j.drawLane() && j.b.AuctionNumber == 0 || j.rated() {
 		list = append(append([]at(nil), j.attempts.builders...), list...)
 	}
 	for _, a := range list {
@@ -105,7 +105,7 @@ func (j *judge) takeSilences(first int, got []build.Transfer) {
 
 // earlierFine checks the form of a transfer from an earlier auction.
 func (j *judge) earlierFine(field string, t *build.Transfer) {
-	if j.b.AuctionNumber == 0 {
+	if j.b.AuctionNumber == 0 || j.rated() {
 		j.deviate(field, "no such transfer, because there was no earlier auction", fmt.Sprintf("%s of %v from %s to %s", t.Purpose, t.Amount, show(t.From)[:16], show(t.To)[:16]))
 		return
 	}
@@ -115,7 +115,7 @@ func (j *judge) earlierFine(field string, t *build.Transfer) {
 	case "default":
 		m.to = j.b.Requester
 	case "silence":
-		m.amount = min(t.Amount, j.t.Params.ValidatorFee)
+		m.amount = min(t.Amount, j.mostFee())
 	default:
 		j.deviate(field+".Purpose", "forfeit, default or silence", show(t.Purpose))
 		return

@@ -49,9 +49,13 @@ func (j *judge) keptBack() {
 	j.notChecked("that the builder did not deliver in time before validators were drawn")
 }
 
-// validatorsFees returns k·F.
+// validatorsFees returns k·F, in a rate pool for the builder's time.
 func (j *judge) validatorsFees() escrow.Credits {
-	return escrow.Credits(min(j.b.Terms.Validators, build.MaxSeats)) * j.panelFee()
+	fee := j.runFee(*j.attempts.winner)
+	if j.b.Terms.Vary != 0 {
+		fee *= 2
+	}
+	return escrow.Credits(min(j.b.Terms.Validators, build.MaxSeats)) * fee
 }
 
 // guardedPrice returns a builder's price within the ceiling, less the fees of validators that were drawn

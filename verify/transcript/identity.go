@@ -45,6 +45,9 @@ func (j *judge) claim(raw []byte) [32]byte {
 		GroupKey: j.t.GroupKey, Cluster: j.t.Cluster, Build: b.ID, Requester: requester, Pool: t.Pool, ActionDigest: t.ActionDigest, ActionBytes: t.ActionBytes, Platform: t.Platform,
 		TimeoutMillis: t.TimeoutMillis, InputBytes: t.InputBytes, Validators: t.Validators, Stake: b.Stake, Verdict: b.Verdict, Delivers: b.Delivers, Result: b.Delivered, LeftOut: b.LeftOut, Kind: t.Kind,
 	}
+	if j.rated() {
+		want.Size = t.Size
+	}
 	for i := range b.Attempts {
 		a := at{&b.Attempts[i], i}
 		want.Took = append(want.Took, a.Domain)

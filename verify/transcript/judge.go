@@ -86,6 +86,7 @@ func Judge(raw []byte, digest [32]byte, cert build.Certificate, trust Trust) (*R
 	j.founding()
 	j.parties()
 	j.bounds()
+	j.ownParams()
 	if j.b.Stranded() {
 		j.stranded()
 	} else {

@@ -188,9 +188,13 @@ func (j *judge) kindFee() escrow.Credits {
 		return 0
 	}
 	k := escrow.Credits(t.Validators)
-	others := p.AuctioneerFee + (k+1)*p.ValidatorFee + (3*k+1)*j.panelFee()
+	seat := j.mostFee()
+	if t.Vary != 0 {
+		seat *= 2
+	}
+	others := p.AuctioneerFee + (k+1)*j.mostFee() + (3*k+1)*seat
 	spare := t.Budget - others - max(0, j.earned(*w), j.bidPrice())
-	return min(j.panelFee(), max(0, spare)/escrow.Credits(len(j.attempts.kin)))
+	return min(seat, max(0, spare)/escrow.Credits(len(j.attempts.kin)))
 }
 
 // kindCosts returns what a worker's fine grows by.
@@ -198,7 +202,7 @@ func (j *judge) kindCosts(a at) escrow.Credits {
 	if j.kinds[a.Worker] == "" {
 		return 0
 	}
-	return escrow.Credits(min(len(j.attempts.kin), j.fullPanel())) * j.ending.kindFee
+	return escrow.Credits(min(len(j.attempts.kin), j.fullPanel())) * min(j.ending.kindFee, j.panelFee())
 }
 
 // excused reports whether a challenge's seat is not fined, because nobody of its kind has the

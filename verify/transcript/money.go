@@ -93,13 +93,14 @@ func describe(m movement) string {
 
 // fee returns the fee for an attempt: f for each time that it always builds.
 func (j *judge) fee(a at) escrow.Credits {
-	if j.kindSeat(a) {
-		return j.ending.kindFee
-	}
+	fee := j.runFee(a)
 	if j.b.Terms.Vary != 0 && a.Round != build.RoundRecheck && a.Seat != 0 {
-		return 2 * j.t.Params.ValidatorFee
+		fee *= 2
 	}
-	return j.t.Params.ValidatorFee
+	if j.kindSeat(a) {
+		return min(fee, j.ending.kindFee)
+	}
+	return fee
 }
 
 // fees returns the fees that a build owes, in the order in which slashes pay them: the auctioneer,
@@ -166,6 +167,7 @@ func (j *judge) settlement(price escrow.Credits) []movement {
 		}
 	}
 	losses := j.withLacking(j.losses())
+	j.limitFines(losses)
 	dues, earners := j.fees(losses)
 	for i := range b.Attempts {
 		left, loses := losses[i]
@@ -281,6 +283,9 @@ func (j *judge) fullPrice(w at) escrow.Credits {
 // metered returns, in a pool that meters, the rate times the median of the times that builder and
 // validators measured, at most R. In other pools it returns the rate.
 func (j *judge) metered(rate escrow.Credits) escrow.Credits {
+	if w := j.attempts.winner; j.rated() && w != nil {
+		return j.cost(rate, j.paidTime(*w))
+	}
 	if !j.b.Posted || j.t.Pool.Lane != build.LaneBatch || !j.t.Pool.Batch.Metered {
 		return rate
 	}

@@ -84,8 +84,11 @@ func (j *judge) supplements(earners []at, left escrow.Credits) []movement {
 	}
 	took := j.worked()
 	again := big.NewInt((took+term-1)/term - 1)
-	if again.Sign() < 0 {
+	if again.Sign() < 0 || j.rated() {
 		again.SetInt64(0)
+	}
+	if j.rated() {
+		took = j.b.Terms.Size.Millis
 	}
 	held := big.NewInt(int64(j.b.Terms.ValueAtRisk))
 	held.Mul(held, big.NewInt(took/3_600_000+1)).Add(held, big.NewInt(999)).Div(held, big.NewInt(1000))

@@ -44,7 +44,17 @@ func (j *judge) bounds() {
 	j.between("Params.GammaPPM", int64(p.GammaPPM), 0, ppm)
 	j.between("Params.PMaxPPM", int64(p.PMaxPPM), 0, ppm)
 	j.between("Params.Treasury", int64(p.Treasury), 1, 3)
-	j.between("Pool.Lane", int64(j.t.Pool.Lane), int64(build.LaneSpot), int64(build.LaneLottery))
+	if s := &j.t.Pool.Settings; *s != (build.Settings{}) {
+		j.between("Pool.Settings.AuctioneerFee", int64(s.AuctioneerFee), 0, mostFee)
+		j.between("Pool.Settings.ValidatorFee", int64(s.ValidatorFee), 0, mostFee)
+		j.between("Pool.Settings.UploadFee", int64(s.UploadFee), 0, mostFee)
+		j.between("Pool.Settings.BiddingMillis", s.BiddingMillis, 0, 600_000)
+	}
+	lanes := build.LaneLottery
+	if j.has(build.RuleRates) {
+		lanes = build.LaneRate
+	}
+	j.between("Pool.Lane", int64(j.t.Pool.Lane), int64(build.LaneSpot), int64(lanes))
 	j.between("Pool.Domain", int64(j.t.Pool.Domain), int64(build.DomainOperator), int64(build.DomainMachine))
 }
 
@@ -117,6 +127,10 @@ func (j *judge) rebuilds() int64 {
 
 func (j *judge) leastBudget() escrow.Credits {
 	p := &j.t.Params
+	if j.rated() { // R + (rebuilds + 1) runs to the limit
+		runs := escrow.Credits(j.rebuilds() + 1)
+		return j.b.Terms.Reserve + min(j.mostFee(), mostAmount/runs+1)*runs
+	}
 	return j.b.Terms.Reserve + p.AuctioneerFee + escrow.Credits(j.rebuilds())*p.ValidatorFee + p.UploadFee
 }
 
@@ -150,6 +164,9 @@ func (j *judge) lanePrice() {
 	switch j.t.Pool.Lane {
 	case build.LaneLottery:
 		expect(j, "Build.Terms.Reserve", 0, t.Reserve)
+	case build.LaneRate:
+		expect(j, "Build.Terms.Value", 1, len(t.Value.Steps))
+		j.between("Build.Terms.Reserve", int64(t.Reserve), int64(j.mostFee()), mostAmount)
 	case build.LaneBatch:
 		expect(j, "Build.Terms.Value", 1, len(t.Value.Steps))
 		most := big.NewInt(int64(j.t.Pool.Batch.Reserve))

@@ -85,7 +85,7 @@ func (j *judge) uncommitted() {
 			j.deviate("Build.Draws", "no draw that follows a commitment, because there is none", show(purpose))
 		}
 	}
-	if _, made := j.proofs[build.PurposeBuilder]; !made {
+	if _, made := j.proofs[build.PurposeBuilder]; !made || j.rated() {
 		if j.stale() {
 			j.notChecked("the permutation, which is from an earlier draw")
 		} else {
@@ -123,6 +123,8 @@ func (j *judge) unbuiltEnds() []build.State {
 	b := j.b
 	_, awarded := j.proofs[build.PurposeAward]
 	switch {
+	case j.rated():
+		return []build.State{build.Expired, build.Cancelled}
 	case j.t.Pool.Lane == build.LaneBatch:
 		if b.Allotted != ([32]byte{}) {
 			return []build.State{build.Expired}

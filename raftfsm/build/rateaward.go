@@ -1,0 +1,190 @@
+package build
+
+import (
+	"slices"
+
+	"gavel/raftfsm/auction"
+	"gavel/raftfsm/escrow"
+	"gavel/raftfsm/wire"
+)
+
+// This file finds the builder in a rate pool, under RuleRates: a second-price auction among the standing asks of
+// the workers that are free. The beacon is asked only if it decides something.
+
+// firstAsksMillis is how long a build waits at most for the first asks of a new pool's workers.
+const firstAsksMillis = 5_000
+
+// of is the Env for a build with these terms, whose size sets the fees in a rate pool.
+func (e *Env) of(t *Terms) *Env {
+	if e.Pool.Lane != LaneRate {
+		return e
+	}
+	own := *e
+	own.Params, own.fields = e.Params.For(e.Pool, t), nil
+	return &own
+}
+
+// Award gives waiting builds of a rate pool to free workers, in queue order. drawing counts the builds that wait for
+// their draw: each will take a slot. A build costs O(workers) only if some free worker may suit it, and at most
+// maxKinds such builds are passed over.
+func (m *Market) Award(e *Env, waiting []*Build, drawing int) {
+	var free []*Worker
+	slots := -drawing
+	for _, a := range m.Rates() {
+		if w := e.Peek(a.Worker); w != nil && w.Idle() && a.Price <= e.Pool.Rate.ValidatorRate {
+			free, slots = append(free, w), slots+int(w.Slots-w.Engaged)
+		}
+	}
+	stakes := map[need]escrow.Credits{}
+	var passed []*Build
+	for i := 0; i < len(waiting) && slots > 0 && len(passed) < maxKinds; i++ {
+		b := waiting[i]
+		if b.NotBefore > e.Now || b.Terms.Reserve > e.mostStake(b, free, stakes) {
+			continue
+		}
+		own := e.of(&b.Terms)
+		f, bids := b.freeAsks(own)
+		if len(bids) == 0 || b.awaitsFirstAsks(e, &f) {
+			passed = append(passed, b)
+			continue
+		}
+		slots--
+		e.Build(b.ID).chargeBehind(waiting[i+1 : min(i+2, len(waiting))])
+		if drawing > 0 || needsDraw(e.Pool, bids) { // no build overtakes one that waits for its draw
+			b.Dispatched = true
+			drawing++
+			continue
+		}
+		b.awardRate(own, &f, bids, [32]byte{})
+		clear(stakes)
+	}
+	if len(passed) == maxKinds { // the next entry gets to the builds behind them
+		for _, b := range passed {
+			e.Build(b.ID).NotBefore = e.Now + e.Params.RetryMillis
+		}
+	}
+}
+
+// need is what a build demands of its builder, apart from stake.
+type need struct {
+	platform, kind, operator string
+	requester                ID
+}
+
+// mostStake is the most that one of the free workers which suit a build can put up, or −1. known caches it.
+func (e *Env) mostStake(b *Build, free []*Worker, known map[need]escrow.Credits) escrow.Credits {
+	n := need{b.Terms.Platform, b.Terms.Kind, b.Operator, b.Requester}
+	most, ok := known[n]
+	if !ok {
+		most = -1
+		for _, w := range free {
+			if w.Idle() && w.Offers(n.platform) && e.ofKind(w, n.kind) && w.Serves(n.requester) && (n.operator == "" || w.Operator != n.operator) {
+				most = max(most, min(e.FreeStake(w), e.accepts(w.ID)))
+			}
+		}
+		known[n] = most
+	}
+	return most
+}
+
+// freeAsks returns the build's field, and the standing asks of its workers that can begin it now. Domains that have
+// given the build up are left out while another one has an ask.
+func (b *Build) freeAsks(e *Env) (Field, []auction.Bid) {
+	f, out := b.field(e, e.wholeStake)
+	if out.Code != Done {
+		return f, nil
+	}
+	var fresh, failed []auction.Bid
+	others := false
+	for _, c := range f.Eligible {
+		rate, stands := e.Market.Rate(c.Worker)
+		w := e.Peek(c.Worker)
+		if !stands || !w.Serves(b.Requester) {
+			continue
+		}
+		list := &failed
+		if !slices.ContainsFunc(b.Attempts, func(a Attempt) bool { return a.Domain == c.Domain }) {
+			list, others = &fresh, true
+		}
+		if b.free(e, w.ID, f.Stake) {
+			*list = append(*list, auction.Bid{Worker: w.ID, Operator: wire.NewHasher("operator").Text(w.Operator).Sum(), Domain: w.Operator, Price: rate})
+		}
+	}
+	if others {
+		return f, fresh
+	}
+	return f, failed
+}
+
+// awaitsFirstAsks says that a new build waits a moment, because an eligible worker has no ask yet: before the pool's
+// first award, or while an epoch may bring a second operator. The fastest worker would be paid the validators' rate otherwise.
+func (b *Build) awaitsFirstAsks(e *Env, f *Field) bool {
+	m := e.Market
+	if e.Now >= b.SubmittedAt+firstAsksMillis || len(m.Index) > 0 && m.Epoch.State == EpochIdle {
+		return false
+	}
+	lacking, operators := false, map[string]bool{}
+	for _, c := range f.Eligible {
+		if _, stands := m.Rate(c.Worker); stands {
+			operators[e.Peek(c.Worker).Operator] = true
+		} else {
+			lacking = true
+		}
+	}
+	return lacking && (len(m.Index) == 0 || len(operators) < 2)
+}
+
+// rank clears the asks as bids for something that is worth the validators' rate.
+func rank(p *Pool, bids []auction.Bid, sigma [48]byte) auction.Outcome {
+	outcome, err := auction.Clear(bids, auction.Constant(p.Rate.ValidatorRate), sigma[:])
+	must(err) // one ask for each worker, and its range was checked when it was opened
+	return outcome
+}
+
+// leading returns the best ask of each of the first m+1 operators. The others decide nothing.
+func leading(p *Pool, o auction.Outcome) (best []auction.Ranked) {
+	for _, r := range o.Ranking {
+		if len(best) <= int(max(1, p.Settings.Chance)) && !slices.ContainsFunc(best, func(x auction.Ranked) bool { return x.Operator == r.Operator }) {
+			best = append(best, r)
+		}
+	}
+	return best
+}
+
+// needsDraw says that more than one operator could win.
+func needsDraw(p *Pool, bids []auction.Bid) bool {
+	best := leading(p, rank(p, bids, [48]byte{}))
+	return len(best) > 2 || len(best) == 2 && best[0].Price == best[1].Price
+}
+
+// drawRate awards a build after its draw, among the workers that are free by then.
+func (b *Build) drawRate(e *Env, signature [48]byte, seed [32]byte) {
+	f, bids := b.freeAsks(e)
+	if len(bids) == 0 {
+		b.requeue(e)
+		return
+	}
+	b.Sigma = signature
+	b.awardRate(e, &f, bids, seed)
+}
+
+// awardRate gives the build to the winner, and fixes the rate that it is paid. The record keeps the leading asks as bids.
+func (b *Build) awardRate(e *Env, f *Field, bids []auction.Bid, seed [32]byte) {
+	outcome := rank(e.Pool, bids, b.Sigma).Among(int(e.Pool.Settings.Chance), seed)
+	winner, _ := outcome.Winner()
+	for i, r := range leading(e.Pool, outcome) {
+		b.Bids = append(b.Bids, Bid{Worker: r.Worker, Domain: e.Peek(r.Worker).DomainIn(e.Pool), Revealed: true, Price: r.Price})
+		if r.Worker == winner.Worker {
+			b.Winner = uint32(i)
+		}
+	}
+	b.Eligible, b.Domains, b.Stake, b.Present, b.Kinds = f.Eligible, uint32(f.Domains), f.Stake, f.Present, f.Kinds
+	b.Dispatched, b.Posted, b.Priced, b.Epoch = false, true, true, e.Market.Epoch.Last.Number
+	b.Price, b.Share = winner.Price, e.Pool.Rate.ValidatorRate-outcome.Reference
+	if b.OpenedAt == 0 {
+		b.OpenedAt = e.Now
+	}
+	hold, _ := b.hold(e, winner.Worker, uint64(len(b.Attempts)), "builder") // freeAsks has seen that S is free
+	e.quote(QuotePaid, b.Share, 1)
+	b.engageWinner(e, winner.Worker, b.Bids[b.Winner].Domain, hold)
+}

@@ -1,0 +1,121 @@
+package build
+
+import (
+	"cmp"
+	"slices"
+
+	"gavel/raftfsm/draw"
+	"gavel/raftfsm/escrow"
+)
+
+// This file says what runs earn and owe in a rate pool, under RuleRates.
+
+// clockSlackMillis is by how much a reported time may exceed the farm's, which advances in ticks and stands still
+// while a leader is elected.
+const clockSlackMillis = 2_000
+
+// PaidMillis is the time for which an attempt of a rate pool is paid, if it earns anything: the median of the
+// declaration and the times that other workers reported. Of a cancelled build it is the farm time since its start.
+func (b *Build) PaidMillis(p *Pool, a *Attempt) int64 {
+	limit := p.LimitMillis(&b.Terms)
+	if b.Verdict == Cancelled {
+		if a.StartedAt == 0 {
+			return 0
+		}
+		return min(b.VerdictAt-a.StartedAt, limit)
+	}
+	times := []int64{b.Terms.Size.Millis}
+	for i := range b.Attempts {
+		if o := &b.Attempts[i]; o.Worker != a.Worker && o.State == AttemptOpened && o.Round != RoundRecheck && o.Opening.Work.Millis > 0 {
+			seen := (o.CommittedAt - o.AssignedAt + clockSlackMillis) * int64(max(1, b.Terms.Size.Rows)) // rows may run side by side
+			times = append(times, min(int64(o.Opening.Work.Millis), seen, limit))
+		}
+	}
+	return median(times)
+}
+
+// runCost is what an attempt's run earns at a rate.
+func (b *Build) runCost(p *Pool, rate escrow.Credits, a *Attempt) escrow.Credits {
+	return p.Rate.Cost(rate, b.Terms.Size, b.PaidMillis(p, a))
+}
+
+// fee is what one run of an attempt earns on a seat: f, or in a rate pool the validators' rate for its time.
+func (b *Build) fee(e *Env, a *Attempt) escrow.Credits {
+	if e.Pool.Lane != LaneRate {
+		return e.Params.ValidatorFee
+	}
+	return b.runCost(e.Pool, e.Pool.Rate.ValidatorRate, a)
+}
+
+// mostFee is the most that one run on a seat can earn. A silent worker pays it, so that leaving a run never costs
+// less than finishing it, however short its declaration is.
+func (e *Env) mostFee(t *Terms) escrow.Credits {
+	if e.Pool.Lane != LaneRate {
+		return e.Params.ValidatorFee
+	}
+	return e.Pool.Rate.Most(t)
+}
+
+// fineLimits fines the runs of a rate pool that hit a limit, or say so, although the build has a result that hit none.
+// The fine is the validators' rate for the others' time, which is at least what a false claim saves. A machine that is
+// less than twice as slow as the others only loses its pay, unless it is the builder of a build that may go unchecked.
+func (b *Build) fineLimits(e *Env, losses map[int]escrow.Credits) {
+	if _, ends := b.ends(); e.Pool.Lane != LaneRate || !ends && (!b.Delivers || b.limits(b.Delivered)) {
+		return
+	}
+	for i := range b.Attempts {
+		a := &b.Attempts[i]
+		if _, loses := losses[i]; loses || !a.limited() && a.State != AttemptLimited {
+			continue
+		}
+		fine := escrow.Credits(0)
+		if 2*b.PaidMillis(e.Pool, a) <= e.Pool.LimitMillis(&b.Terms) || a == b.Builder() && b.Terms.SamplePPM < draw.PPM {
+			fine = min(b.Stake, b.fee(e, a))
+		}
+		if a.Round != RoundRecheck {
+			losses[i] = fine
+		} else if b.endedFirst(a.Worker) { // a recheck has no hold, and stands for up to three runs
+			e.owe(a.Worker, (RecheckRuns-1)*fine)
+		}
+	}
+}
+
+// endedFirst says that a worker's first run hit no limit.
+func (b *Build) endedFirst(worker ID) bool {
+	return slices.ContainsFunc(b.parties(), func(a *Attempt) bool { return a.Worker == worker && !a.limited() })
+}
+
+// Estimate is what a build in a rate pool would cost at present.
+type Estimate struct {
+	Rate       escrow.Credits // that the builder would be paid if all workers were free
+	Builder    escrow.Credits // for the declared time
+	Validators escrow.Credits // all together, for the declared time; of a sampled build the mean
+	Most       escrow.Credits // the least budget: every run lasts until it is stopped, and results are disputed
+}
+
+// Estimate says what a build with these terms would cost in a rate pool, if it takes the declared time. present says
+// whether a worker takes work; nil stands for all.
+func (m *Market) Estimate(p *Pool, t *Terms, present func(worker ID) bool) Estimate {
+	r := &p.Rate
+	asks := slices.DeleteFunc(slices.Clone(m.Rates()), func(a Ask) bool { return a.Price > r.ValidatorRate || present != nil && !present(a.Worker) })
+	slices.SortStableFunc(asks, func(a, b Ask) int { return cmp.Compare(a.Price, b.Price) })
+	x := Estimate{Rate: r.ValidatorRate}
+	var operators []ID
+	for _, a := range asks {
+		if len(operators) <= int(max(1, p.Settings.Chance)) && !slices.Contains(operators, a.Operator) {
+			if operators = append(operators, a.Operator); len(operators) > 1 {
+				x.Rate = a.Price
+			}
+		}
+	}
+	x.Builder = r.Cost(x.Rate, t.Size, t.Size.Millis)
+	seats := int64(t.Validators) * int64((&Build{Terms: *t}).seatRuns(RoundFirst, 1))
+	var err error
+	if x.Validators, err = r.Cost(r.ValidatorRate, t.Size, t.Size.Millis).MulDivFloor(seats*int64(t.SamplePPM), draw.PPM); err != nil {
+		x.Validators = maxAmount + 1
+	}
+	least := *t
+	least.Reserve = r.Most(t)
+	x.Most = p.LeastBudget(nil, &least)
+	return x
+}

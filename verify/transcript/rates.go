@@ -1,0 +1,239 @@
+package transcript
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"math/big"
+	"slices"
+
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+	"gavel/raftfsm/wire"
+)
+
+// This file has build.RuleRates, and the sizes and settings that go with it. It is implemented from the
+// protocol's text, without calling the state machine.
+
+// rated reports whether the pool pays by rate and time.
+func (j *judge) rated() bool { return j.t.Pool.Lane == build.LaneRate }
+
+// ownParams checks the pool's settings and the declared size. From then on the judge has the parameters
+// as they hold for this build.
+func (j *judge) ownParams() {
+	t := *j.t
+	s, p := &t.Pool.Settings, &t.Params
+	if *s != (build.Settings{}) && (j.house || !j.has(build.RulePoolSettings)) {
+		j.deviate("Pool.Settings", "none in a private pool, or before rules 9", "some")
+	}
+	if s.OwnFees {
+		p.AuctioneerFee, p.ValidatorFee, p.UploadFee = s.AuctioneerFee, s.ValidatorFee, s.UploadFee
+	}
+	p.BiddingMillis = cmp.Or(s.BiddingMillis, p.BiddingMillis)
+	j.t = &t
+	j.size()
+	if j.rated() {
+		j.rateRules()
+		f := j.cost(t.Pool.Rate.ValidatorRate, j.b.Terms.Size.Millis)
+		p.AuctioneerFee, p.ValidatorFee, p.UploadFee = 0, f, f
+	}
+}
+
+// size checks the ranges of the declared size, which a rate pool demands.
+func (j *judge) size() {
+	s := j.b.Terms.Size
+	if s == (build.Size{}) && !j.rated() {
+		return
+	}
+	if !j.has(build.RuleDeclaredSize) {
+		j.deviate("Build.Terms.Size", "none before rules 9", "one")
+	}
+	j.between("Build.Terms.Size.Millis", s.Millis, 1, j.b.Terms.TimeoutMillis)
+	j.between("Build.Terms.Size.CPUMillis", int64(s.CPUMillis), 1, 1_024_000)
+	j.between("Build.Terms.Size.MemoryBytes", int64(s.MemoryBytes), 0, 1<<44)
+	j.between("Build.Terms.Size.Rows", int64(s.Rows), 0, build.MaxRows)
+}
+
+func (j *judge) rateRules() {
+	r := &j.t.Pool.Rate
+	expect(j, "Pool.Settings.OwnFees", false, j.t.Pool.Settings.OwnFees)
+	j.between("Pool.Rate.EpochMillis", r.EpochMillis, 100, day)
+	j.between("Pool.Rate.ValidatorRate", int64(r.ValidatorRate), 1, 1<<36)
+	j.between("Pool.Rate.FixedMillis", r.FixedMillis, 0, 60_000)
+	j.between("Pool.Rate.Multiple", int64(r.Multiple), 1, 100)
+	j.between("Pool.Rate.FloorMillis", r.FloorMillis, 0, day)
+	j.between("Pool.Rate.CoreBytes", int64(r.CoreBytes), 1<<24, 1<<44)
+}
+
+// limit returns the time after which a run is stopped.
+func (j *judge) limit() int64 {
+	t, r := &j.b.Terms, &j.t.Pool.Rate
+	if !j.rated() {
+		return t.TimeoutMillis
+	}
+	return min(t.TimeoutMillis, int64(r.Multiple)*max(t.Size.Millis, r.FloorMillis))
+}
+
+// cost returns ⌊rate · cores · (fixed part + time)⌋, with cores in thousandths and times in milliseconds.
+func (j *judge) cost(rate escrow.Credits, millis int64) escrow.Credits {
+	s, r := j.b.Terms.Size, &j.t.Pool.Rate
+	cores := max(uint64(s.CPUMillis), s.MemoryBytes*1000/max(1, r.CoreBytes))
+	cost := new(big.Int).SetUint64(cores)
+	cost.Mul(cost, big.NewInt(int64(rate))).Mul(cost, big.NewInt(r.FixedMillis+millis)).Div(cost, big.NewInt(ppm))
+	if !cost.IsInt64() || cost.Int64() > mostAmount {
+		return mostAmount + 1
+	}
+	return escrow.Credits(cost.Int64())
+}
+
+// mostFee returns the most that one run on a seat can earn, which is also the fine for silence.
+func (j *judge) mostFee() escrow.Credits {
+	if !j.rated() {
+		return j.t.Params.ValidatorFee
+	}
+	return j.cost(j.t.Pool.Rate.ValidatorRate, j.limit())
+}
+
+// paidTime returns the lower median of the declaration and of the times that others reported in the first
+// round and on panels. A report counts up to the limit, and up to the farm time of its assignment and 2 s, for each row.
+func (j *judge) paidTime(a at) int64 {
+	b := j.b
+	if j.stopped() {
+		if a.StartedAt == 0 {
+			return 0
+		}
+		return min(b.VerdictAt-a.StartedAt, j.limit())
+	}
+	times := []int64{b.Terms.Size.Millis}
+	for _, o := range slices.Concat(j.attempts.builders, j.attempts.seats, j.attempts.panel, j.attempts.kin) {
+		if reported := int64(o.Opening.Work.Millis); o.opened() && o.Worker != a.Worker && reported > 0 {
+			times = append(times, min(reported, j.limit(), int64(max(1, b.Terms.Size.Rows))*(o.CommittedAt-o.AssignedAt+2_000)))
+		}
+	}
+	slices.Sort(times)
+	return times[(len(times)-1)/2]
+}
+
+// runFee returns what one run of an attempt earns on a seat.
+func (j *judge) runFee(a at) escrow.Credits {
+	if !j.rated() {
+		return j.t.Params.ValidatorFee
+	}
+	return j.cost(j.t.Pool.Rate.ValidatorRate, j.paidTime(a))
+}
+
+// limitFines adds the fines of runs that hit a limit, in a build whose result hit none.
+func (j *judge) limitFines(losses map[int]escrow.Credits) {
+	if !j.rated() {
+		return
+	}
+	runs := slices.Concat(j.attempts.builders, j.attempts.seats, j.attempts.panel, j.attempts.kin)
+	delivered := j.ending.delivers && !slices.ContainsFunc(runs, func(a at) bool { return a.opened() && a.limited() && a.result() == j.ending.result })
+	if !delivered && (!j.ending.judged || j.ending.atLimit) {
+		return
+	}
+	for _, a := range runs {
+		if _, loses := losses[a.index]; loses || !a.limited() || !a.opened() && a.State != build.AttemptLimited {
+			continue
+		}
+		losses[a.index] = 0 // it earns no fee either
+		unchecked := a.Round == build.RoundFirst && a.Seat == 0 && j.b.Terms.SamplePPM < ppm
+		if j.staked(a.index) && (2*j.paidTime(a) <= j.limit() || unchecked) {
+			losses[a.index] = min(j.b.Stake, j.runFee(a))
+		}
+	}
+}
+
+// rateAward checks the builder of a rate pool and its rate, against the leading asks that the record keeps.
+func (j *judge) rateAward() {
+	b, w := j.b, j.attempts.winner
+	expect(j, "Build.Allotted", [32]byte{}, b.Allotted)
+	expect(j, "Build.Seal", 0, b.Seal)
+	expect(j, "Build.Posted", w != nil, b.Posted)
+	expect(j, "Build.Priced", w != nil, b.Priced)
+	seed, drawn := j.seed(build.PurposeBuilder)
+	if w == nil {
+		j.unauctioned(0)
+		expect(j, "Build.Epoch", 0, b.Epoch)
+		expect(j, "Build.Share", 0, b.Share)
+		if drawn {
+			j.deviate("Build.Draws", "no draw of a builder, because no builder followed from it", show(build.PurposeBuilder))
+		}
+		return
+	}
+	j.posted()
+	j.noAuctioneer()
+	expect(j, "Build.Sigma", j.proofs[build.PurposeBuilder].Signature, b.Sigma)
+	if b.Epoch == 0 {
+		j.deviate("Build.Epoch", "the epoch since which the asks stood", "0")
+	}
+	if !j.between("Build.Bids", int64(len(b.Bids)), 1, int64(max(1, j.t.Pool.Settings.Chance))+1) {
+		return
+	}
+	j.leadingAsks()
+	rate, among := j.t.Pool.Rate.ValidatorRate, b.Bids
+	if last := len(b.Bids) - 1; last > 0 {
+		rate, among = b.Bids[last].Price, b.Bids[:last]
+	}
+	if !drawn && (len(among) > 1 || len(b.Bids) > 1 && rate == among[0].Price) {
+		j.deviate("Build.Draws", "the builder's draw, because several operators could win", "none")
+	}
+	lot := func(i int) []byte {
+		h := wire.NewHasher("chance").Fixed(seed).Text(j.operators[among[i].Worker]).Sum()
+		return h[:]
+	}
+	winner := 0
+	for i := range among {
+		if bytes.Compare(lot(i), lot(winner)) < 0 {
+			winner = i
+		}
+	}
+	expect(j, "Build.Winner", uint32(winner), b.Winner)
+	expect(j, w.field("Worker"), among[winner].Worker, w.Worker)
+	expect(j, "Build.Price", among[winner].Price, b.Price)
+	expect(j, "Build.Share", rate, b.Share)
+	j.proven("the award: the builder's ask is among the lowest of the record, and its rate is the next operator's")
+	j.notChecked("that these were the lowest asks of free workers after epoch %d: the log has the asks", b.Epoch)
+	j.notProven("the times that builder and validators reported: only they say so")
+}
+
+// noAuctioneer checks that the fields are empty which only a sealed auction has.
+func (j *judge) noAuctioneer() {
+	b := j.b
+	if b.Invitation != nil {
+		j.deviate("Build.Invitation", "none, because nobody bids", "one")
+	}
+	expect(j, "Build.Penalties", 0, len(b.Penalties))
+	expect(j, "Build.BiddingDone", false, b.BiddingDone)
+	expect(j, "Build.RevealsDone", false, b.RevealsDone)
+	expect(j, "Build.Auctioneer", [32]byte{}, b.Auctioneer)
+	expect(j, "Build.AuctioneerRound", 0, b.AuctioneerRound)
+	expect(j, "Build.Reference", 0, b.Reference)
+}
+
+// leadingAsks checks that the asks are of eligible workers of different operators, in the order of rate, then
+// of H("tie" ‖ σ ‖ operator).
+func (j *judge) leadingAsks() {
+	b := j.b
+	expect(j, "Build.Earner", [32]byte{}, b.Earner)
+	tie := func(i int) []byte {
+		h := wire.NewHasher("tie").Var(b.Sigma[:]).Fixed(wire.NewHasher("operator").Text(j.operators[b.Bids[i].Worker]).Sum()).Sum()
+		return h[:]
+	}
+	seen := map[string]bool{}
+	for i, ask := range b.Bids {
+		domain, eligible := j.eligible[ask.Worker]
+		if operator := j.operators[ask.Worker]; !eligible || seen[operator] {
+			j.deviate(bidField(i, "Worker"), "an eligible worker, and one of each operator", show(ask.Worker))
+		} else {
+			seen[operator] = true
+		}
+		if want := (build.Bid{Worker: ask.Worker, Domain: domain, Revealed: true, Price: ask.Price}); ask != want {
+			j.deviate(fmt.Sprintf("Build.Bids[%d]", i), "an open ask, with only its worker, domain and rate", "more")
+		}
+		j.between(bidField(i, "Price"), int64(ask.Price), 0, int64(j.t.Pool.Rate.ValidatorRate))
+		if i > 0 && cmp.Or(cmp.Compare(b.Bids[i-1].Price, ask.Price), bytes.Compare(tie(i-1), tie(i))) > 0 {
+			j.deviate(bidField(i, "Price"), "asks in the order of rate, then of their ties", show(ask.Price))
+		}
+	}
+}
