@@ -7,10 +7,12 @@ import (
 	"gavel/raftfsm/build"
 )
 
+// Builds wait for the worker to which they are allotted only before RuleFreeWorkerFirst.
+
 // If a worker went away, the builds that were allotted to it used to wait until their
 // deadline. Now they go to the next cheapest ask.
 func TestAllottedBuildsLeaveAWorkerThatWentAway(t *testing.T) {
-	f := batchFarm(t, auction.PricingVCG, false, 11)
+	f := batchFarmUnder(t, build.RulesGuarded, auction.PricingVCG, false, 11)
 	open := f.seal("pool", map[int]standing{0: {credit, 9}, 1: {2 * credit, 9}})
 	var ids []ID
 	for range 6 {
@@ -55,7 +57,7 @@ func TestAllottedBuildsLeaveAWorkerThatWentAway(t *testing.T) {
 // worker. It was then never paid for, but still counted in the clearing, so anybody
 // could move an epoch's price with builds that were never run.
 func TestAllottedBuildsDoNotRunOut(t *testing.T) {
-	f := batchFarm(t, auction.PricingUniform, false, 13)
+	f := batchFarmUnder(t, build.RulesGuarded, auction.PricingUniform, false, 13)
 	open := f.seal("pool", map[int]standing{0: {credit, 5}, 1: {5 * credit, 10}})
 	var ids []ID
 	for range 10 {
@@ -107,7 +109,7 @@ func (f *farm) renewAll(ids []ID) {
 // A worker registered again with a class that a sharing pool does not take, and so left
 // that pool. The builds that were allotted to it there were never looked at again.
 func TestAllottedBuildsLeaveAWorkerOfAnotherClass(t *testing.T) {
-	f := newFarm(t, farmOptions{lane: build.LaneSpot, workers: 8, replicas: 2, drop: 1 << 18 * credit, stake: 20_000 * credit, seed: 3})
+	f := newFarm(t, farmOptions{under: build.RulesGuarded, lane: build.LaneSpot, workers: 8, replicas: 2, drop: 1 << 18 * credit, stake: 20_000 * credit, seed: 3})
 	f.must(f.command(f.admin, build.TypePool, &build.MakePool{Pool: build.Pool{
 		Name: "b", Lane: build.LaneBatch, Domain: build.DomainOperator, Class: "linux/amd64", Shares: "pool",
 		Batch: build.BatchRules{EpochMillis: 10_000, Reserve: 10 * credit, Pricing: auction.PricingVCG}}}))
@@ -170,7 +172,7 @@ func TestManyKindsOfBuilds(t *testing.T) {
 // were left to validate. It waited for a day after its epoch. Now it returns to the
 // queue when the epoch is over, with the deadline of its terms.
 func TestAllottedBuildsThatCannotBegin(t *testing.T) {
-	f := batchFarm(t, auction.PricingVCG, false, 15)
+	f := batchFarmUnder(t, build.RulesGuarded, auction.PricingVCG, false, 15)
 	open := f.seal("pool", map[int]standing{0: {credit, 9}})
 	var ids []ID
 	for range 4 {

@@ -39,6 +39,9 @@ func (f *farm) seal(pool string, asks map[int]standing) (open func()) {
 	}
 	return func() {
 		f.t.Helper()
+		for f.market(pool).Epoch.State == build.EpochGathering { // it may wait for a second ask
+			f.tick(250)
+		}
 		for _, w := range workers {
 			f.must(f.command(f.workers[w], build.TypeOpenAsk, &build.OpenAsk{Pool: pool, Epoch: epoch, Price: asks[w].price, Capacity: asks[w].capacity, Nonce: nonces[w]}))
 		}
@@ -81,7 +84,11 @@ func (f *farm) work(ids []ID) {
 }
 
 func batchFarm(t *testing.T, pricing auction.Pricing, metered bool, seed uint64) *farm {
-	return newFarm(t, farmOptions{lane: build.LaneBatch, workers: 8, replicas: 2, drop: 100_000 * credit, stake: 20_000 * credit, seed: seed, slots: 2,
+	return batchFarmUnder(t, build.NewestRules, pricing, metered, seed)
+}
+
+func batchFarmUnder(t *testing.T, rules build.Rules, pricing auction.Pricing, metered bool, seed uint64) *farm {
+	return newFarm(t, farmOptions{under: rules, lane: build.LaneBatch, workers: 8, replicas: 2, drop: 100_000 * credit, stake: 20_000 * credit, seed: seed, slots: 2,
 		rules: func(p *build.Pool, _ *build.Params) {
 			p.Batch = build.BatchRules{EpochMillis: 20_000, Reserve: 10 * credit, Pricing: pricing, Metered: metered}
 		}})
@@ -91,14 +98,14 @@ func batchFarm(t *testing.T, pricing auction.Pricing, metered bool, seed uint64)
 // capacities and the number of builds, recomputed from outside.
 func TestBatchEpochIsPricedByItsRule(t *testing.T) {
 	for pricing := auction.PricingVCG; pricing <= auction.PricingLast; pricing++ {
-		for seed := range uint64(3) {
-			t.Run(fmt.Sprintf("%v/%d", pricing, seed), func(t *testing.T) { pricedEpoch(t, pricing, seed) })
+		for seed, rules := range []build.Rules{build.RulesGuarded, build.NewestRules, build.NewestRules} {
+			t.Run(fmt.Sprintf("%v/%d", pricing, seed), func(t *testing.T) { pricedEpoch(t, rules, pricing, uint64(seed)) })
 		}
 	}
 }
 
-func pricedEpoch(t *testing.T, pricing auction.Pricing, seed uint64) {
-	f := batchFarm(t, pricing, false, seed+50)
+func pricedEpoch(t *testing.T, rules build.Rules, pricing auction.Pricing, seed uint64) {
+	f := batchFarmUnder(t, rules, pricing, false, seed+50)
 	rng := rand.New(rand.NewPCG(seed, 9))
 	asks := map[int]standing{}
 	for w := range 6 {
@@ -135,7 +142,14 @@ func pricedEpoch(t *testing.T, pricing auction.Pricing, seed uint64) {
 	var sorted []auction.Ask
 	for _, a := range last.Asks {
 		w := f.workerIndex(a.Worker)
-		sorted = append(sorted, auction.Ask{Tie: a.Tie, Price: asks[w].price, Capacity: asks[w].capacity})
+		capacity := asks[w].capacity
+		dearerBuilt := slices.ContainsFunc(last.Asks, func(o build.Ask) bool {
+			return o.Given > 0 && (o.Price > a.Price || o.Price == a.Price && wire.Compare32(o.Tie, a.Tie) > 0)
+		})
+		if dearerBuilt && rules.Has(build.RuleFreeWorkerFirst) { // it was busy then, and counts with what it has built
+			capacity = a.Given
+		}
+		sorted = append(sorted, auction.Ask{Tie: a.Tie, Price: asks[w].price, Capacity: capacity})
 	}
 	want, err := auction.ClearBatch(sorted, uint64(len(ids)), 10*credit, pricing)
 	check(t, err)

@@ -130,7 +130,7 @@ func TestCrowdedAuctionHasACeiling(t *testing.T) {
 func TestDearBuildWaitsForHalfOfItsTime(t *testing.T) {
 	f, _ := crowdedFarm(t, build.NewestRules, 1)
 	terms := f.terms(build.LaneSpot)
-	terms.DeadlineMillis = f.state().Now() + 20_000
+	terms.DeadlineMillis = f.state().Now() + 30_000
 	id := f.submit(0, terms)
 	for _, want := range []build.State{build.Queued, build.Queued, build.Awarded} {
 		f.auctioned(id, 9*credit)
@@ -158,7 +158,7 @@ func TestBidWithoutFreeStake(t *testing.T) {
 	f.cancelAll(decoys)
 	f.must(f.command(f.workers[2], build.TypeStake, &build.Stake{Amount: -1_000 * credit}))
 	had, stake := f.balance(bidder), b.Stake
-	f.tick(300)
+	f.endBidding(id)
 	f.duties()
 	f.tick(30_000)
 	if a := f.account(f.workers[2]); had-f.balance(bidder) != stake || a.Held != 0 {
@@ -189,7 +189,7 @@ func TestDecoyDoesNotKeepAWorkerFromAsking(t *testing.T) {
 		terms.Pool = "burst"
 		f.submit(0, terms)
 		had := f.balance(worker)
-		f.tick(300)
+		f.tick(3_300) // the epoch waits for a second ask
 		f.tick(30_000)
 		if paid, owed := had-f.balance(worker), f.state().participants.owed(worker); paid != 5*credit || owed != 5*credit {
 			t.Errorf("the worker has paid %v and owes %v, want 5 credits each", paid, owed)

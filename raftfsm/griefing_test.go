@@ -142,7 +142,7 @@ func TestLateBidPaysForTheDelay(t *testing.T) {
 			a, bidder := f.build(id).Auction(), build.AccountID(f.workers[0])
 			had := f.balance(bidder)
 			f.must(f.command(f.workers[0], build.TypeBid, &build.PlaceBid{Build: id, Auction: a, Commitment: build.BidCommitment(f.state().Cluster(), a, bidder, credit, 0, ID{}, ID{})}))
-			f.tick(300)
+			f.endBidding(id)
 			f.duties()
 			f.tick(millis)
 			for range 2 { // sending it again costs nothing

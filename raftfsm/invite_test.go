@@ -73,7 +73,7 @@ func TestUnsoldBuildsOfLargeFarms(t *testing.T) {
 	f := newFarm(t, farmOptions{lane: build.LaneSpot, workers: 40, replicas: 2, drop: 10_000 * credit, stake: 1_000 * credit, seed: 5})
 	id := f.submit(0, f.terms(build.LaneSpot))
 	f.duties()
-	f.tick(300)
+	f.endBidding(id)
 	f.duties()
 	f.must(f.command(f.requesters[0], build.TypeCancel, &build.Cancel{Build: id}))
 	if b := f.build(id); b.State != build.Settled || len(b.Eligible) != 40 || b.Invitation != nil {

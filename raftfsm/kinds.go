@@ -63,5 +63,5 @@ func (s *State) Kind(worker ID) string { return s.participants.kindOf(worker) }
 
 // Census counts the domains of each kind of machine in a pool.
 func (s *State) Census(pool *build.Pool) *build.Census {
-	return build.TakeCensus(&s.genesis.Params, pool, s.participants.serving(pool), s.participants.kindOf)
+	return build.TakeCensus(s.genesis.Params.In(pool), pool, s.participants.serving(pool), s.participants.kindOf)
 }

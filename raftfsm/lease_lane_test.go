@@ -155,11 +155,14 @@ func leaseOfABusyWorker(t *testing.T, seed uint64) {
 	}
 	f.tick(1_000)
 	f.duties()
-	f.tick(1)
+	f.endBidding(bid)
+	f.duties()
 	if got := f.workerIndex(f.market("pool").Candle.Last.Worker); got != leased || f.worker(leased).LeasedTo != build.AccountID(f.requesters[0]) {
 		t.Fatalf("worker %d is leased, want %d", got+1, leased+1)
 	}
-	mine := f.submit(0, f.terms(build.LaneLease)) // waits where its worker has no slot left
+	free := f.terms(build.LaneLease)
+	free.Reserve, free.Value = 0, auction.Constant(0)
+	mine := f.submit(0, free) // offers no price, so it waits where its worker has no slot left
 	for _, w := range []int{leased, (leased + 1) % 8} {
 		f.must(f.command(f.workers[w], build.TypeReveal, &build.Reveal{Build: bid, Auction: auctionID, Price: credit + escrow.Credits(w), Nonce: nonce}))
 	}

@@ -29,11 +29,22 @@ func (s *State) changeOffer(w *build.Worker, command func() build.Outcome) build
 	}
 	now := s.offered(w)
 	dropped := slices.ContainsFunc(before.platforms, func(p string) bool { return !slices.Contains(now.platforms, p) })
-	if dropped || w.Draining || w.MinFee > s.participants.genesis.Params.ValidatorFee || now.most < before.most || now.leaving > before.leaving {
+	if dropped || w.Draining || w.MinFee > s.leaseFee(w) || now.most < before.most || now.leaving > before.leaving {
 		w.LeasedTo = ID{}
 		s.participants.touch(kindWorker, w.ID)
 	}
 	return out
+}
+
+// leaseFee is the validator's fee of the pool in which a worker is leased now.
+func (s *State) leaseFee(w *build.Worker) escrow.Credits {
+	for _, pool := range s.markets.all() {
+		k, _ := s.markets.market(pool.Name)
+		if slices.ContainsFunc(k.Leases, func(r build.Reservation) bool { return r.Worker == w.ID && r.Begun > 0 }) {
+			return s.genesis.Params.In(pool).ValidatorFee
+		}
+	}
+	return s.genesis.Params.ValidatorFee
 }
 
 // stake deposits or withdraws stake.

@@ -150,7 +150,7 @@ func TestPriorityOfALeasedBuild(t *testing.T) {
 	f.tick(100)
 	f.duties()
 	f.tick(1)
-	f.tick(300)
+	f.endBidding(id)
 	f.duties() // nobody has bid
 	f.tick(1_000)
 	if b := f.build(id); b.State != build.Awarded || !b.Posted {

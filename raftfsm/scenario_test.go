@@ -27,7 +27,7 @@ func (f *farm) auctioned(id ID, prices ...escrow.Credits) {
 		f.must(f.command(f.workers[w], build.TypeBid, &build.PlaceBid{Build: id, Auction: b.Auction(),
 			Commitment: build.BidCommitment(f.state().Cluster(), b.Auction(), build.AccountID(f.workers[w]), p, 1000, ID{}, nonce)}))
 	}
-	f.tick(300)
+	f.endBidding(id)
 	f.duties()
 	for w, p := range prices {
 		if p != 0 {

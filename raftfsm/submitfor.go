@@ -67,7 +67,7 @@ func (s *State) checkSubmitFor(o *build.StandingOrder, t *build.Terms) build.Out
 	}
 	pool, _ := s.markets.pool(o.Pool)
 	table := s.Platforms()
-	if err := o.Covers(t, &s.genesis.Params, pool, &table); err != nil {
+	if err := o.Covers(t, s.genesis.Params.In(pool), pool, &table); err != nil {
 		return build.Refuse(build.CodeRefused, "%v", err)
 	}
 	if to, ok := s.markets.pool(t.Pool); ok && pool.Lane == build.LaneHouse && to.Lane != build.LaneHouse {

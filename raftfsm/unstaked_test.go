@@ -57,7 +57,7 @@ func TestStakeHeldElsewhereIsNoWayOut(t *testing.T) {
 // A worker that leaves after the asks were opened, with builds allotted to it, used to lose nothing: its
 // bond was back already.
 func TestAskIsKeptOrCostsItsBond(t *testing.T) {
-	for _, rules := range []build.Rules{build.RulesGrowth, build.NewestRules} {
+	for _, rules := range []build.Rules{build.RulesGrowth, build.RulesGuarded} { // later no build waits for its worker
 		f := newFarm(t, farmOptions{under: rules, lane: build.LaneBatch, workers: 8, replicas: 2, drop: 100_000 * credit, stake: 20_000 * credit, seed: 4,
 			rules: func(p *build.Pool, _ *build.Params) {
 				p.Batch = build.BatchRules{EpochMillis: 20_000, Reserve: 10 * credit, Pricing: auction.PricingVCG}

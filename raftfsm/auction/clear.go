@@ -12,17 +12,17 @@ import (
 // Bid is an opened bid.
 type Bid struct {
 	Worker       [32]byte
-	Operator     [32]byte // the operator's key, from which ties are broken
-	Domain       string   // its independence domain
-	Price        escrow.Credits
-	FinishMillis uint64 // promised finish, farm time since bidding opened
+	Operator     [32]byte       // the operator's key, from which ties are broken
+	Domain       string         // its independence domain
+	Price        escrow.Credits // below 0 if the bidder would pay for the work
+	FinishMillis uint64         // promised finish, farm time since bidding opened
 }
 
 // Validate checks the bid's fields. A bidder whose revealed bid fails it forfeits its
 // bond, and Clear refuses such a bid.
 func (b Bid) Validate() error {
-	if b.Price < 0 || !b.Price.Valid() || b.Domain == "" || len(b.Domain) > MaxDomainBytes {
-		return fmt.Errorf("checking bid of %x: %w: it needs a price of at least 0 and a domain of 1 to %d bytes", b.Worker[:4], ErrRefused, MaxDomainBytes)
+	if !b.Price.Valid() || b.Domain == "" || len(b.Domain) > MaxDomainBytes {
+		return fmt.Errorf("checking bid of %x: %w: it needs a price within range and a domain of 1 to %d bytes", b.Worker[:4], ErrRefused, MaxDomainBytes)
 	}
 	return nil
 }

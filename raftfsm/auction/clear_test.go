@@ -174,7 +174,7 @@ func TestTieVector(t *testing.T) {
 func TestClearRefuses(t *testing.T) {
 	good := Bid{Worker: key(1), Domain: "a", Price: 1}
 	for name, bids := range map[string][]Bid{
-		"negative price":     {{Worker: key(1), Domain: "a", Price: -1}},
+		"price far below 0":  {{Worker: key(1), Domain: "a", Price: -escrow.MaxCredits - 1}},
 		"price out of range": {{Worker: key(1), Domain: "a", Price: escrow.MaxCredits + 1}},
 		"no domain":          {{Worker: key(1), Price: 1}},
 		"long domain":        {{Worker: key(1), Domain: strings.Repeat("x", MaxDomainBytes+1)}},

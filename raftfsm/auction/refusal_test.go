@@ -131,7 +131,7 @@ func refusals(t *testing.T) []refusal {
 		"a book of no periods", new(CandleBook).Place(CandleBid{key(2), 1, 1, 5}), "want 1 to 4")
 	refuse("Clear", ErrRefused,
 		"one worker twice", second(Clear([]Bid{bid, bid}, Constant(5), nil)), "bids twice",
-		"a negative price", second(Clear([]Bid{{Domain: "a", Price: -1}}, Constant(5), nil)), "needs a price of at least 0",
+		"a price far below 0", second(Clear([]Bid{{Domain: "a", Price: -escrow.MaxCredits - 1}}, Constant(5), nil)), "needs a price within range",
 		"too many bids", second(Clear(make([]Bid, MaxAsks+1), Constant(5), nil)), "want at most")
 	refuse("Clear", escrow.ErrOverflow,
 		"a value out of range", second(Clear([]Bid{bid}, Constant(huge), nil)), "scoring bid")

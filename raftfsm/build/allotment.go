@@ -40,7 +40,7 @@ const (
 )
 
 // Allot gives waiting builds, in queue order, to the cheapest asks that have capacity
-// left. Their prices are fixed at the end of the epoch. If no epoch runs, the builds
+// left, and under RuleFreeWorkerFirst a free worker. Their prices are fixed at the end of the epoch. If no epoch runs, the builds
 // begin one. Within an entry each build costs O(log asks) and each kind of build
 // O(workers).
 func (m *Market) Allot(e *Env, waiting []*Build) {
@@ -50,18 +50,21 @@ func (m *Market) Allot(e *Env, waiting []*Build) {
 		return
 	}
 	if p.State == EpochIdle {
-		e.Touch()
-		p.State, p.Deadline = EpochGathering, e.Now+e.Params.BiddingMillis
+		p.gather(e)
 	}
 	if p.State != EpochRunning {
 		return
 	}
 	p.closeGone(e)
 	left := p.capacityLeft()
-	lots, freeLots := map[kind]int{}, map[kind]int{}
+	lots, freeLots, busy, anyFree := map[kind]int{}, map[kind]int{}, busyAsks{}, p.anyFree(e)
 	for i, b := range waiting {
 		if left == 0 || len(p.Units) >= maxUnits {
 			return
+		}
+		freeFirst := b.Rules.Has(RuleFreeWorkerFirst)
+		if freeFirst && !anyFree {
+			continue
 		}
 		k := kindOf(b)
 		lot, known := lots[k]
@@ -72,7 +75,17 @@ func (m *Market) Allot(e *Env, waiting []*Build) {
 			lot = p.lotOf(e, b)
 			lots[k] = lot
 		}
-		if lot >= 0 && (p.giveToOthers(e, b) || p.giveToFree(e, b, freeLots) || p.give(e, b, lot)) {
+		var given bool
+		switch {
+		case lot < 0:
+		case !freeFirst:
+			given = p.giveToOthers(e, b) || p.giveToFree(e, b, freeLots) || p.give(e, b, lot)
+		default:
+			if given = p.beginFree(e, b, lot, busy); !given && len(lots) < maxKinds {
+				continue // it begins in the entry that frees a worker
+			}
+		}
+		if given {
 			left--
 			b.chargeBehind(waiting[i+1 : min(i+2, len(waiting))]) // the next one has the highest extra of those behind, because the queue is ordered by it
 			continue
@@ -185,6 +198,12 @@ func (p *Epoch) give(e *Env, b *Build, lot int) bool {
 	if !found {
 		panic("build: broken invariant: an ask stands that was not made")
 	}
+	p.place(e, b, lot, i)
+	return true
+}
+
+// place makes a build a unit of ask i in a lot.
+func (p *Epoch) place(e *Env, b *Build, lot, i int) {
 	a := &p.Asks[i]
 	e.TouchPart(PartAsk, a.Worker)
 	e.TouchPart(PartLot, lotID(lot))
@@ -201,22 +220,26 @@ func (p *Epoch) give(e *Env, b *Build, lot int) bool {
 	b.Allotted, b.Epoch, b.Price = a.Worker, p.Number, a.Price
 	b.Deadline = p.allottedUntil(e, b)
 	e.Build(b.ID)
-	return true
 }
 
 // giveToOthers allots a build that builders have given up to an ask of another domain, since
 // RulesOperated. Otherwise the cheapest worker could take it in every epoch, until it expires.
 func (p *Epoch) giveToOthers(e *Env, b *Build) bool {
+	lot, ok := p.othersLot(e, b)
+	return ok && p.give(e, b, lot)
+}
+
+// othersLot is the lot of the domains that have not given a build up, if some have.
+func (p *Epoch) othersLot(e *Env, b *Build) (int, bool) {
 	if !b.Rules.Has(RuleDefaulterLeftOut) || len(b.Attempts) == 0 {
-		return false
+		return 0, false
 	}
 	failed := map[string]bool{}
 	for i := range b.Attempts {
 		failed[b.Attempts[i].Domain] = true
 	}
 	others := slices.DeleteFunc(slices.Clone(e.kindField(b).Eligible), func(c Candidate) bool { return failed[c.Domain] })
-	lot, ok := p.lot(e, others)
-	return ok && p.give(e, b, lot)
+	return p.lot(e, others)
 }
 
 // Begin starts allotted builds whose worker has a slot and S free. They are given by

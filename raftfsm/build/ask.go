@@ -21,6 +21,7 @@ type Ask struct {
 	Tie        ID             // H("tie" ‖ σ ‖ operator): lower is served first at equal prices
 	Given      uint64         // units allotted to it
 	Closed     bool           // takes no more units: its worker went away or failed a build
+	Passed     bool           // a build went to a dearer ask while its worker was busy; only under RuleFreeWorkerFirst
 }
 
 // Code is the canonical encoding.
@@ -35,7 +36,7 @@ func (a *Ask) Code(c *wire.Coder) {
 	c.Bytes32(&a.Operator)
 	c.Bytes32(&a.Tie)
 	c.U64(&a.Given)
-	c.Bool(&a.Closed)
+	a.codeFlags(c)
 }
 
 func findAsk(asks []Ask, worker ID) (int, bool) {

@@ -253,7 +253,7 @@ const quietAuctions = 4
 // has bid and this was one of its first auctions, or if an eligible worker is busy.
 // Otherwise it ends.
 func (b *Build) noBids(e *Env, why string) {
-	if len(b.Bids) == 0 && b.AuctionNumber+1 < quietAuctions {
+	if len(b.Bids) == 0 && b.AuctionNumber+1 < quietAuctions || b.hasLeased(e) {
 		b.requeue(e)
 		return
 	}
@@ -290,7 +290,7 @@ func (b *Build) Reveal(e *Env, worker ID, m *Reveal) Outcome {
 	if b.RevealsDone {
 		return Refuse(CodeStale, "the time to open bids is over")
 	}
-	if m.Price < 0 || m.Price > maxAmount || m.FinishMillis < 0 {
+	if m.Price < b.leastBid() || m.Price > maxAmount || m.FinishMillis < 0 {
 		return Refuse(CodeMalformed, "a price of %s or a finish of %d ms is out of range", m.Price, m.FinishMillis)
 	}
 	bid.Revealed, bid.Price, bid.Finish, bid.Result, bid.Nonce = true, m.Price, m.FinishMillis, m.Result, m.Nonce
@@ -336,7 +336,7 @@ func (b *Build) standing(e *Env) []auction.Bid {
 		}
 		bids = append(bids, auction.Bid{
 			Worker: bid.Worker, Operator: wire.NewHasher("operator").Text(operator).Sum(), Domain: bid.Domain,
-			Price: bid.Price, FinishMillis: uint64(bid.Finish),
+			Price: b.counted(bid), FinishMillis: uint64(bid.Finish),
 		})
 	}
 	return bids
@@ -353,10 +353,9 @@ func (b *Build) award(e *Env) {
 		}
 	}
 	b.watchCrowding(e)
-	busy := false
+	busy := b.skipBeforeDraw(e)
 	for {
-		outcome, err := auction.Clear(b.standing(e), b.Terms.Value, b.Sigma[:])
-		must(err)
+		outcome := b.clear(e)
 		winner, ok := outcome.Winner()
 		if !ok {
 			b.unawarded(e, busy)
@@ -374,9 +373,9 @@ func (b *Build) award(e *Env) {
 				continue
 			}
 		}
-		b.Winner, b.Price, b.Reference = uint32(index), bid.Price, outcome.Reference
+		b.Winner, b.Price, b.Reference = uint32(index), winner.Price, outcome.Reference
 		b.payPenalties(e, outcome.Reference)
-		e.quote(QuoteBestBid, bid.Price, 1)
+		e.quote(QuoteBestBid, winner.Price, 1)
 		b.engageWinner(e, bid.Worker, bid.Domain, bid.Bond)
 		for i := range b.Bids {
 			if i != index {
@@ -400,8 +399,8 @@ func (b *Build) bidOf(worker ID) int {
 // unawarded ends an auction without a winner. The build goes back to the queue if a
 // bidder was skipped only because it is busy.
 func (b *Build) unawarded(e *Env, busy bool) {
-	if busy {
-		b.requeue(e)
+	if busy || b.hasLeased(e) {
+		b.retryBusy(e)
 		return
 	}
 	for i := range b.Bids {

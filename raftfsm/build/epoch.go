@@ -235,6 +235,9 @@ func (p *Epoch) expire(e *Env) {
 	p.Deadline = 0
 	switch p.State {
 	case EpochGathering:
+		if p.gathersOn(e) {
+			return
+		}
 		if len(p.Next) == 0 {
 			p.State = EpochIdle // Dispatch gathers again while work waits
 			return
@@ -323,9 +326,9 @@ func (p *Epoch) clearLot(e *Env, lot *Lot, given []uint64) []escrow.Credits {
 }
 
 // capacityLeft is how many units an ask can give to a lot that already has given of
-// them.
+// them. An ask that was passed over has shown that it could take no more.
 func (a *Ask) capacityLeft(given uint64) uint64 {
-	if a.Closed {
+	if a.Closed || a.Passed {
 		return given
 	}
 	return given + a.Capacity - a.Given

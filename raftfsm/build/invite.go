@@ -50,12 +50,7 @@ func (b *Build) invite(e *Env) {
 	if !b.Rules.Has(RuleInvitedBidders) || len(b.Eligible) <= MaxInvited {
 		return
 	}
-	var own string // the auctioneer's operator
-	for i := range e.Coordinators {
-		if e.Coordinators[i].ID == b.Auctioneer {
-			own = e.Coordinators[i].Operator
-		}
-	}
+	own := b.auctioneersOperator(e)
 	proof, _ := b.Draw(PurposeAuctioneer)
 	var idle, busy, barred []ID
 	for _, id := range bidOrder(proof.Signature, b.Eligible) {
@@ -74,6 +69,16 @@ func (b *Build) invite(e *Env) {
 			return
 		}
 	}
+}
+
+// auctioneersOperator is the operator whose workers may not bid.
+func (b *Build) auctioneersOperator(e *Env) string {
+	for i := range e.Coordinators {
+		if e.Coordinators[i].ID == b.Auctioneer {
+			return e.Coordinators[i].Operator
+		}
+	}
+	return ""
 }
 
 // bidOrder draws workers: one of each domain, then another one of each that has more, and so on.

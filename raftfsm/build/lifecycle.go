@@ -13,6 +13,7 @@ import "slices"
 //	                     allotted and overdue      Queued, not allotted; since rules 8
 //	                     cancel                    Cancelled
 //	Bidding              close                     Revealing; without bids NoBids or Queued
+//	                     too few bids, rules 9     same state, a little longer
 //	                     auctioneer's deadline     same state, another draw
 //	Revealing            all open, or deadline     beacon, then clear: Awarded or NoBids
 //	Awarded              start                     Running
@@ -99,8 +100,7 @@ func (b *Build) expireState(e *Env) {
 			b.conclude(e, Expired, "no award was made before the deadline")
 		}
 	case Bidding:
-		b.BiddingDone = true
-		b.arm(e)
+		b.endBidding(e)
 	case Revealing:
 		b.endReveals(e)
 	case Panel:

@@ -271,6 +271,7 @@ func (b *Build) wages(e *Env, a *Attempt) escrow.Credits {
 		if right && b.confirmed() {
 			return b.earned(e, a)
 		}
+		return b.owedAtLimit(e, a)
 	case NonDeterministic, EnvironmentDependent:
 		if b.Delivers && (right || b.displaced(a)) && b.seenElsewhere(a) && !b.skimps(a) {
 			return b.bidPrice(e)

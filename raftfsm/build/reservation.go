@@ -148,6 +148,9 @@ func (m *Market) Leased(e *Env, waiting []*Build) []*Build {
 				break
 			}
 		}
+		if b.spills(e) {
+			rest = append(rest, b)
+		}
 	}
 	return rest
 }

@@ -97,6 +97,7 @@ func (j *judge) auction() {
 	j.auctioneer()
 	j.splitAwards()
 	j.clear()
+	j.loneBid()
 	j.earner()
 }
 
@@ -127,7 +128,7 @@ func (j *judge) bids() {
 			expect(j, bidField(i, "Nonce"), [32]byte{}, bid.Nonce)
 			continue
 		}
-		j.between(bidField(i, "Price"), int64(bid.Price), 0, mostAmount)
+		j.between(bidField(i, "Price"), int64(bid.Price), j.leastBid(), mostAmount)
 		if bid.Finish < 0 {
 			j.deviatef(bidField(i, "Finish"), "at least 0 ms", "%d", bid.Finish)
 		}
@@ -249,7 +250,7 @@ func (j *judge) ranking() []scored {
 		}
 		operator := wire.NewHasher("operator").Text(j.operators[bid.Worker]).Sum()
 		all = append(all, scored{
-			index: i, domain: bid.Domain, worker: bid.Worker, score: j.value(bid.Finish) - bid.Price,
+			index: i, domain: bid.Domain, worker: bid.Worker, score: j.value(bid.Finish) - j.counted(bid),
 			tie: wire.NewHasher("tie").Var(j.b.Sigma[:]).Fixed(operator).Sum(),
 		})
 	}
@@ -287,17 +288,17 @@ func (j *judge) clear() {
 		if left[at].score < 0 {
 			j.deviatef(w.attempt.field("Worker"), "a price at or below the build's value", "a score of %v", left[at].score)
 		}
+		over := left[:at]
+		if j.chance() > 1 {
+			over = j.drawnAward(n, left, at)
+		} else if next := slices.IndexFunc(left[at:], func(s scored) bool { return s.domain != left[at].domain }); next >= 0 {
+			w.reference = max(0, left[at+next].score)
+		}
 		clear(skipped)
-		for _, s := range left[:at] {
+		for _, s := range over {
 			skipped[s.index] = true
 		}
-		passed += at
-		for _, s := range left[at+1:] {
-			if s.domain != left[at].domain {
-				w.reference = max(0, s.score)
-				break
-			}
-		}
+		passed += len(over)
 		if n < len(b.Penalties) {
 			expect(j, fmt.Sprintf("Build.Penalties[%d].Reference", n), w.reference, b.Penalties[n].Reference)
 			defaulted[w.bid] = true
@@ -337,12 +338,14 @@ func (j *judge) winning() {
 	}
 	w := j.awards[len(j.awards)-1]
 	expect(j, "Build.Winner", uint32(w.bid), b.Winner)
-	expect(j, "Build.Price", b.Bids[w.bid].Price, b.Price)
+	expect(j, "Build.Price", j.counted(&b.Bids[w.bid]), b.Price)
 	expect(j, "Build.Reference", w.reference, b.Reference)
 	if promised := b.Bids[w.bid].Result; promised != ([32]byte{}) && w.attempt.committed() {
 		expect(j, w.attempt.field("Commitment"), promised, w.attempt.Commitment)
 	}
-	j.proven("the auction: the winner has the best score V(finish) − price, and the reference is the best of another domain")
+	if j.chance() == 1 {
+		j.proven("the auction: the winner has the best score V(finish) − price, and the reference is the best of another domain")
+	}
 }
 
 // earner checks the coordinator that is paid for the auction: the auctioneer of the first auction

@@ -184,6 +184,7 @@ func (j *judge) wages(w at) escrow.Credits {
 		if confirmed && right {
 			return j.debt(j.earned(w))
 		}
+		return j.owedAtLimit(w, confirmed)
 	case build.NonDeterministic, build.EnvironmentDependent:
 		if !j.ending.delivers || !right && !j.ending.displaced || j.skimps(w) {
 			return 0
@@ -191,7 +192,7 @@ func (j *judge) wages(w at) escrow.Credits {
 		for i := range j.b.Attempts {
 			a := at{&j.b.Attempts[i], i}
 			if a.Worker != w.Worker && a.opened() && a.Opening.Summary.Shape == w.Opening.Summary.Shape {
-				return j.bidPrice()
+				return j.debt(j.bidPrice())
 			}
 		}
 	}
