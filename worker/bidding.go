@@ -138,10 +138,8 @@ func (b *bidder) terms(c call, sells bool) (price escrow.Credits, millis int64, 
 	if sells {
 		return *b.finished, finishMillis, nil
 	}
-	if millis = c.declaredMillis; millis <= 0 {
-		if millis, err = b.estimates.estimate(c.action, c.platform, c.timeoutMillis); err != nil {
-			return 0, 0, err
-		}
+	if millis, err = b.estimates.promise(c); err != nil {
+		return 0, 0, err
 	}
 	priced, err := b.pricedMillis(c)
 	if err != nil {

@@ -235,12 +235,16 @@ func TestPricePerSecondFollowsTheTerms(t *testing.T) {
 		t.Helper()
 		a := auction(name)
 		a.Account, a.Size = []byte(account), &gavelv1.Size{Millis: declared}
+		if name != "an action that it has run" && declared > 0 {
+			a.ActionDigest = a.Auction
+		}
 		if r := b.bidOn(a); r.Price != price || r.FinishMillis != 100+auctionMillis+finish {
 			t.Errorf("%s: %v credits and a finish of %d ms, want %v and %d after the award", name, r.Price, r.FinishMillis, price, finish)
 		}
 	}
 	check("by the time limit", "ann", 0, 6*escrow.One, 40)
 	check("by the declared time", "ann", 5000, 50_000, 5000)
+	check("an action that it has run", "ann", 5000, 50_000, 40)
 	for account, ran := range map[string]time.Duration{"ann": 19 * time.Second, "bob": 20 * time.Second} {
 		b.runner.run = taking(ran)
 		m := b.assignment(account, true)

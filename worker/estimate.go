@@ -36,6 +36,16 @@ func (e estimator) estimate(action build.ID, platform string, timeoutMillis int6
 	return min(guess, timeoutMillis), nil
 }
 
+// promise returns the time that a bid promises. The worker's own time for the same action comes before the declared
+// one, which is the same for all bidders. Otherwise a faster machine could never win by its speed.
+func (e estimator) promise(c call) (int64, error) {
+	known, err := e.rs.Get(shelfDurations, c.action, new(durationRecord))
+	if err != nil || !known && c.declaredMillis > 0 {
+		return c.declaredMillis, err
+	}
+	return e.estimate(c.action, c.platform, c.timeoutMillis)
+}
+
 // usual returns how many milliseconds a build takes on the slowest of some platforms: the
 // median of past builds, or defaultUnitMillis if there are none.
 func (e estimator) usual(platforms []string) (int64, error) {

@@ -62,6 +62,8 @@ type Order struct {
 
 	// Amounts are in micro-credits; nil leaves them to the pool's rules.
 	MaxPrice, Budget, ValueAtRisk, Priority *escrow.Credits
+	// WorthPerMinute is how much less the result is worth for each minute that it takes. It needs a pool with auctions.
+	WorthPerMinute *escrow.Credits
 }
 
 // Placed is an order that the farm has accepted.
@@ -290,6 +292,9 @@ func (o *Order) Terms(info *gavelv1.InfoResponse, logKey [32]byte) (*build.Terms
 	t, err := o.terms(info, pool)
 	if t != nil {
 		t.LogKey = logKey
+		if err := o.worth(t, pool); err != nil {
+			return nil, nil, err
+		}
 	}
 	return t, pool, err
 }

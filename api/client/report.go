@@ -76,6 +76,8 @@ type Report struct {
 	Lane  string `json:"lane"`
 	// Bids are the opened bids, after the verdict.
 	Bids []Bid `json:"bids,omitempty"`
+	// Finish is set after the verdict if the requester pays for speed.
+	Finish *Finish `json:"finish,omitempty"`
 	// Priority is the most that was offered to move up in the queue, and PriorityCharge is
 	// what it cost.
 	Priority       int64  `json:"priority,omitempty"`
@@ -139,6 +141,8 @@ type Bid struct {
 	FinishMillis int64  `json:"finish_millis"`
 	Finished     bool   `json:"finished,omitempty"` // commits to a finished result
 	Defaulted    bool   `json:"defaulted,omitempty"`
+	// Score is what its finish is worth, less its price. It is set if the requester pays for speed.
+	Score *int64 `json:"score,omitempty"`
 }
 
 // Seat is a validator or a member of a panel.
@@ -176,10 +180,10 @@ func NewReport(b *gavelv1.Build) *Report {
 		Validators: Seats(b, build.RoundFirst), Panel: Seats(b, build.RoundPanel), Outputs: []Output{}, ExitCode: exitCode(b), Signal: endedBy(b),
 		Attestations: []string{}, Slashed: b.Slashed, Delivered: b.Delivered, Pool: b.Pool, Lane: b.Lane, Token: hex.EncodeToString(b.Order),
 		Priority: b.Priority, PriorityCharge: b.PriorityCharge, Epoch: b.Epoch, Seal: b.Seal, Slot: b.Slot,
-		Varied: b.Vary, DependsOn: dependences(b), WithdrawnBy: hex.EncodeToString(b.WithdrawnBy), Fined: fines(b), KindsLeftOut: b.KindsLeftOut,
+		Varied: b.Vary, DependsOn: dependences(b), WithdrawnBy: hex.EncodeToString(b.WithdrawnBy), Fined: fines(b), KindsLeftOut: b.KindsLeftOut, Finish: finishOf(b),
 	}
 	for _, x := range b.Opened {
-		r.Bids = append(r.Bids, Bid{Worker: x.Worker, Price: x.Price, FinishMillis: x.FinishMillis, Finished: len(x.Result) > 0, Defaulted: x.Defaulted})
+		r.Bids = append(r.Bids, Bid{Worker: x.Worker, Price: x.Price, FinishMillis: x.FinishMillis, Finished: len(x.Result) > 0, Defaulted: x.Defaulted, Score: x.Score})
 	}
 	slices.SortStableFunc(r.Bids, func(a, b Bid) int { return cmp.Compare(a.Price, b.Price) })
 	if r.Verdict == build.TooFew.String() {

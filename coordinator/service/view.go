@@ -78,6 +78,7 @@ func view(b *build.Build, d directory, who insight) *gavelv1.Build {
 	showAttempts(v, b, d, who)
 	if !house {
 		showMoney(v, b, d, who)
+		v.Scoring = showScoring(b, pool)
 	}
 	if decided {
 		showVerdict(v, b, d)
@@ -230,7 +231,7 @@ func showBids(v *gavelv1.Build, b *build.Build, d directory) {
 		if !bid.Revealed {
 			continue
 		}
-		opened := &gavelv1.Bid{Worker: d.Name(bid.Worker), Price: int64(bid.Price), FinishMillis: bid.Finish, Defaulted: bid.Defaulted}
+		opened := &gavelv1.Bid{Worker: d.Name(bid.Worker), Price: int64(bid.Price), FinishMillis: bid.Finish, Defaulted: bid.Defaulted, Score: scoreOf(b, bid)}
 		if bid.Result != (build.ID{}) {
 			opened.Result = raw(bid.Result)
 		}

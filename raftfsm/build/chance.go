@@ -59,3 +59,9 @@ func (b *Build) owedAtLimit(e *Env, a *Attempt) escrow.Credits {
 	}
 	return min(0, b.lanePrice(e, a))
 }
+
+// FinishMillis is the actual finish of an auction's winner. The time that earlier winners lost before they
+// defaulted does not count for a successor.
+func (b *Build) FinishMillis(a *Attempt) int64 {
+	return max(0, b.finishedAt(a)-b.OpenedAt-(b.AwardedAt-b.FirstAwardedAt))
+}

@@ -228,8 +228,7 @@ func (b *Build) earned(e *Env, a *Attempt) escrow.Credits {
 	return b.capped(b.lanePrice(e, a)) - b.keptBackCosts(e)
 }
 
-// lanePrice is the price that the lane sets, or V(actual finish) − reference within [−R, R]. The time
-// that earlier winners lost before they defaulted does not count for a successor.
+// lanePrice is the price that the lane sets, or V(actual finish) − reference within [−R, R].
 func (b *Build) lanePrice(e *Env, a *Attempt) escrow.Credits {
 	if price := e.drawnPrice(b.Rules); price > 0 {
 		return price
@@ -237,8 +236,7 @@ func (b *Build) lanePrice(e *Env, a *Attempt) escrow.Credits {
 	if b.Posted {
 		return b.metered(e, b.Share)
 	}
-	finish := b.finishedAt(a) - b.OpenedAt - (b.AwardedAt - b.FirstAwardedAt)
-	paid, err := auction.Payment(b.Terms.Value.At(uint64(max(0, finish))), b.Reference, b.Terms.Reserve)
+	paid, err := auction.Payment(b.Terms.Value.At(uint64(b.FinishMillis(a))), b.Reference, b.Terms.Reserve)
 	must(err)
 	return paid
 }

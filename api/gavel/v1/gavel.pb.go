@@ -78,7 +78,7 @@ func (x VouchRequest_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use VouchRequest_Kind.Descriptor instead.
 func (VouchRequest_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{80, 0}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{81, 0}
 }
 
 type LoggedBuildsRequest struct {
@@ -1450,6 +1450,7 @@ type Build struct {
 	Size               *Size                  `protobuf:"bytes,150,opt,name=size,proto3" json:"size,omitempty"`                                              // if the terms declare one
 	LimitMillis        int64                  `protobuf:"varint,151,opt,name=limit_millis,json=limitMillis,proto3" json:"limit_millis,omitempty"`            // after which a run is stopped
 	Rate               int64                  `protobuf:"varint,152,opt,name=rate,proto3" json:"rate,omitempty"`                                             // in a rate pool: what the builder earns for a core-second; after the award
+	Scoring            *Scoring               `protobuf:"bytes,180,opt,name=scoring,proto3" json:"scoring,omitempty"`                                        // of an auction that is not one for the second price
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -2002,6 +2003,73 @@ func (x *Build) GetRate() int64 {
 	return 0
 }
 
+func (x *Build) GetScoring() *Scoring {
+	if x != nil {
+		return x.Scoring
+	}
+	return nil
+}
+
+type Scoring struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Falls         bool                   `protobuf:"varint,1,opt,name=falls,proto3" json:"falls,omitempty"`   // the build's value falls with time
+	Chance        uint32                 `protobuf:"varint,2,opt,name=chance,proto3" json:"chance,omitempty"` // above 1: the winner is drawn among at most so many of the best bids
+	Finish        *ValueStep             `protobuf:"bytes,3,opt,name=finish,proto3" json:"finish,omitempty"`  // if the value falls: the winner's actual finish, and its value; after the verdict
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Scoring) Reset() {
+	*x = Scoring{}
+	mi := &file_gavel_v1_gavel_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Scoring) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Scoring) ProtoMessage() {}
+
+func (x *Scoring) ProtoReflect() protoreflect.Message {
+	mi := &file_gavel_v1_gavel_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Scoring.ProtoReflect.Descriptor instead.
+func (*Scoring) Descriptor() ([]byte, []int) {
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *Scoring) GetFalls() bool {
+	if x != nil {
+		return x.Falls
+	}
+	return false
+}
+
+func (x *Scoring) GetChance() uint32 {
+	if x != nil {
+		return x.Chance
+	}
+	return 0
+}
+
+func (x *Scoring) GetFinish() *ValueStep {
+	if x != nil {
+		return x.Finish
+	}
+	return nil
+}
+
 // RowChecks says how well each row of a shift's result was checked. A row that it lacks has no verdict.
 type RowChecks struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2012,7 +2080,7 @@ type RowChecks struct {
 
 func (x *RowChecks) Reset() {
 	*x = RowChecks{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[19]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2024,7 +2092,7 @@ func (x *RowChecks) String() string {
 func (*RowChecks) ProtoMessage() {}
 
 func (x *RowChecks) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[19]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2037,7 +2105,7 @@ func (x *RowChecks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowChecks.ProtoReflect.Descriptor instead.
 func (*RowChecks) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{19}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RowChecks) GetRows() []*RowChecks_Row {
@@ -2062,7 +2130,7 @@ type Contest struct {
 
 func (x *Contest) Reset() {
 	*x = Contest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[20]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2074,7 +2142,7 @@ func (x *Contest) String() string {
 func (*Contest) ProtoMessage() {}
 
 func (x *Contest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[20]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2087,7 +2155,7 @@ func (x *Contest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Contest.ProtoReflect.Descriptor instead.
 func (*Contest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{20}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Contest) GetBuild() []byte {
@@ -2144,7 +2212,7 @@ type Dependence struct {
 
 func (x *Dependence) Reset() {
 	*x = Dependence{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[21]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2156,7 +2224,7 @@ func (x *Dependence) String() string {
 func (*Dependence) ProtoMessage() {}
 
 func (x *Dependence) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[21]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2169,7 +2237,7 @@ func (x *Dependence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dependence.ProtoReflect.Descriptor instead.
 func (*Dependence) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{21}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Dependence) GetDimension() string {
@@ -2204,7 +2272,7 @@ type Expected struct {
 
 func (x *Expected) Reset() {
 	*x = Expected{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[22]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2216,7 +2284,7 @@ func (x *Expected) String() string {
 func (*Expected) ProtoMessage() {}
 
 func (x *Expected) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[22]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2229,7 +2297,7 @@ func (x *Expected) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Expected.ProtoReflect.Descriptor instead.
 func (*Expected) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{22}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Expected) GetPath() string {
@@ -2254,13 +2322,14 @@ type Bid struct {
 	FinishMillis  int64                  `protobuf:"varint,3,opt,name=finish_millis,json=finishMillis,proto3" json:"finish_millis,omitempty"`
 	Result        []byte                 `protobuf:"bytes,4,opt,name=result,proto3" json:"result,omitempty"` // commitment to a finished result, empty: the bid is for the slot
 	Defaulted     bool                   `protobuf:"varint,5,opt,name=defaulted,proto3" json:"defaulted,omitempty"`
+	Score         *int64                 `protobuf:"varint,180,opt,name=score,proto3,oneof" json:"score,omitempty"` // the value of its finish less its price, if the value falls with time
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Bid) Reset() {
 	*x = Bid{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[23]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2272,7 +2341,7 @@ func (x *Bid) String() string {
 func (*Bid) ProtoMessage() {}
 
 func (x *Bid) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[23]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2285,7 +2354,7 @@ func (x *Bid) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bid.ProtoReflect.Descriptor instead.
 func (*Bid) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{23}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Bid) GetWorker() string {
@@ -2323,6 +2392,13 @@ func (x *Bid) GetDefaulted() bool {
 	return false
 }
 
+func (x *Bid) GetScore() int64 {
+	if x != nil && x.Score != nil {
+		return *x.Score
+	}
+	return 0
+}
+
 // Attempt is one party building once: the builder, a validator, a panel seat, or a recheck.
 type Attempt struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
@@ -2358,7 +2434,7 @@ type Attempt struct {
 
 func (x *Attempt) Reset() {
 	*x = Attempt{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[24]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2370,7 +2446,7 @@ func (x *Attempt) String() string {
 func (*Attempt) ProtoMessage() {}
 
 func (x *Attempt) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[24]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2383,7 +2459,7 @@ func (x *Attempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attempt.ProtoReflect.Descriptor instead.
 func (*Attempt) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{24}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Attempt) GetRound() string {
@@ -2581,7 +2657,7 @@ type Transfer struct {
 
 func (x *Transfer) Reset() {
 	*x = Transfer{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[25]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2593,7 +2669,7 @@ func (x *Transfer) String() string {
 func (*Transfer) ProtoMessage() {}
 
 func (x *Transfer) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[25]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2606,7 +2682,7 @@ func (x *Transfer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transfer.ProtoReflect.Descriptor instead.
 func (*Transfer) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{25}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Transfer) GetId() []byte {
@@ -2654,7 +2730,7 @@ type ListBuildsRequest struct {
 
 func (x *ListBuildsRequest) Reset() {
 	*x = ListBuildsRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[26]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2666,7 +2742,7 @@ func (x *ListBuildsRequest) String() string {
 func (*ListBuildsRequest) ProtoMessage() {}
 
 func (x *ListBuildsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[26]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2679,7 +2755,7 @@ func (x *ListBuildsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBuildsRequest.ProtoReflect.Descriptor instead.
 func (*ListBuildsRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{26}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ListBuildsRequest) GetLimit() uint32 {
@@ -2705,7 +2781,7 @@ type ListBuildsResponse struct {
 
 func (x *ListBuildsResponse) Reset() {
 	*x = ListBuildsResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[27]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2717,7 +2793,7 @@ func (x *ListBuildsResponse) String() string {
 func (*ListBuildsResponse) ProtoMessage() {}
 
 func (x *ListBuildsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[27]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2730,7 +2806,7 @@ func (x *ListBuildsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBuildsResponse.ProtoReflect.Descriptor instead.
 func (*ListBuildsResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{27}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ListBuildsResponse) GetBuilds() []*Build {
@@ -2748,7 +2824,7 @@ type AccountsRequest struct {
 
 func (x *AccountsRequest) Reset() {
 	*x = AccountsRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[28]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2760,7 +2836,7 @@ func (x *AccountsRequest) String() string {
 func (*AccountsRequest) ProtoMessage() {}
 
 func (x *AccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[28]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2773,7 +2849,7 @@ func (x *AccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountsRequest.ProtoReflect.Descriptor instead.
 func (*AccountsRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{28}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{29}
 }
 
 type AccountsResponse struct {
@@ -2790,7 +2866,7 @@ type AccountsResponse struct {
 
 func (x *AccountsResponse) Reset() {
 	*x = AccountsResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[29]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2802,7 +2878,7 @@ func (x *AccountsResponse) String() string {
 func (*AccountsResponse) ProtoMessage() {}
 
 func (x *AccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[29]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2815,7 +2891,7 @@ func (x *AccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountsResponse.ProtoReflect.Descriptor instead.
 func (*AccountsResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{29}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *AccountsResponse) GetAccounts() []*Account {
@@ -2877,7 +2953,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[30]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2889,7 +2965,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[30]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2902,7 +2978,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{30}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Account) GetId() []byte {
@@ -2976,7 +3052,7 @@ type SelfRequest struct {
 
 func (x *SelfRequest) Reset() {
 	*x = SelfRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[31]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2988,7 +3064,7 @@ func (x *SelfRequest) String() string {
 func (*SelfRequest) ProtoMessage() {}
 
 func (x *SelfRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[31]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3001,7 +3077,7 @@ func (x *SelfRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SelfRequest.ProtoReflect.Descriptor instead.
 func (*SelfRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{31}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{32}
 }
 
 type SelfResponse struct {
@@ -3014,7 +3090,7 @@ type SelfResponse struct {
 
 func (x *SelfResponse) Reset() {
 	*x = SelfResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[32]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3026,7 +3102,7 @@ func (x *SelfResponse) String() string {
 func (*SelfResponse) ProtoMessage() {}
 
 func (x *SelfResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[32]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3039,7 +3115,7 @@ func (x *SelfResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SelfResponse.ProtoReflect.Descriptor instead.
 func (*SelfResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{32}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *SelfResponse) GetAccount() []byte {
@@ -3065,7 +3141,7 @@ type KeysRequest struct {
 
 func (x *KeysRequest) Reset() {
 	*x = KeysRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[33]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3077,7 +3153,7 @@ func (x *KeysRequest) String() string {
 func (*KeysRequest) ProtoMessage() {}
 
 func (x *KeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[33]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3090,7 +3166,7 @@ func (x *KeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeysRequest.ProtoReflect.Descriptor instead.
 func (*KeysRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{33}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *KeysRequest) GetName() string {
@@ -3109,7 +3185,7 @@ type KeysResponse struct {
 
 func (x *KeysResponse) Reset() {
 	*x = KeysResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[34]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3121,7 +3197,7 @@ func (x *KeysResponse) String() string {
 func (*KeysResponse) ProtoMessage() {}
 
 func (x *KeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[34]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3134,7 +3210,7 @@ func (x *KeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeysResponse.ProtoReflect.Descriptor instead.
 func (*KeysResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{34}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *KeysResponse) GetKeys() []*KeyHistory {
@@ -3158,7 +3234,7 @@ type KeyHistory struct {
 
 func (x *KeyHistory) Reset() {
 	*x = KeyHistory{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[35]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3170,7 +3246,7 @@ func (x *KeyHistory) String() string {
 func (*KeyHistory) ProtoMessage() {}
 
 func (x *KeyHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[35]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3183,7 +3259,7 @@ func (x *KeyHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyHistory.ProtoReflect.Descriptor instead.
 func (*KeyHistory) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{35}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *KeyHistory) GetAccount() []byte {
@@ -3244,7 +3320,7 @@ type KeyEvent struct {
 
 func (x *KeyEvent) Reset() {
 	*x = KeyEvent{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[36]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3256,7 +3332,7 @@ func (x *KeyEvent) String() string {
 func (*KeyEvent) ProtoMessage() {}
 
 func (x *KeyEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[36]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3269,7 +3345,7 @@ func (x *KeyEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyEvent.ProtoReflect.Descriptor instead.
 func (*KeyEvent) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{36}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *KeyEvent) GetOldKey() []byte {
@@ -3336,7 +3412,7 @@ type ClusterRequest struct {
 
 func (x *ClusterRequest) Reset() {
 	*x = ClusterRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[37]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3348,7 +3424,7 @@ func (x *ClusterRequest) String() string {
 func (*ClusterRequest) ProtoMessage() {}
 
 func (x *ClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[37]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3361,7 +3437,7 @@ func (x *ClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterRequest.ProtoReflect.Descriptor instead.
 func (*ClusterRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{37}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{38}
 }
 
 type ClusterResponse struct {
@@ -3375,7 +3451,7 @@ type ClusterResponse struct {
 
 func (x *ClusterResponse) Reset() {
 	*x = ClusterResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[38]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3387,7 +3463,7 @@ func (x *ClusterResponse) String() string {
 func (*ClusterResponse) ProtoMessage() {}
 
 func (x *ClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[38]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3400,7 +3476,7 @@ func (x *ClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterResponse.ProtoReflect.Descriptor instead.
 func (*ClusterResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{38}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ClusterResponse) GetLeader() string {
@@ -3432,7 +3508,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[39]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3444,7 +3520,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[39]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3457,7 +3533,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{39}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{40}
 }
 
 type NodeStatus struct {
@@ -3486,7 +3562,7 @@ type NodeStatus struct {
 
 func (x *NodeStatus) Reset() {
 	*x = NodeStatus{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[40]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3498,7 +3574,7 @@ func (x *NodeStatus) String() string {
 func (*NodeStatus) ProtoMessage() {}
 
 func (x *NodeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[40]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3511,7 +3587,7 @@ func (x *NodeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatus.ProtoReflect.Descriptor instead.
 func (*NodeStatus) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{40}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *NodeStatus) GetName() string {
@@ -3634,7 +3710,7 @@ type WorkersRequest struct {
 
 func (x *WorkersRequest) Reset() {
 	*x = WorkersRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[41]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3646,7 +3722,7 @@ func (x *WorkersRequest) String() string {
 func (*WorkersRequest) ProtoMessage() {}
 
 func (x *WorkersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[41]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3659,7 +3735,7 @@ func (x *WorkersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkersRequest.ProtoReflect.Descriptor instead.
 func (*WorkersRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{41}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{42}
 }
 
 type WorkersResponse struct {
@@ -3671,7 +3747,7 @@ type WorkersResponse struct {
 
 func (x *WorkersResponse) Reset() {
 	*x = WorkersResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[42]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3683,7 +3759,7 @@ func (x *WorkersResponse) String() string {
 func (*WorkersResponse) ProtoMessage() {}
 
 func (x *WorkersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[42]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3696,7 +3772,7 @@ func (x *WorkersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkersResponse.ProtoReflect.Descriptor instead.
 func (*WorkersResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{42}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *WorkersResponse) GetWorkers() []*Worker {
@@ -3734,7 +3810,7 @@ type Worker struct {
 
 func (x *Worker) Reset() {
 	*x = Worker{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[43]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3746,7 +3822,7 @@ func (x *Worker) String() string {
 func (*Worker) ProtoMessage() {}
 
 func (x *Worker) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[43]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3759,7 +3835,7 @@ func (x *Worker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Worker.ProtoReflect.Descriptor instead.
 func (*Worker) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{43}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Worker) GetId() []byte {
@@ -3915,7 +3991,7 @@ type SmallKind struct {
 
 func (x *SmallKind) Reset() {
 	*x = SmallKind{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[44]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3927,7 +4003,7 @@ func (x *SmallKind) String() string {
 func (*SmallKind) ProtoMessage() {}
 
 func (x *SmallKind) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[44]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3940,7 +4016,7 @@ func (x *SmallKind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SmallKind.ProtoReflect.Descriptor instead.
 func (*SmallKind) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{44}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *SmallKind) GetPool() string {
@@ -3979,7 +4055,7 @@ type WorkRequest struct {
 
 func (x *WorkRequest) Reset() {
 	*x = WorkRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[45]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3991,7 +4067,7 @@ func (x *WorkRequest) String() string {
 func (*WorkRequest) ProtoMessage() {}
 
 func (x *WorkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[45]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4004,7 +4080,7 @@ func (x *WorkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkRequest.ProtoReflect.Descriptor instead.
 func (*WorkRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{45}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{46}
 }
 
 // Assignments is all that is asked of a worker now; what is missing from it is
@@ -4030,7 +4106,7 @@ type Assignments struct {
 
 func (x *Assignments) Reset() {
 	*x = Assignments{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[46]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4042,7 +4118,7 @@ func (x *Assignments) String() string {
 func (*Assignments) ProtoMessage() {}
 
 func (x *Assignments) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[46]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4055,7 +4131,7 @@ func (x *Assignments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assignments.ProtoReflect.Descriptor instead.
 func (*Assignments) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{46}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Assignments) GetFarmMillis() int64 {
@@ -4168,7 +4244,7 @@ type AskDuty struct {
 
 func (x *AskDuty) Reset() {
 	*x = AskDuty{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[47]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4180,7 +4256,7 @@ func (x *AskDuty) String() string {
 func (*AskDuty) ProtoMessage() {}
 
 func (x *AskDuty) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[47]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4193,7 +4269,7 @@ func (x *AskDuty) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskDuty.ProtoReflect.Descriptor instead.
 func (*AskDuty) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{47}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *AskDuty) GetPool() string {
@@ -4290,7 +4366,7 @@ type Auction struct {
 
 func (x *Auction) Reset() {
 	*x = Auction{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[48]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4302,7 +4378,7 @@ func (x *Auction) String() string {
 func (*Auction) ProtoMessage() {}
 
 func (x *Auction) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[48]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4315,7 +4391,7 @@ func (x *Auction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Auction.ProtoReflect.Descriptor instead.
 func (*Auction) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{48}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Auction) GetAuction() []byte {
@@ -4440,7 +4516,7 @@ type ValueStep struct {
 
 func (x *ValueStep) Reset() {
 	*x = ValueStep{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[49]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4452,7 +4528,7 @@ func (x *ValueStep) String() string {
 func (*ValueStep) ProtoMessage() {}
 
 func (x *ValueStep) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[49]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4465,7 +4541,7 @@ func (x *ValueStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValueStep.ProtoReflect.Descriptor instead.
 func (*ValueStep) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{49}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ValueStep) GetFromMillis() int64 {
@@ -4517,7 +4593,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[50]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4529,7 +4605,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[50]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4542,7 +4618,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{50}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Lease) GetLease() []byte {
@@ -4748,7 +4824,7 @@ type Upload struct {
 
 func (x *Upload) Reset() {
 	*x = Upload{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[51]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4760,7 +4836,7 @@ func (x *Upload) String() string {
 func (*Upload) ProtoMessage() {}
 
 func (x *Upload) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[51]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4773,7 +4849,7 @@ func (x *Upload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Upload.ProtoReflect.Descriptor instead.
 func (*Upload) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{51}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Upload) GetBuild() []byte {
@@ -4823,7 +4899,7 @@ type AppendLogRequest struct {
 
 func (x *AppendLogRequest) Reset() {
 	*x = AppendLogRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[52]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4835,7 +4911,7 @@ func (x *AppendLogRequest) String() string {
 func (*AppendLogRequest) ProtoMessage() {}
 
 func (x *AppendLogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[52]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4848,7 +4924,7 @@ func (x *AppendLogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendLogRequest.ProtoReflect.Descriptor instead.
 func (*AppendLogRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{52}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *AppendLogRequest) GetBuild() []byte {
@@ -4888,7 +4964,7 @@ type AppendLogResponse struct {
 
 func (x *AppendLogResponse) Reset() {
 	*x = AppendLogResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[53]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4900,7 +4976,7 @@ func (x *AppendLogResponse) String() string {
 func (*AppendLogResponse) ProtoMessage() {}
 
 func (x *AppendLogResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[53]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4913,7 +4989,7 @@ func (x *AppendLogResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendLogResponse.ProtoReflect.Descriptor instead.
 func (*AppendLogResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{53}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *AppendLogResponse) GetChunks() uint64 {
@@ -4933,7 +5009,7 @@ type ReadLogRequest struct {
 
 func (x *ReadLogRequest) Reset() {
 	*x = ReadLogRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[54]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4945,7 +5021,7 @@ func (x *ReadLogRequest) String() string {
 func (*ReadLogRequest) ProtoMessage() {}
 
 func (x *ReadLogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[54]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4958,7 +5034,7 @@ func (x *ReadLogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLogRequest.ProtoReflect.Descriptor instead.
 func (*ReadLogRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{54}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ReadLogRequest) GetBuild() []byte {
@@ -4987,7 +5063,7 @@ type LogChunk struct {
 
 func (x *LogChunk) Reset() {
 	*x = LogChunk{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[55]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4999,7 +5075,7 @@ func (x *LogChunk) String() string {
 func (*LogChunk) ProtoMessage() {}
 
 func (x *LogChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[55]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5012,7 +5088,7 @@ func (x *LogChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogChunk.ProtoReflect.Descriptor instead.
 func (*LogChunk) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{55}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *LogChunk) GetOffset() uint64 {
@@ -5053,7 +5129,7 @@ type DeliverRequest struct {
 
 func (x *DeliverRequest) Reset() {
 	*x = DeliverRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[56]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5065,7 +5141,7 @@ func (x *DeliverRequest) String() string {
 func (*DeliverRequest) ProtoMessage() {}
 
 func (x *DeliverRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[56]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5078,7 +5154,7 @@ func (x *DeliverRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverRequest.ProtoReflect.Descriptor instead.
 func (*DeliverRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{56}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *DeliverRequest) GetBuild() []byte {
@@ -5104,7 +5180,7 @@ type DeliverResponse struct {
 
 func (x *DeliverResponse) Reset() {
 	*x = DeliverResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[57]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5116,7 +5192,7 @@ func (x *DeliverResponse) String() string {
 func (*DeliverResponse) ProtoMessage() {}
 
 func (x *DeliverResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[57]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5129,7 +5205,7 @@ func (x *DeliverResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverResponse.ProtoReflect.Descriptor instead.
 func (*DeliverResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{57}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *DeliverResponse) GetStored() bool {
@@ -5153,7 +5229,7 @@ type DeliverEarlyRequest struct {
 
 func (x *DeliverEarlyRequest) Reset() {
 	*x = DeliverEarlyRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[58]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5165,7 +5241,7 @@ func (x *DeliverEarlyRequest) String() string {
 func (*DeliverEarlyRequest) ProtoMessage() {}
 
 func (x *DeliverEarlyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[58]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5178,7 +5254,7 @@ func (x *DeliverEarlyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverEarlyRequest.ProtoReflect.Descriptor instead.
 func (*DeliverEarlyRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{58}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *DeliverEarlyRequest) GetBuild() []byte {
@@ -5232,7 +5308,7 @@ type DeliverEarlyResponse struct {
 
 func (x *DeliverEarlyResponse) Reset() {
 	*x = DeliverEarlyResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[59]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5244,7 +5320,7 @@ func (x *DeliverEarlyResponse) String() string {
 func (*DeliverEarlyResponse) ProtoMessage() {}
 
 func (x *DeliverEarlyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[59]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5257,7 +5333,7 @@ func (x *DeliverEarlyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverEarlyResponse.ProtoReflect.Descriptor instead.
 func (*DeliverEarlyResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{59}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *DeliverEarlyResponse) GetDelivered() bool {
@@ -5278,7 +5354,7 @@ type EarlyRequest struct {
 
 func (x *EarlyRequest) Reset() {
 	*x = EarlyRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[60]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5290,7 +5366,7 @@ func (x *EarlyRequest) String() string {
 func (*EarlyRequest) ProtoMessage() {}
 
 func (x *EarlyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[60]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5303,7 +5379,7 @@ func (x *EarlyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EarlyRequest.ProtoReflect.Descriptor instead.
 func (*EarlyRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{60}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *EarlyRequest) GetBuild() []byte {
@@ -5335,7 +5411,7 @@ type EarlyResponse struct {
 
 func (x *EarlyResponse) Reset() {
 	*x = EarlyResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[61]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5347,7 +5423,7 @@ func (x *EarlyResponse) String() string {
 func (*EarlyResponse) ProtoMessage() {}
 
 func (x *EarlyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[61]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5360,7 +5436,7 @@ func (x *EarlyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EarlyResponse.ProtoReflect.Descriptor instead.
 func (*EarlyResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{61}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{62}
 }
 
 type AttestationsResponse struct {
@@ -5383,7 +5459,7 @@ type AttestationsResponse struct {
 
 func (x *AttestationsResponse) Reset() {
 	*x = AttestationsResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[62]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5395,7 +5471,7 @@ func (x *AttestationsResponse) String() string {
 func (*AttestationsResponse) ProtoMessage() {}
 
 func (x *AttestationsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[62]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5408,7 +5484,7 @@ func (x *AttestationsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttestationsResponse.ProtoReflect.Descriptor instead.
 func (*AttestationsResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{62}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *AttestationsResponse) GetAttestations() []*Attestation {
@@ -5494,7 +5570,7 @@ type Attestation struct {
 
 func (x *Attestation) Reset() {
 	*x = Attestation{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[63]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5506,7 +5582,7 @@ func (x *Attestation) String() string {
 func (*Attestation) ProtoMessage() {}
 
 func (x *Attestation) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[63]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5519,7 +5595,7 @@ func (x *Attestation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attestation.ProtoReflect.Descriptor instead.
 func (*Attestation) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{63}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Attestation) GetName() string {
@@ -5577,7 +5653,7 @@ type Image struct {
 
 func (x *Image) Reset() {
 	*x = Image{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[64]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5589,7 +5665,7 @@ func (x *Image) String() string {
 func (*Image) ProtoMessage() {}
 
 func (x *Image) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[64]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5602,7 +5678,7 @@ func (x *Image) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Image.ProtoReflect.Descriptor instead.
 func (*Image) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{64}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Image) GetNames() []string {
@@ -5692,7 +5768,7 @@ type ImageLayer struct {
 
 func (x *ImageLayer) Reset() {
 	*x = ImageLayer{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[65]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5704,7 +5780,7 @@ func (x *ImageLayer) String() string {
 func (*ImageLayer) ProtoMessage() {}
 
 func (x *ImageLayer) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[65]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5717,7 +5793,7 @@ func (x *ImageLayer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageLayer.ProtoReflect.Descriptor instead.
 func (*ImageLayer) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{65}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ImageLayer) GetDigest() []byte {
@@ -5748,7 +5824,7 @@ type PutImageRequest struct {
 
 func (x *PutImageRequest) Reset() {
 	*x = PutImageRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[66]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5760,7 +5836,7 @@ func (x *PutImageRequest) String() string {
 func (*PutImageRequest) ProtoMessage() {}
 
 func (x *PutImageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[66]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5773,7 +5849,7 @@ func (x *PutImageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutImageRequest.ProtoReflect.Descriptor instead.
 func (*PutImageRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{66}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *PutImageRequest) GetName() string {
@@ -5827,7 +5903,7 @@ type ImagesRequest struct {
 
 func (x *ImagesRequest) Reset() {
 	*x = ImagesRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[67]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5839,7 +5915,7 @@ func (x *ImagesRequest) String() string {
 func (*ImagesRequest) ProtoMessage() {}
 
 func (x *ImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[67]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5852,7 +5928,7 @@ func (x *ImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImagesRequest.ProtoReflect.Descriptor instead.
 func (*ImagesRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{67}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ImagesRequest) GetImage() string {
@@ -5871,7 +5947,7 @@ type ImagesResponse struct {
 
 func (x *ImagesResponse) Reset() {
 	*x = ImagesResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[68]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5883,7 +5959,7 @@ func (x *ImagesResponse) String() string {
 func (*ImagesResponse) ProtoMessage() {}
 
 func (x *ImagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[68]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5896,7 +5972,7 @@ func (x *ImagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImagesResponse.ProtoReflect.Descriptor instead.
 func (*ImagesResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{68}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *ImagesResponse) GetImages() []*Image {
@@ -5915,7 +5991,7 @@ type RemoveImageRequest struct {
 
 func (x *RemoveImageRequest) Reset() {
 	*x = RemoveImageRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[69]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5927,7 +6003,7 @@ func (x *RemoveImageRequest) String() string {
 func (*RemoveImageRequest) ProtoMessage() {}
 
 func (x *RemoveImageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[69]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5940,7 +6016,7 @@ func (x *RemoveImageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveImageRequest.ProtoReflect.Descriptor instead.
 func (*RemoveImageRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{69}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *RemoveImageRequest) GetName() string {
@@ -5959,7 +6035,7 @@ type RemoveImageResponse struct {
 
 func (x *RemoveImageResponse) Reset() {
 	*x = RemoveImageResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[70]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5971,7 +6047,7 @@ func (x *RemoveImageResponse) String() string {
 func (*RemoveImageResponse) ProtoMessage() {}
 
 func (x *RemoveImageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[70]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5984,7 +6060,7 @@ func (x *RemoveImageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveImageResponse.ProtoReflect.Descriptor instead.
 func (*RemoveImageResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{70}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *RemoveImageResponse) GetDigest() string {
@@ -6007,7 +6083,7 @@ type RenameRequest struct {
 
 func (x *RenameRequest) Reset() {
 	*x = RenameRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[71]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6019,7 +6095,7 @@ func (x *RenameRequest) String() string {
 func (*RenameRequest) ProtoMessage() {}
 
 func (x *RenameRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[71]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6032,7 +6108,7 @@ func (x *RenameRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameRequest.ProtoReflect.Descriptor instead.
 func (*RenameRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{71}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *RenameRequest) GetAction() string {
@@ -6061,7 +6137,7 @@ type RenameResponse struct {
 
 func (x *RenameResponse) Reset() {
 	*x = RenameResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[72]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6073,7 +6149,7 @@ func (x *RenameResponse) String() string {
 func (*RenameResponse) ProtoMessage() {}
 
 func (x *RenameResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[72]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6086,7 +6162,7 @@ func (x *RenameResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameResponse.ProtoReflect.Descriptor instead.
 func (*RenameResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{72}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *RenameResponse) GetAction() string {
@@ -6112,7 +6188,7 @@ type CollectImagesRequest struct {
 
 func (x *CollectImagesRequest) Reset() {
 	*x = CollectImagesRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[73]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6124,7 +6200,7 @@ func (x *CollectImagesRequest) String() string {
 func (*CollectImagesRequest) ProtoMessage() {}
 
 func (x *CollectImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[73]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6137,7 +6213,7 @@ func (x *CollectImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectImagesRequest.ProtoReflect.Descriptor instead.
 func (*CollectImagesRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{73}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *CollectImagesRequest) GetDryRun() bool {
@@ -6158,7 +6234,7 @@ type CollectImagesResponse struct {
 
 func (x *CollectImagesResponse) Reset() {
 	*x = CollectImagesResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[74]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6170,7 +6246,7 @@ func (x *CollectImagesResponse) String() string {
 func (*CollectImagesResponse) ProtoMessage() {}
 
 func (x *CollectImagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[74]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6183,7 +6259,7 @@ func (x *CollectImagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectImagesResponse.ProtoReflect.Descriptor instead.
 func (*CollectImagesResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{74}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *CollectImagesResponse) GetImages() []*Image {
@@ -6216,7 +6292,7 @@ type ProposeRequest struct {
 
 func (x *ProposeRequest) Reset() {
 	*x = ProposeRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[75]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6228,7 +6304,7 @@ func (x *ProposeRequest) String() string {
 func (*ProposeRequest) ProtoMessage() {}
 
 func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[75]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6241,7 +6317,7 @@ func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeRequest.ProtoReflect.Descriptor instead.
 func (*ProposeRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{75}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *ProposeRequest) GetCommands() [][]byte {
@@ -6261,7 +6337,7 @@ type ProposeResponse struct {
 
 func (x *ProposeResponse) Reset() {
 	*x = ProposeResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[76]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6273,7 +6349,7 @@ func (x *ProposeResponse) String() string {
 func (*ProposeResponse) ProtoMessage() {}
 
 func (x *ProposeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[76]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6286,7 +6362,7 @@ func (x *ProposeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeResponse.ProtoReflect.Descriptor instead.
 func (*ProposeResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{76}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *ProposeResponse) GetOutcomes() []*Outcome {
@@ -6315,7 +6391,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[77]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6327,7 +6403,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[77]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6340,7 +6416,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{77}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *Outcome) GetCode() uint32 {
@@ -6384,7 +6460,7 @@ type PartialRequest struct {
 
 func (x *PartialRequest) Reset() {
 	*x = PartialRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[78]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6396,7 +6472,7 @@ func (x *PartialRequest) String() string {
 func (*PartialRequest) ProtoMessage() {}
 
 func (x *PartialRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[78]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6409,7 +6485,7 @@ func (x *PartialRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartialRequest.ProtoReflect.Descriptor instead.
 func (*PartialRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{78}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *PartialRequest) GetPurpose() string {
@@ -6455,7 +6531,7 @@ type PartialResponse struct {
 
 func (x *PartialResponse) Reset() {
 	*x = PartialResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[79]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6467,7 +6543,7 @@ func (x *PartialResponse) String() string {
 func (*PartialResponse) ProtoMessage() {}
 
 func (x *PartialResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[79]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6480,7 +6556,7 @@ func (x *PartialResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartialResponse.ProtoReflect.Descriptor instead.
 func (*PartialResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{79}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{80}
 }
 
 type VouchRequest struct {
@@ -6496,7 +6572,7 @@ type VouchRequest struct {
 
 func (x *VouchRequest) Reset() {
 	*x = VouchRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[80]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6508,7 +6584,7 @@ func (x *VouchRequest) String() string {
 func (*VouchRequest) ProtoMessage() {}
 
 func (x *VouchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[80]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6521,7 +6597,7 @@ func (x *VouchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VouchRequest.ProtoReflect.Descriptor instead.
 func (*VouchRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{80}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *VouchRequest) GetKind() VouchRequest_Kind {
@@ -6570,7 +6646,7 @@ type VouchResponse struct {
 
 func (x *VouchResponse) Reset() {
 	*x = VouchResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[81]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6582,7 +6658,7 @@ func (x *VouchResponse) String() string {
 func (*VouchResponse) ProtoMessage() {}
 
 func (x *VouchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[81]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6595,7 +6671,7 @@ func (x *VouchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VouchResponse.ProtoReflect.Descriptor instead.
 func (*VouchResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{81}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *VouchResponse) GetCoordinator() []byte {
@@ -6628,7 +6704,7 @@ type ArchivedResponse struct {
 
 func (x *ArchivedResponse) Reset() {
 	*x = ArchivedResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[82]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6640,7 +6716,7 @@ func (x *ArchivedResponse) String() string {
 func (*ArchivedResponse) ProtoMessage() {}
 
 func (x *ArchivedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[82]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6653,7 +6729,7 @@ func (x *ArchivedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchivedResponse.ProtoReflect.Descriptor instead.
 func (*ArchivedResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{82}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *ArchivedResponse) GetRecord() []byte {
@@ -6674,7 +6750,7 @@ type RowChecks_Row struct {
 
 func (x *RowChecks_Row) Reset() {
 	*x = RowChecks_Row{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[85]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6686,7 +6762,7 @@ func (x *RowChecks_Row) String() string {
 func (*RowChecks_Row) ProtoMessage() {}
 
 func (x *RowChecks_Row) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[85]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6699,7 +6775,7 @@ func (x *RowChecks_Row) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowChecks_Row.ProtoReflect.Descriptor instead.
 func (*RowChecks_Row) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{19, 0}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{20, 0}
 }
 
 func (x *RowChecks_Row) GetVerdict() uint32 {
@@ -6841,7 +6917,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\vcoordinator\x18\x06 \x01(\fR\vcoordinator\x12\x1c\n" +
 	"\tsignature\x18\a \x01(\fR\tsignature\"'\n" +
 	"\x0fGetBuildRequest\x12\x14\n" +
-	"\x05build\x18\x01 \x01(\fR\x05build\"\xb1\x12\n" +
+	"\x05build\x18\x01 \x01(\fR\x05build\"\xdf\x12\n" +
 	"\x05Build\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x1c\n" +
 	"\trequester\x18\x02 \x01(\fR\trequester\x12\x14\n" +
@@ -6927,7 +7003,12 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x10streams_compared\x18p \x01(\fR\x0fstreamsCompared\x12#\n" +
 	"\x04size\x18\x96\x01 \x01(\v2\x0e.gavel.v1.SizeR\x04size\x12\"\n" +
 	"\flimit_millis\x18\x97\x01 \x01(\x03R\vlimitMillis\x12\x13\n" +
-	"\x04rate\x18\x98\x01 \x01(\x03R\x04rate\"\xa7\x01\n" +
+	"\x04rate\x18\x98\x01 \x01(\x03R\x04rate\x12,\n" +
+	"\ascoring\x18\xb4\x01 \x01(\v2\x11.gavel.v1.ScoringR\ascoring\"d\n" +
+	"\aScoring\x12\x14\n" +
+	"\x05falls\x18\x01 \x01(\bR\x05falls\x12\x16\n" +
+	"\x06chance\x18\x02 \x01(\rR\x06chance\x12+\n" +
+	"\x06finish\x18\x03 \x01(\v2\x13.gavel.v1.ValueStepR\x06finish\"\xa7\x01\n" +
 	"\tRowChecks\x12+\n" +
 	"\x04rows\x18\x01 \x03(\v2\x17.gavel.v1.RowChecks.RowR\x04rows\x1am\n" +
 	"\x03Row\x12\x18\n" +
@@ -6950,13 +7031,15 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x05tried\x18\x03 \x01(\rR\x05tried\"6\n" +
 	"\bExpected\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x16\n" +
-	"\x06digest\x18\x02 \x01(\fR\x06digest\"\x8e\x01\n" +
+	"\x06digest\x18\x02 \x01(\fR\x06digest\"\xb4\x01\n" +
 	"\x03Bid\x12\x16\n" +
 	"\x06worker\x18\x01 \x01(\tR\x06worker\x12\x14\n" +
 	"\x05price\x18\x02 \x01(\x03R\x05price\x12#\n" +
 	"\rfinish_millis\x18\x03 \x01(\x03R\ffinishMillis\x12\x16\n" +
 	"\x06result\x18\x04 \x01(\fR\x06result\x12\x1c\n" +
-	"\tdefaulted\x18\x05 \x01(\bR\tdefaulted\"\xec\x05\n" +
+	"\tdefaulted\x18\x05 \x01(\bR\tdefaulted\x12\x1a\n" +
+	"\x05score\x18\xb4\x01 \x01(\x03H\x00R\x05score\x88\x01\x01B\b\n" +
+	"\x06_score\"\xec\x05\n" +
 	"\aAttempt\x12\x14\n" +
 	"\x05round\x18\x01 \x01(\tR\x05round\x12\x12\n" +
 	"\x04seat\x18\x02 \x01(\rR\x04seat\x12\x16\n" +
@@ -7378,7 +7461,7 @@ func file_gavel_v1_gavel_proto_rawDescGZIP() []byte {
 }
 
 var file_gavel_v1_gavel_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_gavel_v1_gavel_proto_msgTypes = make([]protoimpl.MessageInfo, 86)
+var file_gavel_v1_gavel_proto_msgTypes = make([]protoimpl.MessageInfo, 87)
 var file_gavel_v1_gavel_proto_goTypes = []any{
 	(VouchRequest_Kind)(0),        // 0: gavel.v1.VouchRequest.Kind
 	(*LoggedBuildsRequest)(nil),   // 1: gavel.v1.LoggedBuildsRequest
@@ -7400,179 +7483,182 @@ var file_gavel_v1_gavel_proto_goTypes = []any{
 	(*Receipt)(nil),               // 17: gavel.v1.Receipt
 	(*GetBuildRequest)(nil),       // 18: gavel.v1.GetBuildRequest
 	(*Build)(nil),                 // 19: gavel.v1.Build
-	(*RowChecks)(nil),             // 20: gavel.v1.RowChecks
-	(*Contest)(nil),               // 21: gavel.v1.Contest
-	(*Dependence)(nil),            // 22: gavel.v1.Dependence
-	(*Expected)(nil),              // 23: gavel.v1.Expected
-	(*Bid)(nil),                   // 24: gavel.v1.Bid
-	(*Attempt)(nil),               // 25: gavel.v1.Attempt
-	(*Transfer)(nil),              // 26: gavel.v1.Transfer
-	(*ListBuildsRequest)(nil),     // 27: gavel.v1.ListBuildsRequest
-	(*ListBuildsResponse)(nil),    // 28: gavel.v1.ListBuildsResponse
-	(*AccountsRequest)(nil),       // 29: gavel.v1.AccountsRequest
-	(*AccountsResponse)(nil),      // 30: gavel.v1.AccountsResponse
-	(*Account)(nil),               // 31: gavel.v1.Account
-	(*SelfRequest)(nil),           // 32: gavel.v1.SelfRequest
-	(*SelfResponse)(nil),          // 33: gavel.v1.SelfResponse
-	(*KeysRequest)(nil),           // 34: gavel.v1.KeysRequest
-	(*KeysResponse)(nil),          // 35: gavel.v1.KeysResponse
-	(*KeyHistory)(nil),            // 36: gavel.v1.KeyHistory
-	(*KeyEvent)(nil),              // 37: gavel.v1.KeyEvent
-	(*ClusterRequest)(nil),        // 38: gavel.v1.ClusterRequest
-	(*ClusterResponse)(nil),       // 39: gavel.v1.ClusterResponse
-	(*StatusRequest)(nil),         // 40: gavel.v1.StatusRequest
-	(*NodeStatus)(nil),            // 41: gavel.v1.NodeStatus
-	(*WorkersRequest)(nil),        // 42: gavel.v1.WorkersRequest
-	(*WorkersResponse)(nil),       // 43: gavel.v1.WorkersResponse
-	(*Worker)(nil),                // 44: gavel.v1.Worker
-	(*SmallKind)(nil),             // 45: gavel.v1.SmallKind
-	(*WorkRequest)(nil),           // 46: gavel.v1.WorkRequest
-	(*Assignments)(nil),           // 47: gavel.v1.Assignments
-	(*AskDuty)(nil),               // 48: gavel.v1.AskDuty
-	(*Auction)(nil),               // 49: gavel.v1.Auction
-	(*ValueStep)(nil),             // 50: gavel.v1.ValueStep
-	(*Lease)(nil),                 // 51: gavel.v1.Lease
-	(*Upload)(nil),                // 52: gavel.v1.Upload
-	(*AppendLogRequest)(nil),      // 53: gavel.v1.AppendLogRequest
-	(*AppendLogResponse)(nil),     // 54: gavel.v1.AppendLogResponse
-	(*ReadLogRequest)(nil),        // 55: gavel.v1.ReadLogRequest
-	(*LogChunk)(nil),              // 56: gavel.v1.LogChunk
-	(*DeliverRequest)(nil),        // 57: gavel.v1.DeliverRequest
-	(*DeliverResponse)(nil),       // 58: gavel.v1.DeliverResponse
-	(*DeliverEarlyRequest)(nil),   // 59: gavel.v1.DeliverEarlyRequest
-	(*DeliverEarlyResponse)(nil),  // 60: gavel.v1.DeliverEarlyResponse
-	(*EarlyRequest)(nil),          // 61: gavel.v1.EarlyRequest
-	(*EarlyResponse)(nil),         // 62: gavel.v1.EarlyResponse
-	(*AttestationsResponse)(nil),  // 63: gavel.v1.AttestationsResponse
-	(*Attestation)(nil),           // 64: gavel.v1.Attestation
-	(*Image)(nil),                 // 65: gavel.v1.Image
-	(*ImageLayer)(nil),            // 66: gavel.v1.ImageLayer
-	(*PutImageRequest)(nil),       // 67: gavel.v1.PutImageRequest
-	(*ImagesRequest)(nil),         // 68: gavel.v1.ImagesRequest
-	(*ImagesResponse)(nil),        // 69: gavel.v1.ImagesResponse
-	(*RemoveImageRequest)(nil),    // 70: gavel.v1.RemoveImageRequest
-	(*RemoveImageResponse)(nil),   // 71: gavel.v1.RemoveImageResponse
-	(*RenameRequest)(nil),         // 72: gavel.v1.RenameRequest
-	(*RenameResponse)(nil),        // 73: gavel.v1.RenameResponse
-	(*CollectImagesRequest)(nil),  // 74: gavel.v1.CollectImagesRequest
-	(*CollectImagesResponse)(nil), // 75: gavel.v1.CollectImagesResponse
-	(*ProposeRequest)(nil),        // 76: gavel.v1.ProposeRequest
-	(*ProposeResponse)(nil),       // 77: gavel.v1.ProposeResponse
-	(*Outcome)(nil),               // 78: gavel.v1.Outcome
-	(*PartialRequest)(nil),        // 79: gavel.v1.PartialRequest
-	(*PartialResponse)(nil),       // 80: gavel.v1.PartialResponse
-	(*VouchRequest)(nil),          // 81: gavel.v1.VouchRequest
-	(*VouchResponse)(nil),         // 82: gavel.v1.VouchResponse
-	(*ArchivedResponse)(nil),      // 83: gavel.v1.ArchivedResponse
-	nil,                           // 84: gavel.v1.Pool.KindDomainsEntry
-	nil,                           // 85: gavel.v1.PoolView.NamesEntry
-	(*RowChecks_Row)(nil),         // 86: gavel.v1.RowChecks.Row
+	(*Scoring)(nil),               // 20: gavel.v1.Scoring
+	(*RowChecks)(nil),             // 21: gavel.v1.RowChecks
+	(*Contest)(nil),               // 22: gavel.v1.Contest
+	(*Dependence)(nil),            // 23: gavel.v1.Dependence
+	(*Expected)(nil),              // 24: gavel.v1.Expected
+	(*Bid)(nil),                   // 25: gavel.v1.Bid
+	(*Attempt)(nil),               // 26: gavel.v1.Attempt
+	(*Transfer)(nil),              // 27: gavel.v1.Transfer
+	(*ListBuildsRequest)(nil),     // 28: gavel.v1.ListBuildsRequest
+	(*ListBuildsResponse)(nil),    // 29: gavel.v1.ListBuildsResponse
+	(*AccountsRequest)(nil),       // 30: gavel.v1.AccountsRequest
+	(*AccountsResponse)(nil),      // 31: gavel.v1.AccountsResponse
+	(*Account)(nil),               // 32: gavel.v1.Account
+	(*SelfRequest)(nil),           // 33: gavel.v1.SelfRequest
+	(*SelfResponse)(nil),          // 34: gavel.v1.SelfResponse
+	(*KeysRequest)(nil),           // 35: gavel.v1.KeysRequest
+	(*KeysResponse)(nil),          // 36: gavel.v1.KeysResponse
+	(*KeyHistory)(nil),            // 37: gavel.v1.KeyHistory
+	(*KeyEvent)(nil),              // 38: gavel.v1.KeyEvent
+	(*ClusterRequest)(nil),        // 39: gavel.v1.ClusterRequest
+	(*ClusterResponse)(nil),       // 40: gavel.v1.ClusterResponse
+	(*StatusRequest)(nil),         // 41: gavel.v1.StatusRequest
+	(*NodeStatus)(nil),            // 42: gavel.v1.NodeStatus
+	(*WorkersRequest)(nil),        // 43: gavel.v1.WorkersRequest
+	(*WorkersResponse)(nil),       // 44: gavel.v1.WorkersResponse
+	(*Worker)(nil),                // 45: gavel.v1.Worker
+	(*SmallKind)(nil),             // 46: gavel.v1.SmallKind
+	(*WorkRequest)(nil),           // 47: gavel.v1.WorkRequest
+	(*Assignments)(nil),           // 48: gavel.v1.Assignments
+	(*AskDuty)(nil),               // 49: gavel.v1.AskDuty
+	(*Auction)(nil),               // 50: gavel.v1.Auction
+	(*ValueStep)(nil),             // 51: gavel.v1.ValueStep
+	(*Lease)(nil),                 // 52: gavel.v1.Lease
+	(*Upload)(nil),                // 53: gavel.v1.Upload
+	(*AppendLogRequest)(nil),      // 54: gavel.v1.AppendLogRequest
+	(*AppendLogResponse)(nil),     // 55: gavel.v1.AppendLogResponse
+	(*ReadLogRequest)(nil),        // 56: gavel.v1.ReadLogRequest
+	(*LogChunk)(nil),              // 57: gavel.v1.LogChunk
+	(*DeliverRequest)(nil),        // 58: gavel.v1.DeliverRequest
+	(*DeliverResponse)(nil),       // 59: gavel.v1.DeliverResponse
+	(*DeliverEarlyRequest)(nil),   // 60: gavel.v1.DeliverEarlyRequest
+	(*DeliverEarlyResponse)(nil),  // 61: gavel.v1.DeliverEarlyResponse
+	(*EarlyRequest)(nil),          // 62: gavel.v1.EarlyRequest
+	(*EarlyResponse)(nil),         // 63: gavel.v1.EarlyResponse
+	(*AttestationsResponse)(nil),  // 64: gavel.v1.AttestationsResponse
+	(*Attestation)(nil),           // 65: gavel.v1.Attestation
+	(*Image)(nil),                 // 66: gavel.v1.Image
+	(*ImageLayer)(nil),            // 67: gavel.v1.ImageLayer
+	(*PutImageRequest)(nil),       // 68: gavel.v1.PutImageRequest
+	(*ImagesRequest)(nil),         // 69: gavel.v1.ImagesRequest
+	(*ImagesResponse)(nil),        // 70: gavel.v1.ImagesResponse
+	(*RemoveImageRequest)(nil),    // 71: gavel.v1.RemoveImageRequest
+	(*RemoveImageResponse)(nil),   // 72: gavel.v1.RemoveImageResponse
+	(*RenameRequest)(nil),         // 73: gavel.v1.RenameRequest
+	(*RenameResponse)(nil),        // 74: gavel.v1.RenameResponse
+	(*CollectImagesRequest)(nil),  // 75: gavel.v1.CollectImagesRequest
+	(*CollectImagesResponse)(nil), // 76: gavel.v1.CollectImagesResponse
+	(*ProposeRequest)(nil),        // 77: gavel.v1.ProposeRequest
+	(*ProposeResponse)(nil),       // 78: gavel.v1.ProposeResponse
+	(*Outcome)(nil),               // 79: gavel.v1.Outcome
+	(*PartialRequest)(nil),        // 80: gavel.v1.PartialRequest
+	(*PartialResponse)(nil),       // 81: gavel.v1.PartialResponse
+	(*VouchRequest)(nil),          // 82: gavel.v1.VouchRequest
+	(*VouchResponse)(nil),         // 83: gavel.v1.VouchResponse
+	(*ArchivedResponse)(nil),      // 84: gavel.v1.ArchivedResponse
+	nil,                           // 85: gavel.v1.Pool.KindDomainsEntry
+	nil,                           // 86: gavel.v1.PoolView.NamesEntry
+	(*RowChecks_Row)(nil),         // 87: gavel.v1.RowChecks.Row
 }
 var file_gavel_v1_gavel_proto_depIdxs = []int32{
 	3,  // 0: gavel.v1.LoggedBuildsResponse.builds:type_name -> gavel.v1.LoggedBuild
 	10, // 1: gavel.v1.InfoResponse.pools:type_name -> gavel.v1.Pool
 	15, // 2: gavel.v1.InfoResponse.coordinators:type_name -> gavel.v1.Coordinator
-	84, // 3: gavel.v1.Pool.kind_domains:type_name -> gavel.v1.Pool.KindDomainsEntry
+	85, // 3: gavel.v1.Pool.kind_domains:type_name -> gavel.v1.Pool.KindDomainsEntry
 	14, // 4: gavel.v1.PoolsResponse.pools:type_name -> gavel.v1.PoolView
 	10, // 5: gavel.v1.PoolView.pool:type_name -> gavel.v1.Pool
-	85, // 6: gavel.v1.PoolView.names:type_name -> gavel.v1.PoolView.NamesEntry
-	25, // 7: gavel.v1.Build.attempts:type_name -> gavel.v1.Attempt
-	26, // 8: gavel.v1.Build.transfers:type_name -> gavel.v1.Transfer
-	24, // 9: gavel.v1.Build.opened:type_name -> gavel.v1.Bid
-	22, // 10: gavel.v1.Build.dependences:type_name -> gavel.v1.Dependence
-	23, // 11: gavel.v1.Build.expected:type_name -> gavel.v1.Expected
-	21, // 12: gavel.v1.Build.contest:type_name -> gavel.v1.Contest
-	20, // 13: gavel.v1.Build.row_checks:type_name -> gavel.v1.RowChecks
+	86, // 6: gavel.v1.PoolView.names:type_name -> gavel.v1.PoolView.NamesEntry
+	26, // 7: gavel.v1.Build.attempts:type_name -> gavel.v1.Attempt
+	27, // 8: gavel.v1.Build.transfers:type_name -> gavel.v1.Transfer
+	25, // 9: gavel.v1.Build.opened:type_name -> gavel.v1.Bid
+	23, // 10: gavel.v1.Build.dependences:type_name -> gavel.v1.Dependence
+	24, // 11: gavel.v1.Build.expected:type_name -> gavel.v1.Expected
+	22, // 12: gavel.v1.Build.contest:type_name -> gavel.v1.Contest
+	21, // 13: gavel.v1.Build.row_checks:type_name -> gavel.v1.RowChecks
 	11, // 14: gavel.v1.Build.size:type_name -> gavel.v1.Size
-	86, // 15: gavel.v1.RowChecks.rows:type_name -> gavel.v1.RowChecks.Row
-	19, // 16: gavel.v1.ListBuildsResponse.builds:type_name -> gavel.v1.Build
-	31, // 17: gavel.v1.AccountsResponse.accounts:type_name -> gavel.v1.Account
-	36, // 18: gavel.v1.KeysResponse.keys:type_name -> gavel.v1.KeyHistory
-	37, // 19: gavel.v1.KeyHistory.events:type_name -> gavel.v1.KeyEvent
-	41, // 20: gavel.v1.ClusterResponse.nodes:type_name -> gavel.v1.NodeStatus
-	44, // 21: gavel.v1.WorkersResponse.workers:type_name -> gavel.v1.Worker
-	45, // 22: gavel.v1.Worker.kind_too_small:type_name -> gavel.v1.SmallKind
-	49, // 23: gavel.v1.Assignments.auctions:type_name -> gavel.v1.Auction
-	51, // 24: gavel.v1.Assignments.leases:type_name -> gavel.v1.Lease
-	52, // 25: gavel.v1.Assignments.uploads:type_name -> gavel.v1.Upload
-	48, // 26: gavel.v1.Assignments.asks:type_name -> gavel.v1.AskDuty
-	50, // 27: gavel.v1.Auction.value:type_name -> gavel.v1.ValueStep
-	11, // 28: gavel.v1.Auction.size:type_name -> gavel.v1.Size
-	11, // 29: gavel.v1.Lease.size:type_name -> gavel.v1.Size
-	64, // 30: gavel.v1.AttestationsResponse.attestations:type_name -> gavel.v1.Attestation
-	66, // 31: gavel.v1.Image.layers:type_name -> gavel.v1.ImageLayer
-	66, // 32: gavel.v1.PutImageRequest.layers:type_name -> gavel.v1.ImageLayer
-	65, // 33: gavel.v1.ImagesResponse.images:type_name -> gavel.v1.Image
-	65, // 34: gavel.v1.CollectImagesResponse.images:type_name -> gavel.v1.Image
-	78, // 35: gavel.v1.ProposeResponse.outcomes:type_name -> gavel.v1.Outcome
-	0,  // 36: gavel.v1.VouchRequest.kind:type_name -> gavel.v1.VouchRequest.Kind
-	8,  // 37: gavel.v1.Farm.Info:input_type -> gavel.v1.InfoRequest
-	16, // 38: gavel.v1.Farm.Send:input_type -> gavel.v1.SendRequest
-	18, // 39: gavel.v1.Farm.GetBuild:input_type -> gavel.v1.GetBuildRequest
-	18, // 40: gavel.v1.Farm.WatchBuild:input_type -> gavel.v1.GetBuildRequest
-	27, // 41: gavel.v1.Farm.ListBuilds:input_type -> gavel.v1.ListBuildsRequest
-	29, // 42: gavel.v1.Farm.Accounts:input_type -> gavel.v1.AccountsRequest
-	38, // 43: gavel.v1.Farm.Cluster:input_type -> gavel.v1.ClusterRequest
-	42, // 44: gavel.v1.Farm.Workers:input_type -> gavel.v1.WorkersRequest
-	12, // 45: gavel.v1.Farm.Pools:input_type -> gavel.v1.PoolsRequest
-	46, // 46: gavel.v1.Farm.Work:input_type -> gavel.v1.WorkRequest
-	53, // 47: gavel.v1.Farm.AppendLog:input_type -> gavel.v1.AppendLogRequest
-	55, // 48: gavel.v1.Farm.ReadLog:input_type -> gavel.v1.ReadLogRequest
-	57, // 49: gavel.v1.Farm.Deliver:input_type -> gavel.v1.DeliverRequest
-	59, // 50: gavel.v1.Farm.DeliverEarly:input_type -> gavel.v1.DeliverEarlyRequest
-	32, // 51: gavel.v1.Farm.Self:input_type -> gavel.v1.SelfRequest
-	34, // 52: gavel.v1.Farm.Keys:input_type -> gavel.v1.KeysRequest
-	18, // 53: gavel.v1.Farm.Attestations:input_type -> gavel.v1.GetBuildRequest
-	67, // 54: gavel.v1.Farm.PutImage:input_type -> gavel.v1.PutImageRequest
-	68, // 55: gavel.v1.Farm.Images:input_type -> gavel.v1.ImagesRequest
-	70, // 56: gavel.v1.Farm.RemoveImage:input_type -> gavel.v1.RemoveImageRequest
-	72, // 57: gavel.v1.Farm.Rename:input_type -> gavel.v1.RenameRequest
-	74, // 58: gavel.v1.Farm.CollectImages:input_type -> gavel.v1.CollectImagesRequest
-	76, // 59: gavel.v1.Node.Propose:input_type -> gavel.v1.ProposeRequest
-	79, // 60: gavel.v1.Node.Partial:input_type -> gavel.v1.PartialRequest
-	81, // 61: gavel.v1.Node.Vouch:input_type -> gavel.v1.VouchRequest
-	61, // 62: gavel.v1.Node.Early:input_type -> gavel.v1.EarlyRequest
-	40, // 63: gavel.v1.Node.Status:input_type -> gavel.v1.StatusRequest
-	18, // 64: gavel.v1.Node.Archived:input_type -> gavel.v1.GetBuildRequest
-	4,  // 65: gavel.v1.Node.Cosign:input_type -> gavel.v1.CosignRequest
-	6,  // 66: gavel.v1.Node.ReadLogFile:input_type -> gavel.v1.ReadLogFileRequest
-	1,  // 67: gavel.v1.Node.LoggedBuilds:input_type -> gavel.v1.LoggedBuildsRequest
-	9,  // 68: gavel.v1.Farm.Info:output_type -> gavel.v1.InfoResponse
-	17, // 69: gavel.v1.Farm.Send:output_type -> gavel.v1.Receipt
-	19, // 70: gavel.v1.Farm.GetBuild:output_type -> gavel.v1.Build
-	19, // 71: gavel.v1.Farm.WatchBuild:output_type -> gavel.v1.Build
-	28, // 72: gavel.v1.Farm.ListBuilds:output_type -> gavel.v1.ListBuildsResponse
-	30, // 73: gavel.v1.Farm.Accounts:output_type -> gavel.v1.AccountsResponse
-	39, // 74: gavel.v1.Farm.Cluster:output_type -> gavel.v1.ClusterResponse
-	43, // 75: gavel.v1.Farm.Workers:output_type -> gavel.v1.WorkersResponse
-	13, // 76: gavel.v1.Farm.Pools:output_type -> gavel.v1.PoolsResponse
-	47, // 77: gavel.v1.Farm.Work:output_type -> gavel.v1.Assignments
-	54, // 78: gavel.v1.Farm.AppendLog:output_type -> gavel.v1.AppendLogResponse
-	56, // 79: gavel.v1.Farm.ReadLog:output_type -> gavel.v1.LogChunk
-	58, // 80: gavel.v1.Farm.Deliver:output_type -> gavel.v1.DeliverResponse
-	60, // 81: gavel.v1.Farm.DeliverEarly:output_type -> gavel.v1.DeliverEarlyResponse
-	33, // 82: gavel.v1.Farm.Self:output_type -> gavel.v1.SelfResponse
-	35, // 83: gavel.v1.Farm.Keys:output_type -> gavel.v1.KeysResponse
-	63, // 84: gavel.v1.Farm.Attestations:output_type -> gavel.v1.AttestationsResponse
-	65, // 85: gavel.v1.Farm.PutImage:output_type -> gavel.v1.Image
-	69, // 86: gavel.v1.Farm.Images:output_type -> gavel.v1.ImagesResponse
-	71, // 87: gavel.v1.Farm.RemoveImage:output_type -> gavel.v1.RemoveImageResponse
-	73, // 88: gavel.v1.Farm.Rename:output_type -> gavel.v1.RenameResponse
-	75, // 89: gavel.v1.Farm.CollectImages:output_type -> gavel.v1.CollectImagesResponse
-	77, // 90: gavel.v1.Node.Propose:output_type -> gavel.v1.ProposeResponse
-	80, // 91: gavel.v1.Node.Partial:output_type -> gavel.v1.PartialResponse
-	82, // 92: gavel.v1.Node.Vouch:output_type -> gavel.v1.VouchResponse
-	62, // 93: gavel.v1.Node.Early:output_type -> gavel.v1.EarlyResponse
-	41, // 94: gavel.v1.Node.Status:output_type -> gavel.v1.NodeStatus
-	83, // 95: gavel.v1.Node.Archived:output_type -> gavel.v1.ArchivedResponse
-	5,  // 96: gavel.v1.Node.Cosign:output_type -> gavel.v1.CosignResponse
-	7,  // 97: gavel.v1.Node.ReadLogFile:output_type -> gavel.v1.LogFilePart
-	2,  // 98: gavel.v1.Node.LoggedBuilds:output_type -> gavel.v1.LoggedBuildsResponse
-	68, // [68:99] is the sub-list for method output_type
-	37, // [37:68] is the sub-list for method input_type
-	37, // [37:37] is the sub-list for extension type_name
-	37, // [37:37] is the sub-list for extension extendee
-	0,  // [0:37] is the sub-list for field type_name
+	20, // 15: gavel.v1.Build.scoring:type_name -> gavel.v1.Scoring
+	51, // 16: gavel.v1.Scoring.finish:type_name -> gavel.v1.ValueStep
+	87, // 17: gavel.v1.RowChecks.rows:type_name -> gavel.v1.RowChecks.Row
+	19, // 18: gavel.v1.ListBuildsResponse.builds:type_name -> gavel.v1.Build
+	32, // 19: gavel.v1.AccountsResponse.accounts:type_name -> gavel.v1.Account
+	37, // 20: gavel.v1.KeysResponse.keys:type_name -> gavel.v1.KeyHistory
+	38, // 21: gavel.v1.KeyHistory.events:type_name -> gavel.v1.KeyEvent
+	42, // 22: gavel.v1.ClusterResponse.nodes:type_name -> gavel.v1.NodeStatus
+	45, // 23: gavel.v1.WorkersResponse.workers:type_name -> gavel.v1.Worker
+	46, // 24: gavel.v1.Worker.kind_too_small:type_name -> gavel.v1.SmallKind
+	50, // 25: gavel.v1.Assignments.auctions:type_name -> gavel.v1.Auction
+	52, // 26: gavel.v1.Assignments.leases:type_name -> gavel.v1.Lease
+	53, // 27: gavel.v1.Assignments.uploads:type_name -> gavel.v1.Upload
+	49, // 28: gavel.v1.Assignments.asks:type_name -> gavel.v1.AskDuty
+	51, // 29: gavel.v1.Auction.value:type_name -> gavel.v1.ValueStep
+	11, // 30: gavel.v1.Auction.size:type_name -> gavel.v1.Size
+	11, // 31: gavel.v1.Lease.size:type_name -> gavel.v1.Size
+	65, // 32: gavel.v1.AttestationsResponse.attestations:type_name -> gavel.v1.Attestation
+	67, // 33: gavel.v1.Image.layers:type_name -> gavel.v1.ImageLayer
+	67, // 34: gavel.v1.PutImageRequest.layers:type_name -> gavel.v1.ImageLayer
+	66, // 35: gavel.v1.ImagesResponse.images:type_name -> gavel.v1.Image
+	66, // 36: gavel.v1.CollectImagesResponse.images:type_name -> gavel.v1.Image
+	79, // 37: gavel.v1.ProposeResponse.outcomes:type_name -> gavel.v1.Outcome
+	0,  // 38: gavel.v1.VouchRequest.kind:type_name -> gavel.v1.VouchRequest.Kind
+	8,  // 39: gavel.v1.Farm.Info:input_type -> gavel.v1.InfoRequest
+	16, // 40: gavel.v1.Farm.Send:input_type -> gavel.v1.SendRequest
+	18, // 41: gavel.v1.Farm.GetBuild:input_type -> gavel.v1.GetBuildRequest
+	18, // 42: gavel.v1.Farm.WatchBuild:input_type -> gavel.v1.GetBuildRequest
+	28, // 43: gavel.v1.Farm.ListBuilds:input_type -> gavel.v1.ListBuildsRequest
+	30, // 44: gavel.v1.Farm.Accounts:input_type -> gavel.v1.AccountsRequest
+	39, // 45: gavel.v1.Farm.Cluster:input_type -> gavel.v1.ClusterRequest
+	43, // 46: gavel.v1.Farm.Workers:input_type -> gavel.v1.WorkersRequest
+	12, // 47: gavel.v1.Farm.Pools:input_type -> gavel.v1.PoolsRequest
+	47, // 48: gavel.v1.Farm.Work:input_type -> gavel.v1.WorkRequest
+	54, // 49: gavel.v1.Farm.AppendLog:input_type -> gavel.v1.AppendLogRequest
+	56, // 50: gavel.v1.Farm.ReadLog:input_type -> gavel.v1.ReadLogRequest
+	58, // 51: gavel.v1.Farm.Deliver:input_type -> gavel.v1.DeliverRequest
+	60, // 52: gavel.v1.Farm.DeliverEarly:input_type -> gavel.v1.DeliverEarlyRequest
+	33, // 53: gavel.v1.Farm.Self:input_type -> gavel.v1.SelfRequest
+	35, // 54: gavel.v1.Farm.Keys:input_type -> gavel.v1.KeysRequest
+	18, // 55: gavel.v1.Farm.Attestations:input_type -> gavel.v1.GetBuildRequest
+	68, // 56: gavel.v1.Farm.PutImage:input_type -> gavel.v1.PutImageRequest
+	69, // 57: gavel.v1.Farm.Images:input_type -> gavel.v1.ImagesRequest
+	71, // 58: gavel.v1.Farm.RemoveImage:input_type -> gavel.v1.RemoveImageRequest
+	73, // 59: gavel.v1.Farm.Rename:input_type -> gavel.v1.RenameRequest
+	75, // 60: gavel.v1.Farm.CollectImages:input_type -> gavel.v1.CollectImagesRequest
+	77, // 61: gavel.v1.Node.Propose:input_type -> gavel.v1.ProposeRequest
+	80, // 62: gavel.v1.Node.Partial:input_type -> gavel.v1.PartialRequest
+	82, // 63: gavel.v1.Node.Vouch:input_type -> gavel.v1.VouchRequest
+	62, // 64: gavel.v1.Node.Early:input_type -> gavel.v1.EarlyRequest
+	41, // 65: gavel.v1.Node.Status:input_type -> gavel.v1.StatusRequest
+	18, // 66: gavel.v1.Node.Archived:input_type -> gavel.v1.GetBuildRequest
+	4,  // 67: gavel.v1.Node.Cosign:input_type -> gavel.v1.CosignRequest
+	6,  // 68: gavel.v1.Node.ReadLogFile:input_type -> gavel.v1.ReadLogFileRequest
+	1,  // 69: gavel.v1.Node.LoggedBuilds:input_type -> gavel.v1.LoggedBuildsRequest
+	9,  // 70: gavel.v1.Farm.Info:output_type -> gavel.v1.InfoResponse
+	17, // 71: gavel.v1.Farm.Send:output_type -> gavel.v1.Receipt
+	19, // 72: gavel.v1.Farm.GetBuild:output_type -> gavel.v1.Build
+	19, // 73: gavel.v1.Farm.WatchBuild:output_type -> gavel.v1.Build
+	29, // 74: gavel.v1.Farm.ListBuilds:output_type -> gavel.v1.ListBuildsResponse
+	31, // 75: gavel.v1.Farm.Accounts:output_type -> gavel.v1.AccountsResponse
+	40, // 76: gavel.v1.Farm.Cluster:output_type -> gavel.v1.ClusterResponse
+	44, // 77: gavel.v1.Farm.Workers:output_type -> gavel.v1.WorkersResponse
+	13, // 78: gavel.v1.Farm.Pools:output_type -> gavel.v1.PoolsResponse
+	48, // 79: gavel.v1.Farm.Work:output_type -> gavel.v1.Assignments
+	55, // 80: gavel.v1.Farm.AppendLog:output_type -> gavel.v1.AppendLogResponse
+	57, // 81: gavel.v1.Farm.ReadLog:output_type -> gavel.v1.LogChunk
+	59, // 82: gavel.v1.Farm.Deliver:output_type -> gavel.v1.DeliverResponse
+	61, // 83: gavel.v1.Farm.DeliverEarly:output_type -> gavel.v1.DeliverEarlyResponse
+	34, // 84: gavel.v1.Farm.Self:output_type -> gavel.v1.SelfResponse
+	36, // 85: gavel.v1.Farm.Keys:output_type -> gavel.v1.KeysResponse
+	64, // 86: gavel.v1.Farm.Attestations:output_type -> gavel.v1.AttestationsResponse
+	66, // 87: gavel.v1.Farm.PutImage:output_type -> gavel.v1.Image
+	70, // 88: gavel.v1.Farm.Images:output_type -> gavel.v1.ImagesResponse
+	72, // 89: gavel.v1.Farm.RemoveImage:output_type -> gavel.v1.RemoveImageResponse
+	74, // 90: gavel.v1.Farm.Rename:output_type -> gavel.v1.RenameResponse
+	76, // 91: gavel.v1.Farm.CollectImages:output_type -> gavel.v1.CollectImagesResponse
+	78, // 92: gavel.v1.Node.Propose:output_type -> gavel.v1.ProposeResponse
+	81, // 93: gavel.v1.Node.Partial:output_type -> gavel.v1.PartialResponse
+	83, // 94: gavel.v1.Node.Vouch:output_type -> gavel.v1.VouchResponse
+	63, // 95: gavel.v1.Node.Early:output_type -> gavel.v1.EarlyResponse
+	42, // 96: gavel.v1.Node.Status:output_type -> gavel.v1.NodeStatus
+	84, // 97: gavel.v1.Node.Archived:output_type -> gavel.v1.ArchivedResponse
+	5,  // 98: gavel.v1.Node.Cosign:output_type -> gavel.v1.CosignResponse
+	7,  // 99: gavel.v1.Node.ReadLogFile:output_type -> gavel.v1.LogFilePart
+	2,  // 100: gavel.v1.Node.LoggedBuilds:output_type -> gavel.v1.LoggedBuildsResponse
+	70, // [70:101] is the sub-list for method output_type
+	39, // [39:70] is the sub-list for method input_type
+	39, // [39:39] is the sub-list for extension type_name
+	39, // [39:39] is the sub-list for extension extendee
+	0,  // [0:39] is the sub-list for field type_name
 }
 
 func init() { file_gavel_v1_gavel_proto_init() }
@@ -7580,14 +7666,15 @@ func file_gavel_v1_gavel_proto_init() {
 	if File_gavel_v1_gavel_proto != nil {
 		return
 	}
-	file_gavel_v1_gavel_proto_msgTypes[47].OneofWrappers = []any{}
+	file_gavel_v1_gavel_proto_msgTypes[24].OneofWrappers = []any{}
+	file_gavel_v1_gavel_proto_msgTypes[48].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_gavel_v1_gavel_proto_rawDesc), len(file_gavel_v1_gavel_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   86,
+			NumMessages:   87,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

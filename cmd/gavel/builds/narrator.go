@@ -88,8 +88,7 @@ func (n *narrator) auction(b *gavelv1.Build) {
 		n.once("revealing", "%s, which are opened now", words.Count(b.Bids, "sealed bid"))
 	}
 	if b.Winner != "" {
-		n.once("winner "+b.Winner, "%s won, out of %s: it asked for %s and will be paid the second price, %s", b.Winner, words.Count(b.Bids, "sealed bid"),
-			escrow.Credits(b.Price), escrow.Credits(b.MaximumPrice-b.Reference))
+		n.once("winner "+b.Winner, "%s", won(b))
 	}
 }
 
@@ -97,7 +96,7 @@ func (n *narrator) auction(b *gavelv1.Build) {
 func appointment(b *gavelv1.Build) string {
 	switch b.Lane {
 	case build.LaneBatch.String():
-		return fmt.Sprintf("%s builds it: in epoch %d it had the lowest ask with capacity left", b.Winner, b.Epoch)
+		return fmt.Sprintf("%s builds it: in epoch %d it had the lowest ask that could take it", b.Winner, b.Epoch)
 	case build.LaneLease.String():
 		return fmt.Sprintf("%s builds it, without an auction, because it is leased", b.Winner)
 	case build.LaneLottery.String():

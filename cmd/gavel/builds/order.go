@@ -62,6 +62,7 @@ func (f *SubmitFlags) Order(dir string, command []string) (*client.Order, error)
 	}
 	o.Cached, o.Validators, o.Pool = f.cache, f.validators, f.pool
 	o.MaxPrice, o.Budget, o.ValueAtRisk, o.Priority = f.maxPrice.Asked(), f.budget.Asked(), f.valueAtRisk.Asked(), f.priority.Asked()
+	o.WorthPerMinute = f.worth.Asked()
 	if f.onUnverified != "fail" && f.onUnverified != "warn" {
 		return nil, cli.Usage("--on-unverified %q: want fail or warn", f.onUnverified)
 	}

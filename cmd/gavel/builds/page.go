@@ -55,6 +55,7 @@ func (r page) write(term *cli.Terminal) error {
 	}
 	if r.Winner != "" {
 		term.Print("  built by %s%s", r.Winner, r.wages())
+		r.writeWorth(term)
 	}
 	if r.Token != "" {
 		term.Print("  submitted by a coordinator, for token %.12s", r.Token)
@@ -66,7 +67,7 @@ func (r page) write(term *cli.Terminal) error {
 		term.Print("  its price is fixed when epoch %d of pool %s ends", r.Epoch, r.Pool)
 	}
 	for _, x := range r.Bids {
-		term.Print("  bid of %s: %s%s", x.Worker, escrow.Credits(x.Price), remark(&x))
+		term.Print("  bid of %s: %s%s%s", x.Worker, escrow.Credits(x.Price), promise(&x), remark(&x))
 	}
 	if r.PriorityCharge > 0 {
 		term.Print("  moving up in the queue cost %s", escrow.Credits(r.PriorityCharge))

@@ -34,6 +34,7 @@ type SubmitFlags struct {
 	priority     cli.Credits
 	detach       bool
 	maxPrice     cli.Credits
+	worth        cli.Credits
 	budget       cli.Credits
 	valueAtRisk  cli.Credits
 	validators   uint32
@@ -115,6 +116,8 @@ can write to.
 Who builds, and what you pay:
   - Workers bid for the build. The winner builds it and is paid --max-price at
     most.
+  - With --worth-per-minute a faster worker wins although it asks for more. It
+    is paid by the time that it really took, and pays you if it is very late.
   - As many machines as --validators says, drawn at random from other operators,
     build it again. With --verify 5% this happens to 5 % of the builds, chosen
     by lot, and the others stay unverified.
@@ -212,6 +215,7 @@ func (f *SubmitFlags) AddMarket(c *cobra.Command) {
 	flags.BoolVar(&f.JSON, "json", false, "print the result as JSON; progress goes to standard error")
 	f.maxPrice = cli.Credits{Value: client.DefaultMaxPrice}
 	flags.Var(&f.maxPrice, "max-price", "the most that the winner is paid, in credits")
+	flags.Var(&f.worth, "worth-per-minute", "pay for speed: the result is worth --max-price at once, and so many credits less for each minute")
 	flags.Var(&f.budget, "budget", "the most that you pay in total, in credits (default: --max-price and all fees)")
 	flags.StringVar(&f.pool, "pool", "", "the pool that builds it (default: the farm's first pool; gavel pool list shows all)")
 	flags.Var(&f.priority, "priority", "the most that you pay to move up in the queue, in credits; you pay what the next build behind yours offers")

@@ -1,0 +1,67 @@
+package client
+
+import (
+	"math/big"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/api/refusal"
+	"gavel/raftfsm/auction"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+)
+
+// worth makes the value of terms fall with time, if the order says by how much.
+func (o *Order) worth(t *build.Terms, pool *gavelv1.Pool) error {
+	if o.WorthPerMinute == nil {
+		return nil
+	}
+	if lane, _ := build.ParseLane(pool.Lane); !lane.Auctions() {
+		return refusal.Malformed("--worth-per-minute needs a pool with an auction for each build (lane spot or lease), and pool %s has the lane %s: leave it out, or choose another --pool", pool.Name, pool.Lane)
+	}
+	if err := CheckAmount("worth-per-minute", *o.WorthPerMinute, 0, MaxAmount); err != nil {
+		return err
+	}
+	t.Value = falling(t.Reserve, *o.WorthPerMinute, t.TimeoutMillis+startMillis)
+	return nil
+}
+
+// startMillis is the time for the auction and the inputs, which counts beside the command's.
+const startMillis = 60_000
+
+// falling returns the steps of most − perMinute · t, until that is 0 or t is lastMillis. Step i begins at a time that grows with
+// i², so that short builds are told apart although there are few steps.
+func falling(most, perMinute escrow.Credits, lastMillis int64) auction.ValueFunction {
+	v := auction.Constant(most)
+	if perMinute <= 0 || most <= 0 {
+		return v
+	}
+	zero := new(big.Int).Mul(big.NewInt(int64(most)), big.NewInt(60_000))
+	if zero.Add(zero, big.NewInt(int64(perMinute)-1)).Div(zero, big.NewInt(int64(perMinute))); zero.Cmp(big.NewInt(lastMillis)) < 0 {
+		lastMillis = zero.Int64()
+	}
+	const n = auction.MaxSteps - 1
+	for i := int64(1); i <= n; i++ {
+		start := lastMillis * i * i / (n * n)
+		lost, err := perMinute.MulDivFloor(start, 60_000)
+		if err != nil {
+			lost = most
+		}
+		if value := max(0, most-lost); value < v.Steps[len(v.Steps)-1].Value {
+			v.Steps = append(v.Steps, auction.Step{StartMillis: uint64(start), Value: value})
+		}
+	}
+	return v
+}
+
+// Finish is when the winner of an auction had its result, and what that was worth to a requester who pays for speed.
+type Finish struct {
+	Millis int64 `json:"millis"` // since bidding opened
+	Worth  int64 `json:"worth"`  // in micro-credits; the payment is this less the report's reference
+}
+
+func finishOf(b *gavelv1.Build) *Finish {
+	if f := b.GetScoring().GetFinish(); f != nil {
+		return &Finish{Millis: f.FromMillis, Worth: f.Value}
+	}
+	return nil
+}

@@ -1,0 +1,39 @@
+package client
+
+import (
+	"math/rand/v2"
+	"strings"
+	"testing"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+)
+
+// The steps are valid for all amounts, never below the line, and above it by at most a thirtieth of its fall, or a millisecond's.
+func TestFallingValueFollowsItsLine(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 2))
+	for range 5_000 {
+		most, perMinute, last := escrow.Credits(r.Int64N(2<<r.IntN(54))), escrow.Credits(r.Int64N(2<<r.IntN(54))), 60_000+r.Int64N(2<<r.IntN(26))
+		v := falling(most, perMinute, last)
+		if err := v.Validate(most); err != nil {
+			t.Fatalf("%v less %v a minute until %d ms: %v", most, perMinute, last, err)
+		}
+		line := func(millis int64) float64 { return max(0, float64(most)-float64(perMinute)*float64(millis)/60_000) }
+		at := r.Int64N(last) >> r.IntN(20)
+		rounding := 2 + float64(most)/1e9
+		if above := float64(v.At(uint64(at))) - line(at); above < -rounding || above > (line(0)-line(last))/30+float64(perMinute)/30_000+rounding {
+			t.Fatalf("%v less %v a minute until %d ms: at %d ms the value is %v", most, perMinute, last, at, v.At(uint64(at)))
+		}
+	}
+}
+
+func TestWorthNeedsAnAuction(t *testing.T) {
+	for lane, ok := range map[string]bool{"spot": true, "lease": true, "house": false, "batch": false, "lottery": false, "rate": false} {
+		terms := &build.Terms{Reserve: DefaultMaxPrice, TimeoutMillis: 600_000}
+		err := (&Order{WorthPerMinute: new(escrow.One)}).worth(terms, &gavelv1.Pool{Name: "p", Lane: lane})
+		if ok != (err == nil) || ok != (len(terms.Value.Steps) > 1) || !ok && !strings.Contains(err.Error(), "--worth-per-minute") {
+			t.Errorf("lane %s: %d steps, %v", lane, len(terms.Value.Steps), err)
+		}
+	}
+}
