@@ -52,8 +52,8 @@ func (s *State) CheckChallenge(sender ID, m *build.Challenge) (*build.Claim, bui
 		return nil, build.Refuse(build.CodeMalformed, "a reason has at most %d bytes and no control characters", build.MaxReasonBytes)
 	case account == nil:
 		return nil, build.Refuse(build.CodeUnknownAccount, "the challenger has no account")
-	case pool.Lane == build.LaneHouse && s.participants.operatorOf(sender) == "" && !account.Founder:
-		return nil, build.Refuse(build.CodeNotAllowed, "this pool is private: the admin must list the challenger under an operator (gavel account admit)")
+	case pool.Lane == build.LaneHouse && (s.participants.operatorOf(sender) == "" && !account.Founder || s.participants.outside(s.participants.operatorOf(sender))):
+		return nil, s.privateRefusal(sender, "challenger")
 	}
 	if out := s.roomForBuild(); out.Code != build.Done {
 		return nil, out

@@ -131,14 +131,14 @@ func (g *Genesis) Validate() error {
 		if !g.Pools[i].KnownTo(g.Rules) {
 			return fmt.Errorf("genesis: pool %q needs rules %d or newer", g.Pools[i].Name, build.RuleRates.Since())
 		}
-		if err := checkPool(&g.Pools[i], g.pool); err != nil {
+		if err := checkPool(&g.Pools[i], g.pool, g.Rules); err != nil {
 			return fmt.Errorf("genesis: %w", err)
 		}
 	}
 	for i := range g.Operators {
 		a := &g.Operators[i]
 		sorted := slices.IsSortedFunc(a.Members, func(x, y build.Member) int { return wire.Compare32(x.Account, y.Account) })
-		if !ValidName(a.Operator) || !sorted || i > 0 && g.Operators[i-1].Operator >= a.Operator {
+		if !ValidName(a.Operator) || a.Outside && !g.Rules.Has(build.RuleSpareCapacity) || !sorted || i > 0 && g.Operators[i-1].Operator >= a.Operator {
 			return fmt.Errorf("genesis: operator %q is out of order, or its members are", a.Operator)
 		}
 	}

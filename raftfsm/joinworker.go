@@ -15,7 +15,7 @@ func (s *State) joinWorker(id ID, m *build.JoinWorker) build.Outcome {
 		}
 		return build.Refuse(build.CodeExists, "this key already has the account %q, with another name, operator or machine: a new worker needs a new key", a.Name)
 	}
-	return s.withInvitation(&m.Proof, escrow.Worker, id, func() build.Outcome { return s.participants.welcome(id, m) })
+	return s.withInvitation(&m.Proof, escrow.Worker, id, func() build.Outcome { return s.participants.welcome(id, m, s.Rules()) })
 }
 
 // admitted says whether an operator has an account as its member on a machine.
@@ -26,10 +26,10 @@ func (ps *participants) admitted(id ID, operator, machine string) bool {
 
 // welcome opens an invited worker's account, adds it to its operator and lends it its stake. It does
 // all of that or nothing.
-func (ps *participants) welcome(id ID, m *build.JoinWorker) build.Outcome {
+func (ps *participants) welcome(id ID, m *build.JoinWorker, rules build.Rules) build.Outcome {
 	v := &m.Proof.Invitation
 	pool, known := ps.markets.pool(v.Pool)
-	members, room := cmp.Or(ps.operators[v.Operator], &build.Admit{Operator: v.Operator}).With(build.Member{Account: id, Machine: m.Machine})
+	members, room := ps.invitedOperator(v, rules).With(build.Member{Account: id, Machine: m.Machine})
 	switch {
 	case !known:
 		return build.Refuse(build.CodeRefused, "there is no pool %q", v.Pool)
@@ -42,7 +42,7 @@ func (ps *participants) welcome(id ID, m *build.JoinWorker) build.Outcome {
 	case !room:
 		return build.Refuse(build.CodeRefused, "operator %q has %d keys, no more are taken", v.Operator, len(members.Members)-1)
 	}
-	if out := cmp.Or(ps.mayAdmit(members), ps.mayLend(v.Sponsor, v.Stake)); out.Code != build.Done {
+	if out := cmp.Or(ps.keepsOut(pool, v.Operator), ps.mayAdmit(members), ps.mayLend(v.Sponsor, v.Stake)); out.Code != build.Done {
 		return out
 	}
 	out := ps.open(id, m.Key, m.Name, v.Operator, escrow.Worker)

@@ -81,7 +81,7 @@ func (ms *markets) add(m *build.MakePool, rules build.Rules) build.Outcome {
 	if _, ok := ms.pool(p.Name); ok {
 		return build.Refuse(build.CodeExists, "there is a pool %q already: its rules cannot change", p.Name)
 	}
-	if err := checkPool(p, ms.pool); err != nil {
+	if err := checkPool(p, ms.pool, rules); err != nil {
 		return build.Refuse(build.CodeRefused, "%v", err)
 	}
 	if len(ms.byPool) >= MaxPools {
@@ -96,7 +96,7 @@ func (ms *markets) add(m *build.MakePool, rules build.Rules) build.Outcome {
 
 // checkPool checks a pool's fields, and that it may share the workers of the pool that
 // it names.
-func checkPool(p *build.Pool, known func(name string) (*build.Pool, bool)) error {
+func checkPool(p *build.Pool, known func(name string) (*build.Pool, bool), rules build.Rules) error {
 	if !ValidName(p.Name) || !slices.IsSorted(p.Operators) || len(slices.Compact(slices.Clone(p.Operators))) != len(p.Operators) {
 		return fmt.Errorf("pool %q needs a name of 1 to 64 letters, digits, '.', '_' and '-', and its operators sorted, none twice", p.Name)
 	}
@@ -109,7 +109,12 @@ func checkPool(p *build.Pool, known func(name string) (*build.Pool, bool)) error
 		return fmt.Errorf("there is no pool %q whose workers %q could share", p.Shares, p.Name)
 	case shared.Shares != "":
 		return fmt.Errorf("pool %q has no workers of its own: share those of %q", p.Shares, shared.Shares)
-	case (shared.Lane == build.LaneHouse) != (p.Lane == build.LaneHouse):
+	case isPrivate(shared) == isPrivate(p):
+	case isPrivate(p) && rules.Has(build.RuleSpareCapacity):
+		return fmt.Errorf("the private pool %q cannot share the workers of %q, which has prices: strangers would get its work. Give --own", p.Name, p.Shares)
+	case p.Lane == build.LaneLease && rules.Has(build.RuleSpareCapacity):
+		return fmt.Errorf("the lease pool %q cannot share the workers of the private pool %q: a lease would take them from it. Give --own, or another --lane", p.Name, p.Shares)
+	case !rules.Has(build.RuleSpareCapacity):
 		return fmt.Errorf("pools %q and %q cannot share workers: those of a private pool have no stake and serve no other lane", p.Name, p.Shares)
 	}
 	return nil

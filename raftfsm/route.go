@@ -131,7 +131,7 @@ func (s *State) applyAdmin(m *build.Command) build.Outcome {
 	}
 	switch m.Type {
 	case build.TypeAdmit:
-		return decoded(m, s.participants.admit)
+		return decoded(m, func(p *build.Admit) build.Outcome { return s.participants.admitUnder(s.Rules(), p) })
 	case build.TypeKind:
 		return decoded(m, s.participants.setKind)
 	case build.TypeReinstate:

@@ -102,12 +102,11 @@ func (s *State) poolFor(requester ID, name string, grace bool) (*build.Pool, bui
 	if j, _ := s.jobs.job(requester); j.Ended && !grace {
 		return nil, build.Refuse(build.CodeNotAllowed, "the key of this CI job has ended and can submit no more builds: a longer job needs a rule with a longer --lifetime (gavel ci add)")
 	}
-	a, ok := s.participants.account(s.jobs.principal(requester))
-	if !ok {
+	if _, ok := s.participants.account(s.jobs.principal(requester)); !ok {
 		return nil, build.Refuse(build.CodeUnknownAccount, "the requester has no account")
 	}
-	if pool.Lane == build.LaneHouse && s.participants.operatorOf(requester) == "" && !a.Founder {
-		return nil, build.Refuse(build.CodeNotAllowed, "this pool is private: the admin must list the requester under an operator (gavel account admit)")
+	if pool.Lane == build.LaneHouse && !s.insider(requester) {
+		return nil, s.privateRefusal(requester, "requester")
 	}
 	return pool, build.Outcome{}
 }

@@ -95,12 +95,13 @@ type Teammate struct {
 	Isolated bool   // it reads the team's results and adds none
 	Team     string // empty if it has none
 	Uploads  bool   // see Team
+	Outsider bool   // it may not use the private pool of a farm that also has a priced one, so it gets no results of strangers
 }
 
 // Teammate returns the team that an account has now. rule is its Rule from an earlier time, or empty. It counts
 // when the account's job is gone.
 func (s *State) Teammate(account ID, rule string) Teammate {
-	m := Teammate{Name: s.Name(account), Rule: rule}
+	m := Teammate{Name: s.Name(account), Rule: rule, Outsider: !s.insider(account) && s.trades()}
 	var r *build.CIRule
 	var t *Team
 	if j, ok := s.jobs.job(account); ok {

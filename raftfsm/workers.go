@@ -96,7 +96,7 @@ func (ps *participants) mayJoin(id ID, pool *build.Pool, m *build.Register) buil
 	if m.Slots < 1 || m.Slots > 1024 || m.Stake < 0 {
 		return build.Refuse(build.CodeMalformed, "%d slots and a stake of %s credits: want 1 to 1024 slots and a stake of at least 0", m.Slots, m.Stake)
 	}
-	if pool.Lane == build.LaneHouse && m.Stake != 0 {
+	if pool.Lane == build.LaneHouse && m.Stake != 0 && !ps.markets.sells(pool) {
 		return build.Refuse(build.CodeRefused, "a private pool takes no stake")
 	}
 	admitted, ok := ps.operators[m.Operator]
@@ -105,6 +105,9 @@ func (ps *participants) mayJoin(id ID, pool *build.Pool, m *build.Register) buil
 	}
 	if !pool.TakesOperator(m.Operator) {
 		return build.Refuse(build.CodeNotAllowed, "pool %q does not take operator %q", pool.Name, m.Operator)
+	}
+	if out := ps.keepsOut(pool, m.Operator); out.Code != build.Done {
+		return out
 	}
 	member, ok := admitted.Member(id)
 	if !ok || member.Machine != m.Machine {

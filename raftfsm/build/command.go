@@ -243,6 +243,8 @@ func (m *Justify) Code(c *wire.Coder) { c.Blob(&m.Justification, 4096) }
 type Admit struct {
 	Operator string
 	Members  []Member // sorted by account
+	// Outside says that the operator's keys have no part in private pools. Only under RuleSpareCapacity.
+	Outside bool
 }
 
 // Member is an account of an operator: a worker on one machine, or a requester.
@@ -259,7 +261,7 @@ func (m *Member) Code(c *wire.Coder) {
 
 // Code is the canonical encoding.
 func (m *Admit) Code(c *wire.Coder) {
-	c.String(&m.Operator, MaxNameBytes)
+	m.codeOperator(c)
 	wire.Records(c, &m.Members, maxMembers)
 }
 

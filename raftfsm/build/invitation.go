@@ -87,7 +87,7 @@ func (m *JoinWorker) Code(c *wire.Coder) {
 // With returns a copy of the admission that has one more member. ok is false if there is no room.
 func (m *Admit) With(member Member) (more *Admit, ok bool) {
 	others := slices.DeleteFunc(slices.Clone(m.Members), func(x Member) bool { return x.Account == member.Account })
-	more = &Admit{Operator: m.Operator, Members: append(others, member)}
+	more = &Admit{Operator: m.Operator, Members: append(others, member), Outside: m.Outside}
 	more.SortMembers()
 	return more, len(more.Members) <= maxMembers
 }

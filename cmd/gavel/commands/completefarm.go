@@ -49,7 +49,7 @@ var askedArguments = map[string]asked{
 	"pool show": {names: poolNames, most: 1}, "pool verify": {names: poolNames, most: 1},
 	"account grant": {names: accountNames, most: 1}, "account mint": {names: accountNames, most: 1}, "account burn": {names: accountNames, most: 1},
 	"worker reinstate": {names: workerNames, most: 1},
-	"worker drain":     {names: workerNames, most: 1}, "worker remove": {names: workerNames, most: 1}, "worker kind": {names: workerNames},
+	"worker drain":     {names: workerNames, most: 1}, "worker remove": {names: workerNames, most: 1}, "worker stake": {names: workerNames, most: 1}, "worker kind": {names: workerNames},
 	"keys history": {names: keyNames, most: 1}, "keys revoke": {names: keyNames, most: 1}, "keys rotate": {names: keyNames, most: 1, files: true},
 }
 

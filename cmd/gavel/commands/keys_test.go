@@ -68,7 +68,7 @@ var speaking = map[string]string{
 	"keys token": "", "keys token list": "", "keys token revoke": "laptop", "bazelrc": "", "push": "own.pub https://files.example/own",
 	"platform list": "", "platform set": "team ignore", "platform unset": "team", "platform limits": "",
 	"keys history": "", "keys revoke": "alice", "keys rotate": "alice own",
-	"worker list": "", "worker drain": "worker-1", "worker remove": "worker-1", "worker kind": "worker-1 epyc", "worker reinstate": "worker-1",
+	"worker list": "", "worker drain": "worker-1", "worker remove": "worker-1", "worker stake": "worker-1 5", "worker kind": "worker-1 epyc", "worker reinstate": "worker-1",
 }
 
 // Every command that speaks to a farm takes --key, and uses it: with a key that is not there it ends

@@ -266,9 +266,9 @@ func WorkerConfig(d farmdir.Dir, s *Settings, i int) worker.Config {
 	for _, port := range s.GRPCPorts {
 		c.Endpoints = append(c.Endpoints, Address(s.Host, port))
 	}
+	c.Price = new(worker.Amount(escrow.One + escrow.Credits(i)*escrow.One/10)) // a private farm may open a priced pool later
 	if !s.Private {
-		price := worker.Amount(escrow.One + escrow.Credits(i)*escrow.One/10)
-		c.Price, c.Stake, c.FinishedPrice = &price, worker.Amount(defaultStake), s.FinishedPrice
+		c.Stake, c.FinishedPrice = worker.Amount(defaultStake), s.FinishedPrice
 		if stake, ok := s.Stake[i]; ok {
 			c.Stake = stake
 		}

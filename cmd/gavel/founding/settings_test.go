@@ -114,8 +114,8 @@ func TestWorkerConfig(t *testing.T) {
 		t.Errorf("got %+v", c)
 	}
 	s.Private = true
-	if c := WorkerConfig("/d", s, 1); c.Price != nil || c.Stake != 0 {
-		t.Errorf("a house pool's worker has a price: %+v", c)
+	if c := WorkerConfig("/d", s, 1); *c.Price != 1_100_000 || c.Stake != 0 {
+		t.Errorf("a house pool's worker has a stake, or no price for spare capacity: %+v", c)
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 // admitCommand admits an operator with the keys that may act for it.
 func admitCommand(dir *string) *cobra.Command {
 	var key string
+	var outside bool
 	c := &cobra.Command{
 		Use:   "admit OPERATOR KEY.pub[=MACHINE]...",
 		Short: "admit an operator and the keys that may act for it",
@@ -28,6 +29,10 @@ requester's key as KEY.pub. The worker then registers itself:
   gavel account admit acme w9.pub=rack-1 --farm farm   by the admin
   gavel worker --config worker.json                    on the new machine
 
+An operator's workers may join the farm's private pools, and its requesters
+build there for free. With --outside they may use only pools with prices. An
+operator stays what it was at its first admission.
+
 If the operator was admitted before, the new list replaces its keys. This
 command needs the admin's key, keys/admin in the farm's directory.`,
 		Args: cobra.MatchAll(cobra.MinimumNArgs(2)),
@@ -38,7 +43,7 @@ command needs the admin's key, keys/admin in the farm's directory.`,
 			if n := len(args) - 1; n > MaxMembers {
 				return cli.Usage("%d keys are too many: an operator can have at most %d", n, MaxMembers)
 			}
-			admit := build.Admit{Operator: args[0]}
+			admit := build.Admit{Operator: args[0], Outside: outside}
 			for _, text := range args[1:] {
 				m, err := parseMember(text)
 				if err != nil {
@@ -60,6 +65,7 @@ command needs the admin's key, keys/admin in the farm's directory.`,
 		}),
 	}
 	cli.AdminKeyFlag(c, &key)
+	c.Flags().BoolVar(&outside, "outside", false, "the operator is an outsider: its keys may not use private pools")
 	return c
 }
 

@@ -22,7 +22,7 @@ import (
 
 // workerCommands are the commands below gavel worker that only talk to a farm.
 func workerCommands() []*cobra.Command {
-	return []*cobra.Command{workerListCommand(), workerDrainCommand(), workerRemoveCommand(), workerKindCommand(), workerReinstateCommand()}
+	return []*cobra.Command{workerListCommand(), workerDrainCommand(), workerRemoveCommand(), workerStakeCommand(), workerKindCommand(), workerReinstateCommand()}
 }
 
 func workerListCommand() *cobra.Command {

@@ -81,7 +81,7 @@ func (c *Config) give(ctx context.Context, to reader, q Query, o assurance.Order
 	}
 	blobs := slices.Concat(e.Blobs, k.Streams)
 	if k.Owner != to.id && !c.inTeam(to, k.author) {
-		if !e.Verified || q.Action == (cas.Digest{}) {
+		if !e.Verified || to.Outsider || q.Action == (cas.Digest{}) {
 			return nil, nil, errors.New("it is not for strangers")
 		}
 		if err := c.Blobs.Holds(ctx, to.id, q.Action); err != nil {
