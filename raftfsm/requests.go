@@ -54,6 +54,8 @@ func once(t build.Type, rules build.Rules) bool {
 		return rules.Has(build.RuleMembersChange)
 	case build.TypeReinstate:
 		return rules.Has(build.RuleSuspension)
+	case build.TypeOffer, build.TypeWithdrawOffer, build.TypeTakeOffer:
+		return rules.Has(build.RuleResale)
 	case build.TypeKind:
 		return rules.Has(build.RuleKinds)
 	case build.TypeHost: // an earlier one must not come back

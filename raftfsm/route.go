@@ -69,6 +69,7 @@ func (s *State) applySigned(m *build.Command) build.Outcome {
 			out := s.keyrings.revoke(sender, p)
 			if out.Code == build.Done {
 				s.orders.endAll(p.Account)
+				s.markets.withdrawOffers(p.Account)
 			}
 			return out
 		})
@@ -99,7 +100,7 @@ func (s *State) applySigned(m *build.Command) build.Outcome {
 			})
 		})
 	}
-	if m.Type == build.TypeLeaseBid || m.Type == build.TypeTickets {
+	if m.Type == build.TypeLeaseBid || m.Type == build.TypeTickets || resells(m.Type, s.Rules()) {
 		return s.applyBuyer(m)
 	}
 	return s.applyWorker(m)
@@ -158,6 +159,9 @@ func (s *State) applyAdmin(m *build.Command) build.Outcome {
 func (s *State) applyBuyer(m *build.Command) build.Outcome {
 	if a, _ := s.participants.account(m.Sender); a.Role != escrow.Requester {
 		return build.Refuse(build.CodeNotAllowed, "only a requester may do this, and %q is %v", a.Name, a.Role)
+	}
+	if resells(m.Type, s.Rules()) {
+		return s.applyResale(m)
 	}
 	if m.Type == build.TypeLeaseBid {
 		return decoded(m, func(p *build.LeaseBid) build.Outcome {

@@ -33,6 +33,7 @@ func showMarket(st *raftfsm.State, p *build.Pool) *gavelv1.PoolView {
 	k, _ := st.Market(p.Name)
 	public := k.Public()
 	v := &gavelv1.PoolView{Pool: showPool(p, st.Workers(), st.Suspended), Rules: wire.Encode(p), Market: wire.Encode(public), Names: map[string]string{}}
+	v.LeastLeaseBid = int64(st.LeastLeaseBid(p))
 	for _, id := range public.Accounts() {
 		v.Names[hex.EncodeToString(id[:])] = st.Name(id)
 	}

@@ -46,6 +46,8 @@ type Candle struct {
 	EndingAt int64 // when the ending period began
 	Book     auction.CandleBook
 	Bids     []HeldBid // all bids, in order; the money of all stays reserved until the close
+	// Rent is what a winner pays for a period if bids are deposits. It is 0 in other pools and between auctions.
+	Rent escrow.Credits
 	// Last is the auction that closed last, kept so that anyone can recompute its result.
 	Last *CandleClose
 }
@@ -128,7 +130,11 @@ func (a *Candle) Code(c *wire.Coder) {
 	a.Book.Code(c)
 	wire.Records(c, &a.Bids, maxCandleBids)
 	closed := a.Last != nil
-	c.Bool(&closed)
+	if codeFlagged(c, &closed, a.Rent != 0) {
+		if a.Rent.Code(c); c.Decoding() && c.Err() == nil && (a.Rent <= 0 || a.State == CandleIdle) {
+			c.Refuse("a rent of %s in an auction that is %v", a.Rent, a.State)
+		}
+	}
 	if closed {
 		if a.Last == nil {
 			a.Last = &CandleClose{}
@@ -150,7 +156,7 @@ func (m *Market) BidLease(e *Env, bidder ID, p *LeaseBid) Outcome {
 	if a.State == CandleIdle {
 		running++
 	}
-	switch {
+	switch least := m.LeastBid(e); {
 	case e.Pool.Lane != LaneLease:
 		return Refuse(CodeWrongState, "pool %q sells no leases: its lane is %v", e.Pool.Name, e.Pool.Lane)
 	case p.Auction != 0 && p.Auction != running:
@@ -159,9 +165,9 @@ func (m *Market) BidLease(e *Env, bidder ID, p *LeaseBid) Outcome {
 		return Refuse(CodeWrongState, "auction %d has ended; its closing time is being drawn, so it takes no more bids", a.Number)
 	case p.PerPeriod < e.Pool.Lease.Reserve:
 		return Refuse(CodeRefused, "a bid of %s credits a period is below the reserve of %s", p.PerPeriod, e.Pool.Lease.Reserve)
-	case p.PerPeriod < e.leastLease():
-		return Refuse(CodeRefused, "a bid of %s credits a period is below %s: an hour of a worker costs at least what a build of the last day cost, and a validator's fee", p.PerPeriod, e.leastLease())
-	case a.bidsOf(bidder) >= maxBidsEach:
+	case p.PerPeriod < least:
+		return Refuse(CodeRefused, "a bid of %s credits a period is below %s: an hour of a worker costs at least what a build of the last day cost, and a validator's fee", p.PerPeriod, least)
+	case !a.MayBid(bidder):
 		return Refuse(CodeBusy, "auction %d has %d bids of this account, no more of its are taken: bid in larger steps", a.Number, maxBidsEach)
 	}
 	if a.State == CandleIdle {
@@ -183,15 +189,21 @@ func (m *Market) BidLease(e *Env, bidder ID, p *LeaseBid) Outcome {
 	if err := book.Place(bid); err != nil {
 		return Refuse(CodeRefused, "%v", err)
 	}
-	total, err := bid.Total()
-	must(err) // Place has held it in range
+	var rent escrow.Credits
+	if e.Pool.Lease.Deposit {
+		rent = m.LeastBid(e)
+	}
+	total, err := reservedFor(bid, rent)
+	if err != nil {
+		return Refuse(CodeRefused, "%v", err)
+	}
 	hold := m.transferID(e, running<<32|uint64(len(a.Bids)), "lease bid", bidder, m.ID)
 	if account, _ := e.Ledger.Account(bidder); account.Available < total {
 		return Refuse(CodeFunds, "a bid of %s credits for each of %d periods reserves %s, the balance is %s", p.PerPeriod, p.Last-p.First+1, total, account.Available)
 	}
 	must(e.Ledger.Hold(hold, bidder, escrow.FromAvailable, total))
 	if a.State == CandleIdle {
-		*a = Candle{Number: running, State: CandleOpening, Deadline: max(1, e.Now+e.Pool.Lease.OpeningMillis), Last: a.Last} // 0 is no deadline
+		*a = Candle{Number: running, State: CandleOpening, Deadline: max(1, e.Now+e.Pool.Lease.OpeningMillis), Rent: rent, Last: a.Last} // 0 is no deadline
 	}
 	a.Book = book
 	a.Bids = append(a.Bids, HeldBid{Bid: bid, Hold: hold, At: e.Now})
@@ -219,14 +231,15 @@ func (a *Candle) LeastRaise(best escrow.Credits) escrow.Credits {
 	return best + max(1, best/raiseParts)
 }
 
-// bidsOf counts a bidder's bids.
-func (a *Candle) bidsOf(bidder ID) (n int) {
+// MayBid says that the auction takes one more bid of a bidder.
+func (a *Candle) MayBid(bidder ID) bool {
+	n := 0
 	for i := range a.Bids {
 		if a.Bids[i].Bid.Bidder == bidder {
 			n++
 		}
 	}
-	return n
+	return n < maxBidsEach
 }
 
 // slotFree refuses if all slots are taken that are not kept for community projects.
@@ -268,8 +281,7 @@ func (m *Market) closeCandle(e *Env, sigma [48]byte, seed [32]byte) {
 	l := &CandleClose{Number: a.Number, EndingAt: a.EndingAt, DrawnAt: e.Now, Sigma: sigma, Bids: a.Bids}
 	l.Step = uint32(auction.CloseSample(seed, int(e.Pool.Lease.Samples)))
 	for _, b := range a.Bids {
-		must(e.Ledger.Void(b.Hold))
-		must(e.Ledger.Retire(b.Hold))
+		e.giveBack(b.Hold)
 	}
 	book, err := l.Book(&e.Pool.Lease)
 	must(err)
@@ -285,9 +297,13 @@ func (m *Market) closeCandle(e *Env, sigma [48]byte, seed [32]byte) {
 			Auction: a.Number, Holder: w.Bidder, Worker: l.Worker, PerPeriod: w.PerPeriod,
 			From: e.Now + int64(w.First-1)*e.Pool.Lease.PeriodMillis, Until: e.Now + int64(w.Last)*e.Pool.Lease.PeriodMillis,
 		}
+		if a.Rent > 0 {
+			r.PerPeriod, r.Deposit = a.Rent, w.PerPeriod*escrow.Credits(w.Last-w.First+1)
+			r.lockDeposit(e, m.transferID(e, a.Number<<8|uint64(w.First), "lease deposit", w.Bidder, w.Bidder))
+		}
 		for period := w.First; period <= w.Last; period++ {
 			id := m.transferID(e, a.Number<<8|uint64(period), "lease", w.Bidder, l.Worker)
-			must(e.Ledger.Hold(id, w.Bidder, escrow.FromAvailable, w.PerPeriod)) // released a moment ago
+			must(e.Ledger.Hold(id, w.Bidder, escrow.FromAvailable, r.PerPeriod)) // released a moment ago
 			r.Holds = append(r.Holds, id)
 		}
 		if r.From <= e.Now { // at once, so that what its holder submits before the next tick goes to the leased worker

@@ -84,6 +84,7 @@ var typeNames = [...]string{
 	TypeHurry: "hurry", TypeKind: "kind", TypeRefuteAnswer: "refute answer", TypeHost: "host", TypeReinstate: "reinstate",
 	TypeOpenOrder: "open order", TypeRevokeOrder: "revoke order", TypeSubmitFor: "submit for",
 	TypeTreasurer: "treasurer", TypeDeposit: "deposit", TypeTransfer: "transfer", TypePayout: "payout", TypePayoutStep: "payout step",
+	TypeOffer: "offer", TypeWithdrawOffer: "withdraw offer", TypeTakeOffer: "take offer",
 	TypeTeam: "team", TypeTeamUploads: "team uploads",
 	TypePlatformRow: "platform row", TypePlatformLimits: "platform limits",
 	TypeJoin: "join", TypeReady: "ready", TypeRemove: "remove", TypeEndorse: "endorse",

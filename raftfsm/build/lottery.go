@@ -317,12 +317,13 @@ func (m *Market) drawTickets(e *Env, sigma [48]byte, seed [32]byte) {
 	must(err)
 	for _, at := range places {
 		owner := d.Holdings[at].Owner
-		i, _ := l.holder(owner) // only draws remove tickets
+		i, _ := l.holder(owner) // the tickets of a draw cannot be sold
 		h := &l.Holders[i]
 		l.Slots++
 		h.Tickets--
 		if len(h.Holds) > 0 {
 			must(e.Ledger.Post(h.Holds[0], []escrow.Part{{To: e.Treasury, Amount: e.Pool.Lottery.Price, Purpose: "ticket"}}))
+			e.Ledger.Label(escrow.Label{Reference: m.Pool})
 			must(e.Ledger.Retire(h.Holds[0]))
 			h.Holds = h.Holds[1:]
 		}
@@ -330,6 +331,7 @@ func (m *Market) drawTickets(e *Env, sigma [48]byte, seed [32]byte) {
 		d.Owners = append(d.Owners, owner)
 	}
 	l.Holders = slices.DeleteFunc(l.Holders, func(h TicketHolder) bool { return h.Tickets == 0 })
+	m.trimTicketOffers()
 	l.Drawn = append(l.Drawn, d)
 	if n := len(l.Drawn) - maxDrawn; n > 0 {
 		l.Drawn = l.Drawn[n:]

@@ -18,6 +18,7 @@ type Market struct {
 	Candle  Candle
 	Leases  []Reservation // running and to come, in order of start
 	Lottery Lottery
+	Resale  Resale
 	Index   []Quote // newest last
 }
 
@@ -43,7 +44,9 @@ func (m *Market) codeHead(c *wire.Coder) {
 	c.Bytes32(&m.ID)
 	c.String(&m.Pool, MaxNameBytes)
 	c.U64(&m.Seals)
-	c.Bool(&m.Sealing)
+	if codeFlagged(c, &m.Sealing, m.Resale.Made > 0) {
+		m.Resale.Code(c)
+	}
 	m.Candle.Code(c)
 	wire.Records(c, &m.Leases, maxReservations)
 	m.Lottery.Code(c)

@@ -50,6 +50,14 @@ func everyMarket() *Market {
 	return m
 }
 
+// resoldMarket has deposits and offers too.
+func resoldMarket() *Market {
+	m := everyMarket()
+	m.Candle.Rent, m.Leases[0].Deposit, m.Leases[0].DepositHold = 3, 9, fill(15)
+	m.Resale = Resale{Made: 4, Sales: 1, Offers: []Offer{{Number: 2, Seller: fill(1), Lease: m.Leases[0].Key(), Units: 2, Price: 5}, {Number: 4, Seller: fill(1), Units: 3}}}
+	return m
+}
+
 func everyPool() []Pool {
 	return []Pool{
 		{Name: "spot", Lane: LaneSpot, Domain: DomainOperator, Class: "linux/amd64", Operators: []string{"a", "b"}},
@@ -57,6 +65,7 @@ func everyPool() []Pool {
 		{Name: "batch", Lane: LaneBatch, Domain: DomainOperator, Shares: "spot", Batch: BatchRules{EpochMillis: 1_000, Reserve: 5, Pricing: auction.PricingVCG, Metered: true}},
 		{Name: "lease", Lane: LaneLease, Domain: DomainOperator, Lease: LeaseRules{PeriodMillis: 1_000, OpeningMillis: 1, EndingMillis: 10, Samples: 10, Slots: 5, Reserve: 1}},
 		{Name: "lottery", Lane: LaneLottery, Domain: DomainOperator, Lottery: LotteryRules{Price: 1, Rule: auction.TicketWinnerPays, Lookahead: 2, SlotMillis: 100}},
+		{Name: "deposit", Lane: LaneLease, Domain: DomainOperator, Lease: LeaseRules{PeriodMillis: 1_000, EndingMillis: 1, Samples: 1, Slots: 5, Reserve: 1, Deposit: true}, Settings: Settings{BiddingMillis: 5}},
 	}
 }
 
@@ -89,6 +98,7 @@ func TestMarketRoundTrip(t *testing.T) {
 
 func FuzzMarketDecode(f *testing.F) {
 	f.Add(wire.Encode(everyMarket()))
+	f.Add(wire.Encode(resoldMarket()))
 	f.Add(wire.Encode(NewMarket(fill(1), "empty")))
 	f.Fuzz(func(t *testing.T, input []byte) {
 		canonical[Market](t, input)
@@ -133,6 +143,9 @@ func FuzzMarketCommandsDecode(f *testing.F) {
 		&OpenAsk{Pool: "batch", Epoch: 1, Price: 2, Capacity: 3, Nonce: fill(2)},
 		&LeaseBid{Pool: "lease", Auction: 1, First: 1, Last: 4, PerPeriod: 5},
 		&BuyTickets{Pool: "lottery", Count: 7},
+		&MakeOffer{Pool: "lease", Lease: LeaseKey{1, 24}, Price: 5},
+		&WithdrawOffer{Pool: "lease", Offer: 1},
+		&TakeOffer{Pool: "lease", Offer: 1, Units: 2, Price: 5},
 		&Lend{Pool: "lease", Holder: fill(3), Periods: 2},
 	} {
 		f.Add(wire.Encode(r))
@@ -143,5 +156,8 @@ func FuzzMarketCommandsDecode(f *testing.F) {
 		canonical[LeaseBid](t, input)
 		canonical[BuyTickets](t, input)
 		canonical[Lend](t, input)
+		canonical[MakeOffer](t, input)
+		canonical[WithdrawOffer](t, input)
+		canonical[TakeOffer](t, input)
 	})
 }

@@ -116,6 +116,7 @@ type LeaseRules struct {
 	Samples       uint32
 	Slots         uint32         // workers that may be leased; a fifth of them is for community projects
 	Reserve       escrow.Credits // least bid per period
+	Deposit       bool           // bids return when the lease ends, and the least bid is the rent; only under RuleLeaseDeposits
 }
 
 // LotteryRules are a lottery pool's.
@@ -133,7 +134,13 @@ func (p *Pool) Code(c *wire.Coder) {
 	if p.Settings != (Settings{}) {
 		lane |= flagSettings
 	}
+	if p.Lane == LaneLease && p.Lease.Deposit {
+		lane |= flagDeposit
+	}
 	if c.U8(&lane); c.Decoding() {
+		if p.Lease.Deposit = lane&^flagSettings == uint8(LaneLease)|flagDeposit; p.Lease.Deposit {
+			lane &^= flagDeposit
+		}
 		p.Lane, p.Settings = Lane(lane&^flagSettings), Settings{}
 	}
 	c.U8((*uint8)(&p.Domain))
@@ -226,6 +233,9 @@ func (p *Pool) Validate() error {
 			between("the number of samples", int64(l.Samples), 1, maxSamples),
 			between("the number of slots", int64(l.Slots), 1, maxSlots),
 			between("the reserve in micro-credits", int64(l.Reserve), 0, int64(maxAmount)),
+		}
+		if l.Deposit && l.Reserve == 0 {
+			checks = append(checks, fmt.Errorf("pool %q: with deposits the reserve is the rent that a worker earns for a period, so it must be above 0", p.Name))
 		}
 	case LaneLottery:
 		l := &p.Lottery

@@ -19,6 +19,9 @@ type Reservation struct {
 	Holds       []escrow.TransferID // one per period, paid when the period ends; none for a community lease
 	Begun       uint32              // periods that have begun
 	Community   bool
+	// Deposit is the winning bid in a pool with deposits, where PerPeriod is the rent. It returns when the lease ends.
+	Deposit     escrow.Credits
+	DepositHold escrow.TransferID
 }
 
 // maxReservations bounds a pool's leases: four per slot.
@@ -34,7 +37,12 @@ func (r *Reservation) Code(c *wire.Coder) {
 	r.PerPeriod.Code(c)
 	wire.List(c, &r.Holds, auction.MaxPeriods, func(c *wire.Coder, id *escrow.TransferID) { c.Bytes32((*[32]byte)(id)) })
 	c.U32(&r.Begun)
-	c.Bool(&r.Community)
+	if codeFlagged(c, &r.Community, r.Deposit != 0) {
+		r.Deposit.Code(c)
+		if c.Bytes32(&r.DepositHold); c.Decoding() && c.Err() == nil && (r.Deposit <= 0 || r.Community) {
+			c.Refuse("a lease with a deposit of %s", r.Deposit)
+		}
+	}
 	if c.Decoding() && c.Err() == nil && (r.Until < r.From || r.Begun > uint32(max(1, len(r.Holds))) || r.Community != (len(r.Holds) == 0)) {
 		c.Refuse("a lease of %d periods of which %d have begun, from %d until %d", len(r.Holds), r.Begun, r.From, r.Until)
 	}
@@ -76,6 +84,8 @@ func (m *Market) expireLeases(e *Env) {
 			if w != nil && w.LeasedTo == r.Holder {
 				w.LeasedTo = ID{}
 			}
+			r.returnDeposit(e)
+			m.dropOffers(func(o Offer) bool { return o.Lease == r.Key() })
 			m.Leases = slices.Delete(m.Leases, i, i+1)
 			return
 		}
@@ -93,6 +103,7 @@ func (r *Reservation) pay(e *Env, w *Worker) {
 	hold := r.Holds[r.Begun-1]
 	if w != nil && e.takesWork(w) && w.LeasedTo == r.Holder {
 		must(e.Ledger.Post(hold, []escrow.Part{{To: r.Worker, Amount: r.PerPeriod, Purpose: "lease"}}))
+		e.Ledger.Label(escrow.Label{Reference: e.Pool.Name})
 	} else {
 		must(e.Ledger.Void(hold))
 	}

@@ -92,5 +92,8 @@ func (p *Params) For(pool *Pool, t *Terms) *Params {
 
 // KnownTo says that a version of the rules has the pool's lane and settings.
 func (p *Pool) KnownTo(rules Rules) bool {
+	if p.Lease.Deposit && !rules.Has(RuleLeaseDeposits) {
+		return false
+	}
 	return (p.Lane != LaneRate || rules.Has(RuleRates)) && (p.Settings == Settings{} || rules.Has(RulePoolSettings))
 }

@@ -1054,6 +1054,7 @@ type PoolView struct {
 	Rules         []byte                 `protobuf:"bytes,2,opt,name=rules,proto3" json:"rules,omitempty"`                                                                           // canonical build.Pool
 	Market        []byte                 `protobuf:"bytes,3,opt,name=market,proto3" json:"market,omitempty"`                                                                         // canonical build.Market
 	Names         map[string]string      `protobuf:"bytes,4,rep,name=names,proto3" json:"names,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // of the accounts in market, by id in hex
+	LeastLeaseBid int64                  `protobuf:"varint,210,opt,name=least_lease_bid,json=leastLeaseBid,proto3" json:"least_lease_bid,omitempty"`                                 // micro-credits for a period of a lease pool; with deposits it is the rent too
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1114,6 +1115,13 @@ func (x *PoolView) GetNames() map[string]string {
 		return x.Names
 	}
 	return nil
+}
+
+func (x *PoolView) GetLeastLeaseBid() int64 {
+	if x != nil {
+		return x.LeastLeaseBid
+	}
+	return 0
 }
 
 type Coordinator struct {
@@ -6889,12 +6897,13 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\rPoolsResponse\x12(\n" +
 	"\x05pools\x18\x01 \x03(\v2\x12.gavel.v1.PoolViewR\x05pools\x12\x1f\n" +
 	"\vfarm_millis\x18\x02 \x01(\x03R\n" +
-	"farmMillis\"\xcb\x01\n" +
+	"farmMillis\"\xf4\x01\n" +
 	"\bPoolView\x12\"\n" +
 	"\x04pool\x18\x01 \x01(\v2\x0e.gavel.v1.PoolR\x04pool\x12\x14\n" +
 	"\x05rules\x18\x02 \x01(\fR\x05rules\x12\x16\n" +
 	"\x06market\x18\x03 \x01(\fR\x06market\x123\n" +
-	"\x05names\x18\x04 \x03(\v2\x1d.gavel.v1.PoolView.NamesEntryR\x05names\x1a8\n" +
+	"\x05names\x18\x04 \x03(\v2\x1d.gavel.v1.PoolView.NamesEntryR\x05names\x12'\n" +
+	"\x0fleast_lease_bid\x18\xd2\x01 \x01(\x03R\rleastLeaseBid\x1a8\n" +
 	"\n" +
 	"NamesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
