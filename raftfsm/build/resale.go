@@ -210,8 +210,11 @@ func (m *Market) takeLease(e *Env, buyer ID, o Offer, periods uint64) Outcome {
 // because the seller or the buyer may know its signature already.
 func (m *Market) takeTickets(e *Env, buyer ID, o *Offer, count uint64) Outcome {
 	l, rules := &m.Lottery, &e.Pool.Lottery
-	if most := min(o.Units, maxPurchase); count < 1 || count > most {
-		return Refuse(CodeRefused, "%d tickets of offer %d, want 1 to %d", count, o.Number, most)
+	if count < 1 || count > maxPurchase {
+		return Refuse(CodeMalformed, "%d tickets, want 1 to %d at once", count, maxPurchase)
+	}
+	if count > o.Units {
+		return Refuse(CodeRefused, "%d tickets are asked for, and offer %d has only %d left", count, o.Number, o.Units)
 	}
 	spare := l.ticketsOf(o.Seller)
 	if i := slices.IndexFunc(l.Pending, func(h auction.Holding) bool { return h.Owner == o.Seller }); i >= 0 {
