@@ -61,6 +61,7 @@ var speaking = map[string]string{
 	"pool list": "", "pool show": "free", "pool verify": "free", "pool create": "free",
 	"team list": "", "team set": "web alice", "team remove": "web", "team uploads": "web shared", "team withdrawn": "",
 	"lease list": "", "lease bid": "--price 1", "lease lend": "--to alice", "ticket list": "", "ticket buy": "1",
+	"lease sell": "--price 1", "lease buy": "1 --price 1", "lease withdraw": "1", "ticket sell": "1 --price 1", "ticket withdraw": "1",
 	"image add": "debian src", "image list": "", "image show": "debian", "image rm": "debian", "image gc": "",
 	"image allow": "registry.example", "image disallow": "registry.example", "image allowed": "",
 	"cluster status": "", "cluster rules": "", "cluster handover": "", "cluster remove": "second",

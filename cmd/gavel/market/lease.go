@@ -22,6 +22,7 @@ func LeaseCommand() *cobra.Command {
 
   gavel lease bid --pool ahead --first 1 --last 2 --price 5   5 credits a period
   gavel lease list --pool ahead
+  gavel lease sell --pool ahead --price 3                     offer it to others
   gavel lease lend --pool ahead --to alice --periods 2        by the admin, free
 
 If you hold a lease, your builds need no auction: they go to your worker, which
@@ -31,18 +32,21 @@ A lease pool sells one slot of a worker in each auction, for up to four periods.
 It is a candle auction: everybody sees all bids, and the auction has an ending
 period. When this is over, the farm draws the time within it at which the
 auction closed. Later bids do not count. Whoever had the best bid at that time
-gets the lease, and all others get their credits back.`,
+gets the lease, and all others get their credits back.
+
+In a pool with deposits the winner gets its bid back too, when the lease ends.
+It pays the worker a rent, which is the least bid of the auction.`,
 		Args: cli.Wants(),
 		RunE: cli.Action(func(_ context.Context, c *cobra.Command, _ []string) error { return c.Help() }),
 	}
-	c.AddCommand(leaseBidCommand(), leaseListCommand(), leaseLendCommand())
+	c.AddCommand(leaseBidCommand(), leaseListCommand(), leaseLendCommand(), leaseSellCommand(), leaseBuyCommand(), withdrawCommand("lease", build.LaneLease))
 	return c
 }
 
 func leaseBidCommand() *cobra.Command {
 	var dir, pool, key string
 	var asJSON bool
-	var price, value cli.Credits
+	var price, value, limit cli.Credits
 	var number uint64
 	first, last := uint8(1), uint8(1)
 	c := &cobra.Command{
@@ -63,11 +67,25 @@ average: the best bid so far, and a share of that value. A higher bid leads
 earlier, and so is likelier to count. It raises the best bid even if that is
 yours. If the farm refuses the bid as too low, it names the least --price.
 
-  gavel lease bid --pool ahead --first 1 --last 2 --value 20`,
+  gavel lease bid --pool ahead --first 1 --last 2 --value 20
+
+With --up-to, gavel stays until the auction is over. Whenever you are outbid, it
+makes the lowest bid that leads, up to your limit. It begins with --price if you
+give that. Each of your bids stays reserved until the close, and an auction
+takes 32 of them. The exit status is 0 if you win the periods and 1 if not.
+
+  gavel lease bid --pool ahead --first 1 --last 2 --up-to 20
+
+In a pool with deposits a bid reserves the rent too.`,
 		Args: cli.Wants(),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
-			if price.Given == value.Given {
-				return cli.Usage("what do you offer for a period? Give either --price, or --value if gavel is to find the price")
+			switch {
+			case !limit.Given && price.Given == value.Given:
+				return cli.Usage("what do you offer for a period? Give either --price, or --value if gavel is to find the price, or --up-to if it is to bid again and again")
+			case limit.Given && value.Given:
+				return cli.Usage("--value and --up-to exclude each other")
+			case limit.Given && limit.Value < max(1, price.Value):
+				return cli.Usage("--up-to %s: want more than 0, and at least --price", limit.Value)
 			}
 			if last < first {
 				return cli.Usage("--last %d comes before --first %d", last, first)
@@ -83,6 +101,9 @@ yours. If the farm refuses the bid as too low, it names the least --price.
 				}
 			}
 			m := &build.LeaseBid{Pool: v.rules.Name, Auction: number, First: first, Last: last, PerPeriod: price.Value}
+			if limit.Given {
+				return rebid(ctx, f, cli.NewTerminal(c), v, m, limit.Value, asJSON)
+			}
 			if _, err := f.Do(ctx, build.TypeLeaseBid, m); err != nil {
 				return cli.NotDone("no bid was made", err)
 			}
@@ -97,8 +118,9 @@ yours. If the farm refuses the bid as too low, it names the least --price.
 	c.Flags().Var(cli.NumberOf(&last, 1, auction.MaxPeriods), "last", "the last period")
 	c.Flags().Var(&price, "price", "credits for each period")
 	c.Flags().Var(&value, "value", "what a period is worth to you; gavel finds the price")
+	c.Flags().Var(&limit, "up-to", "bid again whenever you are outbid, at most so much for each period")
 	c.Flags().Uint64Var(&number, "auction", 0, "the number of the auction (default: the one that takes bids now)")
-	c.Flags().BoolVar(&asJSON, "json", false, "print the pool as JSON")
+	c.Flags().BoolVar(&asJSON, "json", false, "print the pool as JSON; with --up-to, how the auction ended")
 	return c
 }
 
@@ -153,6 +175,7 @@ You see:
   - the last auction that closed, with all its bids. Bids that came after the
     closing time are marked. That time was drawn afterwards
   - who has which worker, and until when
+  - the leases that their holders offer, each with the command that buys it
 Times are in seconds of farm time; the first line says what time it is now.
 gavel pool verify computes the closing time again.`,
 		Args: cli.Wants(),

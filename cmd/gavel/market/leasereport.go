@@ -25,6 +25,9 @@ type LeaseReport struct {
 	Reservations []reservationReport `json:"reservations"`
 	Slots        uint64              `json:"slots"`
 	Community    uint64              `json:"community"`
+	LeastBid     int64               `json:"least_bid"`          // for a period
+	Deposits     bool                `json:"deposits,omitempty"` // bids return, and the least bid is the rent
+	Offers       []offerReport       `json:"offers"`
 }
 
 type RangeReport struct {
@@ -63,6 +66,8 @@ type reservationReport struct {
 	PerPeriod int64  `json:"per_period"`
 	Running   bool   `json:"running"`
 	Community bool   `json:"community,omitempty"`
+	Lease     string `json:"lease,omitempty"` // its name; a community lease has none
+	Deposit   int64  `json:"deposit,omitempty"`
 }
 
 func (v *PoolView) ranges(bids []auction.CandleBid) []RangeReport {
@@ -77,7 +82,7 @@ func (v *PoolView) leases() *LeaseReport {
 	a := &v.Market.Candle
 	r := &LeaseReport{
 		Pool: v.rules.Name, Auction: a.Number, State: a.State.String(), Deadline: a.Deadline, FarmMillis: v.now, Bids: len(a.Bids), Best: v.ranges(a.Book.Best),
-		Closed: v.closed(), Reservations: []reservationReport{},
+		Closed: v.closed(), Reservations: []reservationReport{}, LeastBid: int64(v.leastAnyBid()), Deposits: v.rules.Lease.Deposit, Offers: v.offers(),
 	}
 	switch a.State {
 	case build.CandleOpening:
@@ -87,10 +92,17 @@ func (v *PoolView) leases() *LeaseReport {
 	}
 	r.Community, r.Slots = auction.CommunitySlots(uint64(v.rules.Lease.Slots))
 	for i := range v.Market.Leases {
-		x := &v.Market.Leases[i]
-		r.Reservations = append(r.Reservations, reservationReport{
-			Holder: v.name(x.Holder), Worker: v.name(x.Worker), From: x.From, Until: x.Until, PerPeriod: int64(x.PerPeriod), Running: x.Begun > 0, Community: x.Community,
-		})
+		r.Reservations = append(r.Reservations, v.reservation(&v.Market.Leases[i]))
+	}
+	return r
+}
+
+func (v *PoolView) reservation(x *build.Reservation) reservationReport {
+	r := reservationReport{
+		Holder: v.name(x.Holder), Worker: v.name(x.Worker), From: x.From, Until: x.Until, PerPeriod: int64(x.PerPeriod), Running: x.Begun > 0, Community: x.Community, Deposit: int64(x.Deposit),
+	}
+	if !x.Community {
+		r.Lease = leaseName(x)
 	}
 	return r
 }
@@ -127,6 +139,11 @@ func (r *LeaseReport) write(term *cli.Terminal) {
 		auctioned = "1 slot is auctioned"
 	}
 	term.Print("  pool %s: %s, %s", r.Pool, auctioned, kept)
+	if r.Deposits {
+		term.Print("  a bid is a deposit that returns when the lease ends. The rent, and the least bid, is %s a period", escrow.Credits(r.LeastBid))
+	} else if r.LeastBid > 0 {
+		term.Print("  the least bid is %s a period", escrow.Credits(r.LeastBid))
+	}
 	r.writeAuction(term)
 	for _, b := range r.Best {
 		term.Print("    %s: %s offers %s a period", words.PeriodRange(b.First, b.Last), b.Bidder, escrow.Credits(b.PerPeriod))
@@ -134,12 +151,20 @@ func (r *LeaseReport) write(term *cli.Terminal) {
 	if r.Closed != nil {
 		r.Closed.write(term)
 	}
-	for _, x := range r.Reservations {
-		word := "will serve"
-		if x.Running {
-			word = "serves"
-		}
-		term.Print("  %s %s only %s, from %s to %s of farm time", x.Worker, word, x.Holder, words.FarmSeconds(x.From), words.FarmSeconds(x.Until))
+	for i := range r.Reservations {
+		r.Reservations[i].write(term)
+	}
+	writeOffers(term, r.Pool, r.Offers)
+}
+
+func (x *reservationReport) write(term *cli.Terminal) {
+	word := "will serve"
+	if x.Running {
+		word = "serves"
+	}
+	term.Print("  %s %s only %s, from %s to %s of farm time", x.Worker, word, x.Holder, words.FarmSeconds(x.From), words.FarmSeconds(x.Until))
+	if x.Lease != "" {
+		term.Print("    lease %s, with %s", x.Lease, leaseCosts(escrow.Credits(x.PerPeriod), escrow.Credits(x.Deposit)))
 	}
 }
 

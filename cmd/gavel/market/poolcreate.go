@@ -27,7 +27,7 @@ type poolFlags struct {
 	epoch                       time.Duration
 	reserve, ticket             cli.Credits
 	pricing                     string
-	metered                     bool
+	metered, deposit            bool
 	period, opening, ending     time.Duration
 	samples, slots, lookahead   uint32
 	rule                        string
@@ -39,7 +39,7 @@ type poolFlags struct {
 // laneFlags says for which lanes a flag has an effect.
 var laneFlags = map[string][]build.Lane{
 	"epoch": {build.LaneBatch, build.LaneRate}, "pricing": {build.LaneBatch}, "metered": {build.LaneBatch}, "reserve": {build.LaneBatch, build.LaneLease},
-	"period": {build.LaneLease}, "opening": {build.LaneLease}, "ending": {build.LaneLease}, "samples": {build.LaneLease}, "slots": {build.LaneLease},
+	"period": {build.LaneLease}, "opening": {build.LaneLease}, "ending": {build.LaneLease}, "samples": {build.LaneLease}, "slots": {build.LaneLease}, "deposit": {build.LaneLease},
 	"ticket": {build.LaneLottery}, "rule": {build.LaneLottery}, "lookahead": {build.LaneLottery}, "slot": {build.LaneLottery},
 	"validator-rate": {build.LaneRate}, "fixed": {build.LaneRate}, "multiple": {build.LaneRate}, "floor": {build.LaneRate}, "core-memory": {build.LaneRate},
 	"auctioneer-fee": feeLanes, "validator-fee": feeLanes, "upload-fee": feeLanes,
@@ -135,6 +135,7 @@ func (f *poolFlags) add(c *cobra.Command) {
 	flags.DurationVar(&f.ending, "ending", 30*time.Second, "lease: how long the ending period is; the auction closes at a time within it that is drawn afterwards")
 	flags.Var(cli.NumberOf(&f.samples, 1, maxSamples), "samples", "lease: how many possible closing times the ending period has")
 	flags.Var(cli.NumberOf(&f.slots, 1, maxSlots), "slots", "lease: how many workers can be leased; a fifth of them is for community projects")
+	flags.BoolVar(&f.deposit, "deposit", false, "lease: the winning bid returns when the lease ends, and the holder pays the worker --reserve as rent")
 	flags.Var(&f.ticket, "ticket", "lottery: the price of a ticket")
 	flags.StringVar(&f.rule, "rule", "all-pay", "lottery: all-pay (tickets are paid when bought) or winner-pays (when drawn)")
 	flags.Var(cli.NumberOf(&f.lookahead, 0, maxLookahead), "lookahead", "lottery: how many slots are drawn ahead")
@@ -242,7 +243,10 @@ func (f *poolFlags) rules(p *build.Pool, given func(string) bool) error {
 		}
 		p.Lease = build.LeaseRules{
 			PeriodMillis: f.period.Milliseconds(), OpeningMillis: f.opening.Milliseconds(), EndingMillis: f.ending.Milliseconds(),
-			Samples: f.samples, Slots: f.slots, Reserve: reserve,
+			Samples: f.samples, Slots: f.slots, Reserve: reserve, Deposit: f.deposit,
+		}
+		if f.deposit && reserve == 0 {
+			return cli.Usage("--deposit needs --reserve: bids return, so this rent is all that a worker earns for a period")
 		}
 		if least := time.Duration(f.samples) * time.Millisecond; f.ending < least {
 			return cli.Usage("--ending %s: with --samples %d it must last at least %s, a millisecond for each", words.Lasting(f.ending), f.samples, words.Lasting(least))

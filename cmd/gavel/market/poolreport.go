@@ -141,7 +141,7 @@ func (v *PoolView) report() *poolReport {
 		l := p.Lease
 		r.Rules["period_millis"], r.Rules["opening_millis"], r.Rules["ending_millis"] = l.PeriodMillis, l.OpeningMillis, l.EndingMillis
 		r.Rules["samples"], r.Rules["slots"], r.Rules["reserve"] = l.Samples, l.Slots, l.Reserve
-		r.Leases = v.leases()
+		r.Rules["deposit"], r.Leases = l.Deposit, v.leases()
 	case build.LaneLottery:
 		l := p.Lottery
 		r.Rules["ticket"], r.Rules["rule"], r.Rules["lookahead"], r.Rules["slot_millis"] = l.Price, l.Rule.String(), l.Lookahead, l.SlotMillis

@@ -37,20 +37,38 @@ func credits(x escrow.Credits) float64 { return float64(x) / float64(escrow.One)
 
 // bidFor returns the bid for a range of periods by the strategy, in the auction that takes bids now.
 func (v *PoolView) bidFor(value escrow.Credits, first, last uint8) (escrow.Credits, error) {
-	best := escrow.Credits(0)
-	for _, b := range v.Market.Candle.Book.Best {
-		if b.First == first && b.Last == last {
-			best = b.PerPeriod
-		}
+	if v.rules.Lease.Deposit {
+		return 0, fmt.Errorf("no bid was made: bids of pool %s are deposits that return, so a period's value does not tell what to bid. Give --price or --up-to", v.rules.Name)
 	}
-	least := v.rules.Lease.Reserve
+	best := v.bestBid(first, last)
+	least := v.leastAnyBid()
 	if least > value {
 		return 0, fmt.Errorf("no bid was made: the pool takes no less than %s a period, and a period is worth %s to you", least, value)
 	}
 	price, err := worthwhile(value, best, v.rules.Lease.Samples)
-	least = max(least, v.Market.Candle.LeastRaise(best))
+	least = v.leastBid(first, last)
 	if errors.Is(err, errWorthless) || err == nil && least > value {
 		err = fmt.Errorf("no bid was made: the best bid for these periods is %s a period. A higher one that can win leaves nothing of the %s that a period is worth to you", best, value)
 	}
 	return max(price, least), err
+}
+
+// bestBid is the best bid for exactly these periods, or 0.
+func (v *PoolView) bestBid(first, last uint8) escrow.Credits {
+	for _, b := range v.Market.Candle.Book.Best {
+		if b.First == first && b.Last == last {
+			return b.PerPeriod
+		}
+	}
+	return 0
+}
+
+// leastAnyBid is the pool's least bid for a period. Coordinators of earlier releases tell only the reserve.
+func (v *PoolView) leastAnyBid() escrow.Credits {
+	return max(v.rules.Lease.Reserve, escrow.Credits(v.GetLeastLeaseBid()))
+}
+
+// leastBid is the least that the auction takes for these periods.
+func (v *PoolView) leastBid(first, last uint8) escrow.Credits {
+	return max(1, v.leastAnyBid(), v.Market.Candle.LeastRaise(v.bestBid(first, last)))
 }

@@ -20,20 +20,21 @@ import (
 func TicketCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "ticket",
-		Short: "buy and show lottery tickets",
-		Long: `Buys and shows lottery tickets. In a lottery pool a build needs a slot, and the
-slots go to tickets that are drawn at random.
+		Short: "buy, sell and show lottery tickets",
+		Long: `Buys, sells and shows lottery tickets. In a lottery pool a build needs a slot,
+and the slots go to tickets that are drawn at random.
 
   gavel ticket buy 3 --pool free
   gavel submit --pool free --output app . -- make
   gavel ticket list --pool free
+  gavel ticket sell 2 --price 0.4 --pool free
 
 All tickets of a pool cost the same. In an all-pay pool you pay for a ticket
 when you buy it, in a winner-pays pool when it is drawn.`,
 		Args: cli.Wants(),
 		RunE: cli.Action(func(_ context.Context, c *cobra.Command, _ []string) error { return c.Help() }),
 	}
-	c.AddCommand(ticketBuyCommand(), ticketListCommand())
+	c.AddCommand(ticketBuyCommand(), ticketListCommand(), ticketSellCommand(), withdrawCommand("ticket", build.LaneLottery))
 	return c
 }
 
@@ -46,6 +47,7 @@ type lotteryReport struct {
 	Upcoming []slotReport      `json:"upcoming"` // drawn, in order
 	Taken    []slotReport      `json:"taken"`
 	Draws    []ticketCase      `json:"draws"` // the last, each as gavel lab clear reads it
+	Offers   []offerReport     `json:"offers"`
 }
 
 type slotReport struct {
@@ -88,7 +90,7 @@ func (v *PoolView) slots(list []build.Slot) []slotReport {
 
 func (v *PoolView) Lottery() *lotteryReport {
 	l := &v.Market.Lottery
-	r := &lotteryReport{Pool: v.rules.Name, Sold: l.Sold, Drawn: l.Slots, Tickets: map[string]uint64{}, Upcoming: v.slots(l.Upcoming), Taken: v.slots(l.Taken), Draws: []ticketCase{}}
+	r := &lotteryReport{Pool: v.rules.Name, Sold: l.Sold, Drawn: l.Slots, Tickets: map[string]uint64{}, Upcoming: v.slots(l.Upcoming), Taken: v.slots(l.Taken), Draws: []ticketCase{}, Offers: v.offers()}
 	for _, h := range l.Holders {
 		r.Tickets[v.name(h.Owner)] = h.Tickets
 	}
@@ -122,14 +124,16 @@ func (r *lotteryReport) write(term *cli.Terminal) {
 	for _, s := range r.Taken {
 		term.Print("  slot %d went to %s (draw %d), build %s", s.Slot, s.Owner, s.Draw, s.Build[:12])
 	}
+	writeOffers(term, r.Pool, r.Offers)
 }
 
 // MaxTickets is how many tickets the farm sells at once (a test compares).
 const MaxTickets = 1000
 
 func ticketBuyCommand() *cobra.Command {
-	var dir, pool, key string
-	var asJSON bool
+	t := &trade{lane: build.LaneLottery}
+	var offer string
+	var price cli.Credits
 	c := &cobra.Command{
 		Use:   "buy N --pool P",
 		Short: "buy lottery tickets",
@@ -141,14 +145,25 @@ In an all-pay pool you pay now. In a winner-pays pool the price of each ticket
 is reserved now, and paid when the ticket is drawn.
 
 Each ticket is drawn at most once. If you do not use your slot while others
-wait, the slot goes to somebody else, and your ticket is lost.`,
+wait, the slot goes to somebody else, and your ticket is lost.
+
+With --offer you buy from a holder, at the --price that gavel ticket list shows.
+You pay that to the seller at once. Nothing is bought if the price differs.
+
+  gavel ticket buy 2 --offer 4 --price 0.4 --pool free`,
 		Args: cli.Wants("N"),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
 			n, err := strconv.ParseUint(args[0], 10, 32)
 			if err != nil || n < 1 || n > MaxTickets {
 				return cli.Usage("%.40q is not a number of tickets: you can buy 1 to %d at once", args[0], MaxTickets)
 			}
-			f, v, err := lanePool(ctx, dir, key, pool, build.LaneLottery)
+			if offer != "" {
+				return t.buyTickets(ctx, c, n, offer, price)
+			}
+			if price.Given {
+				return cli.Usage("--price needs --offer: the pool sells at its own price")
+			}
+			f, v, err := lanePool(ctx, t.dir, t.key, t.pool, t.lane)
 			if err != nil {
 				return err
 			}
@@ -157,14 +172,12 @@ wait, the slot goes to somebody else, and your ticket is lost.`,
 				return cli.NotDone("no ticket was bought", err)
 			}
 			cli.NewTerminal(c).Say("%s of pool %s at %s credits each", words.Count(n, "ticket"), v.rules.Name, v.rules.Lottery.Price)
-			return showPools(ctx, f, cli.NewTerminal(c), v.rules.Name, asJSON)
+			return showPools(ctx, f, cli.NewTerminal(c), v.rules.Name, t.asJSON)
 		}),
 	}
-	cli.FarmFlag(c, &dir)
-	cli.KeyFlag(c, &key)
-	c.Flags().StringVar(&pool, "pool", "", "the lottery pool (default: the only one)")
-	c.Flags().BoolVar(&asJSON, "json", false, "print the pool as JSON")
-	return c
+	c.Flags().StringVar(&offer, "offer", "", "buy from the holder who made the offer with this `NUMBER`")
+	c.Flags().Var(&price, "price", "the offer's price for a ticket")
+	return t.flags(c)
 }
 
 func ticketListCommand() *cobra.Command {
@@ -174,8 +187,8 @@ func ticketListCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "list",
 		Short: "show tickets, slots and draws",
-		Long: `Shows who has lottery tickets, which slots are drawn already, and which slots
-were used.
+		Long: `Shows who has lottery tickets, which slots are drawn already, which slots were
+used, and which tickets their holders offer.
 
   gavel ticket list --pool free
   gavel ticket list --pool free --draw 1 | gavel lab clear --check -
