@@ -9,7 +9,7 @@ import (
 
 // Experiment is a Monte Carlo simulation of one of the farm's rules. Values, or costs, are drawn
 // anew in each round, and only their owner knows them. An honest bidder bids its value or cost,
-// with two exceptions: under first-price it bids the symmetric equilibrium of the distribution,
+// with two exceptions: under first-price and dutch it bids the symmetric equilibrium of the distribution,
 // and in contests and lotteries the equilibrium of the drawn values. Somebody deviates from honest
 // play: the first Ring bidders, or bidder 0 with Sybils and Shade, or, with Shills alone, the
 // other side.

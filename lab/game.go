@@ -23,8 +23,8 @@ func refuse(format string, args ...any) error {
 }
 
 // Game is the input of a mechanism. A mechanism refuses a reserve, units or weights that it does
-// not use, because the result would be misleading. Alpha and Price are for one mechanism each; the
-// others ignore them.
+// not use, because the result would be misleading. Alpha, Price, Committee and Seen are for one
+// mechanism each; the others ignore them.
 type Game struct {
 	Values  []float64 `json:"values"`            // buyers' values, or sellers' costs where the mechanism is reverse; ≥ 0
 	Reserve float64   `json:"reserve,omitempty"` // reverse: the most that is paid for a unit, > 0; forward: the least price, 0 is none
@@ -32,6 +32,9 @@ type Game struct {
 	Alpha   float64   `json:"alpha,omitempty"`   // Tullock's exponent; 0 is 1
 	Price   float64   `json:"price,omitempty"`   // of a lottery ticket; 0 is a hundredth of the highest value
 	Weights []float64 `json:"weights,omitempty"` // gsp-slots: what a slot is worth beside a whole one, falling; none: all the same
+
+	Committee int     `json:"committee,omitempty"` // attested-floor: its members; 0 is 5
+	Seen      float64 `json:"seen,omitempty"`      // attested-floor: the chance that a member sees a bid by the deadline; 0 is 0.9
 }
 
 // Outcome is an equilibrium. Lists are in the order of Values. They have expected values if the
@@ -50,6 +53,8 @@ type Outcome struct {
 	Pure        bool      `json:"pure_equilibrium"` // nobody randomises
 	SybilProof  bool      `json:"sybil_proof"`      // bidding under several names never gains, also for bidders with several units
 	Note        string    `json:"note,omitempty"`   // what was assumed, and which other equilibria there are
+
+	Burned *float64 `json:"burned,omitempty"` // attested-floor: the expected floor; the seller keeps the rest of the revenue
 }
 
 // Solve finds the equilibrium of a mechanism, by its name in Mechanisms, under
@@ -96,7 +101,7 @@ func (m *member) among(g *Game) (*Outcome, error) {
 		return nil, err
 	}
 	out := newOutcome(len(g.Values))
-	out.Pure, out.Note = solved.Pure, solved.Note
+	out.Pure, out.Note, out.Burned = solved.Pure, solved.Note, solved.Burned
 	for j, i := range places {
 		out.Bids[i], out.Allocations[i], out.Payments[i], out.Utilities[i] = solved.Bids[j], solved.Allocations[j], solved.Payments[j], solved.Utilities[j]
 	}

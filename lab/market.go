@@ -56,6 +56,7 @@ func amount(c escrow.Credits) float64 { return float64(c) / float64(escrow.One) 
 var markets = []market{
 	{name: "second-price", reserve: true, clear: sellOne(false)},
 	{name: "first-price", reserve: true, shaded: true, clear: sellOne(true)},
+	{name: "dutch", reserve: true, shaded: true, clear: runClock},
 	{name: "gsp-slots", units: true, clear: sellSlots},
 	{name: "candle", reserve: true, clear: burnCandle},
 	{name: "proportional-all-pay", contest: &proportionalPlay, clear: sellShares(false)},

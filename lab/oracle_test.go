@@ -145,6 +145,8 @@ var oracles = []struct {
 	{"lottery-all-pay", naiveTickets, func(r *rand.Rand, g *Game) { g.Price = []float64{0.03, 0.4, 2}[r.IntN(3)] }},
 	{"winner-take-all", naiveFirst, maybeReserve},
 	{"first-price", naiveFirst, maybeReserve},
+	{"dutch", naiveFirst, maybeReserve},
+	{"attested-floor", naiveFirst, maybeReserve},
 	{"second-price", naiveSecond, maybeReserve},
 	{"second-price-burn", naiveSecond, maybeReserve},
 	{"second-price-smooth", naiveSmooth, maybeReserve},

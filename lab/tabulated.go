@@ -16,6 +16,7 @@ var tabulated = []market{
 	{name: "winner-take-all", contest: &play{bids: knowingBids, scale: anyMultiple}, clear: sellOne(true)},
 	{name: "second-price-burn", clear: sellOne(false)},
 	{name: "second-price-smooth", contest: byValue(smoothBid), clear: sellAndReturn},
+	{name: "attested-floor", clear: sellOne(false)}, // open bids end at the second value, and the floor only divides the price
 	{name: "blind-fill", units: true, clear: fillBlind},
 	{name: "score", reverse: true, reserve: true, clear: buyOne},
 	{name: "assignment", reverse: true, reserve: true, units: true, clear: assignBuilds},

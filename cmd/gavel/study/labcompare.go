@@ -37,6 +37,7 @@ everybody, and what comes of it.
   gavel lab compare --values 4,2
   gavel lab compare --values 4,2 --mechanism tullock --alpha 0.5
   gavel lab compare --values 5,4,3,2 --plot compare.svg
+  gavel lab compare --values 5,4,3 --mechanism attested-floor --seen 0.5
   gavel lab compare --costs 1,2,3,4 --reserve 5 --units 2
 
 With --values, buyers bid. With --costs, sellers bid, and --reserve is the most
@@ -51,6 +52,7 @@ It shows for each rule:
   gini, entropy of the allocations; entropy only in JSON and charts
   pure          yes if no bidder bids at random
   sybil-proof   yes if nobody gains by bidding under several names
+  burned        under attested-floor, the part of the revenue that is the floor
 
 With --json the result is a list with one object for each rule. If a rule has no
 equilibrium for these numbers, its "error" says so.`,
@@ -69,7 +71,7 @@ equilibrium for these numbers, its "error" says so.`,
 			for _, f := range []struct {
 				name  string
 				value float64
-			}{{"alpha", g.Alpha}, {"price", g.Price}, {"reserve", g.Reserve}, {"units", float64(g.Units)}} {
+			}{{"alpha", g.Alpha}, {"price", g.Price}, {"reserve", g.Reserve}, {"units", float64(g.Units)}, {"committee", float64(g.Committee)}, {"seen", g.Seen}} {
 				if c.Flags().Changed(f.name) && !(f.value > 0) { // 0 would be taken for not given
 					return labRefused(fmt.Errorf("--%s is %v: want more than 0", f.name, f.value))
 				}
@@ -94,6 +96,8 @@ equilibrium for these numbers, its "error" says so.`,
 	c.Flags().IntVar(&g.Units, "units", 1, "how many units are traded")
 	c.Flags().Float64Var(&g.Alpha, "alpha", 1, "the exponent of the Tullock contest")
 	c.Flags().Float64Var(&g.Price, "price", 0, "the price of a lottery ticket (default: a hundredth of the highest value)")
+	c.Flags().IntVar(&g.Committee, "committee", 5, "how many members the committee has that attests a floor")
+	c.Flags().Float64Var(&g.Seen, "seen", 0.9, "the chance that a member of that committee sees a bid in time")
 	c.Flags().StringSliceVar(&only, "mechanism", nil, "compare only these rules, with commas between them (default: all)")
 	return c
 }
@@ -172,6 +176,8 @@ func writeComparison(w *tabwriter.Writer, rows []compareRow, reverse bool) {
 		switch {
 		case r.Error != "":
 			fmt.Fprintf(w, "%s: not solved: %s\n", r.Mechanism, strings.TrimPrefix(r.Error, "solving "+r.Mechanism+": "))
+		case r.Burned != nil && r.Revenue > 0:
+			fmt.Fprintf(w, "%s: on average %s of the revenue is burned, and the seller keeps %s; %s\n", r.Mechanism, chart.Short(*r.Burned), chart.Short(max(0, r.Revenue-*r.Burned)), r.Note)
 		case r.Note != "":
 			fmt.Fprintf(w, "%s: %s\n", r.Mechanism, r.Note)
 		}
