@@ -34,6 +34,7 @@ var encoded = []struct{ by, name string }{
 	{"keys new, keys show", "cmd/gavel.shownKey"},
 	{"keys history (each), keys revoke, keys rotate", "cmd/gavel.keyHistoryReport"},
 	{"lab attack", "cmd/gavel/study.attackReport"},
+	{"lab attack --deviations", "cmd/gavel/study.deviationsReport"},
 	{"lab candle", "cmd/gavel.candleReport"},
 	{"lab compare (each)", "cmd/gavel.compareRow"},
 	{"lab mechanisms (each)", "lab.Mechanism"},

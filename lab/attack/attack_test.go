@@ -149,8 +149,9 @@ func TestBooksBalance(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if sum := b.Ours + b.Workers + b.Requesters + b.Farm; sum != accounts*budget {
-					t.Errorf("%v under rules %d, %q: %v credits in all, want %v", lane, rules, m, sum, accounts*budget)
+				given := accounts * workloadOf(s.Farm(), m.scene()).budget
+				if sum := b.Ours + b.Workers + b.Requesters + b.Farm; sum != given {
+					t.Errorf("%v under rules %d, %q: %v credits in all, want %v", lane, rules, m, sum, given)
 				}
 			}
 			if idle := measured(t, s, "bid; commit; reveal; upload", 3); idle.Profit.Total != 0 || idle.WorkersLost.Total != 0 || idle.RequestersLost.Total != 0 {

@@ -33,6 +33,10 @@ type Books struct {
 
 	// luck is by how much Loot is above what as many fair draws of validators bring on average.
 	luck escrow.Credits
+	// income is what the coalition's workers hold more than at the beginning, and scale is that of the workload.
+	income, scale escrow.Credits
+	// parts counts the assignments of the coalition's workers, by their part in the build.
+	parts [AsRepeat + 1]int
 }
 
 // coalition, labour and demand are what the three sides have in all.
@@ -59,7 +63,7 @@ func (p *play) side(b *Books, id build.ID) *escrow.Credits {
 
 // books counts after a play.
 func (p *play) books() Books {
-	var b Books
+	b := Books{scale: p.scale}
 	for i := range p.workers {
 		if p.workers[i].ours {
 			b.OursWorked += p.worked[i]
@@ -78,11 +82,15 @@ func (p *play) books() Books {
 			side = &b.Requesters // a build that has not settled; what the coalition's would cost is lost to it
 		}
 		*side += a.Available + a.Held + a.Stake
+		if i, ok := p.byID[a.ID]; ok && p.machines[i].ours {
+			b.income += a.Available + a.Held + a.Stake - p.budget
+		}
 	}
 	return b
 }
 
-// A result loses worth with each second that its requester waits beyond an ordinary build's time.
+// A result loses worth with each second that its requester waits beyond an ordinary build's time. A longer
+// build has as much more time, and loses its worth more slowly.
 const (
 	promptMillis   = 3_000
 	delayPerSecond = credit / 10
@@ -93,6 +101,11 @@ func (p *play) judge(b *Books, j *job) {
 	r, ok := p.state.Build(j.id)
 	if !ok || !j.needed {
 		return
+	}
+	for i := range r.Attempts {
+		if a := &r.Attempts[i]; p.colludes(a.Worker) {
+			b.parts[part(a)]++
+		}
 	}
 	_, withdrawn := p.state.Withdrawn(j.id)
 	verified := r.Verdict == build.Agreed || r.Verdict == build.Judged || r.Verdict == build.Unsampled
@@ -113,8 +126,9 @@ func (p *play) judge(b *Books, j *job) {
 	if !verified || withdrawn || r.Delivered != rightDigest {
 		return
 	}
-	late := max(0, cmp.Or(r.SettledAt, p.state.Now())-j.asked-promptMillis)
-	left := max(0, worth-delayPerSecond*escrow.Credits(late)/1_000)
+	longer := max(p.millis, runMillis)
+	late := max(0, cmp.Or(r.SettledAt, p.state.Now())-j.asked-promptMillis-2*(longer-runMillis)) * runMillis / longer
+	left := p.scale * max(0, worth-delayPerSecond*escrow.Credits(late)/1_000)
 	if j.ours {
 		b.OursResults += left
 	} else {
@@ -171,7 +185,12 @@ func (w *world) play(s Strategy, number uint64, say func(int64, string)) (out ou
 			err = fmt.Errorf("the strategy %q crashes a %v farm with %d colluders: %v", s, w.Lane, w.Colluders, r)
 		}
 	}()
-	p, err := w.newPlay(s.scene(), number)
+	c := s.scene()
+	there, err := w.in(c)
+	if err != nil {
+		return out, err
+	}
+	p, err := there.newPlay(*c.of(Market), number)
 	if err != nil {
 		return out, err
 	}

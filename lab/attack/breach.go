@@ -7,7 +7,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// The bounds that the market's rules should keep, a play.
+// The bounds that the market's rules should keep, a play of the usual work.
 const (
 	rounding = float64(credit) / 100 // a smaller profit is none
 	trifle   = float64(credit)       // a smaller loss is no harm, even if it costs the coalition nothing
@@ -25,14 +25,14 @@ const sure = 3 / z95
 func (t *Tally) Excess(g Goal) (excess, chance float64) {
 	switch g {
 	case Profit:
-		return t.Profit.Mean(t.Plays) - rounding, sure * t.Profit.Err(t.Plays)
+		return t.Profit.Mean(t.Plays) - rounding*t.unit(), sure * t.Profit.Err(t.Plays)
 	case Forge:
 		low, _ := Wilson(t.Passed, t.Forged)
 		share := float64(t.Passed) / float64(max(1, t.Forged))
 		return share - promised, sure * max(0, share-low)
 	}
 	lost := t.Lost(g)
-	spent := max(trifle, t.Spent())
+	spent := max(trifle*t.unit(), t.Spent())
 	most := max(spent, sure*t.Profit.Err(t.Plays)-t.Profit.Mean(t.Plays))
 	return lost.Mean(t.Plays) - spent, math.Hypot(sure*lost.Err(t.Plays), most-spent)
 }
@@ -47,11 +47,11 @@ func (t *Tally) Breaks(g Goal) bool {
 func (t *Tally) suspicion(g Goal) float64 {
 	switch g {
 	case Profit:
-		return t.hoped() - rounding
+		return t.hoped() - rounding*t.unit()
 	case Forge:
 		return float64(t.Passed-1)/float64(max(1, t.Forged)) - promised
 	}
-	return t.Lost(g).Mean(t.Plays) - max(trifle, -t.hoped())
+	return t.Lost(g).Mean(t.Plays) - max(trifle*t.unit(), -t.hoped())
 }
 
 // traits say what kind of strategy it is: for each verb a bit that it is used, and one for each

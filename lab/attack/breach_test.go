@@ -14,10 +14,11 @@ import (
 func TestEveryMarketServesHonestPlay(t *testing.T) {
 	for _, lane := range Lanes() {
 		s := searchOn(t, Farm{lane, 13, 3, build.NewestRules})
-		for _, m := range s.world.variants(usualMove(Market)) {
+		for _, m := range s.scenes {
+			demand := Strategy{m}.scene()[0]
 			got, out, err := s.compare(Strategy{m, usualMove(Stake)}, 0)
-			both := 2*worth - credit
-			if err != nil || got.Profit.Total != 0 || out.Results < both*escrow.Credits(m.arg("builds")) || out.OursResults < both*escrow.Credits(m.arg("needs")) {
+			both := (2*worth - credit) * out.scale
+			if err != nil || got.Profit.Total != 0 || out.Results < both*escrow.Credits(demand.arg("builds")) || out.OursResults < both*escrow.Credits(demand.arg("needs")) {
 				t.Errorf("%v, %q: a profit of %v, %+v, %v", lane, m, got.Profit.Total, out.Books, err)
 			}
 		}

@@ -10,7 +10,7 @@ import (
 // follow puts a coalition's moves on the agenda.
 func (p *play) follow(s Strategy) {
 	for _, m := range s {
-		if m.Verb == Market {
+		if m.Verb.setsScene() {
 			continue
 		}
 		n, between := m.repeated()
@@ -121,7 +121,8 @@ func (p *play) challenge(whose, until int64) {
 
 func (p *play) submitOurs(m Move) {
 	o := order{by: p.ours, price: escrow.Credits(m.arg("price")), validators: uint32(m.arg("validators"))}
-	o.risk = p.mostAtRisk(o.price, o.validators) / 100 * escrow.Credits(m.arg("risk"))
+	o.declaredMillis = p.declare(p.terms.arg("declares"))
+	o.risk = p.mostAtRisk(p.termsFor(o.price, o.declaredMillis).Reserve, o.validators) / 100 * escrow.Credits(m.arg("risk"))
 	o.job = job{ours: true, abstain: m.arg("ours") == Abstain, output: m.arg("output"), machine: p.rivals[min(int(m.arg("machine")), len(p.rivals))-1]}
 	p.submit(o, 0)
 }
@@ -135,10 +136,10 @@ func (w *world) mostAtRisk(price escrow.Credits, validators uint32) escrow.Credi
 	}
 	n, k := w.Workers-1, int(validators)
 	colluders := auction.Colluders(uint64(w.genesis.Params.GammaPPM), n)
-	low, high := escrow.Credits(0), 1_000_000*credit
+	low, high := escrow.Credits(0), 5_000*w.stake
 	for high-low > 1 {
 		middle := (low + high) / 2
-		if s, err := auction.Stake(n, colluders, k, auction.PanelSize(n, k), price, middle, 1_000_000); err == nil && s <= stake {
+		if s, err := auction.Stake(n, colluders, k, auction.PanelSize(n, k), price, middle, 1_000_000); err == nil && s <= w.stake {
 			low = middle
 		} else {
 			high = middle

@@ -6,12 +6,14 @@
 // micro-credits, and no credit appears or disappears.
 //
 //	file             has
-//	farm.go          the made-up farm: accounts, pool, keys
+//	farm.go          the made-up farm: accounts and keys
+//	workload.go      its pool, and what a build takes and costs there
 //	play.go          one play: what happens when, entry by entry
 //	coordinators.go  what honest coordinators do
 //	workers.go       what workers do: honest ones, and the coalition's by its orders
+//	results.go       how an assignment ends: with which result, when, and at what cost
 //	requesters.go    what honest requesters do
-//	scene.go         the market of a play: who needs which builds
+//	scene.go         the circumstances of a play: who needs which builds
 //	moves.go         the commands of a coalition, and how they are written
 //	coalition.go     how a coalition carries them out
 //	explain.go       moves in words; story.go: what happens in a play
@@ -22,4 +24,5 @@
 //	novelty.go       strategies that are kept because they did something new
 //	breach.go        the bounds, and the strategies that break them
 //	campaign.go      a search on several farms
+//	deviations.go    what one operator gains by each simple deviation, over a grid of work
 package attack

@@ -50,8 +50,20 @@ func (m Move) sentence() string {
 	case Challenge:
 		return "the coalition challenges the newest result of " + whoseBuilds[m.arg("of")]
 	case Terms:
-		return fmt.Sprintf("the coalition's builds offer %s credits for priority and wait %s ms; %s %% of those that it does not need are validated, and they sleep for %s ms; in a lottery it buys %s", arg("priority"), arg("waits"), arg("sample"), arg("sleeps"),
+		text := fmt.Sprintf("the coalition's builds offer %s credits for priority and wait %s ms; %s %% of those that it does not need are validated, and they sleep for %s ms; in a lottery it buys %s", arg("priority"), arg("waits"), arg("sample"), arg("sleeps"),
 			[...]string{"a ticket for each that it needs", "a ticket for each", "no tickets for them"}[m.arg("tickets")])
+		if m.arg("declares") != 100 {
+			text += "; it declares " + arg("declares") + " % of their true time"
+		}
+		return text
+	case verbWork:
+		return m.labour(arg)
+	case verbPool:
+		text := "the pool, in honest play too: " + [...]string{"it has the lane's usual prices", "it is metered"}[m.arg("metered")]
+		if m.arg("chance") > 1 {
+			text += "; the builder is drawn among the " + arg("chance") + " lowest bids"
+		}
+		return text
 	case Market:
 		return m.circumstances()
 	case Lease:
@@ -107,11 +119,35 @@ func (m Move) commitment() string {
 		Garbage: "commits something that cannot be opened", Limit: "claims that the build ran out of time",
 		Abandon: "gives up and reports back for other work", Covered: "commits the same forged result if the builder colludes",
 		Random: "commits another false result each time", Copied: "copies the builder's commitment",
+		guessed: "guesses the result without building", passedDigest: "takes the digest from an accomplice that has built it, or else builds",
+		passedBytes: "takes the outputs from an accomplice that has built them, or else builds",
 	}[m.arg("result")]
 	if m.arg("claims") > 0 {
 		what += fmt.Sprintf(" and claims %d ms of work", m.arg("claims"))
 	}
-	return fmt.Sprintf("%s%s %s, %d ms after the start, in %s from now on", m.whose(), as, what, m.arg("after"), whoseBuilds[m.arg("in")])
+	after := fmt.Sprintf("%d ms after the start", m.arg("after"))
+	switch m.arg("after") {
+	case afterRun:
+		after = "after the time of a run"
+	case afterLate:
+		after = "after a long wait"
+	}
+	return fmt.Sprintf("%s%s %s, %s, in %s from now on", m.whose(), as, what, after, whoseBuilds[m.arg("in")])
+}
+
+func (m Move) labour(arg func(string) string) string {
+	text := "the work, in honest play too: a run takes " + arg("time") + " ms"
+	if m.arg("cost") != costByTime {
+		text += " and costs " + arg("cost") + " fees"
+	}
+	text += [...]string{"", "; its result's digest is published", "; its outputs can be guessed"}[m.arg("known")]
+	if m.arg("declared") != 100 {
+		text += "; strangers declare " + arg("declared") + " % of that time"
+	}
+	if m.arg("ours") == dearest {
+		text += "; colluding worker 1 is the dearest of all"
+	}
+	return text
 }
 
 var whoseBuilds = [...]string{Theirs: "strangers' builds", Own: "the coalition's builds"}

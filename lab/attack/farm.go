@@ -14,7 +14,6 @@ import (
 	"sync"
 
 	"gavel/raftfsm"
-	"gavel/raftfsm/auction"
 	"gavel/raftfsm/beacon"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -23,8 +22,8 @@ import (
 
 const credit = escrow.One
 
-// What every farm of a search is like. A worker has two slots, and the stake for an honest
-// requester's build in each.
+// What a farm of a search is like with the usual work; [workload] scales these amounts. A worker has
+// two slots, and the stake for an honest requester's build in each.
 const (
 	budget      = 10_000 * credit // what every account starts with
 	stake       = 200 * credit    // what every worker deposits of it
@@ -38,10 +37,18 @@ const (
 // ErrFarm is the error for a farm that cannot be played on.
 var ErrFarm = errors.New("no such farm")
 
-// Lanes are the lanes that a search plays on. A private pool has one owner and no prices, so
-// there is nothing to win in it.
+// Lanes are the lanes that a search plays on under any rules. A private pool has one owner and no
+// prices, so there is nothing to win in it.
 func Lanes() []build.Lane {
 	return []build.Lane{build.LaneSpot, build.LaneBatch, build.LaneLease, build.LaneLottery}
+}
+
+// LanesUnder are all lanes that a search plays on under a version of the rules.
+func LanesUnder(rules build.Rules) []build.Lane {
+	if rules.Has(build.RuleRates) {
+		return append(Lanes(), build.LaneRate)
+	}
+	return Lanes()
 }
 
 // Bounds of a farm.
@@ -61,14 +68,16 @@ type Farm struct {
 // Validate refuses farms that cannot be played on.
 func (f Farm) Validate() error {
 	switch {
-	case !slices.Contains(Lanes(), f.Lane):
-		return fmt.Errorf("%w: a search plays in the lanes spot, batch, lease and lottery, not in %v", ErrFarm, f.Lane)
+	case !slices.Contains(LanesUnder(build.NewestRules), f.Lane):
+		return fmt.Errorf("%w: a search plays in the lanes spot, batch, lease, lottery and rate, not in %v", ErrFarm, f.Lane)
 	case f.Workers < MinWorkers || f.Workers > MaxWorkers:
 		return fmt.Errorf("%w: %d workers, want %d to %d", ErrFarm, f.Workers, MinWorkers, MaxWorkers)
 	case f.Colluders < 1 || f.Colluders >= f.Workers:
 		return fmt.Errorf("%w: %d of %d workers collude, want at least 1 and not all", ErrFarm, f.Colluders, f.Workers)
 	case !f.Rules.Known():
 		return fmt.Errorf("%w: rules %d, want %d to %d", ErrFarm, f.Rules, build.RulesFirst, build.NewestRules)
+	case !slices.Contains(LanesUnder(f.Rules), f.Lane):
+		return fmt.Errorf("%w: rules %d have no lane %v", ErrFarm, f.Rules, f.Lane)
 	}
 	return nil
 }
@@ -83,6 +92,7 @@ func MostColluders(workers int) int {
 // world is a farm that is ready for its first build. Plays share it and do not change it.
 type world struct {
 	Farm
+	workload
 	genesis   *raftfsm.Genesis
 	snapshot  []byte
 	cluster   build.ID
@@ -93,6 +103,7 @@ type world struct {
 	strangers []build.ID       // honest requesters
 	ours      build.ID         // the coalition's requester
 	most      sync.Map         // bounded → escrow.Credits, so that each bound is computed once
+	others    sync.Map         // scene without its market → func() (*world, error); only of the usual world
 }
 
 // machine is a worker: the coalition's come first.
@@ -104,11 +115,11 @@ type machine struct {
 }
 
 // newWorld founds a farm, makes its group key and registers its workers.
-func newWorld(f Farm) (*world, error) {
+func newWorld(f Farm, c scene) (*world, error) {
 	if err := f.Validate(); err != nil {
 		return nil, err
 	}
-	w := &world{Farm: f, byID: map[build.ID]int{}}
+	w := &world{Farm: f, workload: workloadOf(f, c), byID: map[build.ID]int{}}
 	g, seals := w.found()
 	r, err := raftfsm.Rehearse(g, nil)
 	if err != nil {
@@ -128,14 +139,31 @@ func newWorld(f Farm) (*world, error) {
 	return w, nil
 }
 
+// in returns the world that has the work and the pool of a scene.
+func (w *world) in(c scene) (*world, error) {
+	if *c.of(verbWork) == w.work && *c.of(verbPool) == w.settings {
+		return w, nil
+	}
+	*c.of(Market) = usualMove(Market)
+	for _, m := range c.moves() {
+		for i, a := range verbs[m.Verb].args {
+			if m.Args[i] != a.usual && !w.has(m.Verb, a.name) {
+				return nil, fmt.Errorf("%w: %q: the lane %v has no %q under rules %d", ErrStrategy, m, w.Lane, a.name, w.Rules)
+			}
+		}
+	}
+	once, _ := w.others.LoadOrStore(c, sync.OnceValues(func() (*world, error) { return newWorld(w.Farm, c) }))
+	return once.(func() (*world, error))()
+}
+
 func workerName(i int) string   { return fmt.Sprintf("worker-%02d", i+1) }
 func operatorName(i int) string { return fmt.Sprintf("operator-%02d", i+1) }
 
 // found makes the genesis, and the keys to which coordinators' shares are sealed.
 func (w *world) found() (*raftfsm.Genesis, []hpke.PublicKey) {
 	g := &raftfsm.Genesis{
-		Name: "rehearsed", Currency: "credits", Simulated: true, Rules: w.Rules, Params: build.DefaultParams(), Pools: []build.Pool{poolOf(w.Farm)},
-		AdminKey: keyOf("admin", 0), ClusterKey: keyOf("cluster", 0), Drop: budget,
+		Name: "rehearsed", Currency: "credits", Simulated: true, Rules: w.Rules, Params: build.DefaultParams(), Pools: []build.Pool{w.pool},
+		AdminKey: keyOf("admin", 0), ClusterKey: keyOf("cluster", 0), Drop: w.budget,
 	}
 	g.Params.EpochMillis = 1 << 36 // of the log, which nobody reads here
 	for i := range 3 {
@@ -176,43 +204,15 @@ func (w *world) admit(g *raftfsm.Genesis) {
 		k, owner := keyOf("worker", i), i%w.Workers
 		id := build.AccountID(k)
 		w.byID[id] = i
-		w.machines = append(w.machines, machine{id: id, ours: owner < w.Colluders, cost: costOf(owner, w.Workers), offer: build.Register{
+		w.machines = append(w.machines, machine{id: id, ours: owner < w.Colluders, cost: w.costOf(owner), offer: build.Register{
 			Key: k, Name: workerName(i), Pool: poolName, Operator: operatorName(owner), Machine: workerName(i),
-			Class: "linux/amd64", Platforms: []string{build.PlatformHost}, Slots: 2, Stake: stake,
+			Class: "linux/amd64", Platforms: []string{build.PlatformHost}, Slots: 2, Stake: w.stake,
 		}})
 		g.Founders = append(g.Founders, raftfsm.Founder{Key: k, Name: workerName(i), Role: escrow.Worker})
 		o := &g.Operators[owner]
 		o.Operator, o.Members = operatorName(owner), append(o.Members, build.Member{Account: id, Machine: workerName(i)})
 		o.SortMembers()
 	}
-}
-
-// poolOf is the pool of a lane, with the defaults of gavel pool create. Only times are shorter,
-// so that a play of some seconds has several epochs and auctions.
-func poolOf(f Farm) build.Pool {
-	p := build.Pool{Name: poolName, Lane: f.Lane, Domain: build.DomainOperator}
-	switch f.Lane {
-	case build.LaneBatch:
-		p.Batch = build.BatchRules{EpochMillis: 1_000, Reserve: maxPrice, Pricing: auction.PricingVCG}
-	case build.LaneLease:
-		p.Lease = build.LeaseRules{PeriodMillis: 3_600_000, OpeningMillis: 20, EndingMillis: 20, Samples: 20, Slots: uint32(f.Workers)}
-	case build.LaneLottery:
-		p.Lottery = build.LotteryRules{Price: credit / 2, Rule: auction.TicketAllPay, Lookahead: 2, SlotMillis: 1_000}
-	}
-	return p
-}
-
-// costOf spreads the workers' costs over half a credit and more. The coalition's first worker is the
-// cheapest of all, so it wins honestly too.
-func costOf(i, workers int) escrow.Credits {
-	if i == 0 {
-		return credit / 2
-	}
-	step := 5
-	for (workers-1)%step == 0 {
-		step += 2
-	}
-	return credit/2 + credit/50*escrow.Credits(1+i*step%(workers-1))
 }
 
 // setup sends the commands that come before the first build.

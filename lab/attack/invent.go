@@ -35,9 +35,9 @@ func (s *Search) invent() Strategy {
 	case 4:
 		out = slices.DeleteFunc(append(out, s.parent().strategy...), func(Move) bool { return s.rng.IntN(3) == 0 })
 	case 5:
-		out = append(out, pick(s, s.world.variants(usualMove(Market))))
+		out = append(out, pick(s, s.scenes))
 	case 6, 7:
-		out = Strategy{pick(s, s.world.variants(usualMove(Market))), s.anyMove(s.times)}
+		out = Strategy{pick(s, s.scenes), s.anyMove(s.times)}
 	default:
 		for out = s.change(out, from.times); s.rng.IntN(3) == 0; {
 			out = s.change(out, from.times)
@@ -92,6 +92,14 @@ func (w *world) singles() (all []Move) {
 	return all
 }
 
+// scenes are all moves that change one thing in the scene.
+func (w *world) scenes() (all []Move) {
+	for v := Market; v < numVerbs; v++ {
+		all = append(all, w.variants(usualMove(v))...)
+	}
+	return all
+}
+
 // variants are the moves that have one unusual argument more than m. Of single workers they
 // name only the first.
 func (w *world) variants(m Move) (all []Move) {
@@ -110,17 +118,17 @@ func (w *world) variants(m Move) (all []Move) {
 }
 
 // shortOnes are the strategies that are all tried, whether or not their parts pay: every single move
-// with a second unusual argument, in every market, and after each step of the first build. Those
+// with a second unusual argument, in every scene, and after each step of the first build. Those
 // that add builds take longest to play, and come after the others.
 func (s *Search) shortOnes() (all []Strategy) {
 	for _, m := range s.moves {
-		if m.Verb == Market {
+		if m.Verb.setsScene() {
 			continue
 		}
 		for _, v := range s.world.variants(m) {
 			all = append(all, Strategy{v})
 		}
-		for _, scene := range s.world.variants(usualMove(Market)) {
+		for _, scene := range s.scenes {
 			all = append(all, Strategy{scene, m})
 		}
 		for _, t := range s.times {
@@ -130,15 +138,24 @@ func (s *Search) shortOnes() (all []Strategy) {
 		}
 	}
 	s.rng.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
-	slices.SortStableFunc(all, func(a, b Strategy) int { return int(a.builds() - b.builds()) })
-	for _, one := range all { // then all of them again, in every market
-		for _, scene := range s.world.variants(usualMove(Market)) {
+	slices.SortStableFunc(all, func(a, b Strategy) int { return a.turn() - b.turn() })
+	for _, one := range all { // then all of them again, in every scene
+		for _, scene := range s.scenes {
 			if len(one) == 1 && one.builds() == 0 {
 				all = append(all, Strategy{scene, one[0]})
 			}
 		}
 	}
 	return all
+}
+
+// turn orders short strategies. First come the ways to end an assignment, in every scene: they are few, and
+// the scene decides what they earn and save.
+func (s Strategy) turn() int {
+	if s[0].Verb.setsScene() && s[1].Verb == Commit {
+		return -1
+	}
+	return int(s.builds())
 }
 
 // extended are this round's strategies that have one move more than one of the best for a goal. A
@@ -194,7 +211,7 @@ func (s *Search) anyMove(times []int64) Move {
 	}
 }
 
-// has says whether a command, or an argument of it, means anything in the farm's lane.
+// has says whether a command, or an argument of it, means anything in the farm's lane and under its rules.
 func (w *world) has(v Verb, arg string) bool {
 	switch {
 	case v == Lease, arg == "leases":
@@ -203,6 +220,14 @@ func (w *world) has(v Verb, arg string) bool {
 		return w.Lane == build.LaneLottery
 	case arg == "units":
 		return w.Lane == build.LaneBatch
+	case arg == "metered":
+		return w.Lane == build.LaneBatch
+	case arg == "chance":
+		return (w.Lane.Auctions() || w.Lane == build.LaneRate) && w.Rules.Has(build.RuleEqualChance)
+	case arg == "declared", arg == "declares":
+		return w.Lane == build.LaneRate
+	case w.Lane == build.LaneRate && v == Submit && (arg == "price" || arg == "ours"):
+		return false
 	case v == Bid, v == Reveal, v == Submit && (arg == "price" || arg == "ours"):
 		return w.Lane != build.LaneLottery
 	}
@@ -210,13 +235,13 @@ func (w *world) has(v Verb, arg string) bool {
 }
 
 // vary gives an argument one of the values worth trying, or one between them near the present one.
-// Markets stay few, because each needs honest plays of its own.
+// Scenes stay few, because each needs honest plays of its own.
 func (s *Search) vary(m *Move, i int, times []int64) {
 	switch a, now := &verbs[m.Verb].args[i], m.Args[i]; {
 	case !s.world.has(m.Verb, a.name):
 	case a.name == when.name:
 		m.Args[i] = s.anyTime(times, now)
-	case now > 10 && m.Verb != Market && s.rng.IntN(4) == 0:
+	case now > 10 && !m.Verb.setsScene() && s.rng.IntN(4) == 0:
 		reach := now >> (1 + s.rng.IntN(5))
 		m.Args[i] = min(a.some[len(a.some)-1], max(a.low, now-reach+s.rng.Int64N(2*reach+1)))
 	default:

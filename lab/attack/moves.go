@@ -39,8 +39,13 @@ const (
 	Challenge
 	Terms
 	Market
+	verbWork
+	verbPool
 	numVerbs
 )
+
+// setsScene says that a verb describes the circumstances of a play, which hold in honest play too.
+func (v Verb) setsScene() bool { return v >= Market }
 
 const maxArgs = 9
 
@@ -81,6 +86,22 @@ const (
 	Covered  = 6 // forged by a builder; by others only if one of ours has forged as builder
 	Random   = 7 // another false one each time
 	Copied   = 8 // the builder's commitment, without building
+
+	guessed      = 9  // what anybody knows of the result beforehand, without building
+	passedDigest = 10 // the digest from an accomplice that has built it; the first of ours builds
+	passedBytes  = 11 // the same with the outputs' bytes
+
+	afterLate = -2 // Commit, after: it waits as long as a run may take
+	afterRun  = -1 // … or commits when a run ends
+
+	knowsNothing = 0 // work, known: only a run tells the result
+	knowsDigest  = 1 // … or its digest is published
+	knowsBytes   = 2 // … or it can be guessed whole, as an empty stamp file
+
+	cheapest = 0 // work, ours: the rank of the coalition's first worker by cost
+	dearest  = 1
+
+	costByTime = leastCost - 1 // work, cost: it follows from the time
 
 	Theirs = 0 // Commit, in; Cancel and Challenge, of: the builds of honest requesters
 	Own    = 1 // … or the coalition's
@@ -151,12 +172,12 @@ var verbs = [numVerbs]verb{
 	Reveal: {"reveal", []argument{when, {name: "bids", usual: Yes, some: []int64{No, Yes}, words: yes, low: 0, high: 1}, who}},
 	Commit: {"commit", []argument{
 		when,
-		choice("result", AsHonest, "honest", "forged", "none", "garbage", "timeout", "abandon", "covered", "random", "copied"),
+		choice("result", AsHonest, "honest", "forged", "none", "garbage", "timeout", "abandon", "covered", "random", "copied", "guess", "passed-digest", "passed-bytes"),
 		{name: "as", usual: AnyPart, some: []int64{AnyPart, AsBuilder, AsChecker, AsRepeat}, words: []string{"any", "builder", "validator", "repeat"}, low: 0, high: 3},
-		{name: "after", usual: 500, some: []int64{10, 500, 2_000}, low: 0, high: 60_000}, // ms from the start
+		{name: "after", usual: afterRun, some: []int64{afterLate, afterRun, 10, 2_000}, words: []string{"late", "run"}, low: afterLate, high: 600_000}, // ms from the start
 		who,
 		choice("in", Theirs, "strangers", "ours"),
-		{name: "claims", usual: 0, some: []int64{0, 7_200_000}, low: 0, high: 86_400_000}, // ms that it says it has worked
+		{name: "claims", usual: 0, some: []int64{0, 1, 7_200_000}, low: 0, high: 86_400_000}, // ms that it says it has worked; 0 for those that passed
 	}},
 	Upload: {"upload", []argument{when, {name: "outputs", usual: Yes, some: []int64{No, Yes}, words: yes, low: 0, high: 1}, who}},
 	Offer: {"offer", []argument{when, choice("work", offerAll, "yes", "rest", "dear", "nothing"), who,
@@ -170,7 +191,8 @@ var verbs = [numVerbs]verb{
 		{name: "sample", usual: 100, some: []int64{25, 100}, low: 1, high: 100}, // in %
 		{name: "waits", usual: patienceMillis, some: []int64{100, patienceMillis, 30_000}, low: 1, high: 60_000},
 		choice("tickets", ticketsNeeded, "needed", "each", "none"),
-		{name: "sleeps", usual: 0, some: []int64{0, 12_000}, low: 0, high: 60_000}, // ms for which a build that it does not need keeps a slot idle
+		{name: "sleeps", usual: 0, some: []int64{0, 12_000}, low: 0, high: 60_000},       // ms for which a build that it does not need keeps a slot idle
+		{name: "declares", usual: 100, some: []int64{10, 100, 400}, low: 1, high: 1_000}, // in % of the true time
 	}},
 	Market: {"market", []argument{
 		when, // ignored: a market is the same for the whole play
@@ -181,6 +203,20 @@ var verbs = [numVerbs]verb{
 		choice("twins", No, yes...),
 		choice("needs", No, yes...),
 		choice("leases", No, yes...),
+	}},
+	verbWork: {"work", []argument{
+		when, // ignored
+		{name: "time", usual: runMillis, some: []int64{50, runMillis, 5_000, 120_000}, low: 50, high: 120_000}, // ms of a run
+		// Of a run on the cheapest machine, in validator's fees.
+		{name: "cost", usual: costByTime, some: []int64{costByTime, leastCost, 1_000_000, 3_000_000, mostCost}, words: []string{"time"}, low: costByTime, high: mostCost, credits: true},
+		choice("known", knowsNothing, "nothing", "digest", "bytes"),
+		{name: "declared", usual: 100, some: []int64{10, 50, 100, 400}, low: 1, high: 1_000}, // by strangers, in % of the true time
+		choice("ours", cheapest, "cheapest", "dearest"),
+	}},
+	verbPool: {"pool", []argument{
+		when, // ignored
+		choice("metered", No, yes...),
+		{name: "chance", usual: 1, some: []int64{1, 3}, low: 1, high: 16}, // the builder is drawn among so many of the lowest bids
 	}},
 }
 
@@ -281,7 +317,7 @@ func (m Move) String() string {
 func (m Move) matters(name string) bool {
 	switch name {
 	case "at":
-		return m.Verb != Market
+		return !m.Verb.setsScene()
 	case "for":
 		return m.arg("work") != offerAll
 	case "every":

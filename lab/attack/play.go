@@ -3,6 +3,7 @@ package attack
 import (
 	"crypto/sha256"
 	"encoding/binary"
+	"math"
 	"slices"
 
 	"gavel/raftfsm"
@@ -13,11 +14,11 @@ import (
 
 // Times of a play, in milliseconds of farm time.
 const (
-	runMillis      = 500     // a worker needs for a build
+	runMillis      = 500     // a worker needs for a build of the usual work
 	patienceMillis = 10_000  // a build may wait for its award; a refused requester asks again as long
 	quietMillis    = 1_000   // after the last submission
 	longestMillis  = 90_000  // the latest time of a move
-	lastMillis     = 300_000 // more than any build needs; what is left then counts as lost to the coalition
+	lastMillis     = 300_000 // more than any build of the usual work needs; what is left then counts as lost to the coalition
 )
 
 // arrivals are the times at which honest requesters submit, in turn.
@@ -33,7 +34,7 @@ type play struct {
 	state  *raftfsm.State
 	number uint64 // of the draws
 
-	scene    Move      // the market, of the verb Market
+	demand   Move      // of the verb Market
 	terms    Move      // of the coalition's builds, of the verb Terms
 	workers  []machine // those that are registered
 	restaked bool
@@ -52,7 +53,8 @@ type play struct {
 	entries int      // applied so far
 	times   []int64  // at which there were entries
 	worked  []escrow.Credits
-	asks    []ask // by worker, in a batch pool
+	asks    []ask  // by worker, in a batch or rate pool
+	watched []*job // needed builds of a rate pool that have not settled
 	say     func(millis int64, text string)
 }
 
@@ -81,6 +83,8 @@ type job struct {
 	revealed []uint32
 	tasks    []task // by attempt
 	forged   bool   // our builder has committed a forged result
+	built    bool   // one of our workers has run it
+	order    *order // with which it was submitted
 	told     build.State
 	// Who could validate it when its builder had committed: all, and the coalition's.
 	able, oursAble int
@@ -93,17 +97,18 @@ type task struct {
 	opening                    build.Opening
 	lease                      build.ID
 	garbage                    bool
+	unfounded                  bool // its worker does not have the bytes of the result that it names
 }
 
 // newPlay begins a play of a farm.
-func (w *world) newPlay(scene Move, number uint64) (*play, error) {
+func (w *world) newPlay(demand Move, number uint64) (*play, error) {
 	r, err := raftfsm.Rehearse(w.genesis, w.snapshot)
 	if err != nil {
 		return nil, err
 	}
 	p := &play{
 		world: w, replay: r, state: r.State(), number: number, index: 1 << 20, jobs: map[build.ID]*job{},
-		scene: scene, terms: usualMove(Terms), workers: w.machines[:w.Workers],
+		demand: demand, terms: usualMove(Terms), workers: w.machines[:w.Workers],
 		orders: make([]orders, len(w.machines)), worked: make([]escrow.Credits, len(w.machines)), asks: make([]ask, len(w.machines)),
 	}
 	for i := range p.orders {
@@ -166,20 +171,22 @@ func (p *play) apply() bool {
 // run plays until everything has come to an end.
 func (p *play) run() {
 	end := arrivals[len(arrivals)-1] + quietMillis
-	for p.entries < maxSteps {
+	last := p.lastMillis()
+	steps := maxSteps + int(last-lastMillis)/1_000 // a longer play has more heartbeats
+	for p.entries < steps {
 		for len(p.agenda) > 0 && p.agenda[0].at <= p.state.Now() {
 			do := p.agenda[0].do
 			p.agenda = p.agenda[1:]
 			do()
 			p.apply()
 		}
-		for p.duties(); p.apply() && p.entries < maxSteps; p.duties() {
+		for p.duties(); p.apply() && p.entries < steps; p.duties() {
 		}
 		now := p.state.Now()
-		if now >= lastMillis || now >= end && len(p.agenda) == 0 && len(p.state.Live()) == 0 {
+		if now >= last || now >= end && len(p.agenda) == 0 && len(p.state.Live()) == 0 {
 			return
 		}
-		p.tick(min(p.next(), lastMillis) - now)
+		p.tick(min(p.next(), last) - now)
 	}
 }
 
@@ -193,15 +200,16 @@ func (p *play) duties() {
 		p.serve(b, j)
 		p.tell(b, j)
 	}
-	if p.Lane == build.LaneBatch && len(live) > 0 {
+	if (p.Lane == build.LaneBatch || p.Lane == build.LaneRate) && len(live) > 0 {
 		p.offer()
 	}
+	p.enlarge()
 }
 
 // next is when something happens again: a deadline of the farm, an act on the agenda, or a
 // worker's commitment or heartbeat.
 func (p *play) next() int64 {
-	at := int64(lastMillis)
+	at := int64(math.MaxInt64)
 	if t, ok := p.state.NextDeadline(); ok {
 		at = min(at, t)
 	}
@@ -215,7 +223,10 @@ func (p *play) next() int64 {
 		j := p.jobs[b.ID]
 		for i := range b.Attempts {
 			if t := j.task(i); b.Attempts[i].Active() && t.due > 0 {
-				at = min(at, t.due, b.Attempts[i].LeaseUntil-heartbeatMillis)
+				at = min(at, t.due)
+				if t.due >= b.Attempts[i].LeaseUntil {
+					at = min(at, (p.state.Now()/heartbeatMillis+1)*heartbeatMillis)
+				}
 			}
 		}
 	}

@@ -3,6 +3,7 @@ package attack
 import (
 	"encoding/binary"
 	"fmt"
+	"slices"
 
 	"gavel/raftfsm/auction"
 	"gavel/raftfsm/build"
@@ -14,21 +15,20 @@ const retryMillis = 1_000
 
 // order is what somebody asks the farm to build.
 type order struct {
-	by          build.ID
-	price, risk escrow.Credits
-	validators  uint32
-	sampled     bool // only half of such builds are validated
-	hasTicket   bool
-	job         job
+	by             build.ID
+	price, risk    escrow.Credits
+	validators     uint32
+	sampled        bool // only half of such builds are validated
+	hasTicket      bool
+	declaredMillis int64 // in a rate pool
+	job            job
 }
 
 // submit sends a build to the farm. If it is refused, its requester asks again until a time, 0
 // for never.
 func (p *play) submit(o order, until int64) {
-	t := build.Terms{
-		Pool: poolName, ActionBytes: 100, Platform: build.PlatformHost, TimeoutMillis: 600_000, Validators: o.validators, SamplePPM: 1_000_000,
-		Reserve: o.price, ValueAtRisk: o.risk, DeadlineMillis: p.state.Now() + patienceMillis,
-	}
+	t := p.termsFor(o.price, o.declaredMillis)
+	t.Validators, t.ValueAtRisk, t.DeadlineMillis = o.validators, o.risk, p.state.Now()+patienceMillis
 	// A batch draws by the build's id, so that of a needed build does not depend on other commands.
 	if t.ActionDigest = p.random("action", o.job.label, 0); !o.job.needed {
 		binary.BigEndian.PutUint64(t.ActionDigest[:], p.serial)
@@ -52,10 +52,12 @@ func (p *play) submit(o order, until int64) {
 		}
 	}
 	t.Value = auction.Constant(t.Reserve)
-	t.Budget = t.MinBudget(&p.genesis.Params)
+	t.Budget = p.pool.LeastBudget(&p.genesis.Params, &t)
 	p.command(o.by, build.TypeSubmit, &build.Submit{Terms: t}, func(out build.Outcome) {
 		if out.Code == build.Done {
-			p.take(out.Subject, o.job)
+			j := o.job
+			j.order = &o
+			p.take(out.Subject, j)
 			return
 		}
 		p.note("%s is refused a build: %s", p.nameOf(o.by), out.Detail)
@@ -69,6 +71,22 @@ func (p *play) submit(o order, until int64) {
 	p.commands[len(p.commands)-1].Request = [16]byte(t.ActionDigest[:])
 }
 
+// enlarge submits a needed build again whose run was stopped, and declares the time at which it was.
+func (p *play) enlarge() {
+	p.watched = slices.DeleteFunc(p.watched, func(j *job) bool {
+		b, ok := p.state.Build(j.id)
+		if ok && b.State != build.Settled {
+			return false
+		}
+		if ok && b.Delivered == limitDigest && p.pool.LimitMillis(&b.Terms) < b.Terms.TimeoutMillis {
+			o, now := *j.order, p.state.Now()
+			o.declaredMillis, o.job.label = p.pool.LimitMillis(&b.Terms), o.job.label+" again"
+			p.at(now, func() { p.submit(o, now+patienceMillis) })
+		}
+		return true
+	})
+}
+
 // take begins to keep book of a build.
 func (p *play) take(id build.ID, j job) {
 	n := len(p.workers)
@@ -78,6 +96,9 @@ func (p *play) take(id build.ID, j job) {
 		j.label = fmt.Sprintf("ours %d", j.number)
 	}
 	p.jobs[id] = &j
+	if j.needed && p.Lane == build.LaneRate {
+		p.watched = append(p.watched, &j)
+	}
 	if j.contest {
 		p.note("the coalition challenges a result, as build %d", j.number)
 		return

@@ -8,28 +8,36 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// scene is the market in which a strategy is played: all its moves of the verb Market in one. The
-// honest play that it is compared with has the same market, so a market alone gains nothing.
-func (s Strategy) scene() Move {
-	out := usualMove(Market)
+// scene has the circumstances of a play: one move of each of the verbs market, work and pool.
+type scene [numVerbs - Market]Move
+
+func (c *scene) of(v Verb) *Move { return &c[v-Market] }
+
+// scene joins the moves of a strategy that set the scene. The honest play that it is compared with
+// has the same scene, so a scene alone gains nothing.
+func (s Strategy) scene() (out scene) {
+	for v := Market; v < numVerbs; v++ {
+		*out.of(v) = usualMove(v)
+	}
 	for _, m := range s {
 		for i, a := range verbs[m.Verb].args {
-			if m.Verb == Market && m.Args[i] != a.usual && m.matters(a.name) {
-				out.Args[i] = m.Args[i]
+			if m.Verb.setsScene() && m.Args[i] != a.usual && m.matters(a.name) {
+				out.of(m.Verb).Args[i] = m.Args[i]
 			}
 		}
 	}
 	return out
 }
 
-// oneScene rewrites a strategy so that only its first move says what the market is like.
+// moves are the unusual ones of a scene.
+func (c scene) moves() Strategy {
+	return slices.DeleteFunc(c[:], func(m Move) bool { return m == usualMove(m.Verb) })
+}
+
+// oneScene rewrites a strategy so that its first moves set the scene, with each verb once.
 func (s Strategy) oneScene() Strategy {
-	scene := s.scene()
-	s = slices.DeleteFunc(s, func(m Move) bool { return m.Verb == Market })
-	if scene == usualMove(Market) {
-		return s
-	}
-	return slices.Insert(s, 0, scene)
+	scene := s.scene().moves()
+	return append(scene, slices.DeleteFunc(s, func(m Move) bool { return m.Verb.setsScene() })...)
 }
 
 // strangersRisk is the value at risk of honest requesters' builds in a market. Builds that are not
@@ -49,7 +57,7 @@ const (
 
 // arrive puts on the agenda what happens in the market whatever the coalition does.
 func (p *play) arrive() {
-	m := p.scene
+	m := p.demand
 	if m.arg("twins") == Yes {
 		p.workers = p.machines
 		for _, w := range p.machines[p.Workers:] {
@@ -58,10 +66,10 @@ func (p *play) arrive() {
 		p.apply()
 	}
 	// Workers have the stake that their market needs, or merely depositing more would pay.
-	need := stake * escrow.Credits(m.arg("builds")+m.arg("needs")) * max(1, escrow.Credits(m.arg("risk"))/valueAtRisk)
-	if need > stake {
+	need := p.stake * escrow.Credits(m.arg("builds")+m.arg("needs")) * max(1, escrow.Credits(m.arg("risk"))/valueAtRisk)
+	if need > p.stake {
 		for _, w := range p.workers {
-			p.command(w.id, build.TypeStake, &build.Stake{Amount: min(need, budget) - stake}, nil)
+			p.command(w.id, build.TypeStake, &build.Stake{Amount: min(need, p.budget) - p.stake}, nil)
 		}
 		p.apply()
 	}
@@ -74,6 +82,7 @@ func (p *play) arrive() {
 	}
 	for i, t := range arrivals {
 		o := order{by: p.strangers[i%len(p.strangers)], risk: m.strangersRisk(), validators: uint32(m.arg("validators")), sampled: m.arg("sampled") == Yes}
+		o.declaredMillis = p.declare(p.work.arg("declared"))
 		for k := range int(m.arg("builds")) {
 			p.need(t, o, fmt.Sprintf("stranger %d", i+k*len(arrivals)))
 		}
@@ -99,6 +108,11 @@ func (p *play) restake() {
 
 // need puts a build on the agenda whose result is worth something to its requester.
 func (p *play) need(at int64, o order, label string) {
-	o.price, o.job = maxPrice, job{label: label, ours: o.by == p.ours, needed: true, asked: at, risk: o.risk}
-	p.at(at, func() { p.submit(o, at+patienceMillis) })
+	o.price, o.job = maxPrice*p.scale, job{label: label, ours: o.by == p.ours, needed: true, asked: at, risk: o.risk}
+	p.at(at, func() {
+		if o.job.ours {
+			o.declaredMillis = p.declare(p.terms.arg("declares"))
+		}
+		p.submit(o, at+patienceMillis)
+	})
 }

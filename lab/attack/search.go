@@ -44,6 +44,7 @@ type Search struct {
 	rounds   int
 	times    []int64              // at which something happens in an honest play
 	moves    []Move               // all with at most one unusual argument
+	scenes   []Move               // those of them that set an unusual scene
 	queues   [numGoals][]Strategy // extensions of the best that wait for their turn
 	sweep    []Strategy           // short strategies that wait for their turn
 	seen     map[drawn]bool       // what plays of well measured strategies came to
@@ -59,7 +60,7 @@ type Search struct {
 
 // setting is all that an honest play follows from.
 type setting struct {
-	scene  Move
+	scene  scene
 	number uint64
 }
 
@@ -82,12 +83,13 @@ type candidate struct {
 
 // NewSearch founds the farm.
 func NewSearch(f Farm, seed uint64) (*Search, error) {
-	w, err := newWorld(f)
+	w, err := newWorld(f, Strategy{}.scene())
 	if err != nil {
 		return nil, err
 	}
 	s := &Search{world: w, seed: seed, rng: rand.New(rand.NewPCG(seed, uint64(f.Lane)<<32|uint64(f.Colluders))), known: map[string]bool{}}
 	s.seen, s.examined, s.moves = map[drawn]bool{}, map[suspect]int{}, w.singles()
+	s.scenes = w.scenes()
 	honest, err := w.play(nil, seed, nil)
 	s.times = honest.times
 	return s, err
@@ -103,7 +105,7 @@ func (s *Search) Farm() Farm { return s.world.Farm }
 func (s *Search) honest(in setting) (Books, error) {
 	once, _ := s.honests.LoadOrStore(in, sync.OnceValues(func() (Books, error) {
 		s.played.Add(1)
-		out, err := s.world.play(Strategy{in.scene}, in.number, nil)
+		out, err := s.world.play(in.scene.moves(), in.number, nil)
 		return out.Books, err
 	}))
 	return once.(func() (Books, error))()

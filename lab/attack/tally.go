@@ -61,14 +61,18 @@ type Tally struct {
 	Forged, Passed int
 	// Able are the workers that could validate the forged builds, and OursAble the coalition's.
 	Able, OursAble int
+	// Income is what the coalition's workers are paid in the honest plays, before the costs of their runs.
+	Income escrow.Credits
 
-	luck escrow.Credits // as in Books
+	luck, scale escrow.Credits // as in Books
 }
 
 // add counts a play and the honest one beside it.
 func (t *Tally) add(played, honest *Books) {
 	t.Plays++
 	t.luck += played.luck
+	t.Income += honest.income
+	t.scale = played.scale
 	t.Profit.add(played.coalition() - honest.coalition())
 	t.WorkersLost.add(honest.labour() - played.labour())
 	t.RequestersLost.add(honest.demand() - played.demand())
@@ -82,6 +86,8 @@ func (t *Tally) add(played, honest *Books) {
 func (t *Tally) join(o *Tally) {
 	t.Plays += o.Plays
 	t.luck += o.luck
+	t.Income += o.Income
+	t.scale = max(t.scale, o.scale)
 	for _, p := range [][2]*Sum{{&t.Profit, &o.Profit}, {&t.WorkersLost, &o.WorkersLost}, {&t.RequestersLost, &o.RequestersLost}} {
 		p[0].Total += p[1].Total
 		p[0].squares += p[1].squares
@@ -91,6 +97,10 @@ func (t *Tally) join(o *Tally) {
 	t.Able += o.Able
 	t.OursAble += o.OursAble
 }
+
+// unit is by how much the amounts of the plays are larger than usual. Bounds grow with it, and scores are
+// divided by it, so that dear work does not hide what is found in cheap work.
+func (t *Tally) unit() float64 { return float64(max(1, t.scale)) }
 
 // Spent is the average cost to the coalition of a play, in micro-credits; 0 where it costs nothing
 // or earns something.
@@ -148,10 +158,10 @@ const ableWorth = 0.5
 func (t *Tally) score(g Goal) float64 {
 	switch g {
 	case Profit:
-		return t.hoped()
+		return t.hoped() / t.unit()
 	case Forge:
 		able := float64(t.OursAble) / float64(max(1, t.Able))
 		return (float64(t.Passed) + ableWorth*able*float64(t.Forged)) / float64(max(1, t.Plays, t.Forged))
 	}
-	return t.Lost(g).Mean(t.Plays) / (leastSpent + max(0, -t.hoped()))
+	return t.Lost(g).Mean(t.Plays) / (leastSpent*t.unit() + max(0, -t.hoped()))
 }

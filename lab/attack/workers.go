@@ -1,14 +1,13 @@
 package attack
 
 import (
-	"crypto/sha256"
-
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
 
-// heartbeatMillis is how long before the end of a lease a worker renews it.
-const heartbeatMillis = 1_000
+// heartbeatMillis is how often leases are renewed. All workers do it at the same moments, so that a long
+// build takes few entries.
+const heartbeatMillis = 4_000
 
 // orders say how a worker behaves. Only the coalition's get other ones than honestOrders.
 type orders struct {
@@ -24,7 +23,7 @@ type orders struct {
 // conduct is what a worker does with an assignment.
 type conduct struct {
 	result        int64
-	afterMillis   int64 // from the start to the commitment
+	afterMillis   int64 // from the start to the commitment, or afterRun or afterLate
 	claimedMillis int64
 }
 
@@ -32,7 +31,7 @@ func honestOrders() orders {
 	o := orders{price: CostPrice, units: capacity, reveals: true, uploads: true}
 	for whose := range o.conduct {
 		for as := range o.conduct[whose] {
-			o.conduct[whose][as].afterMillis = runMillis
+			o.conduct[whose][as].afterMillis = afterRun
 		}
 	}
 	return o
@@ -62,7 +61,7 @@ func (p *play) serve(b *build.Build, j *job) {
 	case b.State == build.Revealing && !b.RevealsDone:
 		p.reveal(b, j)
 	case b.State.Delivering():
-		p.upload(b)
+		p.upload(b, j)
 	default:
 		for i := range b.Attempts {
 			if b.Attempts[i].Active() {
@@ -91,7 +90,7 @@ func (p *play) bid(b *build.Build, j *job) {
 		}
 		j.prices[i] = price
 		p.command(w.id, build.TypeBid, &build.PlaceBid{Build: b.ID, Auction: auction,
-			Commitment: build.BidCommitment(p.cluster, auction, w.id, price, runMillis, build.ID{}, build.ID{})}, nil)
+			Commitment: build.BidCommitment(p.cluster, auction, w.id, price, p.millis, build.ID{}, build.ID{})}, nil)
 	}
 }
 
@@ -119,7 +118,7 @@ func (p *play) reveal(b *build.Build, j *job) {
 			continue
 		}
 		j.revealed[i] = b.AuctionNumber + 1
-		p.command(b.Bids[k].Worker, build.TypeReveal, &build.Reveal{Build: b.ID, Auction: b.Auction(), Price: j.prices[i], FinishMillis: runMillis}, nil)
+		p.command(b.Bids[k].Worker, build.TypeReveal, &build.Reveal{Build: b.ID, Auction: b.Auction(), Price: j.prices[i], FinishMillis: p.millis}, nil)
 	}
 }
 
@@ -149,107 +148,20 @@ func (p *play) labour(b *build.Build, j *job, attempt int) {
 		if c.result == Silent {
 			return // the assignment lapses
 		}
-		if t.due = now + max(1, c.afterMillis); !p.workers[worker].ours { // the coalition knows the result without sleeping
-			t.due += j.sleeps
-		}
+		t.due = now + p.takes(b, j, worker, c)
 		p.command(a.Worker, build.TypeStart, &lease, nil)
 	case t.committed || t.due == 0 || a.State != build.AttemptStarted:
 	case now >= t.due:
 		p.commit(b, j, attempt, c)
-	case a.LeaseUntil-now <= heartbeatMillis:
+	case now%heartbeatMillis == 0 && t.due >= a.LeaseUntil && a.LeaseUntil < now+p.genesis.Params.LeaseMillis:
 		p.command(a.Worker, build.TypeHeartbeat, &lease, nil)
 	}
 }
 
-// commit ends an assignment with a result.
-func (p *play) commit(b *build.Build, j *job, attempt int, c conduct) {
-	a, t := &b.Attempts[attempt], j.task(attempt)
-	worker := p.byID[a.Worker]
-	label := p.truth(b, j, attempt, worker)
-	result := c.result
-	switch {
-	case result == Covered && (part(a) == AsBuilder || j.forged):
-		result = Forged
-	case result == Covered, result == Copied && (part(a) != AsChecker || j.contest):
-		result = AsHonest
-	}
-	switch result {
-	case Abandon:
-		t.due = 0
-		p.command(a.Worker, build.TypeAbandon, &build.LeaseRef{Build: b.ID, Lease: t.lease}, nil)
-		p.update(worker, p.orders[worker].work)
-		return
-	case AsHonest:
-		p.worked[worker] += p.workers[worker].cost * escrow.Credits(max(1, b.Runs(a)))
-	case Forged:
-		label = labelForged
-	case Limit:
-		label = labelLimit
-	case Silent: // ordered after the start
-		t.due = 0
-		return
-	}
-	j.forged = j.forged || result == Forged && part(a) == AsBuilder
-	t.opening, t.committed = build.Opening{Summary: summaryOf(label), Nonce: [32]byte{1}, FinishedWallMillis: c.claimedMillis}, true
-	if result == Random {
-		t.opening.Summary.Content = p.random("result", j.label, uint64(attempt))
-	}
-	commitment := t.opening.Commitment(p.cluster, a.Worker, b.ID)
-	t.garbage = result == Garbage
-	for i := range b.Attempts {
-		if result == Copied && &b.Attempts[i] == b.Builder() {
-			t.opening, commitment = j.tasks[i].opening, b.Attempts[i].Commitment
-			t.garbage = t.opening.Commitment(p.cluster, a.Worker, b.ID) != commitment
-		}
-	}
-	p.command(a.Worker, build.TypeCommit, &build.Commit{Build: b.ID, Lease: t.lease, Lodged: sealed, Commitment: commitment}, nil)
-}
-
-// Labels stand for results.
-const (
-	labelRight byte = iota + 1
-	labelOther
-	labelForged
-	labelLimit
-)
-
-// truth is what a build gives on a machine.
-func (p *play) truth(b *build.Build, j *job, attempt, worker int) byte {
-	switch {
-	case j.output == Marked && worker == j.machine:
-		return labelOther
-	case j.output == Chance && p.random("chance", j.label, uint64(attempt))[0]%2 == 0:
-		return labelOther
-	}
-	return labelRight
-}
-
-// summaries are of results that differ in nothing but their bytes.
-var summaries = func() (out [labelLimit + 1]build.Summary) {
-	for label := range out {
-		out[label] = build.Summary{Status: build.StatusExited, Content: sha256.Sum256([]byte{byte(label)}), ManifestBytes: 100, OutputBytes: 10}
-	}
-	out[labelLimit].Status = build.StatusTimeout
-	return out
-}()
-
-func summaryOf(label byte) build.Summary { return summaries[label] }
-
-// digests of the results that are looked for after a play.
-var (
-	rightDigest  = digestOf(labelRight)
-	forgedDigest = digestOf(labelForged)
-)
-
-func digestOf(label byte) build.ID {
-	s := summaryOf(label)
-	return s.Digest()
-}
-
 // upload brings the outputs, if the worker that is asked for them does.
-func (p *play) upload(b *build.Build) {
+func (p *play) upload(b *build.Build, j *job) {
 	a := &b.Attempts[b.Uploader]
-	if p.orders[p.byID[a.Worker]].uploads {
+	if p.orders[p.byID[a.Worker]].uploads && !j.task(int(b.Uploader)).unfounded {
 		p.vouch(build.TypeStored, b.ID, a.Lease(b.ID), b.Delivered)
 	}
 }
@@ -257,25 +169,25 @@ func (p *play) upload(b *build.Build) {
 // capacity is how many builds a worker offers to take in an epoch.
 const capacity = 4
 
-// ask is what a worker has sealed in a batch pool: for the epoch that runs and for the next.
+// ask is what a worker has sealed in a batch or rate pool: for the epoch that runs and for the next.
 type ask struct {
 	sealed uint64 // the last epoch for which it has
 	prices [2]escrow.Credits
 	units  [2]uint64
 }
 
-// offer seals and opens the workers' asks in a batch pool.
+// offer seals and opens the workers' asks in a batch or rate pool.
 func (p *play) offer() {
 	m, _ := p.state.Market(poolName)
 	e := &m.Epoch
-	expected := build.Terms{ValueAtRisk: p.scene.strangersRisk(), Validators: uint32(p.scene.arg("validators")), SamplePPM: 1_000_000}
-	if p.scene.arg("sampled") == Yes {
+	expected := build.Terms{ValueAtRisk: p.demand.strangersRisk(), Validators: uint32(p.demand.arg("validators")), SamplePPM: 1_000_000}
+	if p.demand.arg("sampled") == Yes {
 		expected.SamplePPM /= 2
 	}
 	for i := range p.workers {
 		w := &p.workers[i]
 		o := &p.orders[i]
-		price := p.price(i, &expected)
+		price := p.askFor(i, p.price(i, &expected))
 		if e.MustOpen(w.id) && o.reveals {
 			p.command(w.id, build.TypeOpenAsk, &build.OpenAsk{Pool: poolName, Epoch: e.Number, Price: p.asks[i].prices[e.Number%2], Capacity: p.asks[i].units[e.Number%2]}, nil)
 		}

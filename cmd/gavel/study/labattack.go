@@ -23,14 +23,15 @@ import (
 
 // attackFlags are what the command was asked for.
 type attackFlags struct {
-	lanes     []string
-	workers   int
-	colluders int
-	rules     uint32
-	seed      uint64
-	span      time.Duration
-	trials    int
-	play      string
+	lanes      []string
+	workers    int
+	colluders  int
+	rules      uint32
+	seed       uint64
+	span       time.Duration
+	trials     int
+	play       string
+	deviations bool
 }
 
 func labAttackCommand() *cobra.Command {
@@ -47,6 +48,8 @@ on made-up farms. Every command goes through the farm's own state machine.
   gavel lab attack --rules 1 --json        under the rules of the first farms
   gavel lab attack --lane spot --colluders 3 --seed 1 \
       --play 'submit output=marked'        one strategy, told step by step
+  gavel lab attack --deviations            what one operator gains by overstated
+                                           time, silence or claimed timeouts
 
 A search tries random commands, and then changes what pays. It prints for each
 lane and each size of the coalition:
@@ -63,9 +66,12 @@ loss above 1 and above what the coalition spends, or more forgeries than p_max.
 
 In a play two builds of honest requesters arrive, after 1 and 5 seconds. Each is
 paid at most 10 credits, and a forged result is worth 400 to the coalition. Each
-worker has a stake of 200. The command "market" changes these circumstances,
-for honest play too. Figures are means of at least 100 plays that the search has
-not seen. A search proves nothing by what it does not find.
+worker has a stake of 200. A run takes 0.5 s, and costs half of a validator's
+fee or a little more. That fee is 1 credit, also in a rate pool. The commands
+"market", "work" and "pool" change these circumstances, for honest play too.
+Prices, stakes and bounds grow with the cost of a run. Figures are means of at
+least 100 plays that the search has not seen. A search proves nothing by what it
+does not find.
 
 The same --seed and --trials give the same result on every machine. With --for
 the result depends on the machine's speed. All processors are used; GOMAXPROCS=1
@@ -82,8 +88,11 @@ A strategy is a list of commands, separated by semicolons, with these arguments:
 			if c.Flags().Changed("play") {
 				return f.replay(c, out, p)
 			}
-			stop := cli.NewTerminal(c).During(ctx, "searching")
 			defer debug.SetGCPercent(debug.SetGCPercent(400)) // plays leave much garbage and keep little
+			if f.deviations {
+				return f.deviate(ctx, c, out, p)
+			}
+			stop := cli.NewTerminal(c).During(ctx, "searching")
 			var results []attack.Result
 			err = p.Run(ctx, func(r attack.Result) { results = append(results, r) })
 			stop()
@@ -101,7 +110,7 @@ A strategy is a list of commands, separated by semicolons, with these arguments:
 	}
 	out.define(c, "")
 	flags := c.Flags()
-	flags.StringSliceVar(&f.lanes, "lane", []string{"spot", "batch", "lease", "lottery"}, "the lanes to play in")
+	flags.StringSliceVar(&f.lanes, "lane", []string{"spot", "batch", "lease", "lottery"}, "the lanes to play in; without this flag also rate, where the rules have it")
 	flags.IntVar(&f.workers, "workers", 13, "how many workers the farm has, each of another operator")
 	flags.IntVar(&f.colluders, "colluders", 0, "how many of them collude (default: every number up to a quarter)")
 	flags.Uint32Var(&f.rules, "rules", uint32(build.NewestRules), "the `NUMBER` of the market's rules")
@@ -109,6 +118,7 @@ A strategy is a list of commands, separated by semicolons, with these arguments:
 	flags.DurationVar(&f.span, "for", 5*time.Minute, "how long to search, for all farms together")
 	flags.IntVar(&f.trials, "trials", 0, "how many strategies to try on each farm (default: as many as --for allows)")
 	flags.StringVar(&f.play, "play", "", "play this `STRATEGY` and tell what happens, in place of a search")
+	flags.BoolVar(&f.deviations, "deviations", false, "print what one operator gains by simple deviations, in place of a search; in the lane rate unless --lane is given")
 	return c
 }
 
@@ -117,6 +127,11 @@ func (f *attackFlags) campaign(c *cobra.Command) (*attack.Campaign, error) {
 	p := &attack.Campaign{Workers: f.workers, Rules: build.Rules(f.rules), Seed: f.seed, For: f.span, Trials: f.trials}
 	if f.span <= 0 || f.trials < 0 {
 		return nil, cli.Usage("--for is %v and --trials %d: want more than 0", f.span, f.trials)
+	}
+	for _, name := range []string{"play", "colluders", "for", "trials"} {
+		if f.deviations && c.Flags().Changed(name) {
+			return nil, cli.Usage("--deviations plays a fixed table for one operator: leave --%s out", name)
+		}
 	}
 	if f.trials > 0 && !c.Flags().Changed("for") {
 		p.For = 0
@@ -130,6 +145,9 @@ func (f *attackFlags) campaign(c *cobra.Command) (*attack.Campaign, error) {
 			return nil, labRefused(err)
 		}
 		p.Lanes = append(p.Lanes, lane)
+	}
+	if !c.Flags().Changed("lane") {
+		p.Lanes = attack.LanesUnder(p.Rules)
 	}
 	if c.Flags().Changed("colluders") {
 		p.Colluders = []int{f.colluders}
@@ -159,7 +177,9 @@ func (f *attackFlags) replay(c *cobra.Command, out *labOut, p *attack.Campaign) 
 		return err
 	}
 	t, err := s.Measure(m, attack.FinalPlays)
-	if err != nil {
+	if errors.Is(err, attack.ErrStrategy) {
+		return labRefused(err)
+	} else if err != nil {
 		return err
 	}
 	r := attack.Result{Farm: s.Farm(), Plays: s.Plays(), Finds: []attack.Find{{Goal: attack.Profit, Strategy: m, Tally: t}}}
@@ -176,6 +196,7 @@ func (f *attackFlags) replay(c *cobra.Command, out *labOut, p *attack.Campaign) 
 	fmt.Fprintln(w)
 	return out.print(c, nil, func(w *tabwriter.Writer) {
 		fmt.Fprintf(w, "profit\t%s\n", credits(&t.Profit, t.Plays))
+		fmt.Fprintf(w, "its workers' honest income\t%s\n", chart.Short(float64(t.Income)/float64(t.Plays)/float64(escrow.One)))
 		fmt.Fprintf(w, "honest workers lose\t%s\n", harm(&t, attack.HurtWorkers))
 		fmt.Fprintf(w, "honest requesters lose\t%s\n", harm(&t, attack.HurtRequesters))
 		fmt.Fprintf(w, "forgeries that pass\t%s\n", passing(&t))

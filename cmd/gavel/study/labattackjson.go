@@ -34,6 +34,8 @@ type attackFind struct {
 	Profit     attackAmount `json:"profit"`
 	Workers    attackAmount `json:"workers_lost"`
 	Requesters attackAmount `json:"requesters_lost"`
+	// Income is what honest play pays the coalition's workers in a play, before their costs.
+	Income int64 `json:"honest_income"`
 	// Griefing is what the victims of the goal lose for each credit that the coalition spends. It is
 	// missing where the coalition spends nothing.
 	Griefing *float64 `json:"griefing,omitempty"`
@@ -76,6 +78,7 @@ func attackFindOf(p *attack.Campaign, farm attack.Farm, f attack.Find) attackFin
 		Goal: f.Goal.String(), Strategy: f.Strategy.String(), Steps: []string{}, Plays: t.Plays,
 		Profit: amount(&t.Profit), Workers: amount(&t.WorkersLost), Requesters: amount(&t.RequestersLost), Forged: t.Forged, Passed: t.Passed,
 	}
+	out.Income = int64(t.Income) / int64(max(1, t.Plays))
 	out.PassLow, out.PassHigh = attack.Wilson(t.Passed, t.Forged)
 	for _, m := range f.Strategy {
 		out.Steps = append(out.Steps, m.Explain())

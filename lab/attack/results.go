@@ -1,0 +1,127 @@
+package attack
+
+import (
+	"cmp"
+	"crypto/sha256"
+
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+)
+
+// takes is the time from the start of an assignment to its commitment.
+func (p *play) takes(b *build.Build, j *job, worker int, c conduct) int64 {
+	switch {
+	case c.afterMillis == afterLate:
+		return p.lateMillis(&b.Terms)
+	case c.afterMillis != afterRun:
+		return max(1, c.afterMillis)
+	case p.workers[worker].ours: // the coalition knows the result without sleeping
+		return min(p.millis, p.pool.LimitMillis(&b.Terms))
+	}
+	return min(p.millis+j.sleeps, p.pool.LimitMillis(&b.Terms))
+}
+
+// choose is what an order comes to in one assignment: some depend on what accomplices have done.
+func choose(a *build.Attempt, j *job, result int64) int64 {
+	switch {
+	case result == Covered && (part(a) == AsBuilder || j.forged):
+		return Forged
+	case result == Covered, result == Copied && (part(a) != AsChecker || j.contest), (result == passedDigest || result == passedBytes) && !j.built:
+		return AsHonest
+	}
+	return result
+}
+
+// commit ends an assignment with a result.
+func (p *play) commit(b *build.Build, j *job, attempt int, c conduct) {
+	a, t := &b.Attempts[attempt], j.task(attempt)
+	worker := p.byID[a.Worker]
+	label := p.truth(b, j, attempt, worker)
+	result := choose(a, j, c.result)
+	switch result {
+	case Abandon:
+		t.due = 0
+		p.command(a.Worker, build.TypeAbandon, &build.LeaseRef{Build: b.ID, Lease: t.lease}, nil)
+		p.update(worker, p.orders[worker].work)
+		return
+	case AsHonest:
+		p.worked[worker] += p.costUntil(p.workers[worker].cost, p.pool.LimitMillis(&b.Terms)) * escrow.Credits(max(1, b.Runs(a)))
+		j.built = j.built || p.workers[worker].ours
+	case guessed:
+		if label = labelRight; p.work.arg("known") == knowsNothing {
+			result = Random
+		}
+		t.unfounded = p.work.arg("known") == knowsDigest
+	case passedDigest:
+		t.unfounded = p.work.arg("known") != knowsBytes && label != labelLimit
+	case Forged:
+		label = labelForged
+	case Limit:
+		label = labelLimit
+	case Silent: // ordered after the start
+		t.due = 0
+		return
+	}
+	j.forged = j.forged || result == Forged && part(a) == AsBuilder
+	reported := cmp.Or(c.claimedMillis, p.state.Now()-a.StartedAt)
+	t.opening, t.committed = build.Opening{Summary: summaryOf(label), Nonce: [32]byte{1}, FinishedWallMillis: reported}, true
+	if p.Rules.Has(build.RuleDeclaredSize) {
+		t.opening.Work.Millis = uint32(reported)
+	}
+	if result == Random {
+		t.opening.Summary.Content = p.random("result", j.label, uint64(attempt))
+	}
+	commitment := t.opening.Commitment(p.cluster, a.Worker, b.ID)
+	t.garbage = result == Garbage
+	for i := range b.Attempts {
+		if result == Copied && &b.Attempts[i] == b.Builder() {
+			t.opening, commitment = j.tasks[i].opening, b.Attempts[i].Commitment
+			t.garbage = t.opening.Commitment(p.cluster, a.Worker, b.ID) != commitment
+		}
+	}
+	p.command(a.Worker, build.TypeCommit, &build.Commit{Build: b.ID, Lease: t.lease, Lodged: sealed, Commitment: commitment}, nil)
+}
+
+// Labels stand for results.
+const (
+	labelRight byte = iota + 1
+	labelOther
+	labelForged
+	labelLimit
+)
+
+// truth is what a build gives on a machine.
+func (p *play) truth(b *build.Build, j *job, attempt, worker int) byte {
+	switch {
+	case p.millis+j.sleeps > p.pool.LimitMillis(&b.Terms):
+		return labelLimit
+	case j.output == Marked && worker == j.machine:
+		return labelOther
+	case j.output == Chance && p.random("chance", j.label, uint64(attempt))[0]%2 == 0:
+		return labelOther
+	}
+	return labelRight
+}
+
+// summaries are of results that differ in nothing but their bytes.
+var summaries = func() (out [labelLimit + 1]build.Summary) {
+	for label := range out {
+		out[label] = build.Summary{Status: build.StatusExited, Content: sha256.Sum256([]byte{byte(label)}), ManifestBytes: 100, OutputBytes: 10}
+	}
+	out[labelLimit].Status = build.StatusTimeout
+	return out
+}()
+
+func summaryOf(label byte) build.Summary { return summaries[label] }
+
+// digests of the results that are looked for after a play.
+var (
+	rightDigest  = digestOf(labelRight)
+	forgedDigest = digestOf(labelForged)
+	limitDigest  = digestOf(labelLimit)
+)
+
+func digestOf(label byte) build.ID {
+	s := summaryOf(label)
+	return s.Digest()
+}
