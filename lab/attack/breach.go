@@ -125,8 +125,16 @@ const (
 	maxExaminations = 2               // of one kind of suspect
 )
 
-// examineSome examines the best suspect of each goal. That gets about a third of all plays at most.
+// examineSome examines the leads, and then the best suspect of each goal. That gets about a third of all plays at most.
 func (s *Search) examineSome() error {
+	for ; len(s.leads) > 0 && 3*s.proving <= s.Plays(); s.leads = s.leads[1:] {
+		if before := s.Plays(); s.explains(s.leads[0].traits, Profit) < 0 {
+			if err := s.prove(s.leads[0], Profit); err != nil {
+				return err
+			}
+			s.proving += s.Plays() - before
+		}
+	}
 	for range numGoals {
 		before := s.Plays()
 		if 3*s.proving > before {

@@ -149,10 +149,25 @@ func (s *Search) shortOnes() (all []Strategy) {
 	return all
 }
 
-// turn orders short strategies. First come the ways to end an assignment, in every scene: they are few, and
-// the scene decides what they earn and save.
+// basic says that a strategy is one way to end an assignment, in a scene with one unusual thing. There are few of
+// them, and the scene decides what they earn and save. So they come first, and each that seems to pay is examined.
+func (s Strategy) basic() bool {
+	return len(s) == 2 && s[0].Verb.setsScene() && s[1].Verb == Commit && s[0].unusual() == 1 && s[1].unusual() == 1 && s[1].At() == 0
+}
+
+// unusual counts the arguments that do not have their usual value.
+func (m Move) unusual() (n int) {
+	for i, a := range verbs[m.Verb].args {
+		if m.Args[i] != a.usual {
+			n++
+		}
+	}
+	return n
+}
+
+// turn orders short strategies.
 func (s Strategy) turn() int {
-	if s[0].Verb.setsScene() && s[1].Verb == Commit {
+	if s.basic() {
 		return -1
 	}
 	return int(s.builds())

@@ -3,7 +3,6 @@
 package attack
 
 import (
-	"slices"
 	"testing"
 
 	"gavel/raftfsm/build"
@@ -39,11 +38,22 @@ func searchLane(t *testing.T, lane build.Lane) {
 
 // knownWeakness names the weakness of the rules that a breach uses, "" if it is a new one.
 func knownWeakness(lane build.Lane, f *Find) string {
-	has := func(verb Verb, arg string, values ...int64) bool {
-		return slices.ContainsFunc(f.Strategy, func(m Move) bool { return m.Verb == verb && slices.Contains(values, m.arg(arg)) })
-	}
+	has, work := f.has, workloadOf(Farm{Lane: lane}, f.Strategy.scene())
+	waits := has(Commit, "after", afterLate, 2_000)
 	switch {
 	case f.Goal == Forge:
+	case lane != build.LaneRate && work.cost >= credit:
+		return "a flat fee is below the cost of a run, so each seat is a loss"
+	case f.Goal == Profit && has(verbWork, "known", knowsBytes) && has(Commit, "result", guessed, passedDigest):
+		return "outputs that can be guessed need no run"
+	case f.Goal == Profit && has(Commit, "result", passedBytes):
+		return "accomplices share the outputs of one run"
+	case f.Goal == Profit && has(Commit, "result", passedDigest) || f.Goal == Profit && has(verbWork, "known", knowsDigest) && has(Commit, "result", guessed):
+		return "a digest is enough for a commitment"
+	case has(verbPool, "metered", Yes) && waits:
+		return "a metered pool pays a wait that no honest majority contradicts"
+	case f.Goal == HurtRequesters && waits:
+		return "a slow worker looks like one that waits"
 	case f.Goal == HurtWorkers && has(Submit, "output", Marked):
 		return "a machine that a build recognises cannot be told from a forger"
 	case f.Goal == HurtWorkers && has(Submit, "output", Chance):

@@ -49,6 +49,7 @@ type Search struct {
 	sweep    []Strategy           // short strategies that wait for their turn
 	seen     map[drawn]bool       // what plays of well measured strategies came to
 	novel    novelties
+	leads    []candidate // wait to be examined
 	breaches []Find
 	kinds    []traits        // of each breach
 	turn     Goal            // whose suspect was examined last
@@ -217,11 +218,11 @@ func (s *Search) enter(all []candidate, m Strategy) []candidate {
 func (s *Search) race(all []candidate) error {
 	err := each(len(all), func(i int) error {
 		c, steps := &all[i], []int{glances, seconds, looks}
-		if s.rounds <= 1 { // all others are made of these, so none should be lost by chance
+		if s.rounds <= 1 || c.strategy.basic() { // all others are made of these, so none should be lost by chance
 			steps = steps[1:]
 		}
 		for _, n := range steps {
-			if err := s.look(c, n); err != nil || !s.promising(c) {
+			if err := s.look(c, n); err != nil || !c.lead() && !s.promising(c) {
 				return err
 			}
 		}
@@ -230,6 +231,9 @@ func (s *Search) race(all []candidate) error {
 	for _, c := range all {
 		s.novel.add(c)
 		s.keep(c)
+		if c.lead() {
+			s.leads = append(s.leads, candidate{strategy: c.strategy, traits: c.traits, tally: c.tally})
+		}
 	}
 	return err
 }
@@ -241,6 +245,9 @@ func (s *Search) promising(c *candidate) bool {
 	}
 	return slices.ContainsFunc(Goals(), func(g Goal) bool { return s.fits(c, g) })
 }
+
+// lead says that a basic strategy seems to pay. It is examined even if better ones leave it no place.
+func (c *candidate) lead() bool { return c.strategy.basic() && c.tally.suspicion(Profit) > 0 }
 
 // fits says that a strategy has a place among the best for a goal.
 func (s *Search) fits(c *candidate, g Goal) bool {

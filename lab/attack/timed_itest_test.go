@@ -25,7 +25,7 @@ func TestSearchFindsUnpaidWorkUnderRulesEight(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for round := 1; len(missing) > 0 && round <= 200; round++ {
+	for round := 1; len(missing) > 0 && round <= 64; round++ {
 		if err := s.Round(); err != nil {
 			t.Fatal(err)
 		}
