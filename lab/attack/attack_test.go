@@ -139,8 +139,8 @@ func TestStrategiesAreReadAsWritten(t *testing.T) {
 // beginning, and a coalition that does nothing unusual gains nothing.
 func TestBooksBalance(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
-	for _, lane := range Lanes() {
-		for _, rules := range []build.Rules{build.RulesFirst, build.NewestRules} {
+	for _, rules := range []build.Rules{build.RulesFirst, build.NewestRules} {
+		for _, lane := range LanesUnder(rules) {
 			s := searchOn(t, Farm{lane, 9, 2, rules})
 			accounts := escrow.Credits(len(s.world.genesis.Founders) + len(s.world.genesis.Coordinators))
 			for i := range 12 {

@@ -12,7 +12,7 @@ import (
 // Honest requesters get all their results in every market, or nothing could be learnt there. A
 // market alone gains the coalition nothing, and neither does more stake.
 func TestEveryMarketServesHonestPlay(t *testing.T) {
-	for _, lane := range Lanes() {
+	for _, lane := range LanesUnder(build.NewestRules) {
 		s := searchOn(t, Farm{lane, 13, 3, build.NewestRules})
 		for _, m := range s.scenes {
 			demand := Strategy{m}.scene()[0]

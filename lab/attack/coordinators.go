@@ -67,7 +67,8 @@ func (p *play) open(b *build.Build, j *job) {
 		case a.State != build.AttemptCommitted || t.opened:
 			continue
 		case t.garbage:
-			p.vouch(build.TypeMismatch, b.ID, a.Lease(b.ID), a.Commitment)
+			v := p.vouched(b.ID, a.Lease(b.ID), a.Commitment)
+			p.command(build.ID{}, build.TypeMismatch, &v, nil)
 		default:
 			p.command(build.ID{}, build.TypeOpening, &build.OpeningOf{Build: b.ID, Lease: a.Lease(b.ID), Opening: t.opening}, nil)
 		}
@@ -75,13 +76,24 @@ func (p *play) open(b *build.Build, j *job) {
 	}
 }
 
-// vouch is signed by all coordinators.
-func (p *play) vouch(t build.Type, of, lease, digest build.ID) {
+// store says that an uploader's outputs are stored, and which workers did not have their bytes.
+func (p *play) store(b *build.Build, j *job, uploader *build.Attempt) {
+	m := build.Checked{Vouched: p.vouched(b.ID, uploader.Lease(b.ID), b.Delivered)}
+	for _, i := range b.Salted(&p.pool) {
+		if m.Attempts = uint32(len(b.Attempts)); j.task(int(i)).unfounded {
+			m.Lacking = append(m.Lacking, i)
+		}
+	}
+	p.command(build.ID{}, build.TypeStored, &m, nil)
+}
+
+// vouched is signed by all coordinators.
+func (p *play) vouched(of, lease, digest build.ID) build.Vouched {
 	v := build.Vouched{Build: of, Lease: lease, Digest: digest}
 	for i := range p.genesis.Coordinators {
 		v.Vouches = append(v.Vouches, build.Vouch{Coordinator: p.genesis.Coordinators[i].ID})
 	}
-	p.command(build.ID{}, t, &v, nil)
+	return v
 }
 
 // sealed stands for an opening that is encrypted to each coordinator.

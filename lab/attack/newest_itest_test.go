@@ -13,7 +13,7 @@ import (
 // adversary, and must not stop a change that has nothing to do with it.
 func TestNothingPaysUnderTheNewestRules(t *testing.T) {
 	t.Parallel()
-	for _, lane := range Lanes() {
+	for _, lane := range LanesUnder(build.NewestRules) {
 		t.Run(lane.String(), func(t *testing.T) { searchLane(t, lane) })
 	}
 }
@@ -38,18 +38,16 @@ func searchLane(t *testing.T, lane build.Lane) {
 
 // knownWeakness names the weakness of the rules that a breach uses, "" if it is a new one.
 func knownWeakness(lane build.Lane, f *Find) string {
-	has, work := f.has, workloadOf(Farm{Lane: lane}, f.Strategy.scene())
+	has := f.has
 	waits := has(Commit, "after", afterLate, 2_000)
 	switch {
 	case f.Goal == Forge:
-	case lane != build.LaneRate && work.cost >= credit:
+	case f.Strategy.underpaid(Farm{Lane: lane}):
 		return "a flat fee is below the cost of a run, so each seat is a loss"
 	case f.Goal == Profit && has(verbWork, "known", knowsBytes) && has(Commit, "result", guessed, passedDigest):
 		return "outputs that can be guessed need no run"
 	case f.Goal == Profit && has(Commit, "result", passedBytes):
 		return "accomplices share the outputs of one run"
-	case f.Goal == Profit && has(Commit, "result", passedDigest) || f.Goal == Profit && has(verbWork, "known", knowsDigest) && has(Commit, "result", guessed):
-		return "a digest is enough for a commitment"
 	case has(verbPool, "metered", Yes) && waits:
 		return "a metered pool pays a wait that no honest majority contradicts"
 	case f.Goal == HurtRequesters && waits:

@@ -200,7 +200,7 @@ func (p *play) duties() {
 		p.serve(b, j)
 		p.tell(b, j)
 	}
-	if (p.Lane == build.LaneBatch || p.Lane == build.LaneRate) && len(live) > 0 {
+	if p.Lane == build.LaneRate || p.Lane == build.LaneBatch && len(live) > 0 {
 		p.offer()
 	}
 	p.enlarge()

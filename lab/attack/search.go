@@ -204,14 +204,20 @@ func (s *Search) Round() error {
 	return s.examineSome()
 }
 
-// enter adds a strategy to a generation, unless it was tried before or takes too long to play.
+// enter adds a strategy to a generation, unless it was tried before, takes too long to play or can show nothing new.
 func (s *Search) enter(all []candidate, m Strategy) []candidate {
 	text := m.String()
-	if s.known[text] || m.builds() > maxBuilds {
+	if s.known[text] || m.builds() > maxBuilds || s.exhausted(m) {
 		return all
 	}
 	s.known[text] = true
 	return append(all, candidate{strategy: m, traits: m.traits()})
+}
+
+// exhausted says that a strategy would only show again that a flat fee is below the cost of a run. Every way to
+// avoid a seat pays then, and these would fill the search.
+func (s *Search) exhausted(m Strategy) bool {
+	return !m.basic() && m.underpaid(s.Farm()) && slices.ContainsFunc(s.breaches, func(f Find) bool { return f.Goal == Profit && f.Strategy.underpaid(s.Farm()) })
 }
 
 // race plays each strategy for as long as it may be among the best, and keeps those that are.

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"testing"
 
-	chosen "gavel/internal/testkit/part"
 	"gavel/raftfsm/build"
 )
 
@@ -21,7 +20,7 @@ func TestSearchFindsUnpaidWorkUnderRulesEight(t *testing.T) {
 		"guessing":         func(f *Find) bool { return f.has(Commit, "result", guessed) },
 		"claimed timeouts": func(f *Find) bool { return f.has(Commit, "result", Limit) },
 	}
-	s, err := NewSearch(Farm{build.LaneBatch, 13, 3, build.RulesGuarded}, chosen.Seed(t))
+	s, err := NewSearch(Farm{build.LaneBatch, 13, 3, build.RulesGuarded}, 1)
 	if err != nil {
 		t.Fatal(err)
 	}

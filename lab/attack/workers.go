@@ -162,7 +162,7 @@ func (p *play) labour(b *build.Build, j *job, attempt int) {
 func (p *play) upload(b *build.Build, j *job) {
 	a := &b.Attempts[b.Uploader]
 	if p.orders[p.byID[a.Worker]].uploads && !j.task(int(b.Uploader)).unfounded {
-		p.vouch(build.TypeStored, b.ID, a.Lease(b.ID), b.Delivered)
+		p.store(b, j, a)
 	}
 }
 
@@ -193,7 +193,11 @@ func (p *play) offer() {
 		}
 		k, _ := p.state.Worker(w.id)
 		next := e.Number + 1
-		if p.asks[i].sealed == next || k.Draining || k.LeasedTo != (build.ID{}) {
+		asked := p.asks[i].sealed == next
+		if p.Lane == build.LaneRate { // its asks stand until they are replaced
+			asked = p.asks[i].sealed > 0 && p.asks[i].prices[p.asks[i].sealed%2] == price
+		}
+		if asked || k.Draining || k.LeasedTo != (build.ID{}) {
 			continue
 		}
 		p.asks[i].sealed, p.asks[i].prices[next%2], p.asks[i].units[next%2] = next, price, o.units

@@ -44,6 +44,11 @@ func workloadOf(f Farm, c scene) workload {
 	return l
 }
 
+// underpaid says that a strategy plays where a run costs more than the flat fee of a validator.
+func (s Strategy) underpaid(f Farm) bool {
+	return f.Lane != build.LaneRate && workloadOf(f, s.scene()).cost >= credit
+}
+
 func divideUp(a, b escrow.Credits) escrow.Credits { return (a + b - 1) / b }
 
 // poolOf is the pool of a lane, with the defaults of gavel pool create. Only times are shorter,
