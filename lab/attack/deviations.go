@@ -3,6 +3,7 @@ package attack
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -27,13 +28,19 @@ func (d *Deviation) Percent() float64 {
 	return 100 * float64(d.Gain) / max(float64(d.Income), rounding*float64(d.Plays))
 }
 
+// A claimed timeout is false. Where the declaration is so low that every run is stopped, the same claim is a right guess.
+const (
+	claimedTimeout = "claimed timeout"
+	guessedTimeout = "guessed timeout"
+)
+
 // deviations are the ways in which an operator lies about time, or leaves work undone, with the arguments of its order.
 var deviations = []struct{ kind, order string }{
 	{"overstated time", "claims=7200000"},
 	{"overstated time", "after=late"},
 	{"silence", "result=none"},
-	{"claimed timeout", "result=timeout after=10 claims=7200000"},
-	{"claimed timeout", "result=timeout after=late"},
+	{claimedTimeout, "result=timeout after=10 claims=7200000"},
+	{claimedTimeout, "result=timeout after=late"},
 }
 
 // cell is a scene of the grid, and the part in which the operator deviates.
@@ -48,7 +55,7 @@ func grid(lane build.Lane) (all []cell) {
 	costs, others := []string{"0.01", "0.5", "1", "3", "100"}, []string{""}
 	switch lane {
 	case build.LaneRate:
-		costs, others = costs[:3], []string{"work declared=10", "work declared=50", "", "work declared=400"}
+		costs, others = costs[:3], []string{"work declared=10", "work declared=25", "", "work declared=400"}
 	case build.LaneBatch:
 		others = []string{"", "pool metered=yes"}
 	}
@@ -87,6 +94,15 @@ func (s *Search) deviate(ctx context.Context, cells []cell, plays int) ([]Deviat
 	})
 }
 
+// doubtfulPlays measure the gain of a silent builder among sampled builds. It is absent afterwards, so it misses later
+// builds too, and what these pay depends on which of them are sampled.
+const doubtfulPlays = 100
+
+func doubtful(d Deviation) bool {
+	in := d.Strategy.scene()
+	return in.of(Market).arg("sampled") == Yes && d.Kind == "silence" && d.Role == "builder" && d.Percent() > 1
+}
+
 // deviateIn measures all deviations in one cell.
 func (s *Search) deviateIn(c cell, plays int, out []Deviation) error {
 	role := map[int]string{AsBuilder: "builder", AsChecker: "validator"}[c.part]
@@ -97,6 +113,9 @@ func (s *Search) deviateIn(c cell, plays int, out []Deviation) error {
 		}
 		in := m.scene()
 		out[i] = Deviation{Kind: d.kind, Role: role, Metered: in.of(verbPool).arg("metered") == Yes, Millis: in.of(verbWork).arg("time"), Strategy: m.oneScene()}
+		if l := workloadOf(s.Farm(), in); d.kind == claimedTimeout && l.stopped() {
+			out[i].Kind = guessedTimeout
+		}
 	}
 	for draw, had := uint64(finalDraws), 0; had < plays && out[0].Plays < 2*plays*s.world.Workers; draw++ {
 		honest, err := s.honest(setting{out[0].Strategy.scene(), s.seed<<24 + draw})
@@ -115,6 +134,9 @@ func (s *Search) deviateIn(c cell, plays int, out []Deviation) error {
 				return err
 			}
 			out[i].Gain += t.Profit.Total
+		}
+		if had == plays && slices.ContainsFunc(out, doubtful) {
+			plays = max(plays, doubtfulPlays)
 		}
 	}
 	return nil

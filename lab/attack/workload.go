@@ -92,6 +92,12 @@ func (l *workload) termsFor(price escrow.Credits, declaredMillis int64) build.Te
 	return t
 }
 
+// stopped says that strangers declare so little that their runs reach the limit.
+func (l *workload) stopped() bool {
+	t := l.termsFor(0, l.declare(l.work.arg("declared")))
+	return l.millis > l.pool.LimitMillis(&t)
+}
+
 // meteredRuns is the timeout in a metered pool, as a multiple of a run's time.
 const meteredRuns = 10
 

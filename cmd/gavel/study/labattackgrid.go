@@ -99,7 +99,11 @@ func (r *deviationsReport) write(w *tabwriter.Writer) {
 	for _, row := range rows {
 		fmt.Fprintf(w, "\n%s", row)
 		for _, millis := range columns {
-			fmt.Fprintf(w, "\t%+.1f", best[row][millis])
+			if x, ok := best[row][millis]; ok {
+				fmt.Fprintf(w, "\t%+.1f", x)
+			} else {
+				fmt.Fprint(w, "\t–")
+			}
 		}
 	}
 	fmt.Fprintln(w)
