@@ -58,6 +58,9 @@ type Farm struct {
 	upload.Observer
 }
 
+// Signer signs with this account's key.
+func (f *Farm) Signer() api.Signer { return f.signer }
+
 // owns reports whether this account submitted a build.
 func (f *Farm) owns(b *gavelv1.Build) bool { return bytes.Equal(b.Requester, f.account[:]) }
 

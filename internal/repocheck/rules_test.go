@@ -69,6 +69,7 @@ var rooms = []room{
 	{"raftfsm/draw", pureLeaves[:2], nil},
 	{"raftfsm/auction", pureLeaves[:3], nil},
 	{"internal/assurance", nil, nil},
+	{"internal/statement", append([]string{"raftfsm", "verify"}, leaves...), nil},
 	{"internal/toolstamp", nil, []string{"golang.org/x/sys"}},
 	{"internal/assured", append([]string{"api/gavel", "cas"}, pureLeaves...), protocol},
 	{"internal/answers", []string{"internal/reapi/pipeline", "cas", "raftfsm", "api", "coordinator/members", "coordinator/service", "internal/assurance", "internal/assured"}, append([]string{"go.etcd.io/bbolt"}, protocol...)},

@@ -1,5 +1,5 @@
-// Package proof has the commands that take nobody's word: verify, audit, rebuild, challenge
-// and witness. It owns their flags and what they print; verify/ and worker/rebuild do the
+// Package proof has the commands that take nobody's word: verify, audit, statement, rebuild,
+// challenge and witness. It owns their flags and what they print; verify/ and worker/rebuild do the
 // work. A command that checks something ends with an exit status that a script can rely on.
 package proof
 
@@ -20,6 +20,7 @@ import (
 type verifySettings struct {
 	request dossier.Request
 	further further
+	invoice invoiceSettings
 	asJSON  bool
 }
 
@@ -66,6 +67,10 @@ withdrawal or revocation does not count.
 
 --open and --source work with a builder's attestation, not with a summary.
 
+BUNDLE can also be an invoice of gavel statement, and FILE its CSV. gavel then
+audits the farm's log and computes each line again. --farm, --url or --dir says
+where the log is. --strict fails if the month has gained lines since.
+
 Exit status:
   0  verified, or without --strict genuine. Without --strict, files that are
      missing are listed as not proven
@@ -74,6 +79,11 @@ Exit status:
 		Args: cli.Wants("BUNDLE", "FILE"),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
 			s.request.Bundle, s.request.File = args[0], args[1]
+			if v, err := readInvoice(c, args[0]); err != nil {
+				return err
+			} else if v != nil {
+				return s.verifyInvoice(ctx, cli.NewTerminal(c), v)
+			}
 			report, err := s.check(ctx)
 			if err != nil {
 				return err
@@ -104,6 +114,7 @@ Exit status:
 	f.IntVar(&s.request.Quorum, "witness-quorum", 0, "how many of these witnesses must have signed the checkpoint")
 	f.StringVar(&s.further.open, "open", "", "for a builder's attestation: show and prove the command that was withheld, with the requester's `FILE` withheld.json")
 	f.StringVar(&s.further.source, "source", "", "for a builder's attestation: prove that the inputs are the commit that it names, with a local `CLONE` of the repository")
+	s.invoice.flags(f)
 	f.BoolVar(&s.asJSON, "json", false, "print JSON")
 	return c
 }

@@ -1,0 +1,238 @@
+package proof
+
+import (
+	"context"
+	"encoding/hex"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"gavel/api/client"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/api/refusal"
+	"gavel/api/words"
+	"gavel/cmd/gavel/cli"
+	"gavel/internal/durable"
+	"gavel/internal/retry"
+	"gavel/internal/statement"
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+	"gavel/verify/audit"
+)
+
+// statementSettings are the flags of gavel statement.
+type statementSettings struct {
+	farm, key, month, out string
+	accounts              []string
+	all, asJSON           bool
+}
+
+func StatementCommand() *cobra.Command {
+	var s statementSettings
+	c := &cobra.Command{
+		Use:   "statement",
+		Short: "write a month's statement and a signed invoice",
+		Long: `Writes what an account has paid and earned in a month, as two files:
+
+  statement-2026-12.csv    a line for each build, fee, deposit and payout
+  invoice-2026-12.json     the sums, signed with your key
+
+  gavel statement --month 2026-12
+  gavel statement --month 2026-12 --account alice --key farm/keys/admin
+  gavel verify invoice-2026-12.json statement-2026-12.csv
+
+On a private farm the statement has the core-seconds of every account and team.
+Months are in UTC. All figures come from an audit of the farm's whole log, so
+this takes as long as gavel audit --fresh.
+
+Exit status:
+  0  both files are written
+  1  the audit has found a difference, and nothing is written
+  2  wrong usage, or the log cannot be read
+  4  there is no farm`,
+		Args: cli.Wants(),
+		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
+			return s.run(ctx, cli.NewTerminal(c))
+		}),
+	}
+	cli.FarmFlag(c, &s.farm)
+	cli.KeyFlag(c, &s.key)
+	f := c.Flags()
+	f.StringVar(&s.month, "month", "", "the `MONTH`, such as 2026-12 (default: this one)")
+	f.StringArrayVar(&s.accounts, "account", nil, "the account with this `NAME` or id; repeat it for more (default: your own, on a private farm all)")
+	f.BoolVar(&s.all, "all", false, "all accounts")
+	f.StringVarP(&s.out, "output", "o", ".", "write the files into `DIR`")
+	f.BoolVar(&s.asJSON, "json", false, "print JSON")
+	return c
+}
+
+// statementReport is what gavel statement prints as JSON.
+type statementReport struct {
+	*statement.Invoice
+	StatementFile string `json:"statement_file"`
+	InvoiceFile   string `json:"invoice_file"`
+}
+
+func (s *statementSettings) run(ctx context.Context, t *cli.Terminal) error {
+	month, err := s.checked(time.Now())
+	if err != nil {
+		return err
+	}
+	f, err := client.ConnectKey(ctx, s.farm, s.key)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	own, err := f.Account(ctx)
+	if err != nil {
+		return refusal.Plain(err)
+	}
+	accounts, newest, err := s.chosen(ctx, f, own)
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(s.out, 0o777); err != nil {
+		return cli.Refused(fmt.Errorf("making the directory of --output: %w", err))
+	}
+	books, err := s.keepBooks(ctx, t, newest, func() *statement.Books { return statement.NewBooks(month, accounts...) })
+	if err != nil {
+		return err
+	}
+	v, lines, err := books.Close()
+	if err != nil {
+		return cli.Refused(err)
+	}
+	signed, err := v.Sign(lines, own, f.Signer().Sign)
+	if err != nil {
+		return cli.Refused(err)
+	}
+	r := statementReport{v, filepath.Join(s.out, "statement-"+v.Month+".csv"), filepath.Join(s.out, "invoice-"+v.Month+".json")}
+	for path, content := range map[string][]byte{r.StatementFile: lines, r.InvoiceFile: signed} {
+		if err := (durable.File{Temp: ".statement-*", Mode: 0o644}).Write(path, content); err != nil {
+			return cli.Refused(err)
+		}
+	}
+	if s.asJSON {
+		return t.JSON(r)
+	}
+	printInvoice(t, v)
+	t.Say("wrote %s (%s) and %s", r.StatementFile, words.Count(v.Lines, "line"), r.InvoiceFile)
+	return nil
+}
+
+// checked checks the flags and returns the month.
+func (s *statementSettings) checked(now time.Time) (month statement.Month, err error) {
+	if s.all && len(s.accounts) > 0 {
+		return month, cli.Usage("--all and --account exclude each other")
+	}
+	if s.month == "" {
+		return statement.MonthOf(now), nil
+	}
+	if month, err = statement.ParseMonth(s.month); err != nil {
+		return month, cli.Usage("--month: %w", err)
+	}
+	if month.Compare(now) < 0 {
+		return month, cli.Usage("--month: %s has not begun", month)
+	}
+	return month, nil
+}
+
+// chosen returns the accounts of the statement, or none for all, and the index of the farm's newest entry.
+func (s *statementSettings) chosen(ctx context.Context, f *client.Farm, own raftfsm.ID) (ids []raftfsm.ID, newest uint64, err error) {
+	known, err := f.Farm().Accounts(ctx, &gavelv1.AccountsRequest{})
+	if err != nil {
+		return nil, 0, fmt.Errorf("asking for the accounts: %w", refusal.Plain(err))
+	}
+	for _, name := range s.accounts {
+		i := slices.IndexFunc(known.Accounts, func(a *gavelv1.Account) bool { return name != "" && a.Name == name || hex.EncodeToString(a.Id) == name })
+		if i < 0 {
+			return nil, 0, cli.Refused(fmt.Errorf("the farm has no account %q: gavel account lists them", name))
+		}
+		ids = append(ids, raftfsm.ID(known.Accounts[i].Id))
+	}
+	if s.all || len(ids) > 0 {
+		return ids, known.Index, nil
+	}
+	info, err := f.Info(ctx)
+	if err != nil {
+		return nil, 0, refusal.Plain(err)
+	}
+	if !slices.ContainsFunc(info.Pools, func(p *gavelv1.Pool) bool { return p.Lane == build.LaneHouse.String() }) {
+		ids = append(ids, own)
+	}
+	return ids, known.Index, nil
+}
+
+// The log publishes an entry a few seconds after it was applied. A short audit is repeated for so long, so that a
+// statement has the build that has just ended.
+const (
+	publishingPatience = 10 * time.Second
+	publishingPause    = time.Second
+)
+
+// keepBooks audits the farm's log, if it can up to the entry newest.
+func (s *statementSettings) keepBooks(ctx context.Context, t *cli.Terminal, newest uint64, fresh func() *statement.Books) (*statement.Books, error) {
+	for until := time.Now().Add(publishingPatience); ; {
+		books := fresh()
+		r := audit.Request{Fresh: true, Observe: books.Observe, Out: t.Err, Live: t.Live}
+		if err := auditSource(ctx, &r, s.farm, s.key); err != nil {
+			return nil, err
+		}
+		report, err := r.Audit(ctx)
+		switch last := time.Now().After(until) || ctx.Err() != nil; {
+		case err == nil && !report.Clean(), err != nil && last:
+			return nil, showAudit(t, report, err, s.asJSON)
+		case err == nil && (last || books.Entry() >= newest):
+			return books, nil
+		}
+		retry.Pause(ctx, publishingPause)
+	}
+}
+
+// printInvoice prints an invoice's sums. It leaves out credits if there are none, as on a private farm.
+func printInvoice(t *cli.Terminal, v *statement.Invoice) {
+	title := v.Month
+	if !v.Complete {
+		title += ", until " + v.Until.Format("2006-01-02 15:04:05 UTC")
+	}
+	t.Print("%s", title)
+	priced := slices.ContainsFunc(v.Accounts, func(a statement.Account) bool { return a.Opening != 0 || a.Closing != 0 || a.Cost != 0 })
+	w := tabwriter.NewWriter(t.Out, 0, 0, 2, ' ', 0)
+	heading := "\n\tbuilds\tcore-seconds\tof rebuilds"
+	usage := func(who, name string, u statement.Usage) {
+		fmt.Fprintf(w, "%s %s\t%d\t%s\t%s", who, cli.Visible(name), u.Builds, statement.Seconds(u.CoreMillis), statement.Seconds(u.RebuildCoreMillis))
+		if priced {
+			fmt.Fprintf(w, "\t%s", u.Cost)
+		}
+		fmt.Fprintln(w)
+	}
+	if priced {
+		heading += "\tcost"
+	}
+	if v.Lines == 0 || slices.ContainsFunc(v.Accounts, func(a statement.Account) bool { return a.Builds > 0 }) {
+		fmt.Fprintln(w, heading)
+	}
+	for _, a := range v.Accounts {
+		if a.Builds > 0 || v.Lines == 0 {
+			usage("account", a.Name, a.Usage)
+		}
+	}
+	for _, team := range v.Teams {
+		usage("team", team.Name, team.Usage)
+	}
+	for i := 0; i < len(v.Accounts) && priced; i++ {
+		a := &v.Accounts[i]
+		fmt.Fprintf(w, "\n%s\t%s\n  at the start\t%s\n", cli.Visible(a.Name), cli.Visible(v.Currency), a.Opening)
+		for _, kind := range slices.Sorted(maps.Keys(a.Kinds)) {
+			fmt.Fprintf(w, "  %s\t%s\n", kind, a.Kinds[kind])
+		}
+		fmt.Fprintf(w, "  at the end\t%s\n", a.Closing)
+	}
+	_ = w.Flush() // a closed pipe loses only the table
+}

@@ -1,0 +1,125 @@
+package proof
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"gavel/api/client/farmdir"
+	"gavel/api/words"
+	"gavel/cmd/gavel/cli"
+	"gavel/internal/statement"
+	"gavel/verify/attest"
+	"gavel/verify/audit"
+)
+
+// invoiceSettings are the flags of gavel verify that say where an invoice's log is.
+type invoiceSettings struct {
+	farm string
+	log  audit.Request
+}
+
+func (s *invoiceSettings) flags(f *pflag.FlagSet) {
+	f.StringVar(&s.farm, "farm", "", "for an invoice: read the log of this `FARM`, with the key of $GAVEL_KEY (default: $GAVEL_FARM, else ./farm, else that of gavel login)")
+	f.StringVar(&s.log.URL, "url", "", "for an invoice: read the log that is served at `URL`")
+	f.StringVar(&s.log.Dir, "dir", "", "for an invoice: read the copy of a log in `DIR`, offline")
+}
+
+// onlyForInvoices and alsoForInvoices are the flags of gavel verify that an invoice takes.
+var (
+	onlyForInvoices = map[string]bool{"farm": true, "url": true, "dir": true}
+	alsoForInvoices = map[string]bool{"cluster": true, "genesis": true, "key": true, "json": true, "strict": true}
+)
+
+// readInvoice returns the invoice in a file, or nil if the file is something else. It refuses flags that do not fit,
+// because a check that was asked for must not be left out.
+func readInvoice(c *cobra.Command, path string) (v *statement.Signed, err error) {
+	if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() { // a pipe can be read only once
+		if raw, err := farmdir.ReadFile(path, attest.MaxBundleBytes); err == nil {
+			if v, err = statement.Read(raw); err != nil && !errors.Is(err, statement.ErrNoInvoice) {
+				return nil, notVerified(err)
+			}
+		}
+	}
+	c.Flags().Visit(func(f *pflag.Flag) {
+		switch {
+		case v == nil && onlyForInvoices[f.Name]:
+			err = cli.Usage("--%s is for invoices, and %s cannot be read as one", f.Name, path)
+		case v != nil && !onlyForInvoices[f.Name] && !alsoForInvoices[f.Name]:
+			err = cli.Usage("--%s is for attestations, and %s is an invoice", f.Name, path)
+		}
+	})
+	return v, err
+}
+
+// invoiceReport is what gavel verify prints as JSON for an invoice.
+type invoiceReport struct {
+	Verified bool   `json:"verified"`
+	Failure  string `json:"failure,omitempty"`
+	*statement.Checked
+	Invoice  *statement.Invoice `json:"invoice"`
+	Warnings []string           `json:"warnings"`
+}
+
+// verifyInvoice computes an invoice and its lines again from the log.
+func (s *verifySettings) verifyInvoice(ctx context.Context, t *cli.Terminal, v *statement.Signed) error {
+	lines, err := farmdir.ReadFile(s.request.File, 2*statement.MaxBytes) // UTF-16 doubles it
+	if err != nil {
+		return cli.Refused(fmt.Errorf("reading the statement: %w", err))
+	}
+	var key []byte
+	if s.request.Key != "" {
+		if key, err = readPublicKey(s.request.Key); err != nil {
+			return err
+		}
+	}
+	check, err := statement.NewCheck(v)
+	if err != nil {
+		return notVerified(err)
+	}
+	log := &s.invoice.log
+	log.Cluster, log.Genesis, log.Fresh, log.Observe, log.Out, log.Live = s.request.Cluster, s.request.Genesis, true, check.Observe, t.Err, t.Live
+	if err := auditSource(ctx, log, s.invoice.farm, ""); err != nil {
+		return err
+	}
+	audited, err := log.Audit(ctx)
+	if err != nil {
+		return showAudit(t, nil, err, s.asJSON)
+	}
+	r := invoiceReport{Invoice: v.Invoice, Warnings: audited.Warnings}
+	switch r.Checked, err = check.Close(lines); {
+	case !audited.Clean():
+		err = fmt.Errorf("the log does not pass its audit: %s", &audited.Deviations[0])
+	case err != nil:
+	case key != nil && !bytes.Equal(key, r.Key):
+		err = fmt.Errorf("%s has signed the invoice, with another key than %s", cli.Visible(r.Issuer), s.request.Key)
+	case r.Later > 0 && s.request.Strict:
+		err = errors.New(laterLines(r.Later))
+	case r.Later > 0:
+		r.Warnings = append(r.Warnings, laterLines(r.Later))
+	}
+	if r.Verified = err == nil; err != nil {
+		r.Failure, err = err.Error(), notVerified(err)
+	}
+	if s.asJSON {
+		return errors.Join(t.JSON(r), err)
+	}
+	if err == nil {
+		t.Print("verified: %s. The log of farm %.16s… gives the same %s and sums. %s has signed the invoice.\n",
+			s.request.File, v.Cluster, words.Count(v.Lines, "line"), cli.Visible(r.Issuer))
+		printInvoice(t, v.Invoice)
+		for _, w := range r.Warnings {
+			t.Print("warning: %s", w)
+		}
+	}
+	return err
+}
+
+func laterLines(n int) string {
+	return fmt.Sprintf("the log has %s more for this month, after the invoice's last entry", words.Count(n, "line"))
+}

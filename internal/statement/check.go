@@ -1,0 +1,125 @@
+package statement
+
+import (
+	"bytes"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"strings"
+
+	"gavel/raftfsm"
+	"gavel/verify/attest"
+	"gavel/verify/keys"
+	"gavel/verify/typed"
+)
+
+// Check computes a signed invoice again while a log is replayed.
+type Check struct {
+	signed *Signed
+	books  *Books
+	issuer raftfsm.ID
+	key    []byte // the issuer's, once it has had one that made the signature
+	tried  []byte // its newest key that was tried
+}
+
+// NewCheck begins the check of an invoice.
+func NewCheck(v *Signed) (*Check, error) {
+	month, err := ParseMonth(v.Month)
+	if err != nil {
+		return nil, fmt.Errorf("the invoice's month: %w", err)
+	}
+	issuer, err := parseID(v.Issuer)
+	if err != nil {
+		return nil, err
+	}
+	var accounts []raftfsm.ID
+	for i := 0; i < len(v.Accounts) && !v.All; i++ {
+		id, err := parseID(v.Accounts[i].ID)
+		if err != nil {
+			return nil, err
+		}
+		accounts = append(accounts, id)
+	}
+	c := &Check{signed: v, books: NewBooks(month, accounts...), issuer: issuer}
+	c.books.through = v.Entry
+	return c, nil
+}
+
+func parseID(text string) (raftfsm.ID, error) {
+	raw, err := hex.DecodeString(text)
+	if err != nil || len(raw) != len(raftfsm.ID{}) {
+		return raftfsm.ID{}, fmt.Errorf("the invoice names the account %.80q, which is no id", text)
+	}
+	return raftfsm.ID(raw), nil
+}
+
+// Observe is an audit's observer. An invoice is signed after its last entry, so the issuer's keys count from there on.
+func (c *Check) Observe(s *raftfsm.State, a *raftfsm.Applied) {
+	c.books.Observe(s, a)
+	issuer, ok := s.Account(c.issuer)
+	if !ok || c.key != nil || a.Index < c.signed.Entry || s.KeyRevoked(c.issuer) || bytes.Equal(issuer.Key, c.tried) {
+		return
+	}
+	if c.tried = issuer.Key; keys.Verify(issuer.Key, attest.Payload(c.signed.statement), c.signed.signature) == nil {
+		c.key = issuer.Key
+	}
+}
+
+// Checked is what the log says about an invoice that holds.
+type Checked struct {
+	// Issuer is the name of the account that signed, and Key its key, in PKIX DER.
+	Issuer string `json:"issuer_name"`
+	Key    []byte `json:"issuer_key"`
+	// Later counts the lines that the log has gained for the month since the invoice was made.
+	Later int `json:"later_lines"`
+}
+
+// Close compares the invoice and its lines with the log's. The error names the first difference.
+func (c *Check) Close(lines []byte) (*Checked, error) {
+	want, wantLines, err := c.books.Close()
+	switch v := c.signed; {
+	case err != nil:
+		return nil, err
+	case want.Cluster != v.Cluster:
+		return nil, fmt.Errorf("the invoice is of farm %.16q…, and the log of farm %.16q…", v.Cluster, want.Cluster)
+	case want.Entry != v.Entry:
+		return nil, fmt.Errorf("the invoice counts up to entry %d, and the log has published only up to %d: get a newer log", v.Entry, want.Entry)
+	case c.key == nil:
+		return nil, errors.New("the invoice's signature is not that of its issuer: the invoice was changed, or the log does not have that key")
+	}
+	if lines, err = typed.Text(lines); err != nil {
+		return nil, fmt.Errorf("reading the statement: %w", err)
+	}
+	if err := firstDifference("the statement", lines, wantLines); err != nil {
+		return nil, err
+	}
+	want.Issuer = c.signed.Issuer
+	statement, err := want.statement(wantLines)
+	if err != nil {
+		return nil, err
+	}
+	if err := firstDifference("the invoice", c.signed.statement, statement); err != nil {
+		return nil, err
+	}
+	return &Checked{Issuer: c.books.state.Name(c.issuer), Key: c.key, Later: c.books.later}, nil
+}
+
+// firstDifference names the first line in which a text differs from the log's. The last line feed may be missing.
+func firstDifference(what string, got, want []byte) error {
+	for n := 1; len(got) > 0 || len(want) > 0; n++ {
+		var g, w []byte
+		g, got, _ = bytes.Cut(got, []byte("\n"))
+		w, want, _ = bytes.Cut(want, []byte("\n"))
+		if !bytes.Equal(g, w) {
+			return fmt.Errorf("line %d of %s is %s, and the log gives %s", n, what, shown(g), shown(w))
+		}
+	}
+	return nil
+}
+
+func shown(line []byte) string {
+	if len(line) == 0 {
+		return "nothing"
+	}
+	return fmt.Sprintf("%.400q", strings.TrimLeft(string(line), " "))
+}

@@ -1,0 +1,134 @@
+package statement
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"gavel/raftfsm/escrow"
+	"gavel/verify/attest"
+	"gavel/verify/typed"
+)
+
+// Invoice is the sums of a statement. Amounts are micro-credits.
+type Invoice struct {
+	Cluster   string `json:"cluster"`
+	Simulated bool   `json:"simulated"`
+	Currency  string `json:"currency"`
+	Month     string `json:"month"`
+	// Issuer is the id of the account that signs.
+	Issuer string `json:"issuer"`
+	// Entry is the last entry of the log that counts, Chain binds all up to it, and Until is its time.
+	Entry uint64    `json:"entry"`
+	Chain string    `json:"chain"`
+	Until time.Time `json:"until"`
+	// Complete says that Until lies behind the month.
+	Complete bool `json:"complete"`
+	// All says that Accounts has every account with a balance or a line.
+	All      bool      `json:"all_accounts"`
+	Lines    int       `json:"lines"`
+	Accounts []Account `json:"accounts"`
+	Teams    []Team    `json:"teams"`
+}
+
+// Account is the sums of one account. Its balances include stake, held credits, the escrow of its live builds and the
+// budgets of its CI jobs.
+type Account struct {
+	ID      string                    `json:"id"`
+	Name    string                    `json:"name"`
+	Opening escrow.Credits            `json:"opening_balance"`
+	Kinds   map[string]escrow.Credits `json:"sums"` // of its lines, by kind
+	Closing escrow.Credits            `json:"closing_balance"`
+	Usage
+}
+
+// Team is the sums of the statement's builds whose requesters were in a team when they settled.
+type Team struct {
+	Name string `json:"name"`
+	Usage
+}
+
+// Usage is the sums of some builds.
+type Usage struct {
+	Builds            int            `json:"builds"`
+	CoreMillis        int64          `json:"core_milliseconds"`
+	RebuildCoreMillis int64          `json:"rebuild_core_milliseconds"`
+	Cost              escrow.Credits `json:"cost"`
+}
+
+// The types of an invoice's in-toto statement.
+const (
+	statementType = "https://in-toto.io/Statement/v1"
+	predicateType = "gavel:invoice/v1"
+)
+
+type document struct {
+	Type          string     `json:"_type"`
+	Subject       [1]subject `json:"subject"`
+	PredicateType string     `json:"predicateType"`
+	Predicate     *Invoice   `json:"predicate"`
+}
+
+type subject struct {
+	Name   string `json:"name"`
+	Digest struct {
+		SHA256 string `json:"sha256"`
+	} `json:"digest"`
+}
+
+// statement is what the issuer signs: an in-toto statement with the lines as its subject.
+func (v *Invoice) statement(lines []byte) ([]byte, error) {
+	d, sum := document{Type: statementType, PredicateType: predicateType, Predicate: v}, sha256.Sum256(lines)
+	d.Subject[0].Name, d.Subject[0].Digest.SHA256 = "statement-"+v.Month+".csv", hex.EncodeToString(sum[:])
+	return json.MarshalIndent(d, "", " ")
+}
+
+// Sign sets the issuer, and returns the invoice as a DSSE envelope.
+func (v *Invoice) Sign(lines []byte, issuer [32]byte, sign func(message []byte) ([]byte, error)) ([]byte, error) {
+	v.Issuer = hex.EncodeToString(issuer[:])
+	statement, err := v.statement(lines)
+	if err != nil {
+		return nil, err
+	}
+	signature, err := sign(attest.Payload(statement))
+	if err != nil {
+		return nil, fmt.Errorf("signing the invoice: %w", err)
+	}
+	return attest.Envelope(statement, signature)
+}
+
+// Signed is an invoice as it was read. Nothing of it is checked.
+type Signed struct {
+	*Invoice
+	statement, signature []byte
+}
+
+// ErrNoInvoice says that a file is something else than an invoice.
+var ErrNoInvoice = errors.New("it is not an invoice")
+
+// Read reads an invoice's file, also after an editor has saved or indented it.
+func Read(raw []byte) (*Signed, error) {
+	var envelope struct {
+		Payload    []byte
+		Signatures []struct{ Sig []byte }
+	}
+	var kind struct{ PredicateType string }
+	raw, err := typed.Text(raw)
+	if err != nil || json.Unmarshal(raw, &envelope) != nil || json.Unmarshal(envelope.Payload, &kind) != nil || kind.PredicateType != predicateType {
+		return nil, ErrNoInvoice
+	}
+	if n := len(envelope.Signatures); n != 1 {
+		return nil, fmt.Errorf("the invoice has %d signatures, want 1", n)
+	}
+	d := document{Predicate: new(Invoice)}
+	decoder := json.NewDecoder(bytes.NewReader(envelope.Payload))
+	decoder.DisallowUnknownFields()
+	if err := decoder.Decode(&d); err != nil || d.Predicate == nil {
+		return nil, errors.Join(errors.New("the invoice is damaged, or a newer gavel wrote it"), err)
+	}
+	return &Signed{d.Predicate, envelope.Payload, envelope.Signatures[0].Sig}, nil
+}

@@ -1,0 +1,164 @@
+package statement
+
+import (
+	"cmp"
+	"encoding/csv"
+	"encoding/hex"
+	"fmt"
+	"regexp"
+	"time"
+
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+	"gavel/raftfsm/wire"
+)
+
+// line is one thing that changed what an account owns, or one of its builds.
+type line struct {
+	lineKey
+	pool string
+	// coreMillis is what the account's own runs took, or in a build's line the builder's. rebuildMillis is what all
+	// other runs of the build took.
+	coreMillis, rebuildMillis int64
+	amount                    escrow.Credits // below 0 if the account paid
+}
+
+// lineKey says which movements of one entry are one line.
+type lineKey struct {
+	account, other, build raftfsm.ID
+	kind, reference       string
+}
+
+// kindBuild is the kind of a requester's line for a build. It has all that escrow paid to others.
+const kindBuild = "build"
+
+var header = []string{"time", "account", "team", "kind", "other", "build", "pool", "reference", "core_seconds", "rebuild_core_seconds", "credits"}
+
+func (l *line) write(w *csv.Writer, s *raftfsm.State, at time.Time, team string) error {
+	var other, id string
+	if l.other != (raftfsm.ID{}) {
+		other = s.Name(l.other)
+	}
+	if l.build != (raftfsm.ID{}) {
+		id = hex.EncodeToString(l.build[:])
+	}
+	return w.Write([]string{
+		at.Format(time.RFC3339), text(s.Name(l.account)), text(team), l.kind, text(other), id, text(l.pool), text(l.reference),
+		Seconds(l.coreMillis), Seconds(l.rebuildMillis), l.amount.String(),
+	})
+}
+
+// Seconds writes milliseconds as seconds with three decimals.
+func Seconds(millis int64) string { return fmt.Sprintf("%d.%03d", millis/1000, millis%1000) }
+
+// converted matches text that a spreadsheet may take for a formula, a number, a date or a truth value: all that
+// begins with no letter, and a few words.
+var converted = regexp.MustCompile(`(?i)^(?:\PL|(?:true|false)$|(?:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)\pL*\PL*\d)`)
+
+// text keeps a user's text as text in a spreadsheet, by an apostrophe before it.
+func text(s string) string {
+	if converted.MatchString(s) {
+		return "'" + s
+	}
+	return s
+}
+
+// owners says whose credits lie in an account. A build's escrow is its requester's until it is paid out, and a CI
+// job's budget is its payer's.
+type owners map[raftfsm.ID]raftfsm.ID
+
+func (o owners) of(s *raftfsm.State, account raftfsm.ID) raftfsm.ID {
+	if owner, ok := o[account]; ok {
+		return owner
+	}
+	if job, ok := s.Job(account); ok {
+		o[account] = job.Payer // the entry that closes the job still moves its credits
+		return job.Payer
+	}
+	return account
+}
+
+// entryLines collects the lines of one entry, in the order in which they first occur.
+type entryLines struct {
+	all   []*line
+	byKey map[lineKey]*line
+}
+
+func (e *entryLines) line(k lineKey) *line {
+	if e.byKey[k] == nil {
+		e.byKey[k] = &line{lineKey: k}
+		e.all = append(e.all, e.byKey[k])
+	}
+	return e.byKey[k]
+}
+
+// linesOf returns the lines of an entry, for all accounts.
+func (o owners) linesOf(s *raftfsm.State, a *raftfsm.Applied) ([]*line, error) {
+	e := entryLines{byKey: map[lineKey]*line{}}
+	for i := range a.Bookings {
+		o.book(&e, s, &a.Bookings[i])
+	}
+	for _, raw := range a.Transcripts {
+		var t build.Transcript
+		if err := wire.Decode(raw.Bytes, &t); err != nil {
+			return nil, fmt.Errorf("reading the transcript of build %x: %w", raw.Build, err)
+		}
+		e.measure(&t.Build, o.of(s, t.Build.Requester))
+		delete(o, build.EscrowID(raw.Build))
+	}
+	for _, l := range e.all {
+		if b, ok := s.Build(l.build); ok {
+			l.pool = b.Terms.Pool
+		}
+	}
+	return e.all, nil
+}
+
+// book adds a movement to the lines of its payer and its payee, if they differ.
+func (o owners) book(e *entryLines, s *raftfsm.State, m *escrow.Booking) {
+	from, escrowed := o.of(s, m.From), build.EscrowID(m.Build)
+	if _, known := o[escrowed]; !known && m.To == escrowed {
+		o[escrowed] = from
+	}
+	to := o.of(s, m.To)
+	if from == to || m.Amount == 0 {
+		return
+	}
+	kind := cmp.Or(m.Purpose, m.Kind.String())
+	e.line(lineKey{to, from, m.Build, kind, m.Reference}).amount += m.Amount
+	if m.From == escrowed {
+		e.line(lineKey{account: from, build: m.Build, kind: kindBuild}).amount -= m.Amount
+	} else {
+		e.line(lineKey{from, to, m.Build, kind, m.Reference}).amount -= m.Amount
+	}
+}
+
+// measure adds the core-seconds of a settled build to its requester's line, and to the lines that pay its runs.
+func (e *entryLines) measure(b *build.Build, requester raftfsm.ID) {
+	own := e.line(lineKey{account: requester, build: b.ID, kind: kindBuild})
+	for i := range b.Attempts {
+		a := &b.Attempts[i]
+		used, kind := coreMillis(b, a), a.Round.String()
+		switch {
+		case a == b.Builder():
+			own.coreMillis, kind = used, "price"
+		case a.Round == build.RoundFirst:
+			kind = "validator"
+			fallthrough
+		default:
+			own.rebuildMillis += used
+		}
+		if paid := e.byKey[lineKey{account: a.Worker, other: requester, build: b.ID, kind: kind}]; paid != nil {
+			paid.coreMillis += used
+		}
+	}
+}
+
+// coreMillis is the time that a run reports, times its declared cores, or one core. A run counts for at most the
+// build's timeout, and for nothing without an opening.
+func coreMillis(b *build.Build, a *build.Attempt) int64 {
+	o := &a.Opening
+	took := cmp.Or(int64(o.Work.Millis), max(0, o.FinishedWallMillis-o.StartedWallMillis))
+	return min(took, b.Terms.TimeoutMillis) * int64(cmp.Or(b.Terms.Size.CPUMillis, 1000)) / 1000
+}
