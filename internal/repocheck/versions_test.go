@@ -59,6 +59,6 @@ func TestProtocolHasTheTableOfRules(t *testing.T) {
 		page = append(page, m[1]+" "+m[2])
 	}
 	if len(code) == 0 || !slices.Equal(code, page) {
-		t.Errorf("%s has the rules\n%q\nand docs/PROTOCOL.md, 5.2, has\n%q", rulesTable, code, page)
+		t.Errorf("%s has the rules\n%q\nand the appendix of docs/PROTOCOL.md has\n%q", rulesTable, code, page)
 	}
 }

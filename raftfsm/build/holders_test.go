@@ -8,7 +8,7 @@ import (
 // A worker whose lodged recheck does not match is slashed, although its first result
 // may be the one that the panel confirms. It is not asked to deliver that result. Its
 // statement still counts as evidence, and its class as one on which the result comes
-// out (PROTOCOL 9.1 and 12.3).
+// out (PROTOCOL 9.3 and 12.3).
 func TestWhoHasTheDeliveredResult(t *testing.T) {
 	right, wrong := Summary{Status: StatusExited}, Summary{Status: StatusExited, ExitCode: 1}
 	of := func(round Round, seat uint32, class string, state AttemptState, s Summary, slashed bool) Attempt {

@@ -8,7 +8,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// contest checks a challenge, PROTOCOL section 9.1: a build without auction and winner, for which
+// contest checks a challenge, PROTOCOL section 9.3: a build without auction and winner, for which
 // only a panel builds.
 func (j *judge) contest() {
 	b, x := j.b, j.b.Contest

@@ -5,7 +5,7 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// This file has PROTOCOL 9.5. It is implemented from that text, without calling the state machine.
+// This file has the least stake and the lottery's price, PROTOCOL 7.1 and 10.5. It is implemented from that text, without calling the state machine.
 
 // leastStake returns (k + 1)·f + (2k + 1)·F.
 func (j *judge) leastStake(k int) escrow.Credits {
@@ -27,7 +27,7 @@ func (j *judge) lotteryPrice() escrow.Credits {
 func (j *judge) bidPrice() escrow.Credits { return j.metered(j.b.Price) + j.lotteryPrice() }
 
 // sampledAnyway reports whether validators are drawn whatever the sampling says, because the
-// builder's run hit a limit, or because it did not deliver (9.6).
+// builder's run hit a limit, or because it did not deliver (8.2).
 func (j *judge) sampledAnyway() bool {
 	w := j.attempts.winner
 	return j.priced(build.RuleLimitAlwaysValidated) && j.b.Terms.SamplePPM < ppm && !j.once() && w.opened() && (w.limited() || j.b.KeptBack)

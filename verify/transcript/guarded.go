@@ -8,7 +8,7 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// This file has PROTOCOL 9.6. It is implemented from that text, without calling the state machine.
+// This file has the rules of build.RulesGuarded. It is implemented from PROTOCOL, without calling the state machine.
 
 // owesForfeit reports whether a bid was not opened and its worker had no S free to pay for that.
 func (j *judge) owesForfeit(bid *build.Bid) bool {

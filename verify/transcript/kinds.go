@@ -8,7 +8,7 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// This file has kinds of machines since build.RulesOperated, PROTOCOL 9.4. It is implemented from
+// This file has kinds of machines since build.RulesOperated, PROTOCOL 8.3. It is implemented from
 // that text, without calling the state machine.
 
 // fullPanel returns 2k + 1.
@@ -103,7 +103,7 @@ func (j *judge) count(p *poll, end int, judged [32]byte) {
 }
 
 // open reports whether an odd result is neither confirmed nor refuted, or is confirmed and ties with the
-// judged one (9.7).
+// judged one (8.3).
 func (j *judge) open(p *poll, v vote) bool {
 	c, yes := int(j.b.Kinds.Colluders), p.votes[v]
 	no := p.ofKind[v.kind] - yes

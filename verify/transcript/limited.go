@@ -7,7 +7,7 @@ import (
 )
 
 // This file has what happens since build.RulesSecured where some first runs hit a limit and all others
-// have one result, PROTOCOL 9.2, points 4 and 5.
+// have one result, PROTOCOL 8.1, point 2.
 
 // gone reports whether another worker may take the seat of an attempt: it fell silent, or it hit a
 // limit and passed the seat on.

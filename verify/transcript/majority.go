@@ -6,7 +6,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// This file has PROTOCOL 9.7. It is implemented from that text, without calling the state machine.
+// This file has PROTOCOL 8.4 and 8.5. It is implemented from that text, without calling the state machine.
 
 // recheckOf returns the opened recheck of an attempt's worker.
 func (j *judge) recheckOf(a at) (at, bool) {

@@ -7,7 +7,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// This file has who is drawn since build.RulesSecured, PROTOCOL 9.2, points 1 to 3. The other points
+// This file has who is drawn since build.RulesSecured, PROTOCOL 7.1 and 7.6. Their other rules
 // are in limited.go and supplements.go. All are implemented from that text, without calling the state
 // machine.
 

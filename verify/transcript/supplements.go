@@ -8,7 +8,7 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// This file has who pays for a build since build.RulesSecured, PROTOCOL 9.2, points 6 to 9.
+// This file has who pays for a build since build.RulesSecured, PROTOCOL 9.1.
 
 // slashPays reports whether slashes and fines may pay a fee. Since rules 6 auctioneer and validators are
 // always paid by the requester.

@@ -39,24 +39,23 @@ number, or with newest, it switches the farm to those rules.
 Before you switch, start the new release on every coordinator: all of them must
 know the new rules. You need the admin's key, keys/admin in the farm's
 directory. Builds that were submitted before the switch end under the old rules.
-The farm cannot go back to older rules.
+The farm cannot go back to older rules. The appendix of docs/PROTOCOL.md lists
+every change.
 
   rules 2  An honest worker keeps its stake when a build depends on chance, or
-           when a run hits a limit (docs/PROTOCOL.md, section 8.1).
-  rules 3  As rules 2, but attestations say more: a summary says FAILED if the
-           command failed, or if an output is not what was published
-           (section 12.5).
-  rules 4  Builds may list the packages that they use (section 7.5).
-  rules 5  On a large farm only some workers are invited to bid (section 7.2).
-  rules 6  A coalition of operators cannot buy the market (section 9.2).
-  rules 7  Machines have kinds (section 9.4), and a batch pool does not wait
-           for a few late asks (section 10.3).
+           when a run hits a limit.
+  rules 3  Attestations say more: a summary says FAILED if the command failed,
+           or if an output is not what was published.
+  rules 4  Builds may list the packages that they use.
+  rules 5  On a large farm only some workers are invited to bid.
+  rules 6  A coalition of operators cannot buy the market.
+  rules 7  Machines have kinds, and a batch pool does not wait for a few late
+           asks.
   rules 8  Builds that only occupy workers raise no price cheaply, and a worker
-           pays for a delay or a dispute that it causes (section 9.6).
-  rules 9  No result is delivered that more machines contradict than confirm. In
-           a private pool a majority decides where no panel is left, and a worker
-           that sends wrong results is suspended. A metered pool pays no more
-           time than the farm's clock saw (section 9.7).`,
+           pays for a delay or a dispute that it causes.
+  rules 9  No result is delivered that more machines contradict than confirm,
+           and a private pool suspends a worker that sends wrong results. A rate
+           pool pays by time, and a treasurer lets money in and out.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
 			if !build.ValidReason(reason) {
