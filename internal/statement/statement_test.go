@@ -144,7 +144,9 @@ func TestCheck(t *testing.T) {
 	signed, lines := issue(whole, nil)
 	early, earlyLines := issue(len(w.Entries)/2+1, nil)
 	dearer, dearerLines := issue(whole, func(_ *Invoice, lines []byte) []byte { return bytes.Replace(lines, []byte(",-"), []byte(",-1"), 1) })
-	shorter, shorterLines := issue(whole, func(_ *Invoice, lines []byte) []byte { return lines[:bytes.LastIndexByte(lines[:len(lines)-1], '\n')+1] })
+	shorter, shorterLines := issue(whole, func(_ *Invoice, lines []byte) []byte {
+		return lines[:bytes.LastIndexByte(lines[:len(lines)-1], '\n')+1]
+	})
 	summed, _ := issue(whole, func(v *Invoice, lines []byte) []byte { v.Accounts[0].Cost++; return lines })
 	future, _ := issue(whole, func(v *Invoice, lines []byte) []byte { v.Entry++; return lines })
 	forged := must(must(Read(signed)).Invoice.Sign(lines, w.Admin.ID, w.Requesters[1].Sign))
@@ -152,7 +154,9 @@ func TestCheck(t *testing.T) {
 	if err := json.Indent(&indented, signed, "", "\t"); err != nil {
 		t.Fatal(err)
 	}
-	windows := func(b []byte) []byte { return slices.Concat([]byte("\ufeff"), bytes.ReplaceAll(b, []byte("\n"), []byte("\r\n"))) }
+	windows := func(b []byte) []byte {
+		return slices.Concat([]byte("\ufeff"), bytes.ReplaceAll(b, []byte("\n"), []byte("\r\n")))
+	}
 	cases := []struct {
 		name          string
 		signed, lines []byte
