@@ -1,6 +1,7 @@
 package raftfsm
 
 import (
+	"cmp"
 	"slices"
 
 	"gavel/raftfsm/build"
@@ -11,13 +12,37 @@ func (s *State) dispatch() {
 	if !s.groupKeys.ready() || s.builds.liveCount() == 0 {
 		return
 	}
-	for _, pool := range s.markets.all() {
+	pools := s.markets.all()
+	for _, pool := range pools {
 		if s.groupKeys.draining() { // during a handover running builds end and none is begun
 			s.seal(pool)
-			continue
+		} else if pool.Lane != build.LaneRate {
+			s.dispatchPool(pool)
 		}
-		s.dispatchPool(pool)
 	}
+	for _, pool := range pools {
+		if pool.Lane == build.LaneRate && !s.groupKeys.draining() {
+			s.dispatchRates(pool, pools)
+		}
+	}
+}
+
+// dispatchRates awards the waiting builds of a rate pool. It takes a slot in the entry that frees it, so it comes last,
+// and leaves one slot while a pool with the same workers holds an auction or draws a builder. That pool would starve otherwise.
+func (s *State) dispatchRates(pool *build.Pool, pools []*build.Pool) {
+	waiting := s.builds.waiting(pool.Name)
+	if len(waiting) == 0 {
+		return
+	}
+	spared := 0
+	for _, p := range pools {
+		if p.Lane != build.LaneRate && cmp.Or(p.Shares, p.Name) == cmp.Or(pool.Shares, pool.Name) && s.builds.auctioned(p.Name) > 0 {
+			spared = 1
+		}
+	}
+	e, done := s.env(pool)
+	e.Market.Award(e, waiting, s.builds.auctioned(pool.Name), spared)
+	done() // only now does the queue move
 }
 
 // seal asks for the shared signature from which a batch pool's committed builds draw
@@ -40,12 +65,6 @@ func (s *State) dispatchPool(pool *build.Pool) {
 	}
 	waiting := s.builds.waiting(pool.Name)
 	if len(waiting) == 0 {
-		return
-	}
-	if pool.Lane == build.LaneRate {
-		e, done := s.env(pool)
-		e.Market.Award(e, waiting, s.builds.auctioned(pool.Name))
-		done() // only now does the queue move
 		return
 	}
 	open, idle, leased := s.builds.auctioned(pool.Name), 0, map[ID]int{} // leased by holder

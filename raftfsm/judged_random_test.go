@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"gavel/internal/testkit/part"
+	"gavel/raftfsm/auction"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
@@ -163,7 +164,12 @@ func (c *oddities) oddTerms() build.Terms {
 	if c.rng.IntN(2) == 0 {
 		t.ValueAtRisk = escrow.Credits(c.rng.IntN(10)) * credit
 	}
-	t.Budget = t.MinBudget(&c.genesis.Params)
+	if pool.Lane == build.LaneRate {
+		t.Size = build.Size{Millis: 1 + c.rng.Int64N(2_000), CPUMillis: 1 + c.rng.Uint32N(2_000), MemoryBytes: c.rng.Uint64N(3 << 30), Rows: c.rng.Uint32N(3)}
+		t.Reserve = pool.Rate.Most(&t)
+		t.Value = auction.Constant(t.Reserve)
+	}
+	t.Budget = pool.LeastBudget(&c.genesis.Params, &t)
 	if c.rng.IntN(2) == 0 {
 		t.Budget += escrow.Credits(c.rng.IntN(40)) * credit
 	}
@@ -225,6 +231,9 @@ func (c *oddities) oddResult(w int, id ID) build.Opening {
 	if id[1]%4 > 0 {
 		o.StartedWallMillis = 1_000_000
 		o.FinishedWallMillis = o.StartedWallMillis + int64(id[1]%4)*int64(c.rng.IntN(1_500_000))
+	}
+	if c.build(id).Terms.Size.Declared() && c.rng.IntN(10) > 0 {
+		o.Work.Millis = c.rng.Uint32N(1 << c.rng.IntN(16))
 	}
 	return o
 }

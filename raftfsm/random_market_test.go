@@ -16,6 +16,9 @@ func randomRules(seed uint64) func(*build.Pool, *build.Params) {
 		switch p.Lane {
 		case build.LaneBatch:
 			p.Batch = build.BatchRules{EpochMillis: 4_000, Reserve: 10 * credit, Pricing: auction.Pricing(1 + seed%5)}
+		case build.LaneRate:
+			p.Rate = build.RateRules{EpochMillis: 4_000, ValidatorRate: 123_457, FixedMillis: int64(seed % 3 * 20), Multiple: 4, FloorMillis: 1_000, CoreBytes: 1 << 30}
+			p.Settings.Chance = uint32(seed % 2 * 3)
 		case build.LaneLease:
 			p.Lease = build.LeaseRules{PeriodMillis: 5_000, OpeningMillis: 1_000, EndingMillis: 2_000, Samples: 7, Slots: 5, Reserve: credit / 2}
 		case build.LaneLottery:
@@ -55,6 +58,9 @@ func (c *chaos) ask(w int, duties []AskDuty) (build.Command, bool) {
 	slot := wire.NewHasher("test-ask").Fixed(id).U64(epoch).Sum()
 	price := escrow.Credits(slot[0]%12) * credit
 	capacity := 1 + uint64(slot[1]%5)
+	if d.Rated { // now and then it replaces its ask, also by one that makes it ineligible
+		price, d.Sealed = escrow.Credits(slot[0]%12)*d.Reserve/10, d.Sealed && !(d.Stands && c.rng.IntN(200) == 0)
+	}
 	switch {
 	case d.Opens > 0 && c.rng.IntN(12) == 0:
 		price++ // does not match

@@ -2,6 +2,7 @@ package raftfsm
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"testing"
 
@@ -168,6 +169,119 @@ func TestRatePoolPaysByRateAndTime(t *testing.T) {
 	}
 	if sales := f.state().markets.sales; len(sales) > 0 {
 		t.Errorf("rate builds count for the going price: %+v", sales)
+	}
+	f.same()
+}
+
+// Nobody's report enters their own pay, and a report counts only as far as the farm's clock allows.
+func TestPaidTimeIsTheOthers(t *testing.T) {
+	for name, c := range map[string]struct {
+		declared, farm int64
+		rows, sample   uint32
+		reports, paid  [3]int64 // by seat
+	}{
+		"the builder overstates":  {5_000, 20_000, 0, 1_000_000, [3]int64{20_000, 4_000, 4_100}, [3]int64{4_100, 5_000, 5_000}},
+		"declared too short":      {1, 9_000, 0, 1_000_000, [3]int64{9_000, 9_000, 9_000}, [3]int64{9_000, 9_000, 9_000}},
+		"declared too long":       {120_000, 100, 0, 1_000_000, [3]int64{50, 50, 50}, [3]int64{50, 50, 50}},
+		"within one tick":         {10, 0, 0, 1_000_000, [3]int64{50, 50, 50}, [3]int64{50, 50, 50}},
+		"all overstate at once":   {5_000, 100, 0, 1_000_000, [3]int64{20_000, 20_000, 20_000}, [3]int64{2_100, 2_100, 2_100}},
+		"all pass the limit":      {5_000, 30_000, 0, 1_000_000, [3]int64{30_000, 30_000, 30_000}, [3]int64{20_000, 20_000, 20_000}},
+		"rows run side by side":   {5_000, 1_000, 16, 1_000_000, [3]int64{16_000, 16_000, 16_000}, [3]int64{16_000, 16_000, 16_000}},
+		"a test that runs once":   {5_000, 20_000, 0, 0, [3]int64{20_000}, [3]int64{5_000}},
+		"a build is not sampled":  {5_000, 20_000, 0, 1_000, [3]int64{20_000}, [3]int64{5_000}},
+		"nobody reports its time": {5_000, 100, 0, 1_000_000, [3]int64{}, [3]int64{5_000, 5_000, 5_000}},
+	} {
+		f := rateFarm(t, farmOptions{replicas: 1}, risingRates(6)...)
+		id := f.submit(0, f.sized(c.declared, func(t *build.Terms) { t.Size.Rows, t.SamplePPM = c.rows, c.sample }))
+		b := f.runTimed(id, c.farm, func(a *build.Attempt) timedRun { return timedRun{millis: c.reports[a.Seat]} })
+		for _, a := range b.Attempts {
+			rate := []escrow.Credits{2, 20, 20}[a.Seat] // for a millisecond
+			if got, want := gained(b, a.Worker), rate*escrow.Credits(20+c.paid[a.Seat]); got != want {
+				t.Errorf("%s: seat %d earned %d, want %d", name, a.Seat, got, want)
+			}
+		}
+	}
+}
+
+func TestStoppedBuildIsPaid(t *testing.T) {
+	f := rateFarm(t, farmOptions{}, risingRates(6)...)
+	id := f.submit(0, f.sized(50))
+	if l := f.state().Assignments(build.AccountID(f.workers[0])).Leases[0]; l.LimitMillis != 10_000 || l.BoundUntil != f.state().Now()+70_000 {
+		t.Errorf("the assignment is %+v", l)
+	}
+	b := f.runTimed(id, 10_000, func(*build.Attempt) timedRun { return timedRun{millis: 10_003, status: build.StatusTimeout} })
+	if b.Verdict != build.Agreed || gained(b, b.Requester) != -(2+20+20)*10_020 {
+		t.Errorf("the build is %v and cost %d", b.Verdict, -gained(b, b.Requester))
+	}
+}
+
+// A worker whose cost is the validators' rate, the dearest that is eligible, is never better off by leaving a run or by
+// claiming a limit. That holds for its worst case too: an unsampled build that pays a declaration which is far too short.
+func TestSilenceAndClaimedLimitsLose(t *testing.T) {
+	lies := map[string]timedRun{"silence": {silent: true}, "timeout": {millis: 1 << 30, status: build.StatusTimeout}, "memory": {millis: 1, status: build.StatusOOM}}
+	rates := slices.Repeat([]escrow.Credits{validatorRate}, 12)
+	for _, c := range []struct{ took, declared int64 }{{50, 50}, {50, 1}, {50, 120_000}, {5_000, 5_000}, {4_000, 1}, {9_000, 1}, {120_000, 120_000}, {120_000, 31_000}, {120_000, 600_000}} {
+		for _, seat := range []struct{ number, sample uint32 }{{0, 1_000_000}, {0, 20_000}, {1, 1_000_000}} {
+			f := rateFarm(t, farmOptions{replicas: 1}, rates...)
+			gain := func(run timedRun) escrow.Credits {
+				var deviator ID
+				id := f.submit(0, f.sized(c.declared, func(t *build.Terms) { t.SamplePPM = seat.sample }))
+				b := f.runTimed(id, c.took, func(a *build.Attempt) timedRun {
+					if deviator == (ID{}) && a.Seat == seat.number {
+						deviator = a.Worker
+						return run
+					}
+					return timedRun{millis: c.took}
+				})
+				if got := gained(b, deviator); b.State != build.Settled || got < -b.Terms.Reserve {
+					t.Errorf("%+v, %+v: the build is %v, and the worker got %d", c, seat, b.State, got)
+				}
+				return gained(b, deviator)
+			}
+			honest := gain(timedRun{millis: c.took}) - 20*escrow.Credits(c.took)
+			for name, lie := range lies {
+				if got := gain(lie); got >= honest {
+					t.Errorf("%+v, %+v: %s gains %d, honesty %d", c, seat, name, got, honest)
+				}
+			}
+		}
+	}
+}
+
+// Rechecks, panels and challenges are paid by time, and the judge refuses a record in which any amount is changed.
+func TestRateDisputeIsPaidByTime(t *testing.T) {
+	f := rateFarm(t, farmOptions{}, risingRates(14)...)
+	r := f.certify()
+	id := f.submit(0, f.sized(5_000))
+	b := f.runTimed(id, 4_000, func(a *build.Attempt) timedRun {
+		if a.Seat == 1 && a.Round != build.RoundPanel {
+			return timedRun{millis: 1, content: "forged"}
+		}
+		return timedRun{millis: 4_000}
+	})
+	f.duties()
+	const run = 20 * 4_020
+	if b.Verdict != build.Judged || !b.Attempts[1].Slashed || b.Payment != run/10 || gained(b, b.Attempts[2].Worker) != 2*run || gained(b, b.Attempts[len(b.Attempts)-1].Worker) != run {
+		t.Fatalf("the build is %v, with the transfers %+v", b.Verdict, b.Transfers)
+	}
+	for i := range b.Transfers {
+		f.judgeFinds(r, id, map[string]func(*build.Transcript){fmt.Sprintf("Transfers[%d].Amount", i): func(t *build.Transcript) { t.Build.Transfers[i].Amount++ }})
+	}
+	f.judgeFinds(r, id, map[string]func(*build.Transcript){
+		"Build.Share":             func(t *build.Transcript) { t.Build.Bids[1].Price++ },
+		"Build.Price":             func(t *build.Transcript) { t.Build.Price++ },
+		"Build.Payment":           func(t *build.Transcript) { t.Pool.Rate.FixedMillis++ },
+		"Build.Stake":             func(t *build.Transcript) { t.Build.Stake++ },
+		"Build.Winner":            func(t *build.Transcript) { t.Build.Winner++ },
+		"Build.Bids[1].Price":     func(t *build.Transcript) { slices.Reverse(t.Build.Bids) },
+		"Build.Draws":             func(t *build.Transcript) { t.Build.Bids[0].Price = t.Build.Bids[1].Price },
+		"Build.Terms.Reserve":     func(t *build.Transcript) { t.Pool.Rate.ValidatorRate++ },
+		"Attempts[2].Commitment":  func(t *build.Transcript) { t.Build.Attempts[2].Opening.Work.Millis++ },
+		"Build.Terms.Size.Millis": func(t *build.Transcript) { t.Build.Terms.Size = build.Size{} },
+	})
+	challenge := f.runTimed(f.must(f.command(f.requesters[1], build.TypeChallenge, r.challengeOf(r.find(id)))), 4_000, takes(4_000))
+	if cost := -gained(challenge, challenge.Requester); challenge.Verdict != build.Upheld || cost != f.genesis.Params.ChallengeBond+5*run {
+		t.Errorf("the challenge is %v and cost %d", challenge.Verdict, cost)
 	}
 	f.same()
 }

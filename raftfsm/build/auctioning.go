@@ -57,7 +57,9 @@ func Acceptable(e *Env, requester ID, operator string, t *Terms) Outcome {
 	if !ok {
 		return Refuse(CodeUnknownAccount, "the requester has no account")
 	}
-	if need := t.Budget + t.Priority; a.Available < need {
+	if need := t.Budget + t.Priority; a.Available < need && e.Pool.Lane == LaneRate {
+		return Refuse(CodeFunds, "the balance of %s credits does not cover the %s that a build of this size may cost: declare a smaller size or have the account funded", a.Available, need)
+	} else if a.Available < need {
 		return Refuse(CodeFunds, "the balance of %s credits does not cover the %s that this build may cost (maximum price %s, the rest fees): lower --max-price or have the account funded", a.Available, need, t.Reserve)
 	}
 	_, out := e.Field(t, requester, operator, e.wholeStake)

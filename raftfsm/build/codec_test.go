@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"flag"
 	"os"
+	"slices"
 	"testing"
 
 	"gavel/raftfsm/auction"
@@ -77,7 +78,7 @@ func vectors() []vector {
 
 // The vectors of docs/PROTOCOL.md. If an encoding changes, it is another protocol.
 func TestVectors(t *testing.T) {
-	got, err := json.MarshalIndent(append(vectors(), directVectors()...), "", " ")
+	got, err := json.MarshalIndent(slices.Concat(vectors(), directVectors(), rateVectors()), "", " ")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -128,6 +129,8 @@ func FuzzPayloads(f *testing.F) {
 	f.Add(wire.Encode(&Rotate{Account: fill(1), OldKey: fill(1), NewKey: []byte{3}, Possession: []byte{4}, Vouches: []Vouch{{fill(1), []byte{2}}}}))
 	f.Add(wire.Encode(&Commit{LeftOut: ".tm"}))
 	f.Add(wire.Encode(&Claim{LeftOut: ".t"}))
+	f.Add(wire.Encode(&Claim{Size: Size{Millis: 1}}))
+	f.Add(wire.Encode(&Claim{Kind: "arm", Size: Size{Millis: 1}}))
 	f.Add(wire.Encode(&OpeningOf{Opening: Opening{Rows: []ID{{1}, {2}}}}))
 	f.Add(wire.Encode(&Commit{Lodged: wire.Encode(&Lodgement{Sealed: [][]byte{{1}, {2}}})}))
 	f.Fuzz(func(t *testing.T, raw []byte) {

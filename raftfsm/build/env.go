@@ -206,6 +206,9 @@ func (e *Env) fieldUnder(rules Rules, t *Terms, requester ID, operator string, s
 	if out.Code == CodeTooFew && t.Kind != "" {
 		out.Detail += ". Only workers of the kind " + t.Kind + " count (gavel worker kind)"
 	}
+	if out.Code == CodeTooFew && e.Pool.Lane == LaneRate && slices.ContainsFunc(all, e.declines) {
+		out.Detail += fmt.Sprintf(". Workers that ask more than the validators' rate of %s do not count (gavel pool show %s)", e.Pool.Rate.ValidatorRate, e.Pool.Name)
+	}
 	return f, out
 }
 
@@ -226,7 +229,11 @@ func (e *Env) stakedField(rules Rules, t *Terms, members []*Worker, stake stakeO
 	for ; ; f = e.fieldOf(members) {
 		s, out := e.requiredStake(rules, t, f.Domains, m)
 		if out.Code == CodeTooFew && f.Domains < able || rules.Has(RuleStakeWidelyHeld) && e.fewHave(t, f.Domains, able) {
-			return f, Refuse(CodeTooFew, "too few independent validators: of %d %ss that could serve this build, %d have the stake of %s credits that its price and value at risk demand; lower --max-price or --value-at-risk, or ask for more --validators", able, e.Pool.Domain, f.Domains, needed)
+			remedy := "lower --max-price or"
+			if e.Pool.Lane == LaneRate {
+				remedy = "declare a smaller size, sample more builds, lower"
+			}
+			return f, Refuse(CodeTooFew, "too few independent validators: of %d %ss that could serve this build, %d have the stake of %s credits that its price and value at risk demand; %s --value-at-risk, or ask for more --validators", able, e.Pool.Domain, f.Domains, needed, remedy)
 		}
 		if out.Code != Done {
 			return f, out

@@ -9,6 +9,7 @@ import "slices"
 //	state                input                     next
 //	Queued               dispatch, beacon, open    Bidding (house: Awarded)
 //	                     terms name the builder    Awarded at the submission, since rules 9
+//	                     a worker is free (rate)   Awarded, after the beacon if several could win
 //	                     deadline                  Expired
 //	                     allotted and overdue      Queued, not allotted; since rules 8
 //	                     cancel                    Cancelled

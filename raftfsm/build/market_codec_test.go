@@ -64,6 +64,7 @@ func everyPool() []Pool {
 		{Name: "house", Lane: LaneHouse, Domain: DomainMachine},
 		{Name: "batch", Lane: LaneBatch, Domain: DomainOperator, Shares: "spot", Batch: BatchRules{EpochMillis: 1_000, Reserve: 5, Pricing: auction.PricingVCG, Metered: true}},
 		{Name: "lease", Lane: LaneLease, Domain: DomainOperator, Lease: LeaseRules{PeriodMillis: 1_000, OpeningMillis: 1, EndingMillis: 10, Samples: 10, Slots: 5, Reserve: 1}},
+		{Name: "rate", Lane: LaneRate, Domain: DomainOperator, Shares: "spot", Rate: DefaultRateRules(), Settings: Settings{BiddingMillis: 500, Chance: 3}},
 		{Name: "lottery", Lane: LaneLottery, Domain: DomainOperator, Lottery: LotteryRules{Price: 1, Rule: auction.TicketWinnerPays, Lookahead: 2, SlotMillis: 100}},
 		{Name: "deposit", Lane: LaneLease, Domain: DomainOperator, Lease: LeaseRules{PeriodMillis: 1_000, EndingMillis: 1, Samples: 1, Slots: 5, Reserve: 1, Deposit: true}, Settings: Settings{BiddingMillis: 5}},
 	}

@@ -9,7 +9,7 @@ import (
 
 // RateRules are a rate pool's. A rate is in micro-credits for a core-second. Only under RuleRates.
 type RateRules struct {
-	EpochMillis int64 // how long asks stand at least, before workers can replace them
+	EpochMillis int64 // how long after an epoch standing asks can be replaced
 	// ValidatorRate is what validators earn. A worker that asks more is not eligible, so no builder earns more.
 	ValidatorRate escrow.Credits
 	FixedMillis   int64  // paid for each run beside its time, for fetching and storing

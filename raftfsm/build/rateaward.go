@@ -25,21 +25,20 @@ func (e *Env) of(t *Terms) *Env {
 }
 
 // Award gives waiting builds of a rate pool to free workers, in queue order. drawing counts the builds that wait for
-// their draw: each will take a slot. A build costs O(workers) only if some free worker may suit it, and at most
-// maxKinds such builds are passed over.
-func (m *Market) Award(e *Env, waiting []*Build, drawing int) {
-	var free []*Worker
-	slots := -drawing
+// their draw: each will take a slot. spared slots are left to other pools. A build costs O(workers) only if some free
+// worker may suit it, and at most maxKinds such builds are passed over.
+func (m *Market) Award(e *Env, waiting []*Build, drawing, spared int) {
+	free := freeWorkers{holders: map[ID]bool{}, stakes: map[need]escrow.Credits{}}
+	slots := -drawing - spared
 	for _, a := range m.Rates() {
 		if w := e.Peek(a.Worker); w != nil && w.Idle() && a.Price <= e.Pool.Rate.ValidatorRate {
-			free, slots = append(free, w), slots+int(w.Slots-w.Engaged)
+			free.all, free.holders[w.LeasedTo], slots = append(free.all, w), true, slots+int(w.Slots-w.Engaged)
 		}
 	}
-	stakes := map[need]escrow.Credits{}
 	var passed []*Build
 	for i := 0; i < len(waiting) && slots > 0 && len(passed) < maxKinds; i++ {
 		b := waiting[i]
-		if b.NotBefore > e.Now || b.Terms.Reserve > e.mostStake(b, free, stakes) {
+		if b.NotBefore > e.Now || b.Terms.Reserve > free.mostStake(e, b) || slices.ContainsFunc(passed, b.needsAsMuch) {
 			continue
 		}
 		own := e.of(&b.Terms)
@@ -56,7 +55,7 @@ func (m *Market) Award(e *Env, waiting []*Build, drawing int) {
 			continue
 		}
 		b.awardRate(own, &f, bids, [32]byte{})
-		clear(stakes)
+		clear(free.stakes)
 	}
 	if len(passed) == maxKinds { // the next entry gets to the builds behind them
 		for _, b := range passed {
@@ -65,24 +64,44 @@ func (m *Market) Award(e *Env, waiting []*Build, drawing int) {
 	}
 }
 
+// needsAsMuch says that no worker can begin the build if none can begin the other, which nobody has given up.
+func (b *Build) needsAsMuch(o *Build) bool {
+	if len(o.Attempts) > 0 || b.Terms.Reserve < o.Terms.Reserve || b.Terms.Size.Millis < o.Terms.Size.Millis {
+		return false
+	}
+	k := kindOf(b)
+	k.reserve = o.Terms.Reserve
+	return k == kindOf(o)
+}
+
+// freeWorkers are the workers with a free slot and an ask of at most the validators' rate.
+type freeWorkers struct {
+	all     []*Worker
+	holders map[ID]bool             // the accounts that have leased one
+	stakes  map[need]escrow.Credits // caches mostStake
+}
+
 // need is what a build demands of its builder, apart from stake.
 type need struct {
 	platform, kind, operator string
-	requester                ID
+	holder                   ID // the requester, if it has leased a free worker
 }
 
-// mostStake is the most that one of the free workers which suit a build can put up, or −1. known caches it.
-func (e *Env) mostStake(b *Build, free []*Worker, known map[need]escrow.Credits) escrow.Credits {
-	n := need{b.Terms.Platform, b.Terms.Kind, b.Operator, b.Requester}
-	most, ok := known[n]
+// mostStake is the most that one of the free workers which suit a build can put up, or −1.
+func (f *freeWorkers) mostStake(e *Env, b *Build) escrow.Credits {
+	n := need{platform: b.Terms.Platform, kind: b.Terms.Kind, operator: b.Operator}
+	if f.holders[b.Requester] {
+		n.holder = b.Requester
+	}
+	most, ok := f.stakes[n]
 	if !ok {
 		most = -1
-		for _, w := range free {
-			if w.Idle() && w.Offers(n.platform) && e.ofKind(w, n.kind) && w.Serves(n.requester) && (n.operator == "" || w.Operator != n.operator) {
+		for _, w := range f.all {
+			if w.Idle() && w.Offers(n.platform) && e.ofKind(w, n.kind) && w.Serves(n.holder) && (n.operator == "" || w.Operator != n.operator) {
 				most = max(most, min(e.FreeStake(w), e.accepts(w.ID)))
 			}
 		}
-		known[n] = most
+		f.stakes[n] = most
 	}
 	return most
 }
