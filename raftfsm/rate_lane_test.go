@@ -285,3 +285,15 @@ func TestRateDisputeIsPaidByTime(t *testing.T) {
 	}
 	f.same()
 }
+
+// A run that declares a thousandth of a core still takes a slot. At the least rate it earns and locks nothing, and settles.
+func TestTinyRateBuilds(t *testing.T) {
+	for v, want := range map[escrow.Credits]escrow.Credits{validatorRate: 2 * 20 * 70, 1: 0} {
+		f := rateFarm(t, farmOptions{rules: func(p *build.Pool, _ *build.Params) { p.Rate.ValidatorRate, p.Rate.FloorMillis = v, 0 }}, 0, 0, 0, 0, 0, 0)
+		b := f.runTimed(f.submit(0, f.sized(50, func(t *build.Terms) { t.Size.CPUMillis = 1 })), 50, takes(50))
+		if cost := -gained(b, b.Requester); b.State != build.Settled || b.Verdict != build.Agreed || cost != want {
+			t.Errorf("at a validators' rate of %d the build is %v, %v, and cost %d", v, b.State, b.Verdict, cost)
+		}
+		f.same()
+	}
+}

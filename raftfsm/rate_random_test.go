@@ -96,7 +96,7 @@ func naivePay(r *build.RateRules, b *build.Build, a *build.Attempt, rate escrow.
 		return 2*len(slices.DeleteFunc(slices.Clone(times), func(o int64) bool { return o > t })) < len(times)
 	}))
 	pay := big.NewRat(int64(rate), 1)
-	pay.Mul(pay, big.NewRat(max(int64(s.CPUMillis), int64(s.MemoryBytes*1000/r.CoreBytes)), 1_000))
+	pay.Mul(pay, big.NewRat(max(1_000, int64(s.CPUMillis), int64(s.MemoryBytes*1000/r.CoreBytes)), 1_000))
 	pay.Mul(pay, big.NewRat(r.FixedMillis+millis, 1_000))
 	whole := new(big.Int).Quo(pay.Num(), pay.Denom()).Int64()
 	if b.Terms.Vary != 0 && a.Seat > 0 && a.Round != build.RoundRecheck {

@@ -65,9 +65,10 @@ func (r *RateRules) LimitMillis(t *Terms) int64 {
 	return min(t.TimeoutMillis, int64(r.Multiple)*max(t.Size.Millis, r.FloorMillis))
 }
 
-// PaidCPUMillis is for how many thousandths of a core a run of this size is paid.
+// PaidCPUMillis is for how many thousandths of a core a run of this size is paid. It is at least one core,
+// because a run takes a worker's slot whatever it declares.
 func (r *RateRules) PaidCPUMillis(s Size) int64 {
-	return int64(max(uint64(s.CPUMillis), s.MemoryBytes*1000/r.CoreBytes))
+	return int64(max(1000, uint64(s.CPUMillis), s.MemoryBytes*1000/r.CoreBytes))
 }
 
 // Cost is what one run earns at a rate: ⌊rate · cores · (fixed part + time)⌋. If that overflows, it is more than

@@ -77,7 +77,7 @@ func (j *judge) limit() int64 {
 // cost returns ⌊rate · cores · (fixed part + time)⌋, with cores in thousandths and times in milliseconds.
 func (j *judge) cost(rate escrow.Credits, millis int64) escrow.Credits {
 	s, r := j.b.Terms.Size, &j.t.Pool.Rate
-	cores := max(uint64(s.CPUMillis), s.MemoryBytes*1000/max(1, r.CoreBytes))
+	cores := max(1000, uint64(s.CPUMillis), s.MemoryBytes*1000/max(1, r.CoreBytes))
 	cost := new(big.Int).SetUint64(cores)
 	cost.Mul(cost, big.NewInt(int64(rate))).Mul(cost, big.NewInt(r.FixedMillis+millis)).Div(cost, big.NewInt(ppm))
 	if !cost.IsInt64() || cost.Int64() > mostAmount {
