@@ -34,6 +34,7 @@ import (
 const (
 	poolMarket = "market"
 	poolSecond = "second" // with the workers of the market
+	poolRate   = "rate"   // likewise, and pays by time
 	poolHouse  = "house"
 )
 
@@ -43,6 +44,8 @@ const (
 	drop  = 1_000_000 * escrow.One // that each founding account starts with
 	stake = 20_000 * escrow.One
 )
+
+var ratePool = build.Pool{Name: poolRate, Lane: build.LaneRate, Domain: build.DomainOperator, Shares: poolMarket, Rate: build.DefaultRateRules()}
 
 // party is a key with an account.
 type party struct{ *keys.Signer }
@@ -113,6 +116,7 @@ func found(dir string, random *rand.Rand, coordinators, workers, house, buyers i
 		Pools: []build.Pool{
 			{Name: poolHouse, Lane: build.LaneHouse, Domain: build.DomainMachine},
 			{Name: poolMarket, Lane: build.LaneSpot, Domain: build.DomainOperator},
+			ratePool,
 			{Name: poolSecond, Lane: build.LaneSpot, Domain: build.DomainOperator, Shares: poolMarket},
 		},
 	}

@@ -161,11 +161,16 @@ func (r *requester) terms(ctx context.Context, number int) (*build.Terms, error)
 	}
 	if r.random.IntN(3) > 0 {
 		t.Pool, t.Reserve = poolMarket, 5*escrow.One
-		if r.random.IntN(3) == 0 {
+		t.Budget = t.MinBudget(&r.farm.genesis.Params)
+		switch r.random.IntN(4) {
+		case 0:
 			t.Pool = poolSecond
+		case 1, 2:
+			t.Pool, t.Size = poolRate, build.Size{Millis: 1 + r.random.Int64N(5_000), CPUMillis: 1_000}
+			t.Reserve = ratePool.Rate.Most(t)
+			t.Budget = ratePool.LeastBudget(&r.farm.genesis.Params, t)
 		}
 		t.Value = auction.Constant(t.Reserve)
-		t.Budget = t.MinBudget(&r.farm.genesis.Params)
 	}
 	return t, nil
 }

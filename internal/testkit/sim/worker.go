@@ -209,6 +209,9 @@ func (h *hands) do(ctx context.Context, a *gavelv1.Assignments) {
 			h.once("reveal", id, func() error { return h.send(ctx, build.TypeReveal, r) })
 		}
 	}
+	for _, d := range a.Asks {
+		h.ask(ctx, d, a.FarmMillis)
+	}
 	for _, l := range a.Leases {
 		h.once("lease", l.Lease, func() error { return h.build(ctx, l) })
 	}
@@ -231,6 +234,25 @@ func (h *hands) bid(ctx context.Context, o *gavelv1.Auction) error {
 	h.mu.Unlock()
 	return h.send(ctx, build.TypeBid, &build.PlaceBid{Build: r.Build, Auction: auction,
 		Commitment: build.BidCommitment(h.client.Cluster(), auction, h.signer.ID, r.Price, r.FinishMillis, r.Result, r.Nonce)})
+}
+
+// ask seals and opens the worker's rate, which is one of four so that some are equal. It replaces its ask in one of eight
+// spans of ten seconds. The ask follows from worker and epoch, so that it outlives a crash.
+func (h *hands) ask(ctx context.Context, d *gavelv1.AskDuty, farmMillis int64) {
+	of := func(epoch uint64) *build.OpenAsk {
+		nonce := wire.NewHasher("sim-ask").Fixed(h.signer.ID).U64(epoch).Sum()
+		return &build.OpenAsk{Pool: d.Pool, Epoch: epoch, Price: escrow.Credits(d.Reserve) / escrow.Credits(2+nonce[0]%4), Capacity: 1, Nonce: nonce}
+	}
+	if m := of(d.Opens); d.Opens > 0 {
+		h.once("open", m.Nonce[:], func() error { return h.send(ctx, build.TypeOpenAsk, m) })
+	}
+	if m := of(d.Epoch); !d.Sealed || d.Standing != nil && farmMillis/10_000%8 == int64(h.signer.ID[0]%8) {
+		cluster := h.client.Cluster()
+		sealed := build.AskCommitment(cluster, build.MarketID(cluster, d.Pool), m.Epoch, h.signer.ID, m.Price, m.Capacity, m.Nonce)
+		h.once("ask", m.Nonce[:], func() error {
+			return h.send(ctx, build.TypeAsk, &build.PlaceAsk{Pool: d.Pool, Epoch: m.Epoch, Commitment: sealed})
+		})
+	}
 }
 
 // silentOf256 is of how many of 256 validations a worker never says a word.
@@ -310,6 +332,7 @@ func (h *hands) conclude(ctx context.Context, l *gavelv1.Lease) (*product, error
 		return nil, err
 	}
 	o := build.Opening{Summary: p.manifest.Summarise(), StartedWallMillis: began.UnixMilli(), FinishedWallMillis: time.Now().UnixMilli()}
+	o.Work.Millis = uint32(max(1, o.FinishedWallMillis-o.StartedWallMillis))
 	if a.Annexed {
 		p.encoded, o.Annex = wire.Encode(&p.annex), p.annex.Claim(p.actions, p.results, func(int) bool { return false })
 		if a.Rows() > 0 && p.manifest.Status == build.StatusExited {
