@@ -135,6 +135,6 @@ func (s *State) cached(requester ID, t *build.Terms) (*build.Build, bool) {
 		return nil, false
 	}
 	b, ok := s.builds.answering(requester, t)
-	ok = ok && b.Answers(t, pool.Lane == build.LaneHouse)
+	ok = ok && b.Answers(t, pool.Lane == build.LaneHouse) && !b.Stopped(pool)
 	return b, ok && (!s.Rules().Has(build.RuleCacheKnowsTools) || s.Meets(b, t.Order()) == nil)
 }

@@ -67,10 +67,14 @@ func (s *State) checkSubmitFor(o *build.StandingOrder, t *build.Terms) build.Out
 	}
 	pool, _ := s.markets.pool(o.Pool)
 	table := s.Platforms()
-	if err := o.Covers(t, s.genesis.Params.In(pool), pool, &table); err != nil {
+	to, ok := s.markets.pool(t.Pool)
+	if !ok {
+		to = pool // checkSubmit refuses the terms
+	}
+	if err := o.Covers(t, &s.genesis.Params, pool, to, &table); err != nil {
 		return build.Refuse(build.CodeRefused, "%v", err)
 	}
-	if to, ok := s.markets.pool(t.Pool); ok && pool.Lane == build.LaneHouse && to.Lane != build.LaneHouse {
+	if pool.Lane == build.LaneHouse && to.Lane != build.LaneHouse {
 		return build.Refuse(build.CodeRefused, "the order is for the private pool %s, and pool %s has prices", o.Pool, t.Pool)
 	}
 	switch left := o.Total - o.Spent; {

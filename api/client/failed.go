@@ -165,7 +165,7 @@ func undelivered(declared []string, m *build.Manifest) (missing []string) {
 
 // noBidAdvice returns advice for a build that found no builder at its price.
 func noBidAdvice(b *gavelv1.Build) string {
-	if b.Verdict != build.NoBids.String() || b.House || b.MaximumPrice <= 0 {
+	if b.Verdict != build.NoBids.String() || b.House || b.MaximumPrice <= 0 || b.Lane == build.LaneRate.String() {
 		return ""
 	}
 	if b.GetScoring().GetFalls() {

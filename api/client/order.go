@@ -21,6 +21,7 @@ import (
 	"gavel/api/refusal"
 	"gavel/api/words"
 	"gavel/cas"
+	"gavel/internal/sizing"
 	"gavel/raftfsm/auction"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/draw"
@@ -31,7 +32,7 @@ import (
 
 const (
 	// DefaultMaxPrice is the most that a builder is paid if the order has no other amount.
-	DefaultMaxPrice = 10 * escrow.One
+	DefaultMaxPrice = sizing.FlatPrice
 	// DefaultTimeout is how long a command may run if the order has no other limit.
 	DefaultTimeout = 10 * time.Minute
 	// DefaultValidators is how many validators build again if the order has no other number.
@@ -59,6 +60,10 @@ type Order struct {
 	Vary       build.Dimensions
 	Expect     []build.Expected // published digests of its outputs
 	Cached     bool             // accept an earlier verified result of this account
+
+	// ExpectTime is how long the command will run. If it is 0, Place takes it from the account's earlier builds of the
+	// command. It is no part of the action, and farms before rules 9 are not told.
+	ExpectTime time.Duration
 
 	// Amounts are in micro-credits; nil leaves them to the pool's rules.
 	MaxPrice, Budget, ValueAtRisk, Priority *escrow.Credits
@@ -93,6 +98,9 @@ func (o *Order) check() error {
 	}
 	if len(o.Action.Argv) == 0 || o.Action.Argv[0] == "" {
 		return refusal.Malformed("the order has no command: nothing was submitted")
+	}
+	if timeout := o.Action.TimeoutMillis; o.ExpectTime < 0 || o.ExpectTime.Milliseconds() > timeout {
+		return refusal.Malformed("--expect-time %s: want more than 0 and at most the --timeout of %s", words.Lasting(o.ExpectTime), words.LastingMillis(timeout))
 	}
 	_, err := cleanOutputs(o.Action.Outputs)
 	return err
@@ -163,35 +171,16 @@ func (f *Farm) Submit(ctx context.Context, o *Order) ([32]byte, error) {
 
 // Place is Submit for whoever needs more than the build's id. It does not change the order.
 func (f *Farm) Place(ctx context.Context, order *Order) (*Placed, error) {
-	if err := order.check(); err != nil {
-		return nil, err
-	}
-	copied := *order
-	o := &copied
-	o.Action.Env, o.Action.Argv = slices.Clone(o.Action.Env), slices.Clone(o.Action.Argv)
-	own := order.Action.Env // what the user set
-	if o.Action.Salt != nil {
-		o.Withhold() // a salt hides one build's command only
-	}
-	info, err := f.Info(ctx)
+	d, err := f.draft(ctx, order)
 	if err != nil {
 		return nil, err
 	}
-	var imageBytes uint64
-	if o.Action.Root, imageBytes, err = f.resolveImage(ctx, o.Action.Root); err != nil {
+	o, info, terms, pool, own := d.order, d.info, d.terms, d.pool, order.Action.Env // own is what the user set
+	if terms.LogKey, err = f.sealsTo(); err != nil {
 		return nil, err
 	}
-	o.Action.LaterInputs = !o.Whole && build.Rules(info.Rules).Has(build.RuleLaterInputs)
-	if err := f.surround(ctx, o); err != nil {
-		return nil, err
-	}
-	logKey, err := f.sealsTo()
-	if err != nil {
-		return nil, err
-	}
-	terms, pool, err := o.Terms(info, logKey)
-	if err != nil {
-		return nil, err
+	if d.rules.Lane == build.LaneRate && d.basis == basisGuess {
+		f.Tell("%s", d.guessed())
 	}
 	brought, err := f.bring(ctx, o, build.Rules(info.Rules))
 	if err != nil {
@@ -217,7 +206,7 @@ func (f *Farm) Place(ctx context.Context, order *Order) (*Placed, error) {
 		return nil, err
 	}
 	terms.ActionDigest, terms.ActionBytes = o.Action.Digest.Sum(), uint64(o.Action.Digest.Size)
-	terms.InputBytes = uint64(totals.Bytes) + imageBytes
+	terms.InputBytes = uint64(totals.Bytes) + d.imageBytes
 	receipt, err := f.Do(ctx, build.TypeSubmit, &build.Submit{Terms: *terms})
 	if err != nil {
 		return nil, f.withoutWorkers(ctx, err)
@@ -229,6 +218,9 @@ func (f *Farm) Place(ctx context.Context, order *Order) (*Placed, error) {
 
 // choosePool returns the pool with this name, or the farm's first pool if name is empty.
 func choosePool(pools []*gavelv1.Pool, name string) (*gavelv1.Pool, error) {
+	if len(pools) == 0 {
+		return nil, errors.New("the farm has no pool of workers")
+	}
 	var names []string
 	for _, p := range pools {
 		if name == "" || p.Name == name {
@@ -280,26 +272,21 @@ func (o *Order) batchPrice(pool string, rules *build.BatchRules) (escrow.Credits
 }
 
 // Terms returns the terms that the requester signs, and the pool. What is known only after the upload is
-// still missing.
+// still missing. It knows no earlier builds, so without ExpectTime it expects a second.
 func (o *Order) Terms(info *gavelv1.InfoResponse, logKey [32]byte) (*build.Terms, *gavelv1.Pool, error) {
-	if len(info.Pools) == 0 {
-		return nil, nil, errors.New("the farm has no pool of workers")
-	}
 	pool, err := choosePool(info.Pools, o.Pool)
 	if err != nil {
 		return nil, nil, err
 	}
-	t, err := o.terms(info, pool)
+	e := sizing.Estimate{Millis: shortGuess.Milliseconds(), Guess: pool.Lane != build.LaneRate.String()} // the sampling rate stays
+	t, err := o.terms(info, pool, o.expects(e))
 	if t != nil {
 		t.LogKey = logKey
-		if err := o.worth(t, pool); err != nil {
-			return nil, nil, err
-		}
 	}
 	return t, pool, err
 }
 
-func (o *Order) terms(info *gavelv1.InfoResponse, pool *gavelv1.Pool) (*build.Terms, error) {
+func (o *Order) terms(info *gavelv1.InfoResponse, pool *gavelv1.Pool, e sizing.Estimate) (*build.Terms, error) {
 	t := &build.Terms{
 		Pool: pool.Name, Platform: o.Action.Root, TimeoutMillis: o.Action.TimeoutMillis, Validators: o.Validators,
 		SamplePPM: o.SamplePPM, DeadlineMillis: info.FarmMillis + deadlineMillis, Cached: o.Cached, Vary: o.Vary, Expect: o.Expect,
@@ -307,33 +294,40 @@ func (o *Order) terms(info *gavelv1.InfoResponse, pool *gavelv1.Pool) (*build.Te
 	if t.SamplePPM == 0 {
 		t.SamplePPM = draw.PPM
 	}
-	if pool.Lane == build.LaneHouse.String() {
-		if o.MaxPrice != nil || o.Budget != nil || o.ValueAtRisk != nil || o.Priority != nil {
-			return nil, refusal.Malformed("pool %s is private and has no prices: leave --max-price, --budget, --value-at-risk and --priority out", pool.Name)
+	house := pool.Lane == build.LaneHouse.String()
+	if house && (o.MaxPrice != nil || o.Budget != nil || o.ValueAtRisk != nil || o.Priority != nil) {
+		return nil, refusal.Malformed("pool %s is private and has no prices: leave --max-price, --budget, --value-at-risk and --priority out", pool.Name)
+	}
+	t.ValueAtRisk, t.Priority = given(o.ValueAtRisk), given(o.Priority)
+	for _, a := range []struct {
+		flag  string
+		value escrow.Credits
+	}{{"max-price", given(o.MaxPrice)}, {"budget", given(o.Budget)}, {"value-at-risk", t.ValueAtRisk}, {"priority", t.Priority}} {
+		if err := CheckAmount(a.flag, a.value, 0, MaxAmount); err != nil {
+			return nil, err
 		}
-		return t, nil
+	}
+	rules, caps := sizing.Rules(pool), sizing.Caps{Price: o.MaxPrice, Budget: o.Budget}
+	if build.Rules(info.Rules).Has(build.RuleDeclaredSize) {
+		if err := sizing.Declare(t, rules, sizing.Of(&o.Action, nil), e, caps); err != nil {
+			return nil, refusal.Because(tooLow{err})
+		}
+	}
+	if rules.Lane == build.LaneRate {
+		caps.Mark(t, rules)
+	}
+	if house || rules.Lane == build.LaneRate {
+		return t, o.worth(t, pool)
 	}
 	price, err := o.price(pool)
 	if err != nil {
 		return nil, err
 	}
-	t.Reserve, t.Value, t.ValueAtRisk, t.Priority = price, auction.Constant(price), given(o.ValueAtRisk), given(o.Priority)
-	for _, a := range []struct {
-		flag  string
-		value escrow.Credits
-	}{{"max-price", price}, {"budget", given(o.Budget)}, {"value-at-risk", t.ValueAtRisk}, {"priority", t.Priority}} {
-		if err := CheckAmount(a.flag, a.value, 0, MaxAmount); err != nil {
-			return nil, err
-		}
-	}
-	if o.Budget != nil {
+	t.Reserve, t.Value = price, auction.Constant(price)
+	if t.Budget = rules.LeastBudget(sizing.Params(info), t); o.Budget != nil {
 		t.Budget = *o.Budget
-		return t, nil
 	}
-	t.Budget = t.MinBudget(&build.Params{
-		AuctioneerFee: escrow.Credits(info.AuctioneerFee), ValidatorFee: escrow.Credits(info.ValidatorFee), UploadFee: escrow.Credits(info.UploadFee),
-	})
-	return t, nil
+	return t, o.worth(t, pool)
 }
 
 // given returns an amount, or 0 for nil.

@@ -20,7 +20,7 @@ const (
 
 // ExitStatus is the exit status that submit ends with.
 func (r *Report) ExitStatus(warn bool) int {
-	if r.Contradicted || r.WithdrawnBy != "" {
+	if r.Contradicted || r.WithdrawnBy != "" || r.Stopped() {
 		return ExitUnverified
 	}
 	switch r.Verdict {

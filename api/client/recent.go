@@ -11,6 +11,7 @@ import (
 	"gavel/api/refusal"
 	"gavel/api/stored"
 	"gavel/cas"
+	"gavel/internal/sizing"
 )
 
 // Recent is a build in a list.
@@ -19,6 +20,8 @@ type Recent struct {
 	// Verdict is empty while there is none, and State says how far the build is.
 	State   string `json:"state"`
 	Verdict string `json:"verdict"`
+	// Stopped says that a rate pool ended the command before its timeout.
+	Stopped bool `json:"stopped,omitempty"`
 	// ExitCode is the command's, if a result was delivered.
 	ExitCode *uint32 `json:"exit_code,omitempty"`
 	// Command and Outputs are empty if the farm no longer has them.
@@ -40,7 +43,7 @@ func (f *Farm) Recent(ctx context.Context, n int) ([]*Recent, error) {
 	out := []*Recent{}
 	for _, b := range own[:min(n, len(own))] {
 		r := &Recent{Build: hex.EncodeToString(b.Id), State: b.State, Verdict: b.Verdict}
-		if b.Delivered {
+		if r.Stopped = b.Status == sizing.Stopped; b.Delivered && !r.Stopped {
 			r.ExitCode = &b.ExitCode
 		}
 		if r.Command, r.Outputs, err = asked(ctx, storedReader{store}, b); err != nil {

@@ -18,6 +18,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/internal/assured"
+	"gavel/internal/sizing"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -29,7 +30,8 @@ type Report struct {
 	State   string `json:"state"`
 	Verdict string `json:"verdict"`
 	// Status is how the delivered result's command ended: exited, signaled,
-	// timeout, out-of-memory or missing-output; empty without a result.
+	// timeout, out-of-memory or missing-output; empty without a result. It is stopped if a rate pool ended the
+	// command before its timeout: see [Farm.Finish].
 	Status string `json:"status"`
 	Reason string `json:"reason"`
 	Winner string `json:"winner"`
@@ -85,6 +87,12 @@ type Report struct {
 	Epoch          uint64 `json:"epoch,omitempty"` // of a batch pool
 	Seal           uint64 `json:"seal,omitempty"`  // the draw signature from which its draws follow
 	Slot           uint64 `json:"slot,omitempty"`  // of a lottery
+
+	// ExpectedMillis is the time that the terms declare, and Bill what a settled build of a rate pool has cost.
+	ExpectedMillis int64 `json:"expected_millis,omitempty"`
+	Bill           *Bill `json:"bill,omitempty"`
+	// Replaces are the stopped builds of the same submission, oldest first. They were paid too.
+	Replaces []*Report `json:"replaces,omitempty"`
 
 	// Fined are workers whose result differed from the one that a panel chose, in a build that
 	// may depend on chance.
@@ -192,6 +200,9 @@ func NewReport(b *gavelv1.Build) *Report {
 	if err := assured.Contradicted(b); err != nil {
 		r.Contradicted, r.Delivered, r.Reason = true, false, sentences(r.Reason, err.Error()+". It is not handed out")
 	}
+	if r.ExpectedMillis, r.Bill = b.Size.GetMillis(), NewBill(b); r.Stopped() {
+		r.Contradicted, r.Delivered, r.Reason = false, false, stopReason(b)
+	}
 	if !b.House {
 		r.Price, r.Payment, r.Reference, r.Auctioneer = &b.Price, &b.Payment, &b.Reference, &b.Auctioneer
 	}
@@ -256,7 +267,7 @@ func Gather(ctx context.Context, f *Farm, b *gavelv1.Build, wait time.Duration) 
 	r.Tell(b)
 	patience, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
-	if text := explain(patience, store, b); text != "" {
+	if text := explain(patience, store, b); text != "" && !r.Stopped() {
 		r.Reason = sentences(r.Reason, text)
 	}
 	saved, err := saveAttestations(ctx, patience, f, b)
@@ -278,7 +289,9 @@ func notWritable(err error) bool {
 // Tell adds to the reason how the command failed, what to do if nobody bid, and on what the
 // result depends. It also compares the outputs with the published digests.
 func (r *Report) Tell(b *gavelv1.Build) {
-	r.expect(b.Expected)
+	if r.expect(b.Expected); r.Stopped() {
+		return
+	}
 	r.explainEnd(b)
 	r.explainLabel()
 	r.Reason = sentences(r.Reason, noBidAdvice(b))
@@ -291,7 +304,7 @@ func exitCode(b *gavelv1.Build) uint32 {
 	switch b.Status {
 	case build.StatusTimeout.String():
 		return 124
-	case build.StatusOOM.String():
+	case build.StatusOOM.String(), sizing.Stopped:
 		return 137
 	case build.StatusSignaled.String():
 		return 128 + b.Signal

@@ -69,7 +69,7 @@ func (r *Report) Varying() []Seat {
 // Failed reports whether the command of the delivered result failed. Then validators vary
 // nothing.
 func (r *Report) Failed() bool {
-	return r.Status != "" && Failure(r.Status, r.ExitCode) != ""
+	return r.Status != "" && !r.Stopped() && Failure(r.Status, r.ExitCode) != ""
 }
 
 // explainVaried adds to the reason on what the result depends, according to the validators

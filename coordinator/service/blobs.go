@@ -36,6 +36,8 @@ type Blobs struct {
 
 	rights *lru.Cache[build.ID, *rights]             // by account
 	sets   *lru.Cache[listing, map[catalog.Key]bool] // the blobs of listings that are being uploaded
+
+	commands *lru.Cache[cas.Digest, command] // by action
 }
 
 // rights is what an account may do, by the farm state at an index.
@@ -66,11 +68,12 @@ type ImageStore interface {
 // uploaded or was granted. registry lists the images, whose blobs are in imageBlobs.
 func NewBlobs(store Store, accounts scope.Access, registry *images.Registry, imageBlobs ImageStore, fsm *raftfsm.FSM) *Blobs {
 	users := &scope.Users{Access: accounts}
-	derived, _ := lru.New[build.ID, *rights](maxRights) // both fail only without a size
+	derived, _ := lru.New[build.ID, *rights](maxRights) // they fail only without a size
 	sets, _ := lru.New[listing, map[catalog.Key]bool](maxUploadSets)
+	commands, _ := lru.New[cas.Digest, command](maxCommands)
 	return &Blobs{
 		store: store, accounts: users, images: registry, imageBlobs: imageBlobs, fsm: fsm, reaches: scope.NewReaches(store, users, tree.DefaultLimits),
-		rights: derived, sets: sets,
+		rights: derived, sets: sets, commands: commands,
 	}
 }
 

@@ -123,7 +123,9 @@ func (s *Server) ListBuilds(ctx context.Context, in *gavelv1.ListBuildsRequest) 
 	if limit == 0 {
 		limit = defaultListed
 	}
-	limit = min(limit, maxListed)
+	if limit = min(limit, maxListed); len(in.Command) > 0 {
+		return s.earlierBuilds(ctx, in.Command, limit)
+	}
 	out := &gavelv1.ListBuildsResponse{}
 	index, _ := s.FSM.Applied()
 	s.FSM.Read(func(st *raftfsm.State) {
@@ -131,6 +133,9 @@ func (s *Server) ListBuilds(ctx context.Context, in *gavelv1.ListBuildsRequest) 
 		for _, b := range all[min(uint64(in.Skip), uint64(len(all))):] {
 			if len(out.Builds) == limit {
 				break
+			}
+			if in.SoldIn != "" && (b.Terms.Pool != in.SoldIn || b.State != build.Settled || b.Payment <= 0) {
+				continue
 			}
 			v := s.view(caller, b, st)
 			v.RaftIndex = index

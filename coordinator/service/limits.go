@@ -49,6 +49,10 @@ const (
 	// maxListed bounds the builds in one answer of ListBuilds.
 	maxListed     = 500
 	defaultListed = 50
+	// maxCommands bounds the actions whose commands are remembered; the farm state keeps half as many settled builds.
+	// maxCommandsRead bounds how many one call reads from the store.
+	maxCommands     = 8192
+	maxCommandsRead = 256
 
 	// submissions is how many actions are checked at once. Each check may read all
 	// directories of a large tree.

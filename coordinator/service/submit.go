@@ -63,6 +63,9 @@ func (s *Server) checkSubmission(ctx context.Context, m *build.Command) (build.O
 	if out := s.Blobs.checkOnce(ctx, &p.Terms, a); out.Code != build.Done {
 		return out, nil
 	}
+	if out := s.Blobs.checkSize(ctx, &p.Terms, a, lane); out.Code != build.Done {
+		return out, nil
+	}
 	return matchTerms(&p.Terms, s.Blobs.withoutImageEnv(ctx, a, img), set.Totals.Bytes+imageBytes(img), lane), nil
 }
 
@@ -190,7 +193,10 @@ func (b *Blobs) Action(ctx context.Context, account build.ID, digest cas.Digest)
 
 // Encoded reads an action and its command, undecoded, with the rights of an account.
 func (b *Blobs) Encoded(ctx context.Context, account build.ID, digest cas.Digest) (raw, command []byte, err error) {
-	view := scope.NewView(b.store, b.accounts, account)
+	return readEncoded(ctx, scope.NewView(b.store, b.accounts, account), digest)
+}
+
+func readEncoded(ctx context.Context, view cas.Store, digest cas.Digest) (raw, command []byte, err error) {
 	if raw, err = readBlob(ctx, view, digest, cas.MaxActionBytes); err != nil {
 		return nil, nil, err
 	}

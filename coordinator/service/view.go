@@ -86,6 +86,9 @@ func view(b *build.Build, d directory, who insight) *gavelv1.Build {
 	if decided || who == insider {
 		showContest(v, b, d)
 	}
+	if pool != nil {
+		showSize(v, b, pool)
+	}
 	return v
 }
 
@@ -170,6 +173,9 @@ func showAttempts(v *gavelv1.Build, b *build.Build, d directory, who insight) {
 		}
 		if b.Verdict != 0 && a.State == build.AttemptOpened {
 			showResult(s, b, a)
+		}
+		if b.Verdict != 0 {
+			showWork(s, b, a, d)
 		}
 		v.Attempts = append(v.Attempts, s)
 	}

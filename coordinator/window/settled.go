@@ -6,6 +6,7 @@ import (
 	"time"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/sizing"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
@@ -46,6 +47,9 @@ func (b loggedBuild) Standing() shownBuild {
 	if agreeing := b.Build.Agreeing(); len(agreeing) > 0 {
 		s := &b.Build.Attempts[agreeing[0]].Opening.Summary
 		v.Status, v.ExitCode = s.Status.String(), s.ExitCode
+	}
+	if b.Build.Stopped(&b.Pool) {
+		v.Status = sizing.Stopped
 	}
 	return shownBuild{Build: v}
 }

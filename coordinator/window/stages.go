@@ -3,6 +3,7 @@ package window
 import (
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/sizing"
 	"gavel/raftfsm/build"
 )
 
@@ -31,7 +32,18 @@ type shownBuild struct {
 }
 
 // Failure says how the command failed; it is empty if it did not.
-func (b shownBuild) Failure() string { return client.Failure(b.Status, b.ExitCode) }
+func (b shownBuild) Failure() string {
+	if b.Stopped() {
+		return ""
+	}
+	return client.Failure(b.Status, b.ExitCode)
+}
+
+// Stopped reports whether a rate pool ended the command before its timeout.
+func (b shownBuild) Stopped() bool { return b.Status == sizing.Stopped }
+
+// Bill is nil unless it is a settled build of a rate pool.
+func (b shownBuild) Bill() *client.Bill { return client.NewBill(b.Build) }
 
 // Doing says what happens to a build without a verdict.
 func (b shownBuild) Doing() string {
@@ -44,6 +56,9 @@ func (b shownBuild) TookMillis() int64 { return b.VerdictMillis - b.SubmittedMil
 
 // Tone is the CSS class for the verdict.
 func (b shownBuild) Tone() string {
+	if b.Stopped() {
+		return "warn"
+	}
 	switch b.Verdict {
 	case "":
 		return "busy"

@@ -88,6 +88,8 @@ func (p *buildPage) Why(a *gavelv1.Attempt) string {
 	switch {
 	case a.Undrawn:
 		return "named in the terms, because it had given direct answers"
+	case isBuilder(a) && p.Lane == build.LaneRate.String():
+		return "chosen by its rate among the free workers"
 	case isBuilder(a) && p.Epoch != 0:
 		return fmt.Sprintf("chosen by its ask in epoch %d", p.Epoch)
 	case isBuilder(a) && p.Lane == build.LaneLottery.String():

@@ -43,6 +43,7 @@ var encoded = []struct{ by, name string }{
 	{"pool list (each), pool create, pool show, lease bid, lease lend, ticket buy", "cmd/gavel.poolReport"},
 	{"pool show --case", "cmd/gavel.marketCase"},
 	{"pool verify (each)", "cmd/gavel.poolCheck"},
+	{"quote", "api/client.Quote"},
 	{"rebuild", "cmd/gavel.rebuildReport"},
 	{"rebuild deb, rebuild gotoolchain", "cmd/gavel.publishedReport"},
 	{"status without a build (each)", "api/client.Recent"},

@@ -34,7 +34,7 @@ var rooms = []room{
 	// and the mapping of REAPI actions serve requesters and workers alike.
 	{"api", append([]string{"internal/assured", "cas", "verify/attest"}, pureLeaves...), append([]string{"github.com/bazelbuild/remote-apis"}, protocol...)},
 	// What a program does with a farm; it knows neither coordinator nor worker.
-	{"api/client", append([]string{"internal/tokens/logkey", "internal/annex", "internal/ociimage", "internal/assured", "api", "cas", "verify", "raftfsm", "sandbox"}, leaves...), append([]string{"github.com/opencontainers/go-digest", "golang.org/x/sys"}, protocol...)},
+	{"api/client", append([]string{"internal/sizing", "internal/tokens/logkey", "internal/annex", "internal/ociimage", "internal/assured", "api", "cas", "verify", "raftfsm", "sandbox"}, leaves...), append([]string{"github.com/opencontainers/go-digest", "golang.org/x/sys"}, protocol...)},
 	{"api/client/upload", append([]string{"api", "cas", "verify", "sandbox", "internal/gitconfig"}, leaves...), nil},
 	{"internal/gitconfig", []string{"verify/typed"}, []string{"github.com/go-git/gcfg"}},
 	{"api/execution", append([]string{"internal/reapi", "api", "cas"}, pureLeaves...), reapi},
@@ -42,7 +42,7 @@ var rooms = []room{
 	{"internal/reapi/batch", []string{"api/action", "cas/tree"}, nil},
 	{"internal/annex", append([]string{"api/seal", "api/action", "cas"}, pureLeaves...), nil},
 	{"internal/reapi/platform", append([]string{"internal/ociimage", "internal/quantity", "api", "sandbox", "verify/attest"}, pureLeaves...), append([]string{"github.com/kballard/go-shellquote"}, reapi...)},
-	{"internal/reapi/pipeline", append([]string{"internal/reapi/platform", "internal/annex", "internal/reapi/batch", "internal/assured", "api", "cas"}, pureLeaves...), append([]string{"golang.org/x/sync"}, reapi...)},
+	{"internal/reapi/pipeline", append([]string{"internal/sizing", "internal/reapi/platform", "internal/annex", "internal/reapi/batch", "internal/assured", "api", "cas"}, pureLeaves...), append([]string{"golang.org/x/sync"}, reapi...)},
 	{"internal/reapi/frontend", append([]string{"internal/reapi/platform", "internal/annex", "internal/reapi/pipeline", "internal/assured", "api", "cas"}, pureLeaves...), append([]string{"golang.org/x/sync"}, reapi...)},
 	{"internal/reapi/remote", append([]string{"internal/ociimage", "verify/attest", "internal/reapi/platform", "internal/annex", "internal/reapi/pipeline", "internal/reapi/frontend", "internal/assured", "api", "cas"}, pureLeaves...), reapi},
 	{"internal/reapi", []string{"internal", "coordinator/members", "coordinator/mirror", "coordinator/service", "raftfsm", "api", "cas"}, append([]string{"golang.org/x/sync"}, reapi...)},
@@ -73,7 +73,8 @@ var rooms = []room{
 	{"internal/toolstamp", nil, []string{"golang.org/x/sys"}},
 	{"internal/assured", append([]string{"api/gavel", "cas"}, pureLeaves...), protocol},
 	{"internal/answers", []string{"internal/reapi/pipeline", "cas", "raftfsm", "api", "coordinator/members", "coordinator/service", "internal/assurance", "internal/assured"}, append([]string{"go.etcd.io/bbolt"}, protocol...)},
-	{"internal/tokens", []string{"raftfsm", "api", "sandbox"}, protocol},
+	{"internal/sizing", append([]string{"api/action", "api/gavel", "api/words", "sandbox"}, pureLeaves...), nil},
+	{"internal/tokens", []string{"internal/sizing", "raftfsm", "api", "sandbox"}, protocol},
 	{"internal/format", nil, nil},
 	{"internal/poolsize", []string{"api/gavel", "api/words", "raftfsm/build"}, nil},
 	{"internal/retry", nil, nil},

@@ -1,6 +1,7 @@
 package tokens
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -12,6 +13,7 @@ import (
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
+	"gavel/internal/sizing"
 	"gavel/internal/tokens/logkey"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -70,20 +72,43 @@ func Open(ctx context.Context, farm *client.Farm, order Order) (Token, error) {
 	return t, nil
 }
 
+// In returns the order of one build on a farm. One that names no pool and no flat price takes the farm's rate pool.
+// --max-price and --budget mean what they did before there was one.
+func (order Order) In(info *gavelv1.InfoResponse) client.Order {
+	each := order.Each
+	if each.Pool == "" && each.MaxPrice == nil && each.Budget == nil {
+		each.Pool = sizing.DefaultPool(info.Pools)
+	}
+	return each
+}
+
+// Caps returns the most that a standing order allows for one build.
+func Caps(o *build.StandingOrder) (c sizing.Caps) {
+	if o.MaxPrice > 0 {
+		c.Price = &o.MaxPrice
+	}
+	if most := min(cmp.Or(o.Budget, o.Total), o.Total); most > 0 {
+		c.Budget = &most
+	}
+	return c
+}
+
 // command fills in the pool's defaults, and refuses an order under which no action could be built.
 func (order Order) command(info *gavelv1.InfoResponse) (*build.OpenOrder, error) {
-	each := order.Each
+	each := order.In(info)
 	each.Action = action.Action{Root: sandbox.HostRoot, TimeoutMillis: action.ForeignTimeout}
 	t, pool, err := each.Terms(info, build.ID{})
 	if err != nil {
 		return nil, err
 	}
 	o := build.StandingOrder{Name: order.Name, Pool: pool.Name, Validators: t.Validators, SamplePPM: t.SamplePPM, Total: order.Total, Early: order.Early, TestsOnce: order.TestsOnce}
-	if each.MaxPrice != nil || pool.Lane != build.LaneBatch.String() { // a batch pool's default depends on the action
+	if each.MaxPrice != nil {
+		o.MaxPrice = *each.MaxPrice
+	} else if pool.Lane != build.LaneBatch.String() && pool.Lane != build.LaneRate.String() { // their defaults depend on the action
 		o.MaxPrice = t.Reserve
 	}
 	if each.Budget != nil {
-		o.Budget = t.Budget
+		o.Budget = *each.Budget
 	}
 	each.Budget = nil
 	least, _, err := each.Terms(info, build.ID{})

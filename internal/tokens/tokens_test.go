@@ -17,8 +17,10 @@ import (
 	"gavel/api/action"
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/sizing"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
+	"gavel/raftfsm/wire"
 )
 
 func sample(n byte) Token { return Token{order: build.ID{n}, secret: [48]byte{1, 47: n}} }
@@ -79,6 +81,45 @@ var farmInfo = &gavelv1.InfoResponse{AuctioneerFee: 100, ValidatorFee: 1000, Upl
 	{Name: "batch", Lane: "batch", Reserve: 5000}, {Name: "metered", Lane: "batch", Reserve: 7, Metered: true},
 }}
 
+func TestAnOrderTakesTheRatePoolUnlessToldOtherwise(t *testing.T) {
+	rate := &build.Pool{Name: "rate", Lane: build.LaneRate, Domain: build.DomainOperator, Rate: build.DefaultRateRules()}
+	pools := []*gavelv1.Pool{
+		{Name: "spot", Lane: "spot"}, {Name: "empty", Lane: "rate"}, {Name: "rate", Lane: "rate", Shares: "spot", Workers: 6, Rules: wire.Encode(rate)},
+	}
+	market := &gavelv1.InfoResponse{Rules: uint32(build.NewestRules), Pools: pools}
+	private := &gavelv1.InfoResponse{Rules: market.Rules, Pools: append([]*gavelv1.Pool{{Name: "house", Lane: "house"}}, pools...)}
+	for _, c := range []struct {
+		info *gavelv1.InfoResponse
+		each client.Order
+		want string
+	}{
+		{market, client.Order{}, "rate"}, {market, client.Order{Pool: "spot"}, "spot"}, {private, client.Order{}, "house"},
+		{market, client.Order{MaxPrice: new(escrow.One)}, "spot"}, {market, client.Order{Budget: new(50 * escrow.One)}, "spot"},
+		{market, client.Order{Pool: "rate", MaxPrice: new(escrow.One)}, "rate"},
+	} {
+		c.each.Validators, c.each.SamplePPM = 2, 50_000
+		m, err := Order{Each: c.each, For: time.Hour}.command(c.info)
+		if err != nil || m.Order.Pool != c.want || m.Order.SamplePPM != 50_000 {
+			t.Fatalf("%+v: %+v, %v; want pool %s", c.each, m, err, c.want)
+		}
+		if c.want != "rate" {
+			continue
+		}
+		// A build of an hour is within the order unless it names a price, and never for more than its size can cost.
+		long := &build.Terms{Pool: "rate", Validators: 2, SamplePPM: 50_000, TimeoutMillis: 3_600_000}
+		if err := sizing.Declare(long, rate, build.Size{CPUMillis: 1000}, sizing.Estimate{Millis: 3_600_000}, sizing.Caps{}); err != nil {
+			t.Fatal(err)
+		}
+		covers := func() error { return m.Order.Covers(long, new(build.Params), rate, rate, new(build.Platforms)) }
+		if err := covers(); (err == nil) != (c.each.MaxPrice == nil) {
+			t.Errorf("%+v: %v", c.each, err)
+		}
+		if long.Budget++; covers() == nil {
+			t.Errorf("%+v allows a budget above the least", c.each)
+		}
+	}
+}
+
 // A token's terms are those that its owner would sign, and the farm finds them within the order.
 func TestTermsAreTheOwners(t *testing.T) {
 	a := action.Action{Root: "host", TimeoutMillis: 30_000}
@@ -104,7 +145,7 @@ func TestTermsAreTheOwners(t *testing.T) {
 			if pool.Lane == "batch" {
 				rules = &build.Pool{Lane: build.LaneBatch, Batch: build.BatchRules{Reserve: escrow.Credits(pool.Reserve), Metered: pool.Metered}}
 			}
-			if err := m.Order.Covers(got, params, rules, new(build.Platforms)); err != nil {
+			if err := m.Order.Covers(got, params, rules, rules, new(build.Platforms)); err != nil {
 				t.Errorf("%s: %v", pool.Name, err)
 			}
 		}

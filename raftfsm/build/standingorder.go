@@ -31,9 +31,10 @@ type StandingOrder struct {
 	Pool       string
 	Validators uint32 // at least
 	SamplePPM  uint32 // at least
-	// MaxPrice bounds a build's maximum price. In a batch pool 0 stands for the pool's reserve.
+	// MaxPrice bounds a build's maximum price. In a batch pool 0 stands for the pool's reserve, and in a rate pool
+	// for the price that follows from each build's size.
 	MaxPrice  escrow.Credits
-	Budget    escrow.Credits // of one build; 0 stands for Terms.MinBudget
+	Budget    escrow.Credits // of one build; 0 stands for Pool.LeastBudget
 	Total     escrow.Credits // of all builds; Held + Spent never exceeds it
 	Early     bool           // builds may be provisional and name their builder
 	TestsOnce bool           // builds may ask for no rebuild; a coordinator lets only tests do so
@@ -133,8 +134,9 @@ type SubmitFor struct {
 func (m *SubmitFor) Code(c *wire.Coder) { c.Bytes32(&m.Order); m.Terms.Code(c) }
 
 // Covers returns an error if terms are not within the order. It does not look at the total. pool is the order's
-// own, whose prices also bound a build that the table of platforms routes to another pool.
-func (o *StandingOrder) Covers(t *Terms, p *Params, pool *Pool, table *Platforms) error {
+// own, whose prices also bound a build that the table of platforms routes to another pool. to is the pool of
+// the terms. A rate pool has no price that could bound a build in a flat pool, so only the order's amounts do.
+func (o *StandingOrder) Covers(t *Terms, p *Params, pool, to *Pool, table *Platforms) error {
 	switch {
 	case t.Pool != o.Pool && !table.RoutesTo(t.Pool):
 		return fmt.Errorf("the order is for pool %s, not %s", o.Pool, t.Pool)
@@ -152,12 +154,18 @@ func (o *StandingOrder) Covers(t *Terms, p *Params, pool *Pool, table *Platforms
 		if most := pool.Batch.Most(t.TimeoutMillis); t.Reserve > most {
 			return fmt.Errorf("the order allows the pool's highest price of %s credits, not %s", most, t.Reserve)
 		}
+	case o.MaxPrice == 0 && pool.Lane == LaneRate:
+		if to.Lane == LaneRate && t.Reserve > to.Rate.Most(t) {
+			return fmt.Errorf("the order allows the highest price for this size, %s credits, not %s", to.Rate.Most(t), t.Reserve)
+		}
 	case t.Reserve > o.MaxPrice:
 		return fmt.Errorf("the order allows a maximum price of %s credits, not %s", o.MaxPrice, t.Reserve)
 	}
 	budget := o.Budget
-	if budget == 0 {
-		budget = t.MinBudget(p)
+	if budget == 0 && (pool.Lane == LaneRate || to.Lane == LaneRate) {
+		budget = to.LeastBudget(p, t)
+	} else if budget == 0 {
+		budget = pool.LeastBudget(p, t)
 	}
 	if t.Budget > budget {
 		return fmt.Errorf("the order allows a budget of %s credits for one build, not %s", budget, t.Budget)

@@ -1458,6 +1458,10 @@ type Build struct {
 	Size               *Size                  `protobuf:"bytes,150,opt,name=size,proto3" json:"size,omitempty"`                                              // if the terms declare one
 	LimitMillis        int64                  `protobuf:"varint,151,opt,name=limit_millis,json=limitMillis,proto3" json:"limit_millis,omitempty"`            // after which a run is stopped
 	Rate               int64                  `protobuf:"varint,152,opt,name=rate,proto3" json:"rate,omitempty"`                                             // in a rate pool: what the builder earns for a core-second; after the award
+	ValidatorRate      int64                  `protobuf:"varint,160,opt,name=validator_rate,json=validatorRate,proto3" json:"validator_rate,omitempty"`      // in a rate pool: what every other run earns for a core-second
+	FixedMillis        int64                  `protobuf:"varint,161,opt,name=fixed_millis,json=fixedMillis,proto3" json:"fixed_millis,omitempty"`            // in a rate pool: paid for each run beside its time
+	PaidCpuMillis      int64                  `protobuf:"varint,162,opt,name=paid_cpu_millis,json=paidCpuMillis,proto3" json:"paid_cpu_millis,omitempty"`    // in a rate pool: for how many thousandths of a core each run is paid
+	Terms              []byte                 `protobuf:"bytes,163,opt,name=terms,proto3" json:"terms,omitempty"`                                            // canonical build.Terms, if status is "stopped": its rate pool ended it before its timeout
 	Scoring            *Scoring               `protobuf:"bytes,180,opt,name=scoring,proto3" json:"scoring,omitempty"`                                        // of an auction that is not one for the second price
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
@@ -2009,6 +2013,34 @@ func (x *Build) GetRate() int64 {
 		return x.Rate
 	}
 	return 0
+}
+
+func (x *Build) GetValidatorRate() int64 {
+	if x != nil {
+		return x.ValidatorRate
+	}
+	return 0
+}
+
+func (x *Build) GetFixedMillis() int64 {
+	if x != nil {
+		return x.FixedMillis
+	}
+	return 0
+}
+
+func (x *Build) GetPaidCpuMillis() int64 {
+	if x != nil {
+		return x.PaidCpuMillis
+	}
+	return 0
+}
+
+func (x *Build) GetTerms() []byte {
+	if x != nil {
+		return x.Terms
+	}
+	return nil
 }
 
 func (x *Build) GetScoring() *Scoring {
@@ -2731,7 +2763,9 @@ func (x *Transfer) GetAmount() int64 {
 type ListBuildsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Limit         uint32                 `protobuf:"varint,1,opt,name=limit,proto3" json:"limit,omitempty"`
-	Skip          uint32                 `protobuf:"varint,2,opt,name=skip,proto3" json:"skip,omitempty"` // leaves out that many of the newest
+	Skip          uint32                 `protobuf:"varint,2,opt,name=skip,proto3" json:"skip,omitempty"`                    // leaves out that many of the newest
+	Command       []byte                 `protobuf:"bytes,160,opt,name=command,proto3" json:"command,omitempty"`             // unless empty: only the caller's decided builds of the command with this key, and skip is ignored
+	SoldIn        string                 `protobuf:"bytes,161,opt,name=sold_in,json=soldIn,proto3" json:"sold_in,omitempty"` // unless empty: only builds of this pool whose builder was paid
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2778,6 +2812,20 @@ func (x *ListBuildsRequest) GetSkip() uint32 {
 		return x.Skip
 	}
 	return 0
+}
+
+func (x *ListBuildsRequest) GetCommand() []byte {
+	if x != nil {
+		return x.Command
+	}
+	return nil
+}
+
+func (x *ListBuildsRequest) GetSoldIn() string {
+	if x != nil {
+		return x.SoldIn
+	}
+	return ""
 }
 
 type ListBuildsResponse struct {
@@ -6926,7 +6974,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\vcoordinator\x18\x06 \x01(\fR\vcoordinator\x12\x1c\n" +
 	"\tsignature\x18\a \x01(\fR\tsignature\"'\n" +
 	"\x0fGetBuildRequest\x12\x14\n" +
-	"\x05build\x18\x01 \x01(\fR\x05build\"\xdf\x12\n" +
+	"\x05build\x18\x01 \x01(\fR\x05build\"\xeb\x13\n" +
 	"\x05Build\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x1c\n" +
 	"\trequester\x18\x02 \x01(\fR\trequester\x12\x14\n" +
@@ -7012,7 +7060,11 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x10streams_compared\x18p \x01(\fR\x0fstreamsCompared\x12#\n" +
 	"\x04size\x18\x96\x01 \x01(\v2\x0e.gavel.v1.SizeR\x04size\x12\"\n" +
 	"\flimit_millis\x18\x97\x01 \x01(\x03R\vlimitMillis\x12\x13\n" +
-	"\x04rate\x18\x98\x01 \x01(\x03R\x04rate\x12,\n" +
+	"\x04rate\x18\x98\x01 \x01(\x03R\x04rate\x12&\n" +
+	"\x0evalidator_rate\x18\xa0\x01 \x01(\x03R\rvalidatorRate\x12\"\n" +
+	"\ffixed_millis\x18\xa1\x01 \x01(\x03R\vfixedMillis\x12'\n" +
+	"\x0fpaid_cpu_millis\x18\xa2\x01 \x01(\x03R\rpaidCpuMillis\x12\x15\n" +
+	"\x05terms\x18\xa3\x01 \x01(\fR\x05terms\x12,\n" +
 	"\ascoring\x18\xb4\x01 \x01(\v2\x11.gavel.v1.ScoringR\ascoring\"d\n" +
 	"\aScoring\x12\x14\n" +
 	"\x05falls\x18\x01 \x01(\bR\x05falls\x12\x16\n" +
@@ -7086,10 +7138,12 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\apurpose\x18\x02 \x01(\tR\apurpose\x12\x12\n" +
 	"\x04from\x18\x03 \x01(\tR\x04from\x12\x0e\n" +
 	"\x02to\x18\x04 \x01(\tR\x02to\x12\x16\n" +
-	"\x06amount\x18\x05 \x01(\x03R\x06amount\"=\n" +
+	"\x06amount\x18\x05 \x01(\x03R\x06amount\"r\n" +
 	"\x11ListBuildsRequest\x12\x14\n" +
 	"\x05limit\x18\x01 \x01(\rR\x05limit\x12\x12\n" +
-	"\x04skip\x18\x02 \x01(\rR\x04skip\"=\n" +
+	"\x04skip\x18\x02 \x01(\rR\x04skip\x12\x19\n" +
+	"\acommand\x18\xa0\x01 \x01(\fR\acommand\x12\x18\n" +
+	"\asold_in\x18\xa1\x01 \x01(\tR\x06soldIn\"=\n" +
 	"\x12ListBuildsResponse\x12'\n" +
 	"\x06builds\x18\x01 \x03(\v2\x0f.gavel.v1.BuildR\x06builds\"\x11\n" +
 	"\x0fAccountsRequest\"\xb9\x01\n" +

@@ -24,7 +24,7 @@ type orderFlags struct {
 func (f *orderFlags) add(c *cobra.Command, lasts time.Duration, noTotal string) {
 	f.maxPrice.Value = client.DefaultMaxPrice
 	flags := c.Flags()
-	flags.StringVar(&f.pool, "pool", "", "the pool that builds (default: the farm's first pool)")
+	flags.StringVar(&f.pool, "pool", "", "the pool that builds (default: the farm's rate pool; its first pool if that is private, or with --max-price or --budget)")
 	flags.Uint32Var(&f.validators, "validators", client.DefaultValidators, "how many other machines build an action again")
 	flags.StringVar(&f.verify, "verify", "100%", "the chance that other machines build an action again, such as 5%")
 	flags.Var(cli.Tests(&f.testsOnce), "tests", "once: nobody runs a test again; verify: tests follow --verify")

@@ -25,6 +25,7 @@ import (
 	"gavel/internal/reapi/frontend"
 	"gavel/internal/reapi/pipeline"
 	"gavel/internal/reapi/remote"
+	"gavel/internal/sizing"
 	"gavel/internal/tokens"
 	"gavel/raftfsm/build"
 )
@@ -52,6 +53,9 @@ Each action is submitted with your key, under one order: the flags below say in
 which pool, how often it is built again, and what it may cost. What the actions
 cost together never exceeds --total. After --for the order expires.
 
+The actions go to the farm's rate pool, and cost their time. With --max-price or
+--budget and without --pool they go to its first pool, at flat prices.
+
 With --early Bazel gets each result before others have built it again, where a
 private pool allows that. Run gavel confirm before you publish what was built.
 
@@ -78,11 +82,7 @@ gavel up prints.`,
 }
 
 // feasible returns an error if no action at all can be built under the order.
-func (f *proxyFlags) feasible(ctx context.Context, farm *client.Farm, terms func(*gavelv1.InfoResponse, *action.Action) (*build.Terms, error)) error {
-	info, err := farm.Info(ctx)
-	if err != nil {
-		return cli.Refused(err)
-	}
+func (f *proxyFlags) feasible(info *gavelv1.InfoResponse, terms func(*gavelv1.InfoResponse, *action.Action) (*build.Terms, error)) error {
 	if f.testsOnce && !build.Rules(info.Rules).Has(build.RuleTestsOnce) {
 		return cli.Refused(fmt.Errorf("--tests once needs the market's rules %d, and the farm is under rules %d: leave it out, or the admin switches with `gavel cluster rules newest`", build.RuleTestsOnce.Since(), max(1, info.Rules)))
 	}
@@ -143,7 +143,7 @@ func proxy(ctx context.Context, term *cli.Terminal, f *proxyFlags) error {
 		frontend.RegisterRelay(g, farm.CASConn(), token.String(), userOf, notes)
 	} else {
 		session := frontend.Session{Notes: notes, Pages: pages, Flags: again(f.farm, f.key)}
-		s, err := f.server(ctx, farm, order.Each, until, session, slog.New(slog.NewTextHandler(term.Err, nil)))
+		s, err := f.server(ctx, farm, order, until, session, slog.New(slog.NewTextHandler(term.Err, nil)))
 		if err != nil {
 			return err
 		}
@@ -167,22 +167,27 @@ func proxy(ctx context.Context, term *cli.Terminal, f *proxyFlags) error {
 }
 
 // server starts the pipeline of an order in this process.
-func (f *proxyFlags) server(ctx context.Context, farm *client.Farm, each client.Order, until time.Time, session frontend.Session, log *slog.Logger) (*frontend.Server, error) {
+func (f *proxyFlags) server(ctx context.Context, farm *client.Farm, order tokens.Order, until time.Time, session frontend.Session, log *slog.Logger) (*frontend.Server, error) {
 	logKey, err := farm.LogKey()
 	if err != nil {
 		return nil, err
 	}
-	public := logKey.Public()
+	info, err := farm.Info(ctx)
+	if err != nil {
+		return nil, cli.Refused(err)
+	}
+	each, public := order.In(info), logKey.Public()
 	terms := func(info *gavelv1.InfoResponse, a *action.Action) (*build.Terms, error) {
 		o := each
 		o.Action = *a
 		t, _, err := o.Terms(info, public)
 		return t, err
 	}
-	if err := f.feasible(ctx, farm, terms); err != nil {
+	if err := f.feasible(info, terms); err != nil {
 		return nil, err
 	}
-	parts, err := remote.Parts(farm.Client, pipeline.Order{Terms: terms, Total: f.total.Value, Until: until, LogKey: logKey, TestsOnce: f.testsOnce}, log)
+	caps := sizing.Caps{Price: each.MaxPrice, Budget: each.Budget}
+	parts, err := remote.Parts(farm.Client, pipeline.Order{Terms: terms, Caps: caps, Total: f.total.Value, Until: until, LogKey: logKey, TestsOnce: f.testsOnce}, log)
 	if err != nil {
 		return nil, err
 	}

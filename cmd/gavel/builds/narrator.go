@@ -1,12 +1,16 @@
 package builds
 
 import (
+	"context"
 	"fmt"
 	"strings"
 
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/words"
+	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/market"
+	"gavel/internal/sizing"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
@@ -52,7 +56,7 @@ func (n *narrator) tell(b *gavelv1.Build) []string {
 	n.rounds(b)
 	if b.Verdict != "" {
 		failed := b.Status != "" && client.Failure(b.Status, b.ExitCode) != ""
-		if failed {
+		if failed && b.Status != sizing.Stopped {
 			n.once("verdict", "verdict: %s, the command FAILED", b.Verdict)
 		}
 		n.once("verdict", "verdict: %s", b.Verdict)
@@ -75,7 +79,7 @@ func (n *narrator) tell(b *gavelv1.Build) []string {
 
 // auction says who bid and who won, or how else the builder was found.
 func (n *narrator) auction(b *gavelv1.Build) {
-	if b.House || b.Winner != "" && b.Bids == 0 {
+	if b.House || b.Lane == build.LaneRate.String() || b.Winner != "" && b.Bids == 0 {
 		if b.Winner != "" {
 			n.once("winner "+b.Winner, "%s", appointment(b))
 		}
@@ -97,6 +101,8 @@ func appointment(b *gavelv1.Build) string {
 	switch b.Lane {
 	case build.LaneBatch.String():
 		return fmt.Sprintf("%s builds it: in epoch %d it had the lowest ask that could take it", b.Winner, b.Epoch)
+	case build.LaneRate.String():
+		return fmt.Sprintf("%s builds it, at a rate of %s for a core-second", b.Winner, escrow.Credits(b.Rate))
 	case build.LaneLease.String():
 		return fmt.Sprintf("%s builds it, without an auction, because it is leased", b.Winner)
 	case build.LaneLottery.String():
@@ -173,4 +179,23 @@ func orUnnamed(name string) string {
 		return "?"
 	}
 	return name
+}
+
+// remind says what a new build waits for if somebody must do something first, such as buy a
+// ticket. Without this message the build would wait silently until its deadline.
+func remind(ctx context.Context, f *client.Farm, term *cli.Terminal, pool *gavelv1.Pool) {
+	if pool.Lane != build.LaneLottery.String() && pool.Lane != build.LaneBatch.String() {
+		return
+	}
+	views, err := market.ReadPools(ctx, f, pool.Name)
+	if err != nil {
+		return // the build was accepted all the same
+	}
+	me, err := f.Account(ctx)
+	if err != nil {
+		return
+	}
+	if text := views[0].Reminder(me); text != "" {
+		term.Say("%s", text)
+	}
 }

@@ -73,6 +73,9 @@ func (f *SubmitFlags) Order(dir string, command []string) (*client.Order, error)
 	if err := f.Limit(a); err != nil {
 		return nil, err
 	}
+	if o.ExpectTime = f.expectTime; f.Given("expect-time") && f.expectTime <= 0 {
+		return nil, cli.Usage("--expect-time %v: want more than 0, such as 90s", f.expectTime)
+	}
 	if a.Root, err = parseRoot(f.Image); err != nil {
 		return nil, err
 	}

@@ -3,6 +3,8 @@ package builds
 import (
 	"strings"
 	"testing"
+
+	"gavel/api/client"
 )
 
 func TestParseRoot(t *testing.T) {
@@ -15,6 +17,14 @@ func TestParseRoot(t *testing.T) {
 	for _, bad := range []string{"", "Debian", "a b", "../x", id[:70], id + "0", strings.ToUpper(id), "sha512:" + id[7:]} {
 		if got, err := parseRoot(bad); err == nil {
 			t.Errorf("parseRoot(%q) = %q", bad, got)
+		}
+	}
+}
+
+func TestWorstExitStatus(t *testing.T) {
+	for _, c := range [][3]int{{client.ExitDone, client.ExitFailed, client.ExitFailed}, {client.ExitFailed, client.ExitUnverified, client.ExitUnverified}, {client.ExitUnexpected, client.ExitFailed, client.ExitFailed}, {client.ExitNoFarm, client.ExitUnverified, client.ExitNoFarm}, {client.ExitDone, client.ExitDone, client.ExitDone}} {
+		if got := worst(c[0], c[1]); got != c[2] {
+			t.Errorf("of %d and %d %d is the worst", c[0], c[1], got)
 		}
 	}
 }

@@ -40,6 +40,9 @@ func (r page) write(term *cli.Terminal) error {
 	if r.Reason != "" {
 		term.Print("  %s", r.Reason)
 	}
+	if r.Stopped() {
+		term.Print("  `gavel wait %s` shows the build that replaces it, and submits one if there is none", client.ShortID(r.Build))
+	}
 	if r.Doing != "" {
 		term.Print("  %s", r.Doing)
 	}
@@ -67,6 +70,10 @@ func (r page) write(term *cli.Terminal) error {
 		term.Print("  its price is fixed when epoch %d of pool %s ends", r.Epoch, r.Pool)
 	}
 	for _, x := range r.Bids {
+		if r.Lane == build.LaneRate.String() {
+			term.Print("  ask of %s: %s for a core-second", x.Worker, escrow.Credits(x.Price))
+			continue
+		}
 		term.Print("  bid of %s: %s%s%s", x.Worker, escrow.Credits(x.Price), promise(&x), remark(&x))
 	}
 	if r.PriorityCharge > 0 {
@@ -77,6 +84,7 @@ func (r page) write(term *cli.Terminal) error {
 	for _, kind := range r.KindsLeftOut {
 		term.Print("  machines of kind %s were left out: they are too few for staked work (gavel worker list)", kind)
 	}
+	r.writeBill(term)
 	r.writeVaried(term)
 	if len(r.Slashed) > 0 {
 		term.Print("  slashed: %s", strings.Join(r.Slashed, ", "))
@@ -128,6 +136,8 @@ func (r page) writeSeats(term *cli.Terminal, title string, seats []client.Seat) 
 	for _, s := range seats {
 		word := "no result"
 		switch {
+		case s.Agreed && r.Stopped():
+			word = "it was stopped too"
 		case s.Agreed && r.Failed():
 			word = "it failed in the same way"
 		case s.Agreed:
@@ -149,7 +159,7 @@ func (r page) writeSeats(term *cli.Terminal, title string, seats []client.Seat) 
 // wages says what the builder asked for and was paid, if its lane has prices.
 func (r page) wages() string {
 	switch {
-	case r.Payment == nil || r.State != build.Settled.String():
+	case r.Payment == nil || r.State != build.Settled.String() || r.Bill != nil:
 		return ""
 	case r.Lane == build.LaneLottery.String():
 		return fmt.Sprintf(", in slot %d of the lottery", r.Slot)
@@ -228,6 +238,8 @@ func (r page) headline() string {
 	switch {
 	case r.Verdict == "":
 		return r.State
+	case r.Stopped():
+		return r.Status
 	case r.Failed() && r.ExitStatus(false) == client.ExitFailed:
 		return "FAILED"
 	}
@@ -257,4 +269,23 @@ func (r page) writeExpected(term *cli.Terminal, delivered bool) {
 			term.Print("  %s %s equal the published %s", diff.QuoteWhole(x.Path), term.Paint(cli.Red, "does NOT"), x.Digest)
 		}
 	}
+}
+
+// writeBill shows what each run of a rate pool's build has earned, and what the stopped builds before it have cost.
+func (r page) writeBill(term *cli.Terminal) {
+	if r.Bill == nil {
+		return
+	}
+	term.Print("  the bill, as rate × cores × (time + the pool's fixed part):")
+	for _, l := range r.Bill.Lines {
+		term.Print("    %-9s %s: %s", l.Role, l.Worker, r.Bill.Product(l))
+	}
+	total := r.Bill.Total
+	for _, stopped := range r.Replaces {
+		if stopped.Bill != nil {
+			term.Print("    stopped   build %s: %s", client.ShortID(stopped.Build), escrow.Credits(stopped.Bill.Total))
+			total += stopped.Bill.Total
+		}
+	}
+	term.Print("    total     %s credits", escrow.Credits(total))
 }

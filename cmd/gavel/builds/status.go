@@ -71,6 +71,8 @@ func listBuilds(ctx context.Context, term *cli.Terminal, dir, key string, asJSON
 		switch {
 		case how == "":
 			how = r.State
+		case r.Stopped:
+			how = "stopped by its pool"
 		case r.ExitCode != nil && *r.ExitCode != 0:
 			how = fmt.Sprintf("%s, exit status %d", how, *r.ExitCode)
 		}

@@ -1,4 +1,4 @@
-// Package builds has the commands about builds: submit, init, wait, status, logs, download,
+// Package builds has the commands about builds: submit, quote, init, wait, status, logs, download,
 // cancel and diff. It owns their flags and how a report is shown; package gavel/api/client does the
 // work. It never decides anything about a build.
 package builds
@@ -49,6 +49,7 @@ type SubmitFlags struct {
 	locks        []string
 	fetch        []string
 	Timeout      time.Duration
+	expectTime   time.Duration
 	memory       string
 	cpus         string
 	source       string
@@ -130,6 +131,11 @@ Who builds, and what you pay:
   - In a batch pool the price is fixed when the epoch ends, which can be after
     you have the result. In a lottery pool the builder earns a fixed fee, and
     you need a ticket (gavel ticket buy).
+  - In a rate pool (--pool rate) you pay builder and validators for their time.
+    The farm expects the time of your earlier builds of COMMAND, or that of
+    --expect-time. A build that runs several times as long is stopped and paid,
+    and gavel submits it again with a longer time. It gets 1 CPU without --cpus.
+  - gavel quote, with the same arguments, says what a build will cost.
 
 With --vary, each validator builds once more in another environment and finds
 out which part of it changes the result: build path, host name, user id, umask,
@@ -174,23 +180,38 @@ Exit status:
   5  verified and succeeded, but an output is not what --expect says
   130  interrupted, such as by Ctrl-C. A build that was submitted goes on, and the
      last message says how to come back to it`,
-		Args: func(_ *cobra.Command, args []string) error {
-			switch {
-			case len(args) == 0:
-				return cli.Usage("what should be built? Give DIR -- COMMAND…")
-			case len(args) == 1:
-				return cli.Usage("how is %s built? Give the command after --, such as -- make", args[0])
-			}
-			return nil
-		},
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
-			f.Given = c.Flags().Changed
-			if err := f.misplacedVary(args, c.ArgsLenAtDash()); err != nil {
-				return err
-			}
-			return submit(ctx, cli.NewTerminal(c), f, args[0], args[1:])
-		}),
 	}
+	return f.command(c, submit)
+}
+
+// command gives c the arguments and the flags of submit.
+func (f *SubmitFlags) command(c *cobra.Command, run func(context.Context, *cli.Terminal, *SubmitFlags, *client.Farm, *client.Order) error) *cobra.Command {
+	c.Args = func(_ *cobra.Command, args []string) error {
+		switch {
+		case len(args) == 0:
+			return cli.Usage("what should be built? Give DIR -- COMMAND…")
+		case len(args) == 1:
+			return cli.Usage("how is %s built? Give the command after --, such as -- make", args[0])
+		}
+		return nil
+	}
+	c.RunE = cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
+		f.Given = c.Flags().Changed
+		if err := f.misplacedVary(args, c.ArgsLenAtDash()); err != nil {
+			return err
+		}
+		term := cli.NewTerminal(c)
+		order, err := f.checkedOrder(term, args[0], args[1:])
+		if err != nil {
+			return err
+		}
+		farm, err := client.ConnectKey(ctx, f.Farm, f.Key)
+		if err != nil {
+			return err
+		}
+		defer farm.Close()
+		return run(ctx, term, f, farm, order)
+	})
 	f.AddMarket(c)
 	flags := c.Flags()
 	flags.SetInterspersed(true)
@@ -228,29 +249,30 @@ func (f *SubmitFlags) AddMarket(c *cobra.Command) {
 	flags.StringVar(&f.onUnverified, "on-unverified", "fail", "the exit status if the result is not verified: fail (3) or warn (0)")
 	flags.StringArrayVar(&f.Env, "env", nil, "set the variable K to V, as `K=V`; repeat it for more")
 	flags.StringVar(&f.memory, "memory", "", "how much memory the command may use, such as 4GiB (default 2GiB)")
-	flags.StringVar(&f.cpus, "cpus", "", "how many CPUs the command may use, such as 1.5 (default: all)")
+	flags.DurationVar(&f.expectTime, "expect-time", 0, "how long the command will run, for bids and for a rate pool's price (default: as your earlier builds of it)")
+	flags.StringVar(&f.cpus, "cpus", "", "how many CPUs the command may use, such as 1.5 (default: all, but 1 in a rate pool)")
 }
 
-// submit builds a directory, and returns when the build has settled.
-func submit(ctx context.Context, term *cli.Terminal, f *SubmitFlags, dir string, command []string) error {
+// checkedOrder returns the order of a command line, and warns of the usual mistakes in one.
+func (f *SubmitFlags) checkedOrder(term *cli.Terminal, dir string, command []string) (*client.Order, error) {
 	order, err := f.Order(dir, command)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if i := slices.IndexFunc(order.Action.Outputs, client.IsPattern); i >= 0 {
 		term.Say("--output %s: %s", order.Action.Outputs[i], client.PatternAdvice)
 	}
 	if text := client.OneWord(dir, command); text != "" {
 		if !strings.Contains(command[0], "/") { // an image may have the file
-			return cli.Usage("%s", text)
+			return nil, cli.Usage("%s", text)
 		}
 		term.Say("%s", text)
 	}
-	farm, err := client.ConnectKey(ctx, f.Farm, f.Key)
-	if err != nil {
-		return err
-	}
-	defer farm.Close()
+	return order, nil
+}
+
+// submit builds a directory, and returns when the build has settled.
+func submit(ctx context.Context, term *cli.Terminal, f *SubmitFlags, farm *client.Farm, order *client.Order) error {
 	return f.CarryOut(ctx, term, farm, order)
 }
 
@@ -307,9 +329,12 @@ func (f *SubmitFlags) once(ctx context.Context, term *cli.Terminal, farm *client
 			term.Say("you had this build verified before. Its result is used again, and you pay nothing. This is its history:")
 		}
 	}
-	report, err := follow(ctx, farm, term, id, "")
+	report, err := follow(ctx, farm, term, &id, "")
 	if err != nil {
-		return nil, Undecided(ctx, farm, text, err)
+		return nil, Undecided(ctx, farm, hex.EncodeToString(id[:]), err)
+	}
+	if f.receipt != "" && len(report.Replaces) > 0 {
+		term.Say("the receipt is that of the first build, %s", client.ShortID(text))
 	}
 	if report.Contradicted && !order.Cached {
 		_ = farm.Record(ctx, id[:], false) // without the record gavel confirm names the result
@@ -364,13 +389,16 @@ func Undecided(ctx context.Context, f *client.Farm, text string, err error) erro
 	return &cli.Exit{Code: client.ExitUnverified, Err: fmt.Errorf("following build %s: %w. %s", text, refusal.Plain(err), next)}
 }
 
-// follow shows the events of a build until it has settled, and returns its report. The prefix
-// stands before each line, if several builds are shown.
-func follow(ctx context.Context, f *client.Farm, term *cli.Terminal, id [32]byte, prefix string) (*client.Report, error) {
+// follow shows the events of a build until it has settled, and returns its report. If a rate pool stops the build, id
+// becomes the build that replaces it. The prefix stands before each line, if several builds are shown.
+func follow(ctx context.Context, f *client.Farm, term *cli.Terminal, id *[32]byte, prefix string) (*client.Report, error) {
 	narrator := newNarrator()
 	pulse := cli.NewPulse(ctx, f, term, prefix)
 	defer pulse.Stop()
-	return f.Wait(ctx, id, func(b *gavelv1.Build) {
+	return f.Finish(ctx, *id, func(b *gavelv1.Build) {
+		if [32]byte(b.Id) != *id {
+			*id, narrator = [32]byte(b.Id), newNarrator()
+		}
 		pulse.Show(b)
 		for _, line := range narrator.tell(b) {
 			term.Say("%s%s", prefix, line)

@@ -44,6 +44,9 @@ BUILD is the build's id, or at least its first 8 digits. With --json it prints
 one line for each build, in the order in which you name them, with the same
 content as gavel status --json.
 
+If a rate pool stops a build because it runs far longer than expected, wait
+submits it again with a longer time, as gavel submit does, and shows that build.
+
 Exit status: that of gavel submit. With several builds it is the worst of them.
 It is 3 if --timeout is over, and 130 if you interrupt it. The builds go on.`,
 		Args: func(_ *cobra.Command, args []string) error {
@@ -104,13 +107,14 @@ func waitFor(ctx context.Context, f *client.Farm, term *cli.Terminal, ids [][32]
 	}
 	all := make([]ended, len(ids))
 	var group sync.WaitGroup
+	term.Watch(f)
 	for i, id := range ids {
 		group.Go(func() {
 			prefix := ""
 			if len(ids) > 1 {
 				prefix = hex.EncodeToString(id[:client.MinBuildPrefix/2]) + ": "
 			}
-			all[i].report, all[i].err = follow(ctx, f, term, id, prefix)
+			all[i].report, all[i].err = follow(ctx, f, term, &ids[i], prefix)
 		})
 	}
 	group.Wait()

@@ -54,7 +54,7 @@ const notCalled = "-"
 // speaking are the commands that speak to a farm, each with arguments that it needs. src is a
 // project, and own a key.
 var speaking = map[string]string{
-	"submit": "--output out src -- make", "init": "--output out src", "wait": "ab12", "status": "", "builds": "", "logs": "ab12",
+	"submit": "--output out src -- make", "quote": "--output out src -- make", "init": "--output out src", "wait": "ab12", "status": "", "builds": "", "logs": "ab12",
 	"download": "ab12 -o new", "cancel": "ab12", "diff": "ab12", "flaky": "", "confirm": "", "proxy": "", "login": "--web",
 	"audit": "", "statement": "", "audit export": "-o new", "challenge": notCalled, // it first reads a statement
 	"rebuild deb": notCalled, "rebuild gotoolchain": notCalled, // they first download what others published

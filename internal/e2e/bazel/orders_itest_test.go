@@ -93,7 +93,7 @@ func TestCoordinatorSubmitsUnderAnOrder(t *testing.T) {
 	refuses(f, "--total", "keys", "token")
 	refuses(f, "too little", "keys", "token", "--total", "1")
 	refuses(f, "only private pools", "keys", "token", "--total", "50", "--early")
-	token := must(tokens.Parse(f.Cli(client.ExitDone, "keys", "token", "--key", key, "--total", "50", "--name", "laptop")))(t)
+	token := must(tokens.Parse(f.Cli(client.ExitDone, "keys", "token", "--key", key, "--pool", "default", "--total", "50", "--name", "laptop")))(t)
 	refuses(f, "no token", "keys", "token", "revoke", token.String())
 
 	id := submitFor(f, key, token, "echo for the owner")

@@ -33,16 +33,17 @@ const (
 // batcher gives the farm as many builds as it has room for. Short actions share a shift, and a lone action is a
 // batch of one.
 type batcher struct {
-	next     Executor
-	capacity func() batch.Capacity
-	alone    bool
-	store    *blobs
-	tasks    *tasks
-	log      *slog.Logger
-	changed  chan struct{} // wakes dispatch
+	next    Executor
+	order   *standing
+	alone   bool
+	store   *blobs
+	tasks   *tasks
+	log     *slog.Logger
+	changed chan struct{} // wakes dispatch
 
-	mu    sync.Mutex // guards the queue, and the rows' field batch
+	mu    sync.Mutex // guards what follows, and the rows' field batch
 	queue *batch.Queue
+	means *batch.Means
 }
 
 // row is an action in the queue.
@@ -58,6 +59,7 @@ type outcome struct {
 	err    error
 	again  int
 	seen   batch.Estimate // how long it took; zero if that is not known
+	outran time.Duration  // unless 0, it was stopped after this time
 	final  func() outcome // in place of answer.Final
 }
 
@@ -67,8 +69,8 @@ type flight struct {
 	cancel context.CancelCauseFunc
 }
 
-func newBatcher(next Executor, capacity func() batch.Capacity, store *blobs, t *tasks, c Config) *batcher {
-	b := &batcher{next: next, capacity: capacity, alone: c.Order.Alone, store: store, tasks: t, log: c.Log, changed: make(chan struct{}, 1), queue: batch.NewQueue()}
+func newBatcher(next Executor, order *standing, store *blobs, t *tasks, c Config) *batcher {
+	b := &batcher{next: next, order: order, means: batch.NewMeans(), alone: c.Order.Alone, store: store, tasks: t, log: c.Log, changed: make(chan struct{}, 1), queue: batch.NewQueue()}
 	t.all.Go(b.dispatch)
 	return b
 }
@@ -111,6 +113,7 @@ func (b *batcher) Execute(ctx context.Context, a Action) (Answer, error) {
 // finish has an action built until it has an answer or an error.
 func (b *batcher) finish(ctx context.Context, a Action, o outcome) (Answer, error) {
 	for a.builder = (build.ID{}); o.again > 0; {
+		a.outran = max(a.outran, o.outran)
 		o = b.try(ctx, a, o.again)
 	}
 	if o.final != nil {
@@ -126,7 +129,7 @@ func (b *batcher) try(ctx context.Context, a Action, most int) (o outcome) {
 	r := &row{Action: a, done: make(chan outcome, 1)}
 	queued := &batch.Row{
 		Key: keyOf(a), Item: r, Invocation: a.Metadata.GetToolInvocationId(), Priority: int64(a.Priority), Most: most,
-		Group: groupOf(a), Answered: a.builder != build.ID{}, Bytes: a.InputBytes, Entries: a.inputs,
+		Group: groupOf(a, b.order.limitsOf(a)), Answered: a.builder != build.ID{}, Bytes: a.InputBytes, Entries: a.inputs,
 	}
 	if b.change(func() { o.err = b.queue.Add(queued, time.Now()) }); o.err != nil {
 		return outcome{err: status.Error(codes.ResourceExhausted, o.err.Error())}
@@ -149,7 +152,7 @@ func (b *batcher) try(ctx context.Context, a Action, most int) (o outcome) {
 // dispatch starts builds until the pipeline stops.
 func (b *batcher) dispatch() {
 	for {
-		c := b.capacity()
+		c := b.order.capacity()
 		b.mu.Lock()
 		queued, wake := b.queue.Next(time.Now(), c)
 		for ; queued != nil; queued, wake = b.queue.Next(time.Now(), c) {
@@ -177,11 +180,12 @@ func (b *batcher) start(queued []*batch.Row) {
 		rows[i] = q.Item.(*row)
 		rows[i].batch = f
 	}
+	expected := b.expect(rows)
 	b.tasks.run(func() {
 		defer cancel(nil)
 		var whole Answer
 		a, err := shiftOf(rows)
-		if err == nil {
+		if a.expected = expected; err == nil {
 			whole, err = b.next.Execute(ctx, a)
 		}
 		outcomes := b.outcomes(rows, whole, err)
@@ -196,7 +200,10 @@ func (b *batcher) start(queued []*batch.Row) {
 func (b *batcher) outcomes(rows []*row, whole Answer, err error) []outcome {
 	if err != nil {
 		o := outcome{err: err}
-		if inShift(rows) > 0 && !errors.Is(err, api.ErrOutcomeUnknown) && !errors.Is(err, api.ErrNoCluster) && !errors.As(err, new(orderError)) {
+		if stop, ok := errors.AsType[stoppedError](err); ok {
+			b.log.Info("an action runs longer than expected, and is submitted again with more time", "action", rows[0].Name, "stopped_after", stop.after)
+			o = outcome{again: 1, outran: stop.after}
+		} else if inShift(rows) > 0 && !errors.Is(err, api.ErrOutcomeUnknown) && !errors.Is(err, api.ErrNoCluster) && !errors.As(err, new(orderError)) {
 			b.log.Info("a shift has no result; its actions are tried again", "actions", len(rows), "why", err)
 			o = outcome{again: max(1, len(rows)/2)}
 		}
@@ -208,6 +215,7 @@ func (b *batcher) outcomes(rows []*row, whole Answer, err error) []outcome {
 		return b.outcomes(rows, last, err), nil
 	})
 	b.change(func() {
+		b.learnTimes(rows, whole, out)
 		for i, r := range rows {
 			if out[i].seen.Takes > 0 {
 				b.queue.Learn(keyOf(r.Action), out[i].seen)

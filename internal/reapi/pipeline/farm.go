@@ -21,6 +21,7 @@ import (
 	"gavel/internal/assurance"
 	"gavel/internal/assured"
 	"gavel/internal/retry"
+	"gavel/internal/sizing"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -81,6 +82,9 @@ func (f *farm) build(ctx context.Context, a Action, again int) (Answer, error) {
 		again = 0
 	}
 	conclude := func(ctx context.Context, b *gavelv1.Build, early Answer) (Answer, error) {
+		if b.Status == sizing.Stopped && a.Action.Rows() == 0 { // split finds the slow rows of a shift
+			return Answer{}, stoppedError{time.Duration(b.LimitMillis) * time.Millisecond}
+		}
 		err := deliverable(b, order)
 		if err == nil {
 			return f.read(ctx, a, b, early)
@@ -197,7 +201,9 @@ func deliverable(b *gavelv1.Build, o assurance.Order) error {
 	code, hint := codes.FailedPrecondition, "" // Bazel does not try again
 	switch b.Verdict {
 	case build.NoBids.String():
-		code, hint = codes.Unavailable, "; a larger --max-price offers more"
+		if code = codes.Unavailable; b.Lane != build.LaneRate.String() {
+			hint = "; a larger --max-price offers more"
+		}
 	case build.Expired.String(), build.TooFew.String():
 		code = codes.Unavailable
 	case build.Cancelled.String():

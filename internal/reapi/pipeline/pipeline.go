@@ -24,6 +24,7 @@ import (
 	"gavel/cas"
 	"gavel/internal/annex"
 	"gavel/internal/assurance"
+	"gavel/internal/sizing"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
@@ -54,6 +55,10 @@ type Action struct {
 	builder     build.ID      // the worker that has run it, or zero
 	earlier     build.ID      // a build to follow in place of a new one, or zero
 	kept        chan struct{} // closed when the cache has been offered its result
+
+	rows     []*action.Action // of a shift
+	expected sizing.Estimate  // how long its build will run
+	outran   time.Duration    // unless 0, a run of it was stopped after this time
 }
 
 // Progress says where an action is.
@@ -100,6 +105,7 @@ type Answer struct {
 type Order struct {
 	// Terms returns pool, validators and prices of an action. Its digest and its size are filled in later.
 	Terms       func(*gavelv1.InfoResponse, *action.Action) (*build.Terms, error)
+	Caps        sizing.Caps      // of one build in a rate pool, whose amounts follow from each build's size
 	Total       escrow.Credits   // the most that all actions may cost together; 0 is no limit
 	Until       time.Time        // when it expires; zero is never
 	LogKey      *seal.PrivateKey // opens the logs of its builds
@@ -151,7 +157,7 @@ func New(ctx context.Context, c Config) (*Pipeline, error) {
 		t.stop()
 		return nil, err
 	}
-	b := newBatcher(f, f.capacity, store, t, c)
+	b := newBatcher(f, f.standing, store, t, c)
 	var next Executor = &resume{next: b, farm: f, recent: c.Recent, order: f.order, store: store, tasks: t, turn: semaphore.NewWeighted(1)}
 	refuted, _ := lru.New[cas.Digest, build.ID](maxRefuted) // it fails only without a size
 	next = &provisional{next: next, refuted: refuted, record: c.Record, direct: c.Direct, quiet: b.quiet, farm: f, store: store, tasks: t, log: c.Log}

@@ -12,8 +12,8 @@ import (
 const shiftMillis = 3 * action.RowMillis
 
 // groupOf returns what the actions of one shift have in common.
-func groupOf(a Action) string {
-	return fmt.Sprintf("%q %q %s %t %t %x %t %t", a.Place.Pool, a.Place.Kind, a.Action.Root, a.Action.Annexed, a.Action.Test, a.builder, a.provisional, a.verified)
+func groupOf(a Action, limits build.Size) string {
+	return fmt.Sprintf("%q %q %s %t %t %x %t %t %v", a.Place.Pool, a.Place.Kind, a.Action.Root, a.Action.Annexed, a.Action.Test, a.builder, a.provisional, a.verified, limits)
 }
 
 // isTest reports whether an action is a test, or a shift of tests.
@@ -55,7 +55,7 @@ func shiftOf(rows []*row) (Action, error) {
 			}
 		}
 	}
-	return Action{Prepared: p, tests: first.isTest(), provisional: first.provisional, verified: first.verified, builder: first.builder, Progress: func(p Progress) {
+	return Action{Prepared: p, rows: of, tests: first.isTest(), provisional: first.provisional, verified: first.verified, builder: first.builder, Progress: func(p Progress) {
 		p.Shared = true
 		for _, r := range rows {
 			r.report(p)

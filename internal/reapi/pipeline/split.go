@@ -43,6 +43,9 @@ func split(ctx context.Context, store *blobs, whole Answer, rows int) []outcome 
 		switch own := limit == build.StatusOOM || log.Took >= rowLimit/2; { // else it is the shift's time that ran out
 		case limit.ResourceLimit() && own && (err == nil || i == last && !whole.cut):
 			out[i].again, out[i].seen = 1, batch.Estimate{Adds: rowLimit, Takes: rowLimit}
+			if limit == build.StatusTimeout {
+				out[i].outran = log.Took
+			}
 		case limit.ResourceLimit():
 			out[i].again = max(1, rows-1)
 		case err != nil, is.Verdict == assurance.NotReproducible && whole.Build.RowChecks == nil: // rules 8 and older compare only whole results

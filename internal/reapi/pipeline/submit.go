@@ -91,8 +91,21 @@ func (f *farm) terms(ctx context.Context, a Action) (*build.Terms, error) {
 		return nil, err
 	}
 	t, err := f.Terms(info, a.Action)
-	if err == nil && a.Place.Routed() {
+	if err != nil {
+		return nil, status.Error(codes.FailedPrecondition, err.Error())
+	}
+	own := t.Pool
+	if a.Place.Routed() {
 		err = f.route(info, t, a.Place)
+	}
+	rules := build.Rules(info.Rules)
+	if a.verified {
+		t.SamplePPM = draw.PPM
+	} else if f.TestsOnce && a.isTest() && rules.Has(build.RuleTestsOnce) {
+		t.SamplePPM = 0
+	}
+	if err == nil {
+		err = f.declare(info, t, own, a)
 	}
 	if err != nil {
 		return nil, status.Error(codes.FailedPrecondition, err.Error())
@@ -104,12 +117,6 @@ func (f *farm) terms(ctx context.Context, a Action) (*build.Terms, error) {
 			return nil, err
 		}
 		t.InputBytes += image.Bytes
-	}
-	rules := build.Rules(info.Rules)
-	if a.verified {
-		t.SamplePPM = draw.PPM
-	} else if f.TestsOnce && a.isTest() && rules.Has(build.RuleTestsOnce) {
-		t.SamplePPM = 0
 	}
 	if rules.Has(build.RuleDirectBuilder) {
 		t.Builder = a.builder

@@ -72,6 +72,9 @@ func (f *Farm) run(ctx context.Context, b *Build) {
 		v.Delivered, v.Result, v.Manifest, v.ManifestBytes, v.Status, v.ExitCode = true, sum[:], sum[:], uint64(d.Size), m.Status.String(), m.ExitCode
 		f.showAnnex(b, v, &w)
 		v.StreamsCompared = bytes.Repeat([]byte{annex.StdoutCompared}, len(w.annex.Runs))
+		if v.LimitMillis = w.limit.Milliseconds(); m.Status == build.StatusTimeout && v.LimitMillis < b.Terms.TimeoutMillis {
+			v.Status = "stopped"
+		}
 		v.RunMillis, v.RowChecks = w.took.Milliseconds(), w.checks
 		v.Transfers = []*gavelv1.Transfer{{From: requester, Amount: int64(b.Terms.Budget)}, {To: requester, Amount: int64(b.Terms.Budget - s.Price)}}
 	})
@@ -115,7 +118,7 @@ type work struct {
 	checks          *gavelv1.RowChecks
 	log             []byte
 	annex           annex.Annex
-	took            time.Duration
+	took, limit     time.Duration
 }
 
 // work runs the jobs of a build. Rules 8 and older compare only whole results, end a shift at its first slow row, and
@@ -124,11 +127,14 @@ func (f *Farm) work(b *Build) work {
 	w, newest := work{verdict: build.Agreed}, f.set.Rules.Has(build.RuleRowsCompared)
 	var builder, honest []*build.Manifest
 	checks := new(gavelv1.RowChecks)
+	if w.limit = time.Duration(b.Terms.TimeoutMillis) * time.Millisecond; f.set.Rate && b.Terms.Pool == pool {
+		w.limit = time.Duration(RatePool.LimitMillis(&b.Terms)) * time.Millisecond
+	}
 	for i, name := range b.Jobs {
 		j := f.jobs[name]
 		said, right := f.runJob(j)
 		row := action.RowLog{Took: j.Takes, Text: append(Printed(name), j.Lacks...)}
-		limit := time.Duration(b.Terms.TimeoutMillis) * time.Millisecond
+		limit := w.limit
 		if b.Shift {
 			limit = action.RowMillis * time.Millisecond
 		}

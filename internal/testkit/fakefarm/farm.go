@@ -35,6 +35,7 @@ type Settings struct {
 	Slots  int
 	Rules  build.Rules
 	Price  escrow.Credits // of each build, whose budget is twice that; 0 makes the pool private
+	Rate   bool           // the pool has the default rules of a rate pool, and needs a Price
 	Early  bool           // builders' results are shown before the verdict, whoever asks
 	Direct bool           // a worker is idle for direct answers
 	Verify time.Duration  // from the builder's result to the verdict, unless the build is hurried
@@ -96,6 +97,9 @@ func (f *Farm) Config() pipeline.Config {
 }
 
 const pool, requester = "pool", "requester"
+
+// RatePool is the pool of a farm with Settings.Rate.
+var RatePool = build.Pool{Name: pool, Lane: build.LaneRate, Domain: build.DomainOperator, Rate: build.DefaultRateRules()}
 
 // Set changes the settings.
 func (f *Farm) Set(do func(*Settings)) { f.change(func() { do(&f.set) }) }
@@ -170,7 +174,11 @@ func (f *Farm) Info(context.Context) (*gavelv1.InfoResponse, error) {
 	if s.Price > 0 {
 		lane = build.LaneSpot
 	}
-	return &gavelv1.InfoResponse{Rules: uint32(s.Rules), Early: s.Early, Platforms: s.Platforms, Pools: append([]*gavelv1.Pool{{Name: pool, Lane: lane.String(), Slots: uint32(s.Slots)}}, s.Pools...)}, nil
+	var rules []byte
+	if s.Rate {
+		lane, rules = build.LaneRate, wire.Encode(&RatePool)
+	}
+	return &gavelv1.InfoResponse{Rules: uint32(s.Rules), Early: s.Early, Platforms: s.Platforms, Pools: append([]*gavelv1.Pool{{Name: pool, Lane: lane.String(), Slots: uint32(s.Slots), Rules: rules}}, s.Pools...)}, nil
 }
 
 // Do implements pipeline.Farm.

@@ -1,0 +1,90 @@
+package client
+
+import (
+	"fmt"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+)
+
+// Bill is what a build of a rate pool has cost. A run earns ⌊Rate · CPUMillis · (FixedMillis + PaidMillis) / 10⁶⌋.
+// Amounts are micro-credits.
+type Bill struct {
+	CPUMillis   int64      `json:"cpu_millis"`   // thousandths of a core, for which each run is paid
+	FixedMillis int64      `json:"fixed_millis"` // paid for each run beside its time
+	Lines       []BillLine `json:"lines"`
+	Total       int64      `json:"total"` // that the requester paid
+}
+
+// BillLine is one run of a build.
+type BillLine struct {
+	Worker string `json:"worker"`
+	Role   string `json:"role"` // builder, validator, recheck or panel
+	Rate   int64  `json:"rate"` // for a core-second
+	// WorkedMillis is the time that the worker has reported. PaidMillis follows from the others' times and the declared one.
+	WorkedMillis int64 `json:"worked_millis"`
+	PaidMillis   int64 `json:"paid_millis"`
+	// Earned is the product, and Paid what the worker got. They differ after a dispute, and for varied builds.
+	Earned int64 `json:"earned"`
+	Paid   int64 `json:"paid"`
+}
+
+// NewBill returns the bill of a settled build of a rate pool, and nil for any other build.
+func NewBill(b *gavelv1.Build) *Bill {
+	if b.Lane != build.LaneRate.String() || b.State != build.Settled.String() || b.Contest != nil {
+		return nil
+	}
+	bill := &Bill{CPUMillis: b.PaidCpuMillis, FixedMillis: b.FixedMillis, Lines: []BillLine{}, Total: int64(cost(b))}
+	for _, a := range b.Attempts {
+		l := BillLine{Worker: a.Worker, Role: a.Round, Rate: b.ValidatorRate, WorkedMillis: a.WorkedMillis, PaidMillis: a.PaidMillis}
+		if a.Round == build.RoundFirst.String() {
+			l.Role = "validator"
+		}
+		purpose := l.Role
+		if a.Round == build.RoundFirst.String() && a.Seat == 0 {
+			l.Role, l.Rate, purpose = "builder", b.Rate, "price"
+		}
+		for _, t := range b.Transfers {
+			if t.To == a.Worker && t.Purpose == purpose {
+				l.Paid += t.Amount
+			}
+		}
+		earned, err := escrow.Credits(l.Rate).MulDivFloor(bill.CPUMillis*(bill.FixedMillis+l.PaidMillis), 1_000_000)
+		if l.Earned = int64(earned); err == nil && (l.Paid != 0 || a.WorkedMillis > 0) {
+			bill.Lines = append(bill.Lines, l)
+		}
+	}
+	return bill
+}
+
+// Product writes how a line's pay is computed, such as "0.02 × 1 core × (5.012 s + 0.02 s) = 0.10064".
+func (b *Bill) Product(l BillLine) string {
+	text := fmt.Sprintf("%s × %s × (%s s + %s s) = %s", escrow.Credits(l.Rate), cores(b.CPUMillis), thousandths(l.PaidMillis), thousandths(b.FixedMillis), escrow.Credits(l.Earned))
+	if l.Paid != l.Earned {
+		text += fmt.Sprintf(", paid %s", escrow.Credits(l.Paid))
+	}
+	return text
+}
+
+func thousandths(n int64) string { return (escrow.Credits(n) * escrow.One / 1000).String() }
+
+func cores(cpuMillis int64) string {
+	if cpuMillis == 1000 {
+		return "1 core"
+	}
+	return thousandths(cpuMillis) + " cores"
+}
+
+// cost is what a settled build took from its requester.
+func cost(b *gavelv1.Build) (sum escrow.Credits) {
+	for _, t := range b.Transfers {
+		if t.From == b.RequesterName {
+			sum += escrow.Credits(t.Amount)
+		}
+		if t.To == b.RequesterName {
+			sum -= escrow.Credits(t.Amount)
+		}
+	}
+	return sum
+}

@@ -1,0 +1,143 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/api/refusal"
+	"gavel/internal/sizing"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/draw"
+	"gavel/raftfsm/escrow"
+	"gavel/raftfsm/wire"
+)
+
+// salesAsked is how many of a pool's newest builds say what its builders are paid.
+const salesAsked = 5
+
+// Quote is what a build will cost. Amounts are micro-credits, and all are 0 in a private pool.
+type Quote struct {
+	Pool string `json:"pool"`
+	Lane string `json:"lane"`
+	// Expected is Builder + Validators + Fees. Most is what the build costs at worst, with a dispute, and Escrow what
+	// is taken from the account until it has settled.
+	Expected   int64 `json:"expected"`
+	Builder    int64 `json:"builder"`
+	Validators int64 `json:"validators"` // on average, if only some builds are built again
+	Fees       int64 `json:"fees"`
+	Most       int64 `json:"most"`
+	Escrow     int64 `json:"escrow"`
+	// PriceKnown is false if the pool has had no sale or no ask yet. Builder is then the most that a builder can get.
+	PriceKnown bool `json:"price_known"`
+	// Rate and ValidatorRate are for a core-second, in a rate pool.
+	Rate          int64 `json:"rate,omitempty"`
+	ValidatorRate int64 `json:"validator_rate,omitempty"`
+
+	// ExpectedMillis is how long the command is expected to run. Basis is "given", "earlier builds" or "guess".
+	ExpectedMillis int64  `json:"expected_millis"`
+	Basis          string `json:"basis"`
+	CPUMillis      int64  `json:"cpu_millis,omitempty"` // thousandths of a core that a rate pool is paid for
+	LimitMillis    int64  `json:"limit_millis"`         // after which a run is stopped
+	TimeoutMillis  int64  `json:"timeout_millis"`
+	SamplePPM      uint32 `json:"sample_ppm"` // the chance that it is built again
+}
+
+// Quote says what an order will cost. It uploads and submits nothing. Prices come from settled builds and from asks that
+// are open, so a quote says nothing about a sealed one.
+func (f *Farm) Quote(ctx context.Context, order *Order) (*Quote, error) {
+	d, err := f.draft(ctx, order)
+	if err != nil {
+		return nil, err
+	}
+	pools, err := f.Farm().Pools(ctx, &gavelv1.PoolsRequest{Name: d.pool.Name})
+	if err != nil {
+		return nil, fmt.Errorf("asking for pool %s: %w", d.pool.Name, refusal.Plain(err))
+	}
+	var market build.Market
+	if len(pools.Pools) != 1 || wire.Decode(pools.Pools[0].Rules, d.rules) != nil || wire.Decode(pools.Pools[0].Market, &market) != nil {
+		return nil, fmt.Errorf("this gavel cannot read the rules of pool %s: use the farm's release", d.pool.Name)
+	}
+	t := d.terms
+	if err := t.Validate(sizing.Params(d.info), d.rules); err != nil {
+		return nil, refusal.Because(err)
+	}
+	q := &Quote{
+		Pool: d.pool.Name, Lane: d.pool.Lane, ExpectedMillis: min(d.estimate.Millis, t.TimeoutMillis), Basis: d.basis,
+		LimitMillis: d.rules.LimitMillis(t), TimeoutMillis: t.TimeoutMillis, SamplePPM: t.SamplePPM, Escrow: int64(t.Budget + t.Priority),
+	}
+	switch d.rules.Lane {
+	case build.LaneHouse:
+		q.PriceKnown = true
+	case build.LaneRate:
+		err = f.quoteRate(ctx, d, &market, q)
+	default:
+		err = f.quoteFlat(ctx, d, q)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("asking for the prices of pool %s: %w", d.pool.Name, refusal.Plain(err))
+	}
+	q.Expected, q.Most = q.Builder+q.Validators+q.Fees, q.Most+int64(t.Priority)
+	return q, nil
+}
+
+// quoteRate prices a draft by the standing asks of the workers that are there.
+func (f *Farm) quoteRate(ctx context.Context, d *draft, market *build.Market, q *Quote) error {
+	list, err := f.Farm().Workers(ctx, &gavelv1.WorkersRequest{})
+	if err != nil {
+		return err
+	}
+	present := map[string]bool{}
+	for _, w := range list.Workers {
+		present[string(w.Id)] = !w.Absent && !w.Draining
+	}
+	e, rules := market.Estimate(d.rules, d.terms, func(worker build.ID) bool { return present[string(worker[:])] }), &d.rules.Rate
+	q.Rate, q.ValidatorRate, q.CPUMillis = int64(e.Rate), int64(rules.ValidatorRate), rules.PaidCPUMillis(d.terms.Size)
+	q.Builder, q.Validators, q.Most, q.PriceKnown = int64(e.Builder), int64(e.Validators), int64(e.Most), len(market.Rates()) > 0
+	return nil
+}
+
+// quoteFlat prices a draft by the newest builds of its pool.
+func (f *Farm) quoteFlat(ctx context.Context, d *draft, q *Quote) error {
+	list, err := f.Farm().ListBuilds(ctx, &gavelv1.ListBuildsRequest{Limit: salesAsked, SoldIn: d.pool.Name})
+	if err != nil {
+		return err
+	}
+	unpaid := func(b *gavelv1.Build) bool {
+		return b.Pool != d.pool.Name || b.Payment <= 0 || b.State != build.Settled.String()
+	}
+	sales := slices.DeleteFunc(list.Builds, unpaid) // a farm of an earlier release lists all builds
+	usual := func(figure func(*gavelv1.Build) int64, most escrow.Credits) escrow.Credits {
+		var all []int64
+		for _, b := range sales {
+			all = append(all, figure(b))
+		}
+		if q.PriceKnown = len(all) > 0; !q.PriceKnown {
+			return most
+		}
+		return min(most, escrow.Credits(sizing.Median(all)))
+	}
+	t, params := d.terms, sizing.Params(d.info).In(d.rules)
+	switch {
+	case d.rules.Lane == build.LaneBatch && d.rules.Batch.Metered:
+		q.Builder = int64((&build.BatchRules{Metered: true, Reserve: usual((*gavelv1.Build).GetShare, d.rules.Batch.Reserve)}).Most(q.ExpectedMillis))
+	case d.rules.Lane == build.LaneLottery:
+		q.Builder, q.PriceKnown = int64(min(params.ValidatorFee, params.UploadFee)), true
+	default:
+		if own := slices.DeleteFunc(slices.Clone(d.earlier), unpaid); len(own) > 0 { // workers may bid by the size
+			sales = own[:1]
+		}
+		q.Builder = int64(usual((*gavelv1.Build).GetPayment, t.Reserve))
+	}
+	if d.rules.Lane.Auctions() {
+		q.Fees = int64(params.AuctioneerFee)
+	}
+	runs := int64(t.Validators)
+	if t.Vary != 0 {
+		runs *= 2
+	}
+	validators, err := params.ValidatorFee.MulDivFloor(runs*int64(t.SamplePPM), draw.PPM)
+	q.Validators, q.Most = int64(validators), int64(t.MinBudget(params))
+	return err
+}

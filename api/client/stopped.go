@@ -1,0 +1,111 @@
+package client
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"gavel/api"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/api/refusal"
+	"gavel/api/words"
+	"gavel/internal/sizing"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+	"gavel/raftfsm/wire"
+)
+
+// Stopped reports whether a rate pool ended the command before its timeout, because it ran far longer than declared.
+// The build was paid and has no result.
+func (r *Report) Stopped() bool { return r.Status == sizing.Stopped }
+
+func stopReason(b *gavelv1.Build) string {
+	return fmt.Sprintf("pool %s stopped the command after %s, because it was expected to take %s", b.Pool, words.LastingMillis(b.LimitMillis), words.LastingMillis(b.Size.GetMillis()))
+}
+
+// Finish is Wait for a build that a rate pool may stop. It submits a stopped build again with a longer time, up to its
+// timeout, and returns the report of the last one. The order's MaxPrice holds for each build, and its Budget for all
+// together. If they or the account's credits allow no further build, the report is that of the stopped one.
+func (f *Farm) Finish(ctx context.Context, id [32]byte, seen func(*gavelv1.Build)) (*Report, error) {
+	var replaces []*Report
+	for {
+		var last *gavelv1.Build
+		r, err := f.Wait(ctx, id, func(b *gavelv1.Build) {
+			if last = b; seen != nil {
+				seen(b)
+			}
+		})
+		if err != nil {
+			return nil, err
+		}
+		if !r.Stopped() || !f.owns(last) || len(last.Order) > 0 || last.Size.GetRows() > 0 { // a front end retries its own
+			r.Replaces = replaces
+			return r, nil
+		}
+		id, err = f.replace(ctx, last)
+		if errors.As(err, new(tooLow)) || errors.As(err, new(*api.RefusedError)) {
+			r.Replaces, r.Reason = replaces, sentences(r.Reason, "it was not submitted again: "+refusal.Plain(err).Error())
+			return r, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		f.Tell("%s. That run cost %s credits; build %x gets more time", r.Reason, cost(last), id)
+		replaces = append(replaces, r)
+	}
+}
+
+// replace returns the build that takes the place of a stopped one, and submits it if nobody has. The farm has its inputs.
+func (f *Farm) replace(ctx context.Context, stopped *gavelv1.Build) (id [32]byte, err error) {
+	request := wire.NewHasher("replace").Var(stopped.Id).Sum() // two callers at once make one build
+	own, err := f.ownBuilds(ctx)
+	if err != nil {
+		return id, err
+	}
+	for _, b := range slices.Backward(own) {
+		if bytes.Equal(b.ActionDigest, stopped.ActionDigest) && b.Pool == stopped.Pool && b.SubmittedMillis >= stopped.VerdictMillis && b.LimitMillis > stopped.LimitMillis &&
+			b.Validators == stopped.Validators && slices.Equal(b.Vary, stopped.Vary) && len(b.Expected) == len(stopped.Expected) && (b.Verdict == "" || b.Status != "") {
+			return [32]byte(b.Id), nil
+		}
+	}
+	info, err := f.Info(ctx)
+	if err != nil {
+		return id, err
+	}
+	t, err := larger(stopped, info)
+	if err != nil {
+		return id, err
+	}
+	receipt, err := f.DoAs(ctx, [16]byte(request[:]), build.TypeSubmit, &build.Submit{Terms: *t})
+	if err != nil {
+		return id, err
+	}
+	return [32]byte(receipt.Subject), nil
+}
+
+// larger returns the terms of a stopped build with a longer time.
+func larger(stopped *gavelv1.Build, info *gavelv1.InfoResponse) (*build.Terms, error) {
+	t := new(build.Terms)
+	if err := wire.Decode(stopped.Terms, t); err != nil {
+		return nil, fmt.Errorf("reading the terms of the stopped build: %w", err)
+	}
+	pool, err := choosePool(info.Pools, t.Pool)
+	if err != nil {
+		return nil, err
+	}
+	rules := sizing.Rules(pool)
+	caps := sizing.CapsOf(t, rules)
+	if caps.Budget != nil {
+		*caps.Budget -= cost(stopped) - escrow.Credits(stopped.PriorityCharge)
+	}
+	if err := sizing.Declare(t, rules, t.Size, sizing.After(stopped.LimitMillis), caps); err != nil {
+		return nil, tooLow{err}
+	}
+	caps.Mark(t, rules)
+	// The deadline stays the same for a while, so that two callers sign the same terms.
+	const step = deadlineMillis / 4
+	t.DeadlineMillis = stopped.SettledMillis + max(0, info.FarmMillis-stopped.SettledMillis)/step*step + deadlineMillis
+	return t, nil
+}

@@ -1,0 +1,94 @@
+package builds
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"gavel/api/client"
+	"gavel/api/words"
+	"gavel/cmd/gavel/cli"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/draw"
+	"gavel/raftfsm/escrow"
+)
+
+// QuoteCommand makes gavel quote.
+func QuoteCommand() *cobra.Command {
+	return new(SubmitFlags).command(&cobra.Command{
+		Use:   "quote --output PATH… DIR -- COMMAND…",
+		Short: "say what a build will cost, without submitting it",
+		Long: `Says what gavel submit with the same arguments will cost. It uploads nothing,
+submits nothing, and costs nothing.
+
+  gavel quote --pool rate --output bin/app . -- make bin/app
+  gavel quote --pool rate --expect-time 20m --timeout 1h --output app . -- make
+
+It prints three amounts:
+  expected  what you will probably pay. The time is that of your earlier builds
+            of COMMAND, and the price that of the pool's open asks or newest
+            builds
+  at most   what the build costs if every run takes until its limit, and a panel
+            must decide
+  escrow    what is taken from your account until the build has settled
+
+With --json the amounts are micro-credits.`,
+	}, quote)
+}
+
+func quote(ctx context.Context, term *cli.Terminal, f *SubmitFlags, farm *client.Farm, order *client.Order) error {
+	term.Watch(farm)
+	q, err := farm.Quote(ctx, order)
+	if err != nil {
+		return RefusedAs("there is no quote", err)
+	}
+	if f.JSON {
+		return term.JSON(q)
+	}
+	for _, line := range quoteLines(q) {
+		term.Print("%s", line)
+	}
+	if order.Cached && q.Lane != build.LaneHouse.String() {
+		term.Print("with --cache you pay nothing if you had the same build verified before")
+	}
+	return nil
+}
+
+// quoteLines writes a quote for a person.
+func quoteLines(q *client.Quote) []string {
+	if q.Lane == build.LaneHouse.String() {
+		return []string{fmt.Sprintf("expected  0 credits: pool %s is private and has no prices", q.Pool)}
+	}
+	type c = escrow.Credits
+	var builder, validators string
+	if q.Lane == build.LaneRate.String() {
+		builder, validators = fmt.Sprintf(", at %s for a core-second", c(q.Rate)), fmt.Sprintf(", at %s for a core-second", c(q.ValidatorRate))
+	}
+	if !q.PriceKnown {
+		builder += " at most: the pool has no price yet"
+	}
+	if q.SamplePPM < draw.PPM {
+		validators += ", on average (--verify)"
+	}
+	lines := []string{
+		fmt.Sprintf("expected  %s credits in pool %s", c(q.Expected), q.Pool),
+		fmt.Sprintf("  builder     %s%s", c(q.Builder), builder),
+		fmt.Sprintf("  validators  %s%s", c(q.Validators), validators),
+	}
+	if q.Fees > 0 {
+		lines = append(lines, fmt.Sprintf("  auctioneer  %s", c(q.Fees)))
+	}
+	basis := map[string]string{"given": "as --expect-time says", "earlier builds": "as in earlier builds of this command", "guess": "a guess: name it with --expect-time"}[q.Basis]
+	if q.Basis != "guess" || q.Lane == build.LaneRate.String() || q.Lane == build.LaneBatch.String() {
+		lines = append(lines, fmt.Sprintf("  time        %s, %s", words.LastingMillis(q.ExpectedMillis), basis))
+	}
+	lines = append(lines, fmt.Sprintf("at most   %s credits, if a panel must decide", c(q.Most)), fmt.Sprintf("escrow    %s credits, until the build has settled", c(q.Escrow)))
+	if q.LimitMillis < q.TimeoutMillis {
+		lines = append(lines, fmt.Sprintf("a run is stopped and paid after %s, and is then submitted again with more time", words.LastingMillis(q.LimitMillis)))
+	}
+	if q.Lane == build.LaneLottery.String() {
+		lines = append(lines, "the build also needs a ticket (gavel ticket buy)")
+	}
+	return lines
+}

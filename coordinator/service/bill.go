@@ -1,0 +1,34 @@
+package service
+
+import (
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/sizing"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+)
+
+// showSize fills the declared size, and what a bill of a rate pool is computed from.
+func showSize(v *gavelv1.Build, b *build.Build, pool *build.Pool) {
+	s := b.Terms.Size
+	if v.LimitMillis = pool.LimitMillis(&b.Terms); s.Declared() {
+		v.Size = &gavelv1.Size{Millis: s.Millis, CpuMillis: s.CPUMillis, MemoryBytes: s.MemoryBytes, Rows: s.Rows}
+	}
+	if pool.Lane != build.LaneRate {
+		return
+	}
+	v.Rate, v.ValidatorRate = v.Share, int64(pool.Rate.ValidatorRate)
+	v.FixedMillis, v.PaidCpuMillis = pool.Rate.FixedMillis, pool.Rate.PaidCPUMillis(s)
+	if b.Stopped(pool) {
+		v.Status, v.Terms = sizing.Stopped, wire.Encode(&b.Terms)
+	}
+}
+
+// showWork fills the times of an attempt. It is called only after the verdict.
+func showWork(s *gavelv1.Attempt, b *build.Build, a *build.Attempt, d directory) {
+	if a.State == build.AttemptOpened {
+		s.WorkedMillis = int64(a.Opening.Work.Millis)
+	}
+	if pool, ok := d.Pool(b.Terms.Pool); ok && pool.Lane == build.LaneRate {
+		s.PaidMillis = b.PaidMillis(pool, a)
+	}
+}

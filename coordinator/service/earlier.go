@@ -1,0 +1,112 @@
+package service
+
+import (
+	"context"
+
+	"gavel/api/action"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cas"
+	"gavel/internal/sizing"
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+)
+
+// command is what the history of a command needs to know of an action.
+type command struct {
+	key      build.ID // sizing.Key; zero if the store has lost the action
+	withheld bool
+}
+
+// candidate is a build that may be an earlier build of a command.
+type candidate struct {
+	id     build.ID
+	action cas.Digest
+	own    bool
+}
+
+// earlierBuilds lists the caller's decided builds of one command, newest first. A CI job has a new account each time,
+// so it also gets those of other jobs whose commands are public.
+func (s *Server) earlierBuilds(ctx context.Context, key []byte, limit int) (*gavelv1.ListBuildsResponse, error) {
+	caller, leave, err := s.admit(ctx, s.pending)
+	if err != nil {
+		return nil, err
+	}
+	defer leave()
+	wanted, err := id32("command", key)
+	if err != nil {
+		return nil, err
+	}
+	var all []candidate
+	s.FSM.Read(func(st *raftfsm.State) { all = candidates(st, caller) })
+	out, reads := &gavelv1.ListBuildsResponse{}, 0
+	for _, c := range all {
+		known, ok := s.Blobs.commands.Get(c.action)
+		if !ok && reads < maxCommandsRead {
+			known, reads = s.Blobs.commandOf(ctx, c.action), reads+1
+		}
+		if known.key != wanted || known.withheld && !c.own {
+			continue
+		}
+		s.FSM.Read(func(st *raftfsm.State) {
+			if b, ok := st.Build(c.id); ok {
+				out.Builds = append(out.Builds, s.view(caller, b, st))
+			}
+		})
+		if len(out.Builds) == limit {
+			break
+		}
+	}
+	return out, nil
+}
+
+// candidates returns the builds that an account's history may have, newest first. The farm state forgets the rule of a
+// job whose account is closed, so all closed accounts count.
+func candidates(st *raftfsm.State, account build.ID) (out []candidate) {
+	job, isJob := st.Job(account)
+	for _, b := range st.Builds() {
+		if b.Verdict == 0 || b.Contest != nil || b.Order != (build.ID{}) || b.Terms.Size.Rows > 0 {
+			continue
+		}
+		own := b.Requester == account
+		if !own {
+			other, running := st.Job(b.Requester)
+			if _, open := st.Account(b.Requester); !isJob || b.Isolated || open && (!running || other.Rule != job.Rule) {
+				continue
+			}
+		}
+		out = append(out, candidate{b.ID, cas.OfSum(b.Terms.ActionDigest, int64(b.Terms.ActionBytes)), own})
+	}
+	return out
+}
+
+// commandOf reads an action that the farm has accepted, and remembers its command.
+func (b *Blobs) commandOf(ctx context.Context, d cas.Digest) (c command) {
+	var a *action.Action
+	raw, encoded, err := readEncoded(ctx, b.store, d)
+	if err == nil {
+		a, err = action.Decode(raw, encoded)
+	}
+	if err == nil {
+		c = command{sizing.Key(a), a.Salt != nil}
+	}
+	if err == nil || ctx.Err() == nil && !cas.StoreFailed(err) {
+		b.commands.Add(d, c)
+	}
+	return c
+}
+
+// checkSize refuses terms whose size contradicts their action.
+func (b *Blobs) checkSize(ctx context.Context, t *build.Terms, a *action.Action, lane build.Lane) build.Outcome {
+	var rows []*action.Action
+	var err error
+	if t.Size.Declared() && a.Rows() > 0 {
+		rows, err = a.ReadRows(func(d cas.Digest) ([]byte, error) { return cas.ReadAll(ctx, b.store, d) })
+	}
+	if err != nil {
+		return build.Refuse(build.CodeRefused, "the build's inputs cannot be used: %v", err)
+	}
+	if err := sizing.Check(t.Size, a, rows, lane); err != nil {
+		return build.Refuse(build.CodeRefused, "%v", err)
+	}
+	return build.Outcome{}
+}

@@ -1,0 +1,98 @@
+package sizing
+
+import (
+	"fmt"
+
+	"gavel/api/words"
+	"gavel/raftfsm/auction"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/draw"
+	"gavel/raftfsm/escrow"
+)
+
+type credits = escrow.Credits
+
+// FlatPrice is the maximum price in a flat pool, if an order names none.
+const FlatPrice = 10 * escrow.One
+
+// Caps are the amounts that a user has named for one build. nil lets an amount follow from the size.
+type Caps struct{ Price, Budget *credits }
+
+// Estimate is how long a build is expected to run.
+type Estimate struct {
+	Millis int64
+	// Guess says that no run supports Millis. A flat pool is not told a guess. A rate pool builds it again, because a
+	// build that is not sampled pays its declaration.
+	Guess bool
+	// Outran, unless 0, is the time after which a run of it was stopped. The next run gets more.
+	Outran int64
+}
+
+// After returns the estimate of a build that was stopped after so many milliseconds.
+func After(millis int64) Estimate { return Estimate{Millis: 2 * millis, Guess: true, Outran: millis} }
+
+// Declare puts a size with the estimate's time into terms. In a rate pool it sets the least maximum price and budget for
+// that size, and returns an error if they are above the caps.
+func Declare(t *build.Terms, pool *build.Pool, s build.Size, e Estimate, caps Caps) error {
+	s.Millis = min(max(1, e.Millis), t.TimeoutMillis)
+	if pool.Lane != build.LaneRate {
+		if !e.Guess || pool.Lane == build.LaneHouse { // a private pool has no bids, and its statements need the cores
+			t.Size = s
+		}
+		return nil
+	}
+	if e.Guess && t.SamplePPM > 0 {
+		t.SamplePPM = draw.PPM
+	} else if e.Outran > 0 && pool.Rate.Multiple > 1 { // nobody runs it again, so it declares only what is certain
+		s.Millis = min(e.Outran, t.TimeoutMillis)
+	}
+	for t.Size = s; ; {
+		t.Reserve = pool.Rate.Most(t)
+		t.Value, t.Budget = auction.Constant(t.Reserve), pool.LeastBudget(new(build.Params), t)
+		err := caps.check(t, pool)
+		if err == nil || e.Outran == 0 {
+			return err
+		}
+		// A smaller step may fit, and is worth its price while it gives a quarter more time.
+		if t.Size.Millis = t.Size.Millis * 3 / 4; t.Size.Millis == 0 || pool.LimitMillis(t) <= e.Outran+e.Outran/4 {
+			return err
+		}
+	}
+}
+
+func (c Caps) check(t *build.Terms, pool *build.Pool) error {
+	run := fmt.Sprintf("a build of %s, which pool %s stops after %s", words.LastingMillis(t.Size.Millis), pool.Name, words.LastingMillis(pool.LimitMillis(t)))
+	switch {
+	case c.Price != nil && *c.Price < t.Reserve:
+		return fmt.Errorf("--max-price %s is below %s, the most that the builder can earn for %s", *c.Price, t.Reserve, run)
+	case c.Budget != nil && *c.Budget < t.Budget:
+		return fmt.Errorf("a budget of %s is below %s, the most that builder, validators and a dispute can cost for %s", *c.Budget, t.Budget, run)
+	}
+	return nil
+}
+
+// Mark writes the caps into terms that Declare has priced, so that CapsOf finds them in the farm's record of the build.
+// A cap that equals the least amount is written one micro-credit higher. No build can cost that micro-credit.
+func (c Caps) Mark(t *build.Terms, pool *build.Pool) {
+	if c.Price != nil {
+		t.Reserve = max(*c.Price, t.Reserve+1)
+		if c.Budget != nil { // the least budget includes the maximum price
+			t.Reserve = max(pool.Rate.Most(t)+1, min(t.Reserve, *c.Budget-(t.Budget-pool.Rate.Most(t))))
+		}
+		t.Value, t.Budget = auction.Constant(t.Reserve), pool.LeastBudget(new(build.Params), t)
+	}
+	if c.Budget != nil {
+		t.Budget = max(*c.Budget, t.Budget+1)
+	}
+}
+
+// CapsOf returns the amounts of a rate pool's terms that do not follow from their size.
+func CapsOf(t *build.Terms, pool *build.Pool) (c Caps) {
+	if t.Reserve != pool.Rate.Most(t) {
+		c.Price = new(t.Reserve)
+	}
+	if t.Budget != pool.LeastBudget(new(build.Params), t) {
+		c.Budget = new(t.Budget)
+	}
+	return c
+}

@@ -1,0 +1,84 @@
+// Package sizing is the requester's side of a declared size: what an action says about it, what earlier builds say,
+// and which amounts follow in a rate pool. It asks no farm and keeps nothing. A size stands in the terms alone, so it
+// never changes an action's digest.
+package sizing
+
+import (
+	"cmp"
+	"fmt"
+
+	"gavel/api/action"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+	"gavel/sandbox"
+)
+
+// oneCore is declared for an action that names no CPUs.
+const oneCore = 1000
+
+// Rules returns the rules of a pool. For a farm of an earlier release it returns rules of zeros, with no lane.
+func Rules(p *gavelv1.Pool) *build.Pool {
+	rules := new(build.Pool)
+	if wire.Decode(p.GetRules(), rules) != nil {
+		return new(build.Pool)
+	}
+	return rules
+}
+
+// Params returns the farm's fees.
+func Params(info *gavelv1.InfoResponse) *build.Params {
+	return &build.Params{AuctioneerFee: credits(info.AuctioneerFee), ValidatorFee: credits(info.ValidatorFee), UploadFee: credits(info.UploadFee)}
+}
+
+// Of returns the size of an action without its time. rows are the actions of a shift, which declares the cores and
+// the memory of its largest row.
+func Of(a *action.Action, rows []*action.Action) build.Size {
+	s := build.Size{Rows: uint32(a.Rows())}
+	if len(rows) == 0 {
+		rows = []*action.Action{a}
+	}
+	named := false
+	for _, r := range rows {
+		s.CPUMillis = max(s.CPUMillis, uint32(min(cmp.Or(r.Limits.CPUMillis, oneCore), build.MaxCPUMillis)))
+		s.MemoryBytes = max(s.MemoryBytes, uint64(min(cmp.Or(r.Limits.MemoryBytes, sandbox.DefaultLimits.MemoryBytes), build.MaxMemoryBytes)))
+		named = named || r.Limits.MemoryBytes != 0
+	}
+	if !named {
+		s.MemoryBytes = 0
+	}
+	return s
+}
+
+// Check returns an error if a declared size contradicts its action. In a rate pool a run gets only what is declared, so
+// a smaller size would change the action's result and keep its digest.
+func Check(s build.Size, a *action.Action, rows []*action.Action, lane build.Lane) error {
+	want, cores := Of(a, rows), a.Limits.CPUMillis != 0
+	for _, r := range rows {
+		cores = cores || r.Limits.CPUMillis != 0
+	}
+	switch {
+	case !s.Declared():
+	case s.Rows != want.Rows:
+		return fmt.Errorf("the terms declare %d rows, the action has %d", s.Rows, want.Rows)
+	case cores && s.CPUMillis != want.CPUMillis:
+		return fmt.Errorf("the terms declare %d thousandths of a core, the action %d", s.CPUMillis, want.CPUMillis)
+	case s.MemoryBytes == 0 && lane != build.LaneRate:
+	case want.MemoryBytes == 0 && s.MemoryBytes == uint64(sandbox.DefaultLimits.MemoryBytes):
+	case s.MemoryBytes != want.MemoryBytes:
+		return fmt.Errorf("the terms declare %d bytes of memory, the action %d", s.MemoryBytes, cmp.Or(want.MemoryBytes, uint64(sandbox.DefaultLimits.MemoryBytes)))
+	}
+	return nil
+}
+
+// DefaultPool returns the pool of a standing order that names no pool and no price: the first rate pool that has the
+// workers of the farm's first pool, or any of its own. It returns "" for the farm's first pool. The actions of a private
+// farm never go to strangers by default.
+func DefaultPool(pools []*gavelv1.Pool) string {
+	for _, p := range pools {
+		if first := pools[0]; p.Lane == build.LaneRate.String() && first.Lane != build.LaneHouse.String() && (p.Shares == first.Name || p.Workers > 0) {
+			return p.Name
+		}
+	}
+	return ""
+}
