@@ -192,8 +192,8 @@ func (b *bidder) open(ctx context.Context, pool string, epoch uint64) error {
 
 // askedAsks adds a duty for each ask that a pool wants sealed or opened.
 func (w *worker) askedAsks(ds []duty, a *gavelv1.Assignments) []duty {
-	// A metered pool pays by the time that a build takes, so no build may slow another
-	// down.
+	// A metered pool pays by the time that a build takes, so under older rules no build may slow
+	// another down.
 	w.workshop.neighbours.close(slices.ContainsFunc(a.Asks, func(d *gavelv1.AskDuty) bool { return d.Metered && !d.Rate }))
 	for _, d := range a.Asks {
 		if !d.Sealed || w.bidder.outdated(d) {

@@ -107,8 +107,8 @@ type Config struct {
 
 	// Slots is how many builds the worker runs at once; 1 unless set.
 	Slots int `json:"slots,omitempty"`
-	// ExtraSeats is how many builds may run in addition to those in slots: quick builds
-	// that the worker must validate while all slots are taken. 1 unless set, 0 for none.
+	// ExtraSeats is how many builds may run in addition to those in slots: builds
+	// that the worker must validate while all slots are taken. 4 unless set, 0 for none.
 	ExtraSeats *int `json:"extra_seats,omitempty"`
 	// MemoryBytes is how much memory the builds of this worker may use together, by their
 	// limits. A build that does not fit waits. Unless set, it is what the machine has free when
@@ -188,7 +188,7 @@ func (c Config) withDefaults() Config {
 		c.Slots = 1
 	}
 	if c.ExtraSeats == nil {
-		c.ExtraSeats = new(1)
+		c.ExtraSeats = new(defaultExtraSlots)
 	}
 	if c.CacheBytes == 0 {
 		c.CacheBytes = 4 << 30

@@ -9,12 +9,13 @@ import (
 	"gavel/worker/engine"
 )
 
-// A machine that is drawn to validate a quick build may be busy with a long one. The quick
-// build would then wait while other machines are idle. So while a validation waits for a
-// slot, the worker may run it in an extra slot, beside the builds in its slots. If the
-// build is not quick, or hits a limit, the worker stops it and runs it again in the slot.
-// The worker tells the farm that the build has begun only when this can no longer happen,
-// because the farm bounds the build's time from then on.
+// A machine that is drawn to validate may be busy with a long build, and the verdict would wait for that. So while a
+// validation waits for a slot, the worker runs it in an extra slot, beside the builds in its slots.
+//
+// Under build.RuleSeatsBeside the farm gives all of them more time meanwhile, and a validation of any kind and length
+// runs to its end there. Under older rules only a quick one does. If it is not quick, or hits a limit, the worker stops
+// it and runs it again in the slot. The worker then tells the farm that the build has begun only when this can no longer
+// happen, because the farm bounds the build's time from then on.
 
 // errNotQuick is why a build in an extra slot is stopped when its time there is over.
 var errNotQuick = errors.New("the build takes longer than is allowed in an extra seat")
@@ -22,20 +23,28 @@ var errNotQuick = errors.New("the build takes longer than is allowed in an extra
 // beside builds in an extra slot if one is free before the slot is. It returns nil and no
 // error if the caller must build in the slot.
 func (w *workshop) beside(ctx context.Context, l assignment, j *Job, place *place, begin func(context.Context) func() error) (*Product, error) {
-	if l.builder || l.vary != 0 || l.runs > 1 || place.ready() {
+	if l.builder || place.ready() {
 		return nil, nil
 	}
 	a, err := engine.FetchAction(ctx, w.blobs, l.action)
 	if err != nil {
 		return nil, nil // the build in the slot fetches it again and reports the error
 	}
-	limits := engine.Spec(a, "", "").Limits
+	limits, since := l.allowance.limits(a), time.Now()
 	for look := extraLook; ; look = min(2*look, extraLookMost) {
-		if leave, most := w.neighbours.extraSlot(limits); leave != nil {
+		if leave, most := w.neighbours.extraSlot(limits, time.Since(since), l.vary == 0 && l.runs <= 1); leave != nil {
 			defer leave()
 			j.beside = true
 			w.log.Info("builds beside its slots", "build", full(l.build), "lease", short(l.id))
-			return w.outside(ctx, j, place, sync.OnceValue(func() error { return begin(ctx)() }), leave, most)
+			if most > 0 {
+				return w.outside(ctx, j, place, sync.OnceValue(func() error { return begin(ctx)() }), leave, most)
+			}
+			go func() {
+				<-place.granted // the slot has come, or the build has ended
+				leave()
+			}()
+			j.Begin = begin
+			return w.repeat(ctx, l, j)
 		}
 		again := time.NewTimer(look)
 		select {

@@ -3,6 +3,7 @@ package worker
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -62,7 +63,7 @@ func TestExtraSlotsBesideASlot(t *testing.T) {
 			var runs atomic.Int32
 			synctest.Test(t, func(t *testing.T) {
 				w := *b.w.workshop
-				w.slots, w.neighbours = newSlots(1), newNeighbours(1) // of this bubble
+				w.slots, w.neighbours = newSlots(1), newNeighbours(1, 1) // of this bubble
 				w.neighbours.machine = &fakeMachine{free: 1 << 40}
 				if c.change != nil {
 					c.change(w.neighbours)
@@ -107,6 +108,69 @@ func TestExtraSlotsBesideASlot(t *testing.T) {
 			if n := len(b.farm.of(build.TypeStart)); n != 2 {
 				t.Errorf("the farm heard %d times that a build begins, want 2: a lease is bounded from then on", n)
 			}
+		})
+	}
+}
+
+// A verdict once waited ten minutes for a validator's other build, because only quick builds ran beside it.
+func TestSeatsOfAnyLengthRunBesideASlot(t *testing.T) {
+	const host = 10 * time.Minute
+	type seat struct {
+		takes, done time.Duration
+		change      func(*assignment)
+	}
+	patience := extraPatience + extraLookMost
+	for name, c := range map[string]struct {
+		free  int64
+		seats []seat
+	}{
+		"long":    {1 << 40, []seat{{2 * time.Minute, 2 * time.Minute, nil}}},
+		"recheck": {1 << 40, []seat{{time.Minute, time.Minute + patience, func(l *assignment) { l.again, l.runs = true, 3 }}}},
+		"varied":  {1 << 40, []seat{{time.Minute, time.Minute + patience, func(l *assignment) { l.vary = build.VaryPath }}}},
+		"several": {1 << 40, []seat{{5 * time.Minute, 5 * time.Minute, nil}, {4 * time.Minute, 4*time.Minute + patience, nil}, {time.Second, time.Second + patience, nil}}},
+		"memory for one": {3 << 30, []seat{
+			{time.Minute, time.Minute, nil}, {time.Second, time.Minute + time.Second + extraLookMost, nil},
+			{time.Second, time.Second + patience, func(l *assignment) { l.allowance.memoryBytes = 1 << 28 }},
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newBench(t, nil)
+			synctest.Test(t, func(t *testing.T) {
+				w := *b.w.workshop
+				w.slots, w.neighbours = newSlots(1), newNeighbours(1, defaultExtraSlots)
+				w.neighbours.machine = &fakeMachine{free: c.free}
+				w.neighbours.share(true)
+				w.neighbours.close(true) // a metered pool no longer keeps seats out
+				var takes sync.Map
+				w.executor = executorFunc(func(ctx context.Context, j *Job) (*Product, error) {
+					d, first := takes.LoadAndDelete(j.Lease)
+					if err := j.Begin(ctx)(); err != nil || !first {
+						t.Errorf("a build begins again, or cannot begin: %v", err)
+						return nil, errUnfit
+					}
+					time.Sleep(d.(time.Duration))
+					return &Product{Action: b.action, Manifest: &build.Manifest{Status: build.StatusExited}}, engine.ClearDir(j.Outputs())
+				})
+				var all sync.WaitGroup
+				begun := time.Now()
+				for i, s := range append([]seat{{host, host, nil}}, c.seats...) {
+					l := b.parsed(b.assignment(fmt.Sprint(i), false))
+					if l.build = l.id; s.change != nil {
+						s.change(&l)
+					}
+					takes.Store(l.id, s.takes)
+					all.Go(func() {
+						if err := w.serve(t.Context(), l); err != nil || time.Since(begun) > s.done || time.Since(begun) < s.done-extraLookMost {
+							t.Errorf("build %d ended after %v, want %v: %v", i, time.Since(begun), s.done, err)
+						}
+					})
+					synctest.Wait()
+				}
+				all.Wait()
+				if w.neighbours.extra != 0 || len(b.commits()) != 1+len(c.seats) {
+					t.Errorf("%d extra seats are still taken, after %d commitments", w.neighbours.extra, len(b.commits()))
+				}
+			})
 		})
 	}
 }

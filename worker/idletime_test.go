@@ -61,7 +61,7 @@ func withIdleBench(t *testing.T, rows int, test func(b *idleBench)) {
 	synctest.Test(t, func(t *testing.T) {
 		b := &idleBench{bench: outside, t: t, shop: *outside.w.workshop, machine: &loadedMachine{since: time.Now()}, begun: time.Now(), rows: map[build.ID][]string{}}
 		w := &b.shop
-		w.slots, w.neighbours = newSlots(1), newNeighbours(0)
+		w.slots, w.neighbours = newSlots(1), newNeighbours(1, 0)
 		w.idle = newIdleTime(b.machine, w.slots, 1)
 		w.idle.processors = 2
 		w.executor = executorFunc(func(ctx context.Context, j *Job) (*Product, error) {
@@ -237,7 +237,7 @@ func TestTimeLimitLeavesOutTheWaitForAProcessor(t *testing.T) {
 		low, timesOut time.Duration
 	}{"starved": {0, time.Hour, time.Hour + time.Minute}, "on an idle machine": {1, time.Hour, time.Minute}, "raised early": {0, time.Second, 61 * time.Second}} {
 		synctest.Test(t, func(t *testing.T) {
-			n, begun := newNeighbours(0), time.Now()
+			n, begun := newNeighbours(1, 0), time.Now()
 			n.machine = &loadedMachine{spare: c.spare * float64(newIdleTime(nil, nil, 0).processors), since: begun}
 			low, raise := context.WithTimeout(t.Context(), c.low)
 			defer raise()

@@ -40,18 +40,22 @@ const (
 	// maxExtraSlots bounds the builds in extra slots, since each may need as much memory
 	// and processor time as a build in a slot.
 	maxExtraSlots = 8
-	// extraMost is how long a build may take in an extra slot. With less than extraLeast
+	// defaultExtraSlots lets a quick validation pass a few long ones that run beside the slots already.
+	defaultExtraSlots = 4
+	// extraPatience is how long a validation waits for a slot before it joins a crowded machine.
+	extraPatience = 3 * time.Second
+	// extraMost is how long a build may take in an extra slot under older rules. With less than extraLeast
 	// available the worker does not start one. A build that waits looks for a free one
 	// after extraLook, then after twice as long each time, up to extraLookMost.
 	extraMost     = 10 * time.Second
 	extraLeast    = 2 * time.Second
 	extraLook     = 50 * time.Millisecond
 	extraLookMost = time.Second
-	// lostMost is how much time a build may lose to builds in extra slots. Its time limit
-	// grows by as much. The farm allows the limit and a grace, one minute by default, in
+	// lostMost is how much time a build may lose to builds in extra slots under older rules.
+	// Its time limit grows by as much. The farm allows the limit and a grace, one minute by default, in
 	// which the worker must also commit to the result.
 	lostMost = 30 * time.Second
-	// sharedLeast is the least time limit of a build beside which extra slots are given. A
+	// sharedLeast is the least time limit of a build beside which extra slots are given at once. A
 	// build with a shorter limit ends soon anyway.
 	sharedLeast = time.Minute
 

@@ -16,8 +16,11 @@ import (
 //
 // No command loses time while a processor is idle. If the machine's processors were idle
 // for i in total during a time d, a command lost at most d - i/processors. The worker
-// counts this upper limit, although the real loss is often smaller.
+// counts this upper limit, although the real loss is often smaller. While it shares, the kernel gives
+// each command an equal part of that time, so only the part of those in extra slots counts as lost. The farm adds as much
+// to their bounds.
 type neighbours struct {
+	slots      int
 	extraSlots int // extra ones
 	machine    machine
 
@@ -26,6 +29,7 @@ type neighbours struct {
 	extra   int                      // builds in extra slots; by mu
 	granted int64                    // bytes of memory that those may need; by mu
 	closed  bool                     // no extra slot is given; by mu
+	shares  bool                     // all assignments are under build.RuleSeatsBeside; by mu
 	lost    time.Duration            // that a command could have lost up to since; by mu
 	since   time.Time                // by mu
 	idle    time.Duration            // idle time of the machine at since; by mu
@@ -40,8 +44,8 @@ type machine interface {
 	Idle() (time.Duration, error)
 }
 
-func newNeighbours(extraSlots int) *neighbours {
-	return &neighbours{extraSlots: extraSlots, machine: load.Machine{}, running: make(map[*turn]sandbox.Limits)}
+func newNeighbours(slots, extraSlots int) *neighbours {
+	return &neighbours{slots: slots, extraSlots: extraSlots, machine: load.Machine{}, running: make(map[*turn]sandbox.Limits)}
 }
 
 // turn is one running command.
@@ -93,7 +97,11 @@ func (n *neighbours) measure() {
 		idle = n.idle // count no idle time, so the loss is not underestimated
 	}
 	if n.extra > 0 {
-		n.lost += crowded(now.Sub(n.since), idle-n.idle)
+		lost := crowded(now.Sub(n.since), idle-n.idle)
+		if n.shares {
+			lost = lost * time.Duration(n.extra) / time.Duration(n.slots+n.extra)
+		}
+		n.lost += lost
 	}
 	n.since, n.idle = now, idle
 }
@@ -140,14 +148,24 @@ func (n *neighbours) close(closed bool) {
 	n.closed = closed
 }
 
-// extraSlot gives a build with these limits an extra slot for at most the returned time. It
-// returns nil for leave if none is free, if the machine has too little memory for the
-// limits of all running builds, or if a running build has already lost so much that it
-// could hit its time limit.
-func (n *neighbours) extraSlot(l sandbox.Limits) (leave func(), most time.Duration) {
+// share says whether the farm gives all assignments more time while they run beside each other.
+func (n *neighbours) share(shares bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.closed || n.extra >= n.extraSlots {
+	n.settle()
+	n.shares = shares
+}
+
+// extraSlot gives a build with these limits an extra slot for at most the returned time, or with 0 for as long as it
+// takes. It returns nil for leave if none is free, or if the machine has too little memory for the limits of all running
+// builds. A worker that does not share also refuses a build of several runs, and any if a running build could hit its
+// time limit. One that shares lets these and every second extra slot wait for extraPatience, since short builds are done
+// sooner one after the other.
+func (n *neighbours) extraSlot(l sandbox.Limits, waited time.Duration, oneRun bool) (leave func(), most time.Duration) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	patient := waited < extraPatience
+	if n.closed && !n.shares || n.extra >= n.extraSlots || n.extra > 0 && patient {
 		return nil, 0
 	}
 	n.measure()
@@ -158,8 +176,11 @@ func (n *neighbours) extraSlot(l sandbox.Limits) (leave func(), most time.Durati
 		most = min(most, t.spare-(n.lost-t.from))
 		bytes += limits.MemoryBytes
 	}
-	if most < extraLeast {
+	if (most < extraLeast || !oneRun) && (patient || !n.shares) {
 		return nil, 0
+	}
+	if n.shares {
+		most = 0
 	}
 	if free, err := n.machine.FreeBytes(); err != nil || free < bytes {
 		return nil, 0

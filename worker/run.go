@@ -205,14 +205,14 @@ func (w *worker) connect(farm build.ID, rs records, from blobs, to Farm, lodge l
 	c := &w.config
 	w.farm = farm
 	id := a.self.ID
-	beside := newNeighbours(*c.ExtraSeats)
+	beside := newNeighbours(c.Slots, *c.ExtraSeats)
 	shared, err := newMemory(c.MemoryBytes, c.Slots)
 	if err != nil {
 		return err
 	}
 	p := Parts{Simulated: a.simulated, Log: w.log, Blobs: from, Farm: to, Executor: &sandboxed{
 		blobs: from, runner: forgiving{w.runner, beside}, images: w.images, log: w.log, neighbours: beside, memory: shared,
-		rowsAtOnce: rowsAtOnce(c.Slots), otherBuilds: c.Slots - 1 + *c.ExtraSeats,
+		rowsAtOnce: rowsAtOnce(c.Slots), otherBuilds: c.Slots - 1 + min(1, *c.ExtraSeats),
 	}}
 	if replace != nil {
 		if err := replace(&p); err != nil {

@@ -31,7 +31,7 @@ func TestTimeLimitGrowsByWhatIsLost(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				m := &fakeMachine{free: 1 << 40}
-				n := newNeighbours(1)
+				n := newNeighbours(1, 1)
 				n.machine = m
 				r := &fakeRunner{run: func(ctx context.Context, s sandbox.Spec) (sandbox.Result, error) {
 					over := make(chan struct{})
@@ -47,7 +47,7 @@ func TestTimeLimitGrowsByWhatIsLost(t *testing.T) {
 					if !retry.Pause(t.Context(), time.Second) || c.beside == 0 {
 						return
 					}
-					leave, most := n.extraSlot(sandbox.Limits{})
+					leave, most := n.extraSlot(sandbox.Limits{}, extraPatience, true)
 					if leave == nil || most != extraMost {
 						t.Errorf("no extra seat for %v", most)
 						return
@@ -75,17 +75,17 @@ func TestTimeLimitGrowsByWhatIsLost(t *testing.T) {
 // for. If its time limit is short, none runs beside it.
 func TestExtraSlotsAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := newNeighbours(2)
+		n := newNeighbours(1, 2)
 		n.machine = &fakeMachine{free: 1 << 40}
 		host := n.begin(sandbox.Limits{}, lostMost)
 		var shared time.Duration
 		for {
-			leave, most := n.extraSlot(sandbox.Limits{})
+			leave, most := n.extraSlot(sandbox.Limits{}, extraPatience, true)
 			if leave == nil {
 				break
 			}
-			second, _ := n.extraSlot(sandbox.Limits{})
-			if third, _ := n.extraSlot(sandbox.Limits{}); second == nil || third != nil {
+			second, _ := n.extraSlot(sandbox.Limits{}, extraPatience, true)
+			if third, _ := n.extraSlot(sandbox.Limits{}, extraPatience, true); second == nil || third != nil {
 				t.Fatal("not two extra seats")
 			}
 			time.Sleep(most)
@@ -98,12 +98,38 @@ func TestExtraSlotsAreBounded(t *testing.T) {
 		}
 		host.end()
 		short := n.begin(sandbox.Limits{}, 0)
-		if leave, _ := n.extraSlot(sandbox.Limits{}); leave != nil {
+		if leave, _ := n.extraSlot(sandbox.Limits{}, extraPatience, true); leave != nil {
 			t.Error("an extra seat beside a build that has no time to lose")
 		}
 		short.end()
-		if leave, _ := n.extraSlot(sandbox.Limits{}); leave == nil {
+		if leave, _ := n.extraSlot(sandbox.Limits{}, extraPatience, true); leave == nil {
 			t.Error("no extra seat when they have ended")
+		}
+	})
+}
+
+// Beside two seats on a full machine a command has a third of the time. It is not stopped before it has had its
+// limit, and not later either, because the farm's bound grows by no more.
+func TestSharedTimeLimitGrowsByTheOthersPart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNeighbours(1, 2)
+		n.machine = &fakeMachine{free: 1 << 40}
+		n.share(true)
+		for range 2 {
+			if leave, most := n.extraSlot(sandbox.Limits{}, extraPatience, true); leave == nil || most != 0 {
+				t.Fatalf("no extra seat without an end, but %v", most)
+			}
+		}
+		r := &fakeRunner{run: func(_ context.Context, s sandbox.Spec) (sandbox.Result, error) {
+			over := make(chan struct{})
+			defer s.AtTimeLimit(func() { close(over) })()
+			<-over
+			return sandbox.Result{Status: sandbox.Timeout}, nil
+		}}
+		begun := time.Now()
+		_, err := forgiving{r, n}.Run(t.Context(), sandbox.Spec{Limits: sandbox.Limits{TimeMillis: 100_000}})
+		if took := time.Since(begun).Round(time.Second); err != nil || took != 300*time.Second {
+			t.Errorf("stopped after %v, want 300 s: %v", took, err)
 		}
 	})
 }

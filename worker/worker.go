@@ -172,6 +172,7 @@ func (w *worker) asked(a *gavelv1.Assignments) []duty {
 
 func (w *worker) askedAssignments(ds []duty, a *gavelv1.Assignments) []duty {
 	w.deferred = w.deferred.follow(a.Leases)
+	w.workshop.neighbours.share(!slices.ContainsFunc(a.Leases, func(l *gavelv1.Lease) bool { return !build.Rules(l.Rules).Has(build.RuleSeatsBeside) }))
 	for _, m := range a.Leases {
 		l, err := assignmentOf(m, a.FarmMillis)
 		if err != nil {

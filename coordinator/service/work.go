@@ -102,11 +102,13 @@ func assignments(st *raftfsm.State, worker build.ID) *gavelv1.Assignments {
 	}
 	for i := range a.Asks {
 		q := &a.Asks[i]
-		pool, _ := st.Pool(q.Pool)
 		out.Asks = append(out.Asks, &gavelv1.AskDuty{
 			Pool: q.Pool, Epoch: q.Epoch, Reserve: int64(q.Reserve), Metered: q.Metered, Sealed: q.Sealed, Opens: q.Opens, Bond: int64(q.Bond), EpochMillis: q.EpochMillis,
-			Rate: pool.Lane == build.LaneRate,
+			Rate: q.Rated,
 		})
+		if q.Stands {
+			out.Asks[i].Standing = new(int64(q.Standing))
+		}
 	}
 	for _, id := range a.Busy {
 		out.Awarded = append(out.Awarded, raw(id))

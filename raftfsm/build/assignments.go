@@ -89,6 +89,7 @@ func (b *Build) Heartbeat(e *Env, worker, lease ID) Outcome {
 	if out := a.held(worker); out.Code != Done {
 		return out
 	}
+	b.shareTime(e, a)
 	a.LeaseUntil = e.Now + e.Params.LeaseMillis
 	return Outcome{Subject: lease}
 }

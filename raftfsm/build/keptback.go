@@ -12,7 +12,7 @@ func (b *Build) validateAfterAll(e *Env) bool {
 		return false
 	}
 	a := b.Builder()
-	a.UploadTried, a.BoundUntil = false, a.StartedAt+b.bound(e, a.Round, a.Seat) // it is asked again after the new verdict
+	a.UploadTried, a.BoundUntil = false, max(a.StartedAt+b.bound(e, a.Round, a.Seat), a.CommittedAt+1) // it is asked again after the new verdict
 	b.State, b.Sampling, b.Seal, b.KeptBack = Committed, Sampled, 0, true
 	b.Verdict, b.Reason, b.VerdictAt = 0, "", 0
 	b.Delivers, b.Delivered, b.Uploader = false, ID{}, 0

@@ -119,6 +119,8 @@ const (
 	RulePoolSettings = Rule(RulesAssured) // a pool may have fees and a time for bids of its own
 	RuleRates        = Rule(RulesAssured) // a rate pool pays builder and validators by rate and time
 
+	RuleSeatsBeside = Rule(RulesAssured) // an assignment gets more time while its worker has more assignments than slots
+
 	RuleBiddingWaits    = Rule(RulesAssured) // bidding stays open longer while fewer than two workers have bid
 	RuleEqualChance     = Rule(RulesAssured) // a pool may draw the builder among the lowest bids
 	RuleNegativePrices  = Rule(RulesAssured) // a bid may be below 0

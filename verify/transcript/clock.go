@@ -141,7 +141,11 @@ func (j *judge) attemptTimes(a at) {
 	}
 	bound := builds*j.limit() + p.GraceMillis + megabytes(b.Terms.InputBytes)*p.MillisPerMB
 	if a.StartedAt != 0 || a.committed() {
-		expect(j, a.field("BoundUntil"), a.StartedAt+bound, a.BoundUntil)
+		added := int64(0) // by heartbeats beside other builds, which this record does not show: less than the time up to the last
+		if j.has(build.RuleSeatsBeside) {
+			added = max(0, min(a.BoundUntil-a.StartedAt-bound, a.LeaseUntil-p.LeaseMillis-a.StartedAt-1))
+		}
+		expect(j, a.field("BoundUntil"), a.StartedAt+bound+added, a.BoundUntil)
 	} else if b.Terms.Provisional && a.Round == build.RoundFirst && a.Seat != 0 { // its bound counts from when it ceased to wait
 		j.after(a.field("BoundUntil"), a.BoundUntil, "its bound from the draw", a.AssignedAt+bound)
 	} else if d := a.BoundUntil - a.AssignedAt; bound > 0 && (d < bound || d%bound != 0) {

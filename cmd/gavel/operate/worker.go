@@ -72,8 +72,8 @@ file. These keys have no flag:
   memory_bytes     how much memory its builds may use together, by their limits;
                    a build that does not fit waits (default: what is
                    free, and at least 2 GiB for each slot)
-  extra_seats      how many quick builds it validates at once in addition to its
-                   slots, while all slots are taken (default: 1; 0 for none)
+  extra_seats      how many builds it validates at once in addition to its
+                   slots, while all slots are taken (default: 4; 0 for none)
   spare_container  true: with the sandbox docker, it keeps a container ready for
                    the next build of the same kind, which then starts several
                    times as fast
