@@ -94,6 +94,11 @@ func (p *poolMarket) lane() string {
 	return "Workers make sealed bids for each build; the cheapest wins and is paid the second-lowest price."
 }
 
+// Rates returns the rates that stand in a rate pool.
+func (p *poolMarket) Rates() []poolwords.Standing {
+	return poolwords.Rates(&p.Rules, &p.Market, p.Name)
+}
+
 // LastPaid says what a build was paid last, or "" before the first.
 func (p *poolMarket) LastPaid() string {
 	for _, q := range slices.Backward(p.Market.Index) {

@@ -3,10 +3,13 @@
 package poolwords
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 
 	"gavel/api/words"
 	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
 )
 
 // Rate returns how a rate pool counts and limits a run. It returns nothing for another pool.
@@ -17,9 +20,35 @@ func Rate(p *build.Pool) []string {
 	r := &p.Rate
 	return []string{
 		fmt.Sprintf("rates stand for %s or longer, and a worker that asks more than %s gets no work", words.LastingMillis(r.EpochMillis), r.ValidatorRate),
-		fmt.Sprintf("a run is paid for its time and %s, and each %s of memory count as a core", words.LastingMillis(r.FixedMillis), words.Size(int64(r.CoreBytes))),
+		fmt.Sprintf("a run is paid for its time and %s, and each %g GiB of memory count as a core", words.LastingMillis(r.FixedMillis), float64(r.CoreBytes)/(1<<30)),
 		fmt.Sprintf("a run is stopped after %d times its declared time, and not before %s", r.Multiple, words.LastingMillis(int64(r.Multiple)*r.FloorMillis)),
 	}
+}
+
+// Standing is the rate that stands for a worker, in micro-credits for a core-second.
+type Standing struct {
+	Worker   string         `json:"worker"`
+	Rate     escrow.Credits `json:"rate"`
+	Eligible bool           `json:"eligible"`
+}
+
+func (s Standing) String() string {
+	if !s.Eligible {
+		return fmt.Sprintf("%s asks %s a core-second, which is too much for this pool", s.Worker, s.Rate)
+	}
+	return fmt.Sprintf("%s asks %s a core-second", s.Worker, s.Rate)
+}
+
+// Rates returns the rates that stand in a rate pool, the lowest first.
+func Rates(p *build.Pool, m *build.Market, name func(build.ID) string) (out []Standing) {
+	if p.Lane != build.LaneRate {
+		return nil
+	}
+	for _, a := range m.Rates() {
+		out = append(out, Standing{name(a.Worker), a.Price, a.Price <= p.Rate.ValidatorRate})
+	}
+	slices.SortFunc(out, func(a, b Standing) int { return cmp.Or(cmp.Compare(a.Rate, b.Rate), cmp.Compare(a.Worker, b.Worker)) })
+	return out
 }
 
 // Settings returns what a pool has in place of the farm's constants.

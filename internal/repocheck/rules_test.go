@@ -76,7 +76,7 @@ var rooms = []room{
 	{"internal/sizing", append([]string{"api/action", "api/gavel", "api/words", "sandbox"}, pureLeaves...), nil},
 	{"internal/tokens", []string{"internal/sizing", "raftfsm", "api", "sandbox"}, protocol},
 	{"internal/format", nil, nil},
-	{"internal/poolsize", []string{"api/gavel", "api/words", "raftfsm/build"}, nil},
+	{"internal/poolsize", []string{"api/gavel", "api/words", "raftfsm/build", "raftfsm/escrow"}, nil},
 	{"internal/retry", nil, nil},
 	{"internal/poolwords", []string{"api/words", "raftfsm/build"}, nil},
 	{"internal/quantity", nil, nil},

@@ -42,7 +42,9 @@ func Verify(cluster build.ID, groups []beacon.GroupKey, pool *build.Pool, m *bui
 		return c.checks
 	}
 	c.identity()
-	if l := m.Epoch.Last; l != nil {
+	if l := m.Epoch.Last; l != nil && pool.Lane == build.LaneRate {
+		c.rates(l)
+	} else if l != nil {
 		c.epoch(l)
 	}
 	if l := m.Candle.Last; l != nil {

@@ -215,3 +215,21 @@ func FuzzVerify(f *testing.F) {
 		Verify(cluster, []beacon.GroupKey{group()}, p, &m)
 	})
 }
+
+// Rates of several epochs stand together, and none can be changed.
+func TestStandingRatesAreAsSealed(t *testing.T) {
+	p := &build.Pool{Name: "rate", Lane: build.LaneRate, Domain: build.DomainOperator, Rate: build.DefaultRateRules()}
+	m := &build.Market{ID: build.MarketID(cluster, p.Name), Epoch: build.Epoch{Last: &build.Clearing{Number: 3}}}
+	for epoch := range uint64(3) {
+		a := build.Ask{Worker: id(byte(epoch)), Opened: true, Price: 10_000, Capacity: 1}
+		a.Commitment = build.AskCommitment(cluster, m.ID, epoch+1, a.Worker, a.Price, a.Capacity, a.Nonce)
+		m.Epoch.Last.Asks = append(m.Epoch.Last.Asks, a)
+	}
+	if all, bad := wrong(p, m); all != 1 || len(bad) > 0 {
+		t.Errorf("%d checks, wrong: %v", all, bad)
+	}
+	m.Epoch.Last.Asks[0].Price++
+	if _, bad := wrong(p, m); len(bad) != 1 {
+		t.Errorf("with a changed rate, wrong: %v", bad)
+	}
+}

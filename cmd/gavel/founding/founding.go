@@ -32,6 +32,7 @@ import (
 
 const (
 	PoolName      = "default"
+	ratePoolName  = "rate" // it sorts after PoolName, and the first pool is the default
 	RequesterName = "requester"
 	// drop is what every account of a new farm starts with.
 	drop = 10_000 * escrow.One
@@ -93,6 +94,8 @@ func newGenesis(s *Settings) (*raftfsm.Genesis, error) {
 	}
 	if s.Private {
 		g.Pools[0].Lane, g.Pools[0].Domain, g.Drop = build.LaneHouse, build.DomainMachine, 0
+	} else if g.Rules.Has(build.RuleRates) {
+		g.Pools = append(g.Pools, build.Pool{Name: ratePoolName, Lane: build.LaneRate, Domain: build.DomainOperator, Shares: PoolName, Rate: build.DefaultRateRules()})
 	}
 	return g, nil
 }
@@ -267,6 +270,7 @@ func WorkerConfig(d farmdir.Dir, s *Settings, i int) worker.Config {
 		c.Endpoints = append(c.Endpoints, Address(s.Host, port))
 	}
 	c.Price = new(worker.Amount(escrow.One + escrow.Credits(i)*escrow.One/10)) // a private farm may open a priced pool later
+	c.Rate = new(worker.Amount(10_000 + (i-1)%9*1000 + (i-1)/9))               // 0.010 to 0.018, and no two alike
 	if !s.Private {
 		c.Stake, c.FinishedPrice = worker.Amount(defaultStake), s.FinishedPrice
 		if stake, ok := s.Stake[i]; ok {

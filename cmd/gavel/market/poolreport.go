@@ -31,11 +31,12 @@ type poolReport struct {
 	// Settings are those that the pool has in place of the farm's.
 	Settings map[string]any `json:"settings,omitempty"`
 	// FarmMillis is farm time now, to compare deadlines with.
-	FarmMillis int64          `json:"farm_millis"`
-	Epoch      *epochReport   `json:"epoch,omitempty"`
-	Leases     *LeaseReport   `json:"leases,omitempty"`
-	Lottery    *lotteryReport `json:"lottery,omitempty"`
-	Index      []quoteReport  `json:"index"`
+	FarmMillis int64                `json:"farm_millis"`
+	Epoch      *epochReport         `json:"epoch,omitempty"`
+	Rates      []poolwords.Standing `json:"rates,omitempty"`
+	Leases     *LeaseReport         `json:"leases,omitempty"`
+	Lottery    *lotteryReport       `json:"lottery,omitempty"`
+	Index      []quoteReport        `json:"index"`
 }
 
 type quoteReport struct {
@@ -134,6 +135,7 @@ func (v *PoolView) report() *poolReport {
 		q := p.Rate
 		r.Rules["epoch_millis"], r.Rules["validator_rate"], r.Rules["fixed_millis"] = q.EpochMillis, q.ValidatorRate, q.FixedMillis
 		r.Rules["multiple"], r.Rules["floor_millis"], r.Rules["core_bytes"] = q.Multiple, q.FloorMillis, q.CoreBytes
+		r.Rates = poolwords.Rates(p, k, v.name)
 	case build.LaneBatch:
 		r.Rules["epoch_millis"], r.Rules["reserve"], r.Rules["pricing"], r.Rules["metered"] = p.Batch.EpochMillis, p.Batch.Reserve, p.Batch.Pricing.String(), p.Batch.Metered
 		r.Epoch = v.epoch()
@@ -247,6 +249,13 @@ func (r *poolReport) write(term *cli.Terminal, v *PoolView) {
 		term.Print("  %s", line)
 	}
 	switch {
+	case v.rules.Lane == build.LaneRate:
+		if len(r.Rates) == 0 {
+			term.Print("  no worker has a rate yet")
+		}
+		for _, s := range r.Rates {
+			term.Print("  %s", s)
+		}
 	case r.Epoch != nil:
 		r.Epoch.write(term, v)
 	case r.Leases != nil:

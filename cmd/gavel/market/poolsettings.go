@@ -8,7 +8,6 @@ import (
 
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -61,7 +60,7 @@ func (f *rateFlags) set(r *build.RateRules, epoch time.Duration) error {
 		FloorMillis: f.floor.Milliseconds(), CoreBytes: uint64(bytes),
 	}
 	if bytes < minCoreBytes || bytes > build.MaxMemoryBytes {
-		return cli.Usage("--core-memory %s: want %s to %s", f.coreMemory, words.Size(minCoreBytes), words.Size(build.MaxMemoryBytes))
+		return cli.Usage("--core-memory %s: want %dMiB to %dGiB", f.coreMemory, minCoreBytes>>20, build.MaxMemoryBytes>>30)
 	}
 	return firstOf(lasts("epoch", epoch, minWait, maxWait), client.CheckAmount("validator-rate", r.ValidatorRate, 1, maxRate),
 		lasts("fixed", f.fixed, 0, maxFixed), lasts("floor", f.floor, 0, maxFloor))

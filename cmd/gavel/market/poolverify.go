@@ -36,6 +36,8 @@ farm's record.
 
 On this machine it checks:
   - that each draw is signed with the coordinators' group key
+  - for a rate pool, that each standing rate is the one that was sealed (gavel
+    verify checks what a build was paid)
   - for a batch pool, the order of equal prices, and every payment of the epoch
   - for a lease pool, when the auction closed, who won it, and which worker the
     winner got

@@ -33,12 +33,12 @@ func (f *Farm) Repair() {
 	}
 }
 
-// Pool is the name of the farm's only pool.
+// Pool is the name of the farm's first pool, which is the default.
 func (f *Farm) Pool(t *testing.T) string {
 	t.Helper()
 	var pools []struct{ Name string }
 	f.Ask(&pools, "pool", "list")
-	if len(pools) != 1 {
+	if len(pools) == 0 {
 		t.Fatalf("pools: %+v", pools)
 	}
 	return pools[0].Name

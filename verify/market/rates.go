@@ -1,0 +1,34 @@
+package market
+
+import (
+	"fmt"
+
+	"gavel/raftfsm/build"
+)
+
+// maxRateTries bounds the search for the epochs in which the rates were sealed, which their records do not say.
+const maxRateTries = 1 << 18
+
+// rates checks that each rate that stands in a rate pool is the one that its worker sealed.
+func (c *checker) rates(l *build.Clearing) {
+	const what = "the standing rates"
+	back, older := min(l.Number, max(1, maxRateTries/uint64(max(1, len(l.Asks))))), 0
+	for i := range l.Asks {
+		a, found := &l.Asks[i], false
+		for n := uint64(0); n < back && !found; n++ {
+			found = build.AskCommitment(c.cluster, c.market.ID, l.Number-n, a.Worker, a.Price, a.Capacity, a.Nonce) == a.Commitment
+		}
+		switch {
+		case !a.Opened || !found && back == l.Number:
+			c.add(what, fmt.Sprintf("the rate of %x differs from what was sealed", a.Worker[:8]), "")
+			return
+		case !found:
+			older++
+		}
+	}
+	detail := fmt.Sprintf("%d, each as it was sealed", len(l.Asks)-older)
+	if older > 0 {
+		detail += fmt.Sprintf("; %d more were not sealed in the last %d epochs, and only gavel audit checks them", older, back)
+	}
+	c.add(what, "", detail)
+}
