@@ -3,7 +3,6 @@ package client
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	gavelv1 "gavel/api/gavel/v1"
@@ -29,25 +28,25 @@ func Doing(b *gavelv1.Build) (what string, sinceMillis int64) {
 	case build.Settled.String(), build.Pricing.String(), "":
 		return "", 0
 	}
-	var at []string
+	if b.Verdict != "" {
+		return "a worker has been uploading the outputs", b.VerdictMillis
+	}
+	var started int
 	sinceMillis = b.CommittedMillis
 	for _, a := range b.Attempts {
-		if a.State == build.AttemptStarted.String() && !slices.Contains(at, a.Worker) {
-			at = append(at, a.Worker)
-			sinceMillis = max(sinceMillis, a.StartedMillis)
+		if a.State == build.AttemptStarted.String() {
+			started, sinceMillis = started+1, max(sinceMillis, a.StartedMillis)
 		}
 	}
-	if len(at) == 0 && slices.ContainsFunc(b.Attempts, func(a *gavelv1.Attempt) bool { return a.State == build.AttemptAssigned.String() }) {
-		return "the validators have been fetching its inputs", sinceMillis
+	switch {
+	case started == 1:
+		return "1 validator has been building it again", sinceMillis
+	case started > 1:
+		return fmt.Sprintf("%d validators have been building it again", started), sinceMillis
+	case len(b.Attempts) < 2 || slices.ContainsFunc(b.Attempts, func(a *gavelv1.Attempt) bool { return a.State == build.AttemptAssigned.String() }):
+		return "it has been waiting for its validators", sinceMillis
 	}
-	if len(at) == 0 {
-		return "the farm has been comparing the results", sinceMillis
-	}
-	verb := " has been building it again"
-	if len(at) > 1 {
-		verb = " have been building it again"
-	}
-	return strings.Join(at, ", ") + verb, sinceMillis
+	return "the farm has been comparing the results", sinceMillis
 }
 
 // sinceWhen returns what happens to a build now and for how long, by the farm's clock.

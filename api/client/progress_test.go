@@ -16,7 +16,8 @@ func TestTimePassed(t *testing.T) {
 		{&gavelv1.Build{State: "running", Winner: "worker-1", AwardedMillis: 20_000, StartedMillis: 40_000}, "worker-1 has been building for 1m"},
 		{&gavelv1.Build{State: "validating", CommittedMillis: 50_000, Attempts: []*gavelv1.Attempt{
 			{Worker: "worker-2", State: "started", StartedMillis: 95_000}, {Worker: "worker-3", State: "started", StartedMillis: 94_000}}},
-			"worker-2, worker-3 have been building it again for 5s"},
+			"2 validators have been building it again for 5s"},
+		{&gavelv1.Build{State: "agreed", Verdict: "agreed", VerdictMillis: 70_000}, "a worker has been uploading the outputs for 30s"},
 		{&gavelv1.Build{State: "settled", SubmittedMillis: 10_000}, ""},
 	} {
 		if got := sinceWhen(c.b, 100_000); got != c.want {

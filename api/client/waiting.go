@@ -17,12 +17,14 @@ import (
 // maxNamedWorkers is how many workers a sentence names.
 const maxNamedWorkers = 5
 
-// whyWaits says why a build has no builder yet: what each worker of its pool does instead, or
-// how many builds are before it. It returns nothing for a build that has one, or if the farm
-// does not tell. A store that does not work holds up every build.
+// whyWaits says why a build does not go on. A store that does not work holds up every build. The coordinators of
+// earlier releases give no reasons; for a build without a builder they follow from what the farm lists.
 func (f *Farm) whyWaits(ctx context.Context, b *gavelv1.Build, info *gavelv1.InfoResponse) []string {
 	if info.StoreOutage && b.State != build.Settled.String() {
 		return []string{f.storeTrouble(ctx) + "; no deadline passes until it works again"}
+	}
+	if b.Waiting != nil {
+		return b.Waiting.Reasons
 	}
 	if b.State != build.Queued.String() || b.Epoch > 0 {
 		return nil
@@ -53,7 +55,8 @@ func (f *Farm) storeTrouble(ctx context.Context) string {
 	return "the farm's store is full or unavailable"
 }
 
-// WhyQueued says in sentences why a queued build has no builder yet, from what the farm has told.
+// WhyQueued says in sentences why a queued build has no builder yet, from the lists of a farm of an earlier
+// release. Newer farms hide who is busy, and give their own reasons in Report.Waiting.
 func WhyQueued(b *gavelv1.Build, info *gavelv1.InfoResponse, workers []*gavelv1.Worker, accounts []*gavelv1.Account, queue []*gavelv1.Build) []string {
 	if info.Handover == raftfsm.HandoverDraining.String() {
 		return []string{"the coordinators change their group key, and begin no build until those under way have ended"}

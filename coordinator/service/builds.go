@@ -14,14 +14,16 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// GetBuild returns the present view of a build.
+// GetBuild returns the present view of a build, and why it waits.
 func (s *Server) GetBuild(ctx context.Context, in *gavelv1.GetBuildRequest) (*gavelv1.Build, error) {
 	caller, b, leave, err := s.ask(ctx, s.pending, in.Build)
 	if err != nil {
 		return nil, err
 	}
 	defer leave()
-	return s.ViewFor(caller, b), nil
+	v := s.ViewFor(caller, b)
+	s.FSM.Read(func(st *raftfsm.State) { v.Waiting = waiting(st, b, s.insight(caller, b, st)) })
+	return v, nil
 }
 
 // ViewFor returns a caller's view of a build. The caller of ViewFor must have its own copy of b.

@@ -11,7 +11,6 @@ import (
 	"github.com/kballard/go-shellquote"
 
 	"gavel/api/action"
-	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/internal/assured"
@@ -95,14 +94,7 @@ func (w *Window) fillPassedOver(v *visit, p *buildPage) error {
 }
 
 func (w *Window) fillWaiting(v *visit, p *buildPage) error {
-	if p.State != build.Queued.String() {
-		return nil
-	}
-	queue, _, err := w.Farm.UnderWay(v.Context(), client.ListedBuilds)
-	if err != nil {
-		return err
-	}
-	return w.explainWaiting(v, &p.shownBuild, p.Info, queue)
+	return w.explainWaiting(v, &p.shownBuild)
 }
 
 func (w *Window) actionOf(v *visit, b *gavelv1.Build) (*action.Action, error) {

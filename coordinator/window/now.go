@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/raftfsm/build"
 )
@@ -63,7 +62,7 @@ func (w *Window) fillStages(v *visit, p *nowPage) error {
 	}
 	p.Queue = p.Stages[0].Builds
 	for i := range p.Queue {
-		if err := w.explainWaiting(v, &p.Queue[i], p.Info, builds); err != nil {
+		if err := w.explainWaiting(v, &p.Queue[i]); err != nil {
 			return err
 		}
 	}
@@ -71,20 +70,13 @@ func (w *Window) fillStages(v *visit, p *nowPage) error {
 }
 
 // explainWaiting says why a build is queued, in the words of gavel status.
-func (w *Window) explainWaiting(v *visit, b *shownBuild, info *gavelv1.InfoResponse, queue []*gavelv1.Build) error {
-	if b.State != build.Queued.String() || b.Epoch > 0 {
+func (w *Window) explainWaiting(v *visit, b *shownBuild) error {
+	if b.State != build.Queued.String() {
 		return nil
 	}
-	workers, err := w.Farm.Workers(v.Context(), &gavelv1.WorkersRequest{})
-	if err != nil {
-		return err
-	}
-	accounts, err := w.Farm.Accounts(v.Context(), &gavelv1.AccountsRequest{})
-	if err != nil {
-		return err
-	}
-	b.Waiting = client.WhyQueued(b.Build, info, workers.Workers, accounts.Accounts, queue)
-	return nil
+	now, err := w.Farm.GetBuild(v.Context(), &gavelv1.GetBuildRequest{Build: b.Id})
+	b.Waiting = now.GetWaiting().GetReasons()
+	return err
 }
 
 func (w *Window) fillRecent(v *visit, p *nowPage) error {

@@ -395,11 +395,14 @@ func follow(ctx context.Context, f *client.Farm, term *cli.Terminal, id *[32]byt
 	narrator := newNarrator()
 	pulse := cli.NewPulse(ctx, f, term, prefix)
 	defer pulse.Stop()
+	reasons := explainWaits(ctx, f, term, prefix)
+	defer reasons.stop()
 	return f.Finish(ctx, *id, func(b *gavelv1.Build) {
 		if [32]byte(b.Id) != *id {
 			*id, narrator = [32]byte(b.Id), newNarrator()
 		}
 		pulse.Show(b)
+		reasons.saw(*id)
 		for _, line := range narrator.tell(b) {
 			term.Say("%s%s", prefix, line)
 		}

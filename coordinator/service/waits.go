@@ -1,0 +1,214 @@
+package service
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/api/words"
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+)
+
+// This file says why a build waits. Only a coordinator can tell, because it alone knows who is busy and whose stake is
+// held. That would show who validates, so these workers are counted and not named.
+
+// waiting returns the reasons for a caller. An outsider gets none about the builder or validators.
+func waiting(st *raftfsm.State, b *build.Build, who insight) *gavelv1.Waiting {
+	out := new(gavelv1.Waiting)
+	pool, _ := st.Pool(b.Terms.Pool)
+	switch {
+	case pool == nil || b.State == build.Settled:
+	case b.State == build.Queued:
+		out.Reasons = whyQueued(st, pool, b)
+	case b.State.Delivering():
+		out.Reasons = []string{"the verdict is there, and a worker uploads the outputs"}
+	case who == insider:
+		out.Reasons = whyUnstarted(st, b)
+	}
+	return out
+}
+
+// whyUnstarted says which assignments of a build wait for their workers' other builds.
+func whyUnstarted(st *raftfsm.State, b *build.Build) (out []string) {
+	var idle, queued, beside int
+	for i := range b.Attempts {
+		a := &b.Attempts[i]
+		w, _ := st.Worker(a.Worker)
+		switch {
+		case w == nil || !a.Active():
+		case a.Deferred:
+			idle++
+		case w.Engaged <= w.Slots:
+		case a == b.Builder() && a.State == build.AttemptAssigned:
+			out = append(out, "its builder "+w.Name+" is busy with other builds, and begins when a slot is free")
+		case a.State == build.AttemptAssigned:
+			queued++
+		case a != b.Builder():
+			beside++
+		}
+	}
+	for _, c := range []struct {
+		n         int
+		one, many string
+	}{
+		{queued, "is busy with other builds, and begins when it has memory and a seat beside them", "are busy with other builds, and begin when they have memory and a seat beside them"},
+		{beside, "runs it beside other builds, which may slow it down", "run it beside other builds, which may slow it down"},
+		{idle, "waits for idle time", "wait for idle time"},
+	} {
+		if c.n == 1 {
+			out = append(out, "1 validator "+c.one)
+		} else if c.n > 1 {
+			out = append(out, fmt.Sprintf("%d validators %s", c.n, c.many))
+		}
+	}
+	return out
+}
+
+// hindrance is what keeps a worker from a build. named says that anybody may know which workers have it.
+type hindrance struct {
+	text  string
+	named bool
+}
+
+// whyQueued says what the workers of a build's pool do instead, or what is before the build. It returns nothing for
+// one that is about to begin.
+func whyQueued(st *raftfsm.State, pool *build.Pool, b *build.Build) []string {
+	if stage, _ := st.HandoverUnderWay(); stage == raftfsm.HandoverDraining {
+		return []string{"the coordinators change their group key, and begin no build until those under way have ended"}
+	}
+	if b.Allotted != (build.ID{}) {
+		return []string{fmt.Sprintf("it got a worker in epoch %d, which is busy with other builds", b.Epoch)}
+	}
+	market, _ := st.Market(pool.Name)
+	var order []hindrance
+	census := st.Census(pool)
+	names, free := map[hindrance][]string{}, 0
+	for _, w := range st.Workers() {
+		if !w.In(pool) || w.Draining && len(w.Platforms) == 0 {
+			continue
+		}
+		why := hinders(st, pool, market, b, w)
+		if kind := st.Kind(w.ID); kind != "" && b.Terms.Reserve > 0 && census.Domains[kind] < census.Needed() && !why.named {
+			why = hindrance{"of a kind of machine that is too rare for staked work (gavel worker list)", true}
+		}
+		if why.text == "" {
+			free++
+		} else if names[why] = append(names[why], w.Name); len(names[why]) == 1 {
+			order = append(order, why)
+		}
+	}
+	if free+len(order) == 0 {
+		return []string{"pool " + pool.Name + " has no worker"}
+	}
+	var out []string
+	slices.SortFunc(order, func(a, b hindrance) int { return strings.Compare(a.text, b.text) })
+	for _, why := range order {
+		who := words.Count(len(names[why]), "worker")
+		if why.named {
+			who = someOf(names[why])
+		}
+		out = append(out, why.text+": "+who)
+	}
+	if free == 0 {
+		return append([]string{"no worker of pool " + pool.Name + " can take it now"}, out...)
+	}
+	before := 0
+	for _, q := range st.Live() {
+		if q.State == build.Queued && q.Terms.Pool == pool.Name && q.Allotted == (build.ID{}) &&
+			(q.Terms.Priority > b.Terms.Priority || q.Terms.Priority == b.Terms.Priority && q.SubmittedAt < b.SubmittedAt) {
+			before++
+		}
+	}
+	able := fmt.Sprintf("%s of pool %s can take it", words.Count(free, "free worker"), pool.Name)
+	switch {
+	case b.Dispatched:
+		return nil
+	case pool.Lane == build.LaneLottery:
+		return []string{able + " when a ticket of its requester is drawn (gavel ticket list)"}
+	case b.AuctionNumber > 0 && pool.Lane.Auctions():
+		return append([]string{"its last auction ended without a builder, and another follows; a price may have been too high while most workers are busy"}, out...)
+	case before > 0:
+		return []string{fmt.Sprintf("%s, and the queue has %s before it", able, words.Count(before, "build"))}
+	case st.Now() > b.SubmittedAt+beginsWithinMillis:
+		return append([]string{able + ", but too few of the others can validate it or put up its stake"}, out...)
+	}
+	return nil
+}
+
+// maxNamedWorkers is how many workers a sentence names.
+const maxNamedWorkers = 5
+
+func someOf(names []string) string {
+	slices.SortFunc(names, func(a, b string) int { return cmp.Or(cmp.Compare(len(a), len(b)), cmp.Compare(a, b)) })
+	if more := len(names) - maxNamedWorkers; more > 0 {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNamedWorkers], ", "), more)
+	}
+	return strings.Join(names, ", ")
+}
+
+// beginsWithinMillis is longer than a build waits that has a free worker and enough validators.
+const beginsWithinMillis = 10_000
+
+// hinders says why a worker does not take a build now. The text is empty if it can.
+func hinders(st *raftfsm.State, pool *build.Pool, market *build.Market, b *build.Build, w *build.Worker) hindrance {
+	private := pool.Lane == build.LaneHouse
+	account, _ := st.Ledger().Account(w.ID)
+	stake := max(b.Stake, b.Terms.Reserve, 1) // a build's stake is at least its maximum price
+	switch {
+	case w.Absent:
+		return hindrance{"absent, without an answer to the farm", true}
+	case w.Draining:
+		return hindrance{"draining, so without new work", true}
+	case private && st.Suspended(w.ID):
+		return hindrance{"suspended for wrong results (gavel worker list)", true}
+	case !w.Offers(b.Terms.Platform):
+		return hindrance{"without the image that the build runs in", true}
+	case b.Terms.Kind != "" && st.Kind(w.ID) != b.Terms.Kind:
+		return hindrance{"not of the kind " + b.Terms.Kind, true}
+	case b.Operator != "" && b.Operator == w.Operator:
+		return hindrance{"of the requester's own operator", true}
+	case !w.Serves(b.Requester):
+		return hindrance{"leased to somebody else", true}
+	}
+	if why := askHinders(pool, market, w.ID); why != "" {
+		return hindrance{why, pool.Lane == build.LaneRate}
+	}
+	switch {
+	case !w.Idle():
+		return hindrance{"busy with other builds", private}
+	case !private && account.Stake < stake:
+		return hindrance{"too little free stake", false}
+	}
+	return hindrance{}
+}
+
+// askHinders says why a worker's ask gets it no build in a rate or batch pool, or "".
+func askHinders(pool *build.Pool, market *build.Market, worker build.ID) string {
+	epoch := &market.Epoch
+	find := func(asks []build.Ask) *build.Ask {
+		if i := slices.IndexFunc(asks, func(a build.Ask) bool { return a.Worker == worker }); i >= 0 {
+			return &asks[i]
+		}
+		return nil
+	}
+	switch pool.Lane {
+	case build.LaneRate:
+		if rate, stands := market.Rate(worker); !stands {
+			return "without a rate in this pool yet"
+		} else if rate > pool.Rate.ValidatorRate {
+			return fmt.Sprintf("asking more than the pool's %s a core-second", pool.Rate.ValidatorRate)
+		}
+	case build.LaneBatch:
+		switch a := find(epoch.Asks); {
+		case a != nil && a.Opened && !a.Closed && a.Given < a.Capacity && a.Price <= pool.Batch.Reserve:
+		case a != nil || epoch.SealedBy(worker):
+			return "without an open ask that has capacity left, until the next epoch"
+		default:
+			return fmt.Sprintf("without an ask at or below the pool's reserve of %s", pool.Batch.Reserve)
+		}
+	}
+	return ""
+}

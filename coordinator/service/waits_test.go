@@ -1,0 +1,76 @@
+package service
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+)
+
+// The requester learns that a validator is busy, and nobody learns from that who it is.
+func TestWaitsNameNoValidator(t *testing.T) {
+	f := newFarmUnder(t, build.NewestRules)
+	p := newProject(t, "one")
+	id := f.submit(p, "house")
+	f.draw()
+	reasons := func(who *party) string {
+		t.Helper()
+		b, err := who.Farm().GetBuild(t.Context(), &gavelv1.GetBuildRequest{Build: id[:]})
+		check(t, err)
+		return strings.Join(b.Waiting.Reasons, "; ")
+	}
+	holders, leases := f.assignments(id)
+	f.commit(p, holders[0], id, leases[0], result("app"), "builder")
+	f.draw()
+	if got := reasons(f.requester); got != "" {
+		t.Errorf("with a free validator: %q", got)
+	}
+	holders, _ = f.assignments(id)
+	f.fsm.Read(func(st *raftfsm.State) {
+		w, _ := st.Worker(holders[0].id())
+		w.Engaged++
+	})
+	if got := reasons(f.requester); !strings.HasPrefix(got, "1 validator is busy") || strings.Contains(got, "worker-") {
+		t.Errorf("the requester reads %q", got)
+	}
+	if got := reasons(f.stranger); got != "" {
+		t.Errorf("a stranger reads %q", got)
+	}
+}
+
+func TestQueuedBuildHasItsLanesReasons(t *testing.T) {
+	f := newFarmUnder(t, build.NewestRules)
+	f.fsm.Read(func(st *raftfsm.State) {
+		workers := st.Workers()
+		slices.SortFunc(workers, func(a, b *build.Worker) int { return strings.Compare(a.Name, b.Name) })
+		workers[0].Engaged, workers[4].Absent = 1, true
+		house, _ := st.Pool("house")
+		market, _ := st.Market("house")
+		market.Epoch.Next = []build.Ask{{Worker: workers[1].ID}}
+		market.Epoch.Last = &build.Clearing{}
+		for _, w := range st.Workers() {
+			if price, asks := map[string]int64{"worker-1": 5, "worker-2": 21, "worker-3": 20}[w.Name]; asks {
+				market.Epoch.Last.Asks = append(market.Epoch.Last.Asks, build.Ask{Worker: w.ID, Price: escrow.Credits(price * 1000)})
+			}
+		}
+		const none = "no worker of pool house can take it now; absent, without an answer to the farm: worker-5; "
+		for lane, want := range map[build.Lane]string{
+			build.LaneHouse: "",
+			build.LaneSpot:  none + "busy with other builds: 1 worker; too little free stake: 3 workers",
+			build.LaneRate: none + "asking more than the pool's 0.02 a core-second: worker-2; busy with other builds: 1 worker; " +
+				"too little free stake: 1 worker; without a rate in this pool yet: worker-4",
+			build.LaneBatch: none + "without an ask at or below the pool's reserve of 0: 3 workers; without an open ask that has capacity left, until the next epoch: 1 worker",
+		} {
+			pool := *house
+			pool.Lane, pool.Rate = lane, build.DefaultRateRules()
+			b := &build.Build{State: build.Queued, SubmittedAt: st.Now(), Terms: build.Terms{Pool: "house", Platform: "host"}}
+			if got := strings.Join(whyQueued(st, &pool, b), "; "); got != want {
+				t.Errorf("%v: %q, want %q", lane, got, want)
+			}
+		}
+	})
+}
