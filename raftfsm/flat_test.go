@@ -1,6 +1,7 @@
 package raftfsm
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 
@@ -292,4 +293,72 @@ func TestLeaseKnowsThePoolsFee(t *testing.T) {
 			t.Errorf("with a least fee of %v it serves its holder: %v", fee, serves)
 		}
 	}
+}
+
+// The second implementation judges every transcript: draws, prices below 0, falling values, busy bidders, defaults and disputes.
+func TestRandomFlatAuctions(t *testing.T) {
+	met := map[string]int{}
+	for seed := range uint64(4) {
+		f := newFarm(t, farmOptions{lane: build.LaneSpot, workers: 12, operators: 10, replicas: 1, drop: 100_000 * credit, stake: 10_000 * credit, seed: seed,
+			rules: func(pool *build.Pool, p *build.Params) {
+				pool.Settings.Chance, p.LeaseMillis = uint32(1+seed), 3_600_000
+			}})
+		for range 20 {
+			terms := f.terms(build.LaneSpot)
+			terms.Value.Steps = append(terms.Value.Steps, auction.Step{StartMillis: 500, Value: escrow.Credits(f.rng.IntN(11)) * credit})
+			ids := []ID{f.submit(0, terms), f.submit(1, f.terms(build.LaneSpot))}
+			f.duties()
+			var opens []build.Command
+			for _, id := range ids {
+				for _, w := range f.rng.Perm(12)[:5+f.rng.IntN(7)] {
+					opens = append(opens, f.sealBid(id, w, escrow.Credits(f.rng.IntN(24)-12)*credit, f.rng.Int64N(1_000)))
+				}
+			}
+			f.openBids(ids[0], opens...)
+			for _, id := range ids {
+				if a := f.build(id).Builder(); a != nil && f.rng.IntN(3) == 0 {
+					w := f.workers[f.workerIndex(a.Worker)]
+					f.must(f.command(w, build.TypeAbandon, &build.LeaseRef{Build: id, Lease: a.Lease(id)}))
+					f.must(f.command(w, build.TypeUpdate, &build.Update{Platforms: []string{"host"}})) // it is back
+				}
+			}
+			for _, id := range ids {
+				f.endRandomly(id)
+				b := f.build(id)
+				met[b.Verdict.String()]++
+				if b.Payment < 0 {
+					met["below 0"]++
+				}
+			}
+		}
+		f.same()
+	}
+	for _, what := range []string{"below 0", build.Agreed.String(), build.Judged.String(), build.NonDeterministic.String()} {
+		if met[what] == 0 {
+			t.Errorf("no build was %s: %v", what, met)
+		}
+	}
+}
+
+// endRandomly settles a build whose builder may be wrong or hit a limit, or whose results may all differ.
+func (f *farm) endRandomly(id ID) {
+	f.t.Helper()
+	builder := f.build(id).Builder()
+	if builder == nil {
+		f.send(f.command(f.requesters[slices.IndexFunc(f.requesters, func(k []byte) bool { return build.AccountID(k) == f.build(id).Requester })], build.TypeCancel, &build.Cancel{Build: id}))
+		return
+	}
+	worker, how := builder.Worker, f.rng.IntN(5)
+	f.run(id, func(_ int, a *build.Attempt) (string, build.Status) {
+		switch {
+		case how == 0:
+			return fmt.Sprint(f.rng.Uint64()), build.StatusExited
+		case how == 1 && a.Worker == worker:
+			return "wrong", build.StatusExited
+		case how == 2 && a.Worker == worker:
+			return "", build.StatusTimeout
+		}
+		return honest(0, a)
+	})
+	f.work([]ID{id})
 }
