@@ -22,6 +22,7 @@ import (
 	"gavel/cas"
 	"gavel/internal/assurance"
 	"gavel/internal/reapi/pipeline"
+	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -407,6 +408,23 @@ func TestTheCacheJudgesByTheRow(t *testing.T) {
 		_, others := w.get(other)
 		if (own == nil) != c.own || (others == nil) != c.others {
 			t.Errorf("%s: its owner gets %v, and others %v", name, own, others)
+		}
+	}
+}
+
+// An outsider of a private farm gets no result of the farm's own accounts, although it has the inputs.
+func TestOutsidersGetNoResultsOfStrangers(t *testing.T) {
+	w := newWorld(t, build.Agreed)
+	w.readers[other] = true
+	if err := w.update(); err != nil {
+		t.Fatal(err)
+	}
+	for _, outsider := range []bool{true, false} {
+		w.server.config.Teammate = func(account build.ID, _ string) raftfsm.Teammate {
+			return raftfsm.Teammate{Outsider: outsider && account == other}
+		}
+		if _, err := w.get(other); (status.Code(err) == codes.NotFound) != outsider || !outsider && err != nil {
+			t.Errorf("outsider %v: %v", outsider, err)
 		}
 	}
 }
