@@ -1,6 +1,11 @@
 package build
 
-import "slices"
+import (
+	"slices"
+	"strings"
+
+	"gavel/raftfsm/wire"
+)
 
 // Under RuleBiddingWaits bids and asks are taken a little longer while fewer than two domains have answered.
 // A lone bid is paid the requester's maximum, and on a loaded machine the second one is often just late.
@@ -21,8 +26,8 @@ func (a answers) add(domain string, answered bool) { a[domain] = a[domain] || an
 // two domains have answered, no other one could, or the grace is used up.
 func (a answers) extend(e *Env, opened int64) (deadline int64, ok bool) {
 	answered := 0
-	for _, yes := range a { // a count has no order
-		if yes {
+	for _, domain := range wire.SortedKeys(a, strings.Compare) {
+		if a[domain] {
 			answered++
 		}
 	}

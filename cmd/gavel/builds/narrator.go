@@ -199,3 +199,16 @@ func remind(ctx context.Context, f *client.Farm, term *cli.Terminal, pool *gavel
 		term.Say("%s", text)
 	}
 }
+
+// won says who won an auction, and what it will be paid.
+func won(b *gavelv1.Build) string {
+	how, price := "won", "second"
+	if b.GetScoring().GetChance() > 1 {
+		how, price = "was drawn among the best", "next"
+	}
+	head := fmt.Sprintf("%s %s, out of %s: it asked for %s and will be paid", b.Winner, how, words.Count(b.Bids, "sealed bid"), escrow.Credits(b.Price))
+	if b.GetScoring().GetFalls() {
+		return fmt.Sprintf("%s what its finish is worth, less the %s score, %s", head, price, escrow.Credits(b.Reference))
+	}
+	return fmt.Sprintf("%s the %s price, %s", head, price, escrow.Credits(b.MaximumPrice-b.Reference))
+}

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"strings"
+	"time"
 
 	"gavel/api/client"
 	"gavel/api/words"
@@ -288,4 +289,30 @@ func (r page) writeBill(term *cli.Terminal) {
 		}
 	}
 	term.Print("    total     %s credits", escrow.Credits(total))
+}
+
+// promise says when a bid promised to finish, if that counts.
+func promise(b *client.Bid) string {
+	if b.Score == nil {
+		return ""
+	}
+	return fmt.Sprintf(" to finish in %s, a score of %s", tenths(b.FinishMillis), escrow.Credits(*b.Score))
+}
+
+// writeWorth explains a payment that follows from the finish, or is below 0.
+func (r page) writeWorth(term *cli.Terminal) {
+	if f := r.Finish; f != nil && r.Reference != nil {
+		term.Print("  it finished in %s, which is worth %s; less the next score, %s, that is %s",
+			tenths(f.Millis), escrow.Credits(f.Worth), escrow.Credits(*r.Reference), escrow.Credits(f.Worth-*r.Reference))
+	}
+	if r.Payment != nil && *r.Payment < 0 {
+		term.Print("  the price is below 0: %s paid the requester %s out of its stake", r.Winner, escrow.Credits(-*r.Payment))
+	}
+}
+
+func tenths(millis int64) string {
+	if millis < 60_000 {
+		return fmt.Sprintf("%.1f s", float64(millis)/1000)
+	}
+	return words.Lasting(time.Duration(min(millis/1000, 1<<32)) * time.Second)
 }
