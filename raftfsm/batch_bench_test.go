@@ -9,12 +9,12 @@ import (
 )
 
 // BenchmarkBatch submits builds to a batch pool whose epoch runs, one an entry,
-// when n builds have been allotted already, and n more wait that no ask can take.
+// when n builds wait for a free worker, or wait because no ask has capacity left.
 // x-first is the time of an entry over that of the first ones in the same farm: what
 // waits must not make an entry dear. Signatures are not checked, so that the rest shows.
 func BenchmarkBatch(b *testing.B) {
 	for _, n := range []int{100, 1_000, 4_000} {
-		b.Run(fmt.Sprintf("allotted=%d", n), func(b *testing.B) { benchmarkBatch(b, n, 1<<20) })
+		b.Run(fmt.Sprintf("busy=%d", n), func(b *testing.B) { benchmarkBatch(b, n, 1<<20) })
 		b.Run(fmt.Sprintf("waiting=%d", n), func(b *testing.B) { benchmarkBatch(b, n, 1) })
 	}
 }

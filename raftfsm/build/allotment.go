@@ -64,7 +64,7 @@ func (m *Market) Allot(e *Env, waiting []*Build) {
 		}
 		freeFirst := b.Rules.Has(RuleFreeWorkerFirst)
 		if freeFirst && !anyFree {
-			continue
+			return
 		}
 		k := kindOf(b)
 		lot, known := lots[k]

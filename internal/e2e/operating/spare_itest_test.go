@@ -18,6 +18,7 @@ import (
 func TestPrivateFarmSells(t *testing.T) {
 	f := farmtest.New(t, "--private", "--coordinators", "1", "--workers", "6")
 	f.Cli(client.ExitDone, "pool", "create", "spare", "--lane", "spot")
+	f.Cli(client.ExitDone, "pool", "create", "timed", "--lane", "rate")
 	for i := 1; i <= 6; i++ {
 		f.Cli(client.ExitDone, "account", "mint", fmt.Sprint("worker-", i), "500")
 		f.Cli(client.ExitDone, "worker", "stake", fmt.Sprint("worker-", i), "500")
@@ -30,6 +31,10 @@ func TestPrivateFarmSells(t *testing.T) {
 	if r.Finish == nil || *r.Payment != r.Finish.Worth-*r.Reference || r.Finish.Worth >= int64(client.DefaultMaxPrice) {
 		t.Errorf("the builder was paid %d for the finish %+v and the reference %d", *r.Payment, r.Finish, *r.Reference)
 	}
+	if r := f.Submit(farmtest.Honest, "--pool", "timed", "--key", key).Report(client.ExitDone); r.Lane != "rate" || *r.Payment <= 0 {
+		t.Errorf("a build of the lane %s paid %d", r.Lane, *r.Payment)
+	}
+	f.Cli(client.ExitDone, "keys", "token", "--name", "bazel") // a priced pool would need --total
 	free := []string{"submit", "--farm", f.Dir, "--key", key, "--output", "out", t.TempDir(), "--", "true"}
 	says(t, client.ExitUsage, "choose a pool with prices", nil, free...)
 	f.Cli(client.ExitDone, "account", "admit", "acme", key+".pub", "--outside")
@@ -44,6 +49,7 @@ func TestPrivateFarmSells(t *testing.T) {
 func TestPrivateFarmBuys(t *testing.T) {
 	f := farmtest.New(t, "--private", "--coordinators", "1", "--workers", "3")
 	f.Cli(client.ExitDone, "pool", "create", "spare", "--lane", "spot", "--own")
+	f.Cli(client.ExitDone, "pool", "create", "timed", "--lane", "rate", "--shares", "spare")
 	f.Cli(client.ExitDone, "account", "mint", "requester", "4000")
 	for i := range 6 {
 		name, dir := fmt.Sprint("vendor-", i), t.TempDir()
@@ -56,8 +62,8 @@ func TestPrivateFarmBuys(t *testing.T) {
 	}
 	says(t, client.ExitUsage, "is an outsider", nil, "worker", "join", invite(f, "--worker", "--operator", "vendor-0"), "--dir", t.TempDir(), "--name", "intruder")
 	farmtest.Eventually(t, func() bool { return strings.Count(f.Cli(client.ExitDone, "worker", "list"), " spare ") == 6 }, "the outsiders do not register")
-	for prefix, flags := range map[string][]string{"vendor-": {"--pool", "spare"}, "worker-": nil} {
-		r := f.Submit(farmtest.Honest, flags...).Report(client.ExitDone)
+	for pool, prefix := range map[string]string{"spare": "vendor-", "timed": "vendor-", "": "worker-"} {
+		r := f.Submit(farmtest.Honest, "--pool="+pool).Report(client.ExitDone)
 		for _, worker := range []string{r.Winner, r.Validators[0].Worker, r.Validators[1].Worker} {
 			if !strings.HasPrefix(worker, prefix) {
 				t.Errorf("%s ran a build of pool %s", worker, r.Pool)
