@@ -3,13 +3,14 @@
 package attack
 
 import (
+	"slices"
 	"testing"
 
 	"gavel/raftfsm/build"
 )
 
 // A search must find no new way to break a bound under the newest rules. The search is always the same,
-// and takes some two minutes of processor time for all lanes. What another one finds by chance is for make
+// and takes some four minutes of processor time for all lanes. What another one finds by chance is for make
 // adversary, and must not stop a change that has nothing to do with it.
 func TestNothingPaysUnderTheNewestRules(t *testing.T) {
 	t.Parallel()
@@ -38,8 +39,13 @@ func searchLane(t *testing.T, lane build.Lane) {
 
 // knownWeakness names the weakness of the rules that a breach uses, "" if it is a new one.
 func knownWeakness(lane build.Lane, f *Find) string {
-	has := f.has
-	waits := has(Commit, "after", afterLate, 2_000)
+	has, work := f.has, workloadOf(Farm{Lane: lane}, f.Strategy.scene())
+	waits := slices.ContainsFunc(f.Strategy, func(m Move) bool {
+		return m.Verb == Commit && (m.arg("after") == afterLate || m.arg("after") > work.millis)
+	})
+	misreports := slices.ContainsFunc(f.Strategy, func(m Move) bool {
+		return m.Verb == Commit && m.arg("result") == AsHonest && (m.arg("after") != afterRun || m.arg("claims") > 0)
+	})
 	switch {
 	case f.Goal == Forge:
 	case f.Strategy.underpaid(Farm{Lane: lane}):
@@ -48,6 +54,14 @@ func knownWeakness(lane build.Lane, f *Find) string {
 		return "outputs that can be guessed need no run"
 	case f.Goal == Profit && has(Commit, "result", passedBytes):
 		return "accomplices share the outputs of one run"
+	case lane == build.LaneRate && f.Goal == Profit && misreports && !has(Commit, "worker", 1, 2, 3):
+		return "a ring is paid for the times that its members report"
+	case lane == build.LaneRate && f.Goal != Profit && misreports:
+		return "false times move the pay of the other parties"
+	case has(Terms, "declares", 10) && (has(Market, "sampled", Yes) || has(Terms, "sample", 25)):
+		return "an unsampled build pays its declaration"
+	case f.Goal == Profit && work.stopped() && has(Commit, "result", Limit):
+		return "a timeout that really happens can be guessed"
 	case has(verbPool, "metered", Yes) && waits:
 		return "a metered pool pays a wait that no honest majority contradicts"
 	case f.Goal == HurtRequesters && waits:
