@@ -63,7 +63,11 @@ func TestPrivateFarmBuys(t *testing.T) {
 	says(t, client.ExitUsage, "is an outsider", nil, "worker", "join", invite(f, "--worker", "--operator", "vendor-0"), "--dir", t.TempDir(), "--name", "intruder")
 	farmtest.Eventually(t, func() bool { return strings.Count(f.Cli(client.ExitDone, "worker", "list"), " spare ") == 6 }, "the outsiders do not register")
 	for pool, prefix := range map[string]string{"spare": "vendor-", "timed": "vendor-", "": "worker-"} {
-		r := f.Submit(farmtest.Honest, "--pool="+pool).Report(client.ExitDone)
+		var flags []string
+		if pool != "" {
+			flags = []string{"--pool", pool}
+		}
+		r := f.Submit(farmtest.Honest, flags...).Report(client.ExitDone)
 		for _, worker := range []string{r.Winner, r.Validators[0].Worker, r.Validators[1].Worker} {
 			if !strings.HasPrefix(worker, prefix) {
 				t.Errorf("%s ran a build of pool %s", worker, r.Pool)
