@@ -165,10 +165,12 @@ func (bk *books) step(sender ID, m *build.PayoutStep) build.Outcome {
 		p.SentBy = sender
 	case build.PayoutPaid:
 		must(bk.ledger.PayOut(id))
+		bk.ledger.Label(escrow.Label{Purpose: "payout", Reference: build.PayoutReference(id)})
 		bk.head.PaidOut += p.Amount
 		bk.touch(kindBooks, ID{})
 	default:
 		must(bk.ledger.Void(id))
+		bk.ledger.Label(escrow.Label{Purpose: "payout " + m.State.String(), Reference: build.PayoutReference(id)})
 	}
 	if p.State = m.State; !p.State.Open() {
 		must(bk.ledger.Retire(id))

@@ -64,7 +64,8 @@ func once(t build.Type, rules build.Rules) bool {
 		return rules.Has(build.RuleStandingOrders)
 	case build.TypePlatformRow, build.TypePlatformLimits:
 		return rules.Has(build.RulePlatforms)
-	case build.TypeTreasurer: // one that was replaced must not come back
+	case build.TypeTreasurer, // one that was replaced must not come back
+		build.TypeTransfer, build.TypePayout: // the request that has used a number gets its first outcome, and only others "done before"
 		return rules.Has(build.RuleTreasurer)
 	case build.TypeCIRule:
 		return rules.Has(build.RuleNewcomers)

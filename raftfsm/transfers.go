@@ -83,6 +83,7 @@ func (bk *books) transfer(s *spender, id escrow.TransferID, m *build.Spend) buil
 		return out
 	}
 	must(bk.ledger.Transfer(id, s.Account, m.To, m.Amount))
+	bk.ledger.Label(escrow.Label{Purpose: "transfer"})
 	must(bk.ledger.Retire(id))
 	bk.participants.repay(m.To) // before another command of this entry can stake it
 	return build.Outcome{}
@@ -97,7 +98,7 @@ func (bk *books) affords(account ID, amount, debt escrow.Credits) build.Outcome 
 	case loan > 0:
 		return build.Refuse(build.CodeFunds, "%s owes %s %s credits for its stake, and its earnings repay that first", a.Name, bk.participants.name(sponsor), loan)
 	case debt > 0:
-		return build.Refuse(build.CodeFunds, "%s has %s credits available and owes %s in fines. Its stake pays those first (gavel account stake)", a.Name, a.Available, debt)
+		return build.Refuse(build.CodeFunds, "%s has %s credits available and owes %s in fines. Its stake pays those first (gavel worker stake)", a.Name, a.Available, debt)
 	}
 	return build.Refuse(build.CodeFunds, "%s has %s credits available, %s are asked for", a.Name, a.Available, amount)
 }

@@ -173,6 +173,7 @@ func (bk *books) deposit(sender ID, m *build.Deposit) build.Outcome {
 	if err := bk.ledger.PayIn(id, m.Account, m.Amount); err != nil {
 		return build.Refuse(build.CodeFunds, "%v", err)
 	}
+	bk.ledger.Label(escrow.Label{Purpose: "deposit", Reference: m.Reference})
 	must(bk.ledger.Retire(id))
 	bk.participants.repay(m.Account) // before another command of this entry can stake it
 	bk.deposits[d.ID] = d

@@ -22,6 +22,8 @@ type ledger struct {
 	balances       map[raftfsm.ID]balance
 	pending        map[escrow.TransferID]escrow.Credits
 	minted, burned escrow.Credits
+	// deposits and payouts are the parts of minted and burned that a treasurer has booked.
+	deposits, payouts escrow.Credits
 }
 
 // newLedger returns a ledger in which every founding account has its initial credits.
@@ -99,6 +101,9 @@ func (l *ledger) post(m *escrow.Movement, moved map[raftfsm.ID]bool) string {
 	case escrow.Minted, escrow.PaidIn:
 		put(m.To, m.Amount, 0)
 		l.minted += m.Amount
+		if m.Kind == escrow.PaidIn {
+			l.deposits += m.Amount
+		}
 	case escrow.BurnedUp:
 		put(m.From, -m.Amount, 0)
 		l.burned += m.Amount
@@ -108,6 +113,7 @@ func (l *ledger) post(m *escrow.Movement, moved map[raftfsm.ID]bool) string {
 		}
 		put(m.From, 0, -m.Amount)
 		l.burned += m.Amount
+		l.payouts += m.Amount
 	case escrow.Moved:
 		put(m.From, -m.Amount, 0)
 		put(m.To, m.Amount, 0)
@@ -160,14 +166,17 @@ func (l *ledger) release(m *escrow.Movement, last bool) string {
 // sum compares the total of all accounts with the credits minted and not burned. It returns the
 // difference in words, or "".
 func (l *ledger) sum() string {
-	var total escrow.Credits
-	for _, p := range l.balances { // a sum has no order
-		total += p.Free + p.Held
-	}
-	if total != l.minted-l.burned {
+	if total := l.total(); total != l.minted-l.burned {
 		return fmt.Sprintf("%v in all accounts, %v was minted and not burned", total, l.minted-l.burned)
 	}
 	return ""
+}
+
+func (l *ledger) total() (total escrow.Credits) {
+	for _, p := range l.balances { // a sum has no order
+		total += p.Free + p.Held
+	}
+	return total
 }
 
 // Code is the canonical encoding.

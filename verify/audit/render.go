@@ -33,6 +33,9 @@ func (r *Report) String() string {
 	say("replayed: %s, %d entries, %d commands", epochs(r.Epochs), r.Entries, r.Commands)
 	say("recomputed: %d auctions, %d draws, %d transfers", r.Auctions, r.Draws, r.Transfers)
 	say("builds: %d with a result, %d without", r.Builds, r.Undelivered)
+	if r.Books != nil {
+		say("money: %v", r.Books)
+	}
 	if r.Withdrawn > 0 {
 		say("withdrawn since: the results of %d", r.Withdrawn)
 	}

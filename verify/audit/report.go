@@ -54,6 +54,9 @@ type Report struct {
 	// Unpublished counts the last epochs, whose entries are still secret.
 	Unpublished uint64 `json:"unpublished_epochs"`
 
+	// Books is set in a farm with a treasurer.
+	Books *Books `json:"books,omitempty"`
+
 	// Outvoted are the workers whose direct answers were outvoted.
 	Outvoted []Outvoted `json:"outvoted,omitempty"`
 

@@ -318,6 +318,7 @@ func (a *auditor) resumeFrom(ctx context.Context, r *resumeState, marks []uint64
 
 func (a *auditor) takeOver(r *resumeState, replay *raftfsm.Replay, reader *leafReader) {
 	a.leaves, a.replay, a.ledger, a.clusterKeys = reader, replay, &r.Ledger, r.Keys
+	a.ledger.resumeBooks(replay)
 	a.epochs, a.lastEpoch, a.index, a.lastChain = r.Epochs, r.Epochs, r.Index, replay.Chain()
 	a.report.Leaves, a.events = r.Leaves, r.Events
 	for i, n := range a.report.counts()[1:] {

@@ -380,6 +380,7 @@ func (a *auditor) finish(ctx context.Context) error {
 	if why := a.ledger.sum(); why != "" && !a.ledgerSpoiled {
 		a.report.beside("sum of all accounts", "what was minted and not burned", why)
 	}
+	a.checkBooks()
 	a.receipts.rest(a)
 	a.report.Unpublished, a.report.Withdrawn = uint64(len(a.withheld)), a.withdrawn()
 	a.report.Outvoted = a.outvoted()

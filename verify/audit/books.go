@@ -1,0 +1,48 @@
+package audit
+
+import (
+	"fmt"
+
+	"gavel/raftfsm"
+	"gavel/raftfsm/escrow"
+)
+
+// Books are the sums of a farm with a treasurer, in micro-credits. They come from the log's movements alone.
+type Books struct {
+	Deposits int64 `json:"deposits"`
+	Payouts  int64 `json:"payouts"`
+	Balances int64 `json:"balances"` // of all accounts together
+}
+
+func (a *auditor) checkBooks() {
+	if (hasTreasurer(a.replay) || a.ledger.deposits > 0) && !a.ledgerSpoiled {
+		a.ledger.reportBooks(a.report)
+	}
+}
+
+// reportBooks reports the sums of a farm with a treasurer. Its balances must equal deposits less payouts, so
+// nothing may be minted or burned besides.
+func (l *ledger) reportBooks(r *Report) {
+	total := l.total()
+	r.Books = &Books{Deposits: int64(l.deposits), Payouts: int64(l.payouts), Balances: int64(total)}
+	if total != l.deposits-l.payouts || l.minted != l.deposits {
+		r.beside("sum of all accounts", fmt.Sprintf("deposits of %v less payouts of %v, and nothing minted", l.deposits, l.payouts), fmt.Sprintf("%v, with %v minted", total, l.minted-l.deposits))
+	}
+}
+
+func hasTreasurer(r *raftfsm.Replay) bool { return r.State().Treasurer() != raftfsm.ID{} }
+
+// resumeBooks completes a ledger that an earlier audit has saved. That audit had found no deviation.
+func (l *ledger) resumeBooks(r *raftfsm.Replay) {
+	if hasTreasurer(r) {
+		l.deposits, l.payouts = l.minted, l.burned
+	}
+}
+
+func (b *Books) String() string {
+	sign := "="
+	if b.Balances != b.Deposits-b.Payouts {
+		sign = "is NOT"
+	}
+	return fmt.Sprintf("all balances %v %s deposits %v - payouts %v", escrow.Credits(b.Balances), sign, escrow.Credits(b.Deposits), escrow.Credits(b.Payouts))
+}
