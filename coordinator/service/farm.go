@@ -136,6 +136,7 @@ func (s *Server) Accounts(ctx context.Context, _ *gavelv1.AccountsRequest) (*gav
 	s.FSM.Read(func(st *raftfsm.State) {
 		ledger := st.Ledger()
 		out.Minted, out.Burned, out.Currency = int64(ledger.Minted()), int64(ledger.Burned()), st.Genesis().Currency
+		out.Treasurer = st.Name(st.Treasurer())
 		for _, a := range ledger.Accounts() {
 			shown := &gavelv1.Account{
 				Id: raw(a.ID), Name: a.Name, Role: a.Role.String(),

@@ -134,6 +134,7 @@ func New(c Config) *Server {
 func (s *Server) Register(g grpc.ServiceRegistrar) {
 	gavelv1.RegisterHistoryServer(g, history{Server: s})
 	gavelv1.RegisterFarmServer(g, s)
+	gavelv1.RegisterBooksServer(g, booksServer{Server: s})
 	gavelv1.RegisterInvocationsServer(g, invocations{Server: s})
 	gavelv1.RegisterJobsServer(g, &jobs{Server: s})
 	gavelv1.RegisterRegistriesServer(g, registries{server: s})

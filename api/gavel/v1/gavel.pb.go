@@ -2969,6 +2969,7 @@ type AccountsResponse struct {
 	Total         int64                  `protobuf:"varint,4,opt,name=total,proto3" json:"total,omitempty"`
 	Index         uint64                 `protobuf:"varint,5,opt,name=index,proto3" json:"index,omitempty"`
 	Currency      string                 `protobuf:"bytes,6,opt,name=currency,proto3" json:"currency,omitempty"`
+	Treasurer     string                 `protobuf:"bytes,190,opt,name=treasurer,proto3" json:"treasurer,omitempty"` // its name; in a farm that has one, minted are the deposits and burned the payouts
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3041,6 +3042,13 @@ func (x *AccountsResponse) GetIndex() uint64 {
 func (x *AccountsResponse) GetCurrency() string {
 	if x != nil {
 		return x.Currency
+	}
+	return ""
+}
+
+func (x *AccountsResponse) GetTreasurer() string {
+	if x != nil {
+		return x.Treasurer
 	}
 	return ""
 }
@@ -7202,14 +7210,15 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\asold_in\x18\xa1\x01 \x01(\tR\x06soldIn\"=\n" +
 	"\x12ListBuildsResponse\x12'\n" +
 	"\x06builds\x18\x01 \x03(\v2\x0f.gavel.v1.BuildR\x06builds\"\x11\n" +
-	"\x0fAccountsRequest\"\xb9\x01\n" +
+	"\x0fAccountsRequest\"\xd8\x01\n" +
 	"\x10AccountsResponse\x12-\n" +
 	"\baccounts\x18\x01 \x03(\v2\x11.gavel.v1.AccountR\baccounts\x12\x16\n" +
 	"\x06minted\x18\x02 \x01(\x03R\x06minted\x12\x16\n" +
 	"\x06burned\x18\x03 \x01(\x03R\x06burned\x12\x14\n" +
 	"\x05total\x18\x04 \x01(\x03R\x05total\x12\x14\n" +
 	"\x05index\x18\x05 \x01(\x04R\x05index\x12\x1a\n" +
-	"\bcurrency\x18\x06 \x01(\tR\bcurrency\"\xd3\x01\n" +
+	"\bcurrency\x18\x06 \x01(\tR\bcurrency\x12\x1d\n" +
+	"\ttreasurer\x18\xbe\x01 \x01(\tR\ttreasurer\"\xd3\x01\n" +
 	"\aAccount\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +

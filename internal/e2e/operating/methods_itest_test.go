@@ -40,6 +40,8 @@ var served = map[string]string{
 	"Farm.Send: cancel": "owner admin", "Farm.Send: mint": "admin", "Farm.Send: admit": "admin", "Farm.Send: revoke": "admin",
 	"Farm.Send: heartbeat": "builder", "Farm.Send: complain": "coordinator", "Farm.Send: tickets": "other owner",
 
+	"Books": accounts, // the caller's own part
+
 	"Tokens": anyKey, // the caller's own, and the coordinator's certificate
 
 	"Farm.Work": anyKey, // the caller's own assignments

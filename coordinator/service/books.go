@@ -1,0 +1,35 @@
+package service
+
+import (
+	"context"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/books"
+	"gavel/raftfsm"
+)
+
+// booksServer serves gavelv1.BooksServer.
+type booksServer struct {
+	gavelv1.UnimplementedBooksServer
+	*Server
+}
+
+// Read returns the caller's part of the books.
+func (s booksServer) Read(ctx context.Context, in *gavelv1.BooksRequest) (out *gavelv1.BooksResponse, _ error) {
+	caller, err := s.Caller(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if in.Current {
+		leave, err := s.enter(s.pending, caller)
+		if err != nil {
+			return nil, err
+		}
+		defer leave()
+		if err := s.CatchUp(ctx); err != nil {
+			return nil, err
+		}
+	}
+	s.FSM.Read(func(st *raftfsm.State) { out, err = books.View(st, caller, in.References) })
+	return out, err
+}

@@ -1,0 +1,141 @@
+// Package bank is the protocol between a treasurer and the program that talks to its bank, and the program
+// for a folder of files (docs/MONEY.md). It never talks to a farm. An answer that is not exactly right
+// counts as unknown, and a payment that is not clear is named and left out.
+package bank
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+	"gavel/verify/typed"
+)
+
+// Payment is money that comes in or goes out.
+type Payment struct {
+	Reference string
+	Account   string // its name
+	Amount    escrow.Credits
+}
+
+// The answers to an order to pay. The first two are final.
+const (
+	Paid    = "paid"
+	Refused = "refused"
+	Unknown = "unknown"
+)
+
+// Answer is what became of an order to pay.
+type Answer struct{ Status, Reason string }
+
+// answerLine is what a program prints for pay.
+type answerLine struct {
+	Reference string `json:"reference"`
+	Status    string `json:"status"`
+	Amount    string `json:"amount,omitempty"`
+	Reason    string `json:"reason,omitempty"`
+}
+
+// paymentLine is a line that a program prints for incoming: a payment, or a problem.
+type paymentLine struct {
+	Reference string `json:"reference,omitempty"`
+	Account   string `json:"account,omitempty"`
+	Amount    string `json:"amount,omitempty"`
+	Problem   string `json:"problem,omitempty"`
+}
+
+var strictly = typed.Options{ExactCase: true, NoNull: true}
+
+// WriteAnswer prints the answer to an order.
+func WriteAnswer(w io.Writer, order Payment, a Answer) error {
+	return json.NewEncoder(w).Encode(answerLine{order.Reference, a.Status, order.Amount.String(), a.Reason})
+}
+
+// readAnswer reads what a program has printed for an order.
+func readAnswer(raw []byte, order Payment) (Answer, error) {
+	var l answerLine
+	if _, err := typed.JSON(raw, &l, strictly); err != nil {
+		return Answer{}, fmt.Errorf("the bank's answer %.80q is not one line of the protocol: %w", raw, err)
+	}
+	switch amount, _ := escrow.Parse(l.Amount); {
+	case l.Reference != order.Reference:
+		return Answer{}, fmt.Errorf("the bank answers for the reference %.40q", l.Reference)
+	case l.Status != Paid && l.Status != Refused && l.Status != Unknown:
+		return Answer{}, fmt.Errorf("the bank answers with the status %.40q: want paid, refused or unknown", l.Status)
+	case l.Status == Paid && amount != order.Amount:
+		return Answer{}, fmt.Errorf("the bank says that it has paid the amount %.40q, and the order was for %s", l.Amount, order.Amount)
+	}
+	return Answer{l.Status, fmt.Sprintf("%.300s", l.Reason)}, nil
+}
+
+// WritePayments prints the answer to incoming.
+func WritePayments(w io.Writer, payments []Payment, problems []error) error {
+	var lines []paymentLine
+	for _, p := range payments {
+		lines = append(lines, paymentLine{Reference: p.Reference, Account: p.Account, Amount: p.Amount.String()})
+	}
+	for _, err := range problems {
+		lines = append(lines, paymentLine{Problem: err.Error()})
+	}
+	for _, l := range lines {
+		if err := json.NewEncoder(w).Encode(l); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// maxProblems bounds what is said about one list, so that rubbish does not fill the screen.
+const maxProblems = 100
+
+// readPayments reads what a program has printed for incoming.
+func readPayments(raw []byte) (payments []Payment, problems []error) {
+	text, err := typed.Text(raw)
+	if err != nil {
+		return nil, []error{fmt.Errorf("the bank's list of payments: %w", err)}
+	}
+	for i, line := range bytes.Split(text, []byte("\n")) {
+		if len(bytes.TrimSpace(line)) == 0 {
+			continue
+		}
+		if p, err := readPayment(i+1, line); err == nil {
+			payments = append(payments, p)
+		} else if len(problems) < maxProblems {
+			problems = append(problems, err)
+		}
+	}
+	return payments, problems
+}
+
+func readPayment(number int, line []byte) (p Payment, _ error) {
+	var l paymentLine
+	_, err := typed.JSON(line, &l, strictly)
+	if err == nil && l.Problem != "" {
+		return p, fmt.Errorf("%.500s", l.Problem)
+	}
+	if p.Reference, p.Account = l.Reference, l.Account; err == nil {
+		p.Amount, err = escrow.Parse(l.Amount)
+	}
+	if err == nil {
+		err = p.check()
+	}
+	if err != nil {
+		return p, fmt.Errorf("line %d of the bank's list, %.80q, is no payment: %.200v", number, line, err)
+	}
+	return p, nil
+}
+
+// check refuses an incoming payment that no farm can book.
+func (p Payment) check() error {
+	switch {
+	case p.Amount <= 0:
+		return fmt.Errorf("the amount is %s, want more than 0", p.Amount)
+	case p.Account == "" || len(p.Account) > build.MaxNameBytes:
+		return errors.New("it names no account")
+	}
+	return build.CheckReference(p.Reference)
+}

@@ -1,0 +1,27 @@
+package books
+
+import (
+	"gavel/api/client/farmdir"
+	"gavel/api/refusal"
+	"gavel/verify/keys"
+)
+
+// TreasurerName is the name of the first treasurer's account, and of its key in a farm's directory.
+const TreasurerName = "treasurer"
+
+// ReadPublicKey returns the key of a file such as gavel keys new makes, as PKIX DER.
+func ReadPublicKey(path string) ([]byte, error) {
+	pem, err := farmdir.ReadFile(path, farmdir.MaxPublicKeyBytes)
+	if err != nil {
+		return nil, refusal.Malformed("reading a public key: %v", err)
+	}
+	public, err := keys.ParsePublic(pem)
+	if err != nil {
+		return nil, refusal.Malformed("%s: %v", path, err)
+	}
+	der, err := keys.PKIX(public)
+	if err != nil {
+		return nil, refusal.Malformed("%s: %v", path, err)
+	}
+	return der, nil
+}
