@@ -45,6 +45,11 @@ func (f *Farm) Invite(ctx context.Context, o *Invite) (*invitation.Invitation, e
 	}
 	v := build.JoinInvitation{Cluster: f.Cluster(), Role: o.Role, Operator: o.Operator, ExpiresWallMillis: time.Now().Add(o.Life).UnixMilli()}
 	if o.Role == escrow.Worker {
+		if ledger, err := f.Farm().Accounts(ctx, &gavelv1.AccountsRequest{}); err != nil {
+			return nil, fmt.Errorf("asking for the accounts: %w", refusal.Plain(err))
+		} else if ledger.Treasurer != "" && o.Sponsor == "" { // a lent stake is money, so none is lent unasked
+			o.Stake = cmp.Or(o.Stake, new(escrow.Credits))
+		}
 		if err := o.ofWorker(&v, info.Pools, accounts); err != nil {
 			return nil, err
 		}
@@ -122,7 +127,7 @@ func (o *Invite) ofWorker(v *build.JoinInvitation, pools []*gavelv1.Pool, accoun
 		return err
 	}
 	if has := escrow.Credits(sponsor.Available); has < v.Stake {
-		return refusal.Because(fmt.Errorf("the sponsor %[1]s has %[2]s credits available, and the stake is %[3]s: give a smaller --stake or another --sponsor, or run `gavel account mint %[1]s %[3]s`", sponsor.Name, has, v.Stake))
+		return refusal.Because(fmt.Errorf("the sponsor %[1]s has %[2]s credits available, and the stake is %[3]s: give a smaller --stake or another --sponsor, or run `gavel account mint %[1]s %[3]s` (with a treasurer: deposit or transfer)", sponsor.Name, has, v.Stake))
 	}
 	o.Sponsor = sponsor.Name
 	copy(v.Sponsor[:], sponsor.Id)

@@ -75,7 +75,6 @@ var rooms = []room{
 	{"internal/answers", []string{"internal/reapi/pipeline", "cas", "raftfsm", "api", "coordinator/members", "coordinator/service", "internal/assurance", "internal/assured"}, append([]string{"go.etcd.io/bbolt"}, protocol...)},
 	{"internal/sizing", append([]string{"api/action", "api/gavel", "api/words", "sandbox"}, pureLeaves...), nil},
 	{"internal/tokens", []string{"internal/sizing", "raftfsm", "api", "sandbox"}, protocol},
-	{"internal/tokens", []string{"raftfsm", "api", "sandbox"}, protocol},
 	{"internal/bank", append([]string{"verify/typed"}, pureLeaves...), nil},
 	{"internal/books", []string{"internal/bank", "raftfsm", "api", "verify/keys"}, protocol},
 	{"internal/format", nil, nil},

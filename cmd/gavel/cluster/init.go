@@ -54,6 +54,7 @@ coordinator if its disk is lost.`,
 	machineFlags(c, &m)
 	c.Flags().StringVar(&m.Name, "name", founding.CoordinatorName(1), "the coordinator's `NAME`")
 	c.Flags().BoolVar(&private, "private", false, "a farm of your own machines: no bids and no prices")
+	c.Flags().StringVar(&m.Treasurer, "treasurer", "", founding.TreasurerUsage)
 	return c
 }
 

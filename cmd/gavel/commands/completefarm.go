@@ -38,7 +38,7 @@ var askedFlags = map[string]asked{
 		names, err := imageNames(ctx, f)
 		return append(names, cobra.CompletionWithDesc("host", "the machine's own tools")), err
 	}},
-	"to": {names: accountNames},
+	"to": {names: accountNames}, "from": {names: accountNames},
 }
 
 // askedArguments are the commands whose arguments the farm knows.
@@ -48,6 +48,7 @@ var askedArguments = map[string]asked{
 	"image show": {names: imageNames, most: 1}, "image rm": {names: imageNames, most: 1},
 	"pool show": {names: poolNames, most: 1}, "pool verify": {names: poolNames, most: 1},
 	"account grant": {names: accountNames, most: 1}, "account mint": {names: accountNames, most: 1}, "account burn": {names: accountNames, most: 1},
+	"worker unstake": {names: workerNames, most: 1}, "account deposit": {names: accountNames, most: 1}, "account transfer": {names: accountNames, most: 1},
 	"worker reinstate": {names: workerNames, most: 1},
 	"worker drain":     {names: workerNames, most: 1}, "worker remove": {names: workerNames, most: 1}, "worker stake": {names: workerNames, most: 1}, "worker kind": {names: workerNames},
 	"keys history": {names: keyNames, most: 1}, "keys revoke": {names: keyNames, most: 1}, "keys rotate": {names: keyNames, most: 1, files: true},

@@ -59,6 +59,9 @@ var speaking = map[string]string{
 	"audit": "", "statement": "", "audit export": "-o new", "challenge": notCalled, // it first reads a statement
 	"rebuild deb": notCalled, "rebuild gotoolchain": notCalled, // they first download what others published
 	"account": "", "account grant": "alice 1", "account mint": "alice 1", "account burn": "alice 1", "account admit": "acme own.pub", "account open": "alice",
+	"account deposit": "alice 1 --reference r", "account transfer": "alice 1", "worker unstake": "worker-1",
+	"account payout": "1", "account payout list": "", "account payout cancel": "gv1234", "treasurer set": "own.pub", "treasurer list": "",
+	"treasurer run": "--bank true", "treasurer send": "gv1234", "treasurer confirm": "gv1234", "treasurer return": "gv1234",
 	"pool list": "", "pool show": "free", "pool verify": "free", "pool create": "free",
 	"team list": "", "team set": "web alice", "team remove": "web", "team uploads": "web shared", "team withdrawn": "",
 	"lease list": "", "lease bid": "--price 1", "lease lend": "--to alice", "ticket list": "", "ticket buy": "1",

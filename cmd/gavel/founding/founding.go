@@ -145,6 +145,9 @@ func foundFarm(dir farmdir.Dir, s *Settings, g *raftfsm.Genesis) error {
 		g.Founders = append(g.Founders, raftfsm.Founder{Key: key.Public, Name: WorkerName(i), Role: escrow.Worker})
 		g.Operators = append(g.Operators, build.Admit{Operator: operatorName(i), Members: []build.Member{{Account: key.ID, Machine: machineName(i)}}})
 	}
+	if err := s.addTreasurer(dir, g); err != nil {
+		return err
+	}
 	slices.SortFunc(g.Coordinators, func(a, b build.Coordinator) int { return wire.Compare32(a.ID, b.ID) })
 	slices.SortFunc(g.Operators, func(a, b build.Admit) int { return cmp.Compare(a.Operator, b.Operator) })
 	return g.Sign(admin.Sign)
@@ -273,6 +276,9 @@ func WorkerConfig(d farmdir.Dir, s *Settings, i int) worker.Config {
 	c.Rate = new(worker.Amount(10_000 + (i-1)%9*1000 + (i-1)/9))               // 0.010 to 0.018, and no two alike
 	if !s.Private {
 		c.Stake, c.FinishedPrice = worker.Amount(defaultStake), s.FinishedPrice
+		if s.HasTreasurer { // the stake is money, so the farm's owner says how much
+			c.Stake = 0
+		}
 		if stake, ok := s.Stake[i]; ok {
 			c.Stake = stake
 		}

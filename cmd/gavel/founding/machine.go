@@ -29,7 +29,7 @@ type Machine struct {
 	Listen string // HOST:PORT
 	Store  string // a directory or a service; empty is store in Dir
 
-	TLSCertificate, TLSKey string // as in Settings
+	TLSCertificate, TLSKey, Treasurer string // as in Settings
 }
 
 // MachineNode names the key, the directory and the configuration of a Machine's coordinator.
@@ -139,7 +139,7 @@ func (m *Machine) makeKeys(signing, sealing string) error {
 
 // Found makes a farm whose only coordinator is this machine's, and returns the cluster's id.
 func (m *Machine) Found(ctx context.Context, private bool) (id build.ID, err error) {
-	if err := m.CheckFormat(); err != nil {
+	if err := cmp.Or(m.CheckFormat(), (&Settings{Treasurer: m.Treasurer}).checkTreasurer()); err != nil {
 		return id, err
 	}
 	own := []string{m.Dir.Keys(), m.Dir.Genesis(), m.Dir.File(), m.Dir.Node(MachineNode)}
@@ -183,7 +183,7 @@ func (m *Machine) writeGenesis(ctx context.Context, private bool) (id build.ID, 
 	if err != nil {
 		return id, err
 	}
-	s := &Settings{Private: private}
+	s := &Settings{Private: private, Treasurer: m.Treasurer}
 	g, err := newGenesis(s)
 	if err != nil {
 		return id, err

@@ -38,6 +38,9 @@ type Settings struct {
 	Runtime string `json:"runtime,omitempty"`
 	// Treasury says what happens to the treasury's income. Empty means keep.
 	Treasury string `json:"treasury,omitempty"`
+	// Treasurer is --treasurer until the farm is made. HasTreasurer then says that it was made with one.
+	Treasurer    string `json:"-"`
+	HasTreasurer bool   `json:"treasurer,omitempty"`
 	// Colluding is the share of operators that is assumed to collude, in percent. 0 means the default.
 	Colluding uint32 `json:"colluding,omitempty"`
 	// FinishedPrice is the price of a result that a worker has already. If it is nil, workers
@@ -118,7 +121,7 @@ func (s *Settings) Validate() error {
 	if err := (daemon.Log{Format: s.LogFormat, Level: s.LogLevel}).Validate(); err != nil {
 		return refusal.Because(err)
 	}
-	if err := cmp.Or(s.checkMetrics(), s.checkCertificate()); err != nil {
+	if err := cmp.Or(s.checkMetrics(), s.checkCertificate(), s.checkTreasurer()); err != nil {
 		return err
 	}
 	if !s.Private && s.VerifyPPM != 0 {
@@ -211,6 +214,9 @@ func (s *Settings) Resume(dir farmdir.Dir, want *Settings, given func(flag strin
 		if given(f.name) && f.was != f.want {
 			return refusal.Because(fmt.Errorf("the farm in %s was made with --%s=%v, which cannot change to %v: nothing was done. Leave the flag out, or make another farm with --dir", dir, f.name, f.was, f.want))
 		}
+	}
+	if err := s.keepsTreasurer(dir, want.Treasurer); err != nil {
+		return err
 	}
 	if given("mirror") && s.Mirror && !want.Mirror {
 		return refusal.Because(fmt.Errorf("the coordinators in %s mirror their stores, and cannot share one again: nothing was done. Leave --mirror out", dir))

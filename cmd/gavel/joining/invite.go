@@ -76,7 +76,7 @@ account shows the loans, and gavel keys revoke NAME takes one back.`,
 	f.BoolVar(&worker, "worker", false, "invite a worker, not a coordinator")
 	f.StringVar(&o.Operator, "operator", "", "the `NAME` of the operator that the machine belongs to; a new name admits a new operator")
 	f.StringVar(&o.Pool, "pool", "", "the worker's `POOL` (default: the farm's first)")
-	f.Var(&stake, "stake", "the stake that the worker is lent, in credits (default: 500; none in a private pool)")
+	f.Var(&stake, "stake", "the stake that the worker is lent, in credits (default: 500; none in a private pool, or with a treasurer and no --sponsor)")
 	f.StringVar(&o.Sponsor, "sponsor", "", "the `ACCOUNT` that lends the stake (default: the richest of treasury, admin and coordinators)")
 	return c
 }

@@ -137,6 +137,8 @@ func (n *newcomer) join(ctx context.Context, term *cli.Terminal, v *invitation.I
 		term.Say("%s has joined farm %x, in pool %s under operator %s", c.Name, v.Cluster[:4], v.Pool, v.Operator)
 		if v.Stake > 0 {
 			term.Say("its stake of %s credits is a loan, which its earnings repay", v.Stake)
+		} else if !private {
+			term.Say("it has no stake, so it gets no work yet. When it runs and a deposit or a transfer has given it credits: gavel worker stake %s 100 --farm %s", c.Name, shellquote.Join(filepath.Dir(path)))
 		}
 	}
 	term.Say("start it with: gavel worker --config %s", shellquote.Join(path))

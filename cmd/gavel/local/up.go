@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/kballard/go-shellquote"
 	"github.com/spf13/cobra"
 
 	"gavel/api/client/farmdir"
@@ -40,8 +41,8 @@ standard error, has the address at which a browser shows the farm.
 The directory D has everything: keys, state, blobs, logs (D/NAME/log), and
 farm.json, which tells other commands where the farm is. The same command starts
 the same farm again. These settings are fixed when D is made: the numbers of
-coordinators and workers, the sandbox and its runtime, --private, --treasury and
---colluding.
+coordinators and workers, the sandbox and its runtime, --private, --treasury,
+--treasurer and --colluding.
 
 Each coordinator and worker is a process of its own. The farm works as long as
 more than half of the coordinators run. If a process dies, gavel up starts it
@@ -60,6 +61,8 @@ says which it is. It looks again at each start.
   --treasury        what happens to the treasury's income, which is slashed
                     stakes, forfeits, priority charges and ticket sales: keep
                     it, burn it, or share it equally among the workers (smooth)
+  --treasurer       credits are money (docs/MONEY.md). Every account begins
+                    empty, and workers without a stake
   --finished-price  workers also sell results that they built before. A worker
                     that still has the outputs of an action bids this price for
                     them. If it wins, it must deliver exactly those outputs
@@ -131,6 +134,7 @@ says which it is. It looks again at each start.
 	f.StringVar(&s.Runtime, "runtime", "", "the OCI runtime: for the sandbox docker one that the Docker engine knows, for oci a program such as crun, runc or runsc")
 	f.Uint32Var(&s.Colluding, "colluding", 0, "the `PERCENT` of operators that stakes and odds assume to collude (default 25)")
 	f.StringVar(&s.Treasury, "treasury", "keep", "what happens to the treasury's income: keep, burn or smooth")
+	f.StringVar(&s.Treasurer, "treasurer", "", founding.TreasurerUsage)
 	f.Var(&finished, "finished-price", "the price of a result that a worker has already, in credits (default: workers do not sell such results)")
 	f.StringVar(&s.Retain, "retain", "", "how long the farm keeps files that nobody uses: forever, 30d (the default), 36h, …")
 	f.Var(cli.Tests(&s.TestsOnce), "tests", "with --private: once, so that nobody runs a test of Bazel again, or verify")
@@ -148,6 +152,11 @@ says which it is. It looks again at each start.
 	f.StringArrayVar(&misbehave, "misbehave", nil, "make worker N dishonest, as `N=KIND`; repeat it for more")
 	return c
 }
+
+// firstCredits tells the founder of a farm with a treasurer what comes before the first build.
+const firstCredits = `this farm has a treasurer, so all accounts are empty. The requester needs credits, and each worker a stake:
+  gavel account deposit requester 100 --reference first --farm %[1]s
+  for i in $(seq %[2]d); do gavel account deposit worker-$i 100 --reference stake-$i --farm %[1]s && gavel worker stake worker-$i 100 --farm %[1]s; done`
 
 // up runs a farm until it is told to stop.
 func up(ctx context.Context, c *cobra.Command, dir farmdir.Dir, want *founding.Settings, restart bool) error {
@@ -180,6 +189,9 @@ func up(ctx context.Context, c *cobra.Command, dir farmdir.Dir, want *founding.S
 		say("Bazel gets direct answers and results before their verdicts: run gavel confirm --strict after it. --direct=false ends the direct answers")
 	case s.Early:
 		say("Bazel gets results before their verdicts: run gavel confirm --strict after it. --early=false ends that")
+	}
+	if s := farm.settings; s.HasTreasurer && !s.Private && !farm.made {
+		say(firstCredits, shellquote.Join(string(dir)), s.Workers)
 	}
 	say("watch the farm at http://%s (gavel login --web logs you in)", founding.Address(farm.settings.Host, farm.settings.LogPorts[0]))
 	fmt.Fprintf(c.OutOrStdout(), "ready %s\n", farm.endpoints()[0])

@@ -25,6 +25,8 @@ type LedgerReport struct {
 	Minted   int64           `json:"minted"`
 	Burned   int64           `json:"burned"`
 	Total    int64           `json:"total"`
+	// Treasurer is the name of its account. In a farm that has one, Minted are the deposits and Burned the payouts.
+	Treasurer string `json:"treasurer,omitempty"`
 }
 
 type AccountReport struct {
@@ -44,7 +46,7 @@ func ReadLedger(ctx context.Context, f *client.Farm) (*LedgerReport, *gavelv1.Ac
 	if err != nil {
 		return nil, nil, fmt.Errorf("asking for the accounts: %w", refusal.Plain(err))
 	}
-	r := &LedgerReport{Accounts: []AccountReport{}, Minted: answer.Minted, Burned: answer.Burned, Total: answer.Total}
+	r := &LedgerReport{Accounts: []AccountReport{}, Minted: answer.Minted, Burned: answer.Burned, Total: answer.Total, Treasurer: answer.Treasurer}
 	for _, a := range answer.Accounts {
 		r.Accounts = append(r.Accounts, AccountReport{Name: accountName(a), Role: a.Role, Available: a.Available, Held: a.Held, Stake: a.Stake, Loan: a.Loan, Sponsor: a.Sponsor})
 	}
@@ -102,7 +104,8 @@ func AccountCommand() *cobra.Command {
 		Short: "show accounts, and add or move credits",
 		Long: `Shows what every account has: credits that are available, credits that are held
 (bonds and stakes in use), and the stake. Then it checks that all accounts
-together have what was minted minus what was burned.
+together have what was minted minus what was burned. In a farm with a treasurer
+that is deposits minus payouts, and nobody mints or burns.
 
   gavel account --farm farm --json
   gavel account mint requester 100 --farm farm     make new credits
@@ -110,13 +113,15 @@ together have what was minted minus what was burned.
   gavel account burn worker-3 5 --farm farm        destroy credits
   gavel account admit acme w9.pub=rack-1           admit an operator, its worker
   gavel account open alice --key alice             open an account of your own
+  gavel account transfer bob 5 --key alice         give credits to another
+  gavel account payout all --farm gavel-worker     get earnings as money
 
 mint, grant, burn and admit need the admin's key, which is the file keys/admin
 in the farm's directory. With --json, amounts are in micro-credits. Each build
 has an account too, its escrow, until it has settled.`,
 		Args: cli.Wants(),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
-			f, err := client.ConnectKey(ctx, dir, key)
+			f, err := (&owner{farm: &dir, key: key}).connect(ctx)
 			if err != nil {
 				return err
 			}
@@ -132,13 +137,14 @@ has an account too, its escrow, until it has settled.`,
 		}),
 	}
 	c.PersistentFlags().StringVar(&dir, "farm", "", cli.FarmUsage)
-	c.PersistentFlags().BoolVar(&asJSON, "json", false, "print all accounts as JSON")
+	c.PersistentFlags().BoolVar(&asJSON, "json", false, "print the result as JSON")
 	cli.KeyFlag(c, &key)
 	c.AddCommand(
 		moneyCommand(&dir, &asJSON, "grant", "move credits from the treasury to an account", build.TypeGrant),
 		moneyCommand(&dir, &asJSON, "mint", "make new credits and put them into an account", build.TypeMint),
 		moneyCommand(&dir, &asJSON, "burn", "destroy credits of an account", build.TypeBurn),
 		admitCommand(&dir), openCommand(&dir),
+		depositCommand(&dir, &asJSON), transferCommand(&dir, &asJSON), payoutCommand(&dir, &asJSON),
 	)
 	return c
 }
@@ -157,7 +163,12 @@ func (r *LedgerReport) write(term *cli.Terminal, currency string) error {
 			term.Print("%s owes %s %s for its stake", a.Name, a.Sponsor, escrow.Credits(a.Loan))
 		}
 	}
-	term.Print("total %s %s = minted %s - burned %s", escrow.Credits(r.Total), currency, escrow.Credits(r.Minted), escrow.Credits(r.Burned))
+	in, out := "minted", "burned"
+	if r.Treasurer != "" {
+		in, out = "deposits", "payouts"
+		term.Print("the account %s is the treasurer", r.Treasurer)
+	}
+	term.Print("total %s %s = %s %s - %s %s", escrow.Credits(r.Total), currency, in, escrow.Credits(r.Minted), out, escrow.Credits(r.Burned))
 	if !r.Balanced() {
 		return fmt.Errorf("the accounts do not balance: the farm has an error. Keep its directory as it is, and report this")
 	}
@@ -172,12 +183,9 @@ func moneyCommand(dir *string, asJSON *bool, name, short string, kind build.Type
 		Long:  "Lets the admin " + short + ". AMOUNT is in credits, such as 12.5.\n\n  gavel account " + name + " requester 12.5 --farm farm\n\nIt needs the admin's key, keys/admin in the farm's directory.",
 		Args:  cli.Wants("NAME", "AMOUNT"),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
-			amount, err := cli.ParseCredits(args[1])
+			amount, err := parseAmount(args[1])
 			if err != nil {
-				return cli.Usage("%v", err)
-			}
-			if amount <= 0 {
-				return cli.Usage("%q is not an amount: give credits above 0, such as 12.5", args[1])
+				return err
 			}
 			f, err := client.ConnectAdmin(ctx, *dir, key)
 			if err != nil {

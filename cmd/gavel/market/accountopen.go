@@ -20,7 +20,8 @@ func openCommand(dir *string) *cobra.Command {
 		Use:   "open NAME --key FILE",
 		Short: "open an account for a key of your own",
 		Long: `Opens an account for a key of your own. It is empty at first: the farm's admin
-puts credits into it, with mint or grant.
+puts credits into it, with mint or grant. In a farm with a treasurer, a deposit
+or a transfer does.
 
   gavel keys new alice
   gavel account open alice --key alice --farm farm

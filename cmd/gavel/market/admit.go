@@ -7,11 +7,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
-	"gavel/api/client/farmdir"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/internal/books"
 	"gavel/raftfsm/build"
-	"gavel/verify/keys"
 )
 
 // admitCommand admits an operator with the keys that may act for it.
@@ -78,17 +77,9 @@ func parseMember(text string) (build.Member, error) {
 	if err := cli.CheckMachine(machine); err != nil {
 		return build.Member{}, err
 	}
-	pem, err := farmdir.ReadFile(path, farmdir.MaxPublicKeyBytes)
+	der, err := books.ReadPublicKey(path)
 	if err != nil {
-		return build.Member{}, cli.Usage("reading a public key: %v", err)
-	}
-	public, err := keys.ParsePublic(pem)
-	if err != nil {
-		return build.Member{}, cli.Usage("%s: %v", path, err)
-	}
-	der, err := keys.PKIX(public)
-	if err != nil {
-		return build.Member{}, cli.Usage("%s: %v", path, err)
+		return build.Member{}, cli.Usage("%v", err)
 	}
 	return build.Member{Account: build.AccountID(der), Machine: machine}, nil
 }

@@ -5,7 +5,6 @@ package operate
 import (
 	"github.com/spf13/cobra"
 
-	"gavel/api/client/access"
 	"gavel/cmd/gavel/internal/linuxonly"
 )
 
@@ -23,8 +22,3 @@ func machineCommands() []*cobra.Command {
 
 // imageAddCommand needs Linux because it unpacks the image, to check that workers can.
 func imageAddCommand() *cobra.Command { return linuxonly.Command("add") }
-
-// locateJoined finds nothing, because no worker has joined from this machine.
-func locateJoined(_ *access.Place, _ string, noFarm error) (*access.Place, string, error) {
-	return nil, "", noFarm
-}

@@ -6,15 +6,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"io/fs"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
 
-	"gavel/api"
-	"gavel/api/client/access"
-	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/joining"
 	"gavel/daemon"
@@ -129,24 +124,6 @@ it away. At 16 MiB the worker renames the file to NAME.1 by itself.`,
 	tetherFlag(c, &tethered)
 	c.AddCommand(append(workerCommands(), workerRateCommand(), joining.WorkerCommand())...)
 	return c
-}
-
-// locateJoined is locateWorker for the directory of gavel worker join. For another it returns noFarm.
-func locateJoined(at *access.Place, key string, noFarm error) (*access.Place, string, error) {
-	c, err := worker.ReadConfig(at.Dir.Node(joining.ConfigName))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, "", noFarm
-	}
-	if err != nil {
-		return nil, "", cli.Refused(err)
-	}
-	id, err := access.ParseCluster(c.Cluster)
-	if err != nil {
-		return nil, "", cli.Refused(fmt.Errorf(`"cluster" in %s: %w`, at.Dir.Node(joining.ConfigName), err))
-	}
-	o := api.Options{Endpoints: c.Endpoints, Cluster: id}
-	farmdir.Dir(c.Dir).Follow(&o, nil) // the coordinators of the configuration may all have been replaced
-	return &access.Place{Addresses: o.Addresses(), Cluster: id}, cmp.Or(key, c.KeyFile), nil
 }
 
 // workerFlags are the flags for the keys of the configuration.

@@ -14,6 +14,7 @@ import (
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/cluster"
+	"gavel/cmd/gavel/joining"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -22,7 +23,7 @@ import (
 
 // workerCommands are the commands below gavel worker that only talk to a farm.
 func workerCommands() []*cobra.Command {
-	return []*cobra.Command{workerListCommand(), workerDrainCommand(), workerRemoveCommand(), workerStakeCommand(), workerKindCommand(), workerReinstateCommand()}
+	return []*cobra.Command{workerListCommand(), workerDrainCommand(), workerRemoveCommand(), workerStakeCommand(), workerUnstakeCommand(), workerKindCommand(), workerReinstateCommand()}
 }
 
 func workerListCommand() *cobra.Command {
@@ -245,42 +246,27 @@ func afterUnbonding(f *client.Farm) string {
 	return " in " + words.Lasting(time.Duration(genesis.Params.UnbondMillis)*time.Millisecond) + " of farm time"
 }
 
-func workerStakeCommand() *cobra.Command {
-	var dir, key string
-	c := &cobra.Command{
-		Use:   "stake NAME CREDITS",
-		Short: "add to a worker's stake, from its account",
-		Long: `Moves credits from a worker's account to its stake. A worker needs stake for
-every pool with prices. So a worker of a private pool takes part in a priced
-pool that shares it only after this command:
+func workerKeyFlag(c *cobra.Command, key *string) {
+	c.Flags().StringVar(key, "key", "", "the worker's signing key, a `FILE` (default: that in the directory of --farm, else $GAVEL_KEY, else that of gavel login)")
+}
 
-  gavel account mint worker-3 500 --farm farm
-  gavel worker stake worker-3 500 --farm farm
-
-This needs the worker's key, as gavel worker drain does. gavel worker remove
-takes the stake back.`,
-		Args: cli.Wants("NAME", "CREDITS"),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
-			var amount cli.Credits
-			if err := amount.Set(args[1]); err != nil {
-				return cli.Usage("CREDITS: %v", err)
-			}
-			if amount.Value <= 0 || amount.Value > client.MaxAmount {
-				return cli.Usage("a stake of %s credits: want more than 0 and at most %s", amount.Value, client.MaxAmount)
-			}
-			f, w, err := connectWorker(ctx, dir, key, args[0])
-			if err != nil {
-				return err
-			}
-			defer f.Close()
-			if _, err := f.Do(ctx, build.TypeStake, &build.Stake{Amount: amount.Value}); err != nil {
-				return cli.NotDone("nothing was changed", err)
-			}
-			cli.NewTerminal(c).Say("%s has %s credits more stake", w.Name, amount.Value)
-			return nil
-		}),
+// connectWorker connects as the worker that is called name.
+func connectWorker(ctx context.Context, farm, key, name string) (*client.Farm, *client.Worker, error) {
+	if err := cli.CheckName("a worker", name); err != nil {
+		return nil, nil, err
 	}
-	cli.FarmFlag(c, &dir)
-	workerKeyFlag(c, &key)
-	return c
+	at, key, err := joining.LocateWorker(farm, key, name)
+	if err != nil {
+		return nil, nil, err
+	}
+	f, err := client.ConnectAt(ctx, at, key)
+	if err != nil {
+		return nil, nil, err
+	}
+	w, err := f.Itself(ctx, name)
+	if err != nil {
+		_ = f.Close() // nothing was sent
+		return nil, nil, err
+	}
+	return f, w, nil
 }

@@ -1,0 +1,30 @@
+package joining
+
+import (
+	"os"
+
+	"gavel/api/client/access"
+	"gavel/cmd/gavel/cli"
+)
+
+// LocateWorker finds a worker's farm and key. farm may be the directory of gavel worker join. An
+// empty key stands for that of $GAVEL_KEY or gavel login.
+func LocateWorker(farm, key, name string) (*access.Place, string, error) {
+	at, err := access.Locate(farm)
+	if err != nil || at.Dir == "" {
+		return at, key, err
+	}
+	if _, noFarm := at.Dir.Read(); noFarm != nil {
+		return locateJoined(at, key, noFarm)
+	}
+	if key != "" {
+		return at, key, nil
+	}
+	if _, err := os.Stat(at.Dir.Key(name)); err == nil {
+		return at, at.Dir.Key(name), nil
+	}
+	if os.Getenv(access.KeyVariable) == "" {
+		return nil, "", cli.Usage("%s has no key of a worker %s: give its key with --key, or look for its name with gavel worker list. A worker that has joined has its key on its own machine", at.Dir.Keys(), name)
+	}
+	return at, "", nil
+}

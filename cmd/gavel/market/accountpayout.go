@@ -1,0 +1,150 @@
+package market
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"gavel/api/client"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cmd/gavel/cli"
+	"gavel/internal/books"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+)
+
+func payoutCommand(farm *string, asJSON *bool) *cobra.Command {
+	s := spending{owner: owner{farm: farm}, asJSON: asJSON}
+	c := &cobra.Command{
+		Use:   "payout AMOUNT",
+		Short: "ask for an account's credits as money",
+		Long: `Asks the farm's treasurer to pay out available credits. AMOUNT is in credits,
+such as 12.5, or all. The credits are held until the account owes no fines and
+the builds that it works on now have settled. Then the treasurer's bank pays
+them, or they return to the account.
+
+  gavel account payout all --farm gavel-worker
+  gavel account payout list --farm gavel-worker
+
+The log is public, so a payout names no bank details. Tell them to the treasurer
+before the first one. gavel worker unstake makes a stake available.` + ofOwner + ofRepetition,
+		Args: cli.Wants("AMOUNT"),
+		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
+			return s.spend(ctx, cli.NewTerminal(c), "", args[0])
+		}),
+	}
+	s.flags(c)
+	c.AddCommand(payoutListCommand(farm, asJSON), payoutCancelCommand(farm, asJSON))
+	return c
+}
+
+func payoutListCommand(farm *string, asJSON *bool) *cobra.Command {
+	o := owner{farm: farm}
+	c := &cobra.Command{
+		Use:   "list",
+		Short: "show an account's payouts",
+		Long: `Shows an account's last 8 payouts, and why one waits. A payout is held, then sent
+to the bank, and at last paid or returned. gavel statement has all that were paid.
+
+  gavel account payout list --farm gavel-worker` + ofOwner,
+		Args: cli.Wants(),
+		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
+			return o.with(ctx, func(_ *client.Farm, own *gavelv1.BooksResponse) error {
+				return writePayouts(cli.NewTerminal(c), own, *asJSON)
+			})
+		}),
+	}
+	o.flags(c)
+	return c
+}
+
+func payoutCancelCommand(farm *string, asJSON *bool) *cobra.Command {
+	o := owner{farm: farm}
+	c := &cobra.Command{
+		Use:   "cancel PAYOUT",
+		Short: "take back a payout that was not sent to the bank",
+		Long: `Takes back a payout that is still held, and makes its credits available. PAYOUT is
+its reference, or the beginning of that.
+
+  gavel account payout cancel gv3fa85f64 --farm gavel-worker` + ofOwner,
+		Args: cli.Wants("PAYOUT"),
+		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
+			return o.with(ctx, func(f *client.Farm, own *gavelv1.BooksResponse) error {
+				return stepPayout(ctx, cli.NewTerminal(c), f, own, args[0], build.PayoutCancelled, *asJSON)
+			})
+		}),
+	}
+	o.flags(c)
+	return c
+}
+
+// payoutReport is a payout as JSON, in micro-credits.
+type payoutReport struct {
+	Reference string    `json:"reference"`
+	Account   string    `json:"account"`
+	Number    uint64    `json:"number"`
+	Amount    int64     `json:"amount"`
+	State     string    `json:"state"`
+	Waits     string    `json:"waits,omitempty"`
+	Asked     time.Time `json:"asked"`
+}
+
+func reportPayout(p *gavelv1.Payout) payoutReport {
+	return payoutReport{p.Reference, p.Name, p.Number, p.Amount, p.State, p.Waits, time.UnixMilli(p.WallMillis).UTC().Truncate(time.Second)}
+}
+
+func writePayouts(term *cli.Terminal, own *gavelv1.BooksResponse, asJSON bool) error {
+	list := []payoutReport{}
+	for _, p := range own.Payouts {
+		list = append(list, reportPayout(p))
+	}
+	slices.SortStableFunc(list, func(a, b payoutReport) int { return a.Asked.Compare(b.Asked) })
+	if asJSON {
+		return term.JSON(map[string]any{"treasurer": own.TreasurerName, "payouts": list})
+	}
+	if len(list) == 0 {
+		term.Say("there are no payouts to show")
+		return nil
+	}
+	w := tabwriter.NewWriter(term.Out, 0, 0, 2, ' ', 0)
+	fmt.Fprint(w, "payout\taccount\tcredits\tasked\tstate\n")
+	for _, p := range list {
+		if p.Waits != "" {
+			p.State += ": " + p.Waits
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", cli.Visible(p.Reference), cli.Visible(p.Account), escrow.Credits(p.Amount), p.Asked.Format(time.RFC3339), cli.Visible(p.State))
+	}
+	return w.Flush()
+}
+
+// leastReference is how much of a payout's reference must be given.
+const leastReference = 6
+
+// stepPayout brings the listed payout whose reference begins with name into a state.
+func stepPayout(ctx context.Context, term *cli.Terminal, f *client.Farm, own *gavelv1.BooksResponse, name string, to build.PayoutState, asJSON bool) error {
+	found := slices.DeleteFunc(own.Payouts, func(p *gavelv1.Payout) bool { return !strings.HasPrefix(p.Reference, strings.ToLower(name)) })
+	switch {
+	case len(name) < leastReference || len(found) > 1:
+		return cli.Usage("%q is too short to name one payout: give its whole reference", name)
+	case len(found) == 0:
+		return cli.Refused(fmt.Errorf("%s has no open payout %q: nothing was changed. It may have ended already; gavel account payout list shows the open ones", own.Name, name))
+	}
+	p := found[0]
+	if to == build.PayoutSent && p.State == to.String() {
+		return cli.Refused(fmt.Errorf("payout %s was sent before: look at the bank whether it is paid, before you pay it", p.Reference))
+	}
+	if err := books.Step(ctx, booksOf(f), p, to); err != nil {
+		return notRepeated("nothing was changed", err)
+	}
+	p.State, p.Waits = to.String(), ""
+	term.Say("payout %s of %s credits for %s is %s", p.Reference, escrow.Credits(p.Amount), p.Name, p.State)
+	if asJSON {
+		return term.JSON(reportPayout(p))
+	}
+	return nil
+}

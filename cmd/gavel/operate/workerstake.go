@@ -1,0 +1,113 @@
+package operate
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"gavel/api/client"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/api/refusal"
+	"gavel/api/words"
+	"gavel/cmd/gavel/cli"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+)
+
+func workerStakeCommand() *cobra.Command {
+	var dir, key string
+	c := &cobra.Command{
+		Use:   "stake NAME CREDITS",
+		Short: "raise a worker's stake to an amount, from its account",
+		Long: `Raises a worker's stake to CREDITS, from what its account has available. A worker
+needs stake for every pool with prices. So a worker of a private pool takes part
+in a priced pool that shares it only after this command:
+
+  gavel account mint worker-3 500 --farm farm        with a treasurer: deposit
+  gavel worker stake worker-3 500 --farm farm
+
+This needs the worker's key, as gavel worker drain does. gavel worker unstake
+takes the stake back.`,
+		Args: cli.Wants("NAME", "CREDITS"),
+		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
+			var amount cli.Credits
+			if err := amount.Set(args[1]); err != nil {
+				return cli.Usage("CREDITS: %v", err)
+			}
+			if amount.Value <= 0 || amount.Value > client.MaxAmount {
+				return cli.Usage("a stake of %s credits: want more than 0 and at most %s", amount.Value, client.MaxAmount)
+			}
+			return restake(ctx, cli.NewTerminal(c), dir, key, args[0], amount.Value, escrow.MaxCredits)
+		}),
+	}
+	cli.FarmFlag(c, &dir)
+	workerKeyFlag(c, &key)
+	return c
+}
+
+func workerUnstakeCommand() *cobra.Command {
+	var dir, key string
+	var keep cli.Credits
+	c := &cobra.Command{
+		Use:   "unstake NAME",
+		Short: "withdraw a worker's stake, or a part of it",
+		Long: `Withdraws a worker's stake, or all but --keep credits of it. The credits are
+available 48 hours later, because fines may still come. A stake that was lent
+goes back to its sponsor. Run the command again to see how long it takes.
+
+  gavel worker unstake worker-3 --keep 100 --farm farm
+
+This needs the worker's key, as gavel worker drain does.`,
+		Args: cli.Wants("NAME"),
+		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
+			return restake(ctx, cli.NewTerminal(c), dir, key, args[0], 0, keep.Value)
+		}),
+	}
+	cli.FarmFlag(c, &dir)
+	workerKeyFlag(c, &key)
+	c.Flags().Var(&keep, "keep", "the stake that stays, in credits")
+	return c
+}
+
+// restake brings a worker's stake between two amounts. So a command that is repeated moves nothing more.
+func restake(ctx context.Context, term *cli.Terminal, dir, key, name string, least, most escrow.Credits) error {
+	f, _, err := connectWorker(ctx, dir, key, name)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	own, err := ownBooks(ctx, f)
+	if err != nil {
+		return err
+	}
+	stake := escrow.Credits(own.Stake)
+	switch more := min(max(stake, least), most) - stake; {
+	case more > escrow.Credits(own.Available):
+		return cli.Refused(fmt.Errorf("%s has %s credits available and needs %s: nothing was changed. gavel account mint, deposit or transfer brings them", name, escrow.Credits(own.Available), more))
+	case -more > escrow.Credits(own.FreeStake):
+		return cli.Refused(fmt.Errorf("builds and asks hold %s credits of the stake of %s: nothing was changed. Give that much as --keep, or run gavel worker drain %[2]s first", escrow.Credits(own.Stake-own.FreeStake), name))
+	case more != 0:
+		if _, err := f.Do(ctx, build.TypeStake, &build.Stake{Amount: more}); err != nil {
+			return cli.NotDone("nothing was changed", err)
+		}
+		if own, err = ownBooks(ctx, f); err != nil {
+			return err
+		}
+	}
+	term.Say("%s has a stake of %s credits", name, escrow.Credits(own.Stake))
+	if own.Unbonding > 0 {
+		left := (time.Duration(own.UnbondingMillis) * time.Millisecond).Round(time.Minute)
+		term.Say("%s credits are being withdrawn, and are available in %s", escrow.Credits(own.Unbonding), words.Lasting(max(left, time.Minute)))
+	}
+	return nil
+}
+
+func ownBooks(ctx context.Context, f *client.Farm) (*gavelv1.BooksResponse, error) {
+	own, err := gavelv1.NewBooksClient(f.CASConn()).Read(ctx, &gavelv1.BooksRequest{Current: true})
+	if err != nil {
+		return nil, fmt.Errorf("asking for the worker's stake: %w", refusal.Plain(err))
+	}
+	return own, nil
+}
