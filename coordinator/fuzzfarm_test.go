@@ -27,6 +27,7 @@ import (
 	"gavel/cas/flow"
 	"gavel/internal/annex"
 	"gavel/internal/reapi/frontend"
+	"gavel/internal/salted"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/draw"
@@ -260,6 +261,11 @@ func (w *modelWorker) build(ctx context.Context, l *gavelv1.Lease) error {
 	now := time.Now().UnixMilli()
 	m, o := out.manifest, &out.opening
 	o.Summary, o.StartedWallMillis, o.FinishedWallMillis = m.Summarise(), now, now
+	if l.Salts {
+		if o.Work.Salted, err = salted.Of(m, build.Salt(cluster, id, w.key.ID), out.blobs...); err != nil {
+			return err
+		}
+	}
 	rand.Read(o.Nonce[:])
 	by := action.Author{
 		Cluster: cluster, Build: id, Role: attest.RoleValidator, Form: attest.FormUnder(build.Rules(l.Rules)), StartedWallMillis: now, FinishedWallMillis: now,

@@ -38,6 +38,7 @@ type assignment struct {
 	roster        uint64 // of the coordinators under whom the build began
 	early         bool   // deliver the result right after the commitment
 	answered      bool   // this worker has given direct answers for the rows
+	salts         bool   // the opening needs a salted digest
 	rows          rowOrders
 	allowance     allowance
 	bidMillis     int64 // the declared time, if this worker has won the build's auction
@@ -49,7 +50,7 @@ func assignmentOf(m *gavelv1.Lease, farmMillis int64) (assignment, error) {
 	l := assignment{
 		platform: m.Platform, builder: m.Builder, again: m.Again, runs: min(m.Runs, build.RecheckRuns), started: m.Started, rules: build.Rules(m.Rules),
 		vary:    build.Dimensions(m.Vary) & build.VaryAll,
-		account: string(m.Account), early: m.Early, roster: m.Roster, isolated: m.Isolated, answered: m.Answered,
+		account: string(m.Account), early: m.Early, roster: m.Roster, isolated: m.Isolated, answered: m.Answered, salts: m.Salts,
 		rows:      rowOrders{plan: build.RowPlan(m.Rows), mayLeaveOut: m.MayLeaveOut},
 		allowance: allowanceOf(m), bidMillis: m.DeclaredMillis,
 		timeoutMillis: m.LeaseMillis, leftMillis: m.LeaseUntilMillis - farmMillis,
@@ -173,6 +174,9 @@ func (w *workshop) produce(ctx context.Context, l assignment, r *attemptRecord) 
 		slotted = time.Now()
 		j.Begin, j.beside, class = begin, false, w.classes.beginBuild()
 		p, err = w.inSlot(ctx, l, j)
+	}
+	if err == nil {
+		err = w.salt(ctx, l, j, p)
 	}
 	if err != nil {
 		return errors.Join(err, os.RemoveAll(j.Dir))
@@ -310,6 +314,9 @@ func (w *workshop) conclude(l assignment, j *Job, p *Product, nonce build.ID, r 
 	o := build.Opening{
 		Summary: p.Manifest.Summarise(), StartedWallMillis: p.Started.UnixMilli(), FinishedWallMillis: p.Finished.UnixMilli(), Nonce: nonce,
 		Findings: p.Findings, Work: build.Work{Millis: workMillis(j.Rules, p.ran)},
+	}
+	if l.salts {
+		o.Work.Salted = p.Salted
 	}
 	leftOut, err := describe(l, j, p, &o)
 	if err != nil {

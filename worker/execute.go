@@ -86,6 +86,8 @@ type Product struct {
 	Fetching time.Duration
 	// Lost is how long the command may have been held up by builds in extra slots.
 	Lost time.Duration
+	// Salted is the salted digest of the outputs. If an executor leaves it zero, the worker hashes the job's Outputs.
+	Salted build.ID
 
 	ran   time.Duration // the command itself, without its sandbox; of a shift, all rows together
 	shift *shiftRows    // nil for any other action

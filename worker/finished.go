@@ -72,10 +72,13 @@ func (b *bidder) offer(c call) (sells bool, err error) {
 	if _, err := rand.Read(r.Nonce[:]); err != nil {
 		return false, fmt.Errorf("making a nonce: %w", err)
 	}
-	return b.kept.promise(c.auction, c.action, b.class(), &r, now, func(o *build.Opening) build.ID {
+	return b.kept.promise(c.auction, c.action, b.class(), &r, now, func(o *build.Opening) (_ build.ID, err error) {
 		sold := build.Opening{Summary: o.Summary, Nonce: r.Nonce, StartedWallMillis: o.StartedWallMillis, FinishedWallMillis: o.FinishedWallMillis, Rows: o.Rows}
 		sold.Work.Millis = workMillis(c.rules, ranFor(o))
-		return sold.Commitment(b.farm, b.id, c.build)
+		if c.rules.Has(build.RuleSaltedOutputs) { // a pool with auctions has prices
+			sold.Work.Salted, err = b.kept.salted(r.From, build.Salt(b.farm, c.build, b.id))
+		}
+		return sold.Commitment(b.farm, b.id, c.build), err
 	})
 }
 
@@ -166,6 +169,9 @@ func (w *workshop) handOver(ctx context.Context, l assignment, f *finishedRecord
 		if p.shift.actions, err = a.ReadRows(func(d cas.Digest) ([]byte, error) { return w.blobs.Read(ctx, d) }); err != nil {
 			return err
 		}
+	}
+	if err := w.salt(ctx, l, j, p); err != nil {
+		return err
 	}
 	if err := w.conclude(l, j, p, f.Nonce, r); err != nil {
 		return err

@@ -89,6 +89,7 @@ func TestFinishedResultIsBidAndHandedOver(t *testing.T) {
 	b := newBench(t, sellsFinished)
 	first := b.buildOnce("first")
 	a, granted := b.auctionFor("second")
+	a.Rules, granted.Rules, granted.Salts = uint32(build.NewestRules), uint32(build.NewestRules), true
 	if err := b.bid(a, 0); err != nil {
 		t.Fatal(err)
 	}
@@ -124,6 +125,9 @@ func TestFinishedResultIsBidAndHandedOver(t *testing.T) {
 	is, isDir, err := b.w.kept.open(l.id)
 	if err != nil || is.Summarise() != was.Summarise() {
 		t.Fatalf("the result handed over is another: %v", err)
+	}
+	if want, err := saltedIn(t.Context(), wasDir, was, build.Salt(b.cluster, l.build, b.signer.ID)); err != nil || o.Work.Salted != want || want == (build.ID{}) {
+		t.Errorf("the salted digest is %x, want %x for the new build: %v", o.Work.Salted, want, err)
 	}
 	for _, out := range is.Outputs {
 		x, errX := os.ReadFile(isDir + "/" + out.Path)

@@ -10,7 +10,7 @@ import (
 // promise records that the bid of an auction offers the newest kept result of an action.
 // The result is then kept for as long as r says. It returns false if there is no such
 // result, or if all promised results together would exceed the limits.
-func (k *kept) promise(auction, action build.ID, class string, r *finishedRecord, now time.Time, commit func(*build.Opening) build.ID) (bool, error) {
+func (k *kept) promise(auction, action build.ID, class string, r *finishedRecord, now time.Time, commit func(*build.Opening) (build.ID, error)) (bool, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	assignment, a, found, err := k.newest(action, class)
@@ -25,7 +25,11 @@ func (k *kept) promise(auction, action build.ID, class string, r *finishedRecord
 		k.log.Info("no finished result is bid: those promised already take all the room", "build", full(r.Build), "limit_bytes", k.limit)
 		return false, nil
 	}
-	r.From, r.Commitment = assignment, commit(&a.Opening)
+	r.From = assignment
+	if r.Commitment, err = commit(&a.Opening); err != nil {
+		k.log.Warn("no finished result is bid: it cannot be read", "build", full(r.Build), "why", err)
+		return false, nil
+	}
 	return true, k.stateDB.Put(shelfFinished, auction, r)
 }
 

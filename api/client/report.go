@@ -17,6 +17,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
+	"gavel/internal/assurance"
 	"gavel/internal/assured"
 	"gavel/internal/sizing"
 	"gavel/raftfsm/build"
@@ -116,6 +117,8 @@ type Report struct {
 type Fine struct {
 	Worker string `json:"worker"`
 	Amount int64  `json:"amount"` // micro-credits
+	// LackedBytes says that it had the delivered result's digest, and not its files.
+	LackedBytes bool `json:"lacked_bytes,omitempty"`
 }
 
 // fines returns what workers of a build paid for the others' work and to the treasury. It
@@ -126,7 +129,7 @@ func fines(b *gavelv1.Build) (out []Fine) {
 		if slices.Contains(b.Slashed, a.Worker) || slices.ContainsFunc(out, func(f Fine) bool { return f.Worker == a.Worker }) {
 			continue
 		}
-		f := Fine{Worker: a.Worker}
+		f := Fine{Worker: a.Worker, LackedBytes: a.LackedBytes}
 		for _, t := range b.Transfers {
 			switch t.Purpose {
 			case "auctioneer", "validator", "recheck", "panel", "upload", "fine":
@@ -159,6 +162,8 @@ type Seat struct {
 	Operator string        `json:"operator"`
 	Digest   digest.Digest `json:"digest"` // of its result; empty if it opened none
 	Agreed   bool          `json:"agreed"` // with the delivered result
+	// LackedBytes says that it had the delivered result's digest and not its files. It has not agreed then.
+	LackedBytes bool `json:"lacked_bytes,omitempty"`
 	// Kind is its kind of machine. KindPanel says that it was asked because a machine of that
 	// kind had an odd result.
 	Kind      string `json:"kind,omitempty"`
@@ -203,6 +208,9 @@ func NewReport(b *gavelv1.Build) *Report {
 	if r.ExpectedMillis, r.Bill = b.Size.GetMillis(), NewBill(b); r.Stopped() {
 		r.Contradicted, r.Delivered, r.Reason = false, false, stopReason(b)
 	}
+	if b.Verdict != build.Unsampled.String() && assured.Of(b).Verdict == assurance.Unsampled {
+		r.Reason = sentences(r.Reason, "No other machine built it again: the others had only its digest")
+	}
 	if !b.House {
 		r.Price, r.Payment, r.Reference, r.Auctioneer = &b.Price, &b.Payment, &b.Reference, &b.Auctioneer
 	}
@@ -221,7 +229,7 @@ func Seats(b *gavelv1.Build, round build.Round) []Seat {
 		if _, known := bySeat[a.Seat]; !known {
 			order = append(order, a.Seat)
 		}
-		s := Seat{Worker: a.Worker, Operator: a.Operator, Agreed: a.Agreed, Finding: a.Finding, Tried: a.Tried, DependsOn: a.Broke, Kind: a.Kind, KindPanel: a.KindPanel}
+		s := Seat{Worker: a.Worker, Operator: a.Operator, Agreed: a.Agreed, LackedBytes: a.LackedBytes, Finding: a.Finding, Tried: a.Tried, DependsOn: a.Broke, Kind: a.Kind, KindPanel: a.KindPanel}
 		if len(a.Result) > 0 {
 			s.Digest = SHA256(a.Result)
 		}

@@ -78,6 +78,8 @@ type Config struct {
 	Log      *slog.Logger
 	Combiner Combiner
 	Leader   Leader
+	// Check returns what is signed of an attempt whose outputs are stored. If it is nil, no salted digest is checked.
+	Check func(ctx context.Context, b *build.Build, attempt int) (*build.Checked, error)
 }
 
 // Duties carries out the duties of one coordinator.

@@ -32,7 +32,23 @@ func (d *Duties) VouchStored(ctx context.Context, buildID, assignment ID) ([]byt
 	if err := d.config.Store.Stored(ctx, b, attempt); err != nil {
 		return nil, fmt.Errorf("checking the store: %w", err)
 	}
-	return d.config.Sign.Sign(build.VouchBytes(build.TypeStored, d.cluster, buildID, assignment, b.Attempts[attempt].Result()))
+	found, err := d.check(ctx, b, attempt)
+	if err != nil {
+		return nil, err
+	}
+	return d.config.Sign.Sign(found.Signed(d.cluster))
+}
+
+// check returns what this node finds of an attempt's stored outputs. All honest nodes find the same.
+func (d *Duties) check(ctx context.Context, b *build.Build, attempt int) (*build.Checked, error) {
+	if a := &b.Attempts[attempt]; d.config.Check == nil {
+		return &build.Checked{Vouched: build.Vouched{Build: b.ID, Lease: a.Lease(b.ID), Digest: a.Result()}}, nil
+	}
+	found, err := d.config.Check(ctx, b, attempt)
+	if err != nil {
+		return nil, fmt.Errorf("checking the salted digests: %w", err)
+	}
+	return found, nil
 }
 
 // deliverable finds an attempt whose outputs may be delivered, which needs an opened
@@ -71,19 +87,23 @@ func (d *Duties) collectStored(ctx context.Context, members []build.Coordinator,
 	if a.Stored {
 		return nil
 	}
-	vouches, err := d.collect(ctx, members, build.TypeStored, buildID, assignment, a.Result(), d.VouchStored)
+	proof, err := d.check(ctx, b, attempt)
+	if err == nil {
+		proof.Vouches, err = d.collect(ctx, members, build.TypeStored, buildID, assignment, proof.Finding(), d.VouchStored)
+	}
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrNotStored, err)
 	}
-	proof := &build.Vouched{Build: buildID, Lease: assignment, Digest: a.Result(), Vouches: vouches}
 	back := backoff()
 	for {
 		err := d.propose(ctx, build.TypeStored, proof)
 		if err == nil {
 			return nil
 		}
-		if b, ok := d.config.Source.Build(buildID); ok && b.Attempts[attempt].Stored {
+		if now, ok := d.config.Source.Build(buildID); ok && now.Attempts[attempt].Stored {
 			return nil
+		} else if ok && len(now.Attempts) != len(b.Attempts) {
+			return fmt.Errorf("%w: validators were drawn meanwhile", ErrNotStored)
 		}
 		if !d.isRoster(members) {
 			return errNewRoster

@@ -33,6 +33,7 @@ type Blobs struct {
 
 	early   earlyResults
 	errands errands
+	salts   saltPasses
 
 	rights *lru.Cache[build.ID, *rights]             // by account
 	sets   *lru.Cache[listing, map[catalog.Key]bool] // the blobs of listings that are being uploaded

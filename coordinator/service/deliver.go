@@ -158,7 +158,10 @@ func (s *Server) Deliver(ctx context.Context, in *gavelv1.DeliverRequest) (*gave
 	}
 	// Check here first, so that the worker gets a clear error if it has not uploaded
 	// everything.
-	if err := s.Blobs.Stored(ctx, b, attempt); cas.StoreFailed(err) {
+	if err = s.Blobs.Stored(ctx, b, attempt); err == nil {
+		_, err = s.Blobs.Check(ctx, b, attempt)
+	}
+	if cas.StoreFailed(err) {
 		return nil, err
 	} else if err != nil {
 		return nil, status.Errorf(codes.FailedPrecondition, "the outputs are not complete: %v", err)

@@ -72,6 +72,7 @@ type party struct {
 // loopback address. The test plays Raft and the coordinator's loops.
 type farm struct {
 	rules     build.Rules
+	pool      string // of the workers
 	t         *testing.T
 	server    *Server
 	fsm       *raftfsm.FSM
@@ -108,10 +109,16 @@ func newFarm(t *testing.T) *farm { return newFarmUnder(t, 0) }
 // newFarmUnder is newFarm under the given rules; 0 means the first.
 func newFarmUnder(t *testing.T, rules build.Rules) *farm {
 	t.Helper()
-	f := &farm{t: t, rules: rules, archive: make(map[build.ID]*build.Build)}
-	var err error
-	f.seal, err = seal.GenerateKey()
+	key, err := seal.GenerateKey()
 	check(t, err)
+	return newFarmOf(t, rules, "house", key)
+}
+
+// newFarmOf is newFarmUnder with the workers' pool and the coordinator's sealing key.
+func newFarmOf(t *testing.T, rules build.Rules, pool string, key *seal.PrivateKey) *farm {
+	t.Helper()
+	f := &farm{t: t, rules: rules, pool: pool, seal: key, archive: make(map[build.ID]*build.Build)}
+	var err error
 	g := f.genesis()
 	f.fsm, err = raftfsm.New(g)
 	check(t, err)
@@ -232,7 +239,7 @@ func (f *farm) dial(name string) *party {
 func (f *farm) register(i int) {
 	f.t.Helper()
 	_, err := f.workers[i].Do(f.t.Context(), build.TypeRegister, &build.Register{
-		Key: f.workers[i].PublicPKIX(), Name: workerName(i), Pool: "house", Operator: fmt.Sprintf("operator-%d", i+1),
+		Key: f.workers[i].PublicPKIX(), Name: workerName(i), Pool: f.pool, Operator: fmt.Sprintf("operator-%d", i+1),
 		Machine: fmt.Sprintf("machine-%d", i+1), Class: "linux/amd64/v3", Platforms: []string{"host"}, Slots: 1,
 	})
 	check(f.t, err)
@@ -299,15 +306,18 @@ func (f *farm) VouchStored(context.Context, build.ID, build.ID) ([]byte, error) 
 }
 
 // CollectStored implements Duties: t is one.
-func (f *farm) CollectStored(_ context.Context, id, assignment build.ID) error {
-	m := build.Vouched{Build: id, Lease: assignment}
-	f.fsm.Read(func(s *raftfsm.State) {
-		b, _ := s.Build(id)
-		m.Digest = b.Attempt(assignment).Result()
-		sig, _ := keyOf("coordinator").Sign(build.VouchBytes(build.TypeStored, s.Cluster(), id, assignment, m.Digest))
-		m.Vouches = []build.Vouch{{Coordinator: keyOf("coordinator").id(), Signature: sig}}
-	})
-	if out := f.apply(f.command(signer{}, build.TypeStored, &m))[0]; out.Code != build.Done {
+func (f *farm) CollectStored(ctx context.Context, id, assignment build.ID) error {
+	b, err := f.server.Find(ctx, id)
+	if err != nil {
+		return err
+	}
+	m, err := f.server.Blobs.Check(ctx, b, slices.IndexFunc(b.Attempts, func(a build.Attempt) bool { return a.Lease(id) == assignment }))
+	if err != nil {
+		return err
+	}
+	sig, _ := keyOf("coordinator").Sign(m.Signed(f.server.cluster))
+	m.Vouches = []build.Vouch{{Coordinator: keyOf("coordinator").id(), Signature: sig}}
+	if out := f.apply(f.command(signer{}, build.TypeStored, m))[0]; out.Code != build.Done {
 		return fmt.Errorf("%s", out.Detail)
 	}
 	return nil
@@ -366,6 +376,7 @@ func (f *farm) openAll() {
 type project struct {
 	rows   []build.ID    // that workers claim, if it is a shift
 	annex  build.Annexed // that workers claim
+	work   build.Work    // that workers claim
 	action action.Action
 	blobs  [][]byte
 	bytes  uint64
@@ -467,7 +478,7 @@ func (f *farm) commit(p *project, w *party, id, assignment build.ID, m *build.Ma
 	f.t.Helper()
 	_, err := w.Do(f.t.Context(), build.TypeStart, &build.LeaseRef{Build: id, Lease: assignment})
 	check(f.t, err)
-	o := build.Opening{Summary: m.Summarise(), StartedWallMillis: 1000, FinishedWallMillis: 2000, Rows: p.rows, Annex: p.annex}
+	o := build.Opening{Summary: m.Summarise(), StartedWallMillis: 1000, FinishedWallMillis: 2000, Rows: p.rows, Annex: p.annex, Work: p.work}
 	rand.Read(o.Nonce[:])
 	by := action.Author{Cluster: w.Cluster(), Build: id, Role: role, Simulated: true, StartedWallMillis: 1000, FinishedWallMillis: 2000}
 	var coordinators []build.Coordinator

@@ -197,7 +197,7 @@ func showResult(s *gavelv1.Attempt, b *build.Build, a *build.Attempt) {
 	if f := b.Reported(a); f.Tried != 0 {
 		s.Finding, s.Tried, s.Broke = f.Finding.String(), f.Tried.Names(), f.Broke.Names()
 	}
-	s.Agreed, s.ManifestStored = b.Has(a), readable(b, a)
+	s.Agreed, s.LackedBytes, s.ManifestStored = b.Confirms(a), a.LackedBytes, readable(b, a)
 }
 
 // showVerdict fills the fields that nobody may see before the verdict.

@@ -86,7 +86,7 @@ func assignments(st *raftfsm.State, worker build.ID) *gavelv1.Assignments {
 			LeaseUntilMillis: l.LeaseUntil, BoundMillis: l.BoundUntil, LeaseMillis: l.LeaseMillis, Vary: uint32(l.Vary), Runs: l.Runs, Rules: uint32(l.Rules), Account: raw(l.Account),
 			Roster: l.Roster, Isolated: l.Isolated, Deferred: l.Deferred, Answered: l.Answered,
 		}
-		lease.Rows, lease.MayLeaveOut = string(l.Rows), l.MayLeaveOut
+		lease.Rows, lease.MayLeaveOut, lease.Salts = string(l.Rows), l.MayLeaveOut, l.Salts
 		if l.Builder {
 			lease.LogKey = raw(l.LogKey)
 		}

@@ -31,8 +31,9 @@ func Of(b *gavelv1.Build) assurance.Assurance {
 		a.Validators = int(b.Validators)
 	}
 	a.Failed, a.Tools = b.Status != build.StatusExited.String() || b.ExitCode != 0, b.Tools
-	a.Confirmations, a.Contradictions = verdict.Tally(build.ID(b.Result), runs(b))
-	return a
+	all := runs(b)
+	a.Confirmations, a.Contradictions = verdict.Tally(build.ID(b.Result), assurance.Backed(all))
+	return a.WithoutCopies(all)
 }
 
 // verdictOf returns the verdict that a view names. One that only a later release knows confirms nothing.
@@ -52,7 +53,7 @@ func runs(b *gavelv1.Build) (out []assurance.Run) {
 	for _, a := range b.Attempts {
 		if len(a.Result) == len(build.ID{}) {
 			limited := a.Status == build.StatusTimeout.String() || a.Status == build.StatusOOM.String()
-			out = append(out, assurance.Run{Party: string(a.WorkerId), Result: build.ID(a.Result), Recheck: a.Round == build.RoundRecheck.String(), Limited: limited})
+			out = append(out, assurance.Run{Party: string(a.WorkerId), Result: build.ID(a.Result), Recheck: a.Round == build.RoundRecheck.String(), Limited: limited, Copied: a.LackedBytes})
 		}
 	}
 	return out

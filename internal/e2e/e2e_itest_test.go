@@ -95,6 +95,30 @@ func playCopierGainsNothing(t *testing.T) {
 	}
 }
 
+// A validator that has the right digest and not the bytes is fined, and no statement counts it.
+func playParrotConfirmsNothing(t *testing.T) {
+	t.Parallel()
+	f := farmtest.New(t, "--misbehave", "8=parrot")
+	r := f.Involving(t, "worker-8")
+	if r.Verdict != "agreed" || len(r.Attestations) != 2 || !slices.Equal(r.Fined, []client.Fine{{Worker: "worker-8", Amount: 4_000_000, LackedBytes: true}}) {
+		t.Errorf("report: %+v", r)
+	}
+	for _, seat := range r.Validators {
+		if parrot := seat.Worker == "worker-8"; seat.Agreed == parrot || seat.LackedBytes != parrot {
+			t.Errorf("seat: %+v", seat)
+		}
+	}
+	if a := f.Account("worker-8"); a.Available+a.Stake != startCredits-4_000_000 {
+		t.Errorf("it has not paid the fine, or has earned a fee: %+v", a)
+	}
+	to := t.TempDir()
+	f.Cli(client.ExitDone, "download", r.Build, "-o", to)
+	if code, said, stderr := farmtest.Call(t.Context(), "verify", r.Summary, to+"/out/hello", "--json"); code != client.ExitDone || !strings.Contains(said, "GAVEL_REPRODUCED_1") {
+		t.Errorf("gavel verify: %d\n%s%s", code, said, stderr)
+	}
+	f.Audits()
+}
+
 // A winner that withholds its outputs is not needed: a validator delivers them.
 func playWithheldOutputsComeFromAnother(t *testing.T) {
 	t.Parallel()

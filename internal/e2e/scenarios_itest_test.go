@@ -29,6 +29,7 @@ func TestCulprits(t *testing.T) {
 		{"a forger is slashed", playForgerIsSlashed},
 		{"dishonest validators", playDishonestValidators},
 		{"a copier gains nothing", playCopierGainsNothing},
+		{"a parrot confirms nothing", playParrotConfirmsNothing},
 		{"withheld outputs come from another", playWithheldOutputsComeFromAnother},
 		{"a crashed winner is succeeded", playCrashedWinnerIsSucceeded},
 	})

@@ -40,6 +40,7 @@ var rooms = []room{
 	{"api/execution", append([]string{"internal/reapi", "api", "cas"}, pureLeaves...), reapi},
 	// The front end runs in gavel proxy too, so only its parts that serve a coordinator know one.
 	{"internal/reapi/batch", []string{"api/action", "cas/tree"}, nil},
+	{"internal/salted", append([]string{"cas"}, pureLeaves...), nil},
 	{"internal/annex", append([]string{"api/seal", "api/action", "cas"}, pureLeaves...), nil},
 	{"internal/reapi/platform", append([]string{"internal/ociimage", "internal/quantity", "api", "sandbox", "verify/attest"}, pureLeaves...), append([]string{"github.com/kballard/go-shellquote"}, reapi...)},
 	{"internal/reapi/pipeline", append([]string{"internal/sizing", "internal/reapi/platform", "internal/annex", "internal/reapi/batch", "internal/assured", "api", "cas"}, pureLeaves...), append([]string{"golang.org/x/sync"}, reapi...)},
@@ -92,7 +93,7 @@ var rooms = []room{
 	{"internal/localuser", nil, []string{"golang.org/x/sys", "google.golang.org/grpc"}},
 	{"raftfsm/build", pureLeaves[:5], nil},
 	{"coordinator", []string{"raftfsm", "api", "cas", "daemon", "internal", "verify"}, anything},
-	{"worker", append([]string{"internal/annex", "internal/toolstamp", "sandbox", "verify", "cas", "api", "daemon", "internal/format", "internal/watch"}, pureLeaves...), anything},
+	{"worker", append([]string{"internal/annex", "internal/salted", "internal/toolstamp", "sandbox", "verify", "cas", "api", "daemon", "internal/format", "internal/watch"}, pureLeaves...), anything},
 	// What both of them are as processes; it knows no farm.
 	{"daemon", []string{"internal/watch", "daemon/metrics"}, []string{"golang.org/x/sys"}},
 	{"daemon/metrics", []string{"internal/watch"}, []string{"github.com/prometheus/client_golang"}},

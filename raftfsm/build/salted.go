@@ -54,18 +54,21 @@ func (m *Checked) Code(c *wire.Coder) {
 	}
 }
 
-// Signed is what a coordinator signs: VouchBytes, with H("checked" ‖ digest ‖ attempts ‖ count ‖ lacking) in place
-// of the digest if salted digests were checked.
-func (m *Checked) Signed(cluster ID) []byte {
-	digest := m.Digest
-	if m.Attempts > 0 {
-		h := wire.NewHasher("checked").Fixed(digest).U64(uint64(m.Attempts)).U64(uint64(len(m.Lacking)))
-		for _, i := range m.Lacking {
-			h = h.U64(uint64(i))
-		}
-		digest = h.Sum()
+// Finding is H("checked" ‖ digest ‖ attempts ‖ count ‖ lacking), or the digest alone if nothing was checked.
+func (m *Checked) Finding() ID {
+	if m.Attempts == 0 {
+		return m.Digest
 	}
-	return VouchBytes(TypeStored, cluster, m.Build, m.Lease, digest)
+	h := wire.NewHasher("checked").Fixed(m.Digest).U64(uint64(m.Attempts)).U64(uint64(len(m.Lacking)))
+	for _, i := range m.Lacking {
+		h = h.U64(uint64(i))
+	}
+	return h.Sum()
+}
+
+// Signed is what a coordinator signs: VouchBytes, with the Finding as digest.
+func (m *Checked) Signed(cluster ID) []byte {
+	return VouchBytes(TypeStored, cluster, m.Build, m.Lease, m.Finding())
 }
 
 // StoredChecked is Stored that first notes who lacked the bytes. The caller has checked the signatures.

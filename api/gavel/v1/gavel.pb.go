@@ -2516,6 +2516,7 @@ type Attempt struct {
 	Finding         string                 `protobuf:"bytes,19,opt,name=finding,proto3" json:"finding,omitempty"`                                      // of varied builds, such as "same" or "depends"; after the verdict
 	Tried           []string               `protobuf:"bytes,20,rep,name=tried,proto3" json:"tried,omitempty"`                                          // dimensions that were varied together
 	Broke           []string               `protobuf:"bytes,21,rep,name=broke,proto3" json:"broke,omitempty"`                                          // of these, each that changes the result alone
+	LackedBytes     bool                   `protobuf:"varint,200,opt,name=lacked_bytes,json=lackedBytes,proto3" json:"lacked_bytes,omitempty"`         // it had the delivered result's digest and not its bytes, so it confirms nothing
 	Kind            string                 `protobuf:"bytes,22,opt,name=kind,proto3" json:"kind,omitempty"`                                            // of its worker's machine, when the eligible workers were fixed
 	KindPanel       bool                   `protobuf:"varint,23,opt,name=kind_panel,json=kindPanel,proto3" json:"kind_panel,omitempty"`                // it was asked because a machine of its kind had an odd result
 	Undrawn         bool                   `protobuf:"varint,80,opt,name=undrawn,proto3" json:"undrawn,omitempty"`                                     // the terms named this builder, because it had given direct answers
@@ -2700,6 +2701,13 @@ func (x *Attempt) GetBroke() []string {
 		return x.Broke
 	}
 	return nil
+}
+
+func (x *Attempt) GetLackedBytes() bool {
+	if x != nil {
+		return x.LackedBytes
+	}
+	return false
 }
 
 func (x *Attempt) GetKind() string {
@@ -4701,6 +4709,7 @@ type Lease struct {
 	Rows             string                 `protobuf:"bytes,70,opt,name=rows,proto3" json:"rows,omitempty"`                                             // build.RowPlan: the rows of a shift to leave out, and those that a recheck keeps
 	MayLeaveOut      bool                   `protobuf:"varint,71,opt,name=may_leave_out,json=mayLeaveOut,proto3" json:"may_leave_out,omitempty"`         // the builder of a shift may leave out rows that hit a limit
 	SealTo           []byte                 `protobuf:"bytes,113,opt,name=seal_to,json=sealTo,proto3" json:"seal_to,omitempty"`                          // X25519, to encrypt the streams of an annex to; empty in a private pool
+	Salts            bool                   `protobuf:"varint,200,opt,name=salts,proto3" json:"salts,omitempty"`                                         // the opening needs a salted digest of the outputs
 	Size             *Size                  `protobuf:"bytes,150,opt,name=size,proto3" json:"size,omitempty"`                                            // in a rate pool: the cores and memory that the run may use
 	LimitMillis      int64                  `protobuf:"varint,151,opt,name=limit_millis,json=limitMillis,proto3" json:"limit_millis,omitempty"`          // unless 0, the run is stopped after this time, before its action's timeout
 	DeclaredMillis   int64                  `protobuf:"varint,170,opt,name=declared_millis,json=declaredMillis,proto3" json:"declared_millis,omitempty"` // for the winner of an auction: the time that the terms declare, if any
@@ -4904,6 +4913,13 @@ func (x *Lease) GetSealTo() []byte {
 		return x.SealTo
 	}
 	return nil
+}
+
+func (x *Lease) GetSalts() bool {
+	if x != nil {
+		return x.Salts
+	}
+	return false
 }
 
 func (x *Lease) GetSize() *Size {
@@ -7164,7 +7180,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x06result\x18\x04 \x01(\fR\x06result\x12\x1c\n" +
 	"\tdefaulted\x18\x05 \x01(\bR\tdefaulted\x12\x1a\n" +
 	"\x05score\x18\xb4\x01 \x01(\x03H\x00R\x05score\x88\x01\x01B\b\n" +
-	"\x06_score\"\xec\x05\n" +
+	"\x06_score\"\x90\x06\n" +
 	"\aAttempt\x12\x14\n" +
 	"\x05round\x18\x01 \x01(\tR\x05round\x12\x12\n" +
 	"\x04seat\x18\x02 \x01(\rR\x04seat\x12\x16\n" +
@@ -7189,7 +7205,8 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x0fmanifest_stored\x18\x12 \x01(\bR\x0emanifestStored\x12\x18\n" +
 	"\afinding\x18\x13 \x01(\tR\afinding\x12\x14\n" +
 	"\x05tried\x18\x14 \x03(\tR\x05tried\x12\x14\n" +
-	"\x05broke\x18\x15 \x03(\tR\x05broke\x12\x12\n" +
+	"\x05broke\x18\x15 \x03(\tR\x05broke\x12\"\n" +
+	"\flacked_bytes\x18\xc8\x01 \x01(\bR\vlackedBytes\x12\x12\n" +
 	"\x04kind\x18\x16 \x01(\tR\x04kind\x12\x1d\n" +
 	"\n" +
 	"kind_panel\x18\x17 \x01(\bR\tkindPanel\x12\x18\n" +
@@ -7368,7 +7385,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\tValueStep\x12\x1f\n" +
 	"\vfrom_millis\x18\x01 \x01(\x03R\n" +
 	"fromMillis\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value\"\x8c\x06\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value\"\xa3\x06\n" +
 	"\x05Lease\x12\x14\n" +
 	"\x05lease\x18\x01 \x01(\fR\x05lease\x12\x14\n" +
 	"\x05build\x18\x02 \x01(\fR\x05build\x12#\n" +
@@ -7394,7 +7411,8 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\banswered\x18P \x01(\bR\banswered\x12\x12\n" +
 	"\x04rows\x18F \x01(\tR\x04rows\x12\"\n" +
 	"\rmay_leave_out\x18G \x01(\bR\vmayLeaveOut\x12\x17\n" +
-	"\aseal_to\x18q \x01(\fR\x06sealTo\x12#\n" +
+	"\aseal_to\x18q \x01(\fR\x06sealTo\x12\x15\n" +
+	"\x05salts\x18\xc8\x01 \x01(\bR\x05salts\x12#\n" +
 	"\x04size\x18\x96\x01 \x01(\v2\x0e.gavel.v1.SizeR\x04size\x12\"\n" +
 	"\flimit_millis\x18\x97\x01 \x01(\x03R\vlimitMillis\x12(\n" +
 	"\x0fdeclared_millis\x18\xaa\x01 \x01(\x03R\x0edeclaredMillis\"\x8b\x01\n" +

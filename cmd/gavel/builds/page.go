@@ -91,7 +91,11 @@ func (r page) write(term *cli.Terminal) error {
 		term.Print("  slashed: %s", strings.Join(r.Slashed, ", "))
 	}
 	for _, f := range r.Fined {
-		term.Print("  fined: %s, %s credits, for a result that most others do not have", f.Worker, escrow.Credits(f.Amount))
+		why := "a result that most others do not have"
+		if f.LackedBytes {
+			why = "a digest without its files"
+		}
+		term.Print("  fined: %s, %s credits, for %s", f.Worker, escrow.Credits(f.Amount), why)
 	}
 	for _, o := range r.Outputs {
 		term.Print("  %s  %s  %d bytes", diff.QuoteWhole(o.Path), o.Digest, o.Size)
@@ -139,6 +143,8 @@ func (r page) writeSeats(term *cli.Terminal, title string, seats []client.Seat) 
 		switch {
 		case s.Agreed && r.Stopped():
 			word = "it was stopped too"
+		case s.LackedBytes:
+			word = "it had only the digest, and confirms nothing"
 		case s.Agreed && r.Failed():
 			word = "it failed in the same way"
 		case s.Agreed:

@@ -103,7 +103,8 @@ says which it is. It looks again at each start.
                     crash     kills itself when its first command starts
                     garble    sends bid openings that cannot be decrypted
                     mislead   with --direct: changes only its direct answers
-                    misprint  changes only what the commands of Bazel print`,
+                    misprint  changes only what the commands of Bazel print
+                    parrot    validates with the right digest, without the files`,
 		Args: cli.Wants(),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
 			if dir == "" {

@@ -159,7 +159,7 @@ func (w *workerFlags) add(c *cobra.Command) {
 	f.Int64Var(&w.ImageBytes, "image-bytes", 32<<30, "the maximum size of the images that it keeps")
 	f.StringVar(&w.LogFile, "log-file", "", "write a line for each event to this file (default DIR/worker.log); - is standard error")
 	w.daemon.add(c)
-	f.StringVar(&w.misbehave, "misbehave", "", "make it dishonest on purpose, on a simulated farm only: forge, copy, withhold, lazy, crash, garble, mislead or misprint")
+	f.StringVar(&w.misbehave, "misbehave", "", "make it dishonest on purpose, on a simulated farm only: forge, copy, withhold, lazy, crash, garble, mislead, misprint or parrot")
 	_ = f.MarkHidden("misbehave") // never fails: the flag is there
 }
 

@@ -29,10 +29,11 @@ const (
 	Garble   = "garble"   // lodges openings that do not decrypt
 	Mislead  = "mislead"  // alters its direct answers, and nothing that it commits to
 	Misprint = "misprint" // alters what commands print, and no result
+	Parrot   = "parrot"   // as a validator commits to the right digest without the outputs' bytes
 )
 
 // Kinds are all of them.
-var Kinds = []string{Forge, Copy, Withhold, Lazy, Crash, Garble, Mislead, Misprint}
+var Kinds = []string{Forge, Copy, Withhold, Lazy, Crash, Garble, Mislead, Misprint, Parrot}
 
 // ErrRefused is wrapped by errors that say why a worker may not cheat. Such a worker was
 // not started, and has sent nothing to the farm.
@@ -84,6 +85,8 @@ func replace(p *worker.Parts, kind string) error {
 	case Copy:
 		known, _ := lru.New[build.ID, *build.Manifest](copierKnows) // fails only without a size
 		p.Executor = &copier{inner: p.Executor, blobs: p.Blobs, log: log, known: known}
+	case Parrot:
+		p.Executor = &parrot{p.Executor, log}
 	case Withhold:
 		p.Farm = &withholder{Farm: p.Farm, log: log, told: make(map[string]bool)}
 	case Lazy:

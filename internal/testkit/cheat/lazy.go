@@ -39,7 +39,7 @@ func pretend(ctx context.Context, from engine.Reader, j *worker.Job, result func
 	if err := engine.ClearDir(j.Outputs()); err != nil {
 		return nil, err
 	}
-	p := &worker.Product{Action: a, Started: time.Now()}
+	p := &worker.Product{Action: a, Started: time.Now(), Salted: notSalted}
 	heard := j.Begin(ctx)
 	p.Manifest, p.Finished = result(a), time.Now()
 	if err := p.Manifest.Validate(); err != nil {

@@ -20,6 +20,7 @@ import (
 	"gavel/cas/client"
 	"gavel/internal/annex"
 	"gavel/internal/retry"
+	"gavel/internal/salted"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
@@ -337,6 +338,11 @@ func (h *hands) conclude(ctx context.Context, l *gavelv1.Lease) (*product, error
 		p.encoded, o.Annex = wire.Encode(&p.annex), p.annex.Claim(p.actions, p.results, func(int) bool { return false })
 		if a.Rows() > 0 && p.manifest.Status == build.StatusExited {
 			o.Rows = action.RowDigests(p.actions, p.results)
+		}
+	}
+	if l.Salts {
+		if o.Work.Salted, err = salted.Of(p.manifest, build.Salt(h.client.Cluster(), build.ID(l.Build), h.signer.ID), p.contents...); err != nil {
+			return nil, err
 		}
 	}
 	h.bytes(o.Nonce[:])

@@ -1,0 +1,143 @@
+package service
+
+import (
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"sync"
+	"time"
+
+	"gavel/cas"
+	"gavel/internal/salted"
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+)
+
+// saltPatience is how long a pass over a result's bytes goes on, and its finding is kept, while nobody asks for it.
+// A peer waits only seconds for an answer and then asks again, so the pass must outlive the call.
+const saltPatience = 30 * time.Second
+
+// errUploaderLacked says why coordinators do not sign for an upload.
+var errUploaderLacked = errors.New("the salted digest in the uploader's opening is not that of these outputs")
+
+// saltKey names a pass. A build that is validated after all has more attempts, and needs another.
+type saltKey struct {
+	build    build.ID
+	attempts int
+}
+
+// saltPass is one pass over the bytes of a delivered result.
+type saltPass struct {
+	done    chan struct{} // closed when lacking and err are set
+	lacking []uint32
+	err     error
+
+	waiters int         // guarded by the lock of saltPasses
+	idle    *time.Timer // ends and forgets the pass; it runs while there are no waiters
+}
+
+// saltPasses lets all who ask about a result share one pass.
+type saltPasses struct {
+	mu     sync.Mutex
+	passes map[saltKey]*saltPass
+}
+
+// await returns the finding of a pass, and begins the pass if there is none. A pass that fails is not kept.
+func (s *saltPasses) await(ctx context.Context, key saltKey, find func(context.Context) ([]uint32, error)) ([]uint32, error) {
+	s.mu.Lock()
+	p := s.passes[key]
+	if p == nil {
+		p = s.begin(key, find)
+	}
+	p.waiters++
+	p.idle.Stop()
+	s.mu.Unlock()
+	defer func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if p.waiters--; p.waiters == 0 {
+			p.idle.Reset(saltPatience)
+		}
+	}()
+	select {
+	case <-p.done:
+		return p.lacking, p.err
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// begin starts a pass. s.mu is held.
+func (s *saltPasses) begin(key saltKey, find func(context.Context) ([]uint32, error)) *saltPass {
+	ctx, cancel := context.WithCancel(context.Background())
+	p := &saltPass{done: make(chan struct{})}
+	forget := func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if cancel(); s.passes[key] == p {
+			delete(s.passes, key)
+		}
+	}
+	if s.passes == nil {
+		s.passes = map[saltKey]*saltPass{}
+	}
+	s.passes[key], p.idle = p, time.AfterFunc(saltPatience, forget)
+	go func() {
+		defer close(p.done)
+		if p.lacking, p.err = find(ctx); p.err != nil {
+			forget()
+		}
+	}()
+	return p
+}
+
+// Check returns what coordinators sign of an attempt whose outputs are stored. Under RuleSaltedOutputs it names the
+// attempts that have the same result and a wrong salted digest. It fails if the attempt is one of them.
+func (b *Blobs) Check(ctx context.Context, of *build.Build, attempt int) (*build.Checked, error) {
+	a := &of.Attempts[attempt]
+	m := &build.Checked{Vouched: build.Vouched{Build: of.ID, Lease: a.Lease(of.ID), Digest: a.Result()}}
+	var cluster build.ID
+	var due []uint32
+	b.fsm.Read(func(st *raftfsm.State) {
+		if pool, ok := st.Pool(of.Terms.Pool); ok {
+			cluster, due = st.Cluster(), of.Salted(pool)
+		}
+	})
+	if !slices.Contains(due, uint32(attempt)) {
+		return m, nil
+	}
+	lacking, err := b.salts.await(ctx, saltKey{of.ID, len(of.Attempts)}, func(ctx context.Context) ([]uint32, error) {
+		return b.lacking(ctx, cluster, of, a, due)
+	})
+	if err != nil {
+		return nil, err
+	}
+	if slices.Contains(lacking, uint32(attempt)) {
+		return nil, errUploaderLacked
+	}
+	m.Attempts, m.Lacking = uint32(len(of.Attempts)), lacking
+	return m, nil
+}
+
+// lacking reads the outputs that an attempt has uploaded, and returns those of due whose salted digests are wrong.
+func (b *Blobs) lacking(ctx context.Context, cluster build.ID, of *build.Build, uploader *build.Attempt, due []uint32) (out []uint32, err error) {
+	m, err := b.Manifest(ctx, uploader.Worker, manifestDigest(&uploader.Opening.Summary))
+	if err != nil {
+		return nil, err
+	}
+	salts := make([]build.ID, len(due))
+	for n, i := range due {
+		salts[n] = build.Salt(cluster, of.ID, of.Attempts[i].Worker)
+	}
+	sums, err := salted.Sums(ctx, m, func(_ string, d cas.Digest) (io.ReadCloser, error) { return b.store.Open(ctx, d) }, salts...)
+	if err != nil {
+		return nil, err
+	}
+	for n, i := range due {
+		if of.Attempts[i].Opening.Work.Salted != sums[n] {
+			out = append(out, i)
+		}
+	}
+	return out, nil
+}
