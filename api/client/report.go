@@ -57,6 +57,10 @@ type Report struct {
 	Signal string `json:"signal,omitempty"`
 	// MissingOutputs are declared outputs that the command, which succeeded, did not make.
 	MissingOutputs []string `json:"missing_outputs,omitempty"`
+	// Guessable says that the command left no output with any bytes, so that rebuilds prove little. Of a shift,
+	// GuessableRows are the rows that left none.
+	Guessable     bool     `json:"guessable,omitempty"`
+	GuessableRows []uint32 `json:"guessable_rows,omitempty"`
 	// DeadLinks are outputs that are links to a path that is not an output.
 	DeadLinks []DeadLink `json:"dead_links,omitempty"`
 	// LogEnd has the last lines that a failed command printed.
@@ -268,6 +272,9 @@ func Gather(ctx context.Context, f *Farm, b *gavelv1.Build, wait time.Duration) 
 		r.MissingOutputs = missingOutputs(ctx, store, b, delivered)
 		r.Command = commandNotFound(ctx, store, b)
 		r.DeadLinks = DeadLinks(delivered)
+		if err := r.noteGuessable(ctx, store, delivered); err != nil {
+			return nil, f.hidden(b, err)
+		}
 	}
 	if r.Failed() {
 		r.LogEnd = f.logEnd(ctx, [32]byte(b.Id))

@@ -95,7 +95,8 @@ func playCopierGainsNothing(t *testing.T) {
 	}
 }
 
-// A validator that has the right digest and not the bytes is fined, and no statement counts it.
+// A validator that has the right digest and not the bytes is fined, and no statement counts it. A result without
+// bytes has nothing to salt, and its attestation says so.
 func playParrotConfirmsNothing(t *testing.T) {
 	t.Parallel()
 	f := farmtest.New(t, "--misbehave", "8=parrot")
@@ -115,6 +116,14 @@ func playParrotConfirmsNothing(t *testing.T) {
 	f.Cli(client.ExitDone, "download", r.Build, "-o", to)
 	if code, said, stderr := farmtest.Call(t.Context(), "verify", r.Summary, to+"/out/hello", "--json"); code != client.ExitDone || !strings.Contains(said, "GAVEL_REPRODUCED_1") {
 		t.Errorf("gavel verify: %d\n%s%s", code, said, stderr)
+	}
+	if r.Guessable {
+		t.Error("a result with bytes is said to be guessable")
+	}
+	stamp := f.Submit("mkdir -p out; : > out/stamp\n").Report(client.ExitDone)
+	f.Cli(client.ExitDone, "download", stamp.Build, "-o", to+"/stamp")
+	if _, said, stderr := farmtest.Call(t.Context(), "verify", stamp.Summary, to+"/stamp/out/stamp"); !stamp.Guessable || len(stamp.Fined) > 0 || !strings.Contains(said, "rebuilds prove little") {
+		t.Errorf("an empty stamp: %+v\n%s%s", stamp, said, stderr)
 	}
 	f.Audits()
 }

@@ -83,10 +83,14 @@ func (r *Report) doubtVerification() []string {
 			"that the input attestations say what the summary says: they were not checked",
 		}
 	}
-	return []string{
+	var guessed []string
+	if why := r.Summary.Guessed(r.Subjects); why != "" {
+		guessed = []string{"that anybody built it again: " + why}
+	}
+	return append(guessed,
 		fmt.Sprintf("that the parties were drawn by lot: the draw's signatures (%d) were not checked", len(r.Summary.Draws)),
 		fmt.Sprintf("that the verdict follows from what they committed to: the transcript %x was not checked", r.Summary.Transcript),
 		fmt.Sprintf("that the parties themselves say so: their %d provenance statements were not checked", len(r.Summary.Inputs)),
 		"that the parties are independent of each other: only the cluster says whom they belong to",
-	}
+	)
 }

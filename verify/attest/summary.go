@@ -99,6 +99,8 @@ type Summary struct {
 	Ends Ends
 	// Tests are the rows that are tests, or 0 for a test that ran alone. Only their exit status was compared.
 	Tests []uint32
+	// Guessable are the rows that left no bytes, or 0 for such a command that ran alone. Only under RuleSaltedOutputs.
+	Guessable []uint32
 
 	GroupKey    [96]byte // of the beacon, compressed, in G2
 	Draws       []build.DrawProof

@@ -63,6 +63,7 @@ type summaryPredicate struct {
 	Ends               Ends          `json:"gavel_ends,omitempty"`
 	Expected           []expectation `json:"gavel_expected"`
 	GroupKey           string        `json:"gavel_group_key"`
+	Guessable          []uint32      `json:"gavel_guessable,omitempty"`
 	LeftOut            []leftOut     `json:"gavel_left_out"`
 	Platform           string        `json:"gavel_platform"`
 	Result             outcome       `json:"gavel_result"`
@@ -137,7 +138,7 @@ func (s *Summary) predicate() summaryPredicate {
 		ResourceURI: buildURI + hexDigest(s.Build), Policy: resource{URI: poolURI + s.Pool, Digest: digestSet{hexDigest(s.PolicySHA256)}},
 		InputAttestations: []resource{}, VerificationResult: resultPassed, VerifiedLevels: []string{s.Level()}, SLSAVersion: slsaVersion,
 		Verdict: s.Verdict.String(), Validators: s.Validators, Domains: s.Domains, DomainKind: s.DomainKind.String(),
-		Agreed: []agreement{}, LeftOut: []leftOut{}, Platform: s.Platform, Ends: s.Ends, Tests: s.Tests,
+		Agreed: []agreement{}, LeftOut: []leftOut{}, Platform: s.Platform, Ends: s.Ends, Tests: s.Tests, Guessable: s.Guessable,
 		Result:   outcome{Status: s.Status.String(), ExitCode: s.ExitCode, Signal: s.Signal, Digest: hexDigest(s.Result), Manifest: hexDigest(s.Manifest)},
 		GroupKey: hex.EncodeToString(s.GroupKey[:]), Draws: []draw{}, Transcript: hexDigest(s.Transcript),
 		Certificate: certificate{Transcripts: []string{}, Signature: hex.EncodeToString(s.Certificate.Signature[:])},
@@ -253,7 +254,7 @@ func (r *hexReader) summary(st *summaryStatement) *Summary {
 	s := &Summary{
 		Form: form, Cluster: r.digest(cluster), Build: r.digest(r.after(buildURI, p.ResourceURI)),
 		Simulated: p.Simulated, WallMillis: r.millis(p.TimeVerified),
-		Pool: r.after(poolURI, p.Policy.URI), PolicySHA256: r.digest(p.Policy.Digest.SHA256), Platform: p.Platform, Ends: p.Ends, Tests: p.Tests,
+		Pool: r.after(poolURI, p.Policy.URI), PolicySHA256: r.digest(p.Policy.Digest.SHA256), Platform: p.Platform, Ends: p.Ends, Tests: p.Tests, Guessable: p.Guessable,
 		Verdict: delivering[p.Verdict], Validators: p.Validators, Domains: p.Domains, DomainKind: build.DomainOperator,
 		Status: r.status(p.Result.Status), ExitCode: p.Result.ExitCode, Signal: p.Result.Signal,
 		Result: r.digest(p.Result.Digest), Manifest: r.digest(p.Result.Manifest), Transcript: r.digest(p.Transcript),

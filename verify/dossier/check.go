@@ -93,6 +93,7 @@ func Check(f *Files, t *Trust) (*Report, error) {
 	q.judge()
 	q.statements()
 	q.standing()
+	q.guessed()
 	q.assure()
 	q.tests()
 	q.remarks()

@@ -26,6 +26,8 @@ type Report struct {
 	Validators int    `json:"validators"` // number demanded
 	Eligible   int    `json:"eligible"`   // number of parties from which they were drawn
 	Simulated  bool   `json:"simulated"`
+	// Guessable says that the file's command left no bytes, so rebuilds prove little.
+	Guessable bool `json:"guessable,omitempty"`
 	// Assurance says how well the file was checked; nil if the bundle does not hold.
 	Assurance *Assurance `json:"assurance,omitempty"`
 	// Dependencies are the packages that its lock files brought, as those who built it state.

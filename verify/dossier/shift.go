@@ -90,6 +90,17 @@ func (q *inquiry) rowReproduced(a *assurance.Assurance, names []string) bool {
 	return false
 }
 
+// guessed says that rebuilds prove little, if the summary says that the file's result can be guessed.
+func (q *inquiry) guessed() {
+	if q.summary == nil {
+		return
+	}
+	if why := q.summary.Summary.Guessed(q.summary.Subjects); why != "" {
+		q.report.Guessable = true
+		q.report.notProven("that anybody built it again: %s", why)
+	}
+}
+
 // tests says that the statements cover no report, if the build is a test or a shift with one.
 func (q *inquiry) tests() {
 	if q.summary != nil && len(q.summary.Summary.Tests) > 0 || q.recipe != nil && q.recipe.Test {

@@ -75,6 +75,9 @@ func (c *Certified) Summary(inputs [][32]byte, leftOut []attest.LeftOut) *attest
 			s.Subjects = s.Ends.Kept(s.Subjects)
 		}
 	}
+	if b.Rules.Has(build.RuleSaltedOutputs) {
+		s.Guessable = attest.Guessable(c.Manifest, s.Ends)
+	}
 	if x := b.DeliveredAnnex(); x != nil {
 		s.Tests = x.TestRuns()
 	}
@@ -221,6 +224,11 @@ func CompareSummary(s *attest.Summary, item *raftfsm.CertifiedItem, t *build.Tra
 	want := c.Summary(s.Inputs, s.LeftOut)
 	if m == nil {
 		want.Status, want.ExitCode, want.Signal, want.Subjects, want.Ends = s.Status, s.ExitCode, s.Signal, s.Subjects, s.Ends
+		if agreeing := t.Build.Agreeing(); s.Ends != "" && want.Guessable != nil {
+			want.Guessable = s.Guessable
+		} else if len(agreeing) > 0 && t.Build.Attempts[agreeing[0]].Opening.Summary.OutputBytes > 0 {
+			want.Guessable = nil
+		}
 		if content, _, ok := DeliveredManifest(&t.Build); ok {
 			want.Manifest = content
 		}

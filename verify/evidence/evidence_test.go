@@ -161,6 +161,25 @@ func TestCertifiedBuilds(t *testing.T) {
 	}
 }
 
+func TestOnlyRules9SayWhatCanBeGuessed(t *testing.T) {
+	stamp := &build.Manifest{Status: build.StatusExited, Outputs: []build.Output{{Path: "stamp", Type: build.OutputFile}}}
+	for rules, want := range map[build.Rules]int{build.RulesGuarded: 0, build.RulesAssured: 1} {
+		b := build.Build{Rules: rules, Attempts: []build.Attempt{{State: build.AttemptOpened, Opening: build.Opening{Summary: stamp.Summarise()}}}, Delivers: true}
+		b.Delivered = b.Attempts[0].Result()
+		c := &evidence.Certified{Item: &raftfsm.CertifiedItem{}, Transcript: &build.Transcript{Build: b}, Manifest: stamp}
+		s := c.Summary(nil, nil)
+		if len(s.Guessable) != want {
+			t.Errorf("rules %d: %v", rules, s.Guessable)
+		}
+		s.Guessable = make([]uint32, 1-want)
+		for _, m := range []*build.Manifest{stamp, nil} {
+			if differs, err := evidence.CompareSummary(s, c.Item, c.Transcript, m); err != nil || len(differs) != 1 {
+				t.Errorf("rules %d, a summary that says otherwise: %v, %v", rules, differs, err)
+			}
+		}
+	}
+}
+
 func TestCheckEntries(t *testing.T) {
 	w := theWorld(t)
 	var entries evidence.EpochEntries

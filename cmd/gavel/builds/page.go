@@ -82,6 +82,7 @@ func (r page) write(term *cli.Terminal) error {
 	}
 	r.writeSeats(term, "built again by", r.Validators)
 	r.writeSeats(term, "panel", r.Panel)
+	r.writeGuessable(term)
 	for _, kind := range r.KindsLeftOut {
 		term.Print("  machines of kind %s were left out: they are too few for staked work (gavel worker list)", kind)
 	}
@@ -115,6 +116,17 @@ func (r page) write(term *cli.Terminal) error {
 		term.Print("  in the farm's log, with the summary %s", r.Summary)
 	}
 	return nil
+}
+
+// writeGuessable says that rebuilds prove little, if there were any and the result can be guessed.
+func (r page) writeGuessable(term *cli.Terminal) {
+	switch {
+	case len(r.Validators) == 0:
+	case r.Guessable:
+		term.Print("  rebuilds prove little: the result has no bytes, so a validator could guess it")
+	case len(r.GuessableRows) > 0:
+		term.Print("  rebuilds prove little for rows without bytes, which a validator could guess: %s", strings.Trim(fmt.Sprint(r.GuessableRows), "[]"))
+	}
 }
 
 // writeAnnex names the files and streams that are no part of the result, and says which other machines confirm.

@@ -1,0 +1,55 @@
+package attest
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"gavel/raftfsm/build"
+)
+
+// Guessable lists the runs of a result that left no bytes: rows of the shift that has these ends, or else run 0. A
+// validator can commit to such a result without building, and no salted digest shows it. A test is such a run,
+// because its reports are no part of the result.
+func Guessable(m *build.Manifest, ends Ends) (runs []uint32) {
+	left := make([]bool, max(1, strings.Count(string(ends), "\n")))
+	for i := range m.Outputs {
+		run, counts := 0, m.Outputs[i].Size > 0
+		if ends != "" && counts {
+			run, counts = RowOf(m.Outputs[i].Path)
+		}
+		if counts && run < len(left) {
+			left[run] = true
+		}
+	}
+	for run, bytes := range left {
+		if !bytes {
+			runs = append(runs, uint32(run))
+		}
+	}
+	return runs
+}
+
+// Guessed returns a sentence on what rebuilds prove of the subjects with these names, or "" if they cannot be guessed.
+func (s *Summary) Guessed(names []string) string {
+	const because = "left no output with any bytes, so a validator could guess the result without building: rebuilds prove little"
+	switch {
+	case len(s.Guessable) == 0:
+		return ""
+	case s.Ends == "":
+		return "the command " + because
+	}
+	first := -1
+	for _, name := range names {
+		row, inRow := RowOf(name)
+		switch {
+		case !inRow:
+			return fmt.Sprintf("%d of the shift's %d rows %s", len(s.Guessable), strings.Count(string(s.Ends), "\n"), because)
+		case !slices.Contains(s.Guessable, uint32(row)):
+			return ""
+		case first < 0:
+			first = row
+		}
+	}
+	return fmt.Sprintf("row %d of the shift %s", first, because)
+}
