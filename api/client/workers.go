@@ -32,6 +32,8 @@ type Worker struct {
 	Busy      uint32   `json:"busy"` // assignments that it has not answered yet
 	Slots     uint32   `json:"slots"`
 	Platforms []string `json:"platforms"`
+	// SeatsHidden says that State and Busy leave out what it validates for other accounts.
+	SeatsHidden bool `json:"seats_hidden,omitempty"`
 	// Kind is what kind of machine the admin says it is. KindTooSmall lists the pools in which
 	// that kind takes no staked work.
 	Kind         string      `json:"kind,omitempty"`
@@ -92,7 +94,7 @@ func (f *Farm) Workers(ctx context.Context) ([]*Worker, error) {
 		}
 		out = append(out, &Worker{
 			ID: hex.EncodeToString(w.Id), Name: w.Name, Operator: w.Operator, Machine: w.Machine, Pool: w.Pool, Class: w.Class,
-			State: workerState(w), Busy: w.Engaged, Slots: w.Slots, Platforms: w.Platforms, minFee: w.MinFee,
+			State: workerState(w), Busy: w.Engaged, SeatsHidden: w.SeatsHidden, Slots: w.Slots, Platforms: w.Platforms, minFee: w.MinFee,
 			Kind: w.Kind, KindTooSmall: small, Suspended: w.Suspended, PenaltyPoints: w.PenaltyPoints, PenaltyBuild: hex.EncodeToString(w.PenaltyBuild),
 			OutvotedShifts: w.OutvotedShifts, LastOutvotedShift: hex.EncodeToString(w.LastOutvotedShift),
 		})

@@ -40,9 +40,9 @@ func (s *Server) attestations(ctx context.Context, id []byte, lookup func(build.
 		return nil, err
 	}
 	defer leave()
-	var who insight
-	s.FSM.Read(func(st *raftfsm.State) { who = s.insight(caller, b, st) })
-	if who != insider || b.Contest != nil && caller == b.Requester && caller != b.Inputs() { // whoever challenges a build may not read its statements
+	var may bool
+	s.FSM.Read(func(st *raftfsm.State) { may = caller == b.Requester || st.ShareIndex(caller) != 0 })
+	if !may || b.Contest != nil && caller == b.Requester && caller != b.Inputs() { // whoever challenges a build may not read its statements
 		return nil, status.Error(codes.PermissionDenied, "only the build's requester may read its statements, because they contain the command and environment")
 	}
 	out := &gavelv1.AttestationsResponse{}

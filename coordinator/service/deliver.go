@@ -185,7 +185,7 @@ func (s *Server) opened(ctx context.Context, id, lease, worker build.ID) (*build
 		}
 		if b != nil {
 			at := slices.IndexFunc(b.Attempts, func(a build.Attempt) bool { return a.Lease(id) == lease })
-			if at >= 0 && b.Attempts[at].Worker != worker {
+			if a := attemptFor(b, lease, worker); a != nil && a.Worker != worker {
 				return nil, 0, errOtherWorker
 			}
 			if at >= 0 && b.Attempts[at].State == build.AttemptOpened && b.Verdict != 0 {

@@ -135,7 +135,7 @@ func (s *Server) earlyResult(caller build.ID, b *build.Build) (listings []listin
 
 // view returns what a caller may see of a build.
 func (s *Server) view(caller build.ID, b *build.Build, st *raftfsm.State) *gavelv1.Build {
-	v := view(b, st, s.insight(caller, b, st))
+	v := view(b, st, insightOf(st, caller, b))
 	if l, ok := s.earlyResult(caller, b); ok {
 		v.EarlyManifest, v.EarlyManifestBytes = raw(l[0].Sum()), uint64(l[0].Size)
 		if len(l) > 1 {
@@ -154,10 +154,12 @@ func (s *Server) DeliverEarly(ctx context.Context, in *gavelv1.DeliverEarlyReque
 	}
 	defer leave()
 	// Others are refused before their opening is looked at. This node may be behind, so it asks again below.
-	if assignment, err := id32("lease", in.Lease); err == nil && b.Attempt(assignment) != nil && b.Attempt(assignment).Worker != caller {
-		return nil, errOtherWorker
+	if assignment, err := id32("lease", in.Lease); err == nil {
+		if a := attemptFor(b, assignment, caller); a != nil && a.Worker != caller {
+			return nil, errOtherWorker
+		}
 	}
-	b, a, o, err := s.committed(ctx, in.Build, in.Lease, in.Opening)
+	b, a, o, err := s.committed(ctx, caller, in.Build, in.Lease, in.Opening)
 	if err != nil {
 		return nil, err
 	}
@@ -208,7 +210,7 @@ func (s *Server) tellEarly(id build.ID, r early) {
 // committed returns a running build of a private pool, its builder's attempt, and the opening that
 // matches the attempt's commitment. It waits a little for the commitment, because this coordinator
 // may be behind.
-func (s *Server) committed(ctx context.Context, rawBuild, rawAssignment, opening []byte) (*build.Build, *build.Attempt, *build.Opening, error) {
+func (s *Server) committed(ctx context.Context, caller build.ID, rawBuild, rawAssignment, opening []byte) (*build.Build, *build.Attempt, *build.Opening, error) {
 	fail := func(err error) (*build.Build, *build.Attempt, *build.Opening, error) { return nil, nil, nil, err }
 	if !s.Early {
 		return fail(status.Error(codes.FailedPrecondition, "this farm gives no results before the verdict"))
@@ -241,7 +243,7 @@ func (s *Server) committed(ctx context.Context, rawBuild, rawAssignment, opening
 			}
 		})
 		if b != nil {
-			a := b.Attempt(assignment)
+			a := attemptFor(b, assignment, caller)
 			switch {
 			case !house:
 				return fail(status.Error(codes.FailedPrecondition, "only private pools give results before the verdict"))
@@ -317,7 +319,7 @@ func (n *node) Early(ctx context.Context, in *gavelv1.EarlyRequest) (*gavelv1.Ea
 	if _, err := n.Coordinator(ctx); err != nil {
 		return nil, err
 	}
-	b, a, o, err := n.committed(ctx, in.Build, in.Lease, in.Opening)
+	b, a, o, err := n.committed(ctx, build.ID{}, in.Build, in.Lease, in.Opening)
 	if err != nil {
 		return nil, err
 	}

@@ -126,21 +126,23 @@ func showPool(p *build.Pool, workers []*build.Worker, suspended func(build.ID) b
 	return out
 }
 
-// Accounts returns all accounts, with the escrows of builds and the treasury.
+// Accounts returns all accounts, with the escrows of builds and the treasury. Stake that hidden seats hold is shown as free.
 func (s *Server) Accounts(ctx context.Context, _ *gavelv1.AccountsRequest) (*gavelv1.AccountsResponse, error) {
-	if _, err := s.Caller(ctx); err != nil {
+	caller, err := s.Caller(ctx)
+	if err != nil {
 		return nil, err
 	}
 	out := &gavelv1.AccountsResponse{}
 	out.Index, _ = s.FSM.Applied()
 	s.FSM.Read(func(st *raftfsm.State) {
-		ledger := st.Ledger()
+		ledger, seen := st.Ledger(), sightOf(st, caller)
 		out.Minted, out.Burned, out.Currency = int64(ledger.Minted()), int64(ledger.Burned()), st.Genesis().Currency
 		out.Treasurer = st.Name(st.Treasurer())
 		for _, a := range ledger.Accounts() {
+			secret := seen.hiddenStake(a.ID)
 			shown := &gavelv1.Account{
 				Id: raw(a.ID), Name: a.Name, Role: a.Role.String(),
-				Available: int64(a.Available), Held: int64(a.Held), Stake: int64(a.Stake),
+				Available: int64(a.Available), Held: int64(a.Held - secret), Stake: int64(a.Stake + secret),
 			}
 			if p, ok := st.Account(a.ID); ok {
 				shown.Operator = p.Operator
@@ -154,17 +156,20 @@ func (s *Server) Accounts(ctx context.Context, _ *gavelv1.AccountsRequest) (*gav
 	return out, nil
 }
 
-// Workers lists registered workers, sorted by id.
+// Workers lists registered workers, sorted by id. Their load leaves out the seats that are hidden from the caller.
 func (s *Server) Workers(ctx context.Context, _ *gavelv1.WorkersRequest) (*gavelv1.WorkersResponse, error) {
-	if _, err := s.Caller(ctx); err != nil {
+	caller, err := s.Caller(ctx)
+	if err != nil {
 		return nil, err
 	}
 	out := &gavelv1.WorkersResponse{}
 	s.FSM.Read(func(st *raftfsm.State) {
+		seen := sightOf(st, caller)
 		for _, w := range st.Workers() {
+			engaged, all := seen.load(w)
 			shown := &gavelv1.Worker{
 				Id: raw(w.ID), Name: w.Name, Pool: w.Pool, Operator: w.Operator, Machine: w.Machine, Class: w.Class,
-				Platforms: slices.Clone(w.Platforms), Absent: w.Absent, Draining: w.Draining, Engaged: w.Engaged,
+				Platforms: slices.Clone(w.Platforms), Absent: w.Absent, Draining: w.Draining, Engaged: engaged, SeatsHidden: !all,
 				Slots: w.Slots, MinFee: int64(w.MinFee), LeasedTo: leasedTo(w),
 			}
 			if points, by := st.PenaltyPoints(w.ID); points > 0 {

@@ -102,7 +102,7 @@ func (s *Server) mayLog(ctx context.Context, caller, id, assignment build.ID) (e
 
 // writesLog returns why a worker may not write to b's log, or nil if it may.
 func writesLog(b *build.Build, worker, assignment build.ID, now int64) error {
-	a := b.Attempt(assignment)
+	a := attemptFor(b, assignment, worker)
 	switch {
 	case a == nil && b.Verdict == 0:
 		return status.Errorf(codes.Aborted, "lease %x is not known here", assignment[:6])

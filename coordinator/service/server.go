@@ -161,11 +161,6 @@ func (s *Server) Known(account build.ID) (known bool) {
 	return known
 }
 
-// insight returns how much of an undecided build a caller may see.
-func (s *Server) insight(caller build.ID, b *build.Build, st *raftfsm.State) insight {
-	return insight(caller == b.Requester || st.ShareIndex(caller) != 0)
-}
-
 // id32 reads a 32-byte id from a message.
 func id32(what string, raw []byte) (build.ID, error) {
 	if len(raw) != 32 {

@@ -26,7 +26,7 @@ const (
 	// panel, because a worker could ask under another name and learn what its own
 	// assignment is for.
 	outsider insight = false
-	// insider is the build's requester or a coordinator. It sees no result before the
+	// insider is the build's requester, the admin or a coordinator. It sees no result before the
 	// verdict either.
 	insider insight = true
 )
@@ -156,8 +156,7 @@ func showAward(v *gavelv1.Build, b *build.Build) {
 func showAttempts(v *gavelv1.Build, b *build.Build, d directory, who insight) {
 	for i := range b.Attempts {
 		a := &b.Attempts[i]
-		builder := a.Round == build.RoundFirst && a.Seat == 0
-		if b.Verdict == 0 && who == outsider && !builder {
+		if who == outsider && hidden(b, a) {
 			continue
 		}
 		s := &gavelv1.Attempt{

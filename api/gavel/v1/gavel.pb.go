@@ -3928,6 +3928,7 @@ type Worker struct {
 	PenaltyPoints     uint32                 `protobuf:"varint,23,opt,name=penalty_points,json=penaltyPoints,proto3" json:"penalty_points,omitempty"`              // for wrong results
 	PenaltyBuild      []byte                 `protobuf:"bytes,24,opt,name=penalty_build,json=penaltyBuild,proto3" json:"penalty_build,omitempty"`                  // the build that added points last
 	OutvotedShifts    uint32                 `protobuf:"varint,80,opt,name=outvoted_shifts,json=outvotedShifts,proto3" json:"outvoted_shifts,omitempty"`           // in how many builds its direct answers were outvoted
+	SeatsHidden       bool                   `protobuf:"varint,200,opt,name=seats_hidden,json=seatsHidden,proto3" json:"seats_hidden,omitempty"`                   // engaged leaves out what it validates for other accounts than the caller
 	LastOutvotedShift []byte                 `protobuf:"bytes,81,opt,name=last_outvoted_shift,json=lastOutvotedShift,proto3" json:"last_outvoted_shift,omitempty"` // the last of them
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
@@ -4094,6 +4095,13 @@ func (x *Worker) GetOutvotedShifts() uint32 {
 		return x.OutvotedShifts
 	}
 	return 0
+}
+
+func (x *Worker) GetSeatsHidden() bool {
+	if x != nil {
+		return x.SeatsHidden
+	}
+	return false
 }
 
 func (x *Worker) GetLastOutvotedShift() []byte {
@@ -7303,7 +7311,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\fstore_behind\x18\x0f \x01(\bR\vstoreBehind\"\x10\n" +
 	"\x0eWorkersRequest\"=\n" +
 	"\x0fWorkersResponse\x12*\n" +
-	"\aworkers\x18\x01 \x03(\v2\x10.gavel.v1.WorkerR\aworkers\"\xd6\x04\n" +
+	"\aworkers\x18\x01 \x03(\v2\x10.gavel.v1.WorkerR\aworkers\"\xfa\x04\n" +
 	"\x06Worker\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -7324,7 +7332,8 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\tsuspended\x18\x16 \x01(\bR\tsuspended\x12%\n" +
 	"\x0epenalty_points\x18\x17 \x01(\rR\rpenaltyPoints\x12#\n" +
 	"\rpenalty_build\x18\x18 \x01(\fR\fpenaltyBuild\x12'\n" +
-	"\x0foutvoted_shifts\x18P \x01(\rR\x0eoutvotedShifts\x12.\n" +
+	"\x0foutvoted_shifts\x18P \x01(\rR\x0eoutvotedShifts\x12\"\n" +
+	"\fseats_hidden\x18\xc8\x01 \x01(\bR\vseatsHidden\x12.\n" +
 	"\x13last_outvoted_shift\x18Q \x01(\fR\x11lastOutvotedShift\"i\n" +
 	"\tSmallKind\x12\x12\n" +
 	"\x04pool\x18\x01 \x01(\tR\x04pool\x12\x16\n" +

@@ -3,6 +3,7 @@ package operate
 import (
 	"context"
 	"fmt"
+	"slices"
 	"text/tabwriter"
 	"time"
 
@@ -38,6 +39,9 @@ answer) or suspended (it sent wrong results: see gavel worker reinstate). "1/2"
 says that it has answered all but one assignment, and runs two builds at once.
 The last column is its kind of machine, if it has one.
 
+Who validates a build is secret until its verdict. Only the admin, the worker's
+operator and the build's requester see that work here.
+
   gavel worker list --farm farm`,
 		Args: cli.Wants(),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
@@ -69,6 +73,9 @@ The last column is its kind of machine, if it has one.
 				fmt.Fprintln(w)
 			}
 			err = w.Flush()
+			if slices.ContainsFunc(shown, func(x *client.Worker) bool { return x.SeatsHidden }) {
+				term.Say("This key does not see who validates the builds of others: such a worker may be listed as idle")
+			}
 			saySuspended(term, shown)
 			saySmallKinds(term, shown)
 			return err

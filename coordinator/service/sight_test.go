@@ -1,0 +1,122 @@
+package service
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"testing"
+
+	"google.golang.org/protobuf/encoding/prototext"
+	"google.golang.org/protobuf/proto"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+)
+
+// validating returns a farm in which the first worker has built, and the one who validates has begun.
+func validating(t *testing.T) (f *farm, id build.ID, validator *party) {
+	f, p, id := awarded(t)
+	f.commitSalted(p, id, "the binary", itself)
+	holders, leases := f.assignments(id)
+	f.must(f.command(holders[0].signer, build.TypeStart, &build.LeaseRef{Build: id, Lease: leases[0]}))
+	return f, id, holders[0]
+}
+
+// readings is all that a key can read of a farm, and how the farm answers its calls about each worker's assignment.
+func (f *farm) readings(reader signer, id build.ID) (out []string) {
+	s, ctx := f.server, As(f.t.Context(), reader.id())
+	note := func(m proto.Message, err error) { out = append(out, fmt.Sprint(prototext.Format(m), err)) }
+	info, err := s.Info(ctx, &gavelv1.InfoRequest{})
+	check(f.t, err)
+	info.GroupKey = nil // it alone makes the draws differ
+	note(info, nil)
+	note(s.Accounts(ctx, &gavelv1.AccountsRequest{}))
+	note(s.Workers(ctx, &gavelv1.WorkersRequest{}))
+	note(s.Pools(ctx, &gavelv1.PoolsRequest{}))
+	note(s.Keys(ctx, &gavelv1.KeysRequest{}))
+	note(s.GetBuild(ctx, &gavelv1.GetBuildRequest{Build: id[:]}))
+	note(s.ListBuilds(ctx, &gavelv1.ListBuildsRequest{}))
+	note(s.Attestations(ctx, &gavelv1.GetBuildRequest{Build: id[:]}))
+	b, err := s.Find(ctx, id)
+	check(f.t, err)
+	impatient, cancel := context.WithCancel(ctx) // a call about an assignment that is not known waits for it
+	cancel()
+	for _, w := range f.workers {
+		lease := build.LeaseID(id, w.id(), 0)
+		note(s.Deliver(impatient, &gavelv1.DeliverRequest{Build: id[:], Lease: lease[:]}))
+		note(s.DeliverEarly(impatient, &gavelv1.DeliverEarlyRequest{Build: id[:], Lease: lease[:], Opening: wire.Encode(&build.Opening{})}))
+		out = append(out, fmt.Sprint(writesLog(b, reader.id(), lease, 0)))
+		ref := &build.LeaseRef{Build: id, Lease: lease}
+		out = append(out, fmt.Sprint(f.apply(
+			f.command(reader, build.TypeStart, ref), f.command(reader, build.TypeHeartbeat, ref), f.command(reader, build.TypeAbandon, ref),
+			f.command(reader, build.TypeCommit, &build.Commit{Build: id, Lease: lease}),
+		)))
+	}
+	return out
+}
+
+func TestStrangersReadTheSameWhoeverValidates(t *testing.T) {
+	one, id, first := validating(t)
+	other, _, second := validating(t)
+	for second.id() == first.id() { // one time in four
+		other, _, second = validating(t)
+	}
+	idle := one.workers[1+slices.IndexFunc(one.workers[1:], func(w *party) bool { return w.id() != first.id() && w.id() != second.id() })]
+	for name, reader := range map[string]signer{
+		"a key without an account": keyOf("nobody"), "another requester": one.stranger.signer, "the builder": one.workers[0].signer, "another worker": idle.signer,
+	} {
+		here, there := one.readings(reader, id), other.readings(reader, id)
+		for i := range here {
+			if here[i] != there[i] {
+				t.Errorf("%s reads\n%s\nand after another draw\n%s", name, here[i], there[i])
+			}
+		}
+	}
+	if admin := keyOf("admin"); slices.Equal(one.readings(admin, id), other.readings(admin, id)) {
+		t.Error("the admin cannot tell the draws apart")
+	}
+}
+
+func TestWhoSeesASeat(t *testing.T) {
+	f, id, validator := validating(t)
+	var stake int64
+	var admit build.Admit
+	f.fsm.Read(func(s *raftfsm.State) {
+		b, _ := s.Build(id)
+		w, _ := s.Worker(validator.id())
+		stake, admit = int64(b.Stake), build.Admit{Operator: w.Operator, Members: []build.Member{{Account: keyOf("colleague").id()}}}
+	})
+	f.must(f.command(keyOf("admin"), build.TypeAdmit, &admit))
+	f.must(f.command(keyOf("colleague"), build.TypeOpen, &build.Open{Key: keyOf("colleague").PublicPKIX(), Name: "colleague"}))
+	for name, c := range map[string]struct {
+		key       signer
+		sees, all bool
+	}{
+		"itself": {validator.signer, true, true}, "its operator": {keyOf("colleague"), true, true}, "the admin": {keyOf("admin"), true, true},
+		"a coordinator": {keyOf("coordinator"), true, true}, "the requester": {f.requester.signer, true, false},
+		"a stranger": {f.stranger.signer, false, false}, "the builder": {f.workers[0].signer, false, false},
+	} {
+		ctx := As(t.Context(), c.key.id())
+		workers, err := f.server.Workers(ctx, &gavelv1.WorkersRequest{})
+		check(t, err)
+		accounts, err := f.server.Accounts(ctx, &gavelv1.AccountsRequest{})
+		check(t, err)
+		for _, w := range workers.Workers {
+			if build.ID(w.Id) == validator.id() && ((w.Engaged == 1) != c.sees || w.SeatsHidden == c.all) {
+				t.Errorf("%s sees the worker %v", name, w)
+			}
+		}
+		var sum int64
+		for _, a := range accounts.Accounts {
+			sum += a.Available + a.Held + a.Stake
+			if want := build.ID(a.Id) == f.workers[0].id() || build.ID(a.Id) == validator.id() && c.sees; (a.Held == stake) != want || stake == 0 {
+				t.Errorf("%s sees the account %v", name, a)
+			}
+		}
+		if sum != accounts.Total || sum != accounts.Minted-accounts.Burned {
+			t.Errorf("%s adds the accounts up to %d: %v", name, sum, accounts)
+		}
+	}
+}
