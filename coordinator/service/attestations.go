@@ -70,7 +70,7 @@ func (s *Server) attestations(ctx context.Context, id []byte, lookup func(build.
 	}
 	for i := range b.Attempts {
 		attempt := &b.Attempts[i]
-		if attempt.Round == build.RoundRecheck || !readable(b, attempt) {
+		if attempt.Round == build.RoundRecheck || attempt.LackedBytes || !readable(b, attempt) {
 			continue
 		}
 		var entry *attest.LogEntry

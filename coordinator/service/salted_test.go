@@ -101,6 +101,9 @@ func TestCoordinatorsFindWhoLackedTheBytes(t *testing.T) {
 		if seat := v.Attempts[1]; !v.Delivered || !v.Attempts[0].Agreed || seat.LackedBytes != copies || seat.Agreed == copies {
 			t.Errorf("%s: %v", name, v)
 		}
+		if got := len(f.statements(id)); got != map[bool]int{false: 2, true: 1}[copies] {
+			t.Errorf("%s: %d provenances", name, got)
+		}
 		if err := assured.Of(v).Meets(assurance.Order{Validators: 1}); errors.Is(err, assurance.ErrNotRebuilt) != copies {
 			t.Errorf("%s: an order of one validator: %v", name, err)
 		}
