@@ -97,6 +97,14 @@ type farm struct {
 
 const workersOfFarm = 5
 
+// size is the number of workers. A pool with prices needs two validators and a panel.
+func (f *farm) size() int {
+	if f.pool == "spot" {
+		return 8
+	}
+	return workersOfFarm
+}
+
 func check(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
@@ -156,7 +164,7 @@ func newFarmOf(t *testing.T, rules build.Rules, pool string, key *seal.PrivateKe
 	go s.Serve(l)
 	t.Cleanup(func() { s.Stop(); storage.Close() })
 	f.requester, f.stranger = f.dial("requester"), f.dial("stranger")
-	for i := range workersOfFarm {
+	for i := range f.size() {
 		f.workers = append(f.workers, f.dial(workerName(i)))
 		f.register(i)
 	}
@@ -195,7 +203,7 @@ func (f *farm) genesis() *raftfsm.Genesis {
 	for _, name := range []string{"requester", "stranger"} {
 		g.Founders = append(g.Founders, raftfsm.Founder{Key: keyOf(name).PublicPKIX(), Name: name, Role: escrow.Requester})
 	}
-	for i := range workersOfFarm {
+	for i := range f.size() {
 		g.Founders = append(g.Founders, raftfsm.Founder{Key: keyOf(workerName(i)).PublicPKIX(), Name: workerName(i), Role: escrow.Worker})
 		g.Operators = append(g.Operators, build.Admit{Operator: fmt.Sprintf("operator-%d", i+1), Members: []build.Member{{Account: keyOf(workerName(i)).id(), Machine: fmt.Sprintf("machine-%d", i+1)}}})
 	}
@@ -479,7 +487,7 @@ func (f *farm) commit(p *project, w *party, id, assignment build.ID, m *build.Ma
 	_, err := w.Do(f.t.Context(), build.TypeStart, &build.LeaseRef{Build: id, Lease: assignment})
 	check(f.t, err)
 	o := build.Opening{Summary: m.Summarise(), StartedWallMillis: 1000, FinishedWallMillis: 2000, Rows: p.rows, Annex: p.annex, Work: p.work}
-	rand.Read(o.Nonce[:])
+	o.Nonce = assignment
 	by := action.Author{Cluster: w.Cluster(), Build: id, Role: role, Simulated: true, StartedWallMillis: 1000, FinishedWallMillis: 2000}
 	var coordinators []build.Coordinator
 	f.fsm.Read(func(s *raftfsm.State) {

@@ -53,7 +53,9 @@ func awarded(t *testing.T) (f *farm, p *project, id build.ID) {
 		f.must(f.command(w.signer, build.TypeStake, &build.Stake{Amount: 5_000 * escrow.One}))
 	}
 	upload(t, f.requester, p.blobs...)
-	m := f.command(f.requester.signer, build.TypeSubmit, &build.Submit{Terms: p.terms("spot")})
+	terms := p.terms("spot")
+	terms.Validators, terms.Budget = 2, 100*escrow.One
+	m := f.command(f.requester.signer, build.TypeSubmit, &build.Submit{Terms: terms})
 	m.Request = [16]byte{1}
 	m.Signature, _ = f.requester.Sign(m.SigningBytes(f.server.cluster))
 	id = f.must(m).Subject
@@ -64,6 +66,7 @@ func awarded(t *testing.T) (f *farm, p *project, id build.ID) {
 		sealed := build.BidCommitment(f.server.cluster, auction, w.id(), price(i), 1000, build.ID{}, build.ID{1})
 		f.must(f.command(w.signer, build.TypeBid, &build.PlaceBid{Build: id, Auction: auction, Commitment: sealed}))
 	}
+	f.must(f.command(signer{}, build.TypeTick, &build.Tick{ElapsedMillis: build.DefaultParams().BiddingMillis}))
 	f.auctioneer()
 	for i, w := range f.workers {
 		f.must(f.command(w.signer, build.TypeReveal, &build.Reveal{Build: id, Auction: auction, Price: price(i), FinishMillis: 1000, Nonce: build.ID{1}}))
@@ -79,7 +82,11 @@ func (f *farm) commitSalted(p *project, id build.ID, content string, saltOf func
 	var err error
 	p.work.Salted, err = salted.Of(result(content), build.Salt(f.server.cluster, id, saltOf(holders[0]).id()), []byte(content))
 	check(f.t, err)
-	f.commit(p, holders[0], id, leases[0], result(content), attest.RoleValidator)
+	role := attest.RoleValidator
+	if holders[0] == f.workers[0] {
+		role = attest.RoleBuilder
+	}
+	f.commit(p, holders[0], id, leases[0], result(content), role)
 	f.draw()
 	return holders[0], leases[0]
 }
@@ -92,6 +99,7 @@ func TestCoordinatorsFindWhoLackedTheBytes(t *testing.T) {
 		f, p, id := awarded(t)
 		builder, lease := f.commitSalted(p, id, content, itself)
 		f.commitSalted(p, id, content, func(own *party) *party { return map[bool]*party{false: own, true: builder}[copies] })
+		f.commitSalted(p, id, content, itself)
 		f.openAll()
 		upload(t, builder, result(content).Bytes(), []byte(content))
 		_, err := builder.Farm().Deliver(t.Context(), &gavelv1.DeliverRequest{Build: id[:], Lease: lease[:]})
@@ -101,11 +109,11 @@ func TestCoordinatorsFindWhoLackedTheBytes(t *testing.T) {
 		if seat := v.Attempts[1]; !v.Delivered || !v.Attempts[0].Agreed || seat.LackedBytes != copies || seat.Agreed == copies {
 			t.Errorf("%s: %v", name, v)
 		}
-		if got := len(f.statements(id)); got != map[bool]int{false: 2, true: 1}[copies] {
+		if got := len(f.statements(id)); got != map[bool]int{false: 3, true: 2}[copies] {
 			t.Errorf("%s: %d provenances", name, got)
 		}
-		if err := assured.Of(v).Meets(assurance.Order{Validators: 1}); errors.Is(err, assurance.ErrNotRebuilt) != copies {
-			t.Errorf("%s: an order of one validator: %v", name, err)
+		if err := assured.Of(v).Meets(assurance.Order{Validators: 2}); errors.Is(err, assurance.ErrTooFew) != copies {
+			t.Errorf("%s: an order of two validators: %v", name, err)
 		}
 	}
 }
@@ -115,6 +123,7 @@ func TestAnUploaderWithAWrongSaltedDigestDoesNotDeliver(t *testing.T) {
 	const content = "the binary"
 	f, p, id := awarded(t)
 	builder, lease := f.commitSalted(p, id, content, func(*party) *party { return f.stranger })
+	f.commitSalted(p, id, content, itself)
 	f.commitSalted(p, id, content, itself)
 	f.openAll()
 	upload(t, builder, result(content).Bytes(), []byte(content))

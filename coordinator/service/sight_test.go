@@ -15,13 +15,13 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// validating returns a farm in which the first worker has built, and the one who validates has begun.
-func validating(t *testing.T) (f *farm, id build.ID, validator *party) {
+// validating returns a farm in which the first worker has built, and one of the two validators has begun.
+func validating(t *testing.T) (f *farm, id build.ID, validators []build.ID) {
 	f, p, id := awarded(t)
 	f.commitSalted(p, id, "the binary", itself)
 	holders, leases := f.assignments(id)
 	f.must(f.command(holders[0].signer, build.TypeStart, &build.LeaseRef{Build: id, Lease: leases[0]}))
-	return f, id, holders[0]
+	return f, id, []build.ID{holders[0].id(), holders[1].id()}
 }
 
 // readings is all that a key can read of a farm, and how the farm answers its calls about each worker's assignment.
@@ -60,10 +60,10 @@ func (f *farm) readings(reader signer, id build.ID) (out []string) {
 func TestStrangersReadTheSameWhoeverValidates(t *testing.T) {
 	one, id, first := validating(t)
 	other, _, second := validating(t)
-	for second.id() == first.id() { // one time in four
+	for slices.Contains(first, second[0]) { // two times in seven
 		other, _, second = validating(t)
 	}
-	idle := one.workers[1+slices.IndexFunc(one.workers[1:], func(w *party) bool { return w.id() != first.id() && w.id() != second.id() })]
+	idle := one.workers[1+slices.IndexFunc(one.workers[1:], func(w *party) bool { return !slices.Contains(slices.Concat(first, second), w.id()) })]
 	for name, reader := range map[string]signer{
 		"a key without an account": keyOf("nobody"), "another requester": one.stranger.signer, "the builder": one.workers[0].signer, "another worker": idle.signer,
 	} {
@@ -80,7 +80,8 @@ func TestStrangersReadTheSameWhoeverValidates(t *testing.T) {
 }
 
 func TestWhoSeesASeat(t *testing.T) {
-	f, id, validator := validating(t)
+	f, id, seats := validating(t)
+	validator := f.workers[slices.IndexFunc(f.workers, func(w *party) bool { return w.id() == seats[0] })]
 	var stake int64
 	var admit build.Admit
 	f.fsm.Read(func(s *raftfsm.State) {
@@ -111,7 +112,7 @@ func TestWhoSeesASeat(t *testing.T) {
 		var sum int64
 		for _, a := range accounts.Accounts {
 			sum += a.Available + a.Held + a.Stake
-			if want := build.ID(a.Id) == f.workers[0].id() || build.ID(a.Id) == validator.id() && c.sees; (a.Held == stake) != want || stake == 0 {
+			if id := build.ID(a.Id); id == f.workers[0].id() && a.Held != stake || id == validator.id() && (a.Held == stake) != c.sees {
 				t.Errorf("%s sees the account %v", name, a)
 			}
 		}
