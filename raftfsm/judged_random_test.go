@@ -100,7 +100,7 @@ func (c *oddities) turn() {
 	}
 	for _, b := range c.state().Live() {
 		if b.State.Delivering() && c.rng.IntN(8) == 0 {
-			c.send(c.vouch(build.TypeStored, b.ID, b.Attempts[b.Uploader].Lease(b.ID), b.Delivered, 2))
+			c.send(c.storedWithSomeLacking(b))
 		}
 	}
 	for w := range c.workers {

@@ -48,7 +48,11 @@ func (f *farm) judged(a Applied) {
 			f.t.Fatalf("build %x: %v", of.Build[:4], err)
 		}
 		b := &report.Transcript.Build
-		if err := b.Assurance().Meets(assurance.Order{}); b.Rules.Has(build.RuleNeverContradicted) && errors.Is(err, assurance.ErrContradicted) {
+		decided := b.Clone() // as at its verdict, when nobody knew who lacked the bytes
+		for i := range decided.Attempts {
+			decided.Attempts[i].LackedBytes = false
+		}
+		if err := decided.Assurance().Meets(assurance.Order{}); b.Rules.Has(build.RuleNeverContradicted) && errors.Is(err, assurance.ErrContradicted) {
 			f.t.Errorf("build %x was delivered as %v: %v", of.Build[:4], b.Verdict, err)
 		}
 		for _, d := range report.Deviations {

@@ -25,17 +25,14 @@ func (f *farm) checked(m *build.Checked) build.Command {
 	return f.command(nil, build.TypeStored, m)
 }
 
-// netOf is what a build's transfers have brought the worker of an attempt.
-func netOf(b *build.Build, attempt int) (net escrow.Credits) {
-	for _, t := range b.Transfers {
-		switch b.Attempts[attempt].Worker {
-		case t.To:
-			net += t.Amount
-		case t.From:
-			net -= t.Amount
-		}
+// storedWithSomeLacking stores a build's result. Where salted digests are checked, one in five is wrong.
+func (f *farm) storedWithSomeLacking(b *build.Build) build.Command {
+	pool, _ := f.state().Pool(b.Terms.Pool)
+	salted := b.Salted(pool)
+	if len(salted) == 0 {
+		return f.vouch(build.TypeStored, b.ID, b.Attempts[b.Uploader].Lease(b.ID), b.Delivered, 2)
 	}
-	return net
+	return f.checked(f.check(b.ID, slices.DeleteFunc(salted, func(i uint32) bool { return i == b.Uploader || b.Attempts[i].Commitment[0]%5 > 0 })...))
 }
 
 func TestWhoLackedTheBytesIsFinedAndConfirmsNothing(t *testing.T) {
@@ -63,7 +60,7 @@ func TestWhoLackedTheBytesIsFinedAndConfirmsNothing(t *testing.T) {
 			f.must(f.checked(f.check(id, c.lacking...)))
 			b := f.build(id)
 			for i, want := range c.net {
-				if got := netOf(b, i); got != want {
+				if got := gained(b, b.Attempts[i].Worker); got != want {
 					t.Errorf("seat %d gets %v, want %v", i, got, want)
 				}
 			}
@@ -100,8 +97,26 @@ func TestAPanelSeatThatLackedTheBytesPaysNoDispute(t *testing.T) {
 	f.refused(build.CodeMalformed, f.checked(f.check(id, 3))) // a recheck
 	f.must(f.checked(f.check(id, uint32(last))))
 	b := f.build(id)
-	if b.Verdict != build.Judged || netOf(b, last) != -4*credit || netOf(b, last-1) != credit || b.Assurance().Meets(assurance.Order{Validators: 2}) != nil {
-		t.Errorf("%v: the seat gets %v, its neighbour %v; %+v", b.Verdict, netOf(b, last), netOf(b, last-1), b.Assurance())
+	if b.Verdict != build.Judged || gained(b, b.Attempts[last].Worker) != -4*credit || gained(b, b.Attempts[last-1].Worker) != credit || b.Assurance().Meets(assurance.Order{Validators: 2}) != nil {
+		t.Errorf("%v: the seat gets %v, its neighbour %v; %+v", b.Verdict, gained(b, b.Attempts[last].Worker), gained(b, b.Attempts[last-1].Worker), b.Assurance())
+	}
+	f.judgedAgain(log, id)
+}
+
+// A run may last far longer than was declared, so four fees alone would be cheaper than silence.
+func TestACopiedDigestCostsNoLessThanSilence(t *testing.T) {
+	f := rateFarm(t, farmOptions{}, risingRates(8)...)
+	log, terms := f.certify(), f.sized(50)
+	id := f.submit(0, terms)
+	for range 2 { // the builder, then the validators
+		f.duties()
+		f.runRound(id, slices.DeleteFunc(slices.Clone(f.build(id).Attempts), func(a build.Attempt) bool { return !a.Active() }), 50, takes(50))
+	}
+	f.open()
+	f.must(f.checked(f.check(id, 1)))
+	pool, _ := f.state().Pool(terms.Pool)
+	if b := f.build(id); gained(b, b.Attempts[1].Worker) != -pool.Rate.Most(&terms) || gained(b, b.Attempts[2].Worker) <= 0 {
+		t.Errorf("silence costs %v, and the transfers are %+v", pool.Rate.Most(&terms), b.Transfers)
 	}
 	f.judgedAgain(log, id)
 }

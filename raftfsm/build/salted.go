@@ -102,9 +102,10 @@ func (b *Build) fits(e *Env, m *Checked) Outcome {
 // Confirms says that an attempt has the delivered result, and that its worker was not found to lack the bytes.
 func (b *Build) Confirms(a *Attempt) bool { return b.Has(a) && !a.LackedBytes }
 
-// lackingFine is what a worker pays that lacked the bytes: the least fine for a wrong result.
+// lackingFine is what a worker pays that lacked the bytes: the least fine for a wrong result, and no less
+// than for silence.
 func (b *Build) lackingFine(e *Env) escrow.Credits {
-	return min(b.Stake, b.oddFine()*e.Params.ValidatorFee)
+	return min(b.Stake, max(b.oddFine()*e.Params.ValidatorFee, e.mostFee(&b.Terms)))
 }
 
 // fineLacking adds the fines of seats that lacked the bytes. They began no dispute, so they share none. The

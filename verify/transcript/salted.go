@@ -26,7 +26,7 @@ func (j *judge) salted() {
 }
 
 // lackingFine returns the fine of a worker that lacked the bytes.
-func (j *judge) lackingFine() escrow.Credits { return min(j.b.Stake, j.fineOf()) }
+func (j *judge) lackingFine() escrow.Credits { return min(j.b.Stake, max(j.fineOf(), j.mostFee())) }
 
 // withLacking adds the fines of validators and panel seats that lacked the bytes and lose nothing else.
 func (j *judge) withLacking(losses map[int]escrow.Credits) map[int]escrow.Credits {
