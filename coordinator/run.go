@@ -275,7 +275,7 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 	duties, err := duty.New(duty.Config{
 		Genesis: g, Self: signer.ID, Dir: c.Dir, SealKey: sealKey, Source: duty.NewSource(n.fsm, signer.ID),
 		Propose: raft, Peers: links, Sign: signer, Store: files.access, Archive: archive, Log: n.log, Combiner: n.fsm, Leader: raft,
-		Check: files.access.Check,
+		Salts: files.access,
 	})
 	if err != nil {
 		return err

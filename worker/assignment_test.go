@@ -66,7 +66,7 @@ func TestCommitOpensAndIsSigned(t *testing.T) {
 func (b *bench) checkSignature(l assignment, m *build.Manifest, o *build.Opening) {
 	b.t.Helper()
 	a := &attester{farm: b.cluster, self: &build.Worker{ID: b.signer.ID, Name: "w1", Operator: "o1"}}
-	statement, err := a.statement(&Job{Build: l.build, Builder: l.builder, class: "linux/amd64"}, &Product{Action: b.action, Manifest: m}, o)
+	statement, err := a.statement(&Job{Build: l.build, Builder: l.builder, Rules: l.rules, class: "linux/amd64"}, &Product{Action: b.action, Manifest: m}, o)
 	if err != nil {
 		b.t.Fatal(err)
 	}

@@ -52,6 +52,12 @@ type Store interface {
 	Stored(ctx context.Context, b *build.Build, attempt int) error
 }
 
+// Salts checks the salted digests of builds.
+type Salts interface {
+	// Check returns what is signed of the attempt with this index, whose outputs are stored.
+	Check(ctx context.Context, b *build.Build, attempt int) (*build.Checked, error)
+}
+
 // Combiner combines partial signatures as beacon.Group does. raftfsm.FSM implements it.
 type Combiner interface {
 	Combine(g *beacon.Group, msg []byte, partials []beacon.Partial) (beacon.Signature, error)
@@ -78,8 +84,7 @@ type Config struct {
 	Log      *slog.Logger
 	Combiner Combiner
 	Leader   Leader
-	// Check returns what is signed of an attempt whose outputs are stored. If it is nil, no salted digest is checked.
-	Check func(ctx context.Context, b *build.Build, attempt int) (*build.Checked, error)
+	Salts    Salts // nil checks no salted digest
 }
 
 // Duties carries out the duties of one coordinator.

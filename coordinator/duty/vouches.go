@@ -41,10 +41,10 @@ func (d *Duties) VouchStored(ctx context.Context, buildID, assignment ID) ([]byt
 
 // check returns what this node finds of an attempt's stored outputs. All honest nodes find the same.
 func (d *Duties) check(ctx context.Context, b *build.Build, attempt int) (*build.Checked, error) {
-	if a := &b.Attempts[attempt]; d.config.Check == nil {
+	if a := &b.Attempts[attempt]; d.config.Salts == nil {
 		return &build.Checked{Vouched: build.Vouched{Build: b.ID, Lease: a.Lease(b.ID), Digest: a.Result()}}, nil
 	}
-	found, err := d.config.Check(ctx, b, attempt)
+	found, err := d.config.Salts.Check(ctx, b, attempt)
 	if err != nil {
 		return nil, fmt.Errorf("checking the salted digests: %w", err)
 	}

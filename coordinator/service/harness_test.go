@@ -313,24 +313,6 @@ func (f *farm) VouchStored(context.Context, build.ID, build.ID) ([]byte, error) 
 	return []byte{1}, nil
 }
 
-// CollectStored implements Duties: t is one.
-func (f *farm) CollectStored(ctx context.Context, id, assignment build.ID) error {
-	b, err := f.server.Find(ctx, id)
-	if err != nil {
-		return err
-	}
-	m, err := f.server.Blobs.Check(ctx, b, slices.IndexFunc(b.Attempts, func(a build.Attempt) bool { return a.Lease(id) == assignment }))
-	if err != nil {
-		return err
-	}
-	sig, _ := keyOf("coordinator").Sign(m.Signed(f.server.cluster))
-	m.Vouches = []build.Vouch{{Coordinator: keyOf("coordinator").id(), Signature: sig}}
-	if out := f.apply(f.command(signer{}, build.TypeStored, m))[0]; out.Code != build.Done {
-		return fmt.Errorf("%s", out.Detail)
-	}
-	return nil
-}
-
 // Get implements Archive.
 func (f *farm) Get(id build.ID) (*build.Build, error) {
 	f.mu.Lock()

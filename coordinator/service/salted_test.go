@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -18,6 +19,24 @@ import (
 	"gavel/raftfsm/escrow"
 	"gavel/verify/attest"
 )
+
+// CollectStored implements Duties: t is one.
+func (f *farm) CollectStored(ctx context.Context, id, assignment build.ID) error {
+	b, err := f.server.Find(ctx, id)
+	if err != nil {
+		return err
+	}
+	m, err := f.server.Blobs.Check(ctx, b, slices.IndexFunc(b.Attempts, func(a build.Attempt) bool { return a.Lease(id) == assignment }))
+	if err != nil {
+		return err
+	}
+	sig, _ := keyOf("coordinator").Sign(m.Signed(f.server.cluster))
+	m.Vouches = []build.Vouch{{Coordinator: keyOf("coordinator").id(), Signature: sig}}
+	if out := f.apply(f.command(signer{}, build.TypeStored, m))[0]; out.Code != build.Done {
+		return fmt.Errorf("%s", out.Detail)
+	}
+	return nil
+}
 
 // must applies a command, which must be done.
 func (f *farm) must(m build.Command) build.Outcome {
