@@ -183,7 +183,7 @@ bench: build ## each promised figure, as a ratio to a limit measured in the same
 # What make bench-builds is told: BENCH='-ways proxy -builds chain -runs 1 -keep'. BENCH=-h lists the flags.
 BENCH ?=
 
-bench-builds: build ## three builds of Bazel on farms, as ratios to the same builds without a farm (needs bazel and cc)
+bench-builds: build ## four builds of Bazel on farms, as ratios to the same builds without a farm (needs bazel and cc)
 	$(GO) build -o bin/bench-builds ./internal/bench/builds
 	@bin/bench-builds $(BENCH)
 

@@ -8,6 +8,7 @@ import (
 const (
 	cFiles       = 34
 	wideActions  = 500
+	manyActions  = 1000
 	chainActions = 50
 )
 
@@ -24,6 +25,7 @@ type build struct {
 var builds = []build{
 	{"c", cFiles + 1, nil},
 	{"wide", wideActions + 1, func(salt string) string { return numbered(wideActions, salt+"%d\n") }},
+	{"many", manyActions + 1, func(salt string) string { return numbered(manyActions, salt+"%d\n") }},
 	{"chain", chainActions, func(salt string) string { return salt + numbered(chainActions, "%d\n") }},
 }
 
@@ -38,13 +40,20 @@ func numbered(n int, format string) string {
 	return all.String()
 }
 
+// echo ends the rule of a short action.
+const echo = `cmd="(cat $<; echo %[1]d) >$@")` + "\n"
+
+// sideBySide returns the rules of n short actions, and of one that joins their outputs.
+func sideBySide(name string, n int) string {
+	return strings.ReplaceAll(numbered(n, `genrule(name="NAME%[1]d", srcs=["salt"], outs=["NAME%[1]d.txt"], `+echo)+
+		`genrule(name="NAME", srcs=[`+numbered(n, `"NAME%d.txt", `)+`], outs=["NAME.out"], cmd="cat $(SRCS) >$@")`+"\n", "NAME", name)
+}
+
 // sources returns the files of the workspace by name.
 func sources() map[string]string {
-	const echo = `cmd="(cat $<; echo %[1]d) >$@")` + "\n"
 	rules := numbered(cFiles, `genrule(name="c%[1]d", srcs=["f%[1]d.c", "mix.h", "salt"], outs=["c%[1]d.o"], cmd="cc -O2 -c f%[1]d.c -o $@")`+"\n") +
 		`genrule(name="c", srcs=[` + numbered(cFiles, `"c%d.o", `) + `"salt"], outs=["c.out"], cmd="cc` + numbered(cFiles, " $(location c%d.o)") + ` -o $@ -lm && cat salt >>$@")` + "\n" +
-		numbered(wideActions, `genrule(name="wide%[1]d", srcs=["salt"], outs=["wide%[1]d.txt"], `+echo) +
-		`genrule(name="wide", srcs=[` + numbered(wideActions, `"wide%d.txt", `) + `], outs=["wide.out"], cmd="cat $(SRCS) >$@")` + "\n"
+		sideBySide("wide", wideActions) + sideBySide("many", manyActions)
 	before := "salt"
 	for i := range chainActions {
 		name := fmt.Sprint("chain", i)

@@ -11,14 +11,15 @@ import (
 func TestTable(t *testing.T) {
 	var out strings.Builder
 	err := results{
-		{"local", "wide"}: {{9, 7, 0}, {2, 3, 0}, {4, 5, 0}},
+		{"local", "wide"}: {{9, 7, 0, 0, 0}, {2, 3, 0, 0, 0}, {4, 5, 0, 0, 0}},
 		// The median of the sums is 7, and the sum of the medians 6.
-		{"proxy-early", "wide"}: {{5, 8, 1}, {3, 6, 4}, {6, 9, 1}},
-		{"token-early", "wide"}: {{3, 1, 1}},
-		{"proxy", "wide"}:       {{9, 10, 0.5}, {7, 20, 0.1}},
-		{"priced", "wide"}:      {{12, 22, 4}},
-		{"local", "chain"}:      {{1, 1, 0}},
-		{"token", "chain"}:      {{3, 2, 0.25}},
+		{"proxy-early", "wide"}: {{5, 8, 1, 0, 0}, {3, 6, 4, 0, 0}, {6, 9, 1, 0, 0}},
+		{"token-early", "wide"}: {{3, 1, 1, 0, 0}},
+		{"proxy", "wide"}:       {{9, 10, 0.5, 0, 0}, {7, 20, 0.1, 0, 0}},
+		{"priced", "wide"}:      {{12, 22, 4, 0, 0}},
+		{"local", "chain"}:      {{1, 1, 0, 0, 0}},
+		{"rate", "chain"}:       {{4, 2, 0.25, 0.3, 0.2}},
+		{"token", "chain"}:      {{3, 2, 0.25, 0, 0}},
 	}.print(&out)
 	want := `
 		build  way          ratio  aim  wall s  processor s  confirm s  compared                ratio  aim
@@ -29,6 +30,10 @@ func TestTable(t *testing.T) {
 		wide   priced       3.00   -    12.00   22.00        4.00       to proxy                1.50   1.3
 		chain  local        1.00   -    1.00    1.00         -          -                       -      -
 		chain  token        3.00   3.5  3.00    2.00         0.25       -                       -      -
+		chain  rate         4.00   -    4.00    2.00         0.25       -                       -      -
+
+		build  way   credits paid  core-seconds at their rates  ratio  aim
+		chain  rate  0.3000        0.2000                       1.50   -
 `
 	if err != nil || "\n"+out.String() != strings.ReplaceAll(want, "\t", "") {
 		t.Errorf("%v\n%s", err, &out)
@@ -69,7 +74,7 @@ func TestOutput(t *testing.T) {
 	if err := os.Mkdir(filepath.Join(ws.dir, "bazel-bin"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	compiled, chain := builds[0], builds[2]
+	compiled, chain := builds[0], builds[3]
 	for _, c := range []struct {
 		build     build
 		salt, out string
@@ -104,7 +109,7 @@ func TestChoose(t *testing.T) {
 	if got, err := choose(builds, "chain,c"); fmt.Sprint(got) != "[c chain]" || err != nil {
 		t.Errorf("%v, %v", got, err)
 	}
-	if _, err := choose(builds, "c,long"); err == nil || !strings.Contains(err.Error(), `"long" is none of [c wide chain]`) {
+	if _, err := choose(builds, "c,long"); err == nil || !strings.Contains(err.Error(), `"long" is none of [c wide many chain]`) {
 		t.Error(err)
 	}
 }

@@ -74,12 +74,12 @@ func (f *farms) open(ctx context.Context, w way) (d door, err error) {
 		}
 	}
 	d = door{gavel: f.gavel, env: []string{"GAVEL_FARM=" + address, "GAVEL_KEY=" + line}}
-	order := []string{"--for", "12h"}
+	order := append([]string{"--for", "12h"}, w.flags...)
 	if w.early {
 		order = append(order, "--early")
 	}
 	if w.farm == "priced" {
-		order = append(order, "--max-price", "2", "--total", credits)
+		order = append(order, "--total", credits)
 	}
 	if w.token {
 		token, err := output(d.command(ctx, append([]string{"keys", "token"}, order...)...))

@@ -1,4 +1,4 @@
-// Command builds times three builds of Bazel on farms of gavel up, and prints each as a ratio to the
+// Command builds times four builds of Bazel on farms of gavel up, and prints each as a ratio to the
 // same build without a farm. All farms run at once and the ways take turns, so a machine whose speed
 // drifts slows all of them alike. It fails if a build is wrong, cached or not confirmed, and never
 // because an aim is missed. `make bench-builds` runs it.
@@ -84,7 +84,7 @@ func run(ctx context.Context, o options) (err error) {
 	case o.runs < 1 || o.warm < 0:
 		return errors.New("-runs wants at least 1, and -warm at least 0")
 	case len(o.ways) == 1:
-		return errors.New("the priced pool builds only side by side: add wide to -builds")
+		return errors.New("these ways run none of these builds: priced runs wide, and rate runs many and chain")
 	}
 	for _, program := range []string{o.gavel, "bazel", "cc"} {
 		if _, err := exec.LookPath(program); err != nil {
@@ -132,7 +132,7 @@ func run(ctx context.Context, o options) (err error) {
 // measure runs each build in each way, round after round. Rounds up to 0 are not counted. The
 // first is only local: Bazel starts in it and analyses the builds.
 func measure(ctx context.Context, o options, ws *workspace, doors map[string]door) (results, error) {
-	got := results{}
+	got, billed := results{}, map[string]bool{}
 	for round := -o.warm; round <= o.runs; round++ {
 		label := "warming"
 		if round > 0 {
@@ -147,6 +147,9 @@ func measure(ctx context.Context, o options, ws *workspace, doors map[string]doo
 				s, err := ws.build(ctx, b, w, round > 0)
 				if err == nil && w.name != local.name {
 					s.confirm, err = doors[w.name].confirm(ctx, began)
+				}
+				if err == nil && w.billed {
+					s.paid, s.worked, err = doors[w.name].bills(ctx, w.name, billed, round > 0)
 				}
 				if err != nil {
 					return nil, fmt.Errorf("build %s, way %s: %w", b, w, err)

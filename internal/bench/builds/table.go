@@ -11,6 +11,7 @@ import (
 type sample struct {
 	wall, processor float64 // until Bazel ends; the processor time is the whole machine's
 	confirm         float64 // the wall time of gavel confirm after it
+	paid, worked    float64 // credits in a rate pool: its bills, and the times of its runs at their rates
 }
 
 type cell struct{ way, build string }
@@ -22,6 +23,10 @@ func wall(s sample) float64      { return s.wall }
 func processor(s sample) float64 { return s.processor }
 func confirm(s sample) float64   { return s.confirm }
 func confirmed(s sample) float64 { return s.wall + s.confirm }
+
+func paid(s sample) float64   { return s.paid }
+func worked(s sample) float64 { return s.worked }
+func cost(s sample) float64   { return s.paid / s.worked }
 
 func median(runs []sample, figure func(sample) float64) float64 {
 	var all []float64
@@ -43,7 +48,7 @@ func (r results) print(to io.Writer) error {
 				continue
 			}
 			aim, confirming := "-", "-"
-			if w.aims != nil {
+			if w.aims[b.name] > 0 {
 				aim = fmt.Sprintf("%.1f", w.aims[b.name])
 			}
 			if w.name != local.name {
@@ -51,6 +56,28 @@ func (r results) print(to io.Writer) error {
 			}
 			fmt.Fprintf(table, "%s\t%s\t%.2f\t%s\t%.2f\t%.2f\t%s\t%s\n", b, w, median(runs, wall)/median(r[cell{local.name, b.name}], wall),
 				aim, median(runs, wall), median(runs, processor), confirming, r.compared(w, b))
+		}
+	}
+	if err := table.Flush(); err != nil {
+		return err
+	}
+	return r.printCosts(to)
+}
+
+// printCosts writes a row for each build and way that has bills.
+func (r results) printCosts(to io.Writer) error {
+	table, head := tabwriter.NewWriter(to, 0, 0, 2, ' ', 0), "\nbuild\tway\tcredits paid\tcore-seconds at their rates\tratio\taim\n"
+	for _, b := range builds {
+		for _, w := range ways {
+			runs, aim := r[cell{w.name, b.name}], "-"
+			if len(runs) == 0 || !w.billed {
+				continue
+			}
+			if b.name == "many" { // an action of the chain is a build, and pays the pool's fixed part alone
+				aim = fmt.Sprintf("%.1f", float64(costAim))
+			}
+			fmt.Fprintf(table, "%s%s\t%s\t%.4f\t%.4f\t%.2f\t%s\n", head, b, w, median(runs, paid), median(runs, worked), median(runs, cost), aim)
+			head = ""
 		}
 	}
 	return table.Flush()
@@ -66,5 +93,5 @@ func (r results) compared(w way, b build) string {
 	if w.early {
 		what, figure = "with confirm, to ", confirmed
 	}
-	return fmt.Sprintf("%s%s\t%.2f\t%.1f", what, w.against, median(r[cell{w.name, b.name}], figure)/median(other, wall), w.againstAim)
+	return fmt.Sprintf("%s%s\t%.2f\t%.1f", what, w.against, median(r[cell{w.name, b.name}], figure)/median(other, wall), w.againstAims[b.name])
 }

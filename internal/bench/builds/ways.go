@@ -1,31 +1,43 @@
 package main
 
+import "slices"
+
 // way is how Bazel's actions are run, with the aims for it.
 type way struct {
 	name         string
 	farm         string // direct, private or priced
 	token, early bool
-	only         string             // the one build that it runs; "" for all
+	flags        []string           // of its order
+	builds       []string           // that it runs; nil for all
 	aims         map[string]float64 // by build, as ratios to local
 	// This way is also compared with the way against. If it is early, gavel confirm counts in that.
-	against    string
-	againstAim float64
+	against     string
+	againstAims map[string]float64 // by build
+	billed      bool               // its pool pays by time, and its bills are compared with its core-seconds
 }
 
+// costAim bounds what a rate pool charges, as a ratio to the time that its workers have run, each at its rate.
+const costAim = 2
+
 var (
+	usualBuilds     = []string{"c", "wide", "chain"}
 	provisionalAims = map[string]float64{"c": 1.1, "wide": 1.0, "chain": 1.5}
+	confirmedAims   = map[string]float64{"c": 1.1, "wide": 1.1, "chain": 1.1}
 	waitingAims     = map[string]float64{"c": 3.3, "wide": 1.9, "chain": 3.5}
+	pricedAims      = map[string]float64{"wide": 1.3, "many": 1.3, "chain": 1.5}
 
 	local = way{name: "local"}
 	ways  = []way{
-		{name: "proxy-early", farm: "direct", early: true, aims: provisionalAims, against: "proxy", againstAim: 1.1},
-		{name: "token-early", farm: "direct", token: true, early: true, aims: provisionalAims, against: "token", againstAim: 1.1},
+		{name: "proxy-early", farm: "direct", early: true, builds: usualBuilds, aims: provisionalAims, against: "proxy", againstAims: confirmedAims},
+		{name: "token-early", farm: "direct", token: true, early: true, builds: usualBuilds, aims: provisionalAims, against: "token", againstAims: confirmedAims},
 		{name: "proxy", farm: "private", aims: waitingAims},
-		{name: "token", farm: "private", token: true, aims: waitingAims},
-		{name: "priced", farm: "priced", only: "wide", against: "proxy", againstAim: 1.3},
+		{name: "token", farm: "private", token: true, builds: usualBuilds, aims: waitingAims},
+		{name: "priced", farm: "priced", flags: []string{"--max-price", "2"}, builds: []string{"wide"}, against: "proxy", againstAims: pricedAims},
+		{name: "rate", farm: "priced", builds: []string{"many", "chain"}, against: "proxy", againstAims: pricedAims, billed: true},
+		{name: "rate-sampled", farm: "priced", flags: []string{"--verify", "5%"}, builds: []string{"many"}, billed: true},
 	}
 )
 
 func (w way) String() string { return w.name }
 
-func (w way) runs(b build) bool { return w.only == "" || w.only == b.name }
+func (w way) runs(b build) bool { return w.builds == nil || slices.Contains(w.builds, b.name) }
