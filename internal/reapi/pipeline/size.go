@@ -5,6 +5,7 @@ import (
 	"time"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/annex"
 	"gavel/internal/sizing"
 	"gavel/raftfsm/auction"
 	"gavel/raftfsm/build"
@@ -37,20 +38,35 @@ func (b *batcher) expect(rows []*row) sizing.Estimate {
 	return sizing.Estimate{Millis: sum.Round(time.Millisecond).Milliseconds(), Guess: 2*guessed > sum}
 }
 
-// learnTimes notes how long the rows of a build ran. The rows' times are the builder's word, so they are weighed by the
-// times of the validators. b.mu is held.
+// learnTimes notes how long the rows of a build ran. The annex has each row's time with its sandbox, and the builder's
+// opening their sum without, by which a pool pays. Both are the builder's word, so they are weighed by the times of the
+// validators. b.mu is held.
 func (b *batcher) learnTimes(rows []*row, whole Answer, out []outcome) {
-	var own time.Duration
+	took := func(r *annex.Run) float64 { return float64(min(r.TookMillis, build.MaxTimeoutMillis)) }
+	var all, ran float64
 	for i := range whole.runs {
-		own += time.Duration(min(whole.runs[i].TookMillis, build.MaxTimeoutMillis)) * time.Millisecond
+		if t := took(&whole.runs[i]); t > 0 {
+			all, ran = all+t, ran+1
+		}
 	}
-	if own == 0 { // rules without an annex have no sizes either
+	if ran == 0 { // rules without an annex have no sizes either
 		return
 	}
-	weight := b.means.Weigh(whole.Build.Winner, own, time.Duration(othersRan(whole.Build))*time.Millisecond)
+	own := all
+	for _, a := range whole.Build.Attempts {
+		if a.Seat == 0 && a.Round == build.RoundFirst.String() && a.WorkedMillis > 0 {
+			own = float64(a.WorkedMillis)
+		}
+	}
+	command := func(r *annex.Run) float64 { return max(min(1, took(r)), took(r)-max(0, all-own)/ran) }
+	var commands float64
+	for i := range whole.runs {
+		commands += command(&whole.runs[i])
+	}
+	weight := own / commands * b.means.Weigh(whole.Build.Winner, time.Duration(own)*time.Millisecond, time.Duration(othersRan(whole.Build))*time.Millisecond)
 	for i, r := range rows {
 		if run := out[i].answer.run; run != nil && run.TookMillis > 0 {
-			b.means.Ran(keyOf(r.Action), time.Duration(weight*float64(min(run.TookMillis, build.MaxTimeoutMillis))*float64(time.Millisecond)))
+			b.means.Ran(keyOf(r.Action), time.Duration(weight*command(run)*float64(time.Millisecond)))
 		}
 	}
 }

@@ -89,15 +89,17 @@ func TestALargerSizeStaysWithinTheOrder(t *testing.T) {
 }
 
 // A build that is not sampled pays its declaration, so the declarations must add up to the true times.
+// They do not include the time for sandboxes, which the annex has.
 func TestDeclarationsAreUnbiased(t *testing.T) {
-	onFarm(t, atARate, func(r *rig) {
+	const sandbox = 30 * time.Millisecond
+	onFarm(t, func(s *settings, o *pipeline.Order) { atARate(s, o); s.Sandbox = sandbox }, func(r *rig) {
 		random := rand.New(rand.NewPCG(1, 2))
 		takes := map[string]int64{}
 		for round := range 10 {
 			all := jobs(fmt.Sprint(round, "-"), 100, 0)
 			for i := range all {
 				takes[all[i].Name] = 2 + int64(random.ExpFloat64()*40)
-				all[i].Takes = time.Duration(takes[all[i].Name]) * time.Millisecond
+				all[i].Takes = sandbox + time.Duration(takes[all[i].Name]) * time.Millisecond
 			}
 			r.right(r.beginAll(all)...)
 		}

@@ -64,6 +64,9 @@ func (f *Farm) run(ctx context.Context, b *Build) {
 			sum := f.Add(m.Bytes()).Sum()
 			v.Attempts = append(v.Attempts, &gavelv1.Attempt{WorkerId: []byte{byte(i)}, Result: sum[:]})
 		}
+		if b.Terms.Size.Declared() {
+			v.Attempts[0].Round, v.Attempts[0].WorkedMillis = build.RoundFirst.String(), (w.took - time.Duration(len(b.Jobs))*s.Sandbox).Milliseconds()
+		}
 		if verdict == build.Judged {
 			runs = runs[1:]
 		}

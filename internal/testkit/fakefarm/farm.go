@@ -45,6 +45,7 @@ type Settings struct {
 	Platforms []byte          // as in the farm's description
 
 	Consensus time.Duration // how long a submission takes
+	Sandbox   time.Duration // the part of each job's time that its builder's opening leaves out
 
 	Away       bool  // no coordinator answers
 	Refuse     error // unless nil, the answer to submissions
