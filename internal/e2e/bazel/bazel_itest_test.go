@@ -154,7 +154,7 @@ func TestInAMarket(t *testing.T) {
 	f, w := farmtest.New(t), newWorkspace(t, 4)
 	proxyInAMarket(t, f, w)
 	tokensInAMarket(t, f, w)
-	farmtest.CheckAudit(t, f, 10)
+	farmtest.CheckAudit(t, f, 3) // the tokens name a budget, so their builds are auctioned; the proxy's, at a rate, came before
 }
 
 // A proxy signs for Bazel, and the account pays. A test runs there too.

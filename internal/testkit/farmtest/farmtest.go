@@ -229,10 +229,16 @@ func (s *Submission) Report(code int) *client.Report {
 	return r
 }
 
-// Balanced checks the invariant, and that no escrow is left over.
+// Balanced checks the invariant, and that no escrow is left over. On a new farm the first asks of the rate pool hold
+// their bonds for a moment, so it waits while only workers hold something.
 func (f *Farm) Balanced() *market.LedgerReport {
 	f.T.Helper()
-	r := f.Conserved()
+	var r *market.LedgerReport
+	Eventually(f.T, func() bool {
+		r = f.Conserved()
+		return slices.ContainsFunc(r.Accounts, func(a market.AccountReport) bool { return a.Role == "escrow" }) ||
+			!slices.ContainsFunc(r.Accounts, func(a market.AccountReport) bool { return a.Role == "worker" && a.Held != 0 })
+	}, "the workers' bonds return")
 	for _, a := range r.Accounts {
 		if a.Role == "escrow" || a.Held != 0 {
 			f.T.Errorf("something is still held: %+v", a)
