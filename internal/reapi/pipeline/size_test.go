@@ -99,7 +99,7 @@ func TestDeclarationsAreUnbiased(t *testing.T) {
 			all := jobs(fmt.Sprint(round, "-"), 100, 0)
 			for i := range all {
 				takes[all[i].Name] = 2 + int64(random.ExpFloat64()*40)
-				all[i].Takes = sandbox + time.Duration(takes[all[i].Name]) * time.Millisecond
+				all[i].Takes = sandbox + time.Duration(takes[all[i].Name])*time.Millisecond
 			}
 			r.right(r.beginAll(all)...)
 		}
