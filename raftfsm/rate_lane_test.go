@@ -297,3 +297,19 @@ func TestTinyRateBuilds(t *testing.T) {
 		f.same()
 	}
 }
+
+// A builder made a result up for a command that passes its limit, and earned the fee of its recheck without running anything.
+func TestMadeUpResultEarnsNoRecheck(t *testing.T) {
+	f := rateFarm(t, farmOptions{}, risingRates(14)...)
+	liar := build.AccountID(f.workers[0])
+	b := f.runTimed(f.submit(0, f.sized(50)), 10_000, func(a *build.Attempt) timedRun {
+		if a.Worker == liar {
+			return timedRun{millis: 1, content: "made up"}
+		}
+		return timedRun{millis: 10_000, status: build.StatusTimeout}
+	})
+	rechecks := b.Round(build.RoundRecheck)
+	if b.Verdict != build.Judged || len(rechecks) == 0 || gained(b, liar) != 0 || gained(b, rechecks[1].Worker) != 2*b.Terms.Reserve {
+		t.Errorf("the build is %v after %d rechecks, with the transfers %+v", b.Verdict, len(rechecks), b.Transfers)
+	}
+}

@@ -80,6 +80,16 @@ func (b *Build) fineLimits(e *Env, losses map[int]escrow.Credits) {
 	}
 }
 
+// causedRecheck says that an attempt is the recheck of a worker whose first run ended, in a build of a rate pool that is
+// judged to hit its limit. It earns nothing: a made-up result is not fined there, and would buy its author a paid run.
+func (b *Build) causedRecheck(e *Env, a *Attempt) bool {
+	if e.Pool.Lane != LaneRate || a.Round != RoundRecheck || !b.endedFirst(a.Worker) {
+		return false
+	}
+	judged, ok := b.judged()
+	return ok && b.limits(judged)
+}
+
 // endedFirst says that a worker's first run hit no limit.
 func (b *Build) endedFirst(worker ID) bool {
 	return slices.ContainsFunc(b.parties(), func(a *Attempt) bool { return a.Worker == worker && !a.limited() })

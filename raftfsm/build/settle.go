@@ -140,7 +140,7 @@ func (b *Build) fees(e *Env, losses map[int]escrow.Credits) []due {
 				fee = min(fee, kindFee)
 			}
 			switch {
-			case paidByPrice:
+			case paidByPrice, b.causedRecheck(e, a):
 			case worked && !loses[a.Worker] && !b.leftUpload(a):
 				dues = append(dues, due{to: a.Worker, amount: fee, purpose: seatPurposes[round], round: round, instead: round == RoundFirst && a.Seat > b.Terms.Validators})
 			case b.Rules.Has(RuleRequesterAlwaysPays) && round == RoundFirst && (a.State == AttemptOpened || a.State == AttemptMismatched):

@@ -134,6 +134,9 @@ func (j *judge) fees(losses map[int]escrow.Credits) (dues []movement, earners []
 			forfeited = j.sparedFees()
 		}
 		for _, a := range kind.attempts {
+			if j.unpaidRecheck(a) {
+				continue
+			}
 			if (a.opened() && !(ends && a.limited()) || a.State == build.AttemptCommitted) && !loses[a.Worker] && !j.leftUpload(a) {
 				dues, earners = append(dues, movement{kind.purpose, j.escrow, a.Worker, j.fee(a), a.Round}), append(earners, a)
 				if a.Round == build.RoundFirst && int64(a.Seat) > int64(b.Terms.Validators) {

@@ -144,6 +144,13 @@ func (j *judge) limitFines(losses map[int]escrow.Credits) {
 	}
 }
 
+// unpaidRecheck reports whether an attempt is the recheck of a party whose first run hit no limit, in a build
+// that is judged to hit one.
+func (j *judge) unpaidRecheck(a at) bool {
+	return j.rated() && a.Round == build.RoundRecheck && j.ending.judged && j.ending.atLimit &&
+		slices.ContainsFunc(j.firstParties(), func(p at) bool { return p.Worker == a.Worker && !p.limited() })
+}
+
 // rateAward checks the builder of a rate pool and its rate, against the leading asks that the record keeps.
 func (j *judge) rateAward() {
 	b, w := j.b, j.attempts.winner
