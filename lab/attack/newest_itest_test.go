@@ -50,7 +50,7 @@ func knownWeakness(lane build.Lane, f *Find) string {
 	case f.Goal == Forge:
 	case f.Strategy.underpaid(Farm{Lane: lane}):
 		return "a flat fee is below the cost of a run, so each seat is a loss"
-	case f.Goal == Profit && has(verbWork, "known", knowsBytes) && has(Commit, "result", guessed, passedDigest):
+	case has(verbWork, "known", knowsBytes) && has(Commit, "result", guessed, passedDigest):
 		return "outputs that can be guessed need no run"
 	case f.Goal == Profit && has(Commit, "result", passedBytes):
 		return "accomplices share the outputs of one run"
@@ -70,7 +70,7 @@ func knownWeakness(lane build.Lane, f *Find) string {
 		return "a machine that a build recognises cannot be told from a forger"
 	case f.Goal == HurtWorkers && has(Submit, "output", Chance):
 		return "an honest builder is fined by the value at risk for a result that differs by chance"
-	case f.Goal == HurtRequesters && has(Market, "sampled", Yes) && has(Market, "risk", 0) && has(Commit, "result", Forged, Covered, Random):
+	case f.Goal == HurtRequesters && has(Market, "sampled", Yes) && has(Market, "risk", 0) && has(Commit, "result", Forged, Covered, Random, guessed):
 		return "a result that nobody validates is worth more than its value at risk"
 	case f.Goal == HurtRequesters && has(Commit, "result", Random) && !has(Commit, "worker", 1, 2, 3):
 		return "colluders split a panel, and the result is not verified"
