@@ -178,7 +178,7 @@ func hinders(st *raftfsm.State, pool *build.Pool, market *build.Market, b *build
 	}
 	switch {
 	case !w.Idle():
-		return hindrance{"busy with other builds", private}
+		return hindrance{"busy with other builds", false} // names would tell who validates
 	case !private && account.Stake < stake:
 		return hindrance{"too little free stake", false}
 	}
