@@ -114,6 +114,18 @@ func (s *spender) open() (n int) {
 	return n
 }
 
+// payingOut is what an account's open payouts hold.
+func (bk *books) payingOut(account ID) (sum escrow.Credits) {
+	if s := bk.spenders[account]; s != nil {
+		for i := range s.Payouts {
+			if p := &s.Payouts[i]; p.State.Open() {
+				sum += p.Amount
+			}
+		}
+	}
+	return sum
+}
+
 // askPayout holds the amount of a new payout.
 func (bk *books) askPayout(s *spender, id escrow.TransferID, m *build.Spend) build.Outcome {
 	switch {

@@ -102,6 +102,7 @@ func (s *State) env(pool *build.Pool) (e *build.Env, done func()) {
 		ByDomain:  func() []*build.Worker { return s.participants.servingByDomain(pool) },
 		Operator:  s.participants.operatorOf,
 		Unbonding: s.participants.unbondingStake,
+		PayingOut: s.books.payingOut,
 		Owe:       s.participants.owe,
 		Owed:      s.participants.owed,
 		Accepts:   s.participants.accepts,

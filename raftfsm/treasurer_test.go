@@ -251,3 +251,22 @@ func FuzzMoneyCommands(z *testing.F) {
 		f.same()
 	})
 }
+
+// The ledger holds a payout as it holds locked stake, but no fine can reach it.
+func TestPayoutIsNoStake(t *testing.T) {
+	f := banked(t, 8)
+	worker := f.workers[0]
+	f.must(f.command(worker, build.TypeStake, &build.Stake{Amount: -1_000 * credit}))
+	f.tick(f.genesis.Params.UnbondMillis)
+	f.must(f.spend(worker, nil, 1_000*credit))
+	f.must(f.spend(worker, nil, 1_000*credit))
+	f.must(f.payoutStep(treasurerKey, worker, 1, build.PayoutSent))
+	f.must(f.spend(f.workers[1], nil, 1_000*credit))
+	f.must(f.payoutStep(f.workers[1], f.workers[1], 1, build.PayoutCancelled))
+	id := f.submit(0, f.terms(build.LaneSpot))
+	f.duties()
+	eligible := f.build(id).Eligible
+	if len(eligible) != 7 || slices.ContainsFunc(eligible, func(c build.Candidate) bool { return c.Worker == build.AccountID(worker) }) {
+		t.Errorf("%d workers are eligible, want the 7 that have a stake", len(eligible))
+	}
+}

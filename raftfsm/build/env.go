@@ -38,6 +38,8 @@ type Env struct {
 	Operator func(account ID) string
 	// Unbonding is how much of a worker's held stake is being withdrawn.
 	Unbonding func(worker ID) escrow.Credits
+	// PayingOut is how much of a worker's held credits is for its open payouts, and so is no stake. Nil stands for nothing.
+	PayingOut func(worker ID) escrow.Credits
 	// Reserved returns the workers that have a lease in any pool, running or to come.
 	Reserved func() map[ID]bool
 	// Owe notes that a worker owes an amount to the treasury, and Owed is what it owes. Nil
@@ -105,6 +107,9 @@ func (e *Env) FreeStake(w *Worker) escrow.Credits {
 func (e *Env) wholeStake(w *Worker) escrow.Credits {
 	a, _ := e.Ledger.Account(w.ID)
 	whole := a.Stake + a.Held - e.Unbonding(w.ID)
+	if e.PayingOut != nil {
+		whole -= e.PayingOut(w.ID)
+	}
 	if e.Owed != nil {
 		whole -= e.Owed(w.ID)
 	}
