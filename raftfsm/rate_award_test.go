@@ -111,3 +111,22 @@ func TestLeasedWorkerBuildsForItsHolderAtARate(t *testing.T) {
 	f.wantAward(f.submit(1, f.sized(50, inRate)), (leased+1)%8, 3_000)
 	f.wantAward(f.submit(0, f.sized(50, inRate)), leased, 3_000)
 }
+
+// A build that no machine can run fines each domain twice, and not again and again until its deadline.
+func TestRateBuildThatAllGiveUp(t *testing.T) {
+	const workers = 7
+	f := rateFarm(t, farmOptions{}, risingRates(workers)...)
+	id := f.submit(0, f.sized(5_000))
+	for n := 0; f.build(id).Builder() != nil; n++ {
+		if n == 2*workers {
+			t.Fatalf("the build is awarded after %d workers have given it up %d times", workers, n)
+		}
+		a := f.build(id).Builder()
+		w := f.workers[f.workerIndex(a.Worker)]
+		f.send(f.command(w, build.TypeAbandon, &build.LeaseRef{Build: id, Lease: a.Lease(id)}), f.command(w, build.TypeUpdate, &build.Update{Platforms: []string{"host"}}))
+	}
+	f.tick(f.build(id).Terms.DeadlineMillis - f.state().Now())
+	if b := f.build(id); b.Verdict != build.Expired || len(b.Attempts) != 2*workers {
+		t.Errorf("the build is %v after %d attempts", b.Verdict, len(b.Attempts))
+	}
+}

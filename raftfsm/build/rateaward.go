@@ -14,6 +14,9 @@ import (
 // firstAsksMillis is how long a build waits at most for the first asks of a new pool's workers.
 const firstAsksMillis = 5_000
 
+// maxDefaults is how often one domain may give a build up. Each time is fined, and the fault may be the build's.
+const maxDefaults = 2
+
 // of is the Env for a build with these terms, whose size sets the fees in a rate pool.
 func (e *Env) of(t *Terms) *Env {
 	if e.Pool.Lane != LaneRate {
@@ -107,22 +110,25 @@ func (f *freeWorkers) mostStake(e *Env, b *Build) escrow.Credits {
 }
 
 // freeAsks returns the build's field, and the standing asks of its workers that can begin it now. Domains that have
-// given the build up are left out while another one has an ask.
+// given the build up are left out while another one has an ask, and for good after maxDefaults times.
 func (b *Build) freeAsks(e *Env) (Field, []auction.Bid) {
 	f, out := b.field(e, e.wholeStake)
 	if out.Code != Done {
 		return f, nil
 	}
 	var fresh, failed []auction.Bid
-	others := false
+	others, defaults := false, map[string]int{}
+	for i := range b.Attempts {
+		defaults[b.Attempts[i].Domain]++
+	}
 	for _, c := range f.Eligible {
 		rate, stands := e.Market.Rate(c.Worker)
 		w := e.Peek(c.Worker)
-		if !stands || !w.Serves(b.Requester) {
+		if !stands || !w.Serves(b.Requester) || defaults[c.Domain] >= maxDefaults {
 			continue
 		}
 		list := &failed
-		if !slices.ContainsFunc(b.Attempts, func(a Attempt) bool { return a.Domain == c.Domain }) {
+		if defaults[c.Domain] == 0 {
 			list, others = &fresh, true
 		}
 		if b.free(e, w.ID, f.Stake) {
