@@ -69,14 +69,12 @@ func text(s string) string {
 type owners map[raftfsm.ID]raftfsm.ID
 
 func (o owners) of(s *raftfsm.State, account raftfsm.ID) raftfsm.ID {
-	if owner, ok := o[account]; ok {
-		return owner
-	}
 	if job, ok := s.Job(account); ok {
 		o[account] = job.Payer // the entry that closes the job still moves its credits
-		return job.Payer
+	} else if _, open := s.Account(account); open && !s.KeyRevoked(account) {
+		delete(o, account) // the key of a closed job can open an account of its own
 	}
-	return account
+	return cmp.Or(o[account], account)
 }
 
 // entryLines collects the lines of one entry, in the order in which they first occur.

@@ -223,3 +223,12 @@ func FuzzRead(f *testing.F) {
 		}
 	})
 }
+
+// The key of a CI job that is gone can open an account of its own, whose credits are not the old payer's.
+func TestFormerJobOwnsItsAccount(t *testing.T) {
+	g := must(world()).Genesis
+	s, account := must(raftfsm.NewReplay(g)).State(), build.AccountID(g.Founders[0].Key)
+	if got := (owners{account: raftfsm.ID{1}}).of(s, account); got != account {
+		t.Errorf("the account's credits belong to %x", got)
+	}
+}
