@@ -72,7 +72,7 @@ func (b *basis) move(purpose string, from, to ID, amount escrow.Credits) {
 
 // nextTransferID names a transfer by its place in the present entry.
 func (b *basis) nextTransferID(purpose string, from, to ID) escrow.TransferID {
-	return b.transferID(wire.NewHasher("movement").U64(b.index).U64(uint64(len(b.ledger.Movements()))).Sum(), purpose, from, to)
+	return b.transferID(wire.NewHasher("movement").U64(b.index).U64(uint64(len(b.ledger.Bookings()))).Sum(), purpose, from, to)
 }
 
 // repayLoans ends an entry. Only a worker whose balances have changed can have something to repay with.
