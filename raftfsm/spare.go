@@ -56,11 +56,11 @@ func (ps *participants) admitUnder(rules build.Rules, m *build.Admit) build.Outc
 	return ps.admit(m)
 }
 
-// insider says that an account may use private pools: it is a founder, or listed under an operator that is no outsider.
+// insider says that an account may use private pools: it is a founder or listed under an operator, and no outsider's.
 func (s *State) insider(account ID) bool {
 	a, ok := s.participants.account(s.jobs.principal(account))
 	operator := s.participants.operatorOf(account)
-	return ok && a.Founder || operator != "" && !s.participants.outside(operator)
+	return (ok && a.Founder || operator != "") && !s.participants.outside(operator)
 }
 
 // privateRefusal tells an account that is no insider why it may not use a private pool.

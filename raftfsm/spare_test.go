@@ -63,6 +63,9 @@ func TestPrivateFarmSellsSpareCapacity(t *testing.T) {
 	if s := f.state(); !s.Teammate(member.Account, "").Outsider || s.Teammate(build.AccountID(f.requesters[0]), "").Outsider {
 		t.Error("the cache is not told who is an outsider")
 	}
+	founder := f.requesters[1]
+	f.must(admit("partner", true, build.Member{Account: build.AccountID(founder)}))
+	f.refusedFor("is an outsider", f.command(founder, build.TypeSubmit, &build.Submit{Terms: f.terms(build.LaneHouse)}))
 	f.refusedFor("cannot become an outsider", admit("op-000", true))
 	f.must(admit("acme", false))
 	f.must(admit("friends", false, member))
