@@ -145,7 +145,7 @@ func measure(ctx context.Context, o options, ws *workspace, doors map[string]doo
 				}
 				began := time.Now()
 				s, err := ws.build(ctx, b, w, round > 0)
-				if err == nil && w.name != local.name {
+				if err == nil && w.name != local.name && !w.sampled {
 					s.confirm, err = doors[w.name].confirm(ctx, began)
 				}
 				if err == nil && w.billed {

@@ -51,7 +51,7 @@ func (r results) print(to io.Writer) error {
 			if w.aims[b.name] > 0 {
 				aim = fmt.Sprintf("%.1f", w.aims[b.name])
 			}
-			if w.name != local.name {
+			if w.name != local.name && !w.sampled {
 				confirming = fmt.Sprintf("%.2f", median(runs, confirm))
 			}
 			fmt.Fprintf(table, "%s\t%s\t%.2f\t%s\t%.2f\t%.2f\t%s\t%s\n", b, w, median(runs, wall)/median(r[cell{local.name, b.name}], wall),

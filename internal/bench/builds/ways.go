@@ -7,6 +7,7 @@ type way struct {
 	name         string
 	farm         string // direct, private or priced
 	token, early bool
+	sampled      bool               // most results are not built again, so none can be confirmed
 	flags        []string           // of its order
 	builds       []string           // that it runs; nil for all
 	aims         map[string]float64 // by build, as ratios to local
@@ -34,7 +35,7 @@ var (
 		{name: "token", farm: "private", token: true, builds: usualBuilds, aims: waitingAims},
 		{name: "priced", farm: "priced", flags: []string{"--max-price", "2"}, builds: []string{"wide"}, against: "proxy", againstAims: pricedAims},
 		{name: "rate", farm: "priced", builds: []string{"many", "chain"}, against: "proxy", againstAims: pricedAims, billed: true},
-		{name: "rate-sampled", farm: "priced", flags: []string{"--verify", "5%"}, builds: []string{"many"}, billed: true},
+		{name: "rate-sampled", farm: "priced", sampled: true, flags: []string{"--verify", "5%"}, builds: []string{"many"}, billed: true},
 	}
 )
 
