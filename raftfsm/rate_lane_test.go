@@ -313,3 +313,22 @@ func TestMadeUpResultEarnsNoRecheck(t *testing.T) {
 		t.Errorf("the build is %v after %d rechecks, with the transfers %+v", b.Verdict, len(rechecks), b.Transfers)
 	}
 }
+
+// The command really hits its limit, and all but the first validator confirm a made-up result. If that validator gave
+// way to the next name, the forgery would be agreed.
+func TestAValidatorsLimitIsDisputed(t *testing.T) {
+	f := rateFarm(t, farmOptions{}, risingRates(14)...)
+	var honest ID
+	b := f.runTimed(f.submit(0, f.sized(50)), 10_000, func(a *build.Attempt) timedRun {
+		if honest == (ID{}) && a.Seat == 1 {
+			honest = a.Worker
+		}
+		if a.Worker == honest || a.Round == build.RoundPanel {
+			return timedRun{millis: 10_000, status: build.StatusTimeout}
+		}
+		return timedRun{millis: 1, content: "made up"}
+	})
+	if b.Verdict != build.Judged || b.Delivered == b.Builder().Result() || gained(b, honest) <= 0 {
+		t.Errorf("the build is %v, with the transfers %+v", b.Verdict, b.Transfers)
+	}
+}

@@ -20,6 +20,8 @@ func (b *Build) firstLimits(e *Env, parties []*Attempt) (ok bool) {
 			return false
 		case !a.limited():
 			ended = a
+		case a.Seat != 0 && e.Pool.Lane == LaneRate:
+			return false // true limits are common there, and passing them over would seat a forger's accomplices
 		case a.Seat != 0:
 			seats = append(seats, a.Seat)
 		}
@@ -75,9 +77,8 @@ func (b *Build) passOn(e *Env, seat uint32) bool {
 	}
 	if at >= 0 {
 		a := &b.Attempts[at]
-		if a.State = AttemptLimited; e.Pool.Lane != LaneRate { // there it may be fined
-			b.void(e, &a.Hold)
-		}
+		a.State = AttemptLimited
+		b.void(e, &a.Hold)
 	}
 	return true
 }

@@ -65,7 +65,7 @@ func (b *Build) fineLimits(e *Env, losses map[int]escrow.Credits) {
 	}
 	for i := range b.Attempts {
 		a := &b.Attempts[i]
-		if _, loses := losses[i]; loses || !a.limited() && a.State != AttemptLimited {
+		if _, loses := losses[i]; loses || !a.limited() {
 			continue
 		}
 		fine := escrow.Credits(0)

@@ -2,6 +2,7 @@ package transcript
 
 import (
 	"fmt"
+	"slices"
 
 	"gavel/raftfsm/build"
 )
@@ -31,6 +32,11 @@ func aside(holders []at) (limited, others []at, one bool) {
 		}
 	}
 	return limited, others, one && len(others) > 0
+}
+
+// disputes reports whether these runs that hit a limit lead to a dispute: in a rate pool no validator's is set aside.
+func (j *judge) disputes(limited []at) bool {
+	return j.rated() && slices.ContainsFunc(limited, func(a at) bool { return a.Seat != 0 })
 }
 
 // madeUp reports whether a validator more than were asked for makes up for a builder that hit a limit.
@@ -80,8 +86,10 @@ func (j *judge) passes() (passed int) {
 // the builder's did. It returns how many were given, and how many runs were left behind: if
 // nobody can take a seat, nobody can take a higher one.
 func (j *judge) passOn(holders, next []at) (after []at, given, left int) {
-	if _, _, one := aside(holders); !one {
+	if limited, _, one := aside(holders); !one {
 		j.deviatef(next[0].field("Seat"), "a seat that fell silent: others pass on only if all runs that hit no limit have one result", "%d", next[0].Seat)
+	} else if j.disputes(limited) {
+		j.deviatef(next[0].field("Seat"), "a seat that fell silent: in a rate pool a validator's limit is disputed", "%d", next[0].Seat)
 	}
 	var opened int64
 	for _, h := range holders {
@@ -117,7 +125,7 @@ func (j *judge) spared(parties []at) bool {
 	}
 	limited, others, one := aside(parties)
 	switch {
-	case !one || len(limited) == 0:
+	case !one || len(limited) == 0 || j.disputes(limited):
 		return false
 	case len(limited) > 1 || !parties[0].limited() || !j.madeUp():
 		j.stuck(limited)

@@ -133,7 +133,7 @@ func (j *judge) limitFines(losses map[int]escrow.Credits) {
 		return
 	}
 	for _, a := range runs {
-		if _, loses := losses[a.index]; loses || !a.limited() || !a.opened() && a.State != build.AttemptLimited {
+		if _, loses := losses[a.index]; loses || !a.limited() || !a.opened() {
 			continue
 		}
 		losses[a.index] = 0 // it earns no fee either
