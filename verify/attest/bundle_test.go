@@ -18,6 +18,7 @@ import (
 	"github.com/secure-systems-lab/go-securesystemslib/dsse"
 	"github.com/sigstore/sigstore/pkg/signature"
 
+	"gavel/raftfsm/build"
 	"gavel/verify/attest"
 	"gavel/verify/keys"
 )
@@ -185,6 +186,16 @@ func TestReportSaysWhatIsNotProven(t *testing.T) {
 	p.Simulated = false
 	if r, err = attest.VerifyBundle(bundle(t, p, pub, signer), artifact, pub); err != nil || r.Simulated || strings.Contains(r.String(), "SIMULATED") {
 		t.Errorf("a real farm is labelled simulated: %v", err)
+	}
+}
+
+func TestReportSaysThatATestsReportsAreNotCompared(t *testing.T) {
+	pub, signer := ed25519Key(t)
+	p := sample()
+	p.Test, p.Result = true, &build.Manifest{Status: build.StatusExited}
+	r, err := attest.VerifyBundle(bundle(t, p, pub, signer), attest.SubjectsOf(p.Result)[0].SHA256, pub)
+	if err != nil || !strings.Contains(r.String(), "the reports of a test") {
+		t.Errorf("%v, %v", r, err)
 	}
 }
 

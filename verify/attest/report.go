@@ -174,10 +174,9 @@ func (r *Report) doubt() {
 	case r.LogEntries > 0:
 		log = fmt.Sprintf("the log entries that the bundle carries (%d) were not checked", r.LogEntries)
 	}
-	r.NotProven = []string{
+	r.NotProven = append(r.NotProven,
 		"that the key belongs to whom you think: this was not checked",
-		"that the statement is in a public log: " + log,
-	}
+		"that the statement is in a public log: "+log)
 	if r.Predicate == PredicateVSA {
 		r.NotProven = append(r.NotProven, r.doubtVerification()...)
 	} else {
