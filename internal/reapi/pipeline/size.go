@@ -65,7 +65,11 @@ func (b *batcher) learnTimes(rows []*row, whole Answer, out []outcome) {
 	}
 	weight := own / commands * b.means.Weigh(whole.Build.Winner, time.Duration(own)*time.Millisecond, time.Duration(othersRan(whole.Build))*time.Millisecond)
 	for i, r := range rows {
-		if run := out[i].answer.run; run != nil && run.TookMillis > 0 {
+		run := out[i].answer.run
+		if whole.Build.Status == sizing.Stopped && i < len(whole.runs) && !whole.runs[i].EndedShift { // it has no answer, but ran to its end
+			run = &whole.runs[i]
+		}
+		if run != nil && run.TookMillis > 0 {
 			b.means.Ran(keyOf(r.Action), time.Duration(weight*command(run)*float64(time.Millisecond)))
 		}
 	}

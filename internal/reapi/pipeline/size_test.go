@@ -134,3 +134,25 @@ func TestARateOrderPaysFlatPricesInAFlatPool(t *testing.T) {
 		}
 	})
 }
+
+// A kind's actions get much slower, and a stopped shift shows it. With the old times their builders would be underpaid.
+func TestAStoppedShiftIsLearntFrom(t *testing.T) {
+	const slow = 800 * time.Millisecond
+	onFarm(t, atARate, func(r *rig) {
+		r.right(r.beginAll(jobs("quick-", 300, 10*time.Millisecond))...)
+		r.right(r.beginAll(jobs("slow-", 300, slow))...)
+		stopped := map[string]bool{}
+		for _, b := range r.farm.Builds() {
+			if b.View.Status == sizing.Stopped {
+				for _, name := range b.Jobs {
+					stopped[name] = true
+				}
+			} else if each := b.Terms.Size.Millis / int64(len(b.Jobs)); stopped[b.Jobs[0]] && each < slow.Milliseconds()/10 {
+				r.Fatalf("after a stop, %s is declared with %d ms", b.Jobs[0], each)
+			}
+		}
+		if len(stopped) == 0 {
+			r.Error("no shift was stopped")
+		}
+	})
+}

@@ -141,6 +141,14 @@ func (f *Farm) work(b *Build) work {
 		if b.Shift {
 			limit = action.RowMillis * time.Millisecond
 		}
+		if left := w.limit - w.took; b.Shift && w.limit.Milliseconds() < b.Terms.TimeoutMillis && min(row.Took, limit) > left { // a rate pool stops it
+			last := f.left(j, left, nil, b.Terms.LogKey)
+			last.EndedShift = true
+			w.annex.Runs = append(append(w.annex.Runs, last), make([]annex.Run, len(b.Jobs)-i-1)...)
+			w.took, w.builder = w.limit, &build.Manifest{Status: build.StatusTimeout}
+			w.honest = w.builder
+			return w
+		}
 		var run annex.Run
 		if row.Took > limit {
 			row.Took, run.Files, said = limit, said.Outputs, &build.Manifest{Status: build.StatusTimeout}
