@@ -91,6 +91,9 @@ func (r *sized) Run(ctx context.Context, s sandbox.Spec) (sandbox.Result, error)
 	if res.Status == sandbox.Timeout && s.Limits.TimeMillis < own.TimeMillis || res.Status == sandbox.OOM && s.Limits.MemoryBytes < own.MemoryBytes {
 		res.Detail += "; this limit follows from the size that the build declares"
 	}
+	if res.Status == sandbox.Timeout && s.Limits.Quota() != own.Quota() {
+		res.Detail += fmt.Sprintf("; its limit of CPUs in this rate pool was %g: ask for more with --cpus, or the platform property cpus", float64(s.Limits.Quota())/1000)
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.ran[s.OutputDir] = time.Duration(res.RunNanos)

@@ -123,6 +123,19 @@ func TestShiftSaysTheTimeOfAllRows(t *testing.T) {
 	check("stopped between rows", time.Second, func(l *assignment) { l.allowance.millis = 2000 }, 2000, build.StatusTimeout)
 }
 
+// An action that names no CPUs has all of them in other pools, so its own timeout can come as a surprise.
+func TestTimeoutNamesTheDeclaredCores(t *testing.T) {
+	b := newBench(t, nil)
+	b.runner.run = taking(time.Hour)
+	for own, says := range map[int64]bool{0: true, 1000: false} {
+		r := &sized{Runner: b.runner, allowance: allowance{cpuMillis: 1000}, ran: map[string]time.Duration{}}
+		res, err := r.Run(t.Context(), sandbox.Spec{Limits: sandbox.Limits{TimeMillis: 60_000, CPUMillis: own}})
+		if err != nil || strings.Contains(res.Detail, "limit of CPUs in this rate pool was 1:") != says {
+			t.Errorf("with its own limit of %d: %q, %v", own, res.Detail, err)
+		}
+	}
+}
+
 // A rate stands until the worker replaces it, so the worker asks again only if its configuration has changed.
 func TestStandingRateIsReplacedWhenItDiffers(t *testing.T) {
 	b := newBench(t, nil)

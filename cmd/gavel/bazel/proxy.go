@@ -177,6 +177,9 @@ func (f *proxyFlags) server(ctx context.Context, farm *client.Farm, order tokens
 		return nil, cli.Refused(err)
 	}
 	each, public := order.In(info), logKey.Public()
+	if each.Pool != order.Each.Pool {
+		log.Info("actions go to the farm's rate pool, where each gets one core unless its platform names cpus; --pool chooses another", "pool", each.Pool)
+	}
 	terms := func(info *gavelv1.InfoResponse, a *action.Action) (*build.Terms, error) {
 		o := each
 		o.Action = *a
