@@ -22,7 +22,7 @@ func (s *Server) GetBuild(ctx context.Context, in *gavelv1.GetBuildRequest) (*ga
 	}
 	defer leave()
 	v := s.ViewFor(caller, b)
-	s.FSM.Read(func(st *raftfsm.State) { v.Waiting = waiting(st, b, insightOf(st, caller, b)) })
+	s.FSM.Read(func(st *raftfsm.State) { v.Waiting = waiting(st, b, caller) })
 	return v, nil
 }
 

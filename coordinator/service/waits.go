@@ -16,16 +16,16 @@ import (
 // held. That would show who validates, so these workers are counted and not named.
 
 // waiting returns the reasons for a caller. An outsider gets none about the builder or validators.
-func waiting(st *raftfsm.State, b *build.Build, who insight) *gavelv1.Waiting {
+func waiting(st *raftfsm.State, b *build.Build, caller build.ID) *gavelv1.Waiting {
 	out := new(gavelv1.Waiting)
 	pool, _ := st.Pool(b.Terms.Pool)
 	switch {
 	case pool == nil || b.State == build.Settled:
 	case b.State == build.Queued:
-		out.Reasons = whyQueued(st, pool, b)
+		out.Reasons = whyQueued(st, pool, b, sightOf(st, caller))
 	case b.State.Delivering():
 		out.Reasons = []string{"the verdict is there, and a worker uploads the outputs"}
-	case who == insider:
+	case insightOf(st, caller, b) == insider:
 		out.Reasons = whyUnstarted(st, b)
 	}
 	return out
@@ -74,8 +74,8 @@ type hindrance struct {
 }
 
 // whyQueued says what the workers of a build's pool do instead, or what is before the build. It returns nothing for
-// one that is about to begin.
-func whyQueued(st *raftfsm.State, pool *build.Pool, b *build.Build) []string {
+// one that is about to begin. An outsider of the build is told no count that a hidden seat changes.
+func whyQueued(st *raftfsm.State, pool *build.Pool, b *build.Build, seen *sight) []string {
 	if stage, _ := st.HandoverUnderWay(); stage == raftfsm.HandoverDraining {
 		return []string{"the coordinators change their group key, and begin no build until those under way have ended"}
 	}
@@ -90,7 +90,7 @@ func whyQueued(st *raftfsm.State, pool *build.Pool, b *build.Build) []string {
 		if !w.In(pool) || w.Draining && len(w.Platforms) == 0 {
 			continue
 		}
-		why := hinders(st, pool, market, b, w)
+		why := hinders(st, pool, market, b, w, seen)
 		if kind := st.Kind(w.ID); kind != "" && b.Terms.Reserve > 0 && census.Domains[kind] < census.Needed() && !why.named {
 			why = hindrance{"of a kind of machine that is too rare for staked work (gavel worker list)", true}
 		}
@@ -132,6 +132,8 @@ func whyQueued(st *raftfsm.State, pool *build.Pool, b *build.Build) []string {
 		return append([]string{"its last auction ended without a builder, and another follows; a price may have been too high while most workers are busy"}, out...)
 	case before > 0:
 		return []string{fmt.Sprintf("%s, and the queue has %s before it", able, words.Count(before, "build"))}
+	case st.Now() > b.SubmittedAt+beginsWithinMillis && insightOf(st, seen.caller, b) == outsider:
+		return append([]string{able + " as far as this key sees; its requester and the admin are told more"}, out...)
 	case st.Now() > b.SubmittedAt+beginsWithinMillis:
 		return append([]string{able + ", but too few of the others can validate it or put up its stake"}, out...)
 	}
@@ -153,7 +155,7 @@ func someOf(names []string) string {
 const beginsWithinMillis = 10_000
 
 // hinders says why a worker does not take a build now. The text is empty if it can.
-func hinders(st *raftfsm.State, pool *build.Pool, market *build.Market, b *build.Build, w *build.Worker) hindrance {
+func hinders(st *raftfsm.State, pool *build.Pool, market *build.Market, b *build.Build, w *build.Worker, seen *sight) hindrance {
 	private := pool.Lane == build.LaneHouse
 	account, _ := st.Ledger().Account(w.ID)
 	stake := max(b.Stake, b.Terms.Reserve, 1) // a build's stake is at least its maximum price
@@ -176,10 +178,15 @@ func hinders(st *raftfsm.State, pool *build.Pool, market *build.Market, b *build
 	if why := askHinders(pool, market, w.ID); why != "" {
 		return hindrance{why, pool.Lane == build.LaneRate}
 	}
+	engaged, free := w.Engaged, account.Stake
+	if insightOf(st, seen.caller, b) == outsider {
+		engaged, _ = seen.load(w)
+		free += seen.hiddenStake(w.ID)
+	}
 	switch {
-	case !w.Idle():
+	case engaged >= w.Slots:
 		return hindrance{"busy with other builds", false} // names would tell who validates
-	case !private && account.Stake < stake:
+	case !private && free < stake:
 		return hindrance{"too little free stake", false}
 	}
 	return hindrance{}

@@ -42,6 +42,20 @@ func TestWaitsNameNoValidator(t *testing.T) {
 	}
 }
 
+// Anybody may ask why another's build waits, so the counts leave out the seats that are hidden from the caller.
+func TestQueuedBuildCountsNoHiddenSeat(t *testing.T) {
+	f, id, _ := validating(t)
+	f.fsm.Read(func(st *raftfsm.State) {
+		running, _ := st.Build(id)
+		b := &build.Build{State: build.Queued, SubmittedAt: st.Now(), AuctionNumber: 1, Terms: running.Terms}
+		for caller, busy := range map[build.ID]bool{f.stranger.id(): false, f.requester.id(): true} {
+			if got := strings.Join(waiting(st, b, caller).Reasons, "; "); strings.Contains(got, "busy with other builds") != busy {
+				t.Errorf("%s reads %q", st.Name(caller), got)
+			}
+		}
+	})
+}
+
 func TestQueuedBuildHasItsLanesReasons(t *testing.T) {
 	f := newFarmUnder(t, build.NewestRules)
 	f.fsm.Read(func(st *raftfsm.State) {
@@ -68,7 +82,7 @@ func TestQueuedBuildHasItsLanesReasons(t *testing.T) {
 			pool := *house
 			pool.Lane, pool.Rate = lane, build.DefaultRateRules()
 			b := &build.Build{State: build.Queued, SubmittedAt: st.Now(), Terms: build.Terms{Pool: "house", Platform: "host"}}
-			if got := strings.Join(whyQueued(st, &pool, b), "; "); got != want {
+			if got := strings.Join(whyQueued(st, &pool, b, sightOf(st, b.Requester)), "; "); got != want {
 				t.Errorf("%v: %q, want %q", lane, got, want)
 			}
 		}
