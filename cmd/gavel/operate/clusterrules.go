@@ -42,6 +42,10 @@ directory. Builds that were submitted before the switch end under the old rules.
 The farm cannot go back to older rules. The appendix of docs/PROTOCOL.md lists
 every change.
 
+Upgrade every worker before you switch to rules 9. The farm does not check this.
+A pool with prices goes on drawing a worker of an earlier release, and fines it
+for each result with any bytes, because it sends no salted digest.
+
   rules 2  An honest worker keeps its stake when a build depends on chance, or
            when a run hits a limit.
   rules 3  Attestations say more: a summary says FAILED if the command failed,
