@@ -4,12 +4,15 @@ import (
 	"cmp"
 	"context"
 	"os"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
 	"gavel/api/client/access"
+	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/internal/books"
 	"gavel/raftfsm/build"
 )
 
@@ -59,4 +62,75 @@ Use the same --key with all commands that act for this account.`,
 	}
 	c.Flags().StringVar(&key, "key", "", "your key, a `FILE`; a line of gavel keys export belongs in $GAVEL_KEY, because other users see what is given here (default: $GAVEL_KEY, else that of gavel login)")
 	return c
+}
+
+// admitCommand admits an operator with the keys that may act for it.
+func admitCommand(dir *string) *cobra.Command {
+	var key string
+	var outside bool
+	c := &cobra.Command{
+		Use:   "admit OPERATOR KEY.pub[=MACHINE]...",
+		Short: "admit an operator and the keys that may act for it",
+		Long: `Admits an operator to the farm, and says which keys may act for it. Write a
+worker's key as KEY.pub=MACHINE, with the machine that it runs on, and a
+requester's key as KEY.pub. The worker then registers itself:
+
+  gavel keys new w9                                    on the new machine
+  gavel account admit acme w9.pub=rack-1 --farm farm   by the admin
+  gavel worker --config worker.json                    on the new machine
+
+An operator's workers may join the farm's private pools, and its requesters
+build there for free. With --outside they may use only pools with prices. An
+operator stays what it was at its first admission.
+
+If the operator was admitted before, the new list replaces its keys. This
+command needs the admin's key, keys/admin in the farm's directory.`,
+		Args: cobra.MatchAll(cobra.MinimumNArgs(2)),
+		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
+			if err := cli.CheckName("an operator", args[0]); err != nil {
+				return err
+			}
+			if n := len(args) - 1; n > MaxMembers {
+				return cli.Usage("%d keys are too many: an operator can have at most %d", n, MaxMembers)
+			}
+			admit := build.Admit{Operator: args[0], Outside: outside}
+			for _, text := range args[1:] {
+				m, err := parseMember(text)
+				if err != nil {
+					return err
+				}
+				admit.Members = append(admit.Members, m)
+			}
+			admit.SortMembers()
+			f, err := client.ConnectAdmin(ctx, *dir, key)
+			if err != nil {
+				return err
+			}
+			defer f.Close()
+			if _, err := f.Do(ctx, build.TypeAdmit, &admit); err != nil {
+				return cli.NotDone("nobody was admitted", err)
+			}
+			cli.NewTerminal(c).Say("operator %s: %s", admit.Operator, words.Count(len(admit.Members), "key"))
+			return nil
+		}),
+	}
+	cli.AdminKeyFlag(c, &key)
+	c.Flags().BoolVar(&outside, "outside", false, "the operator is an outsider: its keys may not use private pools")
+	return c
+}
+
+// MaxMembers is how many keys fit into one command of the farm (a test compares).
+const MaxMembers = 512
+
+// parseMember reads KEY.pub or KEY.pub=MACHINE.
+func parseMember(text string) (build.Member, error) {
+	path, machine, _ := strings.Cut(text, "=")
+	if err := cli.CheckMachine(machine); err != nil {
+		return build.Member{}, err
+	}
+	der, err := books.ReadPublicKey(path)
+	if err != nil {
+		return build.Member{}, cli.Usage("%v", err)
+	}
+	return build.Member{Account: build.AccountID(der), Machine: machine}, nil
 }

@@ -1,11 +1,22 @@
 package market
 
 import (
+	"cmp"
+	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
+	"slices"
+	"time"
 
+	"gavel/api/client"
+	"gavel/api/words"
+	"gavel/cmd/gavel/cli"
+	"gavel/internal/retry"
 	"gavel/lab"
+	"gavel/raftfsm/auction"
+	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
 
@@ -71,4 +82,265 @@ func (v *PoolView) leastAnyBid() escrow.Credits {
 // leastBid is the least that the auction takes for these periods.
 func (v *PoolView) leastBid(first, last uint8) escrow.Credits {
 	return max(1, v.leastAnyBid(), v.Market.Candle.LeastRaise(v.bestBid(first, last)))
+}
+
+const (
+	// rebidPause is the time between two looks at the auction. It is short beside a sample of the usual candle.
+	rebidPause = 200 * time.Millisecond
+	// rebidPatience is how long the farm may be silent. An election takes seconds.
+	rebidPatience = 2 * time.Minute
+)
+
+// auctionHouse is the farm as a rebidder uses it.
+type auctionHouse interface {
+	look(ctx context.Context) (*PoolView, error)
+	bid(ctx context.Context, m *build.LeaseBid) error
+	pause(ctx context.Context) error
+}
+
+// farmAuction is the auctionHouse of a real pool.
+type farmAuction struct {
+	farm *client.Farm
+	pool string
+}
+
+func (a farmAuction) look(ctx context.Context) (*PoolView, error) {
+	views, err := ReadPools(ctx, a.farm, a.pool)
+	if err != nil {
+		return nil, err
+	}
+	return views[0], nil
+}
+
+func (a farmAuction) bid(ctx context.Context, m *build.LeaseBid) error {
+	_, err := a.farm.Do(ctx, build.TypeLeaseBid, m)
+	return err
+}
+
+func (farmAuction) pause(ctx context.Context) error {
+	retry.Pause(ctx, rebidPause)
+	return ctx.Err()
+}
+
+// rebidder follows one auction, and bids whenever its account does not lead.
+//
+// It takes all that it knows from the farm's record. So a bid whose answer was lost needs no care: if it
+// arrived, the record has it, and the farm refuses the same amount a second time.
+type rebidder struct {
+	house auctionHouse
+	term  *cli.Terminal
+	me    build.ID
+	// want has pool, auction and periods. Its amount is the least that the user wants to bid.
+	want  build.LeaseBid
+	limit escrow.Credits
+
+	taken   escrow.Credits // the last amount that the farm took
+	unsure  escrow.Credits // the last amount that got no answer
+	refused escrow.Credits // the last amount that the farm refused
+	refusal error          // its reason
+	stopped string         // why it made no bid when it was last behind
+	// waited counts the pauses since the refusal. Its cause may pass, so the amount is tried again now and then.
+	waited int
+}
+
+// pausesAfterRefusal is how long a refused amount is not sent again.
+const pausesAfterRefusal = 10
+
+// follow bids until the auction is over, and returns the pool as it is then. v is the pool as it is now.
+func (r *rebidder) follow(ctx context.Context, v *PoolView) (*PoolView, error) {
+	a := &v.Market.Candle
+	next := a.Number
+	if a.State == build.CandleIdle || a.State == build.CandleClosing {
+		next++
+	}
+	if r.want.Auction = cmp.Or(r.want.Auction, next); r.want.Auction != next {
+		return nil, cli.Refused(fmt.Errorf("no bid was made: auction %d is not the one that takes bids, which is %d", r.want.Auction, next))
+	}
+	for {
+		if last := v.Market.Candle.Last; last != nil && last.Number >= r.want.Auction {
+			return v, nil
+		}
+		if err := r.answer(ctx, v); err != nil {
+			return nil, err
+		}
+		var err error
+		if v, err = r.lookAgain(ctx); err != nil {
+			return nil, fmt.Errorf("auction %d is not followed any more. The bids that were made stay valid, and gavel lease list shows who wins: %w", r.want.Auction, err)
+		}
+	}
+}
+
+// lookAgain pauses and reads the pool. It goes on trying while coordinators change.
+func (r *rebidder) lookAgain(ctx context.Context) (*PoolView, error) {
+	for began, said := time.Now(), false; ; said = true {
+		if err := r.house.pause(ctx); err != nil {
+			return nil, err
+		}
+		v, err := r.house.look(ctx)
+		if err == nil || ctx.Err() != nil || cli.StatusOf(err) == client.ExitUsage || time.Since(began) > rebidPatience {
+			return v, err
+		}
+		if !said {
+			r.term.Say("the farm does not answer: trying again for %s", words.Lasting(rebidPatience))
+		}
+	}
+}
+
+// answer bids if that is needed and possible. It returns an error only if the account has no bid in the
+// auction and can make none.
+func (r *rebidder) answer(ctx context.Context, v *PoolView) error {
+	a := &v.Market.Candle
+	running := a.Number == r.want.Auction && (a.State == build.CandleOpening || a.State == build.CandleEnding)
+	if !running && (a.Number+1 != r.want.Auction || a.State != build.CandleIdle) {
+		return nil // the close is being drawn, or this coordinator is behind
+	}
+	if winners, _ := a.Book.Winners(); r.covered(winners) {
+		r.stopped = ""
+		return nil
+	}
+	price, err := v.leastWinning(r.me, r.want, r.limit)
+	if err == nil && price <= r.taken {
+		return nil // this coordinator does not show the last bid yet
+	}
+	if r.waited++; err == nil && price == r.refused && r.waited <= pausesAfterRefusal {
+		err = r.refusal
+	}
+	if err == nil {
+		r.place(ctx, price)
+		return nil
+	}
+	if r.taken == 0 && r.unsure == 0 && !slices.ContainsFunc(a.Bids, func(b build.HeldBid) bool { return b.Bid.Bidder == r.me }) {
+		return cli.Refused(fmt.Errorf("no bid was made: %w", err))
+	}
+	if r.stopped != err.Error() {
+		r.stopped = err.Error()
+		r.term.Say("outbid, and no new bid: %s. An earlier bid can still win, because the closing time is drawn afterwards", r.stopped)
+	}
+	return nil
+}
+
+// place sends a bid. After a refusal the next look tells whether a rival was faster.
+func (r *rebidder) place(ctx context.Context, price escrow.Credits) {
+	m := r.want
+	m.PerPeriod = price
+	switch err := r.house.bid(ctx, &m); {
+	case err == nil:
+		r.taken, r.stopped = price, ""
+		r.term.Say("bid %s a period for %s in auction %d of pool %s", price, words.PeriodRange(m.First, m.Last), m.Auction, m.Pool)
+	case cli.StatusOf(err) == client.ExitUsage:
+		r.refused, r.refusal, r.waited = price, err, 0
+	case price != r.unsure && ctx.Err() == nil:
+		r.unsure = price
+		r.term.Say("the farm did not confirm a bid of %s a period. It is sent again if the auction does not show it", price)
+	}
+}
+
+// covered reports whether the account's bids among these have all periods that it wants.
+func (r *rebidder) covered(winners []auction.CandleBid) bool {
+	for period := r.want.First; period <= r.want.Last; period++ {
+		if !slices.ContainsFunc(winners, func(b auction.CandleBid) bool { return b.Bidder == r.me && b.First <= period && period <= b.Last }) {
+			return false
+		}
+	}
+	return true
+}
+
+// leastWinning returns the lowest amount from want's up to limit that the auction takes, and with which the
+// bid would win now. It may have to beat bids for other periods, which together pay more.
+func (v *PoolView) leastWinning(me build.ID, want build.LeaseBid, limit escrow.Credits) (escrow.Credits, error) {
+	a := &v.Market.Candle
+	if !a.MayBid(me) {
+		return 0, errors.New("the auction takes no more bids of this account")
+	}
+	low, high := max(want.PerPeriod, v.leastBid(want.First, want.Last)), escrow.MaxCredits/auction.MaxPeriods
+	var err error
+	for low < high && err == nil { // a higher bid wins wherever a lower one does
+		book := auction.CandleBook{Periods: auction.MaxPeriods, Best: slices.Clone(a.Book.Best)}
+		bid := auction.CandleBid{Bidder: me, First: want.First, Last: want.Last, PerPeriod: low + (high-low)/2}
+		err = book.Place(bid)
+		if winners, _ := book.Winners(); slices.Contains(winners, bid) {
+			high = bid.PerPeriod
+		} else {
+			low = bid.PerPeriod + 1
+		}
+	}
+	if err == nil && low > limit {
+		err = fmt.Errorf("the least bid that leads is %s a period, and your limit is %s", low, limit)
+	}
+	return low, err
+}
+
+// rebidReport is how a followed auction ended for the account, by the farm's record.
+type rebidReport struct {
+	Pool    string `json:"pool"`
+	Auction uint64 `json:"auction"`
+	Won     bool   `json:"won"` // all periods that were wanted
+	// Stopped says why no bid answered the last rival, if there was a reason.
+	Stopped string `json:"stopped,omitempty"`
+	// Bids are the account's, and Leases are what it won with them.
+	Bids   []timedReport       `json:"bids"`
+	Leases []reservationReport `json:"leases"`
+	Closed *closedReport       `json:"closed"`
+}
+
+// account tells how the auction ended. Its error has exit status 1 unless all wanted periods were won.
+func (r *rebidder) account(v *PoolView, asJSON bool) error {
+	last := v.Market.Candle.Last
+	if last.Number != r.want.Auction {
+		return fmt.Errorf("auction %d is over, and a later one has replaced its record: gavel lease list shows whether you hold a lease", r.want.Auction)
+	}
+	out := rebidReport{Pool: v.rules.Name, Auction: last.Number, Won: r.covered(last.Won), Stopped: r.stopped, Bids: []timedReport{}, Leases: []reservationReport{}, Closed: v.closed()}
+	late := 0
+	for i, b := range last.Bids {
+		if b.Bid.Bidder == r.me {
+			if out.Bids = append(out.Bids, out.Closed.Bids[i]); out.Closed.Bids[i].Void {
+				late++
+			}
+		}
+	}
+	for i := range v.Market.Leases {
+		if x := &v.Market.Leases[i]; x.Auction == last.Number && x.Holder == r.me {
+			out.Leases = append(out.Leases, v.reservation(x))
+		}
+	}
+	bids := fmt.Sprintf("You made %s, and %d came after the closing time", words.Count(len(out.Bids), "bid"), late)
+	if asJSON {
+		if err := json.NewEncoder(r.term.Out).Encode(out); err != nil {
+			return err
+		}
+	} else {
+		out.Closed.write(r.term)
+		for i := range out.Leases {
+			out.Leases[i].write(r.term)
+		}
+	}
+	periods := words.PeriodRange(r.want.First, r.want.Last)
+	if out.Won {
+		r.term.Say("you won %s. %s", periods, bids)
+		return nil
+	}
+	text := fmt.Sprintf("you did not win %s. %s", periods, bids)
+	switch {
+	case len(last.Free) == 0:
+		text += ". No worker was free to be leased"
+	case r.stopped != "":
+		text += ". Bidding stopped because " + r.stopped
+	}
+	if !slices.ContainsFunc(last.Won, func(b auction.CandleBid) bool { return b.Bidder == r.me }) {
+		text += ". All credits that your bids reserved are back"
+	}
+	return &cli.Exit{Code: client.ExitFailed, Err: errors.New(text)}
+}
+
+// rebid follows an auction of a real farm.
+func rebid(ctx context.Context, f *client.Farm, term *cli.Terminal, v *PoolView, want *build.LeaseBid, limit escrow.Credits, asJSON bool) error {
+	me, err := f.Account(ctx)
+	if err != nil {
+		return err
+	}
+	r := &rebidder{house: farmAuction{f, want.Pool}, term: term, me: me, want: *want, limit: limit}
+	if v, err = r.follow(ctx, v); err != nil {
+		return err
+	}
+	return r.account(v, asJSON)
 }

@@ -2,16 +2,25 @@ package market
 
 import (
 	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
 	"os"
+	"os/exec"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
 	"gavel/api/client/access"
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/internal/bank"
 	"gavel/internal/books"
+	"gavel/internal/retry"
 	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
 )
 
 // TreasurerCommand makes gavel treasurer.
@@ -143,4 +152,181 @@ func treasurerStepCommand(name, short string, to build.PayoutState, long string)
 	return treasurerCommand(c, func(ctx context.Context, f *client.Farm, own *gavelv1.BooksResponse, args []string, asJSON bool) error {
 		return stepPayout(ctx, cli.NewTerminal(c), f, own, args[0], to, asJSON)
 	})
+}
+
+// treasurerRun has the flags of gavel treasurer run.
+type treasurerRun struct {
+	farm, key, program, folder string
+	every, timeout             time.Duration
+	once, asJSON               bool
+
+	said map[string]bool // in the last round
+}
+
+func treasurerRunCommand() *cobra.Command {
+	var r treasurerRun
+	c := &cobra.Command{
+		Use:   "run (--folder DIR | --bank PROGRAM [-- ARGUMENT...])",
+		Short: "book a bank's payments, and have it pay the payouts",
+		Long: `Books the payments that the bank lists, and has the bank pay the payouts that are
+due. It runs until you stop it. It keeps no files, so it can be killed at any
+moment, and several can run at once with the same bank.
+
+  gavel treasurer run --folder bank --farm farm
+  gavel treasurer run --bank ./mybank --farm farm -- --config mybank.conf
+
+--folder takes a folder that gavel treasurer folder DIR init has made. A PROGRAM
+of your own is called in two ways, and prints lines of JSON:
+
+  PROGRAM ARGUMENT... incoming
+    {"reference":"2026-12-0042","account":"alice","amount":"100"}
+  PROGRAM ARGUMENT... pay REFERENCE ACCOUNT AMOUNT
+    {"reference":"REFERENCE","status":"paid","amount":"AMOUNT"}
+
+The status is paid, refused or unknown. The program must pay each reference at
+most once, and never one that it has refused. Every other answer counts as
+unknown, and the payout stays open. With --once the exit status is 1 if
+something needs a person.`,
+		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
+			program, err := r.bank(args, c.ArgsLenAtDash())
+			if err != nil {
+				return err
+			}
+			return asTreasurer(ctx, r.farm, r.key, func(f *client.Farm, _ *gavelv1.BooksResponse) error {
+				return r.loop(ctx, cli.NewTerminal(c), &books.Treasurer{Farm: booksOf(f), Bank: program})
+			})
+		}),
+	}
+	cli.FarmFlag(c, &r.farm)
+	treasurerKeyFlag(c, &r.key)
+	f := c.Flags()
+	f.StringVar(&r.program, "bank", "", "the `PROGRAM` that talks to the bank")
+	f.StringVar(&r.folder, "folder", "", "the bank is the folder of files in this `DIR`")
+	f.DurationVar(&r.every, "every", 10*time.Second, "the pause between two rounds")
+	f.DurationVar(&r.timeout, "timeout", time.Minute, "how long one call of the program may take")
+	f.BoolVar(&r.once, "once", false, "make one round and exit")
+	f.BoolVar(&r.asJSON, "json", false, "print each deposit and payout as a line of JSON")
+	return c
+}
+
+// bank checks the flags. dash is how many arguments stand before --, or -1.
+func (r *treasurerRun) bank(args []string, dash int) (p bank.Program, err error) {
+	p.Timeout = r.timeout
+	switch {
+	case (r.program == "") == (r.folder == ""):
+		return p, cli.Usage("name one bank: give --folder DIR or --bank PROGRAM")
+	case len(args) > 0 && (dash != 0 || r.folder != ""):
+		return p, cli.Usage("%q is one argument too many: those of the --bank come after --", args[0])
+	case r.every <= 0 || r.timeout <= 0:
+		return p, cli.Usage("--every and --timeout need a time above 0, such as 10s")
+	case r.folder != "":
+		if err := (bank.Folder{Dir: r.folder}).Check(); err != nil {
+			return p, cli.Refused(err)
+		}
+		r.program, err = os.Executable()
+		args = []string{"treasurer", "folder", "--", r.folder}
+	default:
+		if r.program, err = exec.LookPath(r.program); err != nil {
+			return p, cli.Usage("--bank: %v. Give a program's path, and its arguments after --", err)
+		}
+	}
+	p.Command = append([]string{r.program}, args...)
+	return p, err
+}
+
+func (r *treasurerRun) loop(ctx context.Context, term *cli.Terminal, t *books.Treasurer) error {
+	for {
+		round, err := t.Round(ctx)
+		fatal := r.once || errors.Is(err, books.ErrNotTreasurer)
+		if err != nil && !fatal && ctx.Err() == nil {
+			round.Problems = append(round.Problems, fmt.Errorf("%w. The next round goes on", err))
+		}
+		if err := r.report(term, round); err != nil {
+			return err
+		}
+		switch {
+		case err != nil && fatal:
+			return notRepeated("the round has not ended", err)
+		case r.once && len(round.Problems) > 0:
+			return fmt.Errorf("%s left. Everything else is booked", words.Count(len(round.Problems), "problem"))
+		case r.once, !retry.Pause(ctx, r.every):
+			return nil
+		}
+	}
+}
+
+// report prints what the round before has not printed too.
+func (r *treasurerRun) report(term *cli.Terminal, round books.Round) error {
+	was := r.said
+	r.said = map[string]bool{}
+	fresh := func(text string) bool { r.said[text] = true; return !was[text] }
+	for _, e := range round.Events {
+		text := fmt.Sprintf("%s %s: %s credits for %s", e.What, e.Reference, escrow.Credits(e.Amount), e.Account)
+		if e.What == bank.Unknown {
+			text = fmt.Sprintf("waiting for the bank with %s: %s credits for %s", e.Reference, escrow.Credits(e.Amount), e.Account)
+		}
+		if e.Reason != "" {
+			text += "; " + e.Reason
+		}
+		switch {
+		case !fresh(text):
+		case !r.asJSON:
+			term.Print("%s", text)
+		default:
+			if err := json.NewEncoder(term.Out).Encode(e); err != nil {
+				return err
+			}
+		}
+	}
+	for _, err := range round.Problems {
+		if fresh(err.Error()) {
+			term.Say("%s", err.Error())
+		}
+	}
+	return nil
+}
+
+func folderCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   "folder DIR (init | incoming | pay REFERENCE ACCOUNT AMOUNT)",
+		Short: "the bank program for a folder of files",
+		Long: `The bank program that gavel treasurer run --folder DIR calls. init makes the
+folder, and incoming shows how its files are read.
+
+  gavel treasurer folder bank init
+  gavel treasurer folder bank incoming
+
+  incoming/*.csv   you put received payments here: reference,account,amount
+  payees.csv       you list where each account is paid: account,destination
+  outgoing/        gets one file for each payout. Pay it, then move the file
+  paid/, refused/  to one of these`,
+		Args: cobra.MinimumNArgs(2),
+		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
+			folder := bank.Folder{Dir: args[0]}
+			switch {
+			case args[0] == "":
+			case args[1] == "init" && len(args) == 2:
+				if err := folder.Init(); err != nil {
+					return fmt.Errorf("making the bank's folder: %w", err)
+				}
+				cli.NewTerminal(c).Say("%s is a bank's folder: list in its payees.csv where each account is paid", args[0])
+				return nil
+			case args[1] == "incoming" && len(args) == 2:
+				payments, problems := folder.Incoming(ctx)
+				return bank.WritePayments(c.OutOrStdout(), payments, problems)
+			case args[1] == "pay" && len(args) == 5:
+				amount, err := parseAmount(args[4])
+				if err != nil {
+					return err
+				}
+				order := bank.Payment{Reference: args[2], Account: args[3], Amount: amount}
+				answer, err := folder.Pay(ctx, order)
+				if err != nil {
+					return err
+				}
+				return bank.WriteAnswer(c.OutOrStdout(), order, answer)
+			}
+			return cli.Usage("usage: %s", c.UseLine())
+		}),
+	}
 }
