@@ -1,0 +1,50 @@
+package lineage
+
+import "gavel/raftfsm/build"
+
+// Sum is a SHA-256.
+type Sum = [32]byte
+
+// Alone is the row of an action that was a build by itself.
+const Alone = -1
+
+// Step names one action that ran: a build, or a row of a shift.
+type Step struct {
+	Build build.ID
+	Row   int
+}
+
+// Proof is all that a reader needs to follow a file back to its sources. It lists no edges,
+// because the reader finds them by the digests of inputs and outputs.
+type Proof struct {
+	File Sum
+	// Genesis and Status are the files of those names in a dossier.
+	Genesis, Status []byte
+	// Commit is the commit that the prover says the sources are from, in hex, or "".
+	Commit string
+	// Provenance is the cluster's SLSA provenance of File as a bundle, or empty.
+	Provenance []byte
+	Builds     []Build
+	// Blobs are the steps' actions, commands and directories, and their lists of packages.
+	Blobs [][]byte
+}
+
+// Build is the evidence of one build, and those of its actions that belong to the proof.
+type Build struct {
+	ID build.ID
+	// These are the files of a dossier. Ends is empty unless a row of a shift failed.
+	Summary, Transcript, Manifest, Ends []byte
+	Provenances                         [][]byte
+	Actions                             []Action
+}
+
+// Action is one step of a proof.
+type Action struct {
+	Row int
+	// Digest names the REAPI Action among the blobs. For a row, the digests in the openings of its
+	// shift bind it to the row's outputs.
+	Digest Sum
+	// Refuted is empty if the step stands for the result that the farm delivered. Otherwise it is
+	// the manifest of another result, which a worker gave for this action and the farm refuted.
+	Refuted []byte
+}
