@@ -25,7 +25,8 @@ type Proof struct {
 	// Provenance is the cluster's SLSA provenance of File as a bundle, or empty.
 	Provenance []byte
 	Builds     []Build
-	// Blobs are the steps' actions, commands and directories, and their lists of packages.
+	// Blobs are the actions, commands and directories of the steps that are not refuted. A shift without row
+	// digests adds its own action, its input root and its list of rows.
 	Blobs [][]byte
 }
 
@@ -41,10 +42,13 @@ type Build struct {
 // Action is one step of a proof.
 type Action struct {
 	Row int
-	// Digest names the REAPI Action among the blobs. For a row, the digests in the openings of its
+	// Digest names the farm's REAPI Action among the blobs. For a row, the digests in the openings of its
 	// shift bind it to the row's outputs.
 	Digest Sum
 	// Refuted is empty if the step stands for the result that the farm delivered. Otherwise it is
 	// the manifest of another result, which a worker gave for this action and the farm refuted.
 	Refuted []byte
+	// Answer is the worker's signature of a direct answer with the result Refuted. It is empty if the
+	// worker committed to that result, because the transcript then shows it.
+	Answer []byte
 }

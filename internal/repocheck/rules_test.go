@@ -71,6 +71,9 @@ var rooms = []room{
 	{"raftfsm/auction", pureLeaves[:3], nil},
 	{"internal/assurance", nil, nil},
 	{"internal/statement", append([]string{"raftfsm", "verify"}, leaves...), nil},
+	// The browser runs these two, so they link neither REAPI's generated code nor gRPC.
+	{"internal/lineage", append([]string{"verify/attest"}, pureLeaves...), []string{"google.golang.org/protobuf/encoding/protowire"}},
+	{"internal/lineage/check", append([]string{"internal/lineage", "raftfsm", "verify"}, leaves...), nil},
 	{"internal/toolstamp", nil, []string{"golang.org/x/sys"}},
 	{"internal/assured", append([]string{"api/gavel", "cas"}, pureLeaves...), protocol},
 	{"internal/answers", []string{"internal/reapi/pipeline", "cas", "raftfsm", "api", "coordinator/members", "coordinator/service", "internal/assurance", "internal/assured"}, append([]string{"go.etcd.io/bbolt"}, protocol...)},
@@ -123,7 +126,7 @@ var rooms = []room{
 	{"verify/dossier", append([]string{"raftfsm", "verify"}, leaves...), nil},
 	{"verify/audit", append([]string{"raftfsm", "internal/format", "verify"}, leaves...), nil},
 	// The small program is all of verify/ and the state machine, and nothing else.
-	{"verify/cmd", append([]string{"raftfsm", "verify"}, leaves...), nil},
+	{"verify/cmd", append([]string{"internal/lineage", "raftfsm", "verify"}, leaves...), nil},
 	// It looks into archives; what verifies a bundle does not need to.
 	{"verify/diff", append([]string{"verify", "internal/xz"}, leaves...), []string{"github.com/klauspost/compress"}},
 	{"lab", leaves, anything},

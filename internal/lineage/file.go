@@ -1,0 +1,233 @@
+package lineage
+
+import (
+	"bytes"
+	"cmp"
+	"compress/flate"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+)
+
+// A proof's file is the magic, the version, the body's size as u32, the deflated body, and the SHA-256 of all that.
+// The body has one form. Compressors differ, so the checksum is what makes every byte of the file count.
+const (
+	magic       = "gavel-proof\n"
+	version     = 1
+	headerBytes = len(magic) + 1 + 4
+)
+
+// ErrProof says that a file is no proof, or a damaged one.
+var ErrProof = errors.New("not a usable proof")
+
+// IsProof reports whether a file begins as a proof does.
+func IsProof(start []byte) bool { return bytes.HasPrefix(start, []byte(magic)) }
+
+// Encode returns the file of a proof. It sorts the records and writes equal ones once; p stays as it is.
+func Encode(p *Proof) ([]byte, error) {
+	sorted := p.sorted()
+	if err := sorted.validate(); err != nil {
+		return nil, fmt.Errorf("writing a proof: %w", err)
+	}
+	body := wire.Encode((*record)(sorted))
+	if len(body) > MaxBodyBytes {
+		return nil, fmt.Errorf("writing a proof: it has %d bytes, at most %d", len(body), MaxBodyBytes)
+	}
+	raw, err := pack(body, flate.DefaultCompression)
+	if err == nil && bomb(len(body), len(raw)) {
+		raw, err = pack(body, flate.HuffmanOnly) // which shrinks by 8 at most
+	}
+	if err == nil && len(raw) > MaxProofBytes {
+		err = fmt.Errorf("writing a proof: its file has %d bytes, at most %d", len(raw), MaxProofBytes)
+	}
+	return raw, err
+}
+
+func bomb(bodyBytes, fileBytes int) bool {
+	return bodyBytes > freeBodyBytes && bodyBytes/maxRatio > fileBytes
+}
+
+func pack(body []byte, level int) ([]byte, error) {
+	out := bytes.NewBuffer(binary.BigEndian.AppendUint32(append([]byte(magic), version), uint32(len(body))))
+	w, err := flate.NewWriter(out, level)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := w.Write(body); err != nil {
+		return nil, err
+	}
+	if err := w.Close(); err != nil {
+		return nil, err
+	}
+	sum := sha256.Sum256(out.Bytes())
+	return append(out.Bytes(), sum[:]...), nil
+}
+
+// Decode reads the file of a proof. It checks the form and nothing that the proof says. Errors wrap ErrProof.
+func Decode(raw []byte) (*Proof, error) {
+	p := new(Proof)
+	body, err := unpack(raw)
+	if err == nil {
+		err = wire.Decode(body, (*record)(p))
+	}
+	if err == nil {
+		err = p.validate()
+	}
+	if err == nil && !ascending(sums(p.Blobs), wire.Compare32) {
+		err = errors.New("its blobs are out of order, or one is there twice")
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrProof, err)
+	}
+	return p, nil
+}
+
+func unpack(raw []byte) ([]byte, error) {
+	end := len(raw) - sha256.Size
+	switch {
+	case !IsProof(raw):
+		return nil, errors.New("it does not begin as the files of gavel prove do")
+	case len(raw) > MaxProofBytes:
+		return nil, fmt.Errorf("it has more than %d bytes", MaxProofBytes)
+	case end < headerBytes || sha256.Sum256(raw[:end]) != Sum(raw[end:]):
+		return nil, errors.New("its checksum is wrong, so it was changed or cut short")
+	case raw[len(magic)] != version:
+		return nil, fmt.Errorf("it has version %d, and this gavel reads version %d", raw[len(magic)], version)
+	}
+	size := binary.BigEndian.Uint32(raw[len(magic)+1:])
+	if size > MaxBodyBytes || bomb(int(size), len(raw)) {
+		return nil, fmt.Errorf("its %d bytes would inflate to %d: the limits are %d bytes and %d times", len(raw), size, MaxBodyBytes, maxRatio)
+	}
+	packed := bytes.NewReader(raw[headerBytes:end])
+	r, body := flate.NewReader(packed), make([]byte, size)
+	if _, err := io.ReadFull(r, body); err != nil {
+		return nil, fmt.Errorf("inflating it: %w", err)
+	}
+	if _, err := io.ReadFull(r, make([]byte, 1)); !errors.Is(err, io.EOF) || packed.Len() > 0 {
+		return nil, errors.New("its content does not end where its header says")
+	}
+	return body, nil
+}
+
+// sorted returns the proof in the order of its file. Entries of one build become one.
+func (p *Proof) sorted() *Proof {
+	out := *p
+	blobs := NewBlobs(p.Blobs)
+	out.Blobs, out.Builds = nil, nil
+	for _, sum := range wire.SortedKeys(blobs, wire.Compare32) {
+		out.Blobs = append(out.Blobs, blobs[sum])
+	}
+	for _, b := range slices.SortedStableFunc(slices.Values(p.Builds), compareBuilds) {
+		if last := len(out.Builds) - 1; last >= 0 && out.Builds[last].ID == b.ID {
+			out.Builds[last].Actions = slices.Concat(out.Builds[last].Actions, b.Actions)
+		} else {
+			out.Builds = append(out.Builds, b)
+		}
+	}
+	for i := range out.Builds {
+		b := &out.Builds[i]
+		b.Provenances, b.Actions = distinct(b.Provenances, bytes.Compare), distinct(b.Actions, compareActions)
+	}
+	return &out
+}
+
+func compareBuilds(a, b Build) int { return wire.Compare32(a.ID, b.ID) }
+
+func compareActions(a, b Action) int {
+	return cmp.Or(cmp.Compare(a.Row, b.Row), bytes.Compare(a.Refuted, b.Refuted))
+}
+
+func distinct[T any](list []T, compare func(a, b T) int) []T {
+	return slices.CompactFunc(slices.SortedStableFunc(slices.Values(list), compare), func(a, b T) bool { return compare(a, b) == 0 })
+}
+
+func ascending[T any](list []T, compare func(a, b T) int) bool {
+	for i := 1; i < len(list); i++ {
+		if compare(list[i-1], list[i]) >= 0 {
+			return false
+		}
+	}
+	return true
+}
+
+func sums(blobs [][]byte) []Sum {
+	out := make([]Sum, len(blobs))
+	for i, b := range blobs {
+		out[i] = sha256.Sum256(b)
+	}
+	return out
+}
+
+// validate checks the limits, and the order of all but the blobs.
+func (p *Proof) validate() error {
+	if n := len(p.Commit); n != 0 && n != 40 && n != 64 || strings.Trim(p.Commit, "0123456789abcdef") != "" {
+		return fmt.Errorf("its commit %.80q is not 40 or 64 lower-case hex digits", p.Commit)
+	}
+	if !ascending(p.Builds, compareBuilds) {
+		return errors.New("its builds are out of order, or one is there twice")
+	}
+	steps := 0
+	for i := range p.Builds {
+		b := &p.Builds[i]
+		steps += len(b.Actions)
+		switch {
+		case len(b.Actions) == 0:
+			return fmt.Errorf("build %x has no step", b.ID[:6])
+		case !ascending(b.Actions, compareActions) || !ascending(b.Provenances, bytes.Compare):
+			return fmt.Errorf("the steps or provenances of build %x are out of order, or one is there twice", b.ID[:6])
+		case len(b.Provenances) > maxProvenances:
+			return fmt.Errorf("build %x has %d provenances, at most %d", b.ID[:6], len(b.Provenances), maxProvenances)
+		}
+		for _, a := range b.Actions {
+			if a.Row < Alone || a.Row >= build.MaxRows {
+				return fmt.Errorf("build %x has no row %d", b.ID[:6], a.Row)
+			}
+			if len(a.Answer) > build.MaxSignatureBytes || len(a.Answer) > 0 && len(a.Refuted) == 0 {
+				return fmt.Errorf("build %x has an answer that is no signature of a refuted result", b.ID[:6])
+			}
+		}
+	}
+	if steps > MaxSteps || len(p.Blobs) > maxBlobs {
+		return fmt.Errorf("it has %d steps and %d blobs, at most %d and %d", steps, len(p.Blobs), MaxSteps, maxBlobs)
+	}
+	return nil
+}
+
+// record is a proof as the body of its file has it.
+type record Proof
+
+func codePart(c *wire.Coder, part *[]byte) { c.Blob(part, MaxBodyBytes) }
+
+func (r *record) Code(c *wire.Coder) {
+	c.Bytes32(&r.File)
+	c.String(&r.Commit, maxCommitBytes)
+	for _, part := range []*[]byte{&r.Genesis, &r.Status, &r.Provenance} {
+		codePart(c, part)
+	}
+	wire.List(c, &r.Builds, MaxSteps, func(c *wire.Coder, b *Build) {
+		c.Bytes32(&b.ID)
+		for _, part := range []*[]byte{&b.Summary, &b.Transcript, &b.Manifest, &b.Ends} {
+			codePart(c, part)
+		}
+		wire.List(c, &b.Provenances, maxProvenances, codePart)
+		wire.List(c, &b.Actions, MaxSteps, codeAction)
+	})
+	wire.List(c, &r.Blobs, maxBlobs, codePart)
+}
+
+func codeAction(c *wire.Coder, a *Action) {
+	row := uint16(a.Row - Alone)
+	if c.U16(&row); c.Decoding() {
+		a.Row = int(row) + Alone
+	}
+	c.Bytes32(&a.Digest)
+	codePart(c, &a.Refuted)
+	c.Blob(&a.Answer, build.MaxSignatureBytes)
+}

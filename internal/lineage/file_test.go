@@ -1,0 +1,128 @@
+package lineage
+
+import (
+	"bytes"
+	"compress/flate"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"gavel/raftfsm/wire"
+)
+
+func sample() *Proof {
+	return &Proof{
+		File: Sum{1}, Genesis: []byte("genesis"), Status: []byte("status"), Commit: strings.Repeat("a", 40), Provenance: []byte("provenance"),
+		Builds: []Build{
+			{ID: Sum{2}, Summary: []byte("s"), Transcript: []byte("t"), Manifest: []byte("m"), Provenances: [][]byte{{2}, {1}}, Actions: []Action{{Row: 7, Digest: Sum{3}}}},
+			{ID: Sum{1}, Actions: []Action{{Row: Alone, Digest: Sum{4}, Refuted: []byte("r"), Answer: []byte("a")}}},
+			{ID: Sum{2}, Actions: []Action{{Row: 7, Digest: Sum{3}}, {Row: 0, Digest: Sum{5}}}},
+		},
+		Blobs: [][]byte{[]byte("b"), []byte("a"), nil, []byte("b")},
+	}
+}
+
+func encoded(t testing.TB, p *Proof) []byte {
+	raw, err := Encode(p)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return raw
+}
+
+func TestAFileHasEachRecordOnce(t *testing.T) {
+	p := sample()
+	raw := encoded(t, p)
+	if !reflect.DeepEqual(p, sample()) {
+		t.Error("Encode changed its argument")
+	}
+	got, err := Decode(raw)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(got.Blobs) != 2 || len(got.Builds) != 2 || len(got.Builds[1].Actions) != 2 || got.Builds[0].Actions[0].Row != Alone || !reflect.DeepEqual(got, p.sorted()) {
+		t.Errorf("read %+v", got)
+	}
+	if slices.Reverse(p.Blobs); !bytes.Equal(encoded(t, p), raw) {
+		t.Error("the order of the blobs changes the file")
+	}
+}
+
+func TestEveryChangedByteIsRefused(t *testing.T) {
+	raw := encoded(t, sample())
+	for i := range raw {
+		for bit := range 8 {
+			changed := slices.Clone(raw)
+			changed[i] ^= 1 << bit
+			if _, err := Decode(changed); !errors.Is(err, ErrProof) {
+				t.Fatalf("bit %d of byte %d: %v", bit, i, err)
+			}
+		}
+		if _, err := Decode(raw[:i]); !errors.Is(err, ErrProof) {
+			t.Fatalf("cut to %d bytes: %v", i, err)
+		}
+	}
+}
+
+// resealed changes a file and gives it the right checksum again.
+func resealed(raw []byte, change func([]byte) []byte) []byte {
+	raw = change(slices.Clone(raw[:len(raw)-sha256.Size]))
+	sum := sha256.Sum256(raw)
+	return append(raw, sum[:]...)
+}
+
+func TestOtherFormsAndBombsAreRefused(t *testing.T) {
+	good := encoded(t, sample())
+	with := func(change func(*Proof)) []byte {
+		p := sample().sorted()
+		change(p)
+		raw, _ := pack(wire.Encode((*record)(p)), flate.BestSpeed)
+		return raw
+	}
+	sized := func(size uint32) []byte {
+		return resealed(good, func(b []byte) []byte { binary.BigEndian.PutUint32(b[len(magic)+1:], size); return b })
+	}
+	for want, raw := range map[string][]byte{
+		"version 2":               resealed(good, func(b []byte) []byte { b[len(magic)]++; return b }),
+		"does not end":            resealed(good, func(b []byte) []byte { return append(b, 0) }),
+		"where its header says":   sized(10),
+		"inflating it":            sized(1 << 20),
+		"would inflate":           sized(freeBodyBytes + 1),
+		"blobs are out of order":  with(func(p *Proof) { slices.Reverse(p.Blobs) }),
+		"one is there twice":      with(func(p *Proof) { p.Blobs[1] = p.Blobs[0] }),
+		"builds are out of order": with(func(p *Proof) { slices.Reverse(p.Builds) }),
+		"steps or provenances":    with(func(p *Proof) { slices.Reverse(p.Builds[1].Actions) }),
+		"has no step":             with(func(p *Proof) { p.Builds[0].Actions = nil }),
+		"has no row 200":          with(func(p *Proof) { p.Builds[0].Actions[0].Row = 200 }),
+		"no signature of":         with(func(p *Proof) { p.Builds[0].Actions[0].Refuted = nil }),
+		"lower-case hex":          with(func(p *Proof) { p.Commit = strings.ToUpper(p.Commit) }),
+	} {
+		if _, err := Decode(raw); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("want %q, got %v", want, err)
+		}
+	}
+}
+
+func TestAnHonestProofOfZerosIsNoBomb(t *testing.T) {
+	if _, err := Decode(encoded(t, &Proof{Blobs: [][]byte{make([]byte, freeBodyBytes+1)}})); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// FuzzDecode takes its input as a file and as a body, because no changed file passes the checksum.
+func FuzzDecode(f *testing.F) {
+	f.Add(encoded(f, sample()))
+	f.Add(wire.Encode((*record)(sample().sorted())))
+	f.Fuzz(func(t *testing.T, input []byte) {
+		_, _ = Decode(resealed(append(input, make([]byte, sha256.Size)...), func(b []byte) []byte { return b }))
+		raw, _ := pack(input, flate.NoCompression)
+		p, err := Decode(raw)
+		if err == nil && !bytes.Equal(wire.Encode((*record)(p.sorted())), input) {
+			t.Fatal("a proof has two bodies")
+		}
+	})
+}

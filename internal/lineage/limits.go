@@ -1,0 +1,28 @@
+package lineage
+
+const (
+	// MaxProofBytes limits a proof's file, and MaxBodyBytes its content when inflated. A reader holds both in
+	// memory, and a browser gives a page about 2 GiB.
+	MaxProofBytes = 256 << 20
+	MaxBodyBytes  = 512 << 20
+	// maxRatio limits how much a body of more than freeBodyBytes grows when it is inflated. Proofs are full of
+	// digests and grow by less than 20; deflate allows 1,032.
+	maxRatio      = 200
+	freeBodyBytes = 16 << 20
+
+	// MaxSteps limits the builds of a proof, and its steps.
+	MaxSteps = 200_000
+	// maxBlobs limits the actions, commands and directories of a proof.
+	maxBlobs = 4_000_000
+	// maxProvenances limits the workers' statements about one build, as in a dossier.
+	maxProvenances = 256
+	// maxCommitBytes is the length of a SHA-256 in hex.
+	maxCommitBytes = 64
+
+	// MaxDepth and MaxEntries limit one step's tree of inputs, as the farm does. A directory that occurs twice
+	// counts twice.
+	MaxDepth   = 128
+	MaxEntries = 1_000_000
+	// MaxPathBytes limits the path of an input.
+	MaxPathBytes = 4096
+)

@@ -1,0 +1,258 @@
+package lineage
+
+import (
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"google.golang.org/protobuf/encoding/protowire"
+
+	"gavel/verify/attest"
+)
+
+// This file reads REAPI's messages (remote_execution.proto, v2) without their generated code, which is too large for
+// a browser. It refuses a single field that is given twice, because other readers would merge the two.
+
+// Digest names a blob or a file.
+type Digest = attest.Digest
+
+// Recipe is what an action asks for.
+type Recipe struct {
+	Command, InputRoot Digest
+	Root               string // "host" or an image's config digest
+	Source             string // git+URL@COMMIT if the requester says that the inputs are that commit's tree
+	// Packages are those that a lock file brought. Beside says that the inputs are the directories
+	// attest.SourceDir and attest.DependenciesDir.
+	Packages      []attest.Dependency
+	Beside        bool
+	OutputsAtRoot bool // outputs are relative to the input root, not to WorkDir
+
+	// These are of the command. ParseAction leaves them empty.
+	Argv    []string
+	Env     []attest.EnvVar
+	WorkDir string
+	Outputs []string
+}
+
+// Directory is one directory of a step's inputs. The paths of its entries are names.
+type Directory struct {
+	Files       []File // and symbolic links
+	Directories []File
+}
+
+// File is an input of a step.
+type File struct {
+	Path string
+	Digest
+	Executable bool
+	Target     string // of a symbolic link, which has no digest
+}
+
+// field is one field of a message. Its value is in data or in number.
+type field struct {
+	protowire.Number
+	data   []byte
+	number uint64
+}
+
+// scan calls visit for each field. single has a bit for each number that may occur once.
+func scan(raw []byte, single uint64, visit func(field) error) error {
+	var seen uint64
+	for len(raw) > 0 {
+		number, kind, n := protowire.ConsumeTag(raw)
+		if n < 0 {
+			return protowire.ParseError(n)
+		}
+		f, rest := field{Number: number}, raw[n:]
+		switch kind {
+		case protowire.BytesType:
+			f.data, n = protowire.ConsumeBytes(rest)
+		case protowire.VarintType:
+			f.number, n = protowire.ConsumeVarint(rest)
+		default:
+			return fmt.Errorf("field %d has the wire type %d", number, kind)
+		}
+		if n < 0 {
+			return protowire.ParseError(n)
+		}
+		if seen&single&(1<<number) != 0 {
+			return fmt.Errorf("field %d is given twice", number)
+		}
+		seen, raw = seen|1<<number, rest[n:]
+		if err := visit(f); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// pair reads a message whose fields 1 and 2 are single.
+func pair(raw []byte) (first, second field, err error) {
+	err = scan(raw, 1<<1|1<<2, func(f field) error {
+		switch f.Number {
+		case 1:
+			first = f
+		case 2:
+			second = f
+		}
+		return nil
+	})
+	return first, second, err
+}
+
+func parseDigest(raw []byte) (Digest, error) {
+	hash, size, err := pair(raw)
+	if err != nil {
+		return Digest{}, err
+	}
+	return digestOf(hash.data, int64(size.number))
+}
+
+func digestOf(hash []byte, size int64) (d Digest, err error) {
+	if len(hash) != 2*len(d.SHA256) || size < 0 {
+		return d, errors.New("a digest is not a SHA-256 with a size")
+	}
+	d.SizeBytes = size
+	_, err = hex.Decode(d.SHA256[:], hash)
+	return d, err
+}
+
+// ParseAction reads an Action of the farm. Blobs.Recipe adds its command.
+func ParseAction(raw []byte) (*Recipe, error) {
+	r := new(Recipe)
+	err := scan(raw, 1<<1|1<<2|1<<10, func(f field) (err error) {
+		switch f.Number {
+		case 1:
+			r.Command, err = parseDigest(f.data)
+		case 2:
+			r.InputRoot, err = parseDigest(f.data)
+		case 10:
+			err = r.readPlatform(f.data)
+		}
+		return err
+	})
+	if err == nil && (r.Command.SHA256 == Sum{} || r.InputRoot.SHA256 == Sum{}) {
+		err = errors.New("it names no command or no inputs")
+	}
+	if err != nil {
+		return nil, fmt.Errorf("reading an action: %w", err)
+	}
+	return r, nil
+}
+
+// readPlatform reads the properties that api/action writes.
+func (r *Recipe) readPlatform(raw []byte) error {
+	return scan(raw, 0, func(property field) error {
+		if property.Number != 1 {
+			return nil
+		}
+		name, value, err := pair(property.data)
+		switch text := string(value.data); string(name.data) {
+		case "root":
+			r.Root = text
+		case "source":
+			r.Source = text
+		case "paths":
+			r.OutputsAtRoot = text == "root"
+		case "dependencies":
+			r.Beside = true
+		case "dependency":
+			err = errors.Join(err, r.readPackage(text))
+		}
+		return err
+	})
+}
+
+// readPackage reads "URL HASH/SIZE".
+func (r *Recipe) readPackage(text string) error {
+	url, digest, _ := strings.Cut(text, " ")
+	hash, number, _ := strings.Cut(digest, "/")
+	size, err := strconv.ParseInt(number, 10, 64)
+	if err != nil {
+		return fmt.Errorf("the package %.200q has no size", text)
+	}
+	d, err := digestOf([]byte(hash), size)
+	r.Packages = append(r.Packages, attest.Dependency{URL: url, Digest: d})
+	return err
+}
+
+func (r *Recipe) readCommand(raw []byte) error {
+	var older []string // clients of REAPI 2.0 list files and directories apart
+	placed := r.Root != ""
+	err := scan(raw, 1<<5|1<<6, func(f field) error {
+		switch f.Number {
+		case 1:
+			r.Argv = append(r.Argv, string(f.data))
+		case 2:
+			name, value, err := pair(f.data)
+			r.Env = append(r.Env, attest.EnvVar{Name: string(name.data), Value: string(value.data)})
+			return err
+		case 3, 4:
+			older = append(older, string(f.data))
+		case 5:
+			if !placed {
+				return r.readPlatform(f.data)
+			}
+		case 6:
+			r.WorkDir = string(f.data)
+		case 7:
+			r.Outputs = append(r.Outputs, string(f.data))
+		}
+		return nil
+	})
+	if err != nil {
+		return fmt.Errorf("reading a command: %w", err)
+	}
+	if r.Outputs == nil {
+		r.Outputs = older
+	}
+	return nil
+}
+
+// ParseDirectory reads a Directory.
+func ParseDirectory(raw []byte) (*Directory, error) {
+	d := new(Directory)
+	err := scan(raw, 0, func(node field) error {
+		if node.Number > 3 {
+			return nil
+		}
+		entry, err := parseNode(node.data, node.Number == 3)
+		if node.Number == 2 {
+			d.Directories = append(d.Directories, entry)
+		} else {
+			d.Files = append(d.Files, entry)
+		}
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("reading a directory: %w", err)
+	}
+	return d, nil
+}
+
+// parseNode reads a FileNode, a DirectoryNode or a SymlinkNode.
+func parseNode(raw []byte, link bool) (entry File, err error) {
+	err = scan(raw, 1<<1|1<<2, func(f field) (err error) {
+		switch {
+		case f.Number == 1:
+			entry.Path = string(f.data)
+		case f.Number == 2 && link:
+			entry.Target = string(f.data)
+		case f.Number == 2:
+			entry.Digest, err = parseDigest(f.data)
+		case f.Number == 4 && !link:
+			entry.Executable = f.number != 0
+		}
+		return err
+	})
+	switch name := entry.Path; {
+	case err != nil:
+	case name == "" || name == "." || name == ".." || strings.ContainsAny(name, "/\x00"):
+		err = fmt.Errorf("an entry has the name %.80q", name)
+	case entry.Target == "" && entry.SHA256 == Sum{}:
+		err = fmt.Errorf("the entry %.80q has no digest and no target", name)
+	}
+	return entry, err
+}

@@ -1,0 +1,109 @@
+package lineage
+
+import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+	"gavel/verify/attest"
+)
+
+// Results returns the delivered result of each row of a shift. A row that was left out has a status that is a
+// ResourceLimit. ends is the shift's file of that name; it may be empty if all rows succeeded.
+func Results(shift *build.Manifest, ends []byte) ([]*build.Manifest, error) {
+	if len(shift.Outputs) == 0 || shift.Outputs[0].Path != attest.EndsSubject {
+		return nil, errors.New("the result is not that of a shift")
+	}
+	text := attest.FindEnds(shift.Outputs[0].Digest, ends)
+	if text == "" {
+		return nil, errors.New("a row of the shift failed, and the list of how each row ended is missing")
+	}
+	var rows []*build.Manifest
+	for line := range strings.Lines(string(text)) {
+		m, err := readEnd(len(rows), line)
+		if err != nil {
+			return nil, err
+		}
+		rows = append(rows, m)
+	}
+	const prefixBytes = len("outputs/0000/")
+	for _, o := range shift.Outputs[1:] {
+		row, ok := attest.RowOf(o.Path[:min(len(o.Path), prefixBytes)])
+		if !ok || row >= len(rows) {
+			return nil, fmt.Errorf("the shift's output %.200q is of no row", o.Path)
+		}
+		o.Path = o.Path[prefixBytes:]
+		rows[row].Outputs = append(rows[row].Outputs, o)
+	}
+	return rows, nil
+}
+
+// readEnd reads a line such as "0007 exited 1".
+func readEnd(row int, line string) (*build.Manifest, error) {
+	for s := build.StatusExited; s <= build.StatusMissingOutput; s++ {
+		text, ok := strings.CutPrefix(line, fmt.Sprintf("%04d %s ", row, s))
+		code, err := strconv.ParseUint(strings.TrimSuffix(text, "\n"), 10, 8)
+		switch {
+		case !ok || err != nil:
+		case s == build.StatusSignaled:
+			return &build.Manifest{Status: s, Signal: uint32(code)}, nil
+		default:
+			return &build.Manifest{Status: s, ExitCode: uint32(code)}, nil
+		}
+	}
+	return nil, fmt.Errorf("the shift says %.80q of row %d", line, row)
+}
+
+// WholeShift is a shift whose openings have no row digests, as under rules before 9. Only the list of all its rows
+// shows which action a row is.
+type WholeShift struct {
+	Actions []Sum // of the rows
+	Blobs   []Sum // that show this: the shift's action, its input root and its list of rows
+}
+
+// WholeShift reads the rows of a shift, given the digest of the shift's own action.
+func (b Blobs) WholeShift(action Sum) (*WholeShift, error) {
+	raw, err := b.get(Digest{SHA256: action})
+	if err != nil {
+		return nil, err
+	}
+	r, err := ParseAction(raw)
+	if err != nil {
+		return nil, err
+	}
+	root, err := b.Directory(r.InputRoot)
+	if err != nil {
+		return nil, err
+	}
+	if len(root.Files) != 1 || root.Files[0].Path != "rows" {
+		return nil, errors.New("the inputs are not those of a shift")
+	}
+	if raw, err = b.get(root.Files[0].Digest); err != nil {
+		return nil, err
+	}
+	var rows rowList
+	if err := wire.Decode(raw, &rows); err != nil {
+		return nil, fmt.Errorf("reading the rows of a shift: %w", err)
+	}
+	s := &WholeShift{Blobs: []Sum{action, r.InputRoot.SHA256, root.Files[0].SHA256}}
+	for _, row := range rows {
+		s.Actions = append(s.Actions, sha256.Sum256(row.action))
+	}
+	return s, nil
+}
+
+type listedRow struct{ action, command []byte }
+
+// rowList is the file "rows" of a shift.
+type rowList []listedRow
+
+func (l *rowList) Code(c *wire.Coder) {
+	wire.List(c, (*[]listedRow)(l), build.MaxRows, func(c *wire.Coder, r *listedRow) {
+		codePart(c, &r.action)
+		codePart(c, &r.command)
+	})
+}
