@@ -76,6 +76,7 @@ var rooms = []room{
 	{"internal/lineage/check", append([]string{"internal/lineage", "raftfsm", "verify"}, leaves...), nil},
 	{"internal/toolstamp", nil, []string{"golang.org/x/sys"}},
 	{"internal/assured", append([]string{"api/gavel", "cas"}, pureLeaves...), protocol},
+	{"internal/lineage/remote", append([]string{"internal/lineage", "api/gavel"}, pureLeaves...), protocol},
 	{"internal/answers", []string{"internal/reapi/pipeline", "cas", "raftfsm", "api", "coordinator/members", "coordinator/service", "internal/assurance", "internal/assured"}, append([]string{"go.etcd.io/bbolt"}, protocol...)},
 	{"internal/sizing", append([]string{"api/action", "api/gavel", "api/words", "sandbox"}, pureLeaves...), nil},
 	{"internal/tokens", []string{"internal/sizing", "raftfsm", "api", "sandbox"}, protocol},

@@ -1,0 +1,53 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"io"
+
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
+
+	gavelv1 "gavel/api/gavel/v1"
+)
+
+// Producers lists the steps that made files.
+func (c *Client) Producers(ctx context.Context, in *gavelv1.ProducersRequest) (*gavelv1.ProducersResponse, error) {
+	return askLineage(ctx, c, gavelv1.Lineage_Producers_FullMethodName, gavelv1.LineageClient.Producers, in)
+}
+
+// StepEvidence returns what a proof needs of some steps.
+func (c *Client) StepEvidence(ctx context.Context, in *gavelv1.EvidenceRequest) (*gavelv1.EvidenceResponse, error) {
+	return askLineage(ctx, c, gavelv1.Lineage_Evidence_FullMethodName, gavelv1.LineageClient.Evidence, in)
+}
+
+// Recall lists the steps that used a worker, an image, a file or a package.
+func (c *Client) Recall(ctx context.Context, in *gavelv1.RecallRequest) (*gavelv1.RecallResponse, error) {
+	return askLineage(ctx, c, gavelv1.Lineage_Recall_FullMethodName, gavelv1.LineageClient.Recall, in)
+}
+
+// askLineage merges the messages of a stream. If the stream breaks, it begins again at another coordinator.
+func askLineage[In, Out any, P interface {
+	*Out
+	proto.Message
+}](ctx context.Context, c *Client, name string, method func(gavelv1.LineageClient, context.Context, *In, ...grpc.CallOption) (grpc.ServerStreamingClient[Out], error), in *In) (all P, err error) {
+	err = c.conn.each(ctx, name, 0, func(ctx context.Context, conn *grpc.ClientConn, opts []grpc.CallOption) error {
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		stream, err := method(gavelv1.NewLineageClient(conn), ctx, in, opts...)
+		for all = new(Out); err == nil; {
+			var part P
+			if part, err = stream.Recv(); err == nil {
+				proto.Merge(all, part)
+			}
+		}
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return all, nil
+}
