@@ -66,11 +66,11 @@ sandbox/%/embed/init.bin: FORCE
 	$(GO) build -ldflags "-s -w" -o $@ ./sandbox/$*/init
 
 # The checker names no commit, so it is linked and compressed again only when its own code changes.
-# Large packages that compute little are not inlined, which keeps the page below 4 MB.
-SMALL = gavel/verify google.golang.org github.com/sigstore github.com/in-toto golang.org/x/crypto regexp encoding/asn1 crypto/x509 net encoding/json reflect time fmt os compress github.com/google
+# Only the packages that compute much are inlined, which keeps the page below 4 MB.
+INLINED = github.com/consensys $(addprefix crypto/internal/fips140,/edwards25519 /nistec /sha256 /sha512 deps) encoding/binary math/bits internal runtime sync
 
 checker: ## verify/ as WebAssembly, which verify/page embeds
-	GOOS=js GOARCH=wasm GOWASM= $(GO) build -buildvcs=false $(SMALL:%='-gcflags=%/...=-dwarf=false -l') -ldflags "-s -w" -o bin/checker.wasm ./verify/cmd/checker
+	GOOS=js GOARCH=wasm GOWASM= $(GO) build -buildvcs=false '-gcflags=all=-dwarf=false -l' $(INLINED:%=-gcflags=%/...=-dwarf=false) -ldflags "-s -w" -o bin/checker.wasm ./verify/cmd/checker
 	@mkdir -p $(CHECKER) && cat "$$($(GO) env GOROOT)/lib/wasm/wasm_exec.js" >$(CHECKER)/wasm_exec.js
 	@gzip -dc $(CHECKER)/checker.wasm.gz 2>/dev/null | cmp -s - bin/checker.wasm || gzip -9n <bin/checker.wasm >$(CHECKER)/checker.wasm.gz
 
