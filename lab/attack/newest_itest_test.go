@@ -84,6 +84,8 @@ func knownWeakness(lane build.Lane, f *Find) string {
 		return "one worker of an operator sets the price of its other one"
 	case lane == build.LaneBatch && f.Goal == HurtRequesters && has(Market, "twins", Yes) && has(Reveal, "bids", No):
 		return "one worker of an operator keeps its ask shut, and builds wait for its other one"
+	case lane == build.LaneRate && f.Goal == HurtRequesters && has(Reveal, "bids", No) && !has(Commit, "result", Limit):
+		return "the first builds of a pool wait 5 s for a worker without an ask"
 	case f.Goal == HurtRequesters && has(Commit, "result", Limit):
 		return "a claimed timeout costs the requester more than its author"
 	}

@@ -20,7 +20,9 @@ func TestKindConfirmsAnOddResult(t *testing.T) {
 	f.Cli(client.ExitUsage, "worker", "kind", "worker-1", "worker-2")
 	var list []client.Worker
 	f.Ask(&list, "worker", "list")
-	if small := []client.SmallKind{{Pool: "default", Domain: "operator", Domains: 1, Needed: 3}}; !slices.Equal(list[0].KindTooSmall, small) || list[8].Kind != "amd" || list[8].KindTooSmall != nil {
+	if small := []client.SmallKind{
+		{Pool: "default", Domain: "operator", Domains: 1, Needed: 3}, {Pool: "rate", Domain: "operator", Domains: 1, Needed: 3},
+	}; !slices.Equal(list[0].KindTooSmall, small) || list[8].Kind != "amd" || list[8].KindTooSmall != nil {
 		t.Errorf("workers: %+v", list)
 	}
 	r := &client.Report{Verdict: "agreed"}
