@@ -164,7 +164,7 @@ func start(ctx context.Context, c Config, in Surroundings) (_ *node, err error) 
 	if err := n.openMembership(g, signer.ID); err != nil {
 		return nil, err
 	}
-	files, err := n.openStores()
+	files, err := n.openStores(signer.ID)
 	if err != nil {
 		return nil, err
 	}
@@ -283,12 +283,13 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 	n.service = service.New(service.Config{
 		Name: c.Name, Address: c.self().Address, Signer: commandKey{signer}, RemoteKey: strings.Contains(c.Key, "://"), FSM: n.fsm, Consensus: raft, Duties: duties,
 		Archive: archive, Members: links.Set, Seats: raft.Seats, Changing: n.members.changing, Behind: n.members.storeBehind,
-		Blobs: files.access, Names: files.names, Evidence: n.evidence, LogURL: c.logURL(), Logs: files.logs, Stores: files, Log: n.log,
+		Blobs: files.access, Names: files.names, Hits: files.hits, Evidence: n.evidence, LogURL: c.logURL(), Logs: files.logs, Stores: files, Log: n.log,
 		Early: c.early(), Direct: c.LocalDirect, Certificate: n.grpcMux.Foreign,
 	})
 	n.onStop(n.service.Finder().Close)
 	n.answers.Farm = n.service
 	n.begin(n.answers.Run)
+	n.begin(files.hits.Run)
 	n.begin(func(ctx context.Context) {
 		select {
 		case err := <-raft.Failed():

@@ -19,6 +19,7 @@ import (
 	"gavel/coordinator/mirror"
 	"gavel/coordinator/retention"
 	"gavel/coordinator/service"
+	"gavel/internal/cirun/runstore"
 	"gavel/internal/reapi/actioncache"
 	"gavel/internal/reapi/asset"
 )
@@ -36,6 +37,7 @@ type stores struct {
 	swept      retention.Store
 	names      *names.Table
 	assets     *asset.Records
+	hits       *runstore.Hits
 	registry   *images.Registry
 	logs       *service.Logs
 
@@ -69,7 +71,7 @@ func (c *Config) StoreDir() string {
 // mirrors reports whether the node shares no directory with the others.
 func (c *Config) mirrors() bool { return c.Mirror || remote.Is(c.Store) }
 
-func (n *node) openStores() (_ *stores, err error) {
+func (n *node) openStores(self [32]byte) (_ *stores, err error) {
 	s := &stores{dir: n.config.StoreDir()}
 	if s.retain, err = retention.Parse(n.config.Retain); err != nil {
 		return nil, err
@@ -91,6 +93,9 @@ func (n *node) openStores() (_ *stores, err error) {
 		}
 	}
 	s.assets = asset.OpenRecords(filepath.Join(s.dir, "assets"), s.mirror, s.retain)
+	s.hits = runstore.OpenHits(runstore.HitsConfig{
+		Dir: filepath.Join(s.dir, "jobs"), Mirror: s.mirror, Runs: runstore.Runs{Kept: s.served.Kept}, Self: self, FSM: n.fsm, Log: n.log,
+	})
 	s.access = service.NewBlobs(s.served, s.accounts, s.registry, s.imageBlobs, n.fsm)
 	n.stores = s
 	return s, nil

@@ -15,7 +15,7 @@ func (s *State) applyAccess(m *build.Command) (out build.Outcome, known bool) {
 	case build.TypeJoinWorker:
 		return decoded(m, func(p *build.JoinWorker) build.Outcome { return s.joinWorker(m.Sender, p) }), true
 	case build.TypeCIRule:
-		return decoded(m, func(p *build.ChangeCIRule) build.Outcome { return s.jobs.changeRule(m.Sender, p) }), true
+		return decoded(m, func(p *build.ChangeCIRule) build.Outcome { return s.changeCIRule(m.Sender, p) }), true
 	case build.TypeReserveToken:
 		return decoded(m, func(p *build.TokenUse) build.Outcome { return s.jobs.reserve(m.Sender, p) }), true
 	case build.TypeStartJob:
@@ -40,8 +40,23 @@ func (s *State) newcomerKey(m *build.Command) (key []byte, ok bool) {
 	return key, key != nil && build.AccountID(key) == m.Sender
 }
 
+// notProven refuses a command that only RuleJobsProven knows. The code is that of the releases, which cannot decode it.
+func notProven(what string) build.Outcome {
+	return build.Refuse(build.CodeMalformed, "%s need rules %d or newer (gavel cluster rules)", what, build.RuleJobsProven.Since())
+}
+
+func (s *State) changeCIRule(sender ID, m *build.ChangeCIRule) build.Outcome {
+	if m.Rule.Demands != (build.CIDemands{}) && !s.Rules().Has(build.RuleJobsProven) {
+		return notProven("the demands of a CI rule")
+	}
+	return s.jobs.changeRule(sender, m)
+}
+
 // startJob opens a job's account if t coordinators have each checked its token.
 func (s *State) startJob(m *build.StartJob) build.Outcome {
+	if m.Run != (ID{}) && !s.Rules().Has(build.RuleJobsProven) {
+		return notProven("the claims of a CI job")
+	}
 	if out := s.keyrings.quorum(s.membership.present(), m.VouchBytes(s.cluster), m.Vouches); out.Code != build.Done {
 		return out
 	}

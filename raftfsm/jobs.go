@@ -49,6 +49,7 @@ type Job struct {
 	Account, Rule, Payer ID
 	Budget               escrow.Credits // that it began with
 	Isolated             bool           // see build.Build.Isolated
+	Run                  ID             // see build.StartJob.Run
 	Ended                bool           // it can submit no more builds
 	Builds               uint32         // that have not settled
 	// UntilWallMillis is when the job ends. After that it is when the account is closed, if Builds is 0.
@@ -61,7 +62,7 @@ func (j *Job) Code(c *wire.Coder) {
 	c.Bytes32(&j.Rule)
 	c.Bytes32(&j.Payer)
 	j.Budget.Code(c)
-	c.Bool(&j.Isolated)
+	build.CodeJob(c, &j.Isolated, &j.Run)
 	c.Bool(&j.Ended)
 	c.U32(&j.Builds)
 	c.I64(&j.UntilWallMillis)
@@ -108,7 +109,7 @@ func (js *jobs) start(m *build.StartJob) build.Outcome {
 	}
 	js.used.add(token, id, m.ExpiresWallMillis)
 	js.move("job budget", r.Payer, id, r.Budget)
-	j := &Job{Account: id, Rule: m.Rule, Payer: r.Payer, Budget: r.Budget, Isolated: m.Isolated}
+	j := &Job{Account: id, Rule: m.Rule, Payer: r.Payer, Budget: r.Budget, Isolated: m.Isolated, Run: m.Run}
 	js.byAccount[id] = j
 	if j.Budget > 0 {
 		js.funded++
@@ -151,11 +152,11 @@ func (js *jobs) allows(m *build.Command, rules build.Rules) build.Outcome {
 	return build.Refuse(build.CodeNotAllowed, "the key of a CI job can only submit and cancel builds")
 }
 
-// submitted counts a new build of a job, and marks it if the job is isolated.
+// submitted counts a new build of a job, and gives it the job's isolation and run.
 func (js *jobs) submitted(b *build.Build) {
 	if j := js.byAccount[b.Requester]; j != nil {
 		j.Builds++
-		b.Isolated = j.Isolated
+		b.Isolated, b.Job = j.Isolated, j.Run
 		js.touch(kindJob, j.Account)
 	}
 }

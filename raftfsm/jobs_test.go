@@ -64,7 +64,7 @@ func TestBuildOutlastsItsJob(t *testing.T) {
 	payer := build.AccountID(f.requesters[0])
 	f.must(f.command(f.admin, build.TypeAdmit, &build.Admit{Operator: "buyer", Members: []build.Member{{Account: payer}}}))
 	job := f.jobOf(f.must(f.addCIRule()), 0)
-	job.Isolated = true
+	job.Isolated, job.Run = true, ID{7}
 	account := f.must(f.startJob(job, 2))
 	id := f.must(f.command(job.Key, build.TypeSubmit, &build.Submit{Terms: f.terms(build.LaneSpot)}))
 	f.refused(build.CodeFunds, f.command(job.Key, build.TypeSubmit, &build.Submit{Terms: f.terms(build.LaneSpot)}))
@@ -85,7 +85,32 @@ func TestBuildOutlastsItsJob(t *testing.T) {
 	if _, open := f.state().Account(account); open {
 		t.Error("the job's account stays")
 	}
+	f.snapshotRestore(1)
+	if b := f.build(id); b.Job != job.Run || !b.Isolated {
+		t.Errorf("the build names the run %x", b.Job)
+	}
 	f.same()
+}
+
+func TestDemandsAndRunsNeedTheirRule(t *testing.T) {
+	for rules, want := range map[build.Rules]build.Code{build.RulesGuarded: build.CodeMalformed, build.RulesAssured: build.Done} {
+		f := newFarm(t, farmOptions{lane: build.LaneSpot, replicas: 2, drop: jobBudget, under: rules})
+		job := f.jobOf(f.must(f.addCIRule()), 0)
+		job.Run = ID{7}
+		strict := build.CIRule{Name: "strict", Payer: build.AccountID(f.requesters[0]), LifeMillis: jobLife, PullRequests: true, Demands: build.CIDemands{Workflow: "ci.yml"}}
+		for _, m := range []build.Command{f.startJob(job, 2), f.command(f.admin, build.TypeCIRule, &build.ChangeCIRule{Rule: strict})} {
+			if want == build.Done {
+				f.must(m)
+			} else {
+				f.refused(want, m)
+			}
+		}
+		f.snapshotRestore(1)
+		if all := f.state().CIRules(); want == build.Done && all[1].ID() != strict.ID() {
+			t.Errorf("the rule is stored as %+v", all[1])
+		}
+		f.same()
+	}
 }
 
 // The payer lacks exactly the budgets of the jobs that have not ended, and nothing stays of a job.

@@ -34,14 +34,23 @@ type CIRule struct {
 	Payer        string   `json:"payer"`
 	Budget       *int64   `json:"budget"` // in micro-credits
 	LifeMillis   int64    `json:"lifetime_millis"`
+	// These are those of build.CIDemands.
+	Environment     string `json:"environment,omitempty"`
+	Workflow        string `json:"workflow,omitempty"`
+	Protected       bool   `json:"protected,omitempty"`
+	UnprotectedTags bool   `json:"unprotected_tags,omitempty"`
 }
 
 // AddCIRule adds a rule, as the admin.
 func (f *Farm) AddCIRule(ctx context.Context, o *CIRule) error {
 	o.Issuer = cmp.Or(strings.TrimSuffix(o.Issuer, "/"), openid.PublicIssuer(o.System))
+	if o.System == build.GitHub && o.Workflow != "" && !strings.Contains(o.Workflow, "/") {
+		o.Workflow = ".github/workflows/" + o.Workflow
+	}
 	r := build.CIRule{
 		Name: o.Name, System: o.System, Issuer: o.Issuer, Repository: o.Repository, RepositoryID: o.RepositoryID,
 		Refs: o.Refs, PullRequests: o.PullRequests, LifeMillis: o.LifeMillis,
+		Demands: build.CIDemands{Environment: o.Environment, Workflow: o.Workflow, Protected: o.Protected, UnprotectedTags: o.UnprotectedTags},
 	}
 	if err := openid.CheckRule(&r); err != nil {
 		return refusal.Malformed("%v", err)
@@ -49,6 +58,9 @@ func (f *Farm) AddCIRule(ctx context.Context, o *CIRule) error {
 	info, accounts, err := f.administered(ctx, ciRules)
 	if err != nil {
 		return err
+	}
+	if r.Demands != (build.CIDemands{}) && !build.Rules(info.Rules).Has(build.RuleJobsProven) {
+		return refusal.Because(fmt.Errorf("--environment, --workflow, --protected and --unprotected-tags need the market's rules %d, and the farm is under rules %d: its admin switches with `gavel cluster rules newest`", build.RuleJobsProven.Since(), info.Rules))
 	}
 	payer, err := accountNamed(accounts, o.Payer)
 	if err != nil {
@@ -95,6 +107,7 @@ func (f *Farm) CIRules(ctx context.Context) ([]CIRule, error) {
 		shown := CIRule{
 			Name: r.Name, System: r.System, Issuer: r.Issuer, Repository: r.Repository, RepositoryID: r.RepositoryID,
 			Refs: append([]string{}, r.Refs...), PullRequests: r.PullRequests, Budget: new(int64(r.Budget)), LifeMillis: r.LifeMillis,
+			Environment: r.Demands.Environment, Workflow: r.Demands.Workflow, Protected: r.Demands.Protected, UnprotectedTags: r.Demands.UnprotectedTags,
 		}
 		if i := slices.IndexFunc(accounts, func(a *gavelv1.Account) bool { return slices.Equal(a.Id, r.Payer[:]) }); i >= 0 {
 			shown.Payer = accounts[i].Name

@@ -16,14 +16,19 @@ func TestCheckRule(t *testing.T) {
 		t.Fatal(err)
 	}
 	for what, change := range map[string]func(*build.CIRule){
-		"plain text":       func(r *build.CIRule) { r.Issuer = "http://ci.example" },
-		"a password":       func(r *build.CIRule) { r.Issuer = "https://a:b@ci.example" },
-		"a URL for a path": func(r *build.CIRule) { r.Repository = "https://ci.example/a/b" },
-		"all repositories": func(r *build.CIRule) { r.Repository = "a/*" },
-		"no branch":        func(r *build.CIRule) { r.Refs = nil },
-		"an empty branch":  func(r *build.CIRule) { r.Refs[0] = "refs/heads/" },
-		"a * inside":       func(r *build.CIRule) { r.Refs[0] = "refs/heads/*/x" },
-		"a long life":      func(r *build.CIRule) { r.LifeMillis = build.MaxJobMillis + 1 },
+		"plain text":                func(r *build.CIRule) { r.Issuer = "http://ci.example" },
+		"a password":                func(r *build.CIRule) { r.Issuer = "https://a:b@ci.example" },
+		"a URL for a path":          func(r *build.CIRule) { r.Repository = "https://ci.example/a/b" },
+		"all repositories":          func(r *build.CIRule) { r.Repository = "a/*" },
+		"no branch":                 func(r *build.CIRule) { r.Refs = nil },
+		"an empty branch":           func(r *build.CIRule) { r.Refs[0] = "refs/heads/" },
+		"a * inside":                func(r *build.CIRule) { r.Refs[0] = "refs/heads/*/x" },
+		"a pattern of environments": func(r *build.CIRule) { r.Demands.Environment = "review/*" },
+		"a workflow with a ref":     func(r *build.CIRule) { r.Demands.Workflow = "ci.yml@main" },
+		"a workflow outside":        func(r *build.CIRule) { r.System, r.Demands.Workflow = build.GitHub, "ci/x.yml" },
+		"no tag to allow":           func(r *build.CIRule) { r.Demands.UnprotectedTags = true },
+		"no ref to protect":         func(r *build.CIRule) { r.Refs, r.PullRequests, r.Demands.Protected = nil, true, true },
+		"a long life":               func(r *build.CIRule) { r.LifeMillis = build.MaxJobMillis + 1 },
 	} {
 		r := rule(build.GitLab)
 		if change(r); CheckRule(r) == nil {

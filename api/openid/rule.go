@@ -4,11 +4,14 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net"
 	"net/url"
 	"regexp"
 	"slices"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 
 	"gavel/raftfsm/build"
 )
@@ -35,6 +38,8 @@ var (
 	repositories = regexp.MustCompile(`^[\w.-]+(/[\w.-]+)+$`)
 	numbers      = regexp.MustCompile(`^[0-9]{0,20}$`)
 	refs         = regexp.MustCompile(`^refs/(heads|tags)/(\*|[^\x00-\x20*?\[]+\*?)$`)
+	commits      = regexp.MustCompile(`^([0-9a-f]{40}|[0-9a-f]{64})$`)
+	workflows    = regexp.MustCompile(`^\.github/workflows/[^/]+\.ya?ml$`)
 )
 
 // CheckRule refuses a rule that is out of range, or that no token can match.
@@ -60,13 +65,37 @@ func CheckRule(r *build.CIRule) error {
 			return fmt.Errorf("%.80q is not a branch or tag: want its name, or the beginning of names and a *", ref)
 		}
 	}
-	return CheckIssuer(r.Issuer)
+	return cmp.Or(checkDemands(r), CheckIssuer(r.Issuer))
 }
+
+func checkDemands(r *build.CIRule) error {
+	d := r.Demands
+	for _, text := range []string{d.Environment, d.Workflow} {
+		if len(text) > build.MaxCITextBytes || !utf8.ValidString(text) || strings.ContainsFunc(text, unicode.IsControl) || strings.Contains(text, "*") {
+			return fmt.Errorf("%.80q is not an environment or a workflow: want its whole name, without a *, in at most %d bytes", text, build.MaxCITextBytes)
+		}
+	}
+	switch {
+	case d.Workflow != "" && (!fs.ValidPath(d.Workflow) || strings.Contains(d.Workflow, "@") || r.System == build.GitHub && !workflows.MatchString(d.Workflow)):
+		return fmt.Errorf("the workflow %.80q: want the path of its file in the repository, such as .github/workflows/release.yml or .gitlab-ci.yml", d.Workflow)
+	case d.Protected && d.UnprotectedTags:
+		return errors.New("give either --protected or --unprotected-tags")
+	case d.Protected && len(r.Refs) == 0:
+		return errors.New("--protected is about branches and tags: give --branch or --tag")
+	case d.UnprotectedTags && (r.System != build.GitLab || !slices.ContainsFunc(r.Refs, isTag)):
+		return errors.New("--unprotected-tags needs --gitlab and --tag")
+	}
+	return nil
+}
+
+func isTag(ref string) bool { return strings.HasPrefix(ref, "refs/tags/") }
 
 // job is what the claims of either system say.
 type job struct {
 	repository, repositoryID, ref, event string
-	isolated                             bool
+	environment                          string
+	workflow                             string // a path in the repository; empty unless the file is from the job's own repository and ref
+	isolated, protected                  bool
 }
 
 // The events that only a repository's members cause, and whose jobs build the ref in the token. Others
@@ -79,10 +108,13 @@ var (
 )
 
 func (c *Claims) job(system string) job {
+	j := job{environment: string(c.Environment), protected: c.Protected == "true"}
 	if system == build.GitHub {
-		return job{c.Repository, string(c.RepositoryID), c.Ref, c.Event, !slices.Contains(ownEventsAtGitHub, c.Event)}
+		j.repository, j.repositoryID, j.ref, j.event = c.Repository, string(c.RepositoryID), c.Ref, c.Event
+		j.isolated, j.workflow = !slices.Contains(ownEventsAtGitHub, c.Event), between(string(c.Workflow), j.repository+"/", "@"+j.ref)
+		return j
 	}
-	j := job{repository: cmp.Or(c.JobProject, c.Project), repositoryID: string(cmp.Or(c.JobProjectID, c.ProjectID)), event: c.Source}
+	j.repository, j.repositoryID, j.event = cmp.Or(c.JobProject, c.Project), string(cmp.Or(c.JobProjectID, c.ProjectID)), c.Source
 	j.isolated = j.repository != c.Project || !slices.Contains(ownEventsAtGitLab, c.Source)
 	switch c.RefType {
 	case "branch":
@@ -90,7 +122,39 @@ func (c *Claims) job(system string) job {
 	case "tag":
 		j.ref = "refs/tags/" + c.Ref
 	}
+	_, afterHost, _ := strings.Cut(string(c.Config), "/")
+	_, server, _ := strings.Cut(c.Issuer, "://") // it has a path if GitLab is installed below one
+	j.workflow = cmp.Or(between(afterHost, j.repository+"//", "@"+j.ref), between(string(c.Config), server+"/"+j.repository+"//", "@"+j.ref))
 	return j
+}
+
+// between returns a text without its beginning and end, or "" if it has others. Names of files and refs
+// may have an @, so nothing is cut at one.
+func between(text, begin, end string) string {
+	text, begins := strings.CutPrefix(text, begin)
+	text, ends := strings.CutSuffix(text, end)
+	if !begins || !ends {
+		return ""
+	}
+	return text
+}
+
+// meets returns nil if a job has what a rule demands. Its errors do not repeat the rule.
+func (j job) meets(r *build.CIRule) error {
+	d := r.Demands
+	sameEnvironment := d.Environment == j.environment || r.System == build.GitHub && strings.EqualFold(d.Environment, j.environment)
+	switch {
+	case d.Environment != "" && !sameEnvironment:
+		return fmt.Errorf("the rule for %s demands another environment than this job's, %q", j.repository, j.environment)
+	case d.Workflow != "" && d.Workflow != j.workflow:
+		return fmt.Errorf("the rule for %s demands another workflow than this job's, %q", j.repository, j.workflow)
+	case j.isolated || j.protected:
+	case d.Protected:
+		return fmt.Errorf("the rule for %s demands a protected branch or tag, and %q is not protected", j.repository, j.ref)
+	case r.System == build.GitLab && isTag(j.ref) && !d.UnprotectedTags:
+		return fmt.Errorf("%q is not protected, so every developer of %s can make it. Protect the tag at GitLab, or get a rule with --unprotected-tags", j.ref, j.repository)
+	}
+	return nil
 }
 
 func (j job) isOf(pattern string) bool {
@@ -101,6 +165,7 @@ func (j job) isOf(pattern string) bool {
 // Match returns the first of the rules that accepts a job, and whether the job is isolated.
 func (c *Claims) Match(rules []*build.CIRule) (rule *build.CIRule, isolated bool, err error) {
 	err = fmt.Errorf("no rule names the repository %q of %s", cmp.Or(c.Repository, c.JobProject, c.Project), c.Issuer)
+	var unmet error // says more than the mismatch of any other rule
 	for _, r := range rules {
 		switch j := c.job(r.System); {
 		case r.Issuer != c.Issuer || !strings.EqualFold(r.Repository, j.repository) || CheckRule(r) != nil:
@@ -110,9 +175,11 @@ func (c *Claims) Match(rules []*build.CIRule) (rule *build.CIRule, isolated bool
 			err = fmt.Errorf("a job of the event %q may run code from outside, and no rule for %s has --pull-requests", j.event, j.repository)
 		case !j.isolated && !slices.ContainsFunc(r.Refs, j.isOf):
 			err = fmt.Errorf("no rule for %s names %q", j.repository, j.ref)
+		case j.meets(r) != nil:
+			unmet = j.meets(r)
 		default:
 			return r, j.isolated, nil
 		}
 	}
-	return nil, false, fmt.Errorf("%w: the farm's admin adds rules with gavel ci add", err)
+	return nil, false, fmt.Errorf("%w: the farm's admin adds rules with gavel ci add", cmp.Or(unmet, err))
 }

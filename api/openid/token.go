@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"strings"
 
+	"gavel/internal/cirun"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -39,6 +40,34 @@ type Claims struct {
 	JobProjectID json.Number `json:"job_project_id"`
 	RefType      string      `json:"ref_type"`
 	Source       string      `json:"pipeline_source"`
+
+	Commit      scalar `json:"sha"`
+	Protected   scalar `json:"ref_protected"` // "true" or "false"
+	Environment scalar `json:"environment"`
+	// Workflow is acme/app/.github/workflows/ci.yml@refs/heads/main at GitHub. It is the file that the event
+	// has started, and not one that this file calls.
+	Workflow   scalar `json:"workflow_ref"`
+	RunID      scalar `json:"run_id"`
+	RunAttempt scalar `json:"run_attempt"`
+	// Config is gitlab.com/acme/app//.gitlab-ci.yml@refs/heads/main at GitLab. It is null if the file lies
+	// in another project.
+	Config     scalar `json:"ci_config_ref_uri"`
+	PipelineID scalar `json:"pipeline_id"`
+	JobID      scalar `json:"job_id"`
+}
+
+// scalar is a claim as text, whether the token has a string, a number or a boolean. It is empty for any other
+// claim, and for one that a cirun.Run cannot hold.
+type scalar string
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (s *scalar) UnmarshalJSON(raw []byte) error {
+	var text string
+	if json.Unmarshal(raw, &text) != nil && raw[0] != '{' && raw[0] != '[' {
+		text = string(raw)
+	}
+	*s = scalar(cirun.Fitting(text))
+	return nil
 }
 
 // Read returns a token's claims without checking who made it.
@@ -67,6 +96,25 @@ func (c *Claims) Use(key []byte) build.TokenUse {
 		Key: key, Token: wire.NewHasher("ci-token").Text(c.Issuer).Text(c.ID).Sum(),
 		ExpiresWallMillis: min(c.Expires*1000, c.IssuedAt*1000+build.MaxTokenMillis),
 	}
+}
+
+// Run returns what the claims say about the job that a rule has accepted for a key.
+func (c *Claims) Run(r *build.CIRule, key []byte) *cirun.Run {
+	j := c.job(r.System)
+	run := &cirun.Run{
+		// The log has only a hash of the token's random id.
+		Salt: wire.NewHasher("ci-run-salt").Text(c.Issuer).Text(c.ID).Sum(), Account: build.AccountID(key), Payer: r.Payer,
+		Rule: r.Name, Isolated: j.isolated, IssuedUnix: c.IssuedAt, System: r.System, Issuer: c.Issuer,
+		Repository: cirun.Fitting(j.repository), RepositoryID: cirun.Fitting(j.repositoryID), Ref: cirun.Fitting(j.ref), Event: cirun.Fitting(j.event),
+		Protected: j.protected, Environment: j.environment, Workflow: string(c.Workflow), Run: string(c.RunID), Attempt: string(c.RunAttempt),
+	}
+	if r.System == build.GitLab {
+		run.Workflow, run.Run, run.Attempt = string(c.Config), string(c.PipelineID), string(c.JobID)
+	}
+	if commits.MatchString(string(c.Commit)) {
+		run.Commit = string(c.Commit)
+	}
+	return run
 }
 
 // Audience is what a system's tokens must be made for. A job of GitHub chooses it while it runs, so

@@ -15,6 +15,7 @@ import (
 	"github.com/coreos/go-oidc/v3/oidc"
 
 	"gavel/api/openid"
+	"gavel/internal/cirun"
 	"gavel/raftfsm/build"
 )
 
@@ -30,35 +31,41 @@ type Checker struct {
 // Check returns the job that a token allows for a key, without vouches, and its rule. Whether the token
 // is reserved or used is for the farm state to say.
 func (c *Checker) Check(ctx context.Context, cluster build.ID, rules []*build.CIRule, token string, key []byte, now time.Time) (*build.StartJob, *build.CIRule, error) {
+	job, rule, _, err := c.CheckRun(ctx, cluster, rules, token, key, now)
+	return job, rule, err
+}
+
+// CheckRun is Check, and also returns what the token proves about the job.
+func (c *Checker) CheckRun(ctx context.Context, cluster build.ID, rules []*build.CIRule, token string, key []byte, now time.Time) (*build.StartJob, *build.CIRule, *cirun.Run, error) {
 	claims, err := openid.Read(token)
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, nil, err
 	}
 	issuer := claims.Issuer
 	if !slices.ContainsFunc(rules, func(r *build.CIRule) bool { return r.Issuer == issuer }) || openid.CheckIssuer(issuer) != nil {
-		return nil, nil, fmt.Errorf("no rule names the issuer %.80q: the farm's admin adds rules with gavel ci add", issuer)
+		return nil, nil, nil, fmt.Errorf("no rule names the issuer %.80q: the farm's admin adds rules with gavel ci add", issuer)
 	}
 	checked, err := c.verify(ctx, issuer, token, now)
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, nil, err
 	}
 	claims = new(openid.Claims) // from here on only what the signature covers
 	if err := checked.Claims(claims); err != nil {
-		return nil, nil, fmt.Errorf("the token's claims cannot be read: %w", err)
+		return nil, nil, nil, fmt.Errorf("the token's claims cannot be read: %w", err)
 	}
 	rule, isolated, err := claims.Match(rules)
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, nil, err
 	}
 	// With a second audience, another service would get a token that is good here.
 	if want := openid.Audience(rule.System, cluster, key); !slices.Equal(checked.Audience, []string{want}) {
-		return nil, nil, fmt.Errorf("the token has the audience %q, and this farm wants only %q", checked.Audience, want)
+		return nil, nil, nil, fmt.Errorf("the token has the audience %q, and this farm wants only %q", checked.Audience, want)
 	}
 	job := &build.StartJob{TokenUse: claims.Use(key), Rule: rule.ID(), Isolated: isolated}
 	if job.ExpiresWallMillis <= now.UnixMilli() {
-		return nil, nil, errors.New("the token is older than an hour: run gavel ci login at the start of the job")
+		return nil, nil, nil, errors.New("the token is older than an hour: run gavel ci login at the start of the job")
 	}
-	return job, rule, nil
+	return job, rule, claims.Run(rule, key), nil
 }
 
 // verify checks signature, issuer and times. It keeps no oidc.Provider, because that would trust a key

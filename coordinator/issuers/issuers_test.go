@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"gavel/api/openid"
+	"gavel/internal/cirun"
 	"gavel/internal/testkit/issuertest"
 	"gavel/raftfsm/build"
 )
@@ -80,6 +81,83 @@ func TestWhichJobsAreAccepted(t *testing.T) {
 	if n := i.Asked.Load(); n != 2 {
 		t.Errorf("the issuer was asked %d times for its two documents", n)
 	}
+}
+
+func TestDemands(t *testing.T) {
+	i := issuertest.New(t)
+	type demands = build.CIDemands
+	const hub, lab, ci = build.GitHub, build.GitLab, ".github/workflows/ci.yml"
+	tag := func(protected any) claims { return claims{"ref_type": "tag", "ref": "v1", "ref_protected": protected} }
+	var checker Checker
+	for _, c := range []struct {
+		system string
+		demands
+		change  claims
+		refusal string
+	}{
+		{lab, demands{}, tag("false"), "Protect the tag"}, // as a rule of a release is stored
+		{lab, demands{}, tag(nil), "Protect the tag"},
+		{lab, demands{}, tag("true"), ""},
+		{lab, demands{UnprotectedTags: true}, tag("false"), ""},
+		{hub, demands{}, claims{"ref": "refs/tags/v1"}, ""},
+		{lab, demands{Protected: true}, nil, "not protected"},
+		{lab, demands{Protected: true}, claims{"ref_protected": "true"}, ""},
+		{hub, demands{Protected: true}, nil, "not protected"},
+		{hub, demands{Protected: true}, claims{"ref_protected": nil}, "not protected"},
+		{hub, demands{Protected: true}, claims{"ref_protected": true}, ""},
+		{hub, demands{Protected: true}, claims{"event_name": "pull_request"}, ""},
+		{hub, demands{Environment: "prod"}, nil, "another environment"},
+		{hub, demands{Environment: "prod"}, claims{"event_name": "pull_request"}, "another environment"},
+		{hub, demands{Environment: "prod"}, claims{"environment": "Prod"}, ""},
+		{lab, demands{Environment: "prod"}, claims{"environment": "Prod"}, "another environment"},
+		{lab, demands{Environment: "prod"}, claims{"environment": "prod"}, ""},
+		{hub, demands{Workflow: ci}, nil, ""},
+		{hub, demands{Workflow: ".github/workflows/release.yml"}, nil, "another workflow"},
+		{hub, demands{Workflow: ci}, claims{"workflow_ref": "acme/app/" + ci + "@x.yml@refs/heads/main"}, "another workflow"},
+		{hub, demands{Workflow: ci}, claims{"workflow_ref": "acme/lib/" + ci + "@refs/heads/main"}, "another workflow"},
+		{hub, demands{Workflow: ci}, claims{"workflow_ref": "acme/app/" + ci + "@refs/heads/other"}, "another workflow"},
+		{lab, demands{Workflow: ".gitlab-ci.yml"}, nil, ""},
+		{lab, demands{Workflow: ".gitlab-ci.yml"}, claims{"ci_config_ref_uri": nil}, "another workflow"},
+		{lab, demands{Workflow: ".gitlab-ci.yml"}, claims{"ci_config_ref_uri": "gitlab.example/other/acme/app//.gitlab-ci.yml@refs/heads/main"}, "another workflow"},
+	} {
+		all := rules(i, c.system, true)
+		all[0].Demands = c.demands
+		token := i.Token(openid.Audience(c.system, cluster, key), map[string]claims{hub: push, lab: issuertest.GitLab("push", "main")}[c.system], c.change)
+		_, _, err := checker.Check(t.Context(), cluster, all, token, key, time.Now())
+		if (err == nil) != (c.refusal == "") || err != nil && !strings.Contains(err.Error(), c.refusal) {
+			t.Errorf("%s %+v, %v: %v, want %q", c.system, c.demands, c.change, err, c.refusal)
+		}
+	}
+}
+
+func TestRunHasTheClaims(t *testing.T) {
+	i := issuertest.New(t)
+	var checker Checker
+	run := func(system string, all ...claims) *cirun.Run {
+		t.Helper()
+		_, _, r, err := checker.CheckRun(t.Context(), cluster, rules(i, system, true), i.Token(openid.Audience(system, cluster, key), all...), key, time.Now())
+		if err != nil || !r.Fits() {
+			t.Fatal(r, err)
+		}
+		return r
+	}
+	const about = "/acme/app, commit " + issuertest.Commit + ", ref refs/heads/main, workflow "
+	hub, lab := run(build.GitHub, push), run(build.GitLab, issuertest.GitLab("push", "main"), claims{"pipeline_id": 4711})
+	if want := "a job of " + i.URL + about + "acme/app/.github/workflows/ci.yml@refs/heads/main, run 4711"; hub.String() != want {
+		t.Errorf("%s, want %s", hub, want)
+	}
+	if want := "a job of " + i.URL + about + "gitlab.example/acme/app//.gitlab-ci.yml@refs/heads/main, run 4711"; lab.String() != want {
+		t.Errorf("%s, want %s", lab, want)
+	}
+	if again := run(build.GitHub, push); again.Salt == hub.Salt {
+		t.Error("two tokens have one salt, so the log's readers could guess the claims")
+	}
+	long := strings.Repeat("x", 400)
+	odd := run(build.GitHub, push, claims{"sha": "main", "workflow_ref": long + "x", "run_id": []int{1}, "run_attempt": "a\x00"})
+	if odd.Commit+odd.Workflow+odd.Run+odd.Attempt != "" {
+		t.Errorf("malformed claims are kept: %+v", odd)
+	}
+	run(build.GitHub, push, claims{"ref": long, "event_name": long, "environment": long, "workflow_ref": long, "run_id": long, "run_attempt": long})
 }
 
 func TestOnlyTheNamedIssuerCounts(t *testing.T) {

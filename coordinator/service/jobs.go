@@ -114,7 +114,7 @@ func (s *Server) checkToken(ctx context.Context, token string, key []byte) (*bui
 	if err != nil {
 		return nil, err
 	}
-	job, rule, err := s.issuers.Check(ctx, s.cluster, rules, token, key, s.now())
+	job, rule, run, err := s.issuers.CheckRun(ctx, s.cluster, rules, token, key, s.now())
 	switch {
 	case ctx.Err() != nil: // enough others have answered
 		return nil, status.FromContextError(ctx.Err()).Err()
@@ -126,7 +126,34 @@ func (s *Server) checkToken(ctx context.Context, token string, key []byte) (*bui
 	case rule.System != build.GitHub: // the audience does not name the key
 		_, err = s.checkReserved(ctx, &job.TokenUse)
 	}
-	return job, err
+	var proven bool
+	if s.FSM.Read(func(st *raftfsm.State) { proven = st.Rules().Has(build.RuleJobsProven) }); err != nil || !proven {
+		return job, err
+	}
+	// The run is kept before this node vouches for its digest, so the log never names a run that nobody has.
+	if job.Run, err = s.Runs.Put(ctx, run); err != nil {
+		s.Log.Warn("the claims of a CI job cannot be kept", "error", err)
+		return nil, status.Errorf(codes.Aborted, "%s cannot store the job's claims: try again", s.Name)
+	}
+	return job, nil
+}
+
+// noteAnswered records that a CI job's submission was answered with an earlier build.
+func (s *Server) noteAnswered(m *build.Command, with build.ID) {
+	var p build.Submit
+	if m.Type == build.TypeSubmit && wire.Decode(m.Payload, &p) == nil && with != build.BuildID(s.cluster, m.Sender, m.Request, &p.Terms) {
+		s.NoteHit(m.Sender, with, -1)
+	}
+}
+
+// NoteHit records that an account was given a result from a cache, if it is a CI job's and not isolated. row is the
+// result's number in a shift, or -1.
+func (s *Server) NoteHit(account, of build.ID, row int) {
+	var job raftfsm.Job
+	s.FSM.Read(func(st *raftfsm.State) { job, _ = st.Job(account) })
+	if s.Hits != nil && job.Run != (build.ID{}) && !job.Isolated {
+		s.Hits.Note(job.Run, of, row)
+	}
 }
 
 // Exchange opens a job's account. The token itself never enters the log.

@@ -20,6 +20,7 @@ import (
 	"gavel/coordinator/issuers"
 	"gavel/coordinator/members"
 	"gavel/coordinator/publish"
+	"gavel/internal/cirun/runstore"
 	"gavel/internal/farmimages"
 	"gavel/raftfsm"
 	"gavel/raftfsm/beacon"
@@ -88,7 +89,8 @@ type Config struct {
 	Changing  func() string           // what a change of members waits for; may be nil
 	Behind    func() bool             // see NodeStatus.StoreBehind; may be nil
 	Blobs     *Blobs
-	Names     *names.Table // of blobs by BLAKE3
+	Names     *names.Table   // of blobs by BLAKE3
+	Hits      *runstore.Hits // what CI jobs got from the caches; may be nil
 	Evidence  Evidence
 	LogURL    string // where the log is published; empty if it is not
 	Logs      *Logs
@@ -104,7 +106,8 @@ type Config struct {
 type Server struct {
 	gavelv1.UnimplementedFarmServer
 	Config
-	id        build.ID // of this coordinator
+	Runs      runstore.Runs // what the tokens of CI jobs have proved
+	id        build.ID      // of this coordinator
 	cluster   build.ID
 	pending   *gate // calls that wait for Raft or for disks
 	streams   *gate
@@ -122,6 +125,9 @@ func New(c Config) *Server {
 	s := &Server{
 		Config: c, id: build.AccountID(c.Signer.PublicPKIX()), now: time.Now, checks: make(chan struct{}, submissions), issuers: new(issuers.Checker),
 		pending: newGate("calls", maxPending, maxPendingAll), streams: newGate("streams", maxStreams, maxStreamsAll),
+	}
+	if c.Blobs != nil {
+		s.Runs.Kept = c.Blobs.store.Kept
 	}
 	if c.RemoteKey {
 		s.greetings = new(greetings)

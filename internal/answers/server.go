@@ -55,6 +55,7 @@ func (s *Server) Release(ctx context.Context, account, id build.ID, row int, o a
 	if err != nil {
 		return err
 	}
+	s.Farm.NoteHit(account, id, row)
 	if confirmed(b, row) {
 		return s.note(account, id, Cached)
 	}

@@ -32,7 +32,7 @@ var rooms = []room{
 	{"docs/examples", []string{"api"}, nil},
 	// The contract's commands are canonical records of the leaves, and its client
 	// and the mapping of REAPI actions serve requesters and workers alike.
-	{"api", append([]string{"internal/assured", "cas", "verify/attest"}, pureLeaves...), append([]string{"github.com/bazelbuild/remote-apis"}, protocol...)},
+	{"api", append([]string{"internal/cirun", "internal/assured", "cas", "verify/attest"}, pureLeaves...), append([]string{"github.com/bazelbuild/remote-apis"}, protocol...)},
 	// What a program does with a farm; it knows neither coordinator nor worker.
 	{"api/client", append([]string{"internal/sizing", "internal/tokens/logkey", "internal/annex", "internal/ociimage", "internal/assured", "api", "cas", "verify", "raftfsm", "sandbox"}, leaves...), append([]string{"github.com/opencontainers/go-digest", "golang.org/x/sys"}, protocol...)},
 	{"api/client/upload", append([]string{"api", "cas", "verify", "sandbox", "internal/gitconfig"}, leaves...), nil},
@@ -74,6 +74,9 @@ var rooms = []room{
 	// The browser runs these two, so they link neither REAPI's generated code nor gRPC.
 	{"internal/lineage", append([]string{"verify/attest"}, pureLeaves...), []string{"google.golang.org/protobuf/encoding/protowire"}},
 	{"internal/lineage/check", append([]string{"internal/lineage", "raftfsm", "verify"}, leaves...), nil},
+	{"internal/lineage/provenance", append([]string{"internal/lineage", "internal/cirun", "raftfsm", "verify"}, leaves...), []string{"github.com/cyberphone/json-canonicalization", "github.com/in-toto/attestation"}},
+	{"internal/cirun", pureLeaves, nil},
+	{"internal/cirun/runstore", []string{"internal/cirun", "raftfsm", "cas", "coordinator/mirror"}, nil},
 	{"internal/toolstamp", nil, []string{"golang.org/x/sys"}},
 	{"internal/assured", append([]string{"api/gavel", "cas"}, pureLeaves...), protocol},
 	{"internal/lineage/remote", append([]string{"internal/lineage", "api/gavel"}, pureLeaves...), protocol},

@@ -34,6 +34,59 @@ type CIRule struct {
 	Payer        ID
 	Budget       escrow.Credits // of one job
 	LifeMillis   int64          // of one job's key
+	Demands      CIDemands      // only under RuleJobsProven
+}
+
+// CIDemands narrow a rule by further claims of the token.
+type CIDemands struct {
+	Environment string // that the job runs in; empty accepts any
+	Workflow    string // the path of the job's file in the repository; empty accepts any
+	Protected   bool   // the branch or tag must be protected
+	// UnprotectedTags accepts tags of GitLab that are not protected. Other rules refuse them.
+	UnprotectedTags bool
+}
+
+// Code is the canonical encoding.
+func (d *CIDemands) Code(c *wire.Coder) {
+	c.String(&d.Environment, MaxCITextBytes)
+	c.String(&d.Workflow, MaxCITextBytes)
+	c.Bool(&d.Protected)
+	c.Bool(&d.UnprotectedTags)
+	if c.Err() == nil && *d == (CIDemands{}) {
+		c.Refuse("empty demands are written by leaving them out")
+	}
+}
+
+// flagMore is the bit of a boolean's byte that says that an optional part follows. Without the part, a
+// record has the encoding of the releases.
+const flagMore = 2
+
+// codeBoolAndMore codes a boolean, and returns whether an optional part follows it.
+func codeBoolAndMore(c *wire.Coder, flag *bool, more bool) bool {
+	var flags uint8
+	if *flag {
+		flags = 1
+	}
+	if more {
+		flags |= flagMore
+	}
+	if c.U8(&flags); flags > 1|flagMore {
+		c.Refuse("bool is %d", flags)
+	}
+	if c.Decoding() {
+		*flag = flags&1 != 0
+	}
+	return c.Err() == nil && flags&flagMore != 0
+}
+
+// CodeJob codes whether a CI job is isolated, and the digest of its run if that is not zero.
+func CodeJob(c *wire.Coder, isolated *bool, run *ID) {
+	if !codeBoolAndMore(c, isolated, *run != ID{}) {
+		return
+	}
+	if c.Bytes32(run); c.Err() == nil && *run == (ID{}) {
+		c.Refuse("a run of zeros is written by leaving it out")
+	}
 }
 
 // Code is the canonical encoding.
@@ -42,7 +95,9 @@ func (r *CIRule) Code(c *wire.Coder) {
 		c.String(text, MaxCITextBytes)
 	}
 	c.Strings(&r.Refs, MaxCIRefs, MaxCITextBytes)
-	c.Bool(&r.PullRequests)
+	if codeBoolAndMore(c, &r.PullRequests, r.Demands != CIDemands{}) {
+		r.Demands.Code(c)
+	}
 	c.Bytes32(&r.Payer)
 	c.I64((*int64)(&r.Budget))
 	c.I64(&r.LifeMillis)
@@ -88,13 +143,16 @@ type StartJob struct {
 	Rule     ID
 	Isolated bool
 	Vouches  []Vouch // over VouchBytes, ascending
+	// Run is the digest of what the token says about the job (internal/cirun). It hides that from the log's
+	// readers. Only under RuleJobsProven.
+	Run ID
 }
 
 // Code is the canonical encoding.
 func (m *StartJob) Code(c *wire.Coder) {
 	m.TokenUse.Code(c)
 	c.Bytes32(&m.Rule)
-	c.Bool(&m.Isolated)
+	CodeJob(c, &m.Isolated, &m.Run)
 	wire.Records(c, &m.Vouches, 64)
 }
 

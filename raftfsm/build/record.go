@@ -311,6 +311,8 @@ type Build struct {
 	// Isolated says that the result must answer no other account, because a CI job submitted the build
 	// that may run code from outside. Only under RulesOperated.
 	Isolated bool
+	// Job, unless zero, is StartJob.Run of the CI job that ordered the build. Only under RuleJobsProven.
+	Job ID
 	// Order, unless zero, is the standing order under which a coordinator submitted the build. Only under RuleStandingOrders.
 	Order ID
 	// Ceiling is the most that the builder is paid, because few workers were free; 0 for none. KeptBack
@@ -377,7 +379,11 @@ func (b *Build) Code(c *wire.Coder) {
 	}
 	if b.Rules.Has(RuleKinds) {
 		b.Kinds.Code(c)
-		c.Bool(&b.Isolated)
+		if b.Rules.Has(RuleJobsProven) {
+			CodeJob(c, &b.Isolated, &b.Job)
+		} else {
+			c.Bool(&b.Isolated)
+		}
 	}
 	if b.Rules.Has(RuleCeiling) {
 		b.Ceiling.Code(c)

@@ -115,6 +115,8 @@ const (
 	RulePlatforms = Rule(RulesAssured) // the admin says what platform properties mean, and terms may name a kind of machines
 	RuleTeams     = Rule(RulesAssured) // the admin says which accounts share cached results
 
+	RuleJobsProven = Rule(RulesAssured) // a CI rule may demand more claims, and a job's builds name the digest of its token's claims
+
 	RuleDeclaredSize = Rule(RulesAssured) // terms may declare a build's size, and openings say how long a run took
 	RulePoolSettings = Rule(RulesAssured) // a pool may have fees and a time for bids of its own
 	RuleRates        = Rule(RulesAssured) // a rate pool pays builder and validators by rate and time

@@ -82,6 +82,8 @@ prints the two settings that the jobs need. Neither is a secret.
   gavel ci add app --github acme/app --branch main --tag 'v*'
   gavel ci add app-prs --github acme/app --pull-requests --payer prs --budget 30
   gavel ci add lib --gitlab acme/lib --branch main --issuer https://git.example
+  gavel ci add ship --github acme/app --tag 'v*' --protected \
+      --environment production --workflow release.yml
 
 Each job gets the budget from the payer, and what it does not spend returns.
 The number of jobs is limited only by the payer's credits, so give pull requests
@@ -90,7 +92,10 @@ a payer of their own.
 --branch and --tag accept jobs that a push, a schedule, a release or a member
 started. --pull-requests accepts all other jobs, on any branch, and isolates
 them: no other account gets their results from a cache. If several rules accept
-a job, the first by name counts.`,
+a job, the first by name counts.
+
+A tag of GitLab must be protected, unless the rule has --unprotected-tags.
+Branches, and tags of GitHub, must be protected only with --protected.`,
 		Args: cli.Wants("NAME"),
 	}, o.add)
 	f := c.Flags()
@@ -101,6 +106,10 @@ a job, the first by name counts.`,
 	f.StringArrayVar(&o.branches, "branch", nil, "a `BRANCH` whose jobs are accepted; a * at the end stands for any rest; repeat it for more")
 	f.StringArrayVar(&o.tags, "tag", nil, "a `TAG` whose jobs are accepted, written as for --branch")
 	f.BoolVar(&o.rule.PullRequests, "pull-requests", false, "accept jobs that may run code from outside, and isolate them")
+	f.BoolVar(&o.rule.Protected, "protected", false, "accept a branch or tag only if it is protected")
+	f.BoolVar(&o.rule.UnprotectedTags, "unprotected-tags", false, "at GitLab, also accept tags that are not protected")
+	f.StringVar(&o.rule.Environment, "environment", "", "accept only jobs in the environment of this `NAME`")
+	f.StringVar(&o.rule.Workflow, "workflow", "", "accept only jobs of this `FILE` of the repository, such as release.yml or .gitlab-ci.yml")
 	f.StringVar(&o.rule.Payer, "payer", "requester", "the `ACCOUNT` that pays for the jobs")
 	f.Var(&o.budget, "budget", "what one job may spend, in credits (default: 100; 0 in a private farm)")
 	f.DurationVar(&o.life, "lifetime", 15*time.Minute, "how long a job can submit builds; its builds may run longer")
@@ -128,6 +137,13 @@ func (o *ruleFlags) add(ctx context.Context, f *client.Farm, term *cli.Terminal,
 	}
 	if err != nil {
 		return cli.NotDone("no rule was added", err)
+	}
+	switch {
+	case r.Protected || len(o.tags) == 0:
+	case r.System == build.GitLab && !r.UnprotectedTags:
+		term.Say("only protected tags are accepted: protect them in the project's settings at GitLab")
+	default:
+		term.Say("tags that are not protected are accepted too, so everybody who may push to %s can start such a job. --protected refuses them", r.Repository)
 	}
 	term.Say("a job of %s gets %s credits of %s for %s. Set these variables in the repository:", r.Repository, escrow.Credits(*r.Budget), r.Payer, words.Lasting(o.life))
 	_, err = fmt.Fprintf(term.Out, "GAVEL_FARM=%s\n%s=%x\n", cli.Visible(strings.Join(addresses, ",")), clusterVariable, f.Cluster())
@@ -159,19 +175,38 @@ The jobs that have logged in are the accounts ci-RULE-… of gavel account.`,
 		w := tabwriter.NewWriter(term.Out, 0, 0, 2, ' ', 0)
 		fmt.Fprintln(w, "rule\trepository\taccepts\tpayer\tbudget\tlifetime\tissuer")
 		for _, r := range rules {
-			if r.PullRequests {
-				r.Refs = append(r.Refs, "pull requests")
-			}
 			if r.RepositoryID != "" {
 				r.Repository += " (" + r.RepositoryID + ")"
 			}
-			fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", cli.Visible(r.Name), cli.Visible(r.Repository), cli.Visible(strings.Join(r.Refs, ", ")),
+			fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", cli.Visible(r.Name), cli.Visible(r.Repository), cli.Visible(accepted(r)),
 				cli.Visible(r.Payer), escrow.Credits(*r.Budget), words.Lasting(time.Duration(r.LifeMillis)*time.Millisecond), cli.Visible(r.Issuer))
 		}
 		return w.Flush()
 	})
 	c.Flags().BoolVar(&asJSON, "json", false, "print the rules as JSON, with budgets in micro-credits")
 	return c
+}
+
+// accepted says in words which jobs a rule accepts.
+func accepted(r client.CIRule) string {
+	var refs []string
+	for _, ref := range r.Refs {
+		if r.Protected || r.System == build.GitLab && !r.UnprotectedTags && strings.HasPrefix(ref, "refs/tags/") {
+			ref += " if protected"
+		}
+		refs = append(refs, ref)
+	}
+	if r.PullRequests {
+		refs = append(refs, "pull requests")
+	}
+	text := strings.Join(refs, ", ")
+	if r.Environment != "" {
+		text += "; environment " + r.Environment
+	}
+	if r.Workflow != "" {
+		text += "; workflow " + r.Workflow
+	}
+	return text
 }
 
 func removeCommand() *cobra.Command {

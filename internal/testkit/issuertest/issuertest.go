@@ -3,6 +3,7 @@
 package issuertest
 
 import (
+	"cmp"
 	"crypto"
 	"crypto/rand"
 	"crypto/rsa"
@@ -62,7 +63,7 @@ func (i *Issuer) serve(w http.ResponseWriter, r *http.Request) {
 	case r.URL.Path == "/keys":
 		answer = Claims{"keys": []Claims{{"kty": "RSA", "kid": "1", "e": "AQAB", "n": encode(i.key.Load().N.Bytes())}}}
 	case r.URL.Path == "/token" && r.Header.Get("Authorization") == "Bearer runner":
-		answer = Claims{"value": i.Token(q.Get("audience"), GitHub(q.Get("event"), q.Get("ref")))}
+		answer = Claims{"value": i.Token(q.Get("audience"), GitHub(q.Get("event"), q.Get("ref")), Claims{"sha": cmp.Or(q.Get("sha"), Commit)})}
 	case r.URL.Path == "/moved":
 		http.Redirect(w, r, q.Get("to"), http.StatusFound)
 		return
@@ -98,12 +99,22 @@ func (i *Issuer) Runner(event, ref string) []string {
 	return []string{"ACTIONS_ID_TOKEN_REQUEST_TOKEN=runner", "ACTIONS_ID_TOKEN_REQUEST_URL=" + i.URL + "/token?" + url.Values{"event": {event}, "ref": {ref}}.Encode()}
 }
 
+// Commit is that of a job, unless a test gives another.
+const Commit = "0123456789abcdef0123456789abcdef01234567"
+
 // GitHub are the claims of a job of the repository acme/app.
 func GitHub(event, ref string) Claims {
-	return Claims{"repository": "acme/app", "repository_id": "74", "event_name": event, "ref": ref}
+	return Claims{
+		"repository": "acme/app", "repository_id": "74", "event_name": event, "ref": ref, "ref_protected": "false", "sha": Commit,
+		"workflow_ref": "acme/app/.github/workflows/ci.yml@" + ref, "run_id": "4711", "run_attempt": "1",
+	}
 }
 
 // GitLab are the claims of a job of the project acme/app.
 func GitLab(source, branch string) Claims {
-	return Claims{"project_path": "acme/app", "project_id": "74", "job_project_path": "acme/app", "job_project_id": "74", "pipeline_source": source, "ref": branch, "ref_type": "branch"}
+	return Claims{
+		"project_path": "acme/app", "project_id": "74", "job_project_path": "acme/app", "job_project_id": "74", "pipeline_source": source,
+		"ref": branch, "ref_type": "branch", "ref_protected": "false", "sha": Commit,
+		"ci_config_ref_uri": "gitlab.example/acme/app//.gitlab-ci.yml@refs/heads/" + branch, "pipeline_id": "4711", "job_id": "815",
+	}
 }

@@ -1,0 +1,150 @@
+// Package cirun is the record of what a CI job's token proved: repository, commit, ref, workflow and run. It
+// checks no token and stores nothing. The public log has only a record's digest, and the salt keeps its readers
+// from guessing the rest.
+package cirun
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"net/url"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+)
+
+const (
+	// maxTextBytes bounds a claim. A workflow's has a host, a repository, a path and a ref.
+	maxTextBytes = 400
+	// Size is the length of every record, because the store finds a blob by digest and size, and the log has
+	// only the digest. The longest claims that a rule can accept fit.
+	Size = 4096
+)
+
+// Run is one CI job. Its claims are facts about the job, and say nothing about the files that the job sent. A
+// claim is empty if the token lacked it.
+type Run struct {
+	Salt build.ID `json:"-"`
+
+	// What the farm made of the token.
+	Account  build.ID `json:"-"`
+	Payer    build.ID `json:"-"`
+	Rule     string   `json:"rule"`     // its name
+	Isolated bool     `json:"isolated"` // the job may have run code from outside
+	System   string   `json:"system"`   // build.GitHub or build.GitLab
+
+	// The token's claims.
+	Issuer       string `json:"issuer"`
+	IssuedUnix   int64  `json:"issuedAt,string"`
+	Repository   string `json:"repository"`
+	RepositoryID string `json:"repositoryId,omitempty"`
+	Commit       string `json:"commit,omitempty"`
+	Ref          string `json:"ref,omitempty"`
+	Protected    bool   `json:"refProtected"`
+	Event        string `json:"event,omitempty"`
+	Environment  string `json:"environment,omitempty"`
+	Workflow     string `json:"workflow,omitempty"` // workflow_ref, or ci_config_ref_uri
+	Run          string `json:"run,omitempty"`      // run_id, or pipeline_id
+	Attempt      string `json:"attempt,omitempty"`  // run_attempt, or job_id
+}
+
+func (r *Run) texts() []*string {
+	return []*string{&r.Rule, &r.System, &r.Issuer, &r.Repository, &r.RepositoryID, &r.Commit, &r.Ref, &r.Event, &r.Environment, &r.Workflow, &r.Run, &r.Attempt}
+}
+
+// Fitting returns a claim if a Run can hold all of it, and else "". A part of a claim would be another claim.
+func Fitting(text string) string {
+	if len(text) > maxTextBytes || !utf8.ValidString(text) || strings.Contains(text, "\x00") {
+		return ""
+	}
+	return text
+}
+
+// Fits reports whether the record can be encoded.
+func (r *Run) Fits() bool {
+	for _, text := range r.texts() {
+		if Fitting(*text) != *text {
+			return false
+		}
+	}
+	return len(wire.Encode(r)) <= Size-4
+}
+
+// Code is the canonical encoding.
+func (r *Run) Code(c *wire.Coder) {
+	c.Bytes32(&r.Salt)
+	c.Bytes32(&r.Account)
+	c.Bytes32(&r.Payer)
+	c.Bool(&r.Isolated)
+	c.Bool(&r.Protected)
+	c.I64(&r.IssuedUnix)
+	for _, text := range r.texts() {
+		c.String(text, maxTextBytes)
+	}
+}
+
+// Bytes returns the record as it is stored: the length of its encoding, the encoding, and zeros. It must fit.
+func (r *Run) Bytes() []byte {
+	raw, out := wire.Encode(r), make([]byte, Size)
+	binary.BigEndian.PutUint32(out, uint32(len(raw)))
+	copy(out[4:], raw)
+	return out
+}
+
+// Read reads what Bytes has returned.
+func Read(raw []byte) (*Run, error) {
+	r := new(Run)
+	if len(raw) != Size || wire.Decode(raw[4:4+min(binary.BigEndian.Uint32(raw), Size-4)], r) != nil || !r.Fits() || !bytes.Equal(r.Bytes(), raw) {
+		return nil, errors.New("the record of a CI job is malformed")
+	}
+	return r, nil
+}
+
+// Digest is the SHA-256 of Bytes. The job's builds have it as build.Build.Job.
+func (r *Run) Digest() build.ID { return sha256.Sum256(r.Bytes()) }
+
+// RepositoryURL returns where the repository's pages are. The token does not have it, so it follows from the issuer.
+func (r *Run) RepositoryURL() string {
+	server := r.Issuer
+	if u, err := url.Parse(r.Issuer); err == nil && r.System == build.GitHub {
+		host := strings.TrimPrefix(u.Host, "token.actions.")
+		if host == "githubusercontent.com" {
+			host = "github.com"
+		}
+		server = u.Scheme + "://" + host
+	}
+	return server + "/" + r.Repository
+}
+
+// URL returns the page of the run, or "" if the token named none.
+func (r *Run) URL() string {
+	switch {
+	case r.Run == "":
+		return ""
+	case r.System == build.GitLab:
+		return r.RepositoryURL() + "/-/pipelines/" + url.PathEscape(r.Run)
+	case r.Attempt == "":
+		return r.RepositoryURL() + "/actions/runs/" + url.PathEscape(r.Run)
+	}
+	return r.RepositoryURL() + "/actions/runs/" + url.PathEscape(r.Run) + "/attempts/" + url.PathEscape(r.Attempt)
+}
+
+// String describes the job in one line that is safe to print.
+func (r *Run) String() string {
+	line := "a job of " + r.RepositoryURL()
+	for _, part := range [][2]string{{"commit", r.Commit}, {"ref", r.Ref}, {"workflow", r.Workflow}, {"environment", r.Environment}, {"run", r.Run}} {
+		if part[1] != "" {
+			line += fmt.Sprintf(", %s %s", part[0], part[1])
+		}
+	}
+	if r.Isolated {
+		line += ", which may have run code from outside"
+	}
+	quoted := strconv.Quote(line)
+	return quoted[1 : len(quoted)-1]
+}
