@@ -53,7 +53,7 @@ func TestOperatorsDay(t *testing.T) {
 		f.Until(f.Submit(script, "--validators", "1").ID(), func(r *client.Report) bool { return r.State == "running" })
 	}
 	f.Until(f.Submit("sleep 602", "--validators", "1").ID(), func(r *client.Report) bool {
-		return slices.Contains(r.Waiting, "busy with other builds: worker-1, worker-2")
+		return slices.Contains(r.Waiting, "busy with other builds: 2 workers")
 	})
 	var listed []client.Listed
 	f.Ask(&listed, "builds", "--running")
