@@ -142,9 +142,10 @@ type Config struct {
 
 // Pipeline is all stages of an order.
 type Pipeline struct {
-	first Executor
-	farm  *farm
-	tasks *tasks
+	first   Executor
+	batcher *batcher
+	farm    *farm
+	tasks   *tasks
 }
 
 // New makes a pipeline, and has the answers confirmed that the record has open.
@@ -162,7 +163,7 @@ func New(ctx context.Context, c Config) (*Pipeline, error) {
 	refuted, _ := lru.New[cas.Digest, build.ID](maxRefuted) // it fails only without a size
 	next = &provisional{next: next, refuted: refuted, record: c.Record, direct: c.Direct, quiet: b.quiet, farm: f, store: store, tasks: t, log: c.Log}
 	next = &translate{next: next, store: store, info: f.info, key: c.Order.LogKey, ownKey: c.OwnKey, tasks: t, turns: semaphore.NewWeighted(translationsAtOnce)}
-	p := &Pipeline{first: &cache{next: next, results: c.Cache, order: f.order, tasks: t, log: c.Log}, farm: f, tasks: t}
+	p := &Pipeline{first: &cache{next: next, results: c.Cache, order: f.order, tasks: t, log: c.Log}, batcher: b, farm: f, tasks: t}
 	for _, g := range c.Record.Unconfirmed() {
 		t.run(func() { p.reconfirm(g, c) })
 	}

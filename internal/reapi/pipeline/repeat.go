@@ -1,0 +1,33 @@
+package pipeline
+
+import (
+	"context"
+
+	"gavel/api/action"
+	"gavel/cas"
+	"gavel/cas/tree"
+)
+
+// Repeat builds an action of the farm again, past the cache and every earlier build, and waits for its verdict. Its
+// inputs must be in the store. An empty pool is the order's. The answer has no Result.
+func (p *Pipeline) Repeat(ctx context.Context, raw, command []byte, pool string) (Answer, error) {
+	p.tasks.active.Add(1)
+	defer p.tasks.active.Add(-1)
+	of, err := action.Decode(raw, command)
+	if err != nil {
+		return Answer{}, err
+	}
+	inputs, err := tree.Load(ctx, p.farm.store, of.InputRoot, tree.Limits{})
+	if err != nil {
+		return Answer{}, err
+	}
+	a := Action{Name: of.Digest, Fresh: true, verified: true, Prepared: &Prepared{
+		Action: of, Place: action.Place{Pool: pool}, Blobs: map[cas.Digest][]byte{of.Digest: raw, of.Command: command},
+		InputBytes: inputs.Totals.Bytes, inputs: inputs.Totals.Entries + outputWeight*int64(len(of.Outputs)),
+	}}
+	// The attestation of a shift would not state a commit, packages or a withheld command.
+	if of.Source != "" || of.DependencyRoot != (cas.Digest{}) || of.Salt != nil {
+		return p.batcher.finish(ctx, a, outcome{again: 1})
+	}
+	return p.batcher.Execute(ctx, a)
+}
