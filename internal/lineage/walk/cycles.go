@@ -1,0 +1,76 @@
+package walk
+
+import (
+	"cmp"
+	"slices"
+)
+
+// breakCycles is called when all known files have producers. Those that are still not settled wait for each other,
+// such as a file and the step that copies it. It returns one file of each such group whose next producer is to be
+// tried. If a group has no producer left, nothing made its files from other files, so the topmost becomes a leaf.
+func (w *walker) breakCycles() (level []*file) {
+	for len(level) == 0 {
+		if w.open = slices.DeleteFunc(w.open, func(f *file) bool { return f.settled }); len(w.open) == 0 {
+			break
+		}
+		for _, group := range lowestCycles(w.open) {
+			if f := slices.MinFunc(group, byNextProducer); len(f.untried) > 0 {
+				level = append(level, f)
+			} else {
+				f.settle(nil)
+			}
+		}
+	}
+	return level
+}
+
+// byNextProducer puts first the file with the best untried producer, and of equal ones the topmost.
+func byNextProducer(a, b *file) int {
+	if len(a.untried) == 0 || len(b.untried) == 0 {
+		return cmp.Or(len(b.untried)-len(a.untried), a.number-b.number)
+	}
+	x, y := a.untried[0], b.untried[0]
+	return cmp.Or(rank(x)-rank(y), y.Assurance.Confirmations-x.Assurance.Confirmations, a.number-b.number)
+}
+
+// lowestCycles returns the strongly connected groups of unsettled files that wait for no other group
+// (Tarjan, "Depth-first search and linear graph algorithms", 1972).
+func lowestCycles(open []*file) (groups [][]*file) {
+	const grouped = -1
+	place := map[*file]int{} // on the stack, or grouped
+	var stack []*file
+	// visit returns the lowest place that f reaches, and whether it reaches a finished group.
+	var visit func(f *file) (low int, above bool)
+	visit = func(f *file) (low int, above bool) {
+		if at, seen := place[f]; seen && at == grouped {
+			return len(stack), true
+		} else if seen {
+			return at, false
+		}
+		at := len(stack)
+		place[f], low, stack = at, at, append(stack, f)
+		for _, s := range f.tried {
+			for _, in := range s.inputs {
+				if !in.settled {
+					l, a := visit(in)
+					low, above = min(low, l), above || a
+				}
+			}
+		}
+		if low < at {
+			return low, above
+		}
+		if !above {
+			groups = append(groups, slices.Clone(stack[at:]))
+		}
+		for _, member := range stack[at:] {
+			place[member] = grouped
+		}
+		stack = stack[:at]
+		return at, true
+	}
+	for _, f := range open {
+		visit(f)
+	}
+	return groups
+}
