@@ -51,7 +51,7 @@ func (f *Farm) Quote(ctx context.Context, order *Order) (*Quote, error) {
 	if err != nil {
 		return nil, err
 	}
-	pools, err := f.Farm().Pools(ctx, &gavelv1.PoolsRequest{Name: d.pool.Name})
+	pools, err := f.Farm().Pools(ctx, &gavelv1.PoolsRequest{Name: d.pool.Name, ReadsRules: uint32(build.NewestRules)})
 	if err != nil {
 		return nil, fmt.Errorf("asking for pool %s: %w", d.pool.Name, refusal.Plain(err))
 	}

@@ -18,21 +18,27 @@ func (s *Server) Pools(ctx context.Context, r *gavelv1.PoolsRequest) (*gavelv1.P
 		return nil, err
 	}
 	out := &gavelv1.PoolsResponse{}
+	older := !build.Rules(r.ReadsRules).Has(build.RuleRates)
 	s.FSM.Read(func(st *raftfsm.State) {
 		out.FarmMillis = st.Now()
 		for _, p := range st.Pools() {
-			if r.Name == "" || r.Name == p.Name {
-				out.Pools = append(out.Pools, showMarket(st, p))
+			if (r.Name == "" || r.Name == p.Name) && (p.Lane != build.LaneRate || !older) {
+				out.Pools = append(out.Pools, showMarket(st, p, older))
 			}
 		}
 	})
 	return out, nil
 }
 
-func showMarket(st *raftfsm.State, p *build.Pool) *gavelv1.PoolView {
+// showMarket returns a pool with its market. older leaves out what releases before rules 9 cannot decode.
+func showMarket(st *raftfsm.State, p *build.Pool, older bool) *gavelv1.PoolView {
 	k, _ := st.Market(p.Name)
-	public := k.Public()
-	v := &gavelv1.PoolView{Pool: showPool(p, st.Workers(), st.Suspended), Rules: wire.Encode(p), Market: wire.Encode(public), Names: map[string]string{}}
+	public, rules := k.Public(), *p
+	if older {
+		rules.Settings, rules.Lease.Deposit = build.Settings{}, false
+		public.Resale, public.Candle.Rent = build.Resale{}, 0
+	}
+	v := &gavelv1.PoolView{Pool: showPool(p, st.Workers(), st.Suspended), Rules: wire.Encode(&rules), Market: wire.Encode(public), Names: map[string]string{}}
 	v.LeastLeaseBid = int64(st.LeastLeaseBid(p))
 	for _, id := range public.Accounts() {
 		v.Names[hex.EncodeToString(id[:])] = st.Name(id)

@@ -34,7 +34,7 @@ func (f *farm) readings(reader signer, id build.ID) (out []string) {
 	note(info, nil)
 	note(s.Accounts(ctx, &gavelv1.AccountsRequest{}))
 	note(s.Workers(ctx, &gavelv1.WorkersRequest{}))
-	note(s.Pools(ctx, &gavelv1.PoolsRequest{}))
+	note(s.Pools(ctx, &gavelv1.PoolsRequest{ReadsRules: uint32(build.NewestRules)}))
 	note(s.Keys(ctx, &gavelv1.KeysRequest{}))
 	note(s.GetBuild(ctx, &gavelv1.GetBuildRequest{Build: id[:]}))
 	note(s.ListBuilds(ctx, &gavelv1.ListBuildsRequest{}))

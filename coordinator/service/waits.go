@@ -174,6 +174,8 @@ func hinders(st *raftfsm.State, pool *build.Pool, market *build.Market, b *build
 		return hindrance{"of the requester's own operator", true}
 	case !w.Serves(b.Requester):
 		return hindrance{"leased to somebody else", true}
+	case pool.Lane == build.LaneRate && b.Bars(w.DomainIn(pool)):
+		return hindrance{"left out, because it or its operator has given this build up twice", true}
 	}
 	if why := askHinders(pool, market, w.ID); why != "" {
 		return hindrance{why, pool.Lane == build.LaneRate}

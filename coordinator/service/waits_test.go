@@ -85,6 +85,12 @@ func TestQueuedBuildHasItsLanesReasons(t *testing.T) {
 			if got := strings.Join(whyQueued(st, &pool, b, sightOf(st, b.Requester)), "; "); got != want {
 				t.Errorf("%v: %q, want %q", lane, got, want)
 			}
+			gaveUp := build.Attempt{Domain: workers[2].DomainIn(&pool)}
+			b.Attempts = []build.Attempt{gaveUp, gaveUp}
+			got := strings.Join(whyQueued(st, &pool, b, sightOf(st, b.Requester)), "; ")
+			if strings.Contains(got, "given this build up twice: worker-3") != (lane == build.LaneRate) {
+				t.Errorf("%v, after two defaults: %q", lane, got)
+			}
 		}
 	})
 }

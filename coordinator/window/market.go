@@ -17,7 +17,7 @@ const (
 
 // marketPage shows all pools, prices since the farm began, and the last draws.
 func (w *Window) marketPage(v *visit) (*view, error) {
-	all, err := w.Farm.Pools(v.Context(), &gavelv1.PoolsRequest{})
+	all, err := w.Farm.Pools(v.Context(), &gavelv1.PoolsRequest{ReadsRules: uint32(build.NewestRules)})
 	if err != nil {
 		return nil, err
 	}

@@ -178,7 +178,7 @@ func (p *poolMarket) Leases() []build.Reservation {
 // poolPage shows a pool's prices, its last clearing and its last draws.
 func (w *Window) poolPage(v *visit) (*view, error) {
 	name := v.PathValue("name")
-	found, err := w.Farm.Pools(v.Context(), &gavelv1.PoolsRequest{Name: name})
+	found, err := w.Farm.Pools(v.Context(), &gavelv1.PoolsRequest{Name: name, ReadsRules: uint32(build.NewestRules)})
 	if err != nil {
 		return nil, err
 	}

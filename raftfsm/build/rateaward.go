@@ -17,6 +17,18 @@ const firstAsksMillis = 5_000
 // maxDefaults is how often one domain may give a build up. Each time is fined, and the fault may be the build's.
 const maxDefaults = 2
 
+// Bars reports whether a domain has given a queued build of a rate pool up so often that it never gets it again.
+func (b *Build) Bars(domain string) bool { return b.defaults(domain) >= maxDefaults }
+
+func (b *Build) defaults(domain string) (n int) {
+	for i := range b.Attempts {
+		if b.Attempts[i].Domain == domain {
+			n++
+		}
+	}
+	return n
+}
+
 // of is the Env for a build with these terms, whose size sets the fees in a rate pool.
 func (e *Env) of(t *Terms) *Env {
 	if e.Pool.Lane != LaneRate {
@@ -117,18 +129,15 @@ func (b *Build) freeAsks(e *Env) (Field, []auction.Bid) {
 		return f, nil
 	}
 	var fresh, failed []auction.Bid
-	others, defaults := false, map[string]int{}
-	for i := range b.Attempts {
-		defaults[b.Attempts[i].Domain]++
-	}
+	others := false
 	for _, c := range f.Eligible {
 		rate, stands := e.Market.Rate(c.Worker)
 		w := e.Peek(c.Worker)
-		if !stands || !w.Serves(b.Requester) || defaults[c.Domain] >= maxDefaults {
+		if !stands || !w.Serves(b.Requester) || b.Bars(c.Domain) {
 			continue
 		}
 		list := &failed
-		if defaults[c.Domain] == 0 {
+		if b.defaults(c.Domain) == 0 {
 			list, others = &fresh, true
 		}
 		if b.free(e, w.ID, f.Stake) {

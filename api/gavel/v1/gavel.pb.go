@@ -951,8 +951,11 @@ func (x *Size) GetRows() uint32 {
 }
 
 type PoolsRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"` // empty: all
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"` // empty: all
+	// The newest rules whose records the caller can decode. Below 9 the answer has no rate pools,
+	// settings, deposits or offers for resale.
+	ReadsRules    uint32 `protobuf:"varint,2,opt,name=reads_rules,json=readsRules,proto3" json:"reads_rules,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -992,6 +995,13 @@ func (x *PoolsRequest) GetName() string {
 		return x.Name
 	}
 	return ""
+}
+
+func (x *PoolsRequest) GetReadsRules() uint32 {
+	if x != nil {
+		return x.ReadsRules
+	}
+	return 0
 }
 
 type PoolsResponse struct {
@@ -7024,9 +7034,11 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\n" +
 	"cpu_millis\x18\x02 \x01(\rR\tcpuMillis\x12!\n" +
 	"\fmemory_bytes\x18\x03 \x01(\x04R\vmemoryBytes\x12\x12\n" +
-	"\x04rows\x18\x04 \x01(\rR\x04rows\"\"\n" +
+	"\x04rows\x18\x04 \x01(\rR\x04rows\"C\n" +
 	"\fPoolsRequest\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"Z\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1f\n" +
+	"\vreads_rules\x18\x02 \x01(\rR\n" +
+	"readsRules\"Z\n" +
 	"\rPoolsResponse\x12(\n" +
 	"\x05pools\x18\x01 \x03(\v2\x12.gavel.v1.PoolViewR\x05pools\x12\x1f\n" +
 	"\vfarm_millis\x18\x02 \x01(\x03R\n" +

@@ -73,7 +73,7 @@ func (v *PoolView) name(id build.ID) string {
 
 // ReadPools returns one pool, or all pools if name is empty.
 func ReadPools(ctx context.Context, f *client.Farm, name string) ([]*PoolView, error) {
-	answer, err := f.Farm().Pools(ctx, &gavelv1.PoolsRequest{Name: name})
+	answer, err := f.Farm().Pools(ctx, &gavelv1.PoolsRequest{Name: name, ReadsRules: uint32(build.NewestRules)})
 	if err != nil {
 		return nil, fmt.Errorf("asking for pools: %w", refusal.Plain(err))
 	}
