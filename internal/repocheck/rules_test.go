@@ -73,7 +73,7 @@ var rooms = []room{
 	{"internal/statement", append([]string{"raftfsm", "verify"}, leaves...), nil},
 	// The browser runs these two, so they link neither REAPI's generated code nor gRPC.
 	{"internal/lineage", append([]string{"verify/attest"}, pureLeaves...), []string{"google.golang.org/protobuf/encoding/protowire"}},
-	{"internal/lineage/check", append([]string{"internal/lineage", "raftfsm", "verify"}, leaves...), nil},
+	{"internal/lineage/check", append([]string{"internal/lineage", "internal/cirun", "raftfsm", "verify"}, leaves...), nil},
 	{"internal/lineage/provenance", append([]string{"internal/lineage", "internal/cirun", "raftfsm", "verify"}, leaves...), []string{"github.com/cyberphone/json-canonicalization", "github.com/in-toto/attestation"}},
 	{"internal/cirun", pureLeaves, nil},
 	{"internal/cirun/runstore", []string{"internal/cirun", "raftfsm", "cas", "coordinator/mirror"}, nil},

@@ -69,7 +69,7 @@ func (q *inquiry) assure() {
 		if q.byRows && !q.rowReproduced(&a, names) {
 			q.refuseFailed(q.summary)
 		}
-		a.Withdrawn = q.withdrawn
+		a.Withdrawn = q.withdrawal != ""
 	case recipe != nil:
 		a.Image, a.Failed = build.ImageOf(recipe.Platform), recipe.Status != build.StatusExited.String() || recipe.ExitCode != 0
 		for _, f := range recipe.Files {

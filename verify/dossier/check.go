@@ -45,6 +45,7 @@ type inquiry struct {
 	members evidence.Membership // by the status list; unset without a genesis
 	status  *evidence.Status
 	asOf    *tlog.Opened // the signed note of the status list
+	cluster [][]byte     // the cluster's key of genesis, then its replacements by a checked status list
 	bundle  *attest.Report
 	summary *attest.Report
 	record  *transcript.Report
@@ -57,7 +58,13 @@ type inquiry struct {
 	// recomputed says that the transcript follows the rules and that the summary agrees with it.
 	recomputed bool
 	byRows     bool // the summary says FAILED of a shift that did not reproduce as a whole, so the file's row decides
-	withdrawn  bool // at the date that was asked about
+	// withdrawal says when and why the result was withdrawn, if it was at the date that was asked about.
+	withdrawal string
+	// whole says that the question is about the build and not about one file. A summary that says FAILED
+	// and a withdrawal are then no failures, because the caller judges each action.
+	whole    bool
+	manifest *build.Manifest
+	accepted int // provenances that were checked
 }
 
 // Check compares the parts of a dossier with each other and with what the reader trusts. It lists
@@ -110,19 +117,20 @@ func (q *inquiry) openStatus() {
 	if g == nil {
 		return
 	}
-	q.members = evidence.Founders(g)
+	q.members, q.cluster = evidence.Founders(g), [][]byte{g.ClusterKey}
 	if len(q.files.Status) == 0 {
 		return
 	}
+	cluster := clusterKeys(g, q.files.Status)
 	members, trust, err := evidence.StatusMembership(q.files.Status, g)
 	if err == nil {
-		q.status, q.asOf, err = evidence.OpenStatus(q.files.Status, trust, clusterKeys(g, q.files.Status)...)
+		q.status, q.asOf, err = evidence.OpenStatus(q.files.Status, trust, cluster...)
 	}
 	if err != nil {
 		q.report.fail("the status list: %v", err)
 		return
 	}
-	q.members = members
+	q.members, q.cluster = members, cluster
 	if n := len(members.Rosters()); n > 0 {
 		q.report.proven("roster %d of the coordinators follows from the genesis: a majority of each roster signed the next", n)
 	}
@@ -149,7 +157,7 @@ func clusterKeys(g *raftfsm.Genesis, status []byte) [][]byte {
 func (q *inquiry) openBundle() error {
 	candidates := [][]byte{q.trust.Key}
 	if len(q.trust.Key) == 0 {
-		candidates = append(q.clusterKeys(), q.party()...)
+		candidates = slices.Concat(q.cluster, q.party())
 	}
 	var err error
 	for _, pkix := range likely(candidates, q.files.Bundle) {
@@ -191,21 +199,8 @@ func (q *inquiry) openBundle() error {
 	return nil
 }
 
-// clusterKeys returns the cluster's key of genesis and, if there is a checked status list, its
-// replacements.
-func (q *inquiry) clusterKeys() [][]byte {
-	g := q.trust.Genesis
-	if g == nil {
-		return nil
-	}
-	if q.status == nil {
-		return [][]byte{g.ClusterKey}
-	}
-	return clusterKeys(g, q.files.Status)
-}
-
 func (q *inquiry) isClusterKey(pkix []byte) bool {
-	return slices.ContainsFunc(q.clusterKeys(), func(key []byte) bool { return bytes.Equal(key, pkix) })
+	return slices.ContainsFunc(q.cluster, func(key []byte) bool { return bytes.Equal(key, pkix) })
 }
 
 // openSummary checks the cluster's summary that goes with a provenance.
@@ -214,7 +209,7 @@ func (q *inquiry) openSummary() {
 		q.summary = q.bundle
 	} else if len(q.files.Summary) > 0 {
 		var err error
-		for _, pkix := range q.clusterKeys() {
+		for _, pkix := range q.cluster {
 			pub, parseErr := keys.ParsePKIX(pkix)
 			if parseErr != nil {
 				continue
@@ -290,7 +285,7 @@ func (q *inquiry) inLog(what string, r *attest.Report) *Logged {
 	e := r.Log
 	var opened *tlog.Opened
 	var err error
-	for _, key := range q.clusterKeys() {
+	for _, key := range q.cluster {
 		trust := q.members.Trust(e.Size)
 		if q.status != nil {
 			trust = evidence.Unrevoked(trust, e.Size, q.status.Events)
@@ -424,8 +419,8 @@ func (q *inquiry) replacedKeys() map[[32]byte][][]byte {
 func (q *inquiry) compareSummary(t *build.Transcript) {
 	s := q.summary.Summary
 	item := &raftfsm.CertifiedItem{Build: s.Build, Transcript: s.Transcript, Certificate: s.Certificate}
-	var m *build.Manifest
-	if len(q.files.Manifest) > 0 {
+	m := q.manifest
+	if m == nil && len(q.files.Manifest) > 0 {
 		m = new(build.Manifest)
 		if err := wire.Decode(q.files.Manifest, m); err != nil {
 			q.report.fail("the manifest: %v", err)

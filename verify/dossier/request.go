@@ -100,19 +100,16 @@ func (r *Request) check() (*Report, error) {
 		return nil, unreadable("%w", err)
 	}
 	if r.Status != "" {
-		if files.Status, err = readPart(r.Status, evidence.MaxStatusBytes); err != nil {
-			return nil, unreadable("reading the status list: %w", err)
-		}
-		if len(files.Status) == 0 {
-			return nil, unreadable("the status list %s is empty", r.Status)
+		if files.Status, err = r.status(); err != nil {
+			return nil, err
 		}
 	}
 	if t.Genesis == nil {
 		t.Genesis = beside
 	}
 	if r.Cluster != "" {
-		if raw, err := hex.DecodeString(r.Cluster); err != nil || len(raw) != 32 {
-			return nil, malformed("--cluster %q: want the cluster's id of 64 hex digits, as gavel cluster status shows it", r.Cluster)
+		if _, err := r.cluster(); err != nil {
+			return nil, err
 		}
 		if t.Genesis == nil {
 			return nil, unreadable("no genesis lies beside the bundle: name it with --genesis FILE")
@@ -137,6 +134,75 @@ func (r *Request) check() (*Report, error) {
 		report.demandConfirmed()
 	}
 	return report, r.hold(report, files, t.AsOf)
+}
+
+// Demands are the contents of a request, for a check whose evidence lies in no directory.
+type Demands struct {
+	Artifact [32]byte // SHA-256 of the file
+	Trust    Trust
+	// These are nil unless the request names them.
+	Cluster *ID
+	Status  []byte
+	Policy  *policy.Policy
+}
+
+// Demands reads all that the request names but the dossier. Errors are of the type *BadRequest.
+func (r *Request) Demands() (*Demands, error) {
+	t, err := r.trust()
+	if err != nil {
+		return nil, err
+	}
+	if err := t.usable(); err != nil {
+		return nil, unreadable("%w", err)
+	}
+	d := &Demands{Trust: *t}
+	if r.Cluster != "" {
+		d.Cluster, err = r.cluster()
+	}
+	if r.Status != "" && err == nil {
+		d.Status, err = r.status()
+	}
+	if r.Policy != "" && err == nil {
+		d.Policy, err = r.policy()
+	}
+	if err != nil {
+		return nil, err
+	}
+	if d.Artifact, err = digestOfFile(r.File); err != nil {
+		return nil, unreadable("reading the file: %w", err)
+	}
+	return d, nil
+}
+
+func (r *Request) cluster() (*ID, error) {
+	raw, err := hex.DecodeString(r.Cluster)
+	if err != nil || len(raw) != len(ID{}) {
+		return nil, malformed("--cluster %q: want the cluster's id of 64 hex digits, as gavel cluster status shows it", r.Cluster)
+	}
+	return (*ID)(raw), nil
+}
+
+func (r *Request) status() ([]byte, error) {
+	raw, err := readPart(r.Status, evidence.MaxStatusBytes)
+	if err != nil {
+		return nil, unreadable("reading the status list: %w", err)
+	}
+	if len(raw) == 0 {
+		return nil, unreadable("the status list %s is empty", r.Status)
+	}
+	return raw, nil
+}
+
+func (r *Request) policy() (*policy.Policy, error) {
+	raw, err := readPart(r.Policy, policy.MaxFileBytes)
+	if err != nil {
+		return nil, unreadable("reading the policy: %w", err)
+	}
+	rules, err := policy.Parse(raw)
+	if err != nil {
+		return nil, unreadable("%s: %w", r.Policy, err)
+	}
+	return rules, nil
 }
 
 func digestOfFile(path string) ([32]byte, error) {
@@ -222,13 +288,9 @@ func (r *Request) hold(report *Report, files *Files, asOf time.Time) error {
 	if r.Policy == "" {
 		return nil
 	}
-	raw, err := readPart(r.Policy, policy.MaxFileBytes)
+	rules, err := r.policy()
 	if err != nil {
-		return unreadable("reading the policy: %w", err)
-	}
-	rules, err := policy.Parse(raw)
-	if err != nil {
-		return unreadable("%s: %w", r.Policy, err)
+		return err
 	}
 	if asOf.IsZero() {
 		asOf = time.Now()

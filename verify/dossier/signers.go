@@ -16,7 +16,7 @@ import (
 // them should have signed the bundle.
 func (q *inquiry) party() (out [][]byte) {
 	var t build.Transcript
-	if wire.Decode(q.files.Transcript, &t) != nil {
+	if q.whole || wire.Decode(q.files.Transcript, &t) != nil {
 		return nil
 	}
 	for _, i := range t.Build.Agreeing() {
@@ -34,6 +34,9 @@ const maxTried = 64
 // likely returns the keys that may have signed a bundle: the one that the bundle names, or else
 // the first maxTried.
 func likely(candidates [][]byte, bundle []byte) [][]byte {
+	if len(candidates) == 1 {
+		return candidates
+	}
 	if id, ok := attest.Hint(bundle); ok {
 		named := func(pkix []byte) bool { return keys.ID(pkix) == id }
 		if i := slices.IndexFunc(candidates, named); i >= 0 {
@@ -64,7 +67,11 @@ func (q *inquiry) statements() {
 		}
 	}
 	signed := map[ID][]byte{}
-	for _, raw := range append([][]byte{q.files.Bundle}, q.files.Provenances...) {
+	bundles := q.files.Provenances
+	if q.bundle != q.summary {
+		bundles = append([][]byte{q.files.Bundle}, bundles...)
+	}
+	for _, raw := range bundles {
 		id, _ := attest.Hint(raw)
 		if len(agreeing[id]) == 0 {
 			continue
@@ -82,6 +89,7 @@ func (q *inquiry) statements() {
 		own := func(a *build.Attempt) bool { return bytes.Equal(r.Signature, a.Opening.Signature) }
 		if err == nil && contains(s.Inputs, sha256.Sum256(envelope)) && slices.ContainsFunc(agreeing[id], own) {
 			signed[p.ID] = p.Key
+			q.accepted++
 		}
 	}
 	q.signed = signed

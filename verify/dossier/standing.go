@@ -16,6 +16,9 @@ func (q *inquiry) stoodBy(r *attest.Report) {
 	if as := q.trust.AsOf; !as.IsZero() && r.Summary != nil && r.Summary.WallMillis > as.UnixMilli() {
 		q.report.fail("on %s there was no such summary: by its own clock it was made on %s", date(as.Unix()), date(r.Summary.WallMillis/1000))
 	}
+	if q.whole {
+		return
+	}
 	if s := r.Summary; s != nil && s.Ends != "" && s.Verdict.Assured() == assurance.NotReproducible && len(s.Expected) == 0 {
 		q.byRows = true
 		return
@@ -55,8 +58,10 @@ func (q *inquiry) standing() {
 		w, leaf, ok := q.status.Withdrawn(id)
 		switch {
 		case ok && stands(w.WallMillis):
-			q.withdrawn = true
-			q.report.fail("the result was withdrawn on %s (leaf %d of the log): challenge %s found another result: %s", date(w.WallMillis/1000), leaf, w.Challenge, w.Reason)
+			q.withdrawal = fmt.Sprintf("was withdrawn on %s (leaf %d of the log): challenge %s found another result: %s", date(w.WallMillis/1000), leaf, w.Challenge, w.Reason)
+			if !q.whole {
+				q.report.fail("the result %s", q.withdrawal)
+			}
 		case ok:
 			q.report.claimed("the result was withdrawn later, on %s (leaf %d of the log)", date(w.WallMillis/1000), leaf)
 		case !dated:

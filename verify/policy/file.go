@@ -27,6 +27,7 @@ type Policy struct {
 	Images        []string
 	Repositories  []string
 	Dependencies  []Allowed  // nil for any; empty for none
+	ToolInputs    []Input    // for the proof of a file; none unless listed
 	Builders      [][32]byte // SHA-256 of keys in PKIX DER
 	Clusters      [][32]byte
 	MaxAgeMillis  int64
@@ -68,6 +69,8 @@ var knownVerdicts, defaultVerdicts = func() (known, strict []string) {
 //	"repositories"    URLs whose commits it may be built from (gavel submit --source)
 //	"dependencies"    package URLs: nothing else may be among what its lock files brought;
 //	                  [] allows no package
+//	"tool_inputs"     in the proof of a file, the inputs that a build tool may write itself or bring
+//	                  from its repositories: patterns of paths, digests, or both; none unless given
 //	"builders"        keys, as "SHA256:…" or hex: only parties count that signed with
 //	                  one of them, and whose signature is at hand
 //	"clusters"        keys of which one must have signed the verification summary
@@ -98,6 +101,7 @@ type written struct {
 	Images        []string `json:"images"`
 	Repositories  []string `json:"repositories"`
 	Dependencies  []string `json:"dependencies"`
+	ToolInputs    []string `json:"tool_inputs"`
 	Builders      []string `json:"builders"`
 	Clusters      []string `json:"clusters"`
 	MaxAge        string   `json:"max_age"`
@@ -150,6 +154,9 @@ func (f *written) policy(given func(key string) bool) (p *Policy, err error) {
 		if p.Dependencies, err = parseAllowed(f.Dependencies); err != nil {
 			return nil, err
 		}
+	}
+	if p.ToolInputs, err = parseInputs(f.ToolInputs); err != nil {
+		return nil, err
 	}
 	if given("clusters") {
 		if p.Clusters, err = keyIDs("clusters", f.Clusters); err != nil {

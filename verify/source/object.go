@@ -52,12 +52,11 @@ const (
 	kindExecutable
 	kindSymlink
 	kindTree
+	kindSubmodule
 )
 
 // The modes that Git writes, and one that it wrote in the past.
-var kinds = map[string]kind{"100644": kindFile, "100664": kindFile, "100755": kindExecutable, "120000": kindSymlink, "40000": kindTree}
-
-const modeSubmodule = "160000"
+var kinds = map[string]kind{"100644": kindFile, "100664": kindFile, "100755": kindExecutable, "120000": kindSymlink, "40000": kindTree, "160000": kindSubmodule}
 
 // entry is one name in a Git tree.
 type entry struct {
@@ -66,10 +65,9 @@ type entry struct {
 	id   string // hex
 }
 
-// parseTree reads a tree object: a sequence of "mode name\0id", in Git's order.
-func parseTree(raw []byte, idBytes int) ([]entry, error) {
+// splitTree reads a tree object: a sequence of "mode name\0id", in Git's order.
+func splitTree(raw []byte, idBytes int) ([]entry, error) {
 	var out []entry
-	seen := make(map[string]bool)
 	for len(raw) > 0 {
 		mode, rest, ok := bytes.Cut(raw, []byte{' '})
 		name, rest, okName := bytes.Cut(rest, []byte{0})
@@ -80,11 +78,24 @@ func parseTree(raw []byte, idBytes int) ([]entry, error) {
 		// Git reads modes as octal numbers, and some tools wrote them with leading zeros (git
 		// fsck: zeroPaddedFilemode).
 		mode = bytes.TrimLeft(mode, "0")
-		if string(mode) == modeSubmodule {
-			return nil, fmt.Errorf("%w: %q is a submodule, whose content another repository has", ErrTree, e.name)
-		}
 		if e.kind, ok = kinds[string(mode)]; !ok {
 			return nil, fmt.Errorf("%w: %q has the unknown mode %q", ErrTree, e.name, mode)
+		}
+		out, raw = append(out, e), rest[idBytes:]
+	}
+	return out, nil
+}
+
+// parseTree is splitTree for a tree that must be part of an input root.
+func parseTree(raw []byte, idBytes int) ([]entry, error) {
+	out, err := splitTree(raw, idBytes)
+	if err != nil {
+		return nil, err
+	}
+	seen := make(map[string]bool)
+	for _, e := range out {
+		if e.kind == kindSubmodule {
+			return nil, fmt.Errorf("%w: %q is a submodule, whose content another repository has", ErrTree, e.name)
 		}
 		if err := checkName(e.name); err != nil {
 			return nil, err
@@ -93,7 +104,6 @@ func parseTree(raw []byte, idBytes int) ([]entry, error) {
 			return nil, fmt.Errorf("%w: %q is in one directory twice", ErrTree, e.name)
 		}
 		seen[e.name] = true
-		out, raw = append(out, e), rest[idBytes:]
 	}
 	return out, nil
 }

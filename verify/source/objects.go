@@ -28,12 +28,18 @@ type objects struct {
 	idBytes int
 }
 
-// openObjects starts git in a checkout or a bare repository. Git runs nothing that the repository
+// git returns a command for a checkout or a bare repository. Git runs nothing that the repository
 // or this machine configures, fetches no missing objects, and uses no replacement objects.
-func openObjects(ctx context.Context, dir string, idBytes int) (*objects, error) {
-	o := &objects{command: exec.CommandContext(ctx, "git", "-C", dir, "cat-file", "--batch"), says: &strings.Builder{}, idBytes: idBytes}
-	o.command.Env = append(slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "GIT_") }),
+func git(ctx context.Context, dir string, args ...string) *exec.Cmd {
+	command := exec.CommandContext(ctx, "git", append([]string{"-C", dir}, args...)...)
+	command.Env = append(slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "GIT_") }),
 		"GIT_NO_REPLACE_OBJECTS=1", "GIT_NO_LAZY_FETCH=1", "GIT_ALLOW_PROTOCOL=none", "GIT_OPTIONAL_LOCKS=0", "LC_ALL=C")
+	return command
+}
+
+// openObjects starts git.
+func openObjects(ctx context.Context, dir string, idBytes int) (*objects, error) {
+	o := &objects{command: git(ctx, dir, "cat-file", "--batch"), says: &strings.Builder{}, idBytes: idBytes}
 	o.command.Stderr = o.says
 	var err error
 	if o.ask, err = o.command.StdinPipe(); err != nil {
@@ -72,6 +78,11 @@ func (o *objects) read(id, kind string, limit int64, to io.Writer) (size int64, 
 	if _, err := io.WriteString(o.ask, id+"\n"); err != nil {
 		return 0, o.gone(err)
 	}
+	return o.answer(id, kind, limit, to)
+}
+
+// answer is read for an object that git was asked for already.
+func (o *objects) answer(id, kind string, limit int64, to io.Writer) (size int64, err error) {
 	header, err := o.header()
 	if err != nil {
 		return 0, o.gone(err)
@@ -84,8 +95,16 @@ func (o *objects) read(id, kind string, limit int64, to io.Writer) (size int64, 
 		return 0, fmt.Errorf("%w: the %s %s has %s bytes, at most %d are read", ErrTree, kind, id, fields[2], limit)
 	}
 	h := hasher(o.idBytes, kind, size)
-	if _, err := io.CopyN(io.MultiWriter(to, h), o.answers, size); err != nil {
-		return 0, o.gone(err)
+	for left := size; left > 0; {
+		piece, err := o.answers.Peek(int(min(left, int64(o.answers.Size()))))
+		if err == nil {
+			_, err = io.MultiWriter(to, h).Write(piece)
+		}
+		if err != nil {
+			return 0, o.gone(err)
+		}
+		n, _ := o.answers.Discard(len(piece)) // they are in the buffer
+		left -= int64(n)
 	}
 	if end, err := o.answers.ReadByte(); err != nil || end != '\n' {
 		return 0, o.gone(errors.Join(err, errors.New("an object is incomplete")))

@@ -41,14 +41,5 @@ func (w *World) Challenge(of raftfsm.ID, finds string) (raftfsm.ID, error) {
 	pool, _ := w.state().Pool(b.Terms.Pool)
 	w.plans[b.ID] = &plan{kind: kind(finds), order: w.orders[of], lane: pool.Lane, pool: pool.Name}
 	w.orders[b.ID] = w.orders[of]
-	for range maxRounds {
-		w.send(append(w.coordinators(), w.working()...)...)
-		w.count()
-		if len(w.state().Live()) == 0 && len(w.state().Demands()) == 0 {
-			w.tick(w.Genesis.Params.EpochMillis)
-			return out.Subject, nil
-		}
-		w.tick(stepMillis)
-	}
-	return raftfsm.ID{}, fmt.Errorf("challenge %x is still under way", out.Subject[:4])
+	return out.Subject, w.finish(out.Subject)
 }

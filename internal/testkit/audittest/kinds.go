@@ -17,6 +17,8 @@ type plan struct {
 	lane  build.Lane
 	pool  string
 	drawn int // results made so far
+
+	script *Script // nil for a build with invented results
 }
 
 // kind is a kind of build. The first builds have each kind once, so that no outcome depends on

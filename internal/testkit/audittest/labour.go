@@ -120,8 +120,14 @@ func (w *World) labour(k *worker, l *raftfsm.Lease) []build.Command {
 
 // commit commits to a result and lodges its opening with the signed statement.
 func (w *World) commit(p *plan, k *worker, b *build.Build, a *build.Attempt, content string, status build.Status) build.Command {
-	m := w.result(p, content, status)
-	o := build.Opening{Summary: m.Summarise(), StartedWallMillis: w.clock, FinishedWallMillis: w.clock + 900 + int64(p.order%7)*100}
+	var m *build.Manifest
+	var rows []build.ID
+	if p.script != nil {
+		m, rows = w.scripted(p.script, a)
+	} else {
+		m = w.result(p, content, status)
+	}
+	o := build.Opening{Summary: m.Summarise(), Rows: rows, StartedWallMillis: w.clock, FinishedWallMillis: w.clock + 900 + int64(p.order%7)*100}
 	o.Nonce = wire.NewHasher("audittest-nonce").Fixed(a.Lease(b.ID)).Sum()
 	if v := b.VariedBy(a); v != 0 {
 		o.Findings = build.Findings{Finding: build.FindSame, Tried: v}

@@ -188,6 +188,7 @@ func (s *Served) certified(item *raftfsm.CertifiedItem) ([][]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	c.Ends = attest.Ends(s.World.rowEnds[content])
 	sign := func(statement []byte) ([]byte, error) { return s.signer.Sign(attest.Payload(statement)) }
 	leaves, err := c.Leaves(func(attempt int) ([]byte, error) {
 		return s.World.Provenance(&t.Build, &t.Build.Attempts[attempt]).Statement()

@@ -59,9 +59,10 @@ type World struct {
 	withholds   func(raftfsm.Demand) bool        // if set, which signatures the groups do not make
 	rng         *rand.Rand
 	replay      *raftfsm.Replay
-	clock       int64                // wall milliseconds
-	plans       map[raftfsm.ID]*plan // of builds that have not settled
-	orders      map[raftfsm.ID]int   // of submission, by build
+	clock       int64                 // wall milliseconds
+	plans       map[raftfsm.ID]*plan  // of builds that have not settled
+	orders      map[raftfsm.ID]int    // of submission, by build
+	rowEnds     map[raftfsm.ID][]byte // of shifts, by their manifests
 	nonces      map[raftfsm.ID]build.Reveal
 }
 
@@ -112,8 +113,8 @@ func begin(o Options, coordinators int) (*World, error) {
 	w := &World{
 		ClusterKey: newParty("cluster"), Admin: newParty("admin"), Coordinators: parties("coordinator", coordinators), Requesters: parties("requester", 3),
 		Manifests: map[raftfsm.ID]*build.Manifest{}, Ends: map[build.Lane]map[build.State]int{},
-		groups: map[beacon.GroupKey]beacon.Share{},
-		byID:   map[raftfsm.ID]*Party{}, seals: map[raftfsm.ID]hpke.PrivateKey{}, rng: rand.New(rand.NewPCG(o.Seed, 5)),
+		groups: map[beacon.GroupKey]beacon.Share{}, rowEnds: map[raftfsm.ID][]byte{},
+		byID: map[raftfsm.ID]*Party{}, seals: map[raftfsm.ID]hpke.PrivateKey{}, rng: rand.New(rand.NewPCG(o.Seed, 5)),
 		plans: map[raftfsm.ID]*plan{}, orders: map[raftfsm.ID]int{}, nonces: map[raftfsm.ID]build.Reveal{}, clock: 1_790_000_000_000,
 	}
 	w.clusterKeys, w.changesKeys = map[string]*Party{string(w.ClusterKey.PKIX): w.ClusterKey}, o.Keys

@@ -1,0 +1,332 @@
+package check
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"gavel/api/action"
+	"gavel/internal/cirun"
+	"gavel/internal/lineage"
+	"gavel/internal/lineage/provenance"
+	"gavel/internal/testkit/audittest"
+	"gavel/raftfsm/build"
+	"gavel/verify/attest"
+	"gavel/verify/dossier"
+	"gavel/verify/keys"
+	"gavel/verify/policy"
+)
+
+var (
+	twice     = audittest.Script{Validators: 2}
+	once      = audittest.Script{Validators: 1}
+	unsampled = audittest.Script{}
+
+	sources  = files{"a.c": "int a;\n", "b.c": "int b;\n", "lib/c.h": "int c;\n"}
+	compileA = task{in: files{"a.c": "int a;\n", "lib/c.h": "int c;\n"}, out: files{"bazel-out/a.o": "A"}}
+	compileB = task{in: files{"b.c": "int b;\n", "lib/c.h": "int c;\n"}, out: files{"bazel-out/b.o": "B"}}
+	stranger = task{in: files{"secret.c": "?"}, out: files{"bazel-out/other.o": "other"}, exit: 1, change: func(a *action.Action) { a.Argv = []string{"cc", "-DSECRET"} }}
+)
+
+func link(in files) task { return task{in: in, out: files{"bazel-out/app": "app"}} }
+
+// program builds two objects in a shift with a failed row, and links them.
+func program(t testing.TB, compiled audittest.Script) (f *farm, shift build.ID) {
+	f = newFarm(t)
+	shift = f.shift(compiled, false, compileA, stranger, compileB)
+	f.alone(twice, link(files{"bazel-out/a.o": "A", "bazel-out/b.o": "B", "bazel-out/app-2.params": "-o app"}))
+	return f, shift
+}
+
+func short(id build.ID) string { return fmt.Sprintf("%x", id[:6]) }
+
+func (f *farm) under(rules string) Options {
+	return Options{Cluster: &f.world.Cluster, Policy: must(policy.Parse([]byte(`{"type": "gavel.policy/v1", "simulated": true, ` + rules + `}`)))}
+}
+
+func TestAProgramIsFollowedToItsSources(t *testing.T) {
+	f, shift := program(t, once)
+	p := f.prove("app")
+	p.Commit = commit
+	r := passes(t, p, Options{Checkout: checkoutOf(sources), Cluster: &f.world.Cluster, Strict: true})
+	want := fmt.Sprintf(`verified: app (sha256:%x)
+from: 3 source files of commit 111111111111; the workers' own tools; 1 input from the build tool, not explained
+steps: 3, whose commands the requester chose; the weakest is %s/0 (bazel-out/a.o), built again by 1 validator
+log: has 2 builds, signed by 3 coordinators; withdrawals are known up to %s
+farm: "audited" (SIMULATED on one machine), cluster %s, which you named
+`, sum("app"), short(shift), r.Log.StatusAt.Format("2006-01-02T15:04:05Z"), short(f.world.Cluster))
+	if got := r.Brief("app"); got != want {
+		t.Errorf("got\n%swant\n%s", got, want)
+	}
+	says(t, r.String(), "lib/c.h sha256:", "not explained:\n  - bazel-out/app-2.params", ": make bazel-out/b.o")
+	says(t, string(must(json.Marshal(r))), fmt.Sprintf(`"id":"%x/2"`, shift), `"compared":true`, `"failures":[]`)
+	if last := r.Steps[2]; last.Row != lineage.Alone || last.Assurance.Confirmations != 2 {
+		t.Errorf("the last step is %+v", last)
+	}
+	if slices.ContainsFunc(p.Blobs, func(b []byte) bool { return bytes.Contains(bytes.ToLower(b), []byte("secret")) }) {
+		t.Error("the proof shows the command or the inputs of another row")
+	}
+	says(t, passes(t, p, Options{}).Brief("app"), "said to be of commit 111111111111 and not compared", fmt.Sprintf("give --cluster %x", f.world.Cluster))
+
+	fails(t, p, Options{Cluster: &build.ID{1}}, "another farm's")
+	other := *f.world.Genesis
+	other.Name = "other"
+	fails(t, p, Options{Trust: dossier.Trust{Genesis: &other, Pinned: true}}, "another farm's")
+	if r := Proof(p, sum("another"), Options{}); r.Verified() {
+		t.Error("the proof passes for another file")
+	}
+	changed := maps.Clone(sources)
+	changed["lib/c.h"] = "int d;\n"
+	fails(t, p, Options{Checkout: checkoutOf(changed)}, `"lib/c.h"`, "differs from the commit")
+	delete(changed, "lib/c.h")
+	fails(t, p, Options{Checkout: checkoutOf(changed)}, `"lib/c.h"`, "is unexplained")
+	p.Commit = strings.Repeat("2", 40)
+	fails(t, p, Options{Checkout: checkoutOf(sources)}, "the checkout has commit 1111", "the proof is of commit 2222")
+}
+
+func TestAnObjectFromOutsideTheFarmIsNamed(t *testing.T) {
+	f := newFarm(t)
+	f.alone(once, compileA)
+	linked := f.alone(once, link(files{"bazel-out/a.o": "A", "bazel-out/b.o": "from a laptop"}))
+	for _, o := range []Options{{}, {Checkout: checkoutOf(sources)}} {
+		r := fails(t, f.prove("app"), o, `"bazel-out/b.o"`, short(linked), "is unexplained")
+		says(t, r.Brief("app"), "1 input UNEXPLAINED")
+	}
+}
+
+func TestAForgedAnswerThreeStepsDownIsNamed(t *testing.T) {
+	forged := compileA
+	forged.forged = files{"bazel-out/a.o": "evil"}
+	for _, inShift := range []bool{false, true} {
+		f := newFarm(t)
+		var id build.ID
+		if inShift {
+			id = f.shift(twice, false, compileB, forged)
+		} else {
+			id = f.alone(twice, forged)
+		}
+		f.alone(once, task{in: files{"a.o": "evil"}, out: files{"a.a": "archive"}})
+		f.alone(once, task{in: files{"a.a": "archive"}, out: files{"a.so": "library"}})
+		f.alone(once, link(files{"a.so": "library"}))
+		p := f.prove("app")
+		b := buildOf(p, id)
+		record := transcriptOf(b)
+		forger := nameOf(record, record.Build.Attempts[0].Worker)
+		fails(t, p, Options{}, `the input "a.o"`, "came only from step "+short(id), `by worker "`+forger, "refuted")
+
+		// The prover cannot blame a worker for what it did not give.
+		b.Actions[0].Digest[0]++
+		if r := fails(t, p, Options{}, "does not show which worker"); strings.Contains(r.Failures[0], forger) {
+			t.Error(r.Failures)
+		}
+		b.Summary, b.Transcript, b.Manifest = nil, nil, nil
+		fails(t, p, Options{}, "does not show which worker")
+
+		p = f.prove("A")
+		passes(t, p, Options{})
+		buildOf(p, id).Actions[0].Refuted = manifest(compileA.out, 0).Bytes()
+		fails(t, p, Options{}, "the farm delivered that result")
+	}
+}
+
+func TestADirectAnswerIsBlamedByItsSignature(t *testing.T) {
+	f := newFarm(t)
+	f.shift(once, false, compileA)
+	b := &f.all().Builds[0]
+	record := transcriptOf(b)
+	worker := f.world.Worker(record.Build.Attempts[0].Worker)
+	record.Build.Terms.Builder = worker.ID
+	s := &step{action: &lineage.Action{Digest: b.Actions[0].Digest, Refuted: manifest(files{"o": "evil"}, 0).Bytes()}}
+	for signed, want := range map[string]string{string(s.action.Refuted): worker.Name, "another result": ""} {
+		answer := build.RefuteAnswer{Worker: worker.ID, Action: s.action.Digest, Signed: sum(signed)}
+		s.worker, s.action.Answer = "", must(worker.Sign(answer.AnswerBytes(f.world.Cluster)))
+		if err := (&binder{build: &dossier.Build{Transcript: record}}).bind(s); err != nil || s.worker != want || s.fault == "" {
+			t.Errorf("blamed %q for %q, want %q: %v", s.worker, s.fault, want, err)
+		}
+	}
+}
+
+func TestThePolicyHoldsForEveryStep(t *testing.T) {
+	f := newFarm(t)
+	weak := f.shift(unsampled, false, compileA)
+	f.alone(twice, link(files{"bazel-out/a.o": "A", "bazel-out/app.params": "-o", "external/cc/wrapper.sh": "exec"}))
+	p := f.prove("app")
+	says(t, passes(t, p, Options{}).Brief("app"), "genuine, but not built again: app", "the weakest is "+short(weak)+"/0")
+	fails(t, p, Options{Strict: true}, short(weak)+"/0", "not built again")
+	const any = `"verdicts": ["agreed", "unsampled"], `
+	r := fails(t, p, f.under(any+`"min_validators": 2, "tool_inputs": ["*"]`), "step "+short(weak)+"/0", "min_validators")
+	if len(r.Violations) != 1 || r.Violations[0].Step != fmt.Sprintf("%x/0", weak) {
+		t.Errorf("violations %v", r.Violations)
+	}
+	fails(t, p, f.under(any+`"tool_inputs": ["bazel-out/*.params"]`), "tool_inputs", `"external/cc/wrapper.sh"`)
+	o := f.under(any + fmt.Sprintf(`"log_quorum": 2, "transcript": true, "tool_inputs": ["bazel-out/*.params", "sha256:%x"]`, sum("exec")))
+	passes(t, p, o)
+	o = f.under(any + `"tool_inputs": ["*"]`)
+	o.Cluster = nil
+	fails(t, p, o, "nothing says which farm")
+}
+
+func TestAFreshStatusListWithdrawsAStep(t *testing.T) {
+	f := newFarm(t)
+	withdrawn := f.alone(audittest.Script{Validators: 2, Priced: true}, compileA)
+	f.alone(once, link(files{"a.o": "A"}))
+	before := f.prove("app")
+	must(f.world.Challenge(withdrawn, audittest.FindsOther))
+	after := f.prove("app")
+	passes(t, before, Options{})
+	fails(t, before, Options{Status: after.Status}, `"a.o"`, "step "+short(withdrawn), `by worker "worker-`, "was withdrawn")
+	fails(t, after, Options{Status: before.Status}, "was withdrawn")
+	fails(t, before, Options{Status: after.Status[1:]}, "the list that you gave")
+
+	// Another step with the same output explains the input.
+	again := compileA
+	again.change = func(a *action.Action) { a.Silo = "again" }
+	f.alone(once, again)
+	if r := passes(t, f.prove("app"), Options{}); len(r.Steps) != 2 {
+		t.Errorf("%d steps", len(r.Steps))
+	}
+}
+
+func TestFailedAndFlakyStepsExplainNothing(t *testing.T) {
+	f := newFarm(t)
+	flaky := task{in: sources, out: files{"gen.h": "generated"}, flaky: true}
+	shift := f.shift(twice, false, compileA, flaky, stranger)
+	failed := f.alone(once, task{in: sources, out: files{"half": "half"}, exit: 2})
+	for input, words := range map[string][]string{
+		"generated": {short(shift) + "/1", "says FAILED"},
+		"other":     {short(shift) + "/2", "its command failed: exited 1"},
+		"half":      {short(failed), "its command failed: exited 2"},
+	} {
+		fails(t, f.prove(input), Options{}, append(words, "the file came only from")...)
+		f.alone(once, task{in: files{"in": input}, out: files{"out": "of " + input}})
+		fails(t, f.prove("of "+input), Options{}, append(words, `the input "in"`)...)
+	}
+	// The flaky row spoils neither the verdict nor the validators of its neighbour.
+	if r := passes(t, f.prove("A"), f.under(`"min_validators": 2`)); !r.Confirmed() || r.Weakest.Confirmations != 2 {
+		t.Error(r.Brief("a.o"))
+	}
+}
+
+func TestAnOldShiftIsShownWhole(t *testing.T) {
+	f := newFarm(t)
+	f.shift(once, true, compileA, compileB)
+	p := f.prove("B")
+	passes(t, p, Options{})
+	whole := slices.Clone(p.Blobs)
+	p.Blobs = slices.DeleteFunc(p.Blobs, func(b []byte) bool { return bytes.Contains(b, []byte("bazel-out/a.o")) })
+	fails(t, p, Options{}, "too old")
+	p.Blobs, p.Builds[0].Actions[0].Digest = whole, compileA.action(f.blobs).Digest.Sum()
+	fails(t, p, Options{}, "not that of the action")
+}
+
+func TestAChangedOrNeedlessRecordFails(t *testing.T) {
+	f, shift := program(t, once)
+	needless := f.alone(once, task{in: sources, out: files{"x": "x"}})
+	all, good := f.all(), must(lineage.Encode(f.prove("app")))
+	innocent := task{in: files{"a.c": "harmless"}, out: compileA.out}
+	blobs := lineage.Blobs{}
+	swapped := innocent.action(blobs).Digest.Sum()
+	for want, change := range map[string]func(p *lineage.Proof, b *lineage.Build){
+		"not that of the action": func(p *lineage.Proof, b *lineage.Build) {
+			b.Actions[0].Digest, p.Blobs = swapped, slices.AppendSeq(p.Blobs, maps.Values(blobs))
+		},
+		"its result is not that": func(_ *lineage.Proof, b *lineage.Build) {
+			b.Actions = []lineage.Action{{Row: lineage.Alone, Digest: swapped}}
+		},
+		"no such row":                   func(_ *lineage.Proof, b *lineage.Build) { b.Actions[1].Row = 3 },
+		"which no step needs":           func(p *lineage.Proof, _ *lineage.Build) { p.Blobs = append(p.Blobs, []byte("more")) },
+		"which the file does not need":  func(p *lineage.Proof, _ *lineage.Build) { p.Builds = append(p.Builds, *buildOf(all, needless)) },
+		"is unexplained":                func(p *lineage.Proof, b *lineage.Build) { b.Actions = b.Actions[:1]; p.Trim() },
+		"provenances are not by":        func(_ *lineage.Proof, b *lineage.Build) { b.Provenances = [][]byte{b.Summary} },
+		"not the summary of this build": func(_ *lineage.Proof, b *lineage.Build) { b.ID[0]++ },
+		"transcript is missing":         func(_ *lineage.Proof, b *lineage.Build) { b.Transcript = nil },
+		"status list is missing":        func(p *lineage.Proof, _ *lineage.Build) { p.Status = nil },
+		"has no entry in the log": func(_ *lineage.Proof, b *lineage.Build) {
+			statement, signature, err := attest.ReadEnvelope(must(attest.Unbundled(b.Summary)))
+			b.Summary = must(attest.Assemble(must(statement, err), signature, must(keys.ParsePKIX(f.world.ClusterKey.PKIX))))
+		},
+		"is not that of build": func(p *lineage.Proof, b *lineage.Build) {
+			for i := range p.Builds {
+				p.Builds[i].Ends = b.Ends
+			}
+		},
+	} {
+		p := must(lineage.Decode(good))
+		change(p, buildOf(p, shift))
+		fails(t, p, Options{}, want)
+	}
+
+	// The checksum catches every changed byte. Whoever mends it still cannot change what was signed.
+	for i := range good {
+		good[i] ^= 1
+		if r := File(good, sum("app"), Options{}); r.Verified() {
+			t.Fatalf("byte %d of the file does not matter", i)
+		}
+		good[i] ^= 1
+	}
+	p := must(lineage.Decode(good))
+	b := buildOf(p, shift)
+	payload := b.Summary[bytes.Index(b.Summary, []byte(`"payload":"`)):]
+	payload = payload[:bytes.IndexByte(payload, ',')]
+	for n, record := range append([][]byte{p.Genesis, p.Status[:100], payload, b.Transcript, b.Manifest, b.Ends}, p.Blobs...) {
+		for i := 0; i < len(record); i += 1 + len(record)/7 {
+			record[i] ^= 1
+			if Proof(p, p.File, Options{}).Verified() {
+				t.Errorf("byte %d of record %d does not matter: %q", i, n, record[max(0, i-30):i+1])
+			}
+			record[i] ^= 1
+		}
+	}
+	passes(t, p, Options{})
+}
+
+func TestPackagesAndStepsWithoutInputsAreNamed(t *testing.T) {
+	f := newFarm(t)
+	made := f.alone(once, task{out: files{"dist/gen/x.js": "x"}, change: func(a *action.Action) { a.Outputs, a.Argv = []string{"dist"}, []string{"echo", "\x1b[2J\n"} }})
+	f.alone(once, task{
+		in:  files{"src/a.c": sources["a.c"], "src/x.js": "x", "deps/npm/pad.tgz": "pad", "deps/npm/index": "index"},
+		out: files{"app": "app"},
+		change: func(a *action.Action) {
+			a.WorkDir, a.DependencyRoot = "src", a.InputRoot
+			a.Dependencies = []attest.Dependency{{URL: "pkg:npm/pad@1", Digest: attest.Digest{SHA256: sum("pad"), SizeBytes: 3}}}
+		},
+	})
+	p := f.prove("app")
+	r := passes(t, p, Options{Checkout: checkoutOf(sources)})
+	says(t, r.Brief("app"), "1 source file of commit", "1 package", "1 input from the build tool", "without inputs: "+short(made))
+	if text := r.Brief("a\nb") + r.String(); strings.Contains(text, "\x1b") || strings.Contains(text, "a\nb") {
+		t.Errorf("control characters in %q", text)
+	}
+	passes(t, p, f.under(`"dependencies": ["pkg:npm/pad"], "tool_inputs": ["deps/npm/index"]`))
+	fails(t, p, f.under(`"dependencies": [], "tool_inputs": ["deps/*"]`), "dependencies", "pkg:npm/pad@1")
+}
+
+func TestTheProvenanceNamesTheJob(t *testing.T) {
+	f := newFarm(t)
+	last := lineage.Step{Build: f.alone(once, compileA), Row: lineage.Alone}
+	p := f.prove("A")
+	job := &provenance.Job{Run: &cirun.Run{System: build.GitHub, Issuer: "https://token.actions.githubusercontent.com", Repository: "team/app", Commit: commit, Run: "7"}, Step: last, Cached: true}
+	sign := func(of lineage.Step) {
+		facts := provenance.Facts{Row: of.Row, Assurance: transcriptOf(&p.Builds[0]).Build.Assurance(), Of: &attest.Provenance{
+			Cluster: f.world.Cluster, Build: of.Build, Action: attest.Digest{SHA256: p.Builds[0].Actions[0].Digest}, Result: manifest(compileA.out, 0),
+		}}
+		statement, key := must(facts.File(p.File, job)), f.world.ClusterKey
+		p.Provenance = must(attest.Assemble(statement, must(key.Sign(attest.Payload(statement))), must(keys.ParsePKIX(key.PKIX))))
+	}
+	sign(last)
+	o := f.under(fmt.Sprintf(`"repositories": [%q]`, job.RepositoryURL()))
+	fails(t, p, o, "repositories") // a job's commit says nothing about the files
+	o.Checkout = checkoutOf(sources)
+	says(t, passes(t, p, o).Brief("a.o"), "taken from the cache by", "team/app", "as the cluster's key says")
+	p.Commit = strings.Repeat("2", 40)
+	says(t, passes(t, p, Options{}).Brief("a.o"), "ANOTHER commit")
+	sign(lineage.Step{Build: last.Build, Row: 1})
+	fails(t, p, Options{}, "not one that made the file")
+	job.Cached = false
+	sign(last)
+	fails(t, p, Options{}, "another CI job than the log")
+}

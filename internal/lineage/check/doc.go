@@ -1,0 +1,5 @@
+// Package check verifies the proof of a file: each build's evidence, that each action belongs to its result, and
+// where every input came from. It asks no farm and no network, and only Request and OpenCheckout read files or the
+// clock. It believes no edge: an input is made by a step if their digests are equal. Every step that the file reaches
+// is judged, so a prover cannot hide a weak step behind a strong one.
+package check

@@ -1,0 +1,114 @@
+package check
+
+import "slices"
+
+// node is a step, a directory, an input or a content. It is settled when all that it needs is, so a file is made by
+// a step only if that step's inputs were there before.
+type node struct {
+	needs    []*node
+	either   bool // one of its needs is enough
+	hasFiles bool // of a directory
+	step     *step
+	input    *input
+
+	// These belong to settle.
+	neededBy   []*node
+	waitsFor   int
+	settled    bool
+	by         *step // the first step that was seen to need it
+	index, low int   // of Tarjan's algorithm; index is 0 until the node is visited
+	stacked    bool
+}
+
+// settle visits all that root needs, and returns the nodes in the order in which they were settled. If inputs wait
+// for each other, it passes them to cycle, which returns those that are to count as leaves, at least one.
+//
+// It finds the strongly connected components as Tarjan does, each after those that it needs. It does not recurse,
+// because a browser's stack is short and a chain of steps may be long.
+func settle(root *node, cycle func(waiting []*input) []*input) (order []*node) {
+	type frame struct {
+		*node
+		next int
+	}
+	var path []frame
+	var stack []*node
+	visited := 0
+	enter := func(n *node, by *step) {
+		visited++
+		n.index, n.low, n.stacked, n.by = visited, visited, true, by
+		path, stack = append(path, frame{node: n}), append(stack, n)
+	}
+	for enter(root, nil); len(path) > 0; {
+		top := &path[len(path)-1]
+		n := top.node
+		if top.next < len(n.needs) {
+			need, by := n.needs[top.next], n.by
+			if top.next++; n.step != nil {
+				by = n.step
+			}
+			if need.index == 0 {
+				enter(need, by)
+			} else if need.stacked {
+				n.low = min(n.low, need.index)
+			}
+			continue
+		}
+		if path = path[:len(path)-1]; len(path) > 0 {
+			above := path[len(path)-1]
+			above.low = min(above.low, n.low)
+		}
+		if n.low == n.index {
+			first := len(stack) - 1
+			for stack[first] != n {
+				first--
+			}
+			order = settleComponent(stack[first:], order, cycle)
+			stack = stack[:first]
+		}
+	}
+	return order
+}
+
+// settleComponent settles nodes whose needs are among them or settled, and appends them to order.
+func settleComponent(nodes, order []*node, cycle func([]*input) []*input) []*node {
+	next := len(order)
+	release := func(n *node) {
+		if !n.settled {
+			n.settled, order = true, append(order, n)
+		}
+	}
+	for _, n := range nodes {
+		n.stacked = false
+		for _, need := range n.needs {
+			if !need.settled {
+				n.waitsFor, need.neededBy = n.waitsFor+1, append(need.neededBy, n)
+			}
+		}
+	}
+	for _, n := range nodes {
+		if n.waitsFor == 0 || n.either && n.waitsFor < len(n.needs) {
+			release(n)
+		}
+	}
+	for {
+		for ; next < len(order); next++ {
+			for _, n := range order[next].neededBy {
+				if n.waitsFor--; n.waitsFor == 0 || n.either {
+					release(n)
+				}
+			}
+		}
+		var waiting []*input
+		for _, n := range slices.Backward(nodes) {
+			if !n.settled && n.input != nil {
+				waiting = append(waiting, n.input)
+			}
+		}
+		if len(waiting) == 0 { // every cycle has an input
+			return order
+		}
+		for _, in := range cycle(waiting) {
+			release(&in.node)
+		}
+	}
+}

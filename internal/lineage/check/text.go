@@ -1,0 +1,214 @@
+package check
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"gavel/internal/assurance"
+	"gavel/verify/dossier"
+)
+
+// Headline returns the words that stand before the file's name in the first line of a report.
+func (r *Report) Headline() string {
+	switch {
+	case !r.Verified():
+		return "NOT verified"
+	case r.Confirmed():
+		return "verified"
+	case r.Weakest.Assurance.Verdict == assurance.Unsampled:
+		return "genuine, but not built again"
+	}
+	return "genuine, but not confirmed"
+}
+
+// Brief returns the five lines of a report, and the first failures. Lines that bad evidence leaves open are left out.
+func (r *Report) Brief(name string) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "%s: %s (sha256:%s)\n", r.Headline(), shown(name), r.SHA256)
+	if r.Weakest != nil {
+		fmt.Fprintf(&b, "from: %s\nsteps: %s\nlog: %s\nfarm: %s\n", plain(r.origin()), plain(r.work()), r.logged(), plain(r.trusted()))
+	}
+	failures := r.Failures
+	if more := len(failures) - maxBriefFailures; more > 0 {
+		failures = append(failures[:maxBriefFailures:maxBriefFailures], fmt.Sprintf("and %d more; -v lists them", more))
+	}
+	section(&b, "FAILED", failures, func(s string) string { return s })
+	return b.String()
+}
+
+func (r *Report) origin() string {
+	var parts []string
+	sources := count(len(r.Sources), "source file")
+	switch {
+	case r.Compared && r.Rewritten > 0:
+		parts = append(parts, fmt.Sprintf("%s of commit %.12s (%d with CRLF or from Git LFS)", sources, r.Commit, r.Rewritten))
+	case r.Compared:
+		parts = append(parts, fmt.Sprintf("%s of commit %.12s", sources, r.Commit))
+	case r.Commit != "":
+		parts = append(parts, fmt.Sprintf("%s, said to be of commit %.12s and not compared", sources, r.Commit))
+	default:
+		parts = append(parts, sources+", not compared with a commit")
+	}
+	if n := len(r.Packages); n > 0 {
+		parts = append(parts, count(n, "package"))
+	}
+	if len(r.Images) == 1 {
+		parts = append(parts, fmt.Sprintf("image %.19s", r.Images[0]))
+	} else if len(r.Images) > 1 {
+		parts = append(parts, count(len(r.Images), "image"))
+	}
+	if r.OwnTools {
+		parts = append(parts, "the workers' own tools")
+	}
+	if n := len(r.ToolInputs); n > 0 {
+		parts = append(parts, count(n, "input")+" from the build tool, not explained")
+	}
+	if n := len(r.Unexplained); n > 0 {
+		parts = append(parts, count(n, "input")+" UNEXPLAINED")
+	}
+	if r.Job != nil {
+		parts = append(parts, r.Job.said(r.Commit))
+	}
+	return strings.Join(parts, "; ")
+}
+
+func (r *Report) work() string {
+	var inputless []string
+	weak := 0
+	for i := range r.Steps {
+		s := &r.Steps[i]
+		if s.NoInputs {
+			inputless = append(inputless, s.name)
+		}
+		if strength(s.Assurance) == 0 {
+			weak++
+		}
+	}
+	line := fmt.Sprintf("%d, whose commands the requester chose; the weakest is %s, %s", len(r.Steps), r.Weakest.name, r.Weakest.checked())
+	if weak > 1 {
+		line += fmt.Sprintf(", and %d more are as weak", weak-1)
+	}
+	if len(inputless) > 0 {
+		line += "; without inputs: " + few(inputless, ", ")
+	}
+	return line
+}
+
+func (s *Step) checked() string {
+	switch {
+	case s.Assurance.Verdict == assurance.Unsampled:
+		return "not built again"
+	case strength(s.Assurance) == 0:
+		return "not confirmed"
+	}
+	return "built again by " + count(s.Confirmations, "validator")
+}
+
+func (r *Report) logged() string {
+	l := r.Log
+	line := fmt.Sprintf("has %s, signed by %s", count(l.Builds, "build"), count(l.Cosigners, "coordinator"))
+	if l.Witnesses > 0 {
+		line += fmt.Sprintf(" and %d of your witnesses", l.Witnesses)
+	}
+	if l.StatusAt.IsZero() {
+		return line + "; the list of withdrawals has no date"
+	}
+	return line + "; withdrawals are known up to " + l.StatusAt.Format(time.RFC3339)
+}
+
+func (r *Report) trusted() string {
+	f := r.Farm
+	line := quoted(f.Name)
+	if f.Simulated {
+		line += " (SIMULATED on one machine)"
+	}
+	if f.Named {
+		return fmt.Sprintf("%s, cluster %.12s, which you named", line, f.Cluster)
+	}
+	return fmt.Sprintf("%s, by the proof's own word; if that is your farm, give --cluster %s", line, f.Cluster)
+}
+
+// String returns what Brief leaves out.
+func (r *Report) String() string {
+	var b strings.Builder
+	same := func(s string) string { return s }
+	leaf := func(l Leaf) string { return shown(l.Path) + " sha256:" + l.SHA256 }
+	sources := "sources, not compared with a commit"
+	if r.Compared {
+		sources = "sources, of commit " + r.Commit
+	}
+	section(&b, "also FAILED", r.Failures[min(len(r.Failures), maxBriefFailures):], same)
+	section(&b, "steps", r.Steps, func(s Step) string { return s.describe() })
+	section(&b, sources, r.Sources, leaf)
+	section(&b, "packages", r.Packages, func(d dossier.Dependency) string { return shown(d.URL) + " sha256:" + d.SHA256 })
+	section(&b, "images", r.Images, same)
+	section(&b, "inputs from the build tool, not explained", r.ToolInputs, leaf)
+	section(&b, "empty inputs", r.Empty, func(l Leaf) string { return shown(l.Path) })
+	section(&b, "not proven", r.NotProven, same)
+	return b.String()
+}
+
+func (s *Step) describe() string {
+	line := fmt.Sprintf("%s by %s, %s", s.name, quoted(s.Worker), s.checked())
+	if s.NoInputs {
+		line += ", without inputs"
+	}
+	line += ":"
+	words := make([]string, len(s.Arguments))
+	for i, word := range s.Arguments {
+		if words[i] = shown(word); word == "" || strings.ContainsAny(word, ` "`) {
+			words[i] = quoted(word)
+		}
+	}
+	return line + " " + strings.Join(words, " ")
+}
+
+func section[T any](b *strings.Builder, title string, items []T, line func(T) string) {
+	if len(items) > 0 {
+		b.WriteString(title + ":\n")
+	}
+	for _, item := range items {
+		b.WriteString("  - " + plain(line(item)) + "\n")
+	}
+}
+
+func count(n int, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return strconv.Itoa(n) + " " + noun
+}
+
+// few joins the first three items.
+func few(items []string, between string) string {
+	if more := len(items) - 3; more > 0 {
+		return strings.Join(items[:3], between) + between + strconv.Itoa(more) + " more"
+	}
+	return strings.Join(items, between)
+}
+
+func quoted(text string) string {
+	if len(text) > maxShownBytes {
+		return strconv.Quote(text[:maxShownBytes]) + "…"
+	}
+	return strconv.Quote(text)
+}
+
+// shown quotes somebody's text only if it is long or could control a terminal.
+func shown(text string) string {
+	if len(text) > maxShownBytes {
+		return quoted(text)
+	}
+	return plain(text)
+}
+
+// plain escapes a line that could control a terminal, or pass for two lines.
+func plain(line string) string {
+	if utf8.ValidString(line) && !strings.ContainsFunc(line, func(r rune) bool { return !strconv.IsPrint(r) }) {
+		return line
+	}
+	return strconv.Quote(line)
+}

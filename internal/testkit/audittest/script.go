@@ -1,0 +1,75 @@
+package audittest
+
+import (
+	"fmt"
+
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+)
+
+// Script is a build whose action and results a test chooses.
+type Script struct {
+	Action     build.ID
+	Validators uint32 // 0 for a build that is not sampled
+	Priced     bool   // in the spot pool, which has workers to spare for a challenge
+	// Result returns what one run gives. builder says that it is the builder's first run.
+	Result func(builder bool) Result
+}
+
+// Result is what a run of a script gives. Only a shift has Ends, and Rows only under rules that compare them.
+type Result struct {
+	Manifest *build.Manifest
+	Rows     []build.ID
+	Ends     []byte
+}
+
+// NewScripted returns a world with the newest rules and no builds.
+func NewScripted() (*World, error) {
+	w, err := begin(Options{}, 3)
+	if err == nil {
+		w.register()
+		w.switchRules()
+	}
+	return w, err
+}
+
+// Build submits a script, and returns when its build is settled and certified.
+func (w *World) Build(s Script) (raftfsm.ID, error) {
+	p := &plan{kind: plain, order: len(w.orders), pool: poolHouse, script: &s}
+	if s.Priced {
+		p.pool = poolSpot
+	}
+	if s.Validators == 0 {
+		p.kind = unsampled
+	}
+	t := w.terms(p)
+	t.ActionDigest, t.Validators = s.Action, max(1, s.Validators)
+	out := w.send(w.command(w.Requesters[0], build.TypeSubmit, &build.Submit{Terms: t}))[0]
+	if out.Code != build.Done {
+		return raftfsm.ID{}, fmt.Errorf("submitting a script: %s", out.Detail)
+	}
+	w.plans[out.Subject], w.orders[out.Subject] = p, p.order
+	return out.Subject, w.finish(out.Subject)
+}
+
+// finish plays all participants until no build is under way, and ends the epoch.
+func (w *World) finish(id raftfsm.ID) error {
+	for range maxRounds {
+		w.send(append(w.coordinators(), w.working()...)...)
+		w.count()
+		if len(w.state().Live()) == 0 && len(w.state().Demands()) == 0 {
+			w.tick(w.Genesis.Params.EpochMillis)
+			return nil
+		}
+		w.tick(stepMillis)
+	}
+	return fmt.Errorf("build %x is still under way", id[:4])
+}
+
+// scripted returns a run's manifest and row digests.
+func (w *World) scripted(s *Script, a *build.Attempt) (*build.Manifest, []build.ID) {
+	r := s.Result(a.Round == build.RoundFirst && a.Seat == 0)
+	content := r.Manifest.Summarise().Content
+	w.Manifests[content], w.rowEnds[content] = r.Manifest, r.Ends
+	return r.Manifest, r.Rows
+}

@@ -1,0 +1,147 @@
+package dossier
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"gavel/internal/assurance"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+	"gavel/verify/attest"
+	"gavel/verify/evidence"
+	"gavel/verify/policy"
+)
+
+// Farm checks many builds of one farm against one status list. It is safe for concurrent use.
+type Farm struct {
+	// Status is the checked list. SignedAt is when a majority had signed it, or zero if they do not say.
+	Status   *evidence.Status
+	SignedAt time.Time
+
+	opened      inquiry
+	others      []evidence.Event // of Status, without the withdrawals
+	withdrawals map[ID][]evidence.Event
+}
+
+// OpenFarm checks a status list. The trust must have a genesis.
+func OpenFarm(t *Trust, status []byte) (*Farm, error) {
+	if t.Genesis == nil || len(status) == 0 {
+		return nil, fmt.Errorf("%w: the farm's genesis or its status list is missing", ErrUnusable)
+	}
+	if err := t.usable(); err != nil {
+		return nil, err
+	}
+	f := &Farm{opened: inquiry{files: &Files{Status: status}, trust: t, report: &Report{}, whole: true}, withdrawals: map[ID][]evidence.Event{}}
+	q := &f.opened
+	if q.openStatus(); !q.report.Verified() {
+		return nil, errors.New(q.report.Failures[0])
+	}
+	f.Status = q.status
+	if unix, dated := q.statusTime(); dated {
+		f.SignedAt = time.Unix(unix, 0).UTC()
+	}
+	for _, e := range q.status.Events {
+		if leaf, err := evidence.Read(e.Entry); err == nil && leaf.Withdrawal != nil {
+			id := ID(leaf.Withdrawal.Build)
+			f.withdrawals[id] = append(f.withdrawals[id], e)
+		} else {
+			f.others = append(f.others, e)
+		}
+	}
+	return f, nil
+}
+
+// Build is a build whose evidence was checked.
+type Build struct {
+	// Report is about the evidence alone. If it has no failures, the log has the summary, and the summary follows
+	// from the transcript and the manifest. The result may be bad all the same: ask Standing.
+	Report     *Report
+	Transcript *build.Transcript // nil if Report has failures
+
+	summary    *attest.Summary
+	withdrawal string
+}
+
+// Check checks the evidence of a build. It reads Summary, Transcript and Manifest of the files, and demands them.
+// Each of the Provenances must count.
+func (f *Farm) Check(id ID, files *Files) *Build {
+	q, own, status := f.opened, *files, *f.Status
+	status.Events = slices.Concat(f.others, f.withdrawals[id])
+	q.files, q.status, q.report, q.manifest = &own, &status, &Report{}, new(build.Manifest)
+	b := &Build{Report: q.report}
+	if err := wire.Decode(files.Manifest, q.manifest); err != nil || len(files.Summary) == 0 || len(files.Transcript) == 0 {
+		q.report.fail("its summary or its transcript is missing, or its manifest cannot be read")
+		return b
+	}
+	own.Bundle, own.Artifact = files.Summary, attest.SubjectsOf(q.manifest)[0].SHA256
+	if err := q.openBundle(); err != nil {
+		q.report.fail("the summary: %v", err)
+	} else if q.bundle != nil && (q.bundle.Summary == nil || q.bundle.Summary.Build != id) {
+		q.report.fail("the bundle is not the summary of this build")
+	}
+	if !q.report.Verified() {
+		return b
+	}
+	q.openSummary()
+	q.summaryAt = q.inLog("the summary", q.summary)
+	q.bundleAt, q.report.Log = q.summaryAt, q.summaryAt
+	q.judge()
+	q.statements()
+	q.standing()
+	q.machines()
+	switch {
+	case !q.report.Verified():
+	case q.summaryAt == nil:
+		q.report.fail("the summary has no entry in the log")
+	case q.accepted < len(files.Provenances):
+		q.report.fail("%d provenances are not by workers that got its result", len(files.Provenances)-q.accepted)
+	default:
+		q.report.evidence = q.evidence()
+		b.Transcript, b.summary, b.withdrawal = q.record.Transcript, q.summary.Summary, q.withdrawal
+	}
+	return b
+}
+
+// Standing returns how well a row of a shift was checked, or the whole build for row -1, and what a policy needs
+// to know of it but its commit and packages. The error says that the farm does not stand by the result. How a row's
+// command ended is not looked at.
+func (b *Build) Standing(row int) (assurance.Assurance, policy.Evidence, error) {
+	record, e := &b.Transcript.Build, b.Report.evidence
+	a := record.RowAssurance(row)
+	_, agreed := record.AgreedRow(row)
+	byRow := agreed && b.summary.Verdict.Assured() == assurance.NotReproducible && len(b.summary.Expected) == 0
+	if byRow {
+		b.agreeOn(row, &e)
+	} else {
+		a.Confirmations = b.summary.Reproduced() // the summary counts parties, not workers
+	}
+	switch {
+	case b.withdrawal != "":
+		a.Withdrawn = true
+		return a, e, errors.New("its result " + b.withdrawal)
+	case !byRow && !b.summary.Passed():
+		return a, e, errors.New("the farm's summary of it says FAILED: " + b.summary.Shortcoming())
+	}
+	return a, e, nil
+}
+
+// agreeOn replaces the verdict and the parties of a shift that did not reproduce with those of a row that did.
+func (b *Build) agreeOn(row int, e *policy.Evidence) {
+	record, whole := &b.Transcript.Build, e.Agreed
+	digest := record.DeliveredRows()[row]
+	e.Verdict, e.Agreed, e.Hosts = build.Agreed.String(), nil, map[policy.Party]string{}
+	for i := range record.Attempts {
+		a := &record.Attempts[i]
+		worker, known := b.Transcript.Party(a.Worker)
+		if !known || a.State != build.AttemptOpened || a.Round == build.RoundRecheck || a.LackedBytes || row >= len(a.Opening.Rows) || a.Opening.Rows[row] != digest {
+			continue
+		}
+		party := policy.Party{Domain: a.Domain, Operator: worker.Operator}
+		if at := slices.IndexFunc(whole, func(p policy.Party) bool { return p.Domain == a.Domain }); at >= 0 {
+			party = whole[at] // with its key, if its provenance was checked
+		}
+		e.Agreed, e.Hosts[party] = append(e.Agreed, party), worker.Host.String()
+	}
+}

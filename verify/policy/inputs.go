@@ -1,0 +1,65 @@
+package policy
+
+import (
+	"encoding/hex"
+	"slices"
+	"strings"
+
+	"gavel/verify/typed"
+)
+
+// Input is an entry of a policy's tool_inputs.
+type Input struct {
+	// Pattern is a path, in which * stands for any characters, also for slashes.
+	Pattern string
+	// SHA256 is the file's digest; nil allows any.
+	SHA256 *[32]byte
+}
+
+// parseInputs reads "PATTERN", "sha256:…" or "PATTERN sha256:…".
+func parseInputs(list []string) (out []Input, err error) {
+	if len(list) > maxListed {
+		return nil, typed.At("tool_inputs", "lists %d, want at most %d", len(list), maxListed)
+	}
+	for _, text := range list {
+		in := Input{Pattern: strings.TrimSpace(text)}
+		last := strings.LastIndexByte(in.Pattern, ' ') + 1
+		if digest, ok := strings.CutPrefix(typed.Word(in.Pattern[last:]), "sha256:"); ok {
+			raw, err := hex.DecodeString(digest)
+			if err != nil || len(raw) != 32 {
+				return nil, typed.At("tool_inputs", "has %q, want 64 hex digits behind sha256:", text)
+			}
+			if in.SHA256, in.Pattern = (*[32]byte)(raw), strings.TrimSpace(in.Pattern[:last]); in.Pattern == "" {
+				in.Pattern = "*"
+			}
+		}
+		if in.Pattern == "" {
+			return nil, typed.At("tool_inputs", "has an empty entry, want a pattern such as bazel-out/*.params, sha256:…, or both")
+		}
+		out = append(out, in)
+	}
+	return out, nil
+}
+
+// AllowsToolInput reports whether tool_inputs allows a file that a build tool wrote itself, or brought from a repository.
+func (p *Policy) AllowsToolInput(path string, sha256 [32]byte) bool {
+	return slices.ContainsFunc(p.ToolInputs, func(in Input) bool {
+		return (in.SHA256 == nil || *in.SHA256 == sha256) && matches(in.Pattern, path)
+	})
+}
+
+func matches(pattern, path string) bool {
+	first, pattern, starred := strings.Cut(pattern, "*")
+	path, ok := strings.CutPrefix(path, first)
+	if !starred {
+		return ok && path == ""
+	}
+	for ok {
+		var part string
+		if part, pattern, starred = strings.Cut(pattern, "*"); !starred {
+			return strings.HasSuffix(path, part)
+		}
+		_, path, ok = strings.Cut(path, part)
+	}
+	return false
+}

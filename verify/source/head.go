@@ -1,0 +1,195 @@
+package source
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"hash"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+)
+
+// Commit is the files of a commit, as Git's objects have them. What lies in the work tree does not matter.
+type Commit struct {
+	ID string // in hex
+	// Dir is the directory that was given, relative to the top of the repository. It is empty or ends in a slash.
+	Dir string
+	// Files has all files by path, also those of the submodules that the checkout has.
+	Files map[string]File
+}
+
+// File is a file or a symbolic link of a commit.
+type File struct {
+	SHA256 [32]byte
+	// Written is the SHA-256 of another form that Git can give the file in a work tree: a text with CRLF at
+	// the ends of its lines, or the content that a pointer of Git LFS names. It is zeros if there is none.
+	Written [32]byte
+	Target  string // of a symbolic link
+}
+
+// Head reads the commit that a clone has checked out. dir is a directory of a checkout, or a bare clone. Errors wrap
+// ErrRepository or ErrTree.
+func Head(ctx context.Context, dir string) (*Commit, error) {
+	command, says := git(ctx, dir, "rev-parse", "HEAD", "--show-prefix", "--show-cdup"), new(strings.Builder)
+	command.Stderr = says
+	out, err := command.Output()
+	lines := append(strings.Split(string(out), "\n"), "", "")
+	if n := len(lines[0]); err != nil || n != 40 && n != 64 {
+		return nil, fmt.Errorf("%w: %s is no clone with a commit: git says %q (%v)", ErrRepository, dir, strings.TrimSpace(says.String()), err)
+	}
+	c := &Commit{ID: lines[0], Dir: lines[1], Files: map[string]File{}}
+	top, err := filepath.EvalSymlinks(dir) // or ".." would lead elsewhere
+	if err == nil {
+		err = (&lister{files: c.Files}).commit(ctx, filepath.Join(top, lines[2]), c.ID, "")
+	}
+	if err := errors.Join(err, ctx.Err()); err != nil {
+		return nil, fmt.Errorf("reading commit %s of %s: %w", c.ID, dir, err)
+	}
+	return c, nil
+}
+
+// lister gathers the files of a commit and its submodules.
+type lister struct {
+	files   map[string]File
+	entries int
+}
+
+// commit adds the files of the repository at top/prefix. The names of its entries are paths.
+func (l *lister) commit(ctx context.Context, top, id, prefix string) error {
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	o, err := openObjects(ctx, filepath.Join(top, filepath.FromSlash(prefix)), len(id)/2)
+	if err != nil {
+		return err
+	}
+	defer func() { stop(); _ = o.Close() }() // every answer was checked, so git's exit status does not matter
+	raw, err := o.small(id, typeCommit, maxCommitBytes)
+	if err != nil {
+		return err
+	}
+	tree, err := treeOf(raw, o.idBytes)
+	if err != nil {
+		return err
+	}
+	var blobs, modules []entry
+	for level := []entry{{id: tree, name: prefix}}; len(level) > 0; {
+		var next []entry
+		err := o.each(level, func(dir entry) error {
+			entries, err := l.directory(o, dir)
+			for _, e := range entries {
+				switch e.name = dir.name + e.name; e.kind {
+				case kindTree:
+					next = append(next, entry{id: e.id, name: e.name + "/"})
+				case kindSubmodule:
+					modules = append(modules, e)
+				default:
+					blobs = append(blobs, e)
+				}
+			}
+			return err
+		})
+		if level = next; err != nil {
+			return err
+		}
+	}
+	if err := l.hash(o, blobs); err != nil {
+		return err
+	}
+	for _, m := range modules {
+		if _, err := os.Stat(filepath.Join(top, filepath.FromSlash(m.name), ".git")); err != nil || !filepath.IsLocal(m.name) {
+			continue // it is not checked out, so its files explain nothing
+		}
+		if err := l.commit(ctx, top, m.id, m.name+"/"); err != nil {
+			return fmt.Errorf("submodule %q: %w", m.name, err)
+		}
+	}
+	return nil
+}
+
+func (l *lister) directory(o *objects, dir entry) ([]entry, error) {
+	var raw bytes.Buffer
+	if _, err := o.answer(dir.id, typeTree, maxTreeBytes, &raw); err != nil {
+		return nil, err
+	}
+	entries, err := splitTree(raw.Bytes(), o.idBytes)
+	if l.entries += len(entries); l.entries > maxEntries || strings.Count(dir.name, "/") > maxDepth {
+		return nil, fmt.Errorf("%w: it has more than %d entries or %d levels", ErrTree, maxEntries, maxDepth)
+	}
+	return entries, err
+}
+
+// hash reads each distinct blob once.
+func (l *lister) hash(o *objects, blobs []entry) error {
+	done := map[entry]File{}
+	var distinct []entry
+	for _, e := range blobs {
+		key := entry{kind: e.kind, id: e.id}
+		if _, listed := done[key]; !listed {
+			done[key], distinct = File{}, append(distinct, e)
+		}
+	}
+	c := &content{sum: sha256.New()}
+	err := o.each(distinct, func(e entry) error {
+		c.sum.Reset()
+		c.start = c.start[:0]
+		size, err := o.answer(e.id, typeBlob, maxBytes, c)
+		f := File{SHA256: [32]byte(c.sum.Sum(nil))}
+		if e.kind == kindSymlink && size <= maxTargetBytes {
+			f.Target = string(c.start)
+		} else if size <= maxTextBytes {
+			f.Written = written(c.start)
+		}
+		done[entry{kind: e.kind, id: e.id}] = f
+		return at(e.name, err)
+	})
+	for _, e := range blobs {
+		l.files[e.name] = done[entry{kind: e.kind, id: e.id}]
+	}
+	return err
+}
+
+// each asks git for all entries at once, because a round trip takes longer than hashing a source file. visit must
+// read the answer.
+func (o *objects) each(entries []entry, visit func(entry) error) error {
+	var ids strings.Builder
+	for _, e := range entries {
+		ids.WriteString(e.id + "\n")
+	}
+	go func() { _, _ = io.WriteString(o.ask, ids.String()) }() // if this fails, an answer is missing; Close ends it
+	for _, e := range entries {
+		if err := visit(e); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// content hashes a blob, and keeps its first maxTextBytes.
+type content struct {
+	sum   hash.Hash
+	start []byte
+}
+
+func (c *content) Write(piece []byte) (int, error) {
+	c.start = append(c.start, piece[:min(len(piece), maxTextBytes-len(c.start))]...)
+	return c.sum.Write(piece)
+}
+
+// written returns File.Written. Git leaves the line ends of a file with NUL or CR alone.
+func written(blob []byte) (sum [32]byte) {
+	if bytes.HasPrefix(blob, []byte("version https://git-lfs.github.com/spec/v1\n")) {
+		_, oid, _ := bytes.Cut(blob, []byte("\noid sha256:"))
+		if n, _ := hex.Decode(sum[:], oid[:min(len(oid), 2*len(sum))]); n == len(sum) {
+			return sum
+		}
+	}
+	if bytes.IndexByte(blob, 0) >= 0 || bytes.IndexByte(blob, '\r') >= 0 || bytes.IndexByte(blob, '\n') < 0 {
+		return [32]byte{}
+	}
+	return sha256.Sum256(bytes.ReplaceAll(blob, []byte("\n"), []byte("\r\n")))
+}
