@@ -17,8 +17,8 @@ import (
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 	bspb "google.golang.org/genproto/googleapis/bytestream"
 
-	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/reapi/pipeline"
+	"gavel/internal/testkit/fakefarm"
 	"gavel/internal/testkit/farmtest"
 )
 
@@ -55,13 +55,10 @@ func (r *remote) blob(t *testing.T, d *repb.Digest) string {
 	return text.String()
 }
 
-func comparedOf(t *testing.T, r *repb.ActionResult) *gavelv1.Compared {
+func comparedOf(t *testing.T, r *repb.ActionResult) pipeline.Compared {
 	t.Helper()
-	said := new(gavelv1.Compared)
-	if aux := r.ExecutionMetadata.AuxiliaryMetadata; len(aux) != 1 || aux[0].UnmarshalTo(said) != nil {
-		t.Errorf("the auxiliary metadata is %v", aux)
-	}
-	return said
+	said := fakefarm.Auxiliary(t, r)
+	return pipeline.Compared{Stdout: said["gavel-stdout-compared"] == "true", Stderr: said["gavel-stderr-compared"] == "true", Reports: said["gavel-reports"] == "true"}
 }
 
 func TestStreamsAndTestsInAPricedPool(t *testing.T) {

@@ -108,7 +108,7 @@ func (s *Server) compare(ctx context.Context, caller build.ID, p *pipeline.Prepa
 		return nil, fmt.Errorf("its stream %s is not uploaded", missing[0])
 	}
 	c.public = c.public && !p.Action.Test && hasAll(m, p.Action.Outputs)
-	got.ExecutionMetadata.AuxiliaryMetadata = pipeline.Compared(p.Action, m, b.StreamsCompared(), row)
+	pipeline.Describe(got.ExecutionMetadata, false, pipeline.ComparedOf(p.Action, m, b.StreamsCompared(), row))
 	return c, nil
 }
 

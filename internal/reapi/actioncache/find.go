@@ -99,6 +99,9 @@ func (c *Config) give(ctx context.Context, to reader, q Query, o assurance.Order
 	if err != nil {
 		return nil, nil, err
 	}
+	if len(r.ExecutionMetadata.AuxiliaryMetadata) == 0 { // it was kept by a release, or under rules without an annex
+		pipeline.Describe(r.ExecutionMetadata, false, nil)
+	}
 	return r, k, c.Blobs.Share(ctx, to.id, digestsOf(blobs))
 }
 

@@ -9,7 +9,6 @@ import (
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/types/known/anypb"
 
 	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
@@ -39,19 +38,6 @@ func ResultOf(a *action.Action, m *build.Manifest, run *annex.Run) (r *repb.Acti
 		r.ExitCode = 1
 	}
 	return r, trees, filesOf(m), nil
-}
-
-// Compared returns the auxiliary metadata that says which parts of a result are not compared. all is its build's
-// streams_compared, and row its number in a shift, or -1.
-func Compared(a *action.Action, m *build.Manifest, all []byte, row int) []*anypb.Any {
-	var streams byte
-	if row = max(0, row); row < len(all) {
-		streams = all[row]
-	}
-	said, _ := anypb.New(&gavelv1.Compared{ // fails only for text that is not UTF-8
-		Stdout: streams&annex.StdoutCompared != 0, Stderr: streams&annex.StderrCompared != 0, Reports: a.Test || m.Status.ResourceLimit(),
-	})
-	return []*anypb.Any{said}
 }
 
 // readAnnex returns the runs of a build's action, one for each row.

@@ -9,7 +9,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/internal/reapi/pipeline"
 	"gavel/internal/testkit/fakefarm"
@@ -21,12 +20,9 @@ func (r *rig) stores(text string) bool {
 	return err == nil
 }
 
-func (r *rig) compared(c *call) *gavelv1.Compared {
-	said := new(gavelv1.Compared)
-	if aux := c.Result.ExecutionMetadata.AuxiliaryMetadata; len(aux) != 1 || aux[0].UnmarshalTo(said) != nil {
-		r.Fatalf("the auxiliary metadata is %v", aux)
-	}
-	return said
+func (r *rig) compared(c *call) pipeline.Compared {
+	said := fakefarm.Auxiliary(r, c.Result)
+	return pipeline.Compared{Stdout: said["gavel-stdout-compared"] == "true", Stderr: said["gavel-stderr-compared"] == "true", Reports: said["gavel-reports"] == "true"}
 }
 
 func TestStreamsComeApartAndByDigest(t *testing.T) {

@@ -138,6 +138,10 @@ func (r *rig) right(calls ...*call) {
 		if got := r.farm.Output(c.Result); got != fakefarm.Right(c.job.Name) || !bytes.Equal(c.Result.StdoutRaw, fakefarm.Printed(c.job.Name)) {
 			r.Fatalf("%s has the output %q and the log %q", c.job.Name, got, c.Result.StdoutRaw)
 		}
+		said, proof := fakefarm.Auxiliary(r, c.Result), strings.TrimSuffix(fmt.Sprintf("%x/%d", c.Build.GetId(), c.Row), "/-1")
+		if said["gavel-provisional"] != fmt.Sprint(c.Final != nil) || c.Build != nil && said["gavel-proof"] != proof || c.Cached && said["gavel-proof"] == "" {
+			r.Fatalf("%s is step %s, and has the auxiliary metadata %v", c.job.Name, proof, said)
+		}
 	}
 }
 

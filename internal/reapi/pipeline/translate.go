@@ -166,13 +166,15 @@ func (t *translate) compose(ctx context.Context, a Action, answer Answer) (Answe
 	r.ExecutionMetadata = answer.metadata(time.Now())
 	answer.Result, answer.Of = r, a.Prepared
 	var streams []cas.Digest
+	var compared *Compared
 	if answer.run == nil {
 		err = answer.addLog()
 	} else {
-		r.ExecutionMetadata.AuxiliaryMetadata = Compared(a.Action, answer.Manifest, answer.Build.GetStreamsCompared(), answer.Row)
+		compared = ComparedOf(a.Action, answer.Manifest, answer.Build.GetStreamsCompared(), answer.Row)
 		answer.RemarksDigest, answer.Sealed = answer.run.Remarks.Plain.Digest(), map[cas.Digest]Opener{}
 		streams, err = t.addStreams(ctx, a, &answer)
 	}
+	Describe(r.ExecutionMetadata, answer.direct != nil || isEarly(answer.Build), compared)
 	if err == nil && len(trees) > 0 {
 		err = t.store.PutAll(ctx, trees)
 	}
