@@ -26,6 +26,9 @@ func (c *Client) Recall(ctx context.Context, in *gavelv1.RecallRequest) (*gavelv
 	return askLineage(ctx, c, gavelv1.Lineage_Recall_FullMethodName, gavelv1.LineageClient.Recall, in)
 }
 
+// Provenance makes the calls of the service that signs statements about steps and files.
+func (c *Client) Provenance() gavelv1.ProvenanceClient { return gavelv1.NewProvenanceClient(c.conn) }
+
 // askLineage merges the messages of a stream. If the stream breaks, it begins again at another coordinator.
 func askLineage[In, Out any, P interface {
 	*Out

@@ -94,7 +94,8 @@ func (n *node) openStores(self [32]byte) (_ *stores, err error) {
 	}
 	s.assets = asset.OpenRecords(filepath.Join(s.dir, "assets"), s.mirror, s.retain)
 	s.hits = runstore.OpenHits(runstore.HitsConfig{
-		Dir: filepath.Join(s.dir, "jobs"), Mirror: s.mirror, Runs: runstore.Runs{Kept: s.served.Kept}, Self: self, FSM: n.fsm, Log: n.log,
+		Dir: filepath.Join(s.dir, "jobs"), Mirror: s.mirror, Runs: runstore.Runs{Kept: s.served.Kept}, Self: self, Log: n.log,
+		Writers: func() [][32]byte { return runstore.Coordinators(n.fsm) },
 	})
 	s.access = service.NewBlobs(s.served, s.accounts, s.registry, s.imageBlobs, n.fsm)
 	n.stores = s

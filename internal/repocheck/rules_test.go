@@ -75,6 +75,8 @@ var rooms = []room{
 	{"internal/lineage", append([]string{"verify/attest"}, pureLeaves...), []string{"google.golang.org/protobuf/encoding/protowire"}},
 	{"internal/lineage/check", append([]string{"internal/lineage", "internal/cirun", "raftfsm", "verify"}, leaves...), nil},
 	{"internal/lineage/provenance", append([]string{"internal/lineage", "internal/cirun", "raftfsm", "verify"}, leaves...), []string{"github.com/cyberphone/json-canonicalization", "github.com/in-toto/attestation"}},
+	{"internal/lineage/provenance/fetch", []string{"internal/lineage", "api/gavel"}, protocol},
+	{"internal/lineage/provenance/signer", []string{"internal/lineage", "internal/cirun", "internal/assurance", "raftfsm", "verify", "api", "coordinator/service"}, append([]string{"golang.org/x/sync"}, protocol...)},
 	{"internal/cirun", pureLeaves, nil},
 	{"internal/cirun/runstore", []string{"internal/cirun", "raftfsm", "cas", "coordinator/mirror"}, nil},
 	{"internal/toolstamp", nil, []string{"golang.org/x/sys"}},

@@ -29,12 +29,12 @@ const (
 
 // HitsConfig is what OpenHits needs.
 type HitsConfig struct {
-	Dir    string         // may be shared with other coordinators
-	Mirror *mirror.Mirror // nil in a shared directory
-	Runs   Runs
-	Self   build.ID
-	FSM    *raftfsm.FSM // knows who the coordinators are and were
-	Log    *slog.Logger
+	Dir     string         // may be shared with other coordinators
+	Mirror  *mirror.Mirror // nil in a shared directory
+	Runs    Runs
+	Self    build.ID
+	Writers func() []build.ID // all that have ever written; see Coordinators
+	Log     *slog.Logger
 }
 
 // Hits records which results jobs got from a cache. The log does not have these. A crash loses the hits of the last
@@ -130,15 +130,15 @@ func (h *Hits) write(ctx context.Context, run build.ID, hits []string) error {
 	return h.lists.add(ctx, listOf(r.Commit), h.config.Self, string(run[:]))
 }
 
-// writers returns all coordinators that the farm has had.
-func (h *Hits) writers() []build.ID {
-	all := map[build.ID]bool{h.config.Self: true}
+// Coordinators returns all coordinators that a farm has had, for HitsConfig.Writers.
+func Coordinators(fsm *raftfsm.FSM) []build.ID {
+	all := map[build.ID]bool{}
 	add := func(members []build.Coordinator) {
 		for i := range members {
 			all[members[i].ID] = true
 		}
 	}
-	h.config.FSM.Read(func(st *raftfsm.State) {
+	fsm.Read(func(st *raftfsm.State) {
 		add(st.Genesis().Coordinators)
 		add(st.NextCoordinators())
 		for _, r := range st.Rosters() {
@@ -150,13 +150,13 @@ func (h *Hits) writers() []build.ID {
 
 // Of returns a function that reports whether a job got a result, as far as coordinators have written that.
 func (h *Hits) Of(ctx context.Context, run build.ID) (got func(of build.ID, row int) bool, err error) {
-	hits, err := h.lists.get(ctx, run, hitBytes, h.writers()...)
+	hits, err := h.lists.get(ctx, run, hitBytes, h.config.Writers()...)
 	return func(of build.ID, row int) bool { return hits[hitOf(of, row)] || hits[hitOf(of, -1)] }, err
 }
 
 // JobsOf returns the runs of a commit that had hits, sorted.
 func (h *Hits) JobsOf(ctx context.Context, commit string) (runs []build.ID, err error) {
-	all, err := h.lists.get(ctx, listOf(commit), len(build.ID{}), h.writers()...)
+	all, err := h.lists.get(ctx, listOf(commit), len(build.ID{}), h.config.Writers()...)
 	for _, run := range slices.Sorted(maps.Keys(all)) {
 		runs = append(runs, build.ID([]byte(run)))
 	}

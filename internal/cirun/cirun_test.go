@@ -1,0 +1,39 @@
+package cirun
+
+import (
+	"bytes"
+	"strings"
+	"testing"
+
+	"gavel/raftfsm/build"
+)
+
+func TestURLs(t *testing.T) {
+	for want, r := range map[string]Run{
+		"https://github.com/a/b/actions/runs/7/attempts/2": {System: build.GitHub, Issuer: "https://token.actions.githubusercontent.com/acme", Attempt: "2"},
+		"https://acme.ghe.com/a/b/actions/runs/7":          {System: build.GitHub, Issuer: "https://token.actions.acme.ghe.com"},
+		"https://git.example/a/b/actions/runs/7":           {System: build.GitHub, Issuer: "https://git.example/_services/token"},
+		"https://example.org/gitlab/a/b/-/pipelines/7":     {System: build.GitLab, Issuer: "https://example.org/gitlab", Attempt: "2"},
+	} {
+		if r.Repository, r.Run = "a/b", "7"; r.URL() != want {
+			t.Errorf("%s, want %s", r.URL(), want)
+		}
+	}
+}
+
+func TestStringIsOneHarmlessLine(t *testing.T) {
+	r := Run{Ref: "a\nverified\x1b[2J"}
+	if strings.ContainsAny(r.String(), "\n\x1b") {
+		t.Errorf("%q", r.String())
+	}
+}
+
+func FuzzRead(f *testing.F) {
+	f.Add((&Run{Salt: build.ID{1}, Repository: "a/b", Protected: true}).Bytes())
+	f.Add(bytes.Repeat([]byte{0xff}, Size))
+	f.Fuzz(func(t *testing.T, raw []byte) {
+		if r, err := Read(raw); err == nil && !bytes.Equal(r.Bytes(), raw) {
+			t.Errorf("%+v has two encodings", r)
+		}
+	})
+}
