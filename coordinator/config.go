@@ -80,6 +80,9 @@ type Config struct {
 	// no longer in the farm state. "forever", days such as "30d" (the default), or hours
 	// such as "36h".
 	Retain string `json:"retain,omitempty"`
+	// RetainProofs is how long after a build Store keeps what proofs need of it: actions, commands and
+	// the lists of input files. It is written like Retain, and the default is "365d".
+	RetainProofs string `json:"retain_proofs,omitempty"`
 	// Listen is the HOST:PORT that gRPC listens on; empty is the address in Peers.
 	Listen string `json:"listen,omitempty"`
 	// RaftListen is the HOST:PORT that Raft listens on; empty is the address in Peers.
@@ -213,6 +216,9 @@ func (c *Config) validate() error {
 	}
 	if _, err := retention.Parse(c.Retain); err != nil {
 		return typed.At("retain", "is invalid: %v", err)
+	}
+	if _, err := c.proofsRetained(); err != nil {
+		return typed.At("retain_proofs", "is invalid: %v", err)
 	}
 	self := false
 	for i, p := range c.Peers {

@@ -32,6 +32,7 @@ import (
 	"gavel/coordinator/window"
 	"gavel/daemon"
 	"gavel/internal/answers"
+	"gavel/internal/lineage/index"
 	"gavel/internal/localuser"
 	"gavel/internal/reapi/door"
 	"gavel/internal/reapi/frontend"
@@ -83,6 +84,7 @@ type node struct {
 	grpcMux    *secure.Door
 	service    *service.Server
 	answers    *answers.Server
+	lineage    *index.Server
 	window     atomic.Pointer[window.Window] // nil while the node starts
 	links      *peers
 	stores     *stores
@@ -305,6 +307,9 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 	if err != nil {
 		return err
 	}
+	if err := n.openLineage(files); err != nil {
+		return err
+	}
 	if err := n.beginSweeping(files, reapi.Cache, raft); err != nil {
 		return err
 	}
@@ -349,6 +354,7 @@ func (n *node) serve(reapi *door.Door, storage *server.Server) {
 	grpc_health_v1.RegisterHealthServer(g, n.health)
 	n.service.Register(g)
 	gavelv1.RegisterAnswersServer(g, n.answers)
+	gavelv1.RegisterLineageServer(g, n.lineage)
 	gavelv1.RegisterMembershipServer(g, &entrance{membership: n.members})
 	storage.Register(g)
 	n.window.Load().Register(g)

@@ -65,6 +65,7 @@ func (n *node) openWindow() {
 		Farm:   n.service,
 		LogDir: publish.LogDir(n.config.Dir),
 		Log:    n.log,
+		Made:   n.lineage.Made,
 
 		Certificate: n.encryption.certificate.Certificate[0],
 		Behind: func() error {

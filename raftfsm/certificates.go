@@ -33,6 +33,20 @@ func (q *certificates) add(w ...waiting) { q.Waiting = append(q.Waiting, w...) }
 // uncertified is how many settled builds wait.
 func (q *certificates) uncertified() int { return len(q.Waiting) }
 
+// Uncertified lists the settled builds that wait for their certificates, and so are no items of the log yet.
+func (s *State) Uncertified() (ids []ID) {
+	add := func(q *certificates) {
+		for _, w := range q.Waiting {
+			ids = append(ids, w.Build)
+		}
+	}
+	add(s.evidence.queue())
+	for _, o := range s.oldGroups.groups {
+		add(&o.certificates)
+	}
+	return ids
+}
+
 // certifyNext asks the group to sign for the oldest settled builds, unless it is asked already.
 func (q *certificates) certifyNext() {
 	if q.Certifying == 0 {

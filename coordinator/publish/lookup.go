@@ -51,6 +51,12 @@ func (p *Publisher) Covered(id ID) (*Place, error) {
 	return at, nil
 }
 
+// Logged returns how many items the log has. Items that wait for more to come are appended now.
+func (p *Publisher) Logged() uint64 {
+	p.hurry()
+	return p.outbox.position().Logged
+}
+
 // Lookup returns what the log contains about a build, or nil if no published checkpoint
 // covers it yet.
 func (p *Publisher) Lookup(id ID) (*Logged, error) {

@@ -45,6 +45,15 @@ func (s *Server) attestations(ctx context.Context, id []byte, lookup func(build.
 	if !may || b.Contest != nil && caller == b.Requester && caller != b.Inputs() { // whoever challenges a build may not read its statements
 		return nil, status.Error(codes.PermissionDenied, "only the build's requester may read its statements, because they contain the command and environment")
 	}
+	return s.attested(ctx, b, lookup)
+}
+
+// Attested is Attestations for a caller whose right to them is known.
+func (s *Server) Attested(ctx context.Context, b *build.Build) (*gavelv1.AttestationsResponse, error) {
+	return s.attested(ctx, b, s.Evidence.Lookup)
+}
+
+func (s *Server) attested(ctx context.Context, b *build.Build, lookup func(build.ID) (*publish.Logged, error)) (*gavelv1.AttestationsResponse, error) {
 	out := &gavelv1.AttestationsResponse{}
 	if b.Verdict == 0 {
 		return out, nil

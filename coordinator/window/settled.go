@@ -1,6 +1,9 @@
 package window
 
 import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"fmt"
 	"strings"
 	"time"
@@ -14,7 +17,7 @@ import (
 const (
 	// listRows is the length of one page of a list.
 	listRows = 50
-	// maxFound bounds the builds that a search by id shows.
+	// maxFound bounds the builds that a search shows.
 	maxFound = 10
 )
 
@@ -77,14 +80,14 @@ func (w *Window) loggedBuilds(page []*build.Transcript) (out []loggedBuild) {
 	return out
 }
 
-// settledList shows a page of the log's builds, or those whose ids begin with ?id=.
+// settledList shows a page of the log's builds, or those whose ids begin with ?id= or that made a file with this SHA-256.
 func (w *Window) settledList(v *visit) (_ *view, err error) {
 	before := uint64(v.position("before"))
 	var page []*build.Transcript
 	var older uint64
-	digits := strings.ToLower(strings.TrimSpace(v.URL.Query().Get("id")))
+	digits := strings.TrimPrefix(strings.ToLower(strings.TrimSpace(v.URL.Query().Get("id"))), "sha256:")
 	if digits != "" {
-		page, err = w.settledByID(digits)
+		page, err = w.settledBy(v.Context(), digits)
 	} else {
 		page, older, err = w.Farm.Settled(before, listRows)
 	}
@@ -92,8 +95,11 @@ func (w *Window) settledList(v *visit) (_ *view, err error) {
 	return &view{Template: "builds", Title: "Builds", Tab: "Builds", Data: data}, err
 }
 
-func (w *Window) settledByID(digits string) (page []*build.Transcript, err error) {
+func (w *Window) settledBy(ctx context.Context, digits string) (page []*build.Transcript, err error) {
 	ids, err := w.Farm.SettledIDs(digits, maxFound)
+	if file, bad := hex.DecodeString(digits); err == nil && bad == nil && len(ids) == 0 && len(file) == sha256.Size && w.Made != nil {
+		ids, err = w.Made(ctx, [32]byte(file), maxFound)
+	}
 	for _, id := range ids {
 		t, err := w.Farm.SettledBuild(id)
 		if err != nil {

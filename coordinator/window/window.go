@@ -7,10 +7,12 @@
 package window
 
 import (
+	"context"
 	"log/slog"
 	"net/http"
 
 	"gavel/coordinator/service"
+	"gavel/raftfsm/build"
 )
 
 // Config configures a Window.
@@ -23,6 +25,8 @@ type Config struct {
 	Certificate []byte
 	// Behind returns an error while the node's farm state is too old to be shown. It may be nil.
 	Behind func() error
+	// Made returns at most limit settled builds that made the file with this SHA-256. It may be nil.
+	Made func(ctx context.Context, file [32]byte, limit int) ([]build.ID, error)
 }
 
 // Window is the HTTP handler of a coordinator. It is safe for concurrent use.

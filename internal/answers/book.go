@@ -81,6 +81,7 @@ type Book struct {
 	pending map[key]record
 	entries map[uint64]*entry // pending too; nil deletes one
 	uploads map[key][]byte    // pending too; see bucketUploads
+	rows    map[rowKey]int64  // pending too; see bucketRows
 	later   *time.Timer       // calls flush; nil unless it runs
 	provisional
 }
@@ -92,13 +93,14 @@ func Open(path string, ranBefore bool) (*Book, error) {
 	if err != nil {
 		return nil, fmt.Errorf("opening the record of answers %s: %w", path, err)
 	}
-	b := &Book{db: db, pending: map[key]record{}, entries: map[uint64]*entry{}, uploads: map[key][]byte{}}
+	b := &Book{db: db, pending: map[key]record{}, entries: map[uint64]*entry{}, uploads: map[key][]byte{}, rows: map[rowKey]int64{}}
 	err = db.Update(func(tx *bbolt.Tx) error {
 		lacks := ranBefore && tx.Bucket(bucketGiven) == nil
 		_, err := tx.CreateBucketIfNotExists(bucketGiven)
 		begun, failed := tx.CreateBucketIfNotExists(bucketBegun)
 		_, alsoFailed := tx.CreateBucketIfNotExists(bucketUploads)
-		if err = errors.Join(err, failed, alsoFailed); err != nil {
+		_, rowsFailed := tx.CreateBucketIfNotExists(bucketRows)
+		if err = errors.Join(err, failed, alsoFailed, rowsFailed); err != nil {
 			return err
 		}
 		if lacks {
@@ -172,18 +174,18 @@ func (b *Book) flush() error {
 	b.writing.Lock()
 	defer b.writing.Unlock()
 	b.mu.Lock()
-	all, entries, uploads := b.pending, b.entries, b.uploads
-	b.pending, b.entries, b.uploads = map[key]record{}, map[uint64]*entry{}, map[key][]byte{}
+	all, entries, uploads, rows := b.pending, b.entries, b.uploads, b.rows
+	b.pending, b.entries, b.uploads, b.rows = map[key]record{}, map[uint64]*entry{}, map[key][]byte{}, map[rowKey]int64{}
 	if b.later != nil {
 		b.later.Stop()
 		b.later = nil
 	}
 	b.mu.Unlock()
-	if len(all)+len(entries)+len(uploads) == 0 {
+	if len(all)+len(entries)+len(uploads)+len(rows) == 0 {
 		return nil
 	}
 	err := b.db.Update(func(tx *bbolt.Tx) error {
-		return errors.Join(put(tx.Bucket(bucketGiven), all), writeEntries(tx, entries), putUploads(tx.Bucket(bucketUploads), uploads))
+		return errors.Join(put(tx.Bucket(bucketGiven), all), writeEntries(tx, entries), putUploads(tx.Bucket(bucketUploads), uploads), putRows(tx.Bucket(bucketRows), rows))
 	})
 	if err == nil {
 		return nil
@@ -195,7 +197,8 @@ func (b *Book) flush() error {
 	}
 	maps.Copy(entries, b.entries) // the newer ones count
 	maps.Copy(uploads, b.uploads)
-	b.entries, b.uploads = entries, uploads
+	maps.Copy(rows, b.rows)
+	b.entries, b.uploads, b.rows = entries, uploads, rows
 	return fmt.Errorf("recording answers: %w", err)
 }
 

@@ -56,6 +56,9 @@ func (s *Server) Release(ctx context.Context, account, id build.ID, row int, o a
 		return err
 	}
 	s.Farm.NoteHit(account, id, row)
+	if b.Requester != account {
+		s.Book.noteRow(account, Row{id, row}, time.Now().UnixMilli())
+	}
 	if confirmed(b, row) {
 		return s.note(account, id, Cached)
 	}

@@ -1122,6 +1122,7 @@ type ProvisionalAnswer struct {
 	Manifest      []byte                 `protobuf:"bytes,2,opt,name=manifest,proto3" json:"manifest,omitempty"`
 	RefutedBy     *Step                  `protobuf:"bytes,3,opt,name=refuted_by,json=refutedBy,proto3" json:"refuted_by,omitempty"` // unset while there is no verdict
 	Signature     []byte                 `protobuf:"bytes,4,opt,name=signature,proto3" json:"signature,omitempty"`                  // of a direct answer
+	Action        []byte                 `protobuf:"bytes,5,opt,name=action,proto3" json:"action,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1180,6 +1181,13 @@ func (x *ProvisionalAnswer) GetRefutedBy() *Step {
 func (x *ProvisionalAnswer) GetSignature() []byte {
 	if x != nil {
 		return x.Signature
+	}
+	return nil
+}
+
+func (x *ProvisionalAnswer) GetAction() []byte {
+	if x != nil {
+		return x.Action
 	}
 	return nil
 }
@@ -1274,13 +1282,14 @@ const file_gavel_v1_lineage_proto_rawDesc = "" +
 	"\x06worker\x18\x04 \x01(\fR\x06worker\"o\n" +
 	"\x10AnsweredResponse\x12$\n" +
 	"\x05given\x18\x01 \x03(\v2\x0e.gavel.v1.StepR\x05given\x125\n" +
-	"\aanswers\x18\x02 \x03(\v2\x1b.gavel.v1.ProvisionalAnswerR\aanswers\"\x96\x01\n" +
+	"\aanswers\x18\x02 \x03(\v2\x1b.gavel.v1.ProvisionalAnswerR\aanswers\"\xae\x01\n" +
 	"\x11ProvisionalAnswer\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\fR\aaccount\x12\x1a\n" +
 	"\bmanifest\x18\x02 \x01(\fR\bmanifest\x12-\n" +
 	"\n" +
 	"refuted_by\x18\x03 \x01(\v2\x0e.gavel.v1.StepR\trefutedBy\x12\x1c\n" +
-	"\tsignature\x18\x04 \x01(\fR\tsignature2\x98\x02\n" +
+	"\tsignature\x18\x04 \x01(\fR\tsignature\x12\x16\n" +
+	"\x06action\x18\x05 \x01(\fR\x06action2\x98\x02\n" +
 	"\aLineage\x12F\n" +
 	"\tProducers\x12\x1a.gavel.v1.ProducersRequest\x1a\x1b.gavel.v1.ProducersResponse0\x01\x12C\n" +
 	"\bEvidence\x12\x19.gavel.v1.EvidenceRequest\x1a\x1a.gavel.v1.EvidenceResponse0\x01\x12=\n" +

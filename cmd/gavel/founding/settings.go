@@ -48,6 +48,8 @@ type Settings struct {
 	FinishedPrice *worker.Amount `json:"finished_price,omitempty"`
 	// Retain is how long the store keeps files that nobody uses. Empty means the default.
 	Retain string `json:"retain,omitempty"`
+	// RetainProofs is how long the store keeps what the proofs of files need. Empty means the default.
+	RetainProofs string `json:"retain_proofs,omitempty"`
 	// VerifyPPM is the chance, in millionths, that actions of the Remote Execution API are built again
 	// in a private pool. 0 means always.
 	VerifyPPM uint32 `json:"verify_ppm,omitempty"`
@@ -117,6 +119,9 @@ func (s *Settings) Validate() error {
 	}
 	if _, err := retention.Parse(s.Retain); err != nil {
 		return refusal.Malformed("--retain: %v", err)
+	}
+	if _, err := retention.Parse(s.RetainProofs); err != nil {
+		return refusal.Malformed("--retain-proofs: %v", err)
 	}
 	if err := (daemon.Log{Format: s.LogFormat, Level: s.LogLevel}).Validate(); err != nil {
 		return refusal.Because(err)
@@ -230,6 +235,9 @@ func (s *Settings) Resume(dir farmdir.Dir, want *Settings, given func(flag strin
 	}
 	if given("retain") {
 		s.Retain = want.Retain
+	}
+	if given("retain-proofs") {
+		s.RetainProofs = want.RetainProofs
 	}
 	if given("verify") {
 		s.VerifyPPM = want.VerifyPPM

@@ -70,6 +70,8 @@ says which it is. It looks again at each start.
                     above all inputs, so that builds can be made again (gavel
                     download --inputs): forever, or a time such as 30d or 36h.
                     You can change it at each start
+  --retain-proofs   how long after a build the farm keeps its commands and its
+                    lists of inputs, which gavel verify and gavel prove need
   --verify          with --private: the chance that other workers build again
                     what Bazel builds here. With 5% a farm builds nearly twice
                     as much, and most results are one worker's word. You can
@@ -137,6 +139,7 @@ says which it is. It looks again at each start.
 	f.StringVar(&s.Treasury, "treasury", "keep", "what happens to the treasury's income: keep, burn or smooth")
 	f.StringVar(&s.Treasurer, "treasurer", "", founding.TreasurerUsage)
 	f.Var(&finished, "finished-price", "the price of a result that a worker has already, in credits (default: workers do not sell such results)")
+	f.StringVar(&s.RetainProofs, "retain-proofs", "", "how long the farm keeps what the proofs of files need: forever, 365d (the default), …")
 	f.StringVar(&s.Retain, "retain", "", "how long the farm keeps files that nobody uses: forever, 30d (the default), 36h, …")
 	f.Var(cli.Tests(&s.TestsOnce), "tests", "with --private: once, so that nobody runs a test of Bazel again, or verify")
 	f.StringVar(&verify, "verify", "100%", "with --private: the chance that others build an action of Bazel again, such as 5%")

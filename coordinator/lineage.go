@@ -1,0 +1,35 @@
+package coordinator
+
+import (
+	"path/filepath"
+	"time"
+
+	"gavel/coordinator/retention"
+	"gavel/internal/lineage/index"
+)
+
+// retainProofs is Config.RetainProofs unless that is set.
+const retainProofs = "365d"
+
+// proofsRetained returns how long the evidence of steps is kept; 0 is for ever.
+func (c *Config) proofsRetained() (time.Duration, error) {
+	return retention.Parse(firstOf(c.RetainProofs, retainProofs))
+}
+
+// openLineage opens the index of files and keeps it up to date. It must come before the sweeper, which it keeps
+// from the evidence of steps.
+func (n *node) openLineage(files *stores) error {
+	retain, err := n.config.proofsRetained()
+	if err != nil {
+		return err
+	}
+	x, err := index.Open(filepath.Join(n.config.Dir, "lineage.db"))
+	if err != nil {
+		return err
+	}
+	n.onStop(x.Close)
+	n.lineage = index.New(index.Config{Index: x, Farm: n.service, Logged: n.evidence, Store: files.served, Book: n.answers.Book, Retain: retain})
+	files.swept = n.lineage.Keeping(files.swept)
+	n.begin(n.lineage.Run)
+	return nil
+}

@@ -1,0 +1,131 @@
+package answers
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"go.etcd.io/bbolt"
+
+	"gavel/cas"
+	"gavel/raftfsm/build"
+)
+
+// bucketRows has the cache hits on builds of other accounts: account ‖ build ‖ row → the wall time of the last one.
+// Numbers have 8 bytes, big-endian. A hit lets the account prove the result later.
+var bucketRows = []byte("rows")
+
+// Row is an action of a build. Its number is -1 unless the build is a shift.
+type Row struct {
+	Build build.ID
+	Row   int
+}
+
+type rowKey [32 + 32 + 8]byte
+
+func (r Row) key(account build.ID) rowKey {
+	return rowKey(binary.BigEndian.AppendUint64(slices.Concat(account[:], r.Build[:]), uint64(r.Row)))
+}
+
+// noteRow records within a second that the cache gives an account the result of a row.
+func (b *Book) noteRow(account build.ID, r Row, wallMillis int64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.rows[r.key(account)] = wallMillis
+	b.flushSoon()
+}
+
+// putRows skips a hit on the same day as the last one, so that most builds write nothing.
+func putRows(in *bbolt.Bucket, rows map[rowKey]int64) error {
+	keys := make([]rowKey, 0, len(rows))
+	for k, millis := range rows {
+		if old := in.Get(k[:]); len(old) != 8 || int64(binary.BigEndian.Uint64(old))/(24*hourMillis) < millis/(24*hourMillis) {
+			keys = append(keys, k)
+		}
+	}
+	slices.SortFunc(keys, func(a, b rowKey) int { return slices.Compare(a[:], b[:]) })
+	for _, k := range keys {
+		if err := in.Put(k[:], binary.BigEndian.AppendUint64(nil, uint64(rows[k]))); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// GivenRows returns those rows of other accounts whose results the cache has given an account.
+func (b *Book) GivenRows(account build.ID, rows []Row) (given []Row, err error) {
+	if len(rows) == 0 {
+		return nil, nil
+	}
+	if err := b.flush(); err != nil {
+		return nil, err
+	}
+	err = b.db.View(func(tx *bbolt.Tx) error {
+		for _, r := range rows {
+			if k := r.key(account); tx.Bucket(bucketRows).Get(k[:]) != nil {
+				given = append(given, r)
+			}
+		}
+		return nil
+	})
+	return given, err
+}
+
+// ForgetRows deletes the records of GivenRows that are old. It reads some at a time, so that answers need not wait.
+func (b *Book) ForgetRows(old func(account build.ID, wallMillis int64) bool) error {
+	for from := []byte{0}; from != nil; {
+		err := b.db.Update(func(tx *bbolt.Tx) error {
+			var stale [][]byte
+			c := tx.Bucket(bucketRows).Cursor()
+			k, millis := c.Seek(from)
+			for n := 0; k != nil && n < forgetRows; n++ {
+				if len(k) != len(rowKey{}) || len(millis) != 8 || old(build.ID(k), int64(binary.BigEndian.Uint64(millis))) {
+					stale = append(stale, slices.Clone(k))
+				}
+				k, millis = c.Next()
+			}
+			from = slices.Clone(k)
+			for _, k := range stale {
+				if err := tx.Bucket(bucketRows).Delete(k); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// forgetRows is how many records ForgetRows looks at in one transaction.
+const forgetRows = 10_000
+
+// Answer is an answer that has no verdict yet, or a direct one that did not hold.
+type Answer struct {
+	Account   build.ID
+	Action    cas.Digest // as the farm builds it
+	Manifest  *build.Manifest
+	Worker    build.ID // of a direct answer
+	Signature []byte
+	Fallen    bool
+	Instead   Row // that has another result; its build is zero if the farm could not build the action
+}
+
+// Provisional returns these answers of all accounts. The caller must not change them.
+func (b *Book) Provisional() (out []Answer) {
+	add := func(e *entry) {
+		a := Answer{Account: e.account, Action: e.action, Manifest: &e.manifest, Worker: e.worker, Signature: e.signature, Fallen: e.fallen, Instead: Row{Row: int(e.row)}}
+		copy(a.Instead.Build[:], e.build)
+		out = append(out, a)
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, e := range b.open {
+		add(e)
+	}
+	for _, e := range b.fallen {
+		add(e)
+	}
+	return out
+}

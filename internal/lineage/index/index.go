@@ -1,0 +1,210 @@
+// Package index is what a coordinator knows about the lineage of files, and its service Lineage. The index is derived
+// from the log and the store, away from the path of builds, so its file may be deleted. It holds no command and no
+// directory: these stay in the store, where the index keeps the sweeper from them.
+package index
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"os"
+
+	"go.etcd.io/bbolt"
+	bolterrors "go.etcd.io/bbolt/errors"
+
+	"gavel/internal/lineage"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+)
+
+type bucket string
+
+const (
+	// bucketLayout is empty. Its sequence is the number of the first item of the log that is not indexed. A release
+	// that changes the buckets renames it, so that the index is made again.
+	bucketLayout  bucket = "layout 1"
+	bucketBuilds  bucket = "builds"  // build → its item
+	bucketRuns    bucket = "runs"    // runKey → run
+	bucketResults bucket = "results" // runKey → manifest
+	bucketMade    bucket = "made"    // file ‖ 8 bytes of the account ‖ rank ‖ inverted runKey → path
+	bucketUses    bucket = "uses"    // node ‖ 'n' ‖ the node that holds it, or node ‖ 'r' ‖ runKey → nothing
+	bucketBlobs   bucket = "blobs"   // SHA-256 of evidence → mark
+	bucketGone    bucket = "gone"    // runKey → owner, for steps whose inputs could not be read
+)
+
+var buckets = []bucket{bucketLayout, bucketBuilds, bucketRuns, bucketResults, bucketMade, bucketUses, bucketBlobs, bucketGone}
+
+// Index is a coordinator's file of who made and who used what. One goroutine writes it, and any number read.
+type Index struct{ db *bbolt.DB }
+
+// Open opens the file at path. It begins an empty index if there is none, or one that it cannot open.
+func Open(path string) (*Index, error) {
+	x, err := open(path)
+	if err != nil && !errors.Is(err, bolterrors.ErrTimeout) && os.Remove(path) == nil {
+		x, err = open(path)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("opening the index of files %s: %w", path, err)
+	}
+	return x, nil
+}
+
+func open(path string) (*Index, error) {
+	db, err := bbolt.Open(path, 0o600, &bbolt.Options{Timeout: lockTimeout, FreelistType: bbolt.FreelistMapType})
+	if err != nil {
+		return nil, err
+	}
+	err = db.Update(func(tx *bbolt.Tx) error {
+		if first, _ := tx.Cursor().First(); first != nil && tx.Bucket([]byte(bucketLayout)) == nil {
+			return errors.New("it has another layout")
+		}
+		for _, name := range buckets {
+			if _, err := tx.CreateBucketIfNotExists([]byte(name)); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, errors.Join(err, db.Close())
+	}
+	return &Index{db}, nil
+}
+
+// Close closes the file.
+func (x *Index) Close() error { return x.db.Close() }
+
+// reading is one transaction. It must be short, because it holds up the writer when the file grows.
+type reading struct{ tx *bbolt.Tx }
+
+func (x *Index) read(f func(reading) error) error {
+	return x.db.View(func(tx *bbolt.Tx) error { return f(reading{tx}) })
+}
+
+func (r reading) in(b bucket) *bbolt.Bucket { return r.tx.Bucket([]byte(b)) }
+
+// next returns the number of the first item of the log that is not indexed.
+func (x *Index) next() (item uint64, err error) {
+	err = x.read(func(r reading) error {
+		item = r.in(bucketLayout).Sequence()
+		return nil
+	})
+	return item, err
+}
+
+func (r reading) run(k runKey) (*run, error) {
+	out := &run{key: k}
+	if err := wire.Decode(r.in(bucketRuns).Get(k[:]), out); err != nil {
+		return nil, fmt.Errorf("run %x of the index is damaged: %w", k, err)
+	}
+	return out, nil
+}
+
+func (x *Index) result(k runKey) (m *build.Manifest, err error) {
+	m = new(build.Manifest)
+	err = x.read(func(r reading) error { return wire.Decode(r.in(bucketResults).Get(k[:]), m) })
+	return m, err
+}
+
+// delivered returns the run that has a step's delivered result, or nil.
+func (x *Index) delivered(s lineage.Step) (out *run, err error) {
+	err = x.read(func(r reading) error {
+		item := r.in(bucketBuilds).Get(s.Build[:])
+		if item == nil || s.Row >= build.MaxRows {
+			return nil
+		}
+		if k := keyOf(binary.BigEndian.Uint64(item), s.Row, 0); r.in(bucketRuns).Get(k[:]) != nil {
+			out, err = r.run(k)
+		}
+		return err
+	})
+	return out, err
+}
+
+// maker is a run that has a file among its outputs.
+type maker struct {
+	*run
+	path string
+}
+
+// makers returns runs that made a file, those of one account first. near says which owners the caller cares about
+// most; it must not read the index.
+func (x *Index) makers(file lineage.Sum, first build.ID, near func(owner) bool) (out []maker, err error) {
+	err = x.read(func(r reading) error {
+		own := append(file[:], first[:8]...)
+		if out, err = r.makersOf(own); err != nil {
+			return err
+		}
+		taken, c := map[bool]int{}, r.in(bucketMade).Cursor()
+		k, _ := c.Seek(file[:])
+		for owners := 0; bytes.HasPrefix(k, file[:]) && owners < maxOwners; owners++ {
+			prefix := bytes.Clone(k[:len(own)])
+			best, err := r.run(runKey(k[len(own)+1:]).inverted())
+			if err != nil {
+				return err
+			}
+			if kind := near(best.owner); taken[kind] < maxCandidates && !bytes.Equal(prefix, own) {
+				more, err := r.makersOf(prefix)
+				if err != nil {
+					return err
+				}
+				out, taken[kind] = append(out, more...), taken[kind]+len(more)
+			}
+			k, _ = c.Seek(after(prefix))
+		}
+		return nil
+	})
+	return out, err
+}
+
+// after returns a key that follows all keys of bucketMade with this file and account.
+func after(prefix []byte) []byte {
+	return append(bytes.Clone(prefix), bytes.Repeat([]byte{255}, 2+len(runKey{}))...)
+}
+
+// makersOf returns the best and newest runs of one account that made a file. It adds the oldest of the weakest that
+// are not refuted, because all the others may be copies of that one.
+func (r reading) makersOf(prefix []byte) (out []maker, err error) {
+	add := func(k, path []byte) error {
+		one, err := r.run(runKey(k[len(prefix)+1:]).inverted())
+		out = append(out, maker{one, string(path)})
+		return err
+	}
+	c := r.in(bucketMade).Cursor()
+	k, path := c.Seek(prefix)
+	for ; bytes.HasPrefix(k, prefix) && len(out) < maxOfOwner-1; k, path = c.Next() {
+		if err := add(k, path); err != nil {
+			return nil, err
+		}
+	}
+	if !bytes.HasPrefix(k, prefix) {
+		return out, nil
+	}
+	refuted := append(bytes.Clone(prefix), (&run{Refuted: true}).rank())
+	if !bytes.HasPrefix(k, refuted) {
+		if k, _ = c.Seek(refuted); k == nil {
+			k, path = c.Last()
+		} else {
+			k, path = c.Prev()
+		}
+	}
+	err = add(k, path)
+	return out, err
+}
+
+// hasRefuted reports whether the index has this result as a refuted one of a step.
+func (x *Index) hasRefuted(s lineage.Step, m *build.Manifest) (found bool, err error) {
+	err = x.read(func(r reading) error {
+		item := r.in(bucketBuilds).Get(s.Build[:])
+		if item == nil {
+			return nil
+		}
+		from, c := keyOf(binary.BigEndian.Uint64(item), s.Row, 1), r.in(bucketResults).Cursor()
+		for k, raw := c.Seek(from[:]); bytes.HasPrefix(k, from[:10]) && !found; k, raw = c.Next() {
+			found = bytes.Equal(raw, m.Bytes())
+		}
+		return nil
+	})
+	return found, err
+}
