@@ -7,7 +7,6 @@ import (
 	"fmt"
 
 	"github.com/cyberphone/json-canonicalization/go/src/webpki.org/jsoncanonicalizer"
-	"github.com/secure-systems-lab/go-securesystemslib/dsse"
 	bundlepb "github.com/sigstore/protobuf-specs/gen/pb-go/bundle/v1"
 	commonpb "github.com/sigstore/protobuf-specs/gen/pb-go/common/v1"
 	dssepb "github.com/sigstore/protobuf-specs/gen/pb-go/dsse"
@@ -34,7 +33,9 @@ var olderMediaTypes = []string{
 }
 
 // Payload returns the bytes that are signed for a statement: DSSE's pre-authentication encoding.
-func Payload(statement []byte) []byte { return dsse.PAE(payloadType, statement) }
+func Payload(statement []byte) []byte {
+	return append(fmt.Appendf(nil, "DSSEv1 %d %s %d ", len(payloadType), payloadType, len(statement)), statement...)
+}
 
 // Sign signs a statement's Payload: pure Ed25519, or ECDSA P-256 over SHA-256.
 func Sign(statement []byte, signer signature.Signer) ([]byte, error) {

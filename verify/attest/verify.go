@@ -11,7 +11,6 @@ import (
 	"slices"
 
 	intoto "github.com/in-toto/attestation/go/v1"
-	"github.com/secure-systems-lab/go-securesystemslib/dsse"
 	bundlepb "github.com/sigstore/protobuf-specs/gen/pb-go/bundle/v1"
 	"google.golang.org/protobuf/encoding/protojson"
 
@@ -158,7 +157,7 @@ func verifyEnvelope(b *bundlepb.Bundle, pub crypto.PublicKey, pkix []byte) error
 	envelope := b.GetDsseEnvelope()
 	sig := envelope.Signatures[0]
 	if sig.Keyid != "" && sig.Keyid != b.VerificationMaterial.GetPublicKey().Hint {
-		own, err := dsse.SHA256KeyID(pub)
+		own, err := sshKeyID(pub)
 		if err != nil {
 			return fmt.Errorf("naming the key given: %w", err)
 		}
