@@ -154,6 +154,7 @@ var rooms = []room{
 	// It attacks every runner, so its driver knows them all.
 	{"internal/testkit/probe", []string{"sandbox"}, isolation},
 	{"internal/testkit/audittest", append([]string{"raftfsm", "verify"}, leaves...), nil},
+	{"internal/testkit/prooftest", append([]string{"internal/testkit/audittest", "internal/lineage", "api/action", "cas", "verify"}, leaves...), reapi},
 	{"internal/testkit/cheat", append([]string{"worker", "api"}, pureLeaves...), nil},
 	// These start farms, or write what one is made of.
 	{"internal/testkit/fakefarm", append([]string{"internal/reapi/platform", "internal/annex", "internal/reapi/pipeline", "api", "cas"}, pureLeaves...), reapi},

@@ -14,6 +14,7 @@ import (
 	"gavel/internal/lineage"
 	"gavel/internal/lineage/provenance"
 	"gavel/internal/testkit/audittest"
+	"gavel/internal/testkit/prooftest"
 	"gavel/raftfsm/build"
 	"gavel/verify/attest"
 	"gavel/verify/dossier"
@@ -27,38 +28,38 @@ var (
 	unsampled = audittest.Script{}
 
 	sources  = files{"a.c": "int a;\n", "b.c": "int b;\n", "lib/c.h": "int c;\n"}
-	compileA = task{in: files{"a.c": "int a;\n", "lib/c.h": "int c;\n"}, out: files{"bazel-out/a.o": "A"}}
-	compileB = task{in: files{"b.c": "int b;\n", "lib/c.h": "int c;\n"}, out: files{"bazel-out/b.o": "B"}}
-	stranger = task{in: files{"secret.c": "?"}, out: files{"bazel-out/other.o": "other"}, exit: 1, change: func(a *action.Action) { a.Argv = []string{"cc", "-DSECRET"} }}
+	compileA = task{In: files{"a.c": "int a;\n", "lib/c.h": "int c;\n"}, Out: files{"bazel-out/a.o": "A"}}
+	compileB = task{In: files{"b.c": "int b;\n", "lib/c.h": "int c;\n"}, Out: files{"bazel-out/b.o": "B"}}
+	stranger = task{In: files{"secret.c": "?"}, Out: files{"bazel-out/other.o": "other"}, Exit: 1, Change: func(a *action.Action) { a.Argv = []string{"cc", "-DSECRET"} }}
 )
 
-func link(in files) task { return task{in: in, out: files{"bazel-out/app": "app"}} }
+func link(in files) task { return task{In: in, Out: files{"bazel-out/app": "app"}} }
 
 // program builds two objects in a shift with a failed row, and links them.
 func program(t testing.TB, compiled audittest.Script) (f *farm, shift build.ID) {
 	f = newFarm(t)
-	shift = f.shift(compiled, false, compileA, stranger, compileB)
-	f.alone(twice, link(files{"bazel-out/a.o": "A", "bazel-out/b.o": "B", "bazel-out/app-2.params": "-o app"}))
+	shift = f.Shift(compiled, false, compileA, stranger, compileB)
+	f.Alone(twice, link(files{"bazel-out/a.o": "A", "bazel-out/b.o": "B", "bazel-out/app-2.params": "-o app"}))
 	return f, shift
 }
 
 func short(id build.ID) string { return fmt.Sprintf("%x", id[:6]) }
 
 func (f *farm) under(rules string) Options {
-	return Options{Cluster: &f.world.Cluster, Policy: must(policy.Parse([]byte(`{"type": "gavel.policy/v1", "simulated": true, ` + rules + `}`)))}
+	return Options{Cluster: &f.World.Cluster, Policy: must(policy.Parse([]byte(`{"type": "gavel.policy/v1", "simulated": true, ` + rules + `}`)))}
 }
 
 func TestAProgramIsFollowedToItsSources(t *testing.T) {
 	f, shift := program(t, once)
 	p := f.prove("app")
 	p.Commit = commit
-	r := passes(t, p, Options{Checkout: checkoutOf(sources), Cluster: &f.world.Cluster, Strict: true})
+	r := passes(t, p, Options{Checkout: checkoutOf(sources), Cluster: &f.World.Cluster, Strict: true})
 	want := fmt.Sprintf(`verified: app (sha256:%x)
 from: 3 source files of commit 111111111111; the workers' own tools; 1 input from the build tool, not explained
 steps: 3, whose commands the requester chose; the weakest is %s/0 (bazel-out/a.o), built again by 1 validator
 log: has 2 builds, signed by 3 coordinators; withdrawals are known up to %s
 farm: "audited" (SIMULATED on one machine), cluster %s, which you named
-`, sum("app"), short(shift), r.Log.StatusAt.Format("2006-01-02T15:04:05Z"), short(f.world.Cluster))
+`, sum("app"), short(shift), r.Log.StatusAt.Format("2006-01-02T15:04:05Z"), short(f.World.Cluster))
 	if got := r.Brief("app"); got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}
@@ -70,10 +71,10 @@ farm: "audited" (SIMULATED on one machine), cluster %s, which you named
 	if slices.ContainsFunc(p.Blobs, func(b []byte) bool { return bytes.Contains(bytes.ToLower(b), []byte("secret")) }) {
 		t.Error("the proof shows the command or the inputs of another row")
 	}
-	says(t, passes(t, p, Options{}).Brief("app"), "said to be of commit 111111111111 and not compared", fmt.Sprintf("give --cluster %x", f.world.Cluster))
+	says(t, passes(t, p, Options{}).Brief("app"), "said to be of commit 111111111111 and not compared", fmt.Sprintf("give --cluster %x", f.World.Cluster))
 
 	fails(t, p, Options{Cluster: &build.ID{1}}, "another farm's")
-	other := *f.world.Genesis
+	other := *f.World.Genesis
 	other.Name = "other"
 	fails(t, p, Options{Trust: dossier.Trust{Genesis: &other, Pinned: true}}, "another farm's")
 	if r := Proof(p, sum("another"), Options{}); r.Verified() {
@@ -90,8 +91,8 @@ farm: "audited" (SIMULATED on one machine), cluster %s, which you named
 
 func TestAnObjectFromOutsideTheFarmIsNamed(t *testing.T) {
 	f := newFarm(t)
-	f.alone(once, compileA)
-	linked := f.alone(once, link(files{"bazel-out/a.o": "A", "bazel-out/b.o": "from a laptop"}))
+	f.Alone(once, compileA)
+	linked := f.Alone(once, link(files{"bazel-out/a.o": "A", "bazel-out/b.o": "from a laptop"}))
 	for _, o := range []Options{{}, {Checkout: checkoutOf(sources)}} {
 		r := fails(t, f.prove("app"), o, `"bazel-out/b.o"`, short(linked), "is unexplained")
 		says(t, r.Brief("app"), "1 input UNEXPLAINED")
@@ -100,21 +101,21 @@ func TestAnObjectFromOutsideTheFarmIsNamed(t *testing.T) {
 
 func TestAForgedAnswerThreeStepsDownIsNamed(t *testing.T) {
 	forged := compileA
-	forged.forged = files{"bazel-out/a.o": "evil"}
+	forged.Forged = files{"bazel-out/a.o": "evil"}
 	for _, inShift := range []bool{false, true} {
 		f := newFarm(t)
 		var id build.ID
 		if inShift {
-			id = f.shift(twice, false, compileB, forged)
+			id = f.Shift(twice, false, compileB, forged)
 		} else {
-			id = f.alone(twice, forged)
+			id = f.Alone(twice, forged)
 		}
-		f.alone(once, task{in: files{"a.o": "evil"}, out: files{"a.a": "archive"}})
-		f.alone(once, task{in: files{"a.a": "archive"}, out: files{"a.so": "library"}})
-		f.alone(once, link(files{"a.so": "library"}))
+		f.Alone(once, task{In: files{"a.o": "evil"}, Out: files{"a.a": "archive"}})
+		f.Alone(once, task{In: files{"a.a": "archive"}, Out: files{"a.so": "library"}})
+		f.Alone(once, link(files{"a.so": "library"}))
 		p := f.prove("app")
 		b := buildOf(p, id)
-		record := transcriptOf(b)
+		record := prooftest.Transcript(b)
 		forger := nameOf(record, record.Build.Attempts[0].Worker)
 		fails(t, p, Options{}, `the input "a.o"`, "came only from step "+short(id), `by worker "`+forger, "refuted")
 
@@ -128,22 +129,22 @@ func TestAForgedAnswerThreeStepsDownIsNamed(t *testing.T) {
 
 		p = f.prove("A")
 		passes(t, p, Options{})
-		buildOf(p, id).Actions[0].Refuted = manifest(compileA.out, 0).Bytes()
+		buildOf(p, id).Actions[0].Refuted = prooftest.Manifest(compileA.Out, 0).Bytes()
 		fails(t, p, Options{}, "the farm delivered that result")
 	}
 }
 
 func TestADirectAnswerIsBlamedByItsSignature(t *testing.T) {
 	f := newFarm(t)
-	f.shift(once, false, compileA)
-	b := &f.all().Builds[0]
-	record := transcriptOf(b)
-	worker := f.world.Worker(record.Build.Attempts[0].Worker)
+	f.Shift(once, false, compileA)
+	b := &f.All().Builds[0]
+	record := prooftest.Transcript(b)
+	worker := f.World.Worker(record.Build.Attempts[0].Worker)
 	record.Build.Terms.Builder = worker.ID
-	s := &step{action: &lineage.Action{Digest: b.Actions[0].Digest, Refuted: manifest(files{"o": "evil"}, 0).Bytes()}}
+	s := &step{action: &lineage.Action{Digest: b.Actions[0].Digest, Refuted: prooftest.Manifest(files{"o": "evil"}, 0).Bytes()}}
 	for signed, want := range map[string]string{string(s.action.Refuted): worker.Name, "another result": ""} {
 		answer := build.RefuteAnswer{Worker: worker.ID, Action: s.action.Digest, Signed: sum(signed)}
-		s.worker, s.action.Answer = "", must(worker.Sign(answer.AnswerBytes(f.world.Cluster)))
+		s.worker, s.action.Answer = "", must(worker.Sign(answer.AnswerBytes(f.World.Cluster)))
 		if err := (&binder{build: &dossier.Build{Transcript: record}}).bind(s); err != nil || s.worker != want || s.fault == "" {
 			t.Errorf("blamed %q for %q, want %q: %v", s.worker, s.fault, want, err)
 		}
@@ -152,8 +153,8 @@ func TestADirectAnswerIsBlamedByItsSignature(t *testing.T) {
 
 func TestThePolicyHoldsForEveryStep(t *testing.T) {
 	f := newFarm(t)
-	weak := f.shift(unsampled, false, compileA)
-	f.alone(twice, link(files{"bazel-out/a.o": "A", "bazel-out/app.params": "-o", "external/cc/wrapper.sh": "exec"}))
+	weak := f.Shift(unsampled, false, compileA)
+	f.Alone(twice, link(files{"bazel-out/a.o": "A", "bazel-out/app.params": "-o", "external/cc/wrapper.sh": "exec"}))
 	p := f.prove("app")
 	says(t, passes(t, p, Options{}).Brief("app"), "genuine, but not built again: app", "the weakest is "+short(weak)+"/0")
 	fails(t, p, Options{Strict: true}, short(weak)+"/0", "not built again")
@@ -172,10 +173,10 @@ func TestThePolicyHoldsForEveryStep(t *testing.T) {
 
 func TestAFreshStatusListWithdrawsAStep(t *testing.T) {
 	f := newFarm(t)
-	withdrawn := f.alone(audittest.Script{Validators: 2, Priced: true}, compileA)
-	f.alone(once, link(files{"a.o": "A"}))
+	withdrawn := f.Alone(audittest.Script{Validators: 2, Priced: true}, compileA)
+	f.Alone(once, link(files{"a.o": "A"}))
 	before := f.prove("app")
-	must(f.world.Challenge(withdrawn, audittest.FindsOther))
+	must(f.World.Challenge(withdrawn, audittest.FindsOther))
 	after := f.prove("app")
 	passes(t, before, Options{})
 	fails(t, before, Options{Status: after.Status}, `"a.o"`, "step "+short(withdrawn), `by worker "worker-`, "was withdrawn")
@@ -184,8 +185,8 @@ func TestAFreshStatusListWithdrawsAStep(t *testing.T) {
 
 	// Another step with the same output explains the input.
 	again := compileA
-	again.change = func(a *action.Action) { a.Silo = "again" }
-	f.alone(once, again)
+	again.Change = func(a *action.Action) { a.Silo = "again" }
+	f.Alone(once, again)
 	if r := passes(t, f.prove("app"), Options{}); len(r.Steps) != 2 {
 		t.Errorf("%d steps", len(r.Steps))
 	}
@@ -193,16 +194,16 @@ func TestAFreshStatusListWithdrawsAStep(t *testing.T) {
 
 func TestFailedAndFlakyStepsExplainNothing(t *testing.T) {
 	f := newFarm(t)
-	flaky := task{in: sources, out: files{"gen.h": "generated"}, flaky: true}
-	shift := f.shift(twice, false, compileA, flaky, stranger)
-	failed := f.alone(once, task{in: sources, out: files{"half": "half"}, exit: 2})
+	flaky := task{In: sources, Out: files{"gen.h": "generated"}, Flaky: true}
+	shift := f.Shift(twice, false, compileA, flaky, stranger)
+	failed := f.Alone(once, task{In: sources, Out: files{"half": "half"}, Exit: 2})
 	for input, words := range map[string][]string{
 		"generated": {short(shift) + "/1", "says FAILED"},
 		"other":     {short(shift) + "/2", "its command failed: exited 1"},
 		"half":      {short(failed), "its command failed: exited 2"},
 	} {
 		fails(t, f.prove(input), Options{}, append(words, "the file came only from")...)
-		f.alone(once, task{in: files{"in": input}, out: files{"out": "of " + input}})
+		f.Alone(once, task{In: files{"in": input}, Out: files{"out": "of " + input}})
 		fails(t, f.prove("of "+input), Options{}, append(words, `the input "in"`)...)
 	}
 	// The flaky row spoils neither the verdict nor the validators of its neighbour.
@@ -213,23 +214,23 @@ func TestFailedAndFlakyStepsExplainNothing(t *testing.T) {
 
 func TestAnOldShiftIsShownWhole(t *testing.T) {
 	f := newFarm(t)
-	f.shift(once, true, compileA, compileB)
+	f.Shift(once, true, compileA, compileB)
 	p := f.prove("B")
 	passes(t, p, Options{})
 	whole := slices.Clone(p.Blobs)
 	p.Blobs = slices.DeleteFunc(p.Blobs, func(b []byte) bool { return bytes.Contains(b, []byte("bazel-out/a.o")) })
 	fails(t, p, Options{}, "too old")
-	p.Blobs, p.Builds[0].Actions[0].Digest = whole, compileA.action(f.blobs).Digest.Sum()
+	p.Blobs, p.Builds[0].Actions[0].Digest = whole, compileA.Action(f.Blobs).Digest.Sum()
 	fails(t, p, Options{}, "not that of the action")
 }
 
 func TestAChangedOrNeedlessRecordFails(t *testing.T) {
 	f, shift := program(t, once)
-	needless := f.alone(once, task{in: sources, out: files{"x": "x"}})
-	all, good := f.all(), must(lineage.Encode(f.prove("app")))
-	innocent := task{in: files{"a.c": "harmless"}, out: compileA.out}
+	needless := f.Alone(once, task{In: sources, Out: files{"x": "x"}})
+	all, good := f.All(), must(lineage.Encode(f.prove("app")))
+	innocent := task{In: files{"a.c": "harmless"}, Out: compileA.Out}
 	blobs := lineage.Blobs{}
-	swapped := innocent.action(blobs).Digest.Sum()
+	swapped := innocent.Action(blobs).Digest.Sum()
 	for want, change := range map[string]func(p *lineage.Proof, b *lineage.Build){
 		"not that of the action": func(p *lineage.Proof, b *lineage.Build) {
 			b.Actions[0].Digest, p.Blobs = swapped, slices.AppendSeq(p.Blobs, maps.Values(blobs))
@@ -247,7 +248,7 @@ func TestAChangedOrNeedlessRecordFails(t *testing.T) {
 		"status list is missing":        func(p *lineage.Proof, _ *lineage.Build) { p.Status = nil },
 		"has no entry in the log": func(_ *lineage.Proof, b *lineage.Build) {
 			statement, signature, err := attest.ReadEnvelope(must(attest.Unbundled(b.Summary)))
-			b.Summary = must(attest.Assemble(must(statement, err), signature, must(keys.ParsePKIX(f.world.ClusterKey.PKIX))))
+			b.Summary = must(attest.Assemble(must(statement, err), signature, must(keys.ParsePKIX(f.World.ClusterKey.PKIX))))
 		},
 		"is not that of build": func(p *lineage.Proof, b *lineage.Build) {
 			for i := range p.Builds {
@@ -286,11 +287,11 @@ func TestAChangedOrNeedlessRecordFails(t *testing.T) {
 
 func TestPackagesAndStepsWithoutInputsAreNamed(t *testing.T) {
 	f := newFarm(t)
-	made := f.alone(once, task{out: files{"dist/gen/x.js": "x"}, change: func(a *action.Action) { a.Outputs, a.Argv = []string{"dist"}, []string{"echo", "\x1b[2J\n"} }})
-	f.alone(once, task{
-		in:  files{"src/a.c": sources["a.c"], "src/x.js": "x", "deps/npm/pad.tgz": "pad", "deps/npm/index": "index"},
-		out: files{"app": "app"},
-		change: func(a *action.Action) {
+	made := f.Alone(once, task{Out: files{"dist/gen/x.js": "x"}, Change: func(a *action.Action) { a.Outputs, a.Argv = []string{"dist"}, []string{"echo", "\x1b[2J\n"} }})
+	f.Alone(once, task{
+		In:  files{"src/a.c": sources["a.c"], "src/x.js": "x", "deps/npm/pad.tgz": "pad", "deps/npm/index": "index"},
+		Out: files{"app": "app"},
+		Change: func(a *action.Action) {
 			a.WorkDir, a.DependencyRoot = "src", a.InputRoot
 			a.Dependencies = []attest.Dependency{{URL: "pkg:npm/pad@1", Digest: attest.Digest{SHA256: sum("pad"), SizeBytes: 3}}}
 		},
@@ -307,14 +308,14 @@ func TestPackagesAndStepsWithoutInputsAreNamed(t *testing.T) {
 
 func TestTheProvenanceNamesTheJob(t *testing.T) {
 	f := newFarm(t)
-	last := lineage.Step{Build: f.alone(once, compileA), Row: lineage.Alone}
+	last := lineage.Step{Build: f.Alone(once, compileA), Row: lineage.Alone}
 	p := f.prove("A")
 	job := &provenance.Job{Run: &cirun.Run{System: build.GitHub, Issuer: "https://token.actions.githubusercontent.com", Repository: "team/app", Commit: commit, Run: "7"}, Step: last, Cached: true}
 	sign := func(of lineage.Step) {
-		facts := provenance.Facts{Row: of.Row, Assurance: transcriptOf(&p.Builds[0]).Build.Assurance(), Of: &attest.Provenance{
-			Cluster: f.world.Cluster, Build: of.Build, Action: attest.Digest{SHA256: p.Builds[0].Actions[0].Digest}, Result: manifest(compileA.out, 0),
+		facts := provenance.Facts{Row: of.Row, Assurance: prooftest.Transcript(&p.Builds[0]).Build.Assurance(), Of: &attest.Provenance{
+			Cluster: f.World.Cluster, Build: of.Build, Action: attest.Digest{SHA256: p.Builds[0].Actions[0].Digest}, Result: prooftest.Manifest(compileA.Out, 0),
 		}}
-		statement, key := must(facts.File(p.File, job)), f.world.ClusterKey
+		statement, key := must(facts.File(p.File, job)), f.World.ClusterKey
 		p.Provenance = must(attest.Assemble(statement, must(key.Sign(attest.Payload(statement))), must(keys.ParsePKIX(key.PKIX))))
 	}
 	sign(last)

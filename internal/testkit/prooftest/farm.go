@@ -1,0 +1,199 @@
+// Package prooftest makes proofs with real evidence: a farm of audittest builds the actions that a test describes.
+// Only tests import it. It panics if the farm does not do as it is told.
+package prooftest
+
+import (
+	"crypto/sha256"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
+	"google.golang.org/protobuf/proto"
+
+	"gavel/api/action"
+	"gavel/cas"
+	"gavel/internal/lineage"
+	"gavel/internal/testkit/audittest"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+	"gavel/verify/attest"
+	"gavel/verify/evidence"
+	"gavel/verify/keys"
+	"gavel/verify/tlog"
+)
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+// Files maps paths to contents. A content "-> x" is a symbolic link.
+type Files map[string]string
+
+// Task is an action and what it gives.
+type Task struct {
+	In, Out Files
+	Forged  Files // what the builder's first run gives instead
+	Flaky   bool  // every run has another output beside Out
+	Exit    uint32
+	Change  func(*action.Action)
+}
+
+// Farm is the real state machine with real keys, whose workers give the results that a test dictates.
+type Farm struct {
+	t      testing.TB
+	World  *audittest.World
+	Blobs  lineage.Blobs
+	builds []lineage.Build // without their evidence
+	runs   int
+}
+
+// New returns a farm without builds.
+func New(t testing.TB) *Farm {
+	return &Farm{t: t, World: must(audittest.NewScripted()), Blobs: lineage.Blobs{}}
+}
+
+func putTree(blobs lineage.Blobs, in Files) cas.Digest {
+	d, below := new(repb.Directory), map[string]Files{}
+	for _, path := range slices.Sorted(maps.Keys(in)) {
+		name, rest, deeper := strings.Cut(path, "/")
+		if target, link := strings.CutPrefix(in[path], "-> "); deeper {
+			if below[name] == nil {
+				below[name] = Files{}
+			}
+			below[name][rest] = in[path]
+		} else if link {
+			d.Symlinks = append(d.Symlinks, &repb.SymlinkNode{Name: name, Target: target})
+		} else {
+			d.Files = append(d.Files, &repb.FileNode{Name: name, Digest: cas.Of([]byte(in[path])).Proto()})
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(below)) {
+		d.Directories = append(d.Directories, &repb.DirectoryNode{Name: name, Digest: putTree(blobs, below[name]).Proto()})
+	}
+	raw := must(proto.Marshal(d))
+	blobs.Add(raw)
+	return cas.Of(raw)
+}
+
+// Action returns the action of a task, and adds all that describes it to blobs.
+func (k *Task) Action(blobs lineage.Blobs) *action.Action {
+	outputs := slices.Sorted(maps.Keys(k.Out))
+	a := &action.Action{Argv: append([]string{"make"}, outputs...), Outputs: outputs, Root: "host", TimeoutMillis: 1000, InputRoot: putTree(blobs, k.In)}
+	if k.Change != nil {
+		k.Change(a)
+	}
+	encoded, command, err := a.Encode()
+	blobs.Add(must(encoded, err), command)
+	return a
+}
+
+// Manifest returns the result with these outputs.
+func Manifest(out Files, exit uint32) *build.Manifest {
+	m := &build.Manifest{Status: build.StatusExited, ExitCode: exit}
+	for path, content := range out {
+		o := build.Output{Path: path, Type: build.OutputFile, Digest: sha256.Sum256([]byte(content)), Size: uint64(len(content))}
+		if target, link := strings.CutPrefix(content, "-> "); link {
+			o = build.Output{Path: path, Type: build.OutputSymlink, Target: target}
+		}
+		m.Outputs = append(m.Outputs, o)
+	}
+	m.Sort()
+	return m
+}
+
+func (f *Farm) result(k Task, builder bool) *build.Manifest {
+	out := maps.Clone(k.Out)
+	if builder && k.Forged != nil {
+		out = k.Forged
+	}
+	if f.runs++; k.Flaky {
+		out["stamp"] = strings.Repeat("x", f.runs)
+	}
+	return Manifest(out, k.Exit)
+}
+
+// Alone builds one action. A forged result is in the proof as a refuted step.
+func (f *Farm) Alone(s audittest.Script, k Task) build.ID {
+	s.Action = k.Action(f.Blobs).Digest.Sum()
+	s.Result = func(builder bool) audittest.Result { return audittest.Result{Manifest: f.result(k, builder)} }
+	b := lineage.Build{ID: must(f.World.Build(s))}
+	b.Actions = k.steps(lineage.Alone, s.Action)
+	f.builds = append(f.builds, b)
+	return b.ID
+}
+
+func (k *Task) steps(row int, digest lineage.Sum) []lineage.Action {
+	steps := []lineage.Action{{Row: row, Digest: digest}}
+	if k.Forged != nil {
+		steps = append(steps, lineage.Action{Row: row, Digest: digest, Refuted: Manifest(k.Forged, 0).Bytes()})
+	}
+	return steps
+}
+
+// Shift builds actions as one shift. An old one has no row digests.
+func (f *Farm) Shift(s audittest.Script, old bool, tasks ...Task) build.ID {
+	var b lineage.Build
+	var rows []*action.Action
+	for i, k := range tasks {
+		rows = append(rows, k.Action(f.Blobs))
+		b.Actions = append(b.Actions, k.steps(i, rows[i].Digest.Sum())...)
+	}
+	shift, blobs, err := action.NewShift(rows)
+	f.Blobs.Add(slices.Collect(maps.Values(must(blobs, err)))...)
+	s.Action = shift.Digest.Sum()
+	s.Result = func(builder bool) audittest.Result {
+		var results []*build.Manifest
+		for _, k := range tasks {
+			results = append(results, f.result(k, builder))
+		}
+		m, ends, err := action.Joined(results)
+		r := audittest.Result{Manifest: must(m, err), Ends: ends}
+		if !old {
+			r.Rows = action.RowDigests(rows, results)
+		}
+		if attest.FindEnds(sha256.Sum256(ends)) == "" {
+			b.Ends = ends
+		}
+		return r
+	}
+	b.ID = must(f.World.Build(s))
+	f.builds = append(f.builds, b)
+	return b.ID
+}
+
+// All returns a proof with every step so far.
+func (f *Farm) All() *lineage.Proof {
+	served, w := must(f.World.Serve()), f.World
+	log := must(tlog.OpenLog(f.t.TempDir()))
+	for leaves := range slices.Chunk(served.Leaves, tlog.MaxBatchEntries) {
+		must(log.Append(leaves))
+	}
+	note, logID := must(served.Checkpoint(log.Size(), log.Root())), must(tlog.LogID(tlog.Origin(w.Cluster), w.ClusterKey.PKIX))
+	p := &lineage.Proof{Genesis: wire.Encode(w.Genesis), Status: must(served.Status(log.Size(), log.Root())), Blobs: slices.Collect(maps.Values(f.Blobs))}
+	for _, b := range f.builds {
+		var leaf uint64 // a build's last one is its summary
+		for i, of := range served.Of {
+			if c := served.Items[of].Certified; c != nil && c.Build == b.ID {
+				leaf, b.Transcript = uint64(i), served.Transcripts[c.Transcript]
+			}
+		}
+		content, _, _ := evidence.DeliveredManifest(&Transcript(&b).Build)
+		statement, signature, err := attest.ReadEnvelope(served.Files[evidence.SummaryPath(b.ID)])
+		entry := &attest.LogEntry{LogID: logID, Index: leaf, Body: served.Leaves[leaf], Size: log.Size(), Root: log.Root(), Proof: must(log.Inclusion(leaf, log.Size())), Checkpoint: note}
+		b.Summary = must(attest.AssembleLogged(must(statement, err), signature, must(keys.ParsePKIX(w.ClusterKey.PKIX)), entry))
+		b.Manifest, b.Actions = w.Manifests[content].Bytes(), slices.Clone(b.Actions)
+		p.Builds = append(p.Builds, b)
+	}
+	return p
+}
+
+// Transcript decodes that of a build.
+func Transcript(b *lineage.Build) *build.Transcript {
+	t := new(build.Transcript)
+	return must(t, wire.Decode(b.Transcript, t))
+}
