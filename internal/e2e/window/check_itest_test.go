@@ -3,6 +3,8 @@
 package window
 
 import (
+	"crypto/sha256"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -18,8 +20,11 @@ import (
 	"github.com/chromedp/cdproto/network"
 	"github.com/chromedp/chromedp"
 
+	"gavel/internal/lineage"
+	"gavel/internal/lineage/check"
 	"gavel/internal/testkit/audittest"
 	"gavel/internal/testkit/farmtest"
+	"gavel/internal/testkit/prooftest"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	checking "gavel/verify/page"
@@ -218,6 +223,40 @@ func (s *scene) savedPageChecks(t *testing.T) {
 	if report := b.checked("good", "their statements are not at hand"); strings.Contains(report, "signed a provenance for it") {
 		t.Errorf("a stranger got the workers' statements:\n%s", report)
 	}
+}
+
+// proofIsDropped checks proofs with a saved page and no network.
+func (s *scene) proofIsDropped(t *testing.T) {
+	f, dir := prooftest.New(t), t.TempDir()
+	write := func(name string, content []byte, err error) string {
+		succeed(t, errors.Join(err, os.WriteFile(filepath.Join(dir, name), content, 0o644)))
+		return filepath.Join(dir, name)
+	}
+	compiled := f.Alone(audittest.Script{Validators: 2, Priced: true}, prooftest.Task{In: prooftest.Files{markupName: "source"}, Out: prooftest.Files{"bazel-out/a.o": "A"}})
+	f.Shift(audittest.Script{Validators: 1}, false, prooftest.Task{In: prooftest.Files{"bazel-out/a.o": "A"}, Out: prooftest.Files{"bazel-out/app": "app"}})
+	p := check.Narrow(f.All(), sha256.Sum256([]byte("app")))
+	raw, err := lineage.Encode(p)
+	proof, file := write("app.proof", raw, err), write("app", []byte("app"), nil)
+	page, err := checking.Bytes()
+
+	b := newTab(t, s.browser)
+	b.setOffline(true)
+	b.open("file://" + write(checking.FileName, page, err))
+	b.drop(proof)
+	b.checked("unusable", "the file that the proof is about")
+	b.drop(file)
+	r := check.Proof(p, p.File, check.Options{})
+	_, want, _ := strings.Cut(r.Brief("app")+r.String(), "\n")
+	if got := b.checked("good", "verified: app", "steps: 2,", markupName); got != want {
+		t.Errorf("the page says\n%s\nbut the commands say\n%s", got, want)
+	}
+	b.staysText()
+	_, err = f.World.Challenge(compiled, audittest.FindsOther)
+	b.drop(write("status.json", f.All().Status, err))
+	b.checked("bad", "NOT verified: app", "bazel-out/a.o", "was withdrawn")
+	raw[len(raw)/2] ^= 1
+	b.drop(write("changed.proof", raw, nil))
+	b.checked("bad", "NOT verified: app", "its checksum is wrong")
 }
 
 func (b *tab) setOffline(offline bool) {

@@ -38,6 +38,7 @@ func TestWindow(t *testing.T) {
 	t.Run("proof", s.proofIsChecked)
 	t.Run("replay", s.changedLogIsNamed)
 	t.Run("saved", s.savedPageChecks)
+	t.Run("dropped", s.proofIsDropped)
 	t.Run("access", s.accessFollowsKeys)
 	t.Run("TLS", s.loginInTLS)
 	t.Run("controls", s.controlsAreNamedAndReached)

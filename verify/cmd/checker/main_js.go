@@ -41,14 +41,14 @@ func main() {
 		host.Call("finish", "unusable", err.Error())
 		return
 	}
-	host.Call("finish", a.state, a.report.String(), a.headline)
+	host.Call("finish", a.state, a.report, a.headline)
 }
 
 // answer is what the page shows.
 type answer struct {
 	state    string // good, genuine or bad: it gives the headline its colour
 	headline string // the words before the name of what was checked
-	report   fmt.Stringer
+	report   string
 }
 
 func do(job js.Value) (_ *answer, err error) {
@@ -67,9 +67,9 @@ func do(job js.Value) (_ *answer, err error) {
 			return nil, err
 		}
 		if report.Clean() {
-			return &answer{"good", "nothing deviates in", report}, nil
+			return &answer{"good", "nothing deviates in", report.String()}, nil
 		}
-		return &answer{"bad", "DEVIATIONS in", report}, nil
+		return &answer{"bad", "DEVIATIONS in", report.String()}, nil
 	case "build":
 		if err := fetchDossier(&given, job.Get("build").String()); err != nil {
 			return nil, err
@@ -84,17 +84,24 @@ func do(job js.Value) (_ *answer, err error) {
 	if file := job.Get("file"); file.Truthy() {
 		given.File = bufio.NewReaderSize(io.NewSectionReader(chosen{file}, 0, math.MaxInt64), pieceBytes)
 	}
+	if isProof(given.Parts[given.Bundle]) {
+		return checkProof(&given)
+	}
 	report, err := given.Check()
 	if err != nil {
 		return nil, err
 	}
-	a := &answer{"bad", report.Headline() + ":", report}
-	if report.Headline() == "verified" {
+	return verdict(report.Headline(), report.Verified(), report.String()), nil
+}
+
+func verdict(headline string, genuine bool, report string) *answer {
+	a := &answer{"bad", headline + ":", report}
+	if headline == "verified" {
 		a.state = "good"
-	} else if report.Verified() {
+	} else if genuine {
 		a.state = "genuine"
 	}
-	return a, nil
+	return a
 }
 
 func parseID(of, text string) (*dossier.ID, error) {

@@ -1,6 +1,7 @@
 // Gavel-verify checks what a build farm leaves behind, without the farm and
-// without a network: one bundle against a file, or a whole log.
+// without a network: a file with its proof, one bundle against a file, or a whole log.
 //
+//	gavel-verify FILE --proof PROOF [flags]
 //	gavel-verify bundle [flags] BUNDLE FILE
 //	gavel-verify audit [flags] --dir DIR | --url URL
 //	gavel-verify page [FILE]
@@ -19,6 +20,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -46,13 +48,14 @@ func main() {
 
 const manual = `gavel-verify checks what a build farm leaves behind, offline.
 
+  gavel-verify FILE --proof PROOF [flags]           a file and all steps that made it
   gavel-verify bundle --strict [flags] BUNDLE FILE  one bundle against a file
   gavel-verify audit [flags] --dir DIR | --url URL  a whole log
   gavel-verify audit --export OUT --url URL         a copy of all that an audit needs
   gavel-verify page [FILE]                          write a page that checks in a browser
 
---help after a command lists its flags. Exit status: 0 all is well, 1 it is not, 2
-there is nothing that could be checked.
+--help after a command or --proof lists its flags. Exit status: 0 all is well,
+1 it is not, 2 there is nothing that could be checked.
 `
 
 // run is main without the process around it; it returns the exit status.
@@ -73,8 +76,11 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer, live bool
 		result, err = writePage(args[1:], stderr, page.Bytes)
 		good = true
 	default:
-		_, _ = io.WriteString(stderr, manual)
-		return exitUnusable
+		if !slices.ContainsFunc(args, namesProof) {
+			_, _ = io.WriteString(stderr, manual)
+			return exitUnusable
+		}
+		result, good, asJSON, err = proof(ctx, args, stderr)
 	}
 	switch {
 	case errors.Is(err, flag.ErrHelp):
@@ -127,22 +133,26 @@ func parse(f *flag.FlagSet, args []string) (err error) {
 	return err
 }
 
-func bundle(ctx context.Context, args []string, stderr io.Writer) (fmt.Stringer, bool, bool, error) {
-	var r dossier.Request
-	var witnesses list
-	f := flags("bundle", "[flags] BUNDLE FILE", stderr)
+// demands defines the flags that say what the reader trusts and demands. where is the place of the farm's own files.
+func demands(f *flag.FlagSet, r *dossier.Request, where string) {
 	f.BoolVar(&r.Strict, "strict", false, "pass only a file that others built again, of a command that succeeded")
 	f.StringVar(&r.Cluster, "cluster", "", "the farm's `ID` in hex: the genesis must have it")
-	f.StringVar(&r.Genesis, "genesis", "", "the farm's genesis `FILE` (default: the one beside BUNDLE, taken as given)")
-	f.StringVar(&r.Key, "key", "", "the signer's public `KEY` in PEM")
+	f.StringVar(&r.Genesis, "genesis", "", "the farm's genesis `FILE` (default: the one "+where+", taken as given)")
 	f.StringVar(&r.GroupKey, "group-key", "", "the coordinators' group key in `HEX`")
-	f.StringVar(&r.Status, "status", "", "a recent status list, `FILE`, that you have from the farm itself (default: the one beside BUNDLE)")
-	f.StringVar(&r.With, "with", "", "the `DIR` where the rest lies (default: that of BUNDLE)")
-	f.BoolVar(&r.Alone, "alone", false, "look at BUNDLE and --key, and at nothing beside it")
+	f.StringVar(&r.Status, "status", "", "a recent status list, `FILE`, that you have from the farm itself (default: the one "+where+")")
 	f.StringVar(&r.Policy, "policy", "", "a `FILE` of demands that must all be kept")
 	f.StringVar(&r.AsOf, "as-of", "", "what stood on `DATE`: 2026-01-31, at its end in UTC, or RFC 3339")
-	f.Var(&witnesses, "witness", "a witness of the log as `NAME=KEY`, its public key in PEM; repeat it")
+	f.Var((*list)(&r.Witnesses), "witness", "a witness of the log as `NAME=KEY`, its public key in PEM; repeat it")
 	f.IntVar(&r.Quorum, "witness-quorum", 0, "how many witnesses must have cosigned the checkpoint")
+}
+
+func bundle(ctx context.Context, args []string, stderr io.Writer) (fmt.Stringer, bool, bool, error) {
+	var r dossier.Request
+	f := flags("bundle", "[flags] BUNDLE FILE", stderr)
+	demands(f, &r, "beside BUNDLE")
+	f.StringVar(&r.Key, "key", "", "the signer's public `KEY` in PEM")
+	f.StringVar(&r.With, "with", "", "the `DIR` where the rest lies (default: that of BUNDLE)")
+	f.BoolVar(&r.Alone, "alone", false, "look at BUNDLE and --key, and at nothing beside it")
 	asJSON := f.Bool("json", false, "print JSON")
 	if err := parse(f, args); err != nil {
 		return nil, false, false, err
@@ -150,7 +160,7 @@ func bundle(ctx context.Context, args []string, stderr io.Writer) (fmt.Stringer,
 	if f.NArg() != 2 {
 		return nil, false, false, errors.New("BUNDLE and FILE are wanted, after the flags")
 	}
-	r.Bundle, r.File, r.Witnesses = f.Arg(0), f.Arg(1), witnesses
+	r.Bundle, r.File = f.Arg(0), f.Arg(1)
 	report, err := r.Check(ctx)
 	if bad := new(dossier.BadRequest); errors.As(err, &bad) {
 		err = fmt.Errorf("nothing was checked: %w", bad.Err)

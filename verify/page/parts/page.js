@@ -95,7 +95,7 @@ const jobs = {
   audit: () => ({kind: "audit", farm: farm(), what: `the log of ${farm()}`}),
   files() {
     const bundle = $("bundle").value, file = files.get($("file").value);
-    if (!bundle) throw new Error("a bundle is needed, such as summary.sigstore.json: choose it, or drop it on this page");
+    if (!bundle) throw new Error("a proof or a bundle is needed, such as app.proof or summary.sigstore.json: choose it, or drop it on this page");
     return {kind: "files", parts: [...files.values()], bundle, key: $("key").value, file, what: file?.name ?? `${bundle}, without a file`};
   },
 };
@@ -111,8 +111,8 @@ function offer(menu, guess = "") {
 function take(more) {
   for (const file of more) files.set(file.name, file);
   const latest = pattern => [...files.keys()].findLast(name => pattern.test(name));
-  offer($("bundle"), latest(/^summary\.sigstore\.json$/) ?? latest(/\.sigstore\.json$/));
-  offer($("file"), latest(/^(?!(transcript|manifest|genesis|ends|(status|trusted_root|.*\.sigstore|.*\.dsse)\.json|.*\.pub)$)/));
+  offer($("bundle"), latest(/(^|\.)proof$|^summary\.sigstore\.json$/) ?? latest(/\.sigstore\.json$/));
+  offer($("file"), latest(/^(?!(transcript|manifest|genesis|ends|(status|trusted_root|.*\.sigstore|.*\.dsse)\.json|.*\.pub|(.*\.)?proof)$)/));
   offer($("key"), files.has("genesis") ? "" : latest(/\.pub$/));
   $("held").textContent = files.size ? `Files: ${[...files.keys()].join(", ")}` : "No files yet.";
 }

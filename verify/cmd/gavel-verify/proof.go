@@ -1,0 +1,63 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"gavel/internal/lineage/check"
+)
+
+func namesProof(arg string) bool {
+	name, _, _ := strings.Cut(arg, "=")
+	return name == "--proof" || name == "-proof"
+}
+
+// proof checks a file with its proof. Flags may stand before and after the file.
+func proof(ctx context.Context, args []string, stderr io.Writer) (fmt.Stringer, bool, bool, error) {
+	var r check.Request
+	f := flags("FILE", "--proof PROOF [flags]", stderr)
+	demands(f, &r.Request, "in the proof")
+	f.StringVar(&r.Proof, "proof", "", "the `FILE` that gavel prove wrote")
+	f.StringVar(&r.Source, "source", "", "a `CLONE` that has the proof's commit checked out: every source must be a file of it")
+	verbose := f.Bool("v", false, "also list the steps and the inputs")
+	asJSON := f.Bool("json", false, "print JSON")
+	if len(args) == 2 && args[1] == "--help" { // and not the name of a proof
+		args = args[1:]
+	}
+	var files []string
+	for {
+		if err := parse(f, args); err != nil {
+			return nil, false, false, err
+		}
+		if f.NArg() == 0 {
+			break
+		}
+		files, args = append(files, f.Arg(0)), f.Args()[1:]
+	}
+	if len(files) != 1 || r.Proof == "" {
+		return nil, false, false, errors.New("one FILE and its proof are wanted: gavel-verify FILE --proof PROOF")
+	}
+	r.File = files[0]
+	report, err := r.Check(ctx)
+	if err != nil {
+		return nil, false, false, fmt.Errorf("nothing was checked: %w", err)
+	}
+	return proven{report, r.File, *verbose}, report.Verified(), *asJSON, nil
+}
+
+// proven is a report as text. Its JSON is the report's.
+type proven struct {
+	*check.Report
+	file    string
+	verbose bool
+}
+
+func (p proven) String() string {
+	if p.verbose {
+		return p.Brief(p.file) + p.Report.String()
+	}
+	return p.Brief(p.file)
+}
