@@ -13,7 +13,6 @@ import (
 // openEvidence opens this node's transparency log and serves it. It must be called before
 // the first entry is applied.
 func (n *node) openEvidence(ctx context.Context, g *raftfsm.Genesis, signer *keys.Signer, links *peers, files *stores) error {
-	var cluster []*keys.Signer
 	for _, ref := range []string{n.config.ClusterKey, n.config.NextClusterKey} {
 		if ref == "" {
 			continue
@@ -22,7 +21,7 @@ func (n *node) openEvidence(ctx context.Context, g *raftfsm.Genesis, signer *key
 		if err != nil {
 			return fmt.Errorf("loading the cluster key: %w", err)
 		}
-		cluster = append(cluster, key)
+		n.clusterKeys = append(n.clusterKeys, key)
 	}
 	witnesses, err := n.config.witnesses()
 	if err != nil {
@@ -30,7 +29,7 @@ func (n *node) openEvidence(ctx context.Context, g *raftfsm.Genesis, signer *key
 	}
 	n.evidence, err = publish.Open(publish.Config{
 		Witnesses: witnesses,
-		Genesis:   g, Self: signer.ID, Dir: n.config.Dir, Cluster: cluster, Signer: signer, State: n.fsm, Blobs: files.access, Peers: links, Log: n.log,
+		Genesis:   g, Self: signer.ID, Dir: n.config.Dir, Cluster: n.clusterKeys, Signer: signer, State: n.fsm, Blobs: files.access, Peers: links, Log: n.log,
 	})
 	if err != nil {
 		return err

@@ -33,6 +33,7 @@ import (
 	"gavel/daemon"
 	"gavel/internal/answers"
 	"gavel/internal/lineage/index"
+	provenance "gavel/internal/lineage/provenance/signer"
 	"gavel/internal/localuser"
 	"gavel/internal/reapi/door"
 	"gavel/internal/reapi/frontend"
@@ -99,6 +100,8 @@ type node struct {
 	metrics    *metrics
 	failed     chan error // why the node cannot go on
 	closers    []func() error
+
+	clusterKeys []*keys.Signer // the present one, and perhaps the next
 }
 
 func (n *node) onStop(f func() error) { n.closers = append(n.closers, f) }
@@ -355,6 +358,7 @@ func (n *node) serve(reapi *door.Door, storage *server.Server) {
 	n.service.Register(g)
 	gavelv1.RegisterAnswersServer(g, n.answers)
 	gavelv1.RegisterLineageServer(g, n.lineage)
+	gavelv1.RegisterProvenanceServer(g, provenance.New(n.service, n.lineage.InProcess, n.clusterKeys))
 	gavelv1.RegisterMembershipServer(g, &entrance{membership: n.members})
 	storage.Register(g)
 	n.window.Load().Register(g)

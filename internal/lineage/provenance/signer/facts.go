@@ -14,7 +14,6 @@ import (
 	"gavel/internal/assurance"
 	"gavel/internal/lineage"
 	"gavel/internal/lineage/provenance"
-	"gavel/internal/lineage/remote"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -108,18 +107,13 @@ func (s *Server) upheld(ctx context.Context, f *provenance.Facts) error {
 			files = append(files, o.Digest)
 		}
 	}
-	for part := range slices.Chunk(files, remote.MaxAsked) {
-		found, err := s.steps.Producers(ctx, part)
-		if err != nil {
-			return err
-		}
-		sound := map[lineage.Sum]bool{}
-		for _, p := range found {
-			sound[p.File] = sound[p.File] || !p.Refuted
-		}
-		if slices.ContainsFunc(found, func(p lineage.Producer) bool { return !sound[p.File] }) {
-			return refusal{errors.New("the result was refuted: a verified run of the action had other files")}
-		}
+	found, err := s.steps().Producers(ctx, files)
+	sound := map[lineage.Sum]bool{}
+	for _, p := range found {
+		sound[p.File] = sound[p.File] || !p.Refuted
 	}
-	return nil
+	if !f.Assurance.Withdrawn && slices.ContainsFunc(found, func(p lineage.Producer) bool { return !sound[p.File] }) {
+		return refusal{errors.New("the result was refuted: a verified run of the action had other files")}
+	}
+	return err
 }

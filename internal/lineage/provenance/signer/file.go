@@ -24,7 +24,7 @@ func (s *Server) File(ctx context.Context, in *gavelv1.FileProvenanceRequest) (*
 		return nil, err
 	}
 	defer leave()
-	g := &graph{Farm: s.steps}
+	g := &graph{Farm: s.steps()}
 	if g.file, err = remote.Sum(in.File); err == nil && in.Step != nil {
 		g.last = new(lineage.Step)
 		*g.last, err = remote.Step(in.Step)
@@ -64,21 +64,16 @@ type graph struct {
 
 // Producers implements lineage.Farm.
 func (g *graph) Producers(ctx context.Context, files []lineage.Sum) (all []lineage.Producer, _ error) {
-	for part := range slices.Chunk(files, remote.MaxAsked) {
-		found, err := g.Farm.Producers(ctx, part)
-		if err != nil {
-			return nil, err
+	found, err := g.Farm.Producers(ctx, files)
+	for _, p := range found {
+		if p.File == g.file {
+			g.made = append(g.made, p)
 		}
-		for _, p := range found {
-			if p.File == g.file {
-				g.made = append(g.made, p)
-			}
-			if p.File != g.file || g.last == nil || p.Step == *g.last {
-				all = append(all, p)
-			}
+		if p.File != g.file || g.last == nil || p.Step == *g.last {
+			all = append(all, p)
 		}
 	}
-	return all, nil
+	return all, err
 }
 
 // Evidence implements lineage.Farm.

@@ -37,13 +37,14 @@ const (
 type Server struct {
 	gavelv1.UnimplementedProvenanceServer
 	farm  *service.Server
-	steps lineage.Farm
+	steps func() lineage.Farm
 	keys  []*keys.Signer
 	calls *semaphore.Weighted
 }
 
-// New makes a server. steps must take the caller from a call's context. cluster are this node's copies of the cluster's keys.
-func New(farm *service.Server, steps lineage.Farm, cluster []*keys.Signer) *Server {
+// New makes a server. steps returns the index for one call, which takes the caller from the call's context.
+// cluster are this node's copies of the cluster's keys.
+func New(farm *service.Server, steps func() lineage.Farm, cluster []*keys.Signer) *Server {
 	return &Server{farm: farm, steps: steps, keys: cluster, calls: semaphore.NewWeighted(atOnce)}
 }
 
@@ -89,7 +90,7 @@ func (s *Server) Steps(ctx context.Context, in *gavelv1.StepStatementsRequest) (
 		}
 		of = append(of, lineage.Producer{Step: step})
 	}
-	proof, err := s.steps.Evidence(ctx, of)
+	proof, err := s.steps().Evidence(ctx, of)
 	if err != nil {
 		return nil, err
 	}
