@@ -30,6 +30,8 @@ type Options struct {
 	Checkout *Checkout
 	// Strict makes it a failure if a step was not built again.
 	Strict bool
+	// AllowUnexplained only lists the inputs that no step made. Those of faulty steps still fail.
+	AllowUnexplained bool
 }
 
 // inquiry is the state of one check.
@@ -46,12 +48,13 @@ type inquiry struct {
 func File(raw []byte, file lineage.Sum, o Options) *Report {
 	p, err := lineage.Decode(raw)
 	if err != nil {
-		return damaged(file, err)
+		return Failed(file, err)
 	}
 	return Proof(p, file, o)
 }
 
-func damaged(file lineage.Sum, err error) *Report {
+// Failed returns the report on a file that has no usable proof.
+func Failed(file lineage.Sum, err error) *Report {
 	r := newReport(file)
 	r.fail("%v", err)
 	return r
@@ -257,7 +260,9 @@ func (q *inquiry) checkLeaves(inputs []*input) {
 		case classTool:
 			list = &r.ToolInputs
 		default:
-			r.fail("the input %s of step %s %s", quoted(in.path), in.by.name(), q.fault(in))
+			if !q.AllowUnexplained || in.class != classUnexplained && in.class != classCircular {
+				r.fail("the input %s of step %s %s", quoted(in.path), in.by.name(), q.fault(in))
+			}
 		}
 		*list = append(*list, leaf)
 	}

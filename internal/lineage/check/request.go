@@ -24,6 +24,8 @@ type Request struct {
 	// Source is the path of a clone. Checkout stands in its place.
 	Source   string
 	Checkout *Checkout
+	// AllowUnexplained is as in Options.
+	AllowUnexplained bool
 }
 
 // OpenCheckout reads the commit that a clone has checked out.
@@ -81,12 +83,12 @@ func (r *Request) check(ctx context.Context) (*Report, error) {
 	p := r.Gathered
 	if p == nil {
 		if p, err = read(r.Proof); errors.Is(err, lineage.ErrProof) {
-			return damaged(d.Artifact, err), nil
+			return Failed(d.Artifact, err), nil
 		} else if err != nil {
 			return nil, fmt.Errorf("reading the proof: %w", err)
 		}
 	}
-	o := Options{Trust: d.Trust, Cluster: d.Cluster, Status: d.Status, Policy: d.Policy, Now: d.Trust.AsOf, Strict: r.Strict}
+	o := Options{Trust: d.Trust, Cluster: d.Cluster, Status: d.Status, Policy: d.Policy, Now: d.Trust.AsOf, Strict: r.Strict, AllowUnexplained: r.AllowUnexplained}
 	if o.Now.IsZero() {
 		o.Now = time.Now()
 	}

@@ -5,21 +5,47 @@ import (
 	"slices"
 )
 
-// breakCycles is called when all known files have producers. Those that are still not settled wait for each other,
-// such as a file and the step that copies it. It returns one file of each such group whose next producer is to be
+// breakCycles is called when all known files have producers. Those that are still not settled wait for a stray
+// file, or for each other, as a file and the step that copies it do.
+// It returns one file of each such group whose next producer is to be
 // tried. If a group has no producer left, nothing made its files from other files, so the topmost becomes a leaf.
 func (w *walker) breakCycles() (level []*file) {
 	for len(level) == 0 {
 		if w.open = slices.DeleteFunc(w.open, func(f *file) bool { return f.settled }); len(w.open) == 0 {
 			break
 		}
-		for _, group := range lowestCycles(w.open) {
+		groups := lowestCycles(w.open)
+		strays := slices.DeleteFunc(slices.Concat(groups...), func(f *file) bool { return !f.stray })
+		if level = otherWays(strays); len(level) > 0 {
+			break
+		}
+		for _, group := range groups {
 			if f := slices.MinFunc(group, byNextProducer); len(f.untried) > 0 {
 				level = append(level, f)
 			} else {
 				f.settle(nil)
 			}
 		}
+	}
+	return level
+}
+
+// otherWays returns the lowest files above stray ones that have another sound producer. After a change of a comment,
+// say, two steps have made the same object, and only one of them read the commit's source.
+func otherWays(below []*file) (level []*file) {
+	for seen := map[*file]bool{}; len(below) > 0 && len(level) == 0; {
+		var above []*file
+		for _, f := range below {
+			for _, s := range f.readers {
+				for _, made := range s.offers {
+					if !made.settled && !seen[made] {
+						seen[made], above = true, append(above, made)
+					}
+				}
+			}
+		}
+		level = slices.DeleteFunc(slices.Clone(above), func(f *file) bool { return len(f.untried) == 0 || rank(f.untried[0]) != rankSound })
+		below = above
 	}
 	return level
 }

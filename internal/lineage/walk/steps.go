@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"gavel/internal/assurance"
 	"gavel/internal/lineage"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -19,7 +18,7 @@ func (w *walker) try(ctx context.Context, level []*file) error {
 	var fresh []*step
 	for _, f := range level {
 		p := f.untried[0]
-		if p.Assurance.Verdict == assurance.Pending && !p.Refuted {
+		if rank(p) == rankPending {
 			return fmt.Errorf("the step that made %s %w", f.path, ErrPending)
 		}
 		s := w.steps[keyOf(p)]

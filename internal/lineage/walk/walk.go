@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"gavel/internal/assurance"
 	"gavel/internal/lineage"
@@ -24,6 +25,7 @@ var (
 // Options change what a proof holds.
 type Options struct {
 	// Committed, unless nil, reports whether the commit has an input. Such a file is a leaf, whoever also made it.
+	// Producers whose sources are all in the commit then come before stronger ones.
 	Committed func(lineage.File) bool
 	// Provenances keeps the workers' own statements, which only a policy with builders reads.
 	Provenances bool
@@ -38,6 +40,7 @@ type file struct {
 	tried   []*step
 	readers []*step // that wait until it is settled
 	settled bool
+	stray   bool  // it lies among the sources, and neither the commit nor a step has it
 	maker   *step // of a settled file; nil for a leaf
 }
 
@@ -55,6 +58,8 @@ type walker struct {
 	farm lineage.Farm
 	// anybody says that the caller reads the work of other accounts, as an admin may.
 	anybody bool
+	// lenient makes leaves of the files of commands that failed or do not reproduce.
+	lenient bool
 	files   map[lineage.Sum]*file
 	open    []*file // not all settled, by number
 	unasked []*file
@@ -88,9 +93,11 @@ func File(ctx context.Context, farm lineage.Farm, sum lineage.Sum, o Options) (*
 }
 
 // Outputs returns one graph for several files, and names none of them as its File. It returns nil if the graph would
-// add nothing to the attestations of their own steps.
+// add nothing to the attestations of their own steps. The file of a command that failed or
+// does not reproduce is a leaf.
 func Outputs(ctx context.Context, farm lineage.Farm, sums []lineage.Sum, o Options) (*lineage.Proof, error) {
 	w := newWalker(farm, o)
+	w.lenient = true
 	last, err := w.walk(ctx, sums)
 	if err != nil {
 		return nil, err
@@ -106,7 +113,7 @@ func newWalker(farm lineage.Farm, o Options) *walker {
 	return &walker{Options: o, farm: farm, files: map[lineage.Sum]*file{}, steps: map[stepKey]*step{}, blobs: lineage.Blobs{}}
 }
 
-// walk settles all files below the wanted ones, and returns at least one step that made a wanted file.
+// walk settles all files below the wanted ones, and returns the steps that made these.
 func (w *walker) walk(ctx context.Context, wanted []lineage.Sum) (last []*step, _ error) {
 	for _, sum := range wanted {
 		w.file(sum, "the file")
@@ -174,16 +181,19 @@ func (w *walker) ask(ctx context.Context) ([]*file, error) {
 	return w.offer(found), nil
 }
 
-// offer gives the new files their producers, and returns those that have some. The others are leaves.
+// offer gives the new files their producers, and returns those that have some. The others are leaves, but a
+// stray file waits until its readers have tried their other producers.
 func (w *walker) offer(found []lineage.Producer) (made []*file) {
 	for _, p := range found {
-		if f := w.files[p.File]; f != nil && len(f.tried) == 0 && !f.settled && w.usable(p) {
+		if f := w.files[p.File]; f != nil && len(f.tried) == 0 && !f.settled && w.usable(p) && (rank(p) != rankFaulty || !w.lenient) {
 			f.untried = append(f.untried, p)
 		}
 	}
 	for _, f := range w.unasked {
 		if len(f.untried) == 0 {
-			f.settle(nil)
+			if f.stray = w.Committed != nil && !byBazel(f.path); !f.stray {
+				f.settle(nil)
+			}
 			continue
 		}
 		slices.SortStableFunc(f.untried, func(a, b lineage.Producer) int { return rank(a) - rank(b) })
@@ -193,17 +203,29 @@ func (w *walker) offer(found []lineage.Producer) (made []*file) {
 	return made
 }
 
-// rank orders the kinds of producers, the best first. Within a kind the farm's order by strength holds.
+// byBazel reports whether Bazel may have put a file at a path by itself.
+func byBazel(path string) bool {
+	return strings.HasPrefix(path, "bazel-out/") || strings.HasPrefix(path, "external/")
+}
+
+// The kinds of producers, the best first. Within a kind the farm's order by strength holds.
+const (
+	rankSound = iota
+	rankFaulty
+	rankPending
+	rankRefuted
+)
+
 func rank(p lineage.Producer) int {
 	switch {
 	case p.Refuted:
-		return 3
+		return rankRefuted
 	case p.Assurance.Verdict == assurance.Pending:
-		return 2
-	case p.Assurance.Failed:
-		return 1
+		return rankPending
+	case p.Assurance.Verdict == assurance.NotReproducible, p.Assurance.Meets(assurance.Order{Succeeded: true}) != nil:
+		return rankFaulty
 	}
-	return 0
+	return rankSound
 }
 
 // settle fixes which step made a file, and then settles the files whose steps waited only for this one.

@@ -99,6 +99,9 @@ func (f *farm) prove(t *testing.T, commit string) (runs []int, _ error) {
 	committed := func(in lineage.File) bool {
 		return strings.ContainsFunc(commit, func(file rune) bool { return sumOf(file) == in.SHA256 })
 	}
+	if commit == "" {
+		committed = nil
+	}
 	p, last, err := walk.File(t.Context(), f, sumOf('a'), walk.Options{Committed: committed})
 	if err != nil {
 		return nil, err
@@ -133,6 +136,9 @@ func TestWhichStepsAProofHas(t *testing.T) {
 		"the strongest producer":           {runs: []run{link, {from: "c", to: "b"}, {from: "d", to: "b", strength: 2}}, want: []int{0, 2}},
 		"a file of the commit":             {runs: []run{link, {from: "c", to: "b"}}, commit: "b", want: []int{0}},
 		"the file itself is committed":     {runs: []run{link}, commit: "a", want: []int{0}},
+		"the producer of this commit":      {runs: []run{link, {from: "o", to: "b", strength: 2}, {from: "n", to: "b"}}, commit: "n", want: []int{0, 2}},
+		"the same, a level further up":     {runs: []run{{from: "b", to: "a", strength: 2}, {from: "o", to: "b"}, {from: "c", to: "a"}, {from: "n", to: "c"}}, commit: "n", want: []int{2, 3}},
+		"no producer of this commit":       {runs: []run{link, {from: "o", to: "b", strength: 2}, {from: "p", to: "b"}}, commit: "n", want: []int{0, 1}},
 		"the empty file":                   {runs: []run{{from: "_", to: "a"}, {to: "_"}}, want: []int{0}},
 		"a stranger's producer":            {runs: []run{link, {to: "b", foreign: true, strength: 9}}, want: []int{0}},
 		"a stronger copy":                  {runs: []run{link, {from: "b", to: "b", strength: 2}, {from: "c", to: "b"}}, want: []int{0, 2}},
