@@ -83,6 +83,7 @@ var rooms = []room{
 	{"internal/assured", append([]string{"api/gavel", "cas"}, pureLeaves...), protocol},
 	{"internal/lineage/walk", append([]string{"internal/lineage", "verify/attest"}, pureLeaves...), nil},
 	{"internal/lineage/index", []string{"internal", "coordinator/members", "coordinator/publish", "coordinator/retention", "coordinator/service", "raftfsm", "api", "cas", "verify"}, append([]string{"go.etcd.io/bbolt"}, protocol...)},
+	{"internal/lineage/confirm", append([]string{"internal/lineage", "internal/lineage/check", "cas", "verify/attest"}, pureLeaves...), nil},
 	{"internal/lineage/remote", append([]string{"internal/lineage", "api/gavel"}, pureLeaves...), protocol},
 	{"internal/answers", []string{"internal/reapi/pipeline", "cas", "raftfsm", "api", "coordinator/members", "coordinator/service", "internal/assurance", "internal/assured"}, append([]string{"go.etcd.io/bbolt"}, protocol...)},
 	{"internal/sizing", append([]string{"api/action", "api/gavel", "api/words", "sandbox"}, pureLeaves...), nil},

@@ -27,16 +27,32 @@ type confirmFlags struct {
 	farm, key      string
 	since          time.Duration
 	strict, asJSON bool
+	// These are for a FILE.
+	orderFlags
+	source string
 }
 
 // ConfirmCommand makes gavel confirm.
 func ConfirmCommand() *cobra.Command {
 	var f confirmFlags
 	c := &cobra.Command{
-		Use:   "confirm",
-		Short: "check that other machines confirm all results that Bazel was given",
-		Long: `Waits for the verdicts about all results that Bazel was given, also from the
-action cache. Run it after Bazel, before you publish what it built:
+		Use:   "confirm [FILE]",
+		Short: "have other machines confirm a file, or all results that Bazel was given",
+		Long: `With FILE, finds all steps that led to it, and submits again those that fewer
+than --validators machines have confirmed. So you can build with --verify 5%,
+and pay for full checks only of the files that you ship:
+
+  gavel confirm bazel-bin/app --validators 3 --source .
+
+The steps run side by side as ordinary builds, past the cache, and short ones
+share shifts. A step that gets another result is named, and the file fails.
+Afterwards gavel verify FILE takes the stronger runs. Inputs that the farm has
+lost, or that only a colleague uploaded, are taken from --source or the working
+directory if their digests match. The exit status is 0 if all steps are
+confirmed, 1 if one is not, and 2 if inputs are gone and nothing was submitted.
+
+Without FILE, waits for the verdicts about all results that Bazel was given,
+also from the action cache. Run it after Bazel, before you publish its files:
 
   bazel build --remote_executor=grpc://127.0.0.1:7300 //...
   gavel confirm --strict --farm farm
@@ -55,15 +71,26 @@ They change the exit status only with --strict.
 It looks at the account of --key. Without that flag it looks at your usual
 account, and at Bazel without a proxy if --farm has its key, FARM/keys/local.
 
-Exit status:
+Exit status without FILE:
   0  it has looked at everything, and no result was refuted; with --strict,
      other machines have also confirmed each one
   1  a result did not hold; or, with --strict, one is not confirmed
   2  it could not look at everything, such as while a coordinator is away; or,
      with --strict, the account was given nothing in that time
   4  the farm does not answer`,
-		Args: cli.Wants(),
-		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
+		Args: func(c *cobra.Command, args []string) error {
+			if len(args) == 0 {
+				return nil
+			}
+			return cli.Wants("FILE")(c, args)
+		},
+		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
+			if len(args) == 1 {
+				return f.confirmFile(ctx, c, args[0])
+			}
+			if i := slices.IndexFunc(forFiles, c.Flags().Changed); i >= 0 {
+				return cli.Usage("--%s needs a file: gavel confirm FILE", forFiles[i])
+			}
 			if f.since <= 0 {
 				return cli.Usage("--since wants a time such as 1h or 30m")
 			}
@@ -74,6 +101,9 @@ Exit status:
 	cli.KeyFlag(c, &f.key)
 	c.Flags().DurationVar(&f.since, "since", time.Hour, "look at the results of the last `TIME`")
 	c.Flags().BoolVar(&f.strict, "strict", false, "also fail on results that nobody built again, or that do not reproduce")
+	f.addAmounts(c, "default: no limit")
+	c.Flags().StringVar(&f.pool, "pool", "", "the pool that builds the steps again (default: each step's own)")
+	c.Flags().StringVar(&f.source, "source", "", "the `CLONE` from which FILE was built; no step is needed for a file of its commit")
 	c.Flags().BoolVar(&f.asJSON, "json", false, "print JSON")
 	return c
 }

@@ -22,17 +22,23 @@ type orderFlags struct {
 
 // add adds the flags to a command. lasts is the default of --for, and noTotal says what holds without --total.
 func (f *orderFlags) add(c *cobra.Command, lasts time.Duration, noTotal string) {
-	f.maxPrice.Value = client.DefaultMaxPrice
 	flags := c.Flags()
 	flags.StringVar(&f.pool, "pool", "", "the pool that builds (default: the farm's rate pool; its first pool if that is private, or with --max-price or --budget)")
-	flags.Uint32Var(&f.validators, "validators", client.DefaultValidators, "how many other machines build an action again")
+	f.addAmounts(c, noTotal)
 	flags.StringVar(&f.verify, "verify", "100%", "the chance that other machines build an action again, such as 5%")
 	flags.Var(cli.Tests(&f.testsOnce), "tests", "once: nobody runs a test again; verify: tests follow --verify")
+	flags.DurationVar(&f.lasts, "for", lasts, "how long the order is valid")
+	flags.BoolVar(&f.early, "early", false, "give Bazel each result before others have built it again; only in a private pool")
+}
+
+// addAmounts adds the flags for validators and credits.
+func (f *orderFlags) addAmounts(c *cobra.Command, noTotal string) {
+	f.maxPrice.Value = client.DefaultMaxPrice
+	flags := c.Flags()
+	flags.Uint32Var(&f.validators, "validators", client.DefaultValidators, "how many other machines build an action again")
 	flags.Var(&f.maxPrice, "max-price", "the most that the winner of an action is paid, in credits")
 	flags.Var(&f.budget, "budget", "the most that one action costs, in credits (default: --max-price and all fees)")
 	flags.Var(&f.total, "total", "the most that all actions cost together, in credits ("+noTotal+")")
-	flags.DurationVar(&f.lasts, "for", lasts, "how long the order is valid")
-	flags.BoolVar(&f.early, "early", false, "give Bazel each result before others have built it again; only in a private pool")
 }
 
 // order returns the order that the flags describe.

@@ -82,7 +82,7 @@ gavel up prints.`,
 }
 
 // feasible returns an error if no action at all can be built under the order.
-func (f *proxyFlags) feasible(info *gavelv1.InfoResponse, terms func(*gavelv1.InfoResponse, *action.Action) (*build.Terms, error)) error {
+func (f *orderFlags) feasible(info *gavelv1.InfoResponse, terms func(*gavelv1.InfoResponse, *action.Action) (*build.Terms, error)) error {
 	if f.testsOnce && !build.Rules(info.Rules).Has(build.RuleTestsOnce) {
 		return cli.Refused(fmt.Errorf("--tests once needs the market's rules %d, and the farm is under rules %d: leave it out, or the admin switches with `gavel cluster rules newest`", build.RuleTestsOnce.Since(), max(1, info.Rules)))
 	}
@@ -168,13 +168,22 @@ func proxy(ctx context.Context, term *cli.Terminal, f *proxyFlags) error {
 
 // server starts the pipeline of an order in this process.
 func (f *proxyFlags) server(ctx context.Context, farm *client.Farm, order tokens.Order, until time.Time, session frontend.Session, log *slog.Logger) (*frontend.Server, error) {
-	logKey, err := farm.LogKey()
+	parts, err := f.parts(ctx, farm, order, until, log)
 	if err != nil {
 		return nil, err
 	}
+	return remote.Serve(ctx, farm.Client, parts, session, userOf)
+}
+
+// parts returns what the pipeline of an order needs.
+func (f *orderFlags) parts(ctx context.Context, farm *client.Farm, order tokens.Order, until time.Time, log *slog.Logger) (none pipeline.Config, _ error) {
+	logKey, err := farm.LogKey()
+	if err != nil {
+		return none, err
+	}
 	info, err := farm.Info(ctx)
 	if err != nil {
-		return nil, cli.Refused(err)
+		return none, cli.Refused(err)
 	}
 	each, public := order.In(info), logKey.Public()
 	if each.Pool != order.Each.Pool {
@@ -187,14 +196,10 @@ func (f *proxyFlags) server(ctx context.Context, farm *client.Farm, order tokens
 		return t, err
 	}
 	if err := f.feasible(info, terms); err != nil {
-		return nil, err
+		return none, err
 	}
 	caps := sizing.Caps{Price: each.MaxPrice, Budget: each.Budget}
-	parts, err := remote.Parts(farm.Client, pipeline.Order{Terms: terms, Caps: caps, Total: f.total.Value, Until: until, LogKey: logKey, TestsOnce: f.testsOnce}, log)
-	if err != nil {
-		return nil, err
-	}
-	return remote.Serve(ctx, farm.Client, parts, session, userOf)
+	return remote.Parts(farm.Client, pipeline.Order{Terms: terms, Caps: caps, Total: f.total.Value, Until: until, LogKey: logKey, TestsOnce: f.testsOnce}, log)
 }
 
 // revokeTimeout bounds how long a proxy that stops waits for the farm.

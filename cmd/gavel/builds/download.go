@@ -2,11 +2,14 @@ package builds
 
 import (
 	"context"
+	"encoding/hex"
+	"path/filepath"
 
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/proving"
 )
 
 func DownloadCommand() *cobra.Command {
@@ -29,7 +32,11 @@ farm (gavel rebuild): the action, its command, the input files, the image and
 the attestations. Blobs are stored under their digests, in an OCI layout. Files
 that are there already are not fetched again. The farm keeps inputs for as long
 as its --retain says. If you submitted the build with --key, give the same --key
-to get its inputs.`,
+to get its inputs.
+
+If other builds made inputs of this one, their steps are saved as graph.proof
+beside the attestations, and gavel verify BUNDLE FILE checks them too. That file
+has their commands and environment, so only you can read it.`,
 		Args: cli.Wants("BUILD"),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
 			if to == "" && inputs == "" {
@@ -51,6 +58,15 @@ to get its inputs.`,
 					if err := f.Download(ctx, id, to); err != nil {
 						return err
 					}
+				}
+				dirs := []string{f.Dir.Attestations(hex.EncodeToString(id[:]))}
+				if inputs != "" {
+					dirs = append(dirs, filepath.Join(inputs, client.AttestationsDir))
+				}
+				if err := proving.SaveGraph(ctx, f, dirs); ctx.Err() != nil {
+					return ctx.Err()
+				} else if err != nil {
+					f.Tell("the steps that made its inputs were not saved, so gavel verify BUNDLE FILE will not check them: %v", err)
 				}
 				if !asJSON {
 					return nil

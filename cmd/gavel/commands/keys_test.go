@@ -43,7 +43,6 @@ func TestKeysWithAPassphrase(t *testing.T) {
 // keyless are the commands that take --farm and need no key.
 var keyless = []string{
 	"credential-helper store", "credential-helper erase", // they read only the farm's addresses
-	"verify",      // its --key is the public key of a signer; an invoice's log is read with $GAVEL_KEY
 	"ci login",    // it makes its key
 	"keys export", // it reads the farm's id from the genesis, or from what gavel login remembered
 }
@@ -56,6 +55,7 @@ const notCalled = "-"
 var speaking = map[string]string{
 	"submit": "--output out src -- make", "quote": "--output out src -- make", "init": "--output out src", "wait": "ab12", "status": "", "builds": "", "logs": "ab12",
 	"download": "ab12 -o new", "cancel": "ab12", "diff": "ab12", "flaky": "", "confirm": "", "proxy": "", "login": "--web",
+	"verify": "own.pub", "prove": "own.pub",
 	"audit": "", "statement": "", "audit export": "-o new", "challenge": notCalled, // it first reads a statement
 	"rebuild deb": notCalled, "rebuild gotoolchain": notCalled, // they first download what others published
 	"account": "", "account grant": "alice 1", "account mint": "alice 1", "account burn": "alice 1", "account admit": "acme own.pub", "account open": "alice",

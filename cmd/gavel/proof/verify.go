@@ -1,4 +1,4 @@
-// Package proof has the commands that take nobody's word: verify, audit, statement, rebuild,
+// Package proof has the commands that take nobody's word: verify, prove, audit, statement, rebuild,
 // challenge and witness. It owns their flags and what they print; verify/ and worker/rebuild do the
 // work. A command that checks something ends with an exit status that a script can rely on.
 package proof
@@ -6,13 +6,13 @@ package proof
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/proving"
 	"gavel/verify/dossier"
 )
 
@@ -21,19 +21,31 @@ type verifySettings struct {
 	request dossier.Request
 	further further
 	invoice invoiceSettings
+	proof   string
+	verbose bool
 	asJSON  bool
 }
 
 func VerifyCommand() *cobra.Command {
 	var s verifySettings
 	c := &cobra.Command{
-		Use:   "verify BUNDLE FILE",
-		Short: "check a file against its attestation, offline",
-		Long: `Checks whether FILE is what an attestation says, and what that proves. It needs
-no farm and no network.
+		Use:   "verify [BUNDLE] FILE",
+		Short: "check how a file was built, back to its sources",
+		Long: `Checks which commands made FILE, from which files, and whether other machines
+got the same results.
 
+  gavel verify app --source .                    asks the farm
+  gavel verify app --source . --proof app.proof --cluster ID         offline
   gavel verify --strict farm/attestations/BUILD/summary.sigstore.json out/app \
-      --cluster ID
+      --cluster ID                               offline, one build
+
+With FILE alone, gavel finds the file by its digest and checks every step below
+it. It answers in five lines: the file; its commit, packages and image; its
+steps and the weakest of them; the log; the farm. -v lists all steps and inputs.
+--source compares the inputs with the commit that a clone has checked out. An
+input that neither a step nor the commit has is named, and the file fails.
+--strict and --policy apply to every step. gavel prove writes the file for
+--proof, and gavel confirm FILE has weak steps built again.
 
 The first line begins with one of:
   verified:       the command succeeded, and others built the same file again
@@ -51,6 +63,7 @@ files that gavel submit saved beside it, and checks:
   - the transcript: it computes draws, verdict and payments again
   - the attestations of all others who built the same
   - whether the result was withdrawn, or a key revoked
+  - whether an input came from a refuted step, if gavel download saved the graph
 The report lists what is proven and what is not.
 
 Whom do you trust? Give --cluster ID or --genesis FILE, the farm's id or genesis
@@ -65,7 +78,7 @@ report names each rule that is broken.
 --as-of DATE checks what was true on that day, until its end in UTC: a later
 withdrawal or revocation does not count.
 
---open and --source work with a builder's attestation, not with a summary.
+With a BUNDLE, --open and --source need a builder's attestation, not a summary.
 
 BUNDLE can also be an invoice of gavel statement, and FILE its CSV. gavel then
 audits the farm's log and computes each line again. --farm, --url or --dir says
@@ -75,9 +88,21 @@ Exit status:
   0  verified, or without --strict genuine. Without --strict, files that are
      missing are listed as not proven
   1  not verified
-  2  wrong usage, or a file cannot be read`,
-		Args: cli.Wants("BUNDLE", "FILE"),
+  2  wrong usage, or a file cannot be read
+  4  the farm does not answer`,
+		Args: func(c *cobra.Command, args []string) error {
+			if len(args) < 2 {
+				return cli.Wants("FILE")(c, args)
+			}
+			return cli.Wants("BUNDLE", "FILE")(c, args)
+		},
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
+			if len(args) == 1 {
+				return s.verifyFile(ctx, c, args[0])
+			}
+			if s.proof != "" {
+				return cli.Usage("--proof takes the place of BUNDLE: gavel verify FILE --proof PROOF")
+			}
 			s.request.Bundle, s.request.File = args[0], args[1]
 			if v, err := readInvoice(c, args[0]); err != nil {
 				return err
@@ -100,8 +125,10 @@ Exit status:
 		}),
 	}
 	f := c.Flags()
+	f.StringVar(&s.proof, "proof", "", "check FILE offline, with the `PROOF` that gavel prove wrote")
+	f.BoolVarP(&s.verbose, "verbose", "v", false, "for FILE alone: also list all steps and inputs, and what is not proven")
 	f.BoolVar(&s.request.Strict, "strict", false, "pass only a file that others built again, of a command that succeeded")
-	f.StringVar(&s.request.Key, "key", "", "the public `KEY` that must have signed BUNDLE, in PEM, such as NAME.pub")
+	f.StringVar(&s.request.Key, "key", "", "the public `KEY` that must have signed BUNDLE, in PEM, such as NAME.pub; for FILE alone, the key of the account that asks the farm")
 	f.StringVar(&s.request.Cluster, "cluster", "", "the `ID` of the farm that you trust, in hex, as gavel cluster status shows it")
 	f.StringVar(&s.request.Genesis, "genesis", "", "the genesis `FILE` of the farm that you trust (default: the one beside BUNDLE, unchecked)")
 	f.StringVar(&s.request.GroupKey, "group-key", "", "the coordinators' group key, in `HEX` (default: the one in the summary, unchecked)")
@@ -113,7 +140,7 @@ Exit status:
 	f.StringArrayVar(&s.request.Witnesses, "witness", nil, "a witness of the log and its public key in PEM, as `NAME=KEY`; repeat it for more")
 	f.IntVar(&s.request.Quorum, "witness-quorum", 0, "how many of these witnesses must have signed the checkpoint")
 	f.StringVar(&s.further.open, "open", "", "for a builder's attestation: show and prove the command that was withheld, with the requester's `FILE` withheld.json")
-	f.StringVar(&s.further.source, "source", "", "for a builder's attestation: prove that the inputs are the commit that it names, with a local `CLONE` of the repository")
+	f.StringVar(&s.further.source, "source", "", "compare the inputs with the commit of a local `CLONE`: the one that it has checked out, or that a builder's attestation names")
 	s.invoice.flags(f)
 	f.BoolVar(&s.asJSON, "json", false, "print JSON")
 	return c
@@ -122,14 +149,11 @@ Exit status:
 // check reads the files and checks them. A file that cannot be read counts as wrong usage.
 func (s *verifySettings) check(ctx context.Context) (*dossier.Report, error) {
 	report, err := s.request.Check(ctx)
-	if bad := new(dossier.BadRequest); errors.As(err, &bad) {
-		if bad.Malformed {
-			return nil, cli.Usage("%w", bad.Err)
-		}
-		return nil, cli.Refused(bad.Err)
+	if err == nil {
+		err = s.checkGraph(ctx, report)
 	}
 	if err != nil {
-		return nil, err
+		return nil, proving.Usage(err)
 	}
 	return report, s.further.check(ctx, report)
 }

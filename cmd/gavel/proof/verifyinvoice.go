@@ -25,7 +25,7 @@ type invoiceSettings struct {
 }
 
 func (s *invoiceSettings) flags(f *pflag.FlagSet) {
-	f.StringVar(&s.farm, "farm", "", "for an invoice: read the log of this `FARM`, with the key of $GAVEL_KEY (default: $GAVEL_FARM, else ./farm, else that of gavel login)")
+	f.StringVar(&s.farm, "farm", "", "the `FARM` to ask about FILE; for an invoice, read its log with the key of $GAVEL_KEY (default: $GAVEL_FARM, else ./farm, else that of gavel login)")
 	f.StringVar(&s.log.URL, "url", "", "for an invoice: read the log that is served at `URL`")
 	f.StringVar(&s.log.Dir, "dir", "", "for an invoice: read the copy of a log in `DIR`, offline")
 }
@@ -48,6 +48,8 @@ func readInvoice(c *cobra.Command, path string) (v *statement.Signed, err error)
 	}
 	c.Flags().Visit(func(f *pflag.Flag) {
 		switch {
+		case v == nil && f.Name == "farm":
+			err = cli.Usage("--farm is for invoices and for FILE alone, and %s cannot be read as an invoice", path)
 		case v == nil && onlyForInvoices[f.Name]:
 			err = cli.Usage("--%s is for invoices, and %s cannot be read as one", f.Name, path)
 		case v != nil && !onlyForInvoices[f.Name] && !alsoForInvoices[f.Name]:

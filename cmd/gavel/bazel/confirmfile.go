@@ -1,0 +1,137 @@
+package bazel
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/grpc"
+
+	"gavel/api/client"
+	"gavel/api/refusal"
+	"gavel/api/words"
+	casclient "gavel/cas/client"
+	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/proving"
+	"gavel/internal/lineage"
+	"gavel/internal/lineage/check"
+	"gavel/internal/lineage/confirm"
+	"gavel/internal/reapi/pipeline"
+	"gavel/internal/tokens"
+	"gavel/raftfsm/build"
+	"gavel/verify/dossier"
+)
+
+// forFiles are the flags of confirm that need a FILE.
+var forFiles = []string{"validators", "pool", "max-price", "budget", "total", "source"}
+
+// fileReport is what gavel confirm FILE prints as JSON.
+type fileReport struct {
+	SHA256     string            `json:"sha256"`
+	Confirmed  bool              `json:"confirmed"`
+	Validators int               `json:"validators"`
+	Steps      int               `json:"steps"`
+	Repeated   []confirm.Outcome `json:"repeated"`
+	// Failures are those of gavel verify FILE. If there is any, nothing was submitted.
+	Failures []string `json:"failures"`
+}
+
+// confirmFile has the weak steps below a file built again.
+func (f *confirmFlags) confirmFile(ctx context.Context, c *cobra.Command, file string) error {
+	if c.Flags().Changed("since") {
+		return cli.Usage("--since does not go with FILE, whose steps count however old they are")
+	}
+	if f.validators == 0 {
+		return cli.Usage("--validators 0 confirms nothing: give 1 or more")
+	}
+	term := cli.NewTerminal(c)
+	q := proving.Question{Request: check.Request{Request: dossier.Request{File: file}, Source: f.source}, Farm: f.farm, Account: f.key}
+	farm, g, err := q.Ask(ctx, term)
+	if err != nil {
+		return err
+	}
+	defer farm.Close()
+	if !g.Report.Verified() && !f.asJSON {
+		return proving.Show(term, file, g.Report, false, false)
+	}
+	r := fileReport{SHA256: g.Report.SHA256, Validators: int(f.validators), Steps: len(g.Report.Steps), Repeated: []confirm.Outcome{}, Failures: g.Report.Failures}
+	if weak := confirm.Weak(g.Report.Steps, r.Validators); len(weak) > 0 && g.Report.Verified() {
+		if r.Repeated, err = f.repeat(ctx, term, farm, g, weak); err != nil {
+			return err
+		}
+	}
+	failed := slices.DeleteFunc(slices.Clone(r.Repeated), func(o confirm.Outcome) bool { return o.Failure == "" })
+	if r.Confirmed = g.Report.Verified() && len(failed) == 0; f.asJSON {
+		err = term.JSON(r)
+	} else {
+		r.show(term, file, failed)
+	}
+	if err == nil && !r.Confirmed {
+		return &cli.Exit{Code: client.ExitFailed}
+	}
+	return err
+}
+
+// repeat submits weak steps under one order, and waits for all of them.
+func (f *confirmFlags) repeat(ctx context.Context, term *cli.Terminal, farm *client.Farm, g *proving.Gathered, weak []check.Step) ([]confirm.Outcome, error) {
+	each := client.Order{Pool: cmp.Or(f.pool, weak[len(weak)-1].Assurance.Pool), Validators: f.validators, MaxPrice: f.maxPrice.Asked(), Budget: f.budget.Asked()}
+	log := slog.New(slog.NewTextHandler(term.Err, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	parts, err := f.parts(ctx, farm, tokens.Order{Each: each}, time.Time{}, log)
+	if err != nil {
+		return nil, err
+	}
+	store, err := casclient.New([]grpc.ClientConnInterface{farm.CASConn()}, casclient.Options{})
+	if err != nil {
+		return nil, err
+	}
+	blobs, dir := lineage.NewBlobs(g.Proof.Blobs), cmp.Or(f.source, ".")
+	gone, err := confirm.Supply(ctx, store, blobs, weak, dir)
+	if err != nil {
+		return nil, refusal.Plain(err)
+	}
+	if len(gone) > 0 {
+		return nil, cli.Refused(fmt.Errorf("inputs are gone, so nothing was submitted: %s. The farm keeps inputs only as long as its --retain says, and %q does not have these. "+
+			"Give the directory of the build with --source, or build again past the cache", words.Paths(gone), dir))
+	}
+	p, err := pipeline.New(ctx, parts)
+	if err != nil {
+		return nil, refusal.Plain(err)
+	}
+	defer p.Close()
+	term.Say("building %d of %s again, each with %s", len(weak), words.Count(len(g.Report.Steps), "step"), words.Count(f.validators, "validator"))
+	return confirm.Steps(ctx, weak, int(f.validators), func(ctx context.Context, s *check.Step) (confirm.Run, error) {
+		a, err := p.Repeat(ctx, blobs[s.Action], blobs[s.Recipe.Command.SHA256], cmp.Or(f.pool, s.Assurance.Pool))
+		if err != nil {
+			return confirm.Run{}, refusal.Plain(err)
+		}
+		return confirm.Run{Step: lineage.Step{Build: build.ID(a.Build.Id), Row: a.Row}, Assurance: a.Assurance, Result: a.Manifest}, nil
+	})
+}
+
+func (r *fileReport) show(term *cli.Terminal, file string, failed []confirm.Outcome) {
+	if r.Confirmed {
+		term.Print("confirmed: %s. At least %s repeated each of its %s; %d ran again now", file, words.Count(r.Validators, "validator"), words.Count(r.Steps, "step"), len(r.Repeated))
+		return
+	}
+	term.Print("NOT confirmed: %s, because of %d of its %s", file, len(failed), words.Count(r.Steps, "step"))
+	differs := slices.DeleteFunc(slices.Clone(failed), func(o confirm.Outcome) bool { return !o.Differs })
+	failed = append(differs, slices.DeleteFunc(failed, func(o confirm.Outcome) bool { return o.Differs })...)
+	for _, o := range failed[:min(len(failed), maxShown)] {
+		id, row, inShift := strings.Cut(o.Step, "/")
+		if id = client.ShortID(id); inShift {
+			id += "/" + row
+		}
+		term.Print("%s  %s: %s", id, words.First(o.Outputs), o.Failure)
+	}
+	if len(failed) > maxShown {
+		term.Print("and %d more: --json lists them", len(failed)-maxShown)
+	}
+	if len(differs) > 0 {
+		term.Say("do not ship this file: remove what was built (bazel clean) and build again with --verify 100%%")
+	}
+}

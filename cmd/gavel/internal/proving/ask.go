@@ -1,0 +1,70 @@
+package proving
+
+import (
+	"context"
+	"fmt"
+	"os"
+
+	"gavel/api/client"
+	"gavel/api/client/access"
+	"gavel/api/client/farmdir"
+	"gavel/cmd/gavel/cli"
+	"gavel/internal/lineage/check"
+)
+
+// Question is a command line's question about a file.
+type Question struct {
+	check.Request
+	Farm, Account string // as --farm and --key have them
+	Provenances   bool   // see Gather
+	// Advice is added to the error if no farm is reached.
+	Advice string
+}
+
+// Ask connects to the farm and calls Gather. Bazel without a proxy builds as the account local, so if no key is named
+// and the usual account has no proof, it tries that one. The caller closes the farm unless there is an error.
+func (q *Question) Ask(ctx context.Context, t *cli.Terminal) (*client.Farm, *Gathered, error) {
+	if err := regular(q.File); err != nil {
+		return nil, nil, err
+	}
+	at, err := access.Locate(q.Farm)
+	if err != nil {
+		return nil, nil, q.advise(err)
+	}
+	farm, g, err := q.askAs(ctx, t, at, q.Account)
+	if err != nil || g.Proof != nil || q.Account != "" || at.Dir == "" {
+		return farm, g, err
+	}
+	local := at.Dir.Key(farmdir.KeyLocal)
+	if _, err := os.ReadFile(local); err != nil {
+		return farm, g, nil
+	}
+	other, more, err := q.askAs(ctx, t, at, local)
+	if err == nil && more.Proof == nil && !more.pending {
+		other.Close()
+		return farm, g, nil
+	}
+	farm.Close()
+	return other, more, err
+}
+
+func (q *Question) askAs(ctx context.Context, t *cli.Terminal, at *access.Place, key string) (*client.Farm, *Gathered, error) {
+	farm, err := client.ConnectAt(ctx, at, key)
+	if err != nil {
+		return nil, nil, q.advise(err)
+	}
+	t.Watch(farm)
+	g, err := Gather(ctx, farm, q.Request, q.Provenances)
+	if err != nil {
+		farm.Close()
+		return nil, nil, err
+	}
+	return farm, g, nil
+}
+
+func (q *Question) advise(err error) error {
+	if q.Advice == "" {
+		return err
+	}
+	return fmt.Errorf("%w. %s", err, q.Advice)
+}

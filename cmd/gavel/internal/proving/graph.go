@@ -1,0 +1,74 @@
+package proving
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"gavel/api/client"
+	"gavel/api/client/farmdir"
+	"gavel/api/refusal"
+	"gavel/internal/lineage"
+	"gavel/internal/lineage/walk"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+	"gavel/verify/dossier"
+)
+
+// GraphFile is the name of the steps below a build's outputs, among its attestations.
+const GraphFile = "graph.proof"
+
+// SaveGraph writes the graph of one build into those directories that have its attestations. It writes nothing for a
+// build whose inputs no other build made.
+func SaveGraph(ctx context.Context, farm *client.Farm, dirs []string) error {
+	var m build.Manifest
+	var targets []string
+	for _, dir := range dirs {
+		raw, err := farmdir.ReadFile(filepath.Join(dir, dossier.FileManifest), build.MaxManifestBytes)
+		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) { // the farm's directory may be another user's
+			continue
+		}
+		if m = (build.Manifest{}); err == nil {
+			err = wire.Decode(raw, &m)
+		}
+		if err != nil {
+			return err
+		}
+		targets = append(targets, filepath.Join(dir, GraphFile))
+	}
+	var files []lineage.Sum
+	for _, o := range m.Outputs {
+		if o.Type == build.OutputFile && o.Size > 0 {
+			files = append(files, o.Digest)
+		}
+	}
+	if len(files) == 0 {
+		return nil
+	}
+	p, err := walk.Outputs(ctx, lineageOf(farm), files, walk.Options{})
+	if err != nil {
+		return refusal.Plain(err)
+	}
+	for _, path := range targets {
+		if p != nil {
+			_, err = Write(path, p, 0o600)
+		} else if err = os.Remove(path); errors.Is(err, fs.ErrNotExist) { // it may be of another build
+			err = nil
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Write writes the file of a proof, and returns its size.
+func Write(path string, p *lineage.Proof, mode fs.FileMode) (sizeBytes int64, _ error) {
+	raw, err := lineage.Encode(p)
+	if err != nil {
+		return 0, err
+	}
+	return int64(len(raw)), farmdir.WriteFile(path, raw, mode)
+}

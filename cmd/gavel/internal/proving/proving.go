@@ -1,0 +1,117 @@
+// Package proving gets the proof of a file from a farm, for verify, prove, confirm, download and the demo. It believes
+// nothing that the farm says: each proof is checked as one from a file would be.
+package proving
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"os"
+
+	"gavel/api/client"
+	"gavel/api/refusal"
+	"gavel/cmd/gavel/cli"
+	"gavel/internal/lineage"
+	"gavel/internal/lineage/check"
+	"gavel/internal/lineage/provenance/fetch"
+	"gavel/internal/lineage/walk"
+	"gavel/verify/dossier"
+)
+
+// Gathered is a proof from the farm, and its check.
+type Gathered struct {
+	Proof   *lineage.Proof // nil if the farm has none; the report then says why
+	Last    lineage.Step   // that made the file
+	Report  *check.Report
+	pending bool // it has none yet
+}
+
+// Gather gets the proof of the request's file and checks it. Unless the request names another farm, it trusts the one
+// that it is connected to. provenances keeps the workers' own statements.
+func Gather(ctx context.Context, farm *client.Farm, r check.Request, provenances bool) (*Gathered, error) {
+	asked, err := r.Demands() // so a mistake in a flag shows before the walk
+	if err != nil {
+		return nil, Usage(err)
+	}
+	sum := asked.Artifact
+	o := walk.Options{Provenances: provenances}
+	if r.Source != "" {
+		if r.Checkout, err = check.OpenCheckout(ctx, r.Source); err != nil {
+			return nil, cli.Refused(err)
+		}
+		o.Committed = r.Checkout.Has
+	}
+	p, last, err := walk.File(ctx, lineageOf(farm), sum, o)
+	switch {
+	case errors.Is(err, walk.ErrUnknown):
+		return without(sum, "%v, as far as this key may see. Was it changed after its build, or built locally?", err), nil
+	case errors.Is(err, walk.ErrForeign):
+		return without(sum, "%v. Give the --key that built it, or ask its owner for a proof (gavel prove)", err), nil
+	case errors.Is(err, walk.ErrPending):
+		g := without(sum, "%v. gavel confirm waits for all verdicts", err)
+		g.pending = true
+		return g, nil
+	case err != nil:
+		return nil, fmt.Errorf("gathering the steps that made %s: %w", r.File, refusal.Plain(err))
+	}
+	if r.Checkout != nil {
+		p.Commit = r.Checkout.Commit
+	}
+	var refused error
+	p.Provenance, refused = fetch.Provenance(ctx, farm.Client, sum, last.Step, p.Commit)
+	if id := farm.Cluster(); r.Cluster == "" && r.Genesis == "" {
+		r.Cluster = hex.EncodeToString(id[:])
+	}
+	r.Gathered = check.Narrow(p, sum)
+	report, err := r.Check(ctx)
+	if err != nil {
+		return nil, Usage(err)
+	}
+	if refused != nil && report.Verified() { // otherwise the report says why
+		farm.Tell("the proof has no SLSA provenance, so it names no CI job: %v", refusal.Plain(refused))
+	}
+	return &Gathered{Proof: r.Gathered, Last: last.Step, Report: report}, nil
+}
+
+func without(sum lineage.Sum, format string, args ...any) *Gathered {
+	return &Gathered{Report: check.Failed(sum, fmt.Errorf(format, args...))}
+}
+
+// regular refuses all but a regular file. A pipe would be empty when the check reads it again.
+func regular(path string) error {
+	if info, err := os.Stat(path); err != nil {
+		return cli.Usage("FILE is missing: %w", err)
+	} else if !info.Mode().IsRegular() {
+		return cli.Usage("%s is not a regular file: name one file that the farm has built", path)
+	}
+	return nil
+}
+
+// Usage gives a request that could not be checked the exit status of wrong usage.
+func Usage(err error) error {
+	bad, ok := errors.AsType[*dossier.BadRequest](err)
+	switch {
+	case !ok:
+		return err
+	case bad.Malformed:
+		return cli.Usage("%w", bad.Err)
+	}
+	return cli.Refused(bad.Err)
+}
+
+// Show prints a report, and returns an error if the file is not verified.
+func Show(t *cli.Terminal, name string, r *check.Report, verbose, asJSON bool) (err error) {
+	switch {
+	case asJSON:
+		err = t.JSON(r)
+	case verbose: // the report has escaped its texts
+		_, err = fmt.Fprint(t.Out, r.Brief(name), r)
+	default:
+		_, err = fmt.Fprint(t.Out, r.Brief(name))
+	}
+	if err == nil && !r.Verified() {
+		return &cli.Exit{Code: client.ExitFailed, Err: fmt.Errorf("NOT verified: %s", r.Failures[0])}
+	}
+	return err
+}

@@ -1,0 +1,110 @@
+package proof
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"gavel/api/words"
+	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/proving"
+	"gavel/internal/lineage"
+)
+
+// proveSettings are the flags of gavel prove.
+type proveSettings struct {
+	proving.Question
+	to              string
+	verbose, asJSON bool
+}
+
+// ProveCommand makes gavel prove.
+func ProveCommand() *cobra.Command {
+	var s proveSettings
+	c := &cobra.Command{
+		Use:   "prove FILE",
+		Short: "write the proof of a file, with which anybody can verify it offline",
+		Long: `Finds FILE by its digest, and writes all steps that led to it into one file,
+with the farm's evidence for each. Ship that file with FILE.
+
+  gavel prove bazel-bin/app -o app.proof --source .
+  gavel verify app --proof app.proof --source CLONE --cluster ID     offline
+
+With --source the proof names the commit that this clone has checked out.
+
+The proof includes the commands and the environment of the file's own steps,
+also withheld ones, and the names and digests of their inputs. Of other actions
+in the same shifts it has only digests and the paths of outputs.
+
+gavel checks the proof and prints what gavel verify would. It also writes the
+proof of a file that fails, so that others can see why.
+
+Exit status:
+  0  the proof is written, and the file passes gavel verify
+  1  the file is not verified
+  2  wrong usage, or a file cannot be read
+  4  the farm does not answer`,
+		Args: cli.Wants("FILE"),
+		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
+			s.File = args[0]
+			return s.prove(ctx, cli.NewTerminal(c))
+		}),
+	}
+	cli.FarmFlag(c, &s.Farm)
+	cli.KeyFlag(c, &s.Account)
+	f := c.Flags()
+	f.StringVarP(&s.to, "output", "o", "", "write the proof to this `FILE` (default: NAME.proof in the working directory)")
+	f.StringVar(&s.Source, "source", "", "the `CLONE` from which FILE was built")
+	f.BoolVar(&s.Provenances, "builders", false, "add the workers' own attestations, which a policy with builders needs")
+	f.BoolVarP(&s.verbose, "verbose", "v", false, "also list all steps with their commands, and all inputs")
+	f.BoolVar(&s.asJSON, "json", false, "print what verify --json prints")
+	return c
+}
+
+func (s *proveSettings) prove(ctx context.Context, t *cli.Terminal) error {
+	if s.to == "" {
+		s.to = filepath.Base(s.File) + ".proof"
+	}
+	if err := replaceable(s.to); err != nil {
+		return cli.Refused(fmt.Errorf("%w: nothing was written. Name another file with -o", err))
+	}
+	farm, g, err := s.Ask(ctx, t)
+	if err != nil {
+		return err
+	}
+	defer farm.Close()
+	if g.Proof != nil {
+		size, err := proving.Write(s.to, g.Proof, 0o644)
+		if err != nil {
+			return cli.Refused(err)
+		}
+		t.Say("wrote %s, %s", s.to, words.Size(size))
+		t.Say("warning: the proof includes the commands and the environment of the file's own steps. Look for secrets in them before you publish it")
+	}
+	return proving.Show(t, s.File, g.Report, s.verbose, s.asJSON)
+}
+
+// replaceable returns an error if a file is in the way that is neither empty nor a proof, such as FILE itself.
+func replaceable(path string) error {
+	info, err := os.Stat(path)
+	switch {
+	case err != nil: // writing reports all but a new name
+		return nil
+	case !info.Mode().IsRegular():
+		return fmt.Errorf("%s is not a regular file", path)
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	start, err := io.ReadAll(io.LimitReader(f, 64))
+	if err == nil && len(start) > 0 && !lineage.IsProof(start) {
+		err = fmt.Errorf("%s exists and is no proof", path)
+	}
+	return err
+}

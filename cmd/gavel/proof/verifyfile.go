@@ -1,0 +1,126 @@
+package proof
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"gavel/api/client/farmdir"
+	"gavel/api/words"
+	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/proving"
+	"gavel/internal/lineage"
+	"gavel/internal/lineage/check"
+	"gavel/verify/dossier"
+)
+
+// verifyFile checks all steps below a file, with a proof or by asking the farm. It never looks at what the file holds.
+func (s *verifySettings) verifyFile(ctx context.Context, c *cobra.Command, file string) error {
+	needBundle, needFarm := []string{"with", "alone", "open", "url", "dir"}, []string{"farm", "key"}
+	if i := slices.IndexFunc(needBundle, c.Flags().Changed); i >= 0 {
+		return cli.Usage("FILE is missing, because --%s needs a BUNDLE: gavel verify BUNDLE FILE", needBundle[i])
+	}
+	if i := slices.IndexFunc(needFarm, c.Flags().Changed); i >= 0 && s.proof != "" {
+		return cli.Usage("--proof asks no farm: leave --%s out. --cluster ID says which farm you trust", needFarm[i])
+	}
+	t, r := cli.NewTerminal(c), check.Request{Request: s.request, Proof: s.proof, Source: s.further.source}
+	r.File, r.Key = file, ""
+	var report *check.Report
+	var err error
+	if s.proof != "" {
+		report, err = r.Check(ctx)
+	} else {
+		report, err = s.ask(ctx, t, r)
+	}
+	if err != nil {
+		return proving.Usage(err)
+	}
+	return proving.Show(t, file, report, s.verbose, s.asJSON)
+}
+
+// ask checks the proof that the farm has for a file. If it has none, a file that is named like a bundle is probably
+// the first of two arguments.
+func (s *verifySettings) ask(ctx context.Context, t *cli.Terminal, r check.Request) (*check.Report, error) {
+	q := proving.Question{
+		Request: r, Farm: s.invoice.farm, Account: s.request.Key, Provenances: r.Policy != "",
+		Advice: "To verify without a farm, give --proof PROOF, or BUNDLE FILE",
+	}
+	farm, g, err := q.Ask(ctx, t)
+	if err == nil {
+		farm.Close()
+	}
+	if (err != nil || g.Proof == nil) && strings.HasSuffix(r.File, dossier.BundleSuffix) {
+		return nil, cli.Usage("FILE is missing: gavel verify BUNDLE FILE")
+	}
+	if err != nil {
+		return nil, err
+	}
+	return g.Report, nil
+}
+
+// checkGraph adds to the report on a bundle what the graph beside it says about the file's inputs. --strict and
+// --policy stay with the bundle's own build, and an input that no step made is no failure.
+func (s *verifySettings) checkGraph(ctx context.Context, report *dossier.Report) error {
+	if s.request.Alone || !report.Verified() || report.Assurance != nil && report.Assurance.Failed {
+		return nil
+	}
+	path := filepath.Join(cmp.Or(s.request.With, filepath.Dir(s.request.Bundle)), proving.GraphFile)
+	graph, err := readGraph(path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil
+	case errors.Is(err, fs.ErrPermission):
+		report.NotProven = append(report.NotProven, "that no input came from a refuted step: only its owner may read "+proving.GraphFile)
+		return nil
+	case err != nil:
+		report.Failures = append(report.Failures, fmt.Sprintf("%s: %v", proving.GraphFile, err))
+		return nil
+	}
+	var sum lineage.Sum
+	if _, err := hex.Decode(sum[:], []byte(report.SHA256)); err != nil {
+		return err
+	}
+	r := check.Request{Request: s.request, Gathered: check.Narrow(graph, sum), AllowUnexplained: true}
+	if len(r.Gathered.Builds) == 0 {
+		report.NotProven = append(report.NotProven, "that no input came from a refuted step: no step in "+proving.GraphFile+" made this file")
+		return nil
+	}
+	r.Bundle, r.Key, r.With, r.Policy, r.Strict, r.Cluster = "", "", "", "", false, cmp.Or(r.Cluster, report.Cluster)
+	below, err := r.Check(ctx)
+	if err != nil {
+		return err
+	}
+	if report.Failures = append(report.Failures, below.Failures...); below.Verified() {
+		report.Proven = append(report.Proven, fmt.Sprintf("%s has %s that led to the file, and none was refuted", proving.GraphFile, words.Count(len(below.Steps), "step")))
+	}
+	if below.Lacks != "" {
+		report.NotProven = append(report.NotProven, "that others built all of its inputs again: "+below.Lacks)
+	}
+	if n := len(below.Unexplained); n > 0 && below.Verified() {
+		report.NotProven = append(report.NotProven, fmt.Sprintf("where %s came from, such as %q", words.Count(n, "input"), below.Unexplained[0].Path))
+	}
+	return nil
+}
+
+// readGraph does not wait for a pipe, because somebody else may have filled the directory.
+func readGraph(path string) (*lineage.Proof, error) {
+	if info, err := os.Stat(path); err != nil {
+		return nil, err
+	} else if !info.Mode().IsRegular() {
+		return nil, errors.New("it is not a regular file")
+	}
+	raw, err := farmdir.ReadFile(path, lineage.MaxProofBytes)
+	if err != nil {
+		return nil, err
+	}
+	return lineage.Decode(raw)
+}
