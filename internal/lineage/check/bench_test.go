@@ -5,7 +5,9 @@ import (
 	"crypto/sha256"
 	"flag"
 	"fmt"
+	"math"
 	"os"
+	"runtime"
 	"slices"
 	"testing"
 	"time"
@@ -21,8 +23,8 @@ import (
 
 var proofFile = flag.String("proof", "", "BenchmarkCheck measures this `FILE`, and not a proof of its own")
 
-// thousandSteps is the proof of a program of 1,000 objects, in shifts of 20. Each reads 30 of 200 headers.
-func thousandSteps(b *testing.B) []byte {
+// thousandSteps is the proof of a program of 1,000 objects, in shifts. Each reads 30 of 200 headers.
+func thousandSteps(b *testing.B, shiftRows int) []byte {
 	f, objects := newFarm(b), files{}
 	tasks := make([]task, 999)
 	for i := range tasks {
@@ -35,7 +37,7 @@ func thousandSteps(b *testing.B) []byte {
 		}
 		objects[object+".o"] = object
 	}
-	for rows := range slices.Chunk(tasks, 20) {
+	for rows := range slices.Chunk(tasks, shiftRows) {
 		f.Shift(twice, false, rows...)
 	}
 	f.Alone(twice, link(objects))
@@ -76,29 +78,36 @@ func bare(p *lineage.Proof, raw []byte) func() {
 	}
 }
 
-// BenchmarkCheck compares a check with its bare signature checks and hashing, which run on one processor. Give
-// -cpu 1 to compare their work.
+// BenchmarkCheck compares a check with its bare signature checks and hashing, both on one processor. The time of one
+// operation is that on all processors.
 func BenchmarkCheck(b *testing.B) {
-	var raw []byte
 	if *proofFile != "" {
-		raw = must(os.ReadFile(*proofFile))
-	} else {
-		raw = thousandSteps(b)
+		measure(b, must(os.ReadFile(*proofFile)))
+		return
 	}
+	for _, rows := range []int{4, 20, 200} {
+		b.Run(fmt.Sprint("rows", rows), func(b *testing.B) { measure(b, thousandSteps(b, rows)) })
+	}
+}
+
+func measure(b *testing.B, raw []byte) {
 	p := must(lineage.Decode(raw))
-	steps := len(passes(b, p, Options{}).Steps)
-	floor := bare(p, raw)
-	var checks, floors []time.Duration
-	for b.Loop() {
+	steps, floor := len(passes(b, p, Options{}).Steps), bare(p, raw)
+	check := func() { File(raw, p.File, Options{}) }
+	timed := func(work func()) float64 {
 		start := time.Now()
-		File(raw, p.File, Options{})
-		between := time.Now()
-		floor()
-		checks, floors = append(checks, between.Sub(start)), append(floors, time.Since(between))
+		work()
+		return float64(time.Since(start))
 	}
-	least, leastBare := slices.Min(checks), slices.Min(floors)
-	b.ReportMetric(float64(least), "ns/op")
-	b.ReportMetric(float64(least)/float64(leastBare), "x-bare")
+	all, one, least := math.Inf(1), math.Inf(1), math.Inf(1)
+	for b.Loop() {
+		all = min(all, timed(check))
+		processors := runtime.GOMAXPROCS(1)
+		one, least = min(one, timed(check)), min(least, timed(floor))
+		runtime.GOMAXPROCS(processors)
+	}
+	b.ReportMetric(all, "ns/op")
+	b.ReportMetric(one/least, "x-bare")
 	b.ReportMetric(float64(len(raw)), "proof-bytes")
 	b.ReportMetric(float64(steps), "steps")
 	b.ReportMetric(float64(len(p.Builds)), "builds")
