@@ -1,6 +1,7 @@
 package attest
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"strconv"
@@ -83,6 +84,26 @@ func parseProvenance(st *intoto.Statement) (*parsedStatement, error) {
 		return nil, fmt.Errorf("SLSA: %w", err)
 	}
 	return &parsedStatement{statement: st, provenance: p}, nil
+}
+
+// parseOwnSummary returns nil unless a statement is a cluster's summary. That has one form, so SLSA's fields follow
+// from it. Protobuf's JSON would take longer to read them than all signatures of a shift take to check.
+func parseOwnSummary(payload []byte) *parsedStatement {
+	if !bytes.HasPrefix(payload, []byte(`{"_type":"`+intoto.StatementTypeUri+`","predicate":{"gavel_agreed":`)) {
+		return nil
+	}
+	s, err := parseSummary(payload)
+	if err != nil {
+		return nil
+	}
+	st, p := &intoto.Statement{Type: intoto.StatementTypeUri, PredicateType: PredicateVSA}, s.predicate()
+	for _, f := range s.Subjects {
+		st.Subject = append(st.Subject, &intoto.ResourceDescriptor{Name: f.Name, Digest: map[string]string{"sha256": hexDigest(f.SHA256)}})
+	}
+	return &parsedStatement{statement: st, summary: s, verification: &vsa.VerificationSummary{
+		Verifier: &vsa.VerificationSummary_Verifier{Id: p.Verifier.ID}, TimeVerified: timestamppb.New(time.UnixMilli(s.WallMillis)),
+		ResourceUri: p.ResourceURI, VerificationResult: p.VerificationResult, VerifiedLevels: p.VerifiedLevels,
+	}}
 }
 
 // parseVerification decodes a verification summary: a Gavel cluster's strictly, any other by

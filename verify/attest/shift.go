@@ -32,7 +32,8 @@ func succeededLine(row int) string { return fmt.Sprintf("%04d exited 0\n", row) 
 
 // Succeeded reports whether the command of a row succeeded.
 func (e Ends) Succeeded(row int) bool {
-	return strings.Contains("\n"+string(e), "\n"+succeededLine(row))
+	line := "\n" + succeededLine(row)
+	return strings.HasPrefix(string(e), line[1:]) || strings.Contains(string(e), line)
 }
 
 // FindEnds returns the ends with this SHA-256: those of a shift in which all rows succeeded, or one of
@@ -55,26 +56,29 @@ func FindEnds(digest [32]byte, candidates ...[]byte) Ends {
 	return ""
 }
 
-var (
-	endsLines = regexp.MustCompile(`^([0-9]{4} [a-z-]+ [0-9]+\n)+$`)
-	rowFile   = regexp.MustCompile(`^outputs/([0-9]{4})/`)
-)
+var endsLines = regexp.MustCompile(`^([0-9]{4} [a-z-]+ [0-9]+\n)+$`)
 
 // RowOf returns the row that made a file of a shift's result.
 func RowOf(name string) (row int, ok bool) {
-	m := rowFile.FindStringSubmatch(name)
-	if m == nil {
+	rest, ok := strings.CutPrefix(name, "outputs/")
+	if !ok || strings.IndexByte(rest, '/') != 4 {
 		return 0, false
 	}
-	row, err := strconv.Atoi(m[1])
-	return row, err == nil
+	n, err := strconv.ParseUint(rest[:4], 10, 16)
+	return int(n), err == nil
 }
 
 // Kept returns the files of a shift's result without those of rows that failed.
 func (e Ends) Kept(files []Subject) []Subject {
+	succeeded := map[string]bool{} // by the row's four digits
+	for line := range strings.Lines(string(e)) {
+		if row, ok := strings.CutSuffix(line, " exited 0\n"); ok {
+			succeeded[row] = true
+		}
+	}
 	return slices.DeleteFunc(slices.Clone(files), func(f Subject) bool {
-		row, ok := RowOf(f.Name)
-		return ok && !e.Succeeded(row)
+		_, ok := RowOf(f.Name)
+		return ok && !succeeded[f.Name[len("outputs/"):][:4]]
 	})
 }
 
@@ -93,7 +97,7 @@ func EndsToRead(m *build.Manifest) *build.Output {
 // ShiftEnds returns the SHA-256 of the file EndsSubject. ok is false unless the files are laid out as a
 // shift's result. Another command can lay them out in the same way.
 func ShiftEnds(files []Subject) (digest [32]byte, ok bool) {
-	outside := func(f Subject) bool { return !rowFile.MatchString(f.Name) }
+	outside := func(f Subject) bool { _, ok := RowOf(f.Name); return !ok }
 	if len(files) == 0 || files[0].Name != EndsSubject || slices.ContainsFunc(files[1:], outside) {
 		return digest, false
 	}

@@ -177,6 +177,13 @@ func verifyEnvelope(b *bundlepb.Bundle, pub crypto.PublicKey, pkix []byte) error
 }
 
 func parseStatement(payload []byte) (*parsedStatement, error) {
+	if st := parseOwnSummary(payload); st != nil {
+		return st, nil
+	}
+	return parseAnyStatement(payload)
+}
+
+func parseAnyStatement(payload []byte) (*parsedStatement, error) {
 	st := new(intoto.Statement)
 	if err := (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(payload, st); err != nil {
 		return nil, fmt.Errorf("reading its JSON: %w", err)

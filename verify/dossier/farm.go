@@ -60,8 +60,9 @@ type Build struct {
 	Report     *Report
 	Transcript *build.Transcript // nil if Report has failures
 
-	summary    *attest.Summary
-	withdrawal string
+	summary                 *attest.Summary
+	assurance               assurance.Assurance // of the whole result
+	shortcoming, withdrawal string
 }
 
 // Check checks the evidence of a build. It reads Summary, Transcript and Manifest of the files, and demands them.
@@ -100,6 +101,8 @@ func (f *Farm) Check(id ID, files *Files) *Build {
 	default:
 		q.report.evidence = q.evidence()
 		b.Transcript, b.summary, b.withdrawal = q.record.Transcript, q.summary.Summary, q.withdrawal
+		b.assurance, b.shortcoming = b.Transcript.Build.Assurance(), b.summary.Shortcoming()
+		b.assurance.Confirmations = b.summary.Reproduced() // the summary counts parties, not workers
 	}
 	return b
 }
@@ -109,20 +112,20 @@ func (f *Farm) Check(id ID, files *Files) *Build {
 // command ended is not looked at.
 func (b *Build) Standing(row int) (assurance.Assurance, policy.Evidence, error) {
 	record, e := &b.Transcript.Build, b.Report.evidence
-	a := record.RowAssurance(row)
-	_, agreed := record.AgreedRow(row)
-	byRow := agreed && b.summary.Verdict.Assured() == assurance.NotReproducible && len(b.summary.Expected) == 0
+	a, byRow := b.assurance, false
+	if a.Verdict == assurance.NotReproducible && len(b.summary.Expected) == 0 {
+		_, byRow = record.AgreedRow(row)
+	}
 	if byRow {
+		a = record.RowAssurance(row)
 		b.agreeOn(row, &e)
-	} else {
-		a.Confirmations = b.summary.Reproduced() // the summary counts parties, not workers
 	}
 	switch {
 	case b.withdrawal != "":
 		a.Withdrawn = true
 		return a, e, errors.New("its result " + b.withdrawal)
-	case !byRow && !b.summary.Passed():
-		return a, e, errors.New("the farm's summary of it says FAILED: " + b.summary.Shortcoming())
+	case !byRow && b.shortcoming != "":
+		return a, e, errors.New("the farm's summary of it says FAILED: " + b.shortcoming)
 	}
 	return a, e, nil
 }
