@@ -128,7 +128,7 @@ func groups() []group {
 	linux := linuxCommands()
 	return []group{
 		{"Builds:", []*cobra.Command{builds.SubmitCommand(), builds.QuoteCommand(), builds.InitCommand(), builds.WaitCommand(), builds.StatusCommand(), operate.BuildsCommand(), builds.LogsCommand(), builds.DownloadCommand(), builds.CancelCommand(), builds.DiffCommand(), bazel.FlakyCommand(), bazel.ConfirmCommand(), linux.proxy, bazel.BazelrcCommand(), bazel.HelperCommand(), bazel.PushCommand()}},
-		{"Proofs:", []*cobra.Command{proof.VerifyCommand(), proof.ProveCommand(), proof.AuditCommand(), linux.rebuild, proof.ChallengeCommand(), proof.WitnessCommand()}},
+		{"Proofs:", []*cobra.Command{proof.VerifyCommand(), proof.ProveCommand(), proof.RecallCommand(), proof.AuditCommand(), linux.rebuild, proof.ChallengeCommand(), proof.WitnessCommand()}},
 		{"Market:", []*cobra.Command{market.AccountCommand(), proof.StatementCommand(), market.TreasurerCommand(), market.PoolCommand(), market.LeaseCommand(), market.TicketCommand(), linux.lab}},
 		{"A farm:", []*cobra.Command{access.LoginCommand(), access.LogoutCommand(), ci.Command(), bazel.TeamCommand(), linux.up, linux.demo, operate.ImageCommand(), bazel.PlatformCommand(), operate.ClusterCommand(), operate.KeysCommand(), linux.coordinator, operate.WorkerCommand()}},
 	}

@@ -56,7 +56,7 @@ var speaking = map[string]string{
 	"submit": "--output out src -- make", "quote": "--output out src -- make", "init": "--output out src", "wait": "ab12", "status": "", "builds": "", "logs": "ab12",
 	"download": "ab12 -o new", "cancel": "ab12", "diff": "ab12", "flaky": "", "confirm": "", "proxy": "", "login": "--web",
 	"verify": "own.pub", "prove": "own.pub",
-	"audit": "", "statement": "", "audit export": "-o new", "challenge": notCalled, // it first reads a statement
+	"recall": "--worker worker-1", "audit": "", "statement": "", "audit export": "-o new", "challenge": notCalled, // it first reads a statement
 	"rebuild deb": notCalled, "rebuild gotoolchain": notCalled, // they first download what others published
 	"account": "", "account grant": "alice 1", "account mint": "alice 1", "account burn": "alice 1", "account admit": "acme own.pub", "account open": "alice",
 	"account deposit": "alice 1 --reference r", "account transfer": "alice 1", "worker unstake": "worker-1",

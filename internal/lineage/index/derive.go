@@ -139,7 +139,7 @@ func (b *batch) addBuild(ctx context.Context, item uint64, t *build.Transcript, 
 	}
 	for i, result := range s.upheld {
 		r := s.ran(i, 0, result)
-		r.worker = authors(&t.Build)
+		r.worker = authors(&t.Build, r.Row)
 		if r.Row != lineage.Alone && result.Status.ResourceLimit() { // it was left out
 			continue
 		}
@@ -180,16 +180,17 @@ func ownerOf(b *build.Build) owner {
 	return owner{Account: b.Requester, Job: b.Job, Isolated: b.Isolated}
 }
 
-// authors returns the workers from which a requester may have the delivered result: the one that uploaded it, the
-// builder if it agrees, and the worker that gave the direct answers.
-func authors(b *build.Build) (out []build.ID) {
+// authors returns the workers from which a requester may have a step's delivered result: the one that uploaded
+// it, the builder if it agrees, and a worker that gave direct answers and then was replaced.
+func authors(b *build.Build, row int) (out []build.ID) {
 	if int(b.Uploader) < len(b.Attempts) {
 		out = append(out, b.Attempts[b.Uploader].Worker)
 	}
-	if a := b.Builder(); a != nil && (b.Has(a) || len(a.Opening.Rows) > 0) { // of a shift, most rows agree
+	a, rows := b.Builder(), b.DeliveredRows()
+	if a != nil && (b.Has(a) || row >= 0 && row < min(len(rows), len(a.Opening.Rows)) && rows[row] == a.Opening.Rows[row]) {
 		out = append(out, a.Worker)
 	}
-	if b.Terms.Builder != (build.ID{}) {
+	if b.Terms.Builder != (build.ID{}) && (a == nil || a.Worker != b.Terms.Builder) {
 		out = append(out, b.Terms.Builder)
 	}
 	return out

@@ -1,5 +1,5 @@
 // Package remote is a coordinator's service Lineage as a client sees it. It checks the form of the answers, and
-// nothing that they say.
+// nothing that they say. The coordinator writes its messages with the same functions.
 package remote
 
 import (

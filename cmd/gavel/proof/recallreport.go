@@ -1,0 +1,131 @@
+package proof
+
+import (
+	"cmp"
+	"encoding/hex"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/api/words"
+	"gavel/cmd/gavel/cli"
+	"gavel/internal/assurance"
+	"gavel/internal/lineage"
+	"gavel/internal/lineage/remote"
+)
+
+// recallReport is what gavel recall --json prints.
+type recallReport struct {
+	Of    string         `json:"of"`
+	Steps []recalledStep `json:"steps"`
+	// Unsettled is how many builds are under way, and so were not looked at.
+	Unsettled uint64 `json:"unsettled"`
+	// Lacks says why the list may lack steps. It is empty if the list is whole.
+	Lacks []string `json:"lacks"`
+}
+
+type recalledStep struct {
+	Build     string `json:"build"` // empty for a direct answer that no build has checked
+	Row       int    `json:"row"`   // in its shift, or -1
+	Depth     int    `json:"depth"` // 0 if it used the thing itself
+	Through   string `json:"through,omitempty"`
+	Requester string `json:"requester,omitempty"`
+	Settled   string `json:"settled,omitempty"` // RFC 3339
+	// Confirmations is how many other machines got its result. Doubt is empty if the result passes --strict.
+	Confirmations int            `json:"confirmations"`
+	Refuted       bool           `json:"refuted"`
+	Doubt         string         `json:"doubt,omitempty"`
+	Outputs       []recalledFile `json:"outputs"`
+	MoreOutputs   int            `json:"more_outputs,omitempty"`
+}
+
+type recalledFile struct {
+	Path   string `json:"path"`
+	SHA256 string `json:"sha256"`
+}
+
+// add takes the answer for one account. Two accounts of a team see the same steps, which are listed once.
+func (r *recallReport) add(answer *gavelv1.RecallResponse) {
+	for _, m := range answer.Steps {
+		r.Steps = append(r.Steps, recalledStepOf(m))
+	}
+	slices.SortStableFunc(r.Steps, func(a, b recalledStep) int {
+		return cmp.Or(cmp.Compare(a.Depth, b.Depth), strings.Compare(a.Settled, b.Settled))
+	})
+	seen := map[string]bool{}
+	r.Steps = slices.DeleteFunc(r.Steps, func(s recalledStep) bool {
+		key := fmt.Sprint(s.name(), s.Refuted, s.Outputs)
+		again := seen[key]
+		seen[key] = true
+		return again
+	})
+	r.Unsettled = max(r.Unsettled, answer.Unsettled)
+	for _, name := range answer.Silent {
+		r.Lacks = append(r.Lacks, remote.Silent(name))
+	}
+	if n := answer.UnknownInputs; n > 0 {
+		r.Lacks = append(r.Lacks, fmt.Sprintf("The inputs of %s had left the store before the farm indexed them", words.Count(n, "old step")))
+	}
+	r.Lacks = slices.Compact(slices.Sorted(slices.Values(r.Lacks)))
+	if r.Lacks == nil {
+		r.Lacks = []string{}
+	}
+}
+
+func recalledStepOf(m *gavelv1.RecalledStep) recalledStep {
+	a := remote.Assurance(m.Assurance)
+	s := recalledStep{
+		Row: int(m.Step.GetRow()), Depth: int(m.Depth), Through: hex.EncodeToString(m.Through), Requester: m.Requester,
+		Confirmations: a.Confirmations, Refuted: m.Refuted, Outputs: []recalledFile{}, MoreOutputs: int(m.MoreOutputs),
+	}
+	if id := hex.EncodeToString(m.Step.GetBuild()); strings.Trim(id, "0") != "" {
+		s.Build = id
+	}
+	if m.WallMillis > 0 {
+		s.Settled = time.UnixMilli(m.WallMillis).UTC().Format(time.RFC3339)
+	}
+	if err := a.Meets(assurance.Strict()); m.Refuted && !a.Withdrawn {
+		s.Doubt = "the farm did not uphold this answer"
+	} else if err != nil {
+		s.Doubt = err.Error()
+	}
+	for _, o := range m.Outputs {
+		s.Outputs = append(s.Outputs, recalledFile{o.Path, hex.EncodeToString(o.File)})
+	}
+	return s
+}
+
+func (s *recalledStep) name() string {
+	switch {
+	case s.Build == "":
+		return "a direct answer"
+	case s.Row == lineage.Alone:
+		return fmt.Sprintf("%.12s", s.Build)
+	}
+	return fmt.Sprintf("%.12s/%d", s.Build, s.Row)
+}
+
+func (r *recallReport) show(term *cli.Terminal) {
+	if len(r.Steps) == 0 {
+		term.Print("No step that you may see was built with %s", r.Of)
+		return
+	}
+	direct := 0
+	for _, s := range r.Steps {
+		how := fmt.Sprintf("through sha256:%.12s", s.Through)
+		if s.Depth == 0 {
+			how, direct = "directly", direct+1
+		}
+		checked := cmp.Or(s.Doubt, "confirmed by "+words.Count(s.Confirmations, "other machine"))
+		term.Print("%s", strings.Join(slices.DeleteFunc([]string{s.name(), s.Settled, s.Requester, how + "; " + checked}, func(s string) bool { return s == "" }), "  "))
+		for _, o := range s.Outputs {
+			term.Print("  %s  %s", o.SHA256, o.Path)
+		}
+		if s.MoreOutputs > 0 {
+			term.Print("  and %s", words.Count(s.MoreOutputs, "more file"))
+		}
+	}
+	term.Print("Built with %s: %s, %d of them directly", r.Of, words.Count(len(r.Steps), "step"), direct)
+}
