@@ -125,6 +125,10 @@ func TestReleasedBazelFarms(t *testing.T) {
 					t.Errorf("no result in the cache has %s", path)
 				}
 			}
+			known := f.Inquirer("local", 0)
+			for _, hash := range b.outputs {
+				known.Producer(hash) // the first start has made the index
+			}
 			f.Ask(new(operate.RulesReport), "cluster", "rules", "newest")
 			b.buildAgain(slices.Concat(cached, direct))
 			b.confirm()

@@ -4,6 +4,8 @@ package operating
 
 import (
 	"context"
+	"crypto/sha256"
+	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -91,6 +93,13 @@ func TestNewcomers(t *testing.T) {
 	f.Cli(client.ExitDone, "ci", "remove", "github")
 	run.Report(client.ExitDone)
 	f.Cli(client.ExitDone, "download", id, "--key", key, "-o", filepath.Join(t.TempDir(), "out"))
+	hello := fmt.Sprintf("%x", sha256.Sum256([]byte("hello\n")))
+	if p := f.Inquirer(key, 0).Producer(hello); !p.Own {
+		t.Errorf("the job learns that its file was made by %+v", p)
+	}
+	if p := f.Inquirer("requester", 1).Producer(hello); p.Own || !p.Readable { // the job was isolated
+		t.Errorf("the payer learns that its job's file was made by %+v", p)
+	}
 	says(t, client.ExitUsage, "has ended", outside, "submit", "--key", key, "--output", "out", t.TempDir(), "--", "true")
 	farmtest.Eventually(t, func() bool {
 		spent := escrow.Credits(before - f.Account("requester").Available)

@@ -41,7 +41,11 @@ func TestGoProgramsWithTheirModules(t *testing.T) {
 	packages = slices.Compact(packages)
 	t.Logf("%d programs, %d packages", len(programs), len(packages))
 	if len(packages) < 7 || len(programs) == len(wellKnown) && len(packages) < 50 {
-		t.Errorf("the attestations name %d packages: %q", len(packages), packages)
+		t.Fatalf("the attestations name %d packages: %q", len(packages), packages)
+	}
+	name, _, _ := strings.Cut(packages[0], "@")
+	if len(f.Recalled("--package", packages[0])) == 0 || len(f.Recalled("--package", name)) == 0 || len(f.Recalled("--package", name+"@v99.0.0")) > 0 {
+		t.Errorf("gavel recall does not find exactly the builds with %s", packages[0])
 	}
 }
 

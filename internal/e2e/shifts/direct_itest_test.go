@@ -137,6 +137,9 @@ func TestDirectAnswersHold(t *testing.T) {
 	if small.out().Hash != cas.Of([]byte("small")).Hash || string(small.result.StdoutRaw) != "said\n" {
 		t.Errorf("the answer is %v", small.result)
 	}
+	if p := f.Inquirer("local", 1).Producer(small.out().Hash); !p.Own || p.Refuted { // its build may not even be submitted yet
+		t.Errorf("the answer was made by %+v", p)
+	}
 	large := r.direct(t, "head -c 3000000 /dev/zero >out") // more than comes with an answer
 	if large.out().Hash != cas.Of(make([]byte, 3_000_000)).Hash {
 		t.Errorf("the answer is %v", large.result)
@@ -246,6 +249,7 @@ func TestForgedAnswersAreOutvoted(t *testing.T) {
 	if len(named) != len(forged) || named[0].Direct.Worker != "worker-4" || named[0].Verdict != "judged" {
 		t.Errorf("%d answers were forged; named are %+v", len(forged), named)
 	}
+	refutes(t, f, "worker-4", forged[0].out().Hash)
 	if shift := outvoted(t, f); shift.Verdict != "judged" || shift.Winner != "worker-4" || !shift.Undrawn {
 		t.Errorf("the shift is %+v", shift)
 	}
@@ -305,6 +309,15 @@ func TestMisleadingAnswersAreNamed(t *testing.T) {
 	}
 	if text := f.Cli(client.ExitFailed, "confirm", "--key", filepath.Join(f.Dir, "keys", "local")); !strings.Contains(text, "worker-4 gave Bazel a result that this build does not have") {
 		t.Errorf("gavel confirm says %s", text)
+	}
+	if a := refutes(t, f, "worker-4", forged[0].out().Hash); len(a.Answer) == 0 {
+		t.Error("the evidence lacks the worker's signature")
+	}
+	for _, o := range copied.GetResult().GetOutputFiles() {
+		f.Inquirer("local", 0).Producer(o.Digest.Hash) // it waits until the copy has settled
+		if _, listed := f.Recalled("--worker", "worker-4")[o.Digest.Hash]; !listed {
+			t.Error("the recall of worker-4 lacks the copy of its answer")
+		}
 	}
 	for i := range 5 {
 		if more := r.round(t, fmt.Sprint("later", i)); len(more) > 0 {

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -145,6 +146,9 @@ func TestForgedAnswersAreNamed(t *testing.T) {
 		}
 		if want := min(len(found.Fallen), client.ExitFailed); code != want || !found.Early {
 			t.Errorf("gavel confirm ends with %d, want %d: %s", code, want, text)
+		}
+		if i := slices.IndexFunc(told, func(g given) bool { return wrong[g.name] }); i >= 0 {
+			refutes(t, f, "worker-8", told[i].first.Hash)
 		}
 		alone, copies := 0, 0
 		for _, x := range found.Fallen {

@@ -351,6 +351,9 @@ func TestAnUnsampledForgeryInTheCache(t *testing.T) {
 	if text := f.Cli(client.ExitFailed, "confirm"); !strings.Contains(text, "has withdrawn the result") {
 		t.Errorf("gavel confirm says %s", text)
 	}
+	for _, a := range forged[:2] { // one has a verified rival, and one is withdrawn
+		refutes(t, f, "worker-1", a.result.OutputFiles[0].Digest.Hash)
+	}
 	if a := again(r, forged[1]); a.from() == forged[1].from() {
 		t.Errorf("the withdrawn %s is given again", a.from())
 	}
@@ -361,5 +364,8 @@ func TestAnUnsampledForgeryInTheCache(t *testing.T) {
 	f.Kill("coordinator-3")
 	if code, _, stderr := farmtest.Call(t.Context(), "confirm", "--farm", f.Dir); code != client.ExitUsage || !strings.Contains(stderr, "coordinator-3 does not say which results it gave") {
 		t.Errorf("without a coordinator gavel confirm ends with %d: %s", code, stderr)
+	}
+	if code, text, stderr := farmtest.Call(t.Context(), "recall", "--worker", "worker-1", "--farm", f.Dir); code != client.ExitUsage || !strings.Contains(stderr, "coordinator-3") || !strings.Contains(text, "directly") {
+		t.Errorf("without a coordinator gavel recall ends with %d: %s%s", code, text, stderr)
 	}
 }

@@ -73,6 +73,10 @@ func TestEveryWayRunsInTheImage(t *testing.T) {
 		r.inImage(t, image, "blake3", repb.DigestFunction_BLAKE3)
 		f.Cli(0, "confirm", "--key", f.Dir+"/keys/local")
 		dial(t, f.Proxy()).inImage(t, image, "another-account", repb.DigestFunction_SHA256)
+		f.Inquirer("local", 0).Producer(hashOf("image blake3\n")) // it waits until the build has settled
+		if _, listed := f.Recalled("--image", "tools")[hashOf("image blake3\n")]; !listed {
+			t.Error("the recall of the image lacks a file of a client with BLAKE3")
+		}
 	})
 	t.Run("priced", func(t *testing.T) {
 		f := farmtest.New(t, "--coordinators", "1")
@@ -80,5 +84,8 @@ func TestEveryWayRunsInTheImage(t *testing.T) {
 		r := dial(t, f.Proxy())
 		r.inImage(t, image, "priced", repb.DigestFunction_SHA256)
 		r.inImage(t, image, "priced-blake3", repb.DigestFunction_BLAKE3)
+		if p := f.Inquirer("requester", 0).Producer(hashOf("image priced-blake3\n")); !p.Own || p.Assurance.Image != image {
+			t.Errorf("a file that the proxy has ordered was made by %+v", p)
+		}
 	})
 }
