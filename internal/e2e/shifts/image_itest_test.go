@@ -13,6 +13,7 @@ import (
 
 	"gavel/cas"
 	"gavel/cas/names"
+	"gavel/internal/assurance"
 	"gavel/internal/testkit/farmtest"
 )
 
@@ -86,6 +87,13 @@ func TestEveryWayRunsInTheImage(t *testing.T) {
 		r.inImage(t, image, "priced-blake3", repb.DigestFunction_BLAKE3)
 		if p := f.Inquirer("requester", 0).Producer(hashOf("image priced-blake3\n")); !p.Own || p.Assurance.Image != image {
 			t.Errorf("a file that the proxy has ordered was made by %+v", p)
+		}
+		f.Cli(0, "pool", "create", "slow", "--lane", "batch", "--reserve", "3", "--epoch", "1h")
+		dial(t, f.Proxy("--pool", "slow")).inImage(t, image, "unpaid", repb.DigestFunction_SHA256)
+		impatient := f.Inquirer("requester", 0)
+		impatient.Farm.Patience = 0
+		if p := impatient.Producer(hashOf("image unpaid\n")); !p.Own || p.Assurance.Verdict != assurance.Pending {
+			t.Errorf("a file whose build waits for the end of its epoch was made by %+v", p)
 		}
 	})
 }

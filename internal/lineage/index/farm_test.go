@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"gavel/api/action"
 	"gavel/cas"
@@ -74,6 +76,12 @@ func (f *fakeFarm) Open(_ context.Context, d cas.Digest) (io.ReadCloser, error) 
 		return nil, cas.NotFound(d)
 	}
 	return io.NopCloser(bytes.NewReader(raw)), nil
+}
+
+// Sweep takes every blob for unused.
+func (f *fakeFarm) Sweep(_ context.Context, _ time.Time, keep func(hash string) bool) (int, int64, error) {
+	maps.DeleteFunc(f.blobs, func(d cas.Digest, _ []byte) bool { return !keep(d.Hash) })
+	return 0, 0, nil
 }
 
 func (f *fakeFarm) put(raw []byte) { f.blobs[cas.Of(raw)] = raw }

@@ -14,7 +14,10 @@ import (
 	"time"
 
 	"gavel/cas"
+	"gavel/coordinator/service"
 	"gavel/internal/lineage"
+	"gavel/internal/testkit/audittest"
+	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
 
@@ -218,7 +221,11 @@ func TestEvidenceOutlivesTheSweep(t *testing.T) {
 	f.follow(x)
 	young := maps.Clone(f.blobs)
 	maps.Copy(f.blobs, old)
-	maps.DeleteFunc(f.blobs, func(d cas.Digest, _ []byte) bool { return !x.needs(d.Hash, now.AddDate(0, 0, -10).UnixMilli()) })
+	f.put([]byte("header"))
+	farm := &service.Server{Config: service.Config{FSM: must(raftfsm.New(must(audittest.New(audittest.Options{Seed: 1})).Genesis))}}
+	if _, _, err := New(Config{Index: x, Farm: farm, Retain: 10 * 24 * time.Hour}).Keeping(f).Sweep(t.Context(), now, func(string) bool { return false }); err != nil {
+		t.Fatal(err)
+	}
 	if len(young) < 10 || !maps.EqualFunc(f.blobs, young, slices.Equal) {
 		t.Errorf("%d blobs stay, want the %d of the young build", len(f.blobs), len(young))
 	}
