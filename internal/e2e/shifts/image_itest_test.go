@@ -88,7 +88,7 @@ func TestEveryWayRunsInTheImage(t *testing.T) {
 		if p := f.Inquirer("requester", 0).Producer(hashOf("image priced-blake3\n")); !p.Own || p.Assurance.Image != image {
 			t.Errorf("a file that the proxy has ordered was made by %+v", p)
 		}
-		f.Cli(0, "pool", "create", "slow", "--lane", "batch", "--reserve", "3", "--epoch", "1h")
+		f.Cli(0, "pool", "create", "slow", "--lane", "batch", "--reserve", "3", "--epoch", "30m")
 		dial(t, f.Proxy("--pool", "slow")).inImage(t, image, "unpaid", repb.DigestFunction_SHA256)
 		impatient := f.Inquirer("requester", 0)
 		impatient.Farm.Patience = 0
