@@ -18,8 +18,8 @@ import (
 // proveSettings are the flags of gavel prove.
 type proveSettings struct {
 	proving.Question
-	to              string
-	verbose, asJSON bool
+	to, provenance             string
+	statement, verbose, asJSON bool
 }
 
 // ProveCommand makes gavel prove.
@@ -43,14 +43,25 @@ in the same shifts it has only digests and the paths of outputs.
 gavel checks the proof and prints what gavel verify would. It also writes the
 proof of a file that fails, so that others can see why.
 
+--provenance also writes the file's SLSA provenance, for cosign. It names the CI
+job that had the file. --statement writes only the signed statement of one
+action, by default to standard output. Name the action by a file that it made,
+or as BUILD or BUILD/ROW.
+
+  gavel prove bazel-bin/app --provenance app.sigstore.json
+  gavel prove bazel-bin/lib/a.o --statement -o a.sigstore.json
+
 Exit status:
   0  the proof is written, and the file passes gavel verify
-  1  the file is not verified
+  1  the file is not verified, or the farm signs no statement
   2  wrong usage, or a file cannot be read
   4  the farm does not answer`,
 		Args: cli.Wants("FILE"),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
 			s.File = args[0]
+			if s.statement {
+				return s.writeStatement(ctx, cli.NewTerminal(c))
+			}
 			return s.prove(ctx, cli.NewTerminal(c))
 		}),
 	}
@@ -59,6 +70,8 @@ Exit status:
 	f := c.Flags()
 	f.StringVarP(&s.to, "output", "o", "", "write the proof to this `FILE` (default: NAME.proof in the working directory)")
 	f.StringVar(&s.Source, "source", "", "the `CLONE` from which FILE was built")
+	f.StringVar(&s.provenance, "provenance", "", "also write the SLSA provenance to this `FILE`")
+	f.BoolVar(&s.statement, "statement", false, "write the statement of one action, and no proof")
 	f.BoolVar(&s.Provenances, "builders", false, "add the workers' own attestations, which a policy with builders needs")
 	f.BoolVarP(&s.verbose, "verbose", "v", false, "also list all steps with their commands, and all inputs")
 	f.BoolVar(&s.asJSON, "json", false, "print what verify --json prints")
@@ -69,8 +82,13 @@ func (s *proveSettings) prove(ctx context.Context, t *cli.Terminal) error {
 	if s.to == "" {
 		s.to = filepath.Base(s.File) + ".proof"
 	}
-	if err := replaceable(s.to); err != nil {
+	if err := replaceable(s.to, "proof", lineage.IsProof); err != nil {
 		return cli.Refused(fmt.Errorf("%w: nothing was written. Name another file with -o", err))
+	}
+	if err := replaceable(s.provenance, "statement", isBundle); err != nil {
+		return cli.Refused(fmt.Errorf("%w: nothing was written. Name another file with --provenance", err))
+	} else if filepath.Clean(s.provenance) == filepath.Clean(s.to) {
+		return cli.Usage("the proof and the provenance need two files")
 	}
 	farm, g, err := s.Ask(ctx, t)
 	if err != nil {
@@ -85,11 +103,14 @@ func (s *proveSettings) prove(ctx context.Context, t *cli.Terminal) error {
 		t.Say("wrote %s, %s", s.to, words.Size(size))
 		t.Say("warning: the proof includes the commands and the environment of the file's own steps. Look for secrets in them before you publish it")
 	}
+	if err := s.writeProvenance(t, g); err != nil {
+		return err
+	}
 	return proving.Show(t, s.File, g.Report, s.verbose, s.asJSON)
 }
 
-// replaceable returns an error if a file is in the way that is neither empty nor a proof, such as FILE itself.
-func replaceable(path string) error {
+// replaceable returns an error if a file is in the way that is neither empty nor of a kind, such as FILE itself.
+func replaceable(path, kind string, is func(start []byte) bool) error {
 	info, err := os.Stat(path)
 	switch {
 	case err != nil: // writing reports all but a new name
@@ -103,8 +124,8 @@ func replaceable(path string) error {
 	}
 	defer f.Close()
 	start, err := io.ReadAll(io.LimitReader(f, 64))
-	if err == nil && len(start) > 0 && !lineage.IsProof(start) {
-		err = fmt.Errorf("%s exists and is no proof", path)
+	if err == nil && len(start) > 0 && !is(start) {
+		err = fmt.Errorf("%s exists and is no %s", path, kind)
 	}
 	return err
 }

@@ -82,6 +82,12 @@ func (c *chains) says(code int, args []string, texts ...string) {
 
 func (c *chains) online(args ...string) []string { return append(args, "--farm", c.f.Dir) }
 
+// unsigned wants the farm to refuse the statement of a step, which a file or a build names.
+func (c *chains) unsigned(step, why string) {
+	c.Helper()
+	c.says(client.ExitFailed, c.online("prove", step, "--statement", "--key", c.key), "signs no statement", why)
+}
+
 // evidence downloads the attestations of a build, with the farm's newest status list.
 func (c *chains) evidence(build string) string {
 	dir := c.TempDir()
@@ -159,6 +165,12 @@ func (c *chains) refuted(input string, a answered) {
 	c.says(client.ExitFailed, c.online("confirm", file), named...)
 	c.says(client.ExitFailed, c.online("prove", file, "-o", proof), named...)
 	c.says(client.ExitFailed, []string{"verify", file, "--proof", proof}, named...)
+	c.unsigned(input, "refuted")
+	if raw, err := os.ReadFile(proof); err != nil {
+		c.Error(err)
+	} else if p, err := lineage.Decode(raw); err != nil || len(p.Provenance) > 0 {
+		c.Errorf("the farm has signed a provenance for the file: %v", err)
+	}
 	c.says(client.ExitFailed, []string{"verify", filepath.Join(c.evidence(report.Build), "summary.sigstore.json"), file}, named...)
 }
 
@@ -168,6 +180,7 @@ func (c *chains) contradicted(input string, a answered) {
 	c.says(client.ExitDone, c.online("verify", file), "not built again")
 	c.says(client.ExitFailed, c.online("confirm", file, "--validators", "2"), "NOT confirmed", client.ShortID(a.build()), "agree on another result: out has sha256:")
 	c.says(client.ExitFailed, c.online("verify", file), "came only from")
+	c.unsigned(a.build(), "refuted")
 }
 
 // withdrawn writes a proof, and then a challenge withdraws one of its steps.
@@ -185,4 +198,5 @@ func (c *chains) withdrawn(input string, a answered) {
 	}, "a fresh status list fails the file")
 	c.says(client.ExitFailed, fresh, a.build()[:12], "withdrawn")
 	c.says(client.ExitFailed, c.online("verify", file), a.build()[:12], "withdrawn")
+	c.unsigned(a.build(), "withdrawn")
 }

@@ -32,12 +32,9 @@ func (q *Question) Ask(ctx context.Context, t *cli.Terminal) (*client.Farm, *Gat
 		return nil, nil, q.advise(err)
 	}
 	farm, g, err := q.askAs(ctx, t, at, q.Account)
-	if err != nil || g.Proof != nil || q.Account != "" || at.Dir == "" {
+	local := q.localKey(at)
+	if err != nil || g.Proof != nil || local == "" {
 		return farm, g, err
-	}
-	local := at.Dir.Key(farmdir.KeyLocal)
-	if _, err := os.ReadFile(local); err != nil {
-		return farm, g, nil
 	}
 	other, more, err := q.askAs(ctx, t, at, local)
 	if err == nil && more.Proof == nil && !more.pending {
@@ -46,6 +43,18 @@ func (q *Question) Ask(ctx context.Context, t *cli.Terminal) (*client.Farm, *Gat
 	}
 	farm.Close()
 	return other, more, err
+}
+
+// localKey returns the key of the account local, or "" if another key is named or this user cannot read it.
+func (q *Question) localKey(at *access.Place) string {
+	if q.Account != "" || at.Dir == "" {
+		return ""
+	}
+	local := at.Dir.Key(farmdir.KeyLocal)
+	if _, err := os.ReadFile(local); err != nil {
+		return ""
+	}
+	return local
 }
 
 func (q *Question) askAs(ctx context.Context, t *cli.Terminal, at *access.Place, key string) (*client.Farm, *Gathered, error) {

@@ -1,0 +1,105 @@
+package proving
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+
+	"gavel/api/client"
+	"gavel/api/client/access"
+	"gavel/api/refusal"
+	"gavel/cmd/gavel/cli"
+	"gavel/internal/assurance"
+	"gavel/internal/lineage"
+	"gavel/internal/lineage/provenance/fetch"
+	"gavel/raftfsm/build"
+	"gavel/verify/attest"
+)
+
+// Statement returns the signed statement of the step that made the question's File, or of the step that File names as
+// BUILD or BUILD/ROW. It tries the same keys as Ask.
+func (q *Question) Statement(ctx context.Context, t *cli.Terminal) (s fetch.Statement, _ error) {
+	at, err := access.Locate(q.Farm)
+	if err != nil {
+		return s, err
+	}
+	s, err = q.statementAs(ctx, t, at, q.Account)
+	if local := q.localKey(at); err == nil && s.Bundle == nil && local != "" {
+		if other, err := q.statementAs(ctx, t, at, local); err == nil {
+			s = other
+		}
+	}
+	if err == nil && s.Bundle == nil {
+		err = &cli.Exit{Code: client.ExitFailed, Err: fmt.Errorf("the farm signs no statement for %s: %s", cli.Visible(q.File), cli.Visible(s.Refused))}
+	}
+	return s, err
+}
+
+func (q *Question) statementAs(ctx context.Context, t *cli.Terminal, at *access.Place, key string) (s fetch.Statement, _ error) {
+	farm, err := client.ConnectAt(ctx, at, key)
+	if err != nil {
+		return s, err
+	}
+	defer farm.Close()
+	t.Watch(farm)
+	if _, absent := os.Stat(q.File); absent == nil {
+		s, err = q.maker(ctx, farm)
+	} else {
+		s.Step, err = stepNamed(ctx, farm, q.File)
+	}
+	if err != nil || s.Refused != "" {
+		return s, err
+	}
+	all, err := fetch.Statements(ctx, farm.Client, []lineage.Step{s.Step})
+	if err != nil {
+		return s, refusal.Plain(err)
+	}
+	return all[0], nil
+}
+
+// maker returns the best step that made File, without its statement, or why there is none.
+func (q *Question) maker(ctx context.Context, farm *client.Farm) (s fetch.Statement, _ error) {
+	if err := regular(q.File); err != nil {
+		return s, err
+	}
+	f, err := os.Open(q.File)
+	if err != nil {
+		return s, cli.Refused(err)
+	}
+	sum, err := attest.DigestOf(f)
+	if err = errors.Join(err, f.Close()); err != nil {
+		return s, cli.Refused(err)
+	}
+	found, err := lineageOf(farm).Producers(ctx, []lineage.Sum{sum})
+	at := slices.IndexFunc(found, func(p lineage.Producer) bool { return p.Own || p.Readable })
+	switch {
+	case err != nil:
+		return s, refusal.Plain(err)
+	case at < 0:
+		s.Refused = "no step that this key may read made the file"
+	case found[at].Refuted:
+		s.Refused = "the file is from a result that was refuted or withdrawn"
+	case found[at].Assurance.Verdict == assurance.Pending:
+		s.Refused = "its step has no verdict yet"
+	default:
+		s.Step = found[at].Step
+	}
+	return s, nil
+}
+
+// stepNamed reads BUILD or BUILD/ROW.
+func stepNamed(ctx context.Context, farm *client.Farm, name string) (s lineage.Step, err error) {
+	id, row, inShift := strings.Cut(name, "/")
+	if s.Row = lineage.Alone; inShift {
+		s.Row, err = strconv.Atoi(row)
+	}
+	if err != nil || inShift && (s.Row < 0 || s.Row >= build.MaxRows) || strings.Trim(strings.ToLower(id), "0123456789abcdef") != "" {
+		return s, cli.Usage("%q is no file, and no step such as BUILD or BUILD/ROW", name)
+	}
+	s.Build, err = farm.Build(ctx, id)
+	return s, err
+}
