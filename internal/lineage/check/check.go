@@ -241,8 +241,8 @@ func (q *inquiry) checkLeaves(inputs []*input) {
 	for _, in := range inputs {
 		sum := in.digest()
 		leaf := Leaf{Path: in.path, SHA256: hex.EncodeToString(sum[:])}
-		if name, ok := in.sourcePath(); ok && (in.class == classSource || in.class == classRewritten) && !generated(name) {
-			leaf.Path = in.tree.prefix + name
+		if in.class == classSource || in.class == classRewritten {
+			leaf.Path = in.pathIn(q.Checkout)
 		}
 		if listed[named{leaf, in.class}] {
 			continue

@@ -53,24 +53,30 @@ func oracle(tasks []task, file string, commit files) (steps []int, explained boo
 	committed := func(path, content string) bool {
 		return commit[path] == content || generated(path) && slices.Contains(slices.Collect(maps.Values(commit)), content)
 	}
-	grounded := map[int]bool{}
-	available := func(path, content string) bool {
-		return committed(path, content) || commit == nil && !generated(path) && makers(content, false) == nil ||
-			slices.ContainsFunc(makers(content, true), func(i int) bool { return grounded[i] })
-	}
 	steps = makers(file, true)
+	linked := map[string]bool{} // no step made it, and it is an input outside bazel-out/
+	for range tasks {
+		for _, i := range slices.Clone(steps) {
+			for path, content := range tasks[i].In {
+				if !committed(path, content) {
+					steps = append(steps, makers(content, true)...)
+				}
+				linked[content] = linked[content] || !generated(path) && makers(content, true) == nil
+			}
+		}
+		slices.Sort(steps)
+		steps = slices.Compact(steps)
+	}
+	grounded := map[int]bool{}
 	for range tasks {
 		for i, k := range tasks {
 			all := true
 			for path, content := range k.In {
-				if all = all && available(path, content); slices.Contains(steps, i) && !committed(path, content) {
-					steps = append(steps, makers(content, true)...)
-				}
+				source := commit == nil && (!generated(path) || linked[content]) && makers(content, false) == nil
+				all = all && (committed(path, content) || source || slices.ContainsFunc(makers(content, true), func(i int) bool { return grounded[i] }))
 			}
 			grounded[i] = all
 		}
-		slices.Sort(steps)
-		steps = slices.Compact(steps)
 	}
 	return steps, len(steps) > 0 && !slices.ContainsFunc(steps, func(i int) bool { return !grounded[i] })
 }
@@ -195,9 +201,11 @@ func TestTheClassesOfLeaves(t *testing.T) {
 		{"bazel-out/stable-status.txt", "s", classTool, classTool},
 		{bin + "_virtual_includes/lib/h.h", "h", classSource, classTool},
 		{bin + "_virtual_includes/lib/h.h", "changed", classUnexplained, classTool},
+		{"bazel-out/host/bin/script", "a", classSource, classUncompared},
+		{"bazel-out/host/bin/external/tools/script", "t", classTool, classTool},
 		{bin + "external/zlib/z.o", "o", classUnexplained, classUnexplained},
 	} {
-		tasks := []task{link(files{"a.c": "a", "inc/h.h": "h", c.path: c.content})}
+		tasks := []task{link(files{"a.c": "a", "inc/h.h": "h", "external/tools/script.sh": "t", c.path: c.content})}
 		_, with := follow(tasks, "app", checkout)
 		_, without := follow(tasks, "app", nil)
 		if with[c.path] != c.with || without[c.path] != c.without {

@@ -54,7 +54,24 @@ func (g *graph) resolve(file *content, checkout *Checkout) (steps []*step, input
 			inputs = append(inputs, n.input)
 		}
 	}
+	adoptLinks(inputs)
 	return steps, inputs
+}
+
+// adoptLinks gives a file below bazel-out/ the class of an equal leaf outside it. Bazel runs a script through such a
+// link. The leaf is listed, so the link hides nothing.
+func adoptLinks(inputs []*input) {
+	originals := map[identity]class{}
+	for _, in := range inputs {
+		if !generated(in.path) && (in.class == classUncompared || in.class == classTool) {
+			originals[in.identity] = max(originals[in.identity], in.class)
+		}
+	}
+	for _, in := range inputs {
+		if c, ok := originals[in.identity]; ok && in.class == classUnexplained && generated(in.path) {
+			in.class = c
+		}
+	}
 }
 
 func (in *input) classify(checkout *Checkout) class {
@@ -125,6 +142,18 @@ func (in *input) sourcePath() (string, bool) {
 		return strings.CutPrefix(in.path, attest.SourceDir+"/")
 	}
 	return in.path, true
+}
+
+// pathIn returns the path of a source in its commit. A link below bazel-out/ keeps its own if several files fit.
+func (in *input) pathIn(checkout *Checkout) string {
+	name, _ := in.sourcePath()
+	if !generated(name) {
+		return in.tree.prefix + name
+	}
+	if own := checkout.paths[in.identity]; len(own) == 1 {
+		return own[0]
+	}
+	return name
 }
 
 // compare returns classSource, classRewritten, classDiffers, or classUnexplained if the commit has no such file.
