@@ -65,8 +65,8 @@ var served = map[string]string{
 	"Invocations.Note": accounts, "Invocations.Pass": "coordinator",
 	"Direct.Fallen": accounts, "Direct.FallenHere": "coordinator", "Direct.Serve": nobody, // but a worker of a private pool
 	"Answers.Given": accounts, "Answers.Record": accounts, "Answers.Teams": accounts, "Answers.GivenHere": "coordinator",
-	"Provenance": accounts,                                  // about the steps that the caller may read
-	"Lineage":    anyKey, "Lineage.Answered": "coordinator", // what a stranger is told is in the public log
+	"Provenance": accounts,                                                              // about the steps that the caller may read
+	"Lineage":    anyKey, "Lineage.Recall": accounts, "Lineage.Answered": "coordinator", // what a stranger is told is in the public log
 	"Builds.Recent": accounts, "Builds.Watch": accounts,
 	"Window.Login": accounts,
 }

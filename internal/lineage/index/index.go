@@ -163,34 +163,37 @@ func after(prefix []byte) []byte {
 	return append(bytes.Clone(prefix), bytes.Repeat([]byte{255}, 2+len(runKey{}))...)
 }
 
-// makersOf returns the best and newest runs of one account that made a file. It adds the oldest of the weakest that
-// are not refuted, because all the others may be copies of that one.
+// makersOf returns the best and newest runs of one account that made a file. They may all be copies, so it adds what they
+// may have copied: the oldest of the weakest runs, and a refuted one.
 func (r reading) makersOf(prefix []byte) (out []maker, err error) {
-	add := func(k, path []byte) error {
-		one, err := r.run(runKey(k[len(prefix)+1:]).inverted())
-		out = append(out, maker{one, string(path)})
-		return err
+	var keys [][]byte
+	made := r.in(bucketMade)
+	c := made.Cursor()
+	for k, _ := c.Seek(prefix); bytes.HasPrefix(k, prefix) && len(keys) < maxOfOwner-2; k, _ = c.Next() {
+		keys = append(keys, k)
 	}
-	c := r.in(bucketMade).Cursor()
-	k, path := c.Seek(prefix)
-	for ; bytes.HasPrefix(k, prefix) && len(out) < maxOfOwner-1; k, path = c.Next() {
-		if err := add(k, path); err != nil {
+	if len(keys) == maxOfOwner-2 {
+		var oldest []byte
+		refuted, _ := c.Seek(append(bytes.Clone(prefix), rankRefuted))
+		if refuted == nil {
+			oldest, _ = c.Last()
+		} else {
+			oldest, _ = c.Prev()
+		}
+		for _, k := range [][]byte{oldest, refuted} {
+			if bytes.HasPrefix(k, prefix) && bytes.Compare(k, keys[len(keys)-1]) > 0 {
+				keys = append(keys, k)
+			}
+		}
+	}
+	for _, k := range keys {
+		one, err := r.run(runKey(k[len(prefix)+1:]).inverted())
+		if err != nil {
 			return nil, err
 		}
+		out = append(out, maker{one, string(made.Get(k))})
 	}
-	if !bytes.HasPrefix(k, prefix) {
-		return out, nil
-	}
-	refuted := append(bytes.Clone(prefix), (&run{Refuted: true}).rank())
-	if !bytes.HasPrefix(k, refuted) {
-		if k, _ = c.Seek(refuted); k == nil {
-			k, path = c.Last()
-		} else {
-			k, path = c.Prev()
-		}
-	}
-	err = add(k, path)
-	return out, err
+	return out, nil
 }
 
 // hasRefuted reports whether the index has this result as a refuted one of a step.

@@ -185,7 +185,7 @@ func TestPackageURLsAsPeopleWriteThem(t *testing.T) {
 	}
 }
 
-// Copies of a file hide neither its origin nor its strongest maker, and other accounts do not hide the caller's.
+// Copies of a file hide neither its origin, nor its strongest maker, nor a forgery, and other accounts do not hide the caller's.
 func TestAFileWithManyMakers(t *testing.T) {
 	f, origin, strong, mine := newFakeFarm(t), &fakeStep{outputs: []string{"x"}}, &fakeStep{outputs: []string{"x"}}, &fakeStep{outputs: []string{"x"}}
 	f.settle(order{account: 1, worker: 1, unsampled: true}, origin)
@@ -200,8 +200,19 @@ func TestAFileWithManyMakers(t *testing.T) {
 		f.settle(order{account: 1 + account, worker: 1, unsampled: true}, copies...)
 	}
 	all := must(f.index().makers(sumOf("x"), build.ID{mine.account}, func(owner) bool { return false }))
-	if len(all) > 1+maxCandidates+maxOfOwner || all[0].Step != mine.Step || all[1].Step != strong.Step || all[maxOfOwner].Step != origin.Step {
-		t.Errorf("%d makers begin with %v and %v, and the last of the first account is %v", len(all), all[0].Step, all[1].Step, all[maxOfOwner].Step)
+	if len(all) > 1+maxCandidates+maxOfOwner || all[0].Step != mine.Step || all[1].Step != strong.Step || all[maxOfOwner-1].Step != origin.Step || !all[maxOfOwner].Refuted {
+		t.Errorf("%d makers begin with %v and %v, and those of the first account end with %v", len(all), all[0].Step, all[1].Step, all[maxOfOwner-1:maxOfOwner+1])
+	}
+	for _, team := range []byte{1, 30} { // the accounts up to this one are the caller's team
+		var found []producer
+		for _, m := range all {
+			if found = append(found, producer{maker: m}); m.Account[0] <= team {
+				found[len(found)-1].right = own
+			}
+		}
+		if found = best(found); len(found) != maxProducers || found[0].Step != strong.Step || !slices.ContainsFunc(found, func(p producer) bool { return p.Refuted }) {
+			t.Errorf("a team of %d is told of %d producers, which must begin with the strongest and have the refuted one", team, len(found))
+		}
 	}
 }
 

@@ -121,18 +121,25 @@ func (q *question) choose(file lineage.Sum, all []producer) (out []producer, err
 		sound = sound || p.right == own && !p.Refuted && !p.pending()
 		out = append(out, p)
 	}
-	out = slices.DeleteFunc(out, func(p producer) bool { return sound && p.pending() })
-	slices.SortStableFunc(out, func(a, b producer) int {
-		last := func(p producer) int { return int(p.rank()) / 255 } // 1 if it is refuted
-		return cmp.Or(cmp.Compare(last(a), last(b)), cmp.Compare(b.right, a.right), cmp.Compare(a.rank(), b.rank()), bytes.Compare(b.key[:], a.key[:]))
+	return best(slices.DeleteFunc(out, func(p producer) bool { return sound && p.pending() })), nil
+}
+
+// best sorts and bounds the producers of a file. The caller's own come first, and a refuted one always stays, so that
+// nobody hides a forgery by making the same file often.
+func best(all []producer) []producer {
+	slices.SortStableFunc(all, func(a, b producer) int {
+		return cmp.Or(cmp.Compare(b.right, a.right), cmp.Compare(a.rank(), b.rank()), bytes.Compare(b.key[:], a.key[:]))
 	})
 	seen := map[lineage.Step]bool{}
-	out = slices.DeleteFunc(out, func(p producer) bool {
+	all = slices.DeleteFunc(all, func(p producer) bool {
 		again := seen[p.Step]
 		seen[p.Step] = true
 		return again
 	})
-	return out[:min(len(out), maxProducers)], nil
+	if i := slices.IndexFunc(all, func(p producer) bool { return p.Refuted && p.right != public }); i >= maxProducers {
+		all[maxProducers-1] = all[i]
+	}
+	return all[:min(len(all), maxProducers)]
 }
 
 // now returns a run as refuted if a challenge has withdrawn its result since it was indexed.

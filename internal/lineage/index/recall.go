@@ -108,6 +108,9 @@ func asked(in *gavelv1.RecallRequest) (n node, inLog bool, err error) {
 // answerRecall goes through the steps that the caller may read. It also goes through a stranger's step if the log shows
 // that it used the worker or image, and lists such a step for the admin.
 func (q *question) answerRecall(in *gavelv1.RecallRequest, send func(*gavelv1.RecallResponse) error) error {
+	if !q.Farm.Known(q.caller) {
+		return status.Error(codes.PermissionDenied, "your key has no account in this farm, so it sees no steps: give the key that you built with")
+	}
 	first, inLog, err := asked(in)
 	if err != nil {
 		return malformed(err)

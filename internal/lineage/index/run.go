@@ -78,11 +78,13 @@ func (r *run) Code(c *wire.Coder) {
 
 func (r *run) action() cas.Digest { return cas.OfSum(r.Action.SHA256, r.Action.SizeBytes) }
 
+const rankRefuted = 255
+
 // rank orders runs by how well they were checked, the best with the lowest.
 func (r *run) rank() byte {
 	switch {
 	case r.Refuted:
-		return 255
+		return rankRefuted
 	case r.Assurance.Meets(assurance.Strict()) == nil:
 		return 250 - byte(min(r.Assurance.Confirmations, 250))
 	case r.Assurance.Meets(assurance.Order{Succeeded: true}) == nil:
