@@ -126,8 +126,10 @@ func TestReleasedBazelFarms(t *testing.T) {
 				}
 			}
 			known := f.Inquirer("local", 0)
-			for _, hash := range b.outputs {
-				known.Producer(hash) // the first start has made the index
+			for path, hash := range b.outputs {
+				if filepath.Base(path) != randomOutput { // no build has the bytes of that direct answer
+					known.Producer(hash) // the first start has made the index
+				}
 			}
 			f.Ask(new(operate.RulesReport), "cluster", "rules", "newest")
 			b.buildAgain(slices.Concat(cached, direct))
