@@ -138,15 +138,7 @@ func (s *Server) checkToken(ctx context.Context, token string, key []byte) (*bui
 	return job, nil
 }
 
-// noteAnswered records that a CI job's submission was answered with an earlier build.
-func (s *Server) noteAnswered(m *build.Command, with build.ID) {
-	var p build.Submit
-	if m.Type == build.TypeSubmit && wire.Decode(m.Payload, &p) == nil && with != build.BuildID(s.cluster, m.Sender, m.Request, &p.Terms) {
-		s.NoteHit(m.Sender, with, -1)
-	}
-}
-
-// NoteHit records that an account was given a result from a cache, if it is a CI job's and not isolated. row is the
+// NoteHit records that an account was given a result from the action cache, if it is a CI job's and not isolated. row is the
 // result's number in a shift, or -1.
 func (s *Server) NoteHit(account, of build.ID, row int) {
 	var job raftfsm.Job

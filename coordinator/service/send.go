@@ -54,8 +54,6 @@ func (s *Server) Send(ctx context.Context, in *gavelv1.SendRequest) (*gavelv1.Re
 	if outcome.Code == build.Done {
 		if outcome, index, err = s.propose(ctx, &m); err != nil {
 			return nil, err
-		} else if outcome.Code == build.Done {
-			s.noteAnswered(&m, outcome.Subject)
 		}
 	}
 	receipt, err := api.NewReceipt(s.cluster, s.Signer, in.Command, index, outcome)

@@ -67,7 +67,7 @@ func hitOf(of build.ID, row int) string {
 // A job's hits are the list that has the digest of its run as name. The jobs of a commit are another list.
 func listOf(commit string) build.ID { return wire.NewHasher("jobs-of-commit").Text(commit).Sum() }
 
-// Note records that a job got a result. row is the result's number in a shift, or -1 for the whole build.
+// Note records that a job got a result. row is the result's number in a shift, or -1.
 func (h *Hits) Note(run, of build.ID, row int) { h.keep(run, hitOf(of, row)) }
 
 func (h *Hits) keep(run build.ID, hits ...string) {
@@ -151,7 +151,7 @@ func Coordinators(fsm *raftfsm.FSM) []build.ID {
 // Of returns a function that reports whether a job got a result, as far as coordinators have written that.
 func (h *Hits) Of(ctx context.Context, run build.ID) (got func(of build.ID, row int) bool, err error) {
 	hits, err := h.lists.get(ctx, run, hitBytes, h.config.Writers()...)
-	return func(of build.ID, row int) bool { return hits[hitOf(of, row)] || hits[hitOf(of, -1)] }, err
+	return func(of build.ID, row int) bool { return hits[hitOf(of, row)] }, err
 }
 
 // JobsOf returns the runs of a commit that had hits, sorted.

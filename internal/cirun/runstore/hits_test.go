@@ -60,8 +60,8 @@ func TestAllCoordinatorsKnowAllHits(t *testing.T) {
 			got, err := all[1].Of(t.Context(), jobs[job])
 			check(t, err)
 			for row := range 20 {
-				if got(build.ID{9}, row) != want[[2]int{job, row}] || got(build.ID{8}, row) != (job == 0) {
-					t.Errorf("job %d, row %d: got %v, and of the whole build %v", job, row, got(build.ID{9}, row), got(build.ID{8}, row))
+				if got(build.ID{9}, row) != want[[2]int{job, row}] || got(build.ID{8}, -1) != (job == 0) {
+					t.Errorf("job %d, row %d: got %v, and the last hit %v", job, row, got(build.ID{9}, row), got(build.ID{8}, -1))
 				}
 			}
 			if of, err := all[2].JobsOf(t.Context(), commit); err != nil || len(of) != 1 || of[0] != jobs[job] {
