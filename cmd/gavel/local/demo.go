@@ -71,7 +71,9 @@ The three projects:
 
 At the end it checks that each build ended like this, that every attestation
 verifies without the farm, that an audit of the log finds no difference, and
-that the accounts balance. Then it stops the farm.
+that the accounts balance. A last build packs the first program into an
+archive, and the demo follows that file back to its commit, as gavel prove and
+gavel verify do. Then it stops the farm.
 
 It needs Go in the PATH, but neither root nor Docker. An --image must have Go, a
 C compiler and make.
@@ -270,17 +272,22 @@ func (d *demonstration) build(ctx context.Context, p *demoProject) (*demoBuild, 
 
 // conclude prints the summary, and returns an error if something did not end as promised.
 func (d *demonstration) conclude(ctx context.Context, builds []*demoBuild, out io.Writer, asJSON bool) error {
+	proof, err := d.prove(ctx, builds[0])
+	if err != nil {
+		return stopped(ctx, err)
+	}
 	ledger, _, err := market.ReadLedger(ctx, d.farm)
 	if err != nil {
 		return err
 	}
-	audited, err := d.audit(ctx, len(builds))
+	audited, err := d.audit(ctx, len(builds)+1) // and the one that packs
 	if err != nil {
 		return stopped(ctx, err)
 	}
 	s := newDemoSummary(builds, ledger, audited.Clean(), time.Since(d.began))
-	broken := s.broken(builds)
+	broken := append(s.broken(builds), proof.broken()...)
 	s.write(d.screen, builds, ledger, broken)
+	proof.write(d.screen)
 	if asJSON {
 		if err := s.encode(out); err != nil {
 			return err
