@@ -55,7 +55,7 @@ RELEASE = $(if $(VERSION),-X gavel/cmd/gavel/cli.release=$(VERSION:v%=%))
 PREFIX ?= /usr/local
 ZSHDIR ?= $(PREFIX)/share/zsh/site-functions
 
-.PHONY: build checker clients cross install dist installed compiling gavel-verify demo test sim sim-money adversary itest machines probe check cover-reapi race long bench bench-builds bench-reapi profile-reapi pictures proto fuzz clean FORCE
+.PHONY: build checker clients cross install dist installed compiling gavel-verify demo test sim sim-money lineage adversary itest machines probe check cover-reapi race long bench bench-builds bench-reapi profile-reapi pictures proto fuzz clean FORCE
 
 build: $(INIT) checker ## the one binary, with PID 1 of its sandboxes and the checker for browsers inside
 	$(GO) build -tags gavel_init -ldflags "$(LDFLAGS) $(RELEASE)" -o bin/gavel ./cmd/gavel
@@ -101,7 +101,7 @@ dist: ## a release in dist/: .deb, .tar.gz, image, clients for macOS and Windows
 installed: ## the package of dist/ in an empty Debian, used by an ordinary user (needs root and debootstrap)
 	@sh packaging/installed
 
-demo: compiling build ## a farm on this machine, three builds, one cheat
+demo: compiling build ## a farm on this machine, three builds, one cheat, and the proof of a file
 	bin/gavel demo
 
 compiling:
@@ -124,6 +124,9 @@ sim: ## farms in simulated time with failing networks, disks and machines; FARMS
 
 sim-money: ## 1,000 kills and replays at each step of deposits, transfers and payouts; SEED=7 for others
 	GAVEL_TEST_WHOLE=1 $(GO) test -vet=off -count=1 -timeout 0 ./internal/books -v -run TestKillsAndReplays
+
+lineage: $(INIT) ## Bazel runs 2,000 actions; a program of 1,000 is proved and one of 200 confirmed; KEEP=DIR keeps the proof
+	GAVEL_TEST_WHOLE=1 $(GO) test $(TAGS) -vet=off -count=1 -timeout 0 ./internal/e2e/bazel -v -run TestFromAProgramToItsSources -args -keep-proof "$(if $(KEEP),$(abspath $(KEEP)))"
 
 # How long make adversary searches, and what else gavel lab attack is told: ATTACK='--lane spot --colluders 3'.
 SEARCH ?= 5m
