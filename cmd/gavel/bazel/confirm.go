@@ -207,7 +207,7 @@ func (f *confirmFlags) show(term *cli.Terminal, found *client.Confirmed) {
 	showUnconfirmed(term, found.NotReproducible, "its result differs from build to build")
 	showUploads(term, found.Uploads)
 	if n := len(found.NotRebuilt); n > 0 {
-		term.Say("nobody built %s again: to publish, run bazel clean, build through gavel proxy --verify 100%%, and confirm with its --key and with --since the time since that clean", words.Count(n, "result"))
+		term.Say("nobody built %s again: gavel confirm FILE repeats the steps of one file. To check all, run bazel clean, build through gavel proxy --verify 100%%, and confirm with its --key and with --since the time since that clean", words.Count(n, "result"))
 	}
 	if n := len(found.NotReproducible); n > 0 {
 		term.Say("nothing confirms %s whose results differ from build to build: gavel flaky says why", words.Count(n, "action"))

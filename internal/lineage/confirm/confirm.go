@@ -1,5 +1,5 @@
 // Package confirm has the weak steps of a file built again, and compares the results. It submits no action that the
-// file does not depend on, and none at all if an input of one is gone.
+// file does not depend on. It uploads a local file only if a step has that file's digest among its inputs.
 package confirm
 
 import (

@@ -1,5 +1,5 @@
 // Package proving gets the proof of a file from a farm, for verify, prove, confirm, download and the demo. It believes
-// nothing that the farm says: each proof is checked as one from a file would be.
+// nothing that the farm says. It checks each proof that it reports on as it would check one from a file.
 package proving
 
 import (
