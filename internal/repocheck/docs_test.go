@@ -1,12 +1,14 @@
 package repocheck
 
 import (
+	"cmp"
 	"go/ast"
 	"go/parser"
 	"go/token"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -14,8 +16,11 @@ import (
 var (
 	// goFile is a file that a page names by its path in the repository.
 	goFile = regexp.MustCompile("`([a-z0-9_]+(?:/[a-zA-Z0-9_.-]+)*\\.go)`")
-	// pageLink is a link to another page or file.
-	pageLink = regexp.MustCompile(`\]\(([^)#:]+)(?:#[^)]*)?\)`)
+	// pageLink is a link to a page or file, and to a heading in it.
+	pageLink = regexp.MustCompile(`\]\(([^)#:]*)(?:#([^)]*))?\)`)
+	heading  = regexp.MustCompile(`(?m)^#+ (.*)$`)
+	fenced   = regexp.MustCompile("(?ms)^```.*?^```")
+	dropped  = regexp.MustCompile(`[^\pL\pN _-]`) // from a heading, in its anchor
 	quoted   = regexp.MustCompile("`([A-Za-z.]+)`")
 )
 
@@ -26,7 +31,17 @@ func TestDocsNameWhatIsThere(t *testing.T) {
 	if err != nil || len(pages) == 0 {
 		t.Fatal("no pages", err)
 	}
-	for _, page := range append(pages, "README.md") {
+	operating, err := filepath.Glob("docs/operating/*.md")
+	if err != nil || len(operating) == 0 {
+		t.Fatal("no pages for operators", err)
+	}
+	index := strings.Join(linesOf(t, "docs/OPERATING.md"), "\n")
+	for _, page := range operating {
+		if !strings.Contains(index, "]("+strings.TrimPrefix(page, "docs/")+")") {
+			t.Errorf("docs/OPERATING.md does not link to %s", page)
+		}
+	}
+	for _, page := range slices.Concat(pages, operating, []string{"README.md"}) {
 		raw, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)
@@ -40,8 +55,11 @@ func TestDocsNameWhatIsThere(t *testing.T) {
 				continue
 			}
 			for _, m := range pageLink.FindAllStringSubmatch(line, -1) {
-				if _, err := os.Stat(filepath.Join(filepath.Dir(page), m[1])); err != nil {
+				target := filepath.Join(filepath.Dir(page), cmp.Or(m[1], filepath.Base(page)))
+				if _, err := os.Stat(target); err != nil {
 					t.Errorf("%s:%d links to %s: %v", page, n+1, m[1], err)
+				} else if m[2] != "" && !slices.Contains(anchorsOf(t, target), m[2]) {
+					t.Errorf("%s:%d links to #%s, but %s has no such heading", page, n+1, m[2], target)
 				}
 			}
 			for _, m := range goFile.FindAllStringSubmatch(line, -1) {
@@ -64,6 +82,15 @@ func TestDocsNameWhatIsThere(t *testing.T) {
 			}
 		}
 	}
+}
+
+// anchorsOf returns the anchors that GitHub gives the headings of a page.
+func anchorsOf(t *testing.T, page string) (anchors []string) {
+	text := fenced.ReplaceAllString(strings.Join(linesOf(t, page), "\n"), "")
+	for _, m := range heading.FindAllStringSubmatch(text, -1) {
+		anchors = append(anchors, strings.ReplaceAll(dropped.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-"))
+	}
+	return anchors
 }
 
 // functionsOf are the functions and methods of a file, these as Type.Method.
