@@ -47,8 +47,8 @@ func findCgroups(mountinfo, self string) ([]cgroupPlaces, error) {
 		switch b[0] {
 		case "cgroup2":
 			// This process's own group comes first, because it may be delegated. Only root
-			// can use the top group.
-			for _, dir := range slices.Compact([]string{within(point, root, own[""]), point}) {
+			// can use the top group. The leaf of makeRoom stands for its parent.
+			for _, dir := range slices.Compact([]string{strings.TrimSuffix(within(point, root, own[""]), "/"+leafName), point}) {
 				found = append(found, cgroupPlaces{unified: true, dirs: map[string]string{"": dir}})
 			}
 		case "cgroup":
@@ -182,30 +182,6 @@ func usable(dir string) (unbound []string, err error) {
 		return nil, fmt.Errorf("cgroup %s lacks the controllers %s: %s", dir, strings.Join(missing, " and "), delegate)
 	}
 	return missing, nil
-}
-
-// makeRoom makes it possible that children of a version 2 group have controllers. The
-// kernel does not allow that while processes are in the group itself. If only this process
-// is there, as in a delegated scope, makeRoom moves it into a child.
-func makeRoom(dir string, unbound []string) error {
-	if enableControllers(dir, unbound) == nil {
-		return nil
-	}
-	b, err := os.ReadFile(filepath.Join(dir, "cgroup.procs"))
-	if err != nil {
-		return fmt.Errorf("reading the processes of cgroup %s: %w", dir, err)
-	}
-	if strings.TrimSpace(string(b)) != strconv.Itoa(os.Getpid()) {
-		return fmt.Errorf("cgroup %s has other processes: %s", dir, delegate)
-	}
-	leaf := filepath.Join(dir, "gavel-worker")
-	if err := os.Mkdir(leaf, 0o755); err != nil && !errors.Is(err, os.ErrExist) {
-		return fmt.Errorf("making cgroup %s: %w", leaf, err)
-	}
-	if err := writeControl(filepath.Join(leaf, "cgroup.procs"), "0"); err != nil {
-		return fmt.Errorf("moving into cgroup %s: %w", leaf, err)
-	}
-	return enableControllers(dir, unbound)
 }
 
 // OwnGroup returns the cgroup that systemd delegated to this process, as a path from the

@@ -88,7 +88,7 @@ func TestRoomIsMadeInADelegatedScope(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := contents(t, filepath.Join(alone, "gavel-worker")); got["cgroup.procs"] != "0" || got["enabled"] != "+memory +pids +cpu" {
+	if got := contents(t, filepath.Join(alone, "gavel-worker")); got["cgroup.procs"] != strconv.Itoa(os.Getpid()) || got["enabled"] != "+memory +pids +cpu" {
 		t.Errorf("moved: %v", got)
 	}
 	if c.dirs[""] != filepath.Join(alone, "gavel-test") {
