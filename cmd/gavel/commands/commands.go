@@ -121,7 +121,7 @@ type group struct {
 }
 
 // bySystem are the commands that are complete only on Linux.
-type bySystem struct{ up, demo, coordinator, rebuild, lab, proxy *cobra.Command }
+type bySystem struct{ up, demo, coordinator, rebuild, lab, proxy, doctor *cobra.Command }
 
 // groups are all commands but version, as gavel --help lists them. Each group is a package.
 func groups() []group {
@@ -130,6 +130,6 @@ func groups() []group {
 		{"Builds:", []*cobra.Command{builds.SubmitCommand(), builds.QuoteCommand(), builds.InitCommand(), builds.WaitCommand(), builds.StatusCommand(), operate.BuildsCommand(), builds.LogsCommand(), builds.DownloadCommand(), builds.CancelCommand(), builds.DiffCommand(), bazel.FlakyCommand(), bazel.ConfirmCommand(), linux.proxy, bazel.BazelrcCommand(), bazel.HelperCommand(), bazel.PushCommand()}},
 		{"Proofs:", []*cobra.Command{proof.VerifyCommand(), proof.AuditCommand(), linux.rebuild, proof.ChallengeCommand(), proof.WitnessCommand()}},
 		{"Market:", []*cobra.Command{market.AccountCommand(), proof.StatementCommand(), market.TreasurerCommand(), market.PoolCommand(), market.LeaseCommand(), market.TicketCommand(), linux.lab}},
-		{"A farm:", []*cobra.Command{access.LoginCommand(), access.LogoutCommand(), ci.Command(), bazel.TeamCommand(), linux.up, linux.demo, operate.ImageCommand(), bazel.PlatformCommand(), operate.ClusterCommand(), operate.KeysCommand(), linux.coordinator, operate.WorkerCommand()}},
+		{"A farm:", []*cobra.Command{access.LoginCommand(), access.LogoutCommand(), ci.Command(), bazel.TeamCommand(), linux.up, linux.demo, operate.ImageCommand(), bazel.PlatformCommand(), operate.ClusterCommand(), operate.KeysCommand(), linux.coordinator, operate.WorkerCommand(), linux.doctor}},
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"maps"
 
 	"gavel/cmd/gavel/bazel"
+	"gavel/cmd/gavel/doctor"
 	"gavel/cmd/gavel/local"
 	"gavel/cmd/gavel/operate"
 	"gavel/cmd/gavel/proof"
@@ -27,7 +28,7 @@ func MaybeInit() {
 func linuxCommands() bySystem {
 	return bySystem{
 		up: local.UpCommand(), demo: local.DemoCommand(), coordinator: operate.CoordinatorCommand(),
-		rebuild: proof.RebuildCommand(), lab: study.LabCommand(), proxy: bazel.ProxyCommand(),
+		rebuild: proof.RebuildCommand(), lab: study.LabCommand(), proxy: bazel.ProxyCommand(), doctor: doctor.Command(),
 	}
 }
 

@@ -1,0 +1,158 @@
+//go:build linux
+
+// Package doctor has gavel doctor, which says how well this machine isolates builds. It starts a sandbox
+// exactly as a worker does, and guesses nothing from settings. It talks to no farm and changes no setting.
+package doctor
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"gavel/api/client"
+	"gavel/cmd/gavel/cli"
+	"gavel/sandbox"
+	"gavel/verify/typed"
+	"gavel/worker/engine"
+)
+
+// The levels of isolation.
+const (
+	full   = "full"
+	weaker = "weaker"
+	none   = "none"
+)
+
+// report is what doctor prints as JSON.
+type report struct {
+	Machine   machine  `json:"machine"`
+	Sandbox   string   `json:"sandbox"`
+	Isolation string   `json:"isolation"`
+	Problems  []string `json:"problems"` // why the isolation is not full
+	Changes   []string `json:"changes"`  // what to change, beyond what the problems say
+	Notes     []string `json:"notes"`    // differences that do not weaken the isolation
+}
+
+// Command makes gavel doctor.
+func Command() *cobra.Command {
+	var config engine.RunnerConfig
+	var asJSON bool
+	c := &cobra.Command{
+		Use:   "doctor",
+		Short: "say how well this machine isolates builds, and what to change",
+		Long: `Starts a sandbox as a worker would, and says which isolation it reaches and what
+to change. It needs no farm.
+
+  gavel doctor
+  systemd-run --scope -p Delegate=yes gavel doctor
+  kubectl exec POD -- gavel doctor
+
+The answer depends on the user, the cgroup and the container, so run it where
+and as the worker runs. The second line has the cgroups of gavel's units.
+
+  full     builds have users of their own, and the kernel enforces their limits
+  weaker   builds are isolated, but something that it names is missing
+  none     no sandbox starts, so a worker does not either
+
+The exit status is 1 if no sandbox starts, and otherwise 0.`,
+		Args: cli.Wants(),
+		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
+			if config.Kind = typed.Word(config.Kind); !slices.Contains(engine.Kinds, config.Kind) {
+				return cli.Usage("--sandbox is %q, want one of %s%s", config.Kind, strings.Join(engine.Kinds, ", "), typed.Meant(config.Kind, engine.Kinds))
+			}
+			if config.Runtime != "" && config.Kind == engine.Native {
+				return cli.Usage("--runtime is for --sandbox docker or oci")
+			}
+			r, err := examine(ctx, config)
+			if err != nil {
+				return err
+			}
+			if term := cli.NewTerminal(c); asJSON {
+				err = term.JSON(r)
+			} else {
+				r.print(term)
+			}
+			if err == nil && r.Isolation == none {
+				return &cli.Exit{Code: client.ExitFailed}
+			}
+			return err
+		}),
+	}
+	f := c.Flags()
+	f.StringVar(&config.Kind, "sandbox", engine.Native, "the `KIND` of sandbox to try: native, docker or oci")
+	f.StringVar(&config.Runtime, "runtime", "", "the OCI `RUNTIME` for docker or oci, such as crun or runsc")
+	f.StringVar(&config.Dir, "dir", os.TempDir(), "a `DIR` for temporary files, best on the disk of the worker's directory")
+	f.BoolVar(&asJSON, "json", false, "print JSON")
+	return c
+}
+
+// examine tries a sandbox in a new directory below c.Dir, and leaves nothing.
+func examine(ctx context.Context, c engine.RunnerConfig) (_ *report, err error) {
+	if c.Dir, err = os.MkdirTemp(c.Dir, "gavel-doctor-"); err != nil {
+		return nil, cli.Refused(fmt.Errorf("making a temporary directory: %w. Name another place with --dir", err))
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(c.Dir)) }()
+	if c.Dir, err = filepath.Abs(c.Dir); err == nil {
+		err = os.Mkdir(filepath.Join(c.Dir, "sandbox"), 0o755)
+	}
+	if err != nil {
+		return nil, err
+	}
+	c.Owner = fmt.Sprintf("%x", rand.Text()[:16])
+	runner, failure := engine.OpenRunner(ctx, c)
+	if failure != nil {
+		return judge(thisMachine(), sandbox.Description{Name: c.Kind}, failure), ctx.Err()
+	}
+	return judge(thisMachine(), runner.Describe(), nil), runner.Close()
+}
+
+// harmless are the beginnings of a runner's notes that are not about isolation. Any other note counts as a problem.
+var harmless = []string{"sandboxes start more slowly", "inputs are copied", "in images, all files", "containers are run by", "runsc has its own kernel", "the Docker engine keeps images"}
+
+// judge makes the report about a runner, or about its failure to start.
+func judge(m machine, d sandbox.Description, failure error) *report {
+	r := &report{Machine: m, Sandbox: d.Name, Isolation: full, Problems: []string{}, Changes: []string{}, Notes: []string{}}
+	for _, note := range d.Notes {
+		if slices.ContainsFunc(harmless, func(h string) bool { return strings.HasPrefix(note, h) }) {
+			r.Notes = append(r.Notes, note)
+		} else {
+			r.Problems = append(r.Problems, note)
+		}
+	}
+	if failure != nil {
+		r.Problems = append(r.Problems, failure.Error())
+	}
+	if len(r.Problems) > 0 && d.Name == engine.Native {
+		r.Changes = append(r.Changes, m.changes(failure != nil)...)
+	}
+	if d.Name == engine.Native && d.InputUID < 0 {
+		r.Problems = append(r.Problems, "builds run as the worker's own user, so only namespaces keep them from its key")
+		r.Changes = append(r.Changes, "run the worker as the machine's root, as the unit gavel-worker@NAME does")
+	}
+	if failure != nil {
+		r.Isolation = none
+	} else if len(r.Problems) > 0 {
+		r.Isolation = weaker
+	}
+	return r
+}
+
+func (r *report) print(term *cli.Terminal) {
+	term.Print("machine    %s", r.Machine.String())
+	term.Print("isolation  %s, with the sandbox %s", r.Isolation, r.Sandbox)
+	for _, part := range []struct {
+		label string
+		lines []string
+	}{{"problem", r.Problems}, {"change", r.Changes}, {"note", r.Notes}} {
+		for _, line := range part.lines {
+			term.Print("%-10s %s", part.label, strings.ReplaceAll(line, "\n", "; "))
+		}
+	}
+}

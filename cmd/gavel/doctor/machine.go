@@ -1,0 +1,91 @@
+//go:build linux
+
+package doctor
+
+import (
+	"fmt"
+	"os"
+
+	"golang.org/x/sys/unix"
+)
+
+// machine is what explains a weak sandbox.
+type machine struct {
+	Kernel    string `json:"kernel"`
+	User      int    `json:"user"`
+	Container string `json:"container,omitempty"` // kubernetes, docker or podman
+	Systemd   bool   `json:"systemd"`
+	Cgroups   int    `json:"cgroups"` // the version that has the controllers; 0 if none is mounted
+	ReadOnly  bool   `json:"cgroups_read_only"`
+	Seccomp   bool   `json:"seccomp"` // this process's system calls are filtered
+}
+
+const kubernetes = "kubernetes"
+
+func thisMachine() machine {
+	exists := func(path string) bool { _, err := os.Stat(path); return err == nil }
+	m := machine{User: os.Geteuid(), Systemd: exists("/run/systemd/system")}
+	var name unix.Utsname
+	if unix.Uname(&name) == nil {
+		m.Kernel = unix.ByteSliceToString(name.Release[:])
+	}
+	switch {
+	case os.Getenv("KUBERNETES_SERVICE_HOST") != "":
+		m.Container = kubernetes
+	case exists("/.dockerenv"):
+		m.Container = "docker"
+	case exists("/run/.containerenv"):
+		m.Container = "podman"
+	}
+	for _, dir := range []string{"/sys/fs/cgroup", "/sys/fs/cgroup/memory"} {
+		var fs unix.Statfs_t
+		if unix.Statfs(dir, &fs) != nil {
+			continue
+		}
+		if version := map[int64]int{unix.CGROUP_SUPER_MAGIC: 1, unix.CGROUP2_SUPER_MAGIC: 2}[int64(fs.Type)]; version > 0 {
+			m.Cgroups, m.ReadOnly = version, fs.Flags&unix.ST_RDONLY != 0
+		}
+	}
+	mode, _ := unix.PrctlRetInt(unix.PR_GET_SECCOMP, 0, 0, 0, 0) // a kernel without seccomp filters nothing
+	m.Seccomp = mode == unix.SECCOMP_MODE_FILTER
+	return m
+}
+
+func (m machine) String() string {
+	text := fmt.Sprintf("Linux %s, user %d", m.Kernel, m.User)
+	if m.Container != "" {
+		text += ", in a container of " + m.Container
+	}
+	if m.Systemd {
+		text += ", systemd"
+	}
+	switch {
+	case m.Cgroups == 0:
+		return text + ", no cgroups"
+	case m.ReadOnly:
+		return text + fmt.Sprintf(", cgroups v%d (read-only)", m.Cgroups)
+	}
+	return text + fmt.Sprintf(", cgroups v%d", m.Cgroups)
+}
+
+// changes says what gives the native sandbox its cgroups here, or lets it start if it has failed.
+func (m machine) changes(failed bool) []string {
+	confined := m.ReadOnly || failed && m.Seccomp
+	switch {
+	case confined && m.Container == kubernetes:
+		return []string{"give the worker's container securityContext: {privileged: true}, in a namespace whose pod security level is privileged"}
+	case confined && m.Container != "":
+		return []string{"start the container with " + m.Container + " run --privileged"}
+	case confined:
+		return []string{"remove SystemCallFilter=, RestrictNamespaces= and ProtectControlGroups= from the worker's unit"}
+	case failed:
+		return nil // the runner's error names the setting
+	case m.Cgroups == 0:
+		return []string{"mount cgroups: mount -t cgroup2 cgroup2 /sys/fs/cgroup"}
+	case m.Cgroups == 1 && m.User != 0:
+		return []string{"boot with systemd.unified_cgroup_hierarchy=1, because only root can use cgroups v1"}
+	case m.Systemd:
+		return []string{"use the unit gavel-worker@NAME or gavel-farm, which get cgroups from systemd"}
+	}
+	return nil
+}
