@@ -35,7 +35,7 @@ type options struct {
 	share   uint64 // only one in so many probes is made; 1 means all
 	seed    uint64 // chooses these probes
 	child   string // directory of a suite that runs as another user and writes its reports as JSON
-	program string // the program that makes attempts, if child is set
+	program string // the program that makes attempts; it is compiled unless given
 }
 
 func main() {
@@ -67,7 +67,7 @@ func parse() options {
 	flag.Uint64Var(&o.share, "share", 1, "make only one in `N` probes, and different ones with each runner")
 	flag.Uint64Var(&o.seed, "seed", 1, "`SEED` that chooses these probes; over many seeds, each runner gets every probe")
 	flag.StringVar(&o.child, "child", "", "for its own use")
-	flag.StringVar(&o.program, "program", "", "for its own use")
+	flag.StringVar(&o.program, "program", "", "the compiled `FILE` of internal/testkit/probe/inside, on a machine without Go")
 	flag.Parse()
 	o.share = max(o.share, 1)
 	o.only, o.runners, o.vary = regexp.MustCompile(*only), regexp.MustCompile(*runners), regexp.MustCompile(*vary)
@@ -89,8 +89,10 @@ func run(ctx context.Context, o options) (held bool, err error) {
 	if err := os.Chmod(base, 0o755); err != nil {
 		return false, err
 	}
-	if o.program, err = probe.Build(ctx, base); err != nil {
-		return false, err
+	if o.program == "" {
+		if o.program, err = probe.Build(ctx, base); err != nil {
+			return false, err
+		}
 	}
 	planted, err := plant(filepath.Join(base, "worker"))
 	if err != nil {
