@@ -26,17 +26,21 @@ type raftStream struct {
 	warned     sync.Map // has the ids of the peers whose plain text is in the log
 }
 
+// advertised is an address as others dial it. A name in it is not resolved: a pod's name resolves only
+// some time after its start, and then to another address than before.
+type advertised string
+
+func (advertised) Network() string  { return "tcp" }
+func (a advertised) String() string { return string(a) }
+
 // listenRaft listens for the Rafts of the other coordinators.
 func listenRaft(c *Config, e *encryption, peers *members.Set) (*raftStream, error) {
 	self := c.self().RaftAddress
-	address, err := net.ResolveTCPAddr("tcp", self)
-	if err != nil {
-		return nil, fmt.Errorf("resolving %s: %w", self, err)
-	}
-	if address.IP == nil || address.IP.IsUnspecified() {
+	host, _, err := net.SplitHostPort(self)
+	if err != nil || host == "" || net.ParseIP(host).IsUnspecified() {
 		return nil, fmt.Errorf("others cannot reach this node at the raft_address %s: write the address of this machine, and what to listen on into raft_listen", self)
 	}
-	s := &raftStream{address: address, encryption: e, peers: peers}
+	s := &raftStream{address: advertised(self), encryption: e, peers: peers}
 	s.mux = e.mux(secure.Raft, s.accept)
 	s.caller = secure.Caller{Protocol: secure.Raft, Certificate: e.certificate, Open: func(ctx context.Context, address string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "tcp", address)

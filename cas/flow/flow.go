@@ -7,6 +7,7 @@ import (
 	"google.golang.org/grpc/encoding"
 	"google.golang.org/grpc/encoding/proto"
 	"google.golang.org/grpc/experimental"
+	"google.golang.org/grpc/resolver"
 )
 
 // bufferBytes is the most that one system call writes or reads.
@@ -20,8 +21,15 @@ func Server() []grpc.ServerOption {
 
 // Client returns the options of a connection, followed by others.
 func Client(others ...grpc.DialOption) []grpc.DialOption {
-	return append([]grpc.DialOption{grpc.WithWriteBufferSize(bufferBytes), grpc.WithReadBufferSize(bufferBytes)}, others...)
+	return append([]grpc.DialOption{grpc.WithWriteBufferSize(bufferBytes), grpc.WithReadBufferSize(bufferBytes), grpc.WithResolvers(atEachDial{resolver.Get("passthrough")})}, others...)
 }
+
+// atEachDial leaves names to the dialer, in place of gRPC's own resolver. That one keeps an answer for at
+// least 30 s, so a server that comes back at another address would stay unreachable for so long.
+type atEachDial struct{ resolver.Builder }
+
+// Scheme implements resolver.Builder.
+func (atEachDial) Scheme() string { return "dns" }
 
 // Install gives all of gRPC in this program buffers of this package, and makes a Receiver use its own again.
 // gRPC would clear 1 MiB for each message above 32 KiB. Call it only in an init function.

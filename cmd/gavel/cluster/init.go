@@ -1,7 +1,7 @@
 //go:build linux
 
 // Package cluster has the commands that found a farm of several machines and change its coordinators:
-// gavel cluster init, join and remove. It starts no node. A coordinator's keys are made on its machine
+// gavel cluster init, join, prepare and remove. It starts no node. A coordinator's keys are made on its machine
 // and never leave it.
 package cluster
 
@@ -62,6 +62,7 @@ func machineFlags(c *cobra.Command, m *founding.Machine) {
 	f := c.Flags()
 	f.StringVar((*string)(&m.Dir), "dir", "farm", "this coordinator's own `DIR`, for its keys, configuration and data")
 	f.StringVar(&m.Listen, "listen", "0.0.0.0:7300", "the `HOST:PORT` at which other machines reach it; 0.0.0.0 listens on all addresses and tells them that of the default route")
+	f.StringVar(&m.Advertise, "advertise", "", "the `HOST` that others are told in place of that of --listen, with the same ports: a name in DNS, or the address of a NAT")
 	f.StringVar(&m.TLSCertificate, "tls-certificate", "", "the PEM `FILE` with your certificate and its chain, for Bazel on other machines")
 	f.StringVar(&m.TLSKey, "tls-key", "", "the PEM `FILE` with the key of --tls-certificate")
 	f.StringVar(&m.Store, "store", "", "the `STORE` for blobs: a directory, s3://BUCKET[/PREFIX]?endpoint=URL or grpc://HOST:PORT[/INSTANCE] (default: the farm's service if it has one, else DIR/store, mirrored to the other coordinators)")

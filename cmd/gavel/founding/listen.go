@@ -3,6 +3,7 @@ package founding
 import (
 	"net"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -34,6 +35,19 @@ func (s *Settings) bindHost() string {
 func (s *Settings) listenEverywhere(c *coordinator.Config, i int) {
 	c.Listen, c.RaftListen = Address(s.bindHost(), s.GRPCPorts[i]), Address(s.bindHost(), s.RaftPorts[i])
 	c.LogListen, c.LogURL = Address(s.bindHost(), s.LogPorts[i]), "http://"+Address(s.Host, s.LogPorts[i])
+}
+
+var hostName = regexp.MustCompile(`^([A-Za-z0-9_-]{1,63}\.)*[A-Za-z0-9_-]{1,63}\.?$`)
+
+// advertised returns the host that a coordinator tells others. A name need not resolve yet.
+func advertised(asked, own string) (string, error) {
+	if asked == "" {
+		return own, nil
+	}
+	if unspecified(asked) || net.ParseIP(asked) == nil && !hostName.MatchString(asked) {
+		return "", refusal.Malformed("--advertise %q: want a name or an address at which others reach this machine, without a port, such as farm-1.example", asked)
+	}
+	return asked, nil
 }
 
 // link is a network interface with its addresses.

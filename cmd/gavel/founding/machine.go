@@ -28,6 +28,8 @@ type Machine struct {
 	Name   string
 	Listen string // HOST:PORT
 	Store  string // a directory or a service; empty is store in Dir
+	// Advertise is the host that others are told; empty is that of Listen.
+	Advertise string
 
 	TLSCertificate, TLSKey, Treasurer string // as in Settings
 }
@@ -68,14 +70,19 @@ func (m *Machine) Config() (*coordinator.Config, error) {
 	if err := s.CheckPorts(PortPatience); err != nil {
 		return nil, err
 	}
+	host, err := advertised(m.Advertise, s.Host)
+	if err != nil {
+		return nil, err
+	}
 	c := &coordinator.Config{
 		Name: m.Name, Dir: MachineNode, Genesis: d.Genesis(), Key: d.Key(MachineNode), SealKey: d.Key(sealName(MachineNode)), ClusterKey: d.Key(farmdir.KeyCluster),
 		Store: store, Mirror: true, Secure: true, Prepared: true, Farm: ".", LogListen: Address(s.Host, s.LogPorts[0]),
 		TLSCertificate: s.TLSCertificate, TLSKey: s.TLSKey,
-		Peers: []coordinator.Peer{{Name: m.Name, Address: Address(s.Host, s.GRPCPorts[0]), RaftAddress: Address(s.Host, s.RaftPorts[0])}},
+		Peers: []coordinator.Peer{{Name: m.Name, Address: Address(host, s.GRPCPorts[0]), RaftAddress: Address(host, s.RaftPorts[0])}},
 	}
-	if s.Everywhere() {
+	if s.Everywhere() || host != s.Host {
 		s.listenEverywhere(c, 0)
+		c.LogURL = "http://" + Address(host, s.LogPorts[0])
 	}
 	return c, nil
 }

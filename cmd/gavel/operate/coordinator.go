@@ -17,7 +17,7 @@ import (
 
 // machineCommands are the commands below gavel cluster that make this machine a coordinator.
 func machineCommands() []*cobra.Command {
-	return []*cobra.Command{cluster.InitCommand(), cluster.JoinCommand()}
+	return []*cobra.Command{cluster.InitCommand(), cluster.JoinCommand(), cluster.PrepareCommand()}
 }
 
 func CoordinatorCommand() *cobra.Command {

@@ -17,7 +17,7 @@ func WorkerCommand() *cobra.Command {
 }
 
 func machineCommands() []*cobra.Command {
-	return []*cobra.Command{linuxonly.Command("init"), linuxonly.Command("join")}
+	return []*cobra.Command{linuxonly.Command("init"), linuxonly.Command("join"), linuxonly.Command("prepare")}
 }
 
 // imageAddCommand needs Linux because it unpacks the image, to check that workers can.
