@@ -7,11 +7,14 @@ import (
 	"sync"
 	"time"
 
+	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"gavel/coordinator/consensus"
+	"gavel/internal/assured"
 	"gavel/internal/watch"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -23,6 +26,8 @@ type metrics struct {
 	calls    *prometheus.CounterVec
 	took     *prometheus.HistogramVec
 	settled  *prometheus.CounterVec
+	queued   *prometheus.HistogramVec
+	lookups  *prometheus.CounterVec
 
 	mu   sync.Mutex
 	ends []build.ID    // builds that have settled and are not counted yet
@@ -32,6 +37,12 @@ type metrics struct {
 // callBounds are in seconds. Streams last as long as their callers want.
 var callBounds = []float64{0.001, 0.005, 0.025, 0.1, 0.5, 2.5, 10, 60}
 
+// queueBounds are in seconds. A build may wait minutes for a machine that is rented first.
+var queueBounds = []float64{0.1, 0.5, 1, 2.5, 5, 15, 30, 60, 120, 300, 900, 3600}
+
+// lookupResults are the answers of the action cache that count. Errors are neither hits nor misses.
+var lookupResults = map[codes.Code]string{codes.OK: "hit", codes.NotFound: "miss"}
+
 func newMetrics(c *Config) *metrics {
 	m := &metrics{news: make(chan struct{}, 1)}
 	if c.MetricsListen == "" {
@@ -39,11 +50,17 @@ func newMetrics(c *Config) *metrics {
 	}
 	m.registry = new(watch.Registry)
 	m.registry.Process()
+	m.registry.Version(c.Host.Version)
 	m.calls = m.registry.Counter("gavel_grpc_calls_total", "gRPC calls that have ended, by method and status code.", "method", "code")
 	m.took = m.registry.Histogram("gavel_grpc_call_seconds", "How long gRPC calls took, by method.", callBounds, "method")
 	m.settled = m.registry.Counter("gavel_settled_builds_total", "Builds that have settled since this coordinator caught up, by verdict.", "verdict")
 	for verdict := build.Agreed; verdict <= build.NoBids; verdict++ {
 		m.settled.WithLabelValues(verdict.String()) // so that the first of each counts as an increase
+	}
+	m.queued = m.registry.Histogram("gavel_queue_seconds", "Farm time from a build's submission until it had a builder or ended without one, by pool. A build counts when it settles.", queueBounds, "pool")
+	m.lookups = m.registry.Counter("gavel_action_cache_lookups_total", "Questions of clients to the action cache, by result: hit or miss.", "result")
+	for _, result := range lookupResults {
+		m.lookups.WithLabelValues(result)
 	}
 	return m
 }
@@ -53,6 +70,13 @@ func (m *metrics) unary(ctx context.Context, in any, call *grpc.UnaryServerInfo,
 	began := time.Now()
 	out, err := next(ctx, in)
 	m.called(call.FullMethod, began, err)
+	if _, lookup := in.(*repb.GetActionResultRequest); lookup && m.registry != nil {
+		// A proxy asks once more before it executes an action, which would count each miss twice.
+		origin, _ := assured.OriginOf(ctx)
+		if result, counts := lookupResults[status.Code(err)]; counts && origin != assured.Execute {
+			m.lookups.WithLabelValues(result).Inc()
+		}
+	}
 	return out, err
 }
 
@@ -108,10 +132,20 @@ func (n *node) countSettled(ctx context.Context) {
 			for _, id := range ends {
 				if b, ok := st.Build(id); ok { // the state keeps settled builds for a while
 					n.metrics.settled.WithLabelValues(b.Verdict.String()).Inc()
+					n.metrics.queued.WithLabelValues(b.Terms.Pool).Observe(queueSeconds(b))
 				}
 			}
 		})
 	}
+}
+
+// queueSeconds is how long a settled build waited for its builder.
+func queueSeconds(b *build.Build) float64 {
+	until := b.VerdictAt
+	if len(b.Attempts) > 0 {
+		until = b.FirstAwardedAt
+	}
+	return float64(max(0, until-b.SubmittedAt)) / 1000
 }
 
 // watchRaft adds the metrics of the node and of the farm's state, and lets others read them.
@@ -136,6 +170,7 @@ func (n *node) watchRaft(raft *consensus.Node) error {
 	})
 	r.Gauge("gavel_builds", "Builds that have not settled, by state.", []string{"state"}, n.buildsByState)
 	r.Gauge("gavel_queued_builds", "Builds that wait for a worker, by pool.", []string{"pool"}, n.queuedByPool)
+	r.Gauge("gavel_queue_oldest_seconds", "Farm time since the submission of the oldest build that waits for a worker, by pool.", []string{"pool"}, n.oldestByPool)
 	r.Gauge("gavel_deferred_rebuilds", "Rebuilds behind provisional answers that are no ordinary assignments yet, by pool: idle ones wait for idle time, due ones are next.", []string{"pool", "state"}, n.backlogByPool)
 	r.Gauge("gavel_workers", "Registered workers, by pool: present ones take work, draining ones only end what they have, absent ones do not answer.", []string{"pool", "state"}, n.workersByPool)
 	r.Free("gavel_store_free_bytes", "Free space on the disk of the farm's store.", n.config.StoreDir())
@@ -146,6 +181,8 @@ func (n *node) watchRaft(raft *consensus.Node) error {
 			set(0)
 		}
 	})
+	n.watchStoreSize(r)
+	n.watchCheckpoint(r)
 	stop, err := watch.Serve(n.config.MetricsListen, r, func() error { return n.alive(raft) }, n.progress.Ready)
 	if err == nil {
 		n.onStop(stop)
@@ -186,6 +223,21 @@ func (n *node) queuedByPool(set watch.Set) {
 		}
 		for _, p := range st.Pools() {
 			set(float64(count[p.Name]), p.Name)
+		}
+	})
+}
+
+func (n *node) oldestByPool(set watch.Set) {
+	n.fsm.Read(func(st *raftfsm.State) {
+		millis := make(map[string]int64)
+		for _, b := range st.Live() {
+			if b.State == build.Queued {
+				millis[b.Terms.Pool] = max(millis[b.Terms.Pool], st.Now()-b.SubmittedAt)
+			}
+		}
+		for _, p := range st.Pools() {
+			set(float64(millis[p.Name])/1000, p.Name)
+			n.metrics.queued.WithLabelValues(p.Name) // so that a pool's first build counts as an increase
 		}
 	})
 }

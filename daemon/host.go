@@ -17,6 +17,8 @@ type Host struct {
 	// Tell is called at each change of the node's condition, with a sentence for people. It
 	// must return soon.
 	Tell func(c Condition, sentence string)
+	// Version is the program's version, which the node's metrics show.
+	Version string
 }
 
 // Condition is how far a node is.

@@ -29,6 +29,7 @@ func newMetrics(c *Config) (m metrics) {
 	}
 	r := new(watch.Registry)
 	r.Process()
+	r.Version(c.Host.Version)
 	r.Free("gavel_worker_disk_free_bytes", "Free space on the disk of the worker's directory.", c.Dir)
 	r.Gauge("gavel_worker_slots", "Builds that the worker runs at once.", nil, func(set watch.Set) { set(float64(c.Slots)) })
 	m = metrics{

@@ -92,6 +92,12 @@ func (p *Publisher) checkpoint(ctx context.Context) error {
 	return nil
 }
 
+// Unsigned counts the leaves of this node's log that no published checkpoint covers.
+func (p *Publisher) Unsigned() uint64 {
+	signed := p.log().Published().Size
+	return max(p.outbox.position().Leaves, signed) - signed
+}
+
 // gather collects the cosignatures of a majority of the roster in force for a note about size leaves.
 // This node's comes first, if it is in that roster.
 func (p *Publisher) gather(ctx context.Context, note []byte, origin string, size uint64, clusterKey []byte) ([]byte, error) {

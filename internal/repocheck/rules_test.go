@@ -159,6 +159,7 @@ var rooms = []room{
 	// Only tests are here: of whole farms, and of the repository.
 	{"internal/e2e", nil, nil},
 	{"internal/repocheck", nil, nil},
+	{"packaging/helm/test", nil, nil},
 	// The kits' old places, which hold their old names alone.
 	{"sandbox/sandboxtest", []string{"sandbox", "internal/testkit"}, nil},
 	{"sandbox/container/containertest", []string{"sandbox", "internal/testkit"}, nil},

@@ -39,6 +39,11 @@ func (r *Registry) Process() {
 	})
 }
 
+// Version adds the metric whose label is the program's version.
+func (r *Registry) Version(version string) {
+	r.Gauge("gavel_version_info", "Always 1. The label is the version of this node's program.", []string{"version"}, func(set Set) { set(1, version) })
+}
+
 // Free adds how many bytes are free on the disk that has dir.
 func (r *Registry) Free(name, help, dir string) {
 	r.Gauge(name, help, nil, func(set Set) {

@@ -77,6 +77,9 @@ func TestBucket(t *testing.T) {
 	if missing, err := s.Missing(ctx, all); err != nil || n != 1 || !slices.Equal(missing, all[3:]) {
 		t.Errorf("%d are swept, missing are %v: %v", n, missing, err)
 	}
+	if size, err := other.Size(ctx); err != nil || size != all[0].Size+all[1].Size+all[2].Size {
+		t.Errorf("the bucket has %d bytes: %v", size, err)
+	}
 
 	fails := func(address, want string) {
 		t.Helper()

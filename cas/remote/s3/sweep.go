@@ -41,6 +41,17 @@ func (b *bucket) Sweep(ctx context.Context, before time.Time, keep func(hash str
 	return blobs, bytes, ctx.Err()
 }
 
+// Size adds up the sizes of the blobs. It lists the whole bucket.
+func (b *bucket) Size(ctx context.Context) (bytes int64, err error) {
+	for o := range b.client.ListObjectsIter(ctx, b.at.Host, minio.ListObjectsOptions{Prefix: b.blob(""), Recursive: true}) {
+		if o.Err != nil {
+			return 0, fmt.Errorf("listing the store %s: %w", b.at, o.Err)
+		}
+		bytes += o.Size
+	}
+	return bytes, ctx.Err()
+}
+
 // sweep removes one blob, unless it was used or written again since before.
 func (b *bucket) sweep(ctx context.Context, hash string, before time.Time) (gone bool, err error) {
 	for _, object := range []string{b.use(hash), b.blob(hash)} {

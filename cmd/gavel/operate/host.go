@@ -30,7 +30,7 @@ func host(ctx context.Context, tethered bool, run func(context.Context, daemon.H
 	defer stopping()
 	started := false
 	return withRoom(func() error {
-		return run(ctx, daemon.Host{Reopen: reopen, Tell: func(c daemon.Condition, sentence string) {
+		return run(ctx, daemon.Host{Version: cli.ReadVersion().Version, Reopen: reopen, Tell: func(c daemon.Condition, sentence string) {
 			say := manager.Status
 			if !started {
 				say = manager.Ready

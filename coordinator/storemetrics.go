@@ -1,0 +1,84 @@
+package coordinator
+
+import (
+	"context"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"gavel/cas/disk"
+	"gavel/coordinator/publish"
+	"gavel/internal/retry"
+	"gavel/internal/watch"
+	"gavel/verify/tlog"
+)
+
+// A store is measured by listing it, which takes minutes if it is large. The pause after that is
+// measurePauseFactor times as long, so that measuring takes at most a hundredth of the time.
+const (
+	measureEvery       = time.Minute
+	measurePauseFactor = 100
+)
+
+// sized is a store that can measure itself.
+type sized interface {
+	Size(ctx context.Context) (bytes int64, err error)
+}
+
+// sizedDir is a directory with all files below it.
+type sizedDir string
+
+// Size implements sized.
+func (d sizedDir) Size(ctx context.Context) (bytes int64, err error) {
+	err = disk.Walk(ctx, string(d)+"/", func(_ string, info fs.FileInfo) error { // the slash follows a link to the store
+		bytes += info.Size()
+		return nil
+	})
+	return bytes, err
+}
+
+// watchStoreSize measures the store in the background. A place that cannot be measured has no value.
+func (n *node) watchStoreSize(r *watch.Registry) {
+	places := map[string]sized{"directory": sizedDir(n.stores.dir)}
+	if bucket, ok := n.stores.swept.(sized); ok {
+		places["bucket"] = bucket
+	}
+	var sizes sync.Map // of int64, by place
+	for name, place := range places {
+		n.begin(func(ctx context.Context) {
+			for pause := time.Duration(0); ctx.Err() == nil; retry.Pause(ctx, pause) {
+				began := time.Now()
+				if bytes, err := place.Size(ctx); err == nil {
+					sizes.Store(name, bytes)
+					pause = max(measureEvery, measurePauseFactor*time.Since(began))
+				} else {
+					sizes.Delete(name)
+					pause = measureEvery
+					n.log.Debug("the store was not measured", "place", name, "why", err)
+				}
+			}
+		})
+	}
+	r.Gauge("gavel_store_bytes", "Size of the store's directory, and of the blobs in its bucket, when they were last measured.", []string{"place"}, func(set watch.Set) {
+		for name, bytes := range sizes.Range {
+			set(float64(bytes.(int64)), name.(string))
+		}
+	})
+}
+
+// watchCheckpoint adds the metrics of the transparency log.
+func (n *node) watchCheckpoint(r *watch.Registry) {
+	file, began := filepath.Join(publish.LogDir(n.config.Dir), tlog.CheckpointPath), time.Now()
+	r.Gauge("gavel_checkpoint_age_seconds", "Time since this coordinator published a checkpoint of the log, or since its start if it has none.", nil, func(set watch.Set) {
+		since := began
+		if info, err := os.Stat(file); err == nil {
+			since = info.ModTime()
+		}
+		set(max(0, time.Since(since).Seconds()))
+	})
+	r.Gauge("gavel_unsigned_leaves", "Leaves of this coordinator's log that no checkpoint covers yet.", nil, func(set watch.Set) {
+		set(float64(n.evidence.Unsigned()))
+	})
+}
