@@ -6,7 +6,7 @@ import (
 	"maps"
 
 	"gavel/cmd/gavel/bazel"
-	"gavel/cmd/gavel/doctor"
+	"gavel/cmd/gavel/internal/doctor"
 	"gavel/cmd/gavel/local"
 	"gavel/cmd/gavel/operate"
 	"gavel/cmd/gavel/proof"
