@@ -68,7 +68,7 @@ type Client struct {
 	readGenesis func([]byte) ([32]byte, [][]byte, error) // nil: servers need not show who they are
 	remembered  build.Rosters                            // unchecked
 	remember    func(build.Rosters)
-	unfollow    func() // ends follow and waits for it; nil if it does not run
+	unfollow    func() // ends watch and follow and waits for them; nil if they do not run
 
 	adopting sync.Mutex // held while rosters are added
 
@@ -107,12 +107,13 @@ func Dial(ctx context.Context, o Options) (*Client, error) {
 	if c.signer != nil {
 		c.conn.authenticate(NewCredentials(c.Cluster(), AudienceFarm, c.signer))
 	}
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	var following sync.WaitGroup
+	following.Go(func() { c.conn.watch(ctx) })
 	if o.Follow {
-		ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
-		var following sync.WaitGroup
 		following.Go(func() { c.follow(ctx) })
-		c.unfollow = func() { cancel(); following.Wait() }
 	}
+	c.unfollow = func() { cancel(); following.Wait() }
 	return c, nil
 }
 

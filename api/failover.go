@@ -198,7 +198,7 @@ func (f *failover) each(ctx context.Context, method string, perTry time.Duration
 		}
 		// An answer says more than that others did not answer, or that the last try had too little time.
 		hurried := last != nil && limit < infoTimeout && !time.Now().Before(deadline)
-		if picked || len(tried) == 0 && !cas.StoreFailed(last) && !hurried {
+		if picked || len(tried) == 0 && !cas.StoreFailed(last) && !isUnfit(last) && !hurried {
 			last = err
 		}
 		if errors.Is(err, errSlow) {
@@ -250,6 +250,9 @@ func (e *unservedError) Error() string {
 	at := strings.Join(e.endpoints, ", ")
 	if cas.StoreFailed(e.last) {
 		return fmt.Sprintf("the farm at %s cannot act now: %s; builds wait until it works again", at, status.Convert(e.last).Message())
+	}
+	if isUnfit(e.last) {
+		return fmt.Sprintf("the farm at %s cannot act now: %s (see `gavel cluster status`)", at, status.Convert(e.last).Message())
 	}
 	if issuerFailed(e.last) {
 		return fmt.Sprintf("the farm at %s cannot check the token: %s; try again when its coordinators reach the issuer", at, status.Convert(e.last).Message())

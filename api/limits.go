@@ -40,6 +40,9 @@ const (
 	// connection whether it is there. So a machine that vanishes is noticed within 3 s, and a
 	// worker can renew its assignment, which lasts 4.5 or 5 s, at another coordinator.
 	probeEvery = time.Second
+	// silenceLimit is how long a coordinator may leave a question that costs nothing without an answer. A
+	// client leaves it after two such questions, if another coordinator answers.
+	silenceLimit = time.Second
 
 	// followEvery is how often a client that follows the members asks for changes, in a call of a few
 	// bytes. It asks all coordinators each surveyTurns times, which takes new connections.

@@ -73,9 +73,9 @@ func (t *Token) check(cluster [32]byte, audience string, now time.Time) error {
 	case t.Audience != audience:
 		return fmt.Errorf("%w: it is for %q, not for %q", errToken, t.Audience, audience)
 	case left < -maxClockSkew:
-		return fmt.Errorf("%w: it expired %v ago; check this machine's clock", errToken, (-left).Round(time.Second))
+		return fmt.Errorf("%w: it expired %v ago by the coordinator's clock, which says %s; check this machine's clock, and the coordinator's", errToken, (-left).Round(time.Second), now.UTC().Format(time.RFC3339))
 	case left > MaxTokenLifetime+maxClockSkew:
-		return fmt.Errorf("%w: it expires in %v, at most %v are allowed; check this machine's clock", errToken, left.Round(time.Second), MaxTokenLifetime)
+		return fmt.Errorf("%w: it expires in %v by the coordinator's clock, which says %s, and at most %v are allowed; check this machine's clock, and the coordinator's", errToken, left.Round(time.Second), now.UTC().Format(time.RFC3339), MaxTokenLifetime)
 	case build.AccountID(t.Key) != t.Account:
 		return fmt.Errorf("%w: its account is not the hash of its key", errToken)
 	}

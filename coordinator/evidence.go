@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"gavel/coordinator/publish"
@@ -28,10 +29,18 @@ func (n *node) openEvidence(ctx context.Context, g *raftfsm.Genesis, signer *key
 	if err != nil {
 		return err
 	}
-	n.evidence, err = publish.Open(publish.Config{
+	config := publish.Config{
 		Witnesses: witnesses,
 		Genesis:   g, Self: signer.ID, Dir: n.config.Dir, Cluster: cluster, Signer: signer, State: n.fsm, Blobs: files.access, Peers: links, Log: n.log,
-	})
+	}
+	n.evidence, err = publish.Open(config)
+	if errors.Is(err, tlog.ErrDamaged) && n.hasCompany() {
+		n.found.damaged.Add(1)
+		n.log.Error("the transparency log is set aside, and taken from the other coordinators", "why", err)
+		if err = n.config.setAside(n.config.evidenceFiles()...); err == nil {
+			n.evidence, err = publish.Open(config)
+		}
+	}
 	if err != nil {
 		return err
 	}

@@ -28,6 +28,25 @@ const (
 	// freshLimit bounds how long a client's first question waits for what the leader knows. It is
 	// shorter than a client waits for the answer.
 	freshLimit = 1500 * time.Millisecond
+	// fencedDelay is how late a node that turns clients away answers their first question. It is longer than
+	// the head start that a client gives its last coordinator.
+	fencedDelay = 500 * time.Millisecond
+	// mendedLasts is for how long a node that has taken its state from the others must not differ again.
+	// If it does, the cause is in its machine or its program.
+	mendedLasts = 10 * time.Minute
+
+	// The scrub reads scrubBytesPerSecond, and each blob counts for at least scrubLeastBytes: a terabyte
+	// takes a day and a half, and a million small blobs half an hour. It begins scrubFirst after the start.
+	// After a pass it rests scrubRests times as long as the pass took, within the two bounds.
+	scrubBytesPerSecond = 8 << 20
+	scrubLeastBytes     = 16 << 10
+	scrubFirst          = 10 * time.Second
+	scrubRests          = 100
+	scrubRestLeast      = 20 * time.Second
+	scrubRestMost       = 24 * time.Hour
+	// maxLostBlobs bounds the damaged blobs that the scrub asks its peers for again.
+	maxLostBlobs = 1024
+
 	// readinessEvery is how often a node checks whether there is a leader.
 	readinessEvery = 500 * time.Millisecond
 

@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"gavel/coordinator/consensus"
+	"gavel/coordinator/internal/vitals"
 	"gavel/raftfsm"
 )
 
@@ -18,6 +19,7 @@ type machine struct {
 	// to index is on disk. It is called before each snapshot, because Raft deletes the
 	// entries that a snapshot covers.
 	durable func(index uint64) error
+	hashes  *vitals.Hashes
 }
 
 var _ consensus.FSM = machine{}
@@ -25,7 +27,9 @@ var _ consensus.FSM = machine{}
 // Apply carries out one entry and returns []build.Outcome, one for each command.
 func (m machine) Apply(l *raft.Log) any {
 	defer exitAtOtherDraft()
-	return m.FSM.Apply(l.Index, l.Data)
+	outcomes := m.FSM.Apply(l.Index, l.Data)
+	m.hashes.Add(m.Applied())
+	return outcomes
 }
 
 // exitAtOtherDraft ends the process with one sentence in place of a stack trace. Raft cannot be told that
@@ -50,7 +54,9 @@ func (m machine) Snapshot() (raft.FSMSnapshot, error) {
 // Restore replaces the state with that of a snapshot.
 func (m machine) Restore(r io.ReadCloser) error {
 	defer r.Close()
-	return m.FSM.Restore(r)
+	err := m.FSM.Restore(r)
+	m.hashes.Add(m.Applied())
+	return err
 }
 
 // persisted is an encoded snapshot that is to be written.

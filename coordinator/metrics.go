@@ -28,6 +28,7 @@ type metrics struct {
 	settled  *prometheus.CounterVec
 	queued   *prometheus.HistogramVec
 	lookups  *prometheus.CounterVec
+	synced   func(time.Duration) // of a write to Raft's log; may be nil
 
 	mu   sync.Mutex
 	ends []build.ID    // builds that have settled and are not counted yet
@@ -53,6 +54,8 @@ func newMetrics(c *Config) *metrics {
 	m.registry.Version(c.Host.Version)
 	m.calls = m.registry.Counter("gavel_grpc_calls_total", "gRPC calls that have ended, by method and status code.", "method", "code")
 	m.took = m.registry.Histogram("gavel_grpc_call_seconds", "How long gRPC calls took, by method.", callBounds, "method")
+	syncs := m.registry.Histogram("gavel_disk_sync_seconds", "How long writes to Raft's log took, with their sync.", syncBounds).WithLabelValues()
+	m.synced = func(took time.Duration) { syncs.Observe(took.Seconds()) }
 	m.settled = m.registry.Counter("gavel_settled_builds_total", "Builds that have settled since this coordinator caught up, by verdict.", "verdict")
 	for verdict := build.Agreed; verdict <= build.NoBids; verdict++ {
 		m.settled.WithLabelValues(verdict.String()) // so that the first of each counts as an increase

@@ -7,13 +7,19 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/coordinator/members"
+	"gavel/internal/retry"
 )
 
 // fresh is the interceptor that has this node know as much as the leader before it answers Info. A client
 // asks that first, and each process of a user may speak to another coordinator. Without the wait,
-// `gavel status` could deny what the command before it has reported.
+// `gavel status` could deny what the command before it has reported. A node that turns clients away answers late
+// instead, because a client goes on with the coordinator that answers first.
 func (n *node) fresh(ctx context.Context, in any, call *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
-	if call.FullMethod == gavelv1.Farm_Info_FullMethodName {
+	switch {
+	case call.FullMethod != gavelv1.Farm_Info_FullMethodName:
+	case n.vitals.Load().Fenced() != nil:
+		retry.Pause(ctx, fencedDelay)
+	default:
 		n.followLeader(ctx)
 	}
 	return next(ctx, in)

@@ -13,7 +13,7 @@ import (
 	"gavel/daemon"
 )
 
-// watchReadiness reports the node as healthy when it has caught up, knows a leader, and the
+// watchReadiness reports the node as healthy when it has caught up, hears a leader, has no fault, and the
 // key generation is done.
 func (n *node) watchReadiness(ctx context.Context) {
 	ready := false
@@ -50,6 +50,9 @@ func (n *node) condition(info *gavelv1.InfoResponse, err error) (daemon.Conditio
 		return daemon.Waiting, status.Convert(err).Message()
 	}
 	if err := n.stores.Trouble(); err != nil {
+		return daemon.Waiting, err.Error()
+	}
+	if err := n.vitals.Load().Fault(); err != nil && n.catchUp.reached.Load() {
 		return daemon.Waiting, err.Error()
 	}
 	raft := n.catchUp.raft.Load()

@@ -27,6 +27,7 @@ import (
 	"gavel/cas/server"
 	"gavel/coordinator/consensus"
 	"gavel/coordinator/duty"
+	"gavel/coordinator/internal/vitals"
 	"gavel/coordinator/publish"
 	"gavel/coordinator/service"
 	"gavel/coordinator/window"
@@ -49,13 +50,18 @@ func RunIn(ctx context.Context, c Config, in Surroundings) error {
 	if err := c.validate(); err != nil {
 		return fmt.Errorf("starting coordinator: %w", err)
 	}
-	n, err := start(ctx, c, in.orMachine())
+	return runMending(ctx, c, in.orMachine())
+}
+
+// runOnce starts a node, runs it and stops it.
+func runOnce(ctx context.Context, c Config, in Surroundings, found *findings) error {
+	n, err := start(ctx, c, in, found)
 	if err != nil {
 		return fmt.Errorf("starting coordinator %s: %w", c.Name, err)
 	}
 	n.log.Info("serving", "address", n.listener.Addr().String(), "cluster", fmt.Sprintf("%x", n.cluster[:6]))
 	n.progress.Set(daemon.Waiting, "it has started")
-	go n.watchReadiness(ctx)
+	n.begin(n.watchReadiness)
 	select {
 	case <-ctx.Done():
 		if n.members.raft.Load().Resign() {
@@ -65,6 +71,10 @@ func RunIn(ctx context.Context, c Config, in Surroundings) error {
 		if errors.Is(err, ErrRemoved) && n.catchUp.reached.Load() {
 			n.log.Warn(err.Error())
 			return n.stop()
+		}
+		if errors.Is(err, vitals.ErrOdd) {
+			n.found.damaged.Add(n.members.raft.Load().Damages())
+			err = errors.Join(err, n.markOdd(err))
 		}
 		err = fmt.Errorf("coordinator %s: %w", c.Name, err)
 	}
@@ -92,6 +102,12 @@ type node struct {
 	fsm        *raftfsm.FSM
 	health     *health.Server
 	catchUp    catchUp
+	vitals     atomic.Pointer[vitals.Monitor] // nil while the node starts
+	hashes     vitals.Hashes
+	callers    callers
+	scrubber   scrubber
+	found      *findings
+	odd        bool // it has started without the state that it had
 	copies     []copying
 	progress   *daemon.Progress
 	metrics    *metrics
@@ -117,8 +133,8 @@ type commandKey struct{ *keys.Signer }
 func (k commandKey) PublicPKIX() []byte { return k.Public }
 
 // start starts a node. If it fails, it stops the parts that were already started.
-func start(ctx context.Context, c Config, in Surroundings) (_ *node, err error) {
-	n := &node{config: c, in: in, progress: daemon.NewProgress(c.Host), metrics: newMetrics(&c), failed: make(chan error, 2)}
+func start(ctx context.Context, c Config, in Surroundings, found *findings) (_ *node, err error) {
+	n := &node{config: c, in: in, found: found, progress: daemon.NewProgress(c.Host), metrics: newMetrics(&c), failed: make(chan error, 2)}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, n.stop())
@@ -164,6 +180,9 @@ func start(ctx context.Context, c Config, in Surroundings) (_ *node, err error) 
 	if err := n.openMembership(g, signer.ID); err != nil {
 		return nil, err
 	}
+	if err := n.discardState(); err != nil {
+		return nil, err
+	}
 	files, err := n.openStores()
 	if err != nil {
 		return nil, err
@@ -180,6 +199,7 @@ func start(ctx context.Context, c Config, in Surroundings) (_ *node, err error) 
 	}
 	n.onStop(raft.Close)
 	n.members.raft.Store(raft)
+	n.openVitals(raft)
 	if err := n.watchRaft(raft); err != nil {
 		return nil, err
 	}
@@ -219,7 +239,7 @@ func ignoreClosed(err error) error {
 func (n *node) openConsensus(g *raftfsm.Genesis, links *peers) (*consensus.Node, error) {
 	c := &n.config
 	config := consensus.Config{
-		Dir: filepath.Join(c.Dir, "raft"), Name: c.Name, Bind: c.RaftListen, FSM: machine{n.fsm, n.evidence.Durable}, Forwarder: links, Log: raftLog(n.log),
+		Dir: filepath.Join(c.Dir, "raft"), Name: c.Name, Bind: c.RaftListen, FSM: machine{n.fsm, n.evidence.Durable, &n.hashes}, Forwarder: links, Log: raftLog(n.log),
 		Tick: time.Duration(g.Params.TickMillis) * time.Millisecond,
 		Pending: func() (pending bool) {
 			n.fsm.Read(func(s *raftfsm.State) { _, pending = s.NextDeadline() })
@@ -232,8 +252,13 @@ func (n *node) openConsensus(g *raftfsm.Genesis, links *peers) (*consensus.Node,
 			})
 			return left
 		},
-		// No deadline may pass while workers can neither fetch nor deliver.
-		Paused:   func() bool { return n.stores.Outage() != nil },
+		// No deadline may pass while workers can neither fetch nor deliver, or cannot reach the leader.
+		Paused: func() bool {
+			v := n.vitals.Load()
+			return n.stores.Outage() != nil || v != nil && v.Deaf()
+		},
+		Discard:  n.odd,
+		Synced:   n.metrics.synced,
 		OpenDisk: n.in.OpenDisk,
 		Find:     links.find, Joins: n.members.joined(), Prepared: c.Prepared || exists(c.companyMark()),
 	}
@@ -262,12 +287,15 @@ func (n *node) openConsensus(g *raftfsm.Genesis, links *peers) (*consensus.Node,
 // openService starts the duties and the gRPC server.
 func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers, files *stores, raft *consensus.Node) error {
 	c := &n.config
-	archive, err := duty.OpenArchive(filepath.Join(c.Dir, "archive.db"))
+	archive, err := duty.OpenArchive(c.archiveFile())
 	if err != nil {
 		return err
 	}
 	n.onStop(archive.Close)
 	n.archive = archive
+	if err := n.finishDiscard(); err != nil {
+		return err
+	}
 	sealKey, err := seal.ReadKey(c.SealKey)
 	if err != nil {
 		return fmt.Errorf("loading the sealing key: %w", err)
@@ -284,7 +312,7 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 		Name: c.Name, Address: c.self().Address, Signer: commandKey{signer}, RemoteKey: strings.Contains(c.Key, "://"), FSM: n.fsm, Consensus: raft, Duties: duties,
 		Archive: archive, Members: links.Set, Seats: raft.Seats, Changing: n.members.changing, Behind: n.members.storeBehind,
 		Blobs: files.access, Names: files.names, Evidence: n.evidence, LogURL: c.logURL(), Logs: files.logs, Stores: files, Log: n.log,
-		Early: c.early(), Direct: c.LocalDirect, Certificate: n.grpcMux.Foreign,
+		Early: c.early(), Direct: c.LocalDirect, Certificate: n.grpcMux.Foreign, Faults: n.faults,
 	})
 	n.onStop(n.service.Finder().Close)
 	n.answers.Farm = n.service
@@ -297,6 +325,8 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 		}
 	})
 	n.begin(func(ctx context.Context) { n.catchUp.await(ctx, raft) })
+	n.begin(n.watchVitals)
+	n.begin(n.scrub)
 	n.begin(duties.Run)
 	n.begin(n.countSettled)
 	n.begin(n.evidence.Run)
@@ -337,8 +367,9 @@ func (n *node) begin(loop func(context.Context)) {
 
 // serve registers all gRPC services and answers calls until the node stops.
 func (n *node) serve(reapi *door.Door, storage *server.Server) {
+	n.callers.TransportCredentials = localuser.Credentials(secure.Serving(n.grpcMux), n.in.UserOf)
 	g := grpc.NewServer(slices.Concat(flow.Server(), []grpc.ServerOption{
-		grpc.Creds(localuser.Credentials(secure.Serving(n.grpcMux), n.in.UserOf)),
+		grpc.Creds(&n.callers),
 		grpc.NumStreamWorkers(streamWorkers),
 		grpc.ChainUnaryInterceptor(n.metrics.unary, n.fresh, n.catchUp.unary), grpc.ChainStreamInterceptor(n.metrics.stream, n.catchUp.stream),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: idlePing, Timeout: pingTimeout}),
@@ -347,6 +378,7 @@ func (n *node) serve(reapi *door.Door, storage *server.Server) {
 	n.health.SetServingStatus("", grpc_health_v1.HealthCheckResponse_NOT_SERVING)
 	grpc_health_v1.RegisterHealthServer(g, n.health)
 	n.service.Register(g)
+	n.vitals.Load().Register(g)
 	gavelv1.RegisterAnswersServer(g, n.answers)
 	gavelv1.RegisterMembershipServer(g, &entrance{membership: n.members})
 	storage.Register(g)

@@ -67,11 +67,6 @@ func (n *node) openWindow() {
 		Log:    n.log,
 
 		Certificate: n.encryption.certificate.Certificate[0],
-		Behind: func() error {
-			if n.catchUp.reached.Load() {
-				return nil
-			}
-			return n.catchUp.behind()
-		},
+		Behind:      n.catchUp.refusal,
 	}))
 }

@@ -12,6 +12,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
+	"gavel/internal/diskprobe"
 	"gavel/internal/retry"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -82,6 +83,7 @@ func assignmentOf(m *gavelv1.Lease, farmMillis int64) (assignment, error) {
 type workshop struct {
 	id, farm   build.ID
 	cluster    Farm
+	disk       *diskprobe.Probe
 	stateDB    records
 	executor   Executor
 	blobs      blobs

@@ -59,7 +59,7 @@ func (w *workshop) renew(ctx context.Context, l assignment) (stop func()) {
 	beating.Go(func() {
 		if await(ctx, l.due) == nil {
 			// After a restart the assignment may be about to expire.
-			defer heartbeat{w.cluster, w.log}.start(ctx, l.build, l.id, l.timeoutMillis, l.due == nil && l.leftMillis < l.timeoutMillis/2)()
+			defer heartbeat{diskBound{w.cluster, w.disk}, w.log}.start(ctx, l.build, l.id, l.timeoutMillis, l.due == nil && l.leftMillis < l.timeoutMillis/2)()
 			<-ctx.Done()
 		}
 	})

@@ -4,6 +4,13 @@ import "time"
 
 // Bounds on what a worker reads, holds and waits for.
 const (
+	// diskSpareBytes is the free space below which a worker takes no work. diskHungLimit is how long a small
+	// write without a sync may take before the worker stops renewing its assignments, and diskLookEvery how
+	// often it looks at both.
+	diskSpareBytes = 16 << 20
+	diskHungLimit  = 3 * time.Second
+	diskLookEvery  = 250 * time.Millisecond
+
 	maxConfigBytes = 64 << 10
 
 	// maxTasks bounds the tasks at one time. If the farm asks for more, the worker begins

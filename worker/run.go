@@ -226,8 +226,9 @@ func (w *worker) connect(farm build.ID, rs records, from blobs, to Farm, lodge l
 	case c.PricePerSecond != nil:
 		price = secondPrice(*c.PricePerSecond)
 	}
+	w.disk.Dir, w.disk.Spare = c.Dir, diskSpareBytes
 	w.cluster = p.Farm
-	w.uploader = &deliverer{cluster: p.Farm, stateDB: rs, blobs: from, kept: w.kept, slots: newSlots(uploadsAtOnce), log: w.log}
+	w.uploader = &deliverer{cluster: p.Farm, disk: &w.disk, stateDB: rs, blobs: from, kept: w.kept, slots: newSlots(uploadsAtOnce), log: w.log}
 	w.duties = newDuties(w.log, w.nudge)
 	w.bidder = &bidder{
 		standing: standing{action: (*escrow.Credits)(c.Ask), second: (*escrow.Credits)(c.AskPerSecond), rate: c.rate(), capacity: c.AskCapacity, slots: c.Slots},
@@ -237,7 +238,7 @@ func (w *worker) connect(farm build.ID, rs records, from blobs, to Farm, lodge l
 		class:   func() string { return w.toolbox.look().class(w.rules()) },
 	}
 	w.workshop = &workshop{
-		id: id, farm: farm, cluster: p.Farm, stateDB: rs, executor: p.Executor, blobs: from, attester: a, classes: w, lodge: lodge,
+		id: id, farm: farm, cluster: p.Farm, disk: &w.disk, stateDB: rs, executor: p.Executor, blobs: from, attester: a, classes: w, lodge: lodge,
 		estimates: estimator{rs}, slots: newSlots(c.Slots), neighbours: beside, kept: w.kept, answers: newAnswers(), log: w.log,
 		logs: newLogStore(filepath.Join(c.Dir, "logs"), p.Farm, w.log), metrics: w.metrics,
 	}

@@ -10,6 +10,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
+	"gavel/internal/diskprobe"
 	"gavel/internal/retry"
 	"gavel/raftfsm/build"
 )
@@ -34,6 +35,7 @@ type uploader interface {
 // deliverer uploads kept outputs. Nothing else in this package writes to the farm's store.
 type deliverer struct {
 	cluster Farm
+	disk    *diskprobe.Probe
 	stateDB records
 	blobs   blobs
 	kept    *kept
@@ -49,7 +51,7 @@ func (d *deliverer) Upload(ctx context.Context, u upload) error {
 			return err
 		} else if found {
 			// The delivery is an assignment too, which needs heartbeats.
-			defer heartbeat{d.cluster, d.log}.start(ctx, u.build, u.assignment, r.LeaseMillis, true)()
+			defer heartbeat{diskBound{d.cluster, d.disk}, d.log}.start(ctx, u.build, u.assignment, r.LeaseMillis, true)()
 		}
 	}
 	release, err := d.slots.take(ctx)

@@ -12,6 +12,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/daemon"
+	"gavel/internal/diskprobe"
 	"gavel/internal/retry"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -37,6 +38,7 @@ type worker struct {
 	log      *slog.Logger
 	progress *daemon.Progress
 	metrics  metrics
+	disk     diskprobe.Probe
 
 	deferred deferrals // by loop
 
@@ -78,6 +80,7 @@ func (w *worker) loop(ctx context.Context) {
 	var background sync.WaitGroup
 	background.Go(func() { w.follow(ctx) })
 	background.Go(func() { w.watchRoots(ctx) })
+	background.Go(func() { w.watchDisk(ctx) })
 	background.Go(func() { w.toolbox.watch(ctx) })
 	background.Go(func() { w.toolbox.walk(ctx) })
 	background.Go(func() { w.housekeep(ctx) })
@@ -111,9 +114,7 @@ func (w *worker) follow(ctx context.Context) {
 				break
 			}
 			w.connected.Store(true)
-			if told, _ := w.hasTold(); told != 0 {
-				w.progress.Set(daemon.Ready, takesBuilds)
-			}
+			w.showReady()
 			w.hear(a)
 		}
 		w.connected.Store(false)
@@ -272,6 +273,9 @@ func (w *worker) hasTold() (told, offer uint64) {
 
 // hello tells the farm that the worker is there and which platforms it offers.
 func (w *worker) hello(ctx context.Context) error {
+	if err := w.disk.Hung(diskHungLimit); err != nil {
+		return fmt.Errorf("%w until the disk works: %w", errWaits, err)
+	}
 	platforms, offer := w.offered()
 	m := &build.Update{Platforms: platforms, MinFee: escrow.Credits(w.config.MinFee), Draining: w.latest.Load().Draining}
 	if _, err := w.cluster.Do(ctx, build.TypeUpdate, m); err != nil {
@@ -306,7 +310,9 @@ func (w *worker) readRoots(ctx context.Context) error {
 	if w.images != nil {
 		roots = append(roots, build.PlatformImages)
 	}
-	slices.Sort(roots)
+	if slices.Sort(roots); w.disk.Failure() != nil {
+		roots = nil
+	}
 	if len(roots) > build.MaxPlatforms {
 		w.log.Warn("more roots than a worker can offer; the first are offered", "roots", len(roots), "offered", build.MaxPlatforms)
 		roots = roots[:build.MaxPlatforms]

@@ -62,7 +62,12 @@ type Config struct {
 	Joins bool
 	// Prepared refuses an empty Dir that Prepare did not make. Joins does too.
 	Prepared bool
-	FSM      FSM
+	// Discard drops the log and the snapshots, because the state that follows from them is wrong. The
+	// leader sends them again.
+	Discard bool
+	// Synced, if set, is told how long each write to the log took.
+	Synced func(time.Duration)
+	FSM    FSM
 	// Forwarder is used by a follower to reach the leader.
 	Forwarder Forwarder
 	// Pending reports whether the applied state waits for a certain farm time. The leader

@@ -2,6 +2,7 @@ package consensus
 
 import (
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 )
@@ -16,6 +17,8 @@ type gate struct {
 	once   sync.Once
 
 	founding *founding
+	store    *store
+	owing    atomic.Bool // the log is shorter than it once was (mending.go)
 
 	running chan struct{} // closed once raft is set
 	raft    *raft.Raft    // read after running
@@ -25,11 +28,12 @@ type gate struct {
 	turned     chan struct{} // closed at the next change of installing; guarded by mu
 }
 
-func newGate(t transport, f *founding) *gate {
+func newGate(t transport, f *founding, st *store) *gate {
 	g := &gate{
-		transport: t, founding: f, rpcs: make(chan raft.RPC), closed: make(chan struct{}),
+		transport: t, founding: f, store: st, rpcs: make(chan raft.RPC), closed: make(chan struct{}),
 		running: make(chan struct{}), turned: make(chan struct{}),
 	}
+	g.owing.Store(st.owes())
 	go g.receive()
 	return g
 }
@@ -44,9 +48,9 @@ func (g *gate) attach(r *raft.Raft) {
 func (g *gate) Consumer() <-chan raft.RPC { return g.rpcs }
 
 // RequestPreVote implements raft.WithPreVote. Raft asks for votes only after a majority of
-// pre-votes, so the refusal here prevents every election.
+// pre-votes, so the refusal here prevents every election. A node that cannot write leaves the lead to others.
 func (g *gate) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
-	if !g.founding.done() {
+	if _, failure := g.store.bolt.trouble(); !g.founding.done() || failure != nil {
 		return nil // not granted
 	}
 	return g.transport.RequestPreVote(id, target, args, resp)
@@ -85,6 +89,12 @@ func (g *gate) take(rpc raft.RPC) {
 		g.vote(rpc, &m.RPCHeader)
 	case *raft.RequestPreVoteRequest:
 		g.vote(rpc, &m.RPCHeader)
+	case *raft.TimeoutNowRequest:
+		if g.owing.Load() {
+			rpc.Respond(nil, errOwed)
+			return
+		}
+		g.pass(rpc)
 	case *raft.InstallSnapshotRequest:
 		g.install(rpc, m)
 	case *raft.AppendEntriesRequest:

@@ -60,8 +60,11 @@ func (g *gate) vote(rpc raft.RPC, h *raft.RPCHeader) {
 	case <-g.closed:
 		return
 	}
+	if g.voteOwing(rpc) {
+		return
+	}
 	c, servers := g.founding.config, serversOf(g.raft)
-	if _, listed := serverOf(servers, c.id()); c.Joins && !listed {
+	if _, listed := serverOf(servers, c.id()); c.Joins && !listed && !g.owing.Load() {
 		rpc.Respond(nil, errUnlisted)
 		return
 	}

@@ -98,6 +98,27 @@ const (
 	// writePause is the pause before a write of term or votes that failed is tried again.
 	writePause = 200 * time.Millisecond
 
+	// stallElections is for how many election timeouts a leader's write may hang before the leader falls
+	// silent. A follower's write that takes one such timeout already costs the leader that follower.
+	stallElections = 2
+
+	// failureLasts is for how long a write that failed counts as a fault of the disk.
+	failureLasts = 5 * time.Second
+
+	// triesApart is the longest pause between two tries of a caller that still waits for a decision.
+	triesApart = 2 * time.Second
+
+	// never is the election timeout of a node whose log is shorter than it once was, and repayEvery how
+	// often that node looks at its log.
+	never      = 100 * 365 * 24 * time.Hour
+	repayEvery = 100 * time.Millisecond
+
+	// maxDamagedRun bounds how far beyond a damaged entry the log is searched for further ones.
+	maxDamagedRun = 1 << 16
+
+	// scrubEvery is the pause between two readings of the newest snapshot and the entries after it.
+	scrubEvery = time.Minute
+
 	// lockTimeout is how long to wait for a log that another process holds. A killed
 	// process releases it sooner.
 	lockTimeout = 5 * time.Second

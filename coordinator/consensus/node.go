@@ -25,10 +25,12 @@ type Node struct {
 	config    Config
 	raft      *raft.Raft
 	store     *store
+	gate      *gate
+	undecided undecided
 	founding  *founding
 	counted   *counted
 	notifier  *notifier
-	failed    chan error // buffered; gets at most one error, from founding
+	failed    chan error // buffered; gets at most one error each from founding and repay
 	calls     chan *call
 	barriers  barriers
 	ctx       context.Context // ends when Close begins
@@ -71,6 +73,10 @@ func Open(c Config) (*Node, error) {
 	if err != nil {
 		return nil, fmt.Errorf("starting node %s: %w", c.Name, err)
 	}
+	st.bolt.synced = c.Synced
+	if err := st.mend(&c); err != nil {
+		return nil, errors.Join(fmt.Errorf("starting node %s: %w", c.Name, err), st.bolt.Close())
+	}
 	trans, err := newTransport(&c, c.Log)
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("starting node %s: %w", c.Name, err), st.bolt.Close())
@@ -79,18 +85,22 @@ func Open(c Config) (*Node, error) {
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("starting node %s: %w", c.Name, err), trans.Close(), st.bolt.Close())
 	}
-	g := newGate(trans, f)
+	g := newGate(trans, f, st)
 	if err := f.look(trans); err != nil {
 		return nil, errors.Join(fmt.Errorf("starting node %s: %w", c.Name, err), g.Close(), st.bolt.Close())
 	}
 	fsm := newCounted(c.FSM, trans.commits)
-	r, err := raft.NewRaft(c.raft(), fsm, st.log, st.stable, st.snapshots, g)
+	rc := c.raft()
+	if g.owing.Load() {
+		rc.HeartbeatTimeout, rc.ElectionTimeout = never, never
+	}
+	r, err := raft.NewRaft(rc, fsm, st.log, st.stable, st.snapshots, g)
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("starting node %s: starting raft: %w", c.Name, err), g.Close(), st.bolt.Close())
 	}
 	g.attach(r)
 	n := &Node{
-		config: c, raft: r, store: st, founding: f, counted: fsm, notifier: trans.notifier, failed: make(chan error, 1),
+		config: c, raft: r, store: st, gate: g, founding: f, counted: fsm, notifier: trans.notifier, failed: make(chan error, 2),
 		barriers: barriers{hurry: make(chan struct{}, 1)},
 		calls:    make(chan *call, maxQueuedCalls), batching: make(chan struct{}), stopped: make(chan struct{}),
 		observations: make(chan raft.Observation, 16), changed: make(chan struct{}),
@@ -122,6 +132,9 @@ func found(c *Config, st *store, trans transport) (*founding, error) {
 	last, err := st.log.LastIndex()
 	if err != nil {
 		return nil, fmt.Errorf("reading the raft log: %w", err)
+	}
+	if st.owed != (position{}) { // the log may be empty, but term and vote are there
+		return f, nil
 	}
 	if last == 0 && (c.Joins || c.Prepared) {
 		if err := checkPrepared(st); err != nil {
@@ -170,6 +183,10 @@ func (n *Node) start(trans transport) {
 	})
 	n.loops.Go(func() { n.ticker.run(n.ctx) })
 	n.loops.Go(func() { n.compact(n.ctx) })
+	n.loops.Go(func() { n.scrub(n.ctx) })
+	if n.gate.owing.Load() {
+		n.loops.Go(func() { n.repay(n.ctx) })
+	}
 }
 
 // LeaderName returns the name of the leader, or "" if none is known.
@@ -206,12 +223,15 @@ func (n *Node) LeaderChanged() <-chan struct{} {
 // Leader returns the present leader, as far as this node knows.
 func (n *Node) Leader() (Peer, bool) {
 	_, id := n.raft.LeaderWithID()
+	if n.gate.silent() {
+		return Peer{}, false
+	}
 	return n.config.find(string(id))
 }
 
 // Leads reports whether this node believes that it is the leader. There may already be a
 // newer one.
-func (n *Node) Leads() bool { return n.raft.State() == raft.Leader }
+func (n *Node) Leads() bool { return n.raft.State() == raft.Leader && !n.gate.silent() }
 
 // Status is this node's own view of the cluster. It has no applied index: raft counts an
 // entry as applied too early, and the FSM knows the right one.
@@ -227,7 +247,9 @@ func (n *Node) Status() Status {
 	s := Status{Term: n.raft.CurrentTerm(), Leader: leader}
 	switch n.raft.State() {
 	case raft.Leader:
-		s.State = "leader"
+		if s.State = "leader"; n.gate.silent() {
+			s.State = "follower" // as it will be when its disk answers
+		}
 	case raft.Follower:
 		s.State = "follower"
 	case raft.Candidate:

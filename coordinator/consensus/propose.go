@@ -173,8 +173,9 @@ func (n *Node) gather(first *call) (batch []*call, next *call) {
 // leader.
 func (n *Node) decide(batch []*call) {
 	if n.raft.State() == raft.Leader {
-		commands := concat(batch)
-		outcomes, index, err := n.leadInTime(commands)
+		n.undecided.begin()
+		outcomes, index, err := n.leadInTime(concat(batch))
+		n.undecided.end(err)
 		answer(batch, outcomes, index, false, err)
 		return
 	}
@@ -188,7 +189,9 @@ func (n *Node) decide(batch []*call) {
 	}
 	answer(direct, nil, 0, false, fmt.Errorf("%w: node %s does not lead", ErrNoLeader, n.config.Name))
 	if len(own) > 0 {
+		n.undecided.begin()
 		outcomes, index, err := n.forward(concat(own))
+		n.undecided.end(err)
 		answer(own, outcomes, index, true, err)
 	}
 }

@@ -8,11 +8,14 @@ import (
 
 // Resign hands the lead to another voter before a planned stop, so that the cluster need not wait for
 // an election timeout. It reports whether it did, and takes at most as long as that timeout.
-func (n *Node) Resign() bool {
+func (n *Node) Resign() bool { return n.HandOver(func(string) bool { return true }) }
+
+// HandOver is Resign to a voter whose Raft id suits.
+func (n *Node) HandOver(suits func(id string) bool) bool {
 	ctx, cancel := context.WithTimeout(n.ctx, n.config.Timing.Election)
 	defer cancel()
 	for _, s := range n.Seats() {
-		if !n.Leads() || !s.Votes || !n.follows(s.ID) {
+		if !n.Leads() || !s.Votes || !n.follows(s.ID) || !suits(s.ID) {
 			continue
 		}
 		done := make(chan error, 1)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -15,10 +16,14 @@ import (
 
 // store holds a node's files: DIR/raft.db with log and votes, and DIR/snapshots.
 type store struct {
-	bolt      Disk
+	path      string // of raft.db
+	bolt      *watchedDisk
 	stable    *steadfast
-	log       raft.LogStore // bolt through reaching, with a cache of the newest entries
-	snapshots raft.SnapshotStore
+	log       raft.LogStore      // bolt through reaching, with a cache of the newest entries
+	snapshots raft.SnapshotStore // the newest of files
+	files     raft.SnapshotStore
+	owed      position // see mending.go; it does not change once raft runs
+	damaged   atomic.Uint64
 }
 
 func openStore(dir string, open func(raftboltdb.Options) (Disk, error), log hclog.Logger) (*store, error) {
@@ -26,7 +31,7 @@ func openStore(dir string, open func(raftboltdb.Options) (Disk, error), log hclo
 		return nil, fmt.Errorf("creating the raft directory: %w", err)
 	}
 	path := filepath.Join(dir, "raft.db")
-	bolt, err := open(raftboltdb.Options{
+	file, err := open(raftboltdb.Options{
 		Path: path,
 		BoltOptions: &bbolt.Options{
 			Timeout: lockTimeout,
@@ -42,16 +47,14 @@ func openStore(dir string, open func(raftboltdb.Options) (Disk, error), log hclo
 	if err != nil {
 		return nil, fmt.Errorf("opening the raft log %s: %w", path, err)
 	}
+	bolt := &watchedDisk{Disk: checksummed{file}, rotten: make(chan struct{}, 1)}
 	snapshots, err := raft.NewFileSnapshotStoreWithLogger(dir, snapshotsKept, log)
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("opening the snapshots in %s: %w", dir, err), bolt.Close())
-	}
-	if err := setAside(dir, snapshots, bolt, log); err != nil {
-		return nil, errors.Join(err, bolt.Close())
 	}
 	cache, err := raft.NewLogCache(logCacheEntries, reaching{bolt, snapshots})
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("caching the raft log: %w", err), bolt.Close())
 	}
-	return &store{bolt: bolt, stable: newSteadfast(bolt, log), log: cache, snapshots: newest{snapshots}}, nil
+	return &store{path: path, files: snapshots, bolt: bolt, stable: newSteadfast(bolt, log), log: cache, snapshots: newest{snapshots}}, nil
 }

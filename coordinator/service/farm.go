@@ -246,6 +246,9 @@ func (s *Server) ownStatus() *gavelv1.NodeStatus {
 	out := &gavelv1.NodeStatus{Name: s.Name, State: c.State, Index: index, StateHash: hash[:], Term: c.Term, Leader: c.Leader.Name, Address: s.Address, Id: raw(s.id)}
 	out.StoreTrouble, out.StoreBehind = s.aboutStore(StoreHealth.Trouble), s.Behind != nil && s.Behind()
 	s.FSM.Read(func(st *raftfsm.State) { out.FarmMillis = st.Now() })
+	if s.Faults != nil {
+		out.Faults, out.StateDiffers = s.Faults()
+	}
 	if s.Changing != nil {
 		out.Changing = s.Changing()
 	}

@@ -84,9 +84,10 @@ type Config struct {
 	Archive   Archive
 	Peers     []Peer // of a cluster that never changes; unused if Members is set
 	Members   *members.Set
-	Seats     func() []consensus.Seat // Raft's configuration; may be nil
-	Changing  func() string           // what a change of members waits for; may be nil
-	Behind    func() bool             // see NodeStatus.StoreBehind; may be nil
+	Seats     func() []consensus.Seat                  // Raft's configuration; may be nil
+	Changing  func() string                            // what a change of members waits for; may be nil
+	Behind    func() bool                              // see NodeStatus.StoreBehind; may be nil
+	Faults    func() (all []string, stateDiffers bool) // see NodeStatus; may be nil
 	Blobs     *Blobs
 	Names     *names.Table // of blobs by BLAKE3
 	Evidence  Evidence

@@ -72,6 +72,7 @@ var rooms = []room{
 	{"internal/assurance", nil, nil},
 	{"internal/statement", append([]string{"raftfsm", "verify"}, leaves...), nil},
 	{"internal/toolstamp", nil, []string{"golang.org/x/sys"}},
+	{"internal/diskprobe", nil, []string{"golang.org/x/sys"}},
 	{"internal/assured", append([]string{"api/gavel", "cas"}, pureLeaves...), protocol},
 	{"internal/answers", []string{"internal/reapi/pipeline", "cas", "raftfsm", "api", "coordinator/members", "coordinator/service", "internal/assurance", "internal/assured"}, append([]string{"go.etcd.io/bbolt"}, protocol...)},
 	{"internal/sizing", append([]string{"api/action", "api/gavel", "api/words", "sandbox"}, pureLeaves...), nil},
@@ -93,7 +94,7 @@ var rooms = []room{
 	{"internal/localuser", nil, []string{"golang.org/x/sys", "google.golang.org/grpc"}},
 	{"raftfsm/build", pureLeaves[:5], nil},
 	{"coordinator", []string{"raftfsm", "api", "cas", "daemon", "internal", "verify"}, anything},
-	{"worker", append([]string{"internal/annex", "internal/salted", "internal/toolstamp", "sandbox", "verify", "cas", "api", "daemon", "internal/format", "internal/watch"}, pureLeaves...), anything},
+	{"worker", append([]string{"internal/annex", "internal/salted", "internal/toolstamp", "internal/diskprobe", "sandbox", "verify", "cas", "api", "daemon", "internal/format", "internal/watch"}, pureLeaves...), anything},
 	// What both of them are as processes; it knows no farm.
 	{"daemon", []string{"internal/watch", "daemon/metrics"}, []string{"golang.org/x/sys"}},
 	{"daemon/metrics", []string{"internal/watch"}, []string{"github.com/prometheus/client_golang"}},

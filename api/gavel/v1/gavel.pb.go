@@ -3675,12 +3675,14 @@ type NodeStatus struct {
 	// For each number of the rules of the market from 2 on that the node knows, its signature that
 	// it does, which the command that switches to them carries. None: a release without numbers.
 	KnownRules    [][]byte `protobuf:"bytes,10,rep,name=known_rules,json=knownRules,proto3" json:"known_rules,omitempty"`
-	Id            []byte   `protobuf:"bytes,11,opt,name=id,proto3" json:"id,omitempty"`                                         // the coordinator's account
-	StoreTrouble  string   `protobuf:"bytes,30,opt,name=store_trouble,json=storeTrouble,proto3" json:"store_trouble,omitempty"` // why its store does not work; empty if it does
-	Standing      string   `protobuf:"bytes,12,opt,name=standing,proto3" json:"standing,omitempty"`                             // candidate, ready, member, removing, leaving; in the answer of Cluster
-	Changing      string   `protobuf:"bytes,13,opt,name=changing,proto3" json:"changing,omitempty"`                             // what a change of members waits for, as this node sees it; empty if none is under way
-	Votes         bool     `protobuf:"varint,14,opt,name=votes,proto3" json:"votes,omitempty"`                                  // in Raft; in the answer of Cluster
-	StoreBehind   bool     `protobuf:"varint,15,opt,name=store_behind,json=storeBehind,proto3" json:"store_behind,omitempty"`   // its store may lack what was written before the last change of members
+	Id            []byte   `protobuf:"bytes,11,opt,name=id,proto3" json:"id,omitempty"`                                           // the coordinator's account
+	StoreTrouble  string   `protobuf:"bytes,30,opt,name=store_trouble,json=storeTrouble,proto3" json:"store_trouble,omitempty"`   // why its store does not work; empty if it does
+	Standing      string   `protobuf:"bytes,12,opt,name=standing,proto3" json:"standing,omitempty"`                               // candidate, ready, member, removing, leaving; in the answer of Cluster
+	Changing      string   `protobuf:"bytes,13,opt,name=changing,proto3" json:"changing,omitempty"`                               // what a change of members waits for, as this node sees it; empty if none is under way
+	Votes         bool     `protobuf:"varint,14,opt,name=votes,proto3" json:"votes,omitempty"`                                    // in Raft; in the answer of Cluster
+	StoreBehind   bool     `protobuf:"varint,15,opt,name=store_behind,json=storeBehind,proto3" json:"store_behind,omitempty"`     // its store may lack what was written before the last change of members
+	Faults        []string `protobuf:"bytes,230,rep,name=faults,proto3" json:"faults,omitempty"`                                  // what is wrong with it, or as it sees it with others, a sentence each
+	StateDiffers  bool     `protobuf:"varint,231,opt,name=state_differs,json=stateDiffers,proto3" json:"state_differs,omitempty"` // its state hash and that of another coordinator differ after the same entry
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3823,6 +3825,20 @@ func (x *NodeStatus) GetVotes() bool {
 func (x *NodeStatus) GetStoreBehind() bool {
 	if x != nil {
 		return x.StoreBehind
+	}
+	return false
+}
+
+func (x *NodeStatus) GetFaults() []string {
+	if x != nil {
+		return x.Faults
+	}
+	return nil
+}
+
+func (x *NodeStatus) GetStateDiffers() bool {
+	if x != nil {
+		return x.StateDiffers
 	}
 	return false
 }
@@ -7286,7 +7302,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x06leader\x18\x01 \x01(\tR\x06leader\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12*\n" +
 	"\x05nodes\x18\x03 \x03(\v2\x14.gavel.v1.NodeStatusR\x05nodes\"\x0f\n" +
-	"\rStatusRequest\"\xaf\x03\n" +
+	"\rStatusRequest\"\xee\x03\n" +
 	"\n" +
 	"NodeStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
@@ -7308,7 +7324,9 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\bstanding\x18\f \x01(\tR\bstanding\x12\x1a\n" +
 	"\bchanging\x18\r \x01(\tR\bchanging\x12\x14\n" +
 	"\x05votes\x18\x0e \x01(\bR\x05votes\x12!\n" +
-	"\fstore_behind\x18\x0f \x01(\bR\vstoreBehind\"\x10\n" +
+	"\fstore_behind\x18\x0f \x01(\bR\vstoreBehind\x12\x17\n" +
+	"\x06faults\x18\xe6\x01 \x03(\tR\x06faults\x12$\n" +
+	"\rstate_differs\x18\xe7\x01 \x01(\bR\fstateDiffers\"\x10\n" +
 	"\x0eWorkersRequest\"=\n" +
 	"\x0fWorkersResponse\x12*\n" +
 	"\aworkers\x18\x01 \x03(\v2\x10.gavel.v1.WorkerR\aworkers\"\xfa\x04\n" +

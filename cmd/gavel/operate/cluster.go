@@ -8,12 +8,14 @@ import (
 	"context"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
+	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
@@ -37,6 +39,10 @@ type ClusterReport struct {
 	Changing string `json:"changing"`
 	// Decides says for each pool what it can decide if results differ.
 	Decides []poolsize.Decides `json:"decides"`
+	// StatesDiffer says that two coordinators have different state hashes after the same entry.
+	StatesDiffer bool `json:"states_differ"`
+	// Faults has a sentence for each fault of a coordinator; --check fails if there is one.
+	Faults []string `json:"faults"`
 }
 
 type clusterNodeReport struct {
@@ -75,7 +81,7 @@ make a new group key, or switches the farm to newer market rules.
 
 func clusterStatusCommand() *cobra.Command {
 	var dir, key string
-	var asJSON, wait bool
+	var asJSON, wait, check bool
 	c := &cobra.Command{
 		Use:   "status",
 		Short: "show the cluster's id, its leader, and how far each coordinator is",
@@ -96,7 +102,10 @@ same hash. Then come its standing and its address:
   leaving    serves only the builds that began with it
 
 A line for each pool says what it can and cannot decide if results differ, with
-the workers that take work now.`,
+the workers that take work now.
+
+Each fault has a line too. The exit status is 1 if the coordinators' states
+differ, and with --check if there is any fault.`,
 		Args: cli.Wants(),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
 			f, err := cluster.Connect(ctx, dir, key)
@@ -129,17 +138,32 @@ the workers that take work now.`,
 			for _, n := range answer.Nodes {
 				r.Nodes = append(r.Nodes, clusterNodeReport{Name: n.Name, State: n.State, Index: n.Index, StateHash: hex.EncodeToString(n.StateHash), Standing: cmp.Or(n.Standing, "member"), Address: n.Address, StoreTrouble: n.StoreTrouble})
 			}
+			r.Faults, r.StatesDiffer = cluster.Faults(answer)
 			if asJSON {
-				return json.NewEncoder(c.OutOrStdout()).Encode(r)
+				err = json.NewEncoder(c.OutOrStdout()).Encode(r)
+			} else {
+				err = r.write(c.OutOrStdout())
 			}
-			return r.write(c.OutOrStdout())
+			return cmp.Or(err, r.failure(check))
 		}),
 	}
 	cli.FarmFlag(c, &dir)
 	cli.KeyFlag(c, &key)
 	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	c.Flags().BoolVar(&wait, "wait", false, "first wait until no change is under way and the farm takes builds")
+	c.Flags().BoolVar(&check, "check", false, "end with 1 if a coordinator has any fault")
 	return c
+}
+
+// failure returns why the command ends with 1, or nil.
+func (r *ClusterReport) failure(check bool) error {
+	switch {
+	case r.StatesDiffer:
+		return &cli.Exit{Code: client.ExitFailed, Err: errors.New(`the coordinators' states differ. One that a majority contradicts mends itself; otherwise see "States differ" in docs/operating/FAULTS.md`)}
+	case check && len(r.Faults) > 0:
+		return &cli.Exit{Code: client.ExitFailed, Err: errors.New("the farm has a fault: " + r.Faults[0])}
+	}
+	return nil
 }
 
 func (r *ClusterReport) write(out io.Writer) error {
@@ -163,10 +187,8 @@ func (r *ClusterReport) write(out io.Writer) error {
 		}
 		fmt.Fprintf(w, "%s\t%s\tindex %d\t%s\t%s\t%s\n", n.Name, n.State, n.Index, hash, n.Standing, n.Address)
 	}
-	for _, n := range r.Nodes {
-		if n.StoreTrouble != "" {
-			fmt.Fprintf(w, "%s: %s\n", n.Name, n.StoreTrouble)
-		}
+	for _, fault := range r.Faults {
+		fmt.Fprintln(w, fault)
 	}
 	for _, d := range r.Decides {
 		fmt.Fprintln(w, d.Says)

@@ -50,7 +50,7 @@ var served = map[string]string{
 	"Farm.ReadLog": "owner", "Farm.Attestations": "owner coordinator", "Farm.Rename": accounts,
 	"Farm.PutImage": uploaders, "Farm.RemoveImage": uploaders, "Farm.CollectImages": uploaders, "Farm.Images": anyKey,
 	"Registries.Resolve": uploaders, "Registries.Allowed": uploaders, "Registries.Allow": "admin",
-	"Node": "coordinator", "Mirror": "coordinator", "Membership": "coordinator",
+	"Node": "coordinator", "Mirror": "coordinator", "Vitals": "coordinator", "Membership": "coordinator",
 	"Membership.Welcome": nobody, // but a coordinator that is joining
 
 	"History.Rosters": everybody, "History.Published": accounts,

@@ -1,0 +1,233 @@
+package vitals
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"gavel/coordinator/consensus"
+)
+
+// sight is all that a node knows at one look.
+type sight struct {
+	self    string // its id in Raft
+	voters  int
+	raft    consensus.Health
+	applied uint64
+	hung    error // a probe of its directories does not return
+	full    error // a probe of its directories fails, or its store does
+	peers   []peer
+}
+
+// verdict is what follows from the looks so far.
+type verdict struct {
+	// For the peers; see gavelv1.PulseResponse.
+	leader      string
+	sound, well bool
+	unreached   []string
+
+	fault      error    // why the node is not ready
+	fenced     error    // why it turns clients away
+	deaf       bool     // it leads, and its followers cannot reach it
+	resign     error    // why it should hand the lead over
+	successors []string // to whom
+	peers      []peer
+}
+
+// errNoLeader is the fault of a node that hears no leader.
+var errNoLeader = errors.New("no coordinator leads, or this one is cut off from the leader: more than half of them must run and reach each other")
+
+// judge turns sights into verdicts. It reads no clock and has no effects.
+type judge struct {
+	faulty, better, alone, unfit int // for how many looks in a row each has held
+
+	goal    uint64 // an entry that the leader had applied
+	lacking int    // for how many looks this node has lacked it
+	fenced  bool
+}
+
+// count counts the looks in a row at which something holds.
+func count(looks *int, holds bool) int {
+	if *looks++; !holds {
+		*looks = 0
+	}
+	return *looks
+}
+
+func (j *judge) look(s sight) *verdict {
+	v := &verdict{leader: s.raft.Leader, peers: s.peers}
+	for _, p := range s.peers {
+		if p.silent != nil {
+			v.unreached = append(v.unreached, p.id)
+		}
+	}
+	clock := s.clockFault()
+	own, link := cmp.Or(s.diskFault(), clock), j.linkFault(s)
+	fault := cmp.Or(own, link, s.full)
+	v.sound, v.well = own == nil && s.full == nil, fault == nil
+
+	// A node that only lacks room goes on serving: uploads move on by themselves, and reads are right.
+	grave := own != nil || link != nil
+	better := count(&j.better, grave && s.betterPeer() || clock != nil) // with a wrong clock it gets no pulses
+	alone := count(&j.alone, s.raft.Leader == "" && s.majorityWithout())
+	// An old state does not get newer when the others lose their leader too.
+	if j.fenced = better >= actLooks || alone >= aloneLooks || j.fenced && link != nil; j.fenced {
+		v.fenced = fault
+	}
+
+	switch faulty := count(&j.faulty, fault != nil); {
+	case j.fenced, faulty >= slowLooks, faulty >= actLooks && (s.raft.Leader == "" || s.raft.Failure != nil || s.full != nil):
+		v.fault = fault
+	case s.raft.Waiting > waitLimit:
+		v.fault = fmt.Errorf("commands have been waiting for a decision for more than %v", waitLimit)
+	}
+
+	var unfit error
+	if s.raft.Leader == s.self {
+		var unreachable error
+		v.successors, v.deaf, unreachable = s.succession()
+		unfit = cmp.Or(own, s.full, unreachable)
+	}
+	if count(&j.unfit, unfit != nil && len(v.successors) > 0) >= actLooks {
+		v.resign = unfit
+	}
+	return v
+}
+
+func (s *sight) diskFault() error {
+	switch {
+	case s.raft.Failure != nil:
+		return cmp.Or(s.full, fmt.Errorf("it cannot write Raft's log: %w", s.raft.Failure))
+	case s.raft.Stalled > stallLimit:
+		return errors.New("the disk of Raft's log does not answer")
+	}
+	return s.hung
+}
+
+// clockFault finds a clock that is so far from those of a majority that tokens are refused.
+func (s *sight) clockFault() error {
+	var against []peer
+	for _, p := range s.peers {
+		if p.votes && p.timed && p.offset.Abs() > clockLimit {
+			against = append(against, p)
+		}
+	}
+	if len(against) == 0 || 2*len(against) <= s.voters {
+		return nil
+	}
+	return fmt.Errorf("its clock is %s those of most coordinators; set the time", apart(-against[0].offset))
+}
+
+// apart says by how much a clock is ahead, in steps that do not change from one pulse to the next.
+func apart(ahead time.Duration) string {
+	by := ahead.Abs().Round(10 * time.Second).String()
+	if ahead < 0 {
+		return by + " behind"
+	}
+	return by + " ahead of"
+}
+
+// linkFault finds what keeps this node from following the leader, or from sending it commands.
+func (j *judge) linkFault(s sight) error {
+	i := slices.IndexFunc(s.peers, func(p peer) bool { return p.id == s.raft.Leader })
+	if count(&j.lacking, s.applied < j.goal && i >= 0) == 0 {
+		j.goal = 0
+	}
+	switch {
+	case s.raft.Leader == "":
+		return errNoLeader
+	case i < 0:
+		return nil
+	}
+	leader := s.peers[i]
+	if j.goal == 0 {
+		j.goal = leader.pulse.GetApplied()
+	}
+	switch {
+	case leader.silent != nil:
+		return fmt.Errorf("it cannot send commands to the leader: %s", leader.silence())
+	case j.lacking >= behindLooks:
+		return fmt.Errorf("it is behind the leader %s", leader.name)
+	}
+	return nil
+}
+
+// silence says why a peer gave no answer.
+func (p *peer) silence() string {
+	switch code := status.Code(p.silent); {
+	case code == codes.Unauthenticated && p.timed && p.offset.Abs() > clockWarning:
+		return fmt.Sprintf("%s refuses its calls, because the clock of %[1]s is %s its own", p.name, apart(p.offset))
+	case code == codes.Unauthenticated, code == codes.PermissionDenied:
+		return fmt.Sprintf("%s refuses its calls: %s", p.name, status.Convert(p.silent).Message())
+	}
+	return p.name + " does not answer at its port for clients"
+}
+
+// betterPeer reports whether another coordinator can serve clients without this one as the leader.
+func (s *sight) betterPeer() bool {
+	return slices.ContainsFunc(s.peers, func(p peer) bool {
+		return p.votes && p.pulse.GetWell() && p.pulse.Leader != s.self
+	})
+}
+
+// majorityWithout reports whether the other voters may have a leader that this node knows nothing of.
+func (s *sight) majorityWithout() bool {
+	n := 0
+	for _, p := range s.peers {
+		if p.votes && (p.pulse == nil || p.pulse.Leader != "") {
+			n++
+		}
+	}
+	return 2*n > s.voters
+}
+
+// succession returns the voters that could lead in this node's place, and whether this node is out of
+// reach: most followers that answer say so (deaf), or none of several answers.
+func (s *sight) succession() (successors []string, deaf bool, unreachable error) {
+	var silent []string
+	answer, complain := 0, 0
+	for _, p := range s.peers {
+		switch {
+		case !p.votes:
+		case p.silent != nil:
+			silent = append(silent, p.id)
+		default:
+			if answer++; slices.Contains(p.pulse.GetUnreached(), s.self) {
+				complain++
+			}
+			if p.pulse.GetSound() && !p.differs {
+				successors = append(successors, p.id)
+			}
+		}
+	}
+	switch {
+	case 2*complain > answer:
+		return successors, true, errors.New("the other coordinators cannot reach its port for clients")
+	case answer == 0 && len(silent) >= 2:
+		return silent, false, errors.New("it reaches no other coordinator's port for clients")
+	}
+	return successors, false, nil
+}
+
+// remarks returns a sentence for each fault that the node sees in itself or between itself and a peer.
+func (v *verdict) remarks() (all []string) {
+	if v.fenced != nil {
+		all = append(all, "it turns clients away: "+v.fenced.Error())
+	} else if v.fault != nil {
+		all = append(all, v.fault.Error())
+	}
+	for _, p := range v.peers {
+		if p.differs {
+			all = append(all, "its state differs from that of "+p.name)
+		}
+		if p.timed && p.offset.Abs() > clockWarning {
+			all = append(all, fmt.Sprintf("its clock is %s that of %s", apart(-p.offset), p.name))
+		}
+	}
+	return all
+}

@@ -1,0 +1,108 @@
+package vitals
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/coordinator/members"
+)
+
+// timeKey is the trailer with the time of day of the coordinator that answers.
+const timeKey = "gavel-wall-millis"
+
+// peer is what the last pulse has told of another coordinator.
+type peer struct {
+	name, id string // id is its id in Raft
+	votes    bool
+	silent   error                  // why it gave no answer; nil if it did
+	pulse    *gavelv1.PulseResponse // nil if it is silent, or of an earlier release
+	offset   time.Duration          // by how much its clock is ahead of this node's
+	timed    bool                   // offset is known
+	differs  bool                   // its state hash was another at the last entry that both knew
+}
+
+// server implements gavelv1.VitalsServer.
+type server struct {
+	gavelv1.UnimplementedVitalsServer
+	*Monitor
+}
+
+// Register registers the service Vitals.
+func (m *Monitor) Register(g grpc.ServiceRegistrar) {
+	gavelv1.RegisterVitalsServer(g, server{Monitor: m})
+}
+
+func (s server) Pulse(ctx context.Context, in *gavelv1.PulseRequest) (*gavelv1.PulseResponse, error) {
+	_ = grpc.SetTrailer(ctx, metadata.Pairs(timeKey, strconv.FormatInt(time.Now().UnixMilli(), 10))) // fails only if the call has ended
+	if err := s.config.Admit(ctx); err != nil {
+		return nil, err
+	}
+	v := s.now.Load()
+	return &gavelv1.PulseResponse{
+		StateHash: s.config.Hashes.at(in.Index), Applied: s.config.Hashes.applied(),
+		Leader: v.leader, Sound: v.sound, Well: v.well, Unreached: v.unreached,
+	}, nil
+}
+
+// round asks all peers at once for their pulse and their state hash after an entry. It notes each answer
+// as it comes. It returns an error if the answers show that this node's state is wrong.
+func (m *Monitor) round(ctx context.Context, index uint64) error {
+	own, others := m.config.Hashes.at(index), m.config.Members.Others()
+	hashes := make([][]byte, len(others))
+	var asking sync.WaitGroup
+	for i, of := range others {
+		asking.Go(func() {
+			p := pulseOf(ctx, of, index)
+			hashes[i] = p.pulse.GetStateHash()
+			m.mu.Lock()
+			defer m.mu.Unlock()
+			before := m.peers[p.id].differs
+			if p.differs = before && p.silent == nil; own != nil && len(hashes[i]) > 0 {
+				p.differs = !bytes.Equal(own, hashes[i])
+			}
+			if p.differs && !before {
+				m.config.Mismatches.Add(1)
+			}
+			m.peers[p.id] = p
+		})
+	}
+	asking.Wait()
+	voters, agree := m.voters(), make(map[string][]string)
+	for i, of := range others {
+		if hash := string(hashes[i]); voters[of.RaftID] && own != nil && len(hash) == len(own) && hash != string(own) {
+			if agree[hash] = append(agree[hash], of.Name); 2*len(agree[hash]) > len(voters) {
+				return fmt.Errorf("%w: after entry %d its hash is %x, and that of %s is %x", ErrOdd, index, own[:8], strings.Join(agree[hash], " and "), hash[:8])
+			}
+		}
+	}
+	return nil
+}
+
+func pulseOf(ctx context.Context, of members.Peer, index uint64) peer {
+	ctx, cancel := context.WithTimeout(ctx, pulseLimit)
+	defer cancel()
+	p := peer{name: of.Name, id: of.RaftID}
+	var trailer metadata.MD
+	began := time.Now()
+	p.pulse, p.silent = gavelv1.NewVitalsClient(of.Conn).Pulse(ctx, &gavelv1.PulseRequest{Index: index}, grpc.Trailer(&trailer))
+	if status.Code(p.silent) == codes.Unimplemented {
+		p.silent = nil
+	}
+	if told := trailer.Get(timeKey); len(told) == 1 {
+		if millis, err := strconv.ParseInt(told[0], 10, 64); err == nil {
+			p.offset, p.timed = time.UnixMilli(millis).Sub(began.Add(time.Since(began)/2)), true
+		}
+	}
+	return p
+}

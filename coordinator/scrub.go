@@ -1,0 +1,100 @@
+package coordinator
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"sync"
+	"time"
+
+	"gavel/cas"
+	"gavel/cas/disk"
+	"gavel/internal/retry"
+)
+
+// scrubber reads all blobs and tiles of this machine again and again, and replaces damaged ones by the
+// copies of peers.
+type scrubber struct {
+	mu    sync.Mutex
+	lost  map[cas.Digest]shelf // damaged blobs that no peer has sent yet; guarded by mu
+	tiles error                // why damaged tiles are not replaced yet; guarded by mu
+}
+
+// shelf is a store on this machine, and the one through which its blobs are fetched from peers.
+type shelf struct {
+	here *disk.Store
+	all  cas.Store
+}
+
+// scrub makes passes until ctx ends.
+func (n *node) scrub(ctx context.Context) {
+	s, trouble := n.stores, n.warner("the scrub could not read everything")
+	pace := func(bytes int64) bool {
+		return retry.Pause(ctx, time.Duration(max(bytes, scrubLeastBytes))*time.Second/scrubBytesPerSecond)
+	}
+	for rest := scrubFirst; retry.Pause(ctx, rest); {
+		began := time.Now()
+		damaged, tiles := n.evidence.Scrub(ctx, pace)
+		n.found.damaged.Add(uint64(damaged))
+		n.scrubber.mu.Lock()
+		n.scrubber.tiles = tiles
+		n.scrubber.mu.Unlock()
+		var err error
+		for _, at := range []shelf{{s.here.kept, s.served.Kept}, {s.here.imageBlobs, s.imageBlobs}, {s.here.blobs, s.served.Store}} {
+			err = errors.Join(err, at.here.Scrub(ctx, pace, func(d cas.Digest) {
+				n.found.damaged.Add(1)
+				n.log.Error("a blob is damaged on disk, and is set aside", "blob", d.String())
+				n.scrubber.lose(d, at)
+				n.scrubber.fetch(ctx, d, at)
+			}))
+		}
+		n.scrubber.mu.Lock()
+		lost := maps.Clone(n.scrubber.lost)
+		n.scrubber.mu.Unlock()
+		for d, at := range lost {
+			n.scrubber.fetch(ctx, d, at)
+		}
+		if ctx.Err() == nil {
+			trouble(errors.Join(tiles, err))
+		}
+		rest = min(max(scrubRests*time.Since(began), scrubRestLeast), scrubRestMost)
+	}
+}
+
+func (s *scrubber) lose(d cas.Digest, at shelf) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.lost == nil {
+		s.lost = make(map[cas.Digest]shelf)
+	}
+	if len(s.lost) < maxLostBlobs {
+		s.lost[d] = at
+	}
+}
+
+// fetch gets a blob from a peer, if the store is mirrored. A file that was cut short has told a wrong size:
+// the mirror's next comparison brings its blob.
+func (s *scrubber) fetch(ctx context.Context, d cas.Digest, at shelf) {
+	if r, err := at.all.Open(ctx, d); err == nil {
+		_ = r.Close() // Open has made the copy
+	}
+	if _, found, _ := at.here.SizeOf(d.Hash); found {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		delete(s.lost, d)
+	}
+}
+
+// faults says what is damaged and not mended.
+func (s *scrubber) faults() (all []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.lost) > 0 {
+		all = append(all, fmt.Sprintf("damaged blobs of which no copy was found: %d; its log names them", len(s.lost)))
+	}
+	if s.tiles != nil {
+		all = append(all, s.tiles.Error())
+	}
+	return all
+}

@@ -1,0 +1,126 @@
+package tlog
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"os"
+	"slices"
+	"strconv"
+)
+
+// Scrub checks the tiles and bundles against the root in memory, from the top down, and writes damaged ones
+// again. It returns their paths. pace is told the size of each file, and ends the scrub by returning false.
+// fetch returns a copy of a full tile or bundle that check accepts. Below a tile that cannot be replaced
+// nothing is checked; the error names that tile.
+func (l *Log) Scrub(pace func(bytes int64) bool, fetch func(path string, limit int64, check func([]byte) error) ([]byte, error)) (mended []string, err error) {
+	s := scrub{log: l, pace: pace, fetch: fetch}
+	e, _ := l.sealed()
+	for level, hashes := range e.hashes {
+		last := lastTile(level, e.size)
+		s.partial(last, joinTile(hashes))
+		s.below(last, hashes)
+	}
+	s.partial(lastTile(entriesLevel, e.size), e.bundle)
+	return s.mended, s.err
+}
+
+// scrub is one run of Scrub.
+type scrub struct {
+	log     *Log
+	pace    func(int64) bool
+	fetch   func(string, int64, func([]byte) error) ([]byte, error)
+	mended  []string
+	err     error // the first
+	stopped bool
+}
+
+// below checks the full tiles whose roots a right tile has, and all below them.
+func (s *scrub) below(above tile, roots [][32]byte) {
+	for i := 0; i < len(roots) && above.level > 0 && !s.stopped; i++ {
+		t := tile{above.level - 1, above.n*tileWidth + uint64(i), tileWidth}
+		var hashes [][32]byte
+		if s.full(t, func(content []byte) (err error) {
+			if hashes, err = splitTile(content, tileWidth); err == nil && perfectRoot(hashes) != roots[i] {
+				err = ErrProof
+			}
+			return err
+		}) {
+			s.below(t, hashes)
+		}
+		if t.level == 0 {
+			s.full(tile{entriesLevel, t.n, tileWidth}, func(content []byte) error { return checkFullBundle(content, roots[i]) })
+		}
+	}
+}
+
+func checkFullBundle(content []byte, root [32]byte) error {
+	entries, err := splitBundle(content, tileWidth)
+	if err != nil {
+		return err
+	}
+	hashes := make([][32]byte, len(entries))
+	for i, entry := range entries {
+		hashes[i] = LeafHash(entry)
+	}
+	if perfectRoot(hashes) != root {
+		return ErrProof
+	}
+	return nil
+}
+
+// full checks a full tile or bundle, and reports whether it is right now.
+func (s *scrub) full(t tile, check func([]byte) error) bool {
+	content, err := s.read(t)
+	if err == nil && check(content) == nil {
+		return true
+	}
+	if content, err = s.fetch(t.path(), t.limit(), check); err != nil {
+		s.fail(t, err)
+		return false
+	}
+	return s.replace(t, content)
+}
+
+// partial checks the last tile of a level, whose content is in memory, and the narrower ones before it.
+func (s *scrub) partial(last tile, content []byte) {
+	widths, _ := s.log.list(tile{last.level, last.n, tileWidth}.path() + ".p") // without them the last one is still checked
+	for width := last.width; width > 0 && !s.stopped; width-- {
+		t := tile{last.level, last.n, width}
+		if width < last.width && !slices.Contains(widths, strconv.Itoa(width)) {
+			continue
+		}
+		want, err := t.cut(content, last.width)
+		if err != nil {
+			s.fail(t, err)
+			continue
+		}
+		if have, _ := s.read(t); !bytes.Equal(have, want) {
+			s.replace(t, want)
+		}
+	}
+}
+
+func (s *scrub) read(t tile) ([]byte, error) {
+	content, err := os.ReadFile(s.log.dir.at(t.path()))
+	s.stopped = s.stopped || !s.pace(int64(len(content)))
+	return content, err
+}
+
+func (s *scrub) replace(t tile, content []byte) bool {
+	s.log.writing.Lock()
+	defer s.log.writing.Unlock()
+	if t.width < tileWidth && widthAt(t.level, t.n, s.log.published.Size) == tileWidth {
+		return true // Publish has removed it meanwhile
+	}
+	if err := s.log.dir.write([]stored{{t.path(), content}}); err != nil {
+		s.fail(t, err)
+		return false
+	}
+	s.mended = append(s.mended, t.path())
+	return true
+}
+
+func (s *scrub) fail(t tile, err error) {
+	s.err = cmp.Or(s.err, fmt.Errorf("%s: %w", t.path(), err))
+}

@@ -1,0 +1,73 @@
+package worker
+
+import (
+	"cmp"
+	"context"
+	"sync"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/daemon"
+	"gavel/internal/diskprobe"
+	"gavel/internal/retry"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+)
+
+// A worker whose disk is full offers no platform, so it gets no work. One whose disk is full or hangs
+// renews no assignment, so others get what it cannot finish. A disk that is only slow is back before an
+// assignment expires.
+
+// diskFault returns why the worker cannot work with its disk, or nil.
+func diskFault(p *diskprobe.Probe) error {
+	if p == nil {
+		return nil
+	}
+	return cmp.Or(p.Hung(diskHungLimit), p.Failure())
+}
+
+// diskBound is a Farm that gets no commands while the disk has a fault. Heartbeats go through it.
+type diskBound struct {
+	Farm
+	disk *diskprobe.Probe
+}
+
+// Do implements Farm.
+func (f diskBound) Do(ctx context.Context, kind build.Type, payload wire.Record) (*gavelv1.Receipt, error) {
+	if err := diskFault(f.disk); err != nil {
+		return nil, err
+	}
+	return f.Farm.Do(ctx, kind, payload)
+}
+
+// watchDisk changes the worker's offer and its readiness with its disk, until ctx ends.
+func (w *worker) watchDisk(ctx context.Context) {
+	var probing sync.WaitGroup
+	defer probing.Wait()
+	probing.Go(func() { w.disk.Run(ctx) })
+	for faulty, full := false, false; retry.Pause(ctx, diskLookEvery); {
+		if now := w.disk.Failure() != nil; now != full && w.readRoots(ctx) == nil {
+			full = now
+		}
+		fault := diskFault(&w.disk)
+		if faulty == (fault != nil) {
+			continue
+		}
+		if w.connected.Load() {
+			w.showReady()
+		}
+		if faulty = !faulty; faulty {
+			w.log.Error("this worker takes no work", "why", fault)
+		} else {
+			w.log.Info("the disk works again")
+		}
+	}
+}
+
+// showReady says that the worker takes builds, or what its disk lacks.
+func (w *worker) showReady() {
+	if fault := diskFault(&w.disk); fault != nil {
+		w.progress.Set(daemon.Waiting, "it takes no work: "+fault.Error())
+	} else if told, _ := w.hasTold(); told != 0 {
+		w.progress.Set(daemon.Ready, takesBuilds)
+	}
+}
