@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -26,6 +27,8 @@ type disk struct {
 	consensus.Disk
 	options raftboltdb.Options
 	first   []byte // the file as it was at the start
+
+	hung atomic.Pointer[chan struct{}] // closed when writes go on; nil while they do
 
 	mu     sync.Mutex // guards what follows
 	random *rand.Rand
@@ -60,6 +63,9 @@ func (d *disk) write(do func(consensus.Disk) error) error {
 	d.writing = do
 	d.mu.Unlock()
 	time.Sleep(before)
+	if thawed := d.hung.Load(); thawed != nil {
+		<-*thawed
+	}
 	d.mu.Lock()
 	d.writing = nil
 	full := d.full

@@ -17,7 +17,7 @@ type fault struct {
 	begin func(s *simulation) (end func() error, err error)
 }
 
-// faults are all kinds of them, the frequent ones more than once.
+// faults and sicknesses are all kinds of them, the frequent ones more than once.
 var faults = []fault{
 	{"a link is cut one way", 5 * time.Second, func(s *simulation) (func() error, error) {
 		return s.weather(s.anyLink(), weather{cut: true}), nil

@@ -25,6 +25,8 @@ type weather struct {
 // behave as TCP's do: nothing is lost, doubled or swapped, but what is sent over a cut link
 // waits, and a host that crashed resets its connections or says nothing at all.
 type network struct {
+	closed sync.Map // addresses whose ports refuse connections
+
 	mu        sync.Mutex // guards what follows
 	random    *rand.Rand
 	links     map[link]weather
@@ -238,7 +240,7 @@ func (n *network) dial(ctx context.Context, from string, crashes int, address st
 		return failed(net.ErrClosed)
 	}
 	l := n.listeners[address]
-	if l == nil || n.over {
+	if _, closed := n.closed.Load(address); l == nil || n.over || closed {
 		return failed(syscall.ECONNREFUSED)
 	}
 	n.ports++

@@ -15,6 +15,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"testing/synctest"
 	"time"
@@ -68,6 +69,7 @@ type simulation struct {
 	random *rand.Rand
 	began  time.Time
 	ends   []ending
+	rotten *node // the one coordinator whose disk flips bits; nil until it does
 
 	mu      sync.Mutex // guards what follows
 	taken   int        // builds that a requester has begun
@@ -201,7 +203,8 @@ func (s *simulation) trouble(failed <-chan error) error {
 		if len(s.farm.history.wrong()) > 0 {
 			return nil
 		}
-		f := faults[s.random.IntN(len(faults))]
+		kinds := slices.Concat(faults, sicknesses)
+		f := kinds[s.random.IntN(len(kinds))]
 		end, err := f.begin(s)
 		if err != nil {
 			return err
@@ -302,6 +305,7 @@ func (s *simulation) audit() error {
 
 // close ends all that runs.
 func (s *simulation) close() {
+	_ = s.mend(time.Now().Add(time.Hour)) // after a finding a disk may still hang
 	for _, w := range s.farm.workers {
 		if w.stop != nil {
 			w.stop()
