@@ -45,6 +45,9 @@ type deliverer struct {
 
 // Upload implements uploader.
 func (d *deliverer) Upload(ctx context.Context, u upload) error {
+	if cached, ok := d.blobs.(*content); ok && u.evidence {
+		cached.cache.Distrust() // results differ, and a damaged input here would make them differ again and again
+	}
 	if !u.evidence {
 		var r attemptRecord
 		if found, err := d.stateDB.Get(shelfAttempts, u.assignment, &r); err != nil {

@@ -22,6 +22,9 @@ func (c *Cache) Materialise(ctx context.Context, root cas.Digest, from cas.Fetch
 	}
 	// All negative ids mean the same.
 	k := key{root, Options{UID: max(o.UID, -1), GID: max(o.GID, -1), Epoch: o.Epoch}}
+	if err := c.dropDoubted(k); err != nil {
+		return nil, fmt.Errorf("laying out input tree %s: %w", root, err)
+	}
 	for {
 		t, mine := c.join(k)
 		if mine {
@@ -68,6 +71,38 @@ func (c *Cache) drop(t *cachedTree) error {
 	delete(c.trees, t.key)
 	c.used -= t.bytes
 	return os.RemoveAll(t.dir)
+}
+
+// Distrust has each tree written again from its blobs, when it is next wanted and not in use. Blobs are
+// verified at each read, and the files of trees never.
+func (c *Cache) Distrust() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, t := range c.trees {
+		t.doubted = true
+	}
+}
+
+func (c *Cache) dropDoubted(k key) (err error) {
+	var away string
+	c.mu.Lock()
+	if t := c.trees[k]; t != nil && t.doubted && t.users == 0 {
+		away, err = c.takeOut(t)
+	}
+	c.mu.Unlock()
+	return errors.Join(err, os.RemoveAll(away))
+}
+
+// takeOut moves a tree that is not in use to a place that the caller must remove; c.mu is held. Removing
+// takes time, and a crash during it must not leave an incomplete tree under its name.
+func (c *Cache) takeOut(t *cachedTree) (away string, err error) {
+	away = c.newPath()
+	if err := os.Rename(t.dir, away); err != nil {
+		return "", fmt.Errorf("evicting: %w", err)
+	}
+	c.used -= t.bytes
+	delete(c.trees, t.key)
+	return away, nil
 }
 
 // join adds a user to the tree k. If mine is true, the caller must write it.
@@ -138,15 +173,11 @@ func (c *Cache) evict(bytes int64, gone *[]string) error {
 			return fmt.Errorf("%w: it needs %d bytes and trees in use leave %d of %d; run fewer builds at once or give the worker a larger cache",
 				cas.ErrTooLarge, bytes, c.config.TreeBytes-c.used, c.config.TreeBytes)
 		}
-		// Rename first: removing takes time, and a crash during it must not leave an incomplete
-		// tree under its name.
-		away := c.newPath()
-		if err := os.Rename(oldest.dir, away); err != nil {
-			return fmt.Errorf("evicting: %w", err)
+		away, err := c.takeOut(oldest)
+		if err != nil {
+			return err
 		}
 		*gone = append(*gone, away)
-		c.used -= oldest.bytes
-		delete(c.trees, oldest.key)
 	}
 	return nil
 }

@@ -69,14 +69,15 @@ type key struct {
 // cachedTree is a tree in the cache, or one that is being written. Its fields except ready are
 // guarded by Cache.mu.
 type cachedTree struct {
-	key    key
-	ready  chan struct{} // closed when made or failed
-	err    error         // why it failed; set before ready is closed
-	dir    string        // of the wrapper under trees/, or the file under volumes/
-	volume bool
-	bytes  int64
-	users  int
-	last   time.Time // when it was last released
+	key     key
+	ready   chan struct{} // closed when made or failed
+	err     error         // why it failed; set before ready is closed
+	dir     string        // of the wrapper under trees/, or the file under volumes/
+	volume  bool
+	bytes   int64
+	users   int
+	doubted bool      // its files may have been damaged; see Distrust
+	last    time.Time // when it was last released
 }
 
 // Open opens the cache in dir, and creates the directory if necessary. Only one process can use

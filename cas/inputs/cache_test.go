@@ -429,3 +429,25 @@ func name(t *testing.T, s string) tree.Component {
 	}
 	return c
 }
+
+// A bit that flipped in a cached tree once made every build of that tree wrong.
+func TestADistrustedTreeIsWrittenAgain(t *testing.T) {
+	r, c := newRemote(t), openCache(t, t.TempDir(), Config{})
+	defer c.Close()
+	root := r.upload(t, map[string]string{"f": "right"})
+	for use, want := range []string{"right", "rigid", "right"} {
+		out, err := c.Materialise(t.Context(), root, r, own)
+		if err != nil {
+			t.Fatal(err)
+		}
+		path := filepath.Join(out.Dir, "f")
+		got, err := os.ReadFile(path)
+		if err = errors.Join(err, os.Chmod(path, 0o644), os.WriteFile(path, []byte("rigid"), 0o644)); err != nil || string(got) != want {
+			t.Fatalf("it has %q, want %q: %v", got, want, err)
+		}
+		out.Release()
+		if use == 1 {
+			c.Distrust()
+		}
+	}
+}

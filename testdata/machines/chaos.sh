@@ -146,6 +146,12 @@ mend() {
 	stopped) kill -CONT "${node[$1]}" ;;
 	cut-one-way | port-closed) on "$1" nft delete table inet t ;;
 	cut-both-ways) ip link set "to-$1" up ;;
+	bit-flipped) # several builds may have run on the damaged input at once
+		if [[ $1 == w* ]] && admin worker list | grep "^$1 .*suspended" >/dev/null; then
+			say "$1 was suspended, and is reinstated"
+			admin worker reinstate "$1" &>"$WORK/logs/reinstate"
+		fi
+		;;
 	disk-full) on "$1" rm disk/ballast ;;
 	disk-hung) thaw && frozen= ;;
 	esac
