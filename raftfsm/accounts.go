@@ -70,6 +70,17 @@ func (ps *participants) open(id ID, key []byte, name, operator string, role escr
 		}
 		return build.Refuse(build.CodeExists, "this key already has the account %q as %v", a.Name, a.Role)
 	}
+	if out := ps.mayOpen(id, key, name, ID{}); out.Code != build.Done {
+		return out
+	}
+	ps.accounts[id] = &Account{ID: id, Key: slices.Clone(key), Name: name, Operator: operator, Role: role}
+	ps.touch(kindAccount, id)
+	must(ps.ledger.Open(id, role, name))
+	return build.Outcome{Subject: id}
+}
+
+// mayOpen refuses a new account's key or name. The account yielding, if any, will give its name up.
+func (ps *participants) mayOpen(id ID, key []byte, name string, yielding ID) build.Outcome {
 	if owner, ok := ps.keyrings.owner(build.AccountID(key)); ok {
 		return build.Refuse(build.CodeExists, "this key is or was the key of %s", ps.keyName(owner))
 	}
@@ -82,18 +93,23 @@ func (ps *participants) open(id ID, key []byte, name, operator string, role escr
 	if name == "treasury" || name == "escrow" || name == RoleCluster {
 		return build.Refuse(build.CodeExists, "the name %q is the farm's own", name)
 	}
-	for _, a := range ps.accounts { // any match refuses: the order does not matter
-		if a.Name == name {
-			return build.Refuse(build.CodeExists, "the name %q is taken", name)
-		}
+	if a := ps.named(name); a != nil && a.ID != yielding {
+		return build.Refuse(build.CodeExists, "the name %q is taken", name)
 	}
 	if len(ps.accounts) >= MaxAccounts {
 		return build.Refuse(build.CodeBusy, "there are %d accounts, no more are taken", MaxAccounts)
 	}
-	ps.accounts[id] = &Account{ID: id, Key: slices.Clone(key), Name: name, Operator: operator, Role: role}
-	ps.touch(kindAccount, id)
-	must(ps.ledger.Open(id, role, name))
-	return build.Outcome{Subject: id}
+	return build.Outcome{}
+}
+
+// named returns the account that has a name, or nil.
+func (ps *participants) named(name string) *Account {
+	for _, a := range ps.accounts { // no two have one name, so the order does not matter
+		if a.Name == name {
+			return a
+		}
+	}
+	return nil
 }
 
 // close removes an account that has nothing and takes part in nothing.

@@ -33,6 +33,7 @@ func (s *State) applyEntry(index uint64, data []byte) Applied {
 		must(s.books.balanced())
 	}
 	s.callRebuilds()
+	s.relieveGone()
 	s.dispatch()
 	s.watchOldGroups()
 	s.groupKeys.changeMembers()

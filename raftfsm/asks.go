@@ -65,9 +65,17 @@ func (s *State) assignRate(out *Assignments, w *build.Worker, pool *build.Pool, 
 // update changes what a worker offers. One that takes no new work has no standing asks.
 func (s *State) update(w *build.Worker, m *build.Update) build.Outcome {
 	out := s.participants.offer(w, m)
-	if out.Code != build.Done || !w.Draining {
+	if out.Code != build.Done {
 		return out
 	}
+	if s.attendance.offered(w.ID, m.Draining); m.Draining {
+		s.withdrawAsks(w)
+	}
+	return out
+}
+
+// withdrawAsks takes back the asks that a worker has sealed for coming epochs.
+func (s *State) withdrawAsks(w *build.Worker) {
 	for _, p := range s.markets.all() {
 		if p.Lane.Asks() && w.In(p) {
 			e, done := s.env(p)
@@ -75,5 +83,4 @@ func (s *State) update(w *build.Worker, m *build.Update) build.Outcome {
 			done()
 		}
 	}
-	return out
 }

@@ -8,7 +8,7 @@ import (
 
 // Assignments is all that is asked of a worker now.
 type Assignments struct {
-	Registered, Absent bool
+	Registered, Absent bool // Absent asks for any command
 	FreeStake          escrow.Credits
 	Auctions           []AuctionOffer
 	Reveals            []RevealDuty
@@ -80,7 +80,8 @@ func (s *State) Assignments(worker ID) Assignments {
 	if !ok {
 		return out
 	}
-	out.Registered, out.Absent = true, w.Absent
+	p := s.attendance.of(worker)
+	out.Registered, out.Absent = true, w.Absent || !p.Expired && (p.Called() || p.Gone && !p.Goodbye)
 	a, _ := s.ledger.Account(worker)
 	out.FreeStake = a.Stake
 	for _, b := range s.builds.inMotion() {

@@ -139,7 +139,7 @@ func (bs *builds) settledBefore(newest, n int) (out []*build.Build) {
 // engaging counts the live builds in which a worker has a part.
 func (bs *builds) engaging(worker ID) (n int) {
 	for _, b := range bs.moving {
-		if slices.ContainsFunc(b.Attempts, func(a build.Attempt) bool { return a.Worker == worker && takesPart(&a) }) {
+		if hasPart(b, worker) {
 			n++
 		}
 	}

@@ -5,7 +5,7 @@ import "gavel/raftfsm/build"
 // maxElapsedMillis is the most one tick may advance.
 const maxElapsedMillis = 60_000
 
-// tick advances farm time and does all that has become due: first for builds, in the
+// tick advances farm time and does all that has become due: first for workers, then for builds, in the
 // order of deadlines, ties by build id, then for markets, keys and stake.
 func (s *State) tick(m *build.Tick) build.Outcome {
 	if m.ElapsedMillis < 0 || m.ElapsedMillis > maxElapsedMillis {
@@ -13,6 +13,7 @@ func (s *State) tick(m *build.Tick) build.Outcome {
 	}
 	s.now += m.ElapsedMillis
 	s.wall = m.WallMillis
+	s.expireWorkers()
 	s.expireBuilds()
 	s.expireMarkets()
 	s.groupKeys.expire()
@@ -57,6 +58,7 @@ func (s *State) expireMarkets() {
 func (s *State) NextDeadline() (at int64, ok bool) {
 	for _, next := range []func() (int64, bool){
 		s.builds.nextDeadline, s.participants.nextUnbonding, s.groupKeys.nextDeadline, s.oldGroups.nextDeadline, s.evidence.epochDeadline, s.markets.nextDeadline, s.jobs.nextDeadline,
+		s.attendance.nextDeadline,
 	} {
 		if t, pending := next(); pending && (!ok || t < at) {
 			at, ok = t, true

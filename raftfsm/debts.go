@@ -59,11 +59,16 @@ func (ps *participants) collect(rules build.Rules) {
 		must(ps.ledger.Hold(id, worker, escrow.FromStake, part))
 		must(ps.ledger.Post(id, []escrow.Part{{To: ps.treasury, Amount: part, Purpose: "debt"}}))
 		must(ps.ledger.Retire(id))
-		if d.Amount -= part; d.Amount == 0 {
-			delete(ps.debts, worker)
-		}
-		ps.touch(kindDebt, worker)
+		ps.reduceDebt(worker, part)
 	}
+}
+
+func (ps *participants) reduceDebt(worker ID, paid escrow.Credits) {
+	d := ps.debts[worker]
+	if d.Amount -= paid; d.Amount == 0 {
+		delete(ps.debts, worker)
+	}
+	ps.touch(kindDebt, worker)
 }
 
 func (ps *participants) codeDebts(c *wire.Coder) {

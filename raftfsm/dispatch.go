@@ -80,9 +80,9 @@ func (s *State) dispatchPool(pool *build.Pool) {
 	if open >= idle && len(leased) == 0 && pool.Lane != build.LaneLottery { // nobody is free
 		return
 	}
-	waiting = slices.DeleteFunc(slices.Clone(waiting), func(b *build.Build) bool { return b.NotBefore > s.now })
 	e, done := s.env(pool)
 	defer done()
+	waiting = slices.DeleteFunc(slices.Clone(waiting), func(b *build.Build) bool { return b.NotBefore > s.now || b.AwaitsWorkers(e) })
 	switch pool.Lane {
 	case build.LaneLease:
 		waiting = e.Market.Leased(e, waiting)

@@ -18,6 +18,8 @@
 //	              stake on its way back to its owner            stake.go        staking and unbonding
 //	              stake that sponsors have lent                 loans.go        joinworker.go: how an invited worker joins
 //	              (the ledger has the money)                    treasury.go     minting, grants, the treasury's income
+//	attendance    which workers are there                       attendance.go   leaving.go: what follows when one goes
+//	              reusable invitations                          reusable.go     expiry.go: when a worker's record ends
 //	keyrings      keys that were revoked or replaced            keyring.go      keychange.go: another kind of key event
 //	                                                                            quorum.go: what t coordinators sign for
 //	groupKeys     the coordinators' common key, former ones     groupkeys.go    beacon.go: another use of a group signature

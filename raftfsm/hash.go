@@ -48,6 +48,8 @@ const (
 	kindBooks       recordKind = 44
 	kindDeposit     recordKind = 45
 	kindSpender     recordKind = 46
+	kindPresence    recordKind = 57
+	kindReusable    recordKind = 58
 )
 
 // recordKey names a record. A market has several records, which part and name tell
@@ -148,6 +150,8 @@ func (s *State) record(k recordKey) (r wire.Record) {
 		r = ledgerRecord(s.ledger, k)
 	case kindAccount, kindWorker, kindOperator, kindUnbonding, kindLimit, kindDebt, kindLoan, kindMachine, kindHost, kindPenalty:
 		r = s.participants.record(k)
+	case kindPresence, kindReusable:
+		r = s.attendance.record(k)
 	case kindKeyring:
 		r = s.keyrings.record(k)
 	case kindKeys, kindSuccession:

@@ -27,20 +27,23 @@ func (s *State) CheckInvitation(p *build.InvitationProof, role escrow.Role, newc
 	case s.invitations.expired(v.ExpiresWallMillis):
 		return build.Refuse(build.CodeNotAllowed, "the invitation has expired"+askAgain)
 	}
-	if _, used := s.invitations.user(v.ID()); used {
+	if by, used := s.invitations.user(v.ID()); used && by == s.adminID() {
+		return build.Refuse(build.CodeNotAllowed, "the invitation was revoked"+askAgain)
+	} else if used {
 		return build.Refuse(build.CodeNotAllowed, "the invitation was used already, and it is good once"+askAgain)
 	}
 	return s.invitations.room("invitations")
 }
 
 // withInvitation runs join if the invitation lets the account join in the role. The invitation is
-// used up only if join succeeds, so that a newcomer whose name is taken can try another.
+// used up only if join succeeds, so that a newcomer whose name is taken can try another. A reusable
+// one is never used up.
 func (s *State) withInvitation(p *build.InvitationProof, role escrow.Role, newcomer ID, join func() build.Outcome) build.Outcome {
 	if out := s.CheckInvitation(p, role, newcomer); out.Code != build.Done {
 		return out
 	}
 	out := join()
-	if out.Code == build.Done {
+	if out.Code == build.Done && !s.attendance.isReusable(p.Invitation.ID()) {
 		s.invitations.add(p.Invitation.ID(), newcomer, p.Invitation.ExpiresWallMillis)
 	}
 	return out

@@ -13,9 +13,26 @@ func (s *State) joinWorker(id ID, m *build.JoinWorker) build.Outcome {
 		if a.Role == escrow.Worker && a.Name == m.Name && s.participants.admitted(id, m.Proof.Invitation.Operator, m.Machine) {
 			return build.Outcome{Subject: id}
 		}
+		if s.attendance.of(id).Expired {
+			return build.Refuse(build.CodeBusy, "the record of this worker has expired, and is closed when no build involves it: try again then, or join with a new key")
+		}
 		return build.Refuse(build.CodeExists, "this key already has the account %q, with another name, operator or machine: a new worker needs a new key", a.Name)
 	}
-	return s.withInvitation(&m.Proof, escrow.Worker, id, func() build.Outcome { return s.participants.welcome(id, m, s.Rules()) })
+	return s.withInvitation(&m.Proof, escrow.Worker, id, func() build.Outcome {
+		v := &m.Proof.Invitation
+		if !s.attendance.isReusable(v.ID()) {
+			return s.participants.welcome(id, m, s.Rules(), false)
+		}
+		pool, _ := s.markets.pool(v.Pool)
+		out := cmp.Or(s.attendance.roomUnder(v.ID()), s.markets.countsOperators(pool))
+		if out.Code != build.Done {
+			return out
+		}
+		if out = s.participants.welcome(id, m, s.Rules(), true); out.Code == build.Done {
+			s.attendance.joined(id, v.ID())
+		}
+		return out
+	})
 }
 
 // admitted says whether an operator has an account as its member on a machine.
@@ -25,11 +42,18 @@ func (ps *participants) admitted(id ID, operator, machine string) bool {
 }
 
 // welcome opens an invited worker's account, adds it to its operator and lends it its stake. It does
-// all of that or nothing.
-func (ps *participants) welcome(id ID, m *build.JoinWorker, rules build.Rules) build.Outcome {
+// all of that or nothing. A gone worker of the operator gives its name or its place up if that is needed.
+func (ps *participants) welcome(id ID, m *build.JoinWorker, rules build.Rules, reusable bool) build.Outcome {
 	v := &m.Proof.Invitation
 	pool, known := ps.markets.pool(v.Pool)
-	members, room := ps.invitedOperator(v, rules).With(build.Member{Account: id, Machine: m.Machine})
+	operator, yielding := ps.invitedOperator(v, rules), ID{}
+	if rules.Has(build.RuleAttendance) {
+		yielding = ps.attendance.displaced(operator, m.Name, reusable)
+	}
+	if yielding != (ID{}) {
+		operator = operator.Without(yielding)
+	}
+	members, room := operator.With(build.Member{Account: id, Machine: m.Machine})
 	switch {
 	case !known:
 		return build.Refuse(build.CodeRefused, "there is no pool %q", v.Pool)
@@ -42,8 +66,11 @@ func (ps *participants) welcome(id ID, m *build.JoinWorker, rules build.Rules) b
 	case !room:
 		return build.Refuse(build.CodeRefused, "operator %q has %d keys, no more are taken", v.Operator, len(members.Members)-1)
 	}
-	if out := cmp.Or(ps.keepsOut(pool, v.Operator), ps.mayAdmit(members), ps.mayLend(v.Sponsor, v.Stake)); out.Code != build.Done {
+	if out := cmp.Or(ps.keepsOut(pool, v.Operator), ps.mayAdmit(members), ps.mayLend(v.Sponsor, v.Stake), ps.mayOpen(id, m.Key, m.Name, yielding)); out.Code != build.Done {
 		return out
+	}
+	if yielding != (ID{}) {
+		ps.attendance.expire(yielding)
 	}
 	out := ps.open(id, m.Key, m.Name, v.Operator, escrow.Worker)
 	if out.Code == build.Done {

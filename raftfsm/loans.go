@@ -96,9 +96,7 @@ func (ps *participants) repay(worker ID) {
 	a, _ := ps.ledger.Account(worker)
 	part := min(l.Amount, a.Available)
 	if recalled := min(l.Amount-part, a.Stake-ps.owed(worker)); recalled > 0 && ps.keyrings.revoked(worker) {
-		id := ps.nextTransferID("recall", worker, worker)
-		must(ps.ledger.StakeWithdraw(id, worker, recalled))
-		must(ps.ledger.Retire(id))
+		ps.recall(worker, recalled)
 		part += recalled
 	}
 	if part == 0 {
@@ -109,6 +107,15 @@ func (ps *participants) repay(worker ID) {
 		delete(ps.loans, worker)
 	}
 	ps.touch(kindLoan, worker)
+}
+
+// recall makes free stake available at once.
+func (ps *participants) recall(worker ID, amount escrow.Credits) {
+	if amount > 0 {
+		id := ps.nextTransferID("recall", worker, worker)
+		must(ps.ledger.StakeWithdraw(id, worker, amount))
+		must(ps.ledger.Retire(id))
+	}
 }
 
 func (ps *participants) codeLoans(c *wire.Coder) {

@@ -16,10 +16,14 @@ func (ps *participants) admit(m *build.Admit) build.Outcome {
 	if out := ps.mayAdmit(m); out.Code != build.Done {
 		return out
 	}
+	ps.setMembers(m)
+	return build.Outcome{Subject: operatorID(m.Operator)}
+}
+
+func (ps *participants) setMembers(m *build.Admit) {
 	ps.operators[m.Operator], ps.operatorBy[operatorID(m.Operator)] = m, m
 	ps.findOwners()
 	ps.touch(kindOperator, operatorID(m.Operator))
-	return build.Outcome{Subject: operatorID(m.Operator)}
 }
 
 func (ps *participants) mayAdmit(m *build.Admit) build.Outcome {

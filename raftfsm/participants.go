@@ -12,9 +12,10 @@ import (
 // and stake on its way back to its owner.
 type participants struct {
 	*basis
-	keyrings *keyrings
-	markets  *markets
-	jobs     *jobs
+	keyrings   *keyrings
+	markets    *markets
+	jobs       *jobs
+	attendance *attendance
 
 	accounts  map[ID]*Account
 	operators map[string]*build.Admit // by name

@@ -67,6 +67,9 @@ func once(t build.Type, rules build.Rules) bool {
 	case build.TypeTreasurer, // one that was replaced must not come back
 		build.TypeTransfer, build.TypePayout: // the request that has used a number gets its first outcome, and only others "done before"
 		return rules.Has(build.RuleTreasurer)
+	case build.TypeJoinWorker, // one whose record has expired must not come back
+		build.TypeArrive, build.TypeLeave, build.TypeManage:
+		return rules.Has(build.RuleAttendance)
 	case build.TypeCIRule:
 		return rules.Has(build.RuleNewcomers)
 	}

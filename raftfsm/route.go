@@ -32,6 +32,9 @@ func (s *State) applySigned(m *build.Command) build.Outcome {
 	if out, known := s.applyMoney(m); known {
 		return out
 	}
+	if out, known := s.applyAttendance(m); known {
+		return out
+	}
 	sender := m.Sender
 	switch m.Type {
 	case build.TypeDeal, build.TypeComplain, build.TypeJustify, build.TypeAuctioneer:
@@ -70,6 +73,7 @@ func (s *State) applySigned(m *build.Command) build.Outcome {
 			if out.Code == build.Done {
 				s.orders.endAll(p.Account)
 				s.markets.withdrawOffers(p.Account)
+				s.revoked(p.Account)
 			}
 			return out
 		})
@@ -80,7 +84,7 @@ func (s *State) applySigned(m *build.Command) build.Outcome {
 			return s.participants.open(sender, p.Key, p.Name, s.participants.operatorOf(sender), escrow.Requester)
 		})
 	case build.TypeRegister:
-		return decoded(m, func(p *build.Register) build.Outcome { return s.participants.register(sender, p) })
+		return decoded(m, func(p *build.Register) build.Outcome { return s.register(sender, p) })
 	case build.TypeStake:
 		return decoded(m, func(p *build.Stake) build.Outcome { return s.stake(requestKey(m), sender, p.Amount) })
 	case build.TypeSubmit:
@@ -136,7 +140,11 @@ func (s *State) applyAdmin(m *build.Command) build.Outcome {
 	case build.TypeKind:
 		return decoded(m, s.participants.setKind)
 	case build.TypeReinstate:
-		return decoded(m, s.participants.reinstate)
+		return decoded(m, s.reinstate)
+	case build.TypeReusable:
+		return decoded(m, s.setReusable)
+	case build.TypeManage:
+		return decoded(m, s.manage)
 	case build.TypeTeam:
 		return decoded(m, s.teams.set)
 	case build.TypeTeamUploads:
@@ -179,7 +187,11 @@ func (s *State) applyWorker(m *build.Command) build.Outcome {
 	if !ok {
 		return build.Refuse(build.CodeNotAllowed, "only a registered worker may do this")
 	}
+	if out := s.attendance.mayReturn(w.ID); out.Code != build.Done && m.Type == build.TypeUpdate {
+		return out
+	}
 	s.participants.setAbsent(w, false)
+	s.attendance.heard(w.ID, false)
 	switch m.Type {
 	case build.TypeUpdate:
 		return decoded(m, func(p *build.Update) build.Outcome {

@@ -11,6 +11,7 @@ import (
 type State struct {
 	*basis
 	participants participants   // accounts, operators, workers and their stake
+	attendance   attendance     // which workers are there, and reusable invitations
 	keyrings     keyrings       // keys that were revoked or replaced
 	groupKeys    groupKeys      // the coordinators' common keys
 	membership   membership     // who the coordinators are
@@ -35,10 +36,11 @@ func emptyState(g *Genesis, v verifier) *State {
 	b := newBasis(g, v)
 	s := &State{basis: b}
 	s.participants = participants{
-		basis: b, keyrings: &s.keyrings, markets: &s.markets, jobs: &s.jobs,
+		basis: b, keyrings: &s.keyrings, markets: &s.markets, jobs: &s.jobs, attendance: &s.attendance,
 		accounts: map[ID]*Account{}, operators: map[string]*build.Admit{}, workers: map[ID]*build.Worker{}, limits: map[ID]*stakeLimit{}, debts: map[ID]*debt{}, loans: map[ID]*loan{}, inDomains: map[build.Domain][]*build.Worker{},
 		kinds: map[ID]*machineKind{}, hosts: map[ID]*workerHost{}, penalties: map[ID]*penalty{},
 	}
+	s.attendance = attendance{basis: b, participants: &s.participants, keyrings: &s.keyrings, byWorker: map[ID]*Presence{}, reusable: map[ID]*build.Reusable{}}
 	s.keyrings = keyrings{basis: b, membership: &s.membership, participants: &s.participants, builds: &s.builds, evidence: &s.evidence, rings: map[ID]*Keyring{}}
 	s.membership = newMembership(b)
 	s.oldGroups = oldGroups{basis: b, builds: &s.builds, evidence: &s.evidence}
@@ -74,7 +76,7 @@ func foundState(g *Genesis, v verifier) (*State, error) {
 // rebuild has every concern derive its indexes, and makes the whole state hash.
 func (s *State) rebuild() {
 	for _, c := range []interface{ rebuild() }{
-		&s.participants, &s.keyrings, &s.groupKeys, &s.membership, &s.oldGroups, &s.markets,
+		&s.participants, &s.attendance, &s.keyrings, &s.groupKeys, &s.membership, &s.oldGroups, &s.markets,
 		&s.teams, &s.withdrawals, &s.builds, // builds come after withdrawals, which decide what results answer submissions
 		&s.requests, &s.invitations, &s.jobs, &s.orders, &s.platforms, &s.books, &s.evidence, &s.rules,
 	} {

@@ -43,7 +43,7 @@ func (s *State) penalise(b *build.Build) {
 func (ps *participants) addPoints(worker, by ID, points int) {
 	p := ps.penalties[worker]
 	switch {
-	case p == nil && points < 0, ps.suspended(worker):
+	case p == nil && points < 0, ps.suspended(worker), ps.workers[worker] == nil: // a challenge may find a worker whose record is closed
 		return
 	case p == nil:
 		p = &penalty{Worker: worker}

@@ -108,6 +108,7 @@ func (s *State) env(pool *build.Pool) (e *build.Env, done func()) {
 		Accepts:   s.participants.accepts,
 		Kind:      s.participants.kindLookup(),
 		Suspended: s.participants.suspended,
+		Outlook:   s.attendance.outlook(pool, s.admits),
 		Defer:     s.builds.room,
 		Sold:      func(x build.Sale) { s.markets.sold(pool.Name, x) },
 		Sales:     func() []build.Sale { return s.markets.salesBeside(pool) },

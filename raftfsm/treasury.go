@@ -72,7 +72,7 @@ func (ps *participants) spendIncome() {
 	}
 	var present []ID
 	for _, w := range ps.roster {
-		if !w.Absent {
+		if !w.Absent && !ps.attendance.left(w.ID) {
 			present = append(present, w.ID)
 		}
 	}

@@ -43,7 +43,7 @@ func servingIn(all []*build.Worker, pool *build.Pool) []*build.Worker {
 }
 
 // register makes a worker, or changes what a known one is.
-func (ps *participants) register(id ID, m *build.Register) build.Outcome {
+func (ps *participants) register(id ID, m *build.Register, rules build.Rules) build.Outcome {
 	pool, ok := ps.markets.pool(m.Pool)
 	if !ok {
 		return build.Refuse(build.CodeRefused, "there is no pool %q", m.Pool)
@@ -60,7 +60,7 @@ func (ps *participants) register(id ID, m *build.Register) build.Outcome {
 		return build.Outcome{Subject: id}
 	}
 	for _, p := range ps.markets.all() {
-		if (p.Name == m.Pool || p.Shares == m.Pool) && len(ps.serving(p)) >= build.MaxWorkers {
+		if (p.Name == m.Pool || p.Shares == m.Pool) && len(ps.serving(p)) >= build.MaxWorkers && !(rules.Has(build.RuleAttendance) && ps.attendance.makeRoom(ps.serving(p))) {
 			return build.Refuse(build.CodeBusy, "pool %q has %d workers, no more are taken", p.Name, build.MaxWorkers)
 		}
 	}

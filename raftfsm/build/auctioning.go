@@ -29,6 +29,7 @@ func Take(e *Env, requester ID, operator string, request [16]byte, t *Terms, seq
 	}
 	b.lockEscrow(e)
 	b.awardNamed(e)
+	b.awaitWorkers(e)
 	return b
 }
 
@@ -63,6 +64,9 @@ func Acceptable(e *Env, requester ID, operator string, t *Terms) Outcome {
 		return Refuse(CodeFunds, "the balance of %s credits does not cover the %s that this build may cost (maximum price %s, the rest fees): lower --max-price or have the account funded", a.Available, need, t.Reserve)
 	}
 	_, out := e.Field(t, requester, operator, e.wholeStake)
+	if e.patience(t, operator, out) > 0 {
+		return Outcome{}
+	}
 	return out
 }
 

@@ -56,6 +56,8 @@ type Env struct {
 	// Defer returns until when one more rebuild of a worker may wait for idle time, or false if the backlog
 	// is full. Nil stands for no backlog.
 	Defer func(worker ID) (until int64, ok bool)
+	// Outlook returns which workers the pool may get. Nil stands for none.
+	Outlook func() Outlook
 	// census caches the result of counted for the life of the Env.
 	census *Census
 	// Sold notes what a build was paid, and Sales returns what builds of the pool's workers

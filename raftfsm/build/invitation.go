@@ -7,8 +7,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// JoinInvitation is the admin's statement that the holder of a one-time key may join the farm once.
-// It has no secret. Since RulesOperated.
+// JoinInvitation is the admin's statement that the holder of a one-time key may join the farm once,
+// or as a Reusable allows. It has no secret. Since RulesOperated.
 type JoinInvitation struct {
 	Cluster           ID
 	Key               []byte      // the public half of the one-time key, PKIX DER
@@ -84,10 +84,16 @@ func (m *JoinWorker) Code(c *wire.Coder) {
 	m.Proof.Code(c)
 }
 
+// Without returns a copy of the admission that lacks an account.
+func (m *Admit) Without(account ID) *Admit {
+	others := slices.DeleteFunc(slices.Clone(m.Members), func(x Member) bool { return x.Account == account })
+	return &Admit{Operator: m.Operator, Members: others, Outside: m.Outside}
+}
+
 // With returns a copy of the admission that has one more member. ok is false if there is no room.
 func (m *Admit) With(member Member) (more *Admit, ok bool) {
-	others := slices.DeleteFunc(slices.Clone(m.Members), func(x Member) bool { return x.Account == member.Account })
-	more = &Admit{Operator: m.Operator, Members: append(others, member), Outside: m.Outside}
+	more = m.Without(member.Account)
+	more.Members = append(more.Members, member)
 	more.SortMembers()
 	return more, len(more.Members) <= maxMembers
 }

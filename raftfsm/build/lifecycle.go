@@ -11,6 +11,7 @@ import "slices"
 //	                     terms name the builder    Awarded at the submission, since rules 9
 //	                     a worker is free (rate)   Awarded, after the beacon if several could win
 //	                     deadline                  Expired
+//	                     too few workers came      Expired, since rules 9
 //	                     allotted and overdue      Queued, not allotted; since rules 8
 //	                     cancel                    Cancelled
 //	Bidding              close                     Revealing; without bids NoBids or Queued
@@ -97,7 +98,7 @@ func (b *Build) expireState(e *Env) {
 	b.Deadline = 0
 	switch b.State {
 	case Queued:
-		if !b.takeBack(e) {
+		if !b.takeBack(e) && !b.endPatience(e) {
 			b.conclude(e, Expired, "no award was made before the deadline")
 		}
 	case Bidding:

@@ -38,7 +38,7 @@ func (b *Build) drawSeats(e *Env, seed [32]byte) {
 // fillSeat gives a seat to the next name of the permutation whose worker is present and
 // has S free. Workers that are skipped pay nothing.
 func (b *Build) fillSeat(e *Env, round Round, seat uint32) bool {
-	for b.NextName < uint32(len(b.Names)) {
+	for b.NextName < uint32(len(b.Names)) || b.nameNewcomer(e, round) {
 		c := b.Names[b.NextName]
 		b.NextName++
 		if b.seat(e, round, seat, c) {

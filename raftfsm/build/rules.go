@@ -133,6 +133,10 @@ const (
 
 	RuleLeaseDeposits = Rule(RulesAssured) // a lease may be paid by a deposit that returns
 	RuleResale        = Rule(RulesAssured) // leases and tickets can be sold on
+
+	RuleAttendance         = Rule(RulesAssured) // workers say goodbye or miss a roll call, their records expire, and an invitation may be reusable
+	RuleBuildsAwaitWorkers = Rule(RulesAssured) // a pool with too few workers takes a build if enough may come
+	RuleNewcomersValidate  = Rule(RulesAssured) // in a private pool a worker that came later validates if no drawn name is left
 )
 
 // Has reports whether a version has a rule.

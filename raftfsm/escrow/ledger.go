@@ -123,15 +123,31 @@ func (l *Ledger) Open(id [32]byte, role Role, name string) error {
 // Close removes an account whose balances are all zero and that has no pending
 // transfer: a terminal build's escrow.
 func (l *Ledger) Close(id [32]byte) error {
-	r, ok := l.accounts[id]
-	if !ok {
+	if _, ok := l.accounts[id]; !ok {
 		return fmt.Errorf("closing account %x: %w", id[:4], ErrUnknown)
 	}
-	if r.Available != 0 || r.Held != 0 || r.Stake != 0 || r.pendings != 0 {
+	if !l.Empty(id) {
 		return fmt.Errorf("closing account %x: %w", id[:4], ErrNotEmpty)
 	}
 	delete(l.accounts, id)
 	l.touchedAccounts[id] = struct{}{}
+	return nil
+}
+
+// Empty says that an account has no credits and no pending transfer.
+func (l *Ledger) Empty(id [32]byte) bool {
+	r := l.accounts[id]
+	return r.Available == 0 && r.Held == 0 && r.Stake == 0 && r.pendings == 0
+}
+
+// Rename gives an account another name.
+func (l *Ledger) Rename(id [32]byte, name string) error {
+	r, ok := l.accounts[id]
+	if !ok || len(name) > MaxNameBytes || strings.ContainsRune(name, 0) {
+		return fmt.Errorf("renaming account %x: %w", id[:4], ErrRefused)
+	}
+	r.Name = name
+	l.accounts[id], l.touchedAccounts[id] = r, struct{}{}
 	return nil
 }
 

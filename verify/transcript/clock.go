@@ -169,6 +169,8 @@ func (j *judge) uploadTimes(a at) {
 	switch {
 	case at == 0 && j.ending.delivers:
 		expect(j, a.field("BoundUntil"), b.VerdictAt-asked+a.BoundUntil, a.BoundUntil)
+	case at > 0 && j.house && j.has(build.RuleAttendance): // the one before may have gone, and it pays nothing
+		j.after(a.field("BoundUntil"), asked, "counted back, whoever came before was asked", j.askedAt(holders[at-1]))
 	case at > 0:
 		before := holders[at-1]
 		j.after(a.field("BoundUntil"), asked, "counted back, the time of whoever was asked before was up", min(before.LeaseUntil, before.BoundUntil))

@@ -143,7 +143,7 @@ func (j *judge) seats() bool {
 	}
 	w := j.attempts.winner
 	others := slices.DeleteFunc(slices.Clone(b.Eligible), func(c build.Candidate) bool { return c.Domain == w.Domain })
-	j.expectNames(j.suspendedLast(names(seed, others)))
+	j.expectNames(j.withNewcomers(j.suspendedLast(names(seed, others))))
 	last := -1
 	holders := map[uint32]at{} // the last holder of each seat
 	for i, a := range j.attempts.seats {

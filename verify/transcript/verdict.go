@@ -110,7 +110,7 @@ func (j *judge) unbuilt() {
 	if (b.Verdict == build.NoBids || b.Verdict == build.Failed && !j.drawLane()) && b.Auctioneer == ([32]byte{}) {
 		j.deviate("Build.Auctioneer", "one that closed or cleared the auction", "none")
 	}
-	if b.Verdict == build.Expired && b.VerdictAt < b.Terms.DeadlineMillis {
+	if b.Verdict == build.Expired && b.VerdictAt < b.Terms.DeadlineMillis && !j.lackedWorkers() {
 		j.deviatef("Build.VerdictAt", fmt.Sprintf("the deadline %d or later", b.Terms.DeadlineMillis), "%d", b.VerdictAt)
 	}
 }

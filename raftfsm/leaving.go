@@ -1,0 +1,157 @@
+package raftfsm
+
+import (
+	"slices"
+
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+)
+
+// applyAttendance carries out the commands by which workers come and go. known is false for other commands, and for
+// all before build.RuleAttendance.
+func (s *State) applyAttendance(m *build.Command) (out build.Outcome, known bool) {
+	if m.Type < build.TypeReusable || m.Type > build.TypeManage || !s.Rules().Has(build.RuleAttendance) {
+		return out, false
+	}
+	switch {
+	case m.Type == build.TypeReusable || m.Type == build.TypeManage:
+		out = s.applyAdmin(m)
+	case m.Type == build.TypeRollCall && s.membership.find(m.Sender) == nil:
+		out = build.Refuse(build.CodeNotAllowed, "only a coordinator may do this")
+	case m.Type == build.TypeRollCall:
+		out = decoded(m, s.attendance.call)
+	case s.participants.peek(m.Sender) == nil:
+		out = build.Refuse(build.CodeNotAllowed, "only a registered worker may do this")
+	case m.Type == build.TypeArrive:
+		out = decoded(m, func(p *build.Arrive) build.Outcome { return s.attendance.arrive(m.Sender, p) })
+	default:
+		out = decoded(m, func(p *build.Leave) build.Outcome {
+			drains, out := s.attendance.leave(m.Sender, p)
+			if drains {
+				s.hurryFor(m.Sender)
+			}
+			return out
+		})
+	}
+	return out, true
+}
+
+// register registers a worker, which is there from now on.
+func (s *State) register(id ID, m *build.Register) build.Outcome {
+	if out := s.attendance.mayReturn(id); out.Code != build.Done {
+		return out
+	}
+	out := s.participants.register(id, m, s.Rules())
+	if out.Code == build.Done {
+		s.attendance.heard(id, true)
+	}
+	return out
+}
+
+// revoked makes a worker gone whose key was revoked.
+func (s *State) revoked(account ID) {
+	if a, ok := s.participants.account(account); ok && a.Role == escrow.Worker && s.Rules().Has(build.RuleAttendance) {
+		s.attendance.depart(account)
+	}
+}
+
+// manage drains or removes a worker for the admin. The worker keeps the duties that it has.
+func (s *State) manage(m *build.Manage) build.Outcome {
+	a, ok := s.participants.account(m.Worker)
+	switch {
+	case m.Act < build.ManageDrain || m.Act > build.ManageRemove:
+		return build.Refuse(build.CodeMalformed, "unknown act %d on a worker", m.Act)
+	case !ok || a.Role != escrow.Worker:
+		return build.Refuse(build.CodeUnknownAccount, "there is no such worker (gavel worker list shows them)")
+	case m.Act == build.ManageRemove && a.Founder:
+		return build.Refuse(build.CodeNotAllowed, "%s stands in the farm's genesis, so its record stays: remove it with its own key, drain it, or revoke its key", a.Name)
+	}
+	act := func() build.Outcome {
+		if m.Act == build.ManageRemove {
+			s.attendance.expire(m.Worker)
+		} else {
+			s.attendance.change(m.Worker, func(p *Presence) { p.Held = m.Act == build.ManageDrain })
+		}
+		return build.Outcome{Subject: m.Worker}
+	}
+	w := s.participants.peek(m.Worker)
+	if w == nil || m.Act == build.ManageUndrain {
+		return act()
+	}
+	s.withdrawAsks(w)
+	s.hurryFor(w.ID)
+	return s.changeOffer(w, act)
+}
+
+// hurryFor makes the provisional builds due in which a worker has a part, so that it need not wait for idle time.
+func (s *State) hurryFor(worker ID) {
+	for _, b := range slices.Clone(s.builds.underWay()) {
+		if b.Terms.Provisional && !b.Due && b.Verdict == 0 && hasPart(b, worker) {
+			b.Due = true
+			s.changed(b)
+		}
+	}
+}
+
+func hasPart(b *build.Build, worker ID) bool {
+	return slices.ContainsFunc(b.Attempts, func(a build.Attempt) bool { return a.Worker == worker && takesPart(&a) })
+}
+
+// relieveGone ends an entry: builds give up on gone workers. Where silence costs a fine, a worker keeps the whole time
+// of its assignments for a restart, unless it came by a reusable invitation and has said goodbye.
+func (s *State) relieveGone() {
+	went, anyAway := s.attendance.takeWent()
+	if !anyAway {
+		return
+	}
+	var changed []*build.Build
+	if went {
+		changed = slices.Clone(s.builds.underWay())
+	} else {
+		for k := range s.touched {
+			if k.kind == kindBuild && k.part == build.PartHead && s.builds.liveBuild(k.id) != nil {
+				changed = append(changed, s.builds.liveBuild(k.id))
+			}
+		}
+		slices.SortFunc(changed, bySubmission)
+	}
+	for _, b := range changed {
+		pool, _ := s.markets.pool(b.Terms.Pool)
+		lost := func(worker ID) bool {
+			p := s.attendance.of(worker)
+			return p.Gone && (isPrivate(pool) || p.Goodbye && p.Invitation != ID{})
+		}
+		for again := slices.ContainsFunc(b.Attempts, func(a build.Attempt) bool { return lost(a.Worker) }); again; {
+			e, done := s.envOf(b)
+			if again = b.GiveUpOn(e, lost, s.attendance.gone); again {
+				s.changed(b)
+			}
+			done()
+		}
+	}
+}
+
+// Needing counts the builds that keep a draining worker from ending without harm: those in which it has a part, and
+// those that may still draw it. A private pool's build does without it if enough others are left.
+func (s *State) Needing(worker ID) (n int) {
+	for _, b := range s.builds.underWay() {
+		if hasPart(b, worker) || b.Verdict == 0 && b.State != build.Queued && b.Involves(worker) && !s.doesWithout(b) {
+			n++
+		}
+	}
+	return n
+}
+
+// doesWithout says that a build of a private pool has enough eligible workers that stay.
+func (s *State) doesWithout(b *build.Build) bool {
+	if pool, _ := s.markets.pool(b.Terms.Pool); !isPrivate(pool) {
+		return false
+	}
+	staying := map[string]bool{}
+	for _, c := range b.Eligible {
+		if w := s.participants.peek(c.Worker); w != nil && !w.Absent && !w.Draining {
+			staying[c.Domain] = true
+		}
+	}
+	return len(staying) > int(b.Terms.Validators)
+}
