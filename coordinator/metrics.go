@@ -265,8 +265,8 @@ func (n *node) workersByPool(set watch.Set) {
 		type kind struct{ pool, state string }
 		count := make(map[kind]int)
 		for _, w := range st.Workers() {
-			if removed := w.Draining && len(w.Platforms) == 0 || st.KeyRevoked(w.ID); !removed {
-				count[kind{w.Pool, workerState(w)}]++
+			if removed := w.Draining && len(w.Platforms) == 0 || st.KeyRevoked(w.ID) || st.Presence(w.ID).Expired; !removed {
+				count[kind{w.Pool, workerState(w, st.Presence(w.ID).Gone)}]++
 			}
 		}
 		for _, p := range st.Pools() {
@@ -277,9 +277,9 @@ func (n *node) workersByPool(set watch.Set) {
 	})
 }
 
-func workerState(w *build.Worker) string {
+func workerState(w *build.Worker, gone bool) string {
 	switch {
-	case w.Absent:
+	case w.Absent || gone:
 		return "absent"
 	case w.Draining:
 		return "draining"

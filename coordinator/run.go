@@ -346,6 +346,8 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 		Names:     files.names,
 		Stream:    reapi.Stream, ReadsAtOnce: files.readsAtOnce,
 	}))
+	n.begin(n.service.CallRoll) // it stops before the server does, whose end is no worker's doing
+	n.watchFleet()
 	n.beforeCounting("the archive of builds", n.archiveCopier())
 	n.beforeCounting("the blobs", files.copyLive)
 	n.beforeCounting("the transparency log", func(context.Context) error { return n.evidence.CaughtUp() })

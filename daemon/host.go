@@ -14,6 +14,8 @@ import (
 type Host struct {
 	// Reopen makes the node open its log file again, for each value.
 	Reopen <-chan struct{}
+	// Leave is closed when a worker should end its builds, say goodbye and stop.
+	Leave <-chan struct{}
 	// Tell is called at each change of the node's condition, with a sentence for people. It
 	// must return soon.
 	Tell func(c Condition, sentence string)

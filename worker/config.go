@@ -117,6 +117,8 @@ type Config struct {
 	// CacheBytes bounds the cache of inputs. The same bound applies separately to the
 	// outputs that the worker keeps until they are asked for. 4 GiB unless set.
 	CacheBytes int64 `json:"cache_bytes,omitempty"`
+	// GraceSeconds is how long the worker goes on with its builds after SIGTERM; 25 unless set.
+	GraceSeconds *int `json:"grace_seconds,omitempty"`
 	// LogFile gets a line for each event; DIR/worker.log unless set. "-" is standard error.
 	LogFile string `json:"log_file,omitempty"`
 	// LogFormat is "text" (the default) or "json", and LogLevel the least important lines that
@@ -190,6 +192,9 @@ func (c Config) withDefaults() Config {
 	if c.ExtraSeats == nil {
 		c.ExtraSeats = new(defaultExtraSlots)
 	}
+	if c.GraceSeconds == nil {
+		c.GraceSeconds = new(defaultGraceSeconds)
+	}
 	if c.CacheBytes == 0 {
 		c.CacheBytes = 4 << 30
 	}
@@ -232,6 +237,8 @@ func (c Config) validate() error {
 		return typed.At("slots", "is %d, want 1 to 1024", c.Slots)
 	case *c.ExtraSeats < 0 || *c.ExtraSeats > maxExtraSlots:
 		return typed.At("extra_seats", "is %d, want 0 to %d", *c.ExtraSeats, maxExtraSlots)
+	case *c.GraceSeconds < 0 || *c.GraceSeconds > maxGraceSeconds:
+		return typed.At("grace_seconds", "is %d, want 0 to %d", *c.GraceSeconds, maxGraceSeconds)
 	case c.AskCapacity > build.MaxCapacity:
 		return typed.At("ask_capacity", "is %d; the farm takes asks for at most %d actions of an epoch", c.AskCapacity, uint64(build.MaxCapacity))
 	case c.MemoryBytes < 0:

@@ -67,7 +67,7 @@ func (w *worker) watchDisk(ctx context.Context) {
 func (w *worker) showReady() {
 	if fault := diskFault(&w.disk); fault != nil {
 		w.progress.Set(daemon.Waiting, "it takes no work: "+fault.Error())
-	} else if told, _ := w.hasTold(); told != 0 {
+	} else if told, _ := w.hasTold(); told != 0 && !w.attendance.leaving.Load() {
 		w.progress.Set(daemon.Ready, takesBuilds)
 	}
 }

@@ -24,6 +24,8 @@ const (
 	dutyRegister   dutyKind = "register"
 	dutyClass      dutyKind = "class"
 	dutyHello      dutyKind = "hello"
+	dutyArrive     dutyKind = "arrive"
+	dutyLeave      dutyKind = "leave"
 	dutyStake      dutyKind = "stake"
 	dutyLimit      dutyKind = "limit"
 	dutyHost       dutyKind = "host"

@@ -2,6 +2,7 @@ package worker
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -28,9 +29,10 @@ import (
 )
 
 // Run runs a worker until ctx ends, and then returns nil. Running commands are then killed,
-// and the next Run in the same directory starts them again. While no coordinator answers,
-// Run waits. It returns an error if the configuration, the machine or the farm makes work
-// impossible.
+// and the next Run in the same directory starts them again. After c.Host.Leave it ends its builds
+// first, within its grace time. While no coordinator answers, Run waits. It returns an error if
+// the configuration, the machine or the farm makes work impossible, or if another process
+// starts with its key.
 func Run(ctx context.Context, c Config) error {
 	return RunWith(ctx, c, nil)
 }
@@ -79,7 +81,18 @@ func RunWith(ctx context.Context, c Config, replace func(*Parts) error) (err err
 		return err
 	}
 	closers = append(closers, stop)
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	opened := make(chan struct{})
+	go func() {
+		select {
+		case <-c.Host.Leave: // it has nothing to drain yet
+			cancel()
+		case <-opened:
+		}
+	}()
 	w, err := open(ctx, c, log, progress, counts, replace, &closers)
+	close(opened)
 	if err != nil {
 		if ctx.Err() != nil {
 			return nil
@@ -87,7 +100,16 @@ func RunWith(ctx context.Context, c Config, replace func(*Parts) error) (err err
 		log.Error("cannot work", "why", err)
 		return err
 	}
+	ended := make(chan error, 1)
+	go func() {
+		ended <- w.attend(ctx)
+		cancel()
+	}()
 	w.loop(ctx)
+	if err := <-ended; err != nil {
+		log.Error("cannot work", "why", err)
+		return err
+	}
 	log.Info("stopped")
 	return nil
 }
@@ -142,8 +164,9 @@ func open(ctx context.Context, c Config, log *slog.Logger, progress *daemon.Prog
 	}
 	w := &worker{
 		config: c, key: signer.Public, runner: timed{runner, counts}, images: images, records: rs, log: log, wake: make(chan struct{}, 1),
-		progress: progress, metrics: counts,
+		progress: progress, metrics: counts, attendance: attendance{ends: make(chan error, 1)},
 	}
+	_, _ = rand.Read(w.attendance.process[:]) // never fails
 	closeToolbox, err := w.openToolbox(ctx, runner)
 	if *closers = append(*closers, closeToolbox); err != nil {
 		return nil, err

@@ -40,7 +40,8 @@ type worker struct {
 	metrics  metrics
 	disk     diskprobe.Probe
 
-	deferred deferrals // by loop
+	deferred   deferrals // by loop
+	attendance attendance
 
 	wake   chan struct{}                       // holds a token when loop has something to do
 	latest atomic.Pointer[gavelv1.Assignments] // the newest by farm time
@@ -165,6 +166,7 @@ func (w *worker) asked(a *gavelv1.Assignments) []duty {
 	if a.Direct && w.direct != nil {
 		ds = append(ds, duty{key: dutyKey{kind: dutyDirect}, run: w.direct.run})
 	}
+	ds = w.askedAttendance(ds, a)
 	ds = w.askedAssignments(ds, a)
 	ds = w.askedBids(ds, a)
 	ds = w.askedAsks(ds, a)
@@ -194,7 +196,7 @@ func (w *worker) askedBids(ds []duty, a *gavelv1.Assignments) []duty {
 			w.log.Error("ill-formed auction", "why", err)
 			continue
 		}
-		if !m.Committed {
+		if !m.Committed && !w.attendance.leaving.Load() {
 			ds = append(ds, duty{key: dutyKey{dutyBid, c.auction}, once: true, run: func(ctx context.Context) error { return w.bidder.bid(ctx, c) }})
 		}
 	}

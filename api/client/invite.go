@@ -32,12 +32,17 @@ type Invite struct {
 	Pool    string
 	Stake   *escrow.Credits
 	Sponsor string // an account's name
+	Reuse   *Reuse // nil if it is good once
 }
 
-// Invite makes an invitation. It needs the admin's key, and changes nothing in the farm.
+// Invite makes an invitation. It needs the admin's key, and changes nothing in the farm unless it is reusable.
 func (f *Farm) Invite(ctx context.Context, o *Invite) (*invitation.Invitation, error) {
-	if o.Life <= 0 || o.Life > MaxInvitationLife {
-		return nil, refusal.Malformed("--expires %v: want more than 0 and at most 720h", o.Life)
+	most := MaxInvitationLife
+	if o.Reuse != nil {
+		most = MaxReusableLife
+	}
+	if o.Life <= 0 || o.Life > most {
+		return nil, refusal.Malformed("--expires %v: want more than 0 and at most %.0fh", o.Life, most.Hours())
 	}
 	info, accounts, err := f.administered(ctx, "invitations")
 	if err != nil {
@@ -54,7 +59,14 @@ func (f *Farm) Invite(ctx context.Context, o *Invite) (*invitation.Invitation, e
 			return nil, err
 		}
 	}
-	return invitation.New(v, f.addresses(info), f.signer.Sign)
+	made, err := invitation.New(v, f.addresses(info), f.signer.Sign)
+	if err == nil && o.Reuse != nil {
+		err = f.reuse(ctx, made, o)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return made, nil
 }
 
 // Addresses lists where the coordinators say that they are.

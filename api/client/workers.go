@@ -47,8 +47,13 @@ type Worker struct {
 	// OutvotedShifts counts the builds in which its direct answers were outvoted. LastOutvotedShift is the last.
 	OutvotedShifts    uint32 `json:"outvoted_shifts,omitempty"`
 	LastOutvotedShift string `json:"last_outvoted_shift,omitempty"`
+	// DrainedByAdmin says that it takes no work until the admin allows it.
+	DrainedByAdmin bool `json:"drained_by_admin,omitempty"`
+	// TwinWallMillis is when two processes last ran with its key.
+	TwinWallMillis int64 `json:"twin_wall_millis,omitempty"`
 
-	minFee int64
+	minFee  int64
+	needing int
 }
 
 // The states of a worker.
@@ -97,6 +102,7 @@ func (f *Farm) Workers(ctx context.Context) ([]*Worker, error) {
 			State: workerState(w), Busy: w.Engaged, SeatsHidden: w.SeatsHidden, Slots: w.Slots, Platforms: w.Platforms, minFee: w.MinFee,
 			Kind: w.Kind, KindTooSmall: small, Suspended: w.Suspended, PenaltyPoints: w.PenaltyPoints, PenaltyBuild: hex.EncodeToString(w.PenaltyBuild),
 			OutvotedShifts: w.OutvotedShifts, LastOutvotedShift: hex.EncodeToString(w.LastOutvotedShift),
+			DrainedByAdmin: w.Held, TwinWallMillis: w.TwinWallMillis, needing: int(w.Needing),
 		})
 		if w.Suspended {
 			out[len(out)-1].Reinstate = "gavel worker reinstate " + w.Name
@@ -134,7 +140,7 @@ func (f *Farm) Itself(ctx context.Context, name string) (*Worker, error) {
 			return w, nil
 		}
 	}
-	return nil, refusal.Because(fmt.Errorf("the farm has no worker with this key: nothing was done. On the machine of %s, name its directory with --farm. If that machine is lost, the admin runs `gavel keys revoke %[1]s`", name))
+	return nil, refusal.Because(fmt.Errorf("the farm has no worker with this key: nothing was done. On the machine of %s, name its directory with --farm. If that machine is lost, the admin runs `gavel worker remove %[1]s` (since rules 9) or `gavel keys revoke %[1]s`", name))
 }
 
 // Drain has the worker of this connection take no new work, or take work again.
@@ -142,6 +148,9 @@ func (f *Farm) Drain(ctx context.Context, w *Worker, drain bool) error {
 	platforms := w.Platforms
 	if !drain && len(platforms) == 0 {
 		return refusal.Because(fmt.Errorf("%s was removed and offers nothing: start its process again first", w.Name))
+	}
+	if !drain && w.DrainedByAdmin {
+		return refusal.Because(fmt.Errorf("the admin has drained %s, so only the admin's key lets it work again", w.Name))
 	}
 	_, err := f.Do(ctx, build.TypeUpdate, &build.Update{Platforms: platforms, MinFee: escrow.Credits(w.minFee), Draining: drain})
 	return err

@@ -68,6 +68,7 @@ func (s *Server) attestations(ctx context.Context, id []byte, lookup func(build.
 	if err != nil {
 		return nil, status.Errorf(codes.Internal, "reading the action: %v", err)
 	}
+	gone := s.departedOf(b)
 	for i := range b.Attempts {
 		attempt := &b.Attempts[i]
 		if attempt.Round == build.RoundRecheck || attempt.LackedBytes || !readable(b, attempt) {
@@ -77,7 +78,7 @@ func (s *Server) attestations(ctx context.Context, id []byte, lookup func(build.
 		if logged != nil {
 			entry = logged.Provenances[i]
 		}
-		shown, err := s.attestation(ctx, a, b, attempt, entry)
+		shown, err := s.attestation(ctx, a, b, attempt, entry, gone)
 		if cas.StoreFailed(err) {
 			return nil, err
 		}
@@ -123,7 +124,7 @@ func (s *Server) showLogged(out *gavelv1.AttestationsResponse, logged *publish.L
 
 // attestation derives the statement that the author signed, and bundles it with the
 // signature and, if there is one, its log entry.
-func (s *Server) attestation(ctx context.Context, a *action.Action, b *build.Build, attempt *build.Attempt, entry *attest.LogEntry) (*gavelv1.Attestation, error) {
+func (s *Server) attestation(ctx context.Context, a *action.Action, b *build.Build, attempt *build.Attempt, entry *attest.LogEntry, gone departed) (*gavelv1.Attestation, error) {
 	m, err := s.Blobs.Manifest(ctx, b.Inputs(), manifestDigest(&attempt.Opening.Summary))
 	if err != nil {
 		return nil, err
@@ -131,11 +132,14 @@ func (s *Server) attestation(ctx context.Context, a *action.Action, b *build.Bui
 	var by action.Author
 	var known [][]byte
 	s.FSM.Read(func(st *raftfsm.State) {
-		if w, ok := st.Worker(attempt.Worker); ok {
+		if w, ok := (withDeparted{st, b, gone}).Worker(attempt.Worker); ok {
 			by = action.AuthorOf(s.cluster, b.ID, attempt, *w, st.Genesis().Simulated)
 		}
 		known = st.KeysAt(attempt.Worker, attempt.CommittedAt)
 	})
+	if p, ok := gone[attempt.Worker]; ok {
+		known = append(known, p.Key)
+	}
 	if by.Worker == nil || len(known) == 0 {
 		return nil, fmt.Errorf("worker %x is not registered", attempt.Worker)
 	}

@@ -30,7 +30,8 @@ func (s *Server) GetBuild(ctx context.Context, in *gavelv1.GetBuildRequest) (*ga
 func (s *Server) ViewFor(caller build.ID, b *build.Build) *gavelv1.Build {
 	var v *gavelv1.Build
 	index, _ := s.FSM.Applied()
-	s.FSM.Read(func(st *raftfsm.State) { v = s.view(caller, b, st) })
+	gone := s.departedOf(b)
+	s.FSM.Read(func(st *raftfsm.State) { v = s.viewWith(gone, caller, b, st) })
 	v.RaftIndex = index
 	return v
 }
@@ -56,6 +57,9 @@ func (s *Server) FollowBuild(ctx context.Context, account, id build.ID, send fun
 }
 
 func (s *Server) watch(ctx context.Context, caller build.ID, b *build.Build, send func(*gavelv1.Build) error) error {
+	if b.State == build.Settled {
+		return send(s.ViewFor(caller, b))
+	}
 	concerned := s.FSM.Follow(b.ID)
 	defer concerned.Close()
 	var last *gavelv1.Build

@@ -135,7 +135,11 @@ func (s *Server) earlyResult(caller build.ID, b *build.Build) (listings []listin
 
 // view returns what a caller may see of a build.
 func (s *Server) view(caller build.ID, b *build.Build, st *raftfsm.State) *gavelv1.Build {
-	v := view(b, st, insightOf(st, caller, b))
+	return s.viewWith(nil, caller, b, st)
+}
+
+func (s *Server) viewWith(gone departed, caller build.ID, b *build.Build, st *raftfsm.State) *gavelv1.Build {
+	v := view(b, withDeparted{st, b, gone}, insightOf(st, caller, b))
 	if l, ok := s.earlyResult(caller, b); ok {
 		v.EarlyManifest, v.EarlyManifestBytes = raw(l[0].Sum()), uint64(l[0].Size)
 		if len(l) > 1 {

@@ -178,9 +178,7 @@ func (s *Server) Workers(ctx context.Context, _ *gavelv1.WorkersRequest) (*gavel
 			if n, last := st.OutvotedShifts(w.ID); n > 0 {
 				shown.OutvotedShifts, shown.LastOutvotedShift = n, raw(last)
 			}
-			if st.KeyRevoked(w.ID) { // it cannot remove itself, so it is shown as removed
-				shown.Platforms, shown.Draining = nil, true
-			}
+			showPresence(st, w, shown)
 			out.Workers = append(out.Workers, shown)
 		}
 		showKinds(st, out.Workers)

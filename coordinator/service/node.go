@@ -139,9 +139,19 @@ func (n *node) Vouch(ctx context.Context, in *gavelv1.VouchRequest) (*gavelv1.Vo
 }
 
 // Status is this node's own view.
-func (n *node) Status(ctx context.Context, _ *gavelv1.StatusRequest) (*gavelv1.NodeStatus, error) {
+func (n *node) Status(ctx context.Context, in *gavelv1.StatusRequest) (*gavelv1.NodeStatus, error) {
 	if _, err := n.Coordinator(ctx); err != nil {
 		return nil, err
+	}
+	switch {
+	case in.Connected:
+		out := &gavelv1.NodeStatus{}
+		for _, id := range n.connected.list() {
+			out.Connected = append(out.Connected, raw(id))
+		}
+		return out, nil
+	case in.Queued:
+		return &gavelv1.NodeStatus{Queued: n.demand.sum(n.now())}, nil
 	}
 	return n.ownStatus(), nil
 }

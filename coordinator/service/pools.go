@@ -17,12 +17,17 @@ func (s *Server) Pools(ctx context.Context, r *gavelv1.PoolsRequest) (*gavelv1.P
 	if _, err := s.Caller(ctx); err != nil {
 		return nil, err
 	}
+	var wanted map[string]uint64
+	if r.SlotsWanted {
+		wanted = s.SlotsWanted(ctx)
+	}
 	out := &gavelv1.PoolsResponse{}
 	s.FSM.Read(func(st *raftfsm.State) {
 		out.FarmMillis = st.Now()
 		for _, p := range st.Pools() {
 			if r.Name == "" || r.Name == p.Name {
-				out.Pools = append(out.Pools, showMarket(st, p))
+				v := showMarket(st, p)
+				v.SlotsWanted, out.Pools = wanted[p.Name], append(out.Pools, v)
 			}
 		}
 	})

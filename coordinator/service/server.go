@@ -112,6 +112,8 @@ type Server struct {
 	greetings *greetings    // nil if the key is in a file
 	checks    chan struct{} // bounds how many submissions are checked at once
 	issuers   *issuers.Checker
+	connected *connections
+	demand    demand
 	bazel     invocationStore
 	finding   sync.Once // makes finder
 	finder    *farmimages.Finder
@@ -123,6 +125,7 @@ func New(c Config) *Server {
 	s := &Server{
 		Config: c, id: build.AccountID(c.Signer.PublicPKIX()), now: time.Now, checks: make(chan struct{}, submissions), issuers: new(issuers.Checker),
 		pending: newGate("calls", maxPending, maxPendingAll), streams: newGate("streams", maxStreams, maxStreamsAll),
+		connected: newConnections(), demand: demand{reports: map[build.ID]map[uint64]report{}},
 	}
 	if c.RemoteKey {
 		s.greetings = new(greetings)
@@ -135,6 +138,7 @@ func New(c Config) *Server {
 func (s *Server) Register(g grpc.ServiceRegistrar) {
 	gavelv1.RegisterHistoryServer(g, history{Server: s})
 	gavelv1.RegisterFarmServer(g, s)
+	gavelv1.RegisterDemandServer(g, demandServer{server: s})
 	gavelv1.RegisterBooksServer(g, booksServer{Server: s})
 	gavelv1.RegisterInvocationsServer(g, invocations{Server: s})
 	gavelv1.RegisterJobsServer(g, &jobs{Server: s})

@@ -114,10 +114,15 @@ func (s *Server) runnable(ctx context.Context, t *build.Terms) (*images.Image, b
 	var outcome build.Outcome
 	s.FSM.Read(func(st *raftfsm.State) {
 		pool, _ := st.Pool(t.Pool)
+		empty := true
 		for _, w := range st.Workers() {
+			empty = empty && (pool == nil || !w.In(pool) || st.Presence(w.ID).Expired)
 			if outcome.Code == build.Done && pool != nil && w.In(pool) && w.Offers(t.Platform) && !slices.Contains(w.Platforms, t.Platform) {
 				outcome = fetchable(img, t.Platform, w)
 			}
+		}
+		if empty && img == nil { // the build would wait for workers that cannot run it
+			outcome = build.Refuse(build.CodePlatform, "image %s is not in the farm's store, and no worker has it: gavel image add NAME SOURCE puts it there", t.Platform)
 		}
 	})
 	return img, outcome, nil

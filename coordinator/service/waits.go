@@ -82,12 +82,23 @@ func whyQueued(st *raftfsm.State, pool *build.Pool, b *build.Build, seen *sight)
 	if b.Allotted != (build.ID{}) {
 		return []string{fmt.Sprintf("it got a worker in epoch %d, which is busy with other builds", b.Epoch)}
 	}
+	out := whyNoWorker(st, pool, b, seen)
+	if st.Rules().Has(build.RuleBuildsAwaitWorkers) && st.LacksWorkers(b) {
+		left := (max(0, b.Deadline-st.Now()) + 999) / 1000 * 1000
+		out = append(out, fmt.Sprintf("it waits for workers of pool %s to come, for at most %s more: it needs %s",
+			pool.Name, words.LastingMillis(left), words.Count(pool.LeastDomains(b.Terms.Validators), pool.Domain.String())))
+	}
+	return out
+}
+
+// whyNoWorker says what the workers of a build's pool do instead.
+func whyNoWorker(st *raftfsm.State, pool *build.Pool, b *build.Build, seen *sight) []string {
 	market, _ := st.Market(pool.Name)
 	var order []hindrance
 	census := st.Census(pool)
 	names, free := map[hindrance][]string{}, 0
 	for _, w := range st.Workers() {
-		if !w.In(pool) || w.Draining && len(w.Platforms) == 0 {
+		if !w.In(pool) || w.Draining && len(w.Platforms) == 0 || st.Presence(w.ID).Expired {
 			continue
 		}
 		why := hinders(st, pool, market, b, w, seen)
@@ -160,7 +171,7 @@ func hinders(st *raftfsm.State, pool *build.Pool, market *build.Market, b *build
 	account, _ := st.Ledger().Account(w.ID)
 	stake := max(b.Stake, b.Terms.Reserve, 1) // a build's stake is at least its maximum price
 	switch {
-	case w.Absent:
+	case w.Absent || st.Presence(w.ID).Gone:
 		return hindrance{"absent, without an answer to the farm", true}
 	case w.Draining:
 		return hindrance{"draining, so without new work", true}

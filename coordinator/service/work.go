@@ -1,6 +1,8 @@
 package service
 
 import (
+	"time"
+
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -20,6 +22,8 @@ func (s *Server) Work(_ *gavelv1.WorkRequest, stream grpc.ServerStreamingServer[
 		return err
 	}
 	defer leave()
+	end := s.connected.open(worker)
+	defer func() { end(ctx.Err() != nil) }()
 	concerned := s.FSM.Follow(worker)
 	defer concerned.Close()
 	var last *gavelv1.Assignments
@@ -39,8 +43,13 @@ func (s *Server) Work(_ *gavelv1.WorkRequest, stream grpc.ServerStreamingServer[
 			}
 			last = now
 		}
+		var again <-chan time.Time
+		if now.Attendance.GetNeeding() > 0 { // no entry concerns a worker that a build only may draw
+			again = time.After(needingEvery)
+		}
 		select {
 		case <-changed:
+		case <-again:
 		case <-ctx.Done():
 			return status.FromContextError(ctx.Err()).Err()
 		}
@@ -72,6 +81,7 @@ func assignments(st *raftfsm.State, worker build.ID) *gavelv1.Assignments {
 	if w, ok := st.Worker(worker); ok {
 		out.Draining = w.Draining
 	}
+	showAttendance(st, worker, out)
 	for i := range a.Auctions {
 		out.Auctions = append(out.Auctions, showAuction(st, &a.Auctions[i]))
 	}

@@ -78,7 +78,7 @@ func (x VouchRequest_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use VouchRequest_Kind.Descriptor instead.
 func (VouchRequest_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{82, 0}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{83, 0}
 }
 
 type LoggedBuildsRequest struct {
@@ -952,7 +952,8 @@ func (x *Size) GetRows() uint32 {
 
 type PoolsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"` // empty: all
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`                                     // empty: all
+	SlotsWanted   bool                   `protobuf:"varint,240,opt,name=slots_wanted,json=slotsWanted,proto3" json:"slots_wanted,omitempty"` // also count these, for which all coordinators are asked
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -992,6 +993,13 @@ func (x *PoolsRequest) GetName() string {
 		return x.Name
 	}
 	return ""
+}
+
+func (x *PoolsRequest) GetSlotsWanted() bool {
+	if x != nil {
+		return x.SlotsWanted
+	}
+	return false
 }
 
 type PoolsResponse struct {
@@ -1055,6 +1063,7 @@ type PoolView struct {
 	Market        []byte                 `protobuf:"bytes,3,opt,name=market,proto3" json:"market,omitempty"`                                                                         // canonical build.Market
 	Names         map[string]string      `protobuf:"bytes,4,rep,name=names,proto3" json:"names,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // of the accounts in market, by id in hex
 	LeastLeaseBid int64                  `protobuf:"varint,210,opt,name=least_lease_bid,json=leastLeaseBid,proto3" json:"least_lease_bid,omitempty"`                                 // micro-credits for a period of a lease pool; with deposits it is the rent too
+	SlotsWanted   uint64                 `protobuf:"varint,240,opt,name=slots_wanted,json=slotsWanted,proto3" json:"slots_wanted,omitempty"`                                         // that its builds, and the actions at front ends, could use now
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1120,6 +1129,13 @@ func (x *PoolView) GetNames() map[string]string {
 func (x *PoolView) GetLeastLeaseBid() int64 {
 	if x != nil {
 		return x.LeastLeaseBid
+	}
+	return 0
+}
+
+func (x *PoolView) GetSlotsWanted() uint64 {
+	if x != nil {
+		return x.SlotsWanted
 	}
 	return 0
 }
@@ -3626,7 +3642,10 @@ func (x *ClusterResponse) GetNodes() []*NodeStatus {
 }
 
 type StatusRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// With one of these, the answer has only the field of the same name.
+	Connected     bool `protobuf:"varint,240,opt,name=connected,proto3" json:"connected,omitempty"`
+	Queued        bool `protobuf:"varint,241,opt,name=queued,proto3" json:"queued,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3661,6 +3680,20 @@ func (*StatusRequest) Descriptor() ([]byte, []int) {
 	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{41}
 }
 
+func (x *StatusRequest) GetConnected() bool {
+	if x != nil {
+		return x.Connected
+	}
+	return false
+}
+
+func (x *StatusRequest) GetQueued() bool {
+	if x != nil {
+		return x.Queued
+	}
+	return false
+}
+
 type NodeStatus struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	Name       string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -3674,15 +3707,17 @@ type NodeStatus struct {
 	Error      string                 `protobuf:"bytes,9,opt,name=error,proto3" json:"error,omitempty"`
 	// For each number of the rules of the market from 2 on that the node knows, its signature that
 	// it does, which the command that switches to them carries. None: a release without numbers.
-	KnownRules    [][]byte `protobuf:"bytes,10,rep,name=known_rules,json=knownRules,proto3" json:"known_rules,omitempty"`
-	Id            []byte   `protobuf:"bytes,11,opt,name=id,proto3" json:"id,omitempty"`                                           // the coordinator's account
-	StoreTrouble  string   `protobuf:"bytes,30,opt,name=store_trouble,json=storeTrouble,proto3" json:"store_trouble,omitempty"`   // why its store does not work; empty if it does
-	Standing      string   `protobuf:"bytes,12,opt,name=standing,proto3" json:"standing,omitempty"`                               // candidate, ready, member, removing, leaving; in the answer of Cluster
-	Changing      string   `protobuf:"bytes,13,opt,name=changing,proto3" json:"changing,omitempty"`                               // what a change of members waits for, as this node sees it; empty if none is under way
-	Votes         bool     `protobuf:"varint,14,opt,name=votes,proto3" json:"votes,omitempty"`                                    // in Raft; in the answer of Cluster
-	StoreBehind   bool     `protobuf:"varint,15,opt,name=store_behind,json=storeBehind,proto3" json:"store_behind,omitempty"`     // its store may lack what was written before the last change of members
-	Faults        []string `protobuf:"bytes,230,rep,name=faults,proto3" json:"faults,omitempty"`                                  // what is wrong with it, or as it sees it with others, a sentence each
-	StateDiffers  bool     `protobuf:"varint,231,opt,name=state_differs,json=stateDiffers,proto3" json:"state_differs,omitempty"` // its state hash and that of another coordinator differ after the same entry
+	KnownRules    [][]byte          `protobuf:"bytes,10,rep,name=known_rules,json=knownRules,proto3" json:"known_rules,omitempty"`
+	Id            []byte            `protobuf:"bytes,11,opt,name=id,proto3" json:"id,omitempty"`                                                                                     // the coordinator's account
+	StoreTrouble  string            `protobuf:"bytes,30,opt,name=store_trouble,json=storeTrouble,proto3" json:"store_trouble,omitempty"`                                             // why its store does not work; empty if it does
+	Standing      string            `protobuf:"bytes,12,opt,name=standing,proto3" json:"standing,omitempty"`                                                                         // candidate, ready, member, removing, leaving; in the answer of Cluster
+	Changing      string            `protobuf:"bytes,13,opt,name=changing,proto3" json:"changing,omitempty"`                                                                         // what a change of members waits for, as this node sees it; empty if none is under way
+	Votes         bool              `protobuf:"varint,14,opt,name=votes,proto3" json:"votes,omitempty"`                                                                              // in Raft; in the answer of Cluster
+	StoreBehind   bool              `protobuf:"varint,15,opt,name=store_behind,json=storeBehind,proto3" json:"store_behind,omitempty"`                                               // its store may lack what was written before the last change of members
+	Faults        []string          `protobuf:"bytes,230,rep,name=faults,proto3" json:"faults,omitempty"`                                                                            // what is wrong with it, or as it sees it with others, a sentence each
+	StateDiffers  bool              `protobuf:"varint,231,opt,name=state_differs,json=stateDiffers,proto3" json:"state_differs,omitempty"`                                           // its state hash and that of another coordinator differ after the same entry
+	Connected     [][]byte          `protobuf:"bytes,240,rep,name=connected,proto3" json:"connected,omitempty"`                                                                      // the workers that have a stream of assignments there
+	Queued        map[string]uint64 `protobuf:"bytes,241,rep,name=queued,proto3" json:"queued,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // runs that wait at the front ends which talk to it, by pool
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3843,6 +3878,20 @@ func (x *NodeStatus) GetStateDiffers() bool {
 	return false
 }
 
+func (x *NodeStatus) GetConnected() [][]byte {
+	if x != nil {
+		return x.Connected
+	}
+	return nil
+}
+
+func (x *NodeStatus) GetQueued() map[string]uint64 {
+	if x != nil {
+		return x.Queued
+	}
+	return nil
+}
+
 type WorkersRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -3946,6 +3995,9 @@ type Worker struct {
 	OutvotedShifts    uint32                 `protobuf:"varint,80,opt,name=outvoted_shifts,json=outvotedShifts,proto3" json:"outvoted_shifts,omitempty"`           // in how many builds its direct answers were outvoted
 	SeatsHidden       bool                   `protobuf:"varint,200,opt,name=seats_hidden,json=seatsHidden,proto3" json:"seats_hidden,omitempty"`                   // engaged leaves out what it validates for other accounts than the caller
 	LastOutvotedShift []byte                 `protobuf:"bytes,81,opt,name=last_outvoted_shift,json=lastOutvotedShift,proto3" json:"last_outvoted_shift,omitempty"` // the last of them
+	Held              bool                   `protobuf:"varint,240,opt,name=held,proto3" json:"held,omitempty"`                                                    // the admin has drained it
+	Needing           uint32                 `protobuf:"varint,241,opt,name=needing,proto3" json:"needing,omitempty"`                                              // builds that still need it, if the admin has drained or removed it
+	TwinWallMillis    int64                  `protobuf:"varint,242,opt,name=twin_wall_millis,json=twinWallMillis,proto3" json:"twin_wall_millis,omitempty"`        // when two processes last ran with its key; 0: never
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -4127,6 +4179,27 @@ func (x *Worker) GetLastOutvotedShift() []byte {
 	return nil
 }
 
+func (x *Worker) GetHeld() bool {
+	if x != nil {
+		return x.Held
+	}
+	return false
+}
+
+func (x *Worker) GetNeeding() uint32 {
+	if x != nil {
+		return x.Needing
+	}
+	return 0
+}
+
+func (x *Worker) GetTwinWallMillis() int64 {
+	if x != nil {
+		return x.TwinWallMillis
+	}
+	return 0
+}
+
 // SmallKind says that a worker's kind has too few domains in a pool to take staked work there.
 type SmallKind struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4246,9 +4319,10 @@ type Assignments struct {
 	Stake         int64                  `protobuf:"varint,8,opt,name=stake,proto3" json:"stake,omitempty"`           // free stake, micro-credits
 	Awarded       [][]byte               `protobuf:"bytes,9,rep,name=awarded,proto3" json:"awarded,omitempty"`        // builds this worker has a part in that have not settled
 	Asks          []*AskDuty             `protobuf:"bytes,10,rep,name=asks,proto3" json:"asks,omitempty"`
-	Draining      bool                   `protobuf:"varint,11,opt,name=draining,proto3" json:"draining,omitempty"` // true: the worker takes no new work, and keeps to that when it says hello
-	Direct        bool                   `protobuf:"varint,12,opt,name=direct,proto3" json:"direct,omitempty"`     // true: offer yourself to every coordinator by Direct.Serve
-	Rules         uint32                 `protobuf:"varint,13,opt,name=rules,proto3" json:"rules,omitempty"`       // of the market, now: they decide the form of the worker's class
+	Draining      bool                   `protobuf:"varint,11,opt,name=draining,proto3" json:"draining,omitempty"`     // true: the worker takes no new work, and keeps to that when it says hello
+	Direct        bool                   `protobuf:"varint,12,opt,name=direct,proto3" json:"direct,omitempty"`         // true: offer yourself to every coordinator by Direct.Serve
+	Rules         uint32                 `protobuf:"varint,13,opt,name=rules,proto3" json:"rules,omitempty"`           // of the market, now: they decide the form of the worker's class
+	Attendance    *Attendance            `protobuf:"bytes,240,opt,name=attendance,proto3" json:"attendance,omitempty"` // left out under rules in which workers do not arrive and leave
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4374,6 +4448,90 @@ func (x *Assignments) GetRules() uint32 {
 	return 0
 }
 
+func (x *Assignments) GetAttendance() *Attendance {
+	if x != nil {
+		return x.Attendance
+	}
+	return nil
+}
+
+// Attendance is what a worker's process must know to come and go.
+type Attendance struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Process       []byte                 `protobuf:"bytes,1,opt,name=process,proto3" json:"process,omitempty"`  // that has arrived last
+	Starts        uint64                 `protobuf:"varint,2,opt,name=starts,proto3" json:"starts,omitempty"`   // how many have arrived
+	Leaving       bool                   `protobuf:"varint,3,opt,name=leaving,proto3" json:"leaving,omitempty"` // the farm knows that it drains
+	Expired       bool                   `protobuf:"varint,4,opt,name=expired,proto3" json:"expired,omitempty"` // the worker is removed: end what you have, and stop
+	Needing       uint32                 `protobuf:"varint,5,opt,name=needing,proto3" json:"needing,omitempty"` // builds that have it, or may still draw it; only while it is leaving or expired
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Attendance) Reset() {
+	*x = Attendance{}
+	mi := &file_gavel_v1_gavel_proto_msgTypes[49]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Attendance) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Attendance) ProtoMessage() {}
+
+func (x *Attendance) ProtoReflect() protoreflect.Message {
+	mi := &file_gavel_v1_gavel_proto_msgTypes[49]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Attendance.ProtoReflect.Descriptor instead.
+func (*Attendance) Descriptor() ([]byte, []int) {
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{49}
+}
+
+func (x *Attendance) GetProcess() []byte {
+	if x != nil {
+		return x.Process
+	}
+	return nil
+}
+
+func (x *Attendance) GetStarts() uint64 {
+	if x != nil {
+		return x.Starts
+	}
+	return 0
+}
+
+func (x *Attendance) GetLeaving() bool {
+	if x != nil {
+		return x.Leaving
+	}
+	return false
+}
+
+func (x *Attendance) GetExpired() bool {
+	if x != nil {
+		return x.Expired
+	}
+	return false
+}
+
+func (x *Attendance) GetNeeding() uint32 {
+	if x != nil {
+		return x.Needing
+	}
+	return 0
+}
+
 // AskDuty asks for a worker's price in an epoch of a batch or rate pool.
 type AskDuty struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4393,7 +4551,7 @@ type AskDuty struct {
 
 func (x *AskDuty) Reset() {
 	*x = AskDuty{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[49]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4405,7 +4563,7 @@ func (x *AskDuty) String() string {
 func (*AskDuty) ProtoMessage() {}
 
 func (x *AskDuty) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[49]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4418,7 +4576,7 @@ func (x *AskDuty) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskDuty.ProtoReflect.Descriptor instead.
 func (*AskDuty) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{49}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *AskDuty) GetPool() string {
@@ -4515,7 +4673,7 @@ type Auction struct {
 
 func (x *Auction) Reset() {
 	*x = Auction{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[50]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4527,7 +4685,7 @@ func (x *Auction) String() string {
 func (*Auction) ProtoMessage() {}
 
 func (x *Auction) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[50]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4540,7 +4698,7 @@ func (x *Auction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Auction.ProtoReflect.Descriptor instead.
 func (*Auction) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{50}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Auction) GetAuction() []byte {
@@ -4665,7 +4823,7 @@ type ValueStep struct {
 
 func (x *ValueStep) Reset() {
 	*x = ValueStep{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[51]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4677,7 +4835,7 @@ func (x *ValueStep) String() string {
 func (*ValueStep) ProtoMessage() {}
 
 func (x *ValueStep) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[51]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4690,7 +4848,7 @@ func (x *ValueStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValueStep.ProtoReflect.Descriptor instead.
 func (*ValueStep) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{51}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ValueStep) GetFromMillis() int64 {
@@ -4743,7 +4901,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[52]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4755,7 +4913,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[52]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4768,7 +4926,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{52}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Lease) GetLease() []byte {
@@ -4981,7 +5139,7 @@ type Upload struct {
 
 func (x *Upload) Reset() {
 	*x = Upload{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[53]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4993,7 +5151,7 @@ func (x *Upload) String() string {
 func (*Upload) ProtoMessage() {}
 
 func (x *Upload) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[53]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5006,7 +5164,7 @@ func (x *Upload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Upload.ProtoReflect.Descriptor instead.
 func (*Upload) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{53}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Upload) GetBuild() []byte {
@@ -5056,7 +5214,7 @@ type AppendLogRequest struct {
 
 func (x *AppendLogRequest) Reset() {
 	*x = AppendLogRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[54]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5068,7 +5226,7 @@ func (x *AppendLogRequest) String() string {
 func (*AppendLogRequest) ProtoMessage() {}
 
 func (x *AppendLogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[54]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5081,7 +5239,7 @@ func (x *AppendLogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendLogRequest.ProtoReflect.Descriptor instead.
 func (*AppendLogRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{54}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *AppendLogRequest) GetBuild() []byte {
@@ -5121,7 +5279,7 @@ type AppendLogResponse struct {
 
 func (x *AppendLogResponse) Reset() {
 	*x = AppendLogResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[55]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5133,7 +5291,7 @@ func (x *AppendLogResponse) String() string {
 func (*AppendLogResponse) ProtoMessage() {}
 
 func (x *AppendLogResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[55]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5146,7 +5304,7 @@ func (x *AppendLogResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendLogResponse.ProtoReflect.Descriptor instead.
 func (*AppendLogResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{55}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *AppendLogResponse) GetChunks() uint64 {
@@ -5166,7 +5324,7 @@ type ReadLogRequest struct {
 
 func (x *ReadLogRequest) Reset() {
 	*x = ReadLogRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[56]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5178,7 +5336,7 @@ func (x *ReadLogRequest) String() string {
 func (*ReadLogRequest) ProtoMessage() {}
 
 func (x *ReadLogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[56]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5191,7 +5349,7 @@ func (x *ReadLogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLogRequest.ProtoReflect.Descriptor instead.
 func (*ReadLogRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{56}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ReadLogRequest) GetBuild() []byte {
@@ -5220,7 +5378,7 @@ type LogChunk struct {
 
 func (x *LogChunk) Reset() {
 	*x = LogChunk{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[57]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5232,7 +5390,7 @@ func (x *LogChunk) String() string {
 func (*LogChunk) ProtoMessage() {}
 
 func (x *LogChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[57]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5245,7 +5403,7 @@ func (x *LogChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogChunk.ProtoReflect.Descriptor instead.
 func (*LogChunk) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{57}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *LogChunk) GetOffset() uint64 {
@@ -5286,7 +5444,7 @@ type DeliverRequest struct {
 
 func (x *DeliverRequest) Reset() {
 	*x = DeliverRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[58]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5298,7 +5456,7 @@ func (x *DeliverRequest) String() string {
 func (*DeliverRequest) ProtoMessage() {}
 
 func (x *DeliverRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[58]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5311,7 +5469,7 @@ func (x *DeliverRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverRequest.ProtoReflect.Descriptor instead.
 func (*DeliverRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{58}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *DeliverRequest) GetBuild() []byte {
@@ -5337,7 +5495,7 @@ type DeliverResponse struct {
 
 func (x *DeliverResponse) Reset() {
 	*x = DeliverResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[59]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5349,7 +5507,7 @@ func (x *DeliverResponse) String() string {
 func (*DeliverResponse) ProtoMessage() {}
 
 func (x *DeliverResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[59]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5362,7 +5520,7 @@ func (x *DeliverResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverResponse.ProtoReflect.Descriptor instead.
 func (*DeliverResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{59}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *DeliverResponse) GetStored() bool {
@@ -5386,7 +5544,7 @@ type DeliverEarlyRequest struct {
 
 func (x *DeliverEarlyRequest) Reset() {
 	*x = DeliverEarlyRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[60]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5398,7 +5556,7 @@ func (x *DeliverEarlyRequest) String() string {
 func (*DeliverEarlyRequest) ProtoMessage() {}
 
 func (x *DeliverEarlyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[60]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5411,7 +5569,7 @@ func (x *DeliverEarlyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverEarlyRequest.ProtoReflect.Descriptor instead.
 func (*DeliverEarlyRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{60}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *DeliverEarlyRequest) GetBuild() []byte {
@@ -5465,7 +5623,7 @@ type DeliverEarlyResponse struct {
 
 func (x *DeliverEarlyResponse) Reset() {
 	*x = DeliverEarlyResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[61]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5477,7 +5635,7 @@ func (x *DeliverEarlyResponse) String() string {
 func (*DeliverEarlyResponse) ProtoMessage() {}
 
 func (x *DeliverEarlyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[61]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5490,7 +5648,7 @@ func (x *DeliverEarlyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverEarlyResponse.ProtoReflect.Descriptor instead.
 func (*DeliverEarlyResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{61}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *DeliverEarlyResponse) GetDelivered() bool {
@@ -5511,7 +5669,7 @@ type EarlyRequest struct {
 
 func (x *EarlyRequest) Reset() {
 	*x = EarlyRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[62]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5523,7 +5681,7 @@ func (x *EarlyRequest) String() string {
 func (*EarlyRequest) ProtoMessage() {}
 
 func (x *EarlyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[62]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5536,7 +5694,7 @@ func (x *EarlyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EarlyRequest.ProtoReflect.Descriptor instead.
 func (*EarlyRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{62}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *EarlyRequest) GetBuild() []byte {
@@ -5568,7 +5726,7 @@ type EarlyResponse struct {
 
 func (x *EarlyResponse) Reset() {
 	*x = EarlyResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[63]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5580,7 +5738,7 @@ func (x *EarlyResponse) String() string {
 func (*EarlyResponse) ProtoMessage() {}
 
 func (x *EarlyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[63]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5593,7 +5751,7 @@ func (x *EarlyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EarlyResponse.ProtoReflect.Descriptor instead.
 func (*EarlyResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{63}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{64}
 }
 
 type AttestationsResponse struct {
@@ -5616,7 +5774,7 @@ type AttestationsResponse struct {
 
 func (x *AttestationsResponse) Reset() {
 	*x = AttestationsResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[64]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5628,7 +5786,7 @@ func (x *AttestationsResponse) String() string {
 func (*AttestationsResponse) ProtoMessage() {}
 
 func (x *AttestationsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[64]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5641,7 +5799,7 @@ func (x *AttestationsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttestationsResponse.ProtoReflect.Descriptor instead.
 func (*AttestationsResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{64}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *AttestationsResponse) GetAttestations() []*Attestation {
@@ -5727,7 +5885,7 @@ type Attestation struct {
 
 func (x *Attestation) Reset() {
 	*x = Attestation{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[65]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5739,7 +5897,7 @@ func (x *Attestation) String() string {
 func (*Attestation) ProtoMessage() {}
 
 func (x *Attestation) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[65]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5752,7 +5910,7 @@ func (x *Attestation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attestation.ProtoReflect.Descriptor instead.
 func (*Attestation) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{65}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *Attestation) GetName() string {
@@ -5810,7 +5968,7 @@ type Image struct {
 
 func (x *Image) Reset() {
 	*x = Image{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[66]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5822,7 +5980,7 @@ func (x *Image) String() string {
 func (*Image) ProtoMessage() {}
 
 func (x *Image) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[66]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5835,7 +5993,7 @@ func (x *Image) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Image.ProtoReflect.Descriptor instead.
 func (*Image) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{66}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Image) GetNames() []string {
@@ -5925,7 +6083,7 @@ type ImageLayer struct {
 
 func (x *ImageLayer) Reset() {
 	*x = ImageLayer{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[67]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5937,7 +6095,7 @@ func (x *ImageLayer) String() string {
 func (*ImageLayer) ProtoMessage() {}
 
 func (x *ImageLayer) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[67]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5950,7 +6108,7 @@ func (x *ImageLayer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageLayer.ProtoReflect.Descriptor instead.
 func (*ImageLayer) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{67}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ImageLayer) GetDigest() []byte {
@@ -5981,7 +6139,7 @@ type PutImageRequest struct {
 
 func (x *PutImageRequest) Reset() {
 	*x = PutImageRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[68]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5993,7 +6151,7 @@ func (x *PutImageRequest) String() string {
 func (*PutImageRequest) ProtoMessage() {}
 
 func (x *PutImageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[68]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6006,7 +6164,7 @@ func (x *PutImageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutImageRequest.ProtoReflect.Descriptor instead.
 func (*PutImageRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{68}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *PutImageRequest) GetName() string {
@@ -6060,7 +6218,7 @@ type ImagesRequest struct {
 
 func (x *ImagesRequest) Reset() {
 	*x = ImagesRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[69]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6072,7 +6230,7 @@ func (x *ImagesRequest) String() string {
 func (*ImagesRequest) ProtoMessage() {}
 
 func (x *ImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[69]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6085,7 +6243,7 @@ func (x *ImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImagesRequest.ProtoReflect.Descriptor instead.
 func (*ImagesRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{69}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ImagesRequest) GetImage() string {
@@ -6104,7 +6262,7 @@ type ImagesResponse struct {
 
 func (x *ImagesResponse) Reset() {
 	*x = ImagesResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[70]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6116,7 +6274,7 @@ func (x *ImagesResponse) String() string {
 func (*ImagesResponse) ProtoMessage() {}
 
 func (x *ImagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[70]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6129,7 +6287,7 @@ func (x *ImagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImagesResponse.ProtoReflect.Descriptor instead.
 func (*ImagesResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{70}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ImagesResponse) GetImages() []*Image {
@@ -6148,7 +6306,7 @@ type RemoveImageRequest struct {
 
 func (x *RemoveImageRequest) Reset() {
 	*x = RemoveImageRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[71]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6160,7 +6318,7 @@ func (x *RemoveImageRequest) String() string {
 func (*RemoveImageRequest) ProtoMessage() {}
 
 func (x *RemoveImageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[71]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6173,7 +6331,7 @@ func (x *RemoveImageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveImageRequest.ProtoReflect.Descriptor instead.
 func (*RemoveImageRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{71}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *RemoveImageRequest) GetName() string {
@@ -6192,7 +6350,7 @@ type RemoveImageResponse struct {
 
 func (x *RemoveImageResponse) Reset() {
 	*x = RemoveImageResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[72]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6204,7 +6362,7 @@ func (x *RemoveImageResponse) String() string {
 func (*RemoveImageResponse) ProtoMessage() {}
 
 func (x *RemoveImageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[72]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6217,7 +6375,7 @@ func (x *RemoveImageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveImageResponse.ProtoReflect.Descriptor instead.
 func (*RemoveImageResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{72}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *RemoveImageResponse) GetDigest() string {
@@ -6240,7 +6398,7 @@ type RenameRequest struct {
 
 func (x *RenameRequest) Reset() {
 	*x = RenameRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[73]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6252,7 +6410,7 @@ func (x *RenameRequest) String() string {
 func (*RenameRequest) ProtoMessage() {}
 
 func (x *RenameRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[73]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6265,7 +6423,7 @@ func (x *RenameRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameRequest.ProtoReflect.Descriptor instead.
 func (*RenameRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{73}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *RenameRequest) GetAction() string {
@@ -6294,7 +6452,7 @@ type RenameResponse struct {
 
 func (x *RenameResponse) Reset() {
 	*x = RenameResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[74]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6306,7 +6464,7 @@ func (x *RenameResponse) String() string {
 func (*RenameResponse) ProtoMessage() {}
 
 func (x *RenameResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[74]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6319,7 +6477,7 @@ func (x *RenameResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameResponse.ProtoReflect.Descriptor instead.
 func (*RenameResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{74}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *RenameResponse) GetAction() string {
@@ -6345,7 +6503,7 @@ type CollectImagesRequest struct {
 
 func (x *CollectImagesRequest) Reset() {
 	*x = CollectImagesRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[75]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6357,7 +6515,7 @@ func (x *CollectImagesRequest) String() string {
 func (*CollectImagesRequest) ProtoMessage() {}
 
 func (x *CollectImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[75]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6370,7 +6528,7 @@ func (x *CollectImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectImagesRequest.ProtoReflect.Descriptor instead.
 func (*CollectImagesRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{75}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *CollectImagesRequest) GetDryRun() bool {
@@ -6391,7 +6549,7 @@ type CollectImagesResponse struct {
 
 func (x *CollectImagesResponse) Reset() {
 	*x = CollectImagesResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[76]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6403,7 +6561,7 @@ func (x *CollectImagesResponse) String() string {
 func (*CollectImagesResponse) ProtoMessage() {}
 
 func (x *CollectImagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[76]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6416,7 +6574,7 @@ func (x *CollectImagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectImagesResponse.ProtoReflect.Descriptor instead.
 func (*CollectImagesResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{76}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *CollectImagesResponse) GetImages() []*Image {
@@ -6449,7 +6607,7 @@ type ProposeRequest struct {
 
 func (x *ProposeRequest) Reset() {
 	*x = ProposeRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[77]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6461,7 +6619,7 @@ func (x *ProposeRequest) String() string {
 func (*ProposeRequest) ProtoMessage() {}
 
 func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[77]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6474,7 +6632,7 @@ func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeRequest.ProtoReflect.Descriptor instead.
 func (*ProposeRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{77}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *ProposeRequest) GetCommands() [][]byte {
@@ -6494,7 +6652,7 @@ type ProposeResponse struct {
 
 func (x *ProposeResponse) Reset() {
 	*x = ProposeResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[78]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6506,7 +6664,7 @@ func (x *ProposeResponse) String() string {
 func (*ProposeResponse) ProtoMessage() {}
 
 func (x *ProposeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[78]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6519,7 +6677,7 @@ func (x *ProposeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeResponse.ProtoReflect.Descriptor instead.
 func (*ProposeResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{78}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ProposeResponse) GetOutcomes() []*Outcome {
@@ -6548,7 +6706,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[79]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6560,7 +6718,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[79]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6573,7 +6731,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{79}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *Outcome) GetCode() uint32 {
@@ -6617,7 +6775,7 @@ type PartialRequest struct {
 
 func (x *PartialRequest) Reset() {
 	*x = PartialRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[80]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6629,7 +6787,7 @@ func (x *PartialRequest) String() string {
 func (*PartialRequest) ProtoMessage() {}
 
 func (x *PartialRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[80]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6642,7 +6800,7 @@ func (x *PartialRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartialRequest.ProtoReflect.Descriptor instead.
 func (*PartialRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{80}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *PartialRequest) GetPurpose() string {
@@ -6688,7 +6846,7 @@ type PartialResponse struct {
 
 func (x *PartialResponse) Reset() {
 	*x = PartialResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[81]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6700,7 +6858,7 @@ func (x *PartialResponse) String() string {
 func (*PartialResponse) ProtoMessage() {}
 
 func (x *PartialResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[81]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6713,7 +6871,7 @@ func (x *PartialResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartialResponse.ProtoReflect.Descriptor instead.
 func (*PartialResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{81}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{82}
 }
 
 type VouchRequest struct {
@@ -6729,7 +6887,7 @@ type VouchRequest struct {
 
 func (x *VouchRequest) Reset() {
 	*x = VouchRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[82]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6741,7 +6899,7 @@ func (x *VouchRequest) String() string {
 func (*VouchRequest) ProtoMessage() {}
 
 func (x *VouchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[82]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6754,7 +6912,7 @@ func (x *VouchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VouchRequest.ProtoReflect.Descriptor instead.
 func (*VouchRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{82}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *VouchRequest) GetKind() VouchRequest_Kind {
@@ -6803,7 +6961,7 @@ type VouchResponse struct {
 
 func (x *VouchResponse) Reset() {
 	*x = VouchResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[83]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6815,7 +6973,7 @@ func (x *VouchResponse) String() string {
 func (*VouchResponse) ProtoMessage() {}
 
 func (x *VouchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[83]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6828,7 +6986,7 @@ func (x *VouchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VouchResponse.ProtoReflect.Descriptor instead.
 func (*VouchResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{83}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *VouchResponse) GetCoordinator() []byte {
@@ -6861,7 +7019,7 @@ type ArchivedResponse struct {
 
 func (x *ArchivedResponse) Reset() {
 	*x = ArchivedResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[84]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6873,7 +7031,7 @@ func (x *ArchivedResponse) String() string {
 func (*ArchivedResponse) ProtoMessage() {}
 
 func (x *ArchivedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[84]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6886,7 +7044,7 @@ func (x *ArchivedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchivedResponse.ProtoReflect.Descriptor instead.
 func (*ArchivedResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{84}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *ArchivedResponse) GetRecord() []byte {
@@ -6907,7 +7065,7 @@ type RowChecks_Row struct {
 
 func (x *RowChecks_Row) Reset() {
 	*x = RowChecks_Row{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[87]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6919,7 +7077,7 @@ func (x *RowChecks_Row) String() string {
 func (*RowChecks_Row) ProtoMessage() {}
 
 func (x *RowChecks_Row) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[87]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7040,19 +7198,21 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\n" +
 	"cpu_millis\x18\x02 \x01(\rR\tcpuMillis\x12!\n" +
 	"\fmemory_bytes\x18\x03 \x01(\x04R\vmemoryBytes\x12\x12\n" +
-	"\x04rows\x18\x04 \x01(\rR\x04rows\"\"\n" +
+	"\x04rows\x18\x04 \x01(\rR\x04rows\"F\n" +
 	"\fPoolsRequest\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"Z\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\"\n" +
+	"\fslots_wanted\x18\xf0\x01 \x01(\bR\vslotsWanted\"Z\n" +
 	"\rPoolsResponse\x12(\n" +
 	"\x05pools\x18\x01 \x03(\v2\x12.gavel.v1.PoolViewR\x05pools\x12\x1f\n" +
 	"\vfarm_millis\x18\x02 \x01(\x03R\n" +
-	"farmMillis\"\xf4\x01\n" +
+	"farmMillis\"\x98\x02\n" +
 	"\bPoolView\x12\"\n" +
 	"\x04pool\x18\x01 \x01(\v2\x0e.gavel.v1.PoolR\x04pool\x12\x14\n" +
 	"\x05rules\x18\x02 \x01(\fR\x05rules\x12\x16\n" +
 	"\x06market\x18\x03 \x01(\fR\x06market\x123\n" +
 	"\x05names\x18\x04 \x03(\v2\x1d.gavel.v1.PoolView.NamesEntryR\x05names\x12'\n" +
-	"\x0fleast_lease_bid\x18\xd2\x01 \x01(\x03R\rleastLeaseBid\x1a8\n" +
+	"\x0fleast_lease_bid\x18\xd2\x01 \x01(\x03R\rleastLeaseBid\x12\"\n" +
+	"\fslots_wanted\x18\xf0\x01 \x01(\x04R\vslotsWanted\x1a8\n" +
 	"\n" +
 	"NamesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
@@ -7301,8 +7461,10 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x0fClusterResponse\x12\x16\n" +
 	"\x06leader\x18\x01 \x01(\tR\x06leader\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12*\n" +
-	"\x05nodes\x18\x03 \x03(\v2\x14.gavel.v1.NodeStatusR\x05nodes\"\x0f\n" +
-	"\rStatusRequest\"\xee\x03\n" +
+	"\x05nodes\x18\x03 \x03(\v2\x14.gavel.v1.NodeStatusR\x05nodes\"G\n" +
+	"\rStatusRequest\x12\x1d\n" +
+	"\tconnected\x18\xf0\x01 \x01(\bR\tconnected\x12\x17\n" +
+	"\x06queued\x18\xf1\x01 \x01(\bR\x06queued\"\x83\x05\n" +
 	"\n" +
 	"NodeStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
@@ -7326,10 +7488,15 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x05votes\x18\x0e \x01(\bR\x05votes\x12!\n" +
 	"\fstore_behind\x18\x0f \x01(\bR\vstoreBehind\x12\x17\n" +
 	"\x06faults\x18\xe6\x01 \x03(\tR\x06faults\x12$\n" +
-	"\rstate_differs\x18\xe7\x01 \x01(\bR\fstateDiffers\"\x10\n" +
+	"\rstate_differs\x18\xe7\x01 \x01(\bR\fstateDiffers\x12\x1d\n" +
+	"\tconnected\x18\xf0\x01 \x03(\fR\tconnected\x129\n" +
+	"\x06queued\x18\xf1\x01 \x03(\v2 .gavel.v1.NodeStatus.QueuedEntryR\x06queued\x1a9\n" +
+	"\vQueuedEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x10\n" +
 	"\x0eWorkersRequest\"=\n" +
 	"\x0fWorkersResponse\x12*\n" +
-	"\aworkers\x18\x01 \x03(\v2\x10.gavel.v1.WorkerR\aworkers\"\xfa\x04\n" +
+	"\aworkers\x18\x01 \x03(\v2\x10.gavel.v1.WorkerR\aworkers\"\xd5\x05\n" +
 	"\x06Worker\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -7352,13 +7519,16 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\rpenalty_build\x18\x18 \x01(\fR\fpenaltyBuild\x12'\n" +
 	"\x0foutvoted_shifts\x18P \x01(\rR\x0eoutvotedShifts\x12\"\n" +
 	"\fseats_hidden\x18\xc8\x01 \x01(\bR\vseatsHidden\x12.\n" +
-	"\x13last_outvoted_shift\x18Q \x01(\fR\x11lastOutvotedShift\"i\n" +
+	"\x13last_outvoted_shift\x18Q \x01(\fR\x11lastOutvotedShift\x12\x13\n" +
+	"\x04held\x18\xf0\x01 \x01(\bR\x04held\x12\x19\n" +
+	"\aneeding\x18\xf1\x01 \x01(\rR\aneeding\x12)\n" +
+	"\x10twin_wall_millis\x18\xf2\x01 \x01(\x03R\x0etwinWallMillis\"i\n" +
 	"\tSmallKind\x12\x12\n" +
 	"\x04pool\x18\x01 \x01(\tR\x04pool\x12\x16\n" +
 	"\x06domain\x18\x02 \x01(\tR\x06domain\x12\x18\n" +
 	"\adomains\x18\x03 \x01(\rR\adomains\x12\x16\n" +
 	"\x06needed\x18\x04 \x01(\rR\x06needed\"\r\n" +
-	"\vWorkRequest\"\xa5\x03\n" +
+	"\vWorkRequest\"\xdc\x03\n" +
 	"\vAssignments\x12\x1f\n" +
 	"\vfarm_millis\x18\x01 \x01(\x03R\n" +
 	"farmMillis\x12-\n" +
@@ -7376,7 +7546,17 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	" \x03(\v2\x11.gavel.v1.AskDutyR\x04asks\x12\x1a\n" +
 	"\bdraining\x18\v \x01(\bR\bdraining\x12\x16\n" +
 	"\x06direct\x18\f \x01(\bR\x06direct\x12\x14\n" +
-	"\x05rules\x18\r \x01(\rR\x05rules\"\x90\x02\n" +
+	"\x05rules\x18\r \x01(\rR\x05rules\x125\n" +
+	"\n" +
+	"attendance\x18\xf0\x01 \x01(\v2\x14.gavel.v1.AttendanceR\n" +
+	"attendance\"\x8c\x01\n" +
+	"\n" +
+	"Attendance\x12\x18\n" +
+	"\aprocess\x18\x01 \x01(\fR\aprocess\x12\x16\n" +
+	"\x06starts\x18\x02 \x01(\x04R\x06starts\x12\x18\n" +
+	"\aleaving\x18\x03 \x01(\bR\aleaving\x12\x18\n" +
+	"\aexpired\x18\x04 \x01(\bR\aexpired\x12\x18\n" +
+	"\aneeding\x18\x05 \x01(\rR\aneeding\"\x90\x02\n" +
 	"\aAskDuty\x12\x12\n" +
 	"\x04pool\x18\x01 \x01(\tR\x04pool\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x18\n" +
@@ -7634,7 +7814,7 @@ func file_gavel_v1_gavel_proto_rawDescGZIP() []byte {
 }
 
 var file_gavel_v1_gavel_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_gavel_v1_gavel_proto_msgTypes = make([]protoimpl.MessageInfo, 88)
+var file_gavel_v1_gavel_proto_msgTypes = make([]protoimpl.MessageInfo, 90)
 var file_gavel_v1_gavel_proto_goTypes = []any{
 	(VouchRequest_Kind)(0),        // 0: gavel.v1.VouchRequest.Kind
 	(*LoggedBuildsRequest)(nil),   // 1: gavel.v1.LoggedBuildsRequest
@@ -7686,54 +7866,56 @@ var file_gavel_v1_gavel_proto_goTypes = []any{
 	(*SmallKind)(nil),             // 47: gavel.v1.SmallKind
 	(*WorkRequest)(nil),           // 48: gavel.v1.WorkRequest
 	(*Assignments)(nil),           // 49: gavel.v1.Assignments
-	(*AskDuty)(nil),               // 50: gavel.v1.AskDuty
-	(*Auction)(nil),               // 51: gavel.v1.Auction
-	(*ValueStep)(nil),             // 52: gavel.v1.ValueStep
-	(*Lease)(nil),                 // 53: gavel.v1.Lease
-	(*Upload)(nil),                // 54: gavel.v1.Upload
-	(*AppendLogRequest)(nil),      // 55: gavel.v1.AppendLogRequest
-	(*AppendLogResponse)(nil),     // 56: gavel.v1.AppendLogResponse
-	(*ReadLogRequest)(nil),        // 57: gavel.v1.ReadLogRequest
-	(*LogChunk)(nil),              // 58: gavel.v1.LogChunk
-	(*DeliverRequest)(nil),        // 59: gavel.v1.DeliverRequest
-	(*DeliverResponse)(nil),       // 60: gavel.v1.DeliverResponse
-	(*DeliverEarlyRequest)(nil),   // 61: gavel.v1.DeliverEarlyRequest
-	(*DeliverEarlyResponse)(nil),  // 62: gavel.v1.DeliverEarlyResponse
-	(*EarlyRequest)(nil),          // 63: gavel.v1.EarlyRequest
-	(*EarlyResponse)(nil),         // 64: gavel.v1.EarlyResponse
-	(*AttestationsResponse)(nil),  // 65: gavel.v1.AttestationsResponse
-	(*Attestation)(nil),           // 66: gavel.v1.Attestation
-	(*Image)(nil),                 // 67: gavel.v1.Image
-	(*ImageLayer)(nil),            // 68: gavel.v1.ImageLayer
-	(*PutImageRequest)(nil),       // 69: gavel.v1.PutImageRequest
-	(*ImagesRequest)(nil),         // 70: gavel.v1.ImagesRequest
-	(*ImagesResponse)(nil),        // 71: gavel.v1.ImagesResponse
-	(*RemoveImageRequest)(nil),    // 72: gavel.v1.RemoveImageRequest
-	(*RemoveImageResponse)(nil),   // 73: gavel.v1.RemoveImageResponse
-	(*RenameRequest)(nil),         // 74: gavel.v1.RenameRequest
-	(*RenameResponse)(nil),        // 75: gavel.v1.RenameResponse
-	(*CollectImagesRequest)(nil),  // 76: gavel.v1.CollectImagesRequest
-	(*CollectImagesResponse)(nil), // 77: gavel.v1.CollectImagesResponse
-	(*ProposeRequest)(nil),        // 78: gavel.v1.ProposeRequest
-	(*ProposeResponse)(nil),       // 79: gavel.v1.ProposeResponse
-	(*Outcome)(nil),               // 80: gavel.v1.Outcome
-	(*PartialRequest)(nil),        // 81: gavel.v1.PartialRequest
-	(*PartialResponse)(nil),       // 82: gavel.v1.PartialResponse
-	(*VouchRequest)(nil),          // 83: gavel.v1.VouchRequest
-	(*VouchResponse)(nil),         // 84: gavel.v1.VouchResponse
-	(*ArchivedResponse)(nil),      // 85: gavel.v1.ArchivedResponse
-	nil,                           // 86: gavel.v1.Pool.KindDomainsEntry
-	nil,                           // 87: gavel.v1.PoolView.NamesEntry
-	(*RowChecks_Row)(nil),         // 88: gavel.v1.RowChecks.Row
+	(*Attendance)(nil),            // 50: gavel.v1.Attendance
+	(*AskDuty)(nil),               // 51: gavel.v1.AskDuty
+	(*Auction)(nil),               // 52: gavel.v1.Auction
+	(*ValueStep)(nil),             // 53: gavel.v1.ValueStep
+	(*Lease)(nil),                 // 54: gavel.v1.Lease
+	(*Upload)(nil),                // 55: gavel.v1.Upload
+	(*AppendLogRequest)(nil),      // 56: gavel.v1.AppendLogRequest
+	(*AppendLogResponse)(nil),     // 57: gavel.v1.AppendLogResponse
+	(*ReadLogRequest)(nil),        // 58: gavel.v1.ReadLogRequest
+	(*LogChunk)(nil),              // 59: gavel.v1.LogChunk
+	(*DeliverRequest)(nil),        // 60: gavel.v1.DeliverRequest
+	(*DeliverResponse)(nil),       // 61: gavel.v1.DeliverResponse
+	(*DeliverEarlyRequest)(nil),   // 62: gavel.v1.DeliverEarlyRequest
+	(*DeliverEarlyResponse)(nil),  // 63: gavel.v1.DeliverEarlyResponse
+	(*EarlyRequest)(nil),          // 64: gavel.v1.EarlyRequest
+	(*EarlyResponse)(nil),         // 65: gavel.v1.EarlyResponse
+	(*AttestationsResponse)(nil),  // 66: gavel.v1.AttestationsResponse
+	(*Attestation)(nil),           // 67: gavel.v1.Attestation
+	(*Image)(nil),                 // 68: gavel.v1.Image
+	(*ImageLayer)(nil),            // 69: gavel.v1.ImageLayer
+	(*PutImageRequest)(nil),       // 70: gavel.v1.PutImageRequest
+	(*ImagesRequest)(nil),         // 71: gavel.v1.ImagesRequest
+	(*ImagesResponse)(nil),        // 72: gavel.v1.ImagesResponse
+	(*RemoveImageRequest)(nil),    // 73: gavel.v1.RemoveImageRequest
+	(*RemoveImageResponse)(nil),   // 74: gavel.v1.RemoveImageResponse
+	(*RenameRequest)(nil),         // 75: gavel.v1.RenameRequest
+	(*RenameResponse)(nil),        // 76: gavel.v1.RenameResponse
+	(*CollectImagesRequest)(nil),  // 77: gavel.v1.CollectImagesRequest
+	(*CollectImagesResponse)(nil), // 78: gavel.v1.CollectImagesResponse
+	(*ProposeRequest)(nil),        // 79: gavel.v1.ProposeRequest
+	(*ProposeResponse)(nil),       // 80: gavel.v1.ProposeResponse
+	(*Outcome)(nil),               // 81: gavel.v1.Outcome
+	(*PartialRequest)(nil),        // 82: gavel.v1.PartialRequest
+	(*PartialResponse)(nil),       // 83: gavel.v1.PartialResponse
+	(*VouchRequest)(nil),          // 84: gavel.v1.VouchRequest
+	(*VouchResponse)(nil),         // 85: gavel.v1.VouchResponse
+	(*ArchivedResponse)(nil),      // 86: gavel.v1.ArchivedResponse
+	nil,                           // 87: gavel.v1.Pool.KindDomainsEntry
+	nil,                           // 88: gavel.v1.PoolView.NamesEntry
+	(*RowChecks_Row)(nil),         // 89: gavel.v1.RowChecks.Row
+	nil,                           // 90: gavel.v1.NodeStatus.QueuedEntry
 }
 var file_gavel_v1_gavel_proto_depIdxs = []int32{
 	3,  // 0: gavel.v1.LoggedBuildsResponse.builds:type_name -> gavel.v1.LoggedBuild
 	10, // 1: gavel.v1.InfoResponse.pools:type_name -> gavel.v1.Pool
 	15, // 2: gavel.v1.InfoResponse.coordinators:type_name -> gavel.v1.Coordinator
-	86, // 3: gavel.v1.Pool.kind_domains:type_name -> gavel.v1.Pool.KindDomainsEntry
+	87, // 3: gavel.v1.Pool.kind_domains:type_name -> gavel.v1.Pool.KindDomainsEntry
 	14, // 4: gavel.v1.PoolsResponse.pools:type_name -> gavel.v1.PoolView
 	10, // 5: gavel.v1.PoolView.pool:type_name -> gavel.v1.Pool
-	87, // 6: gavel.v1.PoolView.names:type_name -> gavel.v1.PoolView.NamesEntry
+	88, // 6: gavel.v1.PoolView.names:type_name -> gavel.v1.PoolView.NamesEntry
 	27, // 7: gavel.v1.Build.attempts:type_name -> gavel.v1.Attempt
 	28, // 8: gavel.v1.Build.transfers:type_name -> gavel.v1.Transfer
 	26, // 9: gavel.v1.Build.opened:type_name -> gavel.v1.Bid
@@ -7744,96 +7926,98 @@ var file_gavel_v1_gavel_proto_depIdxs = []int32{
 	11, // 14: gavel.v1.Build.size:type_name -> gavel.v1.Size
 	21, // 15: gavel.v1.Build.waiting:type_name -> gavel.v1.Waiting
 	20, // 16: gavel.v1.Build.scoring:type_name -> gavel.v1.Scoring
-	52, // 17: gavel.v1.Scoring.finish:type_name -> gavel.v1.ValueStep
-	88, // 18: gavel.v1.RowChecks.rows:type_name -> gavel.v1.RowChecks.Row
+	53, // 17: gavel.v1.Scoring.finish:type_name -> gavel.v1.ValueStep
+	89, // 18: gavel.v1.RowChecks.rows:type_name -> gavel.v1.RowChecks.Row
 	19, // 19: gavel.v1.ListBuildsResponse.builds:type_name -> gavel.v1.Build
 	33, // 20: gavel.v1.AccountsResponse.accounts:type_name -> gavel.v1.Account
 	38, // 21: gavel.v1.KeysResponse.keys:type_name -> gavel.v1.KeyHistory
 	39, // 22: gavel.v1.KeyHistory.events:type_name -> gavel.v1.KeyEvent
 	43, // 23: gavel.v1.ClusterResponse.nodes:type_name -> gavel.v1.NodeStatus
-	46, // 24: gavel.v1.WorkersResponse.workers:type_name -> gavel.v1.Worker
-	47, // 25: gavel.v1.Worker.kind_too_small:type_name -> gavel.v1.SmallKind
-	51, // 26: gavel.v1.Assignments.auctions:type_name -> gavel.v1.Auction
-	53, // 27: gavel.v1.Assignments.leases:type_name -> gavel.v1.Lease
-	54, // 28: gavel.v1.Assignments.uploads:type_name -> gavel.v1.Upload
-	50, // 29: gavel.v1.Assignments.asks:type_name -> gavel.v1.AskDuty
-	52, // 30: gavel.v1.Auction.value:type_name -> gavel.v1.ValueStep
-	11, // 31: gavel.v1.Auction.size:type_name -> gavel.v1.Size
-	11, // 32: gavel.v1.Lease.size:type_name -> gavel.v1.Size
-	66, // 33: gavel.v1.AttestationsResponse.attestations:type_name -> gavel.v1.Attestation
-	68, // 34: gavel.v1.Image.layers:type_name -> gavel.v1.ImageLayer
-	68, // 35: gavel.v1.PutImageRequest.layers:type_name -> gavel.v1.ImageLayer
-	67, // 36: gavel.v1.ImagesResponse.images:type_name -> gavel.v1.Image
-	67, // 37: gavel.v1.CollectImagesResponse.images:type_name -> gavel.v1.Image
-	80, // 38: gavel.v1.ProposeResponse.outcomes:type_name -> gavel.v1.Outcome
-	0,  // 39: gavel.v1.VouchRequest.kind:type_name -> gavel.v1.VouchRequest.Kind
-	8,  // 40: gavel.v1.Farm.Info:input_type -> gavel.v1.InfoRequest
-	16, // 41: gavel.v1.Farm.Send:input_type -> gavel.v1.SendRequest
-	18, // 42: gavel.v1.Farm.GetBuild:input_type -> gavel.v1.GetBuildRequest
-	18, // 43: gavel.v1.Farm.WatchBuild:input_type -> gavel.v1.GetBuildRequest
-	29, // 44: gavel.v1.Farm.ListBuilds:input_type -> gavel.v1.ListBuildsRequest
-	31, // 45: gavel.v1.Farm.Accounts:input_type -> gavel.v1.AccountsRequest
-	40, // 46: gavel.v1.Farm.Cluster:input_type -> gavel.v1.ClusterRequest
-	44, // 47: gavel.v1.Farm.Workers:input_type -> gavel.v1.WorkersRequest
-	12, // 48: gavel.v1.Farm.Pools:input_type -> gavel.v1.PoolsRequest
-	48, // 49: gavel.v1.Farm.Work:input_type -> gavel.v1.WorkRequest
-	55, // 50: gavel.v1.Farm.AppendLog:input_type -> gavel.v1.AppendLogRequest
-	57, // 51: gavel.v1.Farm.ReadLog:input_type -> gavel.v1.ReadLogRequest
-	59, // 52: gavel.v1.Farm.Deliver:input_type -> gavel.v1.DeliverRequest
-	61, // 53: gavel.v1.Farm.DeliverEarly:input_type -> gavel.v1.DeliverEarlyRequest
-	34, // 54: gavel.v1.Farm.Self:input_type -> gavel.v1.SelfRequest
-	36, // 55: gavel.v1.Farm.Keys:input_type -> gavel.v1.KeysRequest
-	18, // 56: gavel.v1.Farm.Attestations:input_type -> gavel.v1.GetBuildRequest
-	69, // 57: gavel.v1.Farm.PutImage:input_type -> gavel.v1.PutImageRequest
-	70, // 58: gavel.v1.Farm.Images:input_type -> gavel.v1.ImagesRequest
-	72, // 59: gavel.v1.Farm.RemoveImage:input_type -> gavel.v1.RemoveImageRequest
-	74, // 60: gavel.v1.Farm.Rename:input_type -> gavel.v1.RenameRequest
-	76, // 61: gavel.v1.Farm.CollectImages:input_type -> gavel.v1.CollectImagesRequest
-	78, // 62: gavel.v1.Node.Propose:input_type -> gavel.v1.ProposeRequest
-	81, // 63: gavel.v1.Node.Partial:input_type -> gavel.v1.PartialRequest
-	83, // 64: gavel.v1.Node.Vouch:input_type -> gavel.v1.VouchRequest
-	63, // 65: gavel.v1.Node.Early:input_type -> gavel.v1.EarlyRequest
-	42, // 66: gavel.v1.Node.Status:input_type -> gavel.v1.StatusRequest
-	18, // 67: gavel.v1.Node.Archived:input_type -> gavel.v1.GetBuildRequest
-	4,  // 68: gavel.v1.Node.Cosign:input_type -> gavel.v1.CosignRequest
-	6,  // 69: gavel.v1.Node.ReadLogFile:input_type -> gavel.v1.ReadLogFileRequest
-	1,  // 70: gavel.v1.Node.LoggedBuilds:input_type -> gavel.v1.LoggedBuildsRequest
-	9,  // 71: gavel.v1.Farm.Info:output_type -> gavel.v1.InfoResponse
-	17, // 72: gavel.v1.Farm.Send:output_type -> gavel.v1.Receipt
-	19, // 73: gavel.v1.Farm.GetBuild:output_type -> gavel.v1.Build
-	19, // 74: gavel.v1.Farm.WatchBuild:output_type -> gavel.v1.Build
-	30, // 75: gavel.v1.Farm.ListBuilds:output_type -> gavel.v1.ListBuildsResponse
-	32, // 76: gavel.v1.Farm.Accounts:output_type -> gavel.v1.AccountsResponse
-	41, // 77: gavel.v1.Farm.Cluster:output_type -> gavel.v1.ClusterResponse
-	45, // 78: gavel.v1.Farm.Workers:output_type -> gavel.v1.WorkersResponse
-	13, // 79: gavel.v1.Farm.Pools:output_type -> gavel.v1.PoolsResponse
-	49, // 80: gavel.v1.Farm.Work:output_type -> gavel.v1.Assignments
-	56, // 81: gavel.v1.Farm.AppendLog:output_type -> gavel.v1.AppendLogResponse
-	58, // 82: gavel.v1.Farm.ReadLog:output_type -> gavel.v1.LogChunk
-	60, // 83: gavel.v1.Farm.Deliver:output_type -> gavel.v1.DeliverResponse
-	62, // 84: gavel.v1.Farm.DeliverEarly:output_type -> gavel.v1.DeliverEarlyResponse
-	35, // 85: gavel.v1.Farm.Self:output_type -> gavel.v1.SelfResponse
-	37, // 86: gavel.v1.Farm.Keys:output_type -> gavel.v1.KeysResponse
-	65, // 87: gavel.v1.Farm.Attestations:output_type -> gavel.v1.AttestationsResponse
-	67, // 88: gavel.v1.Farm.PutImage:output_type -> gavel.v1.Image
-	71, // 89: gavel.v1.Farm.Images:output_type -> gavel.v1.ImagesResponse
-	73, // 90: gavel.v1.Farm.RemoveImage:output_type -> gavel.v1.RemoveImageResponse
-	75, // 91: gavel.v1.Farm.Rename:output_type -> gavel.v1.RenameResponse
-	77, // 92: gavel.v1.Farm.CollectImages:output_type -> gavel.v1.CollectImagesResponse
-	79, // 93: gavel.v1.Node.Propose:output_type -> gavel.v1.ProposeResponse
-	82, // 94: gavel.v1.Node.Partial:output_type -> gavel.v1.PartialResponse
-	84, // 95: gavel.v1.Node.Vouch:output_type -> gavel.v1.VouchResponse
-	64, // 96: gavel.v1.Node.Early:output_type -> gavel.v1.EarlyResponse
-	43, // 97: gavel.v1.Node.Status:output_type -> gavel.v1.NodeStatus
-	85, // 98: gavel.v1.Node.Archived:output_type -> gavel.v1.ArchivedResponse
-	5,  // 99: gavel.v1.Node.Cosign:output_type -> gavel.v1.CosignResponse
-	7,  // 100: gavel.v1.Node.ReadLogFile:output_type -> gavel.v1.LogFilePart
-	2,  // 101: gavel.v1.Node.LoggedBuilds:output_type -> gavel.v1.LoggedBuildsResponse
-	71, // [71:102] is the sub-list for method output_type
-	40, // [40:71] is the sub-list for method input_type
-	40, // [40:40] is the sub-list for extension type_name
-	40, // [40:40] is the sub-list for extension extendee
-	0,  // [0:40] is the sub-list for field type_name
+	90, // 24: gavel.v1.NodeStatus.queued:type_name -> gavel.v1.NodeStatus.QueuedEntry
+	46, // 25: gavel.v1.WorkersResponse.workers:type_name -> gavel.v1.Worker
+	47, // 26: gavel.v1.Worker.kind_too_small:type_name -> gavel.v1.SmallKind
+	52, // 27: gavel.v1.Assignments.auctions:type_name -> gavel.v1.Auction
+	54, // 28: gavel.v1.Assignments.leases:type_name -> gavel.v1.Lease
+	55, // 29: gavel.v1.Assignments.uploads:type_name -> gavel.v1.Upload
+	51, // 30: gavel.v1.Assignments.asks:type_name -> gavel.v1.AskDuty
+	50, // 31: gavel.v1.Assignments.attendance:type_name -> gavel.v1.Attendance
+	53, // 32: gavel.v1.Auction.value:type_name -> gavel.v1.ValueStep
+	11, // 33: gavel.v1.Auction.size:type_name -> gavel.v1.Size
+	11, // 34: gavel.v1.Lease.size:type_name -> gavel.v1.Size
+	67, // 35: gavel.v1.AttestationsResponse.attestations:type_name -> gavel.v1.Attestation
+	69, // 36: gavel.v1.Image.layers:type_name -> gavel.v1.ImageLayer
+	69, // 37: gavel.v1.PutImageRequest.layers:type_name -> gavel.v1.ImageLayer
+	68, // 38: gavel.v1.ImagesResponse.images:type_name -> gavel.v1.Image
+	68, // 39: gavel.v1.CollectImagesResponse.images:type_name -> gavel.v1.Image
+	81, // 40: gavel.v1.ProposeResponse.outcomes:type_name -> gavel.v1.Outcome
+	0,  // 41: gavel.v1.VouchRequest.kind:type_name -> gavel.v1.VouchRequest.Kind
+	8,  // 42: gavel.v1.Farm.Info:input_type -> gavel.v1.InfoRequest
+	16, // 43: gavel.v1.Farm.Send:input_type -> gavel.v1.SendRequest
+	18, // 44: gavel.v1.Farm.GetBuild:input_type -> gavel.v1.GetBuildRequest
+	18, // 45: gavel.v1.Farm.WatchBuild:input_type -> gavel.v1.GetBuildRequest
+	29, // 46: gavel.v1.Farm.ListBuilds:input_type -> gavel.v1.ListBuildsRequest
+	31, // 47: gavel.v1.Farm.Accounts:input_type -> gavel.v1.AccountsRequest
+	40, // 48: gavel.v1.Farm.Cluster:input_type -> gavel.v1.ClusterRequest
+	44, // 49: gavel.v1.Farm.Workers:input_type -> gavel.v1.WorkersRequest
+	12, // 50: gavel.v1.Farm.Pools:input_type -> gavel.v1.PoolsRequest
+	48, // 51: gavel.v1.Farm.Work:input_type -> gavel.v1.WorkRequest
+	56, // 52: gavel.v1.Farm.AppendLog:input_type -> gavel.v1.AppendLogRequest
+	58, // 53: gavel.v1.Farm.ReadLog:input_type -> gavel.v1.ReadLogRequest
+	60, // 54: gavel.v1.Farm.Deliver:input_type -> gavel.v1.DeliverRequest
+	62, // 55: gavel.v1.Farm.DeliverEarly:input_type -> gavel.v1.DeliverEarlyRequest
+	34, // 56: gavel.v1.Farm.Self:input_type -> gavel.v1.SelfRequest
+	36, // 57: gavel.v1.Farm.Keys:input_type -> gavel.v1.KeysRequest
+	18, // 58: gavel.v1.Farm.Attestations:input_type -> gavel.v1.GetBuildRequest
+	70, // 59: gavel.v1.Farm.PutImage:input_type -> gavel.v1.PutImageRequest
+	71, // 60: gavel.v1.Farm.Images:input_type -> gavel.v1.ImagesRequest
+	73, // 61: gavel.v1.Farm.RemoveImage:input_type -> gavel.v1.RemoveImageRequest
+	75, // 62: gavel.v1.Farm.Rename:input_type -> gavel.v1.RenameRequest
+	77, // 63: gavel.v1.Farm.CollectImages:input_type -> gavel.v1.CollectImagesRequest
+	79, // 64: gavel.v1.Node.Propose:input_type -> gavel.v1.ProposeRequest
+	82, // 65: gavel.v1.Node.Partial:input_type -> gavel.v1.PartialRequest
+	84, // 66: gavel.v1.Node.Vouch:input_type -> gavel.v1.VouchRequest
+	64, // 67: gavel.v1.Node.Early:input_type -> gavel.v1.EarlyRequest
+	42, // 68: gavel.v1.Node.Status:input_type -> gavel.v1.StatusRequest
+	18, // 69: gavel.v1.Node.Archived:input_type -> gavel.v1.GetBuildRequest
+	4,  // 70: gavel.v1.Node.Cosign:input_type -> gavel.v1.CosignRequest
+	6,  // 71: gavel.v1.Node.ReadLogFile:input_type -> gavel.v1.ReadLogFileRequest
+	1,  // 72: gavel.v1.Node.LoggedBuilds:input_type -> gavel.v1.LoggedBuildsRequest
+	9,  // 73: gavel.v1.Farm.Info:output_type -> gavel.v1.InfoResponse
+	17, // 74: gavel.v1.Farm.Send:output_type -> gavel.v1.Receipt
+	19, // 75: gavel.v1.Farm.GetBuild:output_type -> gavel.v1.Build
+	19, // 76: gavel.v1.Farm.WatchBuild:output_type -> gavel.v1.Build
+	30, // 77: gavel.v1.Farm.ListBuilds:output_type -> gavel.v1.ListBuildsResponse
+	32, // 78: gavel.v1.Farm.Accounts:output_type -> gavel.v1.AccountsResponse
+	41, // 79: gavel.v1.Farm.Cluster:output_type -> gavel.v1.ClusterResponse
+	45, // 80: gavel.v1.Farm.Workers:output_type -> gavel.v1.WorkersResponse
+	13, // 81: gavel.v1.Farm.Pools:output_type -> gavel.v1.PoolsResponse
+	49, // 82: gavel.v1.Farm.Work:output_type -> gavel.v1.Assignments
+	57, // 83: gavel.v1.Farm.AppendLog:output_type -> gavel.v1.AppendLogResponse
+	59, // 84: gavel.v1.Farm.ReadLog:output_type -> gavel.v1.LogChunk
+	61, // 85: gavel.v1.Farm.Deliver:output_type -> gavel.v1.DeliverResponse
+	63, // 86: gavel.v1.Farm.DeliverEarly:output_type -> gavel.v1.DeliverEarlyResponse
+	35, // 87: gavel.v1.Farm.Self:output_type -> gavel.v1.SelfResponse
+	37, // 88: gavel.v1.Farm.Keys:output_type -> gavel.v1.KeysResponse
+	66, // 89: gavel.v1.Farm.Attestations:output_type -> gavel.v1.AttestationsResponse
+	68, // 90: gavel.v1.Farm.PutImage:output_type -> gavel.v1.Image
+	72, // 91: gavel.v1.Farm.Images:output_type -> gavel.v1.ImagesResponse
+	74, // 92: gavel.v1.Farm.RemoveImage:output_type -> gavel.v1.RemoveImageResponse
+	76, // 93: gavel.v1.Farm.Rename:output_type -> gavel.v1.RenameResponse
+	78, // 94: gavel.v1.Farm.CollectImages:output_type -> gavel.v1.CollectImagesResponse
+	80, // 95: gavel.v1.Node.Propose:output_type -> gavel.v1.ProposeResponse
+	83, // 96: gavel.v1.Node.Partial:output_type -> gavel.v1.PartialResponse
+	85, // 97: gavel.v1.Node.Vouch:output_type -> gavel.v1.VouchResponse
+	65, // 98: gavel.v1.Node.Early:output_type -> gavel.v1.EarlyResponse
+	43, // 99: gavel.v1.Node.Status:output_type -> gavel.v1.NodeStatus
+	86, // 100: gavel.v1.Node.Archived:output_type -> gavel.v1.ArchivedResponse
+	5,  // 101: gavel.v1.Node.Cosign:output_type -> gavel.v1.CosignResponse
+	7,  // 102: gavel.v1.Node.ReadLogFile:output_type -> gavel.v1.LogFilePart
+	2,  // 103: gavel.v1.Node.LoggedBuilds:output_type -> gavel.v1.LoggedBuildsResponse
+	73, // [73:104] is the sub-list for method output_type
+	42, // [42:73] is the sub-list for method input_type
+	42, // [42:42] is the sub-list for extension type_name
+	42, // [42:42] is the sub-list for extension extendee
+	0,  // [0:42] is the sub-list for field type_name
 }
 
 func init() { file_gavel_v1_gavel_proto_init() }
@@ -7842,14 +8026,14 @@ func file_gavel_v1_gavel_proto_init() {
 		return
 	}
 	file_gavel_v1_gavel_proto_msgTypes[25].OneofWrappers = []any{}
-	file_gavel_v1_gavel_proto_msgTypes[49].OneofWrappers = []any{}
+	file_gavel_v1_gavel_proto_msgTypes[50].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_gavel_v1_gavel_proto_rawDesc), len(file_gavel_v1_gavel_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   88,
+			NumMessages:   90,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -4,12 +4,16 @@ package joining
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
+	"gavel/api/invitation"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
 	"gavel/raftfsm/escrow"
@@ -18,7 +22,9 @@ import (
 // InviteCommand makes gavel cluster invite.
 func InviteCommand() *cobra.Command {
 	var farm, key string
-	var worker bool
+	var worker, reusable bool
+	var revoke string
+	var reuse client.Reuse
 	var stake cli.Credits
 	o := client.Invite{Role: escrow.Coordinator}
 	c := &cobra.Command{
@@ -37,10 +43,35 @@ the company or person that really controls the machine.
 In such a pool a sponsor lends the worker its stake, so that it can work at once.
 What the worker earns goes to the sponsor until the loan is repaid; then the
 stake is its own. Stake that it withdraws earlier returns to the sponsor. gavel
-account shows the loans, and gavel keys revoke NAME takes one back.`,
+account shows the loans, and gavel keys revoke NAME takes one back.
+
+A reusable invitation is for machines that come and go. Any number may join with
+it, and --at-once of them may be there at one time:
+
+  gavel cluster invite --worker --operator acme --reusable --at-once 50
+  gavel cluster invite --revoke INVITATION
+
+While it is valid, builds wait for its workers to come. The record of one that
+has gone expires: its stake goes back to the sponsor, and what it has earned
+beyond the loan goes to --payee.`,
 		Args: cli.Wants(),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
+			given := c.Flags().Changed
+			if given("revoke") {
+				return revokeInvitation(ctx, c, farm, key, revoke)
+			}
+			if reusable {
+				if o.Reuse = &reuse; !given("expires") {
+					o.Life = client.MaxInvitationLife
+				}
+			}
 			switch o.Stake = stake.Asked(); {
+			case reusable && (!worker || !given("at-once")):
+				return cli.Usage("--reusable is for workers, and needs a limit: add --worker and --at-once N")
+			case !reusable && slices.ContainsFunc([]string{"at-once", "wait", "forget-after", "payee"}, given):
+				return cli.Usage("--at-once, --wait, --forget-after and --payee are for a reusable invitation: add --reusable")
+			case min(reuse.Wait, reuse.ForgetAfter) < time.Second || max(reuse.Wait, reuse.ForgetAfter) > 24*time.Hour:
+				return cli.Usage("--wait and --forget-after want 1s to 24h")
 			case worker && o.Operator == "":
 				return cli.Usage("a worker belongs to an operator: give --operator NAME")
 			case worker:
@@ -64,7 +95,14 @@ account shows the loans, and gavel keys revoke NAME takes one back.`,
 			if v.Stake > 0 {
 				term.Say("%s lends the worker a stake of %s credits when it joins", o.Sponsor, v.Stake)
 			}
-			term.Say("run this line on the new %v within %s. It is good once; keep it secret until then", v.Role, words.Lasting(o.Life))
+			if !reusable {
+				term.Say("run this line on the new %v within %s. It is good once; keep it secret until then", v.Role, words.Lasting(o.Life))
+			} else {
+				if reuse.Payee != "" {
+					term.Say("%s gets what a worker has earned when its record expires (--payee)", reuse.Payee)
+				}
+				term.Say("run this line on each new worker within %s, or give it to gavel worker --join-file. It admits %s at once; keep it secret", words.Lasting(o.Life), words.Count(reuse.AtOnce, "worker"))
+			}
 			_, err = fmt.Fprintln(c.OutOrStdout(), v.Command()) // the terminal would hide it
 			return err
 		}),
@@ -72,11 +110,47 @@ account shows the loans, and gavel keys revoke NAME takes one back.`,
 	cli.FarmFlag(c, &farm)
 	cli.AdminKeyFlag(c, &key)
 	f := c.Flags()
-	f.DurationVar(&o.Life, "expires", time.Hour, "how long the invitation is valid")
+	f.DurationVar(&o.Life, "expires", time.Hour, "how long the invitation is valid; a reusable one 720h unless given")
 	f.BoolVar(&worker, "worker", false, "invite a worker, not a coordinator")
 	f.StringVar(&o.Operator, "operator", "", "the `NAME` of the operator that the machine belongs to; a new name admits a new operator")
 	f.StringVar(&o.Pool, "pool", "", "the worker's `POOL` (default: the farm's first)")
 	f.Var(&stake, "stake", "the stake that the worker is lent, in credits (default: 500; none in a private pool, or with a treasurer and no --sponsor)")
 	f.StringVar(&o.Sponsor, "sponsor", "", "the `ACCOUNT` that lends the stake (default: the richest of treasury, admin and coordinators)")
+	f.BoolVar(&reusable, "reusable", false, "let any number of workers join with it, one after the other")
+	f.IntVar(&reuse.AtOnce, "at-once", 0, "with --reusable: at most `N` of its workers are there at one time, up to 512")
+	f.DurationVar(&reuse.Wait, "wait", client.DefaultLinger, "with --reusable: how long a build waits for its workers to come")
+	f.DurationVar(&reuse.ForgetAfter, "forget-after", client.DefaultLinger, "with --reusable: after how long the record of a gone worker expires")
+	f.StringVar(&reuse.Payee, "payee", "", "with --reusable: the `ACCOUNT` that gets an expired worker's own credits (default: the sponsor)")
+	f.StringVar(&revoke, "revoke", "", "make no invitation, but have this `INVITATION` admit nobody any more")
 	return c
+}
+
+func revokeInvitation(ctx context.Context, c *cobra.Command, farm, key, text string) error {
+	for _, name := range []string{"expires", "worker", "operator", "pool", "stake", "sponsor", "reusable", "at-once", "wait", "forget-after", "payee"} {
+		if c.Flags().Changed(name) {
+			return cli.Usage("--revoke makes no invitation: leave --%s out", name)
+		}
+	}
+	v, err := invitation.Parse(bare(text), escrow.Worker)
+	if err != nil && !errors.Is(err, invitation.ErrMistyped) {
+		v, err = invitation.Parse(bare(text), escrow.Coordinator)
+	}
+	if err != nil {
+		return cli.Refused(err)
+	}
+	f, err := client.ConnectAdmin(ctx, farm, key)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	if err := f.RevokeInvitation(ctx, v); err != nil {
+		return cli.NotDone("the invitation is not revoked", err)
+	}
+	cli.NewTerminal(c).Say("the invitation admits nobody any more. Machines that have joined stay: gavel worker remove takes one out")
+	return nil
+}
+
+// bare returns the invitation in the line that gavel cluster invite prints.
+func bare(line string) string {
+	return strings.TrimPrefix(strings.TrimPrefix(strings.TrimSpace(line), "gavel worker join"), "gavel cluster join")
 }

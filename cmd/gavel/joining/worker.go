@@ -38,6 +38,7 @@ const keyName = "key"
 type newcomer struct {
 	dir, name, machine string
 	price              cli.Credits
+	runs               bool // this process goes on as the worker
 }
 
 // WorkerCommand makes gavel worker join.
@@ -56,6 +57,9 @@ The first command makes the worker's key, has the farm admit it, writes
 worker.json and exits. It talks only to the farm whose id is in the invitation,
 and so does the worker. If it was interrupted, run it again. It never changes a
 worker.json that exists; gavel worker --help explains what you can set there.
+A new one has a slot for each core of this machine that has 2 GiB of memory.
+
+gavel worker --join-file does both steps in one, for containers.
 
 Workers with different --machine names validate each other, also if they run on
 one machine. Attestations then say that they share a machine.`,
@@ -111,7 +115,7 @@ func (n *newcomer) join(ctx context.Context, term *cli.Terminal, v *invitation.I
 	}
 	c := worker.Config{
 		Name: cmp.Or(n.name, old.Name, defaultName(key.ID)), Dir: ".", KeyFile: keyName,
-		Endpoints: v.Addresses, Cluster: cluster, Pool: v.Pool, Operator: v.Operator,
+		Endpoints: v.Addresses, Cluster: cluster, Pool: v.Pool, Operator: v.Operator, Slots: machineSlots(),
 	}
 	c.Machine = cmp.Or(n.machine, old.Machine, c.Name)
 	f, err := client.ConnectAt(ctx, &access.Place{Addresses: v.Addresses, Cluster: v.Cluster}, keyFile)
@@ -123,7 +127,9 @@ func (n *newcomer) join(ctx context.Context, term *cli.Terminal, v *invitation.I
 	if err != nil {
 		return cli.NotDone("the worker has not joined", err)
 	}
-	if joined {
+	if joined && n.runs {
+		return nil
+	} else if joined {
 		term.Say("%s has joined before, and nothing was changed. Another worker needs another --dir", c.Name)
 	} else {
 		if !private {
@@ -141,7 +147,9 @@ func (n *newcomer) join(ctx context.Context, term *cli.Terminal, v *invitation.I
 			term.Say("it has no stake, so it gets no work yet. When it runs and a deposit or a transfer has given it credits: gavel worker stake %s 100 --farm %s", c.Name, shellquote.Join(filepath.Dir(path)))
 		}
 	}
-	term.Say("start it with: gavel worker --config %s", shellquote.Join(path))
+	if !n.runs {
+		term.Say("start it with: gavel worker --config %s", shellquote.Join(path))
+	}
 	return nil
 }
 

@@ -419,6 +419,9 @@ func (f *upFarm) lastWords(p *nodeProcess) string {
 // stop stops every node by its pid, and releases the directory.
 func (f *upFarm) stop() {
 	f.stopOnce.Do(func() {
+		if f.leash != nil {
+			_ = f.leash.Close() // so that workers do not drain: their builds go on at the next start
+		}
 		for _, p := range f.nodes {
 			_ = p.command.Process.Signal(syscall.SIGTERM) // it may have ended already
 		}
@@ -433,10 +436,8 @@ func (f *upFarm) stop() {
 			_ = p.command.Process.Kill()
 			<-p.ended
 		}
-		for _, end := range []*os.File{f.leash, f.stdin} {
-			if end != nil {
-				_ = end.Close()
-			}
+		if f.stdin != nil {
+			_ = f.stdin.Close()
 		}
 		f.unlock()
 	})

@@ -73,7 +73,12 @@ func (v *PoolView) name(id build.ID) string {
 
 // ReadPools returns one pool, or all pools if name is empty.
 func ReadPools(ctx context.Context, f *client.Farm, name string) ([]*PoolView, error) {
-	answer, err := f.Farm().Pools(ctx, &gavelv1.PoolsRequest{Name: name})
+	return readPools(ctx, f, name, false)
+}
+
+// readPools is ReadPools. For the slots that are wanted, the coordinator waits for all others.
+func readPools(ctx context.Context, f *client.Farm, name string, slotsWanted bool) ([]*PoolView, error) {
+	answer, err := f.Farm().Pools(ctx, &gavelv1.PoolsRequest{Name: name, SlotsWanted: slotsWanted})
 	if err != nil {
 		return nil, fmt.Errorf("asking for pools: %w", refusal.Plain(err))
 	}
@@ -114,7 +119,7 @@ the farm's first pool.`,
 				return err
 			}
 			defer f.Close()
-			views, err := ReadPools(ctx, f, "")
+			views, err := readPools(ctx, f, "", asJSON)
 			if err != nil {
 				return err
 			}
@@ -169,7 +174,7 @@ the order in which equal prices are served, and the result.`,
 			if !c.Flags().Changed("case") {
 				return showPools(ctx, f, cli.NewTerminal(c), args[0], asJSON)
 			}
-			views, err := ReadPools(ctx, f, args[0])
+			views, err := readPools(ctx, f, args[0], asJSON)
 			if err != nil {
 				return err
 			}

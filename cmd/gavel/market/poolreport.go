@@ -26,6 +26,8 @@ type poolReport struct {
 	Shares    string   `json:"shares,omitempty"`
 	Workers   uint32   `json:"workers"`
 	Domains   uint32   `json:"domains"`
+	// SlotsWanted is how many slots its builds, and the actions that wait at front ends, could use now.
+	SlotsWanted uint64 `json:"slots_wanted"`
 	// Rules are the lane's.
 	Rules map[string]any `json:"rules"`
 	// Settings are those that the pool has in place of the farm's.
@@ -124,7 +126,7 @@ func (v *PoolView) report() *poolReport {
 	p, k := &v.rules, &v.Market
 	r := &poolReport{
 		Name: p.Name, Lane: p.Lane.String(), Domain: p.Domain.String(), Class: p.Class, Operators: p.Operators, Shares: p.Shares,
-		Workers: v.Pool.Workers, Domains: v.Pool.Domains, Rules: map[string]any{}, FarmMillis: v.now, Index: []quoteReport{},
+		Workers: v.Pool.Workers, Domains: v.Pool.Domains, SlotsWanted: v.SlotsWanted, Rules: map[string]any{}, FarmMillis: v.now, Index: []quoteReport{},
 	}
 	for _, q := range k.Index {
 		r.Index = append(r.Index, quoteReport{At: q.At, Kind: q.Kind.String(), Amount: int64(q.Amount), Units: q.Units})

@@ -17,6 +17,11 @@ import (
 // host runs a node until it is told to stop. SIGHUP makes the node open its log file again.
 // systemd, or the `gavel up` that the node is tethered to, hears how it is.
 func host(ctx context.Context, tethered bool, run func(context.Context, daemon.Host) error) error {
+	return hostUntil(ctx, ctx, tethered, run)
+}
+
+// hostUntil is host for a node that winds down when told has ended, and stops at once when ctx or its tether has.
+func hostUntil(ctx, told context.Context, tethered bool, run func(context.Context, daemon.Host) error) error {
 	manager := systemd.Take()
 	sayReady := func() {}
 	if tethered {
@@ -26,11 +31,12 @@ func host(ctx context.Context, tethered bool, run func(context.Context, daemon.H
 		defer release()
 	}
 	ctx, reopen := cli.Hangups(ctx, tethered)
-	stopping := context.AfterFunc(ctx, func() { _ = manager.Stopping() }) // the manager notices the end in any case
-	defer stopping()
+	sayStopping := sync.OnceFunc(func() { _ = manager.Stopping() }) // the manager notices the end in any case
+	defer context.AfterFunc(ctx, sayStopping)()
+	defer context.AfterFunc(told, sayStopping)()
 	started := false
 	return withRoom(func() error {
-		return run(ctx, daemon.Host{Version: cli.ReadVersion().Version, Reopen: reopen, Tell: func(c daemon.Condition, sentence string) {
+		return run(ctx, daemon.Host{Version: cli.ReadVersion().Version, Reopen: reopen, Leave: told.Done(), Tell: func(c daemon.Condition, sentence string) {
 			say := manager.Status
 			if !started {
 				say = manager.Ready

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"path/filepath"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -20,7 +21,7 @@ import (
 )
 
 func WorkerCommand() *cobra.Command {
-	var config string
+	var config, joinFile string
 	var tethered bool
 	var given workerFlags
 	c := &cobra.Command{
@@ -28,6 +29,8 @@ func WorkerCommand() *cobra.Command {
 		Short: "run one worker; join a farm; list, drain or remove workers",
 		Long: `Runs one worker until it gets SIGTERM. The worker bids for builds, runs those
 that it wins, and builds others again when it is drawn as a validator.
+After SIGTERM it takes no new work, ends its builds within --grace and says
+goodbye. A second signal ends it at once.
 
   gavel worker --config farm/worker-3/worker-3.json
 
@@ -41,7 +44,9 @@ up still runs.
 
 gavel worker join makes key and configuration from an invitation. Without one,
 the farm's admin must admit the worker's operator (gavel account admit), and the
-worker's account must have the stake.
+worker's account must have the stake. A container joins and runs in one step:
+
+  gavel worker --join-file /run/secrets/invitation --dir /var/lib/gavel-worker
 
 For a farm on another machine, give its id with --cluster; gavel cluster status
 prints it there. The worker then sends nothing to anybody else.
@@ -49,8 +54,8 @@ prints it there. The worker then sends nothing to anybody else.
 The configuration is JSON with these keys: name, dir, endpoints, cluster,
 key_file, pool, operator, machine, sandbox ("native", "docker" or "oci"), runtime, image_bytes,
 price or price_per_second, rate or machine_cost (an object with cost_per_hour,
-cores and use_percent), stake, min_fee, slots, cache_bytes, log_file,
-log_format, log_level, metrics_listen and metrics_remote. Amounts are credits,
+cores and use_percent), stake, min_fee, slots, grace_seconds, cache_bytes,
+log_file, log_format, log_level, metrics_listen and metrics_remote. Amounts are credits,
 such as "1.25". Relative paths count from the file's directory. Flags override the
 file. These keys have no flag:
 
@@ -87,6 +92,17 @@ SIGHUP makes the worker open its log file again, so that another program can mov
 it away. At 16 MiB the worker renames the file to NAME.1 by itself.`,
 		Args: cli.Wants(),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
+			if joinFile != "" {
+				if config != "" || given.Dir == "" {
+					return cli.Usage("--join-file needs --dir, in which it keeps the configuration, and no --config")
+				}
+				var err error
+				if config, err = joining.JoinFrom(ctx, cli.NewTerminal(c), joinFile, &given.Config); ctx.Err() != nil {
+					return nil
+				} else if err != nil {
+					return err
+				}
+			}
 			var cfg worker.Config
 			if config != "" {
 				var err error
@@ -109,7 +125,7 @@ it away. At 16 MiB the worker renames the file to NAME.1 by itself.`,
 			if !tethered && cfg.LogFile != daemon.Stderr {
 				cli.NewTerminal(c).Say("%s is running. What it does stands in %s", cfg.Name, cmp.Or(cfg.LogFile, filepath.Join(cfg.Dir, "worker.log")))
 			}
-			err := host(ctx, tethered, func(ctx context.Context, h daemon.Host) error {
+			err := hostUntil(context.WithoutCancel(ctx), ctx, tethered, func(ctx context.Context, h daemon.Host) error {
 				cfg.Host = h
 				return cheat.Run(ctx, cfg)
 			})
@@ -120,6 +136,7 @@ it away. At 16 MiB the worker renames the file to NAME.1 by itself.`,
 		}),
 	}
 	c.Flags().StringVar(&config, "config", "", "the worker's configuration `FILE`")
+	c.Flags().StringVar(&joinFile, "join-file", "", "first join the farm with the invitation in this `FILE`, as gavel worker join does")
 	given.add(c)
 	tetherFlag(c, &tethered)
 	c.AddCommand(append(workerCommands(), workerRateCommand(), joining.WorkerCommand())...)
@@ -132,6 +149,7 @@ type workerFlags struct {
 	price                               signedCredits
 	cost                                costFlags
 	rate, pricePerSecond, stake, minFee cli.Credits
+	grace                               time.Duration
 	misbehave                           string
 	daemon                              daemonFlags
 }
@@ -155,6 +173,7 @@ func (w *workerFlags) add(c *cobra.Command) {
 	f.Var(&w.stake, "stake", "the stake that it pays when it registers, in credits")
 	f.Var(&w.minFee, "min-fee", "the lowest fee for which it works as a validator, in credits")
 	f.IntVar(&w.Slots, "slots", 1, "how many builds it runs at once")
+	f.DurationVar(&w.grace, "grace", 25*time.Second, "how long it goes on with its builds after SIGTERM")
 	f.Int64Var(&w.CacheBytes, "cache-bytes", 4<<30, "the maximum size of its cache of inputs")
 	f.Int64Var(&w.ImageBytes, "image-bytes", 32<<30, "the maximum size of the images that it keeps")
 	f.StringVar(&w.LogFile, "log-file", "", "write a line for each event to this file (default DIR/worker.log); - is standard error")
@@ -189,6 +208,12 @@ func (w *workerFlags) apply(c *cobra.Command, cfg *worker.Config) error {
 	}
 	if c.Flags().Changed("slots") {
 		cfg.Slots = w.Slots
+	}
+	if c.Flags().Changed("grace") {
+		if w.grace < 0 || w.grace > 24*time.Hour || w.grace%time.Second != 0 {
+			return cli.Usage("--grace %v: want whole seconds from 0s to 24h", w.grace)
+		}
+		cfg.GraceSeconds = new(int(w.grace / time.Second))
 	}
 	if c.Flags().Changed("image-bytes") {
 		cfg.ImageBytes = w.ImageBytes

@@ -34,8 +34,8 @@ func workerListCommand() *cobra.Command {
 		Use:   "list",
 		Short: "list the farm's workers and what they do",
 		Long: `Lists the workers that have registered, with their operators and machines, and
-what they do: idle, busy, draining (it takes no new work), absent (it does not
-answer) or suspended (it sent wrong results: see gavel worker reinstate). "1/2"
+what they do: idle, busy, draining (it takes no new work), absent (stopped, or
+silent) or suspended (it sent wrong results: see gavel worker reinstate). "1/2"
 says that it has answered all but one assignment, and runs two builds at once.
 The last column is its kind of machine, if it has one.
 
@@ -76,6 +76,11 @@ operator and the build's requester see that work here.
 			if slices.ContainsFunc(shown, func(x *client.Worker) bool { return x.SeatsHidden }) {
 				term.Say("This key does not see who validates the builds of others: such a worker may be listed as idle")
 			}
+			for _, x := range shown {
+				if at := time.UnixMilli(x.TwinWallMillis); time.Since(at) < 24*time.Hour {
+					term.Say("Two processes ran with the key of %s at %s, and the older one has ended: give each worker a key of its own", cli.Visible(x.Name), at.Format(time.DateTime))
+				}
+			}
 			saySuspended(term, shown)
 			saySmallKinds(term, shown)
 			return err
@@ -103,18 +108,25 @@ worker stays so, also when it is started again, until you let it work again:
   gavel worker drain worker-3 --farm farm
   gavel worker drain worker-3 --undo --farm farm
 
-This needs the worker's key. That of a farm of gavel up is found in the farm's
+This uses the worker's key. That of a farm of gavel up is found in the farm's
 directory. On a machine that ran gavel worker join, name the worker's directory.
 Give the key of another worker with --key.
 
-  gavel worker drain NAME --farm gavel-worker`,
+  gavel worker drain NAME --farm gavel-worker
+
+Without the worker's key, the admin's does. Then only the admin can undo it.`,
 		Args: cli.Wants("NAME"),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
 			if stake.Given && !undo {
 				return cli.Usage("--stake is for --undo: a worker that takes no new work needs no more stake")
 			}
 			f, w, err := connectWorker(ctx, dir, key, args[0])
-			if err != nil {
+			if act := build.ManageDrain; err != nil && !stake.Given {
+				if undo {
+					act = build.ManageUndrain
+				}
+				return joining.Manage(ctx, cli.NewTerminal(c), dir, key, args[0], act, !detach, err)
+			} else if err != nil {
 				return err
 			}
 			defer f.Close()
@@ -178,16 +190,20 @@ account.
   gavel worker remove worker-3 --farm farm
 
 Stop its process then. Its key and its account stay, with all its credits. This
-needs the worker's key, as gavel worker drain does.
+uses the worker's key, as gavel worker drain does.
 
 If you want it back, start its process, and let it work with a new stake:
 
-  gavel worker drain worker-3 --undo --stake 500 --farm farm`,
+  gavel worker drain worker-3 --undo --stake 500 --farm farm
+
+Without the worker's key, the admin's does. The worker's record then expires: its
+name is free at once, its process ends when no build needs it, a lent stake goes
+back to the sponsor, and it can only come back with an invitation.`,
 		Args: cli.Wants("NAME"),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
 			f, w, err := connectWorker(ctx, dir, key, args[0])
 			if err != nil {
-				return err
+				return joining.Manage(ctx, cli.NewTerminal(c), dir, key, args[0], build.ManageRemove, true, err)
 			}
 			defer f.Close()
 			if err := f.Drain(ctx, w, true); err != nil {

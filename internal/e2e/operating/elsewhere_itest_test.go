@@ -63,10 +63,11 @@ func TestOperatorElsewhere(t *testing.T) {
 	farmtest.Eventually(t, func() bool { return out("worker", "list", "--farm", first) != "" }, "the worker does not register")
 	says(t, client.ExitDone, "No build needs w", []string{admin}, "worker", "drain", "w", "--farm", worker)
 	says(t, client.ExitDone, "takes work again", []string{address, admin}, "worker", "drain", "w", "--undo", "--key", filepath.Join(worker, "key"))
-	says(t, client.ExitUsage, "gavel keys revoke w", []string{address, admin}, "worker", "remove", "w")
+	says(t, client.ExitDone, "No build needs w", []string{address, admin}, "worker", "drain", "w")
 
 	out("keys", "new", own)
 	says(t, client.ExitDone, "is open", []string{address, admin}, "account", "open", "alice", "--key", own)
+	says(t, client.ExitUsage, "gavel keys revoke w", []string{address}, "worker", "remove", "w", "--key", own)
 	says(t, client.ExitDone, "gavelkey1_", []string{address, admin}, "keys", "export", own)
 
 	join(nil, "--dir", second, "--listen", "127.0.0.1:0")

@@ -44,6 +44,8 @@ var served = map[string]string{
 
 	"Tokens": anyKey, // the caller's own, and the coordinator's certificate
 
+	"Demand": anyKey, // it counts only for an account with a build under way
+
 	"Farm.Work": anyKey, // the caller's own assignments
 
 	"Farm.AppendLog": "builder", "Farm.Deliver": "builder", "Farm.DeliverEarly": "builder",

@@ -40,10 +40,12 @@ type batcher struct {
 	tasks   *tasks
 	log     *slog.Logger
 	changed chan struct{} // wakes dispatch
+	crowded chan struct{} // wakes reportDemand
 
-	mu    sync.Mutex // guards what follows, and the rows' field batch
-	queue *batch.Queue
-	means *batch.Means
+	mu      sync.Mutex // guards what follows, and the rows' field batch
+	queue   *batch.Queue
+	means   *batch.Means
+	waiting map[*row]bool // the rows in queue for which a client waits
 }
 
 // row is an action in the queue.
@@ -71,6 +73,10 @@ type flight struct {
 
 func newBatcher(next Executor, order *standing, store *blobs, t *tasks, c Config) *batcher {
 	b := &batcher{next: next, order: order, means: batch.NewMeans(), alone: c.Order.Alone, store: store, tasks: t, log: c.Log, changed: make(chan struct{}, 1), queue: batch.NewQueue()}
+	b.crowded, b.waiting = make(chan struct{}, 1), map[*row]bool{}
+	if c.Demand != nil {
+		t.all.Go(func() { b.reportDemand(c.Demand) })
+	}
 	t.all.Go(b.dispatch)
 	return b
 }
@@ -131,7 +137,11 @@ func (b *batcher) try(ctx context.Context, a Action, most int) (o outcome) {
 		Key: keyOf(a), Item: r, Invocation: a.Metadata.GetToolInvocationId(), Priority: int64(a.Priority), Most: most,
 		Group: groupOf(a, b.order.limitsOf(a)), Answered: a.builder != build.ID{}, Bytes: a.InputBytes, Entries: a.inputs,
 	}
-	if b.change(func() { o.err = b.queue.Add(queued, time.Now()) }); o.err != nil {
+	b.change(func() {
+		o.err = b.queue.Add(queued, time.Now())
+		b.count(r, o.err == nil)
+	})
+	if o.err != nil {
 		return outcome{err: status.Error(codes.ResourceExhausted, o.err.Error())}
 	}
 	select {
@@ -140,6 +150,7 @@ func (b *batcher) try(ctx context.Context, a Action, most int) (o outcome) {
 	case <-ctx.Done():
 	}
 	b.change(func() {
+		b.count(r, false)
 		if b.queue.Remove(queued); r.batch != nil {
 			if r.batch.wanted--; r.batch.wanted == 0 {
 				r.batch.cancel(context.Cause(ctx))
@@ -179,6 +190,7 @@ func (b *batcher) start(queued []*batch.Row) {
 	for i, q := range queued {
 		rows[i] = q.Item.(*row)
 		rows[i].batch = f
+		b.count(rows[i], false)
 	}
 	expected := b.expect(rows)
 	b.tasks.run(func() {

@@ -198,6 +198,9 @@ func deliverable(b *gavelv1.Build, o assurance.Order) error {
 		}
 		return nil
 	}
+	if b.Reason == build.ReasonNoWorkers { // each further try would wait as long
+		return orderError{refusedError{fmt.Sprintf("build %x ended %s: %s", b.Id, b.Verdict, b.Reason)}}
+	}
 	code, hint := codes.FailedPrecondition, "" // Bazel does not try again
 	switch b.Verdict {
 	case build.NoBids.String():

@@ -133,6 +133,7 @@ type Config struct {
 	Cache  Cache
 	Record Record
 	Direct Direct // nil if there are no direct answers
+	Demand Demand // may be nil
 	// OwnKey says that the coordinators lack the order's LogKey, so the store must not get what it opens.
 	OwnKey bool
 	// Recent lists the account's newest builds, with all whose submission the farm has taken.

@@ -33,7 +33,7 @@ func (e refusedError) GRPCStatus() *status.Status {
 	return status.New(codes.FailedPrecondition, e.detail)
 }
 
-// orderError says that the order is spent or has expired, so a smaller shift would be refused too.
+// orderError says that the order is spent or has expired, or that its pool has no workers, so a smaller shift would be refused too.
 type orderError struct{ refusedError }
 
 // submit submits an action within the order's budget, and waits while the farm has no room for it.

@@ -1,0 +1,112 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/api/invitation"
+	"gavel/api/refusal"
+	"gavel/internal/retry"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+)
+
+const (
+	// MaxReusableLife bounds how long a reusable invitation is valid.
+	MaxReusableLife = 365 * 24 * time.Hour
+	// DefaultLinger is how long builds wait for the workers of a reusable invitation, and how long the farm keeps the
+	// record of one that has gone.
+	DefaultLinger = 10 * time.Minute
+)
+
+// Reuse makes a worker's invitation good for any number of machines.
+type Reuse struct {
+	AtOnce      int           // how many of them may be there at once
+	Wait        time.Duration // how long a build waits for them; 0 is DefaultLinger
+	ForgetAfter time.Duration // after how long the record of a gone one expires; 0 is DefaultLinger
+	// Payee names the account that gets such a worker's own credits. Farm.Invite sets it to the sponsor if it is empty.
+	Payee string
+}
+
+// attended is administered for a farm that has build.RuleAttendance.
+func (f *Farm) attended(ctx context.Context, what string) ([]*gavelv1.Account, error) {
+	info, accounts, err := f.administered(ctx, what)
+	if err == nil && !build.Rules(info.Rules).Has(build.RuleAttendance) {
+		err = refusal.Because(fmt.Errorf("%s need the market's rules %d, and the farm is under rules %d: its admin switches with `gavel cluster rules newest`", what, build.RuleAttendance.Since(), info.Rules))
+	}
+	return accounts, err
+}
+
+// reuse tells the farm that an invitation is reusable.
+func (f *Farm) reuse(ctx context.Context, v *invitation.Invitation, o *Invite) error {
+	accounts, err := f.attended(ctx, "reusable invitations")
+	if err != nil {
+		return err
+	}
+	r := o.Reuse
+	if r.AtOnce < 1 || r.AtOnce > build.MaxAtOnce {
+		return refusal.Malformed("--at-once %d: want 1 to %d", r.AtOnce, build.MaxAtOnce)
+	}
+	r.Wait, r.ForgetAfter, r.Payee = cmp.Or(r.Wait, DefaultLinger), cmp.Or(r.ForgetAfter, DefaultLinger), cmp.Or(r.Payee, o.Sponsor)
+	m := &build.Reusable{Invitation: v.JoinInvitation, AtOnce: uint32(r.AtOnce), WaitMillis: r.Wait.Milliseconds(), ForgetMillis: r.ForgetAfter.Milliseconds()}
+	if r.Payee != "" {
+		payee, err := accountNamed(accounts, r.Payee)
+		if err != nil {
+			return err
+		}
+		copy(m.Payee[:], payee.Id)
+	}
+	_, err = f.Do(ctx, build.TypeReusable, m)
+	return err
+}
+
+// RevokeInvitation has an invitation admit nobody any more. Machines that have joined stay. It needs the admin's key.
+func (f *Farm) RevokeInvitation(ctx context.Context, v *invitation.Invitation) error {
+	_, err := f.attended(ctx, "revocations of invitations")
+	if err == nil {
+		_, err = f.Do(ctx, build.TypeReusable, &build.Reusable{Invitation: v.JoinInvitation})
+	}
+	return err
+}
+
+// WorkerID returns the account of a worker that the admin wants to manage. It needs the admin's key.
+func (f *Farm) WorkerID(ctx context.Context, name string) (id [32]byte, err error) {
+	accounts, err := f.attended(ctx, "commands about the workers of others")
+	if err != nil {
+		return id, err
+	}
+	a, err := accountNamed(accounts, name)
+	if err == nil && a.Role != escrow.Worker.String() {
+		err = refusal.Because(errors.New(name + " is no worker: gavel worker list shows them"))
+	}
+	copy(id[:], a.GetId())
+	return id, err
+}
+
+// AwaitUnneeded returns once no build needs a worker that the admin has drained or removed. seen is told at each
+// change how many do.
+func (f *Farm) AwaitUnneeded(ctx context.Context, worker [32]byte, seen func(builds int)) error {
+	for last := 0; ; {
+		all, err := f.Workers(ctx)
+		if err != nil {
+			return err
+		}
+		i := slices.IndexFunc(all, func(w *Worker) bool { return w.ID == hex.EncodeToString(worker[:]) })
+		if i < 0 || all[i].needing == 0 {
+			return nil
+		}
+		if all[i].needing != last {
+			last = all[i].needing
+			seen(last)
+		}
+		if !retry.Pause(ctx, 250*time.Millisecond) {
+			return ctx.Err()
+		}
+	}
+}

@@ -1,0 +1,53 @@
+package joining
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"gavel/api"
+	"gavel/api/client"
+	"gavel/api/words"
+	"gavel/cmd/gavel/cli"
+	"gavel/raftfsm/build"
+)
+
+// Manage drains or removes a worker with the admin's key, for a caller that lacks the worker's own. If the caller is
+// not the admin of such a worker either, it returns notOwner.
+func Manage(ctx context.Context, term *cli.Terminal, farm, key, name string, act build.ManageAct, wait bool, notOwner error) error {
+	if errors.Is(notOwner, api.ErrNoCluster) {
+		return notOwner
+	}
+	f, err := client.ConnectAdmin(ctx, farm, key)
+	if err != nil {
+		return notOwner
+	}
+	defer f.Close()
+	id, err := f.WorkerID(ctx, name)
+	if err != nil {
+		return notOwner
+	}
+	if _, err := f.Do(ctx, build.TypeManage, &build.Manage{Worker: id, Act: act}); err != nil {
+		return cli.NotDone("nothing was changed", err)
+	}
+	switch {
+	case act == build.ManageUndrain:
+		term.Say("%s takes work again, unless it has drained itself", name)
+		return nil
+	case !wait:
+		term.Say("%s takes no new work", name)
+		return nil
+	}
+	if err := f.AwaitUnneeded(ctx, id, func(n int) { term.Say("%s is still needed for %s", name, words.Count(n, "build")) }); err != nil {
+		if ctx.Err() != nil {
+			return fmt.Errorf("stopped waiting. %s takes no new work, and ends what it has", name)
+		}
+		return err
+	}
+	if act == build.ManageRemove {
+		term.Say("%s is removed, and its name is free. Its process ends by itself, and a lent stake goes back to its sponsor", name)
+	} else {
+		term.Say("No build needs %s any more. You can stop its process", name)
+	}
+	return nil
+}

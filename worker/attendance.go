@@ -1,0 +1,152 @@
+package worker
+
+import (
+	"bytes"
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/daemon"
+	"gavel/internal/retry"
+	"gavel/raftfsm/build"
+)
+
+const (
+	// defaultGraceSeconds leaves time for the goodbye before Kubernetes kills a pod, which it does after 30 s.
+	defaultGraceSeconds = 25
+	maxGraceSeconds     = 24 * 3600
+	// farewellPatience is how long an idle worker that ends waits for a farm to which it has no connection, and for the
+	// receipt of its goodbye. slowPatience is how long it waits for a farm that is connected, but has not heard of the drain.
+	farewellPatience = 2 * time.Second
+	slowPatience     = 10 * time.Second
+	// drainLook is how often a draining worker looks whether it is done.
+	drainLook = 20 * time.Millisecond
+)
+
+var (
+	errDisplaced = errors.New("another process has started with this worker's key, so this one ends. Give each worker a key of its own: gavel worker join with a new --dir")
+	errExpired   = errors.New("the farm no longer has this worker: its admin has removed it, or it was away for too long. It needs to join again (gavel worker join)")
+)
+
+// attendance is what a process knows of its own coming and going.
+type attendance struct {
+	process [16]byte
+	// arrival is the farm's list from before this process arrived, nil until it has.
+	arrival atomic.Pointer[gavelv1.Assignments]
+	leaving atomic.Bool
+	ends    chan error // takes why the process must end
+}
+
+// askedAttendance adds the duties by which this process arrives and leaves. It also finds out that it must end.
+func (w *worker) askedAttendance(ds []duty, a *gavelv1.Assignments) []duty {
+	at, before, now := &w.attendance, w.attendance.arrival.Load(), a.Attendance
+	end := func(why error) {
+		select {
+		case at.ends <- why:
+		default:
+		}
+	}
+	switch told, _ := w.hasTold(); {
+	case now == nil: // the farm's rules are older
+	case now.Expired || before != nil && !a.Registered && a.FarmMillis > before.FarmMillis:
+		end(errExpired)
+	case told == 0 || !a.Registered:
+	case before == nil:
+		ds = append(ds, duty{key: dutyKey{kind: dutyArrive}, run: func(ctx context.Context) error {
+			_, err := w.cluster.Do(ctx, build.TypeArrive, &build.Arrive{Process: at.process})
+			if err == nil {
+				at.arrival.Store(a)
+				w.log.Info("arrived", "process", hex.EncodeToString(at.process[:4]))
+
+			}
+			return err
+		}})
+	case now.Starts > before.Attendance.Starts+1 && !bytes.Equal(now.Process, at.process[:]):
+		end(errDisplaced)
+	case at.leaving.Load() && !now.Leaving:
+		ds = append(ds, duty{key: dutyKey{kind: dutyLeave}, run: func(ctx context.Context) error { return w.leave(ctx, build.LeaveDraining) }})
+	}
+	return ds
+}
+
+func (w *worker) leave(ctx context.Context, step build.LeaveStep) error {
+	if _, err := w.cluster.Do(ctx, build.TypeLeave, &build.Leave{Process: w.attendance.process, Step: step}); err != nil {
+		return fmt.Errorf("telling the farm that this worker ends: %w", err)
+	}
+	return nil
+}
+
+// attend returns when the process should end. The error says why, unless its host or ctx wanted that.
+func (w *worker) attend(ctx context.Context) (why error) {
+	select {
+	case <-ctx.Done():
+		return nil
+	case <-w.config.Host.Leave:
+	case why = <-w.attendance.ends:
+	}
+	if told, _ := w.hasTold(); told == 0 || w.latest.Load().GetAttendance() == nil {
+		return why
+	}
+	last := build.LeaveDisplaced
+	if why != errDisplaced {
+		last = build.LeaveGoodbye
+		if heard := w.drain(ctx); !heard {
+			return why
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, farewellPatience)
+	defer cancel()
+	if err := w.leave(ctx, last); err != nil {
+		w.log.Warn("ends without a goodbye", "why", err)
+	} else if last == build.LeaveGoodbye {
+		w.log.Info("said goodbye")
+	}
+	return why
+}
+
+// drain takes no new work, and returns when no build needs the worker any more or the grace time is over. heard says
+// that a goodbye is worth a try.
+func (w *worker) drain(ctx context.Context) (heard bool) {
+	grace := time.Duration(*w.config.GraceSeconds) * time.Second
+	w.attendance.leaving.Store(true)
+	w.progress.Set(daemon.Waiting, "it ends its builds, and takes no new ones")
+	w.log.Info("drains", "grace", grace)
+	w.nudge()
+	for began, silent := time.Now(), time.Now(); ; {
+		a := w.latest.Load()
+		running := w.duties.busy(dutyAssignment) + w.duties.busy(dutyDeliver) + w.duties.busy(dutyEvidence) + w.duties.busy(dutyBid)
+		if heard = w.connected.Load() && (a.Attendance.GetLeaving() || a.Attendance.GetExpired()); heard {
+			silent = time.Now()
+		}
+		patience := farewellPatience
+		if w.connected.Load() {
+			patience = slowPatience
+		}
+		switch {
+		case running == 0 && heard && !needs(a):
+			return true
+		case running == 0 && !needs(a) && time.Since(silent) > patience, !a.Registered:
+			return false
+		case time.Since(began) >= grace:
+			if running > 0 || needs(a) {
+				w.log.Warn("the grace time is over, and builds still need this worker", "builds", max(len(a.Leases), int(a.Attendance.GetNeeding())))
+			}
+			return w.connected.Load()
+		}
+		if !retry.Pause(ctx, drainLook) {
+			return false
+		}
+	}
+}
+
+// needs says that a build needs the worker, or that the worker has a sealed bid or ask to open.
+func needs(a *gavelv1.Assignments) bool {
+	return a.Attendance.GetNeeding() > 0 || len(a.Leases)+len(a.Reveals) > 0 ||
+		slices.ContainsFunc(a.Auctions, (*gavelv1.Auction).GetCommitted) ||
+		slices.ContainsFunc(a.Asks, func(q *gavelv1.AskDuty) bool { return q.Opens > 0 })
+}
