@@ -31,6 +31,8 @@ type requester struct {
 	random *rand.Rand
 	client *api.Client
 	store  *client.Client
+
+	private bool // it submits to the private pool alone
 }
 
 // run submits builds until next has no more. It says done for each that has settled.
@@ -159,7 +161,7 @@ func (r *requester) terms(ctx context.Context, number int) (*build.Terms, error)
 		Pool: poolHouse, ActionDigest: a.Digest.Sum(), ActionBytes: uint64(a.Digest.Size), Platform: "host", TimeoutMillis: a.TimeoutMillis,
 		Validators: 2, SamplePPM: 1_000_000, DeadlineMillis: now + time.Hour.Milliseconds(), LogKey: build.ID(key.Public()),
 	}
-	if r.random.IntN(3) > 0 {
+	if !r.private && r.random.IntN(3) > 0 {
 		t.Pool, t.Reserve = poolMarket, 5*escrow.One
 		t.Budget = t.MinBudget(&r.farm.genesis.Params)
 		switch r.random.IntN(4) {

@@ -39,6 +39,7 @@ type worker struct {
 	stake    escrow.Credits
 	slots    uint32 // builds at once
 	forges   bool   // results of its own, which nobody else gets
+	reliable bool   // it is never silent while it runs
 
 	stop  context.CancelFunc // nil while it is down
 	ended chan struct{}
@@ -264,7 +265,7 @@ func (h *hands) build(life context.Context, l *gavelv1.Lease) error {
 	ctx, cancel := context.WithCancel(life)
 	defer cancel()
 	ref := &build.LeaseRef{Build: build.ID(l.Build), Lease: build.ID(l.Lease)}
-	if ref.Lease[0] < silentOf256 && !l.Builder {
+	if ref.Lease[0] < silentOf256 && !l.Builder && !h.reliable {
 		retry.Pause(ctx, time.Duration(2*l.LeaseMillis)*time.Millisecond)
 		return nil
 	}

@@ -1,0 +1,55 @@
+//go:build itest || race
+
+package sim
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"testing"
+	"testing/synctest"
+
+	"gavel/internal/testkit/part"
+)
+
+var (
+	passing = flag.Int("workers", 0, "workers that come and go in this process; 0 has another process try a few")
+	atOnce  = flag.Int("at-once", 10, "of them at one time")
+)
+
+// TestChurn needs a process of its own, as each of several farms of TestFarms does.
+func TestChurn(t *testing.T) {
+	seed := part.Seed(t)
+	if *passing == 0 {
+		c := exec.CommandContext(t.Context(), os.Args[0], "-test.run", "^TestChurn$", "-test.v", "-workers", "30")
+		c.Env = append(os.Environ(), fmt.Sprintf("GAVEL_TEST_SEED=%d", seed))
+		if out, err := c.CombinedOutput(); err != nil {
+			t.Errorf("%v\n%s", err, out)
+		}
+		return
+	}
+	dir, err := os.MkdirTemp(memory(), "gavel-sim-")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer os.RemoveAll(dir)
+	ended := false
+	defer func() {
+		if r := recover(); r != nil && !(ended && onlyGRPC()) {
+			panic(r)
+		}
+	}()
+	synctest.Test(t, func(t *testing.T) {
+		defer func() { ended = true }()
+		r, err := Churn(ChurnOptions{Seed: seed, Dir: dir, Workers: *passing, AtOnce: *atOnce})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, f := range r.Findings {
+			t.Error(f)
+		}
+		t.Logf("%d workers, %d at once, %d of them killed; builds %v; the longest wait for a gone worker %v; before %+v, after %+v; %d entries in %v of simulated time",
+			*passing, *atOnce, r.Killed, r.Verdicts, r.Longest, r.Before, r.After, r.Entries, r.Took)
+	})
+}
