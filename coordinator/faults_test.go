@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"context"
+	"os"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -138,5 +139,17 @@ func TestANodeWithAnotherStateTakesThatOfTheOthers(t *testing.T) {
 		if kept := exists(filepath.Join(config.Dir, "damaged", "evidence.db")); kept != (i == 0) || exists(config.oddMark()) {
 			t.Errorf("node %d has set its state aside: %v", i, kept)
 		}
+	}
+}
+
+func TestANodeAloneNeverDiscardsItsState(t *testing.T) {
+	c := newCluster(t, 1)
+	c.start(0)
+	c.ready(0)
+	c.stops[0]()
+	config := c.configs[0]
+	check(t, os.WriteFile(config.oddMark(), nil, 0o600))
+	if err := Run(t.Context(), config); err == nil || !strings.Contains(err.Error(), "no other coordinator") || exists(filepath.Join(config.Dir, "damaged")) {
+		t.Errorf("it ends with %v", err)
 	}
 }

@@ -84,6 +84,9 @@ func (n *node) discardState() error {
 	if n.odd = exists(n.config.oddMark()); !n.odd {
 		return nil
 	}
+	if !n.hasCompany() {
+		return fmt.Errorf("%s says that the state is wrong, and no other coordinator has one: remove that file, or restore a backup", n.config.oddMark())
+	}
 	return n.config.setAside(append(n.config.evidenceFiles(), n.config.archiveFile())...)
 }
 
