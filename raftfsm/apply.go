@@ -20,7 +20,7 @@ func must(err error) {
 // applyEntry applies one Raft entry. It never fails: commands that cannot be decoded or
 // are not allowed leave the state as it was, and their outcomes say why.
 func (s *State) applyEntry(index uint64, data []byte) Applied {
-	s.index = index
+	s.before, s.index = s.index, index
 	s.concerned.reset()
 	var batch build.Batch
 	if err := wire.Decode(data, &batch); err != nil {
@@ -69,6 +69,9 @@ func (s *State) conclude(index uint64, data []byte, outcomes []build.Outcome) Ap
 func (s *State) apply(m *build.Command, proven proofs) build.Outcome {
 	if m.Version != build.Version {
 		return build.Refuse(build.CodeMalformed, "command version %d, this binary knows %d", m.Version, build.Version)
+	}
+	if m.Type == build.TypeRecover && s.Rules().Has(build.RuleRecovery) {
+		return decoded(m, s.recover)
 	}
 	if !m.Type.Signed() {
 		return s.applyProven(m, proven)

@@ -21,6 +21,7 @@ type basis struct {
 
 	now, wall int64  // farm time and wall time in milliseconds
 	index     uint64 // of the last entry applied
+	before    uint64 // of the entry before it; valid only while an entry is applied
 	ledger    *escrow.Ledger
 	concerned *concerned // by the last entry
 	*stateHash

@@ -103,6 +103,14 @@ func (f *FSM) Snapshot() (index uint64, raw []byte) {
 	return f.state.index, wire.Encode(snapshot{f.state})
 }
 
+// SnapshotWith is Snapshot, and calls also before any further entry is applied.
+func (f *FSM) SnapshotWith(also func(*State)) (index uint64, hash ID, raw []byte) {
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	also(f.state)
+	return f.state.index, f.state.root, wire.Encode(snapshot{f.state})
+}
+
 // Restore replaces the state by a snapshot's.
 func (f *FSM) Restore(r io.Reader) error {
 	s, err := restore(f.genesis, f.state.verify, r)

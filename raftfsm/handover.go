@@ -143,10 +143,13 @@ func (g *groupKeys) handOver(m *build.Handover) build.Outcome {
 	return build.Outcome{}
 }
 
+// nextRound is that of the next key generation.
+func (g *groupKeys) nextRound() uint64 { return max(g.succession.Round, g.keys.Round) + 1 }
+
 // beginHandover begins a key generation among the coming roster.
 func (g *groupKeys) beginHandover(reason string) {
 	v := &g.succession
-	v.Round = max(v.Round, g.keys.Round) + 1
+	v.Round = g.nextRound()
 	h := &Handover{Stage: HandoverDealing, Next: KeyGeneration{Round: v.Round, Deadline: g.now + stageMillis}, Reason: reason}
 	h.Next.sized(len(g.membership.coming()))
 	v.Open = []*Handover{h}
@@ -234,6 +237,20 @@ func (g *groupKeys) handoverDemand() (Demand, bool) {
 	return Demand{Purpose: build.PurposeHandover, Build: HandoverSubject(g.cluster, g.keys.Group.Key, k.Group.Key), Round: k.Round}, true
 }
 
+// replace puts another key into use. The roster must still be that of the old one.
+func (g *groupKeys) replace(next *KeyGeneration) {
+	v := &g.succession
+	if len(v.Former) == maxFormerKeys {
+		v.Former = slices.Delete(v.Former, 0, 1)
+	}
+	v.Former = append(v.Former, FormerKey{g.key(), g.now, g.index})
+	if g.overlapping() {
+		g.old.retire(&g.keys, g.membership.version())
+	}
+	g.keys = *next
+	g.touchKeys()
+}
+
 // completeHandover puts the new key in the old one's place: it is in use from the
 // next command on.
 func (g *groupKeys) completeHandover(m *build.Beacon, proven map[[48]byte]bool) build.Outcome {
@@ -244,18 +261,9 @@ func (g *groupKeys) completeHandover(m *build.Beacon, proven map[[48]byte]bool) 
 	if out := g.checkBeacon(g.key(), m, proven); out.Code != build.Done {
 		return out
 	}
-	v, h := &g.succession, g.succession.open()
-	before := g.keys.Group.Key
-	if len(v.Former) == maxFormerKeys {
-		v.Former = slices.Delete(v.Former, 0, 1)
-	}
-	v.Former = append(v.Former, FormerKey{before, g.now, g.index})
-	if g.overlapping() {
-		g.old.retire(&g.keys, g.membership.version())
-	}
-	g.keys = h.Next
+	h, before := g.succession.open(), g.key()
+	g.replace(&h.Next)
 	g.endHandover("a new group key is in use")
-	g.touch(kindKeys, ID{})
 	g.evidence.leave(Item{Handover: &HandoverItem{
 		Old: before, New: g.keys.Group.Key, Round: m.Round, Signature: m.Signature, Reason: h.Reason,
 		FarmMillis: g.now, WallMillis: g.wall, Index: g.index,

@@ -10,7 +10,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Members join, die and are removed at random while builds of all lanes are in every state. Each
+// Members join, die, are removed and go on alone at random while builds of all lanes are in every state. Each
 // build keeps the key that it began with, ends, and is certified once. The judge recomputes each.
 func TestMembersChangeAtRandom(t *testing.T) {
 	part.Slow(t)
@@ -67,6 +67,9 @@ func (c *churn) change() {
 		c.dead[m.ID] = true
 	case p < 20 && len(s.ServingGroups()) > 0:
 		c.loseNow()
+	case p == 99 && s.Rules().Has(build.RuleRecovery) && !s.oldGroups.full():
+		delete(c.dead, m.ID)
+		c.must(c.recovery(m.Coordinator, c.admin, nil))
 	case p < 50 && m.Standing == StandingCandidate && !c.dead[m.ID]:
 		c.send(c.command(m.Key, build.TypeReady, &build.Ready{}))
 	}
@@ -141,7 +144,9 @@ func (c *churn) finish() {
 	for i, item := range c.log.items {
 		if item.Roster != nil {
 			rosters++
-			if h := c.log.items[i-1].Handover; h == nil || h.New != item.Roster.Roster.GroupKey || h.Old != item.Roster.Roster.OldKey {
+			if r := &item.Roster.Roster; r.Recovery != nil {
+				continue
+			} else if h := c.log.items[i-1].Handover; h == nil || h.New != r.GroupKey || h.Old != r.OldKey {
 				c.t.Errorf("roster %d does not follow its handover", rosters)
 			}
 		}

@@ -69,6 +69,8 @@ type membership struct {
 	members []Member       // sorted by id
 	chain   build.Rosters  // only ever appended to, so readers may keep it
 	planned []build.Roster // the roster of the handover under way, if that changes members
+	// unreconciled says that the treasurer has yet to book what the newest recovery has lost.
+	unreconciled bool
 }
 
 func newMembership(b *basis) membership {
@@ -87,6 +89,9 @@ func (ms *membership) Code(c *wire.Coder) {
 	wire.Records(c, &ms.members, MaxCoordinators*(1+maxOldGroups))
 	ms.chain.Code(c)
 	wire.Records(c, &ms.planned, 1)
+	if ms.chain.LastRecovery() != nil {
+		c.Bool(&ms.unreconciled)
+	}
 }
 
 func (ms *membership) record() wire.Record {

@@ -49,7 +49,14 @@ func (p *Payout) Movement(cluster ID) escrow.TransferID {
 
 // Payouts calls visit for the payouts of all accounts, sorted by account and number. waits says why a held
 // payout cannot be sent yet, or is empty.
-func (s *State) Payouts(visit func(p Payout, waits string)) { s.books.payouts(visit) }
+func (s *State) Payouts(visit func(p Payout, waits string)) {
+	s.books.payouts(func(p Payout, waits string) {
+		if p.State == build.PayoutHeld && s.membership.awaitsBooks() {
+			waits = "the farm was recovered, and the treasurer has yet to run gavel treasurer reconcile"
+		}
+		visit(p, waits)
+	})
+}
 
 // Owed is what a worker owes in fines.
 func (s *State) Owed(worker ID) escrow.Credits { return s.participants.owed(worker) }
@@ -139,6 +146,11 @@ func (bk *books) askPayout(s *spender, id escrow.TransferID, m *build.Spend) bui
 	if out := bk.affords(s.Account, m.Amount, 0); out.Code != build.Done {
 		return out
 	}
+	bk.holdPayout(s, id, m)
+	return build.Outcome{}
+}
+
+func (bk *books) holdPayout(s *spender, id escrow.TransferID, m *build.Spend) {
 	must(bk.ledger.Hold(id, s.Account, escrow.FromAvailable, m.Amount))
 	if len(s.Payouts) == maxListedPayouts {
 		ended := slices.IndexFunc(s.Payouts, func(p Payout) bool { return !p.State.Open() })
@@ -146,7 +158,6 @@ func (bk *books) askPayout(s *spender, id escrow.TransferID, m *build.Spend) bui
 	}
 	s.Payouts = append(s.Payouts, Payout{Account: s.Account, Number: m.Number, Amount: m.Amount, State: build.PayoutHeld, Before: bk.builds.submitted(), WallMillis: bk.wall})
 	bk.open++
-	return build.Outcome{}
 }
 
 // step brings a payout into another state. To bring it into its present one changes nothing.
@@ -161,12 +172,11 @@ func (bk *books) step(sender ID, m *build.PayoutStep) build.Outcome {
 	case sender != m.Account:
 		return build.Refuse(build.CodeNotAllowed, "only its owner may cancel a payout. The treasurer can return it")
 	}
-	s := bk.spender(m.Account)
-	i := slices.IndexFunc(s.Payouts, func(p Payout) bool { return p.Number == m.Number })
-	if i < 0 {
+	p := bk.spender(m.Account).payout(m.Number)
+	if p == nil {
 		return build.Refuse(build.CodeRefused, "there is no such payout, or it ended long ago")
 	}
-	p, id := &s.Payouts[i], s.Payouts[i].Movement(bk.cluster)
+	id := p.Movement(bk.cluster)
 	if out := bk.mayStep(sender, p, m.State); out.Code != build.Done {
 		return out
 	}

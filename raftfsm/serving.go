@@ -73,24 +73,28 @@ func (s *State) watchOldGroups() {
 	})
 }
 
-// expireOldGroups gives up the groups that have stopped answering. Their builds without a verdict end
-// at nobody's cost. The others need only the present roster from then on.
+// expireOldGroups gives up the groups that have stopped answering.
 func (s *State) expireOldGroups() {
 	for _, o := range s.oldGroups.all() {
-		if o.Deadline == 0 || o.Deadline > s.now {
+		if o.Deadline != 0 && o.Deadline <= s.now {
+			s.giveUp(o)
+		}
+	}
+}
+
+// giveUp ends a group's builds without a verdict at nobody's cost. The others need only the present
+// roster from then on.
+func (s *State) giveUp(o *oldGroup) {
+	s.oldGroups.lose(o)
+	for _, id := range slices.Clone(o.Builds) {
+		if s.builds.liveBuild(id).Verdict != 0 {
 			continue
 		}
-		s.oldGroups.lose(o)
-		for _, id := range slices.Clone(o.Builds) {
-			if s.builds.liveBuild(id).Verdict != 0 {
-				continue
-			}
-			s.oldGroups.release(id)
-			s.onBuild(id, func(e *build.Env, b *build.Build) build.Outcome {
-				b.Strand(e)
-				return build.Outcome{}
-			})
-		}
+		s.oldGroups.release(id)
+		s.onBuild(id, func(e *build.Env, b *build.Build) build.Outcome {
+			b.Strand(e)
+			return build.Outcome{}
+		})
 	}
 }
 

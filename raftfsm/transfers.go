@@ -66,10 +66,15 @@ func (bk *books) spend(sender ID, t build.Type, m *build.Spend) build.Outcome {
 	if out := carry(s, id, m); out.Code != build.Done {
 		return out
 	}
-	s.Recent = append(s.Recent[max(0, len(s.Recent)+1-maxRecent):], *m)
-	bk.spenders[sender] = s
-	bk.touch(kindSpender, sender)
+	bk.spent(s, m)
 	return build.Outcome{Subject: id}
+}
+
+// spent notes that a number was used.
+func (bk *books) spent(s *spender, m *build.Spend) {
+	s.Recent = append(s.Recent[max(0, len(s.Recent)+1-maxRecent):], *m)
+	bk.spenders[s.Account] = s
+	bk.touch(kindSpender, s.Account)
 }
 
 func (bk *books) transfer(s *spender, id escrow.TransferID, m *build.Spend) build.Outcome {

@@ -78,8 +78,13 @@ func (s *State) applyMoney(m *build.Command) (out build.Outcome, known bool) {
 	if !s.Rules().Has(build.RuleTreasurer) {
 		return out, false
 	}
+	if out := s.frozen(m.Type); out.Code != build.Done {
+		return out, true
+	}
 	bk := &s.books
 	switch m.Type {
+	case build.TypeReconcile:
+		return decoded(m, func(p *build.Reconcile) build.Outcome { return s.reconcile(m.Sender, p) }), true
 	case build.TypeTreasurer:
 		return decoded(m, func(p *build.SetTreasurer) build.Outcome { return bk.appoint(m.Sender, p) }), true
 	case build.TypeDeposit:

@@ -49,7 +49,12 @@ type Roster struct {
 	// Endorsements are the signatures over SigningBytes of a majority of the roster before,
 	// sorted by id. Identity keys make them, because the genesis names no group key.
 	Endorsements []Vouch
+	// Recovery is set if the admin has signed in their place. That signature is then the only endorsement.
+	Recovery *Recovery
 }
+
+// recoveryBit is set in the encoded version of a recovery, so that other rosters keep their encoding.
+const recoveryBit = 1 << 63
 
 // Code is the canonical encoding.
 func (r *Roster) Code(c *wire.Coder) {
@@ -61,7 +66,19 @@ func (r *Roster) Code(c *wire.Coder) {
 type unendorsed struct{ *Roster }
 
 func (r unendorsed) Code(c *wire.Coder) {
-	c.U64(&r.Version)
+	version := r.Version
+	if r.Recovery != nil {
+		version |= recoveryBit
+	}
+	if c.U64(&version); c.Decoding() {
+		r.Version, r.Recovery = version&^recoveryBit, nil
+		if version&recoveryBit != 0 {
+			r.Recovery = new(Recovery)
+		}
+	}
+	if r.Recovery != nil {
+		r.Recovery.Code(c)
+	}
 	wire.Records(c, &r.Members, MaxRosterMembers)
 	wire.Records(c, &r.Addresses, MaxRosterMembers)
 	for _, key := range []*[96]byte{&r.OldKey, &r.GroupKey} {
@@ -80,9 +97,7 @@ func (r *Roster) SigningBytes(cluster ID) []byte {
 	return h[:]
 }
 
-// Follows checks that the roster is well formed and that a majority of before, the members of
-// the roster before it, has signed it. The caller checks Version.
-func (r *Roster) Follows(cluster ID, before []Coordinator) error {
+func (r *Roster) wellFormed() error {
 	if n := len(r.Members); n < 1 || n > MaxRosterMembers || len(r.Addresses) != n {
 		return fmt.Errorf("it has %d members and the addresses of %d, want 1 to %d of both", n, len(r.Addresses), MaxRosterMembers)
 	}
@@ -94,6 +109,18 @@ func (r *Roster) Follows(cluster ID, before []Coordinator) error {
 		if i > 0 && wire.Compare32(r.Members[i-1].ID, m.ID) >= 0 {
 			return errors.New("its members are not sorted by id")
 		}
+	}
+	return nil
+}
+
+// Follows checks that the roster is well formed and that a majority of before, the members of
+// the roster before it, has signed it. The caller checks Version.
+func (r *Roster) Follows(cluster ID, before []Coordinator) error {
+	if r.Recovery != nil {
+		return &UnacceptedError{r.ID(cluster), *r.Recovery}
+	}
+	if err := r.wellFormed(); err != nil {
+		return err
 	}
 	msg, last := r.SigningBytes(cluster), -1
 	for _, v := range r.Endorsements {
@@ -124,22 +151,27 @@ type Rosters []Roster
 func (rs *Rosters) Code(c *wire.Coder) { wire.Records(c, (*[]Roster)(rs), MaxRosters) }
 
 // Check checks that each roster follows from the one before it, and the first from founders,
-// the coordinators of the genesis. It cannot tell whether newer rosters exist.
+// the coordinators of the genesis. It cannot tell whether newer rosters exist. It refuses a recovery.
 func (rs Rosters) Check(cluster ID, founders []Coordinator) error {
 	return rs.CheckAfter(0, cluster, founders)
 }
 
 // CheckAfter is Check for a chain whose first known rosters were checked before.
 func (rs Rosters) CheckAfter(known int, cluster ID, founders []Coordinator) error {
+	return rs.CheckAccepting(known, cluster, founders, rs[:min(known, len(rs))].RecoveryID(cluster))
+}
+
+// CheckAccepting is CheckAfter for a reader that was given the ids of recoveries.
+func (rs Rosters) CheckAccepting(known int, cluster ID, founders []Coordinator, recoveries ...ID) error {
 	for i := known; i < len(rs); i++ {
 		if rs[i].Version != uint64(i)+1 {
 			return fmt.Errorf("roster %d stands in the place of roster %d", rs[i].Version, i+1)
 		}
-		if err := rs[i].Follows(cluster, rs[:i].Newest(founders)); err != nil {
+		if err := rs[:i].CheckNext(&rs[i], cluster, founders); err != nil {
 			return fmt.Errorf("roster %d: %w", i+1, err)
 		}
 	}
-	return nil
+	return rs.Accepted(cluster, recoveries)
 }
 
 // At returns the members of a version: founders for 0, nil for one beyond the chain.

@@ -137,6 +137,7 @@ const (
 	RuleAttendance         = Rule(RulesAssured) // workers say goodbye or miss a roll call, their records expire, and an invitation may be reusable
 	RuleBuildsAwaitWorkers = Rule(RulesAssured) // a pool with too few workers takes a build if enough may come
 	RuleNewcomersValidate  = Rule(RulesAssured) // in a private pool a worker that came later validates if no drawn name is left
+	RuleRecovery           = Rule(RulesAssured) // the admin may let one coordinator go on without the others
 )
 
 // Has reports whether a version has a rule.

@@ -1,0 +1,150 @@
+package build
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"gavel/raftfsm/escrow"
+	"gavel/raftfsm/wire"
+)
+
+// The commands of RuleRecovery.
+const (
+	TypeRecover   Type = 95 // has the admin's signature in its roster: one coordinator takes the place of all
+	TypeReconcile Type = 96 // signed, treasurer: books the payouts that a recovery has lost
+)
+
+// Recovery is the part of a roster that the admin has signed in place of the roster before it. It says
+// which history is kept. Whatever the farm did after that may be lost.
+type Recovery struct {
+	Entry      uint64 // the Raft index of the last entry that is kept
+	State      ID     // the state hash after it
+	Builds     uint64 // how many had been submitted by then
+	KeptMillis int64  // the leader's clock by then
+	WallMillis int64  // when the admin signed
+	Earlier    ID     // the id of the recovery before this one in the chain, or zero
+	AdminKey   []byte // PKIX DER
+	Reason     string
+}
+
+// Code is the canonical encoding.
+func (v *Recovery) Code(c *wire.Coder) {
+	c.U64(&v.Entry)
+	c.Bytes32(&v.State)
+	c.U64(&v.Builds)
+	c.I64(&v.KeptMillis)
+	c.I64(&v.WallMillis)
+	c.Bytes32(&v.Earlier)
+	c.Blob(&v.AdminKey, 512)
+	c.String(&v.Reason, MaxReasonBytes)
+}
+
+// ID is the digest of a roster. That of a recovery is what its readers must be given.
+func (r *Roster) ID(cluster ID) ID { return ID(r.SigningBytes(cluster)) }
+
+// CheckRecovery checks the form of a recovery's roster, and the signature of the key that it names.
+// Anybody can make one that passes: the caller must know that key as the admin's, or the roster's id.
+func (r *Roster) CheckRecovery(cluster ID) error {
+	v := r.Recovery
+	if v == nil || len(r.Members) != 1 || len(r.Endorsements) != 1 || r.Endorsements[0].Coordinator != AccountID(v.AdminKey) || !ValidReason(v.Reason) {
+		return errors.New("a recovery has one member, one line as its reason, and the admin's signature alone")
+	}
+	if err := wire.VerifySignature(v.AdminKey, r.SigningBytes(cluster), r.Endorsements[0].Signature); err != nil {
+		return fmt.Errorf("the admin's signature: %w", err)
+	}
+	return r.wellFormed()
+}
+
+// LastRecovery returns the newest roster that is a recovery, or nil.
+func (rs Rosters) LastRecovery() *Roster {
+	for i := len(rs) - 1; i >= 0; i-- {
+		if rs[i].Recovery != nil {
+			return &rs[i]
+		}
+	}
+	return nil
+}
+
+// RecoveryID is the id of LastRecovery, or zero. It covers all earlier recoveries of the chain.
+func (rs Rosters) RecoveryID(cluster ID) ID {
+	if r := rs.LastRecovery(); r != nil {
+		return r.ID(cluster)
+	}
+	return ID{}
+}
+
+// CheckNext checks that a roster may follow the chain. If it is a recovery, the caller must also ask Accepted.
+func (rs Rosters) CheckNext(r *Roster, cluster ID, founders []Coordinator) error {
+	switch {
+	case r.Recovery == nil:
+		return r.Follows(cluster, rs.Newest(founders))
+	case r.Recovery.Earlier != rs.RecoveryID(cluster):
+		return errors.New("it does not name the recovery before it")
+	}
+	return r.CheckRecovery(cluster)
+}
+
+// Accepted returns an *UnacceptedError if the chain has a recovery, and the newest one's id is not among ids.
+func (rs Rosters) Accepted(cluster ID, ids []ID) error {
+	if r := rs.LastRecovery(); r != nil && !slices.Contains(ids, r.ID(cluster)) {
+		return &UnacceptedError{r.ID(cluster), *r.Recovery}
+	}
+	return nil
+}
+
+// UnacceptedError says that a farm was recovered, and that the reader was not given the recovery's id.
+type UnacceptedError struct {
+	ID       ID
+	Recovery Recovery
+}
+
+// Error shows only the beginning of the id. The whole id must come from the admin, because a server that
+// poses as the farm can claim a recovery too.
+func (e *UnacceptedError) Error() string {
+	return fmt.Sprintf("the farm says that it was recovered, and may have lost what it did after its first %d builds. "+
+		"Ask its admin for the recovery's id, which begins with %x. Then run `gavel cluster accept ID`, or set GAVEL_RECOVERY=ID", e.Recovery.Builds, e.ID[:4])
+}
+
+// Recover is the payload of TypeRecover.
+type Recover struct {
+	Roster Roster
+	Deal   []byte // the only member's, from which the roster's group key follows
+}
+
+// Code is the canonical encoding.
+func (m *Recover) Code(c *wire.Coder) {
+	m.Roster.Code(c)
+	c.Blob(&m.Deal, MaxPayloadBytes/2)
+}
+
+// MaxLostPayouts is how many payouts one Reconcile books.
+const MaxLostPayouts = 1024
+
+// Reconcile is the payload of TypeReconcile.
+type Reconcile struct {
+	Recovery ID           // the newest
+	Paid     []LostPayout // each account's in the order of their numbers
+	Done     bool         // there are no more, so payouts and transfers go on
+}
+
+// Code is the canonical encoding.
+func (m *Reconcile) Code(c *wire.Coder) {
+	c.Bytes32(&m.Recovery)
+	wire.Records(c, &m.Paid, MaxLostPayouts)
+	c.Bool(&m.Done)
+}
+
+// LostPayout is a payout that the bank has paid, and that the recovered farm does not know as paid.
+type LostPayout struct {
+	Account ID
+	Number  uint64
+	Amount  escrow.Credits
+}
+
+// Code is the canonical encoding.
+func (p *LostPayout) Code(c *wire.Coder) {
+	c.Bytes32(&p.Account)
+	c.U64(&p.Number)
+	p.Amount.Code(c)
+}
