@@ -57,6 +57,9 @@ type Options struct {
 	Rosters build.Rosters
 	// Remember, unless nil, is called with all changes of members whenever there are more.
 	Remember func(build.Rosters)
+	// Recoveries, unless nil, returns the ids of the recoveries that the caller accepts. The client refuses a
+	// farm with another one that is not in Rosters, with a *build.UnacceptedError. It asks anew each time.
+	Recoveries func() []build.ID
 }
 
 // Client speaks to one cluster through any of its coordinators. It is safe for
@@ -68,6 +71,7 @@ type Client struct {
 	readGenesis func([]byte) ([32]byte, [][]byte, error) // nil: servers need not show who they are
 	remembered  build.Rosters                            // unchecked
 	remember    func(build.Rosters)
+	recoveries  func() []build.ID
 	unfollow    func() // ends watch and follow and waits for them; nil if they do not run
 
 	adopting sync.Mutex // held while rosters are added
@@ -93,7 +97,7 @@ func Dial(ctx context.Context, o Options) (*Client, error) {
 	if o.ReadGenesis != nil && o.Cluster == [32]byte{} {
 		return nil, errors.New("a genesis can only be checked against a cluster's id: set Cluster")
 	}
-	c := &Client{signer: o.Signer, cluster: o.Cluster, readGenesis: o.ReadGenesis, remembered: o.Rosters, remember: o.Remember}
+	c := &Client{signer: o.Signer, cluster: o.Cluster, readGenesis: o.ReadGenesis, remembered: o.Rosters, remember: o.Remember, recoveries: o.Recoveries}
 	c.conn = newFailover(append([]string(nil), o.Endpoints...), o.Patience, o.Dial, c.greet)
 	c.conn.secure = o.Secure || o.ReadGenesis != nil
 	c.farm = gavelv1.NewFarmClient(c.conn)
@@ -186,7 +190,7 @@ func (c *Client) Info(ctx context.Context) (*gavelv1.InfoResponse, error) {
 
 // asking is the error of an Info that failed.
 func asking(err error) error {
-	if errors.Is(err, ErrStranger) {
+	if errors.Is(err, ErrStranger) || Unaccepted(err) {
 		return err
 	}
 	return fmt.Errorf("asking the farm for its particulars: %w", err)

@@ -19,6 +19,10 @@ var (
 	ErrOutcomeUnknown = errors.New("outcome unknown")
 )
 
+// Unaccepted reports whether an error says that the farm was recovered, and that the recovery's id is not
+// among Options.Recoveries. Nothing but a question was sent.
+func Unaccepted(err error) bool { return errors.As(err, new(*build.UnacceptedError)) }
+
 // RefusedError is a command that the farm refused: nothing was changed by it.
 type RefusedError struct {
 	Code   build.Code

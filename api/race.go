@@ -210,6 +210,9 @@ func (f *failover) nobody(lost []entrant, others bool) error {
 	var why []string
 	final := !others
 	for _, e := range lost {
+		if Unaccepted(e.err) { // the coordinators that do not answer are gone for good
+			return e.err
+		}
 		text := status.Convert(e.err).Message()
 		if isCut(e.err) {
 			text = "it does not answer"

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"slices"
@@ -11,7 +10,7 @@ import (
 )
 
 // ErrForked says that a server names other changes of members than the client knows. Either removed
-// coordinators pose as the farm, or the farm was restored from a backup.
+// coordinators pose as the farm, or the farm was put back to an older copy of its directories.
 var ErrForked = errors.New("its changes of members contradict those that are known here")
 
 // Rosters returns the farm's changes of members, as far as the client knows them. They are checked if
@@ -56,7 +55,7 @@ func (c *Client) anchor(keys [][]byte) {
 		c.founders = append(c.founders, build.Coordinator{ID: build.AccountID(key), Key: key})
 	}
 	slices.SortFunc(c.founders, func(a, b build.Coordinator) int { return wire.Compare32(a.ID, b.ID) })
-	if c.remembered.Check(c.cluster, c.founders) == nil {
+	if c.remembered.CheckAccepting(0, c.cluster, c.founders, c.remembered.RecoveryID(c.cluster)) == nil {
 		c.rosters = c.remembered
 	}
 }
@@ -86,7 +85,7 @@ func (c *Client) removed(id []byte) bool {
 }
 
 // adopt takes the changes of members that a server names after the first known ones, and reports
-// whether any was new. The client never goes back to an earlier roster.
+// whether any was new. The client never goes back to an earlier roster, but by a recovery that it accepts.
 func (c *Client) adopt(cluster [32]byte, known int, changes [][]byte) (grown bool, err error) {
 	c.adopting.Lock()
 	defer c.adopting.Unlock()
@@ -97,8 +96,8 @@ func (c *Client) adopt(cluster [32]byte, known int, changes [][]byte) (grown boo
 	if err != nil {
 		return false, fmt.Errorf("%w: %w", ErrStranger, err)
 	}
-	if len(chain) == len(have) {
-		return false, nil
+	if err := c.unaccepted(cluster, have, chain); err != nil || chain == nil {
+		return false, err
 	}
 	c.conn.learn(addressesOf(chain))
 	c.conn.only(chain.Newest(nil))
@@ -111,13 +110,16 @@ func (c *Client) adopt(cluster [32]byte, known int, changes [][]byte) (grown boo
 	return true, nil
 }
 
-// extend returns a chain with the changes that follow its first known rosters. Without founders it
-// checks no signature.
-func extend(cluster [32]byte, founders []build.Coordinator, chain build.Rosters, known int, changes [][]byte) (build.Rosters, error) {
+// extend returns a chain with the changes that follow its first known rosters, or nil if none is new. Without
+// founders it checks only the signatures of recoveries. A recovery replaces the rosters that the farm has lost.
+func extend(cluster [32]byte, founders []build.Coordinator, have build.Rosters, known int, changes [][]byte) (chain build.Rosters, _ error) {
 	if n := known + len(changes); n > build.MaxRosters {
 		return nil, fmt.Errorf("it names %d changes of members, and a farm has at most %d", n, build.MaxRosters)
 	}
-	chain = slices.Clip(chain)
+	if known > len(have) { // a recovery has shortened the chain since the question
+		return nil, nil
+	}
+	chain, same := slices.Clip(have[:known]), known
 	for i, raw := range changes {
 		var r build.Roster
 		at := known + i
@@ -126,17 +128,33 @@ func extend(cluster [32]byte, founders []build.Coordinator, chain build.Rosters,
 		case err != nil:
 		case r.Version != uint64(at)+1:
 			err = fmt.Errorf("roster %d stands in its place", r.Version)
-		case at < len(chain) && bytes.Equal(r.SigningBytes(cluster), chain[at].SigningBytes(cluster)):
-			continue
-		case at < len(chain):
-			err = ErrForked
-		case founders != nil:
-			err = r.Follows(cluster, chain.Newest(founders))
+		case same == at && at < len(have) && r.ID(cluster) == have[at].ID(cluster):
+			r, same = have[at], at+1
+		case founders != nil || r.Recovery != nil:
+			err = chain.CheckNext(&r, cluster, founders)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("roster %d: %w", at+1, err)
 		}
 		chain = append(chain, r)
 	}
+	if same == len(chain) {
+		return nil, nil
+	}
+	if r, own := chain[same:].LastRecovery(), have.LastRecovery(); same < len(have) && (r == nil || own != nil && r.Recovery.WallMillis <= own.Recovery.WallMillis) {
+		return nil, fmt.Errorf("roster %d: %w", same+1, ErrForked)
+	}
 	return chain, nil
+}
+
+// unaccepted returns an error if a chain has another recovery than the client knows, and the caller has not accepted it.
+func (c *Client) unaccepted(cluster [32]byte, have, chain build.Rosters) error {
+	if chain.LastRecovery() == nil {
+		return nil
+	}
+	ids := []build.ID{have.RecoveryID(cluster), c.remembered.RecoveryID(cluster)}
+	if c.recoveries != nil {
+		ids = append(ids, c.recoveries()...)
+	}
+	return chain.Accepted(cluster, ids)
 }

@@ -5,13 +5,18 @@ import (
 	"errors"
 	"log/slog"
 	"strings"
+	"time"
 
 	"gavel/api"
 	"gavel/api/client/access"
 	"gavel/api/client/farmdir"
+	"gavel/internal/retry"
 	"gavel/raftfsm/build"
 	"gavel/verify/keys"
 )
+
+// acceptPause is how often a worker looks whether the farm's recovery is accepted.
+const acceptPause = 2 * time.Second
 
 // dial connects to the farm. It retries until a coordinator answers or ctx ends.
 func dial(ctx context.Context, c Config, signer *keys.Signer, log *slog.Logger) (*api.Client, error) {
@@ -27,6 +32,12 @@ func dial(ctx context.Context, c Config, signer *keys.Signer, log *slog.Logger) 
 	dir.Follow(&o, func(err error) { log.Warn("the present coordinators will not be known after a restart", "why", err) })
 	for {
 		farm, err := api.Dial(ctx, o)
+		if api.Unaccepted(err) { // it goes on by itself once somebody has accepted the recovery
+			log.Warn("the worker waits", "why", err, "for this worker alone", "gavel cluster accept ID --dir "+c.Dir)
+			if retry.Pause(ctx, acceptPause) {
+				continue
+			}
+		}
 		err = dir.Advise(err)
 		if err == nil || !errors.Is(err, api.ErrNoCluster) || ctx.Err() != nil {
 			return farm, err
@@ -45,4 +56,18 @@ func ownAccount(ctx context.Context, farm *api.Client, log *slog.Logger) (build.
 		}
 		log.Warn("no coordinator answers, tries again", "why", err)
 	}
+}
+
+// recovered reports whether the farm was recovered since the last call. Its time may have gone back then.
+func (w *worker) recovered() bool {
+	farm, ok := w.cluster.(rosterSource)
+	if !ok {
+		return false
+	}
+	r := farm.Rosters().LastRecovery()
+	if r == nil || r.GroupKey == w.recovery {
+		return false
+	}
+	w.recovery = r.GroupKey
+	return true
 }

@@ -42,6 +42,7 @@ type worker struct {
 
 	deferred   deferrals // by loop
 	attendance attendance
+	recovery   [96]byte // the group key of the farm's newest recovery; by follow
 
 	wake   chan struct{}                       // holds a token when loop has something to do
 	latest atomic.Pointer[gavelv1.Assignments] // the newest by farm time
@@ -130,7 +131,7 @@ func (w *worker) follow(ctx context.Context) {
 // present list, because a coordinator that lags behind may not know of recent assignments
 // yet.
 func (w *worker) hear(a *gavelv1.Assignments) {
-	if have := w.latest.Load(); have != nil && a.FarmMillis < have.FarmMillis {
+	if have := w.latest.Load(); !w.recovered() && have != nil && a.FarmMillis < have.FarmMillis {
 		w.log.Info("old assignments passed over", "farm_ms", a.FarmMillis, "have_ms", have.FarmMillis)
 		return
 	}

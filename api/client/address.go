@@ -13,6 +13,7 @@ import (
 	"gavel/api/client/access"
 	"gavel/api/client/farmdir"
 	"gavel/api/refusal"
+	"gavel/internal/recoveries"
 )
 
 // toAddress connects to a farm of which this machine has no file. Whoever answers there must show
@@ -43,11 +44,12 @@ func toAddress(ctx context.Context, at *access.Place, named string) (*Farm, erro
 	o := api.Options{Endpoints: at.Addresses, Signer: key, Cluster: cluster, ReadGenesis: access.ReadGenesis}
 	kept := access.Keep(cluster)
 	kept.Follow(&o, nil) // a user who cannot write there asks the farm each time
+	o.Recoveries = func() [][32]byte { return append(recoveries.Accepted(), at.Recoveries...) }
 	if err := reachable(ctx, o.Addresses()); err != nil {
 		return nil, refusal.NoFarm(fmt.Errorf("no farm answers at %s (%w). Is the address right, and does the farm listen on it (`gavel up --listen`)?", at, err))
 	}
 	c, err := api.Dial(ctx, o)
-	if errors.Is(err, api.ErrStranger) {
+	if errors.Is(err, api.ErrStranger) || api.Unaccepted(err) {
 		return nil, refusal.Because(kept.Advise(fmt.Errorf("%w. Nothing was sent", err)))
 	}
 	if err != nil {

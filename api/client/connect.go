@@ -33,6 +33,7 @@ import (
 	"gavel/api/seal"
 	"gavel/cas"
 	"gavel/cas/client"
+	"gavel/internal/recoveries"
 	"gavel/internal/retry"
 )
 
@@ -167,11 +168,15 @@ func toDir(ctx context.Context, at *access.Place, named string) (*Farm, error) {
 		return nil, refusal.Because(fmt.Errorf("the key is for farm %x, and the farm in %s is %x. Nothing was sent. Give a key of that farm with --key", key.Cluster[:4], dir, o.Cluster[:4]))
 	}
 	dir.Follow(&o, nil) // a user who may not write there asks the farm each time
+	o.Recoveries = func() [][32]byte { return append(recoveries.Accepted(string(dir)), at.Recoveries...) }
 	if err := reachable(ctx, o.Addresses()); err != nil {
 		return nil, refusal.NoFarm(fmt.Errorf("the farm in %s does not answer at %s (%w). Everything that it accepted is safe in its directory. Start it with `%s`",
 			dir, strings.Join(o.Addresses(), ", "), err, dir.Start()))
 	}
 	c, err := api.Dial(ctx, o)
+	if api.Unaccepted(err) {
+		return nil, refusal.Because(fmt.Errorf("%w. Nothing was sent", err))
+	}
 	if err != nil {
 		return nil, refusal.NoFarm(dir.Advise(refusal.Plain(err)))
 	}

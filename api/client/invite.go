@@ -66,6 +66,7 @@ func (f *Farm) Invite(ctx context.Context, o *Invite) (*invitation.Invitation, e
 	if err != nil {
 		return nil, err
 	}
+	made.Recovery = f.Rosters().RecoveryID(f.Cluster())
 	return made, nil
 }
 

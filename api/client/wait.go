@@ -120,6 +120,6 @@ func (f *Farm) Verify(ctx context.Context, r *Report, file string) (*dossier.Rep
 		return nil, refusal.Because(fmt.Errorf("build %s has no summary yet: the log publishes it a moment after the build has settled", r.Build))
 	}
 	cluster := f.Cluster()
-	request := dossier.Request{Bundle: r.Summary, File: file, Cluster: hex.EncodeToString(cluster[:])}
+	request := dossier.Request{Bundle: r.Summary, File: file, Cluster: hex.EncodeToString(cluster[:]), Recoveries: [][32]byte{f.Rosters().RecoveryID(cluster)}}
 	return request.Check(ctx)
 }

@@ -38,6 +38,8 @@ type Invitation struct {
 	// Addresses are HOST:PORT of coordinators. They are not signed: the holder checks that the
 	// cluster which answers has the id Cluster.
 	Addresses []string
+	// Recovery is the id of the farm's newest recovery, or zero. The holder accepts it.
+	Recovery build.ID
 
 	seed [ed25519.SeedSize]byte
 }
@@ -85,6 +87,9 @@ func (b body) Code(c *wire.Coder) {
 	b.v.JoinInvitation.Code(c)
 	c.Strings(&b.v.Addresses, maxAddresses, maxAddressBytes)
 	c.Bytes32(&b.v.seed)
+	if c.More(b.v.Recovery != build.ID{}) {
+		c.Bytes32(&b.v.Recovery)
+	}
 }
 
 // Text is the invitation as one word that a shell leaves as it is. It is secret.

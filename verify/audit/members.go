@@ -3,6 +3,8 @@ package audit
 import (
 	"bytes"
 	"encoding/hex"
+	"errors"
+	"fmt"
 	"slices"
 
 	"gavel/raftfsm"
@@ -15,7 +17,11 @@ import (
 // membership returns who the coordinators were, by the leaves so far. After an error it ends before
 // the roster that is forged.
 func (a *auditor) membership() (evidence.Membership, error) {
-	return evidence.Founders(a.genesis).After(a.logged())
+	return a.founders().After(a.logged())
+}
+
+func (a *auditor) founders() evidence.Membership {
+	return evidence.Founders(a.genesis).Accepting(a.o.Recoveries...)
 }
 
 // trustAt returns who must have signed a checkpoint of size leaves.
@@ -27,7 +33,7 @@ func (a *auditor) trustAt(size uint64) tlog.Trust {
 // signedAhead checks a checkpoint that the audit has not reached yet, by the keys and events so far.
 // It takes later rosters from the status list. The end of the audit checks both against the log.
 func (a *auditor) signedAhead(note []byte, clusterKeys [][]byte, events []event) error {
-	ahead := auditor{genesis: a.genesis, clusterKeys: clusterKeys, events: slices.Clip(events)}
+	ahead := auditor{genesis: a.genesis, o: a.o, clusterKeys: clusterKeys, events: slices.Clip(events)}
 	if s, err := evidence.ReadUnverifiedStatus(a.status); err == nil && len(s.Events) > len(events) {
 		for _, e := range s.Events[len(events):] {
 			ahead.events = append(ahead.events, event{e.Leaf, e.Entry})
@@ -37,18 +43,60 @@ func (a *auditor) signedAhead(note []byte, clusterKeys [][]byte, events []event)
 	return err
 }
 
-// checkRosters checks that a majority of each roster has signed the next one.
-func (a *auditor) checkRosters() {
+// checkRosters checks that a majority of each roster has signed the next one. It returns an error
+// for a recovery that is not accepted, because nothing then says who may sign the log.
+func (a *auditor) checkRosters() error {
 	m, err := a.membership()
+	if unaccepted(err) {
+		return unusable{err}
+	}
 	if err != nil {
 		a.report.beside("rosters", "each signed by a majority of the one before", err.Error())
 	}
 	a.report.Rosters = uint64(len(m.Rosters()))
+	for _, r := range m.Rosters() {
+		if v := r.Recovery; v != nil {
+			a.report.Recoveries = append(a.report.Recoveries, Recovery{hexOf(r.ID(a.cluster)), m.Leaf(r.Version), v.Entry, v.Builds, v.KeptMillis, v.Reason})
+		}
+	}
+	return nil
 }
 
-// formalRoster checks that a change of members that is not replayed names the group key in use.
+func unaccepted(err error) bool { return errors.As(err, new(*build.UnacceptedError)) }
+
+// unusable is an ErrUnusable with words of its own.
+type unusable struct{ error }
+
+func (u unusable) Unwrap() []error { return []error{u.error, ErrUnusable} }
+
+// lost reports a checkpoint that is not of this log, and that the roster before a recovery has signed.
+func (a *auditor) lost(n Note, c tlog.Checkpoint) bool {
+	if root, ok := a.leaves.walk.RootAt(c.Size); ok && root == c.Root {
+		return false
+	}
+	for _, r := range a.report.Recoveries {
+		if _, err := a.signaturesAt(n.Text, r.Leaf); err == nil && c.Size > r.Leaf {
+			a.report.deviate(r.Leaf, n.Name, fmt.Sprintf("the %d leaves of this signed checkpoint", c.Size),
+				fmt.Sprintf("recovery %.8s, which lost the last %d of them", r.ID, c.Size-r.Leaf))
+			return true
+		}
+	}
+	return false
+}
+
+// formalRoster checks that a change of members that is not replayed names the group key in use. A recovery
+// replaces that key.
 func (a *auditor) formalRoster(x *leaf) {
 	key, known := a.groupKey()
+	if r := x.of.Roster; r.Recovery != nil {
+		if next, err := hex.DecodeString(string(r.GroupKey)); err == nil && len(next) == len(key) { // checkRosters reports another
+			a.handedTo = append(a.handedTo, beacon.GroupKey(next))
+		}
+		if want := hex.EncodeToString(key[:]); known && string(r.OldKey) != want {
+			a.report.deviate(x.index, "old_key", want, string(r.OldKey))
+		}
+		return
+	}
 	if want, got := hex.EncodeToString(key[:]), string(x.of.Roster.GroupKey); known && got != want {
 		a.report.deviate(x.index, "group_key", want, got)
 	}

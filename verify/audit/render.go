@@ -23,7 +23,13 @@ func (r *Report) String() string {
 	if r.Origin != "" {
 		say("log %s of cluster %s", r.Origin, r.Cluster)
 		say("checkpoint of %d leaves, root %s, cosigned by %s", r.Leaves, r.Root, orNobody(r.Cosigners))
-		if r.Rosters > 0 {
+		for _, v := range r.Recoveries {
+			say("recovery %s in leaf %d: the farm may have lost what it did after entry %d, its first %d builds and %s. Reason: %q",
+				v.ID, v.Leaf, v.Entry, v.Builds, time.UnixMilli(v.KeptMillis).UTC().Format(time.RFC3339), v.Reason)
+		}
+		if r.Rosters > 0 && len(r.Recoveries) > 0 {
+			say("roster %d of the coordinators is in force; the admin signed each recovery, and a majority of the one before each other roster", r.Rosters)
+		} else if r.Rosters > 0 {
 			say("roster %d of the coordinators is in force; a majority of each roster signed the next", r.Rosters)
 		}
 	}

@@ -36,6 +36,8 @@ type Report struct {
 	// Rosters counts the changes of members.
 	Rosters   uint64 `json:"rosters,omitempty"`
 	Simulated bool   `json:"simulated"`
+	// Recoveries are the accepted ones, oldest first.
+	Recoveries []Recovery `json:"recoveries,omitempty"`
 
 	Leaves      uint64 `json:"leaves"`
 	Builds      uint64 `json:"builds"` // with a result: verification summaries
@@ -66,6 +68,17 @@ type Report struct {
 	Stopped   string   `json:"stopped,omitempty"`
 	Warnings  []string `json:"warnings"`
 	NotProven []string `json:"not_proven"`
+}
+
+// Recovery is a place where the admin let one coordinator go on without the others. What the farm did after
+// Entry, Builds and KeptMillis may be lost.
+type Recovery struct {
+	ID         string `json:"id"`
+	Leaf       uint64 `json:"leaf"`
+	Entry      uint64 `json:"entry"`
+	Builds     uint64 `json:"builds"`
+	KeptMillis int64  `json:"kept_millis"` // since 1970
+	Reason     string `json:"reason"`
 }
 
 // Clean reports whether nothing deviates.

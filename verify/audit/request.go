@@ -28,15 +28,17 @@ type Request struct {
 	// Source, if set, is the log, in place of those three. Cluster or Genesis must be set too.
 	Source tlog.Source
 
-	Cluster  string // id of the trusted cluster, in hex
-	Genesis  string // a genesis file whose cluster is trusted
-	Since    []string
-	Notes    []Note // more checkpoints to compare with
-	Receipts []string
-	State    string // file of the resume state; empty means one in the user's cache
-	Fresh    bool   // neither load nor save a resume state
-	Out      io.Writer
-	Live     bool // Out is a terminal
+	Cluster string // id of the trusted cluster, in hex
+	Genesis string // a genesis file whose cluster is trusted
+	// Recoveries is as in Options.
+	Recoveries []raftfsm.ID
+	Since      []string
+	Notes      []Note // more checkpoints to compare with
+	Receipts   []string
+	State      string // file of the resume state; empty means one in the user's cache
+	Fresh      bool   // neither load nor save a resume state
+	Out        io.Writer
+	Live       bool // Out is a terminal
 	// Observe is as in Options.
 	Observe func(*raftfsm.State, *raftfsm.Applied)
 }
@@ -84,7 +86,7 @@ func (r *Request) options() (o Options, err error) {
 	if o.Cluster, err = r.cluster(); err != nil {
 		return o, err
 	}
-	o.Since, o.Observe = r.Notes, r.Observe
+	o.Since, o.Observe, o.Recoveries = r.Notes, r.Observe, r.Recoveries
 	for _, path := range r.Since {
 		raw, err := readFile(path, tlog.MaxNoteBytes)
 		if err != nil {

@@ -21,6 +21,8 @@ type Options struct {
 	// Cluster is the id of the trusted cluster, which is the digest of its genesis. If it is nil,
 	// the audit takes the log's own genesis, with a warning.
 	Cluster *raftfsm.ID
+	// Recoveries are the ids of the farm's recoveries that the auditor accepts.
+	Recoveries []raftfsm.ID
 	// Since are signed checkpoints of the same log, seen earlier or received from others.
 	Since []Note
 	// Receipts are receipts whose commands the log must show.
@@ -207,7 +209,12 @@ func (a *auditor) signatures(note []byte) (opened *tlog.Opened, err error) {
 	if err != nil {
 		return nil, err
 	}
-	trust := evidence.Unrevoked(a.trustAt(c.Size), c.Size, a.logged())
+	return a.signaturesAt(note, c.Size)
+}
+
+// signaturesAt is signatures by the roster that was in force at size leaves.
+func (a *auditor) signaturesAt(note []byte, size uint64) (opened *tlog.Opened, err error) {
+	trust := evidence.Unrevoked(a.trustAt(size), size, a.logged())
 	for _, key := range slices.Backward(a.clusterKeys) {
 		trust.LogKey = key
 		if opened, err = trust.Open(note); err == nil {
@@ -228,6 +235,9 @@ func (a *auditor) signed() error {
 		a.report.beside(tlog.CheckpointPath, fmt.Sprintf("signed by the log's key and %d of %d coordinators", trust.Quorum, len(trust.Cosigners)), err.Error())
 	}
 	for i, n := range a.o.Since {
+		if a.lost(n, a.since[i]) {
+			continue
+		}
 		if _, err := a.signatures(n.Text); err != nil {
 			return fmt.Errorf("%w: %s: %w", ErrUnusable, n.Name, err)
 		}
@@ -371,7 +381,9 @@ func (a *auditor) finish(ctx context.Context) error {
 		return err
 	}
 	a.faults(faults)
-	a.checkRosters()
+	if err := a.checkRosters(); err != nil {
+		return err
+	}
 	if err := errors.Join(a.signed(), a.laterReceipts()); err != nil {
 		return err
 	}

@@ -46,6 +46,9 @@ func (a *auditor) loadStatus(ctx context.Context) (size uint64, ok bool, err err
 		a.report.beside(evidence.StatusPath, want, got)
 		return 0, false, nil
 	}
+	if _, _, err := a.founders().OfStatus(a.status); unaccepted(err) { // the end of the audit would find it too
+		return 0, false, unusable{err}
+	}
 	var claimed struct {
 		Status struct {
 			Size uint64 `json:"size,string"`
@@ -66,7 +69,7 @@ func (a *auditor) checkStatus() {
 	say := func(field, want, got string) { a.report.beside(evidence.StatusPath+" "+field, want, got) }
 	// The list may be older or newer than the checkpoint, so any of the cluster's keys may have
 	// signed it.
-	_, trust, err := evidence.StatusMembership(a.status, a.genesis)
+	_, trust, err := a.founders().OfStatus(a.status)
 	if err != nil {
 		say("rosters", "each signed by a majority of the one before", err.Error())
 		return

@@ -114,7 +114,7 @@ func (q *inquiry) openStatus() {
 	if len(q.files.Status) == 0 {
 		return
 	}
-	members, trust, err := evidence.StatusMembership(q.files.Status, g)
+	members, trust, err := q.members.Accepting(q.trust.Recoveries...).OfStatus(q.files.Status)
 	if err == nil {
 		q.status, q.asOf, err = evidence.OpenStatus(q.files.Status, trust, clusterKeys(g, q.files.Status)...)
 	}
@@ -123,7 +123,9 @@ func (q *inquiry) openStatus() {
 		return
 	}
 	q.members = members
-	if n := len(members.Rosters()); n > 0 {
+	if r := members.Rosters().LastRecovery(); r != nil {
+		q.report.notProven("that the farm lost nothing after %s, such as a withdrawal: you accept recovery %x", date(r.Recovery.KeptMillis/1000), r.ID(g.Digest()))
+	} else if n := len(members.Rosters()); n > 0 {
 		q.report.proven("roster %d of the coordinators follows from the genesis: a majority of each roster signed the next", n)
 	}
 }
@@ -391,13 +393,13 @@ func (q *inquiry) groupKeys() [][96]byte {
 	s := q.summary.Summary
 	switch {
 	case len(q.trust.GroupKeys) == 0 && q.status != nil: // a later group certifies for one that is lost
-		return q.status.GroupKeys(s.Cluster, s.GroupKey)
+		return q.members.GroupKeys(q.status, s.GroupKey)
 	case len(q.trust.GroupKeys) == 0:
 		return [][96]byte{s.GroupKey}
 	case q.status == nil:
 		return q.trust.GroupKeys
 	}
-	known := q.status.GroupKeys(s.Cluster, q.trust.GroupKeys...)
+	known := q.members.GroupKeys(q.status, q.trust.GroupKeys...)
 	if slices.Contains(known, s.GroupKey) && !slices.Contains(q.trust.GroupKeys, s.GroupKey) {
 		q.report.proven("the group key %x… follows from the trusted one: each group key signed the next one", s.GroupKey[:8])
 	}

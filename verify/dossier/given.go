@@ -22,13 +22,15 @@ type Given struct {
 	// the report says so.
 	File    io.Reader
 	Cluster *ID // the farm that the reader trusts, or nil
-	Build   *ID // the build that the dossier must be of, or nil
+	// Recoveries is as in Trust.
+	Recoveries []ID
+	Build      *ID // the build that the dossier must be of, or nil
 }
 
 // Check makes the checks that a Request makes of the same files in a directory. It returns an error
 // only if nothing was checked.
 func (g *Given) Check() (_ *Report, err error) {
-	files, t := &Files{}, &Trust{}
+	files, t := &Files{}, &Trust{Recoveries: g.Recoveries}
 	if files.Bundle, err = g.read(g.Bundle); err != nil {
 		return nil, fmt.Errorf("reading the bundle: %w", err)
 	}

@@ -58,6 +58,7 @@ type Request struct {
 	AsOf         string   // a date, or RFC 3339
 	Witnesses    []string // NAME=KEY
 	Quorum       int      // of witnesses
+	Recoveries   []ID     // as in Trust
 	Strict       bool     // it is a failure unless the report is Confirmed
 }
 
@@ -150,7 +151,7 @@ func digestOfFile(path string) ([32]byte, error) {
 
 // trust reads the genesis, keys, witnesses and date that the request names.
 func (r *Request) trust() (*Trust, error) {
-	t := &Trust{WitnessQuorum: r.Quorum}
+	t := &Trust{WitnessQuorum: r.Quorum, Recoveries: r.Recoveries}
 	var err error
 	if r.Key != "" {
 		if t.Key, err = ReadPublicKey(r.Key); err != nil {

@@ -27,6 +27,8 @@ type Trust struct {
 	GroupKeys     [][96]byte
 	Witnesses     []tlog.Cosigner
 	WitnessQuorum int
+	// Recoveries are the ids of the farm's recoveries that the reader accepts.
+	Recoveries []ID
 	// AsOf asks what was true at this time; zero means the latest that the files show.
 	AsOf time.Time
 }

@@ -10,20 +10,37 @@ import (
 )
 
 // Membership says who the coordinators were at each size of a log. All its rosters follow from the
-// genesis by their signatures. A value never changes.
+// genesis by their signatures, or from a recovery that the reader accepts. A value never changes.
 type Membership struct {
 	genesis *raftfsm.Genesis
 	cluster ID
 	rosters build.Rosters
 	leaves  []uint64 // of rosters[i]
+	// recoveries are the ids that the reader was given.
+	recoveries []ID
 }
 
 // Founders returns the membership of a log without a change of members.
 func Founders(g *raftfsm.Genesis) Membership { return Membership{genesis: g, cluster: g.Digest()} }
 
+// Accepting returns the membership of a reader that was given the ids of recoveries.
+func (m Membership) Accepting(recoveries ...ID) Membership {
+	m.recoveries = slices.Concat(m.recoveries, recoveries)
+	return m
+}
+
 // After returns the membership after more events of the log. If a roster among them is not signed by a
-// majority of the one before, it returns an error, and the membership up to there.
+// majority of the one before, it returns an error, and the membership up to there. If the newest
+// recovery among them is not accepted, it returns a *build.UnacceptedError and the membership before.
 func (m Membership) After(events []Event) (Membership, error) {
+	next, err := m.signed(events)
+	if refused := next.rosters[len(m.rosters):].Accepted(m.cluster, m.recoveries); refused != nil {
+		return m, refused
+	}
+	return next, err
+}
+
+func (m Membership) signed(events []Event) (Membership, error) {
 	m.rosters, m.leaves = slices.Clip(m.rosters), slices.Clip(m.leaves)
 	for _, e := range events {
 		l, err := Read(e.Entry)
@@ -35,7 +52,7 @@ func (m Membership) After(events []Event) (Membership, error) {
 			err = fmt.Errorf("it does not come next after roster %d", n)
 		}
 		if err == nil {
-			err = r.Follows(m.cluster, m.rosters.Newest(m.genesis.Coordinators))
+			err = m.rosters.CheckNext(&r, m.cluster, m.genesis.Coordinators)
 		}
 		if err != nil {
 			return m, fmt.Errorf("roster %d in leaf %d: %w", l.Roster.Version, e.Leaf, err)
@@ -47,6 +64,20 @@ func (m Membership) After(events []Event) (Membership, error) {
 
 // Rosters returns all changes of members.
 func (m Membership) Rosters() build.Rosters { return m.rosters }
+
+// GroupKeys is Status.GroupKeys, with the keys that the accepted recoveries put in the place of trusted ones.
+func (m Membership) GroupKeys(s *Status, trusted ...[96]byte) [][96]byte {
+	keys := s.GroupKeys(m.cluster, trusted...)
+	for _, r := range m.rosters {
+		if r.Recovery != nil && slices.Contains(keys, r.OldKey) && !slices.Contains(keys, r.GroupKey) {
+			keys = s.GroupKeys(m.cluster, append(keys, r.GroupKey)...)
+		}
+	}
+	return keys
+}
+
+// Leaf returns where a roster stands in the log. Versions begin with 1.
+func (m Membership) Leaf(version uint64) uint64 { return m.leaves[version-1] }
 
 // Version returns which roster is in force in a log of size leaves: the last one among them.
 func (m Membership) Version(size uint64) uint64 {
@@ -78,7 +109,11 @@ func TrustIn(origin string, logKey []byte, members []build.Coordinator) tlog.Tru
 // signed the list. Pass that to OpenStatus: only the list's signatures prove at which leaves the
 // rosters stand.
 func StatusMembership(raw []byte, g *raftfsm.Genesis) (Membership, tlog.Trust, error) {
-	m := Founders(g)
+	return Founders(g).OfStatus(raw)
+}
+
+// OfStatus is StatusMembership for a reader that may accept recoveries. m must have no rosters yet.
+func (m Membership) OfStatus(raw []byte) (Membership, tlog.Trust, error) {
 	s, err := ReadUnverifiedStatus(raw)
 	if err != nil {
 		return m, m.Trust(0), nil // OpenStatus says what is wrong with it

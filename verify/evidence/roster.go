@@ -24,9 +24,22 @@ type Roster struct {
 	OldKey       HexString     `json:"old_key"`
 	GroupKey     HexString     `json:"group_key"`
 	Endorsements []Endorsement `json:"endorsements"`
+	Recovery     *Recovery     `json:"recovery,omitempty"`
 	Index        uint64        `json:"index,string"`
 	FarmMillis   int64         `json:"farm_millis,string"`
 	WallMillis   int64         `json:"wall_millis,string"`
+}
+
+// Recovery is a build.Recovery: the admin has signed the roster, and what came after Entry may be lost.
+type Recovery struct {
+	Entry      uint64    `json:"entry,string"`
+	State      Hex       `json:"state"`
+	Builds     uint64    `json:"builds,string"`
+	KeptMillis int64     `json:"kept_millis,string"`
+	WallMillis int64     `json:"wall_millis,string"`
+	Earlier    Hex       `json:"earlier"`
+	AdminKey   HexString `json:"admin_key"`
+	Reason     string    `json:"reason"`
 }
 
 // Member is a coordinator in a roster, with its addresses.
@@ -54,6 +67,9 @@ func RosterLeaf(i *raftfsm.RosterItem) ([]byte, error) {
 		Type: TypeRoster, Version: r.Version, OldKey: text(r.OldKey[:]), GroupKey: text(r.GroupKey[:]),
 		Index: i.Index, FarmMillis: i.FarmMillis, WallMillis: i.WallMillis,
 	}
+	if v := r.Recovery; v != nil {
+		out.Recovery = &Recovery{v.Entry, Hex(v.State), v.Builds, v.KeptMillis, v.WallMillis, Hex(v.Earlier), text(v.AdminKey), v.Reason}
+	}
 	for n, m := range r.Members {
 		at := r.Addresses[n]
 		out.Members = append(out.Members, Member{m.Name, m.Operator, text(m.Key), text(m.SealKey), at.API, at.Raft, at.Log})
@@ -76,6 +92,15 @@ func (r *Roster) record() (out build.Roster, err error) {
 		return out, fmt.Errorf("its group keys have %d and %d bytes, want %d", len(before), len(after), len(out.GroupKey))
 	}
 	out = build.Roster{Version: r.Version, OldKey: [96]byte(before), GroupKey: [96]byte(after)}
+	if v := r.Recovery; v != nil {
+		out.Recovery = &build.Recovery{
+			Entry: v.Entry, State: ID(v.State), Builds: v.Builds, KeptMillis: v.KeptMillis, WallMillis: v.WallMillis,
+			Earlier: ID(v.Earlier), AdminKey: raw(v.AdminKey), Reason: v.Reason,
+		}
+		if len(out.Recovery.AdminKey) > maxKeyBytes || !build.ValidReason(v.Reason) {
+			return out, errors.New("its recovery has a wrong key or reason")
+		}
+	}
 	for _, m := range r.Members {
 		key := raw(m.Key)
 		if max(len(m.Name), len(m.Operator)) > build.MaxNameBytes || len(key) > maxKeyBytes || max(len(m.API), len(m.Raft), len(m.Log)) > build.MaxAddressBytes {

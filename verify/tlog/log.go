@@ -358,6 +358,15 @@ func tiledNodes(read func(level int, n uint64) ([][32]byte, error)) nodes {
 
 // Entry returns the entry at an index.
 func (l *Log) Entry(index uint64) ([]byte, error) {
+	entries, err := l.EntriesFrom(index)
+	if err != nil {
+		return nil, err
+	}
+	return bytes.Clone(entries[0]), nil
+}
+
+// EntriesFrom returns the entry at an index and the later ones of its bundle. The caller must not change them.
+func (l *Log) EntriesFrom(index uint64) ([][]byte, error) {
 	e, _ := l.sealed()
 	if index >= e.size {
 		return nil, fmt.Errorf("reading entry %d: the log has only %d", index, e.size)
@@ -366,7 +375,7 @@ func (l *Log) Entry(index uint64) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading entry %d: %w", index, err)
 	}
-	return bytes.Clone(entries[index%tileWidth]), nil
+	return entries[index%tileWidth:], nil
 }
 
 // bundle returns the entries of a bundle. The caller must not change them.

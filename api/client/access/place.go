@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"encoding/hex"
 	"fmt"
 	"os"
@@ -10,6 +11,7 @@ import (
 
 	"gavel/api/client/farmdir"
 	"gavel/api/refusal"
+	"gavel/internal/recoveries"
 )
 
 // Place is where a farm is: a directory of this machine, or addresses.
@@ -20,6 +22,8 @@ type Place struct {
 	Addresses []string
 	// Cluster is the farm's id, if gavel login remembered it; zero otherwise.
 	Cluster [32]byte
+	// Recoveries are accepted besides those of gavel cluster accept, such as the one in an invitation.
+	Recoveries [][32]byte
 	// Key is the key that gavel login remembered for this farm; empty otherwise.
 	Key string
 	// LoginErr says why it is unknown what gavel login remembered. It matters only to those who
@@ -66,13 +70,6 @@ func (p *Place) String() string {
 
 // Keep is the directory in which attestations of a farm are kept that is named by its addresses.
 func Keep(cluster [32]byte) farmdir.Dir {
-	data := os.Getenv("XDG_DATA_HOME")
-	if !filepath.IsAbs(data) {
-		if home, err := os.UserHomeDir(); err == nil {
-			data = filepath.Join(home, ".local", "share")
-		} else {
-			data = filepath.Join(os.TempDir(), fmt.Sprintf("gavel-%d", os.Getuid()))
-		}
-	}
-	return farmdir.Dir(filepath.Join(data, "gavel", hex.EncodeToString(cluster[:8])))
+	data := cmp.Or(recoveries.UserDir(), filepath.Join(os.TempDir(), fmt.Sprintf("gavel-%d", os.Getuid()), "gavel"))
+	return farmdir.Dir(filepath.Join(data, hex.EncodeToString(cluster[:8])))
 }

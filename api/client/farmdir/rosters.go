@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"gavel/api"
+	"gavel/internal/recoveries"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -32,6 +33,7 @@ func (d Dir) Remembered() (chain build.Rosters) {
 // the next connection. If failed is not nil, it is told when they cannot be written.
 func (d Dir) Follow(o *api.Options, failed func(error)) {
 	o.Follow, o.Rosters = true, d.Remembered()
+	o.Recoveries = func() []build.ID { return recoveries.Accepted(string(d)) }
 	o.Remember = func(chain build.Rosters) {
 		n := len(chain)
 		if have := d.Remembered(); len(have) >= n && have[n-1].GroupKey == chain[n-1].GroupKey && len(have) > len(o.Rosters) {
@@ -53,5 +55,5 @@ func (d Dir) Advise(err error) error {
 	if err == nil || len(d.Remembered()) == 0 || !strings.Contains(err.Error(), api.ErrStranger.Error()) {
 		return err // the error of several servers has only their words
 	}
-	return fmt.Errorf("%w. If the farm was restored from a backup, delete %s", err, d.Rosters())
+	return fmt.Errorf("%w. If the farm was put back to an older copy of its directories, delete %s", err, d.Rosters())
 }

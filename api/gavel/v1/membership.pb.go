@@ -23,6 +23,86 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type BackupRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupRequest) Reset() {
+	*x = BackupRequest{}
+	mi := &file_gavel_v1_membership_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupRequest) ProtoMessage() {}
+
+func (x *BackupRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_gavel_v1_membership_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
+func (*BackupRequest) Descriptor() ([]byte, []int) {
+	return file_gavel_v1_membership_proto_rawDescGZIP(), []int{0}
+}
+
+type BackupPart struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Data          []byte                 `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"` // the next bytes of the file that docs/operating/BACKUP.md describes
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupPart) Reset() {
+	*x = BackupPart{}
+	mi := &file_gavel_v1_membership_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupPart) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupPart) ProtoMessage() {}
+
+func (x *BackupPart) ProtoReflect() protoreflect.Message {
+	mi := &file_gavel_v1_membership_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupPart.ProtoReflect.Descriptor instead.
+func (*BackupPart) Descriptor() ([]byte, []int) {
+	return file_gavel_v1_membership_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *BackupPart) GetData() []byte {
+	if x != nil {
+		return x.Data
+	}
+	return nil
+}
+
 type WelcomeRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -31,7 +111,7 @@ type WelcomeRequest struct {
 
 func (x *WelcomeRequest) Reset() {
 	*x = WelcomeRequest{}
-	mi := &file_gavel_v1_membership_proto_msgTypes[0]
+	mi := &file_gavel_v1_membership_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -43,7 +123,7 @@ func (x *WelcomeRequest) String() string {
 func (*WelcomeRequest) ProtoMessage() {}
 
 func (x *WelcomeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_membership_proto_msgTypes[0]
+	mi := &file_gavel_v1_membership_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -56,7 +136,7 @@ func (x *WelcomeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WelcomeRequest.ProtoReflect.Descriptor instead.
 func (*WelcomeRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_membership_proto_rawDescGZIP(), []int{0}
+	return file_gavel_v1_membership_proto_rawDescGZIP(), []int{2}
 }
 
 type WelcomeResponse struct {
@@ -74,7 +154,7 @@ type WelcomeResponse struct {
 
 func (x *WelcomeResponse) Reset() {
 	*x = WelcomeResponse{}
-	mi := &file_gavel_v1_membership_proto_msgTypes[1]
+	mi := &file_gavel_v1_membership_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -86,7 +166,7 @@ func (x *WelcomeResponse) String() string {
 func (*WelcomeResponse) ProtoMessage() {}
 
 func (x *WelcomeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_membership_proto_msgTypes[1]
+	mi := &file_gavel_v1_membership_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -99,7 +179,7 @@ func (x *WelcomeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WelcomeResponse.ProtoReflect.Descriptor instead.
 func (*WelcomeResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_membership_proto_rawDescGZIP(), []int{1}
+	return file_gavel_v1_membership_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *WelcomeResponse) GetClusterKeys() [][]byte {
@@ -141,7 +221,7 @@ type FounderAddress struct {
 
 func (x *FounderAddress) Reset() {
 	*x = FounderAddress{}
-	mi := &file_gavel_v1_membership_proto_msgTypes[2]
+	mi := &file_gavel_v1_membership_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -153,7 +233,7 @@ func (x *FounderAddress) String() string {
 func (*FounderAddress) ProtoMessage() {}
 
 func (x *FounderAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_membership_proto_msgTypes[2]
+	mi := &file_gavel_v1_membership_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -166,7 +246,7 @@ func (x *FounderAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FounderAddress.ProtoReflect.Descriptor instead.
 func (*FounderAddress) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_membership_proto_rawDescGZIP(), []int{2}
+	return file_gavel_v1_membership_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *FounderAddress) GetName() string {
@@ -199,7 +279,7 @@ type IntroduceRequest struct {
 
 func (x *IntroduceRequest) Reset() {
 	*x = IntroduceRequest{}
-	mi := &file_gavel_v1_membership_proto_msgTypes[3]
+	mi := &file_gavel_v1_membership_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -211,7 +291,7 @@ func (x *IntroduceRequest) String() string {
 func (*IntroduceRequest) ProtoMessage() {}
 
 func (x *IntroduceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_membership_proto_msgTypes[3]
+	mi := &file_gavel_v1_membership_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -224,7 +304,7 @@ func (x *IntroduceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IntroduceRequest.ProtoReflect.Descriptor instead.
 func (*IntroduceRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_membership_proto_rawDescGZIP(), []int{3}
+	return file_gavel_v1_membership_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *IntroduceRequest) GetRosters() []byte {
@@ -244,7 +324,7 @@ type IntroduceResponse struct {
 
 func (x *IntroduceResponse) Reset() {
 	*x = IntroduceResponse{}
-	mi := &file_gavel_v1_membership_proto_msgTypes[4]
+	mi := &file_gavel_v1_membership_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -256,7 +336,7 @@ func (x *IntroduceResponse) String() string {
 func (*IntroduceResponse) ProtoMessage() {}
 
 func (x *IntroduceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_membership_proto_msgTypes[4]
+	mi := &file_gavel_v1_membership_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -269,7 +349,7 @@ func (x *IntroduceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IntroduceResponse.ProtoReflect.Descriptor instead.
 func (*IntroduceResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_membership_proto_rawDescGZIP(), []int{4}
+	return file_gavel_v1_membership_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *IntroduceResponse) GetRosters() []byte {
@@ -295,7 +375,7 @@ type ReadArchiveRequest struct {
 
 func (x *ReadArchiveRequest) Reset() {
 	*x = ReadArchiveRequest{}
-	mi := &file_gavel_v1_membership_proto_msgTypes[5]
+	mi := &file_gavel_v1_membership_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -307,7 +387,7 @@ func (x *ReadArchiveRequest) String() string {
 func (*ReadArchiveRequest) ProtoMessage() {}
 
 func (x *ReadArchiveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_membership_proto_msgTypes[5]
+	mi := &file_gavel_v1_membership_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -320,7 +400,7 @@ func (x *ReadArchiveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadArchiveRequest.ProtoReflect.Descriptor instead.
 func (*ReadArchiveRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_membership_proto_rawDescGZIP(), []int{5}
+	return file_gavel_v1_membership_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ReadArchiveRequest) GetFrom() uint64 {
@@ -339,7 +419,7 @@ type ReadArchiveResponse struct {
 
 func (x *ReadArchiveResponse) Reset() {
 	*x = ReadArchiveResponse{}
-	mi := &file_gavel_v1_membership_proto_msgTypes[6]
+	mi := &file_gavel_v1_membership_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -351,7 +431,7 @@ func (x *ReadArchiveResponse) String() string {
 func (*ReadArchiveResponse) ProtoMessage() {}
 
 func (x *ReadArchiveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_membership_proto_msgTypes[6]
+	mi := &file_gavel_v1_membership_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -364,7 +444,7 @@ func (x *ReadArchiveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadArchiveResponse.ProtoReflect.Descriptor instead.
 func (*ReadArchiveResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_membership_proto_rawDescGZIP(), []int{6}
+	return file_gavel_v1_membership_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ReadArchiveResponse) GetRecords() [][]byte {
@@ -378,7 +458,11 @@ var File_gavel_v1_membership_proto protoreflect.FileDescriptor
 
 const file_gavel_v1_membership_proto_rawDesc = "" +
 	"\n" +
-	"\x19gavel/v1/membership.proto\x12\bgavel.v1\"\x10\n" +
+	"\x19gavel/v1/membership.proto\x12\bgavel.v1\"\x0f\n" +
+	"\rBackupRequest\" \n" +
+	"\n" +
+	"BackupPart\x12\x12\n" +
+	"\x04data\x18\x01 \x01(\fR\x04data\"\x10\n" +
 	"\x0eWelcomeRequest\"\x9a\x01\n" +
 	"\x0fWelcomeResponse\x12!\n" +
 	"\fcluster_keys\x18\x01 \x03(\fR\vclusterKeys\x12\x18\n" +
@@ -397,12 +481,13 @@ const file_gavel_v1_membership_proto_rawDesc = "" +
 	"\x12ReadArchiveRequest\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\"/\n" +
 	"\x13ReadArchiveResponse\x12\x18\n" +
-	"\arecords\x18\x01 \x03(\fR\arecords2\xde\x01\n" +
+	"\arecords\x18\x01 \x03(\fR\arecords2\x99\x02\n" +
 	"\n" +
 	"Membership\x12>\n" +
 	"\aWelcome\x12\x18.gavel.v1.WelcomeRequest\x1a\x19.gavel.v1.WelcomeResponse\x12D\n" +
 	"\tIntroduce\x12\x1a.gavel.v1.IntroduceRequest\x1a\x1b.gavel.v1.IntroduceResponse\x12J\n" +
-	"\vReadArchive\x12\x1c.gavel.v1.ReadArchiveRequest\x1a\x1d.gavel.v1.ReadArchiveResponseB\x1cZ\x1agavel/api/gavel/v1;gavelv1b\x06proto3"
+	"\vReadArchive\x12\x1c.gavel.v1.ReadArchiveRequest\x1a\x1d.gavel.v1.ReadArchiveResponse\x129\n" +
+	"\x06Backup\x12\x17.gavel.v1.BackupRequest\x1a\x14.gavel.v1.BackupPart0\x01B\x1cZ\x1agavel/api/gavel/v1;gavelv1b\x06proto3"
 
 var (
 	file_gavel_v1_membership_proto_rawDescOnce sync.Once
@@ -416,26 +501,30 @@ func file_gavel_v1_membership_proto_rawDescGZIP() []byte {
 	return file_gavel_v1_membership_proto_rawDescData
 }
 
-var file_gavel_v1_membership_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_gavel_v1_membership_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_gavel_v1_membership_proto_goTypes = []any{
-	(*WelcomeRequest)(nil),      // 0: gavel.v1.WelcomeRequest
-	(*WelcomeResponse)(nil),     // 1: gavel.v1.WelcomeResponse
-	(*FounderAddress)(nil),      // 2: gavel.v1.FounderAddress
-	(*IntroduceRequest)(nil),    // 3: gavel.v1.IntroduceRequest
-	(*IntroduceResponse)(nil),   // 4: gavel.v1.IntroduceResponse
-	(*ReadArchiveRequest)(nil),  // 5: gavel.v1.ReadArchiveRequest
-	(*ReadArchiveResponse)(nil), // 6: gavel.v1.ReadArchiveResponse
+	(*BackupRequest)(nil),       // 0: gavel.v1.BackupRequest
+	(*BackupPart)(nil),          // 1: gavel.v1.BackupPart
+	(*WelcomeRequest)(nil),      // 2: gavel.v1.WelcomeRequest
+	(*WelcomeResponse)(nil),     // 3: gavel.v1.WelcomeResponse
+	(*FounderAddress)(nil),      // 4: gavel.v1.FounderAddress
+	(*IntroduceRequest)(nil),    // 5: gavel.v1.IntroduceRequest
+	(*IntroduceResponse)(nil),   // 6: gavel.v1.IntroduceResponse
+	(*ReadArchiveRequest)(nil),  // 7: gavel.v1.ReadArchiveRequest
+	(*ReadArchiveResponse)(nil), // 8: gavel.v1.ReadArchiveResponse
 }
 var file_gavel_v1_membership_proto_depIdxs = []int32{
-	2, // 0: gavel.v1.WelcomeResponse.founders:type_name -> gavel.v1.FounderAddress
-	0, // 1: gavel.v1.Membership.Welcome:input_type -> gavel.v1.WelcomeRequest
-	3, // 2: gavel.v1.Membership.Introduce:input_type -> gavel.v1.IntroduceRequest
-	5, // 3: gavel.v1.Membership.ReadArchive:input_type -> gavel.v1.ReadArchiveRequest
-	1, // 4: gavel.v1.Membership.Welcome:output_type -> gavel.v1.WelcomeResponse
-	4, // 5: gavel.v1.Membership.Introduce:output_type -> gavel.v1.IntroduceResponse
-	6, // 6: gavel.v1.Membership.ReadArchive:output_type -> gavel.v1.ReadArchiveResponse
-	4, // [4:7] is the sub-list for method output_type
-	1, // [1:4] is the sub-list for method input_type
+	4, // 0: gavel.v1.WelcomeResponse.founders:type_name -> gavel.v1.FounderAddress
+	2, // 1: gavel.v1.Membership.Welcome:input_type -> gavel.v1.WelcomeRequest
+	5, // 2: gavel.v1.Membership.Introduce:input_type -> gavel.v1.IntroduceRequest
+	7, // 3: gavel.v1.Membership.ReadArchive:input_type -> gavel.v1.ReadArchiveRequest
+	0, // 4: gavel.v1.Membership.Backup:input_type -> gavel.v1.BackupRequest
+	3, // 5: gavel.v1.Membership.Welcome:output_type -> gavel.v1.WelcomeResponse
+	6, // 6: gavel.v1.Membership.Introduce:output_type -> gavel.v1.IntroduceResponse
+	8, // 7: gavel.v1.Membership.ReadArchive:output_type -> gavel.v1.ReadArchiveResponse
+	1, // 8: gavel.v1.Membership.Backup:output_type -> gavel.v1.BackupPart
+	5, // [5:9] is the sub-list for method output_type
+	1, // [1:5] is the sub-list for method input_type
 	1, // [1:1] is the sub-list for extension type_name
 	1, // [1:1] is the sub-list for extension extendee
 	0, // [0:1] is the sub-list for field type_name
@@ -452,7 +541,7 @@ func file_gavel_v1_membership_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_gavel_v1_membership_proto_rawDesc), len(file_gavel_v1_membership_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   7,
+			NumMessages:   9,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -24,6 +24,7 @@ const (
 	Membership_Welcome_FullMethodName     = "/gavel.v1.Membership/Welcome"
 	Membership_Introduce_FullMethodName   = "/gavel.v1.Membership/Introduce"
 	Membership_ReadArchive_FullMethodName = "/gavel.v1.Membership/ReadArchive"
+	Membership_Backup_FullMethodName      = "/gavel.v1.Membership/Backup"
 )
 
 // MembershipClient is the client API for Membership service.
@@ -39,6 +40,9 @@ type MembershipClient interface {
 	Introduce(ctx context.Context, in *IntroduceRequest, opts ...grpc.CallOption) (*IntroduceResponse, error)
 	// ReadArchive returns some of the settled builds that this coordinator keeps, to another one.
 	ReadArchive(ctx context.Context, in *ReadArchiveRequest, opts ...grpc.CallOption) (*ReadArchiveResponse, error)
+	// Backup sends the farm as it is at one entry, with the cluster's key, to the admin or a coordinator.
+	// The token is one for the farm.
+	Backup(ctx context.Context, in *BackupRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[BackupPart], error)
 }
 
 type membershipClient struct {
@@ -79,6 +83,25 @@ func (c *membershipClient) ReadArchive(ctx context.Context, in *ReadArchiveReque
 	return out, nil
 }
 
+func (c *membershipClient) Backup(ctx context.Context, in *BackupRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[BackupPart], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &Membership_ServiceDesc.Streams[0], Membership_Backup_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[BackupRequest, BackupPart]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Membership_BackupClient = grpc.ServerStreamingClient[BackupPart]
+
 // MembershipServer is the server API for Membership service.
 // All implementations must embed UnimplementedMembershipServer
 // for forward compatibility.
@@ -92,6 +115,9 @@ type MembershipServer interface {
 	Introduce(context.Context, *IntroduceRequest) (*IntroduceResponse, error)
 	// ReadArchive returns some of the settled builds that this coordinator keeps, to another one.
 	ReadArchive(context.Context, *ReadArchiveRequest) (*ReadArchiveResponse, error)
+	// Backup sends the farm as it is at one entry, with the cluster's key, to the admin or a coordinator.
+	// The token is one for the farm.
+	Backup(*BackupRequest, grpc.ServerStreamingServer[BackupPart]) error
 	mustEmbedUnimplementedMembershipServer()
 }
 
@@ -110,6 +136,9 @@ func (UnimplementedMembershipServer) Introduce(context.Context, *IntroduceReques
 }
 func (UnimplementedMembershipServer) ReadArchive(context.Context, *ReadArchiveRequest) (*ReadArchiveResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ReadArchive not implemented")
+}
+func (UnimplementedMembershipServer) Backup(*BackupRequest, grpc.ServerStreamingServer[BackupPart]) error {
+	return status.Error(codes.Unimplemented, "method Backup not implemented")
 }
 func (UnimplementedMembershipServer) mustEmbedUnimplementedMembershipServer() {}
 func (UnimplementedMembershipServer) testEmbeddedByValue()                    {}
@@ -186,6 +215,17 @@ func _Membership_ReadArchive_Handler(srv interface{}, ctx context.Context, dec f
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Membership_Backup_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(BackupRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(MembershipServer).Backup(m, &grpc.GenericServerStream[BackupRequest, BackupPart]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Membership_BackupServer = grpc.ServerStreamingServer[BackupPart]
+
 // Membership_ServiceDesc is the grpc.ServiceDesc for Membership service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -206,6 +246,12 @@ var Membership_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _Membership_ReadArchive_Handler,
 		},
 	},
-	Streams:  []grpc.StreamDesc{},
+	Streams: []grpc.StreamDesc{
+		{
+			StreamName:    "Backup",
+			Handler:       _Membership_Backup_Handler,
+			ServerStreams: true,
+		},
+	},
 	Metadata: "gavel/v1/membership.proto",
 }

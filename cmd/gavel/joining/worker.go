@@ -22,6 +22,7 @@ import (
 	"gavel/api/invitation"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/format"
+	"gavel/internal/recoveries"
 	"gavel/raftfsm"
 	"gavel/raftfsm/escrow"
 	"gavel/verify/keys"
@@ -118,7 +119,10 @@ func (n *newcomer) join(ctx context.Context, term *cli.Terminal, v *invitation.I
 		Endpoints: v.Addresses, Cluster: cluster, Pool: v.Pool, Operator: v.Operator, Slots: machineSlots(),
 	}
 	c.Machine = cmp.Or(n.machine, old.Machine, c.Name)
-	f, err := client.ConnectAt(ctx, &access.Place{Addresses: v.Addresses, Cluster: v.Cluster}, keyFile)
+	if err := recoveries.Accept(n.dir, v.Recovery); err != nil {
+		return err
+	}
+	f, err := client.ConnectAt(ctx, &access.Place{Addresses: v.Addresses, Cluster: v.Cluster, Recoveries: [][32]byte{v.Recovery}}, keyFile)
 	if err != nil {
 		return err
 	}

@@ -18,6 +18,7 @@ import (
 	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/format"
+	"gavel/internal/recoveries"
 	"gavel/verify/audit"
 	"gavel/verify/tlog"
 )
@@ -47,6 +48,8 @@ What you can compare with:
                         The genesis decides whom the audit trusts.
   --since FILE          a checkpoint that you kept: it must be of the same log
   --receipt FILE        a receipt that you kept: its command must be in the log
+
+The log of a farm that was recovered is refused until you accept the recovery.
 
 An interrupted audit goes on where it stopped. With --fresh it starts again.
 
@@ -123,6 +126,7 @@ func auditFlags(c *cobra.Command, r *audit.Request, farm, key *string, asJSON *b
 	c.Flags().StringVar(&r.Dir, "dir", "", "audit the copy of a log in `DIR`; every byte in it is checked")
 	c.Flags().StringVar(&r.Cluster, "cluster", "", "the `ID` of the cluster that you trust, in hex")
 	c.Flags().StringVar(&r.Genesis, "genesis", "", "the genesis `FILE` that you trust")
+	c.Flags().Var(recoveries.Flag{IDs: &r.Recoveries}, "recovery", recoveries.FlagUsage)
 	c.Flags().StringArrayVar(&r.Since, "since", nil, "a checkpoint `FILE` that you kept: it must be of the same log; repeat it for more")
 	c.Flags().StringArrayVar(&r.Receipts, "receipt", nil, "a receipt `FILE` that you kept: its command must be in the log; repeat it for more")
 	c.Flags().BoolVar(asJSON, "json", false, "print JSON")
@@ -130,6 +134,7 @@ func auditFlags(c *cobra.Command, r *audit.Request, farm, key *string, asJSON *b
 
 // auditSource decides which log is audited. Without --url and --dir it is the log of a farm.
 func auditSource(ctx context.Context, r *audit.Request, farm, key string) error {
+	r.Recoveries = append(r.Recoveries, recoveries.Accepted()...)
 	if r.Dir != "" || r.URL != "" {
 		if farm != "" || r.Dir != "" && r.URL != "" {
 			return cli.Usage("which log? Give only one of --farm, --url and --dir")
@@ -144,6 +149,7 @@ func auditSource(ctx context.Context, r *audit.Request, farm, key string) error 
 	if dir == "" {
 		return servedLog(ctx, r, farm, key)
 	}
+	r.Recoveries = append(r.Recoveries, recoveries.Accepted(string(dir))...)
 	if err := format.Check(string(dir)); err != nil {
 		return err
 	}
@@ -161,7 +167,7 @@ func auditSource(ctx context.Context, r *audit.Request, farm, key string) error 
 // servedLog finds the log of a farm that was named by its address. The audit trusts the genesis of
 // that farm only.
 func servedLog(ctx context.Context, r *audit.Request, farm, key string) error {
-	f, err := client.ConnectKey(ctx, farm, key)
+	f, err := connectAccepting(ctx, farm, key, r)
 	if err != nil {
 		return err
 	}
@@ -177,9 +183,20 @@ func servedLog(ctx context.Context, r *audit.Request, farm, key string) error {
 	return logOf(ctx, f, r)
 }
 
+// connectAccepting connects to a farm, with the recoveries that an audit accepts.
+func connectAccepting(ctx context.Context, farm, key string, r *audit.Request) (*client.Farm, error) {
+	at, err := access.Locate(farm)
+	if err != nil {
+		return nil, err
+	}
+	at.Recoveries = r.Recoveries
+	return client.ConnectAt(ctx, at, key)
+}
+
 // logOf has an audit read the log from a running farm, and closes the connection when ctx ends.
 func logOf(ctx context.Context, f *client.Farm, r *audit.Request) (err error) {
 	context.AfterFunc(ctx, func() { _ = f.Close() })
+	r.Recoveries = append(r.Recoveries, f.Rosters().RecoveryID(f.Cluster()))
 	if r.Source, err = f.TransparencyLog(ctx); err != nil {
 		return cli.Refused(fmt.Errorf("asking the farm for its log: %w", err))
 	}
@@ -214,7 +231,7 @@ func FindLog(ctx context.Context, d farmdir.Dir, key string, r *audit.Request) e
 		return err
 	}
 	if len(d.Remembered()) > 0 { // the coordinators on this machine may have been removed
-		if live, err := client.ConnectKey(ctx, string(d), key); err == nil {
+		if live, err := connectAccepting(ctx, string(d), key, r); err == nil {
 			return logOf(ctx, live, r)
 		}
 	}
@@ -227,7 +244,7 @@ func FindLog(ctx context.Context, d farmdir.Dir, key string, r *audit.Request) e
 	if err := longestLog(d, r, names...); err != nil || r.Served != "" {
 		return err
 	}
-	live, unreached := client.ConnectKey(ctx, string(d), key)
+	live, unreached := connectAccepting(ctx, string(d), key, r)
 	if unreached == nil {
 		return logOf(ctx, live, r)
 	}

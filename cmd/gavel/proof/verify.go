@@ -13,6 +13,7 @@ import (
 
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
+	"gavel/internal/recoveries"
 	"gavel/verify/dossier"
 )
 
@@ -79,6 +80,8 @@ Exit status:
 		Args: cli.Wants("BUNDLE", "FILE"),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
 			s.request.Bundle, s.request.File = args[0], args[1]
+			s.request.Recoveries = append(s.request.Recoveries, recoveries.Accepted()...)
+			s.invoice.log.Recoveries = s.request.Recoveries
 			if v, err := readInvoice(c, args[0]); err != nil {
 				return err
 			} else if v != nil {
@@ -114,6 +117,7 @@ Exit status:
 	f.IntVar(&s.request.Quorum, "witness-quorum", 0, "how many of these witnesses must have signed the checkpoint")
 	f.StringVar(&s.further.open, "open", "", "for a builder's attestation: show and prove the command that was withheld, with the requester's `FILE` withheld.json")
 	f.StringVar(&s.further.source, "source", "", "for a builder's attestation: prove that the inputs are the commit that it names, with a local `CLONE` of the repository")
+	f.Var(recoveries.Flag{IDs: &s.request.Recoveries}, "recovery", recoveries.FlagUsage)
 	s.invoice.flags(f)
 	f.BoolVar(&s.asJSON, "json", false, "print JSON")
 	return c

@@ -58,9 +58,16 @@ func do(job js.Value) (_ *answer, err error) {
 			return nil, err
 		}
 	}
+	if text := job.Get("recovery"); text.Truthy() {
+		id, err := parseID("recovery", text.String())
+		if err != nil {
+			return nil, err
+		}
+		given.Recoveries = []dossier.ID{*id}
+	}
 	switch job.Get("kind").String() {
 	case "audit":
-		report, err := audit.Run(context.Background(), &tlog.Batching{Source: farm{}}, audit.Options{Cluster: given.Cluster, Progress: func(p audit.Progress) {
+		report, err := audit.Run(context.Background(), &tlog.Batching{Source: farm{}}, audit.Options{Cluster: given.Cluster, Recoveries: given.Recoveries, Progress: func(p audit.Progress) {
 			host.Call("progress", p.Leaves, p.Size, p.Builds, p.Deviations)
 		}})
 		if err != nil {

@@ -22,6 +22,7 @@ import (
 	"strings"
 	"syscall"
 
+	"gavel/internal/recoveries"
 	"gavel/verify/audit"
 	"gavel/verify/dossier"
 	"gavel/verify/page"
@@ -128,7 +129,7 @@ func parse(f *flag.FlagSet, args []string) (err error) {
 }
 
 func bundle(ctx context.Context, args []string, stderr io.Writer) (fmt.Stringer, bool, bool, error) {
-	var r dossier.Request
+	r := dossier.Request{Recoveries: recoveries.Accepted()}
 	var witnesses list
 	f := flags("bundle", "[flags] BUNDLE FILE", stderr)
 	f.BoolVar(&r.Strict, "strict", false, "pass only a file that others built again, of a command that succeeded")
@@ -141,6 +142,7 @@ func bundle(ctx context.Context, args []string, stderr io.Writer) (fmt.Stringer,
 	f.BoolVar(&r.Alone, "alone", false, "look at BUNDLE and --key, and at nothing beside it")
 	f.StringVar(&r.Policy, "policy", "", "a `FILE` of demands that must all be kept")
 	f.StringVar(&r.AsOf, "as-of", "", "what stood on `DATE`: 2026-01-31, at its end in UTC, or RFC 3339")
+	f.Var(recoveries.Flag{IDs: &r.Recoveries}, "recovery", recoveries.FlagUsage)
 	f.Var(&witnesses, "witness", "a witness of the log as `NAME=KEY`, its public key in PEM; repeat it")
 	f.IntVar(&r.Quorum, "witness-quorum", 0, "how many witnesses must have cosigned the checkpoint")
 	asJSON := f.Bool("json", false, "print JSON")
@@ -170,13 +172,14 @@ type headed struct {
 func (h headed) String() string { return fmt.Sprintf("%s: %s\n%s", h.Headline(), h.file, h.Report) }
 
 func auditing(ctx context.Context, args []string, stderr io.Writer, live bool) (fmt.Stringer, bool, bool, error) {
-	r := audit.Request{Out: stderr, Live: live}
+	r := audit.Request{Out: stderr, Live: live, Recoveries: recoveries.Accepted()}
 	var since, receipts list
 	f := flags("audit", "[flags] --dir DIR | --url URL", stderr)
 	f.StringVar(&r.Dir, "dir", "", "a copy of a log in `DIR`, in which every file must be accounted for")
 	f.StringVar(&r.URL, "url", "", "the `URL` of a served log")
 	f.StringVar(&r.Cluster, "cluster", "", "the cluster's `ID` that you trust, in hex")
 	f.StringVar(&r.Genesis, "genesis", "", "a genesis `FILE` that you trust")
+	f.Var(recoveries.Flag{IDs: &r.Recoveries}, "recovery", recoveries.FlagUsage)
 	f.Var(&since, "since", "a checkpoint `FILE` that the log must be consistent with; repeat it")
 	f.Var(&receipts, "receipt", "a receipt `FILE` whose command must be in the log; repeat it")
 	f.StringVar(&r.State, "state", "", "keep the state of an interrupted audit in `FILE` (default: in the user's cache)")

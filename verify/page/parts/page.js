@@ -52,7 +52,7 @@ const refuse = why => end("unusable", "Nothing was checked", why);
 // start runs the job that describe returns, and ends the one before.
 function start(describe) {
   try {
-    const job = {cluster: $("cluster").value.trim(), ...describe()};
+    const job = {cluster: $("cluster").value.trim(), recovery: $("recovery").value.trim(), ...describe()};
     end("busy", `Checking ${job.what} …`);
     $("bar").value = 0;
     $("count").textContent = "";
