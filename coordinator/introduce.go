@@ -3,6 +3,7 @@ package coordinator
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"sync"
@@ -18,6 +19,7 @@ import (
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
+	"gavel/raftfsm/wire"
 )
 
 // A node that was away while members changed refuses the new ones, and may know no address that still
@@ -32,6 +34,11 @@ const removedName = "removed"
 
 // Removed reports whether the node of a directory has stopped because it was removed.
 func Removed(dir string) bool { return exists(filepath.Join(dir, removedName)) }
+
+// MarkRemoved makes Removed true for a directory.
+func MarkRemoved(dir string) error {
+	return errors.Join(os.MkdirAll(dir, 0o700), os.WriteFile(filepath.Join(dir, removedName), nil, 0o600))
+}
 
 // Introduce implements gavelv1.MembershipServer.
 func (e *entrance) Introduce(ctx context.Context, in *gavelv1.IntroduceRequest) (*gavelv1.IntroduceResponse, error) {
@@ -65,6 +72,7 @@ func (m *membership) everJoined(id build.ID) (joined bool) {
 // introduce exchanges rosters with the peers until ctx ends or the leader dismisses this node.
 func (m *membership) introduce(ctx context.Context) {
 	shown := make(map[build.ID]int) // how many rosters each peer has taken
+	doubt := m.node.warner("a peer says that the farm was recovered without this coordinator, by a key that is not known here as the admin's; if that is true, stop this one for good")
 	for {
 		changed := m.node.links.Changed()
 		self, others := m.node.links.Now()
@@ -84,10 +92,20 @@ func (m *membership) introduce(ctx context.Context) {
 			}
 			shown[others[i].ID] = version
 			// The word of one peer does not stop a node that the newest roster names.
-			if a.Dismissed && build.MemberIndex(m.chain.Rosters().Newest(m.founders), m.self) < 0 {
-				_ = os.WriteFile(filepath.Join(m.node.config.Dir, removedName), nil, 0o600) // without it, the node learns it again
+			var why error
+			switch r := m.recoveryOf(others[i].ID, a); {
+			case r != nil && m.isAdmin(r.Recovery.AdminKey):
+				why = fmt.Errorf("the admin has recovered the farm from %s, so %w", others[i].Name, ErrRemoved)
+			case r != nil:
+				shown[others[i].ID] = -1 // it is asked again
+				doubt(fmt.Errorf("%s names recovery %x", others[i].Name, r.ID(m.node.cluster)))
+			case a.Dismissed && build.MemberIndex(m.chain.Rosters().Newest(m.founders), m.self) < 0:
+				why = ErrRemoved
+			}
+			if why != nil {
+				_ = MarkRemoved(m.node.config.Dir) // without it, the node learns it again
 				select {
-				case m.node.failed <- ErrRemoved:
+				case m.node.failed <- why:
 				case <-ctx.Done():
 				}
 				return
@@ -99,12 +117,36 @@ func (m *membership) introduce(ctx context.Context) {
 	}
 }
 
+// recoveryOf returns a recovery from a peer that the peer itself shows and this node lacks, or nil. The word of
+// others does not count: the recovery of a backup, made for practice, must not stop the farm.
+func (m *membership) recoveryOf(peer build.ID, answer *gavelv1.IntroduceResponse) *build.Roster {
+	var theirs build.Rosters
+	if wire.Decode(answer.Rosters, &theirs) != nil {
+		return nil
+	}
+	r, own := theirs.LastRecovery(), m.chain.Rosters().LastRecovery()
+	if r == nil || r.CheckRecovery(m.node.cluster) != nil || r.Members[0].ID != peer || own != nil && own.Recovery.WallMillis >= r.Recovery.WallMillis {
+		return nil
+	}
+	return r
+}
+
+// isAdmin reports whether a key is the admin's in the farm state here. A node that has had no leader since its
+// start may not have applied the last change of that key.
+func (m *membership) isAdmin(key []byte) (is bool) {
+	m.node.fsm.Read(func(s *raftfsm.State) {
+		account, current, _ := s.KeyOwner(build.AccountID(key))
+		is = current && account == build.AccountID(s.Genesis().AdminKey)
+	})
+	return is
+}
+
 // introduceTo returns nil if the peer gives no usable answer, as one of an earlier release does.
 func (m *membership) introduceTo(ctx context.Context, p members.Peer) *gavelv1.IntroduceResponse {
 	ctx, cancel := context.WithTimeout(ctx, introduceTimeout)
 	defer cancel()
 	answer, err := gavelv1.NewMembershipClient(p.Conn).Introduce(ctx, &gavelv1.IntroduceRequest{Rosters: m.chain.Encode()})
-	if err != nil || m.chain.Take(answer.Rosters) != nil {
+	if err != nil || m.chain.Take(answer.Rosters) != nil && m.recoveryOf(p.ID, answer) == nil {
 		return nil
 	}
 	_ = m.refresh() // follow reports it

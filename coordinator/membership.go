@@ -35,7 +35,7 @@ func (n *node) openMembership(g *raftfsm.Genesis, self build.ID) (err error) {
 	if m.chain, err = members.OpenChain(c.Dir, g); err != nil {
 		return err
 	}
-	if !m.joined() || !c.Prepared {
+	if !m.joined() || !c.Prepared && !m.restored() {
 		if err := isMember(g, c.Name, self); err != nil {
 			return err
 		}
@@ -59,6 +59,11 @@ func (n *node) openMembership(g *raftfsm.Genesis, self build.ID) (err error) {
 
 // joined reports whether this node came after the genesis.
 func (m *membership) joined() bool { return build.MemberIndex(m.founders, m.self) < 0 }
+
+// restored reports whether a recovery has made this node a member.
+func (m *membership) restored() bool {
+	return slices.ContainsFunc(m.chain.Rosters(), func(r build.Roster) bool { return r.Recovery != nil && r.Members[0].ID == m.self })
+}
 
 // refresh brings the set of peers up to date.
 func (m *membership) refresh() error {

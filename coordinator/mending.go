@@ -27,6 +27,9 @@ type findings struct{ mismatches, damaged atomic.Uint64 }
 // oddMark is a file that says that the state in the node's directory is wrong.
 func (c *Config) oddMark() string { return filepath.Join(c.Dir, "state-is-wrong") }
 
+// StateIsWrong reports whether a stopped node will drop its state at its next start.
+func (c *Config) StateIsWrong() bool { return exists(c.oddMark()) }
+
 // runMending runs a node, and starts it again each time that its state was wrong.
 func runMending(ctx context.Context, c Config, in Surroundings) error {
 	var found findings

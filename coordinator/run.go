@@ -261,6 +261,7 @@ func (n *node) openConsensus(g *raftfsm.Genesis, links *peers) (*consensus.Node,
 		Synced:   n.metrics.synced,
 		OpenDisk: n.in.OpenDisk,
 		Find:     links.find, Joins: n.members.joined(), Prepared: c.Prepared || exists(c.companyMark()),
+		Recovered: n.members.chain.Rosters().LastRecovery() != nil,
 	}
 	var err error
 	if n.in.Stream != nil {

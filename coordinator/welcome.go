@@ -3,6 +3,7 @@ package coordinator
 import (
 	"context"
 	"strings"
+	"sync"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -19,6 +20,7 @@ import (
 type entrance struct {
 	gavelv1.UnimplementedMembershipServer
 	*membership
+	backingUp sync.Mutex // held while a backup is written
 }
 
 // Welcome implements gavelv1.MembershipServer.

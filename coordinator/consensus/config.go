@@ -62,6 +62,8 @@ type Config struct {
 	Joins bool
 	// Prepared refuses an empty Dir that Prepare did not make. Joins does too.
 	Prepared bool
+	// Recovered refuses the messages of nodes that Find does not know, also in plain text.
+	Recovered bool
 	// Discard drops the log and the snapshots, because the state that follows from them is wrong. The
 	// leader sends them again.
 	Discard bool

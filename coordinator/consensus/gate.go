@@ -80,6 +80,10 @@ func (g *gate) take(rpc raft.RPC) {
 		g.answer(rpc)
 		return
 	}
+	if g.former(rpc) {
+		rpc.Respond(nil, errFormer)
+		return
+	}
 	if !g.founding.done() {
 		rpc.Respond(nil, errFounding)
 		return

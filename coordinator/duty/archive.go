@@ -164,3 +164,8 @@ func (d *Duties) archiveLoop(ctx context.Context) {
 		}
 	}
 }
+
+// CopyTo writes the archive as it is now to a file.
+func (a *Archive) CopyTo(path string) error {
+	return a.db.View(func(tx *bbolt.Tx) error { return tx.CopyFile(path, 0o600) })
+}

@@ -28,9 +28,17 @@ type Chain struct {
 	unsaved bool          // the file lacks some of them; guarded by mu
 }
 
+const chainName = "rosters.bin"
+
+// WriteChain replaces the rosters in the directory of a node that does not run. Only so does a node get a
+// recovery: Extend and Take refuse one.
+func WriteChain(dir string, rosters build.Rosters) error {
+	return farmdir.WriteFile(filepath.Join(dir, chainName), wire.Encode(&rosters), 0o644)
+}
+
 // OpenChain reads the rosters in a node's directory, if there are any.
 func OpenChain(dir string, g *raftfsm.Genesis) (*Chain, error) {
-	c := &Chain{path: filepath.Join(dir, "rosters.bin"), cluster: g.Digest(), founders: g.Coordinators}
+	c := &Chain{path: filepath.Join(dir, chainName), cluster: g.Digest(), founders: g.Coordinators}
 	raw, err := os.ReadFile(c.path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return c, nil
@@ -39,7 +47,7 @@ func OpenChain(dir string, g *raftfsm.Genesis) (*Chain, error) {
 		err = wire.Decode(raw, &c.rosters)
 	}
 	if err == nil {
-		err = c.rosters.Check(c.cluster, c.founders)
+		err = c.rosters.CheckAccepting(0, c.cluster, c.founders, c.rosters.RecoveryID(c.cluster))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("reading %s: %w. Replace it with that file of another coordinator", c.path, err)

@@ -30,6 +30,9 @@ func (p *Publisher) cosigners(size uint64) ([]build.Coordinator, error) {
 			return nil, err
 		}
 		next, err := m.known.After(events)
+		if own, ok := errors.AsType[*build.UnacceptedError](err); ok { // this node's farm state has taken it
+			next, err = m.known.Accepting(own.ID).After(events)
+		}
 		if err != nil {
 			return nil, err
 		}

@@ -88,7 +88,7 @@ const maxValidAhead = time.Hour
 // precheck refuses commands whose form Apply would refuse, before they get into the Raft
 // log.
 func (s *Server) precheck(m *build.Command) build.Outcome {
-	if m.Version != build.Version || !m.Type.Signed() {
+	if m.Version != build.Version || !m.Type.Signed() || m.Type == build.TypeRecover { // a recovery is written while the node is stopped
 		return build.Refuse(build.CodeMalformed, "version %d of %s is not a command of a participant", m.Version, m.Type)
 	}
 	var now int64

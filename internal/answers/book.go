@@ -253,3 +253,11 @@ func (b *Book) Since(account build.ID, wallMillis int64) (map[build.ID]How, erro
 		return nil
 	})
 }
+
+// CopyTo writes the book as it is now to a file.
+func (b *Book) CopyTo(path string) error {
+	if err := b.flush(); err != nil {
+		return err
+	}
+	return b.db.View(func(tx *bbolt.Tx) error { return tx.CopyFile(path, 0o600) })
+}

@@ -151,3 +151,16 @@ func (x row) payment() (p Payment, err error) {
 	}
 	return p, p.check()
 }
+
+// ReadPayments reads a table with the columns reference, account and amount. One bad line is an error.
+func ReadPayments(raw []byte) (payments []Payment, _ error) {
+	rows, err := readTable(raw, "reference", "account", "amount")
+	for _, x := range rows {
+		p, err := x.payment()
+		if err != nil {
+			return nil, fmt.Errorf("line %d: %w", x.line, err)
+		}
+		payments = append(payments, p)
+	}
+	return payments, err
+}

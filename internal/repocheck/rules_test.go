@@ -34,7 +34,7 @@ var rooms = []room{
 	// and the mapping of REAPI actions serve requesters and workers alike.
 	{"api", append([]string{"internal/assured", "cas", "verify/attest"}, pureLeaves...), append([]string{"github.com/bazelbuild/remote-apis"}, protocol...)},
 	// What a program does with a farm; it knows neither coordinator nor worker.
-	{"api/client", append([]string{"internal/sizing", "internal/tokens/logkey", "internal/annex", "internal/ociimage", "internal/assured", "api", "cas", "verify", "raftfsm", "sandbox"}, leaves...), append([]string{"github.com/opencontainers/go-digest", "golang.org/x/sys"}, protocol...)},
+	{"api/client", append([]string{"internal/recoveries", "internal/sizing", "internal/tokens/logkey", "internal/annex", "internal/ociimage", "internal/assured", "api", "cas", "verify", "raftfsm", "sandbox"}, leaves...), append([]string{"github.com/opencontainers/go-digest", "golang.org/x/sys"}, protocol...)},
 	{"api/client/upload", append([]string{"api", "cas", "verify", "sandbox", "internal/gitconfig"}, leaves...), nil},
 	{"internal/gitconfig", []string{"verify/typed"}, []string{"github.com/go-git/gcfg"}},
 	{"api/execution", append([]string{"internal/reapi", "api", "cas"}, pureLeaves...), reapi},
@@ -82,6 +82,9 @@ var rooms = []room{
 	{"internal/format", nil, nil},
 	{"internal/poolsize", []string{"api/gavel", "api/words", "raftfsm/build"}, nil},
 	{"internal/retry", nil, nil},
+	{"internal/recoveries", nil, nil},
+	{"internal/backup", []string{"internal/format"}, nil},
+	{"internal/recovery", []string{"internal/backup", "internal/format", "coordinator", "raftfsm", "api", "verify/keys"}, nil},
 	{"internal/poolwords", []string{"api/words", "raftfsm/build", "raftfsm/escrow"}, nil},
 	{"internal/quantity", nil, nil},
 	{"internal/durable", nil, nil},
@@ -124,7 +127,7 @@ var rooms = []room{
 	{"verify/dossier", append([]string{"raftfsm", "verify"}, leaves...), nil},
 	{"verify/audit", append([]string{"raftfsm", "internal/format", "verify"}, leaves...), nil},
 	// The small program is all of verify/ and the state machine, and nothing else.
-	{"verify/cmd", append([]string{"raftfsm", "verify"}, leaves...), nil},
+	{"verify/cmd", append([]string{"internal/recoveries", "raftfsm", "verify"}, leaves...), nil},
 	// It looks into archives; what verifies a bundle does not need to.
 	{"verify/diff", append([]string{"verify", "internal/xz"}, leaves...), []string{"github.com/klauspost/compress"}},
 	{"lab", leaves, anything},

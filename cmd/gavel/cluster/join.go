@@ -26,6 +26,7 @@ import (
 	"gavel/cmd/gavel/founding"
 	"gavel/coordinator"
 	"gavel/coordinator/members"
+	"gavel/internal/recoveries"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/verify/dossier"
@@ -84,7 +85,7 @@ func (n *newcomer) join(ctx context.Context, term *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	f, err := client.ConnectAt(ctx, &access.Place{Addresses: n.invited.Addresses, Cluster: n.invited.Cluster}, n.Dir.Key(founding.MachineNode))
+	f, err := client.ConnectAt(ctx, &access.Place{Addresses: n.invited.Addresses, Cluster: n.invited.Cluster, Recoveries: [][32]byte{n.invited.Recovery}}, n.Dir.Key(founding.MachineNode))
 	if err != nil {
 		return err
 	}
@@ -160,6 +161,11 @@ func (n *newcomer) settle(ctx context.Context, f *client.Farm, info *gavelv1.Inf
 	welcome, err := gavelv1.NewMembershipClient(f.CASConn()).Welcome(ctx, &gavelv1.WelcomeRequest{})
 	if err != nil {
 		return err
+	}
+	if n.invited.Recovery != (build.ID{}) { // the client has checked the chain, and Take refuses a recovery
+		if err := errors.Join(members.WriteChain(n.Dir.Node(founding.MachineNode), f.Rosters()), recoveries.Accept(string(n.Dir), n.invited.Recovery)); err != nil {
+			return err
+		}
 	}
 	chain, err := members.OpenChain(n.Dir.Node(founding.MachineNode), g)
 	if err != nil {

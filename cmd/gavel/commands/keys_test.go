@@ -72,7 +72,7 @@ var speaking = map[string]string{
 	"cluster invite": "", "ci add": "app", "ci list": "", "ci remove": "app", "ci logout": "",
 	"keys token": "", "keys token list": "", "keys token revoke": "laptop", "bazelrc": "", "push": "own.pub https://files.example/own",
 	"platform list": "", "platform set": "team ignore", "platform unset": "team", "platform limits": "",
-	"keys history": "", "keys revoke": "alice", "keys rotate": "alice own",
+	"keys history": "", "keys revoke": "alice", "keys rotate": "alice own", "keys vouch": "own.pub", "backup": "farm.tar", "treasurer reconcile": "--none",
 	"worker list": "", "worker drain": "worker-1", "worker remove": "worker-1", "worker stake": "worker-1 5", "worker kind": "worker-1 epyc", "worker reinstate": "worker-1",
 }
 

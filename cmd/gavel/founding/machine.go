@@ -176,13 +176,23 @@ func (m *Machine) Found(ctx context.Context, private bool) (id build.ID, err err
 	if private {
 		c.LocalKey, c.LocalLogKey = farmdir.Dir("").Key(farmdir.KeyLocal), farmdir.Dir("").Key(farmdir.KeyLocalLog)
 	}
-	if err := writeFarmFile(m.Dir, []string{c.Addresses().API}, true, nil); err != nil {
+	if err := m.WriteFarmFile(c); err != nil {
 		return id, err
 	}
 	if err := farmdir.WriteJSON(m.ConfigFile(), c); err != nil {
 		return id, err
 	}
 	return id, os.Remove(unfinished)
+}
+
+// WriteFarmFile writes farm.json for the coordinator of a configuration. It names a requester if Dir has its key.
+func (m *Machine) WriteFarmFile(c *coordinator.Config) error {
+	endpoints := []string{c.Addresses().API}
+	if there(m.Dir.Key(farmdir.KeyRequester)) {
+		return writeFarmFile(m.Dir, endpoints, c.Secure, nil)
+	}
+	public, err := filepath.Abs(m.Dir.Key(farmdir.KeyCluster) + keys.PublicSuffix)
+	return cmp.Or(err, farmdir.WriteJSON(m.Dir.File(), &farmdir.File{Endpoints: endpoints, Secure: c.Secure, ClusterKey: public}))
 }
 
 func (m *Machine) writeGenesis(ctx context.Context, private bool) (id build.ID, err error) {

@@ -20,6 +20,7 @@ import (
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/cluster"
+	"gavel/cmd/gavel/internal/recovering"
 	"gavel/cmd/gavel/joining"
 	"gavel/internal/poolsize"
 	"gavel/raftfsm/build"
@@ -68,13 +69,15 @@ make a new group key, or switches the farm to newer market rules.
   gavel cluster remove NAME --farm farm    needs the admin's key
   gavel cluster status --farm farm
   gavel cluster handover --farm farm       needs the admin's key
-  gavel cluster rules newest --farm farm   needs the admin's key`,
+  gavel cluster rules newest --farm farm   needs the admin's key
+  gavel cluster recover --dir farm         after a majority is lost for good`,
 		Args: cobra.NoArgs,
 		RunE: cli.Action(func(context.Context, *cobra.Command, []string) error {
-			return cli.Usage("say what to do: gavel cluster status, init, invite, join, remove, handover or rules")
+			return cli.Usage("say what to do: gavel cluster status, init, invite, join, remove, handover, rules, recover or accept")
 		}),
 	}
 	c.AddCommand(machineCommands()...)
+	c.AddCommand(recovering.RecoverCommand(), recovering.AcceptCommand())
 	c.AddCommand(joining.InviteCommand(), cluster.RemoveCommand(), clusterStatusCommand(), clusterHandoverCommand(), clusterRulesCommand())
 	return c
 }

@@ -16,6 +16,7 @@ import (
 	"gavel/cmd/gavel/access"
 	"gavel/cmd/gavel/bazel"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/recovering"
 	"gavel/verify/keys"
 )
 
@@ -39,7 +40,7 @@ Each account belongs to a key: its id is the SHA-256 of its first public key.`,
 			return cli.Usage("say what to do: gavel keys new, show, export, token, revoke, rotate or history")
 		}),
 	}
-	c.AddCommand(keysNewCommand(), keysShowCommand(), keysRevokeCommand(), keysRotateCommand(), keysHistoryCommand(), access.ExportCommand(), bazel.TokenCommand())
+	c.AddCommand(keysNewCommand(), keysShowCommand(), keysRevokeCommand(), keysRotateCommand(), recovering.VouchCommand(), keysHistoryCommand(), access.ExportCommand(), bazel.TokenCommand())
 	return c
 }
 

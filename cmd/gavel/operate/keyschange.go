@@ -259,7 +259,8 @@ Cluster: its key needs signatures of the old key and of the admin.
 
 If the admin's key is lost, or the cluster's key was revoked, a majority of the
 coordinators must sign: name their key files with --with. For the admin's key,
-also give one of them as --key.`,
+also give one of them as --key. gavel keys vouch replaces the admin's key too,
+and each coordinator signs on its own machine.`,
 		Args: cli.Wants("NAME", "NEWKEY"),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
 			fresh, err := keys.Load(ctx, args[1])

@@ -54,6 +54,7 @@ var served = map[string]string{
 	"Registries.Resolve": uploaders, "Registries.Allowed": uploaders, "Registries.Allow": "admin",
 	"Node": "coordinator", "Mirror": "coordinator", "Vitals": "coordinator", "Membership": "coordinator",
 	"Membership.Welcome": nobody, // but a coordinator that is joining
+	"Membership.Backup":  "coordinator admin",
 
 	"History.Rosters": everybody, "History.Published": accounts,
 	"Jobs.Rules": "admin", "Jobs.Reserved": nobody, "Jobs.Exchange": nobody, // but a job with an OpenID token

@@ -57,6 +57,15 @@ func NewWrapped(t *testing.T, wrap []string, args ...string) *Farm {
 	return f
 }
 
+// Existing starts the farm that a directory has.
+func Existing(t *testing.T, dir string) *Farm {
+	t.Helper()
+	f := &Farm{T: t, Dir: dir}
+	f.Start()
+	t.Cleanup(f.end)
+	return f
+}
+
 // end stops the farm at the end of its test.
 func (f *Farm) end() {
 	if f.Up != nil {

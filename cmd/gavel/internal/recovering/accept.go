@@ -1,0 +1,54 @@
+// Package recovering has the commands for a farm that has lost too much to go on by itself: backup, restore,
+// cluster recover, cluster accept and keys vouch. It owns their flags and what they print, and starts no node.
+// No command sends a coordinator's own keys or the admin's anywhere, unless a flag asks for it.
+package recovering
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"github.com/spf13/cobra"
+
+	"gavel/cmd/gavel/cli"
+	"gavel/internal/recoveries"
+)
+
+// AcceptCommand makes gavel cluster accept.
+func AcceptCommand() *cobra.Command {
+	var dir string
+	c := &cobra.Command{
+		Use:   "accept ID",
+		Short: "go on with a farm that was recovered or restored",
+		Long: `Accepts a recovery of a farm. Clients, workers and audits refuse a recovered farm
+until they have its id, because it may have lost builds, payments and revocations.
+
+  gavel cluster accept ID                      for this user, on this machine
+  gavel cluster accept ID --dir gavel-worker   for one worker, or a farm's directory
+
+Take the id from the farm's admin, never from a server. The newest id covers the
+earlier ones. Programs that run need no restart, and no farm is asked.
+GAVEL_RECOVERY=ID does the same for one process, such as a CI job.`,
+		Args: cli.Wants("ID"),
+		RunE: cli.Action(func(_ context.Context, c *cobra.Command, args []string) error {
+			id, err := recoveries.Parse(args[0])
+			if err != nil {
+				return cli.Usage("%v", err)
+			}
+			where := cmp.Or(dir, recoveries.UserDir())
+			if where == "" {
+				return cli.Refused(errors.New("this user has no home directory: give --dir, or set " + recoveries.Variable))
+			}
+			if dir != "" && !isDir(dir) {
+				return cli.Usage("--dir %s is no directory: name that of a worker or of a farm", dir)
+			}
+			if err := recoveries.Accept(where, id); err != nil {
+				return err
+			}
+			cli.NewTerminal(c).Say("recovery %x is accepted in %s", id[:4], where)
+			return nil
+		}),
+	}
+	c.Flags().StringVar(&dir, "dir", "", "accept it only for the worker or the farm with this `DIR`")
+	return c
+}

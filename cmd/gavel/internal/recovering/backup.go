@@ -1,0 +1,207 @@
+package recovering
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/grpc"
+
+	"gavel/api/client"
+	"gavel/api/client/farmdir"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/api/refusal"
+	"gavel/cmd/gavel/cli"
+	"gavel/internal/backup"
+	"gavel/internal/durable"
+	"gavel/verify/keys"
+)
+
+// BackupCommand makes gavel backup.
+func BackupCommand() *cobra.Command {
+	var farm, key string
+	var withAdmin, check, asJSON bool
+	c := &cobra.Command{
+		Use:   "backup FILE",
+		Short: "copy a running farm into one file",
+		Long: `Copies a running farm into a new file: its state at one moment, its transparency
+log and its blobs. Builds go on meanwhile. This needs the admin's key, or that of
+a coordinator.
+
+  gavel backup monday.tar --farm farm
+  gavel backup monday.tar --check        reads the whole file, and says what it has
+
+The file is secret. It has all inputs and outputs, and the cluster's key. If --farm
+is a directory, it also has the keys of the requester and of the workers there.
+The command lists them. It never has a coordinator's own keys, so nobody can run
+the farm from it without the admin's key.
+
+gavel restore needs the admin's key. Keep a copy of it elsewhere, or add it with
+--with-admin-key. Blobs in S3 or a CAS are not in the file.`,
+		Args: cli.Wants("FILE"),
+		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
+			if !check {
+				if err := take(ctx, farm, key, args[0], withAdmin); err != nil {
+					return err
+				}
+			}
+			head, err := readFile(ctx, args[0], func(from io.Reader) (*backup.Head, error) {
+				return backup.Read(from, func(backup.File, io.Reader) error { return nil })
+			})
+			if err != nil {
+				return err
+			}
+			if asJSON {
+				return cli.NewTerminal(c).JSON(head)
+			}
+			describe(cli.NewTerminal(c), args[0], head)
+			return nil
+		}),
+	}
+	cli.FarmFlag(c, &farm)
+	cli.AdminKeyFlag(c, &key)
+	c.Flags().BoolVar(&withAdmin, "with-admin-key", false, "add keys/admin of the farm's directory; whoever has the file then owns the farm")
+	c.Flags().BoolVar(&check, "check", false, "check FILE, and ask no farm")
+	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	c.MarkFlagsMutuallyExclusive("check", "with-admin-key")
+	return c
+}
+
+func describe(term *cli.Terminal, file string, h *backup.Head) {
+	term.Print("%s is a whole backup of farm %s", file, h.Cluster)
+	term.Print("taken from %s at %s: entry %d, %d builds, %d leaves of the log", h.Coordinator, h.Taken.Format(time.RFC3339), h.Entry, h.Builds, h.Leaves)
+	term.Print("it has these private keys: %s", cmp.Or(strings.Join(h.Keys, ", "), "none"))
+	if !slices.Contains(h.Keys, farmdir.KeyAdmin) {
+		term.Print("it does not have the admin's key, which gavel restore needs: keep a copy of that elsewhere")
+	}
+	if h.Service != "" {
+		term.Print("it does not have the blobs in %s", h.Service)
+	}
+	if h.Lacks != "" {
+		term.Print("it may lack blobs that only other coordinators had: %s", h.Lacks)
+	}
+}
+
+// readFile reads a backup until ctx ends.
+func readFile(ctx context.Context, path string, read func(io.Reader) (*backup.Head, error)) (*backup.Head, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, cli.Refused(err)
+	}
+	defer f.Close()
+	defer context.AfterFunc(ctx, func() { _ = f.Close() })() // nothing is written to it
+	head, err := read(bufio.NewReader(f))
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, cmp.Or(ctx.Err(), err))
+	}
+	return head, nil
+}
+
+// take writes a backup. The file gets its name only when it is whole.
+func take(ctx context.Context, farm, key, path string, withAdmin bool) error {
+	if _, err := os.Lstat(path); err == nil {
+		return cli.Refused(fmt.Errorf("%s exists already: nothing was done. Name a new file, or check this one with --check", path))
+	}
+	f, err := client.ConnectAdmin(ctx, farm, key)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	own := ownFiles(f.Dir, withAdmin)
+	if withAdmin && own[backup.Keys+farmdir.KeyAdmin] == "" {
+		return cli.Usage("--with-admin-key needs a farm's directory with keys/admin as --farm")
+	}
+	stream, err := gavelv1.NewMembershipClient(f.CASConn()).Backup(ctx, &gavelv1.BackupRequest{})
+	if err == nil {
+		err = durable.File{Temp: ".backup-*", Mode: 0o600, New: true}.Stream(path, func(to io.Writer) error {
+			buffered := bufio.NewWriter(to)
+			return cmp.Or(relay(&parts{stream: stream}, buffered, own), buffered.Flush())
+		})
+	}
+	if err != nil {
+		return fmt.Errorf("no backup was written: %w", err)
+	}
+	return nil
+}
+
+// relay checks and copies a backup, and adds files that it lacks.
+func relay(from io.Reader, to io.Writer, own map[string]string) error {
+	w, err := backup.NewWriter(to)
+	if err != nil {
+		return err
+	}
+	head, err := backup.Read(from, func(f backup.File, content io.Reader) error {
+		delete(own, f.Name)
+		return w.Add(f, content)
+	})
+	if err != nil {
+		return err
+	}
+	for _, name := range slices.Sorted(maps.Keys(own)) {
+		if _, err := w.Copy(name, own[name]); err != nil {
+			return err
+		}
+	}
+	return w.End(head)
+}
+
+// ownFiles returns the files of a farm's directory that no coordinator knows, by their names in a backup.
+func ownFiles(d farmdir.Dir, withAdmin bool) map[string]string {
+	names := []string{farmdir.KeyRequester, farmdir.KeyRequesterLog}
+	if withAdmin {
+		names = append(names, farmdir.KeyAdmin)
+	}
+	if file, err := d.Read(); err == nil { // a farm that is named by its address has none
+		for _, n := range file.Nodes {
+			if n.Role == "worker" {
+				names = append(names, n.Name)
+			}
+		}
+	}
+	own := map[string]string{backup.Settings: d.Settings()}
+	for _, name := range names {
+		own[backup.Keys+name], own[backup.Keys+name+keys.PublicSuffix] = d.Key(name), d.Key(name)+keys.PublicSuffix
+	}
+	maps.DeleteFunc(own, func(_, path string) bool {
+		_, err := os.Stat(path)
+		return errors.Is(err, fs.ErrNotExist)
+	})
+	return own
+}
+
+// parts reads the stream of a backup.
+type parts struct {
+	stream grpc.ServerStreamingClient[gavelv1.BackupPart]
+	rest   []byte
+}
+
+func (p *parts) Read(into []byte) (int, error) {
+	for len(p.rest) == 0 {
+		part, err := p.stream.Recv()
+		if errors.Is(err, io.EOF) {
+			return 0, err
+		}
+		if err != nil {
+			return 0, refusal.Plain(err)
+		}
+		p.rest = part.Data
+	}
+	n := copy(into, p.rest)
+	p.rest = p.rest[n:]
+	return n, nil
+}
+
+func isDir(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.IsDir()
+}

@@ -1,0 +1,15 @@
+//go:build !linux
+
+package recovering
+
+import (
+	"github.com/spf13/cobra"
+
+	"gavel/cmd/gavel/internal/linuxonly"
+)
+
+// RestoreCommand makes gavel restore.
+func RestoreCommand() *cobra.Command { return linuxonly.Command("restore") }
+
+// RecoverCommand makes gavel cluster recover.
+func RecoverCommand() *cobra.Command { return linuxonly.Command("recover") }

@@ -1,0 +1,225 @@
+//go:build linux
+
+package recovering
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"gavel/api"
+	"gavel/api/client"
+	"gavel/api/client/access"
+	"gavel/api/client/farmdir"
+	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/founding"
+	"gavel/coordinator"
+	"gavel/internal/recoveries"
+	"gavel/internal/recovery"
+	"gavel/raftfsm/build"
+)
+
+// common is what restore and recover share.
+type common struct {
+	dir         farmdir.Dir
+	key, reason string
+	asJSON      bool
+	up          *founding.Settings // nil unless the farm is one of gavel up
+}
+
+func (o *common) flags(c *cobra.Command, dirUsage string) {
+	f := c.Flags()
+	f.StringVar((*string)(&o.dir), "dir", "farm", dirUsage)
+	f.StringVar(&o.key, "key", "", "the admin's key, a `FILE` or a key in a KMS (default: keys/admin in DIR, else $GAVEL_KEY)")
+	f.StringVar(&o.reason, "reason", "", "why you do it, a sentence for the log")
+	f.BoolVar(&o.asJSON, "json", false, "print JSON")
+}
+
+func (o *common) check() error {
+	if !build.ValidReason(o.reason) {
+		return cli.Usage("--reason has at most %d bytes and no line breaks", build.MaxReasonBytes)
+	}
+	return nil
+}
+
+// plan has the admin sign a recovery.
+func (o *common) plan(ctx context.Context, s *recovery.Survivor) (*recovery.Plan, error) {
+	named := o.key
+	if _, err := os.Stat(o.dir.Key(farmdir.KeyAdmin)); named == "" && err == nil {
+		named = o.dir.Key(farmdir.KeyAdmin)
+	}
+	if named = cmp.Or(named, os.Getenv(access.KeyVariable)); named == "" {
+		return nil, errors.New("a recovery needs the admin's key: give it with --key or in " + access.KeyVariable)
+	}
+	admin, err := access.LoadKey(ctx, named)
+	if err != nil {
+		return nil, err
+	}
+	return s.Plan(admin, o.reason)
+}
+
+// write carries a plan out. The farm's directory and its own workers accept the recovery, and gavel up no
+// longer starts the other coordinators.
+func (o *common) write(p *recovery.Plan) error {
+	if err := p.Write(); err != nil {
+		return err
+	}
+	err := recoveries.Accept(string(o.dir), p.Recovery)
+	for i := 1; o.up != nil && i <= o.up.Workers; i++ {
+		err = errors.Join(err, recoveries.Accept(o.dir.Node(founding.WorkerName(i)), p.Recovery))
+	}
+	for i := 1; o.up != nil && i <= o.up.Coordinators; i++ {
+		if name := founding.CoordinatorName(i); name != p.Coordinator {
+			err = errors.Join(err, coordinator.MarkRemoved(o.dir.Node(name)))
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("recovery %s is written, but the farm's directory does not say so: %w", p.ID, err)
+	}
+	return nil
+}
+
+// report prints what was kept, and what must be done now. A report without an id is of a trial.
+func (o *common) report(term *cli.Terminal, r *recovery.Report) error {
+	if o.asJSON {
+		return term.JSON(r)
+	}
+	if r.ID != "" {
+		term.Print("recovery %s", r.ID)
+	}
+	term.Print("%s goes on alone, with a new group key. These count no more: %s", r.Coordinator, cmp.Or(strings.Join(r.Former, ", "), "none"))
+	term.Print("kept: the log up to entry %d, with the first %d builds", r.Entry, r.Builds)
+	term.Print("may be lost: all that the farm did after %s", r.Kept.Format(time.RFC3339))
+	term.Print("builds that were running, and end at nobody's cost: %d", len(r.Stranded))
+	if r.ID == "" {
+		term.Say("nothing was changed, because of --dry-run")
+		return nil
+	}
+	term.Say("give the id to all workers, users and auditors: gavel cluster accept %s", r.ID)
+	term.Say("start the farm with: %s", o.dir.Start())
+	term.Say("never start the former coordinators again. Repeat what may be lost, such as revocations of keys")
+	if r.Treasurer {
+		term.Say("transfers and payouts wait until the treasurer has run gavel treasurer reconcile")
+	}
+	return nil
+}
+
+// RecoverCommand makes gavel cluster recover.
+func RecoverCommand() *cobra.Command {
+	var o common
+	var config string
+	var dry bool
+	c := &cobra.Command{
+		Use:   "recover [NAME]",
+		Short: "let one coordinator go on after a majority is lost for good",
+		Long: `Lets one coordinator go on alone, after a majority is lost for good. Stop all
+coordinators that are left, and run this on the machine of one. It needs the
+admin's key.
+
+  gavel cluster recover --dir farm --key admin --reason "two disks lost"
+  gavel coordinator --config farm/coordinator.json
+  gavel cluster accept ID             on each worker, and for each user
+
+What only the lost coordinators knew is lost. If several are left, take the one
+for which --dry-run shows the highest entry. Builds that were running end at
+nobody's cost. The recovery makes a new group key and stands in the log. Clients,
+workers and audits refuse the farm until they have the id that this prints.
+
+Then let new coordinators join (gavel cluster invite). In a farm of gavel up, NAME
+says which coordinator goes on.`,
+		Args: cobra.MaximumNArgs(1),
+		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
+			if err := o.check(); err != nil {
+				return err
+			}
+			if config != "" && !c.Flags().Changed("dir") {
+				o.dir = farmdir.Dir(filepath.Dir(config))
+			}
+			s, err := o.openSurvivor(ctx, config, strings.Join(args, ""))
+			if err != nil {
+				return cli.Refused(fmt.Errorf("nothing was changed: %w", err))
+			}
+			defer s.Close()
+			if names := answering(ctx, s); len(names) > 0 && !dry {
+				return cli.Refused(fmt.Errorf("nothing was changed, because these coordinators still answer: %s. With a majority, use gavel cluster remove. Otherwise stop them first", strings.Join(names, ", ")))
+			}
+			p, err := o.plan(ctx, s)
+			if err = cmp.Or(ctx.Err(), err); err != nil {
+				return cli.Refused(fmt.Errorf("nothing was changed: %w", err))
+			}
+			if dry {
+				p.ID = ""
+			} else if err := o.write(p); err != nil {
+				return err
+			}
+			return o.report(cli.NewTerminal(c), &p.Report)
+		}),
+	}
+	o.flags(c, "the `DIR` of gavel cluster init, cluster join or up")
+	c.Flags().StringVar(&config, "config", "", "the coordinator's configuration `FILE`, if it is not where those commands put it")
+	c.Flags().BoolVar(&dry, "dry-run", false, "say what would be kept, and change nothing")
+	return c
+}
+
+func (o *common) openSurvivor(ctx context.Context, config, name string) (_ *recovery.Survivor, err error) {
+	if o.up, err = founding.ReadSettings(o.dir); err != nil {
+		return nil, err
+	}
+	switch {
+	case config != "":
+	case o.up == nil:
+		config = (&founding.Machine{Dir: o.dir}).ConfigFile()
+	case name == "":
+		return nil, fmt.Errorf("say which coordinator of %s goes on, such as %s", o.dir, founding.CoordinatorName(1))
+	default:
+		config = filepath.Join(o.dir.Node(name), founding.ConfigName(name))
+	}
+	c, err := coordinator.LoadConfig(config)
+	if err != nil {
+		return nil, err
+	}
+	if name != "" && name != c.Name {
+		return nil, fmt.Errorf("%s is the configuration of %s, not of %s", config, c.Name, name)
+	}
+	if o.up != nil && !sameDir(c.Dir, o.dir.Node(c.Name)) {
+		return nil, fmt.Errorf("the farm was moved, and %s names its former place %s: run gavel up --dir %s once, and stop it", config, c.Dir, o.dir)
+	}
+	return recovery.Open(ctx, &c)
+}
+
+func sameDir(a, b string) bool {
+	x, errA := os.Stat(a)
+	y, errB := os.Stat(b)
+	return errA == nil && errB == nil && os.SameFile(x, y)
+}
+
+// answering returns the names of the other members at whose address this farm answers.
+func answering(ctx context.Context, s *recovery.Survivor) (names []string) {
+	ctx, cancel := context.WithTimeout(ctx, client.ReachTimeout)
+	defer cancel()
+	others := s.Others()
+	names = make([]string, len(others))
+	var asking sync.WaitGroup
+	for i, m := range others {
+		asking.Go(func() {
+			c, err := api.Dial(ctx, api.Options{Endpoints: []string{m.Addresses.API}, Cluster: s.Cluster()})
+			if err == nil {
+				_ = c.Close() // nothing was sent but a question
+			}
+			if err == nil || api.Unaccepted(err) {
+				names[i] = m.Name
+			}
+		})
+	}
+	asking.Wait()
+	return slices.DeleteFunc(names, func(name string) bool { return name == "" })
+}

@@ -1,0 +1,204 @@
+//go:build linux
+
+package recovering
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/sys/unix"
+
+	"gavel/api/client/farmdir"
+	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/founding"
+	"gavel/coordinator"
+	"gavel/internal/backup"
+	"gavel/internal/format"
+	"gavel/internal/recovery"
+)
+
+// RestoreCommand makes gavel restore.
+func RestoreCommand() *cobra.Command {
+	var r restoration
+	c := &cobra.Command{
+		Use:   "restore FILE",
+		Short: "make a farm of a backup, here or at another address",
+		Long: `Makes a farm of a file of gavel backup, in a new directory. It needs the admin's
+key, checks the whole file, and starts nothing.
+
+  gavel restore monday.tar --dir farm --listen 192.0.2.9:7300 --key admin
+  gavel coordinator --config farm/coordinator.json     or gavel up --dir farm
+  gavel cluster accept ID                              on each worker, for each user
+
+All that the farm did after the backup is lost, so a restore is a recovery, as by
+gavel cluster recover. The farm keeps its id. It has one coordinator, with new
+keys, and others can join it. Builds that were running end at nobody's cost.
+Clients, workers and audits refuse it until they have the id that this prints.
+
+If a coordinator still has its disk, gavel cluster recover loses less.`,
+		Args: cli.Wants("FILE"),
+		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
+			if err := r.check(); err != nil {
+				return err
+			}
+			switch entries, err := os.ReadDir(string(r.dir)); {
+			case err != nil && !errors.Is(err, fs.ErrNotExist):
+				return cli.Refused(err)
+			case len(entries) > 1 || len(entries) == 1 && entries[0].Name() != "lost+found":
+				return cli.Refused(fmt.Errorf("%s is not empty: nothing was done. Name a new or empty directory with --dir", r.dir))
+			}
+			report, err := r.restore(ctx, args[0])
+			if err != nil {
+				return errors.Join(fmt.Errorf("nothing was restored: %w", err), empty(string(r.dir)))
+			}
+			term := cli.NewTerminal(c)
+			if len(r.former.Witnesses) > 0 || r.former.TLSCertificate != "" || r.former.MetricsListen != "" {
+				term.Say("witnesses, certificates and metrics may need to be set again: %s has the former configuration", r.dir.Node(backup.Config))
+			}
+			return r.report(term, report)
+		}),
+	}
+	r.flags(c, "the new `DIR` of the farm")
+	c.Flags().StringVar(&r.listen, "listen", "", "the `HOST:PORT` at which other machines reach it (default: as in gavel cluster init; for a farm of gavel up, the former one)")
+	c.Flags().StringVar(&r.advertise, "advertise", "", "the `HOST` that others are told in place of that of --listen, as in gavel cluster init")
+	return c
+}
+
+// empty removes what a restore has written.
+func empty(dir string) error {
+	entries, _ := os.ReadDir(dir) // it may not have been made
+	var err error
+	for _, e := range entries {
+		if e.Name() != "lost+found" {
+			err = errors.Join(err, os.RemoveAll(filepath.Join(dir, e.Name())))
+		}
+	}
+	return err
+}
+
+type restoration struct {
+	common
+	listen, advertise string
+	former            coordinator.Config
+}
+
+// restore writes the file that makes the directory a farm last.
+func (r *restoration) restore(ctx context.Context, file string) (*recovery.Report, error) {
+	if err := os.MkdirAll(string(r.dir), 0o755); err != nil {
+		return nil, err
+	}
+	head, err := readFile(ctx, file, func(from io.Reader) (*backup.Head, error) { return backup.Unpack(from, string(r.dir)) })
+	if err != nil {
+		return nil, err
+	}
+	if err := readJSON(r.dir.Node(backup.Config), &r.former); err != nil {
+		return nil, err
+	}
+	configure := r.machine
+	if err := readJSON(r.dir.Node(backup.Settings), &r.up); err == nil {
+		configure = r.upFarm
+	} else if !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	path, complete, err := configure(head)
+	if err != nil {
+		return nil, err
+	}
+	c, err := coordinator.LoadConfig(path)
+	if err != nil {
+		return nil, err
+	}
+	if r.up == nil {
+		c.Key = r.dir.Key(founding.MachineNode) // LoadConfig takes a key that is not there yet for a URI
+	}
+	s, err := recovery.Restore(ctx, string(r.dir), head, &c)
+	if err != nil {
+		return nil, err
+	}
+	defer s.Close()
+	p, err := r.plan(ctx, s)
+	if err != nil {
+		return nil, cli.Refused(err)
+	}
+	for _, step := range []func() error{
+		func() error { return r.write(p) }, func() error { return format.Mark(string(r.dir)) },
+		func() error { return os.Chmod(r.dir.Genesis(), 0o644) }, r.sync, ctx.Err, complete,
+	} {
+		if err := step(); err != nil {
+			return nil, err
+		}
+	}
+	return &p.Report, nil
+}
+
+func readJSON(path string, v any) error {
+	raw, err := farmdir.ReadFile(path, farmdir.MaxFarmFileBytes)
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(raw, v)
+}
+
+func (r *restoration) sync() error {
+	f, err := os.Open(string(r.dir))
+	if err != nil {
+		return err
+	}
+	return errors.Join(unix.Syncfs(int(f.Fd())), f.Close())
+}
+
+// machine configures one coordinator, as gavel cluster init does. It returns where the configuration is until
+// complete is called.
+func (r *restoration) machine(h *backup.Head) (path string, complete func() error, _ error) {
+	m := &founding.Machine{Dir: r.dir, Name: r.former.Name, Listen: cmp.Or(r.listen, "0.0.0.0:7300"), Advertise: r.advertise, Store: h.Service}
+	c, err := m.Config()
+	if err != nil {
+		return "", nil, err
+	}
+	was := &r.former
+	for _, k := range []struct {
+		name, was string
+		ref       *string
+	}{
+		{farmdir.KeyCluster, was.ClusterKey, &c.ClusterKey}, {farmdir.KeyClusterNext, was.NextClusterKey, &c.NextClusterKey},
+		{farmdir.KeyLocal, was.LocalKey, &c.LocalKey}, {farmdir.KeyLocalLog, was.LocalLogKey, &c.LocalLogKey},
+	} {
+		if *k.ref = k.was; k.was != "" && !strings.Contains(k.was, "://") {
+			*k.ref = farmdir.Dir("").Key(k.name)
+		}
+	}
+	c.LocalVerifyPPM, c.LocalTestsOnce, c.LocalEarly, c.LocalDirect = was.LocalVerifyPPM, was.LocalTestsOnce, was.LocalEarly, was.LocalDirect
+	c.Retain, c.Secure, c.LogFormat, c.LogLevel = was.Retain, was.Secure, was.LogFormat, was.LogLevel
+	path = m.ConfigFile() + ".new"
+	complete = func() error { return os.Rename(path, m.ConfigFile()) }
+	return path, complete, errors.Join(farmdir.WriteJSON(path, c), m.WriteFarmFile(c))
+}
+
+// upFarm is machine for a farm of gavel up. Its first coordinator goes on.
+func (r *restoration) upFarm(*backup.Head) (path string, complete func() error, _ error) {
+	s, name := r.up, founding.CoordinatorName(1)
+	if r.advertise != "" {
+		return "", nil, cli.Refused(errors.New("this is a farm of gavel up, which has no --advertise"))
+	}
+	if err := s.Resume(r.dir, &founding.Settings{Listen: r.listen}, func(flag string) bool { return flag == "listen" && r.listen != "" }); err != nil {
+		return "", nil, err
+	}
+	if r.listen != "" { // also if it is the same with port 0
+		s.GRPCPorts, s.RaftPorts, s.LogPorts = nil, nil, nil
+	}
+	if err := s.ChoosePorts(); err != nil {
+		return "", nil, err
+	}
+	complete = func() error { return os.Rename(r.dir.Node(backup.Settings), r.dir.Settings()) }
+	return filepath.Join(r.dir.Node(name), founding.ConfigName(name)), complete,
+		errors.Join(farmdir.WriteJSON(r.dir.Node(backup.Settings), s), founding.WriteConfigs(r.dir, s), founding.WriteFarmFile(r.dir, s, nil))
+}

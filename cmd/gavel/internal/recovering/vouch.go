@@ -1,0 +1,182 @@
+package recovering
+
+import (
+	"bytes"
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"gavel/api/client"
+	"gavel/api/client/access"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/api/refusal"
+	"gavel/cmd/gavel/cli"
+	"gavel/internal/books"
+	"gavel/internal/format"
+	"gavel/raftfsm/beacon"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+	"gavel/verify/dossier"
+	"gavel/verify/keys"
+)
+
+// VouchCommand makes gavel keys vouch.
+func VouchCommand() *cobra.Command {
+	var farm, key, reason string
+	c := &cobra.Command{
+		Use:   "vouch NEW.pub [LINE]",
+		Short: "replace a lost admin key, with no private key leaving its machine",
+		Long: `Replaces a lost admin key by the one whose public half is NEW.pub. The new key and
+a majority of the coordinators must sign. Each signs on its own machine and prints
+a line for the next. The line has no secret.
+
+  gavel keys new admin-2                             on the admin's machine
+  gavel keys vouch admin-2.pub --farm farm           on a coordinator's
+  gavel keys vouch admin-2.pub LINE --key admin-2    on the admin's; it asks no farm
+  gavel keys vouch admin-2.pub LINE --farm farm      on the next coordinator's
+
+The coordinator that finds enough signatures sends the change. Whoever has the new
+key owns the farm, so take NEW.pub only from the admin.`,
+		Args: cobra.RangeArgs(1, 2),
+		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) (err error) {
+			p := &petition{Rotate: build.Rotate{Reason: reason}}
+			if !build.ValidReason(reason) || reason != "" && len(args) > 1 {
+				return cli.Usage("--reason belongs to the first step, and has at most %d bytes and no line breaks", build.MaxReasonBytes)
+			}
+			if p.NewKey, err = books.ReadPublicKey(args[0]); err != nil {
+				return err
+			}
+			if len(args) == 1 {
+				return p.vouch(ctx, cli.NewTerminal(c), farm, key)
+			}
+			if err := p.parse(args[1]); err != nil {
+				return cli.Refused(err)
+			}
+			if own, err := access.LoadKey(ctx, key); key != "" && err == nil && own.ID == build.AccountID(p.NewKey) {
+				if p.Possession, err = own.Sign(p.signed()); err != nil {
+					return err
+				}
+				p.pass(cli.NewTerminal(c), "a coordinator's machine: gavel keys vouch NEW.pub LINE --farm DIR")
+				return nil
+			}
+			return p.vouch(ctx, cli.NewTerminal(c), farm, key)
+		}),
+	}
+	cli.FarmFlag(c, &farm)
+	c.Flags().StringVar(&key, "key", "", "the key `FILE` that signs: the new one, or a coordinator's (default: keys/coordinator in the farm's directory)")
+	c.Flags().StringVar(&reason, "reason", "", "why the key changes, a sentence for the log")
+	return c
+}
+
+// petition is a change of the admin's key with the signatures so far.
+type petition struct {
+	cluster build.ID // zero before the first step
+	build.Rotate
+}
+
+const petitionPrefix = "gavelvouch1_"
+
+// Code is the canonical encoding.
+func (p *petition) Code(c *wire.Coder) { c.Bytes32(&p.cluster); p.Rotate.Code(c) }
+
+func (p *petition) signed() []byte {
+	return build.RotationBytes(p.cluster, p.Account, p.OldKey, build.AccountID(p.NewKey))
+}
+
+// parse reads a line, which must be for the key that the petition has already.
+func (p *petition) parse(line string) error {
+	want := p.NewKey
+	text, ok := strings.CutPrefix(strings.Join(strings.Fields(line), ""), petitionPrefix)
+	raw, err := base64.RawURLEncoding.DecodeString(text)
+	switch {
+	case !ok || err != nil || wire.Decode(raw, p) != nil || p.cluster == build.ID{}:
+		return errors.New("the line is not intact: copy all that gavel keys vouch printed")
+	case !bytes.Equal(p.NewKey, want):
+		return fmt.Errorf("the line is for the key %s, and NEW.pub is %s: nothing was signed", keys.Fingerprint(keys.ID(p.NewKey)), keys.Fingerprint(keys.ID(want)))
+	}
+	return nil
+}
+
+func (p *petition) pass(term *cli.Terminal, where string) {
+	term.Say("you have signed for %s as the admin's key of farm %x. Take this line to %s", keys.Fingerprint(keys.ID(p.NewKey)), p.cluster[:4], where)
+	fmt.Fprintln(term.Out, petitionPrefix+base64.RawURLEncoding.EncodeToString(wire.Encode(p)))
+}
+
+// vouch adds a coordinator's signature, and sends the change if no other is needed.
+func (p *petition) vouch(ctx context.Context, term *cli.Terminal, farm, key string) error {
+	connect, named := client.ConnectKey, key
+	if key == "" {
+		connect, named = client.ConnectAs, format.MachineNode
+	}
+	f, err := connect(ctx, farm, named)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	info, err := f.Info(ctx)
+	if err != nil {
+		return refusal.Plain(err)
+	}
+	self, members := build.AccountID(f.Signer().PublicPKIX()), map[build.ID][]byte{}
+	for _, m := range info.Coordinators {
+		members[build.AccountID(m.PublicKey)] = m.PublicKey
+	}
+	if members[self] == nil {
+		return cli.Refused(errors.New("this key is no coordinator's: nothing was signed. Begin on a coordinator's machine, and give the new key only together with a line"))
+	}
+	if err := p.fix(ctx, f, info); err != nil {
+		return err
+	}
+	signature, err := f.Signer().Sign(p.signed())
+	if err != nil {
+		return err
+	}
+	p.Vouches = append(slices.DeleteFunc(p.Vouches, func(v build.Vouch) bool {
+		return v.Coordinator == self || wire.VerifySignature(members[v.Coordinator], p.signed(), v.Signature) != nil
+	}), build.Vouch{Coordinator: self, Signature: signature})
+	slices.SortFunc(p.Vouches, func(a, b build.Vouch) int { return wire.Compare32(a.Coordinator, b.Coordinator) })
+	switch need := beacon.Threshold(len(members)); {
+	case len(p.Possession) == 0:
+		p.pass(term, "the machine with the new key: gavel keys vouch NEW.pub LINE --key NEW")
+	case len(p.Vouches) < need:
+		p.pass(term, fmt.Sprintf("another coordinator's machine, because %d of %d have signed", len(p.Vouches), need))
+	default:
+		if _, err := f.Do(ctx, build.TypeRotate, &p.Rotate); err != nil {
+			return cli.NotDone("the key was not replaced", err)
+		}
+		term.Say("%s is now the admin's key", keys.Fingerprint(keys.ID(p.NewKey)))
+	}
+	return nil
+}
+
+// fix fills in farm and key at the first step, and checks them at later ones. So a line cannot make a
+// coordinator sign for another account.
+func (p *petition) fix(ctx context.Context, f *client.Farm, info *gavelv1.InfoResponse) error {
+	g, err := dossier.ReadGenesis(info.Genesis)
+	if err != nil {
+		return err
+	}
+	admin := build.AccountID(g.AdminKey)
+	changed, err := f.Farm().Keys(ctx, &gavelv1.KeysRequest{})
+	if err != nil {
+		return fmt.Errorf("looking up the admin's key: %w", refusal.Plain(err))
+	}
+	old := admin
+	for _, k := range changed.Keys {
+		if bytes.Equal(k.Account, admin[:]) {
+			old = build.AccountID(k.Key)
+		}
+	}
+	if p.cluster == (build.ID{}) {
+		p.cluster, p.Account, p.OldKey = f.Cluster(), admin, old
+	}
+	if p.cluster != f.Cluster() || p.Account != admin || p.OldKey != old {
+		return cli.Refused(errors.New("the line is for another farm or account, or the admin's key has changed since: nothing was signed. Begin again without a line"))
+	}
+	return nil
+}

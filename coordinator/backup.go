@@ -1,0 +1,218 @@
+package coordinator
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"gavel/api/client/farmdir"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cas/remote"
+	"gavel/coordinator/publish"
+	"gavel/internal/backup"
+	"gavel/internal/retry"
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+	"gavel/verify/keys"
+)
+
+const (
+	backupPartBytes = 256 << 10        // of one message
+	backupPatience  = 30 * time.Second // for a node that is catching up
+)
+
+// Backup implements gavelv1.MembershipServer.
+func (e *entrance) Backup(_ *gavelv1.BackupRequest, out grpc.ServerStreamingServer[gavelv1.BackupPart]) error {
+	n, ctx := e.node, out.Context()
+	caller, err := n.service.Caller(ctx)
+	if err != nil {
+		return err
+	}
+	var allowed, restorable bool
+	n.fsm.Read(func(s *raftfsm.State) {
+		allowed = caller == build.AccountID(s.Genesis().AdminKey) || s.ShareIndex(caller) != 0
+		restorable = s.Rules().Has(build.RuleRecovery) && s.Ready()
+	})
+	switch {
+	case !allowed:
+		return status.Error(codes.PermissionDenied, "only the admin and the coordinators may take a backup: give such a key with --key")
+	case !restorable:
+		return status.Errorf(codes.FailedPrecondition, "a backup needs a group key and rules %d: run gavel cluster rules newest first, or copy the stopped farm's directories", build.RuleRecovery.Since())
+	case !e.backingUp.TryLock():
+		return status.Errorf(codes.ResourceExhausted, "%s is writing another backup: try again when that has ended", n.config.Name)
+	}
+	defer e.backingUp.Unlock()
+	n.log.Info("writes a backup, which has the cluster's key", "for", fmt.Sprintf("%x", caller[:6]))
+	parts := bufio.NewWriterSize(partSender{out}, backupPartBytes)
+	if err := cmp.Or(n.writeBackup(ctx, parts), parts.Flush()); err != nil {
+		return status.Errorf(codes.Internal, "%s cannot write the backup: %v", n.config.Name, err)
+	}
+	return nil
+}
+
+type partSender struct {
+	out grpc.ServerStreamingServer[gavelv1.BackupPart]
+}
+
+func (s partSender) Write(p []byte) (int, error) {
+	for part := range slices.Chunk(p, backupPartBytes) {
+		if err := s.out.Send(&gavelv1.BackupPart{Data: slices.Clone(part)}); err != nil {
+			return 0, err
+		}
+	}
+	return len(p), nil
+}
+
+// backupWriter writes one backup.
+type backupWriter struct {
+	*node
+	*backup.Writer
+	head    backup.Head
+	scratch string // a copy of a database, which a slow reader must not keep from growing
+}
+
+// writeBackup copies the farm as it is at one entry. Files that name builds are copied before that entry, so they
+// name no later build. Files that builds name are copied after it, so none is missing.
+func (n *node) writeBackup(ctx context.Context, to io.Writer) (err error) {
+	w := &backupWriter{node: n, scratch: filepath.Join(n.config.Dir, ".backup"), head: backup.Head{Cluster: fmt.Sprintf("%x", n.cluster), Coordinator: n.config.Name}}
+	defer os.Remove(w.scratch)
+	if w.Writer, err = backup.NewWriter(to); err != nil {
+		return err
+	}
+	for _, step := range []func(context.Context) error{w.awaitWhole, w.addSettings, w.addRecords, w.addState, w.addStore, w.addPacks} {
+		if err := step(ctx); err != nil {
+			return err
+		}
+	}
+	return w.End(&w.head)
+}
+
+// awaitWhole returns when this node has all that the farm has acknowledged.
+func (w *backupWriter) awaitWhole(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, backupPatience)
+	defer cancel()
+	_, _, err := w.members.raft.Load().Propose(ctx, nil)
+	if err != nil {
+		return err
+	}
+	for err = w.evidence.CaughtUp(); err != nil && retry.Pause(ctx, barrierPause); {
+		err = w.evidence.CaughtUp()
+	}
+	return err
+}
+
+// addSettings adds genesis, configuration, and the keys that are not this node's own.
+func (w *backupWriter) addSettings(context.Context) error {
+	c := &w.config
+	var genesis []byte
+	w.fsm.Read(func(s *raftfsm.State) { genesis = wire.Encode(s.Genesis()) })
+	config, err := json.MarshalIndent(c, "", "  ")
+	if err = errors.Join(err, w.Put(backup.Genesis, genesis), w.Put(backup.Config, config)); err != nil {
+		return err
+	}
+	for _, k := range [][2]string{
+		{farmdir.KeyCluster, c.ClusterKey}, {farmdir.KeyClusterNext, c.NextClusterKey}, {farmdir.KeyLocal, c.LocalKey}, {farmdir.KeyLocalLog, c.LocalLogKey},
+	} {
+		if k[1] == "" || strings.Contains(k[1], "://") {
+			continue
+		}
+		if _, err := w.Copy(backup.Keys+k[0], k[1]); err != nil {
+			return err
+		}
+		if _, err := w.Copy(backup.Keys+k[0]+keys.PublicSuffix, k[1]+keys.PublicSuffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return nil
+}
+
+// addRecords adds the files that name builds.
+func (w *backupWriter) addRecords(context.Context) error {
+	for name, copyTo := range map[string]func(string) error{"archive.db": w.archive.CopyTo, "answers.db": w.answers.Book.CopyTo} {
+		if err := copyTo(w.scratch); err != nil {
+			return fmt.Errorf("copying %s: %w", name, err)
+		}
+		if _, err := w.Copy(backup.Node+name, w.scratch); err != nil {
+			return err
+		}
+	}
+	return w.CopyTree(backup.Store+"actions/", w.stores.actionsDir(), nil)
+}
+
+// addState adds the farm state and the transparency log of one entry.
+func (w *backupWriter) addState(context.Context) (err error) {
+	var frozen *publish.Frozen
+	entry, hash, state := w.fsm.SnapshotWith(func(s *raftfsm.State) {
+		w.head.Taken, w.head.Builds = time.Now().UTC().Truncate(time.Second), s.Submitted()
+		frozen, err = w.evidence.Freeze(s)
+	})
+	if err != nil {
+		return err
+	}
+	w.head.Entry, w.head.State = entry, fmt.Sprintf("%x", hash)
+	if err := frozen.Save(w.Writer, &w.head, w.scratch); err != nil {
+		return err
+	}
+	return w.Put(backup.State, state)
+}
+
+// addStore adds the store, but for its packs and what is on its way into it.
+func (w *backupWriter) addStore(ctx context.Context) error {
+	if remote.Is(w.config.Store) {
+		w.head.Service = w.config.Store
+	}
+	if err := w.stores.copyLive(ctx); err != nil { // a write may have reached the others alone
+		w.head.Lacks = err.Error()
+	}
+	return w.CopyTree(backup.Store, w.stores.dir, func(name string) bool {
+		return slices.Contains([]string{"actions", "journal", "images/pulls"}, name) || path.Dir(name) == packedBlobs || path.Base(name) == "incoming"
+	})
+}
+
+// addPacks adds a catalog with all packs that it names. If one is gone before it is copied, its blobs have
+// moved to another, and a later catalog says where.
+func (w *backupWriter) addPacks(ctx context.Context) error {
+	dir, copied := filepath.Join(w.stores.dir, packedBlobs), map[string]int64{}
+	list := func() []string {
+		names, _ := fs.Glob(os.DirFS(dir), "*.pack") // the pattern is well formed
+		return names
+	}
+	for whole := false; !whole && ctx.Err() == nil; {
+		before := list()
+		if _, err := w.Copy(backup.Store+packedBlobs+"/catalog", filepath.Join(dir, "catalog")); errors.Is(err, fs.ErrNotExist) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		whole = true
+		for _, name := range append(before, list()...) {
+			size, had := copied[name]
+			info, err := os.Stat(filepath.Join(dir, name))
+			if err == nil && (!had || size != info.Size()) { // it was still being written
+				copied[name], err = w.Copy(backup.Store+packedBlobs+"/"+name, filepath.Join(dir, name))
+			}
+			if errors.Is(err, fs.ErrNotExist) {
+				whole = whole && had
+			} else if err != nil {
+				return err
+			}
+		}
+	}
+	return ctx.Err()
+}

@@ -1,0 +1,177 @@
+package publish
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"go.etcd.io/bbolt"
+
+	"gavel/internal/backup"
+	"gavel/raftfsm"
+	"gavel/raftfsm/wire"
+	"gavel/verify/evidence"
+	"gavel/verify/tlog"
+)
+
+// Frozen is the outbox and the log as they were at one entry.
+type Frozen struct {
+	p      *Publisher
+	tx     *bbolt.Tx
+	at     position
+	epochs uint64
+}
+
+// Freeze must be called with the state locked, and Save soon after: the outbox cannot grow in between.
+func (p *Publisher) Freeze(s *raftfsm.State) (*Frozen, error) {
+	if err := p.outbox.durable(math.MaxUint64); err != nil {
+		return nil, err
+	}
+	tx, err := p.outbox.db.Begin(false)
+	if err != nil {
+		return nil, err
+	}
+	at, err := stored(tx, position{})
+	if items := s.Evidence().Items; err == nil && (at.Items != items || at.Logged > items) {
+		err = errors.New("this coordinator is still catching up with the transparency log")
+	}
+	if err != nil {
+		return nil, errors.Join(err, tx.Rollback())
+	}
+	return &Frozen{p, tx, at, s.Evidence().Epochs}, nil
+}
+
+// Save adds outbox and log to a backup, without anything that came later. scratch is a file that it may use.
+func (f *Frozen) Save(w *backup.Writer, h *backup.Head, scratch string) error {
+	if err := errors.Join(f.tx.CopyFile(scratch, 0o600), f.tx.Rollback()); err != nil {
+		return fmt.Errorf("copying the journal of evidence: %w", err)
+	}
+	logged, err := filesOfBuilds(scratch)
+	if err != nil {
+		return err
+	}
+	root, err := f.p.log().RootAt(f.at.Leaves)
+	if err != nil {
+		return err
+	}
+	h.Leaves, h.Root = f.at.Leaves, fmt.Sprintf("%x", root)
+	if _, err := w.Copy(backup.Node+"evidence.db", scratch); err != nil {
+		return err
+	}
+	if err := f.saveLeaves(w); err != nil {
+		return err
+	}
+	return w.CopyTree(backup.Node+"tlog/", LogDir(f.p.config.Dir), func(path string) bool {
+		switch dir, name, below := strings.Cut(path, "/"); {
+		case !below:
+			return dir != "epoch" && dir != "manifest" && dir != "transcript" && dir != "vsa"
+		case dir == "epoch":
+			n, err := strconv.ParseUint(name, 10, 64)
+			return err != nil || n > f.epochs
+		default:
+			return dir != "manifest" && !logged[path] // a manifest names no build
+		}
+	})
+}
+
+// filesOfBuilds returns the paths beside the log that belong to the logged builds of an outbox.
+func filesOfBuilds(outbox string) (paths map[string]bool, err error) {
+	db, err := bbolt.Open(outbox, 0o600, &bbolt.Options{ReadOnly: true})
+	if err != nil {
+		return nil, err
+	}
+	defer db.Close()
+	paths = map[string]bool{}
+	return paths, db.View(func(tx *bbolt.Tx) error {
+		return tx.Bucket(bucketBuilds).ForEach(func(id, raw []byte) error {
+			var place Place
+			if err := wire.Decode(raw, &place); err != nil || len(id) != len(ID{}) {
+				return errors.New("the journal of evidence has a damaged record of a build")
+			}
+			paths[evidence.TranscriptPath(place.Transcript)], paths[evidence.SummaryPath(ID(id))] = true, true
+			return nil
+		})
+	})
+}
+
+// leafRun is one file of leaves in a backup.
+type leafRun [][]byte
+
+// leafRunBytes is the size at which such a file ends.
+const leafRunBytes = 16 << 20
+
+// Code is the canonical encoding.
+func (r *leafRun) Code(c *wire.Coder) {
+	wire.List(c, (*[][]byte)(r), tlog.MaxBatchEntries, func(c *wire.Coder, leaf *[]byte) { c.Blob(leaf, tlog.MaxEntryBytes) })
+}
+
+func (f *Frozen) saveLeaves(w *backup.Writer) error {
+	for next := uint64(0); next < f.at.Leaves; {
+		var run leafRun
+		for bytes := 0; next < f.at.Leaves && bytes < leafRunBytes && len(run) < tlog.MaxBatchEntries/2; {
+			leaves, err := f.p.log().EntriesFrom(next)
+			if err != nil {
+				return err
+			}
+			for _, leaf := range leaves[:min(uint64(len(leaves)), f.at.Leaves-next)] {
+				run, bytes, next = append(run, leaf), bytes+len(leaf), next+1
+			}
+		}
+		if err := w.Put(fmt.Sprintf("%s%020d", backup.Leaves, next), wire.Encode(&run)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// RestoreLog makes the log of a node's directory from the directory of leaves in an unpacked backup. The log
+// has no checkpoint until the node signs one.
+func RestoreLog(dir, leaves string, h *backup.Head) error {
+	log, err := tlog.OpenLog(LogDir(dir))
+	if err != nil {
+		return err
+	}
+	runs, _ := os.ReadDir(leaves) // an empty log has none, and the root shows a missing one
+	for _, e := range runs {
+		var run leafRun
+		raw, err := os.ReadFile(filepath.Join(leaves, e.Name()))
+		if err = cmp.Or(err, wire.Decode(raw, &run)); err == nil {
+			_, err = log.Append(run)
+		}
+		if err != nil {
+			return fmt.Errorf("restoring the transparency log: %w", err)
+		}
+	}
+	if size, root := log.Sealed(); size != h.Leaves || fmt.Sprintf("%x", root) != h.Root {
+		return fmt.Errorf("the transparency log in the backup is damaged: its %d leaves have the root %x, want %d with %s", size, root, h.Leaves, h.Root)
+	}
+	return nil
+}
+
+// StandsAlone returns an error unless a stopped node can go on with its log without any peer. Raft will apply
+// the entries after from again, up to last, which leaves the extent.
+func StandsAlone(dir string, from, last uint64, extent raftfsm.Extent) (err error) {
+	o, err := openOutbox(filepath.Join(dir, "evidence.db"), nil)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, o.close()) }()
+	at := o.position()
+	gap, gapErr := o.hasGap()
+	beheaded, _, epochErr := o.beheaded(0)
+	open, openErr := o.entries(extent.First, extent.First)
+	switch err := errors.Join(gapErr, epochErr, openErr); {
+	case err != nil:
+		return err
+	case at.Index > last || at.Logged > extent.Items:
+		return errors.New("its transparency log is ahead of its Raft log")
+	case at.Index < from || gap || beheaded != nil || extent.First != 0 && extent.First <= at.Index && len(open) == 0:
+		return errors.New("it had not caught up with the transparency log")
+	}
+	return nil
+}
