@@ -163,7 +163,10 @@ func (e *end) Write(p []byte) (int, error) {
 	}
 	n, err := e.peer.in.write(p, &e.writes)
 	if errors.Is(err, net.ErrClosed) {
+		// The reset that fails a write fails reads too. Otherwise gRPC would try its calls on this
+		// connection again and again without a pause, and simulated time would never pass.
 		err = syscall.EPIPE
+		e.fail(err)
 	}
 	return n, err
 }
