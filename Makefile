@@ -55,7 +55,7 @@ RELEASE = $(if $(VERSION),-X gavel/cmd/gavel/cli.release=$(VERSION:v%=%))
 PREFIX ?= /usr/local
 ZSHDIR ?= $(PREFIX)/share/zsh/site-functions
 
-.PHONY: build checker clients cross install dist installed compiling gavel-verify demo test sim sim-money churn adversary itest machines chaos cgroup2 probe check cover-reapi race long bench bench-builds bench-reapi profile-reapi pictures proto fuzz clean FORCE
+.PHONY: build checker clients cross install dist installed compiling gavel-verify demo test sim sim-money churn adversary itest machines chaos chart cgroup2 probe check cover-reapi race long bench bench-builds bench-reapi profile-reapi pictures proto fuzz clean FORCE
 
 build: $(INIT) checker ## the one binary, with PID 1 of its sandboxes and the checker for browsers inside
 	$(GO) build -tags gavel_init -ldflags "$(LDFLAGS) $(RELEASE)" -o bin/gavel ./cmd/gavel
@@ -151,6 +151,9 @@ PLAYS ?= mirror s3 upgrade
 machines: build ## farms of a dozen machines in network namespaces: founded, damaged, restored, upgraded (needs root)
 	@sh .ci/machines $(PLAYS)
 
+chart: build ## the Helm chart: rendered, decoded with Kubernetes' types, and run in containers (needs Docker and .ci/tools); not in CI
+	$(GO) -C packaging/helm/test test -tags itest -count=1 -timeout 30m -v .
+
 cgroup2: build ## the units, limits and probes on Debian's kernel and systemd, under QEMU (needs root); not in CI
 	$(GO) build -tags gavel_init -o bin/probe ./internal/testkit/probe/cmd
 	$(GO) build -o bin/probe-inside ./internal/testkit/probe/inside
@@ -184,7 +187,7 @@ race: ## the packages with concurrency, under the race detector (needs a C compi
 
 long: ## every long test whole, every probe and whole farms under the race detector: hours
 	$(MAKE) test itest race WHOLE=1
-	$(MAKE) probe dist machines PLAYS="mirror s3 upgrade compose"
+	$(MAKE) probe chart dist machines PLAYS="mirror s3 upgrade compose"
 
 # Package, pattern and runs; a few minutes in all. What is not listed promises nothing.
 BENCHES = raftfsm:Apply:5x raftfsm:Batch:3x raftfsm:Growth:10x raftfsm/auction:Standing:50x raftfsm/draw:Domains:2000x raftfsm/beacon:.:0.3s verify/attest:Bundle:0.3s verify/audit:Audit:3x verify/tlog:Append:100x cas/disk:Put:0.3s cas/inputs:Warm:10x coordinator/window:Page:15x \

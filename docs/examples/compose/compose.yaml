@@ -1,6 +1,6 @@
 # The three coordinators of a private farm, from the image that `make dist` writes. found.sh founds the
 # farm once; after that `docker compose up -d` and `docker compose down` start and stop it.
-# Workers make sandboxes of their own, so they run on machines and not in containers.
+# Workers make sandboxes of their own, so they run on machines, or in privileged containers.
 x-coordinator: &coordinator
   image: ${GAVEL_IMAGE:?name the image that docker load printed, such as gavel:1.2.3}
   command: coordinator --config /data/farm/coordinator.json --log-file -

@@ -1,0 +1,60 @@
+{{- $labels := include "gavel.labels" (list . "worker") }}
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: {{ .Release.Name }}-worker
+  labels: {{- $labels | nindent 4 }}
+spec:
+  {{- if eq .Values.autoscaler.kind "none" }}
+  replicas: {{ .Values.workers.replicas }}
+  {{- end }}
+  # A further pod might find no node, and no place under the token.
+  strategy:
+    rollingUpdate: {maxSurge: 0, maxUnavailable: 25%}
+  selector:
+    matchLabels: {{- $labels | nindent 6 }}
+  template:
+    metadata:
+      labels: {{- $labels | nindent 8 }}
+    spec:
+      {{- include "gavel.pod" (list . .Values.workers) | nindent 6 }}
+      terminationGracePeriodSeconds: {{ add .Values.workers.graceSeconds 5 }}
+      {{- if .Values.workers.onePerNode }}
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: {{- $labels | nindent 18 }}
+      {{- end }}
+      containers:
+        - name: worker
+          image: {{ quote .Values.image }}
+          args:
+            - worker
+            - --join-file=/invitations/worker
+            - --dir=/data/worker
+            - --endpoint={{ .Release.Name }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}:7300
+            - --slots={{ .Values.workers.slots }}
+            - --grace={{ .Values.workers.graceSeconds }}s
+            - --log-file=-
+            - --metrics-listen=0.0.0.0:9300
+            - --metrics-remote
+          env:
+            - {name: HOME, value: /data}
+          ports:
+            - {name: metrics, containerPort: 9300}
+          {{- include "gavel.probes" . | nindent 10 }}
+          resources: {{ toJson .Values.workers.resources }}
+          # The worker makes namespaces, mounts and cgroups for each build. Builds get none of its rights.
+          securityContext: {privileged: true, runAsUser: 0}
+          volumeMounts:
+            - {name: data, mountPath: /data}
+            - {name: invitations, mountPath: /invitations, readOnly: true}
+      volumes:
+        - {name: data, emptyDir: {}}
+        - name: invitations
+          secret:
+            secretName: {{ .Release.Name }}-invitations
+            defaultMode: 256 # 0400
+            items: [{key: worker, path: worker}]
