@@ -15,12 +15,40 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "No coordinator of {{ $labels.job }} leads, so no build goes on."
+      - alert: GavelPeerDown
+        expr: gavel_peer_up == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not reach {{ $labels.peer }}."
       - alert: GavelCoordinatorBehind
         expr: gavel_raft_applied_index < on (job) group_left max by (job) (gavel_raft_applied_index offset 2m)
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} lacks entries that another coordinator had two minutes ago."
+      - alert: GavelStateMismatch
+        expr: increase(gavel_state_mismatches_total[1h]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has found that the states of coordinators differ."
+      - alert: GavelDiskSlow
+        expr: histogram_quantile(0.99, rate(gavel_disk_sync_seconds_bucket[5m])) > 0.5
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} takes more than half a second for a sync."
+      - alert: GavelDamagedBlobs
+        expr: increase(gavel_damaged_blobs_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has found damaged data on its disk."
+      - alert: GavelClockOffset
+        expr: abs(gavel_clock_offset_seconds) > 5
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The clocks of {{ $labels.instance }} and {{ $labels.peer }} differ by more than 5 s."
       - alert: GavelStoreFailing
         expr: gavel_store_failing == 1
         for: 1m
@@ -68,6 +96,11 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The disk of {{ $labels.instance }} has less than 5 GB free."
+      - alert: GavelWorkerTwins
+        expr: max by (job, pool) (gavel_worker_twins) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Two processes have run with the key of one worker in pool {{ $labels.pool }}."
       - alert: GavelVersionsDiffer
         expr: count by (job) (count by (job, version) (gavel_version_info)) > 1
         for: 1d

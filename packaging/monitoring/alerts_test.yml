@@ -38,6 +38,17 @@ tests:
             exp_annotations: {summary: "No coordinator of gavel leads, so no build goes on."}
   - interval: 1m
     input_series:
+      - {series: 'gavel_peer_up{job="gavel",instance="a",peer="second"}', values: 1x4 0x15}
+      - {series: 'gavel_peer_up{job="gavel",instance="a",peer="third"}', values: 1x20}
+    alert_rule_test:
+      - {alertname: GavelPeerDown, eval_time: 6m}
+      - alertname: GavelPeerDown
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: gavel, instance: a, peer: second}
+            exp_annotations: {summary: "a does not reach second."}
+  - interval: 1m
+    input_series:
       - {series: 'gavel_raft_applied_index{job="gavel",instance="a"}', values: 100x20}
       - {series: 'gavel_raft_applied_index{job="gavel",instance="b"}', values: 100+10x20}
       - {series: 'gavel_raft_applied_index{job="gavel",instance="c"}', values: 95+10x20}
@@ -48,6 +59,52 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: gavel, instance: a}
             exp_annotations: {summary: "a lacks entries that another coordinator had two minutes ago."}
+  - interval: 1m
+    input_series:
+      - {series: 'gavel_state_mismatches_total{job="gavel",instance="a"}', values: 0x4 1x15}
+    alert_rule_test:
+      - {alertname: GavelStateMismatch, eval_time: 4m}
+      - alertname: GavelStateMismatch
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: gavel, instance: a}
+            exp_annotations: {summary: "a has found that the states of coordinators differ."}
+  - interval: 1m
+    input_series:
+      - {series: 'gavel_disk_sync_seconds_bucket{job="gavel",instance="a",le="0.1"}', values: 0+90x20}
+      - {series: 'gavel_disk_sync_seconds_bucket{job="gavel",instance="a",le="2.5"}', values: 0+100x20}
+      - {series: 'gavel_disk_sync_seconds_bucket{job="gavel",instance="a",le="+Inf"}', values: 0+100x20}
+      - {series: 'gavel_disk_sync_seconds_bucket{job="gavel",instance="b",le="0.1"}', values: 0+100x20}
+      - {series: 'gavel_disk_sync_seconds_bucket{job="gavel",instance="b",le="2.5"}', values: 0+100x20}
+      - {series: 'gavel_disk_sync_seconds_bucket{job="gavel",instance="b",le="+Inf"}', values: 0+100x20}
+    alert_rule_test:
+      - {alertname: GavelDiskSlow, eval_time: 10m}
+      - alertname: GavelDiskSlow
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: gavel, instance: a}
+            exp_annotations: {summary: "The disk of a takes more than half a second for a sync."}
+  - interval: 1m
+    input_series:
+      - {series: 'gavel_damaged_blobs_total{job="gavel",instance="a"}', values: 0x4 2x15}
+    alert_rule_test:
+      - {alertname: GavelDamagedBlobs, eval_time: 4m}
+      - alertname: GavelDamagedBlobs
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: gavel, instance: a}
+            exp_annotations: {summary: "a has found damaged data on its disk."}
+  - interval: 1m
+    input_series:
+      - {series: 'gavel_clock_offset_seconds{job="gavel",instance="a",peer="second"}', values: 0x4 -8x15}
+      - {series: 'gavel_clock_offset_seconds{job="gavel",instance="a",peer="third"}', values: 4x20}
+    alert_rule_test:
+      - {alertname: GavelClockOffset, eval_time: 9m}
+      - alertname: GavelClockOffset
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: gavel, instance: a, peer: second}
+            exp_annotations: {summary: "The clocks of a and second differ by more than 5 s."}
   - interval: 1m
     input_series:
       - {series: 'gavel_store_failing{job="gavel",instance="a"}', values: 0x4 1x15}
@@ -135,6 +192,16 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: gavel, instance: a}
             exp_annotations: {summary: "The disk of a has less than 5 GB free."}
+  - interval: 1m
+    input_series:
+      - {series: 'gavel_worker_twins{job="gavel",instance="a",pool="default"}', values: 0x4 1x15}
+    alert_rule_test:
+      - {alertname: GavelWorkerTwins, eval_time: 4m}
+      - alertname: GavelWorkerTwins
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: gavel, pool: default}
+            exp_annotations: {summary: "Two processes have run with the key of one worker in pool default."}
   - interval: 1m
     input_series:
       - {series: 'gavel_version_info{job="gavel",instance="a",version="1.0.0"}', values: 1x1445}

@@ -29,6 +29,7 @@ const (
 	alertTests = "packaging/monitoring/alerts_test.yml"
 	dashboard  = "packaging/monitoring/dashboard.json"
 	runbook    = "docs/operating/RUNBOOK.md"
+	autoscaler = "packaging/helm/gavel/templates/autoscaler.yaml"
 )
 
 func textOf(t *testing.T, file string) string {
@@ -147,6 +148,7 @@ func TestNodesHaveWhatAlertsAndDashboardName(t *testing.T) {
 	f := farmtest.New(t, "--coordinators", "2", "--workers", "2", "--private", "--metrics-listen", metrics)
 	f.Submit("echo >out", "--validators", "1").Report(client.ExitDone)
 	all := slices.Concat(queries(t), matchesOf(`expr: (.*)`, textOf(t, alertRules)), matchesOf("`(gavel_\\w+)[{`]", textOf(t, "docs/operating/WATCHING.md")))
+	all = append(all, matchesOf(`(gavel_\w+)`, textOf(t, autoscaler))...)
 	var values map[string]float64
 	var series, absent []string
 	defer func() { t.Logf("missing at the last look: %q", absent) }()

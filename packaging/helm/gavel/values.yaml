@@ -52,11 +52,11 @@ autoscaler:
   # metric, and with a min of 0 the feature gate HPAScaleToZero.
   kind: none
   min: 0
-  # At most the --at-once of the workers' token.
+  # At most the --at-once of the workers' invitation.
   max: 20
   # How long fewer workers must have been wanted before some are stopped.
   idleSeconds: 300
-  # The pool of the workers' token.
+  # The pool of the workers' invitation.
   pool: default
   # For keda: the address of Prometheus, and its job for this farm.
   prometheus: ""

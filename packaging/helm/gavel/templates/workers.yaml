@@ -8,7 +8,7 @@ spec:
   {{- if eq .Values.autoscaler.kind "none" }}
   replicas: {{ .Values.workers.replicas }}
   {{- end }}
-  # A further pod might find no node, and no place under the token.
+  # A further pod might find no node, and no place under the invitation.
   strategy:
     rollingUpdate: {maxSurge: 0, maxUnavailable: 25%}
   selector:
