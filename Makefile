@@ -151,8 +151,11 @@ PLAYS ?= mirror s3 upgrade
 machines: build ## farms of a dozen machines in network namespaces: founded, damaged, restored, upgraded (needs root)
 	@sh .ci/machines $(PLAYS)
 
+# Where Docker starts no privileged container: CHART=-workers-as-processes.
+CHART ?=
+
 chart: build ## the Helm chart: rendered, decoded with Kubernetes' types, and run in containers (needs Docker and .ci/tools); not in CI
-	$(GO) -C packaging/helm/test test -tags itest -count=1 -timeout 30m -v .
+	$(GO) -C packaging/helm/test test -tags itest -count=1 -timeout 30m -v . $(CHART)
 
 cgroup2: build ## the units, limits and probes on Debian's kernel and systemd, under QEMU (needs root); not in CI
 	$(GO) build -tags gavel_init -o bin/probe ./internal/testkit/probe/cmd

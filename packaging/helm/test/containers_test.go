@@ -112,6 +112,7 @@ func TestFarmInContainers(t *testing.T) {
 	}
 
 	// From zero.
+	c.publish(coordinators)
 	if n := r.replicas(first); n != 0 {
 		t.Errorf("an idle farm wants %d workers", n)
 	}
@@ -120,7 +121,11 @@ func TestFarmInContainers(t *testing.T) {
 	scale := func() {
 		for n := r.replicas(coordinators[1]); len(workers) < n; {
 			p := &pod{cluster: c, podName: fmt.Sprint(r.workers.Name, "-", len(workers)), spec: r.workers.Spec.Template.Spec}
-			p.create()
+			if *asProcesses {
+				p.beginProcess(&p.spec.Containers[0])
+			} else {
+				p.create()
+			}
 			p.ready()
 			workers = append(workers, p)
 		}
@@ -130,11 +135,21 @@ func TestFarmInContainers(t *testing.T) {
 	if blobs, _ := os.ReadDir(filepath.Join(objects, "farm", "blobs")); len(blobs) == 0 {
 		t.Error("the bucket has no blobs")
 	}
-	if said := workers[0].gavel("doctor"); !strings.Contains(said, "isolation  full") {
+	if *asProcesses {
+		t.Log("NOT TESTED: the workers' privileged container")
+	} else if said := workers[0].gavel("doctor"); !strings.Contains(said, "isolation  full") {
 		t.Errorf("in a worker's pod:\n%s", said)
 	}
 	if said, err := exec.Command("docker", "run", "--rm", "--pull=never", "--network=none", c.image(), "doctor").Output(); err == nil || !strings.Contains(string(said), "start the container with docker run --privileged") {
 		t.Errorf("in a container without privileges: %v\n%s", err, said)
+	}
+
+	whole := func() {
+		for _, p := range coordinators {
+			c.eventually(p.podName+" reaches the others", func() bool {
+				return !slices.ContainsFunc(coordinators, func(o *pod) bool { return o != p && p.metric(`gavel_peer_up{peer="`+o.podName+`"}`) != 1 })
+			})
+		}
 	}
 
 	// A rolling update, in which every pod gets another address.
@@ -144,7 +159,9 @@ func TestFarmInContainers(t *testing.T) {
 		c.run("after-"+p.podName, c.image(), "cluster", "prepare", "--name=idle", "--invitations=/tmp") // it only takes the free address
 		p.create()
 		p.start()
+		c.publish(coordinators)
 		p.ready()
+		whole()
 		if p.address() == before {
 			t.Errorf("%s has its old address", p.podName)
 		}
@@ -158,7 +175,9 @@ func TestFarmInContainers(t *testing.T) {
 	c.client(admin, "cluster", "remove", first.podName)
 	c.put("gavel-invitations", first.podName, c.client(admin, "cluster", "invite"))
 	first.start()
+	c.publish(coordinators)
 	first.ready()
+	whole()
 	t.Log(c.client(admin, "cluster", "status", "--wait"))
 	delivered(submit("third"), "third")
 	t.Log(c.client(requester, "audit"))

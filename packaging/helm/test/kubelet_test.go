@@ -100,27 +100,36 @@ type pod struct {
 	spec    core.PodSpec
 	dns     []string // the names that Services give it
 	id      string   // of the container that runs
+
+	process *exec.Cmd // in its place, with -workers-as-processes
+	metrics string    // the HOST:PORT of that process
 }
 
-// mount returns Docker's flags for a volume. One that the pod does not declare is its claim.
-func (p *pod) mount(m core.VolumeMount) (flags []string) {
-	source, mode := p.podName+"-"+m.Name, map[bool]string{true: "ro", false: "rw"}[m.ReadOnly]
+// source returns the directory of a volume, and the keys that the pod takes of it if not all. A volume that
+// the pod does not declare is its claim.
+func (p *pod) source(m core.VolumeMount) (dir string, items []core.KeyToPath) {
 	for _, v := range p.spec.Volumes {
 		switch {
 		case v.Name != m.Name:
 		case v.ConfigMap != nil:
-			source = v.ConfigMap.Name
+			return p.volume(v.ConfigMap.Name), v.ConfigMap.Items
 		case v.Secret != nil:
-			source = v.Secret.SecretName
-			for _, item := range v.Secret.Items {
-				flags = append(flags, fmt.Sprintf("--volume=%s/%s:%s/%s:%s", p.volume(source), item.Key, m.MountPath, item.Path, mode))
-			}
+			return p.volume(v.Secret.SecretName), v.Secret.Items
 		}
 	}
-	if flags != nil {
-		return flags
+	return p.volume(p.podName + "-" + m.Name), nil
+}
+
+// mount returns Docker's flags for a volume.
+func (p *pod) mount(m core.VolumeMount) (flags []string) {
+	dir, items := p.source(m)
+	if items == nil {
+		items = []core.KeyToPath{{}} // the whole directory
 	}
-	return []string{fmt.Sprintf("--volume=%s:%s:%s", p.volume(source), m.MountPath, mode)}
+	for _, item := range items {
+		flags = append(flags, fmt.Sprintf("--mount=type=bind,src=%s,dst=%s,readonly=%t", filepath.Join(dir, item.Key), filepath.Join(m.MountPath, item.Path), m.ReadOnly))
+	}
+	return flags
 }
 
 // begin starts one container of the pod with its arguments, variables, volumes, user and rights.
@@ -192,6 +201,10 @@ func (p *pod) terminate() {
 	if p.spec.TerminationGracePeriodSeconds != nil {
 		grace = *p.spec.TerminationGracePeriodSeconds
 	}
+	if p.process != nil {
+		p.terminateProcess(time.Duration(grace) * time.Second)
+		return
+	}
 	p.docker("stop", "-t", fmt.Sprint(grace), p.id)
 	p.ends()
 }
@@ -208,7 +221,11 @@ func (p *pod) address() string {
 // get asks the pod at a named port, and returns the answer if its status is 200.
 func (p *pod) get(port, path string) (text string, ok bool) {
 	direct := http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
-	answer, err := direct.Get(fmt.Sprintf("http://%s:%d%s", p.address(), portOf(&p.spec.Containers[0], port), path))
+	at := p.metrics
+	if p.process == nil || port != "metrics" {
+		at = fmt.Sprint(p.address(), ":", portOf(&p.spec.Containers[0], port))
+	}
+	answer, err := direct.Get("http://" + at + path)
 	if err != nil {
 		return "", false
 	}
@@ -237,10 +254,11 @@ func (p *pod) gavel(args ...string) string {
 
 func (c *cluster) eventually(what string, holds func() bool) {
 	c.t.Helper()
-	for deadline := time.Now().Add(patience); !holds(); time.Sleep(200 * time.Millisecond) {
+	began := time.Now()
+	for deadline := began.Add(patience); !holds(); time.Sleep(200 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			c.t.Fatalf("it never happens that %s", what)
 		}
 	}
-	c.t.Log(what)
+	c.t.Logf("%s, after %.1f s", what, time.Since(began).Seconds())
 }
