@@ -63,14 +63,15 @@ func (s *Server) TakeDemand(account build.ID, in *gavelv1.DemandReport) error {
 			}
 		}
 	})
-	if len(r.slots) == 0 {
-		return nil
-	}
 	d := &s.demand
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.forget(r.at)
 	own := d.reports[account]
+	if len(r.slots) == 0 {
+		delete(own, in.Source)
+		return nil
+	}
 	if _, known := own[in.Source]; !known && len(own) >= maxSources || own == nil && len(d.reports) >= maxReporting {
 		return later(codes.ResourceExhausted, "this coordinator counts the queues of %d accounts, and %d of each", maxReporting, maxSources)
 	}

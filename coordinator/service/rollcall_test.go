@@ -55,6 +55,10 @@ func TestDemandCountsForAWhile(t *testing.T) {
 	if got := f.server.SlotsWanted(t.Context()); own == 0 || got["house"] != own+42 || got["none"] != 0 {
 		t.Errorf("the pools want %v, and the build alone %d", got, own)
 	}
+	check(t, f.server.TakeDemand(keyOf("requester").id(), &gavelv1.DemandReport{Source: 1}))
+	if got := f.server.SlotsWanted(t.Context())["house"]; got != own+12 {
+		t.Errorf("after an empty report %d slots are wanted, want %d", got, own+12)
+	}
 	if now = now.Add(demandLasts); f.server.SlotsWanted(t.Context())["house"] != own {
 		t.Error("the report of a front end that has ended still counts")
 	}

@@ -67,7 +67,7 @@ func TestOperatorElsewhere(t *testing.T) {
 
 	out("keys", "new", own)
 	says(t, client.ExitDone, "is open", []string{address, admin}, "account", "open", "alice", "--key", own)
-	says(t, client.ExitUsage, "gavel keys revoke w", []string{address}, "worker", "remove", "w", "--key", own)
+	says(t, client.ExitUsage, "gavel keys revoke w", []string{address, admin}, "worker", "remove", "w", "--key", own)
 	says(t, client.ExitDone, "gavelkey1_", []string{address, admin}, "keys", "export", own)
 
 	join(nil, "--dir", second, "--listen", "127.0.0.1:0")

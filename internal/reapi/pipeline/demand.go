@@ -35,11 +35,12 @@ func (b *batcher) reportDemand(tell Demand) {
 			return
 		case <-b.crowded:
 		}
-		for retry.Pause(b.tasks.ctx, InfoFor) {
+		for told := false; retry.Pause(b.tasks.ctx, InfoFor); {
 			slots := b.slotsWanted()
-			if len(slots) == 0 {
+			if len(slots) == 0 && !told {
 				break
 			}
+			told = len(slots) > 0 // an empty report takes the last one back
 			ctx, cancel := context.WithTimeout(b.tasks.ctx, tellTimeout)
 			if err := tell(ctx, &gavelv1.DemandReport{Source: source, Slots: slots}); err != nil {
 				b.log.Debug("the farm was not told what waits", "why", err) // one of an earlier release does not listen
