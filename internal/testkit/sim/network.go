@@ -88,6 +88,12 @@ func (n *network) travel(l link) time.Duration {
 // once, and cannot dial again. Others get an error too, but of a host without power they hear
 // nothing until it returns.
 func (n *network) crash(host string, power bool) {
+	failing := map[*end]error{}
+	defer func() { // without the lock, which a reader takes while it holds its stream's
+		for e, err := range failing {
+			e.fail(err)
+		}
+	}()
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.crashes[host]++
@@ -102,10 +108,10 @@ func (n *network) crash(host string, power bool) {
 			continue
 		}
 		e.silent.Store(power)
-		e.fail(net.ErrClosed)
+		failing[e] = net.ErrClosed
 		delete(n.ends, e)
 		if !power {
-			e.peer.fail(syscall.ECONNRESET)
+			failing[e.peer] = syscall.ECONNRESET
 			delete(n.ends, e.peer)
 		}
 	}
