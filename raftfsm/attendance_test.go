@@ -238,6 +238,7 @@ func TestBuildsAwaitWorkers(t *testing.T) {
 	f.refused(build.CodePlatform, submit(func(*build.Terms) {}))
 	v := f.reusable(0, 3, 0)
 	f.refused(build.CodePlatform, submit(func(t *build.Terms) { t.Validators = 3 }))
+	f.must(f.workerJoins(0, v, nil)) // it has a place, and has not registered yet
 	id := f.submit(0, f.terms(build.LaneHouse))
 	f.comes(0, v)
 	f.refused(build.CodePlatform, submit(func(t *build.Terms) { t.Platform = "sha256:none" }))

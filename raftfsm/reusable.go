@@ -129,18 +129,18 @@ func (at *attendance) outlook(pool *build.Pool, valid func(ID, *build.JoinInvita
 		return nil
 	}
 	return func() build.Outlook {
-		o := build.Outlook{Empty: true}
+		o, registered := build.Outlook{Empty: true}, map[ID]int{} // by invitation; one that has only joined is still to come
 		for _, w := range at.participants.serving(pool) {
 			if p := at.of(w.ID); !p.Expired && !at.keyrings.revoked(w.ID) {
-				if o.Empty = false; at.away[w.ID] && !p.Drains && !p.Held {
+				registered[p.Invitation]++
+				if o.Empty = false; (at.away[w.ID] || w.Absent && p.Invitation != ID{}) && !p.Drains && !p.Held {
 					o.Away = append(o.Away, w)
 				}
 			}
 		}
 		for id, r := range at.reusable { // places are only counted
 			if v := &r.Invitation; valid(id, v) && (v.Pool == pool.Name || v.Pool == pool.Shares) && pool.TakesOperator(v.Operator) {
-				all, _ := at.workersOf(id)
-				o.Places = append(o.Places, build.Places{Operator: v.Operator, Free: max(0, int(r.AtOnce)-all)})
+				o.Places = append(o.Places, build.Places{Operator: v.Operator, Free: max(0, int(r.AtOnce)-registered[id])})
 				o.WaitMillis = max(o.WaitMillis, r.WaitMillis)
 			}
 		}
