@@ -55,7 +55,7 @@ RELEASE = $(if $(VERSION),-X gavel/cmd/gavel/cli.release=$(VERSION:v%=%))
 PREFIX ?= /usr/local
 ZSHDIR ?= $(PREFIX)/share/zsh/site-functions
 
-.PHONY: build checker clients cross install dist installed compiling gavel-verify demo test sim sim-money lineage adversary itest machines probe check cover-reapi race long bench bench-builds bench-reapi profile-reapi pictures proto fuzz clean FORCE
+.PHONY: build checker clients cross install dist installed compiling gavel-verify demo test sim sim-money lineage churn adversary itest machines chaos chart cgroup2 probe check cover-reapi race long bench bench-builds bench-reapi profile-reapi pictures proto fuzz clean FORCE
 
 build: $(INIT) checker ## the one binary, with PID 1 of its sandboxes and the checker for browsers inside
 	$(GO) build -tags gavel_init -ldflags "$(LDFLAGS) $(RELEASE)" -o bin/gavel ./cmd/gavel
@@ -128,6 +128,15 @@ sim-money: ## 1,000 kills and replays at each step of deposits, transfers and pa
 lineage: $(INIT) ## Bazel runs 2,000 actions; a program of 1,000 is proved and one of 200 confirmed; KEEP=DIR keeps the proof
 	GAVEL_TEST_WHOLE=1 $(GO) test $(TAGS) -vet=off -count=1 -timeout 0 ./internal/e2e/bazel -v -run TestFromAProgramToItsSources -args -keep-proof "$(if $(KEEP),$(abspath $(KEEP)))"
 
+# Workers of make churn: in the simulator, as processes, and at one time.
+SIMULATED ?= 10000
+PROCESSES ?= 600
+AT_ONCE   ?= 50
+
+churn: ## workers come and go while builds run; it measures waits, so it needs a quiet machine
+	$(GO) test -tags itest -vet=off -count=1 -timeout 0 ./internal/testkit/sim -v -run TestChurn -args -workers $(SIMULATED) -at-once $(AT_ONCE)
+	$(GO) test -tags itest -vet=off -count=1 -timeout 0 ./internal/e2e/elastic -v -run TestChurn -args -quiet -workers $(PROCESSES) -at-once $(AT_ONCE)
+
 # How long make adversary searches, and what else gavel lab attack is told: ATTACK='--lane spot --colluders 3'.
 SEARCH ?= 5m
 ATTACK ?=
@@ -144,6 +153,22 @@ PLAYS ?= mirror s3 upgrade
 
 machines: build ## farms of a dozen machines in network namespaces: founded, damaged, restored, upgraded (needs root)
 	@sh .ci/machines $(PLAYS)
+
+# Where Docker starts no privileged container: CHART=-workers-as-processes.
+CHART ?=
+
+chart: build ## the Helm chart: rendered, decoded with Kubernetes' types, and run in containers (needs Docker and .ci/tools); not in CI
+	$(GO) -C packaging/helm/test test -tags itest -count=1 -timeout 30m -v . $(CHART)
+
+cgroup2: build ## the units, limits and probes on Debian's kernel and systemd, under QEMU (needs root); not in CI
+	$(GO) build -tags gavel_init -o bin/probe ./internal/testkit/probe/cmd
+	$(GO) build -o bin/probe-inside ./internal/testkit/probe/inside
+	@sh .ci/cgroup2
+
+ROUNDS ?= 3
+
+chaos: build ## leader, follower and worker, each with eight faults, under a checked load; CELLS=leader:disk-hung for one (needs root)
+	ROUNDS=$(ROUNDS) testdata/machines/chaos.sh bin/gavel $(CELLS)
 
 gavel-verify: checker ## the small program that checks bundles and logs, built from verify/ alone
 	$(GO) build -o bin/gavel-verify ./verify/cmd/gavel-verify
@@ -168,7 +193,7 @@ race: ## the packages with concurrency, under the race detector (needs a C compi
 
 long: ## every long test whole, every probe and whole farms under the race detector: hours
 	$(MAKE) test itest race WHOLE=1
-	$(MAKE) probe dist machines PLAYS="mirror s3 upgrade compose"
+	$(MAKE) probe chart dist machines PLAYS="mirror s3 upgrade compose"
 
 # Package, pattern and runs; a few minutes in all. What is not listed promises nothing.
 BENCHES = raftfsm:Apply:5x raftfsm:Batch:3x raftfsm:Growth:10x raftfsm/auction:Standing:50x raftfsm/draw:Domains:2000x raftfsm/beacon:.:0.3s verify/attest:Bundle:0.3s verify/audit:Audit:3x internal/lineage/check:Check:10x verify/tlog:Append:100x cas/disk:Put:0.3s cas/inputs:Warm:10x coordinator/window:Page:15x internal/lineage/index:Recall:300x \

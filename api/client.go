@@ -57,6 +57,9 @@ type Options struct {
 	Rosters build.Rosters
 	// Remember, unless nil, is called with all changes of members whenever there are more.
 	Remember func(build.Rosters)
+	// Recoveries, unless nil, returns the ids of the recoveries that the caller accepts. The client refuses a
+	// farm with another one that is not in Rosters, with a *build.UnacceptedError. It asks anew each time.
+	Recoveries func() []build.ID
 }
 
 // Client speaks to one cluster through any of its coordinators. It is safe for
@@ -68,7 +71,8 @@ type Client struct {
 	readGenesis func([]byte) ([32]byte, [][]byte, error) // nil: servers need not show who they are
 	remembered  build.Rosters                            // unchecked
 	remember    func(build.Rosters)
-	unfollow    func() // ends follow and waits for it; nil if it does not run
+	recoveries  func() []build.ID
+	unfollow    func() // ends watch and follow and waits for them; nil if they do not run
 
 	adopting sync.Mutex // held while rosters are added
 
@@ -93,7 +97,7 @@ func Dial(ctx context.Context, o Options) (*Client, error) {
 	if o.ReadGenesis != nil && o.Cluster == [32]byte{} {
 		return nil, errors.New("a genesis can only be checked against a cluster's id: set Cluster")
 	}
-	c := &Client{signer: o.Signer, cluster: o.Cluster, readGenesis: o.ReadGenesis, remembered: o.Rosters, remember: o.Remember}
+	c := &Client{signer: o.Signer, cluster: o.Cluster, readGenesis: o.ReadGenesis, remembered: o.Rosters, remember: o.Remember, recoveries: o.Recoveries}
 	c.conn = newFailover(append([]string(nil), o.Endpoints...), o.Patience, o.Dial, c.greet)
 	c.conn.secure = o.Secure || o.ReadGenesis != nil
 	c.farm = gavelv1.NewFarmClient(c.conn)
@@ -107,12 +111,13 @@ func Dial(ctx context.Context, o Options) (*Client, error) {
 	if c.signer != nil {
 		c.conn.authenticate(NewCredentials(c.Cluster(), AudienceFarm, c.signer))
 	}
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	var following sync.WaitGroup
+	following.Go(func() { c.conn.watch(ctx) })
 	if o.Follow {
-		ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
-		var following sync.WaitGroup
 		following.Go(func() { c.follow(ctx) })
-		c.unfollow = func() { cancel(); following.Wait() }
 	}
+	c.unfollow = func() { cancel(); following.Wait() }
 	return c, nil
 }
 
@@ -185,7 +190,7 @@ func (c *Client) Info(ctx context.Context) (*gavelv1.InfoResponse, error) {
 
 // asking is the error of an Info that failed.
 func asking(err error) error {
-	if errors.Is(err, ErrStranger) {
+	if errors.Is(err, ErrStranger) || Unaccepted(err) {
 		return err
 	}
 	return fmt.Errorf("asking the farm for its particulars: %w", err)

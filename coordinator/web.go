@@ -68,11 +68,6 @@ func (n *node) openWindow() {
 		Made:   n.lineage.Made,
 
 		Certificate: n.encryption.certificate.Certificate[0],
-		Behind: func() error {
-			if n.catchUp.reached.Load() {
-				return nil
-			}
-			return n.catchUp.behind()
-		},
+		Behind:      n.catchUp.refusal,
 	}))
 }

@@ -14,9 +14,13 @@ import (
 type Host struct {
 	// Reopen makes the node open its log file again, for each value.
 	Reopen <-chan struct{}
+	// Leave is closed when a worker should end its builds, say goodbye and stop.
+	Leave <-chan struct{}
 	// Tell is called at each change of the node's condition, with a sentence for people. It
 	// must return soon.
 	Tell func(c Condition, sentence string)
+	// Version is the program's version, which the node's metrics show.
+	Version string
 }
 
 // Condition is how far a node is.

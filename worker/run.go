@@ -2,6 +2,7 @@ package worker
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -28,9 +29,10 @@ import (
 )
 
 // Run runs a worker until ctx ends, and then returns nil. Running commands are then killed,
-// and the next Run in the same directory starts them again. While no coordinator answers,
-// Run waits. It returns an error if the configuration, the machine or the farm makes work
-// impossible.
+// and the next Run in the same directory starts them again. After c.Host.Leave it ends its builds
+// first, within its grace time. While no coordinator answers, Run waits. It returns an error if
+// the configuration, the machine or the farm makes work impossible, or if another process
+// starts with its key.
 func Run(ctx context.Context, c Config) error {
 	return RunWith(ctx, c, nil)
 }
@@ -79,7 +81,18 @@ func RunWith(ctx context.Context, c Config, replace func(*Parts) error) (err err
 		return err
 	}
 	closers = append(closers, stop)
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	opened := make(chan struct{})
+	go func() {
+		select {
+		case <-c.Host.Leave: // it has nothing to drain yet
+			cancel()
+		case <-opened:
+		}
+	}()
 	w, err := open(ctx, c, log, progress, counts, replace, &closers)
+	close(opened)
 	if err != nil {
 		if ctx.Err() != nil {
 			return nil
@@ -87,7 +100,16 @@ func RunWith(ctx context.Context, c Config, replace func(*Parts) error) (err err
 		log.Error("cannot work", "why", err)
 		return err
 	}
+	ended := make(chan error, 1)
+	go func() {
+		ended <- w.attend(ctx)
+		cancel()
+	}()
 	w.loop(ctx)
+	if err := <-ended; err != nil {
+		log.Error("cannot work", "why", err)
+		return err
+	}
 	log.Info("stopped")
 	return nil
 }
@@ -142,8 +164,9 @@ func open(ctx context.Context, c Config, log *slog.Logger, progress *daemon.Prog
 	}
 	w := &worker{
 		config: c, key: signer.Public, runner: timed{runner, counts}, images: images, records: rs, log: log, wake: make(chan struct{}, 1),
-		progress: progress, metrics: counts,
+		progress: progress, metrics: counts, attendance: attendance{ends: make(chan error, 1)},
 	}
+	_, _ = rand.Read(w.attendance.process[:]) // never fails
 	closeToolbox, err := w.openToolbox(ctx, runner)
 	if *closers = append(*closers, closeToolbox); err != nil {
 		return nil, err
@@ -226,8 +249,9 @@ func (w *worker) connect(farm build.ID, rs records, from blobs, to Farm, lodge l
 	case c.PricePerSecond != nil:
 		price = secondPrice(*c.PricePerSecond)
 	}
+	w.disk.Dir, w.disk.Spare = c.Dir, diskSpareBytes
 	w.cluster = p.Farm
-	w.uploader = &deliverer{cluster: p.Farm, stateDB: rs, blobs: from, kept: w.kept, slots: newSlots(uploadsAtOnce), log: w.log}
+	w.uploader = &deliverer{cluster: p.Farm, disk: &w.disk, stateDB: rs, blobs: from, kept: w.kept, slots: newSlots(uploadsAtOnce), log: w.log}
 	w.duties = newDuties(w.log, w.nudge)
 	w.bidder = &bidder{
 		standing: standing{action: (*escrow.Credits)(c.Ask), second: (*escrow.Credits)(c.AskPerSecond), rate: c.rate(), capacity: c.AskCapacity, slots: c.Slots},
@@ -237,7 +261,7 @@ func (w *worker) connect(farm build.ID, rs records, from blobs, to Farm, lodge l
 		class:   func() string { return w.toolbox.look().class(w.rules()) },
 	}
 	w.workshop = &workshop{
-		id: id, farm: farm, cluster: p.Farm, stateDB: rs, executor: p.Executor, blobs: from, attester: a, classes: w, lodge: lodge,
+		id: id, farm: farm, cluster: p.Farm, disk: &w.disk, stateDB: rs, executor: p.Executor, blobs: from, attester: a, classes: w, lodge: lodge,
 		estimates: estimator{rs}, slots: newSlots(c.Slots), neighbours: beside, kept: w.kept, answers: newAnswers(), log: w.log,
 		logs: newLogStore(filepath.Join(c.Dir, "logs"), p.Farm, w.log), metrics: w.metrics,
 	}

@@ -12,6 +12,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/daemon"
+	"gavel/internal/diskprobe"
 	"gavel/internal/retry"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -37,8 +38,11 @@ type worker struct {
 	log      *slog.Logger
 	progress *daemon.Progress
 	metrics  metrics
+	disk     diskprobe.Probe
 
-	deferred deferrals // by loop
+	deferred   deferrals // by loop
+	attendance attendance
+	recovery   [96]byte // the group key of the farm's newest recovery; by follow
 
 	wake   chan struct{}                       // holds a token when loop has something to do
 	latest atomic.Pointer[gavelv1.Assignments] // the newest by farm time
@@ -78,6 +82,7 @@ func (w *worker) loop(ctx context.Context) {
 	var background sync.WaitGroup
 	background.Go(func() { w.follow(ctx) })
 	background.Go(func() { w.watchRoots(ctx) })
+	background.Go(func() { w.watchDisk(ctx) })
 	background.Go(func() { w.toolbox.watch(ctx) })
 	background.Go(func() { w.toolbox.walk(ctx) })
 	background.Go(func() { w.housekeep(ctx) })
@@ -111,9 +116,7 @@ func (w *worker) follow(ctx context.Context) {
 				break
 			}
 			w.connected.Store(true)
-			if told, _ := w.hasTold(); told != 0 {
-				w.progress.Set(daemon.Ready, takesBuilds)
-			}
+			w.showReady()
 			w.hear(a)
 		}
 		w.connected.Store(false)
@@ -128,7 +131,7 @@ func (w *worker) follow(ctx context.Context) {
 // present list, because a coordinator that lags behind may not know of recent assignments
 // yet.
 func (w *worker) hear(a *gavelv1.Assignments) {
-	if have := w.latest.Load(); have != nil && a.FarmMillis < have.FarmMillis {
+	if have := w.latest.Load(); !w.recovered() && have != nil && a.FarmMillis < have.FarmMillis {
 		w.log.Info("old assignments passed over", "farm_ms", a.FarmMillis, "have_ms", have.FarmMillis)
 		return
 	}
@@ -164,6 +167,7 @@ func (w *worker) asked(a *gavelv1.Assignments) []duty {
 	if a.Direct && w.direct != nil {
 		ds = append(ds, duty{key: dutyKey{kind: dutyDirect}, run: w.direct.run})
 	}
+	ds = w.askedAttendance(ds, a)
 	ds = w.askedAssignments(ds, a)
 	ds = w.askedBids(ds, a)
 	ds = w.askedAsks(ds, a)
@@ -193,7 +197,7 @@ func (w *worker) askedBids(ds []duty, a *gavelv1.Assignments) []duty {
 			w.log.Error("ill-formed auction", "why", err)
 			continue
 		}
-		if !m.Committed {
+		if !m.Committed && !w.attendance.leaving.Load() {
 			ds = append(ds, duty{key: dutyKey{dutyBid, c.auction}, once: true, run: func(ctx context.Context) error { return w.bidder.bid(ctx, c) }})
 		}
 	}
@@ -272,6 +276,9 @@ func (w *worker) hasTold() (told, offer uint64) {
 
 // hello tells the farm that the worker is there and which platforms it offers.
 func (w *worker) hello(ctx context.Context) error {
+	if err := w.disk.Hung(diskHungLimit); err != nil {
+		return fmt.Errorf("%w until the disk works: %w", errWaits, err)
+	}
 	platforms, offer := w.offered()
 	m := &build.Update{Platforms: platforms, MinFee: escrow.Credits(w.config.MinFee), Draining: w.latest.Load().Draining}
 	if _, err := w.cluster.Do(ctx, build.TypeUpdate, m); err != nil {
@@ -306,7 +313,9 @@ func (w *worker) readRoots(ctx context.Context) error {
 	if w.images != nil {
 		roots = append(roots, build.PlatformImages)
 	}
-	slices.Sort(roots)
+	if slices.Sort(roots); w.disk.Failure() != nil {
+		roots = nil
+	}
 	if len(roots) > build.MaxPlatforms {
 		w.log.Warn("more roots than a worker can offer; the first are offered", "roots", len(roots), "offered", build.MaxPlatforms)
 		roots = roots[:build.MaxPlatforms]

@@ -178,9 +178,7 @@ func (s *Server) Workers(ctx context.Context, _ *gavelv1.WorkersRequest) (*gavel
 			if n, last := st.OutvotedShifts(w.ID); n > 0 {
 				shown.OutvotedShifts, shown.LastOutvotedShift = n, raw(last)
 			}
-			if st.KeyRevoked(w.ID) { // it cannot remove itself, so it is shown as removed
-				shown.Platforms, shown.Draining = nil, true
-			}
+			showPresence(st, w, shown)
 			out.Workers = append(out.Workers, shown)
 		}
 		showKinds(st, out.Workers)
@@ -246,6 +244,9 @@ func (s *Server) ownStatus() *gavelv1.NodeStatus {
 	out := &gavelv1.NodeStatus{Name: s.Name, State: c.State, Index: index, StateHash: hash[:], Term: c.Term, Leader: c.Leader.Name, Address: s.Address, Id: raw(s.id)}
 	out.StoreTrouble, out.StoreBehind = s.aboutStore(StoreHealth.Trouble), s.Behind != nil && s.Behind()
 	s.FSM.Read(func(st *raftfsm.State) { out.FarmMillis = st.Now() })
+	if s.Faults != nil {
+		out.Faults, out.StateDiffers = s.Faults()
+	}
 	if s.Changing != nil {
 		out.Changing = s.Changing()
 	}

@@ -17,13 +17,18 @@ func (s *Server) Pools(ctx context.Context, r *gavelv1.PoolsRequest) (*gavelv1.P
 	if _, err := s.Caller(ctx); err != nil {
 		return nil, err
 	}
+	var wanted map[string]uint64
+	if r.SlotsWanted {
+		wanted = s.SlotsWanted(ctx)
+	}
 	out := &gavelv1.PoolsResponse{}
 	older := !build.Rules(r.ReadsRules).Has(build.RuleRates)
 	s.FSM.Read(func(st *raftfsm.State) {
 		out.FarmMillis = st.Now()
 		for _, p := range st.Pools() {
 			if (r.Name == "" || r.Name == p.Name) && (p.Lane != build.LaneRate || !older) {
-				out.Pools = append(out.Pools, showMarket(st, p, older))
+				v := showMarket(st, p, older)
+				v.SlotsWanted, out.Pools = wanted[p.Name], append(out.Pools, v)
 			}
 		}
 	})

@@ -85,9 +85,10 @@ type Config struct {
 	Archive   Archive
 	Peers     []Peer // of a cluster that never changes; unused if Members is set
 	Members   *members.Set
-	Seats     func() []consensus.Seat // Raft's configuration; may be nil
-	Changing  func() string           // what a change of members waits for; may be nil
-	Behind    func() bool             // see NodeStatus.StoreBehind; may be nil
+	Seats     func() []consensus.Seat                  // Raft's configuration; may be nil
+	Changing  func() string                            // what a change of members waits for; may be nil
+	Behind    func() bool                              // see NodeStatus.StoreBehind; may be nil
+	Faults    func() (all []string, stateDiffers bool) // see NodeStatus; may be nil
 	Blobs     *Blobs
 	Names     *names.Table   // of blobs by BLAKE3
 	Hits      *runstore.Hits // what CI jobs got from the caches; may be nil
@@ -114,6 +115,8 @@ type Server struct {
 	greetings *greetings    // nil if the key is in a file
 	checks    chan struct{} // bounds how many submissions are checked at once
 	issuers   *issuers.Checker
+	connected *connections
+	demand    demand
 	bazel     invocationStore
 	finding   sync.Once // makes finder
 	finder    *farmimages.Finder
@@ -125,6 +128,7 @@ func New(c Config) *Server {
 	s := &Server{
 		Config: c, id: build.AccountID(c.Signer.PublicPKIX()), now: time.Now, checks: make(chan struct{}, submissions), issuers: new(issuers.Checker),
 		pending: newGate("calls", maxPending, maxPendingAll), streams: newGate("streams", maxStreams, maxStreamsAll),
+		connected: newConnections(), demand: demand{reports: map[build.ID]map[uint64]report{}},
 	}
 	if c.Blobs != nil {
 		s.Runs.Kept = c.Blobs.store.Kept
@@ -140,6 +144,7 @@ func New(c Config) *Server {
 func (s *Server) Register(g grpc.ServiceRegistrar) {
 	gavelv1.RegisterHistoryServer(g, history{Server: s})
 	gavelv1.RegisterFarmServer(g, s)
+	gavelv1.RegisterDemandServer(g, demandServer{server: s})
 	gavelv1.RegisterBooksServer(g, booksServer{Server: s})
 	gavelv1.RegisterInvocationsServer(g, invocations{Server: s})
 	gavelv1.RegisterJobsServer(g, &jobs{Server: s})

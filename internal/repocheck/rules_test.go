@@ -34,7 +34,7 @@ var rooms = []room{
 	// and the mapping of REAPI actions serve requesters and workers alike.
 	{"api", append([]string{"internal/cirun", "internal/assured", "cas", "verify/attest"}, pureLeaves...), append([]string{"github.com/bazelbuild/remote-apis"}, protocol...)},
 	// What a program does with a farm; it knows neither coordinator nor worker.
-	{"api/client", append([]string{"internal/sizing", "internal/tokens/logkey", "internal/annex", "internal/ociimage", "internal/assured", "api", "cas", "verify", "raftfsm", "sandbox"}, leaves...), append([]string{"github.com/opencontainers/go-digest", "golang.org/x/sys"}, protocol...)},
+	{"api/client", append([]string{"internal/recoveries", "internal/sizing", "internal/tokens/logkey", "internal/annex", "internal/ociimage", "internal/assured", "api", "cas", "verify", "raftfsm", "sandbox"}, leaves...), append([]string{"github.com/opencontainers/go-digest", "golang.org/x/sys"}, protocol...)},
 	{"api/client/upload", append([]string{"api", "cas", "verify", "sandbox", "internal/gitconfig"}, leaves...), nil},
 	{"internal/gitconfig", []string{"verify/typed"}, []string{"github.com/go-git/gcfg"}},
 	{"api/execution", append([]string{"internal/reapi", "api", "cas"}, pureLeaves...), reapi},
@@ -80,6 +80,7 @@ var rooms = []room{
 	{"internal/cirun", pureLeaves, nil},
 	{"internal/cirun/runstore", []string{"internal/cirun", "raftfsm", "cas", "coordinator/mirror"}, nil},
 	{"internal/toolstamp", nil, []string{"golang.org/x/sys"}},
+	{"internal/diskprobe", nil, []string{"golang.org/x/sys"}},
 	{"internal/assured", append([]string{"api/gavel", "cas"}, pureLeaves...), protocol},
 	{"internal/lineage/walk", append([]string{"internal/lineage", "verify/attest"}, pureLeaves...), nil},
 	{"internal/lineage/index", []string{"internal", "coordinator/members", "coordinator/publish", "coordinator/retention", "coordinator/service", "raftfsm", "api", "cas", "verify"}, append([]string{"go.etcd.io/bbolt"}, protocol...)},
@@ -93,6 +94,9 @@ var rooms = []room{
 	{"internal/format", nil, nil},
 	{"internal/poolsize", []string{"api/gavel", "api/words", "raftfsm/build"}, nil},
 	{"internal/retry", nil, nil},
+	{"internal/recoveries", nil, nil},
+	{"internal/backup", []string{"internal/format"}, nil},
+	{"internal/recovery", []string{"internal/backup", "internal/format", "coordinator", "raftfsm", "api", "verify/keys"}, nil},
 	{"internal/poolwords", []string{"api/words", "raftfsm/build", "raftfsm/escrow"}, nil},
 	{"internal/quantity", nil, nil},
 	{"internal/durable", nil, nil},
@@ -105,7 +109,7 @@ var rooms = []room{
 	{"internal/localuser", nil, []string{"golang.org/x/sys", "google.golang.org/grpc"}},
 	{"raftfsm/build", pureLeaves[:5], nil},
 	{"coordinator", []string{"raftfsm", "api", "cas", "daemon", "internal", "verify"}, anything},
-	{"worker", append([]string{"internal/annex", "internal/salted", "internal/toolstamp", "sandbox", "verify", "cas", "api", "daemon", "internal/format", "internal/watch"}, pureLeaves...), anything},
+	{"worker", append([]string{"internal/annex", "internal/salted", "internal/toolstamp", "internal/diskprobe", "sandbox", "verify", "cas", "api", "daemon", "internal/format", "internal/watch"}, pureLeaves...), anything},
 	// What both of them are as processes; it knows no farm.
 	{"daemon", []string{"internal/watch", "daemon/metrics"}, []string{"golang.org/x/sys"}},
 	{"daemon/metrics", []string{"internal/watch"}, []string{"github.com/prometheus/client_golang"}},
@@ -135,7 +139,7 @@ var rooms = []room{
 	{"verify/dossier", append([]string{"raftfsm", "verify"}, leaves...), nil},
 	{"verify/audit", append([]string{"raftfsm", "internal/format", "verify"}, leaves...), nil},
 	// The small program is all of verify/ and the state machine, and nothing else.
-	{"verify/cmd", append([]string{"internal/lineage", "raftfsm", "verify"}, leaves...), nil},
+	{"verify/cmd", append([]string{"internal/lineage", "internal/recoveries", "raftfsm", "verify"}, leaves...), nil},
 	// It looks into archives; what verifies a bundle does not need to.
 	{"verify/diff", append([]string{"verify", "internal/xz"}, leaves...), []string{"github.com/klauspost/compress"}},
 	{"lab", leaves, anything},
@@ -172,6 +176,7 @@ var rooms = []room{
 	// Only tests are here: of whole farms, and of the repository.
 	{"internal/e2e", nil, nil},
 	{"internal/repocheck", nil, nil},
+	{"packaging/helm/test", nil, nil},
 	// The kits' old places, which hold their old names alone.
 	{"sandbox/sandboxtest", []string{"sandbox", "internal/testkit"}, nil},
 	{"sandbox/container/containertest", []string{"sandbox", "internal/testkit"}, nil},

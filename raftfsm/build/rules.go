@@ -30,7 +30,7 @@ const (
 
 // assuredDraft is the draft of RulesAssured. Each amendment before their release raises it, so that two
 // binaries which differ cannot both sign or store "rules 9".
-const assuredDraft = 7
+const assuredDraft = 8
 
 // Rule is one rule of the market. Its value is the version that brought it. Code asks for a rule by
 // its name, with [Rules.Has], and only this file compares versions.
@@ -135,6 +135,11 @@ const (
 
 	RuleLeaseDeposits = Rule(RulesAssured) // a lease may be paid by a deposit that returns
 	RuleResale        = Rule(RulesAssured) // leases and tickets can be sold on
+
+	RuleAttendance         = Rule(RulesAssured) // workers say goodbye or miss a roll call, their records expire, and an invitation may be reusable
+	RuleBuildsAwaitWorkers = Rule(RulesAssured) // a pool with too few workers takes a build if enough may come
+	RuleNewcomersValidate  = Rule(RulesAssured) // in a private pool a worker that came later validates if no drawn name is left
+	RuleRecovery           = Rule(RulesAssured) // the admin may let one coordinator go on without the others
 )
 
 // Has reports whether a version has a rule.

@@ -13,6 +13,7 @@ import (
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/proving"
+	"gavel/internal/recoveries"
 	"gavel/verify/dossier"
 )
 
@@ -97,6 +98,7 @@ Exit status:
 			return cli.Wants("BUNDLE", "FILE")(c, args)
 		},
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
+			s.request.Recoveries = append(s.request.Recoveries, recoveries.Accepted()...)
 			if len(args) == 1 {
 				return s.verifyFile(ctx, c, args[0])
 			}
@@ -104,6 +106,7 @@ Exit status:
 				return cli.Usage("--proof takes the place of BUNDLE: gavel verify FILE --proof PROOF")
 			}
 			s.request.Bundle, s.request.File = args[0], args[1]
+			s.invoice.log.Recoveries = s.request.Recoveries
 			if v, err := readInvoice(c, args[0]); err != nil {
 				return err
 			} else if v != nil {
@@ -141,6 +144,7 @@ Exit status:
 	f.IntVar(&s.request.Quorum, "witness-quorum", 0, "how many of these witnesses must have signed the checkpoint")
 	f.StringVar(&s.further.open, "open", "", "for a builder's attestation: show and prove the command that was withheld, with the requester's `FILE` withheld.json")
 	f.StringVar(&s.further.source, "source", "", "compare the inputs with the commit of a local `CLONE`: the one that it has checked out, or that a builder's attestation names")
+	f.Var(recoveries.Flag{IDs: &s.request.Recoveries}, "recovery", recoveries.FlagUsage)
 	s.invoice.flags(f)
 	f.BoolVar(&s.asJSON, "json", false, "print JSON")
 	return c

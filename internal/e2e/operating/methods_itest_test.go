@@ -44,14 +44,17 @@ var served = map[string]string{
 
 	"Tokens": anyKey, // the caller's own, and the coordinator's certificate
 
+	"Demand": anyKey, // it counts only for an account with a build under way
+
 	"Farm.Work": anyKey, // the caller's own assignments
 
 	"Farm.AppendLog": "builder", "Farm.Deliver": "builder", "Farm.DeliverEarly": "builder",
 	"Farm.ReadLog": "owner", "Farm.Attestations": "owner coordinator", "Farm.Rename": accounts,
 	"Farm.PutImage": uploaders, "Farm.RemoveImage": uploaders, "Farm.CollectImages": uploaders, "Farm.Images": anyKey,
 	"Registries.Resolve": uploaders, "Registries.Allowed": uploaders, "Registries.Allow": "admin",
-	"Node": "coordinator", "Mirror": "coordinator", "Membership": "coordinator",
+	"Node": "coordinator", "Mirror": "coordinator", "Vitals": "coordinator", "Membership": "coordinator",
 	"Membership.Welcome": nobody, // but a coordinator that is joining
+	"Membership.Backup":  "coordinator admin",
 
 	"History.Rosters": everybody, "History.Published": accounts,
 	"Jobs.Rules": "admin", "Jobs.Reserved": nobody, "Jobs.Exchange": nobody, // but a job with an OpenID token

@@ -25,6 +25,8 @@ type weather struct {
 // behave as TCP's do: nothing is lost, doubled or swapped, but what is sent over a cut link
 // waits, and a host that crashed resets its connections or says nothing at all.
 type network struct {
+	closed sync.Map // addresses whose ports refuse connections
+
 	mu        sync.Mutex // guards what follows
 	random    *rand.Rand
 	links     map[link]weather
@@ -86,6 +88,12 @@ func (n *network) travel(l link) time.Duration {
 // once, and cannot dial again. Others get an error too, but of a host without power they hear
 // nothing until it returns.
 func (n *network) crash(host string, power bool) {
+	failing := map[*end]error{}
+	defer func() { // without the lock, which a reader takes while it holds its stream's
+		for e, err := range failing {
+			e.fail(err)
+		}
+	}()
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.crashes[host]++
@@ -100,10 +108,10 @@ func (n *network) crash(host string, power bool) {
 			continue
 		}
 		e.silent.Store(power)
-		e.fail(net.ErrClosed)
+		failing[e] = net.ErrClosed
 		delete(n.ends, e)
 		if !power {
-			e.peer.fail(syscall.ECONNRESET)
+			failing[e.peer] = syscall.ECONNRESET
 			delete(n.ends, e.peer)
 		}
 	}
@@ -238,7 +246,7 @@ func (n *network) dial(ctx context.Context, from string, crashes int, address st
 		return failed(net.ErrClosed)
 	}
 	l := n.listeners[address]
-	if l == nil || n.over {
+	if _, closed := n.closed.Load(address); l == nil || n.over || closed {
 		return failed(syscall.ECONNREFUSED)
 	}
 	n.ports++

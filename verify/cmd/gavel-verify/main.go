@@ -24,6 +24,7 @@ import (
 	"strings"
 	"syscall"
 
+	"gavel/internal/recoveries"
 	"gavel/verify/audit"
 	"gavel/verify/dossier"
 	"gavel/verify/page"
@@ -135,6 +136,7 @@ func parse(f *flag.FlagSet, args []string) (err error) {
 
 // demands defines the flags that say what the reader trusts and demands. where is the place of the farm's own files.
 func demands(f *flag.FlagSet, r *dossier.Request, where string) {
+	r.Recoveries = recoveries.Accepted()
 	f.BoolVar(&r.Strict, "strict", false, "pass only a file that others built again, of a command that succeeded")
 	f.StringVar(&r.Cluster, "cluster", "", "the farm's `ID` in hex: the genesis must have it")
 	f.StringVar(&r.Genesis, "genesis", "", "the farm's genesis `FILE` (default: the one "+where+", taken as given)")
@@ -142,6 +144,7 @@ func demands(f *flag.FlagSet, r *dossier.Request, where string) {
 	f.StringVar(&r.Status, "status", "", "a recent status list, `FILE`, that you have from the farm itself (default: the one "+where+")")
 	f.StringVar(&r.Policy, "policy", "", "a `FILE` of demands that must all be kept")
 	f.StringVar(&r.AsOf, "as-of", "", "what stood on `DATE`: 2026-01-31, at its end in UTC, or RFC 3339")
+	f.Var(recoveries.Flag{IDs: &r.Recoveries}, "recovery", recoveries.FlagUsage)
 	f.Var((*list)(&r.Witnesses), "witness", "a witness of the log as `NAME=KEY`, its public key in PEM; repeat it")
 	f.IntVar(&r.Quorum, "witness-quorum", 0, "how many witnesses must have cosigned the checkpoint")
 }
@@ -180,13 +183,14 @@ type headed struct {
 func (h headed) String() string { return fmt.Sprintf("%s: %s\n%s", h.Headline(), h.file, h.Report) }
 
 func auditing(ctx context.Context, args []string, stderr io.Writer, live bool) (fmt.Stringer, bool, bool, error) {
-	r := audit.Request{Out: stderr, Live: live}
+	r := audit.Request{Out: stderr, Live: live, Recoveries: recoveries.Accepted()}
 	var since, receipts list
 	f := flags("audit", "[flags] --dir DIR | --url URL", stderr)
 	f.StringVar(&r.Dir, "dir", "", "a copy of a log in `DIR`, in which every file must be accounted for")
 	f.StringVar(&r.URL, "url", "", "the `URL` of a served log")
 	f.StringVar(&r.Cluster, "cluster", "", "the cluster's `ID` that you trust, in hex")
 	f.StringVar(&r.Genesis, "genesis", "", "a genesis `FILE` that you trust")
+	f.Var(recoveries.Flag{IDs: &r.Recoveries}, "recovery", recoveries.FlagUsage)
 	f.Var(&since, "since", "a checkpoint `FILE` that the log must be consistent with; repeat it")
 	f.Var(&receipts, "receipt", "a receipt `FILE` whose command must be in the log; repeat it")
 	f.StringVar(&r.State, "state", "", "keep the state of an interrupted audit in `FILE` (default: in the user's cache)")
