@@ -50,10 +50,14 @@ func Restore(ctx context.Context, dir string, h *backup.Head, c *coordinator.Con
 
 // move moves what a directory has, if it exists, into another.
 func move(from, to string) error {
-	entries, err := os.ReadDir(from)
-	if errors.Is(err, fs.ErrNotExist) || filepath.Clean(from) == filepath.Clean(to) {
+	source, err := os.Stat(from)
+	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
+	if target, _ := os.Stat(to); os.SameFile(source, target) {
+		return nil
+	}
+	entries, err := os.ReadDir(from)
 	err = errors.Join(err, os.MkdirAll(to, 0o700))
 	for _, e := range entries {
 		err = errors.Join(err, os.Rename(filepath.Join(from, e.Name()), filepath.Join(to, e.Name())))

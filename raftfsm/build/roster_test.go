@@ -70,7 +70,7 @@ func FuzzRosters(f *testing.F) {
 	f.Add(wire.Encode(&Join{Key: founders[0].Key, Name: "c"}))
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		var got Rosters
-		for _, r := range []wire.Record{&got, &Join{}, &Ready{}, &Remove{}, &Endorse{}} {
+		for _, r := range []wire.Record{&got, &Join{}, &Ready{}, &Remove{}, &Endorse{}, &Recover{}, &Reconcile{}} {
 			roundTrip(t, raw, r)
 		}
 		if got.Check(fill(3), founders) != nil {

@@ -18,6 +18,8 @@ import (
 
 	"gavel/api/client"
 	"gavel/api/client/farmdir"
+	"gavel/cmd/gavel/operate"
+	"gavel/cmd/gavel/proof"
 	"gavel/coordinator"
 	"gavel/internal/backup"
 	"gavel/internal/recovery"
@@ -71,11 +73,28 @@ func endless(f *farmtest.Farm) string {
 	return id
 }
 
+// logged returns a build once its attestations are saved.
+func logged(f *farmtest.Farm, b *client.Report) *client.Report {
+	farmtest.Eventually(f.T, func() bool {
+		if b.Summary == "" {
+			f.Ask(b, "wait", b.Build)
+		}
+		return b.Summary != ""
+	}, "the log has the build")
+	return b
+}
+
 // auditedPast returns the audit of a farm as soon as it has replayed the newest recovery.
 func auditedPast(t *testing.T, farm, id string) (r audit.Report) {
 	t.Helper()
 	farmtest.Eventually(t, func() bool {
-		r = printed[audit.Report](t, "audit", "--farm", farm, "--fresh")
+		code, stdout, stderr := farmtest.Call(t.Context(), "audit", "--farm", farm, "--fresh", "--json")
+		if code == client.ExitUsage { // the log has no checkpoint or no epoch yet
+			return false
+		}
+		if code != client.ExitDone || json.Unmarshal([]byte(stdout), &r) != nil {
+			t.Fatalf("gavel audit: exit status %d: %s%s", code, stdout, stderr)
+		}
 		n := len(r.Recoveries)
 		return n > 0 && r.Recoveries[n-1].ID == id && r.Unpublished == 0 && r.Epochs > 0
 	}, "the audit reaches the recovery")
@@ -108,12 +127,15 @@ func TestBackupUnderLoadRestoresAndAudits(t *testing.T) {
 		s.Report(client.ExitDone)
 	}
 	var lost *client.Report
-	for i := range 3 { // more leaves than the restored farm derives from what was under way
+	for i := range 2 {
 		lost = f.Submit(fmt.Sprint(farmtest.Honest, "echo late ", i, " > out/n")).Report(client.ExitDone)
 	}
 	ends(t, client.ExitDone, "download", lost.Build, "--farm", f.Dir, "-o", at("lost"))
-	ends(t, client.ExitDone, "audit", "export", "--farm", f.Dir, "-o", at("before"))
+	lost, early = logged(f, lost), logged(f, early)
 	f.Stop()
+	var before audit.Request
+	noError(t, proof.FindLog(t.Context(), farmdir.Dir(f.Dir), "", &before))
+	kept := filepath.Join(before.Served, "checkpoint") // the longest
 
 	admin, dir := farmdir.Dir(f.Dir).Key("admin"), at("restored")
 	raw, err := os.ReadFile(at("b.tar"))
@@ -122,12 +144,16 @@ func TestBackupUnderLoadRestoresAndAudits(t *testing.T) {
 	noError(t, os.WriteFile(at("rotten.tar"), raw, 0o600))
 	failsWith(t, client.ExitFailed, "does not match its checksum", "restore", at("rotten.tar"), "--dir", dir, "--key", admin)
 	failsWith(t, client.ExitUsage, "needs the admin's key", "restore", at("b.tar"), "--dir", dir, "--key", farmdir.Dir(f.Dir).Key("requester"))
-	r := printed[recovery.Report](t, "restore", at("b.tar"), "--dir", dir, "--key", admin, "--listen", "127.0.0.1:0")
+	here, err := os.Getwd()
+	noError(t, err)
+	relative, err := filepath.Rel(here, dir) // the configurations of gavel up have whole paths
+	noError(t, err)
+	r := printed[recovery.Report](t, "restore", at("b.tar"), "--dir", relative, "--key", admin, "--listen", "127.0.0.1:0")
 	if !slices.ContainsFunc(r.Stranded, func(id string) bool { return strings.HasPrefix(id, running) }) || r.Entry != head.Entry {
 		t.Errorf("the restore reports %+v", r)
 	}
 	g := farmtest.Existing(t, dir)
-	next := g.SubmitFiles(farmtest.Honest+"cp in/7 out", many).Report(client.ExitDone)
+	next := logged(g, g.SubmitFiles(farmtest.Honest+"cp in/7 out", many).Report(client.ExitDone))
 	g.Balanced()
 	ends(t, client.ExitDone, "download", early.Build, "--farm", dir, "-o", at("early"))
 	ends(t, client.ExitDone, "download", next.Build, "--farm", dir, "-o", at("next"))
@@ -138,7 +164,7 @@ func TestBackupUnderLoadRestoresAndAudits(t *testing.T) {
 	ends(t, client.ExitDone, "audit", "export", "--farm", dir, "-o", at("after"))
 	failsWith(t, client.ExitUsage, howToAccept, "audit", "--dir", at("after"), "--fresh")
 	ends(t, client.ExitDone, "audit", "--dir", at("after"), "--fresh", "--recovery", r.ID)
-	failsWith(t, client.ExitFailed, "which lost the last", "audit", "--dir", at("after"), "--fresh", "--recovery", r.ID, "--since", at("before/checkpoint"))
+	failsWith(t, client.ExitFailed, "which lost the last", "audit", "--dir", at("after"), "--fresh", "--recovery", r.ID, "--since", kept)
 	verify := func(b *client.Report, out string, more ...string) []string {
 		return append([]string{"verify", "--strict", b.Summary, at(out + "/out/hello"), "--cluster", r.Cluster}, more...)
 	}
@@ -252,7 +278,10 @@ func TestSurvivorBuildsAgain(t *testing.T) {
 	ends(t, client.ExitDone, "backup", m.at("b.tar"), "--farm", m.at("three"), "--key", m.at("three/keys/coordinator"))
 	running := endless(f)
 	failsWith(t, client.ExitUsage, "another process holds it", "cluster", "recover", "--dir", m.at("two"), "--key", m.admin)
-	ends(t, client.ExitDone, "status", running, "--farm", m.at("two"), "--key", m.at("one/keys/requester")) // the survivor knows it
+	farmtest.Eventually(t, func() bool {
+		status := printed[operate.ClusterReport](t, "cluster", "status", "--farm", f.Dir)
+		return len(status.Nodes) == 3 && status.Nodes[0].Index == status.Nodes[1].Index && status.Nodes[1].Index == status.Nodes[2].Index
+	}, "the survivor knows of the build")
 	m.kill("two", "three")
 	failsWith(t, client.ExitUsage, "still answer: one", "cluster", "recover", "--dir", m.at("two"), "--key", m.admin)
 	m.kill("one")

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -96,7 +97,7 @@ func (o *common) report(term *cli.Terminal, r *recovery.Report) error {
 	if r.ID != "" {
 		term.Print("recovery %s", r.ID)
 	}
-	term.Print("%s goes on alone, with a new group key. These count no more: %s", r.Coordinator, cmp.Or(strings.Join(r.Former, ", "), "none"))
+	term.Print("%s goes on alone, with a new group key. Former coordinators, whose keys count no more: %s", r.Coordinator, cmp.Or(strings.Join(slices.Sorted(slices.Values(r.Former)), ", "), "none"))
 	term.Print("kept: the log up to entry %d, with the first %d builds", r.Entry, r.Builds)
 	term.Print("may be lost: all that the farm did after %s", r.Kept.Format(time.RFC3339))
 	term.Print("builds that were running, and end at nobody's cost: %d", len(r.Stranded))
@@ -202,15 +203,23 @@ func sameDir(a, b string) bool {
 	return errA == nil && errB == nil && os.SameFile(x, y)
 }
 
+// answerPatience is how long a coordinator that takes connections may need to say which farm it serves.
+const answerPatience = 30 * time.Second
+
 // answering returns the names of the other members at whose address this farm answers.
 func answering(ctx context.Context, s *recovery.Survivor) (names []string) {
-	ctx, cancel := context.WithTimeout(ctx, client.ReachTimeout)
+	ctx, cancel := context.WithTimeout(ctx, answerPatience)
 	defer cancel()
 	others := s.Others()
 	names = make([]string, len(others))
 	var asking sync.WaitGroup
 	for i, m := range others {
 		asking.Go(func() {
+			conn, err := (&net.Dialer{Timeout: client.ReachTimeout}).DialContext(ctx, "tcp", m.Addresses.API)
+			if err != nil {
+				return
+			}
+			_ = conn.Close() // nothing was sent
 			c, err := api.Dial(ctx, api.Options{Endpoints: []string{m.Addresses.API}, Cluster: s.Cluster()})
 			if err == nil {
 				_ = c.Close() // nothing was sent but a question
