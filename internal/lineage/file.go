@@ -22,13 +22,17 @@ const (
 	magic       = "gavel-proof\n"
 	version     = 1
 	headerBytes = len(magic) + 1 + 4
+	// converted is the magic of a proof that was copied as text to Windows.
+	converted = "gavel-proof\r\n"
 )
 
 // ErrProof says that a file is no proof, or a damaged one.
 var ErrProof = errors.New("not a usable proof")
 
-// IsProof reports whether a file begins as a proof does.
-func IsProof(start []byte) bool { return bytes.HasPrefix(start, []byte(magic)) }
+// IsProof reports whether a file begins as a proof does, also one whose line ends were converted.
+func IsProof(start []byte) bool {
+	return bytes.HasPrefix(start, []byte(magic)) || bytes.HasPrefix(start, []byte(converted))
+}
 
 // Encode returns the file of a proof. It sorts the records and writes equal ones once; p stays as it is.
 func Encode(p *Proof) ([]byte, error) {
@@ -94,6 +98,8 @@ func unpack(raw []byte) ([]byte, error) {
 	switch {
 	case !IsProof(raw):
 		return nil, errors.New("it does not begin as the files of gavel prove do")
+	case bytes.HasPrefix(raw, []byte(converted)):
+		return nil, errors.New("its line ends were converted to CRLF. Copy it again as a binary file; for Git, put `*.proof binary` in .gitattributes")
 	case len(raw) > MaxProofBytes:
 		return nil, fmt.Errorf("it has more than %d bytes", MaxProofBytes)
 	case end < headerBytes || sha256.Sum256(raw[:end]) != Sum(raw[end:]):

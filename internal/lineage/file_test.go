@@ -126,3 +126,11 @@ func FuzzDecode(f *testing.F) {
 		}
 	})
 }
+
+// A proof that was copied as text was said to be no proof at all, and gavel prove refused to replace it.
+func TestConvertedLineEndsAreNamed(t *testing.T) {
+	raw := bytes.ReplaceAll(encoded(t, sample()), []byte("\n"), []byte("\r\n"))
+	if _, err := Decode(raw); !IsProof(raw) || !errors.Is(err, ErrProof) || !strings.Contains(err.Error(), "CRLF") {
+		t.Errorf("IsProof is %v, and Decode says %v", IsProof(raw), err)
+	}
+}
