@@ -95,8 +95,8 @@ func (f *confirmFlags) repeat(ctx context.Context, term *cli.Terminal, farm *cli
 		return nil, refusal.Plain(err)
 	}
 	if len(gone) > 0 {
-		return nil, cli.Refused(fmt.Errorf("inputs are gone, so nothing was submitted: %s. The farm keeps inputs only as long as its --retain says, and %q does not have these. "+
-			"Give the directory of the build with --source, or build again past the cache", words.Paths(gone), dir))
+		return nil, cli.Refused(fmt.Errorf("inputs are gone, so nothing was submitted: %s. The farm's --retain has ended or only a colleague uploaded them, and %q does not have them. "+
+			"Give the directory of the build with --source, or build again past the cache (bazel clean, then --noremote_accept_cached)", words.Paths(gone), dir))
 	}
 	p, err := pipeline.New(ctx, parts)
 	if err != nil {

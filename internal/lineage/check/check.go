@@ -238,6 +238,7 @@ func (q *inquiry) checkLeaves(inputs []*input) {
 		class class
 	}
 	listed := map[named]bool{}
+	var history []*input // one failure names them all, or they would hide the others
 	for _, in := range inputs {
 		sum := in.digest()
 		leaf := Leaf{Path: in.path, SHA256: hex.EncodeToString(sum[:])}
@@ -260,11 +261,19 @@ func (q *inquiry) checkLeaves(inputs []*input) {
 		case classTool:
 			list = &r.ToolInputs
 		default:
-			if !q.AllowUnexplained || in.class != classUnexplained && in.class != classCircular {
+			switch {
+			case q.AllowUnexplained && (in.class == classUnexplained || in.class == classCircular):
+			case in.class == classUnexplained && !in.tree.bazel && strings.Contains("/"+in.path+"/", "/.git/"):
+				history = append(history, in)
+			default:
 				r.fail("the input %s of step %s %s", quoted(in.path), in.by.name(), q.fault(in))
 			}
 		}
 		*list = append(*list, leaf)
+	}
+	if len(history) > 0 {
+		r.fail("Git's own directory is unexplained, because no commit has it: %s, such as %s of step %s. Submit the build again with .git in .gavelignore",
+			count(len(history), "input"), quoted(history[0].path), history[0].by.name())
 	}
 }
 

@@ -99,6 +99,15 @@ func TestAnObjectFromOutsideTheFarmIsNamed(t *testing.T) {
 	}
 }
 
+// gavel submit uploads a clone's .git. Each of its files was a failure, and none said what to do.
+func TestGitsDirectoryIsOneFailure(t *testing.T) {
+	f := newFarm(t)
+	f.Alone(once, task{In: files{"a.c": sources["a.c"], ".git/HEAD": "ref", ".git/objects/ab/cd": "blob", "lib/.git": "gitdir"}, Out: files{"app": "app"}})
+	r := fails(t, f.prove("app"), Options{Checkout: checkoutOf(sources)}, "3 inputs", `".git/HEAD"`, ".git in .gavelignore")
+	says(t, r.Brief("app"), "3 inputs UNEXPLAINED")
+	passes(t, f.prove("app"), Options{})
+}
+
 func TestAForgedAnswerThreeStepsDownIsNamed(t *testing.T) {
 	forged := compileA
 	forged.Forged = files{"bazel-out/a.o": "evil"}

@@ -32,7 +32,7 @@ type Report struct {
 	// ToolInputs were written by the build tool or brought from its repositories. Nothing explains them.
 	ToolInputs  []Leaf `json:"tool_inputs"`
 	Empty       []Leaf `json:"empty"`
-	Unexplained []Leaf `json:"unexplained"` // each is among the failures
+	Unexplained []Leaf `json:"unexplained"` // each is among the failures; those in .git share one
 
 	// Steps are those that the file depends on, each after the steps that made its inputs.
 	Steps   []Step `json:"steps"`

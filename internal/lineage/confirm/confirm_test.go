@@ -121,3 +121,23 @@ func TestInputsComeFromTheDirectoryOrAreGone(t *testing.T) {
 		t.Errorf("gone are %q, and the farm has %v", gone, farm)
 	}
 }
+
+// A colleague's cache hits could not be confirmed: each genrule reads a script below external/, which is not in the workspace.
+func TestExternalInputsComeFromBazelsOutputBase(t *testing.T) {
+	external, err1 := tree.NewComponent("external")
+	name, err2 := tree.NewComponent("setup.sh")
+	script := cas.Of([]byte("set -e"))
+	below, err3 := (&tree.Directory{Files: []tree.FileNode{{Name: name, Digest: script}}}).Encode()
+	root, err4 := (&tree.Directory{Directories: []tree.DirectoryNode{{Name: external, Digest: cas.Of(below)}}}).Encode()
+	workspace, base := t.TempDir(), t.TempDir()
+	out := filepath.Join(base, "execroot", "__main__", "bazel-out")
+	if err := errors.Join(err1, err2, err3, err4, os.MkdirAll(out, 0o755), os.Symlink(out, filepath.Join(workspace, "bazel-out")),
+		os.Mkdir(filepath.Join(base, "external"), 0o755), os.WriteFile(filepath.Join(base, "external", "setup.sh"), []byte("set -e"), 0o644)); err != nil {
+		t.Fatal(err)
+	}
+	farm := store{}
+	steps := []check.Step{{Recipe: &lineage.Recipe{InputRoot: lineage.Digest{SHA256: cas.Of(root).Sum(), SizeBytes: int64(len(root))}}}}
+	if gone, err := confirm.Supply(t.Context(), farm, lineage.NewBlobs([][]byte{root, below}), steps, workspace); err != nil || gone != nil || !farm[script] {
+		t.Errorf("gone are %q, and the farm has %v: %v", gone, farm, err)
+	}
+}

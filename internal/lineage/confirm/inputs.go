@@ -61,8 +61,9 @@ func Supply(ctx context.Context, to Store, blobs lineage.Blobs, steps []check.St
 	if err != nil {
 		return nil, fmt.Errorf("asking which inputs the farm has: %w", err)
 	}
+	dirs := withBazels(dir)
 	for _, d := range missing {
-		if local := find(dir, paths[d], d); local != "" {
+		if local := find(dirs, paths[d], d); local != "" {
 			upload = append(upload, cas.Blob{Digest: d, Open: func() (io.ReadCloser, error) { return os.Open(local) }})
 		} else {
 			gone = append(gone, paths[d][0])
@@ -76,13 +77,25 @@ func Supply(ctx context.Context, to Store, blobs lineage.Blobs, steps []check.St
 
 func digestOf(d lineage.Digest) cas.Digest { return cas.OfSum(d.SHA256, d.SizeBytes) }
 
-// find returns the file below dir that has one of these paths and this digest, or "". A build with packages has its
+// withBazels returns dir and, if it is a workspace, Bazel's output base. That has the files below external/, which
+// nobody uploads for a cache hit. The link bazel-out leads to BASE/execroot/WORKSPACE/bazel-out.
+func withBazels(dir string) []string {
+	out, err := filepath.EvalSymlinks(filepath.Join(dir, "bazel-out"))
+	if err != nil || filepath.Base(filepath.Join(out, "..", "..")) != "execroot" {
+		return []string{dir}
+	}
+	return []string{dir, filepath.Join(out, "..", "..", "..")}
+}
+
+// find returns the file below dirs that has one of these paths and this digest, or "". A build with packages has its
 // sources in a directory beside them.
-func find(dir string, paths []string, d cas.Digest) string {
-	for _, path := range paths {
-		for _, name := range slices.Compact([]string{path, strings.TrimPrefix(path, attest.SourceDir+"/")}) {
-			if local := filepath.Join(dir, filepath.FromSlash(name)); holds(local, d) {
-				return local
+func find(dirs, paths []string, d cas.Digest) string {
+	for _, dir := range dirs {
+		for _, path := range paths {
+			for _, name := range slices.Compact([]string{path, strings.TrimPrefix(path, attest.SourceDir+"/")}) {
+				if local := filepath.Join(dir, filepath.FromSlash(name)); holds(local, d) {
+					return local
+				}
 			}
 		}
 	}
