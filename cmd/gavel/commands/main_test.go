@@ -28,13 +28,16 @@ import (
 func TestMain(m *testing.M) { farmtest.Main(m) }
 
 // Every subcommand exits with 2 for wrong usage and with 4 if there is no farm, and its
-// message says what to do.
+// message says what to do. gavel verify FILE keeps the 2 that the releases gave without a farm.
 func TestExitStatusWithoutFarm(t *testing.T) {
 	t.Setenv("GAVEL_FARM", "")
 	t.Chdir(t.TempDir())
 	project, id := t.TempDir(), strings.Repeat("ab", 32)
-	file := filepath.Join(project, "file")
+	file, proof := filepath.Join(project, "file"), filepath.Join(t.TempDir(), "file.proof")
 	if err := os.WriteFile(file, []byte("{}"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(proof, []byte("gavel-proof\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	submit := func(args ...string) []string { return append([]string{"submit", "--farm", "nowhere"}, args...) }
@@ -95,11 +98,15 @@ func TestExitStatusWithoutFarm(t *testing.T) {
 		{[]string{"up", "--dir", "d", "--log-format", "xml"}, client.ExitUsage, "text, json"},
 		{[]string{"up", "--dir", "d", "--metrics-listen", "0.0.0.0:9300"}, client.ExitUsage, "--metrics-remote"},
 		{[]string{"verify", "bundle"}, client.ExitUsage, "FILE is missing"},
+		{[]string{"verify", file}, client.ExitUsage, "no farm is named"},
 		{[]string{"verify", file, "--alone"}, client.ExitUsage, "needs a BUNDLE"},
 		{[]string{"verify", file, file, "--proof", file}, client.ExitUsage, "takes the place of BUNDLE"},
 		{[]string{"verify", file, "--proof", file, "--farm", "farm"}, client.ExitUsage, "asks no farm"},
 		{[]string{"verify", file, "--proof", "missing"}, client.ExitUsage, "reading the proof"},
-		{[]string{"verify", file, "--farm", "missing"}, client.ExitNoFarm, "give --proof"},
+		{[]string{"verify", file, "--farm", "missing"}, client.ExitUsage, "give --proof"},
+		{[]string{"verify", proof}, client.ExitUsage, "--proof " + proof},
+		{[]string{"verify", proof, file}, client.ExitUsage, "--proof " + proof},
+		{[]string{"verify", file, proof}, client.ExitUsage, "--proof " + proof},
 		{[]string{"verify", os.DevNull}, client.ExitUsage, "not a regular file"},
 		{[]string{"prove", file, "-o", file}, client.ExitUsage, "is no proof"},
 		{[]string{"confirm", "--validators", "3"}, client.ExitUsage, "needs a file"},

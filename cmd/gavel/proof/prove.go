@@ -118,14 +118,19 @@ func replaceable(path, kind string, is func(start []byte) bool) error {
 	case !info.Mode().IsRegular():
 		return fmt.Errorf("%s is not a regular file", path)
 	}
-	f, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	start, err := io.ReadAll(io.LimitReader(f, 64))
+	start, err := startOf(path)
 	if err == nil && len(start) > 0 && !is(start) {
 		err = fmt.Errorf("%s exists and is no %s", path, kind)
 	}
 	return err
+}
+
+// startOf returns enough of a file to tell its kind.
+func startOf(path string) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return io.ReadAll(io.LimitReader(f, 64))
 }

@@ -7,6 +7,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -89,7 +90,7 @@ Exit status:
   0  verified, or without --strict genuine. Without --strict, files that are
      missing are listed as not proven
   1  not verified
-  2  wrong usage, or a file cannot be read
+  2  wrong usage, a file cannot be read, or no farm is named or found
   4  the farm does not answer`,
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) < 2 {
@@ -105,6 +106,9 @@ Exit status:
 			if s.proof != "" {
 				return cli.Usage("--proof takes the place of BUNDLE: gavel verify FILE --proof PROOF")
 			}
+			if isProof(args[0]) {
+				return misplaced(args[0])
+			}
 			s.request.Bundle, s.request.File = args[0], args[1]
 			s.invoice.log.Recoveries = s.request.Recoveries
 			if v, err := readInvoice(c, args[0]); err != nil {
@@ -113,7 +117,9 @@ Exit status:
 				return s.verifyInvoice(ctx, cli.NewTerminal(c), v)
 			}
 			report, err := s.check(ctx)
-			if err != nil {
+			if err != nil && isProof(args[1]) && !strings.HasSuffix(args[0], dossier.BundleSuffix) {
+				return misplaced(args[1])
+			} else if err != nil {
 				return err
 			}
 			if s.asJSON {

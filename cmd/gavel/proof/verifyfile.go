@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"gavel/api/client"
 	"gavel/api/client/farmdir"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
@@ -47,8 +48,8 @@ func (s *verifySettings) verifyFile(ctx context.Context, c *cobra.Command, file 
 	return proving.Show(t, file, report, s.verbose, s.asJSON)
 }
 
-// ask checks the proof that the farm has for a file. If it has none, a file that is named like a bundle is probably
-// the first of two arguments.
+// ask checks the proof that the farm has for a file. If it has none, a proof or a file that is named like a bundle
+// was probably meant to be checked with another file.
 func (s *verifySettings) ask(ctx context.Context, t *cli.Terminal, r check.Request) (*check.Report, error) {
 	q := proving.Question{
 		Request: r, Farm: s.invoice.farm, Account: s.request.Key, Provenances: r.Policy != "",
@@ -58,13 +59,39 @@ func (s *verifySettings) ask(ctx context.Context, t *cli.Terminal, r check.Reque
 	if err == nil {
 		farm.Close()
 	}
-	if (err != nil || g.Proof == nil) && strings.HasSuffix(r.File, dossier.BundleSuffix) {
+	switch unknown := err != nil || g.Proof == nil; {
+	case unknown && strings.HasSuffix(r.File, dossier.BundleSuffix):
 		return nil, cli.Usage("FILE is missing: gavel verify BUNDLE FILE")
-	}
-	if err != nil {
+	case unknown && isProof(r.File):
+		return nil, misplaced(r.File)
+	case err != nil && cli.StatusOf(err) == client.ExitNoFarm && holdsNoFarm(q.Farm):
+		return nil, cli.Refused(err) // the releases gave status 2 for one argument
+	case err != nil:
 		return nil, err
 	}
 	return g.Report, nil
+}
+
+// holdsNoFarm reports whether --farm or its default names a directory without a farm.
+func holdsNoFarm(flag string) bool {
+	dir, err := farmdir.Find(flag)
+	if err == nil {
+		_, err = os.Stat(dir.File())
+	}
+	return errors.Is(err, fs.ErrNotExist)
+}
+
+// isProof reports whether a path is a regular file that begins as a proof does.
+func isProof(path string) bool {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
+		return false
+	}
+	start, err := startOf(path)
+	return err == nil && lineage.IsProof(start)
+}
+
+func misplaced(proof string) error {
+	return cli.Usage("%s is a proof: gavel verify FILE --proof %[1]s", proof)
 }
 
 // checkGraph adds to the report on a bundle what the graph beside it says about the file's inputs. --strict and
