@@ -100,6 +100,18 @@ func (at *attendance) change(worker ID, do func(p *Presence)) {
 	}
 }
 
+// drainUnleased makes those workers Draining that are away, and whose lease has ended in this entry.
+func (at *attendance) drainUnleased() {
+	for k := range at.touched { // each is judged alone
+		if k.kind != kindWorker || !at.away[k.id] {
+			continue
+		}
+		if w := at.participants.peek(k.id); w != nil && w.LeasedTo == (ID{}) {
+			w.Draining = true
+		}
+	}
+}
+
 func (at *attendance) indexPresence(p *Presence) {
 	if delete(at.due, p.Worker); p.Due > 0 {
 		at.due[p.Worker] = p.Due

@@ -287,3 +287,15 @@ func TestEarlierRulesKnowNoAttendance(t *testing.T) {
 	f.refused(build.CodeNotAllowed, f.calls(true, 0))
 	f.refused(build.CodeNotAllowed, f.manages(0, build.ManageDrain))
 }
+
+func TestGoneWorkerGetsNoWorkAfterItsLease(t *testing.T) {
+	f := leaseFarm(t, 6, 9)
+	w := f.buyLease(0, 1, 2*credit)
+	if f.must(f.leaves(w, build.LeaveGoodbye)); f.worker(w).Draining {
+		t.Error("a goodbye has ended the duty to the lease's holder")
+	}
+	if f.tick(60_000); f.worker(w).LeasedTo != (ID{}) || !f.worker(w).Draining {
+		t.Errorf("after its lease the gone worker is %+v", f.worker(w))
+	}
+	f.restored()
+}

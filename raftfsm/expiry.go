@@ -24,7 +24,8 @@ func (s *State) expireWorkers() {
 			if involved == nil {
 				involved = s.builds.involved(s.now - closeMillis)
 			}
-			if involved[id] || !s.closeWorker(&p) {
+			// The bank may have paid its credits out in a history that a recovery has lost.
+			if involved[id] || s.membership.awaitsBooks() || !s.closeWorker(&p) {
 				s.attendance.change(id, func(p *Presence) { p.Due = s.now + closeMillis })
 			}
 		case !p.Gone:

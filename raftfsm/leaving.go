@@ -104,6 +104,7 @@ func (s *State) relieveGone() {
 	if !anyAway {
 		return
 	}
+	s.attendance.drainUnleased()
 	var changed []*build.Build
 	if went {
 		changed = slices.Clone(s.builds.underWay())

@@ -120,3 +120,21 @@ func TestRecoveryEndsRunningBuildsAtNobodysCost(t *testing.T) {
 	f.add(3, "later")
 	f.restored()
 }
+
+// The bank has paid a worker in the lost history. If its credits went to the payee first, they would leave twice.
+func TestNoRecordIsClosedBeforeTheBooksAreReconciled(t *testing.T) {
+	f := banked(t, 1)
+	w := f.comes(0, f.reusable(0, 1, 0))
+	id, payee := build.AccountID(f.workers[w]), build.AccountID(f.requesters[1])
+	f.must(f.deposit("earned", f.workers[w], 50))
+	had := f.balance(payee)
+	recovery := f.must(f.recovery(f.genesis.Coordinators[0], f.admin, nil))
+	f.drops(w)
+	f.passes(forgetMillis + 2*closeMillis)
+	f.must(f.command(treasurerKey, build.TypeReconcile, &build.Reconcile{Recovery: recovery, Paid: []build.LostPayout{{Account: id, Number: 1, Amount: 30}}, Done: true}))
+	f.passes(closeMillis)
+	if _, known := f.state().Worker(id); known || f.balance(payee)-had != 20 {
+		t.Errorf("the record stays: %v; the payee has got %d, want 20", known, f.balance(payee)-had)
+	}
+	f.restored()
+}

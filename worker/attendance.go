@@ -62,7 +62,6 @@ func (w *worker) askedAttendance(ds []duty, a *gavelv1.Assignments) []duty {
 			if err == nil {
 				at.arrival.Store(a)
 				w.log.Info("arrived", "process", hex.EncodeToString(at.process[:4]))
-
 			}
 			return err
 		}})
