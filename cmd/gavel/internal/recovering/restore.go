@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"gavel/api/client/farmdir"
+	"gavel/cas/remote"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/founding"
 	"gavel/coordinator"
@@ -159,6 +160,9 @@ func (r *restoration) sync() error {
 // machine configures one coordinator, as gavel cluster init does. It returns where the configuration is until
 // complete is called.
 func (r *restoration) machine(h *backup.Head) (path string, complete func() error, _ error) {
+	if h.Service != "" && !remote.Is(h.Service) { // the backup's files would be moved there
+		return "", nil, fmt.Errorf("%w: it names the directory %q as the service of its blobs", backup.ErrDamaged, h.Service)
+	}
 	m := &founding.Machine{Dir: r.dir, Name: r.former.Name, Listen: cmp.Or(r.listen, "0.0.0.0:7300"), Advertise: r.advertise, Store: h.Service}
 	c, err := m.Config()
 	if err != nil {
