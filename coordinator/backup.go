@@ -44,9 +44,10 @@ func (e *entrance) Backup(_ *gavelv1.BackupRequest, out grpc.ServerStreamingServ
 	if err != nil {
 		return err
 	}
-	var allowed, restorable bool
+	var admin, allowed, restorable bool
 	n.fsm.Read(func(s *raftfsm.State) {
-		allowed = caller == build.AccountID(s.Genesis().AdminKey) || s.ShareIndex(caller) != 0
+		admin = caller == build.AccountID(s.Genesis().AdminKey)
+		allowed = admin || s.ShareIndex(caller) != 0
 		restorable = s.Rules().Has(build.RuleRecovery) && s.Ready()
 	})
 	switch {
@@ -60,7 +61,7 @@ func (e *entrance) Backup(_ *gavelv1.BackupRequest, out grpc.ServerStreamingServ
 	defer e.backingUp.Unlock()
 	n.log.Info("writes a backup, which has the cluster's key", "for", fmt.Sprintf("%x", caller[:6]))
 	parts := bufio.NewWriterSize(partSender{out}, backupPartBytes)
-	if err := cmp.Or(n.writeBackup(ctx, parts), parts.Flush()); err != nil {
+	if err := cmp.Or(n.writeBackup(ctx, parts, admin || caller == e.self), parts.Flush()); err != nil {
 		return status.Errorf(codes.Internal, "%s cannot write the backup: %v", n.config.Name, err)
 	}
 	return nil
@@ -84,13 +85,14 @@ type backupWriter struct {
 	*node
 	*backup.Writer
 	head    backup.Head
+	local   bool   // it has the keys of this machine's programs, which other coordinators must not get
 	scratch string // a copy of a database, which a slow reader must not keep from growing
 }
 
 // writeBackup copies the farm as it is at one entry. Files that name builds are copied before that entry, so they
 // name no later build. Files that builds name are copied after it, so none is missing.
-func (n *node) writeBackup(ctx context.Context, to io.Writer) (err error) {
-	w := &backupWriter{node: n, scratch: filepath.Join(n.config.Dir, ".backup"), head: backup.Head{Cluster: fmt.Sprintf("%x", n.cluster), Coordinator: n.config.Name}}
+func (n *node) writeBackup(ctx context.Context, to io.Writer, local bool) (err error) {
+	w := &backupWriter{node: n, local: local, scratch: filepath.Join(n.config.Dir, ".backup"), head: backup.Head{Cluster: fmt.Sprintf("%x", n.cluster), Coordinator: n.config.Name}}
 	defer os.Remove(w.scratch)
 	if w.Writer, err = backup.NewWriter(to); err != nil {
 		return err
@@ -119,7 +121,10 @@ func (w *backupWriter) awaitWhole(ctx context.Context) error {
 
 // addSettings adds genesis, configuration, and the keys that are not this node's own.
 func (w *backupWriter) addSettings(context.Context) error {
-	c := &w.config
+	c := new(w.config)
+	if !w.local {
+		c.LocalKey, c.LocalLogKey = "", ""
+	}
 	var genesis []byte
 	w.fsm.Read(func(s *raftfsm.State) { genesis = wire.Encode(s.Genesis()) })
 	config, err := json.MarshalIndent(c, "", "  ")

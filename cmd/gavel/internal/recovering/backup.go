@@ -155,9 +155,9 @@ func relay(from io.Reader, to io.Writer, own map[string]string) error {
 	return w.End(head)
 }
 
-// ownFiles returns the files of a farm's directory that no coordinator knows, by their names in a backup.
+// ownFiles returns the files of a farm's directory that the coordinator may not send, by their names in a backup.
 func ownFiles(d farmdir.Dir, withAdmin bool) map[string]string {
-	names := []string{farmdir.KeyRequester, farmdir.KeyRequesterLog}
+	names := []string{farmdir.KeyRequester, farmdir.KeyRequesterLog, farmdir.KeyLocal, farmdir.KeyLocalLog}
 	if withAdmin {
 		names = append(names, farmdir.KeyAdmin)
 	}

@@ -1,0 +1,66 @@
+package coordinator
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/status"
+
+	"gavel/api"
+	"gavel/api/client/farmdir"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/backup"
+	"gavel/raftfsm/build"
+	"gavel/verify/keys"
+)
+
+// The keys of one machine's programs open the logs of their builds, and a coordinator that joins does not get them.
+func TestAnotherCoordinatorGetsNoLocalKeysByABackup(t *testing.T) {
+	c := newCluster(t, 2)
+	first, second := c.configs[0], c.configs[1]
+	adminKey := filepath.Join(filepath.Dir(first.Genesis), "admin.key")
+	admin, err := keys.Load(t.Context(), adminKey)
+	check(t, err)
+	c.genesis.Rules = build.NewestRules
+	check(t, c.genesis.Sign(admin.Sign))
+	check(t, WriteGenesis(first.Genesis+"-newest", c.genesis))
+	for i := range c.configs {
+		c.configs[i].Genesis += "-newest"
+		c.start(i)
+	}
+	c.ready(0)
+	for path, want := range map[string]bool{adminKey: true, first.Key: true, second.Key: false} {
+		key, err := keys.Load(t.Context(), path)
+		check(t, err)
+		conn, err := grpc.NewClient(first.self().Address, grpc.WithTransportCredentials(insecure.NewCredentials()),
+			grpc.WithPerRPCCredentials(api.NewCredentials(c.genesis.Digest(), api.AudienceFarm, commandKey{key})))
+		check(t, err)
+		defer conn.Close()
+		var file bytes.Buffer
+		eventually(t, "a backup is whole", func() bool { // a slow machine may elect again meanwhile
+			file.Reset()
+			stream, err := gavelv1.NewMembershipClient(conn).Backup(t.Context(), &gavelv1.BackupRequest{})
+			for err == nil {
+				var part *gavelv1.BackupPart
+				part, err = stream.Recv()
+				file.Write(part.GetData())
+			}
+			if status.Code(err) == codes.PermissionDenied {
+				t.Fatal(err)
+			}
+			return errors.Is(err, io.EOF)
+		})
+		head, err := backup.Read(&file, func(backup.File, io.Reader) error { return nil })
+		check(t, err)
+		if has := func(name string) bool { return slices.Contains(head.Keys, name) }; has(farmdir.KeyLocal) != want || has(farmdir.KeyLocalLog) != want || !has(farmdir.KeyCluster) {
+			t.Errorf("%s gets the keys %v", filepath.Base(path), head.Keys)
+		}
+	}
+}
