@@ -149,6 +149,14 @@ func TestANodeAloneKeepsItsDamagedLog(t *testing.T) {
 	if _, err := c.open(name); !errors.Is(err, errEntry) {
 		t.Fatalf("it starts with %v", err)
 	}
+	stopped, err := OpenStopped(filepath.Join(c.dir, name))
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, _, err = stopped.Replay(nil, func(uint64, []byte) {})
+	if err = errors.Join(err, stopped.Close()); !errors.Is(err, errEntry) {
+		t.Fatalf("a recovery reads the log with %v", err)
+	}
 	sent[1][0] ^= 1
 	c.rot(name, sent[1][:]) // back again
 	sent[1][0] ^= 1

@@ -65,7 +65,7 @@ func (s *Stopped) Replay(restore func(io.Reader) error, apply func(index uint64,
 	last, err := s.st.log.LastIndex()
 	for ; err == nil && index < last; index++ {
 		var l raft.Log
-		if err = s.st.log.GetLog(index+1, &l); err == nil && l.Type == raft.LogCommand {
+		if err = s.st.bolt.Disk.GetLog(index+1, &l); err == nil && l.Type == raft.LogCommand { // s.st.log calls a damaged entry missing
 			apply(l.Index, l.Data)
 		}
 		term = l.Term
