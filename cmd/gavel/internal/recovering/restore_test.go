@@ -18,7 +18,7 @@ func TestABackupWritesOnlyBelowTheNewDirectory(t *testing.T) {
 	outside, file := t.TempDir(), filepath.Join(t.TempDir(), "forged.tar")
 	var raw bytes.Buffer
 	w, err := backup.NewWriter(&raw)
-	err = errors.Join(err, w.Put(backup.Config, []byte(`{"name": "one"}`)), w.Put(backup.Store+"planted", nil), w.End(&backup.Head{Service: outside}))
+	err = errors.Join(err, w.Put(backup.Config, []byte(`{"name": "one", "cluster_key": "cluster"}`)), w.Put(backup.Store+"planted", nil), w.End(&backup.Head{Service: outside}))
 	if err = errors.Join(err, os.WriteFile(file, raw.Bytes(), 0o600)); err != nil {
 		t.Fatal(err)
 	}
