@@ -26,7 +26,7 @@ type Proof struct {
 	Provenance []byte
 	Builds     []Build
 	// Blobs are the actions, commands and directories of the steps that are not refuted. A shift without row
-	// digests adds its own action, its input root and its list of rows.
+	// digests adds its own action, its command, its input root and its list of rows.
 	Blobs [][]byte
 }
 

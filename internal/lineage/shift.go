@@ -62,18 +62,21 @@ func readEnd(row int, line string) (*build.Manifest, error) {
 // shows which action a row is.
 type WholeShift struct {
 	Actions []Sum // of the rows
-	Blobs   []Sum // that show this: the shift's action, its input root and its list of rows
+	Blobs   []Sum // that show this: the shift's action, its command, its input root and its list of rows
 }
 
-// WholeShift reads the rows of a shift, given the digest of the shift's own action.
+// IsShift reports whether the command is that of a shift. Workers refuse any other command of that name.
+func (r *Recipe) IsShift() bool { return len(r.Argv) > 0 && r.Argv[0] == attest.ShiftCommand }
+
+// WholeShift reads the rows of a shift, given the digest of the shift's own action. Any command can have inputs and
+// outputs that look like a shift's, so only the command shows that the rows ran.
 func (b Blobs) WholeShift(action Sum) (*WholeShift, error) {
-	raw, err := b.get(Digest{SHA256: action})
+	r, err := b.Recipe(action)
 	if err != nil {
 		return nil, err
 	}
-	r, err := ParseAction(raw)
-	if err != nil {
-		return nil, err
+	if !r.IsShift() {
+		return nil, errors.New("its build is no shift, so it has no rows")
 	}
 	root, err := b.Directory(r.InputRoot)
 	if err != nil {
@@ -82,14 +85,15 @@ func (b Blobs) WholeShift(action Sum) (*WholeShift, error) {
 	if len(root.Files) != 1 || root.Files[0].Path != "rows" {
 		return nil, errors.New("the inputs are not those of a shift")
 	}
-	if raw, err = b.get(root.Files[0].Digest); err != nil {
+	raw, err := b.get(root.Files[0].Digest)
+	if err != nil {
 		return nil, err
 	}
 	var rows rowList
 	if err := wire.Decode(raw, &rows); err != nil {
 		return nil, fmt.Errorf("reading the rows of a shift: %w", err)
 	}
-	s := &WholeShift{Blobs: []Sum{action, r.InputRoot.SHA256, root.Files[0].SHA256}}
+	s := &WholeShift{Blobs: []Sum{action, r.Command.SHA256, r.InputRoot.SHA256, root.Files[0].SHA256}}
 	for _, row := range rows {
 		s.Actions = append(s.Actions, sha256.Sum256(row.action))
 	}

@@ -233,6 +233,36 @@ func TestAnOldShiftIsShownWhole(t *testing.T) {
 	fails(t, p, Options{}, "not that of the action")
 }
 
+// An ordinary command can read a list of rows, and lay out its outputs as a shift does. None of those rows has run.
+func TestACommandThatLooksLikeAShiftHasNoRows(t *testing.T) {
+	f := newFarm(t)
+	innocent := compileA.Action(f.Blobs)
+	shift, blobs, err := action.NewShift([]*action.Action{innocent})
+	f.Blobs.Add(slices.Collect(maps.Values(must(blobs, err)))...)
+	f.Alone(twice, task{
+		Out:    files{"ends": "0000 exited 0\n", "outputs/0000/bazel-out/a.o": "evil"},
+		Change: func(a *action.Action) { a.InputRoot = shift.InputRoot },
+	})
+	p := f.All()
+	p.Builds[0].Actions = []lineage.Action{{Row: 0, Digest: innocent.Digest.Sum()}}
+	p.File = sum("evil")
+	o := Options{Checkout: checkoutOf(sources), Strict: true}
+	fails(t, p, o, "its build is no shift")
+	fails(t, Narrow(p, p.File), o, "the proof lacks that list")
+}
+
+// As one step, a shift would hide that a row failed, and that an input lay below bazel-out/.
+func TestAShiftIsNoStep(t *testing.T) {
+	f := newFarm(t)
+	f.Shift(twice, false, link(files{"bazel-out/b.o": "from a laptop"}), stranger)
+	for _, file := range []string{"app", "other"} {
+		p := f.All()
+		b := &p.Builds[0]
+		b.Actions = []lineage.Action{{Row: lineage.Alone, Digest: prooftest.Transcript(b).Build.Terms.ActionDigest}}
+		fails(t, Narrow(p, sum(file)), Options{Strict: true}, "only its rows are steps")
+	}
+}
+
 func TestAChangedOrNeedlessRecordFails(t *testing.T) {
 	f, shift := program(t, once)
 	needless := f.Alone(once, task{In: sources, Out: files{"x": "x"}})

@@ -73,6 +73,8 @@ func (b *binder) bind(s *step) error {
 func (b *binder) ran(s *step, record *build.Build) error {
 	var own bool
 	switch rows := record.DeliveredRows(); {
+	case s.Row == lineage.Alone && s.recipe != nil && s.recipe.IsShift():
+		return errors.New("its build is a shift, and only its rows are steps")
 	case s.Row == lineage.Alone:
 		own = record.Terms.ActionDigest == s.action.Digest
 	case len(rows) > 0:
