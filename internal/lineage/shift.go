@@ -65,7 +65,7 @@ type WholeShift struct {
 	Blobs   []Sum // that show this: the shift's action, its command, its input root and its list of rows
 }
 
-// IsShift reports whether the command is that of a shift. Workers refuse any other command of that name.
+// IsShift reports whether the command is that of a shift.
 func (r *Recipe) IsShift() bool { return len(r.Argv) > 0 && r.Argv[0] == attest.ShiftCommand }
 
 // WholeShift reads the rows of a shift, given the digest of the shift's own action. Any command can have inputs and
@@ -75,7 +75,7 @@ func (b Blobs) WholeShift(action Sum) (*WholeShift, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !r.IsShift() {
+	if !r.IsShift() || !r.hasRows {
 		return nil, errors.New("its build is no shift, so it has no rows")
 	}
 	root, err := b.Directory(r.InputRoot)
