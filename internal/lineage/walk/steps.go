@@ -65,6 +65,9 @@ func (w *walker) fetch(ctx context.Context, steps []*step) error {
 		builds[b.ID] = b
 	}
 	for _, s := range steps {
+		if err := ctx.Err(); err != nil { // a level may have thousands of steps, each with a million inputs
+			return err
+		}
 		if err := w.read(s, builds[s.Build]); err != nil {
 			return fmt.Errorf("reading the step that made %s, in build %x: %w", s.offers[0].path, s.Build[:6], err)
 		}

@@ -245,3 +245,11 @@ func TestRandomGraphs(t *testing.T) {
 		t.Errorf("the farms were only of the kinds %v", slices.Sorted(maps.Keys(seen)))
 	}
 }
+
+func TestAWalkEndsWithItsCaller(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if _, _, err := walk.File(ctx, &farm{runs: []run{{from: "b", to: "a"}}}, sumOf('a'), walk.Options{}); !errors.Is(err, context.Canceled) {
+		t.Errorf("the walk ends with %v", err)
+	}
+}
