@@ -22,7 +22,8 @@ type question struct {
 	owners map[owner]right
 	steps  map[lineage.Step]right // beyond what the owner gives
 	silent []string               // the coordinators that did not answer
-	failed error                  // why some right is not known; the call must fail
+	listed map[build.ID]bool      // the withdrawals of the status list; nil until it is read
+	failed error                  // why some right or withdrawal is not known; the call must fail
 }
 
 func (s *Server) ask(ctx context.Context, caller build.ID) *question {

@@ -17,8 +17,10 @@ import (
 	"gavel/coordinator/service"
 	"gavel/internal/lineage"
 	"gavel/internal/testkit/audittest"
+	"gavel/internal/testkit/prooftest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
+	"gavel/verify/evidence"
 )
 
 var images = []string{"", "sha256:" + strings.Repeat("a", 64), "sha256:" + strings.Repeat("b", 64)}
@@ -251,6 +253,23 @@ func TestEvidenceOutlivesTheSweep(t *testing.T) {
 	}
 	if len(must(again.makers(sumOf("a.o"), build.ID{}, func(owner) bool { return false }))) != 1 {
 		t.Error("an old step is not found by its output")
+	}
+}
+
+// The farm state forgets old withdrawals. This one has never had any.
+func TestAWithdrawalThatOnlyTheStatusListHas(t *testing.T) {
+	built, f := prooftest.New(t), newFakeFarm(t)
+	id := built.Alone(audittest.Script{Validators: 2, Priced: true}, prooftest.Task{Out: prooftest.Files{"a.o": "A"}})
+	must(built.World.Challenge(id, audittest.FindsOther))
+	f.files[evidence.StatusPath] = built.All().Status
+	s := New(Config{Logged: f, Farm: &service.Server{Config: service.Config{FSM: must(raftfsm.New(built.World.Genesis))}}})
+	old, q := &run{Step: lineage.Step{Build: id}}, s.ask(t.Context(), build.ID{1})
+	if r := q.now(old); !r.Refuted || !r.Assurance.Withdrawn || q.now(&run{}).Refuted || q.failed != nil {
+		t.Errorf("the withdrawn step is %+v: %v", r, q.failed)
+	}
+	f.files[evidence.StatusPath], q = []byte("damaged"), s.ask(t.Context(), build.ID{1})
+	if q.now(old); q.failed == nil {
+		t.Error("a question is answered although the withdrawals are not known")
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"gavel/internal/lineage/remote"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
+	"gavel/verify/evidence"
 )
 
 // producer is a run that made a file, as the caller is told.
@@ -144,14 +145,42 @@ func best(all []producer) []producer {
 
 // now returns a run as refuted if a challenge has withdrawn its result since it was indexed.
 func (q *question) now(r *run) *run {
-	var withdrawn bool
-	q.Farm.FSM.Read(func(st *raftfsm.State) { _, withdrawn = st.Withdrawn(r.Build) })
-	if !withdrawn || r.Refuted {
+	if r.Refuted || !q.withdrawn(r.Build) {
 		return r
 	}
 	changed := *r
 	changed.Refuted, changed.Assurance.Withdrawn = true, true
 	return &changed
+}
+
+// withdrawn reports whether a challenge has withdrawn a build's result. The farm state has only the newest withdrawals,
+// and the status list has all older ones.
+func (q *question) withdrawn(id build.ID) (is bool) {
+	if q.listed == nil {
+		q.listed = map[build.ID]bool{}
+		q.failed = cmp.Or(q.failed, q.readWithdrawals())
+	}
+	q.Farm.FSM.Read(func(st *raftfsm.State) { _, is = st.Withdrawn(id) })
+	return is || q.listed[id]
+}
+
+func (q *question) readWithdrawals() error {
+	raw, err := q.Logged.ReadFile(evidence.StatusPath, evidence.MaxStatusBytes)
+	if err != nil {
+		return unlessAbsent(err)
+	}
+	list, err := evidence.ReadUnverifiedStatus(raw)
+	if err != nil {
+		return err
+	}
+	for _, e := range list.Events {
+		if leaf, err := evidence.Read(e.Entry); err != nil {
+			return err
+		} else if leaf.Withdrawal != nil {
+			q.listed[build.ID(leaf.Withdrawal.Build)] = true
+		}
+	}
+	return nil
 }
 
 // contradicted returns p, unless nobody confirmed it and the caller had the same action reproduced, with the same tools and
