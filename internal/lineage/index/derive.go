@@ -136,6 +136,17 @@ func (b *batch) addBuild(ctx context.Context, item uint64, t *build.Transcript, 
 		if s.upheld, err = stepResults(ctx, b.store, delivered, s.rows); unlessGone(err) != nil {
 			return err
 		}
+		if o := ownerOf(&t.Build); err != nil && attest.EndsToRead(delivered) != nil { // a recall must say that it lacks these rows
+			for row := range s.rows {
+				key := keyOf(item, row, 0)
+				b.put(bucketGone, wire.Encode(&o), key[:])
+			}
+		}
+	}
+	if s.upheld != nil {
+		if err := b.keepEnds(s, delivered); err != nil {
+			return err
+		}
 	}
 	for i, result := range s.upheld {
 		r := s.ran(i, 0, result)
@@ -151,6 +162,14 @@ func (b *batch) addBuild(ctx context.Context, item uint64, t *build.Transcript, 
 		if err := b.addRefuted(ctx, s, attempt); unlessGone(err) != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// keepEnds marks the list of how a shift's rows ended. Earlier releases stored it like any output.
+func (b *batch) keepEnds(s *settled, m *build.Manifest) error {
+	if o := attest.EndsToRead(m); o != nil && s.rows > 0 {
+		return b.keep(cas.OfSum(o.Digest, int64(o.Size)), dayOf(s.WallMillis))
 	}
 	return nil
 }
@@ -221,8 +240,8 @@ func (b *batch) addRefuted(ctx context.Context, s *settled, attempt int) error {
 		return err
 	}
 	err = b.keep(manifestOf(&a.Opening.Summary), dayOf(s.WallMillis))
-	if o := attest.EndsToRead(m); o != nil && err == nil {
-		err = b.keep(cas.OfSum(o.Digest, int64(o.Size)), dayOf(s.WallMillis))
+	if err == nil {
+		err = b.keepEnds(s, m)
 	}
 	for i := 0; i < len(results) && err == nil; i++ {
 		r := s.ran(i, attempt+1, results[i])

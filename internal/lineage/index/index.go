@@ -30,7 +30,7 @@ const (
 	bucketMade    bucket = "made"    // file ‖ 8 bytes of the account ‖ rank ‖ inverted runKey → path
 	bucketUses    bucket = "uses"    // node ‖ 'n' ‖ the node that holds it, or node ‖ 'r' ‖ runKey → nothing
 	bucketBlobs   bucket = "blobs"   // SHA-256 of evidence → mark
-	bucketGone    bucket = "gone"    // runKey → owner, for steps whose inputs could not be read
+	bucketGone    bucket = "gone"    // runKey → owner, for steps whose inputs or results could not be read
 )
 
 var buckets = []bucket{bucketLayout, bucketBuilds, bucketRuns, bucketResults, bucketMade, bucketUses, bucketBlobs, bucketGone}

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"gavel/api/action"
 	"gavel/cas"
 	"gavel/coordinator/service"
 	"gavel/internal/lineage"
@@ -253,6 +254,24 @@ func TestEvidenceOutlivesTheSweep(t *testing.T) {
 	}
 	if len(must(again.makers(sumOf("a.o"), build.ID{}, func(owner) bool { return false }))) != 1 {
 		t.Error("an old step is not found by its output")
+	}
+}
+
+// Only the file ends shows the results of a shift with a failed row.
+func TestTheEndsOfAShiftAreKeptOrCountedAsGone(t *testing.T) {
+	f := newFakeFarm(t)
+	f.settle(order{account: 1, worker: 1}, &fakeStep{outputs: []string{"x"}}, &fakeStep{})
+	rows := []*build.Manifest{{Status: build.StatusExited}, {Status: build.StatusExited, ExitCode: 1}}
+	m, ends, err := action.Joined(rows)
+	for path := range f.files {
+		f.files[path] = must(m, err).Bytes()
+	}
+	if gone := must(f.index().gone()); !maps.Equal(gone, map[owner]uint64{{Account: build.ID{1}}: 2}) {
+		t.Errorf("the steps that a recall cannot follow are %v", gone)
+	}
+	f.put(ends)
+	if x := f.index(); len(must(x.gone())) > 0 || !x.needs(cas.Of(ends).Hash, 0) {
+		t.Error("the sweeper may take the ends, or their rows count as gone")
 	}
 }
 
