@@ -661,6 +661,7 @@ type RecallRequest struct {
 	//	*RecallRequest_Image
 	//	*RecallRequest_File
 	//	*RecallRequest_Package
+	//	*RecallRequest_WorkerName
 	Of            isRecallRequest_Of `protobuf_oneof:"of"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -739,6 +740,15 @@ func (x *RecallRequest) GetPackage() string {
 	return ""
 }
 
+func (x *RecallRequest) GetWorkerName() string {
+	if x != nil {
+		if x, ok := x.Of.(*RecallRequest_WorkerName); ok {
+			return x.WorkerName
+		}
+	}
+	return ""
+}
+
 type isRecallRequest_Of interface {
 	isRecallRequest_Of()
 }
@@ -759,6 +769,10 @@ type RecallRequest_Package struct {
 	Package string `protobuf:"bytes,4,opt,name=package,proto3,oneof"` // a package URL; without a version it means all versions
 }
 
+type RecallRequest_WorkerName struct {
+	WorkerName string `protobuf:"bytes,5,opt,name=worker_name,json=workerName,proto3,oneof"` // a worker's name, or 8 or more digits of its id; refused unless it fits exactly one
+}
+
 func (*RecallRequest_Worker) isRecallRequest_Of() {}
 
 func (*RecallRequest_Image) isRecallRequest_Of() {}
@@ -766,6 +780,8 @@ func (*RecallRequest_Image) isRecallRequest_Of() {}
 func (*RecallRequest_File) isRecallRequest_Of() {}
 
 func (*RecallRequest_Package) isRecallRequest_Of() {}
+
+func (*RecallRequest_WorkerName) isRecallRequest_Of() {}
 
 type RecallResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1248,12 +1264,14 @@ const file_gavel_v1_lineage_proto_rawDesc = "" +
 	"\x03row\x18\x01 \x01(\x05R\x03row\x12\x16\n" +
 	"\x06digest\x18\x02 \x01(\fR\x06digest\x12\x18\n" +
 	"\arefuted\x18\x03 \x01(\fR\arefuted\x12\x16\n" +
-	"\x06answer\x18\x04 \x01(\fR\x06answer\"y\n" +
+	"\x06answer\x18\x04 \x01(\fR\x06answer\"\x9c\x01\n" +
 	"\rRecallRequest\x12\x18\n" +
 	"\x06worker\x18\x01 \x01(\fH\x00R\x06worker\x12\x16\n" +
 	"\x05image\x18\x02 \x01(\tH\x00R\x05image\x12\x14\n" +
 	"\x04file\x18\x03 \x01(\fH\x00R\x04file\x12\x1a\n" +
-	"\apackage\x18\x04 \x01(\tH\x00R\apackageB\x04\n" +
+	"\apackage\x18\x04 \x01(\tH\x00R\apackage\x12!\n" +
+	"\vworker_name\x18\x05 \x01(\tH\x00R\n" +
+	"workerNameB\x04\n" +
 	"\x02of\"\x9b\x01\n" +
 	"\x0eRecallResponse\x12,\n" +
 	"\x05steps\x18\x01 \x03(\v2\x16.gavel.v1.RecalledStepR\x05steps\x12\x16\n" +
@@ -1367,6 +1385,7 @@ func file_gavel_v1_lineage_proto_init() {
 		(*RecallRequest_Image)(nil),
 		(*RecallRequest_File)(nil),
 		(*RecallRequest_Package)(nil),
+		(*RecallRequest_WorkerName)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -22,7 +22,6 @@ import (
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/lineage/remote"
-	"gavel/raftfsm/escrow"
 )
 
 // recallFlags are the flags of recall.
@@ -64,7 +63,7 @@ Exit status:
 	}
 	cli.FarmFlag(c, &f.farm)
 	cli.KeyFlag(c, &f.key)
-	c.Flags().StringVar(&f.worker, "worker", "", "the `NAME` or id of a worker")
+	c.Flags().StringVar(&f.worker, "worker", "", "the `NAME` or id of a worker, also of one that is gone")
 	c.Flags().StringVar(&f.image, "image", "", "the `NAME` or digest of an image")
 	c.Flags().StringVar(&f.digest, "digest", "", "the `SHA256` of an input file, or the path of a copy")
 	c.Flags().StringVar(&f.purl, "package", "", "the package `URL` of a dependency from a lock file")
@@ -163,11 +162,7 @@ func (f *recallFlags) recallAs(ctx context.Context, at *access.Place, key string
 	defer farm.Close()
 	switch {
 	case f.worker != "":
-		id, err := workerID(ctx, farm, f.worker)
-		if err != nil {
-			return err
-		}
-		in.Of, found.Of = &gavelv1.RecallRequest_Worker{Worker: id}, f.worker
+		in.Of, found.Of = &gavelv1.RecallRequest_WorkerName{WorkerName: f.worker}, f.worker
 	case f.image != "":
 		digest, err := imageDigest(ctx, farm, f.image)
 		if err != nil {
@@ -183,21 +178,6 @@ func (f *recallFlags) recallAs(ctx context.Context, at *access.Place, key string
 	}
 	found.add(answer)
 	return nil
-}
-
-// workerID finds a worker among the accounts, which have those that were removed too.
-func workerID(ctx context.Context, farm *client.Farm, name string) ([]byte, error) {
-	all, err := farm.Farm().Accounts(ctx, &gavelv1.AccountsRequest{})
-	if err != nil {
-		return nil, cli.Refused(refusal.Plain(err))
-	}
-	id, _ := hexSum(name)
-	for _, a := range all.Accounts {
-		if a.Role == escrow.Worker.String() && (a.Name == name || slices.Equal(a.Id, id)) {
-			return a.Id, nil
-		}
-	}
-	return nil, cli.Refused(fmt.Errorf("this farm has never had a worker %.80q: gavel worker list shows the present ones", name))
 }
 
 // imageDigest returns the config digest of an image. A whole digest need not be in the farm any more.

@@ -65,6 +65,7 @@ func (b *batch) addLogged(ctx context.Context, log Log, from, to uint64) (next u
 			m, err = loggedManifest(log, &t.Build)
 		}
 		if err == nil {
+			b.addWorkers(t)
 			err = b.addBuild(ctx, l.Item, t, m)
 		}
 		if err = errors.Join(err, ctx.Err()); err != nil {

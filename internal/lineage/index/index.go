@@ -23,7 +23,7 @@ type bucket string
 const (
 	// bucketLayout is empty. Its sequence is the number of the first item of the log that is not indexed. A release
 	// that changes the buckets renames it, so that the index is made again.
-	bucketLayout  bucket = "layout 1"
+	bucketLayout  bucket = "layout 2"
 	bucketBuilds  bucket = "builds"  // build → its item
 	bucketRuns    bucket = "runs"    // runKey → run
 	bucketResults bucket = "results" // runKey → manifest
@@ -31,9 +31,10 @@ const (
 	bucketUses    bucket = "uses"    // node ‖ 'n' ‖ the node that holds it, or node ‖ 'r' ‖ runKey → nothing
 	bucketBlobs   bucket = "blobs"   // SHA-256 of evidence → mark
 	bucketGone    bucket = "gone"    // runKey → owner, for steps whose inputs or results could not be read
+	bucketWorkers bucket = "workers" // worker → known
 )
 
-var buckets = []bucket{bucketLayout, bucketBuilds, bucketRuns, bucketResults, bucketMade, bucketUses, bucketBlobs, bucketGone}
+var buckets = []bucket{bucketLayout, bucketBuilds, bucketRuns, bucketResults, bucketMade, bucketUses, bucketBlobs, bucketGone, bucketWorkers}
 
 // Index is a coordinator's file of who made and who used what. One goroutine writes it, and any number read.
 type Index struct{ db *bbolt.DB }

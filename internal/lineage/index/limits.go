@@ -13,6 +13,8 @@ const (
 	maxCandidates = 256
 	// maxRecalled bounds the steps that one recall looks at, because it remembers them.
 	maxRecalled = 2_000_000
+	// maxNamesakes is how many workers of one name a refusal lists.
+	maxNamesakes = 20
 	// maxListedOutputs is how many files of a recalled step are named.
 	maxListedOutputs = 1000
 

@@ -111,6 +111,13 @@ func (q *question) answerRecall(in *gavelv1.RecallRequest, send func(*gavelv1.Re
 	if !q.Farm.Known(q.caller) {
 		return status.Error(codes.PermissionDenied, "your key has no account in this farm, so it sees no steps: give the key that you built with")
 	}
+	if name := in.GetWorkerName(); name != "" {
+		id, err := q.workerNamed(name)
+		if err != nil {
+			return err
+		}
+		in = &gavelv1.RecallRequest{Of: &gavelv1.RecallRequest_Worker{Worker: id[:]}}
+	}
 	first, inLog, err := asked(in)
 	if err != nil {
 		return malformed(err)
