@@ -16,6 +16,8 @@ func (c *Config) proofsRetained() (time.Duration, error) {
 	return retention.Parse(firstOf(c.RetainProofs, retainProofs))
 }
 
+func (c *Config) lineageFile() string { return filepath.Join(c.Dir, "lineage.db") }
+
 // openLineage opens the index of files and keeps it up to date. It must come before the sweeper, which it keeps
 // from the evidence of steps.
 func (n *node) openLineage(files *stores) error {
@@ -23,7 +25,7 @@ func (n *node) openLineage(files *stores) error {
 	if err != nil {
 		return err
 	}
-	x, err := index.Open(filepath.Join(n.config.Dir, "lineage.db"))
+	x, err := index.Open(n.config.lineageFile())
 	if err != nil {
 		return err
 	}

@@ -74,10 +74,10 @@ func (c *Config) setAside(paths ...string) error {
 	return nil
 }
 
-// evidenceFiles are the outbox and the log. After a crash between the two moves the log is ahead of the
-// outbox, which does no harm.
+// evidenceFiles are the index of files, the outbox and the log. The index goes first, because it was made from the
+// others. After a crash between the last two moves the log is ahead of the outbox, which does no harm.
 func (c *Config) evidenceFiles() []string {
-	return []string{filepath.Join(c.Dir, "evidence.db"), publish.LogDir(c.Dir)}
+	return []string{c.lineageFile(), filepath.Join(c.Dir, "evidence.db"), publish.LogDir(c.Dir)}
 }
 
 func (c *Config) archiveFile() string { return filepath.Join(c.Dir, "archive.db") }
