@@ -19,6 +19,8 @@ type Farm struct {
 	// Status is the checked list. SignedAt is when a majority had signed it, or zero if they do not say.
 	Status   *evidence.Status
 	SignedAt time.Time
+	// Recovery is the newest one in the list, which the reader accepts, or nil.
+	Recovery *build.Roster
 
 	opened      inquiry
 	others      []evidence.Event // of Status, without the withdrawals
@@ -38,7 +40,7 @@ func OpenFarm(t *Trust, status []byte) (*Farm, error) {
 	if q.openStatus(); !q.report.Verified() {
 		return nil, errors.New(q.report.Failures[0])
 	}
-	f.Status = q.status
+	f.Status, f.Recovery = q.status, q.members.Rosters().LastRecovery()
 	if unix, dated := q.statusTime(); dated {
 		f.SignedAt = time.Unix(unix, 0).UTC()
 	}

@@ -173,6 +173,13 @@ func TestBackupUnderLoadRestoresAndAudits(t *testing.T) {
 	failsWith(t, client.ExitFailed, howToAccept, verify(next, "next")...)
 	ends(t, client.ExitDone, verify(next, "next", "--recovery", r.ID)...)
 	failsWith(t, client.ExitFailed, "the checkpoint", verify(lost, "lost", "--status", at("after/status.json"), "--recovery", r.ID)...)
+
+	// Only the farm's directory has the id. The index of files was not in the backup.
+	old, recovered := at("early/out/hello"), "RECOVERED: you accept recovery "+r.ID[:12]
+	failsWith(t, client.ExitDone, recovered, "verify", old, "--farm", dir)
+	ends(t, client.ExitDone, "prove", old, "--farm", dir, "-o", at("old.proof"))
+	failsWith(t, client.ExitFailed, howToAccept, "verify", old, "--proof", at("old.proof"))
+	failsWith(t, client.ExitDone, recovered, "verify", old, "--proof", at("old.proof"), "--recovery", r.ID)
 }
 
 // machines is a farm of gavel cluster init, with a directory and a process for each node.

@@ -133,7 +133,8 @@ func (q *inquiry) openFarm() {
 	switch given, err := dossier.OpenFarm(t, q.Status); {
 	case err != nil:
 		q.report.fail("the list that you gave: %v", err)
-	case given.Status.Size >= q.farm.Status.Size:
+	case given.Status.Size >= q.farm.Status.Size && (q.farm.Recovery == nil || continues(given.Status.Events, q.farm.Status.Events)):
+		// a list from before a recovery may be the longer one, by the leaves that were lost
 		q.farm = given
 	case !continues(q.farm.Status.Events, given.Status.Events):
 		q.report.fail("the proof's status list says that it is later than yours, and lacks entries of yours")

@@ -89,6 +89,9 @@ type Farm struct {
 	Cluster   string `json:"cluster"`
 	Named     bool   `json:"named"` // by the reader; otherwise only the proof says which farm it is
 	Simulated bool   `json:"simulated"`
+	// Recovery is the id of the newest recovery, which the reader accepts. What the farm did after KeptUntil may be lost.
+	Recovery  string    `json:"recovery,omitempty"`
+	KeptUntil time.Time `json:"kept_until,omitzero"`
 }
 
 // Violation is a rule of the policy that a step breaks.
@@ -181,6 +184,10 @@ func (q *inquiry) describeLog() {
 		log.Cosigners, log.Witnesses = min(log.Cosigners, cosigners), min(log.Witnesses, witnesses)
 	}
 	q.report.Log = log
+	if f, r := q.report.Farm, q.farm.Recovery; r != nil {
+		id := r.ID(q.Trust.Genesis.Digest())
+		f.Recovery, f.KeptUntil = hex.EncodeToString(id[:]), time.Unix(r.Recovery.KeptMillis/1000, 0).UTC()
+	}
 }
 
 // remark lists what the proof does not show.
@@ -198,6 +205,7 @@ func (q *inquiry) remark() {
 	say(r.OwnTools, "which tools built it: a step had no image and used the workers' own tools, which no digest covers")
 	say(!r.Farm.Named, "that the genesis belongs to the farm you mean: compare its cluster with the id that you know")
 	say(true, "that no step was withdrawn after the date of the status list: give a recent one with --status")
+	say(r.Farm.Recovery != "", "that the farm lost nothing, such as a withdrawal: you accept recovery "+r.Farm.Recovery)
 	say(true, "that the parties are independent of each other: only the farm says whom they belong to")
 	say(true, "that the file is harmless: a build that others reproduced can still contain harmful code")
 	said := map[string]bool{}

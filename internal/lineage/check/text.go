@@ -125,6 +125,9 @@ func (r *Report) trusted() string {
 	if f.Simulated {
 		line += " (SIMULATED on one machine)"
 	}
+	if f.Recovery != "" {
+		line += fmt.Sprintf(" (RECOVERED: you accept recovery %.12s, which kept the log up to %s)", f.Recovery, f.KeptUntil.Format(time.RFC3339))
+	}
 	if f.Named {
 		return fmt.Sprintf("%s, cluster %.12s, which you named", line, f.Cluster)
 	}

@@ -28,7 +28,7 @@ func checkProof(given *dossier.Given) (*answer, error) {
 	if given.File == nil {
 		return nil, errors.New("the file that the proof is about is needed: choose it, or drop it on this page")
 	}
-	o := check.Options{Cluster: given.Cluster}
+	o := check.Options{Cluster: given.Cluster, Trust: dossier.Trust{Recoveries: given.Recoveries}}
 	raw, err := readAll(given.Parts[given.Bundle], lineage.MaxProofBytes)
 	if status := given.Parts[dossier.FileStatus]; status != nil && err == nil {
 		if o.Status, err = readAll(status, evidence.MaxStatusBytes); err == nil && len(o.Status) == 0 {

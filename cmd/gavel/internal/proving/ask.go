@@ -31,6 +31,7 @@ func (q *Question) Ask(ctx context.Context, t *cli.Terminal) (*client.Farm, *Gat
 	if err != nil {
 		return nil, nil, q.advise(err)
 	}
+	at.Recoveries = q.Recoveries
 	farm, g, err := q.askAs(ctx, t, at, q.Account)
 	local := q.localKey(at)
 	if err != nil || g.Proof != nil || local == "" {

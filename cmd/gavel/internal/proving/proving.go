@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 
 	"gavel/api/client"
 	"gavel/api/refusal"
@@ -63,6 +64,7 @@ func Gather(ctx context.Context, farm *client.Farm, r check.Request, provenances
 	if id := farm.Cluster(); r.Cluster == "" && r.Genesis == "" {
 		r.Cluster = hex.EncodeToString(id[:])
 	}
+	r.Recoveries = append(slices.Clip(r.Recoveries), farm.Rosters().RecoveryID(farm.Cluster())) // the connection takes only accepted ones
 	r.Gathered = check.Narrow(p, sum)
 	report, err := r.Check(ctx)
 	if err != nil {
