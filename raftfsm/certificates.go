@@ -41,7 +41,7 @@ func (s *State) Uncertified() (ids []ID) {
 		}
 	}
 	add(s.evidence.queue())
-	for _, o := range s.oldGroups.groups {
+	for _, o := range s.oldGroups.all() {
 		add(&o.certificates)
 	}
 	return ids

@@ -35,6 +35,7 @@ var free = map[string]string{
 	"Parties[].Operator":                 "the requester's, and in a pool of machines: " + registry,
 	"Build.Operator":                     "the requester's when it submitted, and it may have changed: " + registry,
 	"Build.Isolated":                     "whether the requester is an isolated CI job: " + registry,
+	"Build.Job":                          "the run of the CI job that ordered the build: " + registry,
 	"Build.Order":                        "who submitted the build: the audit finds the command in the log",
 	"Build.Sequence":                     counter,
 	"Build.SettledOrder":                 counter,
