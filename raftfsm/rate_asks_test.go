@@ -119,7 +119,7 @@ func TestAskingOnesCostIsBest(t *testing.T) {
 	for _, m := range []uint32{0, 3} {
 		earned := func(ask escrow.Credits) (sum escrow.Credits) {
 			f := rateFarm(t, farmOptions{replicas: 1, rules: func(p *build.Pool, _ *build.Params) { p.Settings.Chance = m }}, ask, 2_000, 3_000, 4_000, 5_000, 6_000, 7_000)
-			for range 6 {
+			for range 18 { // enough that the worker is drawn, whatever the farm's id
 				id := f.submit(0, f.sized(980))
 				f.duties()
 				if b := f.build(id); f.workerIndex(b.Builder().Worker) == 0 {
