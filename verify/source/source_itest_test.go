@@ -19,14 +19,14 @@ import (
 func repository(t *testing.T, format string, fill func(dir string)) (dir, commit string) {
 	t.Helper()
 	dir = t.TempDir()
-	git(t, dir, "init", "-q", "--object-format="+format)
+	runGit(t, dir, "init", "-q", "--object-format="+format)
 	fill(dir)
-	git(t, dir, "add", "-A", "-f")
-	git(t, dir, "commit", "-q", "--allow-empty", "-m", "x")
-	return dir, git(t, dir, "rev-parse", "HEAD")
+	runGit(t, dir, "add", "-A", "-f")
+	runGit(t, dir, "commit", "-q", "--allow-empty", "-m", "x")
+	return dir, runGit(t, dir, "rev-parse", "HEAD")
 }
 
-func git(t *testing.T, dir string, args ...string) string {
+func runGit(t *testing.T, dir string, args ...string) string {
 	t.Helper()
 	c := exec.Command("git", append([]string{"-C", dir, "-c", "user.name=x", "-c", "user.email=x@example.org", "-c", "protocol.file.allow=always"}, args...)...)
 	out, err := c.CombinedOutput()
@@ -71,8 +71,8 @@ func TestRootIsThatOfACleanCheckout(t *testing.T) {
 			dir, commit := repository(t, format, fill)
 			want := scanned(t, dir)
 			bare := filepath.Join(t.TempDir(), "bare.git")
-			git(t, dir, "clone", "-q", "--bare", dir, bare)
-			git(t, bare, "gc", "-q", "--aggressive", "--prune=now")
+			runGit(t, dir, "clone", "-q", "--bare", dir, bare)
+			runGit(t, bare, "gc", "-q", "--aggressive", "--prune=now")
 			for _, from := range []string{dir, filepath.Join(dir, ".git"), bare} {
 				root, err := Tree(t.Context(), from, commit)
 				if err != nil {
@@ -96,7 +96,7 @@ func TestRootIsThatOfACleanCheckout(t *testing.T) {
 			if _, err := Tree(t.Context(), bare, strings.Repeat("0", len(commit))); !errors.Is(err, ErrRepository) {
 				t.Errorf("another commit: %v", err)
 			}
-			if _, err := Tree(t.Context(), bare, git(t, dir, "rev-parse", "HEAD^{tree}")); !errors.Is(err, ErrRepository) {
+			if _, err := Tree(t.Context(), bare, runGit(t, dir, "rev-parse", "HEAD^{tree}")); !errors.Is(err, ErrRepository) {
 				t.Errorf("a tree instead of a commit: %v", err)
 			}
 		})
@@ -109,7 +109,7 @@ func TestRootsThatThereAreNot(t *testing.T) {
 		says string
 		fill func(dir string)
 	}{
-		"submodule":     {"is a submodule", func(dir string) { git(t, dir, "submodule", "--quiet", "add", inner, "sub") }},
+		"submodule":     {"is a submodule", func(dir string) { runGit(t, dir, "submodule", "--quiet", "add", inner, "sub") }},
 		"absolute link": {`"abs": `, func(dir string) { _ = os.Symlink("/etc/passwd", filepath.Join(dir, "abs")) }},
 		"latin name":    {"in UTF-8", func(dir string) { _ = os.WriteFile(filepath.Join(dir, "\xfc"), nil, 0o644) }},
 	} {
@@ -141,7 +141,7 @@ func TestForgedObjectsAreFoundOut(t *testing.T) {
 	dir, commit := repository(t, "sha1", fill)
 	evil, _ := repository(t, "sha1", func(dir string) { _ = os.WriteFile(filepath.Join(dir, "README"), []byte("h3llo\n"), 0o644) })
 	object := func(dir, rev string) string {
-		id := git(t, dir, "rev-parse", rev)
+		id := runGit(t, dir, "rev-parse", rev)
 		return filepath.Join(dir, ".git/objects", id[:2], id[2:])
 	}
 	for _, rev := range []string{"HEAD:README", "HEAD^{tree}", "HEAD"} {
@@ -170,8 +170,8 @@ func TestForgedObjectsAreFoundOut(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = os.WriteFile(filepath.Join(dir, "README"), []byte("replaced\n"), 0o644)
-	git(t, dir, "commit", "-q", "-a", "-m", "y")
-	git(t, dir, "replace", commit, "HEAD")
+	runGit(t, dir, "commit", "-q", "-a", "-m", "y")
+	runGit(t, dir, "replace", commit, "HEAD")
 	if got, err := Tree(t.Context(), dir, commit); err != nil || *got != *want {
 		t.Errorf("%+v, %v, want %+v", got, err, want)
 	}
