@@ -22,12 +22,12 @@ func TestDocumentedCosignCommand(t *testing.T) {
 	}
 	var commands []string
 	for i, block := range strings.Split(string(doc), "```") {
-		if i%2 == 1 && strings.Contains(block, "cosign verify") {
+		if i%2 == 1 && strings.Contains(block, "cosign verify") && strings.Contains(block, "summary.sigstore.json") {
 			commands = append(commands, block)
 		}
 	}
 	if len(commands) != 1 {
-		t.Fatalf("the page has %d commands with cosign, want 1", len(commands))
+		t.Fatalf("the page has %d commands that check a summary with cosign, want 1", len(commands))
 	}
 	p, l := &place{t: t, dir: t.TempDir(), cosign: publictool.Path(t, "cosign")}, newTestLog(t)
 	pub, signer := ed25519Key(t)
