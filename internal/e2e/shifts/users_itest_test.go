@@ -74,6 +74,9 @@ func TestUsersOfOneMachine(t *testing.T) {
 					t.Errorf("of %s its user reads %q, and another %q", resource, own, other)
 				}
 			}
+			if name == "direct" { // a busy machine would leave the rebuilds for five minutes
+				f.Cli(client.ExitDone, "confirm", "--key", key)
+			}
 			lookUp := &repb.GetActionResultRequest{ActionDigest: built.action}
 			farmtest.Eventually(t, func() bool {
 				known, _ := first.results.GetActionResult(ctx, lookUp)
