@@ -3,6 +3,7 @@ package coordinator
 import (
 	"context"
 	"net"
+	"slices"
 	"sync"
 
 	"google.golang.org/grpc/credentials"
@@ -48,7 +49,7 @@ func (n *node) watchVitals(ctx context.Context) {
 // faults implements service.Config.Faults.
 func (n *node) faults() (all []string, differs bool) {
 	all, differs = n.vitals.Load().Faults()
-	return append(all, n.scrubber.faults()...), differs
+	return slices.Concat(all, n.scrubber.faults(), n.evidence.Faults()), differs
 }
 
 // callers has the open connections of gRPC. A node that turns clients away closes them, because a call

@@ -36,6 +36,8 @@ const (
 	witnessTimeout = 3 * time.Second
 	// retryPause is the pause before a failed step is tried again.
 	retryPause = 500 * time.Millisecond
+	// lostPatience is how long peers may need to bring a blob that the log waits for. After it the wait is a fault.
+	lostPatience = time.Minute
 	// checkpointPause is the pause between two checkpoints, since each needs signatures
 	// from other nodes.
 	checkpointPause = 100 * time.Millisecond

@@ -82,6 +82,8 @@ type Publisher struct {
 	completed  uint64        // held epochs before this one are whole; only used by showEpochs
 	goal       atomic.Uint64 // how many items there were when CaughtUp was first asked
 
+	stalled atomic.Pointer[stall] // nil unless the log waits for a blob
+
 	listing   sync.Mutex // held while a status list is made, so that an older one never replaces it
 	cosigning sync.Mutex // held while a checkpoint is cosigned, so that each is on disk before the next is signed
 }
@@ -152,6 +154,7 @@ func (p *Publisher) Run(ctx context.Context) {
 func (p *Publisher) logItems(ctx context.Context) {
 	for {
 		n, onlyBrief, err := p.logBatch(ctx)
+		p.noteStall(err)
 		switch {
 		case ctx.Err() != nil:
 			return
