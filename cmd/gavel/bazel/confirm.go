@@ -45,7 +45,8 @@ and pay for full checks only of the files that you ship:
   gavel confirm bazel-bin/app --validators 3 --source .
 
 The steps run side by side as ordinary builds, past the cache, and short ones
-share shifts. A step that gets another result is named, and the file fails.
+share shifts. A step that gets another result is named, and the file fails. Its
+old result is not withdrawn, so earlier proofs still pass: see gavel challenge.
 Afterwards gavel verify FILE takes the stronger runs. Inputs that the farm has
 lost, or that only a colleague uploaded, are taken from --source or the working
 directory if their digests match. The exit status is 0 if all steps are

@@ -133,5 +133,13 @@ func (r *fileReport) show(term *cli.Terminal, file string, failed []confirm.Outc
 	}
 	if len(differs) > 0 {
 		term.Say("do not ship this file: remove what was built (bazel clean) and build again with --verify 100%%")
+		term.Say("no result is withdrawn, so a proof that was written earlier still passes gavel verify --proof. A challenge can withdraw one, and a newer --status list then fails that proof:")
+	}
+	var builds []string
+	for _, o := range differs {
+		if id, _, _ := strings.Cut(o.Step, "/"); len(builds) < maxShown && !slices.Contains(builds, id) {
+			builds = append(builds, id)
+			term.Say("  gavel challenge %s", id)
+		}
 	}
 }

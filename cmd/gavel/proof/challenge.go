@@ -74,10 +74,11 @@ panel.
 
   gavel challenge farm/attestations/5f2c…/summary.sigstore.json --farm farm
   gavel challenge app.sigstore.json --reason "differs from my own build"
+  gavel challenge BUILD
 
 FILE is the build's verification summary, as a Sigstore bundle or a raw DSSE
 envelope, or the provenance of one of its builders. What is missing is fetched
-from the farm's log.
+from the farm's log. A build's id can stand in place of FILE.
 
 You pay a bond and the panel's fees first. Then it depends on the panel:
   two thirds have the old result    the result stands, and the treasury gets
@@ -118,7 +119,8 @@ func (f *challengeFlags) run(ctx context.Context, term *cli.Terminal, path strin
 		return cli.Usage("--reason has at most %d bytes and no line breaks", build.MaxReasonBytes)
 	}
 	statement, err := readStatement(path)
-	if err != nil {
+	byID := err != nil && isBuildID(path)
+	if err != nil && !byID {
 		return err
 	}
 	farm, err := client.ConnectKey(ctx, f.farm, f.key)
@@ -129,6 +131,15 @@ func (f *challengeFlags) run(ctx context.Context, term *cli.Terminal, path strin
 	log, err := f.source(ctx, farm)
 	if err != nil {
 		return err
+	}
+	if byID {
+		id, err := farm.Build(ctx, path)
+		if err != nil {
+			return err
+		}
+		if statement, err = loggedSummary(ctx, log, id); err != nil {
+			return cli.Refused(fmt.Errorf("%w. Nothing was sent", err))
+		}
 	}
 	m, err := f.challenge(ctx, log, path, statement)
 	if err != nil {
@@ -290,17 +301,27 @@ func summaryFor(ctx context.Context, log tlog.Source, statement []byte, why erro
 	if err != nil {
 		return nil, fmt.Errorf("this is neither a verification summary (%w) nor a provenance of Gavel's (%w)", why, err)
 	}
-	if log == nil {
-		return nil, errNoLog
-	}
-	raw, err := log.Read(ctx, evidence.SummaryPath(recipe.Build), maxStatementBytes)
-	if err != nil {
-		return nil, fmt.Errorf("fetching the verification summary of build %x from the log: %w", recipe.Build, err)
-	}
-	if statement, err = statementOf(raw); err != nil {
+	if statement, err = loggedSummary(ctx, log, recipe.Build); err != nil {
 		return nil, err
 	}
 	return attest.ParseSummary(statement)
+}
+
+// loggedSummary fetches the statement of a build's verification summary.
+func loggedSummary(ctx context.Context, log tlog.Source, id build.ID) ([]byte, error) {
+	if log == nil {
+		return nil, errNoLog
+	}
+	raw, err := log.Read(ctx, evidence.SummaryPath(id), maxStatementBytes)
+	if err != nil {
+		return nil, fmt.Errorf("fetching the verification summary of build %x from the log: %w", id, err)
+	}
+	return statementOf(raw)
+}
+
+// isBuildID reports whether a word can be a build's id, or its first digits.
+func isBuildID(word string) bool {
+	return len(word) >= client.MinBuildPrefix && strings.Trim(strings.ToLower(word), "0123456789abcdef") == ""
 }
 
 // findTranscript looks for a transcript in --transcript, then beside the challenged file, then

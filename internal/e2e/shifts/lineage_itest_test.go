@@ -174,13 +174,18 @@ func (c *chains) refuted(input string, a answered) {
 	c.says(client.ExitFailed, []string{"verify", filepath.Join(c.evidence(report.Build), "summary.sigstore.json"), file}, named...)
 }
 
-// contradicted builds on a forgery that nobody built again, until gavel confirm does.
+// contradicted builds on a forgery that nobody built again, until gavel confirm does. An earlier proof passes until
+// the challenge that gavel confirm names.
 func (c *chains) contradicted(input string, a answered) {
 	file, _ := c.wrap(input, 1)
-	c.says(client.ExitDone, c.online("verify", file), "not built again")
-	c.says(client.ExitFailed, c.online("confirm", file, "--validators", "2"), "NOT confirmed", client.ShortID(a.build()), "agree on another result: out has sha256:")
+	proof := filepath.Join(c.TempDir(), "proof")
+	c.says(client.ExitDone, c.online("prove", file, "-o", proof), "not built again")
+	c.says(client.ExitFailed, c.online("confirm", file, "--validators", "2"), "NOT confirmed", client.ShortID(a.build()), "agree on another result: out has sha256:",
+		"earlier still passes", "gavel challenge "+a.build())
 	c.says(client.ExitFailed, c.online("verify", file), "came only from")
 	c.unsigned(a.build(), "refuted")
+	c.says(client.ExitDone, []string{"verify", file, "--proof", proof, "--status", filepath.Join(c.evidence(a.build()), "status.json")})
+	c.says(client.ExitFailed, c.online("challenge", a.build(), "--key", c.key), "withdrawn")
 }
 
 // withdrawn writes a proof, and then a challenge withdraws one of its steps.
