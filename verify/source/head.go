@@ -30,6 +30,8 @@ type File struct {
 	// the ends of its lines, or the content that a pointer of Git LFS names. It is zeros if there is none.
 	Written [32]byte
 	Target  string // of a symbolic link
+	// Executable says that the file has the mode 100755.
+	Executable bool
 }
 
 // Head reads the commit that a clone has checked out. dir is a directory of a checkout, or a bare clone. Errors wrap
@@ -138,7 +140,7 @@ func (l *lister) hash(o *objects, blobs []entry) error {
 		c.sum.Reset()
 		c.start = c.start[:0]
 		size, err := o.answer(e.id, typeBlob, maxBytes, c)
-		f := File{SHA256: [32]byte(c.sum.Sum(nil))}
+		f := File{SHA256: [32]byte(c.sum.Sum(nil)), Executable: e.kind == kindExecutable}
 		if e.kind == kindSymlink && size <= maxTargetBytes {
 			f.Target = string(c.start)
 		} else if size <= maxTextBytes {

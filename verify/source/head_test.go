@@ -36,7 +36,8 @@ func TestHeadReadsObjectsAndNotTheWorkTree(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	commit := shell(`cd repo; ln -s /etc ws/link; echo x >absent/x
+	want["copy"] = File{SHA256: sum("a\nb\n"), Written: sum("a\r\nb\r\n"), Executable: true}
+	commit := shell(`cd repo; chmod +x copy; ln -s /etc ws/link; echo x >absent/x
 		{ for d in module absent .; do (cd $d; git init -q; git add -A; git commit -qm first); done; } 2>/dev/null
 		rm -rf absent; echo changed >ws/a.c; git clone -q --bare . ../bare; git rev-parse HEAD`)
 	for dir, prefix := range map[string]string{"repo": "", "repo/ws": "ws/"} {

@@ -273,7 +273,8 @@ func (q *inquiry) checkLeaves(inputs []*input) {
 		*list = append(*list, leaf)
 	}
 	if len(history) > 0 {
-		r.fail("Git's own directory is unexplained, because no commit has it: %s, such as %s of step %s. Submit the build again with .git in .gavelignore",
+		r.fail("Git's own directory is unexplained, because no commit has it: %s, such as %s of step %s. "+
+			"Build again with gavel submit --source git+URL@COMMIT, which leaves it out, or commit a .gavelignore with the line .git",
 			count(len(history), "input"), quoted(history[0].path), history[0].by.name())
 	}
 }
@@ -284,6 +285,10 @@ func (q *inquiry) fault(in *input) string {
 	switch {
 	case in.class == classFaulty:
 		return cameFrom(in.made)
+	case in.class == classDiffers && in.otherMode && in.executable:
+		return fmt.Sprintf("is executable, and in the commit %.12s it is not", q.Checkout.Commit)
+	case in.class == classDiffers && in.otherMode:
+		return fmt.Sprintf("is not executable, and in the commit %.12s it is", q.Checkout.Commit)
 	case in.class == classDiffers:
 		return fmt.Sprintf("differs from the commit %.12s: it has sha256:%x", q.Checkout.Commit, sum)
 	case in.class == classCircular:

@@ -103,9 +103,33 @@ func TestAnObjectFromOutsideTheFarmIsNamed(t *testing.T) {
 func TestGitsDirectoryIsOneFailure(t *testing.T) {
 	f := newFarm(t)
 	f.Alone(once, task{In: files{"a.c": sources["a.c"], ".git/HEAD": "ref", ".git/objects/ab/cd": "blob", "lib/.git": "gitdir"}, Out: files{"app": "app"}})
-	r := fails(t, f.prove("app"), Options{Checkout: checkoutOf(sources)}, "3 inputs", `".git/HEAD"`, ".git in .gavelignore")
+	r := fails(t, f.prove("app"), Options{Checkout: checkoutOf(sources)}, "3 inputs", `".git/HEAD"`, "gavel submit --source", ".gavelignore")
 	says(t, r.Brief("app"), "3 inputs UNEXPLAINED")
 	passes(t, f.prove("app"), Options{})
+}
+
+// A build can branch on test -x, and the mode of a source was not compared.
+func TestTheModeOfASourceIsCompared(t *testing.T) {
+	checkout := checkoutOf(files{"hook": "h", "run": "r", "link": "-> run"})
+	checkout.files["run"] = committed{sum: sum("r"), executable: true}
+	f := newFarm(t)
+	for i, c := range []struct {
+		in         files
+		out, fault string
+	}{
+		{files{"hook": "h", "run*": "r", "link*": "r"}, "app", ""},
+		{files{"hook*": "h", "run*": "r"}, "app", "is executable, and in the commit 111111111111 it is not"},
+		{files{"hook": "h", "run": "r"}, "app", "is not executable, and in the commit 111111111111 it is"},
+		{files{"hook*": "h", "run*": "r"}, "bazel-out/app", ""},
+		{files{"hook*": "h", "run": "r"}, "bazel-out/app", "is not executable"},
+	} {
+		made := fmt.Sprint("app ", i)
+		if f.Alone(once, task{In: c.in, Out: files{c.out: made}}); c.fault == "" {
+			passes(t, f.prove(made), Options{Checkout: checkout})
+		} else {
+			fails(t, f.prove(made), Options{Checkout: checkout}, c.fault)
+		}
+	}
 }
 
 func TestAForgedAnswerThreeStepsDownIsNamed(t *testing.T) {

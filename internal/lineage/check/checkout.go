@@ -23,6 +23,7 @@ type Checkout struct {
 type committed struct {
 	sum, written lineage.Sum
 	target       string
+	executable   bool
 }
 
 func newCheckout(commit, dir string, files map[string]committed) *Checkout {
@@ -76,12 +77,13 @@ func (c *Checkout) locate(t *tree) string {
 	return best
 }
 
-// compare says whether the commit has a file. Bazel sends the content of a link's target in place of the link.
-func (c *Checkout) compare(name string, id identity) class {
+// compare says whether the commit has a file's content, and whether it is executable there. Bazel sends the content of
+// a link's target in place of the link.
+func (c *Checkout) compare(name string, id identity) (_ class, executable bool) {
 	f, ok := c.files[name]
 	switch {
 	case ok && id.target == "" && f.sum == id.sum, ok && id.target != "" && f.target == id.target:
-		return classSource // a clone without symbolic links has the target's text in a file
+		return classSource, f.executable // a clone without symbolic links has the target's text in a file
 	case id.target == "" && (!ok || f.target != ""):
 		if to, leads := c.follow(name); leads {
 			f, ok = to, true
@@ -89,13 +91,13 @@ func (c *Checkout) compare(name string, id identity) class {
 	}
 	switch {
 	case !ok:
-		return classUnexplained
+		return classUnexplained, false
 	case id.target == "" && f.sum == id.sum:
-		return classSource
+		return classSource, f.executable
 	case id.target == "" && f.written == id.sum:
-		return classRewritten
+		return classRewritten, f.executable
 	}
-	return classDiffers
+	return classDiffers, false
 }
 
 // follow returns the file to which a path leads through the commit's symbolic links.

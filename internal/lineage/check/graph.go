@@ -67,6 +67,8 @@ type input struct {
 	place
 	class class
 	made  *content // nil if no step has it among its outputs
+	// otherMode says that it differs from the commit's file only in its executable bit.
+	otherMode bool
 }
 
 // place is a directory or an input in a tree.
@@ -74,6 +76,7 @@ type place struct {
 	tree *tree
 	path string // of a directory with a slash at its end
 	identity
+	executable bool
 }
 
 // tree is a group of steps whose inputs are from the same directory of a commit: the actions of one client of the
@@ -207,10 +210,10 @@ func (g *graph) directory(at place, depth int, found *[]*content) (*node, error)
 	}
 	n := &node{needs: make([]*node, 0, count), hasFiles: len(d.Files) > 0}
 	for _, f := range d.Files {
-		n.needs = append(n.needs, g.input(place{at.tree, at.path + f.Path, identity{f.SHA256, f.Target}}, found))
+		n.needs = append(n.needs, g.input(place{at.tree, at.path + f.Path, identity{f.SHA256, f.Target}, f.Executable}, found))
 	}
 	for _, sub := range d.Directories {
-		below, err := g.directory(place{at.tree, at.path + sub.Path + "/", identity{sum: sub.SHA256}}, depth+1, found)
+		below, err := g.directory(place{at.tree, at.path + sub.Path + "/", identity{sum: sub.SHA256}, false}, depth+1, found)
 		if err != nil {
 			return nil, err
 		}

@@ -156,7 +156,8 @@ func (in *input) pathIn(checkout *Checkout) string {
 	return name
 }
 
-// compare returns classSource, classRewritten, classDiffers, or classUnexplained if the commit has no such file.
+// compare returns classSource, classRewritten, classDiffers, or classUnexplained if the commit has no such file. It sets
+// in.otherMode.
 func (in *input) compare(checkout *Checkout) class {
 	name, ok := in.sourcePath()
 	switch {
@@ -165,7 +166,12 @@ func (in *input) compare(checkout *Checkout) class {
 	case generated(name) && len(checkout.paths[in.identity]) > 0 && in.sum != lineage.EmptySum:
 		return classSource // Bazel links headers, scripts and data to such paths
 	}
-	return checkout.compare(in.tree.prefix+name, in.identity)
+	c, executable := checkout.compare(in.tree.prefix+name, in.identity)
+	marked := in.tree.bazel && in.executable // Bazel marks all inputs as executable
+	if in.otherMode = (c == classSource || c == classRewritten) && in.executable != executable && !marked; in.otherMode {
+		return classDiffers
+	}
+	return c
 }
 
 // bazelWrites are the ends of the names of files that Bazel writes without running a command.

@@ -36,7 +36,7 @@ func OpenCheckout(ctx context.Context, dir string) (*Checkout, error) {
 	}
 	files := make(map[string]committed, len(c.Files))
 	for name, f := range c.Files {
-		files[name] = committed{f.SHA256, f.Written, f.Target}
+		files[name] = committed{f.SHA256, f.Written, f.Target, f.Executable}
 	}
 	return newCheckout(c.ID, c.Dir, files), nil
 }

@@ -31,7 +31,7 @@ func must[T any](value T, err error) T {
 	return value
 }
 
-// Files maps paths to contents. A content "-> x" is a symbolic link.
+// Files maps paths to contents. A content "-> x" is a symbolic link. An input whose path ends in * is executable.
 type Files map[string]string
 
 // Task is an action and what it gives.
@@ -69,7 +69,8 @@ func putTree(blobs lineage.Blobs, in Files) cas.Digest {
 		} else if link {
 			d.Symlinks = append(d.Symlinks, &repb.SymlinkNode{Name: name, Target: target})
 		} else {
-			d.Files = append(d.Files, &repb.FileNode{Name: name, Digest: cas.Of([]byte(in[path])).Proto()})
+			name, executable := strings.CutSuffix(name, "*")
+			d.Files = append(d.Files, &repb.FileNode{Name: name, Digest: cas.Of([]byte(in[path])).Proto(), IsExecutable: executable})
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(below)) {
