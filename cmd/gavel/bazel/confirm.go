@@ -20,6 +20,7 @@ import (
 	"gavel/api/refusal"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/internal/recoveries"
 )
 
 // confirmFlags are the flags of confirm.
@@ -27,6 +28,7 @@ type confirmFlags struct {
 	farm, key      string
 	since          time.Duration
 	strict, asJSON bool
+	recoveries     [][32]byte
 	// These are for a FILE.
 	orderFlags
 	source string
@@ -105,6 +107,7 @@ Exit status without FILE:
 	f.addAmounts(c, "default: no limit")
 	c.Flags().StringVar(&f.pool, "pool", "", "the pool that builds the steps again (default: each step's own)")
 	c.Flags().StringVar(&f.source, "source", "", "the `CLONE` from which FILE was built; no step is needed for a file of its commit")
+	c.Flags().Var(recoveries.Flag{IDs: &f.recoveries}, "recovery", recoveries.FlagUsage)
 	c.Flags().BoolVar(&f.asJSON, "json", false, "print JSON")
 	return c
 }
@@ -114,6 +117,7 @@ func (f *confirmFlags) confirm(ctx context.Context, term *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
+	at.Recoveries = f.recoveries
 	var found *client.Confirmed
 	seen := map[[32]byte]bool{} // accounts
 	for _, key := range f.keys(at) {

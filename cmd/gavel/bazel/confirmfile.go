@@ -50,7 +50,7 @@ func (f *confirmFlags) confirmFile(ctx context.Context, c *cobra.Command, file s
 		return cli.Usage("--validators 0 confirms nothing: give 1 or more")
 	}
 	term := cli.NewTerminal(c)
-	q := proving.Question{Request: check.Request{Request: dossier.Request{File: file}, Source: f.source}, Farm: f.farm, Account: f.key}
+	q := proving.Question{Request: check.Request{Request: dossier.Request{File: file, Recoveries: f.recoveries}, Source: f.source}, Farm: f.farm, Account: f.key}
 	farm, g, err := q.Ask(ctx, term)
 	if err != nil {
 		return err

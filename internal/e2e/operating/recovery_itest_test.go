@@ -180,6 +180,17 @@ func TestBackupUnderLoadRestoresAndAudits(t *testing.T) {
 	ends(t, client.ExitDone, "prove", old, "--farm", dir, "-o", at("old.proof"))
 	failsWith(t, client.ExitFailed, howToAccept, "verify", old, "--proof", at("old.proof"))
 	failsWith(t, client.ExitDone, recovered, "verify", old, "--proof", at("old.proof"), "--recovery", r.ID)
+
+	// A directory remembers the recovery once it has met the farm, so each command gets a new one.
+	for _, args := range [][]string{{"prove", old, "-o", at("old.proof")}, {"prove", old, "--statement"}, {"confirm", old}, {"confirm"}} {
+		user := t.TempDir()
+		for _, name := range []string{"farm.json", "genesis.bin"} {
+			noError(t, os.Link(filepath.Join(dir, name), filepath.Join(user, name)))
+		}
+		args = append(args, "--farm", user, "--key", farmdir.Dir(dir).Key("requester"))
+		failsWith(t, client.ExitUsage, howToAccept, args...)
+		ends(t, client.ExitDone, append(args, "--recovery", r.ID)...)
+	}
 }
 
 // machines is a farm of gavel cluster init, with a directory and a process for each node.

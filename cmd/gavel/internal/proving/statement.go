@@ -27,6 +27,7 @@ func (q *Question) Statement(ctx context.Context, t *cli.Terminal) (s fetch.Stat
 	if err != nil {
 		return s, err
 	}
+	at.Recoveries = q.Recoveries
 	s, err = q.statementAs(ctx, t, at, q.Account)
 	if local := q.localKey(at); err == nil && s.Bundle == nil && local != "" {
 		if other, err := q.statementAs(ctx, t, at, local); err == nil {
