@@ -61,6 +61,9 @@ func listed(b *gavelv1.Build, farmMillis int64) *Listed {
 		Build: hex.EncodeToString(b.Id), Requester: b.RequesterName, Pool: b.Pool, State: b.State, Verdict: b.Verdict, Status: b.Status, Worker: b.Winner, RunMillis: b.RunMillis,
 		Doing: sinceWhen(b, farmMillis),
 	}
+	if why := b.GetWaiting().GetReasons(); len(why) > 0 {
+		l.Doing = why[0]
+	}
 	if b.Delivered {
 		l.ExitCode = &b.ExitCode
 	}

@@ -145,6 +145,9 @@ func (s *Server) ListBuilds(ctx context.Context, in *gavelv1.ListBuildsRequest) 
 			}
 			v := s.view(caller, b, st)
 			v.RaftIndex = index
+			if why := awaitedWorkers(st, b); why != nil {
+				v.Waiting = &gavelv1.Waiting{Reasons: why}
+			}
 			out.Builds = append(out.Builds, v)
 		}
 	})

@@ -82,13 +82,18 @@ func whyQueued(st *raftfsm.State, pool *build.Pool, b *build.Build, seen *sight)
 	if b.Allotted != (build.ID{}) {
 		return []string{fmt.Sprintf("it got a worker in epoch %d, which is busy with other builds", b.Epoch)}
 	}
-	out := whyNoWorker(st, pool, b, seen)
-	if st.Rules().Has(build.RuleBuildsAwaitWorkers) && st.LacksWorkers(b) {
-		left := (max(0, b.Deadline-st.Now()) + 999) / 1000 * 1000
-		out = append(out, fmt.Sprintf("it waits for workers of pool %s to come, for at most %s more: it needs %s",
-			pool.Name, words.LastingMillis(left), words.Count(pool.LeastDomains(b.Terms.Validators), pool.Domain.String())))
+	return append(whyNoWorker(st, pool, b, seen), awaitedWorkers(st, b)...)
+}
+
+// awaitedWorkers returns a sentence if a build waits because its pool has too few workers.
+func awaitedWorkers(st *raftfsm.State, b *build.Build) []string {
+	if b.State != build.Queued || !st.Rules().Has(build.RuleBuildsAwaitWorkers) || !st.LacksWorkers(b) {
+		return nil
 	}
-	return out
+	pool, _ := st.Pool(b.Terms.Pool)
+	left := (max(0, b.Deadline-st.Now()) + 999) / 1000 * 1000
+	return []string{fmt.Sprintf("it waits for workers of pool %s to come, for at most %s more: it needs %s",
+		pool.Name, words.LastingMillis(left), words.Count(pool.LeastDomains(b.Terms.Validators), pool.Domain.String()))}
 }
 
 // whyNoWorker says what the workers of a build's pool do instead.

@@ -28,6 +28,10 @@ func Of(p *gavelv1.Pool, rules build.Rules) Decides {
 	const panel = 1 + UsualValidators + 3
 	n, private := int(p.Domains-p.Suspended), p.Lane == build.LaneHouse.String()
 	d := Decides{Pool: p.Name, Independent: n}
+	none := "no build can be verified, so all are refused"
+	if rules.Has(build.RuleBuildsAwaitWorkers) {
+		none = "no build can be verified now. Builds wait if enough stopped or invited workers may come, and are refused otherwise"
+	}
 	switch {
 	case n >= panel:
 		d.By, d.Says = "panel", "a panel decides if results differ, and can find a worker guilty"
@@ -37,9 +41,9 @@ func Of(p *gavelv1.Pool, rules build.Rules) Decides {
 	case !private && n == panel-1:
 		d.By, d.Says = "panel", fmt.Sprintf("a panel decides only builds with --validators 1. The usual %d validators need %d", UsualValidators, panel)
 	case !private:
-		d.By, d.Says = "nothing", fmt.Sprintf("no build can be verified, so all are refused. A pool with prices needs %d", panel)
+		d.By, d.Says = "nothing", fmt.Sprintf("%s. A pool with prices needs %d", none, panel)
 	case p.Domains < 2:
-		d.By, d.Says = "nothing", "no build can be verified, so all are refused. A comparison needs 2, a majority 3"
+		d.By, d.Says = "nothing", none+". A comparison needs 2, a majority 3"
 	case p.Domains == 2:
 		d.By, d.Says = "comparison", "a build with --validators 1 shows that results differ, but not which is right: the builder's is delivered as not reproducible. A majority needs 3"
 	case !rules.Has(build.RuleMajorityDecides):

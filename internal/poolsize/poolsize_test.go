@@ -16,6 +16,8 @@ func TestPoolDecides(t *testing.T) {
 		by, says           string
 	}{
 		{build.LaneHouse, build.NewestRules, 0, 0, "nothing", "0 independent machines: no build"},
+		{build.LaneSpot, build.NewestRules, 0, 0, "nothing", "Builds wait if"},
+		{build.LaneHouse, build.RulesGuarded, 0, 0, "nothing", "all are refused"},
 		{build.LaneHouse, build.NewestRules, 1, 0, "nothing", "1 independent machine: no build"},
 		{build.LaneHouse, build.NewestRules, 2, 0, "comparison", "not which is right"},
 		{build.LaneHouse, build.NewestRules, 3, 0, "majority", "outvotes one"},

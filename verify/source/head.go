@@ -2,6 +2,7 @@ package source
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -10,6 +11,7 @@ import (
 	"hash"
 	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 )
@@ -42,7 +44,7 @@ func Head(ctx context.Context, dir string) (*Commit, error) {
 	out, err := command.Output()
 	lines := append(strings.Split(string(out), "\n"), "", "")
 	if n := len(lines[0]); err != nil || n != 40 && n != 64 {
-		return nil, fmt.Errorf("%w: %s is no clone with a commit: git says %q (%v)", ErrRepository, dir, strings.TrimSpace(says.String()), err)
+		return nil, noClone(dir, says.String(), cmp.Or(ctx.Err(), err))
 	}
 	c := &Commit{ID: lines[0], Dir: lines[1], Files: map[string]File{}}
 	top, err := filepath.EvalSymlinks(dir) // or ".." would lead elsewhere
@@ -53,6 +55,28 @@ func Head(ctx context.Context, dir string) (*Commit, error) {
 		return nil, fmt.Errorf("reading commit %s of %s: %w", c.ID, dir, err)
 	}
 	return c, nil
+}
+
+// cloneError is an ErrRepository in words of its own, because no commit was asked for.
+type cloneError string
+
+func (e cloneError) Error() string { return string(e) }
+func (cloneError) Unwrap() error   { return ErrRepository }
+
+// noClone says why git found no commit in dir. says is its standard error.
+func noClone(dir, says string, err error) error {
+	const advice = "Give the directory that git clone made"
+	switch info, absent := os.Stat(dir); {
+	case absent != nil || !info.IsDir():
+		return cloneError(fmt.Sprintf("%s is no clone: there is no such directory. %s", dir, advice))
+	case errors.Is(err, exec.ErrNotFound):
+		return cloneError(fmt.Sprintf("git is needed to read the clone %s: install it", dir))
+	case strings.Contains(says, "not a git repository"):
+		return cloneError(fmt.Sprintf("%s is no clone: it lies in no Git repository. %s", dir, advice))
+	case strings.Contains(says, "ambiguous argument 'HEAD'"):
+		return cloneError(fmt.Sprintf("the clone %s has no commit checked out", dir))
+	}
+	return cloneError(fmt.Sprintf("git cannot read the clone %s: %q", dir, cmp.Or(strings.TrimSpace(says), fmt.Sprint(err))))
 }
 
 // lister gathers the files of a commit and its submodules.

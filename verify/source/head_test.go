@@ -50,8 +50,8 @@ func TestHeadReadsObjectsAndNotTheWorkTree(t *testing.T) {
 		t.Errorf("a bare clone: %+v, %v", c, err)
 	}
 	shell(`cd repo; object() { git rev-parse HEAD:$1 | sed 's|..|.git/objects/&/|'; }; cp -f $(object lfs) $(object copy); git init -q ../plain`)
-	for _, dir := range []string{"repo", "plain", "missing"} {
-		if _, err := Head(t.Context(), filepath.Join(top, dir)); !errors.Is(err, ErrRepository) {
+	for dir, says := range map[string]string{"repo": "damaged or forged", "plain": "has no commit checked out", ".": "lies in no Git repository", "missing": "no such directory"} {
+		if _, err := Head(t.Context(), filepath.Join(top, dir)); !errors.Is(err, ErrRepository) || !strings.Contains(err.Error(), says) {
 			t.Errorf("%s: %v", dir, err)
 		}
 	}

@@ -1483,7 +1483,7 @@ type Build struct {
 	StreamsCompared    []byte                 `protobuf:"bytes,112,opt,name=streams_compared,json=streamsCompared,proto3" json:"streams_compared,omitempty"` // a byte for each row, or one: 1 if other machines confirm its standard output, plus 2 for its standard error
 	Size               *Size                  `protobuf:"bytes,150,opt,name=size,proto3" json:"size,omitempty"`                                              // if the terms declare one
 	LimitMillis        int64                  `protobuf:"varint,151,opt,name=limit_millis,json=limitMillis,proto3" json:"limit_millis,omitempty"`            // after which a run is stopped
-	Waiting            *Waiting               `protobuf:"bytes,170,opt,name=waiting,proto3" json:"waiting,omitempty"`                                        // only from GetBuild, and not of earlier releases
+	Waiting            *Waiting               `protobuf:"bytes,170,opt,name=waiting,proto3" json:"waiting,omitempty"`                                        // from GetBuild; from ListBuilds only if workers lack; not of earlier releases
 	Rate               int64                  `protobuf:"varint,152,opt,name=rate,proto3" json:"rate,omitempty"`                                             // in a rate pool: what the builder earns for a core-second; after the award
 	ValidatorRate      int64                  `protobuf:"varint,160,opt,name=validator_rate,json=validatorRate,proto3" json:"validator_rate,omitempty"`      // in a rate pool: what every other run earns for a core-second
 	FixedMillis        int64                  `protobuf:"varint,161,opt,name=fixed_millis,json=fixedMillis,proto3" json:"fixed_millis,omitempty"`            // in a rate pool: paid for each run beside its time

@@ -59,7 +59,7 @@ lists the latest 4,096 builds that have ended.`,
 			}
 			w := tabwriter.NewWriter(term.Out, 0, 0, 2, ' ', 0)
 			for _, l := range list {
-				fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", client.ShortID(l.Build), outcome(l), cli.Visible(l.Requester), l.Pool, cli.Visible(l.Worker))
+				fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", client.ShortID(l.Build), cli.Visible(outcome(l)), cli.Visible(l.Requester), l.Pool, cli.Visible(l.Worker))
 			}
 			return w.Flush()
 		}),

@@ -25,6 +25,9 @@ func TestFromZeroToZero(t *testing.T) {
 	if said := strings.Join(strings.Fields(f.Cli(0, "status", id)), " "); !strings.Contains(said, "waits for workers of pool default to come, for at most") {
 		t.Errorf("gavel status says: %s", said)
 	}
+	if said := f.Cli(0, "builds"); !strings.Contains(said, "waits for workers of pool default to come") {
+		t.Errorf("gavel builds says: %s", said)
+	}
 	var pools []struct {
 		Wanted int `json:"slots_wanted"`
 	}

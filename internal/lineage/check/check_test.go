@@ -394,3 +394,9 @@ func TestTheProvenanceNamesTheJob(t *testing.T) {
 	sign(last)
 	fails(t, p, Options{}, "another CI job than the log")
 }
+
+func TestTheReportCountsEquallyWeakSteps(t *testing.T) {
+	for n, want := range map[int]string{2: ", and 1 more is as weak", 3: ", and 2 more are as weak"} {
+		says(t, (&Report{Steps: make([]Step, n), Weakest: &Step{}}).work(), want)
+	}
+}

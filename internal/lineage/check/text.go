@@ -88,7 +88,9 @@ func (r *Report) work() string {
 		}
 	}
 	line := fmt.Sprintf("%d, whose commands the requester chose; the weakest is %s, %s", len(r.Steps), r.Weakest.name, r.Weakest.checked())
-	if weak > 1 {
+	if weak == 2 {
+		line += ", and 1 more is as weak"
+	} else if weak > 2 {
 		line += fmt.Sprintf(", and %d more are as weak", weak-1)
 	}
 	if len(inputless) > 0 {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"strings"
 
 	"gavel/api/client"
 	"gavel/api/client/access"
@@ -75,6 +76,9 @@ func (q *Question) askAs(ctx context.Context, t *cli.Terminal, at *access.Place,
 func (q *Question) advise(err error) error {
 	if q.Advice == "" {
 		return err
+	}
+	if strings.HasSuffix(err.Error(), "?") {
+		return fmt.Errorf("%w %s", err, q.Advice)
 	}
 	return fmt.Errorf("%w. %s", err, q.Advice)
 }
