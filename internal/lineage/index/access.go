@@ -58,7 +58,9 @@ func (q *question) relation(o owner) right {
 	if o.Account == q.caller {
 		return own
 	}
-	if q.mate.Isolated { // it may run a stranger's code, and commands may hold secrets
+	// An isolated job may run a stranger's code, and commands may hold secrets. A key without an account has no team
+	// and pays for no job, so no peer is asked for its sake.
+	if q.mate.Isolated || !q.Farm.Known(q.caller) {
 		return public
 	}
 	rule, payer := q.jobOf(o)

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
@@ -130,33 +131,53 @@ type maker struct {
 }
 
 // makers returns runs that made a file, those of one account first. near says which owners the caller cares about
-// most; it must not read the index.
+// most. It may ask other coordinators, so it is called between two transactions.
 func (x *Index) makers(file lineage.Sum, first build.ID, near func(owner) bool) (out []maker, err error) {
+	prefixOf := func(account build.ID) []byte { return slices.Concat(file[:], account[:8]) }
+	owners, err := x.ownersOf(file)
+	if err != nil {
+		return nil, err
+	}
+	owners = slices.DeleteFunc(owners, func(o owner) bool { return bytes.Equal(o.Account[:8], first[:8]) })
+	kinds := make([]bool, len(owners))
+	for i, o := range owners {
+		kinds[i] = near(o)
+	}
 	err = x.read(func(r reading) error {
-		own := append(file[:], first[:8]...)
-		if out, err = r.makersOf(own); err != nil {
+		if out, err = r.makersOf(prefixOf(first)); err != nil {
 			return err
 		}
-		taken, c := map[bool]int{}, r.in(bucketMade).Cursor()
-		k, _ := c.Seek(file[:])
-		for owners := 0; bytes.HasPrefix(k, file[:]) && owners < maxOwners; owners++ {
-			prefix := bytes.Clone(k[:len(own)])
-			best, err := r.run(runKey(k[len(own)+1:]).inverted())
+		taken := map[bool]int{}
+		for i, kind := range kinds {
+			if taken[kind] >= maxCandidates {
+				continue
+			}
+			more, err := r.makersOf(prefixOf(owners[i].Account))
 			if err != nil {
 				return err
 			}
-			if kind := near(best.owner); taken[kind] < maxCandidates && !bytes.Equal(prefix, own) {
-				more, err := r.makersOf(prefix)
-				if err != nil {
-					return err
-				}
-				out, taken[kind] = append(out, more...), taken[kind]+len(more)
-			}
-			k, _ = c.Seek(after(prefix))
+			out, taken[kind] = append(out, more...), taken[kind]+len(more)
 		}
 		return nil
 	})
 	return out, err
+}
+
+// ownersOf returns, for each account that made a file, the owner of its best run.
+func (x *Index) ownersOf(file lineage.Sum) (owners []owner, err error) {
+	const prefixBytes = len(file) + 8
+	err = x.read(func(r reading) error {
+		c := r.in(bucketMade).Cursor()
+		for k, _ := c.Seek(file[:]); bytes.HasPrefix(k, file[:]) && len(owners) < maxOwners; k, _ = c.Seek(after(k[:prefixBytes])) {
+			best, err := r.run(runKey(k[prefixBytes+1:]).inverted())
+			if err != nil {
+				return err
+			}
+			owners = append(owners, best.owner)
+		}
+		return nil
+	})
+	return owners, err
 }
 
 // after returns a key that follows all keys of bucketMade with this file and account.

@@ -3,6 +3,7 @@ package index
 import (
 	"cmp"
 	"context"
+	"sync"
 	"time"
 
 	"google.golang.org/grpc"
@@ -99,30 +100,39 @@ func (s *Server) failure(err error) error {
 }
 
 // InProcess returns the service for other services of this coordinator. It takes the caller from each context, and does
-// not wait for verdicts. Make one for each call.
-func (s *Server) InProcess() lineage.Farm { return &remote.Farm{Client: inProcess{s}} }
+// not wait for verdicts. Make one for each call: it waits only once for a coordinator that does not answer.
+func (s *Server) InProcess() lineage.Farm { return &remote.Farm{Client: &inProcess{s: s}} }
 
-type inProcess struct{ s *Server }
+type inProcess struct {
+	s *Server
 
-func (p inProcess) Producers(ctx context.Context, in *gavelv1.ProducersRequest) (*gavelv1.ProducersResponse, error) {
-	return merged(ctx, p.s, in, (*question).answerProducers)
+	mu     sync.Mutex // held for each question
+	silent []string   // as in question
 }
 
-func (p inProcess) StepEvidence(ctx context.Context, in *gavelv1.EvidenceRequest) (*gavelv1.EvidenceResponse, error) {
-	return merged(ctx, p.s, in, (*question).answerEvidence)
+func (p *inProcess) Producers(ctx context.Context, in *gavelv1.ProducersRequest) (*gavelv1.ProducersResponse, error) {
+	return merged(ctx, p, in, (*question).answerProducers)
 }
 
-func merged[In, Out any, P message[Out]](ctx context.Context, s *Server, in In, answer func(*question, In, func(P) error) error) (P, error) {
-	caller, err := s.Farm.Caller(ctx)
+func (p *inProcess) StepEvidence(ctx context.Context, in *gavelv1.EvidenceRequest) (*gavelv1.EvidenceResponse, error) {
+	return merged(ctx, p, in, (*question).answerEvidence)
+}
+
+func merged[In, Out any, P message[Out]](ctx context.Context, p *inProcess, in In, answer func(*question, In, func(P) error) error) (P, error) {
+	caller, err := p.s.Farm.Caller(ctx)
 	if err != nil {
 		return nil, err
 	}
-	all, q := P(new(Out)), s.ask(ctx, caller)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	all, q := P(new(Out)), p.s.ask(ctx, caller)
+	q.silent = p.silent
 	err = answer(q, in, func(part P) error {
 		proto.Merge(all, part)
 		return nil
 	})
-	return all, s.failure(cmp.Or(err, q.failed))
+	p.silent = q.silent
+	return all, p.s.failure(cmp.Or(err, q.failed))
 }
 
 // Made returns builds whose delivered results have a file, as the public log shows. It waits only a moment for the index.
