@@ -97,7 +97,7 @@ func resultOf(b lineage.Build, row int) (*build.Manifest, error) {
 }
 
 // upheld refuses a result that nobody built again if a later, verified run of its action had other files.
-func (s *Server) upheld(ctx context.Context, f *provenance.Facts) error {
+func upheld(ctx context.Context, index lineage.Farm, f *provenance.Facts) error {
 	if f.Assurance.Verdict != assurance.Unsampled {
 		return nil
 	}
@@ -107,7 +107,7 @@ func (s *Server) upheld(ctx context.Context, f *provenance.Facts) error {
 			files = append(files, o.Digest)
 		}
 	}
-	found, err := s.steps().Producers(ctx, files)
+	found, err := index.Producers(ctx, files)
 	sound := map[lineage.Sum]bool{}
 	for _, p := range found {
 		sound[p.File] = sound[p.File] || !p.Refuted

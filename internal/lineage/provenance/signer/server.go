@@ -9,7 +9,6 @@ import (
 	"errors"
 	"slices"
 
-	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -25,8 +24,6 @@ import (
 )
 
 const (
-	// atOnce is how many calls are served at a time. Each may hold a whole graph in memory.
-	atOnce = 4
 	// fullBytes is the size after which an answer takes no further statement.
 	fullBytes = 8 << 20
 	// maxStatementBytes keeps a bundle, which is base64, within what a client reads. It is enough for 200,000 inputs.
@@ -39,13 +36,13 @@ type Server struct {
 	farm  *service.Server
 	steps func() lineage.Farm
 	keys  []*keys.Signer
-	calls *semaphore.Weighted
+	slots *slots
 }
 
 // New makes a server. steps returns the index for one call, which takes the caller from the call's context.
 // cluster are this node's copies of the cluster's keys.
 func New(farm *service.Server, steps func() lineage.Farm, cluster []*keys.Signer) *Server {
-	return &Server{farm: farm, steps: steps, keys: cluster, calls: semaphore.NewWeighted(atOnce)}
+	return &Server{farm: farm, steps: steps, keys: cluster, slots: newSlots()}
 }
 
 // refusal is the reason why the farm signs nothing. Asking again does not help.
@@ -60,16 +57,17 @@ func (s *Server) admit(ctx context.Context) (caller build.ID, leave func(), err 
 	if err != nil {
 		return caller, nil, err
 	}
+	var release func()
 	if !s.farm.Known(caller) {
 		err = status.Error(codes.PermissionDenied, "your key has no account in this farm: give the key that built the file, or one of its team")
-	} else if err = s.calls.Acquire(ctx, 1); err != nil {
+	} else if release, err = s.slots.take(ctx, caller); err != nil {
 		err = status.FromContextError(err).Err()
 	}
 	if err != nil {
 		left()
 		return caller, nil, err
 	}
-	return caller, func() { s.calls.Release(1); left() }, nil
+	return caller, func() { release(); left() }, nil
 }
 
 // Steps implements gavelv1.ProvenanceServer.
@@ -90,7 +88,8 @@ func (s *Server) Steps(ctx context.Context, in *gavelv1.StepStatementsRequest) (
 		}
 		of = append(of, lineage.Producer{Step: step})
 	}
-	proof, err := s.steps().Evidence(ctx, of)
+	index := s.steps()
+	proof, err := index.Evidence(ctx, of)
 	if err != nil {
 		return nil, err
 	}
@@ -101,7 +100,7 @@ func (s *Server) Steps(ctx context.Context, in *gavelv1.StepStatementsRequest) (
 	out := &gavelv1.StepStatementsResponse{}
 	for i, size := 0, 0; i < len(of) && size < fullBytes; i++ {
 		one := &gavelv1.StepStatement{}
-		one.Bundle, err = s.stated(ctx, evidence, of[i].Step)
+		one.Bundle, err = s.stated(ctx, index, evidence, of[i].Step)
 		if _, refused := errors.AsType[refusal](err); refused {
 			one.Refused = err.Error()
 		} else if err != nil {
@@ -113,12 +112,12 @@ func (s *Server) Steps(ctx context.Context, in *gavelv1.StepStatementsRequest) (
 }
 
 // stated returns the signed statement of a step.
-func (s *Server) stated(ctx context.Context, e *opened, step lineage.Step) ([]byte, error) {
+func (s *Server) stated(ctx context.Context, index lineage.Farm, e *opened, step lineage.Step) ([]byte, error) {
 	facts, err := e.facts(step)
 	if err != nil {
 		return nil, refusal{err}
 	}
-	if err := s.upheld(ctx, facts); err != nil {
+	if err := upheld(ctx, index, facts); err != nil {
 		return nil, err
 	}
 	return s.sign(facts.Action())
