@@ -110,7 +110,12 @@ func (f *failover) take(method string, tried map[int]bool) (*link, int, []grpc.C
 	}
 	conn, at := f.ready(tried)
 	var opts []grpc.CallOption
-	if f.creds != nil && method != gavelv1.Farm_Info_FullMethodName {
+	switch {
+	case f.creds == nil || conn == nil || method == gavelv1.Farm_Info_FullMethodName:
+	case method == gavelv1.Membership_Backup_FullMethodName: // its token is for this coordinator alone
+		who := cmp.Or(conn.who.Load(), new(build.ID))
+		opts = append(opts, grpc.PerRPCCredentials(NewCredentials(f.creds.cluster, AudienceNode(*who), f.creds.signer)))
+	default:
 		opts = append(opts, grpc.PerRPCCredentials(f.creds))
 	}
 	return conn, at, opts, nil

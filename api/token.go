@@ -23,8 +23,8 @@ const tokenKey = "gavel-token"
 // AudienceFarm is the audience of tokens for the Farm service and the CAS of any coordinator.
 const AudienceFarm = "farm"
 
-// AudienceNode is the audience of tokens for the Node service of one
-// coordinator, so that it cannot pass a peer's token on to another.
+// AudienceNode is the audience of tokens for the Node service and the backup of one
+// coordinator, so that it cannot pass such a token on to another.
 func AudienceNode(coordinator [32]byte) string { return "node/" + hex.EncodeToString(coordinator[:]) }
 
 // Signer signs for an account: Ed25519 over msg, or ECDSA P-256 in ASN.1 over

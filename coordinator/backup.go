@@ -20,6 +20,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"gavel/api"
 	"gavel/api/client/farmdir"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas/remote"
@@ -40,7 +41,12 @@ const (
 // Backup implements gavelv1.MembershipServer.
 func (e *entrance) Backup(_ *gavelv1.BackupRequest, out grpc.ServerStreamingServer[gavelv1.BackupPart]) error {
 	n, ctx := e.node, out.Context()
-	caller, err := n.service.Caller(ctx)
+	// Every coordinator sees the admin's tokens for the farm, and must not get another's keys with one.
+	key, err := api.Authenticate(ctx, n.cluster, api.AudienceNode(e.self), time.Now())
+	if err != nil {
+		return err
+	}
+	caller, err := n.service.AccountOf(key)
 	if err != nil {
 		return err
 	}

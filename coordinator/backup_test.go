@@ -36,17 +36,37 @@ func TestAnotherCoordinatorGetsNoLocalKeysByABackup(t *testing.T) {
 		c.start(i)
 	}
 	c.ready(0)
+	self, err := keys.Load(t.Context(), first.Key)
+	check(t, err)
+	other, err := keys.Load(t.Context(), second.Key)
+	check(t, err)
+	as := func(key *keys.Signer, audience string) gavelv1.MembershipClient {
+		conn, err := grpc.NewClient(first.self().Address, grpc.WithTransportCredentials(insecure.NewCredentials()),
+			grpc.WithPerRPCCredentials(api.NewCredentials(c.genesis.Digest(), audience, commandKey{key})))
+		check(t, err)
+		t.Cleanup(func() { conn.Close() })
+		return gavelv1.NewMembershipClient(conn)
+	}
+	for _, audience := range []string{api.AudienceFarm, api.AudienceNode(other.ID)} { // the second has seen these
+		eventually(t, "the admin's token for "+audience+" is refused", func() bool {
+			stream, err := as(admin, audience).Backup(t.Context(), &gavelv1.BackupRequest{})
+			if err == nil {
+				_, err = stream.Recv()
+			}
+			if err == nil {
+				t.Fatalf("the admin's token for %s gets a backup", audience)
+			}
+			return status.Code(err) == codes.Unauthenticated
+		})
+	}
 	for path, want := range map[string]bool{adminKey: true, first.Key: true, second.Key: false} {
 		key, err := keys.Load(t.Context(), path)
 		check(t, err)
-		conn, err := grpc.NewClient(first.self().Address, grpc.WithTransportCredentials(insecure.NewCredentials()),
-			grpc.WithPerRPCCredentials(api.NewCredentials(c.genesis.Digest(), api.AudienceFarm, commandKey{key})))
-		check(t, err)
-		defer conn.Close()
+		client := as(key, api.AudienceNode(self.ID))
 		var file bytes.Buffer
 		eventually(t, "a backup is whole", func() bool { // a slow machine may elect again meanwhile
 			file.Reset()
-			stream, err := gavelv1.NewMembershipClient(conn).Backup(t.Context(), &gavelv1.BackupRequest{})
+			stream, err := client.Backup(t.Context(), &gavelv1.BackupRequest{})
 			for err == nil {
 				var part *gavelv1.BackupPart
 				part, err = stream.Recv()

@@ -41,7 +41,7 @@ type MembershipClient interface {
 	// ReadArchive returns some of the settled builds that this coordinator keeps, to another one.
 	ReadArchive(ctx context.Context, in *ReadArchiveRequest, opts ...grpc.CallOption) (*ReadArchiveResponse, error)
 	// Backup sends the farm as it is at one entry, with the cluster's key, to the admin or a coordinator.
-	// The token is one for the farm.
+	// The token is one for this coordinator.
 	Backup(ctx context.Context, in *BackupRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[BackupPart], error)
 }
 
@@ -116,7 +116,7 @@ type MembershipServer interface {
 	// ReadArchive returns some of the settled builds that this coordinator keeps, to another one.
 	ReadArchive(context.Context, *ReadArchiveRequest) (*ReadArchiveResponse, error)
 	// Backup sends the farm as it is at one entry, with the cluster's key, to the admin or a coordinator.
-	// The token is one for the farm.
+	// The token is one for this coordinator.
 	Backup(*BackupRequest, grpc.ServerStreamingServer[BackupPart]) error
 	mustEmbedUnimplementedMembershipServer()
 }

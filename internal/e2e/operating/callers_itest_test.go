@@ -221,7 +221,7 @@ type answer struct {
 // call sends one request, and judges the first answer.
 func (c *callers) call(identity string, m protoreflect.MethodDescriptor, q proto.Message) answer {
 	service, audience := string(m.Parent().FullName()), api.AudienceFarm
-	if cmp.Or(served[nameOf(m)], served[string(m.Parent().Name())]) == "coordinator" && nameOf(m) != "Membership.Welcome" {
+	if cmp.Or(served[nameOf(m)], served[string(m.Parent().Name())]) == "coordinator" && nameOf(m) != "Membership.Welcome" || nameOf(m) == "Membership.Backup" {
 		audience = api.AudienceNode(c.keys["called"].ID)
 	}
 	ctx, cancel := context.WithTimeout(c.as(identity, audience), time.Minute)
