@@ -143,7 +143,7 @@ func TestBackupUnderLoadRestoresAndAudits(t *testing.T) {
 	raw[bytes.LastIndex(raw, []byte("content 7"))] ^= 1
 	noError(t, os.WriteFile(at("rotten.tar"), raw, 0o600))
 	failsWith(t, client.ExitFailed, "does not match its checksum", "restore", at("rotten.tar"), "--dir", dir, "--key", admin)
-	failsWith(t, client.ExitUsage, "needs the admin's key", "restore", at("b.tar"), "--dir", dir, "--key", farmdir.Dir(f.Dir).Key("requester"))
+	failsWith(t, client.ExitUsage, "nothing was restored: a recovery needs the admin's key", "restore", at("b.tar"), "--dir", dir, "--key", farmdir.Dir(f.Dir).Key("requester"))
 	here, err := os.Getwd()
 	noError(t, err)
 	relative, err := filepath.Rel(here, dir) // the configurations of gavel up have whole paths

@@ -34,6 +34,7 @@ type common struct {
 	dir         farmdir.Dir
 	key, reason string
 	asJSON      bool
+	restored    bool               // from a backup
 	up          *founding.Settings // nil unless the farm is one of gavel up
 }
 
@@ -97,7 +98,13 @@ func (o *common) report(term *cli.Terminal, r *recovery.Report) error {
 	if r.ID != "" {
 		term.Print("recovery %s", r.ID)
 	}
-	term.Print("%s goes on alone, with a new group key. Former coordinators, whose keys count no more: %s", r.Coordinator, cmp.Or(strings.Join(slices.Sorted(slices.Values(r.Former)), ", "), "none"))
+	former := cmp.Or(strings.Join(slices.Sorted(slices.Values(r.Former)), ", "), "none")
+	if o.restored { // the new coordinator has the name of a former one
+		term.Print("the farm is restored in %s. Its only coordinator is new, has new keys, and is called %s", o.dir, r.Coordinator)
+		term.Print("the coordinators that the backup names count no more, whatever their names: %s", former)
+	} else {
+		term.Print("%s goes on alone, with a new group key. Former coordinators, whose keys count no more: %s", r.Coordinator, former)
+	}
 	term.Print("kept: the log up to entry %d, with the first %d builds", r.Entry, r.Builds)
 	term.Print("may be lost: all that the farm did after %s", r.Kept.Format(time.RFC3339))
 	term.Print("builds that were running, and end at nobody's cost: %d", len(r.Stranded))
@@ -107,7 +114,8 @@ func (o *common) report(term *cli.Terminal, r *recovery.Report) error {
 	}
 	term.Say("give the id to all workers, users and auditors: gavel cluster accept %s", r.ID)
 	term.Say("start the farm with: %s", o.dir.Start())
-	term.Say("never start the former coordinators again. Repeat what may be lost, such as revocations of keys")
+	term.Say("then run gavel cluster status --check, which says if the transparency log waits for a lost blob")
+	term.Say("never start the former coordinators from their old directories. Repeat what may be lost, such as revocations of keys")
 	if r.Treasurer {
 		term.Say("transfers and payouts wait until the treasurer has run gavel treasurer reconcile")
 	}

@@ -29,7 +29,7 @@ import (
 
 // RestoreCommand makes gavel restore.
 func RestoreCommand() *cobra.Command {
-	var r restoration
+	r := restoration{common: common{restored: true}}
 	c := &cobra.Command{
 		Use:   "restore FILE",
 		Short: "make a farm of a backup, here or at another address",
@@ -59,7 +59,11 @@ If a coordinator still has its disk, gavel cluster recover loses less.`,
 			}
 			report, err := r.restore(ctx, args[0])
 			if err != nil {
-				return errors.Join(fmt.Errorf("nothing was restored: %w", err), empty(string(r.dir)))
+				err = errors.Join(fmt.Errorf("nothing was restored: %w", err), empty(string(r.dir)))
+				if exit, ok := errors.AsType[*cli.Exit](err); ok { // only its own text would be printed
+					return &cli.Exit{Code: exit.Code, Err: err}
+				}
+				return err
 			}
 			term := cli.NewTerminal(c)
 			if len(r.former.Witnesses) > 0 || r.former.TLSCertificate != "" || r.former.MetricsListen != "" {

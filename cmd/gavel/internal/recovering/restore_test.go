@@ -7,10 +7,15 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
+	"github.com/spf13/cobra"
+
 	"gavel/api/client/farmdir"
+	"gavel/cmd/gavel/cli"
 	"gavel/internal/backup"
+	"gavel/internal/recovery"
 )
 
 // The checksum does not stop a forger, and the files below store/ were once moved to any directory that the head named.
@@ -28,5 +33,18 @@ func TestABackupWritesOnlyBelowTheNewDirectory(t *testing.T) {
 	}
 	if planted, err := os.ReadDir(outside); err != nil || len(planted) > 0 {
 		t.Errorf("another directory has got %v: %v", planted, err)
+	}
+}
+
+// The report said that "one" goes on alone, and in the same line that the keys of "one" count no more.
+func TestARestoreTellsTheNewCoordinatorFromItsNamesake(t *testing.T) {
+	var out bytes.Buffer
+	c, o := &cobra.Command{}, common{dir: "farm", restored: true}
+	c.SetOut(&out)
+	c.SetErr(&out)
+	err := o.report(cli.NewTerminal(c), &recovery.Report{ID: "5be0", Coordinator: "one", Former: []string{"two", "one"}})
+	said := strings.Join(strings.Fields(out.String()), " ")
+	if err != nil || !strings.Contains(said, "is new, has new keys, and is called one") || !strings.Contains(said, "whatever their names: one, two") {
+		t.Errorf("%v: %s", err, said)
 	}
 }
