@@ -36,7 +36,8 @@ func TestHeadReadsObjectsAndNotTheWorkTree(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	commit := shell(`cd repo; ln -s /etc ws/link; echo x >absent/x
+	want["copy"] = File{SHA256: sum("a\nb\n"), Written: sum("a\r\nb\r\n"), Executable: true}
+	commit := shell(`cd repo; chmod +x copy; ln -s /etc ws/link; echo x >absent/x
 		{ for d in module absent .; do (cd $d; git init -q; git add -A; git commit -qm first); done; } 2>/dev/null
 		rm -rf absent; echo changed >ws/a.c; git clone -q --bare . ../bare; git rev-parse HEAD`)
 	for dir, prefix := range map[string]string{"repo": "", "repo/ws": "ws/"} {
@@ -49,8 +50,8 @@ func TestHeadReadsObjectsAndNotTheWorkTree(t *testing.T) {
 		t.Errorf("a bare clone: %+v, %v", c, err)
 	}
 	shell(`cd repo; object() { git rev-parse HEAD:$1 | sed 's|..|.git/objects/&/|'; }; cp -f $(object lfs) $(object copy); git init -q ../plain`)
-	for _, dir := range []string{"repo", "plain", "missing"} {
-		if _, err := Head(t.Context(), filepath.Join(top, dir)); !errors.Is(err, ErrRepository) {
+	for dir, says := range map[string]string{"repo": "damaged or forged", "plain": "has no commit checked out", ".": "lies in no Git repository", "missing": "no such directory"} {
+		if _, err := Head(t.Context(), filepath.Join(top, dir)); !errors.Is(err, ErrRepository) || !strings.Contains(err.Error(), says) {
 			t.Errorf("%s: %v", dir, err)
 		}
 	}

@@ -50,7 +50,7 @@ func (f *confirmFlags) confirmFile(ctx context.Context, c *cobra.Command, file s
 		return cli.Usage("--validators 0 confirms nothing: give 1 or more")
 	}
 	term := cli.NewTerminal(c)
-	q := proving.Question{Request: check.Request{Request: dossier.Request{File: file}, Source: f.source}, Farm: f.farm, Account: f.key}
+	q := proving.Question{Request: check.Request{Request: dossier.Request{File: file, Recoveries: f.recoveries}, Source: f.source}, Farm: f.farm, Account: f.key}
 	farm, g, err := q.Ask(ctx, term)
 	if err != nil {
 		return err
@@ -133,5 +133,13 @@ func (r *fileReport) show(term *cli.Terminal, file string, failed []confirm.Outc
 	}
 	if len(differs) > 0 {
 		term.Say("do not ship this file: remove what was built (bazel clean) and build again with --verify 100%%")
+		term.Say("no result is withdrawn, so a proof that was written earlier still passes gavel verify --proof. A challenge can withdraw one, and a newer --status list then fails that proof:")
+	}
+	var builds []string
+	for _, o := range differs {
+		if id, _, _ := strings.Cut(o.Step, "/"); len(builds) < maxShown && !slices.Contains(builds, id) {
+			builds = append(builds, id)
+			term.Say("  gavel challenge %s", id)
+		}
 	}
 }

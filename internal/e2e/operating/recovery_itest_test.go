@@ -143,7 +143,7 @@ func TestBackupUnderLoadRestoresAndAudits(t *testing.T) {
 	raw[bytes.LastIndex(raw, []byte("content 7"))] ^= 1
 	noError(t, os.WriteFile(at("rotten.tar"), raw, 0o600))
 	failsWith(t, client.ExitFailed, "does not match its checksum", "restore", at("rotten.tar"), "--dir", dir, "--key", admin)
-	failsWith(t, client.ExitUsage, "needs the admin's key", "restore", at("b.tar"), "--dir", dir, "--key", farmdir.Dir(f.Dir).Key("requester"))
+	failsWith(t, client.ExitUsage, "nothing was restored: a recovery needs the admin's key", "restore", at("b.tar"), "--dir", dir, "--key", farmdir.Dir(f.Dir).Key("requester"))
 	here, err := os.Getwd()
 	noError(t, err)
 	relative, err := filepath.Rel(here, dir) // the configurations of gavel up have whole paths
@@ -180,6 +180,17 @@ func TestBackupUnderLoadRestoresAndAudits(t *testing.T) {
 	ends(t, client.ExitDone, "prove", old, "--farm", dir, "-o", at("old.proof"))
 	failsWith(t, client.ExitFailed, howToAccept, "verify", old, "--proof", at("old.proof"))
 	failsWith(t, client.ExitDone, recovered, "verify", old, "--proof", at("old.proof"), "--recovery", r.ID)
+
+	// A directory remembers the recovery once it has met the farm, so each command gets a new one.
+	for _, args := range [][]string{{"prove", old, "-o", at("old.proof")}, {"prove", old, "--statement"}, {"confirm", old}, {"confirm"}} {
+		user := t.TempDir()
+		for _, name := range []string{"farm.json", "genesis.bin"} {
+			noError(t, os.Link(filepath.Join(dir, name), filepath.Join(user, name)))
+		}
+		args = append(args, "--farm", user, "--key", farmdir.Dir(dir).Key("requester"))
+		failsWith(t, client.ExitUsage, howToAccept, args...)
+		ends(t, client.ExitDone, append(args, "--recovery", r.ID)...)
+	}
 }
 
 // machines is a farm of gavel cluster init, with a directory and a process for each node.
