@@ -30,7 +30,9 @@ func (n *node) openLineage(files *stores) error {
 		return err
 	}
 	n.onStop(x.Close)
-	n.lineage = index.New(index.Config{Index: x, Farm: n.service, Logged: n.evidence, Store: files.served, Book: n.answers.Book, Retain: retain})
+	n.lineage = index.New(index.Config{
+		Index: x, Farm: n.service, Logged: n.evidence, Store: files.served, Book: n.answers.Book, Retain: retain, Silent: n.vitals.Load().Silent,
+	})
 	files.swept = n.lineage.Keeping(files.swept)
 	n.begin(n.lineage.Run)
 	return nil

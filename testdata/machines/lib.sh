@@ -9,7 +9,7 @@ if [[ $$ != 1 ]]; then
 	done
 	work=$(mktemp -d -p /tmp)
 	trap 'rm -rf "$work"' EXIT
-	WORK=$work timeout --foreground -s KILL 25m unshare --net --mount --pid --fork --mount-proc --kill-child bash "$0" "$@"
+	WORK=$work timeout --foreground -s KILL "$((25 * ${ROUNDS:-1}))m" unshare --net --mount --pid --fork --mount-proc --kill-child bash "$0" "$@"
 	exit
 fi
 # Nodes wait for each write to their disks. On a disk that other programs keep busy they would miss deadlines by chance.

@@ -181,6 +181,13 @@ func (m *Monitor) Fault() error { return cmp.Or(m.Fenced(), m.now.Load().fault) 
 // Deaf reports whether the node leads although its followers cannot send it commands.
 func (m *Monitor) Deaf() bool { return m.now.Load().deaf }
 
+// Silent reports whether a peer has not answered its last pulse.
+func (m *Monitor) Silent(p members.Peer) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.peers[p.RaftID].silent != nil
+}
+
 // Faults returns a sentence for each fault that the node sees, and whether a peer has another state.
 func (m *Monitor) Faults() (all []string, differs bool) {
 	v := m.now.Load()

@@ -60,23 +60,51 @@ func TestAKeyWithoutAnAccountIsToldOnlyWhatTheLogHas(t *testing.T) {
 	}
 }
 
-// A signer asks about each level of a graph, and waited for the same coordinator each time.
-func TestOneCallWaitsOnceForASilentCoordinator(t *testing.T) {
-	s, calls := serverOf(t, newFakeFarm(t)), 0
+// withPeer returns a server whose calls to its one peer end as answer says.
+func withPeer(t *testing.T, answer func(context.Context) error) *Server {
+	s := serverOf(t, newFakeFarm(t))
 	s.Book = must(answers.Open(filepath.Join(t.TempDir(), "answers"), false))
-	defer s.Book.Close()
+	t.Cleanup(func() { s.Book.Close() })
 	s.Farm.Members = members.NewSet(members.Member{}, func(members.Member) (*grpc.ClientConn, error) {
 		return grpc.NewClient("passthrough:///two", grpc.WithTransportCredentials(insecure.NewCredentials()),
 			grpc.WithContextDialer(func(context.Context, string) (net.Conn, error) { return nil, net.ErrClosed }),
-			grpc.WithUnaryInterceptor(func(context.Context, string, any, any, *grpc.ClientConn, grpc.UnaryInvoker, ...grpc.CallOption) error {
-				calls++
-				return errors.New("no answer")
+			grpc.WithUnaryInterceptor(func(ctx context.Context, _ string, _, _ any, _ *grpc.ClientConn, _ grpc.UnaryInvoker, _ ...grpc.CallOption) error {
+				return answer(ctx)
 			}))
 	})
-	defer s.Farm.Members.Close()
+	t.Cleanup(func() { s.Farm.Members.Close() })
 	if err := s.Farm.Members.Replace([]members.Member{{ID: build.ID{2}, Name: "two", Standing: members.Counting}}); err != nil {
 		t.Fatal(err)
 	}
+	return s
+}
+
+// While one coordinator was stopped, every gavel download waited twice for the whole of peerTimeout.
+func TestACoordinatorWithoutAPulseIsGivenUpEarly(t *testing.T) {
+	var ended error
+	s, looks := withPeer(t, func(ctx context.Context) error {
+		<-ctx.Done()
+		ended = ctx.Err()
+		return ended
+	}), 0
+	s.Silent = func(members.Peer) bool {
+		looks++
+		return looks > 1 // its pulse stops during the call
+	}
+	q := s.ask(t.Context(), build.ID{1})
+	must(q.everywhere(&gavelv1.AnsweredRequest{}))
+	if !errors.Is(ended, context.Canceled) || looks != 2 || !slices.Equal(q.silent, []string{"two"}) {
+		t.Errorf("after %d looks the call ended with %v, and %q are named as silent", looks, ended, q.silent)
+	}
+}
+
+// A signer asks about each level of a graph, and waited for the same coordinator each time.
+func TestOneCallWaitsOnceForASilentCoordinator(t *testing.T) {
+	calls := 0
+	s := withPeer(t, func(context.Context) error {
+		calls++
+		return errors.New("no answer")
+	})
 	ask := func(q *question, in *gavelv1.AnsweredRequest, _ func(*gavelv1.AnsweredResponse) error) error {
 		_, err := q.everywhere(in)
 		return err

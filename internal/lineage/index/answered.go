@@ -16,6 +16,7 @@ import (
 	"gavel/internal/assurance"
 	"gavel/internal/lineage"
 	"gavel/internal/lineage/remote"
+	"gavel/internal/retry"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -85,17 +86,13 @@ func (q *question) everywhere(in *gavelv1.AnsweredRequest) (*gavelv1.AnsweredRes
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(q.ctx, peerTimeout)
-	defer cancel()
 	peers := slices.DeleteFunc(slices.Clone(q.Farm.Members.Others()), func(p members.Peer) bool {
 		return p.Standing != members.Counting || slices.Contains(q.silent, p.Name)
 	})
 	theirs := make([]*gavelv1.AnsweredResponse, len(peers))
 	var asking sync.WaitGroup
 	for i, p := range peers {
-		asking.Go(func() {
-			theirs[i], _ = gavelv1.NewLineageClient(p.Conn).Answered(ctx, in, grpc.MaxCallRecvMsgSize(api.MaxAnswerBytes))
-		})
+		asking.Go(func() { theirs[i] = q.answerOf(p, in) })
 	}
 	asking.Wait()
 	for i, p := range peers {
@@ -105,6 +102,21 @@ func (q *question) everywhere(in *gavelv1.AnsweredRequest) (*gavelv1.AnsweredRes
 		all.Given, all.Answers = append(all.Given, theirs[i].GetGiven()...), append(all.Answers, theirs[i].GetAnswers()...)
 	}
 	return all, nil
+}
+
+// answerOf asks one coordinator, and returns nil if it does not answer.
+func (q *question) answerOf(p members.Peer, in *gavelv1.AnsweredRequest) *gavelv1.AnsweredResponse {
+	ctx, cancel := context.WithTimeout(q.ctx, peerTimeout)
+	defer cancel()
+	go func() {
+		for q.Silent != nil && retry.Pause(ctx, silentTimeout) {
+			if q.Silent(p) {
+				cancel()
+			}
+		}
+	}()
+	out, _ := gavelv1.NewLineageClient(p.Conn).Answered(ctx, in, grpc.MaxCallRecvMsgSize(api.MaxAnswerBytes))
+	return out
 }
 
 // given returns those steps whose results the cache has given the caller.

@@ -30,6 +30,8 @@ const (
 	searchPatience = 3 * time.Second
 	// peerTimeout bounds the wait for another coordinator's record of answers.
 	peerTimeout = 5 * time.Second
+	// silentTimeout bounds that wait if the coordinator answers no pulse either. Every gavel download asks.
+	silentTimeout = 500 * time.Millisecond
 	// forgetPause is the time between two looks for old records of cache hits.
 	forgetPause = 6 * time.Hour
 	// lockTimeout is how long to wait for another process to close the index.

@@ -13,6 +13,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
+	"gavel/coordinator/members"
 	"gavel/coordinator/service"
 	"gavel/internal/answers"
 	"gavel/internal/lineage"
@@ -29,6 +30,8 @@ type Config struct {
 	Book   *answers.Book
 	// Retain is how long after a build the store keeps its actions, commands and directories; 0 is for ever.
 	Retain time.Duration
+	// Silent, if set, reports whether a coordinator has stopped answering other calls.
+	Silent func(members.Peer) bool
 }
 
 // Server implements the service Lineage.
