@@ -31,7 +31,8 @@ func (n *node) openLineage(files *stores) error {
 	}
 	n.onStop(x.Close)
 	n.lineage = index.New(index.Config{
-		Index: x, Farm: n.service, Logged: n.evidence, Store: files.served, Book: n.answers.Book, Retain: retain, Silent: n.vitals.Load().Silent,
+		Index: x, Farm: n.service, Logged: n.evidence, Store: files.served, Book: n.answers.Book, Retain: retain,
+		Silent: n.vitals.Load().Silent, Full: n.vitals.Load().Full,
 	})
 	files.swept = n.lineage.Keeping(files.swept)
 	n.begin(n.lineage.Run)

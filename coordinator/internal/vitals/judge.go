@@ -33,6 +33,7 @@ type verdict struct {
 
 	fault      error    // why the node is not ready
 	fenced     error    // why it turns clients away
+	full       bool     // its disk or its store takes no writes
 	deaf       bool     // it leads, and its followers cannot reach it
 	resign     error    // why it should hand the lead over
 	successors []string // to whom
@@ -60,7 +61,7 @@ func count(looks *int, holds bool) int {
 }
 
 func (j *judge) look(s sight) *verdict {
-	v := &verdict{leader: s.raft.Leader, peers: s.peers}
+	v := &verdict{leader: s.raft.Leader, peers: s.peers, full: s.full != nil}
 	for _, p := range s.peers {
 		if p.silent != nil {
 			v.unreached = append(v.unreached, p.id)

@@ -181,6 +181,9 @@ func (m *Monitor) Fault() error { return cmp.Or(m.Fenced(), m.now.Load().fault) 
 // Deaf reports whether the node leads although its followers cannot send it commands.
 func (m *Monitor) Deaf() bool { return m.now.Load().deaf }
 
+// Full reports whether the node's disk or store takes no writes. It goes on serving reads then.
+func (m *Monitor) Full() bool { return m.now.Load().full }
+
 // Silent reports whether a peer has not answered its last pulse.
 func (m *Monitor) Silent(p members.Peer) bool {
 	m.mu.Lock()

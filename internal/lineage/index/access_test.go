@@ -98,6 +98,20 @@ func TestACoordinatorWithoutAPulseIsGivenUpEarly(t *testing.T) {
 	}
 }
 
+// A download waited a minute for the index of a coordinator whose disk was full, while two others could answer.
+func TestAFullDiskEndsTheWaitForTheLog(t *testing.T) {
+	s, looks := serverOf(t, newFakeFarm(t)), 0
+	s.Full = func() bool {
+		looks++
+		return looks > 1 // the disk fills during the wait
+	}
+	ctx, cancel := s.ask(t.Context(), build.ID{1}).forLog()
+	defer cancel()
+	if <-ctx.Done(); !errors.Is(ctx.Err(), context.Canceled) || looks != 2 {
+		t.Errorf("after %d looks the wait ended with %v", looks, ctx.Err())
+	}
+}
+
 // A signer asks about each level of a graph, and waited for the same coordinator each time.
 func TestOneCallWaitsOnceForASilentCoordinator(t *testing.T) {
 	calls := 0

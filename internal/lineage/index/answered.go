@@ -16,7 +16,6 @@ import (
 	"gavel/internal/assurance"
 	"gavel/internal/lineage"
 	"gavel/internal/lineage/remote"
-	"gavel/internal/retry"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -106,15 +105,8 @@ func (q *question) everywhere(in *gavelv1.AnsweredRequest) (*gavelv1.AnsweredRes
 
 // answerOf asks one coordinator, and returns nil if it does not answer.
 func (q *question) answerOf(p members.Peer, in *gavelv1.AnsweredRequest) *gavelv1.AnsweredResponse {
-	ctx, cancel := context.WithTimeout(q.ctx, peerTimeout)
+	ctx, cancel := waiting(q.ctx, peerTimeout, func() bool { return q.Silent != nil && q.Silent(p) })
 	defer cancel()
-	go func() {
-		for q.Silent != nil && retry.Pause(ctx, silentTimeout) {
-			if q.Silent(p) {
-				cancel()
-			}
-		}
-	}()
 	out, _ := gavelv1.NewLineageClient(p.Conn).Answered(ctx, in, grpc.MaxCallRecvMsgSize(api.MaxAnswerBytes))
 	return out
 }

@@ -1,7 +1,6 @@
 package index
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -158,7 +157,7 @@ func (g *gathering) sendBuild(id build.ID, steps []producer, known bool) error {
 // addFiles adds the files of a build's dossier, when a checkpoint covers it. The workers' statements have its command, so
 // they come only with an action. The command of a shift is only the number of its rows.
 func (g *gathering) addFiles(out *gavelv1.BuildEvidence, b *build.Build) error {
-	waiting, cancel := context.WithTimeout(g.ctx, askPatience)
+	ctx, cancel := g.forLog()
 	defer cancel()
 	for {
 		if at, err := g.Farm.Covered(b.ID); err != nil {
@@ -166,7 +165,7 @@ func (g *gathering) addFiles(out *gavelv1.BuildEvidence, b *build.Build) error {
 		} else if at != nil {
 			break
 		}
-		if !retry.Pause(waiting, askPause) {
+		if !retry.Pause(ctx, askPause) {
 			return status.Errorf(codes.Unavailable, "no checkpoint of the log covers build %x yet: try again later", b.ID[:6])
 		}
 	}

@@ -129,7 +129,7 @@ func (q *question) catchUp() error {
 	if err := q.current(); err != nil {
 		return err
 	}
-	return q.indexed(q.ctx, askPatience)
+	return q.awaitIndex()
 }
 
 // indexed returns when the index has all builds that have settled in this coordinator's farm state.

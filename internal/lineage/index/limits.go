@@ -30,8 +30,9 @@ const (
 	searchPatience = 3 * time.Second
 	// peerTimeout bounds the wait for another coordinator's record of answers.
 	peerTimeout = 5 * time.Second
-	// silentTimeout bounds that wait if the coordinator answers no pulse either. Every gavel download asks.
-	silentTimeout = 500 * time.Millisecond
+	// hopePause is the time between two looks at whether a wait can still succeed. Every gavel download asks a question,
+	// so a sick coordinator must not hold it up.
+	hopePause = 500 * time.Millisecond
 	// forgetPause is the time between two looks for old records of cache hits.
 	forgetPause = 6 * time.Hour
 	// lockTimeout is how long to wait for another process to close the index.

@@ -74,7 +74,7 @@ func (q *question) producers(files []lineage.Sum) (map[lineage.Sum][]producer, e
 	}
 	late, err := q.unsettled()
 	if err == nil {
-		err = q.indexed(q.ctx, askPatience)
+		err = q.awaitIndex()
 	}
 	if err != nil {
 		return nil, err

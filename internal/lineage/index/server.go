@@ -32,6 +32,8 @@ type Config struct {
 	Retain time.Duration
 	// Silent, if set, reports whether a coordinator has stopped answering other calls.
 	Silent func(members.Peer) bool
+	// Full, if set, reports whether this coordinator's disk or store takes no writes.
+	Full func() bool
 }
 
 // Server implements the service Lineage.
