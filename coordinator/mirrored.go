@@ -75,6 +75,7 @@ func (n *node) openRemote(s *stores, c *mirror.Config) error {
 	n.onStop(service.Close)
 	c.Service = health.New(at.String(), n.log)
 	n.begin(func(ctx context.Context) { c.Service.Run(ctx, service) })
+	n.begin(func(ctx context.Context) { removeBrokenUploads(ctx, service, n.log) })
 	s.served.Store, s.readsAtOnce = remote.New(service, c.Service, s.dir), remote.AtOnce
 	if swept, ok := service.(retention.Store); ok { // a CAS removes blobs by its own rules
 		s.swept = swept

@@ -1,6 +1,6 @@
 // Package s3 keeps blobs in a bucket of an S3 service. It talks to no host but the bucket's
-// endpoint, and so never asks a metadata service for credentials. An object that does not match
-// its name is never returned whole.
+// endpoint and the token service of a web identity, and so never asks a metadata service for
+// credentials. An object that does not match its name is never returned whole.
 package s3
 
 import (
@@ -44,17 +44,18 @@ func Open(at remote.Address, recordUse time.Duration) (remote.Service, error) {
 	if err := s3utils.CheckValidBucketName(at.Host); err != nil {
 		return nil, err
 	}
-	if _, err := new(keys).Retrieve(); err != nil {
-		return nil, err
-	}
 	scheme, host, _ := strings.Cut(at.Endpoint, "://")
 	transport, err := minio.DefaultTransport(scheme == "https")
 	if err != nil {
 		return nil, err
 	}
 	transport.MaxIdleConnsPerHost = remote.AtOnce
+	creds, err := provider(at.Region, transport)
+	if err != nil {
+		return nil, err
+	}
 	client, err := minio.New(host, &minio.Options{
-		Creds: credentials.New(new(keys)), Secure: scheme == "https", Region: at.Region, Transport: transport, MaxRetries: remote.Attempts,
+		Creds: credentials.New(creds), Secure: scheme == "https", Region: at.Region, Transport: transport, MaxRetries: remote.Attempts,
 	})
 	if err != nil {
 		return nil, err

@@ -16,18 +16,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/minio/minio-go/v7"
+
 	"gavel/cas"
 	"gavel/cas/health"
 	"gavel/cas/remote"
 	"gavel/internal/testkit/publictool"
 )
-
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 func open(t *testing.T, address string) (*remote.Store, *bucket) {
 	t.Helper()
@@ -103,6 +98,38 @@ func TestBucket(t *testing.T) {
 	if err := s.Put(ctx, all[0], strings.NewReader("read")); !strings.Contains(fmt.Sprint(err), "the store s3://builds at "+full.URL+" is full") {
 		t.Errorf("a full bucket: %v", err)
 	}
+}
+
+func TestPartsOfBrokenUploadsAreRemoved(t *testing.T) {
+	server, ctx := publictool.NewS3(t), t.Context()
+	t.Setenv("AWS_ACCESS_KEY_ID", server.Access)
+	t.Setenv("AWS_SECRET_ACCESS_KEY", server.Secret)
+	t.Setenv("AWS_SESSION_TOKEN", "")
+	s, b := open(t, server.Store)
+	core, d := minio.Core{Client: b.client}, cas.Of([]byte("whole"))
+	check(t, s.Put(ctx, d, strings.NewReader("whole")))
+	foreign := []string{b.blob("no-blob"), "other/blobs/" + d.Hash}
+	for _, object := range append([]string{b.blob(d.Hash), b.blob(d.Hash), b.blob(cas.Of([]byte("broken")).Hash)}, foreign...) {
+		id, err := core.NewMultipartUpload(ctx, b.at.Host, object, minio.PutObjectOptions{})
+		check(t, err)
+		_, err = core.PutObjectPart(ctx, b.at.Host, object, id, 1, strings.NewReader("part"), 4, minio.PutObjectPartOptions{})
+		check(t, err)
+	}
+	if n, err := b.RemoveBroken(ctx, time.Now().Add(-time.Hour)); n != 0 || err != nil {
+		t.Errorf("%d uploads under way were removed: %v", n, err)
+	}
+	if n, err := b.RemoveBroken(ctx, time.Now().Add(time.Hour)); n != 3 || err != nil {
+		t.Errorf("%d old uploads were removed: %v", n, err)
+	}
+	var left []string
+	for u := range b.client.ListIncompleteUploads(ctx, b.at.Host, "", true) {
+		check(t, u.Err)
+		left = append(left, u.Key)
+	}
+	if slices.Sort(left); !slices.Equal(left, foreign) {
+		t.Errorf("the uploads of %q are left, want %q", left, foreign)
+	}
+	check(t, read(t, s, d))
 }
 
 func TestCredentials(t *testing.T) {

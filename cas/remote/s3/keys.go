@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"time"
@@ -15,6 +16,19 @@ import (
 // keysLast is how long credentials are used before they are read again, so that another program
 // can renew them in their file.
 const keysLast = time.Minute
+
+// errNoKeys says that neither the environment nor a credentials file has keys.
+var errNoKeys = errors.New("there are no credentials")
+
+// provider returns where credentials come from. Keys come before a web identity, because a cluster may give
+// one to every pod.
+func provider(bucketRegion string, transport http.RoundTripper) (credentials.Provider, error) {
+	_, err := new(keys).Retrieve()
+	if errors.Is(err, errNoKeys) && os.Getenv(tokenFileVariable) != "" {
+		return newWebIdentity(bucketRegion, transport)
+	}
+	return new(keys), err
+}
 
 // keys provides credentials from the environment, or else from AWS's credentials file. The library's
 // own reader of that file is not used, because it also runs programs and calls other hosts.
@@ -30,7 +44,7 @@ func (k *keys) Retrieve() (credentials.Value, error) {
 		name := cmp.Or(os.Getenv("AWS_PROFILE"), "default")
 		file, err := readKeys()
 		if err != nil {
-			return credentials.Value{}, fmt.Errorf("there are no credentials (%w); set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_SHARED_CREDENTIALS_FILE", err)
+			return credentials.Value{}, fmt.Errorf("%w (%w); set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_SHARED_CREDENTIALS_FILE, or %s", errNoKeys, err, tokenFileVariable)
 		}
 		get, from = func(key string) string { return file.Section(name).Key(key).Value() }, fmt.Sprintf("profile %q of the credentials file", name)
 	}
