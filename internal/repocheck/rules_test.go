@@ -105,6 +105,7 @@ var rooms = []room{
 	{"internal/farmimages", []string{"coordinator/images", "internal/ociimage", "internal/reapi/platform", "sandbox", "cas"}, append([]string{"github.com/opencontainers"}, protocol...)},
 	{"internal/recent", nil, nil},
 	{"internal/tlsfiles", nil, nil},
+	{"internal/authorities", nil, []string{"golang.org/x/crypto/x509roots"}},
 	{"internal/xz", nil, []string{"github.com/ulikunitz/xz"}},
 	{"internal/localuser", nil, []string{"golang.org/x/sys", "google.golang.org/grpc"}},
 	{"raftfsm/build", pureLeaves[:5], nil},

@@ -13,11 +13,17 @@ clusterDomain: cluster.local
 store:
   # s3://BUCKET[/PREFIX]?endpoint=URL[&region=REGION]. Required.
   url: ""
-  # The Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Required. Workers do not get it.
+  # The Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Workers do not get it.
+  # Required, unless serviceAccount.annotations name a role.
   secret: ""
 
-# A ConfigMap with the certificate authorities that coordinators trust, in PEM. The image has none,
-# so a store with https needs this.
+serviceAccount:
+  # With annotations, the coordinators get a service account that has them. Workers do not get it.
+  # On EKS: {eks.amazonaws.com/role-arn: ROLE}.
+  annotations: {}
+
+# A ConfigMap with the certificate authorities that coordinators trust, in PEM. They replace
+# the public ones of the image.
 authorities: ""
 
 coordinators:

@@ -51,6 +51,7 @@ type release struct {
 	coordinators *apps.StatefulSet
 	workers      *apps.Deployment
 	services     []*core.Service
+	account      *core.ServiceAccount
 	budget       *policy.PodDisruptionBudget
 	hpa          *autoscaling.HorizontalPodAutoscaler
 	keda         *scaledObject
@@ -69,7 +70,7 @@ func (r *release) decode(document []byte) error {
 	var service *core.Service
 	into := map[string]any{
 		"apps/v1 StatefulSet": &r.coordinators, "apps/v1 Deployment": &r.workers, "v1 Service": &service, "policy/v1 PodDisruptionBudget": &r.budget,
-		"autoscaling/v2 HorizontalPodAutoscaler": &r.hpa, "keda.sh/v1alpha1 ScaledObject": &r.keda,
+		"autoscaling/v2 HorizontalPodAutoscaler": &r.hpa, "keda.sh/v1alpha1 ScaledObject": &r.keda, "v1 ServiceAccount": &r.account,
 	}[kind.APIVersion+" "+kind.Kind]
 	if into == nil {
 		return fmt.Errorf("unknown kind %v", kind)
@@ -175,17 +176,34 @@ func TestObjectsFitTogether(t *testing.T) {
 	}
 }
 
+func TestOnlyCoordinatorsGetTheRole(t *testing.T) {
+	r, err := render(`{store: {url: "s3://b?endpoint=https://s3.invalid"}, serviceAccount: {annotations: {eks.amazonaws.com/role-arn: builds}}}`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	pod := r.coordinators.Spec.Template.Spec
+	if r.account == nil || r.account.Annotations["eks.amazonaws.com/role-arn"] != "builds" || pod.ServiceAccountName != r.account.Name || len(pod.Containers[0].EnvFrom) > 0 {
+		t.Errorf("the service account is %v, and the coordinators have %v", r.account, pod)
+	}
+	if name := r.workers.Spec.Template.Spec.ServiceAccountName; name != "" {
+		t.Errorf("workers have the service account %s", name)
+	}
+	if r, err = render(`{}`); err != nil || r.account != nil || r.coordinators.Spec.Template.Spec.ServiceAccountName != "" {
+		t.Errorf("without annotations there is a service account: %v", err)
+	}
+}
+
 func TestBadValuesAreRefused(t *testing.T) {
 	for values, want := range map[string]string{
 		`{image: ""}`:                       "image",
 		`{store: {url: /blobs, secret: s}}`: "url",
-		`{store: {url: "s3://b?endpoint=https://s3.invalid", secret: s}}`: "authorities",
-		`{coordinators: {replicas: 10}}`:                                  "replicas",
-		`{workers: {slot: 4}}`:                                            "slot",
-		`{workers: {resources: {limit: {memory: 1Gi}}}}`:                  `unknown field "spec.template.spec.containers[0].resources.limit"`,
-		`{coordinators: {disk: much}}`:                                    "quantities must match",
-		`{autoscaler: {kind: keda}}`:                                      "autoscaler.prometheus",
-		`{autoscaler: {min: 30}}`:                                         "autoscaler.max",
+		`{store: {url: "s3://b?endpoint=https://s3.invalid"}}`: "store.secret",
+		`{coordinators: {replicas: 10}}`:                       "replicas",
+		`{workers: {slot: 4}}`:                                 "slot",
+		`{workers: {resources: {limit: {memory: 1Gi}}}}`:       `unknown field "spec.template.spec.containers[0].resources.limit"`,
+		`{coordinators: {disk: much}}`:                         "quantities must match",
+		`{autoscaler: {kind: keda}}`:                           "autoscaler.prometheus",
+		`{autoscaler: {min: 30}}`:                              "autoscaler.max",
 	} {
 		if _, err := render(values); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want a refusal that names %s", values, err, want)

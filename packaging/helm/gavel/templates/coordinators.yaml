@@ -3,8 +3,19 @@
 {{- if gt (len $name) 52 }}
 {{- fail "the release's name has more than 40 characters, so Kubernetes could not label its pods" }}
 {{- end }}
-{{- if and (contains "endpoint=https" .Values.store.url) (not .Values.authorities) }}
-{{- fail "the store uses https, and the image has no certificate authorities: name a ConfigMap with them in the value authorities" }}
+{{- /* helm upgrade --reuse-values brings no new defaults. */}}
+{{- $annotations := get (.Values.serviceAccount | default dict) "annotations" }}
+{{- if not (or .Values.store.secret $annotations) }}
+{{- fail "the store has no credentials: name a Secret in store.secret, or a role in serviceAccount.annotations" }}
+{{- end }}
+{{- with $annotations }}
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: {{ $name }}
+  labels: {{- $labels | nindent 4 }}
+  annotations: {{ toJson . }}
+---
 {{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -24,6 +35,9 @@ spec:
       labels: {{- $labels | nindent 8 }}
     spec:
       {{- include "gavel.pod" (list . .Values.coordinators) | nindent 6 }}
+      {{- if $annotations }}
+      serviceAccountName: {{ $name }}
+      {{- end }}
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
@@ -75,8 +89,10 @@ spec:
           env:
             - {name: HOME, value: /data}
             - {name: GAVEL_FARM, value: /data/farm}
+          {{- with .Values.store.secret }}
           envFrom:
-            - secretRef: {name: {{ quote .Values.store.secret }}}
+            - secretRef: {name: {{ quote . }}}
+          {{- end }}
           ports:
             - {name: grpc, containerPort: 7300}
             - {name: raft, containerPort: 7401}
