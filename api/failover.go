@@ -109,11 +109,18 @@ func (f *failover) take(method string, tried map[int]bool) (*link, int, []grpc.C
 		return nil, 0, nil, errClosed
 	}
 	conn, at := f.ready(tried)
-	var opts []grpc.CallOption
-	if f.creds != nil && method != gavelv1.Farm_Info_FullMethodName {
-		opts = append(opts, grpc.PerRPCCredentials(f.creds))
+	if method == gavelv1.Farm_Info_FullMethodName {
+		return conn, at, nil, nil
 	}
-	return conn, at, opts, nil
+	return conn, at, f.credentials(), nil
+}
+
+// credentials returns what signs a call in. The caller holds f.mu.
+func (f *failover) credentials() []grpc.CallOption {
+	if f.creds == nil {
+		return nil
+	}
+	return []grpc.CallOption{grpc.PerRPCCredentials(f.creds)}
 }
 
 // fallback is how to go on with a coordinator of an earlier release, nil if that is not allowed. The
