@@ -147,6 +147,6 @@ func (h *hands) shift(ctx context.Context, a *action.Action, slower time.Duratio
 	}
 	log.end()
 	m, ends, err := action.Joined(p.results)
-	p.manifest, p.contents = m, slices.Concat([][]byte{ends}, contents, p.contents)
+	p.manifest, p.contents, p.joined = m, slices.Concat([][]byte{ends}, contents, p.contents), true
 	return err
 }

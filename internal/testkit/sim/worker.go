@@ -70,6 +70,7 @@ type product struct {
 	results  []*build.Manifest // of each action
 	annex    annex.Annex
 	encoded  []byte // the annex; nil unless the action asks for one
+	joined   bool   // it is the result of a shift
 	shift    bool   // as the builder
 	opening  *build.Opening
 	commit   *build.Commit
@@ -414,7 +415,7 @@ func (h *hands) deliver(ctx context.Context, u *gavelv1.Upload) error {
 		blobs = append(blobs, p.encoded)
 	}
 	blobs = append(blobs, p.contents...)
-	full := h.farm.full.Load() && len(p.contents) > 1
+	full := h.farm.full.Load() && p.joined // a single action would rightly fail
 	if full {
 		blobs = blobs[:len(blobs)-1]
 	}
