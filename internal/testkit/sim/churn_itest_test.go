@@ -36,7 +36,7 @@ func TestChurn(t *testing.T) {
 	defer os.RemoveAll(dir)
 	ended := false
 	defer func() {
-		if r := recover(); r != nil && !(ended && onlyGRPC()) {
+		if r := recover(); r != nil && !(ended && onlyForgotten()) {
 			panic(r)
 		}
 	}()
