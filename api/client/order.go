@@ -51,6 +51,9 @@ type Order struct {
 	// settings, checked, and put where the tools find it. If Locks is nil, those at the top of Dir
 	// count that belong to the command. An empty list stands for none.
 	Locks []string
+	// NeedPackages refuses the order if Locks is nil and the packages of a lock file that belongs to the
+	// command cannot be brought. Otherwise that build goes on without them.
+	NeedPackages bool
 	// Fetch are files that the build gets besides. They are downloaded and checked in the same way.
 	Fetch []deps.File
 

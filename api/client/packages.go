@@ -65,7 +65,7 @@ func (f *Farm) bring(ctx context.Context, o *Order, rules build.Rules) (*brought
 	if err == nil && !out.set.Empty() {
 		err = o.statable(rules)
 	}
-	if err != nil && found && ctx.Err() == nil && !errors.Is(err, fetch.ErrReplaced) {
+	if err != nil && found && !o.NeedPackages && ctx.Err() == nil && !errors.Is(err, fetch.ErrReplaced) {
 		// The directory or the image may have the packages, as before gavel brought any.
 		f.Tell("the build gets no packages, because %s. It goes on with what %s and the image have; --lock %s makes this an error",
 			strings.TrimSuffix(err.Error(), ". Nothing was submitted"), o.Dir, locks[0])
