@@ -56,6 +56,10 @@ type Order struct {
 	NeedPackages bool
 	// Fetch are files that the build gets besides. They are downloaded and checked in the same way.
 	Fetch []deps.File
+	// Products are paths in Dir where builds leave results. Of what is there, only files that git tracks are uploaded.
+	Products []string
+	// Made are results of other builds that this one gets in Dir.
+	Made []upload.Made
 
 	Pool       string // empty: the farm's first
 	Validators uint32 // how many others build it again
@@ -193,7 +197,7 @@ func (f *Farm) Place(ctx context.Context, order *Order) (*Placed, error) {
 	if err != nil {
 		return nil, err
 	}
-	in := &upload.Inputs{Dir: o.Dir, Whole: o.Whole, Action: &o.Action, Added: brought.added(), Observer: f.Observer}
+	in := &upload.Inputs{Dir: o.Dir, Whole: o.Whole, Action: &o.Action, Added: brought.added(), Products: o.Products, Made: o.Made, Observer: f.Observer}
 	totals, err := in.Upload(ctx, store, pool.Lane != build.LaneHouse.String())
 	if err != nil {
 		return nil, err

@@ -29,6 +29,9 @@ const IgnoreName = ".gavelignore"
 type selection struct {
 	dir     string
 	outputs map[string]bool // clean paths in dir
+	// products are left out unless git tracks them; see Inputs.Products.
+	products   []string
+	trackedDir map[string]bool // directories with files that git tracks, once they were needed
 	// commit says that the inputs are the files of a commit. Then no ignore file has an
 	// effect, and times have no meaning.
 	commit bool
@@ -105,6 +108,8 @@ func (s *selection) leaveOut(p string, info fs.FileInfo) (bool, error) {
 	}
 	local := filepath.Join(s.dir, p)
 	switch {
+	case s.isProduct(p):
+		return true, nil
 	case at.ours.Ignored(p, info.IsDir()):
 		s.named++
 		return true, nil

@@ -28,6 +28,11 @@ type Inputs struct {
 	Action *reapi.Action
 	// Added are files from elsewhere that the build sees in the directory.
 	Added []Added
+	// Products are paths where builds leave results. Of what is there, only files that git tracks are uploaded, so
+	// earlier results change no input.
+	Products []string
+	// Made are results that the build gets. They replace what the directory has at their paths.
+	Made []Made
 	Observer
 }
 
@@ -42,7 +47,7 @@ type Added struct {
 func (o *Inputs) Upload(ctx context.Context, store cas.Uploader, strangers bool) (totals tree.Totals, err error) {
 	progress := &Transfer{To: &o.Observer, Verb: Uploading, Dir: o.Dir}
 	defer func() { progress.End(err == nil) }()
-	s := &selection{dir: o.Dir, outputs: o.outputsHere()}
+	s := &selection{dir: o.Dir, outputs: o.outputsHere(), products: o.Products}
 	var entries []tree.Entry
 	var added []string
 	if o.Action.Source != "" {
@@ -55,7 +60,7 @@ func (o *Inputs) Upload(ctx context.Context, store cas.Uploader, strangers bool)
 		options.Progress = progress.Show
 		entries, err = scanDir(ctx, o.Dir, options)
 		if err == nil && !o.Whole {
-			entries, added = o.addOutputDirs(entries)
+			entries, added = o.addOutputDirs(o.lay(s, entries))
 		}
 		if err == nil {
 			entries, err = o.add(s, entries)

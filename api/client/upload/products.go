@@ -1,0 +1,69 @@
+package upload
+
+import (
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"gavel/cas/tree"
+)
+
+// Made is a file, link or directory of an earlier build's result.
+type Made struct {
+	tree.Entry
+	Local string // where a file's content is
+}
+
+func (s *selection) isProduct(p string) bool {
+	if !slices.ContainsFunc(s.products, func(product string) bool { return p == product || strings.HasPrefix(p, product+"/") }) || s.tracked(p) {
+		return false
+	}
+	if s.trackedDir == nil {
+		s.trackedDir = map[string]bool{}
+		for file := range s.inGit {
+			markAbove(s.trackedDir, file)
+		}
+	}
+	return !s.trackedDir[p]
+}
+
+// markAbove adds the directories above p to a set.
+func markAbove(dirs map[string]bool, p string) {
+	for p = path.Dir(p); p != "." && !dirs[p]; p = path.Dir(p) {
+		dirs[p] = true
+	}
+}
+
+// lay removes the directories that held only products, and adds the results that were made.
+func (o *Inputs) lay(s *selection, entries []tree.Entry) []tree.Entry {
+	if len(o.Products)+len(o.Made) == 0 {
+		return entries
+	}
+	holders := map[string]bool{}
+	for _, p := range o.Products {
+		markAbove(holders, p)
+	}
+	all := map[string]tree.Entry{}
+	var newest int64
+	for _, e := range entries {
+		if newest = max(newest, e.OffsetSeconds); e.Type != tree.Dir || !holders[e.Path] {
+			all[e.Path] = e
+		}
+	}
+	for _, m := range o.Made {
+		if m.Type == tree.File {
+			m.OffsetSeconds = newest // so that make does not build it again
+			s.replace(m.Path, tree.Instead{File: m.Local})
+		}
+		all[m.Path] = m.Entry
+	}
+	needed := map[string]bool{}
+	for p := range all {
+		markAbove(needed, p)
+	}
+	for dir := range needed {
+		all[dir] = tree.Entry{Path: dir, Type: tree.Dir}
+	}
+	return slices.SortedFunc(maps.Values(all), func(a, b tree.Entry) int { return strings.Compare(a.Path, b.Path) })
+}
