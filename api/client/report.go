@@ -114,6 +114,7 @@ type Report struct {
 	Slashed   []string `json:"-"`
 	Delivered bool     `json:"-"`
 	Unsaved   bool     `json:"-"` // the attestations: this user may not write to their directory
+	Reused    bool     `json:"-"` // an earlier build answered the submission; gavel submit sets it
 	Doing     string   `json:"-"` // what happens to a build that is not over, and for how long
 }
 

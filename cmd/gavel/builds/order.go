@@ -1,8 +1,12 @@
 package builds
 
 import (
+	"os"
 	"slices"
 	"strconv"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	reapi "gavel/api/action"
 	"gavel/api/client"
@@ -14,6 +18,20 @@ import (
 	"gavel/verify/attest"
 	"gavel/verify/typed"
 )
+
+// NewSubmitFlags returns the flags of submit without a command line. gavel run sets them for each job.
+func NewSubmitFlags() (*SubmitFlags, *pflag.FlagSet) {
+	f := &SubmitFlags{}
+	c := f.command(&cobra.Command{}, nil)
+	cli.Understand(c)
+	f.Given = c.Flags().Changed
+	return f, c.Flags()
+}
+
+func isDir(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.IsDir()
+}
 
 // Limit applies the flags that limit a build.
 func (f *SubmitFlags) Limit(a *reapi.Action) (err error) {

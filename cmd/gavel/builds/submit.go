@@ -186,10 +186,12 @@ Exit status:
 
 // command gives c the arguments and the flags of submit.
 func (f *SubmitFlags) command(c *cobra.Command, run func(context.Context, *cli.Terminal, *SubmitFlags, *client.Farm, *client.Order) error) *cobra.Command {
-	c.Args = func(_ *cobra.Command, args []string) error {
+	c.Args = func(c *cobra.Command, args []string) error {
 		switch {
 		case len(args) == 0:
 			return cli.Usage("what should be built? Give DIR -- COMMAND…")
+		case c.ArgsLenAtDash() == 0 && (len(args) == 1 || !isDir(args[0])): // -- DIR COMMAND is valid too
+			return cli.Usage("the directory is missing: write DIR before --, such as . for this one")
 		case len(args) == 1:
 			return cli.Usage("how is %s built? Give the command after --, such as -- make", args[0])
 		}
@@ -284,27 +286,35 @@ func (f *SubmitFlags) CarryOut(ctx context.Context, term *cli.Terminal, farm *cl
 			return cli.Refused(fmt.Errorf("the receipt cannot be saved: %w. Nothing was submitted", err))
 		}
 	}
+	report, err := f.Build(ctx, term, farm, order)
+	if report == nil {
+		return err
+	}
+	if err := (page{report}).print(term, f.JSON); err != nil {
+		return err
+	}
+	if code := f.ExitStatus(report); code != client.ExitDone {
+		return &cli.Exit{Code: code}
+	}
+	return nil
+}
+
+// Build submits an order and returns its report, or none with --detach.
+func (f *SubmitFlags) Build(ctx context.Context, term *cli.Terminal, farm *client.Farm, order *client.Order) (*client.Report, error) {
 	for resubmitted := 0; ; resubmitted++ {
 		report, err := f.once(ctx, term, farm, order)
-		if report == nil {
-			return err
-		}
 		// A budget is the most that the user pays in all, so it covers one build.
-		if report.Contradicted && resubmitted < assured.MaxResubmissions && order.Budget == nil {
-			term.Say("more machines contradict the result of %s than confirm it, so the build is submitted again", report.Winner)
-			again := *order
-			order, again.Cached = &again, false
-			continue
+		if report == nil || !report.Contradicted || resubmitted == assured.MaxResubmissions || order.Budget != nil {
+			return report, err
 		}
-		if err := (page{report}).print(term, f.JSON); err != nil {
-			return err
-		}
-		if code := report.ExitStatus(f.onUnverified == "warn"); code != client.ExitDone {
-			return &cli.Exit{Code: code}
-		}
-		return nil
+		term.Say("more machines contradict the result of %s than confirm it, so the build is submitted again", report.Winner)
+		again := *order
+		order, again.Cached = &again, false
 	}
 }
+
+// ExitStatus returns the exit status of submit for a report.
+func (f *SubmitFlags) ExitStatus(r *client.Report) int { return r.ExitStatus(f.onUnverified == "warn") }
 
 // once submits an order and follows its build. With --detach it prints the build and returns no report.
 func (f *SubmitFlags) once(ctx context.Context, term *cli.Terminal, farm *client.Farm, order *client.Order) (*client.Report, error) {
@@ -315,7 +325,7 @@ func (f *SubmitFlags) once(ctx context.Context, term *cli.Terminal, farm *client
 	id := placed.ID
 	remind(ctx, farm, term, placed.Pool)
 	text := hex.EncodeToString(id[:])
-	term.Say("build %s", text)
+	term.Detail("build %s", text)
 	if f.receipt != "" {
 		if err := KeepReceipt(f.receipt, placed.Receipt); err != nil {
 			term.Say("the build goes on, but %v", err)
@@ -324,15 +334,18 @@ func (f *SubmitFlags) once(ctx context.Context, term *cli.Terminal, farm *client
 	if f.detach {
 		return nil, printDetached(ctx, farm, term, f.JSON, id)
 	}
+	reused := false
 	if order.Cached {
 		if b, err := farm.Farm().GetBuild(ctx, &gavelv1.GetBuildRequest{Build: id[:]}); err == nil && b.State == build.Settled.String() {
-			term.Say("you had this build verified before. Its result is used again, and you pay nothing. This is its history:")
+			reused = true
+			term.Detail("you had this build verified before. Its result is used again, and you pay nothing. This is its history:")
 		}
 	}
 	report, err := follow(ctx, farm, term, &id, "")
 	if err != nil {
 		return nil, Undecided(ctx, farm, hex.EncodeToString(id[:]), err)
 	}
+	report.Reused = reused
 	if f.receipt != "" && len(report.Replaces) > 0 {
 		term.Say("the receipt is that of the first build, %s", client.ShortID(text))
 	}
@@ -404,7 +417,7 @@ func follow(ctx context.Context, f *client.Farm, term *cli.Terminal, id *[32]byt
 		pulse.Show(b)
 		reasons.saw(*id)
 		for _, line := range narrator.tell(b) {
-			term.Say("%s%s", prefix, line)
+			term.Detail("%s%s", prefix, line)
 		}
 	})
 }

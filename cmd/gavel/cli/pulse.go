@@ -100,6 +100,6 @@ func (p *pulse) beat() {
 	if p.over {
 		p.term.writeOver(text)
 	} else if text != "" {
-		p.term.Say("%s%s", p.prefix, text)
+		p.term.Detail("%s%s", p.prefix, text)
 	}
 }

@@ -29,6 +29,7 @@ type Terminal struct {
 	Out, Err io.Writer
 	colour   bool      // of out
 	Live     bool      // err is a terminal, so lines can be replaced
+	Quiet    bool      // leave out details
 	moved    time.Time // when the progress of a transfer was last shown; only the transfer uses it
 
 	mu   sync.Mutex // one line at a time
@@ -53,6 +54,13 @@ func (t *Terminal) Say(format string, args ...any) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.aside(func() { fmt.Fprintln(t.Err, Fit(fmt.Sprintf(format, harmless(args)...), Columns(t.Err))) })
+}
+
+// Detail writes a line about the usual course of a build, unless the terminal is quiet.
+func (t *Terminal) Detail(format string, args ...any) {
+	if !t.Quiet {
+		t.Say(format, args...)
+	}
 }
 
 // Print writes a line of the result.
