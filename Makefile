@@ -55,7 +55,7 @@ RELEASE = $(if $(VERSION),-X gavel/cmd/gavel/cli.release=$(VERSION:v%=%))
 PREFIX ?= /usr/local
 ZSHDIR ?= $(PREFIX)/share/zsh/site-functions
 
-.PHONY: build checker clients cross install dist installed compiling gavel-verify demo test sim sim-money lineage churn adversary itest machines chaos chart cgroup2 probe check cover-reapi race long bench bench-builds bench-reapi profile-reapi pictures proto fuzz clean FORCE
+.PHONY: build checker clients cross install dist installed compiling gavel-verify demo test sim sim-load sim-money lineage churn adversary itest machines chaos chart cgroup2 probe check cover-reapi race long bench bench-builds bench-reapi profile-reapi pictures proto fuzz clean FORCE
 
 build: $(INIT) checker ## the one binary, with PID 1 of its sandboxes and the checker for browsers inside
 	$(GO) build -tags gavel_init -ldflags "$(LDFLAGS) $(RELEASE)" -o bin/gavel ./cmd/gavel
@@ -121,6 +121,12 @@ FAULTS ?= 100
 
 sim: ## farms in simulated time with failing networks, disks and machines; FARMS=40 BUILDS=500 FAULTS=250 takes half an hour
 	$(GO) test -tags itest -vet=off -count=1 -timeout 0 ./internal/testkit/sim -v -run TestFarms -args -farms $(FARMS) -builds $(BUILDS) -faults $(FAULTS)
+
+# What make sim-load is told: LOAD='-load-for 1m -load-alone 100 -load-profiles /tmp' for a short run of single builds.
+LOAD ?=
+
+sim-load: ## 500 workers, 50 accounts and 250 actions a second for ten simulated minutes, beside a tenth of that
+	$(GO) test -tags itest -vet=off -count=1 -timeout 0 ./internal/testkit/sim -v -run TestLoad -args -load-accounts 50 -load-for 10m $(LOAD)
 
 sim-money: ## 1,000 kills and replays at each step of deposits, transfers and payouts; SEED=7 for others
 	GAVEL_TEST_WHOLE=1 $(GO) test -vet=off -count=1 -timeout 0 ./internal/books -v -run TestKillsAndReplays

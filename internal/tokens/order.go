@@ -13,6 +13,7 @@ import (
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
+	"gavel/api/seal"
 	"gavel/internal/sizing"
 	"gavel/internal/tokens/logkey"
 	"gavel/raftfsm/build"
@@ -59,17 +60,24 @@ func Open(ctx context.Context, farm *client.Farm, order Order) (Token, error) {
 	}
 	var request [16]byte
 	rand.Read(request[:])
-	t := Token{order: build.OrderID(farm.Cluster(), owner, request)}
-	key, err := logkey.Of(own, t.order[:])
+	id := build.OrderID(farm.Cluster(), owner, request)
+	key, err := logkey.Of(own, id[:])
 	if err != nil {
 		return Token{}, err
 	}
-	rand.Read(t.secret[copy(t.secret[:], key.Bytes()):])
-	m.Order.SecretHash, m.Order.LogKey = t.hash(), key.Public()
+	t := New(id, key, &m.Order)
 	if _, err := farm.DoAs(ctx, request, build.TypeOpenOrder, m); err != nil {
 		return Token{}, err
 	}
 	return t, nil
+}
+
+// New makes the token of the order that will have this id, and sets the order's secret hash and log key.
+func New(id build.ID, logKey *seal.PrivateKey, o *build.StandingOrder) Token {
+	t := Token{order: id}
+	rand.Read(t.secret[copy(t.secret[:], logKey.Bytes()):])
+	o.SecretHash, o.LogKey = t.hash(), logKey.Public()
+	return t
 }
 
 // In returns the order of one build on a farm. One that names no pool and no flat price takes the farm's rate pool.

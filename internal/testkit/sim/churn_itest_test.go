@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"testing"
-	"testing/synctest"
 
 	"gavel/internal/testkit/part"
 )
@@ -29,19 +28,7 @@ func TestChurn(t *testing.T) {
 		}
 		return
 	}
-	dir, err := os.MkdirTemp(memory(), "gavel-sim-")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer os.RemoveAll(dir)
-	ended := false
-	defer func() {
-		if r := recover(); r != nil && !(ended && onlyForgotten()) {
-			panic(r)
-		}
-	}()
-	synctest.Test(t, func(t *testing.T) {
-		defer func() { ended = true }()
+	inBubble(t, func(t *testing.T, dir string) {
 		r, err := Churn(ChurnOptions{Seed: seed, Dir: dir, Workers: *passing, AtOnce: *atOnce})
 		if err != nil {
 			t.Fatal(err)

@@ -189,7 +189,7 @@ func (f *farm) hire(g *raftfsm.Genesis, market, house int) error {
 		if err != nil {
 			return err
 		}
-		w := &worker{farm: f, name: name, host: fmt.Sprintf("10.0.1.%d", i+1), signer: key, pool: poolMarket, operator: "operator-" + name, stake: stake, slots: 1}
+		w := &worker{farm: f, name: name, host: fmt.Sprintf("10.%d.1.%d", i/250, i%250+1), signer: key, pool: poolMarket, operator: "operator-" + name, stake: stake, slots: 1}
 		if i >= market {
 			w.pool, w.operator, w.stake, w.slots = poolHouse, "house", 0, 8
 		}

@@ -76,11 +76,11 @@ func (f *farm) open(ctx context.Context, clients int, random *rand.Rand) (*front
 	execution.NewProxy(x.client.CASConn(), x.server).Register(g)
 	x.running.Go(func() { _ = g.Serve(l) })
 	for i := range clients {
-		r, err := newRemote(x, fmt.Sprintf("10.0.5.%d", i+1), rand.New(rand.NewPCG(random.Uint64(), 8)))
+		r, err := f.newRemote(fmt.Sprintf("10.0.5.%d", i+1), frontAddress, rand.New(rand.NewPCG(random.Uint64(), 8)))
 		if err != nil {
 			return nil, err
 		}
-		r.long = i == 0
+		r.long, r.over = i == 0, x.over
 		x.clients = append(x.clients, r)
 	}
 	x.running.Go(func() {

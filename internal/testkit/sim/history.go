@@ -22,6 +22,8 @@ type history struct {
 	last     uint64 // entry that was acknowledged to anybody
 	books    *books // set before the first entry
 	findings []string
+	// counts, unless nil, takes the entries in place of the maps and books above, whose memory grows with each.
+	counts *Counts
 }
 
 func newHistory() *history {
@@ -55,6 +57,13 @@ func (h *history) wrong() []string {
 func (h *history) applied(node string, a raftfsm.Applied) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	if h.counts != nil {
+		if a.Index > h.newest {
+			h.newest = a.Index
+			h.counts.add(a)
+		}
+		return
+	}
 	if chain, known := h.chains[a.Index]; known {
 		if chain != a.Chain {
 			h.found(fmt.Sprintf("%s applied another entry %d, or another way, than a coordinator before it", node, a.Index))
@@ -95,7 +104,7 @@ func (h *history) acknowledged(request [16]byte, index uint64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.last = max(h.last, index)
-	if at, known := h.requests[request]; !known || at > index {
+	if at, known := h.requests[request]; h.counts == nil && (!known || at > index) {
 		h.found(fmt.Sprintf("command %x was acknowledged at entry %d, and no coordinator had applied it by then", request[:4], index))
 	}
 }
@@ -154,6 +163,9 @@ func (h *history) kept(nodes []*node) {
 func (h *history) builds() int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	if h.counts != nil {
+		return h.counts.Builds
+	}
 	return len(h.settled)
 }
 

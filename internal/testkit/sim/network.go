@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -25,7 +26,8 @@ type weather struct {
 // behave as TCP's do: nothing is lost, doubled or swapped, but what is sent over a cut link
 // waits, and a host that crashed resets its connections or says nothing at all.
 type network struct {
-	closed sync.Map // addresses whose ports refuse connections
+	closed  sync.Map     // addresses whose ports refuse connections
+	written atomic.Int64 // bytes, on all connections
 
 	mu        sync.Mutex // guards what follows
 	random    *rand.Rand

@@ -50,13 +50,13 @@ type remote struct {
 	shifted int                      // of them, built in a shift
 }
 
-func newRemote(x *front, host string, random *rand.Rand) (*remote, error) {
-	conn, err := grpc.NewClient(frontAddress, grpc.WithTransportCredentials(insecure.NewCredentials()), x.farm.dialer(host))
+func (f *farm) newRemote(host, server string, random *rand.Rand) (*remote, error) {
+	conn, err := grpc.NewClient(server, grpc.WithTransportCredentials(insecure.NewCredentials()), f.dialer(host))
 	if err != nil {
 		return nil, err
 	}
 	return &remote{
-		farm: x.farm, host: host, random: random, over: x.over, done: make(chan struct{}), conn: conn,
+		farm: f, host: host, random: random, done: make(chan struct{}), conn: conn,
 		blobs: repb.NewContentAddressableStorageClient(conn), execute: repb.NewExecutionClient(conn),
 		waiting: map[command]bool{}, told: map[command]*repb.Digest{},
 	}, nil

@@ -51,7 +51,8 @@ func TestFarms(t *testing.T) {
 	}
 }
 
-func simulate(t *testing.T, seed uint64) {
+// inBubble runs a simulation in simulated time, with an empty directory.
+func inBubble(t *testing.T, run func(t *testing.T, dir string)) {
 	dir, err := os.MkdirTemp(memory(), "gavel-sim-")
 	if err != nil {
 		t.Fatal(err)
@@ -63,9 +64,15 @@ func simulate(t *testing.T, seed uint64) {
 			panic(r)
 		}
 	}()
-	var faults []string
 	synctest.Test(t, func(t *testing.T) {
 		defer func() { ended = true }()
+		run(t, dir)
+	})
+}
+
+func simulate(t *testing.T, seed uint64) {
+	var faults []string
+	inBubble(t, func(t *testing.T, dir string) {
 		r, err := Run(Options{Seed: seed, Dir: dir, Builds: *builds, Faults: *breaks, Log: func(format string, args ...any) {
 			faults = append(faults, fmt.Sprintf(format, args...))
 		}})

@@ -162,6 +162,7 @@ func (e *end) Write(p []byte) (int, error) {
 		return len(p), nil
 	}
 	n, err := e.peer.in.write(p, &e.writes)
+	e.net.written.Add(int64(n))
 	if errors.Is(err, net.ErrClosed) {
 		// The reset that fails a write fails reads too. Otherwise gRPC would try its calls on this
 		// connection again and again without a pause, and simulated time would never pass.

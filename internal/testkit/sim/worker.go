@@ -6,7 +6,9 @@ import (
 	"crypto/sha256"
 	"errors"
 	"io"
+	"maps"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -40,6 +42,7 @@ type worker struct {
 	slots    uint32 // builds at once
 	forges   bool   // results of its own, which nobody else gets
 	reliable bool   // it is never silent while it runs
+	tidy     bool   // it forgets the results of builds in which it has no part any more
 
 	stop  context.CancelFunc // nil while it is down
 	ended chan struct{}
@@ -198,6 +201,13 @@ func (h *hands) do(ctx context.Context, a *gavelv1.Assignments) {
 		})
 	case a.Absent:
 		h.once("update", nil, func() error { return h.send(ctx, build.TypeUpdate, &build.Update{Platforms: []string{"host"}}) })
+	}
+	if h.tidy {
+		h.mu.Lock()
+		maps.DeleteFunc(h.results, func(_ build.ID, p *product) bool {
+			return !slices.ContainsFunc(a.Awarded, func(id []byte) bool { return build.ID(id) == p.commit.Build })
+		})
+		h.mu.Unlock()
 	}
 	for _, o := range a.Auctions {
 		if !o.Committed {
