@@ -91,7 +91,7 @@ func (s *State) apply(m *build.Command, proven proofs) build.Outcome {
 	if out, ok := s.requests.answered(key); ok {
 		return out
 	}
-	if out := s.requests.room(asked.Sender); out.Code != build.Done {
+	if out := s.requests.room(asked.Sender, s.Rules()); out.Code != build.Done {
 		return out
 	}
 	out := s.applySigned(m)

@@ -15,8 +15,8 @@ const (
 	// backlogEach is how many deferred assignments one worker may have. It is enough for 500 builds on four
 	// workers, and keeps the list of a worker's builds, which each of its messages has, to some 12 KiB.
 	backlogEach = 256
-	// backlogBuilds is how many builds may have one. The other half of MaxLive is left for first runs.
-	backlogBuilds = MaxLive / 2
+	// backlogBuilds is how many builds may have one. The rest of MaxUnderWay is left for first runs.
+	backlogBuilds = 8192
 )
 
 // backlog indexes the rebuilds of provisional builds by worker. It is derived from the builds. An entry costs as

@@ -13,8 +13,10 @@ const (
 	// MaxSettled is how many settled builds stay: long enough for every node to
 	// archive them, for a late client to read its result, and for evidence.
 	MaxSettled = 4096
-	// MaxLive bounds builds that have not settled, or are not certified; beyond it
-	// Submit answers CodeBusy.
+	// MaxUnderWay bounds builds that have not settled, or are not certified; beyond it
+	// Submit answers CodeBusy. It is enough for 2,000 a second that take 12 s each, beside a full backlog.
+	MaxUnderWay = 32768
+	// MaxLive takes its place under rules 1 to 8.
 	MaxLive = 16384
 )
 
@@ -64,6 +66,25 @@ func (bs *builds) touchLists(b *build.Build) {
 		bs.touchList(b.ID, build.PartNames)
 	}
 	bs.listed[b.ID] = now
+}
+
+// dropLists shortens the lists of a build whose transcript is made. They grow with the pool: with 500 workers
+// they would be nine tenths of the farm state.
+func (bs *builds) dropLists(b *build.Build) {
+	if !b.Rules.Has(build.RuleSettledListsGo) {
+		return
+	}
+	var eligible []build.Candidate // lists are replaced and never changed
+	var kinds []string
+	for i, c := range b.Eligible {
+		if slices.ContainsFunc(b.Attempts, func(a build.Attempt) bool { return a.Worker == c.Worker }) {
+			if eligible = append(eligible, c); i < len(b.Kinds.Of) {
+				kinds = append(kinds, b.Kinds.Of[i])
+			}
+		}
+	}
+	b.Eligible, b.Kinds.Of, b.Names = eligible, kinds, nil
+	bs.touchLists(b)
 }
 
 // build returns a live or retained build.
@@ -254,7 +275,7 @@ func (bs *builds) record(k recordKey) wire.Record {
 }
 
 func (bs *builds) codeBuilds(c *wire.Coder) {
-	codeByID(c, &bs.byID, MaxLive+MaxSettled, func(b *build.Build) ID { return b.ID })
+	codeByID(c, &bs.byID, MaxUnderWay+MaxSettled, func(b *build.Build) ID { return b.ID })
 }
 
 func (bs *builds) codeCounts(c *wire.Coder) {

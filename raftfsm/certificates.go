@@ -20,7 +20,7 @@ type certificates struct {
 
 // Code is the canonical encoding.
 func (q *certificates) Code(c *wire.Coder) {
-	wire.Records(c, &q.Waiting, MaxLive+MaxSettled)
+	wire.Records(c, &q.Waiting, MaxUnderWay+MaxSettled)
 	c.U32(&q.Certifying)
 	if c.Decoding() && int(q.Certifying) > len(q.Waiting) {
 		c.Refuse("more builds under certification than wait for it")

@@ -76,8 +76,8 @@ func TestUnsoldBuildsOfLargeFarms(t *testing.T) {
 	f.endBidding(id)
 	f.duties()
 	f.must(f.command(f.requesters[0], build.TypeCancel, &build.Cancel{Build: id}))
-	if b := f.build(id); b.State != build.Settled || len(b.Eligible) != 40 || b.Invitation != nil {
-		t.Errorf("%v, %d eligible, %v", b.State, len(b.Eligible), b.Invitation)
+	if b := f.build(id); b.State != build.Settled || b.Domains != 40 || b.Invitation != nil {
+		t.Errorf("%v, %d eligible, %v", b.State, b.Domains, b.Invitation)
 	}
 	f.same()
 }

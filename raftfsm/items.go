@@ -45,7 +45,7 @@ func (e *EpochItem) Code(c *wire.Coder) {
 	c.Bytes32(&e.State)
 	c.I64(&e.FarmMillis)
 	c.I64(&e.WallMillis)
-	wire.Records(c, &e.Secrets, MaxLive+MaxPools)
+	wire.Records(c, &e.Secrets, MaxUnderWay+MaxPools)
 }
 
 // Item is what the log records next: one of its fields is set.

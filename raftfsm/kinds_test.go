@@ -168,8 +168,8 @@ func TestSmallKindTakesNoStakedWork(t *testing.T) {
 	f.must(f.command(f.workers[5], build.TypeUpdate, &build.Update{Platforms: []string{"host"}, Draining: true})) // its kind stays large enough
 	f.must(f.kindCommand("arm", span(14, 20)...))
 	b, _ := f.playKinds(func(int) string { return "right" })
-	if len(b.Eligible) != 13 || !slices.Equal(b.Kinds.LeftOut, []string{"arm"}) {
-		t.Errorf("%d workers are eligible and kinds %q left out, want 13 and arm", len(b.Eligible), b.Kinds.LeftOut)
+	if b.Domains != 13 || !slices.Equal(b.Kinds.LeftOut, []string{"arm"}) {
+		t.Errorf("%d workers are eligible and kinds %q left out, want 13 and arm", b.Domains, b.Kinds.LeftOut)
 	}
 	terms := f.terms(build.LaneSpot)
 	terms.ValueAtRisk = credit

@@ -30,7 +30,7 @@ type oldGroup struct {
 func (o *oldGroup) Code(c *wire.Coder) {
 	o.Keys.Code(c)
 	c.U64(&o.Roster)
-	wire.List(c, &o.Builds, MaxLive, (*wire.Coder).Bytes32)
+	wire.List(c, &o.Builds, MaxUnderWay, (*wire.Coder).Bytes32)
 	o.certificates.Code(c)
 	c.I64(&o.Deadline)
 	c.Bool(&o.Lost)

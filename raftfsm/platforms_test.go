@@ -63,11 +63,12 @@ func TestOnlyTheKindOfTheTermsBuildsAndJudges(t *testing.T) {
 	terms.Kind = "amd"
 	id := f.submit(0, terms)
 	f.auctioned(id, prices(2)...)
+	awarded := f.build(id).Clone()
 	f.run(id, honest)
 	f.deliver(id)
 	f.duties()
 	challenge := f.must(f.command(f.requesters[1], build.TypeChallenge, log.challengeOf(log.find(id))))
-	for b, eligible := range map[*build.Build]int{f.build(id): 12, f.build(challenge): 12 - 3} {
+	for b, eligible := range map[*build.Build]int{awarded: 12, f.build(challenge): 12 - 3} {
 		for _, c := range b.Eligible {
 			if f.state().Kind(c.Worker) != "amd" {
 				t.Errorf("worker %d is eligible", f.workerIndex(c.Worker))

@@ -33,13 +33,28 @@ func (r *request) Code(c *wire.Coder) {
 	c.Bytes32(&r.Outcome.Subject)
 }
 
-// Bounds of what is remembered: no sender can fill the table alone.
+// Bounds of what is remembered: no sender can fill the table alone. A request stays while its command is valid,
+// which is five minutes for gavel's clients and at most an hour.
 const (
-	// MaxRequests bounds remembered request ids; each lives for at most an hour of farm time.
+	// MaxRequests bounds remembered request ids under rules 1 to 8.
 	MaxRequests = 65536
-	// maxRequestsEach is one sender's part, more than a request each second.
+	// maxRequestsEach is one sender's part.
 	maxRequestsEach = 4096
+	// maxRemembered takes the place of MaxRequests under build.RuleHigherBounds. So many take some 500 MB of
+	// memory, and 120 MB of a snapshot.
+	maxRemembered = 1 << 20
+	// Under that rule a sender may pass its part while fewer than maxShared are remembered. The rest of the
+	// table is enough for the parts of 64 others.
+	maxShared = maxRemembered - 64*maxRequestsEach
 )
+
+// requestsFull says that no further request of a sender fits, if the table has so many of it and of all.
+func requestsFull(rules build.Rules, own, all int) bool {
+	if rules.Has(build.RuleHigherBounds) {
+		return all >= maxRemembered || own >= maxRequestsEach && all >= maxShared
+	}
+	return all >= MaxRequests || own >= maxRequestsEach
+}
 
 // once says which commands must be remembered, because they would change something if
 // they were carried out again. Any other command, repeated, finds its work done.
@@ -104,7 +119,7 @@ func (rs *requests) indexRequest(key ID, r *request) {
 
 // room forgets the commands that are too old to be sent again, and refuses if no more of
 // the sender's can be remembered.
-func (rs *requests) room(sender ID) build.Outcome {
+func (rs *requests) room(sender ID, rules build.Rules) build.Outcome {
 	for len(rs.expiry) > 0 && rs.expiry[0].at < rs.now {
 		key := heap.Pop(&rs.expiry).(deadlineEntry).id
 		from := rs.byKey[key].Sender
@@ -114,7 +129,7 @@ func (rs *requests) room(sender ID) build.Outcome {
 		delete(rs.byKey, key)
 		rs.touch(kindRequest, key)
 	}
-	if len(rs.byKey) >= MaxRequests || rs.bySender[sender] >= maxRequestsEach {
+	if requestsFull(rules, rs.bySender[sender], len(rs.byKey)) {
 		return build.Refuse(build.CodeBusy, "%d requests of this sender and %d of all are remembered: try again later", rs.bySender[sender], len(rs.byKey))
 	}
 	return build.Outcome{}
@@ -123,7 +138,7 @@ func (rs *requests) room(sender ID) build.Outcome {
 func (rs *requests) record(k recordKey) wire.Record { return recordIn(rs.byKey, k.id) }
 
 func (rs *requests) codeAll(c *wire.Coder) {
-	wire.SortedMap(c, &rs.byKey, MaxRequests, wire.Compare32, (*wire.Coder).Bytes32, codePointer[request])
+	wire.SortedMap(c, &rs.byKey, maxRemembered, wire.Compare32, (*wire.Coder).Bytes32, codePointer[request])
 }
 
 func (rs *requests) rebuild() {

@@ -130,6 +130,6 @@ func TestPanelAfterNobodyTookASeat(t *testing.T) {
 		return "right", build.StatusExited
 	})
 	if b := f.build(id); b.Verdict == build.Unverified {
-		t.Errorf("%d names are left, and no panel sits: %s", len(b.Names)-2, b.Reason)
+		t.Errorf("no panel sits: %s", b.Reason)
 	}
 }

@@ -153,7 +153,7 @@ func codeByName[T any, P interface {
 	wire.SortedMap(c, m, limit, cmp.Compare[string], func(c *wire.Coder, k *string) { c.String(k, build.MaxNameBytes) }, codePointer[T, P])
 }
 
-// maxSnapshotBytes bounds what Restore reads: the limits above leave far less.
+// maxSnapshotBytes bounds what Restore reads. A farm of 500 workers stays below half of it at all its bounds.
 const maxSnapshotBytes = 4 << 30
 
 // restore reads a snapshot into a fresh state.

@@ -114,7 +114,11 @@ func (s *State) poolFor(requester ID, name string, grace bool) (*build.Pool, bui
 // roomForBuild refuses further builds if too many are live or wait for the group's
 // certificate. The latter would grow without limit if the group could not sign.
 func (s *State) roomForBuild() build.Outcome {
-	if n := s.builds.liveCount() + s.evidence.uncertified() + s.oldGroups.uncertified(); n >= MaxLive {
+	most := MaxLive
+	if s.Rules().Has(build.RuleHigherBounds) {
+		most = MaxUnderWay
+	}
+	if n := s.builds.liveCount() + s.evidence.uncertified() + s.oldGroups.uncertified(); n >= most {
 		return build.Refuse(build.CodeBusy, "%d builds are under way or wait for their certificate: try again later", n)
 	}
 	return build.Outcome{}

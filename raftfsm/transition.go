@@ -52,6 +52,7 @@ func (s *State) changed(b *build.Build) {
 	if b.Verdict == build.Refuted {
 		s.withdraw(b, t.Digest)
 	}
+	s.builds.dropLists(b)
 }
 
 // transcript is the record of a build that has just settled, with all that judging it

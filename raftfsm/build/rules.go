@@ -30,7 +30,7 @@ const (
 
 // assuredDraft is the draft of RulesAssured. Each amendment before their release raises it, so that two
 // binaries which differ cannot both sign or store "rules 9".
-const assuredDraft = 9
+const assuredDraft = 10
 
 // Rule is one rule of the market. Its value is the version that brought it. Code asks for a rule by
 // its name, with [Rules.Has], and only this file compares versions.
@@ -140,6 +140,9 @@ const (
 	RuleBuildsAwaitWorkers = Rule(RulesAssured) // a pool with too few workers takes a build if enough may come
 	RuleNewcomersValidate  = Rule(RulesAssured) // in a private pool a worker that came later validates if no drawn name is left
 	RuleRecovery           = Rule(RulesAssured) // the admin may let one coordinator go on without the others
+
+	RuleHigherBounds   = Rule(RulesAssured) // the farm state remembers more requests, and takes more builds at once
+	RuleSettledListsGo = Rule(RulesAssured) // only its transcript lists all workers that a settled build could have had
 )
 
 // Has reports whether a version has a rule.

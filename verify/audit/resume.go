@@ -117,7 +117,7 @@ func (r *resumeState) Code(c *wire.Coder) {
 		c.U64(&r.Counts[i])
 	}
 	wire.List(c, &r.Keys, 1<<16, func(c *wire.Coder, k *[]byte) { c.Blob(k, 512) })
-	wire.List(c, &r.Waiting, raftfsm.MaxLive+raftfsm.MaxSettled, func(c *wire.Coder, t *raftfsm.TranscriptOf) {
+	wire.List(c, &r.Waiting, raftfsm.MaxUnderWay+raftfsm.MaxSettled, func(c *wire.Coder, t *raftfsm.TranscriptOf) {
 		c.Bytes32(&t.Build)
 		c.Bytes32(&t.Digest)
 		c.Blob(&t.Bytes, tlog.MaxFileBytes)

@@ -60,7 +60,7 @@ func (b builds) Watch(stream grpc.BidiStreamingServer[gavelv1.WatchRequest, gave
 		}
 		ctx, stop := context.WithCancel(life)
 		mu.Lock()
-		old, many := stops[q.Tag], len(stops) >= 2*raftfsm.MaxLive
+		old, many := stops[q.Tag], len(stops) >= 2*raftfsm.MaxUnderWay
 		begins := len(q.Build) == len(build.ID{}) && old == nil && !many
 		if begins {
 			stops[q.Tag] = stop
@@ -68,7 +68,7 @@ func (b builds) Watch(stream grpc.BidiStreamingServer[gavelv1.WatchRequest, gave
 		mu.Unlock()
 		if !begins {
 			if stop(); len(q.Build) > 0 {
-				return status.Errorf(codes.InvalidArgument, "want a new tag, a build id of 32 bytes, and at most %d watches", 2*raftfsm.MaxLive)
+				return status.Errorf(codes.InvalidArgument, "want a new tag, a build id of 32 bytes, and at most %d watches", 2*raftfsm.MaxUnderWay)
 			} else if old != nil {
 				old()
 			}

@@ -1,0 +1,87 @@
+package raftfsm
+
+import (
+	"testing"
+
+	"gavel/raftfsm/build"
+)
+
+// An account could submit 13.6 builds a second, and all together 218.
+func TestTableOfRequestsIsLargerUnderRules9(t *testing.T) {
+	for rules, want := range map[build.Rules]build.Code{build.RulesGuarded: build.CodeBusy, build.RulesAssured: build.Done} {
+		f := newFarm(t, farmOptions{lane: build.LaneSpot, replicas: 1, drop: credit, under: rules})
+		mint := func() build.Command {
+			return f.command(f.admin, build.TypeMint, &build.Money{Account: build.AccountID(f.requesters[0]), Amount: 1})
+		}
+		for range maxRequestsEach / build.MaxBatch {
+			var batch []build.Command
+			for range build.MaxBatch {
+				batch = append(batch, mint())
+			}
+			f.send(batch...)
+		}
+		if out := f.send(mint())[0]; out.Code != want {
+			t.Errorf("rules %d: a sender's request after %d others ends with %v, want code %d", rules, maxRequestsEach, out, want)
+		}
+	}
+}
+
+func TestOneSenderLeavesRoomForRequestsOfOthers(t *testing.T) {
+	for _, c := range []struct {
+		rules    build.Rules
+		own, all int
+		full     bool
+	}{
+		{build.RulesGuarded, 4095, 65_535, false},
+		{build.RulesGuarded, 0, 65_536, true},
+		{build.RulesAssured, 786_431, 786_431, false},
+		{build.RulesAssured, 786_432, 786_432, true},
+		{build.RulesAssured, 4096, 786_432, true},
+		{build.RulesAssured, 4095, 1_048_575, false},
+		{build.RulesAssured, 0, 1_048_576, true},
+	} {
+		if requestsFull(c.rules, c.own, c.all) != c.full {
+			t.Errorf("%+v does not hold", c)
+		}
+	}
+}
+
+func TestSnapshotHoldsMoreRequestsThanRules8(t *testing.T) {
+	f := newFarm(t, farmOptions{lane: build.LaneHouse, replicas: 1})
+	var m build.Command
+	for range MaxRequests + 1 {
+		seeded{f.rng}.Read(m.Request[:])
+		f.state().requests.byKey[ID(append(m.Request[:], m.Request[:]...))] = new(request)
+	}
+	if f.snapshotRestore(0); len(f.state().requests.byKey) != MaxRequests+1 {
+		t.Errorf("%d requests are restored", len(f.state().requests.byKey))
+	}
+}
+
+func TestBuildsUnderWayAreBounded(t *testing.T) {
+	for rules, most := range map[build.Rules]int{build.RulesGuarded: 16_384, build.RulesAssured: 32_768} {
+		f := newFarm(t, farmOptions{lane: build.LaneHouse, workers: 3, replicas: 1, under: rules})
+		f.state().evidence.add(make([]waiting, most-1)...)
+		f.submit(0, f.terms(build.LaneHouse))
+		f.snapshotRestore(0)
+		f.refused(build.CodeBusy, f.command(f.requesters[0], build.TypeSubmit, &build.Submit{Terms: f.terms(build.LaneHouse)}))
+	}
+}
+
+// With 500 workers each settled build took 54 kB of the farm state, and of every snapshot.
+func TestSettledBuildKeepsOnlyItsOwnWorkers(t *testing.T) {
+	for rules, want := range map[build.Rules][2]int{build.RulesGuarded: {20, 19}, build.RulesAssured: {3, 0}} {
+		f := twoKinds(t, rules)
+		b, _ := f.playKinds(func(int) string { return "right" }) // the judge checks the draws of its transcript
+		if got := [2]int{len(b.Eligible), len(b.Names)}; b.State != build.Settled || got != want {
+			t.Errorf("rules %d: the %v build has %v eligible workers and names, want %v", rules, b.State, got, want)
+		}
+		for i := range b.Attempts {
+			if a := &b.Attempts[i]; b.KindOf(a) != f.state().Kind(a.Worker) {
+				t.Errorf("rules %d: attempt %d is of the kind %q", rules, i, b.KindOf(a))
+			}
+		}
+		f.snapshotRestore(1) // which hashes all records anew
+		f.same()
+	}
+}
