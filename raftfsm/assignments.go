@@ -69,8 +69,8 @@ type Upload struct {
 	Until                int64
 }
 
-// evidenceBuilds is how many of the newest settled builds are still asked for
-// the outputs that explain a difference.
+// evidenceBuilds is how many of the newest settled builds with differing results are still asked for
+// the outputs that explain the difference.
 const evidenceBuilds = 32
 
 // Assignments lists what is asked of a worker. A panel seat looks like any other.
@@ -84,14 +84,14 @@ func (s *State) Assignments(worker ID) Assignments {
 	out.Registered, out.Absent = true, w.Absent || !p.Expired && (p.Called() || p.Gone && !p.Goodbye)
 	a, _ := s.ledger.Account(worker)
 	out.FreeStake = a.Stake
-	for _, b := range s.builds.inMotion() {
+	for _, b := range s.builds.agendaOf(worker) {
 		if pool, _ := s.markets.pool(b.Terms.Pool); w.In(pool) {
 			s.assignBuild(&out, w, b)
 		}
 	}
 	s.assignBacklog(&out, w)
 	s.assignAsks(&out, w)
-	for _, b := range s.builds.lastSettled(evidenceBuilds) {
+	for _, b := range s.builds.unexplained() {
 		if pool, _ := s.markets.pool(b.Terms.Pool); w.In(pool) {
 			out.Uploads = append(out.Uploads, explaining(b, worker)...)
 		}
@@ -166,12 +166,19 @@ func (s *State) assignAuction(out *Assignments, w *build.Worker, b *build.Build)
 	}
 }
 
+// differs says that a build has a verdict with which its results may differ.
+func differs(b *build.Build) bool {
+	switch b.Verdict {
+	case build.Judged, build.NonDeterministic, build.EnvironmentDependent, build.Unverified, build.Refuted, build.Undecided:
+		return true
+	}
+	return false
+}
+
 // explaining asks a worker for outputs that differ from the delivered ones, so that
 // people can find the cause.
 func explaining(b *build.Build, worker ID) []Upload {
-	switch b.Verdict {
-	case build.Judged, build.NonDeterministic, build.EnvironmentDependent, build.Unverified, build.Refuted, build.Undecided:
-	default:
+	if !differs(b) {
 		return nil
 	}
 	var out []Upload

@@ -25,6 +25,7 @@ type backlog struct {
 	workers  map[ID]*workerBacklog
 	noted    map[ID]backlogNote // what each build has added
 	deferred int                // builds with a deferred assignment
+	due      int                // of those, how many somebody waits for
 }
 
 // workerBacklog is one worker's part.
@@ -93,6 +94,9 @@ func (l *backlog) set(b *build.Build) (rests bool) {
 func (l *backlog) count(b *build.Build, n backlogNote, sign int) {
 	if len(n.deferred) > 0 {
 		l.deferred += sign
+		if n.due {
+			l.due += sign
+		}
 	}
 	for _, r := range n.deferred {
 		w := l.edit(r.worker)
@@ -122,8 +126,8 @@ func (l *backlog) edit(worker ID) *workerBacklog {
 	return l.workers[worker]
 }
 
-// anyDeferred says that some assignment is deferred.
-func (bs *builds) anyDeferred() bool { return bs.backlog.deferred > 0 }
+// anyDue says that somebody waits for some deferred assignment.
+func (bs *builds) anyDue() bool { return bs.backlog.due > 0 }
 
 // backlogOf returns a worker's part for reading. The next change of a build changes its lists.
 func (bs *builds) backlogOf(worker ID) workerBacklog {

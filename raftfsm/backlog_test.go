@@ -110,7 +110,7 @@ func TestDeferredRebuildsKeepNobodyBusy(t *testing.T) {
 	f.tick(backlogMillis - 1)
 	f.snapshotRestore(1)
 	f.wantBacklog("without heartbeats", 18, 0)
-	if n := len(f.state().builds.inMotion()); n > 0 {
+	if n := len(f.state().builds.agenda.parties); n > 0 {
 		t.Errorf("each entry looks at %d builds that only wait", n)
 	}
 	for w := range f.workers {

@@ -85,3 +85,33 @@ func TestSettledBuildKeepsOnlyItsOwnWorkers(t *testing.T) {
 		f.same()
 	}
 }
+
+// On a busy farm 32 other builds settled before a worker could upload its odd result.
+func TestOddResultIsAskedForWhileOtherBuildsSettle(t *testing.T) {
+	f := newFarm(t, farmOptions{lane: build.LaneHouse, workers: 8, replicas: 1, retained: evidenceBuilds + 2})
+	var odd ID
+	play := func(wrongSeat uint32) {
+		id := f.submit(0, f.terms(build.LaneHouse))
+		f.duties()
+		f.run(id, func(_ int, a *build.Attempt) (string, build.Status) {
+			if a.Round != build.RoundPanel && a.Seat == wrongSeat {
+				odd = a.Worker
+				return "wrong", build.StatusExited
+			}
+			return "right", build.StatusExited
+		})
+		f.deliver(id)
+	}
+	const none = 99
+	play(1)
+	for range evidenceBuilds + 1 {
+		play(none)
+	}
+	if f.snapshotRestore(0); len(f.state().Assignments(odd).Uploads) != 1 {
+		t.Fatal("the odd result is not asked for")
+	}
+	play(none)
+	if _, told := f.state().concerned.ids[odd]; !told || len(f.state().Assignments(odd).Uploads) > 0 {
+		t.Error("the build has left the farm state, and its worker is not told")
+	}
+}

@@ -33,9 +33,10 @@ type builds struct {
 	// Derived from the above; rebuilt at restore.
 	live      map[ID]*build.Build
 	moving    []*build.Build // live builds that do more than wait, oldest first
-	awake     []*build.Build // those of them that do not rest in the backlog
+	agenda    agenda         // who is asked something for which of them
 	backlog   backlog
 	settled   []ID              // retained settled builds, oldest first
+	differing []*build.Build    // the newest evidenceBuilds of them whose results differ
 	verified  map[ID]ID         // newest retained build with a verified result, by cache key
 	queues    map[string]*queue // by pool
 	deadlines deadlineQueue
@@ -127,34 +128,13 @@ func moves(b *build.Build) bool {
 // liveByID returns the builds that have not settled, sorted by id.
 func (bs *builds) liveByID() []*build.Build { return sortedValues(bs.live) }
 
-// lastSettled returns the newest n settled builds, oldest first.
-func (bs *builds) lastSettled(n int) []*build.Build {
-	out := make([]*build.Build, 0, n)
-	for _, id := range bs.settled[max(0, len(bs.settled)-n):] {
-		out = append(out, bs.byID[id])
-	}
-	return out
-}
-
-// inMotion returns the live builds of which something may be asked, oldest first, without those that rest
-// in the backlog. The next change of a build changes the list.
-func (bs *builds) inMotion() []*build.Build { return bs.awake }
-
-// underWay is inMotion with the builds that rest.
+// underWay returns the live builds that do more than wait in a queue, oldest first. The next change of a build
+// changes the list.
 func (bs *builds) underWay() []*build.Build { return bs.moving }
 
 // takesPart says that an attempt's worker still has a part in the build.
 func takesPart(a *build.Attempt) bool {
 	return a.State != build.AttemptSilent && a.State != build.AttemptReleased && a.State != build.AttemptLimited
-}
-
-// settledBefore returns up to n builds that settled before the newest ones.
-func (bs *builds) settledBefore(newest, n int) (out []*build.Build) {
-	end := max(0, len(bs.settled)-newest)
-	for _, id := range bs.settled[max(0, end-n):end] {
-		out = append(out, bs.byID[id])
-	}
-	return out
 }
 
 // engaging counts the live builds in which a worker has a part.
@@ -210,16 +190,36 @@ func (bs *builds) changed(b *build.Build) (settled bool) {
 	delete(bs.live, b.ID)
 	bs.settlements++
 	b.SettledOrder = bs.settlements
-	bs.settled = append(bs.settled, b.ID)
-	bs.remember(b)
+	bs.retain(b)
 	return true
 }
+
+// retain adds the newest settled build to the indexes.
+func (bs *builds) retain(b *build.Build) {
+	bs.settled = append(bs.settled, b.ID)
+	bs.remember(b)
+	if differs(b) {
+		if bs.differing = append(bs.differing, b); len(bs.differing) > evidenceBuilds {
+			bs.stopAsking()
+		}
+	}
+}
+
+// stopAsking tells the workers of the oldest differing build that their outputs are not wanted any more.
+func (bs *builds) stopAsking() {
+	bs.concerned.add(partiesOf(bs.differing[0])...)
+	bs.differing = slices.Delete(bs.differing, 0, 1)
+}
+
+// unexplained returns the settled builds whose workers are asked for the outputs that explain a difference.
+func (bs *builds) unexplained() []*build.Build { return bs.differing }
 
 // indexBuild puts b where its state and its deadline now belong.
 func (bs *builds) indexBuild(b *build.Build) {
 	bs.deadlines.set(b)
 	rests := bs.backlog.set(b)
-	bs.moving, bs.awake = listed(bs.moving, b, moves(b)), listed(bs.awake, b, moves(b) && !rests)
+	bs.moving = listed(bs.moving, b, moves(b))
+	bs.agenda.set(b, moves(b) && !rests)
 	q := bs.queues[b.Terms.Pool]
 	if q == nil {
 		q = newQueue()
@@ -256,6 +256,9 @@ func (bs *builds) forgetSettled() {
 		if key := build.CacheKey(old.Requester, &old.Terms); bs.verified[key] == old.ID {
 			delete(bs.verified, key)
 		}
+		if len(bs.differing) > 0 && bs.differing[0] == old {
+			bs.stopAsking()
+		}
 		delete(bs.byID, old.ID)
 		delete(bs.listed, old.ID)
 		bs.touch(kindBuild, old.ID)
@@ -286,7 +289,7 @@ func (bs *builds) codeCounts(c *wire.Coder) {
 func (bs *builds) rebuild() {
 	bs.live, bs.moving, bs.queues, bs.deadlines = map[ID]*build.Build{}, nil, map[string]*queue{}, deadlineQueue{}
 	bs.settled, bs.verified, bs.listed = nil, map[ID]ID{}, map[ID]lists{}
-	bs.awake, bs.backlog = nil, backlog{workers: map[ID]*workerBacklog{}, noted: map[ID]backlogNote{}}
+	bs.agenda, bs.differing, bs.backlog = newAgenda(), nil, backlog{workers: map[ID]*workerBacklog{}, noted: map[ID]backlogNote{}}
 	for id, b := range bs.byID { // order does not matter: the targets are sets, or keep their own order
 		bs.touch(kindBuild, id)
 		bs.touchLists(b)
@@ -297,8 +300,7 @@ func (bs *builds) rebuild() {
 	}
 	for _, b := range bySequence(bs.byID, func(a, b *build.Build) int { return cmp.Compare(a.SettledOrder, b.SettledOrder) }) {
 		if b.State == build.Settled {
-			bs.settled = append(bs.settled, b.ID)
-			bs.remember(b)
+			bs.retain(b)
 		}
 	}
 }

@@ -22,7 +22,7 @@ func (d Demand) Message(cluster ID) []byte {
 // signature for a new group key. A coordinator signs nothing else.
 func (s *State) Demands() []Demand {
 	var out []Demand
-	for _, b := range s.builds.inMotion() {
+	for _, b := range s.builds.coordinated() {
 		pool, _ := s.markets.pool(b.Terms.Pool)
 		if d, ok := b.Demand(pool.Lane); ok && (b.State != build.Challenged || !s.groupKeys.draining()) {
 			out = append(out, Demand{d.Purpose, b.ID, d.Round})
@@ -49,7 +49,7 @@ func (s *State) Demands() []Demand {
 // AuctioneerDuties lists the acts that a coordinator, drawn as auctioneer, owes now.
 func (s *State) AuctioneerDuties(coordinator ID) []build.Auctioneer {
 	var out []build.Auctioneer
-	for _, b := range s.builds.inMotion() {
+	for _, b := range s.builds.coordinated() {
 		if act, ok := b.Act(); ok && b.Auctioneer == coordinator {
 			out = append(out, build.Auctioneer{Build: b.ID, Auction: b.Auction(), Act: act})
 		}
@@ -68,7 +68,7 @@ type OpeningDuty struct {
 // which every seat has committed.
 func (s *State) Openings() []OpeningDuty {
 	var out []OpeningDuty
-	for _, b := range s.builds.inMotion() {
+	for _, b := range s.builds.coordinated() {
 		for _, a := range b.OpenNow() {
 			out = append(out, OpeningDuty{b.ID, a.Lease(b.ID), a.Worker, a.Commitment, a.Lodged, b.Rules})
 		}

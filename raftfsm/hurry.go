@@ -31,7 +31,7 @@ func (s *State) hurry(sender ID, m *build.Hurry) build.Outcome {
 // has slots: so it always has a next one and takes no first run, and the rest cost no heartbeats yet. An absent
 // worker gets all, so that they lapse together.
 func (s *State) callRebuilds() {
-	if !s.builds.anyDeferred() {
+	if !s.builds.anyDue() {
 		return
 	}
 	for _, w := range s.participants.everyWorker() {

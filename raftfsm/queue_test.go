@@ -52,6 +52,20 @@ func queuesTrue(s *State) error {
 		if !moves(b) && (demands || acts || len(b.OpenNow()) > 0) {
 			return fmt.Errorf("build %x only waits, and asks for something", b.ID[:4])
 		}
+		if (demands || acts || len(b.OpenNow()) > 0) && !slices.Contains(s.builds.coordinated(), b) {
+			return fmt.Errorf("build %x is %v, and the coordinators are not asked for it", b.ID[:4], b.State)
+		}
+		for _, w := range s.participants.everyWorker() {
+			var asked Assignments
+			s.assignBuild(&asked, w, b)
+			if len(asked.Auctions)+len(asked.Reveals)+len(asked.Leases)+len(asked.Uploads)+len(asked.Busy) > 0 &&
+				!slices.Contains(s.builds.agendaOf(w.ID), b) && !slices.Contains(s.builds.backlogOf(w.ID).resting, b) {
+				return fmt.Errorf("build %x is %v, and %s is not asked for it", b.ID[:4], b.State, w.Name)
+			}
+		}
+	}
+	if a := &s.builds.agenda; len(s.builds.live) == 0 && len(a.coordinators)+len(a.byParty)+len(a.parties) > 0 {
+		return fmt.Errorf("no build lives, and the agenda is %+v", a)
 	}
 	if moving := len(s.builds.moving); moving > len(s.builds.live) {
 		return fmt.Errorf("%d builds move, and only %d live", moving, len(s.builds.live))

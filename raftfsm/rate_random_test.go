@@ -25,7 +25,9 @@ func TestRandomRateBuilds(t *testing.T) {
 			for turn := range part.Runs(20_000, 1_500) {
 				seen := c.seen
 				c.turn()
-				for _, b := range c.state().builds.lastSettled(int(c.seen - seen)) {
+				settled := c.state().builds.settled
+				for _, id := range settled[max(0, len(settled)-int(c.seen-seen)):] {
+					b := c.build(id)
 					paid += c.checkRatePay(b)
 				}
 				if turn%97 == 0 {

@@ -33,12 +33,11 @@ func (c *concerned) reset() {
 
 // concern notes whom the records concern that the entry has touched so far.
 func (s *State) concern() {
-	settled := 0
 	for k := range s.touched {
 		switch k.kind {
 		case kindBuild:
-			if k.part == build.PartHead && s.concernBuild(k.id) {
-				settled++
+			if k.part == build.PartHead {
+				s.concernBuild(k.id)
 			}
 		case kindAccount, kindWorker, kindBalance, kindKeyring:
 			s.concerned.add(k.id)
@@ -46,31 +45,23 @@ func (s *State) concern() {
 			s.concerned.everyone = true
 		}
 	}
-	// A settled build takes another one's place among those whose workers are asked for what
-	// explains a difference.
-	for _, left := range s.builds.settledBefore(evidenceBuilds, settled) {
-		s.concerned.add(partiesOf(left)...)
-	}
 }
 
-// concernBuild notes the parties of a build, those too that no longer are. It reports whether the
-// build has settled.
-func (s *State) concernBuild(id ID) (settled bool) {
+// concernBuild notes the parties of a build, those too that no longer are.
+func (s *State) concernBuild(id ID) {
 	c := s.concerned
 	c.add(id)
 	c.add(c.parties[id]...)
 	delete(c.parties, id)
 	b, ok := s.builds.build(id)
 	if !ok {
-		return false
+		return
 	}
 	now := partiesOf(b)
 	c.add(now...)
-	if b.State == build.Settled {
-		return true
+	if b.State != build.Settled {
+		c.parties[id] = now
 	}
-	c.parties[id] = now
-	return false
 }
 
 // partiesOf returns everybody of whom a build may ask something.
