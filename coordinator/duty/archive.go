@@ -138,7 +138,7 @@ func (d *Duties) archiveLoop(ctx context.Context) {
 	known := func(id ID, version uint64) bool { return put[id] >= version }
 	for {
 		changed := d.config.Source.Changed()
-		settled := d.config.Source.Settled(archiveBatch, known)
+		settled, pause := d.config.Source.Settled(archiveBatch, known), true
 		if len(settled) > 0 {
 			if err := d.config.Archive.Put(settled); err != nil {
 				d.log.Error("archiving", "error", err)
@@ -146,12 +146,13 @@ func (d *Duties) archiveLoop(ctx context.Context) {
 				for _, b := range settled {
 					put[b.ID] = b.Version
 				}
+				pause = len(settled) < archiveBatch
 			}
 		}
 		if len(put) > maxRemembered {
 			clear(put) // they are checked once more, and found in the archive
 		}
-		if !retry.Pause(ctx, archivePause) {
+		if ctx.Err() != nil || pause && !retry.Pause(ctx, archivePause) {
 			return
 		}
 		if len(settled) == archiveBatch {

@@ -12,6 +12,7 @@ package duty
 import (
 	"context"
 	"log/slog"
+	"runtime"
 	"sync"
 	"sync/atomic"
 
@@ -95,7 +96,7 @@ type Duties struct {
 
 	keys     *keeper
 	partials *partials
-	crypto   chan struct{}        // bounds how many signatures and decryptions are computed at once
+	crypto   chan struct{}        // has a place for each processor: so many signatures and decryptions are computed at once
 	seen     atomic.Pointer[Look] // the state when it was last read; never nil, never changed
 	loops    sync.WaitGroup
 }
@@ -108,7 +109,7 @@ func New(c Config) (*Duties, error) {
 	}
 	d := &Duties{
 		config: c, cluster: c.Genesis.Digest(), log: c.Log,
-		crypto: make(chan struct{}, maxComputations),
+		crypto: make(chan struct{}, runtime.GOMAXPROCS(0)),
 	}
 	if err := d.checkSealKey(c.Genesis.Coordinators); err != nil {
 		return nil, err

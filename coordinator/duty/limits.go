@@ -3,10 +3,6 @@ package duty
 import "time"
 
 const (
-	// maxComputations bounds how many signatures and decryptions run at once. Each takes a
-	// millisecond of a processor that builds need too.
-	maxComputations = 4
-
 	// rankDelay is how much longer each coordinator waits than the one before it in the
 	// roster, if it does not lead. It is longer than a proposal takes.
 	rankDelay = 200 * time.Millisecond
@@ -28,8 +24,8 @@ const (
 	// that the others combine.
 	maxEarly = 1024
 
-	// archivePause is the least time between two checks for settled builds. The state keeps
-	// 4096 of them, and far fewer settle in that time.
+	// archivePause is the time between two checks for settled builds, unless the first found a full batch. The
+	// state keeps 4096 of them, and far fewer settle in that time.
 	archivePause = 500 * time.Millisecond
 
 	// archiveBatch bounds how many builds are copied at once, and so how long the state is

@@ -311,10 +311,11 @@ func TestArchiveCatchesUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		source.changed = make(chan struct{})
 		defer run(d)()
-		pass(10 * archivePause)
+		pass(archivePause / 2) // a pause after each batch once capped the archive at 512 builds a second
 		if list, err := a.Newest(2 * n); err != nil || len(list) != n {
 			t.Fatalf("%d archived, %v", len(list), err)
 		}
+		pass(10 * archivePause)
 		source.mu.Lock()
 		looks := source.looks
 		source.mu.Unlock()

@@ -19,12 +19,12 @@ const (
 
 	// maxPending is how many calls of one account may wait for Raft or for disks, and
 	// maxStreams how many streams it may have. Honest clients need fewer, and one client
-	// cannot block the others.
+	// cannot block the others. Each gavel submit that waits has a stream.
 	maxPending = 64
-	maxStreams = 64
-	// maxPendingAll and maxStreamsAll bound them for all accounts together.
+	maxStreams = 512
+	// maxPendingAll and maxStreamsAll bound them for all accounts together. Each worker has up to two streams.
 	maxPendingAll = 2048
-	maxStreamsAll = 4096
+	maxStreamsAll = 64 * maxStreams
 
 	// greetingsAtOnce bounds how many challenges are signed at once with a key in a KMS. Over
 	// time one is signed each greetingEvery, and after a quiet time greetingsInTurn without a
@@ -55,8 +55,8 @@ const (
 	maxCommandsRead = 256
 
 	// submissions is how many actions are checked at once. Each check may read all
-	// directories of a large tree.
-	submissions = 4
+	// directories of a large tree, and mostly waits for the store.
+	submissions = 16
 	// maxImageConfigBytes and maxImageLayers are Docker's own limits.
 	maxImageConfigBytes = 4 << 20
 	maxImageLayers      = 127

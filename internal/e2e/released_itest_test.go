@@ -253,7 +253,7 @@ func (b *bazelFarm) cached(action *repb.Digest) (r *repb.ActionResult) {
 // buildAgain has the farm build the actions without its cache.
 func (b *bazelFarm) buildAgain(actions []*repb.Digest) {
 	var streams []repb.Execution_ExecuteClient
-	for chunk := range slices.Chunk(actions, 32) { // an account has at most 64 streams
+	for chunk := range slices.Chunk(actions, 32) { // an account has at most 64 calls
 		streams = streams[:0]
 		for _, action := range chunk {
 			s, err := repb.NewExecutionClient(b.conn).Execute(b.t.Context(), &repb.ExecuteRequest{ActionDigest: action, SkipCacheLookup: true})

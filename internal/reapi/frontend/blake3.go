@@ -13,7 +13,7 @@ import (
 )
 
 // renamesAtOnce bounds the actions and results that are renamed at the same time. Each reads whole trees, and an
-// account may have 64 calls at a coordinator, of which the pipeline takes 24.
+// account may have 64 calls at a coordinator, of which the pipeline takes 32.
 const renamesAtOnce = 24
 
 // ActionOf reads the name of the action that a request is about.

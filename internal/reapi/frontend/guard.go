@@ -30,7 +30,7 @@ import (
 const (
 	// maxStreamsPerConnection bounds the calls of one connection; a client queues further ones. Each action that runs or
 	// waits has a call, so a low bound would hold up the uploads of the next ones.
-	maxStreamsPerConnection = 4096
+	maxStreamsPerConnection = 16384
 	// minPing is the shortest time between two keepalive pings of a client. gRPC's default of 5 minutes would end the
 	// connections of Siso and Buck2.
 	minPing = 5 * time.Second

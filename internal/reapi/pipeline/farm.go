@@ -31,8 +31,8 @@ const (
 	// for the verdict, and the rebuilds must not wait for idle time.
 	earlyPatience = 2 * time.Second
 	// callsAtOnce bounds the submissions, and the logs that are read, at the same time. An account may have 64 calls
-	// and 64 streams at a coordinator.
-	callsAtOnce = 24
+	// at a coordinator, and at one of an earlier release 64 streams.
+	callsAtOnce = 32
 	// tellTimeout bounds a command that nobody waits for.
 	tellTimeout = 10 * time.Second
 	// insistFor is how long a command that must arrive is sent again. The farm forgets a build some time after its end.
