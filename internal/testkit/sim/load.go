@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"math/rand/v2"
 	"net"
+	"path/filepath"
 	"runtime"
 	"runtime/pprof"
 	"sync"
@@ -70,6 +72,8 @@ type LoadReport struct {
 	End           Counts        // when all builds have settled
 	Slowest       time.Duration // from an action to its answer
 	SnapshotBytes int           // at the end
+	// DiskBytes and Inodes are what the load has added to the store and to one coordinator's directory, Raft's files aside.
+	DiskBytes, Inodes int
 }
 
 // load is a private pool whose accounts send actions to the coordinators with tokens.
@@ -130,6 +134,7 @@ func (l *load) run(o LoadOptions, r *LoadReport) error {
 	}
 	all.Wait()
 	l.awaitVerdicts()
+	bytesBefore, inodesBefore := l.onDisk()
 	began := time.Now()
 	r.Samples = append(r.Samples, l.sample(began))
 	for round := range rounds {
@@ -147,8 +152,27 @@ func (l *load) run(o LoadOptions, r *LoadReport) error {
 	r.End, r.Slowest = l.counted(), l.slowest
 	_, snapshot := l.farm.nodes[0].machine().Snapshot()
 	r.SnapshotBytes = len(snapshot)
-	time.Sleep(5 * time.Second) // the log is a little behind
+	bytes, inodes := l.onDisk()
+	r.DiskBytes, r.Inodes = bytes-bytesBefore, inodes-inodesBefore
 	return l.audit()
+}
+
+// onDisk counts the blocks and inodes of the store and of one coordinator, once the log has caught up.
+func (l *load) onDisk() (bytes, inodes int) {
+	time.Sleep(15 * time.Second)
+	n := l.farm.nodes[0]
+	for _, dir := range []string{n.config.Store, n.dir(n.lives)} {
+		_ = filepath.WalkDir(dir, func(path string, _ fs.DirEntry, _ error) error { // a file that has just gone does not count
+			if filepath.Base(path) == "raft" {
+				return filepath.SkipDir
+			}
+			if s := new(syscall.Stat_t); syscall.Lstat(path, s) == nil {
+				bytes, inodes = bytes+int(s.Blocks)*512, inodes+1
+			}
+			return nil
+		})
+	}
+	return bytes, inodes
 }
 
 // manned waits until all workers have registered.

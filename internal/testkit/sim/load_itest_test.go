@@ -115,6 +115,7 @@ func loaded(t *testing.T, accounts int) *LoadReport {
 	t.Logf("an action: %v of processor time, %.2f commands in %.2f entries with %.0f bytes, %.0f bytes of transcripts, %.0f bytes on the network",
 		cost(r).Round(10*time.Microsecond), each(end.Commands-first.Commands), each(end.Entries-first.Entries), each(end.EntryBytes-first.EntryBytes),
 		each(end.TranscriptBytes-first.TranscriptBytes), each(end.NetworkBytes-first.NetworkBytes))
+	t.Logf("an action leaves %.0f bytes and %.1f inodes", each(r.DiskBytes), each(r.Inodes))
 	if *loadAlone <= burstActions/10 && builds > actions/2 {
 		t.Error("short actions have not shared shifts")
 	}
