@@ -66,6 +66,7 @@ type Options struct {
 // concurrent use.
 type Client struct {
 	conn        *failover
+	turns       *turns
 	farm        gavelv1.FarmClient
 	signer      Signer
 	readGenesis func([]byte) ([32]byte, [][]byte, error) // nil: servers need not show who they are
@@ -97,7 +98,7 @@ func Dial(ctx context.Context, o Options) (*Client, error) {
 	if o.ReadGenesis != nil && o.Cluster == [32]byte{} {
 		return nil, errors.New("a genesis can only be checked against a cluster's id: set Cluster")
 	}
-	c := &Client{signer: o.Signer, cluster: o.Cluster, readGenesis: o.ReadGenesis, remembered: o.Rosters, remember: o.Remember, recoveries: o.Recoveries}
+	c := &Client{turns: newTurns(), signer: o.Signer, cluster: o.Cluster, readGenesis: o.ReadGenesis, remembered: o.Rosters, remember: o.Remember, recoveries: o.Recoveries}
 	c.conn = newFailover(append([]string(nil), o.Endpoints...), o.Patience, o.Dial, c.greet)
 	c.conn.secure = o.Secure || o.ReadGenesis != nil
 	c.farm = gavelv1.NewFarmClient(c.conn)

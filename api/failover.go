@@ -109,16 +109,22 @@ func (f *failover) take(method string, tried map[int]bool) (*link, int, []grpc.C
 		return nil, 0, nil, errClosed
 	}
 	conn, at := f.ready(tried)
-	var opts []grpc.CallOption
 	switch {
 	case f.creds == nil || conn == nil || method == gavelv1.Farm_Info_FullMethodName:
+		return conn, at, nil, nil
 	case method == gavelv1.Membership_Backup_FullMethodName: // its token is for this coordinator alone
 		who := cmp.Or(conn.who.Load(), new(build.ID))
-		opts = append(opts, grpc.PerRPCCredentials(NewCredentials(f.creds.cluster, AudienceNode(*who), f.creds.signer)))
-	default:
-		opts = append(opts, grpc.PerRPCCredentials(f.creds))
+		return conn, at, []grpc.CallOption{grpc.PerRPCCredentials(NewCredentials(f.creds.cluster, AudienceNode(*who), f.creds.signer))}, nil
 	}
-	return conn, at, opts, nil
+	return conn, at, f.credentials(), nil
+}
+
+// credentials returns what signs a call in. The caller holds f.mu.
+func (f *failover) credentials() []grpc.CallOption {
+	if f.creds == nil {
+		return nil
+	}
+	return []grpc.CallOption{grpc.PerRPCCredentials(f.creds)}
 }
 
 // fallback is how to go on with a coordinator of an earlier release, nil if that is not allowed. The

@@ -44,6 +44,12 @@ const (
 	// client leaves it after two such questions, if another coordinator answers.
 	silenceLimit = time.Second
 
+	// spreadBytes is the size from which a transfer of blobs goes to the coordinators in turn. Smaller ones have
+	// few of the bytes, and builds wait for them one after another: a second try would cost more than it saves.
+	spreadBytes = 256 << 10
+	// restTime is how long a coordinator gets no transfers after a failure, or a greeting that took too long.
+	restTime = 10 * time.Second
+
 	// followEvery is how often a client that follows the members asks for changes, in a call of a few
 	// bytes. It asks all coordinators each surveyTurns times, which takes new connections.
 	followEvery = time.Second

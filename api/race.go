@@ -65,7 +65,7 @@ func (r *race) asked(tried map[int]bool) bool {
 func (f *failover) ready(tried map[int]bool) (*link, int) {
 	for i := range f.endpoints {
 		at := (f.current + i) % len(f.endpoints)
-		if conn := f.conns[at]; conn != nil && !tried[at] && !f.doubted[at] && conn.among(f.members) && conn.GetState() == connectivity.Ready {
+		if conn := f.readyAt(at); conn != nil && !tried[at] && !f.doubted[at] {
 			f.current = at
 			return conn, at
 		}

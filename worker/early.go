@@ -8,8 +8,11 @@ import (
 	"path/filepath"
 	"time"
 
+	"google.golang.org/grpc"
+
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
+	"gavel/cas/client"
 	"gavel/cas/tree"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -26,12 +29,40 @@ const earlyFileBytes = 1 << 20
 // earlyTaker is a Farm that takes results before the verdict.
 type earlyTaker interface {
 	DeliverEarly(ctx context.Context, in *gavelv1.DeliverEarlyRequest) (delivered bool, err error)
+	// UploadEarly delivers a result whose outputs did not all come with DeliverEarly.
+	UploadEarly(ctx context.Context, in *gavelv1.DeliverEarlyRequest, upload func(cas.Uploader) error) error
 }
 
 // DeliverEarly implements earlyTaker.
 func (f farmClient) DeliverEarly(ctx context.Context, in *gavelv1.DeliverEarlyRequest) (bool, error) {
 	r, err := f.Farm().DeliverEarly(ctx, in)
 	return r.GetDelivered(), err
+}
+
+// UploadEarly implements earlyTaker. Only a coordinator that was told of the result takes its outputs, so they
+// all go to one: that whose turn it is, or else the worker's own.
+func (f farmClient) UploadEarly(ctx context.Context, in *gavelv1.DeliverEarlyRequest, upload func(cas.Uploader) error) error {
+	if conn, ok := f.InTurn(ctx); ok {
+		if _, err := gavelv1.NewFarmClient(conn).DeliverEarly(ctx, in); err == nil && uploadEarly(ctx, conn, 1, in, upload) == nil {
+			return nil
+		}
+	}
+	return uploadEarly(ctx, f.CASConn(), client.DefaultAttempts, in, upload)
+}
+
+func uploadEarly(ctx context.Context, conn grpc.ClientConnInterface, attempts int, in *gavelv1.DeliverEarlyRequest, upload func(cas.Uploader) error) error {
+	store, err := client.New([]grpc.ClientConnInterface{conn}, client.Options{Attempts: attempts})
+	if err != nil {
+		return err
+	}
+	if err := upload(store); err != nil {
+		return err
+	}
+	r, err := gavelv1.NewFarmClient(conn).DeliverEarly(ctx, in)
+	if err == nil && !r.Delivered {
+		err = errors.New("the farm does not find the outputs")
+	}
+	return err
 }
 
 // deliverEarly gives the requester the result that this worker has just committed to. If it fails, the
@@ -68,13 +99,7 @@ func (w *workshop) sendEarly(ctx context.Context, to earlyTaker, l assignment, r
 		return err
 	}
 	in.Files = nil
-	if err := p.upload(ctx, w.blobs); err != nil {
-		return err
-	}
-	if delivered, err = to.DeliverEarly(ctx, in); err == nil && !delivered {
-		err = errors.New("the farm does not find the outputs")
-	}
-	return err
+	return to.UploadEarly(ctx, in, func(store cas.Uploader) error { return p.upload(ctx, store) })
 }
 
 // uploadOutputs uploads the files of a result, which lie in dir.

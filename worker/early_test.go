@@ -2,9 +2,19 @@ package worker
 
 import (
 	"context"
+	"errors"
+	"net"
+	"slices"
 	"testing"
+	"testing/synctest"
 
+	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/test/bufconn"
+
+	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cas"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -20,6 +30,10 @@ func (f *earlyFarm) DeliverEarly(ctx context.Context, _ *gavelv1.DeliverEarlyReq
 		f.taken++
 	}
 	return true, ctx.Err()
+}
+
+func (*earlyFarm) UploadEarly(context.Context, *gavelv1.DeliverEarlyRequest, func(cas.Uploader) error) error {
+	return errors.New("all outputs came with the call")
 }
 
 // The farm's news that it has the commitment overtook the receipt, and the builder delivered nothing early.
@@ -38,5 +52,71 @@ func TestEarlyResultOutlastsItsAssignment(t *testing.T) {
 		if err := shop.serve(ctx, b.parsed(m)); err == nil || farm.taken != want {
 			t.Errorf("after %q: %d early results, want %d: %v", cause, farm.taken, want, err)
 		}
+	}
+}
+
+// earlyCoordinator notes the calls of an early delivery.
+type earlyCoordinator struct {
+	gavelv1.UnimplementedFarmServer
+	repb.UnimplementedContentAddressableStorageServer
+	calls   chan string
+	name    string
+	refuses bool
+}
+
+func (*earlyCoordinator) Info(context.Context, *gavelv1.InfoRequest) (*gavelv1.InfoResponse, error) {
+	return &gavelv1.InfoResponse{Cluster: make([]byte, 32), Coordinators: []*gavelv1.Coordinator{{Address: "127.0.0.1:1"}, {Address: "127.0.0.1:2"}}}, nil
+}
+
+func (c *earlyCoordinator) DeliverEarly(context.Context, *gavelv1.DeliverEarlyRequest) (*gavelv1.DeliverEarlyResponse, error) {
+	c.calls <- c.name + " is told"
+	return &gavelv1.DeliverEarlyResponse{Delivered: true}, nil
+}
+
+func (c *earlyCoordinator) FindMissingBlobs(context.Context, *repb.FindMissingBlobsRequest) (*repb.FindMissingBlobsResponse, error) {
+	if c.refuses {
+		return nil, errors.New("not now")
+	}
+	c.calls <- c.name + " stores"
+	return &repb.FindMissingBlobsResponse{}, nil
+}
+
+func TestEarlyOutputsGoToACoordinatorThatWasTold(t *testing.T) {
+	for refuses, want := range map[bool][]string{
+		false: {"other is told", "other stores", "other is told"},
+		true:  {"other is told", "own stores", "own is told"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			calls, network := make(chan string, 10), map[string]*bufconn.Listener{}
+			for address, c := range map[string]*earlyCoordinator{"127.0.0.1:1": {name: "own"}, "127.0.0.1:2": {name: "other", refuses: refuses}} {
+				g := grpc.NewServer()
+				c.calls, network[address] = calls, bufconn.Listen(1<<16)
+				gavelv1.RegisterFarmServer(g, c)
+				repb.RegisterContentAddressableStorageServer(g, c)
+				go g.Serve(network[address])
+				defer g.Stop()
+			}
+			farm, err := api.Dial(t.Context(), api.Options{Endpoints: []string{"127.0.0.1:1"}, Dial: func(ctx context.Context, address string) (net.Conn, error) {
+				return network[address].DialContext(ctx)
+			}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer farm.Close()
+			if _, ok := farm.InTurn(t.Context()); ok { // the next turn is to be the other's
+				farm.InTurn(t.Context())
+			}
+			err = farmClient{farm}.UploadEarly(t.Context(), &gavelv1.DeliverEarlyRequest{}, func(to cas.Uploader) error {
+				_, err := to.Missing(t.Context(), []cas.Digest{cas.Of([]byte("output"))})
+				return err
+			})
+			var got []string
+			for len(calls) > 0 {
+				got = append(got, <-calls)
+			}
+			if err != nil || !slices.Equal(got, want) {
+				t.Errorf("%q, want %q: %v", got, want, err)
+			}
+		})
 	}
 }

@@ -149,14 +149,14 @@ func open(ctx context.Context, c Config, log *slog.Logger, progress *daemon.Prog
 	*closers = append(*closers, farm.Close)
 	// Farm time stands still during an outage, so waiting costs nothing, and giving up costs a fine.
 	outage := func(why error) { log.Warn("waits for the farm's store", "why", why) }
-	store, err := client.New([]grpc.ClientConnInterface{farm.CASConn()}, client.Options{Outage: outage})
+	store, err := client.New([]grpc.ClientConnInterface{farm.BlobConn()}, client.Options{Outage: outage})
 	if err != nil {
 		return nil, err
 	}
 	from := &content{Uploader: store, fetcher: store, cache: cache, layout: layout}
 	var images *imageFetcher
 	if taker, ok := runner.(sandbox.ImageTaker); ok {
-		imageBlobs, err := client.New([]grpc.ClientConnInterface{farm.CASConn()}, client.Options{Instance: api.ImagesInstance, Outage: outage})
+		imageBlobs, err := client.New([]grpc.ClientConnInterface{farm.BlobConn()}, client.Options{Instance: api.ImagesInstance, Outage: outage})
 		if err != nil {
 			return nil, err
 		}

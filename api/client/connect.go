@@ -229,10 +229,10 @@ func accepted(ctx context.Context, endpoint string) error {
 
 // blobs is the farm's blob store as this account sees it.
 func (f *Farm) blobs() (*client.Client, error) {
-	return client.New([]grpc.ClientConnInterface{f.CASConn()}, client.Options{})
+	return client.New([]grpc.ClientConnInterface{f.BlobConn()}, client.Options{})
 }
 
 // images is the farm's store of images.
 func (f *Farm) images() (*client.Client, error) {
-	return client.New([]grpc.ClientConnInterface{f.CASConn()}, client.Options{Instance: api.ImagesInstance})
+	return client.New([]grpc.ClientConnInterface{f.BlobConn()}, client.Options{Instance: api.ImagesInstance})
 }

@@ -32,7 +32,7 @@ var rooms = []room{
 	{"docs/examples", []string{"api"}, nil},
 	// The contract's commands are canonical records of the leaves, and its client
 	// and the mapping of REAPI actions serve requesters and workers alike.
-	{"api", append([]string{"internal/cirun", "internal/assured", "cas", "verify/attest"}, pureLeaves...), append([]string{"github.com/bazelbuild/remote-apis"}, protocol...)},
+	{"api", append([]string{"internal/cirun", "internal/assured", "cas", "verify/attest"}, pureLeaves...), append([]string{"github.com/bazelbuild/remote-apis", "google.golang.org/genproto"}, protocol...)},
 	// What a program does with a farm; it knows neither coordinator nor worker.
 	{"api/client", append([]string{"internal/recoveries", "internal/sizing", "internal/tokens/logkey", "internal/annex", "internal/ociimage", "internal/assured", "api", "cas", "verify", "raftfsm", "sandbox"}, leaves...), append([]string{"github.com/opencontainers/go-digest", "golang.org/x/sys"}, protocol...)},
 	{"api/client/upload", append([]string{"api", "cas", "verify", "sandbox", "internal/gitconfig"}, leaves...), nil},

@@ -140,7 +140,7 @@ func proxy(ctx context.Context, term *cli.Terminal, f *proxyFlags) error {
 			return cli.Refused(err)
 		}
 		defer revoke(term, farm, token)
-		frontend.RegisterRelay(g, farm.CASConn(), token.String(), userOf, notes)
+		frontend.RegisterRelay(g, farm.BlobConn(), token.String(), userOf, notes)
 	} else {
 		session := frontend.Session{Notes: notes, Pages: pages, Flags: again(f.farm, f.key)}
 		s, err := f.server(ctx, farm, order, until, session, slog.New(slog.NewTextHandler(term.Err, nil)))
@@ -148,7 +148,7 @@ func proxy(ctx context.Context, term *cli.Terminal, f *proxyFlags) error {
 			return err
 		}
 		defer s.Close()
-		frontend.NewProxy(farm.CASConn(), s).Register(g)
+		frontend.NewProxy(farm.BlobConn(), s).Register(g)
 	}
 	stop := context.AfterFunc(ctx, g.Stop)
 	defer stop()

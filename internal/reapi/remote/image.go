@@ -92,7 +92,7 @@ func (i images) describe(ctx context.Context, img *gavelv1.Image) (platform.Imag
 	if err != nil {
 		return platform.Image{}, err
 	}
-	blobs, err := client.New([]grpc.ClientConnInterface{i.farm.CASConn()}, client.Options{Instance: api.ImagesInstance})
+	blobs, err := client.New([]grpc.ClientConnInterface{i.farm.BlobConn()}, client.Options{Instance: api.ImagesInstance})
 	if err != nil {
 		return platform.Image{}, err
 	}

@@ -27,7 +27,7 @@ import (
 
 // Parts returns what the pipeline of an order needs of a farm.
 func Parts(c *api.Client, o pipeline.Order, log *slog.Logger) (pipeline.Config, error) {
-	blobs, err := client.New([]grpc.ClientConnInterface{c.CASConn()}, client.Options{})
+	blobs, err := client.New([]grpc.ClientConnInterface{c.BlobConn()}, client.Options{})
 	a := account{c}
 	return pipeline.Config{Order: o, Farm: &farm{Client: c, opening: make(chan struct{}, 1)}, Store: store{blobs, newImages(c)}, Cache: a, Record: a, OwnKey: true, Recent: a.recent, Demand: a.demand, Log: log}, err
 }

@@ -1,0 +1,217 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"time"
+
+	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
+	bspb "google.golang.org/genproto/googleapis/bytestream"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+
+	"gavel/cas"
+)
+
+// BlobConn is CASConn, but large transfers of blobs go to all coordinators in turn. Another coordinator
+// may not know yet what the caller may read or write, so CASConn's has the last word: a call that fails elsewhere is
+// repeated there. Only the caller can repeat an upload by ByteStream, and gets UNAVAILABLE for that. A stream must
+// send its first message before other goroutines use it.
+func (c *Client) BlobConn() grpc.ClientConnInterface { return spreading{c} }
+
+type spreading struct{ *Client }
+
+// The methods of ByteStream that carry blobs.
+const (
+	readMethod  = "/google.bytestream.ByteStream/Read"
+	writeMethod = "/google.bytestream.ByteStream/Write"
+)
+
+// Invoke makes a unary call.
+func (s spreading) Invoke(ctx context.Context, method string, in, out any, opts ...grpc.CallOption) error {
+	var size int64
+	switch q := in.(type) {
+	case *repb.BatchUpdateBlobsRequest:
+		for _, r := range q.Requests {
+			size += int64(len(r.GetData()))
+		}
+	case *repb.BatchReadBlobsRequest:
+		for _, d := range q.Digests {
+			size += d.GetSizeBytes()
+		}
+	case *bspb.QueryWriteStatusRequest: // the upload goes on where this call is answered
+		s.turns.keepUploads()
+	}
+	if o := s.otherFor(ctx, size); o != nil {
+		err := o.Invoke(ctx, method, in, out, opts...)
+		if err == nil {
+			err = firstFailure(out)
+		}
+		if err == nil {
+			return nil
+		}
+		s.failed(o, err)
+	}
+	return s.conn.Invoke(ctx, method, in, out, opts...)
+}
+
+// otherFor returns who moves so many bytes, or nil for the client's own coordinator.
+func (s spreading) otherFor(ctx context.Context, size int64) *other {
+	if size < spreadBytes {
+		return nil
+	}
+	return s.inTurn(ctx)
+}
+
+// failed lets a coordinator rest, unless the error is about one blob or the caller has gone.
+func (s spreading) failed(o *other, err error) {
+	if code := status.Code(err); code != codes.NotFound && code != codes.PermissionDenied && code != codes.Canceled {
+		s.turns.rest(o.address)
+	}
+}
+
+// firstFailure returns the error of the first blob in a batch that has one.
+func firstFailure(answer any) error {
+	switch a := answer.(type) {
+	case *repb.BatchUpdateBlobsResponse:
+		if i := slices.IndexFunc(a.Responses, func(r *repb.BatchUpdateBlobsResponse_Response) bool { return r.GetStatus().GetCode() != 0 }); i >= 0 {
+			return status.ErrorProto(a.Responses[i].Status)
+		}
+	case *repb.BatchReadBlobsResponse:
+		if i := slices.IndexFunc(a.Responses, func(r *repb.BatchReadBlobsResponse_Response) bool { return r.GetStatus().GetCode() != 0 }); i >= 0 {
+			return status.ErrorProto(a.Responses[i].Status)
+		}
+	}
+	return nil
+}
+
+// keepUploads has the next uploads go to the client's own coordinator, because one of them repeats another.
+func (t *turns) keepUploads() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.uploadsStay = time.Now().Add(restTime)
+}
+
+func (t *turns) keepsUploads() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return time.Now().Before(t.uploadsStay)
+}
+
+// NewStream opens a stream.
+func (s spreading) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string, opts ...grpc.CallOption) (grpc.ClientStream, error) {
+	open := func(conn grpc.ClientConnInterface) (grpc.ClientStream, error) {
+		return conn.NewStream(ctx, desc, method, opts...)
+	}
+	if method != readMethod && method != writeMethod {
+		return open(s.conn)
+	}
+	return &transfer{from: s, ctx: ctx, open: open, upload: method == writeMethod}, nil
+}
+
+// transfer is a stream of ByteStream. It is opened with its first message, which has the blob's size.
+type transfer struct {
+	from   spreading
+	ctx    context.Context
+	open   func(grpc.ClientConnInterface) (grpc.ClientStream, error)
+	upload bool
+
+	stream  grpc.ClientStream
+	err     error             // of opening it
+	at      *other            // nil at the client's own coordinator
+	request *bspb.ReadRequest // of a download, until its first bytes have come
+}
+
+// begin opens the stream, unless it was. first is its first message, or nil.
+func (t *transfer) begin(first any) error {
+	if t.stream != nil || t.err != nil {
+		return t.err
+	}
+	var of cas.Resource // a name that is no blob's has the size 0
+	switch q := first.(type) {
+	case *bspb.ReadRequest:
+		name, _ := cas.PlainName(q.ResourceName)
+		of, _ = cas.ParseReadName(name)
+		t.request = q
+	case *bspb.WriteRequest:
+		if name, _ := cas.PlainName(q.ResourceName); q.WriteOffset == 0 && !t.from.turns.keepsUploads() {
+			of, _ = cas.ParseWriteName(name)
+		}
+	}
+	if t.at = t.from.otherFor(t.ctx, of.Digest.Size); t.at != nil {
+		if t.stream, t.err = t.open(t.at); t.err == nil {
+			return nil
+		}
+		t.from.failed(t.at, t.err)
+	}
+	return t.beginAtOwn()
+}
+
+func (t *transfer) beginAtOwn() error {
+	t.at = nil
+	t.stream, t.err = t.open(t.from.conn)
+	return t.err
+}
+
+func (t *transfer) SendMsg(m any) error {
+	if err := t.begin(m); err != nil {
+		return err
+	}
+	return t.stream.SendMsg(m)
+}
+
+func (t *transfer) RecvMsg(m any) error {
+	if err := t.begin(nil); err != nil {
+		return err
+	}
+	err, request := t.stream.RecvMsg(m), t.request
+	t.request = nil
+	if t.at == nil || err == nil || errors.Is(err, io.EOF) || t.ctx.Err() != nil {
+		return err
+	}
+	t.from.failed(t.at, err)
+	switch {
+	case t.upload && status.Code(err) != codes.InvalidArgument: // which every coordinator says of wrong content
+		t.from.turns.keepUploads()
+		return status.Errorf(codes.Unavailable, "the coordinator at %s did not take the blob, so send it again: %s", t.at.address, status.Convert(err).Message())
+	case request == nil: // a caller goes on with a download that broke off
+		return err
+	}
+	if err := t.beginAtOwn(); err != nil {
+		return err
+	}
+	if err := t.stream.SendMsg(request); err != nil && !errors.Is(err, io.EOF) {
+		return err
+	}
+	if err := t.stream.CloseSend(); err != nil {
+		return err
+	}
+	return t.stream.RecvMsg(m)
+}
+
+func (t *transfer) CloseSend() error {
+	if err := t.begin(nil); err != nil {
+		return err
+	}
+	return t.stream.CloseSend()
+}
+
+func (t *transfer) Header() (metadata.MD, error) {
+	if err := t.begin(nil); err != nil {
+		return nil, err
+	}
+	return t.stream.Header()
+}
+
+func (t *transfer) Trailer() metadata.MD {
+	if t.stream == nil {
+		return nil
+	}
+	return t.stream.Trailer()
+}
+
+func (t *transfer) Context() context.Context { return t.ctx }
