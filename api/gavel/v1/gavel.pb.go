@@ -1480,16 +1480,18 @@ type Build struct {
 	Order              []byte                 `protobuf:"bytes,100,opt,name=order,proto3" json:"order,omitempty"`                                             // the standing order under which a coordinator submitted it; empty if its requester signed it
 	Annex              []byte                 `protobuf:"bytes,110,opt,name=annex,proto3" json:"annex,omitempty"`                                             // SHA-256 of the annex beside manifest, or beside early_manifest while that is set; empty if there is none
 	AnnexBytes         uint64                 `protobuf:"varint,111,opt,name=annex_bytes,json=annexBytes,proto3" json:"annex_bytes,omitempty"`
-	StreamsCompared    []byte                 `protobuf:"bytes,112,opt,name=streams_compared,json=streamsCompared,proto3" json:"streams_compared,omitempty"` // a byte for each row, or one: 1 if other machines confirm its standard output, plus 2 for its standard error
-	Size               *Size                  `protobuf:"bytes,150,opt,name=size,proto3" json:"size,omitempty"`                                              // if the terms declare one
-	LimitMillis        int64                  `protobuf:"varint,151,opt,name=limit_millis,json=limitMillis,proto3" json:"limit_millis,omitempty"`            // after which a run is stopped
-	Waiting            *Waiting               `protobuf:"bytes,170,opt,name=waiting,proto3" json:"waiting,omitempty"`                                        // from GetBuild; from ListBuilds only if workers lack; not of earlier releases
-	Rate               int64                  `protobuf:"varint,152,opt,name=rate,proto3" json:"rate,omitempty"`                                             // in a rate pool: what the builder earns for a core-second; after the award
-	ValidatorRate      int64                  `protobuf:"varint,160,opt,name=validator_rate,json=validatorRate,proto3" json:"validator_rate,omitempty"`      // in a rate pool: what every other run earns for a core-second
-	FixedMillis        int64                  `protobuf:"varint,161,opt,name=fixed_millis,json=fixedMillis,proto3" json:"fixed_millis,omitempty"`            // in a rate pool: paid for each run beside its time
-	PaidCpuMillis      int64                  `protobuf:"varint,162,opt,name=paid_cpu_millis,json=paidCpuMillis,proto3" json:"paid_cpu_millis,omitempty"`    // in a rate pool: for how many thousandths of a core each run is paid
-	Terms              []byte                 `protobuf:"bytes,163,opt,name=terms,proto3" json:"terms,omitempty"`                                            // canonical build.Terms, if status is "stopped": its rate pool ended it before its timeout
-	Scoring            *Scoring               `protobuf:"bytes,180,opt,name=scoring,proto3" json:"scoring,omitempty"`                                        // of an auction that is not one for the second price
+	StreamsCompared    []byte                 `protobuf:"bytes,112,opt,name=streams_compared,json=streamsCompared,proto3" json:"streams_compared,omitempty"`    // a byte for each row, or one: 1 if other machines confirm its standard output, plus 2 for its standard error
+	Size               *Size                  `protobuf:"bytes,150,opt,name=size,proto3" json:"size,omitempty"`                                                 // if the terms declare one
+	LimitMillis        int64                  `protobuf:"varint,151,opt,name=limit_millis,json=limitMillis,proto3" json:"limit_millis,omitempty"`               // after which a run is stopped
+	Waiting            *Waiting               `protobuf:"bytes,170,opt,name=waiting,proto3" json:"waiting,omitempty"`                                           // from GetBuild; from ListBuilds only if workers lack; not of earlier releases
+	Rate               int64                  `protobuf:"varint,152,opt,name=rate,proto3" json:"rate,omitempty"`                                                // in a rate pool: what the builder earns for a core-second; after the award
+	ValidatorRate      int64                  `protobuf:"varint,160,opt,name=validator_rate,json=validatorRate,proto3" json:"validator_rate,omitempty"`         // in a rate pool: what every other run earns for a core-second
+	FixedMillis        int64                  `protobuf:"varint,161,opt,name=fixed_millis,json=fixedMillis,proto3" json:"fixed_millis,omitempty"`               // in a rate pool: paid for each run beside its time
+	PaidCpuMillis      int64                  `protobuf:"varint,162,opt,name=paid_cpu_millis,json=paidCpuMillis,proto3" json:"paid_cpu_millis,omitempty"`       // in a rate pool: for how many thousandths of a core each run is paid
+	Terms              []byte                 `protobuf:"bytes,163,opt,name=terms,proto3" json:"terms,omitempty"`                                               // canonical build.Terms, if status is "stopped": its rate pool ended it before its timeout
+	Scoring            *Scoring               `protobuf:"bytes,180,opt,name=scoring,proto3" json:"scoring,omitempty"`                                           // of an auction that is not one for the second price
+	BeganWallMillis    int64                  `protobuf:"varint,370,opt,name=began_wall_millis,json=beganWallMillis,proto3" json:"began_wall_millis,omitempty"` // when the command of the delivered result began, by its worker's clock
+	Rows               uint32                 `protobuf:"varint,371,opt,name=rows,proto3" json:"rows,omitempty"`                                                // of the delivered result, if it is a shift's
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -2082,6 +2084,20 @@ func (x *Build) GetScoring() *Scoring {
 		return x.Scoring
 	}
 	return nil
+}
+
+func (x *Build) GetBeganWallMillis() int64 {
+	if x != nil {
+		return x.BeganWallMillis
+	}
+	return 0
+}
+
+func (x *Build) GetRows() uint32 {
+	if x != nil {
+		return x.Rows
+	}
+	return 0
 }
 
 type Scoring struct {
@@ -7247,7 +7263,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\vcoordinator\x18\x06 \x01(\fR\vcoordinator\x12\x1c\n" +
 	"\tsignature\x18\a \x01(\fR\tsignature\"'\n" +
 	"\x0fGetBuildRequest\x12\x14\n" +
-	"\x05build\x18\x01 \x01(\fR\x05build\"\x99\x14\n" +
+	"\x05build\x18\x01 \x01(\fR\x05build\"\xdb\x14\n" +
 	"\x05Build\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x1c\n" +
 	"\trequester\x18\x02 \x01(\fR\trequester\x12\x14\n" +
@@ -7339,7 +7355,9 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\ffixed_millis\x18\xa1\x01 \x01(\x03R\vfixedMillis\x12'\n" +
 	"\x0fpaid_cpu_millis\x18\xa2\x01 \x01(\x03R\rpaidCpuMillis\x12\x15\n" +
 	"\x05terms\x18\xa3\x01 \x01(\fR\x05terms\x12,\n" +
-	"\ascoring\x18\xb4\x01 \x01(\v2\x11.gavel.v1.ScoringR\ascoring\"d\n" +
+	"\ascoring\x18\xb4\x01 \x01(\v2\x11.gavel.v1.ScoringR\ascoring\x12+\n" +
+	"\x11began_wall_millis\x18\xf2\x02 \x01(\x03R\x0fbeganWallMillis\x12\x13\n" +
+	"\x04rows\x18\xf3\x02 \x01(\rR\x04rows\"d\n" +
 	"\aScoring\x12\x14\n" +
 	"\x05falls\x18\x01 \x01(\bR\x05falls\x12\x16\n" +
 	"\x06chance\x18\x02 \x01(\rR\x06chance\x12+\n" +
