@@ -92,6 +92,7 @@ var rooms = []room{
 	{"internal/bank", append([]string{"verify/typed"}, pureLeaves...), nil},
 	{"internal/books", []string{"internal/bank", "raftfsm", "api", "verify/keys"}, protocol},
 	{"internal/format", nil, nil},
+	{"internal/history", pureLeaves[:1], []string{"github.com/klauspost/compress"}},
 	{"internal/poolsize", []string{"api/gavel", "api/words", "raftfsm/build"}, nil},
 	{"internal/retry", nil, nil},
 	{"internal/recoveries", nil, nil},
@@ -129,7 +130,7 @@ var rooms = []room{
 	{"cas/remote/s3", []string{"cas"}, []string{"github.com/minio/minio-go", "gopkg.in/ini.v1"}},
 	// Verifying a draw means verifying the beacon; the rest is signatures, attestations and log proofs.
 	// Its keys may be encrypted, and a passphrase is asked for on a terminal.
-	{"verify", leaves, []string{
+	{"verify", append([]string{"internal/history"}, leaves...), []string{
 		"github.com/sigstore", "github.com/in-toto/attestation", "github.com/secure-systems-lab/go-securesystemslib",
 		"github.com/cyberphone/json-canonicalization", "github.com/transparency-dev", "github.com/opencontainers/go-digest",
 		"golang.org/x/mod", "golang.org/x/crypto", "golang.org/x/term", "google.golang.org/protobuf",
@@ -138,7 +139,7 @@ var rooms = []room{
 	// machine itself: a second one would have to be audited against the first.
 	{"verify/evidence", append([]string{"raftfsm", "verify"}, leaves...), []string{"github.com/cyberphone/json-canonicalization"}},
 	{"verify/dossier", append([]string{"raftfsm", "verify"}, leaves...), nil},
-	{"verify/audit", append([]string{"raftfsm", "internal/format", "verify"}, leaves...), nil},
+	{"verify/audit", append([]string{"raftfsm", "internal/format", "internal/history", "verify"}, leaves...), nil},
 	// The small program is all of verify/ and the state machine, and nothing else.
 	{"verify/cmd", append([]string{"internal/lineage", "internal/recoveries", "raftfsm", "verify"}, leaves...), nil},
 	// It looks into archives; what verifies a bundle does not need to.

@@ -153,3 +153,27 @@ func TestCredentials(t *testing.T) {
 		}
 	}
 }
+
+func TestFilesAreReadInParts(t *testing.T) {
+	server, ctx := publictool.NewS3(t), t.Context()
+	t.Setenv("AWS_ACCESS_KEY_ID", server.Access)
+	t.Setenv("AWS_SECRET_ACCESS_KEY", server.Secret)
+	t.Setenv("AWS_SESSION_TOKEN", "")
+	_, b := open(t, server.Store)
+	const name = "history/0/a.bundle"
+	if _, err := b.ReadFile(ctx, name, 0, 1); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("before the upload: %v", err)
+	}
+	check(t, b.PutFile(ctx, name, strings.NewReader("0123456789"), 10))
+	_, _, err := b.Sweep(ctx, time.Now().Add(time.Hour), func(string) bool { return false })
+	check(t, err)
+	for offset, want := range map[int64]string{0: "012", 4: "456", 8: "89", 12: ""} {
+		if got, err := b.ReadFile(ctx, name, offset, 3); err != nil || string(got) != want {
+			t.Errorf("at %d: %q, %v", offset, got, err)
+		}
+	}
+	_, other := open(t, strings.Replace(server.Store, "builds", "absent", 1))
+	if _, err := other.ReadFile(ctx, name, 0, 1); err == nil || errors.Is(err, os.ErrNotExist) {
+		t.Errorf("without the bucket: %v", err)
+	}
+}

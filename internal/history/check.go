@@ -1,0 +1,127 @@
+package history
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"io"
+	"io/fs"
+	"maps"
+	"slices"
+)
+
+// Check reads every block of the bundle of range n, also from the bucket. The error wraps ErrDamaged if the
+// range must be packed again. pace may be nil. It is told the size of each block, and ends the check by
+// returning false.
+func (d *Dir) Check(ctx context.Context, n uint64, pace func(bytes int64) bool) error {
+	b, err := d.open(n, false)
+	if err != nil {
+		return about(n, err)
+	}
+	defer b.close()
+	return about(n, d.check(ctx, b, pace))
+}
+
+func (d *Dir) check(ctx context.Context, b *bundle, pace func(int64) bool) error {
+	for i := range b.blocks {
+		if _, err := d.readBlock(ctx, b, &b.blocks[i]); err != nil {
+			return err
+		}
+		if pace != nil && !pace(int64(b.blocks[i].stored)) {
+			break
+		}
+	}
+	return nil
+}
+
+// MendNames writes the names of each folder again if they are damaged or missing, and returns their paths.
+// A folder with a damaged bundle waits until that is packed again.
+func (d *Dir) MendNames() (mended []string, err error) {
+	folders, err := d.folders()
+	for _, folder := range folders {
+		if _, err := d.readNames(folder, 0, shards); err == nil {
+			continue
+		}
+		all, unread := d.namesInBundles(folder, noRange)
+		if unread != nil || len(all) == 0 {
+			continue
+		}
+		if err := d.writeNames(folder, all); err != nil {
+			return mended, err
+		}
+		mended = append(mended, namesPath(folder))
+	}
+	return mended, err
+}
+
+// Unpacked takes the sorted paths of all files and empty directories (with a slash at the end) in a copy of a
+// log, and returns them as they were before packing. A bundle or a file of names stays in the list if any
+// byte of it is wrong, or if one of its files is elsewhere with other content.
+func (d *Dir) Unpacked(ctx context.Context, paths []string) ([]string, error) {
+	folders, err := d.folders()
+	if err != nil || len(folders) == 0 {
+		return paths, err
+	}
+	explained := map[string]bool{}
+	for _, dir := range packedDirs {
+		explained[dir+"/"] = true
+	}
+	packed := map[string][32]byte{}
+	for _, folder := range folders {
+		_, err := d.readNames(folder, 0, shards)
+		explained[namesPath(folder)], explained[folderPath(folder)+"/"] = err == nil, true
+		ranges, err := d.ranges(folder)
+		if err != nil {
+			return nil, err
+		}
+		for _, n := range ranges {
+			digests, err := d.digests(ctx, n)
+			if err != nil && !errors.Is(err, ErrDamaged) {
+				return nil, about(n, err)
+			}
+			explained[Path(n)] = err == nil
+			for name, digest := range digests {
+				if other, twice := packed[name]; twice && other != digest || d.hides(name, digest) {
+					explained[Path(n)] = false
+				}
+				packed[name] = digest
+			}
+		}
+	}
+	paths = slices.AppendSeq(slices.DeleteFunc(slices.Clone(paths), func(p string) bool { return explained[p] }), maps.Keys(packed))
+	slices.Sort(paths)
+	return slices.Compact(paths), nil
+}
+
+// digests checks a bundle, and returns the SHA-256 of each of its files.
+func (d *Dir) digests(ctx context.Context, n uint64) (map[string][32]byte, error) {
+	b, err := d.open(n, false)
+	if err != nil {
+		return nil, err
+	}
+	defer b.close()
+	all := map[string][32]byte{}
+	for i := range b.blocks {
+		plain, err := d.readBlock(ctx, b, &b.blocks[i])
+		if err = cmp.Or(ctx.Err(), err); err != nil {
+			return nil, err
+		}
+		for _, f := range b.blocks[i].files {
+			all[f.name] = sha256.Sum256(plain[b.places[f.name].from:b.places[f.name].to])
+		}
+	}
+	return all, nil
+}
+
+// hides reports whether a file that is not packed has a name, and another SHA-256.
+func (d *Dir) hides(name string, digest [32]byte) bool {
+	f, _, err := d.openFile(name)
+	if err != nil {
+		return !errors.Is(err, fs.ErrNotExist)
+	}
+	defer f.Close()
+	h := sha256.New()
+	_, err = io.Copy(h, io.LimitReader(f, maxFileBytes+1))
+	return err != nil || [32]byte(h.Sum(nil)) != digest
+}
