@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"gavel/internal/format"
+	"gavel/internal/history"
 	"gavel/raftfsm"
 	"gavel/raftfsm/wire"
 	"gavel/verify/tlog"
@@ -74,10 +75,13 @@ func checkDirectory(dir string) error {
 }
 
 // options reads what the request names.
-func (r *Request) options() (o Options, err error) {
+func (r *Request) options(ctx context.Context) (o Options, err error) {
 	if r.Dir != "" {
 		o.List = func() ([]string, error) {
 			all, err := ListDir(r.Dir)
+			if err == nil {
+				all, err = history.Open(r.Dir, nil).Unpacked(ctx, all)
+			}
 			// A plain copy of a node's log has the mark, which checkDirectory has read.
 			return slices.DeleteFunc(all, func(path string) bool { return path == format.Name }), err
 		}
@@ -158,7 +162,7 @@ func (r *Request) Audit(ctx context.Context) (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
-	o, err := r.options()
+	o, err := r.options(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -184,7 +188,7 @@ func (r *Request) Export(ctx context.Context, dir string) (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
-	o, err := r.options()
+	o, err := r.options(ctx)
 	if err != nil {
 		return nil, err
 	}

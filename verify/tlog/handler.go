@@ -4,7 +4,6 @@ package tlog
 
 import (
 	"bufio"
-	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -25,34 +24,33 @@ const (
 // checkpoint. Handler serves no other names, no directory listings, and no tile beyond the
 // published checkpoint, because a crash may have left tiles of a batch that is not in the log.
 // It also sends several of these files in one answer: see Batching.
-func Handler(dir string) http.Handler {
-	read := func(path string, limit int64) ([]byte, error) {
-		return dirSource(dir).Read(context.Background(), path, limit)
+func Handler(dir string) http.Handler { return NewDir(dir, nil) }
+
+// ServeHTTP serves the log as Handler describes.
+func (d *Dir) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	read := func(path string, limit int64) ([]byte, error) { return d.Read(r.Context(), path, limit) }
+	if r.Method != http.MethodGet && r.Method != http.MethodHead {
+		w.Header().Set("Allow", "GET, HEAD")
+		http.Error(w, "a log can only be read", http.StatusMethodNotAllowed)
+		return
 	}
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Method != http.MethodGet && r.Method != http.MethodHead {
-			w.Header().Set("Allow", "GET, HEAD")
-			http.Error(w, "a log can only be read", http.StatusMethodNotAllowed)
-			return
-		}
-		path := strings.TrimPrefix(r.URL.Path, "/")
-		if path == severalPath {
-			serveSeveral(w, r.URL.Query()["path"], read)
-			return
-		}
-		content, caching, err := describe(read, path)
-		if err == nil {
-			err = serve(w, r, dir, path, content, caching)
-		}
-		switch {
-		case err == nil:
-		case errors.Is(err, fs.ErrNotExist), errors.Is(err, ErrMalformed):
-			http.Error(w, "no such file in the log", http.StatusNotFound)
-		default:
-			// The cause may contain paths of this machine, which clients should not see.
-			http.Error(w, "the log cannot be read at the moment", http.StatusInternalServerError)
-		}
-	})
+	path := strings.TrimPrefix(r.URL.Path, "/")
+	if path == severalPath {
+		serveSeveral(w, r.URL.Query()["path"], read)
+		return
+	}
+	content, caching, err := describe(read, path)
+	if err == nil {
+		err = d.serve(w, r, path, content, caching)
+	}
+	switch {
+	case err == nil:
+	case errors.Is(err, fs.ErrNotExist), errors.Is(err, ErrMalformed):
+		http.Error(w, "no such file in the log", http.StatusNotFound)
+	default:
+		// The cause may contain paths of this machine, which clients should not see.
+		http.Error(w, "the log cannot be read at the moment", http.StatusInternalServerError)
+	}
 }
 
 // serveSeveral sends small published files in one answer, as Batching reads them.
@@ -122,8 +120,8 @@ func publishedSize(read func(string, int64) ([]byte, error)) (uint64, error) {
 	return c.Size, err
 }
 
-func serve(w http.ResponseWriter, r *http.Request, dir, path, content, caching string) error {
-	f, _, err := openInside(dir, path)
+func (d *Dir) serve(w http.ResponseWriter, r *http.Request, path, content, caching string) error {
+	f, _, err := d.open(r.Context(), path)
 	if err != nil {
 		return err
 	}

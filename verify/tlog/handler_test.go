@@ -10,10 +10,12 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 
+	"gavel/internal/history"
 	"gavel/internal/testkit/part"
 )
 
@@ -197,5 +199,55 @@ func TestNoFile(t *testing.T) {
 	}
 	if lacks := Lacking(errors.New("the disk burns"), 10); lacks != "" {
 		t.Errorf("a disk that burns has %s", lacks)
+	}
+}
+
+func TestThinnedAndPackedFilesAreServedAsBefore(t *testing.T) {
+	dir, k, all := t.TempDir(), newLogKey(t), someEntries(0, 600)
+	l := must(openLog(dir, unsynced{}))
+	want := map[string][]byte{"epoch/1": []byte("entries")}
+	for _, n := range []int{300, 520, 530, 600} {
+		if err := errors.Join(l.AppendAt(0, all[:n]), l.Publish(k.sign(t, Checkpoint{k.origin, uint64(n), naive(all[:n])}))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	thinned := []string{"tile/0/002.p/8", "tile/entries/002.p/8", "tile/1/000.p/1"}
+	for _, p := range append(Paths(530), thinned...) {
+		want[p] = must(os.ReadFile(filepath.Join(dir, p)))
+	}
+	l.Thin(530)
+	err := errors.Join(l.PutFile("epoch/1", want["epoch/1"]), history.Open(dir, nil).Pack(600, func(add func(string, []byte) error) error {
+		return add("epoch/1", want["epoch/1"])
+	}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	get := func(path string) *httptest.ResponseRecorder {
+		w := httptest.NewRecorder()
+		Handler(dir).ServeHTTP(w, httptest.NewRequest("GET", "/"+path, nil))
+		return w
+	}
+	for p, content := range want {
+		if _, err := os.Stat(filepath.Join(dir, p)); (err != nil) != (p == "epoch/1" || slices.Contains(thinned, p)) {
+			t.Errorf("the file %s: %v", p, err)
+		}
+		if w := get(p); w.Code != 200 || !bytes.Equal(w.Body.Bytes(), content) || w.Header().Get("Cache-Control") != cacheForever {
+			t.Errorf("%s: %d, %d bytes", p, w.Code, w.Body.Len())
+		}
+		if _, err := DirSource(dir).Read(t.Context(), p, int64(len(content)-1)); !errors.Is(err, ErrTooLarge) {
+			t.Errorf("%s above the limit: %v", p, err)
+		}
+	}
+	if mended, err := l.Scrub(func(int64) bool { return true }, nil); len(mended) > 0 || err != nil {
+		t.Errorf("the scrub mends %q: %v", mended, err)
+	}
+	for _, p := range []string{"epoch/2", "tile/0/002.p/89", history.Path(0)} {
+		if w := get(p); w.Code != http.StatusNotFound {
+			t.Errorf("%s: %d", p, w.Code)
+		}
+	}
+	// An auditor takes 404 for an epoch that is not published yet.
+	if err := flip(filepath.Join(dir, history.Path(0))); err != nil || get("epoch/1").Code != http.StatusInternalServerError {
+		t.Errorf("a file of a damaged bundle: %d, %v", get("epoch/1").Code, err)
 	}
 }

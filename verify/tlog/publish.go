@@ -70,6 +70,24 @@ func (l *Log) prune(before, size uint64) {
 	}
 }
 
+// Thin removes the partial tiles that are narrower than those of a published size. Dir still serves them,
+// as the first part of a wider one.
+func (l *Log) Thin(size uint64) {
+	l.writing.Lock()
+	defer l.writing.Unlock()
+	size = min(size, l.published.Size)
+	for level := entriesLevel; level < levels(size); level++ {
+		last := lastTile(level, size)
+		dir := tile{level, last.n, tileWidth}.path() + ".p"
+		widths, _ := l.list(dir) // tiles that remain do no harm
+		for _, width := range widths {
+			if t, err := parseTilePath(dir + "/" + width); err == nil && t.width < last.width {
+				_ = l.dir.fs.Remove(l.dir.at(t.path()))
+			}
+		}
+	}
+}
+
 // File is a file of a log's directory.
 type File struct {
 	Path    string
@@ -83,7 +101,7 @@ func (l *Log) PutFile(p string, content []byte) error { return l.PutFiles([]File
 // transcript/, epoch/, manifest/ and vsa/. When it returns, all are on the disk. A crash before
 // leaves each file complete or missing. Writing many together costs little more than one. A file
 // that exists with another content is refused with ErrExists, except the two JSON files, which may
-// change.
+// change. Files in bundles are not compared.
 func (l *Log) PutFiles(files []File) error {
 	l.writing.Lock()
 	defer l.writing.Unlock()

@@ -49,27 +49,6 @@ type Source interface {
 	Read(ctx context.Context, path string, limit int64) ([]byte, error)
 }
 
-// DirSource reads a log from a directory. It does not follow links that lead out of the directory.
-func DirSource(dir string) Source { return dirSource(dir) }
-
-type dirSource string
-
-func (d dirSource) Read(ctx context.Context, path string, limit int64) ([]byte, error) {
-	if err := errors.Join(ctx.Err(), checkPath(path)); err != nil {
-		return nil, fmt.Errorf("reading from the log in %s: %w", string(d), err)
-	}
-	f, size, err := openInside(string(d), path)
-	if err != nil {
-		return nil, fmt.Errorf("reading from the log in %s: %w", string(d), err)
-	}
-	defer func() { _ = f.Close() }()
-	content, err := readSized(f, size, limit)
-	if err != nil {
-		return nil, fmt.Errorf("reading %s of the log in %s: %w", path, string(d), err)
-	}
-	return content, nil
-}
-
 // openInside opens a regular file below dir, and returns its size too.
 func openInside(dir, path string) (*os.File, int64, error) {
 	root, err := os.OpenRoot(dir)
