@@ -48,6 +48,10 @@ type Config struct {
 	// LogURL is the address at which others reach LogListen; http:// and LogListen unless
 	// set.
 	LogURL string `json:"log_url,omitempty"`
+	// HistoryStore is a bucket for old bundles of the log: s3://BUCKET[/PREFIX]?endpoint=URL. They move
+	// there HistoryAfter after they were packed. That is written like Retain, and the default is "30d".
+	HistoryStore string `json:"history_store,omitempty"`
+	HistoryAfter string `json:"history_after,omitempty"`
 	// Witnesses are asked to cosign the log's checkpoints (C2SP tlog-witness). The log does
 	// not wait for a witness that does not answer.
 	Witnesses []Witness `json:"witnesses,omitempty"`
@@ -202,6 +206,9 @@ func (c *Config) validate() error {
 		if u, err := url.Parse(w.URL); w.Name == "" || w.Key == "" || err != nil || u.Host == "" {
 			return typed.At(fmt.Sprintf("witnesses[%d]", i), `is witness %q: want a "name", the file of a "key", and a "url" such as https://witness.example`, w.Name)
 		}
+	}
+	if _, _, err := c.historyStore(); err != nil {
+		return err
 	}
 	if c.TLSCertificate != "" && c.TLSKey == "" {
 		return typed.At("tls_certificate", `needs the file of its key in "tls_key"`)

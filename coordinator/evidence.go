@@ -32,6 +32,9 @@ func (n *node) openEvidence(ctx context.Context, g *raftfsm.Genesis, signer *key
 		Witnesses: witnesses,
 		Genesis:   g, Self: signer.ID, Dir: n.config.Dir, Cluster: n.clusterKeys, Signer: signer, State: n.fsm, Blobs: files.access, Peers: links, Log: n.log,
 	}
+	if config.Bucket, config.MoveAfter, err = n.openHistoryStore(); err != nil {
+		return err
+	}
 	n.evidence, err = publish.Open(config)
 	if errors.Is(err, tlog.ErrDamaged) && n.hasCompany() {
 		n.found.damaged.Add(1)

@@ -255,6 +255,9 @@ func TestLoadConfigRefuses(t *testing.T) {
 		"among":                     func(m map[string]any) { m["name"] = "b" },
 		`in "tls_key"`:              func(m map[string]any) { m["tls_certificate"] = "c" },
 		`in "tls_certificate"`:      func(m map[string]any) { m["tls_key"] = "k" },
+		`in "history_store"`:        func(m map[string]any) { m["history_after"] = "9d" },
+		"want s3://BUCKET":          func(m map[string]any) { m["history_store"] = "grpc://h:1" },
+		`"history_after" is "1m"`:   func(m map[string]any) { m["history_store"], m["history_after"] = "s3://old?endpoint=http://h", "1m" },
 		"HOST:PORT":                 func(m map[string]any) { m["peers"].([]any)[0].(map[string]any)["address"] = "h" },
 		`"peers" is 7, want a list`: func(m map[string]any) { m["peers"] = 7 },
 	} {

@@ -11,9 +11,7 @@ import (
 	"golang.org/x/net/netutil"
 
 	"gavel/api/secure"
-	"gavel/coordinator/publish"
 	"gavel/coordinator/window"
-	"gavel/verify/tlog"
 )
 
 type connectionKey struct{}
@@ -27,7 +25,7 @@ func (n *node) serveWeb() error {
 	if err != nil {
 		return fmt.Errorf("listening for readers of the log: %w; is another farm running on this port?", err)
 	}
-	logOnly := tlog.Handler(publish.LogDir(n.config.Dir))
+	logOnly := n.evidence.Files()
 	serve := func(out http.ResponseWriter, r *http.Request) {
 		r = r.WithContext(r.Context()) // a copy: net/http does not know of the mux's TLS
 		r.TLS = secure.TLSState(r.Context().Value(connectionKey{}).(net.Conn))
@@ -62,10 +60,10 @@ func (n *node) serveWeb() error {
 // openWindow adds the pages to what serveWeb serves.
 func (n *node) openWindow() {
 	n.window.Store(window.New(window.Config{
-		Farm:   n.service,
-		LogDir: publish.LogDir(n.config.Dir),
-		Log:    n.log,
-		Made:   n.lineage.Made,
+		Farm:  n.service,
+		Files: n.evidence.Files(),
+		Log:   n.log,
+		Made:  n.lineage.Made,
 
 		Certificate: n.encryption.certificate.Certificate[0],
 		Behind:      n.catchUp.refusal,

@@ -13,6 +13,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"gavel/internal/backup"
+	"gavel/internal/history"
 	"gavel/raftfsm"
 	"gavel/raftfsm/wire"
 	"gavel/verify/evidence"
@@ -28,7 +29,14 @@ type Frozen struct {
 }
 
 // Freeze must be called with the state locked, and Save soon after: the outbox cannot grow in between.
-func (p *Publisher) Freeze(s *raftfsm.State) (*Frozen, error) {
+// No range is packed until Save ends.
+func (p *Publisher) Freeze(s *raftfsm.State) (_ *Frozen, err error) {
+	p.packer.backups.Add(1) // before the position is read, so that no bundle goes beyond it
+	defer func() {
+		if err != nil {
+			p.packer.backups.Add(-1)
+		}
+	}()
 	if err := p.outbox.durable(math.MaxUint64); err != nil {
 		return nil, err
 	}
@@ -48,6 +56,7 @@ func (p *Publisher) Freeze(s *raftfsm.State) (*Frozen, error) {
 
 // Save adds outbox and log to a backup, without anything that came later. scratch is a file that it may use.
 func (f *Frozen) Save(w *backup.Writer, h *backup.Head, scratch string) error {
+	defer f.p.packer.backups.Add(-1)
 	if err := errors.Join(f.tx.CopyFile(scratch, 0o600), f.tx.Rollback()); err != nil {
 		return fmt.Errorf("copying the journal of evidence: %w", err)
 	}
@@ -66,10 +75,13 @@ func (f *Frozen) Save(w *backup.Writer, h *backup.Head, scratch string) error {
 	if err := f.saveLeaves(w); err != nil {
 		return err
 	}
+	f.p.packer.await()
 	return w.CopyTree(backup.Node+"tlog/", LogDir(f.p.config.Dir), func(path string) bool {
 		switch dir, name, below := strings.Cut(path, "/"); {
 		case !below:
-			return dir != "epoch" && dir != "manifest" && dir != "transcript" && dir != "vsa"
+			return dir != "epoch" && dir != "manifest" && dir != "transcript" && dir != "vsa" && dir != history.DirName
+		case dir == history.DirName:
+			return false
 		case dir == "epoch":
 			n, err := strconv.ParseUint(name, 10, 64)
 			return err != nil || n > f.epochs

@@ -222,43 +222,53 @@ func checkEpoch(e *evidence.Epoch, raw []byte) error {
 	return evidence.CheckEntries(entries, e.First, e.Last, e.Entries, ID(e.Before), ID(e.Chain))
 }
 
-// copyBuild copies a build's transcript and, if the build delivered a result, its summary
-// and manifest. It checks each against the build's leaves.
+// copyBuild copies the files of a build from a peer.
 func (p *Publisher) copyBuild(ctx context.Context, b *LoggedBuild, at *span, from peerLog) error {
-	raw, err := from.Read(ctx, evidence.TranscriptPath(b.Place.Transcript), build.MaxTranscriptBytes)
+	files, err := readBuild(b, at, func(path string, limit int64, check func([]byte) error) ([]byte, error) {
+		raw, err := from.Read(ctx, path, limit)
+		if err != nil {
+			return nil, err
+		}
+		return raw, check(raw)
+	})
 	if err != nil {
 		return err
-	}
-	t, err := build.ReadTranscript(raw, b.Place.Transcript)
-	if err != nil {
-		return err
-	}
-	if t.Build.ID != b.Build {
-		return fmt.Errorf("its transcript is of build %x", t.Build.ID)
-	}
-	if err := checkPlace(b, at, t); err != nil {
-		return err
-	}
-	files := []tlog.File{{Path: evidence.TranscriptPath(b.Place.Transcript), Content: raw}}
-	if b.Place.Summary {
-		envelope, err := from.Read(ctx, evidence.SummaryPath(b.Build), attest.MaxBundleBytes)
-		if err != nil {
-			return err
-		}
-		if err := checkSummary(b, at, envelope); err != nil {
-			return err
-		}
-		content, _, _ := evidence.DeliveredManifest(&t.Build)
-		manifest, err := from.Read(ctx, evidence.ManifestPath(content), tlog.MaxFileBytes)
-		if err != nil {
-			return err
-		}
-		if sha256.Sum256(manifest) != content {
-			return fmt.Errorf("its manifest is not %x", content)
-		}
-		files = append(files, tlog.File{Path: evidence.SummaryPath(b.Build), Content: envelope}, tlog.File{Path: evidence.ManifestPath(content), Content: manifest})
 	}
 	return p.log().PutFiles(files)
+}
+
+// readBuild reads a build's transcript and, if the build delivered a result, its summary
+// and manifest. It checks each against the build's leaves. read returns a file that check accepts.
+func readBuild(b *LoggedBuild, at *span, read func(path string, limit int64, check func([]byte) error) ([]byte, error)) (files []tlog.File, err error) {
+	take := func(path string, limit int64, check func([]byte) error) error {
+		raw, err := read(path, limit, check)
+		files = append(files, tlog.File{Path: path, Content: raw})
+		return err
+	}
+	var t *build.Transcript
+	err = take(evidence.TranscriptPath(b.Place.Transcript), build.MaxTranscriptBytes, func(raw []byte) (err error) {
+		if t, err = build.ReadTranscript(raw, b.Place.Transcript); err != nil {
+			return err
+		}
+		if t.Build.ID != b.Build {
+			return fmt.Errorf("its transcript is of build %x", t.Build.ID)
+		}
+		return checkPlace(b, at, t)
+	})
+	if err != nil || !b.Place.Summary {
+		return files, err
+	}
+	if err := take(evidence.SummaryPath(b.Build), attest.MaxBundleBytes, func(raw []byte) error { return checkSummary(b, at, raw) }); err != nil {
+		return nil, err
+	}
+	content, _, _ := evidence.DeliveredManifest(&t.Build)
+	err = take(evidence.ManifestPath(content), tlog.MaxFileBytes, func(raw []byte) error {
+		if sha256.Sum256(raw) != content {
+			return fmt.Errorf("its manifest is not %x", content)
+		}
+		return nil
+	})
+	return files, err
 }
 
 // checkPlace checks that a build's leaves are where the peer says.

@@ -1,9 +1,9 @@
 // Package publish makes the farm's evidence public. It stores what every applied entry
 // leaves for the transparency log, derives the leaves, appends them to this node's own log,
 // signs checkpoints with the cluster's key, gathers the other coordinators' cosignatures,
-// and writes the files that an audit needs beside the log. It never decides what is logged
-// or in which order: both follow from the applied state, so every coordinator has the same
-// log.
+// writes the files that an audit needs beside the log, and later packs them. It never decides
+// what is logged or in which order: both follow from the applied state, so every coordinator
+// has the same log.
 //
 // It keeps these rules. What an entry leaves is on disk here before Raft may delete the
 // entry. Each leaf is appended once and in order, also after a crash. An entry is published

@@ -53,6 +53,10 @@ const (
 	epochPause = 200 * time.Millisecond
 	// epochEvery is how long an epoch may wait if the state does not change any more.
 	epochEvery = time.Second
+	// packPause is the pause between two looks for a full range of the log. tidyEvery is how often the last
+	// range is packed too, which writes its whole bundle again, and how long a partial tile outlasts a wider one.
+	packPause = 10 * time.Second
+	tidyEvery = 10 * time.Minute
 	// awaitTimeout is how long a cosigner that is behind waits for its own log, and
 	// awaitPause how often it looks.
 	awaitTimeout = 2 * time.Second

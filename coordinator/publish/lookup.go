@@ -134,8 +134,11 @@ func (p *Publisher) ReadFile(path string, limit int64) ([]byte, error) {
 	if epoch, ok := strings.CutPrefix(path, heldPrefix); ok {
 		return p.outbox.held(epoch)
 	}
-	return tlog.DirSource(LogDir(p.config.Dir)).Read(context.Background(), path, limit)
+	return p.files.Read(context.Background(), path, limit)
 }
+
+// Files returns this node's log as readers see it.
+func (p *Publisher) Files() *tlog.Dir { return p.files }
 
 func (o *outbox) place(id ID) (at *Place, err error) {
 	err = o.db.View(func(tx *bbolt.Tx) error {

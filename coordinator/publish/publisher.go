@@ -9,10 +9,12 @@ import (
 	"path/filepath"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"gavel/api/action"
 	"gavel/cas"
 	"gavel/internal/format"
+	"gavel/internal/history"
 	"gavel/internal/retry"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -64,6 +66,10 @@ type Config struct {
 	Peers   Peers
 	// Witnesses cosign checkpoints beside the coordinators.
 	Witnesses []*tlog.WitnessClient
+	// Bucket has the bundles that have moved, and gets those that were packed more than MoveAfter ago. It may
+	// be nil. With a MoveAfter of 0 no more bundles move.
+	Bucket    history.Bucket
+	MoveAfter time.Duration
 	Log       *slog.Logger
 }
 
@@ -72,6 +78,8 @@ type Publisher struct {
 	config Config
 	outbox *outbox
 	tiles  *tlog.Log
+	files  *tlog.Dir
+	packer packer
 	origin string
 	grown  chan struct{} // buffered; signals that the log has leaves without a checkpoint
 	wanted chan struct{} // ends linger
@@ -97,6 +105,8 @@ func LogDir(dir string) string { return format.Log(dir) }
 func Open(c Config) (_ *Publisher, err error) {
 	p := &Publisher{config: c, origin: tlog.Origin(c.Genesis.Digest()), grown: make(chan struct{}, 1), shown: make(chan struct{}, 1), wanted: make(chan struct{})}
 	p.membership.known = evidence.Founders(c.Genesis)
+	p.packer.bundles, p.packer.writing = history.Open(LogDir(c.Dir), c.Bucket), make(chan struct{}, 1)
+	p.files = tlog.NewDir(LogDir(c.Dir), p.packer.bundles)
 	if p.tiles, err = tlog.OpenLog(LogDir(c.Dir)); err != nil {
 		return nil, err
 	}
@@ -147,6 +157,7 @@ func (p *Publisher) Run(ctx context.Context) {
 	loops.Go(func() { p.showEpochs(ctx) })
 	loops.Go(func() { p.signCheckpoints(ctx) })
 	loops.Go(func() { p.showStatus(ctx) })
+	loops.Go(func() { p.packHistory(ctx) })
 	loops.Wait()
 }
 

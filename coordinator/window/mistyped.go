@@ -53,20 +53,19 @@ func (w *Window) completeID(v *visit, digits string) error {
 
 // logOrNoPage serves the transparency log. A browser that asks for something else gets a page with links.
 func (w *Window) logOrNoPage() http.HandlerFunc {
-	log := tlog.Handler(w.LogDir)
 	return func(out http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodGet && wantsHTML(r) && r.URL.RawQuery == "" && w.logLacks(r) {
 			out.Header().Set("Cache-Control", "no-store")
 			w.fail(out, &visit{Request: r, Reader: w.identify(r)}, status.Error(codes.NotFound, "this address is neither a page nor a file of the log"))
 			return
 		}
-		log.ServeHTTP(out, r)
+		w.Files.ServeHTTP(out, r)
 	}
 }
 
 func (w *Window) logLacks(r *http.Request) bool {
 	_, err := tlog.ReadPublished(func(path string, limit int64) ([]byte, error) {
-		return tlog.DirSource(w.LogDir).Read(r.Context(), path, limit)
+		return w.Files.Read(r.Context(), path, limit)
 	}, strings.TrimPrefix(r.URL.Path, "/"))
 	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, tlog.ErrMalformed)
 }

@@ -13,6 +13,7 @@ import (
 
 	"gavel/coordinator/service"
 	"gavel/raftfsm/build"
+	"gavel/verify/tlog"
 )
 
 // Config configures a Window.
@@ -21,6 +22,8 @@ type Config struct {
 	LogDir string // of the transparency log
 	Log    *slog.Logger
 
+	// Files is the transparency log, in place of LogDir. It may be nil.
+	Files *tlog.Dir
 	// Certificate is what the server shows in TLS, in DER.
 	Certificate []byte
 	// Behind returns an error while the node's farm state is too old to be shown. It may be nil.
@@ -41,6 +44,9 @@ type Window struct {
 
 // New makes a window. Paths that belong to no page go to the transparency log.
 func New(c Config) *Window {
+	if c.Files == nil {
+		c.Files = tlog.NewDir(c.LogDir, nil)
+	}
 	w := &Window{Config: c, mux: http.NewServeMux(), comparing: make(chan struct{}, 1)}
 	w.mux.Handle("/", w.logOrNoPage())
 	w.mux.HandleFunc("GET /static/{file}", serveStatic)

@@ -18,6 +18,7 @@ import (
 	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/format"
+	"gavel/internal/history"
 	"gavel/internal/recoveries"
 	"gavel/verify/audit"
 	"gavel/verify/tlog"
@@ -224,7 +225,7 @@ func isCluster(d farmdir.Dir, named string) error {
 
 // FindLog finds a farm's log. It takes the longest log of the coordinators on this machine,
 // and the audit checks that the others are consistent with it. If there is none, or members have
-// changed, it reads the log from the farm, as the owner of key, until ctx ends.
+// changed, or bundles have moved to a bucket, it reads the log from the farm, as the owner of key, until ctx ends.
 func FindLog(ctx context.Context, d farmdir.Dir, key string, r *audit.Request) error {
 	f, err := d.Read()
 	if err != nil {
@@ -241,12 +242,16 @@ func FindLog(ctx context.Context, d farmdir.Dir, key string, r *audit.Request) e
 			names = append(names, n.Name)
 		}
 	}
-	if err := longestLog(d, r, names...); err != nil || r.Served != "" {
+	if err := longestLog(d, r, names...); err != nil || r.Served != "" && !history.Open(r.Served, nil).AnyMoved() {
 		return err
 	}
 	live, unreached := connectAccepting(ctx, string(d), key, r)
 	if unreached == nil {
+		r.Served = ""
 		return logOf(ctx, live, r)
+	}
+	if r.Served != "" {
+		return nil // the audit says which bundle has moved
 	}
 	// The farm's file does not list a coordinator that has joined from this machine.
 	if err := longestLog(d, r, format.MachineNode); err != nil || r.Served != "" {

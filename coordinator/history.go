@@ -1,0 +1,52 @@
+package coordinator
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"gavel/cas/remote"
+	"gavel/coordinator/retention"
+	"gavel/internal/history"
+	"gavel/verify/typed"
+)
+
+// historyStore returns where old bundles of the log move, or nil, and after how long; 0 is never.
+func (c *Config) historyStore() (*remote.Address, time.Duration, error) {
+	if c.HistoryStore == "" && c.HistoryAfter != "" {
+		return nil, 0, typed.At("history_after", `needs a bucket in "history_store"`)
+	}
+	if c.HistoryStore == "" {
+		return nil, 0, nil
+	}
+	at, err := remote.Parse(c.HistoryStore)
+	if err != nil || at.Scheme != "s3" { // the text is not repeated, because it may have a password
+		return nil, 0, typed.At("history_store", "is invalid: want s3://BUCKET[/PREFIX]?endpoint=https://HOST[&region=REGION], without credentials")
+	}
+	after, err := retention.Parse(c.HistoryAfter)
+	if err != nil {
+		return nil, 0, typed.At("history_after", "is %q, want forever, days such as 30d, or hours such as 36h, at least %v", c.HistoryAfter, retention.Least)
+	}
+	return &at, after, nil
+}
+
+// openHistoryStore prepares the connection to the bucket of old bundles, if there is one.
+func (n *node) openHistoryStore() (history.Bucket, time.Duration, error) {
+	at, after, err := n.config.historyStore()
+	if at == nil {
+		return nil, 0, err
+	}
+	if n.in.OpenBucket == nil {
+		return nil, 0, errors.New("this program has no client of S3 for history_store; see Surroundings.OpenBucket")
+	}
+	service, err := n.in.OpenBucket(*at, 0)
+	if err != nil {
+		return nil, 0, fmt.Errorf("opening history_store %s: %w", at, err)
+	}
+	n.onStop(service.Close)
+	bucket, ok := service.(history.Bucket)
+	if !ok {
+		return nil, 0, fmt.Errorf("opening history_store %s: the client of Surroundings.OpenBucket, a %T, keeps only blobs", at, service)
+	}
+	return bucket, after, nil
+}
