@@ -81,11 +81,29 @@ func (r *Replay) Unproven() (n int) {
 // Prove verifies the beacon signatures since the last call, two pairings for all
 // of a group key's, and returns the messages and signatures of those that are forged.
 func (r *Replay) Prove() (forged []ForgedBeacon) {
+	for _, prove := range r.Proofs(1) {
+		forged = append(forged, prove()...)
+	}
+	return forged
+}
+
+// minProof is the fewest signatures for which two more pairings are worth it.
+const minProof = 32
+
+// Proofs is Prove in about n parts, which may run at the same time. Their results, in order, are Prove's.
+func (r *Replay) Proofs(n int) (parts []func() []ForgedBeacon) {
 	for _, o := range r.proofs.open {
-		r.proofs.find(o.key, o.msgs, o.sigs, &forged)
+		size := max(minProof, (len(o.msgs)+n-1)/n)
+		for from := 0; from < len(o.msgs); from += size {
+			to := min(from+size, len(o.msgs))
+			parts = append(parts, func() (forged []ForgedBeacon) {
+				r.proofs.find(o.key, o.msgs[from:to], o.sigs[from:to], &forged)
+				return forged
+			})
+		}
 	}
 	r.proofs.open = nil
-	return forged
+	return parts
 }
 
 // ForgedBeacon is a signature that is not the group's.
@@ -102,6 +120,8 @@ type deferred struct {
 	cryptography
 	open    []onCredit // by group key, in the order they came
 	checked bool       // verify at once and keep nothing
+
+	foreseen map[signedBytes]func() error // see Replay.Foresee
 }
 
 // onCredit holds the signatures under one group key that wait for Prove.

@@ -137,7 +137,7 @@ func replaceClusterKey(t *testing.T, f *farmtest.Farm, before []publictool.Signe
 	}
 	copied := filepath.Join(t.TempDir(), "export")
 	do("audit", "export", "-o", copied, "--farm", f.Dir)
-	do("audit", "--dir", copied)
+	do("audit", "--dir", copied, "--fresh")
 	if raw, err := os.ReadFile(filepath.Join(copied, evidence.TrustedRootPath)); err != nil || !bytes.Contains(raw, []byte(`"end":`)) {
 		t.Errorf("the export's root is %s (%v)", raw, err)
 	}

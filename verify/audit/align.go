@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sort"
@@ -20,23 +21,32 @@ type aligner struct {
 }
 
 // slotsOf returns the leaves that must follow from items.
-func (a *auditor) slotsOf(ctx context.Context, items []raftfsm.Item) (all []slot, err error) {
+func (a *auditor) slotsOf(ctx context.Context, items []raftfsm.Item) ([]slot, error) {
+	builds := make([]*certified, len(items)) // nil for other items
 	for i := range items {
-		slots, err := a.slots(ctx, &items[i])
-		if err != nil {
-			return nil, err
+		if c := items[i].Certified; c != nil {
+			builds[i] = a.newCertified(c)
 		}
-		all = append(all, slots...)
 		if k := items[i].Key; k != nil && k.Role == raftfsm.RoleCluster && len(k.NewKey) > 0 {
 			a.clusterKeys = append(a.clusterKeys, k.NewKey)
 		}
 	}
-	return all, nil
+	if err := a.load(ctx, slices.DeleteFunc(slices.Clone(builds), func(c *certified) bool { return c == nil })); err != nil {
+		return nil, err
+	}
+	slots, errs := make([][]slot, len(items)), make([]error, len(items))
+	inParallel(len(items), func(i int) {
+		if builds[i] != nil {
+			slots[i], errs[i] = builds[i].slots()
+		} else {
+			slots[i], errs[i] = a.slots(&items[i])
+		}
+	})
+	return slices.Concat(slots...), cmp.Or(errs...)
 }
 
 // align compares a segment with the items that belong to it.
 func (a *auditor) align(ctx context.Context, items []raftfsm.Item, leaves []leaf) error {
-	a.announce(items)
 	slots, err := a.slotsOf(ctx, items)
 	if err != nil {
 		return err

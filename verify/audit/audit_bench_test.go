@@ -105,3 +105,29 @@ func BenchmarkAudit(b *testing.B) {
 	b.ReportMetric(float64(len(bare.ed25519))/1000, "ed25519/build")
 	b.ReportMetric(float64(len(bare.sigs))/1000, "bls/build")
 }
+
+// BenchmarkAuditAgain reports two ratios to the audit of a thousand builds on one processor: that of the same audit on
+// all processors, and that of one which goes on after nine tenths of the log.
+func BenchmarkAuditAgain(b *testing.B) {
+	s := must(must(audittest.New(audittest.Options{Builds: 1000, Seed: 1})).Serve())
+	dir, k, all := b.TempDir(), &kept{}, runtime.GOMAXPROCS(0)
+	check(b, s.Write(dir))
+	must(Run(b.Context(), written(b, upTo(s, len(s.Items)*9/10)), Options{Resume: k}))
+	timed := func(processors int, o Options) float64 {
+		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(processors))
+		begin := time.Now()
+		if r := must(Run(b.Context(), tlog.DirSource(dir), o)); !r.Clean() || (r.Resumed > 0) != (o.Resume != nil) {
+			b.Fatal(r)
+		}
+		return time.Since(begin).Seconds()
+	}
+	var one, parallel, resumed float64
+	for b.Loop() {
+		one += timed(1, Options{})
+		parallel += timed(all, Options{})
+		resumed += timed(1, Options{Resume: &kept{k.raw}})
+	}
+	b.ReportMetric(0, "ns/op") // of all three
+	b.ReportMetric(parallel/one, "x-one-processor")
+	b.ReportMetric(resumed/one, "x-whole")
+}

@@ -32,13 +32,6 @@ func (l *ledger) reportBooks(r *Report) {
 
 func hasTreasurer(r *raftfsm.Replay) bool { return r.State().Treasurer() != raftfsm.ID{} }
 
-// resumeBooks completes a ledger that an earlier audit has saved. That audit had found no deviation.
-func (l *ledger) resumeBooks(r *raftfsm.Replay) {
-	if hasTreasurer(r) {
-		l.deposits, l.payouts = l.minted, l.burned
-	}
-}
-
 func (b *Books) String() string {
 	sign := "="
 	if b.Balances != b.Deposits-b.Payouts {

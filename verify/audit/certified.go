@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -25,6 +26,8 @@ type certified struct {
 	transcript *build.Transcript
 	raw        []byte // the transcript that the replay made
 	name       string
+	key        []byte // the cluster's at that time
+	files      struct{ transcript, manifest, summary file }
 
 	content  *raftfsm.ID // digest of the delivered result's manifest
 	manifest *build.Manifest
@@ -38,144 +41,148 @@ func (c *certified) fault(field, want, got string) {
 	c.faults = append(c.faults, Deviation{Field: field, Want: want, Got: got})
 }
 
-// announce tells a source that reads in batches which files load will read for these items.
-func (a *auditor) announce(items []raftfsm.Item) {
-	src, ok := a.src.(*tlog.Batching)
-	if !ok {
-		return
-	}
+// file is a file beside the log. err says that it is absent.
+type file struct {
+	path string
+	raw  []byte
+	err  error
+}
+
+// newCertified takes a build from those that wait for their certificates.
+func (a *auditor) newCertified(item *raftfsm.CertifiedItem) *certified {
+	c := &certified{a: a, item: item, raw: a.transcripts[item.Transcript], name: fmt.Sprintf("build %x", item.Build[:8]), key: a.clusterKey()}
+	delete(a.transcripts, item.Transcript)
+	a.waiting = slices.DeleteFunc(a.waiting, func(w raftfsm.TranscriptOf) bool { return w.Digest == item.Transcript })
+	return c
+}
+
+// load reads the files of builds.
+func (a *auditor) load(ctx context.Context, builds []*certified) error {
+	errs := make([]error, len(builds))
+	inParallel(len(builds), func(i int) {
+		builds[i].transcript, errs[i] = build.ReadTranscript(builds[i].raw, builds[i].item.Transcript)
+	})
+	var files []*file
 	var paths []string
-	for i := range items {
-		c := items[i].Certified
-		var t build.Transcript
-		if c == nil || wire.Decode(a.transcripts[c.Transcript], &t) != nil {
-			continue
+	need := func(f *file, path string) { f.path, files, paths = path, append(files, f), append(paths, path) }
+	for i, c := range builds {
+		if errs[i] != nil {
+			return fmt.Errorf("%w: reading the transcript that the replay made of build %x: %w", ErrUnusable, c.item.Build, errs[i])
 		}
-		paths = append(paths, evidence.TranscriptPath(c.Transcript))
-		if content, _, ok := evidence.DeliveredManifest(&t.Build); ok {
-			paths = append(paths, evidence.ManifestPath(content), evidence.SummaryPath(c.Build))
+		need(&c.files.transcript, evidence.TranscriptPath(c.item.Transcript))
+		if content, _, ok := evidence.DeliveredManifest(&c.transcript.Build); ok {
+			c.content = &content
+			need(&c.files.manifest, evidence.ManifestPath(content))
+			need(&c.files.summary, evidence.SummaryPath(c.item.Build))
 		}
 	}
-	src.Expect(paths)
-}
-
-// load reads the build's files. It collects their faults, which beside reports once the leaf's
-// index is known.
-func (c *certified) load(ctx context.Context) error {
-	path := evidence.TranscriptPath(c.item.Transcript)
-	raw, err := c.read(ctx, path)
-	switch {
-	case err != nil:
-		return err
-	case raw != nil && !bytes.Equal(raw, c.raw):
-		c.fault(path, "the transcript whose digest is its name", fmt.Sprintf("%d bytes that hash to %x", len(raw), build.TranscriptDigest(raw)))
+	if src, ok := a.src.(*tlog.Batching); ok {
+		src.Expect(paths)
 	}
-	if content, _, ok := evidence.DeliveredManifest(&c.transcript.Build); ok {
-		c.content = &content
+	for _, f := range files {
+		f.raw, f.err = a.read(ctx, f.path, tlog.MaxFileBytes)
+		if _, _, ok := absent(f.err); f.err != nil && !ok {
+			return f.err
+		}
 	}
-	if c.content == nil {
-		return nil
-	}
-	if err := c.loadManifest(ctx); err != nil {
-		return err
-	}
-	return c.loadSummary(ctx)
-}
-
-// read returns a file's content. It records a fault if the file is missing or too large.
-func (c *certified) read(ctx context.Context, path string) ([]byte, error) {
-	raw, err := c.a.read(ctx, path, tlog.MaxFileBytes)
-	if want, got, ok := absent(err); ok {
-		c.fault(path, want, got)
-		return nil, nil
-	}
-	return raw, err
-}
-
-func (c *certified) loadManifest(ctx context.Context) error {
-	path := evidence.ManifestPath(*c.content)
-	raw, err := c.read(ctx, path)
-	if err != nil || raw == nil {
-		return err
-	}
-	m := new(build.Manifest)
-	if got := hexOf(sha256.Sum256(raw)); got != hexOf(*c.content) {
-		c.fault(path, "the manifest whose SHA-256 is its name", fmt.Sprintf("%d bytes with SHA-256 %s", len(raw), got))
-		return nil
-	}
-	if err := wire.Decode(raw, m); err != nil {
-		c.fault(path, "a canonical manifest", err.Error())
-		return nil
-	}
-	c.manifest = m
 	return nil
 }
 
-func (c *certified) loadSummary(ctx context.Context) error {
-	path := evidence.SummaryPath(c.item.Build)
-	raw, err := c.a.read(ctx, path, tlog.MaxFileBytes)
-	if want, got, ok := absent(err); ok {
-		if !errors.Is(err, fs.ErrNotExist) || !c.unstatable() {
-			c.fault(path, want, got)
-		}
-		return nil
+// check collects the faults of the build's files, which beside reports once the leaf's index is known.
+func (c *certified) check() {
+	if f := c.files.transcript; c.has(f) && !bytes.Equal(f.raw, c.raw) {
+		c.fault(f.path, "the transcript whose digest is its name", fmt.Sprintf("%d bytes that hash to %x", len(f.raw), build.TranscriptDigest(f.raw)))
 	}
-	if err != nil {
-		return err
+	if c.content == nil {
+		return
 	}
+	if f := c.files.manifest; c.has(f) {
+		c.checkManifest(f.path, f.raw)
+	}
+	if f := c.files.summary; !(errors.Is(f.err, fs.ErrNotExist) && c.unstatable()) && c.has(f) {
+		c.checkEnvelope(f.path, f.raw)
+	}
+	if c.summary != nil && c.manifest != nil {
+		c.checkSummary()
+	}
+}
+
+// has reports whether a file is there. It records a fault if the file is missing or too large.
+func (c *certified) has(f file) bool {
+	want, got, none := absent(f.err)
+	if none {
+		c.fault(f.path, want, got)
+	}
+	return !none
+}
+
+func (c *certified) checkManifest(path string, raw []byte) {
+	m := new(build.Manifest)
+	if got := hexOf(sha256.Sum256(raw)); got != hexOf(*c.content) {
+		c.fault(path, "the manifest whose SHA-256 is its name", fmt.Sprintf("%d bytes with SHA-256 %s", len(raw), got))
+		return
+	}
+	if err := wire.Decode(raw, m); err != nil {
+		c.fault(path, "a canonical manifest", err.Error())
+		return
+	}
+	c.manifest = m
+}
+
+func (c *certified) checkEnvelope(path string, raw []byte) {
 	statement, sig, err := attest.ReadEnvelope(raw)
 	if err == nil {
-		err = keys.Verify(c.a.clusterKey(), attest.Payload(statement), sig)
+		err = keys.Verify(c.key, attest.Payload(statement), sig)
 	}
 	if err != nil {
 		c.fault(path, "an envelope signed by the cluster's key", err.Error())
-		return nil
+		return
 	}
 	c.envelope, c.statement, c.signature = raw, statement, sig
 	if c.summary, err = attest.ParseSummary(statement); err != nil {
 		c.fault(path, "a summary of the cluster", err.Error())
 	}
-	return nil
 }
 
-// beside reports the faults of the build's files and compares the summary with the build.
+// beside reports the faults of the build's files.
 func (c *certified) beside(at uint64) {
 	for _, f := range c.faults {
 		c.a.report.deviate(at, f.Field, f.Want, f.Got)
 	}
-	if c.summary == nil || c.manifest == nil {
-		return
-	}
+}
+
+// checkSummary compares the summary with the build.
+func (c *certified) checkSummary() {
 	of, err := evidence.NewCertified(c.item, c.transcript, c.manifest)
 	if err != nil {
-		c.a.report.deviate(at, evidence.ManifestPath(*c.content), "the delivered result", err.Error())
+		c.fault(evidence.ManifestPath(*c.content), "the delivered result", err.Error())
 		return
 	}
 	of.Ends = c.summary.Ends // they count only with the digest that the manifest has
 	logged := c.logged()
 	if got := len(c.summary.Inputs); got != len(logged) {
-		c.a.report.deviate(at, "predicate.inputAttestations", fmt.Sprintf("%d, one for each provenance", len(logged)), fmt.Sprint(got))
+		c.fault("predicate.inputAttestations", fmt.Sprintf("%d, one for each provenance", len(logged)), fmt.Sprint(got))
 	}
-	c.leftOut(at, len(logged))
+	c.leftOut(len(logged))
 	// The log cannot show whether two parts of the summary are true: the digests of unpublished
 	// statements, and the reasons for leaving one out.
 	want, err := of.Summary(c.summary.Inputs, c.summary.LeftOut).Statement()
 	if err != nil {
-		c.a.report.deviate(at, evidence.SummaryPath(c.item.Build), "a summary that can be written as a statement", err.Error())
+		c.fault(evidence.SummaryPath(c.item.Build), "a summary that can be written as a statement", err.Error())
 		return
 	}
 	if !bytes.Equal(want, c.statement) {
-		differing(want, c.statement, func(field, want, got string) { c.a.report.deviate(at, field, want, got) })
+		differing(want, c.statement, c.fault)
 	}
 }
 
 // leftOut checks the list of workers that the summary leaves out: each must have agreed, and its
 // reason must be the right one where the log shows it.
-func (c *certified) leftOut(at uint64, logged int) {
+func (c *certified) leftOut(logged int) {
 	b := &c.transcript.Build
 	agreeing := b.Agreeing()
 	if len(agreeing) != logged+len(c.summary.LeftOut) {
-		c.a.report.deviate(at, "predicate.gavel_left_out", fmt.Sprintf("of %d workers that agree, all but the %d with a provenance in the log", len(agreeing), logged), fmt.Sprint(len(c.summary.LeftOut)))
+		c.fault("predicate.gavel_left_out", fmt.Sprintf("of %d workers that agree, all but the %d with a provenance in the log", len(agreeing), logged), fmt.Sprint(len(c.summary.LeftOut)))
 		return
 	}
 	next := 0
@@ -184,7 +191,7 @@ func (c *certified) leftOut(at uint64, logged int) {
 			next++
 		}
 		if next == len(agreeing) {
-			c.a.report.deviate(at, "predicate.gavel_left_out", "the workers that agree, in order", hexOf(l.Worker))
+			c.fault("predicate.gavel_left_out", "the workers that agree, in order", hexOf(l.Worker))
 			return
 		}
 		attempt := &b.Attempts[agreeing[next]]
@@ -197,7 +204,7 @@ func (c *certified) leftOut(at uint64, logged int) {
 		}
 		signedBadly := l.Why == evidence.WhyForged || l.Why == evidence.WhyUnstated
 		if want != "" && l.Why != want || want == "" && !signedBadly {
-			c.a.report.deviate(at, "predicate.gavel_left_out why", want, l.Why)
+			c.fault("predicate.gavel_left_out why", want, l.Why)
 		}
 	}
 }

@@ -57,6 +57,7 @@ func (a *auditor) replayEpoch(ctx context.Context, at uint64) (items []raftfsm.I
 		a.stop("at epoch %d, whose entries cannot be read", number)
 		return nil, nil
 	}
+	defer a.foresee(entries)()
 	for i := range entries {
 		left, ok, err := a.replayEntry(at, &entries[i])
 		if err != nil {

@@ -30,8 +30,7 @@ func Export(ctx context.Context, src tlog.Source, dir string, o Options) (*Repor
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrTarget, err)
 	}
-	o.Resume = nil // a resumed audit would not read, and so not copy, every file
-	a, err := run(ctx, &copying{tlog.Grown(src), dir}, o)
+	a, err := run(ctx, &copying{tlog.Grown(src), dir}, o, forgetting{}) // a resumed audit would not copy every file
 	if err != nil {
 		return nil, errors.Join(err, empty(dir, made))
 	}

@@ -247,7 +247,7 @@ func (a *auditor) pendingItem(ctx context.Context, x *leaf, w raftfsm.Transcript
 // slotCount returns how many leaves an item has.
 func (a *auditor) slotCount(ctx context.Context, item *raftfsm.CertifiedItem) (int, error) {
 	raw := a.transcripts[item.Transcript]
-	slots, err := a.certified(ctx, item)
+	slots, err := a.slotsOf(ctx, []raftfsm.Item{{Certified: item}})
 	a.transcripts[item.Transcript] = raw // align needs the transcript again
 	return len(slots), err
 }

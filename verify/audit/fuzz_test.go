@@ -125,7 +125,7 @@ func sealed(raw []byte) []byte {
 // FuzzResumeState checks that a resume state has only one encoding.
 func FuzzResumeState(f *testing.F) {
 	f.Add(wire.Encode(&resumeState{
-		Note: []byte("note"), Leaves: 3, Position: tlog.Position{Size: 256, Hashes: [][][32]byte{nil, {{1}}}}, Keys: [][]byte{{1}},
+		Seen: seenCheckpoint{Note: []byte("note"), Recoveries: []raftfsm.ID{{8}}}, Leaves: 3, Position: tlog.Position{Size: 256, Hashes: [][][32]byte{nil, {{1}}}}, Keys: [][]byte{{1}},
 		Waiting: []raftfsm.TranscriptOf{{Bytes: []byte{2}}}, Recent: [][32]byte{{3}}, Events: []event{{4, []byte{5}}},
 		Files: map[string][32]byte{"a": {6}}, Ledger: *newLedger(small().Genesis), Snapshot: []byte{7},
 	}))

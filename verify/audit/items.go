@@ -2,7 +2,6 @@ package audit
 
 import (
 	"bytes"
-	"context"
 	"encoding/hex"
 	"fmt"
 	"slices"
@@ -80,8 +79,8 @@ func (a *auditor) keyName(pkix []byte) string {
 	return fmt.Sprintf("%s %x", a.replay.State().Name(id), id[:8])
 }
 
-// slots returns the leaves that an item leads to.
-func (a *auditor) slots(ctx context.Context, item *raftfsm.Item) ([]slot, error) {
+// slots returns the leaves that an item leads to, unless it is a build.
+func (a *auditor) slots(item *raftfsm.Item) ([]slot, error) {
 	switch {
 	case item.Epoch != nil:
 		want, err := evidence.EpochLeaf(item.Epoch)
@@ -98,8 +97,6 @@ func (a *auditor) slots(ctx context.Context, item *raftfsm.Item) ([]slot, error)
 	case item.Handover != nil:
 		want, err := evidence.HandoverLeaf(item.Handover)
 		return []slot{a.exact(fmt.Sprintf("handover %d of the group key", item.Handover.Round), want, nil)}, err
-	case item.Certified != nil:
-		return a.certified(ctx, item.Certified)
 	}
 	return nil, fmt.Errorf("%w: the state machine produced an item of a kind that this version does not know", ErrUnusable)
 }
@@ -118,20 +115,11 @@ func (a *auditor) exact(what string, want []byte, beside func(at uint64)) slot {
 	}}
 }
 
-// certified returns the leaves of a settled build. Only the summary says which workers'
-// provenances are among them; the summary is compared with the build afterwards.
-func (a *auditor) certified(ctx context.Context, item *raftfsm.CertifiedItem) ([]slot, error) {
-	raw := a.transcripts[item.Transcript]
-	delete(a.transcripts, item.Transcript)
-	a.waiting = slices.DeleteFunc(a.waiting, func(w raftfsm.TranscriptOf) bool { return w.Digest == item.Transcript })
-	t, err := build.ReadTranscript(raw, item.Transcript)
-	if err != nil {
-		return nil, fmt.Errorf("%w: reading the transcript that the replay made of build %x: %w", ErrUnusable, item.Build, err)
-	}
-	c := &certified{a: a, item: item, transcript: t, raw: raw, name: fmt.Sprintf("build %x", item.Build[:8])}
-	if err := c.load(ctx); err != nil {
-		return nil, err
-	}
+// slots checks a settled build's files and returns its leaves. Only the summary says which workers'
+// provenances are among them.
+func (c *certified) slots() ([]slot, error) {
+	a, item, t := c.a, c.item, c.transcript
+	c.check()
 	if c.content == nil || c.summary == nil && c.unstatable() {
 		want, err := evidence.BuildLeaf(item, t.Build.Verdict)
 		return []slot{a.exact(c.name+" without a result", want, c.beside)}, err
@@ -152,7 +140,7 @@ func (a *auditor) certified(ctx context.Context, item *raftfsm.CertifiedItem) ([
 // provenance checks an unpublished statement as far as possible: an ECDSA signature must match the
 // digest in the leaf. Ed25519 signatures cannot be checked, because they do not sign a digest.
 func (a *auditor) provenance(x *leaf) {
-	if r := x.of.Record; !ecdsaHolds(r) {
+	if r := x.of.Record; x.forged {
 		a.report.deviate(x.index, "signature", "the worker's signature over the digest "+hex.EncodeToString(r.Digest), "a signature that does not match")
 	}
 }
@@ -202,9 +190,8 @@ func (c *certified) summarySlot() slot {
 	if c.envelope == nil {
 		return s // the bad file is reported; any summary by the cluster's key fits
 	}
-	key := c.a.clusterKey()
-	s.key = recordKey(c.signature, key)
-	want, err := attest.Leaf(c.statement, c.signature, key)
+	s.key = recordKey(c.signature, c.key)
+	want, err := attest.Leaf(c.statement, c.signature, c.key)
 	s.check = func(x *leaf) {
 		if err == nil && !bytes.Equal(x.raw, want) {
 			differing(want, x.raw, func(field, want, got string) { c.a.report.deviate(x.index, field, want, got) })

@@ -16,6 +16,8 @@ type leaf struct {
 	raw   []byte // nil if it could not be read, which the walk reports
 	of    *evidence.Leaf
 	err   error
+	// forged says that it is a record whose signature does not match its digest.
+	forged bool
 }
 
 // segment is a run of leaves that ends with an epoch's leaf, or with the log.
@@ -40,9 +42,10 @@ func (s *segment) of(number uint64) uint64 {
 // leafReader reads a log segment by segment.
 type leafReader struct {
 	walk      *tlog.Walk
-	bundle    []leaf          // read, but not returned by next yet
-	positions []tlog.Position // where the last bundles began; empty if the walk cannot resume
-	resumed   uint64          // an earlier audit has checked the leaves below this index
+	bundle    []leaf              // read, but not returned by next yet
+	positions []tlog.Position     // where the last bundles began; empty if the walk cannot resume
+	resumed   uint64              // an earlier audit has checked the leaves below this index
+	skipped   map[uint64][32]byte // roots by size, before the place where the walk began
 }
 
 func (r *leafReader) fill(ctx context.Context) error {
@@ -55,16 +58,19 @@ func (r *leafReader) fill(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	leaves := make([]leaf, 0, len(entries))
 	for i, raw := range entries {
-		x := leaf{index: first + uint64(i), raw: raw}
-		if x.index < r.resumed {
-			continue
+		if index := first + uint64(i); index >= r.resumed {
+			leaves = append(leaves, leaf{index: index, raw: raw})
 		}
-		if raw != nil {
-			x.of, x.err = evidence.Read(raw)
-		}
-		r.bundle = append(r.bundle, x)
 	}
+	inParallel(len(leaves), func(i int) {
+		if x := &leaves[i]; x.raw != nil {
+			x.of, x.err = evidence.Read(x.raw)
+			x.forged = x.of != nil && x.of.Record != nil && !ecdsaHolds(x.of.Record)
+		}
+	})
+	r.bundle = append(r.bundle, leaves...)
 	return nil
 }
 

@@ -186,4 +186,6 @@ func (l *ledger) Code(c *wire.Coder) {
 		func(c *wire.Coder, id *escrow.TransferID) { c.Bytes32((*[32]byte)(id)) }, func(c *wire.Coder, v *escrow.Credits) { v.Code(c) })
 	l.minted.Code(c)
 	l.burned.Code(c)
+	l.deposits.Code(c)
+	l.payouts.Code(c)
 }

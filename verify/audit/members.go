@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/hex"
 	"errors"
-	"fmt"
 	"slices"
 
 	"gavel/raftfsm"
@@ -28,19 +27,6 @@ func (a *auditor) founders() evidence.Membership {
 func (a *auditor) trustAt(size uint64) tlog.Trust {
 	m, _ := a.membership() // checkRosters reports it
 	return m.Trust(size)
-}
-
-// signedAhead checks a checkpoint that the audit has not reached yet, by the keys and events so far.
-// It takes later rosters from the status list. The end of the audit checks both against the log.
-func (a *auditor) signedAhead(note []byte, clusterKeys [][]byte, events []event) error {
-	ahead := auditor{genesis: a.genesis, o: a.o, clusterKeys: clusterKeys, events: slices.Clip(events)}
-	if s, err := evidence.ReadUnverifiedStatus(a.status); err == nil && len(s.Events) > len(events) {
-		for _, e := range s.Events[len(events):] {
-			ahead.events = append(ahead.events, event{e.Leaf, e.Entry})
-		}
-	}
-	_, err := ahead.signatures(note)
-	return err
 }
 
 // checkRosters checks that a majority of each roster has signed the next one. It returns an error
@@ -69,19 +55,18 @@ type unusable struct{ error }
 
 func (u unusable) Unwrap() []error { return []error{u.error, ErrUnusable} }
 
-// lost reports a checkpoint that is not of this log, and that the roster before a recovery has signed.
-func (a *auditor) lost(n Note, c tlog.Checkpoint) bool {
-	if root, ok := a.leaves.walk.RootAt(c.Size); ok && root == c.Root {
-		return false
+// lostIn returns the recovery that lost a checkpoint: the checkpoint is not of this log, and the roster before
+// that recovery has signed it.
+func (a *auditor) lostIn(note []byte, c tlog.Checkpoint) (_ Recovery, lost bool) {
+	if root, ok := a.rootAt(c.Size); ok && root == c.Root {
+		return Recovery{}, false
 	}
 	for _, r := range a.report.Recoveries {
-		if _, err := a.signaturesAt(n.Text, r.Leaf); err == nil && c.Size > r.Leaf {
-			a.report.deviate(r.Leaf, n.Name, fmt.Sprintf("the %d leaves of this signed checkpoint", c.Size),
-				fmt.Sprintf("recovery %.8s, which lost the last %d of them", r.ID, c.Size-r.Leaf))
-			return true
+		if _, err := a.signaturesAt(note, r.Leaf); err == nil && c.Size > r.Leaf {
+			return r, true
 		}
 	}
-	return false
+	return Recovery{}, false
 }
 
 // formalRoster checks that a change of members that is not replayed names the group key in use. A recovery

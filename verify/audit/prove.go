@@ -3,7 +3,10 @@ package audit
 import (
 	"bytes"
 	"fmt"
+	"runtime"
+	"slices"
 
+	"gavel/raftfsm"
 	"gavel/raftfsm/beacon"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -23,7 +26,10 @@ func (a *auditor) prove(last bool) {
 	if n := a.replay.Unproven(); n == 0 || n < proveAt && !last {
 		return
 	}
-	for _, f := range a.replay.Prove() {
+	parts := a.replay.Proofs(runtime.GOMAXPROCS(0))
+	forged := make([][]raftfsm.ForgedBeacon, len(parts))
+	inParallel(len(parts), func(i int) { forged[i] = parts[i]() })
+	for _, f := range slices.Concat(forged...) {
 		a.forged(f.Message, f.Signature, f.Err)
 	}
 	a.credit = nil

@@ -34,7 +34,7 @@ func (r *Report) String() string {
 		}
 	}
 	if r.Resumed > 0 {
-		say("%d leaves were checked by an earlier audit, and not again", r.Resumed)
+		say("%s", r.Part())
 	}
 	say("replayed: %s, %d entries, %d commands", epochs(r.Epochs), r.Entries, r.Commands)
 	say("recomputed: %d auctions, %d draws, %d transfers", r.Auctions, r.Draws, r.Transfers)
@@ -71,6 +71,11 @@ func (r *Report) String() string {
 	}
 	list("not proven", r.NotProven)
 	return b.String()
+}
+
+// Part says which leaves a resumed audit has checked itself.
+func (r *Report) Part() string {
+	return fmt.Sprintf("%d leaves were checked by an earlier audit, and not again; this one checked the %d after them, and counts all", r.Resumed, r.Leaves-r.Resumed)
 }
 
 func epochs(n uint64) string {

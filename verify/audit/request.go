@@ -3,6 +3,7 @@
 package audit
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -44,19 +45,19 @@ type Request struct {
 	Observe func(*raftfsm.State, *raftfsm.Applied)
 }
 
-// source returns the log and its place.
-func (r *Request) source() (tlog.Source, string, error) {
+// source returns the log.
+func (r *Request) source() (tlog.Source, error) {
 	switch {
 	case r.Source != nil:
-		return r.Source, "farm " + r.Cluster + r.Genesis, nil
+		return r.Source, nil
 	case r.Dir != "" && r.URL == "" && r.Served == "":
-		return tlog.DirSource(r.Dir), r.Dir, checkDirectory(r.Dir)
+		return tlog.DirSource(r.Dir), checkDirectory(r.Dir)
 	case r.Served != "" && r.Dir == "" && r.URL == "":
-		return tlog.DirSource(r.Served), r.Served, checkDirectory(r.Served)
+		return tlog.DirSource(r.Served), checkDirectory(r.Served)
 	case r.URL != "" && r.Dir == "" && r.Served == "":
-		return tlog.HTTPSource(r.URL, nil), r.URL, nil
+		return tlog.HTTPSource(r.URL, nil), nil
 	}
-	return nil, "", fmt.Errorf("%w: name one log", ErrUnusable)
+	return nil, fmt.Errorf("%w: name one log", ErrUnusable)
 }
 
 // checkDirectory refuses a path that is no directory, and a log of a newer data format.
@@ -139,9 +140,27 @@ func (r *Request) cluster() (*raftfsm.ID, error) {
 	return nil, nil
 }
 
+// place names the log for its state. All coordinators of a farm have one place, because any of them
+// may have the longest log next time.
+func (r *Request) place() string {
+	path := r.Dir
+	switch {
+	case r.Source == nil && r.URL != "":
+		return r.URL
+	case r.Source != nil && r.Genesis == "":
+		return "farm " + r.Cluster
+	case r.Source != nil || r.Served != "":
+		path = cmp.Or(r.Genesis, r.Served)
+	}
+	if abs, err := filepath.Abs(path); err == nil {
+		return abs
+	}
+	return path
+}
+
 // statePath returns the file of the resume state. Its name depends on the log's place, so that
 // audits of two logs do not overwrite each other's.
-func (r *Request) statePath(place string) string {
+func (r *Request) statePath() string {
 	if r.State != "" {
 		return r.State
 	}
@@ -149,16 +168,13 @@ func (r *Request) statePath(place string) string {
 	if err != nil {
 		return "" // without a place to save, every audit starts from the beginning
 	}
-	if abs, err := filepath.Abs(place); err == nil && r.URL == "" && r.Source == nil {
-		place = abs
-	}
-	id := sha256.Sum256([]byte(place))
+	id := sha256.Sum256([]byte(r.place()))
 	return filepath.Join(cache, "gavel", "audit", hex.EncodeToString(id[:16])+".state")
 }
 
 // Audit runs the audit.
 func (r *Request) Audit(ctx context.Context) (*Report, error) {
-	src, place, err := r.source()
+	src, err := r.source()
 	if err != nil {
 		return nil, err
 	}
@@ -166,7 +182,8 @@ func (r *Request) Audit(ctx context.Context) (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
-	if path := r.statePath(place); path != "" && !r.Fresh {
+	path := r.statePath()
+	if path != "" && !r.Fresh {
 		if r.State != "" && ResumeFile(path).foreign() {
 			return nil, fmt.Errorf("%w: %s is not the state of an audit, and would be overwritten: name a file that does not exist, or give --fresh", ErrUnusable, path)
 		}
@@ -179,12 +196,15 @@ func (r *Request) Audit(ctx context.Context) (*Report, error) {
 	if ctx.Err() != nil && err != nil && o.Resume != nil {
 		err = fmt.Errorf("%w. Run the same command again: it continues where it stopped", err)
 	}
+	if err == nil && slices.ContainsFunc(report.Deviations, func(d Deviation) bool { return strings.HasPrefix(d.Field, earlierName) }) {
+		report.warn("this log does not continue the one that was audited before. %s has the earlier signed checkpoint: keep the file as proof. To audit this log by itself, give --fresh or move the file away", path)
+	}
 	return report, err
 }
 
 // Export audits the log and copies it into a directory.
 func (r *Request) Export(ctx context.Context, dir string) (*Report, error) {
-	src, _, err := r.source()
+	src, err := r.source()
 	if err != nil {
 		return nil, err
 	}

@@ -1,17 +1,13 @@
 package audit
 
 import (
-	"bytes"
 	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"io"
-	"io/fs"
 	"maps"
-	"os"
-	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"gavel/raftfsm"
@@ -20,205 +16,170 @@ import (
 	"gavel/verify/tlog"
 )
 
-// Resumer saves the state of an audit. An interrupted audit continues from it, and a later audit
-// of the same log starts where it ended. Keep it private: whoever can write it can make an audit
-// skip leaves.
-type Resumer interface {
-	// Load returns nil if there is no state.
-	Load() ([]byte, error)
-	Save(state []byte) error
-}
-
-// ResumeFile keeps the state in a file.
-type ResumeFile string
-
-// resumeMagic begins every file with a state.
-const resumeMagic = "gavel audit state\n"
-
-// Load reads the file.
-func (f ResumeFile) Load() ([]byte, error) {
-	raw, err := os.ReadFile(string(f))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	state, ours := bytes.CutPrefix(raw, []byte(resumeMagic))
-	if err == nil && !ours {
-		return raw, nil // the audit reports that it cannot use it
-	}
-	return state, err
-}
-
-// foreign reports whether the file exists and is not an audit's state, so that Save must not
-// overwrite it.
-func (f ResumeFile) foreign() bool {
-	file, err := os.Open(string(f))
-	if err != nil {
-		return !errors.Is(err, fs.ErrNotExist)
-	}
-	defer func() { _ = file.Close() }()
-	head := make([]byte, len(resumeMagic))
-	_, err = io.ReadFull(file, head)
-	return err != nil || string(head) != resumeMagic
-}
-
-// Save replaces the file; a crash leaves the old one or the new one.
-func (f ResumeFile) Save(state []byte) error {
-	if err := os.MkdirAll(filepath.Dir(string(f)), 0o700); err != nil {
-		return err
-	}
-	next := string(f) + ".new"
-	if err := os.WriteFile(next, append([]byte(resumeMagic), state...), 0o600); err != nil {
-		return err
-	}
-	return os.Rename(next, string(f))
-}
-
 // saveEvery is how often a running audit saves its state. Each time encodes the whole farm state.
 const saveEvery = 30 * time.Second
 
-// resumeVersion is the version of the state's encoding.
-const resumeVersion = 1
+// earlierName is what a deviation calls the checkpoint in a saved state.
+const earlierName = "the checkpoint of the audit that this one continues"
 
-// resumeState is the state of an audit at the end of an epoch, without any deviation so far.
-type resumeState struct {
-	Cluster  raftfsm.ID
-	Note     []byte // the log's checkpoint at that time
-	Leaves   uint64 // leaves compared; the last one ends the epoch
-	Position tlog.Position
-	Epochs   uint64
-	Index    uint64
-	Counts   [8]uint64
-	Keys     [][]byte // of the cluster, the newest last
-	Waiting  []raftfsm.TranscriptOf
-	Recent   [][32]byte
-	Events   []event
-	Files    map[string][32]byte // SHA-256 of the files that were read, by path
-	Ledger   ledger
-	Snapshot []byte
+// resuming is the memory of an audit with a Resumer. A saved state has two parts. Its progress is only used
+// under the same terms. Its checkpoint binds every later audit of the cluster, until one has found
+// that the log extends it.
+type resuming struct {
+	to    Resumer
+	again bool // an audit went on from the state and failed, so this one starts at the beginning
+
+	seen    *seenCheckpoint // of an earlier audit; nil if there is none
+	earlier tlog.Checkpoint // the same, opened
+	// What the Resumer has now: how many leaves it skips, and its checkpoint.
+	leaves uint64
+	stored seenCheckpoint
+
+	// The end of the last epoch without a deviation before it; an audit can resume there.
+	boundary  uint64
+	position  tlog.Position
+	stoppable bool
+	state     *resumeState // at the last boundary, not saved yet
+	saved     time.Time
 }
 
-// Code is the canonical encoding.
-func (r *resumeState) Code(c *wire.Coder) {
-	version := uint8(resumeVersion)
-	c.U8(&version)
-	if c.Decoding() && version != resumeVersion {
-		c.Refuse("resume state version %d, this binary reads %d", version, resumeVersion)
+// runResuming is Run with a Resumer.
+func runResuming(ctx context.Context, src tlog.Source, o Options) (*Report, error) {
+	m := &resuming{to: o.Resume}
+	r, err := reportOf(run(ctx, src, o, m))
+	if !m.again || err == nil && r.Clean() || err != nil && !errors.Is(err, ErrUnusable) {
+		return r, err
 	}
-	c.Bytes32(&r.Cluster)
-	c.Blob(&r.Note, tlog.MaxNoteBytes)
-	c.U64(&r.Leaves)
-	c.U64(&r.Position.Size)
-	wire.List(c, &r.Position.Hashes, 8, func(c *wire.Coder, level *[][32]byte) {
-		wire.List(c, level, 256, (*wire.Coder).Bytes32)
-	})
-	c.U64(&r.Epochs)
-	c.U64(&r.Index)
-	for i := range r.Counts {
-		c.U64(&r.Counts[i])
+	// The state may be the cause.
+	m.stoppable, m.state = false, nil
+	if r, err = reportOf(run(ctx, src, o, m)); err == nil && r.Clean() {
+		r.warn("the audit failed when it went on from the saved state, so the log was audited from its beginning")
 	}
-	wire.List(c, &r.Keys, 1<<16, func(c *wire.Coder, k *[]byte) { c.Blob(k, 512) })
-	wire.List(c, &r.Waiting, raftfsm.MaxUnderWay+raftfsm.MaxSettled, func(c *wire.Coder, t *raftfsm.TranscriptOf) {
-		c.Bytes32(&t.Build)
-		c.Bytes32(&t.Digest)
-		c.Blob(&t.Bytes, tlog.MaxFileBytes)
-	})
-	wire.List(c, &r.Recent, maxSegmentLeaves, (*wire.Coder).Bytes32)
-	wire.List(c, &r.Events, 1<<24, func(c *wire.Coder, e *event) {
-		c.U64(&e.index)
-		c.Blob(&e.raw, tlog.MaxEntryBytes)
-	})
-	wire.SortedMap(c, &r.Files, 1<<28, comparePaths, func(c *wire.Coder, p *string) { c.String(p, 256) }, func(c *wire.Coder, d *[32]byte) { c.Bytes32(d) })
-	r.Ledger.Code(c)
-	c.Blob(&r.Snapshot, MaxResumeBytes)
+	return r, err
 }
 
-func comparePaths(a, b string) int {
+// start continues from the saved state, if there is a valid one for this log.
+func (m *resuming) start(ctx context.Context, a *auditor, marks []uint64) error {
+	m.saved = time.Now()
+	if m.again {
+		a.startAtZero(append(marks, m.earlier.Size))
+		return nil
+	}
+	raw, err := m.to.Load()
+	if err != nil {
+		return fmt.Errorf("loading the state of an earlier audit: %w", err)
+	}
+	if raw == nil {
+		a.startAtZero(marks)
+		return nil
+	}
+	r, err := m.read(a, raw)
+	if err == nil {
+		marks = append(marks, m.earlier.Size)
+		err = a.resumeFrom(ctx, r, marks)
+	}
 	switch {
-	case a < b:
-		return -1
-	case a > b:
-		return 1
+	case err == nil:
+		m.again, m.stoppable, m.boundary, m.position = true, true, r.Leaves-1, r.Position
+		a.report.Resumed = r.Leaves
+	case ctx.Err() != nil:
+		return err
+	default:
+		a.report.warn("the saved state of an earlier audit cannot be used, so the log is audited from its beginning: %v", err)
+		a.startAtZero(marks)
 	}
-	return 0
+	return nil
 }
 
-// counts returns the report's numbers in the order in which the state has them.
-func (r *Report) counts() []*uint64 {
-	return []*uint64{&r.Leaves, &r.Builds, &r.Undelivered, &r.Epochs, &r.Entries, &r.Commands, &r.Auctions, &r.Draws, &r.Transfers}
-}
-
-// readResume decodes a state and checks the digest at its end.
-func readResume(raw []byte) (*resumeState, error) {
-	n := len(raw) - sha256.Size
-	if n < 0 || len(raw) > MaxResumeBytes {
-		return nil, fmt.Errorf("resume state of %d bytes, want %d to %d", len(raw), sha256.Size, MaxResumeBytes)
+// read decodes a state of the audit's cluster, and notes its checkpoint.
+func (m *resuming) read(a *auditor, raw []byte) (*resumeState, error) {
+	r, err := readResume(raw)
+	if err != nil {
+		return nil, err
 	}
-	if resumeDigest(raw[:n]) != [32]byte(raw[n:]) {
-		return nil, errors.New("resume state was changed: its digest differs")
+	if r.Cluster != a.cluster {
+		return nil, fmt.Errorf("it is of cluster %x", r.Cluster[:8])
 	}
-	r := new(resumeState)
-	if err := wire.Decode(raw[:n], r); err != nil {
-		return nil, fmt.Errorf("resume state: %w", err)
+	opened, err := r.Seen.open(a.genesis)
+	if err != nil {
+		return nil, err
 	}
+	m.seen, m.earlier, m.leaves, m.stored = new(r.Seen), opened.Checkpoint, r.Leaves, r.Seen
 	return r, nil
 }
 
-func resumeDigest(raw []byte) [32]byte { return wire.NewHasher("audit-resume").Var(raw).Sum() }
+// compare reports a log that does not extend the checkpoint of the earlier audit. An auditor who accepts
+// a recovery has accepted the loss of leaves, and gets a warning.
+func (m *resuming) compare(a *auditor) {
+	if m.seen == nil {
+		return
+	}
+	if r, lost := a.lostIn(m.seen.Note, m.earlier); lost {
+		a.report.warn("recovery %.8s lost the last %d of the %d leaves that an earlier audit saw", r.ID, m.earlier.Size-r.Leaf, m.earlier.Size)
+		return
+	}
+	a.consistent(earlierName, m.earlier)
+}
 
 // keep saves the state from time to time and when ctx ends. It holds the last state back until the
 // audit ends. After a deviation the last good state stays, so the next audit finds the deviation
 // again.
-func (a *auditor) keep(ctx context.Context, s *segment, last bool) error {
+func (m *resuming) keep(ctx context.Context, a *auditor, s *segment) error {
 	if s != nil {
-		a.stoppable = s.last > 0 && !a.halted && a.report.Clean()
-		if p, ok := a.leaves.positionOf(s.end()); ok && a.stoppable {
-			a.boundary, a.position = s.end(), p
-		} else {
-			a.stoppable = false
+		p, ok := a.leaves.positionOf(s.end())
+		if m.stoppable = ok && s.last > 0 && !a.halted && a.report.Clean(); m.stoppable {
+			m.boundary, m.position = s.end(), p
 		}
 	}
 	interrupted := ctx.Err() != nil
-	if a.o.Resume != nil && a.stoppable && (last || interrupted || time.Since(a.saved) >= saveEvery) {
-		a.state = a.resumable()
-		if !last || interrupted {
-			if err := a.save(); err != nil {
-				return err
-			}
-		}
-	}
-	if interrupted {
-		return ctx.Err()
-	}
-	return nil
-}
-
-// save saves the state that is held back, unless something deviates by now.
-func (a *auditor) save() error {
-	if a.state == nil || !a.report.Clean() {
+	if !m.stoppable || s != nil && !interrupted && time.Since(m.saved) < saveEvery {
 		return nil
 	}
-	if err := a.o.Resume.Save(a.state); err != nil {
+	m.state = a.resumable(m.boundary, m.position)
+	if s == nil {
+		return nil
+	}
+	return m.save(a, false)
+}
+
+// save saves the state that is held back, unless something deviates by now. Only an audit that has ended
+// replaces the earlier checkpoint. A deviation among the leaves that the saved state skips takes its progress
+// away, because the next audit would not find that deviation.
+func (m *resuming) save(a *auditor, ended bool) error {
+	r := m.state
+	switch {
+	case slices.ContainsFunc(a.report.Deviations, func(d Deviation) bool { return d.Leaf != nil && *d.Leaf < m.leaves }):
+		r = &resumeState{Cluster: a.cluster, Seen: m.stored}
+	case r == nil || !a.report.Clean():
+		return nil
+	case m.seen != nil && !ended:
+		r.Seen = *m.seen
+	}
+	raw := wire.Encode(r)
+	digest := resumeDigest(raw)
+	if err := m.to.Save(append(raw, digest[:]...)); err != nil {
 		return fmt.Errorf("saving the state of the audit: %w", err)
 	}
-	a.state, a.saved = nil, time.Now()
+	m.state, m.leaves, m.stored, m.saved = nil, r.Leaves, r.Seen, time.Now()
 	return nil
 }
 
-// resumable returns the state at the last boundary, or nil if the log deviates before it or its
+// resumable returns the state at a boundary, or nil if the log deviates before it or its
 // checkpoint is not signed by keys known there. It omits the files that every audit checks anew,
 // because they change as the log grows.
-func (a *auditor) resumable() []byte {
+func (a *auditor) resumable(boundary uint64, p tlog.Position) *resumeState {
 	a.prove(true)
-	if err := a.signedAhead(a.note, a.clusterKeys, a.events); err != nil || !a.report.Clean() {
+	seen := a.seenAhead()
+	if _, err := seen.open(a.genesis); err != nil || !a.report.Clean() {
 		return nil
 	}
-	files := maps.Clone(a.digests)
-	for _, path := range []string{evidence.GenesisPath, evidence.StatusPath, evidence.TrustedRootPath} {
-		delete(files, path)
-	}
 	r := &resumeState{
-		Cluster: a.cluster, Note: a.note, Leaves: a.boundary + 1, Position: a.position, Epochs: a.epochs, Index: a.index,
-		Keys: a.clusterKeys, Events: a.events, Files: files, Ledger: *a.ledger, Snapshot: a.replay.Snapshot(),
+		Cluster: a.cluster, Seen: seen, Terms: termsOf(&a.o), Leaves: boundary + 1, Position: p, Epochs: a.epochs, Index: a.index,
+		Keys: a.clusterKeys, Events: a.events, Files: maps.Clone(a.digests), Ledger: *a.ledger, Snapshot: a.replay.Snapshot(),
+	}
+	r.Ledger.balances, r.Ledger.pending = maps.Clone(a.ledger.balances), maps.Clone(a.ledger.pending)
+	for _, path := range []string{evidence.GenesisPath, evidence.StatusPath, evidence.TrustedRootPath} {
+		delete(r.Files, path)
 	}
 	for i, n := range a.report.counts()[1:] {
 		r.Counts[i] = *n
@@ -227,81 +188,68 @@ func (a *auditor) resumable() []byte {
 		r.Waiting = append(r.Waiting, raftfsm.TranscriptOf{Build: w.Build, Digest: w.Digest, Bytes: a.transcripts[w.Digest]})
 	}
 	r.Recent = wire.SortedKeys(a.recent, wire.Compare32)
-	raw := wire.Encode(r)
-	digest := resumeDigest(raw)
-	return append(raw, digest[:]...)
+	return r
 }
 
-// resume continues from a saved state, if there is a valid one for this log.
-func (a *auditor) resume(ctx context.Context, marks []uint64) error {
-	a.saved = time.Now()
-	if a.o.Resume == nil {
-		return nil
-	}
-	raw, err := a.o.Resume.Load()
-	if err != nil {
-		return fmt.Errorf("loading the state of an earlier audit: %w", err)
-	}
-	if raw == nil {
-		return nil
-	}
-	r, err := readResume(raw)
-	if err == nil {
-		err = a.resumeFrom(ctx, r, marks)
-	}
-	if ctx.Err() != nil {
-		return err
-	}
-	if err != nil {
-		a.report.warn("the saved state of an earlier audit cannot be used, so the log is audited from its beginning: %v", err)
-		return nil
-	}
-	a.report.Resumed = r.Leaves
-	return nil
-}
-
-// resumeFrom continues from a state that fits the log. If the state does not fit, it changes
-// nothing.
-func (a *auditor) resumeFrom(ctx context.Context, r *resumeState, marks []uint64) error {
-	earlier, err := tlog.ReadUnverified(r.Note)
-	switch {
-	case err != nil:
-		return err
-	case r.Cluster != a.cluster:
-		return fmt.Errorf("it is of cluster %x", r.Cluster[:8])
-	case r.Leaves == 0 || r.Leaves > a.checkpoint.Size || r.Position.Size >= r.Leaves || earlier.Size < r.Leaves:
-		return fmt.Errorf("it is of %d leaves, the log has %d", r.Leaves, a.checkpoint.Size)
-	case len(r.Keys) == 0 || string(r.Keys[0]) != string(a.genesis.ClusterKey):
-		return errors.New("it begins with another cluster key")
-	}
-	for _, m := range marks[:len(a.since)] {
-		if m < r.Leaves {
-			return fmt.Errorf("a checkpoint of %d leaves must be compared, but the state begins at leaf %d", m, r.Leaves)
+// seenAhead returns the log's checkpoint, which the audit has not reached yet, with the keys and events so far.
+// It takes later ones from the status list. The end of the audit checks both against the log.
+func (a *auditor) seenAhead() seenCheckpoint {
+	seen := seenCheckpoint{Note: a.note, Keys: slices.Clip(a.clusterKeys), Events: slices.Clip(a.events), Recoveries: a.o.Recoveries}
+	if s, err := evidence.ReadUnverifiedStatus(a.status); err == nil && len(s.Events) > len(a.events) {
+		for _, e := range s.Events[len(a.events):] {
+			seen.Events = append(seen.Events, event{e.Leaf, e.Entry})
+			if x, err := evidence.Read(e.Entry); err == nil && x.Key != nil {
+				last := seen.Keys[len(seen.Keys)-1]
+				if key, err := x.ClusterKeyAfter(last); err == nil && !equal(key, last) {
+					seen.Keys = append(seen.Keys, key)
+				}
+			}
 		}
+	}
+	return seen
+}
+
+// fits returns an error unless this audit may skip the leaves of a state.
+func (a *auditor) fits(r *resumeState) error {
+	switch now := termsOf(&a.o); {
+	case r.Leaves == 0:
+		return errors.New("the last audit found a deviation")
+	case r.Terms.Rules != now.Rules:
+		return errors.New("it was saved by a gavel with other rules")
+	case r.Terms.Options != now.Options:
+		return errors.New("it was saved with other options: other recoveries were accepted, or only one of the two logs is a copy")
+	case r.Leaves > a.checkpoint.Size || r.Position.Size >= r.Leaves:
+		return fmt.Errorf("it is of %d leaves, the log has %d", r.Leaves, a.checkpoint.Size)
+	case len(r.Keys) == 0 || !equal(r.Keys[0], a.genesis.ClusterKey):
+		return errors.New("it begins with another cluster key")
 	}
 	for _, x := range a.receipts.open {
 		if x.Index <= r.Index {
 			return fmt.Errorf("receipt %s is for an earlier entry", x.Name)
 		}
 	}
-	if err := a.signedAhead(r.Note, r.Keys, r.Events); err != nil {
+	return nil
+}
+
+// resumeFrom continues from a state that fits the log. If the state does not fit, it changes
+// nothing.
+func (a *auditor) resumeFrom(ctx context.Context, r *resumeState, marks []uint64) error {
+	if err := a.fits(r); err != nil {
 		return err
 	}
 	replay, err := raftfsm.ResumeReplay(a.genesis, r.Snapshot)
 	if err != nil {
 		return err
 	}
-	// The checkpoint of the earlier audit is compared with the log too.
-	marks = append(marks, earlier.Size)
-	walk := tlog.NewWalk(a.src, a.checkpoint.Size, marks...)
-	if a.o.List == nil {
-		if walk, err = tlog.ResumeWalk(a.src, a.checkpoint.Size, r.Position, marks...); err != nil {
-			return err
-		}
-	} else if err := a.sameFiles(ctx, r.Files); err != nil {
+	reader := &leafReader{resumed: r.Leaves - 1}
+	if a.o.List != nil { // every byte of a copy is compared
+		reader.walk, err = tlog.NewWalk(a.src, a.checkpoint.Size, marks...), a.sameFiles(ctx, r.Files)
+	} else if reader.skipped, err = a.rootsBefore(ctx, r.Position.Size, marks); err == nil {
+		reader.walk, err = tlog.ResumeWalk(a.src, a.checkpoint.Size, r.Position, marks...)
+	}
+	if err != nil {
 		return err
 	}
-	reader := &leafReader{walk: walk, resumed: r.Leaves - 1}
 	s, err := reader.next(ctx, r.Epochs-1)
 	if err != nil {
 		return err
@@ -311,14 +259,31 @@ func (a *auditor) resumeFrom(ctx context.Context, r *resumeState, marks []uint64
 		return fmt.Errorf("leaf %d is not the epoch that it ends with", r.Leaves-1)
 	}
 	a.takeOver(r, replay, reader)
-	a.o.Since = append(slices.Clone(a.o.Since), Note{"the checkpoint of the audit that this one continues", r.Note})
-	a.since = append(a.since, earlier)
 	return nil
+}
+
+// rootsBefore returns the roots at the marks that a walk from start does not pass. It computes them from a
+// few tiles, which it checks against the log's checkpoint.
+func (a *auditor) rootsBefore(ctx context.Context, start uint64, marks []uint64) (map[uint64][32]byte, error) {
+	marks = slices.DeleteFunc(slices.Clone(marks), func(size uint64) bool { return size >= start })
+	if len(marks) == 0 {
+		return nil, nil
+	}
+	tiles, err := tlog.NewReader(ctx, a.src, a.checkpoint)
+	if err != nil {
+		return nil, err
+	}
+	roots := map[uint64][32]byte{}
+	for _, size := range marks {
+		if roots[size], err = tiles.RootAt(ctx, size); err != nil {
+			return nil, err
+		}
+	}
+	return roots, nil
 }
 
 func (a *auditor) takeOver(r *resumeState, replay *raftfsm.Replay, reader *leafReader) {
 	a.leaves, a.replay, a.ledger, a.clusterKeys = reader, replay, &r.Ledger, r.Keys
-	a.ledger.resumeBooks(replay)
 	a.epochs, a.lastEpoch, a.index, a.lastChain = r.Epochs, r.Epochs, r.Index, replay.Chain()
 	a.report.Leaves, a.events = r.Leaves, r.Events
 	for i, n := range a.report.counts()[1:] {
@@ -339,7 +304,7 @@ func (a *auditor) takeOver(r *resumeState, replay *raftfsm.Replay, reader *leafR
 
 // sameFiles returns an error if a file that an earlier audit read has changed.
 func (a *auditor) sameFiles(ctx context.Context, files map[string][32]byte) error {
-	for _, path := range wire.SortedKeys(files, comparePaths) {
+	for _, path := range wire.SortedKeys(files, strings.Compare) {
 		raw, err := a.src.Read(ctx, path, tlog.MaxFileBytes)
 		if err != nil {
 			return err

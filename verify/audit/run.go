@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"time"
 
 	"gavel/raftfsm"
 	"gavel/raftfsm/beacon"
@@ -34,7 +33,8 @@ type Options struct {
 	Sums func() ([]byte, error)
 	// Progress, if set, is called from time to time.
 	Progress func(Progress)
-	// Resume saves the state of an interrupted audit; nil saves nothing.
+	// Resume saves the state of an audit, from which the next one goes on; nil saves nothing. A log that does
+	// not extend the saved checkpoint deviates.
 	Resume Resumer
 	// Observe, if set, sees the state after each entry whose replay matches the log. An audit that resumes
 	// does not show the earlier entries.
@@ -61,6 +61,7 @@ type auditor struct {
 	note       []byte            // the signed checkpoint
 	since      []tlog.Checkpoint // of o.Since
 	leaves     *leafReader
+	memory     memory
 
 	replay      *raftfsm.Replay
 	ledger      *ledger
@@ -93,33 +94,33 @@ type auditor struct {
 	events        []event             // the leaves that the status list must repeat
 	known         map[string]bool     // files that belong to the log
 	digests       map[string][32]byte // SHA-256 of the files read
-	// The end of the last epoch without a deviation before it; an audit can resume there.
-	boundary  uint64
-	position  tlog.Position
-	stoppable bool
-	state     []byte // at the last boundary, not saved yet
-	saved     time.Time
 }
 
 // Run audits a log. It puts everything that is wrong with the log into the report. The error wraps
 // ErrUnusable if there is no log, or it is the context's or the source's own.
 func Run(ctx context.Context, src tlog.Source, o Options) (*Report, error) {
-	a, err := run(ctx, src, o)
-	if a.report.Resumed > 0 && (err == nil && !a.report.Clean() || errors.Is(err, ErrUnusable)) {
-		// The resumed state may be the cause, so start from the beginning.
-		again := a.o
-		again.Resume = nil
-		a, err = run(ctx, src, again)
+	if o.Resume == nil {
+		return Whole(ctx, src, o)
 	}
+	return runResuming(ctx, src, o)
+}
+
+// Whole is Run without Options.Resume. A program that calls only Whole is smaller, because it does not link
+// the code that saves states.
+func Whole(ctx context.Context, src tlog.Source, o Options) (*Report, error) {
+	return reportOf(run(ctx, src, o, forgetting{}))
+}
+
+func reportOf(a *auditor, err error) (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
 	return a.report, nil
 }
 
-func run(ctx context.Context, src tlog.Source, o Options) (*auditor, error) {
+func run(ctx context.Context, src tlog.Source, o Options, m memory) (*auditor, error) {
 	a := &auditor{
-		src: src, o: o, report: &Report{Deviations: []Deviation{}, Warnings: []string{}, NotProven: []string{}, Cosigners: []string{}},
+		src: src, o: o, memory: m, report: &Report{Deviations: []Deviation{}, Warnings: []string{}, NotProven: []string{}, Cosigners: []string{}},
 		transcripts: map[raftfsm.ID][]byte{}, known: map[string]bool{}, digests: map[string][32]byte{},
 	}
 	err := a.audit(ctx)
@@ -137,7 +138,7 @@ func (a *auditor) audit(ctx context.Context) error {
 	if err == nil {
 		err = a.finish(ctx)
 	}
-	return errors.Join(err, a.save())
+	return errors.Join(err, a.memory.save(a, err == nil))
 }
 
 // begin reads genesis and checkpoint. ok is false if the genesis is so wrong that nothing can be
@@ -235,7 +236,9 @@ func (a *auditor) signed() error {
 		a.report.beside(tlog.CheckpointPath, fmt.Sprintf("signed by the log's key and %d of %d coordinators", trust.Quorum, len(trust.Cosigners)), err.Error())
 	}
 	for i, n := range a.o.Since {
-		if a.lost(n, a.since[i]) {
+		if r, lost := a.lostIn(n.Text, a.since[i]); lost {
+			a.report.deviate(r.Leaf, n.Name, fmt.Sprintf("the %d leaves of this signed checkpoint", a.since[i].Size),
+				fmt.Sprintf("recovery %.8s, which lost the last %d of them", r.ID, a.since[i].Size-r.Leaf))
 			continue
 		}
 		if _, err := a.signatures(n.Text); err != nil {
@@ -243,6 +246,7 @@ func (a *auditor) signed() error {
 		}
 		a.consistent(n.Name, a.since[i])
 	}
+	a.memory.compare(a)
 	return nil
 }
 
@@ -272,15 +276,14 @@ func (a *auditor) walk(ctx context.Context) error {
 	} else if ok {
 		marks = append(marks, size)
 	}
-	a.leaves = &leafReader{walk: tlog.NewWalk(a.src, a.checkpoint.Size, marks...)}
-	if err := a.resume(ctx, marks); err != nil {
+	if err := a.memory.start(ctx, a, marks); err != nil {
 		return err
 	}
 	for {
 		s, err := a.leaves.next(ctx, max(a.epochs, a.lastEpoch))
 		if errors.Is(err, io.EOF) {
 			a.prove(true)
-			return a.keep(ctx, nil, true)
+			return a.keep(ctx, nil)
 		}
 		if err != nil {
 			return err
@@ -290,7 +293,7 @@ func (a *auditor) walk(ctx context.Context) error {
 		}
 		a.count(s) // after the segment the cluster's keys are known
 		a.tell()
-		if err := a.keep(ctx, s, false); err != nil {
+		if err := a.keep(ctx, s); err != nil {
 			return err
 		}
 	}
@@ -353,10 +356,10 @@ func (a *auditor) segment(ctx context.Context, s *segment) error {
 
 // end checks the leaves after the last published epoch.
 func (a *auditor) end(ctx context.Context, leaves []leaf) error {
-	if err := a.keep(ctx, nil, true); err != nil {
+	if err := a.keep(ctx, nil); err != nil {
 		return err
 	}
-	a.untold, a.halted, a.stoppable = true, true, false
+	a.untold, a.halted = true, true
 	return a.pending(ctx, leaves)
 }
 
@@ -428,7 +431,7 @@ func (a *auditor) faults(faults []tlog.Fault) {
 
 // consistent reports a log that does not contain the leaves of another signed checkpoint.
 func (a *auditor) consistent(name string, c tlog.Checkpoint) {
-	root, ok := a.leaves.walk.RootAt(c.Size)
+	root, ok := a.rootAt(c.Size)
 	switch {
 	case c.Size > a.checkpoint.Size:
 		a.report.beside(name+" size", fmt.Sprintf("at least the %d leaves of this signed checkpoint", c.Size), fmt.Sprintf("%d: the log has shrunk", a.checkpoint.Size))

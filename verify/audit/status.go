@@ -86,7 +86,7 @@ func (a *auditor) checkStatus() {
 		return
 	}
 	a.strangers(evidence.StatusPath, []byte(served.Note), opened)
-	if root, ok := a.leaves.walk.RootAt(s.Size); ok && root != s.Root {
+	if root, ok := a.rootAt(s.Size); ok && root != s.Root {
 		say("root", hexOf(root), s.Root.String())
 	}
 	if s.Size > a.checkpoint.Size {

@@ -52,7 +52,8 @@ What you can compare with:
 
 The log of a farm that was recovered is refused until you accept the recovery.
 
-An interrupted audit goes on where it stopped. With --fresh it starts again.
+An audit goes on where the last one of this log ended or was interrupted, and
+fails if the log does not continue that one. With --fresh it starts again.
 
 Exit status:
   0  no difference
@@ -71,7 +72,7 @@ Exit status:
 		}),
 	}
 	auditFlags(c, &r, &dir, &key, &asJSON)
-	c.Flags().StringVar(&r.State, "state", "", "if the audit is interrupted, keep its progress in `FILE` (default: in the user's cache)")
+	c.Flags().StringVar(&r.State, "state", "", "keep the progress for the next audit in `FILE` (default: in the user's cache)")
 	c.Flags().BoolVar(&r.Fresh, "fresh", false, "start again from the first entry, and save no progress")
 	c.AddCommand(auditExportCommand())
 	return c
@@ -293,6 +294,9 @@ func showAudit(t *cli.Terminal, report *audit.Report, err error, asJSON bool) er
 	case err != nil:
 		return &cli.Exit{Code: client.ExitUsage, Err: fmt.Errorf("the audit did not end: %w", err)}
 	case asJSON:
+		if report.Resumed > 0 { // the JSON is the same as that of a whole audit
+			t.Say("%s", report.Part())
+		}
 		if err := json.NewEncoder(t.Out).Encode(report); err != nil {
 			return err
 		}

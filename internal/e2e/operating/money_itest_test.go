@@ -87,6 +87,7 @@ func TestStrangerIsPaidOut(t *testing.T) {
 	deposits := 700*escrow.One + escrow.One/2
 	sum := fmt.Sprintf("all balances %s = deposits %s - payouts %s", deposits-earned, deposits, earned)
 	f.Audits()
-	farmtest.Eventually(t, func() bool { return strings.Contains(f.Cli(client.ExitDone, "audit"), sum) }, "the audit does not say %q", sum)
-	says(t, client.ExitDone, sum, nil, "audit", "--farm", f.Dir) // it resumes
+	state := filepath.Join(t.TempDir(), "state")
+	farmtest.Eventually(t, func() bool { return strings.Contains(f.Cli(client.ExitDone, "audit", "--state", state), sum) }, "the audit does not say %q", sum)
+	says(t, client.ExitDone, sum, nil, "audit", "--farm", f.Dir, "--state", state) // it resumes
 }

@@ -220,8 +220,9 @@ func TestAnsweredActionRunsThreeTimes(t *testing.T) {
 func outvoted(t *testing.T, f *farmtest.Farm) (shift client.Report) {
 	t.Helper()
 	var found audit.Report
+	state := filepath.Join(t.TempDir(), "state")
 	farmtest.Eventually(t, func() bool {
-		_, text, _ := farmtest.Call(t.Context(), "audit", "--farm", f.Dir, "--json") // it fails until an epoch has ended
+		_, text, _ := farmtest.Call(t.Context(), "audit", "--farm", f.Dir, "--state", state, "--json") // it fails until an epoch has ended
 		return json.Unmarshal([]byte(text), &found) == nil && len(found.Outvoted) > 0
 	}, "the log outvotes nobody")
 	if !found.Clean() || len(found.Outvoted) != 1 || found.Outvoted[0].Worker != "worker-4" {

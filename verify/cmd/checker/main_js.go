@@ -67,7 +67,7 @@ func do(job js.Value) (_ *answer, err error) {
 	}
 	switch job.Get("kind").String() {
 	case "audit":
-		report, err := audit.Run(context.Background(), &tlog.Batching{Source: farm{}}, audit.Options{Cluster: given.Cluster, Recoveries: given.Recoveries, Progress: func(p audit.Progress) {
+		report, err := audit.Whole(context.Background(), &tlog.Batching{Source: farm{}}, audit.Options{Cluster: given.Cluster, Recoveries: given.Recoveries, Progress: func(p audit.Progress) {
 			host.Call("progress", p.Leaves, p.Size, p.Builds, p.Deviations)
 		}})
 		if err != nil {

@@ -193,7 +193,7 @@ func auditing(ctx context.Context, args []string, stderr io.Writer, live bool) (
 	f.Var(recoveries.Flag{IDs: &r.Recoveries}, "recovery", recoveries.FlagUsage)
 	f.Var(&since, "since", "a checkpoint `FILE` that the log must be consistent with; repeat it")
 	f.Var(&receipts, "receipt", "a receipt `FILE` whose command must be in the log; repeat it")
-	f.StringVar(&r.State, "state", "", "keep the state of an interrupted audit in `FILE` (default: in the user's cache)")
+	f.StringVar(&r.State, "state", "", "keep the progress for the next audit in `FILE` (default: in the user's cache)")
 	f.BoolVar(&r.Fresh, "fresh", false, "begin anew, and keep no state")
 	out := f.String("export", "", "copy all that an audit needs into the new directory `OUT`")
 	asJSON := f.Bool("json", false, "print JSON")
@@ -213,6 +213,9 @@ func auditing(ctx context.Context, args []string, stderr io.Writer, live bool) (
 	}
 	if err != nil {
 		return nil, false, false, err
+	}
+	if *asJSON && report.Resumed > 0 { // the JSON is the same as that of a whole audit
+		fmt.Fprintln(stderr, report.Part())
 	}
 	return report, report.Clean(), *asJSON, nil
 }

@@ -1,0 +1,61 @@
+package audit
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"gavel/internal/durable"
+)
+
+// Resumer saves the state of an audit. An interrupted audit continues from it, and a later audit
+// of the same log starts where it ended. Keep it private: whoever can write it can make an audit
+// skip leaves.
+type Resumer interface {
+	// Load returns nil if there is no state.
+	Load() ([]byte, error)
+	Save(state []byte) error
+}
+
+// ResumeFile keeps the state in a file.
+type ResumeFile string
+
+// resumeMagic begins every file with a state.
+const resumeMagic = "gavel audit state\n"
+
+// Load reads the file.
+func (f ResumeFile) Load() ([]byte, error) {
+	raw, err := os.ReadFile(string(f))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	state, ours := bytes.CutPrefix(raw, []byte(resumeMagic))
+	if err == nil && !ours {
+		return raw, nil // the audit reports that it cannot use it
+	}
+	return state, err
+}
+
+// foreign reports whether the file exists and is not an audit's state, so that Save must not
+// overwrite it.
+func (f ResumeFile) foreign() bool {
+	file, err := os.Open(string(f))
+	if err != nil {
+		return !errors.Is(err, fs.ErrNotExist)
+	}
+	defer func() { _ = file.Close() }()
+	head := make([]byte, len(resumeMagic))
+	_, err = io.ReadFull(file, head)
+	return err != nil || string(head) != resumeMagic
+}
+
+// Save replaces the file; a crash leaves the old one or the new one.
+func (f ResumeFile) Save(state []byte) error {
+	if err := os.MkdirAll(filepath.Dir(string(f)), 0o700); err != nil {
+		return err
+	}
+	return durable.File{Temp: ".audit-*", Sync: durable.SyncContent}.Write(string(f), append([]byte(resumeMagic), state...))
+}
