@@ -47,6 +47,10 @@ type Order struct {
 	Whole  bool         // upload all of dir unchanged; gavel made this directory from published files
 	Action reapi.Action // command, outputs, environment, image and limits
 
+	// Git uploads the files that git tracks or does not ignore, and a small .git. Every clone of a commit then
+	// gives the same inputs, and the commit's time is SOURCE_DATE_EPOCH. Outside a checkout no file counts as ignored.
+	Git bool
+
 	// Locks are lock files in Dir, such as go.sum. What they name is downloaded with the user's own
 	// settings, checked, and put where the tools find it. If Locks is nil, those at the top of Dir
 	// count that belong to the command. An empty list stands for none.
@@ -197,7 +201,7 @@ func (f *Farm) Place(ctx context.Context, order *Order) (*Placed, error) {
 	if err != nil {
 		return nil, err
 	}
-	in := &upload.Inputs{Dir: o.Dir, Whole: o.Whole, Action: &o.Action, Added: brought.added(), Products: o.Products, Made: o.Made, Observer: f.Observer}
+	in := &upload.Inputs{Dir: o.Dir, Whole: o.Whole, Git: o.Git, Action: &o.Action, Added: brought.added(), Products: o.Products, Made: o.Made, Observer: f.Observer}
 	totals, err := in.Upload(ctx, store, pool.Lane != build.LaneHouse.String())
 	if err != nil {
 		return nil, err

@@ -117,7 +117,7 @@ func TestSourceAndWithheldCommand(t *testing.T) {
 		{"an untracked file", url + commit, project, "git status says ?? new", func() { write("new", "x") }, func() { _ = os.Remove(filepath.Join(project, "new")) }},
 		{"a changed file", url + commit, project, "M src/a", func() { write("src/a", "b\n") }, func() { files.GitIn(t, project, "checkout", "-q", "src/a") }},
 		{"an empty directory", url + commit, project, "git says that it is clean", func() { _ = os.Mkdir(filepath.Join(project, "empty"), 0o755) }, func() { _ = os.Remove(filepath.Join(project, "empty")) }},
-		{"a part of it", url + commit, filepath.Join(project, "src"), "not the top of its checkout", func() {}, func() {}},
+		{"a part of it, and a file elsewhere", url + commit, filepath.Join(project, "src"), "git status says ?? new", func() { write("new", "x") }, func() { _ = os.Remove(filepath.Join(project, "new")) }},
 		{"no repository", url + commit, t.TempDir(), "not a git repository", func() {}, func() {}},
 		{"an unknown commit", url + strings.Repeat("0", 40), project, "is not in this repository", func() {}, func() {}},
 		{"a branch", url + "main", project, "a branch or tag can change", func() {}, func() {}},

@@ -11,7 +11,7 @@ import (
 // GitTreeRule is the rule by which an input root is made from a commit: it is the commit's tree in
 // Git's objects, as a REAPI Directory. Regular files keep their bytes (no attribute, filter or
 // line ending is applied) and their executable bit, and symbolic links their targets. Nothing is
-// added or left out. A tree with a submodule has no input root. verify/source computes it. This is
+// added or left out. A submodule is the tree of its commit. verify/source computes it. This is
 // the rule's name in FormFirst.
 const GitTreeRule = "https://gavel.dev/git-tree/v1"
 

@@ -94,9 +94,6 @@ func parseTree(raw []byte, idBytes int) ([]entry, error) {
 	}
 	seen := make(map[string]bool)
 	for _, e := range out {
-		if e.kind == kindSubmodule {
-			return nil, fmt.Errorf("%w: %q is a submodule, whose content another repository has", ErrTree, e.name)
-		}
 		if err := checkName(e.name); err != nil {
 			return nil, err
 		}

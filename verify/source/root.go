@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
+	"strings"
 
 	"gavel/verify/attest"
 )
@@ -25,8 +27,8 @@ type Root struct {
 }
 
 // Tree computes the input root of a commit, given by its whole id in hex. dir is a checkout, its
-// .git, or a bare clone. It takes about as long as reading and hashing every file. Errors wrap
-// ErrRepository or ErrTree.
+// .git, or a bare clone; a commit with submodules needs a checkout that has them. It takes about as
+// long as reading and hashing every file. Errors wrap ErrRepository or ErrTree.
 func Tree(ctx context.Context, dir, commit string) (*Root, error) {
 	raw, err := hex.DecodeString(commit)
 	if err != nil || hex.EncodeToString(raw) != commit || len(raw) != 20 && len(raw) != 32 {
@@ -35,16 +37,13 @@ func Tree(ctx context.Context, dir, commit string) (*Root, error) {
 	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
 		return nil, fmt.Errorf("%w: %s is not a directory; give a local clone (a checkout, its .git, or a bare one) that has commit %s", ErrRepository, dir, commit)
 	}
-	o, err := openObjects(ctx, dir, len(raw))
-	if err != nil {
-		return nil, err
-	}
-	root, err := (&maker{objects: o, done: make(map[string]made)}).root(commit)
-	_ = o.Close() // every answer was checked, so git's exit status does not matter
+	top, err := (&maker{ctx: ctx, dir: dir, done: make(map[string]made)}).commit(commit, 0)
 	if err := errors.Join(err, ctx.Err()); err != nil {
 		return nil, fmt.Errorf("reading commit %s of %s: %w", commit, dir, err)
 	}
-	return root, nil
+	root := top.counted
+	root.SHA256, root.SizeBytes = top.digest.sum, top.digest.size
+	return &root, nil
 }
 
 // Check computes the input root of a commit and compares it with the one in a provenance. Errors
@@ -85,26 +84,38 @@ type made struct {
 
 // maker computes each distinct subtree and file only once.
 type maker struct {
+	ctx     context.Context
+	dir     string // of the repository
 	objects *objects
 	done    map[string]made // by type and id, because a forged tree could use one id as both
 }
 
-func (m *maker) root(commit string) (*Root, error) {
-	raw, err := m.objects.small(commit, typeCommit, maxCommitBytes)
+// commit returns the tree of a commit that lies depth levels below the root.
+func (m *maker) commit(id string, depth int) (_ made, err error) {
+	if m.objects, err = openObjects(m.ctx, m.dir, len(id)/2); err != nil {
+		return made{}, err
+	}
+	defer m.objects.Close() // every answer was checked, so git's exit status does not matter
+	raw, err := m.objects.small(id, typeCommit, maxCommitBytes)
 	if err != nil {
-		return nil, err
+		return made{}, err
 	}
 	tree, err := treeOf(raw, m.objects.idBytes)
 	if err != nil {
-		return nil, err
+		return made{}, err
 	}
-	top, err := m.tree(tree, "", 0)
-	if err != nil {
-		return nil, err
+	return m.tree(tree, "", depth)
+}
+
+// submodule returns the tree of a submodule's commit, from the repository that is checked out at path.
+func (m *maker) submodule(id, path string, depth int) (made, error) {
+	top, err := git(m.ctx, m.dir, "rev-parse", "--show-toplevel").Output()
+	dir := filepath.Join(strings.TrimSuffix(string(top), "\n"), filepath.FromSlash(path))
+	if _, absent := os.Stat(filepath.Join(dir, ".git")); err != nil || absent != nil || !filepath.IsLocal(path) {
+		return made{}, fmt.Errorf("%w: submodule %q is not checked out; run `git submodule update --init --recursive` in a checkout", ErrRepository, path)
 	}
-	root := top.counted
-	root.SHA256, root.SizeBytes = top.digest.sum, top.digest.size
-	return &root, nil
+	below, err := (&maker{ctx: m.ctx, dir: dir, done: m.done}).commit(id, depth)
+	return below, at(path, err)
 }
 
 func (m *maker) tree(id, path string, depth int) (made, error) {
@@ -150,6 +161,11 @@ func (m *maker) node(e entry, path string, depth int) (node, Root, error) {
 		below, err := m.tree(e.id, path+"/", depth+1)
 		below.counted.Directories++
 		n.digest = below.digest
+		return n, below.counted, err
+	case kindSubmodule:
+		below, err := m.submodule(e.id, path, depth+1)
+		below.counted.Directories++
+		n.kind, n.digest = kindTree, below.digest
 		return n, below.counted, err
 	case kindSymlink:
 		target, err := m.objects.small(e.id, typeBlob, maxTargetBytes)

@@ -109,7 +109,6 @@ func TestRootsThatThereAreNot(t *testing.T) {
 		says string
 		fill func(dir string)
 	}{
-		"submodule":     {"is a submodule", func(dir string) { runGit(t, dir, "submodule", "--quiet", "add", inner, "sub") }},
 		"absolute link": {`"abs": `, func(dir string) { _ = os.Symlink("/etc/passwd", filepath.Join(dir, "abs")) }},
 		"latin name":    {"in UTF-8", func(dir string) { _ = os.WriteFile(filepath.Join(dir, "\xfc"), nil, 0o644) }},
 	} {

@@ -71,9 +71,9 @@ func TestParseTree(t *testing.T) {
 		}
 	}
 	for what, raw := range map[string][]byte{
-		"cut":       treeObject(20, "100644 a")[:20],
-		"no name":   []byte("100644 "),
-		"submodule": treeObject(20, "160000 a"), "mode": treeObject(20, "100600 a"), "zero mode": treeObject(20, "0 a"), "padded submodule": treeObject(20, "0160000 a"), "no mode": treeObject(20, " a"),
+		"cut":     treeObject(20, "100644 a")[:20],
+		"no name": []byte("100644 "),
+		"mode":    treeObject(20, "100600 a"), "zero mode": treeObject(20, "0 a"), "no mode": treeObject(20, " a"),
 		"empty name": treeObject(20, "100644 "), "dot": treeObject(20, "40000 ."), "dots": treeObject(20, "40000 .."), "slash": treeObject(20, "100644 a/b"),
 		"git": treeObject(20, "40000 .git"), "Git": treeObject(20, "40000 .GIT"), "latin": treeObject(20, "100644 \xfc"), "long": treeObject(20, "100644 "+strings.Repeat("a", 256)),
 		"twice": treeObject(20, "100644 a", "40000 a"),

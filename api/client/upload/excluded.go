@@ -2,10 +2,14 @@ package upload
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
 	"gavel/api/words"
+	"gavel/cas/tree"
+	"gavel/internal/checkout"
 	"gavel/verify/diff"
 )
 
@@ -43,9 +47,50 @@ func (s *selection) tell(say func(format string, args ...any), strangers bool) {
 	if len(s.keepable) > 0 {
 		say("if a test needs one of these keys, add this line to %s: !/%s", IgnoreName, pathOr(s.keepable[0], "PATH"))
 	}
+	if len(s.added) > 0 {
+		say("added to the inputs, because an --output is in it: %s", words.Paths(s.added))
+	}
 	if strangers && len(s.exposed) > 0 {
 		say("warning: strangers' machines build this, and can read these files, which look secret: %s. %s", words.Paths(s.exposed), s.advice())
 	}
+}
+
+// tellOfGit names the files that git ignores, and those that the checkout lacks.
+func (s *selection) tellOfGit(say func(format string, args ...any), entries []tree.Entry) {
+	// An ignored path may stay behind for another reason, and git does not list an empty directory either.
+	ignored := slices.DeleteFunc(slices.Sorted(slices.Values(s.ignored)), func(p string) bool {
+		if s.byGit {
+			return isEmptyDir(filepath.Join(s.dir, p))
+		}
+		at, _ := slices.BinarySearchFunc(entries, p, func(e tree.Entry, p string) int { return strings.Compare(e.Path, p) })
+		for ; at < len(entries) && (entries[at].Path == p || strings.HasSuffix(p, "/") && strings.HasPrefix(entries[at].Path, p)); at++ {
+			if entries[at].Type != tree.Dir {
+				return false
+			}
+		}
+		return true
+	})
+	switch {
+	case len(ignored) == 0:
+	case s.byGit:
+		say("not uploaded, because git ignores them: %s", words.Paths(ignored))
+	default:
+		say("git ignores these files, but they are uploaded: %s. --git leaves them out", words.Paths(ignored))
+	}
+	if slices.Sort(s.pointers); len(s.pointers) > 0 {
+		say("warning: these files are pointers of Git LFS, so the build does not get their content: %s. `git lfs pull` fetches it", words.Paths(s.pointers))
+	}
+	if s.checkout != nil && len(s.checkout.Empty) > 0 {
+		say("warning: these submodules are empty: %s. `%s` fetches them", words.Paths(s.checkout.Empty), checkout.FetchSubmodules)
+	}
+}
+
+func isEmptyDir(dir string) bool {
+	if info, err := os.Lstat(dir); err != nil || !info.IsDir() {
+		return false
+	}
+	inside, err := os.ReadDir(dir)
+	return err == nil && len(inside) == 0
 }
 
 // tests returns 1 for a file that belongs to tests, because secrets there are rarely real, and

@@ -6,10 +6,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
-	"strings"
 	"unicode/utf16"
 
 	"gavel/api/client/farmdir"
@@ -29,20 +27,17 @@ type written struct {
 
 // rewrite finds the files that Git changed when it checked them out, because of .gitattributes
 // or its configuration: CRLF at the ends of lines, the file's id in $Id$, or UTF-16. It
-// compares the id of the undone text with the commit's and does not rely on what Git says. It
-// writes the text of the commit to files below dir.
-func (o *Inputs) rewrite(ctx context.Context, commit string, entries []tree.Entry, dir string) (*written, error) {
-	ids, err := o.blobs(ctx, commit)
-	if err != nil {
-		return nil, err
-	}
+// compares the id of the undone text with the index's and does not rely on what Git says. It
+// writes the text of the commit to temporary files.
+func (s *selection) rewrite(ctx context.Context, commit string, entries []tree.Entry) (*written, error) {
 	w := &written{instead: map[string]tree.Instead{}}
 	for _, e := range entries {
-		id := ids[e.Path]
+		f, _ := s.checkout.Lookup(e.Path)
+		id := f.ID
 		if e.Type != tree.File || id == "" || e.Digest.Size > maxTextBytes {
 			continue
 		}
-		content, err := farmdir.ReadFile(filepath.Join(o.Dir, filepath.FromSlash(e.Path)), maxTextBytes)
+		content, err := farmdir.ReadFile(filepath.Join(s.dir, filepath.FromSlash(e.Path)), maxTextBytes)
 		if err = errors.Join(err, ctx.Err()); err != nil {
 			return nil, err
 		}
@@ -58,7 +53,7 @@ func (o *Inputs) rewrite(ctx context.Context, commit string, entries []tree.Entr
 		if e.Executable {
 			mode = 0o700
 		}
-		file := filepath.Join(dir, id+mode.String()[1:4]) // the same content may occur with both modes
+		file := filepath.Join(s.temporary, id+mode.String()[1:4]) // the same content may occur with both modes
 		if err := os.WriteFile(file, own, mode); err != nil {
 			return nil, err
 		}
@@ -66,22 +61,6 @@ func (o *Inputs) rewrite(ctx context.Context, commit string, entries []tree.Entr
 		w.paths = append(w.paths, e.Path)
 	}
 	return w, nil
-}
-
-// blobs returns the ids of a commit's files, by path.
-func (o *Inputs) blobs(ctx context.Context, commit string) (map[string]string, error) {
-	out, err := exec.CommandContext(ctx, "git", "-C", o.Dir, "ls-tree", "-r", "-z", "--full-tree", commit).Output()
-	if err != nil {
-		return nil, err
-	}
-	ids := map[string]string{}
-	for line := range strings.SplitSeq(string(out), "\x00") {
-		about, path, _ := strings.Cut(line, "\t")
-		if fields := strings.Fields(about); len(fields) == 3 && fields[1] == "blob" {
-			ids[path] = fields[2]
-		}
-	}
-	return ids, nil
 }
 
 // expandedID matches what Git writes for $Id$ if the attribute ident is set.

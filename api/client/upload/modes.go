@@ -12,10 +12,10 @@ import (
 )
 
 // scanDir is tree.Scan, with the modes that the files would have on Linux.
-func scanDir(ctx context.Context, dir string, o tree.Options) ([]tree.Entry, error) {
-	entries, err := tree.Scan(ctx, dir, o)
-	if err == nil && runtime.GOOS == "windows" {
-		restoreModes(dir, entries)
+func (s *selection) scanDir(ctx context.Context, o tree.Options) ([]tree.Entry, error) {
+	entries, err := tree.Scan(ctx, s.dir, o)
+	if err == nil && (runtime.GOOS == "windows" || s.byGit && s.checkout.Modeless) {
+		restoreModes(s.dir, entries)
 	}
 	return entries, err
 }
@@ -38,8 +38,8 @@ func restoreModes(dir string, entries []tree.Entry) {
 		case "":
 			head := farmdir.Head(local)
 			entries[i].Executable = bytes.HasPrefix(head, []byte("#!")) || bytes.HasPrefix(head, []byte("\x7fELF"))
-		case "100755":
-			entries[i].Executable = true
+		case "100644", "100755":
+			entries[i].Executable = modes[e.Path] == "100755"
 		case "120000":
 			if target, err := farmdir.ReadFile(local, tree.MaxTargetBytes); err == nil && tree.CheckLink(e.Path, string(target)) == nil {
 				entries[i] = tree.Entry{Path: e.Path, Type: tree.Symlink, Target: string(target)}

@@ -16,16 +16,7 @@ type Made struct {
 }
 
 func (s *selection) isProduct(p string) bool {
-	if !slices.ContainsFunc(s.products, func(product string) bool { return p == product || strings.HasPrefix(p, product+"/") }) || s.tracked(p) {
-		return false
-	}
-	if s.trackedDir == nil {
-		s.trackedDir = map[string]bool{}
-		for file := range s.inGit {
-			markAbove(s.trackedDir, file)
-		}
-	}
-	return !s.trackedDir[p]
+	return !s.tracked(p) && slices.ContainsFunc(s.products, func(product string) bool { return p == product || strings.HasPrefix(p, product+"/") })
 }
 
 // markAbove adds the directories above p to a set.
@@ -37,11 +28,11 @@ func markAbove(dirs map[string]bool, p string) {
 
 // lay removes the directories that held only products, and adds the results that were made.
 func (o *Inputs) lay(s *selection, entries []tree.Entry) []tree.Entry {
-	if len(o.Products)+len(o.Made) == 0 {
+	if len(s.products)+len(o.Made) == 0 {
 		return entries
 	}
 	holders := map[string]bool{}
-	for _, p := range o.Products {
+	for _, p := range s.products {
 		markAbove(holders, p)
 	}
 	all := map[string]tree.Entry{}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	reapi "gavel/api/action"
 	"gavel/cas"
 	"gavel/cas/tree"
 	"gavel/internal/testkit/files"
@@ -15,12 +16,10 @@ import (
 // laid returns the paths of a directory's inputs.
 func laid(t *testing.T, o *Inputs) (paths []string) {
 	t.Helper()
-	s := &selection{dir: o.Dir, products: o.Products}
-	entries, err := tree.Scan(t.Context(), o.Dir, s.options())
+	entries, _, err := o.directory(t.Context(), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	entries = o.lay(s, entries)
 	if _, _, err := tree.Directories(entries); err != nil {
 		t.Error(err)
 	}
@@ -33,7 +32,7 @@ func laid(t *testing.T, o *Inputs) (paths []string) {
 }
 
 func TestProductsChangeNoInput(t *testing.T) {
-	o := &Inputs{Dir: t.TempDir(), Products: []string{"out/bin/app", "docs", "src/gen.c"}}
+	o := &Inputs{Dir: t.TempDir(), Action: &reapi.Action{}, Products: []string{"out/bin/app", "docs", "src/gen.c"}}
 	files.Write(t, o.Dir, map[string]string{"src/a.c": "a", "docs/index.md": "tracked", "docs.txt": "beside"})
 	if err := os.Mkdir(filepath.Join(o.Dir, "empty"), 0o755); err != nil {
 		t.Fatal(err)

@@ -35,11 +35,10 @@ func (s *selection) besideOurs(p string) bool {
 	})
 }
 
-// tracked reports whether git tracks a file. Git is asked only once, and only if there is a
-// key.
+// tracked reports whether git tracks a file, or one in a directory.
 func (s *selection) tracked(p string) bool {
-	s.askGit.Do(func() { s.inGit = trackedIn(s.dir) })
-	return s.inGit[p]
+	f, _ := s.checkout.Lookup(p)
+	return f.Tracked
 }
 
 // trackedIn returns the files below dir that git tracks: none without a repository, or without git.

@@ -5,6 +5,7 @@ package upload
 import (
 	"testing"
 
+	"gavel/internal/checkout"
 	"gavel/internal/testkit/files"
 )
 
@@ -17,7 +18,11 @@ func TestTrackedFiles(t *testing.T) {
 	files.GitIn(t, dir, "init", "-q")
 	files.GitIn(t, dir, "add", "sub/a key", "top")
 	for at, want := range map[string]map[string]bool{dir: {"sub/a key": true, "sub/new": false, "top": true}, dir + "/sub": {"a key": true, "new": false, "top": false}} {
-		s := &selection{dir: at}
+		c, err := checkout.Open(t.Context(), at)
+		if err != nil {
+			t.Fatal(err)
+		}
+		s := &selection{dir: at, checkout: c}
 		for p, want := range want {
 			if got := s.tracked(p); got != want {
 				t.Errorf("%s: %q tracked %v, want %v", at, p, got, want)

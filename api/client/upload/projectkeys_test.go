@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"testing"
 
+	"gavel/internal/checkout"
 	"gavel/internal/testkit/files"
 	"gavel/verify/keys"
 )
@@ -44,10 +45,14 @@ func TestKeysOfTheProject(t *testing.T) {
 		for _, p := range c.want {
 			want[p] = 0
 		}
-		s := &selection{dir: dir, inGit: map[string]bool{}}
-		s.askGit.Do(func() {})
-		for _, p := range c.git {
-			s.inGit[p] = true
+		s := &selection{dir: dir}
+		if c.git != nil {
+			files.GitIn(t, dir, "init", "-q")
+			files.GitIn(t, dir, append([]string{"add"}, c.git...)...)
+			if s.checkout, err = checkout.Open(t.Context(), dir); err != nil {
+				t.Fatal(err)
+			}
+			s.byGit = true // or the files of .git would be inputs
 		}
 		if got := selected(t, s); !reflect.DeepEqual(got, want) {
 			t.Errorf("git %v: inputs are %v, want %v", c.git, got, want)

@@ -16,6 +16,7 @@ import (
 	"gavel/cas/tree/age"
 	"gavel/cas/tree/ignore"
 	"gavel/cas/tree/secret"
+	"gavel/internal/checkout"
 	"gavel/internal/gitconfig"
 	"gavel/verify/diff"
 	"gavel/verify/typed"
@@ -30,8 +31,7 @@ type selection struct {
 	dir     string
 	outputs map[string]bool // clean paths in dir
 	// products are left out unless git tracks them; see Inputs.Products.
-	products   []string
-	trackedDir map[string]bool // directories with files that git tracks, once they were needed
+	products []string
 	// commit says that the inputs are the files of a commit. Then no ignore file has an
 	// effect, and times have no meaning.
 	commit bool
@@ -41,6 +41,11 @@ type selection struct {
 	rewritten []string
 	temporary string
 	unlike    []string // files with another content than the commit's
+
+	checkout *checkout.Checkout // nil if git knows nothing of dir
+	byGit    bool               // what git ignores stays behind
+	ignored  []string           // the topmost paths that git ignores; a directory's ends with a slash
+	added    []string           // directories above outputs
 
 	levels  map[string]level // by directory
 	offsets map[string]int64 // set once all files are known
@@ -58,15 +63,13 @@ type selection struct {
 	unneeded    []string // other files that are left out, because they may have git's credentials
 	trimmed     []string // files of git directories outside .git that are changed or left out, although no credentials were found
 
-	askGit sync.Once
-	inGit  map[string]bool // files that git tracks, once it was asked
-
 	mu       sync.Mutex // guards the fields below, while files are read
 	files    []age.File
 	targets  map[string]bool // files that makefiles say how to make
 	keys     []string        // files with gavel's secrets, which are left out
 	keepable []string        // those of them that may belong to a test; a line of IgnoreName keeps them
 	exposed  []string        // files with other secrets, which are uploaded
+	pointers []string        // files that stand for those of Git LFS
 	gitLike  map[string]bool // files that resemble a configuration of git, or its store of credentials
 	// certificates has the certificates of each directory that has a key. Each directory is
 	// read once.
@@ -84,6 +87,7 @@ func (s *selection) close() {
 type level struct {
 	ours, git *ignore.Rules
 	built     bool // git ignores the directory itself
+	asked     bool // a line of IgnoreName asks for the directory, or for one above it
 }
 
 // options returns the options of a scan that takes only the selected files.
@@ -92,9 +96,7 @@ func (s *selection) options() tree.Options {
 		s.instead = map[string]tree.Instead{}
 	}
 	o := tree.Options{LeaveOut: s.leaveOut, LeaveOutFile: s.leaveOutFile, Instead: s.instead}
-	if s.commit {
-		o.Without = []string{gitDirectory}
-	} else {
+	if !s.commit {
 		o.OffsetSeconds = s.offsetSeconds
 	}
 	return o
@@ -108,13 +110,15 @@ func (s *selection) leaveOut(p string, info fs.FileInfo) (bool, error) {
 	}
 	local := filepath.Join(s.dir, p)
 	switch {
-	case s.isProduct(p):
+	case s.isProduct(p), s.commit && path.Base(p) == gitDirectory:
 		return true, nil
 	case at.ours.Ignored(p, info.IsDir()):
 		s.named++
 		return true, nil
 	case info.IsDir() && farmdir.IsFarm(local), info.Mode()&fs.ModeSymlink != 0 && farmBehind(local):
 		s.farms = append(s.farms, p)
+		return true, nil
+	case s.leaveToGit(p, info.IsDir(), at):
 		return true, nil
 	case noContent(info.Mode()):
 		s.special = append(s.special, p)
@@ -141,9 +145,15 @@ func (s *selection) leaveOutFile(p string, info fs.FileInfo, head []byte) bool {
 	exposed := kind != secret.None || secret.Personal(p, head)
 	at := s.levels[path.Dir(p)] // the directory's level was read before its files
 	product := at.built || at.git.Ignored(p, false) || age.Product(p, head[:min(len(head), age.HeadBytes)])
+	if s.byGit && s.tracked(p) {
+		product = false // its time is that of the checkout
+	}
 	gitLike := gitconfig.Resembles(head)
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if isPointer(head) {
+		s.pointers = append(s.pointers, p)
+	}
 	if gitLike {
 		if s.gitLike == nil {
 			s.gitLike = map[string]bool{}
@@ -216,6 +226,7 @@ func (s *selection) level(dir string) (level, error) {
 		}
 		l = above
 		l.built = l.built || l.git.Ignored(dir, true)
+		l.asked = s.asked(dir, above)
 	}
 	if !s.commit {
 		ours, err := s.readOurs(dir)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -14,6 +15,7 @@ import (
 	"gavel/api/words"
 	"gavel/cas"
 	"gavel/cas/tree"
+	"gavel/internal/checkout"
 	"gavel/internal/gitconfig"
 	"gavel/verify/attest"
 	"gavel/verify/source"
@@ -21,6 +23,19 @@ import (
 
 // gitDirectory is the directory in which a checkout has git's own files.
 const gitDirectory = ".git"
+
+// fromTop returns the inputs of a subdirectory's whole checkout, because a commit's id covers no less.
+// It makes the subdirectory the action's working directory.
+func (o *Inputs) fromTop(ctx context.Context) *Inputs {
+	top, prefix, _ := strings.Cut(o.git(ctx, "rev-parse", "--show-toplevel", "--show-prefix"), "\n")
+	if prefix == "" {
+		return o
+	}
+	whole := *o
+	whole.Dir, o.Action.WorkDir = filepath.FromSlash(top), path.Join(prefix, o.Action.WorkDir)
+	o.Tell("with --source the inputs are the whole commit, and the command runs in %s", words.Paths([]string{o.Action.WorkDir}))
+	return &whole
+}
 
 // checkout checks that the directory is the commit that --source names: the files must be the
 // same as those in Git's objects, byte for byte. Files that gavel never uploads may be there
@@ -39,16 +54,28 @@ func (o *Inputs) checkout(ctx context.Context, progress func(tree.Progress)) ([]
 		return nil, nil, refusal.Because(fmt.Errorf("--source: %w. Nothing was submitted", err))
 	}
 	want := cas.OfSum(root.SHA256, root.SizeBytes)
-	s := &selection{dir: o.Dir, commit: true}
+	c, err := o.openCheckout(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	if f, _ := c.Lookup(o.Action.WorkDir); o.Action.WorkDir != "" && !f.Tracked {
+		return nil, nil, refusal.Because(fmt.Errorf("--source: the commit has no directory %s. Nothing was submitted", o.Action.WorkDir))
+	}
+	s := o.ofCommit(c, nil)
 	entries, scanned, err := s.scan(ctx, progress)
 	if err == nil && scanned != want && len(s.keys) > 0 {
-		s = &selection{dir: o.Dir, commit: true, kept: o.held(ctx, commit, s.keys)}
+		s = o.ofCommit(c, slices.DeleteFunc(s.keys, func(p string) bool { return !s.tracked(p) }))
 		entries, scanned, err = s.scan(ctx, progress)
 	}
 	if err == nil && scanned != want {
 		entries, s, err = o.committed(ctx, commit, want, entries, s, progress)
 	}
 	return entries, s, err
+}
+
+// ofCommit returns a selection for one scan of a commit's checkout. kept are the private keys that the commit has.
+func (o *Inputs) ofCommit(c *checkout.Checkout, kept []string) *selection {
+	return &selection{dir: o.Dir, commit: true, checkout: c, byGit: o.Git && c != nil, kept: kept}
 }
 
 // committed takes the texts of the commit if git changed them when it checked them out. Any
@@ -58,8 +85,9 @@ func (o *Inputs) committed(ctx context.Context, commit string, want cas.Digest, 
 	if err != nil {
 		return nil, nil, refusal.Because(fmt.Errorf("--source: %w. Nothing was submitted", err))
 	}
-	s := &selection{dir: o.Dir, commit: true, kept: before.kept, temporary: dir}
-	w, err := o.rewrite(ctx, commit, entries, dir)
+	s := o.ofCommit(before.checkout, before.kept)
+	s.temporary = dir
+	w, err := s.rewrite(ctx, commit, entries)
 	if err == nil && len(w.instead) > 0 {
 		s.instead, s.rewritten = w.instead, w.paths
 		var scanned cas.Digest
@@ -78,7 +106,7 @@ func (o *Inputs) committed(ctx context.Context, commit string, want cas.Digest, 
 func (s *selection) scan(ctx context.Context, progress func(tree.Progress)) ([]tree.Entry, cas.Digest, error) {
 	options := s.options()
 	options.Progress = progress
-	entries, err := scanDir(ctx, s.dir, options)
+	entries, err := s.scanDir(ctx, options)
 	if err != nil {
 		return nil, cas.Digest{}, err
 	}
@@ -102,6 +130,9 @@ func (o *Inputs) held(ctx context.Context, commit string, paths []string) []stri
 func (o *Inputs) notClean(ctx context.Context, commit string, s *selection) error {
 	why, filtered := o.unclean(ctx, commit, s)
 	advice := fmt.Sprintf("`git worktree add DIRECTORY %s` makes a clean checkout", commit[:12])
+	if len(s.ignored) > 0 && !s.byGit {
+		advice += ", and --git leaves out what git ignores"
+	}
 	if filtered { // another checkout would have the same problem
 		advice = "to build the files as they are here, leave --source out"
 	}
@@ -119,7 +150,11 @@ func (o *Inputs) git(ctx context.Context, args ...string) string {
 
 // status returns the output of git status, without files that are never uploaded.
 func (o *Inputs) status(ctx context.Context, s *selection) string {
-	filter := []string{"status", "--porcelain", "--ignored", "--untracked-files=all", "--", "."}
+	ignored := "traditional"
+	if s.byGit {
+		ignored = "no"
+	}
+	filter := []string{"status", "--porcelain", "--ignored=" + ignored, "--untracked-files=all", "--", "."}
 	for _, p := range slices.Concat(s.farms, s.keys) {
 		filter = append(filter, ":(exclude,literal)"+p)
 	}
@@ -132,16 +167,7 @@ const maxUnclean = 4
 // unclean finds out why the directory is not the commit. filtered says that git itself changes
 // the content of files, so that another checkout would not help.
 func (o *Inputs) unclean(ctx context.Context, commit string, s *selection) (why string, filtered bool) {
-	git := func(args ...string) string { return o.git(ctx, args...) }
-	top, absent := filepath.EvalSymlinks(git("rev-parse", "--show-toplevel"))
-	here, err := filepath.Abs(o.Dir)
-	if err == nil {
-		here, err = filepath.EvalSymlinks(here)
-	}
-	if err == nil && absent == nil && top != here {
-		return "it is not the top of its checkout, which is " + top, false
-	}
-	if head := git("rev-parse", "HEAD"); head != commit {
+	if head := o.git(ctx, "rev-parse", "HEAD"); head != commit {
 		return "another commit is checked out, " + head, false
 	}
 	// Files that are never uploaded do not matter, unless the commit has them.

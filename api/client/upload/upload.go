@@ -1,7 +1,7 @@
 // Package upload decides what of a directory becomes the inputs of a build, and puts it into
 // the farm's store. It keeps back farms, private keys that gavel made, git's credentials and
-// what .gavelignore names, and gives files the times that make old products be built again. It
-// never submits anything; package client does.
+// what .gavelignore names, or also what git ignores, and gives files the times that make old products be
+// built again. It never submits anything; package client does.
 package upload
 
 import (
@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"path"
 	"path/filepath"
 	"slices"
@@ -16,7 +17,6 @@ import (
 
 	reapi "gavel/api/action"
 	"gavel/api/refusal"
-	"gavel/api/words"
 	"gavel/cas"
 	"gavel/cas/tree"
 )
@@ -26,6 +26,8 @@ type Inputs struct {
 	Dir    string
 	Whole  bool // all of dir is uploaded as it is
 	Action *reapi.Action
+	// Git leaves out what git ignores, and makes the inputs the same for every clone of a commit.
+	Git bool
 	// Added are files from elsewhere that the build sees in the directory.
 	Added []Added
 	// Products are paths where builds leave results. Of what is there, only files that git tracks are uploaded, so
@@ -43,30 +45,19 @@ type Added struct {
 	Digest cas.Digest
 }
 
-// Upload uploads the directory to the farm's store and makes it the action's input.
+// Upload uploads the directory to the farm's store and makes it the action's input. With a source the
+// input is the whole checkout, and a subdirectory becomes the action's working directory.
 func (o *Inputs) Upload(ctx context.Context, store cas.Uploader, strangers bool) (totals tree.Totals, err error) {
+	if o.Action.Source != "" {
+		o = o.fromTop(ctx)
+	}
 	progress := &Transfer{To: &o.Observer, Verb: Uploading, Dir: o.Dir}
 	defer func() { progress.End(err == nil) }()
-	s := &selection{dir: o.Dir, outputs: o.outputsHere(), products: o.Products}
-	var entries []tree.Entry
-	var added []string
+	pick := o.directory
 	if o.Action.Source != "" {
-		entries, s, err = o.checkout(ctx, progress.Show)
-	} else {
-		options := tree.Options{}
-		if !o.Whole {
-			options = s.options()
-		}
-		options.Progress = progress.Show
-		entries, err = scanDir(ctx, o.Dir, options)
-		if err == nil && !o.Whole {
-			entries, added = o.addOutputDirs(o.lay(s, entries))
-		}
-		if err == nil {
-			entries, err = o.add(s, entries)
-		}
-		o.Action.Anew = slices.ContainsFunc(entries, func(e tree.Entry) bool { return s.isOutput(e.Path) })
+		pick = o.checkout
 	}
+	entries, s, err := pick(ctx, progress.Show)
 	if errors.Is(err, fs.ErrPermission) {
 		err = refusal.Because(fmt.Errorf("%w. Nothing was submitted. To leave it out, name it in %s", err, IgnoreName))
 	}
@@ -77,13 +68,47 @@ func (o *Inputs) Upload(ctx context.Context, store cas.Uploader, strangers bool)
 	if entries, err = s.withoutGitCredentials(entries, o.Whole || s.commit); err != nil {
 		return tree.Totals{}, err
 	}
+	if s.byGit && !s.commit {
+		entries, err = s.likeEveryClone(ctx, entries, o.Action.InputEpoch())
+	}
+	if err == nil {
+		err = o.setCommitVariables(ctx, s.checkout)
+	}
+	if err != nil {
+		return tree.Totals{}, refusal.Because(fmt.Errorf("%w. Nothing was submitted", err))
+	}
 	o.Moved("", "", tree.Progress{})
 	s.tell(o.Tell, strangers)
-	if len(added) > 0 {
-		o.Tell("added to the inputs, because an --output is in it: %s", words.Paths(added))
-	}
+	s.tellOfGit(o.Tell, entries)
 	o.Action.InputRoot, totals, err = tree.UploadScanned(ctx, store, o.Dir, entries, tree.Options{Progress: progress.Show, Instead: s.instead})
 	return totals, err
+}
+
+// directory selects the inputs of an action without a source.
+func (o *Inputs) directory(ctx context.Context, progress func(tree.Progress)) ([]tree.Entry, *selection, error) {
+	c, err := o.openCheckout(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	s := &selection{dir: o.Dir, outputs: o.outputsHere(), products: o.Products, checkout: c, byGit: o.Git && c != nil}
+	if s.byGit {
+		s.products = slices.AppendSeq(slices.Clone(s.products), maps.Keys(s.outputs))
+	}
+	options := tree.Options{}
+	if !o.Whole {
+		options = s.options()
+	}
+	options.Progress = progress
+	entries, err := s.scanDir(ctx, options)
+	if err != nil {
+		return nil, nil, err
+	}
+	if !o.Whole {
+		entries, s.added = o.addOutputDirs(o.lay(s, entries))
+	}
+	entries, err = o.add(s, entries)
+	o.Action.Anew = slices.ContainsFunc(entries, func(e tree.Entry) bool { return s.isOutput(e.Path) })
+	return entries, s, err
 }
 
 // add puts files from elsewhere into the list of entries.

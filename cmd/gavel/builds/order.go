@@ -11,7 +11,9 @@ import (
 	reapi "gavel/api/action"
 	"gavel/api/client"
 	"gavel/api/client/deps"
+	"gavel/api/client/upload"
 	"gavel/cmd/gavel/cli"
+	"gavel/internal/checkout"
 	"gavel/internal/ociimage"
 	"gavel/raftfsm/build"
 	"gavel/sandbox"
@@ -77,6 +79,9 @@ func (f *SubmitFlags) Order(dir string, command []string) (*client.Order, error)
 			return nil, err
 		}
 		o.Fetch = append(o.Fetch, file)
+	}
+	if o.Git = f.git; f.git && !checkout.InWorkTree(dir) {
+		return nil, cli.Usage("--git: %s is in no git repository: leave --git out, and name what should stay here in %s", dir, upload.IgnoreName)
 	}
 	o.Cached, o.Validators, o.Pool = f.cache, f.validators, f.pool
 	o.MaxPrice, o.Budget, o.ValueAtRisk, o.Priority = f.maxPrice.Asked(), f.budget.Asked(), f.valueAtRisk.Asked(), f.priority.Asked()

@@ -53,6 +53,7 @@ type SubmitFlags struct {
 	memory       string
 	cpus         string
 	source       string
+	git          bool
 	withhold     bool
 
 	Given func(flag string) bool
@@ -96,6 +97,11 @@ These files in DIR are not uploaded:
     the system, as .venv/bin/python does, a copy of that file is uploaded
 If other files look secret and strangers will build, gavel warns you, but it
 uploads them.
+
+Files that git ignores are uploaded too, and gavel names them. With --git they
+stay here, and so do untracked outputs. Every clone of a commit then gives the
+same inputs, and SOURCE_DATE_EPOCH is the commit's time. The build gets a small
+.git for git describe and git status, also from a worktree or a subdirectory.
 
 The packages that a project depends on come from its lock file: go.sum,
 package-lock.json, Cargo.lock or requirements.txt. This machine downloads them
@@ -149,11 +155,12 @@ output. The report, the transcript and the log then say whether the farm's
 result has it. A build with another result is verified and paid all the same.
 
 With --source the attestations name the commit that was built. gavel verify
---source CLONE can then prove that the inputs are this commit. DIR must be the
-top of a clean checkout, without any other file, even ignored ones. .git is not
-uploaded, and .gavelignore has no effect; farms and keys are left out if the
-commit does not have them. If git writes CRLF for LF (eol=crlf), the commit's
-own text is built.
+--source CLONE can then prove that the inputs are this commit. DIR must be in
+a clean checkout, with its submodules and without any other file; with --git
+ignored files may be there. The whole commit is uploaded, and COMMAND runs in
+DIR. .git is not uploaded: GAVEL_GIT_DESCRIBE has the answer of git describe.
+.gavelignore has no effect; farms and keys are left out if the commit does not
+have them. If git writes CRLF for LF (eol=crlf), the commit's own text is built.
 
 With --withhold the attestations do not show the command and its environment,
 only a salted commitment to them. The machines that build see them all the same.
@@ -224,6 +231,7 @@ func (f *SubmitFlags) command(c *cobra.Command, run func(context.Context, *cli.T
 	flags.StringArrayVar(&f.locks, "lock", nil, "a lock file in DIR, such as go.sum, whose packages the build gets, by its `PATH` relative to DIR; repeat it for more; none: no packages (default: that of COMMAND's tool)")
 	flags.StringArrayVar(&f.fetch, "fetch", nil, "`URL=sha256:HEX[=PATH]`, a file that this machine downloads and the build gets in DIR; repeat it for more")
 	flags.StringArrayVar(&f.Expect, "expect", nil, "`PATH=sha256:HEX`, the published digest of an output, or a file such as SHA256SUMS; repeat it for more")
+	flags.BoolVar(&f.git, "git", false, "upload only the files that git tracks or does not ignore, in the same form from every clone")
 	flags.StringVar(&f.source, "source", "", "DIR is a clean checkout of this commit, `git+URL@COMMIT`, with the commit's whole id")
 	flags.BoolVar(&f.withhold, "withhold", false, "do not show the command and its environment in attestations")
 	flags.BoolVar(&f.cache, "cache", false, "if you had the same build verified before, take its result and pay nothing")

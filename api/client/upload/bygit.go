@@ -1,0 +1,130 @@
+package upload
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"maps"
+	"path"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"gavel/api/client/farmdir"
+	"gavel/api/refusal"
+	"gavel/cas/tree"
+	"gavel/internal/checkout"
+	"gavel/verify/attest"
+)
+
+// lfsPointer begins a file that stands for one of Git LFS. It has at most maxPointerBytes.
+const (
+	lfsPointer      = "version https://git-lfs.github.com/spec/v1"
+	maxPointerBytes = 1024
+)
+
+func isPointer(head []byte) bool {
+	return len(head) <= maxPointerBytes && bytes.HasPrefix(head, []byte(lfsPointer)) && bytes.Contains(head, []byte("\noid sha256:"))
+}
+
+// openCheckout asks git about a directory. Without Git or a source only messages depend on the
+// answer, so then a directory that git cannot read counts as no checkout.
+func (o *Inputs) openCheckout(ctx context.Context) (*checkout.Checkout, error) {
+	if o.Whole {
+		return nil, nil
+	}
+	c, err := checkout.Open(ctx, o.Dir)
+	switch {
+	case err != nil && (o.Git || o.Action.Source != ""):
+		return nil, refusal.Because(fmt.Errorf("%w. Nothing was submitted", err))
+	case c == nil && o.Git:
+		o.Tell("git tracks nothing in %s, so no .gitignore counts; %s names files that should stay here", o.Dir, IgnoreName)
+	}
+	return c, nil
+}
+
+// leaveToGit reports whether a path stays behind because git ignores it. A line of IgnoreName can ask
+// for it. Without byGit an ignored path is only noted.
+func (s *selection) leaveToGit(p string, isDir bool, at level) bool {
+	if _, listed := s.checkout.Lookup(p); listed || s.checkout == nil || s.asked(p, at) {
+		return false
+	}
+	if _, above := s.checkout.Lookup(path.Dir(p)); (above || path.Dir(p) == ".") && path.Base(p) != gitDirectory && !s.isOutput(p) {
+		if isDir {
+			p += "/"
+		}
+		s.ignored = append(s.ignored, p)
+	}
+	return s.byGit
+}
+
+// asked reports whether a line of IgnoreName asks for a path, or for a directory above it.
+func (s *selection) asked(p string, at level) bool { return at.asked || at.ours.Asked(p) }
+
+// likeEveryClone undoes the line ends that the user's settings gave the files, and adds a small .git
+// for each repository.
+func (s *selection) likeEveryClone(ctx context.Context, entries []tree.Entry, epoch int64) ([]tree.Entry, error) {
+	sizes := map[string]int64{}
+	for i := range entries {
+		e := &entries[i]
+		if f, _ := s.checkout.Lookup(e.Path); f.CRLF && e.Type == tree.File && s.instead[e.Path].File == "" {
+			text, err := farmdir.ReadFile(filepath.Join(s.dir, e.Path), e.Digest.Size)
+			if err == nil {
+				err = s.substitute(e, bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n")))
+			}
+			if err != nil {
+				return nil, err
+			}
+		}
+		sizes[e.Path] = e.Digest.Size + int64(len(e.Target))
+	}
+	files, err := s.checkout.GitFiles(ctx, checkout.Upload{
+		Epoch: epoch,
+		Size:  func(p string) (int64, bool) { size, ok := sizes[p]; return size, ok },
+		Wants: func(p string) bool {
+			_, own := sizes[p] // a line of IgnoreName asked for the clone's
+			_, placed := sizes[path.Dir(p)]
+			at, err := s.level(path.Dir(p))
+			return !own && (placed || p == gitDirectory) && err == nil && !at.ours.Ignored(p, true)
+		},
+	})
+	if err != nil {
+		return nil, err
+	}
+	for _, p := range slices.Sorted(maps.Keys(files)) {
+		e := tree.Entry{Path: p}
+		if err := s.substitute(&e, files[p]); err != nil {
+			return nil, err
+		}
+		entries = append(entries, e)
+	}
+	slices.SortFunc(entries, func(a, b tree.Entry) int { return strings.Compare(a.Path, b.Path) })
+	return entries, nil
+}
+
+// describeVariable has the answer of git describe in a build of a commit, whose inputs cannot have a .git.
+const describeVariable = "GAVEL_GIT_DESCRIBE"
+
+// setCommitVariables tells the build of its commit, unless the user or the image has set the same variables.
+func (o *Inputs) setCommitVariables(ctx context.Context, c *checkout.Checkout) error {
+	if c == nil || c.Commit == "" {
+		return nil
+	}
+	if o.Git {
+		o.setDefault("SOURCE_DATE_EPOCH", strconv.FormatInt(c.Time, 10))
+	}
+	if o.Action.Source == "" {
+		return nil
+	}
+	described, err := c.Describe(ctx)
+	o.setDefault(describeVariable, described)
+	return err
+}
+
+func (o *Inputs) setDefault(name, value string) {
+	at, set := slices.BinarySearchFunc(o.Action.Env, name, func(v attest.EnvVar, name string) int { return strings.Compare(v.Name, name) })
+	if !set {
+		o.Action.Env = slices.Insert(slices.Clone(o.Action.Env), at, attest.EnvVar{Name: name, Value: value})
+	}
+}

@@ -1,0 +1,197 @@
+// Package checkout asks git which files belong to a directory, and writes the small .git that a
+// build gets in place of the clone's own. It changes nothing in a repository and fetches nothing.
+// Its answers depend on the commit, its tags and the user's changes, and not on how the clone was made.
+//
+// Sources: gitformat-index(5), gitrepository-layout(5), git-replace(1), and racy-git in Git's
+// technical documentation.
+package checkout
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"golang.org/x/text/unicode/norm"
+)
+
+// Checkout is a directory in a work tree, with the submodules and other repositories below it.
+// Paths are relative to the directory, with slashes.
+type Checkout struct {
+	Commit string // HEAD; empty before the first commit
+	Time   int64  // the committer's, in seconds since 1970
+	// Modeless says that the file system lacks executable bits or symbolic links.
+	Modeless bool
+	// Empty lists the submodules that are not checked out.
+	Empty []string
+
+	files        map[string]File // by key; also the directories above them
+	folds        bool            // the file system may spell a name differently from git
+	repositories []*repository
+}
+
+// File is a path that git tracks, or does not ignore.
+type File struct {
+	Tracked bool   // git tracks the file, or a file in the directory
+	ID      string // of a tracked file's blob in the index
+	// CRLF says that the user's settings, and not the project's, gave the file CRLF in place of LF.
+	CRLF bool
+}
+
+// indexed is an entry of git's index.
+type indexed struct {
+	path, id string
+	mode     uint32
+	sparse   bool // a sparse checkout leaves it out
+}
+
+const (
+	modeLink      = 0o120000
+	modeSubmodule = 0o160000
+)
+
+// FetchSubmodules is the command that checks all submodules out.
+const FetchSubmodules = "git submodule update --init --recursive"
+
+// Open reads the checkout that dir lies in. It returns nil if there is none, or if git ignores all of dir.
+func Open(ctx context.Context, dir string) (*Checkout, error) {
+	if !InWorkTree(dir) {
+		return nil, nil
+	}
+	c := &Checkout{files: map[string]File{}}
+	if err := c.add(ctx, &repository{dir: dir}); err != nil {
+		return nil, err
+	}
+	top := c.repositories[0]
+	if len(c.files) == 0 && top.prefix != "" {
+		return nil, nil
+	}
+	if c.Commit = top.commit; c.Commit == "" {
+		return c, nil
+	}
+	out, err := top.git(ctx, "", "rev-list", "--no-walk", "--timestamp", c.Commit)
+	if err != nil {
+		return nil, err
+	}
+	seconds, _, _ := strings.Cut(out, " ")
+	if c.Time, err = strconv.ParseInt(seconds, 10, 64); err != nil {
+		return nil, fmt.Errorf("reading the time of commit %s: %w", c.Commit, err)
+	}
+	return c, nil
+}
+
+// InWorkTree reports whether dir or a directory above it has a .git.
+func InWorkTree(dir string) bool {
+	dir, err := filepath.Abs(dir)
+	if err == nil {
+		dir, err = filepath.EvalSymlinks(dir)
+	}
+	for ; err == nil && !hasGit(dir); dir = filepath.Dir(dir) {
+		if dir == filepath.Dir(dir) {
+			return false
+		}
+	}
+	return err == nil
+}
+
+func hasGit(dir string) bool {
+	_, err := os.Lstat(filepath.Join(dir, ".git"))
+	return err == nil
+}
+
+// Lookup returns a file or directory that git tracks or does not ignore. A nil Checkout has none.
+func (c *Checkout) Lookup(p string) (f File, ok bool) {
+	if c != nil {
+		f, ok = c.files[c.key(p)]
+	}
+	return f, ok
+}
+
+func (c *Checkout) key(p string) string {
+	if c.folds {
+		return strings.ToLower(norm.NFC.String(p))
+	}
+	return p
+}
+
+func (c *Checkout) put(p string, f File) {
+	c.files[c.key(p)] = f
+	for p = path.Dir(p); p != "."; p = path.Dir(p) {
+		if dir, known := c.Lookup(p); known && (dir.Tracked || !f.Tracked) {
+			return
+		}
+		c.files[c.key(p)] = File{Tracked: f.Tracked}
+	}
+}
+
+// add lists the files of a repository, and of those below it.
+func (c *Checkout) add(ctx context.Context, r *repository) error {
+	if err := r.open(ctx); err != nil {
+		return err
+	}
+	if c.repositories = append(c.repositories, r); r.at == "" {
+		c.folds = r.setting("core.ignorecase", false) || r.setting("core.precomposeunicode", false)
+	}
+	c.Modeless = c.Modeless || !r.setting("core.filemode", true) || !r.setting("core.symlinks", true)
+	crlf, err := r.converted(ctx)
+	if err != nil {
+		return err
+	}
+	others, err := r.list(ctx, "ls-files", "-z", "--others", "--exclude-standard")
+	if err != nil {
+		return err
+	}
+	var below []string
+	for _, e := range r.index {
+		c.put(r.at+e.path, File{Tracked: true, ID: e.id, CRLF: crlf[e.path]})
+		if e.mode == modeSubmodule && !e.sparse {
+			below = append(below, e.path)
+		}
+	}
+	for _, p := range others {
+		p, nested := strings.CutSuffix(p, "/") // git does not look into another repository
+		if c.put(r.at+p, File{}); nested {
+			below = append(below, p)
+		}
+	}
+	for _, p := range below {
+		dir := filepath.Join(r.dir, filepath.FromSlash(p))
+		if info, err := os.Lstat(dir); err == nil && info.IsDir() && hasGit(dir) {
+			if err := c.add(ctx, &repository{dir: dir, at: r.at + p + "/"}); err != nil {
+				return err
+			}
+		} else if err := c.addPlain(dir, r.at+p); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// addPlain lists a submodule that has no repository. It is empty, unless somebody copied its files there.
+func (c *Checkout) addPlain(dir, at string) error {
+	before := len(c.files)
+	err := filepath.WalkDir(dir, func(local string, _ os.DirEntry, err error) error {
+		if err == nil && local != dir {
+			c.put(at+filepath.ToSlash(strings.TrimPrefix(local, dir)), File{})
+		}
+		return err
+	})
+	if len(c.files) == before {
+		c.Empty = append(c.Empty, at)
+	}
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	return err
+}
+
+// Describe returns what git describe --tags --always says of HEAD. The length of the id is that of
+// a small repository, because git's own choice depends on how many objects a clone has.
+func (c *Checkout) Describe(ctx context.Context) (string, error) {
+	out, err := c.repositories[0].git(ctx, "", "describe", "--tags", "--always", "--abbrev=7", c.Commit)
+	return strings.TrimSpace(out), err
+}

@@ -1,0 +1,164 @@
+package checkout
+
+import (
+	"bytes"
+	"compress/zlib"
+	"context"
+	"crypto/sha1"
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/hex"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+)
+
+// Upload says what a build gets of a Checkout.
+type Upload struct {
+	// Size returns the size of a file or of a link's target, and whether the build gets the path.
+	Size func(p string) (int64, bool)
+	// Epoch is the time of all files in the build, in seconds since 1970.
+	Epoch int64
+	// Wants reports whether the build gets a small .git at this path.
+	Wants func(p string) bool
+}
+
+// config makes git compare files by size and time alone, which are the same on every worker. To find
+// renamed files git would need their old content.
+const config = `[core]
+	repositoryformatversion = %d
+	checkstat = minimal
+	trustctime = false
+[diff]
+	renames = false
+%s`
+
+// GitFiles returns the files of a small .git for each repository, by path. It has HEAD with its
+// trees, the index, and the commits and tags that git describe needs. It has no file's content, no
+// branch, no remote, and no setting of the user.
+func (c *Checkout) GitFiles(ctx context.Context, u Upload) (map[string][]byte, error) {
+	files := map[string][]byte{}
+	for _, r := range c.repositories {
+		if r.commit == "" || !u.Wants(r.at+".git") {
+			continue
+		}
+		d := &gitDir{repository: r, files: files, refs: map[string]string{}}
+		if err := d.write(ctx, u); err != nil {
+			return nil, err
+		}
+	}
+	return files, nil
+}
+
+// gitDir is one .git while it is written.
+type gitDir struct {
+	*repository
+	files  map[string][]byte
+	refs   map[string]string // ids by name
+	packer *zlib.Writer      // used for all objects, because a new one takes a megabyte
+}
+
+func (d *gitDir) put(name string, content []byte) { d.files[d.at+".git/"+name] = content }
+
+func (d *gitDir) write(ctx context.Context, u Upload) error {
+	for _, step := range []func(context.Context) error{d.history, d.trees} {
+		if err := step(ctx); err != nil {
+			return err
+		}
+	}
+	d.putRefs()
+	d.put("HEAD", []byte(d.commit+"\n"))
+	d.put("refs/.keep", nil) // git wants the directory
+	if len(d.commit) == 2*sha1.Size {
+		d.put("config", fmt.Appendf(nil, config, 0, ""))
+	} else {
+		d.put("config", fmt.Appendf(nil, config, 1, "[extensions]\n\tobjectformat = sha256\n"))
+	}
+	return d.putIndex(ctx, u)
+}
+
+// sum hashes as the repository does.
+func (d *gitDir) sum(content []byte) []byte {
+	if len(d.commit) == 2*sha1.Size {
+		sum := sha1.Sum(content)
+		return sum[:]
+	}
+	sum := sha256.Sum256(content)
+	return sum[:]
+}
+
+// putObject writes a loose object and returns its id.
+func (d *gitDir) putObject(o object) string {
+	raw := append(fmt.Appendf(nil, "%s %d\x00", o.kind, len(o.content)), o.content...)
+	var packed bytes.Buffer
+	if d.packer == nil {
+		d.packer, _ = zlib.NewWriterLevel(nil, zlib.NoCompression) // the level is valid
+	}
+	d.packer.Reset(&packed)
+	_, _ = d.packer.Write(raw) // a buffer never fails
+	_ = d.packer.Close()
+	id := hex.EncodeToString(d.sum(raw))
+	d.put("objects/"+id[:2]+"/"+id[2:], packed.Bytes())
+	return id
+}
+
+// copy writes objects of the repository.
+func (d *gitDir) copy(ctx context.Context, ids []string) error {
+	objects, err := d.read(ctx, ids)
+	for _, o := range objects {
+		d.putObject(o)
+	}
+	return err
+}
+
+// Flags of an entry of the index.
+const (
+	assumeUnchanged = 0x8000
+	maxNameLength   = 0xfff
+)
+
+// putIndex writes an index of version 2. Its entries are as old as the index itself, so git compares
+// the content of each file with its id. Files that the user keeps back, and those of Git LFS, count as unchanged.
+func (d *gitDir) putIndex(ctx context.Context, u Upload) error {
+	filtered, err := d.list(ctx, "ls-files", "-z", "--", ":(attr:filter=lfs)")
+	if err != nil {
+		return err
+	}
+	lfs := map[string]bool{}
+	for _, p := range filtered {
+		lfs[p] = true
+	}
+	var links []string // git compares a link with its blob, and not with the id
+	be := binary.BigEndian
+	out := be.AppendUint32(be.AppendUint32([]byte("DIRC"), 2), uint32(len(d.index)))
+	for _, e := range d.index {
+		id, err := hex.DecodeString(e.id)
+		if err != nil {
+			return fmt.Errorf("git lists %q with the id %q", e.path, e.id)
+		}
+		size, uploaded := u.Size(d.at + e.path)
+		flags := uint16(min(len(e.path), maxNameLength))
+		if !uploaded && (e.sparse || d.has(e.path)) || uploaded && lfs[e.path] {
+			flags |= assumeUnchanged
+		}
+		if uploaded && e.mode == modeLink {
+			links = append(links, e.id)
+		}
+		start := len(out)
+		// Change time and modification time with their nanoseconds, device, inode, mode, user, group, size.
+		for _, field := range []uint32{0, 0, uint32(u.Epoch), 0, 0, 0, e.mode, 0, 0, uint32(size)} {
+			out = be.AppendUint32(out, field)
+		}
+		out = append(be.AppendUint16(append(out, id...), flags), e.path...)
+		out = append(out, strings.Repeat("\x00", 8-(len(out)-start)%8)...)
+	}
+	d.put("index", append(out, d.sum(out)...))
+	return d.copy(ctx, links)
+}
+
+// has reports whether the work tree has a path.
+func (r *repository) has(p string) bool {
+	_, err := os.Lstat(filepath.Join(r.dir, filepath.FromSlash(p)))
+	return err == nil
+}

@@ -1,0 +1,158 @@
+package checkout
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// object is a commit, a tag, a tree or a blob.
+type object struct{ id, kind, content string }
+
+// read returns objects by their names.
+func (r *repository) read(ctx context.Context, names []string) ([]object, error) {
+	if len(names) == 0 {
+		return nil, nil
+	}
+	out, err := r.git(ctx, strings.Join(names, "\n")+"\n", "cat-file", "--batch")
+	var all []object
+	for out != "" {
+		header, rest, _ := strings.Cut(out, "\n")
+		fields := append(strings.Fields(header), "", "", "") // id, type, size
+		size, err := strconv.Atoi(fields[2])
+		if err != nil || size < 0 || size >= len(rest) {
+			return nil, fmt.Errorf("the clone %s lacks an object of its commit: git answers %q", r.dir, header)
+		}
+		all, out = append(all, object{fields[0], fields[1], rest[:size]}), rest[size+1:]
+	}
+	return all, err
+}
+
+// described returns the commits that the usual forms of git describe count: those from HEAD back to
+// the nearest tag, the nearest annotated one, the nearest version, and the nearest one that is
+// named after the subdirectory.
+func (d *gitDir) described(ctx context.Context) (map[string]bool, error) {
+	forms := [][]string{{"--tags"}, {}, {"--tags", "--match=v[0-9]*"}}
+	if d.prefix != "" {
+		forms = append(forms, []string{"--tags", "--match=" + d.prefix + "*", "--match=" + path.Base(d.prefix) + "*"})
+	}
+	commits, seen := map[string]bool{d.commit: true}, map[string]bool{d.commit: true}
+	for _, form := range forms {
+		out, err := d.git(ctx, "", slices.Concat([]string{"describe", "--always", "--abbrev=0"}, form, []string{d.commit})...)
+		if err != nil {
+			return nil, err
+		}
+		tag := strings.TrimSpace(out) // HEAD's id if there is no such tag
+		if seen[tag] {
+			continue
+		}
+		seen[tag] = true
+		tagged := "refs/tags/" + tag + "^{commit}"
+		for _, which := range [][]string{{"--no-walk", tagged}, {d.commit, "^" + tagged}} {
+			// A tag that was renamed is described by its first name, which is no reference.
+			if out, err = d.git(ctx, "", slices.Concat([]string{"rev-list", "--ignore-missing"}, which, []string{"--"})...); err != nil {
+				return nil, err
+			}
+			for id := range strings.FieldsSeq(out) {
+				commits[id] = true
+			}
+		}
+	}
+	return commits, nil
+}
+
+// history writes the described commits and their tags. Where the history is cut, a commit is marked as
+// shallow. A merge that keeps only some parents gets a replacement, because a shallow commit has none.
+func (d *gitDir) history(ctx context.Context) error {
+	commits, err := d.described(ctx)
+	if err != nil {
+		return err
+	}
+	names := slices.Sorted(maps.Keys(commits))
+	tags, err := d.git(ctx, "", "for-each-ref", "--format=%(refname) %(objectname) %(type) %(object)", "refs/tags")
+	if err != nil {
+		return err
+	}
+	for line := range strings.Lines(tags) {
+		switch f := strings.Fields(line); {
+		case len(f) == 2 && commits[f[1]]:
+			d.refs[f[0]] = f[1]
+		case len(f) == 4 && commits[f[3]]: // annotated
+			d.refs[f[0]], names = f[1], append(names, f[1])
+		}
+	}
+	objects, err := d.read(ctx, names)
+	var shallow []byte
+	for _, o := range objects {
+		if d.putObject(o); o.kind != "commit" {
+			continue
+		}
+		switch cut, kept := withParents(o.content, commits); {
+		case cut == o.content:
+		case kept == 0:
+			shallow = append(shallow, o.id+"\n"...)
+		default:
+			d.refs["refs/replace/"+o.id] = d.putObject(object{kind: o.kind, content: cut})
+		}
+	}
+	if len(shallow) > 0 {
+		d.put("shallow", shallow)
+	}
+	return err
+}
+
+// withParents returns a commit with only those of its parents that are in a set, and their number.
+func withParents(commit string, set map[string]bool) (cut string, kept int) {
+	tree, rest, _ := strings.Cut(commit, "\n")
+	cut = tree + "\n"
+	for strings.HasPrefix(rest, "parent ") {
+		var line string
+		if line, rest, _ = strings.Cut(rest, "\n"); set[strings.TrimPrefix(line, "parent ")] {
+			cut, kept = cut+line+"\n", kept+1
+		}
+	}
+	return cut + rest, kept
+}
+
+// trees writes the trees of HEAD. The tree of a subdirectory replaces the commit's, so that the build's
+// files are the whole work tree.
+func (d *gitDir) trees(ctx context.Context) error {
+	out, err := d.git(ctx, d.commit+"^{tree}\n"+d.commit+":"+d.prefix+"\n", "cat-file", "--batch-check=%(objectname) %(objecttype)")
+	if err != nil {
+		return err
+	}
+	first, second, _ := strings.Cut(strings.TrimSpace(out), "\n")
+	root := strings.TrimSuffix(first, " tree")
+	own, committed := strings.CutSuffix(second, " tree")
+	if !committed {
+		d.refs["refs/replace/"+root] = d.putObject(object{kind: "tree"})
+		return nil
+	}
+	if own != root {
+		d.refs["refs/replace/"+root] = own
+	}
+	below, err := d.list(ctx, "ls-tree", "-z", "-r", "-d", "--full-tree", own)
+	if err != nil {
+		return err
+	}
+	names := []string{own}
+	for _, line := range below {
+		if f := strings.Fields(line); len(f) > 2 && f[1] == "tree" {
+			names = append(names, f[2])
+		}
+	}
+	return d.copy(ctx, names)
+}
+
+// putRefs writes all references into one file, whose name does not depend on theirs.
+func (d *gitDir) putRefs() {
+	var packed []byte
+	for _, name := range slices.Sorted(maps.Keys(d.refs)) {
+		packed = fmt.Appendf(packed, "%s %s\n", d.refs[name], name)
+	}
+	d.put("packed-refs", packed)
+}
