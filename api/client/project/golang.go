@@ -61,6 +61,7 @@ func lookGo(t *tree, file string) *Project {
 		p.Env = append(p.Env, "GOTOOLCHAIN=local")
 	}
 	g.command(p)
+	p.Test = g.test()
 	return p
 }
 

@@ -34,7 +34,7 @@ var (
 func lookMake(t *tree, file string) *Project {
 	m := &makefile{tree: t, vars: map[string]string{"CURDIR": ".", "RM": "rm -f"}, rules: map[string]*rule{}}
 	m.parse(t.text(file))
-	p := &Project{Command: []string{"make"}, Tools: append(tools("make"), m.tools()...)}
+	p := &Project{Command: []string{"make"}, Tools: append(tools("make"), m.tools()...), Test: m.test()}
 	goal := m.expand(m.vars[".DEFAULT_GOAL"])
 	if goal == "" {
 		goal = m.first

@@ -47,6 +47,8 @@ type cmakeLists struct {
 	libraries []string
 	wanted    []string // by find_package
 	installs  bool
+	absolute  bool // something is installed outside the prefix
+	tested    bool
 	read      int
 	onlyC     bool
 }
@@ -66,9 +68,17 @@ func lookCMake(t *tree, file string) *Project {
 	if !c.onlyC {
 		p.Tools = append(p.Tools, tool("c++", ""))
 	}
+	if c.tested {
+		p.Test = shellTest(steps, "ctest --test-dir "+out+" --output-on-failure --output-junit junit.xml", out+"/junit.xml")
+	}
 	if c.installs {
-		to := t.installDir()
-		steps = append(steps, fmt.Sprintf(`cmake --install %s --prefix "$PWD/%s"`, out, to))
+		to, install := t.installDir(), "cmake --install "+out
+		if c.absolute {
+			install = fmt.Sprintf(`DESTDIR="$PWD/%s" %s`, to, install)
+		} else { // projects work out their directories when they are configured
+			steps[0] += fmt.Sprintf(` -DCMAKE_INSTALL_PREFIX="$PWD/%s"`, to)
+		}
+		steps = append(steps, install)
 		p.Outputs = []string{to}
 	} else {
 		if len(c.targets) == 0 {
@@ -118,7 +128,7 @@ func (c *cmakeLists) command(dir, name string, args []string) {
 		c.vars["PROJECT_NAME"], c.vars["CMAKE_PROJECT_NAME"] = args[0], args[0]
 		c.onlyC = slices.Contains(args, "C") && !slices.Contains(args, "CXX")
 	case "set":
-		if len(args) == 2 && len(c.vars) < maxEntries {
+		if (len(args) == 2 || len(args) > 2 && args[2] == "CACHE") && len(c.vars) < maxEntries {
 			c.vars[args[0]] = args[1]
 		}
 	case "add_subdirectory":
@@ -127,6 +137,11 @@ func (c *cmakeLists) command(dir, name string, args []string) {
 		}
 	case "install":
 		c.installs = true
+		if at := slices.Index(args, "DESTINATION"); at >= 0 && at+1 < len(args) && path.IsAbs(args[at+1]) {
+			c.absolute = true
+		}
+	case "add_test", "gtest_discover_tests", "catch_discover_tests":
+		c.tested = true
 	case "find_package":
 		if slices.Contains(args, "REQUIRED") && args[0] != "Threads" {
 			c.wanted = append(c.wanted, args[0])
@@ -165,6 +180,7 @@ func (c *cmakeLists) target(list []string, dir, variable, name string) []string 
 var (
 	mesonTarget  = regexp.MustCompile(`\b(executable|library|shared_library|static_library|both_libraries)\s*\(\s*'([^']+)'`)
 	mesonInstall = regexp.MustCompile(`\binstall\s*:\s*true|\binstall_[a-z]+\s*\(`)
+	mesonTest    = regexp.MustCompile(`(?m)^\s*test\s*\(`)
 	mesonSubdir  = regexp.MustCompile(`\bsubdir\s*\(\s*'([^']+)'`)
 	mesonWants   = regexp.MustCompile(`\bdependency\s*\(\s*'([^']+)'`)
 	mesonProject = regexp.MustCompile(`\bproject\s*\(([^)]*)`)
@@ -172,7 +188,7 @@ var (
 
 func lookMeson(t *tree, file string) *Project {
 	var programs, wanted []string
-	installs := false
+	var installs, tested bool
 	seen := 0
 	var read func(dir string)
 	read = func(dir string) {
@@ -181,6 +197,7 @@ func lookMeson(t *tree, file string) *Project {
 		}
 		text := cmakeComment.ReplaceAllString(t.text(path.Join(dir, "meson.build")), "") // comments are the same
 		installs = installs || mesonInstall.MatchString(text)
+		tested = tested || mesonTest.MatchString(text)
 		for _, m := range mesonTarget.FindAllStringSubmatch(text, -1) {
 			if at := path.Join(dir, m[2]); m[1] == "executable" && plain(at) {
 				programs = append(programs, at)
@@ -199,6 +216,9 @@ func lookMeson(t *tree, file string) *Project {
 	out := t.freeDir("build", "meson-build")
 	steps := []string{"meson setup --buildtype=release " + out, "meson compile -C " + out}
 	p := &Project{Tools: append(tools("meson"), mesonCompilers(t.text(file))...)}
+	if tested {
+		p.Test = shellTest(steps[:1], "meson test --print-errorlogs -C "+out, out+"/meson-logs/testlog.junit.xml")
+	}
 	if installs {
 		to := t.installDir()
 		steps = append(steps, fmt.Sprintf(`meson install -C %s --destdir "$PWD/%s"`, out, to))
@@ -233,7 +253,11 @@ func lookConfigure(t *tree, file string) *Project {
 		steps = []string{"autoreconf --force --install"}
 		p.Tools = append(p.Tools, tool("autoreconf", ""))
 	}
-	steps = append(steps, "./configure", `make -j "$(nproc)"`, fmt.Sprintf(`make install DESTDIR="$PWD/%s"`, to))
+	steps = append(steps, "./configure", `make -j "$(nproc)"`)
+	if t.hasAutomakeTests() {
+		p.Test = shellTest(steps, "make check VERBOSE=1")
+	}
+	steps = append(steps, fmt.Sprintf(`make install DESTDIR="$PWD/%s"`, to))
 	p.Command = []string{"sh", "-c", strings.Join(steps, " && ")}
 	return p
 }

@@ -13,15 +13,16 @@ import (
 
 // Project is how a directory is built.
 type Project struct {
-	Kind    string   `json:"kind"`    // such as Go
-	File    string   `json:"file"`    // that shows it, such as go.mod
-	Command []string `json:"command"` // runs at the top of the directory
-	Outputs []string `json:"outputs"` // what Command writes, relative to the directory
-	Env     []string `json:"env"`     // variables that Command needs, each NAME=VALUE
-	Locks   []string `json:"locks"`   // files that name the dependencies, relative to the directory
-	Tools   []Tool   `json:"tools"`   // programs that Command runs
-	Notes   []string `json:"notes"`   // what people should know before they submit it
-	Others  []string `json:"others"`  // files for other ways to build the directory
+	Kind    string   `json:"kind"`           // such as Go
+	File    string   `json:"file"`           // that shows it, such as go.mod
+	Command []string `json:"command"`        // runs at the top of the directory
+	Outputs []string `json:"outputs"`        // what Command writes, relative to the directory
+	Env     []string `json:"env"`            // variables that Command needs, each NAME=VALUE
+	Locks   []string `json:"locks"`          // files that name the dependencies, relative to the directory
+	Tools   []Tool   `json:"tools"`          // programs that Command runs
+	Notes   []string `json:"notes"`          // what people should know before they submit it
+	Others  []string `json:"others"`         // files for other ways to build the directory
+	Test    *Test    `json:"test,omitempty"` // nil if the files show no tests
 
 	// weak says that the files name tools, such as for formatting, but not what is built.
 	weak bool
@@ -109,6 +110,10 @@ func look(files fs.FS, outputs []string) (*Project, error) {
 		best, from = p, file
 	}
 	if best == nil {
+		if file := (&tree{files: files}).first("Dockerfile", "Containerfile"); file != "" {
+			return nil, fmt.Errorf("only %s says how this is built, and gavel does not run such a file, because builds have no network and no container engine. "+
+				"Add an image with its tools (gavel image add), and give its build steps as the command: gavel submit --image NAME --output PATH DIR -- COMMAND", file)
+		}
 		return nil, fmt.Errorf("nothing here says how it is built: there is none of the files %s. Name the command yourself: gavel submit --output PATH DIR -- COMMAND", strings.Join(wanted, ", "))
 	}
 	return best.complete(from, others, outputs)

@@ -61,6 +61,9 @@ func says(dir string) string {
 		fmt.Fprintf(&out, "; not used: %s", strings.Join(p.Others, ", "))
 	}
 	fmt.Fprintln(&out)
+	if p.Test != nil {
+		fmt.Fprintln(&out, "test:", project.Line(p.Test.Command), p.Test.Reports)
+	}
 	for _, note := range p.Notes {
 		fmt.Fprintln(&out, "note:", note)
 	}
