@@ -5,6 +5,10 @@ import (
 	"context"
 	"strings"
 	"time"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cas/client"
+	"gavel/internal/whyfailed"
 )
 
 const (
@@ -15,9 +19,20 @@ const (
 	logPatience = 5 * time.Second
 )
 
+// explainLog adds the end of a failed build's log to its report, and returns the cause that the log shows.
+func (r *Report) explainLog(ctx context.Context, f *Farm, store *client.Client, b *gavelv1.Build) (cause string) {
+	end := f.logEnd(ctx, [32]byte(b.Id))
+	r.LogEnd = readable(end.Lines(ShownLogLines))
+	return whyfailed.Explain(end.buf.String(), func() []string {
+		ctx, cancel := context.WithTimeout(ctx, logPatience)
+		defer cancel()
+		return whyfailed.EmptySubmodules(ctx, store, storedAction(ctx, store, b).InputRoot)
+	})
+}
+
 // logEnd returns the last lines of a build's log. If the log cannot be read in time, it
 // returns none, because the report should not wait for it.
-func (f *Farm) logEnd(ctx context.Context, id [32]byte) []string {
+func (f *Farm) logEnd(ctx context.Context, id [32]byte) *Tail {
 	ctx, cancel := context.WithTimeout(ctx, logPatience)
 	defer cancel()
 	end := &Tail{}
@@ -30,7 +45,7 @@ func (f *Farm) logEnd(ctx context.Context, id [32]byte) []string {
 		}
 		_, _ = end.Write(part.Text) // never fails
 	}
-	return readable(end.Lines(ShownLogLines))
+	return end
 }
 
 // readable returns lines as a terminal would show them, without empty ones.

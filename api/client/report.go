@@ -277,10 +277,9 @@ func Gather(ctx context.Context, f *Farm, b *gavelv1.Build, wait time.Duration) 
 			return nil, f.hidden(b, err)
 		}
 	}
-	if r.Failed() {
-		r.LogEnd = f.logEnd(ctx, [32]byte(b.Id))
+	if r.Tell(b); r.Failed() {
+		r.Reason = sentences(r.Reason, r.explainLog(ctx, f, store, b))
 	}
-	r.Tell(b)
 	patience, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	if text := explain(patience, store, b); text != "" && !r.Stopped() {
