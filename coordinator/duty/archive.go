@@ -3,7 +3,6 @@ package duty
 import (
 	"bytes"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 
@@ -16,17 +15,26 @@ import (
 )
 
 var (
-	bucketBuilds = []byte("builds") // build id → canonical record
+	bucketBlocks = []byte("blocks") // number, 8 bytes big-endian → block, in zstd. Its sequence is the last number
+	bucketPlaces = []byte("places") // build id → number of its block
+	bucketBuilds = []byte("builds") // build id → canonical record, as formats before 10 wrote it; places comes first
 	bucketOrder  = []byte("order")  // sequence of submission, 8 bytes big-endian → build id
 )
 
 // Archive is this node's own file of settled builds, which it keeps after they have left
 // the farm state. A node that was away while thousands of builds settled lacks some of
 // them; its peers have them.
-type Archive struct{ db *bbolt.DB }
+type Archive struct {
+	db     *bbolt.DB
+	blocks blocks
+}
 
 // OpenArchive opens the file at path and creates it if necessary.
 func OpenArchive(path string) (*Archive, error) {
+	blocks, err := newBlocks()
+	if err != nil {
+		return nil, fmt.Errorf("opening the archive %s: %w", path, err)
+	}
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{Timeout: lockTimeout})
 	if errors.Is(err, bolterrors.ErrTimeout) {
 		return nil, fmt.Errorf("opening the archive %s: another process holds it; stop that node first", path)
@@ -35,7 +43,7 @@ func OpenArchive(path string) (*Archive, error) {
 		return nil, fmt.Errorf("opening the archive %s: %w", path, err)
 	}
 	err = db.Update(func(tx *bbolt.Tx) error {
-		for _, name := range [][]byte{bucketBuilds, bucketOrder} {
+		for _, name := range [][]byte{bucketBlocks, bucketPlaces, bucketBuilds, bucketOrder} {
 			if _, err := tx.CreateBucketIfNotExists(name); err != nil {
 				return err
 			}
@@ -45,7 +53,7 @@ func OpenArchive(path string) (*Archive, error) {
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("preparing the archive %s: %w", path, err), db.Close())
 	}
-	return &Archive{db}, nil
+	return &Archive{db, blocks}, nil
 }
 
 // Close closes the file.
@@ -55,21 +63,22 @@ func (a *Archive) Close() error { return a.db.Close() }
 // version.
 func (a *Archive) Put(builds []*build.Build) error {
 	err := a.db.Update(func(tx *bbolt.Tx) error {
+		var newer []*build.Build
+		versions, order := map[ID]uint64{}, tx.Bucket(bucketOrder)
+		order.FillPercent = 0.9 // builds settle nearly in their order
 		for _, b := range builds {
 			if b.State != build.Settled {
 				return fmt.Errorf("build %s is %v, only settled builds are archived", short(b.ID), b.State)
 			}
-			if old, err := get(tx, b.ID); err == nil && old.Version >= b.Version {
+			if old, err := a.get(tx, b.ID); err == nil && old.Version >= b.Version || versions[b.ID] > b.Version {
 				continue
 			}
-			if err := tx.Bucket(bucketBuilds).Put(b.ID[:], wire.Encode(b)); err != nil {
-				return err
-			}
-			if err := tx.Bucket(bucketOrder).Put(binary.BigEndian.AppendUint64(nil, b.Sequence), b.ID[:]); err != nil {
+			newer, versions[b.ID] = append(newer, b), b.Version
+			if err := order.Put(key(b.Sequence), b.ID[:]); err != nil {
 				return err
 			}
 		}
-		return nil
+		return a.blocks.write(tx, newer)
 	})
 	if err != nil {
 		return fmt.Errorf("archiving %d builds: %w", len(builds), err)
@@ -83,19 +92,22 @@ var ErrNotArchived = errors.New("build is not in this node's archive")
 // Get returns an archived build, or an error that wraps ErrNotArchived.
 func (a *Archive) Get(id ID) (b *build.Build, err error) {
 	err = a.db.View(func(tx *bbolt.Tx) error {
-		b, err = get(tx, id)
+		b, err = a.get(tx, id)
 		return err
 	})
 	return b, err
 }
 
-func get(tx *bbolt.Tx, id ID) (*build.Build, error) {
-	raw := tx.Bucket(bucketBuilds).Get(id[:])
-	if raw == nil {
+func (a *Archive) get(tx *bbolt.Tx, id ID) (*build.Build, error) {
+	raw, err := a.blocks.record(tx, id)
+	if raw == nil && err == nil {
 		return nil, fmt.Errorf("%w: %s", ErrNotArchived, short(id))
 	}
 	b := new(build.Build)
-	if err := wire.Decode(raw, b); err != nil {
+	if err == nil {
+		err = wire.Decode(raw, b)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("reading build %s from the archive: %w", short(id), err)
 	}
 	return b, nil
@@ -106,7 +118,7 @@ func (a *Archive) Newest(limit int) (out []*build.Build, err error) {
 	err = a.db.View(func(tx *bbolt.Tx) error {
 		c := tx.Bucket(bucketOrder).Cursor()
 		for k, v := c.Last(); k != nil && len(out) < limit; k, v = c.Prev() {
-			b, err := get(tx, ID(v))
+			b, err := a.get(tx, ID(v))
 			if err != nil {
 				return err
 			}
@@ -122,9 +134,12 @@ func (a *Archive) Newest(limit int) (out []*build.Build, err error) {
 func (a *Archive) Records(from uint64, enoughBytes int) (out [][]byte, err error) {
 	err = a.db.View(func(tx *bbolt.Tx) error {
 		c := tx.Bucket(bucketOrder).Cursor()
-		for k, id := c.Seek(binary.BigEndian.AppendUint64(nil, from)); k != nil && enoughBytes > 0; k, id = c.Next() {
-			raw := bytes.Clone(tx.Bucket(bucketBuilds).Get(id))
-			out, enoughBytes = append(out, raw), enoughBytes-len(raw)
+		for k, id := c.Seek(key(from)); k != nil && enoughBytes > 0; k, id = c.Next() {
+			raw, err := a.blocks.record(tx, ID(id))
+			if err != nil {
+				return fmt.Errorf("reading build %s from the archive: %w", short(ID(id)), err)
+			}
+			out, enoughBytes = append(out, bytes.Clone(raw)), enoughBytes-len(raw)
 		}
 		return nil
 	})

@@ -32,6 +32,13 @@ const (
 	// locked.
 	archiveBatch = 256
 
+	// archiveBlockBytes ends a block of the archive, after some 30 builds. A reader of one build unpacks its
+	// whole block. maxArchiveBlockBytes leaves room for records that grow in later versions.
+	archiveBlockBytes    = 128 << 10
+	maxArchiveBlockBytes = 1 << 30
+	// cachedArchiveBlocks is enough for a list of builds in their order.
+	cachedArchiveBlocks = 16
+
 	// maxRemembered bounds how many archived builds are remembered. It is several times
 	// what the state keeps.
 	maxRemembered = 16384
