@@ -95,6 +95,9 @@ var rooms = []room{
 	{"internal/books", []string{"internal/bank", "raftfsm", "api", "verify/keys"}, protocol},
 	{"internal/format", nil, nil},
 	{"internal/history", pureLeaves[:1], []string{"github.com/klauspost/compress"}},
+	{"internal/kv", nil, []string{"go.etcd.io/bbolt"}},
+	{"internal/smallblobs", []string{"internal/kv", "cas"}, nil},
+	{"internal/oldstore", []string{"internal", "cas"}, nil},
 	{"internal/poolsize", []string{"api/gavel", "api/words", "raftfsm/build"}, nil},
 	{"internal/retry", nil, nil},
 	{"internal/recoveries", nil, nil},
@@ -124,7 +127,7 @@ var rooms = []room{
 	{"sandbox/docker", []string{"sandbox"}, append([]string{"github.com/docker", "github.com/containerd/errdefs"}, isolation...)},
 	// Layers and archives come packed by gzip, zstd or xz.
 	{"sandbox/image", []string{"sandbox", "internal/xz", "internal/ociimage"}, append([]string{"github.com/google/go-containerregistry", "github.com/klauspost/compress"}, isolation...)},
-	{"cas", []string{"internal/symlinks"}, append([]string{
+	{"cas", []string{"internal/symlinks", "internal/kv", "internal/smallblobs", "internal/oldstore/oldjournal"}, append([]string{
 		"github.com/bazelbuild/remote-apis", "google.golang.org/genproto", "github.com/opencontainers/go-digest",
 		"github.com/klauspost/compress", "github.com/zeebo/blake3", "golang.org/x/sys",
 	}, protocol...)},
