@@ -9,39 +9,22 @@ import (
 	"testing"
 
 	"gavel/cas"
+	"gavel/internal/smallblobs"
 	"gavel/internal/testkit/part"
 )
 
-// apart is a file system that cannot be synced at once.
-type apart struct{ osFiles }
-
-func (apart) Whole(string) (whole, error) { return nil, nil }
-
-// busy is a machine that has much to write.
-type busy struct{ osFiles }
-
-func (busy) Waiting() int64 { return maxWaitingBytes + 1 }
-
-func TestWaitingIsKnown(t *testing.T) {
-	if n := waiting(); n < 0 || n > 1<<50 {
-		t.Errorf("%d bytes wait for the disk", n)
-	}
-}
-
 // PutAll stores what Put would, and refuses what Put would, however many blobs there are, of whatever
-// sizes, and on whatever file system.
+// sizes, with and without an engine.
 func TestPutAllIsPutOfEach(t *testing.T) {
 	part.Slow(t)
-	sizes := []int{0, 1, 10, 100, 700, 700, 5000, togetherBytes, togetherBytes + 1, chunkBytes + 1}
+	sizes := []int{0, 1, 10, 100, 700, 700, 5000, smallblobs.MaxBytes, smallblobs.MaxBytes + 1, chunkBytes + 1}
 	r := rand.New(rand.NewPCG(1, 2))
 	for name, open := range map[string]func() (*Store, error){
 		"durable": func() (*Store, error) { return Open(t.TempDir(), Options{}) },
 		"cache":   func() (*Store, error) { return Open(t.TempDir(), Options{Cache: true}) },
-		"apart":   func() (*Store, error) { return open(t.TempDir(), Options{}, apart{}) },
-		"journal": func() (*Store, error) { return journaled(t, t.TempDir()), nil },
-		"busy":    func() (*Store, error) { return open(t.TempDir(), Options{}, busy{}) },
+		"engine":  func() (*Store, error) { return withEngine(t, Options{}), nil },
 	} {
-		for _, n := range []int{0, 1, together - 1, together + 20, 4 * together} {
+		for _, n := range []int{0, 1, packedFrom + 20} {
 			s, err := open()
 			if err != nil {
 				t.Fatal(err)
@@ -77,7 +60,7 @@ func TestPutAllIsPutOfEach(t *testing.T) {
 					t.Errorf("%s: reading %v: %v", name, b.Digest, err)
 				}
 			}
-			if left, _ := os.ReadDir(s.staging.dir); len(left) != 1 && s.options.Journal == nil { // see TestABlobIsStoredAgain
+			if left, _ := os.ReadDir(s.staging.dir); len(left) != 1 && s.rows == nil || len(left) != 0 && s.rows != nil {
 				t.Errorf("%s: left behind: %v", name, left)
 			}
 			if stored, _ := filepath.Glob(filepath.Join(s.dir, "blobs/*/*")); len(stored) > n {

@@ -9,6 +9,8 @@ import (
 	"gavel/cas"
 )
 
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
 // checksums are the CRC-32C of large blobs whose SHA-256 this process has verified. Every worker reads the
 // same compiler, and a checksum finds a damaged file in a tenth of the time.
 type checksums struct{ *lru.Cache[cas.Digest, uint32] }

@@ -2,39 +2,71 @@ package disk
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"os"
-	"path/filepath"
+	"time"
+
+	"gavel/cas"
 )
 
 // Collect removes the blobs for which unwanted returns true, and returns their
 // number and total size. A dry run only counts them. A process that has a removed
 // blob open can still read it. A power cut may bring a removed blob back, complete.
 func (s *Store) Collect(ctx context.Context, unwanted func(hash string, info fs.FileInfo) bool, dry bool) (blobs int, bytes int64, err error) {
-	err = filepath.WalkDir(filepath.Join(s.dir, "blobs"), func(path string, e fs.DirEntry, err error) error {
-		if err != nil || e.IsDir() {
-			return errors.Join(err, ctx.Err())
+	err = s.eachOwn(ctx, func(d cas.Digest, used time.Time) error {
+		if !unwanted(d.Hash, blobInfo{d, used}) {
+			return nil
 		}
-		info, err := e.Info()
-		if errors.Is(err, fs.ErrNotExist) {
-			return nil // another process has just removed it
+		if blobs, bytes = blobs+1, bytes+d.Size; dry {
+			return nil
 		}
-		if err != nil || !unwanted(e.Name(), info) {
-			return err
-		}
-		if !dry {
-			if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-				return err
-			}
-		}
-		blobs++
-		bytes += info.Size()
-		return nil
+		return s.remove(d)
 	})
 	if err != nil {
 		err = fmt.Errorf("collecting blobs: %w", err)
 	}
 	return blobs, bytes, err
 }
+
+// eachOwn is Each without Options.Packs. It fails if the store's directory is gone.
+func (s *Store) eachOwn(ctx context.Context, visit func(d cas.Digest, used time.Time) error) error {
+	if err := s.present(); err != nil {
+		return err
+	}
+	if s.rows == nil {
+		return s.eachFile(ctx, visit)
+	}
+	return s.Each(ctx, visit)
+}
+
+// remove removes blobs, whenever they were used.
+func (s *Store) remove(ds ...cas.Digest) error {
+	var rows []cas.Digest
+	for _, d := range ds {
+		if s.isRow(d) {
+			rows = append(rows, d)
+		} else if err := ignoreAbsent(os.Remove(s.path(d))); err != nil {
+			return err
+		}
+	}
+	if len(rows) == 0 {
+		return nil
+	}
+	_, err := s.rows.Remove(rows, time.Unix(0, math.MaxInt64))
+	return err
+}
+
+// blobInfo describes a blob as a file that was modified at its last use.
+type blobInfo struct {
+	digest cas.Digest
+	used   time.Time
+}
+
+func (b blobInfo) Name() string       { return b.digest.Hash }
+func (b blobInfo) Size() int64        { return b.digest.Size }
+func (b blobInfo) Mode() fs.FileMode  { return 0o444 }
+func (b blobInfo) ModTime() time.Time { return b.used }
+func (b blobInfo) IsDir() bool        { return false }
+func (b blobInfo) Sys() any           { return nil }

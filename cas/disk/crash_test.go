@@ -7,7 +7,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"slices"
 	"sync"
 	"testing"
 
@@ -56,33 +55,11 @@ func (c *crashing) Create(path string) (f file, err error) {
 	return &crashingFile{f, c, path}, nil
 }
 
-func (c *crashing) Write(path string, content []byte) error {
-	return c.step(func() error {
-		c.dirty[path] = true
-		return c.osFiles.Write(path, content)
-	})
-}
-
-// Whole returns a file system of which only the model syncs: no power is cut here.
-func (c *crashing) Whole(string) (whole, error) { return &crashingWhole{c}, nil }
-
-func (c *crashing) Waiting() int64 { return 0 }
-
-type crashingWhole struct{ fs *crashing }
-
-func (w *crashingWhole) Close() error { return nil }
-
-func (w *crashingWhole) Sync() error {
-	return w.fs.step(func() error {
-		clear(w.fs.dirty)
-		clear(w.fs.undone)
-		return nil
-	})
+func (c *crashing) Link(from, to string) error {
+	return c.step(func() error { return c.osFiles.Link(from, to) })
 }
 
 func (c *crashing) Rename(from, to string) error { return c.move(from, to, c.osFiles.Rename) }
-
-func (c *crashing) RenameNew(from, to string) error { return c.move(from, to, c.osFiles.RenameNew) }
 
 func (c *crashing) move(from, to string, rename func(from, to string) error) error {
 	return c.step(func() error {
@@ -187,7 +164,7 @@ func TestCrashAtEveryStepOfPut(t *testing.T) {
 func crashOnce(t *testing.T, name string, n int, memory bool, at int, did bool, powerCut string) bool {
 	dir := t.TempDir()
 	c := &crashing{at: at, did: did, dirty: map[string]bool{}, undone: map[string]string{}}
-	s, err := open(dir, Options{}, c)
+	s, err := open(dir, Options{}, nil, c)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -230,75 +207,4 @@ func crashOnce(t *testing.T, name string, n int, memory bool, at int, did bool, 
 		t.Errorf("%s: the next Put: %v", name, err)
 	}
 	return putErr == nil
-}
-
-// TestCrashAtEveryStepOfPutAll is the same for many small blobs, which reach the disk together.
-func TestCrashAtEveryStepOfPutAll(t *testing.T) {
-	part.Slow(t)
-	var blobs []cas.Content
-	for i := range together {
-		b := randomBytes(uint64(i), 1+i*i)
-		blobs = append(blobs, cas.Content{Digest: cas.Of(b), Data: b})
-	}
-	type way struct {
-		did      bool
-		powerCut string
-	}
-	var ways []way
-	for _, did := range []bool{false, true} {
-		for _, powerCut := range []string{"none", "names kept", "names lost"} {
-			ways = append(ways, way{did, powerCut})
-		}
-	}
-	// Steps of one kind fail alike: a write or rename in the middle stands for the others.
-	first, last := together, 2*together+1
-	for _, w := range part.Some(t, 2, ways) {
-		for _, at := range []int{1, first / 2, first, first + 1, first + 2, first + together/2, last, last + 1, last + 2} {
-			name := fmt.Sprintf("step %d, done %v, power cut %s", at, w.did, w.powerCut)
-			steps, errs := crashAllOnce(t, name, blobs, at, w.did, w.powerCut)
-			if failed := slices.ContainsFunc(errs, func(err error) bool { return err != nil }); failed != (at <= last+1) {
-				t.Errorf("%s: after %d steps, failed: %v", name, steps, failed)
-			}
-		}
-	}
-}
-
-// crashAllOnce makes a PutAll fail at one step, and checks the store that the next process opens.
-func crashAllOnce(t *testing.T, name string, blobs []cas.Content, at int, did bool, powerCut string) (steps int, errs []error) {
-	dir := t.TempDir()
-	c := &crashing{at: at, did: did, dirty: map[string]bool{}, undone: map[string]string{}}
-	s, err := open(dir, Options{}, c)
-	if err != nil {
-		t.Fatal(err)
-	}
-	errs = s.PutAll(t.Context(), blobs)
-	s.staging.lock.Close()
-	if powerCut != "none" {
-		c.powerCut(t, powerCut == "names kept")
-	}
-	next, err := Open(dir, Options{})
-	if err != nil {
-		t.Fatalf("%s: opening again: %v", name, err)
-	}
-	defer next.Close()
-	for i, b := range blobs {
-		missing, err := next.Missing(t.Context(), []cas.Digest{b.Digest})
-		if err != nil || errs[i] == nil && len(missing) > 0 {
-			t.Errorf("%s: blob %d was stored, but is missing: %v", name, i, err)
-		}
-		if len(missing) == 0 {
-			if got, err := get(next, b.Digest, t); err != nil || !bytes.Equal(got, b.Data) {
-				t.Errorf("%s: the store has a bad blob: %v", name, err)
-			}
-		}
-	}
-	if left, _ := filepath.Glob(filepath.Join(dir, "incoming", "process-*")); len(left) != 1 {
-		t.Errorf("%s: unfinished uploads were left: %v", name, left)
-	}
-	for i, err := range next.PutAll(t.Context(), blobs) {
-		if err != nil {
-			t.Errorf("%s: the next PutAll, blob %d: %v", name, i, err)
-		}
-	}
-	return c.steps, errs
 }

@@ -1,8 +1,6 @@
-// Package disk owns a content-addressed store in one local directory that many
-// processes share. It trusts neither its files nor its callers: it checks every digest
-// and size when it stores a blob and when it reads one, a large one that it has verified before by a
-// checksum in its memory. It moves a damaged blob
-// away and reports it as not found. It writes a blob to a temporary file and renames
-// the complete file into blobs/, so no crash or race leaves half a blob there. With a
-// Journal, a power cut may damage small blobs, and the journal restores them.
+// Package disk owns a content-addressed store in one local directory. Small blobs are rows of an engine, and
+// large ones are files; a store without an engine has only files, and processes can share it. It trusts neither
+// its disk nor its callers: it checks every digest and size when it stores a blob and when it reads one, a large one
+// that it has verified before by a checksum in its memory. It removes a damaged blob and reports it as not found.
+// No crash or race leaves half a blob.
 package disk

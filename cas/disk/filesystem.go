@@ -15,24 +15,11 @@ import (
 // filesystem has the steps with which blobs are stored. Tests make each step fail.
 type filesystem interface {
 	Create(path string) (file, error)
-	// Write writes a whole small file.
-	Write(path string, content []byte) error
+	Link(from, to string) error
 	Rename(from, to string) error
-	// RenameNew is Rename, unless there is a file in place.
-	RenameNew(from, to string) error
 	Remove(path string) error
+	// SyncDir syncs a file as well.
 	SyncDir(path string) error
-	// Whole returns the file system of a directory, or nil if it cannot be synced at once.
-	Whole(dir string) (whole, error)
-	// Waiting is how many bytes of this machine's files have not reached a disk.
-	Waiting() int64
-}
-
-// whole is a file system that is synced at once: all that was written, created and renamed on it
-// since it was opened.
-type whole interface {
-	Sync() error
-	Close() error
 }
 
 type file interface {
@@ -60,20 +47,11 @@ func (osFiles) Rename(from, to string) error {
 	return nil
 }
 
-func (osFiles) RenameNew(from, to string) error {
-	return unix.Renameat2(unix.AT_FDCWD, from, unix.AT_FDCWD, to, unix.RENAME_NOREPLACE)
-}
+func (osFiles) Link(from, to string) error { return os.Link(from, to) }
 
 func (osFiles) Remove(path string) error { return os.Remove(path) }
 
 func (osFiles) SyncDir(path string) error { return SyncDir(path) }
-
-func (osFiles) Write(path string, content []byte) error {
-	return small.Create(path, 0o444, content, nil)
-}
-
-func (osFiles) Whole(dir string) (whole, error) { return openWhole(dir) }
-func (osFiles) Waiting() int64                  { return waiting() }
 
 // SyncDir puts the names in a directory on the disk, so that they outlast a crash.
 func SyncDir(path string) error { return small.SyncDir(path) }

@@ -7,14 +7,19 @@ import (
 	"time"
 )
 
+// useEvery is how old a recorded use may become. Zero records none.
+func (o Options) useEvery() time.Duration {
+	if o.Cache {
+		return useGranularity
+	}
+	return o.RecordUse
+}
+
 // recordUse records a use of a blob in its file's modification time, which has no other purpose and
 // was last until now. It reports whether the blob still exists, because a sweep may have removed it
 // since last was read.
 func (s *Store) recordUse(hash string, last time.Time) (there bool) {
-	every := s.options.RecordUse
-	if s.options.Cache {
-		every = useGranularity
-	}
+	every := s.options.useEvery()
 	if every == 0 || time.Since(last) < every {
 		return true
 	}

@@ -12,14 +12,24 @@ import (
 	"gavel/cas"
 )
 
-// Each calls visit for every blob with the time of its last recorded use, until visit fails. A blob that
-// is both in a pack and in a file comes twice.
+// Each calls visit for every blob with the time of its last recorded use, until visit fails. visit may use the store.
+// A blob that is both in Options.Packs and in a file comes twice.
 func (s *Store) Each(ctx context.Context, visit func(d cas.Digest, used time.Time) error) error {
-	if s.options.Packs != nil {
-		if err := s.options.Packs.Each(visit); err != nil {
+	if s.small != nil {
+		err := s.small.Each(func(d cas.Digest, used time.Time) error {
+			if err := ctx.Err(); err != nil {
+				return err
+			}
+			return visit(d, used)
+		})
+		if err != nil {
 			return err
 		}
 	}
+	return s.eachFile(ctx, visit)
+}
+
+func (s *Store) eachFile(ctx context.Context, visit func(d cas.Digest, used time.Time) error) error {
 	return Walk(ctx, filepath.Join(s.dir, "blobs"), func(_ string, info fs.FileInfo) error {
 		d, err := cas.NewDigest(info.Name(), info.Size())
 		if err != nil {
@@ -32,7 +42,7 @@ func (s *Store) Each(ctx context.Context, visit func(d cas.Digest, used time.Tim
 // UsedAt reports whether the store has a blob, and records a use at a time unless one is recorded
 // that is later or nearly as late. It fails if the store's directory is gone.
 func (s *Store) UsedAt(d cas.Digest, at time.Time) (bool, error) {
-	if rest, err := s.unpacked([]cas.Digest{d}, at); err != nil || len(rest) == 0 {
+	if rest, err := s.notSmall([]cas.Digest{d}, at); err != nil || len(rest) == 0 {
 		return err == nil, err
 	}
 	info, err := os.Lstat(s.path(d))
@@ -45,7 +55,7 @@ func (s *Store) UsedAt(d cas.Digest, at time.Time) (bool, error) {
 		return info.Size() == d.Size, nil
 	}
 	if errors.Is(err, fs.ErrNotExist) {
-		_, err = os.Lstat(filepath.Dir(s.path(d)))
+		err = s.present()
 	}
 	if err != nil {
 		err = fmt.Errorf("looking for blob %s: %w", d, err)

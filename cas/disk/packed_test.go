@@ -19,15 +19,15 @@ func TestPackedBlobsAreBlobsOfTheStore(t *testing.T) {
 		blobs, files int
 		dir          string
 	}{
-		"a large batch":    {together, 1, t.TempDir()},
-		"a small batch":    {together - 2, together - 1, t.TempDir()},
-		"no place to pack": {together, together + 1, filepath.Join(t.TempDir(), "absent")},
+		"a large batch":    {packedFrom, 1, t.TempDir()},
+		"a small batch":    {packedFrom - 2, packedFrom - 1, t.TempDir()},
+		"no place to pack": {packedFrom, packedFrom + 1, filepath.Join(t.TempDir(), "absent")},
 	} {
 		packs, err := pack.OpenStore(c.dir, pack.StoreOptions{RecordUse: time.Hour, Log: slog.Default()})
 		must(t, err)
 		defer packs.Close()
 		s := newStore(t, Options{RecordUse: time.Hour, Packs: packs})
-		large := randomBytes(0, togetherBytes+1)
+		large := randomBytes(0, pack.MaxBlobBytes+1)
 		blobs := []cas.Content{{Digest: cas.Of(large), Data: large}}
 		for i := range c.blobs {
 			b := randomBytes(uint64(i), 100)

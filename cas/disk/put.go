@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"io/fs"
+	"os"
 	"path/filepath"
 
 	"gavel/cas"
@@ -18,7 +20,8 @@ func (s *Store) Put(ctx context.Context, d cas.Digest, r io.Reader) error {
 	return s.put(ctx, d, r, nil)
 }
 
-// PutNoting implements cas.Noter: note runs while the content goes to the disk.
+// PutNoting implements cas.Noter. note runs before a row is written, so that what it leaves in the engine shares
+// the sync, or while a file goes to the disk.
 func (s *Store) PutNoting(ctx context.Context, d cas.Digest, r io.Reader, note func() error) error {
 	return s.put(ctx, d, r, note)
 }
@@ -36,6 +39,11 @@ func (s *Store) put(ctx context.Context, d cas.Digest, r io.Reader, note func() 
 		}
 		return note()
 	}
+	done, err := s.admit(ctx, d)
+	if err != nil {
+		return fmt.Errorf("storing blob %s: %w", d, err)
+	}
+	defer done()
 	if b, ok := r.(*bytes.Buffer); ok { // its content needs no copy
 		return s.putContent(cas.Content{Digest: d, Data: b.Next(b.Len())}, note)
 	}
@@ -52,6 +60,14 @@ func (s *Store) put(ctx context.Context, d cas.Digest, r io.Reader, note func() 
 	second := s.chunks.Get().(*[chunkBytes]byte)
 	defer s.chunks.Put(second)
 	return s.commit(d, func(f file) error { return s.receive(ctx, d, r, f, first, second) }, note)
+}
+
+// admit asks the store's gate, if it has one.
+func (s *Store) admit(ctx context.Context, ds ...cas.Digest) (done func(), err error) {
+	if s.options.Gate == nil {
+		return func() {}, nil
+	}
+	return s.options.Gate.Admit(ctx, ds)
 }
 
 // putContent stores a blob that is in memory. A large one is verified while it is written.
@@ -78,10 +94,18 @@ func (s *Store) putContent(b cas.Content, note func() error) error {
 
 // commitSmall is commit for a blob that is verified.
 func (s *Store) commitSmall(b cas.Content, note func() error) error {
-	if s.options.Journal != nil && len(b.Data) <= togetherBytes {
-		return s.commitJournaled(b, note)
+	if !s.isRow(b.Digest) {
+		return s.commit(b.Digest, func(f file) error { _, err := f.Write(b.Data); return err }, note)
 	}
-	return s.commit(b.Digest, func(f file) error { _, err := f.Write(b.Data); return err }, note)
+	if note != nil {
+		if err := note(); err != nil {
+			return err
+		}
+	}
+	if _, err := s.rows.Add([]cas.Content{b}); err != nil {
+		return fmt.Errorf("storing blob %s: %w", b.Digest, err)
+	}
+	return nil
 }
 
 // commit calls fill to write a temporary file, and then renames it to the blob's path. It calls note
@@ -113,22 +137,41 @@ func (s *Store) commit(d cas.Digest, fill func(file) error, note func() error) (
 		err = cerr
 	}
 	if err == nil {
-		// After this, the complete blob is visible, but perhaps not durable.
-		err = s.files.Rename(temp, s.path(d))
+		err = s.place(temp, d)
 	}
 	if err != nil {
-		// If this fails too, a later sweep removes the file.
+		// If this fails too, the next process removes the file.
 		_ = s.files.Remove(temp)
 		return fmt.Errorf("storing blob %s: %w", d, err)
 	}
-	if !s.options.Cache {
-		// The blob is durable only when this returns. A crash before leaves the old or the new
-		// directory, and both are valid.
-		if err := s.files.SyncDir(filepath.Dir(s.path(d))); err != nil {
-			return fmt.Errorf("storing blob %s: %w", d, err)
-		}
-	}
 	return nil
+}
+
+// place renames a complete file to the path of its blob.
+func (s *Store) place(temp string, d cas.Digest) error {
+	if made := &s.made[d.Sum()[0]]; s.rows != nil && !made.Load() {
+		dir := filepath.Dir(s.path(d))
+		if err := os.Mkdir(dir, 0o755); err != nil && !errors.Is(err, fs.ErrExist) {
+			return err
+		}
+		if err := s.files.SyncDir(filepath.Dir(dir)); err != nil {
+			return err
+		}
+		made.Store(true)
+	}
+	// After this, the complete blob is visible, but perhaps not durable.
+	if err := s.files.Rename(temp, s.path(d)); err != nil {
+		return err
+	}
+	return s.syncName(d)
+}
+
+// syncName makes a blob's file durable. A crash before leaves the old or the new directory, and both are valid.
+func (s *Store) syncName(d cas.Digest) error {
+	if s.options.Cache {
+		return nil
+	}
+	return s.files.SyncDir(filepath.Dir(s.path(d)))
 }
 
 // readSmall reads a blob of d.Size bytes into b and verifies it.

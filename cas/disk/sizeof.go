@@ -18,8 +18,8 @@ func (s *Store) SizeOf(hash string) (size int64, found bool, err error) {
 	if !errors.Is(err, fs.ErrNotExist) {
 		return about.Size, err == nil, err
 	}
-	if s.options.Packs == nil {
+	if s.small == nil {
 		return 0, false, nil
 	}
-	return s.options.Packs.SizeOf(d.Sum())
+	return s.small.SizeOf(d.Sum())
 }

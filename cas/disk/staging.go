@@ -16,8 +16,17 @@ import (
 // it ends, in whatever way, so that other processes can recognise abandoned directories.
 type staging struct {
 	dir  string
-	lock *os.File
+	lock *os.File // nil if no other process uses the store
 	next atomic.Uint64
+}
+
+// ownStaging empties the directory of a store that only this process uses. That needs no room on the disk.
+func ownStaging(dir string) (*staging, error) {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return nil, err
+	}
+	s := &staging{dir: dir}
+	return s, s.close()
 }
 
 // openStaging creates a new directory under parent, after removing those of ended processes. It
@@ -79,5 +88,12 @@ func (s *staging) newPath() string {
 }
 
 func (s *staging) close() error {
-	return errors.Join(os.RemoveAll(s.dir), s.lock.Close())
+	if s.lock != nil {
+		return errors.Join(os.RemoveAll(s.dir), s.lock.Close())
+	}
+	left, err := os.ReadDir(s.dir)
+	for _, e := range left {
+		err = errors.Join(err, os.RemoveAll(filepath.Join(s.dir, e.Name())))
+	}
+	return ignoreAbsent(err)
 }

@@ -10,11 +10,14 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"gavel/cas"
 	"gavel/cas/pack"
 	"gavel/cas/small"
+	"gavel/internal/kv"
+	"gavel/internal/smallblobs"
 )
 
 // Options are the settings of a store.
@@ -26,78 +29,112 @@ type Options struct {
 	// RecordUse makes the store record uses for Sweep, for each blob at most once in this time. A
 	// use is that Missing finds the blob, or that it is opened. Zero records none.
 	RecordUse time.Duration
-	// Journal, if set, makes small blobs durable with fewer syncs. The store must lie below its root.
+	// Gate, if set, is asked before blobs are written.
+	Gate Gate
+	// Journal has no effect: a store without an engine syncs each file.
 	Journal *Journal
-	// Packs, if set, takes the small blobs of large batches, in place of a file for each. Its RecordUse must
+	// Packs, if set, takes the small blobs of large batches in a store without an engine. Its RecordUse must
 	// be the same. Trim and Collect do not look at it.
 	Packs *pack.Store
 }
 
-// Store is a directory of blobs:
+// Gate decides whether a store has room for blobs.
+type Gate interface {
+	// Admit may wait. The blobs are written unless it fails, and done is called afterwards.
+	Admit(ctx context.Context, blobs []cas.Digest) (done func(), err error)
+}
+
+// Store is a directory of blobs, and perhaps rows of an engine:
 //
-//	blobs/ab/ab…   one file a blob, named by hash, in 256 directories
-//	incoming/…     unfinished uploads, one directory for each process (see staging)
+//	blobs/ab/ab…   one file a blob, named by hash; its modification time is its last use
+//	incoming/…     unfinished uploads (see staging)
 //	damaged/…      what verification found wrong
 //	swept/…        blobs on their way out, see Sweep
 type Store struct {
 	dir     string
 	options Options
+	rows    *smallblobs.Store // has all small blobs; nil without an engine
+	small   smallBlobs        // rows, or Options.Packs, or nil
 	files   filesystem
 	staging *staging
-	chunks  sync.Pool // of *[chunkBytes]byte
+	chunks  sync.Pool        // of *[chunkBytes]byte
+	made    [256]atomic.Bool // which directories of blobs/ are known to be on the disk
 
 	checksums checksums
 }
 
+// smallBlobs keeps blobs without a file for each. See smallblobs.Store.
+type smallBlobs interface {
+	Add([]cas.Content) (taken bool, err error)
+	Has(cas.Digest) bool
+	SizeOf(sum [32]byte) (size int64, found bool, err error)
+	Missing(ds []cas.Digest, used time.Time) ([]cas.Digest, error)
+	Get(cas.Digest) ([]byte, error)
+	Each(visit func(d cas.Digest, used time.Time) error) error
+	Sweep(ctx context.Context, before time.Time, keep func(hash string) bool) (blobs int, bytes int64, err error)
+	Scrub(pace func(bytes int64) bool, damaged func(cas.Digest)) error
+}
+
 var _ cas.Batcher = (*Store)(nil)
 
-// Open opens the store in dir, and creates the directory if necessary.
-func Open(dir string, o Options) (*Store, error) { return open(dir, o, osFiles{}) }
+// Open opens a store without an engine in dir, and creates the directory if necessary. Processes may share it.
+func Open(dir string, o Options) (*Store, error) { return open(dir, o, nil, osFiles{}) }
 
-func open(dir string, o Options, files filesystem) (*Store, error) {
-	dir, err := filepath.Abs(dir)
-	if err != nil {
-		return nil, fmt.Errorf("opening blob store: %w", err)
-	}
-	if err := makeDirs(dir); err != nil {
-		return nil, fmt.Errorf("opening blob store (is %s writable?): %w", dir, err)
-	}
-	st, err := openStaging(filepath.Join(dir, "incoming"))
-	if err != nil {
-		return nil, fmt.Errorf("opening blob store: %w", err)
-	}
-	if err := restoreSwept(dir); err != nil {
-		return nil, errors.Join(fmt.Errorf("opening blob store: %w", err), st.close())
-	}
-	o.Journal = o.Journal.Of(filepath.Join(dir, "blobs"))
-	s := &Store{dir: dir, options: o, files: files, staging: st, checksums: newChecksums()}
+// OpenIn opens a store that keeps its small blobs in a table of an engine, and the others in dir. The directory
+// belongs to the engine's process. Close the store before the engine.
+func OpenIn(db *kv.DB, t kv.Table, dir string, o Options) (*Store, error) {
+	o.Packs = nil
+	return open(dir, o, smallblobs.New(db, t, o.useEvery()), osFiles{})
+}
+
+func open(dir string, o Options, rows *smallblobs.Store, files filesystem) (_ *Store, err error) {
+	s := &Store{options: o, rows: rows, files: files, checksums: newChecksums()}
 	s.chunks.New = func() any { return new([chunkBytes]byte) }
+	if s.dir, err = filepath.Abs(dir); err != nil {
+		return nil, fmt.Errorf("opening blob store: %w", err)
+	}
+	if err := s.makeDirs(); err != nil {
+		return nil, fmt.Errorf("opening blob store (is %s writable?): %w", s.dir, err)
+	}
+	stage := openStaging
+	if rows != nil {
+		s.small, stage = rows, ownStaging
+	} else if o.Packs != nil {
+		s.small = o.Packs
+	}
+	if s.staging, err = stage(filepath.Join(s.dir, "incoming")); err != nil {
+		return nil, fmt.Errorf("opening blob store: %w", err)
+	}
+	if err := restoreSwept(s.dir); err != nil {
+		return nil, errors.Join(fmt.Errorf("opening blob store: %w", err), s.staging.close())
+	}
 	return s, nil
 }
 
 // makeDirs creates the directories and syncs them before the first blob, because a blob is only as
-// durable as its path.
-func makeDirs(dir string) error {
-	blobs := filepath.Join(dir, "blobs")
-	if _, err := os.Stat(filepath.Join(blobs, "ff")); err == nil {
+// durable as its path. A store with an engine makes those of blobs/ when it needs them.
+func (s *Store) makeDirs() error {
+	dirs := []string{"blobs", "damaged", sweptName}
+	for i := 0; i < 256 && s.rows == nil; i++ {
+		dirs = append(dirs, fmt.Sprintf("blobs/%02x", i))
+	}
+	if _, err := os.Stat(filepath.Join(s.dir, dirs[len(dirs)-1])); err == nil {
 		return nil // created last, so all exist
 	}
-	for _, d := range []string{dir, blobs, filepath.Join(dir, "damaged")} {
-		if err := os.MkdirAll(d, 0o755); err != nil {
+	for _, d := range dirs {
+		if err := os.MkdirAll(filepath.Join(s.dir, d), 0o755); err != nil {
 			return err
 		}
 	}
-	for i := range 256 {
-		if err := os.Mkdir(filepath.Join(blobs, fmt.Sprintf("%02x", i)), 0o755); err != nil && !errors.Is(err, fs.ErrExist) {
-			return err
-		}
-	}
-	for _, d := range []string{blobs, dir, filepath.Dir(dir)} {
-		if err := (osFiles{}).SyncDir(d); err != nil {
-			return err
-		}
-	}
-	return nil
+	parent := filepath.Dir(s.dir)
+	_ = SyncDir(filepath.Dir(parent)) // the parent may be new too; if it is not, this one may be closed to the process
+	return errors.Join(SyncDir(filepath.Join(s.dir, "blobs")), SyncDir(s.dir), SyncDir(parent))
+}
+
+// present fails if the store's directory is gone.
+func (s *Store) present() error {
+	_, err := os.Lstat(s.dir + "/blobs")
+	return err
 }
 
 // Close removes this process's unfinished uploads. Blobs stay.
@@ -105,25 +142,44 @@ func (s *Store) Close() error { return s.staging.close() }
 
 func (s *Store) path(d cas.Digest) string { return s.at(d.Hash) }
 
-func (s *Store) at(hash string) string {
-	return s.dir + "/blobs/" + hash[:2] + "/" + hash
-}
+func (s *Store) at(hash string) string { return pathIn(s.dir, hash) }
+
+func pathIn(dir, hash string) string { return dir + "/blobs/" + hash[:2] + "/" + hash }
+
+// isRow reports whether a blob can only be in the engine.
+func (s *Store) isRow(d cas.Digest) bool { return s.rows != nil && smallblobs.Takes(d.Size) }
 
 // Has reports whether the store has a blob. Unlike Missing it does not record a use.
 func (s *Store) Has(d cas.Digest) bool {
-	info, err := os.Lstat(s.path(d))
-	return err == nil && info.Size() == d.Size || s.options.Packs != nil && s.options.Packs.Has(d)
+	if !s.isRow(d) {
+		if info, err := os.Lstat(s.path(d)); err == nil && info.Size() == d.Size {
+			return true
+		}
+	}
+	return s.small != nil && s.small.Has(d)
+}
+
+// notSmall returns the digests that are not among the small blobs, and records a use of the others.
+func (s *Store) notSmall(ds []cas.Digest, used time.Time) ([]cas.Digest, error) {
+	if s.small == nil {
+		return ds, nil
+	}
+	rest, err := s.small.Missing(ds, used)
+	if err != nil {
+		return nil, fmt.Errorf("looking for blobs: %w", err)
+	}
+	return rest, nil
 }
 
 // Missing implements cas.Store. It checks sizes, not contents.
 func (s *Store) Missing(ctx context.Context, ds []cas.Digest) ([]cas.Digest, error) {
-	ds, err := s.unpacked(cas.Unique(ds), time.Now())
+	ds, err := s.notSmall(cas.Unique(ds), time.Now())
 	if err != nil {
 		return nil, err
 	}
 	return cas.Filter(ctx, ds, func(d cas.Digest) (bool, error) {
-		if err := d.Validate(); err != nil || d == cas.Empty {
-			return false, err
+		if err := d.Validate(); err != nil || d == cas.Empty || s.isRow(d) {
+			return err == nil && d != cas.Empty, err
 		}
 		switch about, err := small.Stat(s.path(d)); {
 		case errors.Is(err, fs.ErrNotExist):
@@ -145,10 +201,10 @@ func (s *Store) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
 	if d == cas.Empty {
 		return io.NopCloser(bytes.NewReader(nil)), nil
 	}
-	if s.options.Packs != nil {
-		if b, err := s.options.Packs.Get(d); err == nil {
+	if s.small != nil && smallblobs.Takes(d.Size) {
+		if b, err := s.small.Get(d); err == nil {
 			return io.NopCloser(bytes.NewReader(b)), nil
-		} else if !errors.Is(err, cas.ErrNotFound) {
+		} else if s.isRow(d) || !errors.Is(err, cas.ErrNotFound) {
 			return nil, err
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"gavel/cas"
+	"gavel/internal/kv"
 )
 
 func newStore(t testing.TB, o Options) *Store {
@@ -27,6 +28,18 @@ func newStore(t testing.TB, o Options) *Store {
 			t.Error(err)
 		}
 	})
+	return s
+}
+
+// withEngine returns a store with an engine of its own.
+func withEngine(t testing.TB, o Options) *Store {
+	t.Helper()
+	dir := t.TempDir()
+	db, err := kv.Open(filepath.Join(dir, "engine"), kv.Options{})
+	must(t, err)
+	t.Cleanup(func() { must(t, db.Close()) })
+	s, err := OpenIn(db, kv.Blobs, filepath.Join(dir, "files"), o)
+	must(t, err)
 	return s
 }
 

@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"time"
+
+	"gavel/cas"
 )
 
 // Sweep removes blobs without a recorded use since before, except those for whose hash keep
@@ -21,39 +23,24 @@ func (s *Store) Sweep(ctx context.Context, before time.Time, keep func(hash stri
 	if s.options.RecordUse == 0 {
 		return 0, 0, errors.New("sweeping blob store: it does not record uses, so it is unknown which blobs are unused")
 	}
-	err = os.MkdirAll(filepath.Join(s.dir, sweptName), 0o755)
-	if err == nil {
-		err = filepath.WalkDir(filepath.Join(s.dir, "blobs"), func(path string, e fs.DirEntry, err error) error {
-			if err != nil || e.IsDir() {
-				return errors.Join(err, ctx.Err())
-			}
-			info, err := e.Info()
-			if errors.Is(err, fs.ErrNotExist) {
-				return nil // another process is sweeping too
-			}
-			if err != nil {
-				return err
-			}
-			if keep(e.Name()) {
-				s.recordUse(e.Name(), info.ModTime())
+	if err = s.present(); err == nil {
+		err = s.eachFile(ctx, func(d cas.Digest, used time.Time) error {
+			if keep(d.Hash) {
+				s.recordUse(d.Hash, used)
 				return nil
 			}
-			if !info.ModTime().Before(before) {
-				return nil
-			}
-			gone, err := s.sweep(path, e.Name(), before)
+			gone, err := s.sweep(d, before)
 			if gone {
-				blobs++
-				bytes += info.Size()
+				blobs, bytes = blobs+1, bytes+d.Size
 			}
 			return err
 		})
 	}
-	if err == nil && s.options.Packs != nil { // after the files, which makes room on a full disk
-		var packed int
-		var packedBytes int64
-		packed, packedBytes, err = s.options.Packs.Sweep(ctx, before, keep)
-		blobs, bytes = blobs+packed, bytes+packedBytes
+	if err == nil && s.small != nil { // after the files, which makes room on a full disk
+		var n int
+		var size int64
+		n, size, err = s.small.Sweep(ctx, before, keep)
+		blobs, bytes = blobs+n, bytes+size
 	}
 	if err != nil {
 		err = fmt.Errorf("sweeping blob store: %w", err)
@@ -61,13 +48,52 @@ func (s *Store) Sweep(ctx context.Context, before time.Time, keep func(hash stri
 	return blobs, bytes, err
 }
 
+// Evict removes those of the blobs that have no recorded use since before, as safely as Sweep, and returns them.
+// Files go first, which needs no room on the disk. The room of small blobs is free after the engine's Reclaim.
+func (s *Store) Evict(ctx context.Context, ds []cas.Digest, before time.Time) (gone []cas.Digest, err error) {
+	var rows []cas.Digest
+	for _, d := range cas.Unique(ds) {
+		removed := false
+		if err = errors.Join(ctx.Err(), d.Validate()); err == nil && s.isRow(d) {
+			rows = append(rows, d)
+		} else if err == nil {
+			removed, err = s.sweep(d, before)
+		}
+		if err != nil {
+			return gone, fmt.Errorf("evicting blobs: %w", err)
+		}
+		if removed {
+			gone = append(gone, d)
+		}
+	}
+	if len(rows) > 0 {
+		if rows, err = s.rows.Remove(rows, before); err != nil {
+			err = fmt.Errorf("evicting blobs: %w", err)
+		}
+	}
+	return append(gone, rows...), err
+}
+
+// EvictLinks is Evict for the files of another store, in dir, whose process may be running. The room of a file that
+// stores share by LinkFrom is free only when all have removed it.
+func EvictLinks(ctx context.Context, dir string, ds []cas.Digest, before time.Time) error {
+	_, err := (&Store{dir: dir}).Evict(ctx, ds, before)
+	return err
+}
+
 // sweptName is the directory for blobs that are being removed. Blobs that a crash leaves there are
 // moved back when the store is opened.
 const sweptName = "swept"
 
-// sweep removes one blob, unless it was used since before.
-func (s *Store) sweep(path, name string, before time.Time) (gone bool, err error) {
-	away := filepath.Join(s.dir, sweptName, name)
+// sweep removes the file of a blob, unless it was used since before.
+func (s *Store) sweep(d cas.Digest, before time.Time) (gone bool, err error) {
+	path, away := s.path(d), filepath.Join(s.dir, sweptName, d.Hash)
+	if info, err := os.Lstat(path); err != nil || info.Size() != d.Size || !info.ModTime().Before(before) {
+		return false, ignoreAbsent(err)
+	}
+	if err := os.MkdirAll(filepath.Dir(away), 0o755); err != nil { // an earlier release has made the store without it
+		return false, err
+	}
 	if err := os.Rename(path, away); err != nil {
 		return false, ignoreAbsent(err)
 	}

@@ -1,0 +1,70 @@
+// Package oldjournal reads the write-ahead files through which earlier formats made small files durable. After a
+// power cut, such a file may be only there. The package never writes.
+package oldjournal
+
+import (
+	"encoding/binary"
+	"errors"
+	"hash/crc32"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+)
+
+// Dir is the directory of the segments, below that of the store.
+const Dir = "journal"
+
+// A segment has one record after the other, and then zeros. A record is:
+//
+//	4 bytes   CRC-32C of the rest of the record
+//	2 bytes   length of the path
+//	4 bytes   length of the content
+//	the path of a file, relative to the store's directory
+//	its content
+//
+// Numbers are little-endian. The segment's name ends with suffix, which names this format.
+const (
+	suffix    = ".1"
+	headBytes = 4 + 2 + 4
+)
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// Record is a file in a segment.
+type Record struct {
+	Path    string // relative to the store's directory, and below it
+	Content []byte
+}
+
+// Segments returns the paths of a store's segments.
+func Segments(store string) (paths []string, err error) {
+	found, err := os.ReadDir(filepath.Join(store, Dir))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	for _, e := range found {
+		if strings.HasSuffix(e.Name(), suffix) {
+			paths = append(paths, filepath.Join(store, Dir, e.Name()))
+		}
+	}
+	return paths, err
+}
+
+// Parse returns the records of a segment up to the first one that is not whole. Only the last write of a
+// journal can be cut short, and nobody was told that it had succeeded.
+func Parse(raw []byte) (records []Record) {
+	for len(raw) >= headBytes {
+		pathEnd := headBytes + int64(binary.LittleEndian.Uint16(raw[4:]))
+		end := pathEnd + int64(binary.LittleEndian.Uint32(raw[6:]))
+		if end > int64(len(raw)) || crc32.Checksum(raw[4:end], castagnoli) != binary.LittleEndian.Uint32(raw) {
+			break
+		}
+		r := Record{string(raw[headBytes:pathEnd]), raw[pathEnd:end]}
+		if !filepath.IsLocal(r.Path) {
+			break
+		}
+		records, raw = append(records, r), raw[end:]
+	}
+	return records
+}
