@@ -20,8 +20,8 @@ const scrubPartBytes = 1 << 20
 // pace is told how much was read, and returns false when ctx has ended. Scrub goes on after a blob that it
 // cannot read, and returns the first such error.
 func (s *Store) Scrub(ctx context.Context, pace func(bytes int64) bool, damaged func(cas.Digest)) (first error) {
-	if s.small != nil {
-		first = s.small.Scrub(pace, damaged)
+	if s.rows != nil {
+		first = s.rows.Scrub(pace, damaged)
 	}
 	err := Walk(ctx, filepath.Join(s.dir, "blobs"), func(_ string, info fs.FileInfo) error {
 		d, err := cas.NewDigest(info.Name(), info.Size())

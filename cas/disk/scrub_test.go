@@ -1,48 +1,22 @@
 package disk
 
 import (
-	"bytes"
 	"errors"
-	"io/fs"
-	"log/slog"
 	"maps"
 	"os"
-	"path/filepath"
 	"testing"
 	"time"
 
 	"gavel/cas"
-	"gavel/cas/pack"
 )
 
 func TestScrubSetsDamagedBlobsAsideAndUsesNone(t *testing.T) {
-	packed := t.TempDir()
-	packs, err := pack.OpenStore(packed, pack.StoreOptions{RecordUse: time.Hour, Log: slog.Default()})
-	must(t, err)
-	defer packs.Close()
-	s := newStore(t, Options{RecordUse: time.Hour, Packs: packs})
-	var blobs []cas.Content
-	for i := range together + 2 {
-		size := 100
-		if i < 2 {
-			size = 2*scrubPartBytes + togetherBytes
-		}
-		b := randomBytes(uint64(i), size)
-		blobs = append(blobs, cas.Content{Digest: cas.Of(b), Data: b})
-	}
+	s := withEngine(t, Options{RecordUse: time.Hour})
+	blobs := []cas.Content{content(0, 2*scrubPartBytes+5), content(1, 2*scrubPartBytes+5), content(2, 100)}
 	must(t, errors.Join(s.PutAll(t.Context(), blobs)...))
-	want := make(map[cas.Digest]bool)
-	for dir, blob := range map[string]cas.Content{s.dir: blobs[0], packed: blobs[5]} {
-		want[blob.Digest] = true
-		must(t, filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
-			raw, _ := os.ReadFile(path)
-			if at := bytes.Index(raw, blob.Data); at >= 0 {
-				raw[at+len(blob.Data)-1] ^= 1
-				return errors.Join(os.Chmod(path, 0o644), os.WriteFile(path, raw, 0o644))
-			}
-			return err
-		}))
-	}
+	want, path := map[cas.Digest]bool{blobs[0].Digest: true}, s.path(blobs[0].Digest)
+	blobs[0].Data[len(blobs[0].Data)-1] ^= 1
+	must(t, errors.Join(os.Chmod(path, 0o644), os.WriteFile(path, blobs[0].Data, 0o644)))
 	old := time.Now().Add(-48 * time.Hour).Truncate(time.Second)
 	must(t, os.Chtimes(s.path(blobs[1].Digest), old, old))
 

@@ -18,8 +18,8 @@ func (s *Store) SizeOf(hash string) (size int64, found bool, err error) {
 	if !errors.Is(err, fs.ErrNotExist) {
 		return about.Size, err == nil, err
 	}
-	if s.small == nil {
+	if s.rows == nil {
 		return 0, false, nil
 	}
-	return s.small.SizeOf(d.Sum())
+	return s.rows.SizeOf(d.Sum())
 }

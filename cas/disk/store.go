@@ -34,7 +34,7 @@ type Options struct {
 	// Journal has no effect: a store without an engine syncs each file.
 	Journal *Journal
 	// Packs, if set, takes the small blobs of large batches in a store without an engine. Its RecordUse must
-	// be the same. Trim and Collect do not look at it.
+	// be the same. Trim, Collect, Scrub and SizeOf do not look at it.
 	Packs *pack.Store
 }
 
@@ -67,12 +67,10 @@ type Store struct {
 type smallBlobs interface {
 	Add([]cas.Content) (taken bool, err error)
 	Has(cas.Digest) bool
-	SizeOf(sum [32]byte) (size int64, found bool, err error)
 	Missing(ds []cas.Digest, used time.Time) ([]cas.Digest, error)
 	Get(cas.Digest) ([]byte, error)
 	Each(visit func(d cas.Digest, used time.Time) error) error
 	Sweep(ctx context.Context, before time.Time, keep func(hash string) bool) (blobs int, bytes int64, err error)
-	Scrub(pace func(bytes int64) bool, damaged func(cas.Digest)) error
 }
 
 var _ cas.Batcher = (*Store)(nil)

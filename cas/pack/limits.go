@@ -1,7 +1,5 @@
 package pack
 
-import "time"
-
 const (
 	// MaxBlobBytes is the largest blob that a cache or a store takes.
 	MaxBlobBytes = 64 << 10
@@ -24,17 +22,8 @@ const (
 	MaxStoredBlobs = 1 << 20
 	// tidyBytes is how much a process adds again before it looks for packs to free.
 	tidyBytes = 64 << 20
-	// readsWait is how long reads are gathered before they are recorded as uses.
-	readsWait = time.Second
 	// mergedBytes is about how large a pack is that takes the live blobs of others.
 	mergedBytes = 4 << 20
-	// At most maxOpenPacks stay open between reads, and for at most openFor.
-	maxOpenPacks = 128
-	openFor      = 5 * time.Second
-	// One read takes as long as copying readCostBytes. An open pack is read whole when its reads have taken as long
-	// as that will, while such packs have at most maxHeldBytes together.
-	readCostBytes = 8 << 10
-	maxHeldBytes  = 32 << 20
 )
 
 const packSuffix = ".pack"

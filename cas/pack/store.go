@@ -30,8 +30,6 @@ type Store struct {
 	dir     string
 	options StoreOptions
 	catalog *catalog.Catalog
-	files   files
-	reads   reads
 
 	replaced atomic.Int64 // bytes of blobs that were added again since the last tidying
 	tidying  sync.Mutex   // held while packs are tidied
@@ -57,8 +55,6 @@ func (s *Store) Close() error {
 	s.closed.Store(true)
 	s.tidying.Lock()
 	defer s.tidying.Unlock()
-	s.recordReads()
-	s.files.closeAll()
 	return s.catalog.Close()
 }
 
@@ -135,7 +131,6 @@ func suits(d cas.Digest) bool { return d.Size <= MaxBlobBytes && d.Validate() ==
 
 // Each calls visit for every blob with the time of its last recorded use, until visit fails.
 func (s *Store) Each(visit func(d cas.Digest, used time.Time) error) error {
-	s.recordReads()
 	if err := s.catalog.Follow(); err != nil {
 		return err
 	}

@@ -138,7 +138,6 @@ func TestReadingIsAUse(t *testing.T) {
 		time.Sleep(2 * time.Hour)
 		_, err := openStore(t, s.dir).Get(all[0].Digest)
 		check(t, err)
-		time.Sleep(2 * readsWait)
 		_, _, err = s.Sweep(t.Context(), time.Time{}, func(hash string) bool { return hash == all[1].Digest.Hash })
 		check(t, err)
 		n, _, err := s.Sweep(t.Context(), time.Now().Add(-time.Hour), nothing)
@@ -158,23 +157,6 @@ func TestABlobIsFoundAfterItsPackHasGone(t *testing.T) {
 	if got, err := reader.Get(all[1].Digest); !bytes.Equal(got, all[1].Data) {
 		t.Errorf("read %x, %v", got, err)
 	}
-}
-
-func TestAPackThatIsReadOftenComesFromMemory(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s, all := openStore(t, t.TempDir()), blobs(100, 200)
-		add(t, s, all...)
-		for _, b := range all {
-			if got, err := s.Get(b.Digest); !bytes.Equal(got, b.Data) {
-				t.Fatalf("read %x, %v", got, err)
-			}
-		}
-		held := s.files.held.Load()
-		time.Sleep(2 * openFor)
-		if held != 100*200 || s.files.held.Load() != 0 {
-			t.Errorf("%d bytes are held, and later %d", held, s.files.held.Load())
-		}
-	})
 }
 
 func TestADamagedBlobIsMissingUntilItIsAddedAgain(t *testing.T) {

@@ -15,7 +15,6 @@ import (
 // Sweep removes the blobs without a recorded use since before, except those for whose hash keep returns
 // true, which counts as a use. It returns their number and total size. Their content leaves the disk too.
 func (s *Store) Sweep(ctx context.Context, before time.Time, keep func(hash string) bool) (blobs int, bytes int64, err error) {
-	s.recordReads()
 	if err := s.catalog.Follow(); err != nil {
 		return 0, 0, err
 	}
@@ -67,6 +66,5 @@ func (s *Store) makeRoom(gone []catalog.Change) []catalog.Change {
 			_ = os.Remove(s.path(e.Pack)) // if it stays, tidy says why
 		}
 	}
-	s.files.closeAll()
 	return gone
 }

@@ -25,9 +25,9 @@ import (
 	"gavel/cas"
 	"gavel/cas/disk"
 	"gavel/cas/names"
-	"gavel/cas/pack"
 	"gavel/cas/scope"
 	"gavel/coordinator/mirror"
+	"gavel/internal/kv"
 	"gavel/internal/testkit/mirrortest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -50,11 +50,11 @@ type world struct {
 
 func newWorld(t *testing.T) *world {
 	w := &world{T: t, who: ann, teams: map[build.ID]raftfsm.Teammate{ann: {Team: "t"}, bob: {Team: "t"}, job: {Team: "t", Isolated: true}}}
-	packs, err := pack.OpenStore(t.TempDir(), pack.StoreOptions{Log: slog.New(slog.DiscardHandler)})
+	db, err := kv.Open(t.TempDir(), kv.Options{})
 	w.check(err)
-	w.store, err = disk.Open(t.TempDir(), disk.Options{Packs: packs})
+	w.store, err = disk.OpenIn(db, kv.Blobs, t.TempDir(), disk.Options{})
 	w.check(err)
-	t.Cleanup(func() { w.store.Close(); packs.Close() })
+	t.Cleanup(func() { w.store.Close(); db.Close() })
 	w.accounts, err = scope.OpenListed(t.TempDir(), t.TempDir(), nil)
 	w.check(err)
 	w.Server = New(Config{
