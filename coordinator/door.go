@@ -41,7 +41,7 @@ func (n *node) openDoor(files *stores) (*door.Door, error) {
 	d := door.New(door.Config{
 		Farm: n.service, Book: n.answers.Book, Local: local, Pages: secure.Pages(n.config.logURL()), Log: n.log,
 		Results: actioncache.Config{
-			Dir: files.actionsDir(), Copies: files.results, AccountOf: files.access.AccountOf, Known: n.service.Known, Blobs: files.access,
+			Entries: files.results, AccountOf: files.access.AccountOf, Known: n.service.Known, Blobs: files.access,
 			Names: files.names, Build: n.service.Find, Release: n.answers.Release, Note: n.answers.NoteUpload, Log: n.log,
 			MayUpload: func(ctx context.Context, caller [32]byte) error {
 				return files.access.Access().MayWrite(ctx, caller, cas.Empty)

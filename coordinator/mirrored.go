@@ -13,7 +13,6 @@ import (
 	"gavel/cas/remote"
 	"gavel/coordinator/mirror"
 	"gavel/coordinator/retention"
-	"gavel/internal/reapi/actioncache"
 	"gavel/internal/retry"
 )
 
@@ -45,7 +44,7 @@ func (n *node) openMirror(s *stores) error {
 	if c.Service == nil {
 		s.served.Store = m.Blobs("blobs", s.here.blobs, s.retain, nil)
 	}
-	s.names, s.results = m.Names(s.names, s.retain), actioncache.Mirrored(m, s.actionsDir(), s.retain)
+	s.names = m.Names(s.names, s.retain)
 	s.logs.Mirror(m)
 	s.mirror = m
 	return nil

@@ -20,8 +20,10 @@ import (
 	"gavel/coordinator/retention"
 	"gavel/coordinator/service"
 	"gavel/internal/cirun/runstore"
+	"gavel/internal/kv"
 	"gavel/internal/reapi/actioncache"
 	"gavel/internal/reapi/asset"
+	"gavel/internal/rows/shelf"
 )
 
 // stores holds the farm's blobs, images and logs, and the rules about who may read and write them.
@@ -44,11 +46,12 @@ type stores struct {
 	readsAtOnce int // of a batch
 	access      *service.Blobs
 	mirror      *mirror.Mirror // nil in a shared directory
-	results     *mirror.Shelf  // of the action cache; nil in a shared directory
+	results     *shelf.Shelf   // of the action cache
 }
 
 // directory is what this machine has.
 type directory struct {
+	db         *kv.DB
 	blobs      *disk.Store // without the blobs that are kept for the log
 	kept       *disk.Store // what the log needs
 	imageBlobs *disk.Store
@@ -86,15 +89,16 @@ func (n *node) openStores(self [32]byte) (_ *stores, err error) {
 		return nil, err
 	}
 	s.served, s.swept = service.Store{Store: s.here.blobs, Kept: s.here.kept}, s.here.blobs
-	s.imageBlobs, s.accounts, s.names = s.here.imageBlobs, s.here.accounts, names.Open(filepath.Join(s.dir, "names"))
+	s.imageBlobs, s.accounts, s.names = s.here.imageBlobs, s.here.accounts, names.New(s.here.db, s.dir)
 	if n.config.mirrors() {
 		if err := n.openMirror(s); err != nil {
 			return nil, err
 		}
 	}
-	s.assets = asset.OpenRecords(filepath.Join(s.dir, "assets"), s.mirror, s.retain)
+	s.results = actioncache.OpenEntries(s.here.db, s.mirror, s.retain)
+	s.assets = asset.OpenRecords(s.here.db, s.mirror, s.retain)
 	s.hits = runstore.OpenHits(runstore.HitsConfig{
-		Dir: filepath.Join(s.dir, "jobs"), Mirror: s.mirror, Runs: runstore.Runs{Kept: s.served.Kept}, Self: self, Log: n.log,
+		DB: s.here.db, Mirror: s.mirror, Runs: runstore.Runs{Kept: s.served.Kept}, Self: self, Log: n.log,
 		Writers: func() [][32]byte { return runstore.Coordinators(n.fsm) },
 	})
 	s.access = service.NewBlobs(s.served, s.accounts, s.registry, s.imageBlobs, n.fsm)
@@ -110,6 +114,10 @@ func (n *node) openDirectory(dir string, retain time.Duration) (d directory, err
 	if err := preparePacks(dir); err != nil {
 		return d, fmt.Errorf("opening blob store (is %s writable?): %w", dir, err)
 	}
+	if d.db, err = kv.Open(filepath.Join(dir, "engine"), kv.Options{Log: n.log}); err != nil {
+		return d, err
+	}
+	n.onStop(d.db.Close)
 	use := retention.UseEvery(retain)
 	packs, err := pack.OpenStore(filepath.Join(dir, packedBlobs), pack.StoreOptions{RecordUse: use, Log: n.log})
 	if err != nil {
@@ -136,9 +144,7 @@ func (n *node) openDirectory(dir string, retain time.Duration) (d directory, err
 	d.blobs = open("blobs", disk.Options{RecordUse: use, Journal: journal, Packs: packs})
 	d.kept = open("kept", disk.Options{Journal: journal})
 	d.imageBlobs = open("images/blobs", disk.Options{RecordUse: imageUse})
-	if err == nil {
-		d.accounts, err = scope.OpenListed(filepath.Join(dir, "accounts"), filepath.Join(dir, packedGrants), journal)
-	}
+	d.accounts = scope.NewAccounts(d.db)
 	if err == nil {
 		journal.Restore() // after the stores have removed what dead processes left, which may fill the disk
 	}

@@ -10,6 +10,7 @@ import (
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 
 	"gavel/cas"
+	"gavel/internal/testkit/kvtest"
 )
 
 // asked are other machines that know no names, and count the questions.
@@ -32,7 +33,7 @@ func (n naming) actionWith(root *repb.Directory) cas.Digest {
 
 // Each malformed entry added an error to a chain, and printing the chain took quadratic time.
 func TestTheFirstMalformedEntryEndsTheTranslation(t *testing.T) {
-	view := Open(t.TempDir()).View(newMemory())
+	view := New(kvtest.Open(t), t.TempDir()).View(newMemory())
 	d := byBlake3(t, view).actionWith(&repb.Directory{Files: slices.Repeat([]*repb.FileNode{{}}, 1000)})
 	if _, err := view.Action(t.Context(), d); !errors.Is(err, ErrMalformed) || len(err.Error()) > 200 {
 		t.Errorf("got %.300v", err)
@@ -41,7 +42,7 @@ func TestTheFirstMalformedEntryEndsTheTranslation(t *testing.T) {
 
 func TestOtherMachinesAreAskedOnceForMissingFiles(t *testing.T) {
 	others := &asked{}
-	view := Open(t.TempDir()).WithCopies(others).View(newMemory())
+	view := New(kvtest.Open(t), t.TempDir()).WithCopies(others).View(newMemory())
 	n := byBlake3(t, view)
 	root := &repb.Directory{}
 	for i := range 100 {
@@ -56,7 +57,7 @@ func TestOtherMachinesAreAskedOnceForMissingFiles(t *testing.T) {
 
 // Any account can send a result to be translated.
 func TestHostileResults(t *testing.T) {
-	table := Open(t.TempDir())
+	table := New(kvtest.Open(t), t.TempDir())
 	byBlake3(t, table.View(newMemory())).put([]byte("another account's"))
 	store := newMemory()
 	tree := func(m *repb.Tree) *repb.ActionResult {

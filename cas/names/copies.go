@@ -15,7 +15,7 @@ type Copies interface {
 }
 
 // WithCopies returns the same table, whose views also use the tables of other machines.
-func (t *Table) WithCopies(c Copies) *Table { return &Table{dir: t.dir, copies: c} }
+func (t *Table) WithCopies(c Copies) *Table { return &Table{t.names, t.dir, c} }
 
 // Own returns the SHA-256 name of a blob that is named by BLAKE3, if this machine knows it.
 func (t *Table) Own(other cas.Digest) (cas.Digest, bool, error) { return t.own(other) }

@@ -6,8 +6,6 @@ import (
 	"errors"
 	"io"
 	"math/rand/v2"
-	"os"
-	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -17,6 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"gavel/cas"
+	"gavel/internal/testkit/kvtest"
 )
 
 // memory is a store in memory.
@@ -118,7 +117,7 @@ func (n naming) action(seed uint64) *repb.Digest {
 func TestActionIsThatOfSHA256(t *testing.T) {
 	for seed := range uint64(40) {
 		store := newMemory()
-		view := Open(t.TempDir()).View(store)
+		view := New(kvtest.Open(t), t.TempDir()).View(store)
 		d, err := FromProto(byBlake3(t, view).action(seed))
 		if err != nil {
 			t.Fatal(err)
@@ -135,7 +134,7 @@ func TestActionIsThatOfSHA256(t *testing.T) {
 
 func TestMissingInputsAreNamed(t *testing.T) {
 	store := newMemory()
-	view := Open(t.TempDir()).View(store)
+	view := New(kvtest.Open(t), t.TempDir()).View(store)
 	n := byBlake3(t, view)
 	swept, never := n.put([]byte("swept")), Proto(Of([]byte("never sent")))
 	delete(store.blobs, cas.Of([]byte("swept")))
@@ -179,7 +178,7 @@ func TestMissingInputsAreNamed(t *testing.T) {
 
 // What is stored has the name that its uploader gave, whatever its size.
 func TestPut(t *testing.T) {
-	table := Open(t.TempDir())
+	table := New(kvtest.Open(t), t.TempDir())
 	store := newMemory()
 	view := table.View(store)
 	for _, size := range []int{0, 1, maxHeldBytes, maxHeldBytes + 1} {
@@ -219,7 +218,7 @@ func TestPut(t *testing.T) {
 
 // Names go when their blobs have gone, and not before.
 func TestSweep(t *testing.T) {
-	table := Open(t.TempDir())
+	table := New(kvtest.Open(t), t.TempDir())
 	store := newMemory()
 	view := table.View(store)
 	if err := table.Sweep(t.Context(), time.Now(), store.has); err != nil {
@@ -240,14 +239,7 @@ func TestSweep(t *testing.T) {
 	if err := table.Sweep(t.Context(), time.Now().Add(-time.Hour), store.has); err != nil || !known("stays") || !known("goes") {
 		t.Errorf("young names went: %v", err)
 	}
-	left := filepath.Join(table.dir, ".new-1") // by a crash
-	if err := os.WriteFile(left, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
 	if err := table.Sweep(t.Context(), time.Now().Add(time.Hour), store.has); err != nil || !known("stays") || known("goes") {
 		t.Errorf("after the sweep: %v", err)
-	}
-	if _, err := os.Lstat(left); !os.IsNotExist(err) {
-		t.Errorf("what a crash left is still there: %v", err)
 	}
 }

@@ -5,15 +5,15 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
-	"path/filepath"
 	"time"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 	"github.com/zeebo/blake3"
 
 	"gavel/cas"
+	"gavel/internal/kv"
+	"gavel/internal/oldstore/oldrows"
+	"gavel/internal/rows"
 )
 
 // Of returns the BLAKE3 name of a blob.
@@ -48,106 +48,77 @@ func Proto(d cas.Digest) *repb.Digest {
 	return d.Proto()
 }
 
-// Table has both names of blobs. Each is a symbolic link, so that a name takes one step to make and
-// to read. Several processes can share a table. A name that a crash takes away is made again when
+// Table has both names of blobs, with a row for each. A name that a power cut takes away is made again when
 // the blob is uploaded or delivered once more.
 type Table struct {
-	dir    string
+	names  *rows.Table
+	dir    string // where large blobs wait until their own name is known
 	copies Copies // nil if no other machine has a table
 }
 
-// Open opens the table in dir, which may not exist yet.
-func Open(dir string) *Table { return &Table{dir: dir} }
+// New returns the table in a store's engine. Uploads wait in dir, in files without a name.
+func New(db *kv.DB, dir string) *Table { return &Table{names: rows.New(db, kv.Names), dir: dir} }
 
-// The directories of a table: names of either kind lead to those of the other.
-const toOwn, toOther = "blake3", "sha256"
+// Open opens a table with an engine of its own in dir, which may not exist yet. One process can use it, until it ends.
+func Open(dir string) *Table { return &Table{names: oldrows.Names.Alone(dir), dir: dir} }
 
-func (t *Table) path(kind string, d cas.Digest) string {
-	return filepath.Join(t.dir, kind, d.Hash[:2], d.Hash)
-}
-
-func (t *Table) find(kind string, d cas.Digest) (cas.Digest, bool, error) {
+func (t *Table) find(by rows.Function, d cas.Digest) (cas.Digest, bool, error) {
 	if d == cas.Empty {
 		return d, true, nil
 	}
-	target, err := os.Readlink(t.path(kind, d))
-	if errors.Is(err, fs.ErrNotExist) {
-		return cas.Digest{}, false, nil
+	if err := d.Validate(); err != nil {
+		return cas.Digest{}, false, err
 	}
+	r, err := t.names.Get(by.Key(d))
 	if err != nil {
 		return cas.Digest{}, false, fmt.Errorf("reading a blob's other name: %w", err)
 	}
-	out, err := cas.ParseDigest(target)
-	return out, err == nil && out.Size == d.Size, err
+	if r == nil {
+		return cas.Digest{}, false, nil
+	}
+	_, _, to, ok := rows.NameOf(*r)
+	return to, ok && to.Size == d.Size, nil
 }
 
 // own returns the SHA-256 name of a blob that is named by BLAKE3.
-func (t *Table) own(d cas.Digest) (cas.Digest, bool, error) { return t.find(toOwn, d) }
+func (t *Table) own(d cas.Digest) (cas.Digest, bool, error) { return t.find(rows.Blake3, d) }
 
 // other returns the BLAKE3 name of a blob.
-func (t *Table) other(d cas.Digest) (cas.Digest, bool, error) { return t.find(toOther, d) }
+func (t *Table) other(d cas.Digest) (cas.Digest, bool, error) { return t.find(rows.SHA256, d) }
 
 // add records both names of a blob.
 func (t *Table) add(other, own cas.Digest) error {
 	if own == cas.Empty {
 		return nil
 	}
-	return errors.Join(link(t.path(toOwn, other), own), link(t.path(toOther, own), other))
-}
-
-func link(path string, to cas.Digest) error {
-	err := os.Symlink(to.String(), path)
-	if errors.Is(err, fs.ErrNotExist) {
-		if err = os.MkdirAll(filepath.Dir(path), 0o755); err == nil {
-			err = os.Symlink(to.String(), path)
-		}
+	err := errors.Join(other.Validate(), own.Validate())
+	if now := time.Now(); err == nil {
+		err = t.names.Put(rows.Blake3.Name(other, own, now), rows.SHA256.Name(own, other, now))
 	}
-	if err != nil && !errors.Is(err, fs.ErrExist) {
+	if err != nil {
 		return fmt.Errorf("recording a blob's other name: %w", err)
 	}
 	return nil
 }
 
-// Sweep removes names from before a time whose blobs are gone, and what a crash left. has must not
-// count as a use of a blob, or none would ever go.
-func (t *Table) Sweep(ctx context.Context, before time.Time, has func(cas.Digest) bool) error {
-	return filepath.WalkDir(t.dir, func(path string, e fs.DirEntry, err error) error {
-		if errors.Is(err, fs.ErrNotExist) {
-			return nil // nobody has used BLAKE3 yet, or another coordinator sweeps too
+// Each calls visit for every BLAKE3 name on this machine, until visit fails.
+func (t *Table) Each(ctx context.Context, visit func(other cas.Digest, made time.Time) error) error {
+	return t.names.Scan(ctx, []byte{byte(rows.Blake3)}, func(r rows.Row) error {
+		if _, other, _, ok := rows.NameOf(r); ok {
+			return visit(other, r.Time)
 		}
-		if err != nil || e.IsDir() {
-			return errors.Join(err, ctx.Err())
-		}
-		info, err := e.Info()
-		if err != nil || !info.ModTime().Before(before) {
-			return ignoreGone(err)
-		}
-		if e.Type()&fs.ModeSymlink != 0 {
-			own, err := ownOf(path)
-			if err != nil || has(own) {
-				return ignoreGone(err)
-			}
-		}
-		return ignoreGone(os.Remove(path))
+		return nil
 	})
 }
 
-// ownOf returns the SHA-256 name that a link stands for: its target, or its own name.
-func ownOf(path string) (cas.Digest, error) {
-	target, err := os.Readlink(path)
-	if err != nil {
-		return cas.Digest{}, err
-	}
-	d, err := cas.ParseDigest(target)
-	if err == nil && filepath.Base(filepath.Dir(filepath.Dir(path))) == toOther {
-		d, err = cas.NewDigest(filepath.Base(path), d.Size)
-	}
-	return d, err
-}
-
-func ignoreGone(err error) error {
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	return err
+// Sweep removes names from before a time whose blobs are gone. has must not count as a use of a blob, or none would
+// ever go.
+func (t *Table) Sweep(ctx context.Context, before time.Time, has func(cas.Digest) bool) error {
+	return t.names.Sweep(ctx, before, func(r rows.Row) bool {
+		by, own, to, ok := rows.NameOf(r)
+		if by == rows.Blake3 {
+			own = to
+		}
+		return !ok || !has(own)
+	})
 }

@@ -23,6 +23,7 @@ import (
 	"gavel/cas/health"
 	"gavel/cas/scope"
 	"gavel/cas/server"
+	"gavel/internal/testkit/kvtest"
 )
 
 var quiet = slog.New(slog.DiscardHandler)
@@ -62,8 +63,7 @@ func newFaulty(t *testing.T) *faulty {
 
 // serve serves a store by REAPI, and connects to it.
 func serve(t *testing.T, store cas.Store) (_ Service, stop func()) {
-	accounts, err := scope.OpenAccounts(t.TempDir())
-	check(t, err)
+	accounts := scope.NewAccounts(kvtest.Open(t))
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	check(t, err)
 	g, s := grpc.NewServer(), server.New(server.Config{

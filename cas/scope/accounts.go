@@ -1,112 +1,57 @@
-//go:build linux
-
 package scope
 
 import (
 	"context"
-	"encoding/hex"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
-	"path/filepath"
-	"strconv"
+	"slices"
 	"sync/atomic"
+	"time"
 
 	"gavel/cas"
-	"gavel/cas/disk"
-	"gavel/cas/small"
+	"gavel/internal/kv"
+	"gavel/internal/later"
+	"gavel/internal/oldstore/oldrows"
+	"gavel/internal/rows"
 )
 
-// Accounts is the durable record of the blobs that each account uploaded or was granted. Several
-// processes can share its directory. Each account has a directory, named in hex, with empty files
-// named "hash-size". Grants that are made many at a time may be in lists instead. Any account may upload.
+// Accounts is the durable record of the blobs that each account uploaded or was granted: a row for each grant, with the
+// time at which it was last made. Any account may upload.
 type Accounts struct {
-	dir     string
-	known   *known
-	markers markers
-	lists   *lists                 // may be nil
-	journal *disk.Journal          // may be nil
-	expiry  atomic.Pointer[Expiry] // of the last sweep
+	grants *rows.Table
+	expiry atomic.Pointer[Expiry] // of the last sweep
 }
 
-var _ Access = (*Accounts)(nil)
+var _ ManyAccess = (*Accounts)(nil)
 
-// OpenAccounts opens the record in dir, and creates the directory if necessary.
-func OpenAccounts(dir string) (*Accounts, error) { return OpenJournaled(dir, nil) }
+// NewAccounts returns the record in a store's engine.
+func NewAccounts(db *kv.DB) *Accounts { return &Accounts{grants: rows.New(db, kv.Grants)} }
 
-// OpenJournaled is OpenAccounts for a directory below the root of a journal, which saves syncs.
-func OpenJournaled(dir string, j *disk.Journal) (*Accounts, error) {
-	dir, err := filepath.Abs(dir)
-	if err == nil {
-		err = os.MkdirAll(dir, 0o755)
-	}
-	if err == nil {
-		err = errors.Join(disk.SyncDir(dir), disk.SyncDir(filepath.Dir(dir)))
+// openAlone opens a record with an engine of its own, and takes over the files and lists of a release.
+func openAlone(dir, listed string) (*Accounts, error) {
+	_, err := oldrows.Grants.Into(dir, dir)
+	if err == nil && listed != "" {
+		_, err = oldrows.GrantLists.Into(dir, listed)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("opening accounts of the blob store: %w", err)
 	}
-	return &Accounts{dir: dir, known: newKnown(), journal: j.Of(dir)}, nil
+	return &Accounts{grants: oldrows.Grants.Alone(dir)}, nil
 }
-
-// OpenListed is OpenJournaled with a second directory, for lists of grants. Lists are written only while
-// that directory exists.
-func OpenListed(dir, listed string, j *disk.Journal) (*Accounts, error) {
-	a, err := OpenJournaled(dir, j)
-	if err == nil {
-		a.lists = &lists{dir: listed, open: map[[32]byte]*heldList{}}
-	}
-	return a, err
-}
-
-func (a *Accounts) account(account [32]byte) string {
-	return a.dir + "/" + hex.EncodeToString(account[:])
-}
-
-func marker(d cas.Digest) string { return d.Hash + "-" + strconv.FormatInt(d.Size, 10) }
 
 // MayRead implements Access.
 func (a *Accounts) MayRead(_ context.Context, account [32]byte, d cas.Digest) (bool, error) {
 	if err := d.Validate(); err != nil {
 		return false, err
 	}
-	if a.lists.has(account, d) {
-		return true, nil
-	}
-	if ok, err := a.marked(account, d); ok || err != nil {
-		return ok, err
-	}
-	rest, err := a.lists.unlisted(account, []cas.Digest{d})
-	return len(rest) == 0, err
-}
-
-// marked reports whether a grant has a file.
-func (a *Accounts) marked(account [32]byte, d cas.Digest) (bool, error) {
-	if a.known.has(account, d) {
-		return true, nil
-	}
-	_, err := small.Stat(a.account(account) + "/" + marker(d))
-	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil
-	}
-	if err == nil {
-		a.known.add(account, d)
-	}
-	return err == nil, err
+	grant, err := a.grants.Get(rows.GrantKey(account, d))
+	return grant != nil, err
 }
 
 // Unreadable implements ManyAccess.
 func (a *Accounts) Unreadable(ctx context.Context, account [32]byte, ds []cas.Digest) ([]cas.Digest, error) {
-	if err := validate(ds); err != nil {
-		return nil, err
-	}
-	ds, err := a.lists.unlisted(account, ds)
-	if err != nil {
-		return nil, err
-	}
 	return cas.Filter(ctx, ds, func(d cas.Digest) (bool, error) {
-		ok, err := a.marked(account, d)
+		ok, err := a.MayRead(ctx, account, d)
 		return !ok, err
 	})
 }
@@ -114,60 +59,42 @@ func (a *Accounts) Unreadable(ctx context.Context, account [32]byte, ds []cas.Di
 // MayWrite implements Access.
 func (a *Accounts) MayWrite(context.Context, [32]byte, cas.Digest) error { return nil }
 
-// Grant implements Access. When it returns nil, the grants are durable. A crash before may leave
-// some of them, and the caller's retry adds the rest.
+// Grant implements Access. When it returns nil, the grants are durable. In an upload through a View they are durable
+// when the upload returns.
 func (a *Accounts) Grant(ctx context.Context, account [32]byte, ds []cas.Digest) error {
-	listed, err := false, errors.Join(ctx.Err(), validate(ds))
-	if err == nil {
-		listed, err = a.lists.add(account, ds)
+	if err := errors.Join(ctx.Err(), validate(ds)); err != nil {
+		return granting(err)
 	}
-	if err == nil && !listed {
-		err = a.mark(account, ds)
+	grants, now := make([]rows.Row, len(ds)), time.Now()
+	for i, d := range ds {
+		grants[i] = rows.Row{Key: rows.GrantKey(account, d), Time: now}
 	}
+	if err := a.grants.Put(grants...); err != nil {
+		return granting(err)
+	}
+	return later.Do(ctx, func() error { return granting(a.grants.Sync()) })
+}
+
+func granting(err error) error {
 	if err != nil {
 		return fmt.Errorf("granting blobs: %w", err)
 	}
 	return nil
 }
 
-// mark gives grants their files.
-func (a *Accounts) mark(account [32]byte, ds []cas.Digest) error {
-	dir := a.account(account)
-	err := os.Mkdir(dir, 0o755)
-	if err == nil {
-		err = disk.SyncDir(a.dir)
+// SizeOf returns the size of the blob with a hash, if an account may read it. It is for stores that cannot be asked
+// without a size.
+func (a *Accounts) SizeOf(account [32]byte, hash string) (size int64, found bool, err error) {
+	d, err := cas.NewDigest(hash, 1)
+	if err != nil {
+		return 0, false, err
 	}
-	if err != nil && !errors.Is(err, fs.ErrExist) {
-		return err
-	}
-	files := make([]disk.File, len(ds))
-	for i, d := range ds {
-		files[i].Path = dir + "/" + marker(d)
-	}
-	if err := a.create(dir, files); err != nil {
-		return err
-	}
-	a.known.add(account, ds...)
-	return nil
-}
-
-// create makes the empty files of grants in an account's directory, durably.
-func (a *Accounts) create(dir string, files []disk.File) error {
-	place := func() error {
-		for _, f := range files {
-			if err := a.markers.create(f.Path); err != nil && !errors.Is(err, fs.ErrExist) {
-				return err
-			}
+	sum := d.Sum()
+	err = a.grants.Scan(context.Background(), slices.Concat(account[:], sum[:]), func(r rows.Row) error {
+		if _, d, ok := rows.GrantOf(r.Key); ok {
+			size, found = d.Size, true
 		}
 		return nil
-	}
-	if a.journal != nil && len(files) < maxJournaledGrants {
-		return a.journal.Write(files, place)
-	}
-	if err := place(); err != nil {
-		return err
-	}
-	// Sync even if all files existed: another process may have created them and crashed before its
-	// own sync.
-	return disk.SyncDir(dir)
+	})
+	return size, found, err
 }

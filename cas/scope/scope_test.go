@@ -15,6 +15,8 @@ import (
 	"gavel/cas"
 	"gavel/cas/disk"
 	"gavel/cas/tree"
+	"gavel/internal/kv"
+	"gavel/internal/testkit/kvtest"
 )
 
 var alice, bob = [32]byte{1}, [32]byte{2}
@@ -23,7 +25,7 @@ type farm struct {
 	*testing.T
 	store    cas.Store
 	accounts *Accounts
-	dir      string
+	db       *kv.DB
 }
 
 func newFarm(t *testing.T) farm {
@@ -33,12 +35,8 @@ func newFarm(t *testing.T) farm {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { s.Close() })
-	dir := t.TempDir()
-	a, err := OpenAccounts(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return farm{t, s, a, dir}
+	db := kvtest.Open(t)
+	return farm{t, s, NewAccounts(db), db}
 }
 
 func (f farm) view(account [32]byte) View { return NewView(f.store, f.accounts, account) }
@@ -103,13 +101,9 @@ func TestAccountsAreSeparate(t *testing.T) {
 	if !f.sees(b, cas.Empty) {
 		t.Error("the empty blob is missing")
 	}
-	// Another process over the same directory.
-	other, err := OpenAccounts(f.dir)
-	if err != nil {
-		t.Fatal(err)
-	}
+	other := NewAccounts(f.db)
 	if !f.sees(NewView(f.store, other, alice), d) {
-		t.Error("another process does not know the grant")
+		t.Error("the engine does not have the grant")
 	}
 	if f.sees(NewView(f.store, other, [32]byte{3}), d) {
 		t.Error("an account that never did anything sees the blob")

@@ -1,12 +1,14 @@
 package scope
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
 	"slices"
 
 	"gavel/cas"
+	"gavel/internal/later"
 )
 
 // View is a store as one account sees it.
@@ -83,8 +85,10 @@ func (v View) Put(ctx context.Context, d cas.Digest, r io.Reader) error {
 	}
 	// Who has sent the content may read it, whether or not it comes to be stored. A crash may leave a
 	// blob that nobody can see, or a note of one that is not there. The uploader got no answer, and sends
-	// it again.
-	return cas.PutNoting(ctx, v.store, d, r, func() error { return v.access.Grant(ctx, v.account, []cas.Digest{d}) })
+	// it again. The grant is written first and waited for last, so the blob's sync covers it.
+	granting, granted := later.Collect(ctx)
+	err := cas.PutNoting(ctx, v.store, d, r, func() error { return v.access.Grant(granting, v.account, []cas.Digest{d}) })
+	return cmp.Or(err, granted())
 }
 
 func (v View) mayWrite(ctx context.Context, d cas.Digest) error {
@@ -94,8 +98,7 @@ func (v View) mayWrite(ctx context.Context, d cas.Digest) error {
 	return v.access.MayWrite(ctx, v.account, d)
 }
 
-// PutAll implements cas.Batcher. It notes whose blobs they are with one write to the account's
-// directory instead of one for each blob.
+// PutAll implements cas.Batcher. It grants all blobs with one write.
 func (v View) PutAll(ctx context.Context, blobs []cas.Content) []error {
 	errs := make([]error, len(blobs))
 	allowed, at := make([]cas.Content, 0, len(blobs)), make([]int, 0, len(blobs))
@@ -104,23 +107,20 @@ func (v View) PutAll(ctx context.Context, blobs []cas.Content) []error {
 			allowed, at = append(allowed, b), append(at, i)
 		}
 	}
-	// As in Put, the note is written while the blobs are.
+	// As in Put, the grants share the sync of the blobs.
 	var sent []cas.Digest
 	for _, b := range allowed {
 		if b.Digest != cas.Empty && cas.Of(b.Data) == b.Digest {
 			sent = append(sent, b.Digest)
 		}
 	}
-	noted := make(chan error, 1)
-	go func() {
-		if len(sent) == 0 {
-			noted <- nil
-			return
-		}
-		noted <- v.access.Grant(ctx, v.account, sent)
-	}()
+	granting, granted := later.Collect(ctx)
+	var err error
+	if len(sent) > 0 {
+		err = v.access.Grant(granting, v.account, sent)
+	}
 	stored := cas.PutAll(ctx, v.store, allowed)
-	err := <-noted
+	err = cmp.Or(err, granted())
 	for k, i := range at {
 		if errs[i] = stored[k]; errs[i] == nil {
 			errs[i] = err

@@ -32,6 +32,7 @@ import (
 	"gavel/cas/names"
 	"gavel/cas/scope"
 	"gavel/cas/tree"
+	"gavel/internal/testkit/kvtest"
 	"gavel/internal/testkit/part"
 )
 
@@ -69,15 +70,12 @@ func newFarm(t testing.TB, wrap func(cas.Store) cas.Store) *farm {
 	if err != nil {
 		t.Fatal(err)
 	}
-	accounts, err := scope.OpenAccounts(t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
+	accounts := scope.NewAccounts(kvtest.Open(t))
 	f := &farm{TB: t, listener: bufconn.Listen(1 << 20), log: &bytes.Buffer{}, store: s}
 	if wrap != nil {
 		f.store = wrap(s)
 	}
-	f.server = New(Config{Instance: Instance{Store: f.store, Access: accounts}, AccountFrom: accountOf, Names: names.Open(t.TempDir()), Log: slog.New(slog.NewTextHandler(f.log, nil))})
+	f.server = New(Config{Instance: Instance{Store: f.store, Access: accounts}, AccountFrom: accountOf, Names: names.New(kvtest.Open(t), t.TempDir()), Log: slog.New(slog.NewTextHandler(f.log, nil))})
 	g := grpc.NewServer()
 	f.server.Register(g)
 	served := make(chan error, 1)

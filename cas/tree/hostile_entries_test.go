@@ -25,6 +25,7 @@ import (
 	"gavel/cas/scope"
 	"gavel/cas/server"
 	"gavel/cas/tree"
+	"gavel/internal/testkit/kvtest"
 	"gavel/internal/testkit/part"
 )
 
@@ -38,10 +39,7 @@ func serve(t *testing.T) (*client.Client, repb.ContentAddressableStorageClient) 
 	if err != nil {
 		t.Fatal(err)
 	}
-	accounts, err := scope.OpenAccounts(t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
+	accounts := scope.NewAccounts(kvtest.Open(t))
 	s := server.New(server.Config{Instance: server.Instance{Store: store, Access: accounts}, Log: slog.New(slog.DiscardHandler),
 		AccountFrom: func(context.Context) ([32]byte, error) { return [32]byte{1}, nil }})
 	g := grpc.NewServer()

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 
 	"gavel/cas"
 	"gavel/cas/scope"
+	"gavel/internal/later"
 )
 
 // Grants mirrors which blobs each account may read.
@@ -51,10 +53,13 @@ func (g grants) Unreadable(ctx context.Context, account [32]byte, ds []cas.Diges
 }
 
 func (g grants) Grant(ctx context.Context, account [32]byte, ds []cas.Digest) error {
-	if err := g.Accounts.Grant(ctx, account, ds); err != nil {
+	here, synced := later.Collect(ctx)
+	if err := g.Accounts.Grant(here, account, ds); err != nil {
 		return g.shelf.named(err)
 	}
-	return g.shelf.Spread(ctx, keysOf(ds, grantKey(account))...)
+	spread := make(chan error, 1)
+	go func() { spread <- g.shelf.Spread(ctx, keysOf(ds, grantKey(account))...) }()
+	return later.Do(ctx, func() error { return cmp.Or(g.shelf.named(synced()), <-spread) })
 }
 
 // localGrants is a Local whose items have no content.
@@ -86,12 +91,13 @@ func (l localGrants) Put(ctx context.Context, items []Item) error {
 		}
 		of[account] = append(of[account], d)
 	}
+	ctx, synced := later.Collect(ctx)
 	for account, ds := range of {
 		if err := l.accounts.Grant(ctx, account, ds); err != nil {
 			return err
 		}
 	}
-	return nil
+	return synced()
 }
 
 func (l localGrants) List(ctx context.Context, visit func(Stamp) error) error {

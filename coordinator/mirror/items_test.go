@@ -10,6 +10,7 @@ import (
 	"gavel/cas"
 	"gavel/cas/names"
 	"gavel/cas/scope"
+	"gavel/internal/testkit/kvtest"
 )
 
 // A grant or a name that a peer sends is refused and leaves nothing, or is listed once and can be read.
@@ -20,11 +21,8 @@ func FuzzItems(f *testing.F) {
 	f.Add(d.String(), []byte(strings.Repeat("../", 21)+"x"))
 	f.Add("../"+d.String(), []byte(nil))
 	f.Fuzz(func(t *testing.T, key string, sent []byte) {
-		accounts, err := scope.OpenAccounts(t.TempDir())
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, l := range []Local{localGrants{accounts}, localNames{names.Open(t.TempDir())}} {
+		accounts := scope.NewAccounts(kvtest.Open(t))
+		for _, l := range []Local{localGrants{accounts}, localNames{names.New(kvtest.Open(t), t.TempDir())}} {
 			refused := l.Put(t.Context(), []Item{{Key: key, Content: bytes.NewReader(sent)}})
 			listed := 0
 			err := l.List(t.Context(), func(s Stamp) error {

@@ -21,6 +21,7 @@ import (
 	"gavel/cas/scope"
 	"gavel/coordinator/members"
 	"gavel/coordinator/mirror"
+	"gavel/internal/testkit/kvtest"
 	"gavel/internal/testkit/mirrortest"
 	"gavel/internal/testkit/part"
 )
@@ -62,9 +63,8 @@ func play(t *testing.T, n int, test func(*testing.T, []*mirrortest.Node, []store
 			dir := filepath.Join(dir, fmt.Sprint(i))
 			here, err := disk.Open(dir, disk.Options{RecordUse: time.Hour, Cache: true})
 			check(t, err)
-			accounts, err := scope.OpenAccounts(dir + "-accounts")
-			check(t, err)
-			stores[i] = store{dir, here, m.Blobs("blobs", here, retain, nil), m.Grants(accounts), m.Names(names.Open(dir+"-names"), retain)}
+			accounts := scope.NewAccounts(kvtest.Open(t))
+			stores[i] = store{dir, here, m.Blobs("blobs", here, retain, nil), m.Grants(accounts), m.Names(names.New(kvtest.Open(t), dir+"-names"), retain)}
 		}
 		test(t, nodes, stores)
 	})

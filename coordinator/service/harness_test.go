@@ -33,6 +33,7 @@ import (
 	"gavel/coordinator/images"
 	"gavel/coordinator/publish"
 	"gavel/coordinator/retention"
+	"gavel/internal/testkit/kvtest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/auction"
 	"gavel/raftfsm/beacon"
@@ -136,8 +137,7 @@ func newFarmOf(t *testing.T, rules build.Rules, pool string, key *seal.PrivateKe
 	check(t, err)
 	f.kept, err = disk.Open(filepath.Join(dir, "kept"), disk.Options{Cache: true})
 	check(t, err)
-	accounts, err := scope.OpenAccounts(filepath.Join(dir, "accounts"))
-	check(t, err)
+	accounts := scope.NewAccounts(kvtest.Open(t))
 	logs, err := OpenLogs(filepath.Join(dir, "logs"))
 	check(t, err)
 	f.imageDir = filepath.Join(dir, "images")

@@ -22,6 +22,7 @@ import (
 	"gavel/coordinator/publish"
 	"gavel/coordinator/service"
 	"gavel/internal/testkit/audittest"
+	"gavel/internal/testkit/kvtest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -68,8 +69,7 @@ func newHistory(tb testing.TB, played, logged int) *history {
 	tb.Cleanup(func() { h.must(errors.Join(log.Close(), archive.Close())) })
 	store, err := disk.Open(filepath.Join(dir, "blobs"), disk.Options{Cache: true})
 	h.must(err)
-	accounts, err := scope.OpenAccounts(filepath.Join(dir, "accounts"))
-	h.must(err)
+	accounts := scope.NewAccounts(kvtest.Open(t))
 	logs, err := service.OpenLogs(filepath.Join(dir, "logs"))
 	h.must(err)
 	farm := service.New(service.Config{

@@ -13,10 +13,10 @@ const (
 	KeptBlobs   Table = 4
 	ImageLayers Table = 6
 
-	Grants     Table = 16 // cas/scope
-	OwnNames   Table = 17 // cas/names
-	OtherNames Table = 18 // cas/names
-	Actions    Table = 19 // internal/reapi/actioncache
-	Assets     Table = 20 // internal/reapi/asset
-	JobHits    Table = 21 // internal/cirun/runstore
+	// The small records of a coordinator: internal/rows.
+	Grants  Table = 16
+	Names   Table = 17
+	Actions Table = 19
+	Assets  Table = 20
+	JobHits Table = 21
 )

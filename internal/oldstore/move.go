@@ -15,6 +15,7 @@ import (
 	"gavel/cas/disk"
 	"gavel/internal/kv"
 	"gavel/internal/oldstore/oldjournal"
+	"gavel/internal/oldstore/oldrows"
 )
 
 // Target is the new store. Its directories must differ from those of the old one.
@@ -41,6 +42,14 @@ var parts = []part{
 	}},
 	{"layers", []string{"images/blobs"}, func(ctx context.Context, from *source, to Target) error {
 		return moveFiles(ctx, from, "images/blobs", to, to.Layers, kv.ImageLayers)
+	}},
+	{"rows", oldrows.Dirs(), func(ctx context.Context, from *source, to Target) error {
+		for name, f := range from.journal {
+			if err := oldrows.File(to.DB, name, f.modified); err != nil {
+				return err
+			}
+		}
+		return oldrows.Move(ctx, from.dir, to.DB)
 	}},
 }
 

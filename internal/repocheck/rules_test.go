@@ -80,7 +80,7 @@ var rooms = []room{
 	{"internal/lineage/provenance/fetch", []string{"internal/lineage", "api/gavel"}, protocol},
 	{"internal/lineage/provenance/signer", []string{"internal/lineage", "internal/cirun", "internal/assurance", "raftfsm", "verify", "api", "coordinator/service"}, append([]string{"golang.org/x/sync"}, protocol...)},
 	{"internal/cirun", pureLeaves, nil},
-	{"internal/cirun/runstore", []string{"internal/cirun", "raftfsm", "cas", "coordinator/mirror"}, nil},
+	{"internal/cirun/runstore", []string{"internal/cirun", "internal/kv", "internal/rows", "raftfsm", "cas", "coordinator/mirror"}, nil},
 	{"internal/toolstamp", nil, []string{"golang.org/x/sys"}},
 	{"internal/diskprobe", nil, []string{"golang.org/x/sys"}},
 	{"internal/assured", append([]string{"api/gavel", "cas"}, pureLeaves...), protocol},
@@ -97,6 +97,9 @@ var rooms = []room{
 	{"internal/history", pureLeaves[:1], []string{"github.com/klauspost/compress"}},
 	{"internal/kv", nil, []string{"go.etcd.io/bbolt"}},
 	{"internal/smallblobs", []string{"internal/kv", "cas"}, nil},
+	{"internal/later", nil, nil},
+	{"internal/rows", []string{"internal/kv", "cas"}, nil},
+	{"internal/rows/shelf", []string{"internal/rows", "cas", "coordinator/mirror"}, nil},
 	{"internal/oldstore", []string{"internal", "cas"}, nil},
 	{"internal/poolsize", []string{"api/gavel", "api/words", "raftfsm/build"}, nil},
 	{"internal/retry", nil, nil},
@@ -127,7 +130,7 @@ var rooms = []room{
 	{"sandbox/docker", []string{"sandbox"}, append([]string{"github.com/docker", "github.com/containerd/errdefs"}, isolation...)},
 	// Layers and archives come packed by gzip, zstd or xz.
 	{"sandbox/image", []string{"sandbox", "internal/xz", "internal/ociimage"}, append([]string{"github.com/google/go-containerregistry", "github.com/klauspost/compress"}, isolation...)},
-	{"cas", []string{"internal/symlinks", "internal/kv", "internal/smallblobs", "internal/oldstore/oldjournal"}, append([]string{
+	{"cas", []string{"internal/symlinks", "internal/kv", "internal/smallblobs", "internal/oldstore/oldjournal", "internal/oldstore/oldrows", "internal/rows", "internal/later"}, append([]string{
 		"github.com/bazelbuild/remote-apis", "google.golang.org/genproto", "github.com/opencontainers/go-digest",
 		"github.com/klauspost/compress", "github.com/zeebo/blake3", "golang.org/x/sys",
 	}, protocol...)},
@@ -175,6 +178,7 @@ var rooms = []room{
 	{"internal/testkit/sim", anything, anything},
 	{"internal/testkit/samples", anything, nil},
 	{"internal/testkit/mirrortest", []string{"coordinator", "cas", "raftfsm/build"}, protocol},
+	{"internal/testkit/kvtest", []string{"internal/kv"}, nil},
 	{"internal/testkit/files", nil, nil},
 	{"internal/testkit/imagetest", nil, []string{"github.com/opencontainers"}},
 	{"internal/testkit/promised", nil, nil},

@@ -10,7 +10,10 @@ import (
 	"time"
 
 	"gavel/coordinator/mirror"
+	"gavel/internal/kv"
 	"gavel/internal/retry"
+	"gavel/internal/rows"
+	"gavel/internal/rows/shelf"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -29,8 +32,8 @@ const (
 
 // HitsConfig is what OpenHits needs.
 type HitsConfig struct {
-	Dir     string         // may be shared with other coordinators
-	Mirror  *mirror.Mirror // nil in a shared directory
+	DB      *kv.DB
+	Mirror  *mirror.Mirror // nil if the hits are not mirrored
 	Runs    Runs
 	Self    build.ID
 	Writers func() []build.ID // all that have ever written; see Coordinators
@@ -41,7 +44,7 @@ type HitsConfig struct {
 // FlushEvery, and provenance then names the job that ordered the result.
 type Hits struct {
 	config   HitsConfig
-	lists    *lists
+	lists    lists
 	flushing sync.Mutex    // is held by Flush
 	noted    chan struct{} // wakes Run
 
@@ -50,13 +53,10 @@ type Hits struct {
 	count   int // of pending hits
 }
 
-// OpenHits returns the record in a directory.
+// OpenHits returns the record in a store's engine.
 func OpenHits(c HitsConfig) *Hits {
-	h := &Hits{config: c, lists: &lists{dir: c.Dir}, noted: make(chan struct{}, 1), pending: map[build.ID][]string{}}
-	if c.Mirror != nil {
-		h.lists.copies = c.Mirror.Add("jobs", h.lists, 0)
-	}
-	return h
+	all := lists{shelf.Open(jobs, rows.New(c.DB, kv.JobHits), c.Mirror, 0)}
+	return &Hits{config: c, lists: all, noted: make(chan struct{}, 1), pending: map[build.ID][]string{}}
 }
 
 func hitOf(of build.ID, row int) string {
@@ -150,13 +150,13 @@ func Coordinators(fsm *raftfsm.FSM) []build.ID {
 
 // Of returns a function that reports whether a job got a result, as far as coordinators have written that.
 func (h *Hits) Of(ctx context.Context, run build.ID) (got func(of build.ID, row int) bool, err error) {
-	hits, err := h.lists.get(ctx, run, hitBytes, h.config.Writers()...)
+	_, hits, err := h.lists.read(ctx, run, hitBytes, h.config.Writers()...)
 	return func(of build.ID, row int) bool { return hits[hitOf(of, row)] }, err
 }
 
 // JobsOf returns the runs of a commit that had hits, sorted.
 func (h *Hits) JobsOf(ctx context.Context, commit string) (runs []build.ID, err error) {
-	all, err := h.lists.get(ctx, listOf(commit), len(build.ID{}), h.config.Writers()...)
+	_, all, err := h.lists.read(ctx, listOf(commit), len(build.ID{}), h.config.Writers()...)
 	for _, run := range slices.Sorted(maps.Keys(all)) {
 		runs = append(runs, build.ID([]byte(run)))
 	}

@@ -4,12 +4,13 @@ import (
 	"context"
 	"log/slog"
 	"math/rand/v2"
-	"os"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"gavel/cas/disk"
 	"gavel/internal/cirun"
+	"gavel/internal/testkit/kvtest"
 	"gavel/internal/testkit/mirrortest"
 	"gavel/raftfsm/build"
 )
@@ -21,7 +22,7 @@ func check(t *testing.T, err error) {
 	}
 }
 
-// Each coordinator knows the hits that any has given, although one of them has lost its files, or does not answer.
+// Each coordinator knows the hits that any has given, although one of them has lost its rows, or does not answer.
 func TestAllCoordinatorsKnowAllHits(t *testing.T) {
 	kept, err := disk.Open(t.TempDir(), disk.Options{})
 	check(t, err)
@@ -37,14 +38,14 @@ func TestAllCoordinatorsKnowAllHits(t *testing.T) {
 		var all []*Hits
 		for i, n := range nodes {
 			all = append(all, OpenHits(HitsConfig{
-				Dir: t.TempDir(), Mirror: n.Mirror, Runs: runs, Self: writers[i], Writers: func() []build.ID { return writers }, Log: slog.New(slog.DiscardHandler),
+				DB: kvtest.Open(t), Mirror: n.Mirror, Runs: runs, Self: writers[i], Writers: func() []build.ID { return writers }, Log: slog.New(slog.DiscardHandler),
 			}))
 		}
 		rng, want := rand.New(rand.NewPCG(1, 2)), map[[2]int]bool{}
 		for round := range 12 {
 			h, job, row := all[rng.IntN(3)], rng.IntN(2), rng.IntN(20)
 			if round == 8 {
-				check(t, os.RemoveAll(h.config.Dir))
+				check(t, h.lists.shelf.Table.Sweep(t.Context(), time.Now().Add(time.Hour), nil))
 			}
 			h.Note(jobs[job], build.ID{9}, row)
 			want[[2]int{job, row}] = true

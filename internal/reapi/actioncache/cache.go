@@ -2,7 +2,7 @@
 // comes only from the account whose build delivered exactly that. Its team gets it, and others only if it was verified
 // and they can read all inputs themselves. Every such hit must meet the caller's order, by what is known of its build now.
 // A result that a client uploads is marked as unverified, answers no Execute, and is withdrawn when a verified build
-// contradicts it. The cache needs neither a leader nor a worker. Coordinators that share or mirror a store share it.
+// contradicts it. The cache needs neither a leader nor a worker. Coordinators that mirror a store share it.
 package actioncache
 
 import (
@@ -23,6 +23,7 @@ import (
 	"gavel/internal/assured"
 	"gavel/internal/reapi/frontend"
 	"gavel/internal/reapi/platform"
+	"gavel/internal/rows/shelf"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
@@ -43,9 +44,10 @@ type Blobs interface {
 
 // Config is what New needs.
 type Config struct {
-	Dir    string        // may be shared with other coordinators
-	Copies *mirror.Shelf // from Mirrored; nil if Dir is not mirrored
-	Caller func(context.Context) ([32]byte, error)
+	Entries *shelf.Shelf  // from OpenEntries
+	Dir     string        // without Entries, the directory of an engine for this cache alone
+	Copies  *mirror.Shelf // from Mirrored; nil if Dir is not mirrored
+	Caller  func(context.Context) ([32]byte, error)
 	// AccountOf returns the account of a caller, who may be one of its users (see scope.Users). A user's results
 	// are kept apart like an account's. With nil, every caller is an account.
 	AccountOf func(caller build.ID) build.ID
@@ -98,7 +100,7 @@ func New(c Config) *Server {
 		c.Teammate = func(build.ID, string) raftfsm.Teammate { return raftfsm.Teammate{} }
 	}
 	s := &Server{config: c, calls: semaphore.NewWeighted(maxCalls)}
-	s.files.config = &s.config
+	s.entries = entriesOf(&s.config)
 	return s
 }
 

@@ -3,13 +3,9 @@ package actioncache
 import (
 	"bytes"
 	"context"
-	"errors"
 	"io"
-	"io/fs"
 	"log/slog"
 	"maps"
-	"os"
-	"path/filepath"
 	"testing"
 	"time"
 
@@ -22,6 +18,8 @@ import (
 	"gavel/cas"
 	"gavel/internal/assurance"
 	"gavel/internal/reapi/pipeline"
+	"gavel/internal/rows"
+	"gavel/internal/testkit/kvtest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -48,7 +46,7 @@ func newWorld(t *testing.T, verdict build.State) *world {
 	t.Helper()
 	w := &world{t: t, caller: owner, blobs: map[cas.Digest][]byte{}, readers: map[build.ID]bool{owner: true}, shared: map[build.ID]int{}}
 	w.server = New(Config{
-		Dir: t.TempDir(), Caller: func(context.Context) ([32]byte, error) { return w.caller, nil }, Known: func(a build.ID) bool { return a != stranger }, Blobs: w, Log: slog.New(slog.DiscardHandler),
+		Entries: OpenEntries(kvtest.Open(t), nil, 0), Caller: func(context.Context) ([32]byte, error) { return w.caller, nil }, Known: func(a build.ID) bool { return a != stranger }, Blobs: w, Log: slog.New(slog.DiscardHandler),
 		Build: func(context.Context, build.ID) (*build.Build, error) { return w.build, nil },
 		Order: func(context.Context) assurance.Order { return w.order },
 	})
@@ -287,70 +285,56 @@ func TestDamagedEntryIsNone(t *testing.T) {
 	if err := w.update(); err != nil {
 		t.Fatal(err)
 	}
-	for _, path := range []string{w.server.path(w.digest(w.action), nil), w.server.path(w.digest(w.action), &owner)} {
-		raw, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(path, raw[:len(raw)/2], 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
+	w.change(func(r *rows.Row) { r.Content = r.Content[:len(r.Content)/2] })
 	if _, err := w.get(owner); status.Code(err) != codes.NotFound {
 		t.Errorf("a damaged entry: %v", err)
 	}
-	if left, err := filepath.Glob(filepath.Join(w.server.config.Dir, "*", ".new-*")); err != nil || len(left) > 0 {
-		t.Errorf("left behind: %q, %v", left, err)
-	}
 }
 
-// Entries that nobody uses for long are swept; used ones stay.
+// change changes all rows of the cache, and returns their number.
+func (w *world) change(do func(*rows.Row)) (n int) {
+	w.t.Helper()
+	table := w.server.shelf.Table
+	if err := table.Scan(w.t.Context(), nil, func(r rows.Row) error { n++; do(&r); return table.Put(r) }); err != nil {
+		w.t.Fatal(err)
+	}
+	return n
+}
+
+// Entries that nobody uses for long are swept. The owner's use also keeps the entry for others.
 func TestUnusedEntriesGo(t *testing.T) {
 	w := newWorld(t, build.Agreed)
-	if _, err := w.server.UpdateActionResult(t.Context(), &repb.UpdateActionResultRequest{ActionDigest: w.action, ActionResult: w.result}); err != nil {
+	if err := w.update(); err != nil {
 		t.Fatal(err)
 	}
-	old := time.Now().Add(-48 * time.Hour)
-	own, shared := w.server.path(w.digest(w.action), &owner), w.server.path(w.digest(w.action), nil)
-	for _, used := range []bool{true, false} {
-		for _, path := range []string{own, shared} {
-			if err := os.Chtimes(path, old, old); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if used {
-			if _, err := w.server.GetActionResult(t.Context(), &repb.GetActionResultRequest{ActionDigest: w.action}); err != nil {
-				t.Fatal(err)
-			}
-		}
+	age := func(r *rows.Row) { r.Time = time.Now().Add(-48 * time.Hour) }
+	w.change(age)
+	if _, err := w.get(owner); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []int{2, 0} {
 		if err := w.server.Sweep(t.Context(), time.Now().Add(-24*time.Hour)); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := os.Stat(own); errors.Is(err, fs.ErrNotExist) == used {
-			t.Errorf("the owner's entry, used: %v, after a sweep: %v", used, err)
+		if left := w.change(age); left != want {
+			t.Errorf("a sweep leaves %d entries, want %d", left, want)
 		}
-	}
-	if _, err := os.Stat(shared); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("the entry for others, which was not used: %v", err)
 	}
 }
 
 // A newer result replaces both entries of an older one.
 func TestEntriesAreReplaced(t *testing.T) {
-	dir := filepath.Join(t.TempDir(), "ab")
-	paths := []string{filepath.Join(dir, "own"), filepath.Join(dir, "shared")}
-	for _, content := range []string{"older", "newer"} {
-		if err := write([]byte(content), paths...); err != nil {
+	s, keys := OpenEntries(kvtest.Open(t), nil, 0), []string{keyOf(cas.Empty, nil), keyOf(cas.Empty, &owner)}
+	for _, result := range []string{"older", "newer"} {
+		content := wire.Encode(&entry{Result: []byte(result)})
+		if err := s.Write(content, keys...); err != nil {
 			t.Fatal(err)
 		}
-		for _, path := range paths {
-			if got, err := os.ReadFile(path); err != nil || string(got) != content {
-				t.Errorf("%s has %q (%v), want %q", path, got, err, content)
+		for _, key := range keys {
+			if got, err := s.Read(key, time.Time{}); err != nil || !bytes.Equal(got, content) {
+				t.Errorf("%s has %q (%v), want %q", key, got, err, content)
 			}
 		}
-	}
-	if all, err := os.ReadDir(dir); err != nil || len(all) != len(paths) {
-		t.Errorf("the directory has %v (%v)", all, err)
 	}
 }
 

@@ -15,7 +15,7 @@ import (
 // withDirectories stores each Directory of a result's Trees as a blob, and adds these to the blobs that a hit shares.
 // Please names them as inputs of its next actions. REAPI does not promise them, so those of Trees that are too large or
 // cannot be read are left out. It fails only if the store does.
-func (s files) withDirectories(ctx context.Context, caller build.ID, r *repb.ActionResult, blobs []blob) ([]blob, error) {
+func (s entries) withDirectories(ctx context.Context, caller build.ID, r *repb.ActionResult, blobs []blob) ([]blob, error) {
 	if len(r.OutputDirectories) == 0 {
 		return blobs, nil
 	}

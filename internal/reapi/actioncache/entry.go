@@ -9,7 +9,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// entry is a file of the cache as the releases have it. Its result names its build, which has the assurance.
+// entry is a row of the cache as the releases have it. Its result names its build, which has the assurance.
 type entry struct {
 	Owner    build.ID
 	Verified bool   // accounts of other teams may get it

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 	"google.golang.org/grpc/codes"
@@ -29,37 +30,37 @@ func notFound(n name) error {
 
 // find returns a result of the farm. If there is none, this machine has the newest lists of uploads afterwards.
 func (s *Server) find(ctx context.Context, who reader, q Query, n name, o assurance.Order) (*repb.ActionResult, error) {
-	paths := s.places(who, n, q.Instance)
-	r, err := s.findIn(ctx, who, q, o, paths)
-	if status.Code(err) != codes.NotFound || s.config.Copies == nil {
+	keys := s.places(who, n, q.Instance)
+	r, err := s.findIn(ctx, who, q, o, keys)
+	if status.Code(err) != codes.NotFound || s.shelf.Copies == nil {
 		return r, err
 	}
-	if err := s.fetch(ctx, slices.Concat(paths, s.lists(n, q.Instance, who.reads()...))...); err != nil {
+	if err := s.shelf.Fetch(ctx, slices.Concat(keys, s.lists(n, q.Instance, who.reads()...))...); err != nil {
 		return nil, err
 	}
-	return s.findIn(ctx, who, q, o, paths)
+	return s.findIn(ctx, who, q, o, keys)
 }
 
-// places returns the files in which a reader looks for a result of the farm. Those with streams come first.
-func (s files) places(who reader, n name, instance string) []string {
+// places returns the rows in which a reader looks for a result of the farm. Those with streams come first.
+func (s entries) places(who reader, n name, instance string) []string {
 	named, all := s.slots(who, n, instance, false), slots{}
 	if !n.blake3 {
 		all = s.slots(who, n, instance, true)
 	}
-	paths := []string{named.own, named.teamVerified, named.team, all.own, all.teamVerified, all.team, named.public, all.public}
-	return slices.DeleteFunc(paths, func(path string) bool { return path == "" })
+	keys := []string{named.own, named.teamVerified, named.team, all.own, all.teamVerified, all.team, named.public, all.public}
+	return slices.DeleteFunc(keys, func(key string) bool { return key == "" })
 }
 
-// findIn is find in this machine's files.
-func (s *Server) findIn(ctx context.Context, who reader, q Query, o assurance.Order, paths []string) (*repb.ActionResult, error) {
-	for _, path := range paths {
-		e := s.read(path)
+// findIn is find in this machine's rows.
+func (s *Server) findIn(ctx context.Context, who reader, q Query, o assurance.Order, keys []string) (*repb.ActionResult, error) {
+	for _, key := range keys {
+		e := parseEntry(s.read(key, time.Time{}))
 		if e == nil {
 			continue
 		}
 		r, k, err := s.config.give(ctx, who, q, o, e)
 		if err == nil {
-			s.use(path)
+			s.use(key)
 			s.judge(ctx, who, q, q.origin == assured.Execute, func() (*outcome, error) { return &outcome{r, k.author, k.Test}, nil })
 			return r, nil
 		} else if cas.StoreFailed(err) {

@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 	"google.golang.org/protobuf/proto"
@@ -61,17 +61,17 @@ func (s uploads) unjudged(ctx context.Context, who reader, n name, instance stri
 	}
 	lists := s.lists(n, instance, who.writes()...)
 	if everywhere {
-		if err := s.fetch(ctx, lists...); err != nil {
+		if err := s.shelf.Fetch(ctx, lists...); err != nil {
 			return nil, err
 		}
 	}
 	var open []waiting
-	for _, u := range listed(lists) {
-		path := s.path(n.Digest, new(u.idIn(n, instance, u.Circle)))
-		j, err := s.judgement(path)
+	for _, u := range s.listed(lists) {
+		key := keyOf(n.Digest, new(u.idIn(n, instance, u.Circle)))
+		j, err := s.judgement(key)
 		if j == nil && err == nil {
-			if err = s.fetch(ctx, path); err == nil {
-				j, err = s.judgement(path)
+			if err = s.shelf.Fetch(ctx, key); err == nil {
+				j, err = s.judgement(key)
 			}
 		}
 		if err != nil {
@@ -143,21 +143,19 @@ func (s uploads) record(ctx context.Context, n name, j *gavelv1.UploadedResult) 
 	if err != nil {
 		return err
 	}
-	path := s.path(n.Digest, (*build.ID)(j.Id))
-	if err := put(&entry{Result: wrapped(&judgement{raw})}, path); err != nil {
+	key := keyOf(n.Digest, (*build.ID)(j.Id))
+	if err := s.shelf.Write(wire.Encode(&entry{Result: wrapped(&judgement{raw})}), key); err != nil {
 		return err
 	}
-	return s.spread(ctx, path)
+	return s.shelf.Spread(ctx, key)
 }
 
 // unlist takes an upload from its lists.
 func (s uploads) unlist(ctx context.Context, n name, instance string, u *upload) error {
 	lists := s.lists(n, instance, slices.Compact([]build.ID{u.Owner, u.Circle})...)
-	err := s.fetch(ctx, lists...)
-	for _, path := range lists {
-		err = errors.Join(err, changeList(path, func(l *list) { l.Uploads = slices.DeleteFunc(l.Uploads, u.same) }))
-	}
-	return errors.Join(err, s.spread(ctx, lists...))
+	err := s.shelf.Fetch(ctx, lists...)
+	err = errors.Join(err, s.changeLists(lists, func(l *list) { l.Uploads = slices.DeleteFunc(l.Uploads, u.same) }))
+	return errors.Join(err, s.shelf.Spread(ctx, lists...))
 }
 
 // hasReport reports whether a result is a test's although its action was not built as one, as by a proxy of a release.
@@ -233,7 +231,7 @@ func (s uploads) announce(who reader, q Query, u *upload, o *outcome, j *gavelv1
 	return err
 }
 
-// judgement is the file in which a verified build has confirmed or withdrawn an upload. It never changes.
+// judgement is the row in which a verified build has confirmed or withdrawn an upload. It never changes.
 type judgement struct {
 	shown []byte // gavelv1.UploadedResult
 }
@@ -241,18 +239,11 @@ type judgement struct {
 // Code is the canonical encoding.
 func (j *judgement) Code(c *wire.Coder) { c.Blob(&j.shown, maxResultBytes) }
 
-// judgement returns what a file says about an upload, or nil if there is none. A file that a crash has damaged says
+// judgement returns what a row says about an upload, or nil if there is none, and records its use. A damaged row says
 // nothing, so its upload is unverified until the next build.
-func (s uploads) judgement(path string) (*gavelv1.UploadedResult, error) {
-	e, err := read(path)
-	if _, unreadable := errors.AsType[*fs.PathError](err); unreadable {
-		return nil, err
-	}
-	j := e.judgement()
-	if j != nil {
-		s.use(path)
-	}
-	return j, nil
+func (s uploads) judgement(key string) (*gavelv1.UploadedResult, error) {
+	raw, err := s.shelf.Read(key, time.Now())
+	return parseEntry(raw).judgement(), err
 }
 
 // judgement returns nil if there is no entry, or if it is no judgement.
@@ -267,19 +258,19 @@ func (e *entry) judgement() *gavelv1.UploadedResult {
 
 // Judged fills in what verified builds have said about uploads since they were used.
 func (s uploads) Judged(ctx context.Context, all []*gavelv1.UploadedResult) error {
-	var paths []string
+	var keys []string
 	for _, u := range all {
 		d, err := cas.ParseDigest(u.Action)
 		if err != nil || len(u.Id) != len(build.ID{}) {
 			return fmt.Errorf("the record of upload %x is damaged", u.Id)
 		}
-		paths = append(paths, s.path(d, (*build.ID)(u.Id)))
+		keys = append(keys, keyOf(d, (*build.ID)(u.Id)))
 	}
-	if err := s.fetch(ctx, paths...); err != nil {
+	if err := s.shelf.Fetch(ctx, keys...); err != nil {
 		return err
 	}
 	for i, u := range all {
-		if j, err := s.judgement(paths[i]); err != nil {
+		if j, err := s.judgement(keys[i]); err != nil {
 			return err
 		} else if j != nil && u.Differs == "" {
 			copyVerdict(u, j)

@@ -89,8 +89,8 @@ func (s uploads) unclaimed(ctx context.Context, q Query) Query {
 	return q
 }
 
-// store writes a result of the farm into the files of all who may get it.
-func (s files) store(ctx context.Context, who reader, q Query, c *checked, verified bool) error {
+// store writes a result of the farm into the rows of all who may get it.
+func (s entries) store(ctx context.Context, who reader, q Query, c *checked, verified bool) error {
 	k := &kept{author: who.author(), Streams: c.streams, Test: c.Action.Test, placed: placed{route: routeOf(c.Place)}}
 	var err, failed error
 	k.Result, err = proto.Marshal(c.result)
@@ -105,23 +105,22 @@ func (s files) store(ctx context.Context, who reader, q Query, c *checked, verif
 	var all []string
 	for _, n := range q.names() {
 		at := s.slots(who, n, q.Instance, q.anyInstance)
-		paths := []string{at.own, at.team, ""}
+		keys := []string{at.own, at.team, ""}
 		if verified {
-			paths[1] = at.teamVerified
+			keys[1] = at.teamVerified
 		}
 		if e.Verified {
-			paths[2] = at.public
+			keys[2] = at.public
 		}
 		if who.Isolated {
-			paths = paths[:1]
+			keys = keys[:1]
 		}
-		paths = slices.DeleteFunc(paths, func(path string) bool { return path == "" })
-		if err := write(wire.Encode(e), paths...); err != nil {
-			return s.unwritten(err)
-		}
-		all = append(all, paths...)
+		all = append(all, slices.DeleteFunc(keys, func(key string) bool { return key == "" })...)
 	}
-	return s.spread(ctx, all...)
+	if err := s.shelf.Write(wire.Encode(e), all...); err != nil {
+		return s.unwritten(err)
+	}
+	return s.shelf.Spread(ctx, all...)
 }
 
 // outcomeOf returns what an account's build has made of an action, although that is not kept. r names the build.

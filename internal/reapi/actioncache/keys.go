@@ -2,7 +2,6 @@ package actioncache
 
 import (
 	"encoding/hex"
-	"path/filepath"
 	"strings"
 
 	"gavel/cas"
@@ -11,8 +10,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// A file of the cache is called HASH or HASH-ID after its action. The releases have HASH for everybody and HASH-OWNER
-// for an account, and these answer every instance name. All other ids are hashes of what a file is for. So all names
+// A row of the cache is called HASH or HASH-ID after its action. The releases have HASH for everybody and HASH-OWNER
+// for an account, and these answer every instance name. All other ids are hashes of what a row is for. So all names
 // have the form that the mirrors of a release take.
 
 // name is an action as a client names it.
@@ -31,7 +30,7 @@ func (q Query) names() (all []name) {
 	return all
 }
 
-// id returns the id of a file of some kind, for a circle: one owner, or a team.
+// id returns the id of a row of some kind, for a circle: one owner, or a team.
 func (n name) id(kind, instance string, circle build.ID) build.ID {
 	function := "sha256"
 	if n.blake3 {
@@ -40,13 +39,12 @@ func (n name) id(kind, instance string, circle build.ID) build.ID {
 	return wire.NewHasher("action-cache").Text(kind).Text(function).I64(n.Size).Text(instance).Fixed(circle).Sum()
 }
 
-// path returns a file about an action.
-func (s files) path(d cas.Digest, id *build.ID) string {
-	file := d.Hash
-	if id != nil {
-		file += "-" + hex.EncodeToString(id[:])
+// keyOf returns the key of a row about an action.
+func keyOf(d cas.Digest, id *build.ID) string {
+	if id == nil {
+		return d.Hash
 	}
-	return filepath.Join(s.config.Dir, d.Hash[:2], file)
+	return d.Hash + "-" + hex.EncodeToString(id[:])
 }
 
 // reader is a caller with the team that its account has now.
@@ -62,7 +60,7 @@ func (c *Config) readerOf(caller build.ID) reader {
 
 func (r reader) team() build.ID { return wire.NewHasher("team").Text(r.Team).Sum() }
 
-// reads returns the circles whose files the reader reads.
+// reads returns the circles whose rows the reader reads.
 func (r reader) reads() []build.ID {
 	if r.Team == "" {
 		return []build.ID{r.id}
@@ -70,7 +68,7 @@ func (r reader) reads() []build.ID {
 	return []build.ID{r.id, r.team()}
 }
 
-// writes returns those of them whose files the reader writes.
+// writes returns those of them whose rows the reader writes.
 func (r reader) writes() []build.ID {
 	if r.Isolated {
 		return []build.ID{r.id}
@@ -98,22 +96,22 @@ func (c *Config) inTeam(r reader, a author) bool {
 	return r.Team != "" && a.Account != r.account && c.Teammate(a.Account, a.Rule).Team == r.Team
 }
 
-// slots are the files that may have a result of the farm. A team has two, so that an unsampled result does not
-// replace a verified one. The paths of a team are empty without one, and public is empty for a name by BLAKE3.
+// slots are the rows that may have a result of the farm. A team has two, so that an unsampled result does not
+// replace a verified one. The keys of a team are empty without one, and public is empty for a name by BLAKE3.
 type slots struct{ own, teamVerified, team, public string }
 
-func (s files) slots(who reader, n name, instance string, anyInstance bool) (out slots) {
+func (s entries) slots(who reader, n name, instance string, anyInstance bool) (out slots) {
 	at := func(kind string, circle build.ID) string {
 		if anyInstance {
 			kind, instance = kind+" of any instance", ""
 		}
-		return s.path(n.Digest, new(n.id(kind, instance, circle)))
+		return keyOf(n.Digest, new(n.id(kind, instance, circle)))
 	}
 	switch {
 	case n.blake3:
 		out.own = at("result", who.id)
 	case anyInstance:
-		out.own, out.public = s.path(n.Digest, &who.id), s.path(n.Digest, nil)
+		out.own, out.public = keyOf(n.Digest, &who.id), keyOf(n.Digest, nil)
 	default:
 		out.own, out.public = at("result", who.id), at("result", build.ID{})
 	}
@@ -123,17 +121,17 @@ func (s files) slots(who reader, n name, instance string, anyInstance bool) (out
 	return out
 }
 
-// listMark begins the id of a list of uploads. Such a file changes, so mirrors compare its version.
+// listMark begins the id of a list of uploads. Such a row changes, so mirrors compare its version.
 const listMark = "0000000000000000"
 
-func isList(file string) bool { return strings.Contains(file, "-"+listMark) }
+func isList(key string) bool { return strings.Contains(key, "-"+listMark) }
 
-// lists returns the files with the uploads of some circles.
-func (s files) lists(n name, instance string, circles ...build.ID) (paths []string) {
+// lists returns the rows with the uploads of some circles.
+func (s entries) lists(n name, instance string, circles ...build.ID) (keys []string) {
 	for _, circle := range circles {
 		id := n.id("uploads", instance, circle)
 		clear(id[:len(listMark)/2])
-		paths = append(paths, s.path(n.Digest, &id))
+		keys = append(keys, keyOf(n.Digest, &id))
 	}
-	return paths
+	return keys
 }

@@ -2,9 +2,7 @@ package actioncache
 
 import (
 	"cmp"
-	"hash/maphash"
 	"slices"
-	"sync"
 	"time"
 
 	gavelv1 "gavel/api/gavel/v1"
@@ -48,7 +46,7 @@ func (u *upload) Code(c *wire.Coder) {
 	u.placed.Code(c)
 }
 
-// idIn returns the id of the upload's content in a circle. The file with that id has the judgement of a verified build.
+// idIn returns the id of the upload's content in a circle. The row with that id has the judgement of a verified build.
 // That says nothing about the same content for another action, or in another image.
 func (u *upload) idIn(n name, instance string, circle build.ID) build.ID {
 	return wire.NewHasher("upload").Text(n.Hash).Fixed(n.id("judgement", instance, circle)).Fixed(u.Content).
@@ -67,7 +65,7 @@ func (u *upload) shown(n name, instance string) *gavelv1.UploadedResult {
 func (u *upload) same(o upload) bool { return u.Owner == o.Owner && u.Content == o.Content }
 
 // list is a circle's uploads of one action, the newest first. If two coordinators change it at once, the later change
-// stays. That may lose an upload, but no withdrawal: a judgement is a file of its own.
+// stays. That may lose an upload, but no withdrawal: a judgement is a row of its own.
 type list struct {
 	Version uint64 // a wall time in microseconds, or more
 	Uploads []upload
@@ -91,50 +89,29 @@ func (l *list) add(u upload) {
 	}
 }
 
-// readList returns the list of a file. It is empty if the file is missing or damaged.
-func readList(path string) *list {
+// parseList returns the list of a row. It is empty if the row is missing or damaged.
+func parseList(raw []byte) *list {
 	l := new(list)
-	if e, _ := read(path); e == nil || e.unwrap(l) != nil {
+	if e := parseEntry(raw); e == nil || e.unwrap(l) != nil {
 		return new(list)
 	}
 	return l
 }
 
-// listLocks make a list's reading and writing one step in this process. Nobody holds one during a call to a peer.
-var (
-	listLocks [64]sync.Mutex
-	listSeed  = maphash.MakeSeed()
-)
-
-func lockList(path string) (unlock func()) {
-	mu := &listLocks[maphash.String(listSeed, path)%uint64(len(listLocks))]
-	mu.Lock()
-	return mu.Unlock
+// changeLists changes some lists in one step, and raises their versions.
+func (s entries) changeLists(keys []string, change func(*list)) error {
+	return s.shelf.Change(keys, func(_ int, old []byte) []byte {
+		l := parseList(old)
+		change(l)
+		l.Version = max(l.Version+1, uint64(time.Now().UnixMicro()))
+		return wire.Encode(&entry{Result: wrapped(l)})
+	})
 }
 
-// changeList changes the list of a file, and raises its version.
-func changeList(path string, change func(*list)) error {
-	defer lockList(path)()
-	l := readList(path)
-	change(l)
-	l.Version = max(l.Version+1, uint64(time.Now().UnixMicro()))
-	return write(wire.Encode(&entry{Result: wrapped(l)}), path)
-}
-
-// putList stores another coordinator's list, unless this one's is newer.
-func putList(path string, e *entry) error {
-	defer lockList(path)()
-	theirs := new(list)
-	if err := e.unwrap(theirs); err != nil || theirs.Version < readList(path).Version {
-		return err
-	}
-	return write(wire.Encode(e), path)
-}
-
-// listed returns the uploads of some files, the newest first.
-func listed(paths []string) (all []upload) {
-	for _, path := range paths {
-		for _, u := range readList(path).Uploads {
+// listed returns the uploads of some rows, the newest first.
+func (s entries) listed(keys []string) (all []upload) {
+	for _, key := range keys {
+		for _, u := range parseList(s.read(key, time.Time{})).Uploads {
 			if !slices.ContainsFunc(all, u.same) {
 				all = append(all, u)
 			}

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 
 	"gavel/coordinator/mirror"
+	"gavel/internal/testkit/kvtest"
 	"gavel/internal/testkit/mirrortest"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -21,8 +22,7 @@ func TestResultOutlivesTheCoordinatorThatTookIt(t *testing.T) {
 		var servers []*Server
 		for _, n := range nodes {
 			c := w.server.config
-			c.Dir = t.TempDir()
-			c.Copies = Mirrored(n.Mirror, c.Dir, 0)
+			c.Entries = OpenEntries(kvtest.Open(t), n.Mirror, 0)
 			servers = append(servers, New(c))
 		}
 		mirrortest.Without(nodes, 2)
@@ -36,7 +36,7 @@ func TestResultOutlivesTheCoordinatorThatTookIt(t *testing.T) {
 		if _, err := w.get(w.build.Requester); err != nil {
 			t.Error(err)
 		}
-		if err := w.server.config.Copies.Fetch(t.Context(), "../../key"); err == nil {
+		if err := w.server.shelf.Fetch(t.Context(), "../../key"); err == nil {
 			t.Error("a path is taken as a key")
 		}
 	})
@@ -49,7 +49,7 @@ func FuzzEntryCopy(f *testing.F) {
 	f.Add(name+"-"+name, whole[:len(whole)-1])
 	f.Add("aa/../"+name, whole)
 	f.Fuzz(func(t *testing.T, key string, sent []byte) {
-		l := local(t.TempDir())
+		l := OpenEntries(kvtest.Open(t), nil, 0)
 		var want, listed []string
 		if l.Put(t.Context(), []mirror.Item{{Key: key, Content: bytes.NewReader(sent)}}) == nil {
 			want = []string{key}

@@ -28,7 +28,7 @@ import (
 const uploadPrefix = "unverified upload of "
 
 // uploads is the tier of results that clients have made.
-type uploads struct{ files }
+type uploads struct{ entries }
 
 // take stores a client's result as an upload, and returns it as it is kept.
 func (s *Server) take(ctx context.Context, q Query, r *repb.ActionResult) (*repb.ActionResult, error) {
@@ -45,24 +45,22 @@ func (s *Server) take(ctx context.Context, q Query, r *repb.ActionResult) (*repb
 	lists, results := s.lists(n, q.Instance, who.writes()...), s.places(who, n, q.Instance)
 	var judgements []string
 	for _, circle := range who.reads() {
-		judgements = append(judgements, s.path(n.Digest, new(u.idIn(n, q.Instance, circle))))
+		judgements = append(judgements, keyOf(n.Digest, new(u.idIn(n, q.Instance, circle))))
 	}
-	if err := s.fetch(ctx, slices.Concat(lists, results, judgements)...); err != nil {
+	if err := s.shelf.Fetch(ctx, slices.Concat(lists, results, judgements)...); err != nil {
 		return nil, err
 	}
-	for _, path := range judgements {
-		if j, err := s.judgement(path); err != nil {
+	for _, key := range judgements {
+		if j, err := s.judgement(key); err != nil {
 			return nil, s.refusal(ctx, n, err)
 		} else if j.GetDiffers() != "" {
 			return nil, status.Errorf(codes.FailedPrecondition, "this result of action %s was withdrawn, because the verified build %x contradicts it: %s. Let the farm build the action, or use the farm's tools", n.Digest, j.Build, j.Differs)
 		}
 	}
-	for _, path := range lists {
-		if err := changeList(path, func(l *list) { l.add(*u) }); err != nil {
-			return nil, s.unwritten(err)
-		}
+	if err := s.changeLists(lists, func(l *list) { l.add(*u) }); err != nil {
+		return nil, s.unwritten(err)
 	}
-	if err := s.spread(ctx, lists...); err != nil {
+	if err := s.shelf.Spread(ctx, lists...); err != nil {
 		return nil, err
 	}
 	// The farm may have built the action before. A hit compares the uploads with its result.
@@ -203,15 +201,15 @@ func beginning(words []string) (out []string) {
 // only uses the cache must get its hits, and gavel confirm --strict is the check.
 func (s uploads) uploaded(ctx context.Context, who reader, q Query, n name) (*repb.ActionResult, error) {
 	lists := s.lists(n, q.Instance, who.reads()...)
-	for _, u := range listed(lists) {
+	for _, u := range s.listed(lists) {
 		if u.Owner != who.id && !(who.Uploads && s.config.inTeam(who, u.author)) || s.config.sameRoute(ctx, who, u.placed) != nil {
 			continue
 		}
-		path, r := s.path(n.Digest, new(u.idIn(n, q.Instance, u.Circle))), &repb.ActionResult{}
-		if err := s.fetch(ctx, path); err != nil {
+		key, r := keyOf(n.Digest, new(u.idIn(n, q.Instance, u.Circle))), &repb.ActionResult{}
+		if err := s.shelf.Fetch(ctx, key); err != nil {
 			return nil, err
 		}
-		if j, err := s.judgement(path); err != nil || j.GetDiffers() != "" || proto.Unmarshal(u.Result, r) != nil {
+		if j, err := s.judgement(key); err != nil || j.GetDiffers() != "" || proto.Unmarshal(u.Result, r) != nil {
 			continue
 		}
 		if err := s.config.Blobs.Share(ctx, who.id, digestsOf(u.Blobs)); cas.StoreFailed(err) {
@@ -222,8 +220,8 @@ func (s uploads) uploaded(ctx context.Context, who reader, q Query, n name) (*re
 		if err := s.config.Note(who.account, u.shown(n, q.Instance)); err != nil {
 			return nil, status.Error(codes.Unavailable, "the farm cannot write its record of answers; ask its operator")
 		}
-		for _, path := range lists {
-			s.use(path)
+		for _, key := range lists {
+			s.use(key)
 		}
 		return r, nil
 	}

@@ -21,6 +21,7 @@ import (
 	"gavel/internal/assured"
 	"gavel/internal/reapi/pipeline"
 	"gavel/internal/reapi/platform"
+	"gavel/internal/testkit/kvtest"
 	"gavel/internal/testkit/mirrortest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -161,7 +162,7 @@ func TestAWithdrawalIsStoredBeforeItIsTold(t *testing.T) {
 	w.must(w.offer(mate, assured.Client, "", w.made("poison")))
 	note, tried := w.server.config.Note, false
 	w.server.config.Note = func(_ build.ID, u *gavelv1.UploadedResult) error {
-		if j, err := w.server.judgement(w.server.path(w.digest(w.action), (*build.ID)(u.Id))); j.GetDiffers() == "" {
+		if j, err := w.server.judgement(keyOf(w.digest(w.action), (*build.ID)(u.Id))); j.GetDiffers() == "" {
 			t.Errorf("it is told, and stored is %v, %v", j, err)
 		}
 		tried = true
@@ -228,7 +229,7 @@ func TestWhatCountsAsADifference(t *testing.T) {
 
 func TestUploadsByBLAKE3(t *testing.T) {
 	w := newTeam(t, build.Agreed, true)
-	w.server.config.Names = names.Open(t.TempDir())
+	w.server.config.Names = names.New(kvtest.Open(t), t.TempDir())
 	own, blake3 := w.digest(w.action), names.Of([]byte("the action"))
 	r := &repb.ActionResult{OutputFiles: []*repb.OutputFile{{Path: "out", Contents: []byte("poison")}}}
 	_, err := w.server.UpdateActionResult(w.from(owner, assured.Client), &repb.UpdateActionResultRequest{ActionDigest: blake3.Proto(), DigestFunction: repb.DigestFunction_BLAKE3, ActionResult: r})
@@ -299,8 +300,7 @@ func TestAWithdrawalReachesAllCoordinators(t *testing.T) {
 		var servers []*Server
 		for _, n := range nodes {
 			c := w.server.config
-			c.Dir = t.TempDir()
-			c.Copies = Mirrored(n.Mirror, c.Dir, 0)
+			c.Entries = OpenEntries(kvtest.Open(t), n.Mirror, 0)
 			servers = append(servers, New(c))
 		}
 		at := func(i, without int) {

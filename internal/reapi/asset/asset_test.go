@@ -28,6 +28,10 @@ import (
 	"gavel/cas/scope"
 	"gavel/coordinator/mirror"
 	"gavel/internal/kv"
+	"gavel/internal/oldstore/oldrows"
+	"gavel/internal/rows"
+	"gavel/internal/rows/shelf"
+	"gavel/internal/testkit/kvtest"
 	"gavel/internal/testkit/mirrortest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -50,15 +54,14 @@ type world struct {
 
 func newWorld(t *testing.T) *world {
 	w := &world{T: t, who: ann, teams: map[build.ID]raftfsm.Teammate{ann: {Team: "t"}, bob: {Team: "t"}, job: {Team: "t", Isolated: true}}}
-	db, err := kv.Open(t.TempDir(), kv.Options{})
-	w.check(err)
+	db := kvtest.Open(t)
+	var err error
 	w.store, err = disk.OpenIn(db, kv.Blobs, t.TempDir(), disk.Options{})
 	w.check(err)
-	t.Cleanup(func() { w.store.Close(); db.Close() })
-	w.accounts, err = scope.OpenListed(t.TempDir(), t.TempDir(), nil)
-	w.check(err)
+	t.Cleanup(func() { w.store.Close() })
+	w.accounts = scope.NewAccounts(db)
 	w.Server = New(Config{
-		Records: OpenRecords(filepath.Join(t.TempDir(), "assets"), nil, 0), Blobs: w, Blake3: names.Open(t.TempDir()), Log: slog.New(slog.DiscardHandler),
+		Records: OpenRecords(db, nil, 0), Blobs: w, Blake3: names.New(db, t.TempDir()), Log: slog.New(slog.DiscardHandler),
 		Caller:   func(context.Context) (build.ID, error) { return w.who, nil },
 		Teammate: func(id build.ID, _ string) raftfsm.Teammate { return w.teams[id] },
 		SizeOf:   func(_ build.ID, hash string) (int64, bool, error) { return w.store.SizeOf(hash) },
@@ -171,12 +174,11 @@ func TestPushedNames(t *testing.T) {
 	}
 	w.pushes("two", address)
 	w.gets("two", address)
-	w.check(w.config.Records.each(t.Context(), func(key string, _ time.Time) error {
-		raw, err := os.ReadFile(filepath.Join(w.config.Records.dir, key))
-		if bytes.Contains(raw, []byte("secret")) {
-			t.Errorf("a password is stored: %q", raw)
+	w.check(w.config.Records.shelf.Table.Scan(t.Context(), nil, func(r rows.Row) error {
+		if bytes.Contains(r.Content, []byte("secret")) {
+			t.Errorf("a password is stored: %q", r.Content)
 		}
-		return err
+		return nil
 	}))
 }
 
@@ -254,21 +256,20 @@ func TestNamesEnd(t *testing.T) {
 	w.gets(codes.NotFound, address)
 	w.store = kept
 	w.check(w.config.Records.Sweep(t.Context(), time.Now().Add(time.Hour)))
-	if left, err := os.ReadDir(w.config.Records.dir); len(left) > 0 || err != nil {
-		t.Errorf("a sweep leaves %v, %v", left, err)
-	}
+	w.gets(codes.NotFound, address)
 }
 
 func TestNamesAreBounded(t *testing.T) {
 	w := newWorld(t)
 	w.pushes("a", address)
 	keys := keysOf(caller{reader: ann}.spaces(true), []build.ID{subject{}.name(address)})
-	shard := filepath.Dir(filepath.Join(w.config.Records.dir, keys[0]))
-	for i := range maxPerDirectory {
-		w.check(os.WriteFile(filepath.Join(shard, fmt.Sprint(i)), nil, 0o600))
+	key, _ := rows.AssetKeys.Parse(keys[0])
+	table := w.config.Records.shelf.Table
+	for i := range maxPerShard {
+		w.check(table.Put(rows.Row{Key: fmt.Append(key[:shardBytes:shardBytes], i)}))
 	}
 	w.pushes("b", address)
-	w.check(os.Remove(filepath.Join(w.config.Records.dir, keys[0])))
+	w.check(table.Change([][]byte{key}, func(int, *rows.Row) *rows.Row { return nil }))
 	if _, err := w.PushBlob(t.Context(), &rapb.PushBlobRequest{Uris: []string{address}, BlobDigest: w.upload("a")}); status.Code(err) != codes.ResourceExhausted {
 		t.Errorf("a new name above the limit: %v", err)
 	}
@@ -279,7 +280,7 @@ func TestAllCoordinatorsHaveTheNewestPush(t *testing.T) {
 		w, nodes := newWorld(t), mirrortest.New(t, 4)
 		var records []*Records
 		for _, n := range nodes[:3] { // the last runs an earlier release
-			records = append(records, OpenRecords(t.TempDir(), n.Mirror, 0))
+			records = append(records, OpenRecords(kvtest.Open(t), n.Mirror, 0))
 		}
 		for i, content := range []string{"old", "new"} {
 			w.config.Records = records[i]
@@ -287,12 +288,27 @@ func TestAllCoordinatorsHaveTheNewestPush(t *testing.T) {
 		}
 		w.config.Records = records[2]
 		w.gets("new", address)
-		w.check(os.RemoveAll(records[0].dir))
+		w.check(records[0].Sweep(t.Context(), time.Now().Add(time.Hour)))
 		nodes[1].Stopped.Store(true)
 		w.check(nodes[0].CopyAll(t.Context()))
-		w.config.Records = OpenRecords(records[0].dir, nil, 0)
+		w.config.Records = &Records{shelf.Open(assets, records[0].shelf.Table, nil, 0)}
 		w.gets("new", address)
 	})
+}
+
+// The files of a release come over, and replace only earlier pushes.
+func TestPushesInFilesAreMoved(t *testing.T) {
+	w, db, dir := newWorld(t), kvtest.Open(t), t.TempDir()
+	rs, keys := OpenRecords(db, nil, 0), keysOf([]build.ID{ann}, []build.ID{bob})
+	path := filepath.Join(dir, "assets", keys[0])
+	w.check(os.MkdirAll(filepath.Dir(path), 0o755))
+	for _, c := range []struct{ pushed, want int64 }{{5, 5}, {3, 5}, {7, 7}} {
+		w.check(os.WriteFile(path, wire.Encode(&record{rule: strings.Repeat("r", int(c.pushed)), pushedMicros: c.pushed, content: cas.Empty}), 0o600))
+		w.check(oldrows.Move(t.Context(), dir, db))
+		if got, err := rs.get(t.Context(), keys); err != nil || got[0] == nil || got[0].pushedMicros != c.want {
+			t.Errorf("%+v: %+v, %v", c, got, err)
+		}
+	}
 }
 
 // What a peer sends is refused, or is given to others as it came.
@@ -302,7 +318,7 @@ func FuzzRecordCopy(f *testing.F) {
 	f.Add(key, whole[1:])
 	f.Add("../"+key, whole)
 	f.Fuzz(func(t *testing.T, key string, sent []byte) {
-		rs := OpenRecords(t.TempDir(), nil, 0)
+		rs := OpenRecords(kvtest.Open(t), nil, 0).shelf
 		if rs.Put(t.Context(), []mirror.Item{{Key: key, Content: bytes.NewReader(sent)}}) != nil {
 			return
 		}

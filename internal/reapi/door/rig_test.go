@@ -34,6 +34,7 @@ import (
 	"gavel/internal/localuser"
 	"gavel/internal/reapi/actioncache"
 	"gavel/internal/reapi/frontend"
+	"gavel/internal/testkit/kvtest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/beacon"
 	"gavel/raftfsm/build"
@@ -89,15 +90,16 @@ func newRig(t *testing.T) *rig {
 	open := func(name string) *disk.Store {
 		return must(disk.Open(filepath.Join(dir, name), disk.Options{Cache: true}))
 	}
-	store, table := service.Store{Store: open("blobs"), Kept: open("kept")}, names.Open(filepath.Join(dir, "names"))
-	blobs := service.NewBlobs(store, must(scope.OpenAccounts(filepath.Join(dir, "accounts"))), must(images.Open(filepath.Join(dir, "images"))), open("layers"), r.fsm)
+	db := kvtest.Open(t)
+	store, table := service.Store{Store: open("blobs"), Kept: open("kept")}, names.New(db, filepath.Join(dir, "names"))
+	blobs := service.NewBlobs(store, scope.NewAccounts(db), must(images.Open(filepath.Join(dir, "images"))), open("layers"), r.fsm)
 	farm := service.New(service.Config{
 		Name: "coordinator", Signer: coordinator, FSM: r.fsm, Consensus: r, Archive: nothing{}, Evidence: nothing{}, Blobs: blobs, Names: table,
 		Logs: must(service.OpenLogs(filepath.Join(dir, "logs"))), Early: true, Direct: true, Log: log,
 	})
 	r.Door = New(Config{
 		Farm: farm, Book: must(answers.Open(r.book, false)), Local: &Local{Key: requester, LogKey: must(seal.GenerateKey()), Machine: "here"}, Log: log,
-		Results: actioncache.Config{Dir: filepath.Join(dir, "actions"), AccountOf: blobs.AccountOf, Known: farm.Known, Blobs: blobs, Names: table, Build: farm.Find, Log: log},
+		Results: actioncache.Config{Entries: actioncache.OpenEntries(db, nil, 0), AccountOf: blobs.AccountOf, Known: farm.Known, Blobs: blobs, Names: table, Build: farm.Find, Log: log},
 	})
 	storage := server.New(server.Config{Instance: server.Instance{Store: store, Access: blobs.Access()}, AccountFrom: r.Caller, Stream: r.Stream, Names: table, Log: log})
 	uid := func(c net.Conn) (uint32, error) { return c.(origin).uid, nil }

@@ -20,6 +20,7 @@ import (
 	"gavel/cas/scope"
 	"gavel/cas/server"
 	"gavel/internal/assured"
+	"gavel/internal/testkit/kvtest"
 	"gavel/raftfsm/build"
 )
 
@@ -34,8 +35,7 @@ func (orderedCache) GetActionResult(ctx context.Context, _ *repb.GetActionResult
 
 // coordinator serves the farm's store and orderedCache, and more.
 func (r *rig) coordinator(more func(*grpc.Server)) *grpc.ClientConn {
-	accounts, err := scope.OpenAccounts(r.TempDir())
-	check(r.T, err)
+	accounts := scope.NewAccounts(kvtest.Open(r.T))
 	blobs := server.New(server.Config{
 		Instance: server.Instance{Store: r.farm.Store, Access: accounts}, Log: slog.New(slog.DiscardHandler),
 		AccountFrom: func(context.Context) ([32]byte, error) { return [32]byte{1}, nil },

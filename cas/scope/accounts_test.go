@@ -1,0 +1,84 @@
+package scope
+
+import (
+	"encoding/hex"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"gavel/cas"
+	"gavel/internal/testkit/kvtest"
+)
+
+func numbered(from, n int) (ds []cas.Digest) {
+	for i := range n {
+		ds = append(ds, cas.Of([]byte(strconv.Itoa(from+i))))
+	}
+	return ds
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func readable(t *testing.T, a *Accounts, account [32]byte, ds []cas.Digest) []cas.Digest {
+	t.Helper()
+	closed, err := a.Unreadable(t.Context(), account, ds)
+	check(t, err)
+	return Without(ds, closed)
+}
+
+func TestGrantsAreHiddenAndThenRemoved(t *testing.T) {
+	a, all := NewAccounts(kvtest.Open(t)), numbered(0, 1000)
+	check(t, a.Grant(t.Context(), alice, all))
+	unneeded := func(_ [32]byte, d cas.Digest) bool { return d != all[0] }
+	past, future := time.Now().Add(-time.Hour), time.Now().Add(time.Hour)
+	for _, c := range []struct {
+		Expiry
+		shown, readable int
+	}{
+		{Expiry{unneeded, past, past}, len(all), len(all)},
+		{Expiry{unneeded, past, future}, 1, len(all)},
+		{Expiry{unneeded, future, future}, 1, 1},
+	} {
+		shown := 0
+		check(t, a.Sweep(t.Context(), c.Expiry))
+		check(t, a.Each(t.Context(), func([32]byte, cas.Digest) error { shown++; return nil }))
+		if n := len(readable(t, a, alice, all)); shown != c.shown || n != c.readable {
+			t.Errorf("%d grants are shown and %d count, want %d and %d", shown, n, c.shown, c.readable)
+		}
+	}
+}
+
+func TestSizeOfKnowsOnlyTheAccountsBlobs(t *testing.T) {
+	a, d := NewAccounts(kvtest.Open(t)), cas.Of(make([]byte, 300))
+	check(t, a.Grant(t.Context(), alice, []cas.Digest{d}))
+	for account, want := range map[[32]byte]int64{alice: d.Size, bob: 0} {
+		if size, found, err := a.SizeOf(account, d.Hash); size != want || found != (want > 0) || err != nil {
+			t.Errorf("the size is %d, want %d: %v, %v", size, want, found, err)
+		}
+	}
+}
+
+// A program that was written against a release finds the grants that it made with that release.
+func TestOpenAccountsTakesOverFiles(t *testing.T) {
+	dir, ds := t.TempDir(), numbered(0, 2)
+	own := filepath.Join(dir, hex.EncodeToString(alice[:]))
+	check(t, os.Mkdir(own, 0o755))
+	check(t, os.WriteFile(filepath.Join(own, strings.Replace(ds[0].String(), "/", "-", 1)), nil, 0o444))
+	first, err := OpenAccounts(dir)
+	check(t, err)
+	check(t, first.Grant(t.Context(), alice, ds[1:]))
+	second, err := OpenListed(dir, t.TempDir(), nil)
+	check(t, err)
+	if got := readable(t, second, alice, ds); !slices.Equal(got, ds) {
+		t.Errorf("%v are readable, want %v", got, ds)
+	}
+}

@@ -1,0 +1,20 @@
+//go:build linux
+
+package scope
+
+import "gavel/cas/disk"
+
+// OpenAccounts opens a record in dir, and creates the directory if necessary. One process can have it open, until it ends.
+func OpenAccounts(dir string) (*Accounts, error) { return openAlone(dir, "") }
+
+// OpenJournaled is OpenAccounts.
+//
+// Deprecated: grants share their syncs without a journal.
+func OpenJournaled(dir string, _ *disk.Journal) (*Accounts, error) { return openAlone(dir, "") }
+
+// OpenListed is OpenAccounts, and takes over the lists of grants that a release has left in a second directory.
+//
+// Deprecated: grants need no lists.
+func OpenListed(dir, listed string, _ *disk.Journal) (*Accounts, error) {
+	return openAlone(dir, listed)
+}
