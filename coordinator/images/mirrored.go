@@ -188,7 +188,7 @@ func (r *Registry) spread(ctx context.Context) error {
 }
 
 // Refresh takes over the changes that were made at other coordinators. Call it before Find, NamesOf
-// or List if they must know all of them. A shared registry needs nothing.
+// or List if they must know all of them.
 func (r *Registry) Refresh(ctx context.Context) error {
 	if r.mirrored == nil {
 		return nil
@@ -238,7 +238,8 @@ func (m *mirrored) Open(_ context.Context, key string, _ uint64) (io.ReadCloser,
 	return mirror.Bytes(raw)
 }
 
-func (m *mirrored) Put(_ context.Context, items []mirror.Item) error {
+func (m *mirrored) Put(ctx context.Context, items []mirror.Item) error {
+	collected := map[string]time.Time{} // when the image of a blob was removed
 	for _, item := range items {
 		raw, err := item.ReadAll(maxRevisionBytes)
 		if err != nil {
@@ -249,13 +250,28 @@ func (m *mirrored) Put(_ context.Context, items []mirror.Item) error {
 			return fmt.Errorf("the change of %.80q in the registry of images is malformed", item.Key)
 		}
 		m.mu.Lock()
+		old := m.revisions[item.Key]
 		err = m.store(item.Key, v)
 		m.mu.Unlock()
 		if err != nil {
 			return err
 		}
+		var gone Image
+		if len(v.Content) == 0 && v.Version > old.Version && strings.HasPrefix(item.Key, "records/") && json.Unmarshal(old.Content, &gone) == nil {
+			for _, d := range gone.Blobs() {
+				collected[d.Hash] = time.Unix(0, int64(v.Version))
+			}
+		}
 	}
-	return nil
+	if len(collected) == 0 || m.registry.Collected == nil {
+		return nil
+	}
+	needed, err := m.registry.Needed()
+	if err != nil {
+		return err
+	}
+	// A blob that was used after the collection may belong to an image that is being uploaded.
+	return m.registry.Collected(ctx, func(hash string, used time.Time) bool { return !needed[hash] && used.Before(collected[hash]) })
 }
 
 // decodeRevision reads another coordinator's revision, and checks that it belongs to its key.

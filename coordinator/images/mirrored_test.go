@@ -1,6 +1,7 @@
 package images
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"os"
@@ -63,6 +64,35 @@ func TestMirroredRegistriesAreOne(t *testing.T) {
 		want(errors.Join(err, r.Mirror(ctx, mirrortest.New(t, 1)[0].Mirror)), nil)
 		_, err = r.Find("debian")
 		want(err, nil)
+	})
+}
+
+// Coordinators of one machine link their layers, so the disk gets the room only when all have removed them.
+func TestCollectedLayersLeaveEveryCoordinator(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		here, there, nodes, ctx := open(t), open(t), mirrortest.New(t, 2), t.Context()
+		var freed func(string, time.Time) bool
+		there.Collected = func(_ context.Context, f func(string, time.Time) bool) error { freed = f; return nil }
+		if err := errors.Join(here.Mirror(ctx, nodes[0].Mirror), there.Mirror(ctx, nodes[1].Mirror)); err != nil {
+			t.Fatal(err)
+		}
+		gone, added := image(alice, "gone", "layer"), time.Now()
+		put(t, here, "gone", gone, alice)
+		put(t, here, "stays", image(alice, "stays", "layer"), alice)
+		_, unnamed := here.Unname(ctx, "gone", alice, false)
+		time.Sleep(admission)
+		_, err := here.Collect(ctx, Collection{
+			Unwanted: func() (func(*Image) bool, error) { return func(*Image) bool { return true }, nil },
+			Sweep:    func(_, _ map[string]bool) error { return nil },
+		})
+		if err := errors.Join(unnamed, err); err != nil || freed == nil {
+			t.Fatalf("the other coordinator is not told (%v)", err)
+		}
+		for _, d := range gone.Blobs() {
+			if freed(d.Hash, added) != (d == gone.Config) || freed(d.Hash, time.Now().Add(time.Second)) {
+				t.Errorf("blob %s: only the config may go, and only if it was not used since", d)
+			}
+		}
 	})
 }
 

@@ -101,6 +101,10 @@ type name struct {
 //
 // It is safe for concurrent use, by several processes too.
 type Registry struct {
+	// Collected, unless nil, is called when another coordinator has collected images. It removes this machine's
+	// blobs for which freed is true. Set it before Mirror.
+	Collected func(ctx context.Context, freed func(hash string, used time.Time) bool) error
+
 	dir      string
 	mirrored *mirrored // nil in a shared directory
 

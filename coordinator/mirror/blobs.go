@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/cas/disk"
 )
@@ -54,24 +55,53 @@ func (b *Blobs) Put(ctx context.Context, d cas.Digest, r io.Reader) error {
 	return b.PutNoting(ctx, d, r, nil)
 }
 
-// PutNoting implements cas.Noter.
+// PutNoting implements cas.Noter. A small blob goes to the peers while it goes to this machine's disk.
 func (b *Blobs) PutNoting(ctx context.Context, d cas.Digest, r io.Reader, note func() error) error {
-	if err := b.here.PutNoting(ctx, d, r, note); err != nil || d == cas.Empty {
-		return b.shelf.named(err)
+	if d.Validate() != nil || d.Size == 0 || d.Size > linkBytes {
+		if err := b.here.PutNoting(ctx, d, r, note); err != nil || d == cas.Empty {
+			return b.shelf.named(err)
+		}
+		return b.shelf.Spread(ctx, d.String())
 	}
-	return b.shelf.Spread(ctx, d.String())
+	content := make([]byte, d.Size) // a slow peer may get it after this call has returned
+	if _, err := io.ReadFull(cas.Verify(d, r), content); err != nil {
+		return err
+	}
+	batch := &gavelv1.MirrorItems{Shelf: b.shelf.name, Items: []*gavelv1.MirrorItem{{Key: d.String(), Content: content}}}
+	return b.shelf.send(ctx, batch, func() error { return b.here.PutNoting(ctx, d, bytes.NewBuffer(content), note) })
 }
 
-// PutAll implements cas.Batcher.
-func (b *Blobs) PutAll(ctx context.Context, blobs []cas.Content) []error {
-	errs := b.here.PutAll(ctx, blobs)
-	var keys []string
+// PutAll implements cas.Batcher. As many small blobs as fit a message go to the peers while all go to this
+// machine's disk.
+func (b *Blobs) PutAll(ctx context.Context, blobs []cas.Content) (errs []error) {
+	batch, total, sent := &gavelv1.MirrorItems{Shelf: b.shelf.name}, 0, make([]bool, len(blobs))
 	for i, c := range blobs {
-		if errs[i] == nil && c.Digest != cas.Empty {
-			keys = append(keys, c.Digest.String())
+		if n := len(c.Data); n > 0 && n <= linkBytes && total < batchBytes && len(batch.Items) < maxKeys && cas.Of(c.Data) == c.Digest {
+			batch.Items = append(batch.Items, &gavelv1.MirrorItem{Key: c.Digest.String(), Content: bytes.Clone(c.Data)})
+			total, sent[i] = total+n, true
 		}
 	}
-	err := b.shelf.Spread(ctx, keys...)
+	var rest []string
+	here := func() (failed error) {
+		errs = b.here.PutAll(ctx, blobs)
+		for i, c := range blobs {
+			if sent[i] {
+				failed = cmp.Or(failed, errs[i])
+			} else if errs[i] == nil && c.Digest != cas.Empty {
+				rest = append(rest, c.Digest.String())
+			}
+		}
+		return failed
+	}
+	var err error
+	if len(batch.Items) > 0 {
+		err = b.shelf.send(ctx, batch, here)
+	} else {
+		err = here()
+	}
+	if err == nil {
+		err = b.shelf.Spread(ctx, rest...)
+	}
 	for i := range errs {
 		errs[i] = cmp.Or(b.shelf.named(errs[i]), err)
 	}

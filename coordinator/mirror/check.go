@@ -35,10 +35,12 @@ func (m *Mirror) check(ctx context.Context, of members.Peer) (any, error) {
 	q := &gavelv1.MirrorCheckRequest{}
 	m.peer(of.ID, func(p *peerState) { q.Missed, p.missed = p.missed, false })
 	a, err := client(of).Check(ctx, q)
-	trouble := a.GetTrouble()
+	trouble, mirrors := a.GetTrouble(), err == nil
 	switch {
+	case m.shares(err):
+		err = nil
 	case status.Code(err) == codes.Unimplemented:
-		err = fmt.Errorf(`%s does not mirror its store; set "mirror": true on all coordinators`, of.Name)
+		err = fmt.Errorf("%s runs an earlier release that does not mirror its store; upgrade it", of.Name)
 		trouble = err.Error()
 	case err == nil && a.Place != m.config.Place:
 		err = fmt.Errorf("%s has the blobs in %s, and this coordinator in %s; give all the same --store", of.Name, a.Place, m.config.Place)
@@ -49,6 +51,7 @@ func (m *Mirror) check(ctx context.Context, of members.Peer) (any, error) {
 			m.compareSoon() // it may have items that the last comparison could not see
 		}
 		p.answers, p.away, p.trouble = err == nil, err != nil, trouble
+		p.mirrors = p.mirrors || mirrors
 		p.missed = p.missed || q.Missed && err != nil
 	})
 	return nil, err

@@ -37,7 +37,7 @@ func (s *Shelf) compare(ctx context.Context, with members.Peer, copies extent) e
 	for err == nil {
 		var page *gavelv1.MirrorStamps
 		// A coordinator of an earlier release lacks a newer shelf, so it has nothing to copy.
-		if page, err = pages.Recv(); err == io.EOF || status.Code(err) == codes.FailedPrecondition {
+		if page, err = pages.Recv(); err == io.EOF || status.Code(err) == codes.FailedPrecondition || s.mirror.shares(err) {
 			return nil
 		}
 		if err == nil {

@@ -7,6 +7,14 @@ const (
 	// its last item and its keys stays below gRPC's 4 MiB.
 	smallBytes = 512 << 10
 	batchBytes = 2 << 20
+	// linkBytes is the largest blob that has no file of its own, and so cannot be linked.
+	linkBytes = 64 << 10
+	// confirmedFor is how long it stays known that a majority has an item. The uses that peers have
+	// recorded are that much older. maxConfirmed bounds the keys of a shelf in half of that time.
+	confirmedFor = 4 * time.Second
+	maxConfirmed = 32 << 10
+	// mergeWait is how long callers wait for an earlier call of their shelf, so that they can share the next.
+	mergeWait = 5 * time.Millisecond
 	// maxKeys is how many keys one message has: about 1 MiB of the longest.
 	maxKeys = 4096
 	// partBytes is one message of a large item, and streams how many of those are read at once.

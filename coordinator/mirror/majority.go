@@ -20,7 +20,11 @@ type roster struct {
 	others   []members.Peer // of every standing
 	own      int            // this node's weight
 	majority int
+	changed  <-chan struct{} // is closed when the roster no longer holds
 }
+
+// alone reports whether this node is the only member, and nobody is joining.
+func (r roster) alone() bool { return len(r.others) == 0 && r.own > 0 }
 
 // weight is 1 for a coordinator that counts for majorities, else 0.
 func weight(m members.Member) int {
@@ -31,12 +35,13 @@ func weight(m members.Member) int {
 }
 
 func (m *Mirror) roster() roster {
+	changed := m.config.Members.Changed()
 	self, others := m.config.Members.Now()
 	n := weight(self)
 	for _, p := range others {
 		n += weight(p.Member)
 	}
-	return roster{others, weight(self), n/2 + 1}
+	return roster{others, weight(self), n/2 + 1, changed}
 }
 
 func client(p members.Peer) gavelv1.MirrorClient { return gavelv1.NewMirrorClient(p.Conn) }

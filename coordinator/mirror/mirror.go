@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/cas/health"
 	"gavel/coordinator/members"
@@ -69,6 +70,7 @@ type Mirror struct {
 
 	mu       sync.Mutex // guards what follows
 	shelves  []*Shelf
+	earlier  map[string]Earlier // see Share
 	peers    map[build.ID]*peerState
 	reading  map[string]chan struct{} // large items on their way here; closed at the end
 	compared <-chan struct{}          // Members.Changed from before the last complete comparison
@@ -78,6 +80,7 @@ type Mirror struct {
 type peerState struct {
 	answers bool   // it has answered the last check
 	away    bool   // it has not; before the first check both are false
+	mirrors bool   // it has ever answered a check
 	trouble string // what it said then
 	late    int    // writes to it that nobody waits for
 	missed  bool   // a write has not reached it, and it has not been told
@@ -105,13 +108,18 @@ type Shelf struct {
 	name   string
 	local  Local
 	retain time.Duration
+	links  *links // nil unless peers have their files on this machine
+
+	confirmed confirmed
+	takes     merger[*gavelv1.MirrorItem, roster]
+	haves     merger[string, *round[[]uint64]]
 }
 
 // Add mirrors a shelf. retain is how long its unused items stay; 0 is for ever.
 func (m *Mirror) Add(name string, local Local, retain time.Duration) *Shelf {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	s := &Shelf{m, name, local, retain}
+	s := &Shelf{mirror: m, name: name, local: local, retain: retain}
 	m.shelves = append(m.shelves, s)
 	return s
 }

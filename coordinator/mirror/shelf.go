@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
@@ -17,12 +18,7 @@ func (s *Shelf) Spread(ctx context.Context, keys ...string) error { return s.spr
 
 // spread is Spread. A peer that has a large item in version enough, if that is not 0, does not read it.
 func (s *Shelf) spread(ctx context.Context, keys []string, enough uint64) error {
-	m := s.mirror
-	for len(keys) > 0 {
-		now := m.roster()
-		if len(now.others) == 0 && now.own > 0 {
-			return nil
-		}
+	for len(keys) > 0 && !s.mirror.roster().alone() {
 		batch, err := s.pack(ctx, keys)
 		if err != nil {
 			return err
@@ -31,20 +27,59 @@ func (s *Shelf) spread(ctx context.Context, keys []string, enough uint64) error 
 			return fmt.Errorf("mirroring %s: %s: %w", s.name, keys[i], cas.ErrNotFound)
 		}
 		keys, batch.Enough = keys[len(batch.Items):], enough
-		r := ask(m.life, now, func(ctx context.Context, p members.Peer) (any, error) {
-			_, err := client(p).Take(ctx, batch)
-			if err != nil {
-				m.peer(p.ID, func(p *peerState) { p.missed = true })
-			}
-			return nil, err
-		})
-		err = r.await(ctx)
-		r.leave(m)
-		if err != nil {
+		if err := s.send(ctx, batch, func() error { return nil }); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// send gives a batch to all peers. It calls here meanwhile, which must store the batch on this machine. It returns
+// nil when that has succeeded and a majority has the batch.
+func (s *Shelf) send(ctx context.Context, batch *gavelv1.MirrorItems, here func() error) error {
+	if s.mirror.roster().alone() {
+		return s.named(here())
+	}
+	keys, bytes := make([]string, len(batch.Items)), 0
+	for i, item := range batch.Items {
+		keys[i], bytes = item.Key, bytes+len(item.Content)
+	}
+	// A large item may take minutes, so nobody shares its call.
+	wait := func(ctx context.Context) (roster, error) { return s.offer(ctx, batch) }
+	if !slices.ContainsFunc(batch.Items, (*gavelv1.MirrorItem).GetLarge) {
+		call, _ := s.takes.join(batch.Items, bytes, func(items []*gavelv1.MirrorItem) (roster, error) {
+			return s.offer(s.mirror.life, &gavelv1.MirrorItems{Shelf: s.name, Items: items})
+		})
+		wait = call.wait
+	}
+	if err := here(); err != nil {
+		return s.named(err)
+	}
+	if err := s.level(ctx, keys...); err != nil {
+		return err
+	}
+	of, err := wait(ctx)
+	if err == nil {
+		s.confirmed.add(of.changed, keys...)
+	}
+	return err
+}
+
+// offer returns when so many peers have taken a batch that they are a majority with this node.
+func (s *Shelf) offer(ctx context.Context, batch *gavelv1.MirrorItems) (roster, error) {
+	m := s.mirror
+	r := ask(m.life, m.roster(), func(ctx context.Context, p members.Peer) (any, error) {
+		_, err := client(p).Take(ctx, batch)
+		if m.shares(err) {
+			return nil, nil // level gives it the batch
+		}
+		if err != nil {
+			m.peer(p.ID, func(p *peerState) { p.missed = true })
+		}
+		return nil, err
+	})
+	defer r.leave(m)
+	return r.roster, r.await(ctx)
 }
 
 // survey is which versions of some items this node and a majority have.
@@ -56,31 +91,62 @@ type survey struct {
 
 // survey asks for the versions of items. thorough also hears a minority before an item is absent.
 func (s *Shelf) survey(ctx context.Context, keys []string, thorough bool) (*survey, error) {
-	r := ask(ctx, s.mirror.roster(), func(ctx context.Context, p members.Peer) ([]uint64, error) {
+	if err := s.level(ctx, keys...); err != nil {
+		return nil, err
+	}
+	here, err := s.versions(keys) // first, so that a malformed key fails nobody else
+	if err != nil {
+		return nil, err
+	}
+	if !thorough && s.mirror.Compared() {
+		r, err := s.haveMerged(ctx, keys)
+		return &survey{r, keys, here}, err
+	}
+	v := &survey{s.have(ctx, keys), keys, here}
+	defer v.stop()
+	if err := v.await(ctx); err != nil {
+		return nil, err
+	}
+	for i := range keys {
+		if v.holders(i) == 0 {
+			v.linger(ctx, s.mirror)
+			break
+		}
+	}
+	return v, nil
+}
+
+// have asks all peers for their versions of items.
+func (s *Shelf) have(ctx context.Context, keys []string) *round[[]uint64] {
+	return ask(ctx, s.mirror.roster(), func(ctx context.Context, p members.Peer) ([]uint64, error) {
 		a, err := client(p).Have(ctx, &gavelv1.MirrorKeys{Shelf: s.name, Keys: keys})
+		if s.mirror.shares(err) {
+			return make([]uint64, len(keys)), nil // level has copied what it has
+		}
 		if err == nil && len(a.Versions) != len(keys) {
 			err = fmt.Errorf("it answers with %d versions for %d keys", len(a.Versions), len(keys))
 		}
 		return a.GetVersions(), err
 	})
-	defer r.stop()
-	here, err := s.versions(keys)
-	if err == nil {
-		err = r.await(ctx)
-	}
+}
+
+// haveMerged is have in a call that other callers share. It returns the round when a majority has answered, and
+// the caller may only read it.
+func (s *Shelf) haveMerged(ctx context.Context, keys []string) (*round[[]uint64], error) {
+	call, at := s.haves.join(keys, 0, func(all []string) (*round[[]uint64], error) {
+		r := s.have(s.mirror.life, all)
+		defer r.stop()
+		return r, r.await(s.mirror.life)
+	})
+	all, err := call.wait(ctx)
 	if err != nil {
 		return nil, err
 	}
-	v := &survey{r, keys, here}
-	for i := range keys {
-		if v.holders(i) == 0 {
-			if thorough || !s.mirror.Compared() {
-				r.linger(ctx, s.mirror)
-			}
-			break
-		}
+	own := &round[[]uint64]{roster: all.roster, open: all.open}
+	for _, a := range all.good {
+		own.good = append(own.good, answer[[]uint64]{from: a.from, value: a.value[at : at+len(keys)]})
 	}
-	return v, nil
+	return own, nil
 }
 
 // holders returns the weight of those that had item i.
@@ -163,6 +229,9 @@ func (s *Shelf) fetch(ctx context.Context, keys []string, thorough bool) error {
 // missing returns the digests whose items a majority lacks. The other items are on a majority when
 // it returns: it copies those that too few have. It is for shelves whose only version is 1.
 func (s *Shelf) missing(ctx context.Context, ds []cas.Digest, key func(cas.Digest) string) (missing []cas.Digest, err error) {
+	if ds, err = s.unconfirmed(ds, key); err != nil {
+		return nil, err
+	}
 	for part := range slices.Chunk(ds, maxKeys) {
 		v, err := s.survey(ctx, keysOf(part, key), false)
 		if err != nil {
@@ -179,6 +248,8 @@ func (s *Shelf) missing(ctx context.Context, ds []cas.Digest, key func(cas.Diges
 				missing = append(missing, d)
 			} else if v.holders(i) < v.majority {
 				rare = append(rare, v.keys[i])
+			} else {
+				s.confirmed.add(v.changed, v.keys[i])
 			}
 		}
 		if err := s.spread(ctx, rare, 1); err != nil {
@@ -186,6 +257,23 @@ func (s *Shelf) missing(ctx context.Context, ds []cas.Digest, key func(cas.Diges
 		}
 	}
 	return missing, nil
+}
+
+// unconfirmed leaves out the digests whose items are here, and were on a majority a moment ago.
+func (s *Shelf) unconfirmed(ds []cas.Digest, key func(cas.Digest) string) (rest []cas.Digest, err error) {
+	roster, now := s.mirror.config.Members.Changed(), time.Now()
+	for _, d := range ds {
+		var version uint64
+		if key := key(d); s.confirmed.has(roster, key) {
+			if version, err = s.local.Version(key, now); err != nil {
+				return nil, s.named(err)
+			}
+		}
+		if version == 0 {
+			rest = append(rest, d)
+		}
+	}
+	return rest, nil
 }
 
 func keysOf(ds []cas.Digest, key func(cas.Digest) string) []string {

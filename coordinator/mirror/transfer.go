@@ -22,15 +22,7 @@ import (
 func (s *Shelf) pack(ctx context.Context, keys []string) (*gavelv1.MirrorItems, error) {
 	batch, total := &gavelv1.MirrorItems{Shelf: s.name}, 0
 	for _, key := range keys[:min(len(keys), maxKeys)] {
-		item := &gavelv1.MirrorItem{Key: key}
-		r, size, err := s.local.Open(ctx, key, 0)
-		if err == nil {
-			if item.Large = size < 0 || size > smallBytes; !item.Large {
-				item.Content = make([]byte, size)
-				_, err = io.ReadFull(r, item.Content)
-			}
-			r.Close()
-		}
+		item, err := s.item(ctx, key)
 		if errors.Is(err, cas.ErrNotFound) {
 			item = &gavelv1.MirrorItem{Key: key, Absent: true}
 		} else if err != nil {
@@ -42,6 +34,24 @@ func (s *Shelf) pack(ctx context.Context, keys []string) (*gavelv1.MirrorItems, 
 		}
 	}
 	return batch, nil
+}
+
+// item returns an item of this machine as a part of a batch.
+func (s *Shelf) item(ctx context.Context, key string) (*gavelv1.MirrorItem, error) {
+	item := &gavelv1.MirrorItem{Key: key, Large: true}
+	if s.links.possible(key) {
+		return item, nil
+	}
+	r, size, err := s.local.Open(ctx, key, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer r.Close()
+	if size >= 0 && size <= smallBytes {
+		item.Large, item.Content = false, make([]byte, size)
+		_, err = io.ReadFull(r, item.Content)
+	}
+	return item, err
 }
 
 // unpack stores a peer's batch, and reads its large items from the peer. whole is false if the
@@ -105,6 +115,9 @@ func (s *Shelf) read(ctx context.Context, from members.Peer, key string, enough 
 	version, err := s.local.Version(key, time.Time{})
 	if err != nil || enough > 0 && version >= enough {
 		return err
+	}
+	if s.links.take(ctx, from, key, enough == 0) {
+		return nil
 	}
 	ctx, progress, end := s.mirror.transfer(ctx, from)
 	defer end()

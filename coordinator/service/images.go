@@ -291,8 +291,7 @@ func (s *Server) CollectImages(ctx context.Context, q *gavelv1.CollectImagesRequ
 	return out, nil
 }
 
-// TidyImages removes this machine's blobs that no image names and no upload may need. In a mirrored
-// store, CollectImages removes only those of the coordinator that was asked.
+// TidyImages removes this machine's blobs that no image names and no upload may need.
 func (b *Blobs) TidyImages(ctx context.Context) error {
 	old := time.Now().Add(-uploadTime)
 	if err := b.images.Refresh(ctx); err != nil {

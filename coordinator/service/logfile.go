@@ -23,13 +23,13 @@ import (
 )
 
 // Logs stores the encrypted logs of builds in a directory that the coordinators of a farm
-// share or mirror. The file BUILD/ASSIGNMENT contains the chunks, each after its length in four bytes,
+// mirror. The file BUILD/ASSIGNMENT contains the chunks, each after its length in four bytes,
 // big-endian. Nothing is fsynced. A power cut may lose the end of a log, but no proof and
 // no payment depends on logs.
 type Logs struct {
 	dir    string
 	ends   *logEnds
-	copies *mirror.Shelf // nil in a shared directory
+	copies *mirror.Shelf // nil unless they are mirrored
 }
 
 // logEnds caches where each log ended when this process last wrote to it, by path, so that

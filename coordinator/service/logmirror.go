@@ -19,7 +19,10 @@ import (
 )
 
 // Mirror has the logs mirrored. Call it before they are used.
-func (l *Logs) Mirror(m *mirror.Mirror) { l.copies = m.Add("logs", localLogs{l}, 0) }
+func (l *Logs) Mirror(m *mirror.Mirror) { l.copies = m.Add("logs", l.Shelf(), 0) }
+
+// Shelf returns the logs as a mirror reads and writes them.
+func (l *Logs) Shelf() mirror.Local { return localLogs{l} }
 
 func logKey(id, assignment build.ID) string { return fmt.Sprintf("%x/%x", id[:], assignment[:]) }
 

@@ -100,6 +100,7 @@ var rooms = []room{
 	{"internal/later", nil, nil},
 	{"internal/rows", []string{"internal/kv", "cas"}, nil},
 	{"internal/rows/shelf", []string{"internal/rows", "cas", "coordinator/mirror"}, nil},
+	{"internal/oldstore/shared", []string{"internal", "cas", "coordinator/mirror"}, nil},
 	{"internal/oldstore", []string{"internal", "cas"}, nil},
 	{"internal/poolsize", []string{"api/gavel", "api/words", "raftfsm/build"}, nil},
 	{"internal/retry", nil, nil},

@@ -12,8 +12,10 @@ import (
 	"testing"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
 	"google.golang.org/grpc/test/bufconn"
 
 	"gavel/cas/health"
@@ -31,9 +33,10 @@ type Node struct {
 	Vanished, Stopped atomic.Bool
 	Calls             atomic.Int64 // that it has got
 
-	member   members.Member
-	set      *members.Set
-	listener *bufconn.Listener
+	unmirrored atomic.Bool
+	member     members.Member
+	set        *members.Set
+	listener   *bufconn.Listener
 }
 
 // New returns n members whose mirrors have no shelves and do not run.
@@ -71,6 +74,9 @@ func (n *Node) caller(ctx context.Context) (id build.ID, err error) {
 		<-ctx.Done()
 		return id, ctx.Err()
 	}
+	if n.unmirrored.Load() {
+		return id, status.Error(codes.Unimplemented, "unknown service")
+	}
 	if n.Stopped.Load() {
 		return id, errors.New("it is stopped")
 	}
@@ -98,5 +104,12 @@ func Stand(t *testing.T, nodes []*Node, standings ...members.Standing) {
 func Without(nodes []*Node, gone int) {
 	for i, n := range nodes {
 		n.Vanished.Store(i == gone)
+	}
+}
+
+// Unmirrored has nodes answer as coordinators of a release that share a directory.
+func Unmirrored(nodes ...*Node) {
+	for _, n := range nodes {
+		n.unmirrored.Store(true)
 	}
 }

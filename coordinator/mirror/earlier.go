@@ -1,0 +1,85 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"io"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"gavel/cas"
+)
+
+// Earlier is a shelf in the directory that coordinators of earlier releases share. Its methods are those of Local.
+type Earlier interface {
+	Version(key string, used time.Time) (uint64, error)
+	Open(ctx context.Context, key string, from uint64) (content io.ReadCloser, size int64, err error)
+	Put(ctx context.Context, items []Item) error
+}
+
+// Share lets this node work beside coordinators that share a directory and do not mirror. The directory stands for
+// their copies: each write goes there too, and each lookup asks there first. shelves has its shelves by name, and
+// nil ends the sharing.
+func (m *Mirror) Share(shelves map[string]Earlier) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.earlier = shelves
+}
+
+func (m *Mirror) shared() map[string]Earlier {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.earlier
+}
+
+// shares reports whether an error is the answer of a coordinator for which the shared directory stands.
+func (m *Mirror) shares(err error) bool {
+	return status.Code(err) == codes.Unimplemented && m.shared() != nil
+}
+
+// Unmirrored names the members that were not heard to mirror. They may still use the shared directory.
+func (m *Mirror) Unmirrored() (names []string) {
+	for _, of := range m.config.Members.Others() {
+		m.peer(of.ID, func(p *peerState) {
+			if !p.mirrors {
+				names = append(names, of.Name)
+			}
+		})
+	}
+	return names
+}
+
+// level gives this machine and the shared directory the same versions of items.
+func (s *Shelf) level(ctx context.Context, keys ...string) error {
+	old := s.mirror.shared()[s.name]
+	if old == nil {
+		return nil
+	}
+	now := time.Now()
+	for _, key := range keys {
+		here, err := s.local.Version(key, now)
+		there, failed := old.Version(key, now)
+		switch err = errors.Join(err, failed); {
+		case err == nil && here > there:
+			err = copyItem(ctx, s.local, old, key, there)
+		case err == nil && there > here:
+			err = copyItem(ctx, old, s.local, key, here)
+		}
+		if err != nil && !errors.Is(err, cas.ErrNotFound) && !errors.Is(err, cas.ErrDigestMismatch) { // a sweep has removed the item, or it is damaged
+			return s.named(err)
+		}
+	}
+	return nil
+}
+
+// copyItem updates a copy that has a lower version.
+func copyItem(ctx context.Context, from, to Earlier, key string, version uint64) error {
+	r, _, err := from.Open(ctx, key, version)
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	return to.Put(ctx, []Item{{Key: key, From: version, Content: r}})
+}

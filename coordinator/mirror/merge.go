@@ -1,0 +1,66 @@
+package mirror
+
+import (
+	"context"
+	"sync"
+	"time"
+)
+
+// merger joins the items of concurrent callers, so that one call of each peer serves them all. A caller that is
+// alone waits for nothing. While a call lacks its majority, the next one gathers items for at most mergeWait.
+type merger[I, R any] struct {
+	mu   sync.Mutex    // guards what follows, and the items of next
+	next *merged[I, R] // has not begun; nil if there is none
+	last chan struct{} // done of the newest call
+}
+
+// merged is one call.
+type merged[I, R any] struct {
+	items []I
+	bytes int
+
+	done   chan struct{} // closed when what follows is set
+	result R
+	err    error
+}
+
+// join adds items to a call that has not begun, and returns the index of the first. If it starts a new call,
+// that calls run. All callers must give the same run.
+func (g *merger[I, R]) join(items []I, bytes int, run func([]I) (R, error)) (call *merged[I, R], at int) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if call = g.next; call == nil || len(call.items)+len(items) > maxKeys || call.bytes+bytes > batchBytes {
+		call = &merged[I, R]{done: make(chan struct{})}
+		go g.run(call, g.last, run)
+		g.next, g.last = call, call.done
+	}
+	at = len(call.items)
+	call.items, call.bytes = append(call.items, items...), call.bytes+bytes
+	return call, at
+}
+
+func (g *merger[I, R]) run(call *merged[I, R], previous <-chan struct{}, run func([]I) (R, error)) {
+	defer close(call.done)
+	if previous != nil {
+		select {
+		case <-previous:
+		case <-time.After(mergeWait):
+		}
+	}
+	g.mu.Lock()
+	if g.next == call {
+		g.next = nil
+	}
+	g.mu.Unlock()
+	call.result, call.err = run(call.items)
+}
+
+// wait returns the call's result. The call goes on for the others if ctx ends first.
+func (call *merged[I, R]) wait(ctx context.Context) (none R, _ error) {
+	select {
+	case <-call.done:
+		return call.result, call.err
+	case <-ctx.Done():
+		return none, ctx.Err()
+	}
+}
