@@ -10,7 +10,6 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -23,7 +22,6 @@ import (
 	"gavel/api"
 	"gavel/api/client/farmdir"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/cas/remote"
 	"gavel/coordinator/publish"
 	"gavel/internal/backup"
 	"gavel/internal/retry"
@@ -100,10 +98,14 @@ type backupWriter struct {
 func (n *node) writeBackup(ctx context.Context, to io.Writer, local bool) (err error) {
 	w := &backupWriter{node: n, local: local, scratch: filepath.Join(n.config.Dir, ".backup"), head: backup.Head{Cluster: fmt.Sprintf("%x", n.cluster), Coordinator: n.config.Name}}
 	defer os.Remove(w.scratch)
+	if err := os.RemoveAll(w.engines()); err != nil { // a crash may have left it
+		return err
+	}
+	defer os.RemoveAll(w.engines())
 	if w.Writer, err = backup.NewWriter(to); err != nil {
 		return err
 	}
-	for _, step := range []func(context.Context) error{w.awaitWhole, w.addSettings, w.addRecords, w.addState, w.addStore, w.addPacks} {
+	for _, step := range []func(context.Context) error{w.awaitWhole, w.addSettings, w.addRecords, w.addState, w.addStore} {
 		if err := step(ctx); err != nil {
 			return err
 		}
@@ -154,7 +156,7 @@ func (w *backupWriter) addSettings(context.Context) error {
 }
 
 // addRecords adds the files that name builds.
-func (w *backupWriter) addRecords(context.Context) error {
+func (w *backupWriter) addRecords(ctx context.Context) error {
 	for name, copyTo := range map[string]func(string) error{"archive.db": w.archive.CopyTo, "answers.db": w.answers.Book.CopyTo} {
 		if err := copyTo(w.scratch); err != nil {
 			return fmt.Errorf("copying %s: %w", name, err)
@@ -163,7 +165,7 @@ func (w *backupWriter) addRecords(context.Context) error {
 			return err
 		}
 	}
-	return w.CopyTree(backup.Store+"actions/", w.stores.actionsDir(), nil)
+	return w.saveActions(ctx)
 }
 
 // addState adds the farm state and the transparency log of one entry.
@@ -181,49 +183,4 @@ func (w *backupWriter) addState(context.Context) (err error) {
 		return err
 	}
 	return w.Put(backup.State, state)
-}
-
-// addStore adds the store, but for its packs and what is on its way into it.
-func (w *backupWriter) addStore(ctx context.Context) error {
-	if remote.Is(w.config.Store) {
-		w.head.Service = w.config.Store
-	}
-	if err := w.stores.copyLive(ctx); err != nil { // a write may have reached the others alone
-		w.head.Lacks = err.Error()
-	}
-	return w.CopyTree(backup.Store, w.stores.dir, func(name string) bool {
-		return slices.Contains([]string{"actions", "journal", "images/pulls"}, name) || path.Dir(name) == packedBlobs || path.Base(name) == "incoming"
-	})
-}
-
-// addPacks adds a catalog with all packs that it names. If one is gone before it is copied, its blobs have
-// moved to another, and a later catalog says where.
-func (w *backupWriter) addPacks(ctx context.Context) error {
-	dir, copied := filepath.Join(w.stores.dir, packedBlobs), map[string]int64{}
-	list := func() []string {
-		names, _ := fs.Glob(os.DirFS(dir), "*.pack") // the pattern is well formed
-		return names
-	}
-	for whole := false; !whole && ctx.Err() == nil; {
-		before := list()
-		if _, err := w.Copy(backup.Store+packedBlobs+"/catalog", filepath.Join(dir, "catalog")); errors.Is(err, fs.ErrNotExist) {
-			return nil
-		} else if err != nil {
-			return err
-		}
-		whole = true
-		for _, name := range append(before, list()...) {
-			size, had := copied[name]
-			info, err := os.Stat(filepath.Join(dir, name))
-			if err == nil && (!had || size != info.Size()) { // it was still being written
-				copied[name], err = w.Copy(backup.Store+packedBlobs+"/"+name, filepath.Join(dir, name))
-			}
-			if errors.Is(err, fs.ErrNotExist) {
-				whole = whole && had
-			} else if err != nil {
-				return err
-			}
-		}
-	}
-	return ctx.Err()
 }

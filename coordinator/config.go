@@ -77,8 +77,8 @@ type Config struct {
 	// s3://BUCKET[/PREFIX]?endpoint=URL or grpc://HOST:PORT[/INSTANCE]. With a service, logs and
 	// records are in Dir/store, and are mirrored.
 	Store string `json:"store"`
-	// Mirror says that this node shares no directory with the other coordinators. They then
-	// copy to each other what they store.
+	// Mirror says that no other coordinator names the directory Store. Without it the node has its
+	// store in Store/coordinators/Name. Coordinators copy to each other what they store in either case.
 	Mirror bool `json:"mirror,omitempty"`
 	// Retain is how long unused blobs stay in Store: inputs, and outputs of builds that are
 	// no longer in the farm state. "forever", days such as "30d" (the default), or hours

@@ -177,17 +177,13 @@ func (m *membership) changing() (what string) {
 // storeBehind reports whether this node has yet to compare its store with the others' after a change
 // of members. A removal that is under way counts as such a change.
 func (m *membership) storeBehind() bool {
-	mirror := m.node.stores.mirror
-	if mirror == nil {
-		return false
-	}
 	var removing, changed bool
 	m.node.fsm.Read(func(s *raftfsm.State) {
 		removing = slices.ContainsFunc(s.Members(), func(l raftfsm.Member) bool { return l.Standing == raftfsm.StandingRemoving })
 		changed = s.RosterVersion() > 0
 	})
 	_ = m.refresh() // so that the mirror knows of that roster; follow reports an error
-	return removing || changed && !mirror.Compared()
+	return removing || changed && !m.node.stores.mirror.Compared()
 }
 
 // keepFarmFile keeps the members' addresses in farm.json, so that commands which name this directory

@@ -4,19 +4,22 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"path"
 	"time"
 
 	"google.golang.org/grpc"
 
+	"gavel/cas/disk"
 	"gavel/cas/health"
 	"gavel/cas/remote"
 	"gavel/coordinator/mirror"
 	"gavel/coordinator/retention"
+	"gavel/internal/format"
 	"gavel/internal/retry"
 )
 
-// tidyImagesEvery is how often a node removes its copies of images that were collected elsewhere.
+// tidyImagesEvery is how often a node removes the layers that no image names.
 const tidyImagesEvery = time.Hour
 
 // openMirror replaces the stores of this machine by those of all coordinators.
@@ -32,22 +35,33 @@ func (n *node) openMirror(s *stores) error {
 	}
 	m := mirror.New(c)
 	n.onStop(m.Close)
+	blobs := func(name string, here *disk.Store, retain time.Duration, live func() (map[string]bool, error)) *mirror.Blobs {
+		b := m.Blobs(name, here, retain, live)
+		if n.config.sharedDir() != "" {
+			b.Beside(func(peer string) string { return format.Files(n.config.storeOf(peer), name) })
+		}
+		return b
+	}
 	// Shelves are compared in this order: first what the log and running builds need.
 	s.accounts = m.Grants(s.here.accounts)
-	s.served.Kept = m.Blobs("kept", s.here.kept, 0, nil)
+	s.served.Kept = blobs("kept", s.here.kept, 0, nil)
+	s.registry.Collected = func(ctx context.Context, freed func(hash string, used time.Time) bool) error {
+		_, _, err := s.here.imageBlobs.Collect(ctx, func(hash string, info fs.FileInfo) bool { return freed(hash, info.ModTime()) }, false)
+		return err
+	}
 	if err := s.registry.Mirror(context.Background(), m); err != nil {
 		return err
 	}
 	// Images stay out of a service: all requesters may read them, and a CAS need not keep its
 	// instances apart.
-	s.imageBlobs = m.Blobs("layers", s.here.imageBlobs, 0, s.registry.Needed)
+	s.imageBlobs = blobs("layers", s.here.imageBlobs, 0, s.registry.Needed)
 	if c.Service == nil {
-		s.served.Store = m.Blobs("blobs", s.here.blobs, s.retain, nil)
+		s.served.Store = blobs("blobs", s.here.blobs, s.retain, nil)
 	}
 	s.names = m.Names(s.names, s.retain)
 	s.logs.Mirror(m)
 	s.mirror = m
-	return nil
+	return n.shareOldStore(s)
 }
 
 // openRemote puts the blobs into a service, which need not run yet.
@@ -82,14 +96,12 @@ func (n *node) openRemote(s *stores, c *mirror.Config) error {
 	return nil
 }
 
-// serveMirror begins to mirror, if the node does so.
+// serveMirror begins to mirror.
 func (n *node) serveMirror(g *grpc.Server) {
 	s := n.stores
-	if s.mirror == nil {
-		return
-	}
 	s.mirror.Register(g, n.service.Coordinator)
 	n.begin(s.mirror.Run)
+	n.begin(n.leaveOldStore)
 	n.begin(func(ctx context.Context) {
 		for retry.Pause(ctx, tidyImagesEvery) {
 			if err := s.access.TidyImages(ctx); err != nil && ctx.Err() == nil {
@@ -99,18 +111,9 @@ func (n *node) serveMirror(g *grpc.Server) {
 	})
 }
 
-// copyLive copies to this node what the other coordinators store. A candidate calls it until it
-// succeeds, before it says that it is ready. In a shared directory there is nothing to copy.
-func (s *stores) copyLive(ctx context.Context) error {
-	if s.mirror == nil {
-		return nil
-	}
-	return s.mirror.CopyAll(ctx)
-}
-
 // Trouble implements service.StoreHealth.
 func (s *stores) Trouble() error {
-	if s == nil || s.mirror == nil {
+	if s == nil {
 		return nil
 	}
 	return s.mirror.Trouble()
@@ -118,7 +121,7 @@ func (s *stores) Trouble() error {
 
 // Outage implements service.StoreHealth.
 func (s *stores) Outage() error {
-	if s == nil || s.mirror == nil {
+	if s == nil {
 		return nil
 	}
 	return s.mirror.Outage()

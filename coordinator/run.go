@@ -188,7 +188,7 @@ func start(ctx context.Context, c Config, in Surroundings, found *findings) (_ *
 	if err := n.discardState(); err != nil {
 		return nil, err
 	}
-	files, err := n.openStores(signer.ID)
+	files, err := n.openStores(ctx, signer.ID)
 	if err != nil {
 		return nil, err
 	}
@@ -359,7 +359,7 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 	n.begin(n.service.CallRoll) // it stops before the server does, whose end is no worker's doing
 	n.watchFleet()
 	n.beforeCounting("the archive of builds", n.archiveCopier())
-	n.beforeCounting("the blobs", files.copyLive)
+	n.beforeCounting("the blobs", files.mirror.CopyAll)
 	n.beforeCounting("the transparency log", func(context.Context) error { return n.evidence.CaughtUp() })
 	n.members.begin(duties)
 	return nil

@@ -17,12 +17,12 @@ import (
 // copies of peers.
 type scrubber struct {
 	mu    sync.Mutex
-	lost  map[cas.Digest]shelf // damaged blobs that no peer has sent yet; guarded by mu
-	tiles error                // why damaged tiles are not replaced yet; guarded by mu
+	lost  map[cas.Digest]scrubbed // damaged blobs that no peer has sent yet; guarded by mu
+	tiles error                   // why damaged tiles are not replaced yet; guarded by mu
 }
 
-// shelf is a store on this machine, and the one through which its blobs are fetched from peers.
-type shelf struct {
+// scrubbed is a store on this machine, and the one through which its blobs are fetched from peers.
+type scrubbed struct {
 	here *disk.Store
 	all  cas.Store
 }
@@ -41,7 +41,7 @@ func (n *node) scrub(ctx context.Context) {
 		n.scrubber.tiles = tiles
 		n.scrubber.mu.Unlock()
 		var err error
-		for _, at := range []shelf{{s.here.kept, s.served.Kept}, {s.here.imageBlobs, s.imageBlobs}, {s.here.blobs, s.served.Store}} {
+		for _, at := range []scrubbed{{s.here.kept, s.served.Kept}, {s.here.imageBlobs, s.imageBlobs}, {s.here.blobs, s.served.Store}} {
 			err = errors.Join(err, at.here.Scrub(ctx, pace, func(d cas.Digest) {
 				n.found.damaged.Add(1)
 				n.log.Error("a blob is damaged on disk, and is set aside", "blob", d.String())
@@ -62,20 +62,20 @@ func (n *node) scrub(ctx context.Context) {
 	}
 }
 
-func (s *scrubber) lose(d cas.Digest, at shelf) {
+func (s *scrubber) lose(d cas.Digest, at scrubbed) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.lost == nil {
-		s.lost = make(map[cas.Digest]shelf)
+		s.lost = make(map[cas.Digest]scrubbed)
 	}
 	if len(s.lost) < maxLostBlobs {
 		s.lost[d] = at
 	}
 }
 
-// fetch gets a blob from a peer, if the store is mirrored. A file that was cut short has told a wrong size:
+// fetch gets a blob from a peer. A file that was cut short has told a wrong size:
 // the mirror's next comparison brings its blob.
-func (s *scrubber) fetch(ctx context.Context, d cas.Digest, at shelf) {
+func (s *scrubber) fetch(ctx context.Context, d cas.Digest, at scrubbed) {
 	if r, err := at.all.Open(ctx, d); err == nil {
 		_ = r.Close() // Open has made the copy
 	}

@@ -37,9 +37,6 @@ func (e *entrance) Welcome(ctx context.Context, _ *gavelv1.WelcomeRequest) (*gav
 	if !listed || who.Standing != raftfsm.StandingCandidate {
 		return nil, status.Error(codes.PermissionDenied, "only a coordinator that has just joined this cluster may call this")
 	}
-	if !n.config.mirrors() {
-		return nil, status.Error(codes.FailedPrecondition, `the farm's coordinators share one directory of blobs. Start the farm again with gavel up --mirror, or give each coordinator its own copy of "store" and "mirror": true`)
-	}
 	_ = e.refresh() // follow reports it
 	out := &gavelv1.WelcomeResponse{Rosters: e.chain.Encode()}
 	if remote.Is(n.config.Store) {

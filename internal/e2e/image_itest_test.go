@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,7 +13,10 @@ import (
 	"time"
 
 	"gavel/api/client"
+	"gavel/cas/disk"
 	"gavel/cmd/gavel/operate"
+	"gavel/internal/format"
+	"gavel/internal/kv"
 	"gavel/internal/testkit/farmtest"
 )
 
@@ -151,8 +155,17 @@ func playImagesComeAndGo(t *testing.T) {
 	if len(gone.Images) != 1 || gone.Images[0].Digest != digest || gone.Bytes != size {
 		t.Errorf("collected %+v, want %s of %d bytes", gone, digest, size)
 	}
-	if blobs, err := filepath.Glob(filepath.Join(f.Dir, "store", "images", "blobs", "blobs", strings.TrimPrefix(digest, "sha256:")[:2], strings.TrimPrefix(digest, "sha256:"))); err != nil || len(blobs) > 0 {
-		t.Errorf("the config is still in the store: %v, %v", blobs, err)
-	}
 	f.Balanced()
+	f.Stop()
+	f.InEngines(func(store string, db *kv.DB) error {
+		layers, err := disk.OpenIn(db, kv.ImageLayers, format.Files(store, "layers"), disk.Options{})
+		if err != nil {
+			return err
+		}
+		_, found, err := layers.SizeOf(strings.TrimPrefix(digest, "sha256:"))
+		if found {
+			t.Errorf("the config is still in %s", store)
+		}
+		return errors.Join(err, layers.Close())
+	})
 }

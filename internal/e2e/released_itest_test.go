@@ -30,6 +30,7 @@ import (
 	"gavel/cmd/gavel/founding"
 	"gavel/cmd/gavel/operate"
 	"gavel/internal/format"
+	"gavel/internal/oldstore"
 	"gavel/internal/testkit/farmtest"
 	"gavel/raftfsm/build"
 	"gavel/verify/dossier"
@@ -67,6 +68,7 @@ func TestReleasedFarmsLiveOn(t *testing.T) {
 			f.Submit(farmtest.Honest).Report(client.ExitDone)
 			f.Conserved()
 			f.Audits()
+			farmtest.Eventually(t, func() bool { return !oldstore.Present(farmdir.Dir(f.Dir).Store()) }, "the old files of the store are removed")
 			f.Stop()
 			f.Start()
 			f.HasBuilds(dir)
@@ -81,7 +83,7 @@ func hasMarks(t *testing.T, f *farmtest.Farm) {
 	dirs := []string{".", "store", "store/actions"}
 	for _, n := range f.File().Nodes {
 		if dirs = append(dirs, n.Name); n.Role == "coordinator" {
-			dirs = append(dirs, n.Name+"/tlog")
+			dirs = append(dirs, n.Name+"/tlog", "store/coordinators/"+n.Name)
 		} else {
 			dirs = append(dirs, n.Name+"/cache", n.Name+"/images")
 		}

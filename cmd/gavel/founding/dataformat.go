@@ -2,7 +2,6 @@ package founding
 
 import (
 	"cmp"
-	"path/filepath"
 
 	"gavel/api/client/farmdir"
 	"gavel/coordinator"
@@ -23,7 +22,7 @@ func CheckFormat(d farmdir.Dir) error {
 	var dirs []string
 	for i := 1; i <= min(s.Coordinators, raftfsm.MaxCoordinators); i++ {
 		dirs = append(dirs, format.Coordinator(d.Node(CoordinatorName(i)), d.Store())...)
-		dirs = append(dirs, format.Coordinator(d.Node(CoordinatorName(i)), mirroredStore(d, i))...)
+		dirs = append(dirs, format.Coordinator(d.Node(CoordinatorName(i)), storeApart(d, i))...)
 	}
 	for i := 1; i <= min(s.Workers, maxUpWorkers); i++ {
 		dirs = append(dirs, format.Worker(d.Node(WorkerName(i)))...)
@@ -31,13 +30,8 @@ func CheckFormat(d farmdir.Dir) error {
 	return format.Check(dirs...)
 }
 
-// mirroredStore is the store of coordinator i, from 2 up, in a farm that mirrors.
-func mirroredStore(d farmdir.Dir, i int) string {
-	return filepath.Join(d.Node(CoordinatorName(i)), "store")
-}
-
 // CheckFormat refuses a machine if one of its directories has a newer data format. It writes nothing.
 func (m *Machine) CheckFormat() error {
-	c := coordinator.Config{Dir: m.Dir.Node(MachineNode), Store: cmp.Or(m.Store, m.Dir.Store())}
+	c := coordinator.Config{Dir: m.Dir.Node(MachineNode), Store: cmp.Or(m.Store, m.Dir.Store()), Mirror: true}
 	return format.Check(append([]string{string(m.Dir)}, format.Coordinator(c.Dir, c.StoreDir())...)...)
 }

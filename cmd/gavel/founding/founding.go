@@ -213,15 +213,12 @@ func WriteConfigs(dir farmdir.Dir, s *Settings) error {
 	}
 	local, localLog := localKeys(d, s)
 	for i, p := range peers {
-		store, err := storeOf(d, s, i+1)
-		if err != nil {
-			return err
-		}
+		store, apart := storeOf(d, s, i+1)
 		c := coordinator.Config{
 			Name: p.Name, Dir: d.Node(p.Name), Genesis: d.Genesis(), Key: d.Key(p.Name), SealKey: d.Key(sealName(p.Name)),
 			ClusterKey: d.Key(farmdir.KeyCluster), NextClusterKey: next, LogListen: Address(s.Host, s.LogPorts[i]),
 			LocalKey: local, LocalLogKey: localLog, LocalVerifyPPM: s.VerifyPPM, LocalTestsOnce: s.TestsOnce, LocalEarly: s.Early, LocalDirect: s.Direct,
-			Store: store, Mirror: s.Mirror, Retain: s.Retain, RetainProofs: s.RetainProofs, Secure: s.Secure, Peers: peers, LogFile: filepath.Join(d.Node(p.Name), "log"),
+			Store: store, Mirror: apart, Retain: s.Retain, RetainProofs: s.RetainProofs, Secure: s.Secure, Peers: peers, LogFile: filepath.Join(d.Node(p.Name), "log"),
 			LogFormat: s.LogFormat, LogLevel: s.LogLevel, MetricsListen: s.metricsOf(i), MetricsRemote: s.MetricsRemote,
 			TLSCertificate: s.TLSCertificate, TLSKey: s.TLSKey,
 		}

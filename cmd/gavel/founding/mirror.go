@@ -1,35 +1,24 @@
 package founding
 
 import (
-	"fmt"
-	"os"
-	"syscall"
+	"path/filepath"
 
 	"gavel/api/client/farmdir"
 )
 
-// storeOf returns the store of coordinator i, counted from 1. In a farm that mirrors, the first keeps
-// the one that they shared, and each other begins with a copy of it. No node may run meanwhile. A
-// crash leaves no copy or a whole one.
-func storeOf(d farmdir.Dir, s *Settings, i int) (string, error) {
-	if !s.Mirror || i == 1 {
-		return d.Store(), nil
+// storeOf returns "store" and "mirror" of coordinator i, counted from 1. All name the farm's directory
+// for stores, unless gavel up --mirror of an earlier release has moved their stores apart.
+func storeOf(d farmdir.Dir, s *Settings, i int) (store string, apart bool) {
+	for other := 2; other <= s.Coordinators && s.Mirror; other++ {
+		apart = apart || there(storeApart(d, other))
 	}
-	own := mirroredStore(d, i)
-	if there(own) || !there(d.Store()) {
-		return own, nil
+	if apart && i > 1 {
+		return storeApart(d, i), true
 	}
-	part := own + ".part"
-	err := os.RemoveAll(part)
-	if err == nil {
-		err = os.MkdirAll(part, 0o700)
-	}
-	if err == nil {
-		err = os.CopyFS(part, os.DirFS(d.Store()))
-	}
-	if err != nil {
-		return "", fmt.Errorf("copying the store for %s: %w", CoordinatorName(i), err)
-	}
-	syscall.Sync() // one call, because a store has very many files
-	return own, os.Rename(part, own)
+	return d.Store(), apart
+}
+
+// storeApart is the store of coordinator i, from 2 up, in a farm whose stores are apart.
+func storeApart(d farmdir.Dir, i int) string {
+	return filepath.Join(d.Node(CoordinatorName(i)), "store")
 }

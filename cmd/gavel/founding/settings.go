@@ -72,7 +72,7 @@ type Settings struct {
 	// TLSCertificate and TLSKey are the files of the operator's certificate for Bazel on other machines.
 	TLSCertificate string `json:"tls_certificate,omitempty"`
 	TLSKey         string `json:"tls_key,omitempty"`
-	// Mirror gives each coordinator a store of its own, so that other machines can join.
+	// Mirror says that --mirror was given. An earlier release then moved the coordinators' stores apart.
 	Mirror bool `json:"mirror,omitempty"`
 	// Listen is HOST:PORT as given by --listen. Host and the ports were chosen from it.
 	Listen    string `json:"listen"`
@@ -222,9 +222,6 @@ func (s *Settings) Resume(dir farmdir.Dir, want *Settings, given func(flag strin
 	}
 	if err := s.keepsTreasurer(dir, want.Treasurer); err != nil {
 		return err
-	}
-	if given("mirror") && s.Mirror && !want.Mirror {
-		return refusal.Because(fmt.Errorf("the coordinators in %s mirror their stores, and cannot share one again: nothing was done. Leave --mirror out", dir))
 	}
 	s.Mirror = s.Mirror || want.Mirror
 	if given("misbehave") {

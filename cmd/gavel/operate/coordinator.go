@@ -49,8 +49,8 @@ The configuration is JSON:
                                    who cosigns the log
     "store": "store",              a directory for blobs and logs, or a service
                                    for the blobs: see below
-    "mirror": false,               true if the coordinators share no directory:
-                                   they copy to each other what they store
+    "mirror": false,               true if no other coordinator names "store";
+                                   else its own is coordinators/NAME in it
     "peers": [{"name": "coordinator-1", "address": "HOST:PORT",
                "raft_address": "HOST:PORT"}, …],
                                    this node and those of the genesis

@@ -5,11 +5,10 @@ package conformance
 import (
 	"bytes"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -28,6 +27,8 @@ import (
 
 	"gavel/cas"
 	"gavel/cas/transit"
+	"gavel/internal/kv"
+	"gavel/internal/rows"
 	"gavel/internal/testkit/farmtest"
 )
 
@@ -164,29 +165,49 @@ func (c *caller) get(d *repb.Digest) []byte {
 	return must(c.read(&bspb.ReadRequest{ResourceName: "blobs/" + nameOf(d)}))(c)
 }
 
-// prolongs checks that use renews the time by which the farm sweeps a file. The file is below a directory of the store,
-// and has a hash in its name or its content.
-func (c *caller) prolongs(dir, hash string, use func()) {
-	var paths []string
-	_ = filepath.WalkDir(filepath.Join(c.farm.Dir, "store", dir), func(path string, e fs.DirEntry, err error) error { // others' files come and go
-		if err != nil || e.IsDir() {
-			return nil
-		}
-		if e.Name() == hash {
-			paths = append(paths, path)
-		} else if dir == "actions" {
-			if content, _ := os.ReadFile(path); bytes.Contains(content, []byte(hash)) {
-				paths = append(paths, path)
-			}
-		}
-		return nil
-	})
+// prolongs checks that use renews the time by which the farm sweeps a blob. The blob must be large enough to have a file.
+func (c *caller) prolongs(hash string, use func()) {
+	paths := c.farm.BlobFiles("blobs", hash)
 	old := time.Now().Add(-100 * time.Hour)
 	for _, path := range paths {
 		must(0, os.Chtimes(path, old, old))(c)
 	}
 	use()
 	c.want(slices.ContainsFunc(paths, func(path string) bool { return must(os.Stat(path))(c).ModTime().After(old.Add(time.Hour)) }), "no use is recorded in", paths)
+}
+
+// keepsUsedResults checks that a hit renews the time by which the farm sweeps a result. Only a stopped farm shows that
+// time, so the case has its own.
+func keepsUsedResults(c *caller) {
+	f := farmtest.New(c.T, farmFlags...)
+	c.endpoint = dial(c.T, f, f.File().Endpoints[0])
+	action, output := c.ownOutput()
+	must(c.cached(action))(c)
+	each := func(visit func(*rows.Table, rows.Row) error) {
+		f.Stop()
+		f.InEngines(func(_ string, db *kv.DB) error {
+			results := rows.New(db, kv.Actions)
+			return results.Scan(c.Context(), nil, func(r rows.Row) error {
+				if !bytes.Contains(r.Content, []byte(output.Hash)) {
+					return nil
+				}
+				return visit(results, r)
+			})
+		})
+	}
+	old, renewed := time.Now().Add(-100*time.Hour), false
+	each(func(results *rows.Table, r rows.Row) error {
+		r.Time = old
+		return errors.Join(results.Put(r), results.Sync())
+	})
+	f.Start()
+	c.endpoint = dial(c.T, f, f.File().Endpoints[0])
+	must(c.cached(action))(c)
+	each(func(_ *rows.Table, r rows.Row) error {
+		renewed = renewed || r.Time.After(old.Add(time.Hour))
+		return nil
+	})
+	c.want(renewed, "no use is recorded")
 }
 
 // job is an action with a shell script.

@@ -33,8 +33,10 @@ func unmet(at, name string, check func(*caller)) demand { return demand{at, name
 // demands has one case for each MUST and SHOULD; others has what the specification says without these words.
 var demands, others = slices.Concat(storage, execution), slices.Concat(storageOthers, executionOthers)
 
+var farmFlags = []string{"--private", "--workers", "3", "--coordinators", "1", "--retain", "240h"}
+
 func TestConformance(t *testing.T) {
-	f := farmtest.New(t, "--private", "--workers", "3", "--coordinators", "1", "--retain", "240h")
+	f := farmtest.New(t, farmFlags...)
 	for way, address := range map[string]string{"coordinator": f.File().Endpoints[0], "proxy": f.Proxy()} {
 		t.Run(way, func(t *testing.T) {
 			t.Parallel()

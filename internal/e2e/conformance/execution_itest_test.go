@@ -5,8 +5,6 @@ package conformance
 import (
 	"bytes"
 	"encoding/hex"
-	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"time"
@@ -128,8 +126,8 @@ var execution = []demand{
 		must(0, err)(c)
 		farm := must(client.ConnectKey(c.Context(), c.farm.Dir, ""))(c)
 		defer farm.Close()
-		hash, own := hex.EncodeToString(must(farm.Farm().GetBuild(c.Context(), &gavelv1.GetBuildRequest{Build: id[:]}))(c).ActionDigest), new(repb.Action)
-		must(0, proto.Unmarshal(must(os.ReadFile(filepath.Join(c.farm.Dir, "store/kept/blobs", hash[:2], hash)))(c), own))(c)
+		b, own := must(farm.Farm().GetBuild(c.Context(), &gavelv1.GetBuildRequest{Build: id[:]}))(c), new(repb.Action)
+		must(0, proto.Unmarshal(c.get(&repb.Digest{Hash: hex.EncodeToString(b.ActionDigest), SizeBytes: int64(b.ActionBytes)}), own))(c)
 		c.want(own.Timeout.AsDuration() > 0, own)
 	}),
 	met("Action.timeout", "is refused above the maximum", func(c *caller) {

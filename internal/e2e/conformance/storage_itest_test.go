@@ -89,21 +89,18 @@ var storage = []demand{
 	}),
 	met(store+".FindMissingBlobs", "prolongs the blobs that it finds", func(c *caller) {
 		d := c.put(bytes.Repeat(fresh(), 200))
-		c.prolongs("blobs", d.Hash, func() { c.has(d) })
+		c.prolongs(d.Hash, func() { c.has(d) })
 	}),
-	met("ActionCache", "keeps the results that are used", func(c *caller) {
-		action, output := c.ownOutput()
-		c.prolongs("actions", output.Hash, func() { must(c.cached(action))(c) })
-	}),
+	met("ActionCache", "keeps the results that are used", keepsUsedResults),
 	met("ActionCache.GetActionResult", "gives no result whose blobs are gone", func(c *caller) {
 		action, output := c.ownOutput()
 		must(c.cached(action))(c)
-		must(0, os.Remove(filepath.Join(c.farm.Dir, "store/blobs/blobs", output.Hash[:2], output.Hash)))(c)
+		must(0, os.Remove(c.farm.BlobFiles("blobs", output.Hash)[0]))(c)
 		c.wantCode(codes.NotFound, errorOf(c.cached(action)))
 	}),
 	met("ActionCache.GetActionResult", "prolongs the blobs of a result", func(c *caller) {
 		action, output := c.ownOutput()
-		c.prolongs("blobs", output.Hash, func() { must(c.cached(action))(c) })
+		c.prolongs(output.Hash, func() { must(c.cached(action))(c) })
 	}),
 	met("Digest", "refuses a right hash with a wrong size", func(c *caller) {
 		b := fresh()

@@ -13,20 +13,15 @@ import (
 	"gavel/internal/testkit/farmtest"
 )
 
-// A new coordinator replaces the one that has kept the shared store. The earlier build must then come
+// A new coordinator replaces the first one. The earlier build must then come
 // from copies, and the next build has no majority without the new coordinator.
 func TestCoordinatorJoinsAFarmOfGavelUp(t *testing.T) {
 	t.Parallel()
 	f, dir := farmtest.New(t, "--private", "--coordinators", "2", "--workers", "3"), t.TempDir()
 	old := f.Submit("echo old | tee out").Report(client.ExitDone)
 	join := append(strings.Fields(f.Cli(0, "cluster", "invite"))[1:], "--dir", dir, "--listen", "127.0.0.1:0", "--name", "new")
-	if code, _, said := farmtest.Call(t.Context(), join...); code == 0 || !strings.Contains(said, "gavel up --mirror") {
-		t.Fatalf("joining a farm with a shared store: exit status %d: %s", code, said)
-	}
-	f.Stop()
-	f.StartWith("--mirror")
 	if code, _, said := farmtest.Call(t.Context(), join...); code != 0 {
-		t.Fatalf("the same line after --mirror: exit status %d: %s", code, said)
+		t.Fatalf("joining: exit status %d: %s", code, said)
 	}
 	c := farmtest.Play(context.Background(), "coordinator", "--config", filepath.Join(dir, "coordinator.json"))
 	c.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}

@@ -78,7 +78,7 @@ func TestAFarmPullsAndNamesImages(t *testing.T) {
 	from, layer := imagetest.Serve(t, registry.New(registry.Logger(log.New(io.Discard, "", 0)))), shellLayer(t)
 	first := from.Push("team/tools:1", layer, "PATH=/opt/tools", "VERSION=1", "OWN=image")
 	second := from.Push("other/tools:2", layer, "PATH=/opt/tools", "VERSION=2", "OWN=image")
-	f, tag := farmtest.New(t, "--private", "--mirror", "--coordinators", "3", "--workers", "3"), from.Host+"/team/tools:1"
+	f, tag := farmtest.New(t, "--private", "--coordinators", "3", "--workers", "3"), from.Host+"/team/tools:1"
 	at := func(n int) *remote { return dial(t, f.File().Endpoints[n]) }
 	runs := func(r *remote, image, version string) (*repb.ExecuteResponse, bool) {
 		t.Helper()

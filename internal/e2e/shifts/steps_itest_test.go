@@ -5,18 +5,22 @@ package shifts
 import (
 	"bytes"
 	"crypto/sha256"
+	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/grpc"
 
 	"gavel/api/client"
 	"gavel/cas"
+	"gavel/cas/disk"
+	"gavel/internal/format"
+	"gavel/internal/kv"
 	"gavel/internal/lineage"
 	"gavel/internal/testkit/farmtest"
 	"gavel/raftfsm/build"
@@ -134,14 +138,18 @@ func TestWhoLearnsWhatOfAStep(t *testing.T) {
 
 	root, _ := blobs.Directory(recipe.InputRoot)
 	lib := fmt.Sprintf("%x", root.Directories[0].SHA256)
-	err = filepath.WalkDir(filepath.Join(f.Dir, "store", "blobs"), func(path string, _ fs.DirEntry, err error) error {
-		if strings.Contains(path, lib[4:]) {
-			return os.Remove(path)
+	f.Stop()
+	f.InEngines(func(store string, db *kv.DB) error {
+		s, err := disk.OpenIn(db, kv.Blobs, format.Files(store, "blobs"), disk.Options{RecordUse: time.Hour})
+		if err != nil {
+			return err
 		}
-		return err
+		_, _, err = s.Sweep(t.Context(), time.Now().Add(24*time.Hour), func(hash string) bool { return hash != lib })
+		return errors.Join(err, s.Close())
 	})
-	if _, gone := f.Inquirer("alice", 0).Farm.Evidence(t.Context(), []lineage.Producer{last}); err != nil || !strings.Contains(fmt.Sprint(gone), `inputs in "/lib": blob `+lib) {
-		t.Errorf("without a directory the farm says %v (%v)", gone, err)
+	f.Start()
+	if _, gone := f.Inquirer("alice", 0).Farm.Evidence(t.Context(), []lineage.Producer{last}); !strings.Contains(fmt.Sprint(gone), `inputs in "/lib": blob `+lib) {
+		t.Errorf("without a directory the farm says %v", gone)
 	}
 }
 

@@ -1,0 +1,127 @@
+package coordinator
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"gavel/api/client/farmdir"
+	"gavel/coordinator/service"
+	"gavel/internal/oldstore"
+	"gavel/internal/oldstore/shared"
+	"gavel/internal/retry"
+)
+
+const (
+	// movedMark is a file in a coordinator's store. It says that the coordinator no longer needs the old
+	// store in the shared directory.
+	movedMark = "moved"
+	// leaveEvery is how often a node looks whether the others have left that store, and leaveAgain its pause after
+	// a failure.
+	leaveEvery = time.Second
+	leaveAgain = time.Minute
+)
+
+func (n *node) moveTarget(d *directory) oldstore.Target {
+	return oldstore.Target{DB: d.db, Blobs: d.blobs, Kept: d.kept, Layers: d.imageBlobs, Log: n.log}
+}
+
+// moveOldStore takes over what an earlier release has stored, before anything is served.
+func (n *node) moveOldStore(ctx context.Context, s *stores) error {
+	if err := oldstore.Move(ctx, s.dir, n.moveTarget(&s.here)); err != nil {
+		return err
+	}
+	if err := oldstore.Remove(s.dir); err != nil {
+		n.log.Warn("the old files of the store stay until the next start", "why", err)
+	}
+	if !n.config.needsSharedStore() {
+		return nil
+	}
+	if err := oldstore.Move(ctx, n.config.Store, n.moveTarget(&s.here)); err != nil {
+		return err
+	}
+	return n.linkSharedFiles()
+}
+
+// needsSharedStore reports whether the shared directory has an old store, to which an earlier release may still write.
+func (c *Config) needsSharedStore() bool {
+	return c.sharedDir() != "" && oldstore.Present(c.Store) && !exists(filepath.Join(c.StoreDir(), movedMark))
+}
+
+func (n *node) linkSharedFiles() error {
+	if err := shared.LinkFiles(n.config.Store, n.config.StoreDir()); err != nil {
+		return fmt.Errorf("taking over the logs and images in %s: %w", n.config.Store, err)
+	}
+	return nil
+}
+
+// moveAgain takes over what earlier releases have written to the shared directory since the start.
+func (n *node) moveAgain(ctx context.Context, s *stores) error {
+	if !n.config.needsSharedStore() {
+		return nil
+	}
+	return errors.Join(oldstore.MoveAgain(ctx, n.config.Store, n.moveTarget(&s.here)), n.linkSharedFiles())
+}
+
+// shareOldStore lets the node work beside coordinators that are not upgraded yet.
+func (n *node) shareOldStore(s *stores) error {
+	if !n.config.needsSharedStore() {
+		return nil
+	}
+	logs, err := service.OpenLogs(filepath.Join(n.config.Store, "logs"))
+	if err != nil {
+		return err
+	}
+	packs := oldstore.OpenPacks(n.config.Store)
+	n.onStop(packs.Close)
+	shelves := shared.Shelves(n.config.Store, packs)
+	shelves["logs"] = logs.Shelf()
+	s.mirror.Share(shelves)
+	return nil
+}
+
+// leaveOldStore runs until the old store in the shared directory is removed.
+func (n *node) leaveOldStore(ctx context.Context) {
+	said := ""
+	for pause := leaveEvery; n.config.sharedDir() != "" && oldstore.Present(n.config.Store) && retry.Pause(ctx, pause); {
+		awaited, err := n.leave(ctx)
+		if pause = leaveEvery; err != nil && ctx.Err() == nil {
+			n.log.Warn("the old files of the store stay for now", "why", err)
+			pause = leaveAgain
+		} else if who := strings.Join(awaited, ", "); who != said && who != "" {
+			n.log.Info("the old files of the store stay until these coordinators run this release", "coordinators", who)
+			said = who
+		}
+	}
+}
+
+// leave takes the steps that are possible now, and names the coordinators that it waits for. A coordinator that
+// mirrors has ended its earlier release. When all do, the old store gets nothing more that a new one lacks.
+func (n *node) leave(ctx context.Context) (awaited []string, err error) {
+	c, s := &n.config, n.stores
+	if c.needsSharedStore() {
+		if awaited = s.mirror.Unmirrored(); len(awaited) > 0 {
+			return awaited, nil
+		}
+		if err := n.moveAgain(ctx, s); err != nil {
+			return nil, err
+		}
+		s.mirror.Share(nil)
+		if err := farmdir.WriteFile(filepath.Join(s.dir, movedMark), []byte("This store has all that the shared one had.\n"), 0o644); err != nil {
+			return nil, err
+		}
+	}
+	for _, p := range n.links.Others() {
+		if theirs := c.storeOf(p.Name); exists(theirs) && !exists(filepath.Join(theirs, movedMark)) {
+			awaited = append(awaited, p.Name)
+		}
+	}
+	if len(awaited) > 0 {
+		return awaited, nil
+	}
+	n.log.Info("removes the old files of the store", "dir", c.Store)
+	return nil, shared.Remove(c.Store)
+}
