@@ -22,7 +22,6 @@ import (
 	"gavel/internal/kv"
 	"gavel/internal/reapi/actioncache"
 	"gavel/internal/reapi/asset"
-	"gavel/internal/rows/shelf"
 )
 
 // stores holds the farm's blobs, images and logs, and the rules about who may read and write them.
@@ -45,7 +44,7 @@ type stores struct {
 	readsAtOnce int // of a batch
 	access      *service.Blobs
 	mirror      *mirror.Mirror
-	results     *shelf.Shelf // of the action cache
+	results     *actioncache.Entries // of the action cache
 }
 
 // directory is what this machine has.

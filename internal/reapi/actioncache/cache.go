@@ -23,7 +23,6 @@ import (
 	"gavel/internal/assured"
 	"gavel/internal/reapi/frontend"
 	"gavel/internal/reapi/platform"
-	"gavel/internal/rows/shelf"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
@@ -44,7 +43,7 @@ type Blobs interface {
 
 // Config is what New needs.
 type Config struct {
-	Entries *shelf.Shelf  // from OpenEntries
+	Entries *Entries      // from OpenEntries
 	Dir     string        // without Entries, the directory of an engine for this cache alone
 	Copies  *mirror.Shelf // from Mirrored; nil if Dir is not mirrored
 	Caller  func(context.Context) ([32]byte, error)

@@ -38,8 +38,11 @@ var actions = shelf.Kind{
 	Volatile: func(content []byte) bool { return parseEntry(content).judgement().GetDiffers() == "" },
 }
 
+// Entries are the rows of a cache.
+type Entries = shelf.Shelf
+
 // OpenEntries returns the entries in a store's engine, and mirrors them unless m is nil.
-func OpenEntries(db *kv.DB, m *mirror.Mirror, retain time.Duration) *shelf.Shelf {
+func OpenEntries(db *kv.DB, m *mirror.Mirror, retain time.Duration) *Entries {
 	return shelf.Open(actions, rows.New(db, kv.Actions), m, retain)
 }
 
@@ -94,7 +97,7 @@ func (s *Server) Sweep(ctx context.Context, before time.Time) error {
 
 // SweepLost removes the results that lack an output and were not used since a time, and the lists in which every upload
 // does. Judgements stay. has must not count as a use of a blob.
-func (s *Server) SweepLost(ctx context.Context, before time.Time, has func(cas.Digest) bool) error {
+func (s entries) SweepLost(ctx context.Context, before time.Time, has func(cas.Digest) bool) error {
 	whole := func(blobs []blob) bool {
 		return !slices.ContainsFunc(digestsOf(blobs), func(d cas.Digest) bool { return d.Size > 0 && !has(d) })
 	}

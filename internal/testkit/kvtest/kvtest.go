@@ -1,4 +1,4 @@
-// Package kvtest opens the engine of a store for a test. It leaves nothing open when the test ends.
+// Package kvtest opens the engine of a store for a test. The engine never syncs. It is closed when the test ends.
 package kvtest
 
 import (
