@@ -77,8 +77,10 @@ func (r *reader) setAside() error {
 	if now, err := os.Lstat(path); err != nil || !os.SameFile(held, now) {
 		return gone // another process has moved or replaced it
 	}
-	// Keep only the last damaged copy of each blob.
-	if err := os.Rename(path, filepath.Join(r.store.dir, "damaged", r.digest.Hash)); err != nil && !errors.Is(err, os.ErrNotExist) {
+	// Keep only the last damaged copy of each blob. A rename would do nothing if both are links to one file.
+	aside := filepath.Join(r.store.dir, "damaged", r.digest.Hash)
+	_ = os.Remove(aside) // mostly there is none
+	if err := os.Rename(path, aside); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return errors.Join(gone, err)
 	}
 	return gone
