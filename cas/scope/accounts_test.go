@@ -1,16 +1,22 @@
 package scope
 
 import (
+	"context"
 	"encoding/hex"
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"gavel/cas"
+	"gavel/cas/disk"
+	"gavel/internal/kv"
+	"gavel/internal/later"
 	"gavel/internal/testkit/kvtest"
 )
 
@@ -64,6 +70,35 @@ func TestSizeOfKnowsOnlyTheAccountsBlobs(t *testing.T) {
 		if size, found, err := a.SizeOf(account, d.Hash); size != want || found != (want > 0) || err != nil {
 			t.Errorf("the size is %d, want %d: %v, %v", size, want, found, err)
 		}
+	}
+}
+
+// unsynced is a record whose sync fails.
+type unsynced struct {
+	Access
+	waits func()
+}
+
+func (u unsynced) Grant(ctx context.Context, _ [32]byte, _ []cas.Digest) error {
+	return later.Do(ctx, func() error { u.waits(); return syscall.EIO })
+}
+
+// An upload waits for its grant after the blob's sync, which covers the grant, and fails with it.
+func TestAnUploadWaitsForItsGrantLast(t *testing.T) {
+	db := kvtest.Open(t)
+	store, err := disk.OpenIn(db, kv.Blobs, t.TempDir(), disk.Options{})
+	check(t, err)
+	defer store.Close()
+	ds, stored := numbered(0, 2), 0
+	v := NewView(store, unsynced{NewAccounts(db), func() {
+		if store.Has(ds[stored]) {
+			stored++
+		}
+	}}, alice)
+	one := v.Put(t.Context(), ds[0], strings.NewReader("0"))
+	many := v.PutAll(t.Context(), []cas.Content{{Digest: ds[1], Data: []byte("1")}})
+	if !errors.Is(one, syscall.EIO) || !errors.Is(many[0], syscall.EIO) || stored != 2 {
+		t.Errorf("%v, %v; %d blobs were stored before the wait, want 2", one, many, stored)
 	}
 }
 
