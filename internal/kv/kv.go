@@ -1,191 +1,210 @@
-// Package kv owns the embedded key-value engine of a store's directory. One process has it open at a time.
-// A batch is stored whole or not at all, and one that Write has confirmed outlasts a power cut.
+// Package kv owns the embedded key-value engine of a store's directory, which is Pebble. One process has it open at
+// a time. A batch is stored whole or not at all, and one that Write has confirmed outlasts a power cut. A disk that
+// refuses writes ends neither the process nor reading, and a damaged table loses only its own rows.
 package kv
 
 import (
-	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
-	bolt "go.etcd.io/bbolt"
-	bolterrors "go.etcd.io/bbolt/errors"
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"gavel/internal/durable"
+	"gavel/internal/hostos"
 )
 
 // ErrOwned says that another process has the directory open: stop it, or use another directory.
 var ErrOwned = errors.New("another process has it open")
 
+var errClosed = errors.New("the store is closed")
+
 // Options are the settings of a DB. The zero value is that of a coordinator.
 type Options struct {
-	// Cache says that everything can be fetched again. Then nothing is synced.
+	// Cache says that everything can be fetched again. Then Write does not wait for the disk either.
 	Cache bool
 	// Log is told what fails in the background. It may be nil.
 	Log *slog.Logger
+	// FS has the engine's files. Nil means those of the operating system.
+	FS vfs.FS
 }
 
 // DB is an open engine. It is safe for concurrent use.
 type DB struct {
-	bolt *bolt.DB
+	dir       string
+	options   Options
+	lock      *os.File
+	failures  *failures
+	closed    atomic.Bool
+	mendAfter atomic.Int64 // no table is mended before this time, in nanoseconds since 1970
 
-	mu      sync.Mutex
-	next    *commit    // takes batches until its turn has come; guarded by mu
-	writing sync.Mutex // held while a commit is written
+	// turn has a token unless a batch is being applied. So a batch whose caller has given up cannot overtake a later one.
+	turn          chan struct{}
+	noted, synced atomic.Uint64 // how many batches Note has taken, and how many of them are on the disk
+	syncDue       atomic.Bool
+
+	mu     sync.RWMutex           // held for reading while the engine is used, and for writing while it is replaced
+	engine atomic.Pointer[engine] // never nil after Open
 }
 
-type commit struct {
-	changes []change
-	done    chan struct{}
-	err     error
+// engine is Pebble from one opening to its closing.
+type engine struct {
+	*pebble.DB // nil if it could not be opened
+	files      *files
+	refusal    error // why it takes no writes
+	opened     time.Time
 }
 
-var bucket = []byte("rows")
-
-// Open opens the engine in dir, and creates the directory if necessary.
+// Open opens the engine in dir, and creates the directory if necessary. On a full disk it opens an engine that exists
+// for reading, and the first write that finds room opens it again.
 func Open(dir string, o Options) (*DB, error) {
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+	if o.Log == nil {
+		o.Log = slog.New(slog.DiscardHandler)
+	}
+	if o.FS == nil {
+		o.FS = vfs.Default
+	}
+	db := &DB{dir: filepath.Clean(dir), options: o, failures: newFailures(), turn: make(chan struct{}, 1)}
+	db.turn <- struct{}{}
+	if err := db.own(); err != nil {
 		return nil, fmt.Errorf("opening the store %s: %w", dir, err)
 	}
-	b, err := bolt.Open(filepath.Join(dir, "rows.db"), 0o644, &bolt.Options{Timeout: time.Millisecond, NoSync: o.Cache})
-	if errors.Is(err, bolterrors.ErrTimeout) {
-		err = ErrOwned
-	}
-	if err != nil {
-		return nil, fmt.Errorf("opening the store %s: %w", dir, err)
-	}
-	err = b.Update(func(tx *bolt.Tx) error { _, err := tx.CreateBucketIfNotExists(bucket); return err })
-	if err = errors.Join(err, durable.SyncDir(dir), durable.SyncDir(filepath.Dir(dir))); err != nil {
-		return nil, fmt.Errorf("opening the store %s: %w", dir, errors.Join(err, b.Close()))
-	}
-	return &DB{bolt: b}, nil
-}
-
-// Close closes the engine. Later calls fail.
-func (db *DB) Close() error { return db.bolt.Close() }
-
-// Get returns the value of a key. The caller may keep it.
-func (db *DB) Get(t Table, key []byte) (value []byte, ok bool, err error) {
-	want := t.key(key)
-	err = db.bolt.View(func(tx *bolt.Tx) error {
-		k, v := tx.Bucket(bucket).Cursor().Seek(want)
-		if ok = bytes.Equal(k, want); ok {
-			value = bytes.Clone(v)
-		}
-		return nil
-	})
-	return value, ok, err
-}
-
-// Scan calls visit for every key with a prefix, in order, until visit fails. visit may keep key and value, and
-// may write. Changes that are made meanwhile may or may not be seen.
-func (db *DB) Scan(ctx context.Context, t Table, prefix []byte, visit func(key, value []byte) error) error {
-	prefix = t.key(prefix)
-	for from := prefix; ; {
-		var page []change
-		err := db.bolt.View(func(tx *bolt.Tx) error {
-			c := tx.Bucket(bucket).Cursor()
-			for k, v := c.Seek(from); bytes.HasPrefix(k, prefix) && len(page) < 256; k, v = c.Next() {
-				page = append(page, change{key: bytes.Clone(k), value: bytes.Clone(v)})
-			}
-			return ctx.Err()
-		})
-		if err != nil || len(page) == 0 {
-			return err
-		}
-		from = append(bytes.Clone(page[len(page)-1].key), 0)
-		for _, row := range page {
-			if err := visit(row.key[1:], row.value); err != nil {
-				return err
-			}
-		}
-	}
-}
-
-// Write makes a batch's changes, and returns when they are on the disk. All callers that wait share one sync.
-func (db *DB) Write(b *Batch) error {
-	if b.Len() == 0 {
-		return nil
-	}
 	db.mu.Lock()
-	first := db.next == nil
-	if first {
-		db.next = &commit{done: make(chan struct{})}
+	defer db.mu.Unlock()
+	if e := db.start(); e.DB == nil {
+		db.closed.Store(true)
+		return nil, fmt.Errorf("opening the store %s: %w", dir, errors.Join(e.refusal, db.lock.Close()))
 	}
-	c := db.next
-	c.changes = append(c.changes, b.changes...)
-	db.mu.Unlock()
-	if first {
-		db.write(c)
-	}
-	<-c.done
-	return c.err
+	return db, nil
 }
 
-func (db *DB) write(c *commit) {
-	defer close(c.done)
-	db.writing.Lock()
-	defer db.writing.Unlock()
-	db.mu.Lock()
-	db.next = nil
-	db.mu.Unlock()
-	c.err = db.bolt.Update(func(tx *bolt.Tx) (err error) {
-		rows := tx.Bucket(bucket)
-		for _, ch := range c.changes {
-			if ch.remove {
-				err = rows.Delete(ch.key)
-			} else {
-				err = rows.Put(ch.key, ch.value)
-			}
-			if err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-}
-
-// Note is Write, but a power cut may undo the batch.
-func (db *DB) Note(b *Batch) error { return db.Write(b) }
-
-// Size is the engine's bytes on the disk.
-func (db *DB) Size() (size int64) {
-	_ = db.bolt.View(func(tx *bolt.Tx) error { size = tx.Size(); return nil }) // fails only after Close
-	return size - int64(db.bolt.Stats().FreeAlloc)
-}
-
-// Reclaim makes the room of deleted values free.
-func (db *DB) Reclaim(ctx context.Context) error {
-	return errors.Join(ctx.Err(), db.bolt.Update(func(*bolt.Tx) error { return nil }))
-}
-
-// Sync returns when all batches that Note has taken before are on the disk.
-func (db *DB) Sync() error { return nil }
-
-// GetAll calls visit with the index and the value of each key that exists, in any order. The value is valid
-// only during the call, and visit must not use the DB.
-func (db *DB) GetAll(t Table, keys [][]byte, visit func(i int, value []byte)) error {
-	return db.bolt.View(func(tx *bolt.Tx) error {
-		c := tx.Bucket(bucket).Cursor()
-		for i, key := range keys {
-			want := t.key(key)
-			if k, v := c.Seek(want); bytes.Equal(k, want) {
-				visit(i, v)
-			}
-		}
-		return nil
-	})
-}
-
-// CopyTo writes a consistent copy of the engine to a directory that does not exist yet.
-func (db *DB) CopyTo(dir string) error {
-	if err := os.Mkdir(dir, 0o755); err != nil {
+// own locks the directory. It waits a moment, because a process that has just ended may have a child that is starting.
+func (db *DB) own() (err error) {
+	if err := os.MkdirAll(db.dir, 0o755); err != nil {
 		return err
 	}
-	return db.bolt.View(func(tx *bolt.Tx) error { return tx.CopyFile(filepath.Join(dir, "rows.db"), 0o644) })
+	if err := durable.SyncDir(filepath.Dir(db.dir)); err != nil {
+		return err
+	}
+	if db.lock, err = os.OpenFile(filepath.Join(db.dir, "LOCK"), os.O_RDWR|os.O_CREATE, 0o644); err != nil {
+		return err
+	}
+	for range lockTries {
+		if err = hostos.TryLock(db.lock); err == nil {
+			return nil
+		}
+		time.Sleep(retryEvery)
+	}
+	return errors.Join(fmt.Errorf("%w: %w", ErrOwned, err), db.lock.Close())
+}
+
+// start opens Pebble, if necessary only for reading; db.mu is held.
+func (db *DB) start() *engine {
+	e := &engine{files: new(files), refusal: db.roomToStart()}
+	if e.refusal == nil {
+		e = db.open(false)
+	}
+	if refusal := e.refusal; isFull(refusal) {
+		e = db.open(true)
+		e.refusal = refusal
+	} else if pebble.IsCorruptionError(refusal) {
+		e.refusal = fmt.Errorf("its log or manifest is damaged (restore a backup, or delete the directory if other coordinators have the store): %w", refusal)
+	}
+	e.opened = time.Now()
+	db.engine.Store(e)
+	return e
+}
+
+func (db *DB) open(readOnly bool) *engine {
+	e := &engine{files: &files{FS: db.options.FS, dir: db.dir, failures: db.failures, log: db.options.Log}}
+	if readOnly {
+		e.DB, e.refusal = pebble.Open(db.dir, db.settings(e, true))
+		return e
+	}
+	var opened *pebble.DB
+	e.refusal = db.failures.run(func() (err error) {
+		opened, err = pebble.Open(db.dir, db.settings(e, false))
+		return err
+	})
+	if e.refusal != nil {
+		e.files.abandoned.Store(true)
+	} else {
+		e.DB = opened
+	}
+	return e
+}
+
+// stop closes Pebble; db.mu is held. If the disk refuses, Pebble is left as a crash would leave it.
+func (db *DB) stop(e *engine) error {
+	if e.DB == nil {
+		return nil
+	}
+	defer e.files.abandoned.Store(true)
+	return db.failures.run(e.Close)
+}
+
+// restart replaces an engine, unless another call has. between runs while none is open.
+func (db *DB) restart(old *engine, between func()) {
+	db.mu.Lock()
+	defer db.mu.Unlock()
+	if db.engine.Load() != old || db.closed.Load() {
+		return
+	}
+	if err := db.stop(old); err != nil {
+		db.options.Log.Warn("the store's engine was not closed cleanly", "dir", db.dir, "error", err)
+	}
+	between()
+	db.start()
+}
+
+// use calls do with an engine that stays open meanwhile.
+func (db *DB) use(do func(*engine) error) error {
+	if db.closed.Load() { // Close may have left mu locked
+		return errClosed
+	}
+	db.mu.RLock()
+	defer db.mu.RUnlock()
+	e := db.engine.Load()
+	if db.closed.Load() {
+		return errClosed
+	}
+	if e.DB == nil {
+		return e.refusal
+	}
+	return do(e)
+}
+
+// Close closes the engine. Later calls fail. It does not wait for room on a full disk: what Write has confirmed is safe.
+func (db *DB) Close() error {
+	if db.closed.Swap(true) {
+		return nil
+	}
+	err := db.failures.run(func() error {
+		db.mu.Lock()
+		defer db.mu.Unlock()
+		return db.stop(db.engine.Load())
+	})
+	db.engine.Load().files.abandoned.Store(true)
+	close(db.failures.closed)
+	if isFull(err) {
+		err = nil
+	}
+	return errors.Join(err, db.lock.Close())
+}
+
+// CopyTo writes a consistent copy of the engine to a directory that does not exist yet. On the same file system, most
+// of it is hard links.
+func (db *DB) CopyTo(dir string) error {
+	if err := errors.Join(db.writable(), db.Sync()); err != nil {
+		return err
+	}
+	return db.failures.run(func() error {
+		return db.use(func(e *engine) error { return e.Checkpoint(dir) })
+	})
 }

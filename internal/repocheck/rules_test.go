@@ -95,7 +95,7 @@ var rooms = []room{
 	{"internal/books", []string{"internal/bank", "raftfsm", "api", "verify/keys"}, protocol},
 	{"internal/format", nil, nil},
 	{"internal/history", pureLeaves[:1], []string{"github.com/klauspost/compress"}},
-	{"internal/kv", nil, []string{"go.etcd.io/bbolt"}},
+	{"internal/kv", nil, []string{"github.com/cockroachdb/pebble"}},
 	{"internal/smallblobs", []string{"internal/kv", "cas"}, nil},
 	{"internal/later", nil, nil},
 	{"internal/rows", []string{"internal/kv", "cas"}, nil},
@@ -161,6 +161,7 @@ var rooms = []room{
 	{"internal/bench/builds", nil, nil},
 	// Test kits: each may import what it tests, and kitFinding says who may import them.
 	{"internal/testkit/part", nil, nil},
+	{"internal/testkit/powercut", nil, []string{"github.com/cockroachdb/pebble"}},
 	{"internal/testkit/issuertest", nil, nil},
 	{"internal/testkit/typedtest", nil, nil},
 	{"internal/testkit/ports", nil, nil},

@@ -1,0 +1,221 @@
+package kv
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"path/filepath"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+func isFull(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
+
+// failures tells all that wait for the engine that the disk has refused a write.
+type failures struct {
+	next   atomic.Pointer[failure]
+	closed chan struct{} // closed when the DB is
+}
+
+type failure struct {
+	happened chan struct{} // closed when err is set
+	err      error
+}
+
+func newFailures() *failures {
+	f := &failures{closed: make(chan struct{})}
+	f.next.Store(&failure{happened: make(chan struct{})})
+	return f
+}
+
+func (f *failures) report(err error) {
+	last := f.next.Swap(&failure{happened: make(chan struct{})})
+	last.err = err
+	close(last.happened)
+}
+
+// await receives from ready, unless the disk refuses a write before.
+func await[T any](f *failures, ready <-chan T) (v T, err error) {
+	next := f.next.Load()
+	select {
+	case v = <-ready:
+		return v, nil
+	case <-next.happened:
+		return v, next.err
+	case <-f.closed:
+		return v, errClosed
+	}
+}
+
+// run returns the error of do, or that of a write which the disk refuses before. do then goes on alone.
+func (f *failures) run(do func() error) error {
+	done := make(chan error, 1)
+	go func() { done <- do() }()
+	result, err := await(f, done)
+	if err != nil {
+		return err
+	}
+	return result
+}
+
+// files is the file system as Pebble sees it. Pebble ends the process if a write to its log or manifest fails. So
+// here a write waits until the disk takes it, and each refusal goes to failures instead. Only a compaction gets its
+// error, so that it gives back the room that it has taken.
+type files struct {
+	vfs.FS
+	dir      string
+	failures *failures
+	log      *slog.Logger
+
+	waiting   atomic.Int32 // writes that the disk has refused
+	stalled   atomic.Bool  // writers wait for compactions
+	abandoned atomic.Bool  // the directory is no longer this engine's, so its writes never return
+	warned    atomic.Int64 // when, in seconds since 1970
+}
+
+// warn logs an error, at most once a minute.
+func (f *files) warn(err error) {
+	if now, last := time.Now().Unix(), f.warned.Load(); now-last >= 60 && f.warned.CompareAndSwap(last, now) {
+		f.log.Warn("the store's engine has an error", "dir", f.dir, "error", err)
+	}
+}
+
+func (f *files) haltIfAbandoned() {
+	if f.abandoned.Load() {
+		select {}
+	}
+}
+
+// insist calls write until it succeeds.
+func (f *files) insist(write func() error) error {
+	f.haltIfAbandoned()
+	err := write()
+	if err == nil {
+		return nil
+	}
+	f.waiting.Add(1)
+	defer f.waiting.Add(-1)
+	for ; err != nil; err = write() {
+		f.warn(err)
+		f.failures.report(err)
+		time.Sleep(retryEvery)
+		f.haltIfAbandoned()
+	}
+	return nil
+}
+
+// once calls write for a compaction. It pauses after an error, because Pebble begins again at once.
+func (f *files) once(write func() error) error {
+	f.haltIfAbandoned()
+	err := write()
+	if err != nil {
+		if f.stalled.Load() {
+			f.failures.report(err)
+		}
+		time.Sleep(4 * retryEvery)
+	}
+	return err
+}
+
+// Lock does nothing, because DB has the lock.
+func (f *files) Lock(string) (io.Closer, error) { return io.NopCloser(nil), nil }
+
+func (f *files) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	if filepath.Dir(name) != f.dir { // of CopyTo
+		return f.FS.Create(name, category)
+	}
+	created := &file{files: f, category: category}
+	if err := created.try(func() (err error) { created.File, err = f.FS.Create(name, category); return err }); err != nil {
+		return nil, err
+	}
+	return created, nil
+}
+
+func (f *files) OpenDir(name string) (vfs.File, error) {
+	dir, err := f.FS.OpenDir(name)
+	if err != nil || name != f.dir {
+		return dir, err
+	}
+	return &file{File: dir, files: f}, nil
+}
+
+func (f *files) Rename(from, to string) error {
+	return f.insist(func() error { return f.FS.Rename(from, to) })
+}
+
+func (f *files) Remove(name string) error {
+	f.haltIfAbandoned()
+	return f.FS.Remove(name)
+}
+
+// file is written by one goroutine at a time.
+type file struct {
+	vfs.File
+	files           *files
+	category        vfs.DiskWriteCategory
+	written, zeroed int64
+}
+
+// What Pebble says of the files that it creates.
+const (
+	ofLog        vfs.DiskWriteCategory = "pebble-wal"
+	ofCompaction vfs.DiskWriteCategory = "pebble-compaction"
+)
+
+func (f *file) try(write func() error) error {
+	if f.category == ofCompaction {
+		return f.files.once(write)
+	}
+	return f.files.insist(write)
+}
+
+func (f *file) Write(p []byte) (done int, err error) {
+	err = f.try(func() error {
+		n, err := f.File.Write(p[done:])
+		done += n
+		return err
+	})
+	f.written += int64(done)
+	return done, err
+}
+
+// Preallocate does nothing, so that an engine takes only the room that it uses.
+func (f *file) Preallocate(_, _ int64) error { return nil }
+
+func (f *file) Sync() error { return f.sync(f.File.Sync) }
+
+var zeros [logStep]byte
+
+func (f *file) SyncData() error {
+	if f.category == ofLog && f.written > f.zeroed {
+		f.zeroed = f.written + logStep
+		_, _ = f.File.WriteAt(zeros[:], f.written) // it only saves time
+	}
+	return f.sync(f.File.SyncData)
+}
+
+func (f *file) SyncTo(length int64) (whole bool, err error) {
+	err = f.sync(func() (err error) { whole, err = f.File.SyncTo(length); return err })
+	return whole, err
+}
+
+// sync never repeats a sync that has failed: the kernel may have dropped the data, and would report success.
+func (f *file) sync(sync func() error) error {
+	if f.category == ofCompaction {
+		return f.try(sync)
+	}
+	var failed error
+	return f.try(func() error {
+		if failed != nil {
+			return failed
+		}
+		if err := sync(); err != nil {
+			failed = fmt.Errorf("a sync has failed, so the store takes no writes until its process is started again: %w", err)
+		}
+		return failed
+	})
+}

@@ -1,0 +1,36 @@
+package kv
+
+import "time"
+
+const (
+	// memtableBytes is how much is gathered in memory and in the log before it becomes a table. Writers wait when
+	// there are maxMemtables.
+	memtableBytes = 4 << 20
+	maxMemtables  = 4
+	// The cache of blocks has 1/cacheShare of the engine's size at its start, which is enough for filters and indexes.
+	// Memtables count against it.
+	cacheShare    = 128
+	minCacheBytes = 32 << 20
+	maxCacheBytes = 1 << 30
+	// logStep is how many zeros are written behind the log's end, because a sync that changes a file's size takes a
+	// second write.
+	logStep = 128 << 10
+	// notesWait is how long a batch of Note may stay in memory.
+	notesWait = time.Second
+	// retryEvery is the pause before a write that the disk has refused is tried again.
+	retryEvery = 50 * time.Millisecond
+	// lockTries is how often Open tries to lock the directory, with that pause.
+	lockTries = 10
+	// reopenEvery is how often an engine is opened again that could not be opened, and mendEvery the same for a table
+	// that could not be mended.
+	reopenEvery = time.Second
+	mendEvery   = time.Minute
+	// startBytes is the room that a start needs beside that for the content of the logs.
+	startBytes = 512 << 10
+	// Reclaim rewrites 1/reclaimSteps of the engine at a time, or at least reclaimBytes, and needs that much room.
+	reclaimSteps = 32
+	reclaimBytes = 4 << 20
+	// Scan reads pageRows rows or pageBytes at a time, and holds nothing of the engine in between.
+	pageRows  = 512
+	pageBytes = 1 << 20
+)

@@ -1,0 +1,115 @@
+package kv
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/cockroachdb/pebble/v2"
+)
+
+// read calls do, and again after each damaged table that it has found was mended.
+func (db *DB) read(do func(*engine) error) error {
+	for {
+		var used *engine
+		err := db.use(func(e *engine) error { used = e; return do(e) })
+		if err == nil {
+			return nil
+		}
+		if damage := pebble.ExtractDataCorruptionInfo(err); damage == nil || used == nil || !db.mend(used, *damage) {
+			return err
+		}
+	}
+}
+
+// Get returns the value of a key. The caller may keep it.
+func (db *DB) Get(t Table, key []byte) (value []byte, ok bool, err error) {
+	err = db.read(func(e *engine) error {
+		found, held, err := e.Get(t.key(key))
+		if errors.Is(err, pebble.ErrNotFound) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		value, ok = bytes.Clone(found), true
+		return held.Close()
+	})
+	return value, ok, err
+}
+
+// GetAll calls visit with the index and the value of each key that exists, in any order. It is faster than a Get for
+// each. The value is valid only during the call, and visit must not use the DB.
+func (db *DB) GetAll(t Table, keys [][]byte, visit func(i int, value []byte)) error {
+	order := make([]int, len(keys))
+	for i := range order {
+		order[i] = i
+	}
+	slices.SortFunc(order, func(a, b int) int { return bytes.Compare(keys[a], keys[b]) })
+	return db.read(func(e *engine) error {
+		rows, err := e.NewIter(&pebble.IterOptions{UseL6Filters: true})
+		if err != nil {
+			return err
+		}
+		for key := t.key(nil); len(order) > 0; order = order[1:] {
+			if key = append(key[:1], keys[order[0]]...); rows.SeekPrefixGE(key) {
+				visit(order[0], rows.Value())
+			} else if rows.Error() != nil {
+				break
+			}
+		}
+		return rows.Close()
+	})
+}
+
+// Scan calls visit for every key with a prefix, in order, until visit fails. visit may keep key and value, and
+// may write. Changes that are made meanwhile may or may not be seen.
+func (db *DB) Scan(ctx context.Context, t Table, prefix []byte, visit func(key, value []byte) error) error {
+	for from, end := t.key(prefix), after(t.key(prefix)); from != nil; {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		page, next, err := db.page(from, end)
+		if err != nil {
+			return err
+		}
+		for _, row := range page {
+			if err := visit(row.key[1:], row.value); err != nil {
+				return err
+			}
+		}
+		from = next
+	}
+	return nil
+}
+
+// page returns the first rows of a range, and the key of the next one if there is one.
+func (db *DB) page(from, end []byte) (page []change, next []byte, err error) {
+	err = db.read(func(e *engine) error {
+		rows, err := e.NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: end})
+		if err != nil {
+			return err
+		}
+		page, next = nil, nil
+		for size, more := 0, rows.First(); more; more = rows.Next() {
+			if len(page) == pageRows || size >= pageBytes {
+				next = bytes.Clone(rows.Key())
+				break
+			}
+			page = append(page, change{key: bytes.Clone(rows.Key()), value: bytes.Clone(rows.Value())})
+			size += len(rows.Value())
+		}
+		return rows.Close()
+	})
+	return page, next, err
+}
+
+// after changes a prefix into the first key behind all that have it, or returns nil if there is none.
+func after(prefix []byte) []byte {
+	for i := len(prefix) - 1; i >= 0; i-- {
+		if prefix[i]++; prefix[i] != 0 {
+			return prefix[:i+1]
+		}
+	}
+	return nil
+}

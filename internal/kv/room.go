@@ -1,0 +1,103 @@
+package kv
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// Size is the engine's bytes on the disk.
+func (db *DB) Size() int64 { return db.sizeOf("") }
+
+// sizeOf adds up the files whose names have a suffix. Those that cannot be seen count as empty.
+func (db *DB) sizeOf(suffix string) (size int64) {
+	names, _ := db.options.FS.List(db.dir)
+	for _, name := range names {
+		if !strings.HasSuffix(name, suffix) {
+			continue
+		}
+		if info, err := db.options.FS.Stat(filepath.Join(db.dir, name)); err == nil {
+			size += info.Size()
+		}
+	}
+	return size
+}
+
+// roomToStart fails if the disk has no room for the tables that Pebble makes of its logs when it is opened.
+func (db *DB) roomToStart() error {
+	fs, need := db.options.FS, db.sizeOf(".log")+startBytes
+	if disk, err := fs.GetDiskUsage(db.dir); err != nil || disk.AvailBytes >= uint64(need) {
+		return nil
+	}
+	// Root may use more than the disk calls available.
+	path := filepath.Join(db.dir, "probe")
+	f, err := fs.Create(path, vfs.WriteCategoryUnspecified)
+	if err != nil {
+		return err
+	}
+	for ; err == nil && need > 0; need -= logStep {
+		_, err = f.Write(zeros[:])
+	}
+	_ = fs.Remove(path) // or another call has
+	return errors.Join(err, f.Close())
+}
+
+// Reclaim gives the room of deleted values back to the file system. It rewrites the engine part by part, so it takes
+// about as long as a copy, and needs room for one part.
+func (db *DB) Reclaim(ctx context.Context) error {
+	var ends [][]byte
+	err := db.change(func(e *engine) (err error) {
+		if err = e.Flush(); err == nil {
+			ends, err = parts(e)
+		}
+		return err
+	})
+	for i := 0; err == nil && i < len(ends); i++ {
+		from := []byte{}
+		if i > 0 {
+			from = ends[i-1]
+		}
+		err = db.change(func(e *engine) error { return e.Compact(ctx, from, ends[i], false) })
+	}
+	if err == nil {
+		// Despite its name this only waits until the files that Pebble has given up are deleted.
+		err = db.change(func(e *engine) error { e.TestOnlyWaitForCleaning(); return nil })
+	}
+	if err != nil {
+		return fmt.Errorf("freeing room in the store %s: %w", db.dir, err)
+	}
+	return nil
+}
+
+// change runs something that writes to the disk.
+func (db *DB) change(do func(*engine) error) error {
+	if err := db.writable(); err != nil {
+		return err
+	}
+	return db.failures.run(func() error { return db.read(do) })
+}
+
+// parts divides the keys into ranges of about equal size, and returns their ends.
+func parts(e *engine) (ends [][]byte, err error) {
+	levels, err := e.SSTables()
+	tables := slices.Concat(levels...)
+	slices.SortFunc(tables, func(a, b pebble.SSTableInfo) int { return bytes.Compare(a.Largest.UserKey, b.Largest.UserKey) })
+	var total, size uint64
+	for _, t := range tables {
+		total += t.Size
+	}
+	for i, t := range tables {
+		if size += t.Size; i+1 < len(tables) && (size < max(total/reclaimSteps, reclaimBytes) || bytes.Equal(t.Largest.UserKey, tables[i+1].Largest.UserKey)) {
+			continue
+		}
+		ends, size = append(ends, bytes.Clone(t.Largest.UserKey)), 0
+	}
+	return ends, err
+}

@@ -1,0 +1,59 @@
+package kv
+
+import (
+	"fmt"
+	"log/slog"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/bloom"
+	"github.com/cockroachdb/pebble/v2/sstable"
+)
+
+// format is part of the data format: an engine that has used a later one cannot be opened by earlier releases.
+const format = pebble.FormatTableFormatV6
+
+func (db *DB) settings(e *engine, readOnly bool) *pebble.Options {
+	log := db.options.Log.With("dir", db.dir)
+	o := &pebble.Options{
+		FS: e.files, ReadOnly: readOnly, FormatMajorVersion: format, Logger: logger{log},
+		MemTableSize: memtableBytes, MemTableStopWritesThreshold: maxMemtables,
+		CacheSize: min(max(db.Size()/cacheShare, minCacheBytes), maxCacheBytes),
+		// Small tables and a small first level keep the room small that one compaction needs.
+		TargetFileSizes: [7]int64{1 << 20, 2 << 20, 4 << 20, 4 << 20, 8 << 20, 16 << 20, 16 << 20}, LBaseMaxBytes: 32 << 20,
+		MaxManifestFileSize: 4 << 20,
+		Cleaner:             deleter{},
+		// A table that mend has written is shorter than the manifest says.
+		DisableConsistencyCheck: true,
+		EventListener: &pebble.EventListener{
+			BackgroundError: func(err error) { e.files.warn(err) },
+			DataCorruption:  func(c pebble.DataCorruptionInfo) { go db.mend(e, c) },
+			WriteStallBegin: func(pebble.WriteStallBeginInfo) { e.files.stalled.Store(true) },
+			WriteStallEnd:   func() { e.files.stalled.Store(false) },
+		},
+	}
+	o.Levels[0].FilterPolicy = bloom.FilterPolicy(10) // the other levels take these over
+	o.Levels[0].Compression = func() *sstable.CompressionProfile { return sstable.NoCompression }
+	o.EnsureDefaults()
+	return o
+}
+
+// deleter deletes the files that Pebble no longer needs. It embeds an ArchiveCleaner, because Pebble then keeps no
+// old logs for later use, which would take 20 MB of an idle engine. The methods are those of the shallower field.
+type deleter struct {
+	pebble.DeleteCleaner
+	archiver
+}
+
+type archiver struct{ pebble.ArchiveCleaner }
+
+// logger passes Pebble's errors on.
+type logger struct{ log *slog.Logger }
+
+func (logger) Infof(string, ...any) {}
+
+func (l logger) Errorf(format string, args ...any) {
+	l.log.Warn("the store's engine reports an error", "error", fmt.Sprintf(format, args...))
+}
+
+// Fatalf is called when Pebble finds its own state wrong. It must not return.
+func (logger) Fatalf(format string, args ...any) { panic(fmt.Sprintf(format, args...)) }

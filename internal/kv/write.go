@@ -1,0 +1,151 @@
+package kv
+
+import (
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2"
+)
+
+// Write makes a batch's changes, and returns when they are on the disk, with all earlier ones. All callers that wait
+// share one sync. Readers may see the changes before that. After an error they may still be made, but before those of
+// any later call.
+func (db *DB) Write(b *Batch) error {
+	if b.Len() == 0 {
+		return nil
+	}
+	return db.commit(b.changes, !db.options.Cache)
+}
+
+// Note is Write, but it does not wait for the disk. A crash within notesWait may undo the batch.
+func (db *DB) Note(b *Batch) error {
+	if b.Len() == 0 {
+		return nil
+	}
+	return db.commit(b.changes, false)
+}
+
+// Sync returns when all batches that Note has taken before are on the disk.
+func (db *DB) Sync() error {
+	if db.synced.Load() >= db.noted.Load() {
+		return nil
+	}
+	return db.commit(nil, true)
+}
+
+func (db *DB) commit(changes []change, sync bool) error {
+	err := db.writable()
+	if err == nil {
+		_, err = await(db.failures, db.turn)
+	}
+	if err == nil {
+		err = db.failures.run(func() error { return db.apply(changes, sync) })
+	}
+	if err == nil && sync {
+		err = db.present()
+	}
+	if err != nil {
+		return fmt.Errorf("writing to the store %s: %w", db.dir, err)
+	}
+	return nil
+}
+
+// apply gives the turn back as soon as the batch has its place in the log.
+func (db *DB) apply(changes []change, sync bool) error {
+	passed := false
+	pass := func() {
+		if !passed {
+			passed = true
+			db.turn <- struct{}{}
+		}
+	}
+	defer pass()
+	return db.use(func(e *engine) error {
+		if e.refusal != nil {
+			return e.refusal
+		}
+		b := fill(e, changes)
+		defer b.Close()
+		if !sync {
+			defer db.syncSoon()
+			return e.Apply(b, pebble.NoSync)
+		}
+		noted := db.noted.Load()
+		if err := e.ApplyNoSyncWait(b, pebble.Sync); err != nil {
+			return err
+		}
+		pass()
+		if err := b.SyncWait(); err != nil {
+			return err
+		}
+		for last := db.synced.Load(); last < noted && !db.synced.CompareAndSwap(last, noted); {
+			last = db.synced.Load()
+		}
+		return nil
+	})
+}
+
+// fill returns Pebble's form of a batch. Its methods fail only if it has an index.
+func fill(e *engine, changes []change) *pebble.Batch {
+	size := 64
+	for _, c := range changes {
+		size += 12 + len(c.key) + len(c.value)
+	}
+	b := e.NewBatchWithSize(size)
+	for _, c := range changes {
+		if c.remove {
+			_ = b.Delete(c.key, nil)
+		} else {
+			_ = b.Set(c.key, c.value, nil)
+		}
+	}
+	if len(changes) == 0 {
+		_ = b.LogData(nil, nil) // Pebble would not sync for an empty batch
+	}
+	return b
+}
+
+// syncSoon counts a batch that is not synced.
+func (db *DB) syncSoon() {
+	db.noted.Add(1)
+	if !db.syncDue.Swap(true) {
+		time.AfterFunc(notesWait, func() {
+			db.syncDue.Store(false)
+			_ = db.Sync() // files has logged an error, and goes on trying
+		})
+	}
+}
+
+// writable fails while the disk refuses writes, so that no batches gather in memory.
+func (db *DB) writable() error {
+	e := db.engine.Load()
+	if db.closed.Load() {
+		return errClosed
+	}
+	if e.refusal != nil && (isFull(e.refusal) || time.Since(e.opened) >= reopenEvery) {
+		if err := db.roomToStart(); err != nil {
+			return err
+		}
+		db.restart(e, func() {})
+		e = db.engine.Load()
+	}
+	for e.refusal == nil && e.files.waiting.Load() > 0 && !e.files.abandoned.Load() {
+		if _, err := await(db.failures, time.After(retryEvery)); err != nil {
+			return err
+		}
+	}
+	return e.refusal
+}
+
+// present fails if the directory was removed or replaced. Writes to the open log would still succeed.
+func (db *DB) present() error {
+	now, err := os.Stat(db.lock.Name())
+	if err != nil {
+		return err
+	}
+	if held, err := db.lock.Stat(); err == nil && !os.SameFile(held, now) {
+		return fmt.Errorf("the directory was replaced, so start the process again: %w", os.ErrNotExist)
+	}
+	return nil
+}
