@@ -82,6 +82,7 @@ var rooms = []room{
 	{"internal/cirun", pureLeaves, nil},
 	{"internal/cirun/runstore", []string{"internal/cirun", "internal/kv", "internal/rows", "raftfsm", "cas", "coordinator/mirror"}, nil},
 	{"internal/toolstamp", nil, []string{"golang.org/x/sys"}},
+	{"internal/budget", []string{"cas", "api/words", "internal/quantity", "verify/typed"}, append([]string{"golang.org/x/sys"}, protocol...)},
 	{"internal/diskprobe", nil, []string{"golang.org/x/sys"}},
 	{"internal/assured", append([]string{"api/gavel", "cas"}, pureLeaves...), protocol},
 	{"internal/lineage/walk", append([]string{"internal/lineage", "verify/attest"}, pureLeaves...), nil},
@@ -120,7 +121,7 @@ var rooms = []room{
 	{"internal/localuser", nil, []string{"golang.org/x/sys", "google.golang.org/grpc"}},
 	{"raftfsm/build", pureLeaves[:5], nil},
 	{"coordinator", []string{"raftfsm", "api", "cas", "daemon", "internal", "verify"}, anything},
-	{"worker", append([]string{"internal/annex", "internal/salted", "internal/toolstamp", "internal/diskprobe", "sandbox", "verify", "cas", "api", "daemon", "internal/format", "internal/watch"}, pureLeaves...), anything},
+	{"worker", append([]string{"internal/annex", "internal/salted", "internal/toolstamp", "internal/budget", "internal/diskprobe", "sandbox", "verify", "cas", "api", "daemon", "internal/format", "internal/watch"}, pureLeaves...), anything},
 	// What both of them are as processes; it knows no farm.
 	{"daemon", []string{"internal/watch", "daemon/metrics"}, []string{"golang.org/x/sys"}},
 	{"daemon/metrics", []string{"internal/watch"}, []string{"github.com/prometheus/client_golang"}},

@@ -1,0 +1,57 @@
+package budget
+
+import "time"
+
+const (
+	// DefaultLease is as long as Bazel trusts an answer of a cache (--experimental_remote_cache_ttl).
+	DefaultLease = 3 * time.Hour
+	leastLease   = time.Second
+	// usesPerLease is how many times in a lease the use of a blob is recorded, and renewalsPerLease how many
+	// times the leases of running builds are renewed.
+	usesPerLease     = 8
+	renewalsPerLease = 4
+
+	// leastBytes is the smallest size that can be set. Empty stores take some megabytes.
+	leastBytes = 32 << 20
+
+	// Eviction begins above highPercent of the size and ends at lowPercent, so that uploads seldom wait and
+	// the store is seldom listed. Clients may fill it to 100 percent. Results of running builds and copies
+	// of other coordinators may fill it to mostPercent, so that those builds end and their inputs can go.
+	lowPercent  = 80
+	highPercent = 90
+	mostPercent = 105
+	// tinyBytes is the largest write that may pass mostPercent too, such as the probe of a store's health.
+	tinyBytes = 4 << 10
+	// rowBytes is what a blob is taken to cost beside its content, until the store is measured again.
+	rowBytes = 256
+	// smallBytes is the largest blob that lies in the store's engine.
+	smallBytes = 64 << 10
+
+	// A reserve takes one part in diskParts of its disk, up to reserveBytes. Blobs leave as much free again.
+	// Eviction begins with less than two margins free and ends at three. A margin is such a part too, up to
+	// marginBytes.
+	diskParts    = 32
+	reserveBytes = 32 << 20
+	marginBytes  = 1 << 30
+	// fullBytes is the free room below which a disk counts as full, and a reserve is given up.
+	fullBytes = 256 << 10
+	// releaseEvery is the time between two releases, so that a program that fills the disk does not get all at once.
+	releaseEvery = time.Second
+
+	// lookEvery is the pause between two looks at the disk.
+	lookEvery = 250 * time.Millisecond
+	// patience is how long a write waits for room: less than a probe of the store's health may take.
+	patience = 8 * time.Second
+	// After a pass that has not made enough room comes a pause: a renewal's period up to restMost, or restFactor
+	// times the duration of the pass if that is longer.
+	restFactor = 10
+	restMost   = 2 * time.Second
+	// A store is measured every measureEvery, or in a hundredth of the time if that is less often.
+	measureEvery  = 5 * time.Second
+	measureFactor = 100
+
+	// evictBatch is how many blobs leave in one call of the store.
+	evictBatch = 1024
+	// ageBits is how exactly blobs are ordered: by the first ten bits of their age, which is a thousandth.
+	ageBits = 10
+)
