@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +12,7 @@ import (
 
 	"gavel/api/client/access"
 	"gavel/daemon"
+	"gavel/internal/budget"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/verify/typed"
@@ -117,6 +119,9 @@ type Config struct {
 	// CacheBytes bounds the cache of inputs. The same bound applies separately to the
 	// outputs that the worker keeps until they are asked for. 4 GiB unless set.
 	CacheBytes int64 `json:"cache_bytes,omitempty"`
+	// StoreSize sets those of CacheBytes and ImageBytes that are not set: bytes such as "100GB", or a share of the disk
+	// such as "50%". Images get half of it. Trees of inputs, their blobs and kept outputs get a sixth each.
+	StoreSize string `json:"store_size,omitempty"`
 	// GraceSeconds is how long the worker goes on with its builds after SIGTERM; 25 unless set.
 	GraceSeconds *int `json:"grace_seconds,omitempty"`
 	// LogFile gets a line for each event; DIR/worker.log unless set. "-" is standard error.
@@ -195,19 +200,28 @@ func (c Config) withDefaults() Config {
 	if c.GraceSeconds == nil {
 		c.GraceSeconds = new(defaultGraceSeconds)
 	}
-	if c.CacheBytes == 0 {
-		c.CacheBytes = 4 << 30
-	}
-	if c.ImageBytes == 0 {
-		c.ImageBytes = 32 << 30
-	}
+	size, _ := c.storeBytes() // validate reports an error
+	c.CacheBytes = cmp.Or(c.CacheBytes, size/6, 4<<30)
+	c.ImageBytes = cmp.Or(c.ImageBytes, size/2, 32<<30)
 	if c.LogFile == "" && c.Dir != "" {
 		c.LogFile = filepath.Join(c.Dir, "worker.log")
 	}
 	return c
 }
 
+// storeBytes returns StoreSize in bytes, or 0 if it is not set.
+func (c Config) storeBytes() (int64, error) {
+	size, err := budget.ParseSize(c.StoreSize)
+	if err != nil {
+		return 0, err
+	}
+	return size.Bytes(c.Dir)
+}
+
 func (c Config) validate() error {
+	if _, err := c.storeBytes(); err != nil {
+		return typed.At("store_size", "is invalid: %v", err)
+	}
 	for _, f := range []struct{ key, value string }{
 		{"name", c.Name}, {"dir", c.Dir}, {"key_file", c.KeyFile}, {"pool", c.Pool}, {"operator", c.Operator}, {"machine", c.Machine},
 	} {

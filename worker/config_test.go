@@ -36,9 +36,23 @@ func TestReadConfig(t *testing.T) {
 	}
 }
 
+func TestStoreSizeSetsTheBoundsThatAreNotGiven(t *testing.T) {
+	for keys, want := range map[string][2]int64{
+		`"store_size":"unlimited"`:                   {4 << 30, 32 << 30},
+		`"store_size":"60GB"`:                        {10e9, 30e9},
+		`"store_size":"60GB","cache_bytes":20000000`: {20e6, 30e9},
+	} {
+		c, err := parseConfig([]byte("{" + keys + "," + goodConfig[1:]))
+		if got := [2]int64{c.CacheBytes, c.ImageBytes}; err != nil || got != want {
+			t.Errorf("%s gives %v (%v), want %v", keys, got, err, want)
+		}
+	}
+}
+
 func TestConfigRefusals(t *testing.T) {
 	for name, c := range map[string]struct{ from, to, say string }{
 		"unknown key":   {`"name"`, `"nome":"x","name"`, "nome"},
+		"store size":    {`"w1"`, `"w1","store_size":"much"`, "such as 200GB"},
 		"no name":       {`"w1"`, `""`, `"name" is missing`},
 		"no endpoints":  {`["h:1"]`, `[]`, "endpoints"},
 		"negative rate": {`"price":"1.25"`, `"rate":"-1"`, "negative"},

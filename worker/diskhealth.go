@@ -57,9 +57,20 @@ func (w *worker) watchDisk(ctx context.Context) {
 		}
 		if faulty = !faulty; faulty {
 			w.log.Error("this worker takes no work", "why", fault)
+			w.freeRoom(ctx)
 		} else {
 			w.log.Info("the disk works again")
 		}
+	}
+}
+
+// freeRoom empties the cache of inputs if the disk is full.
+func (w *worker) freeRoom(ctx context.Context) {
+	if w.inputs == nil || w.disk.Failure() == nil {
+		return
+	}
+	if err := w.inputs.Empty(ctx); err != nil && ctx.Err() == nil {
+		w.log.Warn("the cache of inputs was not emptied", "why", err)
 	}
 }
 

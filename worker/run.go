@@ -163,7 +163,7 @@ func open(ctx context.Context, c Config, log *slog.Logger, progress *daemon.Prog
 		images = &imageFetcher{find: farmImages(farm), store: imageBlobs, taker: taker, log: log}
 	}
 	w := &worker{
-		config: c, key: signer.Public, runner: timed{runner, counts}, images: images, records: rs, log: log, wake: make(chan struct{}, 1),
+		config: c, key: signer.Public, runner: timed{runner, counts}, images: images, inputs: cache, records: rs, log: log, wake: make(chan struct{}, 1),
 		progress: progress, metrics: counts, attendance: attendance{ends: make(chan error, 1)},
 	}
 	_, _ = rand.Read(w.attendance.process[:]) // never fails

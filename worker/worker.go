@@ -11,6 +11,7 @@ import (
 	"time"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cas/inputs"
 	"gavel/daemon"
 	"gavel/internal/diskprobe"
 	"gavel/internal/retry"
@@ -33,6 +34,7 @@ type worker struct {
 	direct   *answerer // nil if the farm is not reached through an api.Client
 	uploader uploader
 	kept     *kept
+	inputs   *inputs.Cache // nil in tests
 	records  records
 	duties   *duties
 	log      *slog.Logger

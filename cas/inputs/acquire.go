@@ -182,6 +182,26 @@ func (c *Cache) evict(bytes int64, gone *[]string) error {
 	return nil
 }
 
+// Empty removes the trees that are not in use, and the blobs. It is for a full disk.
+func (c *Cache) Empty(ctx context.Context) (err error) {
+	var gone []string
+	c.mu.Lock()
+	for _, t := range c.trees {
+		if t.users == 0 && err == nil {
+			var away string
+			away, err = c.takeOut(t)
+			gone = append(gone, away)
+		}
+	}
+	c.mu.Unlock()
+	for _, dir := range gone {
+		err = errors.Join(err, os.RemoveAll(dir))
+	}
+	c.trim.Lock()
+	defer c.trim.Unlock()
+	return errors.Join(err, c.blobs.Trim(ctx, 0), c.packs.Trim(0))
+}
+
 func (c *Cache) newPath() string {
 	return filepath.Join(c.dir, "building", fmt.Sprint(c.next.Add(1)))
 }

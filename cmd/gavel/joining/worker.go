@@ -21,6 +21,7 @@ import (
 	"gavel/api/client/farmdir"
 	"gavel/api/invitation"
 	"gavel/cmd/gavel/cli"
+	"gavel/internal/budget"
 	"gavel/internal/format"
 	"gavel/internal/recoveries"
 	"gavel/raftfsm"
@@ -35,9 +36,13 @@ const ConfigName = "worker.json"
 // keyName is the key beside it.
 const keyName = "key"
 
+// diskShare is the store_size of a worker that joins, unless it is told another.
+const diskShare = "50%"
+
 // newcomer is a worker that joins.
 type newcomer struct {
 	dir, name, machine string
+	storeSize          string
 	price              cli.Credits
 	runs               bool // this process goes on as the worker
 }
@@ -80,6 +85,7 @@ one machine. Attestations then say that they share a machine.`,
 	f.StringVar(&n.dir, "dir", "gavel-worker", "the worker's own `DIR`, for its key, configuration and caches")
 	f.StringVar(&n.name, "name", "", "the worker's `NAME` (default: this machine's, with a part of the key's id)")
 	f.StringVar(&n.machine, "machine", "", "the machine's `NAME`; give the same to all workers on one machine (default: the worker's name)")
+	f.StringVar(&n.storeSize, "store-size", "", "the `SIZE` of the worker's caches and images together, such as 100GB (default "+diskShare+" of its disk)")
 	f.Var(&n.price, "price", "the price of a build, in credits (default: 1; none in a private pool)")
 	return c
 }
@@ -97,6 +103,9 @@ func (n *newcomer) check() error {
 // join writes the key before the farm hears of it, and the configuration last. So a second run
 // continues wherever the first has stopped.
 func (n *newcomer) join(ctx context.Context, term *cli.Terminal, v *invitation.Invitation) error {
+	if _, err := budget.ParseSize(n.storeSize); err != nil {
+		return cli.Usage("--store-size: %v", err)
+	}
 	if err := format.Check(format.Worker(n.dir)...); err != nil {
 		return err
 	}
@@ -116,7 +125,7 @@ func (n *newcomer) join(ctx context.Context, term *cli.Terminal, v *invitation.I
 	}
 	c := worker.Config{
 		Name: cmp.Or(n.name, old.Name, defaultName(key.ID)), Dir: ".", KeyFile: keyName,
-		Endpoints: v.Addresses, Cluster: cluster, Pool: v.Pool, Operator: v.Operator, Slots: machineSlots(),
+		Endpoints: v.Addresses, Cluster: cluster, Pool: v.Pool, Operator: v.Operator, Slots: machineSlots(), StoreSize: cmp.Or(n.storeSize, diskShare),
 	}
 	c.Machine = cmp.Or(n.machine, old.Machine, c.Name)
 	if err := recoveries.Accept(n.dir, v.Recovery); err != nil {

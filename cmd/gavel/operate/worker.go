@@ -55,7 +55,7 @@ The configuration is JSON with these keys: name, dir, endpoints, cluster,
 key_file, pool, operator, machine, sandbox ("native", "docker" or "oci"), runtime, image_bytes,
 price or price_per_second, rate or machine_cost (an object with cost_per_hour,
 cores and use_percent), stake, min_fee, slots, grace_seconds, cache_bytes,
-log_file, log_format, log_level, metrics_listen and metrics_remote. Amounts are credits,
+store_size, log_file, log_format, log_level, metrics_listen and metrics_remote. Amounts are credits,
 such as "1.25". Relative paths count from the file's directory. Flags override the
 file. These keys have no flag:
 
@@ -176,6 +176,7 @@ func (w *workerFlags) add(c *cobra.Command) {
 	f.DurationVar(&w.grace, "grace", 25*time.Second, "how long it goes on with its builds after SIGTERM")
 	f.Int64Var(&w.CacheBytes, "cache-bytes", 4<<30, "the maximum size of its cache of inputs")
 	f.Int64Var(&w.ImageBytes, "image-bytes", 32<<30, "the maximum size of the images that it keeps")
+	f.StringVar(&w.StoreSize, "store-size", "", "the `SIZE` of its caches and images together, such as 100GB or 50% of its disk; --cache-bytes and --image-bytes come first")
 	f.StringVar(&w.LogFile, "log-file", "", "write a line for each event to this file (default DIR/worker.log); - is standard error")
 	w.daemon.add(c)
 	f.StringVar(&w.misbehave, "misbehave", "", "make it dishonest on purpose, on a simulated farm only: forge, copy, withhold, lazy, crash, garble, mislead, misprint or parrot")
@@ -214,6 +215,9 @@ func (w *workerFlags) apply(c *cobra.Command, cfg *worker.Config) error {
 			return cli.Usage("--grace %v: want whole seconds from 0s to 24h", w.grace)
 		}
 		cfg.GraceSeconds = new(int(w.grace / time.Second))
+	}
+	if c.Flags().Changed("store-size") {
+		cfg.StoreSize, cfg.CacheBytes, cfg.ImageBytes = w.StoreSize, 0, 0
 	}
 	if c.Flags().Changed("image-bytes") {
 		cfg.ImageBytes = w.ImageBytes
