@@ -55,7 +55,7 @@ RELEASE = $(if $(VERSION),-X gavel/cmd/gavel/cli.release=$(VERSION:v%=%))
 PREFIX ?= /usr/local
 ZSHDIR ?= $(PREFIX)/share/zsh/site-functions
 
-.PHONY: build checker clients cross install dist installed compiling gavel-verify demo test sim sim-load sim-money lineage churn adversary itest machines chaos chart cgroup2 probe check cover-reapi race long bench bench-builds bench-reapi profile-reapi pictures proto fuzz clean FORCE
+.PHONY: build checker clients cross install dist installed compiling gavel-verify demo test sim sim-load sim-money lineage churn budget adversary itest machines chaos chart cgroup2 probe check cover-reapi race long bench bench-builds bench-reapi profile-reapi pictures proto fuzz clean FORCE
 
 build: $(INIT) checker ## the one binary, with PID 1 of its sandboxes and the checker for browsers inside
 	$(GO) build -tags gavel_init -ldflags "$(LDFLAGS) $(RELEASE)" -o bin/gavel ./cmd/gavel
@@ -142,6 +142,9 @@ AT_ONCE   ?= 50
 churn: ## workers come and go while builds run; it measures waits, so it needs a quiet machine
 	$(GO) test -tags itest -vet=off -count=1 -timeout 0 ./internal/testkit/sim -v -run TestChurn -args -workers $(SIMULATED) -at-once $(AT_ONCE)
 	$(GO) test -tags itest -vet=off -count=1 -timeout 0 ./internal/e2e/elastic -v -run TestChurn -args -quiet -workers $(PROCESSES) -at-once $(AT_ONCE)
+
+budget: ## 40 invocations of Bazel, of 50 MB each, pass through a store of 200 MB (needs root and Bazel)
+	$(GO) test $(TAGS) -vet=off -count=1 -timeout 0 ./internal/e2e/bazel -v -run TestInvocationsPassThroughASmallStore -args -store-mb 200 -invocations 40
 
 # How long make adversary searches, and what else gavel lab attack is told: ATTACK='--lane spot --colluders 3'.
 SEARCH ?= 5m

@@ -87,6 +87,14 @@ type Config struct {
 	// RetainProofs is how long after a build Store keeps what proofs need of it: actions, commands and
 	// the lists of input files. It is written like Retain, and the default is "365d".
 	RetainProofs string `json:"retain_proofs,omitempty"`
+	// RetainLogs is how long Store keeps what a build printed. It is written like Retain, and the default is "forever".
+	RetainLogs string `json:"retain_logs,omitempty"`
+	// StoreSize is how much the store's directory may take: bytes such as "200GB", a share of its disk such as "25%",
+	// or "unlimited" (the default). The least recently used blobs go first, also before Retain has passed.
+	StoreSize string `json:"store_size,omitempty"`
+	// StoreLease is how long a blob stays in spite of StoreSize after it was stored, read or reported as present.
+	// The default is "3h".
+	StoreLease string `json:"store_lease,omitempty"`
 	// Listen is the HOST:PORT that gRPC listens on; empty is the address in Peers.
 	Listen string `json:"listen,omitempty"`
 	// RaftListen is the HOST:PORT that Raft listens on; empty is the address in Peers.
@@ -226,6 +234,9 @@ func (c *Config) validate() error {
 	}
 	if _, err := c.proofsRetained(); err != nil {
 		return typed.At("retain_proofs", "is invalid: %v", err)
+	}
+	if _, err := c.limits(); err != nil {
+		return err
 	}
 	self := false
 	for i, p := range c.Peers {

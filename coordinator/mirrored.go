@@ -15,6 +15,7 @@ import (
 	"gavel/cas/remote"
 	"gavel/coordinator/mirror"
 	"gavel/coordinator/retention"
+	"gavel/internal/budget"
 	"gavel/internal/format"
 	"gavel/internal/retry"
 )
@@ -34,6 +35,7 @@ func (n *node) openMirror(s *stores) error {
 		}
 	}
 	m := mirror.New(c)
+	m.Wanted = n.wanted(s)
 	n.onStop(m.Close)
 	blobs := func(name string, here *disk.Store, retain time.Duration, live func() (map[string]bool, error)) *mirror.Blobs {
 		b := m.Blobs(name, here, retain, live)
@@ -90,6 +92,9 @@ func (n *node) openRemote(s *stores, c *mirror.Config) error {
 	n.begin(func(ctx context.Context) { c.Service.Run(ctx, service) })
 	n.begin(func(ctx context.Context) { removeBrokenUploads(ctx, service, n.log) })
 	s.served.Store, s.readsAtOnce = remote.New(service, c.Service, s.dir), remote.AtOnce
+	if s.budget.Config().Bytes > 0 {
+		s.served.Store = budget.Cached{Store: s.served.Store, Here: s.here.blobs, Budget: s.budget}
+	}
 	if swept, ok := service.(retention.Store); ok { // a CAS removes blobs by its own rules
 		s.swept = swept
 	}

@@ -148,6 +148,9 @@ func start(ctx context.Context, c Config, in Surroundings, found *findings) (_ *
 	if err := c.checkFormat(); err != nil {
 		return nil, err
 	}
+	for _, r := range c.reserves() {
+		r.Release()
+	}
 	if err := os.MkdirAll(c.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("making the node's directory: %w", err)
 	}
@@ -347,6 +350,8 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 	if err := n.beginSweeping(files, reapi.Cache, raft); err != nil {
 		return err
 	}
+	n.beginEvicting(files, reapi.Cache)
+	n.begin(n.expireLogs)
 	n.openWindow()
 	n.serve(reapi, server.New(server.Config{
 		Instance: server.Instance{Store: files.served, Access: files.access.Access()}, AccountFrom: reapi.Caller, Log: n.log,
@@ -395,6 +400,7 @@ func (n *node) serve(reapi *door.Door, storage *server.Server) {
 	gavelv1.RegisterLineageServer(g, n.lineage)
 	gavelv1.RegisterProvenanceServer(g, provenance.New(n.service, n.lineage.InProcess, n.clusterKeys))
 	gavelv1.RegisterMembershipServer(g, &entrance{membership: n.members})
+	gavelv1.RegisterStoreServer(g, storeService{node: n})
 	storage.Register(g)
 	n.window.Load().Register(g)
 	n.serveMirror(g)

@@ -68,6 +68,19 @@ func (n *node) watchStoreSize(r *watch.Registry) {
 	})
 }
 
+// watchBudget adds the metrics of the store's budget.
+func (n *node) watchBudget(r *watch.Registry) {
+	b, e := n.stores.budget, n.stores.evictor
+	if size := b.Config().Bytes; size > 0 {
+		r.Gauge("gavel_store_budget_bytes", "Size that the store's directory may take.", nil, func(set watch.Set) { set(float64(size)) })
+		r.Gauge("gavel_store_used_bytes", "What counts against the store's budget.", nil, func(set watch.Set) { set(float64(b.Used())) })
+	}
+	r.Total("gavel_store_evicted_blobs_total", "Blobs that were evicted from the store.", nil, func(set watch.Set) { set(float64(e.Evicted().Blobs)) })
+	r.Total("gavel_store_evicted_bytes_total", "Size of the blobs that were evicted from the store.", nil, func(set watch.Set) { set(float64(e.Evicted().Bytes)) })
+	r.Total("gavel_store_refused_writes_total", "Writes for which the store's budget or its disk had no room.", nil, func(set watch.Set) { set(float64(b.Refusals())) })
+	r.Gauge("gavel_store_reserve_bytes", "Room that is held back for a full disk.", nil, func(set watch.Set) { set(float64(n.config.reserved())) })
+}
+
 // watchCheckpoint adds the metrics of the transparency log.
 func (n *node) watchCheckpoint(r *watch.Registry) {
 	file, began := filepath.Join(publish.LogDir(n.config.Dir), tlog.CheckpointPath), time.Now()

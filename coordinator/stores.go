@@ -17,6 +17,7 @@ import (
 	"gavel/coordinator/mirror"
 	"gavel/coordinator/retention"
 	"gavel/coordinator/service"
+	"gavel/internal/budget"
 	"gavel/internal/cirun/runstore"
 	"gavel/internal/format"
 	"gavel/internal/kv"
@@ -40,6 +41,11 @@ type stores struct {
 	hits       *runstore.Hits
 	registry   *images.Registry
 	logs       *service.Logs
+
+	budget     *budget.Budget
+	evictor    *budget.Evictor
+	sweeper    *retention.Sweeper // nil if blobs stay for ever
+	retainLogs time.Duration
 
 	readsAtOnce int // of a batch
 	access      *service.Blobs
@@ -66,7 +72,10 @@ func (n *node) openStores(ctx context.Context, self [32]byte) (_ *stores, err er
 	if s.retain, err = retention.Parse(n.config.Retain); err != nil {
 		return nil, err
 	}
-	if s.here, err = n.openDirectory(s.dir, s.retain); err != nil {
+	if err := n.openBudget(s); err != nil {
+		return nil, err
+	}
+	if s.here, err = n.openDirectory(s.dir, s.recordUse(), s.budget); err != nil {
 		return nil, err
 	}
 	if err := n.moveOldStore(ctx, s); err != nil {
@@ -78,6 +87,7 @@ func (n *node) openStores(ctx context.Context, self [32]byte) (_ *stores, err er
 	if s.logs, err = service.OpenLogs(filepath.Join(s.dir, "logs")); err != nil {
 		return nil, err
 	}
+	s.logs.Retain = s.retainLogs
 	s.served, s.swept = service.Store{Store: s.here.blobs, Kept: s.here.kept}, s.here.blobs
 	s.imageBlobs, s.accounts, s.names = s.here.imageBlobs, s.here.accounts, names.New(s.here.db, s.dir)
 	if err := n.openMirror(s); err != nil {
@@ -94,7 +104,7 @@ func (n *node) openStores(ctx context.Context, self [32]byte) (_ *stores, err er
 	return s, nil
 }
 
-func (n *node) openDirectory(dir string, retain time.Duration) (d directory, err error) {
+func (n *node) openDirectory(dir string, use time.Duration, gate disk.Gate) (d directory, err error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return d, fmt.Errorf("opening blob store (is %s writable?): %w", dir, err)
 	}
@@ -111,9 +121,9 @@ func (n *node) openDirectory(dir string, retain time.Duration) (d directory, err
 		}
 		return s
 	}
-	d.blobs = open(kv.Blobs, "blobs", disk.Options{RecordUse: retention.UseEvery(retain)})
+	d.blobs = open(kv.Blobs, "blobs", disk.Options{RecordUse: use, Gate: gate})
 	d.kept = open(kv.KeptBlobs, "kept", disk.Options{})
-	d.imageBlobs = open(kv.ImageLayers, "layers", disk.Options{RecordUse: tidyImagesEvery}) // so that a layer stays which an upload has found present
+	d.imageBlobs = open(kv.ImageLayers, "layers", disk.Options{RecordUse: tidyImagesEvery, Gate: gate}) // so that a layer stays which an upload has found present
 	d.accounts = scope.NewAccounts(d.db)
 	return d, err
 }
@@ -137,10 +147,11 @@ func (n *node) beginSweeping(files *stores, results *actioncache.Server, raft *c
 			if _, _, err := raft.Propose(ctx, nil); err != nil {
 				return nil, fmt.Errorf("cannot confirm with the leader which builds are running: %w", err)
 			}
-			return files.access.Needed(ctx)
+			return n.unswept(ctx)
 		},
 	})
 	if err == nil {
+		files.sweeper = sweeper
 		n.begin(sweeper.Run)
 	}
 	return err

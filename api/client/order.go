@@ -21,6 +21,7 @@ import (
 	"gavel/api/refusal"
 	"gavel/api/words"
 	"gavel/cas"
+	"gavel/internal/assured"
 	"gavel/internal/sizing"
 	"gavel/raftfsm/auction"
 	"gavel/raftfsm/build"
@@ -219,6 +220,11 @@ func (f *Farm) Place(ctx context.Context, order *Order) (*Placed, error) {
 	terms.ActionDigest, terms.ActionBytes = o.Action.Digest.Sum(), uint64(o.Action.Digest.Size)
 	terms.InputBytes = uint64(totals.Bytes) + d.imageBytes
 	receipt, err := f.Do(ctx, build.TypeSubmit, &build.Submit{Terms: *terms})
+	if err != nil && terms.Cached && strings.Contains(err.Error(), assured.ResultEvicted) {
+		f.Tell("%s, so it is built again", assured.ResultEvicted)
+		terms.Cached = false
+		receipt, err = f.Do(ctx, build.TypeSubmit, &build.Submit{Terms: *terms})
+	}
 	if err != nil {
 		return nil, f.withoutWorkers(ctx, err)
 	}

@@ -19,7 +19,8 @@ import (
 // time at which it was last made. Any account may upload.
 type Accounts struct {
 	grants *rows.Table
-	expiry atomic.Pointer[Expiry] // of the last sweep
+	expiry atomic.Pointer[Expiry]                // of the last sweep
+	has    atomic.Pointer[func(cas.Digest) bool] // of the last SweepLost
 }
 
 var _ ManyAccess = (*Accounts)(nil)

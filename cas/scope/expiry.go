@@ -28,12 +28,22 @@ func (a *Accounts) Sweep(ctx context.Context, e Expiry) error {
 	})
 }
 
+// SweepLost removes the grants from before a time whose blobs are gone. Each no longer lists grants of such blobs, so
+// that coordinators do not copy them from each other. has must not count as a use of a blob.
+func (a *Accounts) SweepLost(ctx context.Context, before time.Time, has func(cas.Digest) bool) error {
+	a.has.Store(&has)
+	return a.grants.Sweep(ctx, before, func(r rows.Row) bool {
+		_, d, ok := rows.GrantOf(r.Key)
+		return ok && !has(d)
+	})
+}
+
 // Each calls visit for every grant that is not about to expire, until visit fails.
 func (a *Accounts) Each(ctx context.Context, visit func(account [32]byte, d cas.Digest) error) error {
-	e := a.expiry.Load()
+	e, has := a.expiry.Load(), a.has.Load()
 	return a.grants.Scan(ctx, nil, func(r rows.Row) error {
 		account, d, ok := rows.GrantOf(r.Key)
-		if !ok || e != nil && r.Time.Before(e.Hide) && e.Unneeded(account, d) {
+		if !ok || e != nil && r.Time.Before(e.Hide) && e.Unneeded(account, d) || has != nil && !(*has)(d) {
 			return nil
 		}
 		return visit(account, d)

@@ -50,7 +50,10 @@ func (s *Shelf) compare(ctx context.Context, with members.Peer, copies extent) e
 func (s *Shelf) comparePage(ctx context.Context, with members.Peer, stamps []*gavelv1.MirrorStamp, copies extent) error {
 	var lacking []string
 	var highest uint64
-	now := time.Now()
+	now, wanted := time.Now(), func(Stamp) bool { return true }
+	if s.mirror.Wanted != nil {
+		wanted = s.mirror.Wanted(s.name)
+	}
 	for _, there := range stamps {
 		if e, ok := s.local.(Estimator); ok && e.Estimate(there.Key) >= there.Version {
 			continue
@@ -61,7 +64,10 @@ func (s *Shelf) comparePage(ctx context.Context, with members.Peer, stamps []*ga
 			return s.named(err)
 		}
 		old := s.retain > 0 && unused > s.retain-s.retain/4
-		if version < there.Version && (copies == everything || copies == recent && !old) {
+		if version >= there.Version || copies == nothing || copies == recent && old {
+			continue
+		}
+		if version > 0 || wanted(Stamp{there.Key, there.Version, now.Add(-unused)}) {
 			lacking, highest = append(lacking, there.Key), max(highest, there.Version)
 		}
 	}

@@ -62,6 +62,11 @@ type Config struct {
 
 // Mirror is one coordinator's part in mirroring. It is safe for concurrent use.
 type Mirror struct {
+	// Wanted, unless nil, returns a function that says which items of a shelf a comparison copies, of those that this
+	// machine lacks. The function is asked about items that are then copied together. Reads copy what they need anyway.
+	// Set it before the first comparison.
+	Wanted func(shelf string) func(Stamp) bool
+
 	config  Config
 	life    context.Context // ends with Close
 	end     context.CancelFunc

@@ -7,7 +7,6 @@ import (
 
 	"gavel/api/action"
 	"gavel/cas"
-	"gavel/cas/scope"
 	"gavel/internal/annex"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -30,14 +29,19 @@ func listingsOf(o *build.Opening) []listing {
 
 // listed returns the blobs that a listing names, if the account may read it.
 func (b *Blobs) listed(ctx context.Context, account build.ID, l listing) ([]cas.Digest, error) {
+	return l.read(ctx, b.View(account))
+}
+
+// read returns the blobs that the listing names.
+func (l listing) read(ctx context.Context, from cas.Store) ([]cas.Digest, error) {
 	if l.annex {
-		x, err := b.annex(ctx, account, l.Digest)
+		x, err := readAnnex(ctx, from, l.Digest)
 		if err != nil {
 			return nil, err
 		}
 		return x.Blobs(), nil
 	}
-	m, err := b.Manifest(ctx, account, l.Digest)
+	m, err := readManifest(ctx, from, l.Digest)
 	if err != nil {
 		return nil, err
 	}
@@ -54,9 +58,8 @@ func filesOf(m *build.Manifest) (out []cas.Digest) {
 	return out
 }
 
-// annex reads and decodes an annex with the rights of an account.
-func (b *Blobs) annex(ctx context.Context, account build.ID, d cas.Digest) (*annex.Annex, error) {
-	raw, err := readBlob(ctx, scope.NewView(b.store, b.accounts, account), d, annex.MaxBytes)
+func readAnnex(ctx context.Context, from cas.Store, d cas.Digest) (*annex.Annex, error) {
+	raw, err := readBlob(ctx, from, d, annex.MaxBytes)
 	if err != nil {
 		return nil, fmt.Errorf("reading the annex: %w", err)
 	}

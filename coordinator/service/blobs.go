@@ -31,6 +31,9 @@ type Blobs struct {
 	fsm        *raftfsm.FSM
 	reaches    *scope.Reaches
 
+	// Room, unless nil, returns an error if the store has no room for a client's upload. Set it before the first one.
+	Room func(context.Context, cas.Digest) error
+
 	early   earlyResults
 	errands errands
 	salts   saltPasses
@@ -102,7 +105,7 @@ func (b *Blobs) mayRead(ctx context.Context, account [32]byte, d cas.Digest) (bo
 func (b *Blobs) mayWrite(ctx context.Context, account [32]byte, d cas.Digest) error {
 	r := b.rightsOf(account)
 	if r.writes {
-		return nil
+		return b.room(ctx, d)
 	}
 	if !r.worker {
 		return fmt.Errorf("%w: only requesters and workers with a result to deliver store blobs: open an account first", scope.ErrDenied)
@@ -123,6 +126,13 @@ func (b *Blobs) mayWrite(ctx context.Context, account [32]byte, d cas.Digest) er
 		}
 	}
 	return fmt.Errorf("%w: no result that this worker is asked to upload names blob %s (upload the manifest before its blobs)", scope.ErrDenied, d)
+}
+
+func (b *Blobs) room(ctx context.Context, d cas.Digest) error {
+	if b.Room == nil {
+		return nil
+	}
+	return b.Room(ctx, d)
 }
 
 // rightsOf returns an account's rights. It derives them once for each index of the state.

@@ -23,7 +23,11 @@ var errOtherWorker = status.Error(codes.PermissionDenied, "the assignment belong
 
 // Manifest reads and decodes a manifest with the rights of an account.
 func (b *Blobs) Manifest(ctx context.Context, account build.ID, d cas.Digest) (*build.Manifest, error) {
-	raw, err := readBlob(ctx, scope.NewView(b.store, b.accounts, account), d, build.MaxManifestBytes)
+	return readManifest(ctx, b.View(account), d)
+}
+
+func readManifest(ctx context.Context, from cas.Store, d cas.Digest) (*build.Manifest, error) {
+	raw, err := readBlob(ctx, from, d, build.MaxManifestBytes)
 	if err != nil {
 		return nil, fmt.Errorf("reading manifest: %w", err)
 	}
@@ -111,7 +115,7 @@ func (b *Blobs) uploaded(ctx context.Context, worker build.ID, o *build.Opening)
 	u.blobs = append(filesOf(u.manifest), digest)
 	if o.Annex.Present() {
 		d := annex.Digest(&o.Annex)
-		if u.annex, err = b.annex(ctx, worker, d); err != nil {
+		if u.annex, err = readAnnex(ctx, b.View(worker), d); err != nil {
 			return nil, err
 		}
 		u.blobs = append(append(u.blobs, d), u.annex.Blobs()...)

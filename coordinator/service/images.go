@@ -336,12 +336,12 @@ func (a imageAccess) MayRead(ctx context.Context, account [32]byte, d cas.Digest
 }
 
 // MayWrite implements scope.Access.
-func (a imageAccess) MayWrite(_ context.Context, account [32]byte, _ cas.Digest) error {
+func (a imageAccess) MayWrite(ctx context.Context, account [32]byte, d cas.Digest) error {
 	if a.blobs.rightsOf(account).job {
 		return fmt.Errorf("%w: %s", scope.ErrDenied, noImagesForJobs)
 	}
 	if a.blobs.rightsOf(account).writes {
-		return nil
+		return a.blobs.room(ctx, d)
 	}
 	return fmt.Errorf("%w: only requesters and admins can have images; open an account first", scope.ErrDenied)
 }

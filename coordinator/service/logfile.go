@@ -27,6 +27,9 @@ import (
 // big-endian. Nothing is fsynced. A power cut may lose the end of a log, but no proof and
 // no payment depends on logs.
 type Logs struct {
+	// Retain is how long a log stays after its last write; 0 is for ever. Set it before Mirror.
+	Retain time.Duration
+
 	dir    string
 	ends   *logEnds
 	copies *mirror.Shelf // nil unless they are mirrored

@@ -19,7 +19,7 @@ import (
 )
 
 // Mirror has the logs mirrored. Call it before they are used.
-func (l *Logs) Mirror(m *mirror.Mirror) { l.copies = m.Add("logs", l.Shelf(), 0) }
+func (l *Logs) Mirror(m *mirror.Mirror) { l.copies = m.Add("logs", l.Shelf(), l.Retain) }
 
 // Shelf returns the logs as a mirror reads and writes them.
 func (l *Logs) Shelf() mirror.Local { return localLogs{l} }
@@ -165,7 +165,7 @@ func unlessCut(err error) error {
 func (l localLogs) List(ctx context.Context, visit func(mirror.Stamp) error) error {
 	return disk.Walk(ctx, l.logs.dir, func(parent string, info fs.FileInfo) error {
 		if key := parent + "/" + info.Name(); logKeys.MatchString(key) {
-			return visit(mirror.Stamp{Key: key, Version: uint64(info.Size())})
+			return visit(mirror.Stamp{Key: key, Version: uint64(info.Size()), Used: info.ModTime()})
 		}
 		return nil
 	})

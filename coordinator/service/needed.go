@@ -6,72 +6,116 @@ import (
 	"fmt"
 
 	"gavel/cas"
+	"gavel/cas/scope"
+	"gavel/cas/tree"
+	"gavel/internal/assured"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
-
-// need is an action or a listing, with an account that may read it.
-type need struct {
-	account build.ID
-	blob    listing
-}
 
 // Needed returns the hashes of the blobs that must stay, however old they are: the inputs
 // and results of running builds, also before their verdict, and the delivered results of builds that are still in the
 // farm state, because those can answer a later submission. It fails if any blob cannot be
 // read, because the sweeper would otherwise delete blobs that are in use.
 func (b *Blobs) Needed(ctx context.Context) (map[string]bool, error) {
-	var actions, manifests []need
-	b.fsm.Read(func(st *raftfsm.State) {
-		for _, x := range st.Live() {
-			actions = append(actions, need{x.Inputs(), listing{Digest: cas.OfSum(x.Terms.ActionDigest, int64(x.Terms.ActionBytes))}})
-			if r, _ := b.early.of(x.ID); r.ready {
-				manifests = append(manifests, needsOf(r.worker, r.listings)...)
-			}
-		}
-		for _, x := range st.Builds() {
-			manifests = append(manifests, storedManifests(x)...)
-		}
-	})
-	hashes := make(map[string]bool)
-	for _, n := range actions {
-		set, err := b.reaches.Of(ctx, n.account, n.blob.Digest)
-		if err != nil {
-			return nil, fmt.Errorf("finding the inputs of running builds: %w", err)
-		}
-		for _, d := range set.Digests() {
-			hashes[d.Hash] = true
-		}
+	blobs, err := b.inUse(ctx, b.store, true, func(a assignedAction) (*scope.Set, error) { return b.reaches.Of(ctx, a.requester, a.action) })
+	if err != nil {
+		return nil, err
 	}
-	for _, n := range manifests {
-		blobs, err := b.listed(ctx, n.account, n.blob)
-		if errors.Is(err, cas.ErrNotFound) {
-			continue // the manifest is damaged or was lost with its store, so its outputs cannot be found
-		}
-		if err != nil {
-			return nil, fmt.Errorf("finding the outputs of results: %w", err)
-		}
-		hashes[n.blob.Hash] = true
-		for _, d := range blobs {
-			hashes[d.Hash] = true
-		}
+	hashes := make(map[string]bool, len(blobs))
+	for d := range blobs {
+		hashes[d.Hash] = true
 	}
 	return hashes, nil
 }
 
-// storedManifests returns the manifests and annexes of a build's results that are recorded as stored.
-func storedManifests(b *build.Build) (out []need) {
+// InUse is Needed for an eviction, which asks no other machine: it reads actions and manifests from here. It passes
+// over a build whose action is not complete here, so that one missed blob does not fill the disk. Without settled it
+// leaves out the results of settled builds.
+func (b *Blobs) InUse(ctx context.Context, here cas.Store, settled bool) (map[cas.Digest]bool, error) {
+	return b.inUse(ctx, here, settled, func(a assignedAction) (*scope.Set, error) {
+		set, err := scope.Named(ctx, here, a.action, tree.DefaultLimits)
+		if errors.Is(err, cas.ErrNotFound) {
+			return new(scope.Set), nil
+		}
+		return set, err
+	})
+}
+
+func (b *Blobs) inUse(ctx context.Context, from cas.Store, settled bool, inputs func(assignedAction) (*scope.Set, error)) (map[cas.Digest]bool, error) {
+	var actions []assignedAction
+	var listings []listing
+	b.fsm.Read(func(st *raftfsm.State) {
+		builds := st.Live()
+		for _, x := range builds {
+			actions = append(actions, assignedAction{x.Inputs(), cas.OfSum(x.Terms.ActionDigest, int64(x.Terms.ActionBytes))})
+			if r, _ := b.early.of(x.ID); r.ready {
+				listings = append(listings, r.listings...)
+			}
+		}
+		if settled {
+			builds = st.Builds()
+		}
+		for _, x := range builds {
+			listings = append(listings, storedListings(x)...)
+		}
+	})
+	blobs := make(map[cas.Digest]bool)
+	for _, a := range actions {
+		set, err := inputs(a)
+		if err != nil {
+			return nil, fmt.Errorf("finding the inputs of running builds: %w", err)
+		}
+		for _, d := range set.Digests() {
+			blobs[d] = true
+		}
+	}
+	for _, l := range listings {
+		named, err := l.read(ctx, from)
+		if err != nil && !errors.Is(err, cas.ErrNotFound) { // the outputs of a lost manifest cannot be found
+			return nil, fmt.Errorf("finding the outputs of results: %w", err)
+		}
+		for _, d := range append(named, l.Digest) {
+			blobs[d] = true
+		}
+	}
+	return blobs, nil
+}
+
+// storedListings returns the manifests and annexes of a build's results that are recorded as stored.
+func storedListings(b *build.Build) (out []listing) {
 	for i := range b.Attempts {
 		if a := &b.Attempts[i]; a.State == build.AttemptOpened && a.Stored {
-			out = append(out, needsOf(a.Worker, listingsOf(&a.Opening))...)
+			out = append(out, listingsOf(&a.Opening)...)
 		}
 	}
 	return out
 }
 
-func needsOf(account build.ID, listings []listing) (out []need) {
-	for _, l := range listings {
-		out = append(out, need{account, l})
+// leaseResult begins a lease of the delivered result of a build that is to answer a submission. It refuses the
+// submission if a part of the result has left the store.
+func (s *Server) leaseResult(ctx context.Context, id build.ID) (build.Outcome, error) {
+	var manifest listing
+	s.FSM.Read(func(st *raftfsm.State) {
+		if b, ok := st.Build(id); ok {
+			if agreeing := b.Agreeing(); len(agreeing) > 0 {
+				manifest.Digest = manifestDigest(&b.Attempts[agreeing[0]].Opening.Summary)
+			}
+		}
+	})
+	if manifest.Size == 0 {
+		return build.Outcome{}, nil // the build has just left the farm state, and answers nothing
 	}
-	return out
+	var missing []cas.Digest
+	blobs, err := manifest.read(ctx, s.Blobs.store)
+	if err == nil {
+		missing, err = s.Blobs.store.Missing(ctx, blobs)
+	}
+	if len(missing) > 0 || errors.Is(err, cas.ErrNotFound) {
+		return build.Refuse(build.CodeRefused, "%s: submit without --cache", assured.ResultEvicted), nil
+	}
+	if err != nil {
+		return submissionError(ctx, err)
+	}
+	return build.Outcome{}, nil
 }

@@ -55,6 +55,11 @@ func (s *Server) checkSubmission(ctx context.Context, m *build.Command) (build.O
 	if err != nil {
 		return submissionError(ctx, err)
 	}
+	if judged.Answered {
+		if out, err := s.leaseResult(ctx, judged.Outcome.Subject); err != nil || out.Code != build.Done {
+			return out, err
+		}
+	}
 	if len(a.Dependencies) > 0 {
 		if absent := a.Absent(set.Digests()); absent != nil {
 			return build.Refuse(build.CodeRefused, "the action lists %s, which is not among its inputs", absent.URL), nil

@@ -62,6 +62,9 @@ func runs(b *gavelv1.Build) (out []assurance.Run) {
 // Wavers reports whether some machine of a build got another result when it built again.
 func Wavers(b *gavelv1.Build) bool { return len(assurance.Wavering(runs(b))) > 0 }
 
+// ResultEvicted begins the refusal of a submission that an earlier result would answer, if its outputs are gone.
+const ResultEvicted = "the earlier result of this build has left the farm's store"
+
 // MaxResubmissions is how often an action is submitted again because its result was contradicted.
 const MaxResubmissions = 3
 

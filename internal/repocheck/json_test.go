@@ -47,6 +47,7 @@ var encoded = []struct{ by, name string }{
 	{"rebuild", "cmd/gavel.rebuildReport"},
 	{"rebuild deb, rebuild gotoolchain", "cmd/gavel.publishedReport"},
 	{"status without a build (each)", "api/client.Recent"},
+	{"store status, store gc", "cmd/gavel/internal/storing.Report"},
 	{"ticket list", "cmd/gavel.lotteryReport"},
 	{"verify", "verify/dossier.Report"},
 	{"version", "cmd/gavel/cli.builtFrom"},

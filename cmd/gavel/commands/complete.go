@@ -57,6 +57,9 @@ var choices = map[string]choice{
 	"runtime":       {[]string{"crun", "runc", "runsc"}, false},
 	"on-unverified": {[]string{"fail", "warn"}, false},
 	"algorithm":     {[]string{string(keys.Ed25519), string(keys.ECDSAP256)}, false},
+	"retain-logs":   {[]string{"forever", "30d"}, false},
+	"store-lease":   {[]string{"3h"}, false},
+	"store-size":    {[]string{"25%", "unlimited"}, false},
 	"retain-proofs": {[]string{"forever", "365d"}, false},
 	"retain":        {[]string{"forever", "30d"}, false},
 }

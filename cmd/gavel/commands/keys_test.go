@@ -69,6 +69,7 @@ var speaking = map[string]string{
 	"image add": "debian src", "image list": "", "image show": "debian", "image rm": "debian", "image gc": "",
 	"image allow": "registry.example", "image disallow": "registry.example", "image allowed": "",
 	"cluster status": "", "cluster rules": "", "cluster handover": "", "cluster remove": "second",
+	"store status": "", "store gc": "",
 	"cluster invite": "", "ci add": "app", "ci list": "", "ci remove": "app", "ci logout": "",
 	"keys token": "", "keys token list": "", "keys token revoke": "laptop", "bazelrc": "", "push": "own.pub https://files.example/own",
 	"platform list": "", "platform set": "team ignore", "platform unset": "team", "platform limits": "",

@@ -222,6 +222,7 @@ func WriteConfigs(dir farmdir.Dir, s *Settings) error {
 			LogFormat: s.LogFormat, LogLevel: s.LogLevel, MetricsListen: s.metricsOf(i), MetricsRemote: s.MetricsRemote,
 			TLSCertificate: s.TLSCertificate, TLSKey: s.TLSKey,
 		}
+		s.Budget.configure(&c)
 		if s.Everywhere() {
 			s.listenEverywhere(&c, i)
 		}

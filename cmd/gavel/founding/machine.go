@@ -32,6 +32,7 @@ type Machine struct {
 	Advertise string
 
 	TLSCertificate, TLSKey, Treasurer string // as in Settings
+	Budget
 }
 
 // MachineNode names the key, the directory and the configuration of a Machine's coordinator.
@@ -61,7 +62,7 @@ func (m *Machine) Config() (*coordinator.Config, error) {
 		return nil, refusal.Malformed("--store: %v", err)
 	}
 	s := &Settings{Coordinators: 1, Listen: m.Listen, TLSCertificate: m.TLSCertificate, TLSKey: m.TLSKey}
-	if err := s.checkCertificate(); err != nil {
+	if err := cmp.Or(s.checkCertificate(), m.Budget.check()); err != nil {
 		return nil, err
 	}
 	if err := s.ChoosePorts(); err != nil {
@@ -80,6 +81,7 @@ func (m *Machine) Config() (*coordinator.Config, error) {
 		TLSCertificate: s.TLSCertificate, TLSKey: s.TLSKey,
 		Peers: []coordinator.Peer{{Name: m.Name, Address: Address(host, s.GRPCPorts[0]), RaftAddress: Address(host, s.RaftPorts[0])}},
 	}
+	m.Budget.orNew(machineShare).configure(c)
 	if s.Everywhere() || host != s.Host {
 		s.listenEverywhere(c, 0)
 		c.LogURL = "http://" + Address(host, s.LogPorts[0])

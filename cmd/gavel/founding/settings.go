@@ -50,6 +50,7 @@ type Settings struct {
 	Retain string `json:"retain,omitempty"`
 	// RetainProofs is how long the store keeps what the proofs of files need. Empty means the default.
 	RetainProofs string `json:"retain_proofs,omitempty"`
+	Budget
 	// VerifyPPM is the chance, in millionths, that actions of the Remote Execution API are built again
 	// in a private pool. 0 means always.
 	VerifyPPM uint32 `json:"verify_ppm,omitempty"`
@@ -126,7 +127,7 @@ func (s *Settings) Validate() error {
 	if err := (daemon.Log{Format: s.LogFormat, Level: s.LogLevel}).Validate(); err != nil {
 		return refusal.Because(err)
 	}
-	if err := cmp.Or(s.checkMetrics(), s.checkCertificate(), s.checkTreasurer()); err != nil {
+	if err := cmp.Or(s.Budget.check(), s.checkMetrics(), s.checkCertificate(), s.checkTreasurer()); err != nil {
 		return err
 	}
 	if !s.Private && s.VerifyPPM != 0 {
@@ -236,6 +237,7 @@ func (s *Settings) Resume(dir farmdir.Dir, want *Settings, given func(flag strin
 	if given("retain-proofs") {
 		s.RetainProofs = want.RetainProofs
 	}
+	s.Budget.resume(&want.Budget, given)
 	if given("verify") {
 		s.VerifyPPM = want.VerifyPPM
 	}

@@ -72,6 +72,13 @@ says which it is. It looks again at each start.
                     You can change it at each start
   --retain-proofs   how long after a build the farm keeps its commands and its
                     lists of inputs, which gavel verify and gavel prove need
+  --retain-logs     how long the farm keeps what builds printed
+  --store-size      how much D/store may take. The least recently used files go
+                    first, also before --retain has passed. A new farm gets a
+                    quarter of the disk, unless it has --retain forever. You
+                    can change it at each start; see gavel store status
+  --store-lease     how long a file stays in spite of --store-size after it was
+                    stored, read, or reported to a client as present
   --verify          with --private: the chance that other workers build again
                     what Bazel builds here. With 5% a farm builds nearly twice
                     as much, and most results are one worker's word. You can
@@ -141,6 +148,7 @@ says which it is. It looks again at each start.
 	f.Var(&finished, "finished-price", "the price of a result that a worker has already, in credits (default: workers do not sell such results)")
 	f.StringVar(&s.RetainProofs, "retain-proofs", "", "how long the farm keeps what the proofs of files need: forever, 365d (the default), …")
 	f.StringVar(&s.Retain, "retain", "", "how long the farm keeps files that nobody uses: forever, 30d (the default), 36h, …")
+	s.Budget.Flags(f, "25% in a new farm")
 	f.Var(cli.Tests(&s.TestsOnce), "tests", "with --private: once, so that nobody runs a test of Bazel again, or verify")
 	f.StringVar(&verify, "verify", "100%", "with --private: the chance that others build an action of Bazel again, such as 5%")
 	f.BoolVar(&s.Early, "early", false, "with --private: give Bazel each result before others have built it again")

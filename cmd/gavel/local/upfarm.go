@@ -25,6 +25,7 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/founding"
 	"gavel/coordinator"
+	"gavel/internal/budget"
 	"gavel/internal/format"
 	"gavel/internal/retry"
 	"gavel/raftfsm/build"
@@ -101,6 +102,7 @@ func openFarm(dir farmdir.Dir, want *founding.Settings, given func(flag string) 
 		err = f.settings.Resume(dir, want, given)
 	} else {
 		f.settings = want
+		want.NewBudget()
 		err = founding.CheckNew(dir)
 	}
 	if err == nil {
@@ -111,6 +113,9 @@ func openFarm(dir farmdir.Dir, want *founding.Settings, given func(flag string) 
 	}
 	if err := f.settings.CheckPorts(founding.PortPatience); err != nil {
 		return nil, err
+	}
+	for i := 1; i <= f.settings.Coordinators; i++ { // the files below need room
+		budget.Reserve(dir.Node(founding.CoordinatorName(i))).Release()
 	}
 	if err := format.Mark(string(dir)); err != nil { // each node marks its own directories
 		return nil, err

@@ -13,6 +13,7 @@ import (
 	"gavel/cmd/gavel/cluster"
 	"gavel/coordinator"
 	"gavel/daemon"
+	"gavel/internal/budget"
 )
 
 // machineCommands are the commands below gavel cluster that make this machine a coordinator.
@@ -21,7 +22,7 @@ func machineCommands() []*cobra.Command {
 }
 
 func CoordinatorCommand() *cobra.Command {
-	var config, store string
+	var config, store, size string
 	var tethered bool
 	var given daemonFlags
 	c := &cobra.Command{
@@ -51,6 +52,13 @@ The configuration is JSON:
                                    for the blobs: see below
     "mirror": false,               true if no other coordinator names "store";
                                    else its own is coordinators/NAME in it
+    "store_size": "unlimited",     how much the store's directory may take, such
+                                   as "200GB" or "50%" of its disk
+    "store_lease": "3h",           how long a file stays in spite of that after
+                                   its last use
+    "retain": "30d",               how long unused files stay at most,
+    "retain_proofs": "365d",       what proofs need,
+    "retain_logs": "forever",      and what builds printed
     "peers": [{"name": "coordinator-1", "address": "HOST:PORT",
                "raft_address": "HOST:PORT"}, …],
                                    this node and those of the genesis
@@ -100,6 +108,12 @@ can move it away. At 16 MiB the coordinator renames the file to NAME.1 by itself
 				}
 				cfg.Store = store
 			}
+			if c.Flags().Changed("store-size") {
+				if _, err := budget.ParseSize(size); err != nil {
+					return cli.Usage("--store-size: %v", err)
+				}
+				cfg.StoreSize = size
+			}
 			if c.Flags().Changed("log-file") {
 				cfg.LogFile = given.log.Path
 			}
@@ -114,6 +128,7 @@ can move it away. At 16 MiB the coordinator renames the file to NAME.1 by itself
 	}
 	c.Flags().StringVar(&config, "config", "", "the node's configuration `FILE`")
 	c.Flags().StringVar(&store, "store", "", "the `STORE` for blobs: a directory, s3://… or grpc://…")
+	c.Flags().StringVar(&size, "store-size", "", "the `SIZE` that the store's directory may take: such as 200GB, 50% of its disk, or unlimited")
 	given.add(c)
 	tetherFlag(c, &tethered)
 	return c

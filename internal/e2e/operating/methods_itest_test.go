@@ -55,6 +55,7 @@ var served = map[string]string{
 	"Node": "coordinator", "Mirror": "coordinator", "Vitals": "coordinator", "Membership": "coordinator",
 	"Membership.Welcome": nobody, // but a coordinator that is joining
 	"Membership.Backup":  "coordinator admin",
+	"Store":              "coordinator admin",
 
 	"History.Rosters": everybody, "History.Published": accounts,
 	"Jobs.Rules": "admin", "Jobs.Reserved": nobody, "Jobs.Exchange": nobody, // but a job with an OpenID token

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"gavel/cas"
 	"gavel/coordinator/retention"
 	"gavel/internal/lineage"
 	"gavel/raftfsm/build"
@@ -27,6 +28,14 @@ func (k keeping) Sweep(ctx context.Context, before time.Time, keep func(hash str
 	since := k.keptSince()
 	return k.store.Sweep(ctx, before, func(hash string) bool { return keep(hash) || k.Index.needs(hash, since) })
 }
+
+// AwaitIndexed returns when the index has all builds that have settled in this coordinator's farm state.
+func (s *Server) AwaitIndexed(ctx context.Context, patience time.Duration) error {
+	return s.indexed(ctx, patience)
+}
+
+// IsEvidence reports whether a blob may be evidence of an indexed build, for as long as Config.Retain says.
+func (s *Server) IsEvidence(d cas.Digest) bool { return s.Index.needs(d.Hash, s.keptSince()) }
 
 // keptSince returns the wall time from which on the evidence of builds is kept.
 func (s *Server) keptSince() (wallMillis int64) {

@@ -1,0 +1,120 @@
+package coordinator
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cas"
+	"gavel/cas/remote"
+	"gavel/internal/retry"
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+)
+
+// expireLogsEvery is how often the logs of builds are checked for their age.
+const expireLogsEvery = time.Hour
+
+// storeService implements gavelv1.StoreServer.
+type storeService struct {
+	gavelv1.UnimplementedStoreServer
+	node *node
+}
+
+// Status implements gavelv1.StoreServer.
+func (s storeService) Status(ctx context.Context, in *gavelv1.StoreStatusRequest) (*gavelv1.StoreReports, error) {
+	return s.everywhere(ctx, func(r *gavelv1.StoreReport) error { return s.node.reportStore(ctx, r) },
+		func(peer gavelv1.StoreClient) (*gavelv1.StoreReports, error) { return peer.Status(ctx, in) })
+}
+
+// Collect implements gavelv1.StoreServer.
+func (s storeService) Collect(ctx context.Context, in *gavelv1.StoreCollectRequest) (*gavelv1.StoreReports, error) {
+	return s.everywhere(ctx, func(r *gavelv1.StoreReport) error {
+		return errors.Join(s.node.collect(ctx, in.All, r), s.node.reportStore(ctx, r))
+	}, func(peer gavelv1.StoreClient) (*gavelv1.StoreReports, error) { return peer.Collect(ctx, in) })
+}
+
+// everywhere makes this node's report, and for the admin asks the others for theirs.
+func (s storeService) everywhere(ctx context.Context, here func(*gavelv1.StoreReport) error, there func(gavelv1.StoreClient) (*gavelv1.StoreReports, error)) (*gavelv1.StoreReports, error) {
+	n := s.node
+	caller, err := n.service.Caller(ctx)
+	if err != nil {
+		return nil, err
+	}
+	peers := n.links.Set.Others()
+	var admin bool
+	n.fsm.Read(func(st *raftfsm.State) { admin = caller == build.AccountID(st.Genesis().AdminKey) })
+	if !admin {
+		if _, err := n.service.Coordinator(ctx); err != nil {
+			return nil, status.Error(codes.PermissionDenied, "only the admin may look at the stores and free room in them: give that key with --key")
+		}
+		peers = nil
+	}
+	reports := make([]*gavelv1.StoreReport, len(peers))
+	var asking sync.WaitGroup
+	for i, p := range peers {
+		asking.Go(func() {
+			if answer, err := there(gavelv1.NewStoreClient(p.Conn)); len(answer.GetStores()) == 1 {
+				reports[i] = answer.Stores[0]
+			} else {
+				reports[i] = &gavelv1.StoreReport{Name: p.Name, Error: "it does not answer: " + status.Convert(err).Message()}
+			}
+		})
+	}
+	own := &gavelv1.StoreReport{Name: n.config.Name}
+	if err := here(own); err != nil {
+		own.Error = err.Error()
+	}
+	asking.Wait()
+	reports = append(reports, own)
+	slices.SortFunc(reports, func(a, b *gavelv1.StoreReport) int { return cmp.Compare(a.Name, b.Name) })
+	return &gavelv1.StoreReports{Stores: reports}, nil
+}
+
+// reportStore measures this node's store.
+func (n *node) reportStore(ctx context.Context, r *gavelv1.StoreReport) error {
+	s := n.stores
+	census, err := s.evictor.Census(ctx)
+	if err != nil {
+		return err
+	}
+	c := s.budget.Config()
+	if r.BudgetBytes = c.Bytes; !remote.Is(n.config.Store) {
+		r.LeaseMillis = c.Lease.Milliseconds()
+	}
+	r.UsedBytes, r.FreeBytes, r.ReserveBytes = census.Used, census.Free, n.config.reserved()
+	r.EvidenceBytes, r.RunningBytes, r.LeasedBytes, r.EvictableBytes = census.Evidence.Bytes, census.Builds.Bytes, census.Leased.Bytes, census.Evictable.Bytes
+	return s.here.kept.Each(ctx, func(d cas.Digest, _ time.Time) error {
+		r.EvidenceBytes += s.budget.Cost(d)
+		return nil
+	})
+}
+
+// collect evicts first, because only that works on a full disk and without a leader.
+func (n *node) collect(ctx context.Context, all bool, r *gavelv1.StoreReport) error {
+	s := n.stores
+	evicted, err := s.evictor.Collect(ctx, all)
+	logs, unexpired := s.logs.Expire(ctx, time.Now())
+	r.RemovedBlobs, r.RemovedBytes, r.RemovedLogs = evicted.Blobs, evicted.Bytes, int64(logs)
+	if err = errors.Join(err, unexpired); s.sweeper != nil {
+		blobs, bytes, unswept := s.sweeper.Sweep(ctx)
+		r.RemovedBlobs, r.RemovedBytes, err = r.RemovedBlobs+int64(blobs), r.RemovedBytes+bytes, errors.Join(err, unswept)
+	}
+	return err
+}
+
+// expireLogs removes the old logs of builds, until ctx ends.
+func (n *node) expireLogs(ctx context.Context) {
+	for retry.Pause(ctx, expireLogsEvery) {
+		if _, err := n.stores.logs.Expire(ctx, time.Now()); err != nil && ctx.Err() == nil {
+			n.log.Warn("old logs of builds stay for now", "why", err)
+		}
+	}
+}
