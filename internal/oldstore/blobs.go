@@ -59,8 +59,12 @@ func moveFiles(ctx context.Context, from *source, name string, to Target, large 
 	return errors.Join(link(), w.flush())
 }
 
-// linksAtOnce is how many large blobs wait for the disk together.
-const linksAtOnce = 16
+const (
+	// linksAtOnce is how many large blobs wait for the disk together.
+	linksAtOnce = 16
+	// batchBytes is about how much of small blobs is written with one sync.
+	batchBytes = 1 << 20
+)
 
 func copySwept(ctx context.Context, path string, d cas.Digest, to *disk.Store) error {
 	f, err := os.Open(path)
