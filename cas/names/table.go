@@ -59,7 +59,7 @@ type Table struct {
 // New returns the table in a store's engine. Uploads wait in dir, in files without a name.
 func New(db *kv.DB, dir string) *Table { return &Table{names: rows.New(db, kv.Names), dir: dir} }
 
-// Open opens a table with an engine of its own in dir, which may not exist yet. One process can use it, until it ends.
+// Open opens a table with an engine of its own in dir, which may not exist yet. Several processes can share it.
 func Open(dir string) *Table { return &Table{names: oldrows.Names.Alone(dir), dir: dir} }
 
 func (t *Table) find(by rows.Function, d cas.Digest) (cas.Digest, bool, error) {

@@ -4,7 +4,7 @@ package scope
 
 import "gavel/cas/disk"
 
-// OpenAccounts opens a record in dir, and creates the directory if necessary. One process can have it open, until it ends.
+// OpenAccounts opens a record in dir, and creates the directory if necessary. Several processes can share it.
 func OpenAccounts(dir string) (*Accounts, error) { return openAlone(dir, "") }
 
 // OpenJournaled is OpenAccounts.

@@ -6,6 +6,7 @@ import (
 	"io"
 	"log/slog"
 	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -129,10 +130,29 @@ func (f *files) Create(name string, category vfs.DiskWriteCategory) (vfs.File, e
 		return f.FS.Create(name, category)
 	}
 	created := &file{files: f, category: category}
-	if err := created.try(func() (err error) { created.File, err = f.FS.Create(name, category); return err }); err != nil {
-		return nil, err
+	create := func() error {
+		return created.try(func() (err error) { created.File, err = f.FS.Create(name, category); return err })
+	}
+	steps := []func() error{create}
+	if strings.HasPrefix(filepath.Base(name), "marker.") {
+		// A marker names the manifest. Pebble makes both and removes the old marker with one sync of the directory,
+		// and a power cut may keep any of the three changes.
+		steps = []func() error{f.syncDir, create, f.syncDir}
+	}
+	for _, step := range steps {
+		if err := step(); err != nil {
+			return nil, err
+		}
 	}
 	return created, nil
+}
+
+// syncDir never fails, because Pebble would end the process.
+func (f *files) syncDir() error {
+	var dir vfs.File
+	_ = f.insist(func() (err error) { dir, err = f.OpenDir(f.dir); return err })
+	defer dir.Close()
+	return dir.Sync()
 }
 
 func (f *files) OpenDir(name string) (vfs.File, error) {

@@ -29,6 +29,9 @@ var errClosed = errors.New("the store is closed")
 type Options struct {
 	// Cache says that everything can be fetched again. Then Write does not wait for the disk either.
 	Cache bool
+	// Shared lets processes take turns: each opens the engine when it needs it, and closes it a moment later. That is
+	// slow, and only for released constructors that promise a directory which processes share.
+	Shared bool
 	// Log is told what fails in the background. It may be nil.
 	Log *slog.Logger
 	// FS has the engine's files. Nil means those of the operating system.
@@ -59,6 +62,7 @@ type engine struct {
 	files      *files
 	refusal    error // why it takes no writes
 	opened     time.Time
+	away       bool // see Options.Shared
 }
 
 // Open opens the engine in dir, and creates the directory if necessary. On a full disk it opens an engine that exists
@@ -74,6 +78,10 @@ func Open(dir string, o Options) (*DB, error) {
 	db.turn <- struct{}{}
 	if err := db.own(); err != nil {
 		return nil, fmt.Errorf("opening the store %s: %w", dir, err)
+	}
+	if o.Shared {
+		db.engine.Store(away())
+		return db, nil
 	}
 	db.mu.Lock()
 	defer db.mu.Unlock()
@@ -92,7 +100,7 @@ func (db *DB) own() (err error) {
 	if err := durable.SyncDir(filepath.Dir(db.dir)); err != nil {
 		return err
 	}
-	if db.lock, err = os.OpenFile(filepath.Join(db.dir, "LOCK"), os.O_RDWR|os.O_CREATE, 0o644); err != nil {
+	if db.lock, err = os.OpenFile(filepath.Join(db.dir, "LOCK"), os.O_RDWR|os.O_CREATE, 0o644); err != nil || db.options.Shared {
 		return err
 	}
 	for range lockTries {
@@ -169,8 +177,15 @@ func (db *DB) use(do func(*engine) error) error {
 		return errClosed
 	}
 	db.mu.RLock()
-	defer db.mu.RUnlock()
 	e := db.engine.Load()
+	for ; e.away && !db.closed.Load(); e = db.engine.Load() {
+		db.mu.RUnlock()
+		if err := db.takeTurn(e); err != nil {
+			return fmt.Errorf("opening the store %s: %w", db.dir, err)
+		}
+		db.mu.RLock()
+	}
+	defer db.mu.RUnlock()
 	if db.closed.Load() {
 		return errClosed
 	}
@@ -185,12 +200,14 @@ func (db *DB) Close() error {
 	if db.closed.Swap(true) {
 		return nil
 	}
+	last := db.engine.Load()
 	err := db.failures.run(func() error {
 		db.mu.Lock()
 		defer db.mu.Unlock()
-		return db.stop(db.engine.Load())
+		return db.stop(db.engine.Swap(away()))
 	})
-	db.engine.Load().files.abandoned.Store(true)
+	last.files.abandoned.Store(true)
+	db.engine.Load().files.abandoned.Store(true) // a restart may have replaced it
 	close(db.failures.closed)
 	if isFull(err) {
 		err = nil

@@ -21,15 +21,23 @@ const (
 	retryEvery = 50 * time.Millisecond
 	// lockTries is how often Open tries to lock the directory, with that pause.
 	lockTries = 10
+	// A process has a shared engine for turnLasts. Others look every turnPoll, and give up after turnPatience.
+	turnLasts    = 100 * time.Millisecond
+	turnPoll     = 2 * time.Millisecond
+	turnPatience = time.Minute
 	// reopenEvery is how often an engine is opened again that could not be opened, and mendEvery the same for a table
 	// that could not be mended.
 	reopenEvery = time.Second
 	mendEvery   = time.Minute
 	// startBytes is the room that a start needs beside that for the content of the logs.
 	startBytes = 512 << 10
-	// Reclaim rewrites 1/reclaimSteps of the engine at a time, or at least reclaimBytes, and needs that much room.
+	// Reclaim rewrites 1/reclaimSteps of the engine at a time, but reclaimLeast to reclaimMost bytes.
 	reclaimSteps = 32
-	reclaimBytes = 4 << 20
+	reclaimLeast = 4 << 20
+	reclaimMost  = 256 << 20
+	// Level 0 is compacted when so many of its tables overlap, and writers wait at stallTables.
+	overlapTables = 12
+	stallTables   = 36
 	// Scan reads pageRows rows or pageBytes at a time, and holds nothing of the engine in between.
 	pageRows  = 512
 	pageBytes = 1 << 20

@@ -16,6 +16,21 @@ import (
 // Size is the engine's bytes on the disk.
 func (db *DB) Size() int64 { return db.sizeOf("") }
 
+// TablesSize estimates the bytes that the tables from first to last take on the disk. It leaves out the newest rows.
+func (db *DB) TablesSize(first, last Table) (size int64, err error) {
+	err = db.read(func(e *engine) error {
+		estimate, err := e.EstimateDiskUsage(first.key(nil), (last + 1).key(nil))
+		size = int64(estimate)
+		return err
+	})
+	return size, err
+}
+
+// RoomToReclaim returns about how much free room Reclaim needs.
+func (db *DB) RoomToReclaim() int64 { return partOf(db.Size()) }
+
+func partOf(size int64) int64 { return min(max(size/reclaimSteps, reclaimLeast), reclaimMost) }
+
 // sizeOf adds up the files whose names have a suffix. Those that cannot be seen count as empty.
 func (db *DB) sizeOf(suffix string) (size int64) {
 	names, _ := db.options.FS.List(db.dir)
@@ -94,7 +109,7 @@ func parts(e *engine) (ends [][]byte, err error) {
 		total += t.Size
 	}
 	for i, t := range tables {
-		if size += t.Size; i+1 < len(tables) && (size < max(total/reclaimSteps, reclaimBytes) || bytes.Equal(t.Largest.UserKey, tables[i+1].Largest.UserKey)) {
+		if size += t.Size; i+1 < len(tables) && (size < uint64(partOf(int64(total))) || bytes.Equal(t.Largest.UserKey, tables[i+1].Largest.UserKey)) {
 			continue
 		}
 		ends, size = append(ends, bytes.Clone(t.Largest.UserKey)), 0

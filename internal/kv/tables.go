@@ -19,4 +19,7 @@ const (
 	Actions Table = 19
 	Assets  Table = 20
 	JobHits Table = 21
+
+	// Invocations has what Bazel reported of its runs: internal/invocation.
+	Invocations Table = 22
 )

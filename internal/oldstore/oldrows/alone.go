@@ -23,7 +23,7 @@ var process = struct {
 }{engines: map[string]*kv.DB{}, moved: map[place]bool{}}
 
 // Alone returns the table for a released constructor, which is given the directory of one part. The first use opens an
-// engine below that directory, for the life of the process, and moves the files into it.
+// engine below that directory, at which processes take turns, and moves the files into it.
 func (p *Part) Alone(dir string) *rows.Table {
 	dir = absolute(dir)
 	return rows.Lazy(func() (*kv.DB, error) { return p.Into(dir, dir) }, p.table)
@@ -35,7 +35,7 @@ func (p *Part) Into(dir, from string) (db *kv.DB, err error) {
 	process.Lock()
 	defer process.Unlock()
 	if db = process.engines[dir]; db == nil {
-		if db, err = kv.Open(filepath.Join(dir, "engine"), kv.Options{}); err != nil {
+		if db, err = kv.Open(filepath.Join(dir, "engine"), kv.Options{Shared: true}); err != nil {
 			return nil, err
 		}
 		process.engines[dir] = db

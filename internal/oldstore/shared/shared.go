@@ -1,5 +1,5 @@
 // Package shared owns the old store of coordinators that shared one directory, from the upgrade of the first to that of
-// the last. It writes only what every release reads, and syncs nothing: each item is durable in a new store too.
+// the last. It writes only what every release reads, and syncs nothing. Each item is durable in a new store too.
 package shared
 
 import (
