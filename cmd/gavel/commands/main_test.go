@@ -248,7 +248,6 @@ func TestNewerDataFormatIsRefused(t *testing.T) {
 	must(s.ChoosePorts())
 	must(founding.CreateFarm("farm", s))
 	must(farmdir.WriteJSON("farm/up.json", s))
-	must(os.MkdirAll("farm/coordinator-2/store", 0o755)) // as --mirror of an earlier release left it
 	must(founding.WriteConfigs("farm", s))
 	must(founding.WriteFarmFile("farm", s, []farmdir.Node{{Name: "coordinator-2", Role: "coordinator"}}))
 	must(os.Mkdir("farm/coordinator-2/tlog", 0o755))

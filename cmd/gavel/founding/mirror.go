@@ -4,11 +4,13 @@ import (
 	"path/filepath"
 
 	"gavel/api/client/farmdir"
+	"gavel/internal/format"
 )
 
 // storeOf returns "store" and "mirror" of coordinator i, counted from 1. All name the farm's directory
-// for stores, unless gavel up --mirror of an earlier release has moved their stores apart.
+// for stores, unless the farm began with --mirror, or an earlier release has moved their stores apart for that flag.
 func storeOf(d farmdir.Dir, s *Settings, i int) (store string, apart bool) {
+	apart = s.Mirror && !there(format.Stores(d.Store())) && !there(filepath.Join(d.Store(), "blobs"))
 	for other := 2; other <= s.Coordinators && s.Mirror; other++ {
 		apart = apart || there(storeApart(d, other))
 	}

@@ -73,7 +73,7 @@ type Settings struct {
 	// TLSCertificate and TLSKey are the files of the operator's certificate for Bazel on other machines.
 	TLSCertificate string `json:"tls_certificate,omitempty"`
 	TLSKey         string `json:"tls_key,omitempty"`
-	// Mirror says that --mirror was given. An earlier release then moved the coordinators' stores apart.
+	// Mirror says that --mirror was given. See storeOf.
 	Mirror bool `json:"mirror,omitempty"`
 	// Listen is HOST:PORT as given by --listen. Host and the ports were chosen from it.
 	Listen    string `json:"listen"`

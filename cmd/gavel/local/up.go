@@ -153,7 +153,7 @@ says which it is. It looks again at each start.
 	f.StringVar(&verify, "verify", "100%", "with --private: the chance that others build an action of Bazel again, such as 5%")
 	f.BoolVar(&s.Early, "early", false, "with --private: give Bazel each result before others have built it again")
 	f.BoolVar(&s.Direct, "direct", false, "with --private: as --early, and have idle workers run short actions at once")
-	f.BoolVar(&s.Mirror, "mirror", false, "has no effect: each coordinator has its own copy of the store, and coordinators on other machines can join")
+	f.BoolVar(&s.Mirror, "mirror", false, "in a new farm: give each coordinator its own copy of large files too, in place of hard links")
 	f.StringVar(&s.Listen, "listen", "127.0.0.1:7300", "`HOST:PORT` of the first coordinator; 0.0.0.0 stands for all addresses of this machine")
 	f.StringVar(&s.TLSCertificate, "tls-certificate", "", "the PEM `FILE` with your certificate and its chain, for Bazel on other machines")
 	f.StringVar(&s.TLSKey, "tls-key", "", "the PEM `FILE` with the key of --tls-certificate")
