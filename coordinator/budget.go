@@ -16,6 +16,7 @@ import (
 	"gavel/coordinator/service"
 	"gavel/internal/budget"
 	"gavel/internal/format"
+	"gavel/internal/kv"
 	"gavel/internal/reapi/actioncache"
 	"gavel/internal/retry"
 	"gavel/verify/typed"
@@ -138,6 +139,7 @@ func (n *node) wanted(s *stores) func(shelf string) func(mirror.Stamp) bool {
 func (n *node) beginEvicting(s *stores, results *actioncache.Server) {
 	e := s.evictor
 	e.Store = linked{s.here.blobs, n.config.linkedBlobs()}
+	e.Rooms = s.rooms
 	if remote.Is(n.config.Store) {
 		e.Needs = func(context.Context) (budget.Needs, error) { return budget.Needs{Known: time.Now()}, nil }
 		e.Evidence = func(cas.Digest) bool { return false }
@@ -158,8 +160,22 @@ func (n *node) beginEvicting(s *stores, results *actioncache.Server) {
 	}
 	n.begin(e.Run)
 	for _, r := range n.config.reserves() {
-		n.begin(func(ctx context.Context) { r.Run(ctx, n.log) })
+		n.begin(func(ctx context.Context) { r.Run(ctx, s.here.db.RoomToReclaim, n.log) })
 	}
+}
+
+// rooms is budget.Evictor.Rooms. What the log needs is evidence, and so are the cache hits of CI jobs.
+func (s *stores) rooms(ctx context.Context) (kept, small int64, err error) {
+	sharers := int64(s.budget.Config().Sharers)
+	rows := func(first, last kv.Table) int64 {
+		size, failed := s.here.db.TablesSize(first, last)
+		err = errors.Join(err, failed)
+		return size * sharers
+	}
+	kept, err = sizedDir(format.Files(s.dir, "kept")).Size(ctx)
+	kept += rows(kv.KeptBlobs, kv.KeptBlobs+1) + rows(kv.JobHits, kv.JobHits)
+	small = rows(kv.Blobs, kv.Blobs+1)
+	return kept, small, err
 }
 
 // needs returns the function that says what must stay in a store. It proposes nothing and calls nobody. While the

@@ -95,8 +95,12 @@ func (n *node) openStores(ctx context.Context, self [32]byte) (_ *stores, err er
 	}
 	s.results = actioncache.OpenEntries(s.here.db, s.mirror, s.retain)
 	s.assets = asset.OpenRecords(s.here.db, s.mirror, s.retain)
+	proofs, err := n.config.proofsRetained()
+	if err != nil {
+		return nil, err
+	}
 	s.hits = runstore.OpenHits(runstore.HitsConfig{
-		DB: s.here.db, Mirror: s.mirror, Runs: runstore.Runs{Kept: s.served.Kept}, Self: self, Log: n.log,
+		DB: s.here.db, Mirror: s.mirror, Retain: proofs, Runs: runstore.Runs{Kept: s.served.Kept}, Self: self, Log: n.log,
 		Writers: func() [][32]byte { return runstore.Coordinators(n.fsm) },
 	})
 	s.access = service.NewBlobs(s.served, s.accounts, s.registry, s.imageBlobs, n.fsm)

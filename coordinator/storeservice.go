@@ -12,7 +12,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/cas"
 	"gavel/cas/remote"
 	"gavel/internal/retry"
 	"gavel/raftfsm"
@@ -91,10 +90,7 @@ func (n *node) reportStore(ctx context.Context, r *gavelv1.StoreReport) error {
 	}
 	r.UsedBytes, r.FreeBytes, r.ReserveBytes = census.Used, census.Free, n.config.reserved()
 	r.EvidenceBytes, r.RunningBytes, r.LeasedBytes, r.EvictableBytes = census.Evidence.Bytes, census.Builds.Bytes, census.Leased.Bytes, census.Evictable.Bytes
-	return s.here.kept.Each(ctx, func(d cas.Digest, _ time.Time) error {
-		r.EvidenceBytes += s.budget.Cost(d)
-		return nil
-	})
+	return nil
 }
 
 // collect evicts first, because only that works on a full disk and without a leader.
@@ -110,11 +106,14 @@ func (n *node) collect(ctx context.Context, all bool, r *gavelv1.StoreReport) er
 	return err
 }
 
-// expireLogs removes the old logs of builds, until ctx ends.
+// expireLogs removes the old logs of builds and the old cache hits of CI jobs, until ctx ends.
 func (n *node) expireLogs(ctx context.Context) {
 	for retry.Pause(ctx, expireLogsEvery) {
 		if _, err := n.stores.logs.Expire(ctx, time.Now()); err != nil && ctx.Err() == nil {
 			n.log.Warn("old logs of builds stay for now", "why", err)
+		}
+		if err := n.stores.hits.Sweep(ctx, time.Now()); err != nil && ctx.Err() == nil {
+			n.log.Warn("old cache hits of CI jobs stay for now", "why", err)
 		}
 	}
 }

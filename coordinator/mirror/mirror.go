@@ -115,7 +115,7 @@ type Shelf struct {
 	retain time.Duration
 	links  *links // nil unless peers have their files on this machine
 
-	confirmed confirmed
+	confirmed *confirmed
 	takes     merger[*gavelv1.MirrorItem, roster]
 	haves     merger[string, *round[[]uint64]]
 }
@@ -124,7 +124,7 @@ type Shelf struct {
 func (m *Mirror) Add(name string, local Local, retain time.Duration) *Shelf {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	s := &Shelf{mirror: m, name: name, local: local, retain: retain}
+	s := &Shelf{mirror: m, name: name, local: local, retain: retain, confirmed: new(confirmed)}
 	m.shelves = append(m.shelves, s)
 	return s
 }

@@ -16,7 +16,7 @@ import (
 
 // Config is what New needs.
 type Config struct {
-	// Dir is the store's directory. Everything below it counts.
+	// Dir is the store's directory. Everything below it counts, but evidence.
 	Dir string
 	// Bytes is the budget. With 0 there is none, and only the disk limits the store.
 	Bytes int64
@@ -35,6 +35,7 @@ type Budget struct {
 
 	mu       sync.Mutex    // guards what follows
 	used     int64         // as measured, with the writes and evictions since
+	evidence int64         // the part of used that does not count, as last surveyed
 	written  int64         // by all writes that have ended
 	writing  int64         // by writes under way
 	wanted   int64         // by the largest write that waits for the next pass
@@ -68,7 +69,7 @@ func (b *Budget) Config() Config { return b.config }
 func (b *Budget) Used() int64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.used + b.writing
+	return max(0, b.used-b.evidence) + b.writing
 }
 
 // Refusals returns how many writes were refused.
@@ -95,7 +96,7 @@ func (b *Budget) over(percent, more int64) int64 {
 	if b.config.Bytes == 0 {
 		return -1 << 62
 	}
-	return b.used + b.writing + more - b.config.Bytes*percent/100
+	return max(0, b.used-b.evidence) + b.writing + more - b.config.Bytes*percent/100
 }
 
 // Check returns nil if the budget has room for a client's upload, perhaps after an eviction. Otherwise the error is
@@ -115,7 +116,7 @@ func (b *Budget) advice(bytes int64) string {
 	if bytes > b.config.Bytes {
 		return fmt.Sprintf("a file of %s is larger than the whole store of %s. Ask the farm's operator for a larger --store-size", words.Size(bytes), size)
 	}
-	return fmt.Sprintf("its %s hold evidence, files of running builds, and files that were used in the last %v. Try again later, "+
+	return fmt.Sprintf("its %s hold images, logs, files of running builds, and files that were used in the last %v. Try again later, "+
 		"or ask the farm's operator for a larger --store-size or a shorter --store-lease; gavel store status shows what must stay", size, b.config.Lease)
 }
 

@@ -39,6 +39,9 @@ type Evictor struct {
 	Needs func(context.Context) (Needs, error)
 	// Evidence reports whether a blob is evidence.
 	Evidence func(cas.Digest) bool
+	// Rooms returns the room of the evidence in the directory that is not in Store, and that of Store's small blobs,
+	// which the engine compresses. Both are for all sharers together.
+	Rooms func(context.Context) (kept, small int64, err error)
 	// Tidy is called after an eviction. It removes what refers to absent blobs and was not used since before.
 	// small says that blobs have left the engine, which must give their room back.
 	Tidy func(ctx context.Context, before time.Time, small bool) error
@@ -61,9 +64,14 @@ func (e *Evictor) Run(ctx context.Context) {
 	}
 	defer b.update(func() { b.evicting = false })
 	renewEvery := b.config.Lease / renewalsPerLease
-	var measured, renewed chore
+	var surveyed, measured, renewed chore
 	for ; ctx.Err() == nil; retry.PauseOr(ctx, lookEvery, b.wake) {
 		if b.config.Bytes > 0 {
+			// It comes first, because a store with much evidence would look full.
+			e.report(ctx, "the store's evidence was not measured", surveyed.run(surveyEvery, measureFactor, func() error {
+				_, err := e.Census(ctx)
+				return err
+			}))
 			e.report(ctx, "the store was not measured", measured.run(measureEvery, measureFactor, func() error {
 				e.turn.Lock()
 				defer e.turn.Unlock()

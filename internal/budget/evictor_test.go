@@ -44,6 +44,7 @@ func newWorld(bytes, diskBytes int64, lease time.Duration) *world {
 		Budget: b, Store: w, Log: slog.New(slog.DiscardHandler),
 		Needs:    func(context.Context) (Needs, error) { return Needs{time.Now().Add(-w.behind), w.builds}, nil },
 		Evidence: func(d cas.Digest) bool { return w.evidence[d] },
+		Rooms:    func(context.Context) (int64, int64, error) { return 0, w.bytes(), nil },
 		Tidy:     func(context.Context, time.Time, bool) error { return nil },
 	}
 	return w
@@ -134,8 +135,14 @@ func (w *world) run(t *testing.T) {
 // oracle returns what stays if the oldest blob that may go is removed, one by one, until store and disk are at their marks.
 func (w *world) oracle(lease time.Duration) map[cas.Digest]time.Time {
 	stay, used, b := w.blobs(), w.bytes(), w.Budget.config.Bytes
+	var apart int64
+	for d, last := range stay {
+		if w.evidence[d] && time.Since(last) > lease+lease/8+w.behind {
+			apart += w.Budget.Cost(d)
+		}
+	}
 	for _, d := range slices.SortedFunc(maps.Keys(stay), func(a, b cas.Digest) int { return stay[a].Compare(stay[b]) }) {
-		if (b == 0 || used <= b*80/100) && w.total-w.other-used >= 3*(w.total/32) {
+		if (b == 0 || used-apart <= b*80/100) && w.total-w.other-used >= 3*(w.total/32) {
 			break
 		}
 		if !w.builds[d] && !w.evidence[d] && time.Since(stay[d]) > lease+lease/8+w.behind {
@@ -238,6 +245,31 @@ func TestAStoreInWhichAllMustStay(t *testing.T) {
 		time.Sleep(2 * time.Hour)
 		if err := w.upload(ctx, 90<<20); err != nil {
 			t.Errorf("after the lease: %v", err)
+		}
+	})
+}
+
+// Evidence once counted against the size, so an old farm would have refused every upload for ever.
+func TestEvidenceComesOnTopOfTheSize(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(100<<20, 1<<30, time.Hour)
+		w.evidence[w.add(150<<20, 5*time.Hour)] = true
+		for range 1000 {
+			w.evidence[w.add(smallBytes, 5*time.Hour)] = true
+		}
+		// The engine has halved the small blobs, and has 200 MiB of other evidence.
+		half := 1000 * w.Budget.Cost(cas.Digest{Size: smallBytes}) / 2
+		w.Rooms = func(context.Context) (int64, int64, error) { return 200 << 20, half, nil }
+		w.Budget.measure = func(context.Context) (int64, error) { return w.bytes() - half + 200<<20, nil }
+		w.run(t)
+		if err := w.upload(t.Context(), 99<<20); err != nil {
+			t.Error(err)
+		}
+		if err := w.upload(t.Context(), 2<<20); status.Code(err) != codes.ResourceExhausted {
+			t.Errorf("an upload beyond the size says %v", err)
+		}
+		if c, err := w.Census(t.Context()); err != nil || c.Used != c.Evidence.Bytes+c.Leased.Bytes {
+			t.Errorf("the census is %+v (%v)", c, err)
 		}
 	})
 }

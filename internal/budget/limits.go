@@ -27,7 +27,8 @@ const (
 	// smallBytes is the largest blob that lies in the store's engine.
 	smallBytes = 64 << 10
 
-	// A reserve takes one part in diskParts of its disk, up to reserveBytes. Blobs leave as much free again.
+	// A reserve takes one part in diskParts of its disk, up to reserveBytes or what a large engine needs. Blobs leave
+	// one part free, up to reserveBytes.
 	// Eviction begins with less than two margins free and ends at three. A margin is such a part too, up to
 	// marginBytes.
 	diskParts    = 32
@@ -47,7 +48,9 @@ const (
 	restFactor = 10
 	restMost   = 2 * time.Second
 	// A store is measured every measureEvery, or in a hundredth of the time if that is less often.
+	// Its evidence is measured every surveyEvery, and for each eviction.
 	measureEvery  = 5 * time.Second
+	surveyEvery   = time.Hour
 	measureFactor = 100
 
 	// evictBatch is how many blobs leave in one call of the store.

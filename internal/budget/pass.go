@@ -20,7 +20,7 @@ func (a *Amount) add(bytes int64) { a.Blobs, a.Bytes = a.Blobs+1, a.Bytes+bytes 
 // Census says why the blobs of a store stay. Each counts for the first reason that holds.
 type Census struct {
 	Evidence, Builds, Leased, Evictable Amount
-	// Used is what counts against the budget, and Free what the disk has left.
+	// Used is what the directory takes, with its evidence, and Free what the disk has left.
 	Used, Free int64
 }
 
@@ -41,11 +41,15 @@ func (e *Evictor) survey(ctx context.Context, exact bool) (*survey, error) {
 	}
 	lease := e.Budget.config.Lease
 	s := &survey{Evictor: e, needs: needs, before: needs.Known.Add(-lease).Add(-UseEvery(lease)), byAge: map[int64]int64{}}
+	var all, apart split // evidence counts against the budget until its lease ends
 	err = e.Store.Each(ctx, func(d cas.Digest, used time.Time) error {
 		cost, leased := e.Budget.Cost(d), !used.Before(s.before)
+		all.add(d, cost)
 		switch {
 		case (exact || !leased) && e.Evidence(d):
-			s.Census.Evidence.add(cost)
+			if s.Census.Evidence.add(cost); !leased {
+				apart.add(d, cost)
+			}
 		case needs.Builds[d]:
 			s.Builds.add(cost)
 		case leased:
@@ -59,7 +63,28 @@ func (e *Evictor) survey(ctx context.Context, exact bool) (*survey, error) {
 	if err != nil {
 		return nil, err
 	}
+	kept, small, err := e.Rooms(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if small < all.small {
+		packed := int64(float64(apart.small) * float64(small) / float64(all.small))
+		s.Census.Evidence.Bytes, apart.small = s.Census.Evidence.Bytes-apart.small+packed, packed
+	}
+	s.Census.Evidence.Bytes += kept
+	e.Budget.update(func() { e.Budget.evidence = kept + apart.small + apart.large })
 	return s, e.Budget.remeasure(ctx)
+}
+
+// split is the cost of some blobs: of those in the engine, and of the files.
+type split struct{ small, large int64 }
+
+func (s *split) add(d cas.Digest, cost int64) {
+	if d.Size <= smallBytes {
+		s.small += cost
+	} else {
+		s.large += cost
+	}
 }
 
 // age returns for how many milliseconds a lease has been over, rounded down to ageBits.
@@ -77,7 +102,11 @@ func (e *Evictor) Census(ctx context.Context) (Census, error) {
 	if err != nil {
 		return Census{}, err
 	}
-	s.Used, s.Free = e.Budget.Used(), e.Budget.disk().free
+	b := e.Budget
+	s.Free = b.disk().free
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	s.Used = b.used + b.writing
 	return s.Census, nil
 }
 

@@ -44,11 +44,11 @@ func (r Reserve) Release() bool {
 	return held > 0 && os.Truncate(r.path(), held/2&^(4<<10-1)) == nil
 }
 
-// fill makes the reserve whole if the disk has room for that.
-func (r Reserve) fill() {
+// fill makes the reserve whole if the disk has room for that. Its first half must let the engine delete.
+func (r Reserve) fill(toDelete int64) {
 	d, err := diskOf(string(r))
-	held := r.Bytes()
-	if err != nil || held >= d.reserve() || d.free < d.reserve()-held+max(d.reserve(), 2*fullBytes) {
+	held, whole := r.Bytes(), min(d.total/diskParts, max(reserveBytes, 4*toDelete&^(1<<20-1)))
+	if err != nil || held >= whole || d.free < whole-held+max(d.reserve(), 2*fullBytes) {
 		return
 	}
 	f, err := os.OpenFile(r.path(), os.O_WRONLY|os.O_CREATE, 0o600)
@@ -56,19 +56,22 @@ func (r Reserve) fill() {
 		return
 	}
 	defer f.Close()
-	if err := unix.Fallocate(int(f.Fd()), 0, held, d.reserve()-held); errors.Is(err, unix.EOPNOTSUPP) {
-		_, _ = f.WriteAt(make([]byte, d.reserve()-held), held)
+	if err := unix.Fallocate(int(f.Fd()), 0, held, whole-held); errors.Is(err, unix.EOPNOTSUPP) {
+		_, _ = f.WriteAt(make([]byte, min(whole-held, reserveBytes)), held)
 	}
 }
 
-// Run releases and fills the reserve until ctx ends.
-func (r Reserve) Run(ctx context.Context, log *slog.Logger) {
+// Run releases and fills the reserve until ctx ends. toDelete says how much room the store's engine needs to delete.
+func (r Reserve) Run(ctx context.Context, toDelete func() int64, log *slog.Logger) {
+	var asked chore
+	var room int64
 	for pause := time.Duration(0); retry.Pause(ctx, pause); {
 		if pause = lookEvery; r.Release() {
 			log.Warn("the disk is full, so a part of the reserve is given up", "dir", string(r), "bytes_left", r.Bytes())
 			pause = releaseEvery
 		} else {
-			r.fill()
+			_ = asked.run(time.Minute, measureFactor, func() error { room = toDelete(); return nil })
+			r.fill(room)
 		}
 	}
 }

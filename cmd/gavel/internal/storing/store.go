@@ -74,7 +74,8 @@ coordinator lists its store for this, which takes minutes if it is large.
 
   used       the store's directory. Coordinators of gavel up share one, and each
              shows all of it
-  evidence   what statements and proofs need. It is never evicted
+  evidence   what statements and proofs need. It is never evicted, and comes on
+             top of the size
   running    inputs and results of running builds
   leased     files that were used within the lease
   evictable  files that go when room is needed, the least recently used first
