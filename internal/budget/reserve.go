@@ -44,10 +44,10 @@ func (r Reserve) Release() bool {
 	return held > 0 && os.Truncate(r.path(), held/2&^(4<<10-1)) == nil
 }
 
-// fill makes the reserve whole if the disk has room for that. Its first half must let the engine delete.
+// fill makes the reserve whole if the disk has room for that. It must let the engine delete.
 func (r Reserve) fill(toDelete int64) {
 	d, err := diskOf(string(r))
-	held, whole := r.Bytes(), min(d.total/diskParts, max(reserveBytes, 4*toDelete&^(1<<20-1)))
+	held, whole := r.Bytes(), min(d.total/diskParts, max(reserveBytes, toDelete&^(1<<20-1)))
 	if err != nil || held >= whole || d.free < whole-held+max(d.reserve(), 2*fullBytes) {
 		return
 	}

@@ -35,9 +35,10 @@ const (
 	reclaimSteps = 32
 	reclaimLeast = 4 << 20
 	reclaimMost  = 256 << 20
-	// Level 0 is compacted when so many of its tables overlap, and writers wait at stallTables.
-	overlapTables = 12
-	stallTables   = 36
+	// Keys are hashes, so a compaction of level 0 rewrites all of it and of the next level. That level has baseBytes,
+	// and both together seldom have more than topBytes.
+	baseBytes = 32 << 20
+	topBytes  = 128 << 20
 	// Scan reads pageRows rows or pageBytes at a time, and holds nothing of the engine in between.
 	pageRows  = 512
 	pageBytes = 1 << 20

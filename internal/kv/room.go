@@ -27,7 +27,10 @@ func (db *DB) TablesSize(first, last Table) (size int64, err error) {
 }
 
 // RoomToReclaim returns about how much free room Reclaim needs.
-func (db *DB) RoomToReclaim() int64 { return partOf(db.Size()) }
+func (db *DB) RoomToReclaim() int64 {
+	size := db.Size()
+	return min(size, topBytes) + partOf(size)
+}
 
 func partOf(size int64) int64 { return min(max(size/reclaimSteps, reclaimLeast), reclaimMost) }
 

@@ -19,9 +19,7 @@ func (db *DB) settings(e *engine, readOnly bool) *pebble.Options {
 		MemTableSize: memtableBytes, MemTableStopWritesThreshold: maxMemtables,
 		CacheSize: min(max(db.Size()/cacheShare, minCacheBytes), maxCacheBytes),
 		// Small tables and a small first level keep the room small that one compaction needs.
-		TargetFileSizes: [7]int64{1 << 20, 2 << 20, 4 << 20, 4 << 20, 8 << 20, 16 << 20, 16 << 20}, LBaseMaxBytes: 32 << 20,
-		// Keys are hashes, so each compaction of level 0 rewrites all of the next level.
-		L0CompactionThreshold: overlapTables, L0StopWritesThreshold: stallTables,
+		TargetFileSizes: [7]int64{1 << 20, 2 << 20, 4 << 20, 4 << 20, 8 << 20, 16 << 20, 16 << 20}, LBaseMaxBytes: baseBytes,
 		MaxManifestFileSize: 4 << 20,
 		Cleaner:             deleter{},
 		// A table that mend has written is shorter than the manifest says.

@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -57,8 +58,10 @@ func TestInvocationsPassThroughASmallStore(t *testing.T) {
 			t.Fatal(err)
 		}
 		w.bazel("clean")
-		// Bazel would hide a lost blob by building again.
-		w.bazel("build", "--remote_executor=grpc://"+f.File().Endpoints[0], "--remote_download_"+download, "--experimental_remote_cache_eviction_retries=0", "//big:all")
+		said := w.bazel("build", "--remote_executor=grpc://"+f.File().Endpoints[0], "--remote_download_outputs="+download, "//big:all")
+		if strings.Contains(said, "retrying the build") { // so a new Bazel hides a lost blob
+			t.Fatalf("invocation %d has lost a blob: %s", n, said)
+		}
 		if download == "all" && w.file("big/size.txt") != strconv.FormatInt(5*part, 10)+"\n" {
 			t.Fatalf("invocation %d has read %s bytes", n, w.file("big/size.txt"))
 		}

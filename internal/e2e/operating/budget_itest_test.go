@@ -63,18 +63,20 @@ func TestAFullDiskFreesItself(t *testing.T) {
 	}
 	t.Cleanup(func() { _ = unix.Unmount(disk, unix.MNT_DETACH) })
 	f := &farmtest.Farm{T: t, Dir: filepath.Join(disk, "farm")}
-	f.StartWith("--listen", "127.0.0.1:0", "--private", "--coordinators", "3", "--workers", "1", "--store-size", "100%", "--store-lease", "2s")
+	f.StartWith("--listen", "127.0.0.1:0", "--private", "--coordinators", "3", "--workers", "2", "--store-size", "100%", "--store-lease", "2s")
 	f.Stop()
-	// The worker's caches would hide which room the coordinators have freed.
-	worker, elsewhere := filepath.Join(f.Dir, "worker-1"), t.TempDir()
-	if err := errors.Join(os.RemoveAll(worker), os.Mkdir(worker, 0o700), unix.Mount(elsewhere, worker, "", unix.MS_BIND, "")); err != nil {
-		t.Fatal(err)
+	// The workers' caches would hide which room the coordinators have freed.
+	for _, name := range []string{"worker-1", "worker-2"} {
+		worker := filepath.Join(f.Dir, name)
+		if err := errors.Join(os.RemoveAll(worker), os.Mkdir(worker, 0o700), unix.Mount(t.TempDir(), worker, "", unix.MS_BIND, "")); err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = unix.Unmount(worker, unix.MNT_DETACH) })
 	}
-	t.Cleanup(func() { _ = unix.Unmount(worker, unix.MNT_DETACH) })
 	f = farmtest.Existing(t, f.Dir)
 	build := func(n, megabytes int) *client.Report {
 		t.Helper()
-		return f.SubmitFiles(farmtest.Honest, large(n, megabytes), "--validators", "0").Report(client.ExitDone)
+		return f.SubmitFiles(farmtest.Honest, large(n, megabytes), "--validators", "1").Report(client.ExitDone)
 	}
 	evictable := func() {
 		t.Helper()
