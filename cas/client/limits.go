@@ -17,6 +17,9 @@ const (
 	missingPerCall = 10_000
 	// writeChunkBytes is one message of an upload stream.
 	writeChunkBytes = 256 << 10
+	// zstdBytes is the smallest blob that is downloaded in zstd. A smaller one fits into one packet, and the buffers
+	// for compression take half a megabyte.
+	zstdBytes = 1 << 10
 	// offerMaxAge is how long a server's word on compression counts: it may be upgraded.
 	offerMaxAge = 10 * time.Minute
 	// streamBytes is from where on a blob travels by stream of its own: batching a

@@ -84,7 +84,7 @@ func (s *download) more() error {
 			if err != nil {
 				return err
 			}
-			if err := s.open(conn, zstd); err != nil {
+			if err := s.open(conn, zstd && s.digest.Size >= zstdBytes); err != nil {
 				return err
 			}
 		}
