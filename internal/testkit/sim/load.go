@@ -41,6 +41,7 @@ type LoadOptions struct {
 	Accounts int           // each brings 10 workers, and 5 actions a second
 	Alone    int           // of 100 actions, how many are single builds; the others share shifts
 	For      time.Duration // rounded up to whole bursts
+	Sampled  func(Sample)  // is told of each sample when it is taken
 }
 
 // Counts are sums since the farm was founded.
@@ -136,7 +137,7 @@ func (l *load) run(o LoadOptions, r *LoadReport) error {
 	l.awaitVerdicts()
 	bytesBefore, inodesBefore := l.onDisk()
 	began := time.Now()
-	r.Samples = append(r.Samples, l.sample(began))
+	r.Samples = append(r.Samples, l.sample(began, o.Sampled))
 	for round := range rounds {
 		for i, a := range accounts {
 			for n := range burstActions {
@@ -145,7 +146,7 @@ func (l *load) run(o LoadOptions, r *LoadReport) error {
 			}
 			time.Sleep(time.Until(began.Add(round*burstEvery + burstEvery*time.Duration(i+1)/time.Duration(len(accounts)))))
 		}
-		r.Samples = append(r.Samples, l.sample(began))
+		r.Samples = append(r.Samples, l.sample(began, o.Sampled))
 	}
 	all.Wait()
 	l.awaitVerdicts()
@@ -252,7 +253,7 @@ func (l *load) counted() Counts {
 	return c
 }
 
-func (l *load) sample(began time.Time) Sample {
+func (l *load) sample(began time.Time, tell func(Sample)) Sample {
 	s, before := Sample{Counts: l.counted(), At: time.Since(began), Goroutines: runtime.NumGoroutine()}, processorTime()
 	runtime.GC()
 	runtime.GC() // the first leaves what sync.Pools have
@@ -260,6 +261,7 @@ func (l *load) sample(began time.Time) Sample {
 	runtime.ReadMemStats(&m)
 	s.HeapBytes = m.HeapAlloc
 	l.sampling += processorTime() - before
+	tell(s)
 	return s
 }
 

@@ -59,7 +59,11 @@ func TestLoad(t *testing.T) {
 func simulateLoad(t *testing.T) {
 	seed := part.Seed(t)
 	inBubble(t, func(t *testing.T, dir string) {
-		r, err := Load(LoadOptions{Seed: seed, Dir: dir, Accounts: *loadAccounts, Alone: *loadAlone, For: *loadFor})
+		r, err := Load(LoadOptions{Seed: seed, Dir: dir, Accounts: *loadAccounts, Alone: *loadAlone, For: *loadFor, Sampled: func(s Sample) {
+			if s.At%time.Minute == 0 {
+				fmt.Printf("%7v: %6d actions, heap %4d MB, %5d goroutines, %v of processor time\n", s.At, s.Actions, s.HeapBytes/1e6, s.Goroutines, s.Processor.Round(time.Second))
+			}
+		}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -91,8 +95,9 @@ func loaded(t *testing.T, accounts int) *LoadReport {
 		c.Args = append(c.Args, "-test.cpuprofile", filepath.Join(*loadProfiles, fmt.Sprintf("load-%d.pprof", accounts)))
 	}
 	c.Env = append(os.Environ(), fmt.Sprintf("GAVEL_TEST_SEED=%d", part.Seed(t)))
-	if out, err := c.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
+	c.Stdout, c.Stderr = t.Output(), t.Output()
+	if err := c.Run(); err != nil {
+		t.Fatal(err)
 	}
 	r := new(LoadReport)
 	raw, err := os.ReadFile(file)
@@ -106,11 +111,6 @@ func loaded(t *testing.T, accounts int) *LoadReport {
 	actions, builds := end.Actions-first.Actions, end.Builds-first.Builds
 	t.Logf("%d workers, %d accounts: %d actions in %d builds; the slowest answer took %v; the last snapshot has %d kB",
 		accounts*workersEach, accounts, actions, builds, r.Slowest.Round(time.Millisecond), r.SnapshotBytes/1000)
-	for i, s := range r.Samples {
-		if s.At%time.Minute == 0 || i == len(r.Samples)-1 {
-			t.Logf("%7v: %6d actions, heap %4d MB, %5d goroutines", s.At, s.Actions-first.Actions, s.HeapBytes/1e6, s.Goroutines)
-		}
-	}
 	each := func(sum int) float64 { return float64(sum) / float64(actions) }
 	t.Logf("an action: %v of processor time, %.2f commands in %.2f entries with %.0f bytes, %.0f bytes of transcripts, %.0f bytes on the network",
 		cost(r).Round(10*time.Microsecond), each(end.Commands-first.Commands), each(end.Entries-first.Entries), each(end.EntryBytes-first.EntryBytes),

@@ -199,6 +199,8 @@ func (r *remote) upload(ctx context.Context, c command) (*repb.Digest, error) {
 // ask has an action executed, and returns what is wrong with the answer.
 func (r *remote) ask(ctx context.Context, c command, d *repb.Digest) error {
 	a, err := untilAvailable(ctx, func() (*repb.ExecuteResponse, error) {
+		ctx, cancel := context.WithCancel(ctx) // gRPC keeps a stream that is not read to its end
+		defer cancel()
 		s, err := r.execute.Execute(ctx, &repb.ExecuteRequest{ActionDigest: d})
 		for err == nil {
 			var op *longrunningpb.Operation
