@@ -160,7 +160,7 @@ func (n *node) beginEvicting(s *stores, results *actioncache.Server) {
 	}
 	n.begin(e.Run)
 	for _, r := range n.config.reserves() {
-		n.begin(func(ctx context.Context) { r.Run(ctx, s.here.db.RoomToReclaim, n.log) })
+		n.begin(func(ctx context.Context) { r.Run(ctx, s.budget, s.here.db.RoomToReclaim, n.log) })
 	}
 }
 

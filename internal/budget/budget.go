@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -32,6 +33,7 @@ type Budget struct {
 	disk    func() disk
 	measure func(context.Context) (int64, error)
 	wake    chan struct{} // has a token if the evictor should look
+	owed    atomic.Int64  // free room that belongs to the reserve
 
 	mu       sync.Mutex    // guards what follows
 	used     int64         // as measured, with the writes and evictions since
@@ -131,7 +133,7 @@ func (e noRoom) Unwrap() error { return syscall.ENOSPC }
 func (b *Budget) Admit(ctx context.Context, blobs []cas.Digest) (done func(), err error) {
 	bytes := b.Cost(blobs...)
 	err = b.await(ctx, bytes, func(d disk) error {
-		if b.started && d.total > 0 && d.free-bytes < d.reserve() {
+		if b.started && d.total > 0 && d.free-b.owed.Load()-bytes < d.reserve() {
 			return noRoom(fmt.Sprintf("%v, and no more blobs may be evicted: free room on that disk", syscall.ENOSPC))
 		}
 		if b.started && b.over(mostPercent, bytes) > 0 && bytes > tinyBytes {
@@ -225,7 +227,7 @@ func (b *Budget) excess(percent, margins int64) int64 {
 	if d.total == 0 {
 		return b.over(percent, 0)
 	}
-	return max(b.over(percent, 0), margins*d.margin()-d.free)
+	return max(b.over(percent, 0), margins*d.margin()+b.owed.Load()-d.free)
 }
 
 // pressed reports whether the store or its disk is so full that eviction begins.

@@ -48,6 +48,7 @@ type Evictor struct {
 	Log  *slog.Logger
 
 	turn         sync.Mutex   // held by whoever lists or measures the store
+	tidy         bool         // nothing that was evicted waits for Tidy, which is unknown after a start; guarded by turn
 	horizon      atomic.Int64 // the newest last use of an evicted blob, in Unix milliseconds
 	blobs, bytes atomic.Int64 // evicted
 }

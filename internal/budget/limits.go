@@ -27,13 +27,16 @@ const (
 	// smallBytes is the largest blob that lies in the store's engine.
 	smallBytes = 64 << 10
 
-	// A reserve takes one part in diskParts of its disk, up to reserveBytes or what a large engine needs. Blobs leave
-	// one part free, up to reserveBytes.
+	// A reserve takes one part in diskParts of its disk, up to reserveBytes. Blobs leave as much free again.
 	// Eviction begins with less than two margins free and ends at three. A margin is such a part too, up to
 	// marginBytes.
 	diskParts    = 32
 	reserveBytes = 32 << 20
 	marginBytes  = 1 << 30
+	// For the engine a reserve grows up to one part in engineParts of its disk.
+	engineParts = 3
+	// refillAfter is how long released room stays free. A compaction that has failed gives its room back for a moment.
+	refillAfter = 10 * time.Second
 	// fullBytes is the free room below which a disk counts as full, and a reserve is given up.
 	fullBytes = 256 << 10
 	// releaseEvery is the time between two releases, so that a program that fills the disk does not get all at once.

@@ -132,7 +132,7 @@ func (e *Evictor) pass(ctx context.Context, wanted int64, all bool) (freed Amoun
 	if all {
 		goal = math.MaxInt64
 	}
-	if goal > 0 && s.Evictable.Blobs > 0 {
+	if goal > 0 && (s.Evictable.Blobs > 0 || !e.tidy) {
 		freed, err = s.evict(ctx, goal)
 	}
 	return freed, goal >= s.Evictable.Bytes || s.Evictable.Blobs == 0, err
@@ -154,7 +154,7 @@ func (s *survey) evict(ctx context.Context, goal int64) (freed Amount, err error
 	var batch []cas.Digest
 	var newest time.Time
 	var failed error // the pass goes on, because the next batch may free the room that this one lacked
-	small := false
+	small := !s.tidy
 	flush := func() {
 		// A blob that was used since it was listed has a new lease, and stays.
 		gone, err := s.Store.Evict(ctx, batch, s.before)
@@ -190,5 +190,7 @@ func (s *survey) evict(ctx context.Context, goal int64) (freed Amount, err error
 		return nil
 	})
 	flush()
-	return freed, errors.Join(err, failed, s.Tidy(ctx, s.before, small), s.Budget.remeasure(ctx))
+	untidy := s.Tidy(ctx, s.before, small)
+	s.tidy = untidy == nil
+	return freed, errors.Join(err, failed, untidy, s.Budget.remeasure(ctx))
 }

@@ -44,11 +44,18 @@ func (r Reserve) Release() bool {
 	return held > 0 && os.Truncate(r.path(), held/2&^(4<<10-1)) == nil
 }
 
-// fill makes the reserve whole if the disk has room for that. It must let the engine delete.
-func (r Reserve) fill(toDelete int64) {
-	d, err := diskOf(string(r))
-	held, whole := r.Bytes(), min(d.total/diskParts, max(reserveBytes, toDelete&^(1<<20-1)))
-	if err != nil || held >= whole || d.free < whole-held+max(d.reserve(), 2*fullBytes) {
+// whole returns the size that the reserve should have. It must let the engine delete, which takes toDelete bytes.
+func (d disk) whole(toDelete int64) int64 {
+	return max(d.reserve(), min(toDelete, d.total/engineParts)&^(1<<20-1))
+}
+
+// fill gives the reserve a size if the disk has room for that.
+func (r Reserve) fill(d disk, whole int64) {
+	held := r.Bytes()
+	if held > whole {
+		_ = os.Truncate(r.path(), whole)
+	}
+	if held >= whole || d.free < whole-held+max(d.reserve(), 2*fullBytes) {
 		return
 	}
 	f, err := os.OpenFile(r.path(), os.O_WRONLY|os.O_CREATE, 0o600)
@@ -61,17 +68,30 @@ func (r Reserve) fill(toDelete int64) {
 	}
 }
 
-// Run releases and fills the reserve until ctx ends. toDelete says how much room the store's engine needs to delete.
-func (r Reserve) Run(ctx context.Context, toDelete func() int64, log *slog.Logger) {
+// Run releases and fills the reserve until ctx ends. If it lies on the disk of b's store, it has the room that toDelete
+// says the engine needs, and b leaves free what it lacks.
+func (r Reserve) Run(ctx context.Context, b *Budget, toDelete func() int64, log *slog.Logger) {
+	beside := len(Reserves(string(r), b.config.Dir)) == 1
 	var asked chore
 	var room int64
+	var released time.Time
 	for pause := time.Duration(0); retry.Pause(ctx, pause); {
 		if pause = lookEvery; r.Release() {
 			log.Warn("the disk is full, so a part of the reserve is given up", "dir", string(r), "bytes_left", r.Bytes())
-			pause = releaseEvery
-		} else {
-			_ = asked.run(time.Minute, measureFactor, func() error { room = toDelete(); return nil })
-			r.fill(room)
+			pause, released = releaseEvery, time.Now()
+		}
+		d, err := diskOf(string(r))
+		if err != nil {
+			continue
+		}
+		if beside {
+			_ = asked.run(lookEvery, measureFactor, func() error { room = toDelete(); return nil })
+		}
+		if time.Since(released) >= refillAfter {
+			r.fill(d, d.whole(room))
+		}
+		if beside {
+			b.owed.Store(max(0, d.whole(room)-r.Bytes()))
 		}
 	}
 }

@@ -92,7 +92,7 @@ func TestAFullDiskFreesItself(t *testing.T) {
 	fill(t, filepath.Join(disk, "other"))
 	f.Start()
 	build(4, 1)
-	farmtest.Eventually(t, func() bool { return askStore(f, "status").Stores[0].Reserve == 6<<20 }, "the reserve is whole again")
+	farmtest.Eventually(t, func() bool { return askStore(f, "status").Stores[0].Reserve >= 6<<20 }, "the reserve is whole again")
 	var again client.Report
 	if f.Ask(&again, "status", first.Build); again.Verdict != first.Verdict {
 		t.Errorf("the first build is now %+v", again)
