@@ -87,7 +87,7 @@ func (n *node) openStores(ctx context.Context, self [32]byte) (_ *stores, err er
 	if s.logs, err = service.OpenLogs(filepath.Join(s.dir, "logs")); err != nil {
 		return nil, err
 	}
-	s.logs.Retain = s.retainLogs
+	s.logs.Retain, s.logs.Flat = s.retainLogs, true
 	s.served, s.swept = service.Store{Store: s.here.blobs, Kept: s.here.kept}, s.here.blobs
 	s.imageBlobs, s.accounts, s.names = s.here.imageBlobs, s.here.accounts, names.New(s.here.db, s.dir)
 	if err := n.openMirror(s); err != nil {

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// expiryPage is how many builds' directories are listed at once.
+// expiryPage is how many names are listed at once.
 const expiryPage = 1024
 
 // Expire removes the logs that were last written more than Retain before now, and returns how many.
@@ -43,28 +43,31 @@ func (l *Logs) Expire(ctx context.Context, now time.Time) (logs int, err error) 
 	return logs, err
 }
 
-// expire removes the logs of one build that were last written before a time, and their directory with the last.
-func (l *Logs) expire(dir string, before time.Time) (logs int, err error) {
-	if info, err := os.Lstat(dir); err != nil || !info.IsDir() {
+// expire removes a log that was last written before a time, or all such logs of a directory, and that with the last.
+func (l *Logs) expire(path string, before time.Time) (logs int, err error) {
+	info, err := os.Lstat(path)
+	if err != nil || !info.IsDir() && !info.ModTime().Before(before) {
 		return 0, err
 	}
-	files, err := os.ReadDir(dir)
+	if !info.IsDir() {
+		if err := os.Remove(path); err != nil {
+			return 0, err
+		}
+		l.ends.Remove(path)
+		return 1, nil
+	}
+	files, err := os.ReadDir(path)
 	if err != nil {
 		return 0, err
 	}
 	for _, f := range files {
-		if info, err := f.Info(); err != nil || !info.ModTime().Before(before) {
-			continue
-		}
-		path := filepath.Join(dir, f.Name())
-		if err := os.Remove(path); err != nil {
+		n, err := l.expire(filepath.Join(path, f.Name()), before)
+		if logs += n; err != nil {
 			return logs, err
 		}
-		l.ends.Remove(path)
-		logs++
 	}
 	if logs > 0 && logs == len(files) {
-		_ = os.Remove(dir) // it fails if a new log has begun in it
+		_ = os.Remove(path) // it fails if a new log has begun in it
 	}
 	return logs, nil
 }

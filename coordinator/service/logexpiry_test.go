@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"gavel/coordinator/mirror"
 	"gavel/raftfsm/build"
 )
 
@@ -31,6 +32,32 @@ func TestLogsExpire(t *testing.T) {
 	for path, stays := range map[string]bool{filepath.Dir(old): false, first: false, second: true} {
 		if _, err := os.Stat(path); (err == nil) != stays {
 			t.Errorf("%s should stay: %v; %v", path, stays, err)
+		}
+	}
+}
+
+// A directory for each build took half of the inodes that a shift leaves.
+func TestAFlatStoreHasOneFileForALogAndKeepsOldOnes(t *testing.T) {
+	l, err := OpenLogs(t.TempDir())
+	check(t, err)
+	write := func(id byte, offset uint64) {
+		w, err := l.writer(build.ID{id}, build.ID{id})
+		check(t, err)
+		defer w.close()
+		check(t, w.append(offset, []byte("chunk")))
+	}
+	write(1, 0)
+	l.Flat, l.Retain = true, time.Hour
+	write(1, 1)
+	write(2, 0)
+	sizes := map[string]uint64{}
+	check(t, l.Shelf().List(t.Context(), func(s mirror.Stamp) error { sizes[s.Key] += s.Version; return nil }))
+	if len(sizes) != 2 || sizes[logKey(build.ID{1}, build.ID{1})] != 18 || sizes[logKey(build.ID{2}, build.ID{2})] != 9 || filepath.Dir(l.path(build.ID{2}, build.ID{2})) != l.dir {
+		t.Errorf("the logs are %v, and the new one is %s", sizes, l.path(build.ID{2}, build.ID{2}))
+	}
+	for hours, want := range []int{0, 2} {
+		if got, err := l.Expire(t.Context(), time.Now().Add(time.Duration(2*hours)*time.Hour)); got != want || err != nil {
+			t.Errorf("after %d hours %d logs go (%v), want %d", 2*hours, got, err, want)
 		}
 	}
 }

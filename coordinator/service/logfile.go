@@ -3,13 +3,13 @@ package service
 import (
 	"cmp"
 	"encoding/binary"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
@@ -29,6 +29,9 @@ import (
 type Logs struct {
 	// Retain is how long a log stays after its last write; 0 is for ever. Set it before Mirror.
 	Retain time.Duration
+	// Flat gives new logs the file BUILD.ASSIGNMENT, which saves a directory for each build. Releases up to
+	// c4bcb39 do not find these.
+	Flat bool
 
 	dir    string
 	ends   *logEnds
@@ -56,7 +59,19 @@ func OpenLogs(dir string) (*Logs, error) {
 }
 
 func (l *Logs) path(id, assignment build.ID) string {
-	return filepath.Join(l.dir, hex.EncodeToString(id[:]), hex.EncodeToString(assignment[:]))
+	return l.pathOf(logKey(id, assignment))
+}
+
+// pathOf returns the file that a log has, or would get.
+func (l *Logs) pathOf(key string) string {
+	nested, flat := filepath.Join(l.dir, key), filepath.Join(l.dir, strings.Replace(key, "/", ".", 1))
+	if _, err := os.Lstat(flat); err == nil {
+		return flat
+	}
+	if _, err := os.Lstat(nested); err == nil || !l.Flat {
+		return nested
+	}
+	return flat
 }
 
 // logWriter appends to the log of one assignment. Another process may append to the same

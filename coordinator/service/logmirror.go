@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"os"
 	"regexp"
+	"strings"
 	"time"
 
 	"gavel/cas"
@@ -92,7 +93,7 @@ func (l localLogs) Version(key string, _ time.Time) (uint64, error) {
 // Estimate implements mirror.Estimator, because Version reads a log.
 func (l localLogs) Estimate(key string) uint64 {
 	if logKeys.MatchString(key) {
-		if info, err := os.Lstat(l.logs.dir + "/" + key); err == nil {
+		if info, err := os.Lstat(l.logs.pathOf(key)); err == nil {
 			return uint64(info.Size())
 		}
 	}
@@ -164,7 +165,11 @@ func unlessCut(err error) error {
 
 func (l localLogs) List(ctx context.Context, visit func(mirror.Stamp) error) error {
 	return disk.Walk(ctx, l.logs.dir, func(parent string, info fs.FileInfo) error {
-		if key := parent + "/" + info.Name(); logKeys.MatchString(key) {
+		key := strings.Replace(info.Name(), ".", "/", 1)
+		if key == info.Name() {
+			key = parent + "/" + key
+		}
+		if logKeys.MatchString(key) {
 			return visit(mirror.Stamp{Key: key, Version: uint64(info.Size()), Used: info.ModTime()})
 		}
 		return nil

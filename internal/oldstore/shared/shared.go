@@ -50,6 +50,9 @@ func has(store, name string) bool {
 	if key, ok := strings.CutPrefix(name, images+"/"); ok && absent != nil {
 		_, absent = os.Lstat(filepath.Join(store, images, "revisions", key))
 	}
+	if key, ok := strings.CutPrefix(name, logs+"/"); ok && absent != nil { // see service.Logs.Flat
+		_, absent = os.Lstat(filepath.Join(store, logs, strings.Replace(key, "/", ".", 1)))
+	}
 	return absent == nil
 }
 
