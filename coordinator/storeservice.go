@@ -13,6 +13,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas/remote"
+	"gavel/coordinator/members"
 	"gavel/internal/retry"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -43,18 +44,18 @@ func (s storeService) Collect(ctx context.Context, in *gavelv1.StoreCollectReque
 // everywhere makes this node's report, and for the admin asks the others for theirs.
 func (s storeService) everywhere(ctx context.Context, here func(*gavelv1.StoreReport) error, there func(gavelv1.StoreClient) (*gavelv1.StoreReports, error)) (*gavelv1.StoreReports, error) {
 	n := s.node
-	caller, err := n.service.Caller(ctx)
-	if err != nil {
-		return nil, err
-	}
-	peers := n.links.Set.Others()
-	var admin bool
-	n.fsm.Read(func(st *raftfsm.State) { admin = caller == build.AccountID(st.Genesis().AdminKey) })
-	if !admin {
-		if _, err := n.service.Coordinator(ctx); err != nil {
+	var peers []members.Peer
+	if _, err := n.service.Coordinator(ctx); err != nil { // a coordinator's token is for this node, and Caller refuses it
+		caller, err := n.service.Caller(ctx)
+		if err != nil {
+			return nil, err
+		}
+		var admin bool
+		n.fsm.Read(func(st *raftfsm.State) { admin = caller == build.AccountID(st.Genesis().AdminKey) })
+		if !admin {
 			return nil, status.Error(codes.PermissionDenied, "only the admin may look at the stores and free room in them: give that key with --key")
 		}
-		peers = nil
+		peers = n.links.Set.Others()
 	}
 	reports := make([]*gavelv1.StoreReport, len(peers))
 	var asking sync.WaitGroup

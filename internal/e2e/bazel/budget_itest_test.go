@@ -48,6 +48,7 @@ func roomOf(dir string) (bytes int64) {
 
 // Clean invocations of Bazel write more than the store holds. None fails, and the store keeps its size.
 func TestInvocationsPassThroughASmallStore(t *testing.T) {
+	const all, minimal = "--remote_download_outputs=all", "--remote_download_minimal"
 	size := int64(*storeMB) * 1e6
 	f := farmtest.New(t, "--private", "--workers", "3", "--coordinators", "3", "--store-size", fmt.Sprint(size), "--store-lease", "2s")
 	w := newWorkspace(t, 1)
@@ -58,11 +59,11 @@ func TestInvocationsPassThroughASmallStore(t *testing.T) {
 			t.Fatal(err)
 		}
 		w.bazel("clean")
-		said := w.bazel("build", "--remote_executor=grpc://"+f.File().Endpoints[0], "--remote_download_outputs="+download, "//big:all")
+		said := w.bazel("build", "--remote_executor=grpc://"+f.File().Endpoints[0], download, "//big:all")
 		if strings.Contains(said, "retrying the build") { // so a new Bazel hides a lost blob
 			t.Fatalf("invocation %d has lost a blob: %s", n, said)
 		}
-		if download == "all" && w.file("big/size.txt") != strconv.FormatInt(5*part, 10)+"\n" {
+		if download == all && w.file("big/size.txt") != strconv.FormatInt(5*part, 10)+"\n" {
 			t.Fatalf("invocation %d has read %s bytes", n, w.file("big/size.txt"))
 		}
 	}
@@ -76,10 +77,10 @@ func TestInvocationsPassThroughASmallStore(t *testing.T) {
 		}
 	})
 	for n := range *invocations {
-		invoke(n, []string{"all", "minimal"}[n%2])
+		invoke(n, []string{all, minimal}[n%2])
 	}
-	invoke(0, "minimal") // its outputs are evicted, so its entries in the cache must not answer
-	invoke(0, "all")
+	invoke(0, minimal) // its outputs are evicted, so its entries in the cache must not answer
+	invoke(0, all)
 	cancel()
 	watching.Wait()
 	t.Logf("the store took at most %d%% of its size", 100*most/size)
