@@ -69,7 +69,7 @@ func newHistory(tb testing.TB, played, logged int) *history {
 	tb.Cleanup(func() { h.must(errors.Join(log.Close(), archive.Close())) })
 	store, err := disk.Open(filepath.Join(dir, "blobs"), disk.Options{Cache: true})
 	h.must(err)
-	accounts := scope.NewAccounts(kvtest.Open(t))
+	accounts := scope.NewAccounts(kvtest.Open(tb))
 	logs, err := service.OpenLogs(filepath.Join(dir, "logs"))
 	h.must(err)
 	farm := service.New(service.Config{
