@@ -30,7 +30,12 @@ type apart struct {
 
 // newApart starts such a farm. env and flags are for the coordinators.
 func newApart(t *testing.T, env []string, flags ...string) apart {
-	f := apart{farmtest.New(t, "--coordinators", "3"), map[string]*exec.Cmd{}}
+	return takeApart(farmtest.New(t, "--coordinators", "3"), env, flags...)
+}
+
+// takeApart is newApart for a farm that runs.
+func takeApart(farm *farmtest.Farm, env []string, flags ...string) apart {
+	f, t := apart{farm, map[string]*exec.Cmd{}}, farm.T
 	nodes := f.File().Nodes
 	f.Stop()
 	for _, n := range nodes {
