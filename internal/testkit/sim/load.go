@@ -73,7 +73,7 @@ type LoadReport struct {
 	End           Counts        // when all builds have settled
 	Slowest       time.Duration // from an action to its answer
 	SnapshotBytes int           // at the end
-	// DiskBytes and Inodes are what the load has added to the store and to one coordinator's directory, Raft's files aside.
+	// DiskBytes and Inodes are what the load has added to one coordinator's directory and store, Raft's files aside.
 	DiskBytes, Inodes int
 }
 
@@ -158,11 +158,11 @@ func (l *load) run(o LoadOptions, r *LoadReport) error {
 	return l.audit()
 }
 
-// onDisk counts the blocks and inodes of the store and of one coordinator, once the log has caught up.
+// onDisk counts the blocks and inodes of one coordinator and its store, once the log has caught up.
 func (l *load) onDisk() (bytes, inodes int) {
 	time.Sleep(15 * time.Second)
 	n := l.farm.nodes[0]
-	for _, dir := range []string{n.config.Store, n.dir(n.lives)} {
+	for _, dir := range []string{n.config.StoreDir(), n.dir(n.lives)} {
 		_ = filepath.WalkDir(dir, func(path string, _ fs.DirEntry, _ error) error { // a file that has just gone does not count
 			if filepath.Base(path) == "raft" {
 				return filepath.SkipDir
