@@ -44,11 +44,11 @@ var errLater = errors.New("it waits for a backup, or for an epoch that has secre
 func (p *Publisher) packHistory(ctx context.Context) {
 	tidied, published := time.Now(), p.log().Published().Size
 	for pause := packPause; retry.Pause(ctx, pause); {
-		due := time.Since(tidied) >= tidyEvery
-		err := p.packRanges(ctx, due)
-		if due {
-			p.log().Thin(published)
-			err = errors.Join(err, p.packer.change(func() error { return p.packer.bundles.Sweep(ctx) }))
+		var err error
+		if time.Since(tidied) < tidyEvery {
+			err = p.packRanges(ctx, false)
+		} else {
+			err = p.tidy(ctx, published)
 			tidied, published = time.Now(), p.log().Published().Size
 		}
 		if pause = packPause; err != nil && ctx.Err() == nil {
@@ -56,6 +56,16 @@ func (p *Publisher) packHistory(ctx context.Context) {
 			pause = tidyEvery
 		}
 	}
+}
+
+// Tidy packs all that can be packed now, and removes the partial tiles of earlier checkpoints.
+func (p *Publisher) Tidy(ctx context.Context) error { return p.tidy(ctx, p.log().Published().Size) }
+
+// tidy is Tidy, but keeps the partial tiles from a size of the log on.
+func (p *Publisher) tidy(ctx context.Context, size uint64) error {
+	err := p.packRanges(ctx, true)
+	p.log().Thin(size)
+	return errors.Join(err, p.packer.change(func() error { return p.packer.bundles.Sweep(ctx) }))
 }
 
 // packRanges packs the full ranges, and the last one too if partly is set. A range that fails does not hold up
