@@ -55,7 +55,7 @@ RELEASE = $(if $(VERSION),-X gavel/cmd/gavel/cli.release=$(VERSION:v%=%))
 PREFIX ?= /usr/local
 ZSHDIR ?= $(PREFIX)/share/zsh/site-functions
 
-.PHONY: build checker clients cross install dist installed compiling gavel-verify demo test sim sim-load sim-money lineage churn budget adversary itest machines chaos chart cgroup2 probe check cover-reapi race long bench bench-builds bench-reapi profile-reapi pictures proto fuzz clean FORCE
+.PHONY: build checker clients cross install dist installed compiling gavel-verify demo test sim sim-load sim-money lineage churn budget adversary itest machines chaos chart cgroup2 probe check cover-reapi race long bench bench-builds bench-reapi footprint profile-reapi pictures proto fuzz clean FORCE
 
 build: $(INIT) checker ## the one binary, with PID 1 of its sandboxes and the checker for browsers inside
 	$(GO) build -tags gavel_init -ldflags "$(LDFLAGS) $(RELEASE)" -o bin/gavel ./cmd/gavel
@@ -226,6 +226,13 @@ bench-builds: build ## four builds of Bazel on farms, as ratios to the same buil
 
 bench-reapi: build ## executions a second and more, beside their limits: of a private farm, or of ADDRESS=HOST:PORT
 	@sh .ci/bench-reapi "$(ADDRESS)"
+
+# What make footprint measures, and further flags for the gavel up of each: UP='--coordinators 1'.
+FOOTPRINTS ?= shifts private priced
+UP         ?=
+
+footprint: build ## bytes and inodes that 20,000 actions in shifts and 1,000 single builds leave on a coordinator, by directory
+	@UP="$(UP)" sh .ci/footprint $(FOOTPRINTS)
 
 profile-reapi: build ## where the processor time of a busy private farm goes, by cause (needs root and perf)
 	@sh .ci/profile-reapi

@@ -28,6 +28,7 @@ type options struct {
 	span     time.Duration
 	files    int
 	only     string
+	actions  int
 }
 
 func init() { flow.Install() }
@@ -42,6 +43,7 @@ func main() {
 	flag.DurationVar(&o.span, "for", 15*time.Second, "how long the server is kept busy")
 	flag.IntVar(&o.files, "files", 10_000, "files of the large input tree")
 	flag.StringVar(&o.only, "only", "", "measure only the `PART` with this name, such as \"many actions at once\"")
+	flag.IntVar(&o.actions, "actions", 0, "measure nothing, and execute so many small actions, each with an output of its own")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -64,6 +66,9 @@ func run(ctx context.Context, o options) error {
 		return err
 	}
 	defer c.conn.Close()
+	if o.actions > 0 {
+		return exactly(ctx, c, o)
+	}
 	table := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "figure\tvalue\tlimit\tvalue\tratio")
 	for _, part := range []struct {

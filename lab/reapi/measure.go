@@ -13,6 +13,7 @@ import (
 	"time"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
+	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
 	"google.golang.org/protobuf/proto"
 )
@@ -102,6 +103,30 @@ func flood(ctx context.Context, c *client, root *repb.Digest, flight int, span t
 	}
 	workers.Wait()
 	return done.Load(), time.Since(begun), failed
+}
+
+// exactly runs a number of small actions, and says in how many shifts.
+func exactly(ctx context.Context, c *client, o options) error {
+	root, err := small(ctx, c)
+	if err != nil {
+		return err
+	}
+	all, ctx := errgroup.WithContext(ctx)
+	all.SetLimit(o.flight)
+	for range o.actions {
+		all.Go(func() error {
+			action, err := c.action(ctx, root, "/bin/sh", "-c", "echo $N >out")
+			if err != nil {
+				return err
+			}
+			return c.run(ctx, action)
+		})
+	}
+	if err := all.Wait(); err != nil {
+		return err
+	}
+	fmt.Printf("%d actions, %d in flight, %d shifts\n", o.actions, o.flight, c.shifts.Load())
+	return nil
 }
 
 // crowd is how many actions are in flight so that a shift has some hundred.
