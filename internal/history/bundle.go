@@ -79,7 +79,7 @@ type index struct {
 	bytes  int64 // of all blocks
 }
 
-// block is some files in one frame of zstd, or as they are if that would be no shorter.
+// block is some files folded and in one frame of zstd, or as they are if that would be no shorter.
 type block struct {
 	stored uint32
 	sum    [32]byte // SHA-256 of the stored bytes
@@ -169,17 +169,18 @@ func (b *block) unpack(stored []byte) ([]byte, error) {
 		return stored, nil
 	}
 	// The decoder never writes more than its destination has room for.
-	d, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecodeAllCapLimit(true), zstd.WithDecoderMaxMemory(maxFileBytes))
+	d, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecodeAllCapLimit(true), zstd.WithDecoderMaxMemory(maxFileBytes+foldSlack))
 	if err != nil {
 		return nil, err
 	}
 	defer d.Close()
-	plain, err := d.DecodeAll(stored, make([]byte, 0, b.plain))
+	folded, err := d.DecodeAll(stored, make([]byte, 0, b.plain+foldSlack))
 	if err != nil {
 		return nil, damaged("the block at %d: %v", b.offset, err)
 	}
-	if int64(len(plain)) != b.plain {
-		return nil, damaged("the block at %d has %d bytes, want %d", b.offset, len(plain), b.plain)
+	plain, ok := unfold(folded, int(b.plain))
+	if !ok {
+		return nil, damaged("the block at %d does not unpack to %d bytes", b.offset, b.plain)
 	}
 	return plain, nil
 }
@@ -220,7 +221,7 @@ func (w *writer) flush() error {
 	if len(w.files) == 0 {
 		return nil
 	}
-	stored := w.encoder.EncodeAll(w.plain, nil)
+	stored := w.encoder.EncodeAll(fold(w.plain), nil)
 	if len(stored) >= len(w.plain) || int64(len(w.plain)) > maxRatio*int64(len(stored)) {
 		stored = w.plain
 	}

@@ -79,7 +79,7 @@ func FuzzNames(f *testing.F) {
 func TestBombsAreRefused(t *testing.T) {
 	e, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1))
 	check(t, err)
-	zeros, fair := e.EncodeAll(make([]byte, 4*blockBytes), nil), e.EncodeAll(bytes.Repeat(noise(blockBytes/32), 64), nil)
+	zeros, fair := e.EncodeAll(fold(make([]byte, 4*blockBytes)), nil), e.EncodeAll(fold(bytes.Repeat(noise(blockBytes/32), 64)), nil)
 	bundle := func(stored []byte, files ...file) []byte {
 		return forge(stored, wire.Encode(&index{blocks: []block{{stored: uint32(len(stored)), files: files}}}))
 	}
