@@ -14,8 +14,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"syscall"
-
-	lru "github.com/hashicorp/golang-lru/v2"
 )
 
 // DirName is the directory of the bundles in a log's directory.
@@ -41,17 +39,15 @@ type Dir struct {
 	bucket Bucket // may be nil
 
 	// Both are by checksum, so nothing in them is ever out of date.
-	indexes *lru.Cache[[32]byte, *index]
-	blocks  *lru.Cache[[32]byte, []byte]
+	indexes cache[*index]
+	blocks  cache[[]byte]
 	last    atomic.Pointer[uint64] // the range of the last read, since most readers go through the log in order
 }
 
 // Open returns the bundles in a log's directory, which need not have any. bucket has those that have
 // moved, and may be nil.
 func Open(logDir string, bucket Bucket) *Dir {
-	indexes, _ := lru.New[[32]byte, *index](cachedIndexes) // fails only without a size
-	blocks, _ := lru.New[[32]byte, []byte](cachedBlocks)
-	return &Dir{root: logDir, bucket: bucket, indexes: indexes, blocks: blocks}
+	return &Dir{root: logDir, bucket: bucket, indexes: cache[*index]{most: cachedIndexes}, blocks: cache[[]byte]{most: cachedBlocks}}
 }
 
 func (d *Dir) at(path string) string { return filepath.Join(d.root, filepath.FromSlash(path)) }
@@ -137,13 +133,13 @@ func (d *Dir) open(n uint64, cached bool) (_ *bundle, err error) {
 		return nil, damaged("it ends before leaf %d, outside of its range", b.end)
 	}
 	if cached {
-		b.index, _ = d.indexes.Get(b.sum)
+		b.index, _ = d.indexes.get(b.sum)
 	}
 	if b.index == nil {
 		if b.index, err = readIndex(b.file, size, b.trailer); err != nil {
 			return nil, err
 		}
-		d.indexes.Add(b.sum, b.index)
+		d.indexes.add(b.sum, b.index)
 	}
 	here := size - trailerBytes - b.indexBytes
 	if b.moved = here != b.bytes; b.moved && here != 0 {
@@ -219,7 +215,7 @@ func (d *Dir) readIn(ctx context.Context, n uint64, name string, download bool) 
 	if !ok {
 		return nil, false, nil
 	}
-	plain, ok := d.blocks.Get(at.block.sum)
+	plain, ok := d.blocks.get(at.block.sum)
 	if !ok || int64(len(plain)) != at.block.plain {
 		if b.moved && !download {
 			return nil, false, nil
@@ -230,7 +226,7 @@ func (d *Dir) readIn(ctx context.Context, n uint64, name string, download bool) 
 		if len(plain) > blockBytes {
 			return plain, true, nil // it is this file alone
 		}
-		d.blocks.Add(at.block.sum, plain)
+		d.blocks.add(at.block.sum, plain)
 	}
 	return bytes.Clone(plain[at.from:at.to]), true, nil
 }
