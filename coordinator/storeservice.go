@@ -104,7 +104,7 @@ func (n *node) collect(ctx context.Context, all bool, r *gavelv1.StoreReport) er
 		blobs, bytes, unswept := s.sweeper.Sweep(ctx)
 		r.RemovedBlobs, r.RemovedBytes, err = r.RemovedBlobs+int64(blobs), r.RemovedBytes+bytes, errors.Join(err, unswept)
 	}
-	return err
+	return errors.Join(err, n.evidence.Tidy(ctx))
 }
 
 // expireLogs removes the old logs of builds and the old cache hits of CI jobs, until ctx ends.

@@ -95,6 +95,7 @@ func gcCommand() *cobra.Command {
 		Short: "remove old files and logs from the stores now",
 		Long: `Has each coordinator do now what it would do by itself later: remove the files and
 logs whose time has passed, and evict until its store takes 80% of --store-size.
+It also packs the newest files of the transparency log.
 
   gavel store gc --farm farm
   gavel store gc --farm farm --all
