@@ -74,6 +74,13 @@ func (b *Budget) Used() int64 {
 	return max(0, b.used-b.evidence) + b.writing
 }
 
+// writes returns how many bytes were written since the start.
+func (b *Budget) writes() int64 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.written
+}
+
 // Refusals returns how many writes were refused.
 func (b *Budget) Refusals() uint64 {
 	b.mu.Lock()
@@ -105,6 +112,9 @@ func (b *Budget) over(percent, more int64) int64 {
 // RESOURCE_EXHAUSTED. The upload must still be admitted.
 func (b *Budget) Check(ctx context.Context, blob cas.Digest) error {
 	bytes := b.Cost(blob)
+	if b.config.Bytes == 0 || b.Used()+bytes <= b.config.Bytes { // await would ask the disk for each blob of a batch
+		return nil
+	}
 	return b.await(ctx, bytes, func(disk) error {
 		if b.over(100, bytes) <= 0 {
 			return nil
@@ -209,9 +219,7 @@ func (b *Budget) update(change func()) {
 
 // remeasure replaces the estimate by a measurement. Writes that end meanwhile may count twice until the next one.
 func (b *Budget) remeasure(ctx context.Context) error {
-	b.mu.Lock()
-	before := b.written
-	b.mu.Unlock()
+	before := b.writes()
 	bytes, err := b.measure(ctx)
 	if err == nil {
 		b.update(func() { b.used = bytes + b.written - before })

@@ -72,9 +72,8 @@ func (r Reserve) fill(d disk, whole int64) {
 // says the engine needs, and b leaves free what it lacks.
 func (r Reserve) Run(ctx context.Context, b *Budget, toDelete func() int64, log *slog.Logger) {
 	beside := len(Reserves(string(r), b.config.Dir)) == 1
-	var asked chore
-	var room int64
-	var released time.Time
+	var room, written int64
+	var asked, released time.Time
 	for pause := time.Duration(0); retry.Pause(ctx, pause); {
 		if pause = lookEvery; r.Release() {
 			log.Warn("the disk is full, so a part of the reserve is given up", "dir", string(r), "bytes_left", r.Bytes())
@@ -84,8 +83,9 @@ func (r Reserve) Run(ctx context.Context, b *Budget, toDelete func() int64, log 
 		if err != nil {
 			continue
 		}
-		if beside {
-			_ = asked.run(lookEvery, measureFactor, func() error { room = toDelete(); return nil })
+		// Asking lists the engine's files.
+		if now := b.writes(); beside && (now-written >= 1<<20 || time.Since(asked) >= measureEvery) {
+			room, written, asked = toDelete(), now, time.Now()
 		}
 		if time.Since(released) >= refillAfter {
 			r.fill(d, d.whole(room))
