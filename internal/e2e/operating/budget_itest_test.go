@@ -55,7 +55,8 @@ func fill(t *testing.T, path string) {
 	}
 }
 
-// Another file fills the coordinators' disk, first while they run and then while they are stopped. Nobody deletes it.
+// Another file fills the coordinators' disk, first while they run and then while they are stopped.
+// Each time they build again while the file is there.
 func TestAFullDiskFreesItself(t *testing.T) {
 	disk := t.TempDir()
 	if err := unix.Mount("tmpfs", disk, "tmpfs", 0, "size=192m"); err != nil {
@@ -88,10 +89,17 @@ func TestAFullDiskFreesItself(t *testing.T) {
 	fill(t, filepath.Join(disk, "other"))
 	build(3, 1)
 
+	// Each coordinator evicts for the whole disk, so nothing may be left for the second time.
+	if err := os.Remove(filepath.Join(disk, "other")); err != nil {
+		t.Fatal(err)
+	}
+	build(4, 24)
+	build(5, 24)
+	evictable()
 	f.Stop()
 	fill(t, filepath.Join(disk, "other"))
 	f.Start()
-	build(4, 1)
+	build(6, 1)
 	farmtest.Eventually(t, func() bool { return askStore(f, "status").Stores[0].Reserve >= 6<<20 }, "the reserve is whole again")
 	var again client.Report
 	if f.Ask(&again, "status", first.Build); again.Verdict != first.Verdict {
