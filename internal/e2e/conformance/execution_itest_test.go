@@ -265,6 +265,7 @@ var executionOthers = []demand{
 		q := c.upload(job{sh: "true"})
 		q.InstanceName = "a/b"
 		r := c.execute(q)
+		c.made(r)
 		ops := must(wait(r.ops[0].Name))(c)
 		c.want(proto.Equal(ops[len(ops)-1], r.ops[len(r.ops)-1]), ops)
 		c.wantCode(codes.NotFound, errorOf(wait("operations/unknown")))

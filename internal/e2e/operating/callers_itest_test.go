@@ -224,6 +224,9 @@ func (c *callers) call(identity string, m protoreflect.MethodDescriptor, q proto
 	if cmp.Or(served[nameOf(m)], served[string(m.Parent().Name())]) == "coordinator" && nameOf(m) != "Membership.Welcome" || nameOf(m) == "Membership.Backup" {
 		audience = api.AudienceNode(c.keys["called"].ID)
 	}
+	if m.Parent().Name() == "Store" && identity == "coordinator" { // the admin calls it as a user of the farm
+		audience = api.AudienceNode(c.keys["called"].ID)
+	}
 	ctx, cancel := context.WithTimeout(c.as(identity, audience), time.Minute)
 	defer cancel()
 	stream, err := c.conn.NewStream(ctx, &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, fmt.Sprintf("/%s/%s", service, m.Name()))

@@ -25,6 +25,8 @@ func (f *Farm) Proxy(flags ...string) string {
 	t.Cleanup(func() {
 		if err := errors.Join(c.Process.Signal(syscall.SIGTERM), c.Wait()); err != nil {
 			t.Errorf("gavel proxy ended with %v: %s", err, &said)
+		} else if t.Failed() {
+			t.Logf("gavel proxy said: %s", &said)
 		}
 	})
 	line, err := bufio.NewReader(out).ReadString('\n')
