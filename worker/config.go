@@ -117,6 +117,8 @@ type Config struct {
 	// CacheBytes bounds the cache of inputs. The same bound applies separately to the
 	// outputs that the worker keeps until they are asked for. 4 GiB unless set.
 	CacheBytes int64 `json:"cache_bytes,omitempty"`
+	// WarmBytes bounds the caches that the worker keeps between builds with --warm. 16 GiB unless set, 0 for none.
+	WarmBytes *int64 `json:"warm_bytes,omitempty"`
 	// GraceSeconds is how long the worker goes on with its builds after SIGTERM; 25 unless set.
 	GraceSeconds *int `json:"grace_seconds,omitempty"`
 	// LogFile gets a line for each event; DIR/worker.log unless set. "-" is standard error.
@@ -198,6 +200,9 @@ func (c Config) withDefaults() Config {
 	if c.CacheBytes == 0 {
 		c.CacheBytes = 4 << 30
 	}
+	if c.WarmBytes == nil {
+		c.WarmBytes = new(int64(16 << 30))
+	}
 	if c.ImageBytes == 0 {
 		c.ImageBytes = 32 << 30
 	}
@@ -243,6 +248,8 @@ func (c Config) validate() error {
 		return typed.At("ask_capacity", "is %d; the farm takes asks for at most %d actions of an epoch", c.AskCapacity, uint64(build.MaxCapacity))
 	case c.MemoryBytes < 0:
 		return typed.At("memory_bytes", "is %d, which is negative", c.MemoryBytes)
+	case *c.WarmBytes < 0:
+		return typed.At("warm_bytes", "is %d, which is negative", *c.WarmBytes)
 	case c.CacheBytes < 1<<20:
 		return typed.At("cache_bytes", "is %d, which is too small for a cache; want at least 1 MiB, %d", c.CacheBytes, 1<<20)
 	}

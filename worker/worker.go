@@ -14,6 +14,7 @@ import (
 	"gavel/daemon"
 	"gavel/internal/diskprobe"
 	"gavel/internal/retry"
+	"gavel/internal/warm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/sandbox"
@@ -27,6 +28,7 @@ type worker struct {
 	farm     build.ID // the cluster's id
 	cluster  Farm
 	runner   sandbox.Runner
+	caches   *warm.Store   // nil where builds are always cold
 	images   *imageFetcher // nil where the runner takes no images
 	bidder   *bidder
 	workshop *workshop
