@@ -9,11 +9,9 @@ package checkout
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"path"
 	"path/filepath"
-	"strconv"
 	"strings"
 
 	"golang.org/x/text/unicode/norm"
@@ -23,11 +21,12 @@ import (
 // Paths are relative to the directory, with slashes.
 type Checkout struct {
 	Commit string // HEAD; empty before the first commit
-	Time   int64  // the committer's, in seconds since 1970
 	// Modeless says that the file system lacks executable bits or symbolic links.
 	Modeless bool
 	// Empty lists the submodules that are not checked out.
 	Empty []string
+	// Unread says why git cannot read a repository below the directory. None of its files then counts as ignored.
+	Unread error
 
 	files        map[string]File // by key; also the directories above them
 	folds        bool            // the file system may spell a name differently from git
@@ -70,17 +69,7 @@ func Open(ctx context.Context, dir string) (*Checkout, error) {
 	if len(c.files) == 0 && top.prefix != "" {
 		return nil, nil
 	}
-	if c.Commit = top.commit; c.Commit == "" {
-		return c, nil
-	}
-	out, err := top.git(ctx, "", "rev-list", "--no-walk", "--timestamp", c.Commit)
-	if err != nil {
-		return nil, err
-	}
-	seconds, _, _ := strings.Cut(out, " ")
-	if c.Time, err = strconv.ParseInt(seconds, 10, 64); err != nil {
-		return nil, fmt.Errorf("reading the time of commit %s: %w", c.Commit, err)
-	}
+	c.Commit = top.commit
 	return c, nil
 }
 
@@ -161,10 +150,12 @@ func (c *Checkout) add(ctx context.Context, r *repository) error {
 	for _, p := range below {
 		dir := filepath.Join(r.dir, filepath.FromSlash(p))
 		if info, err := os.Lstat(dir); err == nil && info.IsDir() && hasGit(dir) {
-			if err := c.add(ctx, &repository{dir: dir, at: r.at + p + "/"}); err != nil {
-				return err
+			if err = c.add(ctx, &repository{dir: dir, at: r.at + p + "/"}); err == nil {
+				continue
 			}
-		} else if err := c.addPlain(dir, r.at+p); err != nil {
+			c.Unread = err
+		}
+		if err := c.addPlain(dir, r.at+p); err != nil {
 			return err
 		}
 	}
@@ -189,9 +180,16 @@ func (c *Checkout) addPlain(dir, at string) error {
 	return err
 }
 
-// Describe returns what git describe --tags --always says of HEAD. The length of the id is that of
+// Time returns the committer's time of a commit, in seconds since 1970.
+func (c *Checkout) Time(ctx context.Context, commit string) (string, error) {
+	out, err := c.repositories[0].git(ctx, "", "rev-list", "--no-walk", "--timestamp", commit)
+	seconds, _, _ := strings.Cut(out, " ")
+	return seconds, err
+}
+
+// Describe returns what git describe --tags --always says of a commit. The length of the id is that of
 // a small repository, because git's own choice depends on how many objects a clone has.
-func (c *Checkout) Describe(ctx context.Context) (string, error) {
-	out, err := c.repositories[0].git(ctx, "", "describe", "--tags", "--always", "--abbrev=7", c.Commit)
+func (c *Checkout) Describe(ctx context.Context, commit string) (string, error) {
+	out, err := c.repositories[0].git(ctx, "", "describe", "--tags", "--always", "--abbrev=7", commit)
 	return strings.TrimSpace(out), err
 }

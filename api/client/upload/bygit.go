@@ -2,13 +2,13 @@ package upload
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
 	"path"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 
 	"gavel/api/client/farmdir"
@@ -35,6 +35,9 @@ func (o *Inputs) openCheckout(ctx context.Context) (*checkout.Checkout, error) {
 		return nil, nil
 	}
 	c, err := checkout.Open(ctx, o.Dir)
+	if c != nil && o.Git {
+		err = c.Unread
+	}
 	switch {
 	case err != nil && (o.Git || o.Action.Source != ""):
 		return nil, refusal.Because(fmt.Errorf("%w. Nothing was submitted", err))
@@ -111,13 +114,18 @@ func (o *Inputs) setCommitVariables(ctx context.Context, c *checkout.Checkout) e
 	if c == nil || c.Commit == "" {
 		return nil
 	}
+	commit := cmp.Or(o.sourceCommit(), c.Commit) // HEAD may be another commit with the same files
 	if o.Git {
-		o.setDefault("SOURCE_DATE_EPOCH", strconv.FormatInt(c.Time, 10))
+		seconds, err := c.Time(ctx, commit)
+		if err != nil {
+			return err
+		}
+		o.setDefault("SOURCE_DATE_EPOCH", seconds)
 	}
 	if o.Action.Source == "" {
 		return nil
 	}
-	described, err := c.Describe(ctx)
+	described, err := c.Describe(ctx, commit)
 	o.setDefault(describeVariable, described)
 	return err
 }

@@ -165,3 +165,32 @@ func TestSourceOfEveryCheckout(t *testing.T) {
 		}
 	}
 }
+
+// The variables are those of the source and not of HEAD, and a copy of the commit's files may lie in a checkout.
+func TestSourceThatIsNotHead(t *testing.T) {
+	dir := t.TempDir()
+	commit := script(t, dir, `git init -q; echo 1 >in; git add .; GIT_COMMITTER_DATE='1700000000 +0000' git commit -qm one; git tag v1
+		git commit -qm two --allow-empty; git rev-parse v1`)
+	url := "git+https://example.org/a.git@" + commit
+	top, _, _ := rootOf(t, Inputs{Dir: dir, Git: true, Action: &reapi.Action{Source: url}})
+	if want := []attest.EnvVar{{Name: describeVariable, Value: "v1"}, {Name: "SOURCE_DATE_EPOCH", Value: "1700000000"}}; !slices.Equal(top.Env, want) {
+		t.Errorf("the variables are %v, want %v", top.Env, want)
+	}
+	script(t, dir, "mkdir copy; cp in copy")
+	if a, _, _ := rootOf(t, Inputs{Dir: dir + "/copy", Action: &reapi.Action{Source: url}}); a.InputRoot != top.InputRoot || a.WorkDir != "" {
+		t.Errorf("the action of the copy is %+v", a)
+	}
+}
+
+// What git ignores in a submodule that it cannot read is unknown. Only an upload by git depends on that.
+func TestUnreadableSubmodule(t *testing.T) {
+	dir := t.TempDir()
+	script(t, dir, `git init -q; git init -q lib; git -C lib commit -qm one --allow-empty; echo state >.gitignore; git add . 2>/dev/null
+		echo 1 | tee state lib/in; rm -r lib/.git; echo 'gitdir: ../gone' >lib/.git`)
+	if _, _, said := rootOf(t, Inputs{Dir: dir}); !strings.Contains(said, "they are uploaded: state. ") {
+		t.Errorf("it says %q", said)
+	}
+	if _, _, err := uploaded(t, Inputs{Dir: dir, Git: true}); err == nil || !strings.Contains(err.Error(), "git cannot read") {
+		t.Errorf("with Git: %v", err)
+	}
+}

@@ -24,12 +24,18 @@ import (
 // gitDirectory is the directory in which a checkout has git's own files.
 const gitDirectory = ".git"
 
+// sourceCommit returns the commit of the action's source, or "" if it has no valid source.
+func (o *Inputs) sourceCommit() string {
+	_, commit, _ := attest.ParseSource(o.Action.Source)
+	return commit
+}
+
 // fromTop returns the inputs of a subdirectory's whole checkout, because a commit's id covers no less.
 // It makes the subdirectory the action's working directory.
 func (o *Inputs) fromTop(ctx context.Context) *Inputs {
 	top, prefix, _ := strings.Cut(o.git(ctx, "rev-parse", "--show-toplevel", "--show-prefix"), "\n")
-	if prefix == "" {
-		return o
+	if prefix == "" || o.git(ctx, "cat-file", "-t", o.sourceCommit()+":"+prefix) != "tree" {
+		return o // a directory that the commit lacks may hold a copy of its files
 	}
 	whole := *o
 	whole.Dir, o.Action.WorkDir = filepath.FromSlash(top), path.Join(prefix, o.Action.WorkDir)
@@ -57,9 +63,6 @@ func (o *Inputs) checkout(ctx context.Context, progress func(tree.Progress)) ([]
 	c, err := o.openCheckout(ctx)
 	if err != nil {
 		return nil, nil, err
-	}
-	if f, _ := c.Lookup(o.Action.WorkDir); o.Action.WorkDir != "" && !f.Tracked {
-		return nil, nil, refusal.Because(fmt.Errorf("--source: the commit has no directory %s. Nothing was submitted", o.Action.WorkDir))
 	}
 	s := o.ofCommit(c, nil)
 	entries, scanned, err := s.scan(ctx, progress)

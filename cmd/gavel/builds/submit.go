@@ -179,7 +179,8 @@ a clean checkout, with its submodules and without any other file; with --git
 ignored files may be there. The whole commit is uploaded, and COMMAND runs in
 DIR. .git is not uploaded: GAVEL_GIT_DESCRIBE has the answer of git describe.
 .gavelignore has no effect; farms and keys are left out if the commit does not
-have them. If git writes CRLF for LF (eol=crlf), the commit's own text is built.
+have them. If git writes CRLF for LF (eol=crlf), the commit's own text is
+built.
 
 With --withhold the attestations do not show the command and its environment,
 only a salted commitment to them. The machines that build see them all the same.
