@@ -11,15 +11,16 @@ import (
 	"gavel/cas"
 	"gavel/cas/disk"
 	"gavel/cas/names"
-	"gavel/cas/pack"
-	"gavel/cas/remote"
 	"gavel/cas/scope"
 	"gavel/coordinator/consensus"
 	"gavel/coordinator/images"
 	"gavel/coordinator/mirror"
 	"gavel/coordinator/retention"
 	"gavel/coordinator/service"
+	"gavel/internal/budget"
 	"gavel/internal/cirun/runstore"
+	"gavel/internal/format"
+	"gavel/internal/kv"
 	"gavel/internal/reapi/actioncache"
 	"gavel/internal/reapi/asset"
 )
@@ -30,7 +31,7 @@ type stores struct {
 	retain time.Duration
 	here   directory
 
-	// These are those of here, unless they are mirrored or in a service.
+	// These are mirrored, or in a service.
 	served     service.Store
 	imageBlobs service.ImageStore
 	accounts   scope.Access
@@ -41,14 +42,20 @@ type stores struct {
 	registry   *images.Registry
 	logs       *service.Logs
 
+	budget     *budget.Budget
+	evictor    *budget.Evictor
+	sweeper    *retention.Sweeper // nil if blobs stay for ever
+	retainLogs time.Duration
+
 	readsAtOnce int // of a batch
 	access      *service.Blobs
-	mirror      *mirror.Mirror // nil in a shared directory
-	results     *mirror.Shelf  // of the action cache; nil in a shared directory
+	mirror      *mirror.Mirror
+	results     *actioncache.Entries // of the action cache
 }
 
 // directory is what this machine has.
 type directory struct {
+	db         *kv.DB
 	blobs      *disk.Store // without the blobs that are kept for the log
 	kept       *disk.Store // what the log needs
 	imageBlobs *disk.Store
@@ -60,23 +67,18 @@ func (d *directory) have(blob cas.Digest) bool {
 	return d.blobs.Has(blob) || d.kept.Has(blob) || d.imageBlobs.Has(blob)
 }
 
-// StoreDir returns the directory with what the node stores on its own machine.
-func (c *Config) StoreDir() string {
-	if remote.Is(c.Store) {
-		return filepath.Join(c.Dir, "store")
-	}
-	return c.Store
-}
-
-// mirrors reports whether the node shares no directory with the others.
-func (c *Config) mirrors() bool { return c.Mirror || remote.Is(c.Store) }
-
-func (n *node) openStores(self [32]byte) (_ *stores, err error) {
+func (n *node) openStores(ctx context.Context, self [32]byte) (_ *stores, err error) {
 	s := &stores{dir: n.config.StoreDir()}
 	if s.retain, err = retention.Parse(n.config.Retain); err != nil {
 		return nil, err
 	}
-	if s.here, err = n.openDirectory(s.dir, s.retain); err != nil {
+	if err := n.openBudget(s); err != nil {
+		return nil, err
+	}
+	if s.here, err = n.openDirectory(s.dir, s.recordUse(), s.budget); err != nil {
+		return nil, err
+	}
+	if err := n.moveOldStore(ctx, s); err != nil {
 		return nil, err
 	}
 	if s.registry, err = images.Open(filepath.Join(s.dir, "images")); err != nil {
@@ -85,16 +87,20 @@ func (n *node) openStores(self [32]byte) (_ *stores, err error) {
 	if s.logs, err = service.OpenLogs(filepath.Join(s.dir, "logs")); err != nil {
 		return nil, err
 	}
+	s.logs.Retain, s.logs.Flat = s.retainLogs, true
 	s.served, s.swept = service.Store{Store: s.here.blobs, Kept: s.here.kept}, s.here.blobs
-	s.imageBlobs, s.accounts, s.names = s.here.imageBlobs, s.here.accounts, names.Open(filepath.Join(s.dir, "names"))
-	if n.config.mirrors() {
-		if err := n.openMirror(s); err != nil {
-			return nil, err
-		}
+	s.imageBlobs, s.accounts, s.names = s.here.imageBlobs, s.here.accounts, names.New(s.here.db, s.dir)
+	if err := n.openMirror(s); err != nil {
+		return nil, err
 	}
-	s.assets = asset.OpenRecords(filepath.Join(s.dir, "assets"), s.mirror, s.retain)
+	s.results = actioncache.OpenEntries(s.here.db, s.mirror, s.retain)
+	s.assets = asset.OpenRecords(s.here.db, s.mirror, s.retain)
+	proofs, err := n.config.proofsRetained()
+	if err != nil {
+		return nil, err
+	}
 	s.hits = runstore.OpenHits(runstore.HitsConfig{
-		Dir: filepath.Join(s.dir, "jobs"), Mirror: s.mirror, Runs: runstore.Runs{Kept: s.served.Kept}, Self: self, Log: n.log,
+		DB: s.here.db, Mirror: s.mirror, Retain: proofs, Runs: runstore.Runs{Kept: s.served.Kept}, Self: self, Log: n.log,
 		Writers: func() [][32]byte { return runstore.Coordinators(n.fsm) },
 	})
 	s.access = service.NewBlobs(s.served, s.accounts, s.registry, s.imageBlobs, n.fsm)
@@ -102,72 +108,29 @@ func (n *node) openStores(self [32]byte) (_ *stores, err error) {
 	return s, nil
 }
 
-func (n *node) openDirectory(dir string, retain time.Duration) (d directory, err error) {
+func (n *node) openDirectory(dir string, use time.Duration, gate disk.Gate) (d directory, err error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return d, fmt.Errorf("opening blob store (is %s writable?): %w", dir, err)
 	}
 	disk.Spread(dir)
-	if err := preparePacks(dir); err != nil {
-		return d, fmt.Errorf("opening blob store (is %s writable?): %w", dir, err)
-	}
-	use := retention.UseEvery(retain)
-	packs, err := pack.OpenStore(filepath.Join(dir, packedBlobs), pack.StoreOptions{RecordUse: use, Log: n.log})
-	if err != nil {
+	if d.db, err = kv.Open(format.Engine(dir), kv.Options{Log: n.log}); err != nil {
 		return d, err
 	}
-	n.onStop(packs.Close)
-	journal, err := disk.OpenJournal(dir, n.log)
-	if err != nil {
-		return d, err
-	}
-	n.onStop(journal.Close)
-	open := func(name string, o disk.Options) (s *disk.Store) {
+	n.onStop(d.db.Close)
+	open := func(t kv.Table, name string, o disk.Options) (s *disk.Store) {
 		if err == nil {
-			if s, err = disk.Open(filepath.Join(dir, name), o); err == nil {
+			if s, err = disk.OpenIn(d.db, t, format.Files(dir, name), o); err == nil {
 				n.onStop(s.Close)
 			}
 		}
 		return s
 	}
-	var imageUse time.Duration
-	if n.config.mirrors() {
-		imageUse = tidyImagesEvery // so that a layer stays which an upload has found present
-	}
-	d.blobs = open("blobs", disk.Options{RecordUse: use, Journal: journal, Packs: packs})
-	d.kept = open("kept", disk.Options{Journal: journal})
-	d.imageBlobs = open("images/blobs", disk.Options{RecordUse: imageUse})
-	if err == nil {
-		d.accounts, err = scope.OpenListed(filepath.Join(dir, "accounts"), filepath.Join(dir, packedGrants), journal)
-	}
-	if err == nil {
-		journal.Restore() // after the stores have removed what dead processes left, which may fill the disk
-	}
+	d.blobs = open(kv.Blobs, "blobs", disk.Options{RecordUse: use, Gate: gate})
+	d.kept = open(kv.KeptBlobs, "kept", disk.Options{})
+	d.imageBlobs = open(kv.ImageLayers, "layers", disk.Options{RecordUse: tidyImagesEvery, Gate: gate}) // so that a layer stays which an upload has found present
+	d.accounts = scope.NewAccounts(d.db)
 	return d, err
 }
-
-// Directories of a store. Earlier releases do not look at them.
-const (
-	packsDir     = "packs"
-	packedBlobs  = packsDir + "/blobs"
-	packedGrants = packsDir + "/grants"
-)
-
-// preparePacks creates the directories for packs in a new store, and in one whose operator has made packsDir.
-// Any other store may be shared with an earlier release, or go back to one.
-func preparePacks(dir string) error {
-	_, asked := os.Stat(filepath.Join(dir, packsDir))
-	if _, used := os.Stat(filepath.Join(dir, "blobs")); used == nil && asked != nil {
-		return nil
-	}
-	for _, name := range []string{packedBlobs, packedGrants} {
-		if err := os.MkdirAll(filepath.Join(dir, name), 0o755); err != nil {
-			return err
-		}
-	}
-	return errors.Join(disk.SyncDir(filepath.Join(dir, packsDir)), disk.SyncDir(dir))
-}
-
-func (s *stores) actionsDir() string { return filepath.Join(s.dir, "actions") }
 
 // beginSweeping starts the sweeper, which regularly deletes unused blobs and results of actions.
 func (n *node) beginSweeping(files *stores, results *actioncache.Server, raft *consensus.Node) error {
@@ -180,20 +143,19 @@ func (n *node) beginSweeping(files *stores, results *actioncache.Server, raft *c
 			return errors.Join(results.Sweep(ctx, before), files.assets.Sweep(ctx, before), files.names.Sweep(ctx, before, files.here.have), files.sweepGrants(ctx, grantees(n.fsm), before))
 		},
 		Needed: func(ctx context.Context) (map[string]bool, error) {
-			if files.mirror != nil {
-				if err := files.mirror.LearnUses(ctx); err != nil {
-					return nil, fmt.Errorf("cannot learn what is in use at other coordinators: %w", err)
-				}
+			if err := files.mirror.LearnUses(ctx); err != nil {
+				return nil, fmt.Errorf("cannot learn what is in use at other coordinators: %w", err)
 			}
 			// The state must contain everything that any coordinator has confirmed before
 			// now.
 			if _, _, err := raft.Propose(ctx, nil); err != nil {
 				return nil, fmt.Errorf("cannot confirm with the leader which builds are running: %w", err)
 			}
-			return files.access.Needed(ctx)
+			return n.unswept(ctx)
 		},
 	})
 	if err == nil {
+		files.sweeper = sweeper
 		n.begin(sweeper.Run)
 	}
 	return err
