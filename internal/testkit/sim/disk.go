@@ -184,7 +184,8 @@ func image(from, to string, d *disk) error {
 			return os.MkdirAll(target, 0o755)
 		case path == d.options.Path:
 			return nil
-		case strings.HasSuffix(path, ".db") || strings.HasSuffix(path, ".log") || strings.Contains(inner, ".tmp") || strings.Contains(inner, "incoming"):
+		case strings.HasSuffix(path, ".db") || strings.HasSuffix(path, ".log") || strings.Contains(inner, ".tmp") || strings.Contains(inner, "incoming") ||
+			strings.HasPrefix(inner, storeDir+"/"):
 			raw, err := os.ReadFile(path)
 			if err != nil {
 				return err

@@ -174,7 +174,7 @@ func found(dir string, random *rand.Rand, coordinators, workers, house, buyers i
 	for _, n := range f.nodes {
 		n.config = coordinator.Config{
 			Name: n.name, Genesis: genesis, Key: filepath.Join(dir, n.name+".key"), SealKey: filepath.Join(dir, n.name+".seal"),
-			ClusterKey: filepath.Join(dir, "cluster.key"), Store: filepath.Join(dir, "store"), Retain: "forever", Peers: peers, LocalEarly: f.early,
+			ClusterKey: filepath.Join(dir, "cluster.key"), Mirror: true, Retain: "forever", Peers: peers, LocalEarly: f.early,
 		}
 	}
 	return f, nil
@@ -231,6 +231,7 @@ func (n *node) start() {
 	n.mu.Unlock()
 	c := n.config
 	c.Dir = n.dir(life)
+	c.Store = filepath.Join(c.Dir, storeDir)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})
 	n.stop, n.ended = cancel, ended
@@ -268,6 +269,10 @@ func (n *node) start() {
 		}
 	}()
 }
+
+// storeDir is a coordinator's store in its directory. Each life has its own, because what still runs of an
+// earlier one keeps its engine locked.
+const storeDir = "store"
 
 func (n *node) dir(life int) string {
 	return filepath.Join(n.farm.dir, fmt.Sprintf("%s-%d", n.name, life))

@@ -162,17 +162,15 @@ func (l *load) run(o LoadOptions, r *LoadReport) error {
 func (l *load) onDisk() (bytes, inodes int) {
 	time.Sleep(15 * time.Second)
 	n := l.farm.nodes[0]
-	for _, dir := range []string{n.config.StoreDir(), n.dir(n.lives)} {
-		_ = filepath.WalkDir(dir, func(path string, _ fs.DirEntry, _ error) error { // a file that has just gone does not count
-			if filepath.Base(path) == "raft" {
-				return filepath.SkipDir
-			}
-			if s := new(syscall.Stat_t); syscall.Lstat(path, s) == nil {
-				bytes, inodes = bytes+int(s.Blocks)*512, inodes+1
-			}
-			return nil
-		})
-	}
+	_ = filepath.WalkDir(n.dir(n.lives), func(path string, _ fs.DirEntry, _ error) error { // a file that has just gone does not count
+		if filepath.Base(path) == "raft" {
+			return filepath.SkipDir
+		}
+		if s := new(syscall.Stat_t); syscall.Lstat(path, s) == nil {
+			bytes, inodes = bytes+int(s.Blocks)*512, inodes+1
+		}
+		return nil
+	})
 	return bytes, inodes
 }
 
