@@ -254,8 +254,11 @@ func offer(token chan<- struct{}) {
 
 // linkedBlobs returns the directories in which other coordinators have hard links of this one's large blobs.
 func (c *Config) linkedBlobs() (dirs []string) {
+	if c.sharedDir() == "" {
+		return nil
+	}
 	for _, p := range c.Peers {
-		if c.sharedDir() != "" && p.Name != c.Name {
+		if p.Name != c.Name {
 			dirs = append(dirs, format.Files(c.storeOf(p.Name), "blobs"))
 		}
 	}
