@@ -60,7 +60,7 @@ func (a *auditor) formalEpoch(ctx context.Context, x *leaf) error {
 	switch {
 	case err != nil:
 		return err
-	case !there:
+	case !there || a.overtaken(ctx):
 		a.withheld = append(a.withheld, withheld{e.Number, x.index})
 		return nil
 	}
@@ -84,6 +84,16 @@ func (a *auditor) formalEpoch(ctx context.Context, x *leaf) error {
 
 // withheld is an epoch whose entries are not in the log's directory.
 type withheld struct{ number, at uint64 }
+
+// overtaken tells whether the farm has published the first withheld epoch since the audit looked for it. Then the
+// entries of later epochs show no gap, and they are left to the next audit too.
+func (a *auditor) overtaken(ctx context.Context) bool {
+	if len(a.withheld) == 0 {
+		return false
+	}
+	_, err := a.src.Read(ctx, evidence.EpochPath(a.withheld[0].number), evidence.MaxEpochBytes)
+	return err == nil
+}
 
 // publishedAfter reports epochs whose entries are missing although those of a later epoch are
 // published. Epochs are published in order.

@@ -1,8 +1,10 @@
 package audit
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -54,5 +56,42 @@ func TestWhatIsNotPublishedYetIsNoDeviation(t *testing.T) {
 		if says := fmt.Sprintf("nothing deviates in the published entries; those of %s are not published yet", epochs(r.Unpublished)); !strings.Contains(r.String(), says) {
 			t.Errorf("from epoch %d of %d on: %s", from, last, r)
 		}
+	}
+}
+
+// late is a log in which one file is missing the first so many times that it is read.
+type late struct {
+	tlog.Source
+	path   string
+	misses int
+}
+
+func (l *late) Read(ctx context.Context, path string, limit int64) ([]byte, error) {
+	if path == l.path && l.misses > 0 {
+		l.misses--
+		return nil, fs.ErrNotExist
+	}
+	return l.Source.Read(ctx, path, limit)
+}
+
+// A farm may publish an epoch and the later ones just after the audit has looked for it. Only an epoch that
+// stays missing is a gap.
+func TestEpochsPublishedDuringAnAuditAreNoGap(t *testing.T) {
+	w := must(audittest.New(audittest.Options{Seed: 6}))
+	if _, ok := w.Agreed(); !ok {
+		t.Fatal("nothing was agreed on")
+	}
+	check(t, w.ChangeKeys())
+	dir := t.TempDir()
+	check(t, must(w.Serve()).Write(dir))
+	audit := func(misses int) *Report {
+		return must(Run(t.Context(), &late{tlog.DirSource(dir), evidence.EpochPath(2), misses}, Options{Cluster: &w.Cluster}))
+	}
+	all := audit(0).Epochs
+	if r := audit(1); !r.Clean() || r.Epochs != 1 || r.Unpublished != all-1 {
+		t.Errorf("epoch 2 of %d comes during the audit: %s", all, r)
+	}
+	if r := audit(1000); r.Clean() || !strings.Contains(r.Stopped, "epoch 2") {
+		t.Errorf("epoch 2 of %d stays missing: %s", all, r)
 	}
 }
