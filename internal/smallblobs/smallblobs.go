@@ -150,11 +150,23 @@ func (s *Store) SizeOf(sum [sha256.Size]byte) (size int64, found bool, err error
 // Missing returns the digests that the store does not have, in their order. Of the other blobs it records a use at
 // a time, unless one is recorded that is later or nearly as late.
 func (s *Store) Missing(ds []cas.Digest, used time.Time) (missing []cas.Digest, err error) {
-	s.removing.RLock()
-	defer s.removing.RUnlock()
+	// A use of the past, as a peer reports it, must not replace one that is being recorded. So it is written
+	// while nobody else writes.
+	past := time.Since(used) >= s.recordUse
+	missing, due, err := s.look(s.removing.RLocker(), ds, used, !past)
+	if due && past {
+		missing, _, err = s.look(&s.removing, ds, used, true)
+	}
+	return missing, err
+}
+
+// look looks for blobs under a lock. due says that some have a use to record, which it does if record is set.
+func (s *Store) look(lock sync.Locker, ds []cas.Digest, used time.Time, record bool) (missing []cas.Digest, due bool, err error) {
+	lock.Lock()
+	defer lock.Unlock()
 	last, err := s.lastUses(ds)
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	var b kv.Batch
 	for i, d := range ds {
@@ -164,10 +176,10 @@ func (s *Store) Missing(ds []cas.Digest, used time.Time) (missing []cas.Digest, 
 			b.Set(s.uses, key(d), use{d.Size, used}.encode())
 		}
 	}
-	if s.db.Note(&b) != nil { // a full disk must not end reading
+	if record && s.db.Note(&b) != nil { // a full disk must not end reading
 		s.remember(ds, last, used)
 	}
-	return missing, nil
+	return missing, b.Len() > 0, nil
 }
 
 // remember keeps the uses of the blobs that exist in memory, where Remove finds them.
