@@ -3,12 +3,15 @@
 package sim
 
 import (
+	"bytes"
 	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime/pprof"
 	"slices"
 	"testing"
 	"time"
@@ -20,7 +23,7 @@ var (
 	loadAccounts = flag.Int("load-accounts", 2, "accounts, each with 10 workers and 5 actions a second; from 10 on, a tenth of them is compared")
 	loadFor      = flag.Duration("load-for", burstEvery, "simulated time")
 	loadAlone    = flag.Int("load-alone", 2, "single builds among 100 actions")
-	loadProfiles = flag.String("load-profiles", "", "a directory for a profile of the processor time of each farm")
+	loadProfiles = flag.String("load-profiles", "", "a directory for profiles of each farm: its processor time, and its heap after each minute")
 	loadReport   = flag.String("load-report", "", "simulate one farm in this process, and write its report to this file")
 )
 
@@ -62,6 +65,7 @@ func simulateLoad(t *testing.T) {
 		r, err := Load(LoadOptions{Seed: seed, Dir: dir, Accounts: *loadAccounts, Alone: *loadAlone, For: *loadFor, Sampled: func(s Sample) {
 			if s.At%time.Minute == 0 {
 				fmt.Printf("%7v: %6d actions, heap %4d MB, %5d goroutines, %v of processor time\n", s.At, s.Actions, s.HeapBytes/1e6, s.Goroutines, s.Processor.Round(time.Second))
+				profileHeap(t, s.At)
 			}
 		}})
 		if err != nil {
@@ -80,6 +84,17 @@ func simulateLoad(t *testing.T) {
 	})
 }
 
+func profileHeap(t *testing.T, at time.Duration) {
+	if *loadProfiles == "" {
+		return
+	}
+	var raw bytes.Buffer
+	name := filepath.Join(*loadProfiles, fmt.Sprintf("heap-%d-%02d.pprof", *loadAccounts, at/time.Minute))
+	if err := errors.Join(pprof.WriteHeapProfile(&raw), os.WriteFile(name, raw.Bytes(), 0o600)); err != nil {
+		t.Error(err)
+	}
+}
+
 // cost is the processor time of one action.
 func cost(r *LoadReport) time.Duration {
 	first := r.Samples[0]
@@ -92,7 +107,7 @@ func loaded(t *testing.T, accounts int) *LoadReport {
 	c := exec.CommandContext(t.Context(), os.Args[0], "-test.run", "^TestLoad$", "-test.timeout", "0", "-load-report", file,
 		"-load-accounts", fmt.Sprint(accounts), "-load-for", loadFor.String(), "-load-alone", fmt.Sprint(*loadAlone))
 	if *loadProfiles != "" {
-		c.Args = append(c.Args, "-test.cpuprofile", filepath.Join(*loadProfiles, fmt.Sprintf("load-%d.pprof", accounts)))
+		c.Args = append(c.Args, "-load-profiles", *loadProfiles, "-test.cpuprofile", filepath.Join(*loadProfiles, fmt.Sprintf("load-%d.pprof", accounts)))
 	}
 	c.Env = append(os.Environ(), fmt.Sprintf("GAVEL_TEST_SEED=%d", part.Seed(t)))
 	c.Stdout, c.Stderr = t.Output(), t.Output()
