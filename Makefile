@@ -206,7 +206,7 @@ long: ## every long test whole, every probe and whole farms under the race detec
 
 # Package, pattern and runs; a few minutes in all. What is not listed promises nothing.
 BENCHES = raftfsm:Apply:5x raftfsm:Batch:3x raftfsm:Growth:10x raftfsm/auction:Standing:50x raftfsm/draw:Domains:2000x raftfsm/beacon:.:0.3s verify/attest:Bundle:0.3s verify/audit:Audit:3x internal/lineage/check:Check:10x verify/tlog:Append:100x cas/disk:Put:0.3s cas/inputs:Warm:10x coordinator/window:Page:15x internal/lineage/index:Recall:300x \
-	sandbox/native:Start:150x sandbox/docker:Start:10x sandbox/oci:Start:20x sandbox/clock:.:10x internal/e2e:IdleFarm:20x internal/e2e:Submits:1x internal/e2e:ThousandModules:2x internal/e2e/window:Replay:2x
+	sandbox/native:Start:150x sandbox/docker:Start:10x sandbox/oci:Start:20x sandbox/clock:.:10x internal/e2e:IdleFarm:20x internal/e2e:Submits:1x internal/e2e:ThousandModules:2x internal/e2e:WarmEdit:5x internal/e2e/window:Replay:2x
 
 bench: build ## each promised figure, as a ratio to a limit measured in the same run
 	@sh .ci/need-itest bench

@@ -60,6 +60,8 @@ type Lease struct {
 	Deferred                   bool             // it waits for idle time, and needs no heartbeat
 	LimitMillis                int64            // after which the run is stopped; only in a rate pool is it below the action's timeout
 	Size                       build.Size       // as the terms declare it
+	// WarmOwner, unless zero, is for whom the worker may keep the warm directories of the terms. A recheck must not use them.
+	WarmOwner ID
 }
 
 // Upload asks for the outputs of an opened attempt.
@@ -130,7 +132,7 @@ func (s *State) assignBuild(out *Assignments, w *build.Worker, b *build.Build) {
 func (s *State) lease(b *build.Build, a *build.Attempt) Lease {
 	roster, _ := s.RosterOf(b.ID)
 	pool, _ := s.markets.pool(b.Terms.Pool)
-	return Lease{
+	l := Lease{
 		Lease: a.Lease(b.ID), Build: b.ID, ActionDigest: b.Terms.ActionDigest, ActionBytes: b.Terms.ActionBytes,
 		Platform: b.Terms.Platform, Builder: a.Round == build.RoundFirst && a.Seat == 0, LogKey: b.Terms.LogKey,
 		Started: a.State == build.AttemptStarted, Again: a.Round == build.RoundRecheck,
@@ -138,6 +140,13 @@ func (s *State) lease(b *build.Build, a *build.Attempt) Lease {
 		Roster: roster, Deferred: a.Deferred, Answered: b.Answered(a), Rows: b.Plan(a), MayLeaveOut: b.MayLeaveOut(a, pool), Salts: b.Salts(a, pool),
 		LimitMillis: pool.LimitMillis(&b.Terms), Size: b.Terms.Size,
 	}
+	if len(b.Terms.Warm) > 0 && !b.Isolated && a.Round != build.RoundPanel {
+		l.WarmOwner = b.Requester
+		if j, isJob := s.Job(b.Requester); isJob { // each run of a CI system has a new account
+			l.WarmOwner = j.Rule
+		}
+	}
+	return l
 }
 
 func (s *State) assignAuction(out *Assignments, w *build.Worker, b *build.Build) {

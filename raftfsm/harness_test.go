@@ -72,6 +72,8 @@ func (s seeded) Read(p []byte) (int, error) {
 
 // farm is a cluster of replicas in one process, with everybody's keys.
 type farm struct {
+	warm bool // workers say that their runs were warm
+
 	t          testing.TB
 	rng        *rand.Rand
 	genesis    *Genesis
@@ -424,6 +426,7 @@ func result(content string, status build.Status) build.Opening {
 // commitCommand commits worker w to a result.
 func (f *farm) commitCommand(w int, b, lease ID, o build.Opening) build.Command {
 	seeded{f.rng}.Read(o.Nonce[:])
+	o.Warm = f.warm
 	id := build.AccountID(f.workers[w])
 	return f.command(f.workers[w], build.TypeCommit, &build.Commit{
 		Build: b, Lease: lease, Lodged: f.lodged(b, &o),

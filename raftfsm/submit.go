@@ -74,6 +74,9 @@ func (s *State) checkSubmit(requester ID, t *build.Terms, grace bool) build.Outc
 	if t.Kind != "" && (!s.Rules().Has(build.RulePlatforms) || !ValidName(t.Kind)) { // the code and its place as above
 		return build.Refuse(build.CodeMalformed, `a kind in terms needs rules %d or newer, and has 1 to 64 letters, digits, ".", "_" or "-"`, build.RulePlatforms.Since())
 	}
+	if len(t.Warm) > 0 && !s.Rules().Has(build.RuleWarmBuilds) || t.Once && !s.Rules().Has(build.RuleBuildsOnce) { // likewise
+		return build.Refuse(build.CodeMalformed, "warm builds and builds without rebuilds need rules %d or newer (gavel cluster rules)", build.RuleWarmBuilds.Since())
+	}
 	if t.Size.Declared() && !s.Rules().Has(build.RuleDeclaredSize) { // likewise
 		return build.Refuse(build.CodeMalformed, "a declared size needs rules %d or newer (gavel cluster rules)", build.RuleDeclaredSize.Since())
 	}

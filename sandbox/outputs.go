@@ -57,7 +57,7 @@ func (res *Result) Collect(ctx context.Context, work *os.File, s Spec) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrUnavailable, err)
 	}
-	failed := len(res.Missing) > 0
+	failed := slices.ContainsFunc(res.Missing, s.required)
 	if s.Optional {
 		failed = res.Detail != "" // it names only outputs that were refused
 	}
@@ -124,7 +124,7 @@ func (res *Result) collect(ctx context.Context, work *os.File, s Spec) error {
 		if became[out] != made {
 			res.Missing = append(res.Missing, out)
 		}
-		if became[out] == 0 {
+		if became[out] == 0 && s.required(out) {
 			absent = append(absent, out)
 		}
 		if became[out] == untouched {
@@ -137,6 +137,9 @@ func (res *Result) collect(ctx context.Context, work *os.File, s Spec) error {
 	res.Detail = strings.Join(details, "; ")
 	return nil
 }
+
+// required reports whether an output is no report.
+func (s Spec) required(out string) bool { return !slices.Contains(s.Reports, out) }
 
 // outputBase returns the directory below WorkRoot to which Outputs are relative.
 func (s Spec) outputBase() string {

@@ -11,6 +11,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"os"
 	"time"
 )
 
@@ -65,6 +66,13 @@ type Spec struct {
 	// Optional says that the command need not make its outputs. The status is then MissingOutput only if it made
 	// one that is refused.
 	Optional bool
+	// Reports are those of Outputs that the command need not make. They never change its status.
+	Reports []string
+	// OnDisk puts WorkRoot and /tmp on one file system of Limits.DiskBytes on the machine's disk, so that files do not
+	// count as memory. A runner that cannot make one keeps them in memory, and says so in Result.Detail.
+	OnDisk bool
+	// Warm, unless nil, is shown writable below /tmp. It needs Description.Warm.
+	Warm *Warm
 	// OutputsAtRoot says that Outputs are relative to WorkRoot and not to WorkDir. "." is then all of WorkRoot.
 	// It excludes Anew.
 	OutputsAtRoot bool
@@ -101,6 +109,17 @@ type Spec struct {
 	before map[string]mark // what lay there, by path below WorkDir; see Observed
 }
 
+// Warm is a file system that outlives the command.
+type Warm struct {
+	// Mount is attached nowhere yet, and serves one Run. Its directories 0, 1, … are shown at Dirs.
+	Mount *os.File
+	// Dirs are clean paths relative to /tmp, none inside another.
+	Dirs []string
+}
+
+// InMemory is the Detail of a command that asked for OnDisk in vain.
+const InMemory = "this worker could not give the command its disk, so written files counted as memory"
+
 // Yields returns whether the command is to have the lowest priority now.
 func (s *Spec) Yields() bool { return s.Yield != nil && s.Yield.Err() == nil }
 
@@ -110,7 +129,7 @@ type Limits struct {
 	MemoryBytes int64 // resident memory of all its processes together
 	CPUMillis   int64 // thousandths of a CPU: 1500 is one and a half
 	Pids        int64 // processes and threads at once
-	DiskBytes   int64 // bytes it may write to WorkRoot and /tmp, each
+	DiskBytes   int64 // bytes it may write to WorkRoot and /tmp, each; with Spec.OnDisk, together
 	LogBytes    int64 // bytes of log kept; what is dropped in the middle is said there
 	// QuotaMillis bounds the processor time as CPUMillis does, but not how many CPUs the command sees.
 	QuotaMillis int64
@@ -150,6 +169,14 @@ type Result struct {
 	LogTruncated         bool
 }
 
+// Note adds a sentence to Detail.
+func (res *Result) Note(text string) {
+	if res.Detail != "" {
+		res.Detail += "; "
+	}
+	res.Detail += text
+}
+
 // LeftOut counts the files of a declared directory that existed before and that the command
 // did not touch.
 type LeftOut struct {
@@ -175,6 +202,8 @@ type Description struct {
 	InputUID, InputGID int
 	// CannotVary names the fields of Variation that Run refuses here, such as "Clock".
 	CannotVary []string
+	// Warm says that Run takes Spec.Warm.
+	Warm bool
 	// Notes are sentences about what is weaker than usual on this machine, to be
 	// shown at start, such as limits enforced by polling.
 	Notes []string

@@ -42,6 +42,7 @@ type assignment struct {
 	salts         bool   // the opening needs a salted digest
 	rows          rowOrders
 	allowance     allowance
+	warm          warmOrder
 	bidMillis     int64 // the declared time, if this worker has won the build's auction
 	// due, unless nil, ends when a deferred assignment becomes an ordinary one.
 	due context.Context
@@ -55,6 +56,9 @@ func assignmentOf(m *gavelv1.Lease, farmMillis int64) (assignment, error) {
 		rows:      rowOrders{plan: build.RowPlan(m.Rows), mayLeaveOut: m.MayLeaveOut},
 		allowance: allowanceOf(m), bidMillis: m.DeclaredMillis,
 		timeoutMillis: m.LeaseMillis, leftMillis: m.LeaseUntilMillis - farmMillis,
+	}
+	if !l.isolated && build.CheckWarm(m.Warm) == nil && len(m.WarmOwner) > 0 {
+		l.warm = warmOrder{string(m.WarmOwner), m.Warm}
 	}
 	var action build.ID
 	if err := errors.Join(idOf(m.Lease, &l.id), idOf(m.Build, &l.build), idOf(m.ActionDigest, &action)); err != nil {
@@ -157,7 +161,7 @@ func (w *workshop) produce(ctx context.Context, l assignment, r *attemptRecord) 
 	place := w.slotsFor(ctx, l).queueWhen(ctx, l.due)
 	defer place.leave()
 	j := &Job{Lease: l.id, Build: l.build, Action: l.action, Platform: l.platform, Builder: l.builder, Again: l.again, Rules: l.rules, Vary: l.vary, Account: l.account, Dir: w.kept.work(l.id), Log: io.Discard}
-	j.answered, j.rows, j.allowance = w.useAnswers(l), l.rows, l.allowance
+	j.answered, j.rows, j.allowance, j.warm = w.useAnswers(l), l.rows, l.allowance, l.warm
 	started := l.started
 	begin := func(ctx context.Context) func() error { return w.begin(ctx, l, &started) }
 	var slotted time.Time // zero for a build that began outside the slots
@@ -315,7 +319,7 @@ func (w *workshop) begin(ctx context.Context, l assignment, done *bool) (wait fu
 func (w *workshop) conclude(l assignment, j *Job, p *Product, nonce build.ID, r *attemptRecord) error {
 	o := build.Opening{
 		Summary: p.Manifest.Summarise(), StartedWallMillis: p.Started.UnixMilli(), FinishedWallMillis: p.Finished.UnixMilli(), Nonce: nonce,
-		Findings: p.Findings, Work: build.Work{Millis: workMillis(j.Rules, p.ran)},
+		Findings: p.Findings, Warm: p.Warm, Work: build.Work{Millis: workMillis(j.Rules, p.ran)},
 	}
 	if l.salts {
 		o.Work.Salted = p.Salted
@@ -339,8 +343,8 @@ func (w *workshop) conclude(l assignment, j *Job, p *Product, nonce build.ID, r 
 		Build: j.Build, Action: l.resoldAs(), Builder: j.Builder, Class: j.class, Commitment: commitment, Lodged: lodged,
 		LeftOut: leftOut, Opening: o, LeaseMillis: l.timeoutMillis, WallMillis: time.Now().UnixMilli(),
 	}
-	if leftOut != "" || l.rows.plan != "" || p.Annex != nil {
-		r.Action = build.ID{} // it cannot be sold: it lacks the outputs of some rows, or its streams are for one key
+	if leftOut != "" || l.rows.plan != "" || p.Annex != nil || p.Warm {
+		r.Action = build.ID{} // it cannot be sold: it lacks the outputs of some rows, its streams are for one key, or it was warm
 	}
 	return w.stateDB.Put(shelfAttempts, j.Lease, r)
 }

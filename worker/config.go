@@ -119,6 +119,8 @@ type Config struct {
 	// CacheBytes bounds the cache of inputs. The same bound applies separately to the
 	// outputs that the worker keeps until they are asked for. 4 GiB unless set.
 	CacheBytes int64 `json:"cache_bytes,omitempty"`
+	// WarmBytes bounds the caches that the worker keeps between builds with --warm. 16 GiB unless set, 0 for none.
+	WarmBytes *int64 `json:"warm_bytes,omitempty"`
 	// StoreSize sets those of CacheBytes and ImageBytes that are not set: bytes such as "100GB", or a share of the disk
 	// such as "50%". Images get half of it. Trees of inputs, their blobs and kept outputs get a sixth each.
 	StoreSize string `json:"store_size,omitempty"`
@@ -257,6 +259,8 @@ func (c Config) validate() error {
 		return typed.At("ask_capacity", "is %d; the farm takes asks for at most %d actions of an epoch", c.AskCapacity, uint64(build.MaxCapacity))
 	case c.MemoryBytes < 0:
 		return typed.At("memory_bytes", "is %d, which is negative", c.MemoryBytes)
+	case *c.WarmBytes < 0:
+		return typed.At("warm_bytes", "is %d, which is negative", *c.WarmBytes)
 	case c.CacheBytes < 1<<20:
 		return typed.At("cache_bytes", "is %d, which is too small for a cache; want at least 1 MiB, %d", c.CacheBytes, 1<<20)
 	}

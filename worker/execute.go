@@ -12,6 +12,7 @@ import (
 	"gavel/api/action"
 	"gavel/cas"
 	"gavel/internal/annex"
+	"gavel/internal/warm"
 	"gavel/raftfsm/build"
 	"gavel/sandbox"
 	"gavel/worker/engine"
@@ -64,6 +65,7 @@ type Job struct {
 	answered  func(rows []*action.Action, dir string) (answeredRows, error)
 	rows      rowOrders // of a shift
 	allowance allowance
+	warm      warmOrder
 }
 
 // Outputs is the directory to which the command's outputs go.
@@ -88,6 +90,8 @@ type Product struct {
 	Lost time.Duration
 	// Salted is the salted digest of the outputs. If an executor leaves it zero, the worker hashes the job's Outputs.
 	Salted build.ID
+	// Warm says that the command had warm directories.
+	Warm bool
 
 	ran   time.Duration // the command itself, without its sandbox; of a shift, all rows together
 	shift *shiftRows    // nil for any other action
@@ -104,6 +108,7 @@ type sandboxed struct {
 	blobs  blobs
 	runner sandbox.Runner
 	images *imageFetcher // nil where the runner takes no images
+	caches *warm.Store   // nil where builds are always cold
 	log    *slog.Logger
 	// neighbours count the commands that run at the same time.
 	neighbours  *neighbours
@@ -135,7 +140,7 @@ func (s *sandboxed) Execute(ctx context.Context, j *Job) (*Product, error) {
 			return nil, cmp.Or(err, fmt.Errorf("image %s is not fetched yet", a.Root))
 		}
 	}
-	if a.Rows() > 0 {
+	if a.Rows() > 0 { // a shift is always cold
 		if err := s.images.ensure(ctx, a.Root); err != nil {
 			return nil, err
 		}
@@ -168,13 +173,14 @@ func (s *sandboxed) Execute(ctx context.Context, j *Job) (*Product, error) {
 		return nil, err
 	}
 	defer leave()
-	p := &Product{Action: a, Started: time.Now(), Fetching: fetching}
+	cool := s.warmUp(ctx, j, &spec)
+	p := &Product{Action: a, Started: time.Now(), Fetching: fetching, Warm: spec.Warm != nil}
 	s.log.Info("command begins", "build", full(j.Build), "lease", short(j.Lease))
 	heard := j.Begin(ctx)
 	lost := s.neighbours.total()
 	begun := time.Now()
 	res, err := engine.Perform(ctx, s.runner, a, spec, spool)
-	if err != nil {
+	if cool(err == nil); err != nil {
 		return nil, err
 	}
 	p.Manifest, p.Finished, p.Lost = res.Manifest, begun.Add(res.Took), min(res.Took, s.neighbours.total()-lost)

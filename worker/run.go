@@ -171,6 +171,9 @@ func open(ctx context.Context, c Config, log *slog.Logger, progress *daemon.Prog
 	if *closers = append(*closers, closeToolbox); err != nil {
 		return nil, err
 	}
+	if w.caches, err = w.openWarm(); err != nil {
+		return nil, err
+	}
 	if err := w.assemble(ctx, signer, from, farm, replace); err != nil {
 		return nil, err
 	}
@@ -234,7 +237,7 @@ func (w *worker) connect(farm build.ID, rs records, from blobs, to Farm, lodge l
 		return err
 	}
 	p := Parts{Simulated: a.simulated, Log: w.log, Blobs: from, Farm: to, Executor: &sandboxed{
-		blobs: from, runner: forgiving{w.runner, beside}, images: w.images, log: w.log, neighbours: beside, memory: shared,
+		blobs: from, runner: forgiving{w.runner, beside}, images: w.images, caches: w.caches, log: w.log, neighbours: beside, memory: shared,
 		rowsAtOnce: rowsAtOnce(c.Slots), otherBuilds: c.Slots - 1 + min(1, *c.ExtraSeats),
 	}}
 	if replace != nil {

@@ -40,7 +40,7 @@ func (a *attester) statement(j *Job, p *Product, o *build.Opening) ([]byte, erro
 	self.Class = j.class
 	by := action.Author{
 		Cluster: a.farm, Build: j.Build, Worker: &self, Role: attest.RoleValidator, Simulated: a.simulated, Form: attest.FormUnder(j.Rules),
-		StartedWallMillis: o.StartedWallMillis, FinishedWallMillis: o.FinishedWallMillis,
+		StartedWallMillis: o.StartedWallMillis, FinishedWallMillis: o.FinishedWallMillis, Warm: o.Warm,
 	}
 	if j.Builder {
 		by.Role = attest.RoleBuilder

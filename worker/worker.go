@@ -15,6 +15,7 @@ import (
 	"gavel/daemon"
 	"gavel/internal/diskprobe"
 	"gavel/internal/retry"
+	"gavel/internal/warm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/sandbox"
@@ -28,6 +29,7 @@ type worker struct {
 	farm     build.ID // the cluster's id
 	cluster  Farm
 	runner   sandbox.Runner
+	caches   *warm.Store   // nil where builds are always cold
 	images   *imageFetcher // nil where the runner takes no images
 	bidder   *bidder
 	workshop *workshop

@@ -54,8 +54,12 @@ const (
 	annexStreams   = "streams"
 	annexReports   = "reports"
 	// propertyPaths is "root" where outputs are relative to the input root.
-	propertyPaths = "paths"
-	pathsRoot     = "root"
+	propertyPaths  = "paths"
+	pathsRoot      = "root"
+	propertyReport = "report" // once for each of Reports
+	// propertyScratch is "disk" where the command writes to the worker's disk.
+	propertyScratch = "scratch"
+	scratchDisk     = "disk"
 )
 
 // withheldSalt begins the salt of an action whose command and environment its
@@ -108,6 +112,11 @@ type Action struct {
 	// OutputsAtRoot says that Outputs are relative to the input root and not to WorkDir, and that "." may be
 	// one. It needs Annexed.
 	OutputsAtRoot bool
+	// Reports are paths beside Outputs, sorted, that the command may make. They stand in the annex and are not compared.
+	// The command must make its Outputs then. They need Annexed, and exclude Test, whose Outputs are its reports.
+	Reports []string
+	// OnDisk says that what the command writes lies on the worker's disk, and not in its memory. It is for farms under rules 9.
+	OnDisk bool
 
 	command []byte // the encoded Command, of an action with a Salt
 	asked   *asked // nil unless it is a client's, and Annexed
@@ -198,8 +207,14 @@ func (a *Action) platform() *repb.Platform {
 		add(propertyPaths, pathsRoot)
 	}
 	number(propertyPids, a.Limits.Pids)
+	for _, path := range a.Reports {
+		add(propertyReport, path)
+	}
 	add(propertyRoot, a.Root)
 	number(propertyRows, int64(a.Rows()))
+	if a.OnDisk {
+		add(propertyScratch, scratchDisk)
+	}
 	if a.Source != "" {
 		add(propertySource, a.Source)
 	}
@@ -303,7 +318,7 @@ func (a *Action) readSalt(salt []byte) error {
 func (a *Action) readPlatform(platform *repb.Platform) error {
 	seen := make(map[string]bool)
 	for _, p := range platform.GetProperties() {
-		if seen[p.Name] && p.Name != propertyDependency {
+		if seen[p.Name] && p.Name != propertyDependency && p.Name != propertyReport {
 			return fmt.Errorf("platform property %q is given twice", p.Name)
 		}
 		seen[p.Name] = true
@@ -336,6 +351,12 @@ func (a *Action) readPlatform(platform *repb.Platform) error {
 		case propertyPaths:
 			if a.OutputsAtRoot = p.Value == pathsRoot; !a.OutputsAtRoot {
 				err = fmt.Errorf("%q: want %s", p.Value, pathsRoot)
+			}
+		case propertyReport:
+			a.Reports = append(a.Reports, p.Value)
+		case propertyScratch:
+			if a.OnDisk = p.Value == scratchDisk; !a.OnDisk {
+				err = fmt.Errorf("%q: want %s", p.Value, scratchDisk)
 			}
 		case propertyRows:
 			if n := a.Rows(); n == 0 || strconv.Itoa(n) != p.Value {
@@ -408,7 +429,7 @@ func (a *Action) validate() error {
 	if a.WorkDir != "" && !build.CleanPath(a.WorkDir) {
 		return fmt.Errorf("the working directory %q is not a clean relative path", a.WorkDir)
 	}
-	if err := errors.Join(a.checkDependencies(), a.checkShift()); err != nil {
+	if err := errors.Join(a.checkDependencies(), a.checkShift(), a.checkReports()); err != nil {
 		return err
 	}
 	for i, v := range a.Env {

@@ -12,6 +12,7 @@ type Author struct {
 	Worker         *build.Worker
 	Role           attest.Role // of a panel's seat: validator
 	Simulated      bool        // as in genesis
+	Warm           bool        // as in its opening
 	Form           attest.Form // of the statement: attest.FormUnder the build's rules
 	// The author's wall clock in milliseconds since 1970.
 	StartedWallMillis, FinishedWallMillis int64
@@ -22,7 +23,7 @@ type Author struct {
 func AuthorOf(cluster, of build.ID, a *build.Attempt, worker build.Worker, simulated bool) Author {
 	worker.Class = a.Class
 	by := Author{
-		Cluster: cluster, Build: of, Worker: &worker, Role: attest.RoleValidator, Simulated: simulated,
+		Cluster: cluster, Build: of, Worker: &worker, Role: attest.RoleValidator, Simulated: simulated, Warm: a.Opening.Warm,
 		StartedWallMillis: a.Opening.StartedWallMillis, FinishedWallMillis: a.Opening.FinishedWallMillis,
 	}
 	if a.Round == build.RoundFirst && a.Seat == 0 {
@@ -36,11 +37,11 @@ func AuthorOf(cluster, of build.ID, a *build.Attempt, worker build.Worker, simul
 // what is withheld is so by the action itself.
 func (a *Action) Provenance(by Author, result *build.Manifest) *attest.Provenance {
 	p := &attest.Provenance{
-		Cluster: by.Cluster, Build: by.Build, Role: by.Role, Simulated: by.Simulated, Form: by.Form,
+		Cluster: by.Cluster, Build: by.Build, Role: by.Role, Simulated: by.Simulated, Form: by.Form, Warm: by.Warm,
 		Builder: attest.Builder{Name: by.Worker.Name, Operator: by.Worker.Operator, Key: by.Worker.ID, Class: by.Worker.Class},
 		Action:  blob(a.Digest), InputRoot: blob(a.InputRoot), Source: a.Source, Dependencies: a.Dependencies,
 		WorkingDirectory: a.WorkDir, Platform: a.Root, Outputs: a.Outputs,
-		TimeoutMillis: a.TimeoutMillis, SourceDateEpoch: SourceDateEpoch, Limits: a.Limits, Test: a.Test, OutputsAtRoot: a.OutputsAtRoot,
+		TimeoutMillis: a.TimeoutMillis, SourceDateEpoch: SourceDateEpoch, Limits: a.Limits, Test: a.Test, OutputsAtRoot: a.OutputsAtRoot, Reports: a.Reports,
 		Result: result, StartedMillis: by.StartedWallMillis, FinishedMillis: by.FinishedWallMillis,
 	}
 	if a.DependencyRoot != (cas.Digest{}) {

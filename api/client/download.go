@@ -33,7 +33,7 @@ func CheckTarget(dir string) error {
 }
 
 // Download writes the outputs of a build into the directory to, which must be new or empty. It writes a
-// withdrawn result too, as evidence, and then returns an error. Reports of tests go below not-compared.
+// withdrawn result too, as evidence, and then returns an error. Reports go below not-compared.
 func (f *Farm) Download(ctx context.Context, id [32]byte, to string) error {
 	if err := CheckTarget(to); err != nil {
 		return err
@@ -76,7 +76,7 @@ func (f *Farm) Download(ctx context.Context, id [32]byte, to string) error {
 	}
 	f.Tell("wrote %s, %s, to %s (%s)", words.Count(len(entries), "path"), words.Size(bytes), to, b.Verdict)
 	if len(notCompared) > 0 {
-		f.Tell("the files below %s are NOT compared and not attested: one machine wrote them, in a test or before a time limit", filepath.Join(to, notComparedDir))
+		f.Tell("the files below %s are NOT compared and not attested: one machine wrote them, as reports or before a time limit", filepath.Join(to, notComparedDir))
 	}
 	for _, line := range DeadLinkLines(DeadLinks(m)) {
 		f.Tell("%s", line)

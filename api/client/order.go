@@ -66,6 +66,13 @@ type Order struct {
 	// Made are results of other builds that this one gets in Dir.
 	Made []upload.Made
 
+	// Reports are paths relative to Dir that are kept if the command makes them, and are not compared.
+	Reports []string
+	// Warm are directories below the command's home, as CleanWarm reads them, that each worker keeps for this account.
+	Warm []string
+	// Once asks for no rebuild at all. Every pool allows that for a test, and a private one for any build.
+	Once bool
+
 	Pool       string // empty: the farm's first
 	Validators uint32 // how many others build it again
 	SamplePPM  uint32 // the chance that it is built again at all, in millionths; 0: always
@@ -91,9 +98,9 @@ type Placed struct {
 }
 
 // NewOrder returns an order to run command on the files in dir. The outputs, paths relative to
-// dir, are the result.
+// dir, are the result. Without any the order is a test: its exit status is the result.
 func NewOrder(dir string, command []string, outputs ...string) (*Order, error) {
-	clean, err := cleanOutputs(outputs)
+	clean, err := cleanPaths("output", outputs)
 	if err != nil {
 		return nil, err
 	}
@@ -114,8 +121,10 @@ func (o *Order) check() error {
 	if timeout := o.Action.TimeoutMillis; o.ExpectTime < 0 || o.ExpectTime.Milliseconds() > timeout {
 		return refusal.Malformed("--expect-time %s: want more than 0 and at most the --timeout of %s", words.Lasting(o.ExpectTime), words.LastingMillis(timeout))
 	}
-	_, err := cleanOutputs(o.Action.Outputs)
-	return err
+	if _, err := cleanPaths("output", o.Action.Outputs); err != nil {
+		return err
+	}
+	return o.checkReports()
 }
 
 // OneWord returns advice if the first word of a command has spaces in it, as in -- "make all".
@@ -155,15 +164,13 @@ func checkDir(dir string) error {
 	return farmdir.CheckSources(dir)
 }
 
-func cleanOutputs(list []string) ([]string, error) {
-	if len(list) == 0 {
-		return nil, refusal.Malformed("which files are the result? Give --output PATH at least once")
-	}
+// cleanPaths returns the values of a flag as an action has them.
+func cleanPaths(flag string, list []string) ([]string, error) {
 	var out []string
 	for _, p := range list {
 		clean := path.Clean(filepath.ToSlash(p))
 		if p == "" || !build.CleanPath(clean) {
-			return nil, refusal.Malformed("--output %q: want a path inside DIR, relative to it", p)
+			return nil, refusal.Malformed("--%s %q: want a path inside DIR, relative to it", flag, p)
 		}
 		out = append(out, clean)
 	}
@@ -314,6 +321,12 @@ func (o *Order) terms(info *gavelv1.InfoResponse, pool *gavelv1.Pool, e sizing.E
 	house := pool.Lane == build.LaneHouse.String()
 	if house && (o.MaxPrice != nil || o.Budget != nil || o.ValueAtRisk != nil || o.Priority != nil) {
 		return nil, refusal.Malformed("pool %s is private and has no prices: leave --max-price, --budget, --value-at-risk and --priority out", pool.Name)
+	}
+	if err := o.verifyNever(t, house); err != nil {
+		return nil, err
+	}
+	if err := o.warm(t, house); err != nil {
+		return nil, err
 	}
 	t.ValueAtRisk, t.Priority = given(o.ValueAtRisk), given(o.Priority)
 	for _, a := range []struct {

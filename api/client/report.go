@@ -45,9 +45,18 @@ type Report struct {
 	Validators []Seat   `json:"validators"`
 	Panel      []Seat   `json:"panel"`
 	Outputs    []Output `json:"outputs"`
-	// NotCompared are the reports of tests, and what a command left at its time limit. One machine made them, and no
+	// NotCompared are the reports, and what a command left at its time limit. One machine made them, and no
 	// attestation covers them.
 	NotCompared []Output `json:"not_compared,omitempty"`
+	// Tests is what the JUnit reports among them say. MissingReports are declared reports that the command did not make.
+	Tests          *Tests   `json:"tests,omitempty"`
+	MissingReports []string `json:"missing_reports,omitempty"`
+	// Warm are the workers that had warm directories. WarmOnly says that no other has the delivered result.
+	Warm     []string `json:"warm,omitempty"`
+	WarmOnly bool     `json:"warm_only,omitempty"`
+	// Poisoned are warm workers that got another result when they built again cold, and have removed their cache.
+	// A build that is not deterministic looks the same.
+	Poisoned []string `json:"poisoned,omitempty"`
 	// Streams are what the commands of a Remote Execution client printed, without those that are empty.
 	Streams []Stream `json:"streams,omitempty"`
 	// Expected are the digests that submit --expect named.
@@ -216,7 +225,7 @@ func NewReport(b *gavelv1.Build) *Report {
 	if b.Verdict != build.Unsampled.String() && assured.Of(b).Verdict == assurance.Unsampled {
 		r.Reason = sentences(r.Reason, "No other machine built it again: the others had only its digest")
 	}
-	if !b.House {
+	if r.noteWarm(b); !b.House {
 		r.Price, r.Payment, r.Reference, r.Auctioneer = &b.Price, &b.Payment, &b.Reference, &b.Auctioneer
 	}
 	return r
@@ -270,6 +279,9 @@ func Gather(ctx context.Context, f *Farm, b *gavelv1.Build, wait time.Duration) 
 			return nil, f.hidden(b, err)
 		}
 		r.Outputs, r.NotCompared, r.Streams = append(r.Outputs, regular(delivered.Outputs)...), regular(files), streams
+		if len(b.Annex) > 0 {
+			r.Tests, r.MissingReports = readTests(ctx, store, files), undelivered(storedAction(ctx, store, b).NotCompared(), &build.Manifest{Outputs: files})
+		}
 		r.MissingOutputs = missingOutputs(ctx, store, b, delivered)
 		r.Command = commandNotFound(ctx, store, b)
 		r.DeadLinks = DeadLinks(delivered)
@@ -308,7 +320,7 @@ func (r *Report) Tell(b *gavelv1.Build) {
 		return
 	}
 	r.explainEnd(b)
-	r.explainLabel()
+	r.explainLabel(b)
 	r.Reason = sentences(r.Reason, noBidAdvice(b))
 	r.explainVaried()
 }
@@ -328,8 +340,12 @@ func exitCode(b *gavelv1.Build) uint32 {
 }
 
 // explainLabel adds that nobody built the result again, which the verdict does not say.
-func (r *Report) explainLabel() {
-	if r.Verdict == build.Unsampled.String() {
+func (r *Report) explainLabel(b *gavelv1.Build) {
+	switch {
+	case r.Verdict != build.Unsampled.String():
+	case b.Once:
+		r.Reason = "unverified: " + r.Reason
+	default:
 		r.Reason = "unverified (sampled pool): " + r.Reason
 	}
 }

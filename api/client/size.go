@@ -66,6 +66,9 @@ func (f *Farm) draft(ctx context.Context, order *Order) (d *draft, err error) {
 		return nil, err
 	}
 	o.Action.LaterInputs = !o.Whole && build.Rules(d.info.Rules).Has(build.RuleLaterInputs)
+	if err := o.declare(build.Rules(d.info.Rules)); err != nil {
+		return nil, err
+	}
 	if err := f.surround(ctx, o); err != nil {
 		return nil, err
 	}
@@ -115,6 +118,9 @@ func (f *Farm) estimate(ctx context.Context, d *draft) error {
 			}
 			break
 		}
+	}
+	if d.rules.Lane == build.LaneRate {
+		d.estimate.Millis = max(d.estimate.Millis, slowestWarm(d.earlier))
 	}
 	if d.basis == basisEarlier && d.rules.Lane == build.LaneRate && d.estimate.Millis > firstGuess.Milliseconds() &&
 		!slices.ContainsFunc(list.Builds, func(b *gavelv1.Build) bool { return bytes.Equal(b.Requester, f.account[:]) }) {

@@ -102,10 +102,10 @@ func isPrivate(st *raftfsm.State, name string) bool {
 	return ok && pool.Lane == build.LaneHouse
 }
 
-// checkOnce refuses terms without rebuilds for anything but tests. So a program that forgets to set the sampling rate
-// gets no unchecked build.
+// checkOnce refuses terms without rebuilds for anything but tests, unless they insist. So a program that forgets to set
+// the sampling rate gets no unchecked build.
 func (b *Blobs) checkOnce(ctx context.Context, t *build.Terms, a *action.Action) build.Outcome {
-	if t.SamplePPM > 0 {
+	if t.SamplePPM > 0 || t.Once {
 		return build.Outcome{}
 	}
 	actions := []*action.Action{a}

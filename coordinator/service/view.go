@@ -192,7 +192,7 @@ func shownAttempt(b *build.Build, a *build.Attempt) string {
 func showResult(s *gavelv1.Attempt, b *build.Build, a *build.Attempt) {
 	summary := &a.Opening.Summary
 	s.Result, s.Manifest, s.ManifestBytes = raw(summary.Digest()), raw(summary.Content), summary.ManifestBytes
-	s.Status, s.ExitCode = summary.Status.String(), summary.ExitCode
+	s.Status, s.ExitCode, s.Warm = summary.Status.String(), summary.ExitCode, b.Warm(a)
 	if f := b.Reported(a); f.Tried != 0 {
 		s.Finding, s.Tried, s.Broke = f.Finding.String(), f.Tried.Names(), f.Broke.Names()
 	}
@@ -202,6 +202,7 @@ func showResult(s *gavelv1.Attempt, b *build.Build, a *build.Attempt) {
 // showVerdict fills the fields that nobody may see before the verdict.
 func showVerdict(v *gavelv1.Build, b *build.Build, d directory) {
 	v.Verdict, v.Reason, v.SampledOut = b.Verdict.String(), b.Reason, b.Sampling == build.SampledOut
+	v.Once = v.SampledOut && b.Terms.SamplePPM == 0
 	for i := range b.Attempts {
 		a := &b.Attempts[i]
 		if name := d.Name(a.Worker); a.Slashed && !slices.Contains(v.Slashed, name) {

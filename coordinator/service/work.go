@@ -97,6 +97,9 @@ func assignments(st *raftfsm.State, worker build.ID) *gavelv1.Assignments {
 			Roster: l.Roster, Isolated: l.Isolated, Deferred: l.Deferred, Answered: l.Answered,
 		}
 		lease.Rows, lease.MayLeaveOut, lease.Salts = string(l.Rows), l.MayLeaveOut, l.Salts
+		if b, ok := st.Build(l.Build); ok && l.WarmOwner != (build.ID{}) {
+			lease.Warm, lease.WarmOwner = b.Terms.Warm, raw(l.WarmOwner)
+		}
 		if l.Builder {
 			lease.LogKey = raw(l.LogKey)
 		}

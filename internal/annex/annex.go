@@ -39,7 +39,7 @@ type Run struct {
 	Stdout, Stderr Stream
 	// Remarks are gavel's own lines about the run, for people.
 	Remarks Stream
-	// Files are the reports of a test, or the outputs of a command that was stopped at its time limit. They are
+	// Files are the reports, and the outputs of a command that was stopped at its time limit. They are
 	// sorted as in a manifest.
 	Files []build.Output
 	// TookMillis is at least 1, or 0 for a row that did not run.

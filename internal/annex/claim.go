@@ -107,11 +107,11 @@ func (r *Run) Check(of *action.Action, result *build.Manifest, sealed bool) erro
 	switch {
 	case of.Test && len(result.Outputs) > 0:
 		return errors.New("the result of a test has outputs")
-	case len(r.Files) > 0 && !of.Test && result.Status != build.StatusTimeout:
-		return errors.New("it has files, but is no test and did not reach its time limit")
+	case len(r.Files) > 0 && len(of.NotCompared()) == 0 && result.Status != build.StatusTimeout:
+		return errors.New("it has files, but is no test, declares no reports and did not reach its time limit")
 	}
 	for i := range r.Files {
-		if f := &r.Files[i]; !declares(of, f.Path) {
+		if f := &r.Files[i]; !declares(of.NotCompared(), f.Path) && (result.Status != build.StatusTimeout || !declares(of.Outputs, f.Path)) {
 			return fmt.Errorf("the file %q is no declared output", f.Path)
 		}
 	}
@@ -135,10 +135,10 @@ func Entries(outputs []build.Output) []tree.Entry {
 	return out
 }
 
-// declares reports whether a clean path is an output of an action, or lies below one.
-func declares(of *action.Action, p string) bool {
+// declares reports whether a clean path is among sorted paths, or lies below one.
+func declares(paths []string, p string) bool {
 	for ; ; p = path.Dir(p) {
-		if _, found := slices.BinarySearch(of.Outputs, p); found || p == "." {
+		if _, found := slices.BinarySearch(paths, p); found || p == "." {
 			return found
 		}
 	}

@@ -43,6 +43,8 @@ type Assurance struct {
 	Failed bool
 	// Withdrawn says that a challenge has refuted the result.
 	Withdrawn bool
+	// Warm says that all machines that got the result had a cache which earlier builds have written.
+	Warm bool
 }
 
 // Order is how well a reader wants a result checked. The zero value takes any result with a verdict,
@@ -56,6 +58,8 @@ type Order struct {
 	Confirmations int
 	// Succeeded refuses what a failed command left.
 	Succeeded bool
+	// Cold refuses a result that was only built warm.
+	Cold bool
 	// Pool, unless "", is the pool that must have built the result.
 	Pool string
 	// Tools, unless nil, name the own tools that workers have now. A result that was built without an
@@ -82,8 +86,8 @@ func (o Order) For(test bool, pool, kind string) Order {
 }
 
 // Strict is the order of --strict, and of a result that another account gets: the command succeeded,
-// and another machine got the same files.
-func Strict() Order { return Order{Confirmations: 1, Succeeded: true} }
+// another machine got the same files, and one of them built cold.
+func Strict() Order { return Order{Confirmations: 1, Succeeded: true, Cold: true} }
 
 // The errors that Meets wraps. Each is a predicate whose subject is the result.
 var (
@@ -94,6 +98,7 @@ var (
 	ErrNotReproducible = errors.New("does not reproduce")
 	ErrTooFew          = errors.New("was checked by too few machines")
 	ErrFailed          = errors.New("is what a failed command left")
+	ErrWarm            = errors.New("was only built warm")
 	ErrPool            = errors.New("was built in another pool")
 	ErrTools           = errors.New("was built with tools that no worker has now")
 )
@@ -118,6 +123,8 @@ func (a Assurance) Meets(o Order) error {
 		return lacks(ErrTooFew, ": %d drawn, %d ordered", a.Validators, o.Validators)
 	case a.Confirmations < o.Confirmations:
 		return lacks(ErrTooFew, ": %d confirm it, %d ordered", a.Confirmations, o.Confirmations)
+	case a.Warm && o.Cold:
+		return lacks(ErrWarm, "")
 	case o.Pool != "" && a.Pool != o.Pool:
 		return lacks(ErrPool, ": %q, not %q", a.Pool, o.Pool)
 	case o.Tools != nil && a.Image == "" && !slices.ContainsFunc(a.Tools, func(t string) bool { return slices.Contains(o.Tools, t) }):

@@ -13,6 +13,22 @@ type Run struct {
 	Limited bool
 	// Copied says that the party had only the result's digest, and not its bytes.
 	Copied bool
+	// Warm says that the run had a cache which earlier builds have written.
+	Warm bool
+}
+
+// OnlyWarm reports whether a result has warm runs and no cold one. Rechecks make no statement, so they do not count.
+func OnlyWarm(result [32]byte, runs []Run) (warm bool) {
+	for _, r := range runs {
+		if r.Result != result || r.Recheck || r.Copied {
+			continue
+		}
+		if !r.Warm {
+			return false
+		}
+		warm = true
+	}
+	return warm
 }
 
 // Backed returns the runs that were really made.

@@ -33,6 +33,7 @@ func Of(b *gavelv1.Build) assurance.Assurance {
 	a.Failed, a.Tools = b.Status != build.StatusExited.String() || b.ExitCode != 0, b.Tools
 	all := runs(b)
 	a.Confirmations, a.Contradictions = verdict.Tally(build.ID(b.Result), assurance.Backed(all))
+	a.Warm = assurance.OnlyWarm(build.ID(b.Result), all)
 	return a.WithoutCopies(all)
 }
 
@@ -53,7 +54,7 @@ func runs(b *gavelv1.Build) (out []assurance.Run) {
 	for _, a := range b.Attempts {
 		if len(a.Result) == len(build.ID{}) {
 			limited := a.Status == build.StatusTimeout.String() || a.Status == build.StatusOOM.String()
-			out = append(out, assurance.Run{Party: string(a.WorkerId), Result: build.ID(a.Result), Recheck: a.Round == build.RoundRecheck.String(), Limited: limited, Copied: a.LackedBytes})
+			out = append(out, assurance.Run{Party: string(a.WorkerId), Result: build.ID(a.Result), Recheck: a.Round == build.RoundRecheck.String(), Limited: limited, Copied: a.LackedBytes, Warm: a.Warm})
 		}
 	}
 	return out

@@ -34,7 +34,7 @@ var rooms = []room{
 	// and the mapping of REAPI actions serve requesters and workers alike.
 	{"api", append([]string{"internal/cirun", "internal/assured", "cas", "verify/attest"}, pureLeaves...), append([]string{"github.com/bazelbuild/remote-apis", "google.golang.org/genproto"}, protocol...)},
 	// What a program does with a farm; it knows neither coordinator nor worker.
-	{"api/client", append([]string{"internal/whyfailed", "internal/recoveries", "internal/sizing", "internal/tokens/logkey", "internal/annex", "internal/ociimage", "internal/assured", "api", "cas", "verify", "raftfsm", "sandbox"}, leaves...), append([]string{"github.com/opencontainers/go-digest", "golang.org/x/sys"}, protocol...)},
+	{"api/client", append([]string{"internal/junit", "internal/whyfailed", "internal/recoveries", "internal/sizing", "internal/tokens/logkey", "internal/annex", "internal/ociimage", "internal/assured", "api", "cas", "verify", "raftfsm", "sandbox"}, leaves...), append([]string{"github.com/opencontainers/go-digest", "golang.org/x/sys"}, protocol...)},
 	{"api/client/upload", append([]string{"api", "cas", "verify", "sandbox", "internal/gitconfig", "internal/checkout"}, leaves...), nil},
 	{"internal/whyfailed", []string{"api/words", "cas", "internal/checkout", "internal/gitconfig"}, nil},
 	{"internal/checkout", nil, []string{"golang.org/x/text"}},
@@ -83,6 +83,9 @@ var rooms = []room{
 	{"internal/cirun/runstore", []string{"internal/cirun", "internal/kv", "internal/rows", "raftfsm", "cas", "coordinator/mirror"}, nil},
 	{"internal/toolstamp", nil, []string{"golang.org/x/sys"}},
 	{"internal/budget", []string{"cas", "api/words", "internal/quantity", "verify/typed"}, append([]string{"golang.org/x/sys"}, protocol...)},
+	{"internal/volume", nil, []string{"golang.org/x/sys"}},
+	{"internal/warm", []string{"internal/volume", "sandbox", "raftfsm/wire"}, []string{"golang.org/x/sys"}},
+	{"internal/junit", []string{"verify/typed"}, nil},
 	{"internal/diskprobe", nil, []string{"golang.org/x/sys"}},
 	{"internal/assured", append([]string{"api/gavel", "cas"}, pureLeaves...), protocol},
 	{"internal/lineage/walk", append([]string{"internal/lineage", "verify/attest"}, pureLeaves...), nil},
@@ -121,13 +124,13 @@ var rooms = []room{
 	{"internal/localuser", nil, []string{"golang.org/x/sys", "google.golang.org/grpc"}},
 	{"raftfsm/build", pureLeaves[:5], nil},
 	{"coordinator", []string{"raftfsm", "api", "cas", "daemon", "internal", "verify"}, anything},
-	{"worker", append([]string{"internal/annex", "internal/salted", "internal/toolstamp", "internal/budget", "internal/diskprobe", "sandbox", "verify", "cas", "api", "daemon", "internal/format", "internal/watch"}, pureLeaves...), anything},
+	{"worker", append([]string{"internal/warm", "internal/annex", "internal/salted", "internal/toolstamp", "internal/budget", "internal/diskprobe", "sandbox", "verify", "cas", "api", "daemon", "internal/format", "internal/watch"}, pureLeaves...), anything},
 	// What both of them are as processes; it knows no farm.
 	{"daemon", []string{"internal/watch", "daemon/metrics"}, []string{"golang.org/x/sys"}},
 	{"daemon/metrics", []string{"internal/watch"}, []string{"github.com/prometheus/client_golang"}},
 	{"internal/watch", nil, []string{"github.com/prometheus", "golang.org/x/net", "golang.org/x/sys"}},
 	{"internal/symlinks", nil, nil},
-	{"sandbox", []string{"internal/symlinks"}, isolation},
+	{"sandbox", []string{"internal/symlinks", "internal/volume"}, isolation},
 	// The engine's client speaks its errors through containerd's module.
 	{"sandbox/docker", []string{"sandbox"}, append([]string{"github.com/docker", "github.com/containerd/errdefs"}, isolation...)},
 	// Layers and archives come packed by gzip, zstd or xz.

@@ -18,6 +18,7 @@ description: |-
   Its own sandbox needs Linux with user namespaces, and no other program.
 recommends:
   - ca-certificates
+  - e2fsprogs
   - git
 suggests:
   - bash-completion

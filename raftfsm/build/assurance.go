@@ -57,6 +57,7 @@ func (b *Build) Assurance() assurance.Assurance {
 	a.Tools = slices.Compact(a.Tools)
 	runs := b.runs()
 	a.Confirmations, a.Contradictions = b.Verdict.Tally(b.Delivered, assurance.Backed(runs))
+	a.Warm = assurance.OnlyWarm(b.Delivered, runs)
 	return a.WithoutCopies(runs)
 }
 
@@ -67,7 +68,7 @@ func (b *Build) runs() []assurance.Run { return b.runsBy((*Attempt).Result) }
 func (b *Build) runsBy(digest func(*Attempt) ID) (out []assurance.Run) {
 	for i := range b.Attempts {
 		if a := &b.Attempts[i]; a.State == AttemptOpened {
-			out = append(out, assurance.Run{Party: string(a.Worker[:]), Result: digest(a), Recheck: a.Round == RoundRecheck, Limited: a.limited(), Copied: a.LackedBytes})
+			out = append(out, assurance.Run{Party: string(a.Worker[:]), Result: digest(a), Recheck: a.Round == RoundRecheck, Limited: a.limited(), Copied: a.LackedBytes, Warm: b.Warm(a)})
 		}
 	}
 	return out
@@ -109,7 +110,7 @@ func (p *Pool) Tools(workers []*Worker, suspended func(worker ID) bool) []string
 // Order returns how well the terms want a result checked. Terms that sample also take a result that
 // nobody built again.
 func (t *Terms) Order() assurance.Order {
-	o := assurance.Order{Pool: t.Pool}
+	o := assurance.Order{Pool: t.Pool, Cold: len(t.Warm) == 0}
 	if t.SamplePPM >= draw.PPM {
 		o.Validators = int(t.Validators)
 	}

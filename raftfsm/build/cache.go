@@ -32,7 +32,7 @@ func (b *Build) Answers(t *Terms, house bool) bool {
 	}
 	a := b.Assurance()
 	a.Contradictions = 0 // rules 1 to 8 ignore them here; under RuleCacheKnowsTools State.Meets counts them
-	enough := a.Meets(assurance.Order{Validators: int(t.Validators)}) == nil
+	enough := a.Meets(assurance.Order{Validators: int(t.Validators), Cold: len(t.Warm) == 0}) == nil
 	return t.Cached && slices.Equal(b.Terms.Expect, t.Expect) && b.Verified() && enough && b.Terms.ValueAtRisk >= t.ValueAtRisk && b.Domains >= domains && t.Vary&^b.Varied() == 0 &&
 		(t.Kind == "" || t.Kind == b.Terms.Kind)
 }

@@ -6,7 +6,7 @@ import (
 	"gavel/raftfsm/draw"
 )
 
-// This file has RuleTestsOnce: terms with a sampling rate of 0 ask for no rebuild. docs/PROTOCOL.md, 7.10, states it.
+// This file has RuleTestsOnce and RuleBuildsOnce: terms with a sampling rate of 0 ask for no rebuild. docs/PROTOCOL.md, 7.10, states them.
 
 // once says that nobody builds again, whatever the builder's result is.
 func (t *Terms) once() bool { return t.SamplePPM == 0 }
@@ -22,6 +22,12 @@ func (t *Terms) stakedPPM() uint64 {
 
 // validateUnder is Validate for a farm with these rules.
 func (t *Terms) validateUnder(rules Rules, p *Params, pool *Pool) error {
+	if err := t.validateWarm(pool); err != nil {
+		return err
+	}
+	if t.Once && (!t.once() || pool.Lane != LaneHouse) {
+		return errors.New("only a private pool runs a build that is no test without rebuilds, and only at a sampling rate of 0")
+	}
 	if !t.once() || !rules.Has(RuleTestsOnce) {
 		return t.Validate(p, pool)
 	}

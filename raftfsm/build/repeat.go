@@ -313,7 +313,7 @@ func (b *Build) losses(e *Env) map[int]escrow.Credits {
 		a := &b.Attempts[i]
 		if a.Slashed {
 			out[i] = b.Stake
-		} else if ends && !e.house() && a.Round != RoundRecheck && a.strays(judged) && !a.among(confirmed) {
+		} else if ends && !e.house() && a.Round != RoundRecheck && a.strays(judged) && !a.among(confirmed) && !b.onlyWarm(a) {
 			switch fine := b.fine(e, a); {
 			case b.uncontradicted(a, judged):
 				out[i] = 0 // it earns no fee either
@@ -325,6 +325,7 @@ func (b *Build) losses(e *Env) map[int]escrow.Credits {
 		}
 	}
 	b.shareDispute(e, out)
+	b.spareWarm(e, out)
 	b.fineLacking(e, out)
 	return out
 }

@@ -224,6 +224,8 @@ type Opening struct {
 	Annex Annexed
 	// Work says how long the run took, and shows that its worker had the outputs.
 	Work Work
+	// Warm says that the run had the warm directories of the terms. Only under RuleWarmBuilds.
+	Warm bool
 }
 
 // Code is the canonical encoding.
@@ -242,14 +244,14 @@ func (o *Opening) Commitment(cluster, worker, build [32]byte) [32]byte {
 	return Commitment(cluster, o.Summary.Digest(), worker, build, o.blind())
 }
 
-// blind is the nonce of the commitment: that of the findings, rows, annex and work, or if the worker
+// blind is the nonce of the commitment: that of the findings, rows, annex, work and warmth, or if the worker
 // measured times
 //
 //	H("measured" ‖ nonce ‖ started ‖ finished)
 //
 // So whoever proposes the opening cannot change the times by which a metered pool pays.
 func (o *Opening) blind() [32]byte {
-	nonce := o.Work.blind(o.Annex.blind(blindRows(o.Findings.Blind(o.Nonce), o.Rows)))
+	nonce := blindWarm(o.Work.blind(o.Annex.blind(blindRows(o.Findings.Blind(o.Nonce), o.Rows))), o.Warm)
 	if o.StartedWallMillis == 0 && o.FinishedWallMillis == 0 {
 		return nonce
 	}

@@ -107,8 +107,12 @@ func (o *Opening) codeFindingsAndRows(c *wire.Coder) {
 	if o.Work != (Work{}) {
 		first |= flagWork
 	}
+	if o.Warm {
+		first |= flagWarm
+	}
 	if c.U8(&first); c.Decoding() {
-		o.Findings.Finding, o.Rows, o.Annex, o.Work = Finding(first&^(flagRows|flagAnnex|flagWork)), nil, Annexed{}, Work{}
+		o.Warm = first&flagWarm != 0
+		o.Findings.Finding, o.Rows, o.Annex, o.Work = Finding(first&^(flagRows|flagAnnex|flagWork|flagWarm)), nil, Annexed{}, Work{}
 	}
 	o.Findings.codeDimensions(c)
 	if first&flagRows != 0 {
@@ -135,6 +139,8 @@ func (o *Opening) Unknown(r Rules) string {
 		return "the time of its run"
 	case o.Work.Salted != ID{} && !r.Has(RuleSaltedOutputs):
 		return "a salted digest"
+	case o.Warm && !r.Has(RuleWarmBuilds):
+		return "the mark of a warm run"
 	}
 	return ""
 }

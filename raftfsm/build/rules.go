@@ -143,6 +143,9 @@ const (
 
 	RuleHigherBounds   = Rule(RulesAssured) // the farm state remembers more requests, and takes more builds at once
 	RuleSettledListsGo = Rule(RulesAssured) // only its transcript lists all workers that a settled build could have had
+
+	RuleWarmBuilds = Rule(RulesAssured) // terms may name directories that workers keep, and only a cold run convicts
+	RuleBuildsOnce = Rule(RulesAssured) // a private pool builds any action without rebuilds if the terms say so
 )
 
 // Has reports whether a version has a rule.

@@ -142,14 +142,14 @@ func (o *StandingOrder) Covers(t *Terms, p *Params, pool, to *Pool, table *Platf
 		return fmt.Errorf("the order is for pool %s, not %s", o.Pool, t.Pool)
 	case t.Validators < o.Validators:
 		return fmt.Errorf("the order asks for %d validators, not %d", o.Validators, t.Validators)
-	case t.SamplePPM < o.SamplePPM && !(o.TestsOnce && t.once()):
+	case t.SamplePPM < o.SamplePPM && !(o.TestsOnce && t.once() && !t.Once):
 		return fmt.Errorf("the order asks for a sampling rate of %d ppm, not %d", o.SamplePPM, t.SamplePPM)
 	case t.LogKey != o.LogKey:
 		return fmt.Errorf("the order has another log key")
 	case !o.Early && (t.Provisional || t.Builder != ID{}):
 		return fmt.Errorf("the order allows no answers before the verdict")
-	case t.Priority != 0 || t.ValueAtRisk != 0 || t.Vary != 0 || len(t.Expect) > 0:
-		return fmt.Errorf("an order allows no priority, value at risk, varied environment or expected outputs")
+	case t.Priority != 0 || t.ValueAtRisk != 0 || t.Vary != 0 || len(t.Expect) > 0 || len(t.Warm) > 0:
+		return fmt.Errorf("an order allows no priority, value at risk, varied environment, warm directories or expected outputs")
 	case o.MaxPrice == 0 && pool.Lane == LaneBatch:
 		if most := pool.Batch.Most(t.TimeoutMillis); t.Reserve > most {
 			return fmt.Errorf("the order allows the pool's highest price of %s credits, not %s", most, t.Reserve)

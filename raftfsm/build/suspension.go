@@ -58,6 +58,7 @@ func (b *Build) Points(challenged *Build, add func(worker ID, points int)) {
 		switch {
 		case a.Result() == right:
 			add(a.Worker, pointsConfirmed)
+		case b.onlyWarm(a): // the requester may have spoiled its cache
 		case trusted < 2: // or a forger and its suspended accomplice could have the honest workers suspended
 		case b.repeated(a) && !b.rowsBelied(right):
 			add(a.Worker, pointsRepeated)
@@ -68,7 +69,9 @@ func (b *Build) Points(challenged *Build, add func(worker ID, points int)) {
 	}
 	if b.Verdict == Refuted && challenged != nil && !challenged.limits(challenged.Delivered) {
 		for _, i := range challenged.Agreeing() {
-			add(challenged.Attempts[i].Worker, guilt)
+			if a := &challenged.Attempts[i]; !challenged.onlyWarm(a) {
+				add(a.Worker, guilt)
+			}
 		}
 	}
 }

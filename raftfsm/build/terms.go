@@ -49,6 +49,11 @@ type Terms struct {
 	Kind string
 	// Size is what the requester expects the build to need. A rate pool demands it. Under RuleDeclaredSize.
 	Size Size
+	// Warm are directories below the command's home, sorted, that builder and validators may keep from the
+	// requester's earlier builds. They are no part of the action. Under RuleWarmBuilds.
+	Warm []string
+	// Once says that a SamplePPM of 0 is meant although the action is no test. Only in private pools, under RuleBuildsOnce.
+	Once bool
 }
 
 // Expected is an output's published digest.
@@ -92,12 +97,14 @@ const (
 	termsBuilder
 	termsKind
 	termsSize
+	termsWarm
+	termsOnce
 	termsKnown = 1<<iota - 1
 )
 
 func (t *Terms) codeOptions(c *wire.Coder) {
 	var has uint8
-	for i, set := range []bool{len(t.Value.Steps) > 0, t.Provisional, t.Builder != ID{}, t.Kind != "", t.Size.Declared()} {
+	for i, set := range []bool{len(t.Value.Steps) > 0, t.Provisional, t.Builder != ID{}, t.Kind != "", t.Size.Declared(), len(t.Warm) > 0, t.Once} {
 		if set {
 			has |= 1 << i
 		}
@@ -120,8 +127,13 @@ func (t *Terms) codeOptions(c *wire.Coder) {
 	if has&termsSize != 0 {
 		t.Size.Code(c)
 	}
+	if has&termsWarm != 0 {
+		if c.Strings(&t.Warm, maxWarm, maxWarmBytes); c.Err() == nil && len(t.Warm) == 0 {
+			c.Refuse("an empty list of warm directories is written by leaving it out")
+		}
+	}
 	if c.Decoding() {
-		t.Provisional = has&termsProvisional != 0
+		t.Provisional, t.Once = has&termsProvisional != 0, has&termsOnce != 0
 	}
 }
 

@@ -17,6 +17,7 @@ type copier struct {
 	owner    int  // user and group; -1 keeps the original's
 	reverse  bool // list each directory in the reverse of how its original is listed
 	newFirst bool // this kernel's tmpfs lists the newest entry first
+	onDisk   bool // ext4 puts a short name into an earlier gap, so the order is not checked
 }
 
 // pageBytes is the unit in which a tmpfs counts the size of files.
@@ -104,7 +105,7 @@ func (c copier) directory(from, to string) error {
 			return err
 		}
 	}
-	if listed, err := list(to); err != nil || !slices.Equal(listed, names) {
+	if listed, err := list(to); err != nil || !c.onDisk && !slices.Equal(listed, names) {
 		return errors.Join(fmt.Errorf("the copy of the input directory %s lists its entries in the wrong order", from), err)
 	}
 	return c.attributes(from, to)

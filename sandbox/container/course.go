@@ -166,7 +166,10 @@ const maxStray = 1000
 
 func (c *Course) outOfMemory(res *sandbox.Result) {
 	res.Status = sandbox.OOM
-	res.Detail = fmt.Sprintf("killed at its memory limit of %d bytes, which what it writes to %s and /tmp counts against", c.spec.Limits.MemoryBytes, sandbox.WorkRoot)
+	res.Detail = fmt.Sprintf("killed at its memory limit of %d bytes", c.spec.Limits.MemoryBytes)
+	if !c.spec.OnDisk {
+		res.Detail += fmt.Sprintf(", which what it writes to %s and /tmp counts against", sandbox.WorkRoot)
+	}
 }
 
 // times sets when the command started and ended. Reports that came together with the exit

@@ -10,6 +10,9 @@ import (
 // and records in res which are missing. Its errors are ctx's or wrap
 // sandbox.ErrUnavailable.
 func Collect(ctx context.Context, s sandbox.Spec, sc Scratch, res *sandbox.Result) error {
+	if _, onDisk := sc.Tmp(); s.OnDisk && !onDisk {
+		defer res.Note(sandbox.InMemory)
+	}
 	if !res.HasOutputs(s) {
 		return nil
 	}

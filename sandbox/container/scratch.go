@@ -1,6 +1,7 @@
 package container
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -10,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"gavel/internal/volume"
 	"gavel/sandbox"
 )
 
@@ -28,6 +30,7 @@ type Tree struct {
 	Owner    int   // the machine's id of the user and group that own its root, and a copy's files
 	Root     int   // the machine's id of the container's root
 	Hostname string
+	OnDisk   bool // see sandbox.Spec.OnDisk
 	// Copied means that the inputs are copied, which another owner or Reversed needs.
 	// Reversed means that directories list their entries in the reverse order.
 	Copied, Reversed bool
@@ -41,7 +44,7 @@ type Tree struct {
 func TreeOf(s sandbox.Spec, base int) Tree {
 	v := s.Surroundings()
 	return Tree{
-		InputDir: s.InputDir, Bytes: s.Limits.DiskBytes, Epoch: s.FileEpoch(), Owner: base + v.UID, Root: base, Hostname: v.Hostname,
+		InputDir: s.InputDir, Bytes: s.Limits.DiskBytes, Epoch: s.FileEpoch(), Owner: base + v.UID, Root: base, Hostname: v.Hostname, OnDisk: s.OnDisk,
 		Copied: v.UID != sandbox.UID || v.ReverseOrder || v.CopiedInputs, Reversed: v.ReverseOrder,
 	}
 }
@@ -82,6 +85,9 @@ func (s Scratch) mount(t Tree) error {
 		}
 		size += inputs
 	}
+	if t.OnDisk && s.mountDisk(size, t.Root) == nil { // otherwise Collect says that it was memory
+		return nil
+	}
 	err = unix.Mount("gavel", s.Dir, "tmpfs", unix.MS_NOSUID|unix.MS_NODEV, fmt.Sprintf("mode=0710,gid=%d,size=%d", s.place.group, size))
 	if errors.Is(err, unix.EPERM) {
 		return errors.Join(errors.New("this sandbox mounts a file system for each build, and only root may do that; run the worker as root, or use --sandbox native"), os.Remove(s.Dir))
@@ -90,6 +96,25 @@ func (s Scratch) mount(t Tree) error {
 		return errors.Join(fmt.Errorf("mounting a tmpfs on %s: %w", s.Dir, err), os.Remove(s.Dir))
 	}
 	return nil
+}
+
+// mountDisk mounts a file system on disk in place of the tmpfs.
+func (s Scratch) mountDisk(size int64, root int) error {
+	mount, err := volume.Scratch(context.Background(), s.place.Dir, size, root) // it takes milliseconds
+	if err != nil {
+		return err
+	}
+	defer mount.Close()
+	if err := errors.Join(os.Chown(volume.Path(mount), 0, s.place.group), os.Chmod(volume.Path(mount), 0o710)); err != nil {
+		return err
+	}
+	return unix.MoveMount(int(mount.Fd()), "", unix.AT_FDCWD, s.Dir, unix.MOVE_MOUNT_F_EMPTY_PATH)
+}
+
+// Tmp returns the directory to bind as /tmp. ok is false unless the run is on disk.
+func (s Scratch) Tmp() (dir string, ok bool) {
+	_, err := os.Lstat(s.path(volume.Tmp))
+	return s.path(volume.Tmp), err == nil
 }
 
 func (s Scratch) layers(t Tree) error {
@@ -117,7 +142,7 @@ func (s Scratch) copy(t Tree) error {
 		return err
 	}
 	copied := s.path("copy")
-	if err := (copier{owner: t.Owner, reverse: t.Reversed, newFirst: newFirst}).directory(t.InputDir, copied); err != nil {
+	if err := (copier{owner: t.Owner, reverse: t.Reversed, newFirst: newFirst, onDisk: t.OnDisk}).directory(t.InputDir, copied); err != nil {
 		return err
 	}
 	epoch := time.Unix(t.Epoch, 0)

@@ -42,7 +42,7 @@ func (s Scratch) stand(t Tree) error {
 	if err != nil {
 		return err
 	}
-	c := copier{owner: t.Owner, newFirst: newFirst}
+	c := copier{owner: t.Owner, newFirst: newFirst, onDisk: t.OnDisk}
 	upper := s.path("upper")
 	var above []string
 	for _, p := range t.Standing.Paths {

@@ -89,6 +89,9 @@ func (r *Runner) hostConfig(run string, s sandbox.Spec, facts imageFacts, f file
 			NanoCPUs:   min(s.Limits.Quota()*1e6, int64(r.cpus)*1e9),
 		},
 	}
+	if tmp, onDisk := f.scratch.Tmp(); onDisk {
+		h.Tmpfs, h.Mounts = nil, append(h.Mounts, mount.Mount{Type: mount.TypeBind, Source: tmp, Target: "/tmp"})
+	}
 	if s.Yield != nil {
 		h.CPUShares = lowShares
 	}

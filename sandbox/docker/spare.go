@@ -23,12 +23,12 @@ type kind struct {
 }
 
 // kindOf returns the kind of s, whose limits must be complete. ok is false if s needs a
-// container of its own: for a variation, a low priority, or the machine's network, whose resolv.conf
+// container of its own: for a variation, a disk, a low priority, or the machine's network, whose resolv.conf
 // may change while a spare waits.
 func kindOf(s sandbox.Spec, shown string) (kind, bool) {
 	k := kind{root: s.Root, limits: s.Limits, cpus: shown}
 	k.limits.TimeMillis, k.limits.LogBytes = 0, 0
-	return k, s.Yield == nil && !s.Network && s.Variation == sandbox.Variation{}
+	return k, s.Yield == nil && !s.OnDisk && !s.Network && s.Variation == sandbox.Variation{}
 }
 
 // A spare is a container that was started ahead. Its PID 1 waits for an order, and its

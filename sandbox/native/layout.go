@@ -49,8 +49,8 @@ const (
 )
 
 // planFor returns the steps by which the box builds the sandbox of a Spec, whose limits
-// must be complete, and the room that these steps begin with.
-func (r *Runner) planFor(s sandbox.Spec, imageDir string, standing sandbox.Standing) (*box.Plan, *room, error) {
+// must be complete, and the room that these steps begin with. scratch is nil for a command that writes to memory.
+func (r *Runner) planFor(s sandbox.Spec, imageDir string, standing sandbox.Standing, scratch *os.File) (*box.Plan, *room, error) {
 	v := s.Surroundings()
 	p := &box.Plan{
 		Hostname: v.Hostname, Loopback: !s.Network, Epoch: s.FileEpoch(), Rooted: r.ranged,
@@ -87,7 +87,7 @@ func (r *Runner) planFor(s sandbox.Spec, imageDir string, standing sandbox.Stand
 		in = &room{steps: p.Steps, encoded: string(p.Room()), image: key.image, made: time.Now()}
 		r.rooms.Add(key, in)
 	}
-	p.Steps, p.Own = in.steps, r.ownMounts(s, standing.Bytes)
+	p.Steps, p.Own = in.steps, r.ownMounts(s, standing.Bytes, scratch)
 	return p, in, nil
 }
 
@@ -219,9 +219,9 @@ func (r *Runner) systemMounts(cpuDir string) []box.Step {
 	return steps
 }
 
-// ownMounts are what each command has for itself: the inputs, and memory to write to. held
+// ownMounts are what each command has for itself: the inputs, and memory or scratch to write to. held
 // is how many bytes the inputs take there from the start.
-func (r *Runner) ownMounts(s sandbox.Spec, held int64) []box.Step {
+func (r *Runner) ownMounts(s sandbox.Spec, held int64, scratch *os.File) []box.Step {
 	v := s.Surroundings()
 	inputs := box.Step{Op: box.Overlay, Source: inputTree, Target: strings.TrimPrefix(v.WorkRoot, "/"), Options: workRoot}
 	if r.copies || v.UID != sandbox.UID || v.ReverseOrder || v.CopiedInputs {
@@ -230,12 +230,15 @@ func (r *Runner) ownMounts(s sandbox.Spec, held int64) []box.Step {
 			inputs.Flags = box.Reversed
 		}
 	}
-	return []box.Step{
-		r.tmpfs("dev/shm", "1777"+r.rootsOwn(), sharedMemoryBytes, s.Limits),
+	written := []box.Step{
 		r.tmpfs("tmp", "1777"+r.rootsOwn(), s.Limits.DiskBytes, s.Limits),
 		r.tmpfs(workRoot, "0755"+r.owned(v.UID), s.Limits.DiskBytes+held, s.Limits),
-		directory(inputTree), tree(s.InputDir, inputTree), inputs,
 	}
+	if scratch != nil {
+		written = onDisk(scratch)
+	}
+	return slices.Concat([]box.Step{r.tmpfs("dev/shm", "1777"+r.rootsOwn(), sharedMemoryBytes, s.Limits)}, written,
+		warmSteps(s.Warm), []box.Step{directory(inputTree), tree(s.InputDir, inputTree), inputs})
 }
 
 func (r *Runner) tmpfs(target, mode string, size int64, l sandbox.Limits) box.Step {
@@ -253,7 +256,7 @@ func (r *Runner) openTrees(p *box.Plan) ([]int, error) {
 	if !r.ranged {
 		return nil, nil
 	}
-	p.Steps = slices.Clone(p.Steps) // other commands have the same room
+	p.Steps, p.Own = slices.Clone(p.Steps), slices.Clone(p.Own) // other commands have the same room, and a next attempt the same plan
 	var fds []int
 	for _, steps := range [][]box.Step{p.Steps, p.Own} {
 		for i := range steps {
@@ -261,7 +264,7 @@ func (r *Runner) openTrees(p *box.Plan) ([]int, error) {
 			if s.Op != box.Tree {
 				continue
 			}
-			fd, err := unix.OpenTree(unix.AT_FDCWD, s.Source, unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC|unix.AT_RECURSIVE)
+			fd, err := openTree(s)
 			if err != nil {
 				closeAll(fds)
 				return nil, fmt.Errorf("opening %s: %w: %w", s.Source, sandbox.ErrUnavailable, err)
@@ -271,6 +274,13 @@ func (r *Runner) openTrees(p *box.Plan) ([]int, error) {
 		}
 	}
 	return fds, nil
+}
+
+func openTree(s *box.Step) (int, error) {
+	if s.Source == "" {
+		return unix.FcntlInt(uintptr(s.FD), unix.F_DUPFD_CLOEXEC, 0)
+	}
+	return unix.OpenTree(unix.AT_FDCWD, s.Source, unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC|unix.AT_RECURSIVE)
 }
 
 func closeAll(fds []int) {

@@ -43,7 +43,10 @@ func (c *command) judge(res *sandbox.Result, s sandbox.Spec, log *sandbox.Capped
 	switch {
 	case outOfMemory:
 		res.Status = sandbox.OOM
-		res.Detail = fmt.Sprintf("killed at its memory limit of %d bytes, which also holds what it writes to %s, /tmp and /dev/shm", s.Limits.MemoryBytes, sandbox.WorkRoot)
+		res.Detail = fmt.Sprintf("killed at its memory limit of %d bytes", s.Limits.MemoryBytes)
+		if !s.OnDisk {
+			res.Detail += fmt.Sprintf(", which also holds what it writes to %s, /tmp and /dev/shm", sandbox.WorkRoot)
+		}
 	case (c.end == nil || s.Grace > 0) && c.timedOut.Load():
 		res.Status, res.Detail = sandbox.Timeout, s.TimeoutDetail()
 	case c.end == nil && c.spawnerDied():

@@ -60,9 +60,9 @@ func (r *Runner) request(s sandbox.Spec, p *box.Plan) box.Request {
 
 // keeps returns whether the box of s may be kept. As an ordinary user, a command could
 // change the first process's limits, and without cgroups nobody would count its memory
-// alone.
+// alone. Volumes are unmounted by the end of the box.
 func (r *Runner) keeps(s sandbox.Spec) bool {
-	return s.Account != "" && !s.Network && s.Variation == (sandbox.Variation{}) && r.ranged && r.cgroups != nil
+	return s.Account != "" && !s.OnDisk && s.Warm == nil && !s.Network && s.Variation == (sandbox.Variation{}) && r.ranged && r.cgroups != nil
 }
 
 // take returns a box of kind k that waits for its plan, and whether it ran commands before.

@@ -63,7 +63,26 @@ func (r *Runner) run(ctx context.Context, s sandbox.Spec, imageDir string) (sand
 	if err != nil {
 		return sandbox.Result{}, err
 	}
-	plan, in, err := r.planFor(s, imageDir, standing)
+	if s.Warm != nil && !r.ranged {
+		return sandbox.Result{}, fmt.Errorf("%w: warm directories need root", sandbox.ErrRefused)
+	}
+	if !s.OnDisk {
+		return r.runOn(ctx, s, imageDir, standing, nil)
+	}
+	scratch, why := r.scratch(ctx, s, standing.Bytes)
+	if why == nil {
+		defer scratch.Close()
+		return r.runOn(ctx, s, imageDir, standing, scratch)
+	}
+	s.OnDisk = false
+	res, err := r.runOn(ctx, s, imageDir, standing, nil)
+	res.Note(sandbox.InMemory + ": " + why.Error())
+	return res, err
+}
+
+// runOn is run with a file system on disk, or in memory if scratch is nil.
+func (r *Runner) runOn(ctx context.Context, s sandbox.Spec, imageDir string, standing sandbox.Standing, scratch *os.File) (sandbox.Result, error) {
+	plan, in, err := r.planFor(s, imageDir, standing, scratch)
 	if err != nil {
 		return sandbox.Result{}, err
 	}

@@ -24,6 +24,7 @@ type shown struct {
 	root string
 	work string // the build directory
 	cpus string // the files that show the CPUs
+	tmp  string // the directory on disk for /tmp, or "" for a tmpfs
 	etc  bool   // whether the root has an /etc with NameFiles
 }
 
@@ -107,13 +108,17 @@ func (r *Runner) mounts(s sandbox.Spec, d shown) []specs.Mount {
 	tmpfs := func(target, options string) specs.Mount {
 		return specs.Mount{Destination: target, Type: "tmpfs", Source: "tmpfs", Options: strings.Split("nosuid,nodev,"+options, ",")}
 	}
+	tmp := tmpfs("/tmp", fmt.Sprintf("mode=1777,size=%d", s.Limits.DiskBytes))
+	if d.tmp != "" {
+		tmp = bind(d.tmp, "/tmp", "rprivate")
+	}
 	mounts := []specs.Mount{
 		{Destination: "/proc", Type: "proc", Source: "proc", Options: []string{"nosuid", "noexec", "nodev"}},
 		{Destination: "/dev", Type: "tmpfs", Source: "tmpfs", Options: []string{"nosuid", "noexec", "strictatime", "mode=755", "size=65536k"}},
 		{Destination: "/dev/pts", Type: "devpts", Source: "devpts", Options: []string{"nosuid", "noexec", "newinstance", "ptmxmode=0666", "mode=0620", "gid=5"}},
 		{Destination: "/dev/mqueue", Type: "mqueue", Source: "mqueue", Options: []string{"nosuid", "noexec", "nodev"}},
 		tmpfs("/dev/shm", fmt.Sprintf("noexec,mode=1777,size=%d", container.SharedMemoryBytes)),
-		tmpfs("/tmp", fmt.Sprintf("mode=1777,size=%d", s.Limits.DiskBytes)),
+		tmp,
 		bind(d.work, s.Surroundings().WorkRoot, "rprivate"),
 		// This replaces all of /sys, because the kernel's own shows the whole machine.
 		bind(filepath.Join(d.cpus, cpus.SysDir), "/sys", "ro", "noexec", "rprivate"),

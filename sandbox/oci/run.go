@@ -61,6 +61,9 @@ func (r *Runner) runIn(ctx context.Context, s sandbox.Spec, image string) (_ san
 		return sandbox.Result{}, err
 	}
 	d := shown{cpus: dir}
+	if tmp, onDisk := sc.Tmp(); onDisk {
+		d.tmp = tmp
+	}
 	if d.work, err = sc.Show(); err != nil {
 		return sandbox.Result{}, container.Unavailable(err)
 	}

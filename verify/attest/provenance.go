@@ -80,6 +80,10 @@ type Provenance struct {
 	Test bool
 	// OutputsAtRoot says that Outputs are relative to the input root, and not to WorkingDirectory.
 	OutputsAtRoot bool
+	// Reports are paths that the command may make beside Outputs. They are not compared, and no part of Result.
+	Reports []string
+	// Warm says that the author had directories that the requester's earlier builds have written.
+	Warm bool
 
 	// Result is the build's result. Its regular files are the statement's subjects.
 	Result *build.Manifest
@@ -164,6 +168,7 @@ func (p *Provenance) validateText() error {
 	return errors.Join(
 		check("argument", p.Argv...),
 		check("declared output", p.Outputs...),
+		check("report", p.Reports...),
 		check("working directory", p.WorkingDirectory),
 		check("source", p.Source),
 		check("builder", p.Builder.Name, p.Builder.Operator, p.Builder.Class),

@@ -173,7 +173,7 @@ func parseRecipe(payload []byte) (*Recipe, error) {
 func (r *Recipe) readExternal(x *externalParameters) error {
 	r.Argv, r.WorkingDirectory, r.Platform, r.Outputs = x.Arguments, x.WorkingDirectory, x.PlatformRoot, x.OutputPaths
 	r.TimeoutMillis, r.SourceDateEpoch, r.Network = x.TimeoutMillis, x.SourceDateEpoch, x.Network
-	r.Test, r.OutputsAtRoot = x.Test, x.OutputsAtRoot
+	r.Test, r.OutputsAtRoot, r.Reports = x.Test, x.OutputsAtRoot, x.ReportPaths
 	l := &x.Limits
 	r.Limits = Limits{MemoryBytes: l.MemoryBytes, CPUMillis: l.CPUMillis, Pids: l.Pids, DiskBytes: l.DiskBytes}
 	for _, name := range slices.Sorted(maps.Keys(x.Environment)) {
@@ -230,7 +230,7 @@ func readDigest(what, text string, to *[32]byte) error {
 }
 
 func (r *Recipe) readInternal(x *internalParameters, run *runDetails) error {
-	r.Role, r.Simulated = x.Role, x.Simulated
+	r.Role, r.Simulated, r.Warm = x.Role, x.Simulated, x.Warm
 	r.Builder = Builder{Name: x.Worker.Name, Operator: x.Worker.Operator, Class: x.Worker.Class}
 	r.Status, r.ExitCode, r.Signal = x.Result.Status, x.Result.ExitCode, x.Result.Signal
 	return errors.Join(

@@ -80,6 +80,7 @@ type externalParameters struct {
 	OutputPaths      []string          `json:"outputPaths"`
 	OutputsAtRoot    bool              `json:"outputsAtRoot,omitempty"`
 	PlatformRoot     string            `json:"platformRoot"`
+	ReportPaths      []string          `json:"reportPaths,omitempty"`
 	Source           *sourceOf         `json:"source,omitempty"`
 	SourceDateEpoch  int64             `json:"sourceDateEpoch,string"`
 	Test             bool              `json:"test,omitempty"`
@@ -109,6 +110,7 @@ type internalParameters struct {
 	Result    result `json:"result"`
 	Role      Role   `json:"role"`
 	Simulated bool   `json:"simulated"`
+	Warm      bool   `json:"warm,omitempty"`
 	Worker    worker `json:"worker"`
 }
 
@@ -160,7 +162,7 @@ func (p *Provenance) definition() buildDefinition {
 		Action: p.Action.blob(), InputRoot: p.InputRoot.blob(), WorkingDirectory: p.WorkingDirectory,
 		PlatformRoot: p.Platform, OutputPaths: append([]string{}, p.Outputs...),
 		TimeoutMillis: p.TimeoutMillis, SourceDateEpoch: p.SourceDateEpoch, Network: p.Network, Limits: statedLimits(p.Limits),
-		Test: p.Test, OutputsAtRoot: p.OutputsAtRoot,
+		Test: p.Test, OutputsAtRoot: p.OutputsAtRoot, ReportPaths: p.Reports,
 	}
 	if p.Withheld != nil {
 		external.Withheld = hexDigest(*p.Withheld)
@@ -179,7 +181,7 @@ func (p *Provenance) definition() buildDefinition {
 	return buildDefinition{
 		BuildType: p.Form.BuildType(), ExternalParameters: external, ResolvedDependencies: p.dependencies(),
 		InternalParameters: internalParameters{
-			Cluster: hexDigest(p.Cluster), Role: p.Role, Simulated: p.Simulated,
+			Cluster: hexDigest(p.Cluster), Role: p.Role, Simulated: p.Simulated, Warm: p.Warm,
 			Worker: worker{Name: p.Builder.Name, Operator: p.Builder.Operator, Key: hexDigest(p.Builder.Key), Class: p.Builder.Class},
 			Result: result{Status: summary.Status.String(), ExitCode: summary.ExitCode, Signal: summary.Signal, Digest: hexDigest(summary.Digest())},
 		},

@@ -41,6 +41,7 @@ type Agreement struct {
 	Operator string
 	Worker   [32]byte   // SHA-256 of its key's PKIX DER
 	Host     build.Host // by its own word; 0 under rules before 9
+	Warm     bool       // by its own word, it had a cache that earlier builds have written
 }
 
 // ByHost groups the parties that name a host by that host, in the order of their first members.
@@ -127,13 +128,19 @@ func (s *Summary) Reproduced() int {
 func (s *Summary) Assurance() assurance.Assurance {
 	return assurance.Assurance{
 		Verdict: s.Verdict.Assured(), Confirmations: s.Reproduced(), Pool: s.Pool, Image: build.ImageOf(s.Platform),
-		Failed: s.Status != build.StatusExited || s.ExitCode != 0,
+		Failed: s.Status != build.StatusExited || s.ExitCode != 0, Warm: s.onlyWarm(),
 	}
 }
 
+// onlyWarm reports whether all parties that got the result were warm.
+func (s *Summary) onlyWarm() bool {
+	return len(s.Agreed) > 0 && !slices.ContainsFunc(s.Agreed, func(a Agreement) bool { return !a.Warm })
+}
+
 // The verified levels. LevelUnsampled means that the build was not drawn for verification, so
-// nobody built it again.
+// nobody built it again. LevelWarm stands for any other level if no party built cold.
 const (
+	LevelWarm             = "GAVEL_WARM"
 	LevelReproducedPrefix = "GAVEL_REPRODUCED_"
 	LevelUnsampled        = "GAVEL_UNVERIFIED_SAMPLED"
 	levelFailed           = resultFailed // as SLSA demands if nothing was verified
@@ -164,11 +171,13 @@ func (s *Summary) Shortcoming() string {
 	return ""
 }
 
-// Level returns the verified level: GAVEL_REPRODUCED_k, GAVEL_UNVERIFIED_SAMPLED or FAILED.
+// Level returns the verified level: GAVEL_REPRODUCED_k, GAVEL_UNVERIFIED_SAMPLED, GAVEL_WARM or FAILED.
 func (s *Summary) Level() string {
 	switch k := s.Reproduced(); {
 	case s.Shortcoming() != "":
 		return levelFailed
+	case s.onlyWarm():
+		return LevelWarm
 	case s.Verdict == build.Unsampled:
 		return LevelUnsampled
 	default:

@@ -86,6 +86,7 @@ type agreement struct {
 	Domain   string `json:"domain"`
 	Host     string `json:"host,omitempty"`
 	Operator string `json:"operator"`
+	Warm     bool   `json:"warm,omitempty"`
 	Worker   string `json:"worker"`
 }
 
@@ -151,7 +152,7 @@ func (s *Summary) predicate() summaryPredicate {
 		p.InputAttestations = append(p.InputAttestations, resource{URI: attestationURI + hexDigest(d), Digest: digestSet{hexDigest(d)}})
 	}
 	for _, a := range s.Agreed {
-		p.Agreed = append(p.Agreed, agreement{Domain: a.Domain, Host: a.Host.String(), Operator: a.Operator, Worker: hexDigest(a.Worker)})
+		p.Agreed = append(p.Agreed, agreement{Domain: a.Domain, Host: a.Host.String(), Operator: a.Operator, Warm: a.Warm, Worker: hexDigest(a.Worker)})
 	}
 	for _, l := range s.LeftOut {
 		p.LeftOut = append(p.LeftOut, leftOut{Worker: hexDigest(l.Worker), Why: l.Why})
@@ -268,7 +269,7 @@ func (r *hexReader) summary(st *summaryStatement) *Summary {
 		s.Subjects = append(s.Subjects, Subject{f.Name, r.digest(f.Digest.SHA256)})
 	}
 	for _, a := range p.Agreed {
-		s.Agreed = append(s.Agreed, Agreement{a.Domain, a.Operator, r.digest(a.Worker), r.host(a.Host)})
+		s.Agreed = append(s.Agreed, Agreement{a.Domain, a.Operator, r.digest(a.Worker), r.host(a.Host), a.Warm})
 	}
 	for _, l := range p.LeftOut {
 		s.LeftOut = append(s.LeftOut, LeftOut{r.digest(l.Worker), l.Why})

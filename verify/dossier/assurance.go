@@ -22,6 +22,7 @@ type Assurance struct {
 	// Failed says that the command did not succeed, or that nothing shows that it did.
 	Failed    bool `json:"failed"`
 	Withdrawn bool `json:"withdrawn"`
+	Warm      bool `json:"warm,omitempty"` // no machine built it cold
 	// Lacks says why the file does not pass --strict. It is empty if the file passes.
 	Lacks string `json:"lacks,omitempty"`
 
@@ -75,13 +76,13 @@ func (q *inquiry) assure() {
 		for _, f := range recipe.Files {
 			files = append(files, attest.Subject{Name: f.Path, SHA256: f.SHA256})
 		}
-		names = q.bundle.Subjects
+		names, a.Warm = q.bundle.Subjects, recipe.Warm
 	}
 	row := q.rowFault(files, names)
 	a.Failed = a.Failed || row != nil
 	out := &Assurance{
 		Confirmations: a.Confirmations, Contradictions: a.Contradictions, Machines: q.machines(), Pool: a.Pool, Image: a.Image,
-		OwnTools: a.Image == "" && (q.summary != nil || recipe != nil), Failed: a.Failed, Withdrawn: a.Withdrawn,
+		OwnTools: a.Image == "" && (q.summary != nil || recipe != nil), Failed: a.Failed, Withdrawn: a.Withdrawn, Warm: a.Warm,
 	}
 	if err := a.Meets(assurance.Strict()); err != nil {
 		out.brief, out.Lacks = q.lacking(err, row, a.Failed)
@@ -129,6 +130,8 @@ func (q *inquiry) lacking(err, row error, failed bool) (brief, sentence string) 
 		return "only its signer's word", "without the cluster's summary nothing shows that the result was built again"
 	case errors.Is(err, assurance.ErrNotRebuilt):
 		return "not built again", err.Error()
+	case errors.Is(err, assurance.ErrWarm):
+		return "only built warm", err.Error() + ": gavel confirm FILE builds it cold"
 	}
 	return "not confirmed", err.Error()
 }

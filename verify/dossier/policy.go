@@ -33,7 +33,7 @@ func (r *Report) Hold(p *policy.Policy, now time.Time) {
 func (q *inquiry) evidence() policy.Evidence {
 	// A named builder's key vouches for its own provenance only, not for a summary.
 	q.report.named = q.trust.Pinned || len(q.trust.Key) > 0 && (q.summary == nil || bytes.Equal(q.summary.PKIX, q.trust.Key))
-	e := policy.Evidence{Simulated: q.report.Simulated}
+	e := policy.Evidence{Simulated: q.report.Simulated, Warm: map[policy.Party]bool{}}
 	// The genesis lists the coordinators, so an unconfirmed genesis proves nothing about the log.
 	// A summary must itself be in the log, even if the provenance that it lists is.
 	if b, s := q.bundleAt, q.summaryAt; b != nil && s != nil && q.trust.Pinned {
@@ -46,6 +46,7 @@ func (q *inquiry) evidence() policy.Evidence {
 	if q.summary == nil {
 		if statement != nil {
 			e.Agreed = []policy.Party{{Operator: statement.Builder.Operator, Key: keys.ID(q.bundle.PKIX)}}
+			e.Warm[e.Agreed[0]] = statement.Warm
 			e.Platform = statement.Platform
 			state(&e, statement)
 		}
@@ -61,7 +62,7 @@ func (q *inquiry) evidence() policy.Evidence {
 		if key := q.signed[a.Worker]; key != nil {
 			party.Key = keys.ID(key)
 		}
-		e.Agreed, e.Hosts[party] = append(e.Agreed, party), a.Host.String()
+		e.Agreed, e.Hosts[party], e.Warm[party] = append(e.Agreed, party), a.Host.String(), a.Warm
 	}
 	e.Expected = len(s.Expected)
 	for _, x := range s.Expected {

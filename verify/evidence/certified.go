@@ -83,7 +83,7 @@ func (c *Certified) Summary(inputs [][32]byte, leftOut []attest.LeftOut) *attest
 	}
 	for _, i := range b.Agreeing() {
 		a := &b.Attempts[i]
-		of := attest.Agreement{Domain: a.Domain, Worker: a.Worker}
+		of := attest.Agreement{Domain: a.Domain, Worker: a.Worker, Warm: b.Warm(a)}
 		if p, ok := t.Party(a.Worker); ok {
 			of.Operator, of.Host = p.Operator, p.Host
 		}

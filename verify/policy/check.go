@@ -32,6 +32,8 @@ type Evidence struct {
 	Simulated  bool     // according to the signer
 	// Hosts has, for the parties that name one, the machine that they say they ran on.
 	Hosts map[Party]string
+	// Warm has the parties that had a cache which earlier builds have written.
+	Warm map[Party]bool
 
 	Platform string // "host" or an image's config digest; empty where unknown
 	Source   string // git+URL@COMMIT; empty where none is named
@@ -76,6 +78,7 @@ type checker struct {
 func (p *Policy) Check(e *Evidence) []Violation {
 	c := &checker{policy: p, evidence: e}
 	c.count()
+	c.cold()
 	c.agreement()
 	c.verdict()
 	c.origin()
@@ -102,6 +105,17 @@ func (c *checker) count() {
 	}
 	if len(c.parties) == 0 {
 		c.violated("builders", "none of the %d workers that got this result has signed it with one of the %d allowed keys", len(c.evidence.Agreed), len(c.policy.Builders))
+	}
+}
+
+// cold keeps only the parties that built cold, if the policy demands that.
+func (c *checker) cold() {
+	if !c.policy.Cold {
+		return
+	}
+	all := len(c.parties)
+	if c.parties = slices.DeleteFunc(slices.Clone(c.parties), func(p Party) bool { return c.evidence.Warm[p] }); len(c.parties) == 0 {
+		c.violated("cold", "none of the %d workers that got this result built cold", all)
 	}
 }
 

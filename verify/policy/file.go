@@ -37,6 +37,7 @@ type Policy struct {
 	Witnesses     int
 	Transcript    bool
 	Expected      bool
+	Cold          bool
 }
 
 func (p *Policy) verdicts() []string {
@@ -82,6 +83,7 @@ var knownVerdicts, defaultVerdicts = func() (known, strict []string) {
 //	"transcript"      true wants the draw and the verdict recomputed from the transcript,
 //	                  under a group key that is known, or by a summary that is logged
 //	"expected"        true wants the result to be what somebody else published
+//	"cold"            true counts only parties that built without a warm directory, and wants one
 //
 // Errors wrap ErrPolicy.
 func Parse(raw []byte) (*Policy, error) {
@@ -111,6 +113,7 @@ type written struct {
 	Witnesses     int      `json:"witnesses"`
 	Transcript    bool     `json:"transcript"`
 	Expected      bool     `json:"expected"`
+	Cold          bool     `json:"cold"`
 }
 
 func parse(raw []byte) (*Policy, error) {
@@ -138,7 +141,7 @@ func parse(raw []byte) (*Policy, error) {
 func (f *written) policy(given func(key string) bool) (p *Policy, err error) {
 	p = &Policy{
 		MinValidators: f.MinValidators, MinOperators: f.MinOperators, DomainKind: f.DomainKind, Images: f.Images, Repositories: f.Repositories,
-		Verdicts: f.Verdicts, Simulated: f.Simulated, LogQuorum: f.LogQuorum, Witnesses: f.Witnesses, Transcript: f.Transcript, Expected: f.Expected,
+		Verdicts: f.Verdicts, Simulated: f.Simulated, LogQuorum: f.LogQuorum, Witnesses: f.Witnesses, Transcript: f.Transcript, Expected: f.Expected, Cold: f.Cold,
 	}
 	// The values of fixed sets may be written in capitals.
 	p.DomainKind = typed.Word(p.DomainKind)

@@ -186,6 +186,10 @@ func (j *judge) opening(a at) {
 			j.deviate(a.field("Opening.Work"), "none before rules 9", "a time or a salted digest")
 		}
 	}
+	if o.Warm {
+		nonce = wire.NewHasher("warm").Fixed(nonce).Sum()
+		expect(j, a.field("Opening.Warm"), j.has(build.RuleWarmBuilds), o.Warm)
+	}
 	if o.StartedWallMillis != 0 || o.FinishedWallMillis != 0 {
 		nonce = wire.NewHasher("measured").Fixed(nonce).I64(o.StartedWallMillis).I64(o.FinishedWallMillis).Sum()
 	}

@@ -62,6 +62,8 @@ func (j *judge) contestTerms() {
 	expect(j, "Build.Terms.Cached", false, t.Cached)
 	expect(j, "Build.Terms.Expect", 0, len(t.Expect))
 	expect(j, "Build.Terms.Provisional", false, t.Provisional)
+	expect(j, "Build.Terms.Warm", 0, len(t.Warm))
+	expect(j, "Build.Terms.Once", false, t.Once)
 	expect(j, "Build.Terms.Builder", [32]byte{}, t.Builder)
 }
 

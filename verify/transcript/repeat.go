@@ -139,8 +139,16 @@ func (j *judge) losses() map[int]escrow.Credits {
 	if w := j.attempts.winner; w != nil {
 		seats = append(seats, *w)
 	}
+	var spared []int // they share no dispute
 	for _, a := range seats {
-		if _, slashed := out[a.index]; slashed || !a.opened() || a.limited() || a.result() == j.ending.found || j.ending.confirmed[a.result()] {
+		if _, slashed := out[a.index]; slashed || !a.opened() || a.limited() || a.result() == j.ending.found {
+			continue
+		}
+		if j.blamesCache(a) {
+			spared = append(spared, a.index)
+			continue
+		}
+		if j.ending.confirmed[a.result()] {
 			continue
 		}
 		if !j.staked(a.index) || j.excused(a) {
@@ -156,6 +164,9 @@ func (j *judge) losses() map[int]escrow.Credits {
 		}
 	}
 	j.shareDispute(out)
+	for _, i := range spared {
+		out[i] = 0 // it earns no fee either
+	}
 	return out
 }
 

@@ -98,6 +98,10 @@ func (j *judge) terms() {
 		}
 	}
 	j.namedTerms()
+	j.warmTerms()
+	if t.Once && !(j.house && j.once() && j.has(build.RuleBuildsOnce)) {
+		j.deviate("Build.Terms.Once", "true only in a private pool at a sampling rate of 0, since rules 9", "true")
+	}
 	if j.house {
 		if t.Reserve != 0 || t.Budget != 0 || t.Priority != 0 || t.ValueAtRisk != 0 || len(t.Value.Steps) != 0 {
 			j.deviate("Build.Terms", "no amounts in a private pool", "some")

@@ -52,15 +52,20 @@ func (p *Performed) read(ctx context.Context, a *action.Action, spec sandbox.Spe
 	if p.Manifest, note, err = Manifest(ctx, p.Result, spec.OutputDir, Compared(a)); err != nil {
 		return err
 	}
-	if spool != "" && (a.Test || p.Manifest.Status == build.StatusTimeout) {
-		if p.Run.Files, note, err = Files(ctx, spec.OutputDir, spec.Outputs); err != nil {
+	kept := a.NotCompared()
+	if p.Manifest.Status == build.StatusTimeout {
+		kept = spec.Outputs
+	}
+	var notKept string
+	if spool != "" && len(kept) > 0 {
+		if p.Run.Files, notKept, err = Files(ctx, spec.OutputDir, kept); err != nil {
 			return err
 		}
 		if err := annex.CheckFiles(p.Run.Files); err != nil { // a link leads through an input, which coordinators do not follow
-			p.Run.Files, note = nil, fmt.Sprintf(notStored, err)
+			p.Run.Files, notKept = nil, fmt.Sprintf(notStored, err)
 		}
 	}
-	p.Notes = slices.DeleteFunc(append([]string{p.Detail, note}, Untouched(p.Result)...), func(n string) bool { return n == "" })
+	p.Notes = slices.DeleteFunc(append([]string{p.Detail, note, notKept}, Untouched(p.Result)...), func(n string) bool { return n == "" })
 	if spool == "" {
 		return nil
 	}

@@ -135,6 +135,7 @@ func contradiction(r *attest.Recipe, a *action.Action) string {
 		{"working directory", r.WorkingDirectory == a.WorkDir},
 		{"platform", r.Platform == a.Root},
 		{"list of outputs", slices.Equal(r.Outputs, a.Outputs) && r.OutputsAtRoot == a.OutputsAtRoot},
+		{"list of reports", slices.Equal(r.Reports, a.Reports)},
 		{"mark of a test", r.Test == a.Test},
 		{"timeout", r.TimeoutMillis == a.TimeoutMillis},
 		{"limit", r.Limits == a.Limits},

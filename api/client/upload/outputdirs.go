@@ -26,7 +26,7 @@ func (o *Inputs) addOutputDirs(entries []tree.Entry) (all []tree.Entry, added []
 	}
 	all = slices.Clone(entries)
 	var made *madeDirs
-	for _, out := range o.Action.Outputs {
+	for _, out := range o.Action.Declared() {
 		dir := path.Dir(path.Join(o.Action.WorkDir, out))
 		if dir == "." {
 			continue

@@ -135,7 +135,7 @@ func (o *Inputs) add(s *selection, entries []tree.Entry) ([]tree.Entry, error) {
 func (o *Inputs) outputsHere() map[string]bool {
 	all := map[string]bool{}
 	top, err := filepath.EvalSymlinks(o.Dir)
-	for _, declared := range o.Action.Outputs {
+	for _, declared := range o.Action.Declared() {
 		p := path.Join(o.Action.WorkDir, declared)
 		all[p] = true
 		behind, lerr := filepath.EvalSymlinks(filepath.Join(o.Dir, path.Dir(p)))

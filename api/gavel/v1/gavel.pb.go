@@ -1448,6 +1448,7 @@ type Build struct {
 	Delivered          bool                   `protobuf:"varint,36,opt,name=delivered,proto3" json:"delivered,omitempty"`   // outputs can be downloaded
 	Validators         uint32                 `protobuf:"varint,37,opt,name=validators,proto3" json:"validators,omitempty"` // k asked for
 	SampledOut         bool                   `protobuf:"varint,38,opt,name=sampled_out,json=sampledOut,proto3" json:"sampled_out,omitempty"`
+	Once               bool                   `protobuf:"varint,340,opt,name=once,proto3" json:"once,omitempty"`         // after the verdict: the terms ask for no rebuild
 	Defaulted          []string               `protobuf:"bytes,39,rep,name=defaulted,proto3" json:"defaulted,omitempty"` // names of winners that defaulted
 	Slashed            []string               `protobuf:"bytes,40,rep,name=slashed,proto3" json:"slashed,omitempty"`     // names
 	Version            uint64                 `protobuf:"varint,41,opt,name=version,proto3" json:"version,omitempty"`    // grows with every change
@@ -1788,6 +1789,13 @@ func (x *Build) GetValidators() uint32 {
 func (x *Build) GetSampledOut() bool {
 	if x != nil {
 		return x.SampledOut
+	}
+	return false
+}
+
+func (x *Build) GetOnce() bool {
+	if x != nil {
+		return x.Once
 	}
 	return false
 }
@@ -2558,6 +2566,7 @@ type Attempt struct {
 	Finding         string                 `protobuf:"bytes,19,opt,name=finding,proto3" json:"finding,omitempty"`                                      // of varied builds, such as "same" or "depends"; after the verdict
 	Tried           []string               `protobuf:"bytes,20,rep,name=tried,proto3" json:"tried,omitempty"`                                          // dimensions that were varied together
 	Broke           []string               `protobuf:"bytes,21,rep,name=broke,proto3" json:"broke,omitempty"`                                          // of these, each that changes the result alone
+	Warm            bool                   `protobuf:"varint,340,opt,name=warm,proto3" json:"warm,omitempty"`                                          // the run had the warm directories of the terms
 	LackedBytes     bool                   `protobuf:"varint,200,opt,name=lacked_bytes,json=lackedBytes,proto3" json:"lacked_bytes,omitempty"`         // it had the delivered result's digest and not its bytes, so it confirms nothing
 	Kind            string                 `protobuf:"bytes,22,opt,name=kind,proto3" json:"kind,omitempty"`                                            // of its worker's machine, when the eligible workers were fixed
 	KindPanel       bool                   `protobuf:"varint,23,opt,name=kind_panel,json=kindPanel,proto3" json:"kind_panel,omitempty"`                // it was asked because a machine of its kind had an odd result
@@ -2743,6 +2752,13 @@ func (x *Attempt) GetBroke() []string {
 		return x.Broke
 	}
 	return nil
+}
+
+func (x *Attempt) GetWarm() bool {
+	if x != nil {
+		return x.Warm
+	}
+	return false
 }
 
 func (x *Attempt) GetLackedBytes() bool {
@@ -4917,6 +4933,8 @@ type Lease struct {
 	Rows             string                 `protobuf:"bytes,70,opt,name=rows,proto3" json:"rows,omitempty"`                                             // build.RowPlan: the rows of a shift to leave out, and those that a recheck keeps
 	MayLeaveOut      bool                   `protobuf:"varint,71,opt,name=may_leave_out,json=mayLeaveOut,proto3" json:"may_leave_out,omitempty"`         // the builder of a shift may leave out rows that hit a limit
 	SealTo           []byte                 `protobuf:"bytes,113,opt,name=seal_to,json=sealTo,proto3" json:"seal_to,omitempty"`                          // X25519, to encrypt the streams of an annex to; empty in a private pool
+	Warm             []string               `protobuf:"bytes,340,rep,name=warm,proto3" json:"warm,omitempty"`                                            // directories below the home that the worker may keep; a recheck removes them instead
+	WarmOwner        []byte                 `protobuf:"bytes,341,opt,name=warm_owner,json=warmOwner,proto3" json:"warm_owner,omitempty"`                 // for whom they are kept: the account, or the rule of a CI job
 	Salts            bool                   `protobuf:"varint,200,opt,name=salts,proto3" json:"salts,omitempty"`                                         // the opening needs a salted digest of the outputs
 	Size             *Size                  `protobuf:"bytes,150,opt,name=size,proto3" json:"size,omitempty"`                                            // in a rate pool: the cores and memory that the run may use
 	LimitMillis      int64                  `protobuf:"varint,151,opt,name=limit_millis,json=limitMillis,proto3" json:"limit_millis,omitempty"`          // unless 0, the run is stopped after this time, before its action's timeout
@@ -5119,6 +5137,20 @@ func (x *Lease) GetMayLeaveOut() bool {
 func (x *Lease) GetSealTo() []byte {
 	if x != nil {
 		return x.SealTo
+	}
+	return nil
+}
+
+func (x *Lease) GetWarm() []string {
+	if x != nil {
+		return x.Warm
+	}
+	return nil
+}
+
+func (x *Lease) GetWarmOwner() []byte {
+	if x != nil {
+		return x.WarmOwner
 	}
 	return nil
 }
@@ -7263,7 +7295,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\vcoordinator\x18\x06 \x01(\fR\vcoordinator\x12\x1c\n" +
 	"\tsignature\x18\a \x01(\fR\tsignature\"'\n" +
 	"\x0fGetBuildRequest\x12\x14\n" +
-	"\x05build\x18\x01 \x01(\fR\x05build\"\xdb\x14\n" +
+	"\x05build\x18\x01 \x01(\fR\x05build\"\xf0\x14\n" +
 	"\x05Build\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x1c\n" +
 	"\trequester\x18\x02 \x01(\fR\trequester\x12\x14\n" +
@@ -7308,7 +7340,8 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"validators\x18% \x01(\rR\n" +
 	"validators\x12\x1f\n" +
 	"\vsampled_out\x18& \x01(\bR\n" +
-	"sampledOut\x12\x1c\n" +
+	"sampledOut\x12\x13\n" +
+	"\x04once\x18\xd4\x02 \x01(\bR\x04once\x12\x1c\n" +
 	"\tdefaulted\x18' \x03(\tR\tdefaulted\x12\x18\n" +
 	"\aslashed\x18( \x03(\tR\aslashed\x12\x18\n" +
 	"\aversion\x18) \x01(\x04R\aversion\x12%\n" +
@@ -7394,7 +7427,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x06result\x18\x04 \x01(\fR\x06result\x12\x1c\n" +
 	"\tdefaulted\x18\x05 \x01(\bR\tdefaulted\x12\x1a\n" +
 	"\x05score\x18\xb4\x01 \x01(\x03H\x00R\x05score\x88\x01\x01B\b\n" +
-	"\x06_score\"\x90\x06\n" +
+	"\x06_score\"\xa5\x06\n" +
 	"\aAttempt\x12\x14\n" +
 	"\x05round\x18\x01 \x01(\tR\x05round\x12\x12\n" +
 	"\x04seat\x18\x02 \x01(\rR\x04seat\x12\x16\n" +
@@ -7419,7 +7452,8 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x0fmanifest_stored\x18\x12 \x01(\bR\x0emanifestStored\x12\x18\n" +
 	"\afinding\x18\x13 \x01(\tR\afinding\x12\x14\n" +
 	"\x05tried\x18\x14 \x03(\tR\x05tried\x12\x14\n" +
-	"\x05broke\x18\x15 \x03(\tR\x05broke\x12\"\n" +
+	"\x05broke\x18\x15 \x03(\tR\x05broke\x12\x13\n" +
+	"\x04warm\x18\xd4\x02 \x01(\bR\x04warm\x12\"\n" +
 	"\flacked_bytes\x18\xc8\x01 \x01(\bR\vlackedBytes\x12\x12\n" +
 	"\x04kind\x18\x16 \x01(\tR\x04kind\x12\x1d\n" +
 	"\n" +
@@ -7622,7 +7656,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\tValueStep\x12\x1f\n" +
 	"\vfrom_millis\x18\x01 \x01(\x03R\n" +
 	"fromMillis\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value\"\xa3\x06\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value\"\xd8\x06\n" +
 	"\x05Lease\x12\x14\n" +
 	"\x05lease\x18\x01 \x01(\fR\x05lease\x12\x14\n" +
 	"\x05build\x18\x02 \x01(\fR\x05build\x12#\n" +
@@ -7648,7 +7682,10 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\banswered\x18P \x01(\bR\banswered\x12\x12\n" +
 	"\x04rows\x18F \x01(\tR\x04rows\x12\"\n" +
 	"\rmay_leave_out\x18G \x01(\bR\vmayLeaveOut\x12\x17\n" +
-	"\aseal_to\x18q \x01(\fR\x06sealTo\x12\x15\n" +
+	"\aseal_to\x18q \x01(\fR\x06sealTo\x12\x13\n" +
+	"\x04warm\x18\xd4\x02 \x03(\tR\x04warm\x12\x1e\n" +
+	"\n" +
+	"warm_owner\x18\xd5\x02 \x01(\fR\twarmOwner\x12\x15\n" +
 	"\x05salts\x18\xc8\x01 \x01(\bR\x05salts\x12#\n" +
 	"\x04size\x18\x96\x01 \x01(\v2\x0e.gavel.v1.SizeR\x04size\x12\"\n" +
 	"\flimit_millis\x18\x97\x01 \x01(\x03R\vlimitMillis\x12(\n" +

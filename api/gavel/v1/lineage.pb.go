@@ -87,6 +87,7 @@ type StepAssurance struct {
 	Tools          []string               `protobuf:"bytes,7,rep,name=tools,proto3" json:"tools,omitempty"`
 	Failed         bool                   `protobuf:"varint,8,opt,name=failed,proto3" json:"failed,omitempty"`
 	Withdrawn      bool                   `protobuf:"varint,9,opt,name=withdrawn,proto3" json:"withdrawn,omitempty"`
+	Warm           bool                   `protobuf:"varint,340,opt,name=warm,proto3" json:"warm,omitempty"` // no machine built it cold
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -180,6 +181,13 @@ func (x *StepAssurance) GetFailed() bool {
 func (x *StepAssurance) GetWithdrawn() bool {
 	if x != nil {
 		return x.Withdrawn
+	}
+	return false
+}
+
+func (x *StepAssurance) GetWarm() bool {
+	if x != nil {
+		return x.Warm
 	}
 	return false
 }
@@ -1215,7 +1223,7 @@ const file_gavel_v1_lineage_proto_rawDesc = "" +
 	"\x16gavel/v1/lineage.proto\x12\bgavel.v1\".\n" +
 	"\x04Step\x12\x14\n" +
 	"\x05build\x18\x01 \x01(\fR\x05build\x12\x10\n" +
-	"\x03row\x18\x02 \x01(\x05R\x03row\"\x8d\x02\n" +
+	"\x03row\x18\x02 \x01(\x05R\x03row\"\xa2\x02\n" +
 	"\rStepAssurance\x12\x18\n" +
 	"\averdict\x18\x01 \x01(\rR\averdict\x12\x1e\n" +
 	"\n" +
@@ -1227,7 +1235,8 @@ const file_gavel_v1_lineage_proto_rawDesc = "" +
 	"\x05image\x18\x06 \x01(\tR\x05image\x12\x14\n" +
 	"\x05tools\x18\a \x03(\tR\x05tools\x12\x16\n" +
 	"\x06failed\x18\b \x01(\bR\x06failed\x12\x1c\n" +
-	"\twithdrawn\x18\t \x01(\bR\twithdrawn\"(\n" +
+	"\twithdrawn\x18\t \x01(\bR\twithdrawn\x12\x13\n" +
+	"\x04warm\x18\xd4\x02 \x01(\bR\x04warm\"(\n" +
 	"\x10ProducersRequest\x12\x14\n" +
 	"\x05files\x18\x01 \x03(\fR\x05files\"]\n" +
 	"\x11ProducersResponse\x120\n" +

@@ -25,7 +25,7 @@ empty.
   gavel download 5f2c91aa --farm farm --inputs inputs
 
 Every file is checked against its digest. Nothing is written outside of DIR.
-The reports of a test go to DIR/not-compared: no other machine confirms them.
+Reports go to DIR/not-compared: no other machine confirms them.
 
 With --inputs it writes all that anybody needs to build it again without the
 farm (gavel rebuild): the action, its command, the input files, the image and

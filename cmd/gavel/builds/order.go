@@ -40,11 +40,19 @@ func (f *SubmitFlags) Limit(a *reapi.Action) (err error) {
 	a.TimeoutMillis = f.Timeout.Milliseconds()
 	l := &a.Limits
 	if f.memory != "" {
-		if l.MemoryBytes, err = cli.ParseBytes(f.memory); err != nil {
-			return cli.Usage("--memory %q: %v", f.memory, err)
+		if l.MemoryBytes, err = parseSize("memory", f.memory); err != nil {
+			return err
 		}
-		if l.MemoryBytes < 1<<20 && f.memory == strconv.FormatInt(l.MemoryBytes, 10) {
-			return cli.Usage("--memory %s is %s bytes: did you mean %sMiB?", f.memory, f.memory, f.memory)
+	}
+	if f.disk != "" {
+		if l.DiskBytes, err = parseSize("disk", f.disk); err != nil {
+			return err
+		}
+		a.OnDisk = true
+	}
+	if f.pids != "" {
+		if l.Pids, err = strconv.ParseInt(f.pids, 10, 64); err != nil || l.Pids < 1 {
+			return cli.Usage("--pids %q: want a whole number above 0, such as 2048", f.pids)
 		}
 	}
 	if f.cpus != "" {
@@ -52,7 +60,7 @@ func (f *SubmitFlags) Limit(a *reapi.Action) (err error) {
 			return cli.Usage("--cpus %q: %v", f.cpus, err)
 		}
 	}
-	bounds := sandbox.Limits{MemoryBytes: l.MemoryBytes, CPUMillis: l.CPUMillis}
+	bounds := sandbox.Limits{MemoryBytes: l.MemoryBytes, CPUMillis: l.CPUMillis, DiskBytes: l.DiskBytes, Pids: l.Pids}
 	if err := bounds.Validate(); err != nil {
 		return cli.Usage("%v", err)
 	}
@@ -60,6 +68,18 @@ func (f *SubmitFlags) Limit(a *reapi.Action) (err error) {
 		return cli.Usage("--timeout %v: want more than 0 and at most 24h", f.Timeout)
 	}
 	return nil
+}
+
+// parseSize reads the value of a flag that limits bytes.
+func parseSize(flag, text string) (int64, error) {
+	n, err := cli.ParseBytes(text)
+	if err != nil {
+		return 0, cli.Usage("--%s %q: %v", flag, text, err)
+	}
+	if n < 1<<20 && text == strconv.FormatInt(n, 10) {
+		return 0, cli.Usage("--%s %s is %[2]s bytes: did you mean %[2]sMiB?", flag, text)
+	}
+	return n, nil
 }
 
 // Order returns the order that the flags describe. Its errors have exit status 2.
@@ -111,9 +131,15 @@ func (f *SubmitFlags) Order(dir string, command []string) (*client.Order, error)
 	if a.Env, err = cli.ParseEnv(f.Env); err != nil {
 		return nil, err
 	}
-	if o.SamplePPM, err = cli.ParsePercent(f.verify); err != nil {
+	if o.Once = typed.Word(f.verify) == "never"; !o.Once {
+		if o.SamplePPM, err = cli.ParsePercent(f.verify); err != nil {
+			return nil, err
+		}
+	}
+	if _, err := client.CleanWarm(f.Warm); err != nil {
 		return nil, err
 	}
+	o.Reports, o.Warm = f.Reports, f.Warm
 	if f.source != "" {
 		if _, _, err := attest.ParseSource(f.source); err != nil {
 			return nil, cli.Usage("--source: %v", err)

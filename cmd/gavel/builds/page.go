@@ -50,6 +50,7 @@ func (r page) write(term *cli.Terminal) error {
 	for _, sentence := range r.Waiting {
 		term.Print("  %s", sentence)
 	}
+	r.writeTests(term)
 	r.writeLogEnd(term)
 	if r.WithdrawnBy != "" {
 		term.Print("  withdrawn later: challenge %s found another result", r.WithdrawnBy)
@@ -83,6 +84,7 @@ func (r page) write(term *cli.Terminal) error {
 	r.writeSeats(term, "built again by", r.Validators)
 	r.writeSeats(term, "panel", r.Panel)
 	r.writeGuessable(term)
+	r.writeWarm(term)
 	for _, kind := range r.KindsLeftOut {
 		term.Print("  machines of kind %s were left out: they are too few for staked work (gavel worker list)", kind)
 	}
@@ -116,6 +118,47 @@ func (r page) write(term *cli.Terminal) error {
 		term.Print("  in the farm's log, with the summary %s", r.Summary)
 	}
 	return nil
+}
+
+// maxTestLines is how many failing tests, and how many unread reports, are listed for a person.
+const maxTestLines = 20
+
+// writeTests shows what the JUnit reports say.
+func (r page) writeTests(term *cli.Terminal) {
+	if len(r.MissingReports) > 0 {
+		term.Print("  the command did not make these reports: %s", words.Paths(r.MissingReports))
+	}
+	t := r.Tests
+	if t == nil {
+		return
+	}
+	term.Print("  %s", t)
+	shown := t.Failing[:min(len(t.Failing), maxTestLines)]
+	for _, name := range shown {
+		term.Print("    %s %s", term.Paint(cli.Red, "failed:"), name)
+	}
+	if len(shown) > 0 && t.Failed > len(shown) {
+		term.Print("    and %d more", t.Failed-len(shown))
+	}
+	for _, why := range t.Unread[:min(len(t.Unread), maxTestLines)] {
+		term.Print("    not counted: %s", why)
+	}
+	if t.Failed > 0 && !r.Failed() {
+		term.Print("    the command exited with status 0 all the same, and only that counts")
+	}
+}
+
+// writeWarm says who was warm, and what follows.
+func (r page) writeWarm(term *cli.Terminal) {
+	if r.WarmOnly {
+		term.Print("  only built warm, by %s: nobody verifies their caches, so build cold what you ship, or run gavel confirm FILE", strings.Join(r.Warm, ", "))
+	} else if len(r.Warm) > 0 {
+		term.Print("  warm: %s", strings.Join(r.Warm, ", "))
+	}
+	if len(r.Poisoned) > 0 {
+		term.Print("  %s %s got another result cold than warm. An earlier build has poisoned the cache, or this one is not deterministic. The cache was removed",
+			term.Paint(cli.Yellow, "warning:"), strings.Join(r.Poisoned, ", "))
+	}
 }
 
 // writeGuessable says that rebuilds prove little, if there were any and the result can be guessed.

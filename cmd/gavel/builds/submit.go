@@ -44,6 +44,8 @@ type SubmitFlags struct {
 	Image        string
 	Env          []string
 	Outputs      []string
+	Reports      []string
+	Warm         []string
 	Expect       []string
 	vary         []string
 	locks        []string
@@ -52,6 +54,8 @@ type SubmitFlags struct {
 	expectTime   time.Duration
 	memory       string
 	cpus         string
+	disk         string
+	pids         string
 	source       string
 	git          bool
 	withhold     bool
@@ -62,16 +66,19 @@ type SubmitFlags struct {
 func SubmitCommand() *cobra.Command {
 	f := &SubmitFlags{}
 	c := &cobra.Command{
-		Use:   "submit --output PATH… DIR -- COMMAND…",
+		Use:   "submit [--output PATH]… DIR -- COMMAND…",
 		Short: "build a directory on the farm and have the result verified",
 		Long: `Uploads the directory DIR, has the farm run COMMAND in a copy of it, and waits
 until the result is verified. What COMMAND leaves at each --output is the
-result; gavel download fetches it.
+result; gavel download fetches it. Without --output it is a test, and the exit
+status is the result.
 
   gavel submit --farm farm --output bin/app . -- make bin/app
   gavel submit --output app src -- go build -trimpath -o app .
   gavel submit --lock web/package-lock.json --output dist . -- make dist
   gavel submit --image debian:12 --output out --memory 4GiB . -- ./build.sh
+  gavel submit --report junit.xml . -- pytest --junitxml=junit.xml
+  gavel submit --warm /tmp/.cache/go-build . -- go test ./...
   gavel submit --vary --output app.tar . -- ./release.sh
 
 Other people's machines run your build, unless the pool is private. Put no
@@ -84,6 +91,17 @@ Each --output is the path of a file or directory, relative to DIR; * is not
 expanded. If it is in DIR already, COMMAND must write it again, or it counts as
 not made. Other build products in DIR that are older than a source stay older on
 the farm too, so make builds them again.
+
+Each --report is a file or directory that is kept and not compared, so it may
+hold times. COMMAND need not make it. Of JUnit reports, *.xml, gavel shows the
+counts and the failing tests.
+
+What COMMAND writes counts as --memory. With --disk it goes to the worker's disk
+instead.
+
+With --warm each worker keeps a tool's cache, below /tmp, for your next builds
+in the same image. Nobody verifies a cache, so a result that was only built warm
+fails gavel verify --strict until gavel confirm has built it cold.
 
 These files in DIR are not uploaded:
   - what a file .gavelignore names, in DIR or below; its syntax is that of
@@ -127,7 +145,8 @@ Who builds, and what you pay:
     is paid by the time that it really took, and pays you if it is very late.
   - As many machines as --validators says, drawn at random from other operators,
     build it again. With --verify 5% this happens to 5 % of the builds, chosen
-    by lot, and the others stay unverified.
+    by lot, and the others stay unverified. --verify never is for tests, and
+    for any build of a private pool.
   - If the results differ, all build once more. If they still differ, a panel of
     more workers decides. A worker whose result is judged wrong loses its stake,
     and you still get the right result. In a small private farm the majority
@@ -229,6 +248,10 @@ func (f *SubmitFlags) command(c *cobra.Command, run func(context.Context, *cli.T
 	flags.StringSliceVar(&f.vary, "vary", nil, "have validators also build in other environments; all, or some of "+build.VaryAll.String())
 	flags.Lookup("vary").NoOptDefVal = VaryDefault
 	flags.StringArrayVar(&f.Outputs, "output", nil, "a file or directory that COMMAND makes, by its `PATH` relative to DIR; repeat it for more")
+	flags.StringArrayVar(&f.Reports, "report", nil, "a file or directory that is kept and not compared, such as a JUnit report, by its `PATH` relative to DIR; repeat it for more")
+	flags.StringArrayVar(&f.Warm, "warm", nil, "a cache `DIR` below /tmp that each worker keeps for your next builds, such as /tmp/.cache/go-build; repeat it for more")
+	flags.StringVar(&f.disk, "disk", "", "how much the command may write, such as 20GiB, to the worker's disk (default: 4GiB, in its --memory)")
+	flags.StringVar(&f.pids, "pids", "", "how many processes and threads the command may have at once (default 512)")
 	flags.StringArrayVar(&f.locks, "lock", nil, "a lock file in DIR, such as go.sum, whose packages the build gets, by its `PATH` relative to DIR; repeat it for more; none: no packages (default: that of COMMAND's tool)")
 	flags.StringArrayVar(&f.fetch, "fetch", nil, "`URL=sha256:HEX[=PATH]`, a file that this machine downloads and the build gets in DIR; repeat it for more")
 	flags.StringArrayVar(&f.Expect, "expect", nil, "`PATH=sha256:HEX`, the published digest of an output, or a file such as SHA256SUMS; repeat it for more")
@@ -255,7 +278,7 @@ func (f *SubmitFlags) AddMarket(c *cobra.Command) {
 	flags.BoolVar(&f.detach, "detach", false, "do not wait for the result: print the build's id and end")
 	flags.Var(&f.valueAtRisk, "value-at-risk", "what a wrong result could be worth to a forger, in credits; a higher value means higher stakes for the workers")
 	flags.Uint32Var(&f.validators, "validators", client.DefaultValidators, "how many other machines build it again")
-	flags.StringVar(&f.verify, "verify", "100%", "the chance that other machines build it again, such as 5%")
+	flags.StringVar(&f.verify, "verify", "100%", "the chance that other machines build it again, such as 5%, or never")
 	flags.StringVar(&f.receipt, "receipt", "", "save the farm's signed receipt in `FILE`: gavel audit --receipt checks that the log has the build")
 	flags.StringVar(&f.onUnverified, "on-unverified", "fail", "the exit status if the result is not verified: fail (3) or warn (0)")
 	flags.StringArrayVar(&f.Env, "env", nil, "set the variable K to V, as `K=V`; repeat it for more")
@@ -310,10 +333,20 @@ func (f *SubmitFlags) CarryOut(ctx context.Context, term *cli.Terminal, farm *cl
 
 // Build submits an order and returns its report, or none with --detach.
 func (f *SubmitFlags) Build(ctx context.Context, term *cli.Terminal, farm *client.Farm, order *client.Order) (*client.Report, error) {
+	var poisoned []string
 	for resubmitted := 0; ; resubmitted++ {
 		report, err := f.once(ctx, term, farm, order)
+		if report != nil {
+			report.Poisoned = append(report.Poisoned, poisoned...)
+		}
+		if report != nil && len(order.Warm) > 0 && report.NeedsCold() && order.Budget == nil {
+			term.Say("%s got another result cold than warm, so the build is submitted again, cold", strings.Join(report.Poisoned, ", "))
+			cold := *order
+			order, cold.Warm, poisoned = &cold, nil, report.Poisoned
+			continue
+		}
 		// A budget is the most that the user pays in all, so it covers one build.
-		if report == nil || !report.Contradicted || resubmitted == assured.MaxResubmissions || order.Budget != nil {
+		if report == nil || !report.Contradicted || resubmitted >= assured.MaxResubmissions || order.Budget != nil {
 			return report, err
 		}
 		term.Say("more machines contradict the result of %s than confirm it, so the build is submitted again", report.Winner)

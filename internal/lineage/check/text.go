@@ -20,6 +20,8 @@ func (r *Report) Headline() string {
 		return "verified"
 	case r.Weakest.Assurance.Verdict == assurance.Unsampled:
 		return "genuine, but not built again"
+	case r.Weakest.Assurance.Warm:
+		return "genuine, but only built warm"
 	}
 	return "genuine, but not confirmed"
 }
@@ -103,6 +105,8 @@ func (s *Step) checked() string {
 	switch {
 	case s.Assurance.Verdict == assurance.Unsampled:
 		return "not built again"
+	case s.Assurance.Warm:
+		return "only built warm"
 	case strength(s.Assurance) == 0:
 		return "not confirmed"
 	}

@@ -42,9 +42,11 @@ type Outcome struct {
 	Failure string `json:"failure,omitempty"`
 }
 
-func order(validators int) assurance.Order { return assurance.Order{Confirmations: validators} }
+func order(validators int) assurance.Order {
+	return assurance.Order{Confirmations: validators, Cold: true}
+}
 
-// Weak returns the steps that fewer machines than validators have confirmed.
+// Weak returns the steps that fewer machines than validators have confirmed, or that were only built warm.
 func Weak(steps []check.Step, validators int) []check.Step {
 	return slices.DeleteFunc(slices.Clone(steps), func(s check.Step) bool { return s.Assurance.Meets(order(validators)) == nil })
 }
@@ -62,6 +64,9 @@ func Steps(ctx context.Context, weak []check.Step, validators int, repeat Repeat
 			o.Failure = "it was not built again: " + err.Error()
 		} else {
 			o.judge(s.Result, run, validators)
+			if o.Differs && s.Assurance.Warm {
+				o.Failure = "it was built warm, from a cache that may be poisoned. Cold, " + o.Failure
+			}
 		}
 		return ctx.Err()
 	})

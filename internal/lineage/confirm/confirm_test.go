@@ -68,6 +68,18 @@ func TestOnlyWeakStepsRunAndEachIsJudged(t *testing.T) {
 	}
 }
 
+func TestWarmStepIsBuiltCold(t *testing.T) {
+	warm := reproduced(2)
+	warm.Warm = true
+	weak := confirm.Weak([]check.Step{{Assurance: warm, Result: result(1, 0)}}, 2)
+	outcomes, err := confirm.Steps(t.Context(), weak, 2, func(context.Context, *check.Step) (confirm.Run, error) {
+		return confirm.Run{Assurance: reproduced(2), Result: result(2, 0)}, nil
+	})
+	if err != nil || len(outcomes) != 1 || !outcomes[0].Differs || !strings.Contains(outcomes[0].Failure, "poisoned") {
+		t.Errorf("%+v, %v", outcomes, err)
+	}
+}
+
 // store implements confirm.Store.
 type store map[cas.Digest]bool
 

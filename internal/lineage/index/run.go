@@ -74,6 +74,9 @@ func (r *run) Code(c *wire.Coder) {
 	c.String(&a.Image, math.MaxUint16)
 	c.Strings(&a.Tools, build.MaxAttempts, math.MaxUint16)
 	c.Bool(&a.Failed)
+	if c.More(a.Warm) {
+		c.Bool(&a.Warm)
+	}
 }
 
 func (r *run) action() cas.Digest { return cas.OfSum(r.Action.SHA256, r.Action.SizeBytes) }

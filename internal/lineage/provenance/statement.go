@@ -118,6 +118,7 @@ type internal struct {
 	Validators     int          `json:"validators"`
 	Confirmations  int          `json:"confirmations"`
 	Contradictions int          `json:"contradictions"`
+	Warm           bool         `json:"warm,omitempty"`
 }
 
 var verdicts = map[assurance.Verdict]string{assurance.Unsampled: "unsampled", assurance.NotReproducible: "not reproducible", assurance.Reproduced: "reproduced"}
@@ -217,7 +218,7 @@ func (f *Facts) statement(buildType string) (*statement, error) {
 	d.Internal = internal{
 		Cluster: p.Cluster, Simulated: p.Simulated, step: step{p.Build, f.Row}, Transcript: f.Transcript,
 		Status: p.Result.Status.String(), ExitCode: p.Result.ExitCode, Signal: p.Result.Signal,
-		Verdict: verdicts[a.Verdict], Validators: a.Validators, Confirmations: a.Confirmations, Contradictions: a.Contradictions,
+		Verdict: verdicts[a.Verdict], Validators: a.Validators, Confirmations: a.Confirmations, Contradictions: a.Contradictions, Warm: a.Warm,
 	}
 	if image, ok := strings.CutPrefix(p.Platform, "sha256:"); ok {
 		d.Dependencies = append(d.Dependencies, resource{URI: "gavel:image", Digest: map[string]string{"sha256": image}})

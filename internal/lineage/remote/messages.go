@@ -37,7 +37,7 @@ func Step(m *gavelv1.Step) (lineage.Step, error) {
 func AssuranceMessage(a assurance.Assurance) *gavelv1.StepAssurance {
 	return &gavelv1.StepAssurance{
 		Verdict: uint32(a.Verdict), Validators: uint32(a.Validators), Confirmations: uint32(a.Confirmations), Contradictions: uint32(a.Contradictions),
-		Pool: a.Pool, Image: a.Image, Tools: a.Tools, Failed: a.Failed, Withdrawn: a.Withdrawn,
+		Pool: a.Pool, Image: a.Image, Tools: a.Tools, Failed: a.Failed, Withdrawn: a.Withdrawn, Warm: a.Warm,
 	}
 }
 
@@ -45,7 +45,7 @@ func AssuranceMessage(a assurance.Assurance) *gavelv1.StepAssurance {
 func Assurance(m *gavelv1.StepAssurance) assurance.Assurance {
 	return assurance.Assurance{
 		Verdict: assurance.Verdict(min(m.GetVerdict(), 255)), Validators: int(m.GetValidators()), Confirmations: int(m.GetConfirmations()),
-		Contradictions: int(m.GetContradictions()), Pool: m.GetPool(), Image: m.GetImage(), Tools: m.GetTools(), Failed: m.GetFailed(), Withdrawn: m.GetWithdrawn(),
+		Contradictions: int(m.GetContradictions()), Pool: m.GetPool(), Image: m.GetImage(), Tools: m.GetTools(), Failed: m.GetFailed(), Withdrawn: m.GetWithdrawn(), Warm: m.GetWarm(),
 	}
 }
 

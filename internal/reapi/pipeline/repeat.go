@@ -25,8 +25,8 @@ func (p *Pipeline) Repeat(ctx context.Context, raw, command []byte, pool string)
 		Action: of, Place: action.Place{Pool: pool}, Blobs: map[cas.Digest][]byte{of.Digest: raw, of.Command: command},
 		InputBytes: inputs.Totals.Bytes, inputs: inputs.Totals.Entries + outputWeight*int64(len(of.Outputs)),
 	}}
-	// The attestation of a shift would not state a commit, packages or a withheld command.
-	if of.Source != "" || of.DependencyRoot != (cas.Digest{}) || of.Salt != nil {
+	// The attestation of a shift would not state a commit, packages, reports or a withheld command.
+	if of.Source != "" || of.DependencyRoot != (cas.Digest{}) || of.Salt != nil || len(of.Reports) > 0 {
 		return p.batcher.finish(ctx, a, outcome{again: 1})
 	}
 	return p.batcher.Execute(ctx, a)

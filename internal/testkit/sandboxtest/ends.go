@@ -2,6 +2,7 @@ package sandboxtest
 
 import (
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -132,6 +133,15 @@ func limits(t *testing.T, h *harness) {
 			}
 		})
 	}
+	t.Run("on disk", func(t *testing.T) {
+		s := h.spec(t, "w() { dd if=/dev/zero of=$1 bs=1048576 count=$2; }; w /tmp/a 100 && w b 100 && ! w c 100 && rm c && echo 1 >out", nil)
+		s.OnDisk, s.Outputs, s.Limits.DiskBytes, s.Limits.MemoryBytes = true, []string{"out"}, 220<<20, 128<<20
+		if o := h.run(t, s); os.Geteuid() == 0 {
+			o.want(t, sandbox.Exited, 0)
+		} else if !strings.Contains(o.Detail, sandbox.InMemory) {
+			t.Errorf("without root the result must say that files were in memory: %+v", o.Result)
+		}
+	})
 	t.Run("log", func(t *testing.T) {
 		s := h.spec(t, "echo begin; yes | head -c 5000000; echo end >&2", nil)
 		s.Limits.LogBytes = 1000

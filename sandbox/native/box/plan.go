@@ -30,6 +30,7 @@ const (
 	Alike                   // give the directory Target the mode, time and owner of Source
 	Layers                  // show the directory Options, in front, and the directory Source as one at Target, read-only
 	Still                   // have the file Target say for ever what it says now, if it exists, by a copy in the directory Options
+	Home                    // make Target and its parents as the command's user
 )
 
 // Reversed is the flag of a Copy whose directories list their entries in the reverse order
@@ -176,7 +177,7 @@ func (e *encoder) steps(steps []Step) {
 func (d *decoder) steps() []Step {
 	var steps []Step
 	for n := d.count(); n > 0 && !d.bad; n-- {
-		steps = append(steps, Step{Op: Op(d.max(uint64(Still))), FD: d.i32(), Flags: d.u64(), Source: d.str(), Target: d.str(), Options: d.str()})
+		steps = append(steps, Step{Op: Op(d.max(uint64(Home))), FD: d.i32(), Flags: d.u64(), Source: d.str(), Target: d.str(), Options: d.str()})
 	}
 	return steps
 }

@@ -49,7 +49,7 @@ func (p *Plan) take(steps []Step) error {
 func (s Step) String() string {
 	verb := map[Op]string{Directory: "making directory", File: "making file", Content: "writing", Symlink: "making symlink", Tmpfs: "mounting a tmpfs on",
 		Bind: "showing", Tree: "showing", Overlay: "mounting the overlay on", Copy: "copying the inputs to", Proc: "mounting /proc on", Mask: "hiding", Protect: "protecting",
-		Terminals: "mounting terminals on", Queues: "mounting message queues on", Alike: "setting the attributes of", Layers: "mounting the layers of", Still: "copying"}[s.Op]
+		Terminals: "mounting terminals on", Queues: "mounting message queues on", Alike: "setting the attributes of", Layers: "mounting the layers of", Still: "copying", Home: "making directory"}[s.Op]
 	if s.Op == Bind || s.Op == Tree {
 		return verb + " " + s.Source + " as /" + s.Target
 	}
@@ -80,6 +80,8 @@ func (s Step) take(p *Plan) error {
 	switch s.Op {
 	case Directory:
 		return p.makeDirectory(s.Target, uint32(s.Flags))
+	case Home:
+		return p.asUser(func() error { return os.MkdirAll(s.Target, 0o755) })
 	case File:
 		fd, err := unix.Open(s.Target, unix.O_CREAT|unix.O_EXCL|unix.O_CLOEXEC|unix.O_WRONLY, 0o644)
 		if err != nil {

@@ -1,0 +1,53 @@
+package action
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"gavel/raftfsm/build"
+)
+
+// MaxReports is how many reports an action may declare beside its outputs. More belong in a directory.
+const MaxReports = 100
+
+// Declared returns all paths that are collected after the command: the outputs, and then the reports.
+func (a *Action) Declared() []string { return slices.Concat(a.Outputs, a.Reports) }
+
+// NotCompared returns the declared paths, sorted, that are no part of the result.
+func (a *Action) NotCompared() []string {
+	if a.Test {
+		return a.Outputs
+	}
+	return a.Reports
+}
+
+// Overlap returns an error if a report is an output, holds one or lies inside one.
+func Overlap(outputs, reports []string) error {
+	for _, r := range reports {
+		for _, o := range outputs {
+			if o == r || strings.HasPrefix(r, o+"/") || strings.HasPrefix(o, r+"/") {
+				return fmt.Errorf("the report %q and the output %q overlap, and all of an output is compared", r, o)
+			}
+		}
+	}
+	return nil
+}
+
+func (a *Action) checkReports() error {
+	switch {
+	case len(a.Reports) == 0:
+		return nil
+	case !a.Annexed || a.Test || a.OutputsAtRoot || a.Rows() > 0:
+		return errors.New("reports need an annex, and an action that is no test, no shift and has no outputs at the input root")
+	case len(a.Reports) > MaxReports:
+		return fmt.Errorf("%d reports, at most %d: declare their directory instead", len(a.Reports), MaxReports)
+	}
+	for i, p := range a.Reports {
+		if !build.CleanPath(p) || i > 0 && a.Reports[i-1] >= p {
+			return fmt.Errorf("the report %q is out of order, or is not a clean relative path", p)
+		}
+	}
+	return Overlap(a.Outputs, a.Reports)
+}

@@ -1,0 +1,170 @@
+// Package junit counts the tests of a JUnit report and names those that failed. JUnit has no specification, so it reads
+// what the usual tools write. It fetches no entity, and keeps nothing of a report but counts and some names.
+package junit
+
+import (
+	"bytes"
+	"encoding/xml"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"strconv"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"gavel/verify/typed"
+)
+
+const (
+	// MaxBytes bounds a report, which is read whole. That is enough for 200,000 tests.
+	MaxBytes = 32 << 20
+	// MaxFailing is how many names are kept. More failures are only counted.
+	MaxFailing = 100
+	// maxName bounds a name, in characters.
+	maxName = 300
+	// maxDepth bounds how deep elements nest. Tools need five levels.
+	maxDepth = 100
+)
+
+// ErrOther says that a file is XML, but no JUnit report.
+var ErrOther = errors.New("it is no JUnit report")
+
+// Counts is what reports say.
+type Counts struct {
+	Total   int `json:"total"`
+	Failed  int `json:"failed"` // failures and errors
+	Skipped int `json:"skipped"`
+	// Failing are the names of the first MaxFailing failed tests, without control characters.
+	Failing []string `json:"failing,omitempty"`
+}
+
+// Add adds the counts of another report.
+func (c *Counts) Add(more Counts) {
+	c.Total, c.Failed, c.Skipped = c.Total+more.Total, c.Failed+more.Failed, c.Skipped+more.Skipped
+	c.Failing = append(c.Failing, more.Failing[:min(len(more.Failing), MaxFailing-len(c.Failing))]...)
+}
+
+// element is an open element, with the tests that have ended inside it.
+type element struct {
+	xml.StartElement
+	Counts
+	failed, skipped bool // by a child of its own
+}
+
+// Read counts the test cases of a report. A suite that lists none counts with the numbers that it states.
+func Read(raw []byte) (Counts, error) {
+	if len(raw) > MaxBytes {
+		return Counts{}, fmt.Errorf("it has %d bytes, at most %d are read", len(raw), MaxBytes)
+	}
+	text, err := typed.Text(raw)
+	if err != nil {
+		return Counts{}, err
+	}
+	d := xml.NewDecoder(bytes.NewReader(asXML(text)))
+	d.Strict = false                                                                   // tools copy what tests print, also a bare &
+	d.CharsetReader = func(_ string, r io.Reader) (io.Reader, error) { return r, nil } // it is UTF-8 now
+	open, seen := []element{{}}, false
+	for {
+		token, err := d.Token()
+		switch {
+		case errors.Is(err, io.EOF) && seen:
+			return open[0].Counts, nil
+		case errors.Is(err, io.EOF):
+			return Counts{}, errors.New("it has no XML element")
+		case err != nil:
+			return Counts{}, err
+		}
+		switch t := token.(type) {
+		case xml.StartElement:
+			if name := t.Name.Local; len(open) == 1 && name != "testsuites" && name != "testsuite" {
+				return Counts{}, ErrOther
+			}
+			if len(open) > maxDepth {
+				return Counts{}, fmt.Errorf("its elements nest deeper than %d", maxDepth)
+			}
+			open, seen = append(open, element{StartElement: t}), true
+		case xml.EndElement:
+			last := len(open) - 1
+			open[last].end(&open[last-1])
+			open = open[:last]
+		}
+	}
+}
+
+// end adds an element to its parent.
+func (e *element) end(parent *element) {
+	switch e.Name.Local {
+	case "failure", "error":
+		parent.failed = true
+	case "skipped":
+		parent.skipped = true
+	case "testcase":
+		one := Counts{Total: 1}
+		if status := e.attribute("status"); e.failed {
+			one.Failed, one.Failing = 1, []string{e.title()}
+		} else if e.skipped || status == "notrun" || status == "disabled" { // GoogleTest and CTest
+			one.Skipped = 1
+		}
+		parent.Add(one)
+	case "testsuite", "testsuites":
+		if e.Total == 0 {
+			e.Failed, e.Skipped = e.number("failures")+e.number("errors"), e.number("skipped")
+			e.Total = max(e.number("tests"), e.Failed+e.Skipped)
+		}
+		parent.Add(e.Counts)
+	}
+}
+
+func (e *element) attribute(name string) string {
+	for _, a := range e.Attr {
+		if a.Name.Local == name {
+			return strings.TrimSpace(a.Value)
+		}
+	}
+	return ""
+}
+
+// number returns 0 for an attribute that is no count. Sums of counts cannot overflow.
+func (e *element) number(name string) int {
+	n, err := strconv.ParseUint(e.attribute(name), 10, 30)
+	if err != nil {
+		return 0
+	}
+	return int(n)
+}
+
+// title returns the name of a test case behind that of its class, fit for a terminal.
+func (e *element) title() string {
+	name := e.attribute("name")
+	if class := e.attribute("classname"); class != "" && !strings.HasPrefix(name, class) {
+		name = strings.TrimSuffix(class+"."+name, ".")
+	}
+	return strings.Map(func(r rune) rune {
+		if !unicode.IsGraphic(r) {
+			return ' '
+		}
+		return r
+	}, fmt.Sprintf("%.*s", maxName, name))
+}
+
+// controls are references to characters that XML forbids.
+var controls = regexp.MustCompile(`&#(x0*1?[0-9a-fA-F]|0*([12]?[0-9]|3[01]));`)
+
+// asXML returns text in UTF-8 without the characters that XML forbids, such as those of a test's coloured output. A byte
+// that is not UTF-8 counts as Latin-1.
+func asXML(text []byte) []byte {
+	out := make([]byte, 0, len(text))
+	for len(text) > 0 {
+		r, n := utf8.DecodeRune(text)
+		if n == 1 {
+			r = rune(text[0])
+		}
+		if r < ' ' && r != '\n' || r == 0xfffe || r == 0xffff {
+			r = ' '
+		}
+		out, text = utf8.AppendRune(out, r), text[n:]
+	}
+	return controls.ReplaceAll(out, []byte(" "))
+}

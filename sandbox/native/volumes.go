@@ -1,0 +1,60 @@
+package native
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strconv"
+
+	"golang.org/x/sys/unix"
+
+	"gavel/internal/volume"
+	"gavel/sandbox"
+	"gavel/sandbox/native/box"
+)
+
+// warmTree is where the warm file system is mounted. The inputs cover it.
+const warmTree = workRoot + "/warm"
+
+// writable are the flags of mounts that a command writes to.
+const writable = unix.MOUNT_ATTR_NOSUID | unix.MOUNT_ATTR_NODEV
+
+// scratch returns the file system on disk for a command. held is how many bytes the inputs take there from the start.
+func (r *Runner) scratch(ctx context.Context, s sandbox.Spec, held int64) (*os.File, error) {
+	if !r.ranged {
+		return nil, errors.New("it does not run as root")
+	}
+	mount, err := volume.Scratch(ctx, r.dir, s.Limits.DiskBytes+held, IDBase)
+	if err != nil {
+		return nil, err
+	}
+	owner := IDBase + s.Surroundings().UID
+	if err := os.Chown(volume.Path(mount), owner, owner); err != nil {
+		return nil, errors.Join(fmt.Errorf("preparing a volume: %w", err), mount.Close())
+	}
+	return mount, nil
+}
+
+// mounted shows a mount that is attached nowhere. openTrees knows such a step by its empty Source.
+func mounted(mount *os.File, target string) box.Step {
+	return box.Step{Op: box.Tree, FD: int32(mount.Fd()), Target: target, Flags: writable}
+}
+
+// onDisk are the steps that put workRoot and /tmp on a scratch file system.
+func onDisk(scratch *os.File) []box.Step {
+	return []box.Step{mounted(scratch, workRoot), {Op: box.Bind, Source: workRoot + "/" + volume.Tmp, Target: "tmp", Flags: writable}}
+}
+
+// warmSteps show the directories of a warm file system, which may be nil.
+func warmSteps(w *sandbox.Warm) []box.Step {
+	if w == nil {
+		return nil
+	}
+	steps := []box.Step{directory(warmTree), mounted(w.Mount, warmTree)}
+	for i, dir := range w.Dirs {
+		steps = append(steps, box.Step{Op: box.Home, Target: "tmp/" + dir},
+			box.Step{Op: box.Bind, Source: warmTree + "/" + strconv.Itoa(i), Target: "tmp/" + dir, Flags: writable})
+	}
+	return steps
+}

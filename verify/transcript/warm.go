@@ -1,0 +1,36 @@
+package transcript
+
+import (
+	"slices"
+	"strings"
+
+	"gavel/raftfsm/build"
+)
+
+// This file has warm builds, PROTOCOL section 7.11.
+
+// warmTerms checks the warm directories of the terms, and what they exclude.
+func (j *judge) warmTerms() {
+	t := &j.b.Terms
+	if len(t.Warm) == 0 {
+		return
+	}
+	sampled := t.SamplePPM > 0 && t.SamplePPM < ppm
+	if !j.has(build.RuleWarmBuilds) || t.ValueAtRisk != 0 || t.Vary != 0 || t.Provisional || sampled && !j.house {
+		j.deviate("Build.Terms.Warm", "none before rules 9, or with a value at risk, a varied environment, early answers or paid sampling", "some")
+	}
+	for i, dir := range t.Warm {
+		covers := func(earlier string) bool { return earlier >= dir || strings.HasPrefix(dir, earlier+"/") }
+		if !cleanPath(dir) || slices.ContainsFunc(t.Warm[:i], covers) {
+			j.deviate("Build.Terms.Warm", "clean relative paths in ascending order, none inside another", show(dir))
+		}
+	}
+}
+
+// blamesCache reports whether an attempt was warm, and its worker did not get the same result cold.
+func (j *judge) blamesCache(a at) bool {
+	if !a.Opening.Warm || len(j.b.Terms.Warm) == 0 || j.b.Isolated || a.Round != build.RoundFirst {
+		return false
+	}
+	return !slices.ContainsFunc(j.attempts.rechecks, func(r at) bool { return r.Worker == a.Worker && r.opened() && r.result() == a.result() })
+}

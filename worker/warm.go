@@ -1,0 +1,65 @@
+package worker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+
+	"gavel/internal/warm"
+	"gavel/sandbox"
+)
+
+// warmOrder names the directories that a worker may keep for an assignment, and for whom.
+type warmOrder struct {
+	owner string
+	dirs  []string
+}
+
+// openWarm returns the worker's warm caches, or nil if it always builds cold.
+func (w *worker) openWarm() (*warm.Store, error) {
+	c, d := &w.config, w.runner.Describe()
+	if !d.Warm {
+		w.log.Info("builds with --warm run cold here: warm directories need root and the sandbox " + SandboxNative)
+		return nil, nil
+	}
+	return warm.Open(filepath.Join(c.Dir, "warm"), *c.WarmBytes, d.InputUID)
+}
+
+// warmUp gives spec the job's warm directories if it can, because a cold run is always right. A recheck is cold, and
+// removes the cache, which may have caused it. Call done after the command, with whether it ran to its end.
+func (s *sandboxed) warmUp(ctx context.Context, j *Job, spec *sandbox.Spec) (done func(ran bool)) {
+	nothing := func(bool) {}
+	if len(j.warm.dirs) == 0 {
+		return nothing
+	}
+	say := func(what string, why error) {
+		if why != nil {
+			s.log.Warn(what, "build", full(j.Build), "why", why)
+			fmt.Fprintf(j.Log, "gavel: %s: %v\n", what, why)
+		}
+	}
+	const cold = "the command runs cold"
+	key := warm.Key{Owner: j.warm.owner, Image: spec.Root, Dirs: j.warm.dirs, Bytes: spec.Limits.WithDefaults().DiskBytes}
+	switch {
+	case s.caches == nil:
+		say(cold, errors.New("this worker has no root, or another sandbox than "+SandboxNative))
+		return nothing
+	case j.Again:
+		say("the warm cache is not removed", s.caches.Remove(key))
+		return nothing
+	}
+	cache, err := s.caches.Take(ctx, key)
+	if err != nil {
+		say(cold, err)
+		return nothing
+	}
+	spec.Warm = &cache.Warm
+	return func(ran bool) {
+		if ran {
+			say("the warm cache is not kept", cache.Keep(ctx))
+		} else {
+			say("the warm cache is not removed", cache.Drop())
+		}
+	}
+}
