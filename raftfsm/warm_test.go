@@ -41,6 +41,27 @@ func TestOnlyAColdRunConvicts(t *testing.T) {
 	}
 }
 
+// A worker without the cache is much slower than the others. A rate pool took that for a false claim of a limit.
+func TestLimitInAWarmBuildIsNotFined(t *testing.T) {
+	for _, warm := range [][]string{nil, {".cache"}} {
+		f := rateFarm(t, farmOptions{}, risingRates(14)...)
+		var slow ID
+		b := f.runTimed(f.submit(0, f.sized(1_000, func(t *build.Terms) { t.Warm = warm })), 10_000, func(a *build.Attempt) timedRun {
+			if slow == (ID{}) && a.Seat == 1 {
+				slow = a.Worker
+			}
+			if a.Worker == slow {
+				return timedRun{millis: 10_000, status: build.StatusTimeout}
+			}
+			return timedRun{millis: 1_000}
+		})
+		if got := gained(b, slow); b.State != build.Settled || (got < 0) != (warm == nil) {
+			t.Errorf("with warm directories %q the build is %v, and the slow worker got %d", warm, b.State, got)
+		}
+		f.same()
+	}
+}
+
 func TestPoisonedCacheGivesNoPenaltyPoints(t *testing.T) {
 	for recheck, want := range map[string]uint32{"aaa": 0, "paa": 10} {
 		f := houseFarm(t, 0, 4)

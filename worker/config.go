@@ -121,8 +121,8 @@ type Config struct {
 	CacheBytes int64 `json:"cache_bytes,omitempty"`
 	// WarmBytes bounds the caches that the worker keeps between builds with --warm. 16 GiB unless set, 0 for none.
 	WarmBytes *int64 `json:"warm_bytes,omitempty"`
-	// StoreSize sets those of CacheBytes and ImageBytes that are not set: bytes such as "100GB", or a share of the disk
-	// such as "50%". Images get half of it. Trees of inputs, their blobs and kept outputs get a sixth each.
+	// StoreSize sets those of CacheBytes, ImageBytes and WarmBytes that are not set: bytes such as "100GB", or a share of the disk
+	// such as "50%". Images get three eighths of it, and warm caches two. Trees of inputs, their blobs and kept outputs get one each.
 	StoreSize string `json:"store_size,omitempty"`
 	// GraceSeconds is how long the worker goes on with its builds after SIGTERM; 25 unless set.
 	GraceSeconds *int `json:"grace_seconds,omitempty"`
@@ -203,8 +203,11 @@ func (c Config) withDefaults() Config {
 		c.GraceSeconds = new(defaultGraceSeconds)
 	}
 	size, _ := c.storeBytes() // validate reports an error
-	c.CacheBytes = cmp.Or(c.CacheBytes, size/6, 4<<30)
-	c.ImageBytes = cmp.Or(c.ImageBytes, size/2, 32<<30)
+	c.CacheBytes = cmp.Or(c.CacheBytes, size/8, 4<<30)
+	c.ImageBytes = cmp.Or(c.ImageBytes, size/8*3, 32<<30)
+	if c.WarmBytes == nil {
+		c.WarmBytes = new(cmp.Or(size/4, 16<<30))
+	}
 	if c.LogFile == "" && c.Dir != "" {
 		c.LogFile = filepath.Join(c.Dir, "worker.log")
 	}

@@ -37,14 +37,18 @@ func TestReadConfig(t *testing.T) {
 }
 
 func TestStoreSizeSetsTheBoundsThatAreNotGiven(t *testing.T) {
-	for keys, want := range map[string][2]int64{
-		`"store_size":"unlimited"`:                   {4 << 30, 32 << 30},
-		`"store_size":"60GB"`:                        {10e9, 30e9},
-		`"store_size":"60GB","cache_bytes":20000000`: {20e6, 30e9},
+	for keys, want := range map[string][3]int64{
+		`"store_size":"unlimited"`:                   {4 << 30, 32 << 30, 16 << 30},
+		`"store_size":"80GB"`:                        {10e9, 30e9, 20e9},
+		`"store_size":"80GB","warm_bytes":0`:         {10e9, 30e9, 0},
+		`"store_size":"80GB","cache_bytes":20000000`: {20e6, 30e9, 20e9},
 	} {
 		c, err := parseConfig([]byte("{" + keys + "," + goodConfig[1:]))
-		if got := [2]int64{c.CacheBytes, c.ImageBytes}; err != nil || got != want {
-			t.Errorf("%s gives %v (%v), want %v", keys, got, err, want)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := [3]int64{c.CacheBytes, c.ImageBytes, *c.WarmBytes}; got != want {
+			t.Errorf("%s gives %v, want %v", keys, got, want)
 		}
 	}
 }

@@ -64,9 +64,17 @@ func (w *worker) watchDisk(ctx context.Context) {
 	}
 }
 
-// freeRoom empties the cache of inputs if the disk is full.
+// freeRoom removes the warm caches and empties the cache of inputs if the disk is full.
 func (w *worker) freeRoom(ctx context.Context) {
-	if w.inputs == nil || w.disk.Failure() == nil {
+	if w.disk.Failure() == nil {
+		return
+	}
+	if w.caches != nil {
+		if err := w.caches.Empty(); err != nil {
+			w.log.Warn("the warm caches were not removed", "why", err)
+		}
+	}
+	if w.inputs == nil {
 		return
 	}
 	if err := w.inputs.Empty(ctx); err != nil && ctx.Err() == nil {

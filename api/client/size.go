@@ -119,7 +119,8 @@ func (f *Farm) estimate(ctx context.Context, d *draft) error {
 			break
 		}
 	}
-	if d.rules.Lane == build.LaneRate {
+	// A run that nobody repeats is paid for its declared time, and a stop costs no dispute.
+	if d.rules.Lane == build.LaneRate && !(d.order.Once && len(d.order.Warm) > 0) {
 		d.estimate.Millis = max(d.estimate.Millis, slowestWarm(d.earlier))
 	}
 	if d.basis == basisEarlier && d.rules.Lane == build.LaneRate && d.estimate.Millis > firstGuess.Milliseconds() &&
@@ -132,6 +133,9 @@ func (f *Farm) estimate(ctx context.Context, d *draft) error {
 // guessed says what follows in a rate pool from a size that is a guess.
 func (d *draft) guessed() string {
 	text := fmt.Sprintf("no earlier build says how long this command takes, so pool %s is told %s (--expect-time)", d.pool.Name, words.LastingMillis(d.terms.Size.Millis))
+	if d.order.Once {
+		return text + ". Nobody builds it again, so you pay for all of that time"
+	}
 	if sample := d.order.SamplePPM; sample != 0 && sample != d.terms.SamplePPM {
 		text += ". It is built again whatever --verify says, so that you pay for its true time"
 	}

@@ -85,5 +85,8 @@ func slowestWarm(earlier []*gavelv1.Build) (millis int64) {
 	if !warm {
 		return 0
 	}
+	if len(earlier) == earlierAsked { // the last cold run may be older than all of them
+		return max(millis, earlier[0].Size.GetMillis())
+	}
 	return millis
 }

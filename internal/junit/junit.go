@@ -8,11 +8,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"strconv"
 	"strings"
 	"unicode"
-	"unicode/utf8"
 
 	"gavel/verify/typed"
 )
@@ -62,9 +60,11 @@ func Read(raw []byte) (Counts, error) {
 	if err != nil {
 		return Counts{}, err
 	}
+	if text, err = decoded(text); err != nil {
+		return Counts{}, err
+	}
 	d := xml.NewDecoder(bytes.NewReader(asXML(text)))
-	d.Strict = false                                                                   // tools copy what tests print, also a bare &
-	d.CharsetReader = func(_ string, r io.Reader) (io.Reader, error) { return r, nil } // it is UTF-8 now
+	d.Strict = false // tools copy what tests print, also a bare &
 	open, seen := []element{{}}, false
 	for {
 		token, err := d.Token()
@@ -147,24 +147,4 @@ func (e *element) title() string {
 		}
 		return r
 	}, fmt.Sprintf("%.*s", maxName, name))
-}
-
-// controls are references to characters that XML forbids.
-var controls = regexp.MustCompile(`&#(x0*1?[0-9a-fA-F]|0*([12]?[0-9]|3[01]));`)
-
-// asXML returns text in UTF-8 without the characters that XML forbids, such as those of a test's coloured output. A byte
-// that is not UTF-8 counts as Latin-1.
-func asXML(text []byte) []byte {
-	out := make([]byte, 0, len(text))
-	for len(text) > 0 {
-		r, n := utf8.DecodeRune(text)
-		if n == 1 {
-			r = rune(text[0])
-		}
-		if r < ' ' && r != '\n' || r == 0xfffe || r == 0xffff {
-			r = ' '
-		}
-		out, text = utf8.AppendRune(out, r), text[n:]
-	}
-	return controls.ReplaceAll(out, []byte(" "))
 }

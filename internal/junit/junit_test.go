@@ -26,9 +26,22 @@ func TestReportsAsToolsSaveThem(t *testing.T) {
 		latin = append(latin, byte(r))
 	}
 	want := Counts{Total: 8, Failed: 3, Skipped: 2, Failing: []string{"pkg.TestBad", "Größe"}}
-	for _, text := range []string{sample, "\ufeff" + strings.ReplaceAll(sample, "\n", "\r\n"), strings.Replace(sample, "&#27;", "\x1b", 1), string(wide), string(latin)} {
+	for _, text := range []string{sample, "\ufeff" + strings.ReplaceAll(sample, "\n", "\r\n"), strings.Replace(sample, "&#27;", "\x1b", 1), string(wide), string(latin),
+		strings.Replace(sample, `"1.0"`, `"1.1"`, 1), strings.Replace(sample, "UTF-8", "ISO-8859-1", 1), "\n" + sample, sample[strings.Index(sample, "<testsuites"):],
+	} {
 		if got, err := Read([]byte(text)); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%.60q: %+v, %v", text, got, err)
+		}
+	}
+}
+
+func TestDeclaredEncodings(t *testing.T) {
+	for encoding, name := range map[string][2]string{
+		"windows-1252": {"\x80", "€"}, "Cp1251": {"\xf2\xe5\xf1\xf2", "тест"}, "Shift_JIS": {"\x95\x5c", "表"}, "GBK": {"\xb2\xe2\xca\xd4", "测试"}, "Klingon": {"\xff", ""},
+	} {
+		got, err := Read([]byte("<?xml version='1.0' encoding='" + encoding + "'?><testsuite><testcase name='" + name[0] + "'><failure/></testcase></testsuite>"))
+		if strings.Join(got.Failing, "") != name[1] || (err != nil) != (name[1] == "") {
+			t.Errorf("%s: %+v, %v", encoding, got, err)
 		}
 	}
 }

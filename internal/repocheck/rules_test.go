@@ -85,7 +85,7 @@ var rooms = []room{
 	{"internal/budget", []string{"cas", "api/words", "internal/quantity", "verify/typed"}, append([]string{"golang.org/x/sys"}, protocol...)},
 	{"internal/volume", nil, []string{"golang.org/x/sys"}},
 	{"internal/warm", []string{"internal/volume", "sandbox", "raftfsm/wire"}, []string{"golang.org/x/sys"}},
-	{"internal/junit", []string{"verify/typed"}, nil},
+	{"internal/junit", []string{"verify/typed"}, []string{"golang.org/x/text"}},
 	{"internal/diskprobe", nil, []string{"golang.org/x/sys"}},
 	{"internal/assured", append([]string{"api/gavel", "cas"}, pureLeaves...), protocol},
 	{"internal/lineage/walk", append([]string{"internal/lineage", "verify/attest"}, pureLeaves...), nil},

@@ -75,7 +75,7 @@ func Open(dir string, bytes int64, user int) (*Store, error) {
 		}
 	}
 	s := &Store{dir: dir, bytes: bytes, user: user}
-	if err := errors.Join(err, s.evict()); err != nil {
+	if err := errors.Join(err, s.evict(bytes)); err != nil {
 		return nil, fmt.Errorf("tidying the warm caches: %w", err)
 	}
 	return s, nil
@@ -91,8 +91,8 @@ type Cache struct {
 
 // Take returns the cache of a key. It is an empty one if there is none, or if another build has it.
 func (s *Store) Take(ctx context.Context, k Key) (*Cache, error) {
-	if k.Bytes > s.bytes {
-		return nil, fmt.Errorf("this worker keeps %d MiB of caches (warm_bytes), which is less than the build's disk limit", s.bytes>>20)
+	if s.bytes == 0 {
+		return nil, errors.New("this worker keeps no caches (warm_bytes)")
 	}
 	if err := volume.Room(s.dir, 2*k.Bytes); err != nil {
 		return nil, err
@@ -153,7 +153,7 @@ func (c *Cache) Keep(ctx context.Context) error {
 	if err := errors.Join(os.Chtimes(c.path, now, now), os.Rename(c.path, filepath.Join(s.dir, c.key.name()))); err != nil {
 		return errors.Join(err, c.Drop())
 	}
-	return errors.Join(c.Mount.Close(), s.evict())
+	return errors.Join(c.Mount.Close(), s.evict(s.bytes))
 }
 
 // settle makes the cache fit for the next build, and writes it to disk.
@@ -167,8 +167,11 @@ func (c *Cache) settle(ctx context.Context) error {
 	if err := unix.Fstatfs(int(root.Fd()), &st); err != nil {
 		return err
 	}
-	if used := int64(st.Blocks-st.Bfree) * int64(st.Bsize); used > c.key.Bytes || st.Ffree < st.Files/2 {
+	switch used := int64(st.Blocks-st.Bfree) * int64(st.Bsize); {
+	case used > c.key.Bytes || st.Ffree < st.Files/2:
 		return fmt.Errorf("it has %d MiB in %d files, which is too much for the disk limit of %d MiB: raise --disk", used>>20, st.Files-st.Ffree, c.key.Bytes>>20)
+	case used > c.store.bytes:
+		return fmt.Errorf("it has %d MiB, and this worker keeps at most %d MiB of caches (warm_bytes)", used>>20, c.store.bytes>>20)
 	}
 	for i := range c.Dirs {
 		if err := age(ctx, c.dir(i)); err != nil {
@@ -193,6 +196,13 @@ func (s *Store) Remove(k Key) error {
 	return remove(filepath.Join(s.dir, k.name()))
 }
 
+// Empty removes all caches that no build has.
+func (s *Store) Empty() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.evict(0)
+}
+
 // remove removes a file that Take may have renamed.
 func remove(path string) error {
 	if err := os.Remove(path); !errors.Is(err, fs.ErrNotExist) {
@@ -201,8 +211,8 @@ func remove(path string) error {
 	return nil
 }
 
-// evict removes the caches that were not used for the longest time, until the others fit.
-func (s *Store) evict() error {
+// evict removes the caches that were not used for the longest time, until the others fit into so many bytes.
+func (s *Store) evict(bytes int64) error {
 	entries, err := os.ReadDir(s.dir)
 	if err != nil {
 		return err
@@ -216,7 +226,7 @@ func (s *Store) evict() error {
 	slices.SortFunc(all, func(a, b fs.FileInfo) int { return b.ModTime().Compare(a.ModTime()) })
 	var total int64
 	for _, info := range all {
-		if total += info.Sys().(*syscall.Stat_t).Blocks * 512; total > s.bytes {
+		if total += info.Sys().(*syscall.Stat_t).Blocks * 512; total > bytes {
 			err = errors.Join(err, remove(filepath.Join(s.dir, info.Name())))
 		}
 	}

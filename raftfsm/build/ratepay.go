@@ -69,7 +69,7 @@ func (b *Build) fineLimits(e *Env, losses map[int]escrow.Credits) {
 			continue
 		}
 		fine := escrow.Credits(0)
-		if 2*b.PaidMillis(e.Pool, a) <= e.Pool.LimitMillis(&b.Terms) || a == b.Builder() && b.Terms.SamplePPM < draw.PPM {
+		if !b.timesVary() && (2*b.PaidMillis(e.Pool, a) <= e.Pool.LimitMillis(&b.Terms) || a == b.Builder() && b.Terms.SamplePPM < draw.PPM) {
 			fine = min(b.Stake, b.fee(e, a))
 		}
 		if a.Round != RoundRecheck {

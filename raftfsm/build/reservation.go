@@ -181,7 +181,7 @@ func (b *Build) untried(workers []*Worker) []*Worker {
 // RulesGuarded. It has no price to lose, so it would gain the cost of the run by claiming a timeout.
 func (b *Build) fineLeasedLimit(e *Env) {
 	a := b.Builder()
-	if !b.Rules.Has(RuleLeasedLimitFined) || e.Pool.Lane != LaneLease || !b.Posted || a == nil || !a.limited() {
+	if !b.Rules.Has(RuleLeasedLimitFined) || e.Pool.Lane != LaneLease || !b.Posted || a == nil || !a.limited() || b.timesVary() {
 		return
 	}
 	if _, ends := b.ends(); ends {

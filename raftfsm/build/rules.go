@@ -30,7 +30,7 @@ const (
 
 // assuredDraft is the draft of RulesAssured. Each amendment before their release raises it, so that two
 // binaries which differ cannot both sign or store "rules 9".
-const assuredDraft = 10
+const assuredDraft = 11
 
 // Rule is one rule of the market. Its value is the version that brought it. Code asks for a rule by
 // its name, with [Rules.Has], and only this file compares versions.

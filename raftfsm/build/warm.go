@@ -61,6 +61,10 @@ func (b *Build) Warm(a *Attempt) bool {
 // onlyWarm says that a worker has got its result warm, and not again in its recheck.
 func (b *Build) onlyWarm(a *Attempt) bool { return b.Warm(a) && !b.repeated(a) }
 
+// timesVary says that honest runs may need very different time and memory, so a limit is never fined. A cold run is
+// many times slower than a warm one, and a poisoned cache can keep a warm one from ending.
+func (b *Build) timesVary() bool { return len(b.Terms.Warm) > 0 }
+
 // spareWarm lets the warm runs that differ from the judged result lose nothing but their pay. Call it after
 // shareDispute, whose share they do not owe.
 func (b *Build) spareWarm(e *Env, losses map[int]escrow.Credits) {

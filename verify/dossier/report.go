@@ -16,7 +16,7 @@ type Report struct {
 	Build    string   `json:"build,omitempty"`   // hex
 	Cluster  string   `json:"cluster,omitempty"` // hex
 	Verdict  string   `json:"verdict,omitempty"`
-	Level    string   `json:"level,omitempty"` // GAVEL_REPRODUCED_k, GAVEL_UNVERIFIED_SAMPLED or FAILED
+	Level    string   `json:"level,omitempty"` // GAVEL_REPRODUCED_k, GAVEL_UNVERIFIED_SAMPLED, GAVEL_WARM or FAILED
 	// Domains is the number of parties that got this result. DomainKind says what
 	// counts as a party (operator or machine). Operators is the number of distinct operators among
 	// them.

@@ -138,7 +138,7 @@ func (j *judge) limitFines(losses map[int]escrow.Credits) {
 		}
 		losses[a.index] = 0 // it earns no fee either
 		unchecked := a.Round == build.RoundFirst && a.Seat == 0 && j.b.Terms.SamplePPM < ppm
-		if j.staked(a.index) && (2*j.paidTime(a) <= j.limit() || unchecked) {
+		if j.staked(a.index) && len(j.b.Terms.Warm) == 0 && (2*j.paidTime(a) <= j.limit() || unchecked) {
 			losses[a.index] = min(j.b.Stake, j.runFee(a))
 		}
 	}

@@ -72,6 +72,8 @@ file. These keys have no flag:
   memory_bytes     how much memory its builds may use together, by their limits;
                    a build that does not fit waits (default: what is
                    free, and at least 2 GiB for each slot)
+  warm_bytes       how much it keeps of the caches of builds with --warm
+                   (default: a quarter of store_size, or 16 GiB; 0 for none)
   extra_seats      how many builds it validates at once in addition to its
                    slots, while all slots are taken (default: 4; 0 for none)
   spare_container  true: with the sandbox docker, it keeps a container ready for
@@ -217,7 +219,7 @@ func (w *workerFlags) apply(c *cobra.Command, cfg *worker.Config) error {
 		cfg.GraceSeconds = new(int(w.grace / time.Second))
 	}
 	if c.Flags().Changed("store-size") {
-		cfg.StoreSize, cfg.CacheBytes, cfg.ImageBytes = w.StoreSize, 0, 0
+		cfg.StoreSize, cfg.CacheBytes, cfg.ImageBytes, cfg.WarmBytes = w.StoreSize, 0, 0, nil
 	}
 	if c.Flags().Changed("image-bytes") {
 		cfg.ImageBytes = w.ImageBytes

@@ -1,0 +1,54 @@
+package junit
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"unicode/utf8"
+
+	"golang.org/x/text/encoding/htmlindex"
+)
+
+var (
+	// declaration is the first line of a report. Package xml refuses one of XML 1.1, or of another encoding than UTF-8.
+	declaration = regexp.MustCompile(`^\s*<\?xml\s[^>]*>`)
+	declared    = regexp.MustCompile(`\sencoding\s*=\s*["']([^"']+)`)
+	// controls are references to characters that XML forbids.
+	controls = regexp.MustCompile(`&#(x0*1?[0-9a-fA-F]|0*([12]?[0-9]|3[01]));`)
+)
+
+// decoded returns a report without its declaration, in UTF-8. Text that is UTF-8 already stays, whatever it declares,
+// because programs that convert a file leave its declaration alone.
+func decoded(text []byte) ([]byte, error) {
+	first := declaration.Find(text)
+	text = text[len(first):]
+	name := "UTF-8"
+	if m := declared.FindSubmatch(first); m != nil {
+		name = string(m[1])
+	}
+	if utf8.Valid(text) || strings.HasPrefix(strings.ToUpper(name), "UTF") {
+		return text, nil
+	}
+	encoding, err := htmlindex.Get(name)
+	if err != nil {
+		return nil, fmt.Errorf("its encoding %.40q is unknown: write it in UTF-8", name)
+	}
+	return encoding.NewDecoder().Bytes(text)
+}
+
+// asXML returns text without the characters that XML forbids, such as those of a test's coloured output. A byte that is
+// not UTF-8 counts as Latin-1.
+func asXML(text []byte) []byte {
+	out := make([]byte, 0, len(text))
+	for len(text) > 0 {
+		r, n := utf8.DecodeRune(text)
+		if n == 1 {
+			r = rune(text[0])
+		}
+		if r < ' ' && r != '\n' || r == 0xfffe || r == 0xffff {
+			r = ' '
+		}
+		out, text = utf8.AppendRune(out, r), text[n:]
+	}
+	return controls.ReplaceAll(out, []byte(" "))
+}
