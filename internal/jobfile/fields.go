@@ -1,0 +1,69 @@
+package jobfile
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// shape is what the value of a field looks like.
+type shape int
+
+const (
+	one       shape = iota // a string or a number
+	several                // a list, with one use of the flag for each value
+	paths                  // a list of paths at which the job leaves something
+	variables              // a table of NAME = VALUE
+	yesOrNo
+)
+
+// field is a key of a job that stands for a flag of gavel submit.
+type field struct {
+	key, flag string
+	shape     shape
+}
+
+var fields = []field{
+	{"outputs", "output", paths}, {"reports", "report", paths},
+	{"image", "image", one}, {"env", "env", variables}, {"lock", "lock", several}, {"fetch", "fetch", several}, {"warm", "warm", several},
+	{"timeout", "timeout", one}, {"memory", "memory", one}, {"cpus", "cpus", one}, {"disk", "disk", one}, {"pids", "pids", one},
+	{"pool", "pool", one}, {"validators", "validators", one}, {"verify", "verify", one}, {"vary", "vary", several}, {"on-unverified", "on-unverified", one},
+	{"max-price", "max-price", one}, {"budget", "budget", one}, {"expect-time", "expect-time", one}, {"cache", "cache", yesOrNo},
+}
+
+// ownKeys are the keys of a job that are no flags.
+var ownKeys = []string{"command", "dir", "needs", "matrix", "exclude", "manual"}
+
+// alsoCalled has what other CI systems call our keys.
+var alsoCalled = map[string]string{
+	"run": "command", "script": "command", "steps": "command", "cmd": "command", "artifacts": "outputs", "output": "outputs", "report": "reports", "locks": "lock",
+	"depends": "needs", "depends_on": "needs", "dependencies": "needs", "variables": "env", "environment": "env", "container": "image", "working-directory": "dir",
+}
+
+func fieldOf(flag string) (field, bool) {
+	at := slices.IndexFunc(fields, func(f field) bool { return f.flag == flag })
+	if at < 0 {
+		return field{}, false
+	}
+	return fields[at], true
+}
+
+// Flags returns the flags of gavel submit that a job can set.
+func Flags() (flags []string) {
+	for _, f := range fields {
+		flags = append(flags, f.flag)
+	}
+	return flags
+}
+
+var flagInText = regexp.MustCompile("`[^`]*`|\"[^\"]*\"|gavel [a-z]+ --|--[a-z][a-z-]*")
+
+// Reword names fields in a message of gavel submit where that names flags. Quoted text and commands stay.
+func Reword(message string) string {
+	return flagInText.ReplaceAllStringFunc(message, func(word string) string {
+		if f, ok := fieldOf(strings.TrimPrefix(word, "--")); ok {
+			return `"` + f.key + `"`
+		}
+		return word
+	})
+}

@@ -1,0 +1,194 @@
+// Package jobfile reads and writes gavel.toml, in which a project names its jobs. It turns each job into a command and
+// options of gavel submit, and never judges their values or talks to a farm. The jobs that it returns have different
+// names, need each other without a cycle, and leave their results at different paths inside the project.
+package jobfile
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"gavel/verify/typed"
+)
+
+// Name is the name of the file, at the top of a project.
+const Name = "gavel.toml"
+
+// Job is one submit. A matrix makes one for each combination.
+type Job struct {
+	Name    string // with the values of its matrix, as in cross/linux/arm64
+	Dir     string // that is uploaded, relative to the file
+	Command []string
+	Options []Option
+	Needs   []*Job // whose outputs it gets
+	Manual  bool   // it runs only if it is named or needed
+
+	at    place
+	needs []Option
+}
+
+// Option is one use of a flag of gavel submit.
+type Option struct {
+	Flag, Value string
+	place
+}
+
+// place is a field of the file.
+type place struct {
+	line  int
+	field string // such as jobs.test.command
+}
+
+// Wrong returns the error for a mistake in the field. The text follows the field's name.
+func (p place) Wrong(format string, args ...any) error {
+	return &typed.Problem{Line: p.line, Field: p.field, What: fmt.Sprintf(format, args...)}
+}
+
+// Wrong returns the error for a mistake in the job as a whole.
+func (j *Job) Wrong(format string, args ...any) error { return j.at.Wrong(format, args...) }
+
+// Outputs returns the paths of the job's outputs, relative to its Dir.
+func (j *Job) Outputs() []string { return j.values("output") }
+
+// Reports returns the paths of the job's reports, relative to its Dir.
+func (j *Job) Reports() []string { return j.values("report") }
+
+func (j *Job) values(flag string) (all []string) {
+	for _, o := range j.Options {
+		if o.Flag == flag {
+			all = append(all, o.Value)
+		}
+	}
+	return all
+}
+
+// Sees returns where the job sees a path of another job, or false if that is outside of its Dir.
+func (j *Job) Sees(other *Job, p string) (string, bool) {
+	if p = path.Join(other.Dir, p); j.Dir == "." {
+		return p, true
+	}
+	return strings.CutPrefix(p, j.Dir+"/")
+}
+
+// Find returns the path of the file in dir, or in the nearest directory above it, up to the top of a git checkout.
+func Find(dir string) (string, error) {
+	for {
+		entries, err := os.ReadDir(dir)
+		if err != nil {
+			return "", fmt.Errorf("looking for %s: %w", Name, err)
+		}
+		var similar string
+		var top bool
+		for _, e := range entries {
+			switch name := e.Name(); {
+			case name == Name:
+				return filepath.Join(dir, Name), nil
+			case strings.Trim(strings.TrimSuffix(strings.ToLower(name), ".txt"), ". ") == Name:
+				similar = name
+			case name == ".git":
+				top = true
+			}
+		}
+		if similar != "" {
+			return "", fmt.Errorf("there is %q, but no %s: rename it", filepath.Join(dir, similar), Name)
+		}
+		if abs, err := filepath.Abs(dir); err != nil || top || abs == filepath.Dir(abs) {
+			return "", fmt.Errorf("there is no %s here: `gavel init --write` makes one", Name)
+		}
+		dir = filepath.Join(dir, "..")
+	}
+}
+
+// Load reads the jobs of a file.
+func Load(name string) ([]*Job, error) {
+	if info, err := os.Stat(name); err == nil && !info.Mode().IsRegular() {
+		return nil, fmt.Errorf("%s is not a file", name)
+	}
+	f, err := os.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	raw, err := io.ReadAll(io.LimitReader(f, 2*MaxBytes+3)) // UTF-16 with its mark, and one more
+	if err != nil {
+		return nil, err
+	}
+	jobs, err := Read(raw)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	return jobs, nil
+}
+
+// Select returns the named jobs and those that they need, in the file's order. Without names it takes all that are not
+// manual.
+func Select(jobs []*Job, names []string) ([]*Job, error) {
+	chosen := map[*Job]bool{}
+	var choose func(*Job)
+	choose = func(j *Job) {
+		if !chosen[j] {
+			chosen[j] = true
+			for _, need := range j.Needs {
+				choose(need)
+			}
+		}
+	}
+	for _, j := range jobs {
+		if len(names) == 0 && !j.Manual {
+			choose(j)
+		}
+	}
+	for _, name := range names {
+		found, err := named(jobs, name)
+		if err != nil {
+			return nil, err
+		}
+		for _, j := range found {
+			choose(j)
+		}
+	}
+	if len(chosen) == 0 {
+		return nil, errors.New("all jobs are manual: name the job to run")
+	}
+	return slices.DeleteFunc(slices.Clone(jobs), func(j *Job) bool { return !chosen[j] }), nil
+}
+
+// named returns the job with a name, or all combinations of a matrix that begin with it.
+func named(jobs []*Job, name string) (found []*Job, err error) {
+	for _, j := range jobs {
+		if rest, ok := strings.CutPrefix(j.Name, name); ok && (rest == "" || rest[0] == '/') {
+			found = append(found, j)
+		}
+	}
+	if len(found) > 0 {
+		return found, nil
+	}
+	var known []string
+	for _, j := range jobs {
+		if group, _, _ := strings.Cut(j.Name, "/"); strings.HasPrefix(name, group+"/") {
+			known = append(known, j.Name)
+		} else if !slices.Contains(known, group) {
+			known = append(known, group)
+		}
+	}
+	return nil, fmt.Errorf("there is no job %.100q%s", name, advice(name, known))
+}
+
+// advice names the word that was probably meant, or else the known ones.
+func advice(word string, known []string) string {
+	const shown = 30
+	if len(word) <= maxNameBytes {
+		if meant := typed.Meant(word, known); meant != "" {
+			return meant
+		}
+	}
+	if len(known) > shown {
+		known = append(known[:shown:shown], "another")
+	}
+	return ": want " + typed.Choice(known)
+}

@@ -1,0 +1,108 @@
+package jobfile
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode"
+)
+
+// Write returns a file with jobs. Options that several jobs share become defaults.
+func Write(jobs ...*Job) ([]byte, error) {
+	for _, j := range jobs {
+		for _, o := range j.Options {
+			if _, ok := fieldOf(o.Flag); !ok {
+				return nil, fmt.Errorf("%s has no field for --%s", Name, o.Flag)
+			}
+		}
+	}
+	var defaults strings.Builder
+	tables := make([]string, len(jobs))
+	for _, f := range fields {
+		first := jobs[0].values(f.flag)
+		if len(jobs) > 1 && f.shape != paths && !slices.ContainsFunc(jobs, func(j *Job) bool { return !slices.Equal(j.values(f.flag), first) }) {
+			defaults.WriteString(f.line(first))
+			continue
+		}
+		for i, j := range jobs {
+			tables[i] += f.line(j.values(f.flag))
+		}
+	}
+	text := "# The jobs of this project. `gavel run` runs them, and `gavel run --help` lists the fields.\n"
+	if defaults.Len() > 0 {
+		text += "\n[defaults]\n" + defaults.String()
+	}
+	for i, j := range jobs {
+		text += fmt.Sprintf("\n[jobs.%s]\ncommand = %s\n%s", j.Name, commandValue(j.Command), tables[i])
+	}
+	_, err := Read([]byte(text))
+	return []byte(text), err
+}
+
+// line returns the field's line, or "" without values.
+func (f field) line(values []string) string {
+	if len(values) == 0 {
+		return ""
+	}
+	text := quote(values[0])
+	switch f.shape {
+	case several, paths:
+		text = quoteList(values)
+	case variables:
+		var pairs []string
+		for _, v := range values {
+			name, value, _ := strings.Cut(v, "=")
+			if !jobName.MatchString(name) {
+				name = quote(name)
+			}
+			pairs = append(pairs, name+" = "+quote(value))
+		}
+		text = "{ " + strings.Join(pairs, ", ") + " }"
+	case yesOrNo:
+		text = values[0]
+	}
+	return f.key + " = " + text + "\n"
+}
+
+var plainWord = regexp.MustCompile(`^[\w./,:=+@%-]+$`)
+
+// commandValue writes a command as a line for the shell if that means the same, and else as a list.
+func commandValue(command []string) string {
+	if len(command) == 3 && command[0] == "sh" && (command[1] == "-ec" || command[1] == "-c" && !strings.ContainsAny(command[2], ";\n")) {
+		return quote(command[2]) // -e changes nothing in one list of commands
+	}
+	if len(command) > 0 && !strings.Contains(command[0], "=") && !slices.ContainsFunc(command, func(w string) bool { return !plainWord.MatchString(w) }) {
+		return quote(strings.Join(command, " "))
+	}
+	return quoteList(command)
+}
+
+func quoteList(values []string) string {
+	quoted := make([]string, len(values))
+	for i, v := range values {
+		quoted[i] = quote(v)
+	}
+	return "[" + strings.Join(quoted, ", ") + "]"
+}
+
+// quote writes a string of TOML. The library's encoder prefers single quotes and sorts keys, unlike people.
+func quote(text string) string {
+	if strings.ContainsAny(text, `"\`) && !strings.ContainsFunc(text, func(r rune) bool { return r == '\'' || unicode.IsControl(r) }) {
+		return "'" + text + "'"
+	}
+	var b strings.Builder
+	for _, r := range text {
+		switch {
+		case r == '"' || r == '\\':
+			b.WriteString(`\` + string(r))
+		case r == '\n':
+			b.WriteString(`\n`)
+		case unicode.IsControl(r):
+			fmt.Fprintf(&b, `\u%04x`, r)
+		default:
+			b.WriteRune(r)
+		}
+	}
+	return `"` + b.String() + `"`
+}
