@@ -113,6 +113,7 @@ var rooms = []room{
 	{"internal/recovery", []string{"internal/backup", "internal/format", "coordinator", "raftfsm", "api", "verify/keys"}, nil},
 	{"internal/poolwords", []string{"api/words", "raftfsm/build", "raftfsm/escrow"}, nil},
 	{"internal/quantity", nil, nil},
+	{"internal/jobfile", nil, []string{"github.com/pelletier/go-toml"}},
 	{"internal/durable", nil, nil},
 	{"internal/hostos", nil, []string{"golang.org/x/sys"}},
 	{"internal/ociimage", []string{"sandbox"}, []string{"github.com/opencontainers", imageNames}},

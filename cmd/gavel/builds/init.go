@@ -3,7 +3,9 @@ package builds
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io/fs"
 	"net"
 	"os"
 	"os/exec"
@@ -13,14 +15,18 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"gavel/api/client"
 	"gavel/api/client/access"
 	"gavel/api/client/project"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
+	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/internal/durable"
 	"gavel/internal/hostos"
+	"gavel/internal/jobfile"
 	"gavel/sandbox"
 )
 
@@ -29,6 +35,7 @@ type InitFlags struct {
 	farm, key string
 	outputs   []string
 	json      bool
+	write     bool
 }
 
 // InitReport is what init found, as --json prints it.
@@ -48,6 +55,7 @@ func InitCommand() *cobra.Command {
 builds it. Everything else goes to standard error, so a shell can run it:
 
   gavel init                    show the command
+  gavel init --write            write it into DIR/gavel.toml, for gavel run
   gavel init src | sh           run it
   gavel init --output app src   the files of the project do not show the result
 
@@ -77,6 +85,7 @@ Exit status:
 	cli.FarmFlag(c, &f.farm)
 	cli.KeyFlag(c, &f.key)
 	c.Flags().StringArrayVar(&f.outputs, "output", nil, "a file or directory that the build makes, by its `PATH` relative to DIR; repeat it for more (default: what the project's files show)")
+	c.Flags().BoolVar(&f.write, "write", false, "write the jobs into DIR/gavel.toml, which must not exist, and print no command")
 	c.Flags().BoolVar(&f.json, "json", false, "print what was found as JSON")
 	return c
 }
@@ -100,11 +109,52 @@ func (f *InitFlags) run(ctx context.Context, term *cli.Terminal, dir string) err
 	}
 	r.Submit = append([]string{called(), "submit"}, f.given()...)
 	r.Submit = append(r.Submit, p.Submit(dir, r.Image)...)
+	if f.write {
+		if err := f.writeJobs(term, dir, r); err != nil {
+			return err
+		}
+	}
 	if f.json {
 		return json.NewEncoder(term.Out).Encode(r)
 	}
+	if f.write {
+		return nil
+	}
 	_, err = fmt.Fprintln(term.Out, project.Line(r.Submit)) // never broken into lines: a shell reads it
 	return err
+}
+
+// writeJobs writes the project's gavel.toml.
+func (f *InitFlags) writeJobs(term *cli.Terminal, dir string, r *InitReport) error {
+	job := &jobfile.Job{Name: "build", Command: r.Command}
+	_, flags := NewSubmitFlags()
+	err := flags.ParseAll(r.Project.Submit(dir, r.Image), func(flag *pflag.Flag, value string) error {
+		if flag.Name != "git" { // every job has it
+			job.Options = append(job.Options, jobfile.Option{Flag: flag.Name, Value: value})
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	jobs := []*jobfile.Job{job}
+	text, err := jobfile.Write(jobs...)
+	name := filepath.Join(dir, jobfile.Name)
+	if err == nil {
+		err = durable.File{Temp: ".gavel-*", Mode: 0o644, New: true}.Write(name, text)
+	}
+	if errors.Is(err, fs.ErrExist) {
+		return cli.Refused(fmt.Errorf("%s exists already, and was not changed: remove it to get a new one", name))
+	}
+	if err != nil {
+		return cli.Refused(fmt.Errorf("writing %s: %w", name, err))
+	}
+	next := append([]string{called(), "run"}, f.given()...)
+	if name != jobfile.Name {
+		next = append(next, "--file", name)
+	}
+	term.Say("wrote %s with %s. Next: `%s`", name, words.Count(len(jobs), "job"), project.Line(next))
+	return nil
 }
 
 // given returns the flags that name the farm and the account, for the commands that init prints.

@@ -22,8 +22,8 @@ const waitedAtOnce = 64
 // badness has the exit statuses of submit, from best to worst.
 var badness = []int{client.ExitDone, client.ExitUnexpected, client.ExitFailed, client.ExitUnverified, client.ExitUsage, client.ExitNoFarm, client.ExitInterrupted}
 
-// worst is the worse of two exit statuses.
-func worst(a, b int) int {
+// Worst is the worse of two exit statuses.
+func Worst(a, b int) int {
 	return badness[max(slices.Index(badness, a), slices.Index(badness, b), 0)]
 }
 
@@ -123,14 +123,14 @@ func waitFor(ctx context.Context, f *client.Farm, term *cli.Terminal, ids [][32]
 	for i, e := range all {
 		if e.err != nil {
 			gone := unfinished(ctx, f, term, ids[i], e.err, asJSON)
-			code = worst(code, gone.Code)
+			code = Worst(code, gone.Code)
 			failures = append(failures, gone.Err)
 			continue
 		}
 		if err := (page{e.report}).print(term, asJSON); err != nil {
 			return err
 		}
-		code = worst(code, e.report.ExitStatus(warn))
+		code = Worst(code, e.report.ExitStatus(warn))
 	}
 	if code == client.ExitDone {
 		return nil

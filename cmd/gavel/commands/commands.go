@@ -22,6 +22,7 @@ import (
 	"gavel/cmd/gavel/ci"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/recovering"
+	"gavel/cmd/gavel/internal/running"
 	"gavel/cmd/gavel/internal/storing"
 	"gavel/cmd/gavel/market"
 	"gavel/cmd/gavel/operate"
@@ -129,7 +130,7 @@ type bySystem struct{ up, demo, coordinator, rebuild, lab, proxy, doctor *cobra.
 func groups() []group {
 	linux := linuxCommands()
 	return []group{
-		{"Builds:", []*cobra.Command{builds.SubmitCommand(), builds.QuoteCommand(), builds.InitCommand(), builds.WaitCommand(), builds.StatusCommand(), operate.BuildsCommand(), builds.LogsCommand(), builds.DownloadCommand(), builds.CancelCommand(), builds.DiffCommand(), bazel.FlakyCommand(), bazel.ConfirmCommand(), linux.proxy, bazel.BazelrcCommand(), bazel.HelperCommand(), bazel.PushCommand()}},
+		{"Builds:", []*cobra.Command{builds.SubmitCommand(), running.Command(), builds.QuoteCommand(), builds.InitCommand(), builds.WaitCommand(), builds.StatusCommand(), operate.BuildsCommand(), builds.LogsCommand(), builds.DownloadCommand(), builds.CancelCommand(), builds.DiffCommand(), bazel.FlakyCommand(), bazel.ConfirmCommand(), linux.proxy, bazel.BazelrcCommand(), bazel.HelperCommand(), bazel.PushCommand()}},
 		{"Proofs:", []*cobra.Command{proof.VerifyCommand(), proof.ProveCommand(), proof.RecallCommand(), proof.AuditCommand(), linux.rebuild, proof.ChallengeCommand(), proof.WitnessCommand()}},
 		{"Market:", []*cobra.Command{market.AccountCommand(), proof.StatementCommand(), market.TreasurerCommand(), market.PoolCommand(), market.LeaseCommand(), market.TicketCommand(), linux.lab}},
 		{"A farm:", []*cobra.Command{access.LoginCommand(), access.LogoutCommand(), ci.Command(), bazel.TeamCommand(), linux.up, linux.demo, operate.ImageCommand(), bazel.PlatformCommand(), operate.ClusterCommand(), storing.Command(), recovering.BackupCommand(), recovering.RestoreCommand(), operate.KeysCommand(), linux.coordinator, operate.WorkerCommand(), linux.doctor}},

@@ -55,7 +55,7 @@ const notCalled = "-"
 var speaking = map[string]string{
 	"submit": "--output out src -- make", "quote": "--output out src -- make", "init": "--output out src", "wait": "ab12", "status": "", "builds": "", "logs": "ab12",
 	"download": "ab12 -o new", "cancel": "ab12", "diff": "ab12", "flaky": "", "confirm": "", "proxy": "", "login": "--web",
-	"verify": "own.pub", "prove": "own.pub",
+	"run": "--file src/gavel.toml", "verify": "own.pub", "prove": "own.pub",
 	"recall": "--worker worker-1", "audit": "", "statement": "", "audit export": "-o new", "challenge": notCalled, // it first reads a statement
 	"rebuild deb": notCalled, "rebuild gotoolchain": notCalled, // they first download what others published
 	"account": "", "account grant": "alice 1", "account mint": "alice 1", "account burn": "alice 1", "account admit": "acme own.pub", "account open": "alice",
@@ -90,6 +90,9 @@ func TestEveryCommandTakesAKey(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := os.WriteFile(filepath.Join("src", "build.sh"), []byte("true\n"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(filepath.Join("src", "gavel.toml"), []byte("jobs.a = { command = 'true', outputs = 'out' }\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	if code, _, stderr := farmtest.Call(t.Context(), "keys", "new", "own"); code != client.ExitDone {

@@ -1,0 +1,110 @@
+package running
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"html"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"gavel/api/client"
+	"gavel/api/secure"
+	"gavel/cas/tree"
+	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/proving"
+	"gavel/internal/lineage/check"
+	"gavel/verify/dossier"
+)
+
+// prove saves a task's attestations as attestations/JOB, and the proof of each output that is a file as PATH.proof.
+func (r *run) prove(ctx context.Context, t *task) error {
+	if t.report.Unsaved {
+		return fmt.Errorf("the attestations of %s are not saved, because you may not write to the directory for them", t.Name)
+	}
+	to := filepath.Join(r.proofs, client.AttestationsDir, url.QueryEscape(strings.ReplaceAll(t.Name, "/", "-"))+"-"+client.ShortID(t.report.Build))
+	err := os.RemoveAll(to) // a cached build has been saved before
+	if err == nil {
+		err = os.CopyFS(to, os.DirFS(r.farm.Dir.Attestations(t.report.Build)))
+	}
+	if err != nil {
+		return fmt.Errorf("saving the attestations of %s: %w", t.Name, err)
+	}
+	for _, m := range t.outputs {
+		if m.Type != tree.File || !slices.Contains(t.Outputs(), m.Path) {
+			continue
+		}
+		g, err := proving.Gather(ctx, r.farm, check.Request{Request: dossier.Request{File: m.Local}}, false)
+		if err == nil && g.Proof == nil {
+			err = errors.New(g.Report.Failures[0])
+		}
+		to := filepath.Join(r.proofs, filepath.FromSlash(t.Dir), filepath.FromSlash(m.Path)+".proof")
+		if err == nil {
+			err = os.MkdirAll(filepath.Dir(to), 0o777)
+		}
+		if err == nil {
+			_, err = proving.Write(to, g.Proof, 0o644)
+		}
+		if err != nil {
+			return fmt.Errorf("saving the proof of %s: %w", m.Path, err)
+		}
+	}
+	return nil
+}
+
+// summarise adds the run to the summary's file.
+func (r *run) summarise(ctx context.Context) error {
+	var pages string
+	if info, err := r.farm.Info(ctx); err == nil { // otherwise the summary has no links
+		pages = secure.Pages(info.LogUrl)
+	}
+	f, err := os.OpenFile(r.summary, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o666)
+	if err == nil {
+		_, err = f.WriteString(r.markdown(pages))
+		err = errors.Join(err, f.Close())
+	}
+	if err != nil {
+		return fmt.Errorf("writing the summary: %w", err)
+	}
+	return nil
+}
+
+// markdown returns the summary. pages is the address of the farm's pages, or "".
+func (r *run) markdown(pages string) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "### %s\n\n| job | result | time | | build |\n| --- | --- | --- | --- | --- |\n", inert(r.total()))
+	for _, t := range r.tasks {
+		var link string
+		if t.report != nil {
+			link = client.ShortID(t.report.Build)
+			if u, err := url.Parse(pages); err == nil && (u.Scheme == "http" || u.Scheme == "https") {
+				link = fmt.Sprintf("[%s](<%s://%s/build/%s>)", link, u.Scheme, html.EscapeString(u.Host), t.report.Build)
+			}
+		}
+		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s |\n", inert(t.Name), t.state, t.lasted(), inert(t.about()), link)
+	}
+	for _, t := range r.troubled() {
+		fmt.Fprintf(&b, "\n**%s**: %s\n\n", inert(t.Name), inert(t.why()))
+		if t.report != nil {
+			for _, line := range t.report.LogEnd {
+				fmt.Fprintf(&b, "    %s\n", cli.Visible(line)) // no text ends an indented block
+			}
+		}
+	}
+	return b.String() + "\n"
+}
+
+// inert returns text that Markdown shows as it is, in one line.
+func inert(text string) string {
+	var b strings.Builder
+	for _, c := range strings.Join(strings.Fields(cli.Visible(text)), " ") {
+		if strings.ContainsRune("\\`*_[]<>|&~#$!@", c) {
+			b.WriteByte('\\')
+		}
+		b.WriteRune(c)
+	}
+	return b.String()
+}

@@ -1,0 +1,268 @@
+// Package running is gavel run: it submits the jobs of gavel.toml in the order of their needs, and puts their outputs in
+// place. It never builds an order itself: a job sets the flags of gavel submit. Nothing is submitted unless all chosen
+// jobs are valid, and the project's files change only after the last job has ended.
+package running
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"gavel/api/client"
+	"gavel/cmd/gavel/builds"
+	"gavel/cmd/gavel/cli"
+	"gavel/internal/jobfile"
+)
+
+// maxAtOnce limits the jobs that run side by side. Each needs a stream from the farm.
+const maxAtOnce = 64
+
+// overridable are the flags of submit that run takes too, for all jobs.
+var overridable = []string{"image", "pool", "validators", "verify", "on-unverified", "max-price"}
+
+// settings are the flags of gavel run.
+type settings struct {
+	farm, key, file, summary, proofs string
+	json, list, verbose, noCache     bool
+	atOnce                           int
+	overrides                        map[string]string // by flag of submit
+}
+
+// Command makes gavel run.
+func Command() *cobra.Command {
+	s := &settings{overrides: map[string]string{}}
+	c := &cobra.Command{
+		Use:   "run [JOB…]",
+		Short: "run the jobs of gavel.toml, and put their outputs in place",
+		Long: `Runs the named jobs of gavel.toml, or all, and the jobs that they need. Each job
+is one gavel submit --git --cache. Jobs run side by side. At the end their
+outputs and reports are written into the project. gavel init --write makes a
+first file.
+
+  [defaults]
+  image = "debian"
+
+  [jobs.build]
+  matrix = { cc = ["gcc", "clang"] }
+  command = "make CC={matrix.cc} OUT=bin/{matrix.cc}"
+  outputs = ["bin/{matrix.cc}"]
+
+  [jobs.test]
+  needs = ["build/gcc"]
+  command = "bin/gcc/app --test"
+
+A job has these fields:
+  command   a line for sh -e, or a list with a program and its arguments
+  outputs   what it makes. Without outputs its exit status is the result
+  reports   files that are kept and not compared, also if the job fails
+  needs     jobs that must succeed first. It gets their outputs
+  matrix    lists of values. Each combination is a job, such as build/gcc
+  exclude   combinations to leave out, such as [{ cc = "clang", bits = 32 }]
+  dir       the directory that is uploaded; outputs are relative to it
+  manual    true: it runs only if it is named or needed
+
+These fields mean what the flags of gavel submit mean, and may also stand below
+[defaults]: image, env, lock, fetch, warm, timeout, memory, cpus, disk, pids,
+pool, validators, verify, vary, on-unverified, max-price, budget, expect-time
+and cache.
+
+Exit status: that of gavel submit for the worst job. It is 2 for a mistake in
+gavel.toml, and then nothing is submitted.`,
+		Args: cobra.ArbitraryArgs,
+		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, names []string) error {
+			for _, name := range overridable {
+				if flag := c.Flags().Lookup(name); flag.Changed {
+					s.overrides[name] = flag.Value.String()
+				}
+			}
+			if c.ArgsLenAtDash() >= 0 {
+				return cli.Usage("gavel run takes names of jobs. To build with one command, use gavel submit DIR -- COMMAND")
+			}
+			return s.run(ctx, cli.NewTerminal(c), names)
+		}),
+	}
+	cli.FarmFlag(c, &s.farm)
+	cli.KeyFlag(c, &s.key)
+	f := c.Flags()
+	f.StringVarP(&s.file, "file", "f", "", "read the jobs from `FILE` (default: gavel.toml here, or in a directory above)")
+	f.BoolVar(&s.list, "list", false, "check the file and list the jobs; nothing is submitted")
+	f.BoolVar(&s.json, "json", false, "print the result as JSON; progress goes to standard error")
+	f.BoolVarP(&s.verbose, "verbose", "v", false, "show each job's progress, as gavel submit does")
+	f.BoolVar(&s.noCache, "no-cache", false, "build again, even if nothing has changed")
+	f.IntVarP(&s.atOnce, "jobs", "j", 16, "run at most `N` jobs side by side")
+	f.StringVar(&s.summary, "summary", "", "add a summary in Markdown to `FILE`, with links to the builds")
+	f.StringVar(&s.proofs, "proofs", "", "save each job's attestations, and the proof of each output that is a file, in `DIR`")
+	for _, name := range overridable {
+		f.String(name, "", "as in gavel submit, for every job; this `VALUE` overrides the file's")
+	}
+	return c
+}
+
+func (s *settings) run(ctx context.Context, term *cli.Terminal, names []string) error {
+	if s.atOnce < 1 || s.atOnce > maxAtOnce {
+		return cli.Usage("--jobs %d: want 1 to %d", s.atOnce, maxAtOnce)
+	}
+	tasks, err := s.plan(names)
+	if err != nil {
+		return err
+	}
+	if s.list {
+		return list(term, tasks, s.json)
+	}
+	farm, err := client.ConnectKey(ctx, s.farm, s.key)
+	if err != nil {
+		return err
+	}
+	defer farm.Close()
+	stage, err := os.MkdirTemp("", "gavel-run-")
+	if err != nil {
+		return cli.Refused(fmt.Errorf("there is no place for the results: %w. Nothing was submitted", err))
+	}
+	defer os.RemoveAll(stage)
+	r := &run{settings: s, term: term, farm: farm, stage: stage, tasks: tasks}
+	r.schedule(ctx)
+	return r.finish(ctx)
+}
+
+// plan reads the file, and returns a task for each job that is to run.
+func (s *settings) plan(names []string) (tasks []*task, err error) {
+	if s.file == "" {
+		if s.file, err = jobfile.Find("."); err != nil {
+			return nil, cli.Refused(err)
+		}
+	}
+	all, err := jobfile.Load(s.file)
+	if err != nil {
+		return nil, cli.Refused(err)
+	}
+	chosen := all
+	if len(names) > 0 || !s.list {
+		if chosen, err = jobfile.Select(all, names); err != nil {
+			return nil, cli.Refused(fmt.Errorf("%s: %w", s.file, err))
+		}
+	}
+	if _, _, err := s.order(&jobfile.Job{Dir: ".", Command: []string{"true"}}, []jobfile.Option{{Flag: "output", Value: "out"}}); err != nil {
+		return nil, err // a flag is wrong, and not the file
+	}
+	byJob := map[*jobfile.Job]*task{}
+	for _, j := range chosen {
+		t := &task{Job: j}
+		if t.flags, t.order, err = s.order(j, j.Options); err != nil {
+			return nil, cli.Refused(fmt.Errorf("%s: %w", s.file, s.blame(j, err)))
+		}
+		t.order.Products = s.products(j, all)
+		tasks, byJob[j] = append(tasks, t), t
+	}
+	for _, t := range tasks {
+		for _, need := range t.Needs {
+			t.needs = append(t.needs, byJob[need])
+		}
+	}
+	return tasks, nil
+}
+
+// products returns the paths in a job's directory that gavel run writes.
+func (s *settings) products(j *jobfile.Job, all []*jobfile.Job) (paths []string) {
+	for _, other := range all {
+		for _, p := range append(other.Outputs(), other.Reports()...) {
+			if seen, ok := j.Sees(other, p); ok {
+				paths = append(paths, seen)
+			}
+		}
+	}
+	dir, _ := filepath.Abs(s.dir(j)) // without it Rel fails
+	for _, own := range []string{s.summary, s.proofs} {
+		abs, _ := filepath.Abs(own)
+		if below, err := filepath.Rel(dir, abs); own != "" && err == nil && filepath.IsLocal(below) {
+			paths = append(paths, filepath.ToSlash(below))
+		}
+	}
+	return paths
+}
+
+// dir returns the directory that a job uploads.
+func (s *settings) dir(j *jobfile.Job) string {
+	return filepath.Join(filepath.Dir(s.file), filepath.FromSlash(j.Dir))
+}
+
+// order sets the flags of submit for a job, and returns its order.
+func (s *settings) order(j *jobfile.Job, options []jobfile.Option) (*builds.SubmitFlags, *client.Order, error) {
+	f, set := builds.NewSubmitFlags()
+	checks := s.overrides["verify"] + s.overrides["validators"] // either replaces both
+	for _, o := range options {
+		if checks != "" && (o.Flag == "verify" || o.Flag == "validators") {
+			continue
+		}
+		if err := set.Set(o.Flag, o.Value); err != nil {
+			return nil, nil, cli.Usage("%v", err)
+		}
+	}
+	for _, name := range overridable {
+		if value, ok := s.overrides[name]; ok {
+			if err := set.Set(name, value); err != nil {
+				return nil, nil, cli.Usage("%v", err)
+			}
+		}
+	}
+	order, err := f.Order(s.dir(j), j.Command)
+	if err != nil {
+		return nil, nil, err
+	}
+	order.Cached = !s.noCache && (order.Cached || !f.Given("cache"))
+	order.Git, order.NeedPackages = true, true
+	return f, order, nil
+}
+
+// blame finds the first option with which submit refuses a job.
+func (s *settings) blame(j *jobfile.Job, err error) error {
+	if info, missing := os.Stat(s.dir(j)); missing != nil || !info.IsDir() {
+		return j.Wrong("has the dir %s, which is no directory", j.Dir)
+	}
+	for i, o := range j.Options {
+		if _, _, err := s.order(j, j.Options[:i+1]); err != nil {
+			text := strings.NewReplacer(fmt.Sprintf(" for %q flag", "--"+o.Flag), "", "--"+o.Flag+" ", "").Replace(err.Error())
+			return o.Wrong("is wrong: %s", jobfile.Reword(text))
+		}
+	}
+	return j.Wrong("is wrong: %s", jobfile.Reword(err.Error()))
+}
+
+// list prints the jobs.
+func list(term *cli.Terminal, tasks []*task, asJSON bool) error {
+	type listed struct {
+		Name    string   `json:"name"`
+		Command []string `json:"command"`
+		Needs   []string `json:"needs,omitempty"`
+		Outputs []string `json:"outputs,omitempty"`
+		Manual  bool     `json:"manual,omitempty"`
+	}
+	var all []listed
+	for _, t := range tasks {
+		l := listed{Name: t.Name, Command: t.Command, Outputs: t.Outputs(), Manual: t.Manual}
+		for _, need := range t.Needs {
+			l.Needs = append(l.Needs, need.Name)
+		}
+		all = append(all, l)
+	}
+	if asJSON {
+		return term.JSON(all)
+	}
+	for _, l := range all {
+		var about []string
+		if l.Manual {
+			about = append(about, "manual")
+		}
+		if len(l.Needs) > 0 {
+			about = append(about, "needs "+strings.Join(l.Needs, ", "))
+		}
+		if len(l.Outputs) > 0 {
+			about = append(about, "makes "+strings.Join(l.Outputs, ", "))
+		}
+		term.Print("%s", strings.TrimSpace(fmt.Sprintf("%-*s  %s", nameWidth(tasks), l.Name, strings.Join(about, "; "))))
+	}
+	return nil
+}

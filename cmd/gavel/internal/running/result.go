@@ -1,0 +1,226 @@
+package running
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"gavel/api/client"
+	"gavel/api/words"
+	"gavel/cmd/gavel/builds"
+	"gavel/cmd/gavel/cli"
+	"gavel/internal/jobfile"
+)
+
+// A run with a few jobs fits a terminal of this size, with its prompts.
+const (
+	columns, rows = 80, 22
+	leastLogRows  = 5 // of a failed job, however many there are
+)
+
+// Result is what gavel run --json prints.
+type Result struct {
+	ExitStatus int         `json:"exit_status"`
+	Jobs       []JobResult `json:"jobs"`
+}
+
+// JobResult is the end of one job.
+type JobResult struct {
+	Name   string         `json:"name"`
+	State  string         `json:"state"` // ok, failed, unverified, error or skipped
+	Cached bool           `json:"cached"`
+	Millis int64          `json:"millis"`
+	Error  string         `json:"error,omitempty"`
+	Report *client.Report `json:"report,omitempty"` // as gavel submit --json prints it
+}
+
+func nameWidth(tasks []*task) (width int) {
+	for _, t := range tasks {
+		width = max(width, len(t.Name))
+	}
+	return min(width, 30)
+}
+
+func (t *task) cached() bool { return t.report != nil && t.report.Reused }
+
+// lasted says how long a task took.
+func (t *task) lasted() string {
+	switch {
+	case t.cached():
+		return "cached"
+	case t.report == nil:
+		return ""
+	}
+	return words.Lasting(max(time.Second, t.took.Round(time.Second)))
+}
+
+// about says in a few words what came of a task.
+func (t *task) about() string {
+	r := t.report
+	if t.state == skipped {
+		return t.err.Error()
+	}
+	if r == nil {
+		return ""
+	}
+	var parts []string
+	if t.state == passed && len(t.Outputs()) > 0 {
+		parts = append(parts, words.Paths(t.Outputs()))
+	}
+	if r.Failed() {
+		parts = append(parts, client.Failure(r.Status, r.ExitCode))
+	}
+	same := 0
+	for _, s := range append(r.Validators[:len(r.Validators):len(r.Validators)], r.Panel...) {
+		if s.Agreed {
+			same++
+		}
+	}
+	switch {
+	case t.state != passed:
+	case r.ExitStatus(false) != client.ExitDone:
+		parts = append(parts, "NOT verified")
+	case same == 0:
+		parts = append(parts, "not rebuilt")
+	default:
+		parts = append(parts, fmt.Sprintf("%d machines agree", same+1))
+	}
+	return strings.Join(parts, "; ")
+}
+
+// show prints the line of a task that has ended.
+func (r *run) show(t *task) {
+	colour, word := cli.Red, strings.ToUpper(t.state)
+	switch t.state {
+	case passed:
+		colour, word = cli.Green, t.state
+	case skipped:
+		colour, word = cli.Yellow, t.state
+	}
+	rest := strings.TrimRight(fmt.Sprintf("%-*s  %6s  %s", nameWidth(r.tasks), t.Name, t.lasted(), t.about()), " ")
+	if word = fmt.Sprintf("%-7s", word); r.json {
+		r.term.Say("%s %s", word, rest)
+		return
+	}
+	r.term.Print("%s %s", r.term.Paint(colour, word), rest)
+}
+
+// why returns the reason why a task did not succeed.
+func (t *task) why() string {
+	if t.err != nil {
+		return jobfile.Reword(t.err.Error())
+	}
+	return jobfile.Reword(t.report.Reason)
+}
+
+// troubled returns the tasks that ran, or tried to, and did not succeed.
+func (r *run) troubled() (all []*task) {
+	for _, t := range r.tasks {
+		if t.state != passed && t.state != skipped {
+			all = append(all, t)
+		}
+	}
+	return all
+}
+
+// finish puts the results in place, and prints the failures and the last line.
+func (r *run) finish(ctx context.Context) error {
+	var problems []error
+	result := Result{}
+	for _, t := range r.tasks {
+		if t.state == passed && len(t.outputs) > 0 {
+			problems = append(problems, place(t.order.Dir, t.Outputs(), t.outputs))
+		}
+		if t.report != nil && len(t.Reports()) > 0 {
+			problems = append(problems, place(t.order.Dir, t.Reports(), t.reports))
+		}
+		if r.proofs != "" && t.state == passed && ctx.Err() == nil {
+			problems = append(problems, r.prove(ctx, t))
+		}
+		j := JobResult{Name: t.Name, State: t.state, Cached: t.cached(), Millis: t.took.Milliseconds(), Report: t.report}
+		if t.err != nil {
+			j.Error = t.why()
+		}
+		result.Jobs, result.ExitStatus = append(result.Jobs, j), builds.Worst(result.ExitStatus, t.code)
+	}
+	if r.summary != "" {
+		problems = append(problems, r.summarise(ctx))
+	}
+	err := errors.Join(problems...)
+	if err != nil {
+		result.ExitStatus = builds.Worst(result.ExitStatus, client.ExitFailed)
+	}
+	if r.json {
+		err = errors.Join(err, r.term.JSON(result))
+	} else {
+		r.showFailures()
+		r.term.Print("%s", r.total())
+	}
+	if result.ExitStatus == client.ExitDone {
+		return err
+	}
+	return &cli.Exit{Code: result.ExitStatus, Err: err}
+}
+
+func rowsOf(line string) int { return 1 + max(0, len(line)-1)/(columns-2) }
+
+// showFailures shows why jobs failed. Their logs share the rows that are left.
+func (r *run) showFailures() {
+	troubled := r.troubled()
+	seen := map[string]bool{}
+	for _, t := range troubled {
+		if t.report == nil && seen[t.why()] {
+			continue // all jobs of a project are often refused for one reason
+		}
+		seen[t.why()] = true
+		heads := []string{t.Name + ": " + t.why()}
+		var log []string
+		if t.report != nil {
+			log = t.report.LogEnd
+			hint := fmt.Sprintf("`gavel logs %s%s` shows its whole log", client.ShortID(t.report.Build), r.farm.Again())
+			if t.cached() {
+				hint += "; --no-cache runs it again"
+			}
+			heads = append(heads, hint)
+		}
+		left := (rows-len(r.tasks)-2)/len(troubled) - 1
+		for _, line := range heads {
+			left -= rowsOf(line)
+		}
+		from := len(log)
+		for left = max(left, leastLogRows); from > 0 && (left >= rowsOf(log[from-1]) || from == len(log)); from-- {
+			left -= rowsOf(log[from-1])
+		}
+		r.term.Print("\n%s", heads[0])
+		for _, line := range log[from:] {
+			r.term.Print("  %s", line)
+		}
+		for _, line := range heads[1:] {
+			r.term.Print("%s", line)
+		}
+	}
+	if len(troubled) > 0 {
+		r.term.Print("")
+	}
+}
+
+// total returns the last line.
+func (r *run) total() string {
+	count := map[string]int{}
+	for _, t := range r.tasks {
+		if count[t.state]++; t.cached() {
+			count["cached"]++
+		}
+	}
+	took := words.Lasting(max(time.Second, time.Since(r.began).Round(time.Second)))
+	if count[passed] == len(r.tasks) {
+		return fmt.Sprintf("Passed: %s in %s, %d from the cache", words.Count(len(r.tasks), "job"), took, count["cached"])
+	}
+	var names []string
+	for _, t := range r.troubled() {
+		names = append(names, t.Name)
+	}
+	return fmt.Sprintf("Failed: %s. %d of %s passed, %d skipped, in %s", words.Paths(names), count[passed], words.Count(len(r.tasks), "job"), count[skipped], took)
+}

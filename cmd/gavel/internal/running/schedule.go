@@ -1,0 +1,222 @@
+package running
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"gavel/api"
+	"gavel/api/client"
+	"gavel/api/client/upload"
+	"gavel/api/words"
+	"gavel/cas/tree"
+	"gavel/cmd/gavel/builds"
+	"gavel/cmd/gavel/cli"
+	"gavel/internal/jobfile"
+	"gavel/raftfsm/build"
+)
+
+// The states of a task. Those from passed on are final, and are shown.
+const (
+	waiting    = ""
+	started    = "started"
+	passed     = "ok"
+	failed     = "failed"
+	unverified = "unverified"
+	broken     = "error" // it was refused, or its end is unknown
+	skipped    = "skipped"
+)
+
+// task is a job in one run. The scheduler owns state; a started task's goroutine owns the fields below it.
+type task struct {
+	*jobfile.Job
+	flags *builds.SubmitFlags
+	order *client.Order
+	needs []*task
+	state string
+
+	report           *client.Report
+	err              error
+	code             int // its exit status
+	took             time.Duration
+	outputs, reports []upload.Made // relative to its Dir
+}
+
+// run is one gavel run.
+type run struct {
+	*settings
+	term  *cli.Terminal
+	farm  *client.Farm
+	stage string // the directory with the downloaded results
+	tasks []*task
+	began time.Time
+	said  sync.Map // the notes that were shown; jobs of one directory have the same
+}
+
+// schedule runs all tasks whose needs succeed. A failure stops only the tasks that need the failed one.
+func (r *run) schedule(ctx context.Context) {
+	r.began = time.Now()
+	ended, limit := make(chan *task), r.atOnce
+	for {
+		r.skip(ctx)
+		var names []string
+		for _, t := range r.tasks {
+			if t.state == started {
+				names = append(names, t.Name)
+			}
+		}
+		for i, t := range r.tasks {
+			if t.state == waiting && len(names) < limit && !slices.ContainsFunc(t.needs, func(n *task) bool { return n.state != passed }) {
+				t.state, names = started, append(names, t.Name)
+				go func() {
+					r.do(ctx, t, filepath.Join(r.stage, strconv.Itoa(i)))
+					ended <- t
+				}()
+			}
+		}
+		if len(names) == 0 {
+			return
+		}
+		stop := r.term.During(ctx, "running "+words.Paths(names))
+		t := <-ended
+		stop()
+		if refused, ok := errors.AsType[*api.RefusedError](t.err); ok && refused.Code == build.CodeFunds && limit > 1 {
+			t.state, limit = waiting, max(1, len(names)-1) // the others' escrows return when they end
+			continue
+		}
+		t.state = t.outcome()
+		r.show(t)
+	}
+}
+
+// skip ends the tasks that can no longer start.
+func (r *run) skip(ctx context.Context) {
+	for again := true; again; {
+		again = false
+		for _, t := range r.tasks {
+			at := slices.IndexFunc(t.needs, func(n *task) bool { return n.state != waiting && n.state != started && n.state != passed })
+			switch {
+			case t.state != waiting:
+				continue
+			case ctx.Err() != nil:
+				t.err, t.code = errors.New("interrupted"), client.ExitInterrupted
+			case at >= 0:
+				t.err = fmt.Errorf("it needs %s", t.needs[at].Name)
+			default:
+				continue
+			}
+			t.state, again = skipped, true
+			r.show(t)
+		}
+	}
+}
+
+func (t *task) outcome() string {
+	switch {
+	case t.err != nil:
+		return broken
+	case t.code == client.ExitUnverified:
+		return unverified
+	case t.code != client.ExitDone:
+		return failed
+	}
+	return passed
+}
+
+// do submits a task, waits for it, and downloads its result into dir.
+func (r *run) do(ctx context.Context, t *task, dir string) {
+	began := time.Now()
+	term := &cli.Terminal{Err: prefixed{r.term, t.Name}, Quiet: !r.verbose}
+	farm := *r.farm
+	farm.Observer = upload.Observer{Say: func(format string, args ...any) { r.note(t, format, args...) }}
+	order := *t.order
+	for _, need := range t.needs {
+		for _, m := range need.outputs {
+			if seen, ok := t.Sees(need.Job, m.Path); ok {
+				m.Path = seen
+				order.Made = append(order.Made, m)
+			}
+		}
+	}
+	if t.report, t.err = t.flags.Build(ctx, term, &farm, &order); t.err == nil {
+		t.code = t.flags.ExitStatus(t.report)
+		t.err = t.download(ctx, &farm, dir)
+	}
+	if t.took = time.Since(began); t.err != nil {
+		t.code = cli.StatusOf(t.err)
+		if ctx.Err() != nil {
+			t.code = client.ExitInterrupted
+		}
+	}
+}
+
+// notCompared is the directory of a download that has the reports.
+const notCompared = "not-compared"
+
+// download fetches the reports of a task, and its outputs if it has succeeded.
+func (t *task) download(ctx context.Context, farm *client.Farm, dir string) error {
+	succeeded := t.code == client.ExitDone
+	if succeeded && (!t.report.Delivered || t.report.Failed()) { // on-unverified = "warn" accepts that, but other jobs cannot use it
+		succeeded, t.code = false, client.ExitUnverified
+	}
+	if !t.report.Delivered || len(t.report.NotCompared) == 0 && (!succeeded || len(t.Outputs()) == 0) {
+		return nil
+	}
+	id, err := hex.DecodeString(t.report.Build)
+	if err == nil {
+		err = farm.Download(ctx, [32]byte(id), dir)
+	}
+	var entries []tree.Entry
+	if err == nil {
+		entries, err = tree.Scan(ctx, dir, tree.Options{})
+	}
+	if err != nil {
+		return fmt.Errorf("downloading the result: %w", err)
+	}
+	for _, e := range entries {
+		m := upload.Made{Entry: e, Local: filepath.Join(dir, filepath.FromSlash(e.Path))}
+		if p, ok := strings.CutPrefix(e.Path, notCompared+"/"); ok && within(p, t.Reports()) {
+			m.Path = p
+			t.reports = append(t.reports, m)
+		} else if succeeded && within(e.Path, t.Outputs()) {
+			t.outputs = append(t.outputs, m)
+		}
+	}
+	return nil
+}
+
+// within reports whether p is one of the paths, or inside one.
+func within(p string, paths []string) bool {
+	return slices.ContainsFunc(paths, func(top string) bool { return strings.HasPrefix(p+"/", top+"/") })
+}
+
+// routine has the beginnings of the client's messages that every healthy job causes.
+var routine = []string{"uploaded ", "wrote ", "added to the inputs", "the files below ", "%s belongs to the command"}
+
+// note shows a message of the client, once in a run.
+func (r *run) note(t *task, format string, args ...any) {
+	text := jobfile.Reword(fmt.Sprintf(format, args...))
+	if r.verbose {
+		r.term.Say("%s: %s", t.Name, text)
+	} else if _, again := r.said.LoadOrStore(text, true); !again && !slices.ContainsFunc(routine, func(p string) bool { return strings.HasPrefix(format, p) }) {
+		r.term.Say("%s", text)
+	}
+}
+
+// prefixed says each line with a job's name before it.
+type prefixed struct {
+	term *cli.Terminal
+	name string
+}
+
+func (p prefixed) Write(line []byte) (int, error) {
+	p.term.Say("%s: %s", p.name, strings.TrimSuffix(string(line), "\n"))
+	return len(line), nil
+}
