@@ -55,7 +55,7 @@ RELEASE = $(if $(VERSION),-X gavel/cmd/gavel/cli.release=$(VERSION:v%=%))
 PREFIX ?= /usr/local
 ZSHDIR ?= $(PREFIX)/share/zsh/site-functions
 
-.PHONY: build checker clients cross install dist installed compiling gavel-verify demo test sim sim-load sim-money lineage churn budget adversary itest machines chaos chart cgroup2 probe check cover-reapi race long bench bench-builds bench-reapi footprint profile-reapi pictures proto fuzz clean FORCE
+.PHONY: build self checker clients cross install dist installed compiling gavel-verify demo test sim sim-load sim-money lineage churn budget adversary itest machines chaos chart cgroup2 probe check cover-reapi race long bench bench-builds bench-reapi footprint profile-reapi pictures proto fuzz clean FORCE
 
 build: $(INIT) checker ## the one binary, with PID 1 of its sandboxes and the checker for browsers inside
 	$(GO) build -tags gavel_init -ldflags "$(LDFLAGS) $(RELEASE)" -o bin/gavel ./cmd/gavel
@@ -178,6 +178,11 @@ ROUNDS ?= 3
 
 chaos: build ## leader, follower and worker, each with eight faults, under a checked load; CELLS=leader:disk-hung for one (needs root)
 	ROUNDS=$(ROUNDS) testdata/machines/chaos.sh bin/gavel $(CELLS)
+
+JOBS ?= test
+
+self: build ## gavel builds and tests the checked-out commit by gavel.toml, and the program equals make build's; JOBS= leaves the tests out; not in CI
+	@sh .ci/self $(JOBS)
 
 gavel-verify: checker ## the small program that checks bundles and logs, built from verify/ alone
 	$(GO) build -o bin/gavel-verify ./verify/cmd/gavel-verify

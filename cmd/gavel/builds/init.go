@@ -138,6 +138,16 @@ func (f *InitFlags) writeJobs(term *cli.Terminal, dir string, r *InitReport) err
 		return err
 	}
 	jobs := []*jobfile.Job{job}
+	if r.Test != nil {
+		test := &jobfile.Job{Name: "test", Command: r.Test.Command}
+		test.Options = slices.DeleteFunc(slices.Clone(job.Options), func(o jobfile.Option) bool { return o.Flag == "output" })
+		for _, report := range r.Test.Reports {
+			if inOutput := func(out string) bool { return strings.HasPrefix(report+"/", out+"/") }; !slices.ContainsFunc(r.Outputs, inOutput) {
+				test.Options = append(test.Options, jobfile.Option{Flag: "report", Value: report})
+			}
+		}
+		jobs = append(jobs, test)
+	}
 	text, err := jobfile.Write(jobs...)
 	name := filepath.Join(dir, jobfile.Name)
 	if err == nil {
