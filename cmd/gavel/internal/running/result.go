@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -73,7 +74,7 @@ func (t *task) about() string {
 		parts = append(parts, client.Failure(r.Status, r.ExitCode))
 	}
 	same := 0
-	for _, s := range append(r.Validators[:len(r.Validators):len(r.Validators)], r.Panel...) {
+	for _, s := range slices.Concat(r.Validators, r.Panel) {
 		if s.Agreed {
 			same++
 		}
@@ -222,5 +223,9 @@ func (r *run) total() string {
 	for _, t := range r.troubled() {
 		names = append(names, t.Name)
 	}
-	return fmt.Sprintf("Failed: %s. %d of %s passed, %d skipped, in %s", words.Paths(names), count[passed], words.Count(len(r.tasks), "job"), count[skipped], took)
+	head := "Failed: " + words.Paths(names)
+	if slices.ContainsFunc(r.tasks, func(t *task) bool { return t.code == client.ExitInterrupted }) {
+		head = "Interrupted"
+	}
+	return fmt.Sprintf("%s. %d of %s passed, %d skipped, in %s", head, count[passed], words.Count(len(r.tasks), "job"), count[skipped], took)
 }

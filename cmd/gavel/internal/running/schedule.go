@@ -34,12 +34,13 @@ const (
 	skipped    = "skipped"
 )
 
-// task is a job in one run. The scheduler owns state; a started task's goroutine owns the fields below it.
+// task is a job in one run. The scheduler owns alone and state; a started task's goroutine owns the fields below them.
 type task struct {
 	*jobfile.Job
 	flags *builds.SubmitFlags
 	order *client.Order
 	needs []*task
+	alone bool // no other task ran beside it
 	state string
 
 	report           *client.Report
@@ -74,7 +75,7 @@ func (r *run) schedule(ctx context.Context) {
 		}
 		for i, t := range r.tasks {
 			if t.state == waiting && len(names) < limit && !slices.ContainsFunc(t.needs, func(n *task) bool { return n.state != passed }) {
-				t.state, names = started, append(names, t.Name)
+				t.state, t.alone, names = started, limit == 1, append(names, t.Name)
 				go func() {
 					r.do(ctx, t, filepath.Join(r.stage, strconv.Itoa(i)))
 					ended <- t
@@ -87,8 +88,8 @@ func (r *run) schedule(ctx context.Context) {
 		stop := r.term.During(ctx, "running "+words.Paths(names))
 		t := <-ended
 		stop()
-		if refused, ok := errors.AsType[*api.RefusedError](t.err); ok && refused.Code == build.CodeFunds && limit > 1 {
-			t.state, limit = waiting, max(1, len(names)-1) // the others' escrows return when they end
+		if refused, ok := errors.AsType[*api.RefusedError](t.err); ok && refused.Code == build.CodeFunds && !t.alone {
+			t.state, limit = waiting, max(1, min(limit, len(names))-1) // the others' escrows return when they end
 			continue
 		}
 		t.state = t.outcome()
