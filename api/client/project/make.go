@@ -1,6 +1,7 @@
 package project
 
 import (
+	"cmp"
 	"fmt"
 	"path"
 	"regexp"
@@ -31,15 +32,20 @@ var (
 	makeUse      = regexp.MustCompile(`\$\(([A-Za-z0-9_.-]+)\)|\$\{([A-Za-z0-9_.-]+)\}`)
 )
 
-func lookMake(t *tree, file string) *Project {
+func readMakefile(t *tree, text string) *makefile {
 	m := &makefile{tree: t, vars: map[string]string{"CURDIR": ".", "RM": "rm -f"}, rules: map[string]*rule{}}
-	m.parse(t.text(file))
-	p := &Project{Command: []string{"make"}, Tools: append(tools("make"), m.tools()...), Test: m.test()}
-	goal := m.expand(m.vars[".DEFAULT_GOAL"])
-	if goal == "" {
-		goal = m.first
-	}
-	p.Outputs = within(m.made(goal))
+	m.parse(text)
+	return m
+}
+
+// outputs returns the files that make leaves when it is given no target.
+func (m *makefile) outputs() []string {
+	return within(m.made(cmp.Or(m.expand(m.vars[".DEFAULT_GOAL"]), m.first)))
+}
+
+func lookMake(t *tree, file string) *Project {
+	m := readMakefile(t, t.text(file))
+	p := &Project{Command: []string{"make"}, Outputs: m.outputs(), Tools: append(tools("make"), m.tools()...), Test: m.test("make")}
 	installs := m.rules["install"] != nil && strings.Contains(m.text, "DESTDIR")
 	if len(p.Outputs) > 0 && (len(p.Outputs) <= maxNamed || !installs && len(p.Outputs) <= maxOutputs) {
 		return p
@@ -175,7 +181,13 @@ func (m *makefile) isMade(target string, r *rule) bool {
 	case r == nil, r.recipe == "":
 		return m.implicit(target)
 	}
-	return strings.Contains(m.shell(target, r), path.Base(target))
+	recipe, target := m.shell(target, r), path.Clean(target)
+	written := writtenBy(recipe)
+	named := slices.ContainsFunc(append(strings.Fields(recipe), written...), func(word string) bool { return path.Clean(word) == target })
+	if !named && slices.ContainsFunc(written, func(file string) bool { return strings.HasSuffix(file, "/"+target) }) {
+		return false // as with -o bin/$@
+	}
+	return strings.Contains(recipe, path.Base(target))
 }
 
 // shell returns a recipe as the shell gets it.

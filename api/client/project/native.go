@@ -182,7 +182,7 @@ var (
 	mesonInstall = regexp.MustCompile(`\binstall\s*:\s*true|\binstall_[a-z]+\s*\(`)
 	mesonTest    = regexp.MustCompile(`(?m)^\s*test\s*\(`)
 	mesonSubdir  = regexp.MustCompile(`\bsubdir\s*\(\s*'([^']+)'`)
-	mesonWants   = regexp.MustCompile(`\bdependency\s*\(\s*'([^']+)'`)
+	mesonWants   = regexp.MustCompile(`\bdependency\s*\(\s*'([^'@]+)'`)
 	mesonProject = regexp.MustCompile(`\bproject\s*\(([^)]*)`)
 )
 
@@ -245,6 +245,9 @@ func mesonCompilers(text string) (found []Tool) {
 	return found
 }
 
+// configured replaces those of configure's placeholders that are parts of file names.
+var configured = strings.NewReplacer("@EXEEXT@", "", "@OBJEXT@", "o", "@srcdir@", ".", "@top_srcdir@", ".")
+
 func lookConfigure(t *tree, file string) *Project {
 	to := t.installDir()
 	p := &Project{Outputs: []string{to}, Tools: append(t.compilers(), tool("make", ""))}
@@ -254,10 +257,21 @@ func lookConfigure(t *tree, file string) *Project {
 		p.Tools = append(p.Tools, tool("autoreconf", ""))
 	}
 	steps = append(steps, "./configure", `make -j "$(nproc)"`)
-	if t.hasAutomakeTests() {
+	install := []string{fmt.Sprintf(`make install DESTDIR="$PWD/%s"`, to)}
+	switch {
+	case t.hasAutomakeTests():
 		p.Test = shellTest(steps, "make check VERBOSE=1")
+	case t.isFile("Makefile.in") && !t.isFile("Makefile.am"): // only Automake promises install and DESTDIR
+		m := readMakefile(t, configured.Replace(t.text("Makefile.in")))
+		p.Test = m.test(steps...)
+		made := slices.DeleteFunc(m.outputs(), func(name string) bool { return strings.Contains(name, "@") })
+		if m.rules["install"] == nil && len(made) > 0 && len(made) <= maxOutputs {
+			p.Outputs, install = made, nil
+		} else if m.rules["install"] != nil && !strings.Contains(m.text, "DESTDIR") {
+			steps[len(steps)-2] += fmt.Sprintf(` --prefix="$PWD/%s"`, to)
+			install = []string{"make install"}
+		}
 	}
-	steps = append(steps, fmt.Sprintf(`make install DESTDIR="$PWD/%s"`, to))
-	p.Command = []string{"sh", "-c", strings.Join(steps, " && ")}
+	p.Command = []string{"sh", "-c", strings.Join(append(steps, install...), " && ")}
 	return p
 }

@@ -31,11 +31,11 @@ func (g *goProject) test() *Test {
 	return &Test{Command: command}
 }
 
-// test runs the target test or check. It follows the build, because few Makefiles say what their tests need.
-func (m *makefile) test() *Test {
+// test runs the target test or check. It follows the steps of the build, because few Makefiles say what their tests need.
+func (m *makefile) test(steps ...string) *Test {
 	for _, target := range []string{"test", "check"} {
 		if r := m.rules[target]; r != nil && (slices.Contains(m.phony, target) || !m.isMade(target, r)) {
-			return shellTest([]string{"make"}, "make "+target)
+			return shellTest(steps, "make "+target)
 		}
 	}
 	return nil
