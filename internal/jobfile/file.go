@@ -16,13 +16,25 @@ import (
 	"gavel/verify/typed"
 )
 
-// Name is the name of the file, at the top of a project.
-const Name = "gavel.toml"
+// Name is the name of the file, at the top of a project or in its directory aside.
+const (
+	Name  = "gavel.toml"
+	aside = ".ci"
+)
+
+// Top returns the directory that the paths of a file are relative to.
+func Top(file string) string {
+	dir := filepath.Dir(file)
+	if abs, err := filepath.Abs(dir); err == nil && filepath.Base(abs) == aside {
+		return filepath.Join(dir, "..")
+	}
+	return dir
+}
 
 // Job is one submit. A matrix makes one for each combination.
 type Job struct {
 	Name    string // with the values of its matrix, as in cross/linux/arm64
-	Dir     string // that is uploaded, relative to the file
+	Dir     string // that is uploaded, relative to Top
 	Command []string
 	Options []Option
 	Needs   []*Job // whose outputs it gets
@@ -93,6 +105,9 @@ func Find(dir string) (string, error) {
 			case name == ".git":
 				top = true
 			}
+		}
+		if _, err := os.Lstat(filepath.Join(dir, aside, Name)); err == nil {
+			return filepath.Join(dir, aside, Name), nil
 		}
 		if similar != "" {
 			return "", fmt.Errorf("there is %q, but no %s: rename it", filepath.Join(dir, similar), Name)

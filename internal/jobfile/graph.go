@@ -77,7 +77,7 @@ func checkPaths(jobs []*Job) error {
 				continue
 			}
 			p := path.Join(j.Dir, o.Value)
-			if o.Value == "." || p == Name {
+			if o.Value == "." || p == Name || p == aside+"/"+Name {
 				return o.Wrong("must not be %s: name what the command makes", o.Value)
 			}
 			all = append(all, result{j, o, strings.ReplaceAll(p+"/", "/", "\x00")})

@@ -123,9 +123,14 @@ func TestMistakesNameLineAndField(t *testing.T) {
 
 func TestFind(t *testing.T) {
 	top := t.TempDir()
-	files.Write(t, top, map[string]string{Name: "", "a/b/x": "", "notepad/Gavel.toml.txt": "", "clone/.git": ""})
+	files.Write(t, top, map[string]string{Name: "", "a/b/x": "", "notepad/Gavel.toml.txt": "", "clone/.git": "", "tidy/.ci/" + Name: ""})
 	for dir, want := range map[string]string{"a/b": filepath.Join(top, Name), "notepad": "rename it", "clone": "init --write"} {
 		if got, err := Find(filepath.Join(top, dir)); !strings.Contains(fmt.Sprint(got, err), want) {
+			t.Errorf("in %s: %s, %v", dir, got, err)
+		}
+	}
+	for _, dir := range []string{"tidy", "tidy/.ci"} {
+		if got, err := Find(filepath.Join(top, dir)); Top(got) != filepath.Join(top, "tidy") {
 			t.Errorf("in %s: %s, %v", dir, got, err)
 		}
 	}

@@ -18,8 +18,8 @@ inputs:
     description: The jobs to run, with blanks between them. Without it all jobs run.
     default: ""
   file:
-    description: The project file.
-    default: gavel.toml
+    description: The project file, if it is neither gavel.toml nor .ci/gavel.toml.
+    default: ""
   artifact:
     description: The name of the artifact with the proofs. Each use in one workflow needs its own.
     default: gavel-proofs

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -88,7 +90,7 @@ gavel.toml, and then nothing is submitted.`,
 	cli.FarmFlag(c, &s.farm)
 	cli.KeyFlag(c, &s.key)
 	f := c.Flags()
-	f.StringVarP(&s.file, "file", "f", "", "read the jobs from `FILE` (default: gavel.toml here, or in a directory above)")
+	f.StringVarP(&s.file, "file", "f", "", "read the jobs from `FILE` (default: gavel.toml or .ci/gavel.toml, here or in a directory above)")
 	f.BoolVar(&s.list, "list", false, "check the file and list the jobs; nothing is submitted")
 	f.BoolVar(&s.json, "json", false, "print the result as JSON; progress goes to standard error")
 	f.BoolVarP(&s.verbose, "verbose", "v", false, "show each job's progress, as gavel submit does")
@@ -186,7 +188,7 @@ func (s *settings) products(j *jobfile.Job, all []*jobfile.Job) (paths []string)
 
 // dir returns the directory that a job uploads.
 func (s *settings) dir(j *jobfile.Job) string {
-	return filepath.Join(filepath.Dir(s.file), filepath.FromSlash(j.Dir))
+	return filepath.Join(jobfile.Top(s.file), filepath.FromSlash(j.Dir))
 }
 
 // order sets the flags of submit for a job, and returns its order.
@@ -224,11 +226,30 @@ func (s *settings) blame(j *jobfile.Job, err error) error {
 	}
 	for i, o := range j.Options {
 		if _, _, err := s.order(j, j.Options[:i+1]); err != nil {
-			text := strings.NewReplacer(fmt.Sprintf(" for %q flag", "--"+o.Flag), "", "--"+o.Flag+" ", "").Replace(err.Error())
-			return o.Wrong("is wrong: %s", jobfile.Reword(text))
+			return wrong(o, err)
 		}
 	}
 	return j.Wrong("is wrong: %s", jobfile.Reword(err.Error()))
+}
+
+// wrong turns an error of submit into one about a field.
+func wrong(o jobfile.Option, err error) error {
+	text := strings.TrimPrefix(strings.Replace(err.Error(), fmt.Sprintf(" for %q flag", "--"+o.Flag), "", 1), "--"+o.Flag+" ")
+	return o.Wrong("is wrong: %s", jobfile.Reword(text))
+}
+
+// locate adds line and field to a refusal that only the farm or the upload could make, if it names a flag or a value of the job.
+func (s *settings) locate(j *jobfile.Job, err error) error {
+	words := strings.FieldsFunc(err.Error(), func(c rune) bool { return strings.ContainsRune(" ,;", c) })
+	for _, byValue := range []bool{true, false} {
+		for _, o := range j.Options {
+			_, overridden := s.overrides[o.Flag]
+			if !overridden && (byValue && strings.Contains(err.Error(), strconv.Quote(o.Value)) || !byValue && slices.Contains(words, "--"+o.Flag)) {
+				return fmt.Errorf("%s: %w", s.file, wrong(o, err))
+			}
+		}
+	}
+	return err
 }
 
 // list prints the jobs.

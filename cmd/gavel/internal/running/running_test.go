@@ -1,6 +1,7 @@
 package running
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -30,6 +31,23 @@ func TestARefusedValueNamesItsField(t *testing.T) {
 		files.Write(t, dir, map[string]string{jobfile.Name: "[jobs.a]\ncommand = 'x'\noutputs = 'o'\n" + line})
 		if _, err := (&settings{file: filepath.Join(dir, jobfile.Name)}).plan(nil); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", line, err)
+		}
+	}
+}
+
+func TestARefusalOfTheFarmNamesItsField(t *testing.T) {
+	jobs, err := jobfile.Read([]byte("[defaults]\nimage = 'debain'\npool = 'p'\n[jobs.a]\ncommand = 'x'\nvalidators = 5"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := &settings{file: jobfile.Name, overrides: map[string]string{"pool": "p"}}
+	for refusal, want := range map[string]string{
+		`no such image: "debain"; look`:   `gavel.toml: line 2: "defaults.image" is wrong: no such image: "debain"; look`,
+		`ask for fewer with --validators`: `gavel.toml: line 6: "jobs.a.validators" is wrong: ask for fewer with "validators"`,
+		`there is no pool "p"`:            `there is no pool "p"`,
+	} {
+		if got := s.locate(jobs[0], errors.New(refusal)).Error(); got != want {
+			t.Errorf("%s, want %s", got, want)
 		}
 	}
 }

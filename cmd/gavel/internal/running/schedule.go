@@ -92,6 +92,9 @@ func (r *run) schedule(ctx context.Context) {
 			t.state, limit = waiting, max(1, min(limit, len(names))-1) // the others' escrows return when they end
 			continue
 		}
+		if t.report == nil && t.code == client.ExitUsage {
+			t.err = r.locate(t.Job, t.err)
+		}
 		t.state = t.outcome()
 		r.show(t)
 	}
