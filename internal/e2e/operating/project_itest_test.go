@@ -34,8 +34,13 @@ outputs = "all"
 
 [jobs.bad]
 manual = true
-command = "test ! -e all; seq 100; exit 7"
-outputs = "never"
+command = '''
+test ! -e all
+echo '<testsuite><testcase name="sums"><failure/></testcase></testsuite>' >junit.xml
+seq 100
+exit 7
+'''
+reports = "junit.xml"
 
 [jobs.after]
 manual = true
@@ -71,9 +76,10 @@ func TestProjectFile(t *testing.T) {
 		t.Errorf("the second run:\n%s", said)
 	}
 	said := f.Cli(client.ExitFailed, "run", "-f", file, "after")
-	if !regexp.MustCompile(`(?s)FAILED +bad.*skipped after.*status 7.*\n  100\n.*\nFailed: bad`).MatchString(said) || strings.Count(said, "\n") > 23 {
+	if !regexp.MustCompile(`(?s)FAILED +bad.*skipped after.*status 7.*sums.*\n  100\n.*\nFailed: bad`).MatchString(said) || strings.Count(said, "\n") > 23 {
 		t.Errorf("a failure:\n%s", said)
 	}
+	has(t, filepath.Join(dir, "junit.xml"), "sums")
 
 	issuer, release := issuertest.New(t), released(t)
 	var action struct {

@@ -147,7 +147,7 @@ func (s *settings) plan(names []string) (tasks []*task, err error) {
 			return nil, cli.Refused(fmt.Errorf("%s: %w", s.file, err))
 		}
 	}
-	if _, _, err := s.order(&jobfile.Job{Dir: ".", Command: []string{"true"}}, []jobfile.Option{{Flag: "output", Value: "out"}}); err != nil {
+	if _, _, err := s.order(&jobfile.Job{Dir: ".", Command: []string{"true"}}, nil); err != nil {
 		return nil, err // a flag is wrong, and not the file
 	}
 	byJob := map[*jobfile.Job]*task{}

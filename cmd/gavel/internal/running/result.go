@@ -73,6 +73,12 @@ func (t *task) about() string {
 	if r.Failed() {
 		parts = append(parts, client.Failure(r.Status, r.ExitCode))
 	}
+	if r.Tests != nil {
+		parts = append(parts, r.Tests.String())
+	}
+	if r.WarmOnly {
+		parts = append(parts, "only built warm")
+	}
 	same := 0
 	for _, s := range slices.Concat(r.Validators, r.Panel) {
 		if s.Agreed {
@@ -100,6 +106,12 @@ func (r *run) show(t *task) {
 	case skipped:
 		colour, word = cli.Yellow, t.state
 	}
+	if t.report != nil && len(t.report.Poisoned) > 0 {
+		r.term.Say("warning: in job %s, %s got another result cold than warm. The cache was poisoned, or the job is not deterministic", t.Name, strings.Join(t.report.Poisoned, ", "))
+	}
+	if t.state == passed && len(t.report.MissingReports) > 0 {
+		r.term.Say("job %s did not make these reports: %s", t.Name, words.Paths(t.report.MissingReports))
+	}
 	rest := strings.TrimRight(fmt.Sprintf("%-*s  %6s  %s", nameWidth(r.tasks), t.Name, t.lasted(), t.about()), " ")
 	if word = fmt.Sprintf("%-7s", word); r.json {
 		r.term.Say("%s %s", word, rest)
@@ -113,7 +125,11 @@ func (t *task) why() string {
 	if t.err != nil {
 		return jobfile.Reword(t.err.Error())
 	}
-	return jobfile.Reword(t.report.Reason)
+	why := jobfile.Reword(strings.Replace(t.report.Reason, "; gavel logs shows what it printed", "", 1)) // the log follows
+	if tests := t.report.Tests; tests != nil && len(tests.Failing) > 0 {
+		why += ". These tests failed: " + words.Paths(tests.Failing)
+	}
+	return why
 }
 
 // troubled returns the tasks that ran, or tried to, and did not succeed.

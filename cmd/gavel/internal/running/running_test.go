@@ -2,8 +2,10 @@ package running
 
 import (
 	"errors"
+	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -98,5 +100,30 @@ func TestPlaceStaysInTheProject(t *testing.T) {
 func TestTextStaysTextInTheSummary(t *testing.T) {
 	if got := inert("a|<b>\n[c](d)"); got != `a\|\<b\> \[c\](d)` {
 		t.Error(got)
+	}
+}
+
+func TestRunTakesWhatInitWrites(t *testing.T) {
+	dir := t.TempDir()
+	t.Chdir(dir)
+	t.Setenv("GAVEL_FARM", "")
+	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
+	files.Write(t, dir, map[string]string{"Makefile": "app:\n\ttouch app\ntest: app\n\ttrue\n"})
+	write := func() error {
+		c := builds.InitCommand()
+		c.SetArgs([]string{"--write", "--output", "app"})
+		c.SetOut(io.Discard)
+		c.SetErr(io.Discard)
+		return c.ExecuteContext(t.Context())
+	}
+	if err := write(); err != nil {
+		t.Fatal(err)
+	}
+	tasks, err := new(settings).plan(nil)
+	if err != nil || len(tasks) != 2 || !slices.Equal(tasks[0].order.Action.Outputs, []string{"app"}) || len(tasks[1].Outputs()) > 0 {
+		t.Errorf("%d jobs: %v", len(tasks), err)
+	}
+	if err := write(); err == nil || !strings.Contains(err.Error(), "exists already") {
+		t.Errorf("the second time: %v", err)
 	}
 }
