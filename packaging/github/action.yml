@@ -51,7 +51,7 @@ runs:
         gavel ci login "$GAVEL_KEY"
         trap 'gavel ci logout || true; rm -f "$GAVEL_KEY"' EXIT
         set -f
-        gavel run --file "$GAVEL_FILE" --summary "$GITHUB_STEP_SUMMARY" --proofs "$RUNNER_TEMP/gavel-proofs" $GAVEL_JOBS
+        gavel run ${GAVEL_FILE:+--file "$GAVEL_FILE"} --summary "$GITHUB_STEP_SUMMARY" --proofs "$RUNNER_TEMP/gavel-proofs" $GAVEL_JOBS
     # Whoever may download the artifact can read the jobs' commands and environment in it.
     - name: Keep the proofs
       if: always()

@@ -24,7 +24,7 @@
     - gavel ci login "$GAVEL_KEY"
     - trap 'gavel ci logout || true; rm -rf "$dir"' EXIT
     - set -f
-    - gavel run --file "$GAVEL_FILE" --summary gavel-summary.md --proofs gavel-proofs $GAVEL_JOBS
+    - gavel run ${GAVEL_FILE:+--file "$GAVEL_FILE"} --summary gavel-summary.md --proofs gavel-proofs $GAVEL_JOBS
   # Whoever may download the artifacts can read the jobs' commands and environment in them.
   artifacts:
     when: always

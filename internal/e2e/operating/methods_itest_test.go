@@ -3,7 +3,6 @@
 package operating
 
 import (
-	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -15,9 +14,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"gavel/internal/testkit/farmtest"
+	"gavel/internal/testkit/files"
 )
-
-var update = flag.Bool("update", false, "write the table of docs/ACCESS.md anew")
 
 // Groups of identities, in the order of the table's columns.
 const (
@@ -134,7 +132,7 @@ func TestEveryMethodRefusesWhomItShould(t *testing.T) {
 	page, err := os.ReadFile(path)
 	c.check(err)
 	head, _, _ := strings.Cut(string(page), "| method |")
-	if *update {
+	if files.Updating() {
 		c.check(os.WriteFile(path, []byte(head+table), 0o644))
 	} else if string(page) != head+table {
 		t.Error("docs/ACCESS.md has another table: run this test with -update")

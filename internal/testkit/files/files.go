@@ -19,6 +19,9 @@ import (
 
 var update = flag.Bool("update", false, "rewrite golden files")
 
+// Updating reports whether the test runs with -update.
+func Updating() bool { return *update }
+
 // Golden compares got with a file of testdata, or with -update writes it.
 func Golden(t *testing.T, name string, got []byte) {
 	t.Helper()
