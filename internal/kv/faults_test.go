@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -224,5 +225,28 @@ func TestADamagedTableLosesOnlyItsOwnRows(t *testing.T) {
 				t.Errorf("%d rows are lost, and %d are left", lost, len(left))
 			}
 		})
+	}
+}
+
+// unopenable has no file descriptors left for reading.
+type unopenable struct{ vfs.FS }
+
+func (unopenable) Open(string, ...vfs.OpenOption) (vfs.File, error) { return nil, syscall.EMFILE }
+
+// A damaged table that could not be opened at that moment was replaced by an empty one.
+func TestATableThatCannotBeOpenedIsNotMended(t *testing.T) {
+	dir, fs := t.TempDir(), vfs.NewMem()
+	db := open(t, dir, fs)
+	fillWith(t, db, 10, 1000)
+	must(t, errors.Join(db.Reclaim(t.Context()), db.Close()))
+	names, err := fs.List(dir)
+	must(t, err)
+	table := names[slices.IndexFunc(names, func(name string) bool { return strings.HasSuffix(name, ".sst") })]
+	mending := &DB{dir: dir, options: Options{FS: unopenable{fs}, Log: db.options.Log}}
+	if _, err := mending.salvage(filepath.Join(dir, table), mending.settings(away(), false)); !errors.Is(err, syscall.EMFILE) {
+		t.Errorf("mending ends with %v", err)
+	}
+	if left := rowsOf(t, open(t, dir, fs)); len(left) != 10 {
+		t.Errorf("%d of 10 rows are left", len(left))
 	}
 }

@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"os"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -43,7 +45,12 @@ type entry struct {
 // salvage writes a table again, with what readable finds in it. A crash leaves the old or the new one.
 func (db *DB) salvage(path string, o *pebble.Options) (rows int, err error) {
 	fs := db.options.FS
-	entries := readable(fs, path, o.MakeReaderOptions())
+	var entries []entry
+	if damaged, err := fs.Open(path); err == nil {
+		entries = readable(damaged, o.MakeReaderOptions())
+	} else if !errors.Is(err, os.ErrNotExist) && !errors.Is(err, syscall.EIO) {
+		return 0, err // such as too many open files: the next try may read its rows
+	}
 	temp := fs.PathJoin(db.dir, "mended")
 	f, err := fs.Create(temp, vfs.WriteCategoryUnspecified)
 	if err != nil {
@@ -62,12 +69,8 @@ func (db *DB) salvage(path string, o *pebble.Options) (rows int, err error) {
 	return len(entries), fs.Rename(temp, path) // Pebble syncs the directory when it is opened
 }
 
-// readable returns the entries of a table before its first damaged block and behind its last one.
-func readable(fs vfs.FS, path string, o sstable.ReaderOptions) (entries []entry) {
-	f, err := fs.Open(path)
-	if err != nil {
-		return nil
-	}
+// readable returns the entries of a table before its first damaged block and behind its last one. It closes f.
+func readable(f vfs.File, o sstable.ReaderOptions) (entries []entry) {
 	file, err := sstable.NewSimpleReadable(f)
 	var table *sstable.Reader
 	if err == nil {
