@@ -222,7 +222,7 @@ func (k *knowledge) run(ctx context.Context, complete func() bool) {
 				_ = os.Chtimes(k.path, began, began)
 			}
 		}
-		offer(k.moved)
+		retry.Wake(k.moved)
 	}
 }
 
@@ -238,18 +238,11 @@ func (k *knowledge) refresh(ctx context.Context) time.Time {
 	case <-k.moved:
 	default:
 	}
-	offer(k.asked)
+	retry.Wake(k.asked)
 	retry.PauseOr(ctx, indexWait, k.moved)
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.at
-}
-
-func offer(token chan<- struct{}) {
-	select {
-	case token <- struct{}{}:
-	default:
-	}
 }
 
 // linkedBlobs returns the directories in which other coordinators have hard links of this one's large blobs.

@@ -13,6 +13,7 @@ import (
 
 	"gavel/api/words"
 	"gavel/cas"
+	"gavel/internal/retry"
 )
 
 // Config is what New needs.
@@ -150,7 +151,7 @@ func (b *Budget) Admit(ctx context.Context, blobs []cas.Digest) (done func(), er
 			return noRoom(b.advice(bytes))
 		}
 		if b.writing += bytes; b.over(highPercent, 0) > 0 {
-			b.wakeEvictor()
+			retry.Wake(b.wake)
 		}
 		return nil
 	})
@@ -188,7 +189,7 @@ func (b *Budget) await(ctx context.Context, bytes int64, try func(disk) error) e
 			return err
 		}
 		b.wanted = max(b.wanted, bytes)
-		b.wakeEvictor()
+		retry.Wake(b.wake)
 		changed := b.changed
 		b.mu.Unlock()
 		select {
@@ -199,13 +200,6 @@ func (b *Budget) await(ctx context.Context, bytes int64, try func(disk) error) e
 		b.mu.Lock()
 	}
 	return nil
-}
-
-func (b *Budget) wakeEvictor() {
-	select {
-	case b.wake <- struct{}{}:
-	default:
-	}
 }
 
 // update calls change under mu, and lets the writes that wait try again.

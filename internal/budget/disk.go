@@ -5,12 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
 
-	"golang.org/x/sys/unix"
+	"gavel/internal/hostos"
 )
 
 // disk is the room of a file system, in bytes. Both are 0 if it does not tell.
@@ -18,18 +17,14 @@ type disk struct{ total, free int64 }
 
 // diskOf looks at the file system on which dir is, or would be made.
 func diskOf(dir string) (disk, error) {
-	var s unix.Statfs_t
-	err := unix.Statfs(dir, &s)
+	total, free, err := hostos.Room(dir)
 	if errors.Is(err, fs.ErrNotExist) && filepath.Dir(dir) != dir {
 		return diskOf(filepath.Dir(dir))
 	}
 	if err != nil {
 		return disk{}, fmt.Errorf("looking at the disk of %s: %w", dir, err)
 	}
-	if os.Geteuid() == 0 {
-		s.Bavail = s.Bfree
-	}
-	return disk{int64(s.Blocks) * int64(s.Bsize), int64(s.Bavail) * int64(s.Bsize)}, nil
+	return disk{total, free}, nil
 }
 
 func (d disk) reserve() int64 { return min(d.total/diskParts, reserveBytes) }

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"gavel/internal/hostos"
 	"gavel/internal/retry"
 )
 
@@ -84,12 +85,8 @@ func (p *Probe) write() error {
 		_, failed := f.Write(make([]byte, 4096))
 		err = errors.Join(err, failed, f.Close())
 	}
-	var disk unix.Statfs_t
-	if err == nil && p.Spare > 0 && unix.Statfs(p.Dir, &disk) == nil && disk.Blocks > 0 {
-		if os.Geteuid() == 0 {
-			disk.Bavail = disk.Bfree
-		}
-		if disk.Bavail*uint64(disk.Bsize) < p.Spare {
+	if err == nil && p.Spare > 0 {
+		if total, free, _ := hostos.Room(p.Dir); total > 0 && uint64(free) < p.Spare {
 			return fmt.Errorf("the disk of %s is full: less than %d MiB are free", p.Dir, p.Spare>>20)
 		}
 	}

@@ -22,6 +22,14 @@ func PauseOr(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
 	return ctx.Err() == nil
 }
 
+// Wake ends the present or the next PauseOr on a channel with room for one token. It never waits.
+func Wake(wake chan<- struct{}) {
+	select {
+	case wake <- struct{}{}:
+	default:
+	}
+}
+
 // Backoff is a series of pauses that double from First up to Most. A copy goes on by itself.
 type Backoff struct {
 	First, Most time.Duration

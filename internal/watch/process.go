@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
+	"gavel/internal/hostos"
 )
 
 // Process adds metrics about this process, under the names that Prometheus' own clients
@@ -47,9 +47,8 @@ func (r *Registry) Version(version string) {
 // Free adds how many bytes are free on the disk that has dir.
 func (r *Registry) Free(name, help, dir string) {
 	r.Gauge(name, help, nil, func(set Set) {
-		var disk unix.Statfs_t
-		if unix.Statfs(dir, &disk) == nil {
-			set(float64(disk.Bavail) * float64(disk.Bsize))
+		if _, free, err := hostos.Room(dir); err == nil {
+			set(float64(free))
 		}
 	})
 }
