@@ -11,8 +11,6 @@ import (
 	"github.com/zeebo/blake3"
 
 	"gavel/cas"
-	"gavel/internal/kv"
-	"gavel/internal/oldstore/oldrows"
 	"gavel/internal/rows"
 )
 
@@ -51,16 +49,18 @@ func Proto(d cas.Digest) *repb.Digest {
 // Table has both names of blobs, with a row for each. A name that a power cut takes away is made again when
 // the blob is uploaded or delivered once more.
 type Table struct {
-	names  *rows.Table
+	names  storedRows
 	dir    string // where large blobs wait until their own name is known
 	copies Copies // nil if no other machine has a table
 }
 
-// New returns the table in a store's engine. Uploads wait in dir, in files without a name.
-func New(db *kv.DB, dir string) *Table { return &Table{names: rows.New(db, kv.Names), dir: dir} }
-
-// Open opens a table with an engine of its own in dir, which may not exist yet. Several processes can share it.
-func Open(dir string) *Table { return &Table{names: oldrows.Names.Alone(dir), dir: dir} }
+// storedRows is a rows.Table. Only Linux has one, so that gavel for other systems links no engine.
+type storedRows interface {
+	Get(key []byte) (*rows.Row, error)
+	Put(...rows.Row) error
+	Scan(ctx context.Context, prefix []byte, visit func(rows.Row) error) error
+	Sweep(ctx context.Context, before time.Time, unwanted func(rows.Row) bool) error
+}
 
 func (t *Table) find(by rows.Function, d cas.Digest) (cas.Digest, bool, error) {
 	if d == cas.Empty {

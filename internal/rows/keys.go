@@ -1,3 +1,6 @@
+// Package rows owns the form of the small records in a store's engine: grants, BLAKE3 names, cache entries, pushed assets
+// and jobs' hits. It does not interpret the contents of the last three. Every row has a time, and a sweep never removes a
+// row that was written while it ran.
 package rows
 
 import (
@@ -11,6 +14,12 @@ import (
 )
 
 const sumBytes = 32
+
+// Row is one record.
+type Row struct {
+	Key, Content []byte
+	Time         time.Time // of its last write or use, in whole milliseconds
+}
 
 // withSize returns the digest with a sum and the size that is all of rest.
 func withSize(sum, rest []byte) (cas.Digest, bool) {

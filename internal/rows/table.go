@@ -1,6 +1,5 @@
-// Package rows owns the form of the small records in a store's engine: grants, BLAKE3 names, cache entries, pushed assets
-// and jobs' hits. It does not interpret the contents of the last three. Every row has a time, and a sweep never removes a
-// row that was written while it ran.
+//go:build linux
+
 package rows
 
 import (
@@ -14,12 +13,6 @@ import (
 
 // removedAtOnce bounds the rows that a sweep removes in one batch, and so the time for which writers wait.
 const removedAtOnce = 512
-
-// Row is one record.
-type Row struct {
-	Key, Content []byte
-	Time         time.Time // of its last write or use, in whole milliseconds
-}
 
 // The engine has the time as a varint, and then the content.
 func (r Row) value() []byte {
