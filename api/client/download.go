@@ -12,6 +12,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/api/words"
+	"gavel/cas"
 	"gavel/cas/tree"
 	"gavel/internal/annex"
 	"gavel/internal/assured"
@@ -71,6 +72,9 @@ func (f *Farm) Download(ctx context.Context, id [32]byte, to string) error {
 	progress := &upload.Transfer{To: &f.Observer, Verb: upload.Downloading, Dir: to}
 	err = tree.Download(ctx, store, entries, to, tree.Options{Progress: progress.Show, Alone: true})
 	progress.End(err == nil)
+	if errors.Is(err, cas.ErrNotFound) && f.owns(b) {
+		return fmt.Errorf("outputs of build %x have left the farm's store, which keeps them as --retain and --store-size allow. Submit it again (%w)", id[:6], err)
+	}
 	if err != nil {
 		return f.hidden(b, err)
 	}

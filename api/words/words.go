@@ -86,5 +86,8 @@ func Size(n int64) string {
 	if n < 100_000 {
 		return strconv.FormatInt(n, 10) + " bytes"
 	}
+	if n >= 10e9 {
+		return fmt.Sprintf("%.1f GB", float64(n)/1e9)
+	}
 	return fmt.Sprintf("%.1f MB", float64(n)/1e6)
 }

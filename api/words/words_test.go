@@ -35,3 +35,12 @@ func TestFirst(t *testing.T) {
 		}
 	}
 }
+
+// gavel store status showed a disk as 247007.3 MB.
+func TestLargeSizesAreInGB(t *testing.T) {
+	for bytes, want := range map[int64]string{9_999e6: "9999.0 MB", 10e9: "10.0 GB", 247_007e6: "247.0 GB"} {
+		if got := Size(bytes); got != want {
+			t.Errorf("%d bytes are %q, want %q", bytes, got, want)
+		}
+	}
+}

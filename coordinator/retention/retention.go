@@ -124,7 +124,7 @@ func Parse(text string) (time.Duration, error) {
 	}
 	d, err := typed.Duration(text)
 	if err != nil || d < Least {
-		return 0, fmt.Errorf("%q does not say how long to keep unused blobs; want forever, days such as 30d, or hours such as 36h, at least %v", text, Least)
+		return 0, fmt.Errorf("%q does not say how long to keep files; want forever, days such as 30d, or hours such as 36h, at least %v", text, Least)
 	}
 	return d, nil
 }

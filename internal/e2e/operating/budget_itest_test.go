@@ -5,6 +5,7 @@ package operating
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -131,9 +132,34 @@ func TestAStoreKeepsItsSize(t *testing.T) {
 	if s := askStore(f, "gc", "--all").Stores[0]; s.Budget != 32<<20 || s.Removed < 21e6 || s.Evidence == 0 {
 		t.Errorf("after the lease: %+v", s)
 	}
+	if _, _, said := farmtest.Call(t.Context(), "download", first.Build, "-o", t.TempDir(), "--farm", f.Dir); !strings.Contains(said, "have left the farm's store") {
+		t.Errorf("a download of evicted outputs says: %s", said)
+	}
 	f.SubmitFiles(farmtest.Honest, large(2, 20)).Report(client.ExitDone)
 	if rebuilt := f.Submit(script, "--cache").Report(client.ExitDone); rebuilt.Build == first.Build {
 		t.Error("a result whose outputs are evicted has answered a submission")
 	}
+	gcPacksTheHistory(f)
 	f.Audits()
+}
+
+// gcPacksTheHistory checks that one call of gavel store gc puts the newest transcripts into a bundle.
+func gcPacksTheHistory(f *farmtest.Farm) {
+	files := func(below string) (n int) {
+		_ = filepath.WalkDir(filepath.Join(f.Dir, "coordinator-1", "tlog", below), func(_ string, e fs.DirEntry, err error) error {
+			if err == nil && !e.IsDir() {
+				n++
+			}
+			return nil // the directory may be absent
+		})
+		return n
+	}
+	farmtest.Eventually(f.T, func() bool { // a range waits while its epoch has secrets
+		loose := files("transcript")
+		askStore(f, "gc")
+		return loose > 0 && files("transcript") == 0
+	}, "gavel store gc leaves the transcripts as files")
+	if files("history") == 0 {
+		f.T.Error("the log has no bundle")
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -35,7 +36,8 @@ func TestCacheOfACASKeepsItsSize(t *testing.T) {
 	cacheKeepsItsSize(t, "grpc://"+other.File().Endpoints[0])
 }
 
-// cacheKeepsItsSize has one client read more through each coordinator than its store may hold.
+// cacheKeepsItsSize has one client read more through each coordinator than its store may hold. Then a build
+// passes through the full caches, with more inputs and more outputs than fit.
 func cacheKeepsItsSize(t *testing.T, store string, env ...string) {
 	const size, blobBytes, blobs = 32 << 20, 2 << 20, 23 // in turns of three, each coordinator gets every blob
 	f := takeApart(farmtest.New(t, "--private", "--coordinators", "3", "--workers", "2"), env, "--store", store, "--store-size", "32MiB")
@@ -73,8 +75,22 @@ func cacheKeepsItsSize(t *testing.T, store string, env ...string) {
 		}
 		return !slices.ContainsFunc(caches, func(c *cacheDir) bool { return len(c.had)*blobBytes <= size })
 	}, "a coordinator gets no reads, or its cache evicts nothing")
-	r := f.Submit("echo full | tee out", "--validators", "1").Report(client.ExitDone)
-	f.Cli(0, "download", r.Build, "-o", t.TempDir())
+
+	inputs := map[string]string{}
+	for n := range blobs {
+		inputs[fmt.Sprint("in-", n)] = large(n, blobBytes>>20)["large"]
+	}
+	r := f.SubmitFiles(`mkdir out; for f in in-*; do { cat $f; echo built; } >out/$f; done`, inputs, "--validators", "1").Report(client.ExitDone)
+	got := t.TempDir()
+	f.Cli(0, "download", r.Build, "-o", got)
+	for name, content := range inputs {
+		if out, err := os.ReadFile(filepath.Join(got, "out", name)); string(out) != content+"built\n" {
+			t.Errorf("the output %s has %d bytes, %v", name, len(out), err)
+		}
+	}
+	if r.Verdict != "agreed" || len(r.Fined) > 0 {
+		t.Errorf("the build ended as %+v", r)
+	}
 }
 
 // cacheDir is the directory of a coordinator's store.
