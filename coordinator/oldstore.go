@@ -11,6 +11,7 @@ import (
 	"gavel/api/client/farmdir"
 	"gavel/coordinator/service"
 	"gavel/internal/oldstore"
+	"gavel/internal/oldstore/oldblobs"
 	"gavel/internal/oldstore/shared"
 	"gavel/internal/retry"
 )
@@ -75,7 +76,7 @@ func (n *node) shareOldStore(s *stores) error {
 	if err != nil {
 		return err
 	}
-	packs := oldstore.OpenPacks(n.config.Store)
+	packs := oldblobs.OpenPacks(filepath.Join(n.config.Store, oldblobs.PacksDir))
 	n.onStop(packs.Close)
 	shelves := shared.Shelves(n.config.Store, packs)
 	shelves["logs"] = logs.Shelf()

@@ -6,8 +6,6 @@ import (
 	"os"
 	"syscall"
 
-	"golang.org/x/sys/unix"
-
 	"gavel/cas/small"
 	"gavel/cas/sparse"
 )
@@ -39,13 +37,7 @@ func (osFiles) Create(path string) (file, error) {
 	return &osFile{f, sparse.NewWriter(f)}, nil
 }
 
-// Rename leaves out the look at what is in place that os.Rename begins with.
-func (osFiles) Rename(from, to string) error {
-	if err := unix.Rename(from, to); err != nil {
-		return &os.LinkError{Op: "rename", Old: from, New: to, Err: err}
-	}
-	return nil
-}
+func (osFiles) Rename(from, to string) error { return os.Rename(from, to) }
 
 func (osFiles) Link(from, to string) error { return os.Link(from, to) }
 

@@ -3,14 +3,11 @@ package disk
 import (
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 
-	"gavel/cas/small"
 	"gavel/internal/durable"
 	"gavel/internal/oldstore/oldjournal"
 )
@@ -69,36 +66,13 @@ func (j *Journal) Write(files []File, place func() error) error {
 // Restore puts back what a power cut has taken from processes that have died. What cannot be written, as on a
 // full disk, is logged, and tried again by the next call.
 func (j *Journal) Restore() {
-	segments, err := oldjournal.Segments(j.root)
-	for _, path := range segments {
-		err = errors.Join(err, j.restore(path))
-	}
+	err := oldjournal.Replay(j.root, func(r oldjournal.Record) error {
+		path := filepath.Join(j.root, r.Path)
+		return j.Write([]File{{Path: path}}, func() error {
+			return errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), durable.File{Mode: 0o444}.Write(path, r.Content))
+		})
+	})
 	if err != nil {
 		j.log.Error("files of the store's journal are not restored yet", "dir", j.root, "error", err)
 	}
-}
-
-func (j *Journal) restore(segment string) error {
-	f, err := small.Lock(segment, os.O_RDONLY, syscall.LOCK_EX|syscall.LOCK_NB)
-	if errors.Is(err, syscall.EWOULDBLOCK) {
-		return nil // its process lives
-	}
-	if err != nil {
-		return ignoreAbsent(err)
-	}
-	defer f.Close()
-	raw, err := io.ReadAll(f)
-	if err != nil || len(raw) == 0 { // an empty one may be about to be locked
-		return err
-	}
-	for _, r := range oldjournal.Parse(raw) {
-		path := filepath.Join(j.root, r.Path)
-		err := j.Write([]File{{Path: path}}, func() error {
-			return errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), durable.File{Mode: 0o444}.Write(path, r.Content))
-		})
-		if err != nil {
-			return err
-		}
-	}
-	return os.Remove(segment)
 }

@@ -17,16 +17,12 @@ import (
 // Put implements cas.Store. It always writes the blob, even if it exists. So its duration does not
 // reveal whether somebody else has stored the blob, and a damaged copy is replaced.
 func (s *Store) Put(ctx context.Context, d cas.Digest, r io.Reader) error {
-	return s.put(ctx, d, r, nil)
+	return s.PutNoting(ctx, d, r, nil)
 }
 
 // PutNoting implements cas.Noter. note runs before a row is written, so that what it leaves in the engine shares
 // the sync, or while a file goes to the disk.
 func (s *Store) PutNoting(ctx context.Context, d cas.Digest, r io.Reader, note func() error) error {
-	return s.put(ctx, d, r, note)
-}
-
-func (s *Store) put(ctx context.Context, d cas.Digest, r io.Reader, note func() error) error {
 	if err := errors.Join(ctx.Err(), d.Validate()); err != nil {
 		return err
 	}
@@ -52,7 +48,7 @@ func (s *Store) put(ctx context.Context, d cas.Digest, r io.Reader, note func() 
 	if d.Size <= chunkBytes {
 		// Small blobs are verified before a file is created.
 		b := first[:d.Size]
-		if err := readSmall(d, r, b); err != nil {
+		if _, err := io.ReadFull(cas.Verify(d, r), b); err != nil {
 			return err
 		}
 		return s.commitSmall(cas.Content{Digest: d, Data: b}, note)
@@ -172,10 +168,4 @@ func (s *Store) syncName(d cas.Digest) error {
 		return nil
 	}
 	return s.files.SyncDir(filepath.Dir(s.path(d)))
-}
-
-// readSmall reads a blob of d.Size bytes into b and verifies it.
-func readSmall(d cas.Digest, r io.Reader, b []byte) error {
-	_, err := io.ReadFull(cas.Verify(d, r), b)
-	return err
 }

@@ -2,18 +2,13 @@ package disk
 
 import (
 	"bytes"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
-	"time"
-
-	"golang.org/x/sys/unix"
 
 	"gavel/cas"
-	"gavel/cas/small"
 )
 
 // reader reads a blob's file, and moves the file to damaged/ if its content is wrong.
@@ -33,27 +28,6 @@ func (r *reader) Read(p []byte) (int, error) {
 }
 
 func (r *reader) Close() error { return r.file.Close() }
-
-// read returns a small blob if it is there and has its digest. Otherwise Open finds out what is wrong.
-func (s *Store) read(d cas.Digest) []byte {
-	b := make([]byte, d.Size)
-	var last time.Time
-	err := small.Read(s.path(d), b, func(about *unix.Stat_t) error {
-		last = time.Unix(about.Mtim.Unix())
-		if about.Size != d.Size {
-			return errSize
-		}
-		return nil
-	})
-	if err != nil || sha256.Sum256(b) != d.Sum() {
-		return nil
-	}
-	_ = s.recordUse(d.Hash, last) // the blob has been read, even if it is being removed
-	return b
-}
-
-// errSize ends the reading of a file that has another size than its blob.
-var errSize = errors.New("another size")
 
 // whole reads and verifies a small blob completely before its first byte is returned.
 func (r *reader) whole() (io.ReadCloser, error) {

@@ -206,11 +206,6 @@ func (s *Store) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
 			return nil, err
 		}
 	}
-	if d.Size <= wholeBytes {
-		if b := s.read(d); b != nil {
-			return io.NopCloser(bytes.NewReader(b)), nil
-		}
-	}
 	f, err := os.Open(s.path(d))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, cas.NotFound(d)

@@ -16,14 +16,7 @@ const (
 	maxPacks = 512
 )
 
-// Limits of a Store.
-const (
-	// MaxStoredBlobs limits its catalog, which takes some 130 bytes a blob in the memory of each process.
-	MaxStoredBlobs = 1 << 20
-	// tidyBytes is how much a process adds again before it looks for packs to free.
-	tidyBytes = 64 << 20
-	// mergedBytes is about how large a pack is that takes the live blobs of others.
-	mergedBytes = 4 << 20
-)
+// MaxStoredBlobs is the most that a Store took in earlier releases. It has no limit now.
+const MaxStoredBlobs = 1 << 20
 
 const packSuffix = ".pack"

@@ -1,39 +1,32 @@
 package pack
 
 import (
-	"crypto/rand"
-	"encoding/binary"
+	"cmp"
+	"context"
 	"errors"
-	"fmt"
-	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"sync"
-	"sync/atomic"
+	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"gavel/cas"
-	"gavel/cas/catalog"
 	"gavel/cas/small"
+	"gavel/internal/kv"
+	"gavel/internal/oldstore/oldblobs"
+	"gavel/internal/smallblobs"
 )
 
-// Store keeps small blobs durably, in a directory that several processes share:
-//
-//	catalog   for each blob its pack, its offset there, and its last use
-//	N.pack    the blobs that came together, one after the other; it never changes
-//
-// A store whose directory does not exist is empty and takes nothing.
+// Store keeps small blobs durably, in an engine below its directory. Processes share it in turns, which is slow;
+// gavel itself does not use it. A store whose directory does not exist is empty and takes nothing.
 type Store struct {
 	dir     string
 	options StoreOptions
-	catalog *catalog.Catalog
 
-	replaced atomic.Int64 // bytes of blobs that were added again since the last tidying
-	tidying  sync.Mutex   // held while packs are tidied
-	closed   atomic.Bool
+	mu   sync.Mutex // guards what follows; both are nil until the directory exists
+	db   *kv.DB
+	rows *smallblobs.Store
 }
 
 // StoreOptions are the settings of a Store.
@@ -44,100 +37,105 @@ type StoreOptions struct {
 	Log *slog.Logger
 }
 
-// OpenStore opens the store in a directory.
+// OpenStore opens the store in a directory. It moves the packs of an earlier release into the engine, so the
+// processes of that release must have ended.
 func OpenStore(dir string, o StoreOptions) (*Store, error) {
-	s := &Store{dir: dir, options: o, catalog: catalog.New(filepath.Join(dir, "catalog"))}
-	return s, s.catalog.Follow()
+	o.Log = cmp.Or(o.Log, slog.Default())
+	s := &Store{dir: dir, options: o}
+	return s, s.with(syscall.LOCK_SH, func(*smallblobs.Store) error { return nil })
 }
 
-// Close waits for the work in the background, and closes the files.
-func (s *Store) Close() error {
-	s.closed.Store(true)
-	s.tidying.Lock()
-	defer s.tidying.Unlock()
-	return s.catalog.Close()
-}
-
-func (s *Store) path(pack uint64) string { return fmt.Sprintf("%s/%016x%s", s.dir, pack, packSuffix) }
-
-// Add stores blobs that match their digests and have at most MaxBlobBytes each. It writes those that
-// exist too, so its duration does not show who has what. taken is false if the store has no room in its
-// catalog, or no directory.
-func (s *Store) Add(blobs []cas.Content) (taken bool, err error) {
-	if s.catalog.Len()+len(blobs) > MaxStoredBlobs {
-		return false, nil
+// with calls use unless the directory is absent. It locks the directory, because a process can lose its turn between
+// reading a blob's last use and removing the blob.
+func (s *Store) with(lock int, use func(*smallblobs.Store) error) error {
+	held, err := small.Lock(s.dir, os.O_RDONLY, lock)
+	if err != nil {
+		return ignoreAbsent(err)
 	}
-	replaced := int64(0)
-	err = s.write(blobs, func(all []catalog.Change) []catalog.Change {
-		now := time.Now().UnixNano()
-		for i := range all {
-			if _, ok := s.catalog.Get(all[i].Key); ok {
-				replaced += all[i].Size
-			}
-			all[i].Nanos = now
-		}
-		return all
-	})
-	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil
-	}
-	if s.replaced.Add(replaced) >= tidyBytes || err != nil { // the disk may be full
-		s.tidyLater()
-	}
-	return err == nil, err
-}
-
-// write puts blobs into a new pack. publish gets their places there, without times, and returns the
-// changes of the catalog.
-func (s *Store) write(blobs []cas.Content, publish func([]catalog.Change) []catalog.Change) error {
-	var random [8]byte
-	_, _ = rand.Read(random[:]) // it never fails
-	pack := binary.LittleEndian.Uint64(random[:])
-	// The lock tells others that the catalog may still come to name this pack; see settled.
-	f, err := small.Lock(s.path(pack), os.O_WRONLY|os.O_CREATE|os.O_EXCL, unix.LOCK_EX)
+	defer held.Close()
+	rows, err := s.open()
 	if err != nil {
 		return err
 	}
-	defer f.Close()
-	bytes := 0
-	for _, b := range blobs {
-		bytes += len(b.Data)
+	return use(rows)
+}
+
+func (s *Store) open() (*smallblobs.Store, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.db != nil {
+		return s.rows, nil
 	}
-	content, places := make([]byte, 0, bytes), make([]catalog.Change, len(blobs))
-	for i, b := range blobs {
-		places[i] = catalog.Change{Key: catalog.KeyOf(b.Digest), Entry: catalog.Entry{Pack: pack, Offset: uint32(len(content))}}
-		content = append(content, b.Data...)
-	}
-	if _, err = f.Write(content); err == nil {
-		err = errors.Join(f.Sync(), small.SyncDir(s.dir))
-	}
+	db, err := kv.Open(filepath.Join(s.dir, "engine"), kv.Options{Shared: true, Log: s.options.Log})
 	if err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
+		return nil, err
 	}
-	return s.catalog.Commit(func() []catalog.Change { return publish(places) })
+	rows := smallblobs.New(db, kv.Blobs, s.options.RecordUse)
+	if err := oldblobs.MovePacks(context.Background(), s.dir, &oldblobs.Writer{Rows: rows, Log: s.options.Log}); err != nil {
+		return nil, errors.Join(err, db.Close())
+	}
+	s.db, s.rows = db, rows
+	return rows, nil
+}
+
+// Close closes the engine.
+func (s *Store) Close() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.db == nil {
+		return nil
+	}
+	return s.db.Close()
+}
+
+// Add stores blobs that match their digests and have at most MaxBlobBytes each. It writes those that
+// exist too, so its duration does not show who has what. taken is false if the store has no directory.
+func (s *Store) Add(blobs []cas.Content) (taken bool, err error) {
+	err = s.with(syscall.LOCK_SH, func(rows *smallblobs.Store) (err error) { taken, err = rows.Add(blobs); return err })
+	return taken && err == nil, err
 }
 
 // Has reports whether the store has a blob, without recording a use.
-func (s *Store) Has(d cas.Digest) bool {
-	if !suits(d) || s.catalog.Follow() != nil {
-		return false
-	}
-	_, ok := s.catalog.Get(catalog.KeyOf(d))
-	return ok
+func (s *Store) Has(d cas.Digest) (has bool) {
+	return s.with(syscall.LOCK_SH, func(rows *smallblobs.Store) error { has = rows.Has(d); return nil }) == nil && has
 }
 
-// suits reports whether a store can have a blob.
-func suits(d cas.Digest) bool { return d.Size <= MaxBlobBytes && d.Validate() == nil }
+// Missing returns the digests that the store does not have, in their order. Of the other blobs it records a use at
+// a time, unless one is recorded that is later or nearly as late.
+func (s *Store) Missing(ds []cas.Digest, used time.Time) ([]cas.Digest, error) {
+	err := s.with(syscall.LOCK_SH, func(rows *smallblobs.Store) (err error) { ds, err = rows.Missing(ds, used); return err })
+	return ds, err
+}
 
-// Each calls visit for every blob with the time of its last recorded use, until visit fails.
+// Get returns a verified blob and records its use. If the store does not have it, the error wraps
+// cas.ErrNotFound. A damaged blob leaves the store.
+func (s *Store) Get(d cas.Digest) (content []byte, err error) {
+	err = s.with(syscall.LOCK_SH, func(rows *smallblobs.Store) (err error) { content, err = rows.Get(d); return err })
+	if content == nil && err == nil {
+		err = cas.NotFound(d)
+	}
+	return content, err
+}
+
+// Each calls visit for every blob with the time of its last recorded use, until visit fails. visit may use the store.
 func (s *Store) Each(visit func(d cas.Digest, used time.Time) error) error {
-	if err := s.catalog.Follow(); err != nil {
+	var all *smallblobs.Store
+	if err := s.with(syscall.LOCK_SH, func(rows *smallblobs.Store) error { all = rows; return nil }); all == nil {
 		return err
 	}
-	for _, c := range s.catalog.All() {
-		if err := visit(c.Digest(), c.Time()); err != nil {
-			return err
-		}
+	return all.Each(visit)
+}
+
+// Sweep removes the blobs without a recorded use since before, except those for whose hash keep returns
+// true, which counts as a use. It returns their number and total size. Their content leaves the disk too.
+func (s *Store) Sweep(ctx context.Context, before time.Time, keep func(hash string) bool) (blobs int, bytes int64, err error) {
+	mayGo := map[string]bool{} // keep is asked without the lock, because it may use the store
+	if err := s.Each(func(d cas.Digest, _ time.Time) error { mayGo[d.Hash] = !keep(d.Hash); return ctx.Err() }); err != nil {
+		return 0, 0, err
 	}
-	return nil
+	err = s.with(syscall.LOCK_EX, func(rows *smallblobs.Store) (err error) {
+		blobs, bytes, err = rows.Sweep(ctx, before, func(hash string) bool { return !mayGo[hash] })
+		return err
+	})
+	return blobs, bytes, err
 }

@@ -9,7 +9,6 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 
 	"gavel/cas"
-	"gavel/cas/catalog"
 	"gavel/cas/scope"
 	"gavel/cas/tree"
 	"gavel/coordinator/images"
@@ -38,8 +37,8 @@ type Blobs struct {
 	errands errands
 	salts   saltPasses
 
-	rights *lru.Cache[build.ID, *rights]             // by account
-	sets   *lru.Cache[listing, map[catalog.Key]bool] // the blobs of listings that are being uploaded
+	rights *lru.Cache[build.ID, *rights]         // by account
+	sets   *lru.Cache[listing, map[blobKey]bool] // the blobs of listings that are being uploaded
 
 	commands *lru.Cache[cas.Digest, command] // by action
 }
@@ -54,6 +53,14 @@ type rights struct {
 	job     bool // of a CI system
 	writes  bool // whether it may store anything, as a requester or admin
 }
+
+// blobKey is a digest without pointers, which saves memory and the garbage collector's time.
+type blobKey struct {
+	sum  [32]byte
+	size int64
+}
+
+func blobKeyOf(d cas.Digest) blobKey { return blobKey{d.Sum(), d.Size} }
 
 // assignedAction is an assigned action and the account that owns its blobs.
 type assignedAction struct {
@@ -73,7 +80,7 @@ type ImageStore interface {
 func NewBlobs(store Store, accounts scope.Access, registry *images.Registry, imageBlobs ImageStore, fsm *raftfsm.FSM) *Blobs {
 	users := &scope.Users{Access: accounts}
 	derived, _ := lru.New[build.ID, *rights](maxRights) // they fail only without a size
-	sets, _ := lru.New[listing, map[catalog.Key]bool](maxUploadSets)
+	sets, _ := lru.New[listing, map[blobKey]bool](maxUploadSets)
 	commands, _ := lru.New[cas.Digest, command](maxCommands)
 	return &Blobs{
 		store: store, accounts: users, images: registry, imageBlobs: imageBlobs, fsm: fsm, reaches: scope.NewReaches(store, users, tree.DefaultLimits),
@@ -121,7 +128,7 @@ func (b *Blobs) mayWrite(ctx context.Context, account [32]byte, d cas.Digest) er
 		if cas.StoreFailed(err) {
 			return err
 		}
-		if err == nil && set[catalog.KeyOf(d)] {
+		if err == nil && set[blobKeyOf(d)] {
 			return nil
 		}
 	}
@@ -182,7 +189,7 @@ func manifestDigest(of *build.Summary) cas.Digest {
 }
 
 // outputs returns the blobs in a listing that the account has uploaded.
-func (b *Blobs) outputs(ctx context.Context, account build.ID, l listing) (map[catalog.Key]bool, error) {
+func (b *Blobs) outputs(ctx context.Context, account build.ID, l listing) (map[blobKey]bool, error) {
 	if set, ok := b.sets.Get(l); ok {
 		return set, nil
 	}
@@ -190,9 +197,9 @@ func (b *Blobs) outputs(ctx context.Context, account build.ID, l listing) (map[c
 	if err != nil {
 		return nil, err
 	}
-	set := make(map[catalog.Key]bool, len(blobs))
+	set := make(map[blobKey]bool, len(blobs))
 	for _, d := range blobs {
-		set[catalog.KeyOf(d)] = true
+		set[blobKeyOf(d)] = true
 	}
 	b.sets.Add(l, set)
 	return set, nil

@@ -18,8 +18,9 @@ import (
 
 	"gavel/cas"
 	"gavel/cas/disk"
-	"gavel/cas/pack"
 	"gavel/internal/kv"
+	"gavel/internal/oldstore/oldblobs"
+	"gavel/internal/oldstore/oldcatalog"
 	"gavel/internal/smallblobs"
 	"gavel/internal/testkit/powercut"
 )
@@ -80,14 +81,15 @@ func newOldBlobs(t testing.TB) *oldBlobs {
 	records := append(journalRecord(blobPath("blobs", emptied.Digest), emptied.Data), journalRecord(blobPath("kept", lost.Digest), lost.Data)...)
 	o.want["kept"][lost.Digest] = o.write("journal/A.1", records)
 
-	sure(t, os.MkdirAll(filepath.Join(o.dir, packedBlobs), 0o755))
-	packs, err := pack.OpenStore(filepath.Join(o.dir, packedBlobs), pack.StoreOptions{RecordUse: time.Second, Log: slog.Default()})
-	sure(t, err)
 	packed, twice, later := o.blob(100), o.blob(200), time.Now().Add(time.Hour)
-	_, err = packs.Add([]cas.Content{packed, twice})
-	sure(t, err)
-	_, err = packs.Missing([]cas.Digest{packed.Digest, twice.Digest}, later)
-	sure(t, errors.Join(err, packs.Close()))
+	o.write(oldblobs.PacksDir+"/0000000000000001.pack", append(packed.Data, twice.Data...))
+	catalog := oldcatalog.New(filepath.Join(o.dir, oldblobs.PacksDir, "catalog"))
+	sure(t, errors.Join(catalog.Commit(func() []oldcatalog.Change {
+		return []oldcatalog.Change{
+			{Key: oldcatalog.KeyOf(packed.Digest), Entry: oldcatalog.Entry{Nanos: later.UnixNano(), Pack: 1}},
+			{Key: oldcatalog.KeyOf(twice.Digest), Entry: oldcatalog.Entry{Nanos: later.UnixNano(), Pack: 1, Offset: 100}},
+		}
+	}), catalog.Close()))
 	o.write(blobPath("blobs", twice.Digest), twice.Data)
 	want[packed.Digest], want[twice.Digest] = later, later
 	return o
@@ -187,7 +189,7 @@ func TestAPowerCutAtEveryWriteOfTheMoveLosesNothing(t *testing.T) {
 
 // Whatever a catalog and its pack hold, the move ends without an error and stores only true blobs.
 func FuzzPacks(f *testing.F) {
-	dir := filepath.Join(newOldBlobs(f).dir, packedBlobs)
+	dir := filepath.Join(newOldBlobs(f).dir, oldblobs.PacksDir)
 	paths, _ := filepath.Glob(dir + "/*.pack")
 	catalog, err := os.ReadFile(dir + "/catalog")
 	sure(f, err)
@@ -200,8 +202,8 @@ func FuzzPacks(f *testing.F) {
 			binary.LittleEndian.PutUint32(record[60:], crc32.Checksum(record[:60], crc32.MakeTable(crc32.Castagnoli)))
 		}
 		o, to := &oldBlobs{t: t, dir: t.TempDir()}, openTarget(t, t.TempDir(), vfs.NewMem())
-		o.write(packedBlobs+"/catalog", catalog)
-		o.write(packedBlobs+"/"+filepath.Base(paths[0]), content)
+		o.write(oldblobs.PacksDir+"/catalog", catalog)
+		o.write(oldblobs.PacksDir+"/"+filepath.Base(paths[0]), content)
 		sure(t, Move(t.Context(), o.dir, to))
 		sure(t, to.Blobs.Scrub(t.Context(), func(int64) bool { return true }, func(d cas.Digest) { t.Errorf("%s is damaged", d) }))
 	})

@@ -14,6 +14,7 @@ import (
 
 	"gavel/cas/disk"
 	"gavel/internal/kv"
+	"gavel/internal/oldstore/oldblobs"
 	"gavel/internal/oldstore/oldjournal"
 	"gavel/internal/oldstore/oldrows"
 )
@@ -36,7 +37,7 @@ var parts = []part{
 	{"blobs", []string{"blobs"}, func(ctx context.Context, from *source, to Target) error {
 		return moveFiles(ctx, from, "blobs", to, to.Blobs, kv.Blobs)
 	}},
-	{"packs", []string{packedBlobs}, movePacks},
+	{"packs", []string{oldblobs.PacksDir}, movePacks},
 	{"kept", []string{"kept"}, func(ctx context.Context, from *source, to Target) error {
 		return moveFiles(ctx, from, "kept", to, to.Kept, kv.KeptBlobs)
 	}},
@@ -111,6 +112,6 @@ func Remove(dir string) error {
 			return fmt.Errorf("removing the old files of the store %s: %w", dir, err)
 		}
 	}
-	_ = os.Remove(filepath.Join(dir, filepath.Dir(packedBlobs))) // unless it has more
+	_ = os.Remove(filepath.Join(dir, filepath.Dir(oldblobs.PacksDir))) // unless it has more
 	return nil
 }

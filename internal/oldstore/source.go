@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"gavel/cas/catalog"
 	"gavel/internal/oldstore/oldjournal"
 )
 
@@ -84,14 +83,6 @@ func (s *source) files(ctx context.Context, below string, visit func(oldFile) er
 		}
 	}
 	return err
-}
-
-// readCatalog returns the entries of a catalog, which need not exist.
-func readCatalog(path string) ([]catalog.Change, error) {
-	c := catalog.New(path)
-	defer c.Close() // it was only read
-	err := c.Follow()
-	return c.All(), err
 }
 
 func ignoreAbsent(err error) error {

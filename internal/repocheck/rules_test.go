@@ -105,7 +105,7 @@ var rooms = []room{
 	{"internal/rows", []string{"internal/kv", "cas"}, nil},
 	{"internal/rows/shelf", []string{"internal/rows", "cas", "coordinator/mirror"}, nil},
 	{"internal/oldstore/shared", []string{"internal", "cas", "coordinator/mirror"}, nil},
-	{"internal/oldstore", []string{"internal", "cas"}, nil},
+	{"internal/oldstore", []string{"internal", "cas"}, []string{"golang.org/x/sys"}},
 	{"internal/poolsize", []string{"api/gavel", "api/words", "raftfsm/build"}, nil},
 	{"internal/retry", nil, nil},
 	{"internal/recoveries", nil, nil},
@@ -136,7 +136,7 @@ var rooms = []room{
 	{"sandbox/docker", []string{"sandbox"}, append([]string{"github.com/docker", "github.com/containerd/errdefs"}, isolation...)},
 	// Layers and archives come packed by gzip, zstd or xz.
 	{"sandbox/image", []string{"sandbox", "internal/xz", "internal/ociimage"}, append([]string{"github.com/google/go-containerregistry", "github.com/klauspost/compress"}, isolation...)},
-	{"cas", []string{"internal/symlinks", "internal/kv", "internal/smallblobs", "internal/oldstore/oldjournal", "internal/oldstore/oldrows", "internal/rows", "internal/later"}, append([]string{
+	{"cas", []string{"internal/symlinks", "internal/kv", "internal/smallblobs", "internal/oldstore/oldblobs", "internal/oldstore/oldcatalog", "internal/oldstore/oldjournal", "internal/oldstore/oldrows", "internal/rows", "internal/later"}, append([]string{
 		"github.com/bazelbuild/remote-apis", "google.golang.org/genproto", "github.com/opencontainers/go-digest",
 		"github.com/klauspost/compress", "github.com/zeebo/blake3", "golang.org/x/sys",
 	}, protocol...)},

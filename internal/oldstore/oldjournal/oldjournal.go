@@ -1,15 +1,19 @@
 // Package oldjournal reads the write-ahead files through which earlier formats made small files durable. After a
-// power cut, such a file may be only there. The package never writes.
+// power cut, such a file may be only there. The package never writes one.
 package oldjournal
 
 import (
 	"encoding/binary"
 	"errors"
 	"hash/crc32"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
+
+	"gavel/cas/small"
 )
 
 // Dir is the directory of the segments, below that of the store.
@@ -67,4 +71,35 @@ func Parse(raw []byte) (records []Record) {
 		records, raw = append(records, r), raw[end:]
 	}
 	return records
+}
+
+// Replay gives restore the records of each segment whose process has died, and then removes the segment. One that
+// fails stays, and does not hold up the others.
+func Replay(store string, restore func(Record) error) error {
+	segments, err := Segments(store)
+	for _, path := range segments {
+		err = errors.Join(err, replay(path, restore))
+	}
+	return err
+}
+
+func replay(segment string, restore func(Record) error) error {
+	f, err := small.Lock(segment, os.O_RDONLY, syscall.LOCK_EX|syscall.LOCK_NB)
+	if errors.Is(err, syscall.EWOULDBLOCK) || errors.Is(err, fs.ErrNotExist) {
+		return nil // its process lives, or has ended in order
+	}
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	raw, err := io.ReadAll(f)
+	if err != nil || len(raw) == 0 { // an empty one may be about to be locked
+		return err
+	}
+	for _, r := range Parse(raw) {
+		if err := restore(r); err != nil {
+			return err
+		}
+	}
+	return os.Remove(segment)
 }

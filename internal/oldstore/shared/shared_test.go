@@ -12,9 +12,9 @@ import (
 
 	"gavel/cas"
 	"gavel/cas/disk"
-	"gavel/cas/pack"
 	"gavel/cas/scope"
-	"gavel/internal/oldstore"
+	"gavel/internal/oldstore/oldblobs"
+	"gavel/internal/oldstore/oldcatalog"
 	"gavel/internal/testkit/kvtest"
 	"gavel/internal/testkit/mirrortest"
 )
@@ -38,18 +38,20 @@ func TestBothReleasesSeeEveryUpload(t *testing.T) {
 	blobFile := func(d cas.Digest) string { return "blobs/blobs/" + d.Hash[:2] + "/" + d.Hash }
 	grantFile := func(d cas.Digest) string { return fmt.Sprintf("accounts/%x/%s-%d", account, d.Hash, d.Size) }
 	var batch []cas.Content
+	var places []oldcatalog.Change
+	pack := ""
 	for i := range 40 {
 		data := fmt.Append(nil, "packed ", i)
 		batch = append(batch, cas.Content{Digest: cas.Of(data), Data: data})
+		places = append(places, oldcatalog.Change{Key: oldcatalog.KeyOf(cas.Of(data)), Entry: oldcatalog.Entry{Nanos: 1, Offset: uint32(len(pack))}})
+		pack += string(data)
 	}
-	check(t, os.MkdirAll(filepath.Join(old, "packs/blobs"), 0o755))
-	written, err := pack.OpenStore(filepath.Join(old, "packs/blobs"), pack.StoreOptions{})
-	check(t, err)
-	_, err = written.Add(batch)
-	check(t, err, written.Close())
+	write(t, old, "packs/blobs/0000000000000000.pack", pack)
+	catalog := oldcatalog.New(filepath.Join(old, "packs/blobs/catalog"))
+	check(t, catalog.Commit(func() []oldcatalog.Change { return places }), catalog.Close())
 
 	synctest.Test(t, func(t *testing.T) {
-		ctx, nodes, packs := t.Context(), mirrortest.New(t, 3), oldstore.OpenPacks(old)
+		ctx, nodes, packs := t.Context(), mirrortest.New(t, 3), oldblobs.OpenPacks(filepath.Join(old, oldblobs.PacksDir))
 		defer packs.Close()
 		mirrortest.Unmirrored(nodes[1:]...)
 		here, err := disk.Open(own, disk.Options{Cache: true})

@@ -14,12 +14,12 @@ import (
 
 	"gavel/cas"
 	"gavel/coordinator/mirror"
-	"gavel/internal/oldstore"
+	"gavel/internal/oldstore/oldblobs"
 	"gavel/internal/oldstore/oldrows"
 )
 
 // Shelves returns the blobs and grants of the old store in dir, by the names of the mirror's shelves.
-func Shelves(dir string, packs *oldstore.Packs) map[string]mirror.Earlier {
+func Shelves(dir string, packs *oldblobs.Packs) map[string]mirror.Earlier {
 	return map[string]mirror.Earlier{
 		"blobs":  blobs{filepath.Join(dir, "blobs"), packs},
 		"kept":   blobs{filepath.Join(dir, "kept"), nil},
@@ -37,7 +37,7 @@ func versionIf(present bool, err error) (uint64, error) {
 // blobs is a store with the file blobs/ab/HASH for each blob, and perhaps packs.
 type blobs struct {
 	dir   string
-	packs *oldstore.Packs
+	packs *oldblobs.Packs
 }
 
 func (b blobs) path(d cas.Digest) string { return filepath.Join(b.dir, "blobs", d.Hash[:2], d.Hash) }

@@ -1,4 +1,4 @@
-package catalog
+package oldcatalog
 
 import (
 	"crypto/sha256"
