@@ -33,8 +33,12 @@ type brought struct {
 // bring downloads what the lock files of an order name, and the files that it fetches. It returns
 // nil if there is nothing. rules are those of the farm.
 func (f *Farm) bring(ctx context.Context, o *Order, rules build.Rules) (*brought, error) {
-	locks, found, err := o.lockFiles()
-	if err != nil || len(locks)+len(o.Fetch) == 0 {
+	locks, found, err := o.lockFiles(f.Tell)
+	toolchain := ""
+	if !o.Whole && (found || len(locks) > 0) {
+		toolchain = deps.Toolchain(o.Action.Env)
+	}
+	if err != nil || len(locks)+len(o.Fetch)+len(toolchain) == 0 {
 		return nil, err
 	}
 	if o.Action.Source != "" && len(o.Fetch) > 0 {
@@ -54,18 +58,20 @@ func (f *Farm) bring(ctx context.Context, o *Order, rules build.Rules) (*brought
 		return nil, err
 	}
 	if found && len(locks) > 0 {
-		if where := o.namesWorkRoot(); where != "" {
+		if where := o.namesWorkRoot(); where != "" && o.NeedPackages {
+			return nil, refusal.Because(fmt.Errorf("%s names a path in %s, and with the packages of %s the directory is in %[2]s/%[4]s: change the path and name the lock file, or give --lock %[5]s. Nothing was submitted", where, sandbox.WorkRoot, locks[0], attest.SourceDir, deps.None))
+		} else if where != "" {
 			f.Tell("%s names a path in %s, so the build gets no packages: with --lock %s the directory is in %s/%s", where, sandbox.WorkRoot, locks[0], sandbox.WorkRoot, attest.SourceDir)
-			locks = nil
+			locks, toolchain = nil, ""
 		} else {
 			f.Tell("%s belongs to the command, so the build gets the packages that it names (--lock %s: none)", words.Paths(locks), deps.None)
 		}
 	}
-	out.set, err = deps.Bring(ctx, web, o.Dir, locks, observer)
+	out.set, err = deps.Bring(ctx, web, o.Dir, locks, toolchain, observer)
 	if err == nil && !out.set.Empty() {
 		err = o.statable(rules)
 	}
-	if err != nil && found && !o.NeedPackages && ctx.Err() == nil && !errors.Is(err, fetch.ErrReplaced) {
+	if err != nil && found && len(locks) > 0 && !o.NeedPackages && ctx.Err() == nil && !errors.Is(err, fetch.ErrReplaced) {
 		// The directory or the image may have the packages, as before gavel brought any.
 		f.Tell("the build gets no packages, because %s. It goes on with what %s and the image have; --lock %s makes this an error",
 			strings.TrimSuffix(err.Error(), ". Nothing was submitted"), o.Dir, locks[0])
@@ -98,12 +104,15 @@ func (o *Order) namesWorkRoot() string {
 }
 
 // lockFiles returns the lock files of an order. found says that nobody named them.
-func (o *Order) lockFiles() (locks []string, found bool, err error) {
+func (o *Order) lockFiles(say func(string, ...any)) (locks []string, found bool, err error) {
 	switch {
 	case o.Whole:
 		return nil, false, nil
 	case o.Locks == nil:
-		locks = deps.Find(o.Dir, o.Action.Argv)
+		locks, maybe := deps.Find(o.Dir, o.Action.Argv)
+		if len(maybe) > 0 {
+			say("the build does not get the packages of %s, which its Makefile or script may want: if it does, give --lock %s", words.Paths(maybe), strings.Join(slices.Concat(locks, maybe), " --lock "))
+		}
 		return locks, true, nil
 	}
 	locks, err = deps.Check(o.Dir, o.Locks)
@@ -151,13 +160,7 @@ func (f *Farm) place(ctx context.Context, a *reapi.Action, b *brought, given []a
 		return 0, fmt.Errorf("uploading the list of inputs: %w", err)
 	}
 	a.InputRoot, a.WorkDir = cas.Of(raw), path.Join(attest.SourceDir, a.WorkDir)
-	for _, v := range b.set.Env {
-		same := func(other attest.EnvVar) bool { return other.Name == v.Name }
-		if !slices.ContainsFunc(given, same) {
-			a.Env = append(slices.DeleteFunc(a.Env, same), v)
-		}
-	}
-	slices.SortFunc(a.Env, func(a, b attest.EnvVar) int { return strings.Compare(a.Name, b.Name) })
+	b.set.Apply(a, given)
 	if !rules.Has(build.RulePackagesListed) {
 		f.Tell("this farm has older rules, so attestations do not list the packages: gavel cluster rules newest switches it")
 		return totals.Bytes, nil

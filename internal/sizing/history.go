@@ -18,8 +18,8 @@ const runsCounted = 3
 // Key names what the builds of one history have in common: the command and its outputs. Sources, variables and the
 // image may change.
 func Key(a *action.Action) build.ID {
-	h := wire.NewHasher("same-command").U64(uint64(len(a.Argv)))
-	for _, word := range slices.Concat(a.Argv, a.Outputs) {
+	h := wire.NewHasher("same-command").U64(uint64(len(a.OwnCommand())))
+	for _, word := range slices.Concat(a.OwnCommand(), a.Outputs) {
 		h = h.Text(word)
 	}
 	return h.Sum()

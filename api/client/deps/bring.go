@@ -13,7 +13,9 @@ import (
 	"slices"
 	"strings"
 
+	"gavel/api/action"
 	"gavel/api/client/deps/fetch"
+	"gavel/api/client/deps/golang"
 	"gavel/api/refusal"
 	"gavel/api/words"
 	"gavel/cas"
@@ -49,6 +51,8 @@ type Set struct {
 	entries []tree.Entry
 	open    map[cas.Digest]func() (io.ReadCloser, error)
 	web     *fetch.Client
+	env     map[string]string
+	git     fetch.Repositories
 }
 
 // CacheDir returns where downloaded packages are kept for the next build.
@@ -84,7 +88,7 @@ func Check(dir string, given []string) ([]string, error) {
 				continue
 			}
 		}
-		if _, ok := toolOf(clean); !ok {
+		if familyOf(clean) == "" {
 			return nil, refusal.Malformed("--lock %s: it is no lock file that gavel can read. These are %s", name, Known())
 		}
 		if !slices.Contains(out, clean) {
@@ -94,11 +98,15 @@ func Check(dir string, given []string) ([]string, error) {
 	return out, nil
 }
 
-// locksIn returns the lock files in a directory, one for each tool.
+// locksIn returns the lock files in a directory, those of one tool for each family.
 func locksIn(dir, below string) (out []string) {
-	for i := range tools {
-		if lock := tools[i].lockIn(filepath.Join(dir, below)); lock != "" {
-			out = append(out, path.Join(below, lock))
+	found := map[string]bool{}
+	for _, t := range tools {
+		if found[t.family] {
+			continue
+		}
+		for _, lock := range t.locksIn(filepath.Join(dir, below)) {
+			out, found[t.family] = append(out, path.Join(below, lock)), true
 		}
 	}
 	return out
@@ -112,41 +120,63 @@ func absolute(dir string) string {
 }
 
 // Bring reads lock files and downloads what they name. locks are paths in dir that Check returned.
-// Its errors are refusals.
-func Bring(ctx context.Context, web *fetch.Client, dir string, locks []string, o Observer) (*Set, error) {
-	s := &Set{open: map[cas.Digest]func() (io.ReadCloser, error){}, web: web}
-	env := map[string]string{}
-	for i := range tools {
-		t := &tools[i]
-		mine := slices.DeleteFunc(slices.Clone(locks), func(lock string) bool {
-			of, _ := toolOf(lock)
-			return of != t
-		})
-		if len(mine) == 0 {
-			continue
+// toolchain is a release of Go that the build gets too, or "". Its errors are refusals.
+func Bring(ctx context.Context, web *fetch.Client, dir string, locks []string, toolchain string, o Observer) (*Set, error) {
+	s := &Set{open: map[cas.Digest]func() (io.ReadCloser, error){}, web: web, env: map[string]string{}}
+	if err := s.bring(ctx, dir, locks, toolchain, o); err != nil {
+		if ctx.Err() != nil {
+			return nil, ctx.Err()
 		}
-		if err := s.bring(ctx, t, dir, mine, env, o); err != nil {
-			if ctx.Err() != nil {
-				return nil, ctx.Err()
-			}
-			return nil, refusal.Because(fmt.Errorf("%w. Nothing was submitted", err))
-		}
+		return nil, refusal.Because(fmt.Errorf("%w. Nothing was submitted", err))
 	}
-	for _, name := range slices.Sorted(maps.Keys(env)) {
-		s.Env = append(s.Env, attest.EnvVar{Name: name, Value: env[name]})
+	for _, name := range slices.Sorted(maps.Keys(s.env)) {
+		s.Env = append(s.Env, attest.EnvVar{Name: name, Value: s.env[name]})
 	}
 	slices.SortFunc(s.Packages, attest.CompareDependencies)
 	s.Packages = slices.CompactFunc(s.Packages, func(a, b attest.Dependency) bool { return attest.CompareDependencies(a, b) == 0 })
 	slices.SortFunc(s.entries, func(a, b tree.Entry) int { return strings.Compare(a.Path, b.Path) })
+	s.entries = slices.CompactFunc(s.entries, func(a, b tree.Entry) bool { return a.Path == b.Path && a.Digest == b.Digest }) // packages share commits
 	return s, nil
 }
 
-// bring adds what the lock files of one tool name.
-func (s *Set) bring(ctx context.Context, t *tool, dir string, locks []string, env map[string]string, o Observer) error {
-	wanted, err := t.read(ctx, s.web, dir, locks, path.Join(Root, t.name))
-	if err != nil {
-		return err
+// Toolchain returns the release of Go that a build's variables name, or "".
+func Toolchain(env []attest.EnvVar) string {
+	for _, v := range env {
+		if v.Name == "GOTOOLCHAIN" && golang.IsRelease(v.Value) {
+			return v.Value
+		}
 	}
+	return ""
+}
+
+func (s *Set) bring(ctx context.Context, dir string, locks []string, toolchain string, o Observer) error {
+	for _, family := range slices.Sorted(maps.Keys(readers)) {
+		mine := slices.DeleteFunc(slices.Clone(locks), func(lock string) bool { return familyOf(lock) != family })
+		if len(mine) == 0 {
+			continue
+		}
+		wanted, err := readers[family](ctx, s.web, dir, mine, path.Join(Root, family))
+		if err == nil {
+			err = s.include(ctx, family, wanted, o)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if toolchain != "" {
+		wanted, err := golang.Toolchain(ctx, toolchain, path.Join(Root, "go"))
+		if err == nil {
+			err = s.include(ctx, "go", wanted, o)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return s.include(ctx, "git", s.git.Wanted(path.Join(Root, "git")), o)
+}
+
+// include downloads what the lock files of one family want, and adds it.
+func (s *Set) include(ctx context.Context, family string, wanted *fetch.Wanted, o Observer) error {
 	for _, note := range wanted.Notes {
 		o.say("%s", note)
 	}
@@ -158,10 +188,12 @@ func (s *Set) bring(ctx context.Context, t *tool, dir string, locks []string, en
 	if err != nil {
 		return err
 	}
-	written := maps.Clone(wanted.Written)
-	if written == nil {
-		written = map[string][]byte{}
+	commits, err := s.git.Add(ctx, s.web, wanted.Commits)
+	if err != nil {
+		return err
 	}
+	written := map[string][]byte{}
+	maps.Copy(written, wanted.Written)
 	if wanted.Index != nil {
 		more, err := wanted.Index(got)
 		if err != nil {
@@ -169,14 +201,14 @@ func (s *Set) bring(ctx context.Context, t *tool, dir string, locks []string, en
 		}
 		maps.Copy(written, more)
 	}
-	if len(got)+len(written) == 0 {
+	if got = append(got, commits...); len(got)+len(written) == 0 {
 		return nil // the project has everything itself
 	}
-	maps.Copy(env, wanted.Env)
+	maps.Copy(s.env, wanted.Env)
 	for p, content := range written {
-		s.add(t, p, cas.Of(content), func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(content)), nil })
+		s.add(family, p, cas.Of(content), func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(content)), nil })
 	}
-	s.take(t, got, o)
+	s.take(family, got, o)
 	return nil
 }
 
@@ -197,12 +229,12 @@ func unique(files []*fetch.File) ([]*fetch.File, error) {
 }
 
 // take adds files that are in the cache, and says how much that is.
-func (s *Set) take(t *tool, got []fetch.Got, o Observer) {
+func (s *Set) take(family string, got []fetch.Got, o Observer) {
 	var packages, fresh int
 	var size int64
 	var locks []string
 	for _, g := range got {
-		s.add(t, g.Place, g.Digest, func() (io.ReadCloser, error) { return os.Open(g.Path) })
+		s.add(family, g.Place, g.Digest, func() (io.ReadCloser, error) { return os.Open(g.Path) })
 		if !slices.Contains(locks, g.Lock) {
 			locks = append(locks, g.Lock)
 		}
@@ -226,13 +258,31 @@ func (s *Set) take(t *tool, got []fetch.Got, o Observer) {
 	o.say("%s: %s, %s%s", words.Paths(locks), words.Count(packages, "package"), words.Size(size), how)
 }
 
-func (s *Set) add(t *tool, p string, d cas.Digest, open func() (io.ReadCloser, error)) {
-	s.entries = append(s.entries, tree.Entry{Path: path.Join(t.name, p), Type: tree.File, Digest: d})
+func (s *Set) add(family, p string, d cas.Digest, open func() (io.ReadCloser, error)) {
+	s.entries = append(s.entries, tree.Entry{Path: path.Join(family, p), Type: tree.File, Digest: d})
 	s.open[d] = open
 }
 
 // Empty reports whether there is nothing to put beside the inputs.
 func (s *Set) Empty() bool { return len(s.entries) == 0 }
+
+// Apply changes an action so that its tools find the packages. given are the variables that the user set,
+// which count more, but for lists: those get both values.
+func (s *Set) Apply(a *action.Action, given []attest.EnvVar) {
+	for _, v := range s.Env {
+		same := func(other attest.EnvVar) bool { return other.Name == v.Name }
+		separator, list := map[string]string{"NODE_OPTIONS": " ", "PYTHONPATH": ":"}[v.Name]
+		if at := slices.IndexFunc(a.Env, same); list && at >= 0 {
+			a.Env[at].Value += separator + v.Value
+		} else if !slices.ContainsFunc(given, same) {
+			a.Env = append(slices.DeleteFunc(a.Env, same), v)
+		}
+	}
+	slices.SortFunc(a.Env, func(a, b attest.EnvVar) int { return strings.Compare(a.Name, b.Name) })
+	if slices.ContainsFunc(s.entries, func(e tree.Entry) bool { return strings.HasPrefix(e.Path, fetch.ProjectDir+"/") }) {
+		a.Argv = action.WithProjectFiles(a.Argv)
+	}
+}
 
 // Upload stores what the farm does not have yet, and returns the digest of the directory. report is
 // called one call at a time.

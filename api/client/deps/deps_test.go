@@ -55,14 +55,14 @@ func TestFind(t *testing.T) {
 		if shell {
 			argv = append(argv, script)
 		}
-		if got := strings.Join(Find(all, argv), " "); got != want {
+		if got, _ := Find(all, argv); strings.Join(got, " ") != want {
 			t.Errorf("%s: found %q, want %q", command, got, want)
 		}
 	}
-	if got := Find(t.TempDir(), []string{"go", "build"}); len(got) != 0 {
+	if got, _ := Find(t.TempDir(), []string{"go", "build"}); len(got) != 0 {
 		t.Errorf("found %q where nothing is", got)
 	}
-	if got := Find(directory(t, map[string]string{"go.work": "", "go.sum": ""}), []string{"go", "test"}); !slices.Equal(got, []string{"go.work"}) {
+	if got, _ := Find(directory(t, map[string]string{"go.work": "", "go.sum": ""}), []string{"go", "test"}); !slices.Equal(got, []string{"go.work"}) {
 		t.Errorf("found %q in a workspace", got)
 	}
 }
@@ -74,7 +74,7 @@ func TestCheck(t *testing.T) {
 		t.Errorf("got %q, %v; want %q", got, err, want)
 	}
 	for given, says := range map[string]string{
-		"": "want a lock file in DIR", "../go.sum": "want a lock file in DIR", "Cargo.lock": "has no such file", "Makefile": "go.sum, package-lock.json, Cargo.lock or requirements.txt",
+		"": "want a lock file in DIR", "../go.sum": "want a lock file in DIR", "Cargo.lock": "has no such file", "Makefile": "go.sum, package-lock.json, pnpm-lock.yaml, yarn.lock, Cargo.lock, requirements.txt, uv.lock, poetry.lock or *.wrap",
 	} {
 		var refused *refusal.Error
 		if _, err := Check(dir, []string{given}); !errors.As(err, &refused) || !refused.Malformed || !strings.Contains(err.Error(), says) {
@@ -115,7 +115,7 @@ func TestBringAndUpload(t *testing.T) {
 	for i := range 2 {
 		asked.Store(0)
 		var said []string
-		set, err := Bring(t.Context(), web, dir, []string{"go.sum"}, Observer{Say: func(format string, _ ...any) { said = append(said, format) }})
+		set, err := Bring(t.Context(), web, dir, []string{"go.sum"}, "", Observer{Say: func(format string, _ ...any) { said = append(said, format) }})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -145,7 +145,7 @@ func TestReplacedPackages(t *testing.T) {
 	before, _ := modules(t, registry.GoModule{Path: "example.org/a", Version: "v1.0.0", Files: map[string]string{"a.go": "package a"}})
 	modules(t, registry.GoModule{Path: "example.org/a", Version: "v1.0.0", Files: map[string]string{"a.go": "package a // other"}})
 	dir := directory(t, map[string]string{"go.mod": "module m\n", "go.sum": before.Sum})
-	_, err := Bring(t.Context(), fetch.New(t.TempDir()), dir, []string{"go.sum"}, Observer{})
+	_, err := Bring(t.Context(), fetch.New(t.TempDir()), dir, []string{"go.sum"}, "", Observer{})
 	var refused *refusal.Error
 	if !errors.As(err, &refused) || !errors.Is(err, fetch.ErrReplaced) || !strings.Contains(err.Error(), "example.org/a v1.0.0") {
 		t.Errorf("got %v", err)
@@ -183,11 +183,11 @@ func TestParseFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if url := generic(f); strings.Contains(url, "secret") || !strings.HasPrefix(url, "pkg:generic/a%20b?checksum=sha256:ab") {
+	if url := fetch.Generic(f.Path, f.URL, f.Sum); strings.Contains(url, "secret") || !strings.HasPrefix(url, "pkg:generic/a%20b?checksum=sha256:ab") {
 		t.Errorf("package URL %s", url)
 	}
-	if f, err = ParseFile("file:///home/ada/model.bin=sha256:" + sum); err != nil || strings.Contains(generic(f), "ada") {
-		t.Errorf("an attestation would have a path of this machine: %s, %v", generic(f), err)
+	if f, err = ParseFile("file:///home/ada/model.bin=sha256:" + sum); err != nil || strings.Contains(fetch.Generic(f.Path, f.URL, f.Sum), "ada") {
+		t.Errorf("an attestation would have a path of this machine: %s, %v", fetch.Generic(f.Path, f.URL, f.Sum), err)
 	}
 }
 
@@ -201,7 +201,7 @@ func TestDamagedCache(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		set, err := Bring(t.Context(), fetch.New(cache), dir, []string{"go.sum"}, Observer{})
+		set, err := Bring(t.Context(), fetch.New(cache), dir, []string{"go.sum"}, "", Observer{})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io/fs"
-	"net/http"
 	"net/url"
 	"path"
 	"strings"
@@ -68,13 +67,9 @@ func ParseFile(text string) (File, error) {
 func Files(ctx context.Context, web *fetch.Client, list []File, o Observer) ([]Here, error) {
 	wanted := make([]*fetch.File, len(list))
 	for i, f := range list {
-		var header http.Header
-		if u, err := url.Parse(f.URL); err == nil && u.User == nil {
-			header = fetch.Netrc(f.URL)
-		}
 		wanted[i] = &fetch.File{
-			Package: generic(f), Label: f.Path, Name: path.Base(f.Path), Lock: "--fetch", Sums: []fetch.Sum{f.Sum},
-			From: []fetch.Source{{URL: f.URL, Header: header}}, Place: f.Path,
+			Package: fetch.Generic(path.Base(f.Path), f.URL, f.Sum), Label: f.Path, Name: path.Base(f.Path), Lock: "--fetch", Sums: []fetch.Sum{f.Sum},
+			From: []fetch.Source{fetch.SourceAt(f.URL)}, Place: f.Path,
 		}
 	}
 	got, err := web.Fetch(ctx, wanted, o.Moving)
@@ -97,15 +92,4 @@ func Files(ctx context.Context, web *fetch.Client, list []File, o Observer) ([]H
 		}}
 	}
 	return out, nil
-}
-
-// generic returns a file's package URL, without passwords and what else a query may have. A path of
-// this machine means nothing to others.
-func generic(f File) string {
-	name := strings.ReplaceAll(url.QueryEscape(path.Base(f.Path)), "+", "%20")
-	out := "pkg:generic/" + name + "?checksum=sha256:" + f.Sum.Hex
-	if strings.HasPrefix(strings.ToLower(f.URL), "file:") {
-		return out
-	}
-	return out + "&download_url=" + url.QueryEscape(fetch.Shown(f.URL))
 }

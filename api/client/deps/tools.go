@@ -2,6 +2,7 @@ package deps
 
 import (
 	"context"
+	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
@@ -13,6 +14,8 @@ import (
 	"gavel/api/client/deps/cargo"
 	"gavel/api/client/deps/fetch"
 	"gavel/api/client/deps/golang"
+	"gavel/api/client/deps/internal/locktext"
+	"gavel/api/client/deps/meson"
 	"gavel/api/client/deps/npm"
 	"gavel/api/client/deps/python"
 	"gavel/verify/typed"
@@ -20,35 +23,43 @@ import (
 
 // tool is a program that brings packages with it by a lock file.
 type tool struct {
-	name string // and that of its directory beside the inputs
-	// locks are names of its lock files. If several are in one directory, the first counts.
+	// family names the reader, and its directory beside the inputs.
+	family string
+	// locks are patterns for its lock files. If several match in one directory, the first counts.
 	locks []string
 	// other are names that the user may give for the lock file beside them.
 	other []string
 	// commands are programs that need the packages.
 	commands []string
-	read     func(ctx context.Context, web *fetch.Client, dir string, locks []string, at string) (*fetch.Wanted, error)
 }
 
 var tools = []tool{
-	{"go", []string{"go.work", "go.sum"}, []string{"go.mod", "go.work.sum"}, []string{"go"}, golang.Read},
-	{"npm", []string{"npm-shrinkwrap.json", "package-lock.json"}, []string{"package.json"}, []string{"npm", "npx"}, npm.Read},
-	{"cargo", []string{"Cargo.lock"}, []string{"Cargo.toml"}, []string{"cargo"}, cargo.Read},
-	{"python", []string{"requirements.txt"}, nil, []string{"pip", "pip3"}, python.Read},
+	{"go", []string{"go.work", "go.sum"}, []string{"go.mod", "go.work.sum"}, []string{"go"}},
+	{"npm", []string{"npm-shrinkwrap.json", "package-lock.json"}, []string{"package.json"}, []string{"npm", "npx"}},
+	{"npm", []string{"pnpm-lock.yaml"}, nil, []string{"pnpm"}},
+	{"npm", []string{"yarn.lock"}, nil, []string{"yarn", "yarnpkg"}},
+	{"cargo", []string{"Cargo.lock"}, []string{"Cargo.toml"}, []string{"cargo"}},
+	{"python", []string{"requirements.txt"}, []string{"*.txt", "*.in", "requirements*.lock"}, []string{"pip", "pip3"}},
+	{"python", []string{"uv.lock"}, nil, []string{"uv"}},
+	{"python", []string{"poetry.lock"}, nil, []string{"poetry"}},
+	{"meson", []string{"subprojects/*.wrap", "*.wrap"}, nil, []string{"meson"}},
 }
 
-// toolOf returns the tool of a lock file. Requirements files of pip have many names.
-func toolOf(lock string) (*tool, bool) {
-	name := path.Base(lock)
-	for i := range tools {
-		if t := &tools[i]; slices.Contains(t.locks, name) || slices.Contains(t.other, name) {
-			return t, true
+// readers read the lock files of each family. See fetch.Wanted.
+var readers = map[string]func(ctx context.Context, web *fetch.Client, dir string, locks []string, at string) (*fetch.Wanted, error){
+	"go": golang.Read, "npm": npm.Read, "cargo": cargo.Read, "python": python.Read, "meson": meson.Read,
+}
+
+// familyOf returns the family of a lock file, or "".
+func familyOf(lock string) string {
+	for _, t := range tools {
+		for _, pattern := range slices.Concat(t.locks, t.other) {
+			if is, _ := path.Match(pattern, path.Base(lock)); is {
+				return t.family
+			}
 		}
 	}
-	if ext := path.Ext(name); ext == ".txt" || ext == ".in" || ext == ".lock" && strings.HasPrefix(name, "requirements") {
-		return &tools[len(tools)-1], true
-	}
-	return nil, false
+	return ""
 }
 
 // Known lists the names of lock files, for messages.
@@ -61,31 +72,80 @@ func Known() string {
 }
 
 // Find returns the lock files at the top of dir that belong to the tools of a command, as in
-// go build and sh -c 'npm ci && npm run build'.
-func Find(dir string, command []string) (locks []string) {
-	for i := range tools {
-		t := &tools[i]
-		if !slices.ContainsFunc(started(command, 0), func(program string) bool { return slices.Contains(t.commands, program) }) {
+// go build and sh -c 'npm ci && npm run build'. Go and cargo count also if a Makefile or a script of
+// the command calls them. The lock files of other tools that are called there are returned as maybe:
+// these tools often serve other targets, such as documentation.
+func Find(dir string, command []string) (locks, maybe []string) {
+	programs := started(command, 0)
+	var inner []string
+	for _, program := range programs {
+		inner = append(inner, called(dir, program)...)
+	}
+	for _, t := range tools {
+		its := func(program string) bool { return slices.Contains(t.commands, path.Base(program)) }
+		switch compiles := t.family == "go" || t.family == "cargo"; {
+		case slices.ContainsFunc(programs, its), compiles && slices.ContainsFunc(inner, its):
+			locks = append(locks, t.locksIn(dir)...)
+		case slices.ContainsFunc(inner, its):
+			maybe = append(maybe, t.locksIn(dir)...)
+		}
+	}
+	return locks, maybe
+}
+
+// locksIn returns the names of the tool's lock files in a directory.
+func (t *tool) locksIn(dir string) []string {
+	for _, pattern := range t.locks {
+		names, _ := fs.Glob(os.DirFS(filepath.Clean(dir)), pattern) // the patterns are well-formed
+		names = slices.DeleteFunc(names, func(name string) bool {
+			info, err := os.Stat(filepath.Join(dir, name))
+			return err != nil || !info.Mode().IsRegular()
+		})
+		if len(names) > 0 {
+			return names
+		}
+	}
+	return nil
+}
+
+// called returns the words of the file that a program runs, if it is make or a script in dir. Comments are
+// left out, and $(GO) counts as go.
+func called(dir, program string) (words []string) {
+	names := []string{program}
+	if name := path.Base(program); name == "make" || name == "gmake" {
+		names = []string{"GNUmakefile", "makefile", "Makefile"}
+	} else if !filepath.IsLocal(program) || !strings.ContainsAny(program, "./") {
+		return nil
+	}
+	for _, name := range names {
+		text, _, err := locktext.Read(filepath.Join(dir, name))
+		if err != nil {
 			continue
 		}
-		if name := t.lockIn(dir); name != "" {
-			locks = append(locks, name)
+		for line := range strings.Lines(string(text)) {
+			line, _, _ = strings.Cut(strings.ToLower(line), "#")
+			for _, word := range strings.FieldsFunc(line, func(r rune) bool { return strings.ContainsRune(" \t\n@$(){};&|=`\"'", r) }) {
+				words = append(words, strings.TrimPrefix(word, "-"))
+			}
 		}
+		break
 	}
-	return locks
+	return words
 }
 
-// lockIn returns the name of the tool's lock file in a directory, or "".
-func (t *tool) lockIn(dir string) string {
-	for _, name := range t.locks {
-		if info, err := os.Stat(filepath.Join(dir, name)); err == nil && info.Mode().IsRegular() {
-			return name
-		}
+// needless reports whether a tool is started in a way that installs nothing from its lock file.
+func needless(name string, args []string) bool {
+	switch name {
+	case "uv", "poetry":
+		return len(args) > 0 && slices.Contains([]string{"build", "pip", "venv", "export", "check"}, args[0])
+	case "meson":
+		return slices.ContainsFunc(args, func(a string) bool { return strings.HasSuffix(a, "nodownload") || strings.HasSuffix(a, "nofallback") }) ||
+			len(args) > 0 && slices.Contains([]string{"compile", "install", "test"}, args[0])
 	}
-	return ""
+	return false
 }
 
-// started returns the names of the programs that a command starts, as far as it shows them.
+// started returns the programs and scripts that a command starts, as far as it shows them.
 func started(command []string, depth int) []string {
 	for len(command) > 0 && (strings.Contains(command[0], "=") && !strings.HasPrefix(command[0], "=") || strings.HasPrefix(command[0], "-")) {
 		command = command[1:] // a variable or an option of env
@@ -95,21 +155,23 @@ func started(command []string, depth int) []string {
 	}
 	name, rest := path.Base(command[0]), command[1:]
 	switch {
-	case slices.Contains([]string{"env", "time", "nice", "exec", "command"}, name):
+	case slices.Contains([]string{"env", "time", "nice", "exec", "command", "corepack"}, name):
 		return started(rest, depth+1)
 	case slices.Contains([]string{"sh", "bash", "dash", "busybox"}, name):
 		if at := slices.IndexFunc(rest, func(a string) bool { return strings.HasPrefix(a, "-") && strings.HasSuffix(a, "c") }); at >= 0 && at+1 < len(rest) {
 			return scripted(rest[at+1], depth+1)
 		}
+		return started(rest, depth+1)
+	case needless(name, rest):
 		return nil
 	case strings.HasPrefix(name, "python"):
 		if at := slices.Index(rest, "-m"); at >= 0 && at+1 < len(rest) {
-			return []string{rest[at+1]}
+			return started(rest[at+1:], depth+1)
 		}
 	case strings.HasPrefix(name, "pip3."):
 		return []string{"pip3"}
 	}
-	return []string{name}
+	return command[:1]
 }
 
 // scripted returns the names of the programs in a shell script.

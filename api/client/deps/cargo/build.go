@@ -29,6 +29,7 @@ type buildSettings struct {
 	// and again.
 	Net struct {
 		Offline bool `toml:"offline"`
+		ByGit   bool `toml:"git-fetch-with-cli,omitempty"`
 	} `toml:"net"`
 	Source map[string]sourceTable `toml:"source,omitempty"`
 }

@@ -43,6 +43,7 @@ type reader struct {
 	caches     []string // directories with crates that cargo has downloaded
 	build      *build
 	files      []*fetch.File
+	commits    []*fetch.Commit
 	notes      []string
 }
 
@@ -84,7 +85,7 @@ func (r *reader) read(ctx context.Context, name string) error {
 
 // wanted returns what was collected.
 func (r *reader) wanted(at string) (*fetch.Wanted, error) {
-	if len(r.files)+len(r.build.env) == 0 {
+	if len(r.files)+len(r.commits)+len(r.build.env) == 0 {
 		return &fetch.Wanted{Notes: r.notes}, nil
 	}
 	settings, err := r.build.written()
@@ -94,6 +95,7 @@ func (r *reader) wanted(at string) (*fetch.Wanted, error) {
 	r.build.env["CARGO_HOME"] = at
 	return &fetch.Wanted{
 		Files:   r.files,
+		Commits: r.commits,
 		Written: map[string][]byte{"config.toml": settings},
 		Index:   r.build.index,
 		Env:     r.build.env,

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"strings"
 
 	"gavel/api/client/deps/fetch"
 )
@@ -42,7 +43,7 @@ func (s *supply) add(ctx context.Context, crates []*crate) error {
 		last := here.names[len(here.names)-1]
 		return fmt.Errorf("cargo's settings replace its registry with %s, and do not say where that is: add [source.%s]", last, last)
 	case git:
-		return fmt.Errorf("it is from the git repository %s, and lock files have no hash for such packages: type `cargo vendor --locked`, add the lines that it prints to .cargo/config.toml, and submit again", from)
+		return s.fromGit(crates)
 	case directory:
 		k = directory
 	}
@@ -54,6 +55,22 @@ func (s *supply) add(ctx context.Context, crates []*crate) error {
 		return s.unpacked(here.end.at, crates, replica)
 	}
 	return s.packed(ctx, here.end, crates, replica)
+}
+
+// fromGit adds crates of a git repository. Cargo finds them only by fetching, which it refuses offline, and
+// only the git program reads the settings that lead to the repository in the build.
+func (s *supply) fromGit(crates []*crate) error {
+	for _, c := range crates {
+		commit, err := fetch.ParseCommit(c.source)
+		if err != nil {
+			return err
+		}
+		commit.Package, _, _ = strings.Cut(c.url(), "?")
+		commit.Label, commit.Lock = c.label(), c.lock
+		s.commits = append(s.commits, commit)
+	}
+	s.build.settings.Net.Offline, s.build.settings.Net.ByGit = false, true
+	return nil
 }
 
 // own checks that the project has its crates itself, as after cargo vendor.

@@ -90,9 +90,9 @@ func TestFromGit(t *testing.T) {
 	user(t, nil)
 	const lock = "[[package]]\nname = 'app'\nversion = '0.1.0'\n\n[[package]]\nname = 'fork'\nversion = '1.0.0'\nsource = 'git+https://github.com/Someone/Fork?branch=main#0123456789012345678901234567890123456789'\n"
 	project := map[string]string{"Cargo.lock": lock}
-	want := "Cargo.lock names fork 1.0.0: it is from the git repository https://github.com/someone/fork, and lock files have no hash for such packages: type `cargo vendor --locked`"
-	if err := fails(t, write(t, project), "Cargo.lock"); !strings.HasPrefix(err, want) {
-		t.Error(err)
+	w, err := Read(t.Context(), nil, write(t, project), []string{"Cargo.lock"}, "/build/deps/cargo")
+	if err != nil || len(w.Commits) != 1 || w.Commits[0].Ref != "refs/heads/main" || w.Commits[0].URLs[0] != "https://github.com/Someone/Fork" {
+		t.Fatal(w, err)
 	}
 	project[".cargo/config.toml"] = vendor + "[source.\"git+https://github.com/Someone/Fork?branch=main\"]\ngit = 'https://github.com/Someone/Fork'\nbranch = 'main'\nreplace-with = 'vendored-sources'"
 	project["vendor/fork/Cargo.toml"] = "[package]\nname = 'fork'\nversion = '1.0.0'"

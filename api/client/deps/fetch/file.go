@@ -3,6 +3,8 @@ package fetch
 import (
 	"context"
 	"net/http"
+	"net/url"
+	"strings"
 	"time"
 
 	"gavel/cas"
@@ -40,6 +42,24 @@ type Source struct {
 	// Skip says that the next source is tried after any error. Otherwise it is tried only if this
 	// one does not have the file (404 or 410).
 	Skip bool
+}
+
+// SourceAt returns a URL with the credentials that .netrc has for it, unless it has its own.
+func SourceAt(address string) Source {
+	if u, err := url.Parse(address); err == nil && u.User == nil {
+		return Source{URL: address, Header: Netrc(address)}
+	}
+	return Source{URL: address}
+}
+
+// Generic returns the package URL of a file that is in no registry, without passwords and what else a
+// query may have. A path of this machine means nothing to others.
+func Generic(name, address string, sha256 Sum) string {
+	out := "pkg:generic/" + strings.ReplaceAll(url.QueryEscape(name), "+", "%20") + "?checksum=sha256:" + sha256.Hex
+	if strings.HasPrefix(strings.ToLower(address), "file:") {
+		return out
+	}
+	return out + "&download_url=" + url.QueryEscape(Shown(address))
 }
 
 // Via is how a registry is reached, if the user's settings say more than the URL.

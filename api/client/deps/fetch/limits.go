@@ -17,6 +17,8 @@ const (
 	maxRedirects = 10
 	// MaxFileBytes limits a downloaded file. The largest wheels have 3 GB.
 	MaxFileBytes = 8 << 30
+	// maxCommits limits the packages and submodules from git in one build. Large Rust projects have some 300.
+	maxCommits = 2000
 	// partsKept is how long the beginning of a file stays that nobody asked for again.
 	partsKept = 7 * 24 * time.Hour
 	// maxShownBytes limits how much of an answer is looked at to explain it.

@@ -1,5 +1,15 @@
 package fetch
 
+import "path"
+
+// ProjectDir is the directory beside those of the tools whose files are copied into the build's own
+// directory before the command starts.
+const ProjectDir = "project"
+
+// InProject returns the place for a file that a tool takes from the project's directory only. The
+// project on this machine does not change.
+func InProject(name string) string { return path.Join("..", ProjectDir, name) }
+
 // Wanted is what the lock files of one tool ask for. The packages beside this one make it, each
 // for its tool, by
 //
@@ -10,7 +20,8 @@ package fetch
 // build can write to it. Paths in Wanted are relative to that directory. An error names the lock
 // file and the package.
 type Wanted struct {
-	Files []*File
+	Files   []*File
+	Commits []*Commit
 	// Written are small files that the tool needs beside them, by path. Their content follows from
 	// the lock files alone, so that equal lock files give equal inputs.
 	Written map[string][]byte

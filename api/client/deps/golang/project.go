@@ -1,6 +1,7 @@
 package golang
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -65,7 +66,7 @@ func (p *project) exists(name string) bool {
 }
 
 // locks reads what the lock files name. Each may be given as go.sum, go.mod, go.work or go.work.sum.
-func (p *project) locks(names []string) ([]listed, error) {
+func (p *project) locks(ctx context.Context, names []string) ([]listed, error) {
 	var out []listed
 	done := map[string]bool{}
 	for _, name := range names {
@@ -77,7 +78,7 @@ func (p *project) locks(names []string) ([]listed, error) {
 		var found []listed
 		var err error
 		if p.exists(path.Join(dir, "go.work")) && os.Getenv("GOWORK") != "off" {
-			found, err = p.workspace(dir)
+			found, err = p.workspace(ctx, dir)
 		} else {
 			found, err = p.module(dir, name)
 		}
@@ -163,7 +164,7 @@ func selected(f *modfile.File) map[string]string {
 }
 
 // workspace reads the files of all modules that go.work uses.
-func (p *project) workspace(dir string) ([]listed, error) {
+func (p *project) workspace(ctx context.Context, dir string) ([]listed, error) {
 	if p.vendored(dir) {
 		return nil, nil
 	}
@@ -189,8 +190,11 @@ func (p *project) workspace(dir string) ([]listed, error) {
 		sums = append(sums, path.Join(used, "go.sum"))
 	}
 	var out []listed
-	for _, sum := range sums {
+	for i, sum := range sums {
 		text, err := p.read(sum, maxLockBytes)
+		if err == nil && i == 0 {
+			text, err = p.completeSum(ctx, dir, work, text)
+		}
 		if err != nil {
 			return nil, err
 		}

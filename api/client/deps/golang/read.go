@@ -14,15 +14,11 @@ import (
 // Read is as fetch.Wanted describes it.
 func Read(ctx context.Context, _ *fetch.Client, dir string, locks []string, at string) (*fetch.Wanted, error) {
 	p := &project{dir: dir}
-	found, err := p.locks(locks)
+	found, err := p.locks(ctx, locks)
 	if err != nil {
 		return nil, err
 	}
-	out := &fetch.Wanted{Written: map[string][]byte{}, Notes: p.notes, Env: map[string]string{
-		"GOPROXY": "file://" + at, "GONOPROXY": "none",
-		// go.sum has every hash, and there is no other toolchain to be had.
-		"GOSUMDB": "off", "GOTOOLCHAIN": "local",
-	}}
+	out := &fetch.Wanted{Written: map[string][]byte{}, Notes: p.notes, Env: environment(at)}
 	s := readSettings()
 	goproxy := s.goproxy(ctx)
 	from, off, err := s.proxies(goproxy)
@@ -50,6 +46,12 @@ func Read(ctx context.Context, _ *fetch.Client, dir string, locks []string, at s
 		}
 	}
 	return out, nil
+}
+
+// environment returns the variables by which the go command takes modules from a directory alone.
+func environment(at string) map[string]string {
+	// Every file was checked, and another toolchain is there only if the user's GOTOOLCHAIN names it.
+	return map[string]string{"GOPROXY": "file://" + at, "GONOPROXY": "none", "GOSUMDB": "off", "GOTOOLCHAIN": "local"}
 }
 
 // locate says where a file of a module is.

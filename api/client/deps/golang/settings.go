@@ -149,26 +149,30 @@ func (s *settings) private(path string) bool {
 
 // byGo has the go command get a module from its repository, with the user's credentials for it.
 func byGo(ctx context.Context, v module.Version, mod bool) (string, error) {
+	got, err := download(ctx, v)
+	if mod {
+		return got.GoMod, err
+	}
+	return got.Zip, err
+}
+
+// downloaded is what go mod download says about a module.
+type downloaded struct{ Zip, GoMod, Sum, Error string }
+
+func download(ctx context.Context, v module.Version) (answer downloaded, err error) {
 	tool, err := exec.LookPath("go")
 	if err != nil {
-		return "", errors.New("no proxy has it, and its repository can only be asked by the go command, which is not installed here")
+		return answer, errors.New("no proxy has it, and its repository can only be asked by the go command, which is not installed here")
 	}
 	c := exec.CommandContext(ctx, tool, "mod", "download", "-json", v.Path+"@"+v.Version)
 	c.Dir = "/" // no go.mod may say more about it, and other users can write to a temporary directory
 	c.Env = append(os.Environ(), "GOWORK=off", "GO111MODULE=on", "GOFLAGS=-mod=mod")
 	out, err := c.Output()
-	var answer struct{ Zip, GoMod, Error string }
 	if jerr := json.Unmarshal(out, &answer); jerr != nil {
-		if failed := new(exec.ExitError); errors.As(err, &failed) && len(failed.Stderr) > 0 {
-			err = errors.New(strings.Join(strings.Fields(string(failed.Stderr)), " "))
-		}
-		return "", fmt.Errorf("no proxy has it, and go mod download failed: %w", cmp.Or(err, jerr))
+		return answer, fmt.Errorf("no proxy has it, and go mod download failed: %w", cmp.Or(said(err), jerr))
 	}
 	if answer.Error != "" {
-		return "", fmt.Errorf("go mod download: %s", strings.Join(strings.Fields(answer.Error), " "))
+		return answer, fmt.Errorf("go mod download: %s", strings.Join(strings.Fields(answer.Error), " "))
 	}
-	if mod {
-		return answer.GoMod, nil
-	}
-	return answer.Zip, nil
+	return answer, nil
 }

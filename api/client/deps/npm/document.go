@@ -91,7 +91,7 @@ func (r *release) manifest() map[string]any {
 // when the files are here.
 func (w *wanted) describe() {
 	if len(w.olds) == 0 {
-		w.Written = documents(w.releases)
+		maps.Copy(w.Written, documents(w.releases))
 		return
 	}
 	w.Index = func(got []fetch.Got) (map[string][]byte, error) {

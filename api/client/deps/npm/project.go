@@ -69,27 +69,11 @@ func (r *reading) local(e *entry) error {
 // mistakes returns an error if there are packages whose files cannot be checked. No advice names
 // npm install: it can choose other versions, and it rewrites a yarn.lock in the same directory.
 func (r *reading) mistakes() error {
-	if len(r.git) > 0 {
-		return fmt.Errorf("%s from git, and a lock file has no hash of what npm makes of a repository: run \"npm pack '%s'\" in the project, and depend on the file that it writes instead",
-			several(r.git, "comes", "come"), repository(r.git[0].resolved))
-	}
 	if len(r.bare) > 0 {
 		return fmt.Errorf("%s no integrity, without which a file cannot be checked: \"npm view %s dist.integrity\" prints it. Add it as \"integrity\" to the entry %q, and do the same for others like it",
 			several(r.bare, "has", "have"), strings.Replace(r.bare[0].label(), " ", "@", 1), r.bare[0].where)
 	}
 	return nil
-}
-
-// repository returns the address of a repository as npm takes it, without a password.
-func repository(address string) string {
-	u, err := url.Parse(address)
-	if err != nil || u.User == nil {
-		return address
-	}
-	if _, secret := u.User.Password(); secret {
-		u.User = url.User(u.User.Username())
-	}
-	return u.String()
 }
 
 // several names the first packages of a list, with the verb that fits.

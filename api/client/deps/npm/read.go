@@ -2,22 +2,31 @@ package npm
 
 import (
 	"context"
+	_ "embed"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
 
 	"gavel/api/client/deps/fetch"
+	"gavel/api/client/deps/internal/locktext"
 )
 
-// Read reads lock files of npm. See fetch.Wanted for what it is given and returns.
+// headers is a script that every node of the build loads. Where node is installed is known only there.
+//
+//go:embed headers.cjs
+var headers []byte
+
+// Read reads lock files of npm, pnpm and Yarn 1. See fetch.Wanted for what it is given and returns.
 func Read(ctx context.Context, web *fetch.Client, dir string, locks []string, at string) (*fetch.Wanted, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
 		return nil, err
 	}
-	w := &wanted{web: web, dir: dir, places: map[string]*fetch.File{}, Wanted: fetch.Wanted{
+	w := &wanted{web: web, dir: dir, at: at, places: map[string]*fetch.File{}, Wanted: fetch.Wanted{
+		Written: map[string][]byte{},
 		Env: map[string]string{
 			"npm_config_cache":   at,
 			"npm_config_offline": "true",
@@ -41,15 +50,20 @@ func Read(ctx context.Context, web *fetch.Client, dir string, locks []string, at
 		}
 	}
 	w.describe()
+	if w.compiles {
+		w.Written["headers.cjs"], w.Env["NODE_OPTIONS"] = headers, "--require "+path.Join(at, "headers.cjs")
+	}
 	return &w.Wanted, nil
 }
 
 // wanted collects what several lock files want.
 type wanted struct {
 	fetch.Wanted
-	web    *fetch.Client
-	dir    string
-	places map[string]*fetch.File // by their path in the cache
+	web      *fetch.Client
+	dir      string
+	at       string                 // the directory of the packages, as the build sees it
+	compiles bool                   // a package may have a native addon
+	places   map[string]*fetch.File // by their path in the cache
 
 	releases []release // of lock files that say all about them
 	olds     []old     // of the others
@@ -57,7 +71,48 @@ type wanted struct {
 
 // read adds what one lock file wants.
 func (w *wanted) read(name string) error {
-	f, err := os.Open(filepath.Join(w.dir, filepath.FromSlash(name)))
+	at := filepath.Join(w.dir, filepath.FromSlash(name))
+	s, err := readSettings(filepath.Dir(at), w.note)
+	if err != nil {
+		return err
+	}
+	r := &reading{wanted: w, name: name, settings: s}
+	if _, err := os.Stat(filepath.Join(s.dir, "binding.gyp")); err == nil {
+		w.compiles = true
+	}
+	switch path.Base(name) {
+	case "yarn.lock":
+		err = r.other(at, r.yarn)
+	case "pnpm-lock.yaml":
+		err = r.other(at, r.pnpm)
+	default:
+		err = r.npm(at)
+	}
+	if err != nil {
+		return err
+	}
+	if r.others > 0 {
+		r.note("%s: %d optional packages are not for linux on %s, so they are left out", r.name, r.others, processor())
+	}
+	r.unused()
+	return nil
+}
+
+// other adds the packages of a lock file of pnpm or Yarn, which does not say whether they compile something.
+func (r *reading) other(at string, add func(text []byte) error) error {
+	text, recoded, err := locktext.Read(at)
+	if err != nil {
+		return err
+	}
+	if r.compiles = true; recoded {
+		r.Written[fetch.InProject(r.name)] = text
+	}
+	return add(text)
+}
+
+// npm adds the packages of a lock file of npm.
+func (r *reading) npm(at string) error {
+	f, err := os.Open(at)
 	if at := new(fs.PathError); errors.As(err, &at) {
 		return at.Err // the name is said already
 	}
@@ -69,13 +124,8 @@ func (w *wanted) read(name string) error {
 	if err != nil {
 		return err
 	}
-	l, err := parseLock(raw)
-	if err != nil {
+	if r.lock, err = parseLock(raw); err != nil {
 		return err
 	}
-	s, err := readSettings(filepath.Dir(f.Name()), w.note)
-	if err != nil {
-		return err
-	}
-	return (&reading{wanted: w, lock: l, name: name, settings: s}).all()
+	return r.all()
 }

@@ -281,7 +281,7 @@ func TestMistakes(t *testing.T) {
 	}{
 		{lockOf(`"node_modules/a": ` + bare), []string{"package-lock.json: a 1.0.0 has no integrity", `to the entry "node_modules/a"`, "npm view a@1.0.0 dist.integrity"}},
 		{lockOf(`"node_modules/a": `+bare, `"node_modules/b": `+bare, `"node_modules/c": `+bare, `"node_modules/d": `+bare, `"node_modules/e": `+bare), []string{"a 1.0.0, b 1.0.0, c 1.0.0 and 2 other packages have no integrity"}},
-		{lockOf(`"node_modules/a": {"version": "1.0.0", "resolved": "git+ssh://git:secret@github.com/acme/a.git#0b30afb"}`), []string{"a 1.0.0 comes from git", "npm pack 'git+ssh://git@github.com/acme/a.git#0b30afb'"}},
+		{lockOf(`"node_modules/a": {"version": "1.0.0", "resolved": "git+ssh://git:secret@github.com/acme/a.git#0b30afb"}`), []string{"a 1.0.0", "all 40 digits"}},
 		{lockOf(`"node_modules/a": {"version": "1.0.0", "integrity": "md5-x"}`), []string{"a 1.0.0", "want sha512"}},
 		{lockOf(`"node_modules/a": {"integrity": "` + registry.NPMIntegrity(nil) + `"}`), []string{"neither a version nor a URL"}},
 		{lockOf(`"node_modules/a": {"resolved": "file:../a.tgz"}`), []string{"a: it is the file", "put it into the project"}},

@@ -22,8 +22,7 @@ type reading struct {
 
 	hashes map[string]string // integrity by name and version
 	found  []release
-	git    []*entry // which have no hash
-	bare   []*entry // which should have one
+	bare   []*entry // which have no hash
 	others int      // packages for other platforms
 }
 
@@ -47,10 +46,6 @@ func (r *reading) all() error {
 	if err := r.mistakes(); err != nil {
 		return err
 	}
-	if r.others > 0 {
-		r.note("%s: %d optional packages are not for linux on %s, so they are left out", r.name, r.others, processor())
-	}
-	r.unused()
 	if r.old {
 		r.keep()
 	} else {
@@ -69,6 +64,7 @@ func (w *wanted) note(format string, args ...any) {
 func (r *reading) add(e *entry) error {
 	suits := !e.optional || e.suits(processor())
 	web := e.resolved == "" || strings.HasPrefix(e.resolved, "https:") || strings.HasPrefix(e.resolved, "http:")
+	r.compiles = r.compiles || r.old || e.about.is("hasInstallScript")
 	switch {
 	case e.link:
 		r.link(e)
@@ -79,8 +75,7 @@ func (r *reading) add(e *entry) error {
 	case strings.HasPrefix(e.resolved, "file:"):
 		return r.local(e)
 	case !web:
-		r.git = append(r.git, e)
-		return nil
+		return r.fromGit(e)
 	}
 	// npm sometimes forgets the hash at one place, and has it at another.
 	asks := e.integrity == "" || e.resolved == ""
@@ -104,7 +99,7 @@ func (r *reading) add(e *entry) error {
 		r.others++
 		return nil
 	}
-	return r.file(e, sum)
+	return r.file(e, sum, contentPath(sum))
 }
 
 // release notes what npm may ask about the package.
@@ -123,8 +118,8 @@ func (r *reading) release(e *entry, sum fetch.Sum, asks bool) {
 	}
 }
 
-// file adds the package's file.
-func (r *reading) file(e *entry, sum fetch.Sum) error {
+// file adds the package's file at a place.
+func (r *reading) file(e *entry, sum fetch.Sum, at string) error {
 	address, err := tarballOf(r.registry(e.name), e.name, e.version), error(nil)
 	if e.resolved != "" {
 		if address, err = r.replaced(e.resolved); err != nil {
@@ -136,8 +131,7 @@ func (r *reading) file(e *entry, sum fetch.Sum) error {
 		return err
 	}
 	r.outside(r.registry(e.name), from)
-	at := contentPath(sum)
-	if f := r.places[at]; f != nil {
+	if f := r.places[at]; f != nil && f.Sums[0] == sum {
 		if !slices.ContainsFunc(f.From, func(s fetch.Source) bool { return s.URL == address }) {
 			f.From = append(f.From, from)
 		}
@@ -146,7 +140,7 @@ func (r *reading) file(e *entry, sum fetch.Sum) error {
 	f := &fetch.File{
 		Package: packageURL(e.name, e.version), Label: e.label(), Name: fileName(e.name, e.version), Lock: r.name,
 		Sums: []fetch.Sum{sum}, From: []fetch.Source{from}, Place: at,
-		Local: []string{filepath.Join(r.cache(), filepath.FromSlash(at))},
+		Local: []string{filepath.Join(r.cache(), filepath.FromSlash(contentPath(sum)))},
 	}
 	if e.resolved == "" {
 		f.Otherwise = func(ctx context.Context) (string, error) { return r.ask(ctx, f, e) }

@@ -43,6 +43,7 @@ type offer struct {
 	can    pythons   // the versions of Python that can use it on Linux
 	sum    fetch.Sum // the one of the requirement's hashes that it has
 	places []string  // the addresses from which it can be had
+	place  string    // in the layout
 }
 
 // found is what all places have of one version of a package.
@@ -55,7 +56,12 @@ type found struct {
 
 // find looks in all places of a scope for the files of a version.
 func (f *finder) find(ctx context.Context, q *requirement, c *scope) *found {
-	out := &found{}
+	out := &found{offers: q.offers}
+	if len(q.offers) > 0 {
+		c = &scope{}
+	} else if q.scope != nil {
+		c = q.scope
+	}
 	for _, at := range c.findLinks {
 		links, err := f.links(ctx, at)
 		out.add(q, at, links, err)

@@ -3,6 +3,7 @@ package python
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net/url"
 	"path"
 	"slices"
@@ -18,23 +19,30 @@ type layout struct {
 	taken   map[string]*fetch.File // by place
 	links   []string               // directories for --find-links
 	written map[string][]byte
+	commits []*fetch.Commit
+	env     map[string]string // for other tools than pip
 	answers map[string]string // paths in pip's cache, by the place of their content
 	trusted []string          // hosts of addresses without encryption, which pip otherwise does not cache
 	per     map[string]int    // how many files there are of a package
 }
 
 func newLayout(at string) *layout {
-	return &layout{at: at, taken: map[string]*fetch.File{}, links: []string{at}, written: map[string][]byte{}, answers: map[string]string{}, per: map[string]int{}}
+	return &layout{at: at, taken: map[string]*fetch.File{}, links: []string{at}, written: map[string][]byte{}, env: map[string]string{}, answers: map[string]string{}, per: map[string]int{}}
 }
 
 // add puts the files of a choice into directories for --find-links, or into pip's cache.
 func (l *layout) add(ctx context.Context, c *choice, a *access) error {
+	if c.commit != nil {
+		c.commit.Package, c.commit.Label, c.commit.Lock = c.packageURL(), c.label(), c.lock
+		l.commits = append(l.commits, c.commit)
+		return nil
+	}
 	if c.url != "" {
 		return l.addAddress(ctx, c.requirement, a)
 	}
 	for _, o := range c.files {
 		place, known := l.place(o, c.sums)
-		if known {
+		if o.place = place; known {
 			continue
 		}
 		f := &fetch.File{Package: c.packageURL(), Label: c.label(), Name: o.file.name, Lock: c.lock, Sums: []fetch.Sum{o.sum}, Place: place}
@@ -129,7 +137,7 @@ func (l *layout) wanted() *fetch.Wanted {
 			links[i] = (&url.URL{Scheme: "file", Path: at}).String()
 		}
 	}
-	out := &fetch.Wanted{Files: l.files, Written: l.written, Env: map[string]string{
+	out := &fetch.Wanted{Files: l.files, Commits: l.commits, Written: l.written, Env: map[string]string{
 		"PIP_NO_INDEX": "1", "PIP_FIND_LINKS": strings.Join(links, " "), "PIP_DISABLE_PIP_VERSION_CHECK": "1", "PIP_NO_INPUT": "1",
 		// Before version 22.3, pip asks an index that a requirements file names in spite of
 		// PIP_NO_INDEX, and tries five times.
@@ -141,6 +149,7 @@ func (l *layout) wanted() *fetch.Wanted {
 		// the system's own Python have no point.
 		"PIP_BREAK_SYSTEM_PACKAGES": "1", "PIP_ROOT_USER_ACTION": "ignore",
 	}}
+	maps.Copy(out.Env, l.env)
 	if len(l.answers) > 0 {
 		out.Env["PIP_CACHE_DIR"] = path.Join(l.at, cacheDir)
 		out.Index = func(got []fetch.Got) (map[string][]byte, error) { return formerAnswers(got, l.answers) }

@@ -21,6 +21,9 @@ type lock struct {
 	// packages are those that are needed on Linux. Each has a version and hashes, or an address.
 	packages []*requirement
 	notes    []string
+
+	text    []byte // of the lock file of a project
+	recoded bool   // see locktext.Read
 }
 
 // reader reads one requirements file and those that it includes.
@@ -48,7 +51,7 @@ func readLock(dir, name string, s settings, set pythons) (*lock, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &lock{name, r.scope, packages, r.notes}, nil
+	return &lock{name: name, scope: r.scope, packages: packages, notes: r.notes}, nil
 }
 
 // file reads one file. Its packages are for the versions of Python of which it says so itself, and
@@ -185,6 +188,13 @@ func (r *reader) complete() (out []*requirement, err error) {
 	}
 	for _, q := range r.found {
 		if q.constraint || q.path != "" || q.needed == 0 {
+			continue
+		}
+		if q.commit != nil {
+			if slices.ContainsFunc(r.found, func(other *requirement) bool { return len(other.sums) > 0 }) {
+				return nil, fmt.Errorf("%s takes %s from git, and pip accepts no such package beside hashes: move it to a file of its own, install that with --no-deps, and name both files with --lock", q.place(), q.label())
+			}
+			out = append(out, q)
 			continue
 		}
 		if len(q.sums) == 0 && q.borrow(spare) {

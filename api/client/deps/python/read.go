@@ -3,6 +3,7 @@ package python
 import (
 	"context"
 	"fmt"
+	"path"
 	"slices"
 
 	"gavel/api/client/deps/fetch"
@@ -27,7 +28,7 @@ func Read(ctx context.Context, web *fetch.Client, dir string, locks []string, at
 	var notes []string
 	var chosen []*choice
 	for _, name := range locks {
-		l, err := readLock(dir, name, own, set)
+		l, err := f.readAny(dir, name, own, set)
 		if err != nil {
 			return nil, err
 		}
@@ -40,6 +41,15 @@ func Read(ctx context.Context, web *fetch.Client, dir string, locks []string, at
 				return nil, err
 			}
 		}
+		if l.recoded {
+			out.written[fetch.InProject(name)] = l.text
+		}
+		switch path.Base(name) {
+		case uvLock:
+			notes = append(notes, out.forUV(dir, l, part)...)
+		case poetryLock:
+			out.forPoetry()
+		}
 		notes = append(append(notes, l.notes...), about(l, part, set == every)...)
 		chosen = append(chosen, part...)
 	}
@@ -48,7 +58,7 @@ func Read(ctx context.Context, web *fetch.Client, dir string, locks []string, at
 	if err != nil {
 		return nil, err
 	}
-	if !isolated {
+	if !isolated || len(wanted.Commits) > 0 {
 		// The variable has the opposite meaning of its name: 0 turns isolation off.
 		wanted.Env["PIP_NO_BUILD_ISOLATION"] = "0"
 	}
@@ -62,6 +72,11 @@ func Read(ctx context.Context, web *fetch.Client, dir string, locks []string, at
 // lock finds the files for all packages of a lock file.
 func (f *finder) lock(ctx context.Context, l *lock) ([]*choice, error) {
 	f.access.use(l.scope)
+	for _, q := range l.packages {
+		if q.scope != nil {
+			f.access.use(q.scope)
+		}
+	}
 	found := make([]*choice, len(l.packages))
 	numbers := make([]int, len(found))
 	for i := range numbers {
@@ -69,7 +84,7 @@ func (f *finder) lock(ctx context.Context, l *lock) ([]*choice, error) {
 	}
 	err := cas.Parallel(ctx, lookupsAtOnce, numbers, func(ctx context.Context, i int) (err error) {
 		q := l.packages[i]
-		if q.url != "" {
+		if q.url != "" || q.commit != nil {
 			found[i] = &choice{requirement: q}
 			return nil
 		}

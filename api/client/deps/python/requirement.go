@@ -28,6 +28,10 @@ type requirement struct {
 	needed     pythons // those of them that may need it
 	constraint bool    // it only counts if another package needs it
 	from       string  // the file with the constraint that has its hashes, if it has none itself
+
+	commit *fetch.Commit // instead of files
+	offers []*offer      // its files, if the lock file has their addresses
+	scope  *scope        // where it is, if the lock file says that for each package
 }
 
 // label is how messages name the package.
@@ -39,12 +43,18 @@ func (q *requirement) label() string {
 }
 
 // place is how messages name the line.
-func (q *requirement) place() string { return fmt.Sprintf("%s line %d", q.lock, q.line) }
+func (q *requirement) place() string {
+	if q.line == 0 {
+		return q.lock
+	}
+	return fmt.Sprintf("%s line %d", q.lock, q.line)
+}
 
 var (
-	named   = regexp.MustCompile(`^([A-Za-z0-9](?:[A-Za-z0-9._-]*[A-Za-z0-9])?)\s*(?:\[[^\]]*\])?\s*(.*)$`)
-	pinned  = regexp.MustCompile(`^\(?\s*===?\s*([^\s,*()]+)\s*\)?$`)
-	address = regexp.MustCompile(`^(?:[A-Za-z][A-Za-z0-9+.-]*://|file:)`)
+	named        = regexp.MustCompile(`^([A-Za-z0-9](?:[A-Za-z0-9._-]*[A-Za-z0-9])?)\s*(?:\[[^\]]*\])?\s*(.*)$`)
+	pinned       = regexp.MustCompile(`^\(?\s*===?\s*([^\s,*()]+)\s*\)?$`)
+	pinnedCommit = regexp.MustCompile(`^([^#]+)@([0-9a-fA-F]{40})(#.*)?$`)
+	address      = regexp.MustCompile(`^(?:[A-Za-z][A-Za-z0-9+.-]*://|file:)`)
 )
 
 // parseRequirement reads what stands before the options of a line. plain is the same text with the
@@ -98,8 +108,14 @@ func (q *requirement) take(target, plain string) error {
 		q.name = nameOf(target)
 	}
 	switch {
+	case system == "git" && pinnedCommit.MatchString(target):
+		at := pinnedCommit.FindStringSubmatch(target)
+		var err error
+		if q.commit, err = fetch.NewCommit(at[1], at[2]); err != nil {
+			return fmt.Errorf("names %s: %w", q.label(), err)
+		}
 	case versioned:
-		return fmt.Errorf("takes %s from a repository of %s, and pip accepts no such package beside hashes: name a release by its version, or its archive by address and hash", q.label(), system)
+		return fmt.Errorf("takes %s from a repository of %s, and pip accepts no such package beside hashes: name a release by its version, its archive by address and hash, or in a file of its own a commit of git by all 40 digits", q.label(), system)
 	case scheme == "http", scheme == "https":
 		q.url, q.plainURL = target, plain
 		if file, ok := parseFile(q.name, fileName(target)); ok {

@@ -1,0 +1,121 @@
+package fetch
+
+import (
+	"fmt"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// Commit is a dependency that a lock file pins to a commit of a git repository. The commit's id is its hash.
+type Commit struct {
+	// Package is the package URL without the repository, such as pkg:npm/left-pad@1.3.0.
+	Package     string
+	Label, Lock string // as in File
+	ID          string
+	// URLs are addresses of the repository, in the order in which they are tried. In the build, git
+	// finds the commit under each of them.
+	URLs []string
+	// Ref, if set, is a name by which the tool asks for the commit, such as refs/heads/main.
+	Ref string
+	// Archive, if set, asks for the commit's files as a tar file too, below one directory. It is given
+	// the file's hash, and returns its Place.
+	Archive func(Sum) string
+}
+
+var (
+	commitID = regexp.MustCompile(`^[0-9a-f]{40}$`)
+	hexOnly  = regexp.MustCompile(`^[0-9a-fA-F]{7,40}$`)
+	refName  = regexp.MustCompile(`^refs(/[\w+@][\w.+@-]*)+$`)
+	// Neither form can be taken for an option, or for a helper program of git such as ext::.
+	repositoryURL = regexp.MustCompile(`^(file://|(https?|ssh|git)://[^-/])[^\x00-\x1f"\\]*$`)
+	repositorySCP = regexp.MustCompile(`^(?:ssh://)?(\w[\w.-]*@\w[\w.-]*):([A-Za-z_~/][^\x00-\x20"\\]*)$`)
+)
+
+// NewCommit checks the address of a repository, with or without git+ before it, and a commit's id.
+func NewCommit(address, id string) (*Commit, error) {
+	c := &Commit{ID: strings.ToLower(id)}
+	address = strings.TrimPrefix(address, "git+")
+	if scp := repositorySCP.FindStringSubmatch(address); scp != nil {
+		c.URLs = []string{scp[1] + ":" + scp[2], "ssh://" + scp[1] + "/" + scp[2]}
+	} else if _, err := url.Parse(address); err == nil && repositoryURL.MatchString(address) {
+		c.URLs = []string{address}
+	} else {
+		return nil, fmt.Errorf("%.200q is no address of a git repository: want https://, ssh://, git:// or file://", Shown(address))
+	}
+	if !commitID.MatchString(c.ID) {
+		return nil, fmt.Errorf("it comes from git at %.50q, and only all 40 digits of a commit's id say exactly which files these are", id)
+	}
+	return c, nil
+}
+
+// ParseCommit reads URL#ID, as npm, Yarn, cargo and uv write it. The URL's query may name a branch,
+// a tag or a rev.
+func ParseCommit(text string) (*Commit, error) {
+	address, id, _ := strings.Cut(text, "#")
+	address, query, _ := strings.Cut(address, "?")
+	c, err := NewCommit(address, id)
+	if err != nil {
+		return nil, err
+	}
+	asked, _ := url.ParseQuery(query) // what cannot be read names nothing
+	switch rev := asked.Get("rev"); {
+	case asked.Has("branch"):
+		c.Ref = "refs/heads/" + asked.Get("branch")
+	case asked.Has("tag"):
+		c.Ref = "refs/tags/" + asked.Get("tag")
+	case strings.HasPrefix(rev, "refs/"):
+		c.Ref = rev
+	case rev != "" && !hexOnly.MatchString(rev):
+		c.Ref = "refs/tags/" + rev
+	}
+	if !refName.MatchString(c.Ref) { // it becomes a path. Tools of today ask for the id first
+		c.Ref = ""
+	}
+	return c, nil
+}
+
+// shown returns the repository's first address that is a URL, without a password.
+func (c *Commit) shown() string {
+	return Shown(c.URLs[slices.IndexFunc(c.URLs, func(address string) bool { return strings.Contains(address, "://") })])
+}
+
+// local reports whether the repository is on this machine.
+func (c *Commit) local() bool { return strings.HasPrefix(c.URLs[0], "file:") }
+
+// packageURL returns Package with the repository. A path of this machine means nothing to others.
+func (c *Commit) packageURL() string {
+	if c.local() {
+		return c.Package + "?commit=" + c.ID
+	}
+	return c.Package + "?vcs_url=" + strings.ReplaceAll(url.QueryEscape("git+"+c.shown()+"@"+c.ID), "%3A", ":")
+}
+
+// submodule returns a commit that this one links to. address is the one in .gitmodules.
+func (c *Commit) submodule(dir, address, id string) (*Commit, error) {
+	addresses := []string{address}
+	switch {
+	case strings.HasPrefix(address, "../") || strings.HasPrefix(address, "./"):
+		addresses = nil
+		for _, above := range c.URLs {
+			if base, err := url.Parse(strings.TrimRight(above, "/") + "/"); err == nil {
+				addresses = append(addresses, base.JoinPath(address).String())
+			}
+		}
+	case strings.HasPrefix(address, "file:") && !c.local():
+		return nil, fmt.Errorf("its submodule %s names a directory of this machine", dir)
+	}
+	out := &Commit{Package: "pkg:generic/" + url.QueryEscape(dir), Label: dir + ", a submodule of " + c.Label, Lock: c.Lock, ID: id}
+	for _, address := range addresses {
+		one, err := NewCommit(address, id)
+		if err != nil {
+			return nil, fmt.Errorf("its submodule %s: %w", dir, err)
+		}
+		out.URLs = append(out.URLs, one.URLs...)
+	}
+	if len(out.URLs) == 0 {
+		return nil, fmt.Errorf("its submodule %s has no address", dir)
+	}
+	return out, nil
+}

@@ -1,0 +1,168 @@
+package fetch
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"gavel/internal/durable"
+)
+
+// commitsDir of the cache has a packed for each commit, as JSON.
+const commitsDir = "commits"
+
+// packed names the files of one commit in the cache. They follow from the commit alone, whatever
+// else its repository has.
+type packed struct {
+	Pack, Index, Archive Sum
+	Submodules           []struct{ Dir, URL, ID string }
+}
+
+// packedCommit returns a commit's files, and asks its repository if they are not in the cache.
+func (c *Client) packedCommit(ctx context.Context, commit *Commit) (p *packed, fresh bool, err error) {
+	record := filepath.Join(c.dir, commitsDir, commit.ID)
+	lacks := func(s Sum) bool {
+		_, found := c.find(&File{Sums: []Sum{s}})
+		return !found
+	}
+	p = &packed{}
+	if raw, err := os.ReadFile(record); err == nil && json.Unmarshal(raw, p) == nil && !slices.ContainsFunc([]Sum{p.Pack, p.Index, p.Archive}, lacks) {
+		return p, false, nil
+	}
+	if err := os.MkdirAll(filepath.Dir(record), 0o700); err != nil {
+		return nil, false, fmt.Errorf("making the cache: %w", err)
+	}
+	dir, err := os.MkdirTemp(filepath.Dir(record), "new-*")
+	if err != nil {
+		return nil, false, fmt.Errorf("writing to the cache: %w", err)
+	}
+	defer os.RemoveAll(dir)
+	r := repository(dir)
+	if err := r.fetch(ctx, commit); err != nil {
+		return nil, false, err
+	}
+	if p, err = c.pack(ctx, r, commit.ID); err != nil {
+		return nil, false, err
+	}
+	raw, _ := json.Marshal(p) // strings can always be written
+	return p, true, durable.File{Temp: ".new-*", Sync: durable.SyncNothing}.Write(record, raw)
+}
+
+// repository is the directory of a bare repository for one download.
+type repository string
+
+// run runs git. Only a fetch gets the user's settings, which have credentials and proxies: the other
+// commands must give the same on every machine.
+func (r repository) run(ctx context.Context, input []byte, args ...string) ([]byte, error) {
+	cmd := exec.CommandContext(ctx, "git", args...)
+	cmd.Dir, cmd.Stdin, cmd.WaitDelay = string(r), bytes.NewReader(input), defaultPause
+	// Of two equal names the later counts, so the user can change these.
+	cmd.Env = []string{"GIT_ALLOW_PROTOCOL=https:http:ssh:git:file", "GIT_TERMINAL_PROMPT=0", "GIT_HTTP_LOW_SPEED_LIMIT=1", "GIT_HTTP_LOW_SPEED_TIME=60"}
+	for _, v := range os.Environ() {
+		name, _, _ := strings.Cut(v, "=")
+		ofHook := slices.Contains([]string{"GIT_WORK_TREE", "GIT_INDEX_FILE", "GIT_OBJECT_DIRECTORY", "GIT_COMMON_DIR", "GIT_QUARANTINE_PATH"}, name)
+		if !strings.HasPrefix(name, "GIT_") || args[0] == "fetch" && !ofHook {
+			cmd.Env = append(cmd.Env, v)
+		}
+	}
+	if cmd.Env = append(cmd.Env, "GIT_DIR=."); args[0] != "fetch" {
+		cmd.Env = append(cmd.Env, "GIT_CONFIG_NOSYSTEM=1", "GIT_CONFIG_GLOBAL="+os.DevNull, "XDG_CONFIG_HOME="+string(r))
+	}
+	out, err := cmd.Output()
+	if errors.Is(err, exec.ErrNotFound) {
+		return nil, errors.New("git is not installed on this machine")
+	}
+	if failed := new(exec.ExitError); errors.As(err, &failed) && len(failed.Stderr) > 0 {
+		line, _, _ := strings.Cut(strings.TrimSpace(string(failed.Stderr)), "\n")
+		return nil, fmt.Errorf("git says %.300q", strings.TrimSpace(line))
+	}
+	return out, err
+}
+
+// fetch gets a commit from the first of its addresses that has it. Git checks every object against its id.
+func (r repository) fetch(ctx context.Context, c *Commit) error {
+	if _, err := r.run(ctx, nil, "init", "--quiet", "--bare", "--template="); err != nil {
+		return err
+	}
+	var first error
+	for _, address := range c.URLs {
+		_, err := r.run(ctx, nil, "fetch", "--quiet", "--no-tags", "--no-auto-gc", "--depth=1", "--", address, c.ID)
+		if err != nil { // some servers send only branches and tags
+			_, err = r.run(ctx, nil, "fetch", "--quiet", "--no-auto-gc", "--", address, "+refs/heads/*:refs/heads/*", "+refs/tags/*:refs/tags/*")
+		}
+		if err == nil {
+			if kind, _ := r.run(ctx, nil, "cat-file", "-t", c.ID); string(kind) == "commit\n" {
+				return nil
+			}
+			return errors.New("the repository has no such commit: was its history rewritten?")
+		}
+		first = cmp.Or(first, errors.New(strings.ReplaceAll(err.Error(), address, c.shown())))
+	}
+	return first
+}
+
+// pack puts a commit without its history into the cache. Nothing is compressed, because versions of
+// git compress differently.
+func (c *Client) pack(ctx context.Context, r repository, id string) (*packed, error) {
+	objects, err := r.run(ctx, nil, "rev-list", "--objects", "--no-object-names", "--no-walk", id)
+	if err != nil {
+		return nil, err
+	}
+	name, err := r.run(ctx, objects, "pack-objects", "--quiet", "--window=0", "--compression=0", "--no-reuse-object", "only")
+	if err != nil {
+		return nil, err
+	}
+	if _, err := r.run(ctx, nil, "-c", "core.eol=lf", "-c", "tar.umask=022", "archive", "--format=tar", "--prefix=package/", "--output=only.tar", id); err != nil {
+		return nil, err
+	}
+	p, stem := &packed{}, "only-"+strings.TrimSpace(string(name))
+	for name, sum := range map[string]*Sum{stem + ".pack": &p.Pack, stem + ".idx": &p.Index, "only.tar": &p.Archive} {
+		at := filepath.Join(string(r), name)
+		if *sum, err = SHA256.of(at); err != nil {
+			return nil, err
+		}
+		if _, err := c.keep(&File{Sums: []Sum{*sum}}, at); err != nil {
+			return nil, err
+		}
+	}
+	return p, r.submodules(ctx, id, p)
+}
+
+// submodules adds the submodules of a commit. Tools leave out those with update = none.
+func (r repository) submodules(ctx context.Context, id string, to *packed) error {
+	listed, err := r.run(ctx, nil, "config", "--null", "--list", "--blob", id+":.gitmodules")
+	if err != nil {
+		return ctx.Err() // it has none
+	}
+	settings := map[string]string{}
+	var names []string
+	for entry := range strings.SplitSeq(string(listed), "\x00") {
+		key, value, _ := strings.Cut(entry, "\n")
+		settings[key] = value
+		if name, is := strings.CutSuffix(key, ".path"); is && settings[key] != "" {
+			names = append(names, name)
+		}
+	}
+	if len(names) > maxCommits {
+		return fmt.Errorf("it has more than %d submodules", maxCommits)
+	}
+	for _, name := range names {
+		dir := settings[name+".path"]
+		line, err := r.run(ctx, nil, "ls-tree", id, "--", dir)
+		if err != nil {
+			return err
+		}
+		if words := strings.Fields(string(line)); len(words) > 2 && words[1] == "commit" && settings[name+".update"] != "none" {
+			to.Submodules = append(to.Submodules, struct{ Dir, URL, ID string }{dir, settings[name+".url"], words[2]})
+		}
+	}
+	return nil
+}

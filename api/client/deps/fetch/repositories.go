@@ -1,0 +1,108 @@
+package fetch
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+)
+
+// gitDir is the directory of the repositories, as a Place.
+const gitDir = "../git"
+
+// Repositories are bare git repositories for a build, which have only the commits that lock files
+// name. Git's settings lead each address there, so every tool that runs git finds its commit. The
+// zero value has none.
+type Repositories struct {
+	commits []*Commit
+	names   map[string]string // of their directories, by address
+}
+
+// Add brings commits with their submodules to this machine, and returns their files.
+func (r *Repositories) Add(ctx context.Context, web *Client, commits []*Commit) (out []Got, err error) {
+	for queue := slices.Clone(commits); len(queue) > 0; queue = queue[1:] {
+		c := queue[0]
+		failed := func(err error) error {
+			return fmt.Errorf("%s names %s, and its commit %.12s of %s cannot be had: %w", c.Lock, c.Label, c.ID, c.shown(), err)
+		}
+		if r.commits = append(r.commits, c); len(r.commits)+len(queue) > maxCommits+1 {
+			return nil, fmt.Errorf("%s names more than %d packages and submodules from git", c.Lock, maxCommits)
+		}
+		p, fresh, err := web.packedCommit(ctx, c)
+		if err != nil {
+			return nil, failed(err)
+		}
+		for _, s := range p.Submodules {
+			sub, err := c.submodule(s.Dir, s.URL, s.ID)
+			if err != nil {
+				return nil, failed(err)
+			}
+			queue = append(queue, sub)
+		}
+		var files []*File
+		for _, name := range r.name(c) {
+			stem := path.Join(gitDir, name+".git", "objects/pack/pack-"+c.ID)
+			files = append(files, &File{Sums: []Sum{p.Pack}, Place: stem + ".pack"}, &File{Sums: []Sum{p.Index}, Place: stem + ".idx"})
+		}
+		if files[0].Package = c.packageURL(); c.Archive != nil {
+			files = append(files, &File{Sums: []Sum{p.Archive}, Place: c.Archive(p.Archive)})
+		}
+		for _, f := range files {
+			f.Lock, f.Label, f.Name = c.Lock, c.Label, path.Base(f.Place)
+		}
+		got, err := web.Fetch(ctx, files, nil)
+		if err != nil {
+			return nil, err
+		}
+		got[0].Fresh = fresh
+		out = append(out, got...)
+	}
+	return out, nil
+}
+
+// name returns the repositories that must have a commit. There is one for each address, because another
+// commit may share some of them only. Git replaces the beginning of an address, and finds NAME.git as
+// NAME too, so both spellings lead there.
+func (r *Repositories) name(c *Commit) (names []string) {
+	if r.names == nil {
+		r.names = map[string]string{}
+	}
+	for _, address := range c.URLs {
+		address = strings.TrimSuffix(strings.TrimRight(address, "/"), ".git")
+		r.names[address] = fmt.Sprintf("%.8x", sha256.Sum256([]byte(address)))
+		names = append(names, r.names[address])
+	}
+	return names
+}
+
+// Wanted returns the small files of the repositories, and the variable by which git finds them. at is
+// the directory that Places are relative to, as the build sees it.
+func (r *Repositories) Wanted(at string) *Wanted {
+	if len(r.commits) == 0 {
+		return &Wanted{}
+	}
+	files := map[string][]byte{}
+	for _, c := range r.commits {
+		for _, name := range r.name(c) {
+			dir, id := path.Join(gitDir, name+".git"), []byte(c.ID+"\n")
+			if !bytes.Contains(files[dir+"/shallow"], id) {
+				files[dir+"/shallow"] = append(files[dir+"/shallow"], id...)
+			}
+			branch := "refs/heads/pinned-" + c.ID
+			files[dir+"/HEAD"], files[dir+"/"+branch] = []byte("ref: "+branch+"\n"), id
+			if c.Ref != "" {
+				files[dir+"/"+c.Ref] = id
+			}
+		}
+	}
+	settings := []byte("[include]\n\tpath = /etc/gitconfig\n[safe]\n\tdirectory = *\n[protocol \"file\"]\n\tallow = always\n")
+	for _, address := range slices.Sorted(maps.Keys(r.names)) {
+		settings = fmt.Appendf(settings, "[url \"file://%s\"]\n\tinsteadOf = \"%s\"\n", path.Join(at, gitDir, r.names[address]), address)
+	}
+	files[gitDir+"/config"] = settings
+	return &Wanted{Written: files, Env: map[string]string{"GIT_CONFIG_SYSTEM": path.Join(at, gitDir, "config")}}
+}

@@ -1,0 +1,37 @@
+package golang
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"regexp"
+	"strings"
+
+	"golang.org/x/mod/module"
+
+	"gavel/api/client/deps/fetch"
+	"gavel/internal/hostos"
+)
+
+var release = regexp.MustCompile(`^go1\.\d+(\.|rc|beta)\d+$`)
+
+// IsRelease reports whether a value of GOTOOLCHAIN names one release, such as go1.24.1.
+func IsRelease(name string) bool { return release.MatchString(name) }
+
+// Toolchain returns a release of Go for the workers, as the module that the go command switches to. No lock
+// file has its hash, so the go command of this machine downloads it and checks it in the checksum database.
+func Toolchain(ctx context.Context, name, at string) (*fetch.Wanted, error) {
+	v := module.Version{Path: "golang.org/toolchain", Version: "v0.0.1-" + name + ".linux-" + hostos.WorkerArch()}
+	got, err := download(ctx, v)
+	var sum fetch.Sum
+	if err == nil {
+		sum, err = fetch.ParseBase64(fetch.GoZip, strings.TrimPrefix(got.Sum, "h1:"))
+	}
+	if err != nil {
+		return nil, fmt.Errorf("GOTOOLCHAIN names %s, which cannot be had: %w", name, err)
+	}
+	return &fetch.Wanted{Env: environment(at), Files: []*fetch.File{{
+		Package: purl(v), Label: name, Name: v.Version + ".zip", Lock: "GOTOOLCHAIN", Sums: []fetch.Sum{sum},
+		Local: []string{got.Zip}, Place: path.Join(v.Path, "@v", v.Version+".zip"),
+	}}}, nil
+}

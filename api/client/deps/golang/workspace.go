@@ -1,0 +1,72 @@
+package golang
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path"
+	"path/filepath"
+	"strings"
+
+	"golang.org/x/mod/modfile"
+
+	"gavel/internal/hostos"
+)
+
+// completeSum returns the go.work.sum of a workspace with the hashes that it lacks. Together, modules can
+// select versions that none of their go.sum files has, and many projects do not commit go.work.sum. So the go
+// command writes a copy elsewhere, and checks the new hashes as the user's settings say.
+func (p *project) completeSum(ctx context.Context, dir string, work *modfile.WorkFile, sum []byte) ([]byte, error) {
+	root, err := filepath.Abs(filepath.Join(p.dir, dir))
+	if err != nil {
+		return nil, err
+	}
+	whole := func(at string) string {
+		if filepath.IsAbs(at) {
+			return at
+		}
+		return filepath.Join(root, at)
+	}
+	var text strings.Builder
+	if work.Go != nil {
+		fmt.Fprintf(&text, "go %s\n", work.Go.Version)
+	}
+	for _, u := range work.Use {
+		fmt.Fprintf(&text, "use %q\n", whole(u.Path))
+	}
+	for _, r := range work.Replace {
+		to := r.New.Path
+		if r.New.Version == "" {
+			to = whole(to)
+		}
+		fmt.Fprintf(&text, "replace %q %s => %q %s\n", r.Old.Path, r.Old.Version, to, r.New.Version)
+	}
+	temporary, err := os.MkdirTemp("", "gavel-go-*")
+	if err != nil {
+		return nil, err
+	}
+	defer os.RemoveAll(temporary)
+	copied := filepath.Join(temporary, "go.work")
+	if err := errors.Join(os.WriteFile(copied, []byte(text.String()), 0o600), os.WriteFile(copied+".sum", sum, 0o600)); err != nil {
+		return nil, err
+	}
+	c := exec.CommandContext(ctx, "go", "list", "-e", "all")
+	c.Dir = root
+	c.Env = append(os.Environ(), "PWD="+root, "GOWORK="+copied, "GOFLAGS=-buildvcs=false", "GO111MODULE=on", "GOTOOLCHAIN=local", "GOOS=linux", "GOARCH="+hostos.WorkerArch(), "CGO_ENABLED=1")
+	if _, err := c.Output(); err != nil {
+		// The sums may be complete. If they are and a proxy is down, the downloads fail too.
+		p.notes = append(p.notes, fmt.Sprintf("%s may lack modules, because go list cannot check it here: %v. If the build misses one, run `go list all` in the workspace, and keep the file", path.Join(dir, "go.work.sum"), said(err)))
+		return sum, ctx.Err()
+	}
+	return os.ReadFile(copied + ".sum")
+}
+
+// said returns what a failed go command printed, in one line.
+func said(err error) error {
+	if failed := new(exec.ExitError); errors.As(err, &failed) && len(failed.Stderr) > 0 {
+		return errors.New(strings.Join(strings.Fields(string(failed.Stderr)), " "))
+	}
+	return err
+}

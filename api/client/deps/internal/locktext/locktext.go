@@ -1,0 +1,73 @@
+// Package locktext reads lock files as people and their editors save them. It knows no tool, and its
+// errors name the line and the likely cause, but not the file.
+package locktext
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"regexp"
+	"strings"
+
+	"github.com/pelletier/go-toml/v2"
+
+	"gavel/verify/typed"
+)
+
+// MaxBytes limits a lock file of pnpm, Yarn, uv, Poetry or Meson. Those of large monorepos have some 5 MB.
+const MaxBytes = 32 << 20
+
+// Read returns a file's text in UTF-8 with line feeds. recoded says that more than the line ends of
+// Windows differ from the file, so that the tool itself may be unable to read it.
+func Read(path string) (text []byte, recoded bool, err error) {
+	f, err := os.Open(path)
+	if at := new(fs.PathError); errors.As(err, &at) {
+		return nil, false, at.Err
+	}
+	if err != nil {
+		return nil, false, err
+	}
+	defer f.Close()
+	raw, err := io.ReadAll(io.LimitReader(f, MaxBytes+1))
+	if err != nil {
+		return nil, false, err
+	}
+	if len(raw) > MaxBytes {
+		return nil, false, fmt.Errorf("it is larger than %d MiB", MaxBytes>>20)
+	}
+	if text, err = typed.Text(raw); err != nil {
+		return nil, false, err
+	}
+	return text, !bytes.Equal(text, bytes.ReplaceAll(raw, []byte("\r\n"), []byte("\n"))), Conflict(text)
+}
+
+var conflict = regexp.MustCompile(`(?m)^(<{7}|={7}|>{7}|\|{7})( |$)`)
+
+// Conflict returns an error if git has left the marks of a merge conflict in a text.
+func Conflict(text []byte) error {
+	at := conflict.FindIndex(text)
+	if at == nil {
+		return nil
+	}
+	return fmt.Errorf("line %d begins with %s: it has a merge conflict of git, which must be resolved first", 1+bytes.Count(text[:at[0]], []byte("\n")), text[at[0]:at[0]+7])
+}
+
+// TOML decodes a text. Unknown keys are allowed.
+func TOML(text []byte, into any) error {
+	err := toml.Unmarshal(text, into)
+	var at *toml.DecodeError
+	if !errors.As(err, &at) {
+		return err
+	}
+	if err := Conflict(text); err != nil {
+		return err
+	}
+	number, _ := at.Position()
+	if strings.Contains(err.Error(), "cannot decode") { // the rest of that text is about Go
+		return fmt.Errorf("line %d: %s has another type than it must have", number, strings.Join(at.Key(), "."))
+	}
+	return fmt.Errorf("line %d: %s", number, strings.TrimPrefix(err.Error(), "toml: "))
+}

@@ -1,0 +1,69 @@
+package npm
+
+import (
+	"fmt"
+	"regexp"
+
+	"gavel/api/client/deps/fetch"
+)
+
+// hosts are those from which the tools download a commit as an archive, by their short names.
+var hosts = map[string]string{"github": "github.com", "gitlab": "gitlab.com", "bitbucket": "bitbucket.org"}
+
+// hosted match the ways to name a commit at such a host. Their groups are the host's short name, the
+// repository and the commit.
+var hosted = []*regexp.Regexp{
+	regexp.MustCompile(`^(github|gitlab|bitbucket):([\w./-]+?)(?:\.git)?#(\w+)$`),
+	regexp.MustCompile(`^(?:git\+)?(?:ssh|https|git)://(?:git@)?(github|gitlab|bitbucket)\.(?:com|org)[/:]([\w./-]+?)(?:\.git)?#(\w+)$`),
+	regexp.MustCompile(`^https://codeload\.(github)\.com/([\w./-]+)/tar\.gz/([0-9a-f]{40})$`),
+	regexp.MustCompile(`^https://(gitlab)\.com/([\w./-]+)/repository/archive\.tar\.gz\?ref=([0-9a-f]{40})$`),
+	regexp.MustCompile(`^https://(gitlab)\.com/([\w./-]+)/-/archive/([0-9a-f]{40})/[\w.-]+$`),
+	regexp.MustCompile(`^https://(bitbucket)\.org/([\w./-]+)/get/([0-9a-f]{40})\.tar\.gz$`),
+}
+
+// atHost returns the host, the repository and the commit that an address names, if it is one of hosted.
+func atHost(address string) (host, repository, id string) {
+	for _, form := range hosted {
+		if m := form.FindStringSubmatch(address); m != nil {
+			return hosts[m[1]], m[2], m[3]
+		}
+	}
+	return "", "", ""
+}
+
+// commit adds a package from git. npm writes ssh:// also for public repositories of the hosts, so
+// https:// is tried first.
+func (r *reading) commit(e *entry) (c *fetch.Commit, err error) {
+	if host, repository, id := atHost(e.resolved); host == "" {
+		c, err = fetch.ParseCommit(e.resolved)
+	} else if c, err = fetch.NewCommit("https://"+host+"/"+repository+".git", id); err == nil {
+		c.URLs = []string{c.URLs[0], "git@" + host + ":" + repository, "ssh://git@" + host + "/" + repository}
+	}
+	if err != nil {
+		return nil, err
+	}
+	c.Package, c.Label, c.Lock = packageURL(e.name, e.version), e.label(), r.name
+	r.Commits = append(r.Commits, c)
+	r.compiles = true
+	return c, nil
+}
+
+// fromGit adds a package that package-lock.json takes from git. npm asks the hosts for an archive and
+// runs no git, so the archive goes into its cache.
+func (r *reading) fromGit(e *entry) error {
+	c, err := r.commit(e)
+	host, repository, id := atHost(e.resolved)
+	if err != nil || host == "" {
+		return err
+	}
+	asked := map[string]string{
+		"github.com":    "https://codeload.github.com/%s/tar.gz/%s",
+		"gitlab.com":    "https://gitlab.com/%s/repository/archive.tar.gz?ref=%s",
+		"bitbucket.org": "https://bitbucket.org/%s/get/%s.tar.gz",
+	}[host]
+	c.Archive = func(sum fetch.Sum) string {
+		cached(r.Written).index(fmt.Sprintf(asked, repository, id), sum, 0, "application/octet-stream", map[string]string{})
+		return contentPath(sum)
+	}
+	return nil
+}

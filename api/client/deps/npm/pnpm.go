@@ -1,0 +1,166 @@
+package npm
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"path"
+	"regexp"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"gavel/api/client/deps/fetch"
+)
+
+// pnpmSettings keep pnpm from asking a registry: for another pnpm, or for the age of packages.
+var pnpmSettings = map[string]string{
+	"offline": "true", "update_notifier": "false", "manage_package_manager_versions": "false", "pm_on_fail": "ignore", "trust_lockfile": "true",
+}
+
+// pairs returns the keys and values of a mapping. Other nodes have none.
+func pairs(n *yaml.Node) iter.Seq2[string, *yaml.Node] {
+	return func(yield func(string, *yaml.Node) bool) {
+		for i := 0; n.Kind == yaml.MappingNode && i+1 < len(n.Content) && yield(n.Content[i].Value, n.Content[i+1]); i += 2 {
+		}
+	}
+}
+
+// field returns a value of a mapping, or an empty node.
+func field(n *yaml.Node, key string) *yaml.Node {
+	for name, value := range pairs(n) {
+		if name == key {
+			return value
+		}
+	}
+	return &yaml.Node{}
+}
+
+// parsePnpm returns the documents of a pnpm-lock.yaml. The last one is about the project: pnpm 11 writes
+// one about itself before it.
+func parsePnpm(text []byte) (documents []*yaml.Node, err error) {
+	for d := yaml.NewDecoder(bytes.NewReader(text)); ; {
+		var n yaml.Node
+		if err := d.Decode(&n); errors.Is(err, io.EOF) {
+			break
+		} else if err != nil {
+			return nil, errors.New(strings.TrimPrefix(err.Error(), "yaml: "))
+		}
+		documents = append(documents, n.Content...)
+	}
+	if len(documents) == 0 {
+		return nil, errors.New("it is empty: `pnpm install` writes it")
+	}
+	top := documents[len(documents)-1]
+	switch version := field(top, "lockfileVersion").Value; {
+	case !regexp.MustCompile(`^[569](\.\d+)?$`).MatchString(version):
+		return nil, fmt.Errorf("its lockfileVersion is %.20q, and gavel reads 5, 6 and 9", version)
+	case version[0] == '9' && len(field(top, "packages").Content) > len(field(top, "snapshots").Content):
+		return nil, errors.New("it has fewer snapshots than packages, so it was cut off or edited: restore it from version control")
+	}
+	return documents, nil
+}
+
+// pnpmKey matches name@1.0.0, /name@1.0.0(peer@2.0.0) and /name/1.0.0_peer@2.0.0.
+var pnpmKey = regexp.MustCompile(`^/?((?:@[^/@]+/)?[^/@]+)[@/]([^(_]*)`)
+
+// pnpm adds the packages of a pnpm-lock.yaml. pnpm's store differs from version to version, but all
+// versions install a file that the lock file names. So the build gets a lock file that names the files here.
+func (r *reading) pnpm(text []byte) error {
+	documents, err := parsePnpm(text)
+	if err != nil {
+		return err
+	}
+	top := documents[len(documents)-1]
+	optional := map[string]bool{} // since version 9 the snapshots say it, and a package may have several
+	for key, snapshot := range pairs(field(top, "snapshots")) {
+		key, _, _ = strings.Cut(key, "(")
+		was, seen := optional[key]
+		optional[key] = field(snapshot, "optional").Value == "true" && (was || !seen)
+	}
+	for key, p := range pairs(field(top, "packages")) {
+		e := &entry{name: field(p, "name").Value, version: field(p, "version").Value, about: object{}}
+		if m := pnpmKey.FindStringSubmatch(key); m != nil {
+			e.name, e.version = cmp.Or(e.name, m[1]), cmp.Or(e.version, m[2])
+		}
+		for _, word := range []string{"os", "cpu", "libc"} {
+			var list []string
+			if field(p, word).Decode(&list) == nil {
+				e.about[word], _ = json.Marshal(list) // strings can always be written
+			}
+		}
+		if (optional[key] || field(p, "optional").Value == "true") && !e.suits(processor()) {
+			r.others++
+		} else if err := r.resolution(e, field(p, "resolution")); err != nil {
+			return fmt.Errorf("line %d: %s: %w", p.Line, e.label(), err)
+		}
+	}
+	var out bytes.Buffer
+	encoder := yaml.NewEncoder(&out)
+	encoder.SetIndent(2)
+	if len(documents) > 1 {
+		out.WriteString("---\n") // by which pnpm knows that there are two
+	}
+	for _, d := range documents {
+		if err := encoder.Encode(d); err != nil {
+			return err
+		}
+	}
+	if err := encoder.Close(); err != nil {
+		return err
+	}
+	if len(field(top, "packages").Content) > 0 {
+		r.Written[fetch.InProject(r.name)] = out.Bytes()
+	}
+	for name, value := range pnpmSettings {
+		r.Env["pnpm_config_"+name] = value
+	}
+	r.Env["npm_config_manage_package_manager_versions"] = "false" // pnpm before 11 reads npm's variables
+	return nil
+}
+
+// resolution adds one package, and changes n to say where the build has it.
+func (r *reading) resolution(e *entry, n *yaml.Node) error {
+	kind, integrity := field(n, "type").Value, field(n, "integrity").Value
+	e.resolved = field(n, "tarball").Value
+	host, _, _ := atHost(e.resolved)
+	switch {
+	case kind == "directory" || strings.HasPrefix(e.resolved, "file:"):
+		e.resolved = cmp.Or(e.resolved, field(n, "directory").Value)
+		r.link(e)
+		return nil
+	case kind == "git":
+		e.resolved = field(n, "repo").Value + "#" + field(n, "commit").Value
+		_, err := r.commit(e)
+		return err
+	case kind != "":
+		return fmt.Errorf("it is of the type %.30q, which gavel cannot bring: take it from the image instead", kind)
+	case host != "": // pnpm prepares such an archive as it does a clone
+		c, err := r.commit(e)
+		if err != nil {
+			return err
+		}
+		to := map[string]string{"type": "git", "repo": c.URLs[0], "commit": c.ID}
+		if below := field(n, "path").Value; below != "" {
+			to["path"] = below
+		}
+		return n.Encode(to)
+	case integrity == "":
+		return errors.New("its resolution has no integrity, without which a file cannot be checked: `pnpm install --fix-lockfile` adds it")
+	case e.resolved != "" && !source.MatchString(e.resolved):
+		e.resolved = r.registry(e.name) + strings.TrimPrefix(e.resolved, "/")
+	}
+	sum, err := parseIntegrity(integrity)
+	if err != nil {
+		return fmt.Errorf("its integrity: %w", err)
+	}
+	place := path.Join("pnpm", sum.Hex[:40]+".tgz")
+	if err := r.file(e, sum, place); err != nil {
+		return err
+	}
+	return n.Encode(map[string]string{"integrity": integrity, "tarball": "file:" + path.Join(r.at, place)})
+}

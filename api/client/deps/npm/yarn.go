@@ -1,0 +1,129 @@
+package npm
+
+import (
+	"errors"
+	"fmt"
+	"net/url"
+	"path"
+	"regexp"
+	"strings"
+
+	"gavel/api/client/deps/fetch"
+)
+
+// mirrorDir is Yarn's offline mirror, in which it looks for a package's file before it downloads it.
+const mirrorDir = "yarn"
+
+var errYarn2 = errors.New("it is of Yarn 2 or newer, whose checksums are those of archives that Yarn makes itself, so gavel cannot check the packages. " +
+	"Run `YARN_ENABLE_GLOBAL_CACHE=false yarn install --immutable` in the project, upload .yarn/cache with it, and give --lock none")
+
+var (
+	yarnHead  = regexp.MustCompile(`^"?(@?[^@"\s,]+)(?:@([^",]*))?.*:$`)
+	yarnField = regexp.MustCompile(`^  "?(\w+)"?(?::| +"([^"]*)"| +([\w][\w.+/=-]*))$`)
+	yarnAlias = regexp.MustCompile(`^npm:(@?[^@]+)`)
+	// In a registry's URL the package's name stands before /-/.
+	yarnScope = regexp.MustCompile(`/(@[^/]+)(?:/|%2f)[^/]+/(?:-|_attachments)/(?:@[^/]+/)?[^/]+$`)
+)
+
+// parseYarn reads a yarn.lock of Yarn 1. An entry's place is its line.
+func parseYarn(text string) (entries []entry, err error) {
+	if strings.Contains("\n"+text, "\n__metadata:") {
+		return nil, errYarn2
+	}
+	list := false // the lines belong to a list, such as dependencies
+	for i, line := range strings.Split(text, "\n") {
+		line = strings.TrimRight(line, " \t")
+		if rest := strings.TrimSpace(line); rest == "" || rest[0] == '#' || list && strings.HasPrefix(line, "    ") {
+			continue
+		}
+		if head := yarnHead.FindStringSubmatch(line); head != nil {
+			e := entry{where: fmt.Sprintf("line %d", i+1), name: head[1], link: source.MatchString(head[2]) || strings.HasPrefix(head[2], ".")}
+			if other := yarnAlias.FindStringSubmatch(head[2]); other != nil {
+				e.name, e.link = other[1], false
+			}
+			entries, list = append(entries, e), false
+			continue
+		}
+		field := yarnField.FindStringSubmatch(line)
+		if field == nil || len(entries) == 0 {
+			return nil, fmt.Errorf("line %d is not as Yarn writes it, with two blanks before each field and straight quotes: restore the file from version control", i+1)
+		}
+		e := &entries[len(entries)-1]
+		if into := map[string]*string{"version": &e.version, "resolved": &e.resolved, "integrity": &e.integrity}[field[1]]; into != nil {
+			*into = field[2] + field[3]
+		}
+		list = strings.HasSuffix(line, ":")
+	}
+	if len(entries) == 0 && !strings.Contains(text, "yarn lockfile v1") {
+		return nil, errors.New("it is empty: `yarn install` writes it")
+	}
+	return entries, nil
+}
+
+// yarn adds the packages of a yarn.lock. The file does not say for which platform they are, and Yarn
+// wants them all.
+func (r *reading) yarn(text []byte) error {
+	entries, err := parseYarn(string(text))
+	if err != nil {
+		return err
+	}
+	for i := range entries {
+		if e := &entries[i]; e.resolved != "" || !e.link { // else it is a directory
+			if err := r.mirror(e); err != nil {
+				return fmt.Errorf("%s: %s: %w", e.where, e.label(), err)
+			}
+		}
+	}
+	r.Env["YARN_YARN_OFFLINE_MIRROR"] = path.Join(r.at, mirrorDir)
+	r.Env["YARN_DISABLE_SELF_UPDATE_CHECK"] = "true"
+	return nil
+}
+
+var yarnGit = regexp.MustCompile(`^(git[+:@]|ssh:)|\.git#\w+$`)
+
+// mirror adds one package, under the name that Yarn looks for.
+func (r *reading) mirror(e *entry) error {
+	if yarnGit.MatchString(e.resolved) {
+		_, err := r.commit(e)
+		return err
+	}
+	u, err := url.Parse(e.resolved)
+	switch {
+	case err != nil || e.resolved == "":
+		return errors.New("it has no URL after resolved: `yarn install` adds it")
+	case u.Scheme != "https" && u.Scheme != "http":
+		r.link(e) // a tarball among the project's files
+		return nil
+	}
+	name := path.Base(u.EscapedPath())
+	if scope := yarnScope.FindStringSubmatch(u.EscapedPath()); scope != nil {
+		name = scope[1] + "-" + name
+	}
+	if name == "." || name == ".." || name == "/" {
+		return fmt.Errorf("%s names no file", fetch.Shown(e.resolved))
+	}
+	place := path.Join(mirrorDir, name)
+	var sum fetch.Sum
+	switch host, _, _ := atHost(e.resolved); {
+	case e.integrity != "":
+		sum, err = parseIntegrity(e.integrity)
+	case host != "":
+		c, err := r.commit(e)
+		if err == nil {
+			c.Archive = func(fetch.Sum) string { return place }
+		}
+		return err
+	case u.Fragment != "":
+		sum, err = fetch.ParseHex(fetch.SHA1, u.Fragment)
+	default:
+		err = errors.New("there is none: `yarn install --update-checksums` adds it")
+	}
+	if err != nil {
+		return fmt.Errorf("its hash: %w", err)
+	}
+	if u.Fragment = ""; u.Host == "registry.yarnpkg.com" { // another name of npm's, for which the user's registry stands in
+		u.Host = "registry.npmjs.org"
+	}
+	e.resolved = u.String()
+	return r.file(e, sum, place)
+}

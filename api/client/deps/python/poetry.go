@@ -1,0 +1,119 @@
+package python
+
+import (
+	_ "embed"
+	"errors"
+	"fmt"
+	"maps"
+	"net/url"
+	"os"
+	"path"
+	"strings"
+
+	"deps.dev/util/pypi"
+
+	"gavel/api/client/deps/fetch"
+	"gavel/api/client/deps/internal/locktext"
+)
+
+type poetryPackage struct {
+	Name    string       `toml:"name"`
+	Version string       `toml:"version"`
+	Markers any          `toml:"markers"` // since Poetry 2: one, or a table with one for some groups
+	Groups  []string     `toml:"groups"`
+	Files   []lockedFile `toml:"files"`
+	Source  struct {
+		Type      string `toml:"type"`
+		URL       string `toml:"url"`
+		Reference string `toml:"reference"`
+		Resolved  string `toml:"resolved_reference"`
+	} `toml:"source"`
+}
+
+// parsePoetry reads a poetry.lock. requires are the versions of Python that it is for.
+func parsePoetry(text []byte) (out []locked, requires string, err error) {
+	var all struct {
+		Packages []poetryPackage `toml:"package"`
+		Metadata struct {
+			Version  string                  `toml:"lock-version"`
+			Requires string                  `toml:"python-versions"`
+			Files    map[string][]lockedFile `toml:"files"` // before version 2
+		} `toml:"metadata"`
+	}
+	if err := locktext.TOML(text, &all); err != nil {
+		return nil, "", err
+	}
+	switch major, _, _ := strings.Cut(all.Metadata.Version, "."); major {
+	case "1", "2":
+	case "":
+		return nil, "", errors.New("it has no lock-version at its end, so it was cut off or edited: restore it from version control")
+	default:
+		return nil, "", fmt.Errorf("its lock-version is %.20q, and gavel reads 1 and 2", all.Metadata.Version)
+	}
+	files := map[string][]lockedFile{}
+	for name, list := range all.Metadata.Files {
+		files[pypi.CanonPackageName(name)] = list
+	}
+	for _, p := range all.Packages {
+		l := locked{name: p.Name, version: p.Version, needed: p.needed(), files: append(p.Files, files[pypi.CanonPackageName(p.Name)]...)}
+		switch p.Source.Type {
+		case "directory", "file":
+			continue
+		case "git":
+			l.commit, err = fetch.NewCommit(p.Source.URL, p.Source.Resolved)
+		case "url":
+			for i := range l.files {
+				l.files[i].URL = p.Source.URL
+			}
+		case "legacy":
+			l.index = p.index()
+		}
+		if err != nil {
+			return nil, "", fmt.Errorf("%s %s: %w", p.Name, p.Version, err)
+		}
+		out = append(out, l)
+	}
+	return out, strings.Replace(all.Metadata.Requires, "^", ">=", 1), nil
+}
+
+// needed returns the versions of Python for which a build on Linux may need the package.
+func (p *poetryPackage) needed() (out pythons) {
+	byGroup, _ := p.Markers.(map[string]any)
+	if len(byGroup) == 0 || len(p.Groups) == 0 {
+		one, _ := p.Markers.(string)
+		return mayHold(one)
+	}
+	for _, group := range p.Groups {
+		one, _ := byGroup[group].(string)
+		out |= mayHold(one)
+	}
+	return out
+}
+
+// index returns the address of the package's index, with the credentials that Poetry's variables have for it.
+func (p *poetryPackage) index() string {
+	prefix := "POETRY_HTTP_BASIC_" + strings.ToUpper(strings.NewReplacer("-", "_", ".", "_").Replace(p.Source.Reference))
+	u, err := url.Parse(p.Source.URL)
+	if err != nil || os.Getenv(prefix+"_PASSWORD") == "" {
+		return p.Source.URL
+	}
+	u.User = url.UserPassword(os.Getenv(prefix+"_USERNAME"), os.Getenv(prefix+"_PASSWORD"))
+	return u.String()
+}
+
+//go:embed poetry.py
+var poetryPlugin []byte
+
+// forPoetry gives the build a plugin by which Poetry takes the files here. Poetry has no setting for that.
+func (l *layout) forPoetry() {
+	maps.Copy(l.written, map[string][]byte{
+		"poetry/gavel_offline.py":                           poetryPlugin,
+		"poetry/gavel_offline-1.dist-info/METADATA":         []byte("Metadata-Version: 2.1\nName: gavel-offline\nVersion: 1\n"),
+		"poetry/gavel_offline-1.dist-info/entry_points.txt": []byte("[poetry.plugin]\ngavel-offline = gavel_offline:Offline\n"),
+	})
+	maps.Copy(l.env, map[string]string{
+		"PYTHONPATH": path.Join(l.at, "poetry"), "POETRY_KEYRING_ENABLED": "false",
+		// Poetry's own client of git does not read GIT_CONFIG_SYSTEM. The setting has two names, by Poetry's version.
+		"POETRY_SYSTEM_GIT_CLIENT": "true", "POETRY_EXPERIMENTAL_SYSTEM_GIT_CLIENT": "true",
+	})
+}

@@ -1,0 +1,134 @@
+package python
+
+import (
+	"fmt"
+	"path"
+	"path/filepath"
+	"strings"
+
+	"deps.dev/util/pypi"
+
+	"gavel/api/client/deps/fetch"
+	"gavel/api/client/deps/internal/locktext"
+)
+
+// The lock files of projects. All other names are those of requirements files.
+const (
+	uvLock     = "uv.lock"
+	poetryLock = "poetry.lock"
+)
+
+// locked is a package in the lock file of a project.
+type locked struct {
+	name, version string
+	needed        pythons       // the versions of Python for which a build on Linux may need it
+	files         []lockedFile  // of all platforms
+	index         string        // that has the files without a URL; empty: that of the user's settings
+	commit        *fetch.Commit // instead of files
+}
+
+// lockedFile is a file of a package. Poetry writes its name, and uv its URL.
+type lockedFile struct {
+	Name string `toml:"file"`
+	URL  string `toml:"url"`
+	Hash string `toml:"hash"`
+}
+
+// readProject reads a uv.lock or a poetry.lock. set are the versions of Python that the user's settings name.
+func (f *finder) readProject(dir, name string, s settings, set pythons) (*lock, error) {
+	l := &lock{name: name, scope: s.scope()}
+	var err error
+	if l.text, l.recoded, err = locktext.Read(filepath.Join(dir, name)); err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	parse := parsePoetry
+	if path.Base(name) == uvLock {
+		parse = parseUV
+		if pin, _, err := locktext.Read(filepath.Join(dir, path.Dir(name), ".python-version")); err == nil && set == every {
+			set, _ = parseRelease(strings.TrimSpace(string(pin))) // other forms leave all versions
+		}
+	}
+	list, requires, err := parse(l.text)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	if set == every {
+		set = f.allowed(requires)
+	}
+	for _, p := range list {
+		if err := l.add(p, set); err != nil {
+			return nil, fmt.Errorf("%s names %s %s: %w", name, p.name, p.version, err)
+		}
+	}
+	return l, nil
+}
+
+// add adds a package, unless no build on Linux can use it.
+func (l *lock) add(p locked, set pythons) error {
+	q := &requirement{lock: l.name, name: pypi.CanonPackageName(p.name), version: p.version, made: set, needed: p.needed & set, commit: p.commit}
+	if q.needed == 0 {
+		return nil
+	}
+	if p.commit != nil {
+		l.packages = append(l.packages, q)
+		return nil
+	}
+	if p.index != "" {
+		q.scope = &scope{indexes: []string{p.index}}
+	}
+	usable := len(p.files) == 0
+	var unhashed error
+	for _, file := range p.files {
+		if file.Name == "" {
+			file.Name = fileName(file.URL)
+		}
+		parsed, ok := parseFile(q.name, file.Name)
+		if ok && parsed.tags != nil && parsed.serves()&q.needed == 0 || !isArchive(file.Name) {
+			continue
+		}
+		usable = true
+		sum, err := parseHash(file.Hash)
+		if err != nil {
+			unhashed = err
+			continue
+		}
+		if q.sums = append(q.sums, sum); file.URL != "" {
+			if !ok { // such as v1.2.zip of a host of repositories
+				parsed = packageFile{name: file.Name}
+			}
+			if !safeName.MatchString(file.Name) {
+				return fmt.Errorf("%.100q is not the name of a package's file", file.Name)
+			}
+			q.offers = append(q.offers, &offer{link: link{name: file.Name, url: file.URL, sums: []fetch.Sum{sum}}, file: parsed, places: []string{file.URL}})
+		}
+	}
+	switch {
+	case !usable:
+		l.notes = append(l.notes, fmt.Sprintf("%s has no file of %s for Linux on %s, so it is left out", l.name, q.label(), machine()))
+	case len(q.sums) > 0:
+		l.packages = append(l.packages, q)
+	case unhashed != nil:
+		return fmt.Errorf("gavel downloads only files whose hash it knows, and %w", unhashed)
+	default:
+		return fmt.Errorf("it has no files with hashes: write %s anew", l.name)
+	}
+	return nil
+}
+
+// mayHold returns the versions of Python for which a marker may hold. One about extras may, because
+// the command chooses them.
+func mayHold(condition string) pythons {
+	m, err := parseMarker(condition)
+	if err != nil || strings.Contains(condition, "extra") {
+		return every
+	}
+	return every.where(func(minor int) bool { return m(minor) != no })
+}
+
+// readAny reads a lock file of any kind.
+func (f *finder) readAny(dir, name string, s settings, set pythons) (*lock, error) {
+	if base := path.Base(name); base == uvLock || base == poetryLock {
+		return f.readProject(dir, name, s, set)
+	}
+	return readLock(dir, name, s, set)
+}

@@ -1,0 +1,137 @@
+package python
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"gavel/api/client/deps/fetch"
+	"gavel/api/client/deps/internal/locktext"
+	"gavel/api/words"
+)
+
+type uvPackage struct {
+	Name         string              `toml:"name"`
+	Version      string              `toml:"version"`
+	Source       map[string]string   `toml:"source"`
+	Sdist        *lockedFile         `toml:"sdist"`
+	Wheels       []lockedFile        `toml:"wheels"`
+	Dependencies []uvEdge            `toml:"dependencies"`
+	Optional     map[string][]uvEdge `toml:"optional-dependencies"`
+	Groups       map[string][]uvEdge `toml:"dev-dependencies"`
+}
+
+type uvEdge struct {
+	Name   string `toml:"name"`
+	Marker string `toml:"marker"`
+}
+
+// parseUV reads a uv.lock. requires are the versions of Python that it is for.
+func parseUV(text []byte) (out []locked, requires string, err error) {
+	var all struct {
+		Version  int         `toml:"version"`
+		Requires string      `toml:"requires-python"`
+		Packages []uvPackage `toml:"package"`
+	}
+	if err := locktext.TOML(text, &all); err != nil {
+		return nil, "", err
+	}
+	if all.Version != 1 {
+		return nil, "", errors.New("it does not begin with version = 1, which is the only version that gavel reads")
+	}
+	needed, err := uvNeeded(all.Packages)
+	if err != nil {
+		return nil, "", err
+	}
+	for _, p := range all.Packages {
+		l := locked{name: p.Name, version: p.Version, needed: needed[p.Name], files: p.Wheels}
+		if p.Sdist != nil {
+			l.files = append(l.files, *p.Sdist)
+		}
+		switch {
+		case len(p.Source) == 0:
+			err = errors.New("it has no source")
+		case l.needed == 0 || p.own():
+			continue
+		case p.Source["git"] != "":
+			l.commit, err = fetch.ParseCommit(p.Source["git"])
+		case p.Source["url"] != "":
+			err = errors.New("it is named by its URL, from which uv installs nothing without a network: put the file into the project, and name it by its path")
+		}
+		if err != nil {
+			return nil, "", fmt.Errorf("%s %s: %w", p.Name, p.Version, err)
+		}
+		out = append(out, l)
+	}
+	return out, all.Requires, nil
+}
+
+// own reports whether a package is among the project's files.
+func (p *uvPackage) own() bool {
+	return p.Source["git"]+p.Source["url"] == "" && !strings.HasPrefix(p.Source["registry"], "http")
+}
+
+// uvNeeded returns for each package the versions of Python for which a build on Linux may need it, with
+// any extras and groups.
+func uvNeeded(packages []uvPackage) (map[string]pythons, error) {
+	edges, named := map[string][]uvEdge{}, map[string]bool{}
+	for _, p := range packages {
+		lists := slices.AppendSeq(slices.AppendSeq([][]uvEdge{edges[p.Name], p.Dependencies}, maps.Values(p.Optional)), maps.Values(p.Groups))
+		edges[p.Name] = slices.Concat(lists...)
+	}
+	holds := map[string]pythons{}
+	for _, name := range slices.Sorted(maps.Keys(edges)) {
+		for _, e := range edges[name] {
+			if _, there := edges[e.Name]; !there {
+				return nil, fmt.Errorf("%s needs %s, which it does not have: it was cut off or edited, so restore it from version control", name, e.Name)
+			}
+			if _, known := holds[e.Marker]; !known {
+				holds[e.Marker] = mayHold(e.Marker)
+			}
+			named[e.Name] = true
+		}
+	}
+	needed := map[string]pythons{}
+	var queue []string
+	for _, p := range packages {
+		if p.own() || !named[p.Name] {
+			needed[p.Name], queue = every, append(queue, p.Name)
+		}
+	}
+	for ; len(queue) > 0; queue = queue[1:] {
+		for _, e := range edges[queue[0]] {
+			if more := needed[queue[0]] & holds[e.Marker] &^ needed[e.Name]; more != 0 {
+				needed[e.Name] |= more
+				queue = append(queue, e.Name)
+			}
+		}
+	}
+	return needed, nil
+}
+
+// forUV gives the build a uv.lock that names the files here. uv takes each file from the URL in the lock
+// file, whatever its settings say.
+func (l *layout) forUV(dir string, of *lock, chosen []*choice) (notes []string) {
+	var pairs []string
+	for _, c := range chosen {
+		for _, o := range c.files {
+			pairs = append(pairs, o.url, "file://"+path.Join(l.at, o.place))
+		}
+	}
+	if len(pairs) > 0 {
+		l.written[fetch.InProject(of.name)] = []byte(strings.NewReplacer(pairs...).Replace(string(of.text)))
+	}
+	maps.Copy(l.env, map[string]string{"UV_OFFLINE": "1", "UV_FIND_LINKS": l.at, "UV_PYTHON_DOWNLOADS": "never"})
+	lacks := slices.DeleteFunc(lacking(ownNeeds(dir, []string{of.name}), chosen), func(name string) bool { return name == "uv-build" }) // uv has it inside
+	if slices.Sort(lacks); len(lacks) > 0 {
+		lacks = slices.Compact(lacks)
+		if slices.Contains(lacks, "hatchling") {
+			lacks = append(lacks, "editables") // which it asks for later
+		}
+		notes = append(notes, fmt.Sprintf("%s lacks %s, with which uv installs the project itself: run `uv add --dev %s`, or give uv sync --no-install-project", of.name, words.Paths(lacks), strings.Join(lacks, " ")))
+	}
+	return notes
+}
