@@ -67,7 +67,7 @@ func (f *Farm) bring(ctx context.Context, o *Order, rules build.Rules) (*brought
 			f.Tell("%s belongs to the command, so the build gets the packages that it names (--lock %s: none)", words.Paths(locks), deps.None)
 		}
 	}
-	out.set, err = deps.Bring(ctx, web, o.Dir, locks, toolchain, observer)
+	out.set, err = deps.BringWith(ctx, web, o.Dir, locks, toolchain, observer)
 	if err == nil && !out.set.Empty() {
 		err = o.statable(rules)
 	}
@@ -109,8 +109,8 @@ func (o *Order) lockFiles(say func(string, ...any)) (locks []string, found bool,
 	case o.Whole:
 		return nil, false, nil
 	case o.Locks == nil:
-		locks, maybe := deps.Find(o.Dir, o.Action.Argv)
-		if len(maybe) > 0 {
+		locks = deps.Find(o.Dir, o.Action.Argv)
+		if maybe := deps.Maybe(o.Dir, o.Action.Argv); len(maybe) > 0 {
 			say("the build does not get the packages of %s, which its Makefile or script may want: if it does, give --lock %s", words.Paths(maybe), strings.Join(slices.Concat(locks, maybe), " --lock "))
 		}
 		return locks, true, nil

@@ -120,8 +120,13 @@ func absolute(dir string) string {
 }
 
 // Bring reads lock files and downloads what they name. locks are paths in dir that Check returned.
-// toolchain is a release of Go that the build gets too, or "". Its errors are refusals.
-func Bring(ctx context.Context, web *fetch.Client, dir string, locks []string, toolchain string, o Observer) (*Set, error) {
+// Its errors are refusals.
+func Bring(ctx context.Context, web *fetch.Client, dir string, locks []string, o Observer) (*Set, error) {
+	return BringWith(ctx, web, dir, locks, "", o)
+}
+
+// BringWith is Bring for a build that also gets a release of Go, unless toolchain is "".
+func BringWith(ctx context.Context, web *fetch.Client, dir string, locks []string, toolchain string, o Observer) (*Set, error) {
 	s := &Set{open: map[cas.Digest]func() (io.ReadCloser, error){}, web: web, env: map[string]string{}}
 	if err := s.bring(ctx, dir, locks, toolchain, o); err != nil {
 		if ctx.Err() != nil {

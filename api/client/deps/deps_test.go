@@ -55,14 +55,14 @@ func TestFind(t *testing.T) {
 		if shell {
 			argv = append(argv, script)
 		}
-		if got, _ := Find(all, argv); strings.Join(got, " ") != want {
+		if got := Find(all, argv); strings.Join(got, " ") != want {
 			t.Errorf("%s: found %q, want %q", command, got, want)
 		}
 	}
-	if got, _ := Find(t.TempDir(), []string{"go", "build"}); len(got) != 0 {
+	if got := Find(t.TempDir(), []string{"go", "build"}); len(got) != 0 {
 		t.Errorf("found %q where nothing is", got)
 	}
-	if got, _ := Find(directory(t, map[string]string{"go.work": "", "go.sum": ""}), []string{"go", "test"}); !slices.Equal(got, []string{"go.work"}) {
+	if got := Find(directory(t, map[string]string{"go.work": "", "go.sum": ""}), []string{"go", "test"}); !slices.Equal(got, []string{"go.work"}) {
 		t.Errorf("found %q in a workspace", got)
 	}
 }
@@ -115,7 +115,7 @@ func TestBringAndUpload(t *testing.T) {
 	for i := range 2 {
 		asked.Store(0)
 		var said []string
-		set, err := Bring(t.Context(), web, dir, []string{"go.sum"}, "", Observer{Say: func(format string, _ ...any) { said = append(said, format) }})
+		set, err := Bring(t.Context(), web, dir, []string{"go.sum"}, Observer{Say: func(format string, _ ...any) { said = append(said, format) }})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -145,7 +145,7 @@ func TestReplacedPackages(t *testing.T) {
 	before, _ := modules(t, registry.GoModule{Path: "example.org/a", Version: "v1.0.0", Files: map[string]string{"a.go": "package a"}})
 	modules(t, registry.GoModule{Path: "example.org/a", Version: "v1.0.0", Files: map[string]string{"a.go": "package a // other"}})
 	dir := directory(t, map[string]string{"go.mod": "module m\n", "go.sum": before.Sum})
-	_, err := Bring(t.Context(), fetch.New(t.TempDir()), dir, []string{"go.sum"}, "", Observer{})
+	_, err := Bring(t.Context(), fetch.New(t.TempDir()), dir, []string{"go.sum"}, Observer{})
 	var refused *refusal.Error
 	if !errors.As(err, &refused) || !errors.Is(err, fetch.ErrReplaced) || !strings.Contains(err.Error(), "example.org/a v1.0.0") {
 		t.Errorf("got %v", err)
@@ -201,7 +201,7 @@ func TestDamagedCache(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		set, err := Bring(t.Context(), fetch.New(cache), dir, []string{"go.sum"}, "", Observer{})
+		set, err := Bring(t.Context(), fetch.New(cache), dir, []string{"go.sum"}, Observer{})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -15,7 +15,7 @@ import (
 	"gavel/api/client/deps/fetch"
 	"gavel/api/client/deps/golang"
 	"gavel/api/client/deps/internal/locktext"
-	"gavel/api/client/deps/meson"
+	"gavel/api/client/deps/internal/meson"
 	"gavel/api/client/deps/npm"
 	"gavel/api/client/deps/python"
 	"gavel/verify/typed"
@@ -73,9 +73,20 @@ func Known() string {
 
 // Find returns the lock files at the top of dir that belong to the tools of a command, as in
 // go build and sh -c 'npm ci && npm run build'. Go and cargo count also if a Makefile or a script of
-// the command calls them. The lock files of other tools that are called there are returned as maybe:
-// these tools often serve other targets, such as documentation.
-func Find(dir string, command []string) (locks, maybe []string) {
+// the command calls them.
+func Find(dir string, command []string) []string {
+	locks, _ := find(dir, command)
+	return locks
+}
+
+// Maybe returns the lock files of other tools that a Makefile or a script of the command calls. These
+// tools often serve other targets, such as documentation, so Find leaves them out.
+func Maybe(dir string, command []string) []string {
+	_, maybe := find(dir, command)
+	return maybe
+}
+
+func find(dir string, command []string) (locks, maybe []string) {
 	programs := started(command, 0)
 	var inner []string
 	for _, program := range programs {

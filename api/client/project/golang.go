@@ -26,10 +26,10 @@ type goPackage struct {
 // goProject is what the files of a Go module or workspace say.
 type goProject struct {
 	*tree
-	modules  map[string]*modfile.File // by directory
-	packages []goPackage
-	version  string // that the language needs
-	switches bool   // a toolchain line asks for another version, which go would download
+	modules   map[string]*modfile.File // by directory
+	packages  []goPackage
+	version   string             // that the language needs
+	toolchain *modfile.Toolchain // asks for another version, which go would download
 }
 
 func lookGo(t *tree, file string) *Project {
@@ -57,8 +57,11 @@ func lookGo(t *tree, file string) *Project {
 	}
 	p := &Project{Tools: []Tool{tool("go", g.version)}}
 	g.dependencies(p)
-	if g.switches && len(p.Locks) == 0 { // go would want to download that version; with packages, gavel sets this anyway
+	if g.toolchain != nil && len(p.Locks) == 0 { // go would want to download that version; with packages, gavel sets this anyway
 		p.Env = append(p.Env, "GOTOOLCHAIN=local")
+	}
+	if g.toolchain != nil && g.toolchain.Name != "default" {
+		p.Notes = append(p.Notes, "the project asks for the toolchain "+g.toolchain.Name+", and the build uses the Go of its image: --env GOTOOLCHAIN="+g.toolchain.Name+" brings that release instead")
 	}
 	g.command(p)
 	p.Test = g.test()
@@ -75,7 +78,7 @@ func (g *goProject) workspace() {
 	if work.Go != nil {
 		g.needs(work.Go.Version)
 	}
-	g.switches = work.Toolchain != nil
+	g.toolchain = work.Toolchain
 	for _, use := range work.Use {
 		dir := path.Clean(use.Path)
 		if !fs.ValidPath(dir) {
@@ -100,7 +103,9 @@ func (g *goProject) module(dir string) {
 	if mod.Go != nil {
 		g.needs(mod.Go.Version)
 	}
-	g.switches = g.switches || mod.Toolchain != nil
+	if g.toolchain == nil {
+		g.toolchain = mod.Toolchain
+	}
 	g.modules[dir] = mod
 	for _, r := range mod.Replace {
 		if r.New.Version == "" && (path.IsAbs(r.New.Path) || !fs.ValidPath(path.Join(dir, r.New.Path))) {

@@ -28,6 +28,7 @@ type manifest struct {
 	DevDependencies map[string]any    `json:"devDependencies"`
 	Workspaces      any               `json:"workspaces"`
 	Engines         any               `json:"engines"`
+	PackageManager  any               `json:"packageManager"`
 }
 
 // nodeProject is a package.json with the files beside it.
@@ -57,15 +58,25 @@ func lookNode(t *tree, file string) *Project {
 	if t.json(file, &n.manifest); t.err != nil {
 		return nil
 	}
+	manager, lock := n.manager()
 	p := &Project{Tools: []Tool{tool("node", n.engine()), tool("npm", "")}}
+	install := "npm ci"
+	switch manager {
+	case "yarn":
+		manager = "yarnpkg" // Debian has it under this name only, and other images under both
+		p.Tools[1], install = tool(manager, ""), "yarnpkg install --frozen-lockfile"
+	case "pnpm":
+		p.Tools, install = p.Tools[:1], "pnpm install --frozen-lockfile"
+		p.Notes = append(p.Notes, "the project uses pnpm, which Debian does not have: name an --image that has it")
+	}
 	var steps []string
 	if len(n.Dependencies)+len(n.DevDependencies) > 0 || n.Workspaces != nil {
-		steps = []string{"npm ci"}
-		n.locks(p)
+		steps = []string{install}
+		n.locks(p, manager, lock)
 	}
 	switch {
 	case n.Scripts["build"] != "":
-		steps = append(steps, "npm run build")
+		steps = append(steps, manager+" run build")
 		p.Outputs = n.writtenByScript("build")
 		if len(p.Outputs) == 0 {
 			p.Outputs = n.published()
@@ -77,7 +88,10 @@ func lookNode(t *tree, file string) *Project {
 			steps = nil
 			p.Locks, p.unfit = nil, nil
 		}
-		steps = append(steps, "npm pack")
+		if manager == "yarnpkg" { // which would give the archive another name
+			manager, p.Tools = "npm", append(p.Tools, tool("npm", ""))
+		}
+		steps = append(steps, manager+" pack")
 		if archive := strings.NewReplacer("@", "", "/", "-").Replace(n.Name) + "-" + n.Version + ".tgz"; plain(archive) {
 			p.Outputs = []string{archive}
 		}
@@ -110,29 +124,39 @@ func (n *nodeProject) engine() string {
 	return lowest
 }
 
-// locks finds the lock file. npm ci needs package-lock.json or npm-shrinkwrap.json.
-func (n *nodeProject) locks(p *Project) {
-	if lock := n.first("npm-shrinkwrap.json", "package-lock.json"); lock != "" {
-		p.Locks = []string{lock}
-		return
+// manager returns the project's package manager and its lock file, which is "" if there is none. If there
+// are several lock files, packageManager in package.json decides.
+func (n *nodeProject) manager() (name, lock string) {
+	named, _ := n.PackageManager.(string)
+	named, _, _ = strings.Cut(named, "@")
+	name = "npm"
+	for _, m := range [][]string{{"npm", "npm-shrinkwrap.json", "package-lock.json"}, {"yarn", "yarn.lock"}, {"pnpm", "pnpm-lock.yaml"}, {"bun", "bun.lock", "bun.lockb"}} {
+		if has := n.first(m[1:]...); has != "" && (lock == "" || m[0] == named) {
+			name, lock = m[0], has
+		}
 	}
-	other := n.first("yarn.lock", "pnpm-lock.yaml", "bun.lock", "bun.lockb")
-	if other == "" {
+	return name, lock
+}
+
+// locks adds the lock file, or says why gavel cannot bring the packages.
+func (n *nodeProject) locks(p *Project, manager, lock string) {
+	// No command of npm helps with bun and Yarn 2 or newer. It does not know their versions, and it
+	// rewrites every yarn.lock in the format of Yarn 1.
+	const cannot = "gavel cannot bring the packages that %s names%s: run %s in the project, which leaves %[1]s as it is. " +
+		"Then node_modules is uploaded with the sources. Name the command yourself: gavel submit --lock none --output PATH DIR -- COMMAND"
+	switch {
+	case lock == "":
 		// Without --prefix, npm in a member of a workspace writes the lock files at the workspace's top.
 		p.unfit = errors.New("package.json needs other packages, but there is no package-lock.json, which says exactly which. " +
 			"If the project is a member of a workspace, name the workspace's directory instead, which has the lock file. " +
 			"Only if it is not: run `npm install --package-lock-only --prefix .` in the project first, which chooses versions and writes one")
-		return
+	case manager == "bun":
+		p.unfit = fmt.Errorf(cannot, lock, "", "`bun install --frozen-lockfile`")
+	case lock == "yarn.lock" && n.ofYarn2(): // by default it writes no node_modules
+		p.unfit = fmt.Errorf(cannot, lock, ", because it is of Yarn 2 or newer", "`YARN_NODE_LINKER=node-modules yarn install --immutable`")
+	default:
+		p.Locks = []string{lock}
 	}
-	// No command of npm helps here. It does not know the versions of pnpm, bun and Yarn 2 or newer,
-	// and it rewrites every yarn.lock in the format of Yarn 1.
-	manager := other[:strings.IndexAny(other, ".-")]
-	install := "`" + manager + " install --frozen-lockfile`"
-	if manager == "yarn" && n.ofYarn2() {
-		install = "`YARN_NODE_LINKER=node-modules yarn install --immutable` with Yarn 2 or newer" // by default it writes no node_modules
-	}
-	p.unfit = fmt.Errorf("gavel cannot bring the packages that %s names, only those of a package-lock.json: run %s in the project, which leaves %[1]s as it is. "+
-		"Then node_modules is uploaded with the sources. Name the command yourself: gavel submit --output PATH DIR -- COMMAND", other, install)
 }
 
 // ofYarn2 reports whether yarn.lock is of Yarn 2 or newer.

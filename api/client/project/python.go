@@ -27,6 +27,9 @@ func wheel(t *tree, settings table) *Project {
 		Outputs: []string{out}, unlocked: t.isFile("requirements.txt"),
 		Tools: []Tool{tool("pip", ""), tool("python3", lowest(settings.table("project").text("requires-python")))},
 	}
+	if lock := t.first("uv.lock", "poetry.lock"); lock != "" {
+		p.Notes = append(p.Notes, fmt.Sprintf("the wheel needs nothing of %s. A command that starts %s, such as for tests, gets its packages", lock, strings.TrimSuffix(lock, ".lock")))
+	}
 	name, _, _ := strings.Cut(settings.table("build-system").text("build-backend"), ".")
 	if name == "" {
 		name = "setuptools"

@@ -1,4 +1,4 @@
-// Package locktext reads lock files as people and their editors save them. It knows no tool, and its
+// Package locktext reads lock files as people and their editors save them. It knows no tool. Its
 // errors name the line and the likely cause, but not the file.
 package locktext
 

@@ -1,0 +1,69 @@
+package deps
+
+import (
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"gavel/internal/testkit/files"
+)
+
+// Every kind of lock file can name a commit, and git clones it with its submodule from what the build gets.
+func TestCommits(t *testing.T) {
+	top := directory(t, map[string]string{"sub/s": "inner", "pad/p": "outer", "pad/.gitmodules": "[submodule \"s\"]\npath = s\nurl = ../sub\n"})
+	git := func(dir string, args ...string) string {
+		return strings.TrimSpace(files.GitIn(t, filepath.Join(top, dir), args...))
+	}
+	for _, dir := range []string{"sub", "pad"} {
+		git(dir, "init")
+		git(dir, "add", ".")
+		git(dir, "commit", "-m", "first")
+	}
+	git("pad", "update-index", "--add", "--cacheinfo", "160000,"+git("sub", "rev-parse", "HEAD")+",s")
+	git("pad", "commit", "-m", "second")
+	id, address := git("pad", "rev-parse", "HEAD"), "file://"+top+"/pad"
+	t.Setenv("GIT_ALLOW_PROTOCOL", "file")
+	t.Setenv("CARGO_HOME", t.TempDir())
+	fill := strings.NewReplacer("URL", address, "ID", id).Replace
+	var first map[string]string
+	for name, text := range map[string]string{
+		"package-lock.json":    `{"lockfileVersion": 3, "packages": {"node_modules/pad": {"resolved": "git+URL#ID"}}}`,
+		"yarn.lock":            "\"pad@git+URL\":\n  version \"1.0.0\"\n  resolved \"git+URL#ID\"\n",
+		"pnpm-lock.yaml":       "lockfileVersion: '6.0'\npackages:\n  x:\n    name: pad\n    resolution: {type: git, repo: 'URL', commit: 'ID'}\n",
+		"Cargo.lock":           "[[package]]\nname = 'pad'\nversion = '1.0.0'\nsource = 'git+URL?rev=ID#ID'\n",
+		"uv.lock":              "version = 1\n[[package]]\nname = 'pad'\nsource = { git = 'URL#ID' }\n",
+		"poetry.lock":          "[[package]]\nname = 'pad'\nsource = { type = 'git', url = 'URL', resolved_reference = 'ID' }\n[metadata]\nlock-version = '2.1'\n",
+		"requirements.txt":     "pad @ git+URL@ID\n",
+		"subprojects/pad.wrap": "[wrap-git]\nurl = URL\nrevision = ID\n",
+	} {
+		s, err := bringText(t, name, fill(text))
+		if err != nil || len(s.Packages) != 2 {
+			t.Fatal(name, s, err)
+		}
+		laid := laidOut(t, s)
+		maps.DeleteFunc(laid, func(p, _ string) bool { return !strings.HasPrefix(p, "git/") })
+		if first == nil {
+			first = laid
+		} else if !maps.Equal(first, laid) {
+			t.Errorf("%s gives other repositories for the same commit", name)
+		}
+	}
+	if _, err := bringText(t, "requirements.txt", fill("pad @ git+URL@")+strings.Repeat("1", 40)); err == nil || !strings.Contains(err.Error(), "no such commit") {
+		t.Errorf("a missing commit: %v", err)
+	}
+	if err := os.RemoveAll(top); err != nil {
+		t.Fatal(err)
+	}
+	build := t.TempDir()
+	first["git/config"] = strings.ReplaceAll(first["git/config"], Root, build)
+	files.Write(t, build, first)
+	clone := exec.CommandContext(t.Context(), "git", "clone", "--recurse-submodules", address, "clone")
+	clone.Dir, clone.Env = build, []string{"PATH=" + os.Getenv("PATH"), "GIT_CONFIG_SYSTEM=" + build + "/git/config"}
+	out, err := clone.CombinedOutput()
+	if inner, _ := os.ReadFile(build + "/clone/s/s"); err != nil || string(inner) != "inner" {
+		t.Errorf("git clone: %v\n%s", err, out)
+	}
+}

@@ -1,0 +1,175 @@
+package deps
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"gavel/api/action"
+	"gavel/api/client/deps/fetch"
+	"gavel/api/client/deps/internal/locktext"
+	"gavel/internal/testkit/registry"
+	"gavel/internal/testkit/typedtest"
+	"gavel/verify/attest"
+)
+
+// format is a lock file that names one package for Linux, and where the build has its file.
+type format struct{ name, text, place string }
+
+// formats serves a stand-in package, and lets no setting name another registry.
+func formats(t testing.TB) []format {
+	const wheel, content = "pad-1.0-py3-none-any.whl", "the package"
+	hash, integrity := fmt.Sprintf("%x", sha256.Sum256([]byte(content))), registry.NPMIntegrity([]byte(content))
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/simple/pad/" {
+			fmt.Fprintf(w, `<a href="/%s#sha256=%s">`, wheel, hash)
+		} else if strings.Contains(r.URL.Path, "pad-1.0") {
+			fmt.Fprint(w, content)
+		} else {
+			http.NotFound(w, r)
+		}
+	}))
+	t.Cleanup(server.Close)
+	for name, value := range map[string]string{"npm_config_registry": server.URL, "npm_config_userconfig": os.DevNull, "PIP_INDEX_URL": server.URL + "/simple", "PIP_CONFIG_FILE": os.DevNull, "PIP_EXTRA_INDEX_URL": "", "PIP_FIND_LINKS": ""} {
+		t.Setenv(name, value)
+	}
+	fill := strings.NewReplacer("WEB", server.URL, "WHEEL", wheel, "HASH", hash, "SRI", integrity).Replace
+	return []format{
+		{"pnpm-lock.yaml", fill("lockfileVersion: '9.0'\npackages:\n  '@a/pad@1.0.0':\n    resolution: {integrity: SRI}\n  mac@1.0.0:\n    resolution: {integrity: SRI}\n    os: [darwin]\nsnapshots:\n  '@a/pad@1.0.0(b@1.0.0)': {}\n  mac@1.0.0:\n    optional: true\n"), "npm/pnpm/"},
+		{"pnpm-lock.yaml", fill("lockfileVersion: 5.4\npackages:\n  /pad/1.0.0_b@1.0.0:\n    resolution: {integrity: SRI}\n"), "npm/pnpm/"},
+		{"yarn.lock", fill("# yarn lockfile v1\n\n\"@a/pad@^1\", \"@a/pad@1\":\n  version \"1.0.0\"\n  resolved \"WEB/@a/pad/-/pad-1.0.0.tgz\"\n  integrity SRI\n  dependencies:\n    own \"1\"\n\n\"own@file:own\":\n  version \"1.0.0\"\n"), "npm/yarn/@a-pad-1.0.0.tgz"},
+		{"uv.lock", fill("version = 1\n[[package]]\nname = 'a'\nsource = { virtual = '.' }\ndependencies = [{ name = 'pad' }, { name = 'win', marker = \"os_name == 'nt'\" }]\n[[package]]\nname = 'pad'\nversion = '1.0'\nsource = { registry = 'WEB/simple' }\nwheels = [{ url = 'WEB/WHEEL', hash = 'sha256:HASH' }]\n" +
+			"[[package]]\nname = 'win'\nversion = '1'\nsource = { registry = 'WEB/simple' }\nsdist = { url = 'WEB/win-1.tar.gz', hash = 'sha256:HASH' }\n"), "python/" + wheel},
+		{"poetry.lock", fill("[[package]]\nname = 'Pad'\nversion = '1.0'\nfiles = [{file = 'WHEEL', hash = 'sha256:HASH'}]\n[[package]]\nname = 'win'\nversion = '1'\nfiles = [{file = 'win-1-py3-none-win32.whl', hash = 'sha256:HASH'}]\n[metadata]\nlock-version = '2.0'\n"), "python/" + wheel},
+		{"subprojects/pad.wrap", fill("[wrap-file]\nsource_url = WEB/gone\nsource_fallback_url = WEB/pad-1.0.tgz\nsource_filename = pad.tgz\nsource_hash = HASH\n[provide]\npad = dep\n"), "project/subprojects/packagecache/pad.tgz"},
+	}
+}
+
+func bringText(t *testing.T, name, text string) (*Set, error) {
+	return Bring(t.Context(), fetch.New(t.TempDir()), directory(t, map[string]string{name: text}), []string{name}, Observer{})
+}
+
+// laidOut returns the files of a set by their paths.
+func laidOut(t *testing.T, s *Set) map[string]string {
+	out := map[string]string{}
+	for _, e := range s.entries {
+		f, err := s.open[e.Digest]()
+		if err != nil {
+			t.Fatal(err)
+		}
+		raw, err := io.ReadAll(f)
+		if f.Close(); err != nil {
+			t.Fatal(err)
+		}
+		out[e.Path] = string(raw)
+	}
+	return out
+}
+
+func TestFormats(t *testing.T) {
+	for _, f := range formats(t) {
+		t.Run(f.name, func(t *testing.T) {
+			s, err := bringText(t, f.name, f.text)
+			if err != nil || len(s.Packages) != 1 {
+				t.Fatal(s, err)
+			}
+			laid, at := laidOut(t, s), ""
+			for p, content := range laid {
+				if content == "the package" {
+					at = p
+				}
+			}
+			if !strings.HasPrefix(at, f.place) {
+				t.Errorf("the package is at %q, want %s", at, f.place)
+			}
+			rewritten := f.name == "uv.lock" || f.name == "pnpm-lock.yaml"
+			if strings.Contains(laid["project/"+f.name], Root+"/"+at) != rewritten {
+				t.Errorf("the build's lock file is %q", laid["project/"+f.name])
+			}
+			a := &action.Action{Argv: []string{"make"}}
+			if s.Apply(a, nil); (len(a.Argv) > 1) != (rewritten || strings.HasSuffix(f.name, ".wrap")) || !slices.Equal(a.OwnCommand(), []string{"make"}) {
+				t.Errorf("the command is %q", a.Argv)
+			}
+			typedtest.Hold(t, typedtest.Ways(f.text), func(raw []byte) ([]attest.Dependency, error) {
+				s, err := bringText(t, f.name, string(raw))
+				if err != nil {
+					return nil, err
+				}
+				return s.Packages, nil
+			})
+			for text, says := range map[string]string{"": f.name, f.text + "<<<<<<< HEAD\n": "merge conflict"} {
+				if _, err := bringText(t, f.name, text); err == nil || !strings.Contains(err.Error(), says) {
+					t.Errorf("got %v, want %q", err, says)
+				}
+			}
+			dir := directory(t, map[string]string{f.name: f.text})
+			if err := os.Truncate(filepath.Join(dir, f.name), locktext.MaxBytes+1); err != nil {
+				t.Fatal(err)
+			}
+			if _, err := Bring(t.Context(), fetch.New(t.TempDir()), dir, []string{f.name}, Observer{}); err == nil || !strings.Contains(err.Error(), "32 MiB") {
+				t.Errorf("a file past the limit: %v", err)
+			}
+		})
+	}
+}
+
+func TestRefusedLocks(t *testing.T) {
+	for _, c := range [][3]string{
+		{"yarn.lock", "__metadata:\n  version: 8\n", "Yarn 2 or newer"},
+		{"yarn.lock", "a@1:\n\tversion \"1\"\n", "line 2"},
+		{"pnpm-lock.yaml", "lockfileVersion: '12.0'\n", "reads 5, 6 and 9"},
+		{"pnpm-lock.yaml", "lockfileVersion: '6.0'\npackages:\n  /a@1.0.0:\n    resolution: {}\n", "a 1.0.0: its resolution has no integrity"},
+		{"uv.lock", "version = 1\n[[package]]\nname = 'a'\ndependencies = [{name = 'b'}]\n", "cut off"},
+		{"subprojects/a.wrap", "[wrap-git]\nurl = file:///a\nrevision = main\n", "all 40 digits"},
+		{"subprojects/a.wrap", "[wrap-file]\nsource_url = file:///a\nsource_filename = ../a\n", "not the name of a file"},
+	} {
+		if _, err := bringText(t, c[0], c[1]); err == nil || !strings.Contains(err.Error(), c[2]) {
+			t.Errorf("%q: got %v, want %q", c[1], err, c[2])
+		}
+	}
+}
+
+func TestFindThroughMake(t *testing.T) {
+	dir := directory(t, map[string]string{"go.sum": "", "Cargo.lock": "", "yarn.lock": "", "uv.lock": "", "Makefile": "# no cargo\nall:\n\t$(GO) build\ndocs:\n\t@yarn docs\n"})
+	if locks, maybe := Find(dir, []string{"make"}), Maybe(dir, []string{"make"}); !slices.Equal(locks, []string{"go.sum"}) || !slices.Equal(maybe, []string{"yarn.lock"}) {
+		t.Errorf("found %q, and maybe %q", locks, maybe)
+	}
+	if locks := Find(dir, []string{"uv", "build"}); len(locks) > 0 {
+		t.Errorf("uv build would pack a changed %q", locks)
+	}
+}
+
+// FuzzFormats reads lock files that can reach nothing: the context has ended, and readers run no git.
+func FuzzFormats(f *testing.F) {
+	list := formats(f)
+	for i, one := range list {
+		f.Add(uint8(i), one.text)
+	}
+	ended, end := context.WithCancel(f.Context())
+	end()
+	dir := f.TempDir()
+	web := fetch.New(f.TempDir())
+	f.Fuzz(func(t *testing.T, kind uint8, text string) {
+		name := filepath.Base(list[int(kind)%len(list)].name)
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		w, err := readers[familyOf(name)](ended, web, dir, []string{name}, Root)
+		if err != nil {
+			return
+		}
+		for _, file := range w.Files {
+			if len(file.Sums) == 0 || !filepath.IsLocal(filepath.Join("family", file.Place)) {
+				t.Errorf("%+v has no hash, or is outside", file)
+			}
+		}
+	})
+}
