@@ -57,13 +57,17 @@ func (f *Farm) bring(ctx context.Context, o *Order, rules build.Rules) (*brought
 	if out.files, err = deps.Files(ctx, web, o.Fetch, observer); err != nil {
 		return nil, err
 	}
-	if found && len(locks) > 0 {
+	named := "go.sum" // which a user can name to make an error of a missing toolchain
+	if len(locks) > 0 {
+		named = locks[0]
+	}
+	if found && len(locks)+len(toolchain) > 0 {
 		if where := o.namesWorkRoot(); where != "" && o.NeedPackages {
-			return nil, refusal.Because(fmt.Errorf("%s names a path in %s, and with the packages of %s the directory is in %[2]s/%[4]s: change the path and name the lock file, or give --lock %[5]s. Nothing was submitted", where, sandbox.WorkRoot, locks[0], attest.SourceDir, deps.None))
+			return nil, refusal.Because(fmt.Errorf("%s names a path in %s, and with the packages of %s the directory is in %[2]s/%[4]s: change the path and name the lock file, or give --lock %[5]s. Nothing was submitted", where, sandbox.WorkRoot, named, attest.SourceDir, deps.None))
 		} else if where != "" {
-			f.Tell("%s names a path in %s, so the build gets no packages: with --lock %s the directory is in %s/%s", where, sandbox.WorkRoot, locks[0], sandbox.WorkRoot, attest.SourceDir)
+			f.Tell("%s names a path in %s, so the build gets no packages: with --lock %s the directory is in %s/%s", where, sandbox.WorkRoot, named, sandbox.WorkRoot, attest.SourceDir)
 			locks, toolchain = nil, ""
-		} else {
+		} else if len(locks) > 0 {
 			f.Tell("%s belongs to the command, so the build gets the packages that it names (--lock %s: none)", words.Paths(locks), deps.None)
 		}
 	}
@@ -71,10 +75,10 @@ func (f *Farm) bring(ctx context.Context, o *Order, rules build.Rules) (*brought
 	if err == nil && !out.set.Empty() {
 		err = o.statable(rules)
 	}
-	if err != nil && found && len(locks) > 0 && !o.NeedPackages && ctx.Err() == nil && !errors.Is(err, fetch.ErrReplaced) {
+	if err != nil && found && !o.NeedPackages && ctx.Err() == nil && !errors.Is(err, fetch.ErrReplaced) {
 		// The directory or the image may have the packages, as before gavel brought any.
 		f.Tell("the build gets no packages, because %s. It goes on with what %s and the image have; --lock %s makes this an error",
-			strings.TrimSuffix(err.Error(), ". Nothing was submitted"), o.Dir, locks[0])
+			strings.TrimSuffix(err.Error(), ". Nothing was submitted"), o.Dir, named)
 		out.set, err = &deps.Set{}, nil
 	}
 	if err != nil {
@@ -111,7 +115,7 @@ func (o *Order) lockFiles(say func(string, ...any)) (locks []string, found bool,
 	case o.Locks == nil:
 		locks = deps.Find(o.Dir, o.Action.Argv)
 		if maybe := deps.Maybe(o.Dir, o.Action.Argv); len(maybe) > 0 {
-			say("the build does not get the packages of %s, which its Makefile or script may want: if it does, give --lock %s", words.Paths(maybe), strings.Join(slices.Concat(locks, maybe), " --lock "))
+			say("the build does not get the packages of %s, which it may want: if it does, give --lock %s", words.Paths(maybe), strings.Join(slices.Concat(locks, maybe), " --lock "))
 		}
 		return locks, true, nil
 	}

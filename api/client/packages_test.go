@@ -81,14 +81,16 @@ func TestFoundLocksDoNoHarm(t *testing.T) {
 		}
 	}
 	for name, c := range map[string]struct {
-		out   string
-		env   string
-		locks []string
-		says  string
-		fails bool
+		out           string
+		env           string
+		locks         []string
+		says          string
+		fails, needed bool
 	}{
 		"unreachable":          {out: "app", says: "example.org/a v1.0.0"},
 		"named":                {out: "app", locks: []string{"go.sum"}, fails: true},
+		"needed":               {out: "app", needed: true, fails: true},
+		"needed in place":      {out: "/build/app", needed: true, fails: true},
 		"the command in place": {out: "/build/app", says: "the command names a path in /build"},
 		"a variable in place":  {out: "app", env: "/build/lib", says: "variable LIB names a path in /build"},
 	} {
@@ -97,6 +99,7 @@ func TestFoundLocksDoNoHarm(t *testing.T) {
 			t.Fatal(err)
 		}
 		o.Locks, o.Action.Env = c.locks, []attest.EnvVar{{Name: "LIB", Value: c.env}}
+		o.NeedPackages = c.needed
 		var said strings.Builder
 		f := &Farm{Observer: upload.Observer{Say: func(format string, args ...any) { fmt.Fprintf(&said, format+"\n", args...) }}}
 		got, err := f.bring(t.Context(), o, build.RulesDependencies)

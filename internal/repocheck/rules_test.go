@@ -52,11 +52,11 @@ var rooms = []room{
 	// What lock files name is downloaded and checked as the tools do it. Go's own package hashes
 	// modules, and a parser of the shell's language finds the tools that a script starts.
 	{"api/client/deps", []string{"api", "cas", "verify"}, []string{"golang.org/x/mod", "mvdan.cc/sh"}},
-	// Cargo's lock files, its settings and the Cargo.toml of crates are in TOML. Hosts in NO_PROXY are
-	// understood as net/http does.
 	// pnpm's lock file is in YAML, and those of cargo, uv and Poetry are in TOML.
 	{"api/client/deps/npm", []string{"api", "cas", "verify"}, []string{"go.yaml.in/yaml"}},
 	{"api/client/deps/internal/locktext", []string{"verify"}, []string{"github.com/pelletier/go-toml"}},
+	// Cargo's lock files, its settings and the Cargo.toml of crates are in TOML. Hosts in NO_PROXY are
+	// understood as net/http does.
 	{"api/client/deps/cargo", []string{"api/client/deps", "verify"}, []string{"github.com/pelletier/go-toml", "golang.org/x/net"}},
 	// Requirements files have options of a command line, versions and markers. Indexes answer in HTML,
 	// source archives say in TOML what builds them, and pip's cache is in MessagePack.

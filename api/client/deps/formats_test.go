@@ -46,7 +46,10 @@ func formats(t testing.TB) []format {
 		{"pnpm-lock.yaml", fill("lockfileVersion: '9.0'\npackages:\n  '@a/pad@1.0.0':\n    resolution: {integrity: SRI}\n  mac@1.0.0:\n    resolution: {integrity: SRI}\n    os: [darwin]\nsnapshots:\n  '@a/pad@1.0.0(b@1.0.0)': {}\n  mac@1.0.0:\n    optional: true\n"), "npm/pnpm/"},
 		{"pnpm-lock.yaml", fill("lockfileVersion: 5.4\npackages:\n  /pad/1.0.0_b@1.0.0:\n    resolution: {integrity: SRI}\n"), "npm/pnpm/"},
 		{"yarn.lock", fill("# yarn lockfile v1\n\n\"@a/pad@^1\", \"@a/pad@1\":\n  version \"1.0.0\"\n  resolved \"WEB/@a/pad/-/pad-1.0.0.tgz\"\n  integrity SRI\n  dependencies:\n    own \"1\"\n\n\"own@file:own\":\n  version \"1.0.0\"\n"), "npm/yarn/@a-pad-1.0.0.tgz"},
-		{"uv.lock", fill("version = 1\n[[package]]\nname = 'a'\nsource = { virtual = '.' }\ndependencies = [{ name = 'pad' }, { name = 'win', marker = \"os_name == 'nt'\" }]\n[[package]]\nname = 'pad'\nversion = '1.0'\nsource = { registry = 'WEB/simple' }\nwheels = [{ url = 'WEB/WHEEL', hash = 'sha256:HASH' }]\n" +
+		// An alias has the package with another kind of hash, and Yarn before 1.0 wrote no quotes.
+		{"yarn.lock", fill("pad@1:\n  version \"1.0.0\"\n  resolved \"WEB/pad-1.0.0.tgz\"\n  integrity SRI\n\"b@npm:pad@1\":\n  version \"1.0.0\"\n  resolved \"WEB/pad-1.0.0.tgz#" + strings.Repeat("0", 40) + "\"\nown@1:\n  resolved own-1.tgz#12\n"), "npm/yarn/pad-1.0.0.tgz"},
+		{"uv.lock", fill("version = 1\nrequires-python = '==3.11.4'\n[[package]]\nname = 'a'\nsource = { virtual = '.' }\ndependencies = [{ name = 'pad' }, { name = 'win', marker = \"os_name == 'nt'\" }]\n[[package]]\nname = 'pad'\nversion = '1.0'\nsource = { registry = 'WEB/simple' }\nwheels = [{ url = 'WEB/WHEEL', hash = 'sha256:HASH' }]\n" +
+			"[[package]]\nname = 'pad'\nversion = '0.9'\nsource = { registry = 'WEB/simple' }\nresolution-markers = [\"python_full_version < '3.10'\"]\nsdist = { url = 'WEB/pad-0.9.tar.gz', hash = 'sha256:HASH' }\n" +
 			"[[package]]\nname = 'win'\nversion = '1'\nsource = { registry = 'WEB/simple' }\nsdist = { url = 'WEB/win-1.tar.gz', hash = 'sha256:HASH' }\n"), "python/" + wheel},
 		{"poetry.lock", fill("[[package]]\nname = 'Pad'\nversion = '1.0'\nfiles = [{file = 'WHEEL', hash = 'sha256:HASH'}]\n[[package]]\nname = 'win'\nversion = '1'\nfiles = [{file = 'win-1-py3-none-win32.whl', hash = 'sha256:HASH'}]\n[metadata]\nlock-version = '2.0'\n"), "python/" + wheel},
 		{"subprojects/pad.wrap", fill("[wrap-file]\nsource_url = WEB/gone\nsource_fallback_url = WEB/pad-1.0.tgz\nsource_filename = pad.tgz\nsource_hash = HASH\n[provide]\npad = dep\n"), "project/subprojects/packagecache/pad.tgz"},
@@ -128,6 +131,15 @@ func TestRefusedLocks(t *testing.T) {
 		{"pnpm-lock.yaml", "lockfileVersion: '12.0'\n", "reads 5, 6 and 9"},
 		{"pnpm-lock.yaml", "lockfileVersion: '6.0'\npackages:\n  /a@1.0.0:\n    resolution: {}\n", "a 1.0.0: its resolution has no integrity"},
 		{"uv.lock", "version = 1\n[[package]]\nname = 'a'\ndependencies = [{name = 'b'}]\n", "cut off"},
+		{"pnpm-lock.yaml", "lockfileVersion: '6.0'\npackages:\n  /a@1:\n    name: ../../b\n    resolution: {integrity: x}\n", "leads out of the registry"},
+		{"pnpm-lock.yaml", "lockfileVersion: '6.0'\npackages:\n  /a@1:\n    resolution: {integrity: x, tarball: '%2e%2e/b'}\n", "leads out of the registry"},
+		{"pnpm-lock.yaml", "importers: {.: {configDependencies: {a: {}}}}\n---\nlockfileVersion: '9.0'\n", "configDependencies"},
+		{"yarn.lock", "a@1:\n  resolved \"http://127.0.0.1/a/..#1\"\n", "names no file"},
+		{"yarn.lock", "a@1:\n  resolved \"git+ext::sh#1\"\n", "no address of a git repository"},
+		{"uv.lock", "version = 1\n[[distribution]]\nname = 'a'\n", "before 0.3"},
+		{"poetry.lock", "[[package]]\nname = 'a'\nfiles = [{file = '../a.zip', hash = 'sha256:" + strings.Repeat("0", 64) + "'}]\nsource = {type = 'url', url = 'file:///a'}\n[metadata]\nlock-version = '2.0'\n", "not the name of a package's file"},
+		{"requirements.txt", "a @ git+file://${PATH}/a@" + strings.Repeat("0", 40), "whose value the workers would see"},
+		{"subprojects/a.wrap", "[wrap-file]\ndirectory = ../a\n", "must be a name"},
 		{"subprojects/a.wrap", "[wrap-git]\nurl = file:///a\nrevision = main\n", "all 40 digits"},
 		{"subprojects/a.wrap", "[wrap-file]\nsource_url = file:///a\nsource_filename = ../a\n", "not the name of a file"},
 	} {
@@ -144,6 +156,20 @@ func TestFindThroughMake(t *testing.T) {
 	}
 	if locks := Find(dir, []string{"uv", "build"}); len(locks) > 0 {
 		t.Errorf("uv build would pack a changed %q", locks)
+	}
+}
+
+// Meson needs the wraps that pin something or that meson.build asks for, also those of its subprojects.
+func TestFindWraps(t *testing.T) {
+	const branch = "[wrap-git]\nurl = file:///a\nrevision = main\n"
+	pinned := strings.Replace(branch, "main", strings.Repeat("0", 40), 1)
+	dir := directory(t, map[string]string{
+		"meson.build": "subproject('asked')\n# subproject('loose')\n", "subprojects/asked.wrap": branch, "subprojects/loose.wrap": branch, "subprojects/pinned.wrap": pinned,
+		"subprojects/inner.wrap": "[wrap-redirect]\nfilename = own/subprojects/inner.wrap\n", "subprojects/own/subprojects/inner.wrap": pinned, "subprojects/own/subprojects/pinned.wrap": pinned,
+	})
+	command, want := []string{"meson", "setup", "b"}, []string{"subprojects/asked.wrap", "subprojects/pinned.wrap", "subprojects/own/subprojects/inner.wrap"}
+	if locks, maybe := Find(dir, command), Maybe(dir, command); !slices.Equal(locks, want) || !slices.Equal(maybe, []string{"subprojects/loose.wrap"}) {
+		t.Errorf("found %q, and maybe %q", locks, maybe)
 	}
 }
 

@@ -80,7 +80,8 @@ func Find(dir string, command []string) []string {
 }
 
 // Maybe returns the lock files of other tools that a Makefile or a script of the command calls. These
-// tools often serve other targets, such as documentation, so Find leaves them out.
+// tools often serve other targets, such as documentation, so Find leaves them out. Maybe also returns
+// the wrap files that pin nothing and that Meson may do without.
 func Maybe(dir string, command []string) []string {
 	_, maybe := find(dir, command)
 	return maybe
@@ -95,6 +96,9 @@ func find(dir string, command []string) (locks, maybe []string) {
 	for _, t := range tools {
 		its := func(program string) bool { return slices.Contains(t.commands, path.Base(program)) }
 		switch compiles := t.family == "go" || t.family == "cargo"; {
+		case t.family == "meson" && slices.ContainsFunc(programs, its):
+			chosen, left := meson.Choose(dir, append(t.locksIn(dir), regularFiles(dir, "subprojects/*/subprojects/*.wrap")...))
+			locks, maybe = append(locks, chosen...), append(maybe, left...)
 		case slices.ContainsFunc(programs, its), compiles && slices.ContainsFunc(inner, its):
 			locks = append(locks, t.locksIn(dir)...)
 		case slices.ContainsFunc(inner, its):
@@ -107,16 +111,20 @@ func find(dir string, command []string) (locks, maybe []string) {
 // locksIn returns the names of the tool's lock files in a directory.
 func (t *tool) locksIn(dir string) []string {
 	for _, pattern := range t.locks {
-		names, _ := fs.Glob(os.DirFS(filepath.Clean(dir)), pattern) // the patterns are well-formed
-		names = slices.DeleteFunc(names, func(name string) bool {
-			info, err := os.Stat(filepath.Join(dir, name))
-			return err != nil || !info.Mode().IsRegular()
-		})
-		if len(names) > 0 {
+		if names := regularFiles(dir, pattern); len(names) > 0 {
 			return names
 		}
 	}
 	return nil
+}
+
+// regularFiles returns the files in a directory that match a pattern.
+func regularFiles(dir, pattern string) []string {
+	names, _ := fs.Glob(os.DirFS(filepath.Clean(dir)), pattern) // the patterns are well-formed
+	return slices.DeleteFunc(names, func(name string) bool {
+		info, err := os.Stat(filepath.Join(dir, name))
+		return err != nil || !info.Mode().IsRegular()
+	})
 }
 
 // called returns the words of the file that a program runs, if it is make or a script in dir. Comments are

@@ -17,7 +17,7 @@ type Commit struct {
 	// URLs are addresses of the repository, in the order in which they are tried. In the build, git
 	// finds the commit under each of them.
 	URLs []string
-	// Ref, if set, is a name by which the tool asks for the commit, such as refs/heads/main.
+	// Ref, if set, is a name by which the tool asks for the commit, such as refs/heads/main or HEAD.
 	Ref string
 	// Archive, if set, asks for the commit's files as a tar file too, below one directory. It is given
 	// the file's hash, and returns its Place.
@@ -27,7 +27,7 @@ type Commit struct {
 var (
 	commitID = regexp.MustCompile(`^[0-9a-f]{40}$`)
 	hexOnly  = regexp.MustCompile(`^[0-9a-fA-F]{7,40}$`)
-	refName  = regexp.MustCompile(`^refs(/[\w+@][\w.+@-]*)+$`)
+	refName  = regexp.MustCompile(`^(HEAD|refs(/[\w+@][\w.+@-]*)+)$`)
 	// Neither form can be taken for an option, or for a helper program of git such as ext::.
 	repositoryURL = regexp.MustCompile(`^(file://|(https?|ssh|git)://[^-/])[^\x00-\x1f"\\]*$`)
 	repositorySCP = regexp.MustCompile(`^(?:ssh://)?(\w[\w.-]*@\w[\w.-]*):([A-Za-z_~/][^\x00-\x20"\\]*)$`)
@@ -61,6 +61,8 @@ func ParseCommit(text string) (*Commit, error) {
 	}
 	asked, _ := url.ParseQuery(query) // what cannot be read names nothing
 	switch rev := asked.Get("rev"); {
+	case !asked.Has("branch") && !asked.Has("tag") && rev == "":
+		c.Ref = "HEAD"
 	case asked.Has("branch"):
 		c.Ref = "refs/heads/" + asked.Get("branch")
 	case asked.Has("tag"):
@@ -95,22 +97,22 @@ func (c *Commit) packageURL() string {
 // submodule returns a commit that this one links to. address is the one in .gitmodules.
 func (c *Commit) submodule(dir, address, id string) (*Commit, error) {
 	addresses := []string{address}
-	switch {
-	case strings.HasPrefix(address, "../") || strings.HasPrefix(address, "./"):
+	if strings.HasPrefix(address, "../") || strings.HasPrefix(address, "./") {
 		addresses = nil
 		for _, above := range c.URLs {
 			if base, err := url.Parse(strings.TrimRight(above, "/") + "/"); err == nil {
 				addresses = append(addresses, base.JoinPath(address).String())
 			}
 		}
-	case strings.HasPrefix(address, "file:") && !c.local():
-		return nil, fmt.Errorf("its submodule %s names a directory of this machine", dir)
 	}
 	out := &Commit{Package: "pkg:generic/" + url.QueryEscape(dir), Label: dir + ", a submodule of " + c.Label, Lock: c.Lock, ID: id}
 	for _, address := range addresses {
 		one, err := NewCommit(address, id)
 		if err != nil {
 			return nil, fmt.Errorf("its submodule %s: %w", dir, err)
+		}
+		if one.local() && !c.local() {
+			return nil, fmt.Errorf("its submodule %s names a directory of this machine", dir)
 		}
 		out.URLs = append(out.URLs, one.URLs...)
 	}

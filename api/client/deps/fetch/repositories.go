@@ -93,8 +93,10 @@ func (r *Repositories) Wanted(at string) *Wanted {
 				files[dir+"/shallow"] = append(files[dir+"/shallow"], id...)
 			}
 			branch := "refs/heads/pinned-" + c.ID
-			files[dir+"/HEAD"], files[dir+"/"+branch] = []byte("ref: "+branch+"\n"), id
-			if c.Ref != "" {
+			if files[dir+"/"+branch] = id; c.Ref == "HEAD" || files[dir+"/HEAD"] == nil {
+				files[dir+"/HEAD"] = []byte("ref: " + branch + "\n")
+			}
+			if strings.HasPrefix(c.Ref, "refs/") {
 				files[dir+"/"+c.Ref] = id
 			}
 		}

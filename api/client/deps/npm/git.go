@@ -3,6 +3,8 @@ package npm
 import (
 	"fmt"
 	"regexp"
+	"slices"
+	"strings"
 
 	"gavel/api/client/deps/fetch"
 )
@@ -38,6 +40,9 @@ func (r *reading) commit(e *entry) (c *fetch.Commit, err error) {
 		c, err = fetch.ParseCommit(e.resolved)
 	} else if c, err = fetch.NewCommit("https://"+host+"/"+repository+".git", id); err == nil {
 		c.URLs = []string{c.URLs[0], "git@" + host + ":" + repository, "ssh://git@" + host + "/" + repository}
+		if own, err := fetch.ParseCommit(e.resolved); err == nil { // Yarn asks git for the address as it is written
+			c.URLs = append(c.URLs, slices.DeleteFunc(own.URLs, func(u string) bool { return slices.Contains(c.URLs, strings.TrimSuffix(u, ".git")) || u == c.URLs[0] })...)
+		}
 	}
 	if err != nil {
 		return nil, err

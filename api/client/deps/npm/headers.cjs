@@ -1,5 +1,5 @@
 // A build has no network, so node-gyp takes the headers that are installed beside node.
-if (/node-gyp/.test(process.argv[1] || '') && !process.env.npm_config_nodedir) {
+if (/node-gyp(\.js)?$/.test(process.argv[1] || '') && !process.env.npm_config_nodedir) {
   const prefix = require('path').resolve(process.execPath, '../..');
   if (require('fs').existsSync(prefix + '/include/node/node.h')) {
     process.env.npm_config_nodedir = prefix;

@@ -8,8 +8,10 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"net/url"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -40,6 +42,14 @@ func field(n *yaml.Node, key string) *yaml.Node {
 	return &yaml.Node{}
 }
 
+// replace gives a mapping other keys and values, which alternate.
+func replace(n *yaml.Node, texts ...string) {
+	n.Content = nil
+	for _, text := range texts {
+		n.Content = append(n.Content, &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Style: yaml.SingleQuotedStyle, Value: text})
+	}
+}
+
 // parsePnpm returns the documents of a pnpm-lock.yaml. The last one is about the project: pnpm 11 writes
 // one about itself before it.
 func parsePnpm(text []byte) (documents []*yaml.Node, err error) {
@@ -59,6 +69,8 @@ func parsePnpm(text []byte) (documents []*yaml.Node, err error) {
 	switch version := field(top, "lockfileVersion").Value; {
 	case !regexp.MustCompile(`^[569](\.\d+)?$`).MatchString(version):
 		return nil, fmt.Errorf("its lockfileVersion is %.20q, and gavel reads 5, 6 and 9", version)
+	case len(field(field(field(documents[0], "importers"), "."), "configDependencies").Content) > 0:
+		return nil, errors.New("it has configDependencies, which pnpm takes from a registry only: upload node_modules with the project, and give --lock none")
 	case version[0] == '9' && len(field(top, "packages").Content) > len(field(top, "snapshots").Content):
 		return nil, errors.New("it has fewer snapshots than packages, so it was cut off or edited: restore it from version control")
 	}
@@ -89,7 +101,7 @@ func (r *reading) pnpm(text []byte) error {
 		}
 		for _, word := range []string{"os", "cpu", "libc"} {
 			var list []string
-			if field(p, word).Decode(&list) == nil {
+			if n := field(p, word); n.Kind == yaml.SequenceNode && n.Decode(&list) == nil {
 				e.about[word], _ = json.Marshal(list) // strings can always be written
 			}
 		}
@@ -123,6 +135,26 @@ func (r *reading) pnpm(text []byte) error {
 	return nil
 }
 
+// staysBelow reports whether a relative URL leads to something below its base.
+func staysBelow(address string) bool {
+	u, err := url.Parse("./" + address)
+	return err == nil && !slices.Contains(strings.Split(u.Path, "/"), "..")
+}
+
+// clone adds a package from git, and changes n to an address under which the build has it.
+func (r *reading) clone(e *entry, n *yaml.Node) error {
+	c, err := r.commit(e)
+	if err != nil {
+		return err
+	}
+	to := []string{"type", "git", "repo", c.URLs[0], "commit", c.ID}
+	if below := field(n, "path").Value; below != "" {
+		to = append(to, "path", below)
+	}
+	replace(n, to...)
+	return nil
+}
+
 // resolution adds one package, and changes n to say where the build has it.
 func (r *reading) resolution(e *entry, n *yaml.Node) error {
 	kind, integrity := field(n, "type").Value, field(n, "integrity").Value
@@ -135,22 +167,15 @@ func (r *reading) resolution(e *entry, n *yaml.Node) error {
 		return nil
 	case kind == "git":
 		e.resolved = field(n, "repo").Value + "#" + field(n, "commit").Value
-		_, err := r.commit(e)
-		return err
+		return r.clone(e, n)
 	case kind != "":
 		return fmt.Errorf("it is of the type %.30q, which gavel cannot bring: take it from the image instead", kind)
 	case host != "": // pnpm prepares such an archive as it does a clone
-		c, err := r.commit(e)
-		if err != nil {
-			return err
-		}
-		to := map[string]string{"type": "git", "repo": c.URLs[0], "commit": c.ID}
-		if below := field(n, "path").Value; below != "" {
-			to["path"] = below
-		}
-		return n.Encode(to)
+		return r.clone(e, n)
 	case integrity == "":
 		return errors.New("its resolution has no integrity, without which a file cannot be checked: `pnpm install --fix-lockfile` adds it")
+	case !source.MatchString(e.resolved) && !staysBelow(cmp.Or(e.resolved, tarballOf("", e.name, e.version))):
+		return errors.New("its name, version or tarball leads out of the registry: restore the file from version control")
 	case e.resolved != "" && !source.MatchString(e.resolved):
 		e.resolved = r.registry(e.name) + strings.TrimPrefix(e.resolved, "/")
 	}
@@ -162,5 +187,6 @@ func (r *reading) resolution(e *entry, n *yaml.Node) error {
 	if err := r.file(e, sum, place); err != nil {
 		return err
 	}
-	return n.Encode(map[string]string{"integrity": integrity, "tarball": "file:" + path.Join(r.at, place)})
+	replace(n, "integrity", integrity, "tarball", "file:"+path.Join(r.at, place))
+	return nil
 }

@@ -19,7 +19,7 @@ var errYarn2 = errors.New("it is of Yarn 2 or newer, whose checksums are those o
 
 var (
 	yarnHead  = regexp.MustCompile(`^"?(@?[^@"\s,]+)(?:@([^",]*))?.*:$`)
-	yarnField = regexp.MustCompile(`^  "?(\w+)"?(?::| +"([^"]*)"| +([\w][\w.+/=-]*))$`)
+	yarnField = regexp.MustCompile(`^  "?(\w+)"?(?::| +"([^"]*)"| +([\w./-][\w.+/=#?@-]*))$`)
 	yarnAlias = regexp.MustCompile(`^npm:(@?[^@]+)`)
 	// In a registry's URL the package's name stands before /-/.
 	yarnScope = regexp.MustCompile(`/(@[^/]+)(?:/|%2f)[^/]+/(?:-|_attachments)/(?:@[^/]+/)?[^/]+$`)
@@ -74,7 +74,6 @@ func (r *reading) yarn(text []byte) error {
 			}
 		}
 	}
-	r.Env["YARN_YARN_OFFLINE_MIRROR"] = path.Join(r.at, mirrorDir)
 	r.Env["YARN_DISABLE_SELF_UPDATE_CHECK"] = "true"
 	return nil
 }
@@ -92,7 +91,7 @@ func (r *reading) mirror(e *entry) error {
 	case err != nil || e.resolved == "":
 		return errors.New("it has no URL after resolved: `yarn install` adds it")
 	case u.Scheme != "https" && u.Scheme != "http":
-		r.link(e) // a tarball among the project's files
+		r.link(e) // a tarball among the project's files, or in its own mirror
 		return nil
 	}
 	name := path.Base(u.EscapedPath())
@@ -103,6 +102,7 @@ func (r *reading) mirror(e *entry) error {
 		return fmt.Errorf("%s names no file", fetch.Shown(e.resolved))
 	}
 	place := path.Join(mirrorDir, name)
+	r.Env["YARN_YARN_OFFLINE_MIRROR"] = path.Join(r.at, mirrorDir)
 	var sum fetch.Sum
 	switch host, _, _ := atHost(e.resolved); {
 	case e.integrity != "":
@@ -125,5 +125,8 @@ func (r *reading) mirror(e *entry) error {
 		u.Host = "registry.npmjs.org"
 	}
 	e.resolved = u.String()
+	if was := r.places[place]; was != nil && was.Label == e.label() && was.Sums[0].Kind != sum.Kind {
+		return nil // an alias or another lock file has the package with another kind of hash, and Yarn checks both
+	}
 	return r.file(e, sum, place)
 }

@@ -59,7 +59,10 @@ func (f *finder) isolation(ctx context.Context, dir string, locks []string, file
 	if len(labels) == 0 {
 		return isolated || len(lacking(ownNeeds(dir, locks), chosen)) == 0, "", nil
 	}
-	slices.Sort(missing)
+	if slices.Sort(missing); slices.ContainsFunc(locks, ofProject) {
+		return false, fmt.Sprintf("%s: there are only source archives, and the lock file lacks %s to build them. If the build installs them, add these with `uv add --dev` or `poetry add --group dev`",
+			words.Paths(labels), words.Paths(slices.Compact(missing))), nil
+	}
 	return false, fmt.Sprintf("%s: there are only source archives, and pip builds them with %s of the Python that runs it. If the image or the virtual environment lacks these, write them into a file, let pip-compile --generate-hashes --allow-unsafe --output-file NEW make a lock file of it, and name that with a further --lock",
 		words.Paths(labels), words.Paths(slices.Compact(missing))), nil
 }

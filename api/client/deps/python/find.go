@@ -91,7 +91,12 @@ func (f *finder) allowed(requires string) pythons {
 		found = every
 		if limit, err := semver.PyPI.ParseConstraint(requires); requires != "" && err == nil { // pip ignores what it cannot read
 			found = every.where(func(minor int) bool {
-				return limit.Match(fmt.Sprintf("3.%d.0", minor)) || limit.Match(fmt.Sprintf("3.%d.999", minor))
+				for patch := range maxPatch {
+					if limit.Match(fmt.Sprintf("3.%d.%d", minor, patch)) {
+						return true
+					}
+				}
+				return false
 			})
 		}
 		f.limit[requires] = found

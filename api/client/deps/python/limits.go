@@ -27,3 +27,6 @@ const (
 	// maxNesting limits the parentheses of a marker.
 	maxNesting = 100
 )
+
+// maxPatch is more than the third number of any release of Python.
+const maxPatch = 40

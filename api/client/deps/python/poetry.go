@@ -58,7 +58,7 @@ func parsePoetry(text []byte) (out []locked, requires string, err error) {
 		l := locked{name: p.Name, version: p.Version, needed: p.needed(), files: append(p.Files, files[pypi.CanonPackageName(p.Name)]...)}
 		switch p.Source.Type {
 		case "directory", "file":
-			continue
+			l.path = p.Source.URL
 		case "git":
 			l.commit, err = fetch.NewCommit(p.Source.URL, p.Source.Resolved)
 		case "url":

@@ -1,35 +1,33 @@
 """A plugin by which Poetry takes packages from the directory above this one, because a build has no network."""
 
 import io
+import re
 from pathlib import Path
 from urllib.parse import quote, unquote, urlsplit
 
 import requests
-from poetry.core.packages.utils.link import Link
 from poetry.plugins.plugin import Plugin
 from poetry.repositories.legacy_repository import LegacyRepository
-from poetry.repositories.pypi_repository import PyPiRepository
 
 FILES = Path(__file__).resolve().parent.parent
-
-
-def links(_repository, package):
-    """Returns the files that the lock file has for a package and that are here."""
-    return [
-        Link("https://gavel.invalid/%s#%s" % (quote(f["file"]), f["hash"].replace(":", "=")))
-        for f in package.files
-        if (FILES / f["file"]).is_file()
-    ]
+INDEX = "https://gavel.invalid"
 
 
 class Directory(requests.adapters.BaseAdapter):
-    """Answers a request with the file that its URL ends in."""
+    """Answers as an index: /NAME/ lists a package's files, and another URL is the file that it ends in."""
 
     def send(self, request, **_):
-        file = FILES / Path(unquote(urlsplit(request.url).path)).name
+        path = unquote(urlsplit(request.url).path)
+        name = Path(path).name
         answer = requests.Response()
-        answer.url, answer.request = request.url, request
-        answer.status_code, answer.raw = (200, file.open("rb")) if file.is_file() else (404, io.BytesIO())
+        answer.url, answer.request, answer.status_code = request.url, request, 200
+        if path.endswith("/"):
+            files = [f.name for f in sorted(FILES.iterdir()) if re.sub("[-_.]+", "-", f.name.lower()).startswith(name + "-")]
+            answer.raw = io.BytesIO("".join('<a href="/%s">%s</a>' % (quote(f), f) for f in files).encode())
+        elif (FILES / name).is_file():
+            answer.raw = (FILES / name).open("rb")
+        else:
+            answer.status_code, answer.raw = 404, io.BytesIO()
         return answer
 
     def close(self):
@@ -37,6 +35,11 @@ class Directory(requests.adapters.BaseAdapter):
 
 
 class Offline(Plugin):
-    def activate(self, _poetry, _io):
-        LegacyRepository.find_links_for_package = PyPiRepository.find_links_for_package = links
+    def activate(self, poetry, _io):
         requests.Session.get_adapter = lambda _session, url: Directory()
+        # The lock file names its indexes. A package that names none comes from the first.
+        names = {r.name.lower() for r in getattr(poetry.pool, "all_repositories", poetry.pool.repositories)}
+        pool = type(poetry.pool)()
+        for name in sorted(names - {"pypi"} | {"gavel"}):
+            pool.add_repository(LegacyRepository(name, INDEX, disable_cache=True))
+        poetry.set_pool(pool)

@@ -1,6 +1,7 @@
 package python
 
 import (
+	"cmp"
 	"fmt"
 	"path"
 	"path/filepath"
@@ -25,6 +26,7 @@ type locked struct {
 	files         []lockedFile  // of all platforms
 	index         string        // that has the files without a URL; empty: that of the user's settings
 	commit        *fetch.Commit // instead of files
+	path          string        // instead of files: a directory or an archive, from the lock file's directory
 }
 
 // lockedFile is a file of a package. Poetry writes its name, and uv its URL.
@@ -53,7 +55,7 @@ func (f *finder) readProject(dir, name string, s settings, set pythons) (*lock, 
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	if set == every {
-		set = f.allowed(requires)
+		set = cmp.Or(f.allowed(requires), every) // no package may be lost to a form that is read wrongly
 	}
 	for _, p := range list {
 		if err := l.add(p, set); err != nil {
@@ -67,6 +69,12 @@ func (f *finder) readProject(dir, name string, s settings, set pythons) (*lock, 
 func (l *lock) add(p locked, set pythons) error {
 	q := &requirement{lock: l.name, name: pypi.CanonPackageName(p.name), version: p.version, made: set, needed: p.needed & set, commit: p.commit}
 	if q.needed == 0 {
+		return nil
+	}
+	if p.path != "" {
+		if path.IsAbs(p.path) || !filepath.IsLocal(path.Join(path.Dir(l.name), p.path)) {
+			l.notes = append(l.notes, fmt.Sprintf("%s: %s is at %s, which is outside the project, so that the build does not see it", l.name, q.label(), p.path))
+		}
 		return nil
 	}
 	if p.commit != nil {
@@ -125,9 +133,12 @@ func mayHold(condition string) pythons {
 	return every.where(func(minor int) bool { return m(minor) != no })
 }
 
+// ofProject reports whether a lock file is that of uv or Poetry.
+func ofProject(name string) bool { return path.Base(name) == uvLock || path.Base(name) == poetryLock }
+
 // readAny reads a lock file of any kind.
 func (f *finder) readAny(dir, name string, s settings, set pythons) (*lock, error) {
-	if base := path.Base(name); base == uvLock || base == poetryLock {
+	if ofProject(name) {
 		return f.readProject(dir, name, s, set)
 	}
 	return readLock(dir, name, s, set)

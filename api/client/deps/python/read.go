@@ -118,7 +118,7 @@ func about(l *lock, found []*choice, guessed bool) (notes []string) {
 			several = append(several, c.label())
 			files += len(c.files)
 		}
-		if c.narrowed {
+		if c.narrowed && !ofProject(l.name) { // these say for which versions they are
 			made = c.made
 		}
 	}
@@ -128,6 +128,8 @@ func about(l *lock, found []*choice, guessed bool) (notes []string) {
 	switch {
 	case len(several) > 0 && all == 0:
 		notes = append(notes, fmt.Sprintf("%s names packages that have no version of Python in common, such as %s", l.name, words.Paths(several)))
+	case len(several) > 0 && ofProject(l.name):
+		notes = append(notes, fmt.Sprintf("%s is for several versions of Python, so the build gets %s for %s. PIP_PYTHON_VERSION=3.11 gavel submit … takes those for one version, or a source archive if there are none", l.name, words.Count(files, "file"), words.Paths(several)))
 	case len(several) > 0:
 		notes = append(notes, fmt.Sprintf("%s does not say for which Python it is, so that it gets %s for %s, which work with Python %s. PIP_PYTHON_VERSION=3.11 gavel submit … takes those for one version, or a source archive if there are none", l.name, words.Count(files, "file"), words.Paths(several), all))
 	}

@@ -109,6 +109,9 @@ func (q *requirement) take(target, plain string) error {
 	}
 	switch {
 	case system == "git" && pinnedCommit.MatchString(target):
+		if target != plain { // the address goes into git's settings in the build
+			return fmt.Errorf("has a variable in the address of %s, whose value the workers would see: remove it, and give the password to git by a credential helper or .netrc", q.label())
+		}
 		at := pinnedCommit.FindStringSubmatch(target)
 		var err error
 		if q.commit, err = fetch.NewCommit(at[1], at[2]); err != nil {

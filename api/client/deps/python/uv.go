@@ -1,6 +1,7 @@
 package python
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -17,6 +18,7 @@ type uvPackage struct {
 	Name         string              `toml:"name"`
 	Version      string              `toml:"version"`
 	Source       map[string]string   `toml:"source"`
+	Forks        []string            `toml:"resolution-markers"` // where this version counts, if the package has several
 	Sdist        *lockedFile         `toml:"sdist"`
 	Wheels       []lockedFile        `toml:"wheels"`
 	Dependencies []uvEdge            `toml:"dependencies"`
@@ -35,6 +37,7 @@ func parseUV(text []byte) (out []locked, requires string, err error) {
 		Version  int         `toml:"version"`
 		Requires string      `toml:"requires-python"`
 		Packages []uvPackage `toml:"package"`
+		Former   []struct{}  `toml:"distribution"`
 	}
 	if err := locktext.TOML(text, &all); err != nil {
 		return nil, "", err
@@ -42,20 +45,25 @@ func parseUV(text []byte) (out []locked, requires string, err error) {
 	if all.Version != 1 {
 		return nil, "", errors.New("it does not begin with version = 1, which is the only version that gavel reads")
 	}
+	if len(all.Former) > 0 {
+		return nil, "", errors.New("it is of uv before 0.3: `uv lock` writes it anew")
+	}
 	needed, err := uvNeeded(all.Packages)
 	if err != nil {
 		return nil, "", err
 	}
 	for _, p := range all.Packages {
-		l := locked{name: p.Name, version: p.Version, needed: needed[p.Name], files: p.Wheels}
+		l := locked{name: p.Name, version: p.Version, needed: needed[p.Name] & p.counts(), files: p.Wheels}
 		if p.Sdist != nil {
 			l.files = append(l.files, *p.Sdist)
 		}
 		switch {
 		case len(p.Source) == 0:
 			err = errors.New("it has no source")
-		case l.needed == 0 || p.own():
+		case l.needed == 0:
 			continue
+		case p.own():
+			l.path = cmp.Or(p.Source["editable"], p.Source["directory"], p.Source["path"], p.Source["virtual"], p.Source["registry"], ".")
 		case p.Source["git"] != "":
 			l.commit, err = fetch.ParseCommit(p.Source["git"])
 		case p.Source["url"] != "":
@@ -67,6 +75,17 @@ func parseUV(text []byte) (out []locked, requires string, err error) {
 		out = append(out, l)
 	}
 	return out, all.Requires, nil
+}
+
+// counts returns the versions of Python on Linux for which uv may choose this version of the package.
+func (p *uvPackage) counts() (out pythons) {
+	if len(p.Forks) == 0 {
+		return every
+	}
+	for _, marker := range p.Forks {
+		out |= mayHold(marker)
+	}
+	return out
 }
 
 // own reports whether a package is among the project's files.

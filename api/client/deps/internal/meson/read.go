@@ -4,6 +4,7 @@
 package meson
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"path"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"gavel/api/client/deps/fetch"
@@ -22,37 +24,57 @@ import (
 func Read(_ context.Context, _ *fetch.Client, dir string, locks []string, _ string) (*fetch.Wanted, error) {
 	out := &fetch.Wanted{Written: map[string][]byte{}}
 	for _, name := range locks {
-		if err := read(dir, name, out); err != nil {
+		w, err := read(dir, name)
+		if err == nil {
+			err = w.add(out)
+		}
+		if err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
+		}
+		if w.recoded != nil {
+			out.Written[fetch.InProject(name)] = w.recoded
 		}
 	}
 	return out, nil
 }
 
-// read adds what one wrap file names.
-func read(dir, name string, to *fetch.Wanted) error {
+// Choose divides the wrap files that nobody has named. It leaves out a wrap that pins nothing, unless
+// meson.build asks for the subproject itself: other wraps only stand in for libraries that the image lacks.
+// Of two wraps with one name Meson takes the upper one, which must come first.
+func Choose(dir string, locks []string) (chosen, left []string) {
+	text, _, _ := locktext.Read(filepath.Join(dir, "meson.build")) // Meson says what is wrong with it
+	required, seen := map[string]bool{}, map[string]bool{}
+	for _, call := range subproject.FindAllSubmatch(text, -1) {
+		required[string(call[1])+".wrap"] = true
+	}
+	for _, name := range locks {
+		w, err := read(dir, name)
+		if base := path.Base(name); seen[base] || err == nil && w.kind == "redirect" {
+			continue
+		} else if seen[base] = true; err == nil && !required[base] && w.add(&fetch.Wanted{}) != nil {
+			left = append(left, name)
+		} else {
+			chosen = append(chosen, name)
+		}
+	}
+	return chosen, left
+}
+
+// read reads one wrap file.
+func read(dir, name string) (*wrap, error) {
 	text, recoded, err := locktext.Read(filepath.Join(dir, name))
 	if err != nil {
-		return err
+		return nil, err
 	}
 	w, err := parse(string(text))
 	if err != nil {
-		return err
+		return nil, err
 	}
-	w.lock, w.name, w.dir = name, strings.TrimSuffix(path.Base(name), ".wrap"), filepath.Join(dir, path.Dir(name))
 	if recoded {
-		to.Written[fetch.InProject(name)] = text
+		w.recoded = text
 	}
-	if w.kind == "redirect" || w.vendored() { // a redirect leads into a subproject that is there already
-		return nil
-	}
-	if err := w.add(to); err != nil {
-		if w.required() {
-			return err
-		}
-		to.Notes = append(to.Notes, fmt.Sprintf("%s is left out, so the image must have %s if the build needs it: %v", name, w.name, err))
-	}
-	return nil
+	w.dir, w.lock, w.name = dir, name, strings.TrimSuffix(path.Base(name), ".wrap")
+	return w, nil
 }
 
 // wrap is the first section of a wrap file.
@@ -60,13 +82,14 @@ type wrap struct {
 	kind   string // file, git, …
 	values map[string]string
 
-	lock, name string
-	dir        string // subprojects, on this machine
+	dir, lock, name string // the project on this machine, the wrap file in it, and the subproject
+	recoded         []byte // the file as Meson can read it, if that differs
 }
 
 var (
-	section = regexp.MustCompile(`^\[wrap-([a-z]+)\]`)
-	setting = regexp.MustCompile(`^([\w-]+)\s*[=:]\s*(.*)$`)
+	section    = regexp.MustCompile(`^\[wrap-([a-z]+)\]`)
+	setting    = regexp.MustCompile(`^([\w-]+)\s*[=:]\s*(.*)$`)
+	subproject = regexp.MustCompile(`(?m)^[^#\n]*\bsubproject\(\s*'([^']+)'`)
 )
 
 // parse reads a wrap file as Python's configparser does.
@@ -107,25 +130,29 @@ func parse(text string) (*wrap, error) {
 // vendored reports whether the subproject is a part of the project. One that Meson has downloaded is
 // not, because git usually ignores it.
 func (w *wrap) vendored() bool {
-	at := filepath.Join(w.dir, w.name)
-	if name := w.values["directory"]; name != "" {
-		at = filepath.Join(w.dir, name)
-	}
+	at := filepath.Join(w.dir, path.Dir(w.lock), cmp.Or(w.values["directory"], w.name))
 	entries, _ := os.ReadDir(at) // what cannot be read is not there
 	_, err := os.Stat(filepath.Join(at, ".meson-subproject-wrap-hash.txt"))
 	return len(entries) > 0 && err != nil
 }
 
-// required reports whether meson.build asks for the subproject itself. Other wraps only stand in for
-// libraries that the image lacks.
-func (w *wrap) required() bool {
-	text, _, err := locktext.Read(filepath.Join(filepath.Dir(w.dir), "meson.build"))
-	return err != nil || regexp.MustCompile(`(?m)^[^#\n]*\bsubproject\(\s*'`+regexp.QuoteMeta(strings.ToValidUTF8(w.name, "?"))+`'`).Match(text)
+// cache returns the directory in which Meson keeps downloads. Subprojects share that of the main project.
+func (w *wrap) cache() string {
+	parts := strings.Split(path.Dir(w.lock), "/")
+	if top := slices.Index(parts, "subprojects"); top >= 0 {
+		parts = parts[:top+1]
+	}
+	return path.Join(append(parts, "packagecache")...)
 }
 
 // add adds the wrap's source and its patch, or nothing.
 func (w *wrap) add(to *fetch.Wanted) error {
-	if w.kind != "file" && w.kind != "git" {
+	switch directory := w.values["directory"]; {
+	case directory != "" && !isName(directory):
+		return fmt.Errorf("its directory %.100q is a path, and must be a name", directory)
+	case w.kind == "redirect" || w.vendored(): // a redirect leads into a subproject that is there already
+		return nil
+	case w.kind != "file" && w.kind != "git":
 		return fmt.Errorf("it is a wrap-%s, and gavel brings only a wrap-file or a wrap-git", w.kind)
 	}
 	var files []*fetch.File
@@ -153,10 +180,15 @@ func (w *wrap) add(to *fetch.Wanted) error {
 	return nil
 }
 
+// isName reports whether a text names a file in a directory, and no other place.
+func isName(text string) bool {
+	return filepath.IsLocal(text) && text != "." && !strings.ContainsAny(text, `/\`)
+}
+
 // file returns the archive of the source or of the patch.
 func (w *wrap) file(part string) (*fetch.File, error) {
 	name := w.values[part+"_filename"]
-	if !filepath.IsLocal(name) || name == "." || strings.ContainsAny(name, `/\`) {
+	if !isName(name) {
 		return nil, fmt.Errorf("its %s_filename %.100q is not the name of a file", part, name)
 	}
 	if w.values[part+"_hash"] == "" {
@@ -168,7 +200,7 @@ func (w *wrap) file(part string) (*fetch.File, error) {
 	}
 	f := &fetch.File{
 		Package: fetch.Generic(name, w.values[part+"_url"], sum), Label: w.name, Name: name, Lock: w.lock, Sums: []fetch.Sum{sum},
-		Local: []string{filepath.Join(w.dir, "packagecache", name)}, Place: fetch.InProject(path.Join(path.Dir(w.lock), "packagecache", name)),
+		Local: []string{filepath.Join(w.dir, w.cache(), name)}, Place: fetch.InProject(path.Join(w.cache(), name)),
 	}
 	for _, address := range []string{w.values[part+"_url"], w.values[part+"_fallback_url"]} {
 		if address != "" {
