@@ -4,7 +4,7 @@ import "slices"
 
 // copying stands before the command of a build whose tool takes packages from the project's directory only.
 // The copy is a part of the command, so the inputs stay the project's files and attestations show the step.
-var copying = []string{"/bin/sh", "-c", `cp -Rf /build/deps/project/. /build/src && exec "$@"`, "sh"}
+var copying = []string{"/bin/sh", "-c", `cp -Rf /build/deps/project/. . && exec "$@"`, "sh"}
 
 // WithProjectFiles returns a command that first copies the packages' files for the project into its directory.
 func WithProjectFiles(command []string) []string { return slices.Concat(copying, command) }

@@ -1,6 +1,7 @@
 package deps
 
 import (
+	"fmt"
 	"maps"
 	"os"
 	"os/exec"
@@ -10,6 +11,27 @@ import (
 
 	"gavel/internal/testkit/files"
 )
+
+// npm asks a host of repositories for an archive, and its cache must name that by a hash in npm's form.
+func TestHostedCommit(t *testing.T) {
+	dir := directory(t, map[string]string{"package.json": "{}"})
+	for _, args := range []string{"init", "add .", "commit -m first"} {
+		files.GitIn(t, dir, strings.Fields(args)...)
+	}
+	id := strings.TrimSpace(files.GitIn(t, dir, "rev-parse", "HEAD"))
+	for name, value := range map[string]string{
+		"GIT_ALLOW_PROTOCOL": "file", "GIT_CONFIG_COUNT": "1", "GIT_CONFIG_KEY_0": "url.file://" + dir + ".insteadOf", "GIT_CONFIG_VALUE_0": "https://github.com/a/b.git",
+	} {
+		t.Setenv(name, value)
+	}
+	s, err := bringText(t, "package-lock.json", `{"lockfileVersion": 3, "packages": {"node_modules/b": {"resolved": "git+ssh://git@github.com/a/b.git#`+id+`"}}}`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if all := fmt.Sprint(laidOut(t, s)); !strings.Contains(all, "/a/b/tar.gz/"+id+`","integrity":"sha256-`) || !strings.Contains(all, "package/package.json") {
+		t.Errorf("the build gets %q", all)
+	}
+}
 
 // Every kind of lock file can name a commit, and git clones it with its submodule from what the build gets.
 func TestCommits(t *testing.T) {

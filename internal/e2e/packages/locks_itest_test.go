@@ -34,7 +34,7 @@ func TestLockFilesOfMoreTools(t *testing.T) {
 		"package.json": `{"name":"pinned","version":"1.0.0"}`, "index.js": "", "meson.build": "project('pinned')",
 		"Cargo.toml": "[package]\nname = 'pinned'\nversion = '1.0.0'\n", "src/lib.rs": "",
 	})
-	for _, args := range []string{"init", "commit --allow-empty -m history", "add .", "commit -m files"} {
+	for _, args := range []string{"init", "commit --allow-empty -m history", "add .", "commit -m files", "tag v1"} {
 		files.GitIn(t, repository, strings.Fields(args)...)
 	}
 	dir := t.TempDir()
@@ -44,7 +44,7 @@ func TestLockFilesOfMoreTools(t *testing.T) {
 		"package.json": fill(`{"private":true,"dependencies":{"alias":"npm:@kit/greet@1","pinned":"git+GIT"}}`),
 		"pyproject.toml": fill("[tool.poetry]\nname = 'a'\nversion = '1'\ndescription = ''\nauthors = []\n[tool.poetry.dependencies]\npython = '^3.9'\nsay-hello = '2.1'\n" +
 			"[[tool.poetry.source]]\nname = 'own'\nurl = 'PYPI/simple'\ndefault = true\n"),
-		"Cargo.toml": fill("[package]\nname = 'a'\nversion = '1.0.0'\n[dependencies]\npinned = { git = 'GIT' }\n"), "src/lib.rs": "extern crate pinned;",
+		"Cargo.toml": fill("[package]\nname = 'a'\nversion = '1.0.0'\n[dependencies]\npinned = { git = 'GIT', tag = 'v1' }\n"), "src/lib.rs": "extern crate pinned;",
 		"meson.build":             "project('a')\nsubproject('packed')\nsubproject('pinned')\n",
 		"subprojects/packed.wrap": fill("[wrap-file]\ndirectory = package\nsource_url = NPM/@kit/greet/-/greet-1.0.0.tgz\nsource_filename = a.tgz\nsource_hash = HASH\n"),
 		"subprojects/pinned.wrap": fill("[wrap-git]\nurl = GIT\nrevision = COMMIT\n"),

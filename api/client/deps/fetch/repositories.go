@@ -85,8 +85,11 @@ func (r *Repositories) Wanted(at string) *Wanted {
 	if len(r.commits) == 0 {
 		return &Wanted{}
 	}
-	files := map[string][]byte{}
+	files, addresses := map[string][]byte{}, map[string]bool{}
 	for _, c := range r.commits {
+		for _, address := range c.URLs {
+			addresses[address] = true
+		}
 		for _, name := range r.name(c) {
 			dir, id := path.Join(gitDir, name+".git"), []byte(c.ID+"\n")
 			if !bytes.Contains(files[dir+"/shallow"], id) {
@@ -104,6 +107,10 @@ func (r *Repositories) Wanted(at string) *Wanted {
 	settings := []byte("[include]\n\tpath = /etc/gitconfig\n[safe]\n\tdirectory = *\n[protocol \"file\"]\n\tallow = always\n")
 	for _, address := range slices.Sorted(maps.Keys(r.names)) {
 		settings = fmt.Appendf(settings, "[url \"file://%s\"]\n\tinsteadOf = \"%s\"\n", path.Join(at, gitDir, r.names[address]), address)
+	}
+	// git fetch stores a commit without history and refuses to name it. It would then fail to follow a tag of that commit.
+	for _, address := range slices.Sorted(maps.Keys(addresses)) {
+		settings = fmt.Appendf(settings, "[remote \"%s\"]\n\ttagOpt = --no-tags\n", address)
 	}
 	files[gitDir+"/config"] = settings
 	return &Wanted{Written: files, Env: map[string]string{"GIT_CONFIG_SYSTEM": path.Join(at, gitDir, "config")}}

@@ -69,7 +69,7 @@ func (c cached) answer(address string, content []byte) {
 // index makes the file with a hash the answer to a request.
 func (c cached) index(address string, s fetch.Sum, size int, kind string, request map[string]string) {
 	key := "make-fetch-happen:request-cache:" + address
-	line, _ := json.Marshal(indexed{Key: key, Integrity: s.String(), Time: longAgo, Size: size, Metadata: metadata{
+	line, _ := json.Marshal(indexed{Key: key, Integrity: integrityOf(s), Time: longAgo, Size: size, Metadata: metadata{
 		Time: longAgo, URL: address, RequestHeaders: request,
 		ResponseHeaders: map[string]string{"content-type": kind}, Options: map[string]bool{"compress": true},
 	}}) // strings and numbers can always be written

@@ -81,7 +81,7 @@ func (r *release) manifest() map[string]any {
 	}
 	dist := map[string]string{"tarball": public(r.tarball)}
 	if r.sum != (fetch.Sum{}) { // else it is in the file of another package
-		dist["integrity"] = r.sum.String()
+		dist["integrity"] = integrityOf(r.sum)
 	}
 	out["dist"] = dist
 	return out

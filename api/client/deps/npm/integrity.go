@@ -1,6 +1,8 @@
 package npm
 
 import (
+	"encoding/base64"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"strings"
@@ -10,6 +12,12 @@ import (
 
 // kinds are the hashes that npm accepts, the strongest first.
 var kinds = []fetch.Kind{fetch.SHA512, fetch.SHA384, fetch.SHA256, fetch.SHA1}
+
+// integrityOf returns a hash as npm writes it. Other tools write a SHA-256 in hex.
+func integrityOf(s fetch.Sum) string {
+	raw, _ := hex.DecodeString(s.Hex) // a Sum is checked when it is made
+	return string(s.Kind) + "-" + base64.StdEncoding.EncodeToString(raw)
+}
 
 // parseIntegrity returns the strongest hash of a list such as "sha1-… sha512-…". If there are
 // several of that kind it returns the first, because that decides where npm looks for the file.
@@ -26,8 +34,8 @@ func parseIntegrity(text string) (fetch.Sum, error) {
 			}
 			hash, _, _ = strings.Cut(hash, "?") // options, which mean nothing yet
 			sum, err := fetch.ParseBase64(kind, hash)
-			if err == nil && sum.String() != string(kind)+"-"+hash {
-				err = fmt.Errorf("%.100q was changed by hand: npm compares it as text, and %s has the same bytes", word, sum)
+			if err == nil && integrityOf(sum) != string(kind)+"-"+hash {
+				err = fmt.Errorf("%.100q was changed by hand: npm compares it as text, and %s has the same bytes", word, integrityOf(sum))
 			}
 			return sum, err
 		}
