@@ -46,7 +46,7 @@ func goIn(t *testing.T, s *Set, dir, toolchain string, args ...string) string {
 func TestToolchain(t *testing.T) {
 	version := "v0.0.1-go1.99.1.linux-" + hostos.WorkerArch()
 	proxy, err := registry.NewGo(registry.GoModule{Path: "golang.org/toolchain", Version: version, Files: map[string]string{
-		"bin/go": "#!/bin/sh\necho the stand-in\n", "bin/gofmt": "", "pkg/tool/compile": "",
+		"bin/go": "#!/bin/sh\necho the stand-in\n", "bin/gofmt": "", "pkg/tool/compile": "", "lib/a": "",
 	}})
 	if err != nil {
 		t.Fatal(err)
