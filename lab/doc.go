@@ -2,7 +2,7 @@
 // gavel's lanes were chosen, with their revenue, efficiency and fairness. It simulates what rings,
 // sybils, shills and shaded bids gain under the farm's rules. It never decides anything about a
 // farm and never moves money. It does not implement the farm's rules again: simulations call
-// raftfsm/auction, in micro-credits. Only this package uses floats. Each returned equilibrium is
+// raftfsm/auction, in micro-credits. Its own results are floats. Each returned equilibrium is
 // exact up to the documented residual, and if none is known, it says so. A simulation's result
 // depends only on its experiment, not on the machine. Input that it cannot answer correctly is
 // refused with an error that wraps ErrInput.

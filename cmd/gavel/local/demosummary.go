@@ -168,7 +168,8 @@ func (s *demoSummary) write(to *screen, builds []*demoBuild, ledger *market.Ledg
 	to.line(fmt.Sprintf("  elapsed: %.1f s", float64(s.ElapsedMS)/1000))
 	to.line("")
 	if len(broken) == 0 {
-		to.line("  " + to.paint(cli.Green, "All as promised.") + " The forger was caught, and the honest builders were paid. You had to trust none of the machines.")
+		to.line("  " + to.paint(cli.Green, "All as promised.") + " The forger was caught, and the honest builders were paid.")
+		to.line("  All workers shared this machine. Real checks need machines of their own.")
 	}
 	for _, what := range broken {
 		to.line("  " + to.paint(cli.Red, "NOT AS PROMISED") + "  " + what)
