@@ -60,25 +60,25 @@ type Config struct {
 	// private pool. Empty serves no such programs.
 	LocalKey    string `json:"local_key,omitempty"`
 	LocalLogKey string `json:"local_log_key,omitempty"`
-	// LocalVerifyPPM is the chance, in millionths, that what they build is built again. 0 means
-	// always.
+	// LocalVerifyPPM is the chance, in millionths, that an action of those programs is built again.
+	// 0 means always.
 	LocalVerifyPPM uint32 `json:"local_verify_ppm,omitempty"`
-	// LocalTestsOnce says that nobody runs their tests again.
+	// LocalTestsOnce says that nobody runs the tests of those programs again.
 	LocalTestsOnce bool `json:"local_tests_once,omitempty"`
-	// LocalEarly gives them results that have no verdict yet.
+	// LocalEarly gives those programs results that have no verdict yet.
 	LocalEarly bool `json:"local_early,omitempty"`
-	// LocalDirect gives them results of short actions straight from an idle worker, before the farm has
-	// heard of them. It includes LocalEarly.
+	// LocalDirect gives those programs results of short actions straight from an idle worker, before the
+	// farm has heard of them. It includes LocalEarly.
 	LocalDirect bool `json:"local_direct,omitempty"`
 	// SealKey is the file with this node's X25519 key, to which openings and
 	// shares are encrypted.
 	SealKey string `json:"seal_key"`
 	// Store is the directory with the farm's blobs and logs, or a service for the blobs:
 	// s3://BUCKET[/PREFIX]?endpoint=URL or grpc://HOST:PORT[/INSTANCE]. With a service, logs and
-	// records are in Dir/store, and are mirrored.
+	// records are in "store" below Dir, and are mirrored.
 	Store string `json:"store"`
 	// Mirror says that no other coordinator names the directory Store. Without it the node has its
-	// store in Store/coordinators/Name. Coordinators copy to each other what they store in either case.
+	// store in coordinators/NAME below it. Coordinators copy to each other what they store in either case.
 	Mirror bool `json:"mirror,omitempty"`
 	// Retain is how long unused blobs stay in Store: inputs, and outputs of builds that are
 	// no longer in the farm state. "forever", days such as "30d" (the default), or hours
@@ -110,8 +110,10 @@ type Config struct {
 	// Peers are this node and the coordinators of the genesis. The addresses of those that joined
 	// later are in the farm state.
 	Peers []Peer `json:"peers"`
-	// Prepared says that PrepareDir made Dir, as gavel cluster init and join do. The node then need
-	// not be in the genesis, and never starts with an empty Dir.
+	// Prepared says that gavel cluster init or join made Dir. The node then need not be in the genesis,
+	// and never starts with an empty Dir.
+	//
+	// Programs call PrepareDir for that.
 	Prepared bool `json:"prepared,omitempty"`
 	// Farm is a directory in whose farm.json the node keeps the addresses of all coordinators.
 	Farm string `json:"farm,omitempty"`

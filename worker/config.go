@@ -81,15 +81,16 @@ type Config struct {
 	// Price is a flat price for a build, in credits. It may be below 0.
 	Price *Amount `json:"price,omitempty"`
 	// PricePerSecond is a price for a second of building, in credits. It counts for a build's declared
-	// time, or else its time limit. Set one of Price and PricePerSecond, or neither in a private pool.
+	// time, or else its time limit. Do not set both Price and PricePerSecond. A private pool needs neither.
 	PricePerSecond *Amount `json:"price_per_second,omitempty"`
-	// Ask is the price of an action in a batch pool, in credits; Price unless set.
-	// AskPerSecond is the price of a core-second in metered pools.
-	Ask          *Amount `json:"ask,omitempty"`
+	// Ask is the price of an action in a batch pool, in credits. Unless set, it is Price, or PricePerSecond for one second.
+	Ask *Amount `json:"ask,omitempty"`
+	// AskPerSecond is the price of a core-second in a metered batch pool. Unless set, it is Price or PricePerSecond.
 	AskPerSecond *Amount `json:"ask_per_second,omitempty"`
 	// Rate is the price of a core-second in rate pools. Unless set, it follows from MachineCost, or is AskPerSecond,
 	// PricePerSecond, or 0.015 credits for a worker with only a flat price.
-	Rate        *Amount  `json:"rate,omitempty"`
+	Rate *Amount `json:"rate,omitempty"`
+	// MachineCost is what the machine costs an hour. Set it in place of Rate.
 	MachineCost *Machine `json:"machine_cost,omitempty"`
 	// AskCapacity is how many actions the worker takes in one epoch, at most 2^32. Unless
 	// set, it takes as many as it can finish, judged by how long past builds took.
@@ -116,7 +117,7 @@ type Config struct {
 	// limits. A build that does not fit waits. Unless set, it is what the machine has free when
 	// the worker starts, and at least 2 GiB for each slot.
 	MemoryBytes int64 `json:"memory_bytes,omitempty"`
-	// CacheBytes bounds the cache of inputs. The same bound applies separately to the
+	// CacheBytes bounds each of three caches: the trees of inputs, their blobs, and the
 	// outputs that the worker keeps until they are asked for. 4 GiB unless set.
 	CacheBytes int64 `json:"cache_bytes,omitempty"`
 	// WarmBytes bounds the caches that the worker keeps between builds with --warm. 16 GiB unless set, 0 for none.
@@ -126,7 +127,7 @@ type Config struct {
 	StoreSize string `json:"store_size,omitempty"`
 	// GraceSeconds is how long the worker goes on with its builds after SIGTERM; 25 unless set.
 	GraceSeconds *int `json:"grace_seconds,omitempty"`
-	// LogFile gets a line for each event; DIR/worker.log unless set. "-" is standard error.
+	// LogFile gets a line for each event; worker.log in Dir unless set. "-" is standard error.
 	LogFile string `json:"log_file,omitempty"`
 	// LogFormat is "text" (the default) or "json", and LogLevel the least important lines that
 	// are written: "debug", "info" (the default), "warn" or "error".
@@ -143,9 +144,9 @@ type Config struct {
 
 	notes []string // about the configuration's file, for the log
 
-	// Misbehave is read by gavel/lab/kit/cheat. Run refuses it.
+	// Misbehave makes the worker cheat, as gavel up --misbehave does. It works only on a simulated farm.
 	//
-	// Deprecated: use cheat.Set and cheat.Run.
+	// Deprecated: use cheat.Set and cheat.Run of gavel/lab/kit/cheat. Run refuses it.
 	Misbehave string `json:"misbehave,omitempty"`
 }
 

@@ -20,9 +20,9 @@ const (
 
 // Machine says what a machine costs. The rate that covers this cost follows from it.
 type Machine struct {
-	// CostPerHour is in credits, whether the machine works or not.
+	// CostPerHour is what the machine costs an hour, whether it works or not.
 	CostPerHour Amount `json:"cost_per_hour"`
-	// Cores is how many the machine has; those of this machine unless set.
+	// Cores is the number of its cores; those of this machine unless set.
 	Cores int `json:"cores,omitempty"`
 	// UsePercent is the share of the time in which the cores have paid work; 50 unless set.
 	UsePercent int `json:"use_percent,omitempty"`

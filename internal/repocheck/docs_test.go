@@ -5,6 +5,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -18,6 +19,7 @@ var (
 	goFile = regexp.MustCompile("`([a-z0-9_]+(?:/[a-zA-Z0-9_.-]+)*\\.go)`")
 	// pageLink is a link to a page or file, and to a heading in it.
 	pageLink = regexp.MustCompile(`\]\(([^)#:]*)(?:#([^)]*))?\)`)
+	pagePath = regexp.MustCompile(`docs/(?:[a-z]+/)*[A-Z-]+\.md`)
 	heading  = regexp.MustCompile(`(?m)^#+ (.*)$`)
 	fenced   = regexp.MustCompile("(?ms)^```.*?^```")
 	dropped  = regexp.MustCompile(`[^\pL\pN _-]`) // from a heading, in its anchor
@@ -27,21 +29,7 @@ var (
 // Pages name files and functions where a reader goes on. Each must be there, or a colleague
 // who follows a page is lost at once.
 func TestDocsNameWhatIsThere(t *testing.T) {
-	pages, err := filepath.Glob("docs/*.md")
-	if err != nil || len(pages) == 0 {
-		t.Fatal("no pages", err)
-	}
-	operating, err := filepath.Glob("docs/operating/*.md")
-	if err != nil || len(operating) == 0 {
-		t.Fatal("no pages for operators", err)
-	}
-	index := strings.Join(linesOf(t, "docs/OPERATING.md"), "\n")
-	for _, page := range operating {
-		if !strings.Contains(index, "]("+strings.TrimPrefix(page, "docs/")+")") {
-			t.Errorf("docs/OPERATING.md does not link to %s", page)
-		}
-	}
-	for _, page := range slices.Concat(pages, operating, []string{"README.md"}) {
+	for _, page := range append(manual(t), "README.md") {
 		raw, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)
@@ -81,6 +69,53 @@ func TestDocsNameWhatIsThere(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+// manual returns all pages below docs.
+func manual(t *testing.T) (pages []string) {
+	err := filepath.WalkDir("docs", func(name string, _ fs.DirEntry, err error) error {
+		if filepath.Ext(name) == ".md" {
+			pages = append(pages, name)
+		}
+		return err
+	})
+	if err != nil || len(pages) == 0 {
+		t.Fatal("no pages", err)
+	}
+	return pages
+}
+
+// A reader finds each page from the README, or from the operators' index.
+func TestEveryPageIsListed(t *testing.T) {
+	for _, page := range manual(t) {
+		index := "README.md"
+		if filepath.Base(filepath.Dir(page)) == "operating" {
+			index = "docs/OPERATING.md"
+		}
+		link := strings.TrimPrefix(page, filepath.Dir(index)+"/")
+		if !strings.Contains(strings.Join(linesOf(t, index), "\n"), "]("+link+")") {
+			t.Errorf("%s does not link to %s", index, page)
+		}
+	}
+}
+
+// Help texts, errors and comments send their readers to pages, and some tests read them.
+func TestCodeNamesPagesThatAreThere(t *testing.T) {
+	err := filepath.WalkDir(".", func(name string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() || !slices.Contains([]string{".go", ".proto", ".sh", ".yml", ".yaml"}, filepath.Ext(name)) {
+			return err
+		}
+		text, err := os.ReadFile(name)
+		for _, page := range pagePath.FindAll(text, -1) {
+			if _, err := os.Stat(string(page)); err != nil {
+				t.Errorf("%s names a page that is not there: %v", name, err)
+			}
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
 	}
 }
 

@@ -19,7 +19,7 @@ var ErrPolicy = errors.New("not a usable policy")
 // Type is the required value of "type" in a policy's file.
 const Type = "gavel.policy/v1"
 
-// Policy is a set of rules; see Parse for the file's format.
+// Policy is a set of rules; Parse reads it from a file.
 type Policy struct {
 	MinValidators int // independent parties besides the first that got the result
 	MinOperators  int // distinct operators among all parties that got it
@@ -59,32 +59,7 @@ var knownVerdicts, defaultVerdicts = func() (known, strict []string) {
 	return known, strict
 }()
 
-// Parse reads a policy: a JSON object whose keys, each at most once, are
-//
-//	"type"            "gavel.policy/v1"; required
-//	"min_validators"  independent parties besides the builder that got the same result;
-//	                  workers that share a machine count once, unless "simulated" is true
-//	"min_operators"   distinct operators among all that got it, the builder's too
-//	"domain_kind"     "operator" or "machine": what counts as one party
-//	"images"          the roots it may be built in: "sha256:…" or "host"
-//	"repositories"    URLs whose commits it may be built from (gavel submit --source)
-//	"dependencies"    package URLs: nothing else may be among what its lock files brought;
-//	                  [] allows no package
-//	"tool_inputs"     in the proof of a file, the inputs that a build tool may write itself or bring
-//	                  from its repositories: patterns of paths, digests, or both; none unless given
-//	"builders"        keys, as "SHA256:…" or hex: only parties count that signed with
-//	                  one of them, and whose signature is at hand
-//	"clusters"        keys of which one must have signed the verification summary
-//	"max_age"         such as "30d" or "12h", by the clock of the cluster's leader
-//	"verdicts"        those allowed; "agreed" and "judged" unless given
-//	"simulated"       true allows farms whose machines are one machine's processes
-//	"log_quorum"      coordinators that must have cosigned the log's checkpoint
-//	"witnesses"       witnesses that must have
-//	"transcript"      true wants the draw and the verdict recomputed from the transcript,
-//	                  under a group key that is known, or by a summary that is logged
-//	"expected"        true wants the result to be what somebody else published
-//	"cold"            true counts only parties that built without a warm directory, and wants one
-//
+// Parse reads a policy: a JSON object with the keys that docs/CONFIGURATION.md lists, each at most once.
 // Errors wrap ErrPolicy.
 func Parse(raw []byte) (*Policy, error) {
 	p, err := parse(raw)
@@ -96,24 +71,46 @@ func Parse(raw []byte) (*Policy, error) {
 
 // written is the JSON of a policy's file.
 type written struct {
-	Type          string   `json:"type"`
-	MinValidators int      `json:"min_validators"`
-	MinOperators  int      `json:"min_operators"`
-	DomainKind    string   `json:"domain_kind"`
-	Images        []string `json:"images"`
-	Repositories  []string `json:"repositories"`
-	Dependencies  []string `json:"dependencies"`
-	ToolInputs    []string `json:"tool_inputs"`
-	Builders      []string `json:"builders"`
-	Clusters      []string `json:"clusters"`
-	MaxAge        string   `json:"max_age"`
-	Verdicts      []string `json:"verdicts"`
-	Simulated     bool     `json:"simulated"`
-	LogQuorum     int      `json:"log_quorum"`
-	Witnesses     int      `json:"witnesses"`
-	Transcript    bool     `json:"transcript"`
-	Expected      bool     `json:"expected"`
-	Cold          bool     `json:"cold"`
+	// Type is "gavel.policy/v1".
+	Type string `json:"type"`
+	// MinValidators is how many independent parties besides the builder must have got the same result. Workers that
+	// share a machine count once, unless Simulated is true.
+	MinValidators int `json:"min_validators"`
+	// MinOperators is how many distinct operators must have got the result, the builder's too.
+	MinOperators int `json:"min_operators"`
+	// DomainKind is what counts as one party: "operator" or "machine".
+	DomainKind string `json:"domain_kind"`
+	// Images are the roots in which the build may have run: "sha256:…" or "host".
+	Images []string `json:"images"`
+	// Repositories are the URLs whose commits the result may be built from (gavel submit --source).
+	Repositories []string `json:"repositories"`
+	// Dependencies are the package URLs that the build's lock files may have brought. An empty list allows no package.
+	Dependencies []string `json:"dependencies"`
+	// ToolInputs are the inputs in the proof of a file that a build tool may write itself or bring from its
+	// repositories: patterns of paths, digests, or both. None is allowed unless set.
+	ToolInputs []string `json:"tool_inputs"`
+	// Builders are keys, as "SHA256:…" or hex. A party counts only if it signed with one of them, and its
+	// signature is at hand.
+	Builders []string `json:"builders"`
+	// Clusters are keys of which one must have signed the verification summary.
+	Clusters []string `json:"clusters"`
+	// MaxAge is how old the build may be by the clock of the cluster's leader, such as "30d" or "12h".
+	MaxAge string `json:"max_age"`
+	// Verdicts are the allowed verdicts; "agreed" and "judged" unless set.
+	Verdicts []string `json:"verdicts"`
+	// Simulated allows farms whose machines are processes of one machine.
+	Simulated bool `json:"simulated"`
+	// LogQuorum is how many coordinators must have cosigned the log's checkpoint.
+	LogQuorum int `json:"log_quorum"`
+	// Witnesses is how many witnesses must have cosigned the checkpoint.
+	Witnesses int `json:"witnesses"`
+	// Transcript demands that draw and verdict are recomputed from the transcript, under a group key that is
+	// known, or by a summary that is logged.
+	Transcript bool `json:"transcript"`
+	// Expected demands that the result is what somebody else published (gavel submit --expect).
+	Expected bool `json:"expected"`
+	// Cold counts only parties that built without a warm directory, and demands one.
+	Cold bool `json:"cold"`
 }
 
 func parse(raw []byte) (*Policy, error) {

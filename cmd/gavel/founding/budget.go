@@ -21,6 +21,7 @@ const (
 // Budget bounds a farm's store. Its fields are those of coordinator.Config. Farms of releases that knew no budget
 // have empty fields, and keep what they kept.
 type Budget struct {
+	// StoreSize, StoreLease and RetainLogs are written as in a coordinator's configuration.
 	StoreSize  string `json:"store_size,omitempty"`
 	StoreLease string `json:"store_lease,omitempty"`
 	RetainLogs string `json:"retain_logs,omitempty"`

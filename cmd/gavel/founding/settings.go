@@ -29,26 +29,29 @@ import (
 // Settings is up.json, the settings with which a farm was made. This file is written last: a
 // directory is a farm if it has it.
 type Settings struct {
-	Coordinators int  `json:"coordinators"`
-	Workers      int  `json:"workers"`
-	Private      bool `json:"private"`
-	// Sandbox is a kind, or several with commas between, which workers take in turn.
+	// Coordinators and Workers are the numbers of nodes.
+	Coordinators int `json:"coordinators"`
+	Workers      int `json:"workers"`
+	// Private says that the farm has no bids and no prices.
+	Private bool `json:"private"`
+	// Sandbox is "native", "docker" or "oci", or several with commas between, which workers take in turn.
 	Sandbox string `json:"sandbox"`
-	// Runtime is an OCI runtime for those of them that use one.
+	// Runtime is the OCI runtime of the sandboxes "docker" and "oci".
 	Runtime string `json:"runtime,omitempty"`
-	// Treasury says what happens to the treasury's income. Empty means keep.
+	// Treasury says what happens to the treasury's income: "keep" (the default), "burn" or "smooth".
 	Treasury string `json:"treasury,omitempty"`
-	// Treasurer is --treasurer until the farm is made. HasTreasurer then says that it was made with one.
-	Treasurer    string `json:"-"`
-	HasTreasurer bool   `json:"treasurer,omitempty"`
-	// Colluding is the share of operators that is assumed to collude, in percent. 0 means the default.
+	// Treasurer is --treasurer until the farm is made.
+	Treasurer string `json:"-"`
+	// HasTreasurer says that the farm was made with a treasurer.
+	HasTreasurer bool `json:"treasurer,omitempty"`
+	// Colluding is the share of operators that is assumed to collude, in percent; 25 unless set.
 	Colluding uint32 `json:"colluding,omitempty"`
-	// FinishedPrice is the price of a result that a worker has already. If it is nil, workers
+	// FinishedPrice is the price of a result that a worker has already. Unless set, workers
 	// do not sell such results.
 	FinishedPrice *worker.Amount `json:"finished_price,omitempty"`
-	// Retain is how long the store keeps files that nobody uses. Empty means the default.
+	// Retain is how long the store keeps files that nobody uses; "30d" unless set.
 	Retain string `json:"retain,omitempty"`
-	// RetainProofs is how long the store keeps what the proofs of files need. Empty means the default.
+	// RetainProofs is how long the store keeps what the proofs of files need; "365d" unless set.
 	RetainProofs string `json:"retain_proofs,omitempty"`
 	Budget
 	// VerifyPPM is the chance, in millionths, that actions of the Remote Execution API are built again
@@ -65,6 +68,7 @@ type Settings struct {
 	LogLevel  string `json:"log_level,omitempty"`
 	// MetricsListen is HOST:PORT at which the first coordinator is watched. The other nodes have
 	// the ports after it, first the coordinators, then the workers. Empty means none.
+	// MetricsRemote allows an address that other machines reach.
 	MetricsListen string `json:"metrics_listen,omitempty"`
 	MetricsRemote bool   `json:"metrics_remote,omitempty"`
 	// Secure has other machines speak TLS with the coordinators. Farms that earlier releases made are
@@ -73,15 +77,18 @@ type Settings struct {
 	// TLSCertificate and TLSKey are the files of the operator's certificate for Bazel on other machines.
 	TLSCertificate string `json:"tls_certificate,omitempty"`
 	TLSKey         string `json:"tls_key,omitempty"`
-	// Mirror says that --mirror was given. See storeOf.
+	// Mirror says that --mirror was given.
+	//
+	// See storeOf.
 	Mirror bool `json:"mirror,omitempty"`
-	// Listen is HOST:PORT as given by --listen. Host and the ports were chosen from it.
+	// Listen is HOST:PORT as given by --listen. Host and each coordinator's GRPCPorts, RaftPorts and
+	// LogPorts were chosen from it.
 	Listen    string `json:"listen"`
 	Host      string `json:"host"`
 	GRPCPorts []int  `json:"grpc_ports"`
 	RaftPorts []int  `json:"raft_ports"`
 	LogPorts  []int  `json:"log_ports"`
-	// Misbehave and Stake are by worker, numbered from 1.
+	// Misbehave is how a worker cheats, and Stake its stake. The keys are the workers' numbers, from 1.
 	Misbehave map[int]string        `json:"misbehave,omitempty"`
 	Stake     map[int]worker.Amount `json:"stake,omitempty"`
 }

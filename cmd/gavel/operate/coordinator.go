@@ -33,7 +33,8 @@ hands the lead over before it stops.
 
   gavel coordinator --config coordinator-1.json
 
-The configuration is JSON:
+gavel cluster init and gavel cluster join write the configuration. It is JSON,
+and needs these keys:
 
   {
     "name": "coordinator-1",       as in "peers"
@@ -43,46 +44,15 @@ The configuration is JSON:
     "key": "keys/coordinator-1",   signing key: a file or a KMS URI
     "seal_key": "keys/coordinator-1-seal",
     "cluster_key": "keys/cluster", signs the log; the same on every node
-    "next_cluster_key": "",        the cluster key after gavel keys rotate
-    "log_listen": "",              HOST:PORT on which it serves the log
-    "log_url": "",                 the URL at which others reach the log
-    "witnesses": [{"name": "NAME", "key": "FILE", "url": "URL"}],
-                                   who cosigns the log
     "store": "store",              a directory for blobs and logs, or a service
                                    for the blobs: see below
-    "mirror": false,               true if no other coordinator names "store";
-                                   else its own is coordinators/NAME in it
-    "store_size": "unlimited",     how much the store's directory may take, such
-                                   as "200GB" or "50%" of its disk
-    "store_lease": "3h",           how long a file stays in spite of that after
-                                   its last use
-    "retain": "30d",               how long unused files stay at most,
-    "retain_proofs": "365d",       what proofs need,
-    "retain_logs": "forever",      and what builds printed
     "peers": [{"name": "coordinator-1", "address": "HOST:PORT",
-               "raft_address": "HOST:PORT"}, …],
+               "raft_address": "HOST:PORT"}, …]
                                    this node and those of the genesis
-    "prepared": false,             gavel cluster init or join made "dir"; the
-                                   node never starts with an empty one
-    "farm": "",                    a directory in whose farm.json the node keeps
-                                   the coordinators' addresses
-    "listen": "",                  set these two if the addresses in "peers"
-    "raft_listen": "",             are not addresses of this machine
-    "secure": false,               true refuses plain text from other machines
-    "tls_certificate": "",         PEM files with your certificate for Bazel on
-    "tls_key": "",                 other machines, read again when they change;
-                                   default: DIR/self-signed.crt
-    "log_file": "",                default: DIR/node.log; "-" is standard error
-    "log_format": "text",          or "json"
-    "log_level": "info",           or "debug", "warn", "error"
-    "metrics_listen": "",          HOST:PORT for /metrics, /healthz, /readyz and
-                                   /debug/pprof/; empty serves none of them
-    "metrics_remote": false        true allows an address there that other
-                                   machines reach
   }
 
-Paths are relative to the configuration file. Keys that are not in this list are
-refused. Flags override the file.
+All keys are in docs/CONFIGURATION.md.
+Paths are relative to the file. Unknown keys are refused. Flags override the file.
 
 A service for the blobs must be the same on all coordinators:
 

@@ -51,34 +51,10 @@ worker's account must have the stake. A container joins and runs in one step:
 For a farm on another machine, give its id with --cluster; gavel cluster status
 prints it there. The worker then sends nothing to anybody else.
 
-The configuration is JSON with these keys: name, dir, endpoints, cluster,
-key_file, pool, operator, machine, sandbox ("native", "docker" or "oci"), runtime, image_bytes,
-price or price_per_second, rate or machine_cost (an object with cost_per_hour,
-cores and use_percent), stake, min_fee, slots, grace_seconds, cache_bytes,
-store_size, log_file, log_format, log_level, metrics_listen and metrics_remote. Amounts are credits,
-such as "1.25". Relative paths count from the file's directory. Flags override the
-file. These keys have no flag:
-
-  ask              the price for an action in a batch pool (default: price, or
-                   price_per_second for one second)
-  ask_per_second   the price for a core-second in a metered batch pool (the same
-                   default)
-  ask_capacity     how many actions it takes in one epoch (default: as many as
-                   it can finish, judging by earlier builds)
-  finished_price   the price for a result that it has already. Without it, the
-                   worker bids only for building
-  max_stake        how much of its stake it puts at risk for one build, in
-                   credits (default: all); it is not asked for others
-  memory_bytes     how much memory its builds may use together, by their limits;
-                   a build that does not fit waits (default: what is
-                   free, and at least 2 GiB for each slot)
-  warm_bytes       how much it keeps of the caches of builds with --warm
-                   (default: a quarter of store_size, or 16 GiB; 0 for none)
-  extra_seats      how many builds it validates at once in addition to its
-                   slots, while all slots are taken (default: 4; 0 for none)
-  spare_container  true: with the sandbox docker, it keeps a container ready for
-                   the next build of the same kind, which then starts several
-                   times as fast
+The configuration is JSON. Amounts are credits, such as "1.25". Relative paths
+count from the file's directory. Flags override the file. Some keys have no
+flag, such as memory_bytes and max_stake. All keys are in
+docs/CONFIGURATION.md.
 
 In a rate pool the worker asks one rate for a core-second. gavel worker rate
 computes it from what the machine costs an hour. Without rate and machine_cost

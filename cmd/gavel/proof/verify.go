@@ -74,8 +74,8 @@ BUNDLE, and the report says so. With --key alone it checks only BUNDLE.
 
 --policy FILE adds your own conditions: how many workers of how many operators
 got the same result, in which image, with whose keys, how long ago, and with how
-many signatures. The file is JSON; docs/ATTESTATIONS.md lists the rules. The
-report names each rule that is broken.
+many signatures. The report names each rule that is broken. The file is JSON;
+docs/CONFIGURATION.md lists the rules.
 
 --as-of DATE checks what was true on that day, until its end in UTC: a later
 withdrawal or revocation does not count.
