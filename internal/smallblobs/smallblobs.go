@@ -39,6 +39,7 @@ type Store struct {
 	uses, contents kv.Table
 	recordUse      time.Duration
 	unrecorded     *lru.Cache[cas.Digest, time.Time] // uses that the engine has refused
+	unsynced       unsynced
 
 	// removing is held while blobs are checked and removed, and for reading while they are added or used.
 	removing sync.RWMutex
@@ -104,7 +105,7 @@ func (s *Store) Add(blobs []cas.Content) (taken bool, err error) {
 	}
 	s.removing.RLock()
 	defer s.removing.RUnlock()
-	return true, s.db.Write(&b)
+	return true, s.unsynced.watch(now, func() error { return s.db.Write(&b) })
 }
 
 // Restore is Add for blobs that were last used at these times. A later use that is recorded stays.
@@ -148,7 +149,7 @@ func (s *Store) SizeOf(sum [sha256.Size]byte) (size int64, found bool, err error
 }
 
 // Missing returns the digests that the store does not have, in their order. Of the other blobs it records a use at
-// a time, unless one is recorded that is later or nearly as late.
+// a time, unless one is recorded that is later or nearly as late. A blob of a failed Add is missing, even if it can be read.
 func (s *Store) Missing(ds []cas.Digest, used time.Time) (missing []cas.Digest, err error) {
 	// A use of the past, as a peer reports it, must not replace one that is being recorded. So it is written
 	// while nobody else writes.
@@ -170,7 +171,7 @@ func (s *Store) look(lock sync.Locker, ds []cas.Digest, used time.Time, record b
 	}
 	var b kv.Batch
 	for i, d := range ds {
-		if last[i].IsZero() {
+		if last[i].IsZero() || s.unsynced.has(last[i]) {
 			missing = append(missing, d)
 		} else if s.recordUse > 0 && used.Sub(last[i]) >= s.recordUse {
 			b.Set(s.uses, key(d), use{d.Size, used}.encode())
@@ -199,7 +200,7 @@ var errDamaged = fmt.Errorf("it was damaged on disk and has been removed: %w", c
 func (s *Store) Get(d cas.Digest) ([]byte, error) {
 	if missing, err := s.Missing([]cas.Digest{d}, time.Now()); err != nil {
 		return nil, fmt.Errorf("reading blob %s: %w", d, err)
-	} else if len(missing) > 0 {
+	} else if len(missing) > 0 && !s.Has(d) {
 		return nil, cas.NotFound(d)
 	}
 	return s.read(d)

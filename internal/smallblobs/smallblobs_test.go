@@ -3,11 +3,15 @@ package smallblobs
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"gavel/cas"
 	"gavel/internal/kv"
@@ -41,5 +45,44 @@ func TestAnEarlierUseReplacesNoLaterOne(t *testing.T) {
 		if !last[0].Equal(now) {
 			t.Fatalf("round %d: the last use was %v ago", round, now.Sub(last[0]))
 		}
+	}
+}
+
+// After a failed upload the client asked again, and heard that its blob was there. A restart then lost the blob.
+func TestABlobThatTheDiskHasRefusedIsMissing(t *testing.T) {
+	var full atomic.Bool
+	db, err := kv.Open(t.TempDir(), kv.Options{FS: errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Kind == errorfs.OpFileWrite && full.Load() {
+			return syscall.ENOSPC
+		}
+		return nil
+	}))})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	s := New(db, kv.Blobs, time.Nanosecond)
+	add := func(text string) error {
+		_, err := s.Add([]cas.Content{{Digest: cas.Of([]byte(text)), Data: []byte(text)}})
+		return err
+	}
+	ds := []cas.Digest{cas.Of([]byte("durable")), cas.Of([]byte("refused"))}
+	if err := add("durable"); err != nil {
+		t.Fatal(err)
+	}
+	full.Store(true)
+	for _, text := range []string{"refused", "durable"} {
+		if err := add(text); !errors.Is(err, syscall.ENOSPC) {
+			t.Fatalf("adding to a full disk: %v", err)
+		}
+	}
+	if missing, err := s.Missing(ds, time.Now()); err != nil || !slices.Equal(missing, ds[1:]) {
+		t.Errorf("on the full disk %v are missing, %v; want only the refused blob", missing, err)
+	}
+	full.Store(false)
+	for add("later") != nil { // a refusal may still be on its way
+	}
+	if missing, err := s.Missing(ds, time.Now()); err != nil || len(missing) > 0 {
+		t.Errorf("after a later sync %v are missing, %v", missing, err)
 	}
 }
