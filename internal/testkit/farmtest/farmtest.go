@@ -211,7 +211,10 @@ func (f *Farm) SubmitFiles(script string, files map[string]string, flags ...stri
 	s.Cmd.Stdout = &s.Stdout
 	s.Stderr.OnLine = func(line string) {
 		if id, ok := strings.CutPrefix(line, "build "); ok {
-			s.Taken <- id
+			select {
+			case s.Taken <- id:
+			default: // it was submitted again, and nobody has asked for the first id
+			}
 		}
 	}
 	s.Cmd.Stderr = s.Stderr
