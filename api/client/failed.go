@@ -45,7 +45,7 @@ func (r *Report) ending(b *gavelv1.Build) string {
 	case build.StatusTimeout.String():
 		return "the command hit its timeout: give it more time with --timeout"
 	case build.StatusOOM.String():
-		return "the command ran out of memory: give it more with --memory"
+		return "the command ran out of memory: give it more with --memory. Without --disk the files that it writes count too"
 	case build.StatusMissingOutput.String():
 		return r.unmade()
 	}

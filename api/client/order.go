@@ -124,7 +124,7 @@ func (o *Order) check() error {
 	if _, err := cleanPaths("output", o.Action.Outputs); err != nil {
 		return err
 	}
-	return o.checkReports()
+	return o.CheckReports()
 }
 
 // OneWord returns advice if the first word of a command has spaces in it, as in -- "make all".

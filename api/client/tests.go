@@ -91,8 +91,8 @@ func readTests(ctx context.Context, from cas.Store, files []build.Output) *Tests
 	return t
 }
 
-// checkReports refuses reports that are no paths in the directory, or that overlap an output.
-func (o *Order) checkReports() error {
+// CheckReports refuses reports that are no paths in the directory, or that overlap an output.
+func (o *Order) CheckReports() error {
 	reports, err := cleanPaths("report", o.Reports)
 	if err != nil {
 		return err
@@ -134,6 +134,8 @@ func (o *Order) verifyNever(t *build.Terms, private bool) error {
 	case !o.Action.Test && !private:
 		return refusal.Malformed("--verify never: pool %s has prices, so only a test, which has no --output, may go without rebuilds. Sample instead, such as with --verify 5%%", t.Pool)
 	}
-	t.SamplePPM, t.Validators, t.Once = 0, 1, !o.Action.Test
+	if t.SamplePPM, t.Once = 0, !o.Action.Test; private { // with prices, the stake and a challenge's panel follow from it
+		t.Validators = 1
+	}
 	return nil
 }

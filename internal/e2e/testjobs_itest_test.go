@@ -5,6 +5,7 @@ package e2e
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -56,6 +57,23 @@ func TestReportsAndLimits(t *testing.T) {
 	f.Submit(writes, "--memory", "128MiB", "--disk", "220MiB", "--verify", "never").Report(client.ExitDone)
 }
 
+// A test without rebuilds asked for one validator, which a small pool with prices refuses.
+func TestTestJobsOnAPricedFarm(t *testing.T) {
+	t.Parallel()
+	f := farmtest.New(t, "--coordinators", "1", "--workers", "6")
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "in"), nil, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	for script, want := range map[string]int{"true": client.ExitDone, "exit 3": client.ExitFailed} {
+		code, text, said := farmtest.Call(t.Context(), "submit", "--farm", f.Dir, "--json", "--verify", "never", dir, "--", "sh", "-c", script)
+		var r client.Report
+		if err := json.Unmarshal([]byte(text), &r); err != nil || code != want || len(r.Validators) > 0 || r.Payment == nil || *r.Payment <= 0 {
+			t.Errorf("%s: exit status %d, want %d, no validator and a paid builder: %s%s", script, code, want, text, said)
+		}
+	}
+}
+
 // A job poisons the caches of all workers alike, and a later one those of some.
 func TestPoisonedCacheChangesNoColdResult(t *testing.T) {
 	t.Parallel()
@@ -81,7 +99,7 @@ func TestPoisonedCacheChangesNoColdResult(t *testing.T) {
 }
 
 // BenchmarkWarmEdit changes a line in one of the 50 packages of a Go program. It compares the processor time of the whole farm
-// for one warm run with that of the same command on this machine.
+// for each warm run with that of the same command on this machine.
 func BenchmarkWarmEdit(b *testing.B) {
 	ctx, cancel := context.WithTimeout(b.Context(), 3*benchPatience)
 	defer cancel()
@@ -102,7 +120,8 @@ func BenchmarkWarmEdit(b *testing.B) {
 	}
 	write("go.mod", "module app\n\ngo 1.22\n")
 	write("main.go", main+"\nfunc main() {}\n")
-	f := startBenchFarm(ctx, b, "--private", "--coordinators", "1", "--workers", "1")
+	const runs = 2 // the builder's and a validator's
+	f := startBenchFarm(ctx, b, "--private", "--coordinators", "1", "--workers", strconv.Itoa(runs))
 	const script = "CGO_ENABLED=0 GOFLAGS= GOGC= go build -trimpath -o app ."
 	var local, farm time.Duration
 	for run := range b.N + 1 {
@@ -117,12 +136,12 @@ func BenchmarkWarmEdit(b *testing.B) {
 			b.Fatal(err)
 		}
 		before := farmTime(b)
-		r := f.job(ctx, b, dir, script, func(o *client.Order) { o.Warm, o.Once = []string{"~/.cache/go-build"}, true }, "app")
-		if !r.WarmOnly || len(r.Outputs) != 1 || r.Outputs[0].Digest != digest.FromBytes(want) {
+		r := f.job(ctx, b, dir, script, func(o *client.Order) { o.Warm, o.Validators = []string{"~/.cache/go-build"}, runs-1 }, "app")
+		if len(r.Warm) != runs || len(r.Outputs) != 1 || r.Outputs[0].Digest != digest.FromBytes(want) {
 			b.Fatalf("the run was cold, or its program is not the local one: %+v", r)
 		}
 		if run > 0 { // the first fills both caches
-			local, farm = local+here.ProcessState.UserTime()+here.ProcessState.SystemTime(), farm+farmTime(b)-before
+			local, farm = local+here.ProcessState.UserTime()+here.ProcessState.SystemTime(), farm+(farmTime(b)-before)/runs
 		}
 	}
 	b.ReportMetric(0, "ns/op")

@@ -1,6 +1,6 @@
 // Package whyfailed finds in the end of a failed build's log what the build lacked: the network, a
-// submodule, a newer tool or its repository. It names the flag or command that helps. It only
-// advises: no verdict depends on it, and it repeats nothing of a log but a tool's name and version.
+// submodule, a newer tool, its repository, room or processes. It names the flag or command that helps.
+// It only advises: no verdict depends on it, and it repeats nothing of a log but a tool's name and version.
 package whyfailed
 
 import (
@@ -41,6 +41,8 @@ var (
 	packages   = regexp.MustCompile(`\b(?:apt-get|apt|apk|dnf|yum) (?:update|install|add)\b|Temporary failure resolving`)
 	missing    = regexp.MustCompile(`(?i)no such file|not found|does not (?:exist|contain)|no rule to make|no targets specified|cannot (?:find|open|stat)|can't open|missing|no meson\.build|submodule`)
 	noRepo     = regexp.MustCompile(`fatal: not a git repository|error obtaining VCS status`)
+	noRoom     = regexp.MustCompile(`(?i)no space left on device|\bENOSPC\b`)
+	noProcess  = regexp.MustCompile(`(?i)can(?:not|'t) fork|(?:fork|spawn|clone|pthread_create)\b.*resource temporarily unavailable|failed to create new OS thread|unable to create (?:new )?native thread|can't start new thread`)
 	noContents = regexp.MustCompile(`fatal: unable to read [0-9a-f]{40}`)
 )
 
@@ -66,6 +68,10 @@ func Explain(log string, emptySubmodules func() []string) string {
 		return "the command wanted the network to install packages of the system, and builds have none: name an image that has them with --image"
 	case network.MatchString(log):
 		return "the command wanted the network, and builds have none: --lock FILE brings the packages of a lock file, and --fetch URL=sha256:HEX a single file"
+	case noRoom.MatchString(log):
+		return "the command has filled its scratch space: --disk gives it more, such as --disk 20GiB"
+	case noProcess.MatchString(log):
+		return "the command wanted more processes or threads than it may have: --pids raises the limit, such as --pids 2048"
 	case noRepo.MatchString(log):
 		return "the command wanted the git repository: --git gives it one, also from a worktree or a subdirectory. With --source the variable GAVEL_GIT_DESCRIBE has the version"
 	case noContents.MatchString(log):

@@ -27,6 +27,9 @@ func TestExplain(t *testing.T) {
 		"a.c:1:10: fatal error: unknown.h: No such file or directory":                           "empty: other/json, third/zip. Run",
 		"fatal: not a git repository: /home/me/main/.git/worktrees/a":                           "--git",
 		"fatal: unable to read " + strings.Repeat("a", 40):                                      "!/.git",
+		"ld: final link failed: No space left on device":                                        "--disk",
+		"sh: can't fork: Resource temporarily unavailable":                                      "--pids",
+		"go: fork/exec /usr/bin/gcc: resource temporarily unavailable":                          "--pids",
 		"cp: cannot stat 'x': No such file or directory":                                        "",
 		"--- FAIL: TestServe\n dial tcp 127.0.0.1:80: connect: connection refused\nFAIL zip 1s": "",
 	} {

@@ -140,6 +140,9 @@ func (f *SubmitFlags) Order(dir string, command []string) (*client.Order, error)
 		return nil, err
 	}
 	o.Reports, o.Warm = f.Reports, f.Warm
+	if err := o.CheckReports(); err != nil {
+		return nil, err
+	}
 	if f.source != "" {
 		if _, _, err := attest.ParseSource(f.source); err != nil {
 			return nil, cli.Usage("--source: %v", err)
