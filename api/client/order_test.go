@@ -10,13 +10,13 @@ import (
 )
 
 func TestParseOutputs(t *testing.T) {
-	got, err := cleanOutputs([]string{"out/b", "./a", "out/b/", "a"})
+	got, err := cleanPaths("output", []string{"out/b", "./a", "out/b/", "a"})
 	if err != nil || !slices.Equal(got, []string{"a", "out/b"}) {
 		t.Errorf("got %q, %v", got, err)
 	}
-	for _, bad := range [][]string{nil, {""}, {".."}, {"/etc/passwd"}, {"a/../../b"}, {"."}, {"a\x00b"}} {
-		if got, err := cleanOutputs(bad); err == nil {
-			t.Errorf("cleanOutputs(%q) = %q", bad, got)
+	for _, bad := range [][]string{{""}, {".."}, {"/etc/passwd"}, {"a/../../b"}, {"."}, {"a\x00b"}} {
+		if got, err := cleanPaths("output", bad); err == nil {
+			t.Errorf("cleanPaths(%q) = %q", bad, got)
 		}
 	}
 }

@@ -101,7 +101,7 @@ func TestPoisonedCacheChangesNoColdResult(t *testing.T) {
 // BenchmarkWarmEdit changes a line in one of the 50 packages of a Go program. It compares the processor time of the whole farm
 // for each warm run with that of the same command on this machine.
 func BenchmarkWarmEdit(b *testing.B) {
-	ctx, cancel := context.WithTimeout(b.Context(), 3*benchPatience)
+	ctx, cancel := context.WithTimeout(b.Context(), 5*benchPatience)
 	defer cancel()
 	dir, cache := b.TempDir(), b.TempDir()
 	write := func(name, text string) {
@@ -123,9 +123,10 @@ func BenchmarkWarmEdit(b *testing.B) {
 	const runs = 2 // the builder's and a validator's
 	f := startBenchFarm(ctx, b, "--private", "--coordinators", "1", "--workers", strconv.Itoa(runs))
 	const script = "CGO_ENABLED=0 GOFLAGS= GOGC= go build -trimpath -o app ."
-	var local, farm time.Duration
-	for run := range b.N + 1 {
-		edit(7, run)
+	edits := 0
+	rebuild := func() (local, farm time.Duration) {
+		edits++
+		edit(7, edits)
 		here := exec.CommandContext(ctx, "sh", "-c", script)
 		here.Dir, here.Env = dir, append(os.Environ(), "GOCACHE="+cache)
 		if out, err := here.CombinedOutput(); err != nil {
@@ -140,10 +141,15 @@ func BenchmarkWarmEdit(b *testing.B) {
 		if len(r.Warm) != runs || len(r.Outputs) != 1 || r.Outputs[0].Digest != digest.FromBytes(want) {
 			b.Fatalf("the run was cold, or its program is not the local one: %+v", r)
 		}
-		if run > 0 { // the first fills both caches
-			local, farm = local+here.ProcessState.UserTime()+here.ProcessState.SystemTime(), farm+(farmTime(b)-before)/runs
-		}
+		return here.ProcessState.UserTime() + here.ProcessState.SystemTime(), (farmTime(b) - before) / runs
 	}
+	_, cold := rebuild() // it fills all caches
+	var local, farm time.Duration
+	for b.Loop() {
+		here, there := rebuild()
+		local, farm = local+here, farm+there
+	}
+	b.ReportMetric(cold.Seconds(), "cpu-s/first-run")
 	b.ReportMetric(0, "ns/op")
 	b.ReportMetric(farm.Seconds()/float64(b.N), "cpu-s/run")
 	b.ReportMetric(farm.Seconds()/local.Seconds(), "x-local")

@@ -132,7 +132,7 @@ func (r *fileReport) show(term *cli.Terminal, file string, failed []confirm.Outc
 		term.Print("and %d more: --json lists them", len(failed)-maxShown)
 	}
 	if len(differs) > 0 {
-		term.Say("do not ship this file: remove what was built (bazel clean) and build again with --verify 100%%")
+		term.Say("do not ship this file: remove what was built (bazel clean) and build again with --verify 100%% and without --warm")
 		term.Say("no result is withdrawn, so a proof that was written earlier still passes gavel verify --proof. A challenge can withdraw one, and a newer --status list then fails that proof:")
 	}
 	var builds []string

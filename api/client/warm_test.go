@@ -1,0 +1,40 @@
+package client
+
+import (
+	"slices"
+	"testing"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/raftfsm/build"
+)
+
+func TestCleanWarm(t *testing.T) {
+	got, err := CleanWarm([]string{"/tmp/target/", "~/.cache/go-build", "$HOME/.cache/go-build"})
+	if err != nil || !slices.Equal(got, []string{".cache/go-build", "target"}) {
+		t.Errorf("got %q, %v", got, err)
+	}
+	for _, bad := range [][]string{{""}, {"~/"}, {"/tmp"}, {"target"}, {"/tmp/../etc"}, {"/tmp/a", "/tmp/a/b"}} {
+		if got, err := CleanWarm(bad); err == nil {
+			t.Errorf("CleanWarm(%q) = %q", bad, got)
+		}
+	}
+}
+
+// After many warm builds a rate pool would be told a time at which it stops every cold worker.
+func TestWarmBuildsDeclareTheTimeOfAColdRun(t *testing.T) {
+	ran := func(millis int64, warm bool) *gavelv1.Build {
+		return &gavelv1.Build{
+			Status: build.StatusExited.String(), Size: &gavelv1.Size{Millis: 39_000},
+			Attempts: []*gavelv1.Attempt{{Agreed: true, Warm: warm, WorkedMillis: millis}},
+		}
+	}
+	for want, earlier := range map[int64][]*gavelv1.Build{
+		0:      {ran(1_000, false), ran(40_000, false)},
+		40_000: {ran(1_000, true), ran(40_000, true)},
+		39_000: slices.Repeat([]*gavelv1.Build{ran(1_000, true)}, earlierAsked),
+	} {
+		if got := slowestWarm(earlier); got != want {
+			t.Errorf("after %d builds it declares %d ms, want %d", len(earlier), got, want)
+		}
+	}
+}
