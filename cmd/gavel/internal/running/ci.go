@@ -106,5 +106,8 @@ func inert(text string) string {
 		}
 		b.WriteRune(c)
 	}
-	return b.String()
+	return unlinked.Replace(b.String())
 }
+
+// unlinked keeps GitHub and GitLab from making a link of an address.
+var unlinked = strings.NewReplacer("://", `\://`, "www.", `www\.`)

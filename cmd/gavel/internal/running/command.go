@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -240,11 +239,13 @@ func wrong(o jobfile.Option, err error) error {
 
 // locate adds line and field to a refusal that only the farm or the upload could make, if it names a flag or a value of the job.
 func (s *settings) locate(j *jobfile.Job, err error) error {
-	words := strings.FieldsFunc(err.Error(), func(c rune) bool { return strings.ContainsRune(" ,;", c) })
-	for _, byValue := range []bool{true, false} {
+	for word := range strings.FieldsSeq(err.Error()) { // the first one is the cause, and the others are advice
+		word = strings.TrimRight(word, ",;:.")
+		if flag, ok := strings.CutPrefix(word, "--"); ok && s.overrides[flag] != "" {
+			break
+		}
 		for _, o := range j.Options {
-			_, overridden := s.overrides[o.Flag]
-			if !overridden && (byValue && strings.Contains(err.Error(), strconv.Quote(o.Value)) || !byValue && slices.Contains(words, "--"+o.Flag)) {
+			if s.overrides[o.Flag] == "" && (word == "--"+o.Flag || word == strconv.Quote(o.Value)) {
 				return fmt.Errorf("%s: %w", s.file, wrong(o, err))
 			}
 		}

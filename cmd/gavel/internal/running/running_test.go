@@ -46,6 +46,7 @@ func TestARefusalOfTheFarmNamesItsField(t *testing.T) {
 	for refusal, want := range map[string]string{
 		`no such image: "debain"; look`:   `gavel.toml: line 2: "defaults.image" is wrong: no such image: "debain"; look`,
 		`ask for fewer with --validators`: `gavel.toml: line 6: "jobs.a.validators" is wrong: ask for fewer with "validators"`,
+		`--pool: too few --validators`:    `--pool: too few --validators`,
 		`there is no pool "p"`:            `there is no pool "p"`,
 	} {
 		if got := s.locate(jobs[0], errors.New(refusal)).Error(); got != want {
@@ -98,7 +99,7 @@ func TestPlaceStaysInTheProject(t *testing.T) {
 }
 
 func TestTextStaysTextInTheSummary(t *testing.T) {
-	if got := inert("a|<b>\n[c](d)"); got != `a\|\<b\> \[c\](d)` {
+	if got := inert("a|<b>\n[c](http://d)"); got != `a\|\<b\> \[c\](http\://d)` {
 		t.Error(got)
 	}
 }
