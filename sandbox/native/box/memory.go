@@ -18,14 +18,20 @@ const pollInterval = 25 * time.Millisecond
 // that is not mapped if the process cannot be examined, or if the descriptor is being sent
 // between processes. Cgroups count that, too.
 func watchMemory(p *Plan) {
-	open := newDescriptors()
+	open, inMemory := newDescriptors(), []string{"/dev/shm"}
+	if st := new(unix.Statfs_t); unix.Statfs("/tmp", st) != nil || st.Type == unix.TMPFS_MAGIC { // otherwise both are on disk
+		inMemory = append(inMemory, p.WorkRoot, "/tmp")
+	}
 	for range time.Tick(pollInterval) {
 		pids, err := processes()
 		if err != nil {
 			exit(Report{Kind: SetupFailed, Text: "watching memory: " + err.Error()})
 		}
 		files, buffers := open.held(pids)
-		files += writtenBytes(p.WorkRoot) + writtenBytes("/tmp") + writtenBytes("/dev/shm") + segmentBytes()
+		files += segmentBytes()
+		for _, dir := range inMemory {
+			files += writtenBytes(dir)
+		}
 		buffers += messageBytes()
 		var own, shared uint64
 		for _, pid := range pids {
