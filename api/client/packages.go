@@ -114,8 +114,8 @@ func (o *Order) lockFiles(say func(string, ...any)) (locks []string, found bool,
 		return nil, false, nil
 	case o.Locks == nil:
 		locks = deps.Find(o.Dir, o.Action.Argv)
-		if maybe := deps.Maybe(o.Dir, o.Action.Argv); len(maybe) > 0 {
-			say("the build does not get the packages of %s, which it may want: if it does, give --lock %s", words.Paths(maybe), strings.Join(slices.Concat(locks, maybe), " --lock "))
+		if advice := deps.LeftOut(o.Dir, o.Action.Argv); advice != "" {
+			say("%s", advice)
 		}
 		return locks, true, nil
 	}

@@ -151,7 +151,7 @@ func TestRefusedLocks(t *testing.T) {
 
 func TestFindThroughMake(t *testing.T) {
 	dir := directory(t, map[string]string{"go.sum": "", "Cargo.lock": "", "yarn.lock": "", "uv.lock": "", "Makefile": "# no cargo\nall:\n\t$(GO) build\ndocs:\n\t@yarn docs\n"})
-	if locks, maybe := Find(dir, []string{"make"}), Maybe(dir, []string{"make"}); !slices.Equal(locks, []string{"go.sum"}) || !slices.Equal(maybe, []string{"yarn.lock"}) {
+	if locks, maybe := Find(dir, []string{"make"}), LeftOut(dir, []string{"make"}); !slices.Equal(locks, []string{"go.sum"}) || !strings.HasSuffix(maybe, "--lock go.sum --lock yarn.lock") {
 		t.Errorf("found %q, and maybe %q", locks, maybe)
 	}
 	if locks := Find(dir, []string{"uv", "build"}); len(locks) > 0 {
@@ -168,7 +168,7 @@ func TestFindWraps(t *testing.T) {
 		"subprojects/inner.wrap": "[wrap-redirect]\nfilename = own/subprojects/inner.wrap\n", "subprojects/own/subprojects/inner.wrap": pinned, "subprojects/own/subprojects/pinned.wrap": pinned,
 	})
 	command, want := []string{"meson", "setup", "b"}, []string{"subprojects/asked.wrap", "subprojects/pinned.wrap", "subprojects/own/subprojects/inner.wrap"}
-	if locks, maybe := Find(dir, command), Maybe(dir, command); !slices.Equal(locks, want) || !slices.Equal(maybe, []string{"subprojects/loose.wrap"}) {
+	if locks, maybe := Find(dir, command), LeftOut(dir, command); !slices.Equal(locks, want) || !strings.Contains(maybe, "get subprojects/loose.wrap, for lack") {
 		t.Errorf("found %q, and maybe %q", locks, maybe)
 	}
 }

@@ -2,6 +2,7 @@ package deps
 
 import (
 	"context"
+	"fmt"
 	"io/fs"
 	"os"
 	"path"
@@ -18,6 +19,7 @@ import (
 	"gavel/api/client/deps/internal/meson"
 	"gavel/api/client/deps/npm"
 	"gavel/api/client/deps/python"
+	"gavel/api/words"
 	"gavel/verify/typed"
 )
 
@@ -75,19 +77,26 @@ func Known() string {
 // go build and sh -c 'npm ci && npm run build'. Go and cargo count also if a Makefile or a script of
 // the command calls them.
 func Find(dir string, command []string) []string {
-	locks, _ := find(dir, command)
+	locks, _, _ := find(dir, command)
 	return locks
 }
 
-// Maybe returns the lock files of other tools that a Makefile or a script of the command calls. These
-// tools often serve other targets, such as documentation, so Find leaves them out. Maybe also returns
-// the wrap files that pin nothing and that Meson may do without.
-func Maybe(dir string, command []string) []string {
-	_, maybe := find(dir, command)
-	return maybe
+// LeftOut tells a user which lock files Find leaves out although the command may want them, or returns "".
+func LeftOut(dir string, command []string) string {
+	locks, maybe, unpinned := find(dir, command)
+	var advice []string
+	if len(maybe) > 0 {
+		advice = append(advice, fmt.Sprintf("the build does not get the packages of %s, which its Makefile or script may want: if it does, give --lock %s", words.Paths(maybe), strings.Join(slices.Concat(locks, maybe), " --lock ")))
+	}
+	if len(unpinned) > 0 {
+		advice = append(advice, fmt.Sprintf("the build does not get %s, for lack of a hash or a commit's full id: if Meson needs such a library, the image must have it", words.Paths(unpinned)))
+	}
+	return strings.Join(advice, "; ")
 }
 
-func find(dir string, command []string) (locks, maybe []string) {
+// find also returns the lock files of other tools that a Makefile or a script calls, which often serve other
+// targets such as documentation, and the wraps that pin nothing.
+func find(dir string, command []string) (locks, maybe, unpinned []string) {
 	programs := started(command, 0)
 	var inner []string
 	for _, program := range programs {
@@ -98,14 +107,14 @@ func find(dir string, command []string) (locks, maybe []string) {
 		switch compiles := t.family == "go" || t.family == "cargo"; {
 		case t.family == "meson" && slices.ContainsFunc(programs, its):
 			chosen, left := meson.Choose(dir, append(t.locksIn(dir), regularFiles(dir, "subprojects/*/subprojects/*.wrap")...))
-			locks, maybe = append(locks, chosen...), append(maybe, left...)
+			locks, unpinned = append(locks, chosen...), left
 		case slices.ContainsFunc(programs, its), compiles && slices.ContainsFunc(inner, its):
 			locks = append(locks, t.locksIn(dir)...)
 		case slices.ContainsFunc(inner, its):
 			maybe = append(maybe, t.locksIn(dir)...)
 		}
 	}
-	return locks, maybe
+	return locks, maybe, unpinned
 }
 
 // locksIn returns the names of the tool's lock files in a directory.
@@ -129,7 +138,7 @@ func regularFiles(dir, pattern string) []string {
 
 // called returns the words of the file that a program runs, if it is make or a script in dir. Comments are
 // left out, and $(GO) counts as go.
-func called(dir, program string) (words []string) {
+func called(dir, program string) (out []string) {
 	names := []string{program}
 	if name := path.Base(program); name == "make" || name == "gmake" {
 		names = []string{"GNUmakefile", "makefile", "Makefile"}
@@ -144,12 +153,12 @@ func called(dir, program string) (words []string) {
 		for line := range strings.Lines(string(text)) {
 			line, _, _ = strings.Cut(strings.ToLower(line), "#")
 			for _, word := range strings.FieldsFunc(line, func(r rune) bool { return strings.ContainsRune(" \t\n@$(){};&|=`\"'", r) }) {
-				words = append(words, strings.TrimPrefix(word, "-"))
+				out = append(out, strings.TrimPrefix(word, "-"))
 			}
 		}
 		break
 	}
-	return words
+	return out
 }
 
 // needless reports whether a tool is started in a way that installs nothing from its lock file.
@@ -201,11 +210,11 @@ func scripted(text string, depth int) (out []string) {
 	}
 	syntax.Walk(f, func(n syntax.Node) bool {
 		if call, ok := n.(*syntax.CallExpr); ok {
-			words := make([]string, len(call.Args))
+			args := make([]string, len(call.Args))
 			for i, w := range call.Args {
-				words[i] = literal(w)
+				args[i] = literal(w)
 			}
-			out = append(out, started(words, depth)...)
+			out = append(out, started(args, depth)...)
 		}
 		return true
 	})

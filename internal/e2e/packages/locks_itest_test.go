@@ -18,6 +18,9 @@ import (
 	"gavel/internal/testkit/registry"
 )
 
+// debianModules lets Debian's Yarn run on a node that is not Debian's.
+const debianModules = "NODE_PATH=/usr/share/nodejs"
+
 // Yarn, Poetry and cargo write lock files, and install from them on a farm without a network. So does
 // Meson from wraps. A commit that is gone stops the build before it is submitted.
 func TestLockFilesOfMoreTools(t *testing.T) {
@@ -50,7 +53,7 @@ func TestLockFilesOfMoreTools(t *testing.T) {
 		"subprojects/pinned.wrap": fill("[wrap-git]\nurl = GIT\nrevision = COMMIT\n"),
 	})
 	lock := exec.CommandContext(t.Context(), "sh", "-ec", "yarnpkg install --modules-folder $HOME/modules; poetry lock; cargo generate-lockfile")
-	lock.Dir, lock.Env = dir, []string{"PATH=/usr/bin:/bin", "HOME=" + t.TempDir(), "YARN_REGISTRY=" + npm.URL, "npm_config_registry=" + npm.URL, "YARN_DISABLE_SELF_UPDATE_CHECK=true", "POETRY_VIRTUALENVS_CREATE=false"}
+	lock.Dir, lock.Env = dir, []string{"PATH=/usr/bin:/bin", debianModules, "HOME=" + t.TempDir(), "YARN_REGISTRY=" + npm.URL, "npm_config_registry=" + npm.URL, "YARN_DISABLE_SELF_UPDATE_CHECK=true", "POETRY_VIRTUALENVS_CREATE=false"}
 	if out, err := lock.CombinedOutput(); err != nil {
 		t.Fatalf("writing the lock files: %v: %s", err, out)
 	}
@@ -63,7 +66,7 @@ func TestLockFilesOfMoreTools(t *testing.T) {
 		_ = json.Unmarshal(out, &r) // a refusal has no report
 		return c.ProcessState.ExitCode(), r, stderr.String()
 	}
-	code, r, said := submit("--", "sh", "-ec", `yarnpkg install --frozen-lockfile; node -e 'require("alias"); require("pinned")'
+	code, r, said := submit("--env", debianModules, "--", "sh", "-ec", `yarnpkg install --frozen-lockfile; node -e 'require("alias"); require("pinned")'
 		poetry install --no-root; poetry run python -c 'import say_hello'; cargo check --locked; meson setup b; echo built >out`)
 	if code != client.ExitDone || r.Verdict != "agreed" {
 		if r.Build != "" {
