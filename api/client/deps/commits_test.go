@@ -66,6 +66,9 @@ func TestCommits(t *testing.T) {
 			t.Fatal(name, s, err)
 		}
 		laid := laidOut(t, s)
+		if name == "yarn.lock" && !strings.Contains(laid["project/"+name], "resolved \"git+file://"+Root+"/git/") {
+			t.Errorf("Yarn would enter a directory that the build lacks: %q", laid["project/"+name])
+		}
 		maps.DeleteFunc(laid, func(p, _ string) bool { return !strings.HasPrefix(p, "git/") })
 		if first == nil {
 			first = laid

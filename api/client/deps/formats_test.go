@@ -93,6 +93,9 @@ func TestFormats(t *testing.T) {
 			if !strings.HasPrefix(at, f.place) {
 				t.Errorf("the package is at %q, want %s", at, f.place)
 			}
+			if hook := "npm/headers.cjs"; strings.HasPrefix(at, "npm/") && (laid[hook] == "" || !slices.Contains(s.Env, attest.EnvVar{Name: "NODE_OPTIONS", Value: "--require " + Root + "/" + hook})) {
+				t.Errorf("node-gyp would download Node's headers: %q", s.Env)
+			}
 			rewritten := f.name == "uv.lock" || f.name == "pnpm-lock.yaml"
 			if strings.Contains(laid["project/"+f.name], Root+"/"+at) != rewritten {
 				t.Errorf("the build's lock file is %q", laid["project/"+f.name])

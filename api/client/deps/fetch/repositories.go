@@ -72,11 +72,22 @@ func (r *Repositories) name(c *Commit) (names []string) {
 		r.names = map[string]string{}
 	}
 	for _, address := range c.URLs {
-		address = strings.TrimSuffix(strings.TrimRight(address, "/"), ".git")
-		r.names[address] = fmt.Sprintf("%.8x", sha256.Sum256([]byte(address)))
-		names = append(names, r.names[address])
+		stem, name := nameOf(address)
+		r.names[stem], names = name, append(names, name)
 	}
 	return names
+}
+
+// nameOf returns an address without .git, and the name of its repository in the build.
+func nameOf(address string) (stem, name string) {
+	stem = strings.TrimSuffix(strings.TrimRight(address, "/"), ".git")
+	return stem, fmt.Sprintf("%.8x", sha256.Sum256([]byte(stem)))
+}
+
+// Place returns where the build has a repository with the commit.
+func (c *Commit) Place() string {
+	_, name := nameOf(c.URLs[0])
+	return path.Join(gitDir, name+".git")
 }
 
 // Wanted returns the small files of the repositories, and the variable by which git finds them. at is

@@ -49,7 +49,6 @@ func (r *reading) commit(e *entry) (c *fetch.Commit, err error) {
 	}
 	c.Package, c.Label, c.Lock = packageURL(e.name, e.version), e.label(), r.name
 	r.Commits = append(r.Commits, c)
-	r.compiles = true
 	return c, nil
 }
 

@@ -50,7 +50,7 @@ func Read(ctx context.Context, web *fetch.Client, dir string, locks []string, at
 		}
 	}
 	w.describe()
-	if w.compiles {
+	if w.compiles || len(w.Files)+len(w.Commits) > 0 { // a lock file need not say which packages compile something
 		w.Written["headers.cjs"], w.Env["NODE_OPTIONS"] = headers, "--require "+path.Join(at, "headers.cjs")
 	}
 	return &w.Wanted, nil
@@ -62,7 +62,7 @@ type wanted struct {
 	web      *fetch.Client
 	dir      string
 	at       string                 // the directory of the packages, as the build sees it
-	compiles bool                   // a package may have a native addon
+	compiles bool                   // a project has a native addon itself
 	places   map[string]*fetch.File // by their path in the cache
 
 	releases []release // of lock files that say all about them
@@ -98,13 +98,13 @@ func (w *wanted) read(name string) error {
 	return nil
 }
 
-// other adds the packages of a lock file of pnpm or Yarn, which does not say whether they compile something.
+// other adds the packages of a lock file of pnpm or Yarn.
 func (r *reading) other(at string, add func(text []byte) error) error {
 	text, recoded, err := locktext.Read(at)
 	if err != nil {
 		return err
 	}
-	if r.compiles = true; recoded {
+	if recoded {
 		r.Written[fetch.InProject(r.name)] = text
 	}
 	return add(text)

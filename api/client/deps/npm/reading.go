@@ -64,7 +64,6 @@ func (w *wanted) note(format string, args ...any) {
 func (r *reading) add(e *entry) error {
 	suits := !e.optional || e.suits(processor())
 	web := e.resolved == "" || strings.HasPrefix(e.resolved, "https:") || strings.HasPrefix(e.resolved, "http:")
-	r.compiles = r.compiles || r.old || e.about.is("hasInstallScript")
 	switch {
 	case e.link:
 		r.link(e)

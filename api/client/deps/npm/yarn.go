@@ -67,12 +67,20 @@ func (r *reading) yarn(text []byte) error {
 	if err != nil {
 		return err
 	}
+	var moved []string
 	for i := range entries {
 		if e := &entries[i]; e.resolved != "" || !e.link { // else it is a directory
 			if err := r.mirror(e); err != nil {
 				return fmt.Errorf("%s: %s: %w", e.where, e.label(), err)
 			}
+			if strings.HasPrefix(e.resolved, "git+file:") { // Yarn enters such a directory itself, so git's settings do not help
+				c := r.Commits[len(r.Commits)-1]
+				moved = append(moved, e.resolved, "git+file://"+path.Join(r.at, c.Place())+"#"+c.ID)
+			}
 		}
+	}
+	if len(moved) > 0 {
+		r.Written[fetch.InProject(r.name)] = []byte(strings.NewReplacer(moved...).Replace(string(text)))
 	}
 	r.Env["YARN_DISABLE_SELF_UPDATE_CHECK"] = "true"
 	return nil
