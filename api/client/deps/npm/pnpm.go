@@ -17,6 +17,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"gavel/api/client/deps/fetch"
+	"gavel/api/client/deps/internal/locktext"
 )
 
 // pnpmSettings keep pnpm from asking a registry: for another pnpm, or for the age of packages.
@@ -58,7 +59,11 @@ func parsePnpm(text []byte) (documents []*yaml.Node, err error) {
 		if err := d.Decode(&n); errors.Is(err, io.EOF) {
 			break
 		} else if err != nil {
-			return nil, errors.New(strings.TrimPrefix(err.Error(), "yaml: "))
+			cause := locktext.Mistake(text)
+			if cause == "" && bytes.Contains(text, []byte("\n\t")) {
+				cause = ". It is indented with tabs, and YAML wants blanks"
+			}
+			return nil, errors.New(strings.TrimPrefix(err.Error(), "yaml: ") + cause)
 		}
 		documents = append(documents, n.Content...)
 	}

@@ -58,6 +58,9 @@ func (f *finder) readProject(dir, name string, s settings, set pythons) (*lock, 
 		set = cmp.Or(f.allowed(requires), every) // no package may be lost to a form that is read wrongly
 	}
 	for _, p := range list {
+		if !safeName.MatchString(p.name) {
+			return nil, fmt.Errorf("%s has a package with the name %.100q, which no package can have: restore the file from version control", name, p.name)
+		}
 		if err := l.add(p, set); err != nil {
 			return nil, fmt.Errorf("%s names %s %s: %w", name, p.name, p.version, err)
 		}

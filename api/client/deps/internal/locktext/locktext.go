@@ -55,6 +55,25 @@ func Conflict(text []byte) error {
 	return fmt.Errorf("line %d begins with %s: it has a merge conflict of git, which must be resolved first", 1+bytes.Count(text[:at[0]], []byte("\n")), text[at[0]:at[0]+7])
 }
 
+// mistakes are what editors and web pages put into a text, and what parsers name badly.
+var mistakes = []struct {
+	form *regexp.Regexp
+	is   string
+}{
+	{regexp.MustCompile("(?m)^```"), "begins with ```, as in Markdown: remove that line"},
+	{regexp.MustCompile(`\x{a0}`), "has a no-break space: type a plain blank there"},
+}
+
+// Mistake returns the likely cause for which a parser has refused a text, as a sentence to append, or "".
+func Mistake(text []byte) string {
+	for _, m := range mistakes {
+		if at := m.form.FindIndex(text); at != nil {
+			return fmt.Sprintf(". Line %d %s", 1+bytes.Count(text[:at[0]], []byte("\n")), m.is)
+		}
+	}
+	return ""
+}
+
 // TOML decodes a text. Unknown keys are allowed.
 func TOML(text []byte, into any) error {
 	err := toml.Unmarshal(text, into)
@@ -69,5 +88,5 @@ func TOML(text []byte, into any) error {
 	if strings.Contains(err.Error(), "cannot decode") { // the rest of that text is about Go
 		return fmt.Errorf("line %d: %s has another type than it must have", number, strings.Join(at.Key(), "."))
 	}
-	return fmt.Errorf("line %d: %s", number, strings.TrimPrefix(err.Error(), "toml: "))
+	return fmt.Errorf("line %d: %s%s", number, strings.TrimPrefix(err.Error(), "toml: "), Mistake(text))
 }

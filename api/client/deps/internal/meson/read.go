@@ -118,6 +118,9 @@ func parse(text string) (*wrap, error) {
 			if _, twice := w.values[last]; twice {
 				return nil, fmt.Errorf("line %d: %s is there twice", i+1, last)
 			}
+			if strings.HasPrefix(pair[2], `"`) || strings.HasPrefix(pair[2], "'") {
+				return nil, fmt.Errorf("line %d: Meson takes the quotes for a part of %s: remove them", i+1, last)
+			}
 			w.values[last] = pair[2]
 		}
 	}
