@@ -181,7 +181,7 @@ chaos: build ## leader, follower and worker, each with eight faults, under a che
 
 JOBS ?= test
 
-self: build ## gavel builds and tests the checked-out commit by .ci/gavel.toml, and the program equals make build's; JOBS= leaves the tests out; not in CI
+self: build ## gavel builds and tests the checked-out commit by .ci/gavel.toml, and the program is compared with make build's; JOBS= leaves the tests out; not in CI
 	@sh .ci/self $(JOBS)
 
 gavel-verify: checker ## the small program that checks bundles and logs, built from verify/ alone
