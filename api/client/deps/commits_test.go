@@ -58,7 +58,6 @@ func TestCommits(t *testing.T) {
 		"Cargo.lock":           "[[package]]\nname = 'pad'\nversion = '1.0.0'\nsource = 'git+URL?rev=ID#ID'\n",
 		"uv.lock":              "version = 1\n[[package]]\nname = 'pad'\nsource = { git = 'URL#ID' }\n",
 		"poetry.lock":          "[[package]]\nname = 'pad'\nsource = { type = 'git', url = 'URL', resolved_reference = 'ID' }\n[metadata]\nlock-version = '2.1'\n",
-		"requirements.txt":     "pad @ git+URL@ID\n",
 		"subprojects/pad.wrap": "[wrap-git]\nurl = URL\nrevision = ID\n",
 	} {
 		s, err := bringText(t, name, fill(text))
@@ -76,7 +75,7 @@ func TestCommits(t *testing.T) {
 			t.Errorf("%s gives other repositories for the same commit", name)
 		}
 	}
-	if _, err := bringText(t, "requirements.txt", fill("pad @ git+URL@")+strings.Repeat("1", 40)); err == nil || !strings.Contains(err.Error(), "no such commit") {
+	if _, err := bringText(t, "pad.wrap", fill("[wrap-git]\nurl = URL\nrevision = ")+strings.Repeat("1", 40)); err == nil || !strings.Contains(err.Error(), "no such commit") {
 		t.Errorf("a missing commit: %v", err)
 	}
 	if err := os.RemoveAll(top); err != nil {

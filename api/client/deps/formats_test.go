@@ -146,7 +146,7 @@ func TestRefusedLocks(t *testing.T) {
 		{"subprojects/a.wrap", "[wrap-git]\nurl = 'a'\n", "quotes"},
 		{"uv.lock", "version = 1\n[[distribution]]\nname = 'a'\n", "before 0.3"},
 		{"poetry.lock", "[[package]]\nname = 'a'\nfiles = [{file = '../a.zip', hash = 'sha256:" + strings.Repeat("0", 64) + "'}]\nsource = {type = 'url', url = 'file:///a'}\n[metadata]\nlock-version = '2.0'\n", "not the name of a package's file"},
-		{"requirements.txt", "a @ git+file://${PATH}/a@" + strings.Repeat("0", 40), "whose value the workers would see"},
+		{"requirements.txt", "a @ git+file:///a@" + strings.Repeat("0", 40), "from a repository of git"},
 		{"subprojects/a.wrap", "[wrap-file]\ndirectory = ../a\n", "must be a name"},
 		{"subprojects/a.wrap", "[wrap-git]\nurl = file:///a\nrevision = main\n", "all 40 digits"},
 		{"subprojects/a.wrap", "[wrap-file]\nsource_url = file:///a\nsource_filename = ../a\n", "not the name of a file"},

@@ -190,13 +190,6 @@ func (r *reader) complete() (out []*requirement, err error) {
 		if q.constraint || q.path != "" || q.needed == 0 {
 			continue
 		}
-		if q.commit != nil {
-			if slices.ContainsFunc(r.found, func(other *requirement) bool { return len(other.sums) > 0 }) {
-				return nil, fmt.Errorf("%s takes %s from git, and pip accepts no such package beside hashes: move it to a file of its own, install that with --no-deps, and name both files with --lock", q.place(), q.label())
-			}
-			out = append(out, q)
-			continue
-		}
 		if len(q.sums) == 0 && q.borrow(spare) {
 			borrowed = append(borrowed, q)
 		}

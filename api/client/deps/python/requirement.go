@@ -51,10 +51,9 @@ func (q *requirement) place() string {
 }
 
 var (
-	named        = regexp.MustCompile(`^([A-Za-z0-9](?:[A-Za-z0-9._-]*[A-Za-z0-9])?)\s*(?:\[[^\]]*\])?\s*(.*)$`)
-	pinned       = regexp.MustCompile(`^\(?\s*===?\s*([^\s,*()]+)\s*\)?$`)
-	pinnedCommit = regexp.MustCompile(`^([^#]+)@([0-9a-fA-F]{40})(#.*)?$`)
-	address      = regexp.MustCompile(`^(?:[A-Za-z][A-Za-z0-9+.-]*://|file:)`)
+	named   = regexp.MustCompile(`^([A-Za-z0-9](?:[A-Za-z0-9._-]*[A-Za-z0-9])?)\s*(?:\[[^\]]*\])?\s*(.*)$`)
+	pinned  = regexp.MustCompile(`^\(?\s*===?\s*([^\s,*()]+)\s*\)?$`)
+	address = regexp.MustCompile(`^(?:[A-Za-z][A-Za-z0-9+.-]*://|file:)`)
 )
 
 // parseRequirement reads what stands before the options of a line. plain is the same text with the
@@ -108,17 +107,8 @@ func (q *requirement) take(target, plain string) error {
 		q.name = nameOf(target)
 	}
 	switch {
-	case system == "git" && pinnedCommit.MatchString(target):
-		if target != plain { // the address goes into git's settings in the build
-			return fmt.Errorf("has a variable in the address of %s, whose value the workers would see: remove it, and give the password to git by a credential helper or .netrc", q.label())
-		}
-		at := pinnedCommit.FindStringSubmatch(target)
-		var err error
-		if q.commit, err = fetch.NewCommit(at[1], at[2]); err != nil {
-			return fmt.Errorf("names %s: %w", q.label(), err)
-		}
-	case versioned:
-		return fmt.Errorf("takes %s from a repository of %s, and pip accepts no such package beside hashes: name a release by its version, its archive by address and hash, or in a file of its own a commit of git by all 40 digits", q.label(), system)
+	case versioned: // also a commit: pip clones with a filter, which does not end for a repository without history
+		return fmt.Errorf("takes %s from a repository of %s, and pip accepts no such package beside hashes: name a release by its version, or its archive by address and hash", q.label(), system)
 	case scheme == "http", scheme == "https":
 		q.url, q.plainURL = target, plain
 		if file, ok := parseFile(q.name, fileName(target)); ok {
