@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/overview"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
@@ -35,7 +36,7 @@ func NewBill(b *gavelv1.Build) *Bill {
 	if b.Lane != build.LaneRate.String() || b.State != build.Settled.String() || b.Contest != nil {
 		return nil
 	}
-	bill := &Bill{CPUMillis: b.PaidCpuMillis, FixedMillis: b.FixedMillis, Lines: []BillLine{}, Total: int64(cost(b))}
+	bill := &Bill{CPUMillis: b.PaidCpuMillis, FixedMillis: b.FixedMillis, Lines: []BillLine{}, Total: int64(overview.Cost(b))}
 	for _, a := range b.Attempts {
 		l := BillLine{Worker: a.Worker, Role: a.Round, Rate: b.ValidatorRate, WorkedMillis: a.WorkedMillis, PaidMillis: a.PaidMillis}
 		if a.Round == build.RoundFirst.String() {
@@ -74,17 +75,4 @@ func cores(cpuMillis int64) string {
 		return "1 core"
 	}
 	return thousandths(cpuMillis) + " cores"
-}
-
-// cost is what a settled build took from its requester.
-func cost(b *gavelv1.Build) (sum escrow.Credits) {
-	for _, t := range b.Transfers {
-		if t.From == b.RequesterName {
-			sum += escrow.Credits(t.Amount)
-		}
-		if t.To == b.RequesterName {
-			sum -= escrow.Credits(t.Amount)
-		}
-	}
-	return sum
 }

@@ -11,6 +11,7 @@ import (
 	"gavel/api/refusal"
 	"gavel/api/stored"
 	"gavel/cas"
+	"gavel/internal/overview"
 	"gavel/internal/sizing"
 )
 
@@ -27,6 +28,8 @@ type Recent struct {
 	// Command and Outputs are empty if the farm no longer has them.
 	Command []string `json:"command"`
 	Outputs []string `json:"outputs"`
+	// Overview has the outcome and the trust, as the window shows them.
+	Overview *overview.Overview `json:"overview"`
 }
 
 // Recent lists this account's newest builds of those that the farm lists, at most n, the newest
@@ -46,12 +49,25 @@ func (f *Farm) Recent(ctx context.Context, n int) ([]*Recent, error) {
 		if r.Stopped = b.Status == sizing.Stopped; b.Delivered && !r.Stopped {
 			r.ExitCode = &b.ExitCode
 		}
-		if r.Command, r.Outputs, err = asked(ctx, storedReader{store}, b); err != nil {
+		facts, err := overview.Read(ctx, storedReader{store}, b)
+		if err != nil {
 			return nil, err
+		}
+		if r.Overview, r.Command, r.Outputs = facts.Whole(), []string{}, []string{}; facts.Action != nil {
+			r.Command, r.Outputs = facts.Action.Argv, facts.Action.Outputs
 		}
 		out = append(out, r)
 	}
 	return out, nil
+}
+
+// overviewOf returns the overview of a build. If the store fails, it lacks the name and the command.
+func (f *Farm) overviewOf(ctx context.Context, b *gavelv1.Build) *overview.Overview {
+	facts := &overview.Facts{Build: b}
+	if store, err := f.blobs(); err == nil {
+		facts, _ = overview.Read(ctx, storedReader{store}, b)
+	}
+	return facts.Whole()
 }
 
 // maxListedBuilds is the most that a farm lists.

@@ -19,6 +19,7 @@ import (
 	"gavel/cas"
 	"gavel/internal/assurance"
 	"gavel/internal/assured"
+	"gavel/internal/overview"
 	"gavel/internal/sizing"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -118,6 +119,9 @@ type Report struct {
 	// for some of them; it is set after the verdict.
 	Varied    []string     `json:"varied,omitempty"`
 	DependsOn []Dependence `json:"depends_on,omitempty"`
+
+	// Overview has the outcome and the trust, as the window shows them. [NewReport] leaves it out.
+	Overview *overview.Overview `json:"overview,omitempty"`
 
 	Command   []string `json:"-"` // of a build that ended because something was not found
 	Slashed   []string `json:"-"`
@@ -269,6 +273,7 @@ func Gather(ctx context.Context, f *Farm, b *gavelv1.Build, wait time.Duration) 
 	if err != nil {
 		return nil, err
 	}
+	r.Overview = f.overviewOf(ctx, b)
 	var delivered *build.Manifest
 	if r.Delivered {
 		if delivered, err = readManifest(ctx, store, b.Manifest, b.ManifestBytes); err != nil {

@@ -11,6 +11,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/api/words"
+	"gavel/internal/overview"
 	"gavel/internal/sizing"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -52,7 +53,7 @@ func (f *Farm) Finish(ctx context.Context, id [32]byte, seen func(*gavelv1.Build
 		if err != nil {
 			return nil, err
 		}
-		f.Tell("%s. That run cost %s credits; build %x gets more time", r.Reason, cost(last), id)
+		f.Tell("%s. That run cost %s credits; build %x gets more time", r.Reason, overview.Cost(last), id)
 		replaces = append(replaces, r)
 	}
 }
@@ -98,7 +99,7 @@ func larger(stopped *gavelv1.Build, info *gavelv1.InfoResponse) (*build.Terms, e
 	rules := sizing.Rules(pool)
 	caps := sizing.CapsOf(t, rules)
 	if caps.Budget != nil {
-		*caps.Budget -= cost(stopped) - escrow.Credits(stopped.PriorityCharge)
+		*caps.Budget -= overview.Cost(stopped) - escrow.Credits(stopped.PriorityCharge)
 	}
 	if err := sizing.Declare(t, rules, t.Size, sizing.After(stopped.LimitMillis), caps); err != nil {
 		return nil, tooLow{err}

@@ -102,6 +102,7 @@ func (f *Farm) Report(ctx context.Context, id [32]byte) (*Report, error) {
 		return Gather(ctx, f, b, shownPatience)
 	}
 	r := NewReport(b)
+	r.Overview = f.overviewOf(ctx, b)
 	if info, err := f.Info(ctx); err == nil { // the rest of the report does not need it
 		r.Doing = sinceWhen(b, info.FarmMillis)
 		r.Waiting = f.whyWaits(ctx, b, info)

@@ -2,13 +2,16 @@ package service
 
 import (
 	"context"
+	"slices"
 	"sync"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/invocation"
 	"gavel/internal/reapi/frontend"
+	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
 
@@ -30,19 +33,20 @@ func (s invocations) Note(ctx context.Context, in *gavelv1.InvocationNotes) (*ga
 
 // Pass takes notes that another coordinator was given.
 func (s invocations) Pass(ctx context.Context, in *gavelv1.PassedNotes) (*gavelv1.NoteResponse, error) {
-	if _, err := s.Coordinator(ctx); err != nil {
+	from, err := s.Coordinator(ctx)
+	if err != nil {
 		return nil, err
 	}
 	account, err := id32("account", in.Account)
 	if err != nil {
 		return nil, err
 	}
-	return &gavelv1.NoteResponse{}, s.keepNotes(account, in.Notes)
+	return &gavelv1.NoteResponse{}, s.keepNotes(ctx, account, from, in.Notes)
 }
 
 // TakeNotes keeps an account's notes and passes them on, because its reader may ask any coordinator.
 func (s *Server) TakeNotes(ctx context.Context, account build.ID, in *gavelv1.InvocationNotes) error {
-	if err := s.keepNotes(account, in); err != nil || s.Members == nil {
+	if err := s.keepNotes(ctx, account, s.id, in); err != nil || s.Members == nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
@@ -57,22 +61,58 @@ func (s *Server) TakeNotes(ctx context.Context, account build.ID, in *gavelv1.In
 	return nil
 }
 
-func (s *Server) keepNotes(account build.ID, in *gavelv1.InvocationNotes) error {
+// keepNotes stores the notes that an account gave to a coordinator.
+func (s *Server) keepNotes(ctx context.Context, account, coordinator build.ID, in *gavelv1.InvocationNotes) error {
 	if !s.Known(account) {
 		return status.Error(codes.PermissionDenied, "only keys with an account of this farm may send notes")
 	}
 	if in.GetBatch() == 0 || len(in.Notes) > frontend.MaxNotes {
 		return status.Errorf(codes.InvalidArgument, "want a batch number and at most %d notes", frontend.MaxNotes)
 	}
-	s.bazel.take(account, in, s.now())
-	return nil
+	bounded := &gavelv1.InvocationNotes{Batch: in.Batch}
+	for _, n := range in.Notes {
+		bounded.Notes = append(bounded.Notes, frontend.Bounded(n))
+	}
+	var who raftfsm.Teammate
+	s.FSM.Read(func(st *raftfsm.State) { who = st.Teammate(account, "") })
+	return s.Bazel.Take(ctx, invocation.Teller{Account: account, Name: who.Name, Rule: who.Rule}, coordinator, bounded, s.now())
 }
 
-// Invocations returns the caller's runs of Bazel, the one with the newest news first.
-func (s *Server) Invocations(ctx context.Context) ([]Invocation, error) {
+// Invocation is one run of Bazel.
+type Invocation = invocation.Run
+
+// TeamInvocations returns the runs with an id, or all if id is empty, that the caller or its team has told. The
+// newest comes first, and their lists are not loaded. An isolated CI job sees only its own.
+func (s *Server) TeamInvocations(ctx context.Context, id string) ([]*Invocation, error) {
+	caller, err := s.Caller(ctx)
+	if err != nil || caller == (build.ID{}) {
+		return nil, err
+	}
+	runs, err := s.Bazel.List(ctx, id)
+	s.FSM.Read(func(st *raftfsm.State) {
+		reader := st.Teammate(caller, "")
+		runs = slices.DeleteFunc(runs, func(r *Invocation) bool {
+			return r.Account != caller && (reader.Team == "" || reader.Isolated || st.Teammate(r.Account, r.Rule).Team != reader.Team)
+		})
+	})
+	return runs, err
+}
+
+// maxInvocations bounds what Invocations returns.
+const maxInvocations = 50
+
+// Invocations returns the caller's own newest runs of Bazel, with their lists.
+func (s *Server) Invocations(ctx context.Context) (own []Invocation, _ error) {
 	caller, err := s.Caller(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return s.bazel.of(caller), nil
+	runs, err := s.Bazel.List(ctx, "")
+	for _, r := range runs {
+		if err == nil && r.Account == caller && len(own) < maxInvocations {
+			err = s.Bazel.Load(ctx, r)
+			own = append(own, *r)
+		}
+	}
+	return own, err
 }

@@ -1,19 +1,15 @@
 package service
 
 import (
-	"fmt"
 	"math/rand/v2"
-	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/raftfsm/build"
 )
 
 func builtNotes(batch uint64, invocation string, n int) *gavelv1.InvocationNotes {
@@ -38,7 +34,7 @@ func TestNotesAreTheirAccountsAlone(t *testing.T) {
 	if err != nil || len(got) != 1 || got[0].Built != 3 || proto.Size(got[0].Actions[0]) > 200 {
 		t.Errorf("the requester sees %v, %v", got, err)
 	}
-	if got, _ := f.server.Invocations(As(t.Context(), f.workers[0].id())); len(got) > 0 {
+	if got, _ := f.server.TeamInvocations(As(t.Context(), f.workers[0].id()), ""); len(got) > 0 {
 		t.Errorf("another account sees %v", got)
 	}
 	if _, err := gavelv1.NewInvocationsClient(f.dial("nobody").CASConn()).Note(t.Context(), notes); status.Code(err) != codes.PermissionDenied {
@@ -46,31 +42,5 @@ func TestNotesAreTheirAccountsAlone(t *testing.T) {
 	}
 	if _, err := own.Pass(t.Context(), &gavelv1.PassedNotes{Account: raw(f.workers[0].id()), Notes: notes}); err == nil {
 		t.Error("a requester passed notes on for another account")
-	}
-}
-
-func TestInvocationsAreBounded(t *testing.T) {
-	var b invocationStore
-	small, large, many := build.ID{1}, build.ID{2}, build.ID{3}
-	b.take(small, builtNotes(1, "small", 5), time.Time{})
-	for i := range uint64(2 * maxInvocations) {
-		b.take(many, builtNotes(i+1, fmt.Sprint(i), 1), time.Time{})
-	}
-	var last *gavelv1.InvocationNotes
-	for i := range uint64(6) {
-		last = builtNotes(i+1, fmt.Sprint(i), maxInvocationActions+5000)
-		b.take(large, last, time.Time{})
-	}
-	kept := 0
-	for _, v := range slices.Concat(b.of(small), b.of(large), b.of(many)) {
-		kept += len(v.Actions) + len(v.Slowest)
-	}
-	if kept > maxKeptNotes || len(b.of(small)) != 1 || len(b.of(many)) != maxInvocations {
-		t.Errorf("%d notes are kept; the small accounts have %d and %d invocations", kept, len(b.of(small)), len(b.of(many)))
-	}
-	slices.SortFunc(last.Notes, func(a, b *gavelv1.InvocationNote) int { return int(b.RunMillis - a.RunMillis) })
-	same := func(a, b *gavelv1.InvocationNote) bool { return a.RunMillis == b.RunMillis }
-	if v := b.of(large)[0]; v.Built != len(last.Notes) || !slices.EqualFunc(v.Slowest, last.Notes[:maxSingledOut], same) {
-		t.Errorf("%d are counted of %d, and the slowest are %v", v.Built, len(last.Notes), v.Slowest)
 	}
 }

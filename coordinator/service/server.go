@@ -22,6 +22,7 @@ import (
 	"gavel/coordinator/publish"
 	"gavel/internal/cirun/runstore"
 	"gavel/internal/farmimages"
+	"gavel/internal/invocation"
 	"gavel/raftfsm"
 	"gavel/raftfsm/beacon"
 	"gavel/raftfsm/build"
@@ -100,6 +101,8 @@ type Config struct {
 	Direct    bool        // whether their workers give direct answers too
 	Log       *slog.Logger
 
+	Bazel *invocation.Store // nil keeps invocations in memory
+
 	Certificate func() *tls.Certificate // that Bazel is shown; may be nil
 }
 
@@ -117,7 +120,6 @@ type Server struct {
 	issuers   *issuers.Checker
 	connected *connections
 	demand    demand
-	bazel     invocationStore
 	finding   sync.Once // makes finder
 	finder    *farmimages.Finder
 	now       func() time.Time
@@ -132,6 +134,9 @@ func New(c Config) *Server {
 	}
 	if c.Blobs != nil {
 		s.Runs.Kept = c.Blobs.store.Kept
+	}
+	if c.Bazel == nil {
+		s.Bazel = invocation.Open(invocation.Config{})
 	}
 	if c.RemoteKey {
 		s.greetings = new(greetings)

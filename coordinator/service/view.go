@@ -227,6 +227,7 @@ func showVerdict(v *gavelv1.Build, b *build.Build, d directory) {
 		v.Annex, v.AnnexBytes, v.StreamsCompared = raw(x.Sum), x.Bytes, b.StreamsCompared()
 	}
 	v.Delivered, v.RunMillis = readable(b, a), a.Opening.FinishedWallMillis-a.Opening.StartedWallMillis
+	v.BeganWallMillis, v.Rows = a.Opening.StartedWallMillis, uint32(len(a.Opening.Rows))
 }
 
 // showBids shows the opened bids. It is called only after the verdict, because until then

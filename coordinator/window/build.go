@@ -14,6 +14,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/internal/assured"
+	"gavel/internal/overview"
 	"gavel/raftfsm/build"
 )
 
@@ -23,6 +24,12 @@ type buildPage struct {
 	Info   *gavelv1.InfoResponse
 	Own    bool // the reader has submitted it
 	Logged bool // the transparency log has it
+
+	facts *overview.Facts
+	Row   int                     // the action of a shift that the page is about, or -1
+	Rows  listPart[shiftRow]      // of a whole shift
+	Run   *run                    // the invocation whose link the reader has followed, or nil
+	Note  *gavelv1.InvocationNote // what that invocation says about the action, or nil
 
 	Action               *action.Action // nil if the reader cannot read it; so are Log and Outputs
 	Command, Environment string
@@ -61,7 +68,10 @@ func (w *Window) oneBuild(v *visit) (*view, error) {
 	if p.Info, err = w.Farm.Info(v.Context(), &gavelv1.InfoRequest{}); err != nil {
 		return nil, err
 	}
-	for _, fill := range []func(*visit, *buildPage) error{w.fillWaiting, w.fillAction, w.fillLog, w.fillOutputs, w.fillPassedOver, w.fillProof} {
+	if p.facts, err = overview.Read(v.Context(), w.blobsOf(v), b); err != nil {
+		return nil, err
+	}
+	for _, fill := range []func(*visit, *buildPage) error{w.fillOverview, w.fillNote, w.fillWaiting, w.fillAction, w.fillLog, w.fillPrinted, w.fillOutputs, w.fillPassedOver, w.fillProof} {
 		if err := fill(v, p); err != nil && !errors.Is(err, cas.ErrNotFound) { // the store hides what the reader may not read
 			return nil, err
 		}
@@ -69,7 +79,7 @@ func (w *Window) oneBuild(v *visit) (*view, error) {
 	slices.SortStableFunc(b.Opened, byPrice)
 	b.Opened, p.UnlistedBids = firstRows(b.Opened)
 	b.Transfers, p.UnlistedTransfers = firstRows(b.Transfers)
-	return &view{Template: "build", Title: fmt.Sprintf("Build %.6x", b.Id), Tab: "Builds", Live: !p.Logged, Data: p}, nil
+	return &view{Template: "build", Title: p.Title(), Tab: "Builds", Live: !p.Logged, Data: p}, nil
 }
 
 func byPrice(a, b *gavelv1.Bid) int { return cmp.Compare(a.Price, b.Price) }
@@ -101,12 +111,9 @@ func (w *Window) actionOf(v *visit, b *gavelv1.Build) (*action.Action, error) {
 	return w.Farm.Blobs.Action(v.Context(), v.Reader.Account, cas.OfSum([32]byte(b.ActionDigest), int64(b.ActionBytes)))
 }
 
-func (w *Window) fillAction(v *visit, p *buildPage) (err error) {
-	if v.Reader.Name == "" {
+func (w *Window) fillAction(_ *visit, p *buildPage) error {
+	if p.Action == nil {
 		return nil
-	}
-	if p.Action, err = w.actionOf(v, p.Build); err != nil {
-		return err
 	}
 	var env []string
 	for _, e := range p.Action.Env {
@@ -127,7 +134,10 @@ func (w *Window) fillOutputs(v *visit, p *buildPage) (err error) {
 	if v.Reader.Name == "" || !p.Delivered || assured.Contradicted(p.Build) != nil {
 		return nil
 	}
-	if p.manifest, err = w.manifestOf(v, p.Build); err == nil {
+	if p.manifest, err = w.manifestOf(v, p.Build); err == nil && p.Row >= 0 {
+		dir := action.RowOutputs(p.Row)
+		p.Outputs = newListing(p.Id, "outputs", dir, entriesBelow(p.manifest, dir), 0)
+	} else if err == nil {
 		p.Outputs = newListing(p.Id, "outputs", "", outputEntries(p.manifest), 0)
 	}
 	return err

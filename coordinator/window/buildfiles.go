@@ -85,6 +85,10 @@ func outputEntries(m *build.Manifest) (all []fileEntry) {
 	return all
 }
 
+func entriesBelow(m *build.Manifest, dir string) []fileEntry {
+	return slices.DeleteFunc(outputEntries(m), func(e fileEntry) bool { return !strings.HasPrefix(e.Path, dir+"/") })
+}
+
 func entryAt(all []fileEntry, at string) (fileEntry, error) {
 	if i := slices.IndexFunc(all, func(e fileEntry) bool { return e.Path == at && e.Target == "" }); i >= 0 {
 		return all[i], nil
@@ -99,6 +103,9 @@ func (w *Window) findOutput(v *visit, b *gavelv1.Build, at string) (e fileEntry,
 	}
 	if at == "" {
 		return fileEntry{Dir: true}, outputEntries(m), nil
+	}
+	if in := entriesBelow(m, at); len(in) > 0 {
+		return fileEntry{Path: at, Dir: true}, in, nil
 	}
 	e, err = entryAt(outputEntries(m), at)
 	return e, nil, err

@@ -60,7 +60,7 @@ func (l *buildLog) Send(c *gavelv1.LogChunk) error {
 }
 
 func (w *Window) fillLog(v *visit, p *buildPage) error {
-	if !p.Own {
+	if !p.Own || p.facts.RowCount() > 0 {
 		return nil
 	}
 	if v.log == nil {

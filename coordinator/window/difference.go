@@ -37,7 +37,7 @@ func (w *Window) difference(v *visit) (*view, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &differencePage{shownBuild: shownBuild{Build: b}}
+	p := &differencePage{shownBuild: w.shown(v, b)}
 	if !v.owns(b) {
 		return nil, v.unreadable(b, cas.ErrNotFound)
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"gavel/api/words"
+	"gavel/internal/overview"
 	"gavel/raftfsm/escrow"
 )
 
@@ -16,7 +17,21 @@ var formats = template.FuncMap{
 	"short":   func(id any) string { return fmt.Sprintf("%.6x", id) },
 	"credits": func(micro int64) string { return escrow.Credits(micro).String() },
 	"millis":  millis,
+	"date":    func(t time.Time) string { return t.UTC().Format("2006-01-02 15:04") },
+	"clip":    clip,
+	"tone":    func(o overview.Outcome) string { return tones[o] },
 	"join":    strings.Join,
+}
+
+// tones are the CSS classes of outcomes. Nothing else colours a build.
+var tones = map[overview.Outcome]string{overview.Passed: "good", overview.Failed: "bad", overview.Running: "busy"}
+
+// clip returns a name for a list. A long one keeps its end.
+func clip(name string) string {
+	if len(name) > maxNameBytes {
+		name = "…" + strings.ToValidUTF8(name[len(name)-maxNameBytes:], "")
+	}
+	return visible(name)
 }
 
 // millis writes a duration for people.

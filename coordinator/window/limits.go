@@ -28,9 +28,18 @@ const (
 	maxShownLineBytes = 8 << 10
 	maxListBytes      = 30 << 10
 	maxCommandBytes   = 3 << 10
+	maxNameBytes      = 100
 	maxTableRows      = 100
 	buildsPerStage    = 5
 	recentBuilds      = 8
+
+	// An invocation's page shows a snippet of what its first failed actions printed: lines from the beginning, where
+	// a compiler's first error is, and from the end.
+	maxSnippets         = 3
+	snippetLines        = 7
+	maxSnippetLineBytes = 300
+	// maxStreamBytes bounds a stream of an action that a page shows. It is decrypted in memory.
+	maxStreamBytes = 8 << 20
 
 	// maxLineBytes is how much of one line is searched, and maxViewedBytes how much of one file.
 	maxLineBytes   = 64 << 10

@@ -50,6 +50,12 @@ func TestPagesOfALongHistory(t *testing.T) {
 		{"/ledger", http.StatusOK, "in balance"},
 		{"/bazel", http.StatusOK, "/bazel/large"},
 		{"/bazel/large?from=25", http.StatusOK, "26 to 50 of 150"},
+		{"/bazel/large?sort=time&q=%22", http.StatusOK, "?from=25&amp;q=%22&amp;sort=time"},
+		{"/bazel/large?q=%3Cb%3E", http.StatusOK, "No action has this text"},
+		{"/bazel/large/console", http.StatusOK, "has sent no console"},
+		{"/bazel/large/action/none", http.StatusNotFound, "no such action"},
+		{"/build/" + oldest + "/action/-1", http.StatusNotFound, "no such action"},
+		{"/builds", http.StatusOK, "A build of "},
 	} {
 		if page := h.read(c.path, c.code); !strings.Contains(page, c.says) {
 			t.Errorf("%s does not say %q:\n%s", c.path, c.says, page)

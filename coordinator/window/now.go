@@ -13,10 +13,12 @@ type nowPage struct {
 	Info                          *gavelv1.InfoResponse
 	Cluster                       *gavelv1.ClusterResponse
 	Stages                        []stage
-	Queue, Recent                 []shownBuild
+	Queue                         []shownBuild
 	Workers                       []*gavelv1.Worker
 	UnderWay, Answering           int
 	AllWorkers, Present, Unlisted int
+	Builds                        []shownBuild // those that settled last
+	Market                        bool
 	Slots, Engaged                uint32
 }
 
@@ -31,7 +33,7 @@ type stage struct {
 func (s stage) More() int { return s.Count - len(s.Builds) }
 
 func (w *Window) now(v *visit) (_ *view, err error) {
-	p := &nowPage{}
+	p := &nowPage{Market: w.trades()}
 	if p.Info, err = w.Farm.Info(v.Context(), &gavelv1.InfoRequest{}); err != nil {
 		return nil, err
 	}
@@ -57,7 +59,7 @@ func (w *Window) fillStages(v *visit, p *nowPage) error {
 	}
 	for _, b := range builds {
 		if s := &p.Stages[stageOf(b.State)]; len(s.Builds) < buildsPerStage {
-			s.Builds = append(s.Builds, shownBuild{Build: b})
+			s.Builds = append(s.Builds, w.shown(v, b))
 		}
 	}
 	p.Queue = p.Stages[0].Builds
@@ -84,14 +86,8 @@ func (w *Window) fillRecent(v *visit, p *nowPage) error {
 	if err != nil {
 		return err
 	}
-	for _, t := range settled {
-		b, err := w.Farm.Show(v.Context(), &t.Build)
-		if err != nil {
-			return err
-		}
-		p.Recent = append(p.Recent, shownBuild{Build: b})
-	}
-	return nil
+	p.Builds, err = w.settledRows(v, settled)
+	return err
 }
 
 func (w *Window) fillMachines(v *visit, p *nowPage) (err error) {

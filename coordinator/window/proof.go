@@ -24,7 +24,7 @@ func (w *Window) fillProof(v *visit, p *buildPage) error {
 		return nil
 	}
 	logged, err := w.Farm.Covered(build.ID(p.Id))
-	if p.Logged = logged != nil; err != nil || !p.Logged || p.Action == nil {
+	if p.Logged = logged != nil; err != nil || !p.Logged || p.Action == nil || p.Row >= 0 {
 		return err
 	}
 	p.Attestations, err = w.Farm.Statements(v.Context(), p.Id)

@@ -58,7 +58,7 @@ func execute(to io.Writer, page, part string, data any) error {
 
 func (w *Window) render(out http.ResponseWriter, v *visit, code int, p *view) error {
 	var page bytes.Buffer
-	err := execute(&page, p.Template, "layout", map[string]any{"View": p, "Reader": v.Reader, "Tabs": tabs, "Node": w.Farm.Name})
+	err := execute(&page, p.Template, "layout", map[string]any{"View": p, "Reader": v.Reader, "Tabs": tabs, "Market": w.trades(), "Node": w.Farm.Name})
 	if err != nil {
 		return err
 	}
@@ -102,7 +102,7 @@ func (w *Window) fail(out http.ResponseWriter, v *visit, err error) {
 	if code == http.StatusUnauthorized {
 		page, title = "login", "Log in"
 	}
-	if w.render(out, v, code, &view{Template: page, Title: title, Data: map[string]string{"Title": title, "Text": text}}) != nil {
+	if w.render(out, v, code, &view{Template: page, Title: title, Data: map[string]any{"Title": title, "Text": text, "Local": w.aboutLocalBazel(v)}}) != nil {
 		http.Error(out, text, code)
 	}
 }

@@ -1,8 +1,11 @@
 package window
 
-// tabs are the links at the top of every page.
-var tabs = []struct{ Name, Path string }{
-	{"Now", "/"}, {"Builds", "/builds"}, {"Bazel", "/bazel"}, {"Market", "/market"}, {"Ledger", "/ledger"}, {"Check", "/check"},
+// tabs are the links at the top of every page. A farm without prices does not show those of the market.
+var tabs = []struct {
+	Name, Path string
+	Market     bool
+}{
+	{"Now", "/", false}, {"Builds", "/builds", false}, {"Bazel", "/bazel", false}, {"Market", "/market", true}, {"Ledger", "/ledger", true}, {"Check", "/check", false},
 }
 
 // routes lists all paths. Those that are registered at w.mux need no login.
@@ -14,6 +17,7 @@ func (w *Window) routes() {
 	// Now, and one build.
 	w.page("/{$}", w.now)
 	w.page("/build/{id}", w.oneBuild)
+	w.page("/build/{id}/action/{row}", w.oneBuild)
 	w.page("/build/{id}/difference", w.difference)
 	w.handle("/build/{id}/log", w.wholeLog)
 	w.handle("/build/{id}/inputs", w.buildFiles("inputs", w.findInput))
@@ -27,6 +31,8 @@ func (w *Window) routes() {
 	w.page("/ledger", w.ledgerPage)
 	w.page("/bazel", w.bazelList)
 	w.page("/bazel/{invocation}", w.bazelPage)
+	w.page("/bazel/{invocation}/console", w.consolePage)
+	w.page("/bazel/{invocation}/action/{key}", w.unbuiltAction)
 
 	// Checking.
 	w.checkRoutes()

@@ -5,12 +5,11 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"net/url"
+	"strconv"
 	"strings"
 	"time"
 
-	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/sizing"
-	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
 
@@ -22,10 +21,7 @@ const (
 )
 
 // loggedBuild is a settled build as the log has it.
-type loggedBuild struct {
-	*build.Transcript
-	withdrawnBy []byte // the challenge that has refuted its result since
-}
+type loggedBuild struct{ *build.Transcript }
 
 // Name returns the name that a party had when the build settled.
 func (b loggedBuild) Name(id build.ID) string {
@@ -44,19 +40,6 @@ func (b loggedBuild) TookMillis() int64 { return b.Build.VerdictAt - b.Build.Sub
 // Priced reports whether a builder was paid.
 func (b loggedBuild) Priced() bool { return b.Pool.Lane != build.LaneHouse && b.Build.Payment > 0 }
 
-// Standing returns what the template "standing" needs.
-func (b loggedBuild) Standing() shownBuild {
-	v := &gavelv1.Build{Verdict: b.Build.Verdict.String(), WithdrawnBy: b.withdrawnBy}
-	if agreeing := b.Build.Agreeing(); len(agreeing) > 0 {
-		s := &b.Build.Attempts[agreeing[0]].Opening.Summary
-		v.Status, v.ExitCode = s.Status.String(), s.ExitCode
-	}
-	if b.Build.Stopped(&b.Pool) {
-		v.Status = sizing.Stopped
-	}
-	return shownBuild{Build: v}
-}
-
 // Drawn returns the attempts of the workers that were drawn to build again.
 func (b loggedBuild) Drawn() (out []*build.Attempt) {
 	for i := range b.Build.Attempts {
@@ -68,15 +51,9 @@ func (b loggedBuild) Drawn() (out []*build.Attempt) {
 }
 
 func (w *Window) loggedBuilds(page []*build.Transcript) (out []loggedBuild) {
-	w.Farm.FSM.Read(func(st *raftfsm.State) {
-		for _, t := range page {
-			b := loggedBuild{Transcript: t}
-			if by, withdrawn := st.Withdrawn(t.Build.ID); withdrawn {
-				b.withdrawnBy = by.Challenge[:]
-			}
-			out = append(out, b)
-		}
-	})
+	for _, t := range page {
+		out = append(out, loggedBuild{t})
+	}
 	return out
 }
 
@@ -91,7 +68,11 @@ func (w *Window) settledList(v *visit) (_ *view, err error) {
 	} else {
 		page, older, err = w.Farm.Settled(before, listRows)
 	}
-	data := map[string]any{"Builds": w.loggedBuilds(page), "Before": before, "Older": older, "Digits": digits}
+	if err != nil {
+		return nil, err
+	}
+	rows, err := w.settledRows(v, page)
+	data := map[string]any{"Builds": rows, "Market": w.trades(), "Before": before, "Older": older, "Digits": digits}
 	return &view{Template: "builds", Title: "Builds", Tab: "Builds", Data: data}, err
 }
 
@@ -115,11 +96,18 @@ type listPart[T any] struct {
 	Rows               []T
 	First, Last, Count int // of the rows, from 1; of the whole list
 	Back               int // the ?from= of the page before
+	query              url.Values
+}
+
+// Link returns the address of the page that begins at a row.
+func (l listPart[T]) Link(from int) string {
+	l.query.Set("from", strconv.Itoa(from))
+	return "?" + l.query.Encode()
 }
 
 // partOf returns the page that ?from= asks for.
 func partOf[T any](v *visit, all []T, length int) listPart[T] {
 	from := min(v.position("from"), max(0, len(all)-1))
 	to := min(from+length, len(all))
-	return listPart[T]{all[from:to], from + 1, to, len(all), max(0, from-length)}
+	return listPart[T]{all[from:to], from + 1, to, len(all), max(0, from-length), v.URL.Query()}
 }

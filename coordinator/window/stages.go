@@ -1,10 +1,15 @@
 package window
 
 import (
+	"cmp"
+	"time"
+
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/overview"
 	"gavel/internal/sizing"
 	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
 )
 
 // stageNames are the stages that a build passes.
@@ -28,15 +33,46 @@ func stageOf(state string) int {
 // shownBuild is a build with what pages say about it.
 type shownBuild struct {
 	*gavelv1.Build
-	Waiting []string // why it is queued
+	Overview *overview.Overview
+	Waiting  []string // why it is queued
 }
 
-// Failure says how the command failed; it is empty if it did not.
-func (b shownBuild) Failure() string {
-	if b.Stopped() {
+// Title is the build's name. A reader who may not know that gets its requester's.
+func (b shownBuild) Title() string {
+	return cmp.Or(clip(b.Overview.Name), "A build of "+b.RequesterName)
+}
+
+// Cost is all that the requester paid, in credits. It is empty in a private pool.
+func (b shownBuild) Cost() string {
+	if b.Overview.Cost == nil {
 		return ""
 	}
-	return client.Failure(b.Status, b.ExitCode)
+	return escrow.Credits(*b.Overview.Cost).String()
+}
+
+// shown returns a build for a list. A store that fails costs the list only its names.
+func (w *Window) shown(v *visit, b *gavelv1.Build) shownBuild {
+	facts := &overview.Facts{Build: b}
+	if v.owns(b) {
+		facts, _ = overview.Read(v.Context(), w.blobsOf(v), b)
+	}
+	return shownBuild{Build: b, Overview: facts.Whole()}
+}
+
+// settledRows returns builds of the log for a list. One without a result gets the date of its settlement.
+func (w *Window) settledRows(v *visit, page []*build.Transcript) (rows []shownBuild, _ error) {
+	for _, t := range page {
+		b, err := w.Farm.Show(v.Context(), &t.Build)
+		if err != nil {
+			return nil, err
+		}
+		row := w.shown(v, b)
+		if row.Overview.Date.IsZero() {
+			row.Overview.Date = time.UnixMilli(t.WallMillis)
+		}
+		rows = append(rows, row)
+	}
+	return rows, nil
 }
 
 // Stopped reports whether a rate pool ended the command before its timeout.
@@ -49,25 +85,6 @@ func (b shownBuild) Bill() *client.Bill { return client.NewBill(b.Build) }
 func (b shownBuild) Doing() string {
 	what, _ := client.Doing(b.Build)
 	return what
-}
-
-// TookMillis is the farm time from the submission to the verdict.
-func (b shownBuild) TookMillis() int64 { return b.VerdictMillis - b.SubmittedMillis }
-
-// Tone is the CSS class for the verdict.
-func (b shownBuild) Tone() string {
-	if b.Stopped() {
-		return "warn"
-	}
-	switch b.Verdict {
-	case "":
-		return "busy"
-	case build.Agreed.String(), build.Judged.String(), build.Upheld.String():
-		return "good"
-	case build.Failed.String(), build.Refuted.String(), build.NonDeterministic.String():
-		return "bad"
-	}
-	return "warn"
 }
 
 // Differs reports whether the workers had more than one result.

@@ -27,7 +27,9 @@ func (p *buildPage) Steps() (steps []progressStep) {
 		case !happened[i]:
 			state = "skipped"
 		}
-		steps = append(steps, progressStep{name, state})
+		if !p.House || name != "Auction" {
+			steps = append(steps, progressStep{name, state})
+		}
 	}
 	return steps
 }
@@ -59,10 +61,8 @@ func (p *buildPage) Timeline() (rows []period) {
 			continue
 		}
 		tone := "busy"
-		if a.Agreed {
-			tone = "good"
-		} else if len(a.Result) > 0 {
-			tone = "bad"
+		if !a.Agreed && len(a.Result) > 0 {
+			tone = "warn"
 		}
 		add(a.Worker+", "+p.Part(a), tone, a.StartedMillis, a.CommittedMillis)
 	}

@@ -3,7 +3,9 @@ package window
 import (
 	"encoding/hex"
 	"net/http"
+	"slices"
 	"strconv"
+	"strings"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -67,6 +69,20 @@ func (w *Window) private() (private bool) {
 		private = len(pools) > 0 && pools[0].Lane == build.LaneHouse
 	})
 	return private
+}
+
+// trades reports whether the farm has a pool with prices.
+func (w *Window) trades() (priced bool) {
+	w.Farm.FSM.Read(func(st *raftfsm.State) {
+		priced = slices.ContainsFunc(st.Pools(), func(p *build.Pool) bool { return p.Lane != build.LaneHouse })
+	})
+	return priced
+}
+
+// aboutLocalBazel reports whether a visit follows a link of Bazel, which on a private farm's machine builds as
+// the account local.
+func (w *Window) aboutLocalBazel(v *visit) bool {
+	return w.private() && (strings.HasPrefix(v.URL.Path, "/bazel") || v.URL.Query().Has("of"))
 }
 
 // identify returns the reader of a request's cookie. It ends a login whose key no longer counts, or

@@ -34,7 +34,7 @@ var rooms = []room{
 	// and the mapping of REAPI actions serve requesters and workers alike.
 	{"api", append([]string{"internal/cirun", "internal/assured", "cas", "verify/attest"}, pureLeaves...), append([]string{"github.com/bazelbuild/remote-apis", "google.golang.org/genproto"}, protocol...)},
 	// What a program does with a farm; it knows neither coordinator nor worker.
-	{"api/client", append([]string{"internal/junit", "internal/whyfailed", "internal/recoveries", "internal/sizing", "internal/tokens/logkey", "internal/annex", "internal/ociimage", "internal/assured", "api", "cas", "verify", "raftfsm", "sandbox"}, leaves...), append([]string{"github.com/opencontainers/go-digest", "golang.org/x/sys"}, protocol...)},
+	{"api/client", append([]string{"internal/overview", "internal/junit", "internal/whyfailed", "internal/recoveries", "internal/sizing", "internal/tokens/logkey", "internal/annex", "internal/ociimage", "internal/assured", "api", "cas", "verify", "raftfsm", "sandbox"}, leaves...), append([]string{"github.com/opencontainers/go-digest", "golang.org/x/sys"}, protocol...)},
 	{"api/client/upload", append([]string{"api", "cas", "verify", "sandbox", "internal/gitconfig", "internal/checkout"}, leaves...), nil},
 	{"internal/whyfailed", []string{"api/words", "cas", "internal/checkout", "internal/gitconfig"}, nil},
 	{"internal/checkout", nil, []string{"golang.org/x/text"}},
@@ -46,7 +46,7 @@ var rooms = []room{
 	{"internal/annex", append([]string{"api/seal", "api/action", "cas"}, pureLeaves...), nil},
 	{"internal/reapi/platform", append([]string{"internal/ociimage", "internal/quantity", "api", "sandbox", "verify/attest"}, pureLeaves...), append([]string{"github.com/kballard/go-shellquote"}, reapi...)},
 	{"internal/reapi/pipeline", append([]string{"internal/sizing", "internal/reapi/platform", "internal/annex", "internal/reapi/batch", "internal/assured", "api", "cas"}, pureLeaves...), append([]string{"golang.org/x/sync"}, reapi...)},
-	{"internal/reapi/frontend", append([]string{"internal/reapi/platform", "internal/annex", "internal/reapi/pipeline", "internal/assured", "api", "cas"}, pureLeaves...), append([]string{"golang.org/x/sync"}, reapi...)},
+	{"internal/reapi/frontend", append([]string{"internal/overview", "internal/reapi/buildevents", "internal/reapi/platform", "internal/annex", "internal/reapi/pipeline", "internal/assured", "api", "cas"}, pureLeaves...), append([]string{"golang.org/x/sync"}, reapi...)},
 	{"internal/reapi/remote", append([]string{"internal/ociimage", "verify/attest", "internal/reapi/platform", "internal/annex", "internal/reapi/pipeline", "internal/reapi/frontend", "internal/assured", "api", "cas"}, pureLeaves...), reapi},
 	{"internal/reapi", []string{"internal", "coordinator/members", "coordinator/mirror", "coordinator/service", "raftfsm", "api", "cas"}, append([]string{"golang.org/x/sync"}, reapi...)},
 	// What lock files name is downloaded and checked as the tools do it. Go's own package hashes
@@ -109,6 +109,9 @@ var rooms = []room{
 	{"internal/rows/shelf", []string{"internal/rows", "cas", "coordinator/mirror"}, nil},
 	{"internal/oldstore/shared", []string{"internal", "cas", "coordinator/mirror"}, nil},
 	{"internal/oldstore", []string{"internal", "cas"}, []string{"golang.org/x/sys"}},
+	{"internal/overview", append([]string{"api/action", "api/gavel", "api/stored", "api/words", "cas", "verify/attest", "internal/assured", "internal/sizing"}, pureLeaves...), []string{"github.com/kballard/go-shellquote"}},
+	{"internal/reapi/buildevents", []string{"api/gavel", "api/seal", "internal/tokens/logkey", "raftfsm/wire"}, protocol},
+	{"internal/invocation", []string{"api/gavel", "internal/overview", "internal/reapi/buildevents", "raftfsm/wire"}, protocol},
 	{"internal/poolsize", []string{"api/gavel", "api/words", "raftfsm/build"}, nil},
 	{"internal/retry", nil, nil},
 	{"internal/recoveries", nil, nil},

@@ -22,6 +22,7 @@ import (
 	"gavel/api/secure"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/localuser"
+	"gavel/internal/reapi/buildevents"
 	"gavel/internal/reapi/frontend"
 	"gavel/internal/reapi/pipeline"
 	"gavel/internal/reapi/remote"
@@ -131,6 +132,11 @@ func proxy(ctx context.Context, term *cli.Terminal, f *proxyFlags) error {
 		_, err := gavelv1.NewInvocationsClient(farm.CASConn()).Note(ctx, n)
 		return err
 	})
+	logKey, err := farm.LogKey()
+	if err != nil {
+		return err
+	}
+	notes.Console = &buildevents.Key{Public: logKey.Public()}
 	defer notes.Flush()
 	g := grpc.NewServer(slices.Concat(tellUsersApart(localuser.Of, f.onlyMe), frontend.Guard())...)
 	until := time.Now().Add(f.lasts)

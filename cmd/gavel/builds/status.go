@@ -3,12 +3,15 @@ package builds
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/internal/overview"
 )
 
 func StatusCommand() *cobra.Command {
@@ -80,9 +83,18 @@ func listBuilds(ctx context.Context, term *cli.Terminal, dir, key string, asJSON
 		if len(name) == 0 {
 			name = r.Command
 		}
-		term.Print("%s  %s  %s", client.ShortID(r.Build), how, words.First(name))
+		term.Print("%s  %s  %s  %s", client.ShortID(r.Build), how, words.First(name), glance(r.Overview))
 	}
 	return nil
+}
+
+// glance returns the outcome, the trust, the date and the command of a build in a list.
+func glance(o *overview.Overview) string {
+	fields := []string{string(o.Outcome), o.Badge(), "", o.Line()}
+	if !o.Date.IsZero() {
+		fields[2] = o.Date.Local().Format("2006-01-02 15:04")
+	}
+	return strings.Join(slices.DeleteFunc(fields, func(f string) bool { return f == "" }), "  ")
 }
 
 // printBuild prints a build's report as it is now.

@@ -123,7 +123,7 @@ func TestPrivateFarm(t *testing.T) {
 	w.bazel("clean")
 	web := logIn(t, f, "local")
 	again := web.build(w, address, "//...")
-	web.shows(again, "succeeded .* Cache hits "+counted(again, "remote cache hit")+" 100% Built 0 ")
+	web.shows(again, "passed .* Cache hits "+counted(again, "remote cache hit")+" 100% Built 0 ")
 	logIn(t, f, "requester").shows(again, "has no such invocation")
 	if !strings.Contains(again, "remote cache hit") || strings.Contains(again, " remote.") {
 		t.Errorf("the second build was not all cached:\n%s", again)
@@ -177,7 +177,7 @@ func proxyInAMarket(t *testing.T, f *farmtest.Farm, w *workspace) {
 	}
 	web := logIn(t, f, "requester")
 	printed := web.build(w, address, "//...")
-	web.shows(printed, "succeeded .* Built "+counted(printed, "remote")+" Failed 0 .* Slowest")
+	web.shows(printed, "passed .* Built "+counted(printed, "remote")+" Failed 0 .* Slowest")
 	w.right()
 	w.bazel("test", "--remote_executor=grpc://"+address, "//:t")
 	if log := must(os.ReadFile(filepath.Join(w.dir, "bazel-testlogs", "t", "test.log")))(t); !bytes.Contains(log, []byte("Executing tests from //:t\n")) {

@@ -42,9 +42,9 @@ func (s *scene) watched(t *testing.T) {
 	id := submission.ID()
 	link := `document.querySelector('main a[href^="/build/` + id + `"]')`
 	b.until(link + ".click() ?? true") // in one step, because the link moves from stage to stage
-	b.shows("#standing", "agreed")
+	b.shows("#standing", "passed reproduced by")
 	b.shows("#check", "Check it")
-	now.shows("#settled-"+id[:12], "agreed")
+	now.shows("#settled-"+id[:12], "passed reproduced by")
 	now.open("about:blank")
 	report := submission.Report(0)
 	s.agreed = report.Build
@@ -104,7 +104,7 @@ func (s *scene) buildsUnderWay(t *testing.T) {
 	b.shows("#lines", "still at work")
 	eval[bool](b, `window.field = document.querySelector("[name=q]"), field.value = "typed", field.focus(), true`)
 	s.farm.Cli(0, "cancel", running)
-	b.shows("#standing", "cancelled")
+	b.shows("#standing", "failed")
 	if !eval[bool](b, `window.field === document.activeElement && field.value === "typed"`) {
 		t.Error("the updates took the focus or what was typed")
 	}

@@ -17,6 +17,7 @@ import (
 	"gavel/coordinator/service"
 	"gavel/internal/answers"
 	"gavel/internal/reapi/actioncache"
+	"gavel/internal/reapi/buildevents"
 	"gavel/internal/reapi/direct"
 	"gavel/internal/reapi/frontend"
 	"gavel/internal/reapi/pipeline"
@@ -150,6 +151,10 @@ func (d *Door) tenant(ctx context.Context, of source) (*tenant, error) {
 	notes := frontend.NewNotes(func(ctx context.Context, n *gavelv1.InvocationNotes) error {
 		return d.Farm.TakeNotes(ctx, o.Account, n)
 	})
+	notes.Console = &buildevents.Key{Public: o.pipeline.LogKey.Public()}
+	if o.ID != (build.ID{}) {
+		notes.Console.Order = o.ID[:]
+	}
 	d.tenants[of.id] = &tenant{p, notes, o.flags, time.Now()}
 	return d.tenants[of.id], nil
 }

@@ -1,33 +1,34 @@
 package frontend
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
-	bespb "google.golang.org/genproto/googleapis/devtools/build/v1"
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/types/known/emptypb"
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/assurance"
+	"gavel/internal/overview"
+	"gavel/internal/reapi/buildevents"
 	"gavel/internal/reapi/pipeline"
 )
 
 const (
-	// MaxNotes bounds the notes of one call, and maxNoteText each text in a note. So a call has at most
-	// about a megabyte.
-	MaxNotes    = 1000
-	maxNoteText = 160
-	// maxWaitingNotes bounds the notes that wait while the farm is away. Later ones are dropped.
-	maxWaitingNotes = 20 * MaxNotes
+	// MaxNotes bounds the notes of one call, maxNoteText each text in a note, and maxCallConsole the parts of
+	// consoles. So a call has at most about two megabytes.
+	MaxNotes       = 1000
+	maxNoteText    = 160
+	maxCallConsole = 1 << 20
+	// These bound what waits while the farm is away. Later notes are dropped.
+	maxWaitingNotes   = 20 * MaxNotes
+	maxWaitingConsole = 16 * maxCallConsole
 	// notesPause is how long notes are gathered, so that a busy farm gets few calls.
 	notesPause = 500 * time.Millisecond
 	// notesTimeout bounds the sending of all notes that wait.
@@ -37,11 +38,16 @@ const (
 // Notes tells the farm what became of the actions of each invocation, for its web pages. No action
 // waits for that, and notes that the farm does not take are dropped. A nil *Notes tells nothing.
 type Notes struct {
+	// Console is the key to which Bazel's console is encrypted. Without one the console is dropped. Set it
+	// before the first call.
+	Console *buildevents.Key
+
 	send    func(context.Context, *gavelv1.InvocationNotes) error
 	sending sync.Mutex // held by Flush, so that notes stay in order
 
-	mu      sync.Mutex // guards waiting
+	mu      sync.Mutex // guards what follows
 	waiting []*gavelv1.InvocationNote
+	console int // bytes in waiting
 }
 
 // NewNotes makes Notes that reach the farm by send.
@@ -55,14 +61,17 @@ func Bounded(n *gavelv1.InvocationNote) *gavelv1.InvocationNote {
 		if len(s) > maxNoteText {
 			s = s[:maxNoteText/2-len("…")] + "…" + s[len(s)-maxNoteText/2:]
 		}
-		return strings.ToValidUTF8(s, "")
+		return strings.ToValidUTF8(strings.ReplaceAll(s, "\x00", ""), "")
 	}
 	out := &gavelv1.InvocationNote{
 		Kind: n.Kind, Invocation: cut(n.Invocation), Target: cut(n.Target), Mnemonic: cut(n.Mnemonic), Output: cut(n.Output), Detail: cut(n.Detail),
-		RunMillis: n.RunMillis, AnswerMillis: n.AnswerMillis,
+		RunMillis: n.RunMillis, AnswerMillis: n.AnswerMillis, Row: n.Row, Sequence: n.Sequence,
 	}
 	if len(n.Build) == 32 {
 		out.Build = n.Build
+	}
+	if len(n.Console) <= buildevents.MaxSealedBytes && len(n.Order) <= 32 {
+		out.Console, out.Order = n.Console, n.Order
 	}
 	return out
 }
@@ -76,8 +85,8 @@ func (n *Notes) add(note *gavelv1.InvocationNote) {
 	if len(n.waiting) == 0 {
 		time.AfterFunc(notesPause, n.Flush)
 	}
-	if len(n.waiting) < maxWaitingNotes {
-		n.waiting = append(n.waiting, Bounded(note))
+	if len(n.waiting) < maxWaitingNotes && n.console+len(note.Console) <= maxWaitingConsole {
+		n.waiting, n.console = append(n.waiting, Bounded(note)), n.console+len(note.Console)
 	}
 }
 
@@ -90,14 +99,19 @@ func (n *Notes) Flush() {
 	defer n.sending.Unlock()
 	n.mu.Lock()
 	rest := n.waiting
-	n.waiting = nil
+	n.waiting, n.console = nil, 0
 	n.mu.Unlock()
 	ctx, cancel := context.WithTimeout(context.Background(), notesTimeout)
 	defer cancel()
-	for notes := range slices.Chunk(rest, MaxNotes) {
-		if n.send(ctx, &gavelv1.InvocationNotes{Batch: rand.Uint64() | 1, Notes: notes}) != nil {
+	for len(rest) > 0 {
+		count := 0
+		for console := 0; count < min(len(rest), MaxNotes) && console < maxCallConsole; count++ {
+			console += len(rest[count].Console)
+		}
+		if n.send(ctx, &gavelv1.InvocationNotes{Batch: rand.Uint64() | 1, Notes: rest[:count]}) != nil {
 			return // the farm is away, or of an earlier release
 		}
+		rest = rest[count:]
 	}
 }
 
@@ -106,7 +120,7 @@ func (n *Notes) Cached(ctx context.Context, r *repb.ActionResult) {
 	n.add(noteOf(gavelv1.InvocationNote_KIND_CACHED, metadataOf(ctx), r))
 }
 
-// whenVerified notes an action whose results differ, when its answer has a verdict.
+// whenVerified notes an action whose results differ or whose forger was caught, when its answer has a verdict.
 func (n *Notes) whenVerified(m *repb.RequestMetadata, a pipeline.Answer) {
 	note := func(final pipeline.Answer) {
 		differs := noteOf(gavelv1.InvocationNote_KIND_DIFFERS, m, a.Result)
@@ -117,6 +131,14 @@ func (n *Notes) whenVerified(m *repb.RequestMetadata, a pipeline.Answer) {
 		}
 		if differs.Detail != "" {
 			n.add(differs)
+		}
+		if final.Build == nil {
+			return
+		}
+		if forgers := overview.Caught(final.Build, final.Row); len(forgers) > 0 {
+			caught := noteOf(gavelv1.InvocationNote_KIND_CAUGHT, m, final.Result)
+			caught.Detail = strings.Join(forgers, ", ")
+			n.add(caught)
 		}
 	}
 	if a.Final == nil {
@@ -133,10 +155,10 @@ func (n *Notes) whenVerified(m *repb.RequestMetadata, a pipeline.Answer) {
 // answered notes how an operation ended whose answer a client has got.
 func (n *Notes) answered(m *repb.RequestMetadata, op *operation, after time.Duration) {
 	op.mu.Lock()
-	answer, id, ran := op.response, op.Build, op.ran
+	answer, id, ran, output := op.response, op.Build, op.ran, op.output
 	op.mu.Unlock()
 	note := noteOf(gavelv1.InvocationNote_KIND_BUILT, m, answer.Result)
-	note.RunMillis, note.AnswerMillis = ran.Milliseconds(), after.Milliseconds()
+	note.RunMillis, note.AnswerMillis, note.Output = ran.Milliseconds(), after.Milliseconds(), cmp.Or(note.Output, output)
 	if note.Build == nil && id != [32]byte{} {
 		note.Build = id[:]
 	}
@@ -160,56 +182,10 @@ func noteOf(kind gavelv1.InvocationNote_Kind, m *repb.RequestMetadata, r *repb.A
 	} else if dirs := r.GetOutputDirectories(); len(dirs) > 0 {
 		note.Output = dirs[0].Path
 	}
-	if id, _, err := pipeline.BuildOf(r.GetExecutionMetadata().GetWorker()); err == nil {
-		note.Build = id[:]
+	if id, row, err := pipeline.BuildOf(r.GetExecutionMetadata().GetWorker()); err == nil {
+		if note.Build = id[:]; row >= 0 {
+			note.Row = new(uint32(row))
+		}
 	}
 	return note
-}
-
-// events is the Build Event Service, for Bazel's --bes_backend. It notes when an invocation begins and how
-// it ends. It acknowledges Bazel's own events without reading them: they hold the user's environment,
-// which must not reach the farm.
-type events struct {
-	admit func(context.Context) (*Session, error)
-}
-
-// RegisterEvents adds the Build Event Service to a gRPC server. admit returns a session with the notes of a call.
-func RegisterEvents(to *grpc.Server, admit func(context.Context) (*Session, error)) {
-	bespb.RegisterPublishBuildEventServer(to, events{admit})
-}
-
-// PublishLifecycleEvent implements bespb.PublishBuildEventServer.
-func (e events) PublishLifecycleEvent(ctx context.Context, q *bespb.PublishLifecycleEventRequest) (*emptypb.Empty, error) {
-	session, err := e.admit(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if state := stateAfter(q.GetBuildEvent().GetEvent()); state != "" {
-		session.Notes.add(&gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_STATE, Invocation: q.BuildEvent.GetStreamId().GetInvocationId(), Detail: state})
-	}
-	return &emptypb.Empty{}, nil
-}
-
-// stateAfter returns the state of an invocation after an event, or "" if the event does not change it.
-func stateAfter(e *bespb.BuildEvent) string {
-	switch end := e.GetInvocationAttemptFinished(); {
-	case e.GetInvocationAttemptStarted() != nil:
-		return "running"
-	case end == nil:
-		return ""
-	case end.GetInvocationStatus().GetResult() == bespb.BuildStatus_COMMAND_SUCCEEDED:
-		return "succeeded"
-	case end.GetInvocationStatus().GetResult() == bespb.BuildStatus_COMMAND_FAILED:
-		return "failed"
-	}
-	return "ended"
-}
-
-// PublishBuildToolEventStream implements bespb.PublishBuildEventServer.
-func (e events) PublishBuildToolEventStream(stream bespb.PublishBuildEvent_PublishBuildToolEventStreamServer) error {
-	_, err := e.admit(stream.Context())
-	return pass(stream, err, func(q *bespb.PublishBuildToolEventStreamRequest) error {
-		event := q.GetOrderedBuildEvent()
-		return stream.Send(&bespb.PublishBuildToolEventStreamResponse{StreamId: event.GetStreamId(), SequenceNumber: event.GetSequenceNumber()})
-	})
 }

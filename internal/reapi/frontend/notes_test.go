@@ -13,6 +13,7 @@ import (
 
 	bespb "google.golang.org/genproto/googleapis/devtools/build/v1"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/protobuf/types/known/anypb"
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/assurance"
@@ -74,11 +75,13 @@ func TestBuildEvents(t *testing.T) {
 		}
 		stream, err := client.PublishBuildToolEventStream(r.Context())
 		check(r.T, err)
-		check(r.T, errors.Join(stream.Send(&bespb.PublishBuildToolEventStreamRequest{OrderedBuildEvent: &bespb.OrderedBuildEvent{StreamId: id, SequenceNumber: 7}}), stream.CloseSend()))
+		succeeded := &bespb.BuildEvent{Event: &bespb.BuildEvent_BazelEvent{BazelEvent: &anypb.Any{TypeUrl: bazelEventType, Value: []byte("\x72\x02\x1a\x00")}}}
+		check(r.T, errors.Join(stream.Send(&bespb.PublishBuildToolEventStreamRequest{OrderedBuildEvent: &bespb.OrderedBuildEvent{StreamId: id, SequenceNumber: 7, Event: succeeded}}), stream.CloseSend()))
 		if acks, err := all[bespb.PublishBuildToolEventStreamResponse](stream, nil); err != nil || len(acks) != 1 || acks[0].SequenceNumber != 7 {
 			r.Errorf("Bazel's own event: %v, %v", acks, err)
 		}
-		r.noted("run KIND_STATE 0 running", "run KIND_STATE 0 succeeded", "run KIND_STATE 0 failed", "run KIND_STATE 0 ended")
+		r.noted("run KIND_STATE 0 running", "run KIND_STATE 0 succeeded", "run KIND_STATE 0 failed", "run KIND_STATE 0 ended",
+			"run KIND_STATE 0 running", "run KIND_STATE 0 succeeded")
 	})
 }
 

@@ -38,6 +38,7 @@ type operation struct {
 	pipeline.Progress
 	response  *repb.ExecuteResponse // nil until it has ended
 	ran       time.Duration         // its command, if it was built alone
+	output    string                // the first one that its action declares
 	changed   chan struct{}         // closed at the next change
 	followers int
 	abandon   *time.Timer // runs while nobody follows
@@ -72,6 +73,9 @@ func (op *operation) progress() pipeline.Progress {
 func (op *operation) took(a pipeline.Answer) {
 	op.mu.Lock()
 	defer op.mu.Unlock()
+	if outputs := a.Of.Action.Outputs; len(outputs) > 0 {
+		op.output = outputs[0]
+	}
 	if op.Build = (build.ID{}); a.Build != nil {
 		op.Build, op.Shared = build.ID(a.Build.Id), a.Row >= 0
 		if !op.Shared {

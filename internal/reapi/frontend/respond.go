@@ -28,11 +28,13 @@ const maxRemarksBytes = 8 << 10
 func (s *Server) respond(ctx context.Context, session *Session, op *operation, a pipeline.Action) *repb.ExecuteResponse {
 	answer, err := s.execute(ctx, session, a, op.blake3)
 	out, remarks := &repb.ExecuteResponse{Result: answer.Result, CachedResult: answer.Cached}, ""
+	row := -1
 	switch cause := context.Cause(ctx); {
 	case err == nil && answer.Cached:
 		return out
 	case err == nil:
 		op.took(answer)
+		row = answer.Row
 		session.Notes.whenVerified(a.Metadata, answer)
 		if err, remarks = answer.Fault(), remarksOn(answer); answer.RemarksDigest.Size > 0 {
 			out.ServerLogs = map[string]*repb.LogFile{"gavel": {Digest: answer.RemarksDigest.Proto(), HumanReadable: true}}
@@ -50,7 +52,7 @@ func (s *Server) respond(ctx context.Context, session *Session, op *operation, a
 	case s.ctx.Err() != nil:
 		err = status.Error(codes.Unavailable, "the server stops; try again")
 	}
-	where := session.whereToLook(op.progress().Build, a.Metadata)
+	where := session.whereToLook(op.progress().Build, row, a.Metadata)
 	out.Status, out.Message = statusOf(err).Proto(), strings.TrimSpace(remarks+where)
 	if out.Status.GetCode() == int32(codes.FailedPrecondition) && where != "" { // Bazel prints only the status then
 		out.Status.Message += "\n" + where
@@ -75,8 +77,8 @@ func remarksOn(a pipeline.Answer) string {
 	return text
 }
 
-// whereToLook says where a person finds more about a build. Bazel prints it if the action fails.
-func (s *Session) whereToLook(id build.ID, m *repb.RequestMetadata) string {
+// whereToLook says where a person finds more about a build, or a row of it. Bazel prints it if the action fails.
+func (s *Session) whereToLook(id build.ID, row int, m *repb.RequestMetadata) string {
 	if id == (build.ID{}) {
 		return ""
 	}
@@ -85,8 +87,11 @@ func (s *Session) whereToLook(id build.ID, m *repb.RequestMetadata) string {
 		return text
 	}
 	text += fmt.Sprintf("\nthis action: %s/build/%x", s.Pages, id)
+	if row >= 0 {
+		text += fmt.Sprintf("/action/%d", row)
+	}
 	if invocation := m.GetToolInvocationId(); invocation != "" && s.Notes != nil {
-		text += fmt.Sprintf("\nall actions: %s/bazel/%s", s.Pages, url.PathEscape(invocation))
+		text += fmt.Sprintf("?of=%s\nall actions: %s/bazel/%s", url.QueryEscape(invocation), s.Pages, url.PathEscape(invocation))
 	}
 	return text
 }

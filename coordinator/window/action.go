@@ -1,0 +1,173 @@
+package window
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strconv"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"gavel/api/action"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cas"
+	"gavel/internal/annex"
+	"gavel/internal/invocation"
+	"gavel/internal/overview"
+	"gavel/internal/tokens/logkey"
+	"gavel/raftfsm/build"
+)
+
+// blobs reads the store as a page's reader. It implements stored.Reader.
+type blobs struct{ view cas.Store }
+
+func (w *Window) blobsOf(v *visit) blobs {
+	if v.Reader.Name == "" {
+		return blobs{}
+	}
+	return blobs{w.Farm.Blobs.View(v.Reader.Account)}
+}
+
+func (b blobs) Read(ctx context.Context, d cas.Digest) ([]byte, error) {
+	if b.view == nil {
+		return nil, cas.ErrNotFound
+	}
+	return cas.ReadAll(ctx, b.view, d)
+}
+
+// shiftRow is an action in the list of its shift.
+type shiftRow struct {
+	shownBuild
+	Row int
+}
+
+// Inputs is the directory of the build's inputs that the page's action has.
+func (p *buildPage) Inputs() string {
+	if p.Row < 0 {
+		return ""
+	}
+	return action.RowInputs(p.Row)
+}
+
+// fillOverview finds what the page is about: a build, or one action of a shift.
+func (w *Window) fillOverview(v *visit, p *buildPage) (err error) {
+	f := p.facts
+	p.Row, p.Action, p.Overview = -1, f.Action, f.Whole()
+	if text := v.PathValue("row"); text != "" {
+		count := f.RowCount()
+		if f.Action == nil && count == 0 { // this reader cannot know it
+			count = action.MaxRows
+		}
+		if p.Row, err = strconv.Atoi(text); err != nil || p.Row < 0 || p.Row >= count {
+			return status.Error(codes.NotFound, "this build has no such action")
+		}
+		p.Action, p.Overview = nil, f.Row(p.Row, nil)
+	}
+	if f.Action == nil || f.RowCount() == 0 {
+		return nil
+	}
+	actions, err := f.Action.ReadRows(func(d cas.Digest) ([]byte, error) { return w.blobsOf(v).Read(v.Context(), d) })
+	if err != nil {
+		return err
+	}
+	if p.Row >= 0 {
+		p.Action, p.Overview = actions[p.Row], f.Row(p.Row, actions[p.Row])
+		return nil
+	}
+	var failed, others []shiftRow
+	for i, a := range actions {
+		if row := (shiftRow{shownBuild{Build: p.Build, Overview: f.Row(i, a)}, i}); row.Overview.Outcome == overview.Failed {
+			failed = append(failed, row)
+		} else {
+			others = append(others, row)
+		}
+	}
+	p.Rows = partOf(v, append(failed, others...), actionRows)
+	return nil
+}
+
+// fillNote adds what the invocation ?of= says about the action: its target, and what Bazel was told.
+func (w *Window) fillNote(v *visit, p *buildPage) (err error) {
+	if p.Run, err = w.findRun(v, v.URL.Query().Get("of")); p.Run == nil {
+		return err
+	}
+	at := slices.IndexFunc(p.Run.Actions, func(n *gavelv1.InvocationNote) bool { return string(n.Build) == string(p.Id) && rowOf(n) == p.Row })
+	if at < 0 {
+		return nil
+	}
+	o := p.Overview
+	p.Note = p.Run.Actions[at]
+	o.Name = cmp.Or(p.Note.Target, o.Name, p.Note.Output)
+	if invocation.Bad(p.Note) {
+		o.Outcome, o.Why = overview.Failed, cmp.Or(o.Why, p.Note.Detail)
+	} else if o.Outcome == overview.Ended {
+		o.Outcome = overview.Passed
+	}
+	return nil
+}
+
+// rowOf returns the number of a note's action in its shift, or -1.
+func rowOf(n *gavelv1.InvocationNote) int {
+	if n.Row == nil {
+		return -1
+	}
+	return int(*n.Row)
+}
+
+// fillPrinted shows as the log of a shift's action what it printed.
+func (w *Window) fillPrinted(v *visit, p *buildPage) error {
+	if !p.Own || p.Row < 0 {
+		return nil
+	}
+	text, err := w.printed(v, p.Build, p.Row)
+	if status.Code(err) == codes.FailedPrecondition {
+		p.NoLog = status.Convert(err).Message()
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	p.Log = &excerpt{Query: v.FormValue("q"), from: v.position("from")}
+	_, err = p.Log.Write(text)
+	return err
+}
+
+// printed returns the standard output and error of an action, and gavel's remarks. An error with the code
+// FailedPrecondition tells the reader why they are not shown.
+func (w *Window) printed(v *visit, b *gavelv1.Build, row int) (text []byte, _ error) {
+	if v.Reader.logKey == nil {
+		return nil, status.Error(codes.FailedPrecondition, "this login has withheld its key (--no-logs)")
+	}
+	if len(b.Annex) != len(build.ID{}) || b.AnnexBytes > annex.MaxBytes {
+		return nil, status.Error(codes.FailedPrecondition, "the farm does not have what this action printed")
+	}
+	key, err := logkey.Of(v.Reader.logKey, b.Order)
+	if err != nil {
+		return nil, err
+	}
+	raw, err := w.blobsOf(v).Read(v.Context(), cas.OfSum(build.ID(b.Annex), int64(b.AnnexBytes)))
+	if err != nil {
+		return nil, err
+	}
+	x, err := annex.Decode(raw)
+	if err != nil || max(0, row) >= len(x.Runs) {
+		return nil, err
+	}
+	for _, s := range x.Runs[max(0, row)].Streams() {
+		if s.Plain.Size == 0 {
+			continue
+		}
+		if s.Stored().Size > maxStreamBytes {
+			return nil, status.Error(codes.FailedPrecondition, "this action printed too much for a page")
+		}
+		if raw, err = w.blobsOf(v).Read(v.Context(), s.Stored().Digest()); err != nil {
+			return nil, err
+		}
+		if raw, err = s.Open(key, raw); err != nil {
+			return nil, status.Error(codes.FailedPrecondition, "the log key of this login does not decrypt the log")
+		}
+		text = append(text, raw...)
+	}
+	return text, nil
+}

@@ -1,0 +1,49 @@
+package invocation
+
+import (
+	"bytes"
+	"context"
+	"slices"
+	"sync"
+)
+
+// memory is a Table that ends with its process.
+type memory struct {
+	mu   sync.Mutex
+	rows []memoryRow // sorted by key; guarded by mu
+}
+
+type memoryRow struct{ key, content []byte }
+
+func (m *memory) find(key []byte) (int, bool) {
+	return slices.BinarySearchFunc(m.rows, key, func(r memoryRow, key []byte) int { return bytes.Compare(r.key, key) })
+}
+
+func (m *memory) Put(keys, contents [][]byte) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for i, key := range keys {
+		if at, found := m.find(key); found {
+			m.rows[at].content = contents[i]
+		} else {
+			m.rows = slices.Insert(m.rows, at, memoryRow{key, contents[i]})
+		}
+	}
+	return nil
+}
+
+func (m *memory) Scan(_ context.Context, prefix []byte, visit func(key, content []byte)) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for at, _ := m.find(prefix); at < len(m.rows) && bytes.HasPrefix(m.rows[at].key, prefix); at++ {
+		visit(m.rows[at].key, m.rows[at].content)
+	}
+	return nil
+}
+
+func (m *memory) Sweep(_ context.Context, unwanted func(key []byte) bool) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.rows = slices.DeleteFunc(m.rows, func(r memoryRow) bool { return unwanted(r.key) })
+	return nil
+}

@@ -1,0 +1,125 @@
+package invocation
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/raftfsm/wire"
+)
+
+// A run has two kinds of rows, and each row has one writer, so copies never conflict. A batch is the notes of one
+// call, and never changes. A head is the sum of the batches that one coordinator took.
+//
+// A key is the kind, a hash of the run's id, the account, and 8 bytes that name the coordinator or the batch.
+const (
+	headRow  = 0
+	batchRow = 1
+
+	idBytes  = 16
+	keyBytes = 1 + idBytes + 32 + 8
+)
+
+// runKey is the part of a key that names a run.
+type runKey [idBytes + 32]byte
+
+func hashOf(id string) []byte { return new(wire.NewHasher("invocation").Text(id).Sum())[:idBytes] }
+
+func runKeyOf(id string, account [32]byte) runKey {
+	return runKey(slices.Concat(hashOf(id), account[:]))
+}
+
+func (k runKey) prefix(kind byte) []byte { return append([]byte{kind}, k[:]...) }
+
+func (k runKey) row(kind byte, last []byte) []byte { return append(k.prefix(kind), last...) }
+
+// head is what one coordinator was told about a run.
+type head struct {
+	Teller
+	Batches                              uint64 // the row's version
+	ID, State, Command, Commit           string
+	FirstMillis, LastMillis, StateMillis int64
+	TookMillis, Bytes                    int64
+	Cached, Built, Failed, Differing     int64
+}
+
+// Code is the canonical encoding.
+func (h *head) Code(c *wire.Coder) {
+	c.U64(&h.Batches)
+	c.Bytes32(&h.Account)
+	for _, text := range []*string{&h.Name, &h.Rule, &h.ID, &h.State, &h.Command, &h.Commit} {
+		c.String(text, maxTextBytes)
+	}
+	for _, n := range []*int64{&h.FirstMillis, &h.LastMillis, &h.StateMillis, &h.TookMillis, &h.Bytes, &h.Cached, &h.Built, &h.Failed, &h.Differing} {
+		c.I64(n)
+	}
+}
+
+// readHead returns a head without batches if the content is absent or damaged.
+func readHead(content []byte) *head {
+	if h := new(head); wire.Decode(content, h) == nil {
+		return h
+	}
+	return new(head)
+}
+
+// count adds a note to the head, and reports whether a batch should have it too.
+func (h *head) count(n *gavelv1.InvocationNote) (listed bool) {
+	switch n.Kind {
+	case gavelv1.InvocationNote_KIND_STATE:
+		if h.TookMillis = max(h.TookMillis, n.RunMillis); !final(h.State) {
+			h.State, h.StateMillis = n.Detail, h.LastMillis
+		}
+		return false
+	case gavelv1.InvocationNote_KIND_COMMAND:
+		h.Command = n.Detail
+		return false
+	case gavelv1.InvocationNote_KIND_COMMIT:
+		h.Commit = n.Detail
+		return false
+	case gavelv1.InvocationNote_KIND_CACHED:
+		h.Cached++
+	case gavelv1.InvocationNote_KIND_BUILT:
+		h.Built++
+	case gavelv1.InvocationNote_KIND_FAILED:
+		h.Failed++
+	case gavelv1.InvocationNote_KIND_DIFFERS:
+		h.Differing++
+		return h.Bytes < maxRunBytes
+	case gavelv1.InvocationNote_KIND_CAUGHT, gavelv1.InvocationNote_KIND_CONSOLE:
+		return h.Bytes < maxRunBytes
+	}
+	return h.Bytes < plainBytes || Bad(n) && h.Bytes < maxRunBytes
+}
+
+// take adds a batch to the head, and returns the content of its row: the time, and the notes that have room.
+func (h *head) take(notes []*gavelv1.InvocationNote, nowMillis int64) ([]byte, error) {
+	if h.Batches == 0 {
+		h.FirstMillis = nowMillis
+	}
+	h.Batches, h.LastMillis = h.Batches+1, max(h.LastMillis+1, nowMillis) // batches keep their order
+	kept := new(gavelv1.InvocationNotes)
+	for _, n := range notes {
+		if h.count(n) {
+			kept.Notes, h.Bytes = append(kept.Notes, n), h.Bytes+int64(proto.Size(n))
+		}
+	}
+	if len(kept.Notes) == 0 && h.Bytes >= maxRunBytes {
+		return nil, nil
+	}
+	h.Bytes += rowBytes
+	return proto.MarshalOptions{}.MarshalAppend(binary.BigEndian.AppendUint64(nil, uint64(h.LastMillis)), kept)
+}
+
+// notesOf returns the notes of batches, the oldest first. It skips a damaged batch.
+func notesOf(batches [][]byte) (all []*gavelv1.InvocationNote) {
+	slices.SortFunc(batches, slices.Compare)
+	for _, content := range batches {
+		if batch := new(gavelv1.InvocationNotes); len(content) > 8 && proto.Unmarshal(content[8:], batch) == nil {
+			all = append(all, batch.Notes...)
+		}
+	}
+	return all
+}

@@ -1,0 +1,136 @@
+package buildevents
+
+import (
+	"bytes"
+	"fmt"
+	"regexp"
+	"slices"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/api/seal"
+	"gavel/internal/tokens/logkey"
+	"gavel/raftfsm/wire"
+)
+
+const (
+	// headBytes of a console are sent while Bazel runs. Of the rest only tailBytes are kept, and sent at the end,
+	// because Bazel prints its errors last.
+	headBytes = 1 << 20
+	tailBytes = 256 << 10
+	// partBytes is the text of one note, and the longest line. MaxSealedBytes adds what encryption needs.
+	partBytes      = 32 << 10
+	MaxSealedBytes = partBytes + 64
+	// partsPerEvent is above the parts that head and tail have together, so that their numbers stay in order.
+	partsPerEvent = 1 << 8
+)
+
+// Key is the log key to which a console is encrypted.
+type Key struct {
+	Public [32]byte
+	Order  []byte // the standing order that has this key; nil for an account's own
+}
+
+// secretOption matches an option with a header or a variable, and the rest of its line. Bazel prints options with
+// --announce_rc and in some errors.
+var secretOption = regexp.MustCompile(`(--[a-z_]+_(?:header|env))[= ].*`)
+
+// console encrypts what Bazel prints, in whole lines.
+type console struct {
+	key        *Key
+	invocation string
+	take       func(*gavelv1.InvocationNote)
+
+	open     [2][]byte // the lines of both streams that have not ended
+	next     int64     // the sequence number of the next part
+	sent     int
+	tail     []byte
+	shortens bool // text before the tail is lost
+}
+
+func (c *console) write(sequence int64, streams ...[]byte) {
+	if c.key == nil {
+		return
+	}
+	c.next = sequence * partsPerEvent
+	var text []byte
+	for i, stream := range streams {
+		for line := range bytes.Lines(stream) {
+			line, ended := bytes.CutSuffix(line, []byte("\n"))
+			if c.open[i] = append(c.open[i], line[:min(len(line), partBytes-len(c.open[i]))]...); ended {
+				text = c.endLine(text, i)
+			}
+		}
+	}
+	c.add(text)
+}
+
+// endLine appends the open line of a stream to text.
+func (c *console) endLine(text []byte, stream int) []byte {
+	text = append(text, secretOption.ReplaceAll(c.open[stream], []byte("$1 [withheld to the end of the line]"))...)
+	c.open[stream] = c.open[stream][:0]
+	return append(text, '\n')
+}
+
+func (c *console) add(text []byte) {
+	head := min(len(text), headBytes-c.sent)
+	c.send(text[:head])
+	c.sent, c.tail = c.sent+head, append(c.tail, text[head:]...)
+	if over := len(c.tail) - tailBytes; over > 0 {
+		c.tail, c.shortens = c.tail[over:], true
+	}
+}
+
+func (c *console) close() {
+	for i := range c.open {
+		if len(c.open[i]) > 0 {
+			c.add(c.endLine(nil, i))
+		}
+	}
+	if c.shortens {
+		c.send([]byte("\n[gavel has left out the middle of this console]\n"))
+	}
+	c.send(c.tail)
+}
+
+func (c *console) send(text []byte) {
+	for part := range slices.Chunk(text, partBytes) {
+		sealed, err := seal.Stream(c.key.Public, placeOf(c.invocation, c.next), part)
+		if err != nil {
+			return // the key is none, and builds fail with that message
+		}
+		c.take(&gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_CONSOLE, Console: sealed, Order: c.key.Order, Sequence: c.next})
+		c.next++
+	}
+}
+
+// placeOf names a part, so that it decrypts nowhere else.
+func placeOf(invocation string, sequence int64) [32]byte {
+	return wire.NewHasher("console").Text(invocation).I64(sequence).Sum()
+}
+
+// cursorUp begins the erasing of a line. Bazel erases its progress bar that way on a terminal.
+var cursorUp = []byte("\x1b[1A")
+
+// OpenConsole decrypts the parts of a console with the log key of their account. It drops the lines that Bazel erased.
+func OpenConsole(owner *seal.PrivateKey, invocation string, parts []*gavelv1.InvocationNote) (text []byte, _ error) {
+	var printed []byte
+	for _, n := range parts {
+		key, err := logkey.Of(owner, n.Order)
+		if err != nil {
+			return nil, err
+		}
+		part, err := seal.OpenStream(key, placeOf(invocation, n.Sequence), n.Console)
+		if err != nil {
+			return nil, fmt.Errorf("decrypting the console: %w", err)
+		}
+		printed = append(printed, part...)
+	}
+	for i, piece := range bytes.Split(printed, cursorUp) {
+		if i > 0 {
+			above := max(0, bytes.LastIndexByte(text, '\n'))
+			text = text[:bytes.LastIndexByte(text[:above], '\n')+1]
+		}
+		text = append(text, piece...)
+	}
+	return text, nil
+}

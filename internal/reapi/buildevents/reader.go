@@ -1,0 +1,163 @@
+// Package buildevents turns Bazel's build events into notes for the window, by an allow-list. It reads the command,
+// the target patterns, the commit, the ends of targets and tests, times and the console. It never decodes another
+// field, so options, headers and the environment cannot reach a note, and it encrypts the console.
+//
+// The field numbers are those of build_event_stream.proto in Bazel's source.
+package buildevents
+
+import (
+	"regexp"
+	"strings"
+
+	gavelv1 "gavel/api/gavel/v1"
+)
+
+// The states of an invocation, in the detail of a note of KIND_STATE.
+const (
+	Running   = "running"
+	Succeeded = "succeeded"
+	Failed    = "failed"
+	Ended     = "ended" // Bazel did not say how
+)
+
+// The fields of a BuildEvent that are read.
+const (
+	eventID              = 1
+	eventChildren        = 2
+	eventProgress        = 3
+	eventAborted         = 4
+	eventStarted         = 5
+	eventTargetComplete  = 8
+	eventTestSummary     = 9
+	eventFinished        = 14
+	eventWorkspaceStatus = 16
+)
+
+// The fields of a BuildEventId that are read. Field 1 of each is a label or a pattern.
+const (
+	idPattern          = 4
+	idTargetCompleted  = 5
+	idTestSummary      = 7
+	idTargetConfigured = 16
+)
+
+// The fields within these events that are read, and the values of an enum.
+const (
+	progressStdout, progressStderr = 1, 2
+	startedMillis, startedCommand  = 2, 5
+	finishedMillis, finishedExit   = 2, 3
+	exitCode                       = 2
+	targetSuccess                  = 1
+	testStatus, testMillis         = 5, 9
+	statusItem, itemKey, itemValue = 1, 1, 2
+	abortReason                    = 1
+
+	loadingFailure, analysisFailure = 5, 6
+)
+
+// testEnds names the values of TestStatus. Tests with another value did not run.
+var testEnds = map[uint64]string{1: "passed", 2: "flaky", 3: "timed out", 4: "failed", 6: "failed", 7: "failed to build"}
+
+// A commit is taken from the workspace status only under a usual key, and only if it looks like one.
+var (
+	commitKey = regexp.MustCompile(`^(STABLE_)?(BUILD_SCM_REVISION|COMMIT_SHA|GIT_COMMIT)$`)
+	commitID  = regexp.MustCompile(`^([0-9a-f]{40}|[0-9a-f]{64})$`)
+)
+
+// Reader reads one stream of events.
+type Reader struct {
+	invocation  string
+	take        func(*gavelv1.InvocationNote)
+	console     console
+	beganMillis uint64
+	finished    bool
+}
+
+// NewReader returns a reader that gives the notes of an invocation to take. Without a key it drops the console.
+func NewReader(invocation string, key *Key, take func(*gavelv1.InvocationNote)) *Reader {
+	r := &Reader{invocation: invocation, take: take}
+	r.console = console{key: key, invocation: invocation, take: r.note}
+	r.note(&gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_STATE, Detail: Running})
+	return r
+}
+
+func (r *Reader) note(n *gavelv1.InvocationNote) {
+	n.Invocation = r.invocation
+	r.take(n)
+}
+
+// Read reads an encoded BuildEvent. It skips what is malformed.
+func (r *Reader) Read(sequence int64, event []byte) {
+	e := message(event)
+	id := e.field(eventID)
+	if progress := e.field(eventProgress); progress != nil {
+		r.console.write(sequence, progress.field(progressStderr), progress.field(progressStdout))
+	} else if started := e.field(eventStarted); started != nil {
+		r.started(started, e)
+	} else if status := e.field(eventWorkspaceStatus); status != nil {
+		r.commit(status)
+	} else if target := e.field(eventTargetComplete); target != nil {
+		r.target(id.field(idTargetCompleted), target.number(targetSuccess) != 0)
+	} else if why := e.field(eventAborted).number(abortReason); why == loadingFailure || why == analysisFailure {
+		r.target(id.field(idTargetCompleted), false)
+		r.target(id.field(idTargetConfigured), false)
+	} else if test := e.field(eventTestSummary); testEnds[test.number(testStatus)] != "" {
+		r.note(&gavelv1.InvocationNote{
+			Kind: gavelv1.InvocationNote_KIND_TEST, Target: label(id.field(idTestSummary)), Detail: testEnds[test.number(testStatus)], RunMillis: int64(test.number(testMillis)),
+		})
+	} else if finished := e.field(eventFinished); finished != nil {
+		r.finish(finished)
+	}
+}
+
+func label(id message) string { return string(id.field(1)) }
+
+func (r *Reader) started(started, event message) {
+	r.beganMillis = started.number(startedMillis)
+	command := []string{string(started.field(startedCommand))}
+	for child := range event.fields(eventChildren) {
+		for pattern := range child.field(idPattern).fields(1) {
+			command = append(command, string(pattern))
+		}
+	}
+	r.note(&gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_COMMAND, Detail: strings.Join(command, " ")})
+}
+
+func (r *Reader) commit(status message) {
+	for item := range status.fields(statusItem) {
+		if value := item.field(itemValue); commitKey.Match(item.field(itemKey)) && commitID.Match(value) {
+			r.note(&gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_COMMIT, Detail: string(value)})
+			return
+		}
+	}
+}
+
+func (r *Reader) target(id message, built bool) {
+	n := &gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_TARGET, Target: label(id), Detail: Failed}
+	if built {
+		n.Detail = "built"
+	}
+	if n.Target != "" {
+		r.note(n)
+	}
+}
+
+func (r *Reader) finish(finished message) {
+	n := &gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_STATE, Detail: Failed}
+	if exit := finished.field(finishedExit); exit != nil && exit.number(exitCode) == 0 {
+		n.Detail = Succeeded
+	}
+	if end := finished.number(finishedMillis); r.beganMillis > 0 && end > r.beganMillis {
+		n.RunMillis = int64(end - r.beganMillis)
+	}
+	r.finished = true
+	r.note(n)
+}
+
+// Close gives the notes that are left when the stream has ended or broken.
+func (r *Reader) Close() {
+	r.console.close()
+	if !r.finished {
+		r.note(&gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_STATE, Detail: Ended})
+	}
+}
