@@ -34,9 +34,6 @@ func (b loggedBuild) Name(id build.ID) string {
 // When returns the time of the settlement, by the leader's clock.
 func (b loggedBuild) When() string { return time.UnixMilli(b.WallMillis).UTC().Format(time.DateTime) }
 
-// TookMillis returns the time from the submission to the verdict.
-func (b loggedBuild) TookMillis() int64 { return b.Build.VerdictAt - b.Build.SubmittedAt }
-
 // Priced reports whether a builder was paid.
 func (b loggedBuild) Priced() bool { return b.Pool.Lane != build.LaneHouse && b.Build.Payment > 0 }
 

@@ -177,7 +177,7 @@ func proxyInAMarket(t *testing.T, f *farmtest.Farm, w *workspace) {
 	}
 	web := logIn(t, f, "requester")
 	printed := web.build(w, address, "//...")
-	web.shows(printed, "passed .* Built "+counted(printed, "remote")+" Failed 0 .* Slowest")
+	web.shows(printed, "passed .* Built "+counted(printed, "remote")+" Failed 0 .* Slowest Action Ran")
 	w.right()
 	w.bazel("test", "--remote_executor=grpc://"+address, "//:t")
 	if log := must(os.ReadFile(filepath.Join(w.dir, "bazel-testlogs", "t", "test.log")))(t); !bytes.Contains(log, []byte("Executing tests from //:t\n")) {
