@@ -320,13 +320,14 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 	n.service = service.New(service.Config{
 		Name: c.Name, Address: c.self().Address, Signer: commandKey{signer}, RemoteKey: strings.Contains(c.Key, "://"), FSM: n.fsm, Consensus: raft, Duties: duties,
 		Archive: archive, Members: links.Set, Seats: raft.Seats, Changing: n.members.changing, Behind: n.members.storeBehind,
-		Blobs: files.access, Names: files.names, Hits: files.hits, Evidence: n.evidence, LogURL: c.logURL(), Logs: files.logs, Stores: files, Log: n.log,
+		Blobs: files.access, Names: files.names, Hits: files.hits, Bazel: files.bazel, Evidence: n.evidence, LogURL: c.logURL(), Logs: files.logs, Stores: files, Log: n.log,
 		Early: c.early(), Direct: c.LocalDirect, Certificate: n.grpcMux.Foreign, Faults: n.faults,
 	})
 	n.onStop(n.service.Finder().Close)
 	n.answers.Farm = n.service
 	n.begin(n.answers.Run)
 	n.begin(files.hits.Run)
+	n.begin(func(ctx context.Context) { files.bazel.Run(ctx, n.log) })
 	n.begin(func(ctx context.Context) {
 		select {
 		case err := <-raft.Failed():

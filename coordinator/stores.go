@@ -20,6 +20,7 @@ import (
 	"gavel/internal/budget"
 	"gavel/internal/cirun/runstore"
 	"gavel/internal/format"
+	"gavel/internal/invocation"
 	"gavel/internal/kv"
 	"gavel/internal/reapi/actioncache"
 	"gavel/internal/reapi/asset"
@@ -39,6 +40,7 @@ type stores struct {
 	names      *names.Table
 	assets     *asset.Records
 	hits       *runstore.Hits
+	bazel      *invocation.Store
 	registry   *images.Registry
 	logs       *service.Logs
 
@@ -103,6 +105,7 @@ func (n *node) openStores(ctx context.Context, self [32]byte) (_ *stores, err er
 		DB: s.here.db, Mirror: s.mirror, Retain: proofs, Runs: runstore.Runs{Kept: s.served.Kept}, Self: self, Log: n.log,
 		Writers: func() [][32]byte { return runstore.Coordinators(n.fsm) },
 	})
+	s.bazel = invocation.Open(invocation.Config{Table: invocation.InEngine(s.here.db, s.mirror, s.retain), BudgetBytes: s.budget.Config().Bytes, Retain: s.retain})
 	s.access = service.NewBlobs(s.served, s.accounts, s.registry, s.imageBlobs, n.fsm)
 	n.stores = s
 	return s, nil

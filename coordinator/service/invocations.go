@@ -46,11 +46,11 @@ func (s invocations) Pass(ctx context.Context, in *gavelv1.PassedNotes) (*gavelv
 
 // TakeNotes keeps an account's notes and passes them on, because its reader may ask any coordinator.
 func (s *Server) TakeNotes(ctx context.Context, account build.ID, in *gavelv1.InvocationNotes) error {
-	if err := s.keepNotes(ctx, account, s.id, in); err != nil || s.Members == nil {
-		return err
-	}
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
+	if err := s.keepNotes(ctx, account, s.id, in); err != nil || s.Members == nil || s.Bazel.Mirrored() {
+		return err
+	}
 	var calls sync.WaitGroup
 	for _, p := range s.Members.Others() {
 		calls.Go(func() { // a coordinator that is away misses them

@@ -22,6 +22,6 @@ const (
 	// maxSingledOut bounds the lists of the slowest, failed and differing actions.
 	maxSingledOut = 10
 
-	// trimEvery is how often runs are measured while notes arrive.
+	// trimEvery is how often runs are measured.
 	trimEvery = time.Minute
 )

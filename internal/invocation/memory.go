@@ -32,6 +32,8 @@ func (m *memory) Put(keys, contents [][]byte) error {
 	return nil
 }
 
+func (m *memory) Spread(context.Context, [][]byte) {}
+
 func (m *memory) Scan(_ context.Context, prefix []byte, visit func(key, content []byte)) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()

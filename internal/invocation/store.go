@@ -18,6 +18,8 @@ import (
 type Table interface {
 	// Put stores all rows or none.
 	Put(keys, contents [][]byte) error
+	// Spread sends rows to the other coordinators, as far as they answer.
+	Spread(ctx context.Context, keys [][]byte)
 	// Scan calls visit for the rows whose keys have a prefix. visit may keep a content, and must not use the table.
 	Scan(ctx context.Context, prefix []byte, visit func(key, content []byte)) error
 	// Sweep removes the unwanted rows.
@@ -54,6 +56,12 @@ func Open(c Config) *Store {
 	return s
 }
 
+// Mirrored reports whether Take sends notes to the other coordinators.
+func (s *Store) Mirrored() bool {
+	_, alone := s.table.(*memory)
+	return !alone
+}
+
 // Take stores a batch of bounded notes that a coordinator was given. It changes the notes. A batch that comes twice
 // counts once.
 func (s *Store) Take(ctx context.Context, from Teller, coordinator [32]byte, batch *gavelv1.InvocationNotes, now time.Time) error {
@@ -63,14 +71,18 @@ func (s *Store) Take(ctx context.Context, from Teller, coordinator [32]byte, bat
 			byRun[id], n.Invocation = append(byRun[id], n), ""
 		}
 	}
+	var written [][]byte
+	defer func() { s.table.Spread(ctx, written) }() // after the lock is free
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for id, notes := range byRun {
 		run := runKeyOf(id, from.Account)
 		keys := [][]byte{run.row(headRow, coordinator[:8]), run.row(batchRow, binary.BigEndian.AppendUint64(nil, batch.Batch))}
-		if err := s.write(ctx, keys, from, id, notes, now); err != nil {
+		keys, err := s.write(ctx, keys, from, id, notes, now)
+		if err != nil {
 			return fmt.Errorf("storing notes about Bazel: %w", err)
 		}
+		written = append(written, keys...)
 	}
 	if s.written <= s.slack() && now.Sub(s.trimmed) < trimEvery {
 		return nil
@@ -84,20 +96,21 @@ func (s *Store) read(ctx context.Context, key []byte) (found []byte, err error) 
 	return found, err
 }
 
-// write replaces the head at keys[0] and stores the batch at keys[1], in one step; s.mu is held.
-func (s *Store) write(ctx context.Context, keys [][]byte, from Teller, id string, notes []*gavelv1.InvocationNote, now time.Time) error {
+// write replaces the head at keys[0] and stores the batch at keys[1], in one step, and returns the keys that it
+// has written; s.mu is held.
+func (s *Store) write(ctx context.Context, keys [][]byte, from Teller, id string, notes []*gavelv1.InvocationNote, now time.Time) ([][]byte, error) {
 	if had, err := s.read(ctx, keys[1]); had != nil || err != nil {
-		return err
+		return nil, err
 	}
 	old, err := s.read(ctx, keys[0])
 	if err != nil {
-		return err
+		return nil, err
 	}
 	h := readHead(old)
 	h.Teller, h.ID = from, id
 	batch, err := h.take(notes, now.UnixMilli())
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if batch == nil {
 		keys = keys[:1]
@@ -105,7 +118,7 @@ func (s *Store) write(ctx context.Context, keys [][]byte, from Teller, id string
 	if s.written += int64(len(batch)); old == nil {
 		s.written += minRunBytes
 	}
-	return s.table.Put(keys, [][]byte{wire.Encode(h), batch})
+	return keys, s.table.Put(keys, [][]byte{wire.Encode(h), batch})
 }
 
 // List returns the runs with an id, or all runs if id is empty, without their lists. The newest comes first.

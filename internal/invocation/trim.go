@@ -2,16 +2,31 @@ package invocation
 
 import (
 	"context"
+	"log/slog"
 	"slices"
 	"time"
 
+	"gavel/internal/retry"
 	"gavel/raftfsm/wire"
 )
 
 // slack is how far below the limit a trim goes, and how much may be written before the next one.
 func (s *Store) slack() int64 { return s.limit / 8 }
 
-// trim removes the runs that do not stay; s.mu is held. Coordinators that have the same runs choose alike.
+// Run trims until ctx ends, because the mirror brings runs without a call of Take.
+func (s *Store) Run(ctx context.Context, log *slog.Logger) {
+	for retry.Pause(ctx, trimEvery) {
+		s.mu.Lock()
+		err := s.trim(ctx, time.Now())
+		s.mu.Unlock()
+		if err != nil && ctx.Err() == nil {
+			log.Warn("old invocations of Bazel stay for now", "why", err)
+		}
+	}
+}
+
+// trim removes the runs that do not stay; s.mu is held. Coordinators that have the same runs choose alike, so a
+// run that the mirror has copied back goes again.
 func (s *Store) trim(ctx context.Context, now time.Time) error {
 	runs, err := s.List(ctx, "")
 	if err != nil {

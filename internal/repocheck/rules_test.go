@@ -111,7 +111,7 @@ var rooms = []room{
 	{"internal/oldstore", []string{"internal", "cas"}, []string{"golang.org/x/sys"}},
 	{"internal/overview", append([]string{"api/action", "api/gavel", "api/stored", "api/words", "cas", "verify/attest", "internal/assured", "internal/sizing"}, pureLeaves...), []string{"github.com/kballard/go-shellquote"}},
 	{"internal/reapi/buildevents", []string{"api/gavel", "api/seal", "internal/tokens/logkey", "raftfsm/wire"}, protocol},
-	{"internal/invocation", []string{"api/gavel", "internal/overview", "internal/reapi/buildevents", "raftfsm/wire"}, protocol},
+	{"internal/invocation", []string{"api/gavel", "coordinator/mirror", "internal/kv", "internal/rows", "internal/overview", "internal/reapi/buildevents", "raftfsm/wire"}, protocol},
 	{"internal/poolsize", []string{"api/gavel", "api/words", "raftfsm/build"}, nil},
 	{"internal/retry", nil, nil},
 	{"internal/recoveries", nil, nil},
