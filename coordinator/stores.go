@@ -105,7 +105,8 @@ func (n *node) openStores(ctx context.Context, self [32]byte) (_ *stores, err er
 		DB: s.here.db, Mirror: s.mirror, Retain: proofs, Runs: runstore.Runs{Kept: s.served.Kept}, Self: self, Log: n.log,
 		Writers: func() [][32]byte { return runstore.Coordinators(n.fsm) },
 	})
-	s.bazel = invocation.Open(invocation.Config{Table: invocation.InEngine(s.here.db, s.mirror, s.retain), BudgetBytes: s.budget.Config().Bytes, Retain: s.retain})
+	room := s.budget.Config()
+	s.bazel = invocation.Open(invocation.Config{DB: s.here.db, Mirror: s.mirror, BudgetBytes: room.Bytes / int64(room.Sharers), Retain: s.retain})
 	s.access = service.NewBlobs(s.served, s.accounts, s.registry, s.imageBlobs, n.fsm)
 	n.stores = s
 	return s, nil

@@ -46,11 +46,11 @@ func (s invocations) Pass(ctx context.Context, in *gavelv1.PassedNotes) (*gavelv
 
 // TakeNotes keeps an account's notes and passes them on, because its reader may ask any coordinator.
 func (s *Server) TakeNotes(ctx context.Context, account build.ID, in *gavelv1.InvocationNotes) error {
-	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
-	defer cancel()
 	if err := s.keepNotes(ctx, account, s.id, in); err != nil || s.Members == nil || s.Bazel.Mirrored() {
 		return err
 	}
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
 	var calls sync.WaitGroup
 	for _, p := range s.Members.Others() {
 		calls.Go(func() { // a coordinator that is away misses them
@@ -75,7 +75,11 @@ func (s *Server) keepNotes(ctx context.Context, account, coordinator build.ID, i
 	}
 	var who raftfsm.Teammate
 	s.FSM.Read(func(st *raftfsm.State) { who = st.Teammate(account, "") })
-	return s.Bazel.Take(ctx, invocation.Teller{Account: account, Name: who.Name, Rule: who.Rule}, coordinator, bounded, s.now())
+	if err := s.Bazel.Take(ctx, invocation.Teller{Account: account, Name: who.Name, Rule: who.Rule}, coordinator, bounded, s.now()); err != nil {
+		s.Log.Debug("notes are lost", "why", err) // the engine warns of a disk that fails
+		return status.Error(codes.Unavailable, "this coordinator's store takes no notes now")
+	}
+	return nil
 }
 
 // Invocation is one run of Bazel.

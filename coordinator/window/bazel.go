@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -40,11 +41,24 @@ func (r run) Title() string {
 // Millis returns how long it took by Bazel's clock, or else for how long the farm heard of it.
 func (r run) Millis() int64 { return cmp.Or(r.TookMillis, r.Last.Sub(r.First).Milliseconds()) }
 
+// changes reports whether more notes may come. Those about verdicts come after Bazel has ended.
+func (r run) changes() bool { return time.Since(r.Last) < buildevents.Silence }
+
 // Count returns the number of its actions.
 func (r run) Count() int { return r.Cached + r.Built + r.Failed }
 
 // CachedPercent returns the share of its actions that the cache answered.
 func (r run) CachedPercent() int { return 100 * r.Cached / max(1, r.Count()) }
+
+// Rejections returns the trust that follows from the results that were rejected, or "".
+func (r run) Rejections() (how overview.Trust) {
+	for _, n := range r.Rows(r.Catches) {
+		if how = n.How(); how == overview.ForgerCaught {
+			break
+		}
+	}
+	return how
+}
 
 // noted is an action, a target or a test of a run.
 type noted struct {
@@ -71,6 +85,17 @@ func (n noted) Outcome() overview.Outcome {
 	}
 	return overview.Passed
 }
+
+// How reads the detail of a note of KIND_CAUGHT, such as "forger caught: worker-1".
+func (n noted) How() overview.Trust {
+	if strings.HasPrefix(n.Detail, string(overview.ForgerCaught)) {
+		return overview.ForgerCaught
+	}
+	return overview.WorkerOutvoted
+}
+
+// Workers names those whose result was rejected.
+func (n noted) Workers() string { return strings.TrimPrefix(n.Detail, string(n.How())+": ") }
 
 // Path returns the address of an action's page.
 func (n noted) Path() string {
@@ -138,8 +163,10 @@ type invocationPage struct {
 	Failures, BadTests []noted
 	Errors, End        [][]span // of the console
 	NoConsole          string   // why it is not shown
+	Hint               string   // why the failures come without what they printed
+	Query, Sort        string   // they arrange the tests, the targets and the actions
+	Tests, Targets     []*gavelv1.InvocationNote
 	Listed             listPart[*gavelv1.InvocationNote]
-	Query, Sort        string
 }
 
 func (w *Window) bazelPage(v *visit) (*view, error) {
@@ -150,35 +177,50 @@ func (w *Window) bazelPage(v *visit) (*view, error) {
 	p := &invocationPage{Run: r, Failures: r.Rows(r.Failures), Query: v.FormValue("q"), Sort: v.FormValue("sort")}
 	p.BadTests = slices.DeleteFunc(r.Rows(r.Tests), func(n noted) bool { return !invocation.Bad(n.InvocationNote) })
 	p.Listed = partOf(v, arrange(r.Actions, p.Query, p.Sort), actionRows)
+	p.Tests, p.Targets = arrange(r.Tests, p.Query, p.Sort), arrange(r.Targets, p.Query, p.Sort)
+	p.Hint = w.whyUnread(v, r)
 	explained := false
 	for i := range p.Failures[:min(len(p.Failures), maxSnippets)] {
 		p.Failures[i].Snippet = w.snippetOf(v, p.Failures[i].InvocationNote)
 		explained = explained || p.Failures[i].Snippet != nil
 	}
 	console, why := r.console(v)
-	p.End, p.NoConsole = snippet(console), why
+	p.End, p.NoConsole = snippet(lastLines(console, 2*snippetLines)), why
 	if at := bytes.Index(console, []byte("ERROR: ")); at >= 0 && !explained && r.Outcome() == overview.Failed {
 		p.Errors = snippet(console[at:])
 	}
-	return &view{Template: "invocation", Title: r.Title(), Tab: "Bazel", Live: true, Data: p}, nil
+	return &view{Template: "invocation", Title: r.Title(), Tab: "Bazel", Live: r.changes(), Data: p}, nil
 }
 
-// arrange returns the actions that have a text in their names, in an order: by "time", by "name", or the failed first.
+// whyUnread says why the reader does not see what a run's actions printed, or returns "".
+func (w *Window) whyUnread(v *visit, r *run) string {
+	switch {
+	case r.Account != v.Reader.Account && r.Name == "local" && w.private():
+		return "Only local sees what the actions printed. On the farm's machine, log in with: gavel login --web --farm FARM --key FARM/keys/local"
+	case r.Account != v.Reader.Account:
+		return "Only " + r.Name + " sees what the actions printed."
+	case v.Reader.logKey == nil:
+		return "What the actions printed is encrypted, and this login has withheld its key (--no-logs)."
+	}
+	return ""
+}
+
+// arrange returns the notes that have a text in their names, in an order: by "time", by "name", or the failed first.
 func arrange(all []*gavelv1.InvocationNote, text, order string) []*gavelv1.InvocationNote {
 	text = strings.ToLower(text)
-	actions := slices.DeleteFunc(slices.Clone(all), func(n *gavelv1.InvocationNote) bool {
+	notes := slices.DeleteFunc(slices.Clone(all), func(n *gavelv1.InvocationNote) bool {
 		return text != "" && !strings.Contains(strings.ToLower(n.Target+" "+n.Mnemonic+" "+n.Output), text)
 	})
-	slices.SortStableFunc(actions, func(a, b *gavelv1.InvocationNote) int {
+	slices.SortStableFunc(notes, func(a, b *gavelv1.InvocationNote) int {
 		switch order {
 		case "time":
-			return cmp.Compare(b.AnswerMillis, a.AnswerMillis)
+			return cmp.Or(cmp.Compare(b.AnswerMillis, a.AnswerMillis), cmp.Compare(b.RunMillis, a.RunMillis))
 		case "name":
 			return cmp.Or(cmp.Compare(a.Target, b.Target), cmp.Compare(a.Output, b.Output))
 		}
 		return invocation.BadFirst(a, b)
 	})
-	return actions
+	return notes
 }
 
 // snippetOf returns some of what an action printed, or nil. The action's own page says why there is nothing.
@@ -207,6 +249,16 @@ func snippet(text []byte) (lines [][]span) {
 		lines = append(lines, new(pen).paint(string(line[:min(len(line), maxSnippetLineBytes)])))
 	}
 	return lines
+}
+
+// lastLines returns the end of a text. A console begins with what every invocation prints.
+func lastLines(text []byte, n int) []byte {
+	text = bytes.TrimRight(text, "\r\n")
+	from := len(text)
+	for ; n > 0 && from > 0; n-- {
+		from = max(0, bytes.LastIndexByte(text[:from], '\n'))
+	}
+	return bytes.TrimPrefix(text[from:], []byte("\n"))
 }
 
 // console returns what Bazel printed, or why the reader does not get it.

@@ -134,6 +134,18 @@ func TestAFailedInvocationIsNotGreenAndStaysText(t *testing.T) {
 	}
 }
 
+func TestAnInvocationNamesRejectedWorkers(t *testing.T) {
+	r := &run{&invocation.Run{State: "succeeded"}}
+	for _, c := range []struct{ detail, badge, says string }{
+		{"worker outvoted: w-1", "worker outvoted", "<b>w-1</b> sent another result"}, {"forger caught: w-2", "forger caught", "<b>w-2</b> sent a wrong result"},
+	} {
+		r.Catches = append(r.Catches, &gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_CAUGHT, Detail: c.detail})
+		if page := rendered(t, "invocation", "main", &invocationPage{Run: r}); !strings.Contains(page, `caught">`+c.badge) || !strings.Contains(page, c.says) {
+			t.Errorf("the page lacks %q or %q:\n%s", c.badge, c.says, page)
+		}
+	}
+}
+
 func TestListingsAreBoundedAndComplete(t *testing.T) {
 	var all, got []fileEntry
 	for i := range 120 {

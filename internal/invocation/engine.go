@@ -1,6 +1,7 @@
 package invocation
 
 import (
+	"bytes"
 	"context"
 	"encoding/hex"
 	"slices"
@@ -13,29 +14,55 @@ import (
 	"gavel/internal/rows/shelf"
 )
 
-// sweepGrace protects the rows that the mirror has brought since a trim listed the runs.
-const sweepGrace = 2 * time.Second
-
 var shelfKind = shelf.Kind{
-	Name: "invocations", Keys: rows.Form{strings.Repeat("xx", keyBytes)}, MaxBytes: 2 * maxRunBytes,
+	Name: "invocations", Keys: rows.Form{strings.Repeat("xx", keyBytes)}, MaxBytes: maxRunBytes,
 	Volatile: func([]byte) bool { return true }, // no build waits for a sync of its notes
 	Version: func(key string, content []byte) uint64 {
 		if strings.HasPrefix(key, hex.EncodeToString([]byte{headRow})) {
 			return readHead(content).Batches
 		}
-		if len(content) < 8 {
+		if len(content) < timeBytes {
 			return 0
 		}
 		return 1
 	},
 }
 
-// engine is a Table in a store's engine.
+// engine is a table in a store's engine.
 type engine struct{ shelf *shelf.Shelf }
 
-// InEngine returns the table of a coordinator, which m mirrors. retain is as in Config.
-func InEngine(db *kv.DB, m *mirror.Mirror, retain time.Duration) Table {
-	return engine{shelf.Open(shelfKind, rows.New(db, kv.Invocations), m, retain)}
+// openEngine returns the table of s, which m mirrors unless it is nil. The mirror is told of no expiry, because a run
+// expires by the times in its heads.
+func openEngine(s *Store, db *kv.DB, m *mirror.Mirror) engine {
+	here := shelf.Open(shelfKind, rows.New(db, kv.Invocations), nil, 0)
+	if m != nil {
+		here.Copies = m.Add(shelfKind.Name, copies{here, s}, 0)
+	}
+	return engine{here}
+}
+
+// copies takes the rows of other coordinators, which count against the limit as this one's own do.
+type copies struct {
+	*shelf.Shelf
+	store *Store
+}
+
+// Put implements mirror.Local.
+func (c copies) Put(ctx context.Context, items []mirror.Item) error {
+	var size int
+	for i, item := range items {
+		content, err := item.ReadAll(c.MaxBytes)
+		if err != nil {
+			return err
+		}
+		items[i].Content, size = bytes.NewReader(content), size+minRunBytes+len(content)
+	}
+	if err := c.Shelf.Put(ctx, items); err != nil {
+		return err
+	}
+	c.store.mu.Lock()
+	defer c.store.mu.Unlock()
+	return c.store.grew(context.WithoutCancel(ctx), size, time.Now())
 }
 
 func texts(keys [][]byte) (out []string) {
@@ -45,21 +72,21 @@ func texts(keys [][]byte) (out []string) {
 	return out
 }
 
-func (e engine) Put(keys, contents [][]byte) error {
+func (e engine) put(keys, contents [][]byte) error {
 	return e.shelf.Change(texts(keys), func(i int, _ []byte) []byte { return contents[i] })
 }
 
-func (e engine) Spread(ctx context.Context, keys [][]byte) {
+func (e engine) spread(ctx context.Context, keys [][]byte) {
 	_ = e.shelf.Spread(ctx, texts(keys)...) // the mirror's next comparison copies what did not arrive
 }
 
-func (e engine) Scan(ctx context.Context, prefix []byte, visit func(key, content []byte)) error {
+func (e engine) scan(ctx context.Context, prefix []byte, visit func(key, content []byte)) error {
 	return e.shelf.Table.Scan(ctx, prefix, func(r rows.Row) error {
-		visit(r.Key, slices.Clone(r.Content))
+		visit(slices.Clone(r.Key), slices.Clone(r.Content))
 		return nil
 	})
 }
 
-func (e engine) Sweep(ctx context.Context, unwanted func(key []byte) bool) error {
-	return e.shelf.Table.Sweep(ctx, time.Now().Add(-sweepGrace), func(r rows.Row) bool { return unwanted(r.Key) })
+func (e engine) remove(keys [][]byte) error {
+	return e.shelf.Table.Change(keys, func(int, *rows.Row) *rows.Row { return nil })
 }

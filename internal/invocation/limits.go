@@ -6,22 +6,24 @@ const (
 	// maxBytes bounds all runs. A store with a budget gives them at most one part in budgetShare.
 	maxBytes    = 256 << 20
 	budgetShare = 20
-	// maxMemoryBytes bounds all runs of a store without a table.
+	// maxMemoryBytes bounds all runs of a store without an engine.
 	maxMemoryBytes = 32 << 20
 	// minRunBytes is the least that a run counts for. It bounds their number, because a list reads all heads.
 	minRunBytes = 32 << 10
 	// rowBytes is what a row takes beside its notes.
 	rowBytes = 128
 
-	// A coordinator stores all notes of a run up to plainBytes, which is some 20,000 actions. It then leaves out
-	// what has passed, and from maxRunBytes on it only counts.
-	plainBytes  = 4 << 20
+	// maxRunBytes bounds what one coordinator stores of a run. Half of it holds some 20,000 actions. In a small
+	// store a run gets at most one part in runShare, so that it does not displace itself.
 	maxRunBytes = 8 << 20
+	runShare    = 4
 	// maxTextBytes bounds a text in a head. Notes have shorter ones.
 	maxTextBytes = 1 << 10
 	// maxSingledOut bounds the lists of the slowest, failed and differing actions.
 	maxSingledOut = 10
 
-	// trimEvery is how often runs are measured.
-	trimEvery = time.Minute
+	// tidyEvery is how often expired runs are removed.
+	tidyEvery = 10 * time.Minute
+	// spreadPatience is how long a sender of notes waits for the other coordinators. The copying goes on after it.
+	spreadPatience = 2 * time.Second
 )

@@ -7,7 +7,7 @@ import (
 	"sync"
 )
 
-// memory is a Table that ends with its process.
+// memory is a table that ends with its process.
 type memory struct {
 	mu   sync.Mutex
 	rows []memoryRow // sorted by key; guarded by mu
@@ -19,7 +19,7 @@ func (m *memory) find(key []byte) (int, bool) {
 	return slices.BinarySearchFunc(m.rows, key, func(r memoryRow, key []byte) int { return bytes.Compare(r.key, key) })
 }
 
-func (m *memory) Put(keys, contents [][]byte) error {
+func (m *memory) put(keys, contents [][]byte) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for i, key := range keys {
@@ -32,9 +32,9 @@ func (m *memory) Put(keys, contents [][]byte) error {
 	return nil
 }
 
-func (m *memory) Spread(context.Context, [][]byte) {}
+func (m *memory) spread(context.Context, [][]byte) {}
 
-func (m *memory) Scan(_ context.Context, prefix []byte, visit func(key, content []byte)) error {
+func (m *memory) scan(_ context.Context, prefix []byte, visit func(key, content []byte)) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for at, _ := m.find(prefix); at < len(m.rows) && bytes.HasPrefix(m.rows[at].key, prefix); at++ {
@@ -43,9 +43,13 @@ func (m *memory) Scan(_ context.Context, prefix []byte, visit func(key, content 
 	return nil
 }
 
-func (m *memory) Sweep(_ context.Context, unwanted func(key []byte) bool) error {
+func (m *memory) remove(keys [][]byte) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.rows = slices.DeleteFunc(m.rows, func(r memoryRow) bool { return unwanted(r.key) })
+	for _, key := range keys {
+		if at, found := m.find(key); found {
+			m.rows = slices.Delete(m.rows, at, at+1)
+		}
+	}
 	return nil
 }

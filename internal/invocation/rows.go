@@ -20,6 +20,8 @@ const (
 
 	idBytes  = 16
 	keyBytes = 1 + idBytes + 32 + 8
+	// timeBytes is the time with which a batch begins.
+	timeBytes = 8
 )
 
 // runKey is the part of a key that names a run.
@@ -30,6 +32,8 @@ func hashOf(id string) []byte { return new(wire.NewHasher("invocation").Text(id)
 func runKeyOf(id string, account [32]byte) runKey {
 	return runKey(slices.Concat(hashOf(id), account[:]))
 }
+
+func (r *Run) key() runKey { return runKeyOf(r.ID, r.Account) }
 
 func (k runKey) prefix(kind byte) []byte { return append([]byte{kind}, k[:]...) }
 
@@ -65,8 +69,9 @@ func readHead(content []byte) *head {
 	return new(head)
 }
 
-// count adds a note to the head, and reports whether a batch should have it too.
-func (h *head) count(n *gavelv1.InvocationNote) (listed bool) {
+// count adds a note to the head, and reports whether a batch should have it too. What has passed may fill half of
+// a run's room, and the console a further quarter. The rest is for trouble.
+func (h *head) count(n *gavelv1.InvocationNote, room int64) (listed bool) {
 	switch n.Kind {
 	case gavelv1.InvocationNote_KIND_STATE:
 		if h.TookMillis = max(h.TookMillis, n.RunMillis); !final(h.State) {
@@ -87,26 +92,28 @@ func (h *head) count(n *gavelv1.InvocationNote) (listed bool) {
 		h.Failed++
 	case gavelv1.InvocationNote_KIND_DIFFERS:
 		h.Differing++
-		return h.Bytes < maxRunBytes
-	case gavelv1.InvocationNote_KIND_CAUGHT, gavelv1.InvocationNote_KIND_CONSOLE:
-		return h.Bytes < maxRunBytes
+		return h.Bytes < room
+	case gavelv1.InvocationNote_KIND_CAUGHT:
+		return h.Bytes < room
+	case gavelv1.InvocationNote_KIND_CONSOLE:
+		return h.Bytes < room-room/4
 	}
-	return h.Bytes < plainBytes || Bad(n) && h.Bytes < maxRunBytes
+	return h.Bytes < room/2 || Bad(n) && h.Bytes < room
 }
 
 // take adds a batch to the head, and returns the content of its row: the time, and the notes that have room.
-func (h *head) take(notes []*gavelv1.InvocationNote, nowMillis int64) ([]byte, error) {
+func (h *head) take(notes []*gavelv1.InvocationNote, nowMillis, room int64) ([]byte, error) {
 	if h.Batches == 0 {
 		h.FirstMillis = nowMillis
 	}
 	h.Batches, h.LastMillis = h.Batches+1, max(h.LastMillis+1, nowMillis) // batches keep their order
 	kept := new(gavelv1.InvocationNotes)
 	for _, n := range notes {
-		if h.count(n) {
+		if h.count(n, room) {
 			kept.Notes, h.Bytes = append(kept.Notes, n), h.Bytes+int64(proto.Size(n))
 		}
 	}
-	if len(kept.Notes) == 0 && h.Bytes >= maxRunBytes {
+	if len(kept.Notes) == 0 && h.Bytes >= room/2 {
 		return nil, nil
 	}
 	h.Bytes += rowBytes
@@ -117,7 +124,7 @@ func (h *head) take(notes []*gavelv1.InvocationNote, nowMillis int64) ([]byte, e
 func notesOf(batches [][]byte) (all []*gavelv1.InvocationNote) {
 	slices.SortFunc(batches, slices.Compare)
 	for _, content := range batches {
-		if batch := new(gavelv1.InvocationNotes); len(content) > 8 && proto.Unmarshal(content[8:], batch) == nil {
+		if batch := new(gavelv1.InvocationNotes); len(content) > timeBytes && proto.Unmarshal(content[timeBytes:], batch) == nil {
 			all = append(all, batch.Notes...)
 		}
 	}

@@ -1,6 +1,5 @@
 // Package invocation stores what accounts have told the farm about runs of Bazel, and reads it back for the window.
-// It believes every note, and decides nothing about who may see one. All runs together
-// stay within a number of bytes.
+// It believes every note, and decides nothing about who may see one. All runs together stay within a number of bytes.
 package invocation
 
 import (

@@ -11,48 +11,51 @@ import (
 	"time"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/coordinator/mirror"
+	"gavel/internal/kv"
+	"gavel/internal/reapi/buildevents"
 	"gavel/raftfsm/wire"
 )
 
-// Table has the rows of a store. It is safe for concurrent use.
-type Table interface {
-	// Put stores all rows or none.
-	Put(keys, contents [][]byte) error
-	// Spread sends rows to the other coordinators, as far as they answer.
-	Spread(ctx context.Context, keys [][]byte)
-	// Scan calls visit for the rows whose keys have a prefix. visit may keep a content, and must not use the table.
-	Scan(ctx context.Context, prefix []byte, visit func(key, content []byte)) error
-	// Sweep removes the unwanted rows.
-	Sweep(ctx context.Context, unwanted func(key []byte) bool) error
+// table has the rows of a store. It is safe for concurrent use.
+type table interface {
+	// put stores all rows or none.
+	put(keys, contents [][]byte) error
+	// spread sends rows to the other coordinators, as far as they answer.
+	spread(ctx context.Context, keys [][]byte)
+	// scan calls visit for the rows whose keys have a prefix. visit may keep its arguments, and must not use the table.
+	scan(ctx context.Context, prefix []byte, visit func(key, content []byte)) error
+	remove(keys [][]byte) error
 }
 
 // Config is what Open needs.
 type Config struct {
-	Table       Table         // nil keeps the runs in memory
-	BudgetBytes int64         // of the whole store; 0 if it has none
-	Retain      time.Duration // how long a run stays after its last note; 0 is as long as there is room
+	DB          *kv.DB         // nil keeps the runs in memory
+	Mirror      *mirror.Mirror // copies the runs in DB between coordinators; may be nil
+	BudgetBytes int64          // of this coordinator's whole store; 0 if it has none
+	Retain      time.Duration  // how long a run stays after its last note; 0 is as long as there is room
 }
 
 // Store has the runs of all accounts. It is safe for concurrent use.
 type Store struct {
-	table  Table
+	table  table
 	limit  int64 // of all runs, in bytes
 	retain time.Duration
 
-	mu      sync.Mutex // is held by Take, and guards what follows
-	written int64      // since the last trim
-	trimmed time.Time
+	mu      sync.Mutex // is held while notes are written or runs are removed, and guards written
+	written int64      // since the last trim; an upper bound
 }
 
 // Open returns a store.
 func Open(c Config) *Store {
-	s := &Store{table: c.Table, limit: maxBytes, retain: c.Retain}
-	if c.Table == nil {
-		s.table, s.limit = new(memory), maxMemoryBytes
+	s := &Store{table: new(memory), limit: maxMemoryBytes, retain: c.Retain}
+	if c.DB != nil {
+		s.table, s.limit = openEngine(s, c.DB, c.Mirror), maxBytes
 	}
 	if c.BudgetBytes > 0 {
 		s.limit = min(s.limit, c.BudgetBytes/budgetShare)
 	}
+	s.written = s.slack() // an earlier process may have written that much
 	return s
 }
 
@@ -63,7 +66,7 @@ func (s *Store) Mirrored() bool {
 }
 
 // Take stores a batch of bounded notes that a coordinator was given. It changes the notes. A batch that comes twice
-// counts once.
+// counts once. Take goes on when ctx ends, because nobody sends notes again.
 func (s *Store) Take(ctx context.Context, from Teller, coordinator [32]byte, batch *gavelv1.InvocationNotes, now time.Time) error {
 	byRun := map[string][]*gavelv1.InvocationNote{}
 	for _, n := range batch.Notes {
@@ -71,8 +74,13 @@ func (s *Store) Take(ctx context.Context, from Teller, coordinator [32]byte, bat
 			byRun[id], n.Invocation = append(byRun[id], n), ""
 		}
 	}
+	ctx = context.WithoutCancel(ctx)
 	var written [][]byte
-	defer func() { s.table.Spread(ctx, written) }() // after the lock is free
+	defer func() { // after the lock is free
+		ctx, cancel := context.WithTimeout(ctx, spreadPatience)
+		defer cancel()
+		s.table.spread(ctx, written)
+	}()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for id, notes := range byRun {
@@ -84,15 +92,11 @@ func (s *Store) Take(ctx context.Context, from Teller, coordinator [32]byte, bat
 		}
 		written = append(written, keys...)
 	}
-	if s.written <= s.slack() && now.Sub(s.trimmed) < trimEvery {
-		return nil
-	}
-	s.written, s.trimmed = 0, now
-	return s.trim(ctx, now)
+	return nil
 }
 
 func (s *Store) read(ctx context.Context, key []byte) (found []byte, err error) {
-	err = s.table.Scan(ctx, key, func(_, content []byte) { found = content })
+	err = s.table.scan(ctx, key, func(_, content []byte) { found = content })
 	return found, err
 }
 
@@ -108,17 +112,17 @@ func (s *Store) write(ctx context.Context, keys [][]byte, from Teller, id string
 	}
 	h := readHead(old)
 	h.Teller, h.ID = from, id
-	batch, err := h.take(notes, now.UnixMilli())
+	batch, err := h.take(notes, now.UnixMilli(), min(maxRunBytes, s.limit/runShare))
 	if err != nil {
 		return nil, err
 	}
 	if batch == nil {
 		keys = keys[:1]
 	}
-	if s.written += int64(len(batch)); old == nil {
-		s.written += minRunBytes
+	if err := s.table.put(keys, [][]byte{wire.Encode(h), batch}); err != nil {
+		return nil, err
 	}
-	return keys, s.table.Put(keys, [][]byte{wire.Encode(h), batch})
+	return keys, s.grew(ctx, minRunBytes+len(batch), now)
 }
 
 // List returns the runs with an id, or all runs if id is empty, without their lists. The newest comes first.
@@ -128,7 +132,7 @@ func (s *Store) List(ctx context.Context, id string) ([]*Run, error) {
 		prefix = append(prefix, hashOf(id)...)
 	}
 	runs := map[runKey]*Run{}
-	err := s.table.Scan(ctx, prefix, func(row, content []byte) {
+	err := s.table.scan(ctx, prefix, func(row, content []byte) {
 		if h := readHead(content); h.Batches > 0 && len(row) == keyBytes {
 			key := runKey(row[1:])
 			if runs[key] == nil {
@@ -137,6 +141,11 @@ func (s *Store) List(ctx context.Context, id string) ([]*Run, error) {
 			runs[key].add(h)
 		}
 	})
+	for _, r := range runs {
+		if r.State == buildevents.Running && time.Since(r.Last) > buildevents.Silence {
+			r.State = buildevents.Ended // the proxy or the coordinator that Bazel spoke to has died
+		}
+	}
 	return slices.SortedFunc(maps.Values(runs), func(a, b *Run) int {
 		return cmp.Or(b.First.Compare(a.First), cmp.Compare(a.ID, b.ID), wire.Compare32(a.Account, b.Account))
 	}), err
@@ -145,7 +154,7 @@ func (s *Store) List(ctx context.Context, id string) ([]*Run, error) {
 // Load fills the lists of a run that List has returned.
 func (s *Store) Load(ctx context.Context, r *Run) error {
 	var batches [][]byte
-	err := s.table.Scan(ctx, runKeyOf(r.ID, r.Account).prefix(batchRow), func(_, content []byte) { batches = append(batches, content) })
+	err := s.table.scan(ctx, r.key().prefix(batchRow), func(_, content []byte) { batches = append(batches, content) })
 	r.list(notesOf(batches))
 	return err
 }

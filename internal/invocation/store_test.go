@@ -1,13 +1,14 @@
 package invocation
 
 import (
-	"fmt"
+	"errors"
 	"strings"
 	"testing"
 	"time"
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/overview"
+	"gavel/internal/reapi/buildevents"
 )
 
 type note = gavelv1.InvocationNote
@@ -58,15 +59,37 @@ func TestALargeRunKeepsItsFailures(t *testing.T) {
 	}
 }
 
-func TestRunsStayWithinTheBudget(t *testing.T) {
-	s := Open(Config{BudgetBytes: 16 * minRunBytes * budgetShare})
-	tell(t, s, 1, 0, "small", 1, &note{Kind: gavelv1.InvocationNote_KIND_BUILT})
-	for i := range uint64(100) {
-		tell(t, s, 2, 0, fmt.Sprint(i), i+2, &note{Kind: gavelv1.InvocationNote_KIND_BUILT})
+func TestASilentRunHasEnded(t *testing.T) {
+	s := Open(Config{})
+	for id, c := range map[string]struct {
+		ago  time.Duration
+		want overview.Outcome
+	}{"alive": {0, overview.Running}, "dead": {2 * buildevents.Silence, overview.Ended}} {
+		tell(t, s, 1, 0, id, uint64(time.Now().Add(-c.ago).Unix()), &note{Kind: gavelv1.InvocationNote_KIND_STATE, Detail: buildevents.Running})
+		if got := load(t, s, id).Outcome(); got != c.want {
+			t.Errorf("the run %s is %q, want %q", id, got, c.want)
+		}
 	}
-	load(t, s, "small")
-	load(t, s, "99")
-	if rows := len(s.table.(*memory).rows); rows > 2*18 {
-		t.Errorf("%d rows stay, and the budget is for 16 runs", rows)
+}
+
+// stored returns the rows of a store and their bytes.
+func stored(t *testing.T, s *Store) (rows, bytes int64) {
+	t.Helper()
+	if err := s.table.scan(t.Context(), nil, func(key, content []byte) { rows, bytes = rows+1, bytes+int64(len(key)+len(content)) }); err != nil {
+		t.Fatal(err)
+	}
+	return rows, bytes
+}
+
+func TestTidyRemovesExpiredRunsAndBatchesWithoutAHead(t *testing.T) {
+	s := Open(Config{Retain: time.Minute})
+	for id, second := range map[string]uint64{"expired": 100, "headless": 150, "kept": 150} {
+		tell(t, s, 1, 0, id, second, &note{Kind: gavelv1.InvocationNote_KIND_BUILT})
+	}
+	if err := errors.Join(s.table.remove([][]byte{load(t, s, "headless").key().row(headRow, make([]byte, 8))}), s.tidy(t.Context(), time.Unix(200, 0))); err != nil {
+		t.Fatal(err)
+	}
+	if rows, _ := stored(t, s); rows != 2 || len(load(t, s, "kept").Actions) != 1 {
+		t.Errorf("%d rows stay, want the head and the batch of one run", rows)
 	}
 }

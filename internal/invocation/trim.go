@@ -13,16 +13,50 @@ import (
 // slack is how far below the limit a trim goes, and how much may be written before the next one.
 func (s *Store) slack() int64 { return s.limit / 8 }
 
-// Run trims until ctx ends, because the mirror brings runs without a call of Take.
+// grew counts written bytes, and trims when they may have used up the slack; s.mu is held.
+func (s *Store) grew(ctx context.Context, bytes int, now time.Time) error {
+	if s.written += int64(bytes); s.written <= s.slack() {
+		return nil
+	}
+	return s.trim(ctx, now)
+}
+
+// Run removes expired runs until ctx ends.
 func (s *Store) Run(ctx context.Context, log *slog.Logger) {
-	for retry.Pause(ctx, trimEvery) {
-		s.mu.Lock()
-		err := s.trim(ctx, time.Now())
-		s.mu.Unlock()
-		if err != nil && ctx.Err() == nil {
+	for retry.Pause(ctx, tidyEvery) {
+		if err := s.tidy(ctx, time.Now()); err != nil && ctx.Err() == nil {
 			log.Warn("old invocations of Bazel stay for now", "why", err)
 		}
 	}
+}
+
+// tidy trims, and removes the batches that have no head. The mirror brings a run's heads first, so a trim may
+// remove them before the batches arrive.
+func (s *Store) tidy(ctx context.Context, now time.Time) error {
+	headless := map[runKey]bool{}
+	err := s.table.scan(ctx, []byte{batchRow}, func(key, _ []byte) {
+		if len(key) == keyBytes {
+			headless[runKey(key[1:])] = true
+		}
+	})
+	if err != nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	runs, err := s.List(ctx, "")
+	if err != nil {
+		return err
+	}
+	for _, r := range runs {
+		delete(headless, r.key())
+	}
+	for run := range headless {
+		if err := s.remove(ctx, run); err != nil {
+			return err
+		}
+	}
+	return s.trim(ctx, now)
 }
 
 // trim removes the runs that do not stay; s.mu is held. Coordinators that have the same runs choose alike, so a
@@ -33,10 +67,26 @@ func (s *Store) trim(ctx context.Context, now time.Time) error {
 		return err
 	}
 	stay := s.staying(runs, now)
-	if len(stay) == len(runs) {
-		return nil
+	for _, r := range runs {
+		if !stay[r.key()] {
+			if err := s.remove(ctx, r.key()); err != nil {
+				return err
+			}
+		}
 	}
-	return s.table.Sweep(ctx, func(key []byte) bool { return len(key) != keyBytes || !stay[runKey(key[1:])] })
+	s.written = 0
+	return nil
+}
+
+// remove removes all rows of a run in one step.
+func (s *Store) remove(ctx context.Context, run runKey) error {
+	var keys [][]byte
+	for _, kind := range []byte{headRow, batchRow} {
+		if err := s.table.scan(ctx, run.prefix(kind), func(key, _ []byte) { keys = append(keys, key) }); err != nil {
+			return err
+		}
+	}
+	return s.table.remove(keys)
 }
 
 // staying chooses among runs, the newest first. When they are too large, the account that holds most loses its
@@ -64,7 +114,7 @@ func (s *Store) staying(runs []*Run, now time.Time) map[runKey]bool {
 		h.runs, h.bytes, total = append(h.runs, r), h.bytes+r.weight(), total+r.weight()
 	}
 	slices.Reverse(holders) // of two that hold as much, the one that was silent for longer loses
-	for over := total > s.limit; over && total > s.limit-s.slack(); {
+	for total > s.limit-s.slack() {
 		most := holders[0]
 		for _, h := range holders {
 			if h.bytes > most.bytes {
@@ -77,7 +127,7 @@ func (s *Store) staying(runs []*Run, now time.Time) map[runKey]bool {
 	stay := map[runKey]bool{}
 	for _, h := range holders {
 		for _, r := range h.runs {
-			stay[runKeyOf(r.ID, r.Account)] = true
+			stay[r.key()] = true
 		}
 	}
 	return stay

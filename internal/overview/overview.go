@@ -4,6 +4,7 @@
 package overview
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 	"strings"
@@ -41,6 +42,7 @@ const (
 	Reproduced      Trust = "reproduced"
 	NotReproducible Trust = "not reproducible"
 	ForgerCaught    Trust = "forger caught"
+	WorkerOutvoted  Trust = "worker outvoted"
 	Withdrawn       Trust = "withdrawn"
 )
 
@@ -52,8 +54,10 @@ type Overview struct {
 	Trust Trust  `json:"trust,omitempty"`
 	// ReproducedBy counts the machines besides the first that got the result.
 	ReproducedBy int `json:"reproduced_by"`
-	// Caught are the workers that were convicted of a wrong result.
-	Caught []string `json:"caught,omitempty"`
+	// WarmOnly says that each of these machines had a cache which earlier builds have written.
+	WarmOnly bool `json:"warm_only,omitempty"`
+	// Rejected are the workers that were caught or outvoted, as Trust says.
+	Rejected []string `json:"rejected,omitempty"`
 
 	// Name, Command and Commit are empty if the reader cannot read the action. A shift has no command.
 	Name    string   `json:"name,omitempty"`
@@ -69,10 +73,14 @@ type Overview struct {
 
 // Badge returns the trust in words, such as "reproduced by 2".
 func (o *Overview) Badge() string {
+	badge := string(o.Trust)
 	if o.Trust == Reproduced {
-		return fmt.Sprintf("%s by %d", o.Trust, o.ReproducedBy)
+		badge += fmt.Sprint(" by ", o.ReproducedBy)
 	}
-	return string(o.Trust)
+	if o.WarmOnly && badge != "" {
+		badge += ", only warm"
+	}
+	return badge
 }
 
 // maxLineRunes bounds a command in a list.
@@ -115,34 +123,47 @@ func (o *Overview) fail(why string) {
 	}
 }
 
-// Caught names the workers that were convicted of a wrong result for a row of a shift, or for row -1, a whole build.
-func Caught(b *gavelv1.Build, row int) (workers []string) {
+// Rejected names the workers whose result was rejected, for a row of a shift or for row -1, a whole build. They are
+// the convicted ones, or else those that a majority has outvoted: a small pool has no panel that could convict them.
+func Rejected(b *gavelv1.Build, row int) (how Trust, workers []string) {
 	if row >= 0 && !slices.Contains(b.DifferingRows, uint32(row)) {
-		return nil
+		return "", nil
 	}
+	var caught, outvoted []string
 	for _, run := range b.Attempts {
-		if run.Slashed && !run.Agreed && !slices.Contains(workers, run.Worker) {
-			workers = append(workers, run.Worker)
+		limited := run.Status == build.StatusTimeout.String() || run.Status == build.StatusOOM.String()
+		switch {
+		case run.Agreed || run.Round == build.RoundRecheck.String():
+		case run.Slashed:
+			caught = append(caught, run.Worker)
+		case b.Verdict == build.Judged.String() && len(run.Result) > 0 && !bytes.Equal(run.Result, b.Result) && !limited:
+			outvoted = append(outvoted, run.Worker)
 		}
 	}
-	return workers
+	if len(caught) > 0 {
+		return ForgerCaught, caught
+	}
+	if len(outvoted) > 0 {
+		return WorkerOutvoted, outvoted
+	}
+	return "", nil
 }
 
 func (o *Overview) setTrust(b *gavelv1.Build, row int) {
 	a := assured.OfRow(b, row)
-	switch o.ReproducedBy, o.Caught = a.Confirmations, Caught(b, row); {
-	case a.Withdrawn:
+	o.ReproducedBy, o.WarmOnly = a.Confirmations, a.Warm
+	if a.Withdrawn {
 		o.Trust = Withdrawn
-	case len(o.Caught) > 0:
-		o.Trust = ForgerCaught
+		return
+	}
+	switch o.Trust, o.Rejected = Rejected(b, row); {
+	case o.Trust != "":
 	case a.Verdict == assurance.NotReproducible, len(b.Dependences) > 0:
 		o.Trust = NotReproducible
 	case a.Verdict == assurance.Reproduced && a.Confirmations > 0:
 		o.Trust = Reproduced
 	case b.Status != "":
 		o.Trust = NotChecked
-	default:
-		o.Trust = ""
 	}
 }
 

@@ -44,11 +44,15 @@ func TestOutcomeAndTrustAreSeparate(t *testing.T) {
 		"failed|reproduced by 2|the command hit its time limit":   func(b *gavelv1.Build) { b.Status = "timeout" },
 		"passed|forger caught|":                                   forge,
 		"failed|forger caught|the command exited with status 1":   func(b *gavelv1.Build) { forge(b); b.ExitCode = 1 },
+		"passed|worker outvoted|":                                 func(b *gavelv1.Build) { forge(b); b.Attempts[0].Slashed = false },
 		"passed|not checked|":                                     func(b *gavelv1.Build) { b.Verdict, b.Attempts = "unsampled", b.Attempts[:1] },
 		"failed|withdrawn|a challenge has refuted the result":     func(b *gavelv1.Build) { b.WithdrawnBy = digest(9) },
 		"failed||the build ended as cancelled":                    func(b *gavelv1.Build) { b.Verdict, b.Status, b.Result = "cancelled", "", nil },
 		"failed|not checked|nobody uploaded it":                   func(b *gavelv1.Build) { b.Verdict, b.Reason = "failed", "nobody uploaded it" },
 		"ended|reproduced by 2|":                                  func(b *gavelv1.Build) { b.Rows = 3 },
+		"passed|reproduced by 2, only warm|": func(b *gavelv1.Build) {
+			b.Attempts[0].Warm, b.Attempts[1].Warm, b.Attempts[2].Warm = true, true, true
+		},
 		"passed|not reproducible|": func(b *gavelv1.Build) {
 			b.Verdict, b.Attempts[1].Result, b.Attempts[2].Result = "non-deterministic", digest(2), digest(3)
 		},

@@ -9,6 +9,7 @@ import (
 	"gavel/api/client"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/internal/overview"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/verify/diff"
@@ -34,7 +35,7 @@ func (r page) write(term *cli.Terminal) error {
 	case client.ExitFailed, client.ExitUnexpected:
 		colour = cli.Red
 	}
-	if r.WithdrawnBy != "" {
+	if r.WithdrawnBy != "" || colour == cli.Green && r.Overview != nil && r.Overview.Outcome == overview.Failed { // a shift exits with 0
 		colour = cli.Red
 	}
 	term.Print("%s  %s", term.Paint(colour, r.headline()), r.Build)

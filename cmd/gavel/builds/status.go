@@ -88,7 +88,7 @@ func listBuilds(ctx context.Context, term *cli.Terminal, dir, key string, asJSON
 	return nil
 }
 
-// glance returns the outcome, the trust, the date and the command of a build in a list.
+// glance returns the outcome, the trust, the date and the command of a build.
 func glance(o *overview.Overview) string {
 	fields := []string{string(o.Outcome), o.Badge(), "", o.Line()}
 	if !o.Date.IsZero() {
@@ -103,5 +103,12 @@ func printBuild(ctx context.Context, f *client.Farm, term *cli.Terminal, id [32]
 	if err != nil {
 		return err
 	}
-	return page{r}.print(term, asJSON)
+	if err := (page{r}).print(term, asJSON); err != nil || asJSON {
+		return err
+	}
+	term.Print("  %s", glance(r.Overview))
+	if why := r.Overview.Why; why != "" && why != r.Reason {
+		term.Print("  %s", why)
+	}
+	return nil
 }

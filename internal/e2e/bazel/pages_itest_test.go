@@ -24,7 +24,12 @@ type pages struct {
 // logIn logs in with one of a farm's keys.
 func logIn(t *testing.T, f *farmtest.Farm, key string) *pages {
 	t.Helper()
-	code, link, said := farmtest.Call(t.Context(), "login", "--web", "--no-logs", "--farm", f.Dir, "--key", filepath.Join(f.Dir, "keys", key))
+	return logInWith(t, f, "--no-logs", "--key", filepath.Join(f.Dir, "keys", key))
+}
+
+func logInWith(t *testing.T, f *farmtest.Farm, flags ...string) *pages {
+	t.Helper()
+	code, link, said := farmtest.Call(t.Context(), append([]string{"login", "--web", "--farm", f.Dir}, flags...)...)
 	jar, _ := cookiejar.New(nil) // it never fails
 	p := &pages{t: t, client: &http.Client{Jar: jar}}
 	answer, err := p.client.PostForm(strings.TrimSpace(link), nil)
@@ -43,12 +48,23 @@ func (p *pages) build(w *workspace, executor, target string) (printed string) {
 }
 
 // shows waits until the text of the invocation that Bazel has printed matches a pattern.
-func (p *pages) shows(printed, pattern string) {
+func (p *pages) shows(printed, pattern string) string {
+	p.t.Helper()
+	return p.at(p.linkIn(printed), pattern)
+}
+
+func (p *pages) linkIn(printed string) string {
 	p.t.Helper()
 	path := regexp.MustCompile(`/bazel/[0-9a-f-]{36}`).FindString(printed)
 	if path == "" {
 		p.t.Fatalf("Bazel printed no link:\n%s", printed)
 	}
+	return path
+}
+
+// at waits until the text of a page matches a pattern, and returns it.
+func (p *pages) at(path, pattern string) string {
+	p.t.Helper()
 	var text strings.Builder
 	farmtest.Eventually(p.t, func() bool {
 		answer, err := p.client.Get(p.address + path)
@@ -61,6 +77,7 @@ func (p *pages) shows(printed, pattern string) {
 		text.Write(regexp.MustCompile(`(<[^>]*>|\s)+`).ReplaceAll(page, []byte(" ")))
 		return regexp.MustCompile(pattern).MatchString(text.String())
 	}, "%s does not match %q: %s", path, pattern, &text)
+	return text.String()
 }
 
 // counted returns how many processes of a kind Bazel's summary has.

@@ -22,6 +22,7 @@ const (
 	teamImage = "registry.example/team/cc:1"
 	teamRules = 24
 	poison    = "poison\n"
+	secret    = "a-secret-header"
 )
 
 var poisoned = []string{"11.txt", "17.txt", "3.txt"}
@@ -59,7 +60,8 @@ func newTeam(t *testing.T) *team {
 		}
 	}
 	w.write("team/machine.bzl", fmt.Sprintf("MACHINE = %q\nRULES = %d\n", machine, teamRules))
-	w.write(".bazelrc", "test --test_output=errors\nbuild --jobs=24 --remote_instance_name=main --remote_timeout=600\n"+
+	w.write(".bazelrc", "test:secret --remote_header=x-key="+secret+"\n"+
+		"test --test_output=errors\nbuild --jobs=24 --remote_instance_name=main --remote_timeout=600\n"+
 		"build --remote_default_exec_properties=OSFamily=linux --remote_default_exec_properties=container-image=docker://"+teamImage+"\n")
 	return &team{w, f,
 		member{key: keys[0], address: f.Proxy("--key", keys[0])},
@@ -221,16 +223,38 @@ func (w *team) runsThreeTimes(args []string) {
 func (w *team) failsOneTest(args []string) {
 	w.t.Helper()
 	const testsFailed = 3 // Bazel's exit status
-	c := w.command(args...)
-	if out, _ := c.CombinedOutput(); c.ProcessState.ExitCode() != testsFailed || !strings.Contains(string(out), "1 test passes and 1 fails") {
+	ann, ben := logInWith(w.t, w.f, "--key", w.ann.key), logInWith(w.t, w.f, "--key", w.ben.key)
+	c := w.command(append(args, "--config=secret", "--announce_rc", "--bes_backend=grpc://"+w.ann.address, "--bes_results_url="+ann.address+"/bazel/")...)
+	out, _ := c.CombinedOutput()
+	if c.ProcessState.ExitCode() != testsFailed || !strings.Contains(string(out), "1 test passes and 1 fails") {
 		w.t.Errorf("with a failing test Bazel ended with %v:\n%s", c.ProcessState, out)
 	}
 	w.log("failing", `run \S+\nwanted 42, got 41\n`)
+
+	link, top := ann.linkIn(string(out)), "bazel test //team:sharded //team:failing failed .* Test //team:failing failed "
+	ann.at(link, top+".*wanted 42, got 41 .* Cache hits .* Tests Target Outcome Took //team:failing failed .* //team:sharded passed")
+	if text := ann.at(link+"/console", `--remote_header \[withheld.* 1 test passes and 1 fails`); !strings.Contains(string(out), secret) || strings.Contains(text, secret) {
+		w.t.Errorf("Bazel must print the header, and the page must not:\n%s\n%s", out, text)
+	}
+	if text := ben.at(link, top+".*Only ann sees what the actions printed"); strings.Contains(text, "wanted 42") {
+		w.t.Errorf("a teammate reads the test's log: %s", text)
+	}
+	logIn(w.t, w.f, "local").at(link, "has no such invocation")
 }
 
+// hadAShift reports whether a shift was agreed. Its first action must then have a page.
 func (w *team) hadAShift() bool {
 	w.t.Helper()
-	return slices.ContainsFunc(w.builds(), func(b client.Recent) bool { return slices.Contains(b.Command, "gavel-shift") && b.Verdict == "agreed" })
+	for _, b := range w.builds() {
+		if slices.Contains(b.Command, "gavel-shift") && b.Verdict == "agreed" {
+			text := logInWith(w.t, w.f, "--key", w.ann.key).at("/build/"+b.Build+"/action/0", "passed reproduced by .* action 0 of shift .* Command .* Outputs ")
+			if strings.Contains(text, "gavel-shift") {
+				w.t.Errorf("the page of an action has the command of its shift: %s", text)
+			}
+			return true
+		}
+	}
+	return false
 }
 
 // buildsInAShift builds until short actions were put into a shift. On a busy machine the first of them takes too

@@ -3,7 +3,6 @@ package buildevents
 import (
 	"bytes"
 	"fmt"
-	"regexp"
 	"slices"
 
 	gavelv1 "gavel/api/gavel/v1"
@@ -20,6 +19,11 @@ const (
 	// partBytes is the text of one note, and the longest line. MaxSealedBytes adds what encryption needs.
 	partBytes      = 32 << 10
 	MaxSealedBytes = partBytes + 64
+	// The first eagerParts are sent as Bazel prints them. Later ones wait for gatheredBytes, because a page decrypts
+	// each part. maxParts is above what that gives, and bounds the work for a console that a program has made up.
+	eagerParts    = 200
+	gatheredBytes = 8 << 10
+	maxParts      = 2000
 	// partsPerEvent is above the parts that head and tail have together, so that their numbers stay in order.
 	partsPerEvent = 1 << 8
 )
@@ -30,10 +34,6 @@ type Key struct {
 	Order  []byte // the standing order that has this key; nil for an account's own
 }
 
-// secretOption matches an option with a header or a variable, and the rest of its line. Bazel prints options with
-// --announce_rc and in some errors.
-var secretOption = regexp.MustCompile(`(--[a-z_]+_(?:header|env))[= ].*`)
-
 // console encrypts what Bazel prints, in whole lines.
 type console struct {
 	key        *Key
@@ -41,8 +41,11 @@ type console struct {
 	take       func(*gavelv1.InvocationNote)
 
 	open     [2][]byte // the lines of both streams that have not ended
-	next     int64     // the sequence number of the next part
-	sent     int
+	withhold [2]withholder
+	next     int64 // the sequence number of the next part
+	parts    int   // that were sent
+	head     int   // bytes of the head, sent or not
+	gathered []byte
 	tail     []byte
 	shortens bool // text before the tail is lost
 }
@@ -66,15 +69,18 @@ func (c *console) write(sequence int64, streams ...[]byte) {
 
 // endLine appends the open line of a stream to text.
 func (c *console) endLine(text []byte, stream int) []byte {
-	text = append(text, secretOption.ReplaceAll(c.open[stream], []byte("$1 [withheld to the end of the line]"))...)
+	text = append(text, c.withhold[stream].line(c.open[stream])...)
 	c.open[stream] = c.open[stream][:0]
-	return append(text, '\n')
+	return text
 }
 
 func (c *console) add(text []byte) {
-	head := min(len(text), headBytes-c.sent)
-	c.send(text[:head])
-	c.sent, c.tail = c.sent+head, append(c.tail, text[head:]...)
+	head := min(len(text), headBytes-c.head)
+	c.head, c.gathered, c.tail = c.head+head, append(c.gathered, text[:head]...), append(c.tail, text[head:]...)
+	if c.parts < eagerParts || len(c.gathered) >= gatheredBytes {
+		c.send(c.gathered)
+		c.gathered = nil
+	}
 	if over := len(c.tail) - tailBytes; over > 0 {
 		c.tail, c.shortens = c.tail[over:], true
 	}
@@ -86,6 +92,7 @@ func (c *console) close() {
 			c.add(c.endLine(nil, i))
 		}
 	}
+	c.send(c.gathered)
 	if c.shortens {
 		c.send([]byte("\n[gavel has left out the middle of this console]\n"))
 	}
@@ -99,7 +106,7 @@ func (c *console) send(text []byte) {
 			return // the key is none, and builds fail with that message
 		}
 		c.take(&gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_CONSOLE, Console: sealed, Order: c.key.Order, Sequence: c.next})
-		c.next++
+		c.next, c.parts = c.next+1, c.parts+1
 	}
 }
 
@@ -114,7 +121,7 @@ var cursorUp = []byte("\x1b[1A")
 // OpenConsole decrypts the parts of a console with the log key of their account. It drops the lines that Bazel erased.
 func OpenConsole(owner *seal.PrivateKey, invocation string, parts []*gavelv1.InvocationNote) (text []byte, _ error) {
 	var printed []byte
-	for _, n := range parts {
+	for _, n := range parts[max(0, len(parts)-maxParts):] {
 		key, err := logkey.Of(owner, n.Order)
 		if err != nil {
 			return nil, err

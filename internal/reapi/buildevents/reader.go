@@ -8,6 +8,7 @@ package buildevents
 import (
 	"regexp"
 	"strings"
+	"time"
 
 	gavelv1 "gavel/api/gavel/v1"
 )
@@ -18,6 +19,13 @@ const (
 	Succeeded = "succeeded"
 	Failed    = "failed"
 	Ended     = "ended" // Bazel did not say how
+)
+
+// A front end repeats the state Running every Heartbeat while Bazel is connected. An invocation without a note for
+// Silence has ended.
+const (
+	Heartbeat = time.Minute
+	Silence   = 10 * Heartbeat
 )
 
 // The fields of a BuildEvent that are read.

@@ -113,3 +113,38 @@ func FuzzEvent(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, event string) { read(t, event, event) })
 }
+
+func TestVariablesAndPasswordsAreWithheld(t *testing.T) {
+	_, console := read(t, printed(`ERROR: Step failed: (Exit 1): sh failed: error executing command
+  (cd /root && \
+  exec env - \
+    KEY=SECRET \
+    PEM='SECRET it'\''s
+  SECRET
+SECRET' \
+    LAST='SEC RET' \
+  /bin/sh -c 'exit 1')
+    x=1 is the command's own line
+fetching https://ann:SECRET@example.org/a@b
+`))
+	want := `ERROR: Step failed: (Exit 1): sh failed: error executing command
+  (cd /root && \
+  exec env - \
+    KEY=[withheld] \
+    PEM=[withheld] \
+    LAST=[withheld] \
+  /bin/sh -c 'exit 1')
+    x=1 is the command's own line
+fetching https://[withheld]@example.org/a@b
+`
+	if console != want {
+		t.Errorf("the console is\n%s", console)
+	}
+}
+
+// Without gathering, these lines would be more parts than a page decrypts.
+func TestManyShortEventsStayWhole(t *testing.T) {
+	if _, console := read(t, slices.Repeat([]string{printed("line\n")}, 2*maxParts)...); console != strings.Repeat("line\n", 2*maxParts) {
+		t.Errorf("the console has %d lines of %d", strings.Count(console, "\n"), 2*maxParts)
+	}
+}

@@ -2,6 +2,7 @@ package frontend
 
 import (
 	"context"
+	"sync"
 
 	bespb "google.golang.org/genproto/googleapis/devtools/build/v1"
 	"google.golang.org/grpc"
@@ -9,6 +10,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/reapi/buildevents"
+	"gavel/internal/retry"
 )
 
 // bazelEventType names Bazel's own events in a stream.
@@ -57,16 +59,26 @@ func stateAfter(e *bespb.BuildEvent) string {
 func (e events) PublishBuildToolEventStream(stream bespb.PublishBuildEvent_PublishBuildToolEventStreamServer) error {
 	session, err := e.admit(stream.Context())
 	var reader *buildevents.Reader
+	var beating sync.WaitGroup
+	connected, disconnect := context.WithCancel(stream.Context())
 	err = pass(stream, err, func(q *bespb.PublishBuildToolEventStreamRequest) error {
 		event := q.GetOrderedBuildEvent()
 		if own := event.GetEvent().GetBazelEvent(); own.GetTypeUrl() == bazelEventType && session.Notes != nil {
 			if reader == nil {
-				reader = buildevents.NewReader(event.GetStreamId().GetInvocationId(), session.Notes.Console, session.Notes.add)
+				id := event.GetStreamId().GetInvocationId()
+				reader = buildevents.NewReader(id, session.Notes.Console, session.Notes.add)
+				beating.Go(func() {
+					for retry.Pause(connected, buildevents.Heartbeat) {
+						session.Notes.add(&gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_STATE, Invocation: id, Detail: buildevents.Running})
+					}
+				})
 			}
 			reader.Read(event.SequenceNumber, own.Value)
 		}
 		return stream.Send(&bespb.PublishBuildToolEventStreamResponse{StreamId: event.GetStreamId(), SequenceNumber: event.GetSequenceNumber()})
 	})
+	disconnect()
+	beating.Wait()
 	if reader != nil {
 		reader.Close()
 		session.Notes.Flush()

@@ -120,7 +120,7 @@ func (n *Notes) Cached(ctx context.Context, r *repb.ActionResult) {
 	n.add(noteOf(gavelv1.InvocationNote_KIND_CACHED, metadataOf(ctx), r))
 }
 
-// whenVerified notes an action whose results differ or whose forger was caught, when its answer has a verdict.
+// whenVerified notes an action whose results differ, or of which a result was rejected, when its answer has a verdict.
 func (n *Notes) whenVerified(m *repb.RequestMetadata, a pipeline.Answer) {
 	note := func(final pipeline.Answer) {
 		differs := noteOf(gavelv1.InvocationNote_KIND_DIFFERS, m, a.Result)
@@ -135,9 +135,9 @@ func (n *Notes) whenVerified(m *repb.RequestMetadata, a pipeline.Answer) {
 		if final.Build == nil {
 			return
 		}
-		if forgers := overview.Caught(final.Build, final.Row); len(forgers) > 0 {
+		if how, workers := overview.Rejected(final.Build, final.Row); how != "" {
 			caught := noteOf(gavelv1.InvocationNote_KIND_CAUGHT, m, final.Result)
-			caught.Detail = strings.Join(forgers, ", ")
+			caught.Detail = string(how) + ": " + strings.Join(workers, ", ")
 			n.add(caught)
 		}
 	}

@@ -1,0 +1,41 @@
+package buildevents
+
+import (
+	"bytes"
+	"regexp"
+	"slices"
+)
+
+var (
+	// secretOption matches an option with a header or a variable, and the rest of its line. Bazel prints options with
+	// --announce_rc and in some errors.
+	secretOption = regexp.MustCompile(`(--[a-z_]+_(?:header|env))[= ].*`)
+	// urlUser matches the user and the password in an address.
+	urlUser = regexp.MustCompile(`://[^/@\s]+@`)
+	// With --verbose_failures and --subcommands Bazel prints a line that ends in envBegins, and then one variable a line.
+	envBegins = []byte(`exec env - \`)
+	variable  = regexp.MustCompile(`^    ([^= ]+)=`)
+)
+
+// withholder takes headers and the values of variables out of the lines of one stream.
+type withholder struct {
+	inEnv   bool // the next line may be a variable
+	inValue bool // the next line continues a quoted value
+}
+
+// line returns what may be stored of a line, with its end.
+func (w *withholder) line(line []byte) []byte {
+	// A value is in single quotes, within which Bazel writes a quote as '\''. Of a line that was cut nobody knows the end.
+	toggles := len(line) < partBytes && bytes.Count(bytes.ReplaceAll(line, []byte(`'\''`), nil), []byte(`'`))%2 == 1
+	if w.inValue {
+		w.inValue = !toggles
+		return nil
+	}
+	if m := variable.FindSubmatch(line); w.inEnv && m != nil {
+		w.inValue = toggles
+		return slices.Concat(m[0], []byte("[withheld] \\\n"))
+	}
+	w.inEnv = bytes.HasSuffix(bytes.TrimRight(line, "\r"), envBegins)
+	line = secretOption.ReplaceAll(line, []byte("$1 [withheld to the end of the line]"))
+	return append(urlUser.ReplaceAll(line, []byte("://[withheld]@")), '\n')
+}
