@@ -51,7 +51,7 @@ func TestWhatIsNotedOfActions(t *testing.T) {
 		r.farm.Set(func(s *fakefarm.Settings) { s.Early = true })
 		r.run(ctx, job{Name: "asks the farm again"})
 		r.run(ctx, job{Name: "d", Forged: 1})
-		r.noted("run KIND_BUILT", "run KIND_BUILT", "run KIND_DIFFERS //t out/d 32 the early answer was not confirmed")
+		r.noted("run KIND_BUILT", "run KIND_BUILT", "run KIND_DIFFERS //t out/d 32 the early answer was not confirmed", "run KIND_CAUGHT //t out/d 32 worker outvoted")
 
 		r.farm.Set(func(s *fakefarm.Settings) { s.Ends = build.NoBids })
 		r.run(ctx, job{Name: "e"})
