@@ -242,7 +242,7 @@ footprint: build ## bytes and inodes that 20,000 actions in shifts and 1,000 sin
 profile-reapi: build ## where the processor time of a busy private farm goes, by cause (needs root and perf)
 	@sh .ci/profile-reapi
 
-pictures: build ## the pictures of docs/WINDOW.md (needs chromium, pdftocairo, bazel and curl)
+pictures: build ## the pictures of docs/guides/WINDOW.md (needs chromium, pdftocairo, bazel and curl)
 	@sh .ci/pictures
 
 # Long inputs are minimised for a minute each by default, and nothing else is tried meanwhile.

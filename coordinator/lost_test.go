@@ -24,7 +24,7 @@ func TestCoordinatorWithoutItsDirectory(t *testing.T) {
 	go func() { ended <- Run(t.Context(), c.configs[1]) }()
 	select {
 	case err := <-ended:
-		if !errors.Is(err, consensus.ErrForgotten) || !strings.Contains(err.Error(), "docs/operating/TROUBLE.md") {
+		if !errors.Is(err, consensus.ErrForgotten) || !strings.Contains(err.Error(), "docs/guides/operating/TROUBLE.md") {
 			t.Errorf("it ended with %v", err)
 		}
 	case <-time.After(30 * time.Second):

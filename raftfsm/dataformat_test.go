@@ -9,20 +9,20 @@ import (
 	"gavel/internal/format"
 )
 
-// Operators look up in docs/operating/UPGRADING.md what gavel version prints, so the newest format
+// Operators look up in docs/guides/operating/UPGRADING.md what gavel version prints, so the newest format
 // there is the one that this release writes, and each snapshot version belongs to one.
 func TestDataFormatIsDocumented(t *testing.T) {
-	manual, err := os.ReadFile("../docs/operating/UPGRADING.md")
+	manual, err := os.ReadFile("../docs/guides/operating/UPGRADING.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	table := regexp.MustCompile(`(?s)\| data format \|.*?\n\n`).Find(manual)
 	rows := regexp.MustCompile(`(?m)^\| (\d+) \|`).FindAllSubmatch(table, -1)
 	if len(rows) == 0 {
-		t.Fatal("docs/operating/UPGRADING.md has no table of data formats")
+		t.Fatal("docs/guides/operating/UPGRADING.md has no table of data formats")
 	}
 	if newest, _ := strconv.Atoi(string(rows[len(rows)-1][1])); newest != DataFormat {
-		t.Errorf("docs/operating/UPGRADING.md ends with data format %d, this release writes %d", newest, DataFormat)
+		t.Errorf("docs/guides/operating/UPGRADING.md ends with data format %d, this release writes %d", newest, DataFormat)
 	}
 	if format.Current != DataFormat {
 		t.Errorf("directories are marked with data format %d, this release writes %d", format.Current, DataFormat)

@@ -58,5 +58,5 @@
 //	the state hash, the snapshot                             hash.go and tree.go, snapshot.go
 //
 // The packages below this one are pure: wire (the codec), escrow (the ledger), draw,
-// auction, build (a build's life). docs/PROTOCOL.md describes all of it in prose.
+// auction, build (a build's life). docs/reference/PROTOCOL.md describes all of it in prose.
 package raftfsm

@@ -103,7 +103,7 @@ type Action struct {
 	// Silo, unless empty, tells this action from others that are the same in all else. It is the salt of the encoded
 	// action, unless Salt is set.
 	Silo string
-	// Annexed says that a run leaves an annex (docs/PROTOCOL.md, 7.10), that the command need not make its
+	// Annexed says that a run leaves an annex (docs/reference/PROTOCOL.md, 7.10), that the command need not make its
 	// outputs, and that it gets SIGTERM and a grace at its time limit. It is for farms under build.RuleAnnex.
 	Annexed bool
 	// Test says that all outputs are reports: they stand in the annex, and only the exit status is compared.

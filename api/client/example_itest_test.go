@@ -92,13 +92,13 @@ func TestProgramOfTheManual(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	page, err := os.ReadFile(filepath.Join(root, "docs", "CLIENT.md"))
+	page, err := os.ReadFile(filepath.Join(root, "docs", "guides", "CLIENT.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, shown, _ := strings.Cut(string(program), "package main")
 	if !strings.Contains(string(page), "package main"+shown) {
-		t.Error("docs/CLIENT.md shows another program than docs/examples/submit/main.go")
+		t.Error("docs/guides/CLIENT.md shows another program than docs/examples/submit/main.go")
 	}
 	binary := filepath.Join(t.TempDir(), "submit")
 	build := exec.Command("go", "build", "-o", binary, "./docs/examples/submit")

@@ -42,7 +42,7 @@ var foundingKey = []byte("GavelFounding")
 // directory or the log in it.
 var ErrForgotten = errors.New("this coordinator has taken part in the cluster before, and its directory has no log of that. " +
 	"It does not start, because it could vote a second time, and commands that the farm has acknowledged would be lost. " +
-	`The other coordinators go on without it. To replace it, see "A coordinator lost its disk" in docs/operating/TROUBLE.md`)
+	`The other coordinators go on without it. To replace it, see "A coordinator lost its disk" in docs/guides/operating/TROUBLE.md`)
 
 // errFounding is the answer to raft's messages before the cluster is founded.
 var errFounding = errors.New("the cluster is not founded yet, because some members have not started")

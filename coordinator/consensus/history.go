@@ -56,7 +56,7 @@ func (n newest) List() ([]*raft.SnapshotMeta, error) {
 
 // errDamaged means that a node cannot start from what it has on disk.
 var errDamaged = errors.New("the snapshots are damaged, and the log does not reach back far enough to do without them. " +
-	`See "A coordinator lost its disk" in docs/operating/TROUBLE.md`)
+	`See "A coordinator lost its disk" in docs/guides/operating/TROUBLE.md`)
 
 // setAside moves unreadable snapshots away if an older one and the log can replace them, so
 // that they are neither counted as kept nor sent to others. If nothing can replace them, it

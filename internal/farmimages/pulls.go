@@ -13,7 +13,7 @@ import (
 	"gavel/internal/reapi/platform"
 )
 
-// limits are the bounds of one coordinator's pulls. docs/IMAGES.md lists them.
+// limits are the bounds of one coordinator's pulls. docs/guides/IMAGES.md lists them.
 type limits struct {
 	bytes      int64         // of an image's uncompressed layers: half of what a worker keeps by default
 	time       time.Duration // of a pull, with its wait for a turn

@@ -14,7 +14,7 @@ import (
 	"testing"
 )
 
-const configurationPage = "docs/CONFIGURATION.md"
+const configurationPage = "docs/reference/CONFIGURATION.md"
 
 var (
 	update = flag.Bool("update", false, "write the tables of "+configurationPage+" anew")

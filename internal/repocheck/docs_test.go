@@ -91,7 +91,7 @@ func TestEveryPageIsListed(t *testing.T) {
 	for _, page := range manual(t) {
 		index := "README.md"
 		if filepath.Base(filepath.Dir(page)) == "operating" {
-			index = "docs/OPERATING.md"
+			index = "docs/guides/OPERATING.md"
 		}
 		link := strings.TrimPrefix(page, filepath.Dir(index)+"/")
 		if !strings.Contains(strings.Join(linesOf(t, index), "\n"), "]("+link+")") {

@@ -24,11 +24,11 @@ var (
 	reapi = append([]string{"github.com/bazelbuild/remote-apis", "google.golang.org/genproto", "cloud.google.com/go/longrunning"}, protocol...)
 )
 
-// rooms is the table of rooms in docs/ARCHITECTURE.md. A package belongs to the
+// rooms is the table of rooms in docs/design/ARCHITECTURE.md. A package belongs to the
 // longest directory that holds it.
 var rooms = []room{
 	{"cmd/gavel", anything, anything},
-	// The program of docs/CLIENT.md, as a user writes it.
+	// The program of docs/guides/CLIENT.md, as a user writes it.
 	{"docs/examples", []string{"api"}, nil},
 	// The contract's commands are canonical records of the leaves, and its client
 	// and the mapping of REAPI actions serve requesters and workers alike.

@@ -1,4 +1,4 @@
-# docs/PROJECTS.md shows the lines that a workflow needs. Inputs reach the scripts as variables, so they stay text.
+# docs/guides/PROJECTS.md shows the lines that a workflow needs. Inputs reach the scripts as variables, so they stay text.
 name: gavel run
 description: Runs the jobs of gavel.toml on a gavel farm, without a secret.
 inputs:

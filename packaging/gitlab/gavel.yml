@@ -1,4 +1,4 @@
-# Runs the jobs of gavel.toml on a gavel farm, without a secret. docs/PROJECTS.md shows the lines that a pipeline needs.
+# Runs the jobs of gavel.toml on a gavel farm, without a secret. docs/guides/PROJECTS.md shows the lines that a pipeline needs.
 #
 # The project's settings, under "CI/CD", "Variables", need
 #   GAVEL_FARM     the farm's addresses, as gavel ci add printed them

@@ -1,5 +1,5 @@
 # Alert rules for Prometheus. All nodes of a farm are in one job, whose name begins with gavel.
-# docs/operating/RUNBOOK.md has a section for each alert, and alerts_test.yml a test.
+# docs/guides/operating/RUNBOOK.md has a section for each alert, and alerts_test.yml a test.
 groups:
   - name: gavel
     rules:

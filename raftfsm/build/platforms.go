@@ -45,7 +45,7 @@ const (
 	MeansTimeout   Meaning = "timeout"
 )
 
-// PlatformRow says what a platform property means. docs/PLATFORMS.md has the rules.
+// PlatformRow says what a platform property means. docs/reference/PLATFORMS.md has the rules.
 type PlatformRow struct {
 	// Name and Value match in any case. A * at the end stands for any text.
 	Name, Value string

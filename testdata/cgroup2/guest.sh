@@ -81,7 +81,7 @@ farm() {
 	expect "gavel-farm stops" '^success' eval 'systemctl stop gavel-farm; systemctl show -P Result gavel-farm'
 }
 
-# start UNIT ARGUMENTS: with a configuration outside /etc/gavel, as docs/operating/SERVICE.md says.
+# start UNIT ARGUMENTS: with a configuration outside /etc/gavel, as docs/guides/operating/SERVICE.md says.
 start() {
 	mkdir -p "/etc/systemd/system/$1.d"
 	printf '[Service]\nExecStart=\nExecStart=gavel %s --log-file -\n' "$2" >"/etc/systemd/system/$1.d/override.conf"

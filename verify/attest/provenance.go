@@ -16,7 +16,7 @@ import (
 var ErrProvenance = errors.New("provenance cannot be stated")
 
 // Role is the author's role in the build. A member of a panel signs as validator, because it must
-// not know that it is one (docs/PROTOCOL.md, panel).
+// not know that it is one (docs/reference/PROTOCOL.md, panel).
 type Role string
 
 // The roles of authors.

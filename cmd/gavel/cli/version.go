@@ -27,7 +27,7 @@ type builtFrom struct {
 	Go       string `json:"go"`
 	Platform string `json:"platform"`
 	// Protocol is the version that nodes and clients speak. DataFormat is the newest format
-	// that this release writes. docs/operating/UPGRADING.md lists the formats.
+	// that this release writes. docs/guides/operating/UPGRADING.md lists the formats.
 	Protocol   int `json:"protocol"`
 	DataFormat int `json:"data_format"`
 }

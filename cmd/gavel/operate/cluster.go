@@ -162,7 +162,7 @@ differ, and with --check if there is any fault.`,
 func (r *ClusterReport) failure(check bool) error {
 	switch {
 	case r.StatesDiffer:
-		return &cli.Exit{Code: client.ExitFailed, Err: errors.New(`the coordinators' states differ. One that a majority contradicts mends itself; otherwise see "States differ" in docs/operating/FAULTS.md`)}
+		return &cli.Exit{Code: client.ExitFailed, Err: errors.New(`the coordinators' states differ. One that a majority contradicts mends itself; otherwise see "States differ" in docs/guides/operating/FAULTS.md`)}
 	case check && len(r.Faults) > 0:
 		return &cli.Exit{Code: client.ExitFailed, Err: errors.New("the farm has a fault: " + r.Faults[0])}
 	}

@@ -40,7 +40,7 @@ Before you switch, start the new release on every coordinator: all of them must
 know the new rules. You need the admin's key, keys/admin in the farm's
 directory. Builds that were submitted before the switch end under the old rules.
 The farm cannot go back to older rules. Every change is in the appendix of
-docs/PROTOCOL.md.
+docs/reference/PROTOCOL.md.
 
 Upgrade every worker before you switch to rules 9. The farm does not check this.
 A pool with prices goes on drawing a worker of an earlier release, and fines it

@@ -28,7 +28,7 @@ func ComparedOf(a *action.Action, m *build.Manifest, all []byte, row int) *Compa
 }
 
 // Describe sets the auxiliary metadata of a result whose worker is set: where its proof is, whether it is provisional,
-// and what was compared, unless c is nil. docs/PROTOCOL.md lists the properties.
+// and what was compared, unless c is nil. docs/reference/PROTOCOL.md lists the properties.
 //
 // The message is REAPI's Platform, a sorted list of names and values. Protobuf's JSON printers fail on an Any whose type
 // they lack, and every client that has ActionResult has Platform.
