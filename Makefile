@@ -57,8 +57,11 @@ ZSHDIR ?= $(PREFIX)/share/zsh/site-functions
 
 .PHONY: build self checker clients cross install dist installed compiling gavel-verify demo test sim sim-load sim-money lineage churn budget adversary itest machines chaos chart cgroup2 probe check cover-reapi race long bench bench-builds bench-reapi footprint profile-reapi pictures proto fuzz clean FORCE
 
+# Go's cache ignores -toolexec, so a flag without effect keeps these objects apart from those of a plain go build.
+TRIMMED = -toolexec 'sh "$(CURDIR)/packaging/trim-includes"' -asmflags=github.com/consensys/...=-D=TRIMMED
+
 build: $(INIT) checker ## the one binary, with PID 1 of its sandboxes and the checker for browsers inside
-	$(GO) build -tags gavel_init -ldflags "$(LDFLAGS) $(RELEASE)" -o bin/gavel ./cmd/gavel
+	$(GO) build $(TRIMMED) -tags gavel_init -ldflags "$(LDFLAGS) $(RELEASE)" -o bin/gavel ./cmd/gavel
 
 # Go knows best whether PID 1 is out of date, so it is always asked.
 sandbox/%/embed/init.bin: FORCE
