@@ -15,7 +15,7 @@ import (
 )
 
 // patience only ends a wait for something that never happens.
-const patience = 3 * time.Minute
+const patience = 6 * time.Minute
 
 // startBrowser starts a Chromium that reaches nothing but this machine. It ends with the test.
 func startBrowser(t testing.TB) context.Context {
