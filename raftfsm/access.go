@@ -5,8 +5,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// applyAccess carries out the commands by which newcomers get an account. known is false for other
-// commands, and for all before RulesOperated.
+// applyAccess applies the commands that give an account to a newcomer: an invited worker or a CI job.
+// `known` is false for other commands, and for all commands under rules older than RulesOperated.
 func (s *State) applyAccess(m *build.Command) (out build.Outcome, known bool) {
 	if !s.Rules().Has(build.RuleNewcomers) {
 		return out, false
@@ -26,7 +26,8 @@ func (s *State) applyAccess(m *build.Command) (out build.Outcome, known bool) {
 	return out, false
 }
 
-// newcomerKey is the key in such a command, if it is that of the command's sender.
+// newcomerKey returns the public key in the payload of a JoinWorker or ReserveToken command, whose sender
+// has no account yet. ok is true only if the sender's id is derived from that key.
 func (s *State) newcomerKey(m *build.Command) (key []byte, ok bool) {
 	var join build.JoinWorker
 	var use build.TokenUse
@@ -40,7 +41,8 @@ func (s *State) newcomerKey(m *build.Command) (key []byte, ok bool) {
 	return key, key != nil && build.AccountID(key) == m.Sender
 }
 
-// notProven refuses a command that only RuleJobsProven knows. The code is that of the releases, which cannot decode it.
+// notProven refuses a command that needs RuleJobsProven while the farm runs older rules. Older releases
+// cannot decode such a command and answer CodeMalformed, so notProven returns the same code.
 func notProven(what string) build.Outcome {
 	return build.Refuse(build.CodeMalformed, "%s need rules %d or newer (gavel cluster rules)", what, build.RuleJobsProven.Since())
 }
@@ -52,7 +54,7 @@ func (s *State) changeCIRule(sender ID, m *build.ChangeCIRule) build.Outcome {
 	return s.jobs.changeRule(sender, m)
 }
 
-// startJob opens a job's account if t coordinators have each checked its token.
+// startJob opens a job's account if a threshold of coordinators have each checked the job's token.
 func (s *State) startJob(m *build.StartJob) build.Outcome {
 	if m.Run != (ID{}) && !s.Rules().Has(build.RuleJobsProven) {
 		return notProven("the claims of a CI job")

@@ -8,10 +8,10 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// MaxAccounts bounds participants.
+// MaxAccounts limits the number of accounts.
 const MaxAccounts = 1 << 17
 
-// Account says who a participant is. Its balances are in the ledger.
+// Account identifies a participant. Its balances are in the ledger.
 type Account struct {
 	ID       ID
 	Key      []byte // PKIX DER
@@ -31,16 +31,16 @@ func (a *Account) Code(c *wire.Coder) {
 	c.Bool(&a.Founder)
 }
 
-// account returns a participant.
+// account returns the account with the given id.
 func (ps *participants) account(id ID) (*Account, bool) {
 	a, ok := ps.accounts[id]
 	return a, ok
 }
 
-// all returns all participants, sorted by id.
+// all returns all accounts, sorted by id.
 func (ps *participants) all() []*Account { return sortedValues(ps.accounts) }
 
-// name is an account's name for a person.
+// name returns an account's display name.
 func (ps *participants) name(id ID) string {
 	if a, ok := ps.accounts[id]; ok {
 		return a.Name
@@ -54,7 +54,7 @@ func (ps *participants) name(id ID) string {
 	return "escrow"
 }
 
-// keyName is the owner of a key, for a person: an account or the cluster.
+// keyName returns the display name of a key's owner: an account or the cluster.
 func (ps *participants) keyName(account ID) string {
 	if account == ps.clusterKeyID() {
 		return "the cluster"
@@ -62,13 +62,13 @@ func (ps *participants) keyName(account ID) string {
 	return ps.name(account)
 }
 
-// open makes a participant. To open the same account again changes nothing.
+// open creates an account. Opening the same account again changes nothing.
 func (ps *participants) open(id ID, key []byte, name, operator string, role escrow.Role) build.Outcome {
 	if a, ok := ps.accounts[id]; ok {
 		if a.Name == name && a.Role == role {
 			return build.Outcome{Subject: id}
 		}
-		return build.Refuse(build.CodeExists, "this key already has the account %q as %v", a.Name, a.Role)
+		return build.Refuse(build.CodeExists, "this key already has the account %q, with the role %v", a.Name, a.Role)
 	}
 	if out := ps.mayOpen(id, key, name, ID{}); out.Code != build.Done {
 		return out
@@ -79,32 +79,33 @@ func (ps *participants) open(id ID, key []byte, name, operator string, role escr
 	return build.Outcome{Subject: id}
 }
 
-// mayOpen refuses a new account's key or name. The account yielding, if any, will give its name up.
+// mayOpen checks the key and name of a new account. yielding is zero, or the id of an account that is
+// about to be renamed. That account's current name counts as free.
 func (ps *participants) mayOpen(id ID, key []byte, name string, yielding ID) build.Outcome {
 	if owner, ok := ps.keyrings.owner(build.AccountID(key)); ok {
-		return build.Refuse(build.CodeExists, "this key is or was the key of %s", ps.keyName(owner))
+		return build.Refuse(build.CodeExists, "this key belongs or once belonged to %s", ps.keyName(owner))
 	}
 	if id == build.AccountID(ps.genesis.ClusterKey) {
-		return build.Refuse(build.CodeExists, "this key is the cluster's") // summaries and provenances in the log are told apart by this key
+		return build.Refuse(build.CodeExists, "the cluster's key cannot be used for an account") // log readers recognise a summary attestation by this signing key
 	}
 	if !ValidName(name) {
-		return build.Refuse(build.CodeMalformed, "the name %q: want 1 to 64 letters, digits, '.', '_', '-', beginning with none of the last three but '_'", name)
+		return build.Refuse(build.CodeMalformed, "the name %q is invalid: want 1 to 64 letters, digits, '.', '_', '-', and no '.' or '-' at the start", name)
 	}
 	if name == "treasury" || name == "escrow" || name == RoleCluster {
-		return build.Refuse(build.CodeExists, "the name %q is the farm's own", name)
+		return build.Refuse(build.CodeExists, "the name %q is reserved", name)
 	}
 	if a := ps.named(name); a != nil && a.ID != yielding {
 		return build.Refuse(build.CodeExists, "the name %q is taken", name)
 	}
 	if len(ps.accounts) >= MaxAccounts {
-		return build.Refuse(build.CodeBusy, "there are %d accounts, no more are taken", MaxAccounts)
+		return build.Refuse(build.CodeBusy, "the limit of %d accounts is reached", MaxAccounts)
 	}
 	return build.Outcome{}
 }
 
-// named returns the account that has a name, or nil.
+// named returns the account with the given name, or nil.
 func (ps *participants) named(name string) *Account {
-	for _, a := range ps.accounts { // no two have one name, so the order does not matter
+	for _, a := range ps.accounts { // names are unique, so the order does not matter
 		if a.Name == name {
 			return a
 		}
@@ -112,14 +113,14 @@ func (ps *participants) named(name string) *Account {
 	return nil
 }
 
-// close removes an account that has nothing and takes part in nothing.
+// close removes an account. The account must be empty and take part in no build.
 func (ps *participants) close(id ID) {
 	must(ps.ledger.Close(id))
 	delete(ps.accounts, id)
 	ps.touch(kindAccount, id)
 }
 
-// party is what a transcript says of an account or a worker.
+// party returns the identity of an account or a worker, in the form that a transcript records.
 func (ps *participants) party(id ID) build.Party {
 	p := build.Party{ID: id, Operator: ps.operatorOf(id)}
 	if a, ok := ps.accounts[id]; ok {
@@ -134,7 +135,7 @@ func (ps *participants) party(id ID) build.Party {
 	return p
 }
 
-// setKey gives an account another key.
+// setKey replaces an account's key.
 func (ps *participants) setKey(account ID, key []byte) {
 	if a := ps.accounts[account]; a != nil {
 		a.Key = slices.Clone(key)

@@ -6,17 +6,19 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// agenda indexes the builds under way by whom they may ask for something. It is derived from the builds. So
-// it costs a worker or a coordinator the same to find its work, however many builds run elsewhere.
+// agenda indexes the running builds by the workers and coordinators that may have duties in them. It is
+// derived from the builds. The index lets a worker or coordinator find its duties without scanning other
+// builds.
 type agenda struct {
 	coordinators []*build.Build        // in order of submission
-	byParty      map[ID][]*build.Build // likewise
-	parties      map[ID][]ID           // by build: the lists that have it
+	byParty      map[ID][]*build.Build // each list in order of submission
+	parties      map[ID][]ID           // for each build, the ids under which byParty lists the build
 }
 
 func newAgenda() agenda { return agenda{byParty: map[ID][]*build.Build{}, parties: map[ID][]ID{}} }
 
-// set puts a build into the lists where it now belongs. One that is not awake asks nobody.
+// set updates the agenda after b has changed: it lists b under exactly those parties that may have a duty
+// in b. awake is false if nobody has a duty in b, and set then removes b from all lists.
 func (a *agenda) set(b *build.Build, awake bool) {
 	a.coordinators = listed(a.coordinators, b, awake && asksCoordinators(b))
 	was := a.parties[b.ID]
@@ -40,7 +42,8 @@ func (a *agenda) set(b *build.Build, awake bool) {
 	}
 }
 
-// asksCoordinators says that a build may wait for a draw, an auctioneer or an opening.
+// asksCoordinators reports whether a build may be waiting for the coordinators to sign a draw, run its
+// auction or decrypt an opening.
 func asksCoordinators(b *build.Build) bool {
 	switch b.State {
 	case build.Queued, build.Bidding, build.Revealing, build.Committed, build.Challenged:
@@ -49,9 +52,10 @@ func asksCoordinators(b *build.Build) bool {
 	return len(b.OpenNow()) > 0
 }
 
-// coordinated returns the builds that may ask something of the coordinators, oldest first. The next change of a
-// build changes the list.
+// coordinated returns the builds in which the coordinators may have a duty, oldest first. The list is valid
+// only until a build changes.
 func (bs *builds) coordinated() []*build.Build { return bs.agenda.coordinators }
 
-// agendaOf is coordinated for a worker, without the builds that rest in the backlog.
+// agendaOf returns the builds in which a worker may have a duty. It omits
+// builds that only wait in the backlog.
 func (bs *builds) agendaOf(worker ID) []*build.Build { return bs.agenda.byParty[worker] }

@@ -110,7 +110,7 @@ func TestRules8KnowNoAnnexAndNoBuildWithoutRebuilds(t *testing.T) {
 	f := houseFarm(t, build.RulesGuarded, 3)
 	terms := f.terms(build.LaneHouse)
 	terms.SamplePPM = 0
-	if why := f.refused(build.CodeRefused, f.command(f.requesters[0], build.TypeSubmit, &build.Submit{Terms: terms})); why != "a sampling rate of 0 ppm, want 1 to 1000000" {
+	if why := f.refused(build.CodeRefused, f.command(f.requesters[0], build.TypeSubmit, &build.Submit{Terms: terms})); why != "the sampling rate is 0 ppm, want 1 to 1000000" {
 		t.Errorf("rules 8 say %q", why)
 	}
 	f.refused(build.CodeMalformed, f.command(nil, build.TypeOpening, &build.OpeningOf{Opening: build.Opening{Annex: build.Annexed{Bytes: 1, Width: 1}}}))

@@ -7,10 +7,10 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// maxValidAheadMillis is how far ahead of farm time a command may be valid.
+// maxValidAheadMillis is how far a command's expiry may be ahead of farm time.
 const maxValidAheadMillis = 3_600_000
 
-// must turns a broken invariant into a panic: going on would spread it.
+// must panics on a broken invariant, because continuing would spread the damage.
 func must(err error) {
 	if err != nil {
 		panic(fmt.Sprintf("raftfsm: broken invariant: %v", err))
@@ -45,8 +45,8 @@ func (s *State) applyEntry(index uint64, data []byte) Applied {
 	return s.conclude(index, data, outcomes)
 }
 
-// conclude ends an entry. It adds the entry's record to the chain, updates the state
-// hash, and ends the epoch if it has run long enough.
+// conclude finishes applying an entry. It adds the entry's record to the hash chain, updates the state
+// hash, and ends the epoch if the epoch has reached a limit.
 func (s *State) conclude(index uint64, data []byte, outcomes []build.Outcome) Applied {
 	if s.rehearsed {
 		s.evidence.certifyNext()
@@ -65,10 +65,10 @@ func (s *State) conclude(index uint64, data []byte, outcomes []build.Outcome) Ap
 	return out
 }
 
-// apply carries out one command.
+// apply applies one command.
 func (s *State) apply(m *build.Command, proven proofs) build.Outcome {
 	if m.Version != build.Version {
-		return build.Refuse(build.CodeMalformed, "command version %d, this binary knows %d", m.Version, build.Version)
+		return build.Refuse(build.CodeMalformed, "the command has version %d, but this binary supports only version %d", m.Version, build.Version)
 	}
 	if m.Type == build.TypeRecover && s.Rules().Has(build.RuleRecovery) {
 		return decoded(m, s.recover)
@@ -101,13 +101,13 @@ func (s *State) apply(m *build.Command, proven proofs) build.Outcome {
 	return out
 }
 
-// admissible checks a signed command's time and signature.
+// admissible checks a signed command's expiry and signature.
 func (s *State) admissible(m *build.Command) build.Outcome {
 	if m.ValidUntilMillis < s.now {
-		return build.Refuse(build.CodeStale, "the command was valid until farm time %d, it is %d", m.ValidUntilMillis, s.now)
+		return build.Refuse(build.CodeStale, "the command expired at farm time %d ms; the current farm time is %d ms", m.ValidUntilMillis, s.now)
 	}
 	if m.ValidUntilMillis > s.now+maxValidAheadMillis {
-		return build.Refuse(build.CodeMalformed, "the command is valid for more than an hour ahead")
+		return build.Refuse(build.CodeMalformed, "the command's expiry is more than an hour in the future")
 	}
 	key, out := s.SenderKey(m)
 	if out.Code != build.Done {
@@ -119,9 +119,9 @@ func (s *State) admissible(m *build.Command) build.Outcome {
 	return build.Outcome{}
 }
 
-// SenderKey is the key with which a command must be signed: the account's, or the key
-// in the payload if the command makes the account. A rotation that is sent again is
-// signed with the key that it has replaced.
+// SenderKey returns the key with which a command must be signed. That is the account's key, or the key in
+// the payload if the command creates the account. If the command repeats a key rotation that was already
+// applied, SenderKey returns the old key, because the old key signed the command.
 func (s *State) SenderKey(m *build.Command) ([]byte, build.Outcome) {
 	if a, ok := s.participants.account(m.Sender); ok {
 		if old, again := s.keyrings.replaced(m, a.Key); again {
@@ -141,7 +141,7 @@ func (s *State) SenderKey(m *build.Command) ([]byte, build.Outcome) {
 		}
 		key = p.Key
 	case build.TypeJoin:
-		if !s.Rules().Has(build.RuleMembersChange) { // the code is that of releases without this command
+		if !s.Rules().Has(build.RuleMembersChange) { // releases without this command answer with the same code
 			return nil, build.Refuse(build.CodeUnknownAccount, "coordinators can join only under rules %d or newer (gavel cluster rules)", build.RuleMembersChange.Since())
 		}
 		var p build.Join
@@ -159,19 +159,19 @@ func (s *State) SenderKey(m *build.Command) ([]byte, build.Outcome) {
 		return nil, build.Refuse(build.CodeUnknownAccount, "the sender has no account")
 	}
 	if build.AccountID(key) != m.Sender {
-		return nil, build.Refuse(build.CodeNotAllowed, "the sender is not the key it presents")
+		return nil, build.Refuse(build.CodeNotAllowed, "the command's sender id does not match the key in the command")
 	}
 	return key, build.Outcome{}
 }
 
-// mayUse refuses a command under a key that was revoked, but not one that revokes the
-// key once more: that changes nothing.
+// mayUse refuses a command that is signed with a revoked key. It allows a second
+// revocation, which changes nothing.
 func (s *State) mayUse(m *build.Command) build.Outcome {
 	if m.Type != build.TypeRevoke && s.keyrings.revoked(m.Sender) {
-		return build.Refuse(build.CodeNotAllowed, "the key of %s was revoked: the admin can put a new one in its place (gavel keys rotate)", s.participants.name(m.Sender))
+		return build.Refuse(build.CodeNotAllowed, "the key of %s was revoked: the admin can replace the key (gavel keys rotate)", s.participants.name(m.Sender))
 	}
 	if m.Type == build.TypeHurry && s.Rules().Has(build.RuleIdleRebuilds) {
-		return build.Outcome{} // also for a CI job
+		return build.Outcome{} // allowed for CI jobs too
 	}
 	return s.jobs.allows(m, s.Rules())
 }

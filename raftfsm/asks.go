@@ -9,22 +9,24 @@ import (
 type AskDuty struct {
 	EpochMillis int64 // how long an epoch lasts
 	Pool        string
-	Epoch       uint64 // for which the ask is
+	Epoch       uint64 // the epoch that the ask is for
 	Reserve     escrow.Credits
 	Metered     bool
-	Sealed      bool           // the ask for Epoch is sealed, or none is wanted
-	Opens       uint64         // the epoch whose ask must be opened now, 0 for none
-	Bond        escrow.Credits // free stake that the ask's bond needs
-	// Rated says that the pool is a rate pool. Reserve is then the validators' rate, and a worker that wants more asks
-	// it all the same: otherwise it is drawn as a validator.
+	Sealed      bool           // the worker has sent its sealed ask for Epoch, or need not send one
+	Opens       uint64         // the epoch for which the worker must now reveal its ask; 0 for none
+	Bond        escrow.Credits // how much free stake the worker needs as the bond for its ask
+	// Rated is true if the pool is a rate pool. Reserve is then the rate at which validators are paid. A
+	// worker whose own rate is higher must still send its ask. Otherwise the worker could be drawn as a
+	// validator and be paid the lower rate.
 	Rated bool
-	// Stands says that the worker's ask of Standing stands in a rate pool, and that it has sealed no other. The worker
-	// seals an ask for Epoch, although none is wanted, if it wants another rate.
+	// Stands is true if the worker has a standing ask in a rate pool and has not sent a newer sealed ask.
+	// Standing is the rate of the standing ask. The pool requests no new ask from such a worker, but the
+	// worker may change its rate by sending a sealed ask for Epoch.
 	Stands   bool
 	Standing escrow.Credits
 }
 
-// assignAsks lists the standing asks that pools want of a worker.
+// assignAsks lists the asks that pools request from a worker.
 func (s *State) assignAsks(out *Assignments, w *build.Worker) {
 	for _, pool := range s.markets.all() {
 		if !pool.Lane.Asks() || !w.In(pool) {
@@ -36,7 +38,7 @@ func (s *State) assignAsks(out *Assignments, w *build.Worker) {
 			continue
 		}
 		p := &k.Epoch
-		// A worker that takes no new work still opens the ask that it has sealed, or loses its bond.
+		// A worker that takes no new work must still reveal an ask that it sealed earlier, or it loses the bond.
 		closed := w.Draining || w.LeasedTo != (ID{})
 		opens := p.Opens(w.ID)
 		if closed && opens == 0 {
@@ -48,7 +50,8 @@ func (s *State) assignAsks(out *Assignments, w *build.Worker) {
 	}
 }
 
-// assignRate wants an ask of a worker that has none in a rate pool, and tells the others which rate stands.
+// assignRate adds a worker's AskDuty for a rate pool. If the worker has no ask in the pool, the duty
+// requests one. Otherwise the duty only reports the rate of the existing ask.
 func (s *State) assignRate(out *Assignments, w *build.Worker, pool *build.Pool, k *build.Market) {
 	p := &k.Epoch
 	opens, awaited := p.Opens(w.ID), p.Awaits(w.ID)
@@ -62,7 +65,7 @@ func (s *State) assignRate(out *Assignments, w *build.Worker, pool *build.Pool, 
 	})
 }
 
-// update changes what a worker offers. One that takes no new work has no standing asks.
+// update changes a worker's offer. A draining worker's standing asks are withdrawn.
 func (s *State) update(w *build.Worker, m *build.Update) build.Outcome {
 	out := s.participants.offer(w, m)
 	if out.Code != build.Done {
@@ -74,7 +77,7 @@ func (s *State) update(w *build.Worker, m *build.Update) build.Outcome {
 	return out
 }
 
-// withdrawAsks takes back the asks that a worker has sealed for coming epochs.
+// withdrawAsks withdraws the asks that a worker has sealed for coming epochs.
 func (s *State) withdrawAsks(w *build.Worker) {
 	for _, p := range s.markets.all() {
 		if p.Lane.Asks() && w.In(p) {

@@ -6,21 +6,21 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// Assignments is all that is asked of a worker now.
+// Assignments lists all current duties of a worker.
 type Assignments struct {
-	Registered, Absent bool // Absent asks for any command
+	Registered, Absent bool // an absent worker must send any command to become present again
 	FreeStake          escrow.Credits
 	Auctions           []AuctionOffer
 	Reveals            []RevealDuty
 	Leases             []Lease
 	Uploads            []Upload
 	Asks               []AskDuty
-	// Busy lists the builds in which the worker still takes part. It must keep its results
-	// of them.
+	// Busy lists the builds in which the worker still takes part. The worker must keep its
+	// results for those builds.
 	Busy []ID
 }
 
-// AuctionOffer is an auction that takes commitments from the worker.
+// AuctionOffer is an auction in which the worker may bid.
 type AuctionOffer struct {
 	Auction, Build, ActionDigest ID
 	ActionBytes                  uint64
@@ -31,13 +31,13 @@ type AuctionOffer struct {
 	Value                        auction.ValueFunction
 	OpenedAt, EndsAt             int64
 	Committed                    bool       // the worker has bid
-	Size                         build.Size // as the terms declare it
+	Size                         build.Size // the size that the build's terms declare
 }
 
 // RevealDuty is an auction in which the worker must open its bid.
 type RevealDuty struct{ Build, Auction ID }
 
-// Lease is a build to be carried out.
+// Lease is an assignment: one build that a worker must run.
 type Lease struct {
 	Lease, Build, ActionDigest ID
 	ActionBytes                uint64
@@ -47,35 +47,38 @@ type Lease struct {
 	Started, Again             bool
 	LeaseUntil, BoundUntil     int64
 	LeaseMillis                int64
-	Vary                       build.Dimensions // to build once more in, beside the fixed environment
-	Rows                       build.RowPlan    // what to do with each row of a shift
-	Salts                      bool             // the opening needs a salted digest
-	MayLeaveOut                bool             // rows that hit a limit
-	Runs                       uint32           // in a recheck: how often to build at most, until a result differs from the first
-	Rules                      build.Rules      // under which the build was submitted
-	Account                    ID               // whose build it is
-	Isolated                   bool             // its result must not be sold to others
-	Answered                   bool             // the worker has run the rows already, for direct answers
-	Roster                     uint64           // the version of the roster to whose members the opening is sealed
-	Deferred                   bool             // it waits for idle time, and needs no heartbeat
-	LimitMillis                int64            // after which the run is stopped; only in a rate pool is it below the action's timeout
-	Size                       build.Size       // as the terms declare it
-	// WarmOwner, unless zero, is for whom the worker may keep the warm directories of the terms. A recheck must not use them.
+	Vary                       build.Dimensions // what to vary in a second run, after the run in the fixed environment
+	Rows                       build.RowPlan    // what the worker must do with each row of a shift
+	Salts                      bool             // the worker's opening must include a salted digest of its outputs
+	MayLeaveOut                bool             // the worker may leave out rows that hit a limit
+	Runs                       uint32           // the maximum number of runs in a recheck; the worker stops when a result differs from the first
+	Rules                      build.Rules      // the rules under which the build was submitted
+	Account                    ID               // the build's requester
+	Isolated                   bool             // no other account may be given the result
+	Answered                   bool             // the worker has already run the rows, to give direct answers
+	Roster                     uint64           // the roster version; the worker encrypts its opening to that roster's members
+	Deferred                   bool             // the assignment waits for idle time, and needs no heartbeat
+	LimitMillis                int64            // the run's time limit; below the action's timeout only in a rate pool
+	Size                       build.Size       // the size that the build's terms declare
+	// WarmOwner identifies the requester or CI rule for which the worker may keep directories between builds
+	// (warm directories). Zero means that the worker keeps none. A recheck must not use those directories.
 	WarmOwner ID
 }
 
-// Upload asks for the outputs of an opened attempt.
+// Upload asks a worker to upload the outputs of an attempt whose result it has revealed.
 type Upload struct {
 	Build, Lease, Result ID
 	Evidence             bool
 	Until                int64
 }
 
-// evidenceBuilds is how many of the newest settled builds with differing results are still asked for
-// the outputs that explain the difference.
+// evidenceBuilds limits the requests for evidence. When a build's results differ, its workers are asked to
+// upload their outputs. The request stays open only while the build is among the newest evidenceBuilds
+// such settled builds.
 const evidenceBuilds = 32
 
-// Assignments lists what is asked of a worker. A panel seat looks like any other.
+// Assignments returns a worker's duties. An assignment does not say whether the worker is an ordinary
+// validator or a member of a panel.
 func (s *State) Assignments(worker ID) Assignments {
 	var out Assignments
 	w, ok := s.participants.worker(worker)
@@ -128,7 +131,7 @@ func (s *State) assignBuild(out *Assignments, w *build.Worker, b *build.Build) {
 	out.Uploads = append(out.Uploads, explaining(b, w.ID)...)
 }
 
-// lease is an active attempt as its worker sees it.
+// lease returns the assignment for an active attempt.
 func (s *State) lease(b *build.Build, a *build.Attempt) Lease {
 	roster, _ := s.RosterOf(b.ID)
 	pool, _ := s.markets.pool(b.Terms.Pool)
@@ -142,7 +145,7 @@ func (s *State) lease(b *build.Build, a *build.Attempt) Lease {
 	}
 	if len(b.Terms.Warm) > 0 && !b.Isolated && a.Round != build.RoundPanel {
 		l.WarmOwner = b.Requester
-		if j, isJob := s.Job(b.Requester); isJob { // each run of a CI system has a new account
+		if j, isJob := s.Job(b.Requester); isJob { // each CI run has a new account, so the CI rule owns the directories
 			l.WarmOwner = j.Rule
 		}
 	}
@@ -175,7 +178,7 @@ func (s *State) assignAuction(out *Assignments, w *build.Worker, b *build.Build)
 	}
 }
 
-// differs says that a build has a verdict with which its results may differ.
+// differs reports whether a build's verdict implies that its results may differ.
 func differs(b *build.Build) bool {
 	switch b.Verdict {
 	case build.Judged, build.NonDeterministic, build.EnvironmentDependent, build.Unverified, build.Refuted, build.Undecided:
@@ -184,8 +187,8 @@ func differs(b *build.Build) bool {
 	return false
 }
 
-// explaining asks a worker for outputs that differ from the delivered ones, so that
-// people can find the cause.
+// explaining returns the upload requests for a worker whose outputs differ from the outputs that the
+// requester received. People compare the two sets of outputs to find out why they differ.
 func explaining(b *build.Build, worker ID) []Upload {
 	if !differs(b) {
 		return nil

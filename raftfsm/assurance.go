@@ -5,9 +5,9 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Meets returns nil if a build's result is checked as well as an order asks, and if the state has nothing
-// against it now: it was not withdrawn, and some worker of its pool still has its tools. The build may have
-// left the state.
+// Meets returns nil if a build's result has the assurance that o requires and is still valid. A result is
+// valid if it was not withdrawn and some worker in the build's pool still has the build's tools. The build
+// need not be in the farm state any more.
 func (s *State) Meets(b *build.Build, o assurance.Order) error { return s.MeetsRow(b, -1, o) }
 
 // MeetsRow is Meets for one row of a shift. Row -1 stands for the whole result.
@@ -15,7 +15,7 @@ func (s *State) MeetsRow(b *build.Build, row int, o assurance.Order) error {
 	a := b.RowAssurance(row)
 	_, a.Withdrawn = s.withdrawals.of(b.ID)
 	if b.State == build.Settled && !s.KnowsWithdrawalsSince(b.SettledAt) {
-		a.Withdrawn = true // it may be among those that the state has forgotten
+		a.Withdrawn = true // the result may have been withdrawn so long ago that the state no longer lists it
 	}
 	if pool, ok := s.markets.pool(b.Terms.Pool); ok && a.Image == "" {
 		o.Tools = pool.Tools(s.participants.everyWorker(), s.Suspended)

@@ -6,14 +6,15 @@ import (
 )
 
 const (
-	// closedAnswerMillis is how long a worker that has ended its connection may take to answer a roll call.
+	// closedAnswerMillis is how long a worker has to answer a roll call after it closed its connection.
 	closedAnswerMillis = 1000
-	// startMillis is how long a worker of a reusable invitation may take from joining to registering.
+	// startMillis is how long a worker with a reusable invitation may take from joining to registering.
 	startMillis = 60_000
 )
 
-// attendance knows which workers are there, under build.RuleAttendance. A worker that is not there is Draining to
-// all other rules, and never Absent by its own choice: draws skip the absent, so that would let it steer them.
+// attendance tracks which workers are present, under build.RuleAttendance. The rest of the state machine
+// sees a leaving or gone worker as Draining, not as Absent. Draws skip absent workers, so a worker could
+// influence a draw if leaving made it Absent.
 type attendance struct {
 	*basis
 	participants *participants
@@ -23,32 +24,33 @@ type attendance struct {
 	reusable map[ID]*build.Reusable // by invitation
 
 	// Derived from the above; rebuilt at restore.
-	due  map[ID]int64 // Presence.Due, unless 0
+	due  map[ID]int64 // each worker's Presence.Due, if not 0
 	away map[ID]bool  // workers that are leaving or gone
 
-	went bool // a worker has gone in this entry
+	went bool // a worker was marked gone in this entry
 }
 
-// Presence says whether a worker is there, and why it takes no work.
+// Presence records whether a worker is present, and why it takes no work.
 type Presence struct {
 	Worker     ID
-	Invitation ID // the reusable one that it came by, or zero
-	// ForgetMillis and Payee are that invitation's. They outlast it.
+	Invitation ID // the reusable invitation that the worker joined with, or zero
+	// ForgetMillis and Payee are copied from the invitation, and are kept after the invitation ends.
 	ForgetMillis int64
 	Payee        ID
 
-	Process        [16]byte // that has arrived last
-	Starts         uint64   // how many processes have arrived
-	TwinWallMillis int64    // when a process last reported that another one has its key
+	Process        [16]byte // the id of the worker's newest process
+	Starts         uint64   // how many processes the worker has started
+	TwinWallMillis int64    // when a process last reported that a second process uses the same key
 
-	Drains  bool // by its own TypeUpdate
-	Held    bool // the admin has drained it
-	Leaving bool // its process drains, or has said goodbye
-	Gone    bool // it has said goodbye, or has not answered a roll call
+	Drains  bool // the worker drained itself with TypeUpdate
+	Held    bool // the admin has drained the worker
+	Leaving bool // the worker's process is draining, or has said goodbye
+	Gone    bool // the worker has said goodbye, or has missed a roll call
 	Goodbye bool
-	Expired bool  // it has lost its name and its place; the record stays while builds involve it
-	Since   int64 // farm time at which it went
-	// Due is the farm time of the next step, or 0: it is gone, its record expires, or its record is closed.
+	Expired bool  // the worker no longer has its name or counts towards worker limits; kept while builds involve it
+	Since   int64 // farm time at which the worker was marked gone
+	// Due is the farm time at which the record moves to its next stage, or 0. There are three such moves, in
+	// this order: the worker is marked gone, the record expires, and the record is deleted.
 	Due int64
 }
 
@@ -67,13 +69,14 @@ func (p *Presence) Code(c *wire.Coder) {
 	}
 }
 
-// Called says that the worker must send a command, or will be gone.
+// Called reports whether a roll call is waiting for the worker's answer. A worker that sends no command in
+// time is marked gone.
 func (p *Presence) Called() bool { return p.Due > 0 && !p.Gone && !p.Expired }
 
 // Presence returns a worker's presence.
 func (s *State) Presence(worker ID) Presence { return s.attendance.of(worker) }
 
-// of returns a worker's record, or the one that it would begin with.
+// of returns a worker's record, or the initial record if it has none.
 func (at *attendance) of(worker ID) Presence {
 	if p := at.byWorker[worker]; p != nil {
 		return *p
@@ -84,11 +87,12 @@ func (at *attendance) of(worker ID) Presence {
 
 func (at *attendance) gone(worker ID) bool { return at.away[worker] && at.byWorker[worker].Gone }
 
-// left says that a worker is gone, or that its record has expired.
+// left reports whether a worker is gone or its record has expired.
 func (at *attendance) left(worker ID) bool { p := at.of(worker); return p.Gone || p.Expired }
 
-// change changes a worker's record, and makes the worker Draining if anything keeps it from work. A leased worker
-// owes its holder the whole period, so it gets work, and its fines, also if it leaves.
+// change edits a worker's record, and marks the worker Draining if it should get no new work. Leaving does
+// not drain a leased worker, because it must serve the lease holder for the whole period. Such a worker
+// still gets work, and is fined if it does not do that work.
 func (at *attendance) change(worker ID, do func(p *Presence)) {
 	p := at.of(worker)
 	do(&p)
@@ -100,9 +104,9 @@ func (at *attendance) change(worker ID, do func(p *Presence)) {
 	}
 }
 
-// drainUnleased makes those workers Draining that are away, and whose lease has ended in this entry.
+// drainUnleased sets Draining on each leaving or gone worker whose lease ended in this entry.
 func (at *attendance) drainUnleased() {
-	for k := range at.touched { // each is judged alone
+	for k := range at.touched { // workers are independent, so the order does not matter
 		if k.kind != kindWorker || !at.away[k.id] {
 			continue
 		}
@@ -122,14 +126,15 @@ func (at *attendance) indexPresence(p *Presence) {
 	at.touch(kindPresence, p.Worker)
 }
 
-// offered notes whether a worker itself wants no work.
+// offered records whether a worker has asked to drain.
 func (at *attendance) offered(worker ID, drains bool) {
 	if at.byWorker[worker] != nil {
 		at.change(worker, func(p *Presence) { p.Drains = drains })
 	}
 }
 
-// mayReturn refuses a gone worker whose place another one has taken.
+// mayReturn checks whether a gone worker may become present again. It refuses if the worker joined with a
+// reusable invitation, and that invitation has reached its limit of workers.
 func (at *attendance) mayReturn(worker ID) build.Outcome {
 	if p := at.of(worker); p.Gone && !p.Expired && !at.participants.suspended(worker) {
 		return at.roomUnder(p.Invitation)
@@ -137,7 +142,8 @@ func (at *attendance) mayReturn(worker ID) build.Outcome {
 	return build.Outcome{}
 }
 
-// heard ends a roll call or an absence, because the worker has sent a command. Only a registration ends a goodbye.
+// heard marks a worker as present after it has sent a command, and ends any roll call. A worker that has
+// said goodbye becomes present only by registering.
 func (at *attendance) heard(worker ID, registered bool) {
 	p := at.byWorker[worker]
 	if p == nil || p.Expired || !registered && (p.Goodbye || !p.Gone && !p.Called()) || at.mayReturn(worker).Code != build.Done {
@@ -148,7 +154,7 @@ func (at *attendance) heard(worker ID, registered bool) {
 	})
 }
 
-// arrive notes a worker's new process. An earlier one that still runs learns from this that it must end.
+// arrive records a worker's new process. An earlier process that is still running sees the change and exits.
 func (at *attendance) arrive(worker ID, m *build.Arrive) build.Outcome {
 	if at.of(worker).Process != m.Process {
 		at.change(worker, func(p *Presence) { p.Process, p.Starts = m.Process, p.Starts+1 })
@@ -157,15 +163,16 @@ func (at *attendance) arrive(worker ID, m *build.Arrive) build.Outcome {
 	return build.Outcome{Subject: worker}
 }
 
-// leave notes a step of a process's end. It returns whether the worker has begun to drain.
+// leave records one step in the shutdown of a worker's process. drains is true if this step makes the
+// worker start draining.
 func (at *attendance) leave(worker ID, m *build.Leave) (drains bool, out build.Outcome) {
 	switch p := at.of(worker); {
 	case m.Step < build.LeaveDraining || m.Step > build.LeaveDisplaced:
-		return false, build.Refuse(build.CodeMalformed, "unknown step %d of leaving", m.Step)
+		return false, build.Refuse(build.CodeMalformed, "unknown step %d in a worker's request to leave", m.Step)
 	case m.Step == build.LeaveDisplaced:
 		at.change(worker, func(p *Presence) { p.TwinWallMillis = at.wall })
 	case m.Process != p.Process:
-		return false, build.Refuse(build.CodeStale, "another process works with this key now")
+		return false, build.Refuse(build.CodeStale, "another process is now running with this worker's key")
 	case m.Step == build.LeaveDraining:
 		at.change(worker, func(p *Presence) { p.Leaving = true })
 		drains = !p.Leaving
@@ -176,7 +183,7 @@ func (at *attendance) leave(worker ID, m *build.Leave) (drains bool, out build.O
 	return drains, build.Outcome{Subject: worker}
 }
 
-// call begins a roll call of workers that are not gone.
+// call starts a roll call of the listed workers, except those that are gone.
 func (at *attendance) call(m *build.RollCall) build.Outcome {
 	within := at.genesis.Params.LeaseMillis
 	if m.Closed {
@@ -190,7 +197,8 @@ func (at *attendance) call(m *build.RollCall) build.Outcome {
 	return build.Outcome{}
 }
 
-// depart makes a worker gone. If it came by a reusable invitation, its record begins to expire.
+// depart marks a worker as gone. If the worker joined with a reusable invitation, depart also schedules
+// the worker's record to expire after ForgetMillis.
 func (at *attendance) depart(worker ID) {
 	at.went = true
 	at.change(worker, func(p *Presence) {
@@ -204,16 +212,17 @@ func (at *attendance) depart(worker ID) {
 	})
 }
 
-// takeWent says whether a worker has gone since the last call, and whether any is away.
+// takeWent reports whether a worker was marked gone since the last call, and whether any worker is leaving
+// or gone.
 func (at *attendance) takeWent() (went, anyAway bool) {
 	went, at.went = at.went, false
 	return went, len(at.away) > 0
 }
 
-// overdue lists the workers whose next step is due, sorted.
+// overdue returns the sorted ids of the workers whose Presence.Due has passed.
 func (at *attendance) overdue() []ID {
 	due := map[ID]bool{}
-	for id, t := range at.due { // a set has no order
+	for id, t := range at.due { // the loop only fills a set, so the order does not matter
 		if t <= at.now {
 			due[id] = true
 		}
@@ -222,7 +231,7 @@ func (at *attendance) overdue() []ID {
 }
 
 func (at *attendance) nextDeadline() (next int64, ok bool) {
-	for _, t := range at.due { // a minimum has no order
+	for _, t := range at.due { // the loop finds a minimum, so the order does not matter
 		if !ok || t < next {
 			next, ok = t, true
 		}
@@ -249,7 +258,7 @@ func (at *attendance) codeAll(c *wire.Coder) {
 
 func (at *attendance) rebuild() {
 	at.due, at.away = map[ID]int64{}, map[ID]bool{}
-	for _, p := range at.byWorker { // the targets are sets
+	for _, p := range at.byWorker { // indexPresence only adds to maps, so the order does not matter
 		at.indexPresence(p)
 	}
 	for id := range at.reusable {

@@ -7,33 +7,37 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Bounds of the backlog: the deferred assignments of build.RuleIdleRebuilds.
+// These constants limit the backlog. Under build.RuleIdleRebuilds, the backlog holds the rebuilds that
+// wait until their workers are idle. Such rebuilds are called deferred assignments.
 const (
-	// backlogMillis is how long a rebuild waits for idle time. Most of Bazel's builds end sooner, and a forged
-	// result is in use no longer than this.
+	// backlogMillis is how long a rebuild may wait for its worker to become idle. Most Bazel builds end
+	// sooner. A forged provisional result stays in use until it is rebuilt, so this time also limits that
+	// exposure.
 	backlogMillis = 5 * 60_000
 	// backlogEach is how many deferred assignments one worker may have. It is enough for 500 builds on four
-	// workers, and keeps the list of a worker's builds, which each of its messages has, to some 12 KiB.
+	// workers. Each message to a worker lists the worker's builds, and this limit keeps the list to about 12
+	// KiB.
 	backlogEach = 256
-	// backlogBuilds is how many builds may have one. The rest of MaxUnderWay is left for first runs.
+	// backlogBuilds is the maximum number of builds with a deferred assignment. It is well below MaxUnderWay,
+	// so that a full backlog leaves room for new builds.
 	backlogBuilds = 8192
 )
 
-// backlog indexes the rebuilds of provisional builds by worker. It is derived from the builds. An entry costs as
-// much as the builds that it changes, however many wait.
+// backlog indexes the rebuilds of provisional builds by worker. It is derived from the builds. The cost of
+// a Raft entry depends only on the builds that the entry changes, not on the size of the backlog.
 type backlog struct {
 	workers  map[ID]*workerBacklog
-	noted    map[ID]backlogNote // what each build has added
-	deferred int                // builds with a deferred assignment
-	due      int                // of those, how many somebody waits for
+	noted    map[ID]backlogNote // each build's contribution to the backlog
+	deferred int                // number of builds with a deferred assignment
+	due      int                // how many of those builds are due, and so no longer wait for idle time
 }
 
-// workerBacklog is one worker's part.
+// workerBacklog is one worker's part of the backlog.
 type workerBacklog struct {
 	deferred []rebuild      // oldest first
-	due      int            // of those, how many somebody waits for
-	called   int            // rebuilds that are ordinary assignments now
-	resting  []*build.Build // resting builds in which it takes part, in order of submission
+	due      int            // how many deferred rebuilds belong to due builds
+	called   int            // number of rebuilds that are no longer deferred, and are ordinary assignments
+	resting  []*build.Build // the worker's builds that only wait for deferred assignments, in order of submission
 }
 
 // rebuild is a deferred assignment.
@@ -41,17 +45,17 @@ type rebuild struct {
 	of      *build.Build
 	attempt int
 	worker  ID
-	until   int64 // the attempt's BoundUntil, which differs from that of the worker's others
+	until   int64 // the attempt's BoundUntil; unique among the worker's rebuilds
 }
 
 func (r rebuild) assignment() *build.Attempt { return &r.of.Attempts[r.attempt] }
 
-// backlogNote is what a build adds to the backlog.
+// backlogNote is one build's contribution to the backlog.
 type backlogNote struct {
 	deferred []rebuild
 	due      bool
-	called   []ID // workers
-	resting  []ID // the workers that take part, if the build rests
+	called   []ID // workers whose rebuilds are ordinary assignments now
+	resting  []ID // the build's workers, if the build only waits for deferred assignments
 }
 
 func noteOf(b *build.Build) (n backlogNote) {
@@ -74,8 +78,8 @@ func noteOf(b *build.Build) (n backlogNote) {
 	return n
 }
 
-// set notes a build's present state. It reports whether the build rests: it only waits for deferred assignments,
-// and asks nothing of the coordinators.
+// set updates the backlog for a build and reports whether the build is resting. A resting build only waits
+// for deferred assignments, and needs nothing from the coordinators.
 func (l *backlog) set(b *build.Build) (rests bool) {
 	if !b.Terms.Provisional {
 		return false
@@ -90,7 +94,8 @@ func (l *backlog) set(b *build.Build) (rests bool) {
 	return n.resting != nil
 }
 
-// count adds a note to the workers' parts, or with a sign of -1 takes it out.
+// count adds build b's contribution n to the backlogs of its workers if sign is +1, and removes it if sign
+// is -1.
 func (l *backlog) count(b *build.Build, n backlogNote, sign int) {
 	if len(n.deferred) > 0 {
 		l.deferred += sign
@@ -126,10 +131,11 @@ func (l *backlog) edit(worker ID) *workerBacklog {
 	return l.workers[worker]
 }
 
-// anyDue says that somebody waits for some deferred assignment.
+// anyDue reports whether any build with a deferred assignment is due.
 func (bs *builds) anyDue() bool { return bs.backlog.due > 0 }
 
-// backlogOf returns a worker's part for reading. The next change of a build changes its lists.
+// backlogOf returns a worker's backlog for reading. Its lists are valid only
+// until a build changes.
 func (bs *builds) backlogOf(worker ID) workerBacklog {
 	if w := bs.backlog.workers[worker]; w != nil {
 		return *w
@@ -137,8 +143,9 @@ func (bs *builds) backlogOf(worker ID) workerBacklog {
 	return workerBacklog{}
 }
 
-// room returns until when one more assignment of a worker may wait, or false if the backlog is full. The time is
-// later than that of the worker's others, so that it orders them.
+// room returns the deadline for a worker's next deferred assignment, or false if the backlog is full. The
+// deadline is later than the worker's other deadlines, so that sorting by deadline keeps the order of
+// arrival.
 func (bs *builds) room(worker ID) (until int64, ok bool) {
 	have := bs.backlogOf(worker).deferred
 	until = bs.now + backlogMillis
@@ -148,7 +155,7 @@ func (bs *builds) room(worker ID) (until int64, ok bool) {
 	return until, len(have) < backlogEach && bs.backlog.deferred < backlogBuilds
 }
 
-// Backlog is how many rebuilds wait for idle time at a worker, and for how many of those somebody waits.
+// Backlog returns how many of a worker's rebuilds are waiting for idle time, and how many of those are due.
 func (s *State) Backlog(worker ID) (deferred, due int) {
 	w := s.builds.backlogOf(worker)
 	return len(w.deferred), w.due

@@ -7,23 +7,25 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// basis is what every concern reads: what the cluster began with, the clock, the money
-// and the marks of changed records. Concerns move money through the ledger and mark the
-// records that they change. They set no field: State sets the clock and the index.
+// basis holds the data that all parts of State share: the genesis, the clock, the ledger and the set of
+// changed records. The package doc calls these parts concerns. A concern moves money through the ledger
+// and calls touch for each record that it changes, but never assigns to a field of basis. Only State sets
+// the clock and the index.
 type basis struct {
 	genesis  *Genesis
 	cluster  ID // the genesis digest
 	treasury ID // the treasury's account
 	verify   verifier
-	retained int // settled builds that stay: MaxSettled, but in tests
-	// rehearsed says that nobody reads hashes and records (Rehearse), so none are made.
+	retained int // how many settled builds are kept; MaxSettled except in tests
+	// rehearsed is true in a simulated farm (see Rehearse). A simulation reads no hashes or log records, so
+	// none are computed.
 	rehearsed bool
 
 	now, wall int64  // farm time and wall time in milliseconds
-	index     uint64 // of the last entry applied
-	before    uint64 // of the entry before it; valid only while an entry is applied
+	index     uint64 // index of the last applied entry
+	before    uint64 // index of the previous entry; valid only while an entry is applied
 	ledger    *escrow.Ledger
-	concerned *concerned // by the last entry
+	concerned *concerned // the parties that the last entry affects
 	*stateHash
 }
 
@@ -35,19 +37,20 @@ func newBasis(g *Genesis, v verifier) *basis {
 	return b
 }
 
-// ceremonyOf names a key generation among members.
+// ceremonyOf returns the values that identify key generation k: the cluster, the round and the number of
+// members.
 func (b *basis) ceremonyOf(k *KeyGeneration, members []build.Coordinator) beacon.Ceremony {
 	return beacon.Ceremony{Cluster: b.cluster, Round: k.Round, Members: uint32(len(members))}
 }
 
-// adminID is the admin's account.
+// adminID returns the admin's account.
 func (b *basis) adminID() ID { return build.AccountID(b.genesis.AdminKey) }
 
-// clusterKeyID is what the cluster's key is called in commands.
+// clusterKeyID returns the id by which commands refer to the cluster's key.
 func (b *basis) clusterKeyID() ID { return build.ClusterKeyID(b.cluster) }
 
-// transferID names a transfer outside of builds. Its subject is the request, or the
-// account for the credits that founders get.
+// transferID returns the id of a transfer that belongs to no build. subject is the request's id. For a
+// founder's initial credits, subject is the founder's account.
 func (b *basis) transferID(subject ID, purpose string, from, to ID) escrow.TransferID {
 	return escrow.TransferIDOf(b.cluster, subject, 0, purpose, from, to)
 }

@@ -6,8 +6,9 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// proveBeacons verifies all beacon signatures of an entry together (two
-// pairings for many); where that fails each is verified when its turn comes.
+// proveBeacons verifies all beacon signatures of an entry in one batch, which
+// takes only two pairings. If the batch fails, each signature is verified when
+// its command is applied.
 func (g *groupKeys) proveBeacons(commands []build.Command) proofs {
 	if !g.keys.Done {
 		return nil
@@ -32,11 +33,12 @@ func (g *groupKeys) proveBeacons(commands []build.Command) proofs {
 	return proven
 }
 
-// proofs name the signatures of an entry that were verified together.
+// proofs is the set of an entry's signatures that passed batch verification.
 type proofs map[[48]byte]bool
 
-// provenKey names a verified signature, with its message and key. The key matters
-// because an entry's commands may include a handover to a new one.
+// provenKey returns the map key under which proofs stores a verified signature. It hashes the signature,
+// the message and the group key. The group key is included because a handover may replace it in the middle
+// of an entry.
 func provenKey(key beacon.GroupKey, msg []byte, sig beacon.Signature) [48]byte {
 	h := wire.NewHasher("proven").Var(key[:]).Var(msg).Var(sig[:]).Sum()
 	var k [48]byte
@@ -44,8 +46,7 @@ func provenKey(key beacon.GroupKey, msg []byte, sig beacon.Signature) [48]byte {
 	return k
 }
 
-// checkBeacon verifies a signature that is demanded, unless the entry's were
-// verified together.
+// checkBeacon verifies a requested signature, unless the signature has already passed batch verification.
 func (g *groupKeys) checkBeacon(key beacon.GroupKey, m *build.Beacon, proven proofs) build.Outcome {
 	msg, sig := beacon.Message(g.cluster, m.Purpose, m.Build, m.Round), beacon.Signature(m.Signature)
 	if !proven[provenKey(key, msg, sig)] {
@@ -56,16 +57,16 @@ func (g *groupKeys) checkBeacon(key beacon.GroupKey, m *build.Beacon, proven pro
 	return build.Outcome{Subject: m.Build}
 }
 
-// beacon applies a signature that a build or a market demands.
+// beacon applies a group signature that a build or a market is waiting for.
 func (s *State) beacon(m *build.Beacon, proven proofs) build.Outcome {
 	if !s.groupKeys.ready() {
 		return build.Refuse(build.CodeNotReady, "there is no group key yet")
 	}
 	group := s.signer(Demand{m.Purpose, m.Build, m.Round})
-	// check refuses a signature that is not the demanded one or does not verify.
+	// check refuses a signature that was not requested or does not verify.
 	check := func(d build.Demand, demanded bool) build.Outcome {
 		if !demanded || d.Purpose != m.Purpose || d.Round != m.Round {
-			return build.Refuse(build.CodeStale, "nothing waits for this draw")
+			return build.Refuse(build.CodeStale, "the farm is not waiting for this draw signature")
 		}
 		return s.signedBy(group, m, proven)
 	}
@@ -96,7 +97,7 @@ func (s *State) beacon(m *build.Beacon, proven proofs) build.Outcome {
 	})
 }
 
-// signedBy verifies a signature that is demanded of a group, and notes that the group has answered.
+// signedBy verifies a signature that was requested from a group, and records that the group has answered.
 func (s *State) signedBy(group *oldGroup, m *build.Beacon, proven proofs) build.Outcome {
 	out := s.groupKeys.checkBeacon(s.groupKey(group), m, proven)
 	if out.Code == build.Done {
@@ -105,12 +106,13 @@ func (s *State) signedBy(group *oldGroup, m *build.Beacon, proven proofs) build.
 	return out
 }
 
-// certify applies the group's signature under the transcripts that wait for it.
+// certify applies a group's signature over the transcripts at the front of its certificate queue. Those
+// builds can then enter the log.
 func (s *State) certify(group *oldGroup, m *build.Beacon, proven proofs) build.Outcome {
 	q := s.oldGroups.queue(group)
 	d, ok := q.certificateDemand()
 	if !ok || d.Purpose != m.Purpose || d.Build != m.Build || d.Round != m.Round {
-		return build.Refuse(build.CodeStale, "nothing waits for this certificate")
+		return build.Refuse(build.CodeStale, "the farm is not waiting for this certificate")
 	}
 	if out := s.signedBy(group, m, proven); out.Code != build.Done {
 		return out

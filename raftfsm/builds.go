@@ -8,43 +8,45 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Bounds of builds.
+// These constants limit the number of builds in the state.
 const (
-	// MaxSettled is how many settled builds stay: long enough for every node to
-	// archive them, for a late client to read its result, and for evidence.
+	// MaxSettled is how many settled builds stay in the state. A build must stay
+	// until every node has archived it, a late client has read its result, and
+	// its evidence is collected.
 	MaxSettled = 4096
-	// MaxUnderWay bounds builds that have not settled, or are not certified; beyond it
-	// Submit answers CodeBusy. It is enough for 2,000 a second that take 12 s each, beside a full backlog.
+	// MaxUnderWay limits the number of builds that have not settled or still wait for their certificate. At
+	// the limit, Submit answers CodeBusy. The limit is enough for a full backlog plus 2,000 builds a second
+	// that take 12 s each.
 	MaxUnderWay = 32768
-	// MaxLive takes its place under rules 1 to 8.
+	// MaxLive replaces MaxUnderWay under rules 1 to 8.
 	MaxLive = 16384
 )
 
-// builds holds the live builds and the newest settled ones, with indexes for every
-// order in which they are needed. The rules of a build's life are in build.Build.
+// builds holds the live builds and the newest settled ones, with an index for each order in which they are
+// read. The rules for a build's lifecycle are in build.Build.
 type builds struct {
 	*basis
 	withdrawals *withdrawals
 
-	byID        map[ID]*build.Build // live and retained
+	byID        map[ID]*build.Build // live builds and retained settled builds
 	sequence    uint64              // builds submitted so far
 	settlements uint64              // builds settled so far
 
 	// Derived from the above; rebuilt at restore.
 	live      map[ID]*build.Build
-	moving    []*build.Build // live builds that do more than wait, oldest first
-	agenda    agenda         // who is asked something for which of them
+	moving    []*build.Build // live builds that are not just waiting in a queue, oldest first
+	agenda    agenda         // index of the builds in moving, by the parties that have duties in them
 	backlog   backlog
 	settled   []ID              // retained settled builds, oldest first
-	differing []*build.Build    // the newest evidenceBuilds of them whose results differ
+	differing []*build.Build    // the newest evidenceBuilds settled builds whose results differ
 	verified  map[ID]ID         // newest retained build with a verified result, by cache key
 	queues    map[string]*queue // by pool
 	deadlines deadlineQueue
-	listed    map[ID]lists // of builds in parts, as they were last hashed
+	listed    map[ID]lists // for each build with InParts, the addresses of its worker lists when last touched
 }
 
-// lists are the places of a build's two lists of workers. Lists are replaced and never
-// changed, so another place means another list.
+// lists holds the addresses of a build's two worker lists. Lists are replaced and never modified, so
+// comparing addresses detects a change.
 type lists struct{ eligible, names *build.Candidate }
 
 func firstOf(list []build.Candidate) *build.Candidate {
@@ -54,7 +56,7 @@ func firstOf(list []build.Candidate) *build.Candidate {
 	return &list[0]
 }
 
-// touchLists marks what has changed of a build's lists.
+// touchLists calls touchList for each of a build's worker lists that has changed.
 func (bs *builds) touchLists(b *build.Build) {
 	if !b.InParts() {
 		return
@@ -69,13 +71,14 @@ func (bs *builds) touchLists(b *build.Build) {
 	bs.listed[b.ID] = now
 }
 
-// dropLists shortens the lists of a build whose transcript is made. They grow with the pool: with 500 workers
-// they would be nine tenths of the farm state.
+// dropLists frees most of a build's worker lists after its transcript has been created. It keeps only the
+// eligible workers that made an attempt. The lists grow with the pool: with 500 workers they would take up
+// 90% of the farm state.
 func (bs *builds) dropLists(b *build.Build) {
 	if !b.Rules.Has(build.RuleSettledListsGo) {
 		return
 	}
-	var eligible []build.Candidate // lists are replaced and never changed
+	var eligible []build.Candidate // a new slice, because lists are never modified
 	var kinds []string
 	for i, c := range b.Eligible {
 		if slices.ContainsFunc(b.Attempts, func(a build.Attempt) bool { return a.Worker == c.Worker }) {
@@ -97,10 +100,10 @@ func (bs *builds) build(id ID) (*build.Build, bool) {
 // liveBuild returns a build that has not settled, nil if there is none.
 func (bs *builds) liveBuild(id ID) *build.Build { return bs.live[id] }
 
-// liveCount is how many builds have not settled.
+// liveCount returns how many builds have not settled.
 func (bs *builds) liveCount() int { return len(bs.live) }
 
-// newestFirst returns all live and retained builds.
+// newestFirst returns all live and retained builds, newest first.
 func (bs *builds) newestFirst() []*build.Build {
 	return bySequence(bs.byID, func(a, b *build.Build) int { return cmp.Compare(b.Sequence, a.Sequence) })
 }
@@ -119,7 +122,7 @@ func bySequence(m map[ID]*build.Build, compare func(a, b *build.Build) int) []*b
 	return out
 }
 
-// moves says that something may be asked of somebody for a build. Nothing is for one that only
+// moves reports whether anybody may have a duty in a build. It is false for a build that only
 // waits in a queue.
 func moves(b *build.Build) bool {
 	return b.State != build.Settled && (b.State != build.Queued || b.Dispatched || len(b.Attempts) > 0)
@@ -128,16 +131,16 @@ func moves(b *build.Build) bool {
 // liveByID returns the builds that have not settled, sorted by id.
 func (bs *builds) liveByID() []*build.Build { return sortedValues(bs.live) }
 
-// underWay returns the live builds that do more than wait in a queue, oldest first. The next change of a build
-// changes the list.
+// underWay returns the live builds that are not just waiting in a queue, oldest first. The list is valid
+// only until a build changes.
 func (bs *builds) underWay() []*build.Build { return bs.moving }
 
-// takesPart says that an attempt's worker still has a part in the build.
+// takesPart reports whether an attempt's worker still takes part in the build.
 func takesPart(a *build.Attempt) bool {
 	return a.State != build.AttemptSilent && a.State != build.AttemptReleased && a.State != build.AttemptLimited
 }
 
-// engaging counts the live builds in which a worker has a part.
+// engaging counts the live builds in which a worker takes part.
 func (bs *builds) engaging(worker ID) (n int) {
 	for _, b := range bs.moving {
 		if hasPart(b, worker) {
@@ -147,7 +150,7 @@ func (bs *builds) engaging(worker ID) (n int) {
 	return n
 }
 
-// begun says that some live build has started: a normal build has left the queue, or a
+// begun reports whether some live build has started: a normal build has left the queue, or a
 // challenge has its panel.
 func (bs *builds) begun() bool {
 	for _, b := range bs.moving {
@@ -158,9 +161,9 @@ func (bs *builds) begun() bool {
 	return false
 }
 
-// contested says that a challenge of a build's result is under way.
+// contested reports whether a challenge of a build's result is under way.
 func (bs *builds) contested(id ID) bool {
-	for _, b := range bs.live { // any match will do: the order does not matter
+	for _, b := range bs.live { // any match is enough, so the order does not matter
 		if b.Contest != nil && b.Contest.Build == id {
 			return true
 		}
@@ -168,10 +171,11 @@ func (bs *builds) contested(id ID) bool {
 	return false
 }
 
-// submitted is how many builds were ever submitted: the number of the next one.
+// submitted returns how many builds were ever submitted. That is also the
+// sequence number of the next build.
 func (bs *builds) submitted() uint64 { return bs.sequence }
 
-// add takes a new build. The caller reports it as changed.
+// add adds a new build. The caller must then call changed.
 func (bs *builds) add(b *build.Build) {
 	bs.sequence++
 	bs.byID[b.ID], bs.live[b.ID] = b, b
@@ -205,16 +209,18 @@ func (bs *builds) retain(b *build.Build) {
 	}
 }
 
-// stopAsking tells the workers of the oldest differing build that their outputs are not wanted any more.
+// stopAsking removes the oldest build from bs.differing, so the build's workers are no longer asked to
+// upload their outputs. It also notifies those workers of the change.
 func (bs *builds) stopAsking() {
 	bs.concerned.add(partiesOf(bs.differing[0])...)
 	bs.differing = slices.Delete(bs.differing, 0, 1)
 }
 
-// unexplained returns the settled builds whose workers are asked for the outputs that explain a difference.
+// unexplained returns the settled builds with differing results whose workers
+// are asked to upload their outputs.
 func (bs *builds) unexplained() []*build.Build { return bs.differing }
 
-// indexBuild puts b where its state and its deadline now belong.
+// indexBuild updates the indexes for b's current state and deadline.
 func (bs *builds) indexBuild(b *build.Build) {
 	bs.deadlines.set(b)
 	rests := bs.backlog.set(b)
@@ -228,7 +234,7 @@ func (bs *builds) indexBuild(b *build.Build) {
 	q.set(b)
 }
 
-// listed returns a list in the order of submission, with b or without it.
+// listed inserts b into a list if `with` is true, and otherwise removes b. The list stays in order of submission.
 func listed(list []*build.Build, b *build.Build, with bool) []*build.Build {
 	switch at, in := slices.BinarySearchFunc(list, b, bySubmission); {
 	case in && !with:
@@ -239,17 +245,17 @@ func listed(list []*build.Build, b *build.Build, with bool) []*build.Build {
 	return list
 }
 
-// due is the live build with the earliest deadline, if its time has come.
+// due returns the live build with the earliest deadline, if that deadline has passed.
 func (bs *builds) due() (*build.Build, bool) {
 	id, ok := bs.deadlines.due(bs.now)
 	return bs.byID[id], ok
 }
 
-// nextDeadline is the farm time at which a build has something due.
+// nextDeadline returns the earliest deadline of any build, in farm time.
 func (bs *builds) nextDeadline() (at int64, ok bool) { return bs.deadlines.next() }
 
-// forgetSettled drops the oldest settled builds beyond what is retained; by then every
-// node has archived them.
+// forgetSettled drops the oldest settled builds until at most bs.retained are left. Every node has
+// archived the dropped builds by then.
 func (bs *builds) forgetSettled() {
 	for len(bs.settled) > bs.retained {
 		old := bs.byID[bs.settled[0]]
@@ -290,7 +296,7 @@ func (bs *builds) rebuild() {
 	bs.live, bs.moving, bs.queues, bs.deadlines = map[ID]*build.Build{}, nil, map[string]*queue{}, deadlineQueue{}
 	bs.settled, bs.verified, bs.listed = nil, map[ID]ID{}, map[ID]lists{}
 	bs.agenda, bs.differing, bs.backlog = newAgenda(), nil, backlog{workers: map[ID]*workerBacklog{}, noted: map[ID]backlogNote{}}
-	for id, b := range bs.byID { // order does not matter: the targets are sets, or keep their own order
+	for id, b := range bs.byID { // the order does not matter: each index is a set or sorts itself
 		bs.touch(kindBuild, id)
 		bs.touchLists(b)
 		if b.State != build.Settled {

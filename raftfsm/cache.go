@@ -2,7 +2,7 @@ package raftfsm
 
 import "gavel/raftfsm/build"
 
-// remember lets a build answer later submissions if its result is verified and not
+// remember adds a build to the result cache if its result is verified and not
 // withdrawn.
 func (bs *builds) remember(b *build.Build) {
 	if _, gone := bs.withdrawals.of(b.ID); b.Verified() && !gone {
@@ -10,13 +10,13 @@ func (bs *builds) remember(b *build.Build) {
 	}
 }
 
-// answering is the retained build whose result may answer a submission.
+// answering returns the cached build whose result can be reused for a submission.
 func (bs *builds) answering(requester ID, t *build.Terms) (*build.Build, bool) {
 	b, ok := bs.byID[bs.verified[build.CacheKey(requester, t)]]
 	return b, ok
 }
 
-// retract stops a build from answering submissions, because its result was withdrawn.
+// retract removes a build from the result cache, because its result was withdrawn.
 func (bs *builds) retract(id ID) {
 	old := bs.byID[id]
 	if old == nil {
@@ -27,7 +27,7 @@ func (bs *builds) retract(id ID) {
 		return
 	}
 	delete(bs.verified, key)
-	for _, id := range bs.settled { // oldest first, so that the newest remaining result answers
+	for _, id := range bs.settled { // oldest first, so that the newest remaining result ends up in the cache
 		if o := bs.byID[id]; build.CacheKey(o.Requester, &o.Terms) == key {
 			bs.remember(o)
 		}

@@ -11,8 +11,8 @@ type waiting struct{ Build, Transcript ID }
 // Code is the canonical encoding.
 func (w *waiting) Code(c *wire.Coder) { c.Bytes32(&w.Build); c.Bytes32(&w.Transcript) }
 
-// certificates are the settled builds that wait for the signature of one group, in order. The
-// first Certifying of them are what the group is asked to sign now.
+// certificates is a queue of settled builds whose transcripts one group of coordinators must sign. The
+// group is currently asked to sign the first Certifying builds in Waiting.
 type certificates struct {
 	Waiting    []waiting
 	Certifying uint32
@@ -23,17 +23,17 @@ func (q *certificates) Code(c *wire.Coder) {
 	wire.Records(c, &q.Waiting, MaxUnderWay+MaxSettled)
 	c.U32(&q.Certifying)
 	if c.Decoding() && int(q.Certifying) > len(q.Waiting) {
-		c.Refuse("more builds under certification than wait for it")
+		c.Refuse("the certificate queue counts more builds as being certified than it contains")
 	}
 }
 
-// add lets builds wait for their certificate.
+// add queues builds for their certificate.
 func (q *certificates) add(w ...waiting) { q.Waiting = append(q.Waiting, w...) }
 
-// uncertified is how many settled builds wait.
+// uncertified returns how many settled builds are waiting for a certificate.
 func (q *certificates) uncertified() int { return len(q.Waiting) }
 
-// Uncertified lists the settled builds that wait for their certificates, and so are no items of the log yet.
+// Uncertified lists the settled builds that wait for their certificates. They are not in the log yet.
 func (s *State) Uncertified() (ids []ID) {
 	add := func(q *certificates) {
 		for _, w := range q.Waiting {
@@ -47,14 +47,14 @@ func (s *State) Uncertified() (ids []ID) {
 	return ids
 }
 
-// certifyNext asks the group to sign for the oldest settled builds, unless it is asked already.
+// certifyNext asks the group to certify the oldest settled builds, unless an earlier request is still pending.
 func (q *certificates) certifyNext() {
 	if q.Certifying == 0 {
 		q.Certifying = uint32(min(len(q.Waiting), build.MaxCertified))
 	}
 }
 
-// certifying are the transcripts that the group is asked to sign.
+// certifying returns the transcripts that the group is asked to sign.
 func (q *certificates) certifying() (transcripts []ID) {
 	for i := range q.Waiting[:q.Certifying] {
 		transcripts = append(transcripts, q.Waiting[i].Transcript)
@@ -62,7 +62,8 @@ func (q *certificates) certifying() (transcripts []ID) {
 	return transcripts
 }
 
-// certificateDemand is the signature that certifies the oldest settled builds.
+// certificateDemand returns the demand for the signature that certifies the
+// oldest settled builds.
 func (q *certificates) certificateDemand() (Demand, bool) {
 	if q.Certifying == 0 {
 		return Demand{}, false
@@ -70,7 +71,8 @@ func (q *certificates) certificateDemand() (Demand, bool) {
 	return Demand{Purpose: build.PurposeCertificate, Build: build.CertificateSubject(q.certifying())}, true
 }
 
-// certified leaves a certificate for each build that the group was asked to sign for.
+// certified calls `leave` with a log item for each build that the signature
+// covers, and removes those builds from the queue.
 func (q *certificates) certified(signature [48]byte, leave func(Item)) {
 	transcripts := q.certifying()
 	for _, w := range q.Waiting[:q.Certifying] {

@@ -7,7 +7,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// challenge takes a challenge of an old result. If it was taken before, it returns the
+// challenge accepts a challenge of an old result. A repeated challenge returns the
 // same build.
 func (s *State) challenge(sender ID, request [16]byte, m *build.Challenge) build.Outcome {
 	id := build.ChallengeID(s.cluster, sender, request, m.Transcript())
@@ -30,13 +30,13 @@ func (s *State) challenge(sender ID, request [16]byte, m *build.Challenge) build
 	return out
 }
 
-// CheckChallenge returns the refusal that Apply would give now, and the challenged
-// transcript's claim. It checks neither the size of the panel nor the challenger's
-// balance.
+// CheckChallenge checks a challenge without applying it. It returns the decoded claim about the challenged
+// build, and the refusal that Apply would return now, if any. It does not check the panel size or the
+// challenger's balance.
 func (s *State) CheckChallenge(sender ID, m *build.Challenge) (*build.Claim, build.Outcome) {
 	claim, err := build.DecodeClaim(m.Claim, s.Rules())
 	if err != nil {
-		return nil, build.Refuse(build.CodeMalformed, "the claim: %v", err)
+		return nil, build.Refuse(build.CodeMalformed, "cannot decode the challenged build's claim: %v", err)
 	}
 	if out := claim.Challengeable(); out.Code != build.Done {
 		return nil, out
@@ -47,9 +47,9 @@ func (s *State) CheckChallenge(sender ID, m *build.Challenge) (*build.Claim, bui
 	case !s.groupKeys.ready():
 		return nil, build.Refuse(build.CodeNotReady, "the coordinators have not generated their key yet: try again in a moment")
 	case claim.Cluster != s.cluster || !ok:
-		return nil, build.Refuse(build.CodeRefused, "the challenged build is of another farm")
+		return nil, build.Refuse(build.CodeRefused, "the challenged build is from another farm")
 	case !build.ValidReason(m.Reason):
-		return nil, build.Refuse(build.CodeMalformed, "a reason has at most %d bytes and no control characters", build.MaxReasonBytes)
+		return nil, build.Refuse(build.CodeMalformed, "a reason must have at most %d bytes and no control characters", build.MaxReasonBytes)
 	case account == nil:
 		return nil, build.Refuse(build.CodeUnknownAccount, "the challenger has no account")
 	case pool.Lane == build.LaneHouse && (s.participants.operatorOf(sender) == "" && !account.Founder || s.participants.outside(s.participants.operatorOf(sender))):
@@ -67,24 +67,24 @@ func (s *State) CheckChallenge(sender ID, m *build.Challenge) (*build.Claim, bui
 	return claim, s.certified(claim, m)
 }
 
-// certified checks that the group has signed the transcript that a challenge shows,
-// under its present or a former key.
+// certified checks that the group has signed the challenged transcript, with the current group key or a
+// former one.
 func (s *State) certified(claim *build.Claim, m *build.Challenge) build.Outcome {
 	if !s.groupKeys.known(claim.GroupKey) {
-		return build.Refuse(build.CodeRefused, "the build was certified under a group key that is not, or no longer, known here")
+		return build.Refuse(build.CodeRefused, "the build was certified under a group key that this farm does not know or no longer keeps")
 	}
 	if !slices.Contains(m.Certificate.Transcripts, m.Transcript()) {
-		return build.Refuse(build.CodeNoMatch, "the certificate is not about the transcript that is shown")
+		return build.Refuse(build.CodeNoMatch, "the certificate is for a different transcript")
 	}
 	msg := beacon.Message(s.cluster, build.PurposeCertificate, build.CertificateSubject(m.Certificate.Transcripts), 0)
 	if err := s.checkCertificate(claim.GroupKey, msg, m.Certificate.Signature); err != nil {
-		return build.Refuse(build.CodeBadBeacon, "the certificate: %v", err)
+		return build.Refuse(build.CodeBadBeacon, "the build's certificate is invalid: %v", err)
 	}
 	return build.Outcome{}
 }
 
-// withdraw takes back a result that a challenge has refuted. It answers no submission
-// any more, and the log says that it was withdrawn.
+// withdraw withdraws a result that a challenge has refuted. The result is removed from the cache, and the
+// log records the withdrawal.
 func (s *State) withdraw(b *build.Build, panel ID) {
 	item := s.withdrawals.add(b, panel)
 	s.builds.retract(item.Build)

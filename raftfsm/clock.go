@@ -2,14 +2,14 @@ package raftfsm
 
 import "gavel/raftfsm/build"
 
-// maxElapsedMillis is the most one tick may advance.
+// maxElapsedMillis is how far one tick may advance farm time.
 const maxElapsedMillis = 60_000
 
-// tick advances farm time and does all that has become due: first for workers, then for builds, in the
-// order of deadlines, ties by build id, then for markets, keys and stake.
+// tick advances farm time and handles all expired deadlines. It handles workers first, then builds, then
+// markets, keys and stake. Builds are handled in order of deadline, with ties broken by build id.
 func (s *State) tick(m *build.Tick) build.Outcome {
 	if m.ElapsedMillis < 0 || m.ElapsedMillis > maxElapsedMillis {
-		return build.Refuse(build.CodeMalformed, "a tick of %d ms, want 0 to %d", m.ElapsedMillis, maxElapsedMillis)
+		return build.Refuse(build.CodeMalformed, "the tick advances farm time by %d ms, want 0 to %d", m.ElapsedMillis, maxElapsedMillis)
 	}
 	s.now += m.ElapsedMillis
 	s.wall = m.WallMillis
@@ -53,8 +53,8 @@ func (s *State) expireMarkets() {
 	}
 }
 
-// NextDeadline is the farm time at which something will be due; ok is false
-// while nothing is pending, and then no ticks are needed.
+// NextDeadline returns the farm time of the next deadline. ok is false if there
+// is none, and then no ticks are needed.
 func (s *State) NextDeadline() (at int64, ok bool) {
 	for _, next := range []func() (int64, bool){
 		s.builds.nextDeadline, s.participants.nextUnbonding, s.groupKeys.nextDeadline, s.oldGroups.nextDeadline, s.evidence.epochDeadline, s.markets.nextDeadline, s.jobs.nextDeadline,

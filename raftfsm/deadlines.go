@@ -7,9 +7,9 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// deadlineQueue orders live builds by their next deadline. A new deadline of a build is
-// pushed in O(log n), and its old entry stays in the heap as a stale one. The top entry
-// is never stale, so that readers need not change the queue.
+// deadlineQueue orders live builds by their next deadline. When a build's deadline changes, a new entry is
+// pushed in O(log n), and the old entry stays in the heap but is stale. The top entry is never stale, so
+// that readers need not change the queue.
 type deadlineQueue struct {
 	heap    deadlineHeap
 	current map[ID]int64
@@ -58,12 +58,12 @@ func (q *deadlineQueue) set(b *build.Build) {
 	q.dropStale()
 }
 
-// dropStale removes stale entries from the top. If there are very many, it makes the
-// heap anew: each heartbeat of a worker moves a deadline and leaves one.
+// dropStale removes stale entries from the top of the heap, and rebuilds the heap if most entries are
+// stale. Stale entries pile up because each heartbeat moves a deadline.
 func (q *deadlineQueue) dropStale() {
 	if len(q.heap) > 64 && len(q.heap) > 8*len(q.current) {
 		q.heap = q.heap[:0]
-		for id, at := range q.current { // the order does not matter, because the heap sorts them
+		for id, at := range q.current { // the order does not matter, because the heap sorts its entries
 			heap.Push(&q.heap, deadlineEntry{at, id})
 		}
 	}
@@ -75,7 +75,7 @@ func (q *deadlineQueue) dropStale() {
 	}
 }
 
-// next is the earliest deadline.
+// next returns the earliest deadline.
 func (q *deadlineQueue) next() (at int64, ok bool) {
 	if len(q.heap) == 0 {
 		return 0, false

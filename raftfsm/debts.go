@@ -6,8 +6,9 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// debt is what a worker has lost while no stake was held for it: in a seat, by a bid or by an
-// ask. Its next free stake pays it.
+// debt is a worker's unpaid fine. A debt arises when a worker is fined for a seat, a bid or an ask, and
+// the ledger held none of the worker's stake to cover that fine. The debt is paid as soon as the worker
+// has free stake.
 type debt struct {
 	Worker ID
 	Amount escrow.Credits
@@ -19,7 +20,7 @@ func (d *debt) Code(c *wire.Coder) {
 	d.Amount.Code(c)
 }
 
-// owe adds to what a worker owes.
+// owe increases a worker's debt.
 func (ps *participants) owe(worker ID, amount escrow.Credits) {
 	d := ps.debts[worker]
 	if d == nil {
@@ -37,8 +38,8 @@ func (ps *participants) owed(worker ID) escrow.Credits {
 	return 0
 }
 
-// collect takes what workers owe from the stake that they have free, at the end of each entry.
-// Since build.RulesGuarded stake that is being withdrawn counts too.
+// collect pays workers' debts from their free stake at the end of each entry. Since
+// build.RulesGuarded it also takes stake that is being withdrawn.
 func (ps *participants) collect(rules build.Rules) {
 	if len(ps.debts) == 0 {
 		return

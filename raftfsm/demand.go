@@ -5,11 +5,15 @@ import (
 	"gavel/raftfsm/draw"
 )
 
-// SlotsWanted returns for each pool how many slots it could use now, if so many runs wait outside the farm. A pool
-// that shares workers counts for the pool that has them too. A build needs several machines, however many slots each
-// has. So the figure is at least the slots of that many of the pool's largest workers, unless it is 0.
+// SlotsWanted returns how many slots each pool could use now. queued gives, for each pool, the number of
+// runs that have not been submitted yet. If pool A shares pool B's workers, A's demand is also added to
+// B's.
+//
+// A build needs a minimum number of separate machines, and one machine with many slots cannot replace
+// them. So while a pool has a build without a verdict, its result is at least that number of machines,
+// multiplied by the slot count of the pool's largest worker.
 func (s *State) SlotsWanted(queued map[string]uint64) map[string]uint64 {
-	runs, machines := map[string]uint64{}, map[string]uint64{} // runs in millionths, because builds are sampled
+	runs, machines := map[string]uint64{}, map[string]uint64{} // runs are counted in millionths, because only a share of the builds is sampled
 	for _, b := range s.builds.liveInOrder() {
 		if pool, _ := s.markets.pool(b.Terms.Pool); b.Verdict == 0 {
 			runs[pool.Name] += b.RunsLeftPPM()
@@ -30,14 +34,14 @@ func (s *State) SlotsWanted(queued map[string]uint64) map[string]uint64 {
 	return wanted
 }
 
-// Awaits says that an account has a build under way, and may submit to a pool.
+// Awaits reports whether an account has a live build and is allowed to submit to the pool.
 func (s *State) Awaits(account ID, pool string) bool {
 	_, out := s.poolFor(account, pool, true)
 	return out.Code == build.Done && s.builds.anyOf(account)
 }
 
 func (bs *builds) anyOf(requester ID) bool {
-	for _, b := range bs.live { // any match will do
+	for _, b := range bs.live { // any match is enough, so the order does not matter
 		if b.Requester == requester {
 			return true
 		}

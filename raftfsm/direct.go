@@ -6,15 +6,17 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// answerMillis is how long before its shift a direct answer may have been signed with a key that is replaced now.
-// Otherwise a worker could disown its answers by a rotation.
+// answerMillis is the longest time between the signing of a direct answer and the submission of its shift.
+// refuteAnswer accepts every key that the worker has had since answerMillis before the submission. So a
+// worker cannot disown its answers by rotating its key.
 const answerMillis = 60_000
 
-// refuteAnswer counts a worker as outvoted if it has signed another result than its shift has.
+// refuteAnswer counts a worker as outvoted if its signed direct answer differs
+// from the shift's result.
 func (s *State) refuteAnswer(m *build.RefuteAnswer) build.Outcome {
 	b, ok := s.builds.build(m.Build)
 	if !ok {
-		return build.Refuse(build.CodeUnknownBuild, "no such build here, or it settled long ago")
+		return build.Refuse(build.CodeUnknownBuild, "the farm has no such build, or the build settled long ago")
 	}
 	if _, withdrawn := s.withdrawals.of(b.ID); withdrawn {
 		return build.Refuse(build.CodeWrongState, "a challenge has withdrawn the build's result")
@@ -46,8 +48,8 @@ func (ks *keyrings) keysSince(account ID, farmMillis int64) [][]byte {
 	return keys
 }
 
-// penalise gives a worker the points of a build. If the build's terms name the worker, it also notes that its
-// direct answers were outvoted.
+// penalise gives a worker penalty points for a build. If the build's terms name the worker as builder,
+// penalise also records that the worker's direct answers were outvoted.
 func (ps *participants) penalise(b *build.Build, worker ID, points int) {
 	if points > 0 && worker == b.Terms.Builder {
 		if ps.penalties[worker] == nil {
@@ -62,8 +64,8 @@ func (ps *participants) penalise(b *build.Build, worker ID, points int) {
 	ps.addPoints(worker, b.ID, b.Capped(worker, points, has))
 }
 
-// OutvotedShifts returns in how many builds a worker's direct answers were outvoted since it was last
-// reinstated, and the last of them.
+// OutvotedShifts counts the builds in which a worker's direct answers were outvoted since the worker was
+// last reinstated. It also returns the last such build.
 func (s *State) OutvotedShifts(worker ID) (n uint32, last ID) {
 	return s.participants.outvotedShifts(worker)
 }

@@ -7,14 +7,14 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// dispatch lets queued builds go on, as each pool's lane says.
+// dispatch starts queued builds, by the rules of each pool's lane.
 func (s *State) dispatch() {
 	if !s.groupKeys.ready() || s.builds.liveCount() == 0 {
 		return
 	}
 	pools := s.markets.all()
 	for _, pool := range pools {
-		if s.groupKeys.draining() { // during a handover running builds end and none is begun
+		if s.groupKeys.draining() { // during a handover, running builds finish and no new build starts
 			s.seal(pool)
 		} else if pool.Lane != build.LaneRate {
 			s.dispatchPool(pool)
@@ -27,8 +27,10 @@ func (s *State) dispatch() {
 	}
 }
 
-// dispatchRates awards the waiting builds of a rate pool. It takes a slot in the entry that frees it, so it comes last,
-// and leaves one slot while a pool with the same workers holds an auction or draws a builder. That pool would starve otherwise.
+// dispatchRates gives the waiting builds of a rate pool to free workers. A rate pool can fill a slot in
+// the same entry that frees it, so other pools with the same workers could starve. To prevent that, rate
+// pools are dispatched last. They also leave one slot free while such a pool holds an auction or draws a
+// builder.
 func (s *State) dispatchRates(pool *build.Pool, pools []*build.Pool) {
 	waiting := s.builds.waiting(pool.Name)
 	if len(waiting) == 0 {
@@ -42,11 +44,11 @@ func (s *State) dispatchRates(pool *build.Pool, pools []*build.Pool) {
 	}
 	e, done := s.env(pool)
 	e.Market.Award(e, waiting, s.builds.auctioned(pool.Name), spared)
-	done() // only now does the queue move
+	done() // Award iterates over the queue, so only done updates it
 }
 
-// seal asks for the shared signature from which a batch pool's committed builds draw
-// their validators.
+// seal groups the builds of a batch pool whose builders have committed to a result, and requests one
+// beacon signature for the group. The validators of all these builds are drawn from that signature.
 func (s *State) seal(pool *build.Pool) {
 	if committed := s.builds.committed(pool.Name); pool.Lane == build.LaneBatch && len(committed) > 0 {
 		e, done := s.env(pool)
@@ -55,9 +57,9 @@ func (s *State) seal(pool *build.Pool) {
 	}
 }
 
-// dispatchPool lets as many queued builds go on as the pool has idle workers beyond
-// those that running auctions will take. The highest priority extra comes first, then
-// the oldest. Builds of batch pools are allotted to asks at once.
+// dispatchPool starts one queued build for each idle worker that no running auction needs. Builds that pay
+// more for priority start first, and then older builds. In a batch pool, builds are instead matched to the
+// workers' asks immediately.
 func (s *State) dispatchPool(pool *build.Pool) {
 	if pool.Lane == build.LaneBatch {
 		s.dispatchBatch(pool)
@@ -67,7 +69,7 @@ func (s *State) dispatchPool(pool *build.Pool) {
 	if len(waiting) == 0 {
 		return
 	}
-	open, idle, leased := s.builds.auctioned(pool.Name), 0, map[ID]int{} // leased by holder
+	open, idle, leased := s.builds.auctioned(pool.Name), 0, map[ID]int{} // leased counts workers by lease holder
 	for _, w := range s.participants.everyWorker() {
 		switch {
 		case !w.In(pool) || !w.Idle() || s.standsBy(pool, w):
@@ -77,7 +79,7 @@ func (s *State) dispatchPool(pool *build.Pool) {
 			leased[w.LeasedTo]++
 		}
 	}
-	if open >= idle && len(leased) == 0 && pool.Lane != build.LaneLottery { // nobody is free
+	if open >= idle && len(leased) == 0 && pool.Lane != build.LaneLottery { // no worker is free
 		return
 	}
 	e, done := s.env(pool)
@@ -90,21 +92,21 @@ func (s *State) dispatchPool(pool *build.Pool) {
 		waiting = e.Market.Admitted(e, waiting, idle-open)
 	}
 	for i, b := range waiting {
-		if open < idle+leased[b.Requester] { // leased workers serve their holder in every pool that shares them
+		if open < idle+leased[b.Requester] { // a leased worker serves the lease holder in every pool that shares the worker
 			e.Build(b.ID).Dispatch(waiting[i+1:])
 			open++
 		}
 	}
 }
 
-// dispatchBatch begins allotted builds, seals committed ones and allots those that
-// wait.
+// dispatchBatch advances a batch pool. It starts the builds that have been allotted to a worker, requests
+// the validator draw for committed builds, and allots waiting builds to workers.
 func (s *State) dispatchBatch(pool *build.Pool) {
 	begin := func() {
 		if allotted := s.builds.allotted(pool.Name); len(allotted) > 0 {
 			e, done := s.env(pool)
 			e.Market.Begin(e, allotted)
-			done() // the queue has moved
+			done() // this changes the queue
 		}
 	}
 	begin() // builds that cannot begin go back to the queue

@@ -12,14 +12,14 @@ type Demand struct {
 	Round   uint64
 }
 
-// Message is what is signed for the demand.
+// Message returns the message that the group signs for the demand.
 func (d Demand) Message(cluster ID) []byte {
 	return beacon.Message(cluster, d.Purpose, d.Build, d.Round)
 }
 
-// Demands lists the signatures that the state asks for: those of builds, oldest
-// first, then those of markets, by pool, then the certificates of settled builds and the
-// signature for a new group key. A coordinator signs nothing else.
+// Demands lists the signatures that the state asks for, in this order: those for builds (oldest first),
+// those for markets (by pool), the certificates of settled builds, and the signature for a new group key.
+// A coordinator signs nothing else.
 func (s *State) Demands() []Demand {
 	var out []Demand
 	for _, b := range s.builds.coordinated() {
@@ -46,7 +46,8 @@ func (s *State) Demands() []Demand {
 	return out
 }
 
-// AuctioneerDuties lists the acts that a coordinator, drawn as auctioneer, owes now.
+// AuctioneerDuties lists a coordinator's current duties in the auctions for
+// which it was drawn as auctioneer.
 func (s *State) AuctioneerDuties(coordinator ID) []build.Auctioneer {
 	var out []build.Auctioneer
 	for _, b := range s.builds.coordinated() {
@@ -57,15 +58,16 @@ func (s *State) AuctioneerDuties(coordinator ID) []build.Auctioneer {
 	return out
 }
 
-// OpeningDuty is a lodged opening that may be decrypted and proposed now.
+// OpeningDuty is a worker's encrypted opening. A coordinator may now decrypt the opening and propose it to
+// Raft.
 type OpeningDuty struct {
 	Build, Lease, Worker, Commitment ID
 	Lodged                           []byte
-	Rules                            build.Rules // of the build
+	Rules                            build.Rules // the build's rules
 }
 
-// Openings lists the lodged openings that may be decrypted: those of rounds in
-// which every seat has committed.
+// Openings lists the encrypted openings that may be decrypted now. An opening may be decrypted once every
+// worker in the same round has committed to a result.
 func (s *State) Openings() []OpeningDuty {
 	var out []OpeningDuty
 	for _, b := range s.builds.coordinated() {

@@ -8,13 +8,13 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// MaxEntryBytes bounds an entry's record that is read back.
+// MaxEntryBytes limits the size of an entry's record when it is decoded.
 const MaxEntryBytes = 64 << 20
 
 // Balance is an account's money after an entry that touched it.
 type Balance struct {
 	Account                ID
-	Gone                   bool // the account was closed: a settled build's escrow
+	Gone                   bool // the account was closed, such as the escrow of a settled build
 	Available, Held, Stake escrow.Credits
 }
 
@@ -27,13 +27,13 @@ func (b *Balance) Code(c *wire.Coder) {
 	b.Stake.Code(c)
 }
 
-// Entry is one applied Raft entry and what came of it: an epoch is a list of them.
+// Entry is one applied Raft entry with its effects. An epoch is a list of entries.
 type Entry struct {
 	Index     uint64
 	Data      []byte // a canonical build.Batch, as it was proposed
 	Codes     []uint32
 	Movements []escrow.Movement
-	Balances  []Balance // of the accounts that changed, sorted
+	Balances  []Balance // balances of the accounts that changed, sorted
 }
 
 // Code is the canonical encoding.
@@ -45,8 +45,8 @@ func (e *Entry) Code(c *wire.Coder) {
 	wire.Records(c, &e.Balances, 1<<20)
 }
 
-// Chain is H("chain" ‖ the chain before ‖ index ‖ SHA-256(record)): what binds
-// every entry since genesis. Before the first it is zero.
+// Chain returns H("chain" ‖ previous chain ‖ index ‖ SHA-256(record)). This hash chain covers every entry
+// since genesis. It is zero before the first entry.
 func Chain(before ID, index uint64, record []byte) ID {
 	return wire.NewHasher("chain").Fixed(before).U64(index).Fixed(sha256.Sum256(record)).Sum()
 }
@@ -57,21 +57,22 @@ type TranscriptOf struct {
 	Bytes         []byte
 }
 
-// Applied is what one entry leaves for the log.
+// Applied holds the data that one entry produces for the log.
 type Applied struct {
 	Index       uint64
 	Record      []byte // canonical Entry
-	Chain       ID     // after it
+	Chain       ID     // the hash chain after this entry
 	Outcomes    []build.Outcome
-	Transcripts []TranscriptOf // of builds that settled in it
-	FirstItem   uint64         // number of items that all earlier entries have left
+	Transcripts []TranscriptOf // transcripts of the builds that settled in this entry
+	FirstItem   uint64         // number of items that all earlier entries have produced
 	Items       []Item
-	// Bookings are the record's movements with their labels, and WallMillis is the leader's clock at the last tick.
+	// Bookings lists the credit movements in Record, each with its label. WallMillis is the leader's wall time
+	// at the last tick.
 	Bookings   []escrow.Booking
 	WallMillis int64
 }
 
-// entryOf is the record of what the entry under way did.
+// entryOf returns the record of the current entry's effects.
 func entryOf(l *escrow.Ledger, index uint64, data []byte, outcomes []build.Outcome) *Entry {
 	e := &Entry{Index: index, Data: data, Movements: l.Movements()}
 	for i := range outcomes {

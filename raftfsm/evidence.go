@@ -5,28 +5,27 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Bounds of an epoch of the log: whichever is reached first ends it.
+// An epoch of the log ends when it reaches either of these limits.
 const (
-	maxEpochEntries = 4096    // an auditor replays them one by one
-	maxEpochBytes   = 4 << 20 // and reads them at once
+	maxEpochEntries = 4096    // an auditor replays an epoch's entries one by one
+	maxEpochBytes   = 4 << 20 // an auditor reads a whole epoch at once
 )
 
-// evidence is what the log does not hold yet: the chain over all entries, the open
-// epoch, the settled builds that wait for their certificate, and what the present entry
-// leaves for the log.
+// evidence holds the data that is not in the log yet: the hash chain over all entries, the open epoch, the
+// settled builds that wait for their certificate, and the current entry's items.
 type evidence struct {
 	*basis
 	Chain        ID
-	Before       ID     // the chain before the open epoch's first entry
-	Epochs       uint64 // that have ended
+	Before       ID     // the hash chain before the open epoch's first entry
+	Epochs       uint64 // number of finished epochs
 	First        uint64 // index of the open epoch's first entry
-	Entries      uint64 // in the open epoch
+	Entries      uint64 // number of entries in the open epoch
 	Bytes        uint64
-	Since        int64  // farm time of the first
-	Items        uint64 // left so far, of all kinds
-	certificates        // of the present group
+	Since        int64  // farm time of the open epoch's first entry
+	Items        uint64 // number of items produced so far, of all kinds
+	certificates        // the current group's queue
 
-	// What the entry under way leaves; not part of the record.
+	// These fields hold the output of the current entry. They are not encoded.
 	transcripts []TranscriptOf
 	items       []Item
 }
@@ -49,18 +48,18 @@ func (v *evidence) rebuild() { v.touch(kindEvidence, ID{}) }
 // leave adds an item for the log.
 func (v *evidence) leave(i Item) { v.items = append(v.items, i) }
 
-// settled adds a build's transcript. The build waits in q for its certificate from now on.
+// settled adds a build's transcript, and queues the build in q for its certificate.
 func (v *evidence) settled(t TranscriptOf, q *certificates) {
 	v.transcripts = append(v.transcripts, t)
 	q.add(waiting{t.Build, t.Digest})
 }
 
-// queue has the builds that wait for the present group's certificate.
+// queue returns the builds that wait for the current group's certificate.
 func (v *evidence) queue() *certificates { return &v.certificates }
 
-// bind adds an entry's record to the chain and to the open epoch. If the entry ends the
-// epoch, it returns the epoch. The caller then fills in what depends on the state and
-// leaves the item.
+// bind adds an entry's record to the hash chain and to the open epoch. If the entry ends the epoch, bind
+// returns an EpochItem for the log. The caller must then set the item's State and Secrets, and pass the
+// item to v.leave.
 func (v *evidence) bind(index uint64, record []byte) (ended *EpochItem) {
 	v.certifyNext()
 	if v.Entries == 0 {
@@ -80,7 +79,7 @@ func (v *evidence) bind(index uint64, record []byte) (ended *EpochItem) {
 	return ended
 }
 
-// take hands over what the entry under way has left.
+// take returns the output of the current entry and clears it.
 func (v *evidence) take(index uint64, record []byte, outcomes []build.Outcome) Applied {
 	out := Applied{
 		Index: index, Record: record, Chain: v.Chain, Outcomes: outcomes, Transcripts: v.transcripts,
@@ -90,19 +89,19 @@ func (v *evidence) take(index uint64, record []byte, outcomes []build.Outcome) A
 	return out
 }
 
-// epochDeadline is when the open epoch ends, if it has an entry.
+// epochDeadline returns the farm time at which the open epoch ends. ok is false if the epoch has no entries.
 func (v *evidence) epochDeadline() (at int64, ok bool) {
 	return v.Since + v.genesis.Params.EpochMillis, v.Entries > 0
 }
 
-// chain binds every entry so far.
+// chain returns the hash chain over all entries so far.
 func (v *evidence) chain() ID { return v.Chain }
 
-// Extent is how much all entries have left for the log.
+// Extent counts the items and epochs that applied entries have produced for the log.
 type Extent struct {
 	Items  uint64
-	Epochs uint64 // that have ended
-	First  uint64 // index of the open epoch's first entry; 0 while it has none
+	Epochs uint64 // number of finished epochs
+	First  uint64 // index of the open epoch's first entry; 0 if the epoch has no entries
 }
 
 func (v *evidence) extent() Extent { return Extent{v.Items, v.Epochs, v.First} }

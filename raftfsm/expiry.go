@@ -8,14 +8,16 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// A worker's record ends in two steps. When it expires, the worker loses its name and its place, and gets no new work.
-// The record is closed when nothing involves the worker any more, so every duty and every fine is settled before.
+// A worker's record ends in two steps. First the record expires: the worker loses its name, stops counting
+// towards the worker limits of its operator and pool, and gets no new work. Later, when no build or market
+// involves the worker any more, the record is closed (deleted). So all of the worker's duties and fines
+// are settled before the record is closed.
 
-// closeMillis is how long after its expiry, and after its last build, a record stays. The log has the build's
-// transcript by then, from which coordinators tell who the worker was.
+// closeMillis is how long a worker's record is kept after it has expired and the worker's last build has
+// settled. By then the log has the build's transcript, which identifies the worker.
 const closeMillis = 10_000
 
-// expireWorkers takes the steps that are due.
+// expireWorkers handles the workers whose Presence.Due has passed.
 func (s *State) expireWorkers() {
 	var involved map[ID]bool
 	for _, id := range s.attendance.overdue() {
@@ -24,13 +26,14 @@ func (s *State) expireWorkers() {
 			if involved == nil {
 				involved = s.builds.involved(s.now - closeMillis)
 			}
-			// The bank may have paid its credits out in a history that a recovery has lost.
+			// A recovery can lose the newest entries, including a payout that the bank has already made to this
+			// worker. So the record stays until the treasurer has booked the lost payouts.
 			if involved[id] || s.membership.awaitsBooks() || !s.closeWorker(&p) {
 				s.attendance.change(id, func(p *Presence) { p.Due = s.now + closeMillis })
 			}
 		case !p.Gone:
 			s.attendance.depart(id)
-		case s.participants.suspended(id): // it stays until the admin reinstates or removes it
+		case s.participants.suspended(id): // the record stays until the admin reinstates or removes the worker
 			s.attendance.change(id, func(p *Presence) { p.Due = 0 })
 		default:
 			s.attendance.expire(id)
@@ -39,7 +42,8 @@ func (s *State) expireWorkers() {
 	s.attendance.dropReusable(s.admits)
 }
 
-// reinstate ends a suspension. A gone worker's record expires as any other from now on.
+// reinstate ends a suspension. The record of a suspended worker does not expire, so if the worker is gone,
+// reinstate schedules the expiry now.
 func (s *State) reinstate(m *build.Reinstate) build.Outcome {
 	out := s.participants.reinstate(m)
 	if p := s.attendance.of(m.Worker); out.Code == build.Done && p.Gone && p.Due == 0 && p.ForgetMillis > 0 {
@@ -48,7 +52,8 @@ func (s *State) reinstate(m *build.Reinstate) build.Outcome {
 	return out
 }
 
-// involved is the set of accounts that live builds involve, or builds that have settled since a farm time.
+// involved returns the accounts that take part in live builds, or in builds
+// that have settled since the given farm time.
 func (bs *builds) involved(since int64) map[ID]bool {
 	set := map[ID]bool{}
 	add := func(b *build.Build) {
@@ -56,7 +61,7 @@ func (bs *builds) involved(since int64) map[ID]bool {
 			set[id] = true
 		}
 	}
-	for _, b := range bs.live { // a set has no order
+	for _, b := range bs.live { // the loop only fills a set, so the order does not matter
 		add(b)
 		for _, c := range b.Eligible {
 			set[c.Worker] = true
@@ -71,7 +76,8 @@ func (bs *builds) involved(since int64) map[ID]bool {
 	return set
 }
 
-// expire takes a worker's name and its place.
+// expire marks a worker's record as expired. Another worker can then use the name, and the expired worker
+// no longer counts towards worker limits.
 func (at *attendance) expire(worker ID) {
 	if !at.of(worker).Expired {
 		at.participants.release(worker)
@@ -79,7 +85,8 @@ func (at *attendance) expire(worker ID) {
 	}
 }
 
-// yields says that a worker's record expires as soon as a newcomer needs its name or its place.
+// yields reports whether a worker's record may be expired early, to free its name or to make room for a
+// new worker.
 func (at *attendance) yields(worker ID) bool {
 	a, ok := at.participants.account(worker)
 	if !ok || a.Role != escrow.Worker || a.Founder || at.of(worker).Expired {
@@ -88,7 +95,8 @@ func (at *attendance) yields(worker ID) bool {
 	return at.keyrings.revoked(worker) || at.gone(worker) && !at.participants.suspended(worker)
 }
 
-// longestGone returns the first to have gone of those among some workers that yield, or zero.
+// longestGone returns the worker in among that has been gone longest. It considers only workers for which
+// yields is true, and returns zero if there are none.
 func (at *attendance) longestGone(among []ID) (worker ID) {
 	for _, id := range among {
 		if at.yields(id) && (worker == ID{} || at.of(id).Since < at.of(worker).Since) {
@@ -98,10 +106,12 @@ func (at *attendance) longestGone(among []ID) (worker ID) {
 	return worker
 }
 
-// displaced returns the gone worker of an operator whose name a newcomer wants, or else whose place it needs, or zero.
-// The holder of a reusable invitation gets no name of a worker that the admin has invited by itself.
+// displaced returns the gone worker of an operator that must make way for a new worker, or zero. It
+// prefers the worker that has the requested name. Otherwise it picks a worker only if the operator has
+// reached its worker limit. A new worker with a reusable invitation cannot take the name of a worker that
+// was invited individually.
 func (at *attendance) displaced(operator *build.Admit, name string, reusable bool) ID {
-	var all, short []ID // short are those that came by reusable invitations
+	var all, short []ID // short lists the workers that joined with reusable invitations
 	for _, m := range operator.Members {
 		passing := at.of(m.Account).Invitation != ID{}
 		if at.participants.name(m.Account) == name && at.yields(m.Account) && (passing || !reusable) {
@@ -120,8 +130,8 @@ func (at *attendance) displaced(operator *build.Admit, name string, reusable boo
 	return at.longestGone(all)
 }
 
-// makeRoom says whether a pool with these workers on record has room for one more. If that takes the place of a gone
-// worker, its record expires.
+// makeRoom reports whether a pool with these workers has room for one more. If the pool is full, makeRoom
+// tries to free a place by expiring a gone worker's record.
 func (at *attendance) makeRoom(workers []*build.Worker) bool {
 	var counted []ID
 	for _, w := range workers {
@@ -139,8 +149,9 @@ func (at *attendance) makeRoom(workers []*build.Worker) bool {
 	return first != ID{}
 }
 
-// release takes a worker off its operator's list, and gives its account another name. The worker's record keeps the
-// name, which its statements have.
+// release removes a worker from its operator's member list and renames its account, so that the name is
+// free again. The build.Worker record keeps the old name, because the worker's signed statements contain
+// that name.
 func (ps *participants) release(worker ID) {
 	if operator := ps.operators[ps.owners.accounts[worker]]; operator != nil {
 		ps.setMembers(operator.Without(worker))
@@ -156,8 +167,9 @@ func (ps *participants) release(worker ID) {
 	must(ps.ledger.Rename(worker, name))
 }
 
-// closeWorker closes an expired record, unless a market still involves the worker. Its account stays if it has credits
-// left, a history of keys or of payments, or loans to get back.
+// closeWorker deletes the records of an expired worker. It returns false, and keeps them, if the worker
+// still has credits on hold or takes part in a market. The worker's account is kept if it still has
+// credits, has a history of key changes or payments, or has lent stake that is not yet repaid.
 func (s *State) closeWorker(p *Presence) bool {
 	id := p.Worker
 	if w := s.participants.peek(id); w != nil {
@@ -179,8 +191,8 @@ func (s *State) closeWorker(p *Presence) bool {
 	return true
 }
 
-// payOff divides all that a worker has: first its fines, then its sponsor's loan, and the rest goes to the payee.
-// Without a payee the rest stays the worker's, and its stake is withdrawn as usual.
+// payOff distributes a worker's credits. Fines are paid first, then the sponsor's loan, and the rest goes
+// to the payee. Without a payee the worker keeps the rest, and the remaining stake is withdrawn as usual.
 func (ps *participants) payOff(worker, payee ID) {
 	_, lent := ps.loanOf(worker)
 	if lent > 0 || payee != (ID{}) {
@@ -200,11 +212,11 @@ func (ps *participants) payOff(worker, payee ID) {
 	if a, _ = ps.ledger.Account(worker); payee != (ID{}) {
 		ps.move("worker's earnings", worker, payee, a.Available)
 	} else if a.Stake > 0 {
-		ps.stake(ID(ps.nextTransferID("expiry", worker, worker)), worker, -a.Stake) // if refused, the worker's key can still withdraw it
+		ps.stake(ID(ps.nextTransferID("expiry", worker, worker)), worker, -a.Stake) // if this is refused, the stake can still be withdrawn with the worker's key
 	}
 }
 
-// deregister drops all records of a worker but its account.
+// deregister drops all records of a worker except its account.
 func (ps *participants) deregister(id ID) {
 	is := func(w *build.Worker) bool { return w.ID == id }
 	ps.roster = slices.DeleteFunc(ps.roster, is)
@@ -221,9 +233,9 @@ func (ps *participants) deregister(id ID) {
 	}
 }
 
-// sponsors says that a worker owes an account its stake.
+// sponsors reports whether any worker still owes the account a loan.
 func (ps *participants) sponsors(account ID) bool {
-	for _, l := range ps.loans { // any match will do
+	for _, l := range ps.loans { // any match is enough, so the order does not matter
 		if l.Sponsor == account {
 			return true
 		}
@@ -231,7 +243,7 @@ func (ps *participants) sponsors(account ID) bool {
 	return false
 }
 
-// writeOff forgets what an empty account still owes. No credit moves.
+// writeOff cancels the loan and the debt of an empty account. No credits move.
 func (ps *participants) writeOff(id ID) {
 	delete(ps.loans, id)
 	delete(ps.debts, id)
@@ -239,7 +251,9 @@ func (ps *participants) writeOff(id ID) {
 	ps.touch(kindDebt, id)
 }
 
-// knows says that an account is the treasurer's, or has numbered payments. A number must never count twice.
+// knows reports whether an account is the treasurer's or has made numbered
+// payments. Such an account must stay, so that a payment's number is never used
+// twice.
 func (bk *books) knows(account ID) bool {
 	return bk.spenders[account] != nil || bk.treasurer() == account
 }

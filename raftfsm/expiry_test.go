@@ -50,7 +50,7 @@ func TestReusableInvitationMakesNoPartiesWherePricesAre(t *testing.T) {
 	f := newFarm(t, farmOptions{lane: build.LaneSpot, replicas: 1, rules: func(p *build.Pool, _ *build.Params) { p.Domain = build.DomainMachine }})
 	m := &build.Reusable{Invitation: f.workerInvitation(0, nil), AtOnce: 9, WaitMillis: 1000, ForgetMillis: 1000}
 	f.refusedFor("only the admin", f.command(f.requesters[0], build.TypeReusable, m))
-	f.refusedFor("each machine as a party", f.command(f.admin, build.TypeReusable, m))
+	f.refusedFor("each machine as an independent party", f.command(f.admin, build.TypeReusable, m))
 }
 
 // An operator once took 512 workers in its whole life.
@@ -62,7 +62,7 @@ func TestGoneWorkersYieldNameAndPlace(t *testing.T) {
 	for n := range build.MaxAtOnce - 1 {
 		f.must(once(n, fmt.Sprint("pod-", n)))
 	}
-	f.refusedFor("no more are taken", once(600, "late"))
+	f.refusedFor("has reached its limit", once(600, "late"))
 	for _, n := range []int{7, 3} {
 		id := build.AccountID(key("new worker", n))
 		f.must(f.command(f.admin, build.TypeRevoke, &build.Revoke{Account: id, Key: id}))
@@ -74,7 +74,7 @@ func TestGoneWorkersYieldNameAndPlace(t *testing.T) {
 	f.refusedFor("is taken", f.workerJoins(600, f.reusable(600, 1, 0), func(m *build.JoinWorker) { m.Name = "pod-3" }))
 	f.must(once(600, "pod-3"))
 	f.must(once(601, "late"))
-	f.refusedFor("no more are taken", once(602, "later"))
+	f.refusedFor("has reached its limit", once(602, "later"))
 	f.passes(closeMillis)
 	f.refusedFor("was revoked", once(3, "again"))
 	f.same()

@@ -88,7 +88,7 @@ func TestFinishedResult(t *testing.T) {
 	lease := b.Builder().Lease(id)
 	f.must(f.command(f.workers[0], build.TypeStart, &build.LeaseRef{Build: id, Lease: lease}))
 	other := finishedResult("something else")
-	if got := f.refused(build.CodeNoMatch, f.commitTo(0, id, lease, other)); !strings.Contains(got, "finished result") {
+	if got := f.refused(build.CodeNoMatch, f.commitTo(0, id, lease, other)); !strings.Contains(got, "promised in its winning bid") {
 		t.Errorf("%q", got)
 	}
 	again := *mine

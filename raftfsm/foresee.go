@@ -10,16 +10,17 @@ import (
 // signedBytes is a signature with its key and message.
 type signedBytes struct{ key, msg, sig string }
 
-// Foresee returns the checks of signatures that these entries will probably need, in their order. Other
-// goroutines may run them while Apply goes on, which then uses their results. Apply makes every check
-// that was not foreseen or not run, so no outcome depends on Foresee. Each call replaces the last one's checks.
+// Foresee lets a replay verify signatures in parallel. It returns one function for each signature that
+// these entries will probably need verified, in order. Other goroutines may call the functions while Apply
+// runs, and Apply then uses their results. Apply verifies any other signature itself, so no outcome
+// depends on Foresee. Each call discards the checks of the previous call.
 func (r *Replay) Foresee(entries []Entry) (checks []func() error) {
 	s, foreseen := r.state, map[signedBytes]func() error{}
 	expect := func(key, msg, sig []byte) {
 		check := sync.OnceValue(func() error { return wire.VerifySignature(key, msg, sig) })
 		foreseen[signedBytes{string(key), string(msg), string(sig)}], checks = check, append(checks, check)
 	}
-	keys := map[ID][]byte{} // also of the accounts that these entries make
+	keys := map[ID][]byte{} // includes the accounts that these entries create
 	for i := range entries {
 		var batch build.Batch
 		if wire.Decode(entries[i].Data, &batch) != nil {

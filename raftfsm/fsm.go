@@ -19,14 +19,14 @@ type FSM struct {
 	state   *State
 	changed chan struct{} // closed, and replaced, by every Apply and Restore
 	observe func(Applied)
-	topics  map[ID]*topic // what is followed
+	topics  map[ID]*topic // the topics that watchers follow
 }
 
-// Observe sets a function that is called for every entry from now on, in order and
-// under the state's lock. It must be quick. Call Observe before the first Apply.
+// Observe sets a function that is called for every entry from now on, in order and under the state's lock.
+// The function must return quickly. Call Observe before the first Apply.
 func (f *FSM) Observe(fn func(Applied)) { f.observe = fn }
 
-// New makes the state machine of a cluster, before its first entry.
+// New returns a cluster's state machine with no entries applied.
 func New(g *Genesis) (*FSM, error) {
 	if err := g.Validate(); err != nil {
 		return nil, err
@@ -39,8 +39,7 @@ func New(g *Genesis) (*FSM, error) {
 	return f, nil
 }
 
-// Apply carries out one Raft entry, a canonical build.Batch, and returns
-// an outcome for each command.
+// Apply applies one Raft entry and returns an outcome for each command. data is a canonical build.Batch.
 func (f *FSM) Apply(index uint64, data []byte) []build.Outcome {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -59,7 +58,7 @@ func (f *FSM) announce() {
 	f.changed = make(chan struct{})
 }
 
-// Read calls fn with the state under the lock. What fn keeps it must copy.
+// Read calls fn with the state under the lock. fn must copy any data that it keeps.
 func (f *FSM) Read(fn func(s *State)) {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
@@ -81,7 +80,7 @@ func (f *FSM) Applied() (index uint64, hash ID) {
 	return f.state.index, f.state.root
 }
 
-// WaitApplied returns once the entry at index is applied here.
+// WaitApplied waits until this node has applied the entry at index.
 func (f *FSM) WaitApplied(ctx context.Context, index uint64) error {
 	for {
 		changed := f.Changed()
@@ -103,7 +102,8 @@ func (f *FSM) Snapshot() (index uint64, raw []byte) {
 	return f.state.index, wire.Encode(snapshot{f.state})
 }
 
-// SnapshotWith is Snapshot, and calls also before any further entry is applied.
+// SnapshotWith is like Snapshot, but also calls the given function on the same
+// state, before any further entry is applied.
 func (f *FSM) SnapshotWith(also func(*State)) (index uint64, hash ID, raw []byte) {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
@@ -111,7 +111,7 @@ func (f *FSM) SnapshotWith(also func(*State)) (index uint64, hash ID, raw []byte
 	return f.state.index, f.state.root, wire.Encode(snapshot{f.state})
 }
 
-// Restore replaces the state by a snapshot's.
+// Restore replaces the state with that of a snapshot.
 func (f *FSM) Restore(r io.Reader) error {
 	s, err := restore(f.genesis, f.state.verify, r)
 	if err != nil {

@@ -10,18 +10,18 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// ID names accounts, builds, auctions, results and the cluster.
+// ID identifies an account, a build, an auction, a result or the cluster.
 type ID = build.ID
 
-// MaxGenesisBytes bounds a file that holds a genesis, before it is read: thousands of
-// founders and operators take a few MiB.
+// MaxGenesisBytes limits the size of a genesis file. Thousands of founders and
+// operators take only a few MiB.
 const MaxGenesisBytes = 64 << 20
 
-// Founder is an account that exists from the start and gets the first credits (Drop).
+// Founder is an account that exists from the start and gets an initial balance of Genesis.Drop.
 type Founder struct {
 	Key  []byte // PKIX DER
 	Name string
-	Role escrow.Role // Requester or Worker; Treasury makes a requester that is the treasurer (RuleTreasurer)
+	Role escrow.Role // Requester or Worker; Treasury means a requester that is also the treasurer (RuleTreasurer)
 }
 
 // Code is the canonical encoding.
@@ -31,15 +31,15 @@ func (f *Founder) Code(c *wire.Coder) {
 	c.U8((*uint8)(&f.Role))
 }
 
-// Genesis is what a cluster starts from. Its digest is the cluster's id.
+// Genesis is the initial configuration of a cluster. Its digest is the cluster's id.
 type Genesis struct {
 	Name string
-	// CreatedWallMillis is informative.
+	// CreatedWallMillis is for information only.
 	CreatedWallMillis int64
 	Currency          string
-	// Simulated says that one machine plays all parts; attestations repeat it.
+	// Simulated says that the whole farm runs on one machine. The farm's attestations include this flag.
 	Simulated bool
-	// Rules of the market that the cluster begins with; 0 is build.RulesFirst.
+	// Rules are the market rules that the cluster begins with. 0 means build.RulesFirst.
 	Rules        build.Rules
 	Params       build.Params
 	Pools        []build.Pool        // sorted by name
@@ -48,15 +48,15 @@ type Genesis struct {
 	ClusterKey   []byte              // PKIX DER; signs for the cluster as a whole
 	Founders     []Founder
 	Operators    []build.Admit // sorted by operator
-	// Drop is what every founding account, coordinators included, starts with.
+	// Drop is the initial balance of every founding account, including coordinators.
 	Drop escrow.Credits
-	// Signature is the admin's over Digest.
+	// Signature is the admin's signature over Digest.
 	Signature []byte
 }
 
-// Bounds of a genesis.
+// These constants are the limits for a genesis.
 const (
-	MaxCoordinators = build.MaxRosterMembers // with more, every commit waits for more disks, and the cluster is no safer
+	MaxCoordinators = build.MaxRosterMembers // more coordinators would make every commit wait for more disks, without making the cluster safer
 )
 
 // Code is the canonical encoding.
@@ -80,7 +80,7 @@ func (g *Genesis) codeSigned(c *wire.Coder) {
 	c.I64((*int64)(&g.Drop))
 }
 
-// unsigned is a genesis without its signature, as a record.
+// unsigned is a wire.Record that encodes a genesis without its signature.
 type unsigned struct{ *Genesis }
 
 func (u unsigned) Code(c *wire.Coder) { u.codeSigned(c) }
@@ -101,7 +101,7 @@ func (g *Genesis) Sign(sign func(msg []byte) ([]byte, error)) error {
 	return nil
 }
 
-// Validate checks form, limits and the admin's signature.
+// Validate checks the genesis's format, its limits and the admin's signature.
 func (g *Genesis) Validate() error {
 	if err := g.Params.Validate(); err != nil {
 		return fmt.Errorf("genesis parameters: %w", err)
@@ -110,12 +110,12 @@ func (g *Genesis) Validate() error {
 		return fmt.Errorf("genesis: %w", err)
 	}
 	if n := len(g.Coordinators); n < 1 || n > MaxCoordinators {
-		return fmt.Errorf("genesis names %d coordinators, want 1 to %d", n, MaxCoordinators)
+		return fmt.Errorf("genesis lists %d coordinators, want 1 to %d", n, MaxCoordinators)
 	}
 	for i := range g.Coordinators {
 		m := &g.Coordinators[i]
 		if m.ID != build.AccountID(m.Key) || len(m.SealKey) != 32 || !ValidName(m.Name) {
-			return fmt.Errorf("genesis: coordinator %q has a wrong id, seal key or name", m.Name)
+			return fmt.Errorf("genesis: coordinator %q has an invalid id, sealing key or name", m.Name)
 		}
 		if i > 0 && wire.Compare32(g.Coordinators[i-1].ID, m.ID) >= 0 {
 			return errors.New("genesis: coordinators are not sorted by id")
@@ -139,11 +139,11 @@ func (g *Genesis) Validate() error {
 		a := &g.Operators[i]
 		sorted := slices.IsSortedFunc(a.Members, func(x, y build.Member) int { return wire.Compare32(x.Account, y.Account) })
 		if !ValidName(a.Operator) || a.Outside && !g.Rules.Has(build.RuleSpareCapacity) || !sorted || i > 0 && g.Operators[i-1].Operator >= a.Operator {
-			return fmt.Errorf("genesis: operator %q is out of order, or its members are", a.Operator)
+			return fmt.Errorf("genesis: operator %q has an invalid name, is an outsider under rules that allow none, is out of order, or has unsorted members", a.Operator)
 		}
 	}
 	if g.Drop < 0 || g.Drop > 1<<50 {
-		return fmt.Errorf("genesis: a drop of %s credits is out of range", g.Drop)
+		return fmt.Errorf("genesis: the initial grant (drop) of %s credits is out of range", g.Drop)
 	}
 	if err := g.checkTreasurer(); err != nil {
 		return err
@@ -159,7 +159,7 @@ func (g *Genesis) isTreasurer(f Founder) bool {
 	return f.Role == escrow.Treasury && g.Rules.Has(build.RuleTreasurer)
 }
 
-// treasurer is the account of the first treasurer, or zero.
+// treasurer returns the account of the first treasurer, or zero.
 func (g *Genesis) treasurer() ID {
 	if i := slices.IndexFunc(g.Founders, g.isTreasurer); i >= 0 {
 		return build.AccountID(g.Founders[i].Key)
@@ -171,14 +171,14 @@ func (g *Genesis) checkTreasurer() error {
 	switch i := slices.IndexFunc(g.Founders, g.isTreasurer); {
 	case i < 0:
 	case slices.ContainsFunc(g.Founders[i+1:], g.isTreasurer):
-		return errors.New("genesis names two treasurers")
+		return errors.New("genesis names two treasurers, but a farm can have only one")
 	case g.Drop != 0 || g.Params.Treasury == build.TreasuryBurn:
-		return errors.New("genesis: a farm with a treasurer has no drop, and does not burn the treasury's income")
+		return errors.New("genesis: a farm with a treasurer must not have an initial grant (drop) or burn the treasury's income")
 	}
 	return nil
 }
 
-// pool is the pool of a name.
+// pool returns the pool with the given name.
 func (g *Genesis) pool(name string) (*build.Pool, bool) {
 	for i := range g.Pools {
 		if g.Pools[i].Name == name {
@@ -188,9 +188,9 @@ func (g *Genesis) pool(name string) (*build.Pool, bool) {
 	return nil, false
 }
 
-// ValidName says whether a name of a node, pool, operator or account can stand
-// in a file name and on a terminal: 1 to 64 letters, digits, ".", "_", "-",
-// not beginning with "." or "-".
+// ValidName reports whether the name of a node, pool, operator or account is
+// safe in a file name and on a terminal. A valid name has 1 to 64 letters,
+// digits, ".", "_" or "-", and does not begin with "." or "-".
 func ValidName(s string) bool {
 	if len(s) < 1 || len(s) > 64 || s[0] == '.' || s[0] == '-' {
 		return false

@@ -7,8 +7,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// groupKeys are the coordinators' common keys: the one in use, or being made; the next
-// one, during a handover; and those that were in use before.
+// groupKeys holds the coordinators' common keys: the current key, the next key during a handover, and the
+// former keys. The current key may still be being generated.
 type groupKeys struct {
 	*basis
 	membership *membership
@@ -17,7 +17,7 @@ type groupKeys struct {
 	builds     *builds
 	evidence   *evidence
 
-	keys       KeyGeneration // of the key in use
+	keys       KeyGeneration // the key generation that produces the current key
 	succession succession
 }
 
@@ -35,21 +35,22 @@ func (f *FormerKey) Code(c *wire.Coder) {
 	c.U64(&f.Index)
 }
 
-// ready says that the first key is made, so that draws can be made.
+// ready reports whether the first group key exists. Draws need it.
 func (g *groupKeys) ready() bool { return g.keys.Done }
 
-// key is the group key in use.
+// key returns the group key in use.
 func (g *groupKeys) key() beacon.GroupKey { return g.keys.Group.Key }
 
-// former are the group keys that are no longer in use, oldest first.
+// former returns the group keys that are no longer in use, oldest first.
 func (g *groupKeys) former() []FormerKey { return slices.Clone(g.succession.Former) }
 
-// known says whether a key is the group's, or was.
+// known reports whether a key is the current group key or a former one.
 func (g *groupKeys) known(key beacon.GroupKey) bool {
 	return key == g.keys.Group.Key || slices.ContainsFunc(g.succession.Former, func(f FormerKey) bool { return f.Key == key })
 }
 
-// since returns a known key and all that followed it.
+// since returns the given key and all group keys that came after it, oldest first. The key must be the
+// current key or a former one.
 func (g *groupKeys) since(key beacon.GroupKey) (keys []beacon.GroupKey) {
 	for _, f := range g.succession.Former {
 		if f.Key == key || len(keys) > 0 {
@@ -59,10 +60,10 @@ func (g *groupKeys) since(key beacon.GroupKey) (keys []beacon.GroupKey) {
 	return append(keys, g.key())
 }
 
-// inUse is the generation of the key in use.
+// inUse returns the key generation that produces the current key.
 func (g *groupKeys) inUse() *KeyGeneration { return &g.keys }
 
-// next is the key generation of a handover under way, nil if there is none.
+// next returns the key generation of a handover under way, nil if there is none.
 func (g *groupKeys) next() *KeyGeneration {
 	if h := g.succession.open(); h != nil {
 		return &h.Next
@@ -70,7 +71,8 @@ func (g *groupKeys) next() *KeyGeneration {
 	return nil
 }
 
-// generating is the key generation to which deals and complaints now belong.
+// generating returns the key generation that incoming deals and complaints apply to. During a handover
+// that is the generation of the next key, and otherwise that of the current key.
 func (g *groupKeys) generating() *KeyGeneration {
 	if k := g.next(); k != nil {
 		return k
@@ -78,7 +80,7 @@ func (g *groupKeys) generating() *KeyGeneration {
 	return &g.keys
 }
 
-// nextDeadline is the farm time at which a stage of making a key ends.
+// nextDeadline returns the farm time at which the current stage of a key generation ends.
 func (g *groupKeys) nextDeadline() (at int64, ok bool) {
 	at = g.keys.Deadline
 	if k := g.next(); k != nil && k.Deadline > 0 && (at == 0 || k.Deadline < at) {
@@ -87,7 +89,7 @@ func (g *groupKeys) nextDeadline() (at int64, ok bool) {
 	return at, at > 0
 }
 
-// expire ends the stages whose time is over.
+// expire ends the key generation stages whose deadline has passed.
 func (g *groupKeys) expire() {
 	if d := g.keys.Deadline; d > 0 && d <= g.now {
 		g.concludeKeys(&g.keys)
@@ -111,7 +113,7 @@ func (g *groupKeys) codeSuccession(c *wire.Coder) { g.succession.Code(c) }
 
 func (g *groupKeys) rebuild() { g.touchKeys() }
 
-// touchKeys marks both records that can hold a key generation.
+// touchKeys marks two records as changed: the current key's, and the succession, which holds the next key.
 func (g *groupKeys) touchKeys() {
 	g.touch(kindKeys, ID{})
 	g.touch(kindSuccession, ID{})

@@ -8,25 +8,27 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Bounds of a handover.
+// These constants limit handovers.
 const (
-	// stageMillis is how long coordinators have for dealing, and then for checking what
-	// they were dealt. After that the others make the key without those who are away.
+	// stageMillis is how long coordinators have to deal their shares, and then again to
+	// check the shares that they received. After that, the key is made without the
+	// coordinators that did not respond.
 	stageMillis = 30_000
-	// maxFormerKeys is how many former group keys the state remembers, the newest;
-	// the log has all. A certificate under an older one cannot be challenged any more.
+	// maxFormerKeys is how many of the newest former group keys the state remembers.
+	// The log has all of them. A result that was certified under an older key can no
+	// longer be challenged.
 	maxFormerKeys = 64
 )
 
-// HandoverStage is how far a handover is.
+// HandoverStage is the progress of a handover.
 type HandoverStage uint8
 
 // The stages of a handover.
 const (
 	HandoverDealing   HandoverStage = 1 // coordinators deal
-	HandoverAnswering HandoverStage = 2 // they check, and confirm or complain
+	HandoverAnswering HandoverStage = 2 // coordinators check their shares, and confirm or complain
 	HandoverMaking    HandoverStage = 3 // complaints are answered, and the key is made
-	HandoverDraining  HandoverStage = 4 // running builds end under the old key; only before build.RulesOperated
+	HandoverDraining  HandoverStage = 4 // running builds finish under the old key; used only before build.RulesOperated
 	HandoverSigning   HandoverStage = 5 // the old group signs the new key
 )
 
@@ -34,9 +36,9 @@ func (h HandoverStage) String() string {
 	return [...]string{"", "dealing", "checking", "making the key", "draining", "signing"}[h]
 }
 
-// Handover is the making of a new group key while the old one is in use.
+// Handover is the process of generating a new group key while the old key is still in use.
 type Handover struct {
-	Stage  HandoverStage // up to HandoverMaking; the later stages follow from the rest of the state
+	Stage  HandoverStage // at most HandoverMaking; later stages are derived from the rest of the state
 	Next   KeyGeneration
 	Reason string
 }
@@ -47,15 +49,15 @@ func (h *Handover) Code(c *wire.Coder) {
 	h.Next.Code(c)
 	c.String(&h.Reason, build.MaxReasonBytes)
 	if c.Decoding() && c.Err() == nil && (h.Stage < HandoverDealing || h.Stage > HandoverMaking) {
-		c.Refuse("a handover in stage %d", h.Stage)
+		c.Refuse("the handover has the unknown stage %d", h.Stage)
 	}
 }
 
-// succession is the state's record of group keys.
+// succession records the changes of the group key: the current handover and the former keys.
 type succession struct {
-	Round  uint64      // of the last key generation that a handover began
-	Open   []*Handover // the one under way, if there is one
-	Note   string      // how the last one ended
+	Round  uint64      // the key generation round of the most recent handover
+	Open   []*Handover // the current handover, if there is one
+	Note   string      // how the last handover ended
 	Former []FormerKey
 }
 
@@ -67,7 +69,7 @@ func (v *succession) Code(c *wire.Coder) {
 	wire.Records(c, &v.Former, maxFormerKeys)
 }
 
-// open is the handover under way, nil if there is none.
+// open returns the handover under way, nil if there is none.
 func (v *succession) open() *Handover {
 	if len(v.Open) == 0 {
 		return nil
@@ -75,14 +77,15 @@ func (v *succession) open() *Handover {
 	return v.Open[0]
 }
 
-// HandoverItem is a new group key, signed for by the old one, as the log records it.
+// HandoverItem is the log's record of a new group key, signed by the old group.
 type HandoverItem struct {
 	Old, New beacon.GroupKey
-	// Round is that of the new key's generation, and of the message.
+	// Round is the round in which the new key was generated. The signed message includes the round.
 	Round     uint64
-	Signature [48]byte // the old group's on H("draw" ‖ cluster ‖ "handover" ‖ HandoverSubject ‖ Round)
+	Signature [48]byte // the old group's signature over H("draw" ‖ cluster ‖ "handover" ‖ HandoverSubject ‖ Round)
 	Reason    string
-	// FarmMillis, WallMillis and Index say when: from the next command on the new key is in use.
+	// FarmMillis, WallMillis and Index give the time of the handover. The new key
+	// is in use from the next command on.
 	FarmMillis int64
 	WallMillis int64
 	Index      uint64
@@ -100,12 +103,13 @@ func (i *HandoverItem) Code(c *wire.Coder) {
 	c.U64(&i.Index)
 }
 
-// HandoverSubject is what the old group signs for: H("handover" ‖ cluster ‖ old ‖ new).
+// HandoverSubject returns the digest that the old group signs: H("handover" ‖
+// cluster ‖ old ‖ new).
 func HandoverSubject(cluster ID, before, after beacon.GroupKey) ID {
 	return wire.NewHasher("handover").Fixed(cluster).Var(before[:]).Var(after[:]).Sum()
 }
 
-// underWay returns the stage of the present handover, or 0, and how the last one ended.
+// underWay returns the stage of the current handover, or 0, and how the last one ended.
 func (g *groupKeys) underWay() (stage HandoverStage, note string) {
 	h := g.succession.open()
 	switch {
@@ -119,16 +123,16 @@ func (g *groupKeys) underWay() (stage HandoverStage, note string) {
 	return HandoverSigning, g.succession.Note
 }
 
-// handOver begins a handover, or gives one up.
+// handOver begins a handover, or cancels the current one.
 func (g *groupKeys) handOver(m *build.Handover) build.Outcome {
 	h := g.succession.open()
 	switch {
 	case !build.ValidReason(m.Reason):
-		return build.Refuse(build.CodeMalformed, "a reason has at most %d bytes and no control characters", build.MaxReasonBytes)
+		return build.Refuse(build.CodeMalformed, "a reason must have at most %d bytes and no control characters", build.MaxReasonBytes)
 	case m.GiveUp && h == nil:
 		return build.Refuse(build.CodeWrongState, "no handover is under way")
 	case m.GiveUp && g.made() && g.membership.next() != nil:
-		return build.Refuse(build.CodeWrongState, "the coordinators are signing the new roster, so the handover can no longer be given up")
+		return build.Refuse(build.CodeWrongState, "the coordinators are signing the new roster, so the handover can no longer be cancelled")
 	case m.GiveUp:
 		g.failHandover("given up by the admin")
 		return build.Outcome{}
@@ -137,16 +141,16 @@ func (g *groupKeys) handOver(m *build.Handover) build.Outcome {
 	case h != nil:
 		return build.Refuse(build.CodeExists, "a handover is under way already")
 	case g.old.full():
-		return build.Refuse(build.CodeBusy, "builds still run under %d former group keys: try again when some have ended", maxOldGroups)
+		return build.Refuse(build.CodeBusy, "running builds still use %d former group keys, which is the limit: try again when some builds have ended", maxOldGroups)
 	}
 	g.beginHandover(m.Reason)
 	return build.Outcome{}
 }
 
-// nextRound is that of the next key generation.
+// nextRound returns the round of the next key generation.
 func (g *groupKeys) nextRound() uint64 { return max(g.succession.Round, g.keys.Round) + 1 }
 
-// beginHandover begins a key generation among the coming roster.
+// beginHandover starts a key generation among the members of the next roster.
 func (g *groupKeys) beginHandover(reason string) {
 	v := &g.succession
 	v.Round = g.nextRound()
@@ -156,15 +160,16 @@ func (g *groupKeys) beginHandover(reason string) {
 	g.touch(kindSuccession, ID{})
 }
 
-// endHandover ends the present handover. note says how.
+// endHandover ends the current handover. note describes how it ended.
 func (g *groupKeys) endHandover(note string) {
 	g.succession.Open, g.succession.Note = nil, note
 	g.touch(kindSuccession, ID{})
 }
 
-// advanceHandover moves a handover on when a stage is complete or its time is over.
-// Coordinators that are away neither deal nor complain. t that do are enough, because
-// fewer than t collude.
+// advanceHandover moves a handover to its next stage when the current stage is complete or has timed out.
+// After a timeout, the handover continues without the coordinators that are offline, provided that at
+// least beacon.Threshold coordinators took part. That is safe, because the farm assumes that fewer than
+// that number collude.
 func (g *groupKeys) advanceHandover() {
 	h := g.succession.open()
 	if h == nil || h.Next.Done {
@@ -212,23 +217,24 @@ func count[T any](list []T, is func(T) bool) (n int) {
 	return n
 }
 
-// made says that a new key is made and waits for the old group's signature.
+// made reports whether a new key has been generated and is waiting for the old group's signature.
 func (g *groupKeys) made() bool {
 	k := g.next()
 	return k != nil && k.Done
 }
 
-// overlapping says that builds may end under a key that was replaced, so nothing waits for a handover.
+// overlapping reports whether the rules let running builds finish under the old group key after a
+// handover. If so, a handover does not delay any build.
 func (g *groupKeys) overlapping() bool { return g.rules.stored().Has(build.RuleOldGroupsGoOn) }
 
-// draining says that no build may begin until the new key is in use, because a build's draws and
-// its certificate must be under one key.
+// draining reports whether new builds must wait until the new key is in use. They wait because a
+// build's draws and its certificate must use the same key.
 func (g *groupKeys) draining() bool { return g.made() && !g.overlapping() }
 
-// drained says that every build that has begun is settled and has its certificate.
+// drained reports whether every build that has begun is settled and has its certificate.
 func (g *groupKeys) drained() bool { return g.evidence.uncertified() == 0 && !g.builds.begun() }
 
-// handoverDemand is the old group's signature under the new key.
+// handoverDemand returns the demand for the old group's signature over the new key.
 func (g *groupKeys) handoverDemand() (Demand, bool) {
 	if !g.made() || g.draining() && !g.drained() || g.unendorsed() != nil {
 		return Demand{}, false
@@ -237,7 +243,7 @@ func (g *groupKeys) handoverDemand() (Demand, bool) {
 	return Demand{Purpose: build.PurposeHandover, Build: HandoverSubject(g.cluster, g.keys.Group.Key, k.Group.Key), Round: k.Round}, true
 }
 
-// replace puts another key into use. The roster must still be that of the old one.
+// replace makes `next` the current key. Call it before the roster changes.
 func (g *groupKeys) replace(next *KeyGeneration) {
 	v := &g.succession
 	if len(v.Former) == maxFormerKeys {
@@ -251,12 +257,12 @@ func (g *groupKeys) replace(next *KeyGeneration) {
 	g.touchKeys()
 }
 
-// completeHandover puts the new key in the old one's place: it is in use from the
-// next command on.
+// completeHandover replaces the old key with the new one. The new key is in use
+// from the next command on.
 func (g *groupKeys) completeHandover(m *build.Beacon, proven map[[48]byte]bool) build.Outcome {
 	d, ok := g.handoverDemand()
 	if !ok || d.Purpose != m.Purpose || d.Build != m.Build || d.Round != m.Round {
-		return build.Refuse(build.CodeStale, "nothing waits for this handover")
+		return build.Refuse(build.CodeStale, "the farm is not waiting for this handover signature")
 	}
 	if out := g.checkBeacon(g.key(), m, proven); out.Code != build.Done {
 		return out

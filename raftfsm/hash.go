@@ -9,7 +9,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// recordKind tells the state's records apart in the tree.
+// recordKind identifies the type of a record in the state tree.
 type recordKind uint8
 
 const (
@@ -33,7 +33,7 @@ const (
 	kindLimit       recordKind = 18
 	kindSales       recordKind = 19
 	kindDebt        recordKind = 20
-	kindMachine     recordKind = 21 // the kind of machine that a worker is
+	kindMachine     recordKind = 21 // a worker's machine kind
 	kindMembership  recordKind = 22
 	kindOldGroups   recordKind = 23
 	kindSpent       recordKind = 24
@@ -52,8 +52,9 @@ const (
 	kindReusable    recordKind = 58
 )
 
-// recordKey names a record. A market has several records, which part and name tell
-// apart, and a build may have some, which part tells apart.
+// recordKey identifies a record in the state tree. A market is stored as several records, whose keys
+// differ in the fields part and name. A build may also be stored as several records, whose keys differ
+// only in the field part.
 type recordKey struct {
 	kind recordKind
 	id   ID
@@ -69,36 +70,37 @@ func (k recordKey) hash() [32]byte {
 	return h.Sum()
 }
 
-// stateHash is the hash of all records. An entry marks the records that it changes, and
-// only those are hashed again when it ends.
+// stateHash is the hash of all records. An entry marks the records that it changes.
+// Only the marked records are hashed again at the end of the entry.
 type stateHash struct {
 	tree    *stateTree
-	root    ID // after the last entry
+	root    ID // the hash after the last entry
 	touched map[recordKey]struct{}
-	buffer  []byte // for the record that is being hashed
+	buffer  []byte // scratch space for encoding a record
 }
 
 func newStateHash() *stateHash {
 	return &stateHash{tree: newStateTree(), touched: map[recordKey]struct{}{}}
 }
 
-// touch marks a record that has changed.
+// touch marks a record as changed.
 func (h *stateHash) touch(kind recordKind, id ID) {
 	h.touched[recordKey{kind: kind, id: id}] = struct{}{}
 }
 
-// touchPart marks a part of a market that has changed.
+// touchPart marks one part of a market as changed.
 func (h *stateHash) touchPart(market ID, part build.Part, name ID) {
 	h.touched[recordKey{kindMarket, market, part, name}] = struct{}{}
 }
 
-// touchList marks a list of a build that has changed.
+// touchList marks one of a build's worker lists as changed.
 func (h *stateHash) touchList(id ID, part build.Part) {
 	h.touched[recordKey{kind: kindBuild, id: id, part: part}] = struct{}{}
 }
 
-// hashTouched brings the hash up to the records touched since the last call. Their
-// order does not matter: the tree is a function of the set.
+// hashTouched updates the hash for the records that were touched since the last
+// call. Their order does not matter, because the tree depends only on the set of
+// records.
 func (h *stateHash) hashTouched(record func(recordKey) wire.Record) {
 	for k := range h.touched {
 		if r := record(k); r != nil {
@@ -109,11 +111,11 @@ func (h *stateHash) hashTouched(record func(recordKey) wire.Record) {
 		}
 	}
 	h.touched = emptied(h.touched)
-	h.root = h.tree.Root() // computed here, because readers, who share the lock, must not write to the tree
+	h.root = h.tree.Root() // Root may write to the tree, so it must not run later under the read lock
 }
 
-// emptied returns a map without entries. One that was large, as after a restart, is not used
-// again: going over a map takes as long as it once was large.
+// emptied returns an empty map. It reuses m unless m is large, as it is after a restart. A cleared map
+// keeps its capacity, so iterating over a large one stays slow.
 func emptied[K comparable, V any](m map[K]V) map[K]V {
 	if len(m) > 1024 {
 		return map[K]V{}
@@ -122,7 +124,7 @@ func emptied[K comparable, V any](m map[K]V) map[K]V {
 	return m
 }
 
-// rehash brings the state hash up to what the entry has changed.
+// rehash updates the state hash with the entry's changes.
 func (s *State) rehash() {
 	if s.rehearsed {
 		s.forgetTouched()
@@ -141,7 +143,7 @@ func (s *State) rehash() {
 	s.hashTouched(s.record)
 }
 
-// record returns one record, nil where there is none.
+// record returns the record with key k, or nil if there is none.
 func (s *State) record(k recordKey) (r wire.Record) {
 	switch k.kind {
 	case kindHead:
@@ -188,7 +190,7 @@ func (s *State) record(k recordKey) (r wire.Record) {
 	return r
 }
 
-// recordIn is the record of an id, nil if there is none.
+// recordIn returns the record with an id, or nil if there is none.
 func recordIn[T any, P interface {
 	*T
 	wire.Record
@@ -199,7 +201,7 @@ func recordIn[T any, P interface {
 	return nil
 }
 
-// ledgerRecord is an account's balance or a transfer, nil if there is none.
+// ledgerRecord returns an account's balance or a transfer, nil if there is none.
 func ledgerRecord(l *escrow.Ledger, k recordKey) wire.Record {
 	if k.kind == kindBalance {
 		if a, ok := l.Account(k.id); ok {
@@ -216,8 +218,7 @@ func ledgerRecord(l *escrow.Ledger, k recordKey) wire.Record {
 	return nil
 }
 
-// finishedTransfer is what the state remembers of a finished transfer: only that it is
-// finished.
+// finishedTransfer is the record of a finished transfer. It holds no data.
 type finishedTransfer struct{}
 
 // Code is the canonical encoding.

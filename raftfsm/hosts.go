@@ -17,7 +17,8 @@ func (h *workerHost) Code(c *wire.Coder) {
 	h.NameHost.Code(c)
 }
 
-// setHost notes a worker's claim. Transcripts have the one that stands when their build settles.
+// setHost records the host that a worker reports. A build's transcript uses whichever host the worker had
+// last reported when the build settled.
 func (ps *participants) setHost(worker ID, host build.NameHost) build.Outcome {
 	if host == (build.NameHost{}) {
 		delete(ps.hosts, worker)

@@ -6,15 +6,16 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// hurry makes a provisional build due, or all of the sender's. It changes no other build.
+// hurry marks a provisional build as due, so that its rebuilds no longer wait for idle time. If m.Build is
+// zero, hurry marks all provisional builds of the sender. It ignores builds that are not provisional.
 func (s *State) hurry(sender ID, m *build.Hurry) build.Outcome {
 	var asked []*build.Build
 	if m.Build == (ID{}) {
 		asked = slices.DeleteFunc(s.builds.liveInOrder(), func(b *build.Build) bool { return b.Requester != sender })
 	} else if b, ok := s.builds.build(m.Build); !ok {
-		return build.Refuse(build.CodeUnknownBuild, "no such build here, or it settled long ago")
+		return build.Refuse(build.CodeUnknownBuild, "the farm has no such build, or the build settled long ago")
 	} else if b.Requester != sender && shareIndex(s.membership.present(), sender) == 0 {
-		return build.Refuse(build.CodeNotAllowed, "only its requester or a coordinator may hurry a build")
+		return build.Refuse(build.CodeNotAllowed, "only the build's requester or a coordinator may hurry a build")
 	} else {
 		asked = append(asked, b)
 	}
@@ -27,9 +28,10 @@ func (s *State) hurry(sender ID, m *build.Hurry) build.Outcome {
 	return build.Outcome{Subject: m.Build}
 }
 
-// callRebuilds makes the rebuilds of due builds ordinary assignments, oldest first. A worker gets one more than it
-// has slots: so it always has a next one and takes no first run, and the rest cost no heartbeats yet. An absent
-// worker gets all, so that they lapse together.
+// callRebuilds turns the deferred rebuilds of due builds into ordinary assignments, oldest first. A worker
+// gets at most one such assignment per slot, plus one. The extra one is ready when a slot becomes free, so
+// the worker does not start a new build instead. The other rebuilds stay deferred, and so need no
+// heartbeats yet. An absent worker gets all its due rebuilds at once, so that they time out together.
 func (s *State) callRebuilds() {
 	if !s.builds.anyDue() {
 		return
@@ -45,7 +47,8 @@ func (s *State) callRebuilds() {
 	}
 }
 
-// relieve gives away the deferred assignments of the workers that have fallen silent in b.
+// relieve finds the workers that have stopped responding in b and are now absent. It tries to give all
+// their deferred assignments, in any build, to other workers.
 func (s *State) relieve(b *build.Build) {
 	for i := range b.Attempts {
 		a := &b.Attempts[i]
@@ -62,9 +65,12 @@ func (s *State) relieve(b *build.Build) {
 	}
 }
 
-// assignBacklog lists a worker's oldest deferred assignments, and the resting builds whose results it must keep.
-// It lists enough that the worker need not wait for the next message. One that is listed stays listed until it
-// ends, because newer ones come behind it.
+// assignBacklog adds a worker's oldest deferred assignments to out.Leases. It adds two per slot, so that
+// the worker can start the next one without waiting for a new message. A listed assignment stays listed
+// until it ends, because newer assignments go to the back of the backlog.
+//
+// assignBacklog also adds to out.Busy the worker's builds that only wait for deferred assignments. The
+// worker must keep its results for those builds.
 func (s *State) assignBacklog(out *Assignments, w *build.Worker) {
 	has := s.builds.backlogOf(w.ID)
 	for _, r := range has.deferred[:min(len(has.deferred), 2*int(w.Slots))] {

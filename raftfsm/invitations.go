@@ -5,23 +5,23 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// askAgain ends the refusal of an invitation.
+// askAgain is appended to errors that refuse an invitation.
 const askAgain = ": ask the admin for a new one (gavel cluster invite)"
 
-// CheckInvitation says whether an invitation lets an account join in a role. It changes nothing.
-// It also refuses the account that has used the invitation, so that a member that was removed
-// cannot come back with it. A command that may be sent twice must first look whether its sender
-// has joined.
+// CheckInvitation checks whether an invitation lets an account join in a role. It changes nothing. A used
+// invitation is refused even for the account that used it, so that a removed member cannot rejoin. The
+// handler of a command that may be sent twice must therefore first check whether the sender has already
+// joined.
 func (s *State) CheckInvitation(p *build.InvitationProof, role escrow.Role, newcomer ID) build.Outcome {
 	v := &p.Invitation
 	admin, _ := s.participants.account(s.adminID())
 	switch {
 	case v.Cluster != s.cluster:
-		return build.Refuse(build.CodeNotAllowed, "the invitation is for cluster %x, and this is cluster %x", v.Cluster[:8], s.cluster[:8])
+		return build.Refuse(build.CodeNotAllowed, "the invitation is for cluster %x, but this is cluster %x", v.Cluster[:8], s.cluster[:8])
 	case s.verify.signature(admin.Key, v.SigningBytes(), v.Signature) != nil:
-		return build.Refuse(build.CodeBadSignature, "the invitation is not signed with the admin's present key"+askAgain)
+		return build.Refuse(build.CodeBadSignature, "the invitation is not signed with the admin's current key"+askAgain)
 	case s.verify.signature(v.Key, v.AcceptanceBytes(newcomer), p.Acceptance) != nil:
-		return build.Refuse(build.CodeBadSignature, "the invitation's holder has not signed for this key")
+		return build.Refuse(build.CodeBadSignature, "the request to join has no valid signature by the invitation's key")
 	case v.Role != role:
 		return build.Refuse(build.CodeNotAllowed, "the invitation is for a %v, not for a %v", v.Role, role)
 	case s.invitations.expired(v.ExpiresWallMillis):
@@ -30,14 +30,14 @@ func (s *State) CheckInvitation(p *build.InvitationProof, role escrow.Role, newc
 	if by, used := s.invitations.user(v.ID()); used && by == s.adminID() {
 		return build.Refuse(build.CodeNotAllowed, "the invitation was revoked"+askAgain)
 	} else if used {
-		return build.Refuse(build.CodeNotAllowed, "the invitation was used already, and it is good once"+askAgain)
+		return build.Refuse(build.CodeNotAllowed, "the invitation was used already, and it works only once"+askAgain)
 	}
 	return s.invitations.room("invitations")
 }
 
-// withInvitation runs join if the invitation lets the account join in the role. The invitation is
-// used up only if join succeeds, so that a newcomer whose name is taken can try another. A reusable
-// one is never used up.
+// withInvitation runs join if the invitation lets the account join in the role. The invitation is used up
+// only if join succeeds, so that a newcomer whose name is taken can try another name. A reusable
+// invitation is never used up.
 func (s *State) withInvitation(p *build.InvitationProof, role escrow.Role, newcomer ID, join func() build.Outcome) build.Outcome {
 	if out := s.CheckInvitation(p, role, newcomer); out.Code != build.Done {
 		return out

@@ -22,15 +22,15 @@ func (i *CertifiedItem) Code(c *wire.Coder) {
 // EpochItem is an epoch that has ended.
 type EpochItem struct {
 	Number      uint64 // from 1, without gaps
-	First, Last uint64 // Raft indexes of its entries; there may be gaps between them
+	First, Last uint64 // Raft indexes of the first and the last entry; the range may have gaps
 	Entries     uint64
-	Before      ID // the chain before its first entry
-	Chain       ID // after its last entry
-	State       ID // the state hash after its last entry
+	Before      ID // the hash chain before the epoch's first entry
+	Chain       ID // the hash chain after the epoch's last entry
+	State       ID // the state hash after the epoch's last entry
 	FarmMillis  int64
 	WallMillis  int64
-	// Secrets lists builds and pools about which its entries reveal what is still secret.
-	// Only coordinators may read the entries until State.Secret is false for all of them.
+	// Secrets lists the builds and pools about which the epoch's entries contain data that is not public yet.
+	// Only coordinators may read the entries until State.Secret returns false for every element.
 	Secrets []Secret
 }
 
@@ -48,7 +48,7 @@ func (e *EpochItem) Code(c *wire.Coder) {
 	wire.Records(c, &e.Secrets, MaxUnderWay+MaxPools)
 }
 
-// Item is what the log records next: one of its fields is set.
+// Item is one record for the log. Exactly one of its fields is set.
 type Item struct {
 	Epoch      *EpochItem
 	Certified  *CertifiedItem
@@ -58,7 +58,7 @@ type Item struct {
 	Roster     *RosterItem
 }
 
-// The kinds of items in their encoding. Numbers are append-only.
+// These constants identify the item kinds in the encoding. Numbers are append-only.
 const (
 	itemEpoch      = 1
 	itemCertified  = 2
@@ -104,7 +104,7 @@ func (i *Item) Code(c *wire.Coder) {
 	}
 }
 
-// codeItem codes what an item points to.
+// codeItem encodes or decodes the record that p points to.
 func codeItem[T any, P interface {
 	*T
 	wire.Record

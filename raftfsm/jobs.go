@@ -11,17 +11,17 @@ import (
 )
 
 const (
-	// maxJobs bounds the accounts of CI jobs.
+	// maxJobs is the maximum number of CI job accounts.
 	maxJobs = 16384
-	// maxJobsEach bounds those of one rule. Isolated jobs count apart, so that pull requests cannot
-	// keep a branch's jobs out.
+	// maxJobsEach limits the job accounts of one rule. Isolated jobs are counted separately, so
+	// that pull requests cannot crowd out a branch's jobs.
 	maxJobsEach = 1024
-	// jobGraceMillis is how long a job's account stays after its key and its last build have ended.
+	// jobGraceMillis is how long a job's account is kept after both the job and its last build have ended.
 	jobGraceMillis = 15 * 60_000
 )
 
-// jobs are the short-lived accounts of CI jobs, the admin's rules for them, and the tokens that they
-// have used. Their times are wall times, because farm time stands still on an idle farm.
+// jobs holds the short-lived accounts of CI jobs, the admin's rules for jobs, and the tokens that jobs
+// have used. It uses wall time, because farm time stops on an idle farm.
 type jobs struct {
 	*basis
 	participants *participants
@@ -30,11 +30,11 @@ type jobs struct {
 
 	rules          map[ID]*build.CIRule
 	byAccount      map[ID]*Job
-	reserved, used spent // tokens
+	reserved, used spent // reserved and used tokens
 
 	// Derived from the above; rebuilt at restore.
-	nextWall int64 // no job has anything due earlier
-	funded   int   // jobs that have a budget and have not ended
+	nextWall int64 // no job has a deadline before this wall time
+	funded   int   // number of jobs that have a budget and have not ended
 }
 
 func newJobs(b *basis, ps *participants, ks *keyrings, os *standingOrders) jobs {
@@ -44,15 +44,16 @@ func newJobs(b *basis, ps *participants, ks *keyrings, os *standingOrders) jobs 
 	}
 }
 
-// Job is what makes a requester's account that of a CI job.
+// Job holds the extra data of a CI job's account.
 type Job struct {
 	Account, Rule, Payer ID
-	Budget               escrow.Credits // that it began with
+	Budget               escrow.Credits // the initial budget
 	Isolated             bool           // see build.Build.Isolated
 	Run                  ID             // see build.StartJob.Run
-	Ended                bool           // it can submit no more builds
-	Builds               uint32         // that have not settled
-	// UntilWallMillis is when the job ends. After that it is when the account is closed, if Builds is 0.
+	Ended                bool           // the job can submit no more builds
+	Builds               uint32         // number of the job's unsettled builds
+	// UntilWallMillis is the time at which the job ends. After the job has ended, this field is the time at
+	// which the account is closed, provided that Builds is 0.
 	UntilWallMillis int64
 }
 
@@ -68,7 +69,7 @@ func (j *Job) Code(c *wire.Coder) {
 	c.I64(&j.UntilWallMillis)
 }
 
-// Job returns the CI job that has an account.
+// Job returns the CI job that owns an account.
 func (s *State) Job(account ID) (Job, bool) { return s.jobs.job(account) }
 
 func (js *jobs) job(account ID) (Job, bool) {
@@ -78,8 +79,8 @@ func (js *jobs) job(account ID) (Job, bool) {
 	return Job{}, false
 }
 
-// principal is the account whose operator and admission count for an account: a job's payer, or else
-// the account itself.
+// principal returns the account that stands behind an account: the payer if the account is a CI job's, and
+// otherwise the account itself. Checks of an account's operator and admission use this result.
 func (js *jobs) principal(account ID) ID {
 	if j := js.byAccount[account]; j != nil {
 		return j.Payer
@@ -87,7 +88,8 @@ func (js *jobs) principal(account ID) ID {
 	return account
 }
 
-// start opens a job's account and gives it its budget. The caller has checked the vouches.
+// start opens a job's account and transfers the job's budget to it. The caller has checked the
+// coordinators' signatures.
 func (js *jobs) start(m *build.StartJob) build.Outcome {
 	id, token, r := build.AccountID(m.Key), wire.NewHasher("token-use").Fixed(m.Token).Sum(), js.rules[m.Rule]
 	switch by, used := js.used.user(token); {
@@ -98,7 +100,7 @@ func (js *jobs) start(m *build.StartJob) build.Outcome {
 	case r == nil:
 		return build.Refuse(build.CodeNotAllowed, "the admin has removed the rule for this job")
 	case !js.keyrings.freshKey(m.Key):
-		return build.Refuse(build.CodeExists, "this key has an account already, and a job needs a new key")
+		return build.Refuse(build.CodeExists, "this key has an account already, but a CI job needs a new key")
 	}
 	if out := cmp.Or(js.timely(&js.used, &m.TokenUse), js.affordable(r, m)); out.Code != build.Done {
 		return out
@@ -118,19 +120,19 @@ func (js *jobs) start(m *build.StartJob) build.Outcome {
 	return out
 }
 
-// affordable refuses a job for which there is no room or no money.
+// affordable refuses a job if a limit on jobs is reached or the payer has too few credits.
 func (js *jobs) affordable(r *build.CIRule, m *build.StartJob) build.Outcome {
 	alike := 0
-	for _, j := range js.byAccount { // a count: the order does not matter
+	for _, j := range js.byAccount { // the loop only counts, so the order does not matter
 		if j.Rule == m.Rule && j.Isolated == m.Isolated {
 			alike++
 		}
 	}
 	if alike >= maxJobsEach || len(js.byAccount) >= maxJobs {
-		return build.Refuse(build.CodeBusy, "%d jobs of rule %q and %d of all have an account: try again later", alike, r.Name, len(js.byAccount))
+		return build.Refuse(build.CodeBusy, "too many CI jobs have an account (%d under rule %q, %d in total): try again later", alike, r.Name, len(js.byAccount))
 	}
 	if a, _ := js.ledger.Account(r.Payer); a.Available < r.Budget {
-		return build.Refuse(build.CodeFunds, "the payer %s has %s credits available, and a job of rule %q gets %s", a.Name, a.Available, r.Name, r.Budget)
+		return build.Refuse(build.CodeFunds, "the payer %s has %s credits available, but each job of rule %q needs a budget of %s", a.Name, a.Available, r.Name, r.Budget)
 	}
 	return build.Outcome{}
 }
@@ -141,10 +143,11 @@ func (js *jobs) dueIn(j *Job, millis int64) {
 	js.touch(kindJob, j.Account)
 }
 
-// allows refuses every command by which a job could keep credits, or its key, beyond its end.
+// allows restricts the commands that a CI job's key may sign. Any other command could move the job's
+// credits elsewhere, or keep the key usable after the job has ended.
 func (js *jobs) allows(m *build.Command, rules build.Rules) build.Outcome {
 	if rules.Has(build.RuleStandingOrders) && (m.Type == build.TypeOpenOrder || m.Type == build.TypeRevokeOrder) {
-		return build.Outcome{} // its orders end with it
+		return build.Outcome{} // a job's orders end with the job
 	}
 	if js.byAccount[m.Sender] == nil || m.Type == build.TypeSubmit || m.Type == build.TypeCancel || m.Type == build.TypeEndJob || m.Type == build.TypeRefuteAnswer {
 		return build.Outcome{}
@@ -152,7 +155,7 @@ func (js *jobs) allows(m *build.Command, rules build.Rules) build.Outcome {
 	return build.Refuse(build.CodeNotAllowed, "the key of a CI job can only submit and cancel builds")
 }
 
-// submitted counts a new build of a job, and gives it the job's isolation and run.
+// submitted counts a job's new build, and copies the job's Isolated and Run fields to the build.
 func (js *jobs) submitted(b *build.Build) {
 	if j := js.byAccount[b.Requester]; j != nil {
 		j.Builds++
@@ -161,7 +164,8 @@ func (js *jobs) submitted(b *build.Build) {
 	}
 }
 
-// settled counts a build of a job as over. What it has left goes to the payer if the job has ended.
+// settled records that a job's build is over. If the job has ended, its
+// remaining credits go back to the payer.
 func (js *jobs) settled(b *build.Build) {
 	j := js.byAccount[b.Requester]
 	if j == nil {
@@ -179,13 +183,13 @@ func (js *jobs) settled(b *build.Build) {
 func (js *jobs) leave(sender ID) build.Outcome {
 	j := js.byAccount[sender]
 	if j == nil {
-		return build.Refuse(build.CodeRefused, "this is not the key of a CI job")
+		return build.Refuse(build.CodeRefused, "the sender's key does not belong to a CI job")
 	}
 	js.end(j)
 	return build.Outcome{Subject: sender}
 }
 
-// end returns what a job has not spent. Its builds go on.
+// end ends a job and returns its unspent credits to the payer. The job's builds continue.
 func (js *jobs) end(j *Job) {
 	if j.Ended {
 		return
@@ -204,7 +208,7 @@ func (js *jobs) giveBack(j *Job) {
 	js.move("job refund", j.Account, j.Payer, a.Available)
 }
 
-// expire ends the jobs whose time is over, closes their accounts later, and forgets old tokens.
+// expire ends the jobs that have timed out, closes their accounts after the grace period, and forgets old tokens.
 func (js *jobs) expire() {
 	js.reserved.forget()
 	js.used.forget()
@@ -224,7 +228,7 @@ func (js *jobs) expire() {
 	}
 }
 
-// close forgets a job. The account stays only if the admin has revoked its key, which must stay revoked.
+// close forgets a job. The account is kept only if the admin has revoked its key, so that the key stays revoked.
 func (js *jobs) close(j *Job) {
 	js.giveBack(j)
 	if len(js.keyrings.events(j.Account)) == 0 {
@@ -235,8 +239,9 @@ func (js *jobs) close(j *Job) {
 	js.touch(kindJob, j.Account)
 }
 
-// nextDeadline keeps ticks coming while a payer waits for credits. Everything else can wait for the tick
-// that comes before the next command.
+// nextDeadline requests a tick every second while any running job has a budget, so that such jobs end on
+// time and their payers get their refunds. Other jobs and tokens need no extra ticks: they expire at the
+// tick that precedes the next command.
 func (js *jobs) nextDeadline() (at int64, ok bool) { return js.now + 1000, js.funded > 0 }
 
 func (js *jobs) record(k recordKey) wire.Record {
@@ -258,7 +263,7 @@ func (js *jobs) codeAll(c *wire.Coder) {
 
 func (js *jobs) rebuild() {
 	js.nextWall, js.funded = math.MinInt64, 0
-	for id := range js.rules { // marks are a set, whatever the order
+	for id := range js.rules { // touch only adds to a set, so the order does not matter
 		js.touch(kindCIRule, id)
 	}
 	for id, j := range js.byAccount {

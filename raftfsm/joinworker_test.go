@@ -56,15 +56,15 @@ func TestInvitationIsGoodOnce(t *testing.T) {
 		"no pool":              func(v *build.JoinInvitation) { v.Pool = "other" },
 		"account mint":         func(v *build.JoinInvitation) { v.Stake = 1001 },
 		"at least 0":           func(v *build.JoinInvitation) { v.Stake = -1 },
-		"no lasting account":   func(v *build.JoinInvitation) { v.Sponsor[0]++ },
+		"no permanent account": func(v *build.JoinInvitation) { v.Sponsor[0]++ },
 		"operator needs":       func(v *build.JoinInvitation) { v.Operator = "" },
 	} {
 		f.refusedFor(cause, f.workerJoins(0, f.workerInvitation(0, change), nil))
 	}
 	v := f.workerInvitation(0, nil)
 	for cause, change := range map[string]func(*build.JoinWorker){
-		"admin's present key": func(m *build.JoinWorker) { m.Proof.Invitation.Stake++ },
-		"not signed for this": func(m *build.JoinWorker) { m.Proof.Acceptance = f.sign(v.Key, v.AcceptanceBytes(ID{1})) },
+		"admin's current key": func(m *build.JoinWorker) { m.Proof.Invitation.Stake++ },
+		"no valid signature":  func(m *build.JoinWorker) { m.Proof.Acceptance = f.sign(v.Key, v.AcceptanceBytes(ID{1})) },
 		"is taken":            func(m *build.JoinWorker) { m.Name = "worker-1" },
 		"machine needs":       func(m *build.JoinWorker) { m.Machine = "" },
 	} {

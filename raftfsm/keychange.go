@@ -16,28 +16,28 @@ func (ks *keyrings) revoke(sender ID, m *build.Revoke) build.Outcome {
 	case !ok:
 		return build.Refuse(build.CodeUnknownAccount, "there is no such account")
 	case sender != m.Account && sender != ks.adminID():
-		return build.Refuse(build.CodeNotAllowed, "only its owner and the admin may revoke a key")
+		return build.Refuse(build.CodeNotAllowed, "only the key's owner or the admin may revoke a key")
 	case !build.ValidReason(m.Reason):
-		return build.Refuse(build.CodeMalformed, "a reason has at most %d bytes and no control characters", build.MaxReasonBytes)
+		return build.Refuse(build.CodeMalformed, "a reason must have at most %d bytes and no control characters", build.MaxReasonBytes)
 	case build.AccountID(key) != m.Key:
-		return build.Refuse(build.CodeStale, "this is not the key of %s any more", ks.participants.keyName(m.Account))
+		return build.Refuse(build.CodeStale, "the key to revoke is not the current key of %s", ks.participants.keyName(m.Account))
 	case ks.revoked(m.Account):
 		return build.Outcome{Subject: m.Account}
 	case m.Account == ks.adminID():
-		return build.Refuse(build.CodeNotAllowed, "the admin's key cannot be revoked, only replaced (gavel keys rotate): nobody could recover anything without it")
+		return build.Refuse(build.CodeNotAllowed, "the admin's key cannot be revoked, only replaced (gavel keys rotate): the key is needed to recover the farm")
 	}
 	if out := ks.mayLose(m.Account); out.Code != build.Done {
 		return out
 	}
 	ks.change(m.Account, role, KeyEvent{OldKey: slices.Clone(key), Revoked: true, Reason: m.Reason, By: sender})
 	if w, ok := ks.participants.worker(m.Account); ok {
-		ks.participants.setAbsent(w, true) // until it sends a command under a new key
+		ks.participants.setAbsent(w, true) // the worker is absent until it sends a command with a new key
 	}
 	ks.participants.repay(m.Account)
 	return build.Outcome{Subject: m.Account}
 }
 
-// rotate puts a new key in the place of one.
+// rotate replaces a key with a new one.
 func (ks *keyrings) rotate(sender ID, m *build.Rotate) build.Outcome {
 	old, role, ok := ks.keyOf(m.Account)
 	if !ok {
@@ -48,17 +48,17 @@ func (ks *keyrings) rotate(sender ID, m *build.Rotate) build.Outcome {
 	}
 	switch {
 	case !build.ValidReason(m.Reason):
-		return build.Refuse(build.CodeMalformed, "a reason has at most %d bytes and no control characters", build.MaxReasonBytes)
+		return build.Refuse(build.CodeMalformed, "a reason must have at most %d bytes and no control characters", build.MaxReasonBytes)
 	case build.AccountID(old) != m.OldKey:
-		return build.Refuse(build.CodeStale, "the key that is to be replaced is not that of %s any more", ks.participants.keyName(m.Account))
+		return build.Refuse(build.CodeStale, "the given old key is not the current key of %s", ks.participants.keyName(m.Account))
 	case role == escrow.Coordinator.String():
-		return build.Refuse(build.CodeNotAllowed, "a coordinator's key stands in genesis or in a roster and cannot be replaced; it can be revoked, and the coordinator removed")
+		return build.Refuse(build.CodeNotAllowed, "a coordinator's key is fixed in genesis or a roster and cannot be replaced; revoke the key and remove the coordinator")
 	case !ks.freshKey(m.NewKey):
-		return build.Refuse(build.CodeExists, "the new key is or was in use already: make another (gavel keys new)")
+		return build.Refuse(build.CodeExists, "the new key is or was in use already: create another key (gavel keys new)")
 	}
 	msg := build.RotationBytes(ks.cluster, m.Account, m.OldKey, build.AccountID(m.NewKey))
 	if err := ks.verify.signature(m.NewKey, msg, m.Possession); err != nil {
-		return build.Refuse(build.CodeBadSignature, "the new key's own signature: %v", err)
+		return build.Refuse(build.CodeBadSignature, "the new key's own signature is invalid: %v", err)
 	}
 	if out := ks.mayRotate(sender, m, old, role, msg); out.Code != build.Done {
 		return out
@@ -67,7 +67,7 @@ func (ks *keyrings) rotate(sender ID, m *build.Rotate) build.Outcome {
 	return build.Outcome{Subject: m.Account}
 }
 
-// rotated says that exactly this rotation was the account's last change of keys.
+// rotated reports whether exactly this rotation was the account's last key change.
 func (ks *keyrings) rotated(m *build.Rotate, now []byte) bool {
 	k := ks.rings[m.Account]
 	if k == nil || k.Revoked || len(k.Events) == 0 || !bytes.Equal(now, m.NewKey) {
@@ -76,8 +76,8 @@ func (ks *keyrings) rotated(m *build.Rotate, now []byte) bool {
 	return build.AccountID(k.Events[len(k.Events)-1].OldKey) == m.OldKey
 }
 
-// replaced returns the key that signed a rotation that was carried out before and is
-// sent again: the key that it replaced.
+// replaced detects a rotation that was already applied and is sent again. It returns
+// the old key, which signed that rotation.
 func (ks *keyrings) replaced(m *build.Command, now []byte) (key []byte, ok bool) {
 	var p build.Rotate
 	if m.Type != build.TypeRotate || wire.Decode(m.Payload, &p) != nil || p.Account != m.Sender || !ks.rotated(&p, now) {
@@ -87,22 +87,22 @@ func (ks *keyrings) replaced(m *build.Command, now []byte) (key []byte, ok bool)
 	return events[len(events)-1].OldKey, true
 }
 
-// mayRotate checks who has signed a rotation. A key in use signs for its successor
-// itself. A revoked key is replaced by the admin. For the cluster's key the admin or t
-// coordinators must sign too, and both if it was revoked. If the admin's key is lost, t
-// coordinators can replace it.
+// mayRotate checks that a key rotation is authorised. An account may replace its own key, and the admin
+// may replace a revoked key. Replacing the cluster's key needs the old key's signature, plus either the
+// admin or a threshold of coordinators. If the cluster's key was revoked, the admin and the coordinators
+// must both approve instead. If the admin's key is lost, a threshold of coordinators can replace it.
 func (ks *keyrings) mayRotate(sender ID, m *build.Rotate, old []byte, role string, msg []byte) build.Outcome {
 	admin, revoked := sender == ks.adminID(), ks.revoked(m.Account)
 	byCoordinators := func() build.Outcome { return ks.quorum(ks.membership.present(), msg, m.Vouches) }
 	switch {
 	case role == RoleCluster && revoked:
 		if !admin {
-			return build.Refuse(build.CodeNotAllowed, "only the admin, with %d coordinators, may put another key in the place of the cluster's revoked one", ks.membership.threshold())
+			return build.Refuse(build.CodeNotAllowed, "only the admin, with the signatures of %d coordinators, may replace the cluster's revoked key", ks.membership.threshold())
 		}
 		return byCoordinators()
 	case role == RoleCluster:
 		if err := ks.verify.signature(old, msg, m.Old); err != nil {
-			return build.Refuse(build.CodeBadSignature, "the cluster's old key signs for its successor: %v", err)
+			return build.Refuse(build.CodeBadSignature, "the signature of the cluster's old key is invalid: %v", err)
 		}
 		if admin {
 			return build.Outcome{}
@@ -113,27 +113,26 @@ func (ks *keyrings) mayRotate(sender ID, m *build.Rotate, old []byte, role strin
 	case sender == m.Account:
 		return ks.unengaged(m.Account)
 	case !admin:
-		return build.Refuse(build.CodeNotAllowed, "only its owner may replace a key, and the admin one that was revoked")
+		return build.Refuse(build.CodeNotAllowed, "only the key's owner may replace a key; the admin may replace a revoked key")
 	case !revoked:
 		return build.Refuse(build.CodeWrongState, "the key of %s is in use: revoke it first (gavel keys revoke)", ks.participants.name(m.Account))
 	}
 	return build.Outcome{}
 }
 
-// unengaged refuses to replace a worker's key while it takes part in builds that are
-// not settled. Statements that it signed with the old key would be checked against the
-// new one.
+// unengaged refuses to replace a worker's key while the worker takes part in unsettled builds. The
+// worker's statements were signed with the old key, and would be checked against the new key.
 func (ks *keyrings) unengaged(account ID) build.Outcome {
 	if _, ok := ks.participants.worker(account); !ok {
 		return build.Outcome{}
 	}
 	if n := ks.builds.engaging(account); n > 0 {
-		return build.Refuse(build.CodeBusy, "this worker has a part in %d builds under way: let it drain first", n)
+		return build.Refuse(build.CodeBusy, "this worker takes part in %d running builds: drain the worker first", n)
 	}
 	return build.Outcome{}
 }
 
-// change records a change of a key, updates the account and leaves an item for the log.
+// change records a key change, updates the account and adds an item for the log.
 func (ks *keyrings) change(account ID, role string, e KeyEvent) {
 	k := ks.rings[account]
 	if k == nil {

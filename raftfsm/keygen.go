@@ -9,28 +9,29 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// KeyGeneration is the ceremony that makes the group key, on the Raft log as
-// bulletin board: every coordinator deals, then every coordinator confirms or
-// complains, then accused dealers answer in the open or are left out.
+// KeyGeneration is the state of the distributed protocol (the ceremony) that creates the group key. All
+// its messages go through the Raft log. First every coordinator deals: it sends a key share to each
+// member. Then every coordinator confirms the shares that it received, or complains about their dealers.
+// Finally, each accused dealer must publish a justification, or its deal is left out of the key.
 type KeyGeneration struct {
-	// Round counts the ceremonies that failed because too few dealers were honest. Every
-	// deal is bound to its round.
+	// Round numbers the ceremonies. It grows with each handover, and when a ceremony restarts because too few
+	// dealers were honest. A deal is valid only in its own round.
 	Round uint64
-	Deals [][]byte // canonical beacon.Deal of dealer i+1; nil until dealt
-	// Answers are each member's complaints (dealers, ascending); Answered says
-	// that member i+1 has spoken.
+	Deals [][]byte // Deals[i] is the encoded beacon.Deal of dealer i+1; nil until it arrives
+	// Answered[i] is true once member i+1 has confirmed its shares or complained. Answers[i] lists the dealers
+	// that this member complained about, in ascending order.
 	Answered []bool
 	Answers  [][]uint32
 	// Justified holds canonical beacon.Justifications, in order of arrival.
 	Justified [][]byte
-	// Deadline is when accused dealers must have answered; 0 while none must. Of a
-	// handover it is the end of each stage.
+	// Deadline is the farm time by which accused dealers must answer, or 0 if no answer is expected. In a
+	// handover it is the end of the current stage.
 	Deadline int64
-	// Closed and Muted say, in a handover, that the time for dealing and for answering is
-	// over. Coordinators that did not deal or answer by then were away.
+	// Closed is true once a handover's deadline for dealing has passed. Muted is true once its deadline for
+	// answering has passed. Coordinators that missed these deadlines count as offline.
 	Closed, Muted bool
 	Done          bool
-	// Qualified are the dealers whose deals make the key, ascending.
+	// Qualified lists the dealers whose deals make up the key, in ascending order.
 	Qualified []uint32
 	Group     beacon.Group
 }
@@ -57,7 +58,7 @@ func (k *KeyGeneration) Code(c *wire.Coder) {
 // justifyMillis is how long an accused dealer has to answer.
 const justifyMillis = 30_000
 
-// among returns the members of the generation of the key in use, or of the next key.
+// among returns the members that take part in k. k is the key generation for the current key or for the next key.
 func (g *groupKeys) among(k *KeyGeneration) []build.Coordinator {
 	if k == &g.keys {
 		return g.membership.present()
@@ -82,16 +83,16 @@ func (g *groupKeys) deal(sender ID, m *build.Deal) build.Outcome {
 	case k.Deals[i] != nil && bytes.Equal(k.Deals[i], m.Deal):
 		return build.Outcome{}
 	case k.Deals[i] != nil:
-		return build.Refuse(build.CodeExists, "this coordinator has already dealt")
+		return build.Refuse(build.CodeExists, "this coordinator has already sent its key shares")
 	case k.Closed:
-		return build.Refuse(build.CodeStale, "the time to deal is over")
+		return build.Refuse(build.CodeStale, "the deadline for sending key shares has passed")
 	}
 	var d beacon.Deal
 	if err := wire.Decode(m.Deal, &d); err != nil {
 		return build.Refuse(build.CodeMalformed, "%v", err)
 	}
 	if int(d.Dealer) != i+1 {
-		return build.Refuse(build.CodeNotAllowed, "a deal of dealer %d from coordinator %d", d.Dealer, i+1)
+		return build.Refuse(build.CodeNotAllowed, "the key shares claim to be from coordinator %d, but coordinator %d sent them", d.Dealer, i+1)
 	}
 	if err := g.verify.deal(&d, g.ceremony(k)); err != nil {
 		return build.Refuse(build.CodeMalformed, "%v", err)
@@ -101,7 +102,7 @@ func (g *groupKeys) deal(sender ID, m *build.Deal) build.Outcome {
 	return build.Outcome{}
 }
 
-// dealt says that every member's deal is in, or that the time for that is over.
+// dealt reports whether every member has dealt or the deadline for dealing has passed.
 func (k *KeyGeneration) dealt(n int) bool {
 	return len(k.Deals) == n && (k.Closed || !slices.ContainsFunc(k.Deals, func(b []byte) bool { return b == nil }))
 }
@@ -110,27 +111,27 @@ func (g *groupKeys) complain(sender ID, m *build.Complain) build.Outcome {
 	k := g.generating()
 	n, i := len(g.among(k)), build.MemberIndex(g.among(k), sender)
 	if m.Round != k.Round {
-		return build.Refuse(build.CodeStale, "this is round %d of key generation, not %d", k.Round, m.Round)
+		return build.Refuse(build.CodeStale, "key generation is in round %d, but the command is for round %d", k.Round, m.Round)
 	}
 	if !k.dealt(n) {
-		return build.Refuse(build.CodeWrongState, "not every coordinator has dealt")
+		return build.Refuse(build.CodeWrongState, "not every coordinator has sent its key shares yet")
 	}
 	for j, dealer := range m.Dealers {
 		if dealer < 1 || int(dealer) > n || j > 0 && m.Dealers[j-1] >= dealer {
-			return build.Refuse(build.CodeMalformed, "complaints must name dealers 1 to %d, ascending", n)
+			return build.Refuse(build.CodeMalformed, "complaints must list dealer numbers from 1 to %d, in ascending order", n)
 		}
 		if k.Deals[dealer-1] == nil {
-			return build.Refuse(build.CodeMalformed, "dealer %d has not dealt", dealer)
+			return build.Refuse(build.CodeMalformed, "dealer %d has not sent its key shares", dealer)
 		}
 	}
 	if k.Answered[i] {
 		if slices.Equal(k.Answers[i], m.Dealers) {
 			return build.Outcome{}
 		}
-		return build.Refuse(build.CodeExists, "this coordinator has already answered")
+		return build.Refuse(build.CodeExists, "this coordinator has already reported whether the key shares that it received are valid")
 	}
 	if k.Muted {
-		return build.Refuse(build.CodeStale, "the time to answer is over")
+		return build.Refuse(build.CodeStale, "the deadline for complaints about key shares has passed")
 	}
 	k.Answered[i], k.Answers[i] = true, slices.Clone(m.Dealers)
 	g.touchKeys()
@@ -145,7 +146,7 @@ func (g *groupKeys) justify(sender ID, m *build.Justify) build.Outcome {
 		return build.Refuse(build.CodeMalformed, "%v", err)
 	}
 	if j.Dealer != shareIndex(g.among(k), sender) || !k.accused(j.Dealer, j.Accuser) {
-		return build.Refuse(build.CodeNotAllowed, "nobody complained of that")
+		return build.Refuse(build.CodeNotAllowed, "there is no such complaint")
 	}
 	for _, done := range k.Justified {
 		if bytes.Equal(done, m.Justification) {
@@ -153,7 +154,7 @@ func (g *groupKeys) justify(sender ID, m *build.Justify) build.Outcome {
 		}
 	}
 	if k.Done {
-		return build.Refuse(build.CodeStale, "the key is made")
+		return build.Refuse(build.CodeStale, "the key is already generated")
 	}
 	var d beacon.Deal
 	must(wire.Decode(k.Deals[j.Dealer-1], &d))
@@ -166,7 +167,7 @@ func (g *groupKeys) justify(sender ID, m *build.Justify) build.Outcome {
 	return build.Outcome{}
 }
 
-// proceedKeys takes a key generation on.
+// proceedKeys advances a key generation.
 func (g *groupKeys) proceedKeys(k *KeyGeneration) {
 	if k == &g.keys {
 		g.concludeKeys(k)
@@ -175,12 +176,12 @@ func (g *groupKeys) proceedKeys(k *KeyGeneration) {
 	g.advanceHandover()
 }
 
-// accused says whether accuser complained of dealer.
+// accused reports whether accuser complained about dealer.
 func (k *KeyGeneration) accused(dealer, accuser uint32) bool {
 	return accuser >= 1 && int(accuser) <= len(k.Answers) && slices.Contains(k.Answers[accuser-1], dealer)
 }
 
-// unanswered are the complaints (dealer, accuser) without a justification.
+// unanswered returns the complaints (dealer, accuser) without a justification.
 func (k *KeyGeneration) unanswered() [][2]uint32 {
 	justified := map[[2]uint32]bool{}
 	for _, raw := range k.Justified {
@@ -199,8 +200,8 @@ func (k *KeyGeneration) unanswered() [][2]uint32 {
 	return out
 }
 
-// concludeKeys makes the group key once every member has answered and every
-// complaint is justified, or the time for that is over.
+// concludeKeys creates the group key once every member has answered and every complaint has a
+// justification, or once the deadlines for these steps have passed.
 func (g *groupKeys) concludeKeys(k *KeyGeneration) {
 	if k.Done || !k.dealt(len(g.among(k))) || !k.Muted && slices.Contains(k.Answered, false) {
 		return
@@ -251,17 +252,17 @@ func (k *KeyGeneration) qualifiedDeals() []*beacon.Deal {
 	return deals
 }
 
-// KeyDuty is what key generation asks of a coordinator now.
+// KeyDuty lists a coordinator's current duties in a key generation.
 type KeyDuty struct {
-	Deal      bool     // deal
-	Check     bool     // open the shares dealt to it, then confirm or complain
+	Deal      bool     // deal shares
+	Check     bool     // decrypt the received shares, then confirm or complain
 	Justify   []uint32 // answer these accusers
 	Deals     [][]byte // canonical beacon.Deal, by dealer
-	Qualified []uint32 // when done: the dealers whose shares it must combine
+	Qualified []uint32 // set when Done: the dealers whose shares the coordinator must combine
 	Done      bool
 }
 
-// duty is what a key generation asks of a coordinator.
+// duty returns a coordinator's duties in a key generation.
 func (g *groupKeys) duty(k *KeyGeneration, coordinator ID) KeyDuty {
 	n := len(g.among(k))
 	index := shareIndex(g.among(k), coordinator)

@@ -8,15 +8,14 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// maxKeyEvents is how many changes of one key the state remembers, the newest;
-// the log has all.
+// maxKeyEvents is how many of a key's newest changes the state remembers. The log records every change.
 const maxKeyEvents = 32
 
-// RoleCluster is the role of the cluster's own key, which is no account's.
+// RoleCluster is the role of the cluster's own key, which belongs to no account.
 const RoleCluster = "cluster"
 
-// keyrings are the keys of accounts, and the cluster's, that were revoked or replaced.
-// A key that never changed has no ring: its account has it, or the genesis.
+// keyrings holds the history of revoked and replaced keys, for accounts and for the cluster. A key that
+// never changed has no Keyring, and is found in its account or in the genesis.
 type keyrings struct {
 	*basis
 	membership   *membership
@@ -24,13 +23,13 @@ type keyrings struct {
 	builds       *builds
 	evidence     *evidence
 
-	rings map[ID]*Keyring // by account; the cluster's key by its own id
+	rings map[ID]*Keyring // by account; the cluster's ring is under clusterKeyID
 
 	// Derived from the above; rebuilt at restore.
-	owners map[ID]ID // account by every key in rings
+	owners map[ID]ID // maps every key in rings to its account
 }
 
-// KeyEvent is a change of somebody's key: it was revoked, or another took its place.
+// KeyEvent is the revocation or the replacement of a key.
 type KeyEvent struct {
 	OldKey     []byte // PKIX DER; the key that was revoked or replaced
 	NewKey     []byte // the new key of a rotation; empty if the old one was revoked
@@ -39,7 +38,7 @@ type KeyEvent struct {
 	By         ID // who signed the command
 	FarmMillis int64
 	WallMillis int64
-	Index      uint64 // of the Raft entry
+	Index      uint64 // index of the Raft entry
 }
 
 // Code is the canonical encoding.
@@ -54,7 +53,7 @@ func (e *KeyEvent) Code(c *wire.Coder) {
 	c.U64(&e.Index)
 }
 
-// KeyItem is a change of a key, as the log records it.
+// KeyItem is a key change, as the log records it.
 type KeyItem struct {
 	Account ID
 	Role    string // requester, worker, admin, coordinator or cluster
@@ -71,7 +70,7 @@ func (i *KeyItem) Code(c *wire.Coder) {
 // Keyring is the history of a key that was revoked or replaced at least once.
 type Keyring struct {
 	Account ID
-	Key     []byte // the present one
+	Key     []byte // the current key
 	Revoked bool   // whether Key is revoked
 	Events  []KeyEvent
 }
@@ -84,7 +83,7 @@ func (k *Keyring) Code(c *wire.Coder) {
 	wire.Records(c, &k.Events, maxKeyEvents)
 }
 
-// clusterKey is the key that signs for the cluster as a whole now, PKIX DER.
+// clusterKey returns the key that currently signs for the whole cluster, in PKIX DER form.
 func (ks *keyrings) clusterKey() []byte {
 	if k := ks.rings[ks.clusterKeyID()]; k != nil {
 		return k.Key
@@ -92,13 +91,13 @@ func (ks *keyrings) clusterKey() []byte {
 	return ks.genesis.ClusterKey
 }
 
-// revoked says whether an account's key, or the cluster's, may not be used.
+// revoked reports whether an account's key, or the cluster's key, is revoked.
 func (ks *keyrings) revoked(account ID) bool {
 	k := ks.rings[account]
 	return k != nil && k.Revoked
 }
 
-// events are the changes of a key that the state remembers, oldest first.
+// events returns an account's key changes that the state remembers, oldest first.
 func (ks *keyrings) events(account ID) []KeyEvent {
 	if k := ks.rings[account]; k != nil {
 		return slices.Clone(k.Events)
@@ -106,14 +105,14 @@ func (ks *keyrings) events(account ID) []KeyEvent {
 	return nil
 }
 
-// owner is the account in whose keyring a key is, by the key's AccountID.
+// owner returns the account whose keyring contains a key. The key is given by its AccountID.
 func (ks *keyrings) owner(key ID) (account ID, ok bool) {
 	account, ok = ks.owners[key]
 	return account, ok
 }
 
-// inUse is the account to which a key belongs or belonged, by the key's AccountID.
-// current says that it is the account's present key and not revoked.
+// inUse returns the account to which a key belongs or belonged. The argument is build.AccountID of the
+// key. The result `current` is true if the account still uses the key and the key is not revoked.
 func (ks *keyrings) inUse(key ID) (account ID, current, known bool) {
 	account = key
 	if _, known = ks.participants.account(key); !known {
@@ -147,7 +146,7 @@ func (ks *keyrings) keysAt(account ID, farmMillis int64) [][]byte {
 	return out
 }
 
-// keyOf is the key as it is now of an account, or the cluster's, and its role.
+// keyOf returns the current key and the role of an account or of the cluster.
 func (ks *keyrings) keyOf(account ID) (key []byte, role string, ok bool) {
 	if account == ks.clusterKeyID() {
 		return ks.clusterKey(), RoleCluster, true
@@ -159,7 +158,7 @@ func (ks *keyrings) keyOf(account ID) (key []byte, role string, ok bool) {
 	return a.Key, a.Role.String(), true
 }
 
-// freshKey says whether a key was never anybody's, as far as the state remembers.
+// freshKey reports whether a key has never been used, as far as the state remembers.
 func (ks *keyrings) freshKey(key []byte) bool {
 	id := build.AccountID(key)
 	_, _, known := ks.inUse(id)
@@ -174,13 +173,13 @@ func (ks *keyrings) codeAll(c *wire.Coder) {
 
 func (ks *keyrings) rebuild() {
 	ks.owners = map[ID]ID{}
-	for account, k := range ks.rings { // order does not matter: no key is in two
+	for account, k := range ks.rings { // the order does not matter, because no key is in two rings
 		ks.indexRing(k)
 		ks.touch(kindKeyring, account)
 	}
 }
 
-// indexRing remembers whose a ring's keys are.
+// indexRing records the owner of each key in a ring.
 func (ks *keyrings) indexRing(k *Keyring) {
 	ks.owners[build.AccountID(k.Key)] = k.Account
 	for i := range k.Events {

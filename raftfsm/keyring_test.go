@@ -245,7 +245,7 @@ func TestRevokedCoordinator(t *testing.T) {
 	c := f.genesis.Coordinators
 	f.refused(build.CodeNotAllowed, f.rotate(c[0].Key, key("fresh", 10)))
 	f.must(f.command(c[0].Key, build.TypeRevoke, f.revocation(c[0].Key)))
-	if says := f.refused(build.CodeQuorum, f.command(f.admin, build.TypeRevoke, f.revocation(c[1].Key))); !strings.Contains(says, "stand still") {
+	if says := f.refused(build.CodeQuorum, f.command(f.admin, build.TypeRevoke, f.revocation(c[1].Key))); !strings.Contains(says, "the farm would stop") {
 		t.Errorf("it is told %q", says)
 	}
 	id := f.submit(0, f.terms(build.LaneSpot))

@@ -5,7 +5,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// machineKind is what kind of machine the admin says a worker is.
+// machineKind is the kind of machine that the admin has assigned to a worker.
 type machineKind struct {
 	Worker ID
 	Kind   string
@@ -17,15 +17,15 @@ func (k *machineKind) Code(c *wire.Coder) {
 	c.String(&k.Kind, build.MaxNameBytes)
 }
 
-// setKind gives workers a kind or takes it away. Builds whose eligible workers are fixed keep the
-// kinds that they have.
+// setKind sets or removes the machine kind of the listed workers. The change does not affect builds that
+// have already recorded their list of eligible workers.
 func (ps *participants) setKind(m *build.SetKind) build.Outcome {
 	if len(m.Workers) == 0 || m.Kind != "" && !ValidName(m.Kind) {
-		return build.Refuse(build.CodeMalformed, `name at least one worker, and a kind of 1 to 64 letters, digits, ".", "_" or "-"`)
+		return build.Refuse(build.CodeMalformed, `specify at least one worker, and a kind name of 1 to 64 letters, digits, ".", "_" or "-"`)
 	}
 	for _, id := range m.Workers {
 		if ps.workers[id] == nil {
-			return build.Refuse(build.CodeUnknownAccount, "%s is not a registered worker (gavel worker list shows them)", ps.name(id))
+			return build.Refuse(build.CodeUnknownAccount, "%s is not a registered worker (gavel worker list shows the workers)", ps.name(id))
 		}
 	}
 	for _, id := range m.Workers {
@@ -46,7 +46,8 @@ func (ps *participants) kindOf(worker ID) string {
 	return ""
 }
 
-// kindLookup is kindOf, or nil if no worker has a kind. Builds then spend no time on kinds.
+// kindLookup returns the function kindOf, or nil if no worker has a kind. If it returns nil, builds skip
+// all checks of machine kinds.
 func (ps *participants) kindLookup() func(ID) string {
 	if len(ps.kinds) == 0 {
 		return nil
@@ -58,10 +59,10 @@ func (ps *participants) codeKinds(c *wire.Coder) {
 	codeByID(c, &ps.kinds, MaxAccounts, func(k *machineKind) ID { return k.Worker })
 }
 
-// Kind is what kind of machine the admin says a worker is, or "".
+// Kind returns the kind of machine that the admin has assigned to a worker, or "".
 func (s *State) Kind(worker ID) string { return s.participants.kindOf(worker) }
 
-// Census counts the domains of each kind of machine in a pool.
+// Census counts a pool's independence domains for each machine kind.
 func (s *State) Census(pool *build.Pool) *build.Census {
 	return build.TakeCensus(s.genesis.Params.In(pool), pool, s.participants.serving(pool), s.participants.kindOf)
 }

@@ -173,7 +173,7 @@ func TestSmallKindTakesNoStakedWork(t *testing.T) {
 	}
 	terms := f.terms(build.LaneSpot)
 	terms.ValueAtRisk = credit
-	if why := f.refused(build.CodeTooFew, f.command(f.requesters[0], build.TypeSubmit, &build.Submit{Terms: terms})); !strings.Contains(why, "needs 7 operators to take staked work, and arm has 6") {
+	if why := f.refused(build.CodeTooFew, f.command(f.requesters[0], build.TypeSubmit, &build.Submit{Terms: terms})); !strings.Contains(why, "needs 7 operators before it may run builds that require stake, but arm has 6") {
 		t.Errorf("refused with %q", why)
 	}
 }

@@ -279,17 +279,17 @@ func TestLeaseRefusals(t *testing.T) {
 		m    build.Command
 		says string
 	}{
-		"below the reserve":  {build.CodeRefused, from(1, bid(2, 2, credit-1)), "below the reserve of 1"},
+		"below the reserve":  {build.CodeRefused, from(1, bid(2, 2, credit-1)), "below the reserve price of 1"},
 		"zero":               {build.CodeRefused, from(1, bid(2, 2, 0)), "below the reserve"},
 		"negative":           {build.CodeRefused, from(1, bid(2, 2, -credit)), "below the reserve"},
 		"huge":               {build.CodeRefused, from(1, bid(1, 4, escrow.MaxCredits)), "beyond"},
-		"beyond the balance": {build.CodeFunds, from(1, bid(1, 4, 2_501*credit)), "reserves 10004"},
+		"beyond the balance": {build.CodeFunds, from(1, bid(1, 4, 2_501*credit)), "needs 10004 credits in escrow"},
 		"not above the best": {build.CodeRefused, from(1, bid(1, 1, 3*credit)), "want at least"},
 		"a gap":              {build.CodeRefused, from(0, bid(3, 4, 3*credit)), "gap"},
-		"period 0":           {build.CodeRefused, from(1, bid(0, 2, 3*credit)), "want a range of 1 to 4"},
-		"period 5":           {build.CodeRefused, from(1, bid(4, 5, 3*credit)), "want a range of 1 to 4"},
-		"backwards":          {build.CodeRefused, from(1, bid(3, 2, 3*credit)), "want a range of 1 to 4"},
-		"period 255":         {build.CodeRefused, from(1, bid(255, 255, 3*credit)), "want a range of 1 to 4"},
+		"period 0":           {build.CodeRefused, from(1, bid(0, 2, 3*credit)), "want a range within 1 to 4"},
+		"period 5":           {build.CodeRefused, from(1, bid(4, 5, 3*credit)), "want a range within 1 to 4"},
+		"backwards":          {build.CodeRefused, from(1, bid(3, 2, 3*credit)), "want a range within 1 to 4"},
+		"period 255":         {build.CodeRefused, from(1, bid(255, 255, 3*credit)), "want a range within 1 to 4"},
 		"unknown pool":       {build.CodeRefused, from(1, &build.LeaseBid{Pool: "nowhere", First: 1, Last: 1, PerPeriod: credit}), "no pool"},
 		"wrong lane":         {build.CodeWrongState, from(1, &build.LeaseBid{Pool: "spot", First: 1, Last: 1, PerPeriod: credit}), "sells no leases"},
 		"another auction":    {build.CodeStale, from(1, &build.LeaseBid{Pool: "pool", Auction: 2, First: 1, Last: 1, PerPeriod: 9 * credit}), "auction 2"},
@@ -332,7 +332,7 @@ func TestLeaseCommunitySlots(t *testing.T) {
 			f.tick(200)
 			f.duties()
 		}
-		if got := f.refused(build.CodeBusy, f.leaseCommand(leaseBid{bidder: 0, first: 1, last: 1, perPeriod: credit})); !strings.Contains(got, "are taken") {
+		if got := f.refused(build.CodeBusy, f.leaseCommand(leaseBid{bidder: 0, first: 1, last: 1, perPeriod: credit})); !strings.Contains(got, "lease slots of pool") {
 			t.Errorf("%q", got)
 		}
 		if n := len(f.market("pool").Leases); n != int(slots) {

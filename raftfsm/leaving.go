@@ -7,8 +7,8 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// applyAttendance carries out the commands by which workers come and go. known is false for other commands, and for
-// all before build.RuleAttendance.
+// applyAttendance applies the commands for workers' arrival and departure. `known` is false for other commands,
+// and for all commands before build.RuleAttendance.
 func (s *State) applyAttendance(m *build.Command) (out build.Outcome, known bool) {
 	if m.Type < build.TypeReusable || m.Type > build.TypeManage || !s.Rules().Has(build.RuleAttendance) {
 		return out, false
@@ -36,7 +36,7 @@ func (s *State) applyAttendance(m *build.Command) (out build.Outcome, known bool
 	return out, true
 }
 
-// register registers a worker, which is there from now on.
+// register registers a worker and marks it as present.
 func (s *State) register(id ID, m *build.Register) build.Outcome {
 	if out := s.attendance.mayReturn(id); out.Code != build.Done {
 		return out
@@ -48,23 +48,24 @@ func (s *State) register(id ID, m *build.Register) build.Outcome {
 	return out
 }
 
-// revoked makes a worker gone whose key was revoked.
+// revoked marks a worker as gone after its key was revoked.
 func (s *State) revoked(account ID) {
 	if a, ok := s.participants.account(account); ok && a.Role == escrow.Worker && s.Rules().Has(build.RuleAttendance) {
 		s.attendance.depart(account)
 	}
 }
 
-// manage drains or removes a worker for the admin. The worker keeps the duties that it has.
+// manage applies the admin's command to drain or remove a worker. The worker
+// keeps its current duties.
 func (s *State) manage(m *build.Manage) build.Outcome {
 	a, ok := s.participants.account(m.Worker)
 	switch {
 	case m.Act < build.ManageDrain || m.Act > build.ManageRemove:
-		return build.Refuse(build.CodeMalformed, "unknown act %d on a worker", m.Act)
+		return build.Refuse(build.CodeMalformed, "unknown operation %d on a worker", m.Act)
 	case !ok || a.Role != escrow.Worker:
-		return build.Refuse(build.CodeUnknownAccount, "there is no such worker (gavel worker list shows them)")
+		return build.Refuse(build.CodeUnknownAccount, "there is no such worker (gavel worker list shows the workers)")
 	case m.Act == build.ManageRemove && a.Founder:
-		return build.Refuse(build.CodeNotAllowed, "%s stands in the farm's genesis, so its record stays: remove it with its own key, drain it, or revoke its key", a.Name)
+		return build.Refuse(build.CodeNotAllowed, "%s is in the farm's genesis, so its record cannot be deleted: remove the worker with its own key, drain the worker, or revoke its key", a.Name)
 	}
 	act := func() build.Outcome {
 		if m.Act == build.ManageRemove {
@@ -83,7 +84,8 @@ func (s *State) manage(m *build.Manage) build.Outcome {
 	return s.changeOffer(w, act)
 }
 
-// hurryFor makes the provisional builds due in which a worker has a part, so that it need not wait for idle time.
+// hurryFor marks as due all provisional builds in which a worker takes part. Their rebuilds then no longer
+// wait for idle time, so a draining worker can leave sooner.
 func (s *State) hurryFor(worker ID) {
 	for _, b := range slices.Clone(s.builds.underWay()) {
 		if b.Terms.Provisional && !b.Due && b.Verdict == 0 && hasPart(b, worker) {
@@ -97,8 +99,11 @@ func hasPart(b *build.Build, worker ID) bool {
 	return slices.ContainsFunc(b.Attempts, func(a build.Attempt) bool { return a.Worker == worker && takesPart(&a) })
 }
 
-// relieveGone ends an entry: builds give up on gone workers. Where silence costs a fine, a worker keeps the whole time
-// of its assignments for a restart, unless it came by a reusable invitation and has said goodbye.
+// relieveGone runs at the end of an entry and stops builds from waiting for gone workers. In a private
+// pool, a gone worker loses its assignments at once. Other pools fine a worker for an unfinished
+// assignment, so there the worker keeps its assignments until they expire, and has time to restart. A
+// worker that joined with a reusable invitation and has said goodbye loses its assignments at once in
+// every pool.
 func (s *State) relieveGone() {
 	went, anyAway := s.attendance.takeWent()
 	if !anyAway {
@@ -132,8 +137,9 @@ func (s *State) relieveGone() {
 	}
 }
 
-// Needing counts the builds that keep a draining worker from ending without harm: those in which it has a part, and
-// those that may still draw it. A private pool's build does without it if enough others are left.
+// Needing counts the builds that still need a draining worker: those that the worker takes part in, and
+// those that may still draw the worker. A build of the second kind is not counted if it is in a private
+// pool and has enough other eligible workers.
 func (s *State) Needing(worker ID) (n int) {
 	for _, b := range s.builds.underWay() {
 		if hasPart(b, worker) || b.Verdict == 0 && b.State != build.Queued && b.Involves(worker) && !s.doesWithout(b) {
@@ -143,7 +149,8 @@ func (s *State) Needing(worker ID) (n int) {
 	return n
 }
 
-// doesWithout says that a build of a private pool has enough eligible workers that stay.
+// doesWithout reports whether a build is in a private pool and has enough
+// eligible workers that are not leaving.
 func (s *State) doesWithout(b *build.Build) bool {
 	if pool, _ := s.markets.pool(b.Terms.Pool); !isPrivate(pool) {
 		return false

@@ -18,10 +18,10 @@ func (l *stakeLimit) Code(c *wire.Coder) {
 	l.Most.Code(c)
 }
 
-// limit sets or, with 0, removes a worker's limit.
+// limit sets a worker's stake limit. A limit of 0 removes it.
 func (ps *participants) limit(w *build.Worker, m *build.Limit) build.Outcome {
 	if m.Most < 0 || !m.Most.Valid() {
-		return build.Refuse(build.CodeMalformed, "a limit of %s credits, want at least 0", m.Most)
+		return build.Refuse(build.CodeMalformed, "the limit is %s credits, want at least 0", m.Most)
 	}
 	if m.Most == 0 {
 		delete(ps.limits, w.ID)
@@ -32,7 +32,7 @@ func (ps *participants) limit(w *build.Worker, m *build.Limit) build.Outcome {
 	return build.Outcome{Subject: w.ID}
 }
 
-// accepts is the largest stake that a worker puts at risk for one build.
+// accepts returns the largest stake that a worker puts at risk for one build.
 func (ps *participants) accepts(worker ID) escrow.Credits {
 	if l := ps.limits[worker]; l != nil {
 		return l.Most

@@ -6,12 +6,12 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// loan is stake that a sponsor has put up for a new worker. Every credit that becomes available to the
-// worker goes to the sponsor until the loan is repaid. So earnings make the stake the worker's own,
-// and stake that it withdraws before that returns to the sponsor.
+// loan is stake that a sponsor has lent to a new worker. All credits that become available to the worker
+// go to the sponsor until the loan is repaid. So the worker's earnings gradually pay off the stake. If the
+// worker withdraws stake before the loan is repaid, the withdrawn credits also go to the sponsor.
 type loan struct {
 	Worker, Sponsor ID
-	Amount          escrow.Credits // not yet repaid
+	Amount          escrow.Credits // the amount not yet repaid
 }
 
 // Code is the canonical encoding.
@@ -21,7 +21,7 @@ func (l *loan) Code(c *wire.Coder) {
 	l.Amount.Code(c)
 }
 
-// Loan returns who has lent a worker its stake, and how much of that is not yet repaid.
+// Loan returns the sponsor that has lent a worker its stake, and the amount not yet repaid.
 func (s *State) Loan(worker ID) (sponsor ID, amount escrow.Credits) {
 	return s.participants.loanOf(worker)
 }
@@ -38,18 +38,18 @@ func (ps *participants) mayLend(sponsor ID, amount escrow.Credits) build.Outcome
 	switch a, _ := ps.ledger.Account(sponsor); {
 	case amount == 0:
 	case amount < 0:
-		return build.Refuse(build.CodeMalformed, "a stake of %s credits, want at least 0", amount)
+		return build.Refuse(build.CodeMalformed, "the stake is %s credits, want at least 0", amount)
 	case ps.accounts[sponsor] == nil && sponsor != ps.treasury, ps.jobs.principal(sponsor) != sponsor:
-		return build.Refuse(build.CodeUnknownAccount, "the sponsor has no lasting account")
+		return build.Refuse(build.CodeUnknownAccount, "the sponsor has no permanent account")
 	case ps.loans[sponsor] != nil:
-		return build.Refuse(build.CodeFunds, "the sponsor %s has not repaid its own stake yet", ps.name(sponsor))
+		return build.Refuse(build.CodeFunds, "the sponsor %s has not repaid the loan for its own stake yet", ps.name(sponsor))
 	case a.Available < amount:
-		return build.Refuse(build.CodeFunds, "the sponsor %[1]s has %[2]s credits available, and the stake is %[3]s: try the same invitation again when it has them. The admin runs gavel account mint %[1]s %[3]s, or a treasurer gavel account deposit", ps.name(sponsor), a.Available, amount)
+		return build.Refuse(build.CodeFunds, "the sponsor %[1]s has %[2]s credits available, but the stake is %[3]s: add credits with gavel account mint %[1]s %[3]s (or gavel account deposit), then try the same invitation again", ps.name(sponsor), a.Available, amount)
 	}
 	return build.Outcome{}
 }
 
-// lend moves what mayLend has allowed into a new worker's stake.
+// lend moves a loan into a new worker's stake. mayLend must have allowed the loan.
 func (ps *participants) lend(sponsor, worker ID, amount escrow.Credits) {
 	if amount == 0 {
 		return
@@ -60,7 +60,7 @@ func (ps *participants) lend(sponsor, worker ID, amount escrow.Credits) {
 	ps.touch(kindLoan, worker)
 }
 
-// move transfers credits that are known to be available.
+// move transfers credits between accounts. The caller has checked that the credits are available.
 func (b *basis) move(purpose string, from, to ID, amount escrow.Credits) {
 	if amount > 0 {
 		id := b.nextTransferID(purpose, from, to)
@@ -70,12 +70,13 @@ func (b *basis) move(purpose string, from, to ID, amount escrow.Credits) {
 	}
 }
 
-// nextTransferID names a transfer by its place in the present entry.
+// nextTransferID derives a transfer's id from its position in the current entry.
 func (b *basis) nextTransferID(purpose string, from, to ID) escrow.TransferID {
 	return b.transferID(wire.NewHasher("movement").U64(b.index).U64(uint64(len(b.ledger.Bookings()))).Sum(), purpose, from, to)
 }
 
-// repayLoans ends an entry. Only a worker whose balances have changed can have something to repay with.
+// repayLoans runs at the end of an entry. It checks only the workers whose
+// balances changed, because the others have nothing new to repay with.
 func (ps *participants) repayLoans() {
 	if len(ps.loans) == 0 {
 		return
@@ -86,8 +87,9 @@ func (ps *participants) repayLoans() {
 	}
 }
 
-// repay gives a worker's available credits to its sponsor. If the worker's key is revoked, its free
-// stake goes too, after its fines: that is how the admin ends the loan of a machine that is gone.
+// repay gives a worker's available credits to its sponsor. If the worker's key is revoked, the sponsor
+// also gets the free stake that remains after fines. The admin can thus end the loan of a lost machine by
+// revoking that machine's key.
 func (ps *participants) repay(worker ID) {
 	l := ps.loans[worker]
 	if l == nil {
@@ -109,7 +111,7 @@ func (ps *participants) repay(worker ID) {
 	ps.touch(kindLoan, worker)
 }
 
-// recall makes free stake available at once.
+// recall moves free stake to the available balance immediately.
 func (ps *participants) recall(worker ID, amount escrow.Credits) {
 	if amount > 0 {
 		id := ps.nextTransferID("recall", worker, worker)

@@ -473,11 +473,11 @@ func TestLotteryRefusals(t *testing.T) {
 		"none":         {build.CodeMalformed, f.ticketCommand(0, 0), "want 1 to 1000"},
 		"too many":     {build.CodeMalformed, f.ticketCommand(0, 1_001), "want 1 to 1000"},
 		"far too many": {build.CodeMalformed, f.ticketCommand(0, 1<<63), "want 1 to 1000"},
-		"no funds":     {build.CodeFunds, f.ticketCommand(1, 3), "cost 1.5 credits, the balance is 1"},
+		"no funds":     {build.CodeFunds, f.ticketCommand(1, 3), "cost 1.5 credits, but the balance is 1"},
 		"wrong lane":   {build.CodeWrongState, f.command(f.requesters[0], build.TypeTickets, buy("spot", 1)), "sells no tickets"},
 		"unknown pool": {build.CodeRefused, f.command(f.requesters[0], build.TypeTickets, buy("nowhere", 1)), "no pool"},
 		"a worker":     {build.CodeNotAllowed, f.command(f.workers[0], build.TypeTickets, buy("pool", 1)), "only a requester"},
-		"a price":      {build.CodeRefused, f.command(f.requesters[0], build.TypeSubmit, &build.Submit{Terms: priced}), "leave the maximum price out"},
+		"a price":      {build.CodeRefused, f.command(f.requesters[0], build.TypeSubmit, &build.Submit{Terms: priced}), "omit the maximum price"},
 	} {
 		if got := f.refused(c.code, c.m); !strings.Contains(got, c.says) {
 			t.Errorf("%s: %q does not say %q", name, got, c.says)

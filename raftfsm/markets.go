@@ -9,22 +9,22 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// MaxPools bounds pools: each has its own queue, market and price index.
+// MaxPools is the maximum number of pools. Each pool has its own queue, market and price index.
 const MaxPools = 64
 
-// markets holds the pools and their markets. A market has a pool's epochs, leases and
-// tickets; its rules are in build.Market.
+// markets holds the pools and their markets. A market holds a pool's epochs, leases and tickets. The
+// market's rules are in build.Market.
 type markets struct {
 	*basis
-	pools  map[string]*build.Pool   // made after genesis, by name
-	byPool map[string]*build.Market // of all pools
-	sales  map[string]*build.Sales  // of pools that have sold something since build.RulesSecured
+	pools  map[string]*build.Pool   // pools made after genesis, by name
+	byPool map[string]*build.Market // the market of every pool, by the pool's name
+	sales  map[string]*build.Sales  // sales of the pools that have sold something since build.RulesSecured
 
 	// Derived from the above; rebuilt at restore.
-	names map[ID]string // of pools, by their market's id
+	names map[ID]string // pool names, by market id
 }
 
-// pool returns a pool of the genesis, or one made since.
+// pool returns the named pool, whether it is from the genesis or was created later.
 func (ms *markets) pool(name string) (*build.Pool, bool) {
 	if p, ok := ms.genesis.pool(name); ok {
 		return p, true
@@ -58,13 +58,13 @@ func (ms *markets) market(pool string) (*build.Market, bool) {
 	return k, ok
 }
 
-// poolOf is the pool whose market has an id.
+// poolOf returns the name of the pool whose market has the given id.
 func (ms *markets) poolOf(id ID) (name string, ok bool) {
 	name, ok = ms.names[id]
 	return name, ok
 }
 
-// found opens the markets of the pools that the genesis names.
+// The method found creates a market for each pool in the genesis.
 func (ms *markets) found() {
 	for i := range ms.genesis.Pools {
 		name := ms.genesis.Pools[i].Name
@@ -72,20 +72,20 @@ func (ms *markets) found() {
 	}
 }
 
-// add adds a pool, by the admin's word.
+// add applies the admin's command to add a pool.
 func (ms *markets) add(m *build.MakePool, rules build.Rules) build.Outcome {
 	p := &m.Pool
-	if !p.KnownTo(rules) { // the code and its place are those of the releases, which cannot decode such a pool
-		return build.Refuse(build.CodeMalformed, "such a pool needs rules %d or newer (gavel cluster rules)", build.RuleRates.Since())
+	if !p.KnownTo(rules) { // older releases fail to decode such a pool, so check this first and return their code
+		return build.Refuse(build.CodeMalformed, "this kind of pool needs rules %d or newer (gavel cluster rules)", build.RuleRates.Since())
 	}
 	if _, ok := ms.pool(p.Name); ok {
-		return build.Refuse(build.CodeExists, "there is a pool %q already: its rules cannot change", p.Name)
+		return build.Refuse(build.CodeExists, "there is a pool %q already, and an existing pool's rules cannot change", p.Name)
 	}
 	if err := checkPool(p, ms.pool, rules); err != nil {
 		return build.Refuse(build.CodeRefused, "%v", err)
 	}
 	if len(ms.byPool) >= MaxPools {
-		return build.Refuse(build.CodeBusy, "there are %d pools, no more are taken", MaxPools)
+		return build.Refuse(build.CodeBusy, "the limit of %d pools is reached", MaxPools)
 	}
 	k := build.NewMarket(ms.cluster, p.Name)
 	ms.pools[p.Name], ms.byPool[p.Name], ms.names[k.ID] = p, k, p.Name
@@ -94,11 +94,10 @@ func (ms *markets) add(m *build.MakePool, rules build.Rules) build.Outcome {
 	return build.Outcome{Subject: k.ID}
 }
 
-// checkPool checks a pool's fields, and that it may share the workers of the pool that
-// it names.
+// checkPool checks a pool's fields. If p.Shares is set, it also checks that p may share that pool's workers.
 func checkPool(p *build.Pool, known func(name string) (*build.Pool, bool), rules build.Rules) error {
 	if !ValidName(p.Name) || !slices.IsSorted(p.Operators) || len(slices.Compact(slices.Clone(p.Operators))) != len(p.Operators) {
-		return fmt.Errorf("pool %q needs a name of 1 to 64 letters, digits, '.', '_' and '-', and its operators sorted, none twice", p.Name)
+		return fmt.Errorf("pool %q needs a name of 1 to 64 letters, digits, '.', '_' and '-', and a sorted operator list without duplicates", p.Name)
 	}
 	if err := p.Validate(); err != nil || p.Shares == "" {
 		return err
@@ -106,21 +105,21 @@ func checkPool(p *build.Pool, known func(name string) (*build.Pool, bool), rules
 	shared, ok := known(p.Shares)
 	switch {
 	case !ok:
-		return fmt.Errorf("there is no pool %q whose workers %q could share", p.Shares, p.Name)
+		return fmt.Errorf("there is no pool %q, so pool %q cannot share its workers", p.Shares, p.Name)
 	case shared.Shares != "":
 		return fmt.Errorf("pool %q has no workers of its own: share those of %q", p.Shares, shared.Shares)
 	case isPrivate(shared) == isPrivate(p):
 	case isPrivate(p) && rules.Has(build.RuleSpareCapacity):
-		return fmt.Errorf("the private pool %q cannot share the workers of %q, which has prices: strangers would get its work. Give --own", p.Name, p.Shares)
+		return fmt.Errorf("the private pool %q cannot share the workers of %q, which has prices: strangers would get the private pool's work. Use --own", p.Name, p.Shares)
 	case p.Lane == build.LaneLease && rules.Has(build.RuleSpareCapacity):
-		return fmt.Errorf("the lease pool %q cannot share the workers of the private pool %q: a lease would take them from it. Give --own, or another --lane", p.Name, p.Shares)
+		return fmt.Errorf("the lease pool %q cannot share the workers of the private pool %q: a lease would take workers away from the private pool. Use --own, or another --lane", p.Name, p.Shares)
 	case !rules.Has(build.RuleSpareCapacity):
-		return fmt.Errorf("pools %q and %q cannot share workers: those of a private pool have no stake and serve no other lane", p.Name, p.Shares)
+		return fmt.Errorf("pools %q and %q cannot share workers: a private pool's workers have no stake and serve no other lane", p.Name, p.Shares)
 	}
 	return nil
 }
 
-// next is the market with the earliest deadline, ties by name.
+// next returns the market with the earliest deadline. Ties are broken by name.
 func (ms *markets) next() (next *build.Market, at int64) {
 	for _, k := range ms.inOrder() {
 		if t, ok := k.NextDeadline(); ok && (next == nil || t < at) {
@@ -130,16 +129,16 @@ func (ms *markets) next() (next *build.Market, at int64) {
 	return next, at
 }
 
-// nextDeadline is the farm time at which something is due in a market.
+// nextDeadline returns the earliest deadline of any market, in farm time.
 func (ms *markets) nextDeadline() (at int64, ok bool) {
 	k, at := ms.next()
 	return at, k != nil
 }
 
-// reserved are the workers that a lease of any pool names.
+// reserved returns the workers that have a lease in any pool.
 func (ms *markets) reserved() map[ID]bool {
 	set := map[ID]bool{}
-	for _, m := range ms.byPool { // a set has no order
+	for _, m := range ms.byPool { // the loop only fills a set, so the order does not matter
 		for i := range m.Leases {
 			set[m.Leases[i].Worker] = true
 		}
@@ -174,7 +173,7 @@ func (ms *markets) codeAll(c *wire.Coder) {
 
 func (ms *markets) rebuild() {
 	ms.names = map[ID]string{}
-	for name, m := range ms.byPool { // order does not matter: the targets are sets
+	for name, m := range ms.byPool { // the loop only adds to maps, so the order does not matter
 		ms.names[m.ID] = name
 		m.EachPart(func(part build.Part, name ID) { ms.touchPart(m.ID, part, name) })
 		if ms.pools[name] != nil {

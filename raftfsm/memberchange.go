@@ -9,7 +9,7 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// applyRoster carries out a command that changes who the coordinators are.
+// applyRoster applies a command that changes the set of coordinators.
 func (s *State) applyRoster(m *build.Command) build.Outcome {
 	switch m.Type {
 	case build.TypeJoin:
@@ -22,12 +22,12 @@ func (s *State) applyRoster(m *build.Command) build.Outcome {
 	return s.applyAdmin(m)
 }
 
-// joinCluster makes a candidate of the holder of an invitation. Sent again, it only corrects a
-// candidate's addresses.
+// joinCluster adds the holder of an invitation as a candidate. Repeating the command only
+// updates the candidate's addresses.
 func (s *State) joinCluster(sender ID, m *build.Join) build.Outcome {
 	if had := s.membership.find(sender); had != nil && had.Standing < StandingRemoving {
 		if had.Name != m.Name || !bytes.Equal(had.SealKey, m.SealKey) {
-			return build.Refuse(build.CodeExists, "this key has joined already as %s, and its name and sealing key cannot change", had.Name)
+			return build.Refuse(build.CodeExists, "this key has joined already as %s, and a coordinator's name and sealing key cannot change", had.Name)
 		}
 		if had.Standing == StandingCandidate && had.Addresses != m.Addresses && m.Addresses.Printable() {
 			had.Addresses = m.Addresses
@@ -36,7 +36,7 @@ func (s *State) joinCluster(sender ID, m *build.Join) build.Outcome {
 		return build.Outcome{Subject: sender}
 	}
 	if a, ok := s.participants.account(sender); ok {
-		return build.Refuse(build.CodeExists, "this key is or was that of %s: a coordinator joins with a new key, in an empty directory", a.Name)
+		return build.Refuse(build.CodeExists, "this key is or was used by %s: a coordinator must join with a new key, in an empty directory", a.Name)
 	}
 	operator := cmp.Or(m.Invitation.Invitation.Operator, m.Name)
 	return s.withInvitation(&m.Invitation, escrow.Coordinator, sender, func() build.Outcome {
@@ -57,36 +57,37 @@ func (s *State) joinCluster(sender ID, m *build.Join) build.Outcome {
 	})
 }
 
-// roomFor refuses a candidate if its name is a member's, or if the cluster is full.
+// roomFor refuses a candidate if a member already has the same name, or if the cluster is full.
 func (ms *membership) roomFor(name string) build.Outcome {
 	for i := range ms.members {
 		switch m := &ms.members[i]; {
 		case m.Name != name || m.Standing == StandingLeaving:
 		case m.Standing == StandingRemoving:
-			return build.Refuse(build.CodeBusy, "the name %q is free once its removal is done (gavel cluster status --wait)", name)
+			return build.Refuse(build.CodeBusy, "the name %q can be used again only after its coordinator's removal has finished (gavel cluster status --wait)", name)
 		default:
 			return build.Refuse(build.CodeExists, "the name %q is taken: choose another, or remove that coordinator first (gavel cluster remove)", name)
 		}
 	}
 	if len(ms.members)-ms.having(StandingLeaving) >= MaxCoordinators {
-		return build.Refuse(build.CodeRefused, "the cluster has %d coordinators and candidates, and takes no more: remove one first (gavel cluster remove)", MaxCoordinators)
+		return build.Refuse(build.CodeRefused, "the cluster has %d coordinators and candidates, which is the limit: remove one first (gavel cluster remove)", MaxCoordinators)
 	}
 	return ms.roomInChain()
 }
 
-// roomInChain refuses a change of members if the chain of rosters is full.
+// roomInChain refuses a membership change if the roster chain is full.
 func (ms *membership) roomInChain() build.Outcome {
 	if len(ms.chain)+len(ms.planned) >= build.MaxRosters {
-		return build.Refuse(build.CodeRefused, "the members have changed %d times, which is the limit of a farm", build.MaxRosters)
+		return build.Refuse(build.CodeRefused, "the cluster's membership has changed %d times, which is the limit for a farm", build.MaxRosters)
 	}
 	return build.Outcome{}
 }
 
-// openCoordinator opens a candidate's account. The caller has checked that no member has the name.
-// If a removed coordinator had it, that account keeps its money under a name that nobody can take.
+// openCoordinator opens a candidate's account. The caller has checked that no member has the name. If a
+// removed coordinator's account still has the name, that account is renamed and keeps its credits. Its new
+// name contains "~", so no other account can choose it.
 func (ps *participants) openCoordinator(id ID, key []byte, name, operator string) build.Outcome {
 	var former *Account
-	for _, a := range ps.accounts { // at most one has the name: the order does not matter
+	for _, a := range ps.accounts { // at most one account has the name, so the order does not matter
 		if a.Name == name && a.Role == escrow.Coordinator {
 			former = a
 			a.Name = fmt.Sprintf("%.51s~%x", name, a.ID[:6])
@@ -100,14 +101,14 @@ func (ps *participants) openCoordinator(id ID, key []byte, name, operator string
 	return out
 }
 
-// ready records a member's addresses, and that a candidate has caught up.
+// ready records a member's addresses. It also marks a candidate as caught up.
 func (ms *membership) ready(sender ID, m *build.Ready) build.Outcome {
 	member := ms.find(sender)
 	switch {
 	case member == nil:
 		return build.Refuse(build.CodeNotAllowed, "only a coordinator may do this")
 	case !m.Addresses.Printable():
-		return build.Refuse(build.CodeMalformed, "an address has the form HOST:PORT")
+		return build.Refuse(build.CodeMalformed, "an address must have the form HOST:PORT")
 	case member.Standing == StandingCandidate:
 		member.Standing = StandingReady
 	}
@@ -117,16 +118,16 @@ func (ms *membership) ready(sender ID, m *build.Ready) build.Outcome {
 	return build.Outcome{Subject: sender}
 }
 
-// removeMember drops a candidate at once, and a member with the next handover.
+// removeMember removes a candidate at once. A full member is removed at the next handover.
 func (s *State) removeMember(m *build.Remove) build.Outcome {
 	ms := &s.membership
 	member := ms.find(m.Member)
 	coming := shareIndex(ms.coming(), m.Member) != 0
 	switch a, known := s.participants.account(m.Member); {
 	case !build.ValidReason(m.Reason):
-		return build.Refuse(build.CodeMalformed, "a reason has at most %d bytes and no control characters", build.MaxReasonBytes)
+		return build.Refuse(build.CodeMalformed, "a reason must have at most %d bytes and no control characters", build.MaxReasonBytes)
 	case !known || a.Role != escrow.Coordinator:
-		return build.Refuse(build.CodeUnknownAccount, "there is no such coordinator (gavel cluster status lists them)")
+		return build.Refuse(build.CodeUnknownAccount, "there is no such coordinator (gavel cluster status lists the coordinators)")
 	case member == nil || member.Standing >= StandingRemoving:
 		return build.Outcome{Subject: m.Member}
 	case member.Standing == StandingMember:
@@ -136,7 +137,7 @@ func (s *State) removeMember(m *build.Remove) build.Outcome {
 		member.Standing = StandingRemoving
 		ms.edit()
 	case coming && s.groupKeys.made():
-		return build.Refuse(build.CodeBusy, "%s is just becoming a member: try again in a moment", member.Name)
+		return build.Refuse(build.CodeBusy, "%s is still joining: try again in a moment", member.Name)
 	default:
 		ms.drop(func(x Member) bool { return x.ID == m.Member })
 	}
@@ -146,7 +147,7 @@ func (s *State) removeMember(m *build.Remove) build.Outcome {
 	return build.Outcome{Subject: m.Member}
 }
 
-// maySpare refuses to remove a member if the others could not go on.
+// maySpare refuses to remove a member if the cluster could not continue without that member.
 func (s *State) maySpare(member *Member) build.Outcome {
 	stays := func(m Member) bool { return m.Standing == StandingMember && m.ID != member.ID }
 	left := count(s.membership.all(), stays)

@@ -8,29 +8,29 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Standing is how far a coordinator is on its way into or out of the cluster.
+// Standing is a coordinator's stage in joining or leaving the cluster.
 type Standing uint8
 
-// The standings, in the order of a member's life. Numbers are append-only.
+// These are the standings, in the order in which a member passes through them. Numbers are append-only.
 const (
-	StandingCandidate Standing = 1 // has joined, and copies logs and blobs
-	StandingReady     Standing = 2 // has them, and waits for the handover
+	StandingCandidate Standing = 1 // has joined, and is copying logs and blobs
+	StandingReady     Standing = 2 // has copied everything, and is waiting for the handover
 	StandingMember    Standing = 3
-	StandingRemoving  Standing = 4 // the admin has removed it; it counts until the handover
-	StandingLeaving   Standing = 5 // counts no more, but serves builds that began with it
+	StandingRemoving  Standing = 4 // removed by the admin, but in the roster until the handover
+	StandingLeaving   Standing = 5 // no longer in the roster, but still serves the builds that began while it was a member
 )
 
 func (s Standing) String() string {
 	return [...]string{"", "candidate", "ready", "member", "removing", "leaving"}[s]
 }
 
-// Counts says that a coordinator of this standing is in the present roster.
+// Counts reports whether a coordinator with this standing is in the current roster.
 func (s Standing) Counts() bool { return s == StandingMember || s == StandingRemoving }
 
-// Member is a coordinator that is in the cluster, or on its way in or out.
+// Member is a coordinator that is in the cluster, or is joining or leaving it.
 type Member struct {
 	build.Coordinator
-	Addresses build.Addresses // the newest that it has told
+	Addresses build.Addresses // the addresses that the member last reported
 	Standing  Standing
 }
 
@@ -40,11 +40,11 @@ func (m *Member) Code(c *wire.Coder) {
 	m.Addresses.Code(c)
 	c.U8((*uint8)(&m.Standing))
 	if c.Decoding() && c.Err() == nil && (m.Standing < StandingCandidate || m.Standing > StandingLeaving) {
-		c.Refuse("a member of standing %d", m.Standing)
+		c.Refuse("unknown member state %d", m.Standing)
 	}
 }
 
-// RosterItem is a change of members, as the log records it. It follows the item of its handover.
+// RosterItem is the log's record of a membership change. It follows the HandoverItem of the same handover.
 type RosterItem struct {
 	Roster     build.Roster
 	FarmMillis int64
@@ -60,16 +60,16 @@ func (i *RosterItem) Code(c *wire.Coder) {
 	c.U64(&i.Index)
 }
 
-// membership says who the coordinators are, were and will be.
+// membership holds the current, former and planned coordinators.
 type membership struct {
 	*basis
-	// edited is false while all is as in the genesis. The state then has no record of members, as
-	// under rules before build.RulesOperated.
+	// edited is false until the member list first changes after genesis. While it is false, the state hash
+	// includes no membership record, and so matches the hash of releases before build.RulesOperated.
 	edited  bool
 	members []Member       // sorted by id
 	chain   build.Rosters  // only ever appended to, so readers may keep it
-	planned []build.Roster // the roster of the handover under way, if that changes members
-	// unreconciled says that the treasurer has yet to book what the newest recovery has lost.
+	planned []build.Roster // the roster that the current handover will install, if the members change
+	// unreconciled says that the treasurer has not yet booked the payments that were lost in the latest recovery.
 	unreconciled bool
 }
 
@@ -109,10 +109,10 @@ func (ms *membership) edit() {
 	ms.touch(kindMembership, ID{})
 }
 
-// rosters is the chain after the genesis.
+// rosters returns all rosters after the genesis.
 func (ms *membership) rosters() build.Rosters { return slices.Clip(ms.chain) }
 
-// version is that of the present roster.
+// version returns the version of the current roster.
 func (ms *membership) version() uint64 { return uint64(len(ms.chain)) }
 
 // at returns the members of a roster.
@@ -120,13 +120,15 @@ func (ms *membership) at(version uint64) []build.Coordinator {
 	return ms.chain.At(version, ms.genesis.Coordinators)
 }
 
-// present returns the members of the present roster.
+// present returns the members of the current roster.
 func (ms *membership) present() []build.Coordinator { return ms.at(ms.version()) }
 
-// threshold is t of the present roster: how many make a signature or vouch together.
+// threshold returns how many coordinators of the current roster are needed to make a group signature or to
+// approve a command.
 func (ms *membership) threshold() int { return beacon.Threshold(len(ms.present())) }
 
-// next is the roster that the handover under way brings, nil if it changes no members.
+// next returns the roster that the current handover will install, or nil if the
+// members do not change.
 func (ms *membership) next() *build.Roster {
 	if len(ms.planned) == 0 {
 		return nil
@@ -134,7 +136,8 @@ func (ms *membership) next() *build.Roster {
 	return &ms.planned[0]
 }
 
-// coming returns the members that count after the handover under way, if there is one.
+// coming returns the members after the current handover. If no membership change is planned, it returns
+// the current members.
 func (ms *membership) coming() []build.Coordinator {
 	if r := ms.next(); r != nil {
 		return r.Members
@@ -142,10 +145,11 @@ func (ms *membership) coming() []build.Coordinator {
 	return ms.present()
 }
 
-// all returns the members of every standing. The next change of members changes the list.
+// all returns all members, whatever their state. The list is valid only until the
+// members change.
 func (ms *membership) all() []Member { return ms.members }
 
-// find returns a member of any standing, or nil. A caller that changes it calls edit.
+// find returns a member in any state, or nil. A caller that changes the member must call edit.
 func (ms *membership) find(id ID) *Member {
 	if i := slices.IndexFunc(ms.members, func(m Member) bool { return m.ID == id }); i >= 0 {
 		return &ms.members[i]
@@ -158,14 +162,14 @@ func (ms *membership) having(standings ...Standing) int {
 	return count(ms.members, func(m Member) bool { return slices.Contains(standings, m.Standing) })
 }
 
-// add takes a new member.
+// add adds a new member.
 func (ms *membership) add(m Member) {
 	ms.members = append(ms.members, m)
 	slices.SortFunc(ms.members, func(a, b Member) int { return wire.Compare32(a.ID, b.ID) })
 	ms.edit()
 }
 
-// drop forgets the members that are gone.
+// drop removes the members for which gone returns true.
 func (ms *membership) drop(gone func(Member) bool) {
 	if slices.ContainsFunc(ms.members, gone) {
 		ms.members = slices.DeleteFunc(ms.members, gone)
@@ -173,10 +177,10 @@ func (ms *membership) drop(gone func(Member) bool) {
 	}
 }
 
-// due says that a change waits for a handover, or for the end of one.
+// due reports whether a membership change is waiting for a handover to start or to finish.
 func (ms *membership) due() bool { return ms.having(StandingReady, StandingRemoving) > 0 }
 
-// plan fixes the next roster: all who stay and all who are ready.
+// plan sets the next roster. That roster has the members that stay and the candidates that are ready.
 func (ms *membership) plan(oldKey beacon.GroupKey) {
 	r := build.Roster{Version: ms.version() + 1, OldKey: oldKey}
 	for i := range ms.members {
@@ -188,7 +192,7 @@ func (ms *membership) plan(oldKey beacon.GroupKey) {
 	ms.edit()
 }
 
-// unplan forgets the next roster. The changes that it had stay due.
+// unplan discards the next roster. The membership changes remain pending.
 func (ms *membership) unplan() {
 	if ms.next() != nil {
 		ms.planned = nil
@@ -196,7 +200,7 @@ func (ms *membership) unplan() {
 	}
 }
 
-// undo takes back the changes that the next roster has: newcomers are candidates again, and
+// undo cancels the changes of the next roster. Newcomers become candidates again, and
 // removed members stay.
 func (ms *membership) undo() {
 	for i := range ms.members {
@@ -211,7 +215,7 @@ func (ms *membership) undo() {
 	ms.unplan()
 }
 
-// enact makes the next roster the present one.
+// enact makes the next roster the current roster.
 func (ms *membership) enact() *RosterItem {
 	r := *ms.next()
 	for i := range ms.members {
@@ -228,7 +232,8 @@ func (ms *membership) enact() *RosterItem {
 	return &RosterItem{Roster: r, FarmMillis: ms.now, WallMillis: ms.wall, Index: ms.index}
 }
 
-// shareIndex is a coordinator's number in a group, from 1; 0 for others.
+// shareIndex returns a coordinator's number in a group, starting at 1. It
+// returns 0 for a non-member.
 func shareIndex(group []build.Coordinator, id ID) uint32 {
 	return uint32(build.MemberIndex(group, id) + 1)
 }

@@ -7,10 +7,10 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// offered is what a worker's offer says that a lease relies on.
+// offered holds the parts of a worker's offer that the worker must not reduce while it is leased.
 type offered struct {
 	platforms []string
-	most      escrow.Credits // at risk for one build
+	most      escrow.Credits // the most stake at risk for one build
 	leaving   escrow.Credits // stake that is being withdrawn
 }
 
@@ -18,9 +18,10 @@ func (s *State) offered(w *build.Worker) offered {
 	return offered{w.Platforms, s.participants.accepts(w.ID), s.participants.unbondingStake(w.ID)}
 }
 
-// changeOffer carries out a command by which a worker may offer less than before. If a leased worker does, it
-// serves its holder no more in this period, and the holder gets the period's amount back. Before RulesSecured only
-// the end of the period counted, so a worker could rest until then and be paid.
+// changeOffer applies a command that may reduce a worker's offer. If a leased worker reduces its offer,
+// the lease ends for this period and the holder gets the period's payment back. Under rules older than
+// RulesSecured, the offer is checked only at the end of the period. A worker can then reduce its offer to
+// avoid work, restore it before the check, and still be paid.
 func (s *State) changeOffer(w *build.Worker, command func() build.Outcome) build.Outcome {
 	before := s.offered(w)
 	out := command()
@@ -36,7 +37,7 @@ func (s *State) changeOffer(w *build.Worker, command func() build.Outcome) build
 	return out
 }
 
-// leaseFee is the validator's fee of the pool in which a worker is leased now.
+// leaseFee returns the validator fee of the pool in which a worker is currently leased.
 func (s *State) leaseFee(w *build.Worker) escrow.Credits {
 	for _, pool := range s.markets.all() {
 		k, _ := s.markets.market(pool.Name)

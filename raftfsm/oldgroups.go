@@ -7,23 +7,24 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Bounds of groups that were replaced.
+// These constants limit replaced groups.
 const (
-	// maxOldGroups is how many may have builds at once. A further handover waits; builds never do.
+	// maxOldGroups is the maximum number of replaced groups that still have builds. At the limit, no new
+	// handover can start. Builds are never delayed by this limit.
 	maxOldGroups = 16
-	// lostMillis is how long such a group may leave all that is asked of it unanswered. It is
-	// many times what the restart of a coordinator takes.
+	// lostMillis is how long a replaced group may leave all its duties unanswered before it counts as lost. A
+	// coordinator restarts in a small fraction of this time.
 	lostMillis = 60_000
 )
 
-// oldGroup is a group that was replaced and still serves the builds that began with it.
+// oldGroup is a group that was replaced and still serves the builds that began under its key.
 type oldGroup struct {
 	Keys   KeyGeneration
 	Roster uint64
-	Builds []ID // that have not settled, sorted
+	Builds []ID // the group's unsettled builds, sorted
 	certificates
-	Deadline int64 // when it counts as lost; 0 while nothing is asked of it
-	Lost     bool  // nothing is asked of it any more: its remaining builds have their verdicts
+	Deadline int64 // when the group counts as lost; 0 while the group has no duties
+	Lost     bool  // the group stopped answering and gets no more duties; its remaining builds have verdicts
 }
 
 // Code is the canonical encoding.
@@ -36,15 +37,15 @@ func (o *oldGroup) Code(c *wire.Coder) {
 	c.Bool(&o.Lost)
 }
 
-// oldGroups lets builds end under the key and roster that they began with, since
-// build.RulesOperated. A build that no old group has belongs to the present one.
+// oldGroups lets builds finish under the key and roster that they began with. It is used since
+// build.RulesOperated. A build that is in no old group belongs to the current group.
 type oldGroups struct {
 	*basis
 	builds   *builds
 	evidence *evidence
 
 	groups []*oldGroup       // oldest first
-	lost   []beacon.GroupKey // the newest keys of groups that were lost: later keys certified for them
+	lost   []beacon.GroupKey // keys of the most recently lost groups, whose builds a later group had to certify
 }
 
 // Code is the canonical encoding.
@@ -65,13 +66,14 @@ func (gs *oldGroups) rebuild() { gs.edit() }
 // edit marks the record as changed.
 func (gs *oldGroups) edit() { gs.touch(kindOldGroups, ID{}) }
 
-// all returns the groups, oldest first. A caller that changes one calls edit.
+// all returns the groups, oldest first. A caller that changes a group must call edit.
 func (gs *oldGroups) all() []*oldGroup { return gs.groups }
 
-// full says that no further group can be replaced now.
+// full reports whether the number of old groups has reached maxOldGroups.
 func (gs *oldGroups) full() bool { return len(gs.groups) >= maxOldGroups }
 
-// of returns the old group of a live build, nil if it belongs to the present one.
+// of returns the old group of a live build, or nil if the build belongs to the
+// current group.
 func (gs *oldGroups) of(id ID) *oldGroup {
 	for _, o := range gs.groups {
 		if _, ok := slices.BinarySearchFunc(o.Builds, id, wire.Compare32); ok {
@@ -81,8 +83,8 @@ func (gs *oldGroups) of(id ID) *oldGroup {
 	return nil
 }
 
-// retire makes the present group an old one. It keeps the builds that have begun and those that
-// wait for their certificate. Builds that have only waited pass to the new group.
+// retire turns the current group into an old group. That group keeps the builds that have begun
+// and those that wait for their certificate. Builds that are only queued pass to the new group.
 func (gs *oldGroups) retire(keys *KeyGeneration, roster uint64) {
 	q := gs.evidence.queue()
 	o := &oldGroup{Keys: *keys, Roster: roster, certificates: *q}
@@ -97,7 +99,7 @@ func (gs *oldGroups) retire(keys *KeyGeneration, roster uint64) {
 	gs.edit()
 }
 
-// release takes a build from its old group, if it has one.
+// release removes a build from its old group, if it has one.
 func (gs *oldGroups) release(id ID) {
 	if o := gs.of(id); o != nil {
 		o.Builds = slices.DeleteFunc(o.Builds, func(x ID) bool { return x == id })
@@ -105,7 +107,7 @@ func (gs *oldGroups) release(id ID) {
 	}
 }
 
-// queue is where the builds of a group wait for their certificates. nil is the present group.
+// queue returns the queue in which a group's builds wait for their certificates. A nil o means the current group.
 func (gs *oldGroups) queue(o *oldGroup) *certificates {
 	if o == nil || o.Lost {
 		return gs.evidence.queue()
@@ -113,7 +115,7 @@ func (gs *oldGroups) queue(o *oldGroup) *certificates {
 	return &o.certificates
 }
 
-// uncertified is how many settled builds wait for the certificate of an old group.
+// uncertified returns how many settled builds wait for the certificate of an old group.
 func (gs *oldGroups) uncertified() (n int) {
 	for _, o := range gs.groups {
 		n += o.uncertified()
@@ -121,7 +123,7 @@ func (gs *oldGroups) uncertified() (n int) {
 	return n
 }
 
-// answered notes that a group has done something that was asked of it. nil is the present group.
+// answered records that a group has carried out a duty. A nil o means the current group.
 func (gs *oldGroups) answered(o *oldGroup) {
 	if o != nil {
 		o.Deadline = 0
@@ -129,8 +131,8 @@ func (gs *oldGroups) answered(o *oldGroup) {
 	}
 }
 
-// watch forgets the groups whose builds are all certified. Each other group has a deadline while a
-// certificate or something else is asked of it.
+// watch removes the groups whose builds are all certified. It gives each remaining group a deadline while
+// the group has a duty, such as signing a certificate.
 func (gs *oldGroups) watch(asked map[*oldGroup]bool) {
 	for _, o := range gs.groups {
 		deadline, certifying := o.Deadline, o.Certifying
@@ -144,11 +146,11 @@ func (gs *oldGroups) watch(asked map[*oldGroup]bool) {
 			gs.edit()
 		}
 	}
-	// The entry that emptied a group has marked the record.
+	// No call to edit is needed here: the change that emptied a group has already marked the record.
 	gs.groups = slices.DeleteFunc(gs.groups, func(o *oldGroup) bool { return len(o.Builds)+o.uncertified() == 0 })
 }
 
-// lose gives a group up. The present group certifies in its place.
+// lose marks a group as lost. The current group then certifies the lost group's builds.
 func (gs *oldGroups) lose(o *oldGroup) {
 	gs.evidence.queue().add(o.Waiting...)
 	o.certificates, o.Deadline, o.Lost = certificates{}, 0, true
@@ -156,10 +158,10 @@ func (gs *oldGroups) lose(o *oldGroup) {
 	gs.edit()
 }
 
-// wasLost says that a key's group was given up.
+// wasLost reports whether the group with this key was marked as lost.
 func (gs *oldGroups) wasLost(key beacon.GroupKey) bool { return slices.Contains(gs.lost, key) }
 
-// nextDeadline is the farm time at which a group counts as lost.
+// nextDeadline returns the farm time at which the next group counts as lost.
 func (gs *oldGroups) nextDeadline() (at int64, ok bool) {
 	for _, o := range gs.groups {
 		if o.Deadline > 0 && (!ok || o.Deadline < at) {

@@ -32,26 +32,26 @@ func (ps *participants) mayAdmit(m *build.Admit) build.Outcome {
 	}
 	for i := range m.Members {
 		if i > 0 && wire.Compare32(m.Members[i-1].Account, m.Members[i].Account) >= 0 {
-			return build.Refuse(build.CodeMalformed, "an operator's members must be sorted by account, none twice")
+			return build.Refuse(build.CodeMalformed, "an operator's members must be sorted by account, without duplicates")
 		}
 		if other := ps.operatorOf(m.Members[i].Account); other != "" && other != m.Operator {
-			return build.Refuse(build.CodeExists, "account %x belongs to operator %q", m.Members[i].Account[:8], other)
+			return build.Refuse(build.CodeExists, "account %x already belongs to operator %q", m.Members[i].Account[:8], other)
 		}
 		if other := ps.machineOwner(m.Members[i].Machine); other != "" && other != m.Operator {
-			return build.Refuse(build.CodeExists, "machine %q belongs to operator %q", m.Members[i].Machine, other)
+			return build.Refuse(build.CodeExists, "machine %q already belongs to operator %q", m.Members[i].Machine, other)
 		}
 	}
 	return build.Outcome{}
 }
 
-// owners says to which operator each account and each machine belongs.
+// owners maps each account and each machine to its operator.
 type owners struct {
 	accounts map[ID]string
 	machines map[string]string
 }
 
-// findOwners makes the index of owners anew. What stands under two operators, which only a
-// genesis could do, belongs to the first by name.
+// findOwners rebuilds ps.owners. Only a genesis can list an account or a machine under two operators. Such
+// an account or machine belongs to the operator whose name sorts first.
 func (ps *participants) findOwners() {
 	ps.owners = owners{map[ID]string{}, map[string]string{}}
 	for _, name := range slices.Backward(slices.Sorted(maps.Keys(ps.operators))) {
@@ -64,10 +64,11 @@ func (ps *participants) findOwners() {
 	}
 }
 
-// operatorOf is the operator that the admin listed an account under, or "". A CI job has its payer's.
+// operatorOf returns the operator that the admin listed an account under, or
+// "". For a CI job it returns the payer's operator.
 func (ps *participants) operatorOf(account ID) string {
 	return ps.owners.accounts[ps.jobs.principal(account)]
 }
 
-// machineOwner is the operator that has a machine, or "".
+// machineOwner returns the operator that owns a machine, or "".
 func (ps *participants) machineOwner(machine string) string { return ps.owners.machines[machine] }

@@ -8,8 +8,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// participants are all who take part: accounts, operators with their members, workers,
-// and stake on its way back to its owner.
+// participants holds the accounts, the operators with their members, the workers, and
+// the stake that is being withdrawn.
 type participants struct {
 	*basis
 	keyrings   *keyrings
@@ -22,22 +22,22 @@ type participants struct {
 	workers   map[ID]*build.Worker
 	unbonds   []unbonding // in order of At
 	limits    map[ID]*stakeLimit
-	debts     map[ID]*debt // of workers that sat without a stake
-	loans     map[ID]*loan // of workers whose stake a sponsor has put up
+	debts     map[ID]*debt // fines that a worker still owes, because no stake was held to cover them
+	loans     map[ID]*loan // by worker: what the worker owes the sponsor that provided its stake
 	kinds     map[ID]*machineKind
 	hosts     map[ID]*workerHost
 	penalties map[ID]*penalty
 
 	// Derived from the above; rebuilt at restore.
 	roster      []*build.Worker                  // all workers, sorted by id
-	inDomains   map[build.Domain][]*build.Worker // all workers, sorted by domain of that kind, then id
+	inDomains   map[build.Domain][]*build.Worker // for each domain kind, all workers sorted by domain, then by id
 	owners      owners
 	operatorBy  map[ID]*build.Admit   // by operatorID
 	unbondingOf map[ID]escrow.Credits // how much of an account's held stake is being withdrawn
 }
 
-// found opens the accounts that the genesis names and gives the founders their first
-// credits.
+// The method found initialises a new farm. It opens the accounts that the genesis lists, and gives the
+// founders their initial credits.
 func (ps *participants) found() error {
 	g := ps.genesis
 	for i := range g.Operators {
@@ -124,7 +124,7 @@ func (ps *participants) rebuild() {
 	for i := range ps.unbonds {
 		ps.unbondingOf[ps.unbonds[i].Account] += ps.unbonds[i].Amount
 	}
-	for id := range ps.accounts { // marks are a set, whatever the order
+	for id := range ps.accounts { // touch only adds to a set, so the order does not matter
 		ps.touch(kindAccount, id)
 	}
 	for id := range ps.workers {

@@ -51,7 +51,7 @@ func TestSubmitRefusals(t *testing.T) {
 			t.Validators = 5
 			t.Budget = t.MinBudget(&f.genesis.Params)
 		}},
-		{"odds", "with a chance above", build.CodeTooFew, func(t *build.Terms) { t.Validators = 1 }},
+		{"odds", "validators collude is above", build.CodeTooFew, func(t *build.Terms) { t.Validators = 1 }},
 		{"budget", "below", build.CodeRefused, func(t *build.Terms) { t.Budget-- }},
 		{"platform", "no worker of pool", build.CodePlatform, func(t *build.Terms) { t.Platform = "sha256:" + strings.Repeat("0", 64) }},
 		{"past deadline", "deadline", build.CodeStale, func(t *build.Terms) { t.DeadlineMillis = 0 }},

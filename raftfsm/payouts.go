@@ -9,26 +9,27 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Bounds of payouts.
+// These constants limit payouts.
 const (
-	maxOpenPayouts     = 16384 // all fit into one answer to the treasurer
+	maxOpenPayouts     = 16384 // all open payouts must fit into one response to the treasurer
 	maxOpenPayoutsEach = 4
-	maxListedPayouts   = 8                // of one account; the log has all
-	leastPayout        = escrow.One / 100 // no bank pays less
+	maxListedPayouts   = 8                // payouts that the state keeps per account; older ones are only in the log
+	leastPayout        = escrow.One / 100 // banks do not pay smaller amounts
 )
 
-// Payout is an account's demand for its credits as money. It names no destination, because the log is
-// public: the treasurer knows where each account's money goes.
+// Payout is an account's request to exchange credits for money. It names no destination, because the
+// log is public. Only the treasurer knows where each account's money goes.
 type Payout struct {
 	Account ID
 	Number  uint64
 	Amount  escrow.Credits
 	State   build.PayoutState
-	// Before is how many builds had been submitted when it was asked for. It waits for no later one, so a
-	// worker that keeps working is paid too.
+	// Before is how many builds had been submitted when the payout was requested. A worker's payout waits
+	// until the worker's builds among those have settled. It does not wait for later builds, because a busy
+	// worker would then never be paid.
 	Before     uint64
-	WallMillis int64 // when it was asked for
-	SentBy     ID    // the treasurer that has sent it, or zero
+	WallMillis int64 // when the payout was requested
+	SentBy     ID    // the treasurer that sent the payout to the bank, or zero
 }
 
 // Code is the canonical encoding.
@@ -42,13 +43,13 @@ func (p *Payout) Code(c *wire.Coder) {
 	c.Bytes32(&p.SentBy)
 }
 
-// Movement is the id of the payout's movements.
+// Movement returns the transfer id that all ledger movements of this payout share.
 func (p *Payout) Movement(cluster ID) escrow.TransferID {
 	return (&build.Spend{Number: p.Number}).Movement(cluster, p.Account)
 }
 
-// Payouts calls visit for the payouts of all accounts, sorted by account and number. waits says why a held
-// payout cannot be sent yet, or is empty.
+// Payouts calls visit for the payouts of all accounts, sorted by account and number. The argument `waits`
+// is the reason why a held payout cannot be sent to the bank yet, or "".
 func (s *State) Payouts(visit func(p Payout, waits string)) {
 	s.books.payouts(func(p Payout, waits string) {
 		if p.State == build.PayoutHeld && s.membership.awaitsBooks() {
@@ -58,10 +59,11 @@ func (s *State) Payouts(visit func(p Payout, waits string)) {
 	})
 }
 
-// Owed is what a worker owes in fines.
+// Owed returns a worker's unpaid fines.
 func (s *State) Owed(worker ID) escrow.Credits { return s.participants.owed(worker) }
 
-// Unbonding is how much of an account's stake is being withdrawn, and the farm time at which the last of it is available.
+// Unbonding returns how much of an account's stake is being withdrawn, and the farm time at which the
+// whole amount becomes available.
 func (s *State) Unbonding(account ID) (amount escrow.Credits, at int64) {
 	return s.participants.unbondingUntil(account)
 }
@@ -84,12 +86,12 @@ func (bk *books) payouts(visit func(p Payout, waits string)) {
 	}
 }
 
-// oldestParts maps each worker to the Sequence of the oldest live build for which it has bid or built.
+// oldestParts maps each worker to the Sequence of the oldest live build that the worker has bid for or run.
 func (bs *builds) oldestParts() map[ID]uint64 {
 	oldest := map[ID]uint64{}
 	for _, b := range slices.Backward(bs.liveInOrder()) {
 		for _, id := range b.Named() {
-			if id != b.Requester { // whose money is in the escrow already
+			if id != b.Requester { // a requester's payout need not wait, because the build's cost is already in escrow
 				oldest[id] = b.Sequence
 			}
 		}
@@ -97,7 +99,8 @@ func (bs *builds) oldestParts() map[ID]uint64 {
 	return oldest
 }
 
-// waits says why a held payout cannot be sent yet, or is empty. An account with a loan cannot have one.
+// waits returns the reason why a held payout cannot be sent yet, or "". It need
+// not check loans, because an account with a loan cannot have a payout.
 func (bk *books) waits(p *Payout, oldest map[ID]uint64) string {
 	sequence, engaged := oldest[p.Account]
 	switch debt := bk.participants.owed(p.Account); {
@@ -121,7 +124,7 @@ func (s *spender) open() (n int) {
 	return n
 }
 
-// payingOut is what an account's open payouts hold.
+// payingOut returns the sum of an account's open payouts.
 func (bk *books) payingOut(account ID) (sum escrow.Credits) {
 	if s := bk.spenders[account]; s != nil {
 		for i := range s.Payouts {
@@ -133,15 +136,16 @@ func (bk *books) payingOut(account ID) (sum escrow.Credits) {
 	return sum
 }
 
-// askPayout holds the amount of a new payout.
+// askPayout checks a payout request. If the request is valid, askPayout puts the amount on hold in the
+// ledger.
 func (bk *books) askPayout(s *spender, id escrow.TransferID, m *build.Spend) build.Outcome {
 	switch {
 	case bk.head.Treasurer == ID{}:
-		return build.Refuse(build.CodeWrongState, "this farm has no treasurer, so its credits are no money. They can pay for builds: gavel account transfer moves them to a requester")
+		return build.Refuse(build.CodeWrongState, "this farm has no treasurer, so its credits cannot be paid out. They can pay for builds: gavel account transfer moves them to a requester")
 	case m.Amount < leastPayout:
-		return build.Refuse(build.CodeRefused, "a payout is at least %s credits", leastPayout)
+		return build.Refuse(build.CodeRefused, "a payout must be at least %s credits", leastPayout)
 	case s.open() >= maxOpenPayoutsEach || bk.open >= maxOpenPayouts:
-		return build.Refuse(build.CodeBusy, "%d payouts of this account and %d of all are open: wait for the treasurer, or cancel one", s.open(), bk.open)
+		return build.Refuse(build.CodeBusy, "too many payouts are open (%d of this account, %d in total): wait for the treasurer, or cancel a payout", s.open(), bk.open)
 	}
 	if out := bk.affords(s.Account, m.Amount, 0); out.Code != build.Done {
 		return out
@@ -160,17 +164,17 @@ func (bk *books) holdPayout(s *spender, id escrow.TransferID, m *build.Spend) {
 	bk.open++
 }
 
-// step brings a payout into another state. To bring it into its present one changes nothing.
+// step changes a payout's state to m.State. If the payout is already in that state, nothing changes.
 func (bk *books) step(sender ID, m *build.PayoutStep) build.Outcome {
 	switch {
 	case m.State < build.PayoutSent || m.State > build.PayoutCancelled:
-		return build.Refuse(build.CodeMalformed, "no command makes a payout %v", m.State)
+		return build.Refuse(build.CodeMalformed, "a command cannot set a payout to %v", m.State)
 	case m.State != build.PayoutCancelled:
 		if out := bk.mustBeTreasurer(sender); out.Code != build.Done {
 			return out
 		}
 	case sender != m.Account:
-		return build.Refuse(build.CodeNotAllowed, "only its owner may cancel a payout. The treasurer can return it")
+		return build.Refuse(build.CodeNotAllowed, "only the payout's owner may cancel it. The treasurer can return the payout")
 	}
 	p := bk.spender(m.Account).payout(m.Number)
 	if p == nil {
@@ -204,18 +208,18 @@ func (bk *books) step(sender ID, m *build.PayoutStep) build.Outcome {
 
 func (bk *books) mayStep(sender ID, p *Payout, to build.PayoutState) build.Outcome {
 	switch sent := p.State == build.PayoutSent; {
-	case sent && to == build.PayoutSent && p.SentBy != sender: // another bank would pay it a second time
-		return build.Refuse(build.CodeWrongState, "the former treasurer %s has sent this payout: ask its bank, then confirm or return it", bk.participants.name(p.SentBy))
+	case sent && to == build.PayoutSent && p.SentBy != sender: // the treasurer has changed, and sending again through the new treasurer's bank would pay twice
+		return build.Refuse(build.CodeWrongState, "the former treasurer %s has sent this payout: ask that treasurer's bank, then confirm or return the payout", bk.participants.name(p.SentBy))
 	case p.State == to:
 	case !p.State.Open():
 		return build.Refuse(build.CodeWrongState, "the payout is %v already", p.State)
 	case sent && to == build.PayoutCancelled:
-		return build.Refuse(build.CodeWrongState, "the bank may have this payout already, so only the treasurer can return it")
+		return build.Refuse(build.CodeWrongState, "this payout may have reached the bank already, so it cannot be cancelled: only the treasurer can return it")
 	case !sent && to == build.PayoutPaid:
-		return build.Refuse(build.CodeWrongState, "the payout was not sent: gavel treasurer send comes before the bank pays")
+		return build.Refuse(build.CodeWrongState, "the payout was not sent: run gavel treasurer send before the bank pays")
 	case to == build.PayoutSent:
 		if why := bk.waits(p, bk.builds.oldestParts()); why != "" {
-			return build.Refuse(build.CodeWrongState, "the payout waits, because %s", why)
+			return build.Refuse(build.CodeWrongState, "the payout is waiting, because %s", why)
 		}
 	}
 	return build.Outcome{}

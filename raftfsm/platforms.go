@@ -7,25 +7,27 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// platforms are the admin's settings for the platforms of clients' actions.
+// platforms holds the admin's settings that say how the farm interprets the platform properties in
+// clients' actions.
 type platforms struct {
 	*basis
 	settings build.Platforms
 }
 
-// Platforms returns the admin's platform settings. A change replaces the list of rows, so readers may keep it.
+// Platforms returns the admin's platform settings. Callers may keep the result, because the Rows slice is
+// never modified in place.
 func (s *State) Platforms() build.Platforms { return s.platforms.current() }
 
 func (ps *platforms) current() build.Platforms { return ps.settings }
 
-// applyPlatforms carries out the commands that change the platform settings. known is false for other commands,
-// and for all before RulePlatforms.
+// applyPlatforms applies the commands that change the platform settings. `known` is false for other commands,
+// and for all commands before RulePlatforms.
 func (s *State) applyPlatforms(m *build.Command) (out build.Outcome, known bool) {
 	switch {
 	case !s.Rules().Has(build.RulePlatforms) || m.Type != build.TypePlatformRow && m.Type != build.TypePlatformLimits:
 		return out, false
 	case m.Sender != s.adminID():
-		return build.Refuse(build.CodeNotAllowed, "only the admin may change what platforms mean"), true
+		return build.Refuse(build.CodeNotAllowed, "only the admin may change the platform table"), true
 	case m.Type == build.TypePlatformLimits:
 		return decoded(m, s.platforms.setLimits), true
 	}
@@ -44,13 +46,13 @@ func (ps *platforms) changeRow(m *build.ChangePlatformRow) build.Outcome {
 	at := slices.IndexFunc(rows, func(r build.PlatformRow) bool { return r.Same(&m.Row) })
 	switch err := m.Row.Validate(); {
 	case m.Remove && at < 0:
-		return build.Refuse(build.CodeRefused, "the admin has set no such row: gavel platform list shows the rows. A default cannot be removed, but gavel platform set replaces it")
+		return build.Refuse(build.CodeRefused, "the admin has set no such row: gavel platform list shows the rows. A default cannot be removed, but gavel platform set can replace a default")
 	case m.Remove:
 		rows = slices.Delete(rows, at, at+1)
 	case err != nil:
 		return build.Refuse(build.CodeMalformed, "%v", err)
 	case m.Row.Means == build.MeansKind && m.Row.To != "" && !ValidName(m.Row.To):
-		return build.Refuse(build.CodeMalformed, `a kind has 1 to 64 letters, digits, ".", "_" or "-"`)
+		return build.Refuse(build.CodeMalformed, `a kind must have 1 to 64 letters, digits, ".", "_" or "-"`)
 	case at >= 0:
 		rows[at] = m.Row
 	case len(rows) >= build.MaxPlatformRows:
@@ -72,7 +74,8 @@ func (ps *platforms) setLimits(l *build.PlatformLimits) build.Outcome {
 	return build.Outcome{}
 }
 
-// record is nil while nothing is set, so the state hash of older rules stays the same.
+// record returns the settings for the state hash. It returns nil if nothing is set, so that farms under
+// older rules, which have no such settings, keep their state hash.
 func (ps *platforms) record() wire.Record {
 	if len(ps.settings.Rows) == 0 && ps.settings.Limits == (build.PlatformLimits{}) {
 		return nil

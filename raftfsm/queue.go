@@ -6,20 +6,20 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// queue sorts a pool's live builds by what must happen before they run. An entry costs
-// as much as the builds that it moves, however many wait.
+// queue groups a pool's live builds by the step that they wait for. With this index, applying a Raft entry
+// need not scan the whole queue. The cost depends only on the builds that the entry changes.
 type queue struct {
-	waiting   []*build.Build        // not dispatched nor allotted, in the queue's order
-	allotted  map[ID][]*build.Build // allotted and not begun, by worker, in the queue's order
-	committed []*build.Build        // whose validators are not drawn yet, in order of submission
-	auctioned int                   // number of builds that are dispatched and not awarded; each will take a worker
-	places    map[ID]place          // where a build stands
+	waiting   []*build.Build        // builds with no worker assigned and no auction or draw started, in queue order
+	allotted  map[ID][]*build.Build // builds that are assigned to a worker but have not begun, by worker, in queue order
+	committed []*build.Build        // builds that wait for their validators to be drawn, in order of submission
+	auctioned int                   // number of builds that are dispatched but not yet awarded; each needs one worker
+	places    map[ID]place          // the part of the queue that each build is in
 }
 
-// place is a part of a queue.
+// place says which part of a queue a build is in.
 type place struct {
 	part   queuePart
-	worker ID // of an allotted build
+	worker ID // set only for an allotted build
 }
 
 type queuePart uint8
@@ -48,8 +48,8 @@ func placeOf(b *build.Build) place {
 
 func newQueue() *queue { return &queue{allotted: map[ID][]*build.Build{}, places: map[ID]place{}} }
 
-// queue is a pool's queue, empty if no build was ever in it. The next change of a build
-// changes its lists: clone a list to keep it.
+// queue returns a pool's queue, or an empty one if the pool never had a build. The queue's lists are valid
+// only until a build changes, so clone a list to keep it.
 func (bs *builds) queue(pool string) *queue {
 	if q := bs.queues[pool]; q != nil {
 		return q
@@ -57,19 +57,21 @@ func (bs *builds) queue(pool string) *queue {
 	return &queue{}
 }
 
-// waiting are the builds of a pool that are not dispatched nor allotted, in the queue's order.
+// waiting returns a pool's builds that are still in the queue and have no worker assigned, in queue order.
+// It omits the dispatched builds, for which an auction or a draw is already choosing a worker.
 func (bs *builds) waiting(pool string) []*build.Build { return bs.queue(pool).waiting }
 
-// allotted are the builds of a pool that are given to a worker and not begun, by worker.
+// allotted returns a pool's builds that are assigned to a worker but have not begun. The map's key is the
+// worker.
 func (bs *builds) allotted(pool string) map[ID][]*build.Build { return bs.queue(pool).allotted }
 
-// committed are the builds of a pool whose draws are not made, in order of submission.
+// committed returns a pool's builds whose validators are not drawn yet, in order of submission.
 func (bs *builds) committed(pool string) []*build.Build { return bs.queue(pool).committed }
 
-// auctioned counts the builds of a pool that are about to engage a worker each.
+// auctioned counts a pool's builds for which an auction or a draw is still choosing a worker.
 func (bs *builds) auctioned(pool string) int { return bs.queue(pool).auctioned }
 
-// set puts a build where it now belongs.
+// set moves a build to the part of the queue that matches its state.
 func (q *queue) set(b *build.Build) {
 	was, is := q.places[b.ID], placeOf(b)
 	if was == is {
@@ -102,7 +104,8 @@ func (q *queue) set(b *build.Build) {
 	}
 }
 
-// inQueue is the queue's order; neither of its keys ever changes.
+// inQueue compares builds by their order in the queue. The sort keys of a build
+// never change.
 func inQueue(a, b *build.Build) int {
 	switch {
 	case a.Before(b):

@@ -7,24 +7,27 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// A recovered farm may not know of payouts that the bank has paid. Their credits could leave a second time.
-// So no credits leave an account by transfer or payout until the treasurer has booked them.
+// A recovery can lose the farm's latest entries, including payouts that the bank has already paid. The
+// same credits could then be paid out twice. So transfers and payouts are frozen after a recovery, until
+// the treasurer has recorded the lost payouts again. That step is called reconciling.
 
-// frozen refuses a transfer or a step of a payout until then.
+// The method frozen returns a refusal for a transfer or payout command if the farm was recovered and the
+// treasurer has not yet recorded the lost payouts.
 func (s *State) frozen(t build.Type) build.Outcome {
 	if !s.membership.awaitsBooks() || t != build.TypeTransfer && t != build.TypePayout && t != build.TypePayoutStep {
 		return build.Outcome{}
 	}
-	return build.Refuse(build.CodeWrongState, "the farm was recovered, and may not know all that the bank has paid. Transfers and payouts wait until the treasurer has run gavel treasurer reconcile")
+	return build.Refuse(build.CodeWrongState, "the farm was recovered, and may have lost some payouts. Transfers and payouts wait until the treasurer has run gavel treasurer reconcile")
 }
 
-// reconcile books lost payouts, all or none. One that is booked already changes nothing.
+// reconcile records the payouts that the bank has paid but the farm lost in a recovery. It records either
+// all of them or none. A payout that is already recorded changes nothing.
 func (s *State) reconcile(sender ID, m *build.Reconcile) build.Outcome {
 	if out := s.books.mustBeTreasurer(sender); out.Code != build.Done {
 		return out
 	}
 	if m.Recovery != s.membership.rosters().RecoveryID(s.cluster) || !s.membership.awaitsBooks() && len(m.Paid) > 0 {
-		return build.Refuse(build.CodeWrongState, "the books do not wait for the payouts of this recovery: they were reconciled, or it is not the newest")
+		return build.Refuse(build.CodeWrongState, "there is nothing to reconcile: this recovery is already reconciled, or is not the newest")
 	}
 	if out := s.books.mayBookLost(m.Paid); out.Code != build.Done {
 		return out
@@ -38,7 +41,7 @@ func (s *State) reconcile(sender ID, m *build.Reconcile) build.Outcome {
 	return build.Outcome{}
 }
 
-// payout finds a listed payout by its number, or returns nil.
+// payout returns the payout in s.Payouts that has the given number, or nil.
 func (s *spender) payout(number uint64) *Payout {
 	if i := slices.IndexFunc(s.Payouts, func(p Payout) bool { return p.Number == number }); i >= 0 {
 		return &s.Payouts[i]
@@ -46,7 +49,9 @@ func (s *spender) payout(number uint64) *Payout {
 	return nil
 }
 
-// maxLostNumbers bounds how far a lost payout's number may be ahead, so that numbers cannot run out.
+// maxLostNumbers limits how far a lost payout's sequence number may be ahead of the account's next number.
+// Recording the payout skips all numbers in between, so a huge number could leave the account with none to
+// use.
 const maxLostNumbers = 1 << 20
 
 func (bk *books) mayBookLost(paid []build.LostPayout) build.Outcome {
@@ -59,12 +64,12 @@ func (bk *books) mayBookLost(paid []build.LostPayout) build.Outcome {
 		case !known:
 			return build.Refuse(build.CodeUnknownAccount, "there is no account %x", p.Account[:6])
 		case p.Amount <= 0 || p.Number <= last[p.Account] || p.Number > s.next()+maxLostNumbers:
-			return build.Refuse(build.CodeMalformed, "want amounts above 0, and each account's payouts once and in order")
+			return build.Refuse(build.CodeMalformed, "amounts must be above 0, and each account's payouts must be listed once and in order")
 		case had != nil && had.Amount == p.Amount && (had.State.Open() || had.State == build.PayoutPaid):
 		case p.Number < s.next():
-			return build.Refuse(build.CodeExists, "number %d of %s is no open payout of %s credits, and is from before the recovery", p.Number, a.Name, p.Amount)
+			return build.Refuse(build.CodeExists, "payout number %d of account %s was used before the recovery, and is not an open payout of %s credits", p.Number, a.Name, p.Amount)
 		case p.Amount > a.Available-taken[p.Account]:
-			return build.Refuse(build.CodeFunds, "%s was paid %s credits more than it has now: the bank lacks that money. Book lost deposits first, or pay the difference in (gavel account deposit)",
+			return build.Refuse(build.CodeFunds, "%s was paid %s credits more than its current balance, so the bank account is short by that amount. Record any lost deposits first, or deposit the difference (gavel account deposit)",
 				a.Name, p.Amount-(a.Available-taken[p.Account]))
 		default:
 			taken[p.Account] += p.Amount
@@ -74,8 +79,9 @@ func (bk *books) mayBookLost(paid []build.LostPayout) build.Outcome {
 	return build.Outcome{}
 }
 
-// bookLost makes a payout paid. If the farm does not know it, the account's numbers go on after it, so that
-// its reference is not used again.
+// bookLost marks a payout as paid. If the farm has no record of the payout, bookLost creates one and
+// advances the account's sequence number past p.Number. The bank reference is derived from that number, so
+// no later payout gets the same reference.
 func (bk *books) bookLost(treasurer ID, p build.LostPayout) {
 	s := bk.spender(p.Account)
 	if p.Number >= s.next() {

@@ -9,15 +9,17 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// This file has what lets a farm go on without a majority of its coordinators.
+// This file implements recovery, which lets a farm continue without a majority
+// of its coordinators.
 
-// NextRecovery returns what the state fixes of a recovery from here, and the ceremony of its group key.
-// The caller adds the member, its group key, the time, the reason and the admin's signature.
+// NextRecovery prepares a recovery from the current state. It returns an incomplete roster, and the
+// ceremony in which to generate the new group key. The caller completes the roster with its only member,
+// the group key, the time, the reason and the admin's signature.
 func (s *State) NextRecovery() (build.Roster, beacon.Ceremony) {
 	return s.nextRecovery(s.index), beacon.Ceremony{Cluster: s.cluster, Round: s.groupKeys.nextRound(), Members: 1}
 }
 
-// Submitted is how many builds were submitted so far.
+// Submitted returns how many builds were submitted so far.
 func (s *State) Submitted() uint64 { return s.builds.submitted() }
 
 func (s *State) nextRecovery(entry uint64) build.Roster {
@@ -28,7 +30,7 @@ func (s *State) nextRecovery(entry uint64) build.Roster {
 	}}
 }
 
-// recover makes one coordinator the whole roster, with a group key of its own.
+// recover replaces the roster with a single coordinator and a new group key.
 func (s *State) recover(m *build.Recover) build.Outcome {
 	if out := s.mayRecover(&m.Roster); out.Code != build.Done {
 		return out
@@ -50,7 +52,8 @@ func (s *State) recover(m *build.Recover) build.Outcome {
 			s.giveUp(o)
 		}
 	}
-	// A worker that has not accepted the recovery must get no work, for which it would be fined.
+	// Mark all workers absent. A worker that has not accepted the recovery would
+	// otherwise get work, miss it, and be fined.
 	for _, w := range s.participants.everyWorker() {
 		s.participants.setAbsent(w, true)
 	}
@@ -70,18 +73,19 @@ func (s *State) mayRecover(r *build.Roster) build.Outcome {
 	case !s.groupKeys.ready():
 		return build.Refuse(build.CodeNotReady, "the coordinators have not generated their first key yet")
 	case r.Version != want.Version || r.OldKey != want.OldKey || !bytes.Equal(wire.Encode(r.Recovery), wire.Encode(want.Recovery)):
-		return build.Refuse(build.CodeStale, "the recovery was signed for another state")
+		return build.Refuse(build.CodeStale, "the recovery was signed for a different farm state than the current one")
 	case had == nil && !s.keyrings.freshKey(c.Key), had != nil && s.keyrings.revoked(c.ID):
-		return build.Refuse(build.CodeNotAllowed, "the key of %s is revoked, removed or another account's", c.Name)
+		return build.Refuse(build.CodeNotAllowed, "the key of %s was revoked or removed, or belongs to another account", c.Name)
 	case had != nil && !bytes.Equal(wire.Encode(&had.Coordinator), wire.Encode(c)):
 		return build.Refuse(build.CodeExists, "the name and the sealing key of %s cannot change", had.Name)
 	case s.oldGroups.full():
-		return build.Refuse(build.CodeBusy, "builds still run under %d former group keys", maxOldGroups)
+		return build.Refuse(build.CodeBusy, "running builds still use %d former group keys, which is the limit", maxOldGroups)
 	}
 	return s.membership.roomInChain()
 }
 
-// soleKeys returns the key generation of a group of one, if its deal gives the key.
+// soleKeys returns a finished key generation for a group of one coordinator. raw is that coordinator's
+// encoded beacon.Deal. soleKeys checks that the deal produces the given group key.
 func (g *groupKeys) soleKeys(raw []byte, key beacon.GroupKey) (*KeyGeneration, build.Outcome) {
 	var deal beacon.Deal
 	var group *beacon.Group
@@ -94,7 +98,7 @@ func (g *groupKeys) soleKeys(raw []byte, key beacon.GroupKey) (*KeyGeneration, b
 		group, err = g.verify.assemble(c, []*beacon.Deal{&deal})
 	}
 	if err != nil || group.Key != key {
-		return nil, build.Refuse(build.CodeMalformed, "the deal does not give the roster's group key")
+		return nil, build.Refuse(build.CodeMalformed, "the recovery's key shares do not produce the roster's group key")
 	}
 	k := &KeyGeneration{Round: c.Round, Done: true, Qualified: []uint32{1}, Group: *group}
 	k.sized(1)
@@ -102,7 +106,8 @@ func (g *groupKeys) soleKeys(raw []byte, key beacon.GroupKey) (*KeyGeneration, b
 	return k, build.Outcome{}
 }
 
-// replace makes a recovery's roster the present one, and forgets all other members and candidates.
+// replace makes a recovery's roster the current roster, and forgets all other
+// members and candidates.
 func (ms *membership) replace(r build.Roster, money bool) *RosterItem {
 	ms.members = []Member{{Coordinator: r.Members[0], Addresses: r.Addresses[0], Standing: StandingMember}}
 	ms.chain, ms.planned, ms.unreconciled = append(ms.chain, r), nil, money
@@ -110,11 +115,11 @@ func (ms *membership) replace(r build.Roster, money bool) *RosterItem {
 	return &RosterItem{Roster: r, FarmMillis: ms.now, WallMillis: ms.wall, Index: ms.index}
 }
 
-// reconciled lets payouts and transfers go on.
+// reconciled unfreezes payouts and transfers.
 func (ms *membership) reconciled() {
 	ms.unreconciled = false
 	ms.edit()
 }
 
-// awaitsBooks says that the treasurer has yet to book the payouts that the newest recovery has lost.
+// awaitsBooks reports whether the treasurer has yet to book the payouts that were lost in the latest recovery.
 func (ms *membership) awaitsBooks() bool { return ms.unreconciled }

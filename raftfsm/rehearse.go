@@ -6,11 +6,10 @@ import (
 	"gavel/raftfsm/beacon"
 )
 
-// Rehearse starts the state machine of a made-up farm, or continues from its snapshot. A
-// simulation can play thousands of farms a minute with it, because it takes every signature of a
-// command and of the beacon as good, and makes no state hash and no records for the log. All
-// other rules are those of Apply. Check nothing with it that somebody else has made: auditors
-// use NewReplay.
+// Rehearse starts the state machine of a simulated farm, or resumes it from a snapshot. Command and beacon
+// signatures are not checked, and no state hash or log records are computed. So a simulation can run
+// thousands of farms a minute. All other rules are the same as in Apply. Do not use Rehearse to check
+// other people's data: auditors use NewReplay.
 func Rehearse(g *Genesis, snapshot []byte) (*Replay, error) {
 	if snapshot == nil {
 		if err := g.Validate(); err != nil {
@@ -23,7 +22,7 @@ func Rehearse(g *Genesis, snapshot []byte) (*Replay, error) {
 	return &Replay{s, &deferred{}}, err
 }
 
-// rehearsing takes signatures as good. Deals and group keys are checked.
+// rehearsing is the verifier for Rehearse. It accepts all signatures, but still checks key generation.
 type rehearsing struct{ cryptography }
 
 func (rehearsing) signature(_, _, _ []byte) error { return nil }
@@ -32,7 +31,7 @@ func (rehearsing) beacon(beacon.GroupKey, []byte, beacon.Signature) error { retu
 
 func (rehearsing) beacons(beacon.GroupKey, [][]byte, []beacon.Signature) error { return nil }
 
-// forgetTouched drops the marks of what an entry has changed.
+// forgetTouched clears the set of records that an entry has changed.
 func (s *State) forgetTouched() {
 	s.ledger.ResetTouched()
 	s.touched = emptied(s.touched)

@@ -9,9 +9,9 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Replay is the state machine for auditors, who run it entry by entry from genesis. It
-// accepts beacon signatures unchecked, and Prove later verifies many of them at once.
-// It checks everything else as Apply does.
+// Replay is the state machine for auditors, who run it entry by entry from genesis. It first accepts
+// beacon signatures unchecked, and Prove later verifies them in batches. Replay checks everything else as
+// FSM.Apply does.
 type Replay struct {
 	state  *State
 	proofs *deferred
@@ -30,21 +30,21 @@ func NewReplay(g *Genesis) (*Replay, error) {
 	return &Replay{s, v}, nil
 }
 
-// Apply carries out the entry at index. A signature of the beacon that decides
-// something counts as good until Prove. It panics only where the state machine
-// of a cluster would have: a broken invariant.
+// Apply applies the entry at index. Beacon signatures count as valid until
+// Prove checks them. Apply panics only on a broken invariant, as a cluster's
+// state machine would.
 func (r *Replay) Apply(index uint64, data []byte) Applied { return r.state.applyEntry(index, data) }
 
-// ApplyChecked is Apply that verifies every beacon signature at once. Use it for an
-// entry in which, by the log, one was refused.
+// ApplyChecked is like Apply, but verifies every beacon signature immediately. Use ApplyChecked when the
+// log says that a signature in the entry was refused.
 func (r *Replay) ApplyChecked(index uint64, data []byte) Applied {
 	r.proofs.checked = true
 	defer func() { r.proofs.checked = false }()
 	return r.state.applyEntry(index, data)
 }
 
-// Snapshot is the present state, for ResumeReplay. It does not contain signatures that
-// wait for Prove, so call Prove first.
+// Snapshot returns the current state, for ResumeReplay. The snapshot omits signatures that are not
+// verified yet, so call Prove first.
 func (r *Replay) Snapshot() []byte { return wire.Encode(snapshot{r.state}) }
 
 // ResumeReplay continues from a snapshot. Anybody could have made the snapshot, so the
@@ -61,16 +61,16 @@ func ResumeReplay(g *Genesis, snapshot []byte) (*Replay, error) {
 	return &Replay{s, v}, nil
 }
 
-// State is the state so far. It must not be changed.
+// State returns the state so far. It must not be changed.
 func (r *Replay) State() *State { return r.state }
 
-// Hash is the state hash after the last entry.
+// Hash returns the state hash after the last entry.
 func (r *Replay) Hash() ID { return r.state.root }
 
-// Chain binds every entry so far.
+// Chain returns the hash chain over all entries so far.
 func (r *Replay) Chain() ID { return r.state.evidence.chain() }
 
-// Unproven is how many beacon signatures wait for Prove.
+// Unproven returns how many beacon signatures wait for Prove.
 func (r *Replay) Unproven() (n int) {
 	for i := range r.proofs.open {
 		n += len(r.proofs.open[i].msgs)
@@ -78,8 +78,9 @@ func (r *Replay) Unproven() (n int) {
 	return n
 }
 
-// Prove verifies the beacon signatures since the last call, two pairings for all
-// of a group key's, and returns the messages and signatures of those that are forged.
+// Prove verifies the beacon signatures that were accepted since the last call, and returns the forged
+// ones. It verifies all signatures under one group key as a batch, which costs only two elliptic-curve
+// pairings.
 func (r *Replay) Prove() (forged []ForgedBeacon) {
 	for _, prove := range r.Proofs(1) {
 		forged = append(forged, prove()...)
@@ -87,10 +88,12 @@ func (r *Replay) Prove() (forged []ForgedBeacon) {
 	return forged
 }
 
-// minProof is the fewest signatures for which two more pairings are worth it.
+// minProof is the smallest batch size that Proofs splits the signatures into. Each batch costs two
+// pairings, so smaller batches would not be worth it.
 const minProof = 32
 
-// Proofs is Prove in about n parts, which may run at the same time. Their results, in order, are Prove's.
+// Proofs splits the work of Prove into about n parts, which may run in
+// parallel. Their results, joined in order, equal the result of Prove.
 func (r *Replay) Proofs(n int) (parts []func() []ForgedBeacon) {
 	for _, o := range r.proofs.open {
 		size := max(minProof, (len(o.msgs)+n-1)/n)
@@ -106,25 +109,26 @@ func (r *Replay) Proofs(n int) (parts []func() []ForgedBeacon) {
 	return parts
 }
 
-// ForgedBeacon is a signature that is not the group's.
+// ForgedBeacon is a beacon signature that does not verify under the coordinators' group key.
 type ForgedBeacon struct {
 	Message   []byte
 	Signature beacon.Signature
 	Err       error
 }
 
-// deferred accepts beacon signatures and keeps them for Prove. It keeps them by group
-// key, because a handover changes the key, and a challenge may show a certificate under
-// a former one.
+// deferred is a verifier that accepts beacon signatures unchecked and stores them for Prove. It stores
+// them by group key, because several keys can occur: a handover changes the key, and a challenge may
+// present a certificate that was signed with a former key.
 type deferred struct {
 	cryptography
-	open    []onCredit // by group key, in the order they came
-	checked bool       // verify at once and keep nothing
+	open    []onCredit // by group key, in order of arrival
+	checked bool       // if true, signatures are verified immediately and not stored
 
 	foreseen map[signedBytes]func() error // see Replay.Foresee
 }
 
-// onCredit holds the signatures under one group key that wait for Prove.
+// onCredit holds signatures that were accepted unchecked and that Prove has yet to verify. They all belong
+// to one group key.
 type onCredit struct {
 	key  beacon.GroupKey
 	msgs [][]byte
@@ -148,9 +152,10 @@ func (d *deferred) beacon(key beacon.GroupKey, msg []byte, sig beacon.Signature)
 	return nil
 }
 
-// beacons refuses to verify an entry's signatures together. So the state machine calls
-// beacon for each one that it needs. Others may be wrong without any effect, and Prove
-// must not report them.
+// beacons always fails while checks are deferred. The state machine then falls back to calling d.beacon
+// for each signature that it actually uses, so only those signatures are stored for Prove. An entry may
+// also contain unused signatures. An invalid one among those has no effect, so Prove must not report it as
+// forged.
 func (d *deferred) beacons(key beacon.GroupKey, msgs [][]byte, sigs []beacon.Signature) error {
 	if d.checked {
 		return d.cryptography.beacons(key, msgs, sigs)
@@ -158,10 +163,9 @@ func (d *deferred) beacons(key beacon.GroupKey, msgs [][]byte, sigs []beacon.Sig
 	return errOnCredit
 }
 
-var errOnCredit = errors.New("taken on credit, one by one")
+var errOnCredit = errors.New("signatures are assumed valid for now, so they cannot be checked as a batch")
 
-// find verifies a batch. If it fails, it halves the batch until it has found the forged
-// signatures.
+// find verifies a batch. If verification fails, find bisects the batch to identify the forged signatures.
 func (d *deferred) find(key beacon.GroupKey, msgs [][]byte, sigs []beacon.Signature, forged *[]ForgedBeacon) {
 	switch {
 	case len(msgs) == 0:

@@ -10,11 +10,11 @@ import (
 // requests are the commands that must not be carried out twice, with their outcomes.
 type requests struct {
 	*basis
-	byKey map[ID]*request // by requestKey
+	byKey map[ID]*request // keyed by requestKey
 
 	// Derived from the above; rebuilt at restore.
-	expiry   deadlineHeap // by ValidUntil
-	bySender map[ID]int   // how many are remembered
+	expiry   deadlineHeap // ordered by ValidUntil
+	bySender map[ID]int   // number of remembered requests of each sender
 }
 
 // request is a remembered command that must not be carried out twice.
@@ -33,22 +33,24 @@ func (r *request) Code(c *wire.Coder) {
 	c.Bytes32(&r.Outcome.Subject)
 }
 
-// Bounds of what is remembered: no sender can fill the table alone. A request stays while its command is valid,
-// which is five minutes for gavel's clients and at most an hour.
+// These constants limit the table of remembered requests, so that no single sender can fill it. A request
+// stays in the table until its command expires. Commands from gavel's own clients expire after five
+// minutes, and no command is valid for more than an hour.
 const (
-	// MaxRequests bounds remembered request ids under rules 1 to 8.
+	// MaxRequests is the maximum number of remembered requests under rules 1 to 8.
 	MaxRequests = 65536
-	// maxRequestsEach is one sender's part.
+	// maxRequestsEach is one sender's quota.
 	maxRequestsEach = 4096
-	// maxRemembered takes the place of MaxRequests under build.RuleHigherBounds. So many take some 500 MB of
+	// maxRemembered replaces MaxRequests under build.RuleHigherBounds. A full table takes about 500 MB of
 	// memory, and 120 MB of a snapshot.
 	maxRemembered = 1 << 20
-	// Under that rule a sender may pass its part while fewer than maxShared are remembered. The rest of the
-	// table is enough for the parts of 64 others.
+	// Under build.RuleHigherBounds a sender may exceed its quota while the table has fewer than maxShared
+	// requests. The rest of the table holds the quotas of 64 other senders.
 	maxShared = maxRemembered - 64*maxRequestsEach
 )
 
-// requestsFull says that no further request of a sender fits, if the table has so many of it and of all.
+// requestsFull reports whether the table has no room for another request from a sender. `own` counts the
+// sender's requests, and `all` counts everybody's.
 func requestsFull(rules build.Rules, own, all int) bool {
 	if rules.Has(build.RuleHigherBounds) {
 		return all >= maxRemembered || own >= maxRequestsEach && all >= maxShared
@@ -56,12 +58,13 @@ func requestsFull(rules build.Rules, own, all int) bool {
 	return all >= MaxRequests || own >= maxRequestsEach
 }
 
-// once says which commands must be remembered, because they would change something if
-// they were carried out again. Any other command, repeated, finds its work done.
+// The function once reports whether a command of type t must be applied at most once, because a second
+// application would change the state again. Such commands are remembered in the request table. All other
+// commands are idempotent.
 func once(t build.Type, rules build.Rules) bool {
 	switch t {
 	case build.TypeAdmit, build.TypeMint, build.TypeBurn, build.TypeGrant, build.TypeRegister, build.TypeStake, build.TypeSubmit,
-		build.TypeAsk, // one that was replaced must not come back
+		build.TypeAsk, // a replayed command must not restore a replaced ask
 		build.TypeChallenge, build.TypeHandover,
 		build.TypePool, build.TypeLeaseBid, build.TypeTickets, build.TypeCommunity:
 		return true
@@ -73,16 +76,16 @@ func once(t build.Type, rules build.Rules) bool {
 		return rules.Has(build.RuleResale)
 	case build.TypeKind:
 		return rules.Has(build.RuleKinds)
-	case build.TypeHost: // an earlier one must not come back
+	case build.TypeHost: // a replayed command must not restore an earlier host
 		return rules.Has(build.RuleHostsNamed)
 	case build.TypeOpenOrder, build.TypeSubmitFor:
 		return rules.Has(build.RuleStandingOrders)
 	case build.TypePlatformRow, build.TypePlatformLimits:
 		return rules.Has(build.RulePlatforms)
-	case build.TypeTreasurer, // one that was replaced must not come back
-		build.TypeTransfer, build.TypePayout: // the request that has used a number gets its first outcome, and only others "done before"
+	case build.TypeTreasurer, // a replayed command must not restore a replaced treasurer
+		build.TypeTransfer, build.TypePayout: // a repeated request gets its first outcome; a new request with a used number gets "done before"
 		return rules.Has(build.RuleTreasurer)
-	case build.TypeJoinWorker, // one whose record has expired must not come back
+	case build.TypeJoinWorker, // a replayed command must not restore an expired worker
 		build.TypeArrive, build.TypeLeave, build.TypeManage:
 		return rules.Has(build.RuleAttendance)
 	case build.TypeCIRule:
@@ -95,7 +98,7 @@ func requestKey(m *build.Command) ID {
 	return wire.NewHasher("request").Fixed(m.Sender).Var(m.Request[:]).Sum()
 }
 
-// answered is the outcome of a command that was carried out before.
+// answered returns the outcome of a command that was already applied.
 func (rs *requests) answered(key ID) (out build.Outcome, ok bool) {
 	if r := rs.byKey[key]; r != nil {
 		return r.Outcome, true
@@ -111,14 +114,14 @@ func (rs *requests) add(key ID, m *build.Command, out build.Outcome) {
 	rs.indexRequest(key, r)
 }
 
-// indexRequest keeps the derived order of expiry and the count by sender.
+// indexRequest updates the expiry order and the sender's count.
 func (rs *requests) indexRequest(key ID, r *request) {
 	heap.Push(&rs.expiry, deadlineEntry{r.ValidUntil, key})
 	rs.bySender[r.Sender]++
 }
 
-// room forgets the commands that are too old to be sent again, and refuses if no more of
-// the sender's can be remembered.
+// The method room drops expired commands from the request table. It then returns a refusal if the table
+// has no space for another request from sender.
 func (rs *requests) room(sender ID, rules build.Rules) build.Outcome {
 	for len(rs.expiry) > 0 && rs.expiry[0].at < rs.now {
 		key := heap.Pop(&rs.expiry).(deadlineEntry).id
@@ -130,7 +133,7 @@ func (rs *requests) room(sender ID, rules build.Rules) build.Outcome {
 		rs.touch(kindRequest, key)
 	}
 	if requestsFull(rules, rs.bySender[sender], len(rs.byKey)) {
-		return build.Refuse(build.CodeBusy, "%d requests of this sender and %d of all are remembered: try again later", rs.bySender[sender], len(rs.byKey))
+		return build.Refuse(build.CodeBusy, "too many recent requests: the farm holds %d from this sender and %d in total; try again later", rs.bySender[sender], len(rs.byKey))
 	}
 	return build.Outcome{}
 }
@@ -143,7 +146,7 @@ func (rs *requests) codeAll(c *wire.Coder) {
 
 func (rs *requests) rebuild() {
 	rs.expiry, rs.bySender = nil, map[ID]int{}
-	for key, r := range rs.byKey { // order does not matter: a heap, counts and a set
+	for key, r := range rs.byKey { // the loop only updates a heap, counts and a set, so the order does not matter
 		rs.indexRequest(key, r)
 		rs.touch(kindRequest, key)
 	}

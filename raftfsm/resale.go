@@ -5,12 +5,12 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// resells says that a command is one of build.RuleResale, and that the rules have it.
+// resells reports whether t is a resale command and the rules include build.RuleResale.
 func resells(t build.Type, rules build.Rules) bool {
 	return rules.Has(build.RuleResale) && (t == build.TypeOffer || t == build.TypeWithdrawOffer || t == build.TypeTakeOffer)
 }
 
-// applyResale carries out such a command of a requester.
+// applyResale applies a requester's resale command.
 func (s *State) applyResale(m *build.Command) build.Outcome {
 	switch m.Type {
 	case build.TypeOffer:
@@ -27,7 +27,8 @@ func (s *State) applyResale(m *build.Command) build.Outcome {
 	})
 }
 
-// withdrawOffers ends the offers of an account whose key is revoked. A thief may have made them.
+// withdrawOffers cancels the resale offers of an account whose key was revoked, because the key may have
+// been stolen and the thief may have made the offers.
 func (ms *markets) withdrawOffers(seller ID) {
 	for _, k := range ms.inOrder() {
 		if k.WithdrawOffers(seller) {
@@ -36,7 +37,8 @@ func (ms *markets) withdrawOffers(seller ID) {
 	}
 }
 
-// LeastLeaseBid is the least bid for a period that a pool takes now, and 0 if it has no leases.
+// LeastLeaseBid returns the lowest bid for a lease period that a pool accepts
+// now, or 0 if the pool has no leases.
 func (s *State) LeastLeaseBid(pool *build.Pool) escrow.Credits {
 	if pool.Lane != build.LaneLease {
 		return 0

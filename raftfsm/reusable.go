@@ -8,15 +8,18 @@ import (
 )
 
 const (
-	// maxReusable bounds the reusable invitations that have not expired or still have workers.
+	// maxReusable is the maximum number of reusable invitations that the state stores. An expired invitation
+	// still counts while it has workers.
 	maxReusable = 1024
-	// defaultWaitMillis is how long a build waits for workers that have stopped, in a pool without such invitations.
+	// defaultWaitMillis is how long a build waits for stopped workers to come back. If the pool has reusable
+	// invitations, their WaitMillis is used instead.
 	defaultWaitMillis = 10 * 60_000
-	// maxLingerMillis bounds how long builds wait for workers, and how long gone workers are kept.
+	// maxLingerMillis is the upper limit for two settings of a reusable invitation: how long builds wait for
+	// workers, and how long a worker's record is kept after the worker has gone.
 	maxLingerMillis = 24 * 3_600_000
 )
 
-// setReusable makes an invitation reusable, or revokes one.
+// setReusable makes an invitation reusable. If m.AtOnce is 0, it revokes the invitation.
 func (s *State) setReusable(m *build.Reusable) build.Outcome {
 	v := &m.Invitation
 	id := v.ID()
@@ -25,7 +28,7 @@ func (s *State) setReusable(m *build.Reusable) build.Outcome {
 	payee, _ := s.participants.account(m.Payee)
 	switch {
 	case v.Cluster != s.cluster:
-		return build.Refuse(build.CodeNotAllowed, "the invitation is for cluster %x, and this is cluster %x", v.Cluster[:8], s.cluster[:8])
+		return build.Refuse(build.CodeNotAllowed, "the invitation is for cluster %x, but this is cluster %x", v.Cluster[:8], s.cluster[:8])
 	case m.AtOnce == 0:
 		out := s.invitations.room("invitations")
 		if out.Code == build.Done {
@@ -34,17 +37,17 @@ func (s *State) setReusable(m *build.Reusable) build.Outcome {
 		}
 		return out
 	case v.Role != escrow.Worker || m.AtOnce > build.MaxAtOnce:
-		return build.Refuse(build.CodeMalformed, "a reusable invitation is for 1 to %d workers at once", build.MaxAtOnce)
+		return build.Refuse(build.CodeMalformed, "a reusable invitation must be for workers, and must admit 1 to %d workers at once", build.MaxAtOnce)
 	case min(m.WaitMillis, m.ForgetMillis) < 1000 || max(m.WaitMillis, m.ForgetMillis) > maxLingerMillis:
-		return build.Refuse(build.CodeMalformed, "builds wait, and gone workers are kept, for 1s to 24h")
+		return build.Refuse(build.CodeMalformed, "the invitation's --wait and --forget-after must be between 1s and 24h")
 	case spent || s.invitations.expired(v.ExpiresWallMillis):
 		return build.Refuse(build.CodeStale, "the invitation was used or revoked, or has expired")
 	case !known:
 		return build.Refuse(build.CodeRefused, "there is no pool %q", v.Pool)
 	case !pool.TakesOperator(v.Operator):
-		return build.Refuse(build.CodeNotAllowed, "pool %q does not take operator %q", v.Pool, v.Operator)
+		return build.Refuse(build.CodeNotAllowed, "pool %q does not accept operator %q", v.Pool, v.Operator)
 	case m.Payee != (ID{}) && m.Payee != s.treasury && (payee == nil || payee.Role == escrow.Worker || s.jobs.principal(m.Payee) != m.Payee):
-		return build.Refuse(build.CodeUnknownAccount, "the payee needs a lasting account that is no worker's")
+		return build.Refuse(build.CodeUnknownAccount, "the payee needs a permanent account that is not a worker's")
 	}
 	if out := cmp.Or(s.participants.keepsOut(pool, v.Operator), s.markets.countsOperators(pool)); out.Code != build.Done {
 		return out
@@ -52,12 +55,14 @@ func (s *State) setReusable(m *build.Reusable) build.Outcome {
 	return s.attendance.addReusable(id, m)
 }
 
-// countsOperators refuses a pool whose workers serve a priced pool in which each machine is a party. The holder of
-// a reusable invitation names the machines, so it could be all parties of a build there.
+// countsOperators checks that a reusable invitation is safe for pool. It returns a refusal if the pool's
+// workers would serve a priced pool that counts each machine, rather than each operator, as an independent
+// party. Whoever holds a reusable invitation chooses the machine names. In such a pool, one person could
+// therefore pose as both the builder and all validators of a build.
 func (ms *markets) countsOperators(pool *build.Pool) build.Outcome {
 	for _, p := range ms.all() {
 		if (p.Name == pool.Name || p.Shares == pool.Name) && !isPrivate(p) && p.Domain == build.DomainMachine {
-			return build.Refuse(build.CodeNotAllowed, "pool %q has prices and counts each machine as a party, so its workers cannot come by a reusable invitation: invite each one", p.Name)
+			return build.Refuse(build.CodeNotAllowed, "pool %q has prices and counts each machine as an independent party, so workers cannot join it with a reusable invitation: invite each one", p.Name)
 		}
 	}
 	return build.Outcome{}
@@ -65,7 +70,7 @@ func (ms *markets) countsOperators(pool *build.Pool) build.Outcome {
 
 func (at *attendance) addReusable(id ID, m *build.Reusable) build.Outcome {
 	if at.reusable[id] == nil && len(at.reusable) >= maxReusable {
-		return build.Refuse(build.CodeBusy, "there are %d reusable invitations: revoke some (gavel cluster invite --revoke)", maxReusable)
+		return build.Refuse(build.CodeBusy, "the limit of %d reusable invitations is reached: revoke some (gavel cluster invite --revoke)", maxReusable)
 	}
 	at.reusable[id] = m
 	at.touch(kindReusable, id)
@@ -74,10 +79,12 @@ func (at *attendance) addReusable(id ID, m *build.Reusable) build.Outcome {
 
 func (at *attendance) isReusable(invitation ID) bool { return at.reusable[invitation] != nil }
 
-// workersOf counts the workers of a reusable invitation whose records have not expired, and those of them that hold
-// a place. A suspended one holds its place although it is gone, so that no new key clears a machine's record.
+// workersOf counts the unexpired workers that joined with a reusable invitation. `holding` is how many of
+// them count towards the invitation's limit of simultaneous workers. A worker that has gone normally does
+// not count. A suspended one still does, so that its machine cannot escape the suspension by joining with
+// a new key.
 func (at *attendance) workersOf(invitation ID) (all, holding int) {
-	for _, p := range at.byWorker { // counts have no order
+	for _, p := range at.byWorker { // the loop only counts, so the order does not matter
 		if p.Invitation == invitation && !p.Expired {
 			if all++; !p.Gone || at.participants.suspended(p.Worker) {
 				holding++
@@ -87,17 +94,19 @@ func (at *attendance) workersOf(invitation ID) (all, holding int) {
 	return all, holding
 }
 
-// roomUnder refuses one more worker of a reusable invitation that has all its workers.
+// roomUnder refuses a new worker if its reusable invitation has reached its
+// limit of workers.
 func (at *attendance) roomUnder(invitation ID) build.Outcome {
 	if r := at.reusable[invitation]; r != nil {
 		if _, holding := at.workersOf(invitation); holding >= int(r.AtOnce) {
-			return build.Refuse(build.CodeBusy, "the invitation admits %d workers at once, and so many are there or suspended (gavel worker list): try again when one has gone", r.AtOnce)
+			return build.Refuse(build.CodeBusy, "the invitation admits %d workers at once, and that many are present or suspended (gavel worker list): try again when a worker has left", r.AtOnce)
 		}
 	}
 	return build.Outcome{}
 }
 
-// joined notes a worker that has come by a reusable invitation. If it never registers, it is soon gone.
+// joined records a worker that has joined with a reusable invitation. If the
+// worker does not register within startMillis, it is marked gone.
 func (at *attendance) joined(worker, invitation ID) {
 	r := at.reusable[invitation]
 	at.change(worker, func(p *Presence) {
@@ -105,9 +114,9 @@ func (at *attendance) joined(worker, invitation ID) {
 	})
 }
 
-// dropReusable forgets the invitations that admit nobody any more and have no workers.
+// dropReusable deletes the reusable invitations that are no longer valid and have no workers left.
 func (at *attendance) dropReusable(valid func(id ID, v *build.JoinInvitation) bool) {
-	for id, r := range at.reusable { // each is judged alone
+	for id, r := range at.reusable { // invitations are independent, so the order does not matter
 		if !valid(id, &r.Invitation) {
 			if all, _ := at.workersOf(id); all == 0 {
 				delete(at.reusable, id)
@@ -117,19 +126,21 @@ func (at *attendance) dropReusable(valid func(id ID, v *build.JoinInvitation) bo
 	}
 }
 
-// admits says that an invitation has not expired and was neither used nor revoked.
+// admits reports whether an invitation has not expired and was neither used nor revoked.
 func (s *State) admits(id ID, v *build.JoinInvitation) bool {
 	_, spent := s.invitations.user(id)
 	return !spent && !s.invitations.expired(v.ExpiresWallMillis)
 }
 
-// outlook returns the function for build.Env.Outlook, or nil if no pool expects a worker.
+// outlook returns the function for build.Env.Outlook, which lists the workers that pool may still get:
+// stopped workers that may restart, and new workers that reusable invitations may admit. outlook returns
+// nil if the farm has neither stopped workers nor reusable invitations.
 func (at *attendance) outlook(pool *build.Pool, valid func(ID, *build.JoinInvitation) bool) func() build.Outlook {
 	if len(at.away)+len(at.reusable) == 0 {
 		return nil
 	}
 	return func() build.Outlook {
-		o, registered := build.Outlook{Empty: true}, map[ID]int{} // by invitation; one that has only joined is still to come
+		o, registered := build.Outlook{Empty: true}, map[ID]int{} // registered counts workers by invitation; a worker that has joined but not registered is still expected
 		for _, w := range at.participants.serving(pool) {
 			if p := at.of(w.ID); !p.Expired && !at.keyrings.revoked(w.ID) {
 				registered[p.Invitation]++
@@ -138,7 +149,7 @@ func (at *attendance) outlook(pool *build.Pool, valid func(ID, *build.JoinInvita
 				}
 			}
 		}
-		for id, r := range at.reusable { // places are only counted
+		for id, r := range at.reusable { // the results are only counted, so the order does not matter
 			if v := &r.Invitation; valid(id, v) && (v.Pool == pool.Name || v.Pool == pool.Shares) && pool.TakesOperator(v.Operator) {
 				o.Places = append(o.Places, build.Places{Operator: v.Operator, Free: max(0, int(r.AtOnce)-registered[id])})
 				o.WaitMillis = max(o.WaitMillis, r.WaitMillis)
@@ -149,7 +160,7 @@ func (at *attendance) outlook(pool *build.Pool, valid func(ID, *build.JoinInvita
 	}
 }
 
-// LacksWorkers says that a queued build cannot begin, because too few workers of its pool take work.
+// LacksWorkers reports whether a queued build cannot begin because too few of its pool's workers accept work.
 func (s *State) LacksWorkers(b *build.Build) bool {
 	pool, ok := s.markets.pool(b.Terms.Pool)
 	return ok && b.LacksWorkers(s.reading(pool))

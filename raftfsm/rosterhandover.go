@@ -8,9 +8,10 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// This file has what a handover does beyond the new key when it changes members.
+// A handover replaces the coordinators' group key. This file has the extra steps for a handover that also
+// adds or removes coordinators.
 
-// changeMembers begins a handover to the next roster, if a change is due and none is under way.
+// changeMembers begins a handover to the next roster, if a change is due and no handover is under way.
 func (g *groupKeys) changeMembers() {
 	ms := g.membership
 	if ms.due() && g.ready() && g.next() == nil && !g.old.full() && ms.roomInChain().Code == build.Done {
@@ -19,8 +20,8 @@ func (g *groupKeys) changeMembers() {
 	}
 }
 
-// startOver ends a key generation that would wait for a removed coordinator. The next one begins
-// with the end of the entry.
+// startOver aborts an unfinished key generation after a coordinator was removed, because the generation
+// would wait for that coordinator. A new generation begins once the current Raft entry has been applied.
 func (g *groupKeys) startOver() {
 	if g.next() != nil && !g.made() {
 		g.membership.unplan()
@@ -28,7 +29,7 @@ func (g *groupKeys) startOver() {
 	}
 }
 
-// failHandover ends a handover without a new key, and takes back its changes of members.
+// failHandover ends a handover without a new key, and cancels the handover's membership changes.
 func (g *groupKeys) failHandover(note string) {
 	if g.membership.next() != nil {
 		g.membership.undo()
@@ -37,9 +38,10 @@ func (g *groupKeys) failHandover(note string) {
 	g.endHandover(note)
 }
 
-// newcomersSilent ends the handover if a newcomer has not taken part in a stage, because a member
-// that is away from the start only weakens the cluster. Such newcomers are candidates again, and
-// the next handover has the other changes.
+// newcomersSilent aborts the handover if a joining coordinator missed a stage of the key generation, and
+// reports whether it did so. A member that is offline from the start would only weaken the cluster. The
+// coordinators that missed the stage become candidates again. The next handover makes the other membership
+// changes.
 func (g *groupKeys) newcomersSilent(tookPart func(index int) bool) bool {
 	var silent []string
 	for i, c := range g.membership.coming() {
@@ -55,7 +57,7 @@ func (g *groupKeys) newcomersSilent(tookPart func(index int) bool) bool {
 	return len(silent) > 0
 }
 
-// unendorsed is the next roster while it waits for signatures, else nil.
+// unendorsed returns the next roster if it still needs signatures, and nil otherwise.
 func (g *groupKeys) unendorsed() *build.Roster {
 	if r := g.membership.next(); r != nil && g.made() && len(r.Endorsements) < g.membership.threshold() {
 		return r
@@ -63,7 +65,8 @@ func (g *groupKeys) unendorsed() *build.Roster {
 	return nil
 }
 
-// toEndorse is what a coordinator must sign for the next roster now, nil if nothing.
+// toEndorse returns the message that a coordinator must sign for the next
+// roster, or nil if there is none.
 func (g *groupKeys) toEndorse(coordinator ID) []byte {
 	r := g.unendorsed()
 	if r == nil || shareIndex(g.membership.present(), coordinator) == 0 ||
@@ -73,19 +76,20 @@ func (g *groupKeys) toEndorse(coordinator ID) []byte {
 	return r.SigningBytes(g.cluster)
 }
 
-// endorse takes a member's signature under the next roster. A roster that may be signed always
-// comes into use, so no two rosters of one version are ever signed.
+// endorse records a current member's signature over the next roster. Once members have begun to sign a
+// roster, that roster is never abandoned. This ensures that they never sign two different rosters with the
+// same version.
 func (g *groupKeys) endorse(sender ID, m *build.Endorse) build.Outcome {
 	present := g.membership.present()
 	at, msg := build.MemberIndex(present, sender), g.toEndorse(sender)
 	switch {
 	case at < 0:
-		return build.Refuse(build.CodeNotAllowed, "only a coordinator of the present roster may do this")
+		return build.Refuse(build.CodeNotAllowed, "only a coordinator of the current roster may do this")
 	case msg == nil:
-		return build.Refuse(build.CodeStale, "no roster waits for this signature")
+		return build.Refuse(build.CodeStale, "no new roster is waiting for signatures")
 	}
 	if err := g.verify.signature(present[at].Key, msg, m.Signature); err != nil {
-		return build.Refuse(build.CodeNoMatch, "the signature under the next roster: %v", err)
+		return build.Refuse(build.CodeNoMatch, "the signature on the next roster is invalid: %v", err)
 	}
 	r := g.membership.next()
 	r.Endorsements = append(r.Endorsements, build.Vouch{Coordinator: sender, Signature: m.Signature})

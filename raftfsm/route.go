@@ -6,7 +6,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// decoded runs a handler on a command's payload.
+// decoded decodes a command's payload and passes it to handle.
 func decoded[T any, P interface {
 	*T
 	wire.Record
@@ -18,7 +18,7 @@ func decoded[T any, P interface {
 	return handle(p)
 }
 
-// applySigned carries out a command whose signature holds.
+// applySigned applies a command whose signature is valid.
 func (s *State) applySigned(m *build.Command) build.Outcome {
 	if out, known := s.applyAccess(m); known {
 		return out
@@ -42,7 +42,7 @@ func (s *State) applySigned(m *build.Command) build.Outcome {
 	case build.TypeAdmit, build.TypeMint, build.TypeBurn, build.TypeGrant, build.TypePool, build.TypeCommunity, build.TypeHandover:
 		return s.applyAdmin(m)
 	case build.TypeKind:
-		if s.Rules().Has(build.RuleKinds) { // before them it is unknown, as in releases that do not have it
+		if s.Rules().Has(build.RuleKinds) { // under older rules the command is unknown, as it is to older releases
 			return s.applyAdmin(m)
 		}
 	case build.TypeReinstate:
@@ -112,7 +112,8 @@ func (s *State) applySigned(m *build.Command) build.Outcome {
 
 // applyMember carries out a coordinator's command.
 func (s *State) applyMember(m *build.Command) build.Outcome {
-	// Only the coming roster makes keys. An auctioneer may be of an old one.
+	// The key generation commands may come only from members of the next roster. TypeAuctioneer may come from
+	// any known coordinator, because a build's auctioneer may belong to an older roster.
 	if s.membership.find(m.Sender) == nil || m.Type != build.TypeAuctioneer && shareIndex(s.membership.coming(), m.Sender) == 0 {
 		return build.Refuse(build.CodeNotAllowed, "only a coordinator may do this")
 	}
@@ -163,10 +164,10 @@ func (s *State) applyAdmin(m *build.Command) build.Outcome {
 	return decoded(m, func(p *build.Money) build.Outcome { return s.participants.money(m.Type, requestKey(m), p) })
 }
 
-// applyBuyer carries out what a requester buys ahead of time.
+// applyBuyer applies a requester's command to buy or resell capacity in advance.
 func (s *State) applyBuyer(m *build.Command) build.Outcome {
 	if a, _ := s.participants.account(m.Sender); a.Role != escrow.Requester {
-		return build.Refuse(build.CodeNotAllowed, "only a requester may do this, and %q is %v", a.Name, a.Role)
+		return build.Refuse(build.CodeNotAllowed, "only a requester may do this, but %q has the role %v", a.Name, a.Role)
 	}
 	if resells(m.Type, s.Rules()) {
 		return s.applyResale(m)
@@ -181,7 +182,7 @@ func (s *State) applyBuyer(m *build.Command) build.Outcome {
 	})
 }
 
-// applyWorker carries out a worker's command; any of them ends its absence.
+// applyWorker applies a worker's command. Any command marks the worker as present.
 func (s *State) applyWorker(m *build.Command) build.Outcome {
 	w, ok := s.participants.worker(m.Sender)
 	if !ok {
@@ -198,7 +199,7 @@ func (s *State) applyWorker(m *build.Command) build.Outcome {
 			return s.changeOffer(w, func() build.Outcome { return s.update(w, p) })
 		})
 	case build.TypeLimit:
-		if s.Rules().Has(build.RuleStakeLimit) { // before them it is unknown, as in releases that do not have it
+		if s.Rules().Has(build.RuleStakeLimit) { // under older rules the command is unknown, as it is to older releases
 			return decoded(m, func(p *build.Limit) build.Outcome {
 				return s.changeOffer(w, func() build.Outcome { return s.participants.limit(w, p) })
 			})
@@ -245,7 +246,8 @@ func (s *State) applyWorker(m *build.Command) build.Outcome {
 	return build.Refuse(build.CodeMalformed, "unknown %v", m.Type)
 }
 
-// applyProven carries out a command that carries its own proof.
+// applyProven applies a command that has no sender's signature. Such a command proves itself by its
+// content, for example by a beacon signature or by the signatures of enough coordinators.
 func (s *State) applyProven(m *build.Command, proven proofs) build.Outcome {
 	switch m.Type {
 	case build.TypeTick:
@@ -254,8 +256,8 @@ func (s *State) applyProven(m *build.Command, proven proofs) build.Outcome {
 		return decoded(m, func(p *build.Beacon) build.Outcome { return s.beacon(p, proven) })
 	case build.TypeOpening:
 		return decoded(m, func(p *build.OpeningOf) build.Outcome {
-			if what := p.Opening.Unknown(s.Rules()); what != "" { // releases cannot decode it
-				return build.Refuse(build.CodeMalformed, "the opening has %s, which the farm's rules do not know", what)
+			if what := p.Opening.Unknown(s.Rules()); what != "" { // older releases cannot decode such an opening
+				return build.Refuse(build.CodeMalformed, "the revealed result has %s, which the farm's rules do not allow", what)
 			}
 			return s.onBuild(p.Build, func(e *build.Env, b *build.Build) build.Outcome { return s.opened(b, b.Open(e, p)) })
 		})
@@ -278,7 +280,8 @@ func (s *State) applyProven(m *build.Command, proven proofs) build.Outcome {
 	return build.Refuse(build.CodeMalformed, "unknown %v", m.Type)
 }
 
-// storedChecked applies TypeStored with what the coordinators found of salted digests.
+// storedChecked applies a TypeStored command under build.RuleSaltedOutputs. The coordinators sign that a
+// build's outputs are stored, together with the result of checking the outputs' salted digests.
 func (s *State) storedChecked(m *build.Checked) build.Outcome {
 	if out := s.keyrings.quorum(s.membership.present(), m.Signed(s.cluster), m.Vouches); out.Code != build.Done {
 		return out
@@ -286,8 +289,9 @@ func (s *State) storedChecked(m *build.Checked) build.Outcome {
 	return s.onBuild(m.Build, func(e *build.Env, b *build.Build) build.Outcome { return b.StoredChecked(e, m) })
 }
 
-// vouched checks that at least t coordinators signed. The present roster has the store, and only the
-// build's roster can read its openings.
+// vouched checks that enough coordinators have signed m. Which roster must sign depends on t. For
+// TypeStored it is the current roster, because its members store the outputs. For TypeMismatch it is the
+// build's own roster, because only its members can decrypt the workers' openings.
 func (s *State) vouched(t build.Type, m *build.Vouched) build.Outcome {
 	roster := s.membership.present()
 	if t == build.TypeMismatch {

@@ -5,17 +5,18 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// marketRules are the rules of the market that builds are submitted under now.
+// marketRules holds the market rules that apply to new builds.
 type marketRules struct {
 	*basis
-	inUse build.Rules // 0 is build.RulesFirst
+	inUse build.Rules // 0 means build.RulesFirst
 }
 
-// stored is the number as the state keeps it: it may be 0 for build.RulesFirst.
+// stored returns the rules version as it is stored in the state. It may be 0, which means build.RulesFirst.
 func (r *marketRules) stored() build.Rules { return r.inUse }
 
-// newer says that the farm no longer uses the first rules. A farm that does has no
-// record of rules, so its state is the same as in earlier releases.
+// newer reports whether the farm uses rules later than build.RulesFirst. Only such a farm stores its rules
+// version. Under the first rules the version is omitted, so that the state is identical to that of earlier
+// releases.
 func (r *marketRules) newer() bool { return r.inUse.Has(build.RuleNumberStored) }
 
 // Code is the canonical encoding.
@@ -28,7 +29,7 @@ func (r *marketRules) record() wire.Record {
 	return r
 }
 
-// codeIn codes the rules at the end of a snapshot that has them.
+// codeIn encodes or decodes the rules at the end of a snapshot, if the snapshot has them (`there` is true).
 func (r *marketRules) codeIn(c *wire.Coder, there bool) {
 	if !there {
 		if c.Decoding() {
@@ -38,7 +39,7 @@ func (r *marketRules) codeIn(c *wire.Coder, there bool) {
 	}
 	r.Code(c)
 	if c.Decoding() && c.Err() == nil && (!r.newer() || !r.inUse.Known()) {
-		c.Refuse("rules %d, this binary knows 2 to %d", r.inUse, build.NewestRules)
+		c.Refuse("the farm state uses rules %d, but this binary knows only rules 2 to %d", r.inUse, build.NewestRules)
 	}
 }
 
@@ -49,16 +50,16 @@ func (r *marketRules) set(to build.Rules) {
 	r.touch(kindRules, ID{})
 }
 
-// OtherDraft is what Apply panics with at a switch to a draft of the rules that this binary does not have.
-// The log is sound, but the state is of no use from there on.
+// OtherDraft is the value that Apply panics with when the farm switches to a draft of the rules that this
+// binary does not have. The log is valid, but this node's state is unusable from that point on.
 type OtherDraft struct{ Err error }
 
 func (d OtherDraft) Error() string { return d.Err.Error() }
 
-// setRules switches to newer rules if every coordinator has signed that it knows them.
-// Until then a coordinator may still run a release without this command. All must give
-// the same outcome, so a refusal has the code and the effect that it has in that
-// release.
+// setRules switches to newer rules if every coordinator has signed a statement that it supports them. If a
+// signature is missing, some coordinator may run an older release, which does not know this command and
+// passes it to applyWorker. All coordinators must reach the same outcome, so setRules also refuses by
+// calling applyWorker.
 func (s *State) setRules(c *build.Command) build.Outcome {
 	var m build.SetRules
 	if c.Sender != s.adminID() || wire.Decode(c.Payload, &m) != nil || !m.Rules.Has(build.RuleNumberStored) || !m.Rules.Known() {
@@ -69,24 +70,25 @@ func (s *State) setRules(c *build.Command) build.Outcome {
 		out.Detail = missing + " has not signed that it knows these rules: start the same new release on every coordinator, and use it for this command"
 		return out
 	}
-	// All coordinators had the command's draft, so the farm went on under it. To refuse the command would
-	// give this replica another state.
+	// The command names a draft of the rules that all coordinators signed, so the farm has switched to that
+	// draft. If this binary has a different draft, it must stop. Refusing the command instead would make this
+	// replica's state differ from the others.
 	if err := m.CheckDraft(); err != nil {
 		panic(OtherDraft{err})
 	}
 	switch {
 	case !build.ValidReason(m.Reason):
-		return build.Refuse(build.CodeMalformed, "a reason has at most %d bytes and no control characters", build.MaxReasonBytes)
+		return build.Refuse(build.CodeMalformed, "a reason must have at most %d bytes and no control characters", build.MaxReasonBytes)
 	case m.Rules < s.Rules():
-		return build.Refuse(build.CodeWrongState, "the farm is under rules %d: it does not go back to %d", s.Rules(), m.Rules)
+		return build.Refuse(build.CodeWrongState, "the farm is under rules %d and cannot go back to %d", s.Rules(), m.Rules)
 	case m.Rules > s.Rules():
 		s.rules.set(m.Rules)
 	}
 	return build.Outcome{Subject: s.cluster}
 }
 
-// unaware names a coordinator that has not signed that it knows the rules, "" if there
-// is none. One whose key was revoked is not asked, because its process was stopped.
+// unaware returns the name of a coordinator that has not signed a statement that it supports the rules, or
+// "". Coordinators with revoked keys are skipped, because their processes were stopped.
 func (s *State) unaware(m *build.SetRules) string {
 	signed := map[ID][]byte{}
 	for i := range m.Known {

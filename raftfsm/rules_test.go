@@ -126,7 +126,7 @@ func TestAnotherDraftIsRefused(t *testing.T) {
 	}
 	refuses := func(what string, err any) {
 		t.Helper()
-		if want := fmt.Sprintf("draft %d of rules 9 and the farm has draft %d", own, own+1); !strings.Contains(fmt.Sprint(err), want) {
+		if want := fmt.Sprintf("draft %d of rules 9, but the farm has draft %d", own, own+1); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s of another draft: %v", what, err)
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// sold notes a sale of a pool.
+// sold records a sale in a pool.
 func (ms *markets) sold(pool string, s build.Sale) {
 	if ms.sales[pool] == nil {
 		ms.sales[pool] = &build.Sales{Pool: pool}
@@ -16,7 +16,7 @@ func (ms *markets) sold(pool string, s build.Sale) {
 	ms.touch(kindSales, ms.byPool[pool].ID)
 }
 
-// salesBeside are the sales of all pools that have the same workers.
+// salesBeside returns the sales of the given pool and of all pools that share its workers.
 func (ms *markets) salesBeside(pool *build.Pool) (all []build.Sale) {
 	home := func(p *build.Pool) string { return cmp.Or(p.Shares, p.Name) }
 	for _, name := range wire.SortedKeys(ms.sales, cmp.Compare[string]) {

@@ -5,24 +5,25 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Secret names something that coordinators know and others must not see yet: bids and
-// results of a build without a verdict, or the asks of a batch pool's epoch.
+// Secret identifies data that coordinators know and others must not see yet. The data is either the bids
+// and results of a build that has no verdict, or the asks (workers' price offers) in one epoch of a batch
+// pool.
 type Secret struct {
 	Subject ID     // the build, or the market
-	Epoch   uint64 // of the market; 0 for a build
+	Epoch   uint64 // the market's epoch; 0 for a build
 }
 
 // Code is the canonical encoding.
 func (x *Secret) Code(c *wire.Coder) { c.Bytes32(&x.Subject); c.U64(&x.Epoch) }
 
-// secretBuild says that the log already holds bids or results of a build and not yet
-// its verdict. A challenge is wholly secret until its verdict, because a panel seat
-// that knew the doubted result could copy it.
+// secretBuild reports whether a build's entries must still be hidden. That is the case from the time its
+// bids or results enter the log until its verdict. A challenge is hidden from its start, because a panel
+// member that knew the challenged result could copy that result instead of building.
 func secretBuild(b *build.Build) bool {
 	return b.Verdict == 0 && (b.State >= build.Revealing && b.State <= build.Panel || b.Contest != nil)
 }
 
-// secrets lists what the log must not show yet, sorted.
+// secrets lists all current secrets, sorted.
 func (s *State) secrets() (out []Secret) {
 	for _, b := range s.builds.liveByID() {
 		if secretBuild(b) {
@@ -37,7 +38,7 @@ func (s *State) secrets() (out []Secret) {
 	return out
 }
 
-// Secret says whether x is still secret.
+// Secret reports whether x is still secret.
 func (s *State) Secret(x Secret) bool {
 	if x.Epoch == 0 {
 		b := s.builds.liveBuild(x.Subject)

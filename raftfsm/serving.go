@@ -7,10 +7,13 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// This file says which group serves what. A nil *oldGroup stands for the present group.
+// After a handover, the old group of coordinators still signs for the builds that began under its key.
+// This file decides which group is responsible for each build and each signature. A nil *oldGroup stands
+// for the current group.
 
-// signer is the group that must make a signature. A build's draws and its certificate are by the
-// build's group, and so is the draw that builds of a batch pool share. All else is by the present one.
+// signer returns the group that must make the signature that d asks for. A build's certificate and draws
+// are signed by the group under which the build began. That includes the draw that several builds of a
+// batch pool share. The current group signs everything else.
 func (s *State) signer(d Demand) *oldGroup {
 	if len(s.oldGroups.all()) == 0 {
 		return nil
@@ -33,7 +36,7 @@ func (s *State) signer(d Demand) *oldGroup {
 	return s.oldGroups.of(d.Build)
 }
 
-// groupKey is a group's key.
+// groupKey returns a group's key.
 func (s *State) groupKey(o *oldGroup) beacon.GroupKey {
 	if o == nil {
 		return s.groupKeys.key()
@@ -41,8 +44,9 @@ func (s *State) groupKey(o *oldGroup) beacon.GroupKey {
 	return o.Keys.Group.Key
 }
 
-// sealable returns the committed builds of a batch pool that may share the next draw: those of the
-// same group as the oldest.
+// In a batch pool, one draw (a "seal") chooses the validators of several committed builds. sealable
+// returns the builds that the next such draw may cover. One group signs the draw, so sealable returns only
+// the builds that belong to the same group as the oldest committed build.
 func (s *State) sealable(pool string) []*build.Build {
 	committed := s.builds.committed(pool)
 	if len(committed) == 0 || len(s.oldGroups.all()) == 0 {
@@ -52,8 +56,9 @@ func (s *State) sealable(pool string) []*build.Build {
 	return slices.DeleteFunc(slices.Clone(committed), func(b *build.Build) bool { return s.oldGroups.of(b.ID) != group })
 }
 
-// watchOldGroups updates the deadlines of old groups after an entry, and forgets the removed
-// members that no build needs any more.
+// watchOldGroups runs after an entry is applied. It updates the deadlines by which old groups must provide
+// the signatures and openings that builds wait for. It also forgets the removed coordinators that no build
+// needs any more.
 func (s *State) watchOldGroups() {
 	if len(s.oldGroups.all()) == 0 {
 		return
@@ -73,7 +78,7 @@ func (s *State) watchOldGroups() {
 	})
 }
 
-// expireOldGroups gives up the groups that have stopped answering.
+// expireOldGroups marks the groups that have stopped answering as lost.
 func (s *State) expireOldGroups() {
 	for _, o := range s.oldGroups.all() {
 		if o.Deadline != 0 && o.Deadline <= s.now {
@@ -82,8 +87,9 @@ func (s *State) expireOldGroups() {
 	}
 }
 
-// giveUp ends a group's builds without a verdict at nobody's cost. The others need only the present
-// roster from then on.
+// giveUp marks an old group as lost, so the farm no longer waits for it. The group's builds that have no
+// verdict end at no cost to anybody. Builds that have a verdict continue, because the current roster can
+// finish them.
 func (s *State) giveUp(o *oldGroup) {
 	s.oldGroups.lose(o)
 	for _, id := range slices.Clone(o.Builds) {
@@ -98,7 +104,8 @@ func (s *State) giveUp(o *oldGroup) {
 	}
 }
 
-// opened notes that a build's group has answered, if an opening or a mismatch was taken.
+// opened takes the outcome of a TypeOpening or TypeMismatch command for b, and returns it unchanged. If
+// the command was accepted, opened records that b's coordinator group is still responding.
 func (s *State) opened(b *build.Build, out build.Outcome) build.Outcome {
 	if out.Code == build.Done {
 		s.oldGroups.answered(s.oldGroups.of(b.ID))
@@ -106,15 +113,15 @@ func (s *State) opened(b *build.Build, out build.Outcome) build.Outcome {
 	return out
 }
 
-// checkCertificate verifies a certificate of a build that began under a key. If a group was lost
-// since, a later key may have signed.
+// checkCertificate verifies the certificate of a build that began under the group key `key`. If that group
+// was marked as lost, a later group may have signed in its place, so the later keys are tried too.
 func (s *State) checkCertificate(key beacon.GroupKey, msg []byte, sig beacon.Signature) (err error) {
 	if !s.oldGroups.wasLost(key) {
 		return s.verify.beacon(key, msg, sig)
 	}
 	verify := s.verify
 	if d, ok := verify.(*deferred); ok {
-		verify = d.cryptography // on credit it would take the first key, and later call the signature forged
+		verify = d.cryptography // check now: a deferred check would accept the first key tried, and Prove would report a forgery if another key had signed
 	}
 	for _, k := range s.groupKeys.since(key) {
 		if err = verify.beacon(k, msg, sig); err == nil {

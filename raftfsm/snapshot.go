@@ -9,8 +9,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// head is the record of everything that exists once: the clock, the number of builds,
-// and how much money was minted and burned.
+// head is the record of the state's global values: the clock, the number of builds,
+// and the minted and burned totals.
 type head struct{ s *State }
 
 // Code is the canonical encoding.
@@ -20,23 +20,23 @@ func (h head) Code(c *wire.Coder) {
 	c.I64(&s.wall)
 	s.builds.codeCounts(c)
 	minted, burned := s.ledger.Minted(), s.ledger.Burned()
-	minted.Code(c) // only for the hash; the ledger has its own copies
+	minted.Code(c) // encoded only for the state hash; the ledger stores its own totals
 	burned.Code(c)
 }
 
-// The versions of the snapshot's encoding. A farm under the first rules has none, so
-// that an earlier release reads its snapshots.
+// These are the versions of the snapshot's encoding. A farm under the first rules uses the oldest version,
+// so that an earlier release can read its snapshots.
 const (
 	snapshotVersion         = 7
-	snapshotVersionRules    = 8  // ends with the rules
-	snapshotVersionGrowth   = 9  // and has builds that say who may bid
-	snapshotVersionSecure   = 10 // and ends with workers' limits and debts, and pools' sales
-	snapshotVersionOperated = 11 // and ends with what build.RulesOperated add
-	snapshotVersionGuarded  = 12 // and has builds with a ceiling
+	snapshotVersionRules    = 8  // adds the rules at the end
+	snapshotVersionGrowth   = 9  // adds each build's invited bidders
+	snapshotVersionSecure   = 10 // adds workers' limits and debts, and pools' sales
+	snapshotVersionOperated = 11 // adds the records of build.RulesOperated
+	snapshotVersionGuarded  = 12 // adds each build's price ceiling
 )
 
-// snapshot is the whole state as one record. Its parts stay in this order, because
-// stored snapshots have it. New parts come last.
+// snapshot is the whole state as one record. Its parts must stay in this order, because existing snapshots
+// depend on the order. New parts come last.
 type snapshot struct{ s *State }
 
 // Code is the canonical encoding.
@@ -57,13 +57,13 @@ func (n snapshot) Code(c *wire.Coder) {
 	}
 	c.U8(&version)
 	if c.Decoding() && c.Err() == nil && (version < snapshotVersion || version > snapshotVersionGuarded) {
-		c.Refuse("snapshot version %d, this binary reads %d to %d", version, snapshotVersion, snapshotVersionGuarded)
+		c.Refuse("the snapshot has version %d, but this binary reads only versions %d to %d", version, snapshotVersion, snapshotVersionGuarded)
 		return
 	}
 	cluster := s.cluster
 	c.Bytes32(&cluster)
 	if c.Decoding() && c.Err() == nil && cluster != s.cluster {
-		c.Refuse("a snapshot of cluster %x, this is %x", cluster[:8], s.cluster[:8])
+		c.Refuse("the snapshot belongs to cluster %x, but this is cluster %x", cluster[:8], s.cluster[:8])
 		return
 	}
 	c.U64(&s.index)
@@ -98,7 +98,7 @@ func (n snapshot) Code(c *wire.Coder) {
 	if s.Rules().Has(build.RuleHostsNamed) {
 		s.participants.codeHosts(c)
 	}
-	if s.Rules().Has(build.RuleSuspension) { // the rules stand before, so no version of the snapshot need say it
+	if s.Rules().Has(build.RuleSuspension) { // the decoder has read the rules by now, so it needs no new snapshot version to expect this part
 		s.participants.codePenalties(c)
 	}
 	if s.Rules().Has(build.RuleTeams) {
@@ -128,7 +128,8 @@ func codePointer[T any, P interface {
 	(*v).Code(c)
 }
 
-// codeByID codes a map of records under their own ids as a sorted list.
+// codeByID encodes or decodes a map of records as a list sorted by id. Each key
+// must be its record's id.
 func codeByID[T any, P interface {
 	*T
 	wire.Record
@@ -139,13 +140,14 @@ func codeByID[T any, P interface {
 	}
 	for k, v := range *m {
 		if id(v) != k {
-			c.Refuse("a record filed under another's id")
+			c.Refuse("a record is stored under the wrong id")
 			return
 		}
 	}
 }
 
-// codeByName codes a map of records by pool or operator as a sorted list.
+// codeByName encodes or decodes a map of records as a list sorted by the name
+// of a pool or an operator.
 func codeByName[T any, P interface {
 	*T
 	wire.Record
@@ -153,7 +155,8 @@ func codeByName[T any, P interface {
 	wire.SortedMap(c, m, limit, cmp.Compare[string], func(c *wire.Coder, k *string) { c.String(k, build.MaxNameBytes) }, codePointer[T, P])
 }
 
-// maxSnapshotBytes bounds what Restore reads. A farm of 500 workers stays below half of it at all its bounds.
+// maxSnapshotBytes limits the size of a snapshot that Restore reads. A farm of 500 workers needs less than
+// half of this size, even if all its tables are full.
 const maxSnapshotBytes = 4 << 30
 
 // restore reads a snapshot into a fresh state.

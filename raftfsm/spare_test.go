@@ -24,7 +24,7 @@ func TestPrivateFarmSellsSpareCapacity(t *testing.T) {
 	f := privateFarm(t, build.NewestRules)
 	again := &build.Register{Key: f.workers[0], Name: "worker-1", Pool: "pool", Operator: "op-000", Machine: "m-000", Class: "linux/amd64", Platforms: []string{"host"}, Slots: 1, Stake: credit}
 	f.refusedFor("takes no stake", f.command(f.workers[0], build.TypeRegister, again))
-	f.refusedFor("a lease would take them", f.makePool("ahead", build.LaneLease, "pool"))
+	f.refusedFor("a lease would take workers away", f.makePool("ahead", build.LaneLease, "pool"))
 	f.must(f.makePool("spare", build.LaneSpot, "pool"))
 	f.must(f.command(f.workers[0], build.TypeRegister, again))
 
@@ -77,7 +77,7 @@ func TestOutsidersWorkersStayOutOfThePrivatePool(t *testing.T) {
 	f := privateFarm(t, build.NewestRules)
 	f.wallAt(500)
 	f.must(f.makePool("spare", build.LaneSpot, ""))
-	f.refusedFor("strangers would get its work", f.makePool("leak", build.LaneHouse, "spare"))
+	f.refusedFor("strangers would get the private pool's work", f.makePool("leak", build.LaneHouse, "spare"))
 	join := func(n int, operator, pool string) build.Command {
 		return f.workerJoins(n, f.workerInvitation(n, func(v *build.JoinInvitation) { v.Operator, v.Pool, v.Stake = operator, pool, escrow.Credits(0) }), nil)
 	}

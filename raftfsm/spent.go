@@ -7,17 +7,19 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// maxSpent bounds the passes of one kind that are used and have not expired.
+// maxSpent is the maximum number of used passes (single-use credentials) that one `spent` table remembers.
 const maxSpent = 1 << 17
 
-// spent remembers passes that are good once, such as invitations, from their use until they expire.
+// The type spent is a table of passes that have been used. A pass is a single-use credential, such as an
+// invitation. Each pass stays in the table until it expires, so that it cannot be used twice.
 type spent struct {
 	*basis
-	head ID // names the record of forgotten
+	head ID // the id of the record that stores the field `forgotten`
 
 	uses map[ID]*use
-	// forgotten is the latest expiry of a pass that was used and is no longer remembered. Wall time
-	// is the leader's clock and can go back, which must not make such a pass valid again.
+	// forgotten is the latest expiry time among the passes that were dropped from `uses`. Any pass that
+	// expires at or before this time counts as expired. Without this field, a dropped pass could be used again
+	// if the leader's wall clock went back.
 	forgotten wallMillis
 
 	// Derived from the above; rebuilt at restore.
@@ -28,7 +30,7 @@ func newSpent(b *basis, what string) spent {
 	return spent{basis: b, head: wire.NewHasher("spent").Text(what).Sum(), uses: map[ID]*use{}}
 }
 
-// use says which account has used a pass.
+// The type use records which account has used a pass.
 type use struct {
 	Pass, By          ID
 	ExpiresWallMillis int64
@@ -41,18 +43,18 @@ func (u *use) Code(c *wire.Coder) {
 	c.I64(&u.ExpiresWallMillis)
 }
 
-// wallMillis is a wall time as a record.
+// wallMillis is a wall-clock time in milliseconds that implements wire.Record.
 type wallMillis int64
 
 // Code is the canonical encoding.
 func (w *wallMillis) Code(c *wire.Coder) { c.I64((*int64)(w)) }
 
-// expired says whether a pass with this expiry is too old.
+// expired reports whether a pass with the given expiry time is no longer valid.
 func (p *spent) expired(expiresWallMillis int64) bool {
 	return expiresWallMillis <= max(p.wall, int64(p.forgotten))
 }
 
-// user is the account that has used a pass.
+// user returns the account that has used a pass.
 func (p *spent) user(pass ID) (account ID, used bool) {
 	if u := p.uses[pass]; u != nil {
 		return u.By, true
@@ -60,10 +62,10 @@ func (p *spent) user(pass ID) (account ID, used bool) {
 	return ID{}, false
 }
 
-// room refuses if no further pass can be remembered.
+// room returns a refusal if maxSpent passes are already remembered.
 func (p *spent) room(what string) build.Outcome {
 	if len(p.uses) >= maxSpent {
-		return build.Refuse(build.CodeBusy, "%d %s were used and have not expired: try again later", len(p.uses), what)
+		return build.Refuse(build.CodeBusy, "the farm remembers %d used %s until they expire, which is the limit: try again later", len(p.uses), what)
 	}
 	return build.Outcome{}
 }
@@ -102,7 +104,7 @@ func (p *spent) codeAll(c *wire.Coder) {
 
 func (p *spent) rebuild() {
 	p.expiry = nil
-	for pass, u := range p.uses { // order does not matter: a heap and a set
+	for pass, u := range p.uses { // the loop only fills a heap and a set, so the order does not matter
 		heap.Push(&p.expiry, deadlineEntry{u.ExpiresWallMillis, pass})
 		p.touch(kindSpent, pass)
 	}

@@ -8,7 +8,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// maxUnbonds bounds one account's withdrawals under way.
+// maxUnbonds is the maximum number of pending stake withdrawals per account.
 const maxUnbonds = 16
 
 // unbonding is stake that is being withdrawn. Its owner gets it back at farm time At.
@@ -26,16 +26,17 @@ func (u *unbonding) Code(c *wire.Coder) {
 	c.I64(&u.At)
 }
 
-// unbondings codes all withdrawals as one record.
+// unbondings encodes all stake withdrawals as one record.
 type unbondings struct{ ps *participants }
 
 // Code is the canonical encoding.
 func (u unbondings) Code(c *wire.Coder) { wire.Records(c, &u.ps.unbonds, MaxAccounts) }
 
-// stake moves available to stake, or starts the unbonding of free stake.
+// stake moves available credits to stake. With a negative amount it starts to
+// withdraw free stake.
 func (ps *participants) stake(request, account ID, amount escrow.Credits) build.Outcome {
 	if amount == 0 || !amount.Valid() {
-		return build.Refuse(build.CodeMalformed, "a stake of 0 credits or beyond the limit")
+		return build.Refuse(build.CodeMalformed, "the amount of stake to add or withdraw is 0 or too large")
 	}
 	if amount > 0 {
 		id := ps.transferID(request, "stake", account, account)
@@ -46,7 +47,7 @@ func (ps *participants) stake(request, account ID, amount escrow.Credits) build.
 		return build.Outcome{Subject: account}
 	}
 	if owed := ps.owed(account); owed > 0 {
-		return build.Refuse(build.CodeStakeShort, "the worker owes %s credits for a result that others do not have, for silence or for a bid: its stake pays that first", owed)
+		return build.Refuse(build.CodeStakeShort, "the worker owes %s credits in fines: the fines must be paid from its stake before any stake is withdrawn", owed)
 	}
 	own := 0
 	for i := range ps.unbonds {
@@ -55,14 +56,14 @@ func (ps *participants) stake(request, account ID, amount escrow.Credits) build.
 		}
 	}
 	if own >= maxUnbonds {
-		return build.Refuse(build.CodeBusy, "%d withdrawals of this account are under way: wait for one to end", own)
+		return build.Refuse(build.CodeBusy, "this account has %d stake withdrawals under way, which is the limit: wait for one to end", own)
 	}
 	if len(ps.unbonds) >= MaxAccounts {
 		return build.Refuse(build.CodeBusy, "too much stake is being withdrawn at once: try again later")
 	}
 	id := ps.transferID(request, "unbond", account, account)
 	if err := ps.ledger.Hold(id, account, escrow.FromStake, -amount); err != nil {
-		return build.Refuse(build.CodeStakeShort, "the stake of %s credits is not free: %v", -amount, err)
+		return build.Refuse(build.CodeStakeShort, "cannot withdraw %s credits of stake: %v", -amount, err)
 	}
 	ps.unbonds = append(ps.unbonds, unbonding{Hold: id, Account: account, Amount: -amount, At: ps.now + ps.genesis.Params.UnbondMillis})
 	ps.unbondingOf[account] -= amount
@@ -70,7 +71,7 @@ func (ps *participants) stake(request, account ID, amount escrow.Credits) build.
 	return build.Outcome{Subject: account}
 }
 
-// nextUnbonding is the farm time at which stake goes back to its owner next.
+// nextUnbonding returns the farm time at which the next stake withdrawal completes.
 func (ps *participants) nextUnbonding() (at int64, ok bool) {
 	if len(ps.unbonds) == 0 {
 		return 0, false
@@ -78,13 +79,13 @@ func (ps *participants) nextUnbonding() (at int64, ok bool) {
 	return ps.unbonds[0].At, true
 }
 
-// payUnbonded gives stake back whose time has come.
+// payUnbonded completes the stake withdrawals that are due.
 func (ps *participants) payUnbonded() {
 	for len(ps.unbonds) > 0 && ps.unbonds[0].At <= ps.now {
 		u := ps.unbonds[0]
 		must(ps.ledger.Post(u.Hold, []escrow.Part{{To: u.Account, Amount: u.Amount, Purpose: "unbond"}}))
 		must(ps.ledger.Retire(u.Hold))
-		ps.repay(u.Account) // before another command of this entry can spend it
+		ps.repay(u.Account) // repay any sponsor's loan now, before another command in this entry can spend the credits
 		ps.unbonds = ps.unbonds[1:]
 		if ps.unbondingOf[u.Account] -= u.Amount; ps.unbondingOf[u.Account] == 0 {
 			delete(ps.unbondingOf, u.Account)
@@ -93,7 +94,7 @@ func (ps *participants) payUnbonded() {
 	}
 }
 
-// stopUnbonding ends an account's withdrawals. Their amounts are free stake again.
+// stopUnbonding cancels an account's stake withdrawals. The amounts become free stake again.
 func (ps *participants) stopUnbonding(account ID) {
 	ps.unbonds = slices.DeleteFunc(ps.unbonds, func(u unbonding) bool {
 		if u.Account == account {
@@ -106,5 +107,5 @@ func (ps *participants) stopUnbonding(account ID) {
 	ps.touch(kindUnbonding, ID{})
 }
 
-// unbondingStake is how much of an account's held stake is being withdrawn.
+// unbondingStake returns how much of an account's held stake is being withdrawn.
 func (ps *participants) unbondingStake(account ID) escrow.Credits { return ps.unbondingOf[account] }

@@ -10,23 +10,26 @@ import (
 )
 
 const (
-	// maxOrders bounds the standing orders of a farm. Every CI job can have a few.
+	// maxOrders is the maximum number of standing orders in a farm. It leaves room for a few orders per CI
+	// job.
 	maxOrders = 4 * maxJobs
-	// maxOrdersEach bounds those of one account. At the bound a new order replaces the one that ended first.
+	// maxOrdersEach limits the orders of one account. At the limit, a new order replaces the order that ended
+	// earliest.
 	maxOrdersEach = 256
 )
 
-// standingOrders are the orders under which coordinators submit for accounts.
+// standingOrders holds the farm's standing orders. A standing order is an account's permission for
+// coordinators to submit builds on its behalf. Users know it as a token.
 type standingOrders struct {
 	*basis
 	byID map[ID]*build.StandingOrder
 
 	// Derived from the above; rebuilt at restore.
-	byOwner  map[ID][]*build.StandingOrder // in any order
-	nextWall int64                         // no order leaves earlier
+	byOwner  map[ID][]*build.StandingOrder // each list is unordered
+	nextWall int64                         // no order is removed before this wall time
 }
 
-// StandingOrder returns an order that has not left the farm state. It may have ended.
+// StandingOrder returns an order that is still in the farm state. The order may have ended.
 func (s *State) StandingOrder(id ID) (build.StandingOrder, bool) {
 	if o := s.orders.order(id); o != nil {
 		return *o, true
@@ -34,7 +37,8 @@ func (s *State) StandingOrder(id ID) (build.StandingOrder, bool) {
 	return build.StandingOrder{}, false
 }
 
-// StandingOrders returns an account's orders, or for the admin those of all accounts, oldest first.
+// StandingOrders returns an account's orders, oldest first. The admin gets the
+// orders of all accounts.
 func (s *State) StandingOrders(account ID) []build.StandingOrder { return s.orders.seenBy(account) }
 
 func (os *standingOrders) order(id ID) *build.StandingOrder { return os.byID[id] }
@@ -51,12 +55,12 @@ func (os *standingOrders) seenBy(account ID) (list []build.StandingOrder) {
 	return list
 }
 
-// add takes a new order, if its name is free and there is room.
+// add adds a new order, if its name is free and there is room.
 func (os *standingOrders) add(o *build.StandingOrder) build.Outcome {
 	if os.byID[o.ID] != nil {
-		return build.Refuse(build.CodeExists, "this request has opened an order before")
+		return build.Refuse(build.CodeExists, "this request has already created a standing order")
 	}
-	var oldest *build.StandingOrder // of those that may leave
+	var oldest *build.StandingOrder // the oldest order that may be removed
 	own := os.byOwner[o.Owner]
 	for _, x := range own {
 		switch ended := x.Ended(os.wall); {
@@ -68,7 +72,7 @@ func (os *standingOrders) add(o *build.StandingOrder) build.Outcome {
 	}
 	if len(own) >= maxOrdersEach || len(os.byID) >= maxOrders {
 		if oldest == nil {
-			return build.Refuse(build.CodeBusy, "this account has %d tokens and the farm has %d, which is the limit: revoke one", len(own), len(os.byID))
+			return build.Refuse(build.CodeBusy, "too many tokens exist (%d of this account, %d in total): revoke one", len(own), len(os.byID))
 		}
 		os.remove(oldest)
 	}
@@ -93,21 +97,22 @@ func (os *standingOrders) remove(o *build.StandingOrder) {
 	os.touch(kindOrder, o.ID)
 }
 
-// revoke ends an order for its owner or the admin. Its builds go on.
+// revoke ends an order at the request of its owner or the admin. The order's
+// builds continue.
 func (os *standingOrders) revoke(sender ID, m *build.RevokeOrder) build.Outcome {
 	o := os.byID[m.Order]
 	switch {
 	case o == nil:
 		return noSuchOrder()
 	case sender != o.Owner && sender != os.adminID():
-		return build.Refuse(build.CodeNotAllowed, "only its owner and the admin may revoke a token")
+		return build.Refuse(build.CodeNotAllowed, "only the token's owner or the admin may revoke a token")
 	}
 	os.end(o)
 	return build.Outcome{Subject: o.ID}
 }
 
 func noSuchOrder() build.Outcome {
-	return build.Refuse(build.CodeRefused, "the farm has no such token, or it ended more than a day ago")
+	return build.Refuse(build.CodeRefused, "the farm has no such token, or the token ended more than a day ago")
 }
 
 func (os *standingOrders) end(o *build.StandingOrder) {
@@ -124,14 +129,15 @@ func (os *standingOrders) endAll(owner ID) {
 	}
 }
 
-// removeAll forgets the orders of an account that is closed. It has no live builds.
+// removeAll forgets the orders of a closed account. The account must have no live builds.
 func (os *standingOrders) removeAll(owner ID) {
 	for _, o := range slices.Clone(os.byOwner[owner]) {
 		os.remove(o)
 	}
 }
 
-// submitted holds the budget of a new build against an order's total.
+// submitted records that b was submitted under the order o. The build's budget counts against the order's
+// spending limit until the build settles.
 func (os *standingOrders) submitted(o *build.StandingOrder, b *build.Build) {
 	b.Order = o.ID
 	o.Builds++
@@ -139,7 +145,7 @@ func (os *standingOrders) submitted(o *build.StandingOrder, b *build.Build) {
 	os.changed(o)
 }
 
-// settled counts what a build has cost, and frees the rest of its budget.
+// settled adds a build's cost to its order, and frees the rest of the build's budget.
 func (os *standingOrders) settled(b *build.Build) {
 	if o := os.byID[b.Order]; o != nil {
 		o.Builds--
@@ -149,14 +155,15 @@ func (os *standingOrders) settled(b *build.Build) {
 	}
 }
 
-// expire forgets the orders whose grace is over and whose builds have settled. It needs no ticks of its
-// own, because a tick comes before the next command.
+// expire deletes the orders whose grace period is over and whose builds have settled. It runs on each tick
+// (the command that advances the farm's clock). No tick is scheduled just for this purpose, because a tick
+// precedes the next command anyway.
 func (os *standingOrders) expire() {
 	if os.wall < os.nextWall {
 		return
 	}
 	os.nextWall = math.MaxInt64
-	for _, o := range os.byID { // each is decided by itself: the order does not matter
+	for _, o := range os.byID { // orders are independent, so the order of iteration does not matter
 		switch leaves := o.UntilWallMillis + build.OrderGraceMillis; {
 		case o.Builds > 0:
 		case os.wall >= leaves:
@@ -175,7 +182,7 @@ func (os *standingOrders) codeAll(c *wire.Coder) {
 
 func (os *standingOrders) rebuild() {
 	os.byOwner, os.nextWall = map[ID][]*build.StandingOrder{}, math.MinInt64
-	for id, o := range os.byID { // sets, whatever the order
+	for id, o := range os.byID { // the loop only fills unordered collections, so the iteration order does not matter
 		os.byOwner[o.Owner] = append(os.byOwner[o.Owner], o)
 		os.touch(kindOrder, id)
 	}

@@ -32,13 +32,13 @@ func TestOrdersAreRefused(t *testing.T) {
 	f, _ := spot(t)
 	owner := f.requesters[0]
 	for cause, change := range map[string]func(*build.OpenOrder){
-		"no pool":          func(m *build.OpenOrder) { m.Order.Pool = "other" },
-		"say with --total": func(m *build.OpenOrder) { m.Order.Total = 0 },
-		"leave --early":    func(m *build.OpenOrder) { m.Order.Early = true },
-		"366 days":         func(m *build.OpenOrder) { m.LifeMillis = build.MaxOrderMillis + 1 },
-		"0 validators":     func(m *build.OpenOrder) { m.Order.Validators = 0 },
-		"sampling rate":    func(m *build.OpenOrder) { m.Order.SamplePPM = 0 },
-		"token's name":     func(m *build.OpenOrder) { m.Order.Name = "a b" },
+		"no pool":       func(m *build.OpenOrder) { m.Order.Pool = "other" },
+		"with --total":  func(m *build.OpenOrder) { m.Order.Total = 0 },
+		"omit --early":  func(m *build.OpenOrder) { m.Order.Early = true },
+		"366 days":      func(m *build.OpenOrder) { m.LifeMillis = build.MaxOrderMillis + 1 },
+		"0 validators":  func(m *build.OpenOrder) { m.Order.Validators = 0 },
+		"sampling rate": func(m *build.OpenOrder) { m.Order.SamplePPM = 0 },
+		"token name":    func(m *build.OpenOrder) { m.Order.Name = "a b" },
 	} {
 		m := orderOf(100 * credit)
 		change(m)
@@ -55,7 +55,7 @@ func TestOrdersAreRefused(t *testing.T) {
 		"is for pool":        func(t *build.Terms) { t.Pool = "other" },
 		"2 validators":       func(t *build.Terms) { t.Validators = 1 },
 		"sampling rate":      func(t *build.Terms) { t.SamplePPM-- },
-		"another log key":    func(t *build.Terms) { t.LogKey[0]++ },
+		"log key differs":    func(t *build.Terms) { t.LogKey[0]++ },
 		"before the verdict": func(t *build.Terms) { t.Provisional = true },
 		"no answers":         func(t *build.Terms) { t.Builder = build.AccountID(f.workers[0]) },
 		"no priority":        func(t *build.Terms) { t.Priority = 1 },
@@ -71,7 +71,7 @@ func TestOrdersAreRefused(t *testing.T) {
 		f.refusedFor("only a coordinator", f.command(sender, build.TypeSubmitFor, &build.SubmitFor{Order: order, Terms: f.terms(build.LaneSpot)}))
 	}
 	coordinator := f.genesis.Coordinators[1].Key
-	f.refusedFor("only its requester", f.command(coordinator, build.TypeCancel, &build.Cancel{Build: f.submit(0, f.terms(build.LaneSpot))}))
+	f.refusedFor("only the build's requester", f.command(coordinator, build.TypeCancel, &build.Cancel{Build: f.submit(0, f.terms(build.LaneSpot))}))
 	f.refused(build.CodeNotAllowed, f.revokeOrder(coordinator, order))
 	f.refused(build.CodeNotAllowed, f.revokeOrder(f.requesters[1], order))
 	f.must(f.revokeOrder(f.admin, order))

@@ -5,33 +5,34 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// State is the replicated state. It keeps nothing itself: each concern owns its records
-// and the indexes derived from them, and reaches another only through its methods.
-// State belongs to the FSM; readers get it under its lock and must copy what they keep.
+// State is the replicated state. It is divided into components, one in each field below. Each component
+// owns its records and the indexes derived from them, and uses other components only through their
+// methods. State belongs to the FSM. Readers get it under the FSM's lock and must copy any data that they
+// keep.
 type State struct {
 	*basis
 	participants participants   // accounts, operators, workers and their stake
-	attendance   attendance     // which workers are there, and reusable invitations
+	attendance   attendance     // workers' presence, and reusable invitations
 	keyrings     keyrings       // keys that were revoked or replaced
 	groupKeys    groupKeys      // the coordinators' common keys
-	membership   membership     // who the coordinators are
-	oldGroups    oldGroups      // that were replaced and still have builds
-	markets      markets        // pools and what they sell
-	builds       builds         // live and retained, with their queues and deadlines
+	membership   membership     // the current, former and planned coordinators
+	oldGroups    oldGroups      // former coordinator groups that still have unfinished builds
+	markets      markets        // pools and their markets
+	builds       builds         // live and retained builds, with their queues and deadlines
 	withdrawals  withdrawals    // results that challenges have refuted
 	requests     requests       // commands that must not be carried out twice
-	teams        teams          // of accounts that share cached results
-	invitations  spent          // that were used and have not expired
-	jobs         jobs           // of CI systems, and the rules for them
-	orders       standingOrders // under which coordinators submit for accounts
-	platforms    platforms      // what the properties of clients' actions mean
+	teams        teams          // groups of accounts that share cached results
+	invitations  spent          // used invitations that have not expired
+	jobs         jobs           // CI jobs and the rules for them
+	orders       standingOrders // permissions for coordinators to submit builds on behalf of accounts
+	platforms    platforms      // the meaning of the platform properties in clients' actions
 	books        books          // the treasurer, deposits, transfers and payouts
-	evidence     evidence       // what the log does not hold yet
+	evidence     evidence       // items that have yet to be written to the transparency log
 	rules        marketRules    // the rules for builds that are submitted now
 }
 
-// emptyState is a state without records. It gives each concern those others that it may
-// call.
+// emptyState returns a state without records. It connects each component to the others
+// that it may call.
 func emptyState(g *Genesis, v verifier) *State {
 	b := newBasis(g, v)
 	s := &State{basis: b}
@@ -60,7 +61,7 @@ func emptyState(g *Genesis, v verifier) *State {
 	return s
 }
 
-// foundState is the state before the first entry of a genesis that is valid.
+// foundState returns the state before the first entry. The genesis must be valid.
 func foundState(g *Genesis, v verifier) (*State, error) {
 	s := emptyState(g, v)
 	must(s.ledger.Open(s.treasury, escrow.Treasury, "treasury"))
@@ -73,11 +74,11 @@ func foundState(g *Genesis, v verifier) (*State, error) {
 	return s, nil
 }
 
-// rebuild has every concern derive its indexes, and makes the whole state hash.
+// rebuild recomputes the indexes of every component and the whole state hash.
 func (s *State) rebuild() {
 	for _, c := range []interface{ rebuild() }{
 		&s.participants, &s.attendance, &s.keyrings, &s.groupKeys, &s.membership, &s.oldGroups, &s.markets,
-		&s.teams, &s.withdrawals, &s.builds, // builds come after withdrawals, which decide what results answer submissions
+		&s.teams, &s.withdrawals, &s.builds, // builds come after withdrawals, because withdrawn results must stay out of the cache
 		&s.requests, &s.invitations, &s.jobs, &s.orders, &s.platforms, &s.books, &s.evidence, &s.rules,
 	} {
 		c.rebuild()

@@ -2,17 +2,16 @@ package raftfsm
 
 import "gavel/raftfsm/build"
 
-// Submission is the result of judging a submission. If Taken or Answered is true, no
-// money moves and nothing is recorded: Outcome.Subject is a build that the farm state
-// already has.
+// Submission is the result of checking a submitted build. If Taken or Answered is true, no money moves and
+// nothing is recorded, and Outcome.Subject is a build that is already in the farm state.
 type Submission struct {
 	Outcome  build.Outcome
-	Taken    bool // it was sent before, and Subject is its build
-	Answered bool // the verified result of Subject answers it
+	Taken    bool // the submission is a duplicate; Outcome.Subject is the build that the original created
+	Answered bool // cache hit: the verified result of the build Outcome.Subject is reused
 }
 
-// Submission judges a submission. Both Apply and the coordinator that receives the
-// submission call it, so that they give the same answer.
+// Submission checks a submitted build. Both Apply and the coordinator that receives the submission call
+// this method, so that they give the same answer.
 func (s *State) Submission(sender ID, request [16]byte, t *build.Terms) Submission {
 	return s.judge(sender, request, t, func() build.Outcome { return s.CheckSubmit(sender, t) })
 }
@@ -21,7 +20,8 @@ func (j *Submission) makesBuild() bool {
 	return j.Outcome.Code == build.Done && !j.Taken && !j.Answered
 }
 
-// judge runs check unless the submission was sent before.
+// judge decides whether a submission is a duplicate, is refused, is a cache hit, or needs a new build. It
+// calls check to validate the submission, except for a duplicate.
 func (s *State) judge(requester ID, request [16]byte, t *build.Terms, check func() build.Outcome) Submission {
 	id := build.BuildID(s.cluster, requester, request, t)
 	if _, ok := s.Build(id); ok {
@@ -36,8 +36,8 @@ func (s *State) judge(requester ID, request [16]byte, t *build.Terms, check func
 	return Submission{}
 }
 
-// submit makes a build of a submission, unless it was sent before or an earlier result
-// answers it.
+// submit creates a build for a submission, unless it was sent before or an earlier
+// result can be reused.
 func (s *State) submit(sender ID, request [16]byte, t *build.Terms) build.Outcome {
 	judged := s.Submission(sender, request, t)
 	if !judged.makesBuild() {
@@ -46,7 +46,8 @@ func (s *State) submit(sender ID, request [16]byte, t *build.Terms) build.Outcom
 	return s.take(sender, request, t, nil)
 }
 
-// take makes a build. order is nil if the requester has signed the terms.
+// take creates a build. order is the standing order that the build is submitted under, or nil if the
+// requester signed the terms.
 func (s *State) take(requester ID, request [16]byte, t *build.Terms, order *build.StandingOrder) build.Outcome {
 	pool, _ := s.markets.pool(t.Pool)
 	e, done := s.env(pool)
@@ -61,23 +62,23 @@ func (s *State) take(requester ID, request [16]byte, t *build.Terms, order *buil
 	return build.Outcome{Subject: b.ID}
 }
 
-// CheckSubmit says what Apply would say of a submission now.
+// CheckSubmit returns the outcome that Apply would give for a submission now.
 func (s *State) CheckSubmit(requester ID, t *build.Terms) build.Outcome {
 	return s.checkSubmit(requester, t, false)
 }
 
 func (s *State) checkSubmit(requester ID, t *build.Terms, grace bool) build.Outcome {
 	if r := s.Rules(); t.Provisional && !r.Has(build.RuleIdleRebuilds) || t.Builder != (ID{}) && !r.Has(build.RuleDirectBuilder) {
-		// The code and its place before all other checks are those of the releases, which cannot decode such terms.
-		return build.Refuse(build.CodeMalformed, "provisional terms need rules %d or newer (gavel cluster rules)", build.RuleIdleRebuilds.Since())
+		// Older releases refuse such terms as malformed. This check comes first so that all releases give the same code.
+		return build.Refuse(build.CodeMalformed, "builds with provisional results need rules %d or newer (gavel cluster rules)", build.RuleIdleRebuilds.Since())
 	}
-	if t.Kind != "" && (!s.Rules().Has(build.RulePlatforms) || !ValidName(t.Kind)) { // the code and its place as above
-		return build.Refuse(build.CodeMalformed, `a kind in terms needs rules %d or newer, and has 1 to 64 letters, digits, ".", "_" or "-"`, build.RulePlatforms.Since())
+	if t.Kind != "" && (!s.Rules().Has(build.RulePlatforms) || !ValidName(t.Kind)) { // the same refusal code as in older releases
+		return build.Refuse(build.CodeMalformed, `a machine kind in a build's terms needs rules %d or newer, and must have 1 to 64 letters, digits, ".", "_" or "-"`, build.RulePlatforms.Since())
 	}
-	if len(t.Warm) > 0 && !s.Rules().Has(build.RuleWarmBuilds) || t.Once && !s.Rules().Has(build.RuleBuildsOnce) { // likewise
+	if len(t.Warm) > 0 && !s.Rules().Has(build.RuleWarmBuilds) || t.Once && !s.Rules().Has(build.RuleBuildsOnce) { // the same refusal code as in older releases
 		return build.Refuse(build.CodeMalformed, "warm builds and builds without rebuilds need rules %d or newer (gavel cluster rules)", build.RuleWarmBuilds.Since())
 	}
-	if t.Size.Declared() && !s.Rules().Has(build.RuleDeclaredSize) { // likewise
+	if t.Size.Declared() && !s.Rules().Has(build.RuleDeclaredSize) { // the same refusal code as in older releases
 		return build.Refuse(build.CodeMalformed, "a declared size needs rules %d or newer (gavel cluster rules)", build.RuleDeclaredSize.Since())
 	}
 	if !s.groupKeys.ready() {
@@ -96,7 +97,8 @@ func (s *State) checkSubmit(requester ID, t *build.Terms, grace bool) build.Outc
 	return build.Acceptable(s.reading(pool), requester, s.participants.operatorOf(requester), t)
 }
 
-// poolFor returns a pool if the requester may submit to it. With grace, a CI job may have ended.
+// poolFor returns the named pool if the requester may submit to that pool. If grace is set, the requester
+// may also be a CI job that has ended.
 func (s *State) poolFor(requester ID, name string, grace bool) (*build.Pool, build.Outcome) {
 	pool, ok := s.markets.pool(name)
 	if !ok {
@@ -114,20 +116,21 @@ func (s *State) poolFor(requester ID, name string, grace bool) (*build.Pool, bui
 	return pool, build.Outcome{}
 }
 
-// roomForBuild refuses further builds if too many are live or wait for the group's
-// certificate. The latter would grow without limit if the group could not sign.
+// roomForBuild returns a refusal if the farm has too many builds. It counts the live builds, and also the
+// settled builds whose certificate the coordinators have yet to sign. Otherwise the settled builds would
+// pile up without limit whenever the coordinators cannot sign.
 func (s *State) roomForBuild() build.Outcome {
 	most := MaxLive
 	if s.Rules().Has(build.RuleHigherBounds) {
 		most = MaxUnderWay
 	}
 	if n := s.builds.liveCount() + s.evidence.uncertified() + s.oldGroups.uncertified(); n >= most {
-		return build.Refuse(build.CodeBusy, "%d builds are under way or wait for their certificate: try again later", n)
+		return build.Refuse(build.CodeBusy, "the farm is full: %d builds are under way or waiting for their certificate; try again later", n)
 	}
 	return build.Outcome{}
 }
 
-// Answered says whether an earlier verified result answers a submission.
+// Answered reports whether an earlier verified result can be reused for a submission.
 //
 // Deprecated: use [State.Submission].
 func (s *State) Answered(requester ID, t *build.Terms) bool {
@@ -135,7 +138,8 @@ func (s *State) Answered(requester ID, t *build.Terms) bool {
 	return hit
 }
 
-// cached is the retained build whose result answers a submission, if there is one.
+// cached returns the retained build whose result can be reused for a
+// submission, if there is one.
 func (s *State) cached(requester ID, t *build.Terms) (*build.Build, bool) {
 	pool, ok := s.markets.pool(t.Pool)
 	if !ok || !t.Cached {

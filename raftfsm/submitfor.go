@@ -6,8 +6,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// applyOrder carries out the commands of standing orders. known is false for other commands, and for
-// all before RuleStandingOrders.
+// applyOrder applies the commands of standing orders. `known` is false for other commands, and for
+// all commands before RuleStandingOrders.
 func (s *State) applyOrder(m *build.Command) (out build.Outcome, known bool) {
 	if !s.Rules().Has(build.RuleStandingOrders) {
 		return out, false
@@ -23,7 +23,7 @@ func (s *State) applyOrder(m *build.Command) (out build.Outcome, known bool) {
 	return out, false
 }
 
-// openOrder opens a standing order for an account that could submit to its pool.
+// openOrder opens a standing order, if the owner is allowed to submit to the order's pool.
 func (s *State) openOrder(owner ID, request [16]byte, m *build.OpenOrder) build.Outcome {
 	o := m.Order
 	pool, out := s.poolFor(owner, o.Pool, false)
@@ -35,11 +35,11 @@ func (s *State) openOrder(owner ID, request [16]byte, m *build.OpenOrder) build.
 	}
 	switch a, _ := s.ledger.Account(owner); {
 	case o.Name != "" && !ValidName(o.Name):
-		return build.Refuse(build.CodeMalformed, "a token's name has 1 to 64 letters, digits, dots, dashes or underscores, and begins with no dot or dash")
+		return build.Refuse(build.CodeMalformed, "a token name must have 1 to 64 letters, digits, dots, dashes or underscores, and no dot or dash at the start")
 	case a.Role != escrow.Requester && a.Role != escrow.Admin:
-		return build.Refuse(build.CodeNotAllowed, "only a requester may make a token, and %q is %v", a.Name, a.Role)
-	case pool.Lane != build.LaneHouse && a.Available == 0: // anybody can open accounts, and could fill the table with them
-		return build.Refuse(build.CodeFunds, "the account %s has no credits available: have it funded before you make a token", a.Name)
+		return build.Refuse(build.CodeNotAllowed, "only a requester may create a token, but %q has the role %v", a.Name, a.Role)
+	case pool.Lane != build.LaneHouse && a.Available == 0: // opening an account is free, so without this check anybody could fill the table of orders
+		return build.Refuse(build.CodeFunds, "the account %s has no credits available: add some before you make a token", a.Name)
 	}
 	o.ID, o.Owner = build.OrderID(s.cluster, owner, request), owner
 	o.OpenedWallMillis, o.UntilWallMillis = s.wall, s.wall+m.LifeMillis
@@ -49,7 +49,8 @@ func (s *State) openOrder(owner ID, request [16]byte, m *build.OpenOrder) build.
 	return s.orders.add(&o)
 }
 
-// SubmissionFor is Submission for a coordinator's submission under a standing order.
+// SubmissionFor is like State.Submission, but checks a build that a coordinator submits on an account's
+// behalf, under a standing order.
 func (s *State) SubmissionFor(sender ID, request [16]byte, m *build.SubmitFor) Submission {
 	o := s.orders.order(m.Order)
 	switch {
@@ -69,17 +70,17 @@ func (s *State) checkSubmitFor(o *build.StandingOrder, t *build.Terms) build.Out
 	table := s.Platforms()
 	to, ok := s.markets.pool(t.Pool)
 	if !ok {
-		to = pool // checkSubmit refuses the terms
+		to = pool // t.Pool does not exist; checkSubmit reports that below
 	}
 	if err := o.Covers(t, &s.genesis.Params, pool, to, &table); err != nil {
 		return build.Refuse(build.CodeRefused, "%v", err)
 	}
 	if pool.Lane == build.LaneHouse && to.Lane != build.LaneHouse {
-		return build.Refuse(build.CodeRefused, "the order is for the private pool %s, and pool %s has prices", o.Pool, t.Pool)
+		return build.Refuse(build.CodeRefused, "the standing order is for the private pool %s, but the build's pool %s has prices", o.Pool, t.Pool)
 	}
 	switch left := o.Total - o.Spent; {
 	case t.Budget > left:
-		return build.Refuse(build.CodeFunds, "the token has %s of its %s credits left, and this action may cost %s: make a new token with gavel keys token --total CREDITS", left, o.Total, t.Budget)
+		return build.Refuse(build.CodeFunds, "the token has %s of its %s credits left, but this action may cost %s: make a new token with gavel keys token --total CREDITS", left, o.Total, t.Budget)
 	case t.Budget > left-o.Held:
 		return build.Refuse(build.CodeFunds, "running builds hold %s of the %s credits that the token has left, and this action may cost %s: lower Bazel's --jobs, or make a token with a larger --total", o.Held, left, t.Budget)
 	}
@@ -95,9 +96,10 @@ func (s *State) submitFor(sender ID, request [16]byte, m *build.SubmitFor) build
 	return s.take(o.Owner, request, &m.Terms, o)
 }
 
-// OnBehalf returns whose limits a command counts against: the standing order if a coordinator submits
-// under one, and else the sender. So one token cannot use up a coordinator's share, and a request is the
-// same at every coordinator.
+// OnBehalf returns the id that counts as a command's sender for request quotas and duplicate detection.
+// This is normally m.Sender. If a coordinator submits under a standing order, it is the order's id. That
+// way one busy order cannot use up the coordinator's quota, and a request that is retried at another
+// coordinator is recognised as a duplicate.
 func (s *State) OnBehalf(m *build.Command) ID {
 	var p build.SubmitFor
 	if m.Type == build.TypeSubmitFor && s.ShareIndex(m.Sender) != 0 && wire.Decode(m.Payload, &p) == nil {

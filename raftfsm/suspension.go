@@ -8,10 +8,10 @@ import (
 // penalty is the record of a worker that has penalty points for wrong results in a private pool.
 type penalty struct {
 	Worker ID
-	Points uint32 // up to build.SuspensionPoints; 0 only with Shifts
-	Build  ID     // that added points last
-	Shifts uint32 // builds in which its direct answers were outvoted
-	Shift  ID     // the last of them
+	Points uint32 // at most build.SuspensionPoints; may be 0 only if Shifts is above 0
+	Build  ID     // the build that last added points
+	Shifts uint32 // number of builds in which the worker answered the client directly, before the verdict, and was then outvoted
+	Shift  ID     // the last such build
 }
 
 // Code is the canonical encoding.
@@ -27,7 +27,7 @@ func (ps *participants) codePenalties(c *wire.Coder) {
 	codeByID(c, &ps.penalties, MaxAccounts, func(p *penalty) ID { return p.Worker })
 }
 
-// penalise gives the workers of a build that has settled their points.
+// penalise gives penalty points to the workers of a settled build.
 func (s *State) penalise(b *build.Build) {
 	if pool, _ := s.markets.pool(b.Terms.Pool); pool.Lane != build.LaneHouse || !b.Rules.Has(build.RuleSuspension) {
 		return
@@ -39,11 +39,11 @@ func (s *State) penalise(b *build.Build) {
 	b.Points(challenged, func(worker ID, points int) { s.participants.penalise(b, worker, points) })
 }
 
-// addPoints changes a worker's points. Those of a suspended worker stay until it is reinstated.
+// addPoints changes a worker's points. A suspended worker's points do not change until the worker is reinstated.
 func (ps *participants) addPoints(worker, by ID, points int) {
 	p := ps.penalties[worker]
 	switch {
-	case p == nil && points < 0, ps.suspended(worker), ps.workers[worker] == nil: // a challenge may find a worker whose record is closed
+	case p == nil && points < 0, ps.suspended(worker), ps.workers[worker] == nil: // a challenge may convict a worker whose record is already closed
 		return
 	case p == nil:
 		p = &penalty{Worker: worker}
@@ -66,14 +66,15 @@ func (ps *participants) suspended(worker ID) bool {
 // reinstate clears a worker's points.
 func (ps *participants) reinstate(m *build.Reinstate) build.Outcome {
 	if ps.workers[m.Worker] == nil {
-		return build.Refuse(build.CodeUnknownAccount, "%s is not a registered worker (gavel worker list shows them)", ps.name(m.Worker))
+		return build.Refuse(build.CodeUnknownAccount, "%s is not a registered worker (gavel worker list shows the workers)", ps.name(m.Worker))
 	}
 	delete(ps.penalties, m.Worker)
 	ps.touch(kindPenalty, m.Worker)
 	return build.Outcome{Subject: m.Worker}
 }
 
-// standsBy says that a worker of a pool is suspended, and that the pool has others to build.
+// standsBy reports whether w should get no work in a private pool because w is suspended. It returns false
+// if the pool has no other usable worker, because a suspended worker is then used as a last resort.
 func (s *State) standsBy(pool *build.Pool, w *build.Worker) bool {
 	if pool.Lane != build.LaneHouse || !s.Suspended(w.ID) {
 		return false
@@ -86,11 +87,12 @@ func (s *State) standsBy(pool *build.Pool, w *build.Worker) bool {
 	return false
 }
 
-// Suspended says that private pools give a worker no work while they can do without it, until the admin
-// reinstates it.
+// Suspended reports whether a worker is suspended. Until the admin reinstates the worker, a private pool
+// gives it work only if the pool has too few other workers.
 func (s *State) Suspended(worker ID) bool { return s.participants.suspended(worker) }
 
-// PenaltyPoints returns a worker's points for wrong results, and the build that added some last.
+// PenaltyPoints returns a worker's points for wrong results, and the build that
+// last added points.
 func (s *State) PenaltyPoints(worker ID) (points uint32, by ID) { return s.participants.points(worker) }
 
 func (ps *participants) points(worker ID) (points uint32, by ID) {

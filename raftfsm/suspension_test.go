@@ -179,7 +179,7 @@ func TestChallengeNamesTheSuspension(t *testing.T) {
 	old := f.houseBuild(1, honest)
 	f.duties()
 	out := f.send(f.command(f.requesters[1], build.TypeChallenge, r.challengeOf(r.find(old.ID))))[0]
-	if out.Code != build.CodeTooFew || !strings.Contains(out.Detail, "2 without the 1 suspended") {
+	if out.Code != build.CodeTooFew || !strings.Contains(out.Detail, "only 2, not counting 1 suspended") {
 		t.Errorf("%v: %s", out.Code, out.Detail)
 	}
 }

@@ -9,14 +9,14 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// maxTeams bounds the teams that the admin has set.
+// maxTeams is the maximum number of teams that the admin can define.
 const maxTeams = 4096
 
-// Team is a group of accounts that share cached results. It changes no verdict and no payment.
+// Team is a group of accounts that share cached results. Teams do not affect verdicts or payments.
 type Team struct {
 	Name    string
 	Members build.TeamMembers
-	Uploads bool // a result that a member uploads answers the whole team
+	Uploads bool // results that a member uploads are shared with the whole team
 }
 
 // Code is the canonical encoding.
@@ -28,7 +28,7 @@ func (t *Team) Code(c *wire.Coder) {
 
 func teamID(name string) ID { return wire.NewHasher("team").Text(name).Sum() }
 
-// teams are the teams that the admin has set. A record is replaced and never changed.
+// teams holds the teams that the admin has defined. A Team is replaced as a whole, and never modified.
 type teams struct {
 	*basis
 	participants *participants
@@ -43,19 +43,21 @@ type teams struct {
 
 func (ps *participants) isOperator(name string) bool { return ps.operators[name] != nil }
 
-// operatorNames returns the names in any order.
+// operatorNames returns the names of all operators, in no particular order.
 func (ps *participants) operatorNames() []string { return slices.Collect(maps.Keys(ps.operators)) }
 
 func (js *jobs) rule(id ID) *build.CIRule { return js.rules[id] }
 
-// byDefault reports whether each operator is a team unless the admin says otherwise. That is so in a farm that
-// was founded private and under rules with teams. Nobody has promised its accounts that they stay apart.
+// byDefault reports whether each operator's accounts form a team automatically, unless the admin defines
+// that team differently. This is so only if the genesis has no priced pool and its rules already include
+// build.RuleTeams. In any other farm, accounts may rely on having separate caches, so sharing must be set
+// up explicitly.
 func (ts *teams) byDefault() bool {
 	priced := func(p build.Pool) bool { return p.Lane != build.LaneHouse }
 	return ts.genesis.Rules.Has(build.RuleTeams) && !slices.ContainsFunc(ts.genesis.Pools, priced)
 }
 
-// named returns the team of a name, or nil.
+// named returns the team with the given name, or nil.
 func (ts *teams) named(name string) *Team {
 	if t := ts.byID[teamID(name)]; t != nil {
 		return t
@@ -66,7 +68,8 @@ func (ts *teams) named(name string) *Team {
 	return nil
 }
 
-// of returns the team of an account that is no job's, or nil. A team that lists it comes before its operator's.
+// of returns the team of an account that is not a CI job, or nil. A team that lists the account takes
+// precedence over the team of the account's operator.
 func (ts *teams) of(account ID) *Team {
 	if t := ts.ofAccount[account]; t != nil {
 		return t
@@ -80,7 +83,8 @@ func (ts *teams) of(account ID) *Team {
 	return nil
 }
 
-// ofJobs returns the team of a rule's jobs, or nil. A team that lists the rule comes before its payer's.
+// ofJobs returns the team of the CI jobs that rule r admits, or nil. A team that lists the rule takes
+// precedence over the team of the account that pays for the jobs.
 func (ts *teams) ofJobs(r *build.CIRule) *Team {
 	if t := ts.ofRule[r.Name]; t != nil {
 		return t
@@ -88,18 +92,19 @@ func (ts *teams) ofJobs(r *build.CIRule) *Team {
 	return ts.of(r.Payer)
 }
 
-// Teammate says with whom an account shares cached results.
+// Teammate describes an account's team, which determines who shares its cached results.
 type Teammate struct {
-	Name     string // of the account
-	Rule     string // that has let it in, if it is a CI job's
-	Isolated bool   // it reads the team's results and adds none
-	Team     string // empty if it has none
-	Uploads  bool   // see Team
-	Outsider bool   // it may not use the private pool of a farm that also has a priced one, so it gets no results of strangers
+	Name     string // the account's name
+	Rule     string // the CI rule that admitted the account, if it is a job
+	Isolated bool   // the account reads the team's results but adds none
+	Team     string // empty if the account has no team
+	Uploads  bool   // see Team.Uploads
+	Outsider bool   // the account may use only the priced pools of a farm that also has private ones; it gets cached results only from itself and its team
 }
 
-// Teammate returns the team that an account has now. rule is its Rule from an earlier time, or empty. It counts
-// when the account's job is gone.
+// Teammate returns an account's current team. For a CI job's account, pass the Teammate.Rule from an
+// earlier call as `rule`, so that the team can still be found after the job's record is deleted. Otherwise
+// pass "".
 func (s *State) Teammate(account ID, rule string) Teammate {
 	m := Teammate{Name: s.Name(account), Rule: rule, Outsider: !s.insider(account) && s.trades()}
 	var r *build.CIRule
@@ -137,7 +142,7 @@ func (ts *teams) all() (all []*Team) {
 	return all
 }
 
-// set replaces the members of a team, and keeps its setting for uploads.
+// set replaces the members of a team, and keeps the team's Uploads setting.
 func (ts *teams) set(m *build.SetTeam) build.Outcome {
 	id := teamID(m.Name)
 	if m.Remove {
@@ -159,31 +164,31 @@ func (ts *teams) mayHave(name string, m *build.TeamMembers) build.Outcome {
 		return build.Refuse(build.CodeMalformed, "a team needs a name of letters, digits, '.', '_' and '-'")
 	}
 	if m.Operator && !ts.participants.isOperator(name) {
-		return build.Refuse(build.CodeRefused, "there is no operator %q: gavel account admit makes one", name)
+		return build.Refuse(build.CodeRefused, "there is no operator %q: create one with gavel account admit", name)
 	}
 	for i, id := range m.Accounts {
 		a, known := ts.participants.account(id)
 		_, job := ts.jobs.job(id)
 		switch other := ts.ofAccount[id]; {
 		case i > 0 && wire.Compare32(m.Accounts[i-1], id) >= 0:
-			return build.Refuse(build.CodeMalformed, "a team's accounts must be sorted, none twice")
+			return build.Refuse(build.CodeMalformed, "a team's accounts must be sorted, without duplicates")
 		case !known:
 			return build.Refuse(build.CodeUnknownAccount, "there is no account %x", id[:8])
 		case a.Role != escrow.Requester && a.Role != escrow.Admin || job:
-			return build.Refuse(build.CodeRefused, "%s cannot be listed in a team: name requesters, and CI jobs by their rule", a.Name)
+			return build.Refuse(build.CodeRefused, "%s cannot be listed in a team: list only requesters, and add CI jobs by their rule", a.Name)
 		case other != nil && other.Name != name:
-			return build.Refuse(build.CodeExists, "%s is in team %q: set that team without it first", a.Name, other.Name)
+			return build.Refuse(build.CodeExists, "%s is in team %q: remove it from that team first (gavel team set)", a.Name, other.Name)
 		}
 	}
 	for i, rule := range m.Rules {
 		_, known := ts.jobs.ruleNamed(rule)
 		switch other := ts.ofRule[rule]; {
 		case i > 0 && m.Rules[i-1] >= rule:
-			return build.Refuse(build.CodeMalformed, "a team's rules must be sorted, none twice")
+			return build.Refuse(build.CodeMalformed, "a team's rules must be sorted, without duplicates")
 		case !known:
-			return build.Refuse(build.CodeRefused, "there is no rule %q (gavel ci list shows them)", rule)
+			return build.Refuse(build.CodeRefused, "there is no rule %q (gavel ci list shows the CI rules)", rule)
 		case other != nil && other.Name != name:
-			return build.Refuse(build.CodeExists, "rule %q is in team %q: set that team without it first", rule, other.Name)
+			return build.Refuse(build.CodeExists, "rule %q is in team %q: remove it from that team first (gavel team set)", rule, other.Name)
 		}
 	}
 	return build.Outcome{}
@@ -192,7 +197,7 @@ func (ts *teams) mayHave(name string, m *build.TeamMembers) build.Outcome {
 func (ts *teams) setUploads(m *build.SetTeamUploads) build.Outcome {
 	t := ts.named(m.Name)
 	if t == nil {
-		return build.Refuse(build.CodeRefused, "there is no team %q (gavel team list shows them)", m.Name)
+		return build.Refuse(build.CodeRefused, "there is no team %q (gavel team list shows the teams)", m.Name)
 	}
 	return ts.put(Team{Name: t.Name, Members: t.Members, Uploads: m.Shared})
 }
@@ -200,7 +205,7 @@ func (ts *teams) setUploads(m *build.SetTeamUploads) build.Outcome {
 func (ts *teams) put(t Team) build.Outcome {
 	id := teamID(t.Name)
 	if ts.byID[id] == nil && len(ts.byID) >= maxTeams {
-		return build.Refuse(build.CodeBusy, "there are %d teams, no more are taken", maxTeams)
+		return build.Refuse(build.CodeBusy, "the limit of %d teams is reached", maxTeams)
 	}
 	ts.byID[id] = &t
 	return ts.changed(id)
@@ -232,7 +237,7 @@ func (ts *teams) codeAll(c *wire.Coder) {
 
 func (ts *teams) rebuild() {
 	ts.index()
-	for id := range ts.byID { // marks are a set, whatever the order
+	for id := range ts.byID { // touch only adds to a set, so the order does not matter
 		ts.touch(kindTeam, id)
 	}
 }

@@ -8,14 +8,15 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// maxRecent is how many of an account's transfers and payouts can be told from others when they are sent again.
+// maxRecent is how many recent transfers and payouts the state remembers for
+// each account, to recognise one that is sent again.
 const maxRecent = 8
 
 // spender is an account that has made a transfer or asked for a payout.
 type spender struct {
 	Account ID
-	Recent  []build.Spend // the newest, oldest first; never empty
-	Payouts []Payout      // all that are open and the newest others, oldest first
+	Recent  []build.Spend // the most recent spends, oldest first; never empty
+	Payouts []Payout      // all open payouts and the most recent finished ones, oldest first
 }
 
 // Code is the canonical encoding.
@@ -25,10 +26,11 @@ func (s *spender) Code(c *wire.Coder) {
 	wire.Records(c, &s.Payouts, maxListedPayouts)
 }
 
-// NextSpend is the number of an account's next transfer or payout.
+// NextSpend returns the number of an account's next transfer or payout.
 func (s *State) NextSpend(account ID) uint64 { return s.books.spender(account).next() }
 
-// spender returns an account's record, or an empty one that is not in the state.
+// spender returns an account's record. If the account has none, spender returns a new, empty record
+// without storing it.
 func (bk *books) spender(account ID) *spender {
 	if s := bk.spenders[account]; s != nil {
 		return s
@@ -43,21 +45,21 @@ func (s *spender) next() uint64 {
 	return s.Recent[len(s.Recent)-1].Number + 1
 }
 
-// spend carries out a transfer or asks for a payout, each number once. The outcome's subject is the id of
-// its movements.
+// spend makes a transfer or requests a payout. m.Number is the account's sequence number, and each number
+// is applied only once. Outcome.Subject is the transfer's id in the ledger.
 func (bk *books) spend(sender ID, t build.Type, m *build.Spend) build.Outcome {
 	s, id := bk.spender(sender), m.Movement(bk.cluster, sender)
 	switch used := slices.IndexFunc(s.Recent, func(r build.Spend) bool { return r.Number == m.Number }); {
 	case m.Amount <= 0 || (m.To == ID{}) != (t == build.TypePayout):
-		return build.Refuse(build.CodeMalformed, "want an amount above 0, and a receiver in a transfer alone")
+		return build.Refuse(build.CodeMalformed, "the amount must be above 0, and only a transfer may name a receiver")
 	case used >= 0 && s.Recent[used] == *m:
 		return build.Outcome{Subject: id, Detail: doneBefore}
 	case used >= 0:
-		return build.Refuse(build.CodeExists, "number %d was another transfer or payout of this account. The next is %d", m.Number, s.next())
+		return build.Refuse(build.CodeExists, "sequence number %d was used for another transfer or payout of this account. The next free number is %d", m.Number, s.next())
 	case m.Number > s.next() || m.Number == 0:
-		return build.Refuse(build.CodeWrongState, "the next transfer or payout of this account has number %d, not %d", s.next(), m.Number)
+		return build.Refuse(build.CodeWrongState, "the next transfer or payout of this account must have sequence number %d, not %d", s.next(), m.Number)
 	case m.Number < s.next():
-		return build.Refuse(build.CodeWrongState, "number %d was used long ago, and gavel statement shows for what. The next is %d", m.Number, s.next())
+		return build.Refuse(build.CodeWrongState, "sequence number %d was used for an old transfer or payout (see gavel statement). The next free number is %d", m.Number, s.next())
 	}
 	carry := bk.transfer
 	if t == build.TypePayout {
@@ -70,7 +72,7 @@ func (bk *books) spend(sender ID, t build.Type, m *build.Spend) build.Outcome {
 	return build.Outcome{Subject: id}
 }
 
-// spent notes that a number was used.
+// spent records that an account has used a transfer or payout number.
 func (bk *books) spent(s *spender, m *build.Spend) {
 	s.Recent = append(s.Recent[max(0, len(s.Recent)+1-maxRecent):], *m)
 	bk.spenders[s.Account] = s
@@ -79,7 +81,7 @@ func (bk *books) spent(s *spender, m *build.Spend) {
 
 func (bk *books) transfer(s *spender, id escrow.TransferID, m *build.Spend) build.Outcome {
 	if m.To == s.Account {
-		return build.Refuse(build.CodeRefused, "%s is both sender and receiver: name another account, or give another's key", bk.participants.name(m.To))
+		return build.Refuse(build.CodeRefused, "%s is both sender and receiver: choose another receiver, or use another account's key", bk.participants.name(m.To))
 	}
 	if out := bk.mayReceive(m.To); out.Code != build.Done {
 		return out
@@ -90,20 +92,21 @@ func (bk *books) transfer(s *spender, id escrow.TransferID, m *build.Spend) buil
 	must(bk.ledger.Transfer(id, s.Account, m.To, m.Amount))
 	bk.ledger.Label(escrow.Label{Purpose: "transfer"})
 	must(bk.ledger.Retire(id))
-	bk.participants.repay(m.To) // before another command of this entry can stake it
+	bk.participants.repay(m.To) // repay any sponsor's loan now, before another command in this entry can stake the credits
 	return build.Outcome{}
 }
 
-// affords refuses an amount beyond what is available, less a loan and a debt.
+// affords returns a refusal if the account cannot spend amount. An account can spend its available
+// credits, minus any loan from its sponsor, minus debt (its unpaid fines).
 func (bk *books) affords(account ID, amount, debt escrow.Credits) build.Outcome {
 	a, _ := bk.ledger.Account(account)
 	switch sponsor, loan := bk.participants.loanOf(account); {
 	case amount <= max(0, a.Available-loan)-debt:
 		return build.Outcome{}
 	case loan > 0:
-		return build.Refuse(build.CodeFunds, "%s owes %s %s credits for its stake, and its earnings repay that first", a.Name, bk.participants.name(sponsor), loan)
+		return build.Refuse(build.CodeFunds, "%s owes its sponsor %s %s credits for its stake, and its earnings repay this debt first", a.Name, bk.participants.name(sponsor), loan)
 	case debt > 0:
-		return build.Refuse(build.CodeFunds, "%s has %s credits available and owes %s in fines. Its stake pays those first (gavel worker stake)", a.Name, a.Available, debt)
+		return build.Refuse(build.CodeFunds, "%s has %s credits available and owes %s in fines. The fines are paid from its stake first (gavel worker stake)", a.Name, a.Available, debt)
 	}
-	return build.Refuse(build.CodeFunds, "%s has %s credits available, %s are asked for", a.Name, a.Available, amount)
+	return build.Refuse(build.CodeFunds, "%s has %s credits available, but %s are needed", a.Name, a.Available, amount)
 }

@@ -7,11 +7,12 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// onBuild runs a transition on a build and reports what it changed.
+// onBuild calls transition, a function that changes the build with the given id, and then updates the
+// indexes.
 func (s *State) onBuild(id ID, transition func(*build.Env, *build.Build) build.Outcome) build.Outcome {
 	b, ok := s.builds.build(id)
 	if !ok {
-		return build.Refuse(build.CodeUnknownBuild, "no such build here, or it settled long ago")
+		return build.Refuse(build.CodeUnknownBuild, "the farm has no such build, or the build settled long ago")
 	}
 	e, done := s.envOf(b)
 	out := transition(e, b)
@@ -22,11 +23,11 @@ func (s *State) onBuild(id ID, transition func(*build.Env, *build.Build) build.O
 	return out
 }
 
-// onMarket runs a transition on a pool's market.
+// onMarket calls transition, a function that changes the market of the named pool.
 func (s *State) onMarket(name string, transition func(*build.Env, *build.Market) build.Outcome) build.Outcome {
 	pool, ok := s.markets.pool(name)
 	if !ok {
-		return build.Refuse(build.CodeRefused, "there is no pool %q (gavel pool list shows them)", name)
+		return build.Refuse(build.CodeRefused, "there is no pool %q (gavel pool list shows the pools)", name)
 	}
 	e, done := s.env(pool)
 	out := transition(e, e.Market)
@@ -37,8 +38,8 @@ func (s *State) onMarket(name string, transition func(*build.Env, *build.Market)
 	return out
 }
 
-// changed updates the indexes after a transition of b. If b has settled, it leaves the
-// transcript for the log.
+// changed updates the indexes after b has changed. If b has settled, it also queues b's transcript for the
+// transparency log.
 func (s *State) changed(b *build.Build) {
 	if !s.builds.changed(b) {
 		return
@@ -55,8 +56,8 @@ func (s *State) changed(b *build.Build) {
 	s.builds.dropLists(b)
 }
 
-// transcript is the record of a build that has just settled, with all that judging it
-// again takes.
+// transcript returns the record of a build that has just settled. The record has all data needed to judge
+// the build again.
 func (s *State) transcript(b *build.Build) TranscriptOf {
 	pool, _ := s.markets.pool(b.Terms.Pool)
 	_, roster := s.RosterOf(b.ID)
@@ -71,7 +72,7 @@ func (s *State) transcript(b *build.Build) TranscriptOf {
 	return TranscriptOf{b.ID, build.TranscriptDigest(raw), raw}
 }
 
-// envOf is env for a transition of one build, with the build's roster and fees.
+// envOf is like env, for a transition of one build. It uses the build's roster and fees.
 func (s *State) envOf(b *build.Build) (e *build.Env, done func()) {
 	pool, _ := s.markets.pool(b.Terms.Pool)
 	e, done = s.env(pool)
@@ -80,11 +81,12 @@ func (s *State) envOf(b *build.Build) (e *build.Env, done func()) {
 	return e, done
 }
 
-// env is what a transition in pool may use. Call done afterwards: it updates the
-// indexes of the other builds that the transition changed.
+// env returns the build.Env through which a state transition in pool reads and changes the farm state.
+// Call `done` after the transition, to update the indexes of any builds that the transition fetched with
+// Env.Build.
 func (s *State) env(pool *build.Pool) (e *build.Env, done func()) {
 	k, _ := s.markets.market(pool.Name)
-	var others []*build.Build // builds that the transition may have changed, each once
+	var others []*build.Build // builds that the transition may have changed, without duplicates
 	known := map[ID]bool{}
 	e = &build.Env{
 		Cluster: s.cluster, Rules: s.rules.stored(), Now: s.now, Params: s.genesis.Params.In(pool), Pool: pool, Ledger: s.ledger,
@@ -132,7 +134,7 @@ func (s *State) env(pool *build.Pool) (e *build.Env, done func()) {
 	}
 }
 
-// reading is an Env for questions that change nothing.
+// reading returns an Env for read-only queries.
 func (s *State) reading(pool *build.Pool) *build.Env {
 	e, _ := s.env(pool)
 	e.Worker = s.participants.peek

@@ -8,12 +8,14 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// maxDeposits bounds the deposits of a farm's life, because each reference is remembered for good. That is
-// 100 a day for 28 years, in 110 MB of a snapshot.
+// maxDeposits limits the total number of deposits in a farm's lifetime. A limit is needed because each
+// deposit's bank reference is remembered forever. It allows 100 deposits a day for 28 years, which take
+// 110 MB in a snapshot.
 const maxDeposits = 1 << 20
 
-// books are what RuleTreasurer adds: the treasurer, the deposits, and each account's transfers and payouts.
-// In a farm with a treasurer the ledger's minted credits are the deposits, and its burned ones the payouts.
+// The type books holds the accounting records that RuleTreasurer adds: the treasurer, the deposits, and
+// each account's transfers and payouts. In a farm with a treasurer, deposits mint credits in the ledger
+// and payouts burn them.
 type books struct {
 	*basis
 	participants *participants
@@ -26,12 +28,12 @@ type books struct {
 	spenders map[ID]*spender
 
 	// Derived from the above; rebuilt at restore.
-	open int // payouts that have not ended
+	open int // number of payouts that have not ended
 }
 
-// booksHead is the record of a farm that has a treasurer.
+// booksHead holds a farm's treasurer, and the totals of deposits and payouts.
 type booksHead struct {
-	Treasurer          ID // an account; zero for none
+	Treasurer          ID // the treasurer's account, or zero if there is none
 	Deposited, PaidOut escrow.Credits
 }
 
@@ -42,7 +44,7 @@ func (h *booksHead) Code(c *wire.Coder) {
 	h.PaidOut.Code(c)
 }
 
-// deposit is what was booked under a reference.
+// deposit is one booked deposit. Its ID is derived from its reference.
 type deposit struct {
 	ID, Account ID
 	Amount      escrow.Credits
@@ -55,10 +57,11 @@ func (d *deposit) Code(c *wire.Coder) {
 	d.Amount.Code(c)
 }
 
-// Treasurer is the treasurer's account, or zero if the farm has none.
+// Treasurer returns the treasurer's account, or zero if the farm has none.
 func (s *State) Treasurer() ID { return s.books.treasurer() }
 
-// Deposited returns what was booked under a reference. The amount is 0 if nothing was.
+// Deposited returns the account and the amount of the deposit with the given reference. The amount is 0 if
+// there is none.
 func (s *State) Deposited(reference string) (account ID, amount escrow.Credits) {
 	return s.books.deposited(reference)
 }
@@ -72,8 +75,8 @@ func (bk *books) deposited(reference string) (account ID, amount escrow.Credits)
 	return ID{}, 0
 }
 
-// applyMoney carries out the commands of RuleTreasurer, and refuses those that a farm with a treasurer
-// lacks. known is false for all others.
+// applyMoney applies the commands of RuleTreasurer. It also refuses the commands that are forbidden in
+// a farm with a treasurer. `known` is false for all other commands.
 func (s *State) applyMoney(m *build.Command) (out build.Outcome, known bool) {
 	if !s.Rules().Has(build.RuleTreasurer) {
 		return out, false
@@ -94,15 +97,15 @@ func (s *State) applyMoney(m *build.Command) (out build.Outcome, known bool) {
 	case build.TypePayoutStep:
 		return decoded(m, func(p *build.PayoutStep) build.Outcome { return bk.step(m.Sender, p) }), true
 	case build.TypeMint, build.TypeBurn:
-		return build.Refuse(build.CodeRefused, "this farm has a treasurer, so nobody mints or burns. Credits come by gavel account deposit, move by gavel account transfer, and leave by gavel account payout"), bk.treasurer() != ID{}
+		return build.Refuse(build.CodeRefused, "this farm has a treasurer, so nobody mints or burns. Use gavel account deposit to add credits, gavel account transfer to move them, and gavel account payout to withdraw them"), bk.treasurer() != ID{}
 	}
 	return out, false
 }
 
-// found takes the treasurer that the genesis names.
+// The method found initialises a new farm with the treasurer from the genesis.
 func (bk *books) found() { bk.head.Treasurer = bk.genesis.treasurer() }
 
-// appoint makes the account of a key the treasurer.
+// appoint makes the owner of a key the treasurer.
 func (bk *books) appoint(sender ID, m *build.SetTreasurer) build.Outcome {
 	id, current, known := bk.keyrings.inUse(build.AccountID(m.Key))
 	_, job := bk.jobs.job(id)
@@ -110,11 +113,11 @@ func (bk *books) appoint(sender ID, m *build.SetTreasurer) build.Outcome {
 	case sender != bk.adminID():
 		return build.Refuse(build.CodeNotAllowed, "only the admin named in genesis may do this")
 	case bk.head.Treasurer == ID{} && bk.ledger.Minted() > 0:
-		return build.Refuse(build.CodeWrongState, "this farm has minted %s credits, for which no bank holds money, so it cannot get a treasurer: found another farm with --treasurer", bk.ledger.Minted())
+		return build.Refuse(build.CodeWrongState, "this farm has minted %s credits that no bank deposit backs, so a treasurer cannot be appointed: create another farm with --treasurer", bk.ledger.Minted())
 	case bk.genesis.Params.Treasury == build.TreasuryBurn:
-		return build.Refuse(build.CodeWrongState, "this farm burns the treasury's income, so it cannot get a treasurer: found another farm with --treasurer")
+		return build.Refuse(build.CodeWrongState, "this farm burns the treasury's income, so a treasurer cannot be appointed: create another farm with --treasurer")
 	case known && (!current || job || id == bk.clusterKeyID()):
-		return build.Refuse(build.CodeRefused, "this key is revoked, replaced, a CI job's or the cluster's: make another (gavel keys new)")
+		return build.Refuse(build.CodeRefused, "this key was revoked or replaced, or belongs to a CI job or the cluster: create another key (gavel keys new)")
 	case !known:
 		id = build.AccountID(m.Key)
 		if out := bk.participants.open(id, m.Key, m.Name, bk.participants.operatorOf(id), escrow.Requester); out.Code != build.Done {
@@ -126,33 +129,34 @@ func (bk *books) appoint(sender ID, m *build.SetTreasurer) build.Outcome {
 	return build.Outcome{Subject: id}
 }
 
-// mustBeTreasurer refuses every other sender.
+// mustBeTreasurer refuses every sender except the treasurer.
 func (bk *books) mustBeTreasurer(sender ID) build.Outcome {
 	switch bk.head.Treasurer {
 	case sender:
 		return build.Outcome{}
 	case ID{}:
-		return build.Refuse(build.CodeWrongState, "this farm has no treasurer, so no money comes in or leaves. Its admin makes credits with gavel account mint, or names one with gavel treasurer set")
+		return build.Refuse(build.CodeWrongState, "this farm has no treasurer, so it has no deposits or payouts. The admin can create credits with gavel account mint, or name a treasurer with gavel treasurer set")
 	}
-	return build.Refuse(build.CodeNotAllowed, "only the treasurer may do this, which is the account %s: give its key with --key", bk.participants.name(bk.head.Treasurer))
+	return build.Refuse(build.CodeNotAllowed, "only the treasurer (account %s) may do this: give its key with --key", bk.participants.name(bk.head.Treasurer))
 }
 
-// mayReceive refuses an account in which a deposit or a transfer would not stay.
+// mayReceive refuses a deposit or transfer to an account that is unknown or cannot keep credits.
 func (bk *books) mayReceive(account ID) build.Outcome {
 	_, known := bk.participants.account(account)
 	_, job := bk.jobs.job(account)
 	switch rule := bk.genesis.Params.Treasury; {
 	case account == bk.treasury && rule != build.TreasuryKeep:
-		return build.Refuse(build.CodeRefused, "the treasury keeps nothing, because its rule is %v: name another account", rule)
+		return build.Refuse(build.CodeRefused, "the treasury cannot hold credits, because its rule is %v: choose another account", rule)
 	case account != bk.treasury && !known:
 		return build.Refuse(build.CodeUnknownAccount, "there is no such account")
 	case job:
-		return build.Refuse(build.CodeRefused, "a CI job has only the budget of its rule: name the account that pays for the rule")
+		return build.Refuse(build.CodeRefused, "a CI job's account cannot receive credits other than its rule's budget: choose the account that pays for the rule")
 	}
 	return build.Outcome{}
 }
 
-// deposit books a receipt. The same receipt again changes nothing, and its outcome has a detail.
+// deposit credits an account with a payment that the bank has received. If the same payment is reported
+// again, nothing changes and Outcome.Detail is doneBefore.
 func (bk *books) deposit(sender ID, m *build.Deposit) build.Outcome {
 	if out := bk.mustBeTreasurer(sender); out.Code != build.Done {
 		return out
@@ -163,13 +167,13 @@ func (bk *books) deposit(sender ID, m *build.Deposit) build.Outcome {
 	d := &deposit{m.ID(), m.Account, m.Amount}
 	switch old := bk.deposits[d.ID]; {
 	case m.Amount <= 0:
-		return build.Refuse(build.CodeMalformed, "an amount of %s credits, want more than 0", m.Amount)
+		return build.Refuse(build.CodeMalformed, "the amount is %s credits, want more than 0", m.Amount)
 	case old != nil && *old == *d:
 		return build.Outcome{Subject: d.ID, Detail: doneBefore}
 	case old != nil:
-		return build.Refuse(build.CodeExists, "the reference %q was booked as %s credits for %s: another payment needs another reference", m.Reference, old.Amount, bk.participants.name(old.Account))
+		return build.Refuse(build.CodeExists, "the reference %q was already booked as %s credits for %s: each payment needs its own reference", m.Reference, old.Amount, bk.participants.name(old.Account))
 	case len(bk.deposits) >= maxDeposits:
-		return build.Refuse(build.CodeRefused, "the farm has booked %d deposits, and takes no more", maxDeposits)
+		return build.Refuse(build.CodeRefused, "the farm has booked %d deposits, which is the limit", maxDeposits)
 	}
 	if out := bk.mayReceive(m.Account); out.Code != build.Done {
 		return out
@@ -180,7 +184,7 @@ func (bk *books) deposit(sender ID, m *build.Deposit) build.Outcome {
 	}
 	bk.ledger.Label(escrow.Label{Purpose: "deposit", Reference: m.Reference})
 	must(bk.ledger.Retire(id))
-	bk.participants.repay(m.Account) // before another command of this entry can stake it
+	bk.participants.repay(m.Account) // repay any sponsor's loan now, before another command in this entry can stake the credits
 	bk.deposits[d.ID] = d
 	bk.head.Deposited += m.Amount
 	bk.touch(kindDeposit, d.ID)
@@ -188,14 +192,14 @@ func (bk *books) deposit(sender ID, m *build.Deposit) build.Outcome {
 	return build.Outcome{Subject: d.ID}
 }
 
-// doneBefore is the detail of a deposit, transfer or payout that is sent again.
+// doneBefore is the Outcome.Detail for a deposit, transfer or payout that is sent again.
 const doneBefore = "done before"
 
-// balanced returns an error unless all balances together equal deposits less payouts. The ledger holds
-// them to minted less burned.
+// balanced returns an error unless the sum of all balances equals deposits minus payouts. The ledger
+// itself ensures that the sum equals minted minus burned credits.
 func (bk *books) balanced() error {
 	if h, l := &bk.head, bk.ledger; h.Treasurer != (ID{}) && (l.Minted() != h.Deposited || l.Burned() != h.PaidOut) {
-		return fmt.Errorf("%v credits came in and %v left, but deposits are %v and payouts %v", l.Minted(), l.Burned(), h.Deposited, h.PaidOut)
+		return fmt.Errorf("the ledger shows %v credits in and %v out, but deposits total %v and payouts total %v", l.Minted(), l.Burned(), h.Deposited, h.PaidOut)
 	}
 	return nil
 }
@@ -225,11 +229,11 @@ func (bk *books) codeAll(c *wire.Coder) {
 
 func (bk *books) rebuild() {
 	bk.touch(kindBooks, ID{})
-	for id := range bk.deposits { // marks are a set, whatever the order
+	for id := range bk.deposits { // touch only adds to a set, so the order does not matter
 		bk.touch(kindDeposit, id)
 	}
 	bk.open = 0
-	for id, s := range bk.spenders { // and a sum has no order
+	for id, s := range bk.spenders { // the loop only updates a set and a sum, so the order does not matter
 		bk.touch(kindSpender, id)
 		bk.open += s.open()
 	}

@@ -93,7 +93,7 @@ func TestOneKindOfCredit(t *testing.T) {
 func TestGenesisNamesATreasurer(t *testing.T) {
 	g := *newFarm(t, farmOptions{lane: build.LaneSpot, replicas: 1, drop: credit}).genesis
 	g.Founders = append(g.Founders, Founder{treasurerKey, "treasurer", escrow.Treasury})
-	if err := g.Validate(); err == nil || !strings.Contains(err.Error(), "no drop") {
+	if err := g.Validate(); err == nil || !strings.Contains(err.Error(), "must not have an initial grant") {
 		t.Errorf("a genesis with treasurer and drop: %v", err)
 	}
 	g.Drop = 0
@@ -128,7 +128,7 @@ func TestNothingMovesTwice(t *testing.T) {
 	for range maxRecent {
 		f.must(f.spend(alice, bob, credit))
 	}
-	f.refusedFor("long ago", f.anew(alice, transfer))
+	f.refusedFor("an old transfer", f.anew(alice, transfer))
 	f.wantBalance(alice, (2_000+5-1-maxRecent)*credit)
 	for _, reference := range []string{"", " r", "r\n", "é"} {
 		f.refused(build.CodeMalformed, f.deposit(reference, alice, 1))
@@ -145,8 +145,8 @@ func TestTransfersStopAtJobsLoansAndDebts(t *testing.T) {
 	f.must(f.startJob(job, 2))
 	f.refusedFor("only submit and cancel", f.spend(job.Key, alice, credit))
 	f.refusedFor("only submit and cancel", f.spend(job.Key, nil, credit))
-	f.refusedFor("budget of its rule", f.spend(alice, job.Key, credit))
-	f.refusedFor("budget of its rule", f.deposit("r", job.Key, credit))
+	f.refusedFor("its rule's budget", f.spend(alice, job.Key, credit))
+	f.refusedFor("its rule's budget", f.deposit("r", job.Key, credit))
 
 	f.must(f.workerJoins(0, f.workerInvitation(0, func(v *build.JoinInvitation) { v.Stake = 10 * credit }), nil))
 	for _, to := range [][]byte{alice, nil} { // in the entry that brings the credits
@@ -203,13 +203,13 @@ func TestPayoutEndsOnce(t *testing.T) {
 		f.must(f.spend(alice, nil, 100*credit))
 	}
 	f.refused(build.CodeBusy, f.spend(alice, nil, credit))
-	f.refusedFor("only its owner", f.payoutStep(bob, alice, 1, build.PayoutCancelled))
+	f.refusedFor("only the payout's owner", f.payoutStep(bob, alice, 1, build.PayoutCancelled))
 	f.refusedFor("only the treasurer", f.payoutStep(alice, alice, 1, build.PayoutSent))
 	f.must(f.payoutStep(alice, alice, 1, build.PayoutCancelled))
 	f.refusedFor("cancelled already", f.payoutStep(treasurerKey, alice, 1, build.PayoutSent))
 
 	f.must(f.payoutStep(treasurerKey, alice, 2, build.PayoutSent))
-	f.refusedFor("bank may have", f.payoutStep(alice, alice, 2, build.PayoutCancelled))
+	f.refusedFor("may have reached the bank", f.payoutStep(alice, alice, 2, build.PayoutCancelled))
 	f.must(f.payoutStep(treasurerKey, alice, 2, build.PayoutReturned))
 	f.refusedFor("returned already", f.payoutStep(treasurerKey, alice, 2, build.PayoutPaid))
 

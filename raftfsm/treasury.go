@@ -8,11 +8,11 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// leastShare is the smallest share that is paid out. Smaller income stays in the
-// treasury until there is more.
+// leastShare is the minimum payment per worker when the treasury's income is shared among the workers.
+// Income accumulates in the treasury until each worker would get at least this amount.
 const leastShare = escrow.One / 10
 
-// drop gives a founder its first credits.
+// The method drop mints a founder's initial credits. The amount is Genesis.Drop.
 func (ps *participants) drop(account ID) error {
 	id := ps.transferID(account, "drop", account, account)
 	if err := ps.ledger.Mint(id, account, ps.genesis.Drop); err != nil {
@@ -21,10 +21,11 @@ func (ps *participants) drop(account ID) error {
 	return ps.ledger.Retire(id)
 }
 
-// money mints to, burns from, or grants out of the treasury to an account.
+// The method money applies an admin's command to mint, burn or grant credits for an account. A grant is
+// paid from the treasury.
 func (ps *participants) money(t build.Type, request ID, m *build.Money) build.Outcome {
 	if m.Amount <= 0 {
-		return build.Refuse(build.CodeMalformed, "an amount of %s credits, want more than 0", m.Amount)
+		return build.Refuse(build.CodeMalformed, "the amount is %s credits, want more than 0", m.Amount)
 	}
 	if _, ok := ps.accounts[m.Account]; !ok && m.Account != ps.treasury {
 		return build.Refuse(build.CodeUnknownAccount, "there is no such account")
@@ -45,7 +46,7 @@ func (ps *participants) money(t build.Type, request ID, m *build.Money) build.Ou
 			from = ps.treasury
 		}
 		a, _ := ps.ledger.Account(from)
-		return build.Refuse(build.CodeFunds, "%s has %s credits available, %s are asked for", ps.name(from), a.Available, m.Amount)
+		return build.Refuse(build.CodeFunds, "%s has %s credits available, but %s are needed", ps.name(from), a.Available, m.Amount)
 	}
 	if err != nil {
 		return build.Refuse(build.CodeFunds, "%v", err)
@@ -55,8 +56,8 @@ func (ps *participants) money(t build.Type, request ID, m *build.Money) build.Ou
 	return build.Outcome{Subject: m.Account}
 }
 
-// spendIncome uses the treasury's income by the rule in the genesis: it is kept,
-// burned, or shared equally among the workers that are present.
+// spendIncome applies the genesis's rule for the treasury's income. The income is kept, burned, or shared
+// equally among the workers that are present.
 func (ps *participants) spendIncome() {
 	rule := ps.genesis.Params.Treasury
 	a, _ := ps.ledger.Account(ps.treasury)

@@ -6,25 +6,24 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// stateTree is a compact sparse Merkle tree (Dahlberg, Pulls, Peeters, NordSec
-// 2016) over the state's records, so that the state hash depends on the set of
-// records alone and changing one costs O(log n) hashes. A subtree with one
-// record is that record's leaf; the empty tree is zeros.
+// stateTree is a compact sparse Merkle tree (Dahlberg, Pulls, Peeters, NordSec 2016) over the state's
+// records. The state hash therefore depends only on the set of records, and changing a record costs
+// O(log n) hashes. A subtree that holds only one record is collapsed into a leaf. The empty tree's hash is all zeros.
 //
 //	leaf = H("state-leaf" ‖ key ‖ value)    node = H("state-node" ‖ left ‖ right)
 type stateTree struct{ root *treeNode }
 
 type treeNode struct {
 	left, right *treeNode // both nil in a leaf
-	key         [32]byte  // of a leaf
+	key         [32]byte  // set only in a leaf
 	hash        [32]byte
-	stale       bool // hash is to be made again: something below has changed
+	stale       bool // hash must be recomputed, because something below has changed
 }
 
 func newStateTree() *stateTree { return &stateTree{} }
 
-// Root is the hash of all records. Nodes above several changed records are
-// hashed once, here.
+// Root returns the hash of all records. Stale nodes are rehashed here, so a node above several changed
+// records is hashed only once.
 func (t *stateTree) Root() [32]byte { return nodeHash(t.root) }
 
 const nodeTag = "gavel/v1/state-node\x00"
@@ -35,7 +34,7 @@ func nodeHash(n *treeNode) [32]byte {
 	}
 	if n.stale {
 		left, right := nodeHash(n.left), nodeHash(n.right)
-		var b [len(nodeTag) + 64]byte // as wire.NewHasher("state-node") would, but on the stack
+		var b [len(nodeTag) + 64]byte // the same bytes as wire.NewHasher("state-node"), but on the stack
 		copy(b[:], nodeTag)
 		copy(b[len(nodeTag):], left[:])
 		copy(b[len(nodeTag)+32:], right[:])
@@ -57,7 +56,7 @@ func (n *treeNode) changed() *treeNode {
 	return n
 }
 
-// Set puts a record's value.
+// Set adds or replaces a record's value.
 func (t *stateTree) Set(key, value [32]byte) { t.root = insert(t.root, newLeaf(key, value), 0) }
 
 // Delete removes a record, if it is there.
@@ -81,7 +80,7 @@ func insert(n, leaf *treeNode, depth int) *treeNode {
 	return n.changed()
 }
 
-// split makes the inner nodes down to the depth at which the keys of two leaves differ.
+// split creates inner nodes down to the depth at which the two leaves' keys differ.
 func split(a, b *treeNode, depth int) *treeNode {
 	n := &treeNode{}
 	x, y := bit(&a.key, depth), bit(&b.key, depth)
@@ -110,8 +109,8 @@ func remove(n *treeNode, key *[32]byte, depth int) *treeNode {
 	} else {
 		n.right = remove(n.right, key, depth+1)
 	}
-	// A subtree with one record must be that record's leaf, so that the tree depends only
-	// on the set of records.
+	// If only one record is left in this subtree, collapse the subtree into that record's leaf. Otherwise the
+	// tree's shape, and so its hash, would depend on which records were deleted earlier.
 	switch {
 	case n.left == nil && n.right == nil:
 		return nil

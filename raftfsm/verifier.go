@@ -8,8 +8,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// verifier checks signatures and proofs. Tests that send millions of commands replace
-// it by a cheap hash. It cannot be configured otherwise.
+// verifier checks signatures and proofs. It is an interface so that tests that send millions of commands
+// can replace real signatures with a cheap hash. No configuration setting can replace the verifier.
 type verifier interface {
 	signature(pkix, msg, sig []byte) error
 	beacon(key beacon.GroupKey, msg []byte, sig beacon.Signature) error
@@ -19,7 +19,7 @@ type verifier interface {
 	assemble(c beacon.Ceremony, deals []*beacon.Deal) (*beacon.Group, error)
 }
 
-// cryptography is the one verifier outside tests.
+// cryptography is the verifier that checks real signatures and proofs.
 type cryptography struct{ known *knownBeacons }
 
 func (cryptography) signature(pkix, msg, sig []byte) error {
@@ -48,20 +48,22 @@ func (cryptography) assemble(c beacon.Ceremony, deals []*beacon.Deal) (*beacon.G
 	return beacon.Assemble(c, deals)
 }
 
-// provenBeacon is a valid signature of a group.
+// provenBeacon is a group signature that is known to be valid, with its key and message.
 type provenBeacon struct {
 	key beacon.GroupKey
 	msg string
 	sig beacon.Signature
 }
 
-// knownBeacons are the last signatures that this process has combined, and so verified.
+// knownBeacons caches the latest group signatures that this process has combined from partial signatures.
+// Combining includes verification, so Apply need not verify these signatures again.
 type knownBeacons struct {
 	mu   sync.Mutex
 	last []provenBeacon
 }
 
-// maxKnownBeacons is more than wait for their entries at one time.
+// maxKnownBeacons is the capacity of knownBeacons. A signature is needed there only until its Raft entry
+// is applied, and fewer than this many signatures are waiting at any one time.
 const maxKnownBeacons = 16
 
 func (k *knownBeacons) has(b provenBeacon) bool {
@@ -73,7 +75,8 @@ func (k *knownBeacons) has(b provenBeacon) bool {
 	return slices.Contains(k.last, b)
 }
 
-// Combine is g.Combine. The farm state then need not verify the signature again when it is applied here.
+// Combine calls g.Combine and remembers the signature, so that this node need
+// not verify it again in Apply.
 func (f *FSM) Combine(g *beacon.Group, msg []byte, partials []beacon.Partial) (beacon.Signature, error) {
 	sig, err := g.Combine(msg, partials)
 	if err != nil {

@@ -6,13 +6,14 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// concerned is whom an entry concerns: workers, requesters and builds for which something may
-// have changed. So an entry wakes only those, however many there are. It is derived from the
-// records that the entry changed, and not part of the state.
+// The type concerned is the set of workers, requesters and builds that a Raft entry may have affected.
+// Only the Followers of these ids are woken, so an entry's cost does not grow with the total number of
+// Followers. The set is derived from the records that the entry changed, and is not part of the replicated
+// state.
 type concerned struct {
 	ids      map[ID]struct{}
 	everyone bool
-	parties  map[ID][]ID // of each live build, when it last changed
+	parties  map[ID][]ID // the parties of each live build, as of its last change
 }
 
 func newConcerned() *concerned {
@@ -25,13 +26,14 @@ func (c *concerned) add(ids ...ID) {
 	}
 }
 
-// reset forgets the last entry.
+// reset clears the set for the next entry.
 func (c *concerned) reset() {
 	c.ids = emptied(c.ids)
 	c.everyone = false
 }
 
-// concern notes whom the records concern that the entry has touched so far.
+// The method concern looks at the records that the current entry has changed so far, and adds the affected
+// accounts and builds to s.concerned.
 func (s *State) concern() {
 	for k := range s.touched {
 		switch k.kind {
@@ -47,7 +49,8 @@ func (s *State) concern() {
 	}
 }
 
-// concernBuild notes the parties of a build, those too that no longer are.
+// concernBuild adds a build to s.concerned, together with the accounts that are involved in the build now
+// or were involved before this change.
 func (s *State) concernBuild(id ID) {
 	c := s.concerned
 	c.add(id)
@@ -64,7 +67,7 @@ func (s *State) concernBuild(id ID) {
 	}
 }
 
-// partiesOf returns everybody of whom a build may ask something.
+// partiesOf returns all accounts that may have a duty in a build.
 func partiesOf(b *build.Build) []ID {
 	out := []ID{b.Requester}
 	for i := range b.Attempts {
@@ -80,19 +83,19 @@ func partiesOf(b *build.Build) []ID {
 	return slices.Compact(out)
 }
 
-// topic is what somebody follows.
+// topic holds the notification channel that all Followers of one id share.
 type topic struct {
-	changed   chan struct{} // closed, and replaced, when the topic is concerned
+	changed   chan struct{} // closed and replaced when an entry affects the id
 	followers int
 }
 
-// Follower is told when an entry concerns a worker, a requester or a build.
+// Follower is notified when an entry affects a worker, a requester or a build.
 type Follower struct {
 	fsm *FSM
 	id  ID
 }
 
-// Follow begins to follow an id. Close ends it.
+// Follow starts following an id. Call Close to stop.
 func (f *FSM) Follow(id ID) *Follower {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -116,7 +119,7 @@ func (w *Follower) Changed() <-chan struct{} {
 	return w.fsm.topics[w.id].changed
 }
 
-// Close ends following. Changed must not be called afterwards.
+// Close stops following the id. Changed must not be called afterwards.
 func (w *Follower) Close() {
 	w.fsm.mu.Lock()
 	defer w.fsm.mu.Unlock()
@@ -126,7 +129,7 @@ func (w *Follower) Close() {
 	}
 }
 
-// Wake tells those who follow an id to look again, although no entry has concerned it.
+// Wake wakes the followers of an id, even if no entry has affected the id.
 func (f *FSM) Wake(id ID) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -140,7 +143,7 @@ func (t *topic) wake() {
 	t.changed = make(chan struct{})
 }
 
-// tell wakes those whom the last entry concerns.
+// tell wakes the followers of the ids that the last entry affected.
 func (f *FSM) tell(c *concerned) {
 	if c.everyone {
 		for _, t := range f.topics {

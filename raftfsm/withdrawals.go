@@ -7,21 +7,23 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// MaxWithdrawals is how many withdrawals the state lists, the newest. The log has all
-// of them. Each withdrawal settles a challenge, which is a build too, so the list
-// always covers the builds that the state still keeps.
+// MaxWithdrawals is how many of the newest withdrawals the state lists. The log records every withdrawal.
+// The limit equals MaxSettled, so that a withdrawal stays listed as long as the state keeps the withdrawn
+// build. This works because each withdrawal comes from a challenge, and a settled challenge counts towards
+// MaxSettled too.
 const MaxWithdrawals = MaxSettled
 
-// Withdrawal says that an old result was refuted.
+// Withdrawal records that a challenge refuted the result of an earlier build, so the result is no longer
+// valid.
 type Withdrawal struct {
-	Build      ID // whose result was withdrawn
-	Transcript ID // of that build
+	Build      ID // the build whose result was withdrawn
+	Transcript ID // that build's transcript
 	Result     ID // the withdrawn result
-	Challenge  ID // the challenge that refuted it
+	Challenge  ID // the challenge that refuted the result
 	Found      ID // the result that the challenge's panel found
 	FarmMillis int64
 	WallMillis int64
-	Index      uint64 // of the Raft entry
+	Index      uint64 // index of the Raft entry
 }
 
 // Code is the canonical encoding.
@@ -38,9 +40,9 @@ func (w *Withdrawal) Code(c *wire.Coder) {
 type WithdrawalItem struct {
 	Withdrawal
 	Panel  ID     // transcript of the challenge
-	Reason string // explains the refutation in a sentence
-	Number uint64 // of this withdrawal, from 1
-	Chain  ID     // over all withdrawals so far
+	Reason string // one sentence that explains why the result was refuted
+	Number uint64 // this withdrawal's number, starting at 1
+	Chain  ID     // hash chain over all withdrawals so far
 }
 
 // Code is the canonical encoding.
@@ -55,12 +57,12 @@ func (i *WithdrawalItem) Code(c *wire.Coder) {
 // withdrawals are the results that challenges have refuted.
 type withdrawals struct {
 	*basis
-	Count uint64 // of all there ever were
-	Chain ID     // H("withdrawal" ‖ the chain before ‖ the withdrawal)
+	Count uint64 // total number of withdrawals ever
+	Chain ID     // H("withdrawal" ‖ previous chain ‖ withdrawal)
 	List  []Withdrawal
 
 	// Derived from the above; rebuilt at restore.
-	byBuild map[ID]int // by build, the place of its withdrawal in List
+	byBuild map[ID]int // for each build, the index of its withdrawal in List
 }
 
 // Code is the canonical encoding.
@@ -70,12 +72,12 @@ func (v *withdrawals) Code(c *wire.Coder) {
 	wire.Records(c, &v.List, MaxWithdrawals)
 }
 
-// list returns the newest withdrawals, oldest first, with their count and chain.
+// list returns the newest withdrawals, oldest first, and the count and hash chain of all withdrawals.
 func (v *withdrawals) list() (list []Withdrawal, count uint64, chain ID) {
 	return slices.Clone(v.List), v.Count, v.Chain
 }
 
-// of returns a build's withdrawal, as far as the state lists it.
+// of returns a build's withdrawal, if the state still lists one.
 func (v *withdrawals) of(id ID) (Withdrawal, bool) {
 	i, ok := v.byBuild[id]
 	if !ok {
@@ -89,7 +91,7 @@ func (v *withdrawals) completeSince(farmMillis int64) bool {
 	return v.Count == uint64(len(v.List)) || v.List[0].FarmMillis < farmMillis
 }
 
-// add withdraws what a challenge has refuted, and returns the item for the log.
+// add withdraws the result that a challenge has refuted, and returns the item for the log.
 func (v *withdrawals) add(b *build.Build, panel ID) *WithdrawalItem {
 	x := b.Contest
 	w := Withdrawal{
@@ -100,7 +102,7 @@ func (v *withdrawals) add(b *build.Build, panel ID) *WithdrawalItem {
 		v.List = slices.Delete(v.List, 0, 1)
 	}
 	v.List = append(v.List, w)
-	v.reindex() // affordable, because there are few and the state hashes the whole list anyway
+	v.reindex() // cheap enough: withdrawals are rare, and the state hashes the whole list anyway
 	v.Count++
 	v.Chain = wire.NewHasher("withdrawal").Fixed(v.Chain).Var(wire.Encode(&w)).Sum()
 	v.touch(kindWithdrawals, ID{})

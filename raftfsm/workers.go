@@ -16,18 +16,19 @@ func (ps *participants) worker(id ID) (*build.Worker, bool) {
 	return w, ok
 }
 
-// peek returns a worker to be read, nil if there is none.
+// peek returns a worker for reading, or nil if there is none.
 func (ps *participants) peek(id ID) *build.Worker { return ps.workers[id] }
 
-// everyWorker is all workers, sorted by id. The list must not be changed.
+// everyWorker returns all workers, sorted by id. The list must not be changed.
 func (ps *participants) everyWorker() []*build.Worker { return ps.roster }
 
-// serving are the workers that serve a pool, sorted by id.
+// serving returns the workers that serve a pool, sorted by id.
 func (ps *participants) serving(pool *build.Pool) []*build.Worker {
 	return servingIn(ps.roster, pool)
 }
 
-// servingByDomain are the same workers, sorted by their domain in the pool, then by id.
+// servingByDomain returns the workers that serve a pool, sorted by domain and then by id. A worker's
+// domain is its operator or its machine, depending on pool.Domain.
 func (ps *participants) servingByDomain(pool *build.Pool) []*build.Worker {
 	return servingIn(ps.inDomains[pool.Domain], pool)
 }
@@ -42,7 +43,7 @@ func servingIn(all []*build.Worker, pool *build.Pool) []*build.Worker {
 	return out
 }
 
-// register makes a worker, or changes what a known one is.
+// register creates a worker, or updates the registration of a known one.
 func (ps *participants) register(id ID, m *build.Register, rules build.Rules) build.Outcome {
 	pool, ok := ps.markets.pool(m.Pool)
 	if !ok {
@@ -53,7 +54,7 @@ func (ps *participants) register(id ID, m *build.Register, rules build.Rules) bu
 	}
 	if w, ok := ps.workers[id]; ok {
 		if w.Name != m.Name || w.Pool != m.Pool || w.Operator != m.Operator || w.Machine != m.Machine {
-			return build.Refuse(build.CodeExists, "this key is worker %q of %s in pool %q: a worker's name, operator, machine and pool cannot change", w.Name, w.Operator, w.Pool)
+			return build.Refuse(build.CodeExists, "this key belongs to worker %q of operator %s in pool %q: a worker's name, operator, machine and pool cannot change", w.Name, w.Operator, w.Pool)
 		}
 		w.Class, w.Platforms, w.MinFee, w.Slots, w.Absent = m.Class, m.Platforms, m.MinFee, m.Slots, false
 		ps.touch(kindWorker, id)
@@ -61,7 +62,7 @@ func (ps *participants) register(id ID, m *build.Register, rules build.Rules) bu
 	}
 	for _, p := range ps.markets.all() {
 		if (p.Name == m.Pool || p.Shares == m.Pool) && len(ps.serving(p)) >= build.MaxWorkers && !(rules.Has(build.RuleAttendance) && ps.attendance.makeRoom(ps.serving(p))) {
-			return build.Refuse(build.CodeBusy, "pool %q has %d workers, no more are taken", p.Name, build.MaxWorkers)
+			return build.Refuse(build.CodeBusy, "pool %q has reached its limit of %d workers", p.Name, build.MaxWorkers)
 		}
 	}
 	if a, _ := ps.ledger.Account(id); m.Stake > a.Available {
@@ -94,54 +95,55 @@ func (ps *participants) mayJoin(id ID, pool *build.Pool, m *build.Register) buil
 		return out
 	}
 	if m.Slots < 1 || m.Slots > 1024 || m.Stake < 0 {
-		return build.Refuse(build.CodeMalformed, "%d slots and a stake of %s credits: want 1 to 1024 slots and a stake of at least 0", m.Slots, m.Stake)
+		return build.Refuse(build.CodeMalformed, "the worker has %d slots and a stake of %s credits: want 1 to 1024 slots and a stake of at least 0", m.Slots, m.Stake)
 	}
 	if pool.Lane == build.LaneHouse && m.Stake != 0 && !ps.markets.sells(pool) {
 		return build.Refuse(build.CodeRefused, "a private pool takes no stake")
 	}
 	admitted, ok := ps.operators[m.Operator]
 	if !ok {
-		return build.Refuse(build.CodeNotAllowed, "operator %q is not admitted: the admin must admit it first", m.Operator)
+		return build.Refuse(build.CodeNotAllowed, "operator %q is not admitted: the admin must admit the operator first", m.Operator)
 	}
 	if !pool.TakesOperator(m.Operator) {
-		return build.Refuse(build.CodeNotAllowed, "pool %q does not take operator %q", pool.Name, m.Operator)
+		return build.Refuse(build.CodeNotAllowed, "pool %q does not accept operator %q", pool.Name, m.Operator)
 	}
 	if out := ps.keepsOut(pool, m.Operator); out.Code != build.Done {
 		return out
 	}
 	member, ok := admitted.Member(id)
 	if !ok || member.Machine != m.Machine {
-		return build.Refuse(build.CodeNotAllowed, "this key is not admitted for operator %q on machine %q: the admin must list it (gavel account admit)", m.Operator, m.Machine)
+		return build.Refuse(build.CodeNotAllowed, "this key is not admitted for operator %q on machine %q: the admin must list the key (gavel account admit)", m.Operator, m.Machine)
 	}
 	if !pool.TakesClass(m.Class) {
-		return build.Refuse(build.CodeNotAllowed, "pool %q admits the class %q, this worker is %q", pool.Name, pool.Class, m.Class)
+		return build.Refuse(build.CodeNotAllowed, "pool %q admits only the class %q, but this worker's class is %q", pool.Name, pool.Class, m.Class)
 	}
 	switch a, ok := ps.accounts[id]; {
 	case ok && !bytes.Equal(a.Key, m.Key):
-		return build.Refuse(build.CodeNotAllowed, "this is not the key of %q", a.Name)
+		return build.Refuse(build.CodeNotAllowed, "the given key is not the current key of %q", a.Name)
 	case ok && a.Role != escrow.Worker:
-		return build.Refuse(build.CodeExists, "this key is %v %q and cannot be a worker's too", a.Role, a.Name)
+		return build.Refuse(build.CodeExists, "this key belongs to the %v %q and cannot also belong to a worker", a.Role, a.Name)
 	}
 	return build.Outcome{}
 }
 
 func offerable(platforms []string, fee escrow.Credits) build.Outcome {
 	if !slices.IsSorted(platforms) || fee < 0 || fee > 1<<50 {
-		return build.Refuse(build.CodeMalformed, "platforms must be sorted and the least fee at least 0")
+		return build.Refuse(build.CodeMalformed, "platforms must be sorted, and the minimum fee must be between 0 and 2^50 micro-credits")
 	}
 	return build.Outcome{}
 }
 
 var domainKinds = []build.Domain{build.DomainOperator, build.DomainMachine}
 
-// byDomain compares workers by their domain of a kind, then by id.
+// byDomain returns a function that compares workers by operator or by machine, depending on kind, and then
+// by id.
 func byDomain(kind build.Domain) func(a, b *build.Worker) int {
 	in := &build.Pool{Domain: kind}
 	candidate := func(w *build.Worker) build.Candidate { return build.Candidate{Domain: w.DomainIn(in), Worker: w.ID} }
 	return func(a, b *build.Worker) int { return draw.Compare(candidate(a), candidate(b)) }
 }
 
-// enrol puts a worker into the lists of all workers. What they are sorted by never changes.
+// enrol adds a worker to the sorted lists of all workers. A worker's sort keys never change.
 func (ps *participants) enrol(w *build.Worker) {
 	ps.roster = inserted(ps.roster, w, func(a, b *build.Worker) int { return wire.Compare32(a.ID, b.ID) })
 	for _, kind := range domainKinds {
@@ -154,7 +156,7 @@ func inserted(list []*build.Worker, w *build.Worker, compare func(a, b *build.Wo
 	return slices.Insert(list, at, w)
 }
 
-// offer changes what a worker offers.
+// offer updates a worker's platforms, minimum fee and draining state.
 func (ps *participants) offer(w *build.Worker, m *build.Update) build.Outcome {
 	if out := offerable(m.Platforms, m.MinFee); out.Code != build.Done {
 		return out
@@ -164,7 +166,7 @@ func (ps *participants) offer(w *build.Worker, m *build.Update) build.Outcome {
 	return build.Outcome{Subject: w.ID}
 }
 
-// setAbsent says of a worker whether it is away. An absent one is given no work until
+// setAbsent marks a worker as absent or present. An absent worker gets no work until
 // it sends a command.
 func (ps *participants) setAbsent(w *build.Worker, absent bool) {
 	if w.Absent != absent {

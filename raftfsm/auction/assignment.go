@@ -6,25 +6,25 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// MaxAssigned bounds the builds and the workers of one assignment. The cost of solving
-// it grows with their cube, and it is solved once more for each winner.
+// MaxAssigned limits the number of builds and of workers in one assignment problem. Solving the problem
+// takes cubic time, and is repeated for each winner.
 const MaxAssigned = 128
 
-// AssignmentOutcome says which worker does which build, and what each worker is paid.
+// AssignmentOutcome gives the worker for each build, and each worker's payment.
 type AssignmentOutcome struct {
-	Worker   []int // by build; −1 where no worker bid at most its reserve
+	Worker   []int // the worker for each build; −1 if no worker bid within the build's reserve
 	Payments []escrow.Credits
-	Cost     escrow.Credits // of all, an unassigned build costing its reserve
+	Cost     escrow.Credits // the total cost; an unassigned build costs its reserve
 }
 
 // Assign gives each build to at most one worker and each worker at most one build, at
-// the least total cost. A build that nobody does costs its reserve. Prices[w][b] is
-// what worker w asks for build b; below 0 means that it cannot do it.
+// the least total cost. An unassigned build costs its reserve. prices[w][b] is worker
+// w's price for build b. A negative price means that the worker cannot do the build.
 //
-// Each worker is paid the Clarke payment: what the others would cost without it, less
-// what they cost with it. Under this rule no bid does better than one's true costs
-// (Vickrey, Clarke, Groves). Of equal costs, a build goes to a worker rather than to
-// none. The result depends only on the order of builds and workers.
+// Each winning worker gets the Clarke payment: the least total cost if that worker took no part, minus the
+// cost of all other builds in the chosen assignment. Under this rule, bidding one's true costs is optimal
+// (Vickrey, Clarke, Groves). If a worker's price equals the reserve, the build is assigned rather than
+// left unassigned. Other ties depend only on the order of builds and workers.
 func Assign(reserves []escrow.Credits, prices [][]escrow.Credits) (AssignmentOutcome, error) {
 	if err := checkAssignment(reserves, prices); err != nil {
 		return AssignmentOutcome{}, fmt.Errorf("assigning builds: %w", err)
@@ -51,15 +51,15 @@ func checkAssignment(reserves []escrow.Credits, prices [][]escrow.Credits) error
 	if len(reserves) < 1 || len(reserves) > MaxAssigned || len(prices) > MaxAssigned {
 		return fmt.Errorf("%w: %d builds and %d workers, want 1 to %d builds and at most %[4]d workers", ErrRefused, len(reserves), len(prices), MaxAssigned)
 	}
-	most := escrow.MaxCredits / (4 * MaxAssigned) // sums, and potentials of twice their size, stay in range
+	most := escrow.MaxCredits / (4 * MaxAssigned) // prevents overflow in sums of prices, and in solve's potentials, which can be twice as large
 	for b, r := range reserves {
 		if r < 0 || r > most {
-			return fmt.Errorf("%w: a reserve of %v for build %d, want 0 to %v", ErrRefused, r, b, most)
+			return fmt.Errorf("%w: the reserve price is %v for build %d, want 0 to %v", ErrRefused, r, b, most)
 		}
 	}
 	for w, row := range prices {
 		if len(row) != len(reserves) {
-			return fmt.Errorf("%w: worker %d bids for %d builds of %d", ErrRefused, w, len(row), len(reserves))
+			return fmt.Errorf("%w: worker %d has bids for %d builds, but there are %d builds", ErrRefused, w, len(row), len(reserves))
 		}
 		for b, p := range row {
 			if p > most {
@@ -70,10 +70,9 @@ func checkAssignment(reserves []escrow.Credits, prices [][]escrow.Credits) error
 	return nil
 }
 
-// solve is the Hungarian algorithm in the form of shortest augmenting paths with
-// potentials (Jonker, Volgenant, Computing 1987), in integers, O(m²·(m+n)). Beside the
-// workers' columns each build has one of its own, which means that it is left undone at
-// its reserve.
+// solve runs the Hungarian algorithm, using shortest augmenting paths with potentials (Jonker, Volgenant,
+// Computing 1987). It uses only integers and takes O(m²·(m+n)) time. In addition to the workers' columns,
+// each build has its own column. That column stands for leaving the build unassigned at its reserve.
 func solve(reserves []escrow.Credits, prices [][]escrow.Credits, takes []bool) (worker []int, total escrow.Credits) {
 	builds, workers := len(reserves), len(prices)
 	columns := workers + builds
@@ -88,7 +87,7 @@ func solve(reserves []escrow.Credits, prices [][]escrow.Credits, takes []bool) (
 		return never
 	}
 	u, v := make([]escrow.Credits, builds+1), make([]escrow.Credits, columns+1)
-	match := make([]int, columns+1) // the build of a column, from 1; 0 is none
+	match := make([]int, columns+1) // match[j] is the build matched to column j, counted from 1; 0 means none
 	way := make([]int, columns+1)
 	for b := 1; b <= builds; b++ {
 		match[0] = b

@@ -9,24 +9,24 @@ import (
 
 // Ask offers up to Capacity units at Price each.
 type Ask struct {
-	Tie      [32]byte // at equal prices the lower sells first; after that the earlier in the list
+	Tie      [32]byte // breaks ties in price: the lower Tie sells first, then the earlier ask
 	Price    escrow.Credits
 	Capacity uint64
 }
 
-// BatchOutcome is a cleared multi-unit auction. Lists are in the order of the asks.
+// BatchOutcome is the result of a multi-unit auction. Allocation[i] and Payments[i] belong to ask i.
 type BatchOutcome struct {
 	Allocation []uint64
-	Payments   []escrow.Credits // for all units of the ask together
-	// Strike is the price of the last winning unit, 0 where nothing is sold.
+	Payments   []escrow.Credits // each ask's total payment, not its price per unit
+	// Strike is the price of the last winning unit, or 0 if nothing is sold.
 	Strike escrow.Credits
 }
 
-// ClearBatch buys up to units, cheapest first, from asks at or below the reserve, and
-// pays them by a pricing rule. Units that nobody offers are not bought. Where a rule
-// needs the next price and there is none, it is the reserve. The cost is O(n log n) in
-// the number of asks, whatever the number of units. ClearBatch does not know who asks:
-// two asks of one worker count as two bidders. Standing refuses that. Errors wrap
+// ClearBatch buys up to the given number of units, cheapest first, from asks at or below the reserve. The
+// pricing rule sets the payments. If too few units are offered, ClearBatch buys all of them. If a rule
+// needs the next price and there is none, the reserve is used. The running time is O(n log n) in the
+// number of asks, regardless of the number of units. ClearBatch does not know the bidders, so two asks
+// from one worker count as two bidders. Use Standing to allow only one ask per bidder. Errors wrap
 // ErrRefused or escrow.ErrOverflow.
 func ClearBatch(asks []Ask, units uint64, reserve escrow.Credits, pricing Pricing) (BatchOutcome, error) {
 	entries, err := asEntries(asks, units, reserve, pricing)
@@ -45,8 +45,8 @@ func ClearBatch(asks []Ask, units uint64, reserve escrow.Credits, pricing Pricin
 	return out, nil
 }
 
-// asEntries checks the asks and returns those within the reserve. An entry's id is its
-// place in asks.
+// asEntries validates the asks, and converts those priced at or below the reserve to entries. Each entry's
+// id encodes the index of its ask.
 func asEntries(asks []Ask, units uint64, reserve escrow.Credits, pricing Pricing) ([]Entry, error) {
 	if err := checkPurchase(units, reserve, pricing); err != nil {
 		return nil, err
@@ -75,12 +75,12 @@ func checkPurchase(units uint64, reserve escrow.Credits, pricing Pricing) error 
 	case units == 0 || units > MaxUnits:
 		return fmt.Errorf("%w: %d units, want 1 to %d", ErrRefused, units, uint64(MaxUnits))
 	case reserve < 0 || !reserve.Valid():
-		return fmt.Errorf("%w: a reserve of %v, want 0 to %v", ErrRefused, reserve, escrow.MaxCredits)
+		return fmt.Errorf("%w: the reserve price is %v, want 0 to %v", ErrRefused, reserve, escrow.MaxCredits)
 	}
 	return nil
 }
 
-// placeID makes an id of a place; ids are in the order of places.
+// placeID turns an index into an id. The ids sort in the same order as the indexes.
 func placeID(place int) (id [32]byte) {
 	binary.BigEndian.PutUint64(id[24:], uint64(place))
 	return id

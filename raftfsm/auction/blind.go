@@ -9,25 +9,25 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// BlindOpening is what a sealed bid hides: a total for a quantity. The nonce keeps
-// others from guessing them.
+// BlindOpening is the hidden content of a sealed bid: a total price for a quantity. The nonce keeps others
+// from guessing the price and quantity.
 type BlindOpening struct {
 	Total    escrow.Credits
 	Quantity uint64
 	Nonce    [32]byte
 }
 
-// Seal is the commitment to the opening, of one bidder in one auction:
+// Seal returns the commitment to the opening, for one bidder in one auction:
 //
 //	H("blind" ‖ auction ‖ bidder ‖ total ‖ quantity ‖ nonce)
 func (o BlindOpening) Seal(auction, bidder [32]byte) [32]byte {
 	return wire.NewHasher("blind").Fixed(auction).Fixed(bidder).I64(int64(o.Total)).U64(o.Quantity).Fixed(o.Nonce).Sum()
 }
 
-// OpenBlind makes the bid that FillBlind takes from a bidder's seal, prepayment and
-// opening. The bid counts as revealed only if the opening matches the seal and its
-// numbers are in range. Nobody could check them while they were sealed, and a seal over
-// bad numbers must cost its author the prepayment instead of failing the auction.
+// OpenBlind builds a bid for FillBlind from a bidder's seal, prepayment and opening. The bid counts as
+// revealed only if the opening matches the seal and its numbers are in range. The numbers are hidden until
+// now, so they could not be checked earlier. OpenBlind therefore treats a bid with invalid numbers as not
+// revealed: the bidder loses the prepayment, and the auction continues.
 func OpenBlind(seal, auction, bidder [32]byte, prepaid escrow.Credits, opening BlindOpening) BlindBid {
 	hidden := BlindBid{Prepaid: prepaid}
 	if opening.Seal(auction, bidder) != seal {
@@ -49,28 +49,29 @@ type BlindBid struct {
 	Quantity uint64
 }
 
-// BlindOutcome is a cleared blind auction. Lists are in the order of the bids.
+// BlindOutcome is the result of a blind auction. Element i of each list belongs to bid i.
 type BlindOutcome struct {
 	Filled    []bool
 	Payments  []escrow.Credits
-	Refunds   []escrow.Credits // the rest of what was prepaid
-	Forfeited []escrow.Credits // all that was prepaid for a bid that was not revealed or not valid
+	Refunds   []escrow.Credits // the unspent part of each prepayment
+	Forfeited []escrow.Credits // the whole prepayment of a bid that was not revealed or not valid
 }
 
-// MaxBlindQuantity keeps the product of an amount and a quantity within 128 bits.
+// MaxBlindQuantity is the largest quantity in a blind auction. With this limit, an amount multiplied by a
+// quantity fits in 128 bits.
 const MaxBlindQuantity = 1 << 40
 
-// FillBlind sells supply to the bids that pay most per unit. Each bid is filled whole
-// or not at all. The first bid that no longer fits ends the sale: no bid behind it is
-// filled, even if it would fit. Of equal ratios the earlier bid goes first. With uniform every winner pays the ratio of the last winner for its
-// quantity, rounded up; otherwise each pays its own total. A bid that is not revealed,
-// or reveals more than it prepaid or no quantity, forfeits its prepayment. Otherwise
-// bidders could wait for the bids of others and then decide whether to reveal their
-// own.
+// FillBlind sells supply to the bids that pay most per unit. Each bid is filled in full or not at all. The
+// sale ends at the first bid that does not fit, even if a later bid would fit. At equal unit prices the
+// earlier bid goes first. If uniform is true, every winner pays the last winner's unit price, rounded up.
+// Otherwise each pays the total that it bid.
+//
+// A bid forfeits its prepayment if it is not revealed, exceeds its prepayment, or has no quantity. Without that rule, bidders could wait for
+// the other bids and then decide whether to reveal their own.
 func FillBlind(bids []BlindBid, supply uint64, uniform bool) (BlindOutcome, error) {
 	n := len(bids)
 	if supply == 0 || supply > MaxBlindQuantity || n > MaxAsks {
-		return BlindOutcome{}, fmt.Errorf("filling blind bids: %w: a supply of %d for %d bids, want 1 to %d for at most %d", ErrRefused, supply, n, uint64(MaxBlindQuantity), MaxAsks)
+		return BlindOutcome{}, fmt.Errorf("filling blind bids: %w: the supply is %d and there are %d bids, want 1 to %d units of supply and at most %d bids", ErrRefused, supply, n, uint64(MaxBlindQuantity), MaxAsks)
 	}
 	out := BlindOutcome{Filled: make([]bool, n), Payments: make([]escrow.Credits, n), Refunds: make([]escrow.Credits, n), Forfeited: make([]escrow.Credits, n)}
 	var order []int
@@ -100,8 +101,7 @@ func FillBlind(bids []BlindBid, supply uint64, uniform bool) (BlindOutcome, erro
 			pays := b.Total
 			if uniform {
 				var err error
-				// pays is at most the bid's own total, because its ratio is at least that of the
-				// last winner.
+				// pays is at most the bid's own total, because the bid's unit price is at least the last winner's.
 				if pays, err = bids[last].Total.MulDivCeil(int64(b.Quantity), int64(bids[last].Quantity)); err != nil {
 					return BlindOutcome{}, fmt.Errorf("filling blind bids: bid %d: %w", i, err)
 				}
@@ -113,10 +113,10 @@ func FillBlind(bids []BlindBid, supply uint64, uniform bool) (BlindOutcome, erro
 	return out, nil
 }
 
-// check checks a bid's ranges.
+// check checks that a bid's amounts and quantity are in range.
 func (b *BlindBid) check() error {
 	if b.Prepaid < 0 || !b.Prepaid.Valid() || b.Total < 0 || !b.Total.Valid() || b.Quantity > MaxBlindQuantity {
-		return fmt.Errorf("%w: %v for %d units, prepaid %v: want amounts of 0 to %v and at most %d units", ErrRefused, b.Total, b.Quantity, b.Prepaid, escrow.MaxCredits, uint64(MaxBlindQuantity))
+		return fmt.Errorf("%w: the bid is %v for %d units, prepaid %v: want amounts of 0 to %v and at most %d units", ErrRefused, b.Total, b.Quantity, b.Prepaid, escrow.MaxCredits, uint64(MaxBlindQuantity))
 	}
 	return nil
 }

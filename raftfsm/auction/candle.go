@@ -9,12 +9,12 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// MaxPeriods is how many periods one candle auction sells at most. The number of ranges
-// among them, and of partitions to search, grows quickly with it.
+// MaxPeriods is the maximum number of periods that one candle auction sells. With more periods, the number
+// of ranges and partitions to search grows quickly.
 const MaxPeriods = 4
 
-// RangeCount is how many ranges of one or more periods there are: n·(n+1)/2. It is 0
-// for a number of periods that no auction has.
+// RangeCount returns the number of contiguous ranges in n periods: n·(n+1)/2. It
+// returns 0 if periods is out of range.
 func RangeCount(periods int) int {
 	if periods < 1 || periods > MaxPeriods {
 		return 0
@@ -22,14 +22,14 @@ func RangeCount(periods int) int {
 	return periods * (periods + 1) / 2
 }
 
-// CandleBid offers an amount for each of a range of periods.
+// CandleBid offers an amount per period for a range of periods.
 type CandleBid struct {
 	Bidder      [32]byte
 	First, Last uint8 // from 1, inclusive
 	PerPeriod   escrow.Credits
 }
 
-// Total is what the bid costs if it wins.
+// Total returns the cost of the bid if it wins.
 func (b CandleBid) Total() (escrow.Credits, error) {
 	if err := b.Validate(MaxPeriods); err != nil {
 		return 0, fmt.Errorf("pricing candle bid: %w", err)
@@ -37,28 +37,29 @@ func (b CandleBid) Total() (escrow.Credits, error) {
 	return b.total(), nil
 }
 
-// total is Total of a bid that is valid.
+// total is like Total, for a bid that is known to be valid.
 func (b CandleBid) total() escrow.Credits {
 	return b.PerPeriod * escrow.Credits(b.Last-b.First+1)
 }
 
-// Validate checks that the range lies in an auction of so many periods, and that the
-// amount is above 0 and its sum over all periods stays in range.
+// Validate checks that the range fits an auction with the given number of periods. It also checks that the
+// amount is above 0 and that the amount's sum over all periods does not overflow.
 func (b CandleBid) Validate(periods uint8) error {
 	switch {
 	case periods < 1 || periods > MaxPeriods:
-		return fmt.Errorf("%w: an auction of %d periods, want 1 to %d", ErrRefused, periods, MaxPeriods)
+		return fmt.Errorf("%w: the auction has %d periods, want 1 to %d", ErrRefused, periods, MaxPeriods)
 	case b.First < 1 || b.Last < b.First || b.Last > periods:
-		return fmt.Errorf("%w: periods %d to %d, want a range of 1 to %d", ErrRefused, b.First, b.Last, periods)
+		return fmt.Errorf("%w: periods %d to %d are invalid: want a range within 1 to %d", ErrRefused, b.First, b.Last, periods)
 	case b.PerPeriod <= 0 || !b.PerPeriod.Valid():
-		return fmt.Errorf("%w: %v a period, want more than 0", ErrRefused, b.PerPeriod)
+		return fmt.Errorf("%w: the bid is %v per lease period, want more than 0", ErrRefused, b.PerPeriod)
 	case b.PerPeriod > escrow.MaxCredits/MaxPeriods:
-		return fmt.Errorf("%v a period: %w", b.PerPeriod, escrow.ErrOverflow)
+		return fmt.Errorf("a bid of %v per lease period: %w", b.PerPeriod, escrow.ErrOverflow)
 	}
 	return nil
 }
 
-// Code is the canonical encoding. Decoding refuses a bid that no auction would take.
+// Code is the canonical encoding. Decoding refuses a bid that is invalid even in an auction with
+// MaxPeriods periods.
 func (b *CandleBid) Code(c *wire.Coder) {
 	c.Bytes32(&b.Bidder)
 	c.U8(&b.First)
@@ -72,22 +73,22 @@ func (b *CandleBid) Code(c *wire.Coder) {
 	}
 }
 
-// touches says whether two ranges share a period or follow each other.
+// touches reports whether two ranges share a period or are adjacent.
 func (b CandleBid) touches(o CandleBid) bool {
 	return int(b.First) <= int(o.Last)+1 && int(o.First) <= int(b.Last)+1
 }
 
-// CandleBook is the state of a candle auction: the best bid of each range. It forgets
-// bids that were beaten, so it holds at most ten.
+// CandleBook is the state of a candle auction: the best bid for each range. Bids that were outbid are
+// dropped, so the book holds at most ten bids.
 type CandleBook struct {
 	Periods uint8
 	Best    []CandleBid // sorted by First, then Last; one for each range that has a bid
 }
 
-// NewCandleBook is an auction of so many periods, 1 to MaxPeriods, without bids.
+// NewCandleBook returns an auction without bids. periods must be 1 to MaxPeriods.
 func NewCandleBook(periods uint8) CandleBook { return CandleBook{Periods: periods} }
 
-// Clone is a copy that shares nothing.
+// Clone returns a deep copy.
 func (k *CandleBook) Clone() CandleBook {
 	return CandleBook{Periods: k.Periods, Best: append([]CandleBid(nil), k.Best...)}
 }
@@ -108,7 +109,7 @@ func (k *CandleBook) Code(c *wire.Coder) {
 		return
 	}
 	if k.Periods > MaxPeriods {
-		c.Refuse("a candle auction of %d periods, at most %d", k.Periods, MaxPeriods)
+		c.Refuse("a candle auction has %d lease periods, but at most %d are allowed", k.Periods, MaxPeriods)
 		return
 	}
 	for i, b := range k.Best {
@@ -117,22 +118,22 @@ func (k *CandleBook) Code(c *wire.Coder) {
 			return
 		}
 		if i > 0 && compareRange(k.Best[i-1], b) >= 0 {
-			c.Refuse("a candle auction's ranges out of order")
+			c.Refuse("a candle auction's ranges are out of order")
 			return
 		}
 		for _, o := range k.Best[:i] {
 			if o.Bidder == b.Bidder && !b.touches(o) {
-				c.Refuse("a candle auction's bidder holds periods %d to %d and %d to %d, with a gap", o.First, o.Last, b.First, b.Last)
+				c.Refuse("a candle auction's bidder holds lease periods %d to %d and %d to %d, but one bidder's periods must have no gap", o.First, o.Last, b.First, b.Last)
 				return
 			}
 		}
 	}
 }
 
-// Place takes a bid. It must be above the best bid for exactly its range. It must also
-// overlap or adjoin every other range for which its bidder holds the best bid, so that
-// what one bidder wins has no gap. One person under two names can still win with a gap.
-// Errors wrap ErrRefused or escrow.ErrOverflow.
+// Place adds a bid. The bid must exceed the best bid for exactly the same range. If the bidder already has
+// the best bid for other ranges, the new range must overlap or adjoin each of them, so that the periods
+// that one bidder wins have no gap. A person who bids under two names can avoid this rule. Errors wrap
+// ErrRefused or escrow.ErrOverflow.
 func (k *CandleBook) Place(b CandleBid) error {
 	if err := b.Validate(k.Periods); err != nil {
 		return fmt.Errorf("placing candle bid: %w", err)
@@ -142,14 +143,14 @@ func (k *CandleBook) Place(b CandleBid) error {
 		switch order := compareRange(o, b); {
 		case order == 0:
 			if b.PerPeriod <= o.PerPeriod {
-				return fmt.Errorf("placing candle bid: %w: %v a period does not beat %v for periods %d to %d", ErrRefused, b.PerPeriod, o.PerPeriod, b.First, b.Last)
+				return fmt.Errorf("placing candle bid: %w: %v per lease period does not beat the best bid of %v for periods %d to %d", ErrRefused, b.PerPeriod, o.PerPeriod, b.First, b.Last)
 			}
 			at, found = i, true
 		case order > 0 && at == len(k.Best):
 			at = i
 		}
 		if o.Bidder == b.Bidder && !b.touches(o) {
-			return fmt.Errorf("placing candle bid: %w: periods %d to %d leave a gap to %d to %d, which this bidder is winning", ErrRefused, b.First, b.Last, o.First, o.Last)
+			return fmt.Errorf("placing candle bid: %w: periods %d to %d would leave a gap next to periods %d to %d, which this bidder is winning", ErrRefused, b.First, b.Last, o.First, o.Last)
 		}
 	}
 	if found {
@@ -160,14 +161,14 @@ func (k *CandleBook) Place(b CandleBid) error {
 	return nil
 }
 
-// Winners returns the set of bids that pays most in all and in which no period is sold
-// twice; periods may stay unsold. Of equal totals it is the set with the lowest
-// serialisation: First, Last and Bidder of its bids, in order.
+// Winners returns the set of non-overlapping bids with the highest total. Periods may
+// stay unsold. At equal totals, the set with the lowest serialisation wins. The
+// serialisation is First, Last and Bidder of each bid, in order.
 func (k *CandleBook) Winners() ([]CandleBid, escrow.Credits) {
 	return best(k.Best, 1)
 }
 
-// RunnerUp is the best such set without any of the bids that won.
+// RunnerUp returns the best set of non-overlapping bids that has none of the winning bids.
 func (k *CandleBook) RunnerUp() ([]CandleBid, escrow.Credits) {
 	winners, _ := k.Winners()
 	var others []CandleBid
@@ -183,14 +184,14 @@ func (k *CandleBook) RunnerUp() ([]CandleBid, escrow.Credits) {
 	return best(others, 1)
 }
 
-// best searches the sets of bids for the periods from next on.
+// best returns the best set of bids for the periods from `next` onwards.
 func best(bids []CandleBid, next uint8) (winners []CandleBid, total escrow.Credits) {
 	for _, b := range bids {
 		if b.First < next {
 			continue
 		}
 		rest, sum := best(bids, b.Last+1)
-		sum += b.total() // Place and Code have checked that it and the sum are in range
+		sum += b.total() // Place and Code have checked that this cannot overflow
 		found := append([]CandleBid{b}, rest...)
 		if winners == nil || sum > total || sum == total && bytes.Compare(serialised(found), serialised(winners)) < 0 {
 			winners, total = found, sum
@@ -207,9 +208,10 @@ func serialised(bids []CandleBid) []byte {
 	return out
 }
 
-// CloseSample draws the sample of the ending period, from 0, at which the auction
-// closed. All are equally likely, and the seed is made after the last one. It panics
-// for fewer than 1 sample.
+// CloseSample picks, after the fact, the moment at which a candle auction closed. The bids are recorded
+// (sampled) several times during the auction's ending period, and the result is the index of the sample
+// that counts. All samples are equally likely. The seed must be created after the last sample. CloseSample
+// panics if samples is less than 1.
 func CloseSample(seed [32]byte, samples int) int {
 	if samples < 1 {
 		panic(fmt.Sprintf("auction: closing at one of %d samples, want at least 1", samples))
@@ -217,8 +219,8 @@ func CloseSample(seed [32]byte, samples int) int {
 	return int(draw.NewStream(seed).Below(uint64(samples)))
 }
 
-// CommunitySlots splits slots: a fifth, rounded down, is for community projects, the
-// rest is auctioned.
+// CommunitySlots splits slots into two parts. A fifth, rounded down, goes to
+// community projects. The rest is auctioned.
 func CommunitySlots(slots uint64) (community, auctioned uint64) {
 	return slots / 5, slots - slots/5
 }

@@ -6,16 +6,17 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// EqualChance draws the winner among the m best bids of different domains. domains has the domain of
-// each bid that may win, best bid first. The results are indices into it: the winner, and the next bid,
-// which sets the price. Either is −1 if there is none; without a next bid the price is the reserve.
+// EqualChance draws the winner from the m best bids, counting only one bid per independence domain. The
+// argument lists the domain of each bid that may win, best bid first. Both results are indexes into that
+// list. next is the best bid after those m, and sets the price. A result is −1 if there is no such bid.
+// Without a next bid the price is the reserve.
 //
-// A domain takes part with its best bid. m is lowered to the number of domains less one, so that a bid
-// sets the price, and is at least 1. With m = 1 this is the second-price auction.
+// Each domain takes part with its best bid. m is capped at the number of domains minus one, so that a bid
+// remains to set the price. m is never less than 1. With m = 1 this is the second-price auction.
 //
-// The lowest H("chance" ‖ seed ‖ domain) wins. So the order among the m does not matter: no bid changes
-// its own price or, among the m, its own chance. Each draw needs a seed of its own, which no bidder knew
-// when it bid.
+// The domain with the lowest H("chance" ‖ seed ‖ domain) wins. So the order among the m best bids does not
+// matter: as long as a bid stays among them, its amount affects neither its chance nor its payment. Each
+// draw needs its own seed, which the bidders must not know when they bid.
 func EqualChance(domains []string, m int, seed [32]byte) (winner, next int) {
 	var best []int // the best bid of each of the first m+1 domains
 	for i := 0; i < len(domains) && len(best) <= max(1, m); i++ {
@@ -34,8 +35,9 @@ func EqualChance(domains []string, m int, seed [32]byte) (winner, next int) {
 	return slices.MinFunc(best[:last], func(i, j int) int { return wire.Compare32(lot(i), lot(j)) }), best[last]
 }
 
-// Among draws the winner of a cleared auction by [EqualChance] among the bids with a score of at least 0.
-// The reference is the score of the next bid.
+// Among returns o with a new winner, which [EqualChance] draws from the m best bids. Only bids with a
+// score of at least 0 take part. Reference becomes the score of the best bid that was left out of the
+// draw.
 func (o Outcome) Among(m int, seed [32]byte) Outcome {
 	var domains []string
 	for _, r := range o.Ranking {

@@ -12,22 +12,22 @@ import (
 // Bid is an opened bid.
 type Bid struct {
 	Worker       [32]byte
-	Operator     [32]byte       // the operator's key, from which ties are broken
-	Domain       string         // its independence domain
+	Operator     [32]byte       // the operator's key, which is used to break ties
+	Domain       string         // the worker's independence domain
 	Price        escrow.Credits // below 0 if the bidder would pay for the work
-	FinishMillis uint64         // promised finish, farm time since bidding opened
+	FinishMillis uint64         // the promised finish time, in farm time since bidding opened
 }
 
-// Validate checks the bid's fields. A bidder whose revealed bid fails it forfeits its
+// Validate checks the bid's fields. A bidder that reveals an invalid bid forfeits its
 // bond, and Clear refuses such a bid.
 func (b Bid) Validate() error {
 	if !b.Price.Valid() || b.Domain == "" || len(b.Domain) > MaxDomainBytes {
-		return fmt.Errorf("checking bid of %x: %w: it needs a price within range and a domain of 1 to %d bytes", b.Worker[:4], ErrRefused, MaxDomainBytes)
+		return fmt.Errorf("checking bid of %x: %w: a bid needs a price within range and a domain of 1 to %d bytes", b.Worker[:4], ErrRefused, MaxDomainBytes)
 	}
 	return nil
 }
 
-// Code codes a bid and refuses one that is not valid.
+// Code encodes or decodes a bid, and refuses an invalid one.
 func (b *Bid) Code(c *wire.Coder) {
 	c.Bytes32(&b.Worker)
 	c.Bytes32(&b.Operator)
@@ -52,13 +52,13 @@ type Ranked struct {
 // Outcome is a cleared auction.
 type Outcome struct {
 	Ranking   []Ranked       // every bid, best first
-	Awarded   bool           // whether the first of Ranking has a score of at least 0
-	Reference escrow.Credits // best score among other domains than the winner's, at least 0
-	drawn     int            // the winner's place in Ranking; 0 unless [Outcome.Among] drew it
+	Awarded   bool           // whether the first bid in Ranking has a score of at least 0
+	Reference escrow.Credits // the best score among bids from other domains than the winner's; at least 0
+	drawn     int            // the winner's index in Ranking; 0 unless [Outcome.Among] drew the winner
 }
 
-// Winner is the winning bid, if any. Awarding nobody counts as a score of 0, and every
-// bid of at least 0 beats it.
+// Winner returns the winning bid, if there is one. A bid needs a score of at least 0
+// to win.
 func (o Outcome) Winner() (Ranked, bool) {
 	if !o.Awarded {
 		return Ranked{}, false
@@ -66,11 +66,10 @@ func (o Outcome) Winner() (Ranked, bool) {
 	return o.Ranking[o.drawn], true
 }
 
-// Clear ranks bids by score, then by the lowest H(σ ‖ operator key), then, within one
-// operator, by the lowest worker id. The order of bids does not matter. After a winner
-// has defaulted, clear again without its bid: the result names the successor and its
-// reference. Clear refuses all bids if one is not valid or a worker bids twice, because
-// the caller should have refused that bid earlier.
+// Clear ranks bids by score. It breaks ties by the lowest H(σ ‖ operator key), and within one operator by
+// the lowest worker id. The order of bids does not matter. If a winner defaults, call Clear again without
+// that bid to get the next winner and reference score. Clear fails if any bid is invalid or a worker bids
+// twice, because the caller should have refused that bid earlier.
 func Clear(bids []Bid, value ValueFunction, sigma []byte) (Outcome, error) {
 	if len(bids) > MaxAsks {
 		return Outcome{}, fmt.Errorf("clearing auction: %w: %d bids, want at most %d", ErrRefused, len(bids), MaxAsks)

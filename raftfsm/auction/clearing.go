@@ -9,25 +9,26 @@ import (
 // Win is a winning bid.
 type Win struct {
 	Entry      Entry
-	Allocation uint64         // units it sells, at least 1
-	Payment    escrow.Credits // for all of them together
+	Allocation uint64         // number of units that the bid sells, at least 1
+	Payment    escrow.Credits // the total payment for those units
 }
 
-// Clearing is a purchase from standing bids.
+// Clearing is the result of buying units from standing bids.
 type Clearing struct {
 	Wins   []Win          // in the order of sale
 	Units  uint64         // units bought; fewer than asked for if fewer are offered within the reserve
 	Strike escrow.Credits // price of the last unit, 0 if none is sold
 }
 
-// sale is a clearing in progress: the wins and what the pricing rules need beside them.
+// sale is the working state of ladder.clear: the winning bids so far, and the totals that the pricing
+// rules need.
 type sale struct {
 	ladder  *ladder
 	wins    []Win
 	asked   uint64
 	bought  uint64
-	offered uint64 // within the reserve
-	cost    wide   // at the winners' own prices
+	offered uint64 // units offered within the reserve
+	cost    wide   // the total cost at the winners' own prices
 	after   escrow.Credits
 	reserve escrow.Credits
 }
@@ -66,7 +67,7 @@ func (l *ladder) clear(units uint64, reserve escrow.Credits, pricing Pricing) (C
 	return out, nil
 }
 
-// payment is what win i is paid.
+// payment returns the payment for win i.
 func (s *sale) payment(i int, pricing Pricing) (escrow.Credits, error) {
 	w, last := &s.wins[i], len(s.wins)-1
 	switch pricing {
@@ -82,8 +83,9 @@ func (s *sale) payment(i int, pricing Pricing) (escrow.Credits, error) {
 	return product(w.Entry.Price, w.Allocation).credits()
 }
 
-// next is the price of the unit that follows win i's last one in the order of sale. It
-// may be a unit of the same bidder. If there is none it is the reserve.
+// next returns the price of the unit that comes after win i's last unit in the order
+// of sale. That unit may belong to the same bidder. If there is none, next returns the
+// reserve.
 func (s *sale) next(i int) escrow.Credits {
 	switch w := &s.wins[i]; {
 	case w.Allocation < w.Entry.Units:
@@ -94,10 +96,12 @@ func (s *sale) next(i int) escrow.Credits {
 	return s.after
 }
 
-// clarke is what the others would cost without w, less what they cost with it, where a
-// unit that nobody supplies costs the reserve. Without w the others sell their own
-// cheapest s.asked units. All of these are among the cheapest s.asked + w.Entry.Units
-// of everybody, as is all that w offers, so one prefix gives their cost.
+// clarke returns the VCG payment for w: the cost of the purchase if w had not bid, minus the cost of the
+// units actually bought from other bidders. A unit that nobody supplies costs the reserve.
+//
+// Without w, the purchase would take the cheapest s.asked units of the other bidders. Those units plus all
+// of w's units are the cheapest s.asked + w.Entry.Units units overall. So their cost is one prefix sum
+// minus the cost of w's units.
 func (s *sale) clarke(w *Win) (escrow.Credits, error) {
 	reach := min(s.asked+w.Entry.Units, s.offered)
 	_, cost, _ := s.ladder.prefix(reach)

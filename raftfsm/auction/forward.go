@@ -8,21 +8,21 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// checkPrices refuses too many bids and amounts out of range.
+// checkPrices returns an error if there are too many bids or an amount is out of range.
 func checkPrices(prices []escrow.Credits) error {
 	if len(prices) > MaxAsks {
 		return fmt.Errorf("%w: %d bids, want at most %d", ErrRefused, len(prices), MaxAsks)
 	}
 	for i, p := range prices {
 		if p < 0 || !p.Valid() {
-			return fmt.Errorf("%w: bid %d of %v, want 0 to %v", ErrRefused, i, p, escrow.MaxCredits)
+			return fmt.Errorf("%w: bid %d has a price of %v, want 0 to %v", ErrRefused, i, p, escrow.MaxCredits)
 		}
 	}
 	return nil
 }
 
-// byPrice lists the places of prices, highest first, the earlier place first
-// among equals.
+// byPrice returns the indexes of prices, highest price first. Equal prices keep
+// their order.
 func byPrice(prices []escrow.Credits) []int {
 	order := make([]int, len(prices))
 	for i := range order {
@@ -32,15 +32,15 @@ func byPrice(prices []escrow.Credits) []int {
 	return order
 }
 
-// SellOne is Vickrey's auction among buyers (J. Finance 1961). The highest bid wins if
-// it reaches the reserve, and pays the second highest bid or the reserve, whichever is
-// more. It returns the winner's place, or −1 for none. Of equal bids the earlier wins.
+// SellOne is Vickrey's auction among buyers (J. Finance 1961). The highest bid wins if it reaches the
+// reserve, and pays the second highest bid or the reserve, whichever is more. SellOne returns the winner's
+// index, or −1 for none. Among equal bids the earliest wins.
 func SellOne(prices []escrow.Credits, reserve escrow.Credits) (winner int, payment escrow.Credits, err error) {
 	if err := checkPrices(prices); err != nil {
 		return -1, 0, fmt.Errorf("selling one unit: %w", err)
 	}
 	if reserve < 0 || !reserve.Valid() {
-		return -1, 0, fmt.Errorf("selling one unit: %w: a reserve of %v, want 0 to %v", ErrRefused, reserve, escrow.MaxCredits)
+		return -1, 0, fmt.Errorf("selling one unit: %w: the reserve price is %v, want 0 to %v", ErrRefused, reserve, escrow.MaxCredits)
 	}
 	order := byPrice(prices)
 	if len(order) == 0 || prices[order[0]] < reserve {
@@ -53,10 +53,9 @@ func SellOne(prices []escrow.Credits, reserve escrow.Credits) (winner int, payme
 	return order[0], payment, nil
 }
 
-// SellSlots is the generalised second-price auction for ordered slots (Edelman,
-// Ostrovsky, Schwarz, AER 2007): the highest bid gets the first slot and pays
-// the next bid, and so on; the last winner pays the first loser's bid, or 0. It
-// returns the winners' places in order of slots, and what each pays.
+// SellSlots runs the generalised second-price auction for ordered slots (Edelman, Ostrovsky, Schwarz, AER
+// 2007). The highest bid gets the first slot and pays the next bid, and so on. The last winner pays the
+// first loser's bid, or 0. SellSlots returns the winners' indexes in slot order, and their payments.
 func SellSlots(prices []escrow.Credits, slots int) (order []int, payments []escrow.Credits, err error) {
 	if err := checkPrices(prices); err != nil {
 		return nil, nil, fmt.Errorf("selling slots: %w", err)

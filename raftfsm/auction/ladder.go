@@ -12,35 +12,35 @@ import (
 // ladder is an order-statistic tree of entries, cheapest first, in which every node
 // holds the sums of its subtree. It is weight-balanced (Nievergelt, Reingold, SIAM J.
 // Comput. 2, 1973) with the parameters ⟨3, 2⟩ that Hirai and Yamamoto proved sound for
-// insertion and deletion (J. Funct. Program. 21, 2011): no subtree weighs more than
+// insertion and deletion (J. Funct. Program. 21, 2011). No subtree weighs more than
 // three times its sibling, so no path is longer than log(n+1) / log(4/3) ≈ 2.41 ·
 // log₂(n+1), whatever ids bidders choose.
 //
-// The shape depends on the order of operations, so nothing may hash it. All answers
-// depend only on the set of entries. An entry keeps its place in the arena until it is
-// removed, and the place is then reused.
+// The tree's shape depends on the order of operations, so the shape must never be hashed. Query results
+// depend only on the set of entries. An entry keeps its index in rungs until the entry is removed, and the
+// index is then reused.
 type ladder struct {
-	rungs []rung // the first is the empty subtree, with totals of 0
+	rungs []rung // index 0 is the empty subtree, with totals of 0
 	free  []int32
 	root  int32
 }
 
 type rung struct {
 	entry       Entry
-	left, right int32 // places in the arena; 0 is empty
-	count       int32 // of the subtree, as the two sums below
+	left, right int32 // indexes in rungs; 0 is empty
+	count       int32 // entries in the subtree; the two sums below also cover the subtree
 	units       uint64
 	cost        wide
 }
 
 const (
-	maxSiblingRatio = 3 // Δ: a subtree is too heavy beyond this many times its sibling
-	singleRotation  = 2 // Γ: its inner child may weigh less than this many times the outer one for a single rotation
+	maxSiblingRatio = 3 // Δ: a subtree is too heavy if it exceeds this multiple of its sibling's weight
+	singleRotation  = 2 // Γ: one rotation suffices if the inner child weighs less than this multiple of the outer one
 )
 
 const notOnLadder = "auction: broken invariant: a bid that stands is not where its price says"
 
-// compareEntries is the order of sale: price, then tie, then id.
+// compareEntries compares entries in the order of sale: by price, then tie, then id.
 func compareEntries(a, b *Entry) int {
 	if c := cmp.Compare(a.Price, b.Price); c != 0 {
 		return c
@@ -48,12 +48,13 @@ func compareEntries(a, b *Entry) int {
 	return cmp.Or(wire.Compare32(a.Tie, b.Tie), wire.Compare32(a.ID, b.ID))
 }
 
-// inOrder lists the places of entries in the order of sale. It sorts small keys, which
-// decide nearly every comparison and move less memory than entries would.
+// inOrder returns the indexes of entries in the order of sale. It sorts small keys
+// instead of whole entries. The keys decide nearly every comparison, and less memory
+// is moved.
 func inOrder(entries []Entry) []int32 {
 	type key struct {
 		price escrow.Credits
-		tie   uint64 // the first bytes of it
+		tie   uint64 // the first bytes of Entry.Tie
 		at    int32
 	}
 	keys := make([]key, len(entries))
@@ -77,7 +78,7 @@ func inOrder(entries []Entry) []int32 {
 	return order
 }
 
-// newLadder sorts entries and links them in O(n). Their ids must differ.
+// newLadder sorts entries and then builds the tree in O(n). The entries' ids must be distinct.
 func newLadder(entries []Entry) *ladder {
 	l := &ladder{rungs: make([]rung, len(entries)+1)}
 	for i, at := range inOrder(entries) {
@@ -87,7 +88,8 @@ func newLadder(entries []Entry) *ladder {
 	return l
 }
 
-// link makes a tree of the rungs from first to last, which are in order.
+// link builds a balanced tree from l.rungs[first] to l.rungs[last], which must be sorted. It returns the
+// root's index.
 func (l *ladder) link(first, last int32) int32 {
 	if first > last {
 		return 0
@@ -96,7 +98,7 @@ func (l *ladder) link(first, last int32) int32 {
 	return l.join(at, l.link(first, at-1), l.link(at+1, last))
 }
 
-// join makes two subtrees the children of a node and updates its sums.
+// join makes two subtrees the children of a node and updates the node's sums.
 func (l *ladder) join(at, left, right int32) int32 {
 	n, a, b := &l.rungs[at], &l.rungs[left], &l.rungs[right]
 	n.left, n.right = left, right
@@ -106,7 +108,7 @@ func (l *ladder) join(at, left, right int32) int32 {
 	return at
 }
 
-// add inserts an entry that is not on the ladder and returns its place.
+// add inserts an entry that is not on the ladder and returns its index.
 func (l *ladder) add(e Entry) int32 {
 	at := int32(len(l.rungs))
 	if n := len(l.free); n > 0 {
@@ -130,7 +132,7 @@ func (l *ladder) insert(root, at int32) int32 {
 	return l.balance(root, n.left, l.insert(n.right, at))
 }
 
-// drop removes the entry at a place.
+// drop removes the entry at an index.
 func (l *ladder) drop(at int32) {
 	l.root = l.remove(l.root, at)
 	l.free = append(l.free, at)
@@ -154,7 +156,8 @@ func (l *ladder) remove(root, at int32) int32 {
 	return l.balance(root, n.left, l.remove(n.right, at))
 }
 
-// cutFirst takes the first rung out of a subtree.
+// cutFirst removes the cheapest node from a subtree. It returns that node and the root of the remaining
+// subtree.
 func (l *ladder) cutFirst(root int32) (first, rest int32) {
 	n := &l.rungs[root]
 	if n.left == 0 {
@@ -164,16 +167,16 @@ func (l *ladder) cutFirst(root int32) (first, rest int32) {
 	return first, l.balance(root, rest, n.right)
 }
 
-// weight is the subtree's count plus one.
+// weight returns the subtree's count plus one.
 func (l *ladder) weight(at int32) int32 { return l.rungs[at].count + 1 }
 
-// balance joins two balanced subtrees under a node. One of them may have gained or lost
-// one entry since the node was balanced. If one is too heavy, balance rotates it.
+// balance joins two balanced subtrees under a node. One subtree may have gained or lost one entry since
+// the node was balanced. If one is too heavy, balance rotates it.
 func (l *ladder) balance(at, left, right int32) int32 {
 	a, b := l.weight(left), l.weight(right)
 	switch {
 	case b > maxSiblingRatio*a:
-		n := l.rungs[right] // a copy: join writes to the arena
+		n := l.rungs[right] // n is a copy, because join overwrites l.rungs
 		if l.weight(n.left) < singleRotation*l.weight(n.right) {
 			return l.join(right, l.join(at, left, n.left), n.right)
 		}
@@ -190,7 +193,8 @@ func (l *ladder) balance(at, left, right int32) int32 {
 	return l.join(at, left, right)
 }
 
-// reduce takes units from the entry at a place. They must be fewer than it has.
+// reduce subtracts units from the entry at an index. The entry must have more
+// units than that.
 func (l *ladder) reduce(at int32, units uint64) {
 	e := &l.rungs[at].entry
 	spent := product(e.Price, units)
@@ -211,7 +215,7 @@ func (l *ladder) reduce(at int32, units uint64) {
 	panic(notOnLadder)
 }
 
-// rank is how many entries come before the one at a place.
+// rank returns how many entries come before the one at an index.
 func (l *ladder) rank(at int32) int {
 	before := int32(0)
 	for down := l.root; down != 0; {
@@ -230,7 +234,7 @@ func (l *ladder) rank(at int32) int {
 	panic(notOnLadder)
 }
 
-// at is the entry with rank others before it. It must exist.
+// at returns the entry with the given rank, counted from 0. The entry must exist.
 func (l *ladder) at(rank int) *Entry {
 	left := int32(rank)
 	for down := l.root; down != 0; {
@@ -249,7 +253,7 @@ func (l *ladder) at(rank int) *Entry {
 	panic(notOnLadder)
 }
 
-// within counts the entries at a price or below, and their units.
+// within counts the entries at or below a price, and sums their units.
 func (l *ladder) within(price escrow.Credits) (count int, units uint64) {
 	for down := l.root; down != 0; {
 		n := &l.rungs[down]
@@ -265,8 +269,8 @@ func (l *ladder) within(price escrow.Credits) (count int, units uint64) {
 	return count, units
 }
 
-// prefix adds up the cheapest units: how many there are, what they cost, and the price
-// of the last one.
+// prefix sums the cheapest units, up to the given number. It returns their number,
+// their total cost, and the price of the last one.
 func (l *ladder) prefix(units uint64) (bought uint64, cost wide, last escrow.Credits) {
 	down := l.root
 	for down != 0 && bought < units {
@@ -286,7 +290,7 @@ func (l *ladder) prefix(units uint64) (bought uint64, cost wide, last escrow.Cre
 	return bought, cost, last
 }
 
-// ascend calls visit with the entries in order until it returns false.
+// ascend calls visit for each entry in order, until visit returns false.
 func (l *ladder) ascend(visit func(*Entry) bool) { l.ascendFrom(l.root, visit) }
 
 func (l *ladder) ascendFrom(root int32, visit func(*Entry) bool) bool {

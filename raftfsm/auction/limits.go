@@ -1,27 +1,29 @@
 package auction
 
 const (
-	// MaxSteps bounds a value function, which is signed, logged and evaluated for every
-	// bid.
+	// MaxSteps is the maximum number of steps in a value function. The function is signed, logged, and
+	// evaluated for every bid.
 	MaxSteps = 64
 
-	// MaxDomainBytes bounds the key of an independence domain: a hash in hex or
-	// a machine's declared id.
+	// MaxDomainBytes is the maximum length of an independence domain's key. The key is a hash in hex or a
+	// machine's declared id.
 	MaxDomainBytes = 128
 
-	// MaxDomains bounds the domains for which odds are computed. It keeps exact binomials
-	// small enough to compute while a submission is applied.
+	// MaxDomains is the maximum number of domains for which odds are computed. The odds use exact binomial
+	// coefficients. With this limit, they are fast enough to compute while the state machine applies a
+	// submission.
 	MaxDomains = 1 << 20
 
-	// MaxValidators bounds k. More validators improve the odds too little for their price.
+	// MaxValidators limits k, the number of validators. More validators would cost much more and barely
+	// improve the odds.
 	MaxValidators = 64
 )
 
 const (
-	// MaxAsks bounds the bids of one auction of any kind.
+	// MaxAsks is the maximum number of bids in any auction.
 	MaxAsks = 1 << 20
 
-	// MaxUnits bounds the units of one ask and of one clearing. With MaxAsks asks the sum
-	// of units stays within 2⁶⁰ and their cost within 2¹²².
+	// MaxUnits is the maximum number of units in one ask or one clearing. MaxAsks asks then total at most 2⁶⁰
+	// units, which cost at most 2¹²².
 	MaxUnits = 1 << 40
 )

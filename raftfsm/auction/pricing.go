@@ -10,25 +10,24 @@ import (
 // Numbers are append-only.
 type Pricing uint8
 
-// The pricing rules. The list says which bids each rule rewards. It was found by
-// searching all small markets and 10⁵ random ones (truth_test.go, sybil_test.go), for a
-// bidder whose units all cost it the same and who offers no more than it can make:
+// These are the pricing rules. The list below says which strategy each rule rewards. The findings come
+// from a search of all small markets and 10⁵ random ones (truth_test.go, sybil_test.go). They assume that
+// a bidder's units all have the same cost, and that the bidder offers no more units than it can supply.
 //
-//   - vcg: nothing but the truth. Neither another price, nor less capacity, nor
-//     any split over names gets more. It does reward merging: two who cost the
-//     same get as much together, often more, so an operator with several machines
-//     should ask under one name, and a cartel gains.
-//   - uniform: the truth for one unit, as vcg; a bidder with more units gains by
-//     withholding the one that would set its price, alone or under a second name.
+//   - vcg rewards the true price and capacity. A different price, less capacity or
+//     a split over several names never earns more. It also rewards merging: two
+//     bidders with equal costs earn at least as much together. So an operator with
+//     several machines should ask under one name, and a cartel gains.
+//   - uniform rewards the true price for one unit, like vcg. A bidder with more units
+//     gains by withholding the unit that would set its price, with one name or two.
 //   - uniform-last, gsp and first reward asking for more than the cost.
 //
-// All rules but vcg price units without regard to who offers them. Under these, a
-// bidder that splits its units over several names at one price gets what one name would
-// get, and at different prices no more than with its best single ask. A second name
-// helps only in a tie with others, where it is a second chance to come first. Under vcg
-// that chance is worth 0 to a truthful bidder.
+// All rules except vcg price units regardless of who offers them. Under those rules, splitting units over
+// several names at one price earns the same as using one name. Splitting them at different prices earns no
+// more than the best single ask. A second name helps only in a tie with other bidders, where it gives a
+// second chance to come first. Under vcg that chance is worth 0 to a truthful bidder.
 const (
-	PricingVCG         Pricing = 1 // Clarke (1971): what the others would cost without the winner, less what they cost with it
+	PricingVCG         Pricing = 1 // Clarke (1971): the purchase's cost without the winner, minus the other winners' cost
 	PricingUniform     Pricing = 2 // the price of the cheapest unit that is not bought, which may be the winner's own
 	PricingUniformLast Pricing = 3 // the last winning unit's price
 	PricingGSP         Pricing = 4 // each unit is paid the price of the next one in order
@@ -37,10 +36,10 @@ const (
 
 var pricingNames = [...]string{PricingVCG: "vcg", PricingUniform: "uniform", PricingUniformLast: "uniform-last", PricingGSP: "gsp", PricingFirst: "first"}
 
-// PricingLast is the newest rule: a rule that is added to pricingNames takes its place.
+// PricingLast is the newest rule. It changes when a rule is added to pricingNames.
 const PricingLast = Pricing(len(pricingNames) - 1)
 
-// PricingNames are the names of all rules.
+// PricingNames returns the names of all rules.
 func PricingNames() []string { return slices.Clone(pricingNames[PricingVCG:]) }
 
 func (p Pricing) String() string {
@@ -50,10 +49,10 @@ func (p Pricing) String() string {
 	return fmt.Sprintf("pricing-%d", uint8(p))
 }
 
-// Valid says whether there is such a rule.
+// Valid reports whether p is a known pricing rule.
 func (p Pricing) Valid() bool { return PricingVCG <= p && p <= PricingLast }
 
-// ParsePricing reads a rule's name.
+// ParsePricing parses a pricing rule's name.
 func ParsePricing(text string) (Pricing, error) {
 	for p := PricingVCG; p <= PricingLast; p++ {
 		if text == p.String() {

@@ -62,7 +62,7 @@ func refusals(t *testing.T) []refusal {
 		"a negative reserve", second(Assign([]escrow.Credits{-1}, rows)), "want 0 to",
 		"a huge reserve", second(Assign([]escrow.Credits{huge}, rows)), "want 0 to",
 		"a huge price", second(Assign(prices, [][]escrow.Credits{{huge}})), "want at most",
-		"a short row", second(Assign(prices, [][]escrow.Credits{{}})), "bids for 0 builds of 1")
+		"a short row", second(Assign(prices, [][]escrow.Credits{{}})), "bids for 0 builds, but there are 1")
 	refuse("ClearBatch", ErrRefused,
 		"no units", second(ClearBatch(ask, 0, 1, PricingVCG)), "want 1 to",
 		"too many units", second(ClearBatch(ask, MaxUnits+1, 1, PricingVCG)), "want 1 to",
@@ -87,15 +87,15 @@ func refusals(t *testing.T) []refusal {
 		"more than can be paid", second(standing.Prefix(2)), "cheapest 2 units")
 	refuse("NewStanding", ErrRefused,
 		"too many", second(NewStanding(make([]Entry, MaxAsks+1))), "want at most",
-		"one bidder twice", second(NewStanding([]Entry{{Units: 1}, {Units: 2}})), "remove that first",
+		"one bidder twice", second(NewStanding([]Entry{{Units: 1}, {Units: 2}})), "remove that bid first",
 		"no units", second(NewStanding([]Entry{{}})), "want 1 to")
 	refuse("Standing.Insert", ErrRefused,
-		"one bidder twice", standing.Insert(Entry{ID: key(1), Units: 1}), "remove that first",
+		"one bidder twice", standing.Insert(Entry{ID: key(1), Units: 1}), "remove that bid first",
 		"a negative price", standing.Insert(Entry{Price: -1, Units: 1}), "want 0 to",
 		"a huge price", standing.Insert(Entry{Price: huge, Units: 1}), "want 0 to",
 		"huge units", standing.Insert(Entry{Units: math.MaxUint64}), "want 1 to")
 	refuse("Standing.Reduce", ErrRefused,
-		"nobody's", standing.Reduce(key(9), 1), "has none",
+		"nobody's", standing.Reduce(key(9), 1), "has no standing bid",
 		"no units", standing.Reduce(key(1), 0), "want 1 to",
 		"more units than left", standing.Reduce(key(1), 3), "want 1 to")
 	refuse("ParsePricing", ErrRefused,
@@ -123,7 +123,7 @@ func refusals(t *testing.T) []refusal {
 		"nothing offered", CandleBid{First: 1, Last: 1}.Validate(4), "want more than 0",
 		"a huge amount", CandleBid{First: 1, Last: 1, PerPeriod: huge}.Validate(4), "want more than 0")
 	refuse("CandleBid.Validate", escrow.ErrOverflow,
-		"more than all periods can sum", CandleBid{First: 1, Last: 1, PerPeriod: escrow.MaxCredits/MaxPeriods + 1}.Validate(4), "a period")
+		"more than all periods can sum", CandleBid{First: 1, Last: 1, PerPeriod: escrow.MaxCredits/MaxPeriods + 1}.Validate(4), "per lease period")
 	refuse("CandleBook.Place", ErrRefused,
 		"the same again", book.Place(CandleBid{key(2), 1, 2, 5}), "does not beat",
 		"a gap", book.Place(CandleBid{key(1), 4, 4, 5}), "leave a gap",
@@ -149,9 +149,9 @@ func refusals(t *testing.T) []refusal {
 		"a huge bid", third(SellSlots([]escrow.Credits{huge}, 1)), "want 0 to",
 		"too many bids", third(SellSlots(many, 1)), "want at most")
 	refuse("PaymentWithin", ErrRefused,
-		"bounds crossed", second(PaymentWithin(1, 0, 5, 4)), "want the lower one first",
-		"a huge bound", second(PaymentWithin(1, 0, 0, huge)), "want the lower one first",
-		"the lowest bound", second(PaymentWithin(1, 0, lowest, 0)), "want the lower one first")
+		"bounds crossed", second(PaymentWithin(1, 0, 5, 4)), "want minimum <= maximum",
+		"a huge bound", second(PaymentWithin(1, 0, 0, huge)), "want minimum <= maximum",
+		"the lowest bound", second(PaymentWithin(1, 0, lowest, 0)), "want minimum <= maximum")
 	refuse("PaymentWithin", escrow.ErrOverflow,
 		"a huge value", second(PaymentWithin(huge, 0, 0, 1)), "computing payment",
 		"the lowest reference", second(PaymentWithin(0, lowest, 0, 1)), "computing payment")
@@ -181,22 +181,22 @@ func refusals(t *testing.T) []refusal {
 		"a huge price", second(TicketCost(huge, 1)), "a price of at least 0")
 	refuse("TicketCost", escrow.ErrOverflow, "more than there is", second(TicketCost(escrow.MaxCredits, 2)), "pricing 2 tickets")
 	refuse("DrawTicket", ErrRefused,
-		"nobody", second(DrawTicket(key(1), nil)), "nobody holds one",
-		"an owner twice", second(DrawTicket(key(1), []Holding{owners[0], owners[0]})), "want each once",
-		"out of order", second(DrawTicket(key(1), []Holding{owners[1], owners[0]})), "want each once",
+		"nobody", second(DrawTicket(key(1), nil)), "nobody holds a ticket",
+		"an owner twice", second(DrawTicket(key(1), []Holding{owners[0], owners[0]})), "want each owner once",
+		"out of order", second(DrawTicket(key(1), []Holding{owners[1], owners[0]})), "want each owner once",
 		"no tickets", second(DrawTicket(key(1), []Holding{{Owner: key(1), Tickets: 0}})), "want at least 1",
-		"huge tickets", second(DrawTicket(key(1), []Holding{{Owner: key(1), Tickets: math.MaxUint64}})), "in all",
-		"too many in all", second(DrawTicket(key(1), []Holding{{Owner: key(1), Tickets: MaxTickets}, {Owner: key(2), Tickets: 1}})), "in all")
+		"huge tickets", second(DrawTicket(key(1), []Holding{{Owner: key(1), Tickets: math.MaxUint64}})), "in total",
+		"too many in all", second(DrawTicket(key(1), []Holding{{Owner: key(1), Tickets: MaxTickets}, {Owner: key(2), Tickets: 1}})), "in total")
 	refuse("DrawTickets", ErrRefused,
 		"negative slots", second(DrawTickets(key(1), owners, -1)), "want 0 to",
 		"too many slots", second(DrawTickets(key(1), owners, MaxSlots+1)), "want 0 to",
 		"too many owners", second(DrawTickets(key(1), make([]Holding, MaxHolders+1), 1)), "want at most",
-		"an owner twice, no slots", second(DrawTickets(key(1), []Holding{owners[0], owners[0]}, 0)), "want each once")
+		"an owner twice, no slots", second(DrawTickets(key(1), []Holding{owners[0], owners[0]}, 0)), "want each owner once")
 	refuse("ValueFunction.Validate", ErrRefused,
 		"no steps", ValueFunction{}.Validate(5), "needs 1 to",
-		"above the reserve", Constant(6).Validate(5), "no more than the reserve",
-		"negative", Constant(-1).Validate(5), "never fall below 0",
-		"huge", Constant(huge).Validate(huge), "no more than the reserve")
+		"above the reserve", Constant(6).Validate(5), "between 0 and the reserve",
+		"negative", Constant(-1).Validate(5), "between 0 and the reserve",
+		"huge", Constant(huge).Validate(huge), "between 0 and the reserve")
 	return all
 }
 

@@ -11,27 +11,27 @@ import (
 // PPM is a probability of 1, in parts per million.
 const PPM = 1_000_000
 
-// ErrNoStake is returned where no finite stake makes lying a loss, because the panel
-// never convicts or builds are never sampled.
-var ErrNoStake = errors.New("no stake is high enough to make forgery a loss: draw more validators from more domains, or raise the sampling rate")
+// ErrNoStake is returned if no finite stake makes forgery unprofitable, because the
+// panel never convicts or builds are never sampled.
+var ErrNoStake = errors.New("no stake is high enough to make forgery unprofitable: draw more validators from more domains, or raise the sampling rate")
 
 // Odds are the exact probabilities of the ways in which a forged build can end, if c
 // domains collude. They sum to 1.
 type Odds struct {
-	PAll   *big.Rat // all first validators collude: they confirm the forgery
-	PFlip  *big.Rat // otherwise, at least two thirds of the panel collude: it acquits the forger and convicts honest workers
-	PSlash *big.Rat // otherwise, at least two thirds of the panel are honest: it convicts the forger
-	PSplit *big.Rat // otherwise: the panel decides nothing
+	PAll   *big.Rat // all first-round validators collude, and confirm the forgery
+	PFlip  *big.Rat // not PAll, and at least two thirds of the panel collude: the panel acquits the forger and convicts honest workers
+	PSlash *big.Rat // not PAll, and at least two thirds of the panel are honest: the panel convicts the forger
+	PSplit *big.Rat // all other cases: the panel reaches no decision
 }
 
-// counts are the odds as integers: ways to fill the k seats and then the panel, out of
-// total.
+// counts holds the odds as integers. total is the number of ways to draw k validators and then the panel.
+// Each other field counts the draws that lead to one of the outcomes in Odds.
 type counts struct {
 	all, flip, slash, split, total *big.Int
 }
 
-// PanelSize is the largest odd number of at most min(2k+1, n−k), or 0 if that is less
-// than 3. Then there is no panel, and nobody decides between results that differ.
+// PanelSize returns the largest odd number up to min(2k+1, n−k), or 0 if that is less
+// than 3. With 0 there is no panel, and nobody decides between results that differ.
 func PanelSize(n, k int) int {
 	size := min(2*k+1, n-k)
 	if size%2 == 0 {
@@ -43,10 +43,10 @@ func PanelSize(n, k int) int {
 	return size
 }
 
-// OddsOf computes the odds for n eligible domains, without the winner's, of which c
-// collude: k validators are drawn, and then a panel from the rest. The distribution is
-// hypergeometric over both draws. Two thirds of the panel (3·count ≥ 2·panel) decide.
-// With a panel of 0 nobody is convicted, and everything but PAll is PSplit.
+// OddsOf computes the odds for n eligible domains, of which c collude. n does not include the winner's
+// domain. First k validators are drawn, and then a panel from the rest.   The distribution is
+// hypergeometric over both draws. A decision needs two thirds of the panel (3·count ≥ 2·panel). With a
+// panel of 0 nobody is convicted, and all probability outside PAll goes to PSplit.
 func OddsOf(n, c, k, panel int) (Odds, error) {
 	w, err := countWays(n, c, k, panel)
 	if err != nil {
@@ -63,14 +63,14 @@ func OddsOf(n, c, k, panel int) (Odds, error) {
 func countWays(n, c, k, panel int) (counts, error) {
 	if k < 1 || k > MaxValidators || n < k || n > MaxDomains || c < 0 || c > n ||
 		panel < 0 || panel > n-k || panel > 2*k+1 {
-		return counts{}, fmt.Errorf("%w: %d domains, %d colluding, %d validators, panel of %d", ErrRefused, n, c, k, panel)
+		return counts{}, fmt.Errorf("%w: a number is out of range: %d domains, %d colluding, %d validators, panel of %d", ErrRefused, n, c, k, panel)
 	}
 	w := counts{all: new(big.Int), flip: new(big.Int), slash: new(big.Int), split: new(big.Int)}
 	seatsColluding, seatsHonest := binomials(c, k), binomials(n-c, k)
 	panelTotal := new(big.Int).Binomial(int64(n-k), int64(panel))
 	w.total = new(big.Int).Binomial(int64(n), int64(k))
 	w.total.Mul(w.total, panelTotal)
-	for j := 0; j <= k; j++ { // colluders among the first seats
+	for j := 0; j <= k; j++ { // j is the number of colluders in the first k seats
 		seats := new(big.Int).Mul(seatsColluding[j], seatsHonest[k-j])
 		if j == k {
 			w.all.Mul(seats, panelTotal)
@@ -80,7 +80,7 @@ func countWays(n, c, k, panel int) (counts, error) {
 			continue
 		}
 		colluding, honest := binomials(c-j, panel), binomials(n-c-(k-j), panel)
-		for i := 0; i <= panel; i++ { // colluders on the panel
+		for i := 0; i <= panel; i++ { // i is the number of colluders on the panel
 			ways := new(big.Int).Mul(colluding[i], honest[panel-i])
 			ways.Mul(ways, seats)
 			end := w.split
@@ -96,7 +96,7 @@ func countWays(n, c, k, panel int) (counts, error) {
 	return w, nil
 }
 
-// binomials is C(n, 0) … C(n, upTo), for n ≥ 0.
+// binomials returns C(n, 0) … C(n, upTo), for n ≥ 0.
 func binomials(n, upTo int) []*big.Int {
 	row := make([]*big.Int, upTo+1)
 	row[0] = big.NewInt(1)
@@ -110,8 +110,8 @@ func binomials(n, upTo int) []*big.Int {
 	return row
 }
 
-// Stake is the S that makes the expected loss of a forgery twice its expected gain.
-// With G = reserve + valueAtRisk and sampling rate a = samplePPM / PPM,
+// Stake returns the stake S that makes the expected loss of a forgery twice its
+// expected gain. With G = reserve + valueAtRisk and sampling rate a = samplePPM / PPM,
 //
 //	S = max(R, ⌈2·(G·(1 − a + a·(P_all + P_flip)) + a·R·P_split) / (a·P_slash)⌉).
 //
@@ -125,16 +125,16 @@ func Stake(n, c, k, panel int, reserve, valueAtRisk escrow.Credits, samplePPM ui
 	return max(reserve, s), nil
 }
 
-// Deterrent is the second argument of Stake's max, for a builder that is paid price:
-// the loss that, if a forgery is found out, makes its expected loss twice its expected
-// gain.
+// Deterrent returns the penalty for a detected forgery that makes a forger's expected loss twice its
+// expected gain. It uses the formula of Stake with R = price, the builder's payment, but the result may be
+// less than R.
 func Deterrent(n, c, k, panel int, price, valueAtRisk escrow.Credits, samplePPM uint64) (escrow.Credits, error) {
 	gain, err := price.Add(valueAtRisk)
 	if err != nil {
 		return 0, fmt.Errorf("computing stake: %w", err)
 	}
 	if price < 0 || valueAtRisk < 0 || samplePPM > PPM {
-		return 0, fmt.Errorf("computing stake: %w: reserve price %v, value at risk %v, sampling rate %d ppm", ErrRefused, price, valueAtRisk, samplePPM)
+		return 0, fmt.Errorf("computing stake: %w: a value is out of range: reserve price %v, value at risk %v, sampling rate %d ppm", ErrRefused, price, valueAtRisk, samplePPM)
 	}
 	w, err := countWays(n, c, k, panel)
 	if err != nil {
@@ -165,20 +165,20 @@ func Deterrent(n, c, k, panel int, price, valueAtRisk escrow.Credits, samplePPM 
 	return escrow.Credits(stake.Int64()), nil
 }
 
-// Colluders is ⌈γ·m⌉: how many of m domains are assumed to collude, for a share of
-// gammaPPM parts per million. It is at most m.
+// Colluders returns ⌈γ·m⌉, which is how many of m domains are assumed to collude. γ is gammaPPM parts per
+// million. The result is at most m.
 func Colluders(gammaPPM uint64, m int) int {
 	if m <= 0 {
 		return 0
 	}
 	gammaPPM = min(gammaPPM, PPM)
-	whole, part := uint64(m)/PPM, uint64(m)%PPM // their products with gammaPPM cannot wrap
+	whole, part := uint64(m)/PPM, uint64(m)%PPM // split m so that the products with gammaPPM cannot overflow
 	return int(whole*gammaPPM + (part*gammaPPM+PPM-1)/PPM)
 }
 
-// AllColluding is C(c, k) / C(m, k): the probability that k validators drawn from m
-// domains, c of them colluding, all collude. For fewer domains than seats, or more
-// seats than MaxValidators, it returns 1, the cautious answer.
+// AllColluding returns C(c, k) / C(m, k). That is the probability that all k
+// validators collude, if they are drawn from m domains of which c collude. If m is
+// less than k, or k exceeds MaxValidators, it returns the cautious answer 1.
 func AllColluding(c, k, m int) *big.Rat {
 	if k < 1 || k > MaxValidators || m < k || c >= m {
 		return big.NewRat(1, 1)
@@ -187,7 +187,7 @@ func AllColluding(c, k, m int) *big.Rat {
 	return new(big.Rat).SetFrac(ways, new(big.Int).Binomial(int64(m), int64(k)))
 }
 
-// AcceptableOdds tells whether C(c, k) / C(m, k) ≤ pMaxPPM / PPM.
+// AcceptableOdds reports whether C(c, k) / C(m, k) ≤ pMaxPPM / PPM.
 func AcceptableOdds(c, k, m int, pMaxPPM uint64) bool {
 	bound := new(big.Rat).SetFrac(new(big.Int).SetUint64(pMaxPPM), big.NewInt(PPM))
 	return AllColluding(c, k, m).Cmp(bound) <= 0

@@ -6,8 +6,8 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// Entry is a standing bid of the bidder ID: up to Units, at Price each. Entries are
-// sold in order of price, then tie, then id.
+// Entry is a standing bid, in which the bidder ID offers up to Units units at Price each. Entries are sold
+// in order of Price, then Tie, then ID.
 type Entry struct {
 	ID    [32]byte
 	Tie   [32]byte
@@ -15,27 +15,26 @@ type Entry struct {
 	Units uint64
 }
 
-// Standing keeps standing bids in the order of sale, one per bidder. Looking up an id
-// takes constant time, every other operation O(log n), and clearing O(w · log n) for w
-// winners. All answers depend only on the set of entries, not on the order in which
-// they came. Only one goroutine may use it. Errors wrap ErrRefused or
-// escrow.ErrOverflow, and an operation that fails changes nothing.
+// Standing keeps standing bids in the order of sale, one per bidder. Looking up an id takes constant time,
+// clearing takes O(w · log n) for w winners, and every other operation takes O(log n). Results depend only
+// on the set of entries, not on the order of insertion. A Standing is not safe for concurrent use. Errors
+// wrap ErrRefused or escrow.ErrOverflow, and an operation that fails changes nothing.
 type Standing struct {
 	ladder *ladder
-	byID   map[[32]byte]int32 // places in the arena; never ranged over
+	byID   map[[32]byte]int32 // each bidder's index in ladder.rungs; never iterated, so map order cannot matter
 }
 
-// Purchase is the cost of the cheapest units.
+// Purchase is the result of Prefix: what it would cost to buy a number of the cheapest units.
 type Purchase struct {
-	Units  uint64 // fewer than asked for if fewer are offered
+	Units  uint64 // units bought; fewer than requested if fewer are offered
 	Cost   escrow.Credits
-	Strike escrow.Credits // price of the last unit; 0 for none
+	Strike escrow.Credits // price of the last unit; 0 if none is bought
 }
 
-// NewStanding makes a Standing of entries in O(n log n).
+// NewStanding builds a Standing from entries in O(n log n).
 func NewStanding(entries []Entry) (*Standing, error) {
 	if len(entries) > MaxAsks {
-		return nil, fmt.Errorf("standing bids: %w: %d of them, want at most %d", ErrRefused, len(entries), MaxAsks)
+		return nil, fmt.Errorf("standing bids: %w: there are %d bids, want at most %d", ErrRefused, len(entries), MaxAsks)
 	}
 	s := &Standing{byID: make(map[[32]byte]int32, len(entries))}
 	for i := range entries {
@@ -51,13 +50,13 @@ func NewStanding(entries []Entry) (*Standing, error) {
 	return s, nil
 }
 
-// check refuses an entry that is not valid or whose bidder has one already.
+// check refuses an entry that is invalid or whose bidder already has an entry.
 func (s *Standing) check(e *Entry) error {
 	if err := checkOffer(e.Price, e.Units); err != nil {
 		return fmt.Errorf("bid of %x: %w", e.ID[:4], err)
 	}
 	if _, ok := s.byID[e.ID]; ok {
-		return fmt.Errorf("bid of %x: %w: it has one already, remove that first", e.ID[:4], ErrRefused)
+		return fmt.Errorf("bid of %x: %w: this bidder already has a bid; remove that bid first", e.ID[:4], ErrRefused)
 	}
 	return nil
 }
@@ -73,10 +72,10 @@ func checkOffer(price escrow.Credits, units uint64) error {
 	return nil
 }
 
-// Insert adds a bid. Its bidder must have none yet.
+// Insert adds a bid. The bidder must not already have a bid.
 func (s *Standing) Insert(e Entry) error {
 	if s.Len() >= MaxAsks {
-		return fmt.Errorf("inserting bid: %w: %d stand already, at most %d do", ErrRefused, s.Len(), MaxAsks)
+		return fmt.Errorf("inserting bid: %w: there are %d bids, the limit is %d", ErrRefused, s.Len(), MaxAsks)
 	}
 	if err := s.check(&e); err != nil {
 		return fmt.Errorf("inserting %w", err)
@@ -102,9 +101,9 @@ func (s *Standing) Reduce(id [32]byte, units uint64) error {
 	e, ok := s.Get(id)
 	switch {
 	case !ok:
-		return fmt.Errorf("reducing bid of %x: %w: it has none", id[:4], ErrRefused)
+		return fmt.Errorf("reducing bid of %x: %w: this bidder has no standing bid", id[:4], ErrRefused)
 	case units == 0 || units > e.Units:
-		return fmt.Errorf("reducing bid of %x: %w: %d units, want 1 to the %d it has left", id[:4], ErrRefused, units, e.Units)
+		return fmt.Errorf("reducing bid of %x: %w: %d units, want 1 to %d (the units that remain)", id[:4], ErrRefused, units, e.Units)
 	case units == e.Units:
 		s.Remove(id)
 	default:
@@ -113,7 +112,7 @@ func (s *Standing) Reduce(id [32]byte, units uint64) error {
 	return nil
 }
 
-// Get is a bidder's entry.
+// Get returns a bidder's entry.
 func (s *Standing) Get(id [32]byte) (Entry, bool) {
 	at, ok := s.byID[id]
 	if !ok {
@@ -122,13 +121,13 @@ func (s *Standing) Get(id [32]byte) (Entry, bool) {
 	return s.ladder.rungs[at].entry, true
 }
 
-// Len is how many bids stand.
+// Len returns the number of bids.
 func (s *Standing) Len() int { return len(s.byID) }
 
-// Units is the sum of the units of all bids.
+// Units returns the sum of the units of all bids.
 func (s *Standing) Units() uint64 { return s.ladder.rungs[s.ladder.root].units }
 
-// Rank is how many entries come before a bidder's.
+// Rank returns how many entries come before a bidder's entry.
 func (s *Standing) Rank(id [32]byte) (int, bool) {
 	at, ok := s.byID[id]
 	if !ok {
@@ -137,7 +136,7 @@ func (s *Standing) Rank(id [32]byte) (int, bool) {
 	return s.ladder.rank(at), true
 }
 
-// At is the entry with rank others before it.
+// At returns the entry with the given rank, counted from 0.
 func (s *Standing) At(rank int) (Entry, bool) {
 	if rank < 0 || rank >= s.Len() {
 		return Entry{}, false
@@ -145,11 +144,11 @@ func (s *Standing) At(rank int) (Entry, bool) {
 	return *s.ladder.at(rank), true
 }
 
-// First is the entry that sells next.
+// First returns the entry that sells next.
 func (s *Standing) First() (Entry, bool) { return s.At(0) }
 
-// Prefix is what the cheapest units cost, or all units if there are fewer. A cost out
-// of range is escrow.ErrOverflow.
+// Prefix returns the cost of the given number of cheapest units, or of all units if
+// there are fewer. A cost out of range gives escrow.ErrOverflow.
 func (s *Standing) Prefix(units uint64) (Purchase, error) {
 	bought, sum, strike := s.ladder.prefix(units)
 	cost, err := sum.credits()
@@ -159,28 +158,28 @@ func (s *Standing) Prefix(units uint64) (Purchase, error) {
 	return Purchase{Units: bought, Cost: cost, Strike: strike}, nil
 }
 
-// Strike is the price of the last of the cheapest units. It returns false if there are
-// fewer, or if units is 0.
+// Strike returns the highest price among the given number of cheapest units. It
+// returns false if fewer are offered, or if units is 0.
 func (s *Standing) Strike(units uint64) (escrow.Credits, bool) {
 	bought, _, last := s.ladder.prefix(units)
 	return last, units > 0 && bought == units
 }
 
-// CountWithin is how many entries ask for a price or less.
+// CountWithin returns how many entries have the given price or a lower one.
 func (s *Standing) CountWithin(price escrow.Credits) int {
 	count, _ := s.ladder.within(price)
 	return count
 }
 
-// UnitsWithin is how many units are offered at a price or less.
+// UnitsWithin returns how many units are offered at the given price or a lower one.
 func (s *Standing) UnitsWithin(price escrow.Credits) uint64 {
 	_, units := s.ladder.within(price)
 	return units
 }
 
-// Clear buys up to units, cheapest first, from bids at or below the reserve, and prices
-// them by a rule, as ClearBatch does. It does not change the bids; call Reduce for the
-// units that were bought.
+// Clear buys up to the given number of units, cheapest first, from bids at or below the
+// reserve, and prices them by a rule, as ClearBatch does. It does not change the bids;
+// call Reduce for the units that were bought.
 func (s *Standing) Clear(units uint64, reserve escrow.Credits, pricing Pricing) (Clearing, error) {
 	if err := checkPurchase(units, reserve, pricing); err != nil {
 		return Clearing{}, fmt.Errorf("clearing standing bids: %w", err)

@@ -28,10 +28,10 @@ func (r TicketRule) String() string {
 	return fmt.Sprintf("ticket-rule-%d", uint8(r))
 }
 
-// Valid says whether there is such a rule.
+// Valid reports whether r is a known ticket rule.
 func (r TicketRule) Valid() bool { return r == TicketAllPay || r == TicketWinnerPays }
 
-// ParseTicketRule reads all-pay or winner-pays.
+// ParseTicketRule parses "all-pay" or "winner-pays".
 func ParseTicketRule(text string) (TicketRule, error) {
 	for _, r := range []TicketRule{TicketAllPay, TicketWinnerPays} {
 		if text == r.String() {
@@ -42,26 +42,26 @@ func ParseTicketRule(text string) (TicketRule, error) {
 }
 
 const (
-	// MaxTickets bounds the tickets of one lottery: their count must not overflow.
+	// MaxTickets is the maximum number of tickets in one lottery. It keeps the count from overflowing.
 	MaxTickets = 1 << 40
 
-	// MaxHolders and MaxSlots bound the owners and the slots of one draw, which
-	// walks all owners for each slot.
+	// MaxHolders and MaxSlots are the maximum numbers of owners and slots in one draw. A draw scans all owners
+	// for each slot.
 	MaxHolders = 1 << 16
 	MaxSlots   = 1 << 12
 )
 
-// Holding is how many tickets an owner has.
+// Holding is the number of tickets that one owner has.
 type Holding struct {
 	Owner   [32]byte
 	Tickets uint64
-	Most    uint64 // how many slots it can win; then it leaves the draw. 0: as many as it has tickets
+	Most    uint64 // the most slots that the owner can win; 0 means one for each ticket
 }
 
-// TicketCost is what n tickets cost.
+// TicketCost returns the cost of n tickets.
 func TicketCost(price escrow.Credits, n uint64) (escrow.Credits, error) {
 	if price < 0 || !price.Valid() || n == 0 || n > MaxTickets {
-		return 0, fmt.Errorf("pricing %d tickets of %v: %w: want 1 to %d at a price of at least 0", n, price, ErrRefused, uint64(MaxTickets))
+		return 0, fmt.Errorf("pricing %d tickets at %v each: %w: want 1 to %d tickets at a price of at least 0", n, price, ErrRefused, uint64(MaxTickets))
 	}
 	cost, err := price.MulDivFloor(int64(n), 1)
 	if err != nil {
@@ -70,14 +70,13 @@ func TicketCost(price escrow.Credits, n uint64) (escrow.Credits, error) {
 	return cost, nil
 }
 
-// DrawTicket draws one of all tickets, each with the same chance, and returns the place
-// of its owner in holdings. Holdings must be sorted by owner, each with at least one
-// ticket, so that the result depends only on who holds how many. Splitting tickets over
-// several names does not change the odds.
+// DrawTicket draws one ticket uniformly at random, and returns the index of its owner in holdings.
+// Holdings must be sorted by owner and have at least one ticket each, so that the result depends only on
+// how many tickets each owner has. Splitting tickets over several names does not change the odds.
 func DrawTicket(seed [32]byte, holdings []Holding) (int, error) {
 	places, err := DrawTickets(seed, holdings, 1)
 	if err == nil && len(places) == 0 {
-		err = fmt.Errorf("drawing ticket: %w: nobody holds one", ErrRefused)
+		err = fmt.Errorf("drawing ticket: %w: nobody holds a ticket", ErrRefused)
 	}
 	if err != nil {
 		return 0, err
@@ -85,9 +84,9 @@ func DrawTicket(seed [32]byte, holdings []Holding) (int, error) {
 	return places[0], nil
 }
 
-// DrawTickets draws the owners of the next n slots in order, from one stream. Each slot
-// uses up a ticket, and an owner leaves the draw after Most slots. If there are fewer
-// tickets than slots, it fills fewer slots.
+// DrawTickets draws the owners of the next n slots in order, from one stream. Each slot uses up a ticket,
+// and an owner leaves the draw after winning Holding.Most slots. If the tickets run out, the remaining
+// slots stay empty.
 func DrawTickets(seed [32]byte, holdings []Holding, n int) ([]int, error) {
 	total, err := countTickets(holdings)
 	if err != nil {
@@ -103,7 +102,7 @@ func DrawTickets(seed [32]byte, holdings []Holding, n int) ([]int, error) {
 		h := &left[place]
 		h.Tickets--
 		total--
-		if h.Most--; h.Most == 0 { // a limit of 0 wraps around and never reaches 0 again
+		if h.Most--; h.Most == 0 { // if Most was 0 (no limit), it wraps around to a huge number
 			total -= h.Tickets
 			h.Tickets = 0
 		}
@@ -118,17 +117,18 @@ func countTickets(holdings []Holding) (total uint64, err error) {
 	}
 	for i, h := range holdings {
 		if i > 0 && wire.Compare32(holdings[i-1].Owner, h.Owner) >= 0 {
-			return 0, fmt.Errorf("%w: owner %x follows %x, want each once and in ascending order", ErrRefused, h.Owner[:4], holdings[i-1].Owner[:4])
+			return 0, fmt.Errorf("%w: owner %x follows %x, want each owner once and in ascending order", ErrRefused, h.Owner[:4], holdings[i-1].Owner[:4])
 		}
 		if h.Tickets == 0 || h.Tickets > MaxTickets-total {
-			return 0, fmt.Errorf("%w: owner %x has %d tickets beside %d of others, want at least 1 and %d in all", ErrRefused, h.Owner[:4], h.Tickets, total, uint64(MaxTickets))
+			return 0, fmt.Errorf("%w: owner %x has %d tickets and the others have %d, want at least 1 per owner and at most %d in total", ErrRefused, h.Owner[:4], h.Tickets, total, uint64(MaxTickets))
 		}
 		total += h.Tickets
 	}
 	return total, nil
 }
 
-// ownerOf is the place of the owner of the ticket with before others in front of it.
+// ownerOf returns the index of the holding that contains the given ticket.
+// Tickets are numbered from 0.
 func ownerOf(holdings []Holding, before uint64) int {
 	for i, h := range holdings {
 		if before < h.Tickets {

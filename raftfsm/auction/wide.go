@@ -6,11 +6,11 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// wide is an unsigned 128-bit amount, for sums that may exceed what can be paid.
+// wide is an unsigned 128-bit amount, for sums that may exceed MaxCredits.
 // MaxAsks entries of MaxUnits at MaxCredits cost 2¹²².
 type wide struct{ hi, lo uint64 }
 
-// product is price × units. Prices are not negative here.
+// product returns price × units. price must not be negative.
 func product(price escrow.Credits, units uint64) wide {
 	hi, lo := bits.Mul64(uint64(price), units)
 	return wide{hi, lo}
@@ -22,7 +22,7 @@ func (x wide) plus(y wide) wide {
 	return wide{hi, lo}
 }
 
-// minus is x − y, for y ≤ x.
+// minus returns x − y. It panics if y > x.
 func (x wide) minus(y wide) wide {
 	lo, borrow := bits.Sub64(x.lo, y.lo, 0)
 	hi, borrow := bits.Sub64(x.hi, y.hi, borrow)
@@ -32,7 +32,7 @@ func (x wide) minus(y wide) wide {
 	return wide{hi, lo}
 }
 
-// credits is the amount as money, or escrow.ErrOverflow.
+// credits returns the amount as money, or escrow.ErrOverflow.
 func (x wide) credits() (escrow.Credits, error) {
 	if x.hi != 0 || x.lo > uint64(escrow.MaxCredits) {
 		return 0, escrow.ErrOverflow

@@ -17,13 +17,13 @@ func Assemble(c Ceremony, qualified []*Deal) (*Group, error) {
 		return nil, err
 	}
 	if len(qualified) < c.Threshold() {
-		return nil, fmt.Errorf("assembling a key from %d deals: %d needed; start another round", len(qualified), c.Threshold())
+		return nil, fmt.Errorf("assembling a key: only %d deals qualified, but %d are needed; start another round", len(qualified), c.Threshold())
 	}
 	sums := make([]bls.G2Jac, c.Threshold())
 	seen := make(map[uint32]bool)
 	for _, d := range qualified {
 		if seen[d.Dealer] {
-			return nil, fmt.Errorf("assembling a key: dealer %d twice", d.Dealer)
+			return nil, fmt.Errorf("assembling a key: dealer %d appears twice", d.Dealer)
 		}
 		seen[d.Dealer] = true
 		points, err := d.points()
@@ -74,7 +74,7 @@ func CombineShares(index uint32, parts []Secret, pub PublicShare) (Share, error)
 	}
 	s := Share{Index: index, secret: Secret{&sum}}
 	if err := s.Check(pub); err != nil {
-		return Share{}, fmt.Errorf("combining %d shares: %w; open the shares of exactly the qualified dealers", len(parts), err)
+		return Share{}, fmt.Errorf("combining %d shares: %w; use one share from each qualified dealer, and no others", len(parts), err)
 	}
 	return s, nil
 }

@@ -30,7 +30,7 @@ const coefficientBytes = 16
 // one. An empty batch passes.
 func VerifyBatch(key GroupKey, msgs [][]byte, sigs []Signature) error {
 	if len(msgs) != len(sigs) || len(sigs) > MaxBatch {
-		return fmt.Errorf("batch of %d messages and %d signatures: want as many of each, at most %d", len(msgs), len(sigs), MaxBatch)
+		return fmt.Errorf("batch of %d messages and %d signatures: want equal numbers, and at most %d of each", len(msgs), len(sigs), MaxBatch)
 	}
 	if len(sigs) <= 1 {
 		return verifyEach(key, msgs, sigs)

@@ -31,7 +31,7 @@ func (c Ceremony) Threshold() int { return Threshold(int(c.Members)) }
 
 func (c Ceremony) validate() error {
 	if c.Members < 1 || c.Members > MaxMembers {
-		return fmt.Errorf("a group of %d members: want 1 to %d", c.Members, MaxMembers)
+		return fmt.Errorf("the group has %d members, want 1 to %d", c.Members, MaxMembers)
 	}
 	return nil
 }
@@ -39,7 +39,7 @@ func (c Ceremony) validate() error {
 // member checks that index names one of the ceremony's members.
 func (c Ceremony) member(role string, index uint32) error {
 	if index < 1 || index > c.Members {
-		return fmt.Errorf("%s %d is no member: the group has %d", role, index, c.Members)
+		return fmt.Errorf("%s %d is not a member: the group's members are numbered 1 to %d", role, index, c.Members)
 	}
 	return nil
 }

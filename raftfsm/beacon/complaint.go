@@ -43,7 +43,7 @@ func (j *Justification) Open(c Ceremony, d *Deal) (Secret, error) {
 		return Secret{}, err
 	}
 	if j.Dealer != d.Dealer {
-		return Secret{}, fmt.Errorf("justification of dealer %d against the deal of %d", j.Dealer, d.Dealer)
+		return Secret{}, fmt.Errorf("dealer %d's justification cannot be checked against the deal of dealer %d", j.Dealer, d.Dealer)
 	}
 	value, err := decodeScalar(j.Value[:])
 	if err != nil {

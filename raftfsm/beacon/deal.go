@@ -142,7 +142,7 @@ func OpenShare(c Ceremony, d *Deal, index uint32, key hpke.PrivateKey) (Secret, 
 		return Secret{}, fmt.Errorf("%w: dealer %d: %d shares for %d members", ErrBadDeal, d.Dealer, len(d.Shares), c.Members)
 	}
 	if key == nil {
-		return Secret{}, errors.New("opening a share needs this member's X25519 key")
+		return Secret{}, errors.New("decrypting a share needs this member's X25519 key")
 	}
 	raw, err := unseal(key, c.sealInfo(d.Dealer, index), d.Shares[index-1])
 	if err != nil {

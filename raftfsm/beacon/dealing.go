@@ -60,7 +60,7 @@ func (d *Dealing) at(x uint32) *fr.Element {
 func (d *Dealing) Deal(receivers []hpke.PublicKey) (*Deal, error) {
 	c := d.ceremony
 	if len(receivers) != int(c.Members) {
-		return nil, fmt.Errorf("dealing to %d encryption keys: the group has %d members", len(receivers), c.Members)
+		return nil, fmt.Errorf("dealing shares: there are %d encryption keys, but the group has %d members", len(receivers), c.Members)
 	}
 	out := &Deal{Dealer: d.dealer}
 	for i := range *d.polynomial {
@@ -75,7 +75,7 @@ func (d *Dealing) Deal(receivers []hpke.PublicKey) (*Deal, error) {
 		sealed, err := seal(receivers[j-1], c.sealInfo(d.dealer, j), value[:])
 		clear(value[:])
 		if err != nil {
-			return nil, fmt.Errorf("sealing the share of member %d: %w; check its encryption key in genesis", j, err)
+			return nil, fmt.Errorf("sealing the share of member %d: %w; check that member's encryption key in genesis", j, err)
 		}
 		out.Shares = append(out.Shares, sealed)
 	}

@@ -103,7 +103,7 @@ func codeSecret(c *wire.Coder, s *Secret) {
 	}
 	value, err := decodeScalar(raw[:])
 	if err == nil && value.IsZero() {
-		err = fmt.Errorf("%w: zero", ErrBadScalar)
+		err = fmt.Errorf("%w: the value is zero", ErrBadScalar)
 	}
 	if err != nil {
 		c.Refuse("%v", err)
@@ -118,11 +118,11 @@ func codeSecret(c *wire.Coder, s *Secret) {
 // parsePEM reads one PEM block of the given type and nothing around it.
 func parsePEM(b []byte, kind string, into wire.Record) error {
 	if len(b) > maxFileBytes {
-		return fmt.Errorf("reading %s: %d bytes, at most %d", kind, len(b), maxFileBytes)
+		return fmt.Errorf("reading %s: the file has %d bytes, but at most %d are allowed", kind, len(b), maxFileBytes)
 	}
 	block, _ := pem.Decode(b)
 	if block == nil || block.Type != kind {
-		return fmt.Errorf("reading %s: no such PEM block; restore the file from its backup", kind)
+		return fmt.Errorf("reading %s: the file has no PEM block of this type; restore the file from its backup", kind)
 	}
 	// encoding/pem accepts spaces, headers and text around the block. Our files have none,
 	// so a file that has them was edited.

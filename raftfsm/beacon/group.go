@@ -33,7 +33,7 @@ func (g *Group) Code(c *wire.Coder) {
 // VerifyPartial checks a partial signature against the public share it names.
 func (g *Group) VerifyPartial(msg []byte, p Partial) error {
 	if p.Index < 1 || int(p.Index) > len(g.Shares) {
-		return fmt.Errorf("partial signature of member %d: the group has %d", p.Index, len(g.Shares))
+		return fmt.Errorf("partial signature of member %d: no such member: the group has only %d members", p.Index, len(g.Shares))
 	}
 	return VerifyPartial(g.Shares[p.Index-1], msg, p)
 }
@@ -60,14 +60,14 @@ func (g *Group) Combine(msg []byte, partials []Partial) (Signature, error) {
 		}
 	}
 	if len(valid) < t {
-		return Signature{}, fmt.Errorf("%w: %d of %d, %d needed", ErrTooFew, len(valid), len(partials), t)
+		return Signature{}, fmt.Errorf("%w: %d of %d are valid, but %d are needed", ErrTooFew, len(valid), len(partials), t)
 	}
 	sig, err := interpolate(valid)
 	if err != nil {
 		return Signature{}, err
 	}
 	if err := Verify(g.Key, msg, sig); err != nil {
-		return Signature{}, fmt.Errorf("public shares and group key do not belong together: %w", err)
+		return Signature{}, fmt.Errorf("the public shares do not match the group key: %w", err)
 	}
 	return sig, nil
 }

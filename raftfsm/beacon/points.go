@@ -49,10 +49,10 @@ func decodeG1(b []byte) (p bls.G1Affine, err error) {
 		return p, fmt.Errorf("%w: G1: %w", ErrBadPoint, err)
 	}
 	if p.IsInfinity() {
-		return p, fmt.Errorf("%w: G1: the identity", ErrBadPoint)
+		return p, fmt.Errorf("%w: the G1 point is the identity", ErrBadPoint)
 	}
 	if again := p.Bytes(); !bytes.Equal(again[:], b) {
-		return p, fmt.Errorf("%w: G1: not canonical", ErrBadPoint)
+		return p, fmt.Errorf("%w: the G1 point's encoding is not canonical", ErrBadPoint)
 	}
 	return p, nil
 }
@@ -63,10 +63,10 @@ func decodeG2(b []byte) (p bls.G2Affine, err error) {
 		return p, fmt.Errorf("%w: G2: %w", ErrBadPoint, err)
 	}
 	if p.IsInfinity() {
-		return p, fmt.Errorf("%w: G2: the identity", ErrBadPoint)
+		return p, fmt.Errorf("%w: the G2 point is the identity", ErrBadPoint)
 	}
 	if again := p.Bytes(); !bytes.Equal(again[:], b) {
-		return p, fmt.Errorf("%w: G2: not canonical", ErrBadPoint)
+		return p, fmt.Errorf("%w: the G2 point's encoding is not canonical", ErrBadPoint)
 	}
 	return p, nil
 }

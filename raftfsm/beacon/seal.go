@@ -18,7 +18,7 @@ func suite() (kem hpke.KEM, kdf hpke.KDF, aead hpke.AEAD) {
 func seal(to hpke.PublicKey, info, secret []byte) ([]byte, error) {
 	kem, kdf, aead := suite()
 	if to == nil || to.KEM().ID() != kem.ID() {
-		return nil, fmt.Errorf("encryption key is not of DHKEM(X25519, HKDF-SHA256)")
+		return nil, fmt.Errorf("encryption key is not a DHKEM(X25519, HKDF-SHA256) key")
 	}
 	return hpke.Seal(to, kdf, aead, info, secret)
 }
@@ -26,7 +26,7 @@ func seal(to hpke.PublicKey, info, secret []byte) ([]byte, error) {
 func unseal(key hpke.PrivateKey, info, sealed []byte) ([]byte, error) {
 	kem, kdf, aead := suite()
 	if key == nil || key.KEM().ID() != kem.ID() {
-		return nil, fmt.Errorf("decryption key is not of DHKEM(X25519, HKDF-SHA256)")
+		return nil, fmt.Errorf("decryption key is not a DHKEM(X25519, HKDF-SHA256) key")
 	}
 	return hpke.Open(key, kdf, aead, info, sealed)
 }

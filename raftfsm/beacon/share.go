@@ -34,7 +34,7 @@ func (s Share) Check(pub PublicShare) error {
 		return fmt.Errorf("share of member %d is empty", s.Index)
 	}
 	if point := mulBaseG2(s.secret.value); point.Bytes() != pub {
-		return fmt.Errorf("share of member %d does not belong to its public share", s.Index)
+		return fmt.Errorf("share of member %d does not match its public share", s.Index)
 	}
 	return nil
 }

@@ -62,11 +62,11 @@ func (x *Annexed) Code(c *wire.Coder) {
 		return
 	}
 	if !x.Present() || x.Width == 0 {
-		c.Refuse("an annex of %d bytes with groups of %d runs", x.Bytes, x.Width)
+		c.Refuse("the annex is invalid: it has %d bytes and groups of %d runs", x.Bytes, x.Width)
 	}
 	for i, d := range x.Streams {
 		if d.Digest == (ID{}) || i > 0 && x.Streams[i-1].Place >= d.Place {
-			c.Refuse("the digests of streams are out of order, or one is zeros")
+			c.Refuse("the stream digests are out of order, or one is all zeros")
 		}
 	}
 }

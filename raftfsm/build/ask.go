@@ -49,7 +49,7 @@ func findAsk(asks []Ask, worker ID) (int, bool) {
 func (m *Market) bond(e *Env, w *Worker) (escrow.TransferID, Outcome) {
 	id, bond := m.transferID(e, m.Epoch.Bonds+1, "ask bond", w.ID, e.Treasury), e.AskBond(w)
 	if free := e.FreeStake(w); free < bond {
-		return id, Refuse(CodeStakeShort, "an ask in pool %q needs a bond of %s credits, the free stake is %s", e.Pool.Name, bond, free)
+		return id, Refuse(CodeStakeShort, "an offer (ask) in pool %q needs a bond of %s credits, but the free stake is %s", e.Pool.Name, bond, free)
 	}
 	must(e.Ledger.Hold(id, w.ID, escrow.FromStake, bond))
 	m.Epoch.Bonds++
@@ -60,13 +60,13 @@ func (m *Market) bond(e *Env, w *Worker) (escrow.TransferID, Outcome) {
 func (m *Market) Ask(e *Env, worker *Worker, p *PlaceAsk) Outcome {
 	switch {
 	case !e.Pool.Lane.Asks():
-		return Refuse(CodeWrongState, "pool %q takes no standing asks: its lane is %v", e.Pool.Name, e.Pool.Lane)
+		return Refuse(CodeWrongState, "pool %q does not accept standing offers (asks): its lane is %v", e.Pool.Name, e.Pool.Lane)
 	case !worker.In(e.Pool):
 		return Refuse(CodeNotAllowed, "this worker does not serve pool %q", e.Pool.Name)
 	case e.cannotAsk(worker):
-		return Refuse(CodeNotAllowed, "a worker that is draining or leased cannot send an ask")
+		return Refuse(CodeNotAllowed, "a worker that is draining or leased cannot send an offer (ask)")
 	case p.Epoch != m.Epoch.Number+1:
-		return Refuse(CodeStale, "asks are taken for epoch %d", m.Epoch.Number+1)
+		return Refuse(CodeStale, "the offer (ask) is for epoch %d, but offers are accepted only for epoch %d", p.Epoch, m.Epoch.Number+1)
 	}
 	i, found := findAsk(m.Epoch.Next, worker.ID)
 	if found {
@@ -75,7 +75,7 @@ func (m *Market) Ask(e *Env, worker *Worker, p *PlaceAsk) Outcome {
 		return Outcome{Subject: m.ID}
 	}
 	if len(m.Epoch.Next) >= MaxWorkers {
-		return Refuse(CodeBusy, "epoch %d has %d asks, no more are taken", p.Epoch, MaxWorkers)
+		return Refuse(CodeBusy, "epoch %d has reached its limit of %d offers (asks)", p.Epoch, MaxWorkers)
 	}
 	bond, out := m.bond(e, worker)
 	if out.Code != Done {
@@ -95,20 +95,20 @@ func (m *Market) OpenAsk(e *Env, worker *Worker, p *OpenAsk) Outcome {
 	}
 	i, found := findAsk(m.Epoch.Asks, worker.ID)
 	if !found || p.Epoch != m.Epoch.Number {
-		return Refuse(CodeNotAllowed, "this worker sealed no ask for epoch %d", p.Epoch)
+		return Refuse(CodeNotAllowed, "this worker has no sealed offer (ask) for epoch %d", p.Epoch)
 	}
 	a := &m.Epoch.Asks[i]
 	if AskCommitment(e.Cluster, m.ID, p.Epoch, worker.ID, p.Price, p.Capacity, p.Nonce) != a.Commitment {
-		return Refuse(CodeNoMatch, "the opening does not match the sealed ask")
+		return Refuse(CodeNoMatch, "the revealed offer does not match the sealed offer")
 	}
 	if a.Opened {
 		return Outcome{Subject: m.ID}
 	}
 	if m.Epoch.State != EpochOpening {
-		return Refuse(CodeStale, "the time to open asks is over")
+		return Refuse(CodeStale, "the deadline for revealing offers (asks) has passed")
 	}
 	if p.Price < 0 || p.Price > maxAmount || p.Capacity < 1 || p.Capacity > MaxCapacity {
-		return Refuse(CodeMalformed, "an ask of %s credits for %d units: want a price of at least 0 and 1 to %d units", p.Price, p.Capacity, MaxCapacity)
+		return Refuse(CodeMalformed, "the offer is %s credits for %d units: want a price of at least 0, and 1 to %d units", p.Price, p.Capacity, MaxCapacity)
 	}
 	e.TouchPart(PartAsk, worker.ID)
 	a.Opened, a.Nonce, a.Price, a.Capacity = true, p.Nonce, p.Price, p.Capacity

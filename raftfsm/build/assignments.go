@@ -72,9 +72,9 @@ func (b *Build) Start(e *Env, worker, lease ID) Outcome {
 func (a *Attempt) held(worker ID) Outcome {
 	switch {
 	case a == nil || a.Worker != worker:
-		return Refuse(CodeNotAllowed, "this worker holds no such lease")
+		return Refuse(CodeNotAllowed, "this worker has no such assignment")
 	case !a.Active():
-		return Refuse(CodeStale, "the lease is over: it is %v", a.State)
+		return Refuse(CodeStale, "the assignment is over: its state is %v", a.State)
 	}
 	return Outcome{}
 }
@@ -104,21 +104,21 @@ func (b *Build) Commit(e *Env, worker ID, m *Commit) Outcome {
 		return out
 	}
 	if a.State != AttemptStarted && !b.rebuilds(a) { // a rebuild in idle time is started by its commitment
-		return Refuse(CodeWrongState, "an assignment must be started before it is committed")
+		return Refuse(CodeWrongState, "a worker must start an assignment before committing to a result")
 	}
 	lodged := Lodgement{beforeRows: !b.Rules.Has(RuleRowsCompared)}
 	if err := wire.Decode(m.Lodged, &lodged); err != nil {
-		return Refuse(CodeMalformed, "the lodged opening: %v", err)
+		return Refuse(CodeMalformed, "cannot decode the sealed result: %v", err)
 	}
 	if len(lodged.Sealed) != len(e.Coordinators) {
-		return Refuse(CodeMalformed, "the opening is lodged for %d coordinators, want %d", len(lodged.Sealed), len(e.Coordinators))
+		return Refuse(CodeMalformed, "the result is sealed for %d coordinators, want %d", len(lodged.Sealed), len(e.Coordinators))
 	}
 	if promised := b.promised(a); promised != (ID{}) && promised != m.Commitment {
-		return Refuse(CodeNoMatch, "the winning bid committed to a finished result, and this is not its commitment")
+		return Refuse(CodeNoMatch, "the commitment differs from the result that this worker promised in its winning bid")
 	}
 	if m.LeftOut != "" {
 		if !b.MayLeaveOut(a, e.Pool) {
-			return Refuse(CodeNotAllowed, "only a builder in a private pool that gave no direct answers may leave rows out")
+			return Refuse(CodeNotAllowed, "a builder may leave rows out only in a private pool, and only if the builder gave no direct answers")
 		}
 		b.LeftOut = m.LeftOut
 	}

@@ -49,19 +49,19 @@ func Acceptable(e *Env, requester ID, operator string, t *Terms) Outcome {
 		return Refuse(CodeRefused, "%v", err)
 	}
 	if t.DeadlineMillis <= e.Now || t.DeadlineMillis > e.Now+e.Params.MaxDeadlineMillis {
-		return Refuse(CodeStale, "the deadline is %d ms of farm time away, want 1 to %d", t.DeadlineMillis-e.Now, e.Params.MaxDeadlineMillis)
+		return Refuse(CodeStale, "the deadline is %d ms away in farm time, want 1 to %d", t.DeadlineMillis-e.Now, e.Params.MaxDeadlineMillis)
 	}
 	if e.Pool.Lane == LaneBatch && t.DeadlineMillis < e.Now+e.Pool.Batch.EpochMillis {
-		return Refuse(CodeRefused, "the deadline is %d ms ahead, an epoch of pool %q takes %d: give the build at least that long", t.DeadlineMillis-e.Now, e.Pool.Name, e.Pool.Batch.EpochMillis)
+		return Refuse(CodeRefused, "the deadline is %d ms ahead, but an epoch of pool %q takes %d ms: set the deadline at least one epoch ahead", t.DeadlineMillis-e.Now, e.Pool.Name, e.Pool.Batch.EpochMillis)
 	}
 	a, ok := e.Ledger.Account(requester)
 	if !ok {
 		return Refuse(CodeUnknownAccount, "the requester has no account")
 	}
 	if need := t.Budget + t.Priority; a.Available < need && e.Pool.Lane == LaneRate {
-		return Refuse(CodeFunds, "the balance of %s credits does not cover the %s that a build of this size may cost: declare a smaller size or have the account funded", a.Available, need)
+		return Refuse(CodeFunds, "the balance of %s credits does not cover the %s that a build of this size may cost: declare a smaller size or add credits", a.Available, need)
 	} else if a.Available < need {
-		return Refuse(CodeFunds, "the balance of %s credits does not cover the %s that this build may cost (maximum price %s, the rest fees): lower --max-price or have the account funded", a.Available, need, t.Reserve)
+		return Refuse(CodeFunds, "the balance of %s credits does not cover the %s that this build may cost (maximum price %s, plus fees): lower --max-price or add credits", a.Available, need, t.Reserve)
 	}
 	_, out := e.Field(t, requester, operator, e.wholeStake)
 	if e.patience(t, operator, out) > 0 {
@@ -119,7 +119,7 @@ func (b *Build) arm(e *Env) {
 func (b *Build) Perform(e *Env, coordinator ID, m *Auctioneer) Outcome {
 	act, due := b.Act()
 	if !due || act != m.Act || b.Auction() != m.Auction {
-		return Refuse(CodeWrongState, "auction is not waiting to %v", m.Act)
+		return Refuse(CodeWrongState, "the auctioneer's step (%v) is not due in this auction", m.Act)
 	}
 	if b.Auctioneer != coordinator {
 		return Refuse(CodeNotAllowed, "another coordinator was drawn as auctioneer")
@@ -209,7 +209,7 @@ func (b *Build) appoint(e *Env, worker ID, price escrow.Credits) (begun, able bo
 // Bid takes a sealed bid, and before RulesGuarded its bond of S.
 func (b *Build) Bid(e *Env, worker *Worker, m *PlaceBid) Outcome {
 	if b.State != Bidding || b.BiddingDone || e.Now >= b.Deadline || b.Auction() != m.Auction {
-		return Refuse(CodeWrongState, "the auction takes no bids now")
+		return Refuse(CodeWrongState, "the auction is not accepting bids now")
 	}
 	for i := range b.Bids {
 		if b.Bids[i].Worker == worker.ID {
@@ -224,10 +224,10 @@ func (b *Build) Bid(e *Env, worker *Worker, m *PlaceBid) Outcome {
 		return Refuse(CodeNotAllowed, "this worker was not eligible when bidding opened")
 	}
 	if b.Rules.Has(RuleLeasedValidateForAll) && !worker.Serves(b.Requester) {
-		return Refuse(CodeNotAllowed, "this worker is leased, and builds for its holder alone")
+		return Refuse(CodeNotAllowed, "this worker is leased, and builds only for the lease holder")
 	}
 	if !b.MayBid(worker.ID) {
-		return Refuse(CodeNotAllowed, "%d other workers were drawn to bid for this build", len(b.Invitation.Workers))
+		return Refuse(CodeNotAllowed, "this worker may not bid: only the %d workers that were drawn for this build may", len(b.Invitation.Workers))
 	}
 	for i := range e.Coordinators {
 		if e.Coordinators[i].ID == b.Auctioneer && e.Coordinators[i].Operator == worker.Operator {
@@ -276,7 +276,7 @@ func (b *Build) noBids(e *Env, why string) {
 // lost unless a matching one comes before the deadline.
 func (b *Build) Reveal(e *Env, worker ID, m *Reveal) Outcome {
 	if b.State != Revealing || b.Auction() != m.Auction {
-		return Refuse(CodeWrongState, "the auction opens no bids now")
+		return Refuse(CodeWrongState, "the auction is not in its phase for revealing bids")
 	}
 	var bid *Bid
 	for i := range b.Bids {
@@ -288,16 +288,16 @@ func (b *Build) Reveal(e *Env, worker ID, m *Reveal) Outcome {
 		return Refuse(CodeNotAllowed, "this worker has not bid")
 	}
 	if BidCommitment(e.Cluster, m.Auction, worker, m.Price, m.FinishMillis, m.Result, m.Nonce) != bid.Commitment {
-		return Refuse(CodeNoMatch, "the opening does not match the commitment")
+		return Refuse(CodeNoMatch, "the revealed bid does not match the commitment")
 	}
 	if bid.Revealed {
 		return Outcome{Subject: m.Auction}
 	}
 	if b.RevealsDone {
-		return Refuse(CodeStale, "the time to open bids is over")
+		return Refuse(CodeStale, "the deadline for revealing bids has passed")
 	}
 	if m.Price < b.leastBid() || m.Price > maxAmount || m.FinishMillis < 0 {
-		return Refuse(CodeMalformed, "a price of %s or a finish of %d ms is out of range", m.Price, m.FinishMillis)
+		return Refuse(CodeMalformed, "the bid's price (%s credits) or finish time (%d ms) is out of range", m.Price, m.FinishMillis)
 	}
 	bid.Revealed, bid.Price, bid.Finish, bid.Result, bid.Nonce = true, m.Price, m.FinishMillis, m.Result, m.Nonce
 	e.owe(worker, b.lateFine(e))

@@ -29,13 +29,13 @@ func (b *Build) Bond() escrow.Credits {
 func (b *Build) bidBond(e *Env, w *Worker) (escrow.TransferID, Outcome) {
 	if b.Rules.Has(RuleBidHoldsNothing) {
 		if has := e.wholeStake(w); has < b.Stake {
-			return noHold, Refuse(CodeStakeShort, "the build needs a stake of %s credits and the worker has %s", b.Stake, max(0, has))
+			return noHold, Refuse(CodeStakeShort, "the build needs a stake of %s credits, but the worker has %s", b.Stake, max(0, has))
 		}
 		return noHold, Outcome{}
 	}
 	bond, ok := b.hold(e, w.ID, uint64(b.AuctionNumber), "bond")
 	if !ok {
-		return noHold, Refuse(CodeStakeShort, "a bond of %s credits is needed and the free stake is %s", b.Stake, e.FreeStake(w))
+		return noHold, Refuse(CodeStakeShort, "a bond of %s credits is needed, but the free stake is %s", b.Stake, e.FreeStake(w))
 	}
 	return bond, Outcome{}
 }

@@ -10,7 +10,7 @@ import (
 // finished now. Otherwise a requester could read the result from the log and pay nothing.
 func (b *Build) Cancel(e *Env, requester ID) Outcome {
 	if b.Requester != requester {
-		return Refuse(CodeNotAllowed, "only its requester may cancel a build")
+		return Refuse(CodeNotAllowed, "only the build's requester may cancel it")
 	}
 	return b.cancel(e, "cancelled by its requester")
 }
@@ -31,13 +31,13 @@ func (b *Build) cancel(e *Env, reason string) Outcome {
 		return Outcome{Subject: b.ID}
 	case waits && b.Allotted == ID{}:
 	case !b.Rules.Has(RuleCancelRunning) && waits:
-		return Refuse(CodeWrongState, "the build is allotted to a worker, which is its award: it can no longer be cancelled")
+		return Refuse(CodeWrongState, "the build is already awarded to a worker and can no longer be cancelled")
 	case !b.Rules.Has(RuleCancelRunning):
-		return Refuse(CodeWrongState, "the build is %v: it can be cancelled only before its award", b.State)
+		return Refuse(CodeWrongState, "the build is %v: it can be cancelled only before it is awarded to a worker", b.State)
 	case b.Contest != nil:
 		return Refuse(CodeWrongState, "a challenge cannot be cancelled")
 	case waits: // it counts in its epoch's price, so it must be paid
-		return Refuse(CodeWrongState, "the build is allotted to a worker that is still busy: cancel it when that worker has begun it")
+		return Refuse(CodeWrongState, "the build is allotted to a worker that is still busy: cancel the build once the build has started")
 	case b.State != Awarded && b.State != Running: // a forger's accomplice could end it after a bad draw
 		return Refuse(CodeWrongState, "the build is %v: it can be cancelled only until its builder has finished", b.State)
 	}

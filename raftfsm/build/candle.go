@@ -77,7 +77,7 @@ func (l *CandleClose) Code(c *wire.Coder) {
 	c.Bytes32(&l.Worker)
 	wire.Records(c, &l.Won, auction.MaxPeriods)
 	if c.Decoding() && c.Err() == nil && (!byTime(l.Bids) || !slices.IsSortedFunc(l.Free, wire.Compare32)) {
-		c.Refuse("a closed candle auction with bids or workers out of order")
+		c.Refuse("the bids or workers of a closed candle auction are out of order")
 	}
 }
 
@@ -132,7 +132,7 @@ func (a *Candle) Code(c *wire.Coder) {
 	closed := a.Last != nil
 	if codeFlagged(c, &closed, a.Rent != 0) {
 		if a.Rent.Code(c); c.Decoding() && c.Err() == nil && (a.Rent <= 0 || a.State == CandleIdle) {
-			c.Refuse("a rent of %s in an auction that is %v", a.Rent, a.State)
+			c.Refuse("a rent of %s credits is invalid for an auction in the state %v", a.Rent, a.State)
 		}
 	}
 	if closed {
@@ -142,7 +142,7 @@ func (a *Candle) Code(c *wire.Coder) {
 		a.Last.Code(c)
 	}
 	if c.Decoding() && c.Err() == nil && (a.State > CandleClosing || !byTime(a.Bids)) {
-		c.Refuse("a candle auction in state %d, or with bids out of order", a.State)
+		c.Refuse("a candle auction has an invalid state (%d), or its bids are out of order", a.State)
 	}
 }
 
@@ -160,22 +160,22 @@ func (m *Market) BidLease(e *Env, bidder ID, p *LeaseBid) Outcome {
 	case e.Pool.Lane != LaneLease:
 		return Refuse(CodeWrongState, "pool %q sells no leases: its lane is %v", e.Pool.Name, e.Pool.Lane)
 	case p.Auction != 0 && p.Auction != running:
-		return Refuse(CodeStale, "auction %d is not the one that takes bids, which is %d", p.Auction, running)
+		return Refuse(CodeStale, "auction %d is not accepting bids: the open auction is number %d", p.Auction, running)
 	case a.State == CandleClosing:
-		return Refuse(CodeWrongState, "auction %d has ended; its closing time is being drawn, so it takes no more bids", a.Number)
+		return Refuse(CodeWrongState, "auction %d has ended and accepts no more bids; the farm is now drawing its random closing time", a.Number)
 	case p.PerPeriod < e.Pool.Lease.Reserve:
-		return Refuse(CodeRefused, "a bid of %s credits a period is below the reserve of %s", p.PerPeriod, e.Pool.Lease.Reserve)
+		return Refuse(CodeRefused, "a bid of %s credits per lease period is below the reserve price of %s", p.PerPeriod, e.Pool.Lease.Reserve)
 	case p.PerPeriod < least:
-		return Refuse(CodeRefused, "a bid of %s credits a period is below %s: an hour of a worker costs at least what a build of the last day cost, and a validator's fee", p.PerPeriod, least)
+		return Refuse(CodeRefused, "a bid of %s credits per lease period is below the minimum of %s: leasing a worker for an hour must cost at least the last day's build price plus a validator's fee", p.PerPeriod, least)
 	case !a.MayBid(bidder):
-		return Refuse(CodeBusy, "auction %d has %d bids of this account, no more of its are taken: bid in larger steps", a.Number, maxBidsEach)
+		return Refuse(CodeBusy, "auction %d allows %d bids per account, and this account has used them all: bid in larger steps", a.Number, maxBidsEach)
 	}
 	if a.State == CandleIdle {
 		if out := m.slotFree(e); out.Code != Done {
 			return out
 		}
 		if e.Rules.Has(RuleLeasesLeaveWorkers) && len(m.leasable(e, []auction.CandleBid{{Bidder: bidder}})) == 0 {
-			return Refuse(CodeBusy, "no worker of pool %q can be leased now: %d %ss without leases must remain for everybody else", e.Pool.Name, leastUnleased, e.Pool.Domain)
+			return Refuse(CodeBusy, "no worker of pool %q can be leased now: %d %ss must stay unleased for other users", e.Pool.Name, leastUnleased, e.Pool.Domain)
 		}
 	}
 	bid := auction.CandleBid{Bidder: bidder, First: p.First, Last: p.Last, PerPeriod: p.PerPeriod}
@@ -199,7 +199,7 @@ func (m *Market) BidLease(e *Env, bidder ID, p *LeaseBid) Outcome {
 	}
 	hold := m.transferID(e, running<<32|uint64(len(a.Bids)), "lease bid", bidder, m.ID)
 	if account, _ := e.Ledger.Account(bidder); account.Available < total {
-		return Refuse(CodeFunds, "a bid of %s credits for each of %d periods reserves %s, the balance is %s", p.PerPeriod, p.Last-p.First+1, total, account.Available)
+		return Refuse(CodeFunds, "a bid of %s credits for each of %d lease periods needs %s credits in escrow, but the balance is %s", p.PerPeriod, p.Last-p.First+1, total, account.Available)
 	}
 	must(e.Ledger.Hold(hold, bidder, escrow.FromAvailable, total))
 	if a.State == CandleIdle {
@@ -217,7 +217,7 @@ func (a *Candle) raises(book *auction.CandleBook, bid auction.CandleBid) Outcome
 			continue
 		}
 		if least := a.LeastRaise(best.PerPeriod); bid.PerPeriod < least {
-			return Refuse(CodeRefused, "a bid of %s a period: the best for periods %d to %d is %s, want at least %s", bid.PerPeriod, bid.First, bid.Last, best.PerPeriod, least)
+			return Refuse(CodeRefused, "a bid of %s credits per lease period is too low: the best bid for periods %d to %d is %s, want at least %s", bid.PerPeriod, bid.First, bid.Last, best.PerPeriod, least)
 		}
 	}
 	return Outcome{}
@@ -246,7 +246,7 @@ func (a *Candle) MayBid(bidder ID) bool {
 func (m *Market) slotFree(e *Env) Outcome {
 	_, slots := auction.CommunitySlots(uint64(e.Pool.Lease.Slots))
 	if used := m.slotsUsed(false); used >= slots {
-		return Refuse(CodeBusy, "all %d slots that pool %q leases are taken: bid again when a lease ends", slots, e.Pool.Name)
+		return Refuse(CodeBusy, "all %d lease slots of pool %q are taken: bid again when a lease ends", slots, e.Pool.Name)
 	}
 	return Outcome{}
 }

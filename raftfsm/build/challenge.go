@@ -71,10 +71,10 @@ func ChallengeID(cluster, challenger ID, request [16]byte, transcript ID) ID {
 // result, as confirmed or as that of one unsampled builder.
 func (m *Claim) Challengeable() Outcome {
 	if !m.Delivers || m.Verdict != Agreed && m.Verdict != Judged && m.Verdict != Unsampled {
-		return Refuse(CodeRefused, "the build ended %v: only results of builds that ended agreed, judged or unsampled can be challenged", m.Verdict)
+		return Refuse(CodeRefused, "the build ended %v: only a delivered result with the verdict agreed, judged or unsampled can be challenged", m.Verdict)
 	}
 	if m.Validators < 1 || m.Validators > MaxSeats || m.TimeoutMillis <= 0 || m.TimeoutMillis > MaxTimeoutMillis {
-		return Refuse(CodeMalformed, "a claim of %d validators and a timeout of %d ms", m.Validators, m.TimeoutMillis)
+		return Refuse(CodeMalformed, "the claim's number of validators (%d) or its timeout (%d ms) is out of range", m.Validators, m.TimeoutMillis)
 	}
 	return Outcome{}
 }
@@ -125,7 +125,7 @@ func NewChallenge(e *Env, challenger ID, operator string, request [16]byte, m *C
 	f, suspended := e.contestField(claim, challenger, operator)
 	seats := panelOf(claim.Validators, f.Domains)
 	if seats < 3 && f.Domains+suspended >= 3 {
-		return nil, Refuse(CodeTooFew, "a new panel needs at least 3 %ss of pool %q, but there are %d without the %d suspended: see gavel worker list and gavel worker reinstate", e.Pool.Domain, e.Pool.Name, f.Domains, suspended)
+		return nil, Refuse(CodeTooFew, "a new panel needs at least 3 %ss of pool %q, but there are only %d, not counting %d suspended: see gavel worker list and gavel worker reinstate", e.Pool.Domain, e.Pool.Name, f.Domains, suspended)
 	}
 	if seats < 3 {
 		return nil, Refuse(CodeTooFew, "a new panel needs at least 3 %[2]ss of pool %[3]q, but there are %[1]d: those that took part in the build, and the challenger's own, do not count", f.Domains, e.Pool.Domain, e.Pool.Name)

@@ -69,12 +69,12 @@ func (m *Claim) Code(c *wire.Coder) {
 func (m *Claim) codeEnd(c *wire.Coder) {
 	if m.LeftOut.Code(c); !c.More(m.Kind != "" || m.Size.Declared()) {
 		if c.Err() == nil && m.LeftOut == "" {
-			c.Refuse("an empty plan is written by leaving it out")
+			c.Refuse("an empty list of skipped rows must be omitted")
 		}
 	} else if c.String(&m.Kind, MaxNameBytes); c.More(m.Size.Declared()) {
 		m.Size.Code(c)
 	} else if c.Err() == nil && m.Kind == "" {
-		c.Refuse("an empty kind is written by leaving it out")
+		c.Refuse("an empty machine kind must be omitted")
 	}
 }
 

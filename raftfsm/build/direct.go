@@ -57,11 +57,11 @@ func (b *Build) Refute(m *RefuteAnswer) (points int, out Outcome) {
 	case b.State != Settled || !verified:
 		return 0, Refuse(CodeWrongState, "the farm has no verified result of row %d", m.Row)
 	case RowDigest(m.Action, m.Delivered) != agreed:
-		return 0, Refuse(CodeNoMatch, "row %d has another action or another result", m.Row)
+		return 0, Refuse(CodeNoMatch, "the given action and result do not match what the farm verified for row %d", m.Row)
 	case m.Signed == m.Delivered:
-		return 0, Refuse(CodeNoMatch, "the worker signed the result that the farm verified")
+		return 0, Refuse(CodeNoMatch, "there is nothing to refute: the worker signed the result that the farm verified")
 	case !b.outvotes(row, agreed):
-		return 0, Refuse(CodeRefused, "row %d outvotes nobody: its result depends on chance, or fewer than two workers that are not suspended have it", m.Row)
+		return 0, Refuse(CodeRefused, "row %d cannot refute the direct answer: the row's result is not reproducible, or fewer than two unsuspended workers produced that result", m.Row)
 	}
 	counted := b.AnswerRefuted
 	b.Points(nil, func(worker ID, points int) { counted = counted || worker == m.Worker && points > 0 })

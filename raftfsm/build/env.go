@@ -188,7 +188,7 @@ func (e *Env) fieldUnder(rules Rules, t *Terms, requester ID, operator string, s
 	all := workers()
 	if t.Kind != "" {
 		if all = slices.DeleteFunc(slices.Clone(all), func(w *Worker) bool { return !e.ofKind(w, t.Kind) }); len(all) == 0 {
-			return Field{}, Refuse(CodePlatform, "no worker of pool %q is of the kind %q: the admin names some with gavel worker kind WORKER... %[2]s", e.Pool.Name, t.Kind)
+			return Field{}, Refuse(CodePlatform, "no worker of pool %q is of the kind %q: the admin assigns kinds with gavel worker kind WORKER... %[2]s", e.Pool.Name, t.Kind)
 		}
 	}
 	members := make([]*Worker, 0, len(all)) // those that may serve the build
@@ -240,7 +240,7 @@ func (e *Env) stakedField(rules Rules, t *Terms, members []*Worker, stake stakeO
 			if e.Pool.Lane == LaneRate {
 				remedy = "declare a smaller size, sample more builds, lower"
 			}
-			return f, Refuse(CodeTooFew, "too few independent validators: of %d %ss that could serve this build, %d have the stake of %s credits that its price and value at risk demand; %s --value-at-risk, or ask for more --validators", able, e.Pool.Domain, f.Domains, needed, remedy)
+			return f, Refuse(CodeTooFew, "too few independent validators: of %d %ss that could serve this build, %d have the stake of %s credits that the build's price and value at risk require; %s --value-at-risk, or ask for more --validators", able, e.Pool.Domain, f.Domains, needed, remedy)
 		}
 		if out.Code != Done {
 			return f, out
@@ -322,21 +322,21 @@ func (e *Env) requiredStake(rules Rules, t *Terms, n int, by margin) (escrow.Cre
 	k := int(t.Validators)
 	if e.house() {
 		if n < 1+k {
-			return 0, Refuse(CodeTooFew, "too few independent validators: %d %ss can serve this build, %d validators need at least %d (1 + k); ask for fewer with --validators or start more workers", n, e.Pool.Domain, k, 1+k)
+			return 0, Refuse(CodeTooFew, "too few independent validators: %d %ss can serve this build, but a builder and %d validators need at least %d; lower --validators or start more workers", n, e.Pool.Domain, k, 1+k)
 		}
 		return 0, Outcome{}
 	}
 	if n < 1+k+3 {
-		return 0, Refuse(CodeTooFew, "too few independent validators: %d %ss can serve this build, %d validators need at least %d (1 + k + 3); ask for fewer with --validators or start more workers", n, e.Pool.Domain, k, 1+k+3)
+		return 0, Refuse(CodeTooFew, "too few independent validators: %d %ss can serve this build, but a builder, %d validators and a panel of 3 need at least %d; lower --validators or start more workers", n, e.Pool.Domain, k, 1+k+3)
 	}
 	m := n - 1
 	c := auction.Colluders(uint64(e.Params.GammaPPM), m)
 	if !auction.AcceptableOdds(c, k, m, uint64(e.Params.PMaxPPM)) {
-		return 0, Refuse(CodeTooFew, "too few independent validators: if %d of %d %ss collude, all %d drawn to validate do with a chance above %s %%; ask for more validators or start more workers", c, m, e.Pool.Domain, k, percent(e.Params.PMaxPPM))
+		return 0, Refuse(CodeTooFew, "too few independent validators: if %d of %d %ss collude, the chance that all %d validators collude is above %s %%; ask for more validators or start more workers", c, m, e.Pool.Domain, k, percent(e.Params.PMaxPPM))
 	}
 	s, err := auction.Stake(m, c, k, auction.PanelSize(m, k), t.Reserve+e.drawnPrice(rules), t.ValueAtRisk, t.stakedPPM())
 	if err != nil {
-		return 0, Refuse(CodeRefused, "no stake can secure these terms: %v", err)
+		return 0, Refuse(CodeRefused, "no stake is large enough for these build terms: %v", err)
 	}
 	if by == noMargin {
 		s = max(t.Reserve+e.drawnPrice(rules), min(s, s/2+1))

@@ -111,7 +111,7 @@ func (l *Clearing) Code(c *wire.Coder) {
 	wire.Records(c, &l.Lots, maxLots)
 	wire.List(c, &l.Units, maxUnits, codeUnit)
 	if c.Decoding() && c.Err() == nil && (l.Reserve < 0 || !l.Coherent()) {
-		c.Refuse("a clearing whose asks or units are out of order, or whose lots or units name asks that it has not")
+		c.Refuse("a cleared epoch lists offers (asks) or units out of order, or refers to unknown offers")
 	}
 }
 
@@ -205,7 +205,7 @@ func (p *Epoch) Code(c *wire.Coder) {
 	case p.State > EpochRunning:
 		c.Refuse("unknown epoch state %d", p.State)
 	case !inOrder(p.Next) || !coherent(p.Asks, p.Lots, p.Units, false):
-		c.Refuse("an epoch whose asks or units are out of order, or whose lots or units name asks that it has not")
+		c.Refuse("an epoch lists offers (asks) or units out of order, or refers to unknown offers")
 	}
 }
 

@@ -88,7 +88,7 @@ func (a *Ask) codeFlags(c *wire.Coder) {
 		flags |= askPassed
 	}
 	if c.U8(&flags); flags > askClosed|askPassed {
-		c.Refuse("an ask with the flags %#x", flags)
+		c.Refuse("an offer (ask) has the invalid flags %#x", flags)
 	} else if c.Decoding() {
 		a.Closed, a.Passed = flags&askClosed != 0, flags&askPassed != 0
 	}

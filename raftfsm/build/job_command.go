@@ -53,7 +53,7 @@ func (d *CIDemands) Code(c *wire.Coder) {
 	c.Bool(&d.Protected)
 	c.Bool(&d.UnprotectedTags)
 	if c.Err() == nil && *d == (CIDemands{}) {
-		c.Refuse("empty demands are written by leaving them out")
+		c.Refuse("a CI rule's empty list of demands must be omitted")
 	}
 }
 
@@ -85,7 +85,7 @@ func CodeJob(c *wire.Coder, isolated *bool, run *ID) {
 		return
 	}
 	if c.Bytes32(run); c.Err() == nil && *run == (ID{}) {
-		c.Refuse("a run of zeros is written by leaving it out")
+		c.Refuse("an empty CI run id must be omitted")
 	}
 }
 

@@ -36,7 +36,7 @@ func (m *SetKind) Code(c *wire.Coder) {
 // codeKind codes the kind that terms name.
 func codeKind(c *wire.Coder, kind *string) {
 	if c.String(kind, MaxNameBytes); c.Err() == nil && *kind == "" {
-		c.Refuse("an empty kind is written by leaving it out")
+		c.Refuse("an empty machine kind must be omitted")
 	}
 }
 
@@ -128,7 +128,7 @@ func (e *Env) smallKindsRefusal(leftOut []string, left, able int) Outcome {
 	for _, kind := range leftOut {
 		sizes = append(sizes, fmt.Sprintf("%s has %d", kind, e.counted().Domains[kind]))
 	}
-	return Refuse(CodeTooFew, "too few independent validators: %d of %d %ss can serve this build. A kind of machine needs %d %[3]ss to take staked work, and %[5]s; the admin can change that with gavel worker kind",
+	return Refuse(CodeTooFew, "too few independent validators: %d of %d %ss can serve this build. A kind of machine needs %d %[3]ss before it may run builds that require stake, but %[5]s; the admin can assign kinds with gavel worker kind",
 		left, able, e.Pool.Domain, e.counted().Needed(), strings.Join(sizes, ", "))
 }
 

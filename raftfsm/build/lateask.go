@@ -47,7 +47,7 @@ func (p *Epoch) codeState(c *wire.Coder) {
 	}
 	wire.Records(c, &p.Late, MaxWorkers)
 	if c.Decoding() && c.Err() == nil && len(p.Late) == 0 {
-		c.Refuse("an empty list of late asks is written by leaving it out")
+		c.Refuse("an empty list of late offers (asks) must be omitted")
 	}
 }
 
@@ -112,7 +112,7 @@ func (p *Epoch) canGoOn(e *Env) bool {
 func (m *Market) openLate(e *Env, at int, p *OpenAsk) Outcome {
 	l := &m.Epoch.Late[at]
 	if AskCommitment(e.Cluster, m.ID, p.Epoch, l.Worker, p.Price, p.Capacity, p.Nonce) != l.Commitment {
-		return Refuse(CodeNoMatch, "the opening does not match the sealed ask")
+		return Refuse(CodeNoMatch, "the revealed offer does not match the sealed offer")
 	}
 	l.unbind(e, 0)
 	m.Epoch.Late = slices.Delete(m.Epoch.Late, at, at+1)

@@ -23,7 +23,7 @@ func (h *TicketHolder) Code(c *wire.Coder) {
 	c.U64(&h.Tickets)
 	wire.List(c, &h.Holds, maxHeldTickets, func(c *wire.Coder, id *escrow.TransferID) { c.Bytes32((*[32]byte)(id)) })
 	if held := uint64(len(h.Holds)); c.Decoding() && c.Err() == nil && held != 0 && held != h.Tickets {
-		c.Refuse("%d tickets with %d amounts reserved", h.Tickets, held)
+		c.Refuse("the holder has %d tickets but %d reserved amounts", h.Tickets, held)
 	}
 }
 
@@ -63,7 +63,7 @@ func codeHoldings(c *wire.Coder, holdings *[]auction.Holding) {
 	}
 	for i, h := range *holdings {
 		if h.Tickets == 0 || i > 0 && wire.Compare32((*holdings)[i-1].Owner, h.Owner) >= 0 {
-			c.Refuse("a draw whose holders are out of order, or hold no ticket")
+			c.Refuse("a draw's ticket holders are out of order, or one holds no ticket")
 			return
 		}
 	}
@@ -120,18 +120,18 @@ func (l *Lottery) Code(c *wire.Coder) {
 		return
 	}
 	if l.Awaiting != (len(l.Pending) > 0) {
-		c.Refuse("a lottery that waits for a draw without tickets, or has tickets in a draw but does not wait for one")
+		c.Refuse("a lottery is waiting for a draw but has no tickets in the draw, or has tickets in a draw but is not waiting")
 		return
 	}
 	for _, h := range l.Pending {
 		if i, ok := l.holder(h.Owner); !ok || l.Holders[i].Tickets < h.Tickets {
-			c.Refuse("a lottery whose draw has tickets that nobody holds")
+			c.Refuse("a lottery's draw has tickets that nobody holds")
 			return
 		}
 	}
 	for i := range l.Holders {
 		if h := &l.Holders[i]; h.Tickets == 0 || i > 0 && wire.Compare32(l.Holders[i-1].Owner, h.Owner) >= 0 {
-			c.Refuse("a lottery whose holders are out of order, or hold no ticket")
+			c.Refuse("a lottery's ticket holders are out of order, or one holds no ticket")
 			return
 		}
 	}
@@ -150,11 +150,11 @@ func (m *Market) Buy(e *Env, owner ID, p *BuyTickets) Outcome {
 		return Refuse(CodeWrongState, "pool %q sells no tickets: its lane is %v", e.Pool.Name, e.Pool.Lane)
 	}
 	if p.Count < 1 || p.Count > maxPurchase {
-		return Refuse(CodeMalformed, "%d tickets, want 1 to %d at once", p.Count, maxPurchase)
+		return Refuse(CodeMalformed, "%d tickets were requested, want 1 to %d at once", p.Count, maxPurchase)
 	}
 	i, found := l.holder(owner)
 	if !found && len(l.Holders) >= maxHolders {
-		return Refuse(CodeBusy, "%d accounts hold tickets, no more are sold until some are drawn", maxHolders)
+		return Refuse(CodeBusy, "%d accounts hold tickets, which is the limit: wait for a draw", maxHolders)
 	}
 	if out := l.room(owner, p.Count, rules.Rule); out.Code != Done {
 		return out
@@ -164,7 +164,7 @@ func (m *Market) Buy(e *Env, owner ID, p *BuyTickets) Outcome {
 		return Refuse(CodeRefused, "%v", err)
 	}
 	if a, _ := e.Ledger.Account(owner); a.Available < cost {
-		return Refuse(CodeFunds, "%d tickets cost %s credits, the balance is %s", p.Count, cost, a.Available)
+		return Refuse(CodeFunds, "%d tickets cost %s credits, but the balance is %s", p.Count, cost, a.Available)
 	}
 	if !found {
 		l.Holders = slices.Insert(l.Holders, i, TicketHolder{Owner: owner})
@@ -201,13 +201,13 @@ func (l *Lottery) room(owner ID, count uint64, rule auction.TicketRule) Outcome 
 	}
 	switch {
 	case tickets > auction.MaxTickets:
-		return Refuse(CodeBusy, "%d tickets wait, no more are sold until some are drawn", uint64(auction.MaxTickets))
+		return Refuse(CodeBusy, "the pool allows at most %d undrawn tickets: wait for a draw", uint64(auction.MaxTickets))
 	case rule == auction.TicketAllPay:
 		return Outcome{}
 	case own > maxHeldEach:
-		return Refuse(CodeBusy, "at most %d tickets of an account have amounts reserved at once", maxHeldEach)
+		return Refuse(CodeBusy, "an account may have at most %d tickets whose price is held in escrow", maxHeldEach)
 	case held > maxHeldTickets:
-		return Refuse(CodeBusy, "%d tickets have amounts reserved, no more are sold until some are drawn", maxHeldTickets)
+		return Refuse(CodeBusy, "the pool allows at most %d tickets whose price is held in escrow: wait for a draw", maxHeldTickets)
 	}
 	return Outcome{}
 }

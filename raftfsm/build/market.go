@@ -84,7 +84,7 @@ func (q *Quote) Code(c *wire.Coder) {
 	q.Amount.Code(c)
 	c.U64(&q.Units)
 	if c.Decoding() && c.Err() == nil && (q.Kind < QuoteBestBid || q.Kind > QuotePriority) {
-		c.Refuse("unknown quote %d", q.Kind)
+		c.Refuse("unknown kind of price quote %d", q.Kind)
 	}
 }
 

@@ -62,7 +62,7 @@ func CheckReference(text string) error {
 		ok = ok && text[i] >= ' ' && text[i] <= '~'
 	}
 	if !ok {
-		return fmt.Errorf("the reference %.40q: want 1 to %d printable ASCII characters, without a space at either end", text, maxReferenceBytes)
+		return fmt.Errorf("the payment reference %.40q is invalid: want 1 to %d printable ASCII characters, without a space at either end", text, maxReferenceBytes)
 	}
 	return nil
 }

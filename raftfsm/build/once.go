@@ -26,13 +26,13 @@ func (t *Terms) validateUnder(rules Rules, p *Params, pool *Pool) error {
 		return err
 	}
 	if t.Once && (!t.once() || pool.Lane != LaneHouse) {
-		return errors.New("only a private pool runs a build that is no test without rebuilds, and only at a sampling rate of 0")
+		return errors.New("a build that is not a test may skip rebuilds only in a private pool, and only with a sampling rate of 0")
 	}
 	if !t.once() || !rules.Has(RuleTestsOnce) {
 		return t.Validate(p, pool)
 	}
 	if t.ValueAtRisk != 0 || t.Vary != 0 {
-		return errors.New("terms that ask for no rebuild can have no value at risk and no varied environment")
+		return errors.New("a build that skips rebuilds cannot have a value at risk or a varied environment")
 	}
 	checked := *t
 	checked.SamplePPM = draw.PPM

@@ -106,7 +106,7 @@ func (p *Params) Validate() error {
 		}
 	}
 	if p.MillisPerMB < 0 || p.MillisPerMB > 1<<20 || p.PanelGapMillis < 0 || p.PanelGapMillis > 1<<40 {
-		return errors.New("milliseconds per MB and panel gap must not be negative or huge")
+		return errors.New("the time per MB must be 0 to 2^20 ms, and the panel gap must be 0 to 2^40 ms")
 	}
 	for _, v := range []escrow.Credits{p.AuctioneerFee, p.ValidatorFee, p.UploadFee, p.ChallengeBond} {
 		if v < 0 || v > 1<<50 {
@@ -114,7 +114,7 @@ func (p *Params) Validate() error {
 		}
 	}
 	if p.GammaPPM > 1_000_000 || p.PMaxPPM > 1_000_000 {
-		return errors.New("gamma and p_max are parts per million, at most 1000000")
+		return errors.New("gamma and p_max are in parts per million and must be at most 1000000")
 	}
 	if p.Treasury < TreasuryKeep || p.Treasury > TreasurySmooth {
 		return fmt.Errorf("unknown treasury rule %d", p.Treasury)

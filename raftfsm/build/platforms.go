@@ -75,12 +75,12 @@ func (r *PlatformRow) Same(other *PlatformRow) bool {
 func (r *PlatformRow) Validate() error {
 	for _, text := range r.texts() {
 		if len(*text) > MaxPlatformText || !utf8.ValidString(*text) || strings.ContainsFunc(*text, unicode.IsControl) {
-			return fmt.Errorf("each part of a row has at most %d bytes of UTF-8, without control characters", MaxPlatformText)
+			return fmt.Errorf("each field of a platform table row must be at most %d bytes of UTF-8, without control characters", MaxPlatformText)
 		}
 	}
 	for _, pattern := range []string{r.Name, r.Value} {
 		if pattern == "" || strings.Contains(strings.TrimSuffix(pattern, "*"), "*") || strings.ContainsFunc(pattern, func(c rune) bool { return c > unicode.MaxASCII }) {
-			return errors.New("a property's name and value are ASCII and not empty, and may have one * at the end")
+			return errors.New("a property's name and value must be ASCII and not empty, and may end with one *")
 		}
 	}
 	says := r.Means == MeansWarn || r.Means == MeansRefuse
@@ -88,13 +88,13 @@ func (r *PlatformRow) Validate() error {
 	size := slices.Contains([]Meaning{MeansMemory, MeansMinMemory, MeansDisk, MeansMinDisk}, r.Means)
 	switch {
 	case !plain && !size && !slices.Contains([]Meaning{MeansImage, MeansPool, MeansKind, MeansCPUs, MeansPids, MeansTimeout}, r.Means):
-		return fmt.Errorf("%q is no meaning: want ignore, warn, refuse, silo, image, pool, kind, memory, min-memory, disk, min-disk, cpus, pids or timeout", r.Means)
+		return fmt.Errorf("unknown meaning %q: want ignore, warn, refuse, silo, image, pool, kind, memory, min-memory, disk, min-disk, cpus, pids or timeout", r.Means)
 	case plain && r.To != "":
-		return fmt.Errorf("%s takes no value", r.Means)
+		return fmt.Errorf("the meaning %s does not accept a value", r.Means)
 	case r.Unit != "" && (!size || r.To != ""):
-		return errors.New("a unit is only for memory or disk that the property's value gives")
+		return errors.New("a unit is allowed only when the property's own value gives a memory or disk size")
 	case r.Why != "" && !says:
-		return errors.New("a reason is only for warn and refuse")
+		return errors.New("a reason is allowed only with \"warn\" and \"refuse\"")
 	}
 	return nil
 }
@@ -123,9 +123,9 @@ func (l *PlatformLimits) Validate() error {
 	case odd(l.MemoryBytes) || odd(l.MaxMemoryBytes):
 		return errors.New("a memory limit must be between 16MiB and 16TiB")
 	case l.MaxTimeoutMillis > 0 && l.TimeoutMillis > l.MaxTimeoutMillis:
-		return errors.New("the default time is above the largest: change --timeout or --max-timeout too")
+		return errors.New("the default timeout is above the maximum: change --timeout or --max-timeout too")
 	case l.MaxMemoryBytes > 0 && l.MemoryBytes > l.MaxMemoryBytes:
-		return errors.New("the default memory is above the largest: change --memory or --max-memory too")
+		return errors.New("the default memory is above the maximum: change --memory or --max-memory too")
 	}
 	return nil
 }

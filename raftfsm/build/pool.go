@@ -148,7 +148,7 @@ func (p *Pool) Code(c *wire.Coder) {
 	c.Strings(&p.Operators, MaxWorkers, MaxNameBytes)
 	c.String(&p.Shares, MaxNameBytes)
 	if c.Decoding() && c.Err() == nil && (p.Lane < LaneSpot || p.Lane > LaneRate) {
-		c.Refuse("a pool of unknown lane %d", lane)
+		c.Refuse("the pool has the unknown lane %d", lane)
 	}
 	switch p.Lane {
 	case LaneBatch:
@@ -196,10 +196,10 @@ func (p *Pool) Validate() error {
 		return fmt.Errorf("pool %q: unknown independence domain %d", p.Name, p.Domain)
 	}
 	if p.Shares == p.Name {
-		return fmt.Errorf("pool %q shares its own workers", p.Name)
+		return fmt.Errorf("pool %q cannot share workers with itself", p.Name)
 	}
 	if len(p.Name) > MaxNameBytes || len(p.Shares) > MaxNameBytes || len(p.Class) > MaxClassBytes || len(p.Operators) > MaxWorkers {
-		return fmt.Errorf("a pool has a name of at most %d bytes, a class of %d and %d operators", MaxNameBytes, MaxClassBytes, MaxWorkers)
+		return fmt.Errorf("a pool's name may have at most %d bytes, its class at most %d bytes, and its operator list at most %d entries", MaxNameBytes, MaxClassBytes, MaxWorkers)
 	}
 	between := func(what string, value, low, high int64) error {
 		if value < low || value > high {
@@ -235,7 +235,7 @@ func (p *Pool) Validate() error {
 			between("the reserve in micro-credits", int64(l.Reserve), 0, int64(maxAmount)),
 		}
 		if l.Deposit && l.Reserve == 0 {
-			checks = append(checks, fmt.Errorf("pool %q: with deposits the reserve is the rent that a worker earns for a period, so it must be above 0", p.Name))
+			checks = append(checks, fmt.Errorf("pool %q: the reserve price must be above 0: deposits are refunded, so without a reserve price a worker earns nothing from a lease", p.Name))
 		}
 	case LaneLottery:
 		l := &p.Lottery

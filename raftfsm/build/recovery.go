@@ -48,7 +48,7 @@ func (r *Roster) ID(cluster ID) ID { return ID(r.SigningBytes(cluster)) }
 func (r *Roster) CheckRecovery(cluster ID) error {
 	v := r.Recovery
 	if v == nil || len(r.Members) != 1 || len(r.Endorsements) != 1 || r.Endorsements[0].Coordinator != AccountID(v.AdminKey) || !ValidReason(v.Reason) {
-		return errors.New("a recovery has one member, one line as its reason, and the admin's signature alone")
+		return errors.New("a recovery must have exactly one member, a one-line reason, and exactly one signature, the admin's")
 	}
 	if err := wire.VerifySignature(v.AdminKey, r.SigningBytes(cluster), r.Endorsements[0].Signature); err != nil {
 		return fmt.Errorf("the admin's signature: %w", err)
@@ -80,7 +80,7 @@ func (rs Rosters) CheckNext(r *Roster, cluster ID, founders []Coordinator) error
 	case r.Recovery == nil:
 		return r.Follows(cluster, rs.Newest(founders))
 	case r.Recovery.Earlier != rs.RecoveryID(cluster):
-		return errors.New("it does not name the recovery before it")
+		return errors.New("the recovery does not refer to the farm's previous recovery")
 	}
 	return r.CheckRecovery(cluster)
 }

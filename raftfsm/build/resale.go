@@ -43,7 +43,7 @@ func (r *Resale) Code(c *wire.Coder) {
 		return
 	}
 	if r.Made == 0 {
-		c.Refuse("a market without offers is written by leaving them out")
+		c.Refuse("an empty list of offers must be omitted")
 	}
 	var before uint64
 	for _, o := range r.Offers {
@@ -66,7 +66,7 @@ func codeFlagged(c *wire.Coder, flag *bool, more bool) (follow bool) {
 		flags |= 2
 	}
 	if c.U8(&flags); flags > 3 {
-		c.Refuse("flags %#x, this binary knows 0x3", flags)
+		c.Refuse("unknown flags %#x: this binary knows 0x3", flags)
 		return false
 	}
 	if c.Decoding() {
@@ -92,12 +92,12 @@ func (m *Market) Lease(key LeaseKey) *Reservation {
 // Offer puts a lease or tickets up for sale. The seller goes on using them until somebody buys.
 func (m *Market) Offer(e *Env, seller ID, p *MakeOffer) Outcome {
 	if p.Price < 0 || p.Price > maxAmount {
-		return Refuse(CodeMalformed, "a price of %s credits, want 0 to %s", p.Price, escrow.Credits(maxAmount))
+		return Refuse(CodeMalformed, "the price is %s credits, want 0 to %s", p.Price, escrow.Credits(maxAmount))
 	}
 	o := Offer{Number: m.Resale.Made + 1, Seller: seller, Lease: p.Lease, Units: p.Units, Price: p.Price}
 	switch lease := p.Lease != (LeaseKey{}); {
 	case lease == (p.Units > 0):
-		return Refuse(CodeMalformed, "an offer names either a lease or a number of tickets")
+		return Refuse(CodeMalformed, "an offer must be for either a lease or a number of tickets, but not both")
 	case lease && p.Lease.Auction == 0:
 		return Refuse(CodeNotAllowed, "a community lease was lent free of charge, so it cannot be sold")
 	case lease:
@@ -107,7 +107,7 @@ func (m *Market) Offer(e *Env, seller ID, p *MakeOffer) Outcome {
 		}
 		o.Units = r.Left()
 	case m.Lottery.ticketsOf(seller) < p.Units:
-		return Refuse(CodeRefused, "this account holds %d tickets of pool %q that are not drawn, and offers %d", m.Lottery.ticketsOf(seller), e.Pool.Name, p.Units)
+		return Refuse(CodeRefused, "this account holds %d undrawn tickets of pool %q, but offers %d", m.Lottery.ticketsOf(seller), e.Pool.Name, p.Units)
 	}
 	m.dropOffers(func(x Offer) bool { return x.Seller == seller && x.Lease == o.Lease })
 	m.Resale.Made, m.Resale.Offers = o.Number, append(m.Resale.Offers, o)
@@ -122,7 +122,7 @@ func (m *Market) offer(number uint64) (*Offer, Outcome) {
 	if number == 0 || number > m.Resale.Made {
 		return nil, Refuse(CodeRefused, "pool %q has no offer %d", m.Pool, number)
 	}
-	return nil, Refuse(CodeWrongState, "offer %d of pool %q is over: it was bought, withdrawn or replaced, or its seller has nothing left to sell", number, m.Pool)
+	return nil, Refuse(CodeWrongState, "offer %d of pool %q is closed: it was bought, withdrawn or replaced, or its seller has nothing left to sell", number, m.Pool)
 }
 
 // WithdrawOffer ends an offer of the sender.
@@ -132,7 +132,7 @@ func (m *Market) WithdrawOffer(sender ID, p *WithdrawOffer) Outcome {
 		return out
 	}
 	if o.Seller != sender {
-		return Refuse(CodeNotAllowed, "offer %d is another account's", p.Offer)
+		return Refuse(CodeNotAllowed, "offer %d belongs to another account", p.Offer)
 	}
 	m.dropOffers(func(x Offer) bool { return x.Number == p.Offer })
 	return Outcome{Subject: m.ID}
@@ -165,7 +165,7 @@ func (m *Market) Take(e *Env, buyer ID, p *TakeOffer) Outcome {
 	case o == nil:
 		return out
 	case o.Seller == buyer:
-		return Refuse(CodeNotAllowed, "offer %d is this account's own: withdraw it instead", o.Number)
+		return Refuse(CodeNotAllowed, "offer %d is this account's own offer and cannot be bought: withdraw the offer instead", o.Number)
 	case p.Price != o.Price:
 		return Refuse(CodeRefused, "the price of offer %d is %s credits, not %s", o.Number, o.Price, p.Price)
 	case o.Lease != LeaseKey{}:
@@ -181,9 +181,9 @@ func (m *Market) takeLease(e *Env, buyer ID, o Offer, periods uint64) Outcome {
 	w := e.Worker(r.Worker)
 	switch {
 	case periods != r.Left():
-		return Refuse(CodeRefused, "the number of periods that are left in offer %d is %d, not %d", o.Number, r.Left(), periods)
+		return Refuse(CodeRefused, "offer %d has %d lease periods left, not %d", o.Number, r.Left(), periods)
 	case w == nil || !e.takesWork(w) || r.Begun > 0 && w.LeasedTo != r.Holder:
-		return Refuse(CodeWrongState, "the worker of offer %d does not serve now, so its lease cannot be sold", o.Number)
+		return Refuse(CodeWrongState, "the worker of offer %d is not available now, so the lease cannot be sold", o.Number)
 	case w.Operator == e.Operator(buyer):
 		return Refuse(CodeNotAllowed, "the worker of offer %d belongs to the buyer's operator %q, and a worker never builds for its own operator", o.Number, w.Operator)
 	}
@@ -211,10 +211,10 @@ func (m *Market) takeLease(e *Env, buyer ID, o Offer, periods uint64) Outcome {
 func (m *Market) takeTickets(e *Env, buyer ID, o *Offer, count uint64) Outcome {
 	l, rules := &m.Lottery, &e.Pool.Lottery
 	if count < 1 || count > maxPurchase {
-		return Refuse(CodeMalformed, "%d tickets, want 1 to %d at once", count, maxPurchase)
+		return Refuse(CodeMalformed, "%d tickets were requested, want 1 to %d at once", count, maxPurchase)
 	}
 	if count > o.Units {
-		return Refuse(CodeRefused, "%d tickets are asked for, and offer %d has only %d left", count, o.Number, o.Units)
+		return Refuse(CodeRefused, "%d tickets were requested, but offer %d has only %d left", count, o.Number, o.Units)
 	}
 	spare := l.ticketsOf(o.Seller)
 	if i := slices.IndexFunc(l.Pending, func(h auction.Holding) bool { return h.Owner == o.Seller }); i >= 0 {
@@ -229,11 +229,11 @@ func (m *Market) takeTickets(e *Env, buyer ID, o *Offer, count uint64) Outcome {
 	case err != nil:
 		return Refuse(CodeRefused, "%v", err)
 	case count > spare:
-		return Refuse(CodeBusy, "the tickets of offer %d are in draw %d: try again when it is made", o.Number, l.Draws)
+		return Refuse(CodeBusy, "the tickets of offer %d are in draw %d: try again after that draw", o.Number, l.Draws)
 	case has == 0 && len(l.Holders) >= maxHolders && count < l.ticketsOf(o.Seller):
-		return Refuse(CodeBusy, "%d accounts hold tickets, no more are taken until some are drawn", maxHolders)
+		return Refuse(CodeBusy, "%d accounts hold tickets, which is the limit: wait for a draw", maxHolders)
 	case rules.Rule == auction.TicketWinnerPays && has+count > maxHeldEach:
-		return Refuse(CodeBusy, "at most %d tickets of an account have amounts reserved at once", maxHeldEach)
+		return Refuse(CodeBusy, "an account may have at most %d tickets whose price is held in escrow", maxHeldEach)
 	}
 	if out := m.paySeller(e, buyer, o.Seller, "ticket resale", price, held); out.Code != Done {
 		return out
@@ -264,7 +264,7 @@ func (m *Market) takeTickets(e *Env, buyer ID, o *Offer, count uint64) Outcome {
 // paySeller counts a sale and pays its price, if the buyer has that and what will be held of it.
 func (m *Market) paySeller(e *Env, buyer, seller ID, purpose string, price, held escrow.Credits) Outcome {
 	if a, _ := e.Ledger.Account(buyer); a.Available-price < held {
-		return Refuse(CodeFunds, "the price is %s credits and %s more are to be reserved, but the balance is %s", price, held, a.Available)
+		return Refuse(CodeFunds, "the price is %s credits and %s more must be held in escrow, but the balance is %s", price, held, a.Available)
 	}
 	m.Resale.Sales++
 	id := m.transferID(e, m.Resale.Sales, purpose, buyer, seller)

@@ -40,11 +40,11 @@ func (r *Reservation) Code(c *wire.Coder) {
 	if codeFlagged(c, &r.Community, r.Deposit != 0) {
 		r.Deposit.Code(c)
 		if c.Bytes32(&r.DepositHold); c.Decoding() && c.Err() == nil && (r.Deposit <= 0 || r.Community) {
-			c.Refuse("a lease with a deposit of %s", r.Deposit)
+			c.Refuse("a lease has the invalid deposit %s", r.Deposit)
 		}
 	}
 	if c.Decoding() && c.Err() == nil && (r.Until < r.From || r.Begun > uint32(max(1, len(r.Holds))) || r.Community != (len(r.Holds) == 0)) {
-		c.Refuse("a lease of %d periods of which %d have begun, from %d until %d", len(r.Holds), r.Begun, r.From, r.Until)
+		c.Refuse("a lease is inconsistent: it has %d periods, %d have begun, and it runs from %d until %d", len(r.Holds), r.Begun, r.From, r.Until)
 	}
 }
 
@@ -223,14 +223,14 @@ func (m *Market) Lend(e *Env, p *Lend) Outcome {
 		return Refuse(CodeWrongState, "pool %q has no leases: its lane is %v", e.Pool.Name, e.Pool.Lane)
 	}
 	if p.Periods < 1 || p.Periods > auction.MaxPeriods {
-		return Refuse(CodeMalformed, "a lease of %d periods, want 1 to %d", p.Periods, auction.MaxPeriods)
+		return Refuse(CodeMalformed, "the lease is for %d periods, want 1 to %d", p.Periods, auction.MaxPeriods)
 	}
 	if a, ok := e.Ledger.Account(p.Holder); !ok || a.Role != escrow.Requester {
-		return Refuse(CodeUnknownAccount, "a community lease goes to a requester's account, and there is no such")
+		return Refuse(CodeUnknownAccount, "a community lease needs an existing requester's account")
 	}
 	community, _ := auction.CommunitySlots(uint64(e.Pool.Lease.Slots))
 	if used := m.slotsUsed(true); used >= community {
-		return Refuse(CodeBusy, "%d of the %d slots that pool %q keeps for community projects are lent", used, community, e.Pool.Name)
+		return Refuse(CodeBusy, "%d of the %d slots that pool %q keeps for community projects are already lent", used, community, e.Pool.Name)
 	}
 	free := m.leasable(e, []auction.CandleBid{{Bidder: p.Holder}})
 	if len(free) == 0 {

@@ -101,10 +101,10 @@ func (m *Manifest) Validate() error {
 		return fmt.Errorf("unknown %v", m.Status)
 	}
 	if m.ExitCode > 255 || m.Signal > 64 {
-		return fmt.Errorf("exit code %d, signal %d out of range", m.ExitCode, m.Signal)
+		return fmt.Errorf("exit code %d or signal %d is out of range", m.ExitCode, m.Signal)
 	}
 	if m.Status.ResourceLimit() && len(m.Outputs) > 0 {
-		return fmt.Errorf("a result that hit a limit carries %d outputs", len(m.Outputs))
+		return fmt.Errorf("a result that hit a resource limit must have no outputs, but has %d", len(m.Outputs))
 	}
 	for i := range m.Outputs {
 		if i > 0 && m.Outputs[i-1].Path >= m.Outputs[i].Path {
@@ -126,9 +126,9 @@ func (o *Output) validate() error {
 	case o.Type < OutputFile || o.Type > OutputSymlink:
 		return fmt.Errorf("output %q has unknown type %d", o.Path, o.Type)
 	case !isFile && (o.Executable || o.Size != 0 || o.Digest != [32]byte{}):
-		return fmt.Errorf("output %q is no file but has a file's fields", o.Path)
+		return fmt.Errorf("output %q is not a file but has a file's fields", o.Path)
 	case isLink != (o.Target != ""):
-		return fmt.Errorf("output %q: a target belongs to a symlink, and only there", o.Path)
+		return fmt.Errorf("output %q: only a symlink has a target, and it must have one", o.Path)
 	}
 	return nil
 }

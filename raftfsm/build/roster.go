@@ -86,7 +86,7 @@ func (r unendorsed) Code(c *wire.Coder) {
 		wire.Fixed48(c, (*[48]byte)(key[48:]))
 	}
 	if c.Decoding() && c.Err() == nil && len(r.Addresses) != len(r.Members) {
-		c.Refuse("a roster of %d members has the addresses of %d", len(r.Members), len(r.Addresses))
+		c.Refuse("a roster has %d members but addresses for %d", len(r.Members), len(r.Addresses))
 	}
 }
 
@@ -99,15 +99,15 @@ func (r *Roster) SigningBytes(cluster ID) []byte {
 
 func (r *Roster) wellFormed() error {
 	if n := len(r.Members); n < 1 || n > MaxRosterMembers || len(r.Addresses) != n {
-		return fmt.Errorf("it has %d members and the addresses of %d, want 1 to %d of both", n, len(r.Addresses), MaxRosterMembers)
+		return fmt.Errorf("the roster has %d members and addresses for %d, want 1 to %d of both", n, len(r.Addresses), MaxRosterMembers)
 	}
 	for i := range r.Members {
 		m := &r.Members[i]
 		if m.ID != AccountID(m.Key) || len(m.SealKey) != 32 || !r.Addresses[i].Printable() {
-			return fmt.Errorf("member %q has a wrong id, sealing key or address", m.Name)
+			return fmt.Errorf("member %q has an invalid id, sealing key or address", m.Name)
 		}
 		if i > 0 && wire.Compare32(r.Members[i-1].ID, m.ID) >= 0 {
-			return errors.New("its members are not sorted by id")
+			return errors.New("the roster's members are not sorted by id")
 		}
 	}
 	return nil
@@ -126,7 +126,7 @@ func (r *Roster) Follows(cluster ID, before []Coordinator) error {
 	for _, v := range r.Endorsements {
 		at := MemberIndex(before, v.Coordinator)
 		if at <= last {
-			return errors.New("its signers must be members of the roster before it, sorted by id")
+			return errors.New("the roster's signers must be members of the previous roster, sorted by id")
 		}
 		if err := wire.VerifySignature(before[at].Key, msg, v.Signature); err != nil {
 			return fmt.Errorf("the signature of %q: %w", before[at].Name, err)
@@ -134,7 +134,7 @@ func (r *Roster) Follows(cluster ID, before []Coordinator) error {
 		last = at
 	}
 	if 2*len(r.Endorsements) <= len(before) {
-		return fmt.Errorf("%d of the %d members of the roster before it have signed, want a majority", len(r.Endorsements), len(before))
+		return fmt.Errorf("%d of the %d members of the previous roster have signed, want a majority", len(r.Endorsements), len(before))
 	}
 	return nil
 }
@@ -165,7 +165,7 @@ func (rs Rosters) CheckAfter(known int, cluster ID, founders []Coordinator) erro
 func (rs Rosters) CheckAccepting(known int, cluster ID, founders []Coordinator, recoveries ...ID) error {
 	for i := known; i < len(rs); i++ {
 		if rs[i].Version != uint64(i)+1 {
-			return fmt.Errorf("roster %d stands in the place of roster %d", rs[i].Version, i+1)
+			return fmt.Errorf("found roster %d, want roster %d", rs[i].Version, i+1)
 		}
 		if err := rs[:i].CheckNext(&rs[i], cluster, founders); err != nil {
 			return fmt.Errorf("roster %d: %w", i+1, err)

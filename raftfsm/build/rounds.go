@@ -165,7 +165,7 @@ func (b *Build) opens(lease ID) (*Attempt, Outcome) {
 	if a := b.Attempt(lease); a != nil && (a.State == AttemptOpened || a.State == AttemptMismatched) {
 		return nil, Outcome{Code: CodeStale, Detail: "already opened", Subject: lease}
 	}
-	return nil, Refuse(CodeWrongState, "nothing of this assignment may be opened now")
+	return nil, Refuse(CodeWrongState, "this assignment's result cannot be revealed now")
 }
 
 // Open publishes the result behind a commitment. An opening that does not match is
@@ -176,10 +176,10 @@ func (b *Build) Open(e *Env, m *OpeningOf) Outcome {
 		return out
 	}
 	if m.Opening.Commitment(e.Cluster, a.Worker, b.ID) != a.Commitment {
-		return Refuse(CodeNoMatch, "the opening does not match the commitment")
+		return Refuse(CodeNoMatch, "the revealed result does not match the commitment")
 	}
 	if what := m.Opening.Unknown(b.Rules); what != "" {
-		return Refuse(CodeMalformed, "the opening has %s, which the build's rules do not know", what)
+		return Refuse(CodeMalformed, "the revealed result has %s, which the build's rules do not allow", what)
 	}
 	a.State, a.Opening, a.Lodged = AttemptOpened, m.Opening, nil
 	b.advance(e)
@@ -195,7 +195,7 @@ func (b *Build) Mismatch(e *Env, m *Vouched) Outcome {
 		return out
 	}
 	if a.Commitment != m.Digest {
-		return Refuse(CodeNoMatch, "the coordinators signed for another commitment")
+		return Refuse(CodeNoMatch, "the coordinators signed for a different commitment")
 	}
 	a.State, a.Lodged = AttemptMismatched, nil
 	b.slash(a.Worker)

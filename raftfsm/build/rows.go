@@ -76,7 +76,7 @@ func (p RowPlan) Keeps(row int) bool { return p.letter(row) == planKeep }
 func (p *RowPlan) Code(c *wire.Coder) {
 	c.String((*string)(p), MaxRows)
 	if s := string(*p); c.Err() == nil && (strings.Trim(s, string([]byte{planRun, planTimeout, planOOM})) != "" || strings.HasSuffix(s, string(planRun))) {
-		c.Refuse("%q does not say which rows are left out", s)
+		c.Refuse("%q is not a valid list of omitted rows", s)
 	}
 }
 
@@ -84,7 +84,7 @@ func (p *RowPlan) Code(c *wire.Coder) {
 func (p *RowPlan) codeLast(c *wire.Coder) {
 	if c.More(*p != "") {
 		if p.Code(c); c.Err() == nil && *p == "" {
-			c.Refuse("an empty plan is written by leaving it out")
+			c.Refuse("an empty list of skipped rows must be omitted")
 		}
 	}
 }
@@ -117,7 +117,7 @@ func (o *Opening) codeFindingsAndRows(c *wire.Coder) {
 	o.Findings.codeDimensions(c)
 	if first&flagRows != 0 {
 		if wire.List(c, &o.Rows, MaxRows, (*wire.Coder).Bytes32); c.Err() == nil && len(o.Rows) == 0 {
-			c.Refuse("an empty list of rows is written by leaving it out")
+			c.Refuse("an empty list of rows must be omitted")
 		}
 	}
 	if first&flagAnnex != 0 {

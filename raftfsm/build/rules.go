@@ -168,7 +168,7 @@ func (r Rules) Draft() uint32 {
 // checkDraft returns an error if this binary has another draft of the version.
 func (r Rules) checkDraft(draft uint32) error {
 	if draft != r.Draft() {
-		return fmt.Errorf("this gavel has draft %d of rules %d and the farm has draft %d: use the gavel that the farm was made with, or make a new farm", r.Draft(), r, draft)
+		return fmt.Errorf("this gavel has draft %d of rules %d, but the farm has draft %d: use the gavel binary that created the farm, or create a new farm", r.Draft(), r, draft)
 	}
 	return nil
 }
@@ -201,7 +201,7 @@ func CodeFlags(c *wire.Coder, flag *bool, rules *Rules) {
 	}
 	c.U8(&flags)
 	if flags > 1|flagRules {
-		c.Refuse("flags %#x, this binary knows %#x", flags, 1|flagRules)
+		c.Refuse("unknown flags %#x: this binary knows %#x", flags, 1|flagRules)
 		return
 	}
 	if c.Decoding() && c.Err() == nil {
@@ -212,7 +212,7 @@ func CodeFlags(c *wire.Coder, flag *bool, rules *Rules) {
 	}
 	rules.Code(c)
 	if c.Decoding() && c.Err() == nil && !rules.Has(RuleNumberStored) {
-		c.Refuse("rules %d are written by leaving them out", *rules)
+		c.Refuse("the rules version must be omitted when it is %d", *rules)
 	}
 }
 
@@ -264,7 +264,7 @@ func RulesBytes(cluster ID, rules Rules) []byte { return (&SetRules{Rules: rules
 // CheckRules returns an error if this binary does not know the rules.
 func CheckRules(r Rules) error {
 	if r > NewestRules {
-		return fmt.Errorf("this release of gavel knows rules up to %d, not rules %d: they need a newer release", NewestRules, r)
+		return fmt.Errorf("this release of gavel knows rules up to %d, but rules %d need a newer release", NewestRules, r)
 	}
 	return nil
 }

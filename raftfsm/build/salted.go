@@ -50,7 +50,7 @@ func (m *Checked) Code(c *wire.Coder) {
 	}
 	c.U32(&m.Attempts)
 	if wire.List(c, &m.Lacking, MaxAttempts, (*wire.Coder).U32); c.Err() == nil && m.Attempts == 0 {
-		c.Refuse("a check of no attempts is written by leaving it out")
+		c.Refuse("an empty check of salted digests must be omitted")
 	}
 }
 
@@ -85,7 +85,7 @@ func (b *Build) StoredChecked(e *Env, m *Checked) Outcome {
 // shows that the coordinators read the right bytes, and it leaves the result one author at least.
 func (b *Build) fits(e *Env, m *Checked) Outcome {
 	if int64(m.Attempts) != int64(len(b.Attempts)) {
-		return Refuse(CodeStale, "the coordinators checked %d attempts, and the build has %d", m.Attempts, len(b.Attempts))
+		return Refuse(CodeStale, "the coordinators checked %d attempts, but the build has %d", m.Attempts, len(b.Attempts))
 	}
 	salted := b.Salted(e.Pool)
 	for n, i := range m.Lacking {
@@ -129,7 +129,7 @@ func (a *Attempt) codeStored(c *wire.Coder) {
 		flags |= 2
 	}
 	if c.U8(&flags); flags > 3 {
-		c.Refuse("flags %#x of an attempt, this binary knows 0x3", flags)
+		c.Refuse("an attempt has unknown flags %#x: this binary knows 0x3", flags)
 	} else if c.Decoding() {
 		a.Stored, a.LackedBytes = flags&1 != 0, flags&2 != 0
 	}

@@ -31,7 +31,7 @@ func (s *Settings) Code(c *wire.Coder) {
 	c.I64(&s.BiddingMillis)
 	c.U32(&s.Chance)
 	if c.Err() == nil && *s == (Settings{}) {
-		c.Refuse("settings of zeros are written by leaving them out")
+		c.Refuse("empty settings must be omitted")
 	}
 }
 
@@ -45,19 +45,19 @@ func (s *Settings) validate(lane Lane) error {
 	switch {
 	case *s == Settings{}:
 	case lane == LaneHouse:
-		return fmt.Errorf("a private pool has no fees and no bids")
+		return fmt.Errorf("a private pool has no fees and no bids, so it accepts no fee or bidding settings")
 	case s.OwnFees && lane == LaneRate:
-		return fmt.Errorf("the fees of a rate pool follow from the validators' rate")
+		return fmt.Errorf("a rate pool cannot set its own fees: they are computed from the validators' rate")
 	case !s.OwnFees && s.AuctioneerFee|s.ValidatorFee|s.UploadFee != 0:
-		return fmt.Errorf("it names fees that do not count")
+		return fmt.Errorf("the settings specify fees, but the pool is set to use the farm's fees")
 	case min(s.AuctioneerFee, s.ValidatorFee, s.UploadFee) < 0 || max(s.AuctioneerFee, s.ValidatorFee, s.UploadFee) > maxFee:
 		return fmt.Errorf("a fee is out of range: want 0 to %s credits", escrow.Credits(maxFee))
 	case s.BiddingMillis < 0 || s.BiddingMillis > maxBiddingMillis:
 		return fmt.Errorf("the time for bids is %d ms, want at most %d", s.BiddingMillis, maxBiddingMillis)
 	case s.Chance > 1 && !lane.Auctions() && lane != LaneRate:
-		return fmt.Errorf("an equal chance needs the lane spot, lease or rate, not %v", lane)
+		return fmt.Errorf("the equal chance setting (--chance) needs the lane spot, lease or rate, not %v", lane)
 	case s.Chance >= MaxInvited:
-		return fmt.Errorf("an equal chance among %d bids is too wide: want at most %d", s.Chance, MaxInvited-1)
+		return fmt.Errorf("the equal chance setting (--chance) is %d, want at most %d", s.Chance, MaxInvited-1)
 	}
 	return nil
 }

@@ -31,7 +31,7 @@ func (s *Size) Code(c *wire.Coder) {
 	c.U64(&s.MemoryBytes)
 	c.U32(&s.Rows)
 	if c.Err() == nil && !s.Declared() {
-		c.Refuse("a size of zeros is written by leaving it out")
+		c.Refuse("an empty size must be omitted")
 	}
 }
 
@@ -42,11 +42,11 @@ func (s Size) validate(timeoutMillis int64) error {
 	case s.Millis < 1 || s.Millis > timeoutMillis:
 		return fmt.Errorf("the expected time is %d ms, want 1 ms to the timeout of %d ms", s.Millis, timeoutMillis)
 	case s.CPUMillis < 1 || s.CPUMillis > MaxCPUMillis:
-		return fmt.Errorf("the terms declare %d thousandths of a core, want 1 to %d", s.CPUMillis, MaxCPUMillis)
+		return fmt.Errorf("the build terms declare %d thousandths of a core, want 1 to %d", s.CPUMillis, MaxCPUMillis)
 	case s.MemoryBytes > MaxMemoryBytes:
-		return fmt.Errorf("the terms declare %d bytes of memory, want at most %d", s.MemoryBytes, uint64(MaxMemoryBytes))
+		return fmt.Errorf("the build terms declare %d bytes of memory, want at most %d", s.MemoryBytes, uint64(MaxMemoryBytes))
 	case s.Rows > MaxRows:
-		return fmt.Errorf("the terms declare %d rows, want at most %d", s.Rows, MaxRows)
+		return fmt.Errorf("the build terms declare %d rows, want at most %d", s.Rows, MaxRows)
 	}
 	return nil
 }

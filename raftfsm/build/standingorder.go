@@ -101,19 +101,19 @@ func (m *OpenOrder) Validate(pool *Pool) error {
 	o, house := &m.Order, pool.Lane == LaneHouse
 	switch {
 	case m.LifeMillis < 1 || m.LifeMillis > MaxOrderMillis:
-		return fmt.Errorf("the order is valid for %d ms, want 1 ms to 366 days", m.LifeMillis)
+		return fmt.Errorf("the token's lifetime is %d ms, want 1 ms to 366 days", m.LifeMillis)
 	case o.Validators < 1 || o.Validators > MaxSeats:
-		return fmt.Errorf("%d validators asked for, want 1 to %d", o.Validators, MaxSeats)
+		return fmt.Errorf("%d validators were requested, want 1 to %d", o.Validators, MaxSeats)
 	case o.SamplePPM < 1 || o.SamplePPM > 1_000_000:
-		return fmt.Errorf("a sampling rate of %d ppm, want 1 to 1000000", o.SamplePPM)
+		return fmt.Errorf("the sampling rate is %d ppm, want 1 to 1000000", o.SamplePPM)
 	case min(o.MaxPrice, o.Budget, o.Total) < 0 || max(o.MaxPrice, o.Budget, o.Total) > maxAmount:
 		return fmt.Errorf("the maximum price, the budget and the total must be between 0 and %s credits", maxAmount)
 	case house && max(o.MaxPrice, o.Budget, o.Total) > 0:
-		return fmt.Errorf("pool %s is private and has no prices: leave --max-price, --budget and --total out", pool.Name)
+		return fmt.Errorf("pool %s is private and has no prices: omit --max-price, --budget and --total", pool.Name)
 	case !house && o.Early:
-		return fmt.Errorf("pool %s has prices, and only private pools answer before the verdict: leave --early out", pool.Name)
+		return fmt.Errorf("pool %s has prices, and only private pools answer before the verdict: omit --early", pool.Name)
 	case !house && o.Total == 0:
-		return fmt.Errorf("pool %s has prices: say with --total what all builds may cost together", pool.Name)
+		return fmt.Errorf("pool %s has prices: limit the cost of all builds with --total", pool.Name)
 	}
 	return nil
 }
@@ -139,27 +139,27 @@ func (m *SubmitFor) Code(c *wire.Coder) { c.Bytes32(&m.Order); m.Terms.Code(c) }
 func (o *StandingOrder) Covers(t *Terms, p *Params, pool, to *Pool, table *Platforms) error {
 	switch {
 	case t.Pool != o.Pool && !table.RoutesTo(t.Pool):
-		return fmt.Errorf("the order is for pool %s, not %s", o.Pool, t.Pool)
+		return fmt.Errorf("the standing order is for pool %s, not %s", o.Pool, t.Pool)
 	case t.Validators < o.Validators:
-		return fmt.Errorf("the order asks for %d validators, not %d", o.Validators, t.Validators)
+		return fmt.Errorf("the standing order requires at least %d validators, but the build has %d", o.Validators, t.Validators)
 	case t.SamplePPM < o.SamplePPM && !(o.TestsOnce && t.once() && !t.Once):
-		return fmt.Errorf("the order asks for a sampling rate of %d ppm, not %d", o.SamplePPM, t.SamplePPM)
+		return fmt.Errorf("the standing order requires a sampling rate of at least %d ppm, but the build has %d", o.SamplePPM, t.SamplePPM)
 	case t.LogKey != o.LogKey:
-		return fmt.Errorf("the order has another log key")
+		return fmt.Errorf("the build's log key differs from the standing order's")
 	case !o.Early && (t.Provisional || t.Builder != ID{}):
-		return fmt.Errorf("the order allows no answers before the verdict")
+		return fmt.Errorf("the standing order allows no answers before the verdict")
 	case t.Priority != 0 || t.ValueAtRisk != 0 || t.Vary != 0 || len(t.Expect) > 0 || len(t.Warm) > 0:
-		return fmt.Errorf("an order allows no priority, value at risk, varied environment, warm directories or expected outputs")
+		return fmt.Errorf("a standing order allows no priority, value at risk, varied environment, warm directories or expected outputs")
 	case o.MaxPrice == 0 && pool.Lane == LaneBatch:
 		if most := pool.Batch.Most(t.TimeoutMillis); t.Reserve > most {
-			return fmt.Errorf("the order allows the pool's highest price of %s credits, not %s", most, t.Reserve)
+			return fmt.Errorf("the standing order allows at most the pool's highest price of %s credits, not %s", most, t.Reserve)
 		}
 	case o.MaxPrice == 0 && pool.Lane == LaneRate:
 		if to.Lane == LaneRate && t.Reserve > to.Rate.Most(t) {
-			return fmt.Errorf("the order allows the highest price for this size, %s credits, not %s", to.Rate.Most(t), t.Reserve)
+			return fmt.Errorf("the standing order allows at most the highest price for this size, %s credits, not %s", to.Rate.Most(t), t.Reserve)
 		}
 	case t.Reserve > o.MaxPrice:
-		return fmt.Errorf("the order allows a maximum price of %s credits, not %s", o.MaxPrice, t.Reserve)
+		return fmt.Errorf("the standing order allows a maximum price of %s credits, not %s", o.MaxPrice, t.Reserve)
 	}
 	budget := o.Budget
 	if budget == 0 && (pool.Lane == LaneRate || to.Lane == LaneRate) {
@@ -168,7 +168,7 @@ func (o *StandingOrder) Covers(t *Terms, p *Params, pool, to *Pool, table *Platf
 		budget = pool.LeastBudget(p, t)
 	}
 	if t.Budget > budget {
-		return fmt.Errorf("the order allows a budget of %s credits for one build, not %s", budget, t.Budget)
+		return fmt.Errorf("the standing order allows a budget of %s credits for one build, not %s", budget, t.Budget)
 	}
 	return nil
 }
@@ -198,6 +198,6 @@ func (b *Build) codeOrder(c *wire.Coder) {
 		return
 	}
 	if c.Bytes32(&b.Order); c.Err() == nil && b.Order == (ID{}) {
-		c.Refuse("an order of zeros is written by leaving it out")
+		c.Refuse("an empty standing order id must be omitted")
 	}
 }

@@ -118,7 +118,7 @@ func (t *Terms) codeOptions(c *wire.Coder) {
 	}
 	if has&termsBuilder != 0 {
 		if c.Bytes32(&t.Builder); c.Err() == nil && t.Builder == (ID{}) {
-			c.Refuse("a builder of zeros is written by leaving it out")
+			c.Refuse("an empty builder id must be omitted")
 		}
 	}
 	if has&termsKind != 0 {
@@ -129,7 +129,7 @@ func (t *Terms) codeOptions(c *wire.Coder) {
 	}
 	if has&termsWarm != 0 {
 		if c.Strings(&t.Warm, maxWarm, maxWarmBytes); c.Err() == nil && len(t.Warm) == 0 {
-			c.Refuse("an empty list of warm directories is written by leaving it out")
+			c.Refuse("an empty list of warm directories must be omitted")
 		}
 	}
 	if c.Decoding() {
@@ -150,17 +150,17 @@ func (t *Terms) Validate(p *Params, pool *Pool) error {
 	case t.TimeoutMillis <= 0 || t.TimeoutMillis > MaxTimeoutMillis:
 		return fmt.Errorf("the timeout is %d ms, want 1 to %d", t.TimeoutMillis, MaxTimeoutMillis)
 	case t.Validators < 1 || t.Validators > MaxSeats:
-		return fmt.Errorf("%d validators asked for, want 1 to %d", t.Validators, MaxSeats)
+		return fmt.Errorf("%d validators were requested, want 1 to %d", t.Validators, MaxSeats)
 	case t.SamplePPM < 1 || t.SamplePPM > 1_000_000:
-		return fmt.Errorf("a sampling rate of %d ppm, want 1 to 1000000", t.SamplePPM)
+		return fmt.Errorf("the sampling rate is %d ppm, want 1 to 1000000", t.SamplePPM)
 	case t.Vary&^VaryAll != 0:
-		return fmt.Errorf("the terms vary parts of the environment that this version does not know (%#x)", uint32(t.Vary&^VaryAll))
+		return fmt.Errorf("the build terms vary parts of the environment that this version does not know (%#x)", uint32(t.Vary&^VaryAll))
 	case t.Vary != 0 && t.TimeoutMillis > MaxTimeoutMillis/VariedBuilds:
-		return fmt.Errorf("a varied build may take %d times its timeout: at most %d ms, not %d", VariedBuilds, int64(MaxTimeoutMillis/VariedBuilds), t.TimeoutMillis)
+		return fmt.Errorf("a varied build may take %d times its timeout, so the timeout must be at most %d ms, not %d", VariedBuilds, int64(MaxTimeoutMillis/VariedBuilds), t.TimeoutMillis)
 	case t.Platform == PlatformImages:
-		return fmt.Errorf("%q is what workers offer; name one image by its digest", PlatformImages)
+		return fmt.Errorf("%q does not identify a single image: specify an image by its digest", PlatformImages)
 	case t.Platform == "":
-		return fmt.Errorf("no platform named: want \"host\" or an image digest")
+		return fmt.Errorf("the platform is empty: want \"host\" or an image digest")
 	case !expectedInOrder(t.Expect):
 		return fmt.Errorf("the expected outputs are not clean relative paths in ascending order")
 	case t.InputBytes > 1<<50:
@@ -168,14 +168,14 @@ func (t *Terms) Validate(p *Params, pool *Pool) error {
 	case t.Provisional && pool.Lane != LaneHouse:
 		return fmt.Errorf("only a private pool gives results before the verdict, and pool %q has prices", pool.Name)
 	case t.Builder != (ID{}) && !t.Provisional:
-		return fmt.Errorf("only provisional terms may name their builder")
+		return fmt.Errorf("only a build with provisional results may name its builder")
 	}
 	if err := t.Size.validate(t.TimeoutMillis); err != nil {
 		return err
 	}
 	if pool.Lane == LaneHouse {
 		if t.Reserve != 0 || t.Budget != 0 || t.Priority != 0 || t.ValueAtRisk != 0 || len(t.Value.Steps) != 0 {
-			return fmt.Errorf("a private pool has no prices: leave price, budget, value at risk and priority out")
+			return fmt.Errorf("a private pool has no prices: omit the price, budget, value at risk and priority")
 		}
 		return nil
 	}
@@ -196,10 +196,10 @@ func (t *Terms) Validate(p *Params, pool *Pool) error {
 	switch need := pool.LeastBudget(p, t); {
 	case t.Budget >= need:
 	case pool.Lane == LaneRate:
-		return fmt.Errorf("the budget of %s credits is below %s, which builder, validators and a dispute can cost in pool %q", t.Budget, need, pool.Name)
+		return fmt.Errorf("the budget of %s credits is below %s, the most that the builder, the validators and a dispute can cost in pool %q", t.Budget, need, pool.Name)
 	default:
 		p = p.In(pool)
-		return fmt.Errorf("the budget of %s credits is below %s: maximum price %s + auctioneer's fee %s + %d validator's fees of %s + upload fee %s",
+		return fmt.Errorf("the budget of %s credits is below the required %s: maximum price %s + auctioneer's fee %s + %d validator's fees of %s + upload fee %s",
 			t.Budget, need, t.Reserve, p.AuctioneerFee, t.rebuilds(), p.ValidatorFee, p.UploadFee)
 	}
 	return nil
@@ -220,20 +220,20 @@ func (p *Pool) prices(t *Terms) error {
 	switch p.Lane {
 	case LaneLottery:
 		if t.Reserve != 0 {
-			return fmt.Errorf("pool %q gives its slots to tickets: leave the maximum price out", p.Name)
+			return fmt.Errorf("pool %q allocates its slots by lottery ticket: omit the maximum price", p.Name)
 		}
 	case LaneRate:
 		switch {
 		case !t.Size.Declared():
-			return fmt.Errorf("pool %q pays by time: the terms must declare the build's size", p.Name)
+			return fmt.Errorf("pool %q pays by time: the build terms must declare the build's size", p.Name)
 		case len(t.Value.Steps) != 1:
-			return fmt.Errorf("pool %q pays by time: its value function has one step", p.Name)
+			return fmt.Errorf("pool %q pays by time: the value function must have one step", p.Name)
 		case t.Reserve < p.Rate.Most(t):
 			return fmt.Errorf("the maximum price of %s credits is below %s, the most that a build of this size may cost in pool %q", t.Reserve, p.Rate.Most(t), p.Name)
 		}
 	case LaneBatch:
 		if len(t.Value.Steps) != 1 {
-			return fmt.Errorf("pool %q prices many builds together: its value function has one step", p.Name)
+			return fmt.Errorf("pool %q prices many builds together: the value function must have one step", p.Name)
 		}
 		if most := p.Batch.Most(t.TimeoutMillis); t.Reserve < most {
 			return fmt.Errorf("the maximum price of %s credits is below %s, the most a build may cost in pool %q", t.Reserve, most, p.Name)

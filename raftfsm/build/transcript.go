@@ -58,7 +58,7 @@ func (t *Transcript) Code(c *wire.Coder) {
 	version := uint8(TranscriptVersion)
 	c.U8(&version)
 	if c.Decoding() && c.Err() == nil && version != TranscriptVersion {
-		c.Refuse("transcript version %d, this binary reads %d", version, TranscriptVersion)
+		c.Refuse("the transcript has version %d, but this binary reads only version %d", version, TranscriptVersion)
 		return
 	}
 	var claim []byte
@@ -70,7 +70,7 @@ func (t *Transcript) Code(c *wire.Coder) {
 	t.codeRest(c)
 	if c.Decoding() && c.Err() == nil {
 		if m := t.Claim(); !bytes.Equal(wire.Encode(&m), claim) {
-			c.Refuse("a transcript whose claim does not follow from its content")
+			c.Refuse("a transcript's claim does not match its content")
 		}
 	}
 }
@@ -107,7 +107,7 @@ func (t *Transcript) Digest() ID { return TranscriptDigest(wire.Encode(t)) }
 // ReadTranscript decodes a transcript and checks its digest.
 func ReadTranscript(raw []byte, digest ID) (*Transcript, error) {
 	if len(raw) > MaxTranscriptBytes {
-		return nil, fmt.Errorf("reading transcript: %d bytes, at most %d", len(raw), MaxTranscriptBytes)
+		return nil, fmt.Errorf("reading transcript: it has %d bytes, but at most %d are allowed", len(raw), MaxTranscriptBytes)
 	}
 	if got := TranscriptDigest(raw); got != digest {
 		return nil, fmt.Errorf("reading transcript: its digest is %x, want %x", got, digest)

@@ -66,7 +66,7 @@ next:
 				continue next
 			}
 		}
-		return 0, fmt.Errorf("%q can not be varied; want all, or some of %s", name, strings.Join(dimensionNames, ", "))
+		return 0, fmt.Errorf("%q cannot be varied; want all, or some of %s", name, strings.Join(dimensionNames, ", "))
 	}
 	return d, nil
 }

@@ -170,14 +170,14 @@ func (b *Build) Stored(e *Env, m *Vouched) Outcome { return b.stored(e, m, nil) 
 func (b *Build) stored(e *Env, m *Vouched, lacking []uint32) Outcome {
 	a := b.Attempt(m.Lease)
 	if a == nil || a.Round == RoundRecheck || a.State != AttemptOpened || b.Verdict == 0 {
-		return Refuse(CodeWrongState, "this assignment has nothing to deliver now")
+		return Refuse(CodeWrongState, "this assignment has no result to deliver now")
 	}
 	if a.Result() != m.Digest {
-		return Refuse(CodeNoMatch, "the coordinators signed for another result")
+		return Refuse(CodeNoMatch, "the coordinators signed for a different result")
 	}
 	// Holders of one result have different annexes, so none may push ahead with its own.
 	if a.Opening.Annex.Present() && m.Digest == b.Delivered && !a.UploadTried {
-		return Refuse(CodeWrongState, "this assignment has not been asked to deliver")
+		return Refuse(CodeWrongState, "the farm has not asked this worker to deliver the result")
 	}
 	a.Stored = true
 	if b.State.Delivering() && m.Digest == b.Delivered {

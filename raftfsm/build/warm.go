@@ -26,7 +26,7 @@ const (
 // CheckWarm returns an error unless terms may have these warm directories.
 func CheckWarm(dirs []string) error {
 	if len(dirs) > maxWarm {
-		return fmt.Errorf("%d warm directories, at most %d", len(dirs), maxWarm)
+		return fmt.Errorf("the build has %d warm directories, but at most %d are allowed", len(dirs), maxWarm)
 	}
 	for i, dir := range dirs {
 		if !CleanPath(dir) || len(dir) > maxWarmBytes || i > 0 && dirs[i-1] >= dir {
@@ -45,9 +45,9 @@ func (t *Terms) validateWarm(pool *Pool) error {
 	case len(t.Warm) == 0:
 		return nil
 	case t.ValueAtRisk != 0 || t.Vary != 0 || t.Provisional:
-		return errors.New("a warm build can have no value at risk, no varied environment and no answer before the verdict")
+		return errors.New("a warm build cannot have a value at risk, a varied environment or an answer before the verdict")
 	case pool.Lane != LaneHouse && !t.once() && t.SamplePPM < draw.PPM:
-		return fmt.Errorf("a warm build cannot be sampled in pool %q, because no stake deters its builder", pool.Name)
+		return fmt.Errorf("a warm build cannot be sampled in pool %q: a warm builder loses no stake for a wrong result, so every warm build must be validated", pool.Name)
 	}
 	return CheckWarm(t.Warm)
 }

@@ -19,7 +19,7 @@ func (w *Work) Code(c *wire.Coder) {
 	c.U32(&w.Millis)
 	c.Bytes32(&w.Salted)
 	if c.Err() == nil && *w == (Work{}) {
-		c.Refuse("work of zeros is written by leaving it out")
+		c.Refuse("an empty record of work must be omitted")
 	}
 }
 

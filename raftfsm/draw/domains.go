@@ -21,12 +21,11 @@ func Compare(a, b Candidate) int {
 	return wire.Compare32(a.Worker, b.Worker)
 }
 
-// Domains returns the ordered list of names that a seed draws: one worker of each
-// domain. It sorts the domains by the bytes of their keys and permutes them. Then it
-// picks, from the same stream and in permuted order, one worker of each domain among
-// its workers sorted by id. So a domain's chance of a seat does not depend on how many
-// workers it has. Repeated candidates count once, and the order of candidates does not
-// matter. The argument is not changed.
+// Domains draws an ordered list with one worker from each domain. It sorts the domains bytewise and
+// shuffles them. For each domain in the shuffled order, it then picks a random worker from the domain's
+// workers, sorted by id. All random numbers come from one Stream. Because domains are drawn first, a
+// domain's chance of a seat does not depend on how many workers it has. Repeated candidates count once,
+// and the order of candidates does not matter. The argument is not changed.
 func Domains(seed [32]byte, candidates []Candidate) []Candidate {
 	domains := groupByDomain(candidates)
 	stream := NewStream(seed)
@@ -39,7 +38,7 @@ func Domains(seed [32]byte, candidates []Candidate) []Candidate {
 	return names
 }
 
-// groupByDomain splits sorted, distinct candidates into runs of one domain.
+// groupByDomain sorts a copy of candidates, removes duplicates, and returns one slice for each domain.
 func groupByDomain(candidates []Candidate) [][]Candidate {
 	sorted := slices.Clone(candidates)
 	slices.SortFunc(sorted, Compare)

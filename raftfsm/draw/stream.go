@@ -1,9 +1,8 @@
-// Package draw turns a beacon seed into uniform choices: numbers below a bound,
-// permutations, and the ordered list of names from which validators and auctioneers are
-// taken. It never learns where a seed came from, and it never draws a replacement:
-// a worker that is missing is replaced by the next name of the same list. Equal seeds and
-// equal sets give equal results in whatever order the set is given, and every domain is
-// equally likely to get each seat.
+// Package draw turns a beacon seed into uniform choices: numbers below a bound, permutations, and the
+// ordered list of names from which validators and auctioneers are taken. It does not know where a seed
+// came from. It never repeats a draw: a missing worker is replaced by the next name in the list. The same
+// seed and the same candidates, in any order, give the same result. Every domain is equally likely to get
+// each seat.
 package draw
 
 import (
@@ -16,15 +15,15 @@ import (
 // eight at a time, as big-endian numbers.
 type Stream struct {
 	seed    [32]byte
-	counter uint64 // of the next block
+	counter uint64 // the counter of the next block
 	block   [32]byte
-	used    int // bytes of block
+	used    int // bytes of block that are already used
 }
 
-// wordBytes is what one number takes from the stream.
+// wordBytes is the number of stream bytes in one number.
 const wordBytes = 8
 
-// NewStream starts the stream of a seed.
+// NewStream returns the stream for a seed.
 func NewStream(seed [32]byte) *Stream {
 	return &Stream{seed: seed, used: sha256.Size}
 }
@@ -43,9 +42,9 @@ func (s *Stream) word() uint64 {
 	return w
 }
 
-// Below returns a uniform number in [0, n). It rejects words at or above the largest
-// multiple of n within 2⁶⁴, which would make small results more likely. Each call takes
-// at least one word, even for n = 1. It panics for n = 0.
+// Below returns a uniform number in [0, n). It discards 64-bit words at or above the largest multiple of n
+// within 2⁶⁴, because those words would make small results more likely. Each call uses at least one word,
+// even for n = 1. Below panics for n = 0.
 func (s *Stream) Below(n uint64) uint64 {
 	if n == 0 {
 		panic("draw: choosing from nothing")
@@ -58,8 +57,8 @@ func (s *Stream) Below(n uint64) uint64 {
 	}
 }
 
-// Permutation is a uniform order of 0 … n−1, by Fisher and Yates from the
-// front: entry i is swapped with entry i + Below(n−i), for i = 0 … n−2.
+// Permutation returns a uniformly random permutation of 0 … n−1. It uses a forward Fisher–Yates shuffle:
+// entry i is swapped with entry i + Below(n−i), for i = 0 … n−2.
 func (s *Stream) Permutation(n int) []int {
 	order := make([]int, n)
 	for i := range order {

@@ -2,7 +2,8 @@ package escrow
 
 import "fmt"
 
-// PayIn books money that a bank has received for an account. It counts as minted.
+// PayIn credits an account with money that the bank has received for it. The amount is added to the
+// ledger's minted total.
 func (l *Ledger) PayIn(id TransferID, to [32]byte, amount Credits) error {
 	if err := l.create(id, PaidIn, to, amount); err != nil {
 		return fmt.Errorf("paying %v in for %x: %w", amount, to[:4], err)
@@ -10,7 +11,8 @@ func (l *Ledger) PayIn(id TransferID, to [32]byte, amount Credits) error {
 	return nil
 }
 
-// PayOut ends a pending transfer whose amount a bank has paid to its owner. It counts as burned.
+// PayOut ends a pending transfer after the bank has paid the amount to the account's owner. The amount
+// leaves the ledger and is added to the burned total.
 func (l *Ledger) PayOut(id TransferID) error {
 	p, ok := l.pendings[id]
 	if !ok {
@@ -20,8 +22,8 @@ func (l *Ledger) PayOut(id TransferID) error {
 	if err := e.take(p.From, held, p.Amount); err != nil {
 		return fmt.Errorf("paying out transfer %x: %w", id[:4], err)
 	}
-	e.burned = mustSum(e.burned, p.Amount) // at most what was minted
-	r, _ := e.row(p.From)                  // found a moment ago
+	e.burned = mustSum(e.burned, p.Amount) // cannot overflow, because the burned total never exceeds the minted total
+	r, _ := e.row(p.From)                  // e.take has just found this row
 	r.pendings--
 	delete(l.pendings, id)
 	e.commitFinished(id)

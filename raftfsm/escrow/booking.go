@@ -1,19 +1,20 @@
 package escrow
 
-// Label says why money moved. No hash and no record has labels: a replay makes them again.
+// Label says why money moved. Labels are not hashed or stored, because replaying the log recreates them.
 type Label struct {
 	Purpose   string
-	Reference string   // a person's or a bank's own text, or a pool's name
-	Build     [32]byte // zero outside builds
+	Reference string   // free text from a person or a bank, or a pool's name
+	Build     [32]byte // zero if the movement belongs to no build
 }
 
-// Booking is a movement with its label, for statements.
+// Booking is a movement with its label. Account statements are made from bookings.
 type Booking struct {
 	Movement
 	Label
 }
 
-// Label labels the last operation, which must have succeeded. The parts of a post keep their own purposes.
+// Label attaches a label to the bookings of the last operation, which must have succeeded. If that
+// operation was a Post, each payment keeps the Purpose that was given in its Part.
 func (l *Ledger) Label(label Label) {
 	for i := l.lastOperation; i < len(l.bookings); i++ {
 		b := &l.bookings[i]
@@ -24,10 +25,10 @@ func (l *Ledger) Label(label Label) {
 	}
 }
 
-// Bookings are the operations since ResetTouched, in order.
+// Bookings returns the operations since ResetTouched, in order.
 func (l *Ledger) Bookings() []Booking { return l.bookings }
 
-// Movements are Bookings without their labels.
+// Movements returns the Bookings without their labels.
 func (l *Ledger) Movements() (all []Movement) {
 	for i := range l.bookings {
 		all = append(all, l.bookings[i].Movement)
@@ -35,7 +36,8 @@ func (l *Ledger) Movements() (all []Movement) {
 	return all
 }
 
-// note journals an operation that was carried out: the parts that it posted, if any, and its last movement.
+// note records a completed operation in l.bookings. It appends one booking for each payment in parts, and
+// then one for the movement `last`.
 func (l *Ledger) note(last Movement, parts ...Part) {
 	l.lastOperation = len(l.bookings)
 	for _, p := range parts {

@@ -6,13 +6,13 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Check recomputes every invariant from the records alone: minted, burned and all
-// balances are in range and not below zero, each held balance is the sum of the
-// account's pending transfers, and all balances together equal minted less burned. It
-// reads the whole ledger; operations keep a running total instead.
+// Check recomputes every invariant from the records. The minted and burned totals and all balances must be
+// in range and not negative. Each held balance must be the sum of the account's pending transfers. The sum
+// of all balances must equal minted minus burned. Check reads the whole ledger, which is too slow to do
+// after every operation. Operations check a running total instead.
 func (l *Ledger) Check() error {
 	if l.minted < 0 || l.burned < 0 || !l.minted.Valid() || l.burned > l.minted {
-		return fmt.Errorf("checking ledger: minted %v, burned %v", l.minted, l.burned)
+		return fmt.Errorf("checking ledger: the totals are invalid: minted %v, burned %v", l.minted, l.burned)
 	}
 	if len(l.accounts) > MaxAccounts || len(l.pendings)+len(l.finished) > MaxTransfers {
 		return fmt.Errorf("checking ledger: %w", ErrFull)
@@ -35,7 +35,7 @@ func (l *Ledger) Check() error {
 	for _, id := range wire.SortedKeys(l.accounts, wire.Compare32) {
 		r := l.accounts[id]
 		if r.Held != heldOf[id] || r.pendings != countOf[id] {
-			return fmt.Errorf("checking ledger: account %x holds %v in %d, its pending transfers are %v in %d", id[:4], r.Held, r.pendings, heldOf[id], countOf[id])
+			return fmt.Errorf("checking ledger: account %x records %v held in %d transfers, but its pending transfers hold %v in %d", id[:4], r.Held, r.pendings, heldOf[id], countOf[id])
 		}
 		for _, balance := range []Credits{r.Available, r.Held, r.Stake} {
 			sum, err := total.Add(balance)
@@ -46,7 +46,7 @@ func (l *Ledger) Check() error {
 		}
 	}
 	if total != l.total || total != l.minted-l.burned {
-		return fmt.Errorf("checking ledger: balances sum to %v, running total %v, minted %v less burned %v", total, l.total, l.minted, l.burned)
+		return fmt.Errorf("checking ledger: the totals disagree: the balances sum to %v, the running total is %v, and %v were minted and %v burned", total, l.total, l.minted, l.burned)
 	}
 	return nil
 }

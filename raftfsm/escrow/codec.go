@@ -2,7 +2,7 @@ package escrow
 
 import "gavel/raftfsm/wire"
 
-// Code codes an account and refuses a balance below zero.
+// Code encodes or decodes an account, and refuses a negative balance.
 func (a *Account) Code(c *wire.Coder) {
 	c.Bytes32(&a.ID)
 	c.U8((*uint8)(&a.Role))
@@ -11,25 +11,25 @@ func (a *Account) Code(c *wire.Coder) {
 	a.Held.Code(c)
 	a.Stake.Code(c)
 	if !a.Role.valid() || a.Available < 0 || a.Held < 0 || a.Stake < 0 {
-		c.Refuse("account %x has no known role or a balance below zero", a.ID[:4])
+		c.Refuse("account %x has an unknown role or a negative balance", a.ID[:4])
 	}
 }
 
-// Code codes a pending transfer.
+// Code encodes or decodes a pending transfer.
 func (p *Pending) Code(c *wire.Coder) {
 	c.Bytes32(&p.ID)
 	c.Bytes32(&p.From)
 	c.U8((*uint8)(&p.Source))
 	p.Amount.Code(c)
 	if !p.Source.valid() || p.Amount < 0 {
-		c.Refuse("pending transfer %x has no known source or an amount below zero", p.ID[:4])
+		c.Refuse("pending transfer %x has an unknown source or a negative amount", p.ID[:4])
 	}
 }
 
-// Code codes the whole ledger: cluster, minted, burned, then accounts, pending and
-// finished transfers, each sorted by id. Decoding refuses lists out of order and a
-// ledger whose invariants do not hold. A ledger made by New also refuses the ledger of
-// another cluster. What Touched returns is not encoded.
+// Code encodes or decodes the whole ledger. The cluster id and the minted and burned totals come first.
+// The accounts, pending transfers and finished transfers follow, each sorted by id. Decoding refuses
+// unsorted lists and a ledger whose invariants do not hold. Decoding into a ledger created by New also
+// refuses another cluster's data. The sets of touched ids are not encoded.
 func (l *Ledger) Code(c *wire.Coder) {
 	cluster, minted, burned := l.cluster, l.minted, l.burned
 	var accounts []Account
@@ -52,7 +52,7 @@ func (l *Ledger) Code(c *wire.Coder) {
 		return
 	}
 	if l.cluster != ([32]byte{}) && l.cluster != cluster {
-		c.Refuse("ledger of cluster %x, this is %x", cluster[:4], l.cluster[:4])
+		c.Refuse("the ledger belongs to cluster %x, but this is cluster %x", cluster[:4], l.cluster[:4])
 		return
 	}
 	decoded := New(cluster)
@@ -63,8 +63,8 @@ func (l *Ledger) Code(c *wire.Coder) {
 	}
 }
 
-// fill takes over the decoded lists and marks all of them as touched. It refuses a
-// ledger that no sequence of operations could have made.
+// fill loads the decoded lists into the ledger and marks every record as touched. It refuses a ledger that
+// no sequence of operations could have made.
 func (l *Ledger) fill(c *wire.Coder, accounts []Account, pendings []Pending, finished []TransferID) {
 	for i, a := range accounts {
 		if i > 0 && wire.Compare32(accounts[i-1].ID, a.ID) >= 0 {
@@ -77,7 +77,7 @@ func (l *Ledger) fill(c *wire.Coder, accounts []Account, pendings []Pending, fin
 	for i, p := range pendings {
 		r, ok := l.accounts[p.From]
 		if !ok || (i > 0 && wire.Compare32(pendings[i-1].ID, p.ID) >= 0) {
-			c.Refuse("pending transfers out of order or of an account that is not there")
+			c.Refuse("pending transfers are out of order or refer to an unknown account")
 			return
 		}
 		r.pendings++
@@ -94,7 +94,7 @@ func (l *Ledger) fill(c *wire.Coder, accounts []Account, pendings []Pending, fin
 		l.finished[id] = struct{}{}
 		l.touchedTransfers[id] = struct{}{}
 	}
-	l.total, _ = l.minted.Sub(l.burned) // Check refuses it if it is out of range
+	l.total, _ = l.minted.Sub(l.burned) // Check refuses a total that is out of range
 	if err := l.Check(); err != nil {
 		c.Refuse("%v", err)
 	}

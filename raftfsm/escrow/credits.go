@@ -18,8 +18,8 @@ const (
 	// One is one credit.
 	One Credits = 1_000_000
 
-	// MaxCredits is the largest amount: 2⁶², so that the sum or difference of
-	// any two amounts still fits an int64 and can be checked after the fact.
+	// MaxCredits is the largest amount, 2⁶². With this limit, a sum or difference of two amounts can be
+	// computed in an int64 and checked for overflow afterwards.
 	MaxCredits Credits = 1 << 62
 )
 
@@ -34,11 +34,11 @@ func checked(x Credits) (Credits, error) {
 	return x, nil
 }
 
-// Valid tells whether x is within ±MaxCredits. Check amounts that came from outside
-// with it.
+// Valid reports whether x is within ±MaxCredits. Use it to check amounts from
+// untrusted input.
 func (x Credits) Valid() bool { return -MaxCredits <= x && x <= MaxCredits }
 
-// Add is x + y.
+// Add returns x + y.
 func (x Credits) Add(y Credits) (Credits, error) {
 	if !x.Valid() || !y.Valid() {
 		return 0, ErrOverflow
@@ -46,7 +46,7 @@ func (x Credits) Add(y Credits) (Credits, error) {
 	return checked(x + y)
 }
 
-// Sub is x − y.
+// Sub returns x − y.
 func (x Credits) Sub(y Credits) (Credits, error) {
 	if !x.Valid() || !y.Valid() {
 		return 0, ErrOverflow
@@ -54,7 +54,7 @@ func (x Credits) Sub(y Credits) (Credits, error) {
 	return checked(x - y)
 }
 
-// Neg is −x.
+// Neg returns −x.
 func (x Credits) Neg() (Credits, error) {
 	if !x.Valid() {
 		return 0, ErrOverflow
@@ -62,14 +62,14 @@ func (x Credits) Neg() (Credits, error) {
 	return -x, nil
 }
 
-// MulDivFloor is ⌊x·num/den⌋, rounded towards minus infinity, with an intermediate
-// product of 128 bits. Payouts round this way. A den below 1 is refused.
+// MulDivFloor returns ⌊x·num/den⌋, rounded towards minus infinity. The intermediate product has 128 bits.
+// Payouts are rounded this way. It is an error if den is less than 1.
 func (x Credits) MulDivFloor(num, den int64) (Credits, error) {
 	return x.mulDiv(num, den, false)
 }
 
-// MulDivCeil is ⌈x·num/den⌉, rounded towards plus infinity, with an intermediate
-// product of 128 bits. Stakes round this way. A den below 1 is refused.
+// MulDivCeil returns ⌈x·num/den⌉, rounded towards plus infinity. The intermediate product has 128 bits.
+// Stakes are rounded this way. It is an error if den is less than 1.
 func (x Credits) MulDivCeil(num, den int64) (Credits, error) {
 	return x.mulDiv(num, den, true)
 }
@@ -90,8 +90,8 @@ func (x Credits) mulDiv(num, den int64, ceil bool) (Credits, error) {
 	if quotient > uint64(MaxCredits) {
 		return 0, ErrOverflow
 	}
-	// quotient is a magnitude: rounding up raises it for a positive result, rounding down
-	// for a negative one.
+	// quotient is the absolute value of the result, rounded towards zero. Adding 1 therefore rounds a positive
+	// result up (for ceil), and a negative result down (for floor).
 	if remainder != 0 && ceil != negative {
 		quotient++
 		if quotient > uint64(MaxCredits) {
@@ -104,7 +104,7 @@ func (x Credits) mulDiv(num, den int64, ceil bool) (Credits, error) {
 	return Credits(quotient), nil
 }
 
-// magnitude is |v|, also for the smallest int64.
+// magnitude returns |v|. It is correct even for the smallest int64.
 func magnitude(v int64) uint64 {
 	if v < 0 {
 		return -uint64(v)
@@ -112,7 +112,7 @@ func magnitude(v int64) uint64 {
 	return uint64(v)
 }
 
-// fractionDigits is how many decimals a credit has: micro-credits.
+// fractionDigits is the number of decimal places in an amount. The last place is one micro-credit.
 const fractionDigits = 6
 
 // Parse reads an exact decimal number of credits: an optional minus, digits,
@@ -135,7 +135,7 @@ func Parse(s string) (Credits, error) {
 	return Credits(magnitude), nil
 }
 
-// String is the exact decimal number of credits, without trailing zeros.
+// String returns the exact decimal number of credits, without trailing zeros.
 func (x Credits) String() string {
 	sign := ""
 	if x < 0 {
@@ -149,7 +149,7 @@ func (x Credits) String() string {
 	return fmt.Sprintf("%s%d.%s", sign, whole, strings.TrimRight(fmt.Sprintf("%0*d", fractionDigits, fraction), "0"))
 }
 
-// Code codes the amount as 8 bytes and refuses one out of range.
+// Code encodes or decodes the amount as 8 bytes, and refuses an amount that is out of range.
 func (x *Credits) Code(c *wire.Coder) {
 	c.I64((*int64)(x))
 	if !x.Valid() {

@@ -8,21 +8,21 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// The errors that callers can tell apart. Each is wrapped with the operation that
+// Callers can test for these errors with errors.Is. Operations wrap them in a message that says what
 // failed.
 var (
 	ErrExists       = errors.New("exists already")
 	ErrUnknown      = errors.New("no such account")
 	ErrNotPending   = errors.New("no such pending transfer")
 	ErrInsufficient = errors.New("not enough credits")
-	ErrExceeds      = errors.New("parts are more than what is held")
+	ErrExceeds      = errors.New("the payments add up to more than the held amount")
 	ErrAmount       = errors.New("amount is negative or beyond 2^62 micro-credits")
 	ErrNotEmpty     = errors.New("account still holds credits or pending transfers")
 	ErrRefused      = errors.New("not a valid account or transfer")
 	ErrFull         = errors.New("the ledger is full")
 )
 
-// Role says what an account is for. Values are append-only: they are encoded.
+// Role is the purpose of an account. The numeric values are stored, so add new roles only at the end.
 type Role uint8
 
 const (
@@ -36,7 +36,7 @@ const (
 
 var roleNames = [...]string{Requester: "requester", Worker: "worker", Coordinator: "coordinator", Treasury: "treasury", Escrow: "escrow", Admin: "admin"}
 
-// String is the role's lower-case name.
+// String returns the role's lower-case name.
 func (r Role) String() string {
 	if !r.valid() {
 		return fmt.Sprintf("role %d", uint8(r))
@@ -46,25 +46,25 @@ func (r Role) String() string {
 
 func (r Role) valid() bool { return Requester <= r && r <= Admin }
 
-// Account is a participant's, a build's or the treasury's balances.
+// Account holds the balances of a participant, a build or the treasury.
 type Account struct {
 	ID        [32]byte
 	Role      Role
-	Name      string  // for people; at most MaxNameBytes
+	Name      string  // display name; at most MaxNameBytes
 	Available Credits // free to spend
-	Held      Credits // Σ of this account's pending transfers
+	Held      Credits // the sum of this account's pending transfers
 	Stake     Credits // deposited as stake and not held
 }
 
-// row is an account with a counter that is not encoded with it.
+// row is an Account plus a counter. The counter is not encoded.
 type row struct {
 	Account
-	// pendings counts the account's pending transfers: one of amount zero does
-	// not show in Held, yet it must keep the account open.
+	// pendings counts the account's pending transfers. An account with a pending transfer must not be closed.
+	// Close cannot rely on Held for this check, because a transfer's amount may be zero.
 	pendings int
 }
 
-// balance is the balance of b.
+// balance returns a pointer to the balance in bucket b.
 func (r *row) balance(b bucket) *Credits {
 	switch b {
 	case available:
@@ -76,23 +76,23 @@ func (r *row) balance(b bucket) *Credits {
 	}
 }
 
-// Ledger is the whole of the farm's money. It belongs to one goroutine, the
-// state machine's.
+// Ledger holds all of the farm's money. Only the state machine's goroutine may
+// use it.
 type Ledger struct {
 	cluster        [32]byte
 	minted, burned Credits
-	total          Credits // running Σ of all balances, held to minted − burned
+	total          Credits // running sum of all balances; must equal minted − burned
 	accounts       map[[32]byte]row
 	pendings       map[TransferID]Pending
-	finished       map[TransferID]struct{} // applied, posted or voided, not yet retired
+	finished       map[TransferID]struct{} // ids of completed transfers, remembered until Retire so that no id is used twice
 
 	touchedAccounts  map[[32]byte]struct{}
 	touchedTransfers map[TransferID]struct{}
 	bookings         []Booking
-	lastOperation    int // its first index in bookings
+	lastOperation    int // index in bookings at which the last operation starts
 }
 
-// New is the empty ledger of a cluster, named by the hash of its genesis.
+// New returns the empty ledger of a cluster. The argument is the cluster's id, which is the genesis digest.
 func New(cluster [32]byte) *Ledger {
 	l := &Ledger{
 		cluster:  cluster,
@@ -104,24 +104,24 @@ func New(cluster [32]byte) *Ledger {
 	return l
 }
 
-// Open adds an empty account. An id that is there already is ErrExists.
+// Open adds an empty account. It returns ErrExists if the id is in use.
 func (l *Ledger) Open(id [32]byte, role Role, name string) error {
 	if _, ok := l.accounts[id]; ok {
 		return fmt.Errorf("opening account %x: %w", id[:4], ErrExists)
 	}
 	if !role.valid() || len(name) > MaxNameBytes || strings.ContainsRune(name, 0) {
-		return fmt.Errorf("opening account %x: %w: it needs a known role and a name of at most %d bytes without NUL", id[:4], ErrRefused, MaxNameBytes)
+		return fmt.Errorf("opening account %x: %w: an account needs a known role and a name of at most %d bytes without NUL", id[:4], ErrRefused, MaxNameBytes)
 	}
 	if len(l.accounts) >= MaxAccounts {
-		return fmt.Errorf("opening account %x: %w: %d accounts", id[:4], ErrFull, MaxAccounts)
+		return fmt.Errorf("opening account %x: %w: the limit is %d accounts", id[:4], ErrFull, MaxAccounts)
 	}
 	l.accounts[id] = row{Account: Account{ID: id, Role: role, Name: name}}
 	l.touchedAccounts[id] = struct{}{}
 	return nil
 }
 
-// Close removes an account whose balances are all zero and that has no pending
-// transfer: a terminal build's escrow.
+// Close removes an account, such as the escrow of a finished build. All its
+// balances must be zero, and it must have no pending transfer.
 func (l *Ledger) Close(id [32]byte) error {
 	if _, ok := l.accounts[id]; !ok {
 		return fmt.Errorf("closing account %x: %w", id[:4], ErrUnknown)
@@ -134,7 +134,7 @@ func (l *Ledger) Close(id [32]byte) error {
 	return nil
 }
 
-// Empty says that an account has no credits and no pending transfer.
+// Empty reports whether an account has no credits and no pending transfer.
 func (l *Ledger) Empty(id [32]byte) bool {
 	r := l.accounts[id]
 	return r.Available == 0 && r.Held == 0 && r.Stake == 0 && r.pendings == 0
@@ -166,21 +166,21 @@ func (l *Ledger) Accounts() []Account {
 	return list
 }
 
-// Minted is all that was ever minted.
+// Minted returns the total of all credits ever minted.
 func (l *Ledger) Minted() Credits { return l.minted }
 
-// Burned is all that was ever burned.
+// Burned returns the total of all credits ever burned.
 func (l *Ledger) Burned() Credits { return l.burned }
 
-// Touched returns the sorted ids of the accounts and of the transfers whose
-// record changed, appeared or went since ResetTouched. A transfer's record is
-// its Pending, its being Finished, or nothing. After decoding everything counts
-// as touched, so that a state hash is rebuilt by the code that maintains it.
+// Touched returns the sorted ids of the accounts and transfers that were
+// changed, added or removed since ResetTouched. A transfer changes when it
+// becomes pending, finishes or is retired. After decoding, everything counts as
+// touched, so that the usual update code rebuilds the state hash.
 func (l *Ledger) Touched() (accounts [][32]byte, transfers []TransferID) {
 	return wire.SortedKeys(l.touchedAccounts, wire.Compare32), wire.SortedKeys(l.touchedTransfers, wire.Compare32)
 }
 
-// ResetTouched starts collecting afresh.
+// ResetTouched clears the touched ids and the bookings.
 func (l *Ledger) ResetTouched() {
 	l.touchedAccounts = make(map[[32]byte]struct{})
 	l.touchedTransfers = make(map[TransferID]struct{})

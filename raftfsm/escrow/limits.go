@@ -1,18 +1,19 @@
 package escrow
 
 const (
-	// MaxNameBytes bounds an account's name: it is shown in one line of a table.
+	// MaxNameBytes is the maximum length of an account name. A name must fit on one line of a table.
 	MaxNameBytes = 128
 
-	// MaxAccounts bounds participants and live builds together. An account takes some 180
-	// bytes, so a snapshot of that many fits in memory several times.
+	// MaxAccounts is the maximum number of accounts. Each participant and each live build has one. An account
+	// takes about 180 bytes, so several snapshots of a full ledger fit in memory.
 	MaxAccounts = 1 << 20
 
-	// MaxTransfers bounds the transfer ids that are remembered, pending and finished. A
-	// build uses fewer than 64, and they are retired when it ends.
+	// MaxTransfers is the maximum number of remembered transfer ids, both pending and finished. A build uses
+	// fewer than 64 ids, which are retired when the build ends.
 	MaxTransfers = 1 << 23
 
-	// MaxParts bounds one Post: the winner, 4k+2 validators, the auctioneer, an
-	// uploader and the treasury, with k at most some dozens.
+	// MaxParts limits the number of payments in one Post. A Post for a build with k validators pays the
+	// auction's winner, up to 4k+2 rebuilds (7k+3 for a varied build), the auctioneer, an uploader and the
+	// treasury. The number k is at most a few dozen.
 	MaxParts = 1 << 10
 )

@@ -2,7 +2,8 @@ package escrow
 
 import "fmt"
 
-// Source is the balance that a hold takes from. What is not posted returns to it.
+// Source says which balance Hold takes credits from. When the pending transfer ends, any unspent credits
+// return to that balance.
 type Source uint8
 
 const (
@@ -20,16 +21,16 @@ type Pending struct {
 	Amount Credits // ≥ 0, part of From's held balance
 }
 
-// Part is one payment out of a pending transfer, to To's available balance.
+// Part is one payment out of a pending transfer. It goes to the available balance of account To.
 type Part struct {
 	To      [32]byte
 	Amount  Credits // ≥ 0
-	Purpose string  // what it pays for; errors name it
+	Purpose string  // the reason for the payment; included in errors
 }
 
-// Hold moves amount from the account's stake or available balance to its held balance,
-// as a pending transfer. The ledger has no expiry: the caller voids the transfer at its
-// deadline.
+// Hold moves amount from the account's stake or available balance to its held balance, as a pending
+// transfer. Pending transfers never expire by themselves. A caller that has a deadline must call Void when
+// the deadline passes.
 func (l *Ledger) Hold(id TransferID, from [32]byte, source Source, amount Credits) error {
 	e, err := l.begin(id, amount)
 	if err == nil && !source.valid() {
@@ -41,7 +42,7 @@ func (l *Ledger) Hold(id TransferID, from [32]byte, source Source, amount Credit
 	if err != nil {
 		return fmt.Errorf("holding %v of %x: %w", amount, from[:4], err)
 	}
-	r, _ := e.row(from) // found a moment ago
+	r, _ := e.row(from) // e.move has just found this row
 	r.pendings++
 	e.commit()
 	l.pendings[id] = Pending{ID: id, From: from, Source: source, Amount: amount}
@@ -50,8 +51,8 @@ func (l *Ledger) Hold(id TransferID, from [32]byte, source Source, amount Credit
 	return nil
 }
 
-// Post ends a pending transfer. Each part goes to its account's available balance, and
-// the rest returns to the source.
+// Post ends a pending transfer by making payments out of it. Each part is paid to the available balance of
+// the account Part.To. The rest returns to the balance that Hold took it from.
 func (l *Ledger) Post(id TransferID, parts []Part) error {
 	err := l.end(id, parts)
 	if err != nil {
@@ -60,7 +61,7 @@ func (l *Ledger) Post(id TransferID, parts []Part) error {
 	return nil
 }
 
-// Void ends a pending transfer: all of it returns to the source.
+// Void ends a pending transfer and returns the whole amount to the source.
 func (l *Ledger) Void(id TransferID) error {
 	err := l.end(id, nil)
 	if err != nil {
@@ -75,7 +76,7 @@ func (l *Ledger) end(id TransferID, parts []Part) error {
 		return ErrNotPending
 	}
 	if len(parts) > MaxParts {
-		return fmt.Errorf("%w: %d parts, at most %d", ErrRefused, len(parts), MaxParts)
+		return fmt.Errorf("%w: the payment has %d parts, but at most %d are allowed", ErrRefused, len(parts), MaxParts)
 	}
 	e := l.entry()
 	rest := p.Amount

@@ -6,12 +6,12 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// TransferID names a transfer. No two transfers may have the same.
+// TransferID identifies a transfer. It must be unique.
 type TransferID = [32]byte
 
-// TransferIDOf is H("transfer": cluster ‖ subject ‖ round ‖ purpose ‖ from ‖ to). The
-// subject is the build's id, or the request's for a transfer outside of builds. A
-// build's first round, its recheck and its panel have different rounds.
+// TransferIDOf derives a transfer's id as the hash H("transfer": cluster ‖ subject ‖ round ‖ purpose ‖
+// from ‖ to). subject is the build's id, or the request's id if the transfer belongs to no build. round
+// distinguishes the transfers for a build's first runs, for its recheck and for its panel.
 func TransferIDOf(cluster, subject [32]byte, round uint64, purpose string, from, to [32]byte) TransferID {
 	return wire.NewHasher("transfer").Fixed(cluster).Fixed(subject).U64(round).Text(purpose).Fixed(from).Fixed(to).Sum()
 }
@@ -25,7 +25,7 @@ const (
 	held
 )
 
-// Mint creates amount in to's available balance, under an admin command.
+// Mint creates credits in the available balance of account `to`. It is used for an admin's command.
 func (l *Ledger) Mint(id TransferID, to [32]byte, amount Credits) error {
 	if err := l.create(id, Minted, to, amount); err != nil {
 		return fmt.Errorf("minting %v to %x: %w", amount, to[:4], err)
@@ -49,7 +49,7 @@ func (l *Ledger) create(id TransferID, kind Kind, to [32]byte, amount Credits) e
 	return nil
 }
 
-// Burn destroys amount of from's available balance.
+// Burn destroys credits in the available balance of account `from`.
 func (l *Ledger) Burn(id TransferID, from [32]byte, amount Credits) error {
 	e, err := l.begin(id, amount)
 	if err == nil {
@@ -66,10 +66,9 @@ func (l *Ledger) Burn(id TransferID, from [32]byte, amount Credits) error {
 	return nil
 }
 
-// Transfer moves amount from one available balance to another. An id that is pending or
-// finished is refused with ErrExists. When a build or request is over, the state
-// machine retires its ids; from then on it must itself ensure that no build or request
-// runs twice.
+// Transfer moves amount from one available balance to another. It returns ErrExists if id belongs to a
+// pending or finished transfer. The ledger cannot detect a repeated id after Retire has forgotten the id,
+// so the state machine itself must ensure that no build or request runs twice.
 func (l *Ledger) Transfer(id TransferID, from, to [32]byte, amount Credits) error {
 	err := l.moveOnce(id, from, available, to, available, amount)
 	if err != nil {
@@ -87,8 +86,8 @@ func (l *Ledger) StakeDeposit(id TransferID, account [32]byte, amount Credits) e
 	return nil
 }
 
-// StakeWithdraw moves amount from the account's free stake to its available balance.
-// The caller checks that the unbonding time has passed.
+// StakeWithdraw moves amount from the account's free stake to its available balance. The caller must check
+// that the waiting period for withdrawals (the unbonding time) has passed.
 func (l *Ledger) StakeWithdraw(id TransferID, account [32]byte, amount Credits) error {
 	err := l.moveOnce(id, account, stake, account, available, amount)
 	if err != nil {
@@ -117,18 +116,18 @@ func (l *Ledger) moveOnce(id TransferID, from [32]byte, source bucket, to [32]by
 	return nil
 }
 
-// Finished tells whether id was applied, posted or voided and not yet retired.
+// Finished reports whether the transfer with this id has completed, and Retire has not yet forgotten it.
 func (l *Ledger) Finished(id TransferID) bool {
 	_, ok := l.finished[id]
 	return ok
 }
 
-// Retire forgets finished transfers of a build or request that is over, which keeps the
-// ledger bounded. If any of ids is not finished, it refuses and forgets none.
+// Retire forgets the finished transfers of a build or request that is over, so that the ledger does not
+// grow without limit. If any of the transfers is not finished, Retire returns an error and forgets none.
 func (l *Ledger) Retire(ids ...TransferID) error {
 	for _, id := range ids {
 		if !l.Finished(id) {
-			return fmt.Errorf("retiring transfer %x: %w: it is pending or was never made", id[:4], ErrRefused)
+			return fmt.Errorf("retiring transfer %x: %w: the transfer is still pending or does not exist", id[:4], ErrRefused)
 		}
 	}
 	for _, id := range ids {
@@ -138,8 +137,8 @@ func (l *Ledger) Retire(ids ...TransferID) error {
 	return nil
 }
 
-// entry is one operation in preparation. It holds copies of the rows that change;
-// commit writes all of them back, and an operation that fails writes none.
+// entry is an operation that is being prepared. It holds copies of the rows that change. commit writes all
+// the rows back, and a failed operation writes none.
 type entry struct {
 	ledger         *Ledger
 	rows           []*row
@@ -156,7 +155,7 @@ func (l *Ledger) begin(id TransferID, amount Credits) (*entry, error) {
 		return nil, ErrAmount
 	}
 	if len(l.pendings)+len(l.finished) >= MaxTransfers {
-		return nil, fmt.Errorf("%w: %d transfers of unfinished subjects", ErrFull, MaxTransfers)
+		return nil, fmt.Errorf("%w: it has reached its limit of %d transfers in progress", ErrFull, MaxTransfers)
 	}
 	return l.entry(), nil
 }
@@ -187,7 +186,7 @@ func (e *entry) take(id [32]byte, b bucket, amount Credits) error {
 	}
 	balance := r.balance(b)
 	if *balance < amount {
-		return fmt.Errorf("account %x has %v: %w", id[:4], *balance, ErrInsufficient)
+		return fmt.Errorf("account %x has only %v credits: %w", id[:4], *balance, ErrInsufficient)
 	}
 	*balance -= amount
 	return nil

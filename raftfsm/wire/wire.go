@@ -257,7 +257,7 @@ func List[T any](c *Coder, v *[]T, limit int, code func(*Coder, *T)) {
 	// Every element takes at least one byte. A count above the bytes that are left is
 	// therefore wrong, and refusing it here keeps it from sizing an allocation.
 	if n > len(c.buf) {
-		c.fail("%d elements in %d bytes", n, len(c.buf))
+		c.fail("%d elements cannot fit in the remaining %d bytes", n, len(c.buf))
 		return
 	}
 	for i := 0; i < n && c.err == nil; i++ {
