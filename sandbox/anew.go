@@ -18,25 +18,25 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A runner takes three steps to find which outputs a command left untouched (Spec.Anew), so
-// that every runner on every machine finds the same. First it copies what Standing lists to
-// the tmpfs to which the command writes: in an overlay's lower layer, a file that is only
-// opened for writing would look as if it had been written. Then it calls Observed, before
-// the command starts. Afterwards it calls Result.Collect with the build directory as the
-// command sees it.
+// With Spec.Anew, a runner must find the outputs that the command left untouched. All runners take the same
+// three steps, so that they get the same result. First, the runner copies the paths from Spec.Standing to the
+// command's writable tmpfs. Without this copy, overlayfs would copy a file up as soon as the command opens it
+// for writing, and the file would look modified even if nothing was written. Second, the runner calls
+// Observed before the command starts. Third, the runner calls Result.Collect with the build directory as the
+// command saw it.
 
-// Standing lists the declared outputs that exist among the inputs already.
+// Standing lists the declared outputs that already exist among the inputs.
 type Standing struct {
 	Paths []string // relative to InputDir; none lies inside another
-	Bytes int64    // how much of a tmpfs copies of them take
+	Bytes int64    // the space that their copies take on a tmpfs
 }
 
 // pageBytes is the unit in which a tmpfs counts the size of files.
 const pageBytes = 4096
 
-// Standing looks for s's outputs in InputDir. Without Anew it returns nothing. If they are
-// larger than s's limits of memory or disk, the error wraps ErrRefused, on every machine
-// alike.
+// Standing returns the declared outputs that already exist in InputDir. Without Anew it returns none. If
+// these outputs exceed the memory or disk limit, the error wraps ErrRefused. The result is the same on every
+// machine.
 func (s Spec) Standing() (Standing, error) {
 	var found Standing
 	if !s.Anew {
@@ -71,12 +71,12 @@ func (s Spec) Standing() (Standing, error) {
 				found.Bytes += info.Size()
 			}
 			if entries++; entries > maxOutputEntries || found.Bytes > min(limits.MemoryBytes, limits.DiskBytes) {
-				return refuse("the output %q is already among the inputs, and is too large to be kept there (at most %d files and %d bytes); leave it out of the inputs", out, maxOutputEntries, min(limits.MemoryBytes, limits.DiskBytes))
+				return refuse("the output %q is already among the inputs, and is too large to be both an input and an output (at most %d files and %d bytes); leave it out of the inputs", out, maxOutputEntries, min(limits.MemoryBytes, limits.DiskBytes))
 			}
 			return nil
 		})
 		if err != nil && !errors.Is(err, ErrRefused) {
-			err = fmt.Errorf("looking at the input tree: %w: %w", ErrUnavailable, err)
+			err = fmt.Errorf("scanning the input tree: %w: %w", ErrUnavailable, err)
 		}
 		if err != nil {
 			return Standing{}, err
@@ -85,7 +85,7 @@ func (s Spec) Standing() (Standing, error) {
 	return found, nil
 }
 
-// liesBeneath returns whether p exists and is reached without following a symlink.
+// liesBeneath reports whether p exists and is reached without following a symlink.
 func liesBeneath(dir int, p string) bool {
 	parent, err := openBeneath(dir, path.Dir(p), unix.O_PATH|unix.O_DIRECTORY)
 	if err != nil {
@@ -100,9 +100,10 @@ func markOf(st *unix.Stat_t) mark {
 	return mark{inode: st.Ino, changed: st.Ctim.Nano(), dir: st.Mode&unix.S_IFMT == unix.S_IFDIR}
 }
 
-// Observed returns s with a record of which outputs exist in work, and how they look. work
-// is WorkRoot, or a directory with as much of it as Standing lists. The command must start
-// after this call, on the same files.
+// Observed returns a copy of s that records which outputs already exist in the directory `work`, with their
+// inodes and change times. Collect later uses this record to find untouched outputs. `work` is WorkRoot, or a
+// directory that has at least the paths from Standing. The command must start after this call, and must use
+// the same files.
 func (s Spec) Observed(work *os.File) (Spec, error) {
 	if !s.Anew {
 		return s, nil
@@ -113,18 +114,18 @@ func (s Spec) Observed(work *os.File) (Spec, error) {
 		return s, nil
 	}
 	if err != nil {
-		return s, fmt.Errorf("looking at the outputs before the command starts: %w: %w", ErrUnavailable, err)
+		return s, fmt.Errorf("checking the outputs before the command starts: %w: %w", ErrUnavailable, err)
 	}
 	defer unix.Close(base)
 	for _, out := range s.Outputs {
 		parent, err := openBeneath(base, path.Dir(out), unix.O_PATH|unix.O_DIRECTORY)
 		if err != nil {
-			continue // it does not exist, or only behind a symlink
+			continue // the output is missing, or its path has a symlink
 		}
 		err = s.observe(parent, path.Base(out), out, 0)
 		unix.Close(parent)
 		if err != nil && !errors.Is(err, unix.ENOENT) {
-			return s, fmt.Errorf("looking at output %q before the command starts: %w: %w", out, ErrUnavailable, err)
+			return s, fmt.Errorf("checking output %q before the command starts: %w: %w", out, ErrUnavailable, err)
 		}
 	}
 	if len(s.before) > 0 {
@@ -142,7 +143,7 @@ func (s Spec) observe(parent int, name, rel string, depth int) error {
 		return nil
 	}
 	s.before[rel] = markOf(&st)
-	if !s.before[rel].dir || depth > maxOutputDepth { // outputs that are nested deeper are refused
+	if !s.before[rel].dir || depth > maxOutputDepth { // no need to go deeper: Collect refuses such outputs
 		return nil
 	}
 	fd, err := openBeneath(parent, name, unix.O_RDONLY|unix.O_DIRECTORY)
@@ -160,8 +161,8 @@ func (s Spec) observe(parent int, name, rel string, depth int) error {
 	return err
 }
 
-// awaitTick waits a few milliseconds, until the kernel gives new changes a later time than
-// it gave before this call.
+// awaitTick waits a few milliseconds for the kernel's coarse clock to advance. Later file
+// changes then get a newer timestamp than earlier ones.
 func awaitTick() {
 	var before, now unix.Timespec
 	if unix.ClockGettime(unix.CLOCK_MONOTONIC_COARSE, &before) != nil {
@@ -177,9 +178,9 @@ func awaitTick() {
 // errUntouched reports an entry that existed before and that the command did not touch.
 var errUntouched = errors.New("not touched")
 
-// untouched returns whether a file or symlink is as Observed recorded it. It compares the
-// content too, because a tmpfs may not update the times of a file that is written through a
-// memory mapping.
+// The method untouched reports whether a file or symlink is unchanged since the call to Observed. It compares
+// the content too, because a tmpfs may not update the times of a file that is written through a memory
+// mapping.
 func (c *collector) untouched(parent int, name, rel string, st *unix.Stat_t) (bool, error) {
 	if m, stood := c.spec.before[rel]; !stood || m != markOf(st) {
 		return false, nil

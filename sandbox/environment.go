@@ -6,7 +6,7 @@ import (
 )
 
 // SearchPath is the PATH of every command. A runner whose root has tools in another
-// directory appends that directory and never puts it in front.
+// directory appends that directory, and never prepends it.
 const SearchPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 // The fixed environment's values of LC_ALL and TZ.
@@ -15,11 +15,11 @@ const (
 	timeZone = "UTC"
 )
 
-// Environment returns the exact environment of s's command: the fixed variables in their
-// order, then s.Env in its order. If a variable is named twice, only the last value stays,
-// at its last place, because programs disagree on which of two values counts. Where the build
-// has another path than WorkRoot, a variable that names a path in WorkRoot names it there.
-// pathTail lists directories to append to the fixed PATH.
+// Environment returns the exact environment of s's command: first the fixed variables, then
+// s.Env, each in order. If a variable occurs twice, only the last occurrence stays, because
+// programs disagree on which value counts. If the build runs at a path other than WorkRoot,
+// paths in the values are rewritten to match. pathTail lists directories to append to the
+// fixed PATH.
 func Environment(s Spec, pathTail ...string) []string {
 	v := s.Surroundings()
 	all := append([]string{
@@ -46,7 +46,8 @@ func Environment(s Spec, pathTail ...string) []string {
 	return env
 }
 
-// moved returns variables as they are for a build at another path.
+// The function moved returns env with the prefix WorkRoot replaced by `to` in all paths. It is for builds
+// that run in a directory other than WorkRoot.
 func moved(env []string, to string) []string {
 	if to == WorkRoot {
 		return env
@@ -59,11 +60,11 @@ func moved(env []string, to string) []string {
 	return out
 }
 
-// NamesWorkRoot reports whether a text has a path in WorkRoot.
+// NamesWorkRoot reports whether text contains a path in WorkRoot.
 func NamesWorkRoot(text string) bool { return movedValue(text, "") != text }
 
-// movedValue replaces WorkRoot where a path begins with it: alone, in a list, behind an option, or
-// in a URL.
+// movedValue replaces WorkRoot with `to` at the start of each path in value. A path may be the whole value,
+// be part of a list, follow an option, or be part of a URL.
 func movedValue(value, to string) string {
 	const inPath = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_.-"
 	var out strings.Builder
@@ -85,7 +86,8 @@ func movedValue(value, to string) string {
 	}
 }
 
-// letterOption reports whether a text ends with an option of one letter, as the -I of -I/build/lib.
+// letterOption reports whether a text ends with a one-letter option, such as
+// the -I in -I/build/lib.
 func letterOption(text string) bool {
 	word := text[strings.LastIndexAny(text, " \t\n")+1:]
 	return len(word) == 2 && word[0] == '-'

@@ -1,9 +1,8 @@
 package sandbox
 
-// IDBase is the machine's id of the sandbox's root, for runners that map a sandbox's users
-// and groups to a range of the machine's: id n inside is IDBase+n outside, for n below IDs.
-// No login, service or other tool uses this range. All such runners can share images whose
-// files were shifted by it.
+// Some runners map the sandbox's user and group ids to a range of host ids. IDBase is the first id of that
+// range, and IDs is its length: id n in the sandbox is id IDBase+n on the host. No login, service or other
+// tool uses this range. All such runners use the same range, so they can share unpacked images.
 const (
 	IDBase = 0x7a7a0000
 	IDs    = 65536

@@ -9,13 +9,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ResourceLimits are what every command starts with besides Limits, whoever runs
-// it; hard limits of the worker that are lower count. Those that a kernel takes from the
-// machine's memory (processes, pending signals) are inherited.
+// ResourceLimits returns the rlimits that every runner sets for every command, in
+// addition to Limits. If the worker's own hard limit is lower, that limit applies. The
+// limits on processes and pending signals are inherited, because the kernel derives them
+// from the machine's memory.
 func ResourceLimits() []ResourceLimit {
 	const (
-		lockedBytes = 64 << 10  // memory that cannot be swapped: a few keys
-		queueBytes  = 800 << 10 // of POSIX message queues, as kernels have it
+		lockedBytes = 64 << 10  // memory that cannot be swapped; enough for a few keys
+		queueBytes  = 800 << 10 // for POSIX message queues; the kernel's default
 	)
 	return []ResourceLimit{
 		{unix.RLIMIT_CORE, 0, 0},
@@ -28,8 +29,8 @@ func ResourceLimits() []ResourceLimit {
 	}
 }
 
-// ValidateInputs says whether s's working directory exists in its input tree,
-// as a directory that no symlink leads to. Runners call it after Validate.
+// ValidateInputs checks that s's working directory is a directory in its input
+// tree, with no symlink in its path. Runners call it after Validate.
 func (s Spec) ValidateInputs() error {
 	dir, err := unix.Open(s.InputDir, unix.O_PATH|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
 	if err != nil {
@@ -41,7 +42,7 @@ func (s Spec) ValidateInputs() error {
 	}
 	work, err := openBeneath(dir, s.WorkDir, unix.O_PATH|unix.O_DIRECTORY)
 	if err != nil {
-		return refuse("the working directory %q is not a directory of the input tree; add it to the inputs", s.WorkDir)
+		return refuse("the working directory %q is not a directory in the input tree; add it to the inputs", s.WorkDir)
 	}
 	return unix.Close(work)
 }

@@ -7,14 +7,15 @@ import (
 	"strings"
 )
 
-// The exit codes of a command that could not be started, the same as shells use.
+// These are the exit codes of a command that could not be started. Shells use
+// the same codes.
 const (
 	ExitNotExecutable = 126
 	ExitNotFound      = 127
 )
 
 // LaunchFailure returns the exit code and the last log line of a command that could not be
-// started. err is the error from starting argv0. Every runner uses it, so that a missing
+// started. err is the error from starting argv0. Every runner uses LaunchFailure, so that a missing
 // command looks the same everywhere.
 func LaunchFailure(argv0 string, err error) (exitCode int, logLine string) {
 	if errors.Is(err, fs.ErrNotExist) {

@@ -6,48 +6,49 @@ import (
 	"time"
 )
 
-// DefaultLimits are what a zero field of Limits means. CPUMillis stays 0: all CPUs.
+// DefaultLimits holds the values for zero fields of Limits. CPUMillis stays 0,
+// which means all CPUs.
 var DefaultLimits = Limits{
-	TimeMillis:  10 * 60 * 1000, // longer builds say so, and are priced so
+	TimeMillis:  10 * 60 * 1000, // a longer build must set its own limit, which affects its price
 	MemoryBytes: 2 << 30,
 	CPUMillis:   0,
 	Pids:        512,
 	DiskBytes:   4 << 30,
-	LogBytes:    64 << 20, // more than a person reads, less than a disk holds
+	LogBytes:    64 << 20, // more than anybody reads, but small enough for any disk
 }
 
-// Bounds on what a Spec may ask for, so that no field reaches the kernel or an
-// engine as a number that means something else there.
+// These are the allowed ranges of a Spec's limits. They exclude values that
+// have a special meaning for the kernel or a container engine.
 const (
-	minMemoryBytes = 16 << 20 // below it the sandbox's own first process does not start
-	maxMemoryBytes = 1 << 44  // 16 TiB, above any machine and far below overflow in pages
-	minDiskBytes   = 1 << 20  // a file system of less cannot hold its own directories
+	minMemoryBytes = 16 << 20 // the sandbox's own first process needs this much to start
+	maxMemoryBytes = 1 << 44  // 16 TiB: more than any machine has, and too small to overflow a page count
+	minDiskBytes   = 1 << 20  // a smaller file system cannot hold its own directories
 	maxDiskBytes   = 1 << 44
-	maxTimeMillis  = 7 * 24 * 60 * 60 * 1000 // a week: above it nothing of the farm waits
+	maxTimeMillis  = 7 * 24 * 60 * 60 * 1000 // a week, the longest that the farm waits for anything
 	minCPUMillis   = 10                      // the kernel's smallest quota is 1 ms in a 100 ms period
 	maxCPUMillis   = 8192 * 1000             // the kernel's largest CPU count
 	maxPids        = 4 << 20                 // the kernel's PID_MAX_LIMIT
-	maxLogBytes    = 1 << 34                 // 16 GiB, the worker keeps logs on disk
+	maxLogBytes    = 1 << 34                 // 16 GiB, because the worker keeps logs on disk
 )
 
-// Bounds on the shape of a Spec and of what its command leaves behind.
+// These constants limit the size of a Spec and of its command's outputs.
 const (
 	maxArgBytes      = 128 << 10 // the kernel's MAX_ARG_STRLEN for one string
 	maxArgTotalBytes = 2 << 20   // the kernel's usual room for argv and environment together
-	maxOutputs       = 10_000    // declared paths; more belong in a directory
-	maxWideOutputs   = 125_000   // the same with Spec.Wide
+	maxOutputs       = 10_000    // declared output paths; for more, declare a directory
+	maxWideOutputs   = 125_000   // replaces maxOutputs with Spec.Wide
 	maxPathBytes     = 4095      // the kernel's PATH_MAX without its NUL
-	maxOutputEntries = 250_000   // files, directories and links of all outputs together, somewhat more than a result can name
-	maxOutputDepth   = 200       // nested directories; each costs the collector two descriptors
+	maxOutputEntries = 250_000   // files, directories and links in all outputs; slightly more than a result can list
+	maxOutputDepth   = 200       // nested directories; the collector keeps two descriptors open per level
 )
 
-// Two of ResourceLimits.
+// These are two of the values in ResourceLimits.
 const (
-	OpenFiles  = 16384   // descriptors of one process; below the hard limit that distributions give users
+	OpenFiles  = 16384   // open files per process; below the usual hard limit of Linux distributions
 	StackBytes = 8 << 20 // the usual soft limit, so that recursion fails at the same depth everywhere
 )
 
-// ResourceLimit is one of setrlimit(2).
+// ResourceLimit is one limit for setrlimit(2).
 type ResourceLimit struct {
 	Resource   int
 	Soft, Hard uint64
@@ -69,7 +70,7 @@ func (l Limits) WithDefaults() Limits {
 	return l
 }
 
-// Quota is how many thousandths of a CPU the command may use, or 0 for all.
+// Quota returns how many thousandths of a CPU the command may use, or 0 for all.
 func (l Limits) Quota() int64 {
 	if l.CPUMillis == 0 || l.QuotaMillis == 0 {
 		return max(l.CPUMillis, l.QuotaMillis)
@@ -80,7 +81,8 @@ func (l Limits) Quota() int64 {
 // Timeout is TimeMillis as a duration.
 func (l Limits) Timeout() time.Duration { return time.Duration(l.TimeMillis) * time.Millisecond }
 
-// TimeLeft is how long a command that began then may still run. Limits are complete.
+// TimeLeft returns how long a command that started at begun may still run.
+// s.Limits must have its defaults filled in.
 func (s *Spec) TimeLeft(begun time.Time) time.Duration {
 	left := s.Limits.Timeout() - time.Since(begun)
 	if s.Lost != nil {
@@ -89,7 +91,8 @@ func (s *Spec) TimeLeft(begun time.Time) time.Duration {
 	return left
 }
 
-// TimeoutDetail is the Detail of a command that reached its time limit. Limits are complete.
+// TimeoutDetail returns the Detail for a command that reached its time limit.
+// s.Limits must have its defaults filled in.
 func (s *Spec) TimeoutDetail() string {
 	if s.Grace > 0 {
 		return fmt.Sprintf("stopped at its time limit of %v: it got SIGTERM, and %v to end", s.Limits.Timeout(), s.Grace)
@@ -97,8 +100,8 @@ func (s *Spec) TimeoutDetail() string {
 	return fmt.Sprintf("killed at its time limit of %v", s.Limits.Timeout())
 }
 
-// AtTimeLimit calls f in a goroutine when a command that begins now has reached its time
-// limit, unless stop is called before.
+// AtTimeLimit calls f in a goroutine when a command that starts now reaches its time
+// limit. Calling `stop` cancels the call.
 func (s *Spec) AtTimeLimit(f func()) (stop func()) {
 	begun, stopped := time.Now(), make(chan struct{})
 	go func() {
@@ -116,10 +119,11 @@ func (s *Spec) AtTimeLimit(f func()) (stop func()) {
 	return sync.OnceFunc(func() { close(stopped) })
 }
 
-// Validate refuses limits out of range, with ErrRefused. Zero fields mean the defaults.
+// Validate returns an error that wraps ErrRefused if a limit is out of range. Zero fields mean the
+// defaults.
 func (l Limits) Validate() error { return l.WithDefaults().validate() }
 
-// validate refuses limits out of range; zero was replaced before, except CPUMillis.
+// validate refuses limits that are out of range. The defaults must be filled in already.
 func (l Limits) validate() error {
 	for _, f := range []struct {
 		name        string
@@ -132,12 +136,12 @@ func (l Limits) validate() error {
 		{"log limit (bytes)", l.LogBytes, 1, maxLogBytes},
 	} {
 		if f.v < f.min || f.v > f.max {
-			return refuse("the %s is %d; ask for %d to %d", f.name, f.v, f.min, f.max)
+			return refuse("the %s is %d, but must be %d to %d", f.name, f.v, f.min, f.max)
 		}
 	}
 	for _, cpu := range []int64{l.CPUMillis, l.QuotaMillis} {
 		if cpu != 0 && (cpu < minCPUMillis || cpu > maxCPUMillis) {
-			return refuse("the CPU limit is %d thousandths of a CPU; ask for %d to %d, or 0 for all", cpu, minCPUMillis, int64(maxCPUMillis))
+			return refuse("the CPU limit is %d thousandths of a CPU, but must be %d to %d, or 0 for all CPUs", cpu, minCPUMillis, int64(maxCPUMillis))
 		}
 	}
 	return nil

@@ -12,8 +12,8 @@ import (
 	"gavel/internal/symlinks"
 )
 
-// checkLink refuses a symlink at rel unless it stays below the directory to which the outputs are relative. The
-// directories of rel are no symlinks.
+// checkLink refuses the symlink at rel if it points outside the outputs' base directory. The parent directories
+// of rel must not be symlinks.
 func (c *collector) checkLink(rel, target string) error {
 	if path.IsAbs(target) {
 		return refusal{rel, fmt.Sprintf("is a symlink to %q, an absolute path, which leads elsewhere outside of the build: have the command make it relative (ln -sr), or copy the file", target)}
@@ -26,7 +26,7 @@ func (c *collector) checkLink(rel, target string) error {
 	}
 	err := symlinks.ErrEscapes
 	if !symlinks.Winds(target) {
-		err = new(symlinks.Walker[string]).Check(dirs, target) // it looks at no file
+		err = new(symlinks.Walker[string]).Check(dirs, target) // a purely lexical check
 	} else if c.spec.Wide {
 		err = c.links.Check(dirs, target)
 	}
@@ -43,13 +43,13 @@ func (c *collector) checkLink(rel, target string) error {
 func linksBelow(base int) *symlinks.Walker[string] {
 	var target [maxPathBytes + 1]byte
 	return &symlinks.Walker[string]{Enter: func(dir, name string) (string, string) {
-		p := dir + "/" + name // the Walker has seen that no part of dir is a link
+		p := dir + "/" + name // the Walker has checked that no part of dir is a link
 		switch n, err := unix.Readlinkat(base, p, target[:]); err {
 		case nil:
 			return "", string(target[:n])
 		case unix.EINVAL, unix.ENOENT, unix.ENOTDIR:
 			return p, ""
 		}
-		return "", "/" // what cannot be read may lead anywhere
+		return "", "/" // treat an unreadable entry as a link that leaves the tree
 	}}
 }

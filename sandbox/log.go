@@ -7,32 +7,31 @@ import (
 	"sync"
 )
 
-// How much a CappedLog keeps of a log that is longer than its limit.
+// These constants decide which parts of an overlong log a CappedLog keeps.
 const (
-	// logTailBytes is how much is kept of the log's end, where errors usually are: tens of
-	// thousands of lines.
+	// logTailBytes is how much of the log's end is kept, because errors are usually there.
+	// That is enough for tens of thousands of lines.
 	logTailBytes = 4 << 20
-	// logLineBytes is the length up to which the lines before and after the gap are kept
-	// whole.
+	// The lines before and after the gap are kept whole if they have at most logLineBytes bytes.
 	logLineBytes = 64 << 10
 )
 
-// CappedLog passes up to limit bytes of a log to a writer, and adds a line where it drops
-// some. Its Write never fails, so neither a full log nor a broken reader can stop a build.
-// It is safe for concurrent use.
+// CappedLog forwards at most `limit` bytes of a log to a writer, and adds a notice where it
+// drops text. Its Write never fails, so neither a full log nor a broken reader can stop a
+// build. It is safe for concurrent use.
 type CappedLog struct {
 	mu     sync.Mutex
-	w      io.Writer // nil after a write to it failed
+	w      io.Writer // nil after a failed write
 	limit  int64
 	last   int64 // how much of limit is reserved for the end of the log
-	passed int64 // bytes of the log that were passed on
-	inLine bool  // the last byte that was passed on is not a newline
+	passed int64 // bytes of the log that were forwarded
+	inLine bool  // the last byte that was forwarded is not a newline
 	tail   *logTail
 	broken bool // w failed, or there was a write after End
 	ended  bool
 }
 
-// NewCappedLog returns a CappedLog that passes the first limit bytes to w. If w is nil,
+// NewCappedLog returns a CappedLog that forwards the first `limit` bytes to w. If w is nil,
 // everything is dropped and the log does not count as truncated.
 func NewCappedLog(w io.Writer, limit int64) *CappedLog {
 	if w == nil {
@@ -41,9 +40,9 @@ func NewCappedLog(w io.Writer, limit int64) *CappedLog {
 	return &CappedLog{w: w, limit: limit}
 }
 
-// NewEndedLog returns a CappedLog that keeps both ends of a log that is too long. It passes
-// the beginning on as it comes, and the end when End is called, which must follow the last
-// Write. Lines beside the gap stay whole up to logLineBytes.
+// NewEndedLog returns a CappedLog that keeps the beginning and the end of an overlong log.
+// It forwards the beginning at once, and holds back the end until End is called. Call End after the
+// last Write. The lines next to the gap stay whole up to logLineBytes.
 func NewEndedLog(w io.Writer, limit int64) *CappedLog {
 	l := NewCappedLog(w, limit)
 	l.last = min(logTailBytes, (limit+1)/2)
@@ -76,8 +75,9 @@ func (l *CappedLog) Write(p []byte) (int, error) {
 	return n, nil
 }
 
-// passHead passes on the part of p that belongs to the beginning of the log, and returns
-// its length. The beginning ends after a whole line if one ends shortly before its limit.
+// passHead forwards the part of p that belongs to the log's head, which is the part before any gap. It
+// returns the number of bytes forwarded. If a line ends shortly before the head is full, the head ends with
+// that line.
 func (l *CappedLog) passHead(p []byte) int {
 	most := l.limit - l.last
 	early := most
@@ -100,7 +100,7 @@ func (l *CappedLog) passHead(p []byte) int {
 	return int(to)
 }
 
-// End passes on the end of a log that was too long.
+// End forwards the end of a log that was too long.
 func (l *CappedLog) End() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -119,7 +119,7 @@ func (l *CappedLog) End() {
 	l.broken, l.tail = l.broken || missing > 0, nil
 }
 
-// say passes on a line of gavel's own, which does not count as a part of the log.
+// say writes a notice from gavel. The notice does not count against the limit.
 func (l *CappedLog) say(format string, args ...any) {
 	line := fmt.Appendf(nil, "gavel: "+format+"\n", args...)
 	if l.inLine {
@@ -144,23 +144,23 @@ func (l *CappedLog) pass(p []byte) {
 	}
 }
 
-// Truncated returns whether a part of what was written was dropped.
+// Truncated reports whether any written text was dropped.
 func (l *CappedLog) Truncated() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.broken || l.tail != nil && l.tail.cut()
 }
 
-// logTail keeps the last size bytes that are added to it.
+// logTail keeps the last `size` bytes that are added to it.
 type logTail struct {
 	size    int
-	kept    []byte // up to twice size, so that bytes are moved rarely
+	kept    []byte // grows to 2*size before it is trimmed, so that copying is rare
 	dropped int64
 	whole   bool // the dropped part ended with a whole line
 }
 
 func (t *logTail) add(p []byte) {
-	if skip := len(p) - t.size; skip > 0 { // p alone is longer than what is kept
+	if skip := len(p) - t.size; skip > 0 { // p alone is longer than the tail
 		t.drop(len(t.kept))
 		t.kept = append(t.kept, p[:skip]...)
 		t.drop(skip)
@@ -182,11 +182,11 @@ func (t *logTail) drop(n int) {
 	t.kept = t.kept[:copy(t.kept, t.kept[n:])]
 }
 
-// cut returns whether more was added than is kept.
+// The method cut reports whether more than `size` bytes were added, so that some are lost.
 func (t *logTail) cut() bool { return t.dropped > 0 || len(t.kept) > t.size }
 
-// end returns the kept bytes, beginning with a whole line if a line begins soon, and how
-// many bytes before them were dropped.
+// end returns the number of dropped bytes and the kept bytes. It skips a partial first
+// line if that line is short.
 func (t *logTail) end() (missing int64, rest []byte) {
 	t.drop(len(t.kept) - t.size)
 	if t.dropped > 0 && !t.whole {

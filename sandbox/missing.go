@@ -14,10 +14,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Limits of the search for files that a command made in place of a declared output.
+// These constants limit the search for files that a command made instead of a
+// declared output.
 const (
 	maxNamed       = 10     // missing outputs that are named; the others are only counted
-	maxLooked      = 20_000 // entries of the build directory, beginning with those nearest to its top
+	maxLooked      = 20_000 // entries of the build directory that are searched, from the top down
 	maxInstead     = 3      // similar files that are named for one output
 	maxInsteadPath = 200    // longer paths are not shown
 )
@@ -45,9 +46,9 @@ func (c *collector) nameMissing(base int, missing []string) []string {
 	return lines
 }
 
-// instead searches the build directory, level by level, for files that the command made and
-// whose names resemble a missing output: the same name in another directory, in other
-// letter case, or with another extension.
+// The method instead finds files that the command may have made in place of a missing output. It searches the
+// build directory, level by level, for new files whose names resemble the output's: the same name in another
+// directory, in different letter case, or with a different extension.
 func (c *collector) instead(base int, missing []string) map[string][]string {
 	exact, alike := map[string][]string{}, map[string][]string{}
 	level, left := []string{"."}, maxLooked
@@ -105,13 +106,13 @@ func likeness(missing, entry string) likenessKind {
 	return different
 }
 
-// wasInput returns whether p existed before the command started.
+// wasInput reports whether p existed before the command started.
 func (c *collector) wasInput(p string) bool {
 	_, err := os.Lstat(filepath.Join(c.spec.InputDir, filepath.FromSlash(path.Join(c.spec.outputBase(), p))))
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
-// entriesOf lists at most that many entries of a directory. If the directory cannot be
+// entriesOf lists up to `most` entries of a directory. If the directory cannot be
 // read, it returns none.
 func entriesOf(base int, dir string, most int) []os.DirEntry {
 	if most <= 0 {
@@ -123,6 +124,6 @@ func entriesOf(base int, dir string, most int) []os.DirEntry {
 	}
 	d := os.NewFile(uintptr(fd), dir)
 	defer d.Close()
-	entries, _ := d.ReadDir(most) // entries that were read before an error count
+	entries, _ := d.ReadDir(most) // use the entries that were read before an error
 	return entries
 }

@@ -20,30 +20,30 @@ import (
 	"gavel/internal/symlinks"
 )
 
-// CollectOutputs copies the declared outputs of s from work to s.OutputDir. work is an open
-// directory: WorkRoot as the command left it. The command must be dead. Symlinks are not
-// followed. An output counts as not made if its path leads through a symlink, if it is a
-// device, fifo, socket or a symlink out of the tree, or if the outputs exceed
-// Limits.DiskBytes (a sparse file takes its full size here). Copied files have mode 0755 if
-// their owner could execute them, and otherwise 0644. Hard links become copies.
+// CollectOutputs copies the declared outputs of s from `work` to s.OutputDir. `work` is the open WorkRoot
+// directory, as the command left it. The command must have ended. Symlinks are not followed. An output is
+// refused, and counts as not made, in three cases: its path contains a symlink; it is a device, fifo, socket
+// or a symlink that leaves the tree; or the outputs exceed Limits.DiskBytes (a sparse file counts with its
+// full size). Copied files have mode 0755 if their owner could execute them, and otherwise 0644. Hard links
+// become copies.
 //
-// missing lists the outputs that were not made, in Spec order. detail says why an existing
-// one was refused. err is about s.OutputDir or work, or is ctx's error. After an error, the
-// caller removes what was copied so far.
+// missing lists the outputs that were not made, in Spec order. detail says why an existing output
+// was refused. err reports a problem with s.OutputDir or work, or is ctx's error. After an error,
+// the caller removes the partial copy.
 func CollectOutputs(ctx context.Context, work *os.File, s Spec) (missing []string, detail string, err error) {
 	var res Result
 	err = res.collect(ctx, work, s)
 	return res.Missing, res.Detail, err
 }
 
-// HasOutputs returns whether the outputs of a command that ended this way are collected.
+// HasOutputs reports whether outputs are collected for a command with this result.
 func (res *Result) HasOutputs(s Spec) bool {
 	return res.Status == Exited || res.Status == Signaled || res.Status == Timeout && s.Grace > 0
 }
 
 // Collect copies the outputs of a command, like CollectOutputs, and
-// records in res which are missing. Unless HasOutputs, it does
-// nothing. Its errors are ctx's or wrap ErrUnavailable.
+// records the missing outputs in res. It does nothing if HasOutputs is false. An error is either
+// ctx's error or wraps ErrUnavailable.
 func (res *Result) Collect(ctx context.Context, work *os.File, s Spec) error {
 	if !res.HasOutputs(s) {
 		return nil
@@ -59,7 +59,7 @@ func (res *Result) Collect(ctx context.Context, work *os.File, s Spec) error {
 	}
 	failed := slices.ContainsFunc(res.Missing, s.required)
 	if s.Optional {
-		failed = res.Detail != "" // it names only outputs that were refused
+		failed = res.Detail != "" // Detail lists only outputs that were refused
 	}
 	if before != "" && res.Detail != "" {
 		before += "; "
@@ -87,8 +87,9 @@ func (res *Result) collect(ctx context.Context, work *os.File, s Spec) error {
 		base = fd
 	}
 	c.links = linksBelow(base)
-	// Shorter paths first, so that a directory comes before the outputs inside it. Those
-	// are then copied already, or are copied by themselves if the directory was refused.
+	// Sort shorter paths first, so that a directory comes before the outputs inside it.
+	// Those outputs are then copied with the directory, or separately if the directory
+	// was refused.
 	order := slices.Clone(s.Outputs)
 	slices.SortFunc(order, func(a, b string) int { return cmp.Compare(length(a), length(b)) })
 	const made, untouched, refused = 1, 2, 3
@@ -138,10 +139,10 @@ func (res *Result) collect(ctx context.Context, work *os.File, s Spec) error {
 	return nil
 }
 
-// required reports whether an output is no report.
+// required reports whether an output is mandatory, which means that it is not in Reports.
 func (s Spec) required(out string) bool { return !slices.Contains(s.Reports, out) }
 
-// outputBase returns the directory below WorkRoot to which Outputs are relative.
+// outputBase returns the base directory of Outputs, relative to WorkRoot.
 func (s Spec) outputBase() string {
 	if s.OutputsAtRoot {
 		return ""
@@ -149,7 +150,7 @@ func (s Spec) outputBase() string {
 	return s.WorkDir
 }
 
-// length orders outputs so that the root comes first.
+// length returns an output's sort key, which puts "." first.
 func length(out string) int {
 	if out == "." {
 		return 0
@@ -162,20 +163,20 @@ type refusal struct{ path, why string }
 
 func (r refusal) Error() string { return fmt.Sprintf("%q %s", r.path, r.why) }
 
-// collector copies trees into root and counts how much of the limits is left. It makes
-// system calls itself because package os also tries to register each file with the poller,
+// collector copies trees into root and tracks how many bytes and entries it may still copy. It
+// makes system calls itself because package os also tries to register each file with the poller,
 // which is slow for many small files.
 type collector struct {
-	ctx                    context.Context // of the one call to CollectOutputs
+	ctx                    context.Context // the context of one call to CollectOutputs
 	spec                   Spec
-	left                   LeftOut // of the output that is being copied now
+	left                   LeftOut // untouched files of the output that is being copied
 	root                   string
 	links                  *symlinks.Walker[string]
 	bytesLeft, entriesLeft int64
 	buffer                 []byte // for copying; allocated at the first copy
 }
 
-// copyBytes is how much is copied at a time. The context is checked between two such steps.
+// copyBytes is how much is copied at a time. The context is checked after each step.
 const copyBytes = 1 << 20
 
 func (c *collector) collect(base int, out string) error {
@@ -202,7 +203,7 @@ func (c *collector) collect(base int, out string) error {
 	}
 	defer unix.Close(to)
 	if c.spec.Wide && out != "." && unix.Fstatat(to, name, new(unix.Stat_t), unix.AT_SYMLINK_NOFOLLOW) == nil {
-		return nil // it came with a directory, and must not count against the limits twice
+		return nil // the output was copied with its directory, and must not count against the limits twice
 	}
 	err = c.entry(parent, to, name, out, 0)
 	if errors.As(err, new(refusal)) {
@@ -211,7 +212,7 @@ func (c *collector) collect(base int, out string) error {
 	return err
 }
 
-// remove removes what was copied of an output. The output directory itself stays.
+// remove deletes the partial copy of an output. The output directory itself stays.
 func (c *collector) remove(out string) error {
 	if out != "." {
 		return os.RemoveAll(filepath.Join(c.root, filepath.FromSlash(out)))
@@ -223,8 +224,8 @@ func (c *collector) remove(out string) error {
 	return err
 }
 
-// entry copies the entry name of the directory parent to the directory to. rel is its path
-// as outputs are declared.
+// entry copies the named entry from its parent directory to the target directory. rel
+// is the entry's path relative to the outputs' base.
 func (c *collector) entry(parent, to int, name, rel string, depth int) error {
 	if err := c.ctx.Err(); err != nil {
 		return err
@@ -282,8 +283,8 @@ func (c *collector) file(parent, dst int, name, rel string, srcMode uint32) erro
 	if st.Mode&unix.S_IFMT != unix.S_IFREG {
 		return refusal{rel, "changed its type while it was read"}
 	}
-	// A file that is refused later stays counted, because the limit also bounds how much is
-	// copied.
+	// A copied file counts against the limit even if its output is refused and removed later. So the limit
+	// caps the total bytes copied, and not only the bytes kept.
 	if st.Size > c.bytesLeft {
 		return refusal{rel, "exceeds the disk limit together with the outputs before it"}
 	}
@@ -297,7 +298,7 @@ func (c *collector) file(parent, dst int, name, rel string, srcMode uint32) erro
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("making %q: %w", rel, err)
+		return fmt.Errorf("creating %q: %w", rel, err)
 	}
 	if err = c.content(to, src, st.Size); err == nil {
 		err = unix.Fchmod(to, mode) // independent of this process's umask
@@ -307,7 +308,7 @@ func (c *collector) file(parent, dst int, name, rel string, srcMode uint32) erro
 
 // content copies size bytes, or fewer if the file ends earlier.
 func (c *collector) content(to, from int, size int64) error {
-	if want := min(size, copyBytes); int64(len(c.buffer)) < want { // most outputs are small, and a large buffer costs more than they
+	if want := min(size, copyBytes); int64(len(c.buffer)) < want { // most outputs are small, and allocating a large buffer would cost more than copying them
 		c.buffer = make([]byte, want)
 	}
 	for size > 0 {
@@ -333,8 +334,8 @@ func (c *collector) content(to, from int, size int64) error {
 	return nil
 }
 
-// directory copies a directory. A directory that existed before counts as untouched if
-// nothing in it was touched, unless the command emptied it.
+// directory copies a directory. A directory that existed before counts as untouched if the command
+// touched none of its entries and did not empty the directory.
 func (c *collector) directory(parent, dst int, name, rel string, st *unix.Stat_t, depth int) error {
 	if depth >= maxOutputDepth {
 		return refusal{rel, fmt.Sprintf("is nested deeper than %d directories", maxOutputDepth)}
@@ -347,7 +348,7 @@ func (c *collector) directory(parent, dst int, name, rel string, st *unix.Stat_t
 	defer src.Close()
 	err = unix.Mkdirat(dst, name, 0o755)
 	if err != nil && !errors.Is(err, unix.EEXIST) {
-		return fmt.Errorf("making %q: %w", rel, err)
+		return fmt.Errorf("creating %q: %w", rel, err)
 	}
 	before := c.spec.before[rel]
 	stood := before.dir && err == nil
@@ -397,14 +398,14 @@ func (c *collector) symlink(parent, to int, name, rel string) error {
 		return err
 	}
 	if err := unix.Symlinkat(target, to, name); err != nil && !errors.Is(err, unix.EEXIST) {
-		return fmt.Errorf("making %q: %w", rel, err)
+		return fmt.Errorf("creating %q: %w", rel, err)
 	}
 	return nil
 }
 
-// openReadable opens an entry of the given mode for reading. The command may have removed
-// its own read permission, which also stops this process unless it is root. The command is
-// dead, so openReadable restores the permission.
+// openReadable opens a file or directory for reading; mode is its current mode. The command may have removed
+// the owner's read permission, and then only root could read the entry. So openReadable restores the
+// permission first, which is safe because the command has ended.
 func openReadable(parent int, name, rel string, mode uint32, flags int) (int, error) {
 	need := uint32(0o400)
 	if flags&unix.O_DIRECTORY != 0 {

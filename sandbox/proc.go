@@ -1,13 +1,13 @@
 package sandbox
 
-// HiddenProc returns the paths in /proc that every sandbox shows as empty. They describe the whole
-// machine, so a command could recognise one worker by them. Build tools need meminfo, loadavg, uptime,
-// version and self/mountinfo, so these stay.
+// HiddenProc returns the paths in /proc that every sandbox shows as empty. These files describe the whole
+// machine, so a command could use them to tell which worker it runs on. Build tools need meminfo, loadavg,
+// uptime, version and self/mountinfo, so those files stay visible.
 func HiddenProc() []string {
 	paths := []string{
 		// Container engines hide these.
 		"acpi", "asound", "interrupts", "kcore", "keys", "latency_stats", "sched_debug", "scsi", "timer_list", "timer_stats",
-		// The kernel and its start.
+		// These describe the kernel and its boot.
 		"sys/kernel/random/boot_id", "cmdline", "bootconfig", "config.gz", "kallsyms", "modules", "key-users",
 		// Disks.
 		"diskstats", "partitions", "swaps", "mdstat", "fs",

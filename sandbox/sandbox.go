@@ -1,10 +1,10 @@
-// Package sandbox runs one command in isolation: a Spec goes in, a Result
-// comes out. It knows no build, bid, digest or money, and never touches the
-// network or a store. Two runs of one Spec see the same environment down to
-// user, names, paths, modes and times, whichever Runner carries them out, and
-// when Run returns no process of it is left.
+// Package sandbox runs one command in isolation: a Spec goes in, a Result comes out. It knows nothing
+// about builds, bids, digests or money, and never touches the network or a store. With any Runner,
+// two runs of one Spec see the same user, names, paths, modes and times, and no process is left when
+// Run returns.
 //
-// Clients on any system use its types and limits. What touches files or the kernel is for Linux only.
+// The package's types and limits compile on every operating system, because clients use them. The code that
+// touches files or the kernel is for Linux only.
 package sandbox
 
 import (
@@ -15,156 +15,162 @@ import (
 	"time"
 )
 
-// The environment every command sees, before what its Spec asks for.
+// These constants are the default environment of every command.
 const (
-	UID      = 65534    // user and group of the command, whose only further group is the same
-	Hostname = "gavel"  // host name inside
-	WorkRoot = "/build" // where the input tree lies, writable
+	UID      = 65534    // the command's user and group; it belongs to no other group
+	Hostname = "gavel"  // the host name inside the sandbox
+	WorkRoot = "/build" // the writable directory with the input tree
 	Umask    = 0o022
 )
 
-// ErrRefused is wrapped by errors about a Spec that this runner will never
-// run: the caller's request is at fault and a retry is pointless.
+// ErrRefused is wrapped by errors about a Spec that this runner will never run.
+// The request is at fault, so a retry is pointless.
 var ErrRefused = errors.New("refused by the sandbox")
 
-// ErrUnavailable is wrapped by errors of the runner itself (an engine that is
-// gone, a kernel that refuses a namespace): the same Spec may run elsewhere or later.
+// ErrUnavailable is wrapped by errors of the runner itself, such as a stopped
+// container engine or a kernel that refuses a namespace. The same Spec may run
+// elsewhere or later.
 var ErrUnavailable = errors.New("the sandbox is not available")
 
-// HostRoot is the Root that shows the machine's own /usr, /bin, /lib*, a
-// filtered /etc and its GOROOT, read-only.
+// HostRoot is the Root that shows the machine's own /usr, /bin, /lib*, its GOROOT and a filtered
+// /etc, all read-only.
 const HostRoot = "host"
 
 // Spec is one command to run.
 type Spec struct {
-	// Root is what the command sees as /: HostRoot, or an image's config
+	// Root selects the command's root file system: HostRoot, or an image's config
 	// digest ("sha256:" and 64 hex digits).
 	Root string
-	// Argv is the command; Argv[0] without a slash is looked up in PATH inside.
+	// Argv is the command. If Argv[0] has no slash, it is looked up in the sandbox's PATH.
 	Argv []string
-	// Env holds "K=V" in the order given; it comes after the fixed variables
-	// and overrides them.
+	// Env holds "K=V" entries. They follow the fixed variables, in the order given, and override them.
 	Env []string
-	// WorkDir is where the command starts, relative to WorkRoot; empty is WorkRoot.
+	// WorkDir is where the command starts, relative to WorkRoot; empty means WorkRoot itself.
 	WorkDir string
-	// InputDir is a host directory with the input tree, used as the read-only
-	// lower layer of WorkRoot. Its owner, modes and times are the caller's duty
-	// (see Description.InputUID); Run never writes to it.
+	// InputDir is a host directory with the input tree. It is the read-only lower
+	// layer of WorkRoot, and Run never writes to it. The caller must set the files' owners, modes and
+	// times; see Description.InputUID.
 	InputDir string
 	// Outputs are the declared outputs, clean slash-separated paths relative to
 	// WorkDir: files, directories, or symlinks.
 	Outputs []string
-	// OutputDir is an existing empty host directory; Run places what was made
-	// of Outputs in it, under the same relative paths.
+	// OutputDir is an existing empty host directory. Run copies the outputs
+	// there, under the same relative paths.
 	OutputDir string
-	// Log receives stdout and stderr as they come. Of more than Limits.LogBytes it
-	// gets the first part and, when the command has ended, the last; see CappedLog.
+	// Log receives stdout and stderr as they are written. If they exceed Limits.LogBytes, Log gets the
+	// first part at once and the last part when the command has ended; see CappedLog.
 	Log io.Writer
-	// Stdout and Stderr, unless nil, also receive each stream by itself, whole, and with nothing of the sandbox's
-	// in it. Set both or none. After an error of a writer the rest of its stream is dropped.
+	// Stdout and Stderr, unless nil, also receive the two streams separately, in full and without the sandbox's
+	// own messages. Set both or neither. If a writer fails, the rest of its stream is dropped.
 	Stdout, Stderr io.Writer
-	// Optional says that the command need not make its outputs. The status is then MissingOutput only if it made
-	// one that is refused.
+	// Optional says that the command need not make its outputs. The status is then MissingOutput only if
+	// the command made an output that is refused.
 	Optional bool
-	// Reports are those of Outputs that the command need not make. They never change its status.
+	// Reports lists the optional paths among Outputs. They never change the command's status.
 	Reports []string
 	// OnDisk puts WorkRoot and /tmp on one file system of Limits.DiskBytes on the machine's disk, so that files do not
-	// count as memory. A runner that cannot make one keeps them in memory, and says so in Result.Detail.
+	// count as memory. A runner that cannot create such a file system keeps the files in memory, and says so in
+	// Result.Detail.
 	OnDisk bool
-	// Warm, unless nil, is shown writable below /tmp. It needs Description.Warm.
+	// Warm, unless nil, holds cache directories that are mounted writable below /tmp. Set it only if the
+	// runner's Description.Warm is true.
 	Warm *Warm
 	// OutputsAtRoot says that Outputs are relative to WorkRoot and not to WorkDir. "." is then all of WorkRoot.
-	// It excludes Anew.
+	// It cannot be combined with Anew.
 	OutputsAtRoot bool
-	// Wide allows more declared outputs, and links among them that have ".." after a name and stay inside. Without it
-	// a command ends as in earlier releases, whose workers may rebuild it.
+	// Wide allows more declared outputs. It also allows output symlinks whose target has ".." after a name,
+	// such as "a/../b", if the target stays inside the tree. Earlier releases refuse both. So leave Wide
+	// unset if their workers may rebuild the command and must get the same result.
 	Wide bool
-	// Grace, unless 0, has the command's processes get SIGTERM at the time limit, and SIGKILL so much later, unless
-	// all have ended. Its outputs are then collected. Its status is Timeout, however it ends.
+	// Grace is the time between SIGTERM and SIGKILL when the command reaches its time limit. If Grace is not 0,
+	// the outputs are still collected after a timeout. The status is Timeout, no matter how the command exits.
 	Grace time.Duration
-	// SourceDateEpoch is seconds since 1970, for SOURCE_DATE_EPOCH.
+	// SourceDateEpoch is the value of SOURCE_DATE_EPOCH, in seconds since 1970.
 	SourceDateEpoch int64
-	// InputEpoch is the time of WorkRoot itself, and of what else a sandbox makes for
-	// the command to see, seconds since 1970; 0 is SourceDateEpoch.
+	// InputEpoch is the timestamp of WorkRoot itself and of the other files that the
+	// sandbox creates, in seconds since 1970. 0 means SourceDateEpoch.
 	InputEpoch int64
 	Limits     Limits
-	// Account says whose command this is. A runner may run commands of one Account in one
-	// sandbox, one after the other, as long as nothing of one is left for the next. Empty
-	// gives the command a sandbox of its own.
+	// Account identifies the command's owner. A runner may reuse one sandbox for
+	// successive commands of the same Account, provided that no command leaves anything behind for the
+	// next. If Account is empty, the command gets its own sandbox.
 	Account string
-	// Lost is how long the command has been held up so far by what is none of its own
-	// doing; its time limit grows by that. nil is never.
+	// Lost returns how long other load on the machine has delayed the command so far. The runner extends the
+	// time limit by that amount. Lost may be nil.
 	Lost func() time.Duration
-	// Yield, unless nil, gives the command the lowest priority until that context ends. A runner
+	// If Yield is not nil, the command runs at the lowest priority until the Yield context ends. A runner
 	// without cgroups cannot raise the priority again.
 	Yield context.Context
 	// Network gives the command the host's network; off by default.
 	Network bool
 	// Variation changes parts of the fixed environment. Its zero value changes nothing.
 	Variation Variation
-	// Anew has what lies at Outputs among the inputs count as made only if the
-	// command touches it: writes, replaces or links it, or changes one of its attributes.
+	// With Anew, an output that already exists among the inputs counts as made only if the command
+	// writes, replaces or links it, or changes one of its attributes.
 	Anew bool
 
-	before map[string]mark // what lay there, by path below WorkDir; see Observed
+	before map[string]mark // the outputs that existed before the command, by path below WorkDir; see Observed
 }
 
-// Warm is a file system that outlives the command.
+// Warm is a file system with cache directories that are kept from one command to the next.
 type Warm struct {
-	// Mount is attached nowhere yet, and serves one Run. Its directories 0, 1, … are shown at Dirs.
+	// Mount is a detached mount (not yet attached to any path) that can be used for only one Run. Its
+	// directories are named 0, 1, and so on. Directory i appears in the sandbox at Dirs[i].
 	Mount *os.File
-	// Dirs are clean paths relative to /tmp, none inside another.
+	// Dirs are clean paths relative to /tmp. No path is inside another.
 	Dirs []string
 }
 
-// InMemory is the Detail of a command that asked for OnDisk in vain.
+// InMemory is the Detail of a command that asked for OnDisk and did not get it.
 const InMemory = "this worker could not give the command its disk, so written files counted as memory"
 
-// Yields returns whether the command is to have the lowest priority now.
+// Yields reports whether the command should have the lowest priority now.
 func (s *Spec) Yields() bool { return s.Yield != nil && s.Yield.Err() == nil }
 
-// Limits bound one command. Zero means DefaultLimits' value.
+// Limits holds the resource limits of one command. A zero field means the value
+// in DefaultLimits.
 type Limits struct {
-	TimeMillis  int64 // wall clock from start to exit
-	MemoryBytes int64 // resident memory of all its processes together
+	TimeMillis  int64 // wall-clock time from start to exit
+	MemoryBytes int64 // resident memory of all the command's processes together
 	CPUMillis   int64 // thousandths of a CPU: 1500 is one and a half
 	Pids        int64 // processes and threads at once
-	DiskBytes   int64 // bytes it may write to WorkRoot and /tmp, each; with Spec.OnDisk, together
-	LogBytes    int64 // bytes of log kept; what is dropped in the middle is said there
-	// QuotaMillis bounds the processor time as CPUMillis does, but not how many CPUs the command sees.
+	DiskBytes   int64 // bytes that the command may write to each of WorkRoot and /tmp; with Spec.OnDisk, to both together
+	LogBytes    int64 // bytes of log that are kept; a notice marks the dropped middle
+	// QuotaMillis limits processor time like CPUMillis, but does not change how
+	// many CPUs the command sees.
 	QuotaMillis int64
 }
 
 // Status is how a command ended.
 type Status uint8
 
-// The ways a command ends. Everything but Exited carries no exit code; OOM carries no outputs, and Timeout
-// only with Spec.Grace.
+// These are the ways in which a command can end. Only Exited and MissingOutput have an exit code. No
+// outputs are collected after OOM. After Timeout they are collected only with Spec.Grace.
 const (
-	Exited        Status = 1 // by itself, with Result.ExitCode
-	Signaled      Status = 2 // by Result.Signal, neither for time nor for memory
+	Exited        Status = 1 // ended by itself, with Result.ExitCode
+	Signaled      Status = 2 // killed by Result.Signal, not by the time or memory limit
 	Timeout       Status = 3 // killed at Limits.TimeMillis
 	OOM           Status = 4 // killed at Limits.MemoryBytes
-	MissingOutput Status = 5 // exited 0 but a declared output was not made (or is no file, directory or symlink)
+	MissingOutput Status = 5 // exited 0 but a declared output was not made (or is not a file, directory or symlink)
 )
 
-// Result is how a command ended and what it made.
+// Result describes how a command ended and which outputs it made.
 type Result struct {
 	Status   Status
-	ExitCode int // 0..255, of Exited and MissingOutput
-	Signal   int // of Signaled
+	ExitCode int // 0..255; set for Exited and MissingOutput
+	Signal   int // set for Signaled
 	// Missing lists declared outputs that were not made, in Spec order.
 	Missing []string
-	// Untouched lists those of Missing that lay among the inputs, LeftOut what was left
-	// out of others for the same reason; see Spec.Anew.
+	// Untouched lists the outputs in Missing that existed among the inputs and were not
+	// touched. LeftOut counts the untouched files inside other outputs. See Spec.Anew.
 	Untouched []string
 	LeftOut   []LeftOut
-	// Detail says in a sentence what a person should know of an unusual end,
-	// such as which limit was hit, which output was not made and what has its name
-	// elsewhere, or why one was refused. Never compared.
+	// Detail is a human-readable explanation of why a command ended abnormally. For example, it names
+	// the limit that was hit, a missing output and similar files, or the reason for refusing an
+	// output. It is never used to compare results.
 	Detail string
-	// SetupNanos and RunNanos are the time until the command started and that
-	// which it took, of the monotonic clock.
+	// SetupNanos is the time until the command started, and RunNanos is how long
+	// it ran. Both use the monotonic clock.
 	SetupNanos, RunNanos int64
 	LogTruncated         bool
 }
@@ -177,7 +183,7 @@ func (res *Result) Note(text string) {
 	res.Detail += text
 }
 
-// LeftOut counts the files of a declared directory that existed before and that the command
+// LeftOut counts the files in a declared output directory that already existed and that the command
 // did not touch.
 type LeftOut struct {
 	Output string
@@ -185,31 +191,32 @@ type LeftOut struct {
 	One    string // one of these files, as an example
 }
 
-// mark identifies an entry and its last change, so that a replaced or touched entry has
-// another mark. It uses the change time because no command can set that.
+// A mark records the inode and ctime of a directory entry. Replacing or touching the entry changes its mark.
+// The mark uses ctime, because no command can set ctime.
 type mark struct {
 	inode   uint64
 	changed int64 // in nanoseconds
 	dir     bool
 }
 
-// Description says what a Runner is and what it needs of its inputs.
+// Description describes a Runner's abilities and its requirements for input files.
 type Description struct {
 	Name string // "native", "docker" or "oci"
-	// InputUID and InputGID are the host-side owner that input files must have
-	// so that the command sees them as its own; -1 where the caller cannot and
-	// need not change owners.
+	// InputUID and InputGID are the owner that input files must have on the host,
+	// so that the command sees them as its own. They are -1 if the caller cannot
+	// and need not change owners.
 	InputUID, InputGID int
 	// CannotVary names the fields of Variation that Run refuses here, such as "Clock".
 	CannotVary []string
-	// Warm says that Run takes Spec.Warm.
+	// Warm says that Run supports Spec.Warm.
 	Warm bool
-	// Notes are sentences about what is weaker than usual on this machine, to be
-	// shown at start, such as limits enforced by polling.
+	// Notes describe weaker guarantees on this machine, such as limits enforced
+	// by polling. The caller should show them at startup.
 	Notes []string
 }
 
-// InputsTrier is a Runner that may take input directories which only this process can reach by name.
+// InputsTrier is a Runner that can test access to an input directory
+// whose path is visible only to this process.
 type InputsTrier interface {
 	// TryInputs builds a sandbox with the inputs in dir, and runs nothing in it.
 	TryInputs(ctx context.Context, dir string) error
@@ -217,13 +224,14 @@ type InputsTrier interface {
 
 // Runner runs commands. It is safe for concurrent use.
 type Runner interface {
-	// Run runs one command to its end. The Result is about the command; the
-	// error, ErrRefused or ErrUnavailable, about the sandbox. When ctx ends the command
-	// is killed and ctx's error returned. However Run returns, nothing of it is left running.
+	// Run runs one command to completion. The Result describes the command. An error means that
+	// the sandbox failed, and wraps ErrRefused or ErrUnavailable. When ctx ends, Run kills
+	// the command and returns ctx's error. No process of the command is left when Run
+	// returns.
 	Run(ctx context.Context, s Spec) (Result, error)
 	// Roots lists the values of Spec.Root that Run can serve now, sorted.
 	Roots(ctx context.Context) ([]string, error)
 	Describe() Description
-	// Close releases what the runner holds. Runs under way end first.
+	// Close waits for running commands to end, and then releases the runner's resources.
 	Close() error
 }

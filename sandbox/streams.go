@@ -5,12 +5,13 @@ import (
 	"strings"
 )
 
-// Apart returns whether the command's two streams are kept apart. The log then has them in the order in which they
-// were read, which may differ from the order in which they were written.
+// Apart reports whether the command's stdout and stderr are kept separate. If so, the log has the text of
+// both streams in the order in which the runner read it. The command may have written the text in a different
+// order.
 func (s *Spec) Apart() bool { return s.Stdout != nil }
 
-// Streams returns the writers for the two streams of a command that keeps them apart. Both also write to log, and
-// neither fails.
+// Streams returns the stdout and stderr writers for a command whose streams are kept separate. Both also write to
+// log, and neither fails.
 func (s *Spec) Streams(log *CappedLog) (stdout, stderr io.Writer) {
 	return &stream{log, s.Stdout}, &stream{log, s.Stderr}
 }
@@ -29,7 +30,7 @@ func (s *stream) Write(p []byte) (int, error) {
 	return s.log.Write(p)
 }
 
-// LaunchDetail returns a line of LaunchFailure as a Result's Detail.
+// LaunchDetail converts a log line from LaunchFailure to a Result's Detail.
 func LaunchDetail(logLine string) string {
 	return strings.TrimSuffix(strings.TrimPrefix(logLine, "gavel: "), "\n")
 }

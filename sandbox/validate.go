@@ -8,8 +8,8 @@ import (
 	"github.com/opencontainers/go-digest"
 )
 
-// Complete is s as it runs: with all limits, if any runner could run it; see Validate.
-// The worker's engine and every runner begin with it, so that they refuse the same.
+// Complete validates s and fills in its default limits. The worker's engine and every
+// runner call it first, so that they all refuse the same Specs.
 func (s Spec) Complete() (Spec, error) {
 	if err := s.Validate(); err != nil {
 		return s, err
@@ -18,12 +18,12 @@ func (s Spec) Complete() (Spec, error) {
 	return s, nil
 }
 
-// Validate says whether any runner could run s; limits are judged after
-// WithDefaults. Its errors wrap ErrRefused and end in a sentence to show to
-// who asked. It looks at s alone, not at the machine's directories.
+// Validate checks that s is a valid Spec for any runner. It checks the limits
+// after WithDefaults, and does not look at the machine's directories. Its
+// errors wrap ErrRefused and end with a sentence for the requester.
 func (s Spec) Validate() error {
 	if !ValidRoot(s.Root) {
-		return refuse("root %q is neither %q nor an image's config digest (sha256: and 64 lowercase hex digits)", s.Root, HostRoot)
+		return refuse("root file system %q is neither %q nor an image's config digest (sha256: and 64 lowercase hex digits)", s.Root, HostRoot)
 	}
 	if err := s.validateCommand(); err != nil {
 		return err
@@ -37,10 +37,10 @@ func (s Spec) Validate() error {
 		return err
 	}
 	if (s.Stdout == nil) != (s.Stderr == nil) {
-		return refuse("only one of the two streams has a writer; set both or none")
+		return refuse("only one of stdout and stderr has a writer; set both or none")
 	}
 	if s.Grace < 0 {
-		return refuse("the grace of %v is negative", s.Grace)
+		return refuse("the grace period of %v is negative", s.Grace)
 	}
 	if err := s.Variation.validate(); err != nil {
 		return err
@@ -55,30 +55,30 @@ func (s Spec) Validate() error {
 
 func (s Spec) validateCommand() error {
 	if len(s.Argv) == 0 || s.Argv[0] == "" {
-		return refuse("there is no command; give at least its name")
+		return refuse("there is no command; give at least a program name")
 	}
 	total := 0
 	for i, a := range s.Argv {
 		if strings.ContainsRune(a, 0) {
-			return refuse("argument %d holds a NUL byte", i)
+			return refuse("argument %d contains a NUL byte", i)
 		}
 		if len(a) >= maxArgBytes {
-			return refuse("argument %d has %d bytes; the kernel takes fewer than %d, put it in a file", i, len(a), maxArgBytes)
+			return refuse("argument %d has %d bytes; the kernel accepts fewer than %d, so put the argument in a file", i, len(a), maxArgBytes)
 		}
 		total += len(a) + 1
 	}
 	for _, kv := range s.Env {
 		name, _, ok := strings.Cut(kv, "=")
 		if !ok || name == "" || strings.ContainsRune(kv, 0) {
-			return refuse("environment entry %q is not NAME=value without NUL bytes", kv)
+			return refuse("environment entry %q is not of the form NAME=value, or contains a NUL byte", kv)
 		}
 		if len(kv) >= maxArgBytes {
-			return refuse("environment variable %s has %d bytes; the kernel takes fewer than %d", name, len(kv), maxArgBytes)
+			return refuse("environment variable %s has %d bytes; the kernel accepts fewer than %d", name, len(kv), maxArgBytes)
 		}
 		total += len(kv) + 1
 	}
 	if total > maxArgTotalBytes {
-		return refuse("arguments and environment have %d bytes; the kernel takes %d, put some in a file", total, maxArgTotalBytes)
+		return refuse("arguments and environment have %d bytes; the kernel accepts at most %d, so put some of them in a file", total, maxArgTotalBytes)
 	}
 	return nil
 }
@@ -89,10 +89,10 @@ func (s Spec) validateOutputs() error {
 		most = maxWideOutputs
 	}
 	if s.OutputsAtRoot && s.Anew {
-		return refuse("outputs at the input root cannot be made anew")
+		return refuse("the options OutputsAtRoot (output paths start at the input root) and Anew (outputs must be recreated) cannot be combined")
 	}
 	if len(s.Outputs) > most {
-		return refuse("%d outputs are declared; at most %d, declare their directory", len(s.Outputs), most)
+		return refuse("%d outputs are declared; at most %d are allowed, so declare their directory instead", len(s.Outputs), most)
 	}
 	seen := make(map[string]bool, len(s.Outputs))
 	for _, o := range s.Outputs {
@@ -107,19 +107,19 @@ func (s Spec) validateOutputs() error {
 	return nil
 }
 
-// pathError completes a sentence that begins with the path.
+// pathError is an error text without a subject, such as "is empty". The caller puts the path in front.
 type pathError string
 
 func (e pathError) Error() string { return string(e) }
 
-// ValidatePath says whether p is a clean, relative, slash-separated path that
-// stays below where it starts: no "", ".", "..", "//" or NUL.
+// ValidatePath checks that p is a clean, relative, slash-separated path that
+// stays below its base: no "", ".", "..", "//" or NUL.
 func ValidatePath(p string) error {
 	switch {
 	case p == "":
 		return pathError("is empty; name a path below the working directory")
 	case strings.ContainsRune(p, 0):
-		return pathError("holds a NUL byte")
+		return pathError("contains a NUL byte")
 	case len(p) > maxPathBytes:
 		return pathError("is longer than a path may be")
 	case path.IsAbs(p):
@@ -132,7 +132,7 @@ func ValidatePath(p string) error {
 	return nil
 }
 
-// ValidRoot says whether root has the form of Spec.Root.
+// ValidRoot reports whether root has the form of Spec.Root.
 func ValidRoot(root string) bool {
 	if root == HostRoot {
 		return true

@@ -18,7 +18,7 @@ type order struct {
 const maxOrderBytes = 16 << 20
 
 // errOrder means that the bytes are not the encoding of an order.
-var errOrder = errors.New("malformed order to the launcher")
+var errOrder = errors.New("malformed request to the launcher")
 
 // append appends o's encoding to b: the length of what follows, the program, the
 // arguments, the environment, the filter. Lengths and numbers take 4 bytes.

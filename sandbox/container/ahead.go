@@ -26,7 +26,7 @@ func (s Scratch) MakeAhead(t Tree) error {
 		os.Mkdir(s.path(slotDir), 0o755),
 		s.writeNames(t),
 	); err != nil {
-		return errors.Join(fmt.Errorf("preparing a scratch directory ahead of its run: %w", err), s.Remove())
+		return errors.Join(fmt.Errorf("preparing a scratch directory in advance: %w", err), s.Remove())
 	}
 	return nil
 }
@@ -47,7 +47,7 @@ func (s Scratch) Fill(t Tree) error {
 	when := time.Unix(t.Epoch, 0)
 	for _, name := range NameFiles {
 		if err := os.Chtimes(s.Name(name), when, when); err != nil {
-			return fmt.Errorf("dating a run's names: %w", err)
+			return fmt.Errorf("setting the times of the container's host name and resolver files: %w", err)
 		}
 	}
 	if err := s.grow(t); err != nil {

@@ -71,7 +71,7 @@ func newestFirst(dir string) (bool, error) {
 	if slices.Equal(listed, made) {
 		return true, nil
 	}
-	return false, errors.New("the order of directories cannot be varied on this machine: its kernel's tmpfs lists entries neither by age nor in the reverse order")
+	return false, errors.New("directory order cannot be varied on this machine: the kernel's tmpfs does not list entries in creation order or in reverse creation order")
 }
 
 // list returns a directory's entries in the order in which a command would read them.
@@ -132,7 +132,7 @@ func (c copier) entry(from, to string) error {
 			return err
 		}
 	default:
-		return fmt.Errorf("the input %s is neither file, directory nor symlink", from)
+		return fmt.Errorf("the input %s is not a file, directory or symlink", from)
 	}
 	return c.attributes(from, to)
 }
@@ -165,7 +165,7 @@ func (c copier) attributes(from, to string) error {
 		err = unix.UtimesNanoAt(unix.AT_FDCWD, to, []unix.Timespec{st.Atim, st.Mtim}, unix.AT_SYMLINK_NOFOLLOW)
 	}
 	if err != nil {
-		return fmt.Errorf("setting the attributes of the copy of input %s: %w", from, err)
+		return fmt.Errorf("copying the attributes of input %s: %w", from, err)
 	}
 	return nil
 }

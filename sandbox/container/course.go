@@ -14,7 +14,7 @@ import (
 )
 
 // ErrUndead is returned by Watch if the container is still alive some time after SIGKILL.
-var ErrUndead = errors.New("the container did not die of SIGKILL")
+var ErrUndead = errors.New("the container is still running after SIGKILL")
 
 // Course follows one container's command, from PID 1's reports and the clock. The goroutine
 // that reads the container's streams writes to Output and Report. All methods run in the
@@ -130,7 +130,7 @@ func (c *Course) Result(oomKilled func() bool, drained error, how string) (sandb
 	case c.timedOut && (!rep.Ended || c.spec.Grace > 0):
 		res.Status, res.Detail = sandbox.Timeout, c.spec.TimeoutDetail()
 	case rep.Ended && drained != nil && c.spec.Apart():
-		return sandbox.Result{}, Unavailable(fmt.Errorf("a part of what the command printed is lost: %w", drained))
+		return sandbox.Result{}, Unavailable(fmt.Errorf("part of the command's output is lost: %w", drained))
 	case rep.Ended && rep.Signal != 0:
 		if rep.OOMKills < 0 && rep.Signal == int(syscall.SIGKILL) && oomKilled() {
 			c.outOfMemory(&res)
@@ -146,7 +146,7 @@ func (c *Course) Result(oomKilled func() bool, drained error, how string) (sandb
 	case drained != nil:
 		return sandbox.Result{}, Unavailable(fmt.Errorf("the connection to the container broke: %w", drained))
 	default:
-		return sandbox.Result{}, Unavailable(fmt.Errorf("the container ended from outside, %s, before its command did%s", how, c.stray()))
+		return sandbox.Result{}, Unavailable(fmt.Errorf("the container was stopped from outside before its command ended (it exited %s)%s", how, c.stray()))
 	}
 	return res, nil
 }
@@ -158,7 +158,7 @@ func (c *Course) stray() string {
 	if text == "" {
 		return ""
 	}
-	return "; it said: " + text[:min(len(text), maxStray)]
+	return "; its first process printed: " + text[:min(len(text), maxStray)]
 }
 
 // maxStray is how much of that output is shown.

@@ -40,8 +40,8 @@ func TestCourseResult(t *testing.T) {
 		"child out of memory": {"started\nended 0 0 1\n", false, never, nil, sandbox.Result{Status: sandbox.OOM}, "memory limit"},
 		"seen by the runner":  {"started\nended 0 0 -1\n", true, never, nil, sandbox.Result{Status: sandbox.OOM}, "memory limit"},
 		"first process gone":  {"started\n", false, killed, nil, sandbox.Result{Status: sandbox.OOM}, "memory limit"},
-		"from outside":        {"started\n", false, never, nil, sandbox.Result{}, "with code 7, before its command did"},
-		"last words":          {"started\npanic: x\n\ngoroutine 1\n", false, never, nil, sandbox.Result{}, "it said: panic: x goroutine 1"},
+		"from outside":        {"started\n", false, never, nil, sandbox.Result{}, "before its command ended (it exited with code 7)"},
+		"last words":          {"started\npanic: x\n\ngoroutine 1\n", false, never, nil, sandbox.Result{}, "its first process printed: panic: x goroutine 1"},
 		"lost":                {"started\n", false, never, errors.New("cut"), sandbox.Result{}, "cut"},
 		"failed":              {"failed no room\n", false, never, nil, sandbox.Result{}, "no room"},
 	} {

@@ -39,7 +39,7 @@ func (p *Place) CPUs() (*CPUs, error) {
 
 func (c *CPUs) makeDir() error {
 	if err := errors.Join(os.MkdirAll(c.dir, 0o755), os.Chmod(c.dir, 0o755)); err != nil {
-		return fmt.Errorf("making the directory of CPU files: %w", err)
+		return fmt.Errorf("creating the directory for CPU files: %w", err)
 	}
 	return nil
 }
@@ -64,7 +64,7 @@ func (c *CPUs) For(s sandbox.Spec) (taken []uint32, dir string, err error) {
 		n = c.spread.Count()
 	}
 	if dir, err = c.show(n); err != nil {
-		return nil, "", Unavailable(fmt.Errorf("making the files that show %d CPUs: %w", n, err))
+		return nil, "", Unavailable(fmt.Errorf("creating the /proc and /sys files for %d CPUs: %w", n, err))
 	}
 	return taken, dir, nil
 }

@@ -23,7 +23,7 @@ func RemoveGroups(id string, patience time.Duration) error {
 	}
 	table, err := os.ReadFile("/proc/self/mounts")
 	if err != nil {
-		return fmt.Errorf("reading where cgroups are mounted: %w", err)
+		return fmt.Errorf("finding the cgroup mounts: %w", err)
 	}
 	var dirs []string
 	for line := range strings.Lines(string(table)) {

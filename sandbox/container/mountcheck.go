@@ -12,7 +12,7 @@ import (
 func (s Scratch) ShownIn(pid int, target string) error {
 	var filled unix.Stat_t
 	if err := unix.Stat(s.path(slotDir), &filled); err != nil {
-		return fmt.Errorf("looking at the build directory: %w", err)
+		return fmt.Errorf("checking the build directory: %w", err)
 	}
 	table, err := os.ReadFile(fmt.Sprintf("/proc/%d/mountinfo", pid))
 	if err != nil {
@@ -20,7 +20,7 @@ func (s Scratch) ShownIn(pid int, target string) error {
 	}
 	want := fmt.Sprintf("%d:%d", unix.Major(filled.Dev), unix.Minor(filled.Dev))
 	if got := topDevice(table, target); got != want {
-		return fmt.Errorf("the container sees device %q at %s instead of the build directory's, %s; its runtime does not pass mounts on", got, target, want)
+		return fmt.Errorf("the container sees device %q at %s, not the build directory's device %s; the container runtime does not propagate mounts", got, target, want)
 	}
 	return nil
 }

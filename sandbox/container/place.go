@@ -53,7 +53,7 @@ func TakePlace(dir string, group int) (*Place, error) {
 func (p *Place) makeDirs() error {
 	for _, d := range []string{p.Dir, filepath.Join(p.Dir, runsDir)} {
 		if err := os.MkdirAll(d, 0o700); err != nil {
-			return fmt.Errorf("making the scratch directory: %w", err)
+			return fmt.Errorf("creating the scratch directory: %w", err)
 		}
 		if p.group == 0 {
 			continue
@@ -80,7 +80,7 @@ func (p *Place) takeLock() error {
 			return fmt.Errorf("opening the scratch directory's lock: %w", err)
 		}
 		if err := unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-			return errors.Join(fmt.Errorf("another worker uses the scratch directory %s; give each its own: %w", p.Dir, err), lock.Close())
+			return errors.Join(fmt.Errorf("another worker uses the scratch directory %s; give each worker its own directory: %w", p.Dir, err), lock.Close())
 		}
 		if p.named(lock) {
 			p.lock = lock

@@ -29,7 +29,7 @@ func InstallInit(dir, from string) (string, error) {
 	name := fmt.Sprintf("%s%x", initPrefix, sum[:8])
 	entries, err := os.ReadDir(dir)
 	if err != nil {
-		return "", fmt.Errorf("reading the directory of the init program: %w", err)
+		return "", fmt.Errorf("reading the init program's directory: %w", err)
 	}
 	for _, e := range entries {
 		if strings.HasPrefix(e.Name(), initPrefix) {
@@ -55,7 +55,7 @@ func initProgram(from string) ([]byte, error) {
 	if from == "" && program == nil {
 		self, err := os.Executable()
 		if err != nil {
-			return nil, fmt.Errorf("finding this program: %w", err)
+			return nil, fmt.Errorf("finding this program's executable: %w", err)
 		}
 		from = self
 	}
@@ -66,7 +66,7 @@ func initProgram(from string) ([]byte, error) {
 		}
 	}
 	if err := static(program); err != nil {
-		return nil, fmt.Errorf("the first process of a container, %s, needs libraries that images may not have (%w); build gavel with make build, or with CGO_ENABLED=0", pid1.Path, err)
+		return nil, fmt.Errorf("the containers' init program %s needs shared libraries that an image might lack (%w); build gavel with make build, or with CGO_ENABLED=0", pid1.Path, err)
 	}
 	return program, nil
 }
@@ -79,7 +79,7 @@ func static(program []byte) error {
 	}
 	for _, p := range f.Progs {
 		if p.Type == elf.PT_INTERP {
-			return errors.New("it is linked dynamically")
+			return errors.New("the program is linked dynamically")
 		}
 	}
 	return nil

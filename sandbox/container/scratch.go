@@ -75,7 +75,7 @@ func (s Scratch) mount(t Tree) error {
 		}
 	}
 	if err != nil && !errors.Is(err, os.ErrExist) {
-		return fmt.Errorf("making a run's scratch directory: %w", err)
+		return fmt.Errorf("creating a run's scratch directory: %w", err)
 	}
 	size := t.Bytes + namesBytes + t.standingBytes()
 	if t.Copied {
@@ -182,7 +182,7 @@ func (s Scratch) Show() (string, error) {
 func (s Scratch) MountRoot(t Tree, points map[string]os.FileMode, trees ...string) (string, error) {
 	for p := range points {
 		if err := os.MkdirAll(filepath.Join(s.path("points"), p), 0o755); err != nil {
-			return "", fmt.Errorf("making the mount points of a root: %w", err)
+			return "", fmt.Errorf("creating mount points in the root file system: %w", err)
 		}
 	}
 	when := time.Unix(t.Epoch, 0)
@@ -195,7 +195,7 @@ func (s Scratch) MountRoot(t Tree, points map[string]os.FileMode, trees ...strin
 		return errors.Join(err, os.Chown(dir, t.Root, t.Root), os.Chmod(dir, mode), os.Chtimes(dir, when, when))
 	})
 	if err != nil {
-		return "", fmt.Errorf("making the mount points of a root: %w", err)
+		return "", fmt.Errorf("creating mount points in the root file system: %w", err)
 	}
 	if err := s.showNames(t, trees[len(trees)-1]); err != nil {
 		return "", err
@@ -204,17 +204,17 @@ func (s Scratch) MountRoot(t Tree, points map[string]os.FileMode, trees ...strin
 	for i, tree := range trees {
 		link := s.path(fmt.Sprintf("tree%d", i)) // a symlink, so that mount options never contain a path from outside
 		if err := os.Symlink(tree, link); err != nil {
-			return "", fmt.Errorf("naming the trees of a root: %w", err)
+			return "", fmt.Errorf("linking the layers of a root file system: %w", err)
 		}
 		lower += ":" + link
 	}
 	root := s.path("root")
 	if err := os.Mkdir(root, 0o755); err != nil {
-		return "", fmt.Errorf("making a root: %w", err)
+		return "", fmt.Errorf("creating the root file system: %w", err)
 	}
 	// Without an upper layer, nobody can write to the root or to the trees behind it.
 	if err := unix.Mount("gavel", root, "overlay", unix.MS_RDONLY|unix.MS_NOSUID|unix.MS_NODEV, "lowerdir="+lower); err != nil {
-		return "", fmt.Errorf("mounting a root: %w", err)
+		return "", fmt.Errorf("mounting the root file system: %w", err)
 	}
 	return root, nil
 }

@@ -85,7 +85,7 @@ func (s Scratch) grow(t Tree) error {
 	}
 	size := fmt.Sprintf("size=%d", t.Bytes+namesBytes+t.standingBytes())
 	if err := unix.Mount("", s.Dir, "", unix.MS_REMOUNT|unix.MS_NOSUID|unix.MS_NODEV, size); err != nil {
-		return fmt.Errorf("making room in a run's scratch directory: %w", err)
+		return fmt.Errorf("enlarging a run's scratch directory: %w", err)
 	}
 	return nil
 }

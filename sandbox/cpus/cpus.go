@@ -66,7 +66,7 @@ type Spread struct {
 func NewSpread() (*Spread, error) {
 	allowed, err := Allowed()
 	if err != nil {
-		return nil, fmt.Errorf("asking which CPUs may be used: %w", err)
+		return nil, fmt.Errorf("reading the CPU affinity: %w", err)
 	}
 	return &Spread{allowed: allowed}, nil
 }
@@ -77,7 +77,7 @@ func (s *Spread) Count() int { return len(s.allowed) }
 // Take returns the numbers of n CPUs, sorted.
 func (s *Spread) Take(n int) ([]int, error) {
 	if n > len(s.allowed) {
-		return nil, fmt.Errorf("%w: the build needs %d and may use %d; ask for fewer, or use a worker with more CPUs", ErrTooFew, n, len(s.allowed))
+		return nil, fmt.Errorf("%w: the build needs %d, but the worker may use only %d; ask for fewer, or use a worker with more CPUs", ErrTooFew, n, len(s.allowed))
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

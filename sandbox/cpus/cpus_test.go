@@ -42,7 +42,7 @@ func TestCPUsAreTakenInTurn(t *testing.T) {
 			t.Errorf("took %v, want %v", got, want)
 		}
 	}
-	if _, err := s.Take(6); !errors.Is(err, ErrTooFew) || !strings.Contains(err.Error(), "needs 6 and may use 5") {
+	if _, err := s.Take(6); !errors.Is(err, ErrTooFew) || !strings.Contains(err.Error(), "needs 6, but the worker may use only 5") {
 		t.Errorf("error %v", err)
 	}
 	if s, err := NewSpread(); err != nil || s.Count() == 0 {

@@ -116,16 +116,16 @@ func writeFiles(dir string, n int, machine string) error {
 	}
 	for _, d := range dirs {
 		if err := makeDirs(dir, d); err != nil {
-			return fmt.Errorf("writing what shows %d CPUs: %w", n, err)
+			return fmt.Errorf("writing the /proc and /sys files for %d CPUs: %w", n, err)
 		}
 	}
 	for name, content := range files {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o444); err != nil {
-			return fmt.Errorf("writing what shows %d CPUs: %w", n, err)
+			return fmt.Errorf("writing the /proc and /sys files for %d CPUs: %w", n, err)
 		}
 		// Independent of the worker's umask.
 		if err := os.Chmod(filepath.Join(dir, name), 0o444); err != nil {
-			return fmt.Errorf("writing what shows %d CPUs: %w", n, err)
+			return fmt.Errorf("writing the /proc and /sys files for %d CPUs: %w", n, err)
 		}
 	}
 	return nil

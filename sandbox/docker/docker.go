@@ -124,7 +124,7 @@ func New(ctx context.Context, c Config) (*Runner, error) {
 	for i, supervisor := range []bool{false, true} {
 		filter, err := profile.DockerProfile(supervisor)
 		if err != nil {
-			return nil, container.Unavailable(fmt.Errorf("writing the filter of system calls: %w", err))
+			return nil, container.Unavailable(fmt.Errorf("writing the system call filter: %w", err))
 		}
 		filters[i] = string(filter)
 	}
@@ -147,10 +147,10 @@ func New(ctx context.Context, c Config) (*Runner, error) {
 
 func (c Config) check() error {
 	if c.Owner == "" {
-		return errors.New("the docker sandbox has no owner; give the worker's name")
+		return errors.New("the docker sandbox is configured without an owner; set Owner to the worker's name")
 	}
 	if !filepath.IsAbs(c.ScratchDir) || strings.ContainsAny(c.ScratchDir, ",:\\\x00\"") {
-		return fmt.Errorf("the scratch directory %q must be an absolute path without comma, colon, quote or backslash, which mount options cannot hold", c.ScratchDir)
+		return fmt.Errorf("the scratch directory %q must be an absolute path without a comma, colon, quote or backslash, because mount options cannot contain them", c.ScratchDir)
 	}
 	return nil
 }
@@ -165,10 +165,10 @@ func (r *Runner) open(ctx context.Context) error {
 	}
 	r.place = place
 	if err := r.sweep(ctx); err != nil {
-		return container.Unavailable(fmt.Errorf("removing what an earlier worker left in the Docker engine: %w", err))
+		return container.Unavailable(fmt.Errorf("removing an earlier worker's leftovers from the Docker engine: %w", err))
 	}
 	if err := place.Sweep(); err != nil {
-		return container.Unavailable(fmt.Errorf("removing what an earlier worker left in the scratch directory: %w", err))
+		return container.Unavailable(fmt.Errorf("removing an earlier worker's leftovers from the scratch directory: %w", err))
 	}
 	if err := r.adoptOrphans(ctx); err != nil {
 		return container.Unavailable(fmt.Errorf("tagging the images that an earlier worker loaded: %w", err))

@@ -31,7 +31,7 @@ func connect(host string) (*client.Client, error) {
 		host = client.DefaultDockerHost
 	}
 	if !strings.HasPrefix(host, "unix://") {
-		return nil, fmt.Errorf("the Docker engine at %s may run on another machine, where it cannot read the build's files; set DOCKER_HOST to a unix:// socket of this machine", host)
+		return nil, fmt.Errorf("the Docker engine at %s might be on another machine, where it cannot read the build's files; set DOCKER_HOST to a unix:// socket on this machine", host)
 	}
 	engine, err := client.NewClientWithOpts(client.WithHost(host), client.WithAPIVersionNegotiation())
 	if err != nil {
@@ -68,7 +68,7 @@ func (r *Runner) unreachableSentence(err error) error {
 	host := r.engine.DaemonHost()
 	switch {
 	case errors.Is(err, fs.ErrPermission):
-		return fmt.Errorf("this user may not talk to the Docker engine at %s; run the worker as root: %w", host, err)
+		return fmt.Errorf("this user may not access the Docker engine at %s; run the worker as root: %w", host, err)
 	case connectionLost(err):
 		return fmt.Errorf("no Docker engine answers at %s; start it (systemctl start docker, or dockerd as root), set DOCKER_HOST, or use --sandbox native: %w", host, err)
 	}
@@ -81,7 +81,7 @@ func checkEngine(info system.Info, runtime string) error {
 		return fmt.Errorf("the Docker engine runs %s containers; a Linux engine is needed", info.OSType)
 	}
 	if hasSecurity(info, "rootless") {
-		return errors.New("the Docker engine is rootless and cannot mount overlay volumes; use one that runs as root, or --sandbox native")
+		return errors.New("the Docker engine is rootless and cannot mount overlay volumes; use an engine that runs as root, or use --sandbox native")
 	}
 	_, known := info.Runtimes[runtime]
 	if runtime != "" && !known && !strings.ContainsAny(runtime, "./") { // runtimes given by path or by their shim's name are not listed
@@ -90,7 +90,7 @@ func checkEngine(info system.Info, runtime string) error {
 			names = append(names, name)
 		}
 		slices.Sort(names)
-		return fmt.Errorf("the Docker engine has no runtime %q, only %s; add it to the engine's daemon.json and restart the engine", runtime, strings.Join(names, ", "))
+		return fmt.Errorf("the Docker engine has no runtime %q, only %s; add the missing runtime to the engine's daemon.json and restart the engine", runtime, strings.Join(names, ", "))
 	}
 	return nil
 }

@@ -165,7 +165,7 @@ func (p *process) follow(ctx context.Context) (sandbox.Result, error) {
 		}
 	}()
 	if err := p.course.Watch(ctx, ended, func() { p.kill(ctx) }); errors.Is(err, container.ErrUndead) {
-		return sandbox.Result{}, container.Unavailable(fmt.Errorf("container %s is still running %v after SIGKILL; look at it with docker ps", p.container, container.KillTimeout))
+		return sandbox.Result{}, container.Unavailable(fmt.Errorf("container %s is still running %v after SIGKILL; inspect it with docker ps", p.container, container.KillTimeout))
 	} else if err != nil {
 		return sandbox.Result{}, p.lostWhile(ctx, err)
 	}
@@ -200,7 +200,7 @@ func (p *process) lostWhile(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	return container.Unavailable(fmt.Errorf("the connection to the Docker engine broke while the command ran; repeat the build when the engine runs again: %w", err))
+	return container.Unavailable(fmt.Errorf("the connection to the Docker engine broke while the command ran; retry the build when the engine is running again: %w", err))
 }
 
 // awaitStream waits for the end of the log, at most patience long, and then closes the
@@ -217,7 +217,7 @@ func (p *process) awaitStream(patience time.Duration) error {
 	case <-late.C:
 		p.stream.Close()
 		<-p.drained
-		err = fmt.Errorf("the log did not end within %v of its container", patience)
+		err = fmt.Errorf("the container stopped, but its log stream was still open %v later", patience)
 	}
 	p.drained = nil
 	return err

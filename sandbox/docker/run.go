@@ -20,7 +20,7 @@ func (r *Runner) Run(ctx context.Context, s sandbox.Spec) (sandbox.Result, error
 		return sandbox.Result{}, err
 	}
 	if s.Root == sandbox.HostRoot {
-		return sandbox.Result{}, container.Refuse("root %q needs a worker that was started with --sandbox native; this worker needs the id of an image", s.Root)
+		return sandbox.Result{}, container.Refuse("root file system %q needs a worker that was started with --sandbox native; this worker runs builds only in images", s.Root)
 	}
 	if err := s.ValidateInputs(); err != nil {
 		return sandbox.Result{}, err

@@ -122,7 +122,7 @@ func (p *process) hold(pid int) error {
 	}
 	if !container.Holds(pid, p.id) || container.Exited(fd, 0) {
 		unix.Close(fd)
-		return fmt.Errorf("process %d, the first of container %s, is not in its cgroup", pid, p.container)
+		return fmt.Errorf("process %d, the init process of container %s, is not in the container's cgroup", pid, p.container)
 	}
 	p.pid, p.pidfd = pid, fd
 	return nil

@@ -115,14 +115,14 @@ func (r *Runner) load(ctx context.Context, img sandbox.Image) error {
 		return container.Unavailable(fmt.Errorf("looking for the image that was loaded: %w", err))
 	}
 	if found.ID != img.Root() && !r.containerd {
-		err := fmt.Errorf("the Docker engine changed the config of image %s while it loaded it, so the image's id is now %s", img.Root(), found.ID)
+		err := fmt.Errorf("the Docker engine changed the config of image %s while loading it, so the image's id is now %s", img.Root(), found.ID)
 		return container.Unavailable(errors.Join(err, r.untag(ctx, rootfs.DockerTag(img.Root()))))
 	}
 	return nil
 }
 
 // errLoaded stops the writing of an archive when the engine reads no further.
-var errLoaded = errors.New("the engine has read all that it wants")
+var errLoaded = errors.New("the engine has stopped reading the archive")
 
 // send calls the engine's load. The engine reports a failure in the body of its answer.
 func (r *Runner) send(ctx context.Context, archive io.Reader) error {
@@ -210,7 +210,7 @@ func (r *Runner) makeRoom(ctx context.Context, more int64, keep string) error {
 		}
 	}
 	if more > 0 && total > r.config.ImageBytes {
-		return container.Unavailable(fmt.Errorf("the image needs %d bytes, but the images in use leave less than that of the %d bytes that this worker keeps; try again later", more, r.config.ImageBytes))
+		return container.Unavailable(fmt.Errorf("the image needs %d bytes, but the images in use leave too little room within this worker's image limit of %d bytes; try again later", more, r.config.ImageBytes))
 	}
 	return nil
 }

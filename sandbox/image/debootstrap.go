@@ -36,37 +36,37 @@ func parseBootstrap(rest string) (bootstrap, error) {
 	suite, query, _ := strings.Cut(rest, "?")
 	b := bootstrap{suite: suite, variant: "minbase"}
 	if !suiteName.MatchString(suite) {
-		return b, refuse("%q is not the name of a suite; write one such as bookworm", suite)
+		return b, refuse("%q is not a suite name; use a name such as bookworm", suite)
 	}
 	values, err := url.ParseQuery(strings.ReplaceAll(query, "+", "%2B")) // + stands in package names such as g++ and not for a space
 	if err != nil {
-		return b, refuse("what follows the ? is not KEY=VALUE&KEY=VALUE: %v", err)
+		return b, refuse("the options after \"?\" are not of the form KEY=VALUE&KEY=VALUE: %v", err)
 	}
 	for key, list := range values {
 		if len(list) != 1 {
-			return b, refuse("%s is given %d times; give it once", key, len(list))
+			return b, refuse("option %s is given %d times; give it once", key, len(list))
 		}
 		switch value := list[0]; key {
 		case "include":
 			for p := range strings.SplitSeq(value, ",") {
 				if !packageName.MatchString(p) {
-					return b, refuse("%q is not the name of a package", p)
+					return b, refuse("%q is not a package name", p)
 				}
 				b.include = append(b.include, p)
 			}
 		case "variant":
 			if value != "minbase" && value != "buildd" {
-				return b, refuse("the variant %q is not known; write minbase, or buildd for compilers too", value)
+				return b, refuse("unknown variant %q; use minbase, or buildd to include compilers", value)
 			}
 			b.variant = value
 		case "mirror":
 			u, err := url.Parse(value)
 			if err != nil || u.Scheme != "http" && u.Scheme != "https" && u.Scheme != "file" {
-				return b, refuse("%q is not the URL of a mirror; write one such as http://mirror.example/debian", value)
+				return b, refuse("%q is not a mirror URL; use a URL such as http://mirror.example/debian", value)
 			}
 			b.mirror = value
 		default:
-			return b, refuse("%q is not known; write include, variant or mirror", key)
+			return b, refuse("unknown option %q; use include, variant or mirror", key)
 		}
 	}
 	return b, nil
@@ -92,10 +92,10 @@ func openDebootstrap(ctx context.Context, r *reader, rest string) error {
 	}
 	tool, err := exec.LookPath("debootstrap")
 	if err != nil {
-		return errors.New("debootstrap is not installed: apt-get install debootstrap, or make the image elsewhere and give it as an archive")
+		return errors.New("debootstrap is not installed: run apt-get install debootstrap, or create the image on another machine and give it as an archive")
 	}
 	if os.Geteuid() != 0 {
-		return errors.New("debootstrap makes files that belong to other users, and only root may do that: run this command as root, or make the image elsewhere and give it as an archive")
+		return errors.New("debootstrap creates files that belong to other users, and only root may do that: run this command as root, or create the image on another machine and give it as an archive")
 	}
 	dir := filepath.Join(r.source.temp, "bootstrap")
 	if err := b.make(ctx, tool, dir, r.progress); err != nil {
@@ -160,7 +160,7 @@ rm "$root/usr/sbin/policy-rc.d"`
 // complete installs packages, and what the installed ones need.
 func (b bootstrap) complete(ctx context.Context, dir string, packages []string, progress func(string)) error {
 	if err := runBootstrap(ctx, "apt-get", "/bin/sh", append([]string{"-c", completion, "sh", dir}, packages...), progress); err != nil {
-		return fmt.Errorf("installing what %s need: %w", strings.Join(b.include, ", "), err)
+		return fmt.Errorf("installing the dependencies of %s: %w", strings.Join(b.include, ", "), err)
 	}
 	return nil
 }

@@ -40,14 +40,14 @@ func readDockerArchive(ctx context.Context, r *reader, m members) error {
 		Layers   []string
 	}
 	if err := json.Unmarshal(b, &images); err != nil {
-		return refuse("its %s is not valid JSON of docker save: %v", dockerManifest, err)
+		return refuse("the archive's %s is not valid docker save JSON: %v", dockerManifest, err)
 	}
 	if len(images) != 1 {
 		var tags []string
 		for _, i := range images[:min(len(images), 20)] {
 			tags = append(tags, strings.Join(i.RepoTags[:min(len(i.RepoTags), 1)], "")+" ("+i.Config+")")
 		}
-		return refuse("it has %d images: %q; save only one of them with docker save -o FILE NAME:TAG", len(images), tags)
+		return refuse("the archive has %d images, but must have exactly one: %q; save only one image with docker save -o FILE NAME:TAG", len(images), tags)
 	}
 	name, err := cleanName(images[0].Config)
 	if err != nil {
@@ -85,7 +85,7 @@ func readDockerArchive(ctx context.Context, r *reader, m members) error {
 // missing returns the error for a part that an image names but does not have.
 func missing(err error, what, name string) error {
 	if errors.Is(err, fs.ErrNotExist) {
-		return refuse("it is incomplete: its %s %s is missing; make or download it again", what, name)
+		return refuse("the image is incomplete: %s %s is missing; create or download the image again", what, name)
 	}
 	return err
 }
@@ -124,13 +124,13 @@ func (r *reader) memberLayer(ctx context.Context, m members, name string) (sandb
 func checkLayers(config []byte, given int) ([]digest.Digest, error) {
 	var c imagespec.Image
 	if err := json.Unmarshal(config, &c); err != nil {
-		return nil, refuse("its config is not a valid OCI image configuration: %v", err)
+		return nil, refuse("the image's config is not a valid OCI image configuration: %v", err)
 	}
 	if given > sandbox.MaxImageLayers {
-		return nil, refuse("it has %d layers; at most %d: build it with fewer steps, or squash them", given, sandbox.MaxImageLayers)
+		return nil, refuse("the image has %d layers; at most %d are allowed: build it with fewer steps, or squash the layers", given, sandbox.MaxImageLayers)
 	}
 	if len(c.RootFS.DiffIDs) != given {
-		return nil, refuse("its config names %d layers but its manifest names %d", len(c.RootFS.DiffIDs), given)
+		return nil, refuse("the image's config lists %d layers, but its manifest lists %d", len(c.RootFS.DiffIDs), given)
 	}
 	return c.RootFS.DiffIDs, nil
 }

@@ -59,7 +59,7 @@ func TestHostileDockerArchives(t *testing.T) {
 		archive []byte
 		want    string
 	}{
-		"no JSON":               {with("{"), "not valid JSON of docker save"},
+		"no JSON":               {with("{"), "not valid docker save JSON"},
 		"no images":             {with("[]"), "has 0 images"},
 		"two images":            {with(`[{"Config":"a.json","RepoTags":["one:1"]},{"Config":"b.json","RepoTags":["two:2"]}]`), `"one:1 (a.json)" "two:2 (b.json)"`},
 		"a huge manifest":       {with(strings.Repeat(" ", maxManifestBytes+1)), "at most 4194304"},
@@ -71,13 +71,13 @@ func TestHostileDockerArchives(t *testing.T) {
 		"layer on this machine": {with(manifest("c.json", "1.tar", secret)), "outside the archive"},
 		"layer linked outside":  {with(manifest("c.json", "1.tar", "x"), link("x", "../../../"+secret)), "outside the archive"},
 		"layer linked absolute": {with(manifest("c.json", "1.tar", "x"), link("x", secret)), "is missing"},
-		"layers in a circle":    {with(manifest("c.json", "1.tar", "x"), link("x", "y"), link("y", "x")), "form a circle"},
+		"layers in a circle":    {with(manifest("c.json", "1.tar", "x"), link("x", "y"), link("y", "x")), "form a cycle"},
 		"layer is missing":      {with(manifest("c.json", "1.tar", "3.tar")), "layer 3.tar is missing"},
-		"a layer too few":       {with(manifest("c.json", "1.tar")), "names 2 layers but its manifest names 1"},
+		"a layer too few":       {with(manifest("c.json", "1.tar")), "lists 2 layers, but its manifest lists 1"},
 		"two hundred layers":    {with(manifest("c.json", strings.Fields(strings.Repeat("1.tar ", 200))...)), "200 layers; at most 127"},
 		"another's config":      {with(manifest("1.tar", "1.tar", "2.tar")), "not a valid OCI image configuration"},
 		"another machine's":     {of(foreignConfig(img), layers[0], layers[1]), "this machine runs linux/" + runtime.GOARCH},
-		"packed layers swapped": {of(img.Config, gzipped(t, layers[1]), layers[1]), "its config names"},
+		"packed layers swapped": {of(img.Config, gzipped(t, layers[1]), layers[1]), "but the image's config lists"},
 		"a damaged layer":       {of(img.Config, gzipped(t, layers[0])[:40], layers[1]), "damaged"},
 		"cut off":               {whole[:2000], "incomplete"},
 		"a bad name":            {with(manifest("c.json", "1.tar", "2.tar"), file("../x", "")), "outside the archive"},
@@ -129,7 +129,7 @@ func TestHostileLayouts(t *testing.T) {
 		layout func(f tree) []imagespec.Descriptor
 		want   string
 	}{
-		"nothing": {func(tree) []imagespec.Descriptor { return nil }, "It has: nothing"},
+		"nothing": {func(tree) []imagespec.Descriptor { return nil }, "The index lists: nothing"},
 		"for another platform": {func(f tree) []imagespec.Descriptor {
 			return []imagespec.Descriptor{f.image(t, foreignConfig(img), imagespec.MediaTypeImageLayer, layers...)}
 		}, "linux/" + otherArchitecture()},
@@ -148,16 +148,16 @@ func TestHostileLayouts(t *testing.T) {
 		"an artifact that claims a platform": {func(f tree) []imagespec.Descriptor {
 			list := one(func(m *imagespec.Manifest) { m.Config.MediaType = imagespec.MediaTypeEmptyJSON })(f)
 			return []imagespec.Descriptor{on(list[0], "linux", runtime.GOARCH)}
-		}, "another kind of artifact"},
+		}, "this artifact is not a container image"},
 		"a foreign layer": {one(func(m *imagespec.Manifest) {
 			m.Layers[0].MediaType = "application/vnd.docker.image.rootfs.foreign.diff.tar.gzip"
 		}), "is a foreign layer"},
 		"a layer by URL":      {one(func(m *imagespec.Manifest) { m.Layers[0].URLs = []string{"http://169.254.169.254/"} }), "is a foreign layer"},
-		"a layer of no type":  {one(func(m *imagespec.Manifest) { m.Layers[0].MediaType = "text/plain" }), "not a file system"},
+		"a layer of no type":  {one(func(m *imagespec.Manifest) { m.Layers[0].MediaType = "text/plain" }), "not a supported layer format"},
 		"a traversing digest": {one(func(m *imagespec.Manifest) { m.Layers[0].Digest = "sha256:../../../../etc/passwd" }), "not a SHA-256 digest"},
 		"another hash":        {one(func(m *imagespec.Manifest) { m.Layers[0].Digest = digest.SHA512.FromString("x") }), "not a SHA-256 digest"},
-		"a size that lies":    {one(func(m *imagespec.Manifest) { m.Layers[0].Size-- }), "another digest"},
-		"a huge size":         {one(func(m *imagespec.Manifest) { m.Layers[0].Size = 1 << 62 }), "more fit into the size limit"},
+		"a size that lies":    {one(func(m *imagespec.Manifest) { m.Layers[0].Size-- }), "a different digest"},
+		"a huge size":         {one(func(m *imagespec.Manifest) { m.Layers[0].Size = 1 << 62 }), "bytes of the image size limit remain"},
 		"a huge config":       {one(func(m *imagespec.Manifest) { m.Config.Size = 5 << 20 }), "at most 4194304"},
 		"a missing layer":     {then(func(f tree, _ string) { delete(f, second) }), "is missing"},
 		"a missing manifest":  {then(func(f tree, manifest string) { delete(f, manifest) }), "is missing"},

@@ -252,7 +252,7 @@ func TestUnknownSources(t *testing.T) {
 		"no Docker archive":    {"docker-archive:" + tempFile(t, tree{ociIndex: []byte("{}")}.archive(t)), "not from docker save"},
 		"no layout":            {"oci:" + home, "not an OCI layout"},
 		"a registry's nothing": {"docker://", "nothing follows"},
-		"a suite":              {"debootstrap:../x", "not the name of a suite"},
+		"a suite":              {"debootstrap:../x", "not a suite name"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := Open(context.Background(), c.source, Options{TempDir: t.TempDir()})

@@ -28,14 +28,14 @@ func read(m members, name string, most int64) ([]byte, error) {
 	}
 	defer r.Close()
 	if size > most {
-		return nil, refuse("its %s has %d bytes; at most %d are allowed", name, size, most)
+		return nil, refuse("the image's %s has %d bytes; at most %d are allowed", name, size, most)
 	}
 	b, err := io.ReadAll(io.LimitReader(r, size))
 	if err != nil {
-		return nil, fmt.Errorf("reading its %s: %w", name, err)
+		return nil, fmt.Errorf("reading the image's %s: %w", name, err)
 	}
 	if int64(len(b)) != size {
-		return nil, refuse("its %s is incomplete; make the archive again", name)
+		return nil, refuse("the archive's %s is incomplete; create the archive again", name)
 	}
 	return b, nil
 }
@@ -45,7 +45,7 @@ func read(m members, name string, most int64) ([]byte, error) {
 func cleanName(name string) (string, error) {
 	clean := path.Clean(name)
 	if name == "" || path.IsAbs(name) || clean == "." || clean == ".." || strings.HasPrefix(clean, "../") || strings.ContainsRune(name, 0) {
-		return "", refuse("it refers to a file outside the archive, %q; make the archive again with docker save", name)
+		return "", refuse("the image refers to a file outside the archive, %q; create the archive again with docker save", name)
 	}
 	return clean, nil
 }
@@ -59,7 +59,7 @@ func (d directory) member(name string) (io.ReadCloser, int64, error) {
 		return nil, 0, err
 	}
 	if !info.Mode().IsRegular() { // opening a fifo would wait forever
-		return nil, 0, refuse("its %s is not a regular file", name)
+		return nil, 0, refuse("the image's %s is not a regular file", name)
 	}
 	f, err := d.root.Open(name)
 	if err != nil {
@@ -88,7 +88,7 @@ func (t *tarball) member(name string) (io.ReadCloser, int64, error) {
 		}
 		name = next
 	}
-	return nil, 0, refuse("its links form a circle at %s", name)
+	return nil, 0, refuse("the archive's links form a cycle at %s", name)
 }
 
 // indexTarball finds the members of the archive in f. It reads only their headers.
@@ -115,10 +115,10 @@ func indexTarball(ctx context.Context, f *os.File) (*tarball, error) {
 			return nil, err
 		}
 		if err != nil {
-			return nil, refuse("it is damaged or not a tar archive: %v; make it again with docker save", err)
+			return nil, refuse("the file is damaged or not a tar archive: %v; create it again with docker save", err)
 		}
 		if count == maxMembers {
-			return nil, refuse("it has more than %d files", maxMembers)
+			return nil, refuse("the archive exceeds the limit of %d files", maxMembers)
 		}
 		// The reader has read exactly up to the end of the header.
 		at, err := f.Seek(0, io.SeekCurrent)
@@ -135,7 +135,7 @@ func indexTarball(ctx context.Context, f *os.File) (*tarball, error) {
 		switch h.Typeflag {
 		case tar.TypeReg:
 			if h.Size > info.Size()-at {
-				return nil, refuse("its %s is incomplete; make the archive again", name)
+				return nil, refuse("the archive's %s is incomplete; create the archive again", name)
 			}
 			t.files[name] = span{at, h.Size}
 			delete(t.links, name)
@@ -166,7 +166,7 @@ func openTarball(ctx context.Context, r *reader, p string) (*tarball, error) {
 		return nil, err
 	}
 	if !info.Mode().IsRegular() {
-		return nil, refuse("%s is not a file; to read a directory, write oci: or dir: in front of it", p)
+		return nil, refuse("%s is not a file; to read a directory, write oci: or dir: in front of the path", p)
 	}
 	head := make([]byte, magicBytes)
 	n, err := f.ReadAt(head, 0)
@@ -199,7 +199,7 @@ func openArchive(ctx context.Context, r *reader, p string) error {
 	case t.has(ociIndex):
 		return readOCI(ctx, r, &layout{t}, "")
 	}
-	return refuse("the archive has no %s and no %s, so it is not an image; if it contains a root file system, unpack it and write dir:PATH with the path of its directory", dockerManifest, ociIndex)
+	return refuse("the archive has no %s and no %s, so it is not an image; if it contains a root file system, unpack it and give the directory as dir:PATH", dockerManifest, ociIndex)
 }
 
 func (t *tarball) has(name string) bool {

@@ -88,7 +88,7 @@ func readOCI(ctx context.Context, r *reader, l *layout, chosen digest.Digest) er
 func (r *reader) pickIn(ctx context.Context, l *layout, chosen digest.Digest) (none imagespec.Descriptor, _ error) {
 	b, err := read(l.files, ociIndex, maxManifestBytes)
 	if errors.Is(err, fs.ErrNotExist) {
-		return none, refuse("it has no %s, so it is not an OCI layout", ociIndex)
+		return none, refuse("the image has no %s, so it is not an OCI layout", ociIndex)
 	}
 	if err != nil {
 		return none, err
@@ -96,7 +96,7 @@ func (r *reader) pickIn(ctx context.Context, l *layout, chosen digest.Digest) (n
 	r.note(b)
 	var index imagespec.Index
 	if err := json.Unmarshal(b, &index); err != nil {
-		return none, refuse("its %s is not a valid OCI index: %v", ociIndex, err)
+		return none, refuse("the image's %s is not a valid OCI index: %v", ociIndex, err)
 	}
 	p := &picker{from: noting{l, r}, chosen: chosen, seen: map[digest.Digest]bool{}}
 	if err := p.walk(ctx, index.Manifests, 1); err != nil {
@@ -109,7 +109,7 @@ func (r *reader) pickIn(ctx context.Context, l *layout, chosen digest.Digest) (n
 func fetchManifest(ctx context.Context, from blobs, d imagespec.Descriptor) ([]byte, error) {
 	b, err := from.manifest(ctx, d)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, refuse("it is incomplete: its manifest %s is missing; make or download it again", d.Digest)
+		return nil, refuse("the image is incomplete: manifest %s is missing; create or download the image again", d.Digest)
 	}
 	if err != nil {
 		return nil, err
@@ -125,7 +125,7 @@ func matches(b []byte, d imagespec.Descriptor) error {
 		return err
 	}
 	if got := digest.FromBytes(b); got != d.Digest {
-		return refuse("its part %s is damaged or forged, because its content has the digest %s; download it again", d.Digest, got)
+		return refuse("blob %s is damaged or forged: its content has the digest %s; download the image again", d.Digest, got)
 	}
 	return nil
 }
@@ -138,7 +138,7 @@ func (r *reader) readManifest(ctx context.Context, from blobs, d imagespec.Descr
 	}
 	var m imagespec.Manifest
 	if err := json.Unmarshal(b, &m); err != nil {
-		return refuse("its manifest %s is not valid: %v", d.Digest, err)
+		return refuse("manifest %s is not valid: %v", d.Digest, err)
 	}
 	config, err := readConfig(ctx, from, m.Config)
 	if err != nil {
@@ -162,10 +162,10 @@ func (r *reader) readManifest(ctx context.Context, from blobs, d imagespec.Descr
 
 func readConfig(ctx context.Context, from blobs, d imagespec.Descriptor) ([]byte, error) {
 	if !isConfig[d.MediaType] {
-		return nil, refuse("its config has the type %q, so it is not a container image but another kind of artifact", d.MediaType)
+		return nil, refuse("the config has type %q, so this artifact is not a container image", d.MediaType)
 	}
 	if d.Size < 0 || d.Size > sandbox.MaxImageConfigBytes {
-		return nil, refuse("its config has %d bytes; at most %d are allowed", d.Size, sandbox.MaxImageConfigBytes)
+		return nil, refuse("the image's config has %d bytes; at most %d are allowed", d.Size, sandbox.MaxImageConfigBytes)
 	}
 	r, err := from.blob(ctx, d)
 	if err != nil {
@@ -174,7 +174,7 @@ func readConfig(ctx context.Context, from blobs, d imagespec.Descriptor) ([]byte
 	defer r.Close()
 	b, err := io.ReadAll(io.LimitReader(r, sandbox.MaxImageConfigBytes+1))
 	if err != nil && int64(len(b)) < d.Size {
-		return nil, fmt.Errorf("reading its config: %w", err)
+		return nil, fmt.Errorf("reading the image's config: %w", err)
 	}
 	return b, matches(b, d) // the client of a registry may have checked the digest already
 }
@@ -183,16 +183,16 @@ func readConfig(ctx context.Context, from blobs, d imagespec.Descriptor) ([]byte
 // form meanwhile.
 func (r *reader) blobLayer(ctx context.Context, from blobs, d imagespec.Descriptor) (sandbox.Layer, error) {
 	if isForeign(d) {
-		return sandbox.Layer{}, refuse("its layer %s is a foreign layer, which may not be redistributed and is not stored with the image; build the image on a base without such layers", d.Digest)
+		return sandbox.Layer{}, refuse("layer %s is a foreign layer, which may not be redistributed and is not stored with the image; build the image on a base without such layers", d.Digest)
 	}
 	if !isLayer[d.MediaType] {
-		return sandbox.Layer{}, refuse("its layer %s has the type %q, which is not a file system", d.Digest, d.MediaType)
+		return sandbox.Layer{}, refuse("layer %s has media type %q, which is not a supported layer format", d.Digest, d.MediaType)
 	}
 	if _, err := ociimage.BlobName(d.Digest); err != nil {
 		return sandbox.Layer{}, err
 	}
 	if d.Size < 0 || d.Size > r.left {
-		return sandbox.Layer{}, refuse("its layer %s has %d bytes, but only %d more fit into the size limit of images", d.Digest, d.Size, r.left)
+		return sandbox.Layer{}, refuse("layer %s has %d bytes, but only %d bytes of the image size limit remain", d.Digest, d.Size, r.left)
 	}
 	in, err := from.blob(ctx, d)
 	if err != nil {
@@ -206,7 +206,7 @@ func (r *reader) blobLayer(ctx context.Context, from blobs, d imagespec.Descript
 		return sandbox.Layer{}, err
 	}
 	if stored.bytes != d.Size || !verifier.Verified() { // the client of a registry may have found that already
-		return sandbox.Layer{}, refuse("its layer %s is damaged or forged, because its content has another digest; download it again", d.Digest)
+		return sandbox.Layer{}, refuse("layer %s is damaged or forged: its content has a different digest; download the image again", d.Digest)
 	}
 	if err != nil {
 		return sandbox.Layer{}, err

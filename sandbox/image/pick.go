@@ -51,7 +51,7 @@ type picker struct {
 func (p *picker) walk(ctx context.Context, list []imagespec.Descriptor, depth int) error {
 	for _, d := range list {
 		if p.looked++; p.looked > maxDescriptors {
-			return refuse("it lists more than %d images; make an archive of only one", maxDescriptors)
+			return refuse("the index lists more than %d images; create an archive with only one image", maxDescriptors)
 		}
 		if p.seen[d.Digest] {
 			continue
@@ -68,7 +68,7 @@ func (p *picker) look(ctx context.Context, d imagespec.Descriptor, depth int) er
 	switch {
 	case isIndex[d.MediaType]:
 		if depth == maxIndexDepth {
-			return refuse("its indexes are nested deeper than %d", maxIndexDepth)
+			return refuse("the image's indexes are nested deeper than %d levels", maxIndexDepth)
 		}
 		b, err := fetchManifest(ctx, p.from, d)
 		if err != nil {
@@ -76,7 +76,7 @@ func (p *picker) look(ctx context.Context, d imagespec.Descriptor, depth int) er
 		}
 		var index imagespec.Index
 		if err := json.Unmarshal(b, &index); err != nil {
-			return refuse("its index %s is not valid: %v", d.Digest, err)
+			return refuse("index %s is not valid: %v", d.Digest, err)
 		}
 		chosen := p.chosen
 		if chosen == d.Digest { // any image in this index may be picked
@@ -113,7 +113,7 @@ func (p *picker) platform(ctx context.Context, d imagespec.Descriptor) (*imagesp
 	}
 	var m imagespec.Manifest
 	if err := json.Unmarshal(b, &m); err != nil {
-		return nil, refuse("its manifest %s is not valid: %v", d.Digest, err)
+		return nil, refuse("manifest %s is not valid: %v", d.Digest, err)
 	}
 	if !isConfig[m.Config.MediaType] {
 		return &imagespec.Platform{OS: "no image"}, nil
@@ -146,9 +146,9 @@ func (p *picker) pick(choose string) (imagespec.Descriptor, error) {
 	case len(p.fit) == 1:
 		return p.fit[0], nil
 	case len(p.fit) > 1:
-		return imagespec.Descriptor{}, refuse("it has %d images for linux/%s; %s. It has: %s", len(p.fit), runtime.GOARCH, choose, there)
+		return imagespec.Descriptor{}, refuse("the index has %d images for linux/%s; %s. The index lists: %s", len(p.fit), runtime.GOARCH, choose, there)
 	case p.chosen != "":
-		return imagespec.Descriptor{}, refuse("it has no image %s for linux/%s. It has: %s", p.chosen, runtime.GOARCH, there)
+		return imagespec.Descriptor{}, refuse("the index has no image %s for linux/%s. The index lists: %s", p.chosen, runtime.GOARCH, there)
 	}
-	return imagespec.Descriptor{}, refuse("it has no image for linux/%s. It has: %s", runtime.GOARCH, there)
+	return imagespec.Descriptor{}, refuse("the index has no image for linux/%s. The index lists: %s", runtime.GOARCH, there)
 }

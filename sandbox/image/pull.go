@@ -91,7 +91,7 @@ func (p *Puller) roundTrip(q *http.Request) (*http.Response, error) {
 	}
 	r, err := p.toPublic(q)
 	if errors.Is(err, errInternal) {
-		return nil, fmt.Errorf("the registry leads to %s, which is not a public address with TLS; if that server belongs to the registry, the admin allows it with `gavel image allow %s`", origin(q.URL), q.URL.Host)
+		return nil, fmt.Errorf("the registry redirects to %s, which is not a public address with TLS; if that server belongs to the registry, the admin can allow it with `gavel image allow %s`", origin(q.URL), q.URL.Host)
 	}
 	return r, err
 }

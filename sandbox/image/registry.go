@@ -73,7 +73,7 @@ func registryError(err error) error {
 			return fmt.Errorf("the registry refuses access to this image, or does not have it; check the image's name, or log in with docker login: %w", err)
 		}
 	}
-	return fmt.Errorf("asking the registry: %w", err)
+	return fmt.Errorf("querying the registry: %w", err)
 }
 
 // dialRegistry returns the repository of a reference. via may be nil.

@@ -87,7 +87,7 @@ func (p *packer) pack(root int) error {
 // header returns the header fields that all kinds of entries have.
 func (p *packer) header(name string, st *unix.Stat_t) (*tar.Header, error) {
 	if st.Uid > 65535 || st.Gid > 65535 {
-		return nil, refuse("its %q belongs to user %d and group %d, but a sandbox has only 0 to 65535; change the owner with chown", name, st.Uid, st.Gid)
+		return nil, refuse("%q belongs to user %d and group %d, but a sandbox supports only ids 0 to 65535; change the owner with chown", name, st.Uid, st.Gid)
 	}
 	return &tar.Header{
 		Name: name, Mode: int64(st.Mode & 0o7777), Uid: int(st.Uid), Gid: int(st.Gid), ModTime: epoch, Format: tar.FormatPAX,
@@ -120,7 +120,7 @@ func (p *packer) directory(fd int, name string, st *unix.Stat_t) error {
 	slices.Sort(names)
 	for _, base := range names {
 		if strings.HasPrefix(base, ".wh.") {
-			return refuse("its %q must have another name, because in an image .wh. at the beginning of a name means that a file is removed; rename it", path.Join(name, base))
+			return refuse("%q has a reserved name: in an image, the prefix .wh. marks a removed file; rename the file", path.Join(name, base))
 		}
 		if err := p.entry(fd, base, path.Join(name, base)); err != nil {
 			return err
@@ -142,7 +142,7 @@ func namesIn(fd int) ([]string, error) {
 func (p *packer) entry(dir int, base, name string) error {
 	var st unix.Stat_t
 	if err := unix.Fstatat(dir, base, &st, unix.AT_SYMLINK_NOFOLLOW); err != nil {
-		return fmt.Errorf("looking at %q: %w", name, err)
+		return fmt.Errorf("reading the metadata of %q: %w", name, err)
 	}
 	switch st.Mode & unix.S_IFMT {
 	case unix.S_IFLNK:
@@ -162,7 +162,7 @@ func (p *packer) entry(dir int, base, name string) error {
 	flags := unix.O_RDONLY | unix.O_NOFOLLOW | unix.O_NONBLOCK | unix.O_CLOEXEC
 	fd, err := unix.Openat(dir, base, flags, 0)
 	if errors.Is(err, unix.EACCES) {
-		return fmt.Errorf("opening %q: %w; run this as root, or as the owner", name, err)
+		return fmt.Errorf("opening %q: %w; run this command as root, or as the file's owner", name, err)
 	}
 	if err != nil {
 		return fmt.Errorf("opening %q: %w", name, err)
@@ -174,7 +174,7 @@ func (p *packer) entry(dir int, base, name string) error {
 		return err
 	}
 	if opened.Ino != st.Ino || opened.Mode&unix.S_IFMT != st.Mode&unix.S_IFMT {
-		return fmt.Errorf("%q was replaced while gavel read it; stop the program that writes there and try again", name)
+		return fmt.Errorf("%q was replaced while gavel was reading it; stop the program that is changing it and try again", name)
 	}
 	if st.Mode&unix.S_IFMT == unix.S_IFDIR {
 		return p.directory(fd, name, &opened)
@@ -188,7 +188,7 @@ func (p *packer) file(f *os.File, name string, st *unix.Stat_t) error {
 		return err
 	}
 	if p.bytesLeft -= st.Size; p.bytesLeft < 0 {
-		return refuse("its files have more than %d bytes; remove files that no build needs", int64(sandbox.MaxImageBytes))
+		return refuse("the directory's files total more than %d bytes; remove files that no build needs", int64(sandbox.MaxImageBytes))
 	}
 	h.Typeflag, h.Size = tar.TypeReg, st.Size
 	if err := addXattrs(h, int(f.Fd())); err != nil {
@@ -203,7 +203,7 @@ func (p *packer) file(f *os.File, name string, st *unix.Stat_t) error {
 		return fmt.Errorf("reading %q: %w", name, err)
 	}
 	if n != st.Size {
-		return fmt.Errorf("%q became shorter while gavel read it; stop the program that writes there and try again", name)
+		return fmt.Errorf("%q became shorter while gavel was reading it; stop the program that is changing it and try again", name)
 	}
 	return nil
 }

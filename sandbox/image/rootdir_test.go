@@ -139,7 +139,7 @@ func TestDirectoryIsOneImageWhereverItIs(t *testing.T) {
 }
 
 func TestDirectoriesThatAreNoImages(t *testing.T) {
-	refuses(t, "dir:"+tree{"etc/.wh.passwd": nil}.write(t, t.TempDir()), `"etc/.wh.passwd" must have another name`)
+	refuses(t, "dir:"+tree{"etc/.wh.passwd": nil}.write(t, t.TempDir()), `"etc/.wh.passwd" has a reserved name`)
 	large := t.TempDir()
 	f, err := os.Create(filepath.Join(large, "sparse"))
 	if err != nil {
@@ -169,18 +169,18 @@ func TestBootstrapWishes(t *testing.T) {
 		t.Errorf("a suite alone: %q %v", b.args("/x"), err)
 	}
 	for rest, want := range map[string]string{
-		"":                                    "not the name of a suite",
-		"--help":                              "not the name of a suite",
-		"a/../b":                              "not the name of a suite",
-		"bookworm?include=":                   "not the name of a package",
-		"bookworm?include=--foreign":          "not the name of a package",
-		"bookworm?include=a,,b":               "not the name of a package",
-		"bookworm?variant=fakechroot":         "is not known",
-		"bookworm?mirror=/debian":             "not the URL of a mirror; write one such as http://mirror.example/debian",
-		"bookworm?mirror=--verbose":           "not the URL of a mirror",
+		"":                                    "not a suite name",
+		"--help":                              "not a suite name",
+		"a/../b":                              "not a suite name",
+		"bookworm?include=":                   "not a package name",
+		"bookworm?include=--foreign":          "not a package name",
+		"bookworm?include=a,,b":               "not a package name",
+		"bookworm?variant=fakechroot":         `unknown variant "fakechroot"`,
+		"bookworm?mirror=/debian":             "not a mirror URL; use a URL such as http://mirror.example/debian",
+		"bookworm?mirror=--verbose":           "not a mirror URL",
 		"bookworm?variant=minbase&variant=x":  "given 2 times",
-		"bookworm?includes=gcc":               `"includes" is not known`,
-		"bookworm?include=gcc;variant=buildd": "what follows the ?",
+		"bookworm?includes=gcc":               `unknown option "includes"`,
+		"bookworm?include=gcc;variant=buildd": `the options after "?"`,
 	} {
 		if _, err := parseBootstrap(rest); !errors.Is(err, sandbox.ErrRefused) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want %q", rest, err, want)

@@ -78,7 +78,7 @@ func Open(ctx context.Context, source string, opts Options) (*Source, error) {
 func openWith(ctx context.Context, source string, opts Options, open func(context.Context, *reader) error) (*Source, error) {
 	temp, err := os.MkdirTemp(opts.TempDir, "gavel-image-")
 	if err != nil {
-		return nil, fmt.Errorf("making a directory for the image's temporary files: %w", err)
+		return nil, fmt.Errorf("creating a directory for the image's temporary files: %w", err)
 	}
 	s := &Source{temp: temp}
 	r := &reader{source: s, progress: opts.Progress, left: sandbox.MaxImageBytes}
@@ -99,7 +99,7 @@ func openWith(ctx context.Context, source string, opts Options, open func(contex
 // add adds a layer to the image, if the image stays within its size limit.
 func (r *reader) add(l sandbox.Layer) error {
 	if l.Size > r.left {
-		return refuse("its layers have more than %d bytes; make an image without files that no build needs", int64(sandbox.MaxImageBytes))
+		return refuse("the image's layers total more than %d bytes; remove files that no build needs", int64(sandbox.MaxImageBytes))
 	}
 	r.left -= l.Size
 	r.source.Image.Layers = append(r.source.Image.Layers, l)

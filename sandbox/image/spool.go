@@ -54,7 +54,7 @@ func (r *reader) spool(ctx context.Context, from io.Reader, most int64) (s spool
 	}()
 	unpacked, err := decompress(in)
 	if err != nil {
-		return spooled{}, refuse("its compressed data is damaged: %v; make or download it again", err)
+		return spooled{}, refuse("the compressed data is damaged: %v; create or download the image again", err)
 	}
 	defer unpacked.Close()
 	s, err = r.keep(func(w io.Writer) error {
@@ -64,9 +64,9 @@ func (r *reader) spool(ctx context.Context, from io.Reader, most int64) (s spool
 		case errors.As(err, &full) && in.err == nil:
 			return err // an error of the temporary file
 		case err != nil:
-			return refuse("its compressed data is damaged: %v; make or download it again", err)
+			return refuse("the compressed data is damaged: %v; create or download the image again", err)
 		case n > most:
-			return refuse("it has more than %d bytes when it is decompressed", most)
+			return refuse("the decompressed data exceeds the limit of %d bytes", most)
 		}
 		_, err = io.Copy(io.Discard, in)
 		return err
@@ -78,7 +78,7 @@ func (r *reader) spool(ctx context.Context, from io.Reader, most int64) (s spool
 func (r *reader) keep(write func(io.Writer) error) (s spooled, err error) {
 	f, err := os.CreateTemp(r.source.temp, "layer-")
 	if err != nil {
-		return spooled{}, fmt.Errorf("making a temporary file: %w", err)
+		return spooled{}, fmt.Errorf("creating a temporary file: %w", err)
 	}
 	digester := digest.SHA256.Digester()
 	counter := &counter{}

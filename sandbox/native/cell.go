@@ -44,7 +44,7 @@ func (r *Runner) launch(p *spawnerProcess, q box.Request) (_ *cell, err error) {
 	}
 	var fd int
 	if c.control, fd, err = socketPair("control"); err != nil {
-		return nil, fmt.Errorf("making a control socket: %w", err)
+		return nil, fmt.Errorf("creating a control socket: %w", err)
 	}
 	sent = append(sent, fd)
 	if c.group != nil {
@@ -97,7 +97,7 @@ func (c *cell) receive() (r box.Report, fd int, err error) {
 	}
 	r, err = box.DecodeReport(body[:n])
 	if err == nil && fd < 0 && (r.Kind == box.Spawned || r.Kind == box.Ready) {
-		err = fmt.Errorf("reading from the sandbox: %w: no descriptor", box.ErrEncoding)
+		err = fmt.Errorf("reading from the sandbox: %w: the file descriptor is missing", box.ErrEncoding)
 	}
 	return r, fd, err
 }

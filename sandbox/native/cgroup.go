@@ -56,7 +56,7 @@ func newCgroups(at cgroupPlaces, name string) (*cgroups, error) {
 		dir := filepath.Join(parent, name)
 		if err := os.Mkdir(dir, 0o755); err != nil {
 			c.close()
-			return nil, fmt.Errorf("making cgroup %s: %w", dir, err)
+			return nil, fmt.Errorf("creating cgroup %s: %w", dir, err)
 		}
 		c.dirs[controller] = dir
 	}
@@ -139,7 +139,7 @@ func (c *cgroups) create() (*group, error) {
 	for _, parent := range c.parents() {
 		dir := filepath.Join(parent, name)
 		if err := os.Mkdir(dir, 0o755); err != nil {
-			return nil, errors.Join(fmt.Errorf("making a cgroup: %w", err), g.remove())
+			return nil, errors.Join(fmt.Errorf("creating a cgroup: %w", err), g.remove())
 		}
 		g.dirs = append(g.dirs, dir)
 		fd, err := unix.Open(filepath.Join(dir, "cgroup.procs"), unix.O_WRONLY|unix.O_CREAT|unix.O_CLOEXEC, 0o644)
@@ -178,7 +178,7 @@ func (g *group) limit(k kind) error {
 				continue
 			}
 			if err := writeControl(file, s.value); err != nil {
-				return fmt.Errorf("limiting a cgroup: %w", err)
+				return fmt.Errorf("setting cgroup limits: %w", err)
 			}
 		}
 	}

@@ -131,7 +131,7 @@ func delegated(dir string, attribute func(dir, name string) string) error {
 			}
 		}
 	}
-	return fmt.Errorf("systemd manages cgroup %s itself: %s", dir, delegate)
+	return fmt.Errorf("systemd manages cgroup %s and has not delegated it to the worker: %s", dir, delegate)
 }
 
 // attribute returns the value of an extended attribute, or "" if there is none.

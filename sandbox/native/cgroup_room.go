@@ -34,10 +34,10 @@ func makeRoom(dir string, unbound []string) error {
 		}
 		pids := strings.Fields(string(b))
 		if slices.ContainsFunc(pids, func(pid string) bool { return foreign(pid, head) }) {
-			return fmt.Errorf("cgroup %s has other processes: %s", dir, delegate)
+			return fmt.Errorf("the worker needs its own cgroup, but cgroup %s has other processes: %s", dir, delegate)
 		}
 		if err := os.Mkdir(leaf, 0o755); err != nil && !errors.Is(err, os.ErrExist) {
-			return fmt.Errorf("making cgroup %s: %w", leaf, err)
+			return fmt.Errorf("creating cgroup %s: %w", leaf, err)
 		}
 		for _, pid := range pids {
 			if err := writeControl(filepath.Join(leaf, "cgroup.procs"), pid); err != nil && !errors.Is(err, unix.ESRCH) {

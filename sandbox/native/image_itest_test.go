@@ -58,7 +58,7 @@ func TestContractInAnImage(t *testing.T) {
 		},
 		Root:            img.Root(),
 		ForeignRoot:     "sha256:" + strings.Repeat("0", 64),
-		ForeignRootSays: "give it the image first",
+		ForeignRootSays: "add the image to the worker first",
 		Leftovers:       func(t testing.TB) []string { return held(t, r) },
 	})
 }

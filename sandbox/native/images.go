@@ -37,7 +37,7 @@ func (r *Runner) TakeImage(ctx context.Context, img sandbox.Image) (root string,
 	}
 	defer leave()
 	if r.shelf == nil {
-		return "", fmt.Errorf("%w: this worker has no directory for images; start it with one", sandbox.ErrUnavailable)
+		return "", fmt.Errorf("%w: this worker cannot store images, because it was started without an image directory", sandbox.ErrUnavailable)
 	}
 	root, err = r.shelf.Take(ctx, img)
 	if err != nil && ctx.Err() == nil && !errors.Is(err, sandbox.ErrRefused) && !errors.Is(err, sandbox.ErrUnavailable) {
@@ -53,11 +53,11 @@ func (r *Runner) acquire(root string) (dir string, release func(), err error) {
 		return "", func() {}, nil
 	}
 	if r.shelf == nil {
-		return "", nil, fmt.Errorf("%w: image %s needs a worker started with --sandbox docker, or with the image unpacked", sandbox.ErrRefused, root)
+		return "", nil, fmt.Errorf("%w: this worker has no image directory, so it cannot run image %s; start the worker with an image directory, or with --sandbox docker", sandbox.ErrRefused, root)
 	}
 	dir, release, err = r.shelf.Acquire(root)
 	if errors.Is(err, fs.ErrNotExist) {
-		return "", nil, fmt.Errorf("%w: this worker does not have image %s; give it the image first", sandbox.ErrRefused, root)
+		return "", nil, fmt.Errorf("%w: this worker does not have image %s; add the image to the worker first", sandbox.ErrRefused, root)
 	}
 	return dir, release, err
 }

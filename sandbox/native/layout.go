@@ -105,7 +105,7 @@ func (r *Runner) roomSteps(root string, key roomKey) ([]box.Step, error) {
 	}
 	dir, err := r.cpuDir(key.cpus)
 	if err != nil {
-		return nil, unavailable(fmt.Errorf("making the files that show %d CPUs: %w", key.cpus, err))
+		return nil, unavailable(fmt.Errorf("creating the /proc and /sys files for %d CPUs: %w", key.cpus, err))
 	}
 	return append(steps, r.systemMounts(dir)...), nil
 }

@@ -37,7 +37,7 @@ func (l *logs) open(s sandbox.Spec, log *sandbox.CappedLog, owner int) (theirs [
 	for _, w := range writers {
 		read, write, err := logPipe()
 		if err != nil {
-			return theirs, fmt.Errorf("making the log pipe: %w", err)
+			return theirs, fmt.Errorf("creating the log pipe: %w", err)
 		}
 		l.pipes, theirs = append(l.pipes, read), append(theirs, write)
 		l.reading.Go(func() { copyLog(w, read) })

@@ -162,7 +162,7 @@ func (r *Runner) makeDir() error {
 	}
 	r.dir = filepath.Join(r.config.ScratchDir, dirPrefix+hex.EncodeToString(id[:]))
 	if err := os.Mkdir(r.dir, 0o755); err != nil {
-		return fmt.Errorf("making the runner's directory: %w", err)
+		return fmt.Errorf("creating the runner's directory: %w", err)
 	}
 	lock, err := lockDir(r.dir)
 	if err != nil {

@@ -19,7 +19,7 @@ func TestContractWithoutCgroups(t *testing.T) {
 		Root:            sandbox.HostRoot,
 		PathTail:        findGoroot(os.Getenv).pathTail(),
 		ForeignRoot:     "sha256:" + strings.Repeat("0", 64),
-		ForeignRootSays: "needs a worker started with --sandbox docker",
+		ForeignRootSays: "start the worker with an image directory, or with --sandbox docker",
 		Leftovers:       func(t testing.TB) []string { return nil },
 	})
 }

@@ -74,7 +74,7 @@ func (c *command) judge(res *sandbox.Result, s sandbox.Spec, log *sandbox.Capped
 
 // errSpawnerLostMidway means that the spawner died after the command had started. The
 // command is not tried again, because its log was already passed on.
-var errSpawnerLostMidway = fmt.Errorf("%w: the spawner died while the command ran", sandbox.ErrUnavailable)
+var errSpawnerLostMidway = fmt.Errorf("%w: the process that starts sandboxes died while the command ran", sandbox.ErrUnavailable)
 
 // errKilledFromOutside means that another process on this machine killed the sandbox. The
 // command cannot have done it: the kernel ignores SIGKILL to the first process of a PID

@@ -44,7 +44,7 @@ func identify(imageDir string) (id imageID, err error) {
 	}
 	var st unix.Stat_t
 	if err := unix.Stat(imageDir, &st); err != nil {
-		return id, fmt.Errorf("%w: looking at the image: %w", sandbox.ErrUnavailable, err)
+		return id, fmt.Errorf("%w: checking the image directory: %w", sandbox.ErrUnavailable, err)
 	}
 	return imageID{st.Dev, st.Ino, st.Ctim}, nil
 }

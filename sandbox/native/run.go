@@ -32,7 +32,7 @@ const (
 var errStale = fmt.Errorf("%w: a sandbox died while it waited for its next command", sandbox.ErrUnavailable)
 
 // errSpawnerLost means that the spawner died before the command started.
-var errSpawnerLost = fmt.Errorf("%w: the spawner died", sandbox.ErrUnavailable)
+var errSpawnerLost = fmt.Errorf("%w: the process that starts sandboxes died", sandbox.ErrUnavailable)
 
 // Run runs one command; see sandbox.Runner.
 func (r *Runner) Run(ctx context.Context, s sandbox.Spec) (sandbox.Result, error) {
@@ -64,7 +64,7 @@ func (r *Runner) run(ctx context.Context, s sandbox.Spec, imageDir string) (sand
 		return sandbox.Result{}, err
 	}
 	if s.Warm != nil && !r.ranged {
-		return sandbox.Result{}, fmt.Errorf("%w: warm directories need root", sandbox.ErrRefused)
+		return sandbox.Result{}, fmt.Errorf("%w: warm cache directories need a worker that runs as root", sandbox.ErrRefused)
 	}
 	if !s.OnDisk {
 		return r.runOn(ctx, s, imageDir, standing, nil)
@@ -228,11 +228,11 @@ func (c *command) begin(r *Runner, plan *box.Plan, s sandbox.Spec, log *sandbox.
 func memoryFile(b []byte) (int, error) {
 	fd, err := unix.MemfdCreate("gavel-plan", unix.MFD_CLOEXEC)
 	if err != nil {
-		return -1, fmt.Errorf("making the plan: %w", err)
+		return -1, fmt.Errorf("creating the sandbox's plan file: %w", err)
 	}
 	if _, err := unix.Write(fd, b); err != nil {
 		unix.Close(fd)
-		return -1, fmt.Errorf("writing the plan: %w", err)
+		return -1, fmt.Errorf("writing the sandbox's plan file: %w", err)
 	}
 	return fd, nil
 }
@@ -250,7 +250,7 @@ func (c *command) follow(ctx context.Context, s sandbox.Spec, ready func()) (san
 		r, fd, err := c.receive()
 		if err != nil {
 			if errors.Is(err, os.ErrDeadlineExceeded) {
-				failure = fmt.Errorf("%w: building the sandbox took longer than %v", sandbox.ErrUnavailable, setupPatience)
+				failure = fmt.Errorf("%w: setting up the sandbox took longer than %v", sandbox.ErrUnavailable, setupPatience)
 				c.stop()
 			} else if !errors.Is(err, io.EOF) {
 				failure = unavailable(err)

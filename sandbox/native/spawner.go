@@ -79,7 +79,7 @@ func executable(binary []byte) (*os.File, error) {
 		fd, err = unix.MemfdCreate("gavel-init", unix.MFD_CLOEXEC|unix.MFD_ALLOW_SEALING)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("making an executable in memory: %w", err)
+		return nil, fmt.Errorf("creating an executable in memory: %w", err)
 	}
 	f := os.NewFile(uintptr(fd), "gavel-init")
 	if _, err = f.Write(binary); err == nil {
@@ -87,7 +87,7 @@ func executable(binary []byte) (*os.File, error) {
 	}
 	if err != nil {
 		f.Close()
-		return nil, fmt.Errorf("making an executable in memory: %w", err)
+		return nil, fmt.Errorf("creating an executable in memory: %w", err)
 	}
 	return f, nil
 }
@@ -123,7 +123,7 @@ func (s *spawner) keep() {
 func (s *spawner) start() (*spawnerProcess, error) {
 	ours, theirsFD, err := socketPair("spawner")
 	if err != nil {
-		return nil, fmt.Errorf("making the spawner's socket: %w", err)
+		return nil, fmt.Errorf("creating the spawner's socket: %w", err)
 	}
 	theirs := os.NewFile(uintptr(theirsFD), "spawner")
 	defer theirs.Close()
@@ -195,7 +195,7 @@ func (s *spawner) wait() (*spawnerProcess, error) {
 		case <-changed:
 		case <-late.C:
 			if failure == nil {
-				failure = errors.New("the spawner keeps dying")
+				failure = errors.New("the process that starts sandboxes keeps dying")
 			}
 			return nil, fmt.Errorf("%w: %w", sandbox.ErrUnavailable, failure)
 		}

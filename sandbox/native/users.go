@@ -21,7 +21,7 @@ func chooseUsers(uid int, idMaps ...string) (ranged bool, err error) {
 		ranged = ranged && covers(m, box.HostBase, box.HostBase+box.Users-1)
 	}
 	if !ranged && isRoot(idMaps[0]) {
-		return false, fmt.Errorf("this worker runs as root in a user namespace without the users %d to %d; start it as an ordinary user, or add these users to the namespace", box.HostBase, box.HostBase+box.Users-1)
+		return false, fmt.Errorf("this worker runs as root in a user namespace that lacks user ids %d to %d; start the worker as an ordinary user, or add these ids to the namespace", box.HostBase, box.HostBase+box.Users-1)
 	}
 	return ranged, nil
 }

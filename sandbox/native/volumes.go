@@ -23,7 +23,7 @@ const writable = unix.MOUNT_ATTR_NOSUID | unix.MOUNT_ATTR_NODEV
 // scratch returns the file system on disk for a command. held is how many bytes the inputs take there from the start.
 func (r *Runner) scratch(ctx context.Context, s sandbox.Spec, held int64) (*os.File, error) {
 	if !r.ranged {
-		return nil, errors.New("it does not run as root")
+		return nil, errors.New("disk volumes need root, but the worker does not run as root")
 	}
 	mount, err := volume.Scratch(ctx, r.dir, s.Limits.DiskBytes+held, IDBase)
 	if err != nil {

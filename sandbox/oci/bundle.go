@@ -144,14 +144,14 @@ func (r *Runner) mountPoints(s sandbox.Spec) map[string]os.FileMode {
 // writeBundle writes a container's configuration.
 func writeBundle(dir string, spec *specs.Spec) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return fmt.Errorf("making a bundle: %w", err)
+		return fmt.Errorf("creating the OCI bundle: %w", err)
 	}
 	text, err := json.Marshal(spec)
 	if err == nil {
 		err = os.WriteFile(filepath.Join(dir, "config.json"), text, 0o600)
 	}
 	if err != nil {
-		return fmt.Errorf("writing a bundle: %w", err)
+		return fmt.Errorf("writing the OCI bundle: %w", err)
 	}
 	return nil
 }

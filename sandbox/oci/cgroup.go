@@ -24,7 +24,7 @@ type cgroupMounts []string
 func findHierarchies() (cgroupMounts, error) {
 	table, err := os.ReadFile("/proc/self/mounts")
 	if err != nil {
-		return nil, fmt.Errorf("reading where cgroups are mounted: %w", err)
+		return nil, fmt.Errorf("finding the cgroup mounts: %w", err)
 	}
 	return parseHierarchies(string(table)), nil
 }

@@ -89,7 +89,7 @@ func New(ctx context.Context, c Config) (*Runner, error) {
 
 func (c Config) check() error {
 	if c.Owner == "" {
-		return errors.New("the oci sandbox has no owner; give the worker's name")
+		return errors.New("the oci sandbox is configured without an owner; set Owner to the worker's name")
 	}
 	for _, d := range []struct{ name, dir string }{{"scratch", c.ScratchDir}, {"image", c.ImageDir}} {
 		if !filepath.IsAbs(d.dir) {
@@ -113,7 +113,7 @@ func (r *Runner) open(ctx context.Context) error {
 	var kept error // why no cgroup of systemd can be used
 	r.parent, kept = native.OwnGroup()
 	if err := r.sweep(ctx); err != nil {
-		return fmt.Errorf("removing what an earlier worker left: %w", err)
+		return fmt.Errorf("removing an earlier worker's leftovers: %w", err)
 	}
 	if err := r.makeSkeleton(); err != nil {
 		return err
@@ -155,9 +155,9 @@ func (r *Runner) try(ctx context.Context) error {
 	res, err := r.runIn(ctx, s, "")
 	switch {
 	case err != nil:
-		return fmt.Errorf("trying %s: %w", r.runtime.path, explain(err, unifiedControllers()))
+		return fmt.Errorf("testing runtime %s: %w", r.runtime.path, explain(err, unifiedControllers()))
 	case res.Status != sandbox.Exited || res.ExitCode != sandbox.ExitNotFound:
-		return fmt.Errorf("trying %s: a command that does not exist ended with status %d and code %d", r.runtime.path, res.Status, res.ExitCode)
+		return fmt.Errorf("testing runtime %s: a deliberately missing command should exit with code %d, but ended with sandbox status %d and exit code %d", r.runtime.path, sandbox.ExitNotFound, res.Status, res.ExitCode)
 	}
 	return nil
 }
@@ -216,11 +216,11 @@ func (r *Runner) enter() error {
 // image returns the directory of an unpacked image, which stays until release is called.
 func (r *Runner) image(root string) (dir string, release func(), err error) {
 	if root == sandbox.HostRoot {
-		return "", nil, container.Refuse("root %q needs a worker that was started with --sandbox native; this worker needs the digest of an image", root)
+		return "", nil, container.Refuse("root file system %q needs a worker that was started with --sandbox native; this worker runs builds only in images", root)
 	}
 	dir, release, err = r.shelf.Acquire(root)
 	if errors.Is(err, fs.ErrNotExist) {
-		return "", nil, container.Refuse("this worker does not have image %s; give it the image first", root)
+		return "", nil, container.Refuse("this worker does not have image %s; add the image to the worker first", root)
 	}
 	return dir, release, err
 }

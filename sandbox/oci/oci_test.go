@@ -45,7 +45,7 @@ func TestConfigSaysWhatToDo(t *testing.T) {
 func TestRuntimeIsLookedUp(t *testing.T) {
 	t.Setenv("PATH", t.TempDir())
 	for name, says := range map[string]string{
-		"":               "name runc, crun or runsc",
+		"":               "choose runc, crun or runsc",
 		"runc":           "apt-get install runc",
 		"crun":           "apt-get install crun",
 		"runsc":          "gvisor.dev",

@@ -37,7 +37,7 @@ type process struct {
 func (p *process) execute(ctx context.Context, order pid1.Order, uid int) (_ sandbox.Result, err error) {
 	theirs, err := p.open(uid)
 	if err != nil {
-		return sandbox.Result{}, container.Unavailable(fmt.Errorf("making the container's streams: %w", err))
+		return sandbox.Result{}, container.Unavailable(fmt.Errorf("creating the container's streams: %w", err))
 	}
 	defer p.close()
 	defer func() {
@@ -187,7 +187,7 @@ func (p *process) drain() error {
 		p.drained = nil
 		return err
 	case <-late.C:
-		return fmt.Errorf("the log did not end within %v of its container", container.DrainTimeout)
+		return fmt.Errorf("the container stopped, but its log stream was still open %v later", container.DrainTimeout)
 	}
 }
 

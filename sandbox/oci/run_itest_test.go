@@ -315,7 +315,7 @@ func TestRuntimeThatFails(t *testing.T) {
 	}
 	c := Config{Runtime: path, ScratchDir: filepath.Join(dir, "s"), ImageDir: filepath.Join(dir, "i"), Owner: "itest-" + container.NewRunID(), Init: initFile}
 	r, err := New(context.Background(), c)
-	if r != nil || !errors.Is(err, sandbox.ErrUnavailable) || !strings.Contains(err.Error(), "trying "+path) || !strings.Contains(err.Error(), "hybrid mode") {
+	if r != nil || !errors.Is(err, sandbox.ErrUnavailable) || !strings.Contains(err.Error(), "testing runtime "+path) || !strings.Contains(err.Error(), "hybrid mode") {
 		t.Errorf("%v, %v", r, err)
 	}
 	again := newRunner(t, "runc", func(to *Config) { *to = c; to.Runtime = "runc" })

@@ -33,13 +33,13 @@ var installing = map[string]string{
 // findRuntime looks for a runtime and asks for its version.
 func findRuntime(ctx context.Context, name, state string) (runtime, error) {
 	if name == "" {
-		return runtime{}, errors.New("the oci sandbox has no runtime; name runc, crun or runsc")
+		return runtime{}, errors.New("the oci sandbox has no runtime; choose runc, crun or runsc")
 	}
 	path, err := exec.LookPath(name)
 	if err != nil {
 		how, known := installing[filepath.Base(name)]
 		if !known {
-			how = "give its path, or name runc, crun or runsc"
+			how = "give its path, or choose runc, crun or runsc"
 		}
 		return runtime{}, fmt.Errorf("the OCI runtime %s is not installed (%s): %w", name, how, err)
 	}
@@ -140,7 +140,7 @@ func explain(err error, left []string) error {
 	if !strings.Contains(err.Error(), "hybrid mode not supported") || len(left) == 0 {
 		return err
 	}
-	return fmt.Errorf("%w; this machine has both versions of cgroups, which crun does not support; move the rest of version 2 to version 1 (%s), or use runc", err, strings.Join(mountCommands(left), "; "))
+	return fmt.Errorf("%w; this machine mixes cgroup versions 1 and 2, and crun does not support that; move the remaining version 2 controllers to version 1 (%s), or use runc", err, strings.Join(mountCommands(left), "; "))
 }
 
 // mountCommands returns shell commands that mount controllers as hierarchies of version 1.

@@ -19,17 +19,17 @@ func (r *Runner) skeletonPath() string { return filepath.Join(r.config.ScratchDi
 func (r *Runner) makeSkeleton() error {
 	dir := r.skeletonPath()
 	if err := os.RemoveAll(dir); err != nil {
-		return fmt.Errorf("removing an old skeleton: %w", err)
+		return fmt.Errorf("removing an old root file system skeleton: %w", err)
 	}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return fmt.Errorf("making the skeleton of roots: %w", err)
+		return fmt.Errorf("creating the root file system skeleton: %w", err)
 	}
 	program, err := container.InstallInit(r.config.ScratchDir, r.config.Init)
 	if err != nil {
 		return err
 	}
 	if err := os.Rename(program, filepath.Join(dir, strings.TrimPrefix(pid1.Path, "/"))); err != nil {
-		return fmt.Errorf("making the skeleton of roots: %w", err)
+		return fmt.Errorf("creating the root file system skeleton: %w", err)
 	}
 	// The files belong to the container's root. Their modes do not depend on this process's
 	// umask.

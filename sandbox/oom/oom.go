@@ -27,7 +27,7 @@ const (
 )
 
 // ErrAbove means that a command lost a process but stayed within its own limit.
-var ErrAbove = errors.New("the kernel killed a process of the command although the command was within its memory limit: this machine, or the service that the worker runs in, has too little memory for its builds; give it more, or the worker fewer slots")
+var ErrAbove = errors.New("the kernel killed a process of the command although the command was within its memory limit: this machine, or the service that the worker runs in, has too little memory for its builds; add memory, or give the worker fewer slots")
 
 // In returns the Kills of the group whose directory is dir. The error wraps fs.ErrNotExist
 // if there is no group with a memory controller.
@@ -61,12 +61,12 @@ const events, control = "memory.events", "memory.oom_control"
 func (g *Group) Kills() (Kills, error) {
 	text, err := g.readCounts()
 	if err != nil {
-		return None, fmt.Errorf("reading how many processes the kernel killed for memory: %w", err)
+		return None, fmt.Errorf("reading the kernel's OOM kill count: %w", err)
 	}
 	killed, known := field(text, "oom_kill")
 	switch {
 	case !known:
-		return None, fmt.Errorf("reading how many processes the kernel killed for memory: no oom_kill in %s", g.counts)
+		return None, fmt.Errorf("reading the kernel's OOM kill count: no oom_kill in %s", g.counts)
 	case killed == 0:
 		return None, nil
 	}

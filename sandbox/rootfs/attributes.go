@@ -30,7 +30,7 @@ const (
 
 func attributesOf(h *tar.Header) (attributes, error) {
 	if h.Uid < 0 || h.Uid > maxID || h.Gid < 0 || h.Gid > maxID {
-		return attributes{}, refuseEntry(h.Name, "belongs to user %d and group %d, but a sandbox has only 0 to %d", h.Uid, h.Gid, maxID)
+		return attributes{}, refuseEntry(h.Name, "belongs to user %d and group %d, but a sandbox supports only ids 0 to %d", h.Uid, h.Gid, maxID)
 	}
 	a := attributes{
 		uid: h.Uid, gid: h.Gid, mode: uint32(h.Mode & 0o7777),
@@ -72,7 +72,7 @@ func (u *unpacker) setFile(fd int, a attributes) error {
 		return err
 	}
 	if err := unix.Fchmod(fd, mode); err != nil {
-		return fmt.Errorf("mode: %w", err)
+		return fmt.Errorf("setting the mode: %w", err)
 	}
 	return setTime(procPath(fd), a.mtime)
 }
@@ -89,7 +89,7 @@ func (u *unpacker) setDirectory(fd int, a attributes, ino uint64, existed bool) 
 		mode |= 0o700
 	}
 	if err := unix.Chmod(at, mode); err != nil {
-		return fmt.Errorf("mode: %w", err)
+		return fmt.Errorf("setting the mode: %w", err)
 	}
 	if existed {
 		if err := clearXattrs(at); err != nil {
@@ -113,7 +113,7 @@ func (u *unpacker) setSymlink(dir int, base string, a attributes) error {
 		}
 	}
 	if err := unix.UtimesNanoAt(dir, base, []unix.Timespec{a.mtime, a.mtime}, unix.AT_SYMLINK_NOFOLLOW); err != nil {
-		return fmt.Errorf("time: %w", err)
+		return fmt.Errorf("setting the modification time: %w", err)
 	}
 	return nil
 }
@@ -123,10 +123,10 @@ func (u *unpacker) setSymlink(dir int, base string, a attributes) error {
 // users.
 func (u *unpacker) ownerError(a attributes, err error) error {
 	if errors.Is(err, unix.EINVAL) {
-		return fmt.Errorf("owner: this process runs as root in a user namespace without user %d or group %d; start it as an ordinary user, or add the users and groups %d to %d to the namespace",
+		return fmt.Errorf("setting the owner: this process runs as root in a user namespace without user %d or group %d; start the process as an ordinary user, or add the users and groups %d to %d to the namespace",
 			a.uid+u.shift, a.gid+u.shift, u.shift, u.shift+maxID)
 	}
-	return fmt.Errorf("owner: %w", err)
+	return fmt.Errorf("setting the owner: %w", err)
 }
 
 // procPath returns a path to the file that fd has open. It also works if fd was opened with
@@ -135,7 +135,7 @@ func procPath(fd int) string { return "/proc/self/fd/" + strconv.Itoa(fd) }
 
 func setTime(at string, t unix.Timespec) error {
 	if err := unix.UtimesNanoAt(unix.AT_FDCWD, at, []unix.Timespec{t, t}, 0); err != nil {
-		return fmt.Errorf("time: %w", err)
+		return fmt.Errorf("setting the modification time: %w", err)
 	}
 	return nil
 }
@@ -147,10 +147,10 @@ func (u *unpacker) setXattrs(at string, xattrs map[string]string) error {
 		}
 		err := unix.Setxattr(at, name, []byte(xattrs[name]), 0)
 		if errors.Is(err, unix.ENOTSUP) {
-			return fmt.Errorf("attribute %s: this file system cannot store attributes; put the images on ext4, xfs or btrfs: %w", name, err)
+			return fmt.Errorf("setting attribute %s: this file system cannot store extended attributes; put the images on ext4, xfs or btrfs: %w", name, err)
 		}
 		if err != nil {
-			return fmt.Errorf("attribute %s: %w", name, err)
+			return fmt.Errorf("setting attribute %s: %w", name, err)
 		}
 	}
 	return nil

@@ -43,7 +43,7 @@ func (u *unpacker) keepLinked(h *tar.Header, elements []string, content io.Reade
 	u.bytesLeft -= h.Size
 	f, err := os.CreateTemp(u.beside, "linked-")
 	if err != nil {
-		return fmt.Errorf("entry %q: keeping it: %w", h.Name, err)
+		return fmt.Errorf("entry %q: saving the file: %w", h.Name, err)
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
 	if u.linked == nil {
@@ -67,7 +67,7 @@ func (u *unpacker) linkedFile(h *tar.Header, base string, parent place, name str
 	}
 	f, err := os.Open(from.path)
 	if err != nil {
-		return fmt.Errorf("entry %q: reading the file to which it is linked: %w", h.Name, err)
+		return fmt.Errorf("entry %q: reading the link's target: %w", h.Name, err)
 	}
 	defer f.Close()
 	as := from.header

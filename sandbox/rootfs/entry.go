@@ -81,7 +81,7 @@ func (u *unpacker) file(h *tar.Header, parent place, base string, a attributes, 
 	}
 	defer func() {
 		if closeErr := unix.Close(fd); err == nil && closeErr != nil {
-			err = fmt.Errorf("entry %q: closing it: %w", h.Name, closeErr)
+			err = fmt.Errorf("entry %q: closing the file: %w", h.Name, closeErr)
 		}
 	}()
 	if err := u.copy(fd, h, content); err != nil {
@@ -106,13 +106,13 @@ func (u *unpacker) copy(fd int, h *tar.Header, content io.Reader) error {
 		}
 		if chunk := u.buffer[:n]; !bytes.Equal(chunk, zeros[:n]) {
 			if err := pwriteAll(fd, chunk, at); err != nil {
-				return fmt.Errorf("entry %q: writing it: %w", h.Name, err)
+				return fmt.Errorf("entry %q: writing the file: %w", h.Name, err)
 			}
 		}
 		at += int64(n)
 	}
 	if err := unix.Ftruncate(fd, h.Size); err != nil {
-		return fmt.Errorf("entry %q: setting its size: %w", h.Name, err)
+		return fmt.Errorf("entry %q: setting the file size: %w", h.Name, err)
 	}
 	return nil
 }
@@ -153,10 +153,10 @@ func (u *unpacker) symlink(h *tar.Header, parent place, base string, a attribute
 func (u *unpacker) hardLink(h *tar.Header, elements []string, parent place, base string) (kept bool, err error) {
 	to, err := split(h.Linkname)
 	if err != nil {
-		return false, fmt.Errorf("the target of the hard link %q: %w", h.Name, err)
+		return false, fmt.Errorf("checking the target of hard link %q: %w", h.Name, err)
 	}
 	if len(to) == 0 {
-		return false, refuseEntry(h.Name, "is a hard link to the root")
+		return false, refuseEntry(h.Name, "is a hard link to the root directory")
 	}
 	if len(to) == 2 && to[0] == aufsLinks {
 		return true, u.linkedFile(h, to[1], parent, base)

@@ -16,7 +16,7 @@ func (s *Shelf) reserve(more int64) error {
 	doomed, err := s.makeRoom(more)
 	if err == nil && s.maxBytes > 0 {
 		if free := s.maxBytes - s.held() - s.reserved; more > free {
-			err = fmt.Errorf("%w: the image needs %d more bytes, but images in use leave only %d of the %d bytes of the directory of images; raise its limit or try again later",
+			err = fmt.Errorf("%w: the image needs %d more bytes, but images in use leave only %d of the image directory's %d bytes; raise the directory's size limit or try again later",
 				sandbox.ErrUnavailable, more, max(free, 0), s.maxBytes)
 		}
 	}

@@ -81,7 +81,7 @@ func (u *unpacker) archive(tr *tar.Reader) error {
 			return nil
 		}
 		if err != nil && !(errors.Is(err, tar.ErrInsecurePath) && h != nil) { // split checks the names instead
-			return fmt.Errorf("%w: the layer is not a tar archive (after its entry %q): %v", sandbox.ErrRefused, last, err)
+			return fmt.Errorf("%w: the layer is damaged or not a tar archive (last valid entry: %q): %v", sandbox.ErrRefused, last, err)
 		}
 		last = h.Name
 		if h.Typeflag == tar.TypeXGlobalHeader {
@@ -111,7 +111,7 @@ func (u *unpacker) entry(h *tar.Header, content io.Reader) error {
 	}
 	if hides != hidesNothing {
 		if h.Typeflag != tar.TypeReg && h.Typeflag != tar.TypeLink { // aufs made its whiteouts hard links to each other
-			return refuseEntry(h.Name, "has the name of a whiteout but is not a regular file")
+			return refuseEntry(h.Name, "is named like a whiteout (a .wh. deletion marker) but is not a regular file")
 		}
 		return u.hide(h.Name, elements[:len(elements)-1], hides, hidden)
 	}
@@ -144,7 +144,7 @@ func (u *unpacker) entry(h *tar.Header, content io.Reader) error {
 // rootEntry applies an entry about the root itself.
 func (u *unpacker) rootEntry(h *tar.Header, a attributes) error {
 	if h.Typeflag != tar.TypeDir {
-		return refuseEntry(h.Name, "would replace the root directory by another kind of file")
+		return refuseEntry(h.Name, "would replace the root directory with another kind of file")
 	}
 	ino, err := inode(u.root)
 	if err == nil {
@@ -187,7 +187,7 @@ func (u *unpacker) leaveOut(name string, elements []string, parent place, base s
 // clear removes base from parent, whatever it is.
 func (u *unpacker) clear(name string, parent place, base string) error {
 	if err := removeAt(parent.fd, base); err != nil && !errors.Is(err, unix.ENOENT) {
-		return fmt.Errorf("entry %q: removing what it replaces: %w", name, err)
+		return fmt.Errorf("entry %q: removing the file that it replaces: %w", name, err)
 	}
 	return nil
 }

@@ -30,7 +30,7 @@ func split(name string) ([]string, error) {
 	case name == "":
 		return nil, refuseEntry(name, "has no name")
 	case len(name) > maxPath:
-		return nil, refuseEntry(name, "has a longer path than %d bytes", maxPath)
+		return nil, refuseEntry(name, "has a path longer than %d bytes", maxPath)
 	case strings.ContainsRune(name, 0):
 		return nil, refuseEntry(name, "contains a NUL byte")
 	}
@@ -42,7 +42,7 @@ func split(name string) ([]string, error) {
 		case e == "..":
 			return nil, refuseEntry(name, "has \"..\" in its path, which could lead out of the image")
 		case len(e) > maxName:
-			return nil, refuseEntry(name, "has a longer name than %d bytes", maxName)
+			return nil, refuseEntry(name, "has a name longer than %d bytes", maxName)
 		}
 		elements = append(elements, e)
 	}
@@ -70,11 +70,11 @@ func whiteout(name string, elements []string) (hiding, string, error) {
 		}
 		switch {
 		case i != len(elements)-1:
-			return 0, "", refuseEntry(name, "has a whiteout as a directory in its path")
+			return 0, "", refuseEntry(name, "uses a whiteout (a .wh. deletion marker) as a directory in its path")
 		case e == opaqueMarker:
 			return hidesContent, "", nil
 		case rest == "" || rest == "." || rest == ".." || strings.HasPrefix(rest, whiteoutPrefix):
-			return 0, "", refuseEntry(name, "is a whiteout of a name that is not valid")
+			return 0, "", refuseEntry(name, "is a whiteout (a .wh. deletion marker) for an invalid name")
 		}
 		return hidesName, rest, nil
 	}

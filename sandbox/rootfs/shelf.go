@@ -52,23 +52,23 @@ type shelved struct {
 // other users.
 func OpenShelf(dir string, maxBytes int64, opts Options) (*Shelf, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, fmt.Errorf("making the directory of images: %w", err)
+		return nil, fmt.Errorf("creating the image directory: %w", err)
 	}
 	if err := os.Chmod(dir, 0o700); err != nil { // images contain set-user programs
-		return nil, fmt.Errorf("closing the directory of images to other users: %w", err)
+		return nil, fmt.Errorf("making the image directory private: %w", err)
 	}
 	lock, err := os.OpenFile(filepath.Join(dir, ".lock"), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
-		return nil, fmt.Errorf("locking the directory of images: %w", err)
+		return nil, fmt.Errorf("locking the image directory: %w", err)
 	}
 	if err := unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
 		lock.Close()
-		return nil, fmt.Errorf("the directory of images %s is in use; give each worker its own: %w", dir, err)
+		return nil, fmt.Errorf("the image directory %s is in use; give each worker its own directory: %w", dir, err)
 	}
 	s := &Shelf{dir: dir, maxBytes: maxBytes, opts: opts, lock: lock, images: map[string]*shelved{}, taking: map[string]chan struct{}{}}
 	if err := s.load(); err != nil {
 		lock.Close()
-		return nil, fmt.Errorf("opening the directory of images %s: %w", dir, err)
+		return nil, fmt.Errorf("opening the image directory %s: %w", dir, err)
 	}
 	return s, nil
 }
@@ -122,7 +122,7 @@ func isName(name string) bool { return sandbox.ValidRoot("sha256:" + name) }
 func nameOf(root string) (string, error) {
 	name, ok := strings.CutPrefix(root, "sha256:")
 	if !ok || !isName(name) {
-		return "", fmt.Errorf("%w: root %q is not the name of an image", sandbox.ErrRefused, root)
+		return "", fmt.Errorf("%w: root file system %q is not an image digest (sha256: and 64 hex digits)", sandbox.ErrRefused, root)
 	}
 	return name, nil
 }
@@ -150,7 +150,7 @@ func (s *Shelf) Acquire(root string) (dir string, release func(), err error) {
 	defer s.mu.Unlock()
 	held := s.images[name]
 	if held == nil {
-		return "", nil, fmt.Errorf("image %s is not unpacked here: %w", root, fs.ErrNotExist)
+		return "", nil, fmt.Errorf("image %s is not unpacked on this worker: %w", root, fs.ErrNotExist)
 	}
 	s.use(name, held)
 	held.users++

@@ -59,7 +59,7 @@ func stage(parent string) (*staging, error) {
 	for {
 		dir, err := os.MkdirTemp(parent, stagingPrefix)
 		if err != nil {
-			return nil, fmt.Errorf("making a directory to unpack an image in: %w", err)
+			return nil, fmt.Errorf("creating a directory for unpacking an image: %w", err)
 		}
 		lock, err := lockDir(dir)
 		if err == nil {
@@ -88,7 +88,7 @@ func lockDir(dir string) (*os.File, error) {
 	var held, named unix.Stat_t
 	if err := errors.Join(unix.Fstat(int(d.Fd()), &held), unix.Lstat(dir, &named)); err != nil || held.Ino != named.Ino {
 		d.Close()
-		return nil, fmt.Errorf("locking %s: it was removed: %w", dir, fs.ErrNotExist)
+		return nil, fmt.Errorf("locking %s: the directory was removed: %w", dir, fs.ErrNotExist)
 	}
 	return d, nil
 }
@@ -103,7 +103,7 @@ func (s *staging) commit(dir string) error {
 		return fmt.Errorf("writing the unpacked image to disk: %w", err)
 	}
 	if err := unix.Renameat2(unix.AT_FDCWD, s.root(), unix.AT_FDCWD, dir, unix.RENAME_NOREPLACE); err != nil {
-		return fmt.Errorf("naming the unpacked image %s: %w", dir, err)
+		return fmt.Errorf("renaming the unpacked image to %s: %w", dir, err)
 	}
 	return durable.SyncDir(filepath.Dir(dir))
 }
@@ -143,7 +143,7 @@ func unpackStaged(ctx context.Context, img sandbox.Image, st *staging, opts Opti
 		return err
 	}
 	if opts.Shift < 0 || opts.Shift > maxShift {
-		return fmt.Errorf("users of an image cannot be shifted by %d; give 0 to %d", opts.Shift, maxShift)
+		return fmt.Errorf("the offset for the image's user ids is %d, but must be 0 to %d", opts.Shift, maxShift)
 	}
 	u, err := newUnpacker(st.root(), opts)
 	if err != nil {

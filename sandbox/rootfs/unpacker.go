@@ -166,7 +166,7 @@ func (u *unpacker) makeParent(name string, elements []string) (place, error) {
 	}
 	p, err = u.makeDirectory(above, base, implied)
 	if errors.Is(err, unix.EEXIST) {
-		return place{}, refuseEntry(name, "lies below the symlink %q, which leads nowhere inside the image", path.Join(elements...))
+		return place{}, refuseEntry(name, "lies below the symlink %q, whose target does not exist in the image", path.Join(elements...))
 	}
 	if err != nil {
 		return place{}, entryError(name, "making the directory", err)
@@ -182,7 +182,7 @@ func (u *unpacker) fits(name string, p place, base string) error {
 		return refuseEntry(name, "is nested deeper than %d directories", maxDepth)
 	}
 	if at.length+1+len(base) > maxPath {
-		return refuseEntry(name, "has a longer path than %d bytes", maxPath)
+		return refuseEntry(name, "has a path longer than %d bytes", maxPath)
 	}
 	return nil
 }
@@ -209,7 +209,7 @@ func entryError(name, doing string, err error) error {
 		unix.ENOTDIR, unix.ELOOP, unix.ENOENT, unix.ENAMETOOLONG, unix.EINVAL, unix.EMLINK, unix.EEXIST, unix.EXDEV, unix.E2BIG, unix.ERANGE,
 	} {
 		if errors.Is(err, own) {
-			return refuseEntry(name, "cannot be made: %s: %v", doing, err)
+			return refuseEntry(name, "cannot be created: %s: %v", doing, err)
 		}
 	}
 	return fmt.Errorf("entry %q: %s: %w", name, doing, err)

@@ -40,7 +40,7 @@ func (u *unpacker) hide(name string, dir []string, what hiding, hidden string) e
 		_, err = u.hideName(at, hidden)
 	}
 	if err != nil {
-		return fmt.Errorf("whiteout %q: removing what it hides: %w", name, err)
+		return fmt.Errorf("whiteout %q: removing the files that it hides: %w", name, err)
 	}
 	return nil
 }

@@ -47,7 +47,7 @@ func Main() {
 	// The command runs as the same user. Because this process is undumpable, its
 	// descriptors in /proc belong to root, and the command cannot write a report.
 	if err := unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0); err != nil {
-		fail(fmt.Errorf("hiding from the command: %w", err))
+		fail(fmt.Errorf("making the first process undumpable: %w", err))
 	}
 	// The kernel delivers to the first process only signals that it handles. With handlers
 	// for all of them, no signal of the command ends the sandbox. Unlike ignored signals,

@@ -39,7 +39,7 @@ const maxOrderBytes = 4 << 20
 const maxCPUs = 8192
 
 // ErrOrder is wrapped by errors of ReadOrder about the content of the order.
-var ErrOrder = errors.New("malformed order")
+var ErrOrder = errors.New("malformed request to the container's first process")
 
 // AppendOrder appends o's encoding to b: the length of the rest, Dir, the number of Argv
 // and each, the number of Env and each, Umask, the number of CPUs and each, FixedAddresses,
@@ -81,15 +81,15 @@ func appendString(b []byte, s string) []byte {
 func ReadOrder(r io.Reader) (Order, error) {
 	var head [4]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
-		return Order{}, fmt.Errorf("reading an order's length: %w", err)
+		return Order{}, fmt.Errorf("reading the length of the worker's request: %w", err)
 	}
 	n := binary.BigEndian.Uint32(head[:])
 	if n > maxOrderBytes {
-		return Order{}, fmt.Errorf("%w: it has %d bytes, at most %d are taken", ErrOrder, n, maxOrderBytes)
+		return Order{}, fmt.Errorf("%w: the request has %d bytes, but the limit is %d", ErrOrder, n, maxOrderBytes)
 	}
 	body := make([]byte, n)
 	if _, err := io.ReadFull(r, body); err != nil {
-		return Order{}, fmt.Errorf("reading an order: %w", err)
+		return Order{}, fmt.Errorf("reading the worker's request: %w", err)
 	}
 	d := decoder{rest: body}
 	o := Order{Dir: d.text(), Argv: d.list(), Env: d.list(), Umask: uint32(d.number()), CPUs: d.numbers()}
@@ -97,14 +97,14 @@ func ReadOrder(r io.Reader) (Order, error) {
 	o.FixedAddresses, o.Clock, o.Apart = fixed == 1, clocked == 1, apart == 1
 	o.Time = clock.Setting{StartSeconds: d.long(), StepSeconds: d.long()}
 	if d.bad || len(d.rest) != 0 || len(o.Argv) == 0 {
-		return Order{}, fmt.Errorf("%w: its lengths do not add up or it names no command", ErrOrder)
+		return Order{}, fmt.Errorf("%w: the length fields are inconsistent, or the command is missing", ErrOrder)
 	}
 	if o.Umask > 0o777 || max(fixed, clocked, apart) > 1 {
-		return Order{}, fmt.Errorf("%w: the umask is %o (at most 777), and fixed addresses, clock and apart are %d, %d and %d (each 0 or 1)", ErrOrder, o.Umask, fixed, clocked, apart)
+		return Order{}, fmt.Errorf("%w: the umask is %o (want at most 777), and the flags for fixed addresses, clock and separate streams are %d, %d and %d (want 0 or 1)", ErrOrder, o.Umask, fixed, clocked, apart)
 	}
 	for _, cpu := range o.CPUs {
 		if cpu >= maxCPUs {
-			return Order{}, fmt.Errorf("%w: there is no CPU %d", ErrOrder, cpu)
+			return Order{}, fmt.Errorf("%w: CPU number %d is too high; the maximum is %d", ErrOrder, cpu, maxCPUs-1)
 		}
 	}
 	return o, nil

@@ -31,7 +31,7 @@ func startRelay() (*relay, error) {
 	for i := range r.ends {
 		var fds [2]int
 		if err := unix.Pipe2(fds[:], unix.O_CLOEXEC); err != nil {
-			return nil, fmt.Errorf("making a pipe for the command: %w", err)
+			return nil, fmt.Errorf("creating a pipe for the command: %w", err)
 		}
 		r.ends[i] = unix.PollFd{Fd: int32(fds[0]), Events: unix.POLLIN}
 		if r.stop = fds[1]; i < len(r.theirs) {
@@ -82,7 +82,7 @@ func (r *relay) finish() error {
 	}
 	unix.Close(r.stop)
 	if err := <-r.done; err != nil {
-		return fmt.Errorf("passing on what the command printed: %w", err)
+		return fmt.Errorf("forwarding the command's output: %w", err)
 	}
 	return nil
 }
@@ -105,7 +105,7 @@ func (f *Frames) Write(p []byte) (int, error) {
 			f.left = int(binary.BigEndian.Uint16(f.head[1:]))
 		}
 		if int(f.head[0]) >= len(f.To) {
-			return 0, fmt.Errorf("the container's first process sent a frame of the unknown stream %d", f.head[0])
+			return 0, fmt.Errorf("the container's first process sent a frame for unknown stream %d", f.head[0])
 		}
 		n := min(f.left, len(rest))
 		if _, err := f.To[f.head[0]].Write(rest[:n]); err != nil {

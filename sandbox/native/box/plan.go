@@ -106,7 +106,7 @@ type Plan struct {
 }
 
 // ErrEncoding is wrapped by errors about malformed messages.
-var ErrEncoding = errors.New("malformed message between runner and box")
+var ErrEncoding = errors.New("malformed message between the worker and its sandbox process")
 
 // A box may be Kept or Idle and never both, so one number encodes them.
 const (
