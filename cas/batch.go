@@ -15,12 +15,12 @@ type Content struct {
 // Batcher is a Store that stores many small blobs faster in one call than one by one.
 type Batcher interface {
 	Store
-	// PutAll stores each blob as Put does. It returns an error for each, which is nil if the blob is
+	// PutAll stores each blob as Put does. It returns one error per blob, which is nil if that blob was
 	// stored.
 	PutAll(ctx context.Context, blobs []Content) []error
 }
 
-// PutAll stores blobs in any store, and returns an error for each, nil if it is stored.
+// PutAll stores blobs in any store. It returns one error per blob, which is nil if that blob was stored.
 func PutAll(ctx context.Context, to Store, blobs []Content) []error {
 	if b, ok := to.(Batcher); ok {
 		return b.PutAll(ctx, blobs)
@@ -28,14 +28,14 @@ func PutAll(ctx context.Context, to Store, blobs []Content) []error {
 	return PutEach(ctx, to, blobs)
 }
 
-// PutEach is PutAll by the store's Put.
+// PutEach implements PutAll with one call to Put for each blob.
 func PutEach(ctx context.Context, to Store, blobs []Content) []error {
 	errs := make([]error, len(blobs))
 	indexes := make([]int, len(blobs))
 	for i := range indexes {
 		indexes[i] = i
 	}
-	// A blob's error ends no other, so the only error of Parallel is that of ctx.
+	// One blob's error does not stop the others, so Parallel fails only when ctx ends.
 	err := Parallel(ctx, batchStreams, indexes, func(ctx context.Context, i int) error {
 		errs[i] = to.Put(ctx, blobs[i].Digest, bytes.NewBuffer(blobs[i].Data))
 		return ctx.Err()
@@ -48,15 +48,17 @@ func PutEach(ctx context.Context, to Store, blobs []Content) []error {
 	return errs
 }
 
-// Noter is a Store that has time for something else while it writes a blob.
+// Noter is a Store that can notify the caller as soon as a blob's content is verified, even if the store
+// is still writing the blob.
 type Noter interface {
 	Store
-	// PutNoting is Put. It calls note, once, when the whole content has been verified, and may go on
-	// storing the blob meanwhile. An error of note is one of PutNoting.
+	// PutNoting is like Put, but also calls note once, after the whole content is verified. The store may
+	// still be writing the blob while note runs. If note fails, PutNoting returns that error.
 	PutNoting(ctx context.Context, d Digest, r io.Reader, note func() error) error
 }
 
-// PutNoting stores a blob in any store, and calls note when the content is known to have its digest.
+// PutNoting stores a blob in any store, and calls note once the content is
+// known to match its digest.
 func PutNoting(ctx context.Context, to Store, d Digest, r io.Reader, note func() error) error {
 	if n, ok := to.(Noter); ok {
 		return n.PutNoting(ctx, d, r, note)

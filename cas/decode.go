@@ -9,8 +9,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// ErrMalformed says that a blob or a request does not have the form that its place asks for.
-// Sending the same again will not help.
+// ErrMalformed says that a blob or a request does not have the expected format. Sending the same data
+// again will not help.
 var ErrMalformed = errors.New("malformed")
 
 // Malformed returns an error with the text of err that also wraps ErrMalformed. It returns nil for nil.
@@ -25,8 +25,8 @@ type malformed struct{ error }
 
 func (m malformed) Unwrap() []error { return []error{m.error, ErrMalformed} }
 
-// Unmarshal decodes a client's message, unless its lists have more than MaxListItems items. Errors
-// wrap ErrMalformed.
+// Unmarshal decodes a client's message. It refuses a message with more than MaxListItems list items.
+// Errors wrap ErrMalformed.
 func Unmarshal(raw []byte, m proto.Message) error {
 	if err := CheckItems(raw, m); err != nil {
 		return err
@@ -34,18 +34,18 @@ func Unmarshal(raw []byte, m proto.Message) error {
 	return Malformed(proto.Unmarshal(raw, m))
 }
 
-// CheckItems returns an error if the lists of an encoded message of m's type have more than
-// MaxListItems items.
+// CheckItems returns an error if raw, an encoded message of m's type, has more than MaxListItems list
+// items in total.
 func CheckItems(raw []byte, m proto.Message) error {
-	if len(raw) > 2*MaxListItems && CountItems(raw, m) > MaxListItems { // an item takes two bytes or more
+	if len(raw) > 2*MaxListItems && CountItems(raw, m) > MaxListItems { // each item takes at least two bytes, so a shorter message need not be counted
 		return Malformed(fmt.Errorf("%w: its lists have more than %d items", ErrTooLarge, MaxListItems))
 	}
 	return nil
 }
 
-// CountItems counts the items in all lists of an encoded message of m's type, up to the first byte
-// that cannot be decoded. It allocates nothing. An empty item takes two bytes encoded and a hundred
-// decoded, so a limit on bytes alone does not protect the memory.
+// CountItems counts the list items in raw, an encoded message of m's type. It stops at the first byte that
+// cannot be decoded, and allocates nothing. A limit on the encoded size alone does not protect memory,
+// because an empty item takes two bytes when encoded and about a hundred when decoded.
 func CountItems(raw []byte, m proto.Message) int64 {
 	return countItems(raw, m.ProtoReflect().Descriptor().Fields())
 }

@@ -46,14 +46,14 @@ func ParseDigest(s string) (Digest, error) {
 
 func parseParts(hash, size string) (Digest, error) {
 	n, err := strconv.ParseInt(size, 10, 64)
-	// Another spelling of a size ("+1", "01") would give a blob a second name.
+	// Refuse other spellings of the size, such as "+1" or "01", so that each blob has only one name.
 	if err != nil || strconv.FormatInt(n, 10) != size {
 		return Digest{}, fmt.Errorf("size %q of digest %q is not a plain decimal number of bytes", clip(size), clip(hash))
 	}
 	return NewDigest(hash, n)
 }
 
-// FromProto checks and converts a digest of a REAPI message.
+// FromProto validates a REAPI digest and converts it to a Digest.
 func FromProto(p *repb.Digest) (Digest, error) {
 	if p == nil {
 		return Digest{}, errors.New("digest is missing")
@@ -64,8 +64,8 @@ func FromProto(p *repb.Digest) (Digest, error) {
 // Proto returns d as a REAPI message.
 func (d Digest) Proto() *repb.Digest { return &repb.Digest{Hash: d.Hash, SizeBytes: d.Size} }
 
-// OCI returns the hash in the form that images, attestations and people use: "sha256:" and the hex
-// digits. It does not contain the size.
+// OCI returns the hash as "sha256:" followed by the hex digits, without the size. Container images,
+// attestations and human-readable output use this form.
 func (d Digest) OCI() digest.Digest { return digest.NewDigestFromEncoded(digest.SHA256, d.Hash) }
 
 // String returns "hash/size".
@@ -79,8 +79,8 @@ func (d Digest) Sum() (sum [sha256.Size]byte) {
 	return sum
 }
 
-// isHex has the digits of a hash. Comparisons take several times as long, because the processor cannot foresee
-// whether a letter comes next.
+// isHex is a lookup table for lower-case hex digits. Range comparisons are several times slower, because
+// the processor cannot predict their branches.
 var isHex = func() (is [256]bool) {
 	for _, c := range []byte("0123456789abcdef") {
 		is[c] = true
@@ -95,14 +95,14 @@ func (d Digest) Validate() error {
 	}
 	for _, c := range []byte(d.Hash) {
 		if !isHex[c] {
-			return fmt.Errorf("hash %q holds %q, which is not a lower-case hex digit", d.Hash, c)
+			return fmt.Errorf("hash %q contains %q, which is not a lower-case hex digit", d.Hash, c)
 		}
 	}
 	if d.Size < 0 {
 		return fmt.Errorf("size %d of digest %s is negative", d.Size, d.Hash)
 	}
 	if (d.Size == 0) != (d.Hash == Empty.Hash) {
-		return fmt.Errorf("digest %s: only the empty blob has size 0, and its hash is the SHA-256 of no bytes", d)
+		return fmt.Errorf("digest %s has a size that contradicts its hash: only the empty blob has size 0", d)
 	}
 	return nil
 }

@@ -9,11 +9,11 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// StoreError says that a store is full or does not work. It says nothing about the blob or about
-// the caller, who should try again later or at another server. It does not wrap its cause, so that
-// nobody takes the store's timeout for the caller's.
+// StoreError says that a store is full or does not work. Neither the blob nor the caller is at fault, so
+// the caller should try again later or at another server. StoreError does not wrap its cause, so that the
+// store's timeout is not mistaken for the caller's timeout.
 type StoreError struct {
-	Store string // its name
+	Store string // the store's name
 	Full  bool
 	Why   string
 }
@@ -28,7 +28,7 @@ func (e *StoreError) Error() string {
 // storeReason marks the gRPC status of a StoreError.
 const storeReason = "STORE_FAILED"
 
-// GRPCStatus is Unavailable, with a detail by which StoreFailed knows it.
+// GRPCStatus returns the code Unavailable, with a detail that StoreFailed recognises.
 func (e *StoreError) GRPCStatus() *status.Status {
 	s := status.New(codes.Unavailable, e.Error())
 	if marked, err := s.WithDetails(&errdetails.ErrorInfo{Domain: "gavel", Reason: storeReason}); err == nil {
@@ -37,7 +37,7 @@ func (e *StoreError) GRPCStatus() *status.Status {
 	return s
 }
 
-// StoreFailed reports whether err wraps a StoreError of this process or of a server.
+// StoreFailed reports whether err wraps a StoreError, either from this process or from a server.
 func StoreFailed(err error) bool {
 	with, ok := errors.AsType[interface {
 		error

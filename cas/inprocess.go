@@ -9,7 +9,8 @@ import (
 	"sync/atomic"
 )
 
-// InProcess implements bulk transfers for a store in this process, where batching gains nothing.
+// InProcess adapts a Store in this process to the Uploader and Fetcher interfaces. It copies each blob
+// with a separate call, because there are no network round trips that batching could save.
 type InProcess struct{ Store }
 
 // Upload implements Uploader.
@@ -43,8 +44,8 @@ func (p InProcess) Fetch(ctx context.Context, ds []Digest, sink func(Digest, io.
 	})
 }
 
-// Parallel calls do for every item, at most n at a time. After the first error it starts no
-// further item, ends the context of the others, and returns the error.
+// Parallel calls do for every item, with at most n calls at a time. After the first error it starts no
+// more calls, cancels the context of the running calls, and returns the error.
 func Parallel[T any](ctx context.Context, n int, items []T, do func(context.Context, T) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -64,15 +65,17 @@ func Parallel[T any](ctx context.Context, n int, items []T, do func(context.Cont
 	for range min(n, len(items)) - 1 {
 		wg.Go(work)
 	}
-	work() // most calls have one item, which then wakes no other thread
+	work() // the caller's goroutine works too, so the common case of one item starts no goroutine
 	wg.Wait()
 	return context.Cause(ctx)
 }
 
-// filterPart is how many digests one processor looks at in a row. Fewer are not worth waking another.
+// filterPart is how many digests one goroutine checks at a time. A smaller part
+// is not worth another goroutine.
 const filterPart = 256
 
-// Filter returns the digests that keep wants, in their order. For many it uses all processors.
+// Filter returns the digests for which `keep` returns true, in their order. For
+// a long list it uses all processors.
 func Filter(ctx context.Context, ds []Digest, keep func(Digest) (bool, error)) ([]Digest, error) {
 	kept := make([][]Digest, (len(ds)+filterPart-1)/filterPart)
 	parts := make([]int, len(kept))

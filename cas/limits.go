@@ -1,38 +1,41 @@
 package cas
 
-// Limits of the storage boundary.
+// These are the limits of the storage API.
 const (
-	// MaxBlobBytes limits one blob. Builds, with 4 GiB of disk, cannot leave larger files, and one
-	// upload cannot fill a store unnoticed.
+	// MaxBlobBytes limits the size of one blob. A build with 4 GiB of disk cannot produce a larger
+	// file. The limit keeps a single upload from filling a store unnoticed.
 	MaxBlobBytes = 16 << 30
-	// MaxBatchBytes limits the total size of the blobs in a batch call. Gavel's client keeps their total BatchCost
-	// below it: gRPC's default message limit is 4 MiB, and names and framing need some of it.
+	// MaxBatchBytes limits the total size of the blobs in a batch call. Gavel's client keeps a batch's
+	// total BatchCost below this limit. The limit is slightly below gRPC's default message limit of 4 MiB,
+	// to leave room for names and framing.
 	MaxBatchBytes = 4<<20 - 64<<10
-	// batchOverheadBytes is the size of a blob's other data in a batch message: 64 hex digits, a
-	// size, a status and their framing.
+	// batchOverheadBytes is the overhead per blob in a batch message: 64 hex digits, a size, a status and
+	// their framing.
 	batchOverheadBytes = 128
-	// MaxMissingDigests is how many digests a server of any release takes in one FindMissingBlobs or BatchUpdateBlobs call.
+	// MaxMissingDigests is how many digests a client may safely send in one FindMissingBlobs or
+	// BatchUpdateBlobs call. Servers of every release accept this many.
 	MaxMissingDigests = 1 << 16
 	// MaxResourceNameBytes limits a ByteStream resource name: instance, uuid, digest and a
 	// trailing file name.
 	MaxResourceNameBytes = 4096
-	// MaxActionBytes limits an encoded REAPI Action, for requesters, coordinators and workers
-	// alike. It has digests, a timeout and properties, some hundred bytes; another client may
-	// add a long salt.
+	// MaxActionBytes limits the size of an encoded REAPI Action. Requesters, coordinators and workers all use
+	// this limit. An Action usually takes a few hundred bytes, but a third-party client may put a long value
+	// in the Action's salt field.
 	MaxActionBytes = 1 << 20
-	// MaxCommandBytes limits an encoded REAPI Command: names, and arguments and environment,
-	// which Linux limits to 2 MiB together.
+	// MaxCommandBytes limits the size of an encoded REAPI Command, which holds output names, arguments and
+	// environment variables. Linux limits the arguments and variables to 2 MiB in total.
 	MaxCommandBytes = 4 << 20
-	// MaxWideCommandBytes is the same for an action with an annex, which may declare 100,000 outputs and more.
+	// MaxWideCommandBytes is used instead of MaxCommandBytes for an action with the platform property "annex"
+	// (docs/reference/PROTOCOL.md, 7.10). Such an action may declare 100,000 outputs or more.
 	MaxWideCommandBytes = 16 << 20
-	// MaxListItems limits the items in all lists of one request, Action or Command. A request of 4
-	// MiB has room for 60,000 digests, and Linux starts no command with more than 233,000
-	// arguments and variables.
+	// MaxListItems limits the total number of list items in one request, Action or Command. Normal messages
+	// stay below the limit: a 4 MiB request has room for only 60,000 digests, and Linux cannot start a command
+	// with more than 233,000 arguments and variables.
 	MaxListItems = 1 << 18
 	// copyStreams is how many blobs InProcess copies at the same time, so that a journaling file
 	// system can group their fsyncs.
 	copyStreams = 8
-	// batchStreams is the same for the blobs of one batch.
+	// batchStreams is how many blobs of one batch PutEach stores at the same time.
 	batchStreams = 16
 )
 

@@ -8,22 +8,23 @@ import (
 
 // Resource is a parsed ByteStream resource name. For a download it is
 // "{instance}/blobs/{hash}/{size}", for an upload "{instance}/uploads/{uuid}/blobs/{hash}/{size}",
-// possibly with more text after it. The instance may be empty or contain slashes. Before the hash
-// may stand "blake3". (REAPI v2, ContentAddressableStorage.)
+// possibly with more text after it. The instance may be empty or contain slashes. A "blake3"
+// segment may precede the hash. (REAPI v2, ContentAddressableStorage.)
 type Resource struct {
 	Instance string
 	Upload   string // the uploader's uuid for this attempt; empty for a download
-	Blake3   bool   // the hash is by BLAKE3
+	Blake3   bool   // the hash function is BLAKE3
 	Digest   Digest
 }
 
-// blake3Segment stands before a hash by BLAKE3, blake3Empty is that of the empty blob.
+// blake3Segment precedes a BLAKE3 hash in a name. blake3Empty is the BLAKE3
+// hash of the empty blob.
 const (
 	blake3Segment = "blake3"
 	blake3Empty   = "af1349b9f5f9a1a6a0404dea36dcc9499bcb25c9adc112b7cc9a93cae41f3262"
 )
 
-// reserved are the segments that an instance name must not hold (REAPI v2).
+// reserved lists the segments that an instance name must not contain (REAPI v2).
 var reserved = []string{"blobs", "uploads", "actions", "actionResults", "operations", "capabilities", "compressed-blobs"}
 
 // ReservedSegments returns the segments that an instance name must not have.
@@ -44,15 +45,15 @@ func parseName(name, kind string) (Resource, error) {
 		return Resource{}, fmt.Errorf("resource name %q: %s", clip(name), why)
 	}
 	if len(name) > MaxResourceNameBytes {
-		return refuse("longer than any valid name")
+		return refuse("the name is too long")
 	}
 	parts := strings.Split(name, "/")
 	at := slices.IndexFunc(parts, func(p string) bool { return slices.Contains(reserved, p) })
 	if at < 0 || parts[at] != kind {
 		if at >= 0 && parts[at] == "compressed-blobs" {
-			return refuse("compressed transfers are not offered, use blobs")
+			return refuse("compressed transfers are not supported, use \"blobs\"")
 		}
-		return refuse("no " + kind + " segment where one belongs")
+		return refuse("no " + kind + " segment at the expected position")
 	}
 	r := Resource{Instance: strings.Join(parts[:at], "/")}
 	if at > 0 && slices.Contains(parts[:at], "") {
@@ -61,10 +62,10 @@ func parseName(name, kind string) (Resource, error) {
 	rest := parts[at+1:]
 	if kind == "uploads" {
 		if len(rest) < 2 || rest[0] == "" {
-			return refuse("uploads wants a uuid and blobs behind it")
+			return refuse("\"uploads\" must be followed by a UUID and \"blobs\"")
 		}
 		if rest[1] != "blobs" {
-			return refuse("only plain blobs can be uploaded")
+			return refuse("only plain blobs can be uploaded, so the UUID must be followed by \"blobs\"")
 		}
 		r.Upload, rest = rest[0], rest[2:]
 	}
@@ -72,7 +73,7 @@ func parseName(name, kind string) (Resource, error) {
 		r.Blake3, rest = true, rest[1:]
 	}
 	if len(rest) < 2 || kind == "blobs" && len(rest) > 2 {
-		return refuse("blobs wants a hash and a size behind it")
+		return refuse("\"blobs\" must be followed by a hash and a size")
 	}
 	if r.Blake3 && rest[0] == blake3Empty && rest[1] == "0" {
 		r.Digest = Empty
@@ -86,12 +87,12 @@ func parseName(name, kind string) (Resource, error) {
 	return r, nil
 }
 
-// The segments that make a name one of a compressed transfer.
+// These segments mark the name of a compressed transfer.
 const compressedSegment, zstdSegment = "compressed-blobs", "zstd"
 
-// PlainName is the name of the same transfer without compression, and says whether name
-// asks for zstd: "{instance}/compressed-blobs/zstd/{hash}/{size}", or the same of an upload.
-// Any other name stays as it is.
+// PlainName returns the name of the same transfer without compression, and reports whether
+// name asks for zstd. A zstd name is "{instance}/compressed-blobs/zstd/{hash}/{size}", or
+// the matching upload name. Any other name is returned unchanged.
 func PlainName(name string) (plain string, zstd bool) {
 	if len(name) > MaxResourceNameBytes {
 		return name, false
@@ -99,7 +100,7 @@ func PlainName(name string) (plain string, zstd bool) {
 	parts := strings.Split(name, "/")
 	at := slices.IndexFunc(parts, func(p string) bool { return slices.Contains(reserved, p) })
 	if at >= 0 && parts[at] == "uploads" {
-		at += 2 // behind the uuid
+		at += 2 // skip the uuid
 	}
 	if at < 0 || at+1 >= len(parts) || parts[at] != compressedSegment || parts[at+1] != zstdSegment {
 		return name, false
@@ -107,7 +108,7 @@ func PlainName(name string) (plain string, zstd bool) {
 	return strings.Join(slices.Concat(parts[:at], []string{"blobs"}, parts[at+2:]), "/"), true
 }
 
-// blob returns what stands behind "blobs/".
+// blob returns the part of the name after "blobs/".
 func (r Resource) blob() string {
 	switch {
 	case !r.Blake3:
@@ -118,7 +119,7 @@ func (r Resource) blob() string {
 	return blake3Segment + "/" + r.Digest.String()
 }
 
-// ZstdName is String for a transfer in zstd.
+// ZstdName is like String, for a transfer that is compressed with zstd.
 func (r Resource) ZstdName() string {
 	return strings.TrimSuffix(r.String(), "blobs/"+r.blob()) + compressedSegment + "/" + zstdSegment + "/" + r.blob()
 }

@@ -7,30 +7,30 @@ import (
 	"io"
 )
 
-// ErrNotFound says that a blob does not exist, or that the caller may not read it: upload it, or
-// get it from somebody who has it.
+// ErrNotFound says that a blob does not exist, or that the caller may not read it. The caller
+// should upload it, or get it elsewhere.
 var ErrNotFound = errors.New("not found")
 
-// ErrDigestMismatch says that content does not match its digest. It is not stored, and sending the
-// same again will not help.
-var ErrDigestMismatch = errors.New("content does not have its digest")
+// ErrDigestMismatch says that content does not match its digest. The content is not stored, and sending it
+// again will not help.
+var ErrDigestMismatch = errors.New("content does not match its digest")
 
 // ErrTooLarge says that something exceeds a limit, which the error names.
 var ErrTooLarge = errors.New("too large")
 
-// Store stores blobs. Implementations are safe for concurrent use, always have Empty, and check
-// digest and size of everything that goes in or out.
+// Store stores blobs. Implementations are safe for concurrent use, always contain the empty blob, and
+// check the digest and size of every blob that is written or read.
 type Store interface {
 	// Missing returns the digests in ds that the store does not have, in order and without
 	// repeats.
 	Missing(ctx context.Context, ds []Digest) ([]Digest, error)
-	// Open returns the blob's content, or an error that wraps ErrNotFound. The last byte is
-	// returned only after the whole content was verified. If it is wrong, Read returns an error
+	// Open returns the blob's content, or an error that wraps ErrNotFound. The last byte is returned only
+	// after the whole content was verified. If the content does not match d, Read returns an error
 	// instead.
 	Open(ctx context.Context, d Digest) (io.ReadCloser, error)
-	// Put stores the content of r, which it reads to the end, if it matches d. Otherwise it stores
-	// nothing and returns an error that wraps ErrDigestMismatch. An existing blob may be stored
-	// again; r is read in any case. When Put returns nil, the blob is as durable as the store is.
+	// Put reads r to the end and stores the content if it matches d. Otherwise Put stores nothing and
+	// returns an error that wraps ErrDigestMismatch. An existing blob may be stored again; r is read in
+	// any case. When Put returns nil, the blob has all the durability that the store offers.
 	Put(ctx context.Context, d Digest, r io.Reader) error
 }
 
@@ -44,20 +44,19 @@ type Blob struct {
 // Uploader stores many blobs in one call.
 type Uploader interface {
 	Missing(ctx context.Context, ds []Digest) ([]Digest, error)
-	// Upload stores all blobs or returns an error. It calls done after each, one
-	// call at a time.
+	// Upload stores all blobs or returns an error. It calls `done` after each blob, one call at a time.
 	Upload(ctx context.Context, blobs []Blob, done func(Digest)) error
 }
 
 // Fetcher returns many blobs in one call.
 type Fetcher interface {
-	// Fetch calls sink once for each distinct digest in ds, with a reader that verifies (see
-	// Store.Open). The calls come from several goroutines and in any order. It returns the first
-	// error, which may be sink's.
+	// Fetch calls sink once for each distinct digest in ds, with a reader that verifies the content (see
+	// Store.Open). The calls come from several goroutines and in any order. Fetch returns the first error,
+	// which may come from sink.
 	Fetch(ctx context.Context, ds []Digest, sink func(Digest, io.Reader) error) error
 }
 
-// Opener is the part of a Store that reads.
+// Opener is the subset of Store that is needed to read blobs.
 type Opener interface {
 	Open(ctx context.Context, d Digest) (io.ReadCloser, error)
 }

@@ -19,7 +19,7 @@ type verifier struct {
 	from   io.Reader
 	hash   hash.Hash
 	left   int64 // remaining bytes of the blob
-	end    error // result of all later Reads: io.EOF once verified
+	end    error // if not nil, every later Read returns this error; io.EOF means that the content was verified
 }
 
 func (v *verifier) Read(p []byte) (int, error) {
@@ -51,7 +51,7 @@ func (v *verifier) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// finish returns io.EOF if the content ends here and has the hash.
+// finish returns io.EOF if the content ends here and matches the digest.
 func (v *verifier) finish() error {
 	if err := ExpectEnd(v.digest, v.from); err != nil {
 		return err
@@ -69,13 +69,14 @@ func ExpectEnd(d Digest, r io.Reader) error {
 	case io.EOF:
 		return nil
 	case nil:
-		return Mismatch(d, "it goes on beyond its size")
+		return Mismatch(d, "it is longer than its size")
 	default:
 		return err
 	}
 }
 
-// Mismatch returns the error for content that does not match d. why completes the sentence.
+// Mismatch returns the error for content that does not match d. `why` is appended to the message as the
+// reason.
 func Mismatch(d Digest, why string) error {
 	return fmt.Errorf("blob %s: %w: %s", d, ErrDigestMismatch, why)
 }

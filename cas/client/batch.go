@@ -15,20 +15,16 @@ import (
 	"gavel/cas"
 )
 
-// packed is a small blob in memory.
-type packed struct {
-	digest cas.Digest
-	data   []byte
-}
-
-// batches divides items into groups that fit one call, and those that travel alone.
-func batches[T any](items []T, digest func(T) cas.Digest) (small [][]T, large []T) {
+// batches divides items into groups that travel in one call. A large blob is alone in its group. These groups
+// come first: a long one begun last would be waited for alone.
+func batches[T any](items []T, digest func(T) cas.Digest) [][]T {
+	var small, large [][]T
 	var batch []T
 	var cost int64
 	for _, item := range items {
 		d := digest(item)
 		if d.Size > streamBytes {
-			large = append(large, item)
+			large = append(large, []T{item})
 			continue
 		}
 		if cost+cas.BatchCost(d) > cas.MaxBatchBytes || len(batch) == batchBlobs {
@@ -40,63 +36,52 @@ func batches[T any](items []T, digest func(T) cas.Digest) (small [][]T, large []
 	if len(batch) > 0 {
 		small = append(small, batch)
 	}
-	return small, large
+	return append(large, small...)
 }
 
 // Upload implements cas.Uploader.
 func (c *Client) Upload(ctx context.Context, blobs []cas.Blob, done func(cas.Digest)) error {
 	var mu sync.Mutex
-	report := func(d cas.Digest) {
+	groups := batches(blobs, func(b cas.Blob) cas.Digest { return b.Digest })
+	return cas.Parallel(ctx, calls, groups, func(ctx context.Context, group []cas.Blob) error {
+		if err := c.uploadGroup(ctx, group); err != nil {
+			return err
+		}
 		mu.Lock()
 		defer mu.Unlock()
-		done(d)
-	}
-	small, large := batches(blobs, func(b cas.Blob) cas.Digest { return b.Digest })
-	var jobs []func(context.Context) error
-	for _, b := range large { // first: a long one begun last would be waited for alone
-		jobs = append(jobs, func(ctx context.Context) error {
-			if err := c.sendStream(ctx, b); err != nil {
-				return err
-			}
-			report(b.Digest)
-			return nil
-		})
-	}
-	for _, batch := range small {
-		jobs = append(jobs, func(ctx context.Context) error { return c.uploadBatch(ctx, batch, report) })
-	}
-	return cas.Parallel(ctx, calls, jobs, func(ctx context.Context, do func(context.Context) error) error { return do(ctx) })
+		for _, b := range group {
+			done(b.Digest)
+		}
+		return nil
+	})
 }
 
-func (c *Client) uploadBatch(ctx context.Context, blobs []cas.Blob, report func(cas.Digest)) error {
-	batch := make([]packed, 0, len(blobs))
+func (c *Client) uploadGroup(ctx context.Context, blobs []cas.Blob) error {
+	if blobs[0].Digest.Size > streamBytes {
+		return c.sendStream(ctx, blobs[0])
+	}
+	batch := make([]cas.Content, 0, len(blobs))
 	for _, b := range blobs {
-		p := packed{b.Digest, make([]byte, b.Digest.Size)}
+		data := make([]byte, b.Digest.Size)
 		r, err := b.Open()
 		if err == nil {
-			err = errors.Join(readAll(b.Digest, r, p.data), r.Close())
+			err = errors.Join(readAll(b.Digest, r, data), r.Close())
 		}
 		if err != nil {
 			return fmt.Errorf("uploading blob %s: %w", b.Digest, err)
 		}
-		batch = append(batch, p)
+		batch = append(batch, cas.Content{Digest: b.Digest, Data: data})
 	}
-	if err := c.sendBatch(ctx, batch); err != nil {
-		return err
-	}
-	for _, b := range blobs {
-		report(b.Digest)
-	}
-	return nil
+	return c.sendBatch(ctx, batch)
 }
 
 // sendBatch uploads blobs that fit one message. Those that the server could not
 // take for the moment are sent again.
-func (c *Client) sendBatch(ctx context.Context, batch []packed) error {
+func (c *Client) sendBatch(ctx context.Context, batch []cas.Content) error {
 	left := make(map[cas.Digest][]byte, len(batch))
 	for _, p := range batch {
-		if p.digest != cas.Empty {
-			left[p.digest] = p.data
+		if p.Digest != cas.Empty {
+			left[p.Digest] = p.Data
 		}
 	}
 	if len(left) == 0 {
@@ -107,7 +92,7 @@ func (c *Client) sendBatch(ctx context.Context, batch []packed) error {
 		for d, data := range left {
 			q.Requests = append(q.Requests, &repb.BatchUpdateBlobsRequest_Request{Digest: d.Proto(), Data: data})
 		}
-		a, err := storage(conn).BatchUpdateBlobs(ctx, q)
+		a, err := repb.NewContentAddressableStorageClient(conn).BatchUpdateBlobs(ctx, q)
 		if err != nil {
 			return err
 		}
@@ -115,7 +100,7 @@ func (c *Client) sendBatch(ctx context.Context, batch []packed) error {
 		for _, r := range a.Responses {
 			d, err := cas.FromProto(r.Digest)
 			if err != nil {
-				return fmt.Errorf("the server answered for a blob without digest: %w", err)
+				return fmt.Errorf("the server's response has an invalid blob digest: %w", err)
 			}
 			if err := status.FromProto(r.Status).Err(); err == nil {
 				delete(left, d)
@@ -124,7 +109,7 @@ func (c *Client) sendBatch(ctx context.Context, batch []packed) error {
 			}
 		}
 		if failed == nil && len(left) > 0 {
-			return fmt.Errorf("the server did not say what became of %d blobs", len(left))
+			return fmt.Errorf("the server reported no status for %d blobs", len(left))
 		}
 		return failed
 	})
@@ -142,22 +127,18 @@ func (c *Client) Fetch(ctx context.Context, ds []cas.Digest, sink func(cas.Diges
 			return err
 		}
 	}
-	small, large := batches(ds, func(d cas.Digest) cas.Digest { return d })
-	var jobs []func(context.Context) error
-	for _, d := range large {
-		jobs = append(jobs, func(ctx context.Context) error {
-			r, err := c.Open(ctx, d)
-			if err != nil {
-				return err
-			}
-			defer r.Close()
-			return sink(d, r)
-		})
-	}
-	for _, batch := range small {
-		jobs = append(jobs, func(ctx context.Context) error { return c.fetchBatch(ctx, batch, sink) })
-	}
-	return cas.Parallel(ctx, calls, jobs, func(ctx context.Context, do func(context.Context) error) error { return do(ctx) })
+	groups := batches(ds, func(d cas.Digest) cas.Digest { return d })
+	return cas.Parallel(ctx, calls, groups, func(ctx context.Context, group []cas.Digest) error {
+		if group[0].Size <= streamBytes {
+			return c.fetchBatch(ctx, group, sink)
+		}
+		r, err := c.Open(ctx, group[0])
+		if err != nil {
+			return err
+		}
+		defer r.Close()
+		return sink(group[0], r)
+	})
 }
 
 func (c *Client) fetchBatch(ctx context.Context, ds []cas.Digest, sink func(cas.Digest, io.Reader) error) error {
@@ -167,7 +148,7 @@ func (c *Client) fetchBatch(ctx context.Context, ds []cas.Digest, sink func(cas.
 	}
 	if left[cas.Empty] {
 		delete(left, cas.Empty)
-		if err := deliver(packed{cas.Empty, nil}, sink); err != nil {
+		if err := deliver(cas.Content{Digest: cas.Empty}, sink); err != nil {
 			return err
 		}
 	}
@@ -177,10 +158,10 @@ func (c *Client) fetchBatch(ctx context.Context, ds []cas.Digest, sink func(cas.
 			return err
 		}
 		for _, p := range got {
-			if !left[p.digest] {
-				return fmt.Errorf("reading blobs: the server sent %s, which was not asked for", p.digest)
+			if !left[p.Digest] {
+				return fmt.Errorf("reading blobs: the server sent %s, which was not requested", p.Digest)
 			}
-			delete(left, p.digest)
+			delete(left, p.Digest)
 			if err := deliver(p, sink); err != nil {
 				return err
 			}
@@ -190,14 +171,14 @@ func (c *Client) fetchBatch(ctx context.Context, ds []cas.Digest, sink func(cas.
 }
 
 // readBatch asks once for the blobs left and returns those that came.
-func (c *Client) readBatch(ctx context.Context, left map[cas.Digest]bool) ([]packed, error) {
+func (c *Client) readBatch(ctx context.Context, left map[cas.Digest]bool) ([]cas.Content, error) {
 	q := &repb.BatchReadBlobsRequest{InstanceName: c.options.Instance, DigestFunction: repb.DigestFunction_SHA256}
 	for d := range left {
 		q.Digests = append(q.Digests, d.Proto())
 	}
-	var got []packed
+	var got []cas.Content
 	err := c.retry(ctx, func(conn grpc.ClientConnInterface) error {
-		a, err := storage(conn).BatchReadBlobs(ctx, q)
+		a, err := repb.NewContentAddressableStorageClient(conn).BatchReadBlobs(ctx, q)
 		if err != nil {
 			return err
 		}
@@ -206,11 +187,11 @@ func (c *Client) readBatch(ctx context.Context, left map[cas.Digest]bool) ([]pac
 		for _, r := range a.Responses {
 			d, err := cas.FromProto(r.Digest)
 			if err != nil {
-				return fmt.Errorf("the server answered for a blob without digest: %w", err)
+				return fmt.Errorf("the server's response has an invalid blob digest: %w", err)
 			}
 			switch s := status.FromProto(r.Status); {
 			case s.Code() == codes.OK:
-				got = append(got, packed{d, r.Data})
+				got = append(got, cas.Content{Digest: d, Data: r.Data})
 			case s.Code() == codes.NotFound:
 				return cas.NotFound(d)
 			case unavailable(s.Err()):
@@ -221,7 +202,7 @@ func (c *Client) readBatch(ctx context.Context, left map[cas.Digest]bool) ([]pac
 		}
 		if len(got) == 0 {
 			if later == nil {
-				return errors.New("the server answered for none of the blobs asked for")
+				return errors.New("the server returned no response for any of the requested blobs")
 			}
 			return later
 		}

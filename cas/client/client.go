@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
-	bspb "google.golang.org/genproto/googleapis/bytestream"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -73,28 +73,22 @@ func (c *Client) retry(ctx context.Context, do func(grpc.ClientConnInterface) er
 	for n, waited := 1, 0; ; n++ {
 		at := c.at.Load()
 		err := do(c.conns[int(at)%len(c.conns)])
-		if c.options.Outage != nil && cas.StoreFailed(err) {
+		repeat := n
+		switch {
+		case c.options.Outage != nil && cas.StoreFailed(err):
 			if waited++; waited == 1 {
 				c.options.Outage(err)
 			}
-			c.at.CompareAndSwap(at, at+1)
-			if err := c.options.Wait(ctx, waited); err != nil {
-				return err
-			}
-			n = 0
-			continue
-		}
-		if err == nil || ctx.Err() != nil || !unavailable(err) {
+			repeat, n = waited, 0 // an outage uses up no attempts
+		case err == nil || ctx.Err() != nil || !unavailable(err):
 			return translate(err)
-		}
-		if n == c.options.Attempts && cas.StoreFailed(err) {
+		case n == c.options.Attempts && cas.StoreFailed(err):
 			return err
-		}
-		if n == c.options.Attempts {
+		case n == c.options.Attempts:
 			return fmt.Errorf("no server answered in %d attempts; check the address and that the farm is up: %w", n, err)
 		}
 		c.at.CompareAndSwap(at, at+1) // unless another call already moved on
-		if err := c.options.Wait(ctx, n); err != nil {
+		if err := c.options.Wait(ctx, repeat); err != nil {
 			return err
 		}
 	}
@@ -127,29 +121,25 @@ func translate(err error) error {
 // Missing implements cas.Store and cas.Uploader.
 func (c *Client) Missing(ctx context.Context, ds []cas.Digest) ([]cas.Digest, error) {
 	var missing []cas.Digest
-	ds = cas.Unique(ds)
-	for len(ds) > 0 {
-		part := ds[:min(len(ds), missingPerCall)]
-		ds = ds[len(part):]
+	for part := range slices.Chunk(cas.Unique(ds), missingPerCall) {
 		q := &repb.FindMissingBlobsRequest{InstanceName: c.options.Instance, DigestFunction: repb.DigestFunction_SHA256}
-		asked := make(map[cas.Digest]bool, len(part))
+		gone := make(map[cas.Digest]bool, len(part)) // has a key for each digest that is asked for
 		for _, d := range part {
 			q.BlobDigests = append(q.BlobDigests, d.Proto())
-			asked[d] = true
+			gone[d] = false
 		}
 		var a *repb.FindMissingBlobsResponse
 		err := c.retry(ctx, func(conn grpc.ClientConnInterface) (err error) {
-			a, err = storage(conn).FindMissingBlobs(ctx, q)
+			a, err = repb.NewContentAddressableStorageClient(conn).FindMissingBlobs(ctx, q)
 			return err
 		})
 		if err != nil {
 			return nil, fmt.Errorf("asking for missing blobs: %w", err)
 		}
-		gone := make(map[cas.Digest]bool, len(a.MissingBlobDigests))
 		for _, p := range a.MissingBlobDigests {
 			d, err := cas.FromProto(p)
-			if err != nil || !asked[d] {
-				return nil, fmt.Errorf("asking for missing blobs: the server named %q, which was not asked for", p.GetHash())
+			if _, asked := gone[d]; err != nil || !asked {
+				return nil, fmt.Errorf("asking for missing blobs: the server returned %q, which was not requested", p.GetHash())
 			}
 			gone[d] = true
 		}
@@ -188,7 +178,7 @@ func (c *Client) Put(ctx context.Context, d cas.Digest, r io.Reader) error {
 		if err := readAll(d, r, b); err != nil || d == cas.Empty {
 			return err
 		}
-		return c.sendBatch(ctx, []packed{{d, b}})
+		return c.sendBatch(ctx, []cas.Content{{Digest: d, Data: b}})
 	}
 	used := false
 	return c.sendStream(ctx, cas.Blob{Digest: d, Open: func() (io.ReadCloser, error) {
@@ -197,7 +187,7 @@ func (c *Client) Put(ctx context.Context, d cas.Digest, r io.Reader) error {
 				return nil, err
 			}
 		} else if used {
-			return nil, errors.New("the connection was lost and the content cannot be read again; try again")
+			return nil, errors.New("the connection was lost and the upload's source cannot be rewound; try again")
 		}
 		used = true
 		return io.NopCloser(r), nil
@@ -208,19 +198,9 @@ func (c *Client) Put(ctx context.Context, d cas.Digest, r io.Reader) error {
 func readAll(d cas.Digest, r io.Reader, b []byte) error {
 	v := cas.Verify(d, r)
 	if len(b) == 0 {
-		if _, err := v.Read(nil); err != io.EOF {
-			return err
-		}
-		return nil
+		_, err := io.Copy(io.Discard, v) // ReadFull would not read at all
+		return err
 	}
 	_, err := io.ReadFull(v, b)
 	return err
-}
-
-func storage(conn grpc.ClientConnInterface) repb.ContentAddressableStorageClient {
-	return repb.NewContentAddressableStorageClient(conn)
-}
-
-func streams(conn grpc.ClientConnInterface) bspb.ByteStreamClient {
-	return bspb.NewByteStreamClient(conn)
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 	bspb "google.golang.org/genproto/googleapis/bytestream"
@@ -21,6 +22,7 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 
 	"gavel/cas"
+	"gavel/cas/transit"
 )
 
 // fake is a server that holds blobs in memory and misbehaves as told.
@@ -36,6 +38,8 @@ type fake struct {
 	sent  int64             // bytes of uploads taken; guarded by mu
 	part  []byte            // of the upload under way; guarded by mu
 	lie   func([]byte) []byte
+	zstd  bool // downloads may be in zstd
+	stall bool // each download sends an empty message and breaks off
 }
 
 var errDown = status.Error(codes.Unavailable, "restarting")
@@ -120,7 +124,11 @@ func (f *fake) Read(q *bspb.ReadRequest, s bspb.ByteStream_ReadServer) error {
 	if err := f.enter(); err != nil {
 		return err
 	}
-	name, err := cas.ParseReadName(q.ResourceName)
+	plain, zstd := q.ResourceName, false
+	if f.zstd {
+		plain, zstd = cas.PlainName(plain)
+	}
+	name, err := cas.ParseReadName(plain)
 	if err != nil {
 		return status.Error(codes.InvalidArgument, err.Error())
 	}
@@ -128,7 +136,13 @@ func (f *fake) Read(q *bspb.ReadRequest, s bspb.ByteStream_ReadServer) error {
 	if !ok {
 		return status.Error(codes.NotFound, "none")
 	}
-	b = b[q.ReadOffset:]
+	if f.stall {
+		_ = s.Send(&bspb.ReadResponse{})
+		return errDown
+	}
+	if b = b[q.ReadOffset:]; zstd {
+		b, _ = io.ReadAll(transit.Pack(bytes.NewReader(b))) // the source cannot fail
+	}
 	broken := f.cut > 0 && len(b) > f.cut
 	if broken {
 		b = b[:f.cut]
@@ -272,7 +286,7 @@ func TestServersThatLieAreFoundOut(t *testing.T) {
 			if f.calls != 2 {
 				t.Errorf("%s: a lie was asked for again: %d calls", name, f.calls)
 			}
-			if _, err := c.Missing(t.Context(), []cas.Digest{d}); err == nil || !strings.Contains(err.Error(), "not asked for") {
+			if _, err := c.Missing(t.Context(), []cas.Digest{d}); err == nil || !strings.Contains(err.Error(), "not requested") {
 				t.Errorf("%s: missing what was not asked for: %v", name, err)
 			}
 		}
@@ -305,6 +319,20 @@ func TestRetriesAreBounded(t *testing.T) {
 	}
 	if _, err := New(nil, Options{}); err == nil {
 		t.Error("a client of no server")
+	}
+}
+
+// An empty message counted as progress, so a server that broke off after each was asked forever.
+func TestEmptyMessagesAreNoProgress(t *testing.T) {
+	f := &fake{stall: true}
+	c := newClient(t, f)
+	content := randomBytes(100)
+	d := cas.Of(content)
+	f.blobs[d.Hash] = content
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	if _, err := read(ctx, c, d); status.Code(err) != codes.Unavailable || f.calls != atOnce.Attempts {
+		t.Errorf("%d calls, %v", f.calls, err)
 	}
 }
 
@@ -358,7 +386,7 @@ func TestBrokenStreamsContinue(t *testing.T) {
 	// Content that cannot be read twice is not sent twice.
 	f.blobs, f.part = map[string][]byte{}, nil
 	err := c.Put(t.Context(), d, struct{ io.Reader }{bytes.NewReader(content)})
-	if err == nil || !strings.Contains(err.Error(), "cannot be read again") {
+	if err == nil || !strings.Contains(err.Error(), "cannot be rewound") {
 		t.Errorf("from a plain reader: %v", err)
 	}
 }
@@ -373,12 +401,14 @@ func TestBatchesStayBelowTheMessageLimit(t *testing.T) {
 		}
 		ds = append(ds, cas.Digest{Hash: cas.Empty.Hash, Size: size})
 	}
-	small, large := batches(ds, func(d cas.Digest) cas.Digest { return d })
-	n := len(large)
-	for _, b := range small {
+	n := 0
+	for _, b := range batches(ds, func(d cas.Digest) cas.Digest { return d }) {
 		var cost int64
 		for _, d := range b {
 			cost += cas.BatchCost(d)
+			if d.Size > streamBytes && len(b) > 1 {
+				t.Errorf("a blob of %d bytes does not travel alone", d.Size)
+			}
 		}
 		if cost > cas.MaxBatchBytes || len(b) == 0 {
 			t.Errorf("batch of %d blobs, %d bytes", len(b), cost)

@@ -57,3 +57,18 @@ func TestOldServersGetPlainStreams(t *testing.T) {
 		}
 	}
 }
+
+// A stream in zstd breaks off inside a frame. The next one begins behind the last byte that was decoded.
+func TestBrokenZstdDownloadsContinue(t *testing.T) {
+	f := &fake{zstd: true, cut: 700_000}
+	c, err := New([]grpc.ClientConnInterface{&promising{ClientConnInterface: f.connect(t)}}, atOnce)
+	if err != nil {
+		t.Fatal(err)
+	}
+	content := append(make([]byte, 10<<20), randomBytes(2_000_000)...)
+	d := cas.Of(content)
+	f.blobs[d.Hash] = content
+	if got, err := read(t.Context(), c, d); err != nil || !bytes.Equal(got, content) || f.calls < 3 || f.calls > 4 {
+		t.Errorf("read %d bytes in %d calls, %v", len(got), f.calls, err)
+	}
+}

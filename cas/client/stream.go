@@ -1,6 +1,7 @@
 package client
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"crypto/rand"
@@ -15,27 +16,26 @@ import (
 
 	"gavel/cas"
 	"gavel/cas/flow"
+	"gavel/cas/transit"
 )
 
 // deliver verifies a blob and hands it to sink.
-func deliver(p packed, sink func(cas.Digest, io.Reader) error) error {
-	if got := cas.Of(p.data); got != p.digest {
-		return cas.Mismatch(p.digest, "the server sent "+got.String())
+func deliver(p cas.Content, sink func(cas.Digest, io.Reader) error) error {
+	if got := cas.Of(p.Data); got != p.Digest {
+		return cas.Mismatch(p.Digest, "the server sent "+got.String())
 	}
-	return sink(p.digest, bytes.NewReader(p.data))
+	return sink(p.Digest, bytes.NewReader(p.Data))
 }
 
 // download reads a blob from a stream, and from another when that breaks off.
 type download struct {
-	client *Client
-	ctx    context.Context // of the whole read: a reader's calls carry none
-	cancel context.CancelFunc
-	digest cas.Digest
-	stream bspb.ByteStream_ReadClient
-	parts  flow.Receiver
-	packed *unpacked // of a stream in zstd
-	offset int64     // bytes received, of the blob's own
-	rest   []byte    // received and not yet read
+	client  *Client
+	ctx     context.Context // of the whole read: a reader's calls carry none
+	cancel  context.CancelFunc
+	digest  cas.Digest
+	from    *messages     // nil if no stream is open
+	decoder io.ReadCloser // of from, if that is in zstd
+	offset  int64         // bytes read, of the blob's own
 }
 
 // openStream opens a verifying reader of d. It waits for the first bytes, so
@@ -43,7 +43,8 @@ type download struct {
 func (c *Client) openStream(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	s := &download{client: c, ctx: ctx, cancel: cancel, digest: d}
-	err := s.more()
+	content := bufio.NewReader(s)
+	_, err := content.Peek(1)
 	if err == io.EOF {
 		// Not io.EOF, which a caller could take for the good end of a blob.
 		err = cas.Mismatch(d, "it ends after 0 bytes")
@@ -55,100 +56,116 @@ func (c *Client) openStream(ctx context.Context, d cas.Digest) (io.ReadCloser, e
 	return struct {
 		io.Reader
 		io.Closer
-	}{cas.Verify(d, s), s}, nil
+	}{cas.Verify(d, content), s}, nil
 }
 
 func (s *download) Close() error {
 	s.cancel()
-	s.unpackNoMore()
+	s.closeDecoder()
 	return nil
 }
 
-func (s *download) Read(p []byte) (int, error) {
-	for len(s.rest) == 0 {
-		if err := s.more(); err != nil {
-			return 0, err
+// Read implements io.Reader. It opens a new stream where need be.
+func (s *download) Read(p []byte) (n int, err error) {
+	err = s.client.retry(s.ctx, func(conn grpc.ClientConnInterface) (err error) {
+		if s.from != nil {
+			n, err = s.receive(p)
+		} else {
+			n, err = s.resume(conn, p)
 		}
-	}
-	n := copy(p, s.rest)
-	s.rest = s.rest[n:]
-	return n, nil
+		if err != nil && err != io.EOF {
+			s.from = nil
+		}
+		return err
+	})
+	s.offset += int64(n)
+	return n, err
 }
 
-// more receives one message, from a new stream where need be; io.EOF ends the blob.
-func (s *download) more() error {
-	err := s.client.retry(s.ctx, func(conn grpc.ClientConnInterface) (err error) {
-		fresh := s.stream == nil
-		if fresh {
-			zstd, err := s.client.takesZstd(s.ctx, conn)
-			if err != nil {
-				return err
-			}
-			if err := s.open(conn, zstd && s.digest.Size >= zstdBytes); err != nil {
-				return err
-			}
-		}
-		data, err := s.receive()
-		if err != nil && fresh && s.packed != nil && s.client.refusedZstd(conn, err) {
-			if err := s.open(conn, false); err != nil {
-				return err
-			}
-			data, err = s.receive()
-		}
-		if err == io.EOF {
-			return errEnd
-		}
-		if err != nil {
-			s.stream = nil
-			return err
-		}
-		s.rest = data
-		s.offset += int64(len(data))
-		return nil
-	})
-	if errors.Is(err, errEnd) {
-		return io.EOF
+// resume reads from a new stream, in zstd if the server sends that.
+func (s *download) resume(conn grpc.ClientConnInterface, p []byte) (int, error) {
+	zstd, err := s.client.takesZstd(s.ctx, conn)
+	if err != nil {
+		return 0, err
 	}
-	return err
+	zstd = zstd && s.digest.Size >= zstdBytes
+	if err := s.open(conn, zstd); err != nil {
+		return 0, err
+	}
+	if n, err := s.receive(p); !zstd || !s.client.refusedZstd(conn, err) {
+		return n, err
+	}
+	if err := s.open(conn, false); err != nil {
+		return 0, err
+	}
+	return s.receive(p)
 }
 
 // open begins a stream where the last one broke off.
-func (s *download) open(conn grpc.ClientConnInterface, zstd bool) (err error) {
-	s.unpackNoMore()
+func (s *download) open(conn grpc.ClientConnInterface, zstd bool) error {
+	s.closeDecoder()
 	of := cas.Resource{Instance: s.client.options.Instance, Digest: s.digest}
 	name := of.String()
 	if zstd {
 		name = of.ZstdName()
 	}
-	stream, err := streams(conn).Read(s.ctx, &bspb.ReadRequest{ResourceName: name, ReadOffset: s.offset})
+	stream, err := bspb.NewByteStreamClient(conn).Read(s.ctx, &bspb.ReadRequest{ResourceName: name, ReadOffset: s.offset})
 	if err != nil {
-		s.stream = nil
 		return err
 	}
-	if s.stream = stream; zstd {
-		s.packed, err = unpack(stream)
+	s.from = &messages{stream: stream}
+	if zstd {
+		if s.decoder, err = transit.Unpack(s.from); err != nil {
+			return fmt.Errorf("unpacking a blob: %w", err)
+		}
 	}
-	return err
+	return nil
 }
 
-// receive returns the blob's next bytes.
-func (s *download) receive() ([]byte, error) {
-	if s.packed != nil {
-		return s.packed.next(s.digest)
+// receive reads some of the blob's own bytes. Without any, it returns io.EOF at the end of the stream, or the stream's own error.
+func (s *download) receive(p []byte) (int, error) {
+	if s.decoder == nil {
+		return s.from.Read(p)
 	}
-	return s.parts.Read(s.stream)
+	n, err := io.ReadAtLeast(s.decoder, p, 1) // an error behind some bytes comes again
+	switch {
+	case err == nil:
+		return n, nil
+	case s.from.err != nil && s.from.err != io.EOF:
+		return 0, s.from.err
+	case err == io.EOF:
+		return 0, io.EOF
+	}
+	return 0, cas.Mismatch(s.digest, "its compressed form is damaged: "+err.Error())
 }
 
-// unpackNoMore gives back the memory of a stream in zstd.
-func (s *download) unpackNoMore() {
-	if s.packed != nil {
-		_ = s.packed.content.Close() // it has nothing to lose
-		s.packed = nil
+// closeDecoder frees the zstd decoder.
+func (s *download) closeDecoder() {
+	if s.decoder != nil {
+		_ = s.decoder.Close() // it has nothing to lose
+		s.decoder = nil
 	}
 }
 
-// errEnd marks the end of a stream inside retry.
-var errEnd = errors.New("end of stream")
+// messages reads the data that one stream brings, in zstd or not.
+type messages struct {
+	stream bspb.ByteStream_ReadClient
+	parts  flow.Receiver
+	data   []byte // received and not yet read
+	err    error  // of the stream, as it was
+}
+
+// Read implements io.Reader. An empty message is no progress, so it is skipped.
+func (m *messages) Read(p []byte) (int, error) {
+	for len(m.data) == 0 {
+		if m.data, m.err = m.parts.Read(m.stream); m.err != nil {
+			return 0, m.err
+		}
+	}
+	n := copy(p, m.data)
+	m.data = m.data[n:]
+	return n, nil
+}
 
 // sendStream uploads one blob by stream. After a broken connection it asks how
 // far it came and continues there.
@@ -158,7 +175,7 @@ func (c *Client) sendStream(ctx context.Context, b cas.Blob) error {
 	err := c.retry(ctx, func(conn grpc.ClientConnInterface) error {
 		var offset int64
 		if repeat {
-			a, err := streams(conn).QueryWriteStatus(ctx, &bspb.QueryWriteStatusRequest{ResourceName: as.String()})
+			a, err := bspb.NewByteStreamClient(conn).QueryWriteStatus(ctx, &bspb.QueryWriteStatusRequest{ResourceName: as.String()})
 			if status.Code(err) == codes.NotFound { // ByteStream's answer if nothing has arrived
 				a, err = &bspb.QueryWriteStatusResponse{}, nil
 			}
@@ -169,7 +186,7 @@ func (c *Client) sendStream(ctx context.Context, b cas.Blob) error {
 				return nil
 			}
 			if offset = a.CommittedSize; offset < 0 || offset > b.Digest.Size {
-				return fmt.Errorf("the server claims %d bytes are committed", offset)
+				return fmt.Errorf("the server claims %d bytes are committed, but the blob has %d bytes", offset, b.Digest.Size)
 			}
 		}
 		repeat = true
@@ -190,6 +207,7 @@ func (c *Client) sendStream(ctx context.Context, b cas.Blob) error {
 	return nil
 }
 
+// sendFrom sends what is left of a blob from offset on.
 func (c *Client) sendFrom(ctx context.Context, conn grpc.ClientConnInterface, as cas.Resource, b cas.Blob, offset int64, zstd bool) error {
 	r, err := b.Open()
 	if err != nil {
@@ -203,36 +221,40 @@ func (c *Client) sendFrom(ctx context.Context, conn grpc.ClientConnInterface, as
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	stream, err := streams(conn).Write(ctx)
+	stream, err := bspb.NewByteStreamClient(conn).Write(ctx)
 	if err != nil {
 		return err
 	}
+	name, chunk := as.String(), make([]byte, writeChunkBytes)
 	if zstd {
-		return sendPacked(stream, as.ZstdName(), content, offset)
+		name, content = as.ZstdName(), transit.Pack(content)
 	}
-	chunk := make([]byte, min(writeChunkBytes, b.Digest.Size))
-	for first := true; first || offset < b.Digest.Size; first = false {
-		part := chunk[:min(int64(len(chunk)), b.Digest.Size-offset)]
-		if _, err := io.ReadFull(content, part); err != nil {
+	for last := false; !last; name = "" {
+		var n int
+		if zstd {
+			n, err = content.Read(chunk)
+			last = err == io.EOF
+		} else {
+			n, err = io.ReadFull(content, chunk[:min(writeChunkBytes, b.Digest.Size-offset)])
+			last = offset+int64(n) == b.Digest.Size
+		}
+		if err != nil && !last {
 			return err
 		}
-		m := &bspb.WriteRequest{WriteOffset: offset, Data: part, FinishWrite: offset+int64(len(part)) == b.Digest.Size}
-		if first {
-			m.ResourceName = as.String()
-		}
-		if err := stream.Send(m); err == io.EOF {
+		err = stream.Send(&bspb.WriteRequest{ResourceName: name, WriteOffset: offset, Data: chunk[:n], FinishWrite: last})
+		if errors.Is(err, io.EOF) {
 			break // the server has answered already: CloseAndRecv tells what
 		} else if err != nil {
 			return err
 		}
-		offset += int64(len(part))
+		offset += int64(n)
 	}
 	a, err := stream.CloseAndRecv()
-	if err != nil {
+	if err != nil || zstd { // in zstd, an answer without error means that all is stored
 		return err
 	}
 	if a.CommittedSize != b.Digest.Size {
-		return fmt.Errorf("the server committed %d of %d bytes", a.CommittedSize, b.Digest.Size)
+		return fmt.Errorf("the server committed %d bytes, but the blob has %d", a.CommittedSize, b.Digest.Size)
 	}
 	return nil
 }

@@ -67,7 +67,15 @@ func check(b cas.Content) error {
 		return err
 	}
 	if got := cas.Of(b.Data); got != b.Digest {
-		return cas.Mismatch(b.Digest, "it is "+got.String())
+		return cas.Mismatch(b.Digest, "its digest is "+got.String())
 	}
 	return nil
+}
+
+// ReadMany implements bulk.Reader for the blobs of the engine.
+func (s *Store) ReadMany(_ context.Context, ds []cas.Digest) map[cas.Digest][]byte {
+	if s.rows == nil {
+		return nil
+	}
+	return s.rows.GetMany(ds)
 }

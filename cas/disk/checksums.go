@@ -48,7 +48,7 @@ func (s *summing) Read(p []byte) (int, error) {
 	s.got, s.left = crc32.Update(s.got, castagnoli, p[:n]), s.left-int64(n)
 	switch {
 	case s.left > 0 && err == io.EOF:
-		s.end = cas.Mismatch(s.digest, "it ends before its size")
+		s.end = cas.Mismatch(s.digest, "it is shorter than its size")
 		return 0, s.end
 	case s.left > 0:
 		s.end = err

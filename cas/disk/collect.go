@@ -41,20 +41,12 @@ func (s *Store) eachOwn(ctx context.Context, visit func(d cas.Digest, used time.
 	return s.Each(ctx, visit)
 }
 
-// remove removes blobs, whenever they were used.
-func (s *Store) remove(ds ...cas.Digest) error {
-	var rows []cas.Digest
-	for _, d := range ds {
-		if s.isRow(d) {
-			rows = append(rows, d)
-		} else if err := ignoreAbsent(os.Remove(s.path(d))); err != nil {
-			return err
-		}
+// remove removes a blob, whenever it was used.
+func (s *Store) remove(d cas.Digest) error {
+	if !s.isRow(d) {
+		return ignoreAbsent(os.Remove(s.path(d)))
 	}
-	if len(rows) == 0 {
-		return nil
-	}
-	_, err := s.rows.Remove(rows, time.Unix(0, math.MaxInt64))
+	_, err := s.rows.Remove([]cas.Digest{d}, time.Unix(0, math.MaxInt64))
 	return err
 }
 

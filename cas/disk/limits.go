@@ -18,4 +18,6 @@ const (
 	// useGranularity is how old a cached blob's recorded use may become. Recording every read
 	// would cost more than an inexact order of eviction.
 	useGranularity = time.Minute
+	// useLockPatience is how long a use waits for another process that records a use of the same file.
+	useLockPatience = time.Second
 )

@@ -36,13 +36,15 @@ func (s *Store) LinkFrom(ctx context.Context, dir string, d cas.Digest) (bool, e
 	if errors.Is(err, fs.ErrNotExist) && s.present() == nil || errors.Is(err, cas.ErrDigestMismatch) {
 		return false, nil
 	}
-	if err == nil && (copied || used.After(theirs.ModTime())) {
+	if err == nil && copied {
 		err = ignoreAbsent(os.Chtimes(s.path(d), used, used))
+	} else if err == nil && used.After(theirs.ModTime()) {
+		err = ignoreAbsent(advance(s.path(d), used))
 	}
 	return err == nil, err
 }
 
-var errNoLink = errors.New("no link can be made")
+var errNoLink = errors.New("the blob cannot be linked")
 
 func (s *Store) link(ctx context.Context, from string, d cas.Digest) error {
 	done, err := s.admit(ctx, d)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"time"
 
@@ -45,22 +44,14 @@ func (s *Store) UsedAt(d cas.Digest, at time.Time) (bool, error) {
 	if rest, err := s.notSmall([]cas.Digest{d}, at); err != nil || len(rest) == 0 {
 		return err == nil, err
 	}
-	info, err := os.Lstat(s.path(d))
-	if err == nil && s.options.RecordUse > 0 && at.Sub(info.ModTime()) >= s.options.RecordUse {
-		if err = os.Chtimes(s.path(d), at, at); !errors.Is(err, fs.ErrNotExist) {
-			_, err = os.Lstat(s.path(d)) // see recordUse
-		}
-	}
-	if err == nil {
-		return info.Size() == d.Size, nil
-	}
-	if errors.Is(err, fs.ErrNotExist) {
+	there, err := s.useFile(d, at)
+	if err == nil && !there {
 		err = s.present()
 	}
 	if err != nil {
-		err = fmt.Errorf("looking for blob %s: %w", d, err)
+		return false, fmt.Errorf("looking for blob %s: %w", d, err)
 	}
-	return false, err
+	return there, nil
 }
 
 // Walk calls visit for every file below dir, with the name of the directory that holds the file.

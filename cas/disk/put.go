@@ -27,7 +27,7 @@ func (s *Store) PutNoting(ctx context.Context, d cas.Digest, r io.Reader, note f
 		return err
 	}
 	if d.Size > cas.MaxBlobBytes {
-		return fmt.Errorf("blob %s: %w: a blob has at most %d bytes", d, cas.ErrTooLarge, int64(cas.MaxBlobBytes))
+		return fmt.Errorf("blob %s: %w: the limit is %d bytes", d, cas.ErrTooLarge, int64(cas.MaxBlobBytes))
 	}
 	if d == cas.Empty {
 		if err := cas.ExpectEnd(d, r); err != nil || note == nil {

@@ -50,7 +50,7 @@ func (s *Store) receive(ctx context.Context, d cas.Digest, r io.Reader, f file, 
 	}
 	close(full)
 	if err == io.EOF || err == io.ErrUnexpectedEOF {
-		err = cas.Mismatch(d, "it ends before its size")
+		err = cas.Mismatch(d, "it is shorter than its size")
 	}
 	if err := cmp.Or(<-written, err); err != nil {
 		return err

@@ -5,10 +5,9 @@ import (
 	"context"
 	"errors"
 	"io"
-	"io/fs"
 	"os"
-	"path/filepath"
 	"syscall"
+	"time"
 
 	"gavel/cas"
 )
@@ -20,29 +19,31 @@ const scrubPartBytes = 1 << 20
 // pace is told how much was read, and returns false when ctx has ended. Scrub goes on after a blob that it
 // cannot read, and returns the first such error.
 func (s *Store) Scrub(ctx context.Context, pace func(bytes int64) bool, damaged func(cas.Digest)) (first error) {
-	if s.rows != nil {
-		first = s.rows.Scrub(pace, damaged)
-	}
-	err := Walk(ctx, filepath.Join(s.dir, "blobs"), func(_ string, info fs.FileInfo) error {
-		d, err := cas.NewDigest(info.Name(), info.Size())
-		if err != nil {
-			return ctx.Err() // the file is no blob
-		}
-		if err := s.scrubFile(d, pace); errors.Is(err, cas.ErrNotFound) {
+	report := func(d cas.Digest, err error) error {
+		if errors.Is(err, cas.ErrNotFound) {
 			damaged(d)
 		} else {
-			first = cmp.Or(first, ignoreAbsent(err))
+			first = cmp.Or(first, err)
 		}
 		return ctx.Err()
-	})
-	return cmp.Or(err, first)
+	}
+	var rowsErr error
+	if s.rows != nil {
+		rowsErr = s.rows.Each(func(d cas.Digest, _ time.Time) error {
+			err := s.rows.Check(d)
+			pace(d.Size)
+			return report(d, err)
+		})
+	}
+	err := s.eachFile(ctx, func(d cas.Digest, _ time.Time) error { return report(d, s.scrubFile(d, pace)) })
+	return cmp.Or(err, rowsErr, first)
 }
 
 // scrubFile returns an error that wraps cas.ErrNotFound if it has set the blob aside.
 func (s *Store) scrubFile(d cas.Digest, pace func(int64) bool) error {
 	f, err := os.Open(s.path(d))
 	if err != nil {
-		return err
+		return ignoreAbsent(err)
 	}
 	r := &reader{store: s, digest: d, file: f, verified: cas.Verify(d, f)}
 	defer r.Close()

@@ -14,7 +14,7 @@ func (s *Store) SizeOf(hash string) (size int64, found bool, err error) {
 	if err != nil {
 		return 0, false, err
 	}
-	about, err := small.Stat(s.at(hash))
+	about, err := small.Stat(s.path(d))
 	if !errors.Is(err, fs.ErrNotExist) {
 		return about.Size, err == nil, err
 	}

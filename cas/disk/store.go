@@ -15,7 +15,6 @@ import (
 
 	"gavel/cas"
 	"gavel/cas/pack"
-	"gavel/cas/small"
 	"gavel/internal/kv"
 	"gavel/internal/smallblobs"
 )
@@ -138,9 +137,7 @@ func (s *Store) present() error {
 // Close removes this process's unfinished uploads. Blobs stay.
 func (s *Store) Close() error { return s.staging.close() }
 
-func (s *Store) path(d cas.Digest) string { return s.at(d.Hash) }
-
-func (s *Store) at(hash string) string { return pathIn(s.dir, hash) }
+func (s *Store) path(d cas.Digest) string { return pathIn(s.dir, d.Hash) }
 
 func pathIn(dir, hash string) string { return dir + "/blobs/" + hash[:2] + "/" + hash }
 
@@ -171,7 +168,8 @@ func (s *Store) notSmall(ds []cas.Digest, used time.Time) ([]cas.Digest, error) 
 
 // Missing implements cas.Store. It checks sizes, not contents.
 func (s *Store) Missing(ctx context.Context, ds []cas.Digest) ([]cas.Digest, error) {
-	ds, err := s.notSmall(cas.Unique(ds), time.Now())
+	now := time.Now()
+	ds, err := s.notSmall(cas.Unique(ds), now)
 	if err != nil {
 		return nil, err
 	}
@@ -179,14 +177,11 @@ func (s *Store) Missing(ctx context.Context, ds []cas.Digest) ([]cas.Digest, err
 		if err := d.Validate(); err != nil || d == cas.Empty || s.isRow(d) {
 			return err == nil && d != cas.Empty, err
 		}
-		switch about, err := small.Stat(s.path(d)); {
-		case errors.Is(err, fs.ErrNotExist):
-			return true, nil
-		case err != nil:
+		there, err := s.useFile(d, now)
+		if err != nil {
 			return false, fmt.Errorf("looking for blob %s: %w", d, err)
-		default:
-			return about.Size != d.Size || !s.recordUse(d.Hash, time.Unix(about.Mtim.Unix())), nil
 		}
+		return !there, nil
 	})
 }
 
@@ -223,7 +218,7 @@ func (s *Store) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
 		f.Close()
 		return nil, err
 	}
-	_ = s.recordUse(d.Hash, info.ModTime()) // the file is open, so it can be read even if it is removed
+	_ = s.recordUse(d, info.ModTime(), time.Now()) // the file is open, so it can be read even if it is removed
 	r := &reader{store: s, digest: d, file: f}
 	if d.Size > wholeBytes {
 		r.verified = s.checksums.verify(d, f)

@@ -21,12 +21,12 @@ import (
 // is missing, and uploads it again.
 func (s *Store) Sweep(ctx context.Context, before time.Time, keep func(hash string) bool) (blobs int, bytes int64, err error) {
 	if s.options.RecordUse == 0 {
-		return 0, 0, errors.New("sweeping blob store: it does not record uses, so it is unknown which blobs are unused")
+		return 0, 0, errors.New("sweeping blob store: the store does not track blob use, so it cannot find unused blobs")
 	}
 	if err = s.present(); err == nil {
 		err = s.eachFile(ctx, func(d cas.Digest, used time.Time) error {
 			if keep(d.Hash) {
-				s.recordUse(d.Hash, used)
+				s.recordUse(d, used, time.Now())
 				return nil
 			}
 			gone, err := s.sweep(d, before)
@@ -126,17 +126,14 @@ func putBack(away, path string) error {
 // been used. The next sweep checks them again.
 func restoreSwept(dir string) error {
 	list, err := os.ReadDir(filepath.Join(dir, sweptName))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
 	if err != nil {
-		return err
+		return ignoreAbsent(err)
 	}
 	for _, e := range list {
 		if len(e.Name()) < 2 {
 			continue
 		}
-		if err := putBack(filepath.Join(dir, sweptName, e.Name()), filepath.Join(dir, "blobs", e.Name()[:2], e.Name())); err != nil {
+		if err := putBack(filepath.Join(dir, sweptName, e.Name()), pathIn(dir, e.Name())); err != nil {
 			return err
 		}
 	}

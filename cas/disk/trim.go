@@ -14,25 +14,18 @@ import (
 // that are open can still be read.
 func (s *Store) Trim(ctx context.Context, maxBytes int64) error {
 	if !s.options.Cache {
-		return errors.New("trimming blob store: it is not a cache, so removed blobs would be lost")
+		return errors.New("trimming blob store: the store is not a cache, so removed blobs would be lost")
 	}
-	type blob struct {
-		cas.Digest
-		used time.Time
-	}
-	var blobs []blob
+	var blobs []blobInfo
 	var total int64
 	err := s.eachOwn(ctx, func(d cas.Digest, used time.Time) error {
-		blobs, total = append(blobs, blob{d, used}), total+d.Size
+		blobs, total = append(blobs, blobInfo{d, used}), total+d.Size
 		return nil
 	})
-	slices.SortFunc(blobs, func(a, b blob) int { return a.used.Compare(b.used) })
-	var oldest []cas.Digest
-	for ; total > maxBytes && len(blobs) > 0; blobs = blobs[1:] {
-		oldest, total = append(oldest, blobs[0].Digest), total-blobs[0].Size
-	}
-	if err == nil {
-		err = s.remove(oldest...)
+	slices.SortFunc(blobs, func(a, b blobInfo) int { return a.used.Compare(b.used) })
+	for ; err == nil && total > maxBytes && len(blobs) > 0; blobs = blobs[1:] {
+		total -= blobs[0].Size()
+		err = s.remove(blobs[0].digest)
 	}
 	if err != nil {
 		return fmt.Errorf("trimming blob store: %w", err)

@@ -90,7 +90,7 @@ func NewWriter(file io.WriterAt, o Options) *Writer {
 func (w *Writer) Enter(name string) {
 	d := &directory{number: uint64(superAt+superBytes+w.begun*inodeBytes) / slotBytes, links: 2}
 	if w.begun++; w.begun > w.options.Directories {
-		w.fail(fmt.Errorf("more directories than the %d that were announced", w.options.Directories))
+		w.fail(fmt.Errorf("the tree has more than the %d directories that were declared", w.options.Directories))
 	}
 	above := d
 	if len(w.open) > 0 {
@@ -148,7 +148,7 @@ func (w *Writer) Link(name, target string, seconds int64) {
 
 func (w *Writer) add(e entry) {
 	if len(e.name) == 0 || len(e.name) > unix.NAME_MAX {
-		w.fail(fmt.Errorf("a name of %d bytes", len(e.name)))
+		w.fail(fmt.Errorf("a file name has an invalid length (%d bytes)", len(e.name)))
 		return
 	}
 	d := w.open[len(w.open)-1]
@@ -196,7 +196,7 @@ func (w *Writer) inode(b []byte, format, mode uint16, begin, size, seconds int64
 // Close leaves the root and ends the image.
 func (w *Writer) Close(seconds int64) error {
 	if len(w.open) != 1 {
-		w.fail(errors.New("a directory was entered and not left"))
+		w.fail(errors.New("a subdirectory is still open at the end of the image"))
 		return w.err
 	}
 	w.Leave(seconds)

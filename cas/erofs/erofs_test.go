@@ -47,11 +47,11 @@ func TestAnImageStaysTheSame(t *testing.T) {
 func TestWhatEndsAnImage(t *testing.T) {
 	damaged := io.MultiReader(strings.NewReader("abc"), iotest.ErrReader(cas.ErrNotFound))
 	for want, fill := range map[string]func(*Writer){
-		io.ErrUnexpectedEOF.Error(): func(w *Writer) { w.File("f", 0o644, 0, 4, strings.NewReader("abc")) },
-		cas.ErrNotFound.Error():     func(w *Writer) { w.File("f", 0o644, 0, 3, iotest.DataErrReader(damaged)) },
-		"a name of 256 bytes":       func(w *Writer) { w.Link(strings.Repeat("n", 256), "t", 0) },
-		"entered and not left":      func(w *Writer) { w.Enter("a") },
-		"more directories":          func(w *Writer) { w.Enter("a"); w.Enter("b"); w.Leave(0); w.Leave(0) },
+		io.ErrUnexpectedEOF.Error():    func(w *Writer) { w.File("f", 0o644, 0, 4, strings.NewReader("abc")) },
+		cas.ErrNotFound.Error():        func(w *Writer) { w.File("f", 0o644, 0, 3, iotest.DataErrReader(damaged)) },
+		"invalid length (256 bytes)":   func(w *Writer) { w.Link(strings.Repeat("n", 256), "t", 0) },
+		"a subdirectory is still open": func(w *Writer) { w.Enter("a") },
+		"more than the 2 directories":  func(w *Writer) { w.Enter("a"); w.Enter("b"); w.Leave(0); w.Leave(0) },
 	} {
 		if _, err := image(t, fill); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("the error is %v, want %q", err, want)

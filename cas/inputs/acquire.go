@@ -18,12 +18,12 @@ import (
 // cache's own store, so each is fetched once. Concurrent calls for the same tree share the work.
 func (c *Cache) Materialise(ctx context.Context, root cas.Digest, from cas.Fetcher, o Options) (*Checkout, error) {
 	if err := root.Validate(); err != nil {
-		return nil, fmt.Errorf("laying out input tree: %w", err)
+		return nil, fmt.Errorf("materialising input tree: %w", err)
 	}
 	// All negative ids mean the same.
 	k := key{root, Options{UID: max(o.UID, -1), GID: max(o.GID, -1), Epoch: o.Epoch}}
 	if err := c.dropDoubted(k); err != nil {
-		return nil, fmt.Errorf("laying out input tree %s: %w", root, err)
+		return nil, fmt.Errorf("materialising input tree %s: %w", root, err)
 	}
 	for {
 		t, mine := c.join(k)
@@ -43,7 +43,7 @@ func (c *Cache) Materialise(ctx context.Context, root cas.Digest, from cas.Fetch
 		// The caller that was writing the tree was cancelled. That does not concern the others.
 		calledOff := errors.Is(t.err, context.Canceled) || errors.Is(t.err, context.DeadlineExceeded)
 		if mine || !calledOff || ctx.Err() != nil {
-			return nil, fmt.Errorf("laying out input tree %s: %w", root, t.err)
+			return nil, fmt.Errorf("materialising input tree %s: %w", root, t.err)
 		}
 	}
 }
@@ -160,7 +160,7 @@ func (c *Cache) reserve(t *cachedTree, bytes int64) error {
 
 func (c *Cache) evict(bytes int64, gone *[]string) error {
 	if bytes > c.config.TreeBytes {
-		return fmt.Errorf("%w: it needs %d bytes and the whole cache has %d; give the worker a larger one", cas.ErrTooLarge, bytes, c.config.TreeBytes)
+		return fmt.Errorf("%w: the tree needs %d bytes, but the whole cache holds only %d; give the worker a larger cache", cas.ErrTooLarge, bytes, c.config.TreeBytes)
 	}
 	for c.used+bytes > c.config.TreeBytes {
 		var oldest *cachedTree
@@ -170,7 +170,7 @@ func (c *Cache) evict(bytes int64, gone *[]string) error {
 			}
 		}
 		if oldest == nil {
-			return fmt.Errorf("%w: it needs %d bytes and trees in use leave %d of %d; run fewer builds at once or give the worker a larger cache",
+			return fmt.Errorf("%w: the tree needs %d bytes, but the trees in use leave only %d of %d; run fewer builds at once or give the worker a larger cache",
 				cas.ErrTooLarge, bytes, c.config.TreeBytes-c.used, c.config.TreeBytes)
 		}
 		away, err := c.takeOut(oldest)

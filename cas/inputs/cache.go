@@ -1,6 +1,7 @@
 package inputs
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -83,12 +84,8 @@ type cachedTree struct {
 // Open opens the cache in dir, and creates the directory if necessary. Only one process can use
 // it.
 func Open(dir string, c Config) (*Cache, error) {
-	if c.TreeBytes == 0 {
-		c.TreeBytes = DefaultTreeBytes
-	}
-	if c.BlobBytes == 0 {
-		c.BlobBytes = DefaultBlobBytes
-	}
+	c.TreeBytes = cmp.Or(c.TreeBytes, DefaultTreeBytes)
+	c.BlobBytes = cmp.Or(c.BlobBytes, DefaultBlobBytes)
 	dir, err := filepath.Abs(dir)
 	if err != nil {
 		return nil, fmt.Errorf("opening input cache: %w", err)
@@ -113,7 +110,7 @@ func (c *Cache) open() error {
 	}
 	c.lock = lock
 	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
-		return fmt.Errorf("another process uses it (give each worker a directory of its own): %w", err)
+		return fmt.Errorf("another process is using the cache (give each worker a directory of its own): %w", err)
 	}
 	if err := c.restore(); err != nil {
 		return err
@@ -136,7 +133,7 @@ func (c *Cache) Bytes() int64 {
 
 // through reads blobs by way of the cache.
 func (c *Cache) through(from cas.Fetcher) through {
-	return through{packs: c.packs, local: c.blobs, remote: from, fetched: &c.fetched, fresh: new(fresh)}
+	return through{packs: c.packs, local: c.blobs, remote: from, fetched: &c.fetched, fresh: &fresh{blobs: map[cas.Digest][]byte{}}}
 }
 
 // Close releases the cache. Its content stays for the next process. No tree may be in use.

@@ -281,7 +281,7 @@ func TestEviction(t *testing.T) {
 	hold(5).Release()
 	held(3, 4, 5)
 	huge := r.upload(t, map[string]string{"f": strings.Repeat("h", 3*each)})
-	if _, err := c.Materialise(t.Context(), huge, r, own); !errors.Is(err, cas.ErrTooLarge) || !strings.Contains(err.Error(), "larger one") {
+	if _, err := c.Materialise(t.Context(), huge, r, own); !errors.Is(err, cas.ErrTooLarge) || !strings.Contains(err.Error(), "; give the worker a larger cache") {
 		t.Errorf("larger than the cache: %v", err)
 	}
 	if left, err := os.ReadDir(filepath.Join(dir, "building")); err != nil || len(left) != 0 {

@@ -46,13 +46,13 @@ func (c *Cache) materialise(ctx context.Context, t *cachedTree, from cas.Fetcher
 	} else if err = os.Mkdir(building, 0o755); err == nil {
 		err = w.write(ctx, loaded)
 	}
-	if err != nil {
-		return errors.Join(err, os.RemoveAll(building))
-	}
 	dir := filepath.Join(c.dir, shelf, t.key.name(bytes))
-	// A crash before this leaves files under building/, which Open removes. A crash after it
-	// leaves a complete tree, which is not used after a reboot.
-	if err := os.Rename(building, dir); err != nil {
+	if err == nil {
+		// A crash before this leaves files under building/, which Open removes. A crash after it
+		// leaves a complete tree, which is not used after a reboot.
+		err = os.Rename(building, dir)
+	}
+	if err != nil {
 		return errors.Join(err, os.RemoveAll(building))
 	}
 	c.mu.Lock()
@@ -234,7 +234,7 @@ func (w writer) finish(fd int, e tree.Entry) error {
 
 // notGiven explains why files could not be given to their owner.
 func (w writer) notGiven(err error) error {
-	return fmt.Errorf("giving input files to uid %d (this needs root, or a runner that does not ask for it): %w", w.options.UID, err)
+	return fmt.Errorf("changing the owner of input files to uid %d (run as root, or use a runner that needs no change of owner): %w", w.options.UID, err)
 }
 
 func (w writer) symlink(e tree.Entry) error {

@@ -33,9 +33,6 @@ type fresh struct {
 func (f *fresh) add(blobs []cas.Content) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.blobs == nil {
-		f.blobs = map[cas.Digest][]byte{}
-	}
 	for _, b := range blobs {
 		if f.bytes += b.Digest.Size + freshEntryBytes; f.bytes > freshBytes {
 			return

@@ -65,7 +65,7 @@ func (c *Cache) find(trees string, volume bool) error {
 		k, bytes, err := parseName(e.Name())
 		info, ierr := e.Info()
 		if err = errors.Join(err, ierr); err != nil {
-			return fmt.Errorf("%q is not a tree of this cache; remove it: %w", filepath.Join(trees, e.Name()), err)
+			return fmt.Errorf("unexpected entry %q in the input cache (%w); remove that entry", filepath.Join(trees, e.Name()), err)
 		}
 		c.trees[k] = &cachedTree{key: k, ready: ready, dir: filepath.Join(trees, e.Name()), volume: volume, bytes: bytes, last: info.ModTime()}
 		c.used += bytes

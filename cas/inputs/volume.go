@@ -65,7 +65,7 @@ func (c *Cache) tryVolume() error {
 func mountVolume(file string) (dir string, unmount func(), err error) {
 	system, err := unix.Fsopen("erofs", unix.FSOPEN_CLOEXEC)
 	if err != nil {
-		return "", nil, fmt.Errorf("asking the kernel for EROFS: %w", err)
+		return "", nil, fmt.Errorf("opening the kernel's EROFS driver: %w", err)
 	}
 	defer unix.Close(system)
 	if err := errors.Join(unix.FsconfigSetString(system, "source", file), unix.FsconfigSetFlag(system, "ro"), unix.FsconfigCreate(system)); err != nil {

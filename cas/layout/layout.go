@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"syscall"
 
@@ -36,7 +37,7 @@ func Is(path string) bool {
 // Open opens a directory with blobs. It writes nothing there until Put is called.
 func Open(path string) (*Dir, error) {
 	if !Is(path) {
-		return nil, fmt.Errorf("opening inputs: %s has no %s: want a directory that gavel download --inputs wrote", path, blobsDir)
+		return nil, fmt.Errorf("opening inputs: %s has no %s directory: want a directory written by gavel download --inputs", path, blobsDir)
 	}
 	root, err := os.OpenRoot(path)
 	if err != nil {
@@ -48,7 +49,7 @@ func Open(path string) (*Dir, error) {
 // Create creates a directory for blobs, or opens an existing one.
 func Create(path string) (*Dir, error) {
 	if err := os.MkdirAll(filepath.Join(path, filepath.FromSlash(blobsDir)), 0o777); err != nil {
-		return nil, fmt.Errorf("making a directory for inputs: %w", err)
+		return nil, fmt.Errorf("creating the inputs directory: %w", err)
 	}
 	return Open(path)
 }
@@ -63,25 +64,25 @@ func name(hash string) string { return blobsDir + "/" + hash }
 
 // file opens a blob's file without checking its content. If there is none, the error wraps
 // cas.ErrNotFound.
-func (d *Dir) file(g cas.Digest) (*os.File, int64, error) {
+func (d *Dir) file(g cas.Digest) (*os.File, error) {
 	if err := g.Validate(); err != nil {
-		return nil, 0, err
+		return nil, err
 	}
 	f, err := d.root.OpenFile(name(g.Hash), os.O_RDONLY|syscall.O_NONBLOCK, 0) // opening a fifo would block
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, 0, cas.NotFound(g)
+		return nil, cas.NotFound(g)
 	}
 	if err != nil {
-		return nil, 0, err
+		return nil, err
 	}
 	info, err := f.Stat()
 	if err == nil && !info.Mode().IsRegular() {
 		err = fmt.Errorf("%s is not a regular file", name(g.Hash))
 	}
 	if err != nil {
-		return nil, 0, errors.Join(err, f.Close())
+		return nil, errors.Join(err, f.Close())
 	}
-	return f, info.Size(), nil
+	return f, nil
 }
 
 // Missing implements cas.Store. A file with another size does not count as the blob.
@@ -107,22 +108,12 @@ func (d *Dir) Missing(ctx context.Context, ds []cas.Digest) ([]cas.Digest, error
 
 // Open implements cas.Store.
 func (d *Dir) Open(_ context.Context, g cas.Digest) (io.ReadCloser, error) {
-	f, _, err := d.file(g)
+	r, err := d.OpenFound(Finding{Want: g, Got: g})
 	if errors.Is(err, cas.ErrNotFound) && g == cas.Empty {
-		return io.NopCloser(cas.Verify(g, eof{})), nil
+		return io.NopCloser(strings.NewReader("")), nil
 	}
-	if err != nil {
-		return nil, err
-	}
-	return struct {
-		io.Reader
-		io.Closer
-	}{cas.Verify(g, f), f}, nil
+	return r, err
 }
-
-type eof struct{}
-
-func (eof) Read([]byte) (int, error) { return 0, io.EOF }
 
 // Put implements cas.Store. The blob is not synced, so it may be lost in a power cut.
 func (d *Dir) Put(ctx context.Context, g cas.Digest, r io.Reader) error {
@@ -180,7 +171,7 @@ func (d *Dir) Check(ctx context.Context, ds []cas.Digest) ([]Finding, error) {
 
 // found returns the digest of the file in a blob's place; zero if there is none.
 func (d *Dir) found(g cas.Digest) (cas.Digest, error) {
-	f, _, err := d.file(g)
+	f, err := d.file(g)
 	switch {
 	case errors.Is(err, cas.ErrNotFound) && g == cas.Empty:
 		return g, nil
@@ -200,7 +191,7 @@ func (d *Dir) found(g cas.Digest) (cas.Digest, error) {
 
 // OpenFound opens the file that Check found in a blob's place. Its content must match f.Got.
 func (d *Dir) OpenFound(f Finding) (io.ReadCloser, error) {
-	in, _, err := d.file(f.Want)
+	in, err := d.file(f.Want)
 	if err != nil {
 		return nil, err
 	}
@@ -221,7 +212,7 @@ func (d *Dir) OpenSum(ctx context.Context, sum [sha256.Size]byte, limit int64) (
 		return nil, err
 	}
 	if info.Size() > limit {
-		return nil, fmt.Errorf("blob %s: %w: it has %d bytes, at most %d", hash, cas.ErrTooLarge, info.Size(), limit)
+		return nil, fmt.Errorf("blob %s: %w: it has %d bytes, at most %d are allowed", hash, cas.ErrTooLarge, info.Size(), limit)
 	}
 	return d.Open(ctx, cas.Digest{Hash: hash, Size: info.Size()})
 }

@@ -41,15 +41,15 @@ func (v View) Action(ctx context.Context, d cas.Digest) (cas.Digest, error) {
 	}
 	var m repb.Action
 	if err := cas.Unmarshal(raw, &m); err != nil {
-		return cas.Digest{}, fmt.Errorf("blob %s is no action: %w", d, err)
+		return cas.Digest{}, fmt.Errorf("blob %s is not an action: %w", d, err)
 	}
 	command, err := FromProto(m.CommandDigest)
 	if err != nil {
-		return cas.Digest{}, fmt.Errorf("%w: the command: %w", ErrMalformed, err)
+		return cas.Digest{}, fmt.Errorf("%w: the action's command digest: %w", ErrMalformed, err)
 	}
 	root, err := FromProto(m.InputRootDigest)
 	if err != nil {
-		return cas.Digest{}, fmt.Errorf("%w: the input root: %w", ErrMalformed, err)
+		return cas.Digest{}, fmt.Errorf("%w: the action's input root digest: %w", ErrMalformed, err)
 	}
 	w := &rewriting{View: v, done: map[cas.Digest]cas.Digest{}, found: map[cas.Digest]cas.Digest{}}
 	if err := w.find(ctx, []cas.Digest{command}); err != nil {
@@ -83,7 +83,7 @@ func (w *rewriting) find(ctx context.Context, files []cas.Digest) error {
 		return err
 	}
 	for _, d := range files {
-		own, ok, err := w.table.own(d)
+		own, ok, err := w.table.Own(d)
 		if err := cmp.Or(err, ctx.Err()); err != nil {
 			return err
 		}

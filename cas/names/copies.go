@@ -17,12 +17,6 @@ type Copies interface {
 // WithCopies returns the same table, whose views also use the tables of other machines.
 func (t *Table) WithCopies(c Copies) *Table { return &Table{t.names, t.dir, c} }
 
-// Own returns the SHA-256 name of a blob that is named by BLAKE3, if this machine knows it.
-func (t *Table) Own(other cas.Digest) (cas.Digest, bool, error) { return t.own(other) }
-
-// Add records on this machine both names of a blob. The caller must know that they are right.
-func (t *Table) Add(other, own cas.Digest) error { return t.add(other, own) }
-
 // fetch asks other machines for the names that this one does not know.
 func (t *Table) fetch(ctx context.Context, others ...cas.Digest) error {
 	if t.copies == nil {
@@ -30,7 +24,7 @@ func (t *Table) fetch(ctx context.Context, others ...cas.Digest) error {
 	}
 	var unknown []cas.Digest
 	for _, d := range others {
-		if _, ok, _ := t.own(d); !ok { // the caller's own look reports an error
+		if _, ok, _ := t.Own(d); !ok { // the caller's own look reports an error
 			unknown = append(unknown, d)
 		}
 	}
@@ -40,17 +34,9 @@ func (t *Table) fetch(ctx context.Context, others ...cas.Digest) error {
 	return t.copies.Fetch(ctx, unknown)
 }
 
-// resolve is own with the help of other machines.
-func (t *Table) resolve(ctx context.Context, other cas.Digest) (cas.Digest, bool, error) {
-	if err := t.fetch(ctx, other); err != nil {
-		return cas.Digest{}, false, err
-	}
-	return t.own(other)
-}
-
-// record is add on all machines.
+// record is Add on all machines.
 func (t *Table) record(ctx context.Context, other, own cas.Digest) error {
-	if err := t.add(other, own); err != nil || t.copies == nil || own == cas.Empty {
+	if err := t.Add(other, own); err != nil || t.copies == nil || own == cas.Empty {
 		return err
 	}
 	return t.copies.Spread(ctx, other)

@@ -229,7 +229,7 @@ func TestSweep(t *testing.T) {
 	delete(store.blobs, cas.Of([]byte("goes")))
 	known := func(content string) bool {
 		t.Helper()
-		_, a, err := table.own(Of([]byte(content)))
+		_, a, err := table.Own(Of([]byte(content)))
 		_, b, berr := table.other(cas.Of([]byte(content)))
 		if err != nil || berr != nil || a != b {
 			t.Fatalf("%s: %v %v, %v %v", content, a, b, err, berr)

@@ -72,10 +72,10 @@ func (v View) otherName(ctx context.Context, own cas.Digest) (cas.Digest, error)
 		return cas.Digest{}, err
 	}
 	if ok {
-		if _, both, err := v.table.own(other); both || err != nil {
+		if _, both, err := v.table.Own(other); both || err != nil {
 			return other, err
 		}
-		return other, v.table.add(other, own) // a sweep has taken one of the two names
+		return other, v.table.Add(other, own) // a sweep has taken one of the two names
 	}
 	r, err := v.own.Open(ctx, own)
 	if err != nil {

@@ -71,7 +71,7 @@ func (t *Table) find(by rows.Function, d cas.Digest) (cas.Digest, bool, error) {
 	}
 	r, err := t.names.Get(by.Key(d))
 	if err != nil {
-		return cas.Digest{}, false, fmt.Errorf("reading a blob's other name: %w", err)
+		return cas.Digest{}, false, fmt.Errorf("reading a blob's digest under the other hash function: %w", err)
 	}
 	if r == nil {
 		return cas.Digest{}, false, nil
@@ -80,14 +80,14 @@ func (t *Table) find(by rows.Function, d cas.Digest) (cas.Digest, bool, error) {
 	return to, ok && to.Size == d.Size, nil
 }
 
-// own returns the SHA-256 name of a blob that is named by BLAKE3.
-func (t *Table) own(d cas.Digest) (cas.Digest, bool, error) { return t.find(rows.Blake3, d) }
+// Own returns the SHA-256 name of a blob that is named by BLAKE3, if this machine knows it.
+func (t *Table) Own(other cas.Digest) (cas.Digest, bool, error) { return t.find(rows.Blake3, other) }
 
 // other returns the BLAKE3 name of a blob.
 func (t *Table) other(d cas.Digest) (cas.Digest, bool, error) { return t.find(rows.SHA256, d) }
 
-// add records both names of a blob.
-func (t *Table) add(other, own cas.Digest) error {
+// Add records on this machine both names of a blob. The caller must know that they are right.
+func (t *Table) Add(other, own cas.Digest) error {
 	if own == cas.Empty {
 		return nil
 	}
@@ -96,7 +96,7 @@ func (t *Table) add(other, own cas.Digest) error {
 		err = t.names.Put(rows.Blake3.Name(other, own, now), rows.SHA256.Name(own, other, now))
 	}
 	if err != nil {
-		return fmt.Errorf("recording a blob's other name: %w", err)
+		return fmt.Errorf("recording a blob's digest under the other hash function: %w", err)
 	}
 	return nil
 }

@@ -34,7 +34,7 @@ func (v View) Missing(ctx context.Context, ds []cas.Digest) ([]cas.Digest, error
 	own := make(map[cas.Digest]cas.Digest, len(ds))
 	known := make([]cas.Digest, 0, len(ds))
 	for _, d := range ds {
-		o, ok, err := v.table.own(d)
+		o, ok, err := v.table.Own(d)
 		if err != nil {
 			return nil, err
 		}
@@ -62,7 +62,10 @@ func (v View) Missing(ctx context.Context, ds []cas.Digest) ([]cas.Digest, error
 
 // Open implements cas.Store.
 func (v View) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
-	own, ok, err := v.table.resolve(ctx, d)
+	if err := v.table.fetch(ctx, d); err != nil {
+		return nil, err
+	}
+	own, ok, err := v.table.Own(d)
 	if err != nil {
 		return nil, err
 	}
@@ -89,11 +92,7 @@ func (v View) Put(ctx context.Context, d cas.Digest, r io.Reader) error {
 	if d.Size > cas.MaxBlobBytes {
 		return fmt.Errorf("%w: blob %s has more than %d bytes", cas.ErrTooLarge, d, int64(cas.MaxBlobBytes))
 	}
-	var held interface {
-		io.Writer
-		io.Reader
-	} = &bytes.Buffer{}
-	rewind := func() error { return nil }
+	var held io.ReadWriter = &bytes.Buffer{}
 	if d.Size > maxHeldBytes {
 		if err := os.MkdirAll(v.table.dir, 0o755); err != nil {
 			return fmt.Errorf("receiving a blob: %w", err)
@@ -106,7 +105,7 @@ func (v View) Put(ctx context.Context, d cas.Digest, r io.Reader) error {
 		if err := os.Remove(f.Name()); err != nil { // so that a crash leaves nothing
 			return fmt.Errorf("receiving a blob: %w", err)
 		}
-		held, rewind = f, func() error { _, err := f.Seek(0, io.SeekStart); return err }
+		held = f
 	}
 	other, own := blake3.New(), sha256.New()
 	n, err := io.Copy(io.MultiWriter(held, other, own), io.LimitReader(r, d.Size+1))
@@ -114,10 +113,12 @@ func (v View) Put(ctx context.Context, d cas.Digest, r io.Reader) error {
 		return err
 	}
 	if got := named(other.Sum(nil), n); got != d {
-		return fmt.Errorf("%w: %s was sent as %s (BLAKE3)", cas.ErrDigestMismatch, got, d)
+		return fmt.Errorf("%w: the content hashes to %s, but was sent as %s (BLAKE3)", cas.ErrDigestMismatch, got, d)
 	}
-	if err := rewind(); err != nil {
-		return err
+	if f, ok := held.(*os.File); ok {
+		if _, err := f.Seek(0, io.SeekStart); err != nil {
+			return err
+		}
 	}
 	name := cas.OfSum([32]byte(own.Sum(nil)), n)
 	if err := v.own.Put(ctx, name, held); err != nil {

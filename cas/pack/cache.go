@@ -1,10 +1,12 @@
 package pack
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"math"
 	"os"
 	"path/filepath"
@@ -49,7 +51,7 @@ type pack struct {
 func Open(dir string) (*Cache, error) {
 	c := &Cache{dir: dir, blobs: map[[sha256.Size]byte]place{}, packs: map[uint32]*pack{}}
 	if err := c.open(); err != nil {
-		return nil, fmt.Errorf("opening the cache of small blobs: %w", errors.Join(err, c.Close()))
+		return nil, fmt.Errorf("opening the small-blob cache: %w", errors.Join(err, c.Close()))
 	}
 	return c, nil
 }
@@ -246,23 +248,15 @@ func (c *Cache) Trim(maxBytes int64) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if err := c.trim(maxBytes); err != nil {
-		return fmt.Errorf("trimming the cache of small blobs: %w", err)
+		return fmt.Errorf("trimming the small-blob cache: %w", err)
 	}
 	return nil
 }
 
 // trim is Trim. mu is held.
 func (c *Cache) trim(maxBytes int64) error {
-	for c.bytes > maxBytes || len(c.blobs) > maxBlobs || len(c.packs) > maxPacks {
-		var oldest *pack
-		for _, p := range c.packs {
-			if oldest == nil || p.used.Load() < oldest.used.Load() {
-				oldest = p
-			}
-		}
-		if oldest == nil {
-			return nil
-		}
+	for len(c.packs) > 0 && (c.bytes > maxBytes || len(c.blobs) > maxBlobs || len(c.packs) > maxPacks) {
+		oldest := slices.MinFunc(slices.Collect(maps.Values(c.packs)), func(a, b *pack) int { return cmp.Compare(a.used.Load(), b.used.Load()) })
 		if err := c.remove(oldest); err != nil {
 			return err
 		}
@@ -277,11 +271,7 @@ func (c *Cache) remove(p *pack) error {
 	if c.last == p {
 		c.last = nil
 	}
-	for sum, at := range c.blobs {
-		if at.pack == p.number {
-			delete(c.blobs, sum)
-		}
-	}
+	maps.DeleteFunc(c.blobs, func(_ [sha256.Size]byte, at place) bool { return at.pack == p.number })
 	return errors.Join(p.close(), os.Remove(c.path(p.number, "pack")), ignoreAbsent(os.Remove(c.path(p.number, "list"))))
 }
 

@@ -51,10 +51,7 @@ func OpenREAPI(a Address) (Service, error) {
 
 func (r reapi) Missing(ctx context.Context, ds []cas.Digest) ([]cas.Digest, error) {
 	missing, err := r.Client.Missing(ctx, ds)
-	if err != nil {
-		return nil, refusal(err)
-	}
-	return missing, nil
+	return missing, refusal(err)
 }
 
 func (r reapi) Put(ctx context.Context, d cas.Digest, from io.Reader) error {
@@ -62,15 +59,24 @@ func (r reapi) Put(ctx context.Context, d cas.Digest, from io.Reader) error {
 }
 
 func (r reapi) Upload(ctx context.Context, blobs []cas.Blob, done func(cas.Digest)) error {
-	for len(blobs) > 0 {
-		n, cost := 1, cas.BatchCost(blobs[0].Digest)
-		for ; n < len(blobs) && cost+cas.BatchCost(blobs[n].Digest) <= batchBytes; n++ {
-			cost += cas.BatchCost(blobs[n].Digest)
+	return refusal(inBatches(blobs, func(b cas.Blob) cas.Digest { return b.Digest }, func(some []cas.Blob) error { return r.Client.Upload(ctx, some, done) }))
+}
+
+func (r reapi) Fetch(ctx context.Context, ds []cas.Digest, sink func(cas.Digest, io.Reader) error) error {
+	return inBatches(ds, func(d cas.Digest) cas.Digest { return d }, func(some []cas.Digest) error { return r.Client.Fetch(ctx, some, sink) })
+}
+
+// inBatches calls do with items of at most batchBytes together, or with one, until it fails.
+func inBatches[T any](items []T, digest func(T) cas.Digest, do func([]T) error) error {
+	for len(items) > 0 {
+		n, cost := 1, cas.BatchCost(digest(items[0]))
+		for ; n < len(items) && cost+cas.BatchCost(digest(items[n])) <= batchBytes; n++ {
+			cost += cas.BatchCost(digest(items[n]))
 		}
-		if err := r.Client.Upload(ctx, blobs[:n], done); err != nil {
-			return refusal(err)
+		if err := do(items[:n]); err != nil {
+			return err
 		}
-		blobs = blobs[n:]
+		items = items[n:]
 	}
 	return nil
 }

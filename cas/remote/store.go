@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"slices"
+	"sync"
 	"time"
 
 	"gavel/cas"
@@ -81,6 +82,28 @@ func (s *Store) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
 	return &download{r, ctx, release, s.watch}, nil
 }
 
+// ReadMany implements bulk.Reader for a service that sends many blobs in one answer.
+func (s *Store) ReadMany(ctx context.Context, ds []cas.Digest) map[cas.Digest][]byte {
+	many, ok := s.service.(cas.Fetcher)
+	if !ok {
+		return nil
+	}
+	ctx, release := s.watch.Bound(ctx)
+	defer release()
+	var mu sync.Mutex
+	found := make(map[cas.Digest][]byte, len(ds))
+	_ = many.Fetch(ctx, ds, func(d cas.Digest, r io.Reader) error {
+		content, err := io.ReadAll(r)
+		if err == nil {
+			mu.Lock()
+			defer mu.Unlock()
+			found[d] = content
+		}
+		return err
+	})
+	return found
+}
+
 // download is a blob on its way from the service.
 type download struct {
 	from    io.ReadCloser
@@ -113,7 +136,7 @@ func (s *Store) Put(ctx context.Context, d cas.Digest, r io.Reader) error {
 		return err
 	}
 	if d.Size > cas.MaxBlobBytes {
-		return fmt.Errorf("blob %s: %w: a blob has at most %d bytes", d, cas.ErrTooLarge, int64(cas.MaxBlobBytes))
+		return fmt.Errorf("blob %s: %w: the limit is %d bytes", d, cas.ErrTooLarge, int64(cas.MaxBlobBytes))
 	}
 	if d.Size <= maxHeldBytes {
 		content, err := io.ReadAll(cas.Verify(d, r))
@@ -132,7 +155,7 @@ func (s *Store) Put(ctx context.Context, d cas.Digest, r io.Reader) error {
 	}
 	if err != nil {
 		if _, ofDisk := errors.AsType[*fs.PathError](err); ofDisk {
-			err = fmt.Errorf("the coordinator's own disk cannot hold an upload on its way there: %w", err)
+			err = fmt.Errorf("the coordinator's own disk cannot buffer the upload: %w", err)
 		}
 		return s.watch.OfFiles(err)
 	}
@@ -155,7 +178,7 @@ func (s *Store) PutAll(ctx context.Context, blobs []cas.Content) []error {
 	var right []cas.Blob
 	for i, b := range blobs {
 		if got := cas.Of(b.Data); got != b.Digest {
-			errs[i] = cas.Mismatch(b.Digest, "it is "+got.String())
+			errs[i] = cas.Mismatch(b.Digest, "its digest is "+got.String())
 			continue
 		}
 		right = append(right, cas.Blob{Digest: b.Digest, Open: func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(b.Data)), nil }})

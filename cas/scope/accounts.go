@@ -37,7 +37,7 @@ func openAlone(dir, listed string) (*Accounts, error) {
 		_, err = oldrows.GrantLists.Into(dir, listed)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("opening accounts of the blob store: %w", err)
+		return nil, fmt.Errorf("opening the blob store's accounts: %w", err)
 	}
 	return &Accounts{grants: oldrows.Grants.Alone(dir)}, nil
 }

@@ -116,7 +116,7 @@ func named(ctx context.Context, view cas.Store, action cas.Digest, l tree.Limits
 
 func readMessage(ctx context.Context, view cas.Store, d cas.Digest, maxBytes int64, m proto.Message) error {
 	if d.Size > maxBytes {
-		return fmt.Errorf("blob %s: %w: at most %d bytes", d, cas.ErrTooLarge, maxBytes)
+		return fmt.Errorf("blob %s: %w: the limit is %d bytes", d, cas.ErrTooLarge, maxBytes)
 	}
 	r, err := view.Open(ctx, d)
 	if errors.Is(err, cas.ErrNotFound) {

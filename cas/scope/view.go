@@ -6,8 +6,10 @@ import (
 	"errors"
 	"io"
 	"slices"
+	"sync/atomic"
 
 	"gavel/cas"
+	"gavel/internal/bulk"
 	"gavel/internal/later"
 )
 
@@ -27,52 +29,59 @@ func NewView(store cas.Store, access Access, account [32]byte) View {
 
 // Missing implements cas.Store. Blobs that the account may not read are missing.
 func (v View) Missing(ctx context.Context, ds []cas.Digest) ([]cas.Digest, error) {
-	ds = cas.Unique(ds)
-	asked := make([]cas.Digest, 0, len(ds))
-	for _, d := range ds {
-		if err := d.Validate(); err != nil {
-			return nil, err
-		}
-		if d != cas.Empty {
-			asked = append(asked, d)
-		}
+	if err := validate(ds); err != nil {
+		return nil, err
 	}
-	closed, err := unreadable(ctx, v.access, v.account, asked)
+	ds = slices.DeleteFunc(cas.Unique(ds), func(d cas.Digest) bool { return d == cas.Empty })
+	closed, err := unreadable(ctx, v.access, v.account, ds)
 	if err != nil {
 		return nil, err
 	}
-	missing := make(map[cas.Digest]struct{}, len(closed))
+	missing := make(map[cas.Digest]bool, len(closed))
 	for _, d := range closed {
-		missing[d] = struct{}{}
+		missing[d] = true
 	}
-	readable := slices.DeleteFunc(asked, func(d cas.Digest) bool { _, m := missing[d]; return m })
+	readable := slices.DeleteFunc(slices.Clone(ds), func(d cas.Digest) bool { return missing[d] })
 	gone, err := v.store.Missing(ctx, readable)
 	if err != nil {
 		return nil, err
 	}
 	for _, d := range gone {
-		missing[d] = struct{}{}
+		missing[d] = true
 	}
-	out := make([]cas.Digest, 0, len(missing))
-	for _, d := range ds {
-		if _, m := missing[d]; m {
-			out = append(out, d)
-		}
-	}
-	return out, nil
+	return slices.DeleteFunc(ds, func(d cas.Digest) bool { return !missing[d] }), nil
 }
 
 // Open implements cas.Store. A blob that the account may not read gives the same error as one that
 // does not exist.
 func (v View) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
-	ok, err := v.mayRead(ctx, d)
-	if err != nil {
+	if err := d.Validate(); err != nil {
 		return nil, err
 	}
-	if !ok {
-		return nil, cas.NotFound(d)
+	if d != cas.Empty {
+		if ok, err := v.access.MayRead(ctx, v.account, d); !ok || err != nil {
+			return nil, cmp.Or(err, cas.NotFound(d))
+		}
 	}
 	return v.store.Open(ctx, d)
+}
+
+// ReadMany implements bulk.Reader for the blobs that the account may read. It checks no more after a refusal, because
+// each one asks other coordinators, and the caller's Open asks again.
+func (v View) ReadMany(ctx context.Context, ds []cas.Digest) map[cas.Digest][]byte {
+	if _, ok := v.store.(bulk.Reader); !ok {
+		return nil
+	}
+	var refused atomic.Bool
+	readable, _ := cas.Filter(ctx, ds, func(d cas.Digest) (ok bool, err error) { // none after an error
+		if !refused.Load() {
+			if ok, err = v.access.MayRead(ctx, v.account, d); !ok {
+				refused.Store(true)
+			}
+		}
+		return ok, err
+	})
+	return bulk.Forward(ctx, v.store, readable)
 }
 
 // Put implements cas.Store. The account may read the blob afterwards.
@@ -122,19 +131,7 @@ func (v View) PutAll(ctx context.Context, blobs []cas.Content) []error {
 	stored := cas.PutAll(ctx, v.store, allowed)
 	err = cmp.Or(err, granted())
 	for k, i := range at {
-		if errs[i] = stored[k]; errs[i] == nil {
-			errs[i] = err
-		}
+		errs[i] = cmp.Or(stored[k], err)
 	}
 	return errs
-}
-
-func (v View) mayRead(ctx context.Context, d cas.Digest) (bool, error) {
-	if err := d.Validate(); err != nil {
-		return false, err
-	}
-	if d == cas.Empty {
-		return true, nil
-	}
-	return v.access.MayRead(ctx, v.account, d)
 }

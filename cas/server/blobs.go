@@ -7,11 +7,11 @@ import (
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 	spb "google.golang.org/genproto/googleapis/rpc/status"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"gavel/cas"
+	"gavel/internal/bulk"
 )
 
 // FindMissingBlobs implements REAPI: missing is what the account cannot read.
@@ -21,7 +21,7 @@ func (s *Server) FindMissingBlobs(ctx context.Context, q *repb.FindMissingBlobsR
 		return nil, err
 	}
 	if n := len(q.BlobDigests); n > maxDigests {
-		return nil, invalid("%d digests in one call, at most %d", n, maxDigests)
+		return nil, invalid("%d digests in one call, at most %d are allowed", n, maxDigests)
 	}
 	ds := make([]cas.Digest, len(q.BlobDigests))
 	for i, p := range q.BlobDigests {
@@ -47,7 +47,7 @@ func (s *Server) BatchUpdateBlobs(ctx context.Context, q *repb.BatchUpdateBlobsR
 		return nil, err
 	}
 	if n := len(q.Requests); n > maxDigests {
-		return nil, invalid("%d blobs in one call, at most %d", n, maxDigests)
+		return nil, invalid("%d blobs in one call, at most %d are allowed", n, maxDigests)
 	}
 	var cost int64
 	for _, r := range q.Requests {
@@ -58,7 +58,7 @@ func (s *Server) BatchUpdateBlobs(ctx context.Context, q *repb.BatchUpdateBlobsR
 		}
 	}
 	if cost > cas.MaxBatchBytes {
-		return nil, invalid("batch of more than %d bytes; use ByteStream", cas.MaxBatchBytes)
+		return nil, invalid("the batch has more than %d bytes; use ByteStream", cas.MaxBatchBytes)
 	}
 	answers := make([]*repb.BatchUpdateBlobsResponse_Response, len(q.Requests))
 	blobs, at := make([]cas.Content, 0, len(q.Requests)), make([]int, 0, len(q.Requests))
@@ -73,7 +73,7 @@ func (s *Server) BatchUpdateBlobs(ctx context.Context, q *repb.BatchUpdateBlobsR
 		case r.Compressor == repb.Compressor_ZSTD:
 			data, err = unpackWhole(data, d)
 		default:
-			err = invalid("compressor %v is not offered, use ZSTD or none", r.Compressor)
+			err = invalid("compressor %v is not supported, use ZSTD or none", r.Compressor)
 		}
 		if err != nil {
 			answer(i, err)
@@ -103,23 +103,26 @@ func (s *Server) BatchReadBlobs(ctx context.Context, q *repb.BatchReadBlobsReque
 		return nil, err
 	}
 	if n := len(q.Digests); n > maxDigests {
-		return nil, invalid("%d blobs in one call, at most %d", n, maxDigests)
+		return nil, invalid("%d blobs in one call, at most %d are allowed", n, maxDigests)
 	}
-	ds, malformed := make([]cas.Digest, len(q.Digests)), make([]error, len(q.Digests))
+	answers := make([]*repb.BatchReadBlobsResponse_Response, len(q.Digests))
 	var cost int64
+	var ds []cas.Digest
 	for i, p := range q.Digests {
-		ds[i], malformed[i] = view.digest(p)
+		answers[i] = &repb.BatchReadBlobsResponse_Response{Digest: p}
+		if d, err := view.digest(p); err == nil {
+			ds = append(ds, d)
+		}
 		// Checked one by one: sizes are the caller's, and their sum could overflow.
 		if cost += min(max(p.GetSizeBytes(), 0), cas.MaxBatchBytes+1); cost > cas.MaxBatchBytes {
-			return nil, invalid("batch of more than %d bytes; use ByteStream", cas.MaxBatchBytes)
+			return nil, invalid("the batch has more than %d bytes; use ByteStream", cas.MaxBatchBytes)
 		}
 	}
-	packs := slices.Contains(q.AcceptableCompressors, repb.Compressor_ZSTD)
-	answers := make([]*repb.BatchReadBlobsResponse_Response, len(ds))
-	err = each(ctx, len(ds), s.config.ReadsAtOnce, func(ctx context.Context, i int) error {
-		a, err := &repb.BatchReadBlobsResponse_Response{Digest: q.Digests[i]}, malformed[i]
-		if err == nil {
-			a.Data, err = cas.ReadAll(ctx, view, ds[i])
+	packs, read := slices.Contains(q.AcceptableCompressors, repb.Compressor_ZSTD), bulk.Read(ctx, view.Store, ds)
+	err = cas.Parallel(ctx, max(s.config.ReadsAtOnce, 1), answers, func(ctx context.Context, a *repb.BatchReadBlobsResponse_Response) error {
+		d, err := view.digest(a.Digest)
+		if a.Data = read[d]; err == nil && a.Data == nil {
+			a.Data, err = cas.ReadAll(ctx, view, d)
 		}
 		if ctx.Err() != nil || cas.StoreFailed(err) {
 			return cmp.Or(ctx.Err(), err)
@@ -129,7 +132,7 @@ func (s *Server) BatchReadBlobs(ctx context.Context, q *repb.BatchReadBlobsReque
 				a.Data, a.Compressor = packed, repb.Compressor_ZSTD
 			}
 		}
-		answers[i], a.Status = a, status.Convert(s.fail(ctx, err)).Proto()
+		a.Status = status.Convert(s.fail(ctx, err)).Proto()
 		return nil
 	})
 	if err != nil {
@@ -153,21 +156,3 @@ func shorten[A interface{ GetStatus() *spb.Status }](whole proto.Message, answer
 		}
 	}
 }
-
-// each calls do for 0 to n-1, so many at once, until a call fails.
-func each(ctx context.Context, n, atOnce int, do func(context.Context, int) error) (err error) {
-	if atOnce <= 1 {
-		for i := 0; i < n && err == nil; i++ {
-			err = do(ctx, i)
-		}
-		return err
-	}
-	indexes := make([]int, n)
-	for i := range indexes {
-		indexes[i] = i
-	}
-	return cas.Parallel(ctx, atOnce, indexes, do)
-}
-
-// isNotFound says whether a status of this package says so.
-func isNotFound(err error) bool { return status.Code(err) == codes.NotFound }

@@ -7,6 +7,8 @@ import (
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"gavel/cas"
 	"gavel/cas/tree"
@@ -28,18 +30,33 @@ func (s *Server) GetTree(q *repb.GetTreeRequest, stream grpc.ServerStreamingServ
 	skip := 0
 	if q.PageToken != "" {
 		if skip, err = strconv.Atoi(q.PageToken); err != nil || skip < 0 {
-			return invalid("page token %.20q is none of this server's", q.PageToken)
+			return invalid("page token %.20q is not from this server", q.PageToken)
 		}
 	}
 	limit := maxTreePage
 	if q.PageSize > 0 {
 		limit = min(limit, int(q.PageSize))
 	}
-	p := &pages{stream: stream, skip: skip, limit: limit}
-	if err := s.breadthFirst(ctx, view, root, p.add); err != nil {
+	page, pageBytes, visited := &repb.GetTreeResponse{}, 0, 0
+	err = s.breadthFirst(ctx, view, root, func(dir *repb.Directory, bytes int) error {
+		if visited++; visited <= skip {
+			return nil
+		}
+		if n := len(page.Directories); n == limit || n > 0 && pageBytes+bytes > maxTreePageBytes {
+			page.NextPageToken = strconv.Itoa(visited - 1) // the next page begins with dir
+			if err := stream.Send(page); err != nil {
+				return err
+			}
+			page, pageBytes = &repb.GetTreeResponse{}, 0
+		}
+		page.Directories = append(page.Directories, dir)
+		pageBytes += bytes
+		return nil
+	})
+	if err != nil {
 		return err
 	}
-	return p.flush("")
+	return stream.Send(page)
 }
 
 // breadthFirst calls visit for each distinct directory under root.
@@ -56,7 +73,7 @@ func (s *Server) breadthFirst(ctx context.Context, view view, root cas.Digest, v
 		}
 		raw, err := cas.ReadAll(ctx, view, d)
 		if err = s.fail(ctx, err); err != nil {
-			if i > 0 && isNotFound(err) {
+			if i > 0 && status.Code(err) == codes.NotFound {
 				continue
 			}
 			return err
@@ -83,39 +100,4 @@ func (s *Server) breadthFirst(ctx context.Context, view view, root cas.Digest, v
 		}
 	}
 	return nil
-}
-
-// pages collects directories into messages.
-type pages struct {
-	stream  grpc.ServerStreamingServer[repb.GetTreeResponse]
-	skip    int // still to skip
-	limit   int // directories of one message
-	skipped int
-	sent    int
-	page    []*repb.Directory
-	bytes   int
-}
-
-func (p *pages) add(d *repb.Directory, bytes int) error {
-	if p.skip > 0 {
-		p.skip--
-		p.skipped++
-		return nil
-	}
-	if len(p.page) == p.limit || len(p.page) > 0 && p.bytes+bytes > maxTreePageBytes {
-		if err := p.flush(strconv.Itoa(p.skipped + p.sent + len(p.page))); err != nil {
-			return err
-		}
-	}
-	p.page = append(p.page, d)
-	p.bytes += bytes
-	return nil
-}
-
-// flush sends the page, with the token of the next one.
-func (p *pages) flush(next string) error {
-	err := p.stream.Send(&repb.GetTreeResponse{Directories: p.page, NextPageToken: next})
-	p.sent += len(p.page)
-	p.page, p.bytes = nil, 0
-	return err
 }

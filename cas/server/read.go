@@ -37,7 +37,7 @@ func (s *Server) Read(q *bspb.ReadRequest, stream bspb.ByteStream_ReadServer) er
 	case q.ReadOffset < 0 || q.ReadLimit < 0:
 		return invalid("read offset %d or limit %d is negative", q.ReadOffset, q.ReadLimit)
 	case packed && q.ReadLimit > 0:
-		return invalid("a read limit does not go with compression") // says REAPI
+		return invalid("a read limit cannot be combined with compression") // says REAPI
 	case q.ReadOffset > size:
 		return status.Errorf(codes.OutOfRange, "read offset %d is beyond the blob's %d bytes", q.ReadOffset, size)
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"strings"
 	"testing"
 
 	bspb "google.golang.org/genproto/googleapis/bytestream"
@@ -143,5 +144,20 @@ func TestUnfinishedUploadsAreBounded(t *testing.T) {
 	}
 	if a, err := other.QueryWriteStatus(t.Context(), &bspb.QueryWriteStatusRequest{ResourceName: name(0)}); err != nil || a.CommittedSize != 10 {
 		t.Errorf("another account's upload fell to them: %v, %v", a, err)
+	}
+}
+
+// An upload that began at offset -1 was told "write offset -1, want -1".
+func TestNegativeOffsetIsOutsideTheBlob(t *testing.T) {
+	c := bspb.NewByteStreamClient(newFarm(t, nil).as("a"))
+	for _, segment := range []string{"blobs", "compressed-blobs/zstd"} {
+		w, err := c.Write(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = w.Send(&bspb.WriteRequest{ResourceName: "uploads/u/" + segment + "/" + cas.Of([]byte("hello")).String(), WriteOffset: -1}) // the answer has its error
+		if _, err := w.CloseAndRecv(); status.Code(err) != codes.InvalidArgument || !strings.Contains(err.Error(), "-1 is outside the blob's 5 bytes") {
+			t.Errorf("%s: %v", segment, err)
+		}
 	}
 }

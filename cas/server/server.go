@@ -8,6 +8,8 @@ import (
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 	bspb "google.golang.org/genproto/googleapis/bytestream"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"gavel/cas"
 	"gavel/cas/names"
@@ -72,10 +74,10 @@ func (s *Server) Close() { s.uploads.close() }
 // caller is the account of a call.
 func (s *Server) caller(ctx context.Context) ([32]byte, error) {
 	account, err := s.config.AccountFrom(ctx)
-	if err != nil {
-		return account, unauthenticated(err)
+	if _, ok := status.FromError(err); !ok {
+		err = status.Error(codes.Unauthenticated, err.Error())
 	}
-	return account, nil
+	return account, err
 }
 
 // call is the part of a request that names a store and how blobs are named.
@@ -96,7 +98,7 @@ func (s *Server) view(ctx context.Context, q call) (view, error) {
 	case repb.DigestFunction_BLAKE3:
 		return s.viewOf(account, q.GetInstanceName(), true)
 	}
-	return view{}, invalid("digest function %v is not offered, use SHA256", q.GetDigestFunction())
+	return view{}, invalid("digest function %v is not supported, use SHA256", q.GetDigestFunction())
 }
 
 // viewOf is an instance's store as an account sees it, with blobs named by SHA-256 or BLAKE3.
@@ -110,7 +112,7 @@ func (s *Server) viewOf(account [32]byte, instance string, blake3 bool) (view, e
 		return view{Store: plain}, nil
 	}
 	if s.config.Names == nil {
-		return view{}, invalid("digest function BLAKE3 is not offered, use SHA256")
+		return view{}, invalid("digest function BLAKE3 is not supported, use SHA256")
 	}
 	may := func(ctx context.Context, d cas.Digest) error { return of.Access.MayWrite(ctx, account, d) }
 	return view{byBlake3{s.config.Names.View(plain), may}, true}, nil

@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"errors"
-	"fmt"
 	"syscall"
 
 	"google.golang.org/grpc/codes"
@@ -42,16 +41,9 @@ func (s *Server) fail(ctx context.Context, err error) error {
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
 		return status.Error(codes.ResourceExhausted, "the farm's blob store is full; ask its operator")
 	}
-	return status.Error(codes.Internal, "the farm's blob store failed; try again, and ask its operator if it persists")
-}
-
-func unauthenticated(err error) error {
-	if _, ok := status.FromError(err); ok {
-		return err
-	}
-	return status.Error(codes.Unauthenticated, err.Error())
+	return status.Error(codes.Internal, "the farm's blob store failed; try again, and ask its operator if the error persists")
 }
 
 func invalid(format string, args ...any) error {
-	return status.Error(codes.InvalidArgument, fmt.Sprintf(format, args...))
+	return status.Errorf(codes.InvalidArgument, format, args...)
 }

@@ -11,7 +11,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"gavel/cas"
-	"gavel/cas/flow"
 )
 
 // Write implements ByteStream. An interrupted upload can be continued for
@@ -22,147 +21,111 @@ func (s *Server) Write(stream bspb.ByteStream_WriteServer) error {
 	if err != nil {
 		return err
 	}
-	var messages flow.Receiver
-	defer messages.Release()
-	first, err := messages.Write(stream)
+	from := &incoming{stream: stream}
+	defer from.messages.Release()
+	first, err := from.messages.Write(stream)
 	if err == io.EOF {
 		return invalid("the stream has no request")
 	}
 	if err != nil {
 		return err
 	}
-	plain, packed := cas.PlainName(first.ResourceName)
-	name, err := cas.ParseWriteName(plain)
-	if err != nil {
-		return invalid("%v", err)
-	}
-	view, err := s.viewOf(account, name.Instance, name.Blake3)
+	t, held, err := s.findUpload(ctx, account, first.ResourceName)
 	if err != nil {
 		return err
 	}
-	held, err := has(ctx, view, name.Digest)
-	if err != nil {
-		return s.fail(ctx, err)
-	}
 	if held {
 		// REAPI: the client learns at once that the rest need not be sent.
-		all := name.Digest.Size
-		if packed {
+		all := t.Digest.Size
+		if t.packed {
 			all = -1
 		}
 		return stream.SendAndClose(&bspb.WriteResponse{CommittedSize: all})
 	}
-	if !packed && first.FinishWrite && first.WriteOffset == 0 && int64(len(first.Data)) == name.Digest.Size {
-		// The whole blob has come, so nothing can be interrupted.
-		if err := view.Put(ctx, name.Digest, bytes.NewBuffer(first.Data)); err != nil {
-			return s.fail(ctx, err)
-		}
-		return stream.SendAndClose(&bspb.WriteResponse{CommittedSize: name.Digest.Size})
-	}
-	var from *packedUpload
-	if packed {
-		first.Data = bytes.Clone(first.Data) // a decoder may read ahead
-		from = &packedUpload{stream: stream, name: first.ResourceName, offset: first.WriteOffset}
-		from.take(first)
-		if first.WriteOffset == 0 && name.Digest.Size <= wholeBytes {
-			if from.gather(2 * wholeBytes); from.finished {
-				return s.putWhole(view, name.Digest, from)
-			}
-		}
-		release, err := s.unpacking.take(ctx, account)
-		if err != nil {
-			return s.fail(ctx, err)
-		}
-		defer release()
-	}
-	release, err := s.writing.take(ctx, account)
+	from.name = first.ResourceName
+	from.take(first)
+	end, err := s.store(ctx, t, first.WriteOffset, from)
 	if err != nil {
 		return s.fail(ctx, err)
-	}
-	defer release()
-	u, err := s.uploads.attach(uploadKey{account, name}, view)
-	if err != nil {
-		return s.fail(ctx, err)
-	}
-	var complete bool
-	var end int64
-	if packed {
-		complete, end, err = receivePacked(u, first.WriteOffset, from)
-	} else {
-		complete, err = receive(u, first, func() (*bspb.WriteRequest, error) { return messages.Write(stream) })
-	}
-	if err == nil && complete {
-		err = u.complete()
-	}
-	if err != nil || complete {
-		if interrupted(err) {
-			s.uploads.park(u)
-		} else {
-			s.uploads.drop(u)
-		}
-		if err != nil {
-			return s.fail(ctx, err)
-		}
-	} else {
-		s.uploads.park(u)
-	}
-	if !packed {
-		end = u.committed.Load()
 	}
 	return stream.SendAndClose(&bspb.WriteResponse{CommittedSize: end})
 }
 
-// putWhole stores a small blob of which all has come in zstd. It waits for no other upload.
-func (s *Server) putWhole(to view, d cas.Digest, from *packedUpload) error {
-	ctx := from.stream.Context()
-	content, err := unpackWhole(from.data, d)
-	if err == nil {
-		err = to.Put(ctx, d, bytes.NewBuffer(content))
+// store takes the data of a stream that begins at offset, and returns the committed size.
+func (s *Server) store(ctx context.Context, t target, offset int64, from *incoming) (int64, error) {
+	d := t.Digest
+	if !t.packed && offset == 0 && from.end == io.EOF && from.offset == d.Size {
+		// The whole blob has come, so nothing can be interrupted.
+		return from.offset, t.view.Put(ctx, d, bytes.NewBuffer(from.data))
 	}
-	if err != nil {
-		return s.fail(ctx, err)
-	}
-	return from.stream.SendAndClose(&bspb.WriteResponse{CommittedSize: from.offset})
-}
-
-// interrupted says whether err is about the connection, not the content.
-func interrupted(err error) bool {
-	c := status.Code(err)
-	return errors.Is(err, errInterrupted) || c == codes.OutOfRange
-}
-
-// errInterrupted is wrapped around what Recv reports.
-var errInterrupted = errors.New("upload interrupted")
-
-// receive feeds the stream into u until the client finishes the write (complete)
-// or closes the stream before that.
-func receive(u *upload, m *bspb.WriteRequest, next func() (*bspb.WriteRequest, error)) (complete bool, err error) {
-	name, offset := m.ResourceName, m.WriteOffset
-	for {
-		switch committed := u.committed.Load(); {
-		case m.ResourceName != "" && m.ResourceName != name:
-			return false, invalid("resource name changes within a stream")
-		case m.WriteOffset != offset || offset < 0:
-			return false, invalid("write offset %d where %d follows", m.WriteOffset, offset)
-		case offset > committed:
-			return false, status.Errorf(codes.OutOfRange, "write offset %d, but only %d bytes are committed: continue there", offset, committed)
-		case offset+int64(len(m.Data)) > u.key.Digest.Size:
-			return false, invalid("more than the %d bytes of the digest", u.key.Digest.Size)
-		}
-		if err := u.write(m.Data, offset); err != nil {
-			return false, err
-		}
-		offset += int64(len(m.Data))
-		if m.FinishWrite {
-			if offset != u.key.Digest.Size {
-				return false, invalid("write finished after %d of %d bytes", offset, u.key.Digest.Size)
+	if t.packed && offset == 0 && d.Size <= wholeBytes {
+		// A small blob of which all has come waits for no other upload.
+		if from.gather(2 * wholeBytes); from.end == io.EOF {
+			content, err := unpackWhole(from.data, d)
+			if err != nil {
+				return 0, err
 			}
-			return true, nil
+			return from.offset, t.view.Put(ctx, d, bytes.NewBuffer(content))
 		}
-		if m, err = next(); err == io.EOF {
-			return false, nil
-		} else if err != nil {
-			return false, errors.Join(errInterrupted, err)
+	}
+	if t.packed {
+		release, err := s.unpacking.take(ctx, t.account)
+		if err != nil {
+			return 0, err
+		}
+		defer release()
+	}
+	release, err := s.writing.take(ctx, t.account)
+	if err != nil {
+		return 0, err
+	}
+	defer release()
+	u, err := s.uploads.attach(t.uploadKey, t.view)
+	if err != nil {
+		return 0, err
+	}
+	switch {
+	case offset < 0, t.packed && offset > d.Size:
+		err = invalid("write offset %d is outside the blob's %d bytes", offset, d.Size)
+	case t.packed:
+		err = receivePacked(u, offset, from)
+	default:
+		err = receive(u, offset, from.next)
+	}
+	switch {
+	case errors.Is(err, errPaused):
+		s.uploads.park(u)
+		return u.committed.Load(), nil
+	case errors.Is(err, errInterrupted), status.Code(err) == codes.OutOfRange: // about the connection, not the content
+		s.uploads.park(u)
+	default:
+		s.uploads.drop(u)
+	}
+	return from.offset, err
+}
+
+// receive feeds u with the blob's bytes from offset on, until next fails. It completes u if that error is io.EOF.
+func receive(u *upload, offset int64, next func() ([]byte, error)) error {
+	size := u.key.Digest.Size
+	for {
+		if committed := u.committed.Load(); offset > committed {
+			return status.Errorf(codes.OutOfRange, "write offset %d is past the %d committed bytes: resume at offset %d", offset, committed, committed)
+		}
+		data, end := next()
+		if offset+int64(len(data)) > size {
+			return invalid("the upload has more than the %d bytes that its digest declares", size)
+		}
+		if err := u.write(data, offset); err != nil {
+			return err
+		}
+		switch offset += int64(len(data)); {
+		case end == nil:
+		case end != io.EOF:
+			return end
+		case offset != size:
+			return invalid("write finished after only %d of %d bytes", offset, size)
+		default:
+			return u.complete()
 		}
 	}
 }
@@ -175,26 +138,34 @@ func (s *Server) QueryWriteStatus(ctx context.Context, q *bspb.QueryWriteStatusR
 	if err != nil {
 		return nil, err
 	}
-	plain, _ := cas.PlainName(q.ResourceName)
-	name, err := cas.ParseWriteName(plain)
-	if err != nil {
-		return nil, invalid("%v", err)
-	}
-	view, err := s.viewOf(account, name.Instance, name.Blake3)
+	t, held, err := s.findUpload(ctx, account, q.ResourceName)
 	if err != nil {
 		return nil, err
 	}
-	held, err := has(ctx, view, name.Digest)
-	if err != nil {
-		return nil, s.fail(ctx, err)
-	}
 	if held {
-		return &bspb.QueryWriteStatusResponse{CommittedSize: name.Digest.Size, Complete: true}, nil
+		return &bspb.QueryWriteStatusResponse{CommittedSize: t.Digest.Size, Complete: true}, nil
 	}
-	return &bspb.QueryWriteStatusResponse{CommittedSize: s.uploads.committed(uploadKey{account, name})}, nil
+	return &bspb.QueryWriteStatusResponse{CommittedSize: s.uploads.committed(t.uploadKey)}, nil
 }
 
-func has(ctx context.Context, view cas.Store, d cas.Digest) (bool, error) {
-	missing, err := view.Missing(ctx, []cas.Digest{d})
-	return err == nil && len(missing) == 0, err
+// target is what the resource name of an upload means for its caller.
+type target struct {
+	uploadKey
+	view   view
+	packed bool // the data comes in zstd
+}
+
+// findUpload reads the resource name of an upload. held says that the account has the blob already.
+func (s *Server) findUpload(ctx context.Context, account [32]byte, resource string) (t target, held bool, err error) {
+	plain, packed := cas.PlainName(resource)
+	name, err := cas.ParseWriteName(plain)
+	if err != nil {
+		return t, false, invalid("%v", err)
+	}
+	view, err := s.viewOf(account, name.Instance, name.Blake3)
+	if err != nil {
+		return t, false, err
+	}
+	missing, err := view.Missing(ctx, []cas.Digest{name.Digest})
+	return target{uploadKey{account, name}, view, packed}, len(missing) == 0, s.fail(ctx, err)
 }

@@ -164,7 +164,8 @@ func appendFrame(to, chunk []byte, repeats bool) []byte {
 }
 
 // Unpack reads what Pack or another zstd encoder has made. It may give more than anybody
-// expects, so its reader stops at the size that was announced. Close it.
+// expects, so its reader stops at the size that was announced. Close it. It reads r only during a
+// Read, so r may use buffers that its caller frees afterwards.
 func Unpack(r io.Reader) (io.ReadCloser, error) {
 	d, err := zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true), zstd.WithDecoderMaxWindow(maxWindowBytes))
 	if err != nil {

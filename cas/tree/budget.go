@@ -19,11 +19,11 @@ type Budget struct {
 
 // Admit counts a directory. Call it before the directory is read.
 func (b *Budget) Admit(d cas.Digest) error {
-	if !fits(d) {
-		return fmt.Errorf("directory %s: %w: its listing has %d bytes, at most %d", d, cas.ErrTooLarge, d.Size, MaxDirectoryBytes)
+	if d.Size > MaxDirectoryBytes {
+		return fmt.Errorf("directory %s: %w", d, listingTooLarge(d.Size))
 	}
 	if l := b.limits.orDefault(); b.directories.Add(1) > l.Directories || b.bytes.Add(d.Size) > l.ListBytes {
-		return fmt.Errorf("%w: more than %d directories or %d bytes of listings", cas.ErrTooLarge, l.Directories, l.ListBytes)
+		return fmt.Errorf("%w: the tree has more than %d directories, or more than %d bytes of directory listings", cas.ErrTooLarge, l.Directories, l.ListBytes)
 	}
 	return nil
 }
@@ -41,7 +41,7 @@ func (b *Budget) Decode(raw []byte, m proto.Message) error {
 
 func (b *Budget) addEntries(n int64) error {
 	if most := b.limits.orDefault().Entries; b.entries.Add(n) > most {
-		return fmt.Errorf("%w: more than %d entries", cas.ErrTooLarge, most)
+		return fmt.Errorf("%w: the tree has more than %d entries", cas.ErrTooLarge, most)
 	}
 	return nil
 }

@@ -12,16 +12,16 @@ import (
 const watchedBytes = 1 << 20
 
 // counter reports the number of bytes written to it.
-type counter struct{ count func(n int64) }
+type counter func(n int64)
 
-func (c *counter) Write(p []byte) (int, error) {
-	c.count(int64(len(p)))
+func (c counter) Write(p []byte) (int, error) {
+	c(int64(len(p)))
 	return len(p), nil
 }
 
-// sending counts the bytes of an upload while they are sent, so that progress is visible during
-// one large file.
-type sending struct {
+// meter counts the bytes of a scan, an upload or a download while they are read, so that progress
+// is visible during one large file.
+type meter struct {
 	report func(Progress)
 
 	mu       sync.Mutex
@@ -29,40 +29,45 @@ type sending struct {
 	read     map[cas.Digest]int64 // the largest number of bytes read of an unfinished blob; guarded by mu
 }
 
-// watch counts the bytes read of a large blob.
-func (s *sending) watch(b *cas.Blob) {
-	if b.Digest.Size < watchedBytes {
-		return
-	}
-	d, open := b.Digest, b.Open
-	b.Open = func() (io.ReadCloser, error) {
-		r, err := open()
-		if err != nil {
-			return nil, err
-		}
-		var at int64 // bytes read in this attempt; after a broken connection there is another one
-		return struct {
-			io.Reader
-			io.Closer
-		}{io.TeeReader(r, &counter{count: func(n int64) {
-			at += n
-			s.mu.Lock()
-			defer s.mu.Unlock()
-			if more := at - s.read[d]; more > 0 {
-				s.read[d] = at
-				s.progress.MovedBlobBytes += more
-				s.report(s.progress)
-			}
-		}}), r}, nil
-	}
+// start reports the work that is to be done. Call it before anything is counted.
+func (m *meter) start(work Progress) {
+	m.progress, m.read = work, map[cas.Digest]int64{}
+	m.report(work)
 }
 
-// sent counts a blob whose upload is complete.
-func (s *sending) sent(d cas.Digest) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.progress.MovedBlobs++
-	s.progress.MovedBlobBytes += d.Size - s.read[d]
-	delete(s.read, d)
-	s.report(s.progress)
+// hashed counts files and bytes that a scan has read.
+func (m *meter) hashed(files int, bytes int64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.progress.HashedFiles += files
+	m.progress.HashedBytes += bytes
+	m.report(m.progress)
+}
+
+// watch returns a reader of r that counts the bytes read, if the blob d is large.
+func (m *meter) watch(d cas.Digest, r io.Reader) io.Reader {
+	if d.Size < watchedBytes {
+		return r
+	}
+	var at int64 // bytes read in this attempt; after a broken connection there is another one
+	return io.TeeReader(r, counter(func(n int64) {
+		at += n
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		if more := at - m.read[d]; more > 0 {
+			m.read[d] = at
+			m.progress.MovedBlobBytes += more
+			m.report(m.progress)
+		}
+	}))
+}
+
+// moved counts a blob whose transfer is complete.
+func (m *meter) moved(d cas.Digest) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.progress.MovedBlobs++
+	m.progress.MovedBlobBytes += d.Size - m.read[d]
+	delete(m.read, d)
+	m.report(m.progress)
 }

@@ -53,12 +53,13 @@ func TestOneLargeFileShowsThatItMoves(t *testing.T) {
 		t.Fatal(err)
 	}
 	var now Progress
-	hashedBetween := false
+	hashedBetween, movedBetween := false, false
 	o := Options{Progress: func(p Progress) {
 		if p.HashedBytes < now.HashedBytes || p.MovedBlobBytes < now.MovedBlobBytes || p.MovedBlobBytes > p.BlobBytes {
 			t.Fatalf("progress went from %+v to %+v", now, p)
 		}
 		hashedBetween = hashedBetween || p.HashedBytes > 0 && p.HashedBytes < size
+		movedBetween = movedBetween || p.MovedBlobBytes > 0 && p.MovedBlobBytes < size
 		now = p
 	}}
 	entries, err := Scan(t.Context(), dir, o)
@@ -78,8 +79,12 @@ func TestOneLargeFileShowsThatItMoves(t *testing.T) {
 
 	// The file's zeros take no space, neither in the store nor where it is downloaded.
 	out := t.TempDir()
-	if err := Download(t.Context(), cas.InProcess{Store: store}, entries, out, Options{}); err != nil {
+	now, movedBetween = Progress{}, false
+	if err := Download(t.Context(), cas.InProcess{Store: store}, entries, out, o); err != nil {
 		t.Fatal(err)
+	}
+	if want := (Progress{Blobs: 1, MovedBlobs: 1, BlobBytes: size, MovedBlobBytes: size}); !movedBetween || now != want {
+		t.Errorf("the download showed progress: %v; at its end %+v", movedBetween, now)
 	}
 	if used := roomIn(t, out); used > 1<<20 {
 		t.Errorf("downloaded it takes %d bytes", used)

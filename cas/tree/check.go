@@ -25,13 +25,12 @@ type measure struct {
 
 type checker struct {
 	tree     *Tree
-	limits   Limits
 	measures map[cas.Digest]*measure
-	sizes    map[string]int64
+	sizes    hashSizes
 }
 
 func (t *Tree) check(l Limits) error {
-	c := &checker{tree: t, limits: l, measures: make(map[cas.Digest]*measure, len(t.dirs)), sizes: map[string]int64{}}
+	c := &checker{tree: t, measures: make(map[cas.Digest]*measure, len(t.dirs)), sizes: hashSizes{}}
 	m, err := c.directory(t.Root, "", 0)
 	if err != nil {
 		return err
@@ -40,11 +39,11 @@ func (t *Tree) check(l Limits) error {
 	case m.climbs > 0:
 		return fmt.Errorf("symlink %q: its target leads out of the tree", m.climber)
 	case m.path > MaxPathBytes:
-		return fmt.Errorf("%w: a path of %d bytes, at most %d", cas.ErrTooLarge, m.path, MaxPathBytes)
+		return fmt.Errorf("%w: a path has %d bytes, at most %d are allowed", cas.ErrTooLarge, m.path, MaxPathBytes)
 	case m.totals.Entries > l.Entries:
-		return fmt.Errorf("%w: more than %d entries when expanded", cas.ErrTooLarge, l.Entries)
+		return fmt.Errorf("%w: the tree has more than %d entries when expanded", cas.ErrTooLarge, l.Entries)
 	case m.totals.Bytes > l.Bytes:
-		return fmt.Errorf("%w: more than %d bytes when expanded", cas.ErrTooLarge, l.Bytes)
+		return fmt.Errorf("%w: the tree has more than %d bytes when expanded", cas.ErrTooLarge, l.Bytes)
 	}
 	t.Totals = m.totals
 	return c.checkWinding()
@@ -65,10 +64,10 @@ func (c *checker) directory(at cas.Digest, path string, depth int) (*measure, er
 	if depth > MaxDepth {
 		return nil, tooDeep(path)
 	}
-	m := &measure{}
-	c.measures[at] = m
 	d := c.tree.dirs[at]
-	err := errors.Join(c.oneSize(at), c.files(d, m), c.symlinks(d, m))
+	m := &measure{totals: Totals{Entries: int64(len(d.Files) + len(d.Symlinks))}}
+	c.measures[at] = m
+	err := errors.Join(c.sizes.add(at), c.files(d, m), c.symlinks(d, m))
 	if err != nil {
 		return nil, fmt.Errorf("in directory %q: %w", path, err)
 	}
@@ -100,10 +99,9 @@ func (m *measure) add(name Component, below *measure) {
 
 func (c *checker) files(d *Directory, m *measure) error {
 	for _, f := range d.Files {
-		if err := c.oneSize(f.Digest); err != nil {
+		if err := c.sizes.add(f.Digest); err != nil {
 			return fmt.Errorf("file %q: %w", f.Name, err)
 		}
-		m.totals.Entries = addCapped(m.totals.Entries, 1)
 		m.totals.Bytes = addCapped(m.totals.Bytes, f.Digest.Size)
 		m.path = max(m.path, len(f.Name.name))
 	}
@@ -122,18 +120,20 @@ func (c *checker) symlinks(d *Directory, m *measure) error {
 		if ups > m.climbs {
 			m.climbs, m.climber = ups, s.Name.name
 		}
-		m.totals.Entries = addCapped(m.totals.Entries, 1)
 		m.path = max(m.path, len(s.Name.name))
 	}
 	return nil
 }
 
-// oneSize refuses a hash that occurs with two sizes, because one of them must be wrong.
-func (c *checker) oneSize(d cas.Digest) error {
-	if size, seen := c.sizes[d.Hash]; seen && size != d.Size {
-		return fmt.Errorf("hash %s is given two sizes, %d and %d", d.Hash, size, d.Size)
+// hashSizes has the size of each hash that was seen.
+type hashSizes map[string]int64
+
+// add refuses a hash that occurs with two sizes, because one of them must be wrong.
+func (s hashSizes) add(d cas.Digest) error {
+	if size, seen := s[d.Hash]; seen && size != d.Size {
+		return fmt.Errorf("hash %s appears with two sizes, %d and %d", d.Hash, size, d.Size)
 	}
-	c.sizes[d.Hash] = d.Size
+	s[d.Hash] = d.Size
 	return nil
 }
 

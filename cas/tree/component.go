@@ -18,11 +18,11 @@ func NewComponent(name string) (Component, error) {
 	case name == "":
 		return Component{}, fmt.Errorf("a name is empty")
 	case name == "." || name == "..":
-		return Component{}, fmt.Errorf("%q is not a name", name)
+		return Component{}, fmt.Errorf("%q is not a valid file name", name)
 	case len(name) > MaxNameBytes:
-		return Component{}, fmt.Errorf("name %q… has %d bytes, more than the %d a file system takes", name[:32], len(name), MaxNameBytes)
+		return Component{}, fmt.Errorf("name %q… has %d bytes, but file systems allow at most %d", name[:32], len(name), MaxNameBytes)
 	case strings.ContainsAny(name, "/\x00"):
-		return Component{}, fmt.Errorf("name %q holds a slash or a NUL", name)
+		return Component{}, fmt.Errorf("name %q contains a slash or a NUL", name)
 	case !utf8.ValidString(name):
 		return Component{}, fmt.Errorf("name %q is not UTF-8", name)
 	}
@@ -35,7 +35,7 @@ func (c Component) String() string { return c.name }
 // checkPath returns the number of names in p, or an error if p is not a clean relative path.
 func checkPath(p string) (depth int, err error) {
 	if len(p) > MaxPathBytes {
-		return 0, fmt.Errorf("path %q… has %d bytes, more than %d", p[:64], len(p), MaxPathBytes)
+		return 0, fmt.Errorf("path %q… has %d bytes, but the limit is %d", p[:64], len(p), MaxPathBytes)
 	}
 	for name := range strings.SplitSeq(p, "/") {
 		if _, err := NewComponent(name); err != nil {
@@ -44,7 +44,7 @@ func checkPath(p string) (depth int, err error) {
 		depth++
 	}
 	if depth > MaxDepth {
-		return 0, fmt.Errorf("path %q… is nested deeper than %d", p[:min(len(p), 64)], MaxDepth)
+		return 0, fmt.Errorf("path %q… is nested deeper than %d levels", p[:min(len(p), 64)], MaxDepth)
 	}
 	return depth, nil
 }
@@ -58,11 +58,11 @@ func climb(target string) (int, error) {
 	case target == "":
 		return 0, fmt.Errorf("its target is empty")
 	case len(target) > MaxTargetBytes:
-		return 0, fmt.Errorf("its target has %d bytes, more than %d", len(target), MaxTargetBytes)
+		return 0, fmt.Errorf("its target has %d bytes, but the limit is %d", len(target), MaxTargetBytes)
 	case strings.HasPrefix(target, "/"):
 		return 0, fmt.Errorf("its target %q is absolute; make it relative", target)
 	case strings.ContainsRune(target, 0) || !utf8.ValidString(target):
-		return 0, fmt.Errorf("its target %q is not NUL-free UTF-8", target)
+		return 0, fmt.Errorf("its target %q contains a NUL or is not UTF-8", target)
 	}
 	ups, down := 0, false
 	for name := range strings.SplitSeq(target, "/") {
@@ -72,7 +72,7 @@ func climb(target string) (int, error) {
 		case name == "..":
 			ups++
 		case len(name) > MaxNameBytes:
-			return 0, fmt.Errorf("its target holds a name of %d bytes, more than %d", len(name), MaxNameBytes)
+			return 0, fmt.Errorf("a name in its target has %d bytes, but the limit is %d", len(name), MaxNameBytes)
 		default:
 			down = true
 		}
@@ -83,19 +83,19 @@ func climb(target string) (int, error) {
 // CheckLink returns an error if a symbolic link at path cannot be in a tree: its target leads out
 // of it, or might, or is not valid text.
 func CheckLink(path, target string) error {
-	if err := checkTarget(target, strings.Count(path, "/")); err != nil || !symlinks.Winds(target) {
+	if err := checkTarget(path, target); err != nil || !symlinks.Winds(target) {
 		return err
 	}
-	return fmt.Errorf("its target %q has .. after a name; write it without", target)
+	return fmt.Errorf("its target %q has .. after a name, as in a/../b; write the target without that step", target)
 }
 
 // checkTarget is CheckLink without a look at any ".." after a name.
-func checkTarget(target string, depth int) error {
+func checkTarget(path, target string) error {
 	ups, err := climb(target)
 	if err != nil {
 		return err
 	}
-	if ups > depth {
+	if ups > strings.Count(path, "/") {
 		return fmt.Errorf("its target %q leads out of the tree", target)
 	}
 	return nil

@@ -50,14 +50,14 @@ func ParseDirectory(raw []byte) (*Directory, error) { return new(Budget).parse(r
 func (b *Budget) parse(raw []byte) (_ *Directory, err error) {
 	defer func() { err = cas.Malformed(err) }()
 	if len(raw) > MaxDirectoryBytes {
-		return nil, fmt.Errorf("directory of %d bytes: %w: at most %d", len(raw), cas.ErrTooLarge, MaxDirectoryBytes)
+		return nil, fmt.Errorf("directory: %w", listingTooLarge(int64(len(raw))))
 	}
 	var m repb.Directory
 	if err := b.Decode(raw, &m); err != nil {
 		return nil, err
 	}
 	if len(m.ProtoReflect().GetUnknown()) > 0 {
-		return nil, errors.New("directory has fields that this farm does not honour")
+		return nil, errors.New("directory has fields that this farm does not support")
 	}
 	d := &Directory{properties: m.NodeProperties != nil}
 	for i, n := range m.Files {
@@ -78,13 +78,17 @@ func (b *Budget) parse(raw []byte) (_ *Directory, err error) {
 	return d, d.checkNames()
 }
 
+func listingTooLarge(bytes int64) error {
+	return fmt.Errorf("%w: its listing has %d bytes, at most %d are allowed", cas.ErrTooLarge, bytes, MaxDirectoryBytes)
+}
+
 func (d *Directory) addFile(i int, n *repb.FileNode) error {
 	name, err := NewComponent(n.GetName())
 	if err != nil {
 		return fmt.Errorf("file %d of the directory: %w", i+1, err) // it has no name to be called by
 	}
 	if len(n.ProtoReflect().GetUnknown()) > 0 || len(n.GetDigest().ProtoReflect().GetUnknown()) > 0 {
-		return fmt.Errorf("file %q has fields that this farm does not honour", name)
+		return fmt.Errorf("file %q has fields that this farm does not support", name)
 	}
 	offset := offsetOf(n.NodeProperties)
 	d.properties = d.properties || n.NodeProperties != nil && (offset == 0 || !proto.Equal(n.NodeProperties, propertiesOf(offset)))
@@ -100,17 +104,17 @@ func (d *Directory) addFile(i int, n *repb.FileNode) error {
 func (d *Directory) addDirectory(i int, n *repb.DirectoryNode) error {
 	name, err := NewComponent(n.GetName())
 	if err != nil {
-		return fmt.Errorf("directory %d of the directory: %w", i+1, err) // it has no name to be called by
+		return fmt.Errorf("subdirectory %d of the directory: %w", i+1, err) // it has no name to be called by
 	}
 	if len(n.ProtoReflect().GetUnknown()) > 0 || len(n.GetDigest().ProtoReflect().GetUnknown()) > 0 {
-		return fmt.Errorf("directory %q has fields that this farm does not honour", name)
+		return fmt.Errorf("directory %q has fields that this farm does not support", name)
 	}
 	digest, err := cas.FromProto(n.Digest)
 	if err != nil {
 		return fmt.Errorf("directory %q: %w", name, err)
 	}
-	if !fits(digest) {
-		return fmt.Errorf("directory %q: %w: its listing has %d bytes, at most %d", name, cas.ErrTooLarge, digest.Size, MaxDirectoryBytes)
+	if digest.Size > MaxDirectoryBytes {
+		return fmt.Errorf("directory %q: %w", name, listingTooLarge(digest.Size))
 	}
 	d.Directories = append(d.Directories, DirectoryNode{name, digest})
 	return nil
@@ -123,7 +127,7 @@ func (d *Directory) addSymlink(i int, n *repb.SymlinkNode) error {
 	}
 	d.properties = d.properties || n.NodeProperties != nil
 	if len(n.ProtoReflect().GetUnknown()) > 0 {
-		return fmt.Errorf("symlink %q has fields that this farm does not honour", name)
+		return fmt.Errorf("symlink %q has fields that this farm does not support", name)
 	}
 	if _, err := climb(n.Target); err != nil {
 		return fmt.Errorf("symlink %q: %w", name, err)
@@ -136,13 +140,29 @@ func (n FileNode) name() string      { return n.Name.name }
 func (n DirectoryNode) name() string { return n.Name.name }
 func (n SymlinkNode) name() string   { return n.Name.name }
 
+// find returns the type of the entry with this name, and its index in the list of that type. The
+// type is 0 if there is no such entry.
+func (d *Directory) find(name string) (Type, int) {
+	if i, ok := search(d.Files, name); ok {
+		return File, i
+	}
+	if i, ok := search(d.Symlinks, name); ok {
+		return Symlink, i
+	}
+	if i, ok := search(d.Directories, name); ok {
+		return Dir, i
+	}
+	return 0, 0
+}
+
+func search[N interface{ name() string }](sorted []N, name string) (int, bool) {
+	return slices.BinarySearchFunc(sorted, name, func(n N, name string) int { return cmp.Compare(n.name(), name) })
+}
+
 // checkNames returns an error if names are out of order in a list, or in two lists.
 func (d *Directory) checkNames() error {
 	seen := make(map[string]struct{}, len(d.Files)+len(d.Directories)+len(d.Symlinks))
-	if err := errors.Join(checkList(d.Files, seen), checkList(d.Directories, seen), checkList(d.Symlinks, seen)); err != nil {
-		return err
-	}
-	return nil
+	return errors.Join(checkList(d.Files, seen), checkList(d.Directories, seen), checkList(d.Symlinks, seen))
 }
 
 func checkList[N interface{ name() string }](list []N, seen map[string]struct{}) error {
@@ -182,7 +202,7 @@ func (d *Directory) Encode() ([]byte, error) {
 	}
 	raw, err := proto.MarshalOptions{Deterministic: true}.Marshal(m)
 	if err == nil && len(raw) > MaxDirectoryBytes {
-		err = fmt.Errorf("directory: %w: its listing has %d bytes, at most %d", cas.ErrTooLarge, len(raw), MaxDirectoryBytes)
+		err = fmt.Errorf("directory: %w", listingTooLarge(int64(len(raw))))
 	}
 	return raw, err
 }

@@ -11,7 +11,6 @@ import (
 	"runtime"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"gavel/cas"
@@ -42,7 +41,7 @@ func Download(ctx context.Context, from cas.Fetcher, es []Entry, dir string, o O
 		return fmt.Errorf("downloading: %w", err)
 	}
 	defer root.Close()
-	w := &download{root: root, options: o, paths: map[cas.Digest][]Entry{}}
+	w := &download{root: root, paths: map[cas.Digest][]Entry{}, meter: &meter{report: o.report}}
 	w.dated = slices.ContainsFunc(es, func(e Entry) bool { return e.OffsetSeconds != 0 })
 	if err := w.run(ctx, from, es); err != nil {
 		return fmt.Errorf("downloading to %s: %w", dir, err)
@@ -51,18 +50,16 @@ func Download(ctx context.Context, from cas.Fetcher, es []Entry, dir string, o O
 }
 
 type download struct {
-	root    *os.Root
-	options Options
-	paths   map[cas.Digest][]Entry // the paths of each blob
-	dated   bool                   // files keep their modification times
-
-	mu       sync.Mutex
-	progress Progress // guarded by mu
+	root  *os.Root
+	paths map[cas.Digest][]Entry // the paths of each blob
+	dated bool                   // files keep their modification times
+	meter *meter
 }
 
 func (w *download) run(ctx context.Context, from cas.Fetcher, es []Entry) error {
 	made := map[string]struct{}{}
 	var want []cas.Digest
+	var bytes int64
 	for _, e := range es {
 		parents := strings.Split(e.Path, "/")
 		if e.Type != Dir {
@@ -74,13 +71,12 @@ func (w *download) run(ctx context.Context, from cas.Fetcher, es []Entry) error 
 		if e.Type == File {
 			if len(w.paths[e.Digest]) == 0 {
 				want = append(want, e.Digest)
-				w.progress.BlobBytes += e.Digest.Size
+				bytes += e.Digest.Size
 			}
 			w.paths[e.Digest] = append(w.paths[e.Digest], e)
 		}
 	}
-	w.progress.Blobs = len(want)
-	w.options.report(w.progress)
+	w.meter.start(Progress{Blobs: len(want), BlobBytes: bytes})
 	if err := from.Fetch(ctx, want, w.files); err != nil {
 		return err
 	}
@@ -120,17 +116,7 @@ func (w *download) directories(names []string, made map[string]struct{}) error {
 // files writes a blob to each of its paths.
 func (w *download) files(d cas.Digest, r io.Reader) error {
 	entries := w.paths[d]
-	told := int64(0)
-	if d.Size >= watchedBytes {
-		told = d.Size
-		r = io.TeeReader(r, &counter{count: func(n int64) {
-			w.mu.Lock()
-			defer w.mu.Unlock()
-			w.progress.MovedBlobBytes += n
-			w.options.report(w.progress)
-		}})
-	}
-	if err := w.file(entries[0], r); err != nil {
+	if err := w.file(entries[0], w.meter.watch(d, r)); err != nil {
 		return err
 	}
 	for _, e := range entries[1:] {
@@ -144,11 +130,7 @@ func (w *download) files(d cas.Digest, r io.Reader) error {
 			return err
 		}
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.progress.MovedBlobs++
-	w.progress.MovedBlobBytes += d.Size - told
-	w.options.report(w.progress)
+	w.meter.moved(d)
 	return nil
 }
 
@@ -200,7 +182,7 @@ func (w *download) symlink(e Entry) error {
 	}
 	err := w.root.Symlink(filepath.FromSlash(e.Target), e.Path)
 	if err != nil && runtime.GOOS == "windows" {
-		return fmt.Errorf("%w. Windows makes symbolic links only in Developer Mode, or for an administrator", err)
+		return fmt.Errorf("%w. Windows creates symbolic links only in Developer Mode, or for an administrator", err)
 	}
 	return err
 }

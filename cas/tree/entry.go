@@ -39,17 +39,15 @@ func CheckEntries(es []Entry, l Limits) error { return checkEntries(es, l, Check
 
 // CheckCollected is CheckEntries for outputs that a sandbox has collected. It allows links with ".." after a name,
 // which the sandbox has followed through files that the list does not have.
-func CheckCollected(es []Entry, l Limits) error {
-	return checkEntries(es, l, func(path, target string) error { return checkTarget(target, strings.Count(path, "/")) })
-}
+func CheckCollected(es []Entry, l Limits) error { return checkEntries(es, l, checkTarget) }
 
 func checkEntries(es []Entry, l Limits, link func(path, target string) error) error {
 	l = l.orDefault()
 	if int64(len(es)) > l.Entries {
-		return fmt.Errorf("list of %d entries: %w: at most %d", len(es), cas.ErrTooLarge, l.Entries)
+		return fmt.Errorf("list of %d entries: %w: at most %d are allowed", len(es), cas.ErrTooLarge, l.Entries)
 	}
 	leaves := make(map[string]struct{}, len(es))
-	sizes := map[string]int64{}
+	sizes := hashSizes{}
 	var bytes int64
 	for i, e := range es {
 		if i > 0 && es[i-1].Path >= e.Path {
@@ -59,13 +57,12 @@ func checkEntries(es []Entry, l Limits, link func(path, target string) error) er
 			return err
 		}
 		if bytes = addCapped(bytes, e.Digest.Size); bytes > l.Bytes {
-			return fmt.Errorf("list of entries: %w: more than %d bytes", cas.ErrTooLarge, l.Bytes)
+			return fmt.Errorf("list of entries: %w: the files total more than %d bytes", cas.ErrTooLarge, l.Bytes)
 		}
 		if e.Type == File {
-			if size, seen := sizes[e.Digest.Hash]; seen && size != e.Digest.Size {
-				return fmt.Errorf("file %q: hash %s is given two sizes, %d and %d", e.Path, e.Digest.Hash, size, e.Digest.Size)
+			if err := sizes.add(e.Digest); err != nil {
+				return fmt.Errorf("file %q: %w", e.Path, err)
 			}
-			sizes[e.Digest.Hash] = e.Digest.Size
 		}
 		if e.Type != Dir {
 			leaves[e.Path] = struct{}{}
@@ -92,7 +89,7 @@ func (e Entry) check(link func(path, target string) error) error {
 	case e.Type < File || e.Type > Symlink:
 		return fmt.Errorf("entry %q has unknown type %d", e.Path, e.Type)
 	case e.Type != File && (e.Executable || e.Digest != zero || e.OffsetSeconds != 0):
-		return fmt.Errorf("entry %q is not a file, but has a file's fields", e.Path)
+		return fmt.Errorf("entry %q is not a file, but has a digest, an executable bit or a time offset", e.Path)
 	case e.Type != Symlink && e.Target != "":
 		return fmt.Errorf("entry %q is not a symlink, but has a target", e.Path)
 	case e.Type == File:

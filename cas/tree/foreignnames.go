@@ -22,7 +22,7 @@ func checkNames(system string, es []Entry) error {
 	for _, e := range es {
 		folded := strings.ToLower(e.Path)
 		if other, ok := seen[folded]; ok {
-			return fmt.Errorf("%q and %q differ only in case, which this system ignores", other, e.Path)
+			return fmt.Errorf("%q and %q differ only in case, so this system treats them as the same path", other, e.Path)
 		}
 		seen[folded] = e.Path
 		switch {
@@ -30,9 +30,9 @@ func checkNames(system string, es []Entry) error {
 			return fmt.Errorf("the link %q could lead elsewhere on this system, because its target %q has .. after a name", e.Path, e.Target)
 		case system != "windows":
 		case notOnWindows.MatchString(e.Path):
-			return fmt.Errorf("%q cannot be the name of a file on Windows", e.Path)
+			return fmt.Errorf("%q is not a valid file name on Windows", e.Path)
 		case strings.ContainsAny(e.Target, `\:`): // CheckEntries has taken ..\.. for one name
-			return fmt.Errorf("the link %q would lead elsewhere on Windows, because its target is %q", e.Path, e.Target)
+			return fmt.Errorf("the link %q would lead elsewhere on Windows, because its target %q contains a backslash or a colon", e.Path, e.Target)
 		}
 	}
 	return nil

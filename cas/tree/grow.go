@@ -1,7 +1,6 @@
 package tree
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -56,32 +55,18 @@ func (t *Tree) grow(of cas.Digest, need *branch, added map[cas.Digest][]byte, bu
 	} else if len(need.below) == 0 {
 		return of, nil
 	}
-	taken := map[Component]bool{}
-	if len(need.below) > 0 {
-		for _, n := range old.Files {
-			taken[n.Name] = true
-		}
-		for _, n := range old.Symlinks {
-			taken[n.Name] = true
-		}
-	}
-	at := make(map[Component]int, len(old.Directories))
-	for i, n := range old.Directories {
-		at[n.Name] = i
-	}
 	d := &Directory{Files: old.Files, Directories: slices.Clone(old.Directories), Symlinks: old.Symlinks}
 	for _, name := range slices.Sorted(maps.Keys(need.below)) {
-		component := Component{name} // checked with its path
-		if taken[component] {
+		is, i := old.find(name)
+		if is == File || is == Symlink {
 			continue
 		}
-		i, found := at[component]
-		if !found {
+		if is != Dir {
 			if err := budget.addEntries(1); err != nil {
 				return of, err
 			}
 			i = len(d.Directories)
-			d.Directories = append(d.Directories, DirectoryNode{Name: component})
+			d.Directories = append(d.Directories, DirectoryNode{Name: Component{name}}) // checked with its path
 		}
 		below, err := t.grow(d.Directories[i].Digest, need.below[name], added, budget)
 		if err != nil {
@@ -89,8 +74,7 @@ func (t *Tree) grow(of cas.Digest, need *branch, added map[cas.Digest][]byte, bu
 		}
 		d.Directories[i].Digest = below
 	}
-	slices.SortFunc(d.Directories, func(a, b DirectoryNode) int { return cmp.Compare(a.Name.String(), b.Name.String()) })
-	raw, err := d.Encode()
+	raw, err := d.Encode() // sorts
 	if err != nil {
 		return of, err
 	}

@@ -44,7 +44,7 @@ var hostileLists = []struct {
 	{"NUL", "NUL", Limits{}, []Entry{fileAt("a\x00b")}},
 	{"not UTF-8", "UTF-8", Limits{}, []Entry{fileAt("\xff\xfe")}},
 	{"long name", "256 bytes", Limits{}, []Entry{fileAt(strings.Repeat("n", 256))}},
-	{"long path", "more than 3840", Limits{}, []Entry{fileAt(strings.Repeat("dddddddd/", 427) + "f")}},
+	{"long path", "the limit is 3840", Limits{}, []Entry{fileAt(strings.Repeat("dddddddd/", 427) + "f")}},
 	{"deep", "nested deeper", Limits{}, []Entry{fileAt(strings.Repeat("d/", MaxDepth) + "f")}},
 	{"out of order", `"a" is out of order`, Limits{}, []Entry{fileAt("b"), fileAt("a")}},
 	{"twice", `"a" is out of order or listed twice`, Limits{}, []Entry{fileAt("a"), fileAt("a")}},

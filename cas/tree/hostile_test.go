@@ -89,20 +89,20 @@ type hostileTree struct {
 // node.
 var hostile = []hostileTree{
 	{"empty file name", "empty", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory { return files("") }},
-	{"dot", "not a name", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory { return files(".") }},
-	{"dot dot", "not a name", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory { return files("..") }},
+	{"dot", "not a valid file name", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory { return files(".") }},
+	{"dot dot", "not a valid file name", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory { return files("..") }},
 	{"climbing name", "slash", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory { return files("../../etc/passwd") }},
 	{"absolute name", "slash", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory { return files("/etc/passwd") }},
 	{"name with slash", "slash", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory { return files("a/b") }},
 	{"name ends in slash", "slash", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory { return files("a/") }},
 	{"NUL in name", "NUL", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory { return files("a\x00b") }},
 	{"long name", "255", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory { return files(strings.Repeat("n", 256)) }},
-	{"directory dot dot", "not a name", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory { return dirs(cas.Empty.Proto(), "..") }},
-	{"directory dot", "not a name", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory { return dirs(cas.Empty.Proto(), ".") }},
+	{"directory dot dot", "not a valid file name", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory { return dirs(cas.Empty.Proto(), "..") }},
+	{"directory dot", "not a valid file name", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory { return dirs(cas.Empty.Proto(), ".") }},
 	{"directory with slash", "slash", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory { return dirs(cas.Empty.Proto(), "a/b") }},
-	{"symlink dot dot", "not a name", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory { return link("..", "a") }},
+	{"symlink dot dot", "not a valid file name", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory { return link("..", "a") }},
 	{"symlink without name", "empty", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory { return link("", "a") }},
-	{"bad name deep below", "not a name", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory { return chain(t, m, 5, "d", files("..")) }},
+	{"bad name deep below", "not a valid file name", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory { return chain(t, m, 5, "d", files("..")) }},
 
 	{"unsorted files", "out of order", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory { return files("b", "a") }},
 	{"file twice", "twice", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory { return files("a", "a") }},
@@ -194,17 +194,17 @@ var hostile = []hostileTree{
 		return dirs(&repb.Digest{Hash: blob.Hash, SizeBytes: MaxDirectoryBytes + 1}, "a")
 	}},
 
-	{"unknown field", "does not honour", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory {
+	{"unknown field", "does not support", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory {
 		d := files("a")
 		withUnknown(d)
 		return d
 	}},
-	{"unknown field of a file", "does not honour", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory {
+	{"unknown field of a file", "does not support", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory {
 		d := files("a")
 		withUnknown(d.Files[0])
 		return d
 	}},
-	{"unknown field of a directory", "does not honour", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory {
+	{"unknown field of a directory", "does not support", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory {
 		d := dirs(cas.Empty.Proto(), "a")
 		withUnknown(d.Directories[0])
 		return d
@@ -222,7 +222,7 @@ var hostile = []hostileTree{
 		d.Directories = append(d.Directories, dirs(m.put(t, long), "b").Directories...)
 		return d
 	}},
-	{"too long a path", "path of", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory {
+	{"too long a path", "a path has", Limits{}, func(t testing.TB, m rawBlobs) *repb.Directory {
 		return chain(t, m, 20, strings.Repeat("d", 200), files("a"))
 	}},
 	{"too wide", "entries", Limits{Entries: 999}, func(t testing.TB, m rawBlobs) *repb.Directory {

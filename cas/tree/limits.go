@@ -1,6 +1,6 @@
 package tree
 
-import "gavel/cas"
+import "cmp"
 
 const (
 	// MaxNameBytes is NAME_MAX of Linux file systems.
@@ -39,16 +39,12 @@ type Limits struct {
 var DefaultLimits = Limits{Entries: 1_000_000, Bytes: 64 << 30, Directories: 200_000, ListBytes: 256 << 20}
 
 func (l Limits) orDefault() Limits {
-	pick := func(v *int64, d int64) {
-		if *v == 0 {
-			*v = d
-		}
+	return Limits{
+		Entries:     cmp.Or(l.Entries, DefaultLimits.Entries),
+		Bytes:       cmp.Or(l.Bytes, DefaultLimits.Bytes),
+		Directories: cmp.Or(l.Directories, DefaultLimits.Directories),
+		ListBytes:   cmp.Or(l.ListBytes, DefaultLimits.ListBytes),
 	}
-	pick(&l.Entries, DefaultLimits.Entries)
-	pick(&l.Bytes, DefaultLimits.Bytes)
-	pick(&l.Directories, DefaultLimits.Directories)
-	pick(&l.ListBytes, DefaultLimits.ListBytes)
-	return l
 }
 
 const (
@@ -64,6 +60,3 @@ const (
 	// write by hand are usually shorter.
 	HeadBytes = 64 << 10
 )
-
-// fits reports whether a blob of d.Size bytes can be a Directory.
-func fits(d cas.Digest) bool { return d.Size <= MaxDirectoryBytes }

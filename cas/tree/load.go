@@ -12,7 +12,7 @@ import (
 )
 
 // ErrTooDeep says that a tree has more than MaxDepth levels. It wraps cas.ErrTooLarge.
-var ErrTooDeep = fmt.Errorf("%w: directories are nested deeper than %d", cas.ErrTooLarge, MaxDepth)
+var ErrTooDeep = fmt.Errorf("%w: directories are nested deeper than %d levels", cas.ErrTooLarge, MaxDepth)
 
 // Totals are the sizes of an expanded tree.
 type Totals struct {
@@ -135,23 +135,13 @@ func (t *Tree) Directory(d cas.Digest) *Directory { return t.dirs[d] }
 func (t *Tree) TypeOf(path string) Type {
 	d := t.dirs[t.Root]
 	for name := range strings.SplitSeq(path, "/") {
-		if _, ok := search(d.Files, name); ok {
-			return File
-		}
-		if _, ok := search(d.Symlinks, name); ok {
-			return Symlink
-		}
-		i, ok := search(d.Directories, name)
-		if !ok {
-			return 0
+		is, i := d.find(name)
+		if is != Dir {
+			return is
 		}
 		d = t.dirs[d.Directories[i].Digest]
 	}
 	return Dir
-}
-
-func search[N interface{ name() string }](sorted []N, name string) (int, bool) {
-	return slices.BinarySearchFunc(sorted, name, func(n N, name string) int { return strings.Compare(n.name(), name) })
 }
 
 // Files lists the distinct files, in a fixed order.

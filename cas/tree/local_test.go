@@ -223,12 +223,12 @@ func TestDownloadRefusesHostileLists(t *testing.T) {
 		es   []Entry
 		want string
 	}{
-		{[]Entry{f("../x")}, "not a name"},
+		{[]Entry{f("../x")}, "not a valid file name"},
 		{[]Entry{f("/x")}, "empty"},
-		{[]Entry{f("a/../../x")}, "not a name"},
+		{[]Entry{f("a/../../x")}, "not a valid file name"},
 		{[]Entry{f("")}, "empty"},
 		{[]Entry{f("a//b")}, "empty"},
-		{[]Entry{f("./a")}, "not a name"},
+		{[]Entry{f("./a")}, "not a valid file name"},
 		{[]Entry{f("b"), f("a")}, "out of order"},
 		{[]Entry{f("a"), f("a")}, "out of order"},
 		{[]Entry{l("a", "b"), f("a/x")}, "not a directory"},

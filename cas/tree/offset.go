@@ -27,7 +27,7 @@ func offsetOf(p *repb.NodeProperties) (offsetSeconds int64) {
 
 func checkOffset(seconds int64) error {
 	if seconds < MinOffsetSeconds || seconds > MaxOffsetSeconds {
-		return fmt.Errorf("its modification time is %d seconds from that of other files: want %d to %d", seconds, MinOffsetSeconds, MaxOffsetSeconds)
+		return fmt.Errorf("its modification time differs from the other files' time by %d seconds, but the allowed range is %d to %d seconds", seconds, MinOffsetSeconds, MaxOffsetSeconds)
 	}
 	return nil
 }

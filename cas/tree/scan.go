@@ -10,7 +10,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"sync"
 	"syscall"
 
 	"gavel/cas"
@@ -25,7 +24,7 @@ func Scan(ctx context.Context, dir string, o Options) ([]Entry, error) {
 		return nil, fmt.Errorf("reading directory: %w", err)
 	}
 	defer root.Close()
-	s := &scan{ctx: ctx, root: root, options: o, limits: o.Limits.orDefault()}
+	s := &scan{ctx: ctx, root: root, options: o, limits: o.Limits.orDefault(), meter: &meter{report: o.report}}
 	if err := s.directory("."); err != nil {
 		return nil, fmt.Errorf("reading %s: %w", dir, err)
 	}
@@ -55,7 +54,7 @@ type scan struct {
 	limits  Limits
 	entries []Entry
 	infos   []fs.FileInfo // of entries, by index; released after their digests are computed
-	hashed  *counter      // counts bytes of large files after their beginning
+	meter   *meter
 }
 
 func (s *scan) directory(path string) error {
@@ -95,7 +94,7 @@ func (s *scan) entry(path string) error {
 		}
 	}
 	if int64(len(s.entries)) >= s.limits.Entries {
-		return fmt.Errorf("%w: more than %d entries", cas.ErrTooLarge, s.limits.Entries)
+		return fmt.Errorf("%w: the tree has more than %d entries", cas.ErrTooLarge, s.limits.Entries)
 	}
 	if _, err := checkPath(path); err != nil {
 		return err // this also limits the recursion
@@ -124,7 +123,7 @@ func (s *scan) entry(path string) error {
 		}
 		e.Target = filepath.ToSlash(e.Target)
 	default:
-		return fmt.Errorf("%q is a %s; only files, directories and symlinks can be uploaded: remove it or leave its directory out", path, kind(mode))
+		return fmt.Errorf("%q is a %s; only files, directories and symlinks can be uploaded: remove it or exclude its directory", path, kind(mode))
 	}
 	s.entries, s.infos = append(s.entries, e), append(s.infos, info)
 	if e.Type == Dir {
@@ -156,14 +155,7 @@ func (s *scan) digest() error {
 		}
 	}
 	p.Files = len(files)
-	s.options.report(p)
-	var mu sync.Mutex
-	s.hashed = &counter{count: func(n int64) {
-		mu.Lock()
-		defer mu.Unlock()
-		p.HashedBytes += n
-		s.options.report(p)
-	}}
+	s.meter.start(p)
 	return cas.Parallel(s.ctx, hashers, files, func(ctx context.Context, i int) error {
 		e := &s.entries[i] // each index belongs to one call
 		d, head, err := s.digestFile(e.Path, s.infos[i])
@@ -174,11 +166,7 @@ func (s *scan) digest() error {
 		if s.options.LeaveOutFile != nil && s.options.LeaveOutFile(e.Path, s.infos[i], head) {
 			e.Type = leftOut
 		}
-		mu.Lock()
-		defer mu.Unlock()
-		p.HashedFiles++
-		p.HashedBytes += int64(len(head)) // the rest was counted while reading
-		s.options.report(p)
+		s.meter.hashed(1, int64(len(head))) // the rest was counted while reading
 		return nil
 	})
 }
@@ -201,7 +189,7 @@ func (s *scan) digestFile(path string, seen fs.FileInfo) (d cas.Digest, head []b
 	n := int64(begun)
 	if err == nil {
 		var more int64
-		more, err = io.Copy(io.MultiWriter(h, s.hashed), from)
+		more, err = io.Copy(io.MultiWriter(h, counter(func(n int64) { s.meter.hashed(0, n) })), from)
 		n += more
 	}
 	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {

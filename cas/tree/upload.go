@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
+	"slices"
 
 	"gavel/cas"
 )
@@ -29,13 +31,7 @@ func UploadScanned(ctx context.Context, to cas.Uploader, dir string, entries []E
 	if err != nil {
 		return cas.Digest{}, Totals{}, fmt.Errorf("%s cannot be uploaded: %w", dir, err)
 	}
-	blobs := make([]cas.Blob, 0, len(lists))
-	for d, raw := range lists {
-		blobs = append(blobs, cas.Blob{Digest: d, Open: func() (io.ReadCloser, error) {
-			return io.NopCloser(bytes.NewReader(raw)), nil
-		}})
-	}
-	if err := upload(ctx, to, dir, entries, blobs, o); err != nil {
+	if err := upload(ctx, to, dir, entries, lists, o); err != nil {
 		return cas.Digest{}, Totals{}, err
 	}
 	return root, total(entries), nil
@@ -58,31 +54,31 @@ func total(es []Entry) Totals {
 	return t
 }
 
-func upload(ctx context.Context, to cas.Uploader, dir string, es []Entry, blobs []cas.Blob, o Options) error {
+// upload sends those of the encoded directories and of the files in es that the store does not have.
+func upload(ctx context.Context, to cas.Uploader, dir string, es []Entry, lists map[cas.Digest][]byte, o Options) error {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
 		return fmt.Errorf("uploading: %w", err)
 	}
 	defer root.Close()
-	byDigest := make(map[cas.Digest]cas.Blob, len(es)+len(blobs))
-	var p Progress
-	for _, b := range blobs {
-		byDigest[b.Digest] = b
+	m := &meter{report: o.report}
+	byDigest := make(map[cas.Digest]cas.Blob, len(es)+len(lists))
+	for d, raw := range lists {
+		byDigest[d] = cas.Blob{Digest: d, Open: func() (io.ReadCloser, error) {
+			return io.NopCloser(m.watch(d, bytes.NewReader(raw))), nil
+		}}
 	}
+	var p Progress
 	for _, e := range es {
 		if e.Type != File {
 			continue
 		}
 		p.Files++
 		p.Bytes += e.Digest.Size
-		byDigest[e.Digest] = cas.Blob{Digest: e.Digest, Open: func() (io.ReadCloser, error) { return reopen(root, o.Instead[e.Path].File, e) }}
+		byDigest[e.Digest] = cas.Blob{Digest: e.Digest, Open: func() (io.ReadCloser, error) { return reopen(root, o.Instead[e.Path].File, e, m) }}
 	}
 	p.HashedFiles, p.HashedBytes = p.Files, p.Bytes
-	all := make([]cas.Digest, 0, len(byDigest))
-	for d := range byDigest {
-		all = append(all, d)
-	}
-	missing, err := to.Missing(ctx, all)
+	missing, err := to.Missing(ctx, slices.Collect(maps.Keys(byDigest)))
 	if err != nil {
 		return fmt.Errorf("uploading %s: %w", dir, err)
 	}
@@ -92,20 +88,15 @@ func upload(ctx context.Context, to cas.Uploader, dir string, es []Entry, blobs 
 		p.BlobBytes += d.Size
 	}
 	p.Blobs = len(send)
-	o.report(p)
-	sending := sending{progress: p, report: o.report, read: map[cas.Digest]int64{}}
-	for i := range send {
-		sending.watch(&send[i])
-	}
-	err = to.Upload(ctx, send, sending.sent)
-	if err != nil {
+	m.start(p)
+	if err := to.Upload(ctx, send, m.moved); err != nil {
 		return fmt.Errorf("uploading %s: %w", dir, err)
 	}
 	return nil
 }
 
 // reopen opens a scanned file again. Reading it fails if its content has changed.
-func reopen(root *os.Root, elsewhere string, e Entry) (io.ReadCloser, error) {
+func reopen(root *os.Root, elsewhere string, e Entry, m *meter) (io.ReadCloser, error) {
 	info, err := root.Lstat(e.Path)
 	if elsewhere != "" {
 		info, err = os.Stat(elsewhere)
@@ -120,7 +111,7 @@ func reopen(root *os.Root, elsewhere string, e Entry) (io.ReadCloser, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &watched{path: e.Path, verified: cas.Verify(e.Digest, f), Closer: f}, nil
+	return &watched{path: e.Path, verified: m.watch(e.Digest, cas.Verify(e.Digest, f)), Closer: f}, nil
 }
 
 // watched reports a digest mismatch as ErrChanged.

@@ -16,16 +16,16 @@ func (c *checker) checkWinding() error {
 		if d == nil {
 			return nil, ""
 		}
-		if i, ok := search(d.Symlinks, name); ok {
+		switch is, i := d.find(name); is {
+		case Symlink:
 			return nil, d.Symlinks[i].Target
-		}
-		if i, ok := search(d.Directories, name); ok {
+		case Dir:
 			return c.tree.dirs[d.Directories[i].Digest], ""
 		}
 		return nil, ""
 	}}
-	var visit func(above []*Directory, at cas.Digest) error
-	visit = func(above []*Directory, at cas.Digest) error {
+	var visit func(above []*Directory, names []string, at cas.Digest) error
+	visit = func(above []*Directory, names []string, at cas.Digest) error {
 		m := c.measures[at]
 		if !m.winds {
 			return nil
@@ -33,18 +33,17 @@ func (c *checker) checkWinding() error {
 		dirs := append(above, c.tree.dirs[at])
 		for _, s := range m.winding {
 			if err := w.Check(dirs, s.Target); err != nil {
-				return &linkError{s.Name.name, s.Target, err}
+				return linkError(strings.Join(append(names, s.Name.name), "/"), s.Target, err)
 			}
 		}
 		for _, n := range c.tree.dirs[at].Directories {
-			if err := visit(dirs, n.Digest); err != nil {
-				err.(*linkError).path = n.Name.name + "/" + err.(*linkError).path
+			if err := visit(dirs, append(names, n.Name.name), n.Digest); err != nil {
 				return err
 			}
 		}
 		return nil
 	}
-	return visit(nil, c.tree.Root)
+	return visit(nil, make([]string, 0, MaxDepth), c.tree.Root)
 }
 
 // CheckAlone is CheckEntries for a tree beside which nothing else lies. It allows a link with ".." after a name, if that
@@ -70,19 +69,14 @@ func CheckAlone(es []Entry, l Limits) error {
 			}
 		}
 		if err := w.Check(dirs, e.Target); err != nil {
-			return &linkError{e.Path, e.Target, err}
+			return linkError(e.Path, e.Target, err)
 		}
 	}
 	return nil
 }
 
-type linkError struct {
-	path, target string
-	why          error
-}
-
-func (e *linkError) Error() string {
-	return fmt.Sprintf("symlink %q: its target %q %v", e.path, e.target, e.why)
+func linkError(path, target string, why error) error {
+	return fmt.Errorf("symlink %q: its target %q %v", path, target, why)
 }
 
 // Unusual describes something in the tree that the releases up to c4bcb39 refuse, or returns "" if it has nothing such.

@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"gavel/cas"
+	"gavel/internal/bulk"
 )
 
 // Cached is the store of a service, whose large blobs are kept in a local store when they are read. The service
@@ -19,6 +20,11 @@ type Cached struct {
 // PutAll implements cas.Batcher.
 func (c Cached) PutAll(ctx context.Context, blobs []cas.Content) []error {
 	return cas.PutAll(ctx, c.Store, blobs)
+}
+
+// ReadMany implements bulk.Reader.
+func (c Cached) ReadMany(ctx context.Context, ds []cas.Digest) map[cas.Digest][]byte {
+	return bulk.Forward(ctx, c.Store, ds)
 }
 
 // Open implements cas.Store. A blob for which the budget has no room is read past the cache.
@@ -66,7 +72,7 @@ func (t *tee) Read(p []byte) (int, error) {
 }
 
 func (t *tee) Close() error {
-	t.to.CloseWithError(errors.New("the reader has left")) // it does not replace an earlier Close
+	t.to.CloseWithError(errors.New("the reader was closed")) // it does not replace an earlier Close
 	<-t.stored
 	return t.from.Close()
 }

@@ -22,7 +22,7 @@ func diskOf(dir string) (disk, error) {
 		return diskOf(filepath.Dir(dir))
 	}
 	if err != nil {
-		return disk{}, fmt.Errorf("looking at the disk of %s: %w", dir, err)
+		return disk{}, fmt.Errorf("checking the disk of %s: %w", dir, err)
 	}
 	return disk{total, free}, nil
 }

@@ -29,7 +29,7 @@ func ParseSize(text string) (Size, error) {
 	} else if n, err := quantity.Bytes(word, 1); err == nil && n >= leastBytes && n < 1<<56 { // percents of it fit 63 bits
 		return Size{bytes: n}, nil
 	}
-	return Size{}, fmt.Errorf("%.40q is no size of a store; want at least %dMiB, such as 200GB, a share of the disk from 1%% to 100%%, or %s", text, leastBytes>>20, Unlimited)
+	return Size{}, fmt.Errorf("%.40q is not a valid store size; want at least %dMiB, such as 200GB, a share of the disk from 1%% to 100%%, or %s", text, leastBytes>>20, Unlimited)
 }
 
 // Bytes returns the size on the disk of dir, or 0 if there is no budget.
@@ -39,7 +39,7 @@ func (s Size) Bytes(dir string) (int64, error) {
 	}
 	d, err := diskOf(dir)
 	if err == nil && d.total == 0 {
-		err = fmt.Errorf("the disk of %s does not tell its size: give the store's size in bytes", dir)
+		err = fmt.Errorf("the disk that holds %s does not report its size: give the store's size in bytes", dir)
 	}
 	return d.total / 100 * s.percent, err
 }
@@ -51,7 +51,7 @@ func ParseLease(text string) (time.Duration, error) {
 	}
 	d, err := typed.Duration(text)
 	if err != nil || d < leastLease {
-		return 0, fmt.Errorf("%.40q is no length of a lease; want a time such as 3h or 10m, at least %v", text, leastLease)
+		return 0, fmt.Errorf("%.40q is not a valid lease duration; want a time such as 3h or 10m, at least %v", text, leastLease)
 	}
 	return d, nil
 }

@@ -31,7 +31,7 @@ func (b *bundle) object() string {
 
 func (d *Dir) download(ctx context.Context, b *bundle, offset, n int64) ([]byte, error) {
 	if d.bucket == nil {
-		return nil, fmt.Errorf("%w: it has moved to the object %s. Read the log from a running coordinator that has \"history_store\", or copy that object over the file", ErrBucket, b.object())
+		return nil, fmt.Errorf("%w: the file has moved to the object %s. Read the log from a running coordinator that has \"history_store\", or copy that object over the file", ErrBucket, b.object())
 	}
 	if n == 0 {
 		return nil, nil // S3 has no empty range
@@ -40,7 +40,7 @@ func (d *Dir) download(ctx context.Context, b *bundle, offset, n int64) ([]byte,
 	defer cancel()
 	raw, err := d.bucket.ReadFile(ctx, b.object(), offset, n)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, damaged("the bucket lacks its object %s", b.object())
+		return nil, damaged("its object %s is missing from the bucket", b.object())
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrBucket, err)
@@ -71,7 +71,7 @@ func (d *Dir) Upload(ctx context.Context, n uint64, before time.Time) (drop func
 	}
 	b.moved = true
 	if err := d.check(ctx, b, nil); err != nil {
-		return nil, about(n, fmt.Errorf("%w: it does not return what it was given: %v", ErrBucket, err))
+		return nil, about(n, fmt.Errorf("%w: the data that was read back differs from the upload: %v", ErrBucket, err))
 	}
 	// A crash before drop leaves the bundle in both places, and it is uploaded again.
 	return func() error {

@@ -48,7 +48,7 @@ type trailer struct {
 // readTrailer reads the trailer of a file of a size. readIndex checks it.
 func readTrailer(r io.ReaderAt, size int64) (trailer, error) {
 	if size < trailerBytes {
-		return trailer{}, damaged("it has only %d bytes", size)
+		return trailer{}, damaged("the file has only %d bytes, but the trailer alone needs %d", size, trailerBytes)
 	}
 	raw, err := readAt(r, size-trailerBytes, trailerBytes)
 	if err != nil {
@@ -56,7 +56,7 @@ func readTrailer(r io.ReaderAt, size int64) (trailer, error) {
 	}
 	t := trailer{int64(binary.BigEndian.Uint32(raw)), binary.BigEndian.Uint64(raw[4:]), [32]byte(raw[summedBytes:])}
 	if !bytes.HasSuffix(raw, []byte(magic)) || t.indexBytes > min(maxIndexBytes, size-trailerBytes) {
-		return trailer{}, damaged("it does not end like a bundle")
+		return trailer{}, damaged("its bundle trailer is missing")
 	}
 	return t, nil
 }
@@ -65,7 +65,7 @@ func readTrailer(r io.ReaderAt, size int64) (trailer, error) {
 func readAt(r io.ReaderAt, offset, n int64) ([]byte, error) {
 	raw := make([]byte, n)
 	if got, err := r.ReadAt(raw, offset); got < len(raw) {
-		return nil, damaged("%d bytes at %d cannot be read: %v", n, offset, err)
+		return nil, damaged("%d bytes at offset %d cannot be read: %v", n, offset, err)
 	}
 	return raw, nil
 }
@@ -140,19 +140,19 @@ func readIndex(r io.ReaderAt, size int64, t trailer) (*index, error) {
 	}
 	x := &index{places: map[string]place{}}
 	if err := wire.Decode(raw[:t.indexBytes], x); err != nil {
-		return nil, damaged("its index: %v", err)
+		return nil, damaged("its index cannot be decoded: %v", err)
 	}
 	for i := range x.blocks {
 		b := &x.blocks[i]
 		for _, f := range b.files {
 			if _, twice := x.places[f.name]; twice || !packable(f.name) || len(x.places) == maxFiles {
-				return nil, damaged("its index must not name %q", f.name)
+				return nil, damaged("its index has the invalid or repeated name %q", f.name)
 			}
 			x.places[f.name] = place{b, b.plain, b.plain + int64(f.size)}
 			b.plain += int64(f.size)
 		}
 		if stored := int64(b.stored); b.plain < stored || b.plain > min(maxFileBytes, maxRatio*stored) || b.plain > blockBytes && len(b.files) > 1 {
-			return nil, damaged("a block of %d bytes must not have %d files of %d bytes", stored, len(b.files), b.plain)
+			return nil, damaged("a block of %d bytes is too small for %d files of %d bytes", stored, len(b.files), b.plain)
 		}
 		b.offset = x.bytes
 		x.bytes += int64(b.stored)
@@ -163,7 +163,7 @@ func readIndex(r io.ReaderAt, size int64, t trailer) (*index, error) {
 // unpack checks the stored bytes of a block and returns its files, one after the other.
 func (b *block) unpack(stored []byte) ([]byte, error) {
 	if sha256.Sum256(stored) != b.sum {
-		return nil, damaged("the block at %d has a wrong checksum", b.offset)
+		return nil, damaged("the block at offset %d has a wrong checksum", b.offset)
 	}
 	if int64(len(stored)) == b.plain {
 		return stored, nil
@@ -176,11 +176,11 @@ func (b *block) unpack(stored []byte) ([]byte, error) {
 	defer d.Close()
 	folded, err := d.DecodeAll(stored, make([]byte, 0, b.plain+foldSlack))
 	if err != nil {
-		return nil, damaged("the block at %d: %v", b.offset, err)
+		return nil, damaged("the block at offset %d: %v", b.offset, err)
 	}
 	plain, ok := unfold(folded, int(b.plain))
 	if !ok {
-		return nil, damaged("the block at %d does not unpack to %d bytes", b.offset, b.plain)
+		return nil, damaged("the block at offset %d does not unpack to %d bytes", b.offset, b.plain)
 	}
 	return plain, nil
 }
@@ -206,7 +206,7 @@ func (w *writer) add(name string, content []byte) error {
 	case w.has[name]:
 		return nil
 	case !packable(name) || len(content) > maxFileBytes || len(w.has) == maxFiles:
-		return fmt.Errorf("a bundle of %d files cannot take %q of %d bytes", len(w.has), name, len(content))
+		return fmt.Errorf("the bundle has %d files and cannot accept %q (%d bytes): the name is invalid, the file is too large or the bundle is full", len(w.has), name, len(content))
 	case len(w.plain)+len(content) > blockBytes:
 		if err := w.flush(); err != nil {
 			return err
@@ -228,7 +228,7 @@ func (w *writer) flush() error {
 	b := block{stored: uint32(len(stored)), sum: sha256.Sum256(stored), files: w.files, plain: int64(len(w.plain))}
 	// The block will be this machine's only copy.
 	if again, err := b.unpack(stored); err != nil || !bytes.Equal(again, w.plain) {
-		return fmt.Errorf("a new block does not unpack to its files (%v): check this machine's memory", err)
+		return fmt.Errorf("a newly packed block does not unpack to the original files (%v): check this machine's memory", err)
 	}
 	w.index.blocks = append(w.index.blocks, b)
 	_, err := w.to.Write(stored)

@@ -63,7 +63,7 @@ func (d *Dir) openFile(path string) (*os.File, fs.FileInfo, error) {
 	if info, err := root.Lstat(path); err != nil {
 		return nil, nil, err
 	} else if !info.Mode().IsRegular() {
-		return nil, nil, damaged("it is no regular file")
+		return nil, nil, damaged("it is not a regular file")
 	}
 	f, err := root.Open(path)
 	if err != nil {
@@ -130,7 +130,7 @@ func (d *Dir) open(n uint64, cached bool) (_ *bundle, err error) {
 		return nil, err
 	}
 	if b.end <= n*RangeLeaves || b.end > (n+1)*RangeLeaves {
-		return nil, damaged("it ends before leaf %d, outside of its range", b.end)
+		return nil, damaged("its trailer gives the end leaf %d, want %d to %d", b.end, n*RangeLeaves+1, (n+1)*RangeLeaves)
 	}
 	if cached {
 		b.index, _ = d.indexes.get(b.sum)

@@ -57,7 +57,7 @@ func readShard(r io.ReaderAt, shard int) (all []record, err error) {
 	from := int64(binary.BigEndian.Uint32(offsets))
 	n := int64(binary.BigEndian.Uint32(offsets[4:])) - from - 4
 	if n < 0 || n > maxShardBytes || n%nameBytes != 0 {
-		return nil, damaged("shard %d has %d bytes", shard, n)
+		return nil, damaged("shard %d has an invalid size of %d bytes", shard, n)
 	}
 	raw, err := readAt(r, from, n+4)
 	if err != nil {
@@ -87,7 +87,7 @@ func (d *Dir) readNames(folder uint64, from, to int) (all []record, err error) {
 		all = append(all, some...)
 	}
 	if to-from == shards && info.Size() != int64(4*(shards+1)+4*shards+nameBytes*len(all)) {
-		return nil, damaged("bytes follow its shards")
+		return nil, damaged("it has extra bytes after its shards")
 	}
 	return all, nil
 }

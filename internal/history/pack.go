@@ -109,7 +109,7 @@ func (d *Dir) removeIf(ctx context.Context, dir string, needless func(name strin
 				continue
 			}
 			if err := os.Remove(d.at(dir + "/" + name)); err != nil {
-				return fmt.Errorf("removing what is packed: %w", err)
+				return fmt.Errorf("removing the files that were packed: %w", err)
 			}
 		}
 	}

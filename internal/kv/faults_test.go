@@ -170,7 +170,7 @@ func TestAFailedSyncIsNeverCalledGood(t *testing.T) {
 	})))
 	fail.Store(true)
 	for range 3 {
-		if err := db.Write(one("a", nil)); err == nil || !strings.Contains(err.Error(), "started again") {
+		if err := db.Write(one("a", nil)); err == nil || !strings.Contains(err.Error(), "is restarted") {
 			t.Errorf("a write after a failed sync: %v", err)
 		}
 	}

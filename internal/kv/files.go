@@ -234,7 +234,7 @@ func (f *file) sync(sync func() error) error {
 			return failed
 		}
 		if err := sync(); err != nil {
-			failed = fmt.Errorf("a sync has failed, so the store takes no writes until its process is started again: %w", err)
+			failed = fmt.Errorf("a sync has failed, so the store accepts no writes until the process is restarted: %w", err)
 		}
 		return failed
 	})

@@ -10,7 +10,7 @@ const (
 	// The cache of blocks has 1/cacheShare of the engine's size at its start, which is enough for filters and indexes.
 	// Memtables count against it.
 	cacheShare    = 128
-	minCacheBytes = 32 << 20
+	minCacheBytes = 64 << 20
 	maxCacheBytes = 1 << 30
 	// logStep is how many zeros are written behind the log's end, because a sync that changes a file's size takes a
 	// second write.

@@ -3,7 +3,6 @@ package kv
 import (
 	"bytes"
 	"context"
-	"errors"
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -25,16 +24,8 @@ func (db *DB) read(do func(*engine) error) error {
 
 // Get returns the value of a key. The caller may keep it.
 func (db *DB) Get(t Table, key []byte) (value []byte, ok bool, err error) {
-	err = db.read(func(e *engine) error {
-		found, held, err := e.Get(t.key(key))
-		if errors.Is(err, pebble.ErrNotFound) {
-			return nil
-		} else if err != nil {
-			return err
-		}
-		value, ok = bytes.Clone(found), true
-		return held.Close()
-	})
+	// Pebble's own Get ignores the filters of the last level, so it would read a block for each absent key.
+	err = db.GetAll(t, [][]byte{key}, func(_ int, found []byte) { value, ok = bytes.Clone(found), true })
 	return value, ok, err
 }
 

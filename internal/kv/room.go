@@ -89,7 +89,7 @@ func (db *DB) Reclaim(ctx context.Context) error {
 		err = db.change(func(e *engine) error { e.TestOnlyWaitForCleaning(); return nil })
 	}
 	if err != nil {
-		return fmt.Errorf("freeing room in the store %s: %w", db.dir, err)
+		return fmt.Errorf("freeing space in the store %s: %w", db.dir, err)
 	}
 	return nil
 }

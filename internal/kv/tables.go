@@ -22,4 +22,7 @@ const (
 
 	// Invocations has what Bazel reported of its runs: internal/invocation.
 	Invocations Table = 22
+
+	// Builds is the index by which the window searches the log: internal/buildindex.
+	Builds Table = 30
 )

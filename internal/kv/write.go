@@ -145,7 +145,7 @@ func (db *DB) present() error {
 		return err
 	}
 	if held, err := db.lock.Stat(); err == nil && !os.SameFile(held, now) {
-		return fmt.Errorf("the directory was replaced, so start the process again: %w", os.ErrNotExist)
+		return fmt.Errorf("the directory was replaced, so restart the process: %w", os.ErrNotExist)
 	}
 	return nil
 }

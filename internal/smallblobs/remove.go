@@ -1,7 +1,6 @@
 package smallblobs
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -83,25 +82,12 @@ func (s *Store) Sweep(ctx context.Context, before time.Time, keep func(hash stri
 	return blobs, bytes, err
 }
 
-var errEnough = errors.New("the scrub was told to end")
-
-// Scrub reads every blob without recording a use. Damaged ones leave the store, and it names them to damaged.
-// pace is told the size of each blob, and ends the scrub by returning false. Scrub goes on after a blob that it
-// cannot read, and returns the first such error.
-func (s *Store) Scrub(pace func(bytes int64) bool, damaged func(cas.Digest)) (first error) {
-	err := s.Each(func(d cas.Digest, _ time.Time) error {
-		if _, err := s.read(d); errors.Is(err, errDamaged) {
-			damaged(d)
-		} else if !errors.Is(err, cas.ErrNotFound) {
-			first = cmp.Or(first, err)
-		}
-		if !pace(d.Size) {
-			return errEnough
-		}
-		return nil
-	})
-	if errors.Is(err, errEnough) {
-		return first
+// Check reads a blob without recording a use. A damaged blob leaves the store, and only then the error wraps
+// cas.ErrNotFound.
+func (s *Store) Check(d cas.Digest) error {
+	_, err := s.read(d)
+	if errors.Is(err, cas.ErrNotFound) && !errors.Is(err, errDamaged) {
+		return nil // it was removed meanwhile
 	}
-	return cmp.Or(err, first)
+	return err
 }

@@ -4,6 +4,7 @@
 package smallblobs
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
@@ -204,6 +205,27 @@ func (s *Store) Get(d cas.Digest) ([]byte, error) {
 		return nil, cas.NotFound(d)
 	}
 	return s.read(d)
+}
+
+// GetMany is Get for many blobs. It leaves out those that are missing, damaged or unreadable.
+func (s *Store) GetMany(ds []cas.Digest) map[cas.Digest][]byte {
+	missing, err := s.Missing(ds, time.Now())
+	if err != nil {
+		return nil
+	}
+	keys, found := make([][]byte, len(ds)), make(map[cas.Digest][]byte, len(ds))
+	for i, d := range ds {
+		keys[i] = key(d)
+	}
+	_ = s.db.GetAll(s.contents, keys, func(i int, content []byte) {
+		if int64(len(content)) == ds[i].Size && sha256.Sum256(content) == [sha256.Size]byte(keys[i]) {
+			found[ds[i]] = bytes.Clone(content)
+		}
+	})
+	for _, d := range missing {
+		delete(found, d)
+	}
+	return found
 }
 
 func (s *Store) read(d cas.Digest) ([]byte, error) {

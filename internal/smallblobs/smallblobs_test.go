@@ -15,6 +15,7 @@ import (
 
 	"gavel/cas"
 	"gavel/internal/kv"
+	"gavel/internal/testkit/kvtest"
 )
 
 // A peer reports an earlier use while a client is told that the blobs are there. The client's lease holds.
@@ -84,5 +85,19 @@ func TestABlobThatTheDiskHasRefusedIsMissing(t *testing.T) {
 	}
 	if missing, err := s.Missing(ds, time.Now()); err != nil || len(missing) > 0 {
 		t.Errorf("after a later sync %v are missing, %v", missing, err)
+	}
+}
+
+func TestGetManyRenewsLeases(t *testing.T) {
+	s, now := New(kvtest.Open(t), kv.Blobs, time.Minute), time.Now()
+	read, unread := cas.Content{Digest: cas.Of([]byte("read")), Data: []byte("read")}, cas.Content{Digest: cas.Of([]byte("unread")), Data: []byte("unread")}
+	if err := s.Restore([]cas.Content{read, unread}, []time.Time{now.Add(-time.Hour), now.Add(-time.Hour)}); err != nil {
+		t.Fatal(err)
+	}
+	if found := s.GetMany([]cas.Digest{read.Digest, cas.Of([]byte("absent"))}); len(found) != 1 || string(found[read.Digest]) != "read" {
+		t.Errorf("it found %q", found)
+	}
+	if gone, err := s.Remove([]cas.Digest{read.Digest, unread.Digest}, now); err != nil || len(gone) != 1 || gone[0] != unread.Digest {
+		t.Errorf("an eviction removes %v, %v", gone, err)
 	}
 }

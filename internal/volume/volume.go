@@ -30,10 +30,10 @@ func sizeFor(bytes int64) int64 { return (bytes + bytes/16 + 8<<20) &^ (1<<20 - 
 func Room(dir string, bytes int64) error {
 	var fs unix.Statfs_t
 	if err := unix.Statfs(dir, &fs); err != nil {
-		return fmt.Errorf("looking at the disk: %w", err)
+		return fmt.Errorf("checking the disk: %w", err)
 	}
 	if free := int64(fs.Bavail) * int64(fs.Bsize); free < sizeFor(bytes)+spareBytes {
-		return fmt.Errorf("its disk has only %d MiB free", free>>20)
+		return fmt.Errorf("its disk has only %d MiB free, but %d MiB are needed", free>>20, (sizeFor(bytes)+spareBytes)>>20)
 	}
 	return nil
 }
@@ -52,7 +52,7 @@ func Format(ctx context.Context, f *os.File, bytes int64) error {
 		"-O", "^has_journal,^dir_index,^resize_inode,sparse_super2", "-E", "nodiscard,lazy_itable_init=1,num_backup_sb=0", "/proc/self/fd/3")
 	mkfs.ExtraFiles = []*os.File{f}
 	if out, err := mkfs.CombinedOutput(); err != nil {
-		return fmt.Errorf("running mkfs.ext4 of e2fsprogs: %w", errors.Join(err, printed(out)))
+		return fmt.Errorf("running mkfs.ext4 (from e2fsprogs): %w", errors.Join(err, printed(out)))
 	}
 	return nil
 }
@@ -69,7 +69,7 @@ func printed(out []byte) error {
 func Mount(f *os.File, options ...string) (*os.File, error) {
 	device, err := attach(f)
 	if err != nil {
-		return nil, fmt.Errorf("taking a loop device: %w", err)
+		return nil, fmt.Errorf("allocating a loop device: %w", err)
 	}
 	defer device.Close()
 	fs, err := unix.Fsopen("ext4", unix.FSOPEN_CLOEXEC)
@@ -138,14 +138,14 @@ func Scratch(ctx context.Context, dir string, bytes int64, root int) (*os.File, 
 	}
 	f, err := os.OpenFile(dir, os.O_RDWR|unix.O_TMPFILE, 0o600)
 	if err != nil {
-		return nil, fmt.Errorf("making the file of a volume: %w", errors.Unwrap(err))
+		return nil, fmt.Errorf("creating the volume file: %w", errors.Unwrap(err))
 	}
 	defer f.Close()
 	if err := Format(ctx, f, bytes); err != nil {
 		return nil, err
 	}
 	if err := unix.Fallocate(int(f.Fd()), 0, 0, sizeFor(bytes)); err != nil && !errors.Is(err, unix.EOPNOTSUPP) {
-		return nil, fmt.Errorf("reserving the room of a volume: %w", err)
+		return nil, fmt.Errorf("reserving space for a volume: %w", err)
 	}
 	mount, err := Mount(f, "nobarrier") // nothing here has to survive the machine
 	if err != nil {

@@ -20,7 +20,7 @@ import (
 // The check of the submission, which comes after the upload, then reports it as missing.
 func (b *bucket) Sweep(ctx context.Context, before time.Time, keep func(hash string) bool) (blobs int, bytes int64, err error) {
 	if b.recordUse == 0 {
-		return 0, 0, errors.New("sweeping the bucket: it does not record uses, so it is unknown which blobs are unused")
+		return 0, 0, errors.New("sweeping the bucket: the store does not track blob use, so it cannot find unused blobs")
 	}
 	for o := range b.client.ListObjectsIter(ctx, b.at.Host, minio.ListObjectsOptions{Prefix: b.blob(""), Recursive: true}) {
 		hash, err := strings.TrimPrefix(o.Key, b.blob("")), o.Err

@@ -30,7 +30,7 @@ type webIdentity struct {
 	last credentials.Value
 }
 
-// newWebIdentity checks the variables and the token's file. It does not call the service, which need not run yet.
+// newWebIdentity checks the variables and the token file. It does not call the service, which need not run yet.
 func newWebIdentity(bucketRegion string, transport http.RoundTripper) (*webIdentity, error) {
 	w := &webIdentity{STSWebIdentity: credentials.STSWebIdentity{
 		RoleARN: os.Getenv("AWS_ROLE_ARN"), GetWebIDTokenExpiry: readToken,
@@ -38,7 +38,7 @@ func newWebIdentity(bucketRegion string, transport http.RoundTripper) (*webIdent
 		Client: &http.Client{Transport: transport, Timeout: stsTimeout, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }},
 	}}
 	if w.RoleARN == "" {
-		return nil, errors.New(tokenFileVariable + " is set, and AWS_ROLE_ARN is not: set it to the role that may use the bucket")
+		return nil, errors.New(tokenFileVariable + " is set, but AWS_ROLE_ARN is not: set AWS_ROLE_ARN to the role that may use the bucket")
 	}
 	_, err := readToken()
 	if err == nil {
@@ -52,11 +52,11 @@ func readToken() (*credentials.WebIdentityToken, error) {
 	path := os.Getenv(tokenFileVariable)
 	raw, err := os.ReadFile(path)
 	if err != nil {
-		return nil, fmt.Errorf("reading the token of %s: %w", tokenFileVariable, err)
+		return nil, fmt.Errorf("reading the token file named by %s: %w", tokenFileVariable, err)
 	}
 	token := strings.TrimSpace(string(raw))
 	if token == "" {
-		return nil, fmt.Errorf("the token's file %s is empty", path)
+		return nil, fmt.Errorf("the token file %s is empty", path)
 	}
 	return &credentials.WebIdentityToken{Token: token}, nil
 }
@@ -75,7 +75,7 @@ func stsEndpoint(bucketRegion string) (string, error) {
 	}
 	switch region := cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"), bucketRegion); {
 	case !regionName.MatchString(region):
-		return "", fmt.Errorf("the token service is unknown, because the region is %q: set AWS_REGION, or AWS_ENDPOINT_URL_STS", region)
+		return "", fmt.Errorf("cannot determine the token service's address, because %q is not a valid region: set AWS_REGION, or AWS_ENDPOINT_URL_STS", region)
 	case strings.HasPrefix(region, "cn-"):
 		return "https://sts." + region + ".amazonaws.com.cn", nil
 	default:
@@ -89,7 +89,7 @@ func (w *webIdentity) Retrieve() (credentials.Value, error) { return w.RetrieveW
 func (w *webIdentity) RetrieveWithCredContext(cc *credentials.CredContext) (credentials.Value, error) {
 	v, err := w.STSWebIdentity.RetrieveWithCredContext(cc)
 	if err == nil && (v.AccessKeyID == "" || v.SecretAccessKey == "") {
-		err = errors.New("its answer has no keys") // the library would go on without a signature
+		err = errors.New("the response has no access keys") // the library would go on without a signature
 	}
 	if err == nil {
 		w.last = v
@@ -100,5 +100,5 @@ func (w *webIdentity) RetrieveWithCredContext(cc *credentials.CredContext) (cred
 	if left > 0 {
 		return w.last, nil
 	}
-	return credentials.Value{}, fmt.Errorf("the token service %s gave no credentials for the role %s: %w", w.STSEndpoint, w.RoleARN, err)
+	return credentials.Value{}, fmt.Errorf("the token service %s returned no credentials for the role %s: %w", w.STSEndpoint, w.RoleARN, err)
 }

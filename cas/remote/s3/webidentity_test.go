@@ -78,9 +78,9 @@ func TestBucketIsCalledWithTheKeysOfTheNewestToken(t *testing.T) {
 	defer b.Close()
 	for _, c := range []struct{ token, want string }{
 		{"first", "of-first AWS4-HMAC-SHA256 Credential=first/"},
-		{"refused", "gave no credentials for the role the-role: not this token"},
-		{"keyless", "its answer has no keys"},
-		{"moved", "gave no credentials"},
+		{"refused", "returned no credentials for the role the-role: not this token"},
+		{"keyless", "the response has no access keys"},
+		{"moved", "returned no credentials"},
 		{"", "is empty"},
 		{"second", "of-second AWS4-HMAC-SHA256 Credential=second/"},
 	} {
@@ -124,15 +124,15 @@ func TestWhereCredentialsComeFrom(t *testing.T) {
 		{map[string]string{"AWS_ACCESS_KEY_ID": "a"}, "", "must have both"},
 		{map[string]string{"AWS_SHARED_CREDENTIALS_FILE": file}, "", "*s3.keys"},
 		{map[string]string{tokenFileVariable: ""}, "", "there are no credentials"},
-		{map[string]string{tokenFileVariable: file + ".gone"}, "", "reading the token of"},
+		{map[string]string{tokenFileVariable: file + ".gone"}, "", "reading the token file named by"},
 		{map[string]string{"AWS_ROLE_ARN": ""}, "", "AWS_ROLE_ARN is not"},
 		{map[string]string{"AWS_ENDPOINT_URL": "https://all.invalid"}, "", "http://127.0.0.1:"},
 		{map[string]string{sts: "", "AWS_ENDPOINT_URL": "https://all.invalid"}, "", "https://all.invalid"},
 		{map[string]string{sts: "sts.invalid"}, "", sts + " must be a URL"},
 		{map[string]string{sts: "", "AWS_REGION": "eu-west-1"}, "other", "https://sts.eu-west-1.amazonaws.com"},
 		{map[string]string{sts: ""}, "cn-north-1", "https://sts.cn-north-1.amazonaws.com.cn"},
-		{map[string]string{sts: ""}, "", "the token service is unknown"},
-		{map[string]string{sts: ""}, "host.invalid/", "the token service is unknown"},
+		{map[string]string{sts: ""}, "", "cannot determine the token service's address"},
+		{map[string]string{sts: ""}, "host.invalid/", "cannot determine the token service's address"},
 	} {
 		t.Run("", func(t *testing.T) {
 			asPod(t, time.Hour)

@@ -31,9 +31,7 @@ func class(text string) (set *[256]bool, length int) {
 					return nil, 0
 				}
 			}
-			for b := int(last); b <= int(text[i]); b++ {
-				set[b] = true
-			}
+			addRange(set, last, text[i])
 			last = 0
 		case strings.HasPrefix(text[i:], "[:"):
 			name, _, ended := strings.Cut(text[i+2:], "]")
@@ -41,12 +39,12 @@ func class(text string) (set *[256]bool, length int) {
 				return nil, 0
 			}
 			if name, named := strings.CutSuffix(name, ":"); named {
-				in := classes[name]
-				if in == nil {
+				ranges := classes[name]
+				if ranges == nil {
 					return nil, 0
 				}
-				for b := range 128 {
-					set[b] = set[b] || in(byte(b))
+				for _, r := range ranges {
+					addRange(set, r.first, r.last)
 				}
 				i += len("[:") + len(name) + len(":")
 				last = 0
@@ -66,38 +64,24 @@ func class(text string) (set *[256]bool, length int) {
 	}
 }
 
-func between(low, high byte) func(byte) bool {
-	return func(c byte) bool { return low <= c && c <= high }
-}
-
-func either(in ...func(byte) bool) func(byte) bool {
-	return func(c byte) bool {
-		for _, f := range in {
-			if f(c) {
-				return true
-			}
-		}
-		return false
+func addRange(set *[256]bool, first, last byte) {
+	for b := int(first); b <= int(last); b++ {
+		set[b] = true
 	}
 }
 
-var (
-	lower, upper, digit = between('a', 'z'), between('A', 'Z'), between('0', '9')
-	punctuation         = either(between('!', '/'), between(':', '@'), between('[', '`'), between('{', '~'))
-)
-
 // classes are those of POSIX, for ASCII.
-var classes = map[string]func(byte) bool{
-	"alnum":  either(lower, upper, digit),
-	"alpha":  either(lower, upper),
-	"blank":  func(c byte) bool { return c == ' ' || c == '\t' },
-	"cntrl":  func(c byte) bool { return c < ' ' || c == 0x7f },
-	"digit":  digit,
-	"graph":  between('!', '~'),
-	"lower":  lower,
-	"print":  between(' ', '~'),
-	"punct":  punctuation,
-	"space":  either(between('\t', '\r'), func(c byte) bool { return c == ' ' }),
-	"upper":  upper,
-	"xdigit": either(digit, between('a', 'f'), between('A', 'F')),
+var classes = map[string][]struct{ first, last byte }{
+	"alnum":  {{'0', '9'}, {'A', 'Z'}, {'a', 'z'}},
+	"alpha":  {{'A', 'Z'}, {'a', 'z'}},
+	"blank":  {{'\t', '\t'}, {' ', ' '}},
+	"cntrl":  {{0, 0x1f}, {0x7f, 0x7f}},
+	"digit":  {{'0', '9'}},
+	"graph":  {{'!', '~'}},
+	"lower":  {{'a', 'z'}},
+	"print":  {{' ', '~'}},
+	"punct":  {{'!', '/'}, {':', '@'}, {'[', '`'}, {'{', '~'}},
+	"space":  {{'\t', '\r'}, {' ', ' '}},
+	"upper":  {{'A', 'Z'}},
+	"xdigit": {{'0', '9'}, {'A', 'F'}, {'a', 'f'}},
 }

@@ -22,6 +22,7 @@ type stepKind uint8
 const (
 	one       stepKind = iota // char
 	oneOf                     // a byte of set
+	anyOne                    // any byte but a slash
 	star                      // any bytes but slashes
 	deep                      // any bytes
 	deepOrNot                 // any bytes and the slash of the next step, or neither
@@ -58,7 +59,7 @@ func compile(text string) glob {
 				g.steps = append(g.steps, step{kind: deep})
 			}
 		case '?':
-			g.steps = append(g.steps, step{kind: oneOf, set: noSlash()})
+			g.steps = append(g.steps, step{kind: anyOne})
 		case '[':
 			set, length := class(text[i:])
 			if set == nil {
@@ -77,14 +78,6 @@ func compile(text string) glob {
 		}
 	}
 	return g
-}
-
-func noSlash() *[256]bool {
-	var set [256]bool
-	for c := range set {
-		set[c] = c != '/'
-	}
-	return &set
 }
 
 // match runs all ways through the steps at once.
@@ -107,7 +100,7 @@ func (g *glob) match(name string) bool {
 				continue
 			}
 			switch s := &g.steps[i]; {
-			case s.kind == one && s.char == c, s.kind == oneOf && s.set[c]:
+			case s.kind == one && s.char == c, s.kind == oneOf && s.set[c], s.kind == anyOne && c != '/':
 				next.reach(g.steps, i+1)
 			case s.kind == deep, s.kind == deepOrNot, s.kind == star && c != '/':
 				next[i] = true

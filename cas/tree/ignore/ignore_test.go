@@ -2,6 +2,7 @@ package ignore
 
 import (
 	"encoding/binary"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -208,6 +209,19 @@ func FuzzPatterns(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestClassesAreThoseOfPOSIX(t *testing.T) {
+	for name := range strings.FieldsSeq("alnum alpha blank cntrl digit graph lower print punct space upper xdigit") {
+		text := "[[:" + name + ":]]"
+		g, posix := compile(text), regexp.MustCompile(text)
+		for c := range 256 {
+			one := string([]byte{byte(c)})
+			if got, want := g.match(one), one != "/" && posix.MatchString(one); got != want {
+				t.Errorf("%s names %q: %v, want %v", text, one, got, want)
+			}
+		}
+	}
 }
 
 func isASCII(s string) bool {

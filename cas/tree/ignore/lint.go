@@ -1,6 +1,7 @@
 package ignore
 
 import (
+	"regexp"
 	"strings"
 	"unicode/utf8"
 )
@@ -73,7 +74,7 @@ func readings(line string) (all []string, cause string) {
 		all = append(all, last)
 	}
 	switch slashed, certain, doubtful := slashes(last); {
-	case hasDrive(last):
+	case drive.MatchString(last):
 		cause = "it begins with a drive, and names nothing here: write the path relative to this file's directory"
 	case certain:
 		all = append(all, belowHere(slashed))
@@ -145,10 +146,8 @@ func slashes(line string) (slashed string, certain, doubtful bool) {
 	return b.String(), certain, doubtful
 }
 
-// hasDrive says whether a path begins as C:\ does.
-func hasDrive(line string) bool {
-	return len(line) > 2 && (lower(line[0]) || upper(line[0])) && line[1] == ':' && (line[2] == '\\' || line[2] == '/')
-}
+// drive matches a path that begins as C:\ does.
+var drive = regexp.MustCompile(`^[A-Za-z]:[\\/]`)
 
 // windows1252 are the characters of 0x80 to 0x9f; those above are Unicode's own.
 var windows1252 = []rune("€\u0081‚ƒ„…†‡ˆ‰Š‹Œ\u008dŽ\u008f\u0090‘’“”•–—˜™š›œ\u009džŸ")

@@ -98,7 +98,7 @@ func (c *Catalog) Follow() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if err := c.follow(); err != nil {
-		return fmt.Errorf("reading a catalog of blobs: %w", err)
+		return fmt.Errorf("reading a blob catalog: %w", err)
 	}
 	return nil
 }

@@ -26,7 +26,7 @@ func (c *Catalog) Commit(decide func() []Change) error { return c.update(decide,
 func (c *Catalog) update(decide func() []Change, durable bool) (err error) {
 	defer func() {
 		if err != nil {
-			err = fmt.Errorf("changing a catalog of blobs: %w", err)
+			err = fmt.Errorf("updating a blob catalog: %w", err)
 		}
 	}()
 	f, size, err := c.lock()

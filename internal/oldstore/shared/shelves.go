@@ -134,7 +134,7 @@ type list struct {
 func (g *grants) parse(key string) (account string, d cas.Digest, path string, err error) {
 	account, rest, _ := strings.Cut(key, "/")
 	if d, err = cas.ParseDigest(rest); err != nil || len(account) != 64 || strings.Trim(account, "0123456789abcdef") != "" {
-		return "", d, "", fmt.Errorf("%.80q is not the key of a grant", key)
+		return "", d, "", fmt.Errorf("%.80q is not a grant key", key)
 	}
 	return account, d, filepath.Join(g.dir, "accounts", account, fmt.Sprint(d.Hash, "-", d.Size)), nil
 }

@@ -67,7 +67,7 @@ func (s *Shelf) Spread(ctx context.Context, keys ...string) error {
 func (s *Shelf) parse(key string) ([]byte, error) {
 	raw, ok := s.Keys.Parse(key)
 	if !ok {
-		return nil, fmt.Errorf("%.80q is not a key of %s", key, s.Name)
+		return nil, fmt.Errorf("%.80q is not a valid key for %s", key, s.Name)
 	}
 	return raw, nil
 }

@@ -1,0 +1,79 @@
+package server
+
+import (
+	"errors"
+	"io"
+
+	bspb "google.golang.org/genproto/googleapis/bytestream"
+
+	"gavel/cas/flow"
+)
+
+// incoming is the data that the messages of one upload stream carry, in zstd or not.
+type incoming struct {
+	stream   bspb.ByteStream_WriteServer
+	messages flow.Receiver
+	name     string
+	data     []byte // received and not yet read; valid until the next message comes
+	offset   int64  // of the next message: where the stream began, and the bytes received since
+	end      error  // why nothing follows data; io.EOF if the client has finished the write
+}
+
+// errPaused says that the client closed the stream before the end, to go on later.
+var errPaused = errors.New("the stream ended before the upload was complete")
+
+// errInterrupted is wrapped around what Recv reports.
+var errInterrupted = errors.New("upload interrupted")
+
+// next returns the unread data, or else that of the next message. The last data comes together with end.
+func (in *incoming) next() ([]byte, error) {
+	in.fill()
+	data := in.data
+	in.data = nil
+	return data, in.end
+}
+
+// Read implements io.Reader.
+func (in *incoming) Read(to []byte) (int, error) {
+	if in.fill(); len(in.data) == 0 {
+		return 0, in.end
+	}
+	n := copy(to, in.data)
+	in.data = in.data[n:]
+	return n, nil
+}
+
+// gather receives until so many bytes are unread, or no more will come.
+func (in *incoming) gather(n int) {
+	var all []byte
+	for len(all) < n && (len(in.data) > 0 || in.end == nil) {
+		data, _ := in.next() // end keeps the error
+		all = append(all, data...)
+	}
+	in.data = all
+}
+
+// fill receives until some data is unread, or no more will come.
+func (in *incoming) fill() {
+	for len(in.data) == 0 && in.end == nil {
+		switch m, err := in.messages.Write(in.stream); {
+		case err == io.EOF:
+			in.end = errPaused
+		case err != nil:
+			in.end = errors.Join(errInterrupted, err)
+		case m.ResourceName != "" && m.ResourceName != in.name:
+			in.end = invalid("the resource name must not change within a stream")
+		case m.WriteOffset != in.offset:
+			in.end = invalid("write offset %d, want %d", m.WriteOffset, in.offset)
+		default:
+			in.take(m)
+		}
+	}
+}
+
+func (in *incoming) take(m *bspb.WriteRequest) {
+	in.data, in.offset = m.Data, m.WriteOffset+int64(len(m.Data))
+	if m.FinishWrite {
+		in.end = io.EOF
+	}
+}
