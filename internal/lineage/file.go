@@ -29,6 +29,9 @@ const (
 // ErrProof says that a file is no proof, or a damaged one.
 var ErrProof = errors.New("not a usable proof")
 
+// GraphFile is the name of the steps below a build's outputs, among its attestations.
+const GraphFile = "graph.proof"
+
 // IsProof reports whether a file begins as a proof does, also one whose line ends were converted.
 func IsProof(start []byte) bool {
 	return bytes.HasPrefix(start, []byte(magic)) || bytes.HasPrefix(start, []byte(converted))
@@ -42,14 +45,14 @@ func Encode(p *Proof) ([]byte, error) {
 	}
 	body := wire.Encode((*record)(sorted))
 	if len(body) > MaxBodyBytes {
-		return nil, fmt.Errorf("writing a proof: it has %d bytes, at most %d", len(body), MaxBodyBytes)
+		return nil, fmt.Errorf("writing a proof: it has %d bytes, at most %d are allowed", len(body), MaxBodyBytes)
 	}
 	raw, err := pack(body, flate.DefaultCompression)
 	if err == nil && bomb(len(body), len(raw)) {
 		raw, err = pack(body, flate.HuffmanOnly) // which shrinks by 8 at most
 	}
 	if err == nil && len(raw) > MaxProofBytes {
-		err = fmt.Errorf("writing a proof: its file has %d bytes, at most %d", len(raw), MaxProofBytes)
+		err = fmt.Errorf("writing a proof: its file has %d bytes, at most %d are allowed", len(raw), MaxProofBytes)
 	}
 	return raw, err
 }
@@ -85,7 +88,7 @@ func Decode(raw []byte) (*Proof, error) {
 		err = p.validate()
 	}
 	if err == nil && !ascending(sums(p.Blobs), wire.Compare32) {
-		err = errors.New("its blobs are out of order, or one is there twice")
+		err = errors.New("its blobs are out of order, or one appears twice")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrProof, err)
@@ -97,7 +100,7 @@ func unpack(raw []byte) ([]byte, error) {
 	end := len(raw) - sha256.Size
 	switch {
 	case !IsProof(raw):
-		return nil, errors.New("it does not begin as the files of gavel prove do")
+		return nil, errors.New("it is not a file from gavel prove")
 	case bytes.HasPrefix(raw, []byte(converted)):
 		return nil, errors.New("its line ends were converted to CRLF. Copy it again as a binary file; for Git, put `*.proof binary` in .gitattributes")
 	case len(raw) > MaxProofBytes:
@@ -105,11 +108,11 @@ func unpack(raw []byte) ([]byte, error) {
 	case end < headerBytes || sha256.Sum256(raw[:end]) != Sum(raw[end:]):
 		return nil, errors.New("its checksum is wrong, so it was changed or cut short")
 	case raw[len(magic)] != version:
-		return nil, fmt.Errorf("it has version %d, and this gavel reads version %d", raw[len(magic)], version)
+		return nil, fmt.Errorf("it has version %d, but this gavel reads version %d", raw[len(magic)], version)
 	}
 	size := binary.BigEndian.Uint32(raw[len(magic)+1:])
 	if size > MaxBodyBytes || bomb(int(size), len(raw)) {
-		return nil, fmt.Errorf("its %d bytes would inflate to %d: the limits are %d bytes and %d times", len(raw), size, MaxBodyBytes, maxRatio)
+		return nil, fmt.Errorf("its %d bytes would inflate to %d bytes, but the limits are %d bytes and a compression ratio of %d", len(raw), size, MaxBodyBytes, maxRatio)
 	}
 	packed := bytes.NewReader(raw[headerBytes:end])
 	r, body := flate.NewReader(packed), make([]byte, size)
@@ -117,7 +120,7 @@ func unpack(raw []byte) ([]byte, error) {
 		return nil, fmt.Errorf("inflating it: %w", err)
 	}
 	if _, err := io.ReadFull(r, make([]byte, 1)); !errors.Is(err, io.EOF) || packed.Len() > 0 {
-		return nil, errors.New("its content does not end where its header says")
+		return nil, errors.New("its content does not have the length that its header states")
 	}
 	return body, nil
 }
@@ -177,7 +180,7 @@ func (p *Proof) validate() error {
 		return fmt.Errorf("its commit %.80q is not 40 or 64 lower-case hex digits", p.Commit)
 	}
 	if !ascending(p.Builds, compareBuilds) {
-		return errors.New("its builds are out of order, or one is there twice")
+		return errors.New("its builds are out of order, or one appears twice")
 	}
 	steps := 0
 	for i := range p.Builds {
@@ -187,21 +190,21 @@ func (p *Proof) validate() error {
 		case len(b.Actions) == 0:
 			return fmt.Errorf("build %x has no step", b.ID[:6])
 		case !ascending(b.Actions, compareActions) || !ascending(b.Provenances, bytes.Compare):
-			return fmt.Errorf("the steps or provenances of build %x are out of order, or one is there twice", b.ID[:6])
+			return fmt.Errorf("the steps or provenances of build %x are out of order, or one appears twice", b.ID[:6])
 		case len(b.Provenances) > maxProvenances:
-			return fmt.Errorf("build %x has %d provenances, at most %d", b.ID[:6], len(b.Provenances), maxProvenances)
+			return fmt.Errorf("build %x has %d provenances, at most %d are allowed", b.ID[:6], len(b.Provenances), maxProvenances)
 		}
 		for _, a := range b.Actions {
 			if a.Row < Alone || a.Row >= build.MaxRows {
 				return fmt.Errorf("build %x has no row %d", b.ID[:6], a.Row)
 			}
 			if len(a.Answer) > build.MaxSignatureBytes || len(a.Answer) > 0 && len(a.Refuted) == 0 {
-				return fmt.Errorf("build %x has an answer that is no signature of a refuted result", b.ID[:6])
+				return fmt.Errorf("build %x has a direct answer with a signature that is too long, or without the refuted result", b.ID[:6])
 			}
 		}
 	}
 	if steps > MaxSteps || len(p.Blobs) > maxBlobs {
-		return fmt.Errorf("it has %d steps and %d blobs, at most %d and %d", steps, len(p.Blobs), MaxSteps, maxBlobs)
+		return fmt.Errorf("it has %d steps and %d blobs, but the limits are %d steps and %d blobs", steps, len(p.Blobs), MaxSteps, maxBlobs)
 	}
 	return nil
 }

@@ -87,19 +87,19 @@ func TestOtherFormsAndBombsAreRefused(t *testing.T) {
 		return resealed(good, func(b []byte) []byte { binary.BigEndian.PutUint32(b[len(magic)+1:], size); return b })
 	}
 	for want, raw := range map[string][]byte{
-		"version 2":               resealed(good, func(b []byte) []byte { b[len(magic)]++; return b }),
-		"does not end":            resealed(good, func(b []byte) []byte { return append(b, 0) }),
-		"where its header says":   sized(10),
-		"inflating it":            sized(1 << 20),
-		"would inflate":           sized(freeBodyBytes + 1),
-		"blobs are out of order":  with(func(p *Proof) { slices.Reverse(p.Blobs) }),
-		"one is there twice":      with(func(p *Proof) { p.Blobs[1] = p.Blobs[0] }),
-		"builds are out of order": with(func(p *Proof) { slices.Reverse(p.Builds) }),
-		"steps or provenances":    with(func(p *Proof) { slices.Reverse(p.Builds[1].Actions) }),
-		"has no step":             with(func(p *Proof) { p.Builds[0].Actions = nil }),
-		"has no row 200":          with(func(p *Proof) { p.Builds[0].Actions[0].Row = 200 }),
-		"no signature of":         with(func(p *Proof) { p.Builds[0].Actions[0].Refuted = nil }),
-		"lower-case hex":          with(func(p *Proof) { p.Commit = strings.ToUpper(p.Commit) }),
+		"version 2":                         resealed(good, func(b []byte) []byte { b[len(magic)]++; return b }),
+		"does not have the length":          resealed(good, func(b []byte) []byte { return append(b, 0) }),
+		"the length that its header states": sized(10),
+		"inflating it":                      sized(1 << 20),
+		"would inflate":                     sized(freeBodyBytes + 1),
+		"blobs are out of order":            with(func(p *Proof) { slices.Reverse(p.Blobs) }),
+		"one appears twice":                 with(func(p *Proof) { p.Blobs[1] = p.Blobs[0] }),
+		"builds are out of order":           with(func(p *Proof) { slices.Reverse(p.Builds) }),
+		"steps or provenances":              with(func(p *Proof) { slices.Reverse(p.Builds[1].Actions) }),
+		"has no step":                       with(func(p *Proof) { p.Builds[0].Actions = nil }),
+		"has no row 200":                    with(func(p *Proof) { p.Builds[0].Actions[0].Row = 200 }),
+		"without the refuted result":        with(func(p *Proof) { p.Builds[0].Actions[0].Refuted = nil }),
+		"lower-case hex":                    with(func(p *Proof) { p.Commit = strings.ToUpper(p.Commit) }),
 	} {
 		if _, err := Decode(raw); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("want %q, got %v", want, err)

@@ -73,7 +73,7 @@ func scan(raw []byte, single uint64, visit func(field) error) error {
 		case protowire.VarintType:
 			f.number, n = protowire.ConsumeVarint(rest)
 		default:
-			return fmt.Errorf("field %d has the wire type %d", number, kind)
+			return fmt.Errorf("field %d has the unsupported wire type %d", number, kind)
 		}
 		if n < 0 {
 			return protowire.ParseError(n)
@@ -113,7 +113,7 @@ func parseDigest(raw []byte) (Digest, error) {
 
 func digestOf(hash []byte, size int64) (d Digest, err error) {
 	if len(hash) != 2*len(d.SHA256) || size < 0 {
-		return d, errors.New("a digest is not a SHA-256 with a size")
+		return d, errors.New("a digest has an invalid SHA-256 hash or a negative size")
 	}
 	d.SizeBytes = size
 	_, err = hex.Decode(d.SHA256[:], hash)
@@ -135,7 +135,7 @@ func ParseAction(raw []byte) (*Recipe, error) {
 		return err
 	})
 	if err == nil && (r.Command.SHA256 == Sum{} || r.InputRoot.SHA256 == Sum{}) {
-		err = errors.New("it names no command or no inputs")
+		err = errors.New("its command digest or input root digest is missing")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("reading an action: %w", err)
@@ -253,7 +253,7 @@ func parseNode(raw []byte, link bool) (entry File, err error) {
 	switch name := entry.Path; {
 	case err != nil:
 	case name == "" || name == "." || name == ".." || strings.ContainsAny(name, "/\x00"):
-		err = fmt.Errorf("an entry has the name %.80q", name)
+		err = fmt.Errorf("an entry has the invalid name %.80q", name)
 	case entry.Target == "" && entry.SHA256 == Sum{}:
 		err = fmt.Errorf("the entry %.80q has no digest and no target", name)
 	}

@@ -16,11 +16,11 @@ import (
 // ResourceLimit. ends is the shift's file of that name; it may be empty if all rows succeeded.
 func Results(shift *build.Manifest, ends []byte) ([]*build.Manifest, error) {
 	if len(shift.Outputs) == 0 || shift.Outputs[0].Path != attest.EndsSubject {
-		return nil, errors.New("the result is not that of a shift")
+		return nil, errors.New("the result does not belong to a shift: it lacks the list of exit statuses")
 	}
 	text := attest.FindEnds(shift.Outputs[0].Digest, ends)
 	if text == "" {
-		return nil, errors.New("a row of the shift failed, and the list of how each row ended is missing")
+		return nil, errors.New("a row of the shift failed, and the list of exit statuses is missing")
 	}
 	var rows []*build.Manifest
 	for line := range strings.Lines(string(text)) {
@@ -34,7 +34,7 @@ func Results(shift *build.Manifest, ends []byte) ([]*build.Manifest, error) {
 	for _, o := range shift.Outputs[1:] {
 		row, ok := attest.RowOf(o.Path[:min(len(o.Path), prefixBytes)])
 		if !ok || row >= len(rows) {
-			return nil, fmt.Errorf("the shift's output %.200q is of no row", o.Path)
+			return nil, fmt.Errorf("the shift's output %.200q does not belong to any row", o.Path)
 		}
 		o.Path = o.Path[prefixBytes:]
 		rows[row].Outputs = append(rows[row].Outputs, o)
@@ -55,7 +55,7 @@ func readEnd(row int, line string) (*build.Manifest, error) {
 			return &build.Manifest{Status: s, ExitCode: uint32(code)}, nil
 		}
 	}
-	return nil, fmt.Errorf("the shift says %.80q of row %d", line, row)
+	return nil, fmt.Errorf("invalid exit status %.80q of row %d", line, row)
 }
 
 // WholeShift is a shift whose openings have no row digests, as under rules before 9. Only the list of all its rows
@@ -76,14 +76,14 @@ func (b Blobs) WholeShift(action Sum) (*WholeShift, error) {
 		return nil, err
 	}
 	if !r.IsShift() || !r.hasRows {
-		return nil, errors.New("its build is no shift, so it has no rows")
+		return nil, errors.New("its build is not a shift and has no rows")
 	}
 	root, err := b.Directory(r.InputRoot)
 	if err != nil {
 		return nil, err
 	}
 	if len(root.Files) != 1 || root.Files[0].Path != "rows" {
-		return nil, errors.New("the inputs are not those of a shift")
+		return nil, errors.New("the inputs do not have the layout of a shift")
 	}
 	raw, err := b.get(root.Files[0].Digest)
 	if err != nil {

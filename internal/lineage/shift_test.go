@@ -29,7 +29,7 @@ func TestTheNameAloneMakesNoShift(t *testing.T) {
 		t.Fatal(err)
 	}
 	blobs := NewBlobs(append(slices.Collect(maps.Values(all)), plain))
-	if _, err := blobs.WholeShift(cas.Of(plain).Sum()); err == nil || !strings.Contains(err.Error(), "no shift") {
+	if _, err := blobs.WholeShift(cas.Of(plain).Sum()); err == nil || !strings.Contains(err.Error(), "not a shift") {
 		t.Errorf("an action without the property is read as a shift: %v", err)
 	}
 }

@@ -46,9 +46,9 @@ func Sign(statement []byte, signer signature.Signer) ([]byte, error) {
 	return sig, nil
 }
 
-// Assemble returns a Sigstore bundle v0.3 with statement and signature, in RFC 8785 JSON: equal
-// inputs give equal bytes. It refuses a signature that does not verify. The public key's hint is
-// the base64 of its id, as cosign writes it.
+// Assemble returns a Sigstore bundle v0.3 with statement and signature, in RFC 8785 JSON. Equal inputs
+// give equal bytes. Assemble refuses a signature that does not verify. The public key hint is the key id
+// in base64, as cosign writes it.
 func Assemble(statement, sig []byte, pub crypto.PublicKey) ([]byte, error) {
 	b, err := newBundle(statement, sig, pub)
 	if err != nil {
@@ -66,8 +66,8 @@ func newBundle(statement, sig []byte, pub crypto.PublicKey) (*bundlepb.Bundle, e
 		return nil, err
 	}
 	id := keys.ID(pkix)
-	// The envelope's key id stays empty, because releases up to c321ea6 refuse one that repeats
-	// the hint.
+	// The signature's key id field stays empty. The Sigstore specification would allow a copy of the public
+	// key hint in that field, but releases up to c321ea6 refuse such a bundle.
 	return &bundlepb.Bundle{
 		MediaType: mediaType,
 		VerificationMaterial: &bundlepb.VerificationMaterial{Content: &bundlepb.VerificationMaterial_PublicKey{

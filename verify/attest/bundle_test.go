@@ -248,7 +248,7 @@ func TestTamperedBundles(t *testing.T) {
 		{"empty", "reading its JSON", attest.ErrBundle, nil},
 		{"cut", "reading its JSON", attest.ErrBundle, good[:len(good)-1]},
 		{"two documents", "reading its JSON", attest.ErrBundle, append(bytes.Clone(good), good...)},
-		{"too big", "at most", attest.ErrBundle, make([]byte, attest.MaxBundleBytes+1)},
+		{"too big", "but the limit is", attest.ErrBundle, make([]byte, attest.MaxBundleBytes+1)},
 		{"unknown top field", `unknown field "extra"`, attest.ErrBundle, tampered(func(top, _, _ map[string]any) { top["extra"] = 1 })},
 		{"unknown inner field", `unknown field "note"`, attest.ErrBundle, tampered(func(_, _, e map[string]any) { e["note"] = "x" })},
 		{"media type", "media type is", attest.ErrBundle, tampered(func(top, _, _ map[string]any) {
@@ -263,16 +263,16 @@ func TestTamperedBundles(t *testing.T) {
 		{"no signature", "0 signatures", attest.ErrBundle, tampered(func(_, _, e map[string]any) { e["signatures"] = []any{} })},
 		{"two signatures", "2 signatures", attest.ErrBundle, tampered(func(_, _, e map[string]any) { e["signatures"] = append(e["signatures"].([]any), first(e)) })},
 		{"payload type", "payload type is", attest.ErrBundle, tampered(func(_, _, e map[string]any) { e["payloadType"] = "text/plain" })},
-		{"payload", "payload or signature were changed", attest.ErrSignature, tampered(func(_, _, e map[string]any) { e["payload"] = flip(e["payload"]) })},
-		{"signature", "payload or signature were changed", attest.ErrSignature, tampered(func(_, _, e map[string]any) { first(e)["sig"] = flip(first(e)["sig"]) })},
-		{"key id", "its key id is SHA256:x", attest.ErrSignature, tampered(func(_, _, e map[string]any) { first(e)["keyid"] = "SHA256:x" })},
-		{"hint and signature", "it names the key SHA256:" + id, attest.ErrSignature, tampered(func(_, m, e map[string]any) {
+		{"payload", "payload or signature was changed", attest.ErrSignature, tampered(func(_, _, e map[string]any) { e["payload"] = flip(e["payload"]) })},
+		{"signature", "payload or signature was changed", attest.ErrSignature, tampered(func(_, _, e map[string]any) { first(e)["sig"] = flip(first(e)["sig"]) })},
+		{"key id", "the signature has the key id SHA256:x", attest.ErrSignature, tampered(func(_, _, e map[string]any) { first(e)["keyid"] = "SHA256:x" })},
+		{"hint and signature", "the bundle names the key SHA256:" + id, attest.ErrSignature, tampered(func(_, m, e map[string]any) {
 			m["publicKey"] = map[string]any{"hint": id}
 			first(e)["sig"] = flip(first(e)["sig"])
 		})},
 		{"statement type", "its type is https://in-toto.io/Statement/v0.1", attest.ErrStatement, sealed("Statement/v1", "Statement/v0.1")},
 		{"predicate type", "its predicate type is https://slsa.dev/provenance/v0.2", attest.ErrStatement, sealed("slsa.dev/provenance/v1", "slsa.dev/provenance/v0.2")},
-		{"predicate of another type", "names its verifier", attest.ErrStatement, sealed("slsa.dev/provenance/v1", "slsa.dev/verification_summary/v1")},
+		{"predicate of another type", "must name a verifier", attest.ErrStatement, sealed("slsa.dev/provenance/v1", "slsa.dev/verification_summary/v1")},
 		{"no statement", "reading its JSON", attest.ErrStatement, bundleOf(t, []byte("hello"), pub, signer)},
 		{"subject without digest", "in-toto:", attest.ErrStatement, sealed(`"sha256":"`+hexOf(artifact), `"sha256":"`+hexOf(artifact)[1:])},
 		{"no build type", "SLSA:", attest.ErrStatement, sealed(`"buildType":"`+attest.BuildType+`"`, `"buildType":""`)},
@@ -296,7 +296,7 @@ func TestTamperedBundles(t *testing.T) {
 	}
 
 	stranger, _ := p256Key(t)
-	if _, err := attest.VerifyBundle(good, artifact, stranger); !errors.Is(err, attest.ErrSignature) || !strings.Contains(err.Error(), "it names the key") {
+	if _, err := attest.VerifyBundle(good, artifact, stranger); !errors.Is(err, attest.ErrSignature) || !strings.Contains(err.Error(), "the bundle names the key") {
 		t.Errorf("another key: %v", err)
 	}
 	if _, err := attest.VerifyBundle(good, artifact, "no key"); !errors.Is(err, keys.ErrUnsupported) {

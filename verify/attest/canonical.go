@@ -8,11 +8,12 @@ import (
 	"github.com/cyberphone/json-canonicalization/go/src/webpki.org/jsoncanonicalizer"
 )
 
-// canonical returns a value in RFC 8785 JSON. It avoids the canonicaliser where possible, because
-// an audit writes every statement of a log again and the canonicaliser takes ten times as long.
-// The types declare their fields in the order of their names, so encoding/json writes the
-// canonical form, with two exceptions: it escapes U+2028 and U+2029, and it sorts a map's keys as
-// UTF-8 where RFC 8785 sorts them as UTF-16 (isPlain).
+// The function canonical returns v in RFC 8785 JSON. It avoids package jsoncanonicalizer where possible,
+// because that package is ten times slower and an audit encodes every statement of a log. This package's
+// structs declare their fields in alphabetical order, so encoding/json already writes the canonical form,
+// with two exceptions: encoding/json escapes U+2028 and U+2029, and sorts map keys as UTF-8 where RFC 8785
+// uses UTF-16. The argument plain says that all map keys are ASCII, so that both orders are the same (see
+// isPlain).
 func canonical(v any, plain bool) ([]byte, error) {
 	var out bytes.Buffer
 	e := json.NewEncoder(&out)
@@ -31,7 +32,7 @@ func canonical(v any, plain bool) ([]byte, error) {
 	return raw, nil
 }
 
-// isPlain reports whether all keys are ASCII, which UTF-8 and UTF-16 sort alike.
+// isPlain reports whether all keys are ASCII. ASCII keys have the same order in UTF-8 and UTF-16.
 func isPlain(keys []EnvVar) bool {
 	for _, k := range keys {
 		for i := range len(k.Name) {

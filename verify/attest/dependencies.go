@@ -7,11 +7,11 @@ import (
 	"strings"
 )
 
-// Dependency is a package that a build could use: a file that the requester's lock file names by
-// its hash, and that was among the inputs.
+// Dependency is a package that was available to a build. The package is an input file whose hash is in the
+// requester's lock file.
 type Dependency struct {
 	URL    string // its package URL, such as pkg:golang/github.com/google/uuid@v1.6.0
-	Digest Digest // of the file; a statement has no size
+	Digest Digest // the file's digest; statements omit the size
 }
 
 // A build with dependencies has an input root of exactly two directories. The command starts in
@@ -21,19 +21,19 @@ const (
 	DependenciesDir = "deps"
 )
 
-// gitTreeBesideRule says that SourceDir is a commit's tree by GitTreeRule, and that the input root
-// has DependenciesDir, whose digest the statement gives, besides it and nothing else. verify/source
-// computes that root.
+// gitTreeBesideRule names the rule that turns a commit and its dependencies into an input root. That root has
+// exactly two directories. SourceDir is the commit's tree, converted by GitTreeRule. DependenciesDir has the
+// digest given in the statement. Package verify/source computes such an input root.
 const gitTreeBesideRule = "gavel:git-tree-beside-dependencies/v1"
 
 const (
 	packageURLPrefix = "pkg:"
-	// maxPackageURLBytes is longer than any registry allows for name and version together.
+	// maxPackageURLBytes limits a package URL. No registry allows a name and version of this total length.
 	maxPackageURLBytes = 1 << 10
 )
 
 // ErrDependency says that a list of dependencies is malformed.
-var ErrDependency = errors.New("not a list of dependencies")
+var ErrDependency = errors.New("invalid dependency list")
 
 // CheckDependencies returns an error unless each entry has a package URL, and the list is sorted by
 // URL and digest without repeats.

@@ -2,10 +2,11 @@
 // validator, and the cluster's verification summary (VSA). Both are in-toto statements in DSSE,
 // raw or in a Sigstore bundle. The package also makes the log's entry about each, and checks one
 // bundle against a file and a key. It never uses the farm, a network or a clock. A valid bundle
-// proves only that a key's owner claimed something; every Report lists what is not proven.
+// proves only that a key's owner claimed something; every Report lists the points that are not
+// proven.
 //
-// Statement, envelope, leaf and bundle depend only on their inputs, to the byte, so every
-// coordinator and auditor can derive what was signed and logged. Only this canonical form is
+// The bytes of a statement, envelope, leaf or bundle depend only on their inputs, so every
+// coordinator and auditor can derive the signed and logged bytes. Only this canonical form is
 // accepted when gavel's own statements are read. Text that JSON cannot carry is refused, never
 // replaced. 64-bit integers are decimal strings. cosign accepts the output of Assemble and
 // AssembleLogged, and slsa-verifier that of Envelope.

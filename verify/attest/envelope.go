@@ -7,7 +7,7 @@ import (
 	"fmt"
 )
 
-// rawEnvelope is a raw DSSE envelope, as in its specification: base64 in JSON.
+// rawEnvelope is a raw DSSE envelope in the specification's format: JSON with base64 fields.
 type rawEnvelope struct {
 	Payload     []byte         `json:"payload"`
 	PayloadType string         `json:"payloadType"`
@@ -15,18 +15,18 @@ type rawEnvelope struct {
 }
 
 type rawSignature struct {
-	// KeyID is always written, but empty: slsa-verifier and cosign take that as "no hint", and
-	// some other readers require the field.
+	// KeyID is always written, because some readers require the field. It is empty, which means "no hint"
+	// to slsa-verifier and cosign.
 	KeyID string `json:"keyid"`
 	Sig   []byte `json:"sig"`
 }
 
-// Envelope returns a signed statement as a raw DSSE envelope in RFC 8785 JSON. slsa-verifier's
-// verify-vsa reads it, and its SHA-256 identifies it among a summary's input attestations. The
-// signature is not checked.
+// Envelope returns a signed statement as a raw DSSE envelope in RFC 8785 JSON, the input format of
+// slsa-verifier's verify-vsa. A summary identifies each input attestation by the SHA-256 of this envelope.
+// The signature is not checked.
 func Envelope(statement, sig []byte) ([]byte, error) {
 	if len(statement) == 0 || len(sig) == 0 {
-		return nil, errors.New("making envelope: statement or signature is missing")
+		return nil, errors.New("creating envelope: the statement or signature is missing")
 	}
 	return canonical(rawEnvelope{statement, payloadType, []rawSignature{{Sig: sig}}}, true)
 }
@@ -34,7 +34,7 @@ func Envelope(statement, sig []byte) ([]byte, error) {
 // ReadEnvelope reads an envelope in exactly the form that Envelope writes. Errors wrap ErrBundle.
 func ReadEnvelope(raw []byte) (statement, sig []byte, err error) {
 	if len(raw) > MaxBundleBytes {
-		return nil, nil, fmt.Errorf("%w: it has %d bytes, at most %d are read", ErrBundle, len(raw), MaxBundleBytes)
+		return nil, nil, fmt.Errorf("%w: it has %d bytes, but the limit is %d", ErrBundle, len(raw), MaxBundleBytes)
 	}
 	var e rawEnvelope
 	decoder := json.NewDecoder(bytes.NewReader(raw))

@@ -6,17 +6,18 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Form is the version of the names in statements, and of what a summary calls passed. A statement
-// keeps its form for ever, because auditors derive its bytes again. New forms get higher numbers.
+// Form is the version of a statement's format. The form determines the URIs in a statement, and the
+// conditions under which a summary says PASSED. A statement keeps its form forever, because auditors
+// derive the statement's bytes again. New forms get higher numbers.
 type Form uint32
 
 const (
 	// FormFirst uses URLs below gavel.dev, a domain that no farm owns. Its summaries say PASSED
 	// for every result that was reproduced.
 	FormFirst Form = 0
-	// FormStated uses URIs of the scheme gavel:, which need no owner. It also helps readers who
-	// know only SLSA's fields: its summaries say FAILED if the command failed or an output differs
-	// from a published digest, and a simulated farm has another verifier id.
+	// FormStated uses URIs of the scheme gavel:, so nobody has to own a domain. This form is also safer for
+	// verifiers that read only SLSA's standard fields: its summaries say FAILED if the command failed or an
+	// output differs from a published digest, and a simulated farm has its own verifier id.
 	FormStated Form = 1
 )
 
@@ -28,7 +29,7 @@ func FormUnder(r build.Rules) Form {
 	return FormFirst
 }
 
-// names are the URIs of one form. An id in hex follows those that end in a slash.
+// The type names holds the URIs of one form. A URI that ends in a slash is a prefix for an id in hex.
 type names struct {
 	buildType, gitTree          string
 	builder, simulatedBuilder   string
@@ -48,8 +49,8 @@ var forms = [...]names{
 	},
 }
 
-// Accepted returns the forms in which a worker may sign where f is expected, newest first: a
-// worker of an earlier release knows only the older ones.
+// Accepted returns the forms that a worker may sign when f is expected, newest first. Older forms are
+// accepted because a worker of an earlier release does not know the newer ones.
 func (f Form) Accepted() []Form {
 	out := make([]Form, 0, f+1)
 	for ; f > FormFirst; f-- {
@@ -60,11 +61,12 @@ func (f Form) Accepted() []Form {
 
 func (f Form) known() bool { return int(f) < len(forms) }
 
-// BuildType returns buildDefinition.buildType in this form. The constant BuildType says what it
-// means.
+// BuildType returns buildDefinition.buildType in this form. The constant BuildType documents
+// its meaning.
 func (f Form) BuildType() string { return forms[f].buildType }
 
-// GitTreeRule returns the name of the rule GitTreeRule in this form.
+// GitTreeRule returns the URI by which statements of this form name the rule that turns a commit into an
+// input root. The constant GitTreeRule describes that rule.
 func (f Form) GitTreeRule() string { return forms[f].gitTree }
 
 // BuilderID returns runDetails.builder.id for the machine whose key has this id.
@@ -83,7 +85,7 @@ func (f Form) VerifierID(cluster [32]byte, simulated bool) string {
 	return forms[f].verifier + hexDigest(cluster)
 }
 
-// formOfBuildType returns the form that has this build type. ok is false if none has.
+// formOfBuildType returns the form that has this build type. ok is false if there is no such form.
 func formOfBuildType(name string) (f Form, ok bool) {
 	for f := range forms {
 		if forms[f].buildType == name {
@@ -113,7 +115,8 @@ func isSimulatedBuilder(id string) bool {
 	return false
 }
 
-// clusterOf returns form and cluster of a verifier.id. ok is false if it is another verifier's.
+// clusterOf returns the form and the cluster of a verifier.id. ok is false if
+// the id is not a gavel cluster's.
 func clusterOf(id string) (f Form, cluster string, ok bool) {
 	for f := range forms {
 		for _, prefix := range []string{forms[f].verifier, forms[f].simulatedVerifier} {

@@ -8,9 +8,10 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Guessable lists the runs of a result that left no bytes: rows of the shift that has these ends, or else run 0. A
-// validator can commit to such a result without building, and no salted digest shows it. A test is such a run,
-// because its reports are no part of the result.
+// Guessable lists the runs in m that produced no output bytes. In a shift, each row is one run, and ends must
+// be the content of the shift's ends file. Any other build has only run 0. A validator can guess the result
+// of such a run without building. Salted output digests cannot detect the guess, because there are no bytes
+// to hash. Every test is guessable, because test reports are not part of the result.
 func Guessable(m *build.Manifest, ends Ends) (runs []uint32) {
 	left := make([]bool, max(1, strings.Count(string(ends), "\n")))
 	for i := range m.Outputs {
@@ -30,7 +31,8 @@ func Guessable(m *build.Manifest, ends Ends) (runs []uint32) {
 	return runs
 }
 
-// Guessed returns a sentence on what rebuilds prove of the subjects with these names, or "" if they cannot be guessed.
+// Guessed returns a warning if a validator could have guessed the named subjects without building them (see
+// Guessable). Otherwise it returns "".
 func (s *Summary) Guessed(names []string) string {
 	const because = "left no output with any bytes, so a validator could guess the result without building: rebuilds prove little"
 	switch {

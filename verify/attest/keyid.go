@@ -11,8 +11,9 @@ import (
 	"gavel/verify/keys"
 )
 
-// sshKeyID returns the key id that DSSE's library writes: the fingerprint of the key as SSH encodes it (RFC 8709 and
-// RFC 5656). That library links all of SSH, which is too large for the browser's checker.
+// sshKeyID returns the key id that the DSSE library writes: the key's SSH fingerprint (RFC 8709 and RFC
+// 5656). The DSSE library is not used here, because it links the whole SSH package, which is too large for
+// the browser checker.
 func sshKeyID(pub crypto.PublicKey) (string, error) {
 	var fields []string
 	switch key := pub.(type) {

@@ -15,16 +15,16 @@ import (
 // ErrLeaf says that an entry of the log is not a hashedrekord leaf.
 var ErrLeaf = errors.New("not a hashedrekord 0.0.2 entry")
 
-// The kind and version of entries, and the names of what they hold.
+// These are the kind and version of log entries, and the algorithm names in them.
 const (
 	leafKind    = "hashedrekord"
 	leafVersion = "0.0.2"
 
 	hashSHA256 = "SHA2_256"
 	hashSHA512 = "SHA2_512"
-	// A log entry has the digest of what was signed, but pure Ed25519 cannot sign a digest. cosign
-	// 2.6 and 3 expect this: the entry names the pre-hashed variant and has its hash, while the
-	// signature is pure Ed25519 over DSSE's payload.
+	// A log entry holds the digest of the signed payload, but pure Ed25519 cannot sign a digest. So the
+	// entry names the pre-hashed variant, Ed25519ph, and uses that variant's hash function. The signature
+	// is still pure Ed25519 over the DSSE payload. cosign 2.6 and 3 expect this combination.
 	detailsEd25519 = "PKIX_ED25519_PH"
 	detailsP256    = "PKIX_ECDSA_P256_SHA_256"
 )
@@ -46,7 +46,7 @@ type leafRecord struct {
 
 type leafData struct {
 	Algorithm string `json:"algorithm"`
-	Digest    []byte `json:"digest"` // base64 in JSON, as all bytes here
+	Digest    []byte `json:"digest"` // base64 in JSON, like all byte fields here
 }
 
 type leafSignature struct {
@@ -63,7 +63,8 @@ type leafPublicKey struct {
 	RawBytes []byte `json:"rawBytes"`
 }
 
-// Record is the content of a hashedrekord leaf: somebody signed something with this digest.
+// Record is the content of a hashedrekord leaf: a payload's digest, its
+// signature and the signer's key.
 type Record struct {
 	Digest    []byte // SHA-256 of the payload for P-256, SHA-512 for Ed25519
 	Signature []byte
@@ -75,7 +76,7 @@ type Record struct {
 func Leaf(statement, sig, pkix []byte) ([]byte, error) {
 	details, algorithm, digest, err := payloadDigest(statement, pkix)
 	if err != nil {
-		return nil, fmt.Errorf("making log entry: %w", err)
+		return nil, fmt.Errorf("creating log entry: %w", err)
 	}
 	return leafBody(details, algorithm, &Record{Digest: digest, Signature: sig, PKIX: pkix})
 }
@@ -128,7 +129,7 @@ func ReadLeaf(body []byte) (*Record, error) {
 
 func readLeaf(body []byte) (*Record, error) {
 	if len(body) > MaxLeafBytes {
-		return nil, fmt.Errorf("it has %d bytes, at most %d are read", len(body), MaxLeafBytes)
+		return nil, fmt.Errorf("it has %d bytes, but the limit is %d", len(body), MaxLeafBytes)
 	}
 	var e leafEntry
 	decoder := json.NewDecoder(bytes.NewReader(body))
@@ -143,7 +144,7 @@ func readLeaf(body []byte) (*Record, error) {
 		return nil, err
 	}
 	if len(r.Digest) != size || len(r.Signature) == 0 {
-		return nil, fmt.Errorf("a digest of %d bytes and a signature of %d", len(r.Digest), len(r.Signature))
+		return nil, fmt.Errorf("it has a %d-byte digest and a %d-byte signature, want a %d-byte digest and a non-empty signature", len(r.Digest), len(r.Signature), size)
 	}
 	again, err := leafBody(details, algorithm, r)
 	if err != nil {

@@ -1,18 +1,18 @@
 package attest
 
 const (
-	// MaxBundleBytes limits a bundle. It is enough for a result of a few hundred thousand files.
-	// Parsing needs a few times as much memory.
+	// MaxBundleBytes limits a bundle's size. The limit is enough for a result with a few hundred thousand
+	// files. Parsing a bundle needs several times its size in memory.
 	MaxBundleBytes = 64 << 20
-	// maxClaimBytes limits a signer's text that a report repeats.
+	// maxClaimBytes limits the length of each text that a report quotes from a statement.
 	maxClaimBytes = 256
-	// MaxLeafBytes limits a log entry about a statement. Digest, signature and key in base64 have
-	// less than 1 KiB.
+	// MaxLeafBytes limits the size of a statement's log entry. The digest, signature and key take less
+	// than 1 KiB in base64.
 	MaxLeafBytes = 4 << 10
-	// MaxWithheldBytes limits a file that opens a withheld command. A command has at most a few
-	// hundred KiB.
+	// MaxWithheldBytes limits the size of a file that reveals a withheld command. A command takes at most
+	// a few hundred KiB.
 	MaxWithheldBytes = 4 << 20
-	// maxProofHashes limits an inclusion proof: it is the depth of a tree of 2⁶⁴ leaves.
+	// maxProofHashes is the maximum length of an inclusion proof: the depth of a tree with 2⁶⁴ leaves.
 	maxProofHashes = 64
 	// maxCheckpointBytes limits a checkpoint, as tlog.MaxNoteBytes does.
 	maxCheckpointBytes = 128 << 10

@@ -25,13 +25,13 @@ import (
 // statement.
 var ErrLogEntry = errors.New("the bundle's log entry does not match the bundle")
 
-// LogEntry is the place of a signed statement in the log, with all that is needed to check offline
-// that it was logged.
+// LogEntry is the position of a signed statement in the log, with the data needed to check its
+// inclusion offline.
 type LogEntry struct {
-	LogID [32]byte // LogID of the log's origin and key
-	Index uint64   // of the leaf
-	Body  []byte   // the leaf: Leaf's bytes
-	// Size and Root describe the tree, and Proof shows by RFC 6962 that the leaf is in it.
+	LogID [32]byte // the result of LogID for the log's origin and key
+	Index uint64   // the leaf's index
+	Body  []byte   // the leaf, as returned by Leaf
+	// Size and Root describe the tree. Proof is the leaf's RFC 6962 inclusion proof in that tree.
 	Size  uint64
 	Root  [32]byte
 	Proof [][32]byte
@@ -42,46 +42,46 @@ type LogEntry struct {
 func (e *LogEntry) validate() error {
 	switch {
 	case e.Index >= e.Size:
-		return fmt.Errorf("leaf %d lies outside of a tree of %d", e.Index, e.Size)
+		return fmt.Errorf("leaf %d is outside a tree of size %d", e.Index, e.Size)
 	case e.Size >= 1<<63:
-		return fmt.Errorf("a tree of %d leaves", e.Size) // a bundle has only 63 bits for it
+		return fmt.Errorf("the tree size %d does not fit in 63 bits", e.Size) // a bundle stores the size as an int64
 	case len(e.Proof) > maxProofHashes:
-		return fmt.Errorf("a proof of %d hashes, at most %d", len(e.Proof), maxProofHashes)
+		return fmt.Errorf("the proof has %d hashes, but the limit is %d", len(e.Proof), maxProofHashes)
 	case len(e.Checkpoint) == 0 || len(e.Checkpoint) > maxCheckpointBytes:
-		return fmt.Errorf("a checkpoint of %d bytes, want 1 to %d", len(e.Checkpoint), maxCheckpointBytes)
+		return fmt.Errorf("the checkpoint has %d bytes, want 1 to %d", len(e.Checkpoint), maxCheckpointBytes)
 	}
 	return e.matchCheckpoint()
 }
 
-// matchCheckpoint compares size and root with the checkpoint, whose first three lines are origin,
-// size, and root in base64. Some readers use the fields and some the checkpoint, so both must
-// agree.
+// matchCheckpoint compares e.Size and e.Root with the checkpoint, whose first three lines are the origin,
+// the size, and the root in base64. Some readers use the fields and others use the checkpoint, so both
+// must agree.
 func (e *LogEntry) matchCheckpoint() error {
 	lines := strings.SplitN(string(e.Checkpoint), "\n", 4)
 	if len(lines) < 4 || lines[1] != strconv.FormatUint(e.Size, 10) || lines[2] != base64.StdEncoding.EncodeToString(e.Root[:]) {
-		return errors.New("its size or root differs from the checkpoint's")
+		return errors.New("the entry's tree size or root does not match the checkpoint")
 	}
 	return nil
 }
 
-// LogID returns the id of a log in bundles and trusted roots: SHA-256(origin ‖ "\n" ‖ 0x01 ‖ key)
-// of its Ed25519 key (C2SP signed-note). Its first four bytes are the key's id in checkpoints.
+// LogID returns the id of a log in bundles and trusted roots: SHA-256(origin ‖ "\n" ‖ 0x01 ‖ key), where
+// key is the log's Ed25519 key (C2SP signed-note). Checkpoints use the first four bytes as the key id.
 func LogID(origin string, logKeyPKIX []byte) ([32]byte, error) {
 	pub, err := keys.ParsePKIX(logKeyPKIX)
 	if err != nil {
-		return [32]byte{}, fmt.Errorf("naming log %s: %w", origin, err)
+		return [32]byte{}, fmt.Errorf("computing the id of log %s: %w", origin, err)
 	}
 	raw, ok := pub.(ed25519.PublicKey)
 	if !ok {
-		return [32]byte{}, fmt.Errorf("naming log %s: its key is %T, and public readers want Ed25519", origin, pub)
+		return [32]byte{}, fmt.Errorf("computing the id of log %s: the key has type %T, but public verifiers need Ed25519", origin, pub)
 	}
 	const noteEd25519 = 0x01
 	return sha256.Sum256(append(append([]byte(origin), '\n', noteEd25519), raw...)), nil
 }
 
-// AssembleLogged is Assemble with the statement's log entry in the bundle, so that cosign checks
-// inclusion too. It refuses an entry about another statement, signature or key. The caller must
-// check the entry's proof and checkpoint.
+// AssembleLogged is like Assemble, but adds the statement's log entry to the bundle, so that
+// cosign checks inclusion too. It refuses an entry about another statement, signature or key.
+// The caller must check the entry's proof and checkpoint.
 func AssembleLogged(statement, sig []byte, pub crypto.PublicKey, entry *LogEntry) ([]byte, error) {
 	b, err := newBundle(statement, sig, pub)
 	if err != nil {
@@ -116,9 +116,9 @@ func (e *LogEntry) message() *rekorpb.TransparencyLogEntry {
 	}
 }
 
-// logEntry returns a bundle's log entry, or nil if the bundle has none or only kinds that this
-// package cannot read. The entry must match the bundle's statement and signature. Its proof and
-// checkpoint are not checked.
+// logEntry returns a bundle's log entry, or nil if the bundle has no entry of a kind that this package can
+// read. The entry must match the bundle's statement and signature. The entry's proof and checkpoint are
+// not checked.
 func logEntry(b *bundlepb.Bundle, pkix []byte) (*LogEntry, error) {
 	list := b.VerificationMaterial.TlogEntries
 	if len(list) != 1 || list[0].GetKindVersion().GetKind() != leafKind || list[0].GetKindVersion().GetVersion() != leafVersion {
@@ -131,7 +131,7 @@ func logEntry(b *bundlepb.Bundle, pkix []byte) (*LogEntry, error) {
 	envelope := b.GetDsseEnvelope()
 	leaf, err := Leaf(envelope.Payload, envelope.Signatures[0].Sig, pkix)
 	if err != nil || !bytes.Equal(leaf, e.Body) {
-		return nil, errors.Join(fmt.Errorf("%w: it is about another statement, signature or key", ErrLogEntry), err)
+		return nil, errors.Join(fmt.Errorf("%w: the entry is about another statement, signature or key", ErrLogEntry), err)
 	}
 	return e, nil
 }
@@ -139,22 +139,22 @@ func logEntry(b *bundlepb.Bundle, pkix []byte) (*LogEntry, error) {
 func readEntry(m *rekorpb.TransparencyLogEntry) (*LogEntry, error) {
 	proof := m.GetInclusionProof()
 	if proof == nil {
-		return nil, errors.New("it carries no inclusion proof")
+		return nil, errors.New("the entry has no inclusion proof")
 	}
 	if m.LogIndex < 0 || proof.LogIndex != m.LogIndex || proof.TreeSize < 0 {
-		return nil, fmt.Errorf("leaf %d is proven as leaf %d of %d", m.LogIndex, proof.LogIndex, proof.TreeSize)
+		return nil, fmt.Errorf("the entry is for leaf %d, but its proof is for leaf %d in a tree of size %d", m.LogIndex, proof.LogIndex, proof.TreeSize)
 	}
 	e := &LogEntry{
 		Index: uint64(m.LogIndex), Body: m.CanonicalizedBody, Size: uint64(proof.TreeSize),
 		Checkpoint: []byte(proof.GetCheckpoint().GetEnvelope()),
 	}
 	if len(m.GetLogId().GetKeyId()) != len(e.LogID) || len(proof.RootHash) != len(e.Root) {
-		return nil, errors.New("its log id or root is not of 32 bytes")
+		return nil, errors.New("the entry's log id or root hash is not 32 bytes long")
 	}
 	e.LogID, e.Root = [32]byte(m.LogId.KeyId), [32]byte(proof.RootHash)
 	for _, h := range proof.Hashes {
 		if len(h) != 32 {
-			return nil, fmt.Errorf("its proof has a hash of %d bytes", len(h))
+			return nil, fmt.Errorf("a hash in the inclusion proof has %d bytes, want 32", len(h))
 		}
 		e.Proof = append(e.Proof, [32]byte(h))
 	}
@@ -164,15 +164,15 @@ func readEntry(m *rekorpb.TransparencyLogEntry) (*LogEntry, error) {
 // LogKey is a present or former key of a log. Times are wall times in milliseconds since 1970.
 type LogKey struct {
 	PKIX        []byte
-	FromMillis  int64 // when it came into use
-	UntilMillis int64 // when it was revoked or replaced; 0 while it is in use
+	FromMillis  int64 // when the key came into use
+	UntilMillis int64 // when the key was revoked or replaced; 0 while it is in use
 }
 
-// TrustedRoot returns the trusted_root.json from which cosign learns a log's keys, including
-// former ones. origin is the host name of its base URL and the name of its keys in checkpoints.
-// After a key's end, cosign 3 still accepts what it signed: it finds the key by the log id in an
-// entry, and compares validFor only with the time in an inclusion promise, which gavel's log
-// entries do not have.
+// TrustedRoot returns the trusted_root.json from which cosign learns a log's keys, including former ones.
+// origin is both the host name in the log's base URL and the key name in checkpoints. cosign 3 still accepts
+// entries signed by an expired key. It finds the key by the entry's log id, and checks the key's validity
+// period only against a signed entry timestamp (Sigstore's "inclusion promise"). Gavel's log entries have no
+// such timestamp.
 func TrustedRoot(origin string, logKeys []LogKey) ([]byte, error) {
 	root := &trustrootpb.TrustedRoot{MediaType: "application/vnd.dev.sigstore.trustedroot+json;version=0.1"}
 	for _, k := range logKeys {

@@ -152,7 +152,7 @@ func TestTrustedRootIsWhatCosignAccepted(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := attest.TrustedRoot("x.log", []attest.LogKey{{PKIX: pkix}}); err == nil || !strings.Contains(err.Error(), "want Ed25519") {
+	if _, err := attest.TrustedRoot("x.log", []attest.LogKey{{PKIX: pkix}}); err == nil || !strings.Contains(err.Error(), "need Ed25519") {
 		t.Errorf("a log with a P-256 key: %v", err)
 	}
 	if _, err := attest.TrustedRoot("x.log", []attest.LogKey{{PKIX: pkix[1:]}}); err == nil {
@@ -175,12 +175,12 @@ func TestAssembleLoggedRefusals(t *testing.T) {
 		t.Fatal(err)
 	}
 	for says, change := range map[string]func(*attest.LogEntry){
-		"another statement": func(e *attest.LogEntry) { e.Body = other },
-		"lies outside":      func(e *attest.LogEntry) { e.Index = 2 },
-		"65 hashes":         func(e *attest.LogEntry) { e.Proof = make([][32]byte, 65) },
-		"a checkpoint of":   func(e *attest.LogEntry) { e.Checkpoint = nil },
-		"a tree of":         func(e *attest.LogEntry) { e.Size = 1 << 63 },
-		"the checkpoint's":  func(e *attest.LogEntry) { e.Size++ },
+		"another statement":             func(e *attest.LogEntry) { e.Body = other },
+		"is outside a tree":             func(e *attest.LogEntry) { e.Index = 2 },
+		"65 hashes":                     func(e *attest.LogEntry) { e.Proof = make([][32]byte, 65) },
+		"the checkpoint has":            func(e *attest.LogEntry) { e.Checkpoint = nil },
+		"the tree size":                 func(e *attest.LogEntry) { e.Size = 1 << 63 },
+		"does not match the checkpoint": func(e *attest.LogEntry) { e.Size++ },
 	} {
 		e := l.entry(body)
 		change(e)
@@ -218,17 +218,17 @@ func TestLogEntriesMustFit(t *testing.T) {
 		}},
 		"no body":        {"another statement", func(entry, _ tree) { delete(entry, "canonicalizedBody") }},
 		"no proof":       {"no inclusion proof", func(entry, _ tree) { delete(entry, "inclusionProof") }},
-		"another index":  {"is proven as leaf", func(entry, _ tree) { entry["logIndex"] = "0" }},
-		"negative index": {"is proven as leaf", func(entry, _ tree) { entry["logIndex"] = "-1" }},
-		"negative size":  {"is proven as leaf", func(_, proof tree) { proof["treeSize"] = "-2" }},
-		"small tree":     {"lies outside", func(_, proof tree) { proof["treeSize"] = "1" }},
-		"short root":     {"not of 32 bytes", func(_, proof tree) { proof["rootHash"] = "AAAA" }},
-		"no log":         {"not of 32 bytes", func(entry, _ tree) { delete(entry, "logId") }},
-		"short hash":     {"hash of 3 bytes", func(_, proof tree) { proof["hashes"] = []any{"AAAA"} }},
-		"larger tree":    {"differs from the checkpoint's", func(_, proof tree) { proof["treeSize"] = "3" }},
-		"another root":   {"differs from the checkpoint's", func(_, proof tree) { proof["rootHash"] = base64.StdEncoding.EncodeToString(make([]byte, 32)) }},
-		"no note":        {"differs from the checkpoint's", func(_, proof tree) { proof["checkpoint"] = tree{"envelope": "hello"} }},
-		"no checkpoint":  {"a checkpoint of 0", func(_, proof tree) { delete(proof, "checkpoint") }},
+		"another index":  {"but its proof is for leaf", func(entry, _ tree) { entry["logIndex"] = "0" }},
+		"negative index": {"but its proof is for leaf", func(entry, _ tree) { entry["logIndex"] = "-1" }},
+		"negative size":  {"but its proof is for leaf", func(_, proof tree) { proof["treeSize"] = "-2" }},
+		"small tree":     {"is outside a tree", func(_, proof tree) { proof["treeSize"] = "1" }},
+		"short root":     {"not 32 bytes long", func(_, proof tree) { proof["rootHash"] = "AAAA" }},
+		"no log":         {"not 32 bytes long", func(entry, _ tree) { delete(entry, "logId") }},
+		"short hash":     {"hash in the inclusion proof has 3 bytes", func(_, proof tree) { proof["hashes"] = []any{"AAAA"} }},
+		"larger tree":    {"does not match the checkpoint", func(_, proof tree) { proof["treeSize"] = "3" }},
+		"another root":   {"does not match the checkpoint", func(_, proof tree) { proof["rootHash"] = base64.StdEncoding.EncodeToString(make([]byte, 32)) }},
+		"no note":        {"does not match the checkpoint", func(_, proof tree) { proof["checkpoint"] = tree{"envelope": "hello"} }},
+		"no checkpoint":  {"the checkpoint has 0", func(_, proof tree) { delete(proof, "checkpoint") }},
 	} {
 		b := edit(t, good, func(_, m, _ tree) {
 			entry := m["tlogEntries"].([]any)[0].(tree)
@@ -272,9 +272,9 @@ func TestReadLeafIsStrict(t *testing.T) {
 		"algorithm":     {"SHA2_256", "SHA2_512", "canonical form"},
 		"details":       {"PKIX_ECDSA_P256_SHA_256", "PKIX_ED25519_PH", "canonical form"},
 		"key":           {base(pkix), base(pkix[1:]), "reading public key"},
-		"digest":        {`"digest":"`, `"digest":"AAAA`, "a digest of 35 bytes"},
-		"no signature":  {base(sig), "", "a signature of 0"},
-		"big":           {base(sig), base(make([]byte, attest.MaxLeafBytes)), "at most"},
+		"digest":        {`"digest":"`, `"digest":"AAAA`, "has a 35-byte digest"},
+		"no signature":  {base(sig), "", "and a 0-byte signature"},
+		"big":           {base(sig), base(make([]byte, attest.MaxLeafBytes)), "but the limit is"},
 	} {
 		changed := strings.Replace(string(good), c.from, c.to, 1)
 		if changed == string(good) {

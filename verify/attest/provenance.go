@@ -13,10 +13,11 @@ import (
 
 // ErrProvenance says that no provenance can be made, because the build or its result contains
 // something that a statement cannot express.
-var ErrProvenance = errors.New("provenance cannot be stated")
+var ErrProvenance = errors.New("the provenance cannot be written")
 
-// Role is the author's role in the build. A member of a panel signs as validator, because it must
-// not know that it is one (docs/reference/PROTOCOL.md, panel).
+// Role is the author's role in the build. A panel is a group of workers that decides when results differ. Its
+// members sign as validators, because they must not know that they are on a panel
+// (docs/reference/PROTOCOL.md, panel).
 type Role string
 
 // The roles of authors.
@@ -42,57 +43,59 @@ type Limits struct {
 // Builder is the machine that makes the statement.
 type Builder struct {
 	Name, Operator string
-	Key            [32]byte // SHA-256 of its PKIX DER
-	Class          string   // its fingerprint class
+	Key            [32]byte // SHA-256 of the machine's key in PKIX DER
+	Class          string   // the machine's class
 }
 
 // Provenance is the content of a statement. Equal provenances give equal bytes; the order of Env
 // does not matter.
 type Provenance struct {
-	Form           Form // FormUnder the rules that the build was submitted under
+	Form           Form // FormUnder(rules), for the rules in force when the build was submitted
 	Cluster, Build [32]byte
 	Builder        Builder
 	Role           Role
-	Simulated      bool // the farm's machines are one machine's processes
+	Simulated      bool // all of the farm's workers are processes on one machine
 
-	// The following fields are what anybody needs to build it again.
+	// The following fields are needed to repeat the build.
 	Action, Command, InputRoot Digest
 	Argv                       []string
 	Env                        []EnvVar
 	WorkingDirectory           string // relative to the input root
 	Platform                   string // "host", or an image's config digest "sha256:…"
-	// Source is the commit, as git+URL@COMMIT, whose tree is the input root by GitTreeRule,
-	// according to the requester. It may be empty.
+	// Source is the commit that the requester claims to have built, as git+URL@COMMIT. GitTreeRule
+	// converts the commit's tree to the input root. Source may be empty.
 	Source string
 	// Dependencies are the packages among the inputs, sorted by URL. DependencyRoot is the digest
-	// of DependenciesDir; it is zero if the input root is not as SourceDir says.
+	// of DependenciesDir, or zero if the input root does not consist of SourceDir and
+	// DependenciesDir.
 	Dependencies   []Dependency
 	DependencyRoot Digest
-	// Withheld is set if the requester withholds Command, Argv and Env, which are then empty. It
-	// is a commitment to them.
+	// Withheld is set if the requester keeps the command secret. It is a salted hash that replaces Command,
+	// Argv and Env, which are then empty.
 	Withheld        *[32]byte
 	Outputs         []string // declared output paths
 	TimeoutMillis   int64
 	SourceDateEpoch int64 // seconds since 1970
 	Network         bool
 	Limits          Limits
-	// Test says that only the exit status is compared. The outputs are reports, which are no part of Result.
+	// Test says that only the exit status is compared. The outputs are reports,
+	// which are not part of Result.
 	Test bool
 	// OutputsAtRoot says that Outputs are relative to the input root, and not to WorkingDirectory.
 	OutputsAtRoot bool
-	// Reports are paths that the command may make beside Outputs. They are not compared, and no part of Result.
+	// Reports are optional paths in addition to Outputs. They are not compared, and are not part of Result.
 	Reports []string
-	// Warm says that the author had directories that the requester's earlier builds have written.
+	// Warm says that the author's run used directories from the requester's earlier builds.
 	Warm bool
 
 	// Result is the build's result. Its regular files are the statement's subjects.
 	Result *build.Manifest
-	// The author's wall clock in milliseconds since 1970; informative.
+	// These times are the author's wall clock in milliseconds since 1970, for information only.
 	StartedMillis, FinishedMillis int64
 }
 
-// hostRoot is the platform that uses the machine's own root directory. It has no digest; the
-// worker's class describes it.
+// hostRoot is the platform that uses the machine's own root directory. That directory has no digest, so a
+// statement identifies the directory by the worker's machine class instead.
 const hostRoot = "host"
 
 // maxWallMillis is 9999-12-31T23:59:59.999Z, the latest time in a protobuf Timestamp.
@@ -100,13 +103,13 @@ const maxWallMillis = 253_402_300_799_999
 
 func (p *Provenance) validate() error {
 	if !p.Form.known() {
-		return fmt.Errorf("unknown form %d of statements", p.Form)
+		return fmt.Errorf("unknown statement form %d", p.Form)
 	}
 	if p.Role != RoleBuilder && p.Role != RoleValidator {
 		return fmt.Errorf("role is %q, want %s or %s", p.Role, RoleBuilder, RoleValidator)
 	}
 	if p.Withheld != nil && (len(p.Argv) > 0 || len(p.Env) > 0 || p.Command != (Digest{})) {
-		return errors.New("the command is both withheld and given")
+		return errors.New("the command is marked as withheld, but its arguments, environment or digest are included")
 	}
 	if len(p.Argv) == 0 && p.Withheld == nil {
 		return errors.New("the command is empty")
@@ -126,14 +129,14 @@ func (p *Provenance) validate() error {
 		return errors.New("the result is missing")
 	}
 	if p.Test && len(p.Result.Outputs) > 0 {
-		return errors.New("the result of a test has outputs")
+		return errors.New("a test result must not have outputs")
 	}
 	if err := p.Result.Validate(); err != nil {
 		return fmt.Errorf("result: %w", err)
 	}
 	for _, millis := range []int64{p.StartedMillis, p.FinishedMillis} {
 		if millis < 0 || millis > maxWallMillis {
-			return fmt.Errorf("wall clock is %d ms since 1970, want 0 to %d", millis, int64(maxWallMillis))
+			return fmt.Errorf("the start or finish time is %d ms since 1970, want 0 to %d", millis, int64(maxWallMillis))
 		}
 	}
 	return p.validateText()
@@ -153,7 +156,7 @@ func (p *Provenance) validateText() error {
 	seen := make(map[string]bool, len(p.Env))
 	for _, v := range p.Env {
 		if seen[v.Name] {
-			return fmt.Errorf("variable %q is set twice", v.Name)
+			return fmt.Errorf("environment variable %q is set twice", v.Name)
 		}
 		seen[v.Name] = true
 		if err := check("variable", v.Name, v.Value); err != nil {

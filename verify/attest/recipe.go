@@ -17,13 +17,13 @@ import (
 	"gavel/verify/keys"
 )
 
-// Recipe is a provenance statement that was read: how to build again, and what the author says was
-// the result.
+// Recipe is a parsed provenance statement. It says how to repeat the build, and which result the
+// author claims.
 type Recipe struct {
-	// Provenance has the stated fields, without Result and times.
+	// Provenance holds the fields that were read from the statement. Its Result and its times are not set.
 	Provenance
-	// Status, ExitCode and Signal say how the command ended. ResultDigest is the result that the
-	// author's commitment opened to.
+	// Status, ExitCode and Signal say how the command ended. ResultDigest is the result digest that the
+	// author committed to and later revealed.
 	Status           string
 	ExitCode, Signal uint32
 	ResultDigest     [32]byte
@@ -31,7 +31,8 @@ type Recipe struct {
 	ManifestDigest [32]byte
 	// Files are the result's regular files, sorted by path.
 	Files []RecipeFile
-	// Key is the fingerprint of the key whose signature was checked; empty if none was.
+	// Key is the fingerprint of the key that verified the signature. It is empty if no signature was
+	// checked.
 	Key string
 }
 
@@ -41,11 +42,11 @@ type RecipeFile struct {
 	SHA256 [32]byte
 }
 
-// ReadRecipe reads a provenance statement of Gavel's build type from a Sigstore bundle or a raw
-// DSSE envelope. If pub is nil, no signature is checked and anybody may have written the recipe;
-// it can still be built again. Unknown external parameters are refused, as SLSA demands, because
-// they could change the meaning. Other unknown fields are ignored. Errors wrap ErrBundle,
-// ErrSignature or ErrStatement.
+// ReadRecipe reads a provenance statement of Gavel's build type from a Sigstore bundle or a raw DSSE
+// envelope. If pub is nil, no signature is checked, so anybody may have written the recipe; the build can
+// still be repeated. Unknown external parameters are refused, as SLSA demands, because they could change
+// the recipe's meaning. Other unknown fields are ignored. Errors wrap ErrBundle, ErrSignature or
+// ErrStatement.
 func ReadRecipe(raw []byte, pub crypto.PublicKey) (*Recipe, error) {
 	payload, key, err := recipePayload(raw, pub)
 	if err != nil {
@@ -62,8 +63,8 @@ func ReadRecipe(raw []byte, pub crypto.PublicKey) (*Recipe, error) {
 	return r, nil
 }
 
-// errSummary says that a statement is the cluster's summary, which says what the result is, but
-// not how to build it.
+// errSummary says that a statement is the cluster's summary. A summary describes the result,
+// but not how to build it.
 var errSummary error = isSummary{}
 
 type isSummary struct{}
@@ -95,16 +96,16 @@ func recipePayload(raw []byte, pub crypto.PublicKey) (payload []byte, key string
 		key = keys.Fingerprint(keys.ID(pkix))
 	}
 	if len(raw) > MaxBundleBytes {
-		return nil, "", fmt.Errorf("%w: it has %d bytes, at most %d are read", ErrBundle, len(raw), MaxBundleBytes)
+		return nil, "", fmt.Errorf("%w: it has %d bytes, but the limit is %d", ErrBundle, len(raw), MaxBundleBytes)
 	}
 	var e dsseEnvelope
 	if json.Unmarshal(raw, &e) == nil && e.PayloadType != "" {
 		if e.PayloadType != payloadType || len(e.Signatures) != 1 {
-			return nil, "", fmt.Errorf("%w: a DSSE envelope of type %s with %d signatures, want %s and one", ErrBundle, shown(e.PayloadType), len(e.Signatures), payloadType)
+			return nil, "", fmt.Errorf("%w: the DSSE envelope has type %s and %d signatures, want type %s and one signature", ErrBundle, shown(e.PayloadType), len(e.Signatures), payloadType)
 		}
 		if pub != nil {
 			if err := keys.Verify(pkix, Payload(e.Payload), e.Signatures[0].Sig); err != nil {
-				return nil, "", fmt.Errorf("%w: payload or signature were changed, or another key signed: %w", ErrSignature, err)
+				return nil, "", fmt.Errorf("%w: the payload or signature was changed, or a different key was used: %w", ErrSignature, err)
 			}
 		}
 		return e.Payload, key, nil
@@ -121,7 +122,8 @@ func recipePayload(raw []byte, pub crypto.PublicKey) (payload []byte, key string
 	return b.GetDsseEnvelope().Payload, key, nil
 }
 
-// lenient is a statement whose external parameters are not decoded yet.
+// The type lenient is a provenance statement that is decoded without checking for unknown fields. Its
+// external parameters stay raw JSON, so that parseRecipe can decode them strictly.
 type lenient struct {
 	Type          string       `json:"_type"`
 	Subject       []descriptor `json:"subject"`
@@ -147,11 +149,11 @@ func parseRecipe(payload []byte) (*Recipe, error) {
 	case st.PredicateType == PredicateVSA:
 		return nil, errSummary
 	case st.Type != intoto.StatementTypeUri || st.PredicateType != PredicateSLSA:
-		return nil, fmt.Errorf("it is a statement %s with a predicate %s, want %s with %s", shown(st.Type), shown(st.PredicateType), intoto.StatementTypeUri, PredicateSLSA)
+		return nil, fmt.Errorf("it has statement type %s with predicate type %s, want %s with %s", shown(st.Type), shown(st.PredicateType), intoto.StatementTypeUri, PredicateSLSA)
 	}
 	form, ok := formOfBuildType(definition.BuildType)
 	if !ok {
-		return nil, fmt.Errorf("its build type is %s; what %s or %s says can be built again here", shown(definition.BuildType), FormStated.BuildType(), BuildType)
+		return nil, fmt.Errorf("its build type is %s; only the build types %s and %s can be rebuilt here", shown(definition.BuildType), FormStated.BuildType(), BuildType)
 	}
 	var external externalParameters
 	d := json.NewDecoder(bytes.NewReader(definition.ExternalParameters))
@@ -160,7 +162,7 @@ func parseRecipe(payload []byte) (*Recipe, error) {
 		return nil, fmt.Errorf("reading its external parameters: %w", err)
 	}
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
-		return nil, errors.New("something follows its external parameters")
+		return nil, errors.New("there is extra data after its external parameters")
 	}
 	r := &Recipe{Provenance: Provenance{Form: form}}
 	internal, run := &definition.InternalParameters, &st.Predicate.RunDetails
@@ -182,7 +184,8 @@ func (r *Recipe) readExternal(x *externalParameters) error {
 	return errors.Join(r.readSource(x.Source), r.readCommand(x), readBlob("action", x.Action, &r.Action), readBlob("input root", x.InputRoot, &r.InputRoot))
 }
 
-// readCommand reads the command's digest, or the commitment in its place.
+// readCommand reads the command's digest, or the commitment that replaces a
+// withheld command.
 func (r *Recipe) readCommand(x *externalParameters) error {
 	if x.Withheld == "" {
 		if len(x.Arguments) == 0 {
@@ -191,7 +194,7 @@ func (r *Recipe) readCommand(x *externalParameters) error {
 		return readBlob("command", x.Command, &r.Command)
 	}
 	if x.Command != (blob{}) || x.Arguments != nil || x.Environment != nil {
-		return errors.New("its command is both withheld and given")
+		return errors.New("its command is marked as withheld, but the arguments, environment or command digest are included")
 	}
 	r.Withheld = new([32]byte)
 	return readDigest("withheld command", x.Withheld, r.Withheld)
@@ -206,7 +209,7 @@ func (r *Recipe) readSource(x *sourceOf) error {
 			return err
 		}
 	} else if beside || !isGitTreeRule(x.Rule) {
-		return fmt.Errorf("its input root is made from its source by the rule %s, but this version only knows %s", shown(x.Rule), FormStated.GitTreeRule())
+		return fmt.Errorf("its source uses the rule %s, but this version supports only %s", shown(x.Rule), FormStated.GitTreeRule())
 	}
 	r.Source = x.URI
 	_, _, err := ParseSource(x.URI)
@@ -215,7 +218,7 @@ func (r *Recipe) readSource(x *sourceOf) error {
 
 func readBlob(what string, b blob, to *Digest) error {
 	if b.SizeBytes < 0 {
-		return fmt.Errorf("its %s has %d bytes", what, b.SizeBytes)
+		return fmt.Errorf("its %s has the negative size %d", what, b.SizeBytes)
 	}
 	to.SizeBytes = b.SizeBytes
 	return readDigest(what, b.SHA256, &to.SHA256)
@@ -223,7 +226,7 @@ func readBlob(what string, b blob, to *Digest) error {
 
 func readDigest(what, text string, to *[32]byte) error {
 	if !isHexDigest(text) {
-		return fmt.Errorf("its %s is named %s, which is not a SHA-256 in lower-case hex", what, shown(text))
+		return fmt.Errorf("its %s has the digest %s, which is not a SHA-256 in lower-case hex", what, shown(text))
 	}
 	_, err := hex.Decode(to[:], []byte(text))
 	return err
@@ -241,7 +244,7 @@ func (r *Recipe) readInternal(x *internalParameters, run *runDetails) error {
 // readFiles reads the subjects. If the result has no files, its manifest is the only subject.
 func (r *Recipe) readFiles(subjects, byproducts []descriptor) error {
 	if len(byproducts) != 1 || byproducts[0].Name != ManifestSubject {
-		return fmt.Errorf("its byproducts are not the one %s", ManifestSubject)
+		return fmt.Errorf("it must list %s as its only byproduct", ManifestSubject)
 	}
 	if err := readDigest("manifest", byproducts[0].Digest.SHA256, &r.ManifestDigest); err != nil {
 		return err

@@ -18,19 +18,19 @@ import (
 	"gavel/verify/keys"
 )
 
-// Report says in words what one verified statement shows.
+// Report explains in words which facts a verified statement proves.
 type Report struct {
 	Predicate string   `json:"predicate"` // PredicateSLSA or PredicateVSA
 	Subjects  []string `json:"subjects"`  // the file's names in the statement
-	SHA256    string   `json:"sha256"`    // of the file, in hex
+	SHA256    string   `json:"sha256"`    // the file's digest, in hex
 	Key       string   `json:"key"`       // the fingerprint of the key that signed
 	// BuilderID, BuildType and InvocationID are the signer's claims in a provenance. In Gavel's
 	// statements the invocation is the build's id.
 	BuilderID    string `json:"builder_id,omitempty"`
 	BuildType    string `json:"build_type,omitempty"`
 	InvocationID string `json:"invocation_id,omitempty"`
-	// Finished is when the build ended, by the signer's clock. It is zero if a provenance does not
-	// say it, and in a verification summary.
+	// Finished is when the build ended, by the signer's clock. It is zero for a verification summary, and
+	// for a provenance that gives no end time.
 	Finished time.Time `json:"-"`
 	// VerifierID, ResourceURI, Result (PASSED or FAILED) and Levels are the
 	// signer's claims in a verification summary.
@@ -38,17 +38,18 @@ type Report struct {
 	ResourceURI string   `json:"resource_uri,omitempty"`
 	Result      string   `json:"result,omitempty"`
 	Levels      []string `json:"levels,omitempty"`
-	Simulated   bool     `json:"simulated"`   // the signer's own label
+	Simulated   bool     `json:"simulated"`   // whether the signer claims to be part of a simulated farm
 	LogEntries  int      `json:"log_entries"` // number of log entries in the bundle, unchecked
-	// Proven is certain if SHA-256 and the signature scheme are secure. Claimed is only what the
-	// signer says. NotProven is what a reader might wrongly assume.
+	// Proven lists facts that are certain if SHA-256 and the signature scheme are secure.
+	// Claimed lists statements that rest on the signer's word. NotProven lists things that a
+	// reader might wrongly assume.
 	Proven    []string `json:"proven"`
 	Claimed   []string `json:"claimed"`
 	NotProven []string `json:"not_proven"`
 
-	// The following fields are for further checks. Log was compared with Statement, Signature and
-	// PKIX (the signer's key in DER), but not with any log. Summary is set for a Gavel cluster's
-	// verification summary.
+	// The following fields let the caller make further checks. PKIX is the signer's key in DER. Log is the
+	// bundle's log entry. The entry is known to match Statement, Signature and PKIX, but its inclusion in a
+	// log has not been checked. Summary is set for a Gavel cluster's verification summary.
 	Statement, Signature, PKIX []byte    `json:"-"`
 	Log                        *LogEntry `json:"-"`
 	Summary                    *Summary  `json:"-"`
@@ -60,7 +61,7 @@ type parsedStatement struct {
 	statement    *intoto.Statement
 	provenance   *slsa.Provenance
 	verification *vsa.VerificationSummary
-	summary      *Summary // of a Gavel cluster's verification
+	summary      *Summary // set for a Gavel cluster's verification summary
 }
 
 // decodePredicate decodes a predicate. It ignores unknown fields, as SLSA's parsing rules demand.
@@ -86,8 +87,9 @@ func parseProvenance(st *intoto.Statement) (*parsedStatement, error) {
 	return &parsedStatement{statement: st, provenance: p}, nil
 }
 
-// parseOwnSummary returns nil unless a statement is a cluster's summary. That has one form, so SLSA's fields follow
-// from it. Protobuf's JSON would take longer to read them than all signatures of a shift take to check.
+// parseOwnSummary parses a Gavel cluster's summary, and returns nil for any other statement. It is a fast
+// path that avoids protojson, which would take longer than checking all signatures of a shift. A summary has
+// only one canonical form, so SLSA's fields can be derived from the parsed Summary.
 func parseOwnSummary(payload []byte) *parsedStatement {
 	if !bytes.HasPrefix(payload, []byte(`{"_type":"`+intoto.StatementTypeUri+`","predicate":{"gavel_agreed":`)) {
 		return nil
@@ -106,18 +108,18 @@ func parseOwnSummary(payload []byte) *parsedStatement {
 	}}
 }
 
-// parseVerification decodes a verification summary: a Gavel cluster's strictly, any other by
-// SLSA's rules.
+// parseVerification decodes a verification summary. It is strict with a Gavel cluster's
+// summary, and uses SLSA's rules for any other.
 func parseVerification(st *intoto.Statement, payload []byte) (*parsedStatement, error) {
 	v := new(vsa.VerificationSummary)
 	if err := decodePredicate(st, v); err != nil {
 		return nil, err
 	}
 	if v.GetVerifier().GetId() == "" || v.ResourceUri == "" || len(v.VerifiedLevels) == 0 {
-		return nil, errors.New("SLSA: a verification summary names its verifier, a resource and a level")
+		return nil, errors.New("SLSA: a verification summary must name a verifier, a resource and a level")
 	}
 	if v.VerificationResult != resultPassed && v.VerificationResult != resultFailed {
-		return nil, fmt.Errorf("SLSA: its result is %s, want %s or %s", shown(v.VerificationResult), resultPassed, resultFailed)
+		return nil, fmt.Errorf("SLSA: the verification result is %s, want %s or %s", shown(v.VerificationResult), resultPassed, resultFailed)
 	}
 	out := &parsedStatement{statement: st, verification: v}
 	if _, _, ours := clusterOf(v.Verifier.Id); ours {
@@ -186,7 +188,7 @@ func (r *Report) claim(run *slsa.RunDetails, role string) {
 	}
 }
 
-// doubt lists what a single statement cannot show.
+// The method doubt adds to r.NotProven the facts that a single statement cannot prove.
 func (r *Report) doubt() {
 	log := "the bundle carries no log entry"
 	switch {
@@ -226,8 +228,8 @@ func (r *Report) String() string {
 
 func stamp(t *timestamppb.Timestamp) string { return t.AsTime().Format(time.RFC3339) }
 
-// shown makes text from a statement safe to print: it shortens the text, and quotes it if it
-// contains anything unprintable.
+// The function shown makes text from a statement safe to print: it shortens the text, and quotes the text if
+// any character is unprintable.
 func shown(s string) string {
 	cut := s
 	if len(cut) > maxClaimBytes {

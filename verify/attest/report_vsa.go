@@ -10,8 +10,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Failed reports whether the statement is a verification summary that says FAILED: it is genuine,
-// but no reason to trust the file.
+// Failed reports whether the statement is a verification summary that says FAILED. Such a summary
+// is genuine, but gives no reason to trust the file.
 func (r *Report) Failed() bool { return r.Result == resultFailed }
 
 // claimVerification adds the claims of a verification summary.
@@ -75,7 +75,7 @@ func (r *Report) claimSummary(s *Summary) {
 	}
 }
 
-// doubtVerification lists what a summary alone cannot prove.
+// doubtVerification lists the facts that a summary alone cannot prove.
 func (r *Report) doubtVerification() []string {
 	if r.Summary == nil {
 		return []string{

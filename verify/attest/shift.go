@@ -11,23 +11,25 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// A shift is many actions, its rows, in one build (api/action). It succeeds even if rows fail. Its result has
-// the files of row 7 below outputs/0007, and a file that says how each row ended.
+// A shift is one build that runs many actions, called rows (api/action). A shift succeeds even if some
+// rows fail. In the result, each row has its own directory, such as outputs/0007 for row 7. One more file
+// says how each row ended.
 const (
 	// ShiftCommand is the first argument of every shift.
 	ShiftCommand = "gavel-shift"
-	// EndsSubject is the file of a shift's result that says how each row ended.
+	// EndsSubject is the name of the ends file, the output of a shift that says how each row ended.
 	EndsSubject = "ends"
-	// MaxRows is how many rows a shift can have.
+	// MaxRows is the maximum number of rows in a shift.
 	MaxRows = build.MaxRows
-	// MaxEndsBytes limits the file EndsSubject.
+	// MaxEndsBytes limits the size of the ends file.
 	MaxEndsBytes = 64 * MaxRows
 )
 
-// Ends is the content of a shift's file EndsSubject. It has a line for each row, such as "0007 exited 1".
+// Ends is the content of a shift's ends file (EndsSubject). It has a line for each row, such as "0007
+// exited 1".
 type Ends string
 
-// succeededLine is the line of a row whose command succeeded.
+// succeededLine returns the line of a row whose command succeeded.
 func succeededLine(row int) string { return fmt.Sprintf("%04d exited 0\n", row) }
 
 // Succeeded reports whether the command of a row succeeded.
@@ -36,8 +38,9 @@ func (e Ends) Succeeded(row int) bool {
 	return strings.HasPrefix(string(e), line[1:]) || strings.Contains(string(e), line)
 }
 
-// FindEnds returns the ends with this SHA-256: those of a shift in which all rows succeeded, or one of
-// the candidates. It returns "" if they are neither.
+// FindEnds returns the content of the ends file that has this SHA-256, or "" if no content matches. If all
+// rows succeeded, the content depends only on the number of rows. So FindEnds first tries that content for
+// every possible number of rows, and then tries the candidates.
 func FindEnds(digest [32]byte, candidates ...[]byte) Ends {
 	var all []byte
 	h := sha256.New()
@@ -58,7 +61,7 @@ func FindEnds(digest [32]byte, candidates ...[]byte) Ends {
 
 var endsLines = regexp.MustCompile(`^([0-9]{4} [a-z-]+ [0-9]+\n)+$`)
 
-// RowOf returns the row that made a file of a shift's result.
+// RowOf returns the row that produced the named file in a shift's result.
 func RowOf(name string) (row int, ok bool) {
 	rest, ok := strings.CutPrefix(name, "outputs/")
 	if !ok || strings.IndexByte(rest, '/') != 4 {
@@ -68,9 +71,9 @@ func RowOf(name string) (row int, ok bool) {
 	return int(n), err == nil
 }
 
-// Kept returns the files of a shift's result without those of rows that failed.
+// Kept returns the files in a shift's result, except the files of failed rows.
 func (e Ends) Kept(files []Subject) []Subject {
-	succeeded := map[string]bool{} // by the row's four digits
+	succeeded := map[string]bool{} // keyed by the four-digit row number
 	for line := range strings.Lines(string(e)) {
 		if row, ok := strings.CutSuffix(line, " exited 0\n"); ok {
 			succeeded[row] = true
@@ -82,8 +85,9 @@ func (e Ends) Kept(files []Subject) []Subject {
 	})
 }
 
-// EndsToRead returns the output EndsSubject if the result is laid out as a shift's, and the output's
-// digest does not already show that all rows succeeded. Otherwise it returns nil.
+// EndsToRead returns a shift's ends file if the caller must read that file to learn which rows failed.
+// EndsToRead returns nil if m is not a shift's result, or if the file's digest already shows that all rows
+// succeeded.
 func EndsToRead(m *build.Manifest) *build.Output {
 	if len(m.Outputs) == 0 || m.Outputs[0].Path != EndsSubject || m.Outputs[0].Size > MaxEndsBytes {
 		return nil
@@ -94,8 +98,8 @@ func EndsToRead(m *build.Manifest) *build.Output {
 	return &m.Outputs[0]
 }
 
-// ShiftEnds returns the SHA-256 of the file EndsSubject. ok is false unless the files are laid out as a
-// shift's result. Another command can lay them out in the same way.
+// ShiftEnds returns the SHA-256 of the ends file. ok is true only if the files have the layout of a
+// shift's result. A command that is not a shift can produce that layout too.
 func ShiftEnds(files []Subject) (digest [32]byte, ok bool) {
 	outside := func(f Subject) bool { _, ok := RowOf(f.Name); return !ok }
 	if len(files) == 0 || files[0].Name != EndsSubject || slices.ContainsFunc(files[1:], outside) {

@@ -8,21 +8,21 @@ import (
 	"strings"
 )
 
-// GitTreeRule is the rule by which an input root is made from a commit: it is the commit's tree in
-// Git's objects, as a REAPI Directory. Regular files keep their bytes (no attribute, filter or
-// line ending is applied) and their executable bit, and symbolic links their targets. Nothing is
-// added or left out. A submodule is the tree of its commit. verify/source computes it. This is
-// the rule's name in FormFirst.
+// GitTreeRule names the rule that turns a commit into an input root. The root is the commit's tree as
+// stored in Git's objects, converted to a REAPI Directory. Regular files keep their bytes and their
+// executable bit; Git attributes, filters and line-ending conversions are not applied. Symbolic links keep
+// their targets. Nothing is added or left out. A submodule becomes the tree of the submodule's commit.
+// Package verify/source computes the root. This constant is the rule's name in FormFirst.
 const GitTreeRule = "https://gavel.dev/git-tree/v1"
 
 const (
 	sourcePrefix   = "git+"
-	maxSourceBytes = 4 << 10 // longest URL that servers accept, and a commit
+	maxSourceBytes = 4 << 10 // the longest URL that servers accept, plus a commit id
 )
 
-// ErrSource says that a text does not name a commit: write git+URL@COMMIT, with the commit's whole
-// id.
-var ErrSource = errors.New("not a source git+URL@COMMIT with a commit's whole id")
+// ErrSource says that a text does not name a commit. The required form is git+URL@COMMIT, with the full
+// commit id.
+var ErrSource = errors.New("the source is not git+URL@COMMIT with a full commit id")
 
 // ParseSource splits "git+URL@COMMIT", the form in SLSA and package URLs, into the repository's
 // URL and the commit's id: 40 (SHA-1) or 64 (SHA-256) lower-case hex digits. It refuses a URL with
@@ -65,14 +65,14 @@ type dependencyDigest struct {
 	SHA256    string `json:"sha256,omitempty"`
 }
 
-// hostURI identifies a machine's own root directory by the class that its worker declared. The
-// class ends with a digest of distribution, libc and toolchain, and perhaps a stamp of the
-// machine's tools. The content of the root directory has no digest.
+// hostURI is the URI prefix for a machine's own root directory. The directory's content has no digest, so the
+// prefix is followed by the machine class that the worker declared. The class ends with a digest of the
+// distribution, libc and toolchain, and may also include a stamp of the machine's tools.
 const hostURI = "gavel:host/"
 
-// dependencies lists what the build used: the REAPI messages that describe it, the input tree, the
-// commit from which the tree was made, the platform's root, which is an image by its digest or a
-// machine's own root by its class, and packages.
+// dependencies lists the build's inputs: the REAPI messages, the input tree, the source commit, the
+// platform's root and the packages. An image is identified by its digest. A machine's own root is
+// identified by the machine's class.
 func (p *Provenance) dependencies() []dependency {
 	out := []dependency{{Name: "action", Digest: dependencyDigest{SHA256: hexDigest(p.Action.SHA256)}}}
 	if p.Withheld == nil {

@@ -109,8 +109,8 @@ func TestWithheldIsReadBack(t *testing.T) {
 		}
 	}
 	for says, change := range map[string]func(*attest.Provenance){
-		"withheld and given": func(p *attest.Provenance) { p.Argv = []string{"x"} },
-		"not a source":       func(p *attest.Provenance) { p.Source = "git+x" },
+		"marked as withheld":               func(p *attest.Provenance) { p.Argv = []string{"x"} },
+		"the source is not git+URL@COMMIT": func(p *attest.Provenance) { p.Source = "git+x" },
 	} {
 		p, _ := withheld()
 		change(p)

@@ -11,27 +11,29 @@ import (
 // PredicateSLSA is the predicate type of SLSA provenance v1.
 const PredicateSLSA = "https://slsa.dev/provenance/v1"
 
-// BuildType says how to read externalParameters: run arguments in workingDirectory of the input
-// root (a REAPI Directory), inside platformRoot, with environment added to what the farm's sandbox
-// sets (PATH, HOME=/tmp, TMPDIR=/tmp, HOSTNAME=gavel, TZ=UTC, LC_ALL=C.UTF-8, SOURCE_DATE_EPOCH;
-// user 65534, umask 022, directory /build), and collect outputPaths. Equal parameters should give
-// equal outputs. If withheld is set, it replaces command, arguments and environment by a
-// commitment that the requester can open (Withheld). If source is set, the input root is the tree
-// of that commit, by the given rule. 64-bit integers are decimal strings.
+// BuildType defines the meaning of the fields of externalParameters. The build runs `arguments` in
+// `workingDirectory` of the input root (a REAPI Directory), inside `platformRoot`, and collects
+// `outputPaths`. The variables in `environment` are added to the sandbox's defaults (PATH, HOME=/tmp,
+// TMPDIR=/tmp, HOSTNAME=gavel, TZ=UTC, LC_ALL=C.UTF-8, SOURCE_DATE_EPOCH; user 65534, umask 022, directory
+// /build). Equal parameters should give equal outputs. If `withheld` is set, it is a salted hash that
+// replaces `command`, `arguments` and `environment`; the requester can reveal them later (see Withheld). If
+// `source` is set, it names a commit and the rule that turns the commit into the input root. 64-bit integers
+// are decimal strings.
 //
-// This is its name in FormFirst; Form.BuildType returns those of all forms.
+// This is the name in FormFirst. Form.BuildType returns the name in any form.
 const BuildType = "https://gavel.dev/build/v1"
 
-// The prefixes of runDetails.builder.id in FormFirst; the id of the author's key in hex follows. A
-// policy with the first prefix never accepts a simulated farm. Form.BuilderID returns the ids of
-// all forms.
+// These are the prefixes of runDetails.builder.id in FormFirst. The author's key id follows in hex. Simulated
+// farms have their own prefix, so a policy that requires BuilderIDPrefix never accepts their builds.
+// Form.BuilderID returns the builder id in any form.
 const (
 	BuilderIDPrefix          = "https://gavel.dev/worker/v1/"
 	SimulatedBuilderIDPrefix = "https://gavel.dev/simulated-worker/v1/"
 )
 
-// ManifestSubject is the name of the result manifest. It is always a byproduct, and it is the
-// subject if the result has no regular file. Its digest is that of the manifest's bytes.
+// ManifestSubject is the name of the result manifest in a statement. A provenance always lists the manifest
+// under SLSA's "byproducts". If the result has no regular file, the manifest is also the statement's subject.
+// The listed digest is the hash of the manifest's bytes.
 const ManifestSubject = "gavel-result"
 
 type digestSet struct {
@@ -67,8 +69,8 @@ type blob struct {
 	SizeBytes int64  `json:"sizeBytes,string"`
 }
 
-// externalParameters are set by the requester: everything that another machine needs to build the
-// same.
+// externalParameters are set by the requester. They hold everything that another machine needs to repeat
+// the build.
 type externalParameters struct {
 	Action           blob              `json:"action"`
 	Arguments        []string          `json:"arguments,omitzero"`
@@ -103,8 +105,8 @@ type limits struct {
 	Pids        int64 `json:"pids,string"`
 }
 
-// internalParameters are set by the farm: who built, in which role, and the result apart from its
-// files.
+// internalParameters are set by the farm. They say who ran the build and in which role, and describe the
+// result except for its files.
 type internalParameters struct {
 	Cluster   string `json:"cluster"`
 	Result    result `json:"result"`
@@ -122,7 +124,7 @@ type worker struct {
 }
 
 type result struct {
-	Digest   string `json:"digest"` // the result to which the commitment opens
+	Digest   string `json:"digest"` // the result digest that the author committed to
 	ExitCode uint32 `json:"exitCode"`
 	Signal   uint32 `json:"signal"`
 	Status   string `json:"status"`

@@ -186,7 +186,7 @@ func TestStatementRefusals(t *testing.T) {
 		"command is empty":  func(p *attest.Provenance) { p.Argv = nil },
 		"result is missing": func(p *attest.Provenance) { p.Result = nil },
 		"out of order":      func(p *attest.Provenance) { slices.Reverse(p.Result.Outputs) },
-		"wall clock":        func(p *attest.Provenance) { p.FinishedMillis = 253_402_300_800_000 },
+		"finish time":       func(p *attest.Provenance) { p.FinishedMillis = 253_402_300_800_000 },
 		"is -1 ms":          func(p *attest.Provenance) { p.StartedMillis = -1 },
 		"set twice":         func(p *attest.Provenance) { p.Env = append(p.Env, attest.EnvVar{Name: "V"}) },
 		`variable "\xff"`:   func(p *attest.Provenance) { p.Env[0].Value = "\xff" },

@@ -13,7 +13,7 @@ import (
 
 // ErrSummary says that input is not a Gavel cluster's verification summary, or that no summary can
 // be made.
-var ErrSummary = errors.New("not a verification summary of a cluster")
+var ErrSummary = errors.New("not a cluster's verification summary")
 
 // Subject is a file that a statement is about.
 type Subject struct {
@@ -35,16 +35,17 @@ func SubjectsOf(m *build.Manifest) []Subject {
 	return out
 }
 
-// Agreement is a party that got the delivered result.
+// Agreement is a party whose run produced the delivered result.
 type Agreement struct {
 	Domain   string // operator or machine that counts as one party
 	Operator string
-	Worker   [32]byte   // SHA-256 of its key's PKIX DER
-	Host     build.Host // by its own word; 0 under rules before 9
-	Warm     bool       // by its own word, it had a cache that earlier builds have written
+	Worker   [32]byte   // SHA-256 of the worker's key in PKIX DER
+	Host     build.Host // as reported by the worker; 0 before rules version 9
+	Warm     bool       // the worker reports that it used a cache from earlier builds
 }
 
-// ByHost groups the parties that name a host by that host, in the order of their first members.
+// ByHost groups parties by host, and skips parties that have no host. The groups are in the order of their
+// first members.
 func ByHost(parties []Agreement) (groups [][]Agreement) {
 	for _, a := range parties {
 		if i := slices.IndexFunc(groups, func(g []Agreement) bool { return g[0].Host == a.Host }); i >= 0 {
@@ -56,62 +57,66 @@ func ByHost(parties []Agreement) (groups [][]Agreement) {
 	return groups
 }
 
-// LeftOut is a party that got the delivered result, but whose provenance is not among the inputs.
+// LeftOut is a party that produced the delivered result, but whose provenance
+// is not among the summary's inputs.
 type LeftOut struct {
 	Worker [32]byte
 	Why    string
 }
 
-// Expectation is an output's digest that somebody else published.
+// Expectation is the expected digest of an output, as published by somebody else.
 type Expectation struct {
 	Path   string
 	SHA256 [32]byte
 	Match  bool // the delivered result has exactly this file
 }
 
-// Summary is the content of a verification summary (VSA): what the cluster says about a build
-// whose result it delivers. The VSA's result and levels follow from these fields.
+// Summary is the content of a verification summary (VSA), which is the cluster's statement
+// about a delivered result. The VSA's result and levels are derived from these fields.
 type Summary struct {
-	Form           Form // FormUnder the rules that the build was submitted under
+	Form           Form // FormUnder(rules), for the rules in force when the build was submitted
 	Cluster, Build [32]byte
 	Simulated      bool
-	WallMillis     int64 // time of settlement, since 1970; informative
+	WallMillis     int64 // time of settlement, since 1970; for information only
 
 	Pool         string
-	PolicySHA256 [32]byte // of the canonical pool and parameters, which are the rules of the build
-	Platform     string   // "host" or an image's config digest, as the terms have it
+	PolicySHA256 [32]byte // digest of the build's policy: its pool and parameters, canonically encoded
+	Platform     string   // "host" or an image's config digest, as in build.Terms
 
-	Verdict    build.State // one that delivers: Agreed, Judged, NonDeterministic, EnvironmentDependent or Unsampled
-	Validators uint32      // k, the number demanded
-	Domains    uint32      // N, the independent parties that were eligible
+	Verdict    build.State // a verdict that delivers a result: Agreed, Judged, NonDeterministic, EnvironmentDependent or Unsampled
+	Validators uint32      // k, the number of validators requested
+	Domains    uint32      // N, the number of independent parties that were eligible
 	DomainKind build.Domain
 	Agreed     []Agreement // sorted by domain, then worker
 	LeftOut    []LeftOut
-	// Inputs are the SHA-256 digests of the raw DSSE envelopes of all provenances, in the order of
-	// the log's leaves.
+	// Inputs identifies the provenance statements that the summary is based on, in log order. Each element is
+	// the SHA-256 of a raw DSSE envelope.
 	Inputs [][32]byte
 
 	Status           build.Status
 	ExitCode, Signal uint32
-	Result           [32]byte  // the result to which the commitments open
+	Result           [32]byte  // the result digest that the workers committed to
 	Manifest         [32]byte  // SHA-256 of the canonical manifest
 	Subjects         []Subject // the delivered files, as in each provenance
-	// Ends are set for a shift since rules 9. Subjects then lacks the files of rows that failed.
+	// Ends is set for a shift under rules version 9 or later. Subjects then omits the files of failed
+	// rows.
 	Ends Ends
-	// Tests are the rows that are tests, or 0 for a test that ran alone. Only their exit status was compared.
+	// Tests lists the rows that are tests. A test that ran alone is row 0. Only
+	// the exit status of a test is compared.
 	Tests []uint32
-	// Guessable are the rows that left no bytes, or 0 for such a command that ran alone. Only under RuleSaltedOutputs.
+	// Guessable lists the rows that produced no output bytes. A command that ran alone is row 0. The field
+	// is set only under RuleSaltedOutputs.
 	Guessable []uint32
 
-	GroupKey    [96]byte // of the beacon, compressed, in G2
+	GroupKey    [96]byte // the beacon's key, compressed, in G2
 	Draws       []build.DrawProof
 	Transcript  [32]byte
 	Certificate build.Certificate
 	Expected    []Expectation // sorted by path
 }
 
-// Reproduced returns k of GAVEL_REPRODUCED_k: how many parties besides the first got
-// the delivered result. It is 0 unless the verdict confirms the result.
+// Reproduced returns the k in GAVEL_REPRODUCED_k: the number of parties, apart from the first, that
+// produced the delivered result. It returns 0 unless the verdict confirms the result.
 func (s *Summary) Reproduced() int {
 	if s.Verdict.Assured() != assurance.Reproduced {
 		return 0
@@ -123,8 +128,9 @@ func (s *Summary) Reproduced() int {
 	return max(0, len(domains)-1)
 }
 
-// Assurance returns how well the result was checked, as far as a summary shows it. Contradictions are in
-// the transcript, and withdrawals in the status list.
+// Assurance returns how well the result was checked, judging by the summary alone. The summary does not show
+// whether another worker contradicted the result (see the transcript), or whether the result was withdrawn
+// later (see the status list).
 func (s *Summary) Assurance() assurance.Assurance {
 	return assurance.Assurance{
 		Verdict: s.Verdict.Assured(), Confirmations: s.Reproduced(), Pool: s.Pool, Image: build.ImageOf(s.Platform),
@@ -132,24 +138,24 @@ func (s *Summary) Assurance() assurance.Assurance {
 	}
 }
 
-// onlyWarm reports whether all parties that got the result were warm.
+// onlyWarm reports whether every party that produced the result used a cache from earlier builds.
 func (s *Summary) onlyWarm() bool {
 	return len(s.Agreed) > 0 && !slices.ContainsFunc(s.Agreed, func(a Agreement) bool { return !a.Warm })
 }
 
-// The verified levels. LevelUnsampled means that the build was not drawn for verification, so
-// nobody built it again. LevelWarm stands for any other level if no party built cold.
+// These are the verified levels. LevelUnsampled means that the build was not drawn for verification, so
+// nobody built it again. LevelWarm replaces the other levels if every party used a cache from earlier builds.
 const (
 	LevelWarm             = "GAVEL_WARM"
 	LevelReproducedPrefix = "GAVEL_REPRODUCED_"
 	LevelUnsampled        = "GAVEL_UNVERIFIED_SAMPLED"
-	levelFailed           = resultFailed // as SLSA demands if nothing was verified
+	levelFailed           = resultFailed // SLSA requires this level if nothing was verified
 )
 
 // Passed reports whether the summary's result is PASSED.
 func (s *Summary) Passed() bool { return s.Level() != levelFailed }
 
-// Shortcoming says why the result is FAILED. It returns "" if it is PASSED.
+// Shortcoming says why the summary's result is FAILED. It returns "" if the result is PASSED.
 func (s *Summary) Shortcoming() string {
 	if s.Verdict != build.Unsampled && s.Reproduced() == 0 {
 		return fmt.Sprintf("the verdict is %v, and no independent party has reproduced the result", s.Verdict)
@@ -185,8 +191,8 @@ func (s *Summary) Level() string {
 	}
 }
 
-// delivering has the verdicts with which a result is delivered, by name. Only those can be in a
-// summary.
+// The map delivering holds, by name, the verdicts under which the requester gets a result. Only those
+// verdicts can be in a summary.
 var delivering = map[string]build.State{}
 
 func init() {
@@ -197,16 +203,16 @@ func init() {
 
 func (s *Summary) validate() error {
 	if !s.Form.known() {
-		return fmt.Errorf("unknown form %d of summaries", s.Form)
+		return fmt.Errorf("unknown summary form %d", s.Form)
 	}
 	if _, ok := delivering[s.Verdict.String()]; !ok {
-		return fmt.Errorf("the verdict is %v, with which no result is delivered", s.Verdict)
+		return fmt.Errorf("the verdict is %v, so no result was delivered", s.Verdict)
 	}
 	if s.DomainKind != build.DomainOperator && s.DomainKind != build.DomainMachine {
-		return fmt.Errorf("unknown kind of domain %d", s.DomainKind)
+		return fmt.Errorf("unknown domain kind %d", s.DomainKind)
 	}
 	if s.WallMillis < 0 || s.WallMillis > maxWallMillis {
-		return fmt.Errorf("wall clock is %d ms since 1970, want 0 to %d", s.WallMillis, int64(maxWallMillis))
+		return fmt.Errorf("the summary's time is %d ms since 1970, want 0 to %d", s.WallMillis, int64(maxWallMillis))
 	}
 	if len(s.Subjects) == 0 {
 		return errors.New("it has no subject")
@@ -214,7 +220,7 @@ func (s *Summary) validate() error {
 	if s.Ends != "" {
 		digest, ok := ShiftEnds(s.Subjects)
 		if !ok || FindEnds(digest, []byte(s.Ends)) != s.Ends || len(s.Ends.Kept(s.Subjects)) != len(s.Subjects) {
-			return errors.New("its subjects are not the ends of a shift and the files of rows that succeeded")
+			return errors.New("its subjects must be the shift's list of exit statuses and the files of its successful actions")
 		}
 	}
 	if !slices.IsSortedFunc(s.Agreed, compareAgreements) {
@@ -222,7 +228,7 @@ func (s *Summary) validate() error {
 	}
 	for i := range s.Expected {
 		if i > 0 && s.Expected[i-1].Path >= s.Expected[i].Path {
-			return errors.New("the expected outputs are not in ascending order")
+			return errors.New("the expected outputs are not sorted by path, or a path is listed twice")
 		}
 	}
 	for _, text := range s.texts() {
@@ -243,7 +249,7 @@ func compareAgreements(a, b Agreement) int {
 	return wire.Compare32(a.Worker, b.Worker)
 }
 
-// texts returns all strings, which must be UTF-8 for JSON.
+// texts returns all strings in s. JSON requires them to be UTF-8.
 func (s *Summary) texts() []string {
 	out := []string{s.Pool, s.Platform}
 	for i := range s.Agreed {

@@ -206,12 +206,12 @@ func TestEveryFieldOfASummaryIsSaid(t *testing.T) {
 
 func TestSummaryRefusals(t *testing.T) {
 	for says, change := range map[string]func(*attest.Summary){
-		"no result is delivered":   func(s *attest.Summary) { s.Verdict = build.TooFew },
-		"kind of domain":           func(s *attest.Summary) { s.DomainKind = 0 },
-		"wall clock":               func(s *attest.Summary) { s.WallMillis = -1 },
+		"no result was delivered":  func(s *attest.Summary) { s.Verdict = build.TooFew },
+		"domain kind":              func(s *attest.Summary) { s.DomainKind = 0 },
+		"summary's time":           func(s *attest.Summary) { s.WallMillis = -1 },
 		"no subject":               func(s *attest.Summary) { s.Subjects = nil },
 		"not sorted":               func(s *attest.Summary) { slices.Reverse(s.Agreed) },
-		"ascending":                func(s *attest.Summary) { slices.Reverse(s.Expected) },
+		"not sorted by path":       func(s *attest.Summary) { slices.Reverse(s.Expected) },
 		`"\xff" is not UTF-8`:      func(s *attest.Summary) { s.Pool = "\xff" },
 		`"bin/\xfe" is not UTF-8`:  func(s *attest.Summary) { s.Subjects[0].Name = "bin/\xfe" },
 		`"\xfd" is not UTF-8`:      func(s *attest.Summary) { s.LeftOut[0].Why = "\xfd" },
@@ -245,17 +245,17 @@ func TestParseSummaryIsStrict(t *testing.T) {
 		"no hex":            {hexOf(sum("result")), strings.Repeat("z", 64), "not 32 bytes in hex"},
 		"level":             {"GAVEL_REPRODUCED_2", "GAVEL_REPRODUCED_3", "canonical form"},
 		"result":            {`"PASSED"`, `"FAILED"`, "canonical form"},
-		"verdict":           {`"agreed"`, `"settled"`, "no result is delivered"},
+		"verdict":           {`"agreed"`, `"settled"`, "no result was delivered"},
 		"status":            {`"exited"`, `"fine"`, "unknown status"},
 		"kind":              {`"gavel_domain_kind":"operator"`, `"gavel_domain_kind":"person"`, "canonical form"},
 		"verifier":          {attest.VerifierIDPrefix, "https://gavel.dev/other/v1/", "does not begin"},
-		"time":              {"2023-11-14T22:13:32.345Z", "yesterday", "not a time"},
-		"time zone":         {"2023-11-14T22:13:32.345Z", "2023-11-14T23:13:32.345+01:00", "not a time"},
+		"time":              {"2023-11-14T22:13:32.345Z", "yesterday", "not a valid timestamp"},
+		"time zone":         {"2023-11-14T22:13:32.345Z", "2023-11-14T23:13:32.345+01:00", "not a valid timestamp"},
 		"message":           {`"message":"`, `"message":"00`, "canonical form"},
 		"subject":           {hexOf(artifact), hexOf(artifact)[1:], "not 32 bytes in hex"},
 		"null":              {`"gavel_left_out":[`, `"gavel_left_out":null,"x":[`, "unknown field"},
 		"number":            {`"gavel_validators":2`, `"gavel_validators":2.5`, "reading its JSON"},
-		"size":              {good, strings.Repeat(" ", attest.MaxBundleBytes) + good, "at most"},
+		"size":              {good, strings.Repeat(" ", attest.MaxBundleBytes) + good, "but the limit is"},
 	} {
 		changed := strings.Replace(good, c.from, c.to, 1)
 		if changed == good {
@@ -328,7 +328,7 @@ func TestReportOnASummary(t *testing.T) {
 	if r, err := attest.VerifyBundle(bundleOf(t, foreign, pub, signer), artifact, pub); err != nil || r.Summary != nil || !strings.Contains(r.String(), "only the verifier says so") {
 		t.Errorf("another verifier's: %v", err)
 	}
-	for from, says := range map[string]string{`"PASSED"`: "its result is", `"resourceUri":"g`: "names its verifier"} {
+	for from, says := range map[string]string{`"PASSED"`: "the verification result is", `"resourceUri":"g`: "must name a verifier"} {
 		broken := bytes.Replace(foreign, []byte(from), []byte(strings.Replace(strings.Replace(from, "PASSED", "FINE", 1), "resourceUri", "resourceUrl", 1)), 1)
 		if _, err := attest.VerifyBundle(bundleOf(t, broken, pub, signer), artifact, pub); !errors.Is(err, attest.ErrStatement) || !strings.Contains(err.Error(), says) {
 			t.Errorf("%s: %v", from, err)

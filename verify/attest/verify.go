@@ -17,10 +17,11 @@ import (
 	"gavel/verify/keys"
 )
 
-// Errors of VerifyBundle. ErrBundle: the file is not a bundle that this package can read; fetch it
-// again, or use the tool that made it. ErrSignature: the key's owner did not sign this content;
-// trust nothing in it. ErrStatement: the signed content is neither a provenance nor a verification
-// summary. ErrSubject: the statement is about other files.
+// These are the errors of VerifyBundle. ErrBundle means that this package cannot read the file: fetch the
+// file again, or verify it with the tool that created it. ErrSignature means that the key's owner did not
+// sign this content, so none of the content can be trusted. ErrStatement means that the signed content is
+// neither a provenance nor a verification summary. ErrSubject means that the statement is about other
+// files.
 var (
 	ErrBundle    = errors.New("not a usable Sigstore bundle")
 	ErrSignature = errors.New("the bundle is not signed by this key")
@@ -41,8 +42,9 @@ func DigestOf(artifact io.Reader) ([32]byte, error) {
 // that the file with this SHA-256 is one of its subjects. It reads bundles v0.1 to v0.3 with one
 // DSSE signature and a public key hint. Unknown fields in the bundle are refused. Unknown fields
 // in the statement are ignored, as in-toto demands, except in a Gavel cluster's summary, which
-// must be in canonical form. A log entry in the bundle must be about this statement; whether the
-// log really has it must be checked separately. The Report says what is proven and what is not.
+// must be in canonical form. A log entry in the bundle must be about this statement. The caller
+// must check separately that the log contains the entry. The Report lists the proven and the
+// unproven facts.
 func VerifyBundle(bundleJSON []byte, artifact [32]byte, pub crypto.PublicKey) (*Report, error) {
 	pkix, err := keys.PKIX(pub)
 	if err != nil {
@@ -68,8 +70,8 @@ func VerifyBundle(bundleJSON []byte, artifact [32]byte, pub crypto.PublicKey) (*
 	return r, nil
 }
 
-// Hint returns the id (keys.ID) of the key that a bundle names as its signer's. It proves nothing,
-// but says which of many keys to try. ok is false if the bundle names none.
+// Hint returns the key id (keys.ID) that a bundle gives for its signer. The id proves nothing, but tells
+// the caller which of many keys to try. ok is false if the bundle names no key.
 func Hint(bundleJSON []byte) (id [32]byte, ok bool) {
 	b, err := parseBundle(bundleJSON)
 	if err != nil {
@@ -82,8 +84,8 @@ func Hint(bundleJSON []byte) (id [32]byte, ok bool) {
 	return [32]byte(hint), true
 }
 
-// VerifyEnvelope is VerifyBundle for a raw DSSE envelope, as Envelope writes it, which has no log
-// entry.
+// VerifyEnvelope is like VerifyBundle, for a raw DSSE envelope as Envelope writes it. An envelope
+// has no log entry.
 func VerifyEnvelope(dsseJSON []byte, artifact [32]byte, pub crypto.PublicKey) (*Report, error) {
 	pkix, err := keys.PKIX(pub)
 	if err != nil {
@@ -94,7 +96,7 @@ func VerifyEnvelope(dsseJSON []byte, artifact [32]byte, pub crypto.PublicKey) (*
 		return nil, err
 	}
 	if err := keys.Verify(pkix, Payload(statement), sig); err != nil {
-		return nil, fmt.Errorf("%w: payload or signature were changed, or another key signed: %w", ErrSignature, err)
+		return nil, fmt.Errorf("%w: the payload or signature was changed, or a different key was used: %w", ErrSignature, err)
 	}
 	r, err := reportOn(statement, sig, pkix, artifact)
 	if err != nil {
@@ -122,24 +124,24 @@ func reportOn(payload, sig, pkix []byte, artifact [32]byte) (*Report, error) {
 // parseBundle parses a bundle and checks its form.
 func parseBundle(raw []byte) (*bundlepb.Bundle, error) {
 	if len(raw) > MaxBundleBytes {
-		return nil, fmt.Errorf("it has %d bytes, at most %d are read", len(raw), MaxBundleBytes)
+		return nil, fmt.Errorf("it has %d bytes, but the limit is %d", len(raw), MaxBundleBytes)
 	}
 	b := new(bundlepb.Bundle)
 	if err := protojson.Unmarshal(raw, b); err != nil {
 		if _, _, envelopeErr := ReadEnvelope(raw); envelopeErr == nil {
-			return nil, errors.New("it is a raw DSSE envelope, which does not carry the log's proof: take the " + bundleSuffix + " beside it")
+			return nil, errors.New("it is a raw DSSE envelope, which does not carry the log's proof: use the " + bundleSuffix + " file in the same directory")
 		}
 		return nil, fmt.Errorf("reading its JSON: %w", err)
 	}
 	if b.MediaType != mediaType && !slices.Contains(olderMediaTypes, b.MediaType) {
-		return nil, fmt.Errorf("its media type is %q, want %s or an older one of Sigstore's, 0.1 to 0.3", b.MediaType, mediaType)
+		return nil, fmt.Errorf("its media type is %q, want %s or an older Sigstore bundle type (0.1 to 0.3)", b.MediaType, mediaType)
 	}
 	envelope := b.GetDsseEnvelope()
 	if envelope == nil {
 		return nil, errors.New("it holds no DSSE envelope")
 	}
 	if b.VerificationMaterial.GetPublicKey() == nil {
-		return nil, errors.New("it was signed with a certificate, or names no key; only bundles of a plain public key are checked here")
+		return nil, errors.New("it was signed with a certificate, or names no key; only bundles signed with a plain public key are supported")
 	}
 	if n := len(envelope.Signatures); n != 1 || envelope.Signatures[0] == nil {
 		return nil, fmt.Errorf("its envelope has %d signatures, want exactly one", n)
@@ -150,28 +152,28 @@ func parseBundle(raw []byte) (*bundlepb.Bundle, error) {
 	return b, nil
 }
 
-// verifyEnvelope checks the signature. Key id and hint prove nothing; they are only used to say
-// which other key signed. The key id may repeat the hint, as sigstore_bundle.proto demands, or be
-// the digest that DSSE's library uses.
+// verifyEnvelope checks the signature. The signature's key id and the bundle's public key hint prove nothing;
+// they are used only to report that another key signed. The key id may be empty, equal the hint (as
+// sigstore_bundle.proto demands), or be the key's SSH fingerprint (as the DSSE library writes it).
 func verifyEnvelope(b *bundlepb.Bundle, pub crypto.PublicKey, pkix []byte) error {
 	envelope := b.GetDsseEnvelope()
 	sig := envelope.Signatures[0]
 	if sig.Keyid != "" && sig.Keyid != b.VerificationMaterial.GetPublicKey().Hint {
 		own, err := sshKeyID(pub)
 		if err != nil {
-			return fmt.Errorf("naming the key given: %w", err)
+			return fmt.Errorf("computing the id of the given key: %w", err)
 		}
 		if sig.Keyid != own {
-			return fmt.Errorf("%w: its key id is %s, that of the key given is %s", ErrSignature, shown(sig.Keyid), own)
+			return fmt.Errorf("%w: the signature has the key id %s, but the given key has the id %s", ErrSignature, shown(sig.Keyid), own)
 		}
 	}
 	if err := keys.Verify(pkix, Payload(envelope.Payload), sig.Sig); err != nil {
 		id := keys.ID(pkix)
 		hint, decodeErr := base64.StdEncoding.DecodeString(b.VerificationMaterial.GetPublicKey().Hint)
 		if decodeErr == nil && len(hint) == len(id) && [32]byte(hint) != id {
-			return fmt.Errorf("%w: it names the key %s, the key given is %s", ErrSignature, keys.Fingerprint([32]byte(hint)), keys.Fingerprint(id))
+			return fmt.Errorf("%w: the bundle names the key %s, but the given key is %s", ErrSignature, keys.Fingerprint([32]byte(hint)), keys.Fingerprint(id))
 		}
-		return fmt.Errorf("%w: payload or signature were changed, or another key signed: %w", ErrSignature, err)
+		return fmt.Errorf("%w: the payload or signature was changed, or a different key was used: %w", ErrSignature, err)
 	}
 	return nil
 }
@@ -219,7 +221,7 @@ func FirstSubject(bundleJSON []byte) (digest [32]byte, err error) {
 			return [32]byte(raw), nil
 		}
 	}
-	return digest, fmt.Errorf("%w: no subject has a SHA-256", ErrStatement)
+	return digest, fmt.Errorf("%w: no subject has a SHA-256 digest", ErrStatement)
 }
 
 // matchSubject returns the file's names in the statement.
@@ -239,6 +241,6 @@ func matchSubject(st *parsedStatement, artifact [32]byte) ([]string, error) {
 	if len(all) > 1 {
 		more = fmt.Sprintf(" and %d more", len(all)-1)
 	}
-	return nil, fmt.Errorf("%w: no subject has SHA-256 %s; it is about %s (sha256 %s)%s",
+	return nil, fmt.Errorf("%w: no subject has SHA-256 %s; the statement is about %s (sha256 %s)%s",
 		ErrSubject, want, shown(all[0].GetName()), shown(all[0].GetDigest()["sha256"]), more)
 }

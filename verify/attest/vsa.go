@@ -24,7 +24,7 @@ const PredicateVSA = "https://slsa.dev/verification_summary/v1"
 // Form.VerifierID returns the ids of all forms.
 const VerifierIDPrefix = "https://gavel.dev/cluster/v1/"
 
-// Prefixes of the URIs of a build, a pool's rules, and an attestation in a summary.
+// These are the URI prefixes that a summary uses for a build, for a pool's rules and for an attestation.
 const (
 	buildURI       = "gavel:build/"
 	poolURI        = "gavel:pool/"
@@ -37,7 +37,7 @@ const (
 	resultFailed = "FAILED"
 )
 
-// slsaVersion is the version of SLSA whose rules for custom levels are followed.
+// slsaVersion is the SLSA version whose rules for custom levels this package follows.
 const slsaVersion = "1.1"
 
 type summaryStatement struct {
@@ -52,8 +52,8 @@ type resource struct {
 	URI    string    `json:"uri"`
 }
 
-// summaryPredicate is SLSA's predicate with gavel's extension fields, named as its parsing rules
-// demand. 64-bit integers are decimal strings.
+// summaryPredicate is SLSA's predicate with Gavel's extension fields, whose names follow SLSA's parsing
+// rules. 64-bit integers are decimal strings.
 type summaryPredicate struct {
 	Agreed             []agreement   `json:"gavel_agreed"`
 	Certificate        certificate   `json:"gavel_certificate"`
@@ -96,7 +96,7 @@ type leftOut struct {
 }
 
 type outcome struct {
-	Digest   string `json:"digest"` // the result to which the commitments open
+	Digest   string `json:"digest"` // the result digest that the workers committed to
 	ExitCode uint32 `json:"exitCode"`
 	Manifest string `json:"manifest"`
 	Signal   uint32 `json:"signal"`
@@ -183,7 +183,7 @@ func ParseSummary(statement []byte) (*Summary, error) {
 
 func parseSummary(raw []byte) (*Summary, error) {
 	if len(raw) > MaxBundleBytes {
-		return nil, fmt.Errorf("it has %d bytes, at most %d are read", len(raw), MaxBundleBytes)
+		return nil, fmt.Errorf("it has %d bytes, but the limit is %d", len(raw), MaxBundleBytes)
 	}
 	var st summaryStatement
 	decoder := json.NewDecoder(bytes.NewReader(raw))
@@ -244,13 +244,14 @@ func (r *hexReader) after(prefix, text string) string {
 	return rest
 }
 
-// summary reads the fields of a statement. Type, levels and messages of draws follow from them;
-// they are checked when the caller writes the summary again and compares.
+// summary reads the fields of a statement. It skips the type, the levels and the draws' messages, which
+// are derived from the other fields. The caller checks the skipped fields by encoding the summary again
+// and comparing the bytes.
 func (r *hexReader) summary(st *summaryStatement) *Summary {
 	p := &st.Predicate
 	form, cluster, ours := clusterOf(p.Verifier.ID)
 	if !ours {
-		r.fail("%s does not begin with %s or %s", shown(p.Verifier.ID), forms[FormStated].verifier, VerifierIDPrefix)
+		r.fail("the verifier id %s does not begin with %s or %s", shown(p.Verifier.ID), forms[FormStated].verifier, VerifierIDPrefix)
 	}
 	s := &Summary{
 		Form: form, Cluster: r.digest(cluster), Build: r.digest(r.after(buildURI, p.ResourceURI)),
@@ -294,7 +295,7 @@ func (r *hexReader) summary(st *summaryStatement) *Summary {
 func (r *hexReader) millis(text string) int64 {
 	t, err := time.Parse(wallLayout, text)
 	if err != nil {
-		r.fail("%s is not a time", shown(text))
+		r.fail("%s is not a valid timestamp", shown(text))
 	}
 	return t.UnixMilli()
 }

@@ -10,21 +10,22 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// ErrWithheld says that a file does not open a withheld command, or opens another one.
-var ErrWithheld = errors.New("this does not open the withheld command")
+// ErrWithheld says that a file reveals no withheld command, or reveals the wrong command.
+var ErrWithheld = errors.New("the file does not reveal the withheld command")
 
-// WithheldType is the type of the file that opens a withheld command.
+// WithheldType is the type of the file that reveals a withheld command.
 const WithheldType = "gavel.withheld/v1"
 
-// Withheld is what a requester keeps after withholding command and environment. It opens the
-// commitment that the provenance has in their place.
+// Withheld is the secret that a requester keeps if the command and its environment are not published. The
+// provenance then has only a salted hash of the command (the commitment). With this secret, anybody can
+// recompute the hash and so confirm which command ran.
 type Withheld struct {
 	Salt    [32]byte // random; it is also in the action, so that the action's digest does not reveal the command
 	Command []byte   // the encoded REAPI Command
 }
 
-// Commitment returns the published commitment: H("withheld" ‖ salt ‖ command). Without the salt it
-// reveals nothing about the command, and only this command opens it.
+// Commitment returns the published commitment: H("withheld" ‖ salt ‖ command). Without the salt, the
+// commitment reveals nothing about the command. No other command matches the commitment.
 func (w *Withheld) Commitment() [32]byte {
 	return wire.NewHasher("withheld").Fixed(w.Salt).Var(w.Command).Sum()
 }
@@ -44,7 +45,7 @@ func (w *Withheld) File() ([]byte, error) {
 // ReadWithheld reads a file in exactly the form that File writes. Errors wrap ErrWithheld.
 func ReadWithheld(raw []byte) (*Withheld, error) {
 	if len(raw) > MaxWithheldBytes {
-		return nil, fmt.Errorf("%w: it has %d bytes, at most %d are read", ErrWithheld, len(raw), MaxWithheldBytes)
+		return nil, fmt.Errorf("%w: it has %d bytes, but the limit is %d", ErrWithheld, len(raw), MaxWithheldBytes)
 	}
 	var f withheldFile
 	decoder := json.NewDecoder(bytes.NewReader(raw))

@@ -9,20 +9,21 @@ import (
 	"gavel/raftfsm"
 )
 
-// aligner compares the leaves of a segment with the slots that the replay expects. It takes the
-// longest common subsequence of both as in place. What lies between is missing, added, repeated,
-// out of order or changed.
+// An aligner compares a segment's leaves with the slots, which describe the leaves that the replay expects. A
+// leaf is in place if it belongs to the longest common subsequence of leaves and slots. All other leaves are
+// missing, added, repeated, out of order or changed.
 type aligner struct {
 	a      *auditor
 	slots  []slot
 	leaves []leaf
-	slotOf []int // by leaf: the slot with the same key, -1 if there is none
-	leafOf []int // by slot
+	slotOf []int // slotOf[j] is the index of the slot with leaf j's key, or -1
+	leafOf []int // leafOf[i] is the index of the leaf that matches slot i, or -1
 }
 
-// slotsOf returns the leaves that must follow from items.
+// slotsOf returns a slot for each leaf that the log must have for the given items. An item is an event that
+// the state machine produced for the log, such as a certified build or the end of an epoch.
 func (a *auditor) slotsOf(ctx context.Context, items []raftfsm.Item) ([]slot, error) {
-	builds := make([]*certified, len(items)) // nil for other items
+	builds := make([]*certified, len(items)) // builds[i] is nil if items[i] is not a certified build
 	for i := range items {
 		if c := items[i].Certified; c != nil {
 			builds[i] = a.newCertified(c)
@@ -63,8 +64,8 @@ func (a *auditor) align(ctx context.Context, items []raftfsm.Item, leaves []leaf
 	return nil
 }
 
-// prefix compares leaves with items that cover only the beginning of a segment. It returns how
-// many leaves it compared.
+// The method prefix compares the first leaves of a segment with items, for a replay that stopped inside the
+// segment. It stops at the first leaf that does not fit, and returns the number of leaves that fit.
 func (a *auditor) prefix(ctx context.Context, items []raftfsm.Item, leaves []leaf) (int, error) {
 	slots, err := a.slotsOf(ctx, items)
 	if err != nil {
@@ -79,7 +80,7 @@ func (a *auditor) prefix(ctx context.Context, items []raftfsm.Item, leaves []lea
 	return n, nil
 }
 
-// key returns the key of leaf j, or zero if it is not a leaf of a farm's log.
+// key returns the key of leaf j, or zero if the leaf is not valid in a farm's log.
 func (l *aligner) key(j int) [32]byte {
 	if l.leaves[j].of == nil {
 		return [32]byte{}
@@ -87,9 +88,9 @@ func (l *aligner) key(j int) [32]byte {
 	return keyOf(l.leaves[j].of)
 }
 
-// fits reports whether leaf j belongs into slot i. A slot for a summary whose file is missing
-// takes any summary by the cluster's key. An unreadable leaf fits everywhere, because it is
-// reported already.
+// The method fits reports whether leaf j belongs in slot i. A slot has a zero key if its build's summary file
+// is missing or invalid. Such a slot accepts any summary signed by the cluster's key. An unreadable leaf fits
+// any slot, so that the leaf is not reported a second time.
 func (l *aligner) fits(i, j int) bool {
 	x := &l.leaves[j]
 	if x.raw == nil {
@@ -101,7 +102,8 @@ func (l *aligner) fits(i, j int) bool {
 	return l.slots[i].key == l.key(j)
 }
 
-// inPlace accepts the whole segment if every leaf fits its slot.
+// inPlace reports whether every leaf fits the slot at the same position. If so, it also checks the content of
+// each leaf.
 func (l *aligner) inPlace() bool {
 	if len(l.slots) != len(l.leaves) {
 		return false
@@ -117,8 +119,8 @@ func (l *aligner) inPlace() bool {
 	return true
 }
 
-// match finds the leaf with each slot's key. Among copies it takes the nearest, which is most
-// likely the original.
+// match finds, for each slot, the leaf with the same key. If several leaves have that key, match takes the
+// nearest one, which is most likely the original.
 func (l *aligner) match() {
 	l.slotOf, l.leafOf = make([]int, len(l.leaves)), make([]int, len(l.slots))
 	free := map[[32]byte][]int{}
@@ -148,10 +150,11 @@ func (l *aligner) match() {
 
 func distance(a, b int) int { return max(a-b, b-a) }
 
-// anchors returns the leaves that are in place: a longest increasing sequence of slots (Fredman,
-// "On computing the length of longest increasing subsequences", Discrete Mathematics 1975).
+// The method anchors returns the indexes of the leaves that are in place. These leaves form a longest
+// subsequence whose slot indexes increase (Fredman, "On computing the length of longest increasing
+// subsequences", Discrete Mathematics 1975).
 func (l *aligner) anchors() (leaves []int) {
-	var tails []int // by length, the leaf that ends the sequence with the lowest slot
+	var tails []int // tails[n] is the leaf with the lowest slot that ends a subsequence of length n+1
 	before := make([]int, len(l.leaves))
 	for j, i := range l.slotOf {
 		if i < 0 {
@@ -178,7 +181,7 @@ func (l *aligner) anchors() (leaves []int) {
 	return leaves
 }
 
-// compare checks the anchors and the gaps between them.
+// compare checks the leaves that are in place (the anchors), and the gaps between them.
 func (l *aligner) compare() {
 	i, j := 0, 0
 	for _, at := range l.anchors() {
@@ -189,7 +192,7 @@ func (l *aligner) compare() {
 	l.gap(i, len(l.slots), j, len(l.leaves))
 }
 
-// gap compares slots i to n with leaves j to m. None of them is in place.
+// gap compares the slots in [i, n) with the leaves in [j, m). None of these leaves is in place.
 func (l *aligner) gap(i, n, j, m int) {
 	what := "nothing more"
 	if i < len(l.slots) {
@@ -197,7 +200,7 @@ func (l *aligner) gap(i, n, j, m int) {
 	}
 	var slots, leaves []int
 	for ; i < n; i++ {
-		if l.leafOf[i] < 0 { // otherwise its leaf is elsewhere in the log
+		if l.leafOf[i] < 0 { // otherwise the slot's leaf is elsewhere in the log
 			slots = append(slots, i)
 		}
 	}
@@ -253,7 +256,7 @@ func (l *aligner) repeats(j int) bool {
 func (l *aligner) extra(j int) {
 	x := &l.leaves[j]
 	switch {
-	case x.raw == nil: // reported by the walk
+	case x.raw == nil: // tlog.Walk reports unreadable leaves
 	case l.repeats(j):
 		l.a.report.deviate(x.index, "leaf", "no leaf here: it repeats another", l.a.describe(x))
 	default:
@@ -261,7 +264,8 @@ func (l *aligner) extra(j int) {
 	}
 }
 
-// changed compares leaf j with the slot in its place: field by field if both are of the same kind.
+// The method changed handles a leaf j that is at the position of slot i, but was not matched with that slot
+// by key. If the leaf is of the expected kind, the differences are reported field by field.
 func (l *aligner) changed(i, j int) {
 	x := &l.leaves[j]
 	if l.fits(i, j) {

@@ -7,11 +7,12 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// Books are the sums of a farm with a treasurer, in micro-credits. They come from the log's movements alone.
+// Books holds the totals of a farm that has a treasurer, in micro-credits. The totals are computed only
+// from the movements in the log.
 type Books struct {
 	Deposits int64 `json:"deposits"`
 	Payouts  int64 `json:"payouts"`
-	Balances int64 `json:"balances"` // of all accounts together
+	Balances int64 `json:"balances"` // the sum over all accounts
 }
 
 func (a *auditor) checkBooks() {
@@ -20,8 +21,8 @@ func (a *auditor) checkBooks() {
 	}
 }
 
-// reportBooks reports the sums of a farm with a treasurer. Its balances must equal deposits less payouts, so
-// nothing may be minted or burned besides.
+// reportBooks adds the totals to r if the farm has a treasurer. The balances must equal deposits minus
+// payouts, so no other credits may be minted or burned.
 func (l *ledger) reportBooks(r *Report) {
 	total := l.total()
 	r.Books = &Books{Deposits: int64(l.deposits), Payouts: int64(l.payouts), Balances: int64(total)}

@@ -19,36 +19,38 @@ import (
 	"gavel/verify/tlog"
 )
 
-// certified is a settled build with its files in the log's directory.
+// The type certified holds a settled build, and the files about that build in the log's directory.
 type certified struct {
 	a          *auditor
 	item       *raftfsm.CertifiedItem
 	transcript *build.Transcript
 	raw        []byte // the transcript that the replay made
 	name       string
-	key        []byte // the cluster's at that time
+	key        []byte // the cluster's key when the build was certified
 	files      struct{ transcript, manifest, summary file }
 
 	content  *raftfsm.ID // digest of the delivered result's manifest
 	manifest *build.Manifest
-	// The summary as it is in its file; envelope is nil if there is no valid file.
+	// These fields hold the summary that was read from the summary file. envelope is nil if there is no
+	// valid file.
 	envelope, statement, signature []byte
 	summary                        *attest.Summary
-	faults                         []Deviation // found in files; the leaf is added later
+	faults                         []Deviation // deviations found in the files; the leaf's index is added later
 }
 
 func (c *certified) fault(field, want, got string) {
 	c.faults = append(c.faults, Deviation{Field: field, Want: want, Got: got})
 }
 
-// file is a file beside the log. err says that it is absent.
+// file is one of the files that accompany the log. err is set if the file is absent.
 type file struct {
 	path string
 	raw  []byte
 	err  error
 }
 
-// newCertified takes a build from those that wait for their certificates.
+// newCertified removes item's build from the list of builds that wait for a certificate, and returns the
+// build.
 func (a *auditor) newCertified(item *raftfsm.CertifiedItem) *certified {
 	c := &certified{a: a, item: item, raw: a.transcripts[item.Transcript], name: fmt.Sprintf("build %x", item.Build[:8]), key: a.clusterKey()}
 	delete(a.transcripts, item.Transcript)
@@ -67,7 +69,7 @@ func (a *auditor) load(ctx context.Context, builds []*certified) error {
 	need := func(f *file, path string) { f.path, files, paths = path, append(files, f), append(paths, path) }
 	for i, c := range builds {
 		if errs[i] != nil {
-			return fmt.Errorf("%w: reading the transcript that the replay made of build %x: %w", ErrUnusable, c.item.Build, errs[i])
+			return fmt.Errorf("%w: reading the replayed transcript of build %x: %w", ErrUnusable, c.item.Build, errs[i])
 		}
 		need(&c.files.transcript, evidence.TranscriptPath(c.item.Transcript))
 		if content, _, ok := evidence.DeliveredManifest(&c.transcript.Build); ok {
@@ -88,7 +90,8 @@ func (a *auditor) load(ctx context.Context, builds []*certified) error {
 	return nil
 }
 
-// check collects the faults of the build's files, which beside reports once the leaf's index is known.
+// check collects the faults in the build's files. c.beside reports them later, when the leaf's index is
+// known.
 func (c *certified) check() {
 	if f := c.files.transcript; c.has(f) && !bytes.Equal(f.raw, c.raw) {
 		c.fault(f.path, "the transcript whose digest is its name", fmt.Sprintf("%d bytes that hash to %x", len(f.raw), build.TranscriptDigest(f.raw)))
@@ -107,7 +110,7 @@ func (c *certified) check() {
 	}
 }
 
-// has reports whether a file is there. It records a fault if the file is missing or too large.
+// has reports whether f is present. It records a fault if the file is missing or too large.
 func (c *certified) has(f file) bool {
 	want, got, none := absent(f.err)
 	if none {
@@ -144,7 +147,7 @@ func (c *certified) checkEnvelope(path string, raw []byte) {
 	}
 }
 
-// beside reports the faults of the build's files.
+// The method beside reports the faults in the build's files as deviations of the leaf with index `at`.
 func (c *certified) beside(at uint64) {
 	for _, f := range c.faults {
 		c.a.report.deviate(at, f.Field, f.Want, f.Got)
@@ -158,14 +161,14 @@ func (c *certified) checkSummary() {
 		c.fault(evidence.ManifestPath(*c.content), "the delivered result", err.Error())
 		return
 	}
-	of.Ends = c.summary.Ends // they count only with the digest that the manifest has
+	of.Ends = c.summary.Ends // safe to copy: evidence uses Ends only if it matches the digest in the manifest
 	logged := c.logged()
 	if got := len(c.summary.Inputs); got != len(logged) {
 		c.fault("predicate.inputAttestations", fmt.Sprintf("%d, one for each provenance", len(logged)), fmt.Sprint(got))
 	}
 	c.leftOut(len(logged))
-	// The log cannot show whether two parts of the summary are true: the digests of unpublished
-	// statements, and the reasons for leaving one out.
+	// The log cannot confirm two parts of the summary: the digests of unpublished statements, and the
+	// reasons why statements were left out. So copy both parts from the summary.
 	want, err := of.Summary(c.summary.Inputs, c.summary.LeftOut).Statement()
 	if err != nil {
 		c.fault(evidence.SummaryPath(c.item.Build), "a summary that can be written as a statement", err.Error())
@@ -176,8 +179,9 @@ func (c *certified) checkSummary() {
 	}
 }
 
-// leftOut checks the list of workers that the summary leaves out: each must have agreed, and its
-// reason must be the right one where the log shows it.
+// leftOut checks the summary's list of workers whose provenance is not in the log. Each listed worker must
+// have agreed on the result. The reason given for each must be correct, as far as the log shows. The argument
+// logged is the number of provenances that the log must have.
 func (c *certified) leftOut(logged int) {
 	b := &c.transcript.Build
 	agreeing := b.Agreeing()
@@ -209,7 +213,8 @@ func (c *certified) leftOut(logged int) {
 	}
 }
 
-// ecdsaHolds checks an ECDSA signature, for which the digest suffices. It accepts all other kinds.
+// ecdsaHolds reports whether r's ECDSA signature is valid. ECDSA can be checked from the digest alone, but
+// Ed25519 needs the whole statement. So ecdsaHolds returns true for a key that is not ECDSA.
 func ecdsaHolds(r *attest.Record) bool {
 	pub, err := keys.ParsePKIX(r.PKIX)
 	if err != nil {

@@ -8,12 +8,13 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// differ reports how an entry's record differs from the replay. It reports outcomes, or if they
-// are equal movements, or if they are equal balances, because each follows from the one before.
+// A differ reports how the log's record of an entry differs from the replay's result. The differ compares
+// outcomes, then money movements, then balances. It reports only the first of these groups that differs,
+// because a difference in one group causes differences in the next.
 type differ struct {
 	a     *auditor
-	at    uint64 // the epoch's leaf
-	index uint64 // of the entry
+	at    uint64 // index of the log leaf that records the entry's epoch
+	index uint64 // the entry's index
 	left  int    // how many more fields may be listed
 }
 

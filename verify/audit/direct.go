@@ -1,14 +1,15 @@
 package audit
 
-// Outvoted is a worker whose direct answers were outvoted, by a verdict or by a refutation. It is no deviation:
-// the log records it by the rules.
+// Outvoted describes a worker whose direct answers were contradicted by a verdict or a refutation. A direct
+// answer is a result that a worker gives before the farm has verified it. A wrong answer is not a deviation,
+// because the log records the event correctly.
 type Outvoted struct {
 	Worker string `json:"worker"`
-	Builds uint32 `json:"builds"` // since the admin last reinstated it
+	Builds uint32 `json:"builds"` // counted since the admin last reinstated the worker
 	Last   string `json:"last_build"`
 }
 
-// outvoted lists such workers, as the replay has left them.
+// outvoted lists the outvoted workers in the state after the replay.
 func (a *auditor) outvoted() (out []Outvoted) {
 	s := a.replay.State()
 	for _, w := range s.Workers() {

@@ -1,8 +1,8 @@
-// Package audit replays a farm's whole transparency log and reports where the log differs from
-// what the farm's rules produce. From genesis to the last leaf it runs the state machine over
-// every entry, derives every leaf, keeps a second, simple ledger, checks the beacon's signatures
-// in batches, and checks every file beside the log. It never asks the farm, and it writes nothing
-// but its own resume state and, for an export, the copy. It names a change by leaf and field, in
-// few deviations. It says what it could not check. An audit that goes on from a saved state ends with
-// the same report as one in a single run, on any number of processors.
+// Package audit replays a farm's whole transparency log and reports every deviation from the farm's rules, by
+// leaf and field. An audit runs the state machine over every entry, derives every leaf, keeps a second,
+// simple ledger, checks the beacon's signatures in batches, and checks every file that accompanies the log.
+// It reads only the log and never queries the farm's state. It writes only its own resume state and, for an
+// export, a copy of the log. One change to the log causes only a few deviations in the report. The report
+// also lists the points that could not be checked. A resumed audit gives the same report as a single run, on
+// any number of processors.
 package audit

@@ -14,8 +14,9 @@ import (
 	"gavel/verify/evidence"
 )
 
-// epochEntries reads an epoch's entries. there is false if they are not published (yet). entries
-// is nil if the file is wrong, which is reported once, at the epoch's leaf.
+// epochEntries reads an epoch's entries. The result `there` is false if the entries are not published (yet).
+// If the epoch's file is invalid, epochEntries returns nil entries and reports one deviation at leaf `at`,
+// which records the epoch.
 func (a *auditor) epochEntries(ctx context.Context, number, at uint64) (entries evidence.EpochEntries, there bool, err error) {
 	if a.lastRead.number == number {
 		return a.lastRead.entries, a.lastRead.there, nil
@@ -42,8 +43,8 @@ func (a *auditor) epochEntries(ctx context.Context, number, at uint64) (entries 
 }
 
 // replayEpoch applies the entries of the next epoch and returns the items that the log must have
-// for them. It stops the replay at the first entry whose record differs from what the state
-// machine does.
+// for them. It stops the replay at the first entry whose record differs from the state machine's
+// result.
 func (a *auditor) replayEpoch(ctx context.Context, at uint64) (items []raftfsm.Item, err error) {
 	number := a.epochs + 1
 	entries, there, err := a.epochEntries(ctx, number, at)
@@ -85,8 +86,10 @@ func (a *auditor) replayEpoch(ctx context.Context, at uint64) (items []raftfsm.I
 	return items, nil
 }
 
-// replayEntry applies one entry and compares the result with the entry's record. The error says that this
-// binary cannot replay the log, which is no deviation. It never hides deviations that were found before.
+// replayEntry applies one entry and compares the result with the log's record of that entry. An error means
+// that this binary cannot replay the log, which is not a deviation. An error also ends the audit without a
+// report. So if the audit has already found deviations, replayEntry reports the failure as one more deviation
+// instead.
 func (a *auditor) replayEntry(at uint64, e *raftfsm.Entry) (items []raftfsm.Item, ok bool, err error) {
 	if e.Index <= a.index {
 		a.report.deviate(at, fmt.Sprintf("entry %d index", e.Index), fmt.Sprintf("more than %d", a.index), fmt.Sprint(e.Index))
@@ -110,7 +113,7 @@ func (a *auditor) replayEntry(at uint64, e *raftfsm.Entry) (items []raftfsm.Item
 	}
 	if record := wire.Encode(e); !bytes.Equal(record, applied.Record) {
 		var want raftfsm.Entry
-		if err := wire.Decode(applied.Record, &want); err == nil { // it was encoded a moment ago
+		if err := wire.Decode(applied.Record, &want); err == nil { // the record was just encoded, so this cannot fail
 			(&differ{a: a, at: at, index: e.Index, left: maxFields}).entry(&want, e)
 		}
 		a.ledgerSpoiled = true // later balances would differ too
@@ -123,8 +126,8 @@ func (a *auditor) replayEntry(at uint64, e *raftfsm.Entry) (items []raftfsm.Item
 	return applied.Items, true, nil
 }
 
-// apply runs the state machine. A panic in it becomes an error, because a forged entry may have
-// caused it.
+// apply runs the state machine. apply turns a panic into an error, because a forged entry may cause a
+// panic.
 func (a *auditor) apply(e *raftfsm.Entry) (out raftfsm.Applied, err error) {
 	defer func() {
 		switch p := recover().(type) {
@@ -141,7 +144,8 @@ func (a *auditor) apply(e *raftfsm.Entry) (out raftfsm.Applied, err error) {
 	return a.replay.Apply(e.Index, e.Data), nil
 }
 
-// take books an entry's movements in the second ledger. It works without a replay.
+// The method take records an entry's money movements in the audit's own ledger. It works even if the replay
+// has stopped.
 func (a *auditor) take(at uint64, e *raftfsm.Entry) {
 	left := maxFields
 	a.ledger.record(e, func(field, want, got string) {

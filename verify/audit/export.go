@@ -12,12 +12,13 @@ import (
 	"gavel/verify/tlog"
 )
 
-// ErrTarget says that the export cannot be written to its directory: name another one.
-var ErrTarget = errors.New("cannot export there")
+// ErrTarget says that the export cannot be written to the target directory. The caller should choose
+// another directory.
+var ErrTarget = errors.New("cannot export to this directory")
 
-// Export audits a log and copies every file that the audit read into dir, which is exactly what
-// another audit needs. The directory must be empty or not exist. A log with deviations is copied
-// too, as proof of them. If the audit ends with an error, dir is left as it was.
+// Export audits a log and copies into dir every file that the audit read. Another audit needs exactly
+// those files. The directory must be empty or not exist. A log with deviations is copied too, as proof of
+// the deviations. If the audit ends with an error, dir is left as it was.
 func Export(ctx context.Context, src tlog.Source, dir string, o Options) (*Report, error) {
 	entries, err := os.ReadDir(dir)
 	made := errors.Is(err, fs.ErrNotExist)
@@ -25,7 +26,7 @@ func Export(ctx context.Context, src tlog.Source, dir string, o Options) (*Repor
 	case err != nil && !made:
 		return nil, fmt.Errorf("%w: %w", ErrTarget, err)
 	case len(entries) > 0:
-		return nil, fmt.Errorf("%w: %s is not empty. Name another directory", ErrTarget, dir)
+		return nil, fmt.Errorf("%w: %s is not empty. Choose a new or empty directory", ErrTarget, dir)
 	}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrTarget, err)
@@ -42,7 +43,7 @@ func Export(ctx context.Context, src tlog.Source, dir string, o Options) (*Repor
 	return a.report, writeSums(dir)
 }
 
-// empty removes the copied files, and the directory if Export made it.
+// The function empty removes the copied files from dir. It also removes dir if Export created that directory.
 func empty(dir string, made bool) error {
 	if made {
 		return os.RemoveAll(dir)
@@ -54,8 +55,9 @@ func empty(dir string, made bool) error {
 	return err
 }
 
-// own returns the checkpoint with only the signatures of the cluster and its coordinators. An
-// audit of the copy could not check others.
+// The method own returns the checkpoint with only the signatures of the cluster and its coordinators. Other
+// signatures are dropped, because an audit of the exported copy could not check them and would report them as
+// a deviation.
 func (a *auditor) own(opened *tlog.Opened) []byte {
 	text, lines, _ := bytes.Cut(a.note, []byte("\n\n"))
 	out := append(bytes.Clone(text), "\n\n"...)
@@ -75,7 +77,7 @@ func (a *auditor) own(opened *tlog.Opened) []byte {
 	return out
 }
 
-// copying is a source that copies every file that is read from it.
+// The type copying is a Source that also writes every file that it reads into dir.
 type copying struct {
 	tlog.Source
 	dir string

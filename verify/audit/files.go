@@ -17,8 +17,8 @@ import (
 	"gavel/verify/tlog"
 )
 
-// ListDir lists all files below a directory by relative path with slashes. It also lists empty
-// directories, with a slash at the end.
+// ListDir returns the relative, slash-separated paths of all files below dir. It also lists empty
+// directories, with a trailing slash.
 func ListDir(dir string) ([]string, error) {
 	var out []string
 	err := filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
@@ -46,8 +46,8 @@ func ListDir(dir string) ([]string, error) {
 	return out, nil
 }
 
-// read reads a file beside the log and marks it as known. The error wraps fs.ErrNotExist only if
-// there is nothing at that path.
+// read reads a file that accompanies the log, and records in a.known that the file belongs to the log. The
+// error wraps fs.ErrNotExist only if there is nothing at that path.
 func (a *auditor) read(ctx context.Context, path string, limit int64) ([]byte, error) {
 	a.known[path] = true
 	raw, err := a.src.Read(ctx, path, limit)
@@ -60,7 +60,8 @@ func (a *auditor) read(ctx context.Context, path string, limit int64) ([]byte, e
 	return raw, err
 }
 
-// misshapen is the error for something that cannot be the file: a directory, a pipe, or too large.
+// misshapen is the error for a path that holds a directory, a pipe or an oversized file instead of the
+// expected file.
 type misshapen struct {
 	path  string
 	limit int64
@@ -69,8 +70,8 @@ type misshapen struct {
 
 func (m *misshapen) Error() string { return m.path + ": " + m.got }
 
-// absent describes a file that is missing or misshapen, as the two parts of a deviation. ok is
-// false for other errors.
+// The function absent returns Deviation.Want and Deviation.Got if err says that a file is missing, too large
+// or not a regular file. ok is false for any other error.
 func absent(err error) (want, got string, ok bool) {
 	bad := new(misshapen)
 	switch {
@@ -82,8 +83,8 @@ func absent(err error) (want, got string, ok bool) {
 	return "", "", false
 }
 
-// checkTrustedRoot compares the trusted root, from which other tools learn the log's keys, with
-// the genesis and the changes of the cluster's key in the log.
+// checkTrustedRoot compares the trusted root file with the genesis and with the logged cluster key
+// changes. Other tools learn the log's keys from the trusted root.
 func (a *auditor) checkTrustedRoot() {
 	raw := a.trustedRoot
 	if want, got, ok := absent(a.noRoot); ok {
@@ -111,8 +112,8 @@ func (a *auditor) checkTrustedRoot() {
 	}
 }
 
-// unaccounted reports every file that the log does not need, except valid leftovers of the program
-// that appends to the log.
+// The method unaccounted reports every file that does not belong to the log. It allows the files that the
+// log's writer normally leaves behind, such as old partial tiles, if their content is valid.
 func (a *auditor) unaccounted(ctx context.Context) error {
 	if a.o.List == nil {
 		return nil
@@ -128,7 +129,7 @@ func (a *auditor) unaccounted(ctx context.Context) error {
 		return err
 	}
 	for _, path := range all {
-		// If the replay stopped early, it is unknown which of these files belong to builds.
+		// If the replay stopped early, the audit cannot tell which of these files belong to builds.
 		if dir, _, _ := cutPath(path); a.known[strings.TrimSuffix(path, "/")] || a.halted && slices.Contains([]string{"transcript", "manifest", "vsa", "epoch"}, dir) {
 			continue
 		}
@@ -169,7 +170,7 @@ func readFile(path string, limit int64) ([]byte, error) {
 		return nil, fmt.Errorf("%w: reading %s: %w", ErrUnusable, path, err)
 	}
 	if int64(len(raw)) > limit {
-		return nil, fmt.Errorf("%w: %s has more than %d bytes", ErrUnusable, path, limit)
+		return nil, fmt.Errorf("%w: %s is larger than the limit of %d bytes", ErrUnusable, path, limit)
 	}
 	return raw, nil
 }

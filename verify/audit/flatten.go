@@ -45,8 +45,8 @@ func flattenInto(out map[string]string, path string, v any) {
 	}
 }
 
-// differing calls found for the fields in which two JSON documents differ, in the order of their
-// paths, at most maxFields times.
+// The function differing calls `found` for each field in which two JSON documents differ, in path order. It
+// stops after maxFields calls.
 func differing(want, got []byte, found func(field, want, got string)) {
 	w, g := flatten(want), flatten(got)
 	all := maps.Clone(w)

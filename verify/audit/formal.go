@@ -14,13 +14,14 @@ import (
 	"gavel/verify/tlog"
 )
 
-// formal checks leaves that the replay does not reach, each by what can be checked of it alone.
+// The method formal checks the leaves that come after the end of the replay. It makes only the checks that do
+// not need the replayed state.
 func (a *auditor) formal(ctx context.Context, leaves []leaf) error {
 	for i := range leaves {
 		x := &leaves[i]
 		var err error
 		switch {
-		case x.raw == nil: // reported by the walk
+		case x.raw == nil: // tlog.Walk reports unreadable leaves
 		case x.of == nil:
 			a.report.deviate(x.index, "leaf", "a leaf of a farm's log", fmt.Sprint(x.err))
 		case x.of.Epoch != nil:
@@ -45,8 +46,8 @@ func (a *auditor) formal(ctx context.Context, leaves []leaf) error {
 	return nil
 }
 
-// formalEpoch checks an epoch without a replay: its place in the chain, its entries, and their
-// movements in the second ledger.
+// formalEpoch checks an epoch without a replay. The epoch must continue the hash chain, its entries must
+// match its leaf, and their money movements must add up in the audit's own ledger.
 func (a *auditor) formalEpoch(ctx context.Context, x *leaf) error {
 	e := x.of.Epoch
 	if want := a.lastEpoch + 1; e.Number != want {
@@ -82,11 +83,14 @@ func (a *auditor) formalEpoch(ctx context.Context, x *leaf) error {
 	return nil
 }
 
-// withheld is an epoch whose entries are not in the log's directory.
+// The type withheld identifies an epoch whose entries are not in the log's directory, by the epoch's number
+// and leaf index.
 type withheld struct{ number, at uint64 }
 
-// overtaken tells whether the farm has published the first withheld epoch since the audit looked for it. Then the
-// entries of later epochs show no gap, and they are left to the next audit too.
+// The method overtaken reports whether the first missing epoch file has appeared since the audit looked for
+// it. If so, the farm is publishing epochs during the audit, and the files of later epochs do not prove that
+// an earlier file was removed. This audit then treats the later epochs as unpublished too, and the next audit
+// checks them.
 func (a *auditor) overtaken(ctx context.Context) bool {
 	if len(a.withheld) == 0 {
 		return false
@@ -95,8 +99,8 @@ func (a *auditor) overtaken(ctx context.Context) bool {
 	return err == nil
 }
 
-// publishedAfter reports epochs whose entries are missing although those of a later epoch are
-// published. Epochs are published in order.
+// publishedAfter is called when an epoch's entries are found. It reports a deviation for each earlier epoch
+// whose entries are missing, because the farm publishes epochs in order.
 func (a *auditor) publishedAfter() {
 	for _, w := range a.withheld {
 		a.report.deviate(w.at, evidence.EpochPath(w.number), "the epoch's entries, because those of later epochs are published", "no such file")
@@ -106,7 +110,7 @@ func (a *auditor) publishedAfter() {
 	a.withheld = nil
 }
 
-// formalBuild checks the transcript and the certificate of a build without a result.
+// formalBuild checks the transcript and the certificate of a build that has no result.
 func (a *auditor) formalBuild(ctx context.Context, x *leaf) error {
 	b := x.of.Build
 	path := evidence.TranscriptPath(raftfsm.ID(b.Transcript))
@@ -138,9 +142,9 @@ func (a *auditor) formalBuild(ctx context.Context, x *leaf) error {
 	return nil
 }
 
-// groupKey returns the group key after the last replayed entry and the handovers after it, whose
-// leaves appear before their entries are published. It is unknown if the entries of the first key
-// generation are not published.
+// groupKey returns the current group key. It also considers handovers after the last replayed entry, because
+// a handover's leaf is logged before its entries are published. known is false if the entries that generated
+// the first group key are not published.
 func (a *auditor) groupKey() (key beacon.GroupKey, known bool) {
 	if n := len(a.handedTo); n > 0 {
 		return a.handedTo[n-1], true
@@ -149,11 +153,12 @@ func (a *auditor) groupKey() (key beacon.GroupKey, known bool) {
 	return k.Group.Key, k.Done
 }
 
-// formalHandover checks that the current group key signed a handover that is not replayed.
+// formalHandover checks a handover that the replay does not reach. The current
+// group key must have signed it.
 func (a *auditor) formalHandover(x *leaf) {
 	before, after, err := x.of.Handover.Check(a.cluster)
 	if key, known := a.groupKey(); err == nil && known && key != before {
-		err = fmt.Errorf("it is signed by group key %x…", before[:8])
+		err = fmt.Errorf("the handover is signed by group key %x…, but the current group key is %x…", before[:8], key[:8])
 	}
 	if err != nil {
 		a.report.deviate(x.index, "signature", "the old group's signature on the new key", err.Error())
@@ -173,7 +178,7 @@ func (a *auditor) certificate(at uint64, transcript raftfsm.ID, began beacon.Gro
 	var err error
 	switch {
 	case !listed:
-		err = errors.New("it does not list the transcript")
+		err = errors.New("the certificate does not list the transcript")
 	case len(keys) > 0:
 		for _, key := range keys {
 			if err = beacon.Verify(key, msg, beacon.Signature(c.Signature)); err == nil {
@@ -188,8 +193,10 @@ func (a *auditor) certificate(at uint64, transcript raftfsm.ID, began beacon.Gro
 	}
 }
 
-// pending checks the leaves after the last published epoch. The leaves of builds that had settled
-// by then can still be derived, except for the certificates, which are checked separately.
+// The method pending checks the leaves after the last published epoch. If a build had settled by that epoch,
+// the replay has the build's transcript, so the build's expected leaves can still be derived. Only the
+// certificate cannot be derived, so its signature is verified instead. All other leaves get the checks that
+// need no replay.
 func (a *auditor) pending(ctx context.Context, leaves []leaf) error {
 	for len(leaves) > 0 {
 		x := &leaves[0]
@@ -231,7 +238,7 @@ func (a *auditor) pendingItem(ctx context.Context, x *leaf, w raftfsm.Transcript
 	} else {
 		raw, err := a.read(ctx, evidence.SummaryPath(w.Build), tlog.MaxFileBytes)
 		if _, _, ok := absent(err); ok {
-			return item, nil // the check of the summary reports a missing file
+			return item, nil // checking the summary reports the missing file
 		}
 		if err != nil {
 			return nil, err
@@ -248,7 +255,7 @@ func (a *auditor) pendingItem(ctx context.Context, x *leaf, w raftfsm.Transcript
 	}
 	t, err := build.ReadTranscript(a.transcripts[w.Digest], w.Digest)
 	if err != nil {
-		return item, nil // certified reports it
+		return item, nil // a.load reports the unreadable transcript
 	}
 	a.certificate(x.index, item.Transcript, t.GroupKey, &item.Certificate)
 	return item, nil

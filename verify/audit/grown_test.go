@@ -160,7 +160,7 @@ func TestStateOfOtherTermsGivesAWholeAudit(t *testing.T) {
 		change func(*resumeState, *Options)
 	}{
 		{"other rules", func(r *resumeState, _ *Options) { r.Terms.Rules[0]++ }},
-		{"it is of cluster", func(r *resumeState, _ *Options) { r.Cluster[0]++ }},
+		{"the saved state belongs to cluster", func(r *resumeState, _ *Options) { r.Cluster[0]++ }},
 		{"other options", func(_ *resumeState, o *Options) { o.List = list }},
 		{"other options", func(_ *resumeState, o *Options) { o.Recoveries = []raftfsm.ID{{1}} }},
 		{"failed when it went on", func(r *resumeState, _ *Options) { r.Ledger.minted++ }},

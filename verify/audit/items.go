@@ -13,18 +13,19 @@ import (
 	"gavel/verify/evidence"
 )
 
-// slot is a leaf that the log must have at this place.
+// A slot describes one leaf that the log must have, according to the replay.
 type slot struct {
-	what string   // for a person
+	what string   // a description for the report
 	key  [32]byte // equal to the key of the matching leaf
-	// check compares the leaf with its expected content. beside checks the files that belong to
-	// it, even if the leaf is missing.
+	// check compares the leaf with its expected content. The function beside, if set, reports faults in the
+	// files that belong to the leaf. It is called even if the leaf is missing.
 	check  func(x *leaf)
 	beside func(at uint64)
 }
 
-// keyOf returns a key by which a leaf is recognised even if the rest of its content was changed:
-// an epoch's number, a build, an account's key, a signature.
+// keyOf returns a lookup key for matching a leaf with its slot. The key is a hash of only the identifying
+// fields, such as an epoch number, a build id, an account or a signature. So a leaf still matches its slot if
+// other fields were changed.
 func keyOf(l *evidence.Leaf) [32]byte {
 	switch {
 	case l.Epoch != nil:
@@ -49,7 +50,7 @@ func recordKey(sig, pkix []byte) [32]byte {
 	return wire.NewHasher("audit-record").Var(sig).Var(pkix).Sum()
 }
 
-// describe says in words what a leaf is.
+// describe returns a description of a leaf for the report.
 func (a *auditor) describe(x *leaf) string {
 	switch {
 	case x.of == nil:
@@ -79,7 +80,7 @@ func (a *auditor) keyName(pkix []byte) string {
 	return fmt.Sprintf("%s %x", a.replay.State().Name(id), id[:8])
 }
 
-// slots returns the leaves that an item leads to, unless it is a build.
+// slots returns the expected leaves for any item except a build.
 func (a *auditor) slots(item *raftfsm.Item) ([]slot, error) {
 	switch {
 	case item.Epoch != nil:
@@ -98,10 +99,10 @@ func (a *auditor) slots(item *raftfsm.Item) ([]slot, error) {
 		want, err := evidence.HandoverLeaf(item.Handover)
 		return []slot{a.exact(fmt.Sprintf("handover %d of the group key", item.Handover.Round), want, nil)}, err
 	}
-	return nil, fmt.Errorf("%w: the state machine produced an item of a kind that this version does not know", ErrUnusable)
+	return nil, fmt.Errorf("%w: the state machine produced an item of an unknown kind", ErrUnusable)
 }
 
-// exact returns a slot whose whole content is known.
+// The method exact returns a slot whose leaf must equal `want` byte for byte.
 func (a *auditor) exact(what string, want []byte, beside func(at uint64)) slot {
 	of, err := evidence.Read(want)
 	if err != nil {
@@ -115,8 +116,8 @@ func (a *auditor) exact(what string, want []byte, beside func(at uint64)) slot {
 	}}
 }
 
-// slots checks a settled build's files and returns its leaves. Only the summary says which workers'
-// provenances are among them.
+// The method slots checks a settled build's files and returns the build's expected leaves. The files must be
+// checked first, because only the summary file says which workers have a provenance leaf.
 func (c *certified) slots() ([]slot, error) {
 	a, item, t := c.a, c.item, c.transcript
 	c.check()
@@ -137,16 +138,17 @@ func (c *certified) slots() ([]slot, error) {
 	return append(out, c.summarySlot()), nil
 }
 
-// provenance checks an unpublished statement as far as possible: an ECDSA signature must match the
-// digest in the leaf. Ed25519 signatures cannot be checked, because they do not sign a digest.
+// The method provenance checks the leaf of a worker's provenance. The log has only the statement's digest, so
+// the only possible check is that an ECDSA signature matches that digest. An Ed25519 signature cannot be
+// checked without the whole statement.
 func (a *auditor) provenance(x *leaf) {
 	if r := x.of.Record; x.forged {
 		a.report.deviate(x.index, "signature", "the worker's signature over the digest "+hex.EncodeToString(r.Digest), "a signature that does not match")
 	}
 }
 
-// unstatable reports whether the result contains something that no summary can express, such as a
-// name that JSON cannot carry. Then the log has only the build's transcript.
+// The method unstatable reports whether the result contains something that no summary can express, such as a
+// file name that is not UTF-8. For such a build, the log has the transcript but no summary or provenance.
 func (c *certified) unstatable() bool {
 	if c.manifest == nil {
 		return false
@@ -159,8 +161,9 @@ func (c *certified) unstatable() bool {
 	return err != nil
 }
 
-// logged returns the attempts whose provenance must be in the log: those that agree, except those
-// that the summary leaves out and those that cannot have a provenance.
+// The method logged returns the indexes of the attempts whose provenance must be in the log. These are the
+// attempts that agree on the result, except those that the summary leaves out and those that lack a worker
+// key or a signature.
 func (c *certified) logged() (out []int) {
 	b := &c.transcript.Build
 	leftOut := map[[32]byte]int{}
@@ -188,7 +191,7 @@ func (c *certified) logged() (out []int) {
 func (c *certified) summarySlot() slot {
 	s := slot{what: "the summary of " + c.name, beside: c.beside, check: func(*leaf) {}}
 	if c.envelope == nil {
-		return s // the bad file is reported; any summary by the cluster's key fits
+		return s // the bad file is reported; any summary signed by the cluster's key fits the slot
 	}
 	s.key = recordKey(c.signature, c.key)
 	want, err := attest.Leaf(c.statement, c.signature, c.key)

@@ -10,26 +10,27 @@ import (
 	"gavel/verify/tlog"
 )
 
-// leaf is one entry of the log. err says why it is not a leaf of a farm's log.
+// leaf is one entry of the log. If the entry is not valid in a farm's log, err says why.
 type leaf struct {
 	index uint64
-	raw   []byte // nil if it could not be read, which the walk reports
+	raw   []byte // nil if the leaf could not be read; the walk reports that failure
 	of    *evidence.Leaf
 	err   error
-	// forged says that it is a record whose signature does not match its digest.
+	// forged says that the leaf is a record whose signature does not match the recorded digest.
 	forged bool
 }
 
-// segment is a run of leaves that ends with an epoch's leaf, or with the log.
+// segment is a sequence of leaves that ends with an epoch's leaf, or at the end of the log.
 type segment struct {
 	leaves []leaf
-	last   uint64 // the epoch that ends it; 0 if the log ends first
+	last   uint64 // the epoch that ends the segment; 0 if the log ends first
 }
 
 // end returns the index of the segment's last leaf.
 func (s *segment) end() uint64 { return s.leaves[len(s.leaves)-1].index }
 
-// of returns the index of an epoch's leaf, or of the segment's last leaf if there is none.
+// The method `of` returns the log index of the leaf that records the epoch with this number. If the segment
+// lacks that leaf, the result is the index of the segment's last leaf.
 func (s *segment) of(number uint64) uint64 {
 	for i := range s.leaves {
 		if x := s.leaves[i].of; x != nil && x.Epoch != nil && x.Epoch.Number == number {
@@ -42,10 +43,10 @@ func (s *segment) of(number uint64) uint64 {
 // leafReader reads a log segment by segment.
 type leafReader struct {
 	walk      *tlog.Walk
-	bundle    []leaf              // read, but not returned by next yet
-	positions []tlog.Position     // where the last bundles began; empty if the walk cannot resume
+	bundle    []leaf              // leaves that were read but not yet returned by next
+	positions []tlog.Position     // where the recently read bundles of leaves start; empty if the walk cannot resume
 	resumed   uint64              // an earlier audit has checked the leaves below this index
-	skipped   map[uint64][32]byte // roots by size, before the place where the walk began
+	skipped   map[uint64][32]byte // the log's root hash at each needed tree size that a resumed walk has skipped
 }
 
 func (r *leafReader) fill(ctx context.Context) error {
@@ -74,8 +75,9 @@ func (r *leafReader) fill(ctx context.Context) error {
 	return nil
 }
 
-// positionOf returns where the bundle of a leaf begins, if a walk can resume there. It forgets
-// earlier positions.
+// positionOf returns the position at which a later walk can resume to read the leaf with this index. That
+// position is the start of the bundle that contains the leaf. ok is false if there is no such position.
+// positionOf discards all earlier positions.
 func (r *leafReader) positionOf(index uint64) (p tlog.Position, ok bool) {
 	for len(r.positions) > 1 && r.positions[1].Size <= index {
 		r.positions = r.positions[1:]
@@ -86,9 +88,10 @@ func (r *leafReader) positionOf(index uint64) (p tlog.Position, ok bool) {
 	return r.positions[0], true
 }
 
-// next returns the segment after an epoch, or io.EOF after the last one. A segment ends only where
-// every epoch up to there has its leaf. So missing, repeated and reordered leaves are in one
-// segment with those around them.
+// next returns the segment that follows epoch number `after`, or io.EOF at the end of the log. Normally the
+// segment ends with the next epoch's leaf. If a later epoch's leaf comes first, the segment continues until
+// the leaves of the skipped epochs appear (see maxAhead). So leaves that are missing, repeated or out of
+// order are compared together with their neighbours.
 func (r *leafReader) next(ctx context.Context, after uint64) (*segment, error) {
 	s := &segment{}
 	seen := map[uint64]bool{}
@@ -109,7 +112,7 @@ func (r *leafReader) next(ctx context.Context, after uint64) (*segment, error) {
 		}
 		r.bundle = nil
 		if len(s.leaves) > maxSegmentLeaves {
-			return nil, fmt.Errorf("%w: %d leaves in a row without the end of an epoch", ErrUnusable, len(s.leaves))
+			return nil, fmt.Errorf("%w: the log has %d consecutive leaves with no epoch leaf, but the limit is %d", ErrUnusable, len(s.leaves), maxSegmentLeaves)
 		}
 		err := r.fill(ctx)
 		if errors.Is(err, io.EOF) && len(s.leaves) > 0 {
@@ -122,12 +125,13 @@ func (r *leafReader) next(ctx context.Context, after uint64) (*segment, error) {
 	}
 }
 
-// maxAhead is how many epochs a leaf may be out of order, or stay missing, before
-// the rest is compared without it.
+// maxAhead limits how long a segment waits for a missing epoch leaf. Once the leaves of more than maxAhead
+// later epochs have been read, the segment ends without the missing leaf.
 const maxAhead = 3
 
-// reach returns the last epoch that belongs to the segment, given the epochs seen so far, of which
-// a few may be missing. complete says whether all epochs up to it were seen.
+// The function reach returns the highest epoch number in seen, which is the segment's last epoch. It ignores
+// a number that would leave more than maxAhead epochs missing. complete reports whether seen has every epoch
+// from after+1 to last.
 func reach(seen map[uint64]bool, after uint64) (last uint64, complete bool) {
 	complete = true
 	for n := after + uint64(len(seen)) + maxAhead; n > after; n-- {

@@ -9,15 +9,15 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// balance is an account in the second ledger. Movements do not say whether money was stake, so Free
-// contains the stake too.
+// A balance is one account in the audit's own ledger. The log's movements do not distinguish stake from other
+// credits, so Free includes the stake.
 type balance struct{ Free, Held escrow.Credits }
 
 // Code is the canonical encoding.
 func (p *balance) Code(c *wire.Coder) { p.Free.Code(c); p.Held.Code(c) }
 
-// ledger is a second, simple ledger. It only adds and subtracts the movements that the log shows, so
-// that it can find mistakes in the state machine's own ledger.
+// ledger is the audit's own simple ledger. It only adds and subtracts the movements that the log shows.
+// Comparing it with the state machine's ledger reveals mistakes in that ledger.
 type ledger struct {
 	balances       map[raftfsm.ID]balance
 	pending        map[escrow.TransferID]escrow.Credits
@@ -45,8 +45,8 @@ func newLedger(g *raftfsm.Genesis) *ledger {
 	return l
 }
 
-// record books an entry's movements and compares the accounts with the balances that the entry
-// states. It calls fault for each difference.
+// record applies an entry's movements and compares the accounts with the balances that the entry states.
+// It calls fault for each difference.
 func (l *ledger) record(e *raftfsm.Entry, fault func(field, want, got string)) {
 	moved := map[raftfsm.ID]bool{}
 	for i := range e.Movements {
@@ -72,7 +72,7 @@ func (l *ledger) record(e *raftfsm.Entry, fault func(field, want, got string)) {
 			delete(l.balances, x.Account)
 		}
 	}
-	for id := range moved { // the order does not matter: one fault is enough
+	for id := range moved { // the order does not matter, because one fault is enough
 		fault(l.field(e, id), "the account's balance, because a movement changed it", "absent")
 		return
 	}
@@ -82,7 +82,7 @@ func (l *ledger) field(e *raftfsm.Entry, id raftfsm.ID) string {
 	return fmt.Sprintf("entry %d balance of %x", e.Index, id[:8])
 }
 
-// post books one movement and returns what is wrong with it, or "".
+// post applies one movement. It returns the reason why the movement is invalid, or "".
 func (l *ledger) post(m *escrow.Movement, moved map[raftfsm.ID]bool) string {
 	if m.Amount < 0 || !m.Amount.Valid() {
 		return fmt.Sprintf("an amount of %v", m.Amount)
@@ -145,7 +145,8 @@ func (l *ledger) post(m *escrow.Movement, moved map[raftfsm.ID]bool) string {
 	return why
 }
 
-// release takes an amount out of a pending transfer. The last one must leave nothing.
+// release subtracts m.Amount from the credits held for a pending transfer. If `last` is true, no credits may
+// remain held. The result says why the movement is invalid, or is "".
 func (l *ledger) release(m *escrow.Movement, last bool) string {
 	held, ok := l.pending[m.ID]
 	if !ok {
@@ -173,7 +174,7 @@ func (l *ledger) sum() string {
 }
 
 func (l *ledger) total() (total escrow.Credits) {
-	for _, p := range l.balances { // a sum has no order
+	for _, p := range l.balances { // the order does not affect the sum
 		total += p.Free + p.Held
 	}
 	return total

@@ -6,16 +6,18 @@ const (
 	// maxFields limits how many fields of one leaf or record are listed. A completely different
 	// leaf would otherwise fill the report.
 	maxFields = 6
-	// maxShown limits the length of a value in a deviation: a hash has 64 characters.
+	// maxShown limits the length of a value in a deviation. It leaves room for a hash, which has 64
+	// characters.
 	maxShown = 160
-	// maxSegmentLeaves bounds the leaves from one epoch's to the next: each of an
-	// epoch's 4,096 entries certifies 64 builds at most, of a dozen leaves each.
+	// maxSegmentLeaves is the maximum number of leaves between two epoch leaves. An epoch has up to 4,096
+	// entries. Each entry certifies at most 64 builds, with about a dozen leaves each.
 	maxSegmentLeaves = 1 << 22
-	// proveAt is how many of the beacon's signatures are checked in one batch. The two pairings of
-	// a batch cost little from a few hundred signatures on.
+	// proveAt is how many beacon signatures are collected before they are verified in one batch. Each batch
+	// has a fixed cost of two BLS pairings. With a few hundred signatures, that cost is a small part of the
+	// total.
 	proveAt = 512
 	// MaxResumeBytes limits a resume state, which contains a snapshot of the farm state.
 	MaxResumeBytes = 1 << 30
-	// MaxReceiptBytes bounds a receipt's file with its command.
+	// MaxReceiptBytes limits the size of a receipt file, including the command.
 	MaxReceiptBytes = 1 << 20
 )

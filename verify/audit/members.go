@@ -13,8 +13,8 @@ import (
 	"gavel/verify/tlog"
 )
 
-// membership returns who the coordinators were, by the leaves so far. After an error it ends before
-// the roster that is forged.
+// membership returns the history of the coordinator rosters, according to the leaves read so far. If a roster
+// is invalid, membership returns an error and the history before that roster.
 func (a *auditor) membership() (evidence.Membership, error) {
 	return a.founders().After(a.logged())
 }
@@ -23,14 +23,15 @@ func (a *auditor) founders() evidence.Membership {
 	return evidence.Founders(a.genesis).Accepting(a.o.Recoveries...)
 }
 
-// trustAt returns who must have signed a checkpoint of size leaves.
+// trustAt returns the required signers for a checkpoint of the given size.
 func (a *auditor) trustAt(size uint64) tlog.Trust {
-	m, _ := a.membership() // checkRosters reports it
+	m, _ := a.membership() // checkRosters reports the error
 	return m.Trust(size)
 }
 
-// checkRosters checks that a majority of each roster has signed the next one. It returns an error
-// for a recovery that is not accepted, because nothing then says who may sign the log.
+// checkRosters checks that a majority of each roster has signed the next roster. It returns an error if the
+// log has a recovery that is not in Options.Recoveries, because the audit then cannot tell who must sign the
+// log.
 func (a *auditor) checkRosters() error {
 	m, err := a.membership()
 	if unaccepted(err) {
@@ -50,13 +51,14 @@ func (a *auditor) checkRosters() error {
 
 func unaccepted(err error) bool { return errors.As(err, new(*build.UnacceptedError)) }
 
-// unusable is an ErrUnusable with words of its own.
+// unusable is an ErrUnusable with its own message.
 type unusable struct{ error }
 
 func (u unusable) Unwrap() []error { return []error{u.error, ErrUnusable} }
 
-// lostIn returns the recovery that lost a checkpoint: the checkpoint is not of this log, and the roster before
-// that recovery has signed it.
+// lostIn returns the recovery that discarded some of the leaves covered by checkpoint c. Such a checkpoint
+// does not match this log, extends past the recovery's leaf, and is signed by the roster in force before the
+// recovery. lost is false if there is no such recovery.
 func (a *auditor) lostIn(note []byte, c tlog.Checkpoint) (_ Recovery, lost bool) {
 	if root, ok := a.rootAt(c.Size); ok && root == c.Root {
 		return Recovery{}, false
@@ -69,12 +71,12 @@ func (a *auditor) lostIn(note []byte, c tlog.Checkpoint) (_ Recovery, lost bool)
 	return Recovery{}, false
 }
 
-// formalRoster checks that a change of members that is not replayed names the group key in use. A recovery
-// replaces that key.
+// formalRoster checks a roster change that comes after the end of the replay. The leaf must name the current
+// group key. If the change is a recovery, the leaf also names a new group key, which becomes the current one.
 func (a *auditor) formalRoster(x *leaf) {
 	key, known := a.groupKey()
 	if r := x.of.Roster; r.Recovery != nil {
-		if next, err := hex.DecodeString(string(r.GroupKey)); err == nil && len(next) == len(key) { // checkRosters reports another
+		if next, err := hex.DecodeString(string(r.GroupKey)); err == nil && len(next) == len(key) { // checkRosters reports an invalid key
 			a.handedTo = append(a.handedTo, beacon.GroupKey(next))
 		}
 		if want := hex.EncodeToString(key[:]); known && string(r.OldKey) != want {
@@ -99,9 +101,9 @@ func (a *auditor) groupKeys() (keys []beacon.GroupKey) {
 	return append(keys, a.handedTo...)
 }
 
-// certifiers returns the keys that may certify a build: the one under which it began and, because that
-// group may be lost, the later ones. It returns none if the entries that made that key are not
-// published.
+// certifiers returns the group keys that may sign a build's certificate. The argument `began` is the key that
+// was current when the build started. That key and all later keys may sign, because the original group may be
+// gone before the build ends. certifiers returns nil if the entries that generated the key are not published.
 func (a *auditor) certifiers(began beacon.GroupKey) []beacon.GroupKey {
 	keys := a.groupKeys()
 	if at := slices.Index(keys, began); at >= 0 {
@@ -113,9 +115,10 @@ func (a *auditor) certifiers(began beacon.GroupKey) []beacon.GroupKey {
 	return keys[len(keys)-1:]
 }
 
-// awaited returns the settled build whose leaves begin with x, among those that wait for their
-// certificates. One group certifies builds in the order in which they settled. After a handover two
-// groups do, so the leaf must say which build it is about.
+// The method awaited returns the build whose first leaf is x, among the settled builds that wait for a
+// certificate. If there has been only one group key, builds are certified in the order in which they settled,
+// so x belongs to the first waiting build. After a handover, the old and the new group both certify builds
+// and the order is unknown. Then x is matched by its build id or its worker's signature.
 func (a *auditor) awaited(x *leaf) (raftfsm.TranscriptOf, bool) {
 	if x.of == nil || x.of.Record == nil && x.of.Build == nil {
 		return raftfsm.TranscriptOf{}, false
@@ -130,7 +133,8 @@ func (a *auditor) awaited(x *leaf) (raftfsm.TranscriptOf, bool) {
 	return raftfsm.TranscriptOf{}, false
 }
 
-// attempted reports whether a signature is that of a worker that agreed on a waiting build.
+// The method attempted reports whether the signature is from one of the workers that agreed on the result of
+// build w.
 func (a *auditor) attempted(w raftfsm.TranscriptOf, signature []byte) bool {
 	raw := a.transcripts[w.Digest]
 	if !bytes.Contains(raw, signature) {

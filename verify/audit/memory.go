@@ -7,11 +7,13 @@ import (
 	"gavel/verify/tlog"
 )
 
-// memory is what an audit takes from an earlier one, and leaves for a later one.
+// The interface memory loads the state that an earlier audit saved, and saves this audit's state for a later
+// one.
 type memory interface {
-	// start puts the audit at its first leaf. It must then find the log's roots at the sizes in marks.
+	// start sets up a.leaves at the first leaf to check. marks lists tree sizes; a.rootAt must later be able
+	// to return the log's root hash at each of these sizes.
 	start(ctx context.Context, a *auditor, marks []uint64) error
-	// keep is called after each segment, and with nil where the replay ends.
+	// keep is called after each segment. When the replay ends, keep is called with a nil segment.
 	keep(ctx context.Context, a *auditor, s *segment) error
 	// compare is called when all leaves are read.
 	compare(a *auditor)
@@ -19,7 +21,7 @@ type memory interface {
 	save(a *auditor, ended bool) error
 }
 
-// forgetting is the memory of an audit that stands alone.
+// The type forgetting implements memory for an audit that neither loads nor saves a state.
 type forgetting struct{}
 
 func (forgetting) start(_ context.Context, a *auditor, marks []uint64) error {
@@ -35,13 +37,14 @@ func (a *auditor) startAtZero(marks []uint64) {
 	a.leaves = &leafReader{walk: tlog.NewWalk(a.src, a.checkpoint.Size, marks...)}
 }
 
-// keep is a place where the audit can be interrupted.
+// keep calls a.memory.keep, which may save the audit's progress. If ctx has ended, keep returns ctx's error,
+// which stops the audit.
 func (a *auditor) keep(ctx context.Context, s *segment) error {
-	interrupted := ctx.Err() // if it is set, the memory sees it too
+	interrupted := ctx.Err() // read before memory.keep, so that the audit never stops without a chance to save
 	return cmp.Or(a.memory.keep(ctx, a, s), interrupted)
 }
 
-// rootAt returns the root of the first size leaves, if size was among the marks.
+// rootAt returns the log's root at the given size, if that size was in the marks passed to memory.start.
 func (a *auditor) rootAt(size uint64) (root [32]byte, ok bool) {
 	if root, ok = a.leaves.skipped[size]; ok {
 		return root, true

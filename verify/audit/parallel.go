@@ -8,8 +8,9 @@ import (
 	"gavel/raftfsm"
 )
 
-// inParallel calls do for 0 to n-1, in about that order, on all processors. It returns when all calls have. They
-// must not touch the report or the source: only the audit's own goroutine does, so findings keep their order.
+// inParallel calls do(i) for each i from 0 to n-1, roughly in order, on all processors, and waits for all
+// calls. The calls must not use the report or the source. Only the audit's own goroutine uses them, so
+// that findings keep their order.
 func inParallel(n int, do func(i int)) {
 	var next atomic.Int64
 	work := func() {
@@ -25,14 +26,14 @@ func inParallel(n int, do func(i int)) {
 	others.Wait()
 }
 
-// foresee has other processors check the signatures in entries while the replay applies them. The caller
-// must call wait.
+// The method foresee starts to verify the entries' signatures on other processors, so that the results are
+// ready when the replay needs them. The caller must call `wait`.
 func (a *auditor) foresee(entries []raftfsm.Entry) (wait func()) {
 	var checking sync.WaitGroup
 	if runtime.GOMAXPROCS(0) > 1 {
 		checks := a.replay.Foresee(entries)
 		checking.Go(func() {
-			inParallel(len(checks), func(i int) { _ = checks[i]() }) // the replay gets the result
+			inParallel(len(checks), func(i int) { _ = checks[i]() }) // each check caches its error, and Apply reports it
 		})
 	}
 	return checking.Wait

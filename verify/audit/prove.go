@@ -12,16 +12,16 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// credited is an entry whose beacon signatures were accepted without a check, until the next
-// batch.
+// The type credited is a replayed entry whose beacon signatures were accepted without a check. The next call
+// to prove that runs a batch verifies them.
 type credited struct {
-	at    uint64 // its epoch's leaf
+	at    uint64 // index of the log leaf that records this entry's epoch
 	index uint64
 	data  []byte
 }
 
-// prove checks the beacon signatures that were accepted so far, once there are enough for a batch
-// or if last is set.
+// prove verifies the beacon signatures that were accepted unchecked so far. It does nothing until there
+// are enough for a batch, unless `last` is set.
 func (a *auditor) prove(last bool) {
 	if n := a.replay.Unproven(); n == 0 || n < proveAt && !last {
 		return
@@ -35,7 +35,8 @@ func (a *auditor) prove(last bool) {
 	a.credit = nil
 }
 
-// forged reports the command that contained a forged group signature.
+// The method forged finds the command that contained an invalid group signature, and reports a deviation for
+// that command.
 func (a *auditor) forged(msg []byte, sig beacon.Signature, why error) {
 	for _, c := range a.credit {
 		var batch build.Batch

@@ -12,20 +12,20 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Receipt is a coordinator's signed statement that a command was applied at an index of the
-// replicated log. With it the sender can prove that a log omits the command.
+// Receipt is a coordinator's signed statement that a command was applied at an index of the replicated
+// log. With a receipt, the sender can prove that a log omits the command.
 type Receipt struct {
-	Name          string // of the file, for the report
+	Name          string // the file's name, for the report
 	CommandDigest [32]byte
-	Index         uint64 // 0 if the command was refused before it was proposed, so that no log has it
+	Index         uint64 // 0 if the command was refused before it was proposed; such a command is in no log
 	Code          uint32
 	Subject       [32]byte
 	Coordinator   [32]byte
 	Signature     []byte
 }
 
-// receiptFile is a receipt in JSON as protobuf writes it: bytes in base64,
-// integers of 64 bits as decimal strings, zeros left out.
+// receiptFile is a receipt in protobuf's JSON format: bytes are base64, 64-bit integers are decimal
+// strings, and zero values are omitted.
 type receiptFile struct {
 	CommandDigest []byte `json:"commandDigest"`
 	Index         uint64 `json:"index,string"`
@@ -40,7 +40,7 @@ type receiptFile struct {
 func ReadReceipt(name string, raw []byte) (*Receipt, error) {
 	var f receiptFile
 	if len(raw) > MaxReceiptBytes {
-		return nil, fmt.Errorf("reading receipt %s: %d bytes, at most %d", name, len(raw), MaxReceiptBytes)
+		return nil, fmt.Errorf("reading receipt %s: the file has %d bytes, but the limit is %d", name, len(raw), MaxReceiptBytes)
 	}
 	if err := json.Unmarshal(raw, &f); err != nil {
 		return nil, fmt.Errorf("reading receipt %s: %w", name, err)
@@ -54,18 +54,19 @@ func ReadReceipt(name string, raw []byte) (*Receipt, error) {
 	return &Receipt{name, [32]byte(f.CommandDigest), f.Index, f.Code, [32]byte(f.Subject), [32]byte(f.Coordinator), f.Signature}, nil
 }
 
-// signed is what the coordinator signed:
-// H("receipt" ‖ cluster ‖ coordinator ‖ command digest ‖ index ‖ code ‖ subject).
+// signed returns the message that the coordinator signed: H("receipt" ‖ cluster ‖
+// coordinator ‖ command digest ‖ index ‖ code ‖ subject).
 func (r *Receipt) signed(cluster raftfsm.ID) []byte {
 	h := wire.NewHasher("receipt").Fixed(cluster).Fixed(r.Coordinator).Fixed(r.CommandDigest).
 		U64(r.Index).U64(uint64(r.Code)).Fixed(r.Subject).Sum()
 	return h[:]
 }
 
-// receipts are the receipts whose commands the log must show, by index.
+// The type receipts holds the receipts that the audit has yet to check. The list `open` is sorted by entry
+// index.
 type receipts struct {
 	open  []*Receipt
-	later []*Receipt // of coordinators whom the genesis does not name
+	later []*Receipt // receipts from coordinators that are not in the genesis
 }
 
 // check returns an error unless one of members signed the receipt.
@@ -77,9 +78,10 @@ func (r *Receipt) check(cluster raftfsm.ID, members []build.Coordinator) error {
 	return nil
 }
 
-// laterReceipts checks the signatures of coordinators that joined, once the log has named them.
+// laterReceipts checks the receipts of coordinators that joined after the genesis. Call it after the
+// rosters have been read.
 func (a *auditor) laterReceipts() error {
-	m, _ := a.membership() // checkRosters reports it
+	m, _ := a.membership() // checkRosters reports the error
 	var joined []build.Coordinator
 	for _, r := range m.Rosters() {
 		joined = append(joined, r.Members...)
@@ -92,7 +94,8 @@ func (a *auditor) laterReceipts() error {
 	return nil
 }
 
-// newReceipts takes the receipts, and checks those that name a coordinator of the genesis.
+// newReceipts adds the receipts to the audit, and checks those that name a coordinator listed in the
+// genesis.
 func (a *auditor) newReceipts(all []*Receipt) error {
 	for _, r := range all {
 		if build.MemberIndex(a.genesis.Coordinators, r.Coordinator) < 0 {
@@ -118,7 +121,8 @@ func (a *auditor) newReceipts(all []*Receipt) error {
 	return nil
 }
 
-// entry looks for the commands of all receipts up to this entry's index.
+// The method entry checks all open receipts whose index is at most e.Index. Each receipt's command must be in
+// the entry with that index, and must have the outcome that the receipt states.
 func (s *receipts) entry(a *auditor, at uint64, e *raftfsm.Entry) {
 	for len(s.open) > 0 && s.open[0].Index < e.Index {
 		a.report.deviate(at, "receipt "+s.open[0].Name, fmt.Sprintf("its command at index %d", s.open[0].Index), "no entry with that index")
@@ -149,7 +153,7 @@ func (s *receipts) entry(a *auditor, at uint64, e *raftfsm.Entry) {
 	}
 }
 
-// rest warns of receipts for entries that are not published yet.
+// The method rest adds a warning for each receipt whose entry is not published yet.
 func (s *receipts) rest(a *auditor) {
 	for _, r := range s.open {
 		a.report.warn("receipt %s is for index %d, beyond the last entry that is published (%d): audit again later", r.Name, r.Index, a.index)

@@ -73,7 +73,7 @@ func (r *Report) String() string {
 	return b.String()
 }
 
-// Part says which leaves a resumed audit has checked itself.
+// Part returns a sentence that says which leaves a resumed audit checked in this run.
 func (r *Report) Part() string {
 	return fmt.Sprintf("%d leaves were checked by an earlier audit, and not again; this one checked the %d after them, and counts all", r.Resumed, r.Leaves-r.Resumed)
 }
@@ -93,7 +93,7 @@ func orNobody(names []string) string {
 }
 
 // Bar shows an audit's progress. On a terminal it rewrites one line; otherwise it prints a line
-// every few seconds, as CI logs want it.
+// every few seconds, which suits CI logs.
 type Bar struct {
 	out  io.Writer
 	live bool
@@ -101,17 +101,17 @@ type Bar struct {
 	any  bool
 }
 
-// NewBar writes to out, which is a terminal if live.
+// NewBar returns a Bar that writes to out. live says that out is a terminal.
 func NewBar(out io.Writer, live bool) *Bar { return &Bar{out: out, live: live, last: time.Now()} }
 
-// How often a bar is written.
+// These constants set the bar's update intervals and width.
 const (
 	barEvery  = 100 * time.Millisecond
 	lineEvery = 5 * time.Second
 	barWidth  = 30
 )
 
-// Show prints how far the audit is.
+// Show prints the audit's progress.
 func (b *Bar) Show(p Progress) {
 	every := lineEvery
 	if b.live {

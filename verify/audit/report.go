@@ -6,17 +6,17 @@ import (
 	"fmt"
 )
 
-// ErrUnusable says that there is no log to audit: give another directory or address.
-var ErrUnusable = errors.New("not a log that can be audited")
+// ErrUnusable says that there is no log to audit. The caller should give another directory or address.
+var ErrUnusable = errors.New("cannot audit the log")
 
-// Deviation is a place where the log differs from what it must contain.
+// Deviation is a mismatch that the audit found: a value in the log differs from the expected value.
 type Deviation struct {
-	// Leaf is the index of the leaf concerned. It is null for everything else, such as the
-	// checkpoint or a file that the log does not need.
+	// Leaf is the index of the affected leaf. It is null if the deviation is elsewhere,
+	// such as in the checkpoint or in a file that the log does not need.
 	Leaf  *uint64 `json:"leaf"`
 	Field string  `json:"field"`
-	Want  string  `json:"want"` // what the replay, or the rest of the log, demands
-	Got   string  `json:"got"`  // what the log has
+	Want  string  `json:"want"` // the value that the replay or the rest of the log requires
+	Got   string  `json:"got"`  // the value in the log
 }
 
 func (d *Deviation) String() string {
@@ -27,39 +27,39 @@ func (d *Deviation) String() string {
 	return fmt.Sprintf("%s: %s: want %s, got %s", where, d.Field, d.Want, d.Got)
 }
 
-// Report is the result of an audit. Its numbers count what was checked.
+// Report is the result of an audit. Its numbers count the items that were checked.
 type Report struct {
 	Cluster   string   `json:"cluster"` // id, in hex: the digest of the genesis
 	Origin    string   `json:"origin"`  // the log's name
-	Root      string   `json:"root"`    // of the checkpoint, in hex
+	Root      string   `json:"root"`    // the checkpoint's root, in hex
 	Cosigners []string `json:"cosigners"`
-	// Rosters counts the changes of members.
+	// Rosters counts the roster changes.
 	Rosters   uint64 `json:"rosters,omitempty"`
 	Simulated bool   `json:"simulated"`
-	// Recoveries are the accepted ones, oldest first.
+	// Recoveries lists the accepted recoveries, oldest first.
 	Recoveries []Recovery `json:"recoveries,omitempty"`
 
 	Leaves      uint64 `json:"leaves"`
-	Builds      uint64 `json:"builds"` // with a result: verification summaries
+	Builds      uint64 `json:"builds"` // builds that have a result, and so a verification summary
 	Undelivered uint64 `json:"undelivered_builds"`
 	Withdrawn   uint64 `json:"withdrawn_builds"` // builds whose result a challenge refuted
 	Epochs      uint64 `json:"epochs"`
-	Entries     uint64 `json:"entries"` // of the replicated log
+	Entries     uint64 `json:"entries"` // entries of the Raft log
 	Commands    uint64 `json:"commands"`
-	Auctions    uint64 `json:"auctions"`  // cleared: of builds, of batch epochs, of leases
-	Draws       uint64 `json:"draws"`     // made from a signature of the group
+	Auctions    uint64 `json:"auctions"`  // cleared auctions of builds, batch epochs and leases
+	Draws       uint64 `json:"draws"`     // draws made from a group signature
 	Transfers   uint64 `json:"transfers"` // movements of money
-	Receipts    uint64 `json:"receipts"`  // found in the log
-	// Resumed is how many leaves an earlier audit had checked; 0 if there was none. It is not part
-	// of the findings, so JSON omits it.
+	Receipts    uint64 `json:"receipts"`  // receipts whose commands were found in the log
+	// Resumed is the number of leaves that an earlier audit had checked, or 0 if this audit did not
+	// resume. The number is not a finding, so JSON omits it.
 	Resumed uint64 `json:"-"`
-	// Unpublished counts the last epochs, whose entries are still secret.
+	// Unpublished is the number of epochs at the end of the log whose entries the farm has not published yet.
 	Unpublished uint64 `json:"unpublished_epochs"`
 
 	// Books is set in a farm with a treasurer.
 	Books *Books `json:"books,omitempty"`
 
-	// Outvoted are the workers whose direct answers were outvoted.
+	// Outvoted lists the workers whose direct answers were later contradicted; see the type Outvoted.
 	Outvoted []Outvoted `json:"outvoted,omitempty"`
 
 	Deviations     []Deviation `json:"deviations"`
@@ -70,8 +70,8 @@ type Report struct {
 	NotProven []string `json:"not_proven"`
 }
 
-// Recovery is a place where the admin let one coordinator go on without the others. What the farm did after
-// Entry, Builds and KeptMillis may be lost.
+// Recovery is a point at which the admin let one coordinator continue without the others. Entry, Builds
+// and KeptMillis mark the last state that was kept. Later activity may be lost.
 type Recovery struct {
 	ID         string `json:"id"`
 	Leaf       uint64 `json:"leaf"`
@@ -81,15 +81,15 @@ type Recovery struct {
 	Reason     string `json:"reason"`
 }
 
-// Clean reports whether nothing deviates.
+// Clean reports whether the audit found no deviation.
 func (r *Report) Clean() bool { return len(r.Deviations) == 0 }
 
-// deviate adds a deviation of a leaf.
+// deviate adds a deviation at the given leaf.
 func (r *Report) deviate(leaf uint64, field, want, got string) {
 	r.add(Deviation{Leaf: &leaf, Field: field, Want: want, Got: got})
 }
 
-// beside adds a deviation that concerns no leaf.
+// The method beside adds a deviation that concerns no leaf, such as one in the checkpoint.
 func (r *Report) beside(field, want, got string) {
 	r.add(Deviation{Field: field, Want: want, Got: got})
 }
@@ -107,7 +107,7 @@ func (r *Report) warn(format string, args ...any) {
 	r.Warnings = append(r.Warnings, fmt.Sprintf(format, args...))
 }
 
-// shown makes text from the log safe to print: short, and without control characters.
+// The function shown makes text from the log safe to print: short, and without control characters.
 func shown(s string) string {
 	short := false
 	if len(s) > maxShown {

@@ -21,13 +21,13 @@ import (
 	"gavel/verify/tlog"
 )
 
-// Request is an audit as a command line describes it. An empty field was not given.
+// Request holds the command-line options of an audit. An empty field was not given.
 type Request struct {
-	Dir string // a copy of the log, in which every file must belong to it
-	URL string // of a served log
-	// Served is a coordinator's own directory, which it may be writing to.
+	Dir string // a copy of the log; every file in the copy must belong to the log
+	URL string // the address of a served log
+	// Served is a coordinator's own log directory. The coordinator may write to it during the audit.
 	Served string
-	// Source, if set, is the log, in place of those three. Cluster or Genesis must be set too.
+	// Source, if set, replaces Dir, URL and Served. Cluster or Genesis must be set too.
 	Source tlog.Source
 
 	Cluster string // id of the trusted cluster, in hex
@@ -37,7 +37,7 @@ type Request struct {
 	Since      []string
 	Notes      []Note // more checkpoints to compare with
 	Receipts   []string
-	State      string // file of the resume state; empty means one in the user's cache
+	State      string // the resume state file; if empty, a file in the user's cache is used
 	Fresh      bool   // neither load nor save a resume state
 	Out        io.Writer
 	Live       bool // Out is a terminal
@@ -57,10 +57,10 @@ func (r *Request) source() (tlog.Source, error) {
 	case r.URL != "" && r.Dir == "" && r.Served == "":
 		return tlog.HTTPSource(r.URL, nil), nil
 	}
-	return nil, fmt.Errorf("%w: name one log", ErrUnusable)
+	return nil, fmt.Errorf("%w: give exactly one log directory or URL", ErrUnusable)
 }
 
-// checkDirectory refuses a path that is no directory, and a log of a newer data format.
+// checkDirectory refuses a path that is not a directory, and a log of a newer data format.
 func checkDirectory(dir string) error {
 	info, err := os.Stat(dir)
 	switch {
@@ -75,7 +75,7 @@ func checkDirectory(dir string) error {
 	return nil
 }
 
-// options reads what the request names.
+// options reads the files that the request names, and returns the audit's Options.
 func (r *Request) options(ctx context.Context) (o Options, err error) {
 	if r.Dir != "" {
 		o.List = func() ([]string, error) {
@@ -83,7 +83,8 @@ func (r *Request) options(ctx context.Context) (o Options, err error) {
 			if err == nil {
 				all, err = history.Open(r.Dir, nil).Unpacked(ctx, all)
 			}
-			// A plain copy of a node's log has the mark, which checkDirectory has read.
+			// Ignore the data format file in a plain copy of a node's log. checkDirectory has already read
+			// that file.
 			return slices.DeleteFunc(all, func(path string) bool { return path == format.Name }), err
 		}
 		o.Sums = func() ([]byte, error) { return readSumsFile(r.Dir) }
@@ -128,7 +129,7 @@ func (r *Request) cluster() (*raftfsm.ID, error) {
 		}
 		id = g.Digest()
 		if r.Cluster != "" && !strings.EqualFold(r.Cluster, hexOf(id)) {
-			return nil, fmt.Errorf("%w: %s is the genesis of cluster %x", ErrUnusable, r.Genesis, id)
+			return nil, fmt.Errorf("%w: the genesis file %s belongs to cluster %x, but you asked for cluster %s", ErrUnusable, r.Genesis, id, r.Cluster)
 		}
 		return &id, nil
 	case r.Cluster != "":
@@ -140,8 +141,8 @@ func (r *Request) cluster() (*raftfsm.ID, error) {
 	return nil, nil
 }
 
-// place names the log for its state. All coordinators of a farm have one place, because any of them
-// may have the longest log next time.
+// The method place returns the name under which the log's resume state is saved. The logs of all coordinators
+// of a farm get the same name, because the next audit may read the log from a different coordinator.
 func (r *Request) place() string {
 	path := r.Dir
 	switch {
@@ -158,8 +159,8 @@ func (r *Request) place() string {
 	return path
 }
 
-// statePath returns the file of the resume state. Its name depends on the log's place, so that
-// audits of two logs do not overwrite each other's.
+// statePath returns the path of the resume state file. The file name depends on r.place, so that audits of
+// two logs do not overwrite each other's state.
 func (r *Request) statePath() string {
 	if r.State != "" {
 		return r.State
@@ -185,7 +186,7 @@ func (r *Request) Audit(ctx context.Context) (*Report, error) {
 	path := r.statePath()
 	if path != "" && !r.Fresh {
 		if r.State != "" && ResumeFile(path).foreign() {
-			return nil, fmt.Errorf("%w: %s is not the state of an audit, and would be overwritten: name a file that does not exist, or give --fresh", ErrUnusable, path)
+			return nil, fmt.Errorf("%w: %s is not an audit state file and would be overwritten: choose a new file name, or use --fresh", ErrUnusable, path)
 		}
 		o.Resume = ResumeFile(path)
 	}
@@ -194,7 +195,7 @@ func (r *Request) Audit(ctx context.Context) (*Report, error) {
 	o.Progress = bar.Show
 	report, err := Run(ctx, src, o)
 	if ctx.Err() != nil && err != nil && o.Resume != nil {
-		err = fmt.Errorf("%w. Run the same command again: it continues where it stopped", err)
+		err = fmt.Errorf("%w. Run the same command again: the audit continues where it stopped", err)
 	}
 	if err == nil && slices.ContainsFunc(report.Deviations, func(d Deviation) bool { return strings.HasPrefix(d.Field, earlierName) }) {
 		report.warn("this log does not continue the one that was audited before. %s has the earlier signed checkpoint: keep the file as proof. To audit this log by itself, give --fresh or move the file away", path)

@@ -16,30 +16,34 @@ import (
 	"gavel/verify/tlog"
 )
 
-// saveEvery is how often a running audit saves its state. Each time encodes the whole farm state.
+// saveEvery is how often a running audit saves its state. Each save encodes the whole farm state.
 const saveEvery = 30 * time.Second
 
-// earlierName is what a deviation calls the checkpoint in a saved state.
+// earlierName is the name that deviations use for the checkpoint in a saved state.
 const earlierName = "the checkpoint of the audit that this one continues"
 
-// resuming is the memory of an audit with a Resumer. A saved state has two parts. Its progress is only used
-// under the same terms. Its checkpoint binds every later audit of the cluster, until one has found
-// that the log extends it.
+// The type resuming implements memory for an audit with a Resumer. A saved state has two parts: the audit's
+// progress, and the signed checkpoint that the audit saw. A later audit uses the progress only if the rules
+// and options are unchanged (see the type terms). But it always checks that the log extends the saved
+// checkpoint. That checkpoint is replaced only after the check has passed.
 type resuming struct {
 	to    Resumer
-	again bool // an audit went on from the state and failed, so this one starts at the beginning
+	again bool // set after resuming; if that run fails, the second run starts at the beginning
 
-	seen    *seenCheckpoint // of an earlier audit; nil if there is none
-	earlier tlog.Checkpoint // the same, opened
-	// What the Resumer has now: how many leaves it skips, and its checkpoint.
+	seen    *seenCheckpoint // the checkpoint of an earlier audit; nil if there is none
+	earlier tlog.Checkpoint // the parsed form of seen
+	// These fields describe the state that the Resumer now holds: the number of leaves that an audit can
+	// skip, and the saved checkpoint.
 	leaves uint64
 	stored seenCheckpoint
 
-	// The end of the last epoch without a deviation before it; an audit can resume there.
+	// These fields say where a later audit can resume: at the end of the last epoch before any deviation.
+	// boundary is the index of that epoch's leaf. stoppable says that the audit is still at that point, so
+	// its state can be saved.
 	boundary  uint64
 	position  tlog.Position
 	stoppable bool
-	state     *resumeState // at the last boundary, not saved yet
+	state     *resumeState // the state at the last boundary; not saved yet
 	saved     time.Time
 }
 
@@ -50,7 +54,7 @@ func runResuming(ctx context.Context, src tlog.Source, o Options) (*Report, erro
 	if !m.again || err == nil && r.Clean() || err != nil && !errors.Is(err, ErrUnusable) {
 		return r, err
 	}
-	// The state may be the cause.
+	// The saved state may have caused the failure, so start again without it.
 	m.stoppable, m.state = false, nil
 	if r, err = reportOf(run(ctx, src, o, m)); err == nil && r.Clean() {
 		r.warn("the audit failed when it went on from the saved state, so the log was audited from its beginning")
@@ -91,14 +95,14 @@ func (m *resuming) start(ctx context.Context, a *auditor, marks []uint64) error 
 	return nil
 }
 
-// read decodes a state of the audit's cluster, and notes its checkpoint.
+// read decodes a saved state, which must be for the audit's cluster, and remembers the state's checkpoint.
 func (m *resuming) read(a *auditor, raw []byte) (*resumeState, error) {
 	r, err := readResume(raw)
 	if err != nil {
 		return nil, err
 	}
 	if r.Cluster != a.cluster {
-		return nil, fmt.Errorf("it is of cluster %x", r.Cluster[:8])
+		return nil, fmt.Errorf("the saved state belongs to cluster %x, but the log belongs to cluster %x", r.Cluster[:8], a.cluster[:8])
 	}
 	opened, err := r.Seen.open(a.genesis)
 	if err != nil {
@@ -108,8 +112,8 @@ func (m *resuming) read(a *auditor, raw []byte) (*resumeState, error) {
 	return r, nil
 }
 
-// compare reports a log that does not extend the checkpoint of the earlier audit. An auditor who accepts
-// a recovery has accepted the loss of leaves, and gets a warning.
+// compare reports a deviation if the log does not extend the checkpoint of the earlier audit. If the leaves
+// were lost in a recovery that the user has accepted, compare only adds a warning.
 func (m *resuming) compare(a *auditor) {
 	if m.seen == nil {
 		return
@@ -121,9 +125,9 @@ func (m *resuming) compare(a *auditor) {
 	a.consistent(earlierName, m.earlier)
 }
 
-// keep saves the state from time to time and when ctx ends. It holds the last state back until the
-// audit ends. After a deviation the last good state stays, so the next audit finds the deviation
-// again.
+// keep saves the state periodically and when ctx ends. When the replay ends (s is nil), keep only captures
+// the state, and m.save writes it at the end of the audit. No state is captured after a deviation, so the
+// next audit starts before the deviation and finds it again.
 func (m *resuming) keep(ctx context.Context, a *auditor, s *segment) error {
 	if s != nil {
 		p, ok := a.leaves.positionOf(s.end())
@@ -142,9 +146,9 @@ func (m *resuming) keep(ctx context.Context, a *auditor, s *segment) error {
 	return m.save(a, false)
 }
 
-// save saves the state that is held back, unless something deviates by now. Only an audit that has ended
-// replaces the earlier checkpoint. A deviation among the leaves that the saved state skips takes its progress
-// away, because the next audit would not find that deviation.
+// save writes the captured state, unless a deviation was found. Only a completed audit replaces the earlier
+// checkpoint. If the state that is already stored would skip a leaf with a deviation, save erases the stored
+// progress and keeps only the checkpoint. Otherwise the next audit would miss that deviation.
 func (m *resuming) save(a *auditor, ended bool) error {
 	r := m.state
 	switch {
@@ -158,15 +162,16 @@ func (m *resuming) save(a *auditor, ended bool) error {
 	raw := wire.Encode(r)
 	digest := resumeDigest(raw)
 	if err := m.to.Save(append(raw, digest[:]...)); err != nil {
-		return fmt.Errorf("saving the state of the audit: %w", err)
+		return fmt.Errorf("saving the audit state: %w", err)
 	}
 	m.state, m.leaves, m.stored, m.saved = nil, r.Leaves, r.Seen, time.Now()
 	return nil
 }
 
-// resumable returns the state at a boundary, or nil if the log deviates before it or its
-// checkpoint is not signed by keys known there. It omits the files that every audit checks anew,
-// because they change as the log grows.
+// The method resumable returns the state from which a later audit can continue after the leaf with index
+// `boundary`. It returns nil if a deviation was found, or if the checkpoint's signatures cannot be verified
+// with the keys known so far. The state has no digests of the genesis, the status list and the trusted root,
+// because every audit checks those files again.
 func (a *auditor) resumable(boundary uint64, p tlog.Position) *resumeState {
 	a.prove(true)
 	seen := a.seenAhead()
@@ -191,8 +196,9 @@ func (a *auditor) resumable(boundary uint64, p tlog.Position) *resumeState {
 	return r
 }
 
-// seenAhead returns the log's checkpoint, which the audit has not reached yet, with the keys and events so far.
-// It takes later ones from the status list. The end of the audit checks both against the log.
+// seenAhead returns the log's checkpoint, with the keys and events needed to verify its signatures. The audit
+// may not have read all leaves up to that checkpoint yet. So seenAhead takes the remaining keys and events
+// from the status list, which the audit checks against the log at the end.
 func (a *auditor) seenAhead() seenCheckpoint {
 	seen := seenCheckpoint{Note: a.note, Keys: slices.Clip(a.clusterKeys), Events: slices.Clip(a.events), Recoveries: a.o.Recoveries}
 	if s, err := evidence.ReadUnverifiedStatus(a.status); err == nil && len(s.Events) > len(a.events) {
@@ -209,29 +215,29 @@ func (a *auditor) seenAhead() seenCheckpoint {
 	return seen
 }
 
-// fits returns an error unless this audit may skip the leaves of a state.
+// The method fits returns an error unless this audit may skip the leaves that the saved state r covers.
 func (a *auditor) fits(r *resumeState) error {
 	switch now := termsOf(&a.o); {
 	case r.Leaves == 0:
 		return errors.New("the last audit found a deviation")
 	case r.Terms.Rules != now.Rules:
-		return errors.New("it was saved by a gavel with other rules")
+		return errors.New("the state was saved by a gavel version with other rules")
 	case r.Terms.Options != now.Options:
-		return errors.New("it was saved with other options: other recoveries were accepted, or only one of the two logs is a copy")
+		return errors.New("the earlier audit used other options: it accepted other recoveries, or one audit reads a copy of the log and the other reads the original")
 	case r.Leaves > a.checkpoint.Size || r.Position.Size >= r.Leaves:
-		return fmt.Errorf("it is of %d leaves, the log has %d", r.Leaves, a.checkpoint.Size)
+		return fmt.Errorf("the saved state covers %d leaves, but the log has %d", r.Leaves, a.checkpoint.Size)
 	case len(r.Keys) == 0 || !equal(r.Keys[0], a.genesis.ClusterKey):
-		return errors.New("it begins with another cluster key")
+		return errors.New("the first cluster key in the saved state differs from the one in the genesis")
 	}
 	for _, x := range a.receipts.open {
 		if x.Index <= r.Index {
-			return fmt.Errorf("receipt %s is for an earlier entry", x.Name)
+			return fmt.Errorf("receipt %s is for an earlier entry, which a resumed audit would skip", x.Name)
 		}
 	}
 	return nil
 }
 
-// resumeFrom continues from a state that fits the log. If the state does not fit, it changes
+// resumeFrom continues the audit from the saved state r. If r does not fit the log, resumeFrom changes
 // nothing.
 func (a *auditor) resumeFrom(ctx context.Context, r *resumeState, marks []uint64) error {
 	if err := a.fits(r); err != nil {
@@ -242,7 +248,7 @@ func (a *auditor) resumeFrom(ctx context.Context, r *resumeState, marks []uint64
 		return err
 	}
 	reader := &leafReader{resumed: r.Leaves - 1}
-	if a.o.List != nil { // every byte of a copy is compared
+	if a.o.List != nil { // in a copy, check again that no tile or file has changed
 		reader.walk, err = tlog.NewWalk(a.src, a.checkpoint.Size, marks...), a.sameFiles(ctx, r.Files)
 	} else if reader.skipped, err = a.rootsBefore(ctx, r.Position.Size, marks); err == nil {
 		reader.walk, err = tlog.ResumeWalk(a.src, a.checkpoint.Size, r.Position, marks...)
@@ -256,14 +262,14 @@ func (a *auditor) resumeFrom(ctx context.Context, r *resumeState, marks []uint64
 	}
 	e := s.leaves[0].of
 	if e == nil || e.Epoch == nil || len(s.leaves) != 1 || e.Epoch.Number != r.Epochs || raftfsm.ID(e.Epoch.State) != replay.Hash() || raftfsm.ID(e.Epoch.Chain) != replay.Chain() {
-		return fmt.Errorf("leaf %d is not the epoch that it ends with", r.Leaves-1)
+		return fmt.Errorf("leaf %d does not match the last epoch of the saved state", r.Leaves-1)
 	}
 	a.takeOver(r, replay, reader)
 	return nil
 }
 
-// rootsBefore returns the roots at the marks that a walk from start does not pass. It computes them from a
-// few tiles, which it checks against the log's checkpoint.
+// rootsBefore returns the log's root at each size in marks that is below start. It computes the roots from
+// a few tiles, and checks those tiles against the log's checkpoint.
 func (a *auditor) rootsBefore(ctx context.Context, start uint64, marks []uint64) (map[uint64][32]byte, error) {
 	marks = slices.DeleteFunc(slices.Clone(marks), func(size uint64) bool { return size >= start })
 	if len(marks) == 0 {
@@ -310,7 +316,7 @@ func (a *auditor) sameFiles(ctx context.Context, files map[string][32]byte) erro
 			return err
 		}
 		if sha256.Sum256(raw) != files[path] {
-			return fmt.Errorf("%s has changed since", path)
+			return fmt.Errorf("%s has changed since the earlier audit", path)
 		}
 	}
 	return nil

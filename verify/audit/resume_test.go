@@ -204,7 +204,7 @@ func TestAuditOfAGrownLog(t *testing.T) {
 	// A changed state is not used, and a warning says so.
 	kept[len(kept)/2] ^= 1
 	check(t, o.Resume.Save(kept))
-	if r = must(Run(t.Context(), tlog.DirSource(whole), o)); !r.Clean() || r.Resumed != 0 || !strings.Contains(strings.Join(r.Warnings, " "), "digest differs") {
+	if r = must(Run(t.Context(), tlog.DirSource(whole), o)); !r.Clean() || r.Resumed != 0 || !strings.Contains(strings.Join(r.Warnings, " "), "checksum does not match") {
 		t.Errorf("%+v", r)
 	}
 }

@@ -11,9 +11,9 @@ import (
 	"gavel/internal/durable"
 )
 
-// Resumer saves the state of an audit. An interrupted audit continues from it, and a later audit
-// of the same log starts where it ended. Keep it private: whoever can write it can make an audit
-// skip leaves.
+// Resumer saves the state of an audit. An interrupted audit continues from that state, and a later audit
+// of the same log starts where the earlier audit ended. Keep the state private, because anybody who can
+// change it can make an audit skip leaves.
 type Resumer interface {
 	// Load returns nil if there is no state.
 	Load() ([]byte, error)
@@ -23,7 +23,7 @@ type Resumer interface {
 // ResumeFile keeps the state in a file.
 type ResumeFile string
 
-// resumeMagic begins every file with a state.
+// resumeMagic is the first line of every state file.
 const resumeMagic = "gavel audit state\n"
 
 // Load reads the file.
@@ -34,13 +34,13 @@ func (f ResumeFile) Load() ([]byte, error) {
 	}
 	state, ours := bytes.CutPrefix(raw, []byte(resumeMagic))
 	if err == nil && !ours {
-		return raw, nil // the audit reports that it cannot use it
+		return raw, nil // the audit then reports that it cannot use the state
 	}
 	return state, err
 }
 
-// foreign reports whether the file exists and is not an audit's state, so that Save must not
-// overwrite it.
+// foreign reports whether the file exists and is not an audit state file. Save must not overwrite such a
+// file.
 func (f ResumeFile) foreign() bool {
 	file, err := os.Open(string(f))
 	if err != nil {

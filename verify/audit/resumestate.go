@@ -21,13 +21,14 @@ type resumeState struct {
 	Cluster raftfsm.ID
 	Seen    seenCheckpoint
 	Terms   terms
-	// Leaves counts the leaves compared; the last one ends the epoch. If it is 0, only Seen counts.
+	// Leaves is the number of compared leaves. The last of those leaves ends the epoch. If Leaves is 0,
+	// only Seen is valid.
 	Leaves   uint64
 	Position tlog.Position
 	Epochs   uint64
 	Index    uint64
 	Counts   [8]uint64
-	Keys     [][]byte // of the cluster, the newest last
+	Keys     [][]byte // the cluster's keys, newest last
 	Waiting  []raftfsm.TranscriptOf
 	Recent   [][32]byte
 	Events   []event
@@ -41,7 +42,7 @@ func (r *resumeState) Code(c *wire.Coder) {
 	version := uint8(resumeVersion)
 	c.U8(&version)
 	if c.Decoding() && version != resumeVersion {
-		c.Refuse("resume state version %d, this binary reads %d", version, resumeVersion)
+		c.Refuse("resume state has version %d, but this binary reads version %d", version, resumeVersion)
 	}
 	c.Bytes32(&r.Cluster)
 	c.Blob(&r.Seen.Note, tlog.MaxNoteBytes)
@@ -71,7 +72,8 @@ func (r *resumeState) Code(c *wire.Coder) {
 	c.Blob(&r.Snapshot, MaxResumeBytes)
 }
 
-// codeSigners encodes the cluster's keys, and the leaves that say who else signs.
+// codeSigners encodes the data needed to verify a checkpoint: the cluster's keys, and the event leaves, which
+// include the coordinator rosters.
 func codeSigners(c *wire.Coder, keys *[][]byte, events *[]event) {
 	wire.List(c, keys, 1<<16, func(c *wire.Coder, k *[]byte) { c.Blob(k, 512) })
 	wire.List(c, events, 1<<24, func(c *wire.Coder, e *event) {
@@ -80,8 +82,9 @@ func codeSigners(c *wire.Coder, keys *[][]byte, events *[]event) {
 	})
 }
 
-// seenCheckpoint is a signed checkpoint with all that the check of its signatures needs. So a log that has
-// lost its later rosters cannot make the checkpoint look forged.
+// seenCheckpoint is a signed checkpoint with the keys and rosters needed to verify its signatures. They are
+// saved with the checkpoint, because the log may later be truncated and lose them. The checkpoint would then
+// look forged, and could not prove the truncation.
 type seenCheckpoint struct {
 	Note       []byte
 	Keys       [][]byte
@@ -92,13 +95,13 @@ type seenCheckpoint struct {
 // open checks the signatures.
 func (s *seenCheckpoint) open(g *raftfsm.Genesis) (*tlog.Opened, error) {
 	if len(s.Keys) == 0 || !equal(s.Keys[0], g.ClusterKey) {
-		return nil, errors.New("it begins with another cluster key")
+		return nil, errors.New("the first cluster key in the saved state differs from the one in the genesis")
 	}
 	then := auditor{genesis: g, o: Options{Recoveries: s.Recoveries}, clusterKeys: s.Keys, events: s.Events}
 	return then.signatures(s.Note)
 }
 
-// terms are digests of what an audit's findings depend on, besides the log.
+// The type terms holds digests of the rules and options that affect an audit's findings.
 type terms struct{ Rules, Options [32]byte }
 
 func termsOf(o *Options) terms {
@@ -107,14 +110,14 @@ func termsOf(o *Options) terms {
 		options = options.Var([]byte("copy"))
 	}
 	for _, id := range slices.Compact(slices.SortedFunc(slices.Values(o.Recoveries), wire.Compare32)) {
-		if id != (raftfsm.ID{}) { // stands for a farm that was never recovered
+		if id != (raftfsm.ID{}) { // a zero id stands for a farm that was never recovered
 			options = options.Fixed(id)
 		}
 	}
 	return terms{wire.NewHasher("audit-rules").U64(uint64(build.NewestRules)).U64(uint64(build.NewestRules.Draft())).Sum(), options.Sum()}
 }
 
-// counts returns the report's numbers in the order in which the state has them.
+// counts returns pointers to the report's counters, in the order used by the resume state.
 func (r *Report) counts() []*uint64 {
 	return []*uint64{&r.Leaves, &r.Builds, &r.Undelivered, &r.Epochs, &r.Entries, &r.Commands, &r.Auctions, &r.Draws, &r.Transfers}
 }
@@ -123,10 +126,10 @@ func (r *Report) counts() []*uint64 {
 func readResume(raw []byte) (*resumeState, error) {
 	n := len(raw) - sha256.Size
 	if n < 0 || len(raw) > MaxResumeBytes {
-		return nil, fmt.Errorf("resume state of %d bytes, want %d to %d", len(raw), sha256.Size, MaxResumeBytes)
+		return nil, fmt.Errorf("resume state has %d bytes, want %d to %d", len(raw), sha256.Size, MaxResumeBytes)
 	}
 	if resumeDigest(raw[:n]) != [32]byte(raw[n:]) {
-		return nil, errors.New("resume state was changed: its digest differs")
+		return nil, errors.New("resume state is damaged or was changed: its checksum does not match its content")
 	}
 	r := new(resumeState)
 	if err := wire.Decode(raw[:n], r); err != nil {

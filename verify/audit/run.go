@@ -15,39 +15,38 @@ import (
 	"gavel/verify/tlog"
 )
 
-// Options say what an audit trusts and what it compares with.
+// Options holds an audit's trusted inputs and the data to compare the log with.
 type Options struct {
 	// Cluster is the id of the trusted cluster, which is the digest of its genesis. If it is nil,
 	// the audit takes the log's own genesis, with a warning.
 	Cluster *raftfsm.ID
 	// Recoveries are the ids of the farm's recoveries that the auditor accepts.
 	Recoveries []raftfsm.ID
-	// Since are signed checkpoints of the same log, seen earlier or received from others.
+	// Since holds signed checkpoints of the same log, seen earlier or received from others.
 	Since []Note
 	// Receipts are receipts whose commands the log must show.
 	Receipts []*Receipt
-	// List returns all files of the copy. If it is set, every file must belong to the log.
+	// List returns all files in the log's copy. If List is set, every file must belong to the log.
 	List func() ([]string, error)
-	// Sums reads the list of checksums of an export, or returns fs.ErrNotExist. It is nil if no
-	// list is expected.
+	// Sums reads an export's checksum list, or returns fs.ErrNotExist. Sums is nil if no list is expected.
 	Sums func() ([]byte, error)
 	// Progress, if set, is called from time to time.
 	Progress func(Progress)
-	// Resume saves the state of an audit, from which the next one goes on; nil saves nothing. A log that does
-	// not extend the saved checkpoint deviates.
+	// Resume saves the audit's state, so that the next audit can continue from that state. If Resume is
+	// nil, nothing is saved. A log that does not extend the saved checkpoint is a deviation.
 	Resume Resumer
-	// Observe, if set, sees the state after each entry whose replay matches the log. An audit that resumes
-	// does not show the earlier entries.
+	// Observe, if set, is called with the state after each entry whose replay matches the log. A resumed
+	// audit does not call Observe for the entries that it skips.
 	Observe func(*raftfsm.State, *raftfsm.Applied)
 }
 
-// Note is a signed checkpoint with a name that says where it is from.
+// Note is a signed checkpoint. Name says where the checkpoint came from.
 type Note struct {
 	Name string
 	Text []byte
 }
 
-// Progress is how far an audit is.
+// Progress reports how far an audit has come.
 type Progress struct{ Leaves, Size, Builds, Deviations uint64 }
 
 // auditor is the state of one audit.
@@ -59,7 +58,7 @@ type auditor struct {
 	cluster    raftfsm.ID
 	checkpoint tlog.Checkpoint
 	note       []byte            // the signed checkpoint
-	since      []tlog.Checkpoint // of o.Since
+	since      []tlog.Checkpoint // the parsed checkpoints of o.Since
 	leaves     *leafReader
 	memory     memory
 
@@ -67,17 +66,17 @@ type auditor struct {
 	ledger      *ledger
 	receipts    receipts
 	credit      []credited
-	clusterKeys [][]byte          // the newest last
-	handedTo    []beacon.GroupKey // from handovers whose entries are not published, the newest last
-	// transcripts are those of builds that have settled but are not certified yet; waiting lists
-	// them in order.
+	clusterKeys [][]byte          // the cluster's keys, newest last
+	handedTo    []beacon.GroupKey // group keys from handovers whose entries are not published, newest last
+	// transcripts holds the transcripts of builds that have settled but are not certified yet. The waiting
+	// field lists those builds in order.
 	transcripts map[raftfsm.ID][]byte
 	waiting     []raftfsm.TranscriptOf
 	recent      map[[32]byte]bool // keys of the last segment's leaves
 
-	epochs    uint64 // replayed
-	index     uint64 // of the last entry read
-	lastEpoch uint64 // by the log's leaves
+	epochs    uint64 // number of replayed epochs
+	index     uint64 // index of the last entry read
+	lastEpoch uint64 // the last epoch according to the log's leaves
 	lastChain raftfsm.ID
 	lastRead  struct {
 		number  uint64
@@ -90,14 +89,14 @@ type auditor struct {
 	ledgerSpoiled bool
 	status        []byte              // the status list; nil if there is none
 	trustedRoot   []byte              // the trusted root's file
-	noRoot        error               // why it could not be read
-	events        []event             // the leaves that the status list must repeat
+	noRoot        error               // why the trusted root could not be read
+	events        []event             // the leaves that must also be in the status list
 	known         map[string]bool     // files that belong to the log
 	digests       map[string][32]byte // SHA-256 of the files read
 }
 
-// Run audits a log. It puts everything that is wrong with the log into the report. The error wraps
-// ErrUnusable if there is no log, or it is the context's or the source's own.
+// Run audits a log and puts every deviation into the report. The error wraps ErrUnusable if there
+// is no log. Other errors come from the context or the source.
 func Run(ctx context.Context, src tlog.Source, o Options) (*Report, error) {
 	if o.Resume == nil {
 		return Whole(ctx, src, o)
@@ -141,8 +140,8 @@ func (a *auditor) audit(ctx context.Context) error {
 	return errors.Join(err, a.memory.save(a, err == nil))
 }
 
-// begin reads genesis and checkpoint. ok is false if the genesis is so wrong that nothing can be
-// replayed.
+// begin reads the genesis and the checkpoint. ok is false if errors in the genesis make a replay
+// impossible.
 func (a *auditor) begin(ctx context.Context) (ok bool, err error) {
 	raw, err := a.read(ctx, evidence.GenesisPath, raftfsm.MaxGenesisBytes)
 	if err != nil {
@@ -174,8 +173,8 @@ func (a *auditor) begin(ctx context.Context) (ok bool, err error) {
 	return true, a.readCheckpoints(ctx)
 }
 
-// readCheckpoints reads the log's checkpoint and those to compare it with. Their signatures are
-// checked at the end, because the log says which key was valid when.
+// readCheckpoints reads the log's checkpoint and the other checkpoints that the log must match. Their
+// signatures are checked at the end, because only the log says when each key was valid.
 func (a *auditor) readCheckpoints(ctx context.Context) error {
 	a.known[tlog.CheckpointPath] = true
 	note, err := tlog.ReadCheckpoint(ctx, a.src)
@@ -203,8 +202,8 @@ func (a *auditor) readCheckpoints(ctx context.Context) error {
 
 var errOrigin = errors.New("its first line must be the log's name")
 
-// signatures checks that the log's key of that time and a majority of the roster in force
-// signed a checkpoint.
+// signatures checks that a checkpoint is signed by the log's key and by a majority of the roster in force
+// at that checkpoint.
 func (a *auditor) signatures(note []byte) (opened *tlog.Opened, err error) {
 	c, err := tlog.ReadUnverified(note)
 	if err != nil {
@@ -213,7 +212,8 @@ func (a *auditor) signatures(note []byte) (opened *tlog.Opened, err error) {
 	return a.signaturesAt(note, c.Size)
 }
 
-// signaturesAt is signatures by the roster that was in force at size leaves.
+// signaturesAt is like signatures, but uses the roster that was in force when
+// the log had size leaves.
 func (a *auditor) signaturesAt(note []byte, size uint64) (opened *tlog.Opened, err error) {
 	trust := evidence.Unrevoked(a.trustAt(size), size, a.logged())
 	for _, key := range slices.Backward(a.clusterKeys) {
@@ -225,7 +225,8 @@ func (a *auditor) signaturesAt(note []byte, size uint64) (opened *tlog.Opened, e
 	return nil, err
 }
 
-// signed reports checkpoints without enough signatures.
+// The method signed checks the signatures of the log's checkpoint and of the checkpoints in Options.Since. It
+// also checks that the log extends those earlier checkpoints.
 func (a *auditor) signed() error {
 	opened, err := a.signatures(a.note)
 	if err == nil {
@@ -250,9 +251,10 @@ func (a *auditor) signed() error {
 	return nil
 }
 
-// strangers reports signatures by anybody outside the roster in force. In a copy they are a
-// deviation, because every byte must be checked. In a served log they are a warning, because
-// witnesses may sign.
+// The method strangers reports signatures on a note that are from neither the cluster nor its current
+// coordinators. In a copy of the log, such a signature is a deviation, because the audit must verify every
+// byte of a copy. In a log that a server provides, it causes only a warning, because outside witnesses may
+// add their signatures.
 func (a *auditor) strangers(name string, note []byte, opened *tlog.Opened) {
 	_, lines, _ := bytes.Cut(note, []byte("\n\n"))
 	known, all := 1+len(opened.Cosigners)+len(opened.Witnesses), bytes.Count(lines, []byte("\n"))
@@ -265,7 +267,7 @@ func (a *auditor) strangers(name string, note []byte, opened *tlog.Opened) {
 	}
 }
 
-// walk goes through all leaves.
+// walk checks all leaves in order.
 func (a *auditor) walk(ctx context.Context) error {
 	marks := make([]uint64, len(a.since))
 	for i := range a.since {
@@ -291,7 +293,7 @@ func (a *auditor) walk(ctx context.Context) error {
 		if err := a.segment(ctx, s); err != nil {
 			return err
 		}
-		a.count(s) // after the segment the cluster's keys are known
+		a.count(s) // count needs the cluster keys that a.segment has just learned
 		a.tell()
 		if err := a.keep(ctx, s); err != nil {
 			return err
@@ -363,7 +365,7 @@ func (a *auditor) end(ctx context.Context, leaves []leaf) error {
 	return a.pending(ctx, leaves)
 }
 
-// beyond checks leaves that the replay does not reach.
+// The method beyond checks leaves that come after the end of the replay.
 func (a *auditor) beyond(ctx context.Context, leaves []leaf) error {
 	if a.untold {
 		return a.pending(ctx, leaves)
@@ -371,7 +373,8 @@ func (a *auditor) beyond(ctx context.Context, leaves []leaf) error {
 	return a.formal(ctx, leaves)
 }
 
-// stop ends the replay, because nothing can be concluded from a state that differs from the log's.
+// stop ends the replay and records where it ended. Once the replayed state differs from the log, all later
+// results would differ too and would prove nothing.
 func (a *auditor) stop(format string, args ...any) {
 	a.halted = true
 	a.report.Stopped = fmt.Sprintf(format, args...)
@@ -406,15 +409,15 @@ func (a *auditor) finish(ctx context.Context) error {
 	return a.nothingReplayed()
 }
 
-// nothingReplayed returns an error if the log has results but not one epoch was replayed. "Nothing
-// deviates" would then be misleading.
+// nothingReplayed returns an error if the log has results but not one epoch was replayed. A clean
+// report would then be misleading.
 func (a *auditor) nothingReplayed() error {
 	if a.report.Builds == 0 || a.report.Epochs > 0 || !a.report.Clean() {
 		return nil
 	}
-	of := "of its first epoch"
+	of := "of the first epoch"
 	if n := a.report.Unpublished; n > 1 {
-		of = fmt.Sprintf("of all its %d epochs", n)
+		of = fmt.Sprintf("of all %d epochs", n)
 	}
 	return fmt.Errorf("%w: no epoch could be replayed: the entries %s are not published yet, or were removed. Wait a moment and audit again, or get a complete export", ErrUnusable, of)
 }
@@ -429,7 +432,7 @@ func (a *auditor) faults(faults []tlog.Fault) {
 	}
 }
 
-// consistent reports a log that does not contain the leaves of another signed checkpoint.
+// The method consistent reports a deviation if the log does not extend the signed checkpoint c.
 func (a *auditor) consistent(name string, c tlog.Checkpoint) {
 	root, ok := a.rootAt(c.Size)
 	switch {
@@ -440,7 +443,7 @@ func (a *auditor) consistent(name string, c tlog.Checkpoint) {
 	}
 }
 
-// doubt adds what an audit of a log alone cannot prove.
+// The method doubt adds to the report the facts that an audit of the log alone cannot prove.
 func (a *auditor) doubt() {
 	r := a.report
 	r.NotProven = append(r.NotProven,

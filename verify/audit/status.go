@@ -11,7 +11,8 @@ import (
 	"gavel/verify/evidence"
 )
 
-// event is a leaf that status lists must repeat.
+// An event is a leaf that must also be in the status list: a key change, a withdrawn result, a handover or a
+// new roster.
 type event struct {
 	index uint64
 	raw   []byte
@@ -27,7 +28,7 @@ func (a *auditor) withdrawn() (n uint64) {
 	return n
 }
 
-// logged returns the events so far in evidence's form.
+// logged returns the events so far as evidence.Event values.
 func (a *auditor) logged() (out []evidence.Event) {
 	for _, e := range a.events {
 		out = append(out, evidence.Event{Leaf: e.index, Entry: e.raw})
@@ -35,8 +36,8 @@ func (a *auditor) logged() (out []evidence.Event) {
 	return out
 }
 
-// loadStatus reads the status list, if the log has one. It returns the log size that the list
-// claims, so that the walk computes the root for it.
+// loadStatus reads the status list, if the log has one. It returns the log size that the list claims, so
+// that the walk can compute the root at that size.
 func (a *auditor) loadStatus(ctx context.Context) (size uint64, ok bool, err error) {
 	a.status, err = a.read(ctx, evidence.StatusPath, evidence.MaxStatusBytes)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -46,7 +47,7 @@ func (a *auditor) loadStatus(ctx context.Context) (size uint64, ok bool, err err
 		a.report.beside(evidence.StatusPath, want, got)
 		return 0, false, nil
 	}
-	if _, _, err := a.founders().OfStatus(a.status); unaccepted(err) { // the end of the audit would find it too
+	if _, _, err := a.founders().OfStatus(a.status); unaccepted(err) { // the audit would otherwise find this error only at its end
 		return 0, false, unusable{err}
 	}
 	var claimed struct {
@@ -60,15 +61,15 @@ func (a *auditor) loadStatus(ctx context.Context) (size uint64, ok bool, err err
 	return 0, false, err
 }
 
-// checkStatus checks that the status list has every change of a key and every withdrawal in the
-// log, and nothing else.
+// checkStatus checks that the status list has every key change and every withdrawal in the log, and
+// nothing else.
 func (a *auditor) checkStatus() {
 	if a.status == nil {
 		return
 	}
 	say := func(field, want, got string) { a.report.beside(evidence.StatusPath+" "+field, want, got) }
-	// The list may be older or newer than the checkpoint, so any of the cluster's keys may have
-	// signed it.
+	// The list may be older or newer than the checkpoint, so any of the cluster's keys may have signed the
+	// list.
 	_, trust, err := a.founders().OfStatus(a.status)
 	if err != nil {
 		say("rosters", "each signed by a majority of the one before", err.Error())

@@ -17,14 +17,14 @@ import (
 	"gavel/verify/typed"
 )
 
-// sumsName is the file in an export that lists the SHA-256 of all others, in the format of
-// sha256sum. It is not signed. Its only use is to find files that were lost.
+// sumsName is the file in an export that lists the SHA-256 of every other file, in sha256sum format. The
+// list is not signed, and serves only to detect lost files.
 const sumsName = "SHA256SUMS"
 
-// maxSumsBytes limits the list: about a hundred bytes for each file.
+// maxSumsBytes limits the size of the checksum list, which takes about a hundred bytes per file.
 const maxSumsBytes = 256 << 20
 
-// writeSums lists what an export holds.
+// writeSums writes the list of checksums for an export.
 func writeSums(dir string) error {
 	paths, err := ListDir(dir)
 	if err != nil {
@@ -41,7 +41,7 @@ func writeSums(dir string) error {
 	return write(dir, sumsName, out.Bytes())
 }
 
-// readSumsFile reads an export's list.
+// readSumsFile reads an export's checksum list.
 func readSumsFile(dir string) ([]byte, error) {
 	name := filepath.Join(dir, sumsName)
 	info, err := os.Lstat(name)
@@ -54,7 +54,7 @@ func readSumsFile(dir string) ([]byte, error) {
 	return readFile(name, maxSumsBytes)
 }
 
-// readSums reads a list of checksums in any form in which people save text files.
+// readSums reads a list of checksums in any common text encoding.
 func readSums(raw []byte) (map[string][32]byte, error) {
 	list, err := typed.Sums(raw)
 	if err != nil {
@@ -67,7 +67,7 @@ func readSums(raw []byte) (map[string][32]byte, error) {
 	return out, nil
 }
 
-// listed compares the files of a copy with its list of checksums.
+// The method listed compares the files in a copy of the log with the copy's checksum list.
 func (a *auditor) listed(ctx context.Context, all []string) error {
 	if a.o.Sums == nil {
 		return nil

@@ -44,7 +44,7 @@ func TestWhatIsNotPublishedYetIsNoDeviation(t *testing.T) {
 		r, err := Run(t.Context(), tlog.DirSource(dir), Options{Cluster: &w.Cluster})
 		if from == 1 {
 			// A log without any published entries once passed the audit.
-			if says := fmt.Sprintf("the entries of all its %d epochs", last); !errors.Is(err, ErrUnusable) || !strings.Contains(err.Error(), says) {
+			if says := fmt.Sprintf("the entries of all %d epochs", last); !errors.Is(err, ErrUnusable) || !strings.Contains(err.Error(), says) {
 				t.Errorf("no epoch is there: %v", err)
 			}
 			break

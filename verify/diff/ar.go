@@ -66,7 +66,7 @@ func readAr(s *session, b Blob) (*archive, error) {
 // endAr returns the members found before a place where there is no header.
 func endAr(out *archive, at int64) (*archive, error) {
 	if len(out.members) == 0 {
-		return nil, fmt.Errorf("%w: no header at byte %d", errAr, at)
+		return nil, fmt.Errorf("%w: the member header is missing at byte %d", errAr, at)
 	}
 	out.broken = fmt.Sprintf("from byte %d on: there is no header", at)
 	return out, nil

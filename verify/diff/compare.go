@@ -144,10 +144,10 @@ func recovered(err *error) {
 	switch r := recover().(type) {
 	case nil:
 	case runtime.Error:
-		*err = fmt.Errorf("its decoder failed: %v", r)
+		*err = fmt.Errorf("the decoder failed: %v", r)
 	case error:
-		*err = fmt.Errorf("its decoder failed: %w", r)
+		*err = fmt.Errorf("the decoder failed: %w", r)
 	default:
-		*err = fmt.Errorf("its decoder failed: %v", r)
+		*err = fmt.Errorf("the decoder failed: %v", r)
 	}
 }

@@ -17,7 +17,7 @@ import (
 )
 
 // ErrNoDiffoscope says that diffoscope was requested, but is not installed.
-var ErrNoDiffoscope = errors.New("diffoscope is not installed: apt-get install diffoscope-minimal (or diffoscope, with all its tools), or do without --diffoscope")
+var ErrNoDiffoscope = errors.New("diffoscope is not installed: apt-get install diffoscope-minimal (or diffoscope, with all its tools), or omit --diffoscope")
 
 // askDiffoscope runs diffoscope on the files that differ, or only on those in a format that this
 // package does not read. Only in the first case it is an error if diffoscope fails.
@@ -66,7 +66,7 @@ func (d *Difference) hasUnread() bool {
 func (w *treeWalk) diffoscope(ctx context.Context, program string, most time.Duration) (err error) {
 	dir, err := os.MkdirTemp("", "gavel-diffoscope-*")
 	if err != nil {
-		return fmt.Errorf("making room for diffoscope: %w", err)
+		return fmt.Errorf("creating diffoscope's directory: %w", err)
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	left := int64(maxExportBytes)
@@ -75,11 +75,11 @@ func (w *treeWalk) diffoscope(ctx context.Context, program string, most time.Dur
 		tree Tree
 	}{{"a", w.a}, {"b", w.b}} {
 		if err := os.Mkdir(filepath.Join(dir, side.name), 0o700); err != nil {
-			return fmt.Errorf("making room for diffoscope: %w", err)
+			return fmt.Errorf("creating diffoscope's directory: %w", err)
 		}
 		root, err := os.OpenRoot(filepath.Join(dir, side.name))
 		if err != nil {
-			return fmt.Errorf("making room for diffoscope: %w", err)
+			return fmt.Errorf("creating diffoscope's directory: %w", err)
 		}
 		for _, f := range w.files {
 			if err = export(ctx, root, side.tree, f.sides[i], &left); err != nil {
@@ -87,7 +87,7 @@ func (w *treeWalk) diffoscope(ctx context.Context, program string, most time.Dur
 			}
 		}
 		if err := errors.Join(err, root.Close()); err != nil {
-			return fmt.Errorf("writing what diffoscope is to compare: %w", err)
+			return fmt.Errorf("writing the files for diffoscope: %w", err)
 		}
 	}
 	w.report.Diffoscope, err = runDiffoscope(ctx, program, dir, most)
@@ -97,7 +97,7 @@ func (w *treeWalk) diffoscope(ctx context.Context, program string, most time.Dur
 // export writes one file. The os.Root keeps it inside the directory, whatever its path is.
 func export(ctx context.Context, root *os.Root, tree Tree, e *Entry, left *int64) (err error) {
 	if *left -= e.Size; *left < 0 {
-		return fmt.Errorf("%w: the files that differ have more than %d bytes", errBound, int64(maxExportBytes))
+		return fmt.Errorf("%w: the files that differ have more than %d bytes in total", errBound, int64(maxExportBytes))
 	}
 	if err := root.MkdirAll(path.Dir(e.Path), 0o700); err != nil {
 		return err
@@ -136,7 +136,7 @@ func runDiffoscope(ctx context.Context, program, dir string, most time.Duration)
 		}
 		return out.String(), nil
 	case ctx.Err() != nil:
-		return "", fmt.Errorf("diffoscope was not done after %v: %w", most, ctx.Err())
+		return "", fmt.Errorf("diffoscope did not finish within %v: %w", most, ctx.Err())
 	}
 	return "", fmt.Errorf("running diffoscope: %w: %s", err, Quote(complaints.String()))
 }

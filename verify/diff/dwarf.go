@@ -86,7 +86,7 @@ func (d *debugPair) compare() error {
 		return fmt.Errorf("entries: %w", err)
 	}
 	if err := d.stringOffsets(); err != nil {
-		return fmt.Errorf("offsets of strings: %w", err)
+		return fmt.Errorf("string offsets: %w", err)
 	}
 	return nil
 }

@@ -150,7 +150,7 @@ func sectionMember(s *session, b Blob, f *elf.File, x *elf.Section) member {
 			}
 			if x.Flags&elf.SHF_COMPRESSED != 0 && uint64(content.Size()) != x.Size {
 				closeBlob(content)
-				return nil, fmt.Errorf("it unpacks to %d bytes, where its header says %d", content.Size(), x.Size)
+				return nil, fmt.Errorf("the section unpacks to %d bytes, but its header says %d", content.Size(), x.Size)
 			}
 			return content, nil
 		}

@@ -185,7 +185,7 @@ func TestWhatIsNotLookedInto(t *testing.T) {
 		"depth":      {nested("one"), nested("two"), "at depth 8"},
 		"bomb":       {bomb(1), bomb(2), "limit reached"},
 		"truncated":  {whole[:1024], append(bytes.Clone(whole[:1000]), make([]byte, 24)...), "first side: not looked inside after a, at byte"},
-		"dictionary": {greedy("one"), greedy("two"), "asks for a dictionary of 4294967295 bytes"},
+		"dictionary": {greedy("one"), greedy("two"), "needs a dictionary of 4294967295 bytes"},
 		"window":     {[]byte("\x28\xb5\x2f\xfd\x00\xa8\x09\x00\x00x"), zstdOf([]byte("y"), zstd.SpeedDefault), "limit reached"},
 		"lines":      {[]byte(strings.Repeat("a\n", 3000)), []byte(strings.Repeat("b\n", 3000)), "only the first 2000"},
 		"encrypted":  {zipFile("x", []byte("a"), func(h *zip.FileHeader) { h.Flags |= 1 }), zipFile("x", []byte("b"), func(h *zip.FileHeader) { h.Flags |= 1 }), "encrypted"},

@@ -22,7 +22,7 @@ func (m *meter) ReadAt(p []byte, off int64) (int, error) {
 	if m.left >= 0 {
 		if m.left -= int64(len(p)); m.left < 0 {
 			m.left = 0
-			return 0, fmt.Errorf("%w: its directory has more than %d bytes", errBound, maxDirectoryBytes)
+			return 0, fmt.Errorf("%w: the archive's directory has more than %d bytes", errBound, maxDirectoryBytes)
 		}
 	}
 	return m.Blob.ReadAt(p, off)

@@ -9,8 +9,8 @@ import (
 // errUnread: the first side is not in a form that can be read here. errOther: the two sides have
 // different meanings.
 var (
-	errUnread = errors.New("not read")
-	errOther  = errors.New("it differs in more")
+	errUnread = errors.New("the first side is in an unsupported form")
+	errOther  = errors.New("there are more differences")
 )
 
 // both reads two sides of one format in step. Both must be equal, except where a method returns

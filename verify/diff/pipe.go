@@ -76,7 +76,7 @@ func readStream(ctx context.Context, path string) (OpenFile, error) {
 		s := newSession(ctx, Options{MaxDecompressedBytes: maxExportBytes})
 		content, err := s.spool(f)
 		if errors.Is(err, errBound) {
-			err = fmt.Errorf("%w: a pipe may hold %d bytes. Write it to a file first", errBound, int64(maxExportBytes))
+			err = fmt.Errorf("%w: the input from the pipe is larger than %d bytes. Write it to a file first", errBound, int64(maxExportBytes))
 		}
 		done <- result{content, errors.Join(err, closeOnce(f))}
 	}()

@@ -41,7 +41,7 @@ func (t *ManifestTree) Entries(context.Context) ([]Entry, error) {
 func (t *ManifestTree) Open(ctx context.Context, e *Entry) (OpenFile, error) {
 	sum, err := hex.DecodeString(e.Digest)
 	if err != nil || len(sum) != 32 {
-		return nil, fmt.Errorf("%s has no digest of 32 bytes", Quote(e.Path))
+		return nil, fmt.Errorf("%s has no 32-byte digest", Quote(e.Path))
 	}
 	r, err := t.Blobs(ctx, [32]byte(sum), uint64(e.Size))
 	if err != nil {

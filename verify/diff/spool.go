@@ -46,7 +46,7 @@ func newSession(ctx context.Context, o Options) *session {
 // take subtracts n members from the limit.
 func (s *session) take(n int) error {
 	if s.members -= n; s.members < 0 {
-		return fmt.Errorf("%w: more than %d members", errBound, maxMembers)
+		return fmt.Errorf("%w: the archives have more than %d members", errBound, maxMembers)
 	}
 	return s.ctx.Err()
 }
@@ -97,7 +97,7 @@ func (s *session) spool(r io.Reader) (*spooled, error) {
 		return nil, err
 	default:
 		if out.file, err = os.CreateTemp("", "gavel-diff-*"); err != nil {
-			return nil, fmt.Errorf("keeping decompressed content: %w", err)
+			return nil, fmt.Errorf("storing decompressed content: %w", err)
 		}
 		if err = os.Remove(out.file.Name()); err == nil {
 			var n int64
@@ -106,7 +106,7 @@ func (s *session) spool(r io.Reader) (*spooled, error) {
 		}
 	}
 	if err == nil && limited.N <= 0 {
-		err = fmt.Errorf("%w: it decompresses to more than is left of %d bytes", errBound, maxDecompressedBytes)
+		err = fmt.Errorf("%w: the decompressed data exceeds the limit of %d bytes", errBound, maxDecompressedBytes)
 	}
 	if err != nil {
 		return nil, errors.Join(err, out.Close())
@@ -117,7 +117,7 @@ func (s *session) spool(r io.Reader) (*spooled, error) {
 // readAll reads a blob of at most limit bytes whole.
 func (s *session) readAll(b Blob, limit int64) ([]byte, error) {
 	if b.Size() > limit {
-		return nil, fmt.Errorf("%w: %d bytes are more than %d", errBound, b.Size(), limit)
+		return nil, fmt.Errorf("%w: the content has %d bytes, but the limit is %d", errBound, b.Size(), limit)
 	}
 	return s.slice(b, 0, b.Size())
 }

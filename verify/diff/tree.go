@@ -101,7 +101,7 @@ func (d *DirTree) Entries(ctx context.Context) ([]Entry, error) {
 		case name == ".":
 			return nil
 		case len(out) >= maxEntries:
-			return fmt.Errorf("%w: more than %d paths", errBound, maxEntries)
+			return fmt.Errorf("%w: the directory has more than %d paths", errBound, maxEntries)
 		}
 		info, err := x.Info()
 		if errors.Is(err, fs.ErrPermission) && unlisted(out, path.Dir(name)) {
@@ -122,7 +122,7 @@ func (d *DirTree) Entries(ctx context.Context) ([]Entry, error) {
 				return err
 			}
 		default:
-			return fmt.Errorf("%s is a %v: only files, directories and links are compared", Quote(name), mode.Type())
+			return fmt.Errorf("%s is a special file (mode %v): only files, directories and links are compared", Quote(name), mode.Type())
 		}
 		out = append(out, e)
 		return nil

@@ -34,11 +34,11 @@ func xzError(err error) error {
 	switch {
 	case !errors.As(err, &e):
 	case e.Fault == xz.Filter && e.N > 0:
-		return fmt.Errorf("%w: it is filtered for one kind of processor", errBound)
+		return fmt.Errorf("%w: the xz stream uses a processor-specific filter, which is not supported", errBound)
 	case e.Fault == xz.Filter:
-		return fmt.Errorf("%w: it uses a filter other than LZMA2", errBound)
+		return fmt.Errorf("%w: the xz stream uses a filter other than LZMA2, which is not supported", errBound)
 	case e.Fault == xz.Window:
-		return fmt.Errorf("%w: it asks for a dictionary of %d bytes", errBound, e.N)
+		return fmt.Errorf("%w: the xz stream needs a dictionary of %d bytes, which is too large", errBound, e.N)
 	case xzWords[e.Fault] != "":
 		return &xz.Error{Fault: xz.Malformed + xzWords[e.Fault], N: e.N, Err: e.Err}
 	}

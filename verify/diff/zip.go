@@ -51,11 +51,11 @@ func zipPacked(b Blob, f *zip.File) Blob {
 
 func zipContent(s *session, f *zip.File) (Blob, error) {
 	if f.Flags&1 != 0 {
-		return nil, fmt.Errorf("%w: it is encrypted", errBound)
+		return nil, fmt.Errorf("%w: the zip member is encrypted", errBound)
 	}
 	r, err := f.Open()
 	if errors.Is(err, zip.ErrAlgorithm) {
-		return nil, fmt.Errorf("%w: compression method %d", errBound, f.Method)
+		return nil, fmt.Errorf("%w: compression method %d is not supported", errBound, f.Method)
 	}
 	if err != nil {
 		return nil, err

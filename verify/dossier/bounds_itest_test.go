@@ -23,7 +23,7 @@ func TestBundlesBesideAreBoundedTogether(t *testing.T) {
 		check(t, os.WriteFile(name, nil, 0o644))
 		check(t, os.Truncate(name, 60<<20)) // no block of it is on the disk
 	}
-	if _, _, err := dossier.Load(bundle, dir); err == nil || !strings.Contains(err.Error(), "bytes together") {
+	if _, _, err := dossier.Load(bundle, dir); err == nil || !strings.Contains(err.Error(), "bytes in total") {
 		t.Errorf("got %v", err)
 	}
 }

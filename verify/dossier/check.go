@@ -73,7 +73,7 @@ type inquiry struct {
 func Check(f *Files, t *Trust) (*Report, error) {
 	q := &inquiry{files: f, trust: t, report: &Report{SHA256: hex.EncodeToString(f.Artifact[:]), Failures: []string{}}}
 	if t.Genesis == nil && len(t.Key) == 0 {
-		return nil, fmt.Errorf("%w: nothing says which keys to trust: name the farm's genesis, or the signer's key", ErrUnusable)
+		return nil, fmt.Errorf("%w: no trusted key is given: give the farm's genesis file or the signer's public key", ErrUnusable)
 	}
 	if err := t.usable(); err != nil {
 		return nil, err
@@ -179,7 +179,7 @@ func (q *inquiry) openBundle() error {
 		return fmt.Errorf("%w: %w", ErrUnusable, err)
 	case errors.Is(err, attest.ErrSignature) && len(q.trust.Key) == 0:
 		q.bundle = nil
-		q.report.fail("the bundle is not signed by any of the %d keys that genesis and transcript name, or its payload or signature were changed. If the farm has replaced a key since, get a newer status list", len(candidates))
+		q.report.fail("the bundle is not signed by any of the %d keys listed in the genesis and the transcript, or its payload or signature were changed. If the farm has replaced a key, get a newer status list", len(candidates))
 		return nil
 	case err != nil:
 		q.bundle = nil
@@ -190,7 +190,7 @@ func (q *inquiry) openBundle() error {
 	// Without a genesis the only candidate was the key that the reader named.
 	if b.Summary != nil && q.trust.Genesis != nil && !q.isClusterKey(b.PKIX) {
 		q.bundle = nil
-		q.report.fail("the bundle is a summary, and key %s, which signed it, is not the cluster's. If the farm has replaced its key, get a newer status list", keys.Fingerprint(keys.ID(b.PKIX)))
+		q.report.fail("the bundle is a summary, but its signing key %s is not the cluster's. If the farm has replaced its key, get a newer status list", keys.Fingerprint(keys.ID(b.PKIX)))
 		return nil
 	}
 	q.report.Bundle = b
@@ -235,11 +235,11 @@ func (q *inquiry) openSummary() {
 		// This needs the builder's own clock, which may be wrong. With a summary, the farm's clock
 		// decides.
 		if as := q.trust.AsOf; !as.IsZero() && q.bundle != nil && q.bundle.Finished.After(as) {
-			q.report.fail("on %s there was no such statement: by its own clock the build ended on %s", date(as.Unix()), date(q.bundle.Finished.Unix()))
+			q.report.fail("the statement did not exist yet on %s: it says that the build ended on %s", date(as.Unix()), date(q.bundle.Finished.Unix()))
 		}
 		if q.bundle != nil && len(q.trust.Key) == 0 && !q.isClusterKey(q.bundle.PKIX) {
 			// The key was taken from the transcript, which anybody could have written.
-			q.report.fail("nothing shows whose key %s is, which signed the bundle: put the cluster's summary beside the bundle, or name the key with --key", keys.Fingerprint(keys.ID(q.bundle.PKIX)))
+			q.report.fail("the owner of the bundle's signing key %s is unknown: put the cluster's summary beside the bundle, or name the key with --key", keys.Fingerprint(keys.ID(q.bundle.PKIX)))
 		}
 		return
 	}
@@ -247,7 +247,7 @@ func (q *inquiry) openSummary() {
 	q.report.Build, q.report.Cluster = hex.EncodeToString(s.Build[:]), hex.EncodeToString(s.Cluster[:])
 	q.report.Level, q.report.Verdict = s.Level(), s.Verdict.String()
 	if g := q.trust.Genesis; g != nil && ID(s.Cluster) != g.Digest() {
-		q.report.fail("the summary is of cluster %x, the genesis is that of %x", s.Cluster[:6], g.Digest())
+		q.report.fail("the summary is for cluster %x, but the genesis is for cluster %x", s.Cluster[:6], g.Digest())
 	}
 	if q.bundle != nil && q.bundle != q.summary {
 		envelope, err := attest.Envelope(q.bundle.Statement, q.bundle.Signature)
@@ -298,7 +298,7 @@ func (q *inquiry) inLog(what string, r *attest.Report) *Logged {
 		}
 	}
 	if err != nil {
-		q.report.fail("the checkpoint that goes with %s: %v", what, err)
+		q.report.fail("the checkpoint for %s: %v", what, err)
 		return nil
 	}
 	if opened.Size != e.Size || opened.Root != e.Root {

@@ -329,7 +329,7 @@ func TestWhatContradictsFails(t *testing.T) {
 	}{
 		{"no subject has SHA-256", func(f *dossier.Files, _ *dossier.Trust) { f.Artifact[0] ^= 1 }},
 		{"signed by", func(_ *dossier.Files, t *dossier.Trust) { t.Key = l.world.Admin.PKIX }},
-		{"checkpoint that goes with", func(f *dossier.Files, _ *dossier.Trust) {
+		{"the checkpoint for", func(f *dossier.Files, _ *dossier.Trust) {
 			saved := l.note
 			l.note = oneCosigner()
 			f.Bundle = l.bundle(t, b, b.leaves-1)

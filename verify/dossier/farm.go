@@ -75,7 +75,7 @@ func (f *Farm) Check(id ID, files *Files) *Build {
 	q.files, q.status, q.report, q.manifest = &own, &status, &Report{}, new(build.Manifest)
 	b := &Build{Report: q.report}
 	if err := wire.Decode(files.Manifest, q.manifest); err != nil || len(files.Summary) == 0 || len(files.Transcript) == 0 {
-		q.report.fail("its summary or its transcript is missing, or its manifest cannot be read")
+		q.report.fail("the build's summary or transcript is missing, or its manifest cannot be read")
 		return b
 	}
 	own.Bundle, own.Artifact = files.Summary, attest.SubjectsOf(q.manifest)[0].SHA256
@@ -99,7 +99,7 @@ func (f *Farm) Check(id ID, files *Files) *Build {
 	case q.summaryAt == nil:
 		q.report.fail("the summary has no entry in the log")
 	case q.accepted < len(files.Provenances):
-		q.report.fail("%d provenances are not by workers that got its result", len(files.Provenances)-q.accepted)
+		q.report.fail("%d provenances come from workers that did not produce the build's result", len(files.Provenances)-q.accepted)
 	default:
 		q.report.evidence = q.evidence()
 		b.Transcript, b.summary, b.withdrawal = q.record.Transcript, q.summary.Summary, q.withdrawal
@@ -125,9 +125,9 @@ func (b *Build) Standing(row int) (assurance.Assurance, policy.Evidence, error) 
 	switch {
 	case b.withdrawal != "":
 		a.Withdrawn = true
-		return a, e, errors.New("its result " + b.withdrawal)
+		return a, e, errors.New("the build's result " + b.withdrawal)
 	case !byRow && b.shortcoming != "":
-		return a, e, errors.New("the farm's summary of it says FAILED: " + b.shortcoming)
+		return a, e, errors.New("the farm's summary of the build says FAILED: " + b.shortcoming)
 	}
 	return a, e, nil
 }

@@ -42,7 +42,7 @@ func (g *Given) Check() (_ *Report, err error) {
 	}
 	if g.Cluster != nil {
 		if t.Genesis == nil {
-			return nil, fmt.Errorf("the cluster's id cannot be compared, because no file is named %s: add it", FileGenesis)
+			return nil, fmt.Errorf("the cluster's id cannot be checked without the file %s: add that file", FileGenesis)
 		}
 		if failed := t.pin(hex.EncodeToString(g.Cluster[:])); failed != nil {
 			return failed, nil
@@ -60,8 +60,8 @@ func (g *Given) Check() (_ *Report, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if g.Build != nil && report.Verified() && report.Build != hex.EncodeToString(g.Build[:]) {
-		report.fail("the dossier is not that of build %x: its summary names build %q", g.Build[:], report.Build)
+	if g.Build != nil && (report.Verified() || report.Build != "") && report.Build != hex.EncodeToString(g.Build[:]) {
+		report.fail("the dossier is not for build %x: its summary names build %q", g.Build[:], report.Build)
 	}
 	if g.File == nil {
 		report.notProven("that a file which you have is this one: none was given, so the first that the bundle names was taken. Compare your file's SHA-256 with %x", files.Artifact)

@@ -92,7 +92,7 @@ func (f *Files) gather(place string, names []string, read func(name string) ([]b
 			return nil, fmt.Errorf("reading a bundle: %w", err)
 		}
 		if total += len(raw); total > maxBesideBytes {
-			return nil, fmt.Errorf("the bundles in %s have more than %d bytes together: keep only the bundles of this build there", place, maxBesideBytes)
+			return nil, fmt.Errorf("the bundles in %s have more than %d bytes in total: keep only this build's bundles in that directory", place, maxBesideBytes)
 		}
 		f.Provenances = append(f.Provenances, raw)
 	}

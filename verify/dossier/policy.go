@@ -17,7 +17,7 @@ import (
 func (r *Report) Hold(p *policy.Policy, now time.Time) {
 	e := r.evidence
 	if !r.named && p.Clusters == nil && p.Builders == nil {
-		r.fail("nothing says which farm the policy trusts: name the farm with --cluster or --genesis, or list its key in the policy's clusters")
+		r.fail("the policy names no farm to trust: name the farm with --cluster or --genesis, or list its key in the policy's clusters")
 	}
 	e.NowMillis = now.UnixMilli()
 	r.Violations = p.Check(&e)

@@ -100,7 +100,7 @@ func TestPolicies(t *testing.T) {
 		{"no transcript", `"transcript":true`, func(f *dossier.Files, _ *dossier.Trust) { f.Transcript = nil }, "the policy's transcript"},
 		{"no log", `"log_quorum":1`, func(f *dossier.Files, _ *dossier.Trust) { f.Bundle = unlogged(t, l, b) }, "the policy's log_quorum"},
 		{"a genesis taken as given", `"log_quorum":1,"clusters":["` + hex.EncodeToString(cluster[:]) + `"]`, func(_ *dossier.Files, t *dossier.Trust) { t.Pinned = false }, "the policy's log_quorum"},
-		{"a farm that nobody named", ``, func(_ *dossier.Files, t *dossier.Trust) { t.Pinned = false }, "nothing says which farm the policy trusts"},
+		{"a farm that nobody named", ``, func(_ *dossier.Files, t *dossier.Trust) { t.Pinned = false }, "the policy names no farm to trust"},
 		{"a transcript to a group that nobody knows", `"transcript":true,"clusters":["` + hex.EncodeToString(cluster[:]) + `"]`, func(_ *dossier.Files, t *dossier.Trust) { t.Pinned, t.GroupKeys = false, nil }, "the policy's transcript"},
 		{"builders by the cluster's word", fmt.Sprintf(`"builders":["%x"]`, party), func(f *dossier.Files, t *dossier.Trust) {
 			f.Provenances, t.Pinned = nil, false
@@ -115,7 +115,7 @@ func TestPolicies(t *testing.T) {
 		{"a builder's key that is to speak for a farm", `"min_validators":1`, func(f *dossier.Files, t *dossier.Trust) {
 			f.Summary, f.Bundle = f.Bundle, f.Provenances[0]
 			t.Key, t.Pinned = signer.Key, false
-		}, "nothing says which farm the policy trusts"},
+		}, "the policy names no farm to trust"},
 		{"a provenance first", full, func(f *dossier.Files, _ *dossier.Trust) { f.Summary, f.Bundle = f.Bundle, f.Provenances[0] }, ""},
 		{"a provenance alone", `"images":["host"],"min_operators":1`, func(f *dossier.Files, t *dossier.Trust) {
 			t.Key = signer.Key

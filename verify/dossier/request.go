@@ -113,14 +113,14 @@ func (r *Request) check() (*Report, error) {
 			return nil, err
 		}
 		if t.Genesis == nil {
-			return nil, unreadable("no genesis lies beside the bundle: name it with --genesis FILE")
+			return nil, unreadable("there is no genesis beside the bundle: name it with --genesis FILE")
 		}
 		if failed := t.pin(r.Cluster); failed != nil {
 			return failed, nil
 		}
 	}
 	if t.Genesis == nil && len(t.Key) == 0 {
-		return nil, malformed("no genesis lies beside the bundle, so nothing says which keys to trust: give --genesis FILE, or --key KEY, a public key in PEM")
+		return nil, malformed("there is no genesis beside the bundle, so no key is trusted: give --genesis FILE, or --key KEY, a public key in PEM")
 	}
 	if files.Artifact, err = digestOfFile(r.File); err != nil {
 		return nil, unreadable("reading the file: %w", err)
@@ -178,7 +178,7 @@ func (r *Request) Demands() (*Demands, error) {
 func (r *Request) cluster() (*ID, error) {
 	raw, err := hex.DecodeString(r.Cluster)
 	if err != nil || len(raw) != len(ID{}) {
-		return nil, malformed("--cluster %q: want the cluster's id of 64 hex digits, as gavel cluster status shows it", r.Cluster)
+		return nil, malformed("--cluster %q: want the cluster id (64 hex digits) that gavel cluster status shows", r.Cluster)
 	}
 	return (*ID)(raw), nil
 }
@@ -237,7 +237,7 @@ func (r *Request) trust() (*Trust, error) {
 	if r.GroupKey != "" {
 		raw, err := hex.DecodeString(r.GroupKey)
 		if err != nil || len(raw) != 96 {
-			return nil, malformed("--group-key wants 192 hex digits, as gavel cluster status shows them")
+			return nil, malformed("--group-key wants 192 hex digits, as shown by gavel cluster status")
 		}
 		t.GroupKeys = [][96]byte{[96]byte(raw)}
 	}
@@ -256,12 +256,12 @@ func (r *Request) trust() (*Trust, error) {
 		if t.AsOf, err = time.Parse(time.RFC3339, r.AsOf); err != nil {
 			day, err := time.Parse(time.DateOnly, r.AsOf)
 			if err != nil {
-				return nil, malformed("--as-of %q: want a date as 2026-01-31, or a time as 2026-01-31T12:00:00Z", r.AsOf)
+				return nil, malformed("--as-of %q: want a date such as 2026-01-31, or a time such as 2026-01-31T12:00:00Z", r.AsOf)
 			}
 			t.AsOf = day.Add(24*time.Hour - time.Second) // the end of that day
 		}
 		if t.AsOf.IsZero() { // the zero time means that no date was given
-			return nil, malformed("--as-of %q: no farm is as old as that", r.AsOf)
+			return nil, malformed("--as-of %q: the date is too early: use a date after 0001-01-01", r.AsOf)
 		}
 	}
 	return t, nil
@@ -298,7 +298,7 @@ func (r *Request) hold(report *Report, files *Files, asOf time.Time) error {
 	}
 	report.Hold(rules, asOf)
 	if give := r.lacking(report, files); len(give) > 0 {
-		report.fail("rules of the policy want the farm's record of the build: give %s", strings.Join(give, ", and "))
+		report.fail("the policy needs the farm's record of the build: give %s", strings.Join(give, ", and "))
 	}
 	return nil
 }

@@ -66,7 +66,7 @@ func (q *inquiry) rowFault(files []attest.Subject, names []string) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("the command of row %d of the shift failed, and the file is what it left", row)
+	return fmt.Errorf("the file comes from the failed command of row %d of the shift", row)
 }
 
 // rowReproduced reports whether others reproduced a row that made the file, in a shift that did not reproduce as a

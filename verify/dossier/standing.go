@@ -14,7 +14,7 @@ import (
 // stoodBy reports a failure if the summary says FAILED, or was made after the date asked about.
 func (q *inquiry) stoodBy(r *attest.Report) {
 	if as := q.trust.AsOf; !as.IsZero() && r.Summary != nil && r.Summary.WallMillis > as.UnixMilli() {
-		q.report.fail("on %s there was no such summary: by its own clock it was made on %s", date(as.Unix()), date(r.Summary.WallMillis/1000))
+		q.report.fail("the summary did not exist yet on %s: it says that it was made on %s", date(as.Unix()), date(r.Summary.WallMillis/1000))
 	}
 	if q.whole {
 		return
@@ -33,7 +33,7 @@ func (q *inquiry) refuseFailed(r *attest.Report) {
 		if r.Summary != nil {
 			why = ": " + r.Summary.Shortcoming()
 		}
-		q.report.fail("the summary is genuine and says FAILED: the farm delivered this file and does not stand by it%s", why)
+		q.report.fail("the summary is genuine and says FAILED: the farm delivered this file but does not vouch for it%s", why)
 	}
 }
 
@@ -119,7 +119,7 @@ func (q *inquiry) revocations(stands func(wallMillis int64) bool) {
 			case before:
 				q.report.claimed("the key that signed %s was %s on %s, after the statement was logged (leaf %d against %d)%s", what, became, date(k.WallMillis/1000), r.Log.Index, e.Leaf, why)
 			default:
-				q.report.fail("the key that signed %s was %s on %s (leaf %d of the log), and the statement was not logged before%s", what, became, date(k.WallMillis/1000), e.Leaf, why)
+				q.report.fail("the key that signed %s was %s on %s (leaf %d of the log), and the statement was not logged before then%s", what, became, date(k.WallMillis/1000), e.Leaf, why)
 			}
 		}
 	}

@@ -37,7 +37,7 @@ func TestATranscriptAloneSpeaksForNoKey(t *testing.T) {
 	f.Bundle, f.Summary, f.Provenances = f.Provenances[0], nil, nil
 	r, err := dossier.Check(f, l.trust())
 	check(t, err)
-	if r.Verified() || !said(r.Failures, "nothing shows whose key") {
+	if r.Verified() || !said(r.Failures, "the owner of the bundle's signing key") {
 		t.Errorf("verified by the keys of a transcript that nobody certified: %v", r.Failures)
 	}
 }

@@ -38,7 +38,7 @@ type Trust struct {
 func (t *Trust) pin(cluster string) (failed *Report) {
 	if got := t.Genesis.Digest(); hex.EncodeToString(got[:]) != strings.ToLower(cluster) {
 		failed = &Report{}
-		failed.fail("the genesis is that of cluster %x, not of %s: this is another farm's", got, cluster)
+		failed.fail("the genesis is for cluster %x, not %s: it belongs to another farm", got, cluster)
 		return failed
 	}
 	t.Pinned = true
@@ -48,7 +48,7 @@ func (t *Trust) pin(cluster string) (failed *Report) {
 // usable returns an error if no dossier could satisfy the reader's demands.
 func (t *Trust) usable() error {
 	if t.WitnessQuorum < 0 || t.WitnessQuorum > len(t.Witnesses) {
-		return fmt.Errorf("%w: %d witnesses are demanded and %d are named: demand none, or at most as many as are named", ErrUnusable, t.WitnessQuorum, len(t.Witnesses))
+		return fmt.Errorf("%w: the witness quorum is %d, but %d witnesses are named: the quorum must be between 0 and the number of witnesses", ErrUnusable, t.WitnessQuorum, len(t.Witnesses))
 	}
 	if t.Genesis != nil {
 		trust := evidence.Trust(t.Genesis)

@@ -62,7 +62,7 @@ func TestAsOfBeforeThereWasASummary(t *testing.T) {
 		trust.AsOf = time.UnixMilli(millis)
 		r, err := dossier.Check(l.dossier(t, b), trust)
 		check(t, err)
-		if r.Verified() != verified || verified == said(r.Failures, "there was no such summary") {
+		if r.Verified() != verified || verified == said(r.Failures, "the summary did not exist") {
 			t.Errorf("%d ms after it was made: %v", millis-made, r.Failures)
 		}
 	}
@@ -85,7 +85,7 @@ func TestAsOfBeforeThereWasAProvenance(t *testing.T) {
 	if r := asOf(f, nil, summed); !r.Verified() {
 		t.Errorf("as of when it was summed up: %v", r.Failures)
 	}
-	if r := asOf(f, nil, summed.Add(-time.Millisecond)); !said(r.Failures, "there was no such summary") {
+	if r := asOf(f, nil, summed.Add(-time.Millisecond)); !said(r.Failures, "the summary did not exist") {
 		t.Errorf("before it was summed up: %v\n%s", r.Failures, r)
 	}
 	key := signerOf(l, l.agreed(t), 0)
@@ -94,12 +94,12 @@ func TestAsOfBeforeThereWasAProvenance(t *testing.T) {
 	if r := asOf(alone, key, ended); !r.Verified() {
 		t.Errorf("as of when the build ended: %v", r.Failures)
 	}
-	if r := asOf(alone, key, ended.Add(-time.Millisecond)); !said(r.Failures, "there was no such statement") {
+	if r := asOf(alone, key, ended.Add(-time.Millisecond)); !said(r.Failures, "the statement did not exist") {
 		t.Errorf("before the build ended: %v\n%s", r.Failures, r)
 	}
 }
 
-// If the reader gave no key, a changed payload must not be blamed on "the key given".
+// If the reader gave no key, a changed payload must not be blamed on "the given key".
 func TestChangedPayloadIsSaidToBeSo(t *testing.T) {
 	l := books(t)
 	b := l.agreed(t)
@@ -108,7 +108,7 @@ func TestChangedPayloadIsSaidToBeSo(t *testing.T) {
 	f.Bundle = []byte(strings.Replace(string(f.Bundle), base64Of(old), base64Of([]byte(strings.Replace(string(old), "PASSED", "PASSEd", 1))), 1))
 	r, err := dossier.Check(f, l.trust())
 	check(t, err)
-	if r.Verified() || !said(r.Failures, "payload or signature were changed") || said(r.Failures, "the key given") {
+	if r.Verified() || !said(r.Failures, "payload or signature were changed") || said(r.Failures, "the given key") {
 		t.Errorf("%v", r.Failures)
 	}
 }

@@ -25,12 +25,12 @@ type Certified struct {
 }
 
 // ErrManifest says that a manifest is not of the result that was delivered.
-var ErrManifest = errors.New("the manifest is not that of the delivered result")
+var ErrManifest = errors.New("the manifest does not match the delivered result")
 
 // NewCertified puts a build together; the manifest must be of its result.
 func NewCertified(item *raftfsm.CertifiedItem, t *build.Transcript, m *build.Manifest) (*Certified, error) {
 	if t.Build.ID != item.Build || !t.Build.Delivers {
-		return nil, fmt.Errorf("deriving leaves: the transcript is of build %x and delivers %t, want build %x that delivers", t.Build.ID, t.Build.Delivers, item.Build)
+		return nil, fmt.Errorf("deriving leaves: the transcript is for build %x (has a result: %t), want build %x with a result", t.Build.ID, t.Build.Delivers, item.Build)
 	}
 	if got := m.Summarise(); got.Digest() != t.Build.Delivered {
 		return nil, fmt.Errorf("deriving leaves of build %x: %w", item.Build, ErrManifest)
@@ -160,7 +160,7 @@ func (c *Certified) Leaves(of Statement, sign func(statement []byte) ([]byte, er
 	}
 	var err error
 	if out.Summary, err = c.Summary(out.SummaryInput, out.LeftOut).Statement(); err != nil {
-		return nil, fmt.Errorf("stating the summary of build %x: %w", c.Item.Build, err)
+		return nil, fmt.Errorf("writing the summary of build %x: %w", c.Item.Build, err)
 	}
 	if out.Signature, err = sign(out.Summary); err != nil {
 		return nil, fmt.Errorf("signing the summary of build %x: %w", c.Item.Build, err)
@@ -194,7 +194,7 @@ func (c *Certified) provenance(attempt int, of Statement) (p *Provenance, why st
 		return nil, WhyUnstated, nil
 	}
 	if err != nil {
-		return nil, "", fmt.Errorf("stating the provenance of build %x: %w", c.Item.Build, err)
+		return nil, "", fmt.Errorf("writing the provenance of build %x: %w", c.Item.Build, err)
 	}
 	if keys.Verify(party.Key, attest.Payload(statement), a.Opening.Signature) != nil {
 		return nil, WhyForged, nil

@@ -156,7 +156,7 @@ func (h *Handover) Check(cluster ID) (before, after beacon.GroupKey, err error) 
 		from HexString
 	}{{before[:], h.Old}, {after[:], h.New}, {sig[:], h.Signature}} {
 		if len(x.from) != 2*len(x.into) {
-			return before, after, fmt.Errorf("reading a handover: %d hex digits, want %d", len(x.from), 2*len(x.into))
+			return before, after, fmt.Errorf("reading a handover: a key or signature has %d hex digits, want %d", len(x.from), 2*len(x.into))
 		}
 		if _, err := hex.Decode(x.into, []byte(x.from)); err != nil {
 			return before, after, fmt.Errorf("reading a handover: %w", err)
@@ -164,7 +164,7 @@ func (h *Handover) Check(cluster ID) (before, after beacon.GroupKey, err error) 
 	}
 	msg := beacon.Message(cluster, build.PurposeHandover, raftfsm.HandoverSubject(cluster, before, after), h.Round)
 	if err := beacon.Verify(before, msg, sig); err != nil {
-		return before, after, fmt.Errorf("the old group key has not signed for the new one: %w", err)
+		return before, after, fmt.Errorf("the old group key has not signed the handover to the new key: %w", err)
 	}
 	return before, after, nil
 }
@@ -183,7 +183,7 @@ func (h *Hex) UnmarshalJSON(raw []byte) error {
 		return err
 	}
 	if len(s) != 2*len(h) {
-		return fmt.Errorf("%d hex digits, want %d", len(s), 2*len(h))
+		return fmt.Errorf("the value has %d hex digits, want %d", len(s), 2*len(h))
 	}
 	_, err := hex.Decode(h[:], []byte(s))
 	return err

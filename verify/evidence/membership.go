@@ -49,7 +49,7 @@ func (m Membership) signed(events []Event) (Membership, error) {
 		}
 		r, err := l.Roster.record()
 		if n := len(m.leaves); err == nil && (r.Version != uint64(n)+1 || n > 0 && e.Leaf <= m.leaves[n-1]) {
-			err = fmt.Errorf("it does not come next after roster %d", n)
+			err = fmt.Errorf("the roster is out of order: want roster %d next, in a later leaf than the previous roster", n+1)
 		}
 		if err == nil {
 			err = m.rosters.CheckNext(&r, m.cluster, m.genesis.Coordinators)

@@ -44,21 +44,21 @@ func (e *EpochEntries) Code(c *wire.Coder) { wire.Records(c, (*[]raftfsm.Entry)(
 // The error says what differs.
 func CheckEntries(entries EpochEntries, first, last, count uint64, before, chain ID) error {
 	if uint64(len(entries)) != count {
-		return fmt.Errorf("%d entries, the log says %d", len(entries), count)
+		return fmt.Errorf("the epoch has %d entries, but the log says %d", len(entries), count)
 	}
 	at := before
 	for i := range entries {
 		e := &entries[i]
 		if i == 0 && e.Index != first || i > 0 && e.Index <= entries[i-1].Index {
-			return fmt.Errorf("entry %d of the epoch has index %d, out of order", i+1, e.Index)
+			return fmt.Errorf("entry %d of the epoch has index %d, which is out of order", i+1, e.Index)
 		}
 		at = raftfsm.Chain(at, e.Index, wire.Encode(e))
 	}
 	if count > 0 && entries[count-1].Index != last {
-		return fmt.Errorf("the last entry has index %d, the log says %d", entries[count-1].Index, last)
+		return fmt.Errorf("the last entry has index %d, but the log says %d", entries[count-1].Index, last)
 	}
 	if at != chain {
-		return fmt.Errorf("the chain ends in %x, the log says %x", at, chain)
+		return fmt.Errorf("the entries' hash chain ends in %x, but the log says %x", at, chain)
 	}
 	return nil
 }

@@ -70,7 +70,7 @@ func read(entry []byte) (*Leaf, error) {
 		l.Handover = new(Handover)
 		return l, exactly(entry, l.Handover)
 	}
-	return nil, fmt.Errorf("it is of type %q", head.Type)
+	return nil, fmt.Errorf("it has the unknown type %q", head.Type)
 }
 
 // exactly decodes an entry and refuses it unless it is in canonical form.

@@ -89,7 +89,7 @@ func (r *Roster) record() (out build.Roster, err error) {
 	}
 	before, after := raw(r.OldKey), raw(r.GroupKey)
 	if len(before) != len(out.OldKey) || len(after) != len(out.GroupKey) {
-		return out, fmt.Errorf("its group keys have %d and %d bytes, want %d", len(before), len(after), len(out.GroupKey))
+		return out, fmt.Errorf("the roster's old and new group keys have %d and %d bytes, want %d each", len(before), len(after), len(out.GroupKey))
 	}
 	out = build.Roster{Version: r.Version, OldKey: [96]byte(before), GroupKey: [96]byte(after)}
 	if v := r.Recovery; v != nil {
@@ -98,13 +98,13 @@ func (r *Roster) record() (out build.Roster, err error) {
 			Earlier: ID(v.Earlier), AdminKey: raw(v.AdminKey), Reason: v.Reason,
 		}
 		if len(out.Recovery.AdminKey) > maxKeyBytes || !build.ValidReason(v.Reason) {
-			return out, errors.New("its recovery has a wrong key or reason")
+			return out, errors.New("the roster's recovery record has an invalid admin key or reason")
 		}
 	}
 	for _, m := range r.Members {
 		key := raw(m.Key)
 		if max(len(m.Name), len(m.Operator)) > build.MaxNameBytes || len(key) > maxKeyBytes || max(len(m.API), len(m.Raft), len(m.Log)) > build.MaxAddressBytes {
-			return out, errors.New("a name, key or address in it is too long")
+			return out, errors.New("a member's name, key or address is too long")
 		}
 		out.Members = append(out.Members, build.Coordinator{ID: build.AccountID(key), Name: m.Name, Operator: m.Operator, Key: key, SealKey: raw(m.SealKey)})
 		out.Addresses = append(out.Addresses, build.Addresses{API: m.API, Raft: m.Raft, Log: m.Log})

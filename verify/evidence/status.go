@@ -84,7 +84,7 @@ func OpenStatus(raw []byte, t tlog.Trust, others ...[]byte) (*Status, *tlog.Open
 
 func openStatus(raw []byte, t tlog.Trust, others [][]byte) (*Status, *tlog.Opened, error) {
 	if len(raw) > MaxStatusBytes {
-		return nil, nil, fmt.Errorf("%d bytes, at most %d", len(raw), MaxStatusBytes)
+		return nil, nil, fmt.Errorf("the list has %d bytes, but the limit is %d", len(raw), MaxStatusBytes)
 	}
 	var signed signedStatus
 	if err := exactly(raw, &signed); err != nil {
@@ -103,7 +103,7 @@ func openStatus(raw []byte, t tlog.Trust, others [][]byte) (*Status, *tlog.Opene
 		return nil, nil, err
 	}
 	if want := StatusCheckpoint(t.Origin, s.Size, signed.Status); s.Type != TypeStatus || s.Origin != t.Origin || opened.Checkpoint != want {
-		return nil, nil, errors.New("the signatures are on another list")
+		return nil, nil, errors.New("the signatures belong to another list")
 	}
 	for i := range s.Events {
 		e := &s.Events[i]
@@ -112,7 +112,7 @@ func openStatus(raw []byte, t tlog.Trust, others [][]byte) (*Status, *tlog.Opene
 			return nil, nil, fmt.Errorf("event %d: %w", i, err)
 		}
 		if !leaf.IsEvent() || e.Leaf >= s.Size || i > 0 && e.Leaf <= s.Events[i-1].Leaf {
-			return nil, nil, fmt.Errorf("event %d, leaf %d, is not an event or is out of order", i, e.Leaf)
+			return nil, nil, fmt.Errorf("event %d (leaf %d) is invalid or out of order", i, e.Leaf)
 		}
 	}
 	// The list itself may revoke the key of one of its signers.
@@ -164,7 +164,7 @@ func (s *Status) KeyEvents(account ID) (events []*Key, leaves []uint64) {
 func ReadUnverifiedStatus(raw []byte) (*Status, error) {
 	var signed signedStatus
 	if len(raw) > MaxStatusBytes {
-		return nil, fmt.Errorf("reading status list: %d bytes, at most %d", len(raw), MaxStatusBytes)
+		return nil, fmt.Errorf("reading status list: the list has %d bytes, but the limit is %d", len(raw), MaxStatusBytes)
 	}
 	if err := exactly(raw, &signed); err != nil {
 		return nil, fmt.Errorf("reading status list: %w", err)

@@ -58,11 +58,11 @@ const anotherKey = "put back a copy of the file, or make another key with `gavel
 func parsePrivate(content []byte, passphrase func() ([]byte, error)) (*Signer, error) {
 	block, err := typed.PEM(content)
 	if err != nil {
-		return nil, fmt.Errorf("%w; a PEM block %s is wanted", err, blockPrivate)
+		return nil, fmt.Errorf("%w; want a PEM block of type %s", err, blockPrivate)
 	}
 	//lint:ignore SA1019 to refuse what it is about
 	if x509.IsEncryptedPEMBlock(block) {
-		return nil, errors.New("its PEM block is in OpenSSL's old encrypted form; `gavel keys new --passphrase` encrypts keys")
+		return nil, errors.New("its PEM block is in OpenSSL's old encrypted form, which is not supported; create an encrypted key with `gavel keys new --passphrase`")
 	}
 	var private crypto.PrivateKey
 	switch block.Type {
@@ -76,7 +76,7 @@ func parsePrivate(content []byte, passphrase func() ([]byte, error)) (*Signer, e
 		}
 		private, err = decrypt(block.Bytes, passphrase)
 	default:
-		return nil, fmt.Errorf("its PEM block is %q; %s or %s is wanted", block.Type, blockPrivate, blockEncrypted)
+		return nil, fmt.Errorf("its PEM block is %q; want %s or %s", block.Type, blockPrivate, blockEncrypted)
 	}
 	if err != nil && (block.Type == blockPrivate || block.Type == blockEC) {
 		return nil, fmt.Errorf("%w; %s", typed.DamagedPEM(block, err), anotherKey)
@@ -103,7 +103,7 @@ func decrypt(sealed []byte, passphrase func() ([]byte, error)) (crypto.PrivateKe
 		der, err = encrypted.Decrypt(sealed, meant)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w: it is wrong, or the file is damaged: %w", ErrPassphrase, err)
+		return nil, fmt.Errorf("%w: the key cannot be decrypted with this passphrase, or the file is damaged: %w", ErrPassphrase, err)
 	}
 	defer clear(der)
 	return x509.ParsePKCS8PrivateKey(der)

@@ -169,7 +169,7 @@ func TestNoTerminal(t *testing.T) {
 	c.Env = append(os.Environ(), "TEST_NO_TERMINAL=1")
 	c.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	out, err := c.CombinedOutput()
-	if err != nil || !strings.Contains(string(out), "some/key: there is no terminal to ask on; set GAVEL_PASSWORD") {
+	if err != nil || !strings.Contains(string(out), "some/key: there is no terminal to ask for the passphrase; set GAVEL_PASSWORD") {
 		t.Errorf("%v\n%s", err, out)
 	}
 }

@@ -131,13 +131,13 @@ func TestLoadRefusals(t *testing.T) {
 	rsaKey, _ := rsa.GenerateKey(rand.Reader, 2048)
 	for name, c := range map[string]struct{ path, says string }{
 		"none":       {filepath.Join(dir, "absent"), "gavel keys"},
-		"directory":  {dir, "not a file"},
+		"directory":  {dir, "not a regular file"},
 		"world":      {write("world", private(ed), 0o604), "chmod 600"},
 		"no pem":     {write("nopem", []byte("hello"), 0o600), "PEM block"},
 		"public":     {write("pub", pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: []byte{1}}), 0o600), "PEM block"},
 		"p384":       {write("p384", private(p384), 0o600), "neither Ed25519 nor"},
 		"rsa":        {write("rsa", private(rsaKey), 0o600), "neither Ed25519 nor"},
-		"too big":    {write("big", make([]byte, 1<<20), 0o600), "at most"},
+		"too big":    {write("big", make([]byte, 1<<20), 0o600), "larger than"},
 		"kms":        {"awskms:///alias/x", "sigstore-kms-awskms"},
 		"kms nobody": {"://", "no key management provider"},
 	} {

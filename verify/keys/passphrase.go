@@ -27,7 +27,7 @@ const (
 )
 
 // ErrPassphrase says that the passphrase of a key is missing or wrong.
-var ErrPassphrase = errors.New("no passphrase opens the key")
+var ErrPassphrase = errors.New("the passphrase is missing or wrong")
 
 // Passphrase returns the passphrase for the key at path, from the environment or typed on the
 // terminal. For a new key it must be typed twice.
@@ -43,7 +43,7 @@ func Passphrase(path string, newKey bool) ([]byte, error) {
 		pass = withoutMark(pass)
 	}
 	if newKey && bytes.ContainsAny(pass, "\x00\r\x1a") {
-		return nil, fmt.Errorf("%w: key file %s: the passphrase has control characters, which nobody can type: save its file as plain UTF-8", ErrPassphrase, path)
+		return nil, fmt.Errorf("%w: key file %s: the passphrase has control characters, which nobody can type: save the passphrase file as plain UTF-8", ErrPassphrase, path)
 	}
 	if len(pass) == 0 {
 		return nil, fmt.Errorf("%w: key file %s: the passphrase is empty", ErrPassphrase, path)
@@ -99,7 +99,7 @@ func readPassphraseFile(path string) ([]byte, error) {
 		return nil, fmt.Errorf("reading the passphrase: %w", err)
 	}
 	if mode := info.Mode().Perm(); info.Mode().IsRegular() && hostos.OpenToAll(mode) {
-		return nil, fmt.Errorf("the passphrase's file %s has mode %04o, open to everyone; chmod 600 it", path, mode)
+		return nil, fmt.Errorf("the passphrase file %s has mode %04o, so it is open to everyone; chmod 600 it", path, mode)
 	}
 	return firstLine(f)
 }
@@ -154,7 +154,7 @@ func askPassphrase(path string, newKey bool) ([]byte, error) {
 	}
 	tty, err := os.OpenFile(name, os.O_RDWR|openflag.NoTerminal, 0)
 	if err != nil {
-		return nil, fmt.Errorf("there is no terminal to ask on; set %s, or %s to a file with it, or %s to an open descriptor", PasswordVariable, PasswordFileVariable, PasswordFDVariable)
+		return nil, fmt.Errorf("there is no terminal to ask for the passphrase; set %s to the passphrase, %s to a file that holds it, or %s to an open file descriptor", PasswordVariable, PasswordFileVariable, PasswordFDVariable)
 	}
 	defer func() { _ = tty.Close() }()
 	return askOn(tty, path, newKey)

@@ -42,19 +42,19 @@ func PKIX(pub crypto.PublicKey) ([]byte, error) {
 // to text files.
 func ParsePublic(text []byte) (crypto.PublicKey, error) {
 	if len(text) > maxKeyFileBytes {
-		return nil, fmt.Errorf("reading public key: %d bytes, at most %d", len(text), maxKeyFileBytes)
+		return nil, fmt.Errorf("reading public key: the file has %d bytes, but the limit is %d", len(text), maxKeyFileBytes)
 	}
 	block, err := typed.PEM(text)
 	if err != nil {
-		return nil, fmt.Errorf("reading public key: %w; a PEM block PUBLIC KEY is wanted", err)
+		return nil, fmt.Errorf("reading public key: %w; want a PEM block of type PUBLIC KEY", err)
 	}
 	pub, err := cryptoutils.UnmarshalPEMToPublicKey(pem.EncodeToMemory(block))
 	if err != nil && block.Type == "PUBLIC KEY" {
 		err = typed.DamagedPEM(block, err)
-		return nil, fmt.Errorf("reading public key: %w; take the file again from where it came, or print it anew from the private key with `gavel keys show`", err)
+		return nil, fmt.Errorf("reading public key: %w; copy the file again, or print the public key from the private key with `gavel keys show`", err)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("reading public key: %w; a PEM block PUBLIC KEY is wanted", err)
+		return nil, fmt.Errorf("reading public key: %w; want a PEM block of type PUBLIC KEY", err)
 	}
 	if err := supported(pub); err != nil {
 		return nil, err
@@ -66,7 +66,7 @@ func ParsePublic(text []byte) (crypto.PublicKey, error) {
 func ParsePKIX(der []byte) (crypto.PublicKey, error) {
 	pub, err := x509.ParsePKIXPublicKey(der)
 	if err != nil {
-		return nil, fmt.Errorf("reading public key: %w; PKIX DER is wanted", err)
+		return nil, fmt.Errorf("reading public key: %w; want PKIX DER", err)
 	}
 	again, err := PKIX(pub)
 	if err != nil {
@@ -94,7 +94,7 @@ func supported(pub crypto.PublicKey) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("%w (%T); make one with `gavel keys`", ErrUnsupported, pub)
+	return fmt.Errorf("%w (%T); create a key with `gavel keys`", ErrUnsupported, pub)
 }
 
 // ID returns a key's id: the SHA-256 of its PKIX DER.

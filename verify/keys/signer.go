@@ -81,7 +81,7 @@ func create(path string, algorithm Algorithm, encode func(crypto.PrivateKey) ([]
 		return nil, fmt.Errorf("encoding public key: %w", err)
 	}
 	if _, err := os.Lstat(path + PublicSuffix); err == nil {
-		return nil, fmt.Errorf("%w: %s; name another or move it away", ErrExists, path+PublicSuffix)
+		return nil, fmt.Errorf("%w: %s; choose another name or move the existing file", ErrExists, path+PublicSuffix)
 	}
 	// The private key is written first: if a crash loses the public half, it can be computed
 	// again.
@@ -102,14 +102,14 @@ func generate(algorithm Algorithm) (crypto.Signer, error) {
 	case ECDSAP256:
 		return ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	}
-	return nil, fmt.Errorf("no signing algorithm %q; there are %s and %s", algorithm, Ed25519, ECDSAP256)
+	return nil, fmt.Errorf("unknown signing algorithm %q; use %s or %s", algorithm, Ed25519, ECDSAP256)
 }
 
 // writeNew writes a new file durably, with its directory's entry. It fails if the file exists.
 func writeNew(path string, content []byte, mode fs.FileMode) (err error) {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
 	if errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("%w: %s; name another or move it away", ErrExists, path)
+		return fmt.Errorf("%w: %s; choose another name or move the existing file", ErrExists, path)
 	}
 	if err != nil {
 		return fmt.Errorf("creating key file: %w", err)
@@ -120,7 +120,7 @@ func writeNew(path string, content []byte, mode fs.FileMode) (err error) {
 		return fmt.Errorf("writing key file: %w", errors.Join(err, os.Remove(path)))
 	}
 	if err := durable.SyncDir(filepath.Dir(path)); err != nil {
-		return fmt.Errorf("writing directory of key file: %w", err)
+		return fmt.Errorf("syncing the key file's directory: %w", err)
 	}
 	return nil
 }
@@ -149,7 +149,7 @@ func Load(ctx context.Context, ref string) (*Signer, error) {
 func readPrivate(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
-		return nil, fmt.Errorf("opening key file: %w; make one with `gavel keys`", err)
+		return nil, fmt.Errorf("opening key file: %w; create a key with `gavel keys`", err)
 	}
 	defer func() { _ = f.Close() }()
 	info, err := f.Stat()
@@ -157,7 +157,7 @@ func readPrivate(path string) ([]byte, error) {
 		return nil, fmt.Errorf("opening key file: %w", err)
 	}
 	if !info.Mode().IsRegular() || info.Size() > maxKeyFileBytes {
-		return nil, fmt.Errorf("key file %s: not a file of at most %d bytes", path, maxKeyFileBytes)
+		return nil, fmt.Errorf("key file %s: not a regular file, or larger than %d bytes", path, maxKeyFileBytes)
 	}
 	content, err := io.ReadAll(io.LimitReader(f, maxKeyFileBytes))
 	if err != nil {
@@ -167,11 +167,11 @@ func readPrivate(path string) ([]byte, error) {
 		defer clear(content)
 		// If the file has no private key, the error is about that, not about its mode.
 		if block, err := typed.PEM(content); err != nil {
-			return nil, fmt.Errorf("key file %s: %w; a PEM block %s is wanted", path, err, blockPrivate)
+			return nil, fmt.Errorf("key file %s: %w; want a PEM block of type %s", path, err, blockPrivate)
 		} else if !strings.Contains(block.Type, "PRIVATE") {
-			return nil, fmt.Errorf("key file %s holds the PEM block %s; the private half is wanted, %s", path, block.Type, blockPrivate)
+			return nil, fmt.Errorf("key file %s holds the PEM block %s; want a private key (PEM block %s)", path, block.Type, blockPrivate)
 		}
-		return nil, fmt.Errorf("key file %s has mode %04o, open to everyone; chmod 600 it, and replace the key if others use this machine", path, mode)
+		return nil, fmt.Errorf("key file %s has mode %04o, so it is open to everyone; chmod 600 it, and replace the key if others use this machine", path, mode)
 	}
 	return content, nil
 }
@@ -194,7 +194,7 @@ func loadKMS(ctx context.Context, uri string) (*Signer, error) {
 		scheme, _, _ := strings.Cut(uri, "://")
 		linked := kms.SupportedProviders()
 		slices.Sort(linked)
-		return nil, fmt.Errorf("no key management provider for %q: linked into this binary are [%s]; "+
+		return nil, fmt.Errorf("no key management provider for %q: this binary includes only [%s]; "+
 			"put sigstore's plugin program sigstore-kms-%s on the PATH, or name a key file", uri, strings.Join(linked, " "), scheme)
 	}
 	if err != nil {
@@ -202,7 +202,7 @@ func loadKMS(ctx context.Context, uri string) (*Signer, error) {
 	}
 	pub, err := sv.PublicKey()
 	if err != nil {
-		return nil, fmt.Errorf("asking for the public half of %s: %w", uri, err)
+		return nil, fmt.Errorf("fetching the public key of %s: %w", uri, err)
 	}
 	public, err := PKIX(pub)
 	if err != nil {

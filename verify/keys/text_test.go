@@ -36,8 +36,8 @@ func TestKeysAsPeopleSaveThem(t *testing.T) {
 		typedtest.Way{Name: "indented", Raw: indented},
 		typedtest.Way{Name: "with long dashes", Raw: []byte(dashes), Cause: "hyphens"},
 		typedtest.Way{Name: "cut off", Raw: public[:len(public)-40], Cause: "cut off"},
-		typedtest.Way{Name: "in capitals", Raw: bytes.ToUpper(public), Cause: "all letters of the key capitals"},
-		typedtest.Way{Name: "in small letters", Raw: bytes.ToLower(public), Cause: "all letters of the key small"},
+		typedtest.Way{Name: "in capitals", Raw: bytes.ToUpper(public), Cause: "all letters of the key to upper case"},
+		typedtest.Way{Name: "in small letters", Raw: bytes.ToLower(public), Cause: "all letters of the key to lower case"},
 		typedtest.Way{Name: "with small letters around it", Raw: []byte(strings.Replace(string(public), "-----BEGIN PUBLIC KEY", "-----Begin Public Key", 1))},
 		typedtest.Way{Name: "without a line", Raw: append([]byte("-----BEGIN PUBLIC KEY-----\n"), public[27+64+1:]...), Cause: "the file is damaged"},
 		typedtest.Way{Name: "OpenSSH's", Raw: []byte("ssh-ed25519 AAAA me@here\n"), Cause: "OpenSSH"},
@@ -111,7 +111,7 @@ func TestPassphraseFileAsPeopleSaveIt(t *testing.T) {
 	}
 	for what, text := range map[string]string{"UTF-16 without a mark": "h\x00i\x00\n\x00", "UTF-32": "\xff\xfe\x00\x00h\x00\x00\x00", "two carriage returns": "hi\r\r\n", "an end mark of DOS": "hi\x1a", "zeros": "\x00\x00"} {
 		write(text)
-		if pass, err := Passphrase("new", true); err == nil || !strings.Contains(err.Error(), "save its file as plain UTF-8") {
+		if pass, err := Passphrase("new", true); err == nil || !strings.Contains(err.Error(), "save the passphrase file as plain UTF-8") {
 			t.Errorf("%s, for a new key: %q, %v", what, pass, err)
 		}
 	}
@@ -128,7 +128,7 @@ func TestOnlySecretsAreTooOpen(t *testing.T) {
 	dir := t.TempDir()
 	for says, content := range map[string]string{
 		"UTF-32":                          "\xff\xfe\x00\x00x\x00\x00\x00",
-		"the private half is wanted":      string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: []byte{1}})),
+		"want a private key":              string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: []byte{1}})),
 		"open to everyone; chmod 600 it,": "\ufeff" + string(pem.EncodeToMemory(&pem.Block{Type: blockPrivate, Bytes: []byte{1}})),
 	} {
 		path := filepath.Join(dir, "key")

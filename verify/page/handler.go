@@ -15,7 +15,7 @@ import (
 )
 
 // Handler serves the page at any path, and replaces a content security policy that was set before.
-// The page expects the log and build/ID/dossier in its own directory. In a program without the
+// The page expects the log, build/ID/dossier and check/file/SHA256 in its own directory. In a program without the
 // checker, Handler answers 501 with a page that says what to do.
 func Handler() http.Handler { return handler(parts) }
 

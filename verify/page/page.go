@@ -7,6 +7,8 @@ import (
 	"errors"
 	"io/fs"
 	"strings"
+
+	"gavel/internal/style"
 )
 
 // parts are the page's sources. make build adds the directory made, with the compiled checker and
@@ -19,7 +21,7 @@ var parts embed.FS
 const FileName = "gavel-check.html"
 
 // ErrNoChecker says that this program has no page, because make did not build it.
-var ErrNoChecker = errors.New("this program was built without the checker for browsers: build it with make build or make gavel-verify, or use a release")
+var ErrNoChecker = errors.New("this program was built without the browser checker: rebuild the program with make build or make gavel-verify, or use a release")
 
 // Bytes returns the page, or ErrNoChecker.
 func Bytes() ([]byte, error) { return assemble(parts) }
@@ -28,20 +30,22 @@ func Bytes() ([]byte, error) { return assemble(parts) }
 // policy also holds for a saved copy.
 func assemble(from fs.FS) ([]byte, error) {
 	part := map[string]string{}
-	for _, name := range []string{"page.html", "page.css", "page.js", "worker.js", "made/wasm_exec.js", "made/checker.wasm.gz"} {
+	for _, name := range []string{"page.html", "page.css", "picture.js", "page.js", "worker.js", "made/wasm_exec.js", "made/checker.wasm.gz"} {
 		raw, err := fs.ReadFile(from, "parts/"+name)
 		if err != nil {
 			return nil, ErrNoChecker
 		}
 		part[name] = string(raw)
 	}
-	policy := "default-src 'none'; script-src " + allowed(part["page.js"]) + " 'wasm-unsafe-eval'; style-src " + allowed(part["page.css"]) +
+	script, sheet := part["picture.js"]+part["page.js"], style.Base+part["page.css"]
+	policy := "default-src 'none'; script-src " + allowed(script) + " 'wasm-unsafe-eval'; style-src " + allowed(sheet) +
 		"; worker-src blob:; connect-src http: https:; img-src data:; base-uri 'none'; form-action 'none'"
 	return []byte(strings.NewReplacer(
 		"{{policy}}", policy,
 		"{{name}}", FileName,
-		"{{style}}", part["page.css"],
-		"{{script}}", part["page.js"],
+		"{{icon}}", "data:image/svg+xml;base64,"+base64.StdEncoding.EncodeToString([]byte(style.Icon)),
+		"{{style}}", sheet,
+		"{{script}}", script,
 		"{{worker}}", part["made/wasm_exec.js"]+part["worker.js"],
 		"{{checker}}", base64.StdEncoding.EncodeToString([]byte(part["made/checker.wasm.gz"])),
 	).Replace(part["page.html"])), nil

@@ -16,7 +16,7 @@ import (
 func TestThePageIsServedAsItIsWritten(t *testing.T) {
 	from := fstest.MapFS{}
 	asMarkup := regexp.MustCompile(`(inner|outer|Adjacent)HTML|document\.write`)
-	for _, name := range []string{"parts/page.html", "parts/page.css", "parts/page.js", "parts/worker.js"} {
+	for _, name := range []string{"parts/page.html", "parts/page.css", "parts/picture.js", "parts/page.js", "parts/worker.js"} {
 		raw, err := parts.ReadFile(name)
 		if err != nil || asMarkup.Match(raw) {
 			t.Fatalf("%s is missing, or sets text as markup: %v", name, err)

@@ -29,7 +29,7 @@ func parseAllowed(list []string) ([]Allowed, error) {
 	for i, text := range list {
 		fields := strings.Fields(text)
 		if len(fields) == 0 || len(fields) > 2 || !strings.HasPrefix(fields[0], "pkg:") || strings.Contains(strings.TrimSuffix(fields[0], "*"), "*") {
-			return nil, typed.At("dependencies", "has %q, want a package URL such as pkg:npm/left-pad@1.3.0, pkg:npm/left-pad or pkg:golang/golang.org/x/*, and behind it sha256:… if you want", text)
+			return nil, typed.At("dependencies", "has %q, want a package URL such as pkg:npm/left-pad@1.3.0, pkg:npm/left-pad or pkg:golang/golang.org/x/*, optionally followed by sha256:…", text)
 		}
 		out[i].URL = fields[0]
 		if len(fields) == 2 {

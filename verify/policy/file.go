@@ -115,7 +115,7 @@ type written struct {
 
 func parse(raw []byte) (*Policy, error) {
 	if len(raw) > MaxFileBytes {
-		return nil, fmt.Errorf("it has %d bytes, at most %d are read", len(raw), MaxFileBytes)
+		return nil, fmt.Errorf("it has %d bytes, but the limit is %d", len(raw), MaxFileBytes)
 	}
 	var f written
 	// Null values and keys in other capitals are refused, because a rule could be silently
@@ -192,7 +192,7 @@ func keyIDs(name string, list []string) ([][32]byte, error) {
 func parseAge(text string) (int64, error) {
 	d, err := typed.Duration(text)
 	if err != nil && !errors.Is(err, typed.ErrTooLong) {
-		return 0, typed.At("max_age", `is %q, want such as "30d" or "12h"`, text)
+		return 0, typed.At("max_age", `is %q, want a time such as "30d" or "12h"`, text)
 	}
 	if millis := d.Milliseconds(); err == nil && millis > 0 && millis <= maxAgeMillis {
 		return millis, nil

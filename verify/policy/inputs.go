@@ -27,7 +27,7 @@ func parseInputs(list []string) (out []Input, err error) {
 		if digest, ok := strings.CutPrefix(typed.Word(in.Pattern[last:]), "sha256:"); ok {
 			raw, err := hex.DecodeString(digest)
 			if err != nil || len(raw) != 32 {
-				return nil, typed.At("tool_inputs", "has %q, want 64 hex digits behind sha256:", text)
+				return nil, typed.At("tool_inputs", "has %q, want 64 hex digits after sha256:", text)
 			}
 			if in.SHA256, in.Pattern = (*[32]byte)(raw), strings.TrimSpace(in.Pattern[:last]); in.Pattern == "" {
 				in.Pattern = "*"

@@ -167,7 +167,7 @@ func TestParseRefusals(t *testing.T) {
 		`"max_age" is "-1h", want more`:                string(file(`"max_age":"-1h"`)),
 		`"max_age" is "99999999d", want mor`:           string(file(`"max_age":"99999999d"`)),
 		`"max_age" is "d"`:                             string(file(`"max_age":"d"`)),
-		"at most":                                      strings.Repeat(" ", MaxFileBytes) + "{}",
+		"but the limit is":                             strings.Repeat(" ", MaxFileBytes) + "{}",
 	} {
 		p, err := Parse([]byte(raw))
 		if p != nil || !errors.Is(err, ErrPolicy) || !strings.Contains(err.Error(), says) {

@@ -144,7 +144,7 @@ func (l *lister) directory(o *objects, dir entry) ([]entry, error) {
 	}
 	entries, err := splitTree(raw.Bytes(), o.idBytes)
 	if l.entries += len(entries); l.entries > maxEntries || strings.Count(dir.name, "/") > maxDepth {
-		return nil, fmt.Errorf("%w: it has more than %d entries or %d levels", ErrTree, maxEntries, maxDepth)
+		return nil, fmt.Errorf("%w: the tree has more than %d entries or %d directory levels", ErrTree, maxEntries, maxDepth)
 	}
 	return entries, err
 }

@@ -39,7 +39,7 @@ func treeOf(commit []byte, idBytes int) (id string, err error) {
 	line, _, ok := bytes.Cut(commit, []byte{'\n'})
 	text, isTree := strings.CutPrefix(string(line), "tree ")
 	if raw, err := hex.DecodeString(text); !ok || !isTree || err != nil || len(raw) != idBytes || hex.EncodeToString(raw) != text {
-		return "", errors.New("the commit names no tree in its first line")
+		return "", errors.New("the first line of the commit object has no valid tree id")
 	}
 	return text, nil
 }
@@ -98,7 +98,7 @@ func parseTree(raw []byte, idBytes int) ([]entry, error) {
 			return nil, err
 		}
 		if seen[e.name] {
-			return nil, fmt.Errorf("%w: %q is in one directory twice", ErrTree, e.name)
+			return nil, fmt.Errorf("%w: %q appears twice in one directory", ErrTree, e.name)
 		}
 		seen[e.name] = true
 	}
@@ -120,7 +120,7 @@ func checkName(name string) error {
 // the tree; whoever unpacks the tree must refuse them.
 func checkTarget(target string) error {
 	if target == "" || strings.HasPrefix(target, "/") || strings.ContainsRune(target, 0) || !utf8.ValidString(target) {
-		return fmt.Errorf("%w: it is a symbolic link to %q, but a target must be relative and in UTF-8", ErrTree, target)
+		return fmt.Errorf("%w: a symbolic link points to %q, but a link target must be relative and in UTF-8", ErrTree, target)
 	}
 	return nil
 }

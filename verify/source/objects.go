@@ -51,7 +51,7 @@ func openObjects(ctx context.Context, dir string, idBytes int) (*objects, error)
 	}
 	o.answers = bufio.NewReaderSize(answers, 64<<10)
 	if err := o.command.Start(); err != nil {
-		return nil, fmt.Errorf("starting git: %w; install git, it reads the repository", err)
+		return nil, fmt.Errorf("starting git: %w; install git, which is needed to read the repository", err)
 	}
 	return o, nil
 }
@@ -89,10 +89,10 @@ func (o *objects) answer(id, kind string, limit int64, to io.Writer) (size int64
 	}
 	fields := strings.Fields(header)
 	if len(fields) != 3 || fields[0] != id || fields[1] != kind {
-		return 0, fmt.Errorf("%w: git answers %q for the %s %s; fetch it whole", ErrRepository, header, kind, id)
+		return 0, fmt.Errorf("%w: git returned %q for the %s %s; fetch the full repository", ErrRepository, header, kind, id)
 	}
 	if size, err = strconv.ParseInt(fields[2], 10, 64); err != nil || size < 0 || size > limit {
-		return 0, fmt.Errorf("%w: the %s %s has %s bytes, at most %d are read", ErrTree, kind, id, fields[2], limit)
+		return 0, fmt.Errorf("%w: the %s %s has %s bytes, but the limit is %d", ErrTree, kind, id, fields[2], limit)
 	}
 	h := hasher(o.idBytes, kind, size)
 	for left := size; left > 0; {
@@ -110,7 +110,7 @@ func (o *objects) answer(id, kind string, limit int64, to io.Writer) (size int64
 		return 0, o.gone(errors.Join(err, errors.New("an object is incomplete")))
 	}
 	if got := hex.EncodeToString(h.Sum(nil)); got != id {
-		return 0, fmt.Errorf("%w: its %s %s is damaged or forged: the content's id is %s", ErrRepository, kind, id, got)
+		return 0, fmt.Errorf("%w: the %s %s is damaged or forged: its content hashes to %s", ErrRepository, kind, id, got)
 	}
 	return size, nil
 }
@@ -138,5 +138,5 @@ func (o *objects) gone(err error) error {
 	if says := strings.TrimSpace(o.says.String()); says != "" {
 		return fmt.Errorf("%w: git says %q", ErrRepository, says)
 	}
-	return fmt.Errorf("%w: asking git: %w", ErrRepository, errors.Join(err, waited))
+	return fmt.Errorf("%w: querying git: %w", ErrRepository, errors.Join(err, waited))
 }

@@ -32,10 +32,10 @@ type Root struct {
 func Tree(ctx context.Context, dir, commit string) (*Root, error) {
 	raw, err := hex.DecodeString(commit)
 	if err != nil || hex.EncodeToString(raw) != commit || len(raw) != 20 && len(raw) != 32 {
-		return nil, fmt.Errorf("%w: %q is not a commit's whole id of 40 or 64 lower-case hex digits", ErrRepository, commit)
+		return nil, fmt.Errorf("%w: %q is not a full commit id of 40 or 64 lower-case hex digits", ErrRepository, commit)
 	}
 	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
-		return nil, fmt.Errorf("%w: %s is not a directory; give a local clone (a checkout, its .git, or a bare one) that has commit %s", ErrRepository, dir, commit)
+		return nil, fmt.Errorf("%w: %s is not a directory; give a local clone (a checkout, its .git, or a bare repository) that has commit %s", ErrRepository, dir, commit)
 	}
 	top, err := (&maker{ctx: ctx, dir: dir, done: make(map[string]made)}).commit(commit, 0)
 	if err := errors.Join(err, ctx.Err()); err != nil {
@@ -54,7 +54,7 @@ func Check(ctx context.Context, dir, commit string, sum [32]byte, sizeBytes int6
 		return nil, err
 	}
 	if root.SHA256 != sum || root.SizeBytes != sizeBytes {
-		return nil, fmt.Errorf("%w: commit %s makes the root %x (%d bytes), the build's is %x (%d bytes)", ErrOtherRoot, commit, root.SHA256, root.SizeBytes, sum, sizeBytes)
+		return nil, fmt.Errorf("%w: commit %s gives the input root %x (%d bytes), but the build's input root is %x (%d bytes)", ErrOtherRoot, commit, root.SHA256, root.SizeBytes, sum, sizeBytes)
 	}
 	return root, nil
 }
@@ -71,7 +71,7 @@ func CheckBeside(ctx context.Context, dir, commit string, sum [32]byte, sizeByte
 		{kind: kindTree, name: attest.DependenciesDir, digest: digest{dependencies.SHA256, dependencies.SizeBytes}},
 	}))
 	if both != (digest{sum, sizeBytes}) {
-		return nil, fmt.Errorf("%w: commit %s and the dependencies make the root %x (%d bytes), the build's is %x (%d bytes)", ErrOtherRoot, commit, both.sum, both.size, sum, sizeBytes)
+		return nil, fmt.Errorf("%w: commit %s and the dependencies give the input root %x (%d bytes), but the build's input root is %x (%d bytes)", ErrOtherRoot, commit, both.sum, both.size, sum, sizeBytes)
 	}
 	return root, nil
 }
@@ -120,7 +120,7 @@ func (m *maker) submodule(id, path string, depth int) (made, error) {
 
 func (m *maker) tree(id, path string, depth int) (made, error) {
 	if depth > maxDepth {
-		return made{}, fmt.Errorf("%w: %q… is nested deeper than %d", ErrTree, path[:min(len(path), 64)], maxDepth)
+		return made{}, fmt.Errorf("%w: %q… is nested deeper than %d levels", ErrTree, path[:min(len(path), 64)], maxDepth)
 	}
 	if was, ok := m.done[typeTree+id]; ok {
 		return was, nil
@@ -145,7 +145,7 @@ func (m *maker) tree(id, path string, depth int) (made, error) {
 		out.counted.Directories += counted.Directories
 		out.counted.TotalBytes += counted.TotalBytes
 		if c := &out.counted; c.Files+c.Directories > maxEntries || c.TotalBytes > maxBytes {
-			return made{}, fmt.Errorf("%w: it expands to more than %d entries or %d bytes", ErrTree, maxEntries, int64(maxBytes))
+			return made{}, fmt.Errorf("%w: the tree expands to more than %d entries or %d bytes", ErrTree, maxEntries, int64(maxBytes))
 		}
 	}
 	out.digest = digestOf(encode(nodes))

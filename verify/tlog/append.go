@@ -14,7 +14,7 @@ func (l *Log) Append(entries [][]byte) (first uint64, err error) {
 	defer l.writing.Unlock()
 	first = l.edge.size
 	if err := l.append(entries); err != nil {
-		return 0, fmt.Errorf("appending %d entries at %d: %w", len(entries), first, err)
+		return 0, fmt.Errorf("appending %d entries at index %d: %w", len(entries), first, err)
 	}
 	return first, nil
 }
@@ -26,14 +26,14 @@ func (l *Log) AppendAt(first uint64, entries [][]byte) error {
 	defer l.writing.Unlock()
 	size := l.edge.size
 	if first > size {
-		return fmt.Errorf("appending %d entries at %d: the log has only %d; append the missing ones first", len(entries), first, size)
+		return fmt.Errorf("appending %d entries at index %d: the log has only %d entries; append the missing entries first", len(entries), first, size)
 	}
 	there := int(min(size-first, uint64(len(entries))))
 	if err := l.compare(first, entries[:there]); err != nil {
-		return fmt.Errorf("appending %d entries at %d: %w", len(entries), first, err)
+		return fmt.Errorf("appending %d entries at index %d: %w", len(entries), first, err)
 	}
 	if err := l.append(entries[there:]); err != nil {
-		return fmt.Errorf("appending %d entries at %d: %w", len(entries)-there, size, err)
+		return fmt.Errorf("appending %d entries at index %d: %w", len(entries)-there, size, err)
 	}
 	return nil
 }
@@ -50,7 +50,7 @@ func (l *Log) compare(first uint64, entries [][]byte) error {
 			}
 		}
 		if old := sealed[index%tileWidth]; !bytes.Equal(old, entry) {
-			return fmt.Errorf("entry %d is there already and differs (%x, offered %x)", index, LeafHash(old), LeafHash(entry))
+			return fmt.Errorf("entry %d already exists with different content (stored hash %x, new hash %x)", index, LeafHash(old), LeafHash(entry))
 		}
 	}
 	return nil
@@ -93,21 +93,21 @@ func (l *Log) breaks(err error) error {
 
 func checkBatch(entries [][]byte, size uint64) error {
 	if len(entries) > MaxBatchEntries {
-		return fmt.Errorf("a batch has at most %d entries; split it", MaxBatchEntries)
+		return fmt.Errorf("the batch has %d entries, but the limit is %d; split the batch", len(entries), MaxBatchEntries)
 	}
 	if size+uint64(len(entries)) > maxSize {
-		return fmt.Errorf("a log has at most %d entries", uint64(maxSize))
+		return fmt.Errorf("the batch would exceed the log's limit of %d entries", uint64(maxSize))
 	}
 	total := 0
 	for i, entry := range entries {
 		if len(entry) > MaxEntryBytes {
-			return fmt.Errorf("entry %d of the batch has %d bytes; the 16-bit length of a tlog-tiles entry bundle allows %d: put the rest in a file beside the log and its digest in the entry",
+			return fmt.Errorf("entry %d of the batch has %d bytes, but the 16-bit length field in a tlog-tiles entry bundle allows only %d: store the data in a file beside the log, and put the file's digest in the entry",
 				i, len(entry), MaxEntryBytes)
 		}
 		total += len(entry)
 	}
 	if total > MaxBatchBytes {
-		return fmt.Errorf("a batch of %d bytes, at most %d; split it", total, MaxBatchBytes)
+		return fmt.Errorf("the batch has %d bytes, but the limit is %d; split the batch", total, MaxBatchBytes)
 	}
 	return nil
 }

@@ -50,7 +50,7 @@ func parseText(text string) (c Checkpoint, extensions string, err error) {
 	}
 	root, err := parseHash(lines[2])
 	if err != nil {
-		return malformed("its root is not the base64 of 32 bytes")
+		return malformed("its root is not 32 bytes in base64")
 	}
 	return Checkpoint{Origin: lines[0], Size: size, Root: root}, lines[3], nil
 }
@@ -59,7 +59,7 @@ func parseText(text string) (c Checkpoint, extensions string, err error) {
 func parseMemory(content []byte, origin string) (Checkpoint, error) {
 	c, rest, err := parseText(string(content))
 	if err == nil && (rest != "" || c.Origin != origin) {
-		err = fmt.Errorf("checkpoint: %w: it must be one of %s, without more lines", ErrMalformed, origin)
+		err = fmt.Errorf("checkpoint: %w: want a checkpoint for %s with no extra lines", ErrMalformed, origin)
 	}
 	return c, err
 }
@@ -68,7 +68,7 @@ func parseMemory(content []byte, origin string) (Checkpoint, error) {
 func parseHash(s string) (h [32]byte, err error) {
 	raw, err := base64.StdEncoding.Strict().DecodeString(s)
 	if err != nil || len(raw) != hashBytes || base64.StdEncoding.EncodeToString(raw) != s {
-		return h, fmt.Errorf("hash: %w: not the base64 of 32 bytes", ErrMalformed)
+		return h, fmt.Errorf("hash: %w: not 32 bytes in base64", ErrMalformed)
 	}
 	return [32]byte(raw), nil
 }
@@ -83,7 +83,7 @@ func validName(name string) bool {
 // readNote checks the size of a signed note and parses it. It checks no signature.
 func readNote(signed []byte) (*note.Note, error) {
 	if len(signed) > MaxNoteBytes {
-		return nil, fmt.Errorf("signed note: %w: it has %d bytes, and at most %d are read", ErrMalformed, len(signed), MaxNoteBytes)
+		return nil, fmt.Errorf("signed note: %w: it has %d bytes, but the limit is %d", ErrMalformed, len(signed), MaxNoteBytes)
 	}
 	_, err := note.Open(signed, nil)
 	unverified, ok := err.(*note.UnverifiedNoteError)
@@ -173,7 +173,7 @@ func AddSignatures(signed []byte, lines ...[]byte) ([]byte, error) {
 		return nil, fmt.Errorf("adding signatures: %w", err)
 	}
 	if len(out) > MaxNoteBytes || len(kept) > maxSignatures {
-		return nil, fmt.Errorf("adding signatures: %d signatures in %d bytes, at most %d in %d", len(kept), len(out), maxSignatures, MaxNoteBytes)
+		return nil, fmt.Errorf("adding signatures: the note would have %d signatures and %d bytes, but the limits are %d signatures and %d bytes", len(kept), len(out), maxSignatures, MaxNoteBytes)
 	}
 	return out, nil
 }

@@ -122,7 +122,7 @@ func TestTrustOpens(t *testing.T) {
 	h := newHouse(t)
 	c := Checkpoint{h.log.origin, 20852163, sha256.Sum256([]byte("root"))}
 	signed := h.log.sign(t, c)
-	if _, err := h.trust.Open(signed); !errors.Is(err, ErrSignature) || !strings.Contains(err.Error(), "0 of 3 cosigners signed () and 2 are wanted, 0 of 2 witnesses and 1 are wanted") {
+	if _, err := h.trust.Open(signed); !errors.Is(err, ErrSignature) || !strings.Contains(err.Error(), "0 of 3 cosigners signed () and the cosigner quorum is 2; 0 of 2 witnesses signed and the witness quorum is 1") {
 		t.Errorf("the log's signature alone: %v", err)
 	}
 	signed = add(t, signed, h.cosigners[2].cosign(t, signed, 7), h.cosigners[0].cosign(t, signed, 1700000000))

@@ -52,7 +52,7 @@ func TestUnknownSignaturesAreSkipped(t *testing.T) {
 		t.Errorf("%q, %v", got, err)
 	}
 	_, err = ReadUnverified(append(signed, bytes.Repeat(mldsaLine("more", 1), 40)...))
-	if !errors.Is(err, ErrMalformed) || !strings.Contains(err.Error(), fmt.Sprintf("at most %d are read", MaxNoteBytes)) {
+	if !errors.Is(err, ErrMalformed) || !strings.Contains(err.Error(), fmt.Sprintf("but the limit is %d", MaxNoteBytes)) {
 		t.Errorf("a note that is too long: %v", err)
 	}
 }

@@ -98,7 +98,7 @@ func describe(read func(string, int64) ([]byte, error), path string) (content, c
 			return "", "", err
 		}
 		if !t.within(published) {
-			return "", "", fmt.Errorf("%s of %d published entries: %w", path, published, fs.ErrNotExist)
+			return "", "", fmt.Errorf("%s is beyond the %d published entries: %w", path, published, fs.ErrNotExist)
 		}
 		return "application/octet-stream", cacheForever, nil
 	case !isBeside(path):

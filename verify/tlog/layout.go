@@ -132,20 +132,20 @@ func levels(size uint64) int {
 	return n
 }
 
-// checkPath returns an error unless p is a clean relative path as they occur in a log's directory:
+// checkPath returns an error unless p is a clean relative path as they are allowed in a log path's directory:
 // nothing in it may lead out of the directory or hide a file.
 func checkPath(p string) error {
 	if len(p) > maxPathBytes || !fs.ValidPath(p) || p == "." {
-		return fmt.Errorf("path %q: %w: a clean relative path of at most %d bytes is wanted", p, ErrMalformed, maxPathBytes)
+		return fmt.Errorf("path %q: %w: want a clean relative path of at most %d bytes", p, ErrMalformed, maxPathBytes)
 	}
 	for _, c := range []byte(p) {
 		if !('a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || c == '.' || c == '_' || c == '-' || c == '/') {
-			return fmt.Errorf("path %q: %w: only letters, digits, '.', '_', '-' and '/' occur in a log", p, ErrMalformed)
+			return fmt.Errorf("path %q: %w: only letters, digits, '.', '_', '-' and '/' are allowed in a log path", p, ErrMalformed)
 		}
 	}
 	for part := range strings.SplitSeq(p, "/") {
 		if strings.HasPrefix(part, ".") {
-			return fmt.Errorf("path %q: %w: no name in a log starts with a dot", p, ErrMalformed)
+			return fmt.Errorf("path %q: %w: names in a log must not start with a dot", p, ErrMalformed)
 		}
 	}
 	return nil
@@ -185,7 +185,7 @@ func splitBundle(content []byte, width int) ([][]byte, error) {
 		content = content[2+n:]
 	}
 	if len(content) > 0 {
-		return nil, fmt.Errorf("entry bundle: %w: %d bytes follow its %d entries", ErrMalformed, len(content), width)
+		return nil, fmt.Errorf("entry bundle: %w: it has %d extra bytes after its %d entries", ErrMalformed, len(content), width)
 	}
 	return entries, nil
 }
@@ -193,7 +193,7 @@ func splitBundle(content []byte, width int) ([][]byte, error) {
 // splitTile reads a tile of exactly width hashes.
 func splitTile(content []byte, width int) ([][32]byte, error) {
 	if len(content) != width*hashBytes {
-		return nil, fmt.Errorf("tile: %w: %d bytes instead of %d hashes of %d", ErrMalformed, len(content), width, hashBytes)
+		return nil, fmt.Errorf("tile: %w: it has %d bytes, want %d hashes of %d bytes each", ErrMalformed, len(content), width, hashBytes)
 	}
 	hashes := make([][32]byte, width)
 	for i := range hashes {

@@ -98,7 +98,7 @@ func (l *Log) readSealed() (Checkpoint, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		// A checkpoint is published only after the first batch was sealed.
 		if _, err := os.Lstat(l.dir.at(CheckpointPath)); err == nil {
-			return Checkpoint{}, fmt.Errorf("%w: it has a checkpoint, but %q is missing; a copy for readers cannot be appended to", ErrDamaged, sealedPath)
+			return Checkpoint{}, fmt.Errorf("%w: it has a checkpoint, but the file %q is missing; cannot append to a copy that was made for readers", ErrDamaged, sealedPath)
 		}
 		return Checkpoint{Root: foldRoot(nil)}, nil
 	}
@@ -107,7 +107,7 @@ func (l *Log) readSealed() (Checkpoint, error) {
 	}
 	c, err := parseMemory(content, sealedOrigin)
 	if err != nil {
-		return Checkpoint{}, fmt.Errorf("%w: %q does not have the sealed size and root: %w", ErrDamaged, sealedPath, err)
+		return Checkpoint{}, fmt.Errorf("%w: cannot read the sealed size and root from %q: %w", ErrDamaged, sealedPath, err)
 	}
 	return c, nil
 }
@@ -130,7 +130,7 @@ func (l *Log) load(sealed Checkpoint) error {
 		}
 	}
 	if root := e.root(); root != sealed.Root {
-		return fmt.Errorf("%w: the last tiles of its %d entries have root %x, sealed was %x", ErrDamaged, e.size, root, sealed.Root)
+		return fmt.Errorf("%w: the last tiles of its %d entries have root %x, but the sealed root is %x", ErrDamaged, e.size, root, sealed.Root)
 	}
 	if t := lastTile(entriesLevel, e.size); t.width > 0 {
 		content, err := os.ReadFile(l.dir.at(t.path()))
@@ -185,7 +185,7 @@ func (l *Log) loadPublished() error {
 	}
 	root, err := l.RootAt(c.Size)
 	if err == nil && root != c.Root {
-		err = fmt.Errorf("%w: the published checkpoint of %d entries has root %x, the log %x", ErrDamaged, c.Size, c.Root, root)
+		err = fmt.Errorf("%w: the published checkpoint of %d entries has root %x, but the log has root %x", ErrDamaged, c.Size, c.Root, root)
 	}
 	if err != nil {
 		return err
@@ -295,7 +295,7 @@ func (l *Log) Published() Checkpoint {
 func (l *Log) RootAt(size uint64) ([32]byte, error) {
 	e, _ := l.sealed()
 	if size > e.size {
-		return [32]byte{}, fmt.Errorf("root of %d entries: the log has only %d", size, e.size)
+		return [32]byte{}, fmt.Errorf("computing the root of %d entries: the log has only %d", size, e.size)
 	}
 	return l.nodes(e).rootAt(size)
 }
@@ -305,7 +305,7 @@ func (l *Log) RootAt(size uint64) ([32]byte, error) {
 func (l *Log) Inclusion(index, size uint64) ([][32]byte, error) {
 	e, _ := l.sealed()
 	if size > e.size {
-		return nil, fmt.Errorf("proving entry %d of %d: the log has only %d", index, size, e.size)
+		return nil, fmt.Errorf("proving entry %d in a tree of size %d: the log has only %d entries", index, size, e.size)
 	}
 	return l.nodes(e).inclusion(index, size)
 }
@@ -315,7 +315,7 @@ func (l *Log) Inclusion(index, size uint64) ([][32]byte, error) {
 func (l *Log) Consistency(old, size uint64) ([][32]byte, error) {
 	e, _ := l.sealed()
 	if size > e.size {
-		return nil, fmt.Errorf("proving that size %d extends %d: the log has only %d", size, old, e.size)
+		return nil, fmt.Errorf("proving that tree size %d extends size %d: the log has only %d entries", size, old, e.size)
 	}
 	return l.nodes(e).consistency(old, size)
 }
@@ -350,7 +350,7 @@ func tiledNodes(read func(level int, n uint64) ([][32]byte, error)) nodes {
 		}
 		from, to := first%tileWidth, first%tileWidth+1<<within
 		if uint64(len(hashes)) < to {
-			return [32]byte{}, fmt.Errorf("%w: tile %d of level %d has %d hashes, %d are wanted", ErrDamaged, first/tileWidth, level/tileHeight, len(hashes), to)
+			return [32]byte{}, fmt.Errorf("%w: tile %d of level %d has %d hashes, want %d", ErrDamaged, first/tileWidth, level/tileHeight, len(hashes), to)
 		}
 		return perfectRoot(hashes[from:to]), nil
 	}
@@ -369,7 +369,7 @@ func (l *Log) Entry(index uint64) ([]byte, error) {
 func (l *Log) EntriesFrom(index uint64) ([][]byte, error) {
 	e, _ := l.sealed()
 	if index >= e.size {
-		return nil, fmt.Errorf("reading entry %d: the log has only %d", index, e.size)
+		return nil, fmt.Errorf("reading entry %d: the log has only %d entries", index, e.size)
 	}
 	entries, err := l.bundle(e, index/tileWidth)
 	if err != nil {

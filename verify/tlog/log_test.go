@@ -244,7 +244,7 @@ func TestAppendAtIsIdempotent(t *testing.T) {
 		}
 	}
 	checkLog(t, l, all)
-	if err := l.AppendAt(698, [][]byte{all[698], []byte("other")}); err == nil || !strings.Contains(err.Error(), "entry 699 is there already and differs") {
+	if err := l.AppendAt(698, [][]byte{all[698], []byte("other")}); err == nil || !strings.Contains(err.Error(), "entry 699 already exists with different content") {
 		t.Errorf("another entry: %v", err)
 	}
 	if err := l.AppendAt(701, nil); err == nil || !strings.Contains(err.Error(), "the log has only 700") {
@@ -257,9 +257,9 @@ func TestAppendRefusals(t *testing.T) {
 	l := open(t, t.TempDir())
 	longest := bytes.Repeat([]byte("x"), MaxEntryBytes)
 	for says, batch := range map[string][][]byte{
-		"entry 1 of the batch has 65536 bytes; the 16-bit length of a tlog-tiles entry bundle allows 65535": {nil, append(slices.Clone(longest), 'x')},
-		"at most 65536 entries": make([][]byte, MaxBatchEntries+1),
-		"at most 268435456":     slices.Repeat([][]byte{longest}, 4097),
+		"entry 1 of the batch has 65536 bytes, but the 16-bit length field in a tlog-tiles entry bundle allows only 65535": {nil, append(slices.Clone(longest), 'x')},
+		"but the limit is 65536;": make([][]byte, MaxBatchEntries+1),
+		"the limit is 268435456":  slices.Repeat([][]byte{longest}, 4097),
 	} {
 		if _, err := l.Append(batch); err == nil || !strings.Contains(err.Error(), says) {
 			t.Errorf("want %q: %v", says, err)
@@ -347,10 +347,10 @@ func TestPublish(t *testing.T) {
 		t.Errorf("stale partial tiles stay: %v", err)
 	}
 	for says, c := range map[string]Checkpoint{
-		"size 256 is published already":  at(255),
-		"only 300 entries are sealed":    at(301),
-		"its root is":                    {k.origin, 300, naive(all[:299])},
-		"it is one of log \"other.log\"": {"other.log", 300, naive(all[:300])},
+		"size 256 is already published": at(255),
+		"only 300 entries are sealed":   at(301),
+		"its root is":                   {k.origin, 300, naive(all[:299])},
+		"it is for log \"other.log\"":   {"other.log", 300, naive(all[:300])},
 	} {
 		if err := publish(c); err == nil || !strings.Contains(err.Error(), says) {
 			t.Errorf("want %q: %v", says, err)

@@ -13,7 +13,7 @@ import (
 )
 
 // ErrProof says that a proof does not match the leaf and the root.
-var ErrProof = errors.New("proof does not hold")
+var ErrProof = errors.New("proof is invalid")
 
 // LeafHash returns the hash of an entry as a leaf: SHA-256(0x00 ‖ entry), RFC 6962 section 2.1.
 func LeafHash(entry []byte) [32]byte { return tlog.RecordHash(entry) }
@@ -84,7 +84,7 @@ func (n nodes) inclusion(index, size uint64) ([][32]byte, error) {
 func (n nodes) consistency(old, size uint64) ([][32]byte, error) {
 	ids, err := proof.Consistency(old, size)
 	if err != nil {
-		return nil, fmt.Errorf("proving that size %d extends %d: %w", size, old, err)
+		return nil, fmt.Errorf("proving that tree size %d extends size %d: %w", size, old, err)
 	}
 	return n.prove(ids)
 }
@@ -105,7 +105,7 @@ func (n nodes) prove(ids proof.Nodes) ([][32]byte, error) {
 // this root. path is RFC 6962's audit path, lowest sibling first. The error wraps ErrProof.
 func VerifyInclusion(index, size uint64, leafHash, root [32]byte, path [][32]byte) error {
 	if len(path) > maxProofHashes {
-		return fmt.Errorf("verifying inclusion of entry %d: %w: %d hashes", index, ErrProof, len(path))
+		return fmt.Errorf("verifying inclusion of entry %d: %w: too many hashes (%d)", index, ErrProof, len(path))
 	}
 	if err := proof.VerifyInclusion(rfc6962.DefaultHasher, index, size, leafHash[:], toSlices(path), root[:]); err != nil {
 		return fmt.Errorf("verifying inclusion of entry %d of %d: %w: %w", index, size, ErrProof, err)
@@ -118,14 +118,14 @@ func VerifyInclusion(index, size uint64, leafHash, root [32]byte, path [][32]byt
 // size. The error wraps ErrProof.
 func VerifyConsistency(old, size uint64, oldRoot, newRoot [32]byte, path [][32]byte) error {
 	if len(path) > maxProofHashes {
-		return fmt.Errorf("verifying that size %d extends %d: %w: %d hashes", size, old, ErrProof, len(path))
+		return fmt.Errorf("verifying that tree size %d extends size %d: %w: too many hashes (%d)", size, old, ErrProof, len(path))
 	}
 	// The library accepts any root for an empty tree.
 	if old == 0 && oldRoot != sha256.Sum256(nil) {
-		return fmt.Errorf("verifying that size %d extends 0: %w: an empty tree must have the SHA-256 of the empty string as its root", size, ErrProof)
+		return fmt.Errorf("verifying that tree size %d extends size 0: %w: an empty tree must have the SHA-256 of the empty string as its root", size, ErrProof)
 	}
 	if err := proof.VerifyConsistency(rfc6962.DefaultHasher, old, size, toSlices(path), oldRoot[:], newRoot[:]); err != nil {
-		return fmt.Errorf("verifying that size %d extends %d: %w: %w", size, old, ErrProof, err)
+		return fmt.Errorf("verifying that tree size %d extends size %d: %w: %w", size, old, ErrProof, err)
 	}
 	return nil
 }

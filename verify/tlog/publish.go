@@ -11,7 +11,7 @@ import (
 )
 
 // ErrExists says that a file beside the log exists with another content.
-var ErrExists = errors.New("file exists with another content")
+var ErrExists = errors.New("file exists with different content")
 
 // Publish replaces the checkpoint that readers see. It refuses a note of another log, one smaller
 // than the published one, one larger than the sealed log, and one with another root. The caller
@@ -28,9 +28,9 @@ func (l *Log) Publish(signed []byte) error {
 	case l.broken != nil:
 		return fmt.Errorf("publishing checkpoint: %w", l.broken)
 	case l.published.Origin != "" && c.Origin != l.published.Origin:
-		return fmt.Errorf("publishing checkpoint: it is one of log %q, this is %q", c.Origin, l.published.Origin)
+		return fmt.Errorf("publishing checkpoint: it is for log %q, not %q", c.Origin, l.published.Origin)
 	case c.Size < l.published.Size:
-		return fmt.Errorf("publishing checkpoint of size %d: size %d is published already", c.Size, l.published.Size)
+		return fmt.Errorf("publishing checkpoint of size %d: a larger checkpoint of size %d is already published", c.Size, l.published.Size)
 	case c.Size > l.edge.size:
 		return fmt.Errorf("publishing checkpoint of size %d: only %d entries are sealed", c.Size, l.edge.size)
 	}
@@ -39,7 +39,7 @@ func (l *Log) Publish(signed []byte) error {
 		return fmt.Errorf("publishing checkpoint of size %d: %w", c.Size, err)
 	}
 	if root != c.Root {
-		return fmt.Errorf("publishing checkpoint of size %d: its root is %x, the log's %x", c.Size, c.Root, root)
+		return fmt.Errorf("publishing checkpoint of size %d: its root is %x, but the log's is %x", c.Size, c.Root, root)
 	}
 	if err := l.dir.write([]stored{{CheckpointPath, signed}}); err != nil {
 		return fmt.Errorf("publishing checkpoint of size %d: %w", c.Size, l.breaks(err))
@@ -140,10 +140,10 @@ func (l *Log) PutFiles(files []File) error {
 // not be written.
 func (l *Log) hasFile(f File) (bool, error) {
 	if !isBeside(f.Path) {
-		return false, fmt.Errorf("%w: files beside the log are %v", ErrMalformed, beside)
+		return false, fmt.Errorf("%w: the only paths allowed for files beside the log are %v", ErrMalformed, beside)
 	}
 	if len(f.Content) > MaxFileBytes {
-		return false, fmt.Errorf("%d bytes, at most %d", len(f.Content), MaxFileBytes)
+		return false, fmt.Errorf("the file has %d bytes, but the limit is %d", len(f.Content), MaxFileBytes)
 	}
 	old, err := os.ReadFile(l.dir.at(f.Path))
 	switch {

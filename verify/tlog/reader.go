@@ -54,7 +54,7 @@ type cached struct {
 // the wrong file.
 func NewReader(ctx context.Context, from Source, at Checkpoint) (*Reader, error) {
 	if at.Size > maxSize {
-		return nil, fmt.Errorf("reading log %s: %w: size %d", at.Origin, ErrMalformed, at.Size)
+		return nil, fmt.Errorf("reading log %s: %w: the checkpoint's size %d exceeds the limit of %d", at.Origin, ErrMalformed, at.Size, uint64(maxSize))
 	}
 	r := &Reader{from: from, at: at, edge: make([][][32]byte, levels(at.Size)), cache: make([]cached, levels(at.Size))}
 	for level := range r.edge {
@@ -69,7 +69,7 @@ func NewReader(ctx context.Context, from Source, at Checkpoint) (*Reader, error)
 	}
 	if root := (edge{hashes: r.edge}).root(); root != at.Root {
 		// The root depends on all of them, so it is unknown which one was changed.
-		return nil, fmt.Errorf("reading log %s: %w", at.Origin, &FileError{r.edgePaths(), 0, fmt.Errorf("%w: %x instead of %x", ErrRoot, root, at.Root)})
+		return nil, fmt.Errorf("reading log %s: %w", at.Origin, &FileError{r.edgePaths(), 0, fmt.Errorf("%w: the computed root is %x, want %x", ErrRoot, root, at.Root)})
 	}
 	return r, nil
 }
@@ -161,7 +161,7 @@ func (r *Reader) hashes(ctx context.Context, level int, n uint64) ([][32]byte, e
 		return nil, err
 	}
 	if root := perfectRoot(hashes); root != want {
-		return nil, fileError(ctx, t, fmt.Errorf("%w: the tile above it has the hash %x, but its own hashes give %x", ErrRoot, want, root))
+		return nil, fileError(ctx, t, fmt.Errorf("%w: the parent tile has the hash %x, but this tile hashes to %x", ErrRoot, want, root))
 	}
 	r.cache[level] = cached{n, hashes}
 	return hashes, nil
@@ -183,7 +183,7 @@ func (r *Reader) nodes(ctx context.Context) nodes {
 // RootAt returns the root of the first size entries.
 func (r *Reader) RootAt(ctx context.Context, size uint64) ([32]byte, error) {
 	if size > r.at.Size {
-		return [32]byte{}, fmt.Errorf("root of %d entries: the checkpoint has only %d", size, r.at.Size)
+		return [32]byte{}, fmt.Errorf("computing the root of %d entries: the checkpoint has only %d", size, r.at.Size)
 	}
 	return r.nodes(ctx).rootAt(size)
 }
@@ -192,14 +192,14 @@ func (r *Reader) RootAt(ctx context.Context, size uint64) ([32]byte, error) {
 // reader of the earlier log can continue at earlier.Size. If not, the error wraps ErrRewritten.
 func (r *Reader) Extends(ctx context.Context, earlier Checkpoint) error {
 	if earlier.Size > r.at.Size {
-		return fmt.Errorf("log %s: %w: an earlier checkpoint has %d entries, this one only %d", r.at.Origin, ErrRewritten, earlier.Size, r.at.Size)
+		return fmt.Errorf("log %s: %w: an earlier checkpoint has %d entries, but this one has only %d", r.at.Origin, ErrRewritten, earlier.Size, r.at.Size)
 	}
 	root, err := r.RootAt(ctx, earlier.Size)
 	if err != nil {
 		return err
 	}
 	if root != earlier.Root {
-		return fmt.Errorf("log %s: %w: its first %d entries had root %x in an earlier checkpoint, and have %x", r.at.Origin, ErrRewritten, earlier.Size, earlier.Root, root)
+		return fmt.Errorf("log %s: %w: its first %d entries had root %x in an earlier checkpoint, but now have %x", r.at.Origin, ErrRewritten, earlier.Size, earlier.Root, root)
 	}
 	return nil
 }
@@ -217,7 +217,7 @@ func (r *Reader) Consistency(ctx context.Context, old uint64) ([][32]byte, error
 // Entry returns the entry at an index.
 func (r *Reader) Entry(ctx context.Context, index uint64) ([]byte, error) {
 	if index >= r.at.Size {
-		return nil, fmt.Errorf("reading entry %d: the checkpoint has only %d", index, r.at.Size)
+		return nil, fmt.Errorf("reading entry %d: the checkpoint has only %d entries", index, r.at.Size)
 	}
 	t := r.bundle(index / tileWidth)
 	entries, err := r.readBundle(ctx, t)
@@ -256,7 +256,7 @@ func (r *Reader) checkBundle(ctx context.Context, t tile, entries [][]byte) erro
 	}
 	for i := range got {
 		if got[i] != want[i] {
-			return &FileError{t.path(), t.n<<tileHeight + uint64(i), fmt.Errorf("%w: entry %d has leaf hash %x, the log %x", ErrRoot, t.n<<tileHeight+uint64(i), got[i], want[i])}
+			return &FileError{t.path(), t.n<<tileHeight + uint64(i), fmt.Errorf("%w: entry %d has leaf hash %x, but the log has %x", ErrRoot, t.n<<tileHeight+uint64(i), got[i], want[i])}
 		}
 	}
 	return nil
@@ -271,7 +271,7 @@ const readAhead = 4
 func (r *Reader) Entries(ctx context.Context, from, to uint64) iter.Seq2[Leaf, error] {
 	return func(yield func(Leaf, error) bool) {
 		if from > to || to > r.at.Size {
-			yield(Leaf{}, fmt.Errorf("reading entries %d to %d: the checkpoint has only %d", from, to, r.at.Size))
+			yield(Leaf{}, fmt.Errorf("reading entries %d to %d: the checkpoint has only %d entries", from, to, r.at.Size))
 			return
 		}
 		for t, entries := range r.bundles(ctx, from, to) {

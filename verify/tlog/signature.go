@@ -91,7 +91,7 @@ func cosignerKey(name string, pkix []byte) (*key, error) {
 
 func newKey(name string, kind byte, id, pkix []byte) (*key, error) {
 	if !validName(name) {
-		return nil, fmt.Errorf("key name %q: %w: it is empty, too long, or has a space or plus", name, ErrMalformed)
+		return nil, fmt.Errorf("key name %q: %w: it is empty, too long, or contains a space or a plus sign", name, ErrMalformed)
 	}
 	// An invalid key gives another error than a missing signature.
 	if err := wire.VerifySignature(pkix, nil, nil); errors.Is(err, wire.ErrBadKey) {

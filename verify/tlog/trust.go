@@ -53,7 +53,7 @@ type Opened struct {
 // Check returns an error if t itself is wrong, for example if its quorum can never be met.
 func (t *Trust) Check() error {
 	if _, err := t.verifiers(); err != nil {
-		return fmt.Errorf("trust in log %s: %w", t.Origin, err)
+		return fmt.Errorf("trust settings for log %s: %w", t.Origin, err)
 	}
 	return nil
 }
@@ -61,7 +61,7 @@ func (t *Trust) Check() error {
 // verifiers returns all keys of t. It refuses two signers with the same name or key.
 func (t *Trust) verifiers() (all []note.Verifier, err error) {
 	if t.Quorum < 0 || t.Quorum > len(t.Cosigners) || t.WitnessQuorum < 0 || t.WitnessQuorum > len(t.Witnesses) {
-		return nil, fmt.Errorf("quorum of %d of %d cosigners and %d of %d witnesses can never be met",
+		return nil, fmt.Errorf("the quorum can never be met: it requires %d of %d cosigners and %d of %d witnesses",
 			t.Quorum, len(t.Cosigners), t.WitnessQuorum, len(t.Witnesses))
 	}
 	log, err := logKey(t.Origin, t.LogKey)
@@ -93,7 +93,7 @@ func (t *Trust) verifiers() (all []note.Verifier, err error) {
 func (t *Trust) Open(signed []byte) (*Opened, error) {
 	all, err := t.verifiers()
 	if err != nil {
-		return nil, fmt.Errorf("trust in log %s: %w", t.Origin, err)
+		return nil, fmt.Errorf("trust settings for log %s: %w", t.Origin, err)
 	}
 	unverified, err := readNote(signed)
 	if err != nil {
@@ -104,9 +104,9 @@ func (t *Trust) Open(signed []byte) (*Opened, error) {
 	case err != nil:
 		return nil, fmt.Errorf("opening checkpoint: %w", err)
 	case extensions != "":
-		return nil, fmt.Errorf("opening checkpoint: %w: it has lines after its root", ErrMalformed)
+		return nil, fmt.Errorf("opening checkpoint: %w: it has extra lines after the root hash", ErrMalformed)
 	case c.Origin != t.Origin:
-		return nil, fmt.Errorf("opening checkpoint: %w: it is one of log %q, not %q", ErrSignature, c.Origin, t.Origin)
+		return nil, fmt.Errorf("opening checkpoint: %w: it is for log %q, not %q", ErrSignature, c.Origin, t.Origin)
 	}
 	n, err := note.Open(signed, note.VerifierList(all...))
 	if err != nil {
@@ -129,12 +129,12 @@ func (t *Trust) count(c Checkpoint, n *note.Note) (*Opened, error) {
 		signed[sig.Name] = sig
 	}
 	if !logSigned {
-		return nil, fmt.Errorf("opening checkpoint of size %d: %w: the log's own is missing", c.Size, ErrSignature)
+		return nil, fmt.Errorf("opening checkpoint of size %d: %w: the log's signature is missing", c.Size, ErrSignature)
 	}
 	o.Cosigners = o.named(t.Cosigners, signed)
 	o.Witnesses = o.named(t.Witnesses, signed)
 	if len(o.Cosigners) < t.Quorum || len(o.Witnesses) < t.WitnessQuorum {
-		return nil, fmt.Errorf("opening checkpoint of size %d: %w: %d of %d cosigners signed (%s) and %d are wanted, %d of %d witnesses and %d are wanted", c.Size, ErrSignature,
+		return nil, fmt.Errorf("opening checkpoint of size %d: %w: %d of %d cosigners signed (%s) and the cosigner quorum is %d; %d of %d witnesses signed and the witness quorum is %d", c.Size, ErrSignature,
 			len(o.Cosigners), len(t.Cosigners), strings.Join(o.Cosigners, ", "), t.Quorum, len(o.Witnesses), len(t.Witnesses), t.WitnessQuorum)
 	}
 	return o, nil

@@ -74,11 +74,11 @@ func (w *Walk) Position() (p Position, ok bool) {
 func ResumeWalk(from Source, size uint64, p Position, marks ...uint64) (*Walk, error) {
 	w := NewWalk(from, size, marks...)
 	if p.Size > size || p.Size%tileWidth != 0 || len(p.Hashes) != levels(p.Size) {
-		return nil, fmt.Errorf("resuming at entry %d of %d: %w: no such position", p.Size, size, ErrMalformed)
+		return nil, fmt.Errorf("resuming at entry %d of %d: %w: the saved position is not valid for this log", p.Size, size, ErrMalformed)
 	}
 	for level, hashes := range p.Hashes {
 		if lastTile(level, p.Size).width != len(hashes) {
-			return nil, fmt.Errorf("resuming at entry %d: %w: level %d has %d hashes", p.Size, ErrMalformed, level, len(hashes))
+			return nil, fmt.Errorf("resuming at entry %d: %w: the saved position has %d hashes at tile level %d, want %d", p.Size, ErrMalformed, len(hashes), level, lastTile(level, p.Size).width)
 		}
 	}
 	w.edge = edge{size: p.Size, hashes: slices.Clone(p.Hashes)}
@@ -186,7 +186,7 @@ func (w *Walk) compare(ctx context.Context, entries, tiles stored) error {
 	if err != nil || bytes.Equal(content, entries.content) || bytes.Equal(content, tiles.content) {
 		return err
 	}
-	field, want, got := "tile", fmt.Sprintf("%d bytes", len(entries.content)), useless(lacks, content, errors.New("of another length"))
+	field, want, got := "tile", fmt.Sprintf("%d bytes", len(entries.content)), useless(lacks, content, errors.New("it has a different length"))
 	index := t.n << tileHeight << t.unit()
 	if len(content) == len(entries.content) {
 		for i := 0; i < len(content); i += hashBytes {

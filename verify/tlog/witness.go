@@ -90,7 +90,7 @@ func (w *Witness) Watch(origin string, pkix ...[]byte) error {
 	content, err := os.ReadFile(w.dir.at(memory(origin)))
 	if err == nil {
 		if latest, err = parseMemory(content, origin); err != nil {
-			return fmt.Errorf("watching log %s: %w: the last cosigned checkpoint cannot be read (%w), and without it the witness might sign a second history", origin, ErrDamaged, err)
+			return fmt.Errorf("watching log %s: %w: the last cosigned checkpoint cannot be read (%w), and without that checkpoint the witness might sign a second history", origin, ErrDamaged, err)
 		}
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("watching log %s: %w", origin, err)
@@ -158,11 +158,11 @@ func (log *witnessed) admit(old uint64, path [][32]byte, c Checkpoint, signed []
 	_, unsigned := note.Open(signed, note.VerifierList(log.keys...))
 	switch {
 	case unsigned != nil:
-		return fmt.Errorf("%w: the log's, by one of its known keys: %w", ErrSignature, unsigned)
+		return fmt.Errorf("%w: the checkpoint is not signed by any known key of the log: %w", ErrSignature, unsigned)
 	case log.broken != nil:
 		return log.broken
 	case old > c.Size:
-		return fmt.Errorf("%w: the old size %d is larger than the checkpoint's", ErrMalformed, old)
+		return fmt.Errorf("%w: the old size %d is larger than the checkpoint's size %d", ErrMalformed, old, c.Size)
 	case old != log.latest.Size:
 		return &ConflictError{Size: log.latest.Size}
 	case c.Size == log.latest.Size && c.Root != log.latest.Root:

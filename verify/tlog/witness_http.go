@@ -38,20 +38,20 @@ func parseAddCheckpoint(body []byte) (old uint64, path [][32]byte, signed []byte
 		return 0, nil, nil, fmt.Errorf("add-checkpoint request: %w: %s", ErrMalformed, what)
 	}
 	if len(body) > maxRequestBytes {
-		return malformed("it is too long")
+		return malformed(fmt.Sprintf("it has more than %d bytes", maxRequestBytes))
 	}
 	head, signed, ok := bytes.Cut(body, []byte("\n\n"))
 	if !ok {
-		return malformed("no empty line ends the proof")
+		return malformed("the empty line after the proof is missing")
 	}
 	lines := strings.Split(string(head), "\n")
 	digits, ok := strings.CutPrefix(lines[0], "old ")
 	old, err = strconv.ParseUint(digits, 10, 64)
 	if !ok || err != nil || strconv.FormatUint(old, 10) != digits {
-		return malformed("its first line is not the old size")
+		return malformed(`its first line is not of the form "old SIZE"`)
 	}
 	if len(lines)-1 > maxProofHashes {
-		return malformed(fmt.Sprintf("it has %d hashes, at most %d", len(lines)-1, maxProofHashes))
+		return malformed(fmt.Sprintf("its proof has %d hashes, but the limit is %d", len(lines)-1, maxProofHashes))
 	}
 	for _, line := range lines[1:] {
 		h, err := parseHash(line)
@@ -69,7 +69,7 @@ func WitnessHandler(w *Witness) http.Handler {
 	mux.HandleFunc("POST "+addCheckpoint, func(out http.ResponseWriter, r *http.Request) {
 		body, err := readBounded(r.Body, maxRequestBytes)
 		if err != nil {
-			http.Error(out, fmt.Sprintf("the request was cut off, or is too long: at most %d bytes are read, %d of them of the signed checkpoint", maxRequestBytes, MaxNoteBytes), http.StatusBadRequest)
+			http.Error(out, fmt.Sprintf("the request was cut off, or is too long: the limit is %d bytes, including %d for the signed checkpoint", maxRequestBytes, MaxNoteBytes), http.StatusBadRequest)
 			return
 		}
 		old, path, signed, err := parseAddCheckpoint(body)
@@ -163,7 +163,7 @@ func (w *WitnessClient) Cosign(ctx context.Context, signed []byte, prove func(ol
 
 // errRefusedProof is a witness' answer to a checkpoint that contradicts what it cosigned: it has
 // the same size and another root, or its proof does not verify.
-var errRefusedProof = errors.New("it finds the checkpoint inconsistent with what it cosigned before")
+var errRefusedProof = errors.New("the checkpoint is inconsistent with the last one that the witness cosigned")
 
 func (w *WitnessClient) ask(ctx context.Context, body, signed []byte) ([]byte, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, strings.TrimSuffix(w.URL, "/")+addCheckpoint, bytes.NewReader(body))
@@ -189,13 +189,13 @@ func (w *WitnessClient) ask(ctx context.Context, body, signed []byte) ([]byte, e
 	case http.StatusConflict:
 		size, err := strconv.ParseUint(strings.TrimSuffix(string(content), "\n"), 10, 64)
 		if err != nil {
-			return nil, fmt.Errorf("it answered a conflict without its size: %w", ErrMalformed)
+			return nil, fmt.Errorf("the witness's 409 Conflict response has no tree size: %w", ErrMalformed)
 		}
 		return nil, &ConflictError{Size: size}
 	case http.StatusUnprocessableEntity:
 		return nil, fmt.Errorf("%w: %q", errRefusedProof, cut(content))
 	}
-	return nil, fmt.Errorf("it answered %s: %q", response.Status, cut(content))
+	return nil, fmt.Errorf("the witness answered %s: %q", response.Status, cut(content))
 }
 
 // own returns the witness' own signature line from its answer. It skips lines by other keys and
@@ -209,5 +209,5 @@ func (w *WitnessClient) own(signed, lines []byte) ([]byte, error) {
 			return line, nil
 		}
 	}
-	return nil, fmt.Errorf("%w: its answer has no valid signature by itself", ErrSignature)
+	return nil, fmt.Errorf("%w: the response has no valid signature by the witness", ErrSignature)
 }

@@ -242,7 +242,7 @@ func TestWitnessOverHTTP(t *testing.T) {
 		"back":        {formatAddCheckpoint(600, nil, x.signed(300)), 400, "larger"},
 		"bad proof":   {formatAddCheckpoint(600, [][32]byte{{}}, x.signed(600)), 422, "proof"},
 		"nonsense":    {[]byte("x"), 400, "malformed"},
-		"flood":       {bytes.Repeat([]byte("x"), 1<<20), 400, "too long"},
+		"flood":       {bytes.Repeat([]byte("x"), 1<<20), 400, "is too long"},
 	} {
 		response, err := http.Post(server.URL+"/w/add-checkpoint", "", bytes.NewReader(c.body))
 		if err != nil {

@@ -67,17 +67,17 @@ type judge struct {
 // follows the rules, as far as Report.Proven says. An error wraps ErrUnusable.
 func Judge(raw []byte, digest [32]byte, cert build.Certificate, trust Trust) (*Report, error) {
 	if len(raw) > build.MaxTranscriptBytes {
-		return nil, fmt.Errorf("judging a transcript: %w: %d bytes, at most %d", ErrUnusable, len(raw), build.MaxTranscriptBytes)
+		return nil, fmt.Errorf("judging a transcript: %w: it has %d bytes, but the limit is %d", ErrUnusable, len(raw), build.MaxTranscriptBytes)
 	}
 	if len(trust.GroupKeys) == 0 {
-		return nil, fmt.Errorf("judging a transcript: %w: no trusted group key was given; give the cluster's", ErrUnusable)
+		return nil, fmt.Errorf("judging a transcript: %w: no trusted group key was given; give the cluster's group key", ErrUnusable)
 	}
 	t := new(build.Transcript)
 	if err := wire.Decode(raw, t); err != nil {
 		return nil, fmt.Errorf("judging a transcript: %w: %w", ErrUnusable, err)
 	}
 	if err := build.CheckRules(t.Build.Rules); err != nil {
-		return nil, fmt.Errorf("judging a transcript: %w: it is of a build under %w", ErrUnusable, err)
+		return nil, fmt.Errorf("judging a transcript: %w: its build ran under %w", ErrUnusable, err)
 	}
 	j := &judge{t: t, b: &t.Build, trust: trust, report: &Report{Transcript: t}, house: t.Pool.Lane == build.LaneHouse}
 	j.treasury = wire.NewHasher("treasury").Fixed(t.Cluster).Sum()

@@ -9,7 +9,7 @@ import (
 )
 
 // ErrTooLong says that a duration is longer than time.Duration can hold, some 292 years.
-var ErrTooLong = errors.New("it is longer than 290 years")
+var ErrTooLong = errors.New("the duration is longer than 290 years")
 
 // units are the units that people write, with Go's name for each. times is the number of hours for
 // units that Go does not have.

@@ -33,11 +33,11 @@ func PEM(content []byte) (*pem.Block, error) {
 	case len(bytes.TrimSpace(text)) == 0:
 		return nil, errors.New("it is empty")
 	case bytes.HasPrefix(text, []byte("ssh-")), bytes.HasPrefix(text, []byte("ecdsa-sha2-")):
-		return nil, errors.New("it is a key of OpenSSH, which is another format")
+		return nil, errors.New("it is an OpenSSH key, and that format is not supported")
 	case bytes.Contains(text, []byte("-----BEGIN ")):
 		return nil, errors.New("its PEM block is damaged, or cut off before the line that begins with -----END")
 	case bytes.Contains(bytes.ToUpper(text), []byte("BEGIN ")):
-		return nil, errors.New("the line with BEGIN does not begin and end with five plain hyphens: an editor has replaced or cut them")
+		return nil, errors.New("the BEGIN line does not start and end with five plain hyphens: an editor has replaced or removed them")
 	}
 	return nil, errors.New("it holds no PEM block")
 }
@@ -53,19 +53,19 @@ func DamagedPEM(block *pem.Block, err error) error {
 	if unpadded := bytes.TrimRight(body, "="); len(unpadded) < len(body) {
 		body = unpadded[:len(unpadded)-1] // its last character was written anew: not all of its bits are content
 	}
-	const changed = "the file is damaged: an editor or a mail program has made all letters of the key %s, which nothing can undo"
+	const changed = "the file is damaged: an editor or a mail program has changed all letters of the key to %s, and this cannot be undone"
 	switch {
 	case bytes.Equal(body, bytes.ToUpper(body)):
-		return fmt.Errorf(changed, "capitals")
+		return fmt.Errorf(changed, "upper case")
 	case bytes.Equal(body, bytes.ToLower(body)):
-		return fmt.Errorf(changed, "small")
+		return fmt.Errorf(changed, "lower case")
 	}
 	if err == nil {
 		return nil
 	}
 	rest, asnErr := asn1.Unmarshal(block.Bytes, &asn1.RawValue{})
 	if asnErr != nil || len(rest) > 0 || strings.Contains(err.Error(), "asn1: ") || strings.Contains(err.Error(), "elliptic curve point") {
-		return errors.New("the file is damaged: characters between its lines BEGIN and END have changed or are missing")
+		return errors.New("the file is damaged: characters between the BEGIN and END lines have changed or are missing")
 	}
 	return err
 }

@@ -14,7 +14,7 @@ import (
 // object checks that text is exactly one JSON object.
 func object(text []byte) error {
 	if at := invalidUTF8(text); at >= 0 {
-		return fmt.Errorf("%w: line %d has the byte %#x, which is not UTF-8: save it again with the encoding UTF-8", ErrNotText, lineAt(text, at), text[at])
+		return fmt.Errorf("%w: line %d has the byte %#x, which is not UTF-8: save the file again as UTF-8", ErrNotText, lineAt(text, at), text[at])
 	}
 	start := bytes.TrimSpace(text)
 	if len(start) == 0 {
@@ -25,7 +25,7 @@ func object(text []byte) error {
 		return Syntax(text, err)
 	}
 	if start[0] != '{' {
-		return errors.New("it is not a JSON object, which begins with { and ends with }")
+		return errors.New("it is not a JSON object: an object begins with { and ends with }")
 	}
 	return nil
 }

@@ -88,7 +88,7 @@ func utf16Order(raw []byte) binary.ByteOrder {
 
 func fromUTF16(raw []byte, order binary.ByteOrder) ([]byte, error) {
 	if len(raw)%2 != 0 {
-		return nil, fmt.Errorf("%w: it is encoded in UTF-16 and ends in the middle of a letter: save it again, as UTF-8", ErrNotText)
+		return nil, fmt.Errorf("%w: it is encoded in UTF-16 and ends in the middle of a character: save the file again as UTF-8", ErrNotText)
 	}
 	out := make([]byte, 0, len(raw)/2)
 	for i := 0; i < len(raw); i += 2 {

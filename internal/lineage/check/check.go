@@ -42,6 +42,8 @@ type inquiry struct {
 	farm   *dossier.Farm
 	graph  *graph
 	builds map[build.ID]*dossier.Build
+
+	badProvenance bool
 }
 
 // File checks the file of a proof.
@@ -67,7 +69,7 @@ func Proof(p *lineage.Proof, file lineage.Sum, o Options) *Report { return begin
 func begin(p *lineage.Proof, file lineage.Sum, o Options) *inquiry {
 	q := &inquiry{Options: o, proof: p, report: newReport(file)}
 	if p.File != file {
-		q.report.fail("the proof is of another file, sha256:%x", p.File)
+		q.report.fail("the proof is for another file, sha256:%x", p.File)
 	} else if q.openFarm(); q.report.Verified() {
 		q.checkEvidence()
 	}
@@ -84,10 +86,12 @@ func (q *inquiry) finish() *Report {
 	steps, inputs := q.graph.resolve(made, q.Checkout)
 	if len(steps) == 0 {
 		q.report.fail("the file %s", cameFrom(made))
+		q.report.countFailed(made)
 		return q.report
 	}
 	q.report.describeSteps(steps)
 	q.checkProvenance(made)
+	q.badProvenance = !q.report.Verified()
 	q.checkCommit(made)
 	q.checkLeaves(inputs)
 	if q.Policy != nil {
@@ -117,7 +121,7 @@ func (q *inquiry) openFarm() {
 	}
 	for _, want := range named {
 		if want != id {
-			q.report.fail("the proof is of cluster %x, not of %x: this is another farm's", id, want)
+			q.report.fail("the proof is for cluster %x, not %x: it belongs to another farm", id, want)
 			return
 		}
 	}
@@ -132,12 +136,12 @@ func (q *inquiry) openFarm() {
 	}
 	switch given, err := dossier.OpenFarm(t, q.Status); {
 	case err != nil:
-		q.report.fail("the list that you gave: %v", err)
+		q.report.fail("the status list that you gave is not usable: %v", err)
 	case given.Status.Size >= q.farm.Status.Size && (q.farm.Recovery == nil || continues(given.Status.Events, q.farm.Status.Events)):
 		// a list from before a recovery may be the longer one, by the leaves that were lost
 		q.farm = given
 	case !continues(q.farm.Status.Events, given.Status.Events):
-		q.report.fail("the proof's status list says that it is later than yours, and lacks entries of yours")
+		q.report.fail("the proof's status list claims to be newer than yours, but lacks some of its entries")
 	}
 }
 
@@ -193,9 +197,9 @@ func (q *inquiry) refuseUnneeded() {
 	for i := range q.proof.Builds {
 		b := &q.proof.Builds[i]
 		if q.builds[b.ID] == nil && len(b.Transcript)+len(b.Manifest)+len(b.Ends)+len(b.Provenances) > 0 {
-			q.report.fail("the proof has evidence of build %x without its summary", b.ID[:6])
+			q.report.fail("the proof has evidence of build %x, but lacks that build's summary", b.ID[:6])
 		} else if len(b.Ends) > 0 && !endsOf(b) {
-			q.report.fail("the proof has a list of how rows ended that is not that of build %x", b.ID[:6])
+			q.report.fail("the proof's list of exit statuses does not match build %x", b.ID[:6])
 		}
 	}
 	broken := slices.ContainsFunc(q.graph.steps, func(s *step) bool { return s.broken != nil })
@@ -225,7 +229,7 @@ func (q *inquiry) checkCommit(file *content) {
 		return
 	}
 	if r.Commit, r.Compared = cmp.Or(r.Commit, q.Checkout.Commit), true; r.Commit != q.Checkout.Commit {
-		r.fail("the checkout has commit %s, and the proof is of commit %s: check that one out", q.Checkout.Commit, r.Commit)
+		r.fail("the checkout has commit %s, but the proof is for commit %s: check out the proof's commit", q.Checkout.Commit, r.Commit)
 	}
 }
 
@@ -268,13 +272,16 @@ func (q *inquiry) checkLeaves(inputs []*input) {
 				history = append(history, in)
 			default:
 				r.fail("the input %s of step %s %s", quoted(in.path), in.by.name(), q.fault(in))
+				if in.class == classFaulty {
+					r.countFailed(in.made)
+				}
 			}
 		}
 		*list = append(*list, leaf)
 	}
 	if len(history) > 0 {
-		r.fail("Git's own directory is unexplained, because no commit has it: %s, such as %s of step %s. "+
-			"Build again with gavel submit --source git+URL@COMMIT, which leaves it out, or commit a .gavelignore with the line .git",
+		r.fail("the inputs include Git's own directory, which no commit can account for: %s, such as %s of step %s. "+
+			"Build again with gavel submit --source git+URL@COMMIT, which leaves .git out, or commit a .gavelignore with the line .git",
 			count(len(history), "input"), quoted(history[0].path), history[0].by.name())
 	}
 }
@@ -312,11 +319,19 @@ func cameFrom(c *content) string {
 	return "came only from " + few(each, "; and ")
 }
 
+// countFailed counts the failure about a content, if only commands that failed have made it.
+func (r *Report) countFailed(c *content) {
+	worse := func(s *step) bool { return len(s.action.Refuted) > 0 || FaultOf(s.assurance) != FaultFailed }
+	if !slices.ContainsFunc(c.producers, worse) {
+		r.failedCommands++
+	}
+}
+
 // hold applies the policy to every step, and to the build tool's inputs.
 func (q *inquiry) hold(steps []*step, inputs []*input) {
 	r, p := q.report, q.Policy
 	if !q.Trust.Pinned && p.Clusters == nil && p.Builders == nil {
-		r.fail("nothing says which farm the policy trusts: name the farm with --cluster or --genesis, or list its key in the policy's clusters")
+		r.fail("the policy names no farm to trust: name the farm with --cluster or --genesis, or list its key in the policy's clusters")
 	}
 	for _, s := range steps {
 		e := s.evidence

@@ -73,10 +73,10 @@ farm: "audited" (SIMULATED on one machine), cluster %s, which you named
 	}
 	says(t, passes(t, p, Options{}).Brief("app"), "said to be of commit 111111111111 and not compared", fmt.Sprintf("give --cluster %x", f.World.Cluster))
 
-	fails(t, p, Options{Cluster: &build.ID{1}}, "another farm's")
+	fails(t, p, Options{Cluster: &build.ID{1}}, "belongs to another farm")
 	other := *f.World.Genesis
 	other.Name = "other"
-	fails(t, p, Options{Trust: dossier.Trust{Genesis: &other, Pinned: true}}, "another farm's")
+	fails(t, p, Options{Trust: dossier.Trust{Genesis: &other, Pinned: true}}, "belongs to another farm")
 	if r := Proof(p, sum("another"), Options{}); r.Verified() {
 		t.Error("the proof passes for another file")
 	}
@@ -86,7 +86,7 @@ farm: "audited" (SIMULATED on one machine), cluster %s, which you named
 	delete(changed, "lib/c.h")
 	fails(t, p, Options{Checkout: checkoutOf(changed)}, `"lib/c.h"`, "is unexplained")
 	p.Commit = strings.Repeat("2", 40)
-	fails(t, p, Options{Checkout: checkoutOf(sources)}, "the checkout has commit 1111", "the proof is of commit 2222")
+	fails(t, p, Options{Checkout: checkoutOf(sources)}, "the checkout has commit 1111", "the proof is for commit 2222")
 }
 
 func TestAnObjectFromOutsideTheFarmIsNamed(t *testing.T) {
@@ -201,7 +201,7 @@ func TestThePolicyHoldsForEveryStep(t *testing.T) {
 	passes(t, p, o)
 	o = f.under(any + `"tool_inputs": ["*"]`)
 	o.Cluster = nil
-	fails(t, p, o, "nothing says which farm")
+	fails(t, p, o, "the policy names no farm")
 }
 
 func TestAFreshStatusListWithdrawsAStep(t *testing.T) {
@@ -214,7 +214,7 @@ func TestAFreshStatusListWithdrawsAStep(t *testing.T) {
 	passes(t, before, Options{})
 	fails(t, before, Options{Status: after.Status}, `"a.o"`, "step "+short(withdrawn), `by worker "worker-`, "was withdrawn")
 	fails(t, after, Options{Status: before.Status}, "was withdrawn")
-	fails(t, before, Options{Status: after.Status[1:]}, "the list that you gave")
+	fails(t, before, Options{Status: after.Status[1:]}, "the status list that you gave")
 
 	// Another step with the same output explains the input.
 	again := compileA
@@ -254,7 +254,7 @@ func TestAnOldShiftIsShownWhole(t *testing.T) {
 	p.Blobs = slices.DeleteFunc(p.Blobs, func(b []byte) bool { return bytes.Contains(b, []byte("bazel-out/a.o")) })
 	fails(t, p, Options{}, "too old")
 	p.Blobs, p.Builds[0].Actions[0].Digest = whole, compileA.Action(f.Blobs).Digest.Sum()
-	fails(t, p, Options{}, "not that of the action")
+	fails(t, p, Options{}, "does not belong to the action")
 }
 
 // An ordinary command can read a list of rows, and lay out its outputs as a shift does. None of those rows has run.
@@ -271,8 +271,8 @@ func TestACommandThatLooksLikeAShiftHasNoRows(t *testing.T) {
 	p.Builds[0].Actions = []lineage.Action{{Row: 0, Digest: innocent.Digest.Sum()}}
 	p.File = sum("evil")
 	o := Options{Checkout: checkoutOf(sources), Strict: true}
-	fails(t, p, o, "its build is no shift")
-	fails(t, Narrow(p, p.File), o, "the proof lacks that list")
+	fails(t, p, o, "its build is not a shift")
+	fails(t, Narrow(p, p.File), o, "this proof lacks it")
 }
 
 // As one step, a shift would hide that a row failed, and that an input lay below bazel-out/.
@@ -283,7 +283,7 @@ func TestAShiftIsNoStep(t *testing.T) {
 		p := f.All()
 		b := &p.Builds[0]
 		b.Actions = []lineage.Action{{Row: lineage.Alone, Digest: prooftest.Transcript(b).Build.Terms.ActionDigest}}
-		fails(t, Narrow(p, sum(file)), Options{Strict: true}, "only its rows are steps")
+		fails(t, Narrow(p, sum(file)), Options{Strict: true}, "must name one of its rows")
 	}
 }
 
@@ -295,25 +295,25 @@ func TestAChangedOrNeedlessRecordFails(t *testing.T) {
 	blobs := lineage.Blobs{}
 	swapped := innocent.Action(blobs).Digest.Sum()
 	for want, change := range map[string]func(p *lineage.Proof, b *lineage.Build){
-		"not that of the action": func(p *lineage.Proof, b *lineage.Build) {
+		"does not belong to the action": func(p *lineage.Proof, b *lineage.Build) {
 			b.Actions[0].Digest, p.Blobs = swapped, slices.AppendSeq(p.Blobs, maps.Values(blobs))
 		},
-		"its result is not that": func(_ *lineage.Proof, b *lineage.Build) {
+		"its result does not belong": func(_ *lineage.Proof, b *lineage.Build) {
 			b.Actions = []lineage.Action{{Row: lineage.Alone, Digest: swapped}}
 		},
-		"no such row":                   func(_ *lineage.Proof, b *lineage.Build) { b.Actions[1].Row = 3 },
-		"which no step needs":           func(p *lineage.Proof, _ *lineage.Build) { p.Blobs = append(p.Blobs, []byte("more")) },
-		"which the file does not need":  func(p *lineage.Proof, _ *lineage.Build) { p.Builds = append(p.Builds, *buildOf(all, needless)) },
-		"is unexplained":                func(p *lineage.Proof, b *lineage.Build) { b.Actions = b.Actions[:1]; p.Trim() },
-		"provenances are not by":        func(_ *lineage.Proof, b *lineage.Build) { b.Provenances = [][]byte{b.Summary} },
-		"not the summary of this build": func(_ *lineage.Proof, b *lineage.Build) { b.ID[0]++ },
-		"transcript is missing":         func(_ *lineage.Proof, b *lineage.Build) { b.Transcript = nil },
-		"status list is missing":        func(p *lineage.Proof, _ *lineage.Build) { p.Status = nil },
+		"no such row":                        func(_ *lineage.Proof, b *lineage.Build) { b.Actions[1].Row = 3 },
+		"which no step needs":                func(p *lineage.Proof, _ *lineage.Build) { p.Blobs = append(p.Blobs, []byte("more")) },
+		"which the file does not need":       func(p *lineage.Proof, _ *lineage.Build) { p.Builds = append(p.Builds, *buildOf(all, needless)) },
+		"is unexplained":                     func(p *lineage.Proof, b *lineage.Build) { b.Actions = b.Actions[:1]; p.Trim() },
+		"did not produce the build's result": func(_ *lineage.Proof, b *lineage.Build) { b.Provenances = [][]byte{b.Summary} },
+		"not the summary of this build":      func(_ *lineage.Proof, b *lineage.Build) { b.ID[0]++ },
+		"transcript is missing":              func(_ *lineage.Proof, b *lineage.Build) { b.Transcript = nil },
+		"status list is missing":             func(p *lineage.Proof, _ *lineage.Build) { p.Status = nil },
 		"has no entry in the log": func(_ *lineage.Proof, b *lineage.Build) {
 			statement, signature, err := attest.ReadEnvelope(must(attest.Unbundled(b.Summary)))
 			b.Summary = must(attest.Assemble(must(statement, err), signature, must(keys.ParsePKIX(f.World.ClusterKey.PKIX))))
 		},
-		"is not that of build": func(p *lineage.Proof, b *lineage.Build) {
+		"does not match build": func(p *lineage.Proof, b *lineage.Build) {
 			for i := range p.Builds {
 				p.Builds[i].Ends = b.Ends
 			}
@@ -389,10 +389,10 @@ func TestTheProvenanceNamesTheJob(t *testing.T) {
 	p.Commit = strings.Repeat("2", 40)
 	says(t, passes(t, p, Options{}).Brief("a.o"), "ANOTHER commit")
 	sign(lineage.Step{Build: last.Build, Row: 1})
-	fails(t, p, Options{}, "not one that made the file")
+	fails(t, p, Options{}, "which did not make the file")
 	job.Cached = false
 	sign(last)
-	fails(t, p, Options{}, "another CI job than the log")
+	fails(t, p, Options{}, "and the log name different CI jobs")
 }
 
 func TestTheReportCountsEquallyWeakSteps(t *testing.T) {

@@ -74,7 +74,7 @@ func (b *binder) ran(s *step, record *build.Build) error {
 	var own bool
 	switch rows := record.DeliveredRows(); {
 	case s.Row == lineage.Alone && s.recipe != nil && s.recipe.IsShift():
-		return errors.New("its build is a shift, and only its rows are steps")
+		return errors.New("its build is a shift (a batch of actions), so the step must name one of its rows")
 	case s.Row == lineage.Alone:
 		own = record.Terms.ActionDigest == s.action.Digest
 	case len(rows) > 0:
@@ -86,7 +86,7 @@ func (b *binder) ran(s *step, record *build.Build) error {
 		own = s.Row < len(b.whole.Actions) && b.whole.Actions[s.Row] == s.action.Digest
 	}
 	if !own {
-		return fmt.Errorf("its result is not that of the action %x", s.action.Digest)
+		return fmt.Errorf("its result does not belong to the action %x", s.action.Digest)
 	}
 	return nil
 }
@@ -97,7 +97,7 @@ func (b *binder) readWhole(record *build.Build) (err error) {
 	}
 	b.whole, err = b.graph.blobs.WholeShift(record.Terms.ActionDigest)
 	if missing := new(lineage.MissingError); errors.As(err, &missing) {
-		return fmt.Errorf("its shift is too old: under rules %d only the list of all its actions shows which one this is, and the proof lacks that list. Build it again", record.Rules)
+		return fmt.Errorf("its shift is too old: under rules %d a proof needs the shift's list of actions, and this proof lacks it. Build the file again", record.Rules)
 	}
 	if err == nil {
 		for _, sum := range b.whole.Blobs {
@@ -122,7 +122,7 @@ func (b *binder) blame(s *step) error {
 		return a.State == build.AttemptOpened && s.Row < len(a.Opening.Rows) && a.Opening.Rows[s.Row] == digest
 	}
 	if i := int(record.Uploader); i < len(record.Attempts) && gave(record.Attempts[i]) {
-		return errors.New("the proof calls its result refuted, but the farm delivered that result")
+		return errors.New("the proof marks its result as refuted, but the farm delivered that result")
 	}
 	if i := slices.IndexFunc(record.Attempts, gave); i >= 0 {
 		s.worker, s.fault = nameOf(t, record.Attempts[i].Worker), "the worker committed to this result, and the farm refuted it"

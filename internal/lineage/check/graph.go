@@ -206,7 +206,7 @@ func (g *graph) directory(at place, depth int, found *[]*content) (*node, error)
 	g.usedBlob[at.sum] = true
 	count := len(d.Files) + len(d.Directories)
 	if g.entries += count * (1 + len(at.path)/256); g.entries > maxEntries || depth > lineage.MaxDepth || len(at.path) > lineage.MaxPathBytes {
-		return nil, fmt.Errorf("the inputs are beyond the limits: %d entries in all, %d levels, %d bytes in a path", maxEntries, lineage.MaxDepth, lineage.MaxPathBytes)
+		return nil, fmt.Errorf("the inputs exceed one of the limits: %d entries in all, %d levels, %d bytes in a path", maxEntries, lineage.MaxDepth, lineage.MaxPathBytes)
 	}
 	n := &node{needs: make([]*node, 0, count), hasFiles: len(d.Files) > 0}
 	for _, f := range d.Files {

@@ -227,5 +227,5 @@ func TestAGraphBeyondTheLimitsIsRefused(t *testing.T) {
 	k := task{In: files{strings.Repeat("d/", lineage.MaxDepth+1) + "f": "f"}, Out: files{"o": "o"}}
 	f := newFarm(t)
 	f.Alone(once, k)
-	fails(t, f.prove("o"), Options{}, "beyond the limits")
+	fails(t, f.prove("o"), Options{}, "exceed one of the limits")
 }

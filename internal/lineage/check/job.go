@@ -28,7 +28,7 @@ func (q *inquiry) checkProvenance(file *content) {
 	}
 	named := func(n *node) bool { return n.step.Step == claims.Step && n.step.action.Digest == claims.Action }
 	if !slices.ContainsFunc(file.needs, named) {
-		q.report.fail("the file's provenance names step %s, which is not one that made the file in this proof", provenance.Name(claims.Step))
+		q.report.fail("the file's provenance names step %s, which did not make the file in this proof", provenance.Name(claims.Step))
 		return
 	}
 	logged, err := claims.Logged(&q.builds[claims.Step.Build].Transcript.Build)

@@ -46,6 +46,8 @@ type Report struct {
 	// Failures lists all that is wrong. If there is any, the file is not verified.
 	Failures  []string `json:"failures"`
 	NotProven []string `json:"not_proven"`
+
+	failedCommands int // how many of the failures say only that a command failed
 }
 
 // Leaf is an input that no step made. The digest of a symbolic link is that of its target's text.
@@ -109,6 +111,9 @@ func newReport(file lineage.Sum) *Report {
 
 // Verified reports whether there are no failures. That is also true of a file with steps that nobody built again.
 func (r *Report) Verified() bool { return len(r.Failures) == 0 }
+
+// OfFailedBuild reports whether the record is genuine, and its only fault is that a command failed.
+func (r *Report) OfFailedBuild() bool { return !r.Verified() && r.failedCommands == len(r.Failures) }
 
 // Confirmed reports whether the file is verified, and other machines reproduced each of its steps.
 func (r *Report) Confirmed() bool { return r.Verified() && r.Lacks == "" }

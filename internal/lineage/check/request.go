@@ -45,7 +45,7 @@ func OpenCheckout(ctx context.Context, dir string) (*Checkout, error) {
 // is a *dossier.BadRequest. Check stops waiting when ctx ends, because a file may be a pipe that nobody writes to.
 func (r *Request) Check(ctx context.Context) (*Report, error) {
 	if r.Bundle != "" || r.Key != "" || r.With != "" || r.Alone {
-		return nil, &dossier.BadRequest{Malformed: true, Err: errors.New("a proof has all its parts, so BUNDLE, --key, --with and --alone do not go with it")}
+		return nil, &dossier.BadRequest{Malformed: true, Err: errors.New("a proof needs no other files: leave BUNDLE, --key, --with and --alone out")}
 	}
 	var report *Report
 	done := make(chan error, 1)
@@ -61,7 +61,7 @@ func (r *Request) Check(ctx context.Context) (*Report, error) {
 		}
 		return report, err
 	case <-ctx.Done():
-		return nil, &dossier.BadRequest{Err: fmt.Errorf("interrupted before all was read: %w", ctx.Err())}
+		return nil, &dossier.BadRequest{Err: fmt.Errorf("interrupted before everything was read: %w", ctx.Err())}
 	}
 }
 

@@ -165,14 +165,7 @@ func (s *Step) describe() string {
 	if s.NoInputs {
 		line += ", without inputs"
 	}
-	line += ":"
-	words := make([]string, len(s.Arguments))
-	for i, word := range s.Arguments {
-		if words[i] = shown(word); word == "" || strings.ContainsAny(word, ` "`) {
-			words[i] = quoted(word)
-		}
-	}
-	return line + " " + strings.Join(words, " ")
+	return line + ": " + CommandLine(s.Arguments)
 }
 
 func section[T any](b *strings.Builder, title string, items []T, line func(T) string) {

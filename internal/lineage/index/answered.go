@@ -75,7 +75,7 @@ func (s *Server) answered(in *gavelv1.AnsweredRequest) (*gavelv1.AnsweredRespons
 }
 
 func malformed(err error) error {
-	return status.Errorf(codes.InvalidArgument, "the request has %v", err)
+	return status.Errorf(codes.InvalidArgument, "invalid request: %v", err)
 }
 
 // everywhere asks all coordinators, and notes those that do not answer.

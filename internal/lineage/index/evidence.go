@@ -61,7 +61,7 @@ func (q *question) answerEvidence(in *gavelv1.EvidenceRequest, send func(*gavelv
 // resolve finds the runs that a request names, each once.
 func (q *question) resolve(of []*gavelv1.Producer) (out []producer, err error) {
 	if len(of) > remote.MaxAsked {
-		return nil, malformed(fmt.Errorf("%d steps, at most %d", len(of), remote.MaxAsked))
+		return nil, malformed(fmt.Errorf("it has %d steps, but at most %d are allowed", len(of), remote.MaxAsked))
 	}
 	var asked []lineage.Producer
 	var refuted []lineage.Sum
@@ -187,7 +187,7 @@ func (g *gathering) addFiles(out *gavelv1.BuildEvidence, b *build.Build) error {
 		return err // a command of its own can name an output like a shift's, and the log has only the digest of that
 	}
 	out.Ends, err = endsOf(g.ctx, g.Store, m)
-	return g.lacks(err, "the list of how its rows ended", lineage.Step{Build: b.ID, Row: lineage.Alone})
+	return g.lacks(err, "the exit statuses of its rows", lineage.Step{Build: b.ID, Row: lineage.Alone})
 }
 
 // sendRecipes sends the actions, commands and directories of some steps of a build, and nothing of its other steps.
@@ -246,5 +246,5 @@ func (g *gathering) lacks(err error, what string, of lineage.Step) error {
 	if g.Retain > 0 {
 		kept = fmt.Sprintf("for %.4g days", g.Retain.Hours()/24)
 	}
-	return status.Errorf(codes.FailedPrecondition, "the farm cannot prove %s, because it lacks %s: %v. It keeps evidence %s. Build the file again without the cache", named(of), what, err, kept)
+	return status.Errorf(codes.FailedPrecondition, "the farm cannot prove %s, because it lacks %s: %v. The farm keeps evidence %s. Build the file again without the cache", named(of), what, err, kept)
 }

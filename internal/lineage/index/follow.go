@@ -59,7 +59,7 @@ func (b *batch) addLogged(ctx context.Context, log Log, from, to uint64) (next u
 		t, err := log.SettledBuild(l.Build)
 		var m *build.Manifest
 		if err == nil && t == nil {
-			err = errors.New("the log lacks its transcript")
+			err = errors.New("its transcript is missing from the log")
 		}
 		if err == nil {
 			m, err = loggedManifest(log, &t.Build)
@@ -119,7 +119,7 @@ func (s *Server) Run(ctx context.Context) {
 // current returns when this coordinator's farm state has all that the farm had committed.
 func (q *question) current() error {
 	if err := q.Farm.CatchUp(q.ctx); err != nil {
-		return status.Errorf(codes.Unavailable, "%s may lack the newest builds: %s", q.Farm.Name, status.Convert(err).Message())
+		return status.Errorf(codes.Unavailable, "%s could not catch up with the farm, so it may lack the newest builds: %s", q.Farm.Name, status.Convert(err).Message())
 	}
 	return nil
 }

@@ -47,7 +47,7 @@ func Open(path string) (*Index, error) {
 		x, err = open(path)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("opening the index of files %s: %w", path, err)
+		return nil, fmt.Errorf("opening the file index %s: %w", path, err)
 	}
 	return x, nil
 }
@@ -59,7 +59,7 @@ func open(path string) (*Index, error) {
 	}
 	err = db.Update(func(tx *bbolt.Tx) error {
 		if first, _ := tx.Cursor().First(); first != nil && tx.Bucket([]byte(bucketLayout)) == nil {
-			return errors.New("it has another layout")
+			return errors.New("the index has an incompatible layout")
 		}
 		for _, name := range buckets {
 			if _, err := tx.CreateBucketIfNotExists([]byte(name)); err != nil {

@@ -28,7 +28,7 @@ func (p *producer) pending() bool { return p.Assurance.Verdict == assurance.Pend
 
 func (q *question) answerProducers(in *gavelv1.ProducersRequest, send func(*gavelv1.ProducersResponse) error) error {
 	if len(in.Files) > remote.MaxAsked {
-		return malformed(fmt.Errorf("%d files, at most %d", len(in.Files), remote.MaxAsked))
+		return malformed(fmt.Errorf("it has %d files, but at most %d are allowed", len(in.Files), remote.MaxAsked))
 	}
 	var files []lineage.Sum
 	for _, raw := range in.Files {

@@ -43,7 +43,7 @@ func (x *Index) recall(first node, more []suspect, wanted func(runs []*run, dept
 					through[k], keys = s.through, append(keys, k)
 				}
 				if len(through) > maxRecalled {
-					return status.Errorf(codes.OutOfRange, "more than %d steps have used it, which is more than one recall looks at", maxRecalled)
+					return status.Errorf(codes.OutOfRange, "more than %d build steps are affected, which is too many for one recall", maxRecalled)
 				}
 				return nil
 			})
@@ -93,23 +93,23 @@ func asked(in *gavelv1.RecallRequest) (n node, inLog bool, err error) {
 		return blobNode(sum), false, err
 	case *gavelv1.RecallRequest_Image:
 		if !strings.HasPrefix(of.Image, "sha256:") {
-			err = errors.New("an image that is not named by its digest")
+			err = errors.New("the image must be named by its digest")
 		}
 		return imageNode(of.Image), true, err
 	case *gavelv1.RecallRequest_Package:
 		if n, _ = packageNodes(of.Package); !strings.HasPrefix(of.Package, "pkg:") {
-			err = errors.New("a package that is not named by its package URL")
+			err = errors.New("the package must be named by its package URL")
 		}
 		return n, false, err
 	}
-	return n, false, errors.New("no worker, image, file or package")
+	return n, false, errors.New("the request names no worker, image, file or package")
 }
 
 // answerRecall goes through the steps that the caller may read. It also goes through a stranger's step if the log shows
 // that it used the worker or image, and lists such a step for the admin.
 func (q *question) answerRecall(in *gavelv1.RecallRequest, send func(*gavelv1.RecallResponse) error) error {
 	if !q.Farm.Known(q.caller) {
-		return status.Error(codes.PermissionDenied, "your key has no account in this farm, so it sees no steps: give the key that you built with")
+		return status.Error(codes.PermissionDenied, "your key has no account in this farm, so it cannot see any build steps: give the key that you built with")
 	}
 	if name := in.GetWorkerName(); name != "" {
 		id, err := q.workerNamed(name)

@@ -101,7 +101,7 @@ func (s *Server) failure(err error) error {
 		return code.Err()
 	}
 	s.Farm.Log.Warn("a question about the lineage of files fails", "error", err)
-	return status.Errorf(codes.Unavailable, "%s cannot read its index of files or its store at the moment", s.Farm.Name)
+	return status.Errorf(codes.Unavailable, "%s cannot read its file index or its store at the moment", s.Farm.Name)
 }
 
 // InProcess returns the service for other services of this coordinator. It takes the caller from each context, and does

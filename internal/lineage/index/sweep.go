@@ -23,7 +23,7 @@ type keeping struct {
 // Sweep implements retention.Store. It sweeps nothing while the index is behind.
 func (k keeping) Sweep(ctx context.Context, before time.Time, keep func(hash string) bool) (blobs int, bytes int64, err error) {
 	if err := k.indexed(ctx, askPatience); err != nil {
-		return 0, 0, fmt.Errorf("cannot learn what proofs need: %w", err)
+		return 0, 0, fmt.Errorf("cannot list the blobs that proofs need: %w", err)
 	}
 	since := k.keptSince()
 	return k.store.Sweep(ctx, before, func(hash string) bool { return keep(hash) || k.Index.needs(hash, since) })

@@ -70,7 +70,7 @@ func (x *Index) worker(text string, accounts []known) (build.ID, error) {
 	case err != nil:
 		return build.ID{}, err
 	case len(all) == 0:
-		return build.ID{}, status.Errorf(codes.NotFound, "this farm has no worker %.80q, and none of that name has built here: gavel worker list shows the present ones", text)
+		return build.ID{}, status.Errorf(codes.NotFound, "this farm has no worker %.80q, and no earlier worker with that name has built here: gavel worker list shows the current workers", text)
 	case len(all) == 1:
 		return all[0].id, nil
 	}
@@ -85,7 +85,7 @@ func (x *Index) worker(text string, accounts []known) (build.ID, error) {
 	if more := len(all) - len(list); more > 0 {
 		list = append(list, fmt.Sprintf("and %d earlier ones", more))
 	}
-	return build.ID{}, status.Errorf(codes.FailedPrecondition, "%d workers have been %.80q, so give the id of one: %s", len(all), text, strings.Join(list, ", "))
+	return build.ID{}, status.Errorf(codes.FailedPrecondition, "%d workers have had the name %.80q, so give the id of one: %s", len(all), text, strings.Join(list, ", "))
 }
 
 // workerNamed returns the worker that a user means, who may be gone.

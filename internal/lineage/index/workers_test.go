@@ -21,7 +21,7 @@ func TestGoneWorkersAreFoundAndNamesakesToldApart(t *testing.T) {
 		}
 	}
 	for text, want := range map[string]string{
-		"pod": `3 workers have been "pod", so give the id of one: a200000000000000 (last build 1970-01-03T00:00:00Z), ` +
+		"pod": `3 workers have had the name "pod", so give the id of one: a200000000000000 (last build 1970-01-03T00:00:00Z), ` +
 			"a100000000000000 (last build 1970-01-02T00:00:00Z), 0700000000000000 (no build)",
 		"a1": "no worker", "other": "no worker",
 	} {

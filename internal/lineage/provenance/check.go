@@ -35,7 +35,7 @@ type Claims struct {
 // are those of a status list that the caller has verified. A bundle has one form, so every changed byte fails.
 func Check(bundle []byte, file lineage.Sum, g *raftfsm.Genesis, events []evidence.Event) (*Claims, error) {
 	if len(bundle) > maxFileBytes {
-		return nil, fmt.Errorf("the file's provenance has %d bytes, at most %d are read", len(bundle), maxFileBytes)
+		return nil, fmt.Errorf("the file's provenance has %d bytes, but the limit is %d", len(bundle), maxFileBytes)
 	}
 	pkix, replaced, err := signerOf(bundle, g, events)
 	if err != nil {
@@ -50,17 +50,17 @@ func Check(bundle []byte, file lineage.Sum, g *raftfsm.Genesis, events []evidenc
 		return nil, fmt.Errorf("the file's provenance: %w", err)
 	}
 	if again, err := attest.Assemble(r.Statement, r.Signature, public); err != nil || !bytes.Equal(again, bundle) {
-		return nil, errors.New("the file's provenance is not in the form that the farm writes")
+		return nil, errors.New("the file's provenance is not in the farm's format")
 	}
 	var s statement
 	d := &s.Predicate.BuildDefinition
 	if r.BuildType != FileType || json.Unmarshal(r.Statement, &s) != nil || d.Internal.Cluster != g.Digest() {
-		return nil, errors.New("the file's provenance is another kind of statement, or of another farm")
+		return nil, errors.New("the file's provenance has the wrong build type or belongs to another farm")
 	}
 	c := &Claims{Step: lineage.Step{Build: d.Internal.Build, Row: d.Internal.Row}, Action: d.External.Action, KeyReplaced: replaced}
 	if j := d.External.Job; j != nil {
 		if j.Run == nil || !j.Fits() {
-			return nil, errors.New("the file's provenance names a malformed CI job")
+			return nil, errors.New("the file's provenance contains a malformed CI job record")
 		}
 		j.Run.Salt, j.Run.Account, j.Run.Payer = j.Salt, j.Account, j.Payer
 		c.Job, c.JobStep, c.Cached = j.Run, lineage.Step{Build: j.Had.Build, Row: j.Had.Row}, j.Cached
@@ -102,7 +102,7 @@ func (c *Claims) Logged(b *build.Build) (proven bool, err error) {
 		return false, nil
 	}
 	if c.Job.Digest() != b.Job {
-		return false, errors.New("the file's provenance names another CI job than the log")
+		return false, errors.New("the file's provenance and the log name different CI jobs")
 	}
 	return true, nil
 }

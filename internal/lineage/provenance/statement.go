@@ -177,7 +177,7 @@ func (f *Facts) File(file lineage.Sum, by *Job) ([]byte, error) {
 		}
 	}
 	if len(s.Subject) == 0 || !f.Succeeded() {
-		return nil, errors.New("the file is no output of a command that succeeded")
+		return nil, errors.New("the file is not an output of a successful command")
 	}
 	if by == nil {
 		return s.bytes()

@@ -86,7 +86,7 @@ func (f *Farm) producers(ctx context.Context, files []lineage.Sum) (out []lineag
 		for _, m := range answer.Producers {
 			p, err := Producer(m)
 			if err != nil {
-				return nil, fmt.Errorf("the farm's answer has %w", err)
+				return nil, fmt.Errorf("invalid response from the farm: %w", err)
 			}
 			out = append(out, p)
 		}
@@ -111,7 +111,7 @@ func (f *Farm) Evidence(ctx context.Context, of []lineage.Producer) (*lineage.Pr
 		for _, m := range answer.Builds {
 			b, err := f.build(m)
 			if err != nil {
-				return nil, fmt.Errorf("the farm's answer has %w", err)
+				return nil, fmt.Errorf("invalid response from the farm: %w", err)
 			}
 			if at, ok := places[b.ID]; ok {
 				proof.Builds[at].Actions = append(proof.Builds[at].Actions, b.Actions...)

@@ -14,7 +14,7 @@ const MaxAsked = 10_000
 // Sum reads a digest or an id of a message.
 func Sum(raw []byte) (lineage.Sum, error) {
 	if len(raw) != len(lineage.Sum{}) {
-		return lineage.Sum{}, fmt.Errorf("a digest or id of %d bytes, want 32", len(raw))
+		return lineage.Sum{}, fmt.Errorf("a digest or id has %d bytes, want 32", len(raw))
 	}
 	return lineage.Sum(raw), nil
 }
@@ -28,7 +28,7 @@ func StepMessage(s lineage.Step) *gavelv1.Step {
 func Step(m *gavelv1.Step) (lineage.Step, error) {
 	id, err := Sum(m.GetBuild())
 	if err == nil && m.Row < lineage.Alone {
-		err = fmt.Errorf("there is no row %d", m.Row)
+		err = fmt.Errorf("the row number %d is out of range", m.Row)
 	}
 	return lineage.Step{Build: id, Row: int(m.GetRow())}, err
 }

@@ -29,7 +29,7 @@ func (w *walker) try(ctx context.Context, level []*file) error {
 		f.untried, f.tried, s.offers = f.untried[1:], append(f.tried, s), append(s.offers, f)
 	}
 	if len(w.steps) > lineage.MaxSteps {
-		return fmt.Errorf("the file depends on more than %d steps, which is the limit of a proof", lineage.MaxSteps)
+		return fmt.Errorf("the file depends on more than %d steps, which is too many for a proof", lineage.MaxSteps)
 	}
 	if err := w.fetch(ctx, fresh); err != nil {
 		return err
@@ -82,7 +82,7 @@ func (w *walker) read(s *step, b lineage.Build) error {
 		at = slices.IndexFunc(b.Actions, func(a lineage.Action) bool { return a.Row == s.Row && len(a.Refuted) == 0 })
 	}
 	if at < 0 {
-		return errors.New("the farm gave no evidence of it")
+		return errors.New("the farm returned no evidence for this step")
 	}
 	s.evidence = b
 	if s.evidence.Actions = b.Actions[at : at+1]; s.Refuted {

@@ -17,7 +17,7 @@ var (
 	// ErrUnknown says that no step made the file, as far as the caller may see.
 	ErrUnknown = errors.New("no build of this farm made the file")
 	// ErrForeign says that the caller may not read the steps that made the file.
-	ErrForeign = errors.New("another account built the file, and this key may not read its commands")
+	ErrForeign = errors.New("another account built the file, and this key may not read that account's commands")
 	// ErrPending says that a step has no verdict yet, so a later walk may succeed.
 	ErrPending = errors.New("has no verdict yet")
 )

@@ -1,6 +1,6 @@
 // Checker is gavel verify and gavel audit for a browser: verify/page runs it in a Web Worker, once
 // for each check. It takes its job from the object host, which that page's worker.js defines, and
-// answers with the text that those commands print.
+// answers with an origin.Answer in JSON.
 package main
 
 import (
@@ -17,6 +17,8 @@ import (
 	"runtime/debug"
 	"syscall/js"
 
+	"gavel/internal/lineage"
+	"gavel/internal/origin"
 	"gavel/verify/attest"
 	"gavel/verify/audit"
 	"gavel/verify/dossier"
@@ -26,8 +28,6 @@ import (
 const (
 	// maxDossierBytes allows for all parts that a dossier may have, in base64.
 	maxDossierBytes = 12 * attest.MaxBundleBytes
-	// pieceBytes is how much of a chosen file is read at once.
-	pieceBytes = 4 << 20
 	// The collector runs seldom while memory is ample. WebAssembly has 4 GiB at most.
 	collectPercent = 400
 	ampleBytes     = 2 << 30
@@ -37,21 +37,18 @@ func main() {
 	debug.SetGCPercent(collectPercent)
 	debug.SetMemoryLimit(ampleBytes)
 	a, err := do(host.Get("job"))
+	var text []byte
+	if err == nil {
+		text, err = json.Marshal(a)
+	}
 	if err != nil {
-		host.Call("finish", "unusable", err.Error())
+		host.Call("refuse", err.Error())
 		return
 	}
-	host.Call("finish", a.state, a.report, a.headline)
+	host.Call("finish", string(text))
 }
 
-// answer is what the page shows.
-type answer struct {
-	state    string // good, genuine or bad: it gives the headline its colour
-	headline string // the words before the name of what was checked
-	report   string
-}
-
-func do(job js.Value) (_ *answer, err error) {
+func do(job js.Value) (_ *origin.Answer, err error) {
 	var given dossier.Given
 	if text := job.Get("cluster").String(); text != "" {
 		if given.Cluster, err = parseID("cluster", text); err != nil {
@@ -65,6 +62,9 @@ func do(job js.Value) (_ *answer, err error) {
 		}
 		given.Recoveries = []dossier.ID{*id}
 	}
+	if file := job.Get("file"); file.Truthy() {
+		given.File = open(file)
+	}
 	switch job.Get("kind").String() {
 	case "audit":
 		report, err := audit.Whole(context.Background(), &tlog.Batching{Source: farm{}}, audit.Options{Cluster: given.Cluster, Recoveries: given.Recoveries, Progress: func(p audit.Progress) {
@@ -74,9 +74,11 @@ func do(job js.Value) (_ *answer, err error) {
 			return nil, err
 		}
 		if report.Clean() {
-			return &answer{"good", "nothing deviates in", report.String()}, nil
+			return &origin.Answer{Ending: origin.Genuine, Title: "The log is correct", Lines: []string{"The replay found no broken rule."}, Report: report.String()}, nil
 		}
-		return &answer{"bad", "DEVIATIONS in", report.String()}, nil
+		return &origin.Answer{Ending: origin.Tampered, Title: "The log breaks the rules", Lines: []string{"The replay found changed files or broken rules. The report names them."}, Report: report.String()}, nil
+	case "lookup":
+		return lookUp(&given, job.Get("file"))
 	case "build":
 		if err := fetchDossier(&given, job.Get("build").String()); err != nil {
 			return nil, err
@@ -88,27 +90,33 @@ func do(job js.Value) (_ *answer, err error) {
 			given.Parts[part.Get("name").String()] = chosen{part}
 		}
 	}
-	if file := job.Get("file"); file.Truthy() {
-		given.File = bufio.NewReaderSize(io.NewSectionReader(chosen{file}, 0, math.MaxInt64), pieceBytes)
-	}
-	if isProof(given.Parts[given.Bundle]) {
-		return checkProof(&given)
-	}
-	report, err := given.Check()
+	return origin.Check(&given)
+}
+
+func open(file js.Value) io.Reader {
+	return bufio.NewReaderSize(io.NewSectionReader(chosen{file}, 0, math.MaxInt64), origin.PieceBytes)
+}
+
+// lookUp sends the farm a file's SHA-256, and checks the proof or the dossier that comes back.
+func lookUp(given *dossier.Given, file js.Value) (*origin.Answer, error) {
+	sum, err := attest.DigestOf(open(file))
 	if err != nil {
 		return nil, err
 	}
-	return verdict(report.Headline(), report.Verified(), report.String()), nil
-}
-
-func verdict(headline string, genuine bool, report string) *answer {
-	a := &answer{"bad", headline + ":", report}
-	if headline == "verified" {
-		a.state = "good"
-	} else if genuine {
-		a.state = "genuine"
+	raw, err := farm{}.Read(context.Background(), fmt.Sprintf("check/file/%x", sum), lineage.MaxProofBytes)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return origin.NotFound(sum), nil
+	case err != nil:
+		return nil, errors.Unwrap(err) // without the path
+	case lineage.IsProof(raw):
+		given.Bundle, given.Parts = "proof", map[string]io.ReaderAt{"proof": bytes.NewReader(raw)}
+		return origin.OfProof(given, sum)
 	}
-	return a
+	if err := readDossier(given, raw); err != nil {
+		return nil, err
+	}
+	return origin.OfPublicRecord(given)
 }
 
 func parseID(of, text string) (*dossier.ID, error) {
@@ -126,11 +134,15 @@ func fetchDossier(into *dossier.Given, build string) (err error) {
 	}
 	raw, err := farm{}.Read(context.Background(), fmt.Sprintf("build/%x/dossier", into.Build[:]), maxDossierBytes)
 	if errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("the farm has no dossier of build %s. A build has one when its result is in the log", build)
+		return fmt.Errorf("the farm has no dossier for build %s. A build gets a dossier once its result is in the log", build)
 	}
 	if err != nil {
 		return err
 	}
+	return readDossier(into, raw)
+}
+
+func readDossier(into *dossier.Given, raw []byte) error {
 	var files map[string][]byte
 	if err := json.Unmarshal(raw, &files); err != nil {
 		return fmt.Errorf("the farm's answer is not a dossier: %w", err)

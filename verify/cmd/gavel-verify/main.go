@@ -128,7 +128,7 @@ func parse(f *flag.FlagSet, args []string) (err error) {
 	}
 	f.Visit(func(g *flag.Flag) {
 		if g.Value.String() == "" {
-			err = fmt.Errorf("--%s is given, but empty", g.Name)
+			err = fmt.Errorf("--%s has an empty value", g.Name)
 		}
 	})
 	return err
@@ -161,7 +161,7 @@ func bundle(ctx context.Context, args []string, stderr io.Writer) (fmt.Stringer,
 		return nil, false, false, err
 	}
 	if f.NArg() != 2 {
-		return nil, false, false, errors.New("BUNDLE and FILE are wanted, after the flags")
+		return nil, false, false, errors.New("give BUNDLE and FILE after the flags")
 	}
 	r.Bundle, r.File = f.Arg(0), f.Arg(1)
 	report, err := r.Check(ctx)

@@ -55,7 +55,7 @@ func TestAuditFromTheCommandLine(t *testing.T) {
 	if text, _ := call(exitGood, "audit", "--state", state, "--dir", dir); !strings.Contains(text, "nothing deviates") {
 		t.Error(text)
 	}
-	if _, said := call(exitUnusable, "audit", "--dir", dir, "--cluster="); !strings.Contains(said, "--cluster is given, but empty") {
+	if _, said := call(exitUnusable, "audit", "--dir", dir, "--cluster="); !strings.Contains(said, "--cluster has an empty value") {
 		t.Error(said)
 	}
 	copied := filepath.Join(t.TempDir(), "copy")

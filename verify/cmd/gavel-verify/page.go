@@ -36,7 +36,7 @@ func writePage(args []string, stderr io.Writer, content func() ([]byte, error)) 
 	path := cmp.Or(f.Arg(0), page.FileName)
 	out, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666)
 	if errors.Is(err, fs.ErrExist) {
-		return nil, fmt.Errorf("%s exists already: remove it, or name another file", path)
+		return nil, fmt.Errorf("%s already exists: remove it, or choose another file name", path)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("writing the page: %w", err)

@@ -38,7 +38,7 @@ func proof(ctx context.Context, args []string, stderr io.Writer) (fmt.Stringer, 
 		files, args = append(files, f.Arg(0)), f.Args()[1:]
 	}
 	if len(files) != 1 || r.Proof == "" {
-		return nil, false, false, errors.New("one FILE and its proof are wanted: gavel-verify FILE --proof PROOF")
+		return nil, false, false, errors.New("give one FILE and its proof: gavel-verify FILE --proof PROOF")
 	}
 	r.File = files[0]
 	report, err := r.Check(ctx)

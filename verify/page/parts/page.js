@@ -1,11 +1,12 @@
-"use strict";
+
 // The page collects a job, gives it to a worker and shows the answer. Everything that a farm or a
 // file says is set as text.
 
 const $ = id => document.getElementById(id);
 const served = location.protocol.startsWith("http");
 const files = new Map(); // what the reader gave, by name
-let worker, workerURL, compiled;
+const maxExplained = 100; // steps of a folded box
+let worker, workerURL, compiled, shown, drawnWidth;
 
 function add(parent, tag, text = "") {
   const child = parent.appendChild(document.createElement(tag));
@@ -13,13 +14,59 @@ function add(parent, tag, text = "") {
   return child;
 }
 
-// show sets the result. The text is what gavel verify or gavel audit prints: sentences, and
-// lists below their titles.
-function show(state, headline, text = "") {
+const signs = {genuine: "✓", unconfirmed: "i", failed: "!", rejected: "✕", tampered: "✕", unknown: "?", unusable: "–", busy: "…"};
+
+// show sets the result from an answer of the checker. what names the thing that was checked.
+function show(answer, what = "") {
+  shown = {answer, what};
   $("result").hidden = false;
-  $("result").dataset.state = state;
-  $("running").hidden = state !== "busy";
-  $("headline").textContent = headline;
+  $("result").dataset.state = answer.ending;
+  $("running").hidden = answer.ending !== "busy";
+  $("sign").textContent = signs[answer.ending];
+  $("headline").textContent = answer.title;
+  $("subject").textContent = what;
+  if (answer.sha256 && what) add($("subject"), "code", `sha256:${answer.sha256.slice(0, 12)}`).title = answer.sha256;
+  $("lines").replaceChildren();
+  for (const line of answer.lines ?? []) add($("lines"), "p", line).className = answer.ending === "unusable" ? "sentence" : "";
+  $("graph").hidden = !answer.nodes;
+  $("chosen").replaceChildren();
+  $("picture").replaceChildren();
+  if (answer.nodes) add($("chosen"), "p", "Choose a box to see all of it.").className = "muted";
+  redraw();
+  $("whole").hidden = !answer.report;
+  $("whole").open = answer.ending === "tampered" && !answer.sha256; // only the report names the faults of a log
+  showReport(answer.report ?? "");
+}
+
+function redraw() {
+  drawnWidth = $("picture").clientWidth;
+  if (shown?.answer.nodes) draw($("picture"), shown.answer, shown.what, explain);
+}
+
+// explain shows the whole content of a box of the picture.
+function explain({steps, sources}) {
+  const place = $("chosen"), more = (n, of) => n > 0 && add(place, "p", `The full report has ${n} more ${of}.`);
+  place.replaceChildren();
+  if (sources) {
+    add(place, "h3", "Inputs that no step made");
+    if (sources.commit) add(place, "p", `The build names commit ${sources.commit}. To compare the sources with it, run gavel verify FILE --source CLONE.`);
+    if (sources.count < 0) add(place, "p", "The record of one build does not list its inputs. The proof of a file does.");
+    if (sources.names) add(place, "pre", sources.names.join("\n"));
+    more(sources.count - (sources.names?.length ?? 0), "inputs");
+  }
+  for (const step of steps?.slice(0, maxExplained) ?? []) {
+    add(place, "h3", step.output);
+    if (step.command) add(place, "pre", step.command);
+    const line = add(place, "p", [step.why, whoBuilt(step), step.rejected && `the farm rejected the result of ${step.rejected.join(", ")}`].filter(Boolean).join("; ") + ". ");
+    line.className = "sentence";
+    if (served && step.build) add(line, "a", "Open its page").href = `build/${step.build}${step.row < 0 ? "" : "/action/" + step.row}`;
+  }
+  more(steps?.length - maxExplained, "steps");
+  place.firstChild.scrollIntoView({block: "nearest"});
+}
+
+// showReport shows what gavel verify or gavel audit prints: sentences, and lists below their titles.
+function showReport(text) {
   $("report").replaceChildren();
   const lines = text.split("\n").filter(Boolean), isItem = line => line?.startsWith("  - ");
   let list;
@@ -37,24 +84,24 @@ function show(state, headline, text = "") {
   });
 }
 
-function end(state, headline, text) {
+function end(answer, what) {
   if (worker) {
     worker.onmessage = worker.onerror = null;
     worker.terminate();
     worker = null;
   }
   if (document.activeElement === $("stop")) $("result").focus();
-  show(state, headline, text);
+  show(answer, what);
 }
 
-const refuse = why => end("unusable", "Nothing was checked", why);
+const refuse = why => end({ending: "unusable", title: "Nothing was checked", lines: [why]});
 
 // start runs the job that describe returns, and ends the one before.
 function start(describe) {
   try {
     const job = {cluster: $("cluster").value.trim(), recovery: $("recovery").value.trim(), ...describe()};
-    end("busy", `Checking ${job.what} …`);
-    $("bar").value = 0;
+    end({ending: "busy", title: "Checking …"}, job.what);
+    $("bar").removeAttribute("value");
     $("count").textContent = "";
     workerURL ??= URL.createObjectURL(new Blob([$("worker").textContent], {type: "text/javascript"}));
     worker = new Worker(workerURL);
@@ -64,7 +111,8 @@ function start(describe) {
   } catch (error) {
     refuse(error.message);
   }
-  $("result").focus();
+  $("result").focus({preventScroll: true});
+  scrollTo(0, 0);
 }
 
 function hear(job, message) {
@@ -74,10 +122,15 @@ function hear(job, message) {
     const p = message.progress;
     $("bar").value = p.leaves / Math.max(p.size, 1);
     $("count").textContent = `${p.leaves} of ${p.size} leaves, ${p.builds} builds, ${p.deviations} deviations`;
-  } else if (message.state === "unusable") {
-    refuse(message.text);
+  } else if (message.login) {
+    end({ending: "unusable", title: "Log in to check this file", lines: [served
+      ? "this farm is private. Run gavel login --web, open the link that it prints, and drop the file again."
+      : "this farm is private, and a saved page cannot log in. Run gavel prove FILE, and drop the proof here."]}, job.what);
+  } else if (message.answer) {
+    if (job.bundle && job.file) message.answer.lines.push(`The record is ${job.bundle}, which you gave.`);
+    end(message.answer, job.what);
   } else {
-    end(message.state, `${message.headline} ${job.what}`, message.text);
+    refuse(message.why);
   }
 }
 
@@ -95,7 +148,8 @@ const jobs = {
   audit: () => ({kind: "audit", farm: farm(), what: `the log of ${farm()}`}),
   files() {
     const bundle = $("bundle").value, file = files.get($("file").value);
-    if (!bundle) throw new Error("a proof or a bundle is needed, such as app.proof or summary.sigstore.json: choose it, or drop it on this page");
+    if (!bundle && file && $("farm").value.trim()) return {kind: "lookup", farm: farm(), file, what: file.name};
+    if (!bundle) throw new Error("a proof or a bundle is missing, such as app.proof or summary.sigstore.json. Drop it here too, or enter the farm's address below.");
     return {kind: "files", parts: [...files.values()], bundle, key: $("key").value, file, what: file?.name ?? `${bundle}, without a file`};
   },
 };
@@ -108,13 +162,31 @@ function offer(menu, guess = "") {
   menu.value = was === "" || files.has(was) ? was : guess;
 }
 
+// take adds files, and guesses from their names which is which.
 function take(more) {
-  for (const file of more) files.set(file.name, file);
+  for (const file of more) {
+    files.delete(file.name); // the latest file comes last
+    files.set(file.name, file);
+  }
   const latest = pattern => [...files.keys()].findLast(name => pattern.test(name));
-  offer($("bundle"), latest(/(^|\.)proof$|^summary\.sigstore\.json$/) ?? latest(/\.sigstore\.json$/));
-  offer($("file"), latest(/^(?!(transcript|manifest|genesis|ends|(status|trusted_root|.*\.sigstore|.*\.dsse)\.json|.*\.pub|(.*\.)?proof)$)/));
+  const record = latest(/^(?!graph\.proof$)(.*\.)?proof$|^summary\.sigstore\.json$/) ?? latest(/\.sigstore\.json$|^graph\.proof$/);
+  offer($("bundle"), record);
+  offer($("file"), latest(record ? /^(?!(transcript|manifest|genesis|ends|(status|trusted_root|.*\.sigstore|.*\.dsse)\.json|.*\.pub|(.*\.)?proof)$)/ : /^/));
   offer($("key"), files.has("genesis") ? "" : latest(/\.pub$/));
-  $("held").textContent = files.size ? `Files: ${[...files.keys()].join(", ")}` : "No files yet.";
+  $("holding").hidden = !files.size;
+  $("held").textContent = `Files: ${[...files.keys()].join(", ")}`;
+}
+
+// showHeader adds the window's tabs. A mirror of the log serves this page without them.
+async function showHeader() {
+  const header = await fetch("check/header").then(r => r.json()).catch(() => null);
+  for (const [name, path] of header?.tabs ?? []) {
+    const link = add($("tabs"), "a", name);
+    link.href = "." + path;
+    if (path === "/check") link.ariaCurrent = "page";
+  }
+  $("reader").textContent = header?.reader ?? "";
+  $("login").hidden = header?.reader !== "";
 }
 
 // follow starts the check that a link asks for. A link sets neither the farm nor the cluster's
@@ -140,6 +212,7 @@ $("stop").onclick = () => refuse("you stopped the check");
 $("choose").onchange = () => {
   take($("choose").files);
   $("choose").value = "";
+  start(jobs.files);
 };
 $("forget").onclick = () => {
   files.clear();
@@ -152,8 +225,12 @@ document.ondrop = event => {
   take(event.dataTransfer.files);
   start(jobs.files);
 };
-if (served) $("farm").value = new URL(".", location).href;
-$("links").hidden = !served;
+onresize = () => $("picture").clientWidth !== drawnWidth && redraw();
+if (served) {
+  $("farm").value = new URL(".", location).href;
+  $("save").href = location.pathname;
+  showHeader();
+}
 $("loading").hidden = true;
 $("forms").hidden = false;
 onhashchange = follow;

@@ -35,6 +35,7 @@ async function get(path, limit) {
       const response = await fetch(host.job.farm + path, {cache: "no-store", signal: AbortSignal.timeout(patienceMillis)});
       if (response.status === 200) return await body(response, limit);
       if (response.status === 404) return null;
+      if (response.status === 401) postMessage({login: true});
       again &&= response.status === 429 || response.status >= 500;
       why = `the server answered ${response.status}`;
       if (response.headers.get("Content-Type")?.startsWith("text/plain")) {
@@ -59,7 +60,8 @@ globalThis.host = {
     toldAt = performance.now();
     postMessage({progress: {leaves, size, builds, deviations}});
   },
-  finish: (state, text, headline) => postMessage({state, text, headline}),
+  finish: json => postMessage({answer: JSON.parse(json)}),
+  refuse: why => postMessage({why}),
 };
 
 async function compile(base64) {
@@ -68,7 +70,7 @@ async function compile(base64) {
   return WebAssembly.compile(await new Response(stream).arrayBuffer());
 }
 
-onunhandledrejection = event => host.finish("unusable", `the checker failed: ${event.reason}`);
+onunhandledrejection = event => host.refuse(`the checker failed: ${event.reason}`);
 
 onmessage = async ({data: {job, checker}}) => {
   if (typeof checker === "string") {
@@ -86,5 +88,5 @@ onmessage = async ({data: {job, checker}}) => {
   }
   await go.run(instance);
   // The page takes only the first answer, so it sees this one only after a crash.
-  host.finish("unusable", "the checker ended without an answer. The browser's console says why");
+  host.refuse("the checker ended without an answer. The browser's console says why");
 };

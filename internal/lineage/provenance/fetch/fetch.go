@@ -19,7 +19,7 @@ import (
 const MaxSteps = 256
 
 // ErrRefused says that the farm does not stand by a file. Its proof shows why.
-var ErrRefused = errors.New("the farm signs no provenance for the file")
+var ErrRefused = errors.New("the farm refuses to sign provenance for the file")
 
 // Client makes the calls. api.Client implements it.
 type Client interface {
@@ -55,7 +55,7 @@ func Statements(ctx context.Context, c Client, steps []lineage.Step) (out []Stat
 			return nil, remote.Explained(err)
 		}
 		if n := len(answer.Statements); n == 0 || n > len(in.Steps) {
-			return nil, fmt.Errorf("the farm answers with %d statements for %d steps", n, len(in.Steps))
+			return nil, fmt.Errorf("the farm returned %d statements, want 1 to %d", n, len(in.Steps))
 		}
 		for _, s := range answer.Statements {
 			out = append(out, Statement{steps[len(out)], s.Bundle, s.Refused})

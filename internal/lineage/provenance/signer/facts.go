@@ -49,7 +49,7 @@ func (e *opened) facts(step lineage.Step) (*provenance.Facts, error) {
 	}
 	b := e.builds[at]
 	if at = slices.IndexFunc(b.Actions, func(a lineage.Action) bool { return a.Row == step.Row && len(a.Refuted) == 0 }); at < 0 {
-		return nil, errors.New("this key may not read the step's command: give the key that ordered it, or one of its team")
+		return nil, errors.New("this key may not read the step's command: give the key that submitted the build, or a key of the same team")
 	}
 	digest := b.Actions[at].Digest
 	recipe, err := e.blobs.Recipe(digest)
@@ -113,7 +113,7 @@ func upheld(ctx context.Context, index lineage.Farm, f *provenance.Facts) error 
 		sound[p.File] = sound[p.File] || !p.Refuted
 	}
 	if !f.Assurance.Withdrawn && slices.ContainsFunc(found, func(p lineage.Producer) bool { return !sound[p.File] }) {
-		return refusal{errors.New("the result was refuted: a verified run of the action had other files")}
+		return refusal{errors.New("the result was refuted: a verified run of the action produced different files")}
 	}
 	return err
 }

@@ -30,7 +30,7 @@ func (s *Server) File(ctx context.Context, in *gavelv1.FileProvenanceRequest) (*
 		*g.last, err = remote.Step(in.Step)
 	}
 	if err != nil {
-		return nil, status.Errorf(codes.InvalidArgument, "the request has %v", err)
+		return nil, status.Errorf(codes.InvalidArgument, "invalid request: %v", err)
 	}
 	proof, last, err := g.walk(ctx)
 	if err != nil {

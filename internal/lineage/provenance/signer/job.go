@@ -26,7 +26,7 @@ func (s *Server) jobOf(ctx context.Context, caller build.ID, commit string, make
 	jobs, err := s.jobsWith(ctx, caller, commit, makers)
 	if err != nil {
 		s.farm.Log.Warn("the records of CI jobs cannot be read", "error", err)
-		return nil, status.Errorf(codes.Unavailable, "%s cannot read which CI jobs had the file", s.farm.Name)
+		return nil, status.Errorf(codes.Unavailable, "%s cannot read the CI job records for this file", s.farm.Name)
 	}
 	s.farm.FSM.Read(func(st *raftfsm.State) {
 		jobs = slices.DeleteFunc(jobs, func(j *provenance.Job) bool { return !sees(st, caller, j.Run) })

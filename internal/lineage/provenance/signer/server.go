@@ -59,7 +59,7 @@ func (s *Server) admit(ctx context.Context) (caller build.ID, leave func(), err 
 	}
 	var release func()
 	if !s.farm.Known(caller) {
-		err = status.Error(codes.PermissionDenied, "your key has no account in this farm: give the key that built the file, or one of its team")
+		err = status.Error(codes.PermissionDenied, "your key has no account in this farm: give the key that built the file, or a key of the same team")
 	} else if release, err = s.slots.take(ctx, caller); err != nil {
 		err = status.FromContextError(err).Err()
 	}
@@ -84,7 +84,7 @@ func (s *Server) Steps(ctx context.Context, in *gavelv1.StepStatementsRequest) (
 	for _, m := range in.Steps {
 		step, err := remote.Step(m)
 		if err != nil {
-			return nil, status.Errorf(codes.InvalidArgument, "the request has %v", err)
+			return nil, status.Errorf(codes.InvalidArgument, "invalid request: %v", err)
 		}
 		of = append(of, lineage.Producer{Step: step})
 	}
@@ -129,7 +129,7 @@ func (s *Server) sign(statement []byte, unstated error) ([]byte, error) {
 		return nil, refusal{unstated}
 	}
 	if len(statement) > maxStatementBytes {
-		return nil, refusal{errors.New("the statement would have more than 36 MiB")}
+		return nil, refusal{errors.New("the statement would be larger than the limit of 36 MiB")}
 	}
 	var pkix []byte
 	var revoked bool
